@@ -17,7 +17,7 @@
 GO       ?= go
 FUZZTIME ?= 10s
 COMMIT   := $(shell git describe --always --abbrev=40 --dirty --exclude '*' 2>/dev/null)
-CONCURRENT = ./cluster/... ./simulate/... ./trace/... ./record/... ./keepalive ./live/... ./rundir/... ./config/... ./cmd/... ./serve/... ./internal/compare ./internal/runs ./internal/telemetry
+CONCURRENT = ./cluster/... ./simulate/... ./trace/... ./record/... ./keepalive ./live/... ./rundir/... ./config/... ./cmd/... ./serve/... ./internal/results/compare ./internal/results/runs ./internal/results/telemetry
 # Long computations that start no goroutines beyond those of the other tests.
 NOT_RACED = TestCommandsOfThePagesRun|TestExamplesOfTheHelpRun|TestFitRecoversCoefficients|TestLongListsAreRead|TestStreamingUsesBoundedMemory|InAnySpelling|TestScripts/^(fit.*|moe)$$
 
@@ -63,10 +63,10 @@ clients:
 	REPRISE_CLIENTS=$${REPRISE_CLIENTS:-$${XDG_CACHE_HOME:-$$HOME/.cache}/reprise/clients} $(GO) test -count=1 -v -timeout 30m -run Unchanged ./serve
 
 report:
-	internal/report/check.sh bin/report
+	internal/results/report/check.sh bin/report
 
 page:
-	$(GO) -C internal/report/web generate
+	$(GO) -C internal/results/report/web generate
 
 conformance:
 	$(GO) test -count=1 ./conformance/...

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/reprise-sim/reprise/cluster/internal/handoff"
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/handoff"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
 )

@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"github.com/reprise-sim/reprise/cluster"
-	"github.com/reprise-sim/reprise/internal/parquet"
-	"github.com/reprise-sim/reprise/internal/timeline"
+	"github.com/reprise-sim/reprise/internal/results/parquet"
+	"github.com/reprise-sim/reprise/internal/results/timeline"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"

@@ -1,7 +1,7 @@
 package config
 
 import (
-	"github.com/reprise-sim/reprise/internal/retokenize"
+	"github.com/reprise-sim/reprise/internal/traces/retokenize"
 	"github.com/reprise-sim/reprise/trace"
 )
 

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/tasks"
-	"github.com/reprise-sim/reprise/internal/turn"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
@@ -151,7 +151,7 @@ func openRows(t *testing.T, rows string, o formats.Options) trace.Trace {
 }
 
 func TestVectorV27DeeperPrefixes(t *testing.T) {
-	src, err := turn.Deepen(openRows(t, `{"input_length":6,"output_length":1,"hash_ids":[7,8]}`, formats.Options{BlockSize: 3}), 3)
+	src, err := transform.Deepen(openRows(t, `{"input_length":6,"output_length":1,"hash_ids":[7,8]}`, formats.Options{BlockSize: 3}), 3)
 	succeed(t, err)
 	defer src.Close()
 	task, err := src.Next()

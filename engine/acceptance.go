@@ -3,7 +3,7 @@ package engine
 import (
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/chacha"
+	"github.com/reprise-sim/reprise/engine/internal/chacha"
 )
 
 // Acceptance decides how many draft tokens are accepted in speculative decoding.

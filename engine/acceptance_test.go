@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/chacha"
+	"github.com/reprise-sim/reprise/engine/internal/chacha"
 )
 
 func acceptance(stream int, rates ...float64) engine.Acceptance {

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -72,7 +72,7 @@ func (s *Story) choices(b *strings.Builder) {
 		one := Story{Decision: d, settings: s.settings}
 		if d.GlobalReason == routing.Retry {
 			b.WriteByte('\n')
-			say(b, "At %s ms it was placed again, with %s to compute.", number(d.TimeMs), plural.Count(d.InputLength, "token"))
+			say(b, "At %s ms it was placed again, with %s to compute.", number(d.TimeMs), human.Plural(d.InputLength, "token"))
 		}
 		queueing(b, &d)
 		if one.instanceChoice(b); d.Pool != "decode" {
@@ -94,7 +94,7 @@ func loss(b *strings.Builder, r *rundir.Record) {
 	if !r.Resumed() {
 		say(b, "It lost %s and was not placed again.", when)
 	} else {
-		say(b, "It lost %s and was placed again %s. It made no progress for %s ms.", when, plural.Count(l.Retries, "time"), number(l.Ms))
+		say(b, "It lost %s and was placed again %s. It made no progress for %s ms.", when, human.Plural(l.Retries, "time"), number(l.Ms))
 	}
 	b.WriteByte('\n')
 }

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/reprise-sim/reprise/internal/plural"
-	"github.com/reprise-sim/reprise/internal/textfile"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -28,7 +28,7 @@ func (s *Story) WriteText(w io.Writer) error {
 // arrival describes the request and its arrival.
 func (s *Story) arrival(b *strings.Builder) {
 	d := &s.Decision
-	say(b, "Request %s arrived at %s ms with %s%s.", textfile.Printable(d.RequestID), exact(d.TimeMs), plural.Count(d.InputLength, "prompt token"), s.inBlocks())
+	say(b, "Request %s arrived at %s ms with %s%s.", textfile.Printable(d.RequestID), exact(d.TimeMs), human.Plural(d.InputLength, "prompt token"), s.inBlocks())
 	if d.SessionID != "" && d.SessionID != d.RequestID {
 		say(b, "It belongs to session %s.", textfile.Printable(d.SessionID))
 	}
@@ -39,7 +39,7 @@ func (s *Story) inBlocks() string {
 	if s.settings.Engine.BlockSize < 1 {
 		return ""
 	}
-	return fmt.Sprintf(", %s of %d", plural.Count(s.fullBlocks(), "full block"), s.settings.Engine.BlockSize)
+	return fmt.Sprintf(", %s of %d", human.Plural(s.fullBlocks(), "full block"), s.settings.Engine.BlockSize)
 }
 
 // fullBlocks returns the number of full blocks of the prompt.
@@ -138,19 +138,19 @@ func (s *Story) prefixes(b *strings.Builder) {
 	b.WriteByte('\n')
 	held := "nothing"
 	if n := d.BestAvailable - *d.Regret; n > 0 {
-		held = "the first " + plural.Count(n, "block")
+		held = "the first " + human.Plural(n, "block")
 	}
 	switch {
 	case hasCosts(d):
 		say(b, "According to the KV events that the router had received, the instance held %s of the prompt. The best overlap was %d, so the regret is %s.",
-			held, d.BestAvailable, plural.Count(*d.Regret, "block"))
+			held, d.BestAvailable, human.Plural(*d.Regret, "block"))
 	case d.BestAvailable == 0:
 		say(b, "No instance held the beginning of the prompt, according to the meta stores.")
 	case *d.Regret == 0:
 		say(b, "The instance held %s of the prompt, according to the meta store; no other instance held more.", held)
 	default:
 		say(b, "The instance held %s of the prompt, according to the meta store; the best instance held %d. The regret of the decision is %s (%s).",
-			held, d.BestAvailable, plural.Count(*d.Regret, "block"), plural.Count(*d.Regret*s.settings.Engine.BlockSize, "token"))
+			held, d.BestAvailable, human.Plural(*d.Regret, "block"), human.Plural(*d.Regret*s.settings.Engine.BlockSize, "token"))
 	}
 }
 
@@ -172,9 +172,9 @@ func (s *Story) blocks(b *strings.Builder, t *metrics.Tiers) {
 		return
 	}
 	say(b, "Of its %s %d came from L0 (the KV pool), %d from L1 (host memory), %d from other instances, and %d had to be computed.",
-		plural.Count(s.fullBlocks(), "full block"), t.L0, t.L1, t.Remote, t.Miss)
+		human.Plural(s.fullBlocks(), "full block"), t.L0, t.L1, t.Remote, t.Miss)
 	if saved := t.L0 + t.L1 + t.Remote; saved > 0 {
-		say(b, "That saved the prefill of %s.", plural.Count(saved*s.settings.Engine.BlockSize, "token"))
+		say(b, "That saved the prefill of %s.", human.Plural(saved*s.settings.Engine.BlockSize, "token"))
 	}
 	if t.RemoteStale > 0 {
 		say(b, "%s listed on other instances but evicted before the fetch.", was(t.RemoteStale, "block"))
@@ -201,12 +201,12 @@ func (s *Story) times(b *strings.Builder, r *rundir.Record) {
 	if r.Reason != "" {
 		end += " (" + r.Reason + ")"
 	}
-	end += fmt.Sprintf(" %s ms after arrival, with %s", number(r.EndMs-r.ArrivalMs), plural.Count(r.OutputTokens, "token"))
+	end += fmt.Sprintf(" %s ms after arrival, with %s", number(r.EndMs-r.ArrivalMs), human.Plural(r.OutputTokens, "token"))
 	if r.Status == metrics.Completed && !math.IsNaN(r.TPOTMs) {
 		end += fmt.Sprintf(", one every %s ms", number(r.TPOTMs))
 	}
 	if r.Preemptions > 0 {
-		end += ", and " + plural.Count(r.Preemptions, "preemption")
+		end += ", and " + human.Plural(r.Preemptions, "preemption")
 	}
 	say(b, "%s.", end)
 }
@@ -269,7 +269,7 @@ func was(n int32, thing string) string {
 	if n == 1 {
 		return "1 " + thing + " was"
 	}
-	return plural.Count(n, thing) + " were"
+	return human.Plural(n, thing) + " were"
 }
 
 // list formats instance ids.

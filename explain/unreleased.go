@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/plural"
-	"github.com/reprise-sim/reprise/internal/tasks"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
@@ -57,7 +57,7 @@ func FindUnreleased(dir, request string, notFound error, open func() (trace.Trac
 	t, err := open()
 	if err != nil || len(run.Info.Traces) != 1 || run.Info.Traces[0].Digest != rundir.Digest(t) {
 		return nil, fmt.Errorf("%s: %q was not released. The run left out %s (%s); name its unchanged trace with --trace to see whether this is one of them",
-			dir, request, plural.Count(int(run.Summary.Accounting.NotReleased), "call"), strings.Join(u.Reasons, ", "))
+			dir, request, human.Plural(int(run.Summary.Accounting.NotReleased), "call"), strings.Join(u.Reasons, ", "))
 	}
 	id := tasks.Original(request)
 	task, node, err := findCall(t, id)

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 )
 
 // CSV returns the content of ideal.csv.
@@ -46,7 +46,7 @@ func (d *Ideal) String() string {
 	line("all", "–", "–", percent(d.Within), d.balance())
 	b.WriteByte('\n')
 	if d.Unmet > 0 {
-		fmt.Fprintf(&b, "No size met the SLA in %s; the sum counts %s there.\n", plural.Count(d.Unmet, "window"), plural.Count(d.Largest, "instance"))
+		fmt.Fprintf(&b, "No size met the SLA in %s; the sum counts %s there.\n", human.Plural(d.Unmet, "window"), human.Plural(d.Largest, "instance"))
 	}
 	return b.String() + d.Note + "\n"
 }
@@ -60,7 +60,7 @@ func (d *Ideal) balance() string {
 		excess, side = -excess, "below"
 	}
 	return fmt.Sprintf("needed %.4g GPU-hours, had %.4g: %.0f %% %s; %d of %s below",
-		d.NeededGPUHours, d.HadGPUHours, excess, side, d.Below, plural.Count(len(d.Windows), "window"))
+		d.NeededGPUHours, d.HadGPUHours, excess, side, d.Below, human.Plural(len(d.Windows), "window"))
 }
 
 // clock formats the time since the start as hh:mm, with seconds if the window length needs them.

@@ -5,7 +5,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/table"
+	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/setting"
 )
 

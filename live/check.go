@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/live/probe"
 	"github.com/reprise-sim/reprise/metrics"
@@ -216,7 +216,7 @@ func (f *findings) err() error {
 }
 
 // calls formats a number of calls.
-func calls(n int) string { return plural.Count(n, "call") }
+func calls(n int) string { return human.Plural(n, "call") }
 
 // notes returns the warnings about sending the calls to the given model.
 func (f *findings) notes(model string) (notes []string) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -105,7 +105,7 @@ func (r *Repetition) headlines() (lines []string) {
 		lines = strings.Split(err.Error(), "\n")
 	}
 	if c := &r.Client; c.CPUShare >= busyShare {
-		lines = append(lines, fmt.Sprintf("the client used %.0f %% of its %s: latencies may include its own delays", 100*c.CPUShare, plural.Count(c.Cores, "CPU core")))
+		lines = append(lines, fmt.Sprintf("the client used %.0f %% of its %s: latencies may include its own delays", 100*c.CPUShare, human.Plural(c.Cores, "CPU core")))
 	}
 	if r.Warm.Calls > 0 {
 		lines = append(lines, fmt.Sprintf("warm cache: %s found at least %d cached tokens that this run had not sent (use a cache salt and a new --run-id, or restart the server)",

@@ -10,7 +10,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/linelog"
+	"github.com/reprise-sim/reprise/internal/files/linelog"
 	"github.com/reprise-sim/reprise/live/probe"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"

@@ -14,10 +14,10 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/plural"
-	"github.com/reprise-sim/reprise/internal/runs"
-	"github.com/reprise-sim/reprise/internal/table"
-	"github.com/reprise-sim/reprise/internal/textfile"
+	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -48,7 +48,7 @@ func (r *Replay) resume() error {
 		}
 	}
 	f.old = nil
-	r.notes = append(r.notes, fmt.Sprintf("resuming: %d of %s complete", len(f.kept), plural.Count(r.settings.Repetitions, "repetition")))
+	r.notes = append(r.notes, fmt.Sprintf("resuming: %d of %s complete", len(f.kept), human.Plural(r.settings.Repetitions, "repetition")))
 	return nil
 }
 

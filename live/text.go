@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -147,7 +147,7 @@ func (v *Variation) String() string {
 		return fmt.Sprintf("variation: none available, no task was complete in all %d repetitions", v.Repetitions)
 	}
 	return fmt.Sprintf("variation over %d repetitions of %s: model time %.2f %%, with tools %.2f %%, makespan %.2f %%, output tokens %.2f %%",
-		v.Repetitions, plural.Count(v.Tasks, "task"), 100*v.ModelTime, 100*v.Cumulative, 100*v.Makespan, 100*v.OutputTokens)
+		v.Repetitions, human.Plural(v.Tasks, "task"), 100*v.ModelTime, 100*v.Cumulative, 100*v.Makespan, 100*v.OutputTokens)
 }
 
 // Variation returns the variation between repetitions, or nil if there are fewer than two.

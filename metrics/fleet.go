@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 )
 
 // Scaling is the size and the cost of a simulated fleet: `scaling` in summary.json.
@@ -85,13 +85,13 @@ func fleetFacts(run *Summary) (facts [][2]string) {
 		facts = append(facts, [2]string{"faults", f.line()})
 	}
 	if n := run.Accounting.Reasons[Unfinished.String()][NoInstance]; n > 0 {
-		facts = append(facts, [2]string{"ended early", plural.Count(n, "request") + " waited for a working instance, and none was expected"})
+		facts = append(facts, [2]string{"ended early", human.Plural(n, "request") + " waited for a working instance, and none was expected"})
 	}
 	return facts
 }
 
 func (s *Scaling) line() string {
-	line := plural.Count(s.Max, "instance")
+	line := human.Plural(s.Max, "instance")
 	if s.Min < s.Max {
 		line = fmt.Sprintf("%d to %d instances, %.1f on average", s.Min, s.Max, s.Mean)
 	}
@@ -128,10 +128,10 @@ func (f *Faults) line() string {
 		return kinds[0] + ": the run had ended, or the instance did not exist"
 	}
 	if f.Resumed > 0 {
-		effects = append(effects, fmt.Sprintf("%s computed again (%d tokens)", plural.Count(f.Resumed, "request"), f.RecomputedTokens))
+		effects = append(effects, fmt.Sprintf("%s computed again (%d tokens)", human.Plural(f.Resumed, "request"), f.RecomputedTokens))
 	}
 	if f.Failed > 0 {
-		effects = append(effects, plural.Count(f.Failed, "request")+" failed")
+		effects = append(effects, human.Plural(f.Failed, "request")+" failed")
 	}
 	if f.P99TTFTAfterMs != nil {
 		effects = append(effects, fmt.Sprintf("p99 TTFT %s ms in the minute after", figure(*f.P99TTFTAfterMs)))

@@ -3,7 +3,7 @@ package metrics
 import (
 	"fmt"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 )
 
 // Profile reports a run of fixed duration: the key `tasks.profile` of summary.json. Times
@@ -67,9 +67,9 @@ func (p *Profile) End(status Status, atMs float64) {
 // line formats the profile for the printed summary.
 func (p *Profile) line() string {
 	text := fmt.Sprintf("%s s, %s of the trace: %s sent, %d completed (%s/s), %d cancelled", figure((p.CutOffMs-p.StartMs)/1000),
-		plural.Count(p.Rounds, "round"), plural.Count(int(p.Sent), "call"), p.Completed, figure(p.CallsPerS), p.Cancelled)
+		human.Plural(p.Rounds, "round"), human.Plural(int(p.Sent), "call"), p.Completed, figure(p.CallsPerS), p.Cancelled)
 	if n := p.TaskShifts.Count + p.GlobalShifts.Count; n > 0 {
-		text += "; idle caps shortened " + plural.Count(int(n), "pause")
+		text += "; idle caps shortened " + human.Plural(int(n), "pause")
 	}
 	return text
 }

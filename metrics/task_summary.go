@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 )
 
 // TaskSummary is the key `tasks` of summary.json; docs/outputs.md has the formulas. The first four
@@ -110,10 +110,10 @@ func (s *TaskSummary) finish(gpus, wantedMs float64) {
 		s.Warnings = append(s.Warnings, fmt.Sprintf("the run ended %s s into a window of %v s", figure(ms/1000), wantedMs/1000))
 	}
 	if p := s.Profile; p != nil && p.Unsettled != nil && *p.Unsettled > 0 {
-		s.Warnings = append(s.Warnings, "the drain timed out with "+plural.Count(int(*p.Unsettled), "call")+" still in the service")
+		s.Warnings = append(s.Warnings, "the drain timed out with "+human.Plural(int(*p.Unsettled), "call")+" still in the service")
 	}
 	if s.Measured < fewTasks {
-		s.Warnings = append(s.Warnings, fmt.Sprintf("%s measured, fewer than %d: a longer run is needed", plural.Count(int(s.Measured), "task"), fewTasks))
+		s.Warnings = append(s.Warnings, fmt.Sprintf("%s measured, fewer than %d: a longer run is needed", human.Plural(int(s.Measured), "task"), fewTasks))
 	}
 }
 
@@ -169,7 +169,7 @@ func (s *TaskSummary) facts() (facts [][2]string) {
 	if s.Profile != nil {
 		facts = append(facts, [2]string{"profile", s.Profile.line()})
 	}
-	add(s.Windowed, "window", "%s to %s s: "+plural.Count(int(s.Measured), "task")+", "+plural.Count(int(s.Calls), "call")+
+	add(s.Windowed, "window", "%s to %s s: "+human.Plural(int(s.Measured), "task")+", "+human.Plural(int(s.Calls), "call")+
 		", %s output tokens/s; p90 TTFT %s ms, TPOT %s ms, E2E %s ms", s.StartMs/1000, s.EndMs/1000, s.OutputRate, s.TTFT.P90, s.TPOT.P90, s.E2E.P90)
 	add(s.Makespan.N > 0, "makespan", "mean %s s (model %s, tools %s, waiting %s), p90 %s s",
 		s.Makespan.Mean/1000, s.InModel.Mean/1000, s.InTools.Mean/1000, s.Waiting.Mean/1000, s.Makespan.P90/1000)

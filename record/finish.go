@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/record/internal/graph"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/trace"
@@ -157,7 +157,7 @@ func summarize(g *graph.Recording) *Result {
 		r.Notes = append(r.Notes, severalAnswers(several))
 	}
 	if corrected > 0 {
-		r.Notes = append(r.Notes, plural.Count(corrected, "call")+" reported input tokens without the cached ones: the trace adds them to the prompt")
+		r.Notes = append(r.Notes, human.Plural(corrected, "call")+" reported input tokens without the cached ones: the trace adds them to the prompt")
 	}
 	if len(g.Calls) == 0 && g.Lost == 0 {
 		r.Notes = append(r.Notes, fmt.Sprintf("no calls came (other requests: %d): point the agent's base URL at the recorder", g.Unrecorded))

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/token"
 )
 
@@ -242,10 +242,10 @@ type Report struct {
 // Remarks returns the notes to show the user, one per line.
 func (r *Report) Remarks() (lines []string) {
 	if r.OutOfOrder > 0 {
-		lines = append(lines, fmt.Sprintf("trace: %s out of order: sorted by time", plural.Count(r.OutOfOrder, "row")))
+		lines = append(lines, fmt.Sprintf("trace: %s out of order: sorted by time", human.Plural(r.OutOfOrder, "row")))
 	}
 	for _, l := range r.LeftOut {
-		lines = append(lines, fmt.Sprintf("trace: %s left out: %s", plural.Count(l.Rows, "row"), l.Reason))
+		lines = append(lines, fmt.Sprintf("trace: %s left out: %s", human.Plural(l.Rows, "row"), l.Reason))
 	}
 	for _, n := range r.Notes {
 		lines = append(lines, "trace: "+n)

@@ -3,7 +3,7 @@ package workload
 import (
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/tasks"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 )
 

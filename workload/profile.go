@@ -6,8 +6,8 @@ import (
 	"io"
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/tasks"
-	"github.com/reprise-sim/reprise/internal/turn"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
@@ -46,7 +46,7 @@ func (p Profile) check(problems *setting.Problems) {
 type profile struct {
 	metrics.Profile
 	settings Profile
-	pool     *turn.Pool
+	pool     *transform.Pool
 	slots    int
 
 	roundMs float64 // when the latest round began
@@ -55,7 +55,7 @@ type profile struct {
 
 // openProfile reads the trace into memory and returns a source that repeats it forever.
 func (d *Driver) openProfile(s Settings) (trace.Source, error) {
-	pool, err := turn.Load(d.trace)
+	pool, err := transform.Load(d.trace)
 	if err != nil {
 		return nil, err
 	}

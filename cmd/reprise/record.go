@@ -19,8 +19,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/linelog"
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/files/linelog"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/tokenize"
 )
@@ -216,7 +216,7 @@ func (f *recordFlags) run(cmd *cobra.Command) error {
 	result, err := f.shutdown(server, r, o, len(terminated) > 0)
 	if err = errors.Join(served, err); err != nil {
 		if lost := r.Counts().LostCalls; lost > 0 {
-			err = fmt.Errorf("%s could not be written: %w", plural.Count(lost, "call"), err)
+			err = fmt.Errorf("%s could not be written: %w", human.Plural(lost, "call"), err)
 		}
 		return f.unfinished(o.Journal, err)
 	}
@@ -276,7 +276,7 @@ func (f *recordFlags) shutdown(server *http.Server, r *record.Recorder, o record
 		wait, limit = termGrace, termLimit
 	}
 	if n := r.Counts().InFlight; n > 0 && o.Log != nil {
-		o.Log(fmt.Sprintf("waiting for %s in flight, %v at most; Ctrl-C stops waiting", plural.Count(n, "call"), wait))
+		o.Log(fmt.Sprintf("waiting for %s in flight, %v at most; Ctrl-C stops waiting", human.Plural(n, "call"), wait))
 	}
 	all, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
@@ -304,13 +304,13 @@ func (f *recordFlags) printResult(w io.Writer, r *record.Result) {
 	if f.quiet && r.Lost+r.Damaged+r.LeftOut["too_large"] == 0 {
 		return
 	}
-	line := fmt.Sprintf("%s: %s, %s (%d with token ids", f.out, plural.Count(r.Tasks, "task"), plural.Count(r.Calls, "call"), r.WithIDs)
+	line := fmt.Sprintf("%s: %s, %s (%d with token ids", f.out, human.Plural(r.Tasks, "task"), human.Plural(r.Calls, "call"), r.WithIDs)
 	if r.Experts > 0 {
 		line += fmt.Sprintf(", %d with expert ids", r.Experts)
 	}
-	remark(w, line+"), "+plural.Count(r.Tools, "tool run"))
+	remark(w, line+"), "+human.Plural(r.Tools, "tool run"))
 	for _, why := range sortedKeys(r.LeftOut) {
-		line := fmt.Sprintf("%s left out: %s", plural.Count(r.LeftOut[why], "call"), why)
+		line := fmt.Sprintf("%s left out: %s", human.Plural(r.LeftOut[why], "call"), why)
 		switch why {
 		case "failed":
 			line += fmt.Sprintf(" (first: %s)", r.Failure)

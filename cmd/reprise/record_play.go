@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/plural"
-	"github.com/reprise-sim/reprise/internal/textfile"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/record"
 )
 
@@ -70,9 +70,9 @@ func (f *playFlags) run(cmd *cobra.Command, path string) error {
 		return fail(err)
 	}
 	answers, played, missed := p.Counts()
-	remark(remarks, fmt.Sprintf("%d of %s played", played, plural.Count(answers, "answer")))
+	remark(remarks, fmt.Sprintf("%d of %s played", played, human.Plural(answers, "answer")))
 	if missed > 0 {
-		return fail(fmt.Errorf("%s not in the recording", plural.Count(missed, "call")))
+		return fail(fmt.Errorf("%s not in the recording", human.Plural(missed, "call")))
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/telemetry"
+	"github.com/reprise-sim/reprise/internal/results/telemetry"
 	"github.com/reprise-sim/reprise/live"
 )
 

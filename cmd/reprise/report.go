@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/parquet"
-	reports "github.com/reprise-sim/reprise/internal/report"
-	"github.com/reprise-sim/reprise/internal/runs"
-	"github.com/reprise-sim/reprise/internal/timeline"
+	"github.com/reprise-sim/reprise/internal/results/parquet"
+	reports "github.com/reprise-sim/reprise/internal/results/report"
+	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/results/timeline"
 	"github.com/reprise-sim/reprise/rundir"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/serve"
 	"github.com/reprise-sim/reprise/simulate"
 	"github.com/reprise-sim/reprise/tokenize"
@@ -211,7 +211,7 @@ func (f *serveFlags) serve(cmd *cobra.Command, listener net.Listener, tokenizer 
 	})
 	defer context.AfterFunc(closing, func() {
 		if n := backend.Open(); n > 0 && !f.quiet {
-			remark(cmd.ErrOrStderr(), fmt.Sprintf("waiting for %s to finish; a second Ctrl-C ends the server now", plural.Count(n, "open request")))
+			remark(cmd.ErrOrStderr(), fmt.Sprintf("waiting for %s to finish; a second Ctrl-C ends the server now", human.Plural(n, "open request")))
 		}
 	})()
 	return serve.Listen(listener, server, backend, closing, now)

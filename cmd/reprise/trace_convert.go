@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/turn"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -21,7 +21,7 @@ What the format cannot hold is left out and counted; --strict refuses it.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.run(cmd, args, func(t trace.Trace) (trace.Source, error) {
 				if redact {
-					return turn.Redact(t, "")
+					return transform.Redact(t, "")
 				}
 				src, err := t.Tasks()
 				return src, fail(err)

@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/plural"
-	"github.com/reprise-sim/reprise/internal/textfile"
-	"github.com/reprise-sim/reprise/internal/turn"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
 )
 
 func newTraceDiff() *cobra.Command {
@@ -29,7 +29,7 @@ the first node and field that differ in each other task. The exit status is 0 ei
 			if err != nil {
 				return err
 			}
-			d, err := turn.Diff(traces[0], traces[1])
+			d, err := transform.Diff(traces[0], traces[1])
 			if err != nil {
 				return fail(err)
 			}
@@ -45,15 +45,15 @@ the first node and field that differ in each other task. The exit status is 0 ei
 	return cmd
 }
 
-func printDifference(w io.Writer, d *turn.Difference, a, b string) {
-	printSome(w, d.Header, func(c turn.Change) string { return fmt.Sprintf("header: %s: %s -> %s", c.Field, c.A, c.B) })
+func printDifference(w io.Writer, d *transform.Difference, a, b string) {
+	printSome(w, d.Header, func(c transform.Change) string { return fmt.Sprintf("header: %s: %s -> %s", c.Field, c.A, c.B) })
 	printSome(w, d.OnlyA, func(id string) string { return fmt.Sprintf("only in %s: task %s", a, id) })
 	printSome(w, d.OnlyB, func(id string) string { return fmt.Sprintf("only in %s: task %s", b, id) })
-	printSome(w, d.Changed, func(c turn.Change) string {
+	printSome(w, d.Changed, func(c transform.Change) string {
 		return fmt.Sprintf("task %s, node %s: %s: %s -> %s", c.Task, c.Node, c.Field, c.A, c.B)
 	})
 	if len(d.Header)+len(d.OnlyA)+len(d.OnlyB)+len(d.Changed) == 0 {
-		fmt.Fprintf(w, "no difference in %s\n", plural.Count(d.Same, "task"))
+		fmt.Fprintf(w, "no difference in %s\n", human.Plural(d.Same, "task"))
 		return
 	}
 	fmt.Fprintf(w, "tasks: %d same, %d changed, %d only in %s, %d only in %s\n", d.Same, len(d.Changed), len(d.OnlyA), a, len(d.OnlyB), b)

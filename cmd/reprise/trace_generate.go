@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/servegen"
+	"github.com/reprise-sim/reprise/internal/traces/servegen"
 	"github.com/reprise-sim/reprise/synth"
 	"github.com/reprise-sim/reprise/trace"
 )

@@ -6,16 +6,16 @@ import (
 	"io"
 	"text/tabwriter"
 
-	"github.com/reprise-sim/reprise/internal/plural"
-	"github.com/reprise-sim/reprise/internal/textfile"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/trace/stats"
 )
 
 // printAgents prints the figures of a trace with sessions or graphs.
 func printAgents(w io.Writer, s *stats.Stats) {
 	a, e := s.Agents, s.Edges
-	fmt.Fprintf(w, "\n%s, %s, %s; %s, %d inferred\n", plural.Count(s.Tools, "tool"), plural.Count(s.Waits, "wait"),
-		plural.Count(a.SubAgents, "sub-agent"), plural.Count(e.Completion+e.Dispatch+e.Output, "edge"), e.Inferred)
+	fmt.Fprintf(w, "\n%s, %s, %s; %s, %d inferred\n", human.Plural(s.Tools, "tool"), human.Plural(s.Waits, "wait"),
+		human.Plural(a.SubAgents, "sub-agent"), human.Plural(e.Completion+e.Dispatch+e.Output, "edge"), e.Inferred)
 	rows := []distributionRow{
 		{"turns of a session", a.Turns}, {"sub-agent depth", a.Depth}, {"fan-out", a.FanOut},
 		{"context growth a turn", a.Growth}, {"new tokens a turn", a.New}, {"reused tokens a turn", a.Reused},
@@ -26,7 +26,7 @@ func printAgents(w io.Writer, s *stats.Stats) {
 	}
 	printDistributions(w, rows)
 	if a.UntimedCalls > 0 {
-		fmt.Fprintf(w, "%s without a recorded duration, counted as 0 ms\n", plural.Count(a.UntimedCalls, "call"))
+		fmt.Fprintf(w, "%s without a recorded duration, counted as 0 ms\n", human.Plural(a.UntimedCalls, "call"))
 	}
 	if len(a.ByTurn) > 0 {
 		t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)

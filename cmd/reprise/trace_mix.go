@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/turn"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
@@ -42,7 +42,7 @@ tokenizer; --ids file keeps them apart.`,
 			for i, path := range args {
 				labels[i], _, _ = strings.Cut(filepath.Base(path), ".")
 			}
-			mixed, err := turn.Mix(traces, labels, turn.MixOptions{Aligned: origin == "first", Apart: ids == trace.IDsFile})
+			mixed, err := transform.Mix(traces, labels, transform.MixOptions{Aligned: origin == "first", Apart: ids == trace.IDsFile})
 			if err != nil {
 				return err
 			}

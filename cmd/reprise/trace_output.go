@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
 )
@@ -101,7 +101,7 @@ func (f *outputFlags) writeAll(ctx context.Context, cmd *cobra.Command, t trace.
 
 func (f *outputFlags) report(w io.Writer, count int, lossy lossySink) {
 	if f.out != "-" {
-		remark(w, fmt.Sprintf("%s: %s written", f.out, plural.Count(count, "task")))
+		remark(w, fmt.Sprintf("%s: %s written", f.out, human.Plural(count, "task")))
 	}
 	if lossy == nil || len(lossy.LeftOut()) == 0 {
 		return

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/turn"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -30,7 +30,7 @@ Token frequencies remain visible, so this does not stop a determined reader.`,
 				if salt == "" && t.Header().Depth == trace.Tokens {
 					remark(cmd.ErrOrStderr(), "token ids stay and can be decoded to text: --ids replaces them")
 				}
-				return turn.Redact(t, salt)
+				return transform.Redact(t, salt)
 			})
 		},
 	}

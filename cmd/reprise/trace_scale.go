@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/turn"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -27,11 +27,11 @@ func (f *drawFlags) add(cmd *cobra.Command) {
 	cmd.Flags().DurationVar(&f.block, "block", 0, "length of a time block (default: 1/20 of the span, at least 10 tasks on average)")
 }
 
-func (f *drawFlags) load(t trace.Trace) (pool *turn.Pool, blockMs float64, err error) {
+func (f *drawFlags) load(t trace.Trace) (pool *transform.Pool, blockMs float64, err error) {
 	if f.block < 0 {
 		return nil, 0, fmt.Errorf("--block: %v: want a duration above 0", f.block)
 	}
-	pool, err = turn.Load(t)
+	pool, err = transform.Load(t)
 	return pool, f.block.Seconds() * 1000, err
 }
 
@@ -60,9 +60,9 @@ prefix that its task shares with other tasks and shares nothing else.
 			return f.run(cmd, files, func(t trace.Trace) (trace.Source, error) {
 				switch by {
 				case "rate":
-					return turn.Faster(t, factor)
+					return transform.Faster(t, factor)
 				case "prefix":
-					return turn.Deepen(t, factor)
+					return transform.Deepen(t, factor)
 				}
 				pool, blockMs, err := f.load(t)
 				if err != nil {

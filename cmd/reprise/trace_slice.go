@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/plural"
-	"github.com/reprise-sim/reprise/internal/tasks"
-	"github.com/reprise-sim/reprise/internal/turn"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/mooncake"
 )
@@ -74,7 +74,7 @@ func (f *sliceFlags) run(cmd *cobra.Command, args []string) error {
 			f.out.to = mooncake.Name
 		}
 	}
-	src, err := turn.Named(t, f.ids, f.sessions)
+	src, err := transform.Named(t, f.ids, f.sessions)
 	if err != nil {
 		return err
 	}
@@ -82,8 +82,8 @@ func (f *sliceFlags) run(cmd *cobra.Command, args []string) error {
 		src = trace.Between(src, f.fromMs, f.toMs)
 	}
 	if h, r := t.Header(), t.Report(); f.calls < r.Calls && !r.Independent {
-		h.Incomplete = strings.TrimPrefix(fmt.Sprintf("%s; cut after %s", h.Incomplete, plural.Count(f.calls, "call")), "; ")
+		h.Incomplete = strings.TrimPrefix(fmt.Sprintf("%s; cut after %s", h.Incomplete, human.Plural(f.calls, "call")), "; ")
 		t = &tasks.Derived{Head: h, Counts: *r}
 	}
-	return f.out.write(writing(), cmd, t, turn.FirstCalls(trace.Slice(src, f.offset, f.tasks), f.calls))
+	return f.out.write(writing(), cmd, t, transform.FirstCalls(trace.Slice(src, f.offset, f.tasks), f.calls))
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -103,19 +103,19 @@ func printCheck(w io.Writer, c traceCheck) error {
 		depth = fmt.Sprintf("%s of %d tokens", depth, c.BlockSize)
 	}
 	fmt.Fprintf(w, "%s, content known by %s\n", c.Format, depth)
-	fmt.Fprintf(w, "%s: %s, %s", plural.Count(c.Rows, "row"), plural.Count(c.Tasks, "task"), plural.Count(c.Calls, "call"))
+	fmt.Fprintf(w, "%s: %s, %s", human.Plural(c.Rows, "row"), human.Plural(c.Tasks, "task"), human.Plural(c.Calls, "call"))
 	if c.Depth != depthText {
 		fmt.Fprintf(w, ", %d input and %d output tokens", c.InputTokens, c.Output)
 	}
 	fmt.Fprintln(w)
 	if c.Untimed > 0 {
-		fmt.Fprintf(w, "%s without a time\n", plural.Count(c.Untimed, "task"))
+		fmt.Fprintf(w, "%s without a time\n", human.Plural(c.Untimed, "task"))
 	}
 	if c.OutOfOrder > 0 {
-		fmt.Fprintf(w, "%s out of order\n", plural.Count(c.OutOfOrder, "row"))
+		fmt.Fprintf(w, "%s out of order\n", human.Plural(c.OutOfOrder, "row"))
 	}
 	for _, reason := range sortedKeys(c.LeftOut) {
-		fmt.Fprintf(w, "%s left out: %s\n", plural.Count(c.LeftOut[reason], "row"), reason)
+		fmt.Fprintf(w, "%s left out: %s\n", human.Plural(c.LeftOut[reason], "row"), reason)
 	}
 	for _, n := range c.Notes {
 		fmt.Fprintln(w, n)

@@ -8,7 +8,7 @@ import (
 	_ "embed"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/table"
+	"github.com/reprise-sim/reprise/internal/files/table"
 )
 
 // Scope describes a deployment, or the deployments that a term applies to. In a term an

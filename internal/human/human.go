@@ -2,6 +2,7 @@
 package human
 
 import (
+	"fmt"
 	"math"
 	"strconv"
 	"strings"
@@ -92,3 +93,11 @@ func Percent(share float64) string { return Unit(Short(100*share), "%") }
 
 // Change formats a ratio as a signed percentage: 0.892 is −10.8 %.
 func Change(ratio float64) string { return Unit(Signed(Fixed(100*(ratio-1), 1)), "%") }
+
+// Plural formats a number with its noun: "1 call", "2 calls".
+func Plural[N int | int32 | int64](n N, thing string) string {
+	if n == 1 {
+		return "1 " + thing
+	}
+	return fmt.Sprintf("%d %ss", n, thing)
+}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/reprise-sim/reprise/internal/table"
+	"github.com/reprise-sim/reprise/internal/files/table"
 )
 
 //go:embed models.csv

@@ -10,7 +10,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/textfile"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/latency"
 )
 

@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/textfile"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/setting"

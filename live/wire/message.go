@@ -7,7 +7,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/jsondepth"
+	"github.com/reprise-sim/reprise/internal/files/jsondepth"
 )
 
 // message is a whole JSON response or one stream chunk, in any of the APIs (vLLM 0.32).

@@ -11,7 +11,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/reprise-sim/reprise/internal/turn"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
 	"github.com/reprise-sim/reprise/trace/internal/tracetest"
@@ -42,7 +42,7 @@ func TestScenarios(t *testing.T) {
 // gives the same bytes, and that the other formats keep all calls and their lengths.
 func checkWriters(t *testing.T, tr trace.Trace) {
 	once := rewritten(t, tr, trace.Native)
-	if d, err := turn.Diff(tr, once); err != nil || d.Same != tr.Report().Tasks {
+	if d, err := transform.Diff(tr, once); err != nil || d.Same != tr.Report().Tasks {
 		t.Errorf("native: %+v, %v", d, err)
 	}
 	if once.Report().Files[0].Digest != rewritten(t, once, trace.Native).Report().Files[0].Digest {

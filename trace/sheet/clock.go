@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprise-sim/reprise/internal/table"
+	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/trace"
 )
 

@@ -3,7 +3,7 @@ package stats
 import (
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/tasks"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 )
 
 // Sharing measures prefix reuse. A prompt is a list of blocks, each identified by its content and its

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/calibration"
-	"github.com/reprise-sim/reprise/internal/table"
+	"github.com/reprise-sim/reprise/internal/files/table"
 )
 
 // prior is the width of the terms of a group at one level.

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/calibration"
-	"github.com/reprise-sim/reprise/internal/table"
+	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 

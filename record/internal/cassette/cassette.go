@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
@@ -77,7 +77,7 @@ func (c *Cassette) Take(q *wire.Request, session string) (*Answer, error) {
 		i = slices.IndexFunc(same, func(one *call) bool { return !one.played })
 	}
 	if i < 0 {
-		return nil, fmt.Errorf("the recording has this request %s (call %s), and every answer has been played", plural.Count(len(same), "time"), same[0].name)
+		return nil, fmt.Errorf("the recording has this request %s (call %s), and every answer has been played", human.Plural(len(same), "time"), same[0].name)
 	}
 	same[i].played = true
 	return &same[i].answer, nil

@@ -3,7 +3,7 @@ package graph
 import (
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 )
 
 // continued finds the call whose conversation a request continues. Sliding windows, edits and
@@ -72,10 +72,10 @@ func (b *builder) noteUncertain() {
 		}
 	}
 	if len(orphans) > 0 {
-		b.note("%s with assistant messages but no known predecessor (first: %s): each starts a new task at a fixed time", plural.Count(len(orphans), "call"), orphans[0])
+		b.note("%s with assistant messages but no known predecessor (first: %s): each starts a new task at a fixed time", human.Plural(len(orphans), "call"), orphans[0])
 	}
 	if len(guessed) > 0 {
-		b.note("%s with an uncertain predecessor (first: %s): several calls gave the same answers", plural.Count(len(guessed), "call"), guessed[0])
+		b.note("%s with an uncertain predecessor (first: %s): several calls gave the same answers", human.Plural(len(guessed), "call"), guessed[0])
 	}
 	if len(orphans)+len(guessed) > 0 {
 		b.note(`to settle the order, send the header X-Reprise-Session: OpenAI(default_headers={"X-Reprise-Session": name})`)

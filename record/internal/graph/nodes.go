@@ -8,7 +8,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -120,7 +120,7 @@ func inFlight(calls int) string {
 // Incomplete returns one line for each way in which the recording is incomplete.
 func (r *Recording) Incomplete() (why []string) {
 	if r.LostCalls > 0 {
-		why = append(why, fmt.Sprintf("%s could not be written: %s", plural.Count(r.LostCalls, "call"), r.Why))
+		why = append(why, fmt.Sprintf("%s could not be written: %s", human.Plural(r.LostCalls, "call"), r.Why))
 	} else if r.Lost > 0 {
 		why = append(why, fmt.Sprintf("%d entries could not be written: %s", r.Lost, r.Why))
 	}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/reprise-sim/reprise/internal/linelog"
+	"github.com/reprise-sim/reprise/internal/files/linelog"
 )
 
 // Writer appends entries to a journal and keeps blobs in a second file. When the disk is

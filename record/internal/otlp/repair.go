@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 )
 
 // repair leaves one span per call or tool run and gives each an end. spans must be sorted by start
@@ -15,10 +15,10 @@ func (f forest) repair(spans []*Span) (kept []*Span, notes []string) {
 	extra = doubled(kept)
 	kept = slices.DeleteFunc(kept, func(s *Span) bool { return extra[s] })
 	if n := len(spans) - len(kept); n > 0 {
-		notes = append(notes, plural.Count(n, "nested or doubled span")+" left out: each call and tool run counts once")
+		notes = append(notes, human.Plural(n, "nested or doubled span")+" left out: each call and tool run counts once")
 	}
 	if n := f.bound(kept); n > 0 {
-		notes = append(notes, plural.Count(n, "span")+" without an end: taken to last until the next span of the session starts")
+		notes = append(notes, human.Plural(n, "span")+" without an end: taken to last until the next span of the session starts")
 	}
 	return kept, notes
 }

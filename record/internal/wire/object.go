@@ -5,7 +5,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/jsondepth"
+	"github.com/reprise-sim/reprise/internal/files/jsondepth"
 )
 
 // object holds the members of a JSON object, found in one pass. gjson would rescan the text for

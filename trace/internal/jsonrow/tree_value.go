@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 )
 
 // Value is a value of a [Tree] or an absent field; null and NaN count as absent. Reading
@@ -122,7 +122,7 @@ func (v Value) List() (all []Value) {
 func (v Value) ListOf(n int, why string) []Value {
 	all := v.List()
 	if v.Exists() && len(all) != n {
-		v.Found(plural.Count(len(all), "value"), fmt.Sprintf("%d: %s", n, why))
+		v.Found(human.Plural(len(all), "value"), fmt.Sprintf("%d: %s", n, why))
 		return nil
 	}
 	return all

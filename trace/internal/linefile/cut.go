@@ -6,7 +6,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/reprise-sim/reprise/internal/table"
+	"github.com/reprise-sim/reprise/internal/files/table"
 )
 
 // Cut selects how a file is split into rows.

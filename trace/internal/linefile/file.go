@@ -10,7 +10,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/reprise-sim/reprise/internal/textfile"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
 )
 
 // File is open for reading until it is garbage collected.

@@ -8,8 +8,8 @@ import (
 	"math"
 	"sync"
 
-	"github.com/reprise-sim/reprise/internal/table"
-	"github.com/reprise-sim/reprise/internal/textfile"
+	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
 )
 
 // maxLine is the maximum line length in bytes.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/plural"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
@@ -27,7 +27,7 @@ func (p *Pass) BlockIDs(v jsonrow.Value, tokens int32) []uint64 {
 		return nil
 	}
 	if size == 0 {
-		v.Found(plural.Count(len(ids), "id"), "none without a block size (--block-size)")
+		v.Found(human.Plural(len(ids), "id"), "none without a block size (--block-size)")
 		return nil
 	}
 	want := (int(tokens) + size - 1) / size
@@ -35,7 +35,7 @@ func (p *Pass) BlockIDs(v jsonrow.Value, tokens int32) []uint64 {
 		want = int(tokens) / size
 	}
 	if len(ids) != want && tokens > 0 {
-		v.Found(plural.Count(len(ids), "id"), fmt.Sprintf("%d: one for each %s block of %d tokens in %d", want, p.Header.IDsCover, size, tokens))
+		v.Found(human.Plural(len(ids), "id"), fmt.Sprintf("%d: one for each %s block of %d tokens in %d", want, p.Header.IDsCover, size, tokens))
 		return nil
 	}
 	return ids[:want]
@@ -85,7 +85,7 @@ func (p *Pass) Tokens(v jsonrow.Value, n int32) *token.Seq {
 		return nil
 	}
 	if len(ids) != int(n) {
-		v.Found(plural.Count(len(ids), "id"), fmt.Sprintf("%d: one for each token", n))
+		v.Found(human.Plural(len(ids), "id"), fmt.Sprintf("%d: one for each token", n))
 		return nil
 	}
 	p.tokens = p.tokens[:0]

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/reprise-sim/reprise/internal/tasks"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 )
 
 // member is a session or a single request. BLIS gives each at most one prefix group, and

@@ -1,0 +1,225 @@
+package table
+
+import (
+	"bytes"
+	"iter"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+)
+
+// Header describes a table's columns and the way its cells are written.
+type Header struct {
+	Line      int      // line of the column names, from 1
+	LastLine  int      // first line of the last header record, which may be a row of units
+	Separator byte     // between cells
+	Decimal   byte     // '.' or ','; 0 if unknown
+	Names     []string // as written
+	Keys      []string // the [Key] of each name
+	Units     []string // the [Key] of each cell in a row of units; nil without one
+
+	fractions []bool // by column: some number clearly has a decimal mark
+	padded    []bool // by column: whole numbers have three decimals, as in 52.000
+}
+
+// maxPreamble limits the records above the header, excluding comments.
+const maxPreamble = 50
+
+// Key reduces a column name to lower-case letters and digits, so that "Time (ms)",
+// "timeMs" and "time_ms" are the same.
+func Key(name string) string {
+	return strings.Map(func(r rune) rune {
+		switch r = unicode.ToLower(r); {
+		case r == 'μ':
+			return 'u'
+		case unicode.IsLetter(r) || unicode.IsDigit(r):
+			return r
+		}
+		return -1
+	}, norm.NFKC.String(name))
+}
+
+// FindHeader finds the header in the start of a table, below any titles, comments
+// and Excel's "sep=" line. It takes the first record with the most keys that known
+// accepts; a nil known accepts all. It returns nil if no record has such a key.
+func FindHeader(head []byte, known func(key string) bool) *Header {
+	var best *Header
+	most, seen := 0, 0
+	for line, record := range Records(head) {
+		comment := record[0] == '#'
+		if comment && known == nil || textfile.IsFence(record) {
+			continue
+		}
+		if !comment {
+			if seen++; seen > maxPreamble || best != nil && (most > 1 || len(best.Names) == 1) && best.isData(record) {
+				break
+			}
+		}
+		for _, separator := range []byte(separators) {
+			h := newHeader(record, line, separator)
+			n := h.score(known)
+			if n > most || n > 0 && n == most && strings.HasPrefix(best.Names[0], "#") && h.Line > best.Line {
+				best, most = h, n
+			}
+		}
+	}
+	if best != nil {
+		best.findUnits(head)
+		best.findDecimal(head)
+	}
+	return best
+}
+
+// Unnamed describes a table without a header, whose columns the format fixes. Its rows
+// start at the first record that has all columns and a number.
+func Unnamed(text []byte, names ...string) *Header {
+	for line, record := range Records(text) {
+		for _, separator := range []byte(separators) {
+			if cells, _ := Split(record, separator, nil); len(cells) >= len(names) && slices.ContainsFunc(cells, numeric) && record[0] != '#' {
+				h := &Header{LastLine: line - 1, Separator: separator, Names: names}
+				h.findDecimal(text)
+				return h
+			}
+		}
+		if record[0]-'0' <= 9 { // no title, but a row that lacks cells
+			break
+		}
+	}
+	return &Header{Separator: ',', Decimal: '.', Names: names}
+}
+
+func newHeader(record []byte, line int, separator byte) *Header {
+	h := &Header{Line: line, LastLine: line, Separator: separator}
+	if names, ok := Split(textfile.UTF8(record), separator, nil); ok {
+		h.Names = names
+	}
+	for _, name := range h.Names {
+		h.Keys = append(h.Keys, Key(name))
+	}
+	return h
+}
+
+// score counts the cells that look like column names.
+func (h *Header) score(known func(string) bool) (n int) {
+	for i, key := range h.Keys {
+		if key != "" && !numeric(h.Names[i]) && (known == nil || known(key)) {
+			n++
+		}
+	}
+	return n
+}
+
+// isData reports whether a record is a well-filled row of h with a number in it.
+func (h *Header) isData(record []byte) bool {
+	cells, _ := Split(record, h.Separator, nil)
+	return len(cells) == len(h.Names) && slices.ContainsFunc(cells, numeric) && 2*h.score(nil) > len(cells) &&
+		!strings.HasSuffix(cells[0], ":")
+}
+
+// unit matches the key of a cell in a row of units.
+var unit = regexp.MustCompile(`^([mun]?s(ec)?|(milli|micro|nano)?seconds|min(utes)?|h(ours)?|tok(ens?)?|count|utc|[kmgt]i?b(p?s)?|bytes|usd|eur)?$`)
+
+// findUnits treats the row below the names as units if it has no digits and most cells are units.
+// This also skips a Markdown table's delimiter row.
+func (h *Header) findUnits(head []byte) {
+	for line, cells := range h.Rows(head) {
+		units, others := make([]string, len(cells)), 0
+		for i, cell := range cells {
+			if strings.ContainsFunc(cell, unicode.IsDigit) {
+				return
+			}
+			if units[i] = Key(string(textfile.UTF8([]byte(cell)))); !unit.MatchString(units[i]) {
+				others++
+			}
+		}
+		if 2*others < len(cells) {
+			h.Units, h.LastLine = units, line
+		}
+		return
+	}
+}
+
+// Column returns the index of the first of these names that the table has, or -1.
+func (h *Header) Column(names ...string) int {
+	for _, name := range names {
+		if i := slices.Index(h.Keys, Key(name)); i >= 0 {
+			return i
+		}
+	}
+	return -1
+}
+
+// Mismatch describes a malformed row.
+type Mismatch struct{ Found, Want string }
+
+// Cells splits a record below the header into dst, one cell for each column. It
+// returns no cells for an empty row, a comment, a code fence or a repeated header.
+func (h *Header) Cells(record []byte, dst []string) ([]string, *Mismatch) {
+	cells, closed := Split(bytes.TrimPrefix(record, []byte("\ufeff")), h.Separator, dst[:0])
+	n := len(h.Names)
+	switch {
+	case closed && len(cells) == n && cells[0] != "" && cells[0] != h.Names[0] && record[0] != '#': // the usual row
+		return cells, nil
+	case closed && (blank(cells) || slices.Equal(cells, h.Names)), isComment(record, cells, n):
+		return cells[:0], nil
+	case closed && len(cells) >= n && blank(cells[n:]):
+		return cells[:n], nil
+	case closed && len(cells) < n && blank(h.Names[len(cells):]):
+		return append(cells, h.Names[len(cells):]...), nil
+	case bytes.HasPrefix(record, []byte("#")) || textfile.IsFence(record) || decoration.Match(record):
+		return cells[:0], nil
+	case !closed:
+		return cells[:0], &Mismatch{"a quote that does not close its cell", `"text", with quotes inside it doubled`}
+	}
+	return cells[:0], &Mismatch{strconv.Itoa(len(cells)) + " cells", strconv.Itoa(n) + ", as the header has"}
+}
+
+// isComment reports whether a record is a remark or a row that was commented out. A full
+// row whose first cell is text, such as a prompt with a Markdown heading, is data.
+func isComment(record []byte, cells []string, columns int) bool {
+	text, marked := bytes.CutPrefix(record, []byte("# "))
+	return marked && (len(cells) != columns || !slices.ContainsFunc(cells, numeric) || len(text) > 0 && text[0]-'0' <= 9)
+}
+
+// decoration matches the rules and footers that psql, mysql and sqlcmd print.
+var decoration = regexp.MustCompile(`^(\+?---[-+]*|\(\d+ rows?( affected)?\)|\d+ rows? in set.*)\s*$`)
+
+// Rows yields the line and cells of each well-formed data row. text must start at the same offset as
+// the head given to [FindHeader]. The cells are valid until the next row.
+func (h *Header) Rows(text []byte) iter.Seq2[int, []string] {
+	return func(yield func(int, []string) bool) {
+		var cells []string
+		for line, record := range Records(text) {
+			if line <= h.LastLine {
+				continue
+			}
+			if cells, _ = h.Cells(record, cells); len(cells) > 0 && !yield(line, cells) {
+				return
+			}
+		}
+	}
+}
+
+func blank(cells []string) bool {
+	return !slices.ContainsFunc(cells, func(cell string) bool { return cell != "" })
+}
+
+// totals are the labels that spreadsheets put in front of a row of sums.
+var totals = []string{"total", "totals", "grand total", "subtotal", "sum", "summe", "gesamt", "ergebnis", "suma", "razem", "итого", "合计", "总计", "合計"}
+
+// IsTotal reports whether the first filled cell of a row labels it as a sum.
+func IsTotal(cells []string) bool {
+	for _, cell := range cells {
+		if cell != "" {
+			cell = strings.TrimSuffix(cell, ":")
+			return cell > "A" && slices.ContainsFunc(totals, func(label string) bool { return strings.EqualFold(label, cell) })
+		}
+	}
+	return false
+}

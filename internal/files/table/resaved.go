@@ -1,0 +1,147 @@
+package table
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"math/bits"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+)
+
+// Resaved streams a CSV file that Reprise wrote and that a spreadsheet may have saved
+// again. Unlike [Table], it keeps the space in a cell, which may be part of a name.
+type Resaved struct {
+	*Header
+	file    string
+	text    *bufio.Reader
+	records *csv.Reader // shares text's buffer, so plain lines can bypass it
+	cells   [][]byte
+
+	plainLines, csvLines int  // lines that bypassed records, and lines that it consumed
+	plain                bool // the last row bypassed records
+}
+
+// OpenResaved finds a header with at least one of the columns. file names the input in errors.
+func OpenResaved(file string, r io.Reader, columns ...string) (*Resaved, error) {
+	r, err := textfile.NewReader(r)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	text := bufio.NewReaderSize(r, textfile.HeadSize)
+	head, _ := text.Peek(textfile.HeadSize) // a read error comes back with the next Read
+	if len(head) == 0 {
+		return nil, fmt.Errorf("%s: empty: want a line of column names", file)
+	}
+	h := FindHeader(head, func(key string) bool {
+		return slices.ContainsFunc(columns, func(column string) bool { return Key(column) == key })
+	})
+	if h == nil {
+		return nil, fmt.Errorf("%s:1: column %s is missing", file, columns[0])
+	}
+	var header string
+	for range h.LastLine {
+		header, _ = text.ReadString('\n')
+	}
+	records := csv.NewReader(text)
+	records.Comma, records.FieldsPerRecord, records.ReuseRecord = rune(h.Separator), -1, true
+	records.TrimLeadingSpace = h.Separator != '\t' && strings.Contains(header, string(h.Separator)+" ")
+	return &Resaved{Header: h, file: file, text: text, records: records}, nil
+}
+
+// Next returns the next row with one cell for each column, or [io.EOF]. The slice is
+// valid until the next call.
+func (t *Resaved) Next() ([]string, error) {
+	t.plain = false
+	for n := len(t.Names); ; {
+		cells, err := t.records.Read()
+		if bad, ok := errors.AsType[*csv.ParseError](err); ok {
+			return nil, fmt.Errorf(`%s:%d: a stray ": want quotes around whole cells`, t.file, t.LastLine+t.plainLines+bad.StartLine)
+		}
+		switch {
+		case err == io.EOF:
+			return nil, err
+		case err != nil:
+			return nil, fmt.Errorf("%s: %w", t.file, err)
+		case blank(cells), len(cells) == 1 && strings.TrimSpace(cells[0]) == "", slices.Equal(cells, t.Names):
+		case IsTotal(cells) && len(cells) > 1 && cells[1] == "": // a request has a task there
+		case len(cells) >= n && blank(cells[n:]):
+			line, _ := t.records.FieldPos(n - 1)
+			t.csvLines = line + strings.Count(cells[n-1], "\n")
+			return cells[:n], nil
+		case !strings.HasPrefix(cells[0], "#") && !textfile.IsFence([]byte(cells[0])):
+			return nil, fmt.Errorf("%s:%d: %d cells: want %d, as in the header", t.file, t.LineOf(0), len(cells), n)
+		}
+	}
+}
+
+// NextBytes is [Resaved.Next] without an allocation for an ordinary row. The cells are valid until
+// the next call.
+func (t *Resaved) NextBytes() ([][]byte, error) {
+	buffered, _ := t.text.Peek(t.text.Buffered())
+	line, _, complete := bytes.Cut(buffered, []byte("\n"))
+	if complete && !t.records.TrimLeadingSpace && bytes.IndexByte(line, '"') < 0 {
+		c := splitCells(t.cells[:0], bytes.TrimSuffix(line, []byte("\r")), t.Separator)
+		// Every full row that Next skips has an empty second cell or repeats the header.
+		if t.cells = c; len(c) == len(t.Names) && len(c) > 1 && len(c[1]) > 0 && string(c[0]) != t.Names[0] {
+			t.text.Discard(len(line) + 1)
+			t.plain, t.plainLines = true, t.plainLines+1
+			return c, nil
+		}
+	}
+	cells, err := t.Next()
+	t.cells = t.cells[:0]
+	for _, cell := range cells {
+		t.cells = append(t.cells, []byte(cell))
+	}
+	return t.cells, err
+}
+
+// splitCells appends the cells of a line without quotes. It scans eight bytes at a time.
+func splitCells(cells [][]byte, line []byte, separator byte) [][]byte {
+	const low7 = 0x7f7f7f7f7f7f7f7f
+	pattern := uint64(separator) * 0x0101010101010101
+	from, i := 0, 0
+	for ; i+8 <= len(line); i += 8 {
+		x := binary.LittleEndian.Uint64(line[i:]) ^ pattern
+		for zeros := ^((x&low7 + low7) | x | low7); zeros != 0; zeros &= zeros - 1 {
+			at := i + bits.TrailingZeros64(zeros)/8
+			cells, from = append(cells, line[from:at]), at+1
+		}
+	}
+	for ; i < len(line); i++ {
+		if line[i] == separator {
+			cells, from = append(cells, line[from:i]), i+1
+		}
+	}
+	return append(cells, line[from:])
+}
+
+// LineOf returns the line on which a cell of the last row starts.
+func (t *Resaved) LineOf(cell int) int {
+	line := t.csvLines
+	if !t.plain {
+		line, _ = t.records.FieldPos(cell)
+	}
+	return t.LastLine + t.plainLines + line
+}
+
+// truths maps localized spreadsheet booleans to "true" and "false".
+var truths = map[string]string{
+	"TRUE": "true", "WAHR": "true", "VRAI": "true", "VERDADERO": "true", "VERO": "true", "WAAR": "true", "PRAWDA": "true", "VERDADEIRO": "true", "ИСТИНА": "true",
+	"FALSE": "false", "FALSCH": "false", "FAUX": "false", "FALSO": "false", "ONWAAR": "false", "FAŁSZ": "false", "ЛОЖЬ": "false",
+}
+
+// Truth returns "true" or "false" for a spreadsheet's spelling of them, and any other cell unchanged.
+func Truth(cell string) string {
+	if word, ok := truths[strings.ToUpper(strings.TrimSpace(cell))]; ok {
+		return word
+	}
+	return cell
+}

@@ -1,0 +1,186 @@
+package compare
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/results/stats"
+)
+
+// Columns are the columns of per_request.csv that a comparison reads.
+var Columns = runs.Columns{Numbers: slices.Concat(
+	[]string{"input_tokens", "output_tokens", "cached_tokens_max", "ttft_ms", "tpot_ms", "e2e_ms"}, partColumns)}
+
+// Failures selects whether incomplete requests are also counted as infinitely slow.
+type Failures string
+
+const (
+	FailuresAuto     Failures = "auto"     // if there are any, without a verdict
+	FailuresInfinite Failures = "infinite" // always, with verdicts that gates check too
+	FailuresIgnore   Failures = "ignore"
+)
+
+// Options configure a comparison. The zero value selects the defaults.
+type Options struct {
+	Primary  []string // keys of the figures that get a verdict
+	Show     float64  // relative change for which more runs are advised; default 0.03
+	Failures Failures
+	Gates    []Gate // their figures are primary too
+}
+
+// seed makes draws repeatable: the same runs give the same result.
+const seed = 42
+
+// run is a run with its derived data.
+type run struct {
+	*runs.Run
+	side    int
+	inFirst []int32 // for each request, its row in the first base run, or −1
+	paired  int     // requests that have such a row
+	tasks   []runs.Task
+	facts   []fact
+	// figures holds the value of each figure, and its draws under Stretches.
+	figures map[variant]stats.Drawn
+}
+
+// variant identifies a figure and its treatment of failures.
+type variant struct {
+	key      string
+	infinite bool
+}
+
+type comparison struct {
+	Result
+	options  Options
+	all      []*run // base, then new
+	sides    [2][]*run
+	hasTasks bool
+	infinite bool         // failures are also counted as infinitely slow
+	draws    *stats.Draws // nil unless stretches give intervals
+}
+
+// Runs compares two sides. The runs must have been read with [Columns].
+func Runs(base, new []*runs.Run, o Options) (*Result, error) {
+	c := &comparison{options: o, Result: Result{Schema: "reprise.compare", Version: 1, Level: stats.Level,
+		Show: cmp.Or(o.Show, 0.03), Warnings: []string{}, Regressions: []string{}}}
+	for side, list := range [][]*runs.Run{base, new} {
+		if err := checkSide(list); err != nil {
+			return nil, err
+		}
+		for _, r := range list {
+			c.sides[side] = append(c.sides[side], &run{Run: r, side: side})
+		}
+	}
+	c.all, c.Base, c.New = slices.Concat(c.sides[:]...), describe(base), describe(new)
+	c.hasTasks = base[0].HasTasks()
+	c.infinite = o.Failures == FailuresInfinite || o.Failures != FailuresIgnore && slices.ContainsFunc(c.all, (*run).hasFailures)
+	c.chooseFigures()
+	if err := c.each(c.read); err != nil {
+		return nil, err
+	}
+	c.Changed = c.changedSettings()
+	c.compareWork()
+	c.chooseMethod()
+	if err := c.each(c.measure); err != nil {
+		return nil, err
+	}
+	c.estimateAll()
+	c.Parts, c.Pairs = c.breakdown(), c.pairs()
+	c.warn()
+	return &c.Result, c.checkGates()
+}
+
+func checkSide(side []*runs.Run) error {
+	if len(side) == 0 {
+		return errors.New("a side has no run: want runs before and after --")
+	}
+	seen := map[string]bool{}
+	for _, r := range side {
+		dir, err := filepath.Abs(r.Dir)
+		switch {
+		case err != nil:
+			return err
+		case r.IsLive() != side[0].IsLive():
+			return fmt.Errorf("%s and %s: one is simulated and one is live: want one kind of run on a side", side[0].Dir, r.Dir)
+		case r.IsLive() && seen[dir]:
+			return fmt.Errorf("%s: named twice on one side: want each run once, because a run is one sample", r.Dir)
+		}
+		seen[dir] = true
+	}
+	return nil
+}
+
+func describe(side []*runs.Run) Side {
+	r := side[0]
+	s := Side{Live: r.IsLive(), Offered: Number(r.Figure("accounting.offered")), Completed: Number(r.Figure("accounting.completed")),
+		InputTokens: Number(r.Figure("total_input_tokens")), OutputTokens: Number(r.Figure("total_output_tokens"))}
+	for _, r := range side {
+		s.Runs = append(s.Runs, r.Name)
+	}
+	return s
+}
+
+func (c *comparison) each(work func(*run) error) error {
+	return runs.Parallel(len(c.all), func(i int) error { return work(c.all[i]) })
+}
+
+func (r *run) hasFailures() bool {
+	return r.Figure("accounting.completed") < r.Figure("accounting.offered")
+}
+
+// read pairs a run's requests with the first run's and collects its workload facts.
+func (c *comparison) read(r *run) (err error) {
+	r.inFirst = runs.Pair(c.all[0].Run, r.Run)
+	for _, row := range r.inFirst {
+		if row >= 0 {
+			r.paired++
+		}
+	}
+	if slices.ContainsFunc(c.Figures, func(f Figure) bool { return f.latency == Makespan }) {
+		if r.tasks, err = r.Tasks(); err != nil {
+			return err
+		}
+	}
+	r.facts, err = c.work(r)
+	return err
+}
+
+// chooseFigures lists the primary figures, then the others that apply to these runs.
+func (c *comparison) chooseFigures() {
+	primary := slices.Clone(c.options.Primary)
+	if len(primary) == 0 {
+		primary = c.defaultPrimary()
+	}
+	for _, g := range c.options.Gates {
+		primary = append(primary, g.Key)
+	}
+	var others []Figure
+	for _, m := range measures() {
+		switch {
+		case slices.Contains(primary, m.Key):
+			c.Figures = append(c.Figures, Figure{Measure: m, Primary: true})
+		case m.latency == Makespan && !c.hasTasks, m.Key == goodput && !c.all[0].Summary.Get("sla").IsObject():
+		default:
+			others = append(others, Figure{Measure: m})
+		}
+	}
+	c.Figures = append(c.Figures, others...)
+}
+
+func (c *comparison) defaultPrimary() []string {
+	keys := []string{"p90_e2e", "p90_tpot", "p90_ttft"}
+	if c.hasTasks {
+		keys[0] = "p90_makespan"
+	}
+	// In an open loop below saturation the arrivals decide the throughput.
+	if slices.ContainsFunc(c.all, func(r *run) bool {
+		return r.Setting("arrival.mode").Str == "concurrency" || r.Summary.Get("saturated.state").Bool()
+	}) {
+		keys = append(keys, outputThroughput)
+	}
+	return keys
+}

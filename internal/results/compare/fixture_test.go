@@ -1,0 +1,94 @@
+package compare
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/results/stats"
+)
+
+// fixture describes a run folder. The zero value is a simulation of 400 requests, one per second.
+type fixture struct {
+	live     bool
+	scale    float64 // of all latencies
+	requests int
+	failed   int // number of leading requests that fail
+	digest   string
+	minute   int    // start time
+	reversed bool   // reverse the row order
+	without  string // summary key to set to null
+}
+
+func (f fixture) open(t *testing.T) *runs.Run {
+	t.Helper()
+	n, random := cmp.Or(f.requests, 400), rand.New(rand.NewPCG(1, 1))
+	var lines []string
+	var ttfts []float64
+	for i := range n {
+		at, ttft, status := float64(i)*1000, (100+100*random.Float64())*cmp.Or(f.scale, 1), "failed"
+		if i >= f.failed {
+			status, ttfts = "completed", append(ttfts, ttft)
+		}
+		lines = append(lines, fmt.Sprintf("r%d,t%[1]d,%s,%v,%[3]v,%v,%v,%v,%v,%v,100,11\n", i, status, at, at+3*ttft, ttft/4, ttft, ttft/5, 3*ttft))
+	}
+	if f.reversed {
+		slices.Reverse(lines[1:])
+	}
+	type object = map[string]any
+	summary := object{"schema": "reprise.summary", "version": 1,
+		"accounting": object{"offered": n, "completed": n - f.failed, "reasons": object{"failed": object{"stalled": f.failed}}}}
+	if p90 := stats.Quantile(stats.Sorted(ttfts), 0.9); !math.IsNaN(p90) {
+		summary["p90_ttft_ms"], summary["p90_tpot_ms"], summary["p90_e2e_latency_ms"] = p90, p90/5, 3*p90
+	}
+	summary[f.without] = nil
+	info := object{"schema": "reprise.run", "version": 1, "traces": []object{{"digest": f.digest}}, "config": object{},
+		"wall": object{"started": time.Unix(60*int64(f.minute), 0)}}
+	if f.live {
+		info["kind"] = "live"
+	}
+	const header = "request_id,task_id,status,arrival_ms,submit_ms,end_ms,queue_ms,ttft_ms,tpot_ms,e2e_ms,input_tokens,output_tokens\n"
+	dir, files := t.TempDir(), map[string][]byte{"per_request.csv": []byte(header + strings.Join(lines, ""))}
+	files["run.json"], _ = json.Marshal(info)
+	files["summary.json"], _ = json.Marshal(summary)
+	for name, content := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), content, 0o666); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r, err := runs.Open(dir, Columns)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+// repeats returns n live runs, one minute apart, that vary by about 1 %.
+func repeats(n int, f fixture) (side []fixture) {
+	for i := range n {
+		one := f
+		one.live, one.requests, one.minute, one.scale = true, 20, f.minute+i, cmp.Or(f.scale, 1)*(1+0.005*float64(i))
+		side = append(side, one)
+	}
+	return side
+}
+
+func compareFixtures(t *testing.T, base, new []fixture, o Options) (*Result, error) {
+	t.Helper()
+	var sides [2][]*runs.Run
+	for i, side := range [][]fixture{base, new} {
+		for _, f := range side {
+			sides[i] = append(sides[i], f.open(t))
+		}
+	}
+	return Runs(sides[0], sides[1], o)
+}

@@ -1,0 +1,117 @@
+package compare
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/results/stats"
+)
+
+const (
+	minRequests  = 200 // for intervals over stretches
+	minStretches = 8   // in which requests must arrive
+	minTasks     = 50  // for intervals of makespans
+	minPaired    = 0.9 // share of the requests that simulated runs must have in common
+	minRepeats   = 4   // live runs per side for a verdict
+)
+
+// chooseMethod decides how to compare, and whether the runs can give a verdict.
+func (c *comparison) chooseMethod() {
+	fewest := min(len(c.sides[0]), len(c.sides[1]))
+	switch {
+	case c.Base.Live != c.New.Live:
+		c.Method, c.NoVerdict = Crossed, "a simulation against a measurement shows the error of the simulation"
+	case c.Base.Live && fewest == 1:
+		c.Method = Single
+		c.NoVerdict = "One run a side cannot tell a difference between two systems from one between two runs of the same system. " +
+			"Five can: reprise replay … --against URL2 -n 5"
+	case c.Base.Live:
+		c.Method, c.Assumption = Repeats, "without a difference any run could have been on either side"
+		if fewest < minRepeats {
+			c.NoVerdict = fmt.Sprintf("%d runs on a side are too few: 4 allow one primary figure, 5 allow four", fewest)
+		}
+	case slices.ContainsFunc(c.all, c.otherRequests):
+		c.Method, c.NoVerdict = SideBySide, "the runs replay different requests"
+	default:
+		c.Method, c.Assumption = Stretches, "the ten stretches of the trace are independent samples of its traffic"
+		if c.NoVerdict = cmp.Or(c.tooFewRequests(), c.longMemory()); c.NoVerdict == "" {
+			c.draws = stats.NewDraws(seed)
+		}
+	}
+}
+
+func (c *comparison) otherRequests(r *run) bool {
+	first := c.all[0]
+	a, b := first.Requests.Len, r.Requests.Len
+	return r.Digest() != first.Digest() || min(a, b) > 0 && float64(r.paired) < minPaired*float64(max(a, b))
+}
+
+func (c *comparison) tooFewRequests() string {
+	for _, r := range c.all {
+		if !r.Requests.Has("arrival_ms") || !r.Requests.Has("end_ms") {
+			return r.Name + " has no per_request.csv with arrival_ms and end_ms (output.per_request)"
+		}
+		if n := r.Figure("accounting.completed"); n < minRequests {
+			return fmt.Sprintf("%s completed %s; intervals need %d", r.Name, human.Plural(int(n), "request"), minRequests)
+		}
+	}
+	used := c.stretches(c.all[0])
+	slices.Sort(used)
+	if n := len(slices.Compact(used)); n < minStretches {
+		return fmt.Sprintf("requests arrive in only %d of the ten stretches of the run; intervals need %d", n, minStretches)
+	}
+	return ""
+}
+
+// longMemory returns a reason to withhold verdicts if queue lengths stay correlated across
+// stretches, as they do near saturation.
+func (c *comparison) longMemory() string {
+	var memory, ms float64
+	for _, r := range c.all {
+		arrival := r.sinceStart("arrival_ms")
+		if m := stats.Memory(arrival, r.sinceStart("end_ms")); m > memory {
+			memory, ms = m, m*slices.Max(arrival)/stats.Stretches
+		}
+	}
+	if memory < stats.MemoryLimit {
+		return ""
+	}
+	advice := fmt.Sprintf("a trace %.0f times as long could be compared", max(2, math.Ceil(memory/stats.MemoryLimit)))
+	if i := slices.IndexFunc(c.all, func(r *run) bool { return r.Summary.Get("saturated.state").Bool() }); i >= 0 {
+		advice += fmt.Sprintf(", at a load that does not saturate %s", c.all[i].Name)
+	}
+	return fmt.Sprintf("queues remember for %s; %s", human.Duration(ms), advice)
+}
+
+// sinceStart returns a column of times relative to the first arrival.
+func (r *run) sinceStart(column string) []float64 {
+	times, arrival := r.Requests.Numbers(column), r.Requests.Numbers("arrival_ms")
+	if len(times) == 0 || arrival[0] == 0 {
+		return times
+	}
+	times = slices.Clone(times)
+	for i := range times {
+		times[i] -= arrival[0]
+	}
+	return times
+}
+
+// stretches assigns each request to a stretch by its arrival in the first base run. An unpaired
+// request uses its own arrival.
+func (c *comparison) stretches(r *run) []uint8 {
+	first, stretch := c.all[0].sinceStart("arrival_ms"), make([]uint8, r.Requests.Len)
+	if len(first) == 0 {
+		return stretch
+	}
+	last := slices.Max(first)
+	for i, at := range r.sinceStart("arrival_ms") {
+		if row := r.inFirst[i]; row >= 0 {
+			at = first[row]
+		}
+		stretch[i] = stats.Stretch(at, last)
+	}
+	return stretch
+}

@@ -1,0 +1,65 @@
+package compare
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/results/stats"
+)
+
+// Pairs describes the E2E of the same requests in two runs, as new − base. It tests nothing:
+// the requests of one run are not independent samples.
+type Pairs struct {
+	Slower int     `json:"slower"`
+	Faster int     `json:"faster"`
+	Equal  int     `json:"equal"`
+	P5     float64 `json:"p5_ms"`
+	P50    float64 `json:"p50_ms"`
+	P95    float64 `json:"p95_ms"`
+	Lost   []Pair  `json:"lost_most"`
+}
+
+// Pair is the E2E of one request on both sides.
+type Pair struct {
+	Request string  `json:"request_id"`
+	Base    float64 `json:"base_ms"`
+	New     float64 `json:"new_ms"`
+}
+
+const maxLost = 10
+
+func (c *comparison) pairs() *Pairs {
+	base, new := c.all[0], c.all[1]
+	if len(c.all) > 2 || base.Digest() != new.Digest() {
+		return nil
+	}
+	before, after := base.OfCompleted(E2E.Column, math.NaN()), new.OfCompleted(E2E.Column, math.NaN())
+	p, ids := &Pairs{Lost: []Pair{}}, new.Requests.Texts("request_id")
+	var differences []float64
+	for i, row := range new.inFirst {
+		if row < 0 || math.IsNaN(after[i]-before[row]) {
+			continue
+		}
+		d := math.Round((after[i]-before[row])*1e6) / 1e6
+		switch differences = append(differences, d); {
+		case d > 0:
+			p.Slower++
+			p.Lost = append(p.Lost, Pair{ids.At(i), before[row], after[i]})
+		case d < 0:
+			p.Faster++
+		default:
+			p.Equal++
+		}
+	}
+	if differences == nil {
+		return nil
+	}
+	slices.Sort(differences)
+	p.P5, p.P50, p.P95 = stats.Quantile(differences, 0.05), stats.Quantile(differences, 0.5), stats.Quantile(differences, 0.95)
+	slices.SortFunc(p.Lost, func(a, b Pair) int {
+		return cmp.Or(cmp.Compare(b.New-b.Base, a.New-a.Base), cmp.Compare(a.Request, b.Request))
+	})
+	p.Lost = p.Lost[:min(len(p.Lost), maxLost)]
+	return p
+}

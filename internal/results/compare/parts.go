@@ -1,0 +1,234 @@
+package compare
+
+import (
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/results/stats"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// The parts of E2E, as indexes of [PartNames] and [Means].
+const (
+	routing = iota
+	queue
+	loads
+	ownPrefill
+	othersPrefill
+	handOff
+	decode
+	recompute
+	rest
+	partCount
+)
+
+// PartName names and defines a part of E2E.
+type PartName struct {
+	Key        string `json:"key"`
+	Label      string `json:"label"`
+	Definition string `json:"-"`
+}
+
+// PartNames lists the parts in the order of a request's life.
+var PartNames = [partCount]PartName{
+	{"routing", "routing", "from the arrival until the request reaches an instance; live: client lag"},
+	{"queue", "waiting to start", "queue: until the scheduler first admits the request, without tier loads"},
+	{"loads", "loading from tiers", "waiting for KV blocks from host memory or another instance"},
+	{"own_prefill", "reading the prompt", "own prefill: passes with a chunk of this prompt, priced without other prompts"},
+	{"others_prefill", "others' prompts", "time that the prefill of other requests added"},
+	{"hand_off", "KV transfer", "reservation, transfer and decode queue between a prefill and a decode instance"},
+	{"decode", "writing the answer", "decode passes, priced without prompts"},
+	{"recompute", "recomputation", "from a preemption or the loss of an instance until the lost tokens are computed again"},
+	{"rest", "rest", "passes without the request and gaps between passes; live: network and client"},
+}
+
+var partColumns = []string{"submit_ms", "queue_ms", "load_wait_ms", "own_prefill_ms", "others_prefill_ms", "decode_ms", "recompute_ms",
+	"reserve_ms", "transfer_ms", "decode_queue_ms", "lag_ms", "server_queue_ms", "server_prefill_ms", "server_decode_ms"}
+
+// Detail is the granularity of a latency breakdown. A part that some run lacks is merged into a wider one.
+type Detail int
+
+const (
+	undivided Detail = iota // no first-token times
+	atClient                // first and last token
+	byPhase                 // queue, prefill and decode
+	priced                  // all parts
+)
+
+// Note explains which parts are merged.
+func (d Detail) Note() string {
+	return [...]string{
+		"A run has no first-token times, so most of the time counts as rest.",
+		"A run does not report queue times: reading the prompt includes waiting, and both phases include others' prompts.",
+		"A run is live or lacks the part columns: reading and writing include others' prompts and recomputation.",
+		""}[d]
+}
+
+// DetailOf returns the finest split that all runs allow.
+func DetailOf(all ...*runs.Run) Detail {
+	detail := priced
+	for _, r := range all {
+		switch {
+		case known(r, "queue_ms", "own_prefill_ms", "others_prefill_ms", "decode_ms", "recompute_ms"):
+		case !r.IsLive() && known(r, "queue_ms", "ttft_ms"), known(r, "server_queue_ms", "server_prefill_ms"):
+			detail = min(detail, byPhase)
+		case known(r, "ttft_ms"):
+			detail = min(detail, atClient)
+		default:
+			detail = undivided
+		}
+	}
+	return detail
+}
+
+// known reports whether columns have a value for every completed request.
+func known(r *runs.Run, columns ...string) bool {
+	e2e := r.Requests.Numbers(E2E.Column)
+	for _, name := range columns {
+		for i, v := range r.Requests.Numbers(name) {
+			if r.Completed[i] && math.IsNaN(v) && !math.IsNaN(e2e[i]) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// Means holds the mean of each part over some requests, in ms. Their sum is the mean E2E.
+type Means [partCount]float64
+
+// Total returns the mean E2E.
+func (m Means) Total() (ms float64) {
+	for _, part := range m {
+		ms += part
+	}
+	return ms
+}
+
+// Split breaks down the mean E2E of the given rows. It sums integer nanoseconds and assigns the
+// remainder to rest.
+func Split(r *runs.Run, d Detail, rows []int32) (m Means) {
+	sum := func(column string) (ns int64) { // differences of sums stay right if the sums wrap around
+		if !r.Requests.Has(column) {
+			return 0
+		}
+		values := r.Requests.Numbers(column)
+		for _, i := range rows {
+			if !math.IsNaN(values[i]) {
+				ns += metrics.Nanoseconds(values[i])
+			}
+		}
+		return ns
+	}
+	var p [partCount]int64
+	if p[routing] = sum("lag_ms"); !r.IsLive() && known(r, "arrival_ms", "submit_ms") {
+		p[routing] = sum("submit_ms") - sum("arrival_ms")
+	}
+	if d >= byPhase && !r.IsLive() {
+		p[loads], p[handOff] = sum("load_wait_ms"), sum("reserve_ms")+sum("transfer_ms")+sum("decode_queue_ms")
+		p[loads] = min(p[loads], sum("queue_ms")) // loads after a preemption belong to the recomputation
+		p[queue] = sum("queue_ms") - p[loads]
+	}
+	switch {
+	case d == priced:
+		p[ownPrefill], p[othersPrefill] = sum("own_prefill_ms"), sum("others_prefill_ms")
+		p[decode], p[recompute] = sum("decode_ms"), sum("recompute_ms")
+	case d == byPhase && r.IsLive():
+		p[queue], p[ownPrefill], p[decode] = sum("server_queue_ms"), sum("server_prefill_ms"), sum("server_decode_ms")
+	case d != undivided && known(r, "ttft_ms"):
+		p[ownPrefill] = sum("ttft_ms") - p[routing] - p[queue] - p[loads] - p[handOff]
+		p[decode] = sum("e2e_ms") - sum("ttft_ms")
+	}
+	p[rest] = sum("e2e_ms")
+	for _, ns := range p[:rest] {
+		p[rest] -= ns
+	}
+	for k, ns := range p {
+		m[k] = float64(ns) / 1e6 / float64(len(rows))
+	}
+	return m
+}
+
+// Slowest lists the rows of the given share of completed requests with the longest E2E.
+func Slowest(r *runs.Run, share float64) (rows []int32) {
+	e2e := r.OfCompleted(E2E.Column, math.NaN())
+	sorted := stats.Sorted(e2e)
+	if len(sorted) == 0 {
+		return nil
+	}
+	n := max(1, int(math.Round(share*float64(len(sorted)))))
+	var ties []int32
+	for i, ms := range e2e {
+		if least := sorted[len(sorted)-n]; ms > least {
+			rows = append(rows, int32(i))
+		} else if ms == least {
+			ties = append(ties, int32(i))
+		}
+	}
+	return append(rows, ties...)[:n]
+}
+
+// Breakdown splits the latency of both sides into parts. Percentiles are not additive, so it uses
+// means: over the requests that completed in all runs, and over each run's slowest tenth.
+type Breakdown struct {
+	Note  string `json:"note,omitempty"`
+	Total Part   `json:"total"`
+	Parts []Part `json:"parts"`
+}
+
+// Part is the mean of one part of E2E, in ms.
+type Part struct {
+	PartName
+	Base        float64 `json:"base_ms"`
+	New         float64 `json:"new_ms"`
+	SlowestBase float64 `json:"slowest_base_ms"`
+	SlowestNew  float64 `json:"slowest_new_ms"`
+}
+
+func (c *comparison) breakdown() *Breakdown {
+	rows, detail := c.commonRows(), priced
+	for i, r := range c.all {
+		if len(rows[i]) == 0 {
+			return nil
+		}
+		detail = min(detail, DetailOf(r.Run))
+	}
+	var common, slowest [2]Means
+	for i, r := range c.all {
+		all, slow, n := Split(r.Run, detail, rows[i]), Split(r.Run, detail, Slowest(r.Run, 0.1)), float64(len(c.sides[r.side]))
+		for k := range all {
+			common[r.side][k] += all[k] / n
+			slowest[r.side][k] += slow[k] / n
+		}
+	}
+	total := PartName{"e2e", "mean " + E2E.Label, E2E.Definition}
+	b := &Breakdown{Note: detail.Note(), Total: Part{total, common[0].Total(), common[1].Total(), slowest[0].Total(), slowest[1].Total()}}
+	for k, name := range PartNames {
+		b.Parts = append(b.Parts, Part{name, common[0][k], common[1][k], slowest[0][k], slowest[1][k]})
+	}
+	return b
+}
+
+// commonRows lists for each run the requests that completed in all runs. Runs of different traces have
+// none in common, so each contributes all its completed requests.
+func (c *comparison) commonRows() [][]int32 {
+	rows, completed := make([][]int32, len(c.all)), make([]int, c.all[0].Requests.Len)
+	for k, r := range c.all {
+		for i, ms := range r.Requests.Numbers(E2E.Column) {
+			if !r.Completed[i] || math.IsNaN(ms) {
+				continue
+			}
+			if rows[k] = append(rows[k], int32(i)); r.inFirst[i] >= 0 {
+				completed[r.inFirst[i]]++
+			}
+		}
+	}
+	if slices.ContainsFunc(c.all, func(r *run) bool { return r.Digest() != c.all[0].Digest() }) {
+		return rows
+	}
+	for k, r := range c.all {
+		rows[k] = slices.DeleteFunc(rows[k], func(i int32) bool { return r.inFirst[i] < 0 || completed[r.inFirst[i]] < len(c.all) })
+	}
+	return rows
+}

@@ -1,0 +1,135 @@
+// Package compare determines whether two sets of runs did the same work, how their figures differ, and
+// where the difference comes from.
+//
+// [Runs] takes the two sides, base and new, and returns a [Result]. Every output format prints that
+// one value, so they cannot disagree.
+package compare
+
+import (
+	"encoding/json"
+	"math"
+
+	"github.com/reprise-sim/reprise/internal/results/stats"
+)
+
+// Number is a value that may be missing (NaN, null in JSON) or infinite ("inf" in JSON).
+type Number float64
+
+var missing = Number(math.NaN())
+
+// Known reports whether the number is not missing.
+func (n Number) Known() bool { return !math.IsNaN(float64(n)) }
+
+// MarshalJSON implements [json.Marshaler].
+func (n Number) MarshalJSON() ([]byte, error) {
+	switch {
+	case !n.Known():
+		return []byte("null"), nil
+	case math.IsInf(float64(n), 0):
+		return []byte(`"inf"`), nil
+	}
+	return json.Marshal(float64(n))
+}
+
+// Method is how the sides were compared.
+type Method string
+
+const (
+	Stretches  Method = "stretches"    // simulations of one trace; intervals cover other traffic
+	Repeats    Method = "repeats"      // live runs, two or more per side; intervals cover more runs
+	Single     Method = "single"       // live runs, only one on a side; no intervals
+	Crossed    Method = "crossed"      // simulated against live; intervals cover more live runs
+	SideBySide Method = "side_by_side" // simulations of different requests; no intervals
+)
+
+// Verdict is the conclusion about a figure. It is empty for figures that only get an interval.
+type Verdict string
+
+const (
+	NotMeasured Verdict = "not measured"
+	Same        Verdict = "the same"
+	Faster      Verdict = "faster"
+	Slower      Verdict = "slower"
+	Higher      Verdict = "higher"
+	Lower       Verdict = "lower"
+	NotShown    Verdict = "no difference shown"
+)
+
+// Worse reports whether the new side is worse.
+func (v Verdict) Worse() bool { return v == Slower || v == Lower }
+
+// Better reports whether the new side is better.
+func (v Verdict) Better() bool { return v == Faster || v == Higher }
+
+// Result is a comparison of two sides.
+type Result struct {
+	Schema   string       `json:"schema"`
+	Version  int          `json:"version"`
+	Base     Side         `json:"base"`
+	New      Side         `json:"new"`
+	Changed  []Difference `json:"changed"` // configuration keys
+	SameWork bool         `json:"same_work"`
+	Work     []Difference `json:"work"`
+
+	Method     Method  `json:"method"`
+	Assumption string  `json:"assumption,omitempty"` // of the test
+	NoVerdict  string  `json:"no_verdict,omitempty"` // why these runs allow no verdict
+	Level      float64 `json:"level"`                // significance level for adjusted p-values
+	Show       float64 `json:"show"`                 // relative change for which more runs are advised
+
+	Figures     []Figure   `json:"figures"` // the primary ones first
+	Parts       *Breakdown `json:"parts"`   // nil if no request completed in all runs
+	Pairs       *Pairs     `json:"pairs"`   // nil unless each side has one run
+	Warnings    []string   `json:"warnings"`
+	Regressions []string   `json:"regressions"` // failed [Gate]s
+}
+
+// Side names the runs of a side. The counts come from its first run.
+type Side struct {
+	Runs         []string `json:"runs"`
+	Live         bool     `json:"live"`
+	Offered      Number   `json:"offered"`
+	Completed    Number   `json:"completed"`
+	InputTokens  Number   `json:"input_tokens"`
+	OutputTokens Number   `json:"output_tokens"`
+}
+
+// Difference is a property that differs between runs, with its value on each side.
+type Difference struct {
+	What string `json:"what"`
+	Base string `json:"base"`
+	New  string `json:"new"`
+}
+
+// Figure is the comparison of one run-level metric.
+type Figure struct {
+	Measure
+	Primary bool `json:"primary"`
+	Estimate
+	// Infinite counts requests that did not complete as infinitely slow. Only percentiles have it.
+	Infinite *Estimate `json:"failures_infinite,omitempty"`
+}
+
+// Estimate holds a figure's value on both sides and the statistics of its change.
+type Estimate struct {
+	Base       Number `json:"base"` // geometric mean over the runs
+	New        Number `json:"new"`
+	BaseSpread Number `json:"base_cv"`
+	NewSpread  Number `json:"new_cv"`
+
+	Ratio     Number `json:"ratio"` // new ÷ base
+	Low       Number `json:"ratio_low"`
+	High      Number `json:"ratio_high"`
+	P         Number `json:"p"`
+	AdjustedP Number `json:"adjusted_p"`
+
+	Verdict Verdict `json:"verdict,omitempty"`
+	Reason  string  `json:"reason,omitempty"` // why it is not measured or has no interval
+	// The sample size needed to detect a change of [Result].Show: runs per side, or a multiple of
+	// the trace's length.
+	RunsNeeded  int `json:"runs_needed,omitempty"`
+	LongerTrace int `json:"longer_trace,omitempty"`
+
+	values [2][]float64 // per-run values of each side
+	change stats.Change
+}

@@ -1,0 +1,128 @@
+package compare
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/results/stats"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Totals sums the calls of one repetition of a workload. NaN means not measured.
+type Totals struct{ Turns, InputTokens, OutputTokens, ToolCalls, ModelMs, ToolMs float64 }
+
+// TotalsOfRun sums a run folder.
+func TotalsOfRun(dir string) (t Totals, err error) {
+	r, err := runs.Open(dir, runs.Columns{Numbers: []string{"model_ms", "first_admit_ms", "last_token_ms"}})
+	if err != nil {
+		return t, err
+	}
+	t = Totals{Turns: r.Figure("accounting.completed"), InputTokens: r.Figure("total_input_tokens"),
+		OutputTokens: r.Figure("total_output_tokens"), ModelMs: r.Requests.Sum("model_ms")}
+	if !r.IsLive() && r.Requests.Len > 0 {
+		t.ModelMs = 0
+		admitted := r.OfCompleted("first_admit_ms", 0)
+		for i, last := range r.OfCompleted("last_token_ms", 0) {
+			t.ModelMs += last - admitted[i]
+		}
+	}
+	t.ToolCalls, t.ToolMs, err = r.Tools()
+	return t, err
+}
+
+// TotalsOfRecording sums a trace, using its recorded times.
+func TotalsOfRecording(recording trace.Trace) (t Totals, err error) {
+	tasks, err := recording.Tasks()
+	if err != nil {
+		return t, err
+	}
+	for {
+		task, err := tasks.Next()
+		if err == io.EOF {
+			return t, tasks.Close()
+		}
+		if err != nil {
+			return t, errors.Join(err, tasks.Close())
+		}
+		for i := range task.Nodes {
+			t.add(&task.Nodes[i])
+		}
+	}
+}
+
+func (t *Totals) add(n *trace.Node) {
+	switch n.Kind {
+	case trace.Tool:
+		t.ToolCalls++
+		t.ToolMs += n.DurationMs
+	case trace.LLM:
+		t.Turns++
+		t.InputTokens += float64(n.InputTokens)
+		t.OutputTokens += float64(n.OutputTokens)
+		if n.Details == nil || n.Details.Recorded == nil {
+			t.ModelMs = math.NaN()
+		} else {
+			t.ModelMs += n.Details.Recorded.EndMs - n.Details.Recorded.StartMs
+		}
+	}
+}
+
+// Variation is how much a workload varies between repetitions, free-running and replayed.
+type Variation struct {
+	Schema   string   `json:"schema"`
+	Version  int      `json:"version"`
+	Free     int      `json:"free_runs"`
+	Replayed int      `json:"replayed_runs"`
+	Figures  []Spread `json:"figures"`
+}
+
+// Spread is the mean and the coefficient of variation of one total.
+type Spread struct {
+	Key          string `json:"key"`
+	Label        string `json:"label"`
+	FreeMean     Number `json:"free_mean"`
+	Free         Number `json:"free_cv"`
+	ReplayedMean Number `json:"replayed_mean"`
+	Replayed     Number `json:"replayed_cv"`
+	Factor       Number `json:"factor"` // free ÷ replayed; missing if a side never varies
+}
+
+var variedTotals = []struct {
+	key, label string
+	of         func(Totals) float64
+}{
+	{"turns", "turns", func(t Totals) float64 { return t.Turns }},
+	{"input_tokens", "input tokens", func(t Totals) float64 { return t.InputTokens }},
+	{"output_tokens", "output tokens", func(t Totals) float64 { return t.OutputTokens }},
+	{"tool_calls", "tool calls", func(t Totals) float64 { return t.ToolCalls }},
+	{"model_ms", "model time", func(t Totals) float64 { return t.ModelMs }},
+	{"cumulative_ms", "cumulative time", func(t Totals) float64 { return t.ModelMs + t.ToolMs }},
+}
+
+// Vary compares the variation of two sets of repetitions.
+func Vary(free, replayed []Totals) (*Variation, error) {
+	if n := min(len(free), len(replayed)); n < 2 {
+		return nil, fmt.Errorf("--variation: a side has %s: want at least 2", human.Plural(n, "repetition"))
+	}
+	v := &Variation{Schema: "reprise.variation", Version: 1, Free: len(free), Replayed: len(replayed)}
+	for _, total := range variedTotals {
+		describe := func(side []Totals) (mean, cv Number) {
+			var values []float64
+			for _, t := range side {
+				values = append(values, total.of(t))
+			}
+			return Number(stats.Mean(values)), Number(stats.Variation(values))
+		}
+		s := Spread{Key: total.key, Label: total.label, Factor: missing}
+		s.FreeMean, s.Free = describe(free)
+		if s.ReplayedMean, s.Replayed = describe(replayed); s.Free > 0 && s.Replayed > 0 {
+			s.Factor = s.Free / s.Replayed
+		}
+		v.Figures = append(v.Figures, s)
+	}
+	return v, nil
+}

@@ -1,0 +1,151 @@
+package compare
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/results/runs"
+)
+
+// fact is one property of a run. Runs omit the facts that they did not record.
+type fact struct{ what, value string }
+
+// differences lists the facts that both sides record and that vary between runs.
+func (c *comparison) differences(factsOf func(*run) []fact) []Difference {
+	var order []string
+	values := map[string]*[2][]string{}
+	for _, r := range c.all {
+		for _, f := range factsOf(r) {
+			if values[f.what] == nil {
+				values[f.what], order = &[2][]string{}, append(order, f.what)
+			}
+			if side := &values[f.what][r.side]; !slices.Contains(*side, f.value) {
+				*side = append(*side, f.value)
+			}
+		}
+	}
+	list := []Difference{}
+	for _, what := range order {
+		if base, new := values[what][0], values[what][1]; base != nil && new != nil && (len(base) > 1 || !slices.Equal(base, new)) {
+			list = append(list, Difference{what, joinFew(base), joinFew(new)})
+		}
+	}
+	return list
+}
+
+// joinFew joins at most three values.
+func joinFew(values []string) string {
+	if len(values) > 3 {
+		values = append(values[:3:3], "…")
+	}
+	return strings.Join(values, " / ")
+}
+
+// compareWork checks that all runs did the same work.
+func (c *comparison) compareWork() {
+	c.Work = c.differences(func(r *run) []fact { return r.facts })
+	c.SameWork = len(c.Work) == 0
+}
+
+// work returns the facts about a run's workload, in reporting order.
+func (c *comparison) work(r *run) ([]fact, error) {
+	digest := strings.TrimPrefix(r.Digest(), "sha256:")
+	facts := []fact{{"trace", digest[:min(len(digest), 12)]}}
+	count := func(what string, n float64) {
+		if !math.IsNaN(n) {
+			facts = append(facts, fact{what, human.Count(n)})
+		}
+	}
+	count("offered requests", r.Figure("accounting.offered"))
+	count("input tokens", r.Figure("total_input_tokens"))
+	count("output tokens", r.Figure("total_output_tokens"))
+	if first := c.all[0]; first.Requests.Len > 0 && r.Requests.Len > 0 && first.Digest() == r.Digest() {
+		count("requests not in "+first.Name, float64(r.Requests.Len-r.paired))
+		count("requests with other token counts", r.otherLengths(first))
+	}
+	for _, f := range []fact{{"forced tokens", "fidelity.tokens_forced"}, {"verified tokens", "fidelity.tokens_verified"},
+		{"forced experts", "fidelity.experts_forced"}, {"verified experts", "fidelity.experts_verified"},
+		{"executed tools", "tools.run"}, {"failed tools", "tools.failed"}} {
+		count(f.what, runs.Number(r.Live.Get(f.value)))
+	}
+	calls, ms, err := r.Tools()
+	count("tool calls", calls)
+	if r.Live.Get("tools.run").Int() == 0 { // the time of executed tools is a result
+		count("ms in tools", ms)
+	}
+	kinds, mine := map[string]float64{}, r.Outcomes()
+	for _, other := range c.all {
+		maps.Copy(kinds, other.Outcomes())
+	}
+	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
+		count(kind, mine[kind])
+	}
+	return facts, err
+}
+
+// otherLengths counts the requests that completed in both runs with different token counts.
+func (r *run) otherLengths(first *run) (n float64) {
+	in, out := r.Requests.Numbers("input_tokens"), r.Requests.Numbers("output_tokens")
+	firstIn, firstOut := first.Requests.Numbers("input_tokens"), first.Requests.Numbers("output_tokens")
+	for i, row := range r.inFirst {
+		if row >= 0 && r.Completed[i] && first.Completed[row] && math.Abs(in[i]-firstIn[row])+math.Abs(out[i]-firstOut[row]) > 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// Settings flattens a run's configuration to dotted keys. It omits null values and keys that cannot
+// affect results.
+func Settings(r *runs.Run) map[string]string {
+	flat := map[string]string{}
+	var walk func(path string, v gjson.Result)
+	walk = func(path string, v gjson.Result) {
+		switch {
+		case v.Type == gjson.Null, slices.Contains([]string{"output", "trace.path", "run", "repetitions"}, path):
+		case v.IsObject(), v.IsArray() && v.Get("0").IsObject():
+			v.ForEach(func(key, inner gjson.Result) bool {
+				walk(strings.TrimPrefix(path+"."+key.String(), "."), inner)
+				return true
+			})
+		case v.IsArray():
+			flat[path] = strings.Trim(fmt.Sprint(v.Array()), "[]")
+		default:
+			flat[path] = v.String()
+		}
+	}
+	walk("", gjson.ParseBytes(r.Info.Config))
+	return flat
+}
+
+// changedSettings lists the keys that differ. A key present on only one side counts only if the same
+// program wrote both configurations, since another version may not have the key.
+func (c *comparison) changedSettings() []Difference {
+	first, keys := c.all[0], map[string]string{}
+	alike := !slices.ContainsFunc(c.all, func(r *run) bool { return r.Info.Tool != first.Info.Tool || r.Info.Kind != first.Info.Kind })
+	for _, r := range c.all {
+		maps.Copy(keys, Settings(r.Run))
+	}
+	settings := c.effectiveSettings(keys)
+	return c.differences(func(r *run) (facts []fact) {
+		mine := settings[r]
+		for _, key := range slices.Sorted(maps.Keys(keys)) {
+			if alike || r.Setting(key).Exists() {
+				facts = append(facts, fact{key, cmp.Or(mine[key], "not set")})
+			}
+		}
+		if live := r.Info.Live; live != nil {
+			for _, t := range live.Targets {
+				facts = append(facts, fact{"server", cmp.Or(t.Server, "unknown")}, fact{"served model", t.Model})
+			}
+		}
+		return append(facts, fact{"reprise", fmt.Sprintf("%s (%.7s)", r.Info.Tool.Version, r.Info.Tool.Commit)})
+	})
+}

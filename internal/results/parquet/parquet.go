@@ -1,0 +1,104 @@
+// Package parquet converts the CSV files of a run to Parquet.
+//
+// The columns keep their names and their order, and an empty cell is null. A column's type
+// follows from its name, so all runs have the same schema whatever their cells hold.
+package parquet
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	pq "github.com/parquet-go/parquet-go"
+
+	"github.com/reprise-sim/reprise/internal/files/table"
+)
+
+// Name returns the Parquet file name for a CSV file.
+func Name(csvFile string) string { return strings.TrimSuffix(csvFile, ".csv") + ".parquet" }
+
+// typeOf returns a column's type. Unknown columns stay text, which is lossless.
+func typeOf(name string) pq.Node {
+	switch name[strings.LastIndexByte(name, '_')+1:] {
+	case "ms", "fraction":
+		return pq.Leaf(pq.DoubleType)
+	case "match", "faithful":
+		return pq.Leaf(pq.BooleanType)
+	case "turn", "line", "instance", "rank", "tokens", "max", "preemptions", "prefix", "blocks", "attempts", "chunks",
+		"verifications", "retries", "len", "running", "used", "total":
+		return pq.Int(64)
+	}
+	return pq.String()
+}
+
+// ordered is a group whose fields keep their order. A plain group sorts them by name.
+type ordered struct {
+	pq.Group
+	fields []pq.Field
+}
+
+func (o ordered) Fields() []pq.Field { return o.fields }
+
+func schemaOf(header []string) (ordered, error) {
+	group := pq.Group{}
+	for _, name := range header {
+		if group[name] != nil {
+			return ordered{}, fmt.Errorf("line 1: column %q is there twice", name)
+		}
+		group[name] = pq.Optional(typeOf(name))
+	}
+	fields := group.Fields()
+	slices.SortFunc(fields, func(a, b pq.Field) int { return slices.Index(header, a.Name()) - slices.Index(header, b.Name()) })
+	return ordered{group, fields}, nil
+}
+
+// FromCSV converts a file. It holds one row group in memory.
+func FromCSV(dst io.Writer, src io.Reader) error {
+	in, err := table.OpenResaved("CSV", src, "request_id", "time_ms")
+	if err != nil {
+		return err
+	}
+	schema, err := schemaOf(in.Names)
+	if err != nil {
+		return err
+	}
+	out := pq.NewWriter(dst, pq.NewSchema("reprise", schema), pq.Compression(&pq.Zstd), pq.MaxRowsPerRowGroup(1<<17))
+	rows := []pq.Row{make(pq.Row, len(in.Names))}
+	for {
+		cells, err := in.Next()
+		if err == io.EOF {
+			return out.Close()
+		}
+		if err != nil {
+			return err
+		}
+		for i, field := range schema.fields {
+			if rows[0][i], err = value(in.Header, cells[i], field.Type().Kind(), i); err != nil {
+				return fmt.Errorf("line %d: %s: %q: want %s or nothing", in.LineOf(i), field.Name(), cells[i], field.Type().Kind())
+			}
+		}
+		if _, err := out.WriteRows(rows); err != nil {
+			return err
+		}
+	}
+}
+
+func value(h *table.Header, cell string, kind pq.Kind, column int) (pq.Value, error) {
+	present := func(v pq.Value) pq.Value { return v.Level(0, 1, column) }
+	switch {
+	case cell == "":
+		return pq.NullValue().Level(0, 0, column), nil
+	case kind == pq.Double:
+		x, err := strconv.ParseFloat(h.Plain(cell), 64)
+		return present(pq.DoubleValue(x)), err
+	case kind == pq.Int64:
+		n, err := strconv.ParseInt(h.Plain(cell), 10, 64)
+		return present(pq.Int64Value(n)), err
+	case kind == pq.Boolean:
+		b, err := strconv.ParseBool(table.Truth(cell))
+		return present(pq.BooleanValue(b)), err
+	}
+	return present(pq.ByteArrayValue([]byte(table.UnescapeFormula(cell)))), nil
+}

@@ -1,0 +1,82 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/results/compare"
+)
+
+// partBars is the mean E2E of groups of requests as stacked bars.
+type partBars struct {
+	Groups      []barGroup
+	Legend      []compare.PartName
+	Note, Empty string
+}
+
+type barGroup struct {
+	Title string
+	Bars  []bar
+}
+
+type bar struct {
+	Label, Total string
+	Run          int
+	Segments     []segment
+	means        compare.Means
+}
+
+type segment struct {
+	Key, Text string
+	Percent   string // of the longest bar
+}
+
+func (rep *Report) partBars() partBars {
+	detail := compare.DetailOf()
+	for _, r := range rep.runs {
+		detail = min(detail, compare.DetailOf(r.Run))
+	}
+	b, used := partBars{Note: detail.Note(), Empty: rep.runs[0].whyEmpty()}, map[string]bool{}
+	for i, share := range [...]float64{1, 0.1, 0.01} {
+		g := barGroup{Title: [...]string{"all requests", "slowest 10 %", "slowest 1 %"}[i]}
+		for _, r := range rep.runs {
+			if rows := compare.Slowest(r.Run, share); rows != nil {
+				g.Bars = append(g.Bars, bar{Label: r.Name, Run: r.number, means: compare.Split(r.Run, detail, rows)})
+			}
+		}
+		if g.Bars != nil {
+			b.Groups = append(b.Groups, g)
+		}
+	}
+	for _, g := range b.Groups {
+		scale := g
+		if !rep.several() { // a single run's three bars share one scale
+			scale = b.Groups[len(b.Groups)-1]
+		}
+		g.layOut(scale.longest(), used)
+	}
+	b.Legend = slices.DeleteFunc(slices.Clone(compare.PartNames[:]), func(p compare.PartName) bool { return !used[p.Key] })
+	return b
+}
+
+func (g *barGroup) longest() (ms float64) {
+	for _, b := range g.Bars {
+		ms = max(ms, b.means.Total())
+	}
+	return ms
+}
+
+// layOut builds the bar segments and records in used which parts occur.
+func (g *barGroup) layOut(longest float64, used map[string]bool) {
+	for i := range g.Bars {
+		b := &g.Bars[i]
+		b.Total = human.Duration(b.means.Total())
+		for k, ms := range b.means {
+			if name := compare.PartNames[k]; ms >= 0.001 {
+				used[name.Key] = true
+				b.Segments = append(b.Segments, segment{name.Key, name.Label + ": " + human.Duration(ms), fmt.Sprintf("%.2f", 100*ms/longest)})
+			}
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package report
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"math"
+	"time"
+
+	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/results/stats"
+)
+
+type object = map[string]any
+
+// omitMissing deletes NaNs and empty objects. The schema requires omitting them instead of null.
+func omitMissing(o object) object {
+	maps.DeleteFunc(o, func(_ string, value any) bool {
+		number, _ := value.(float64)
+		inner, isObject := value.(object)
+		return math.IsNaN(number) || isObject && len(inner) == 0
+	})
+	return o
+}
+
+// statistics builds the schema's Statistics object, or returns nil without a mean.
+func statistics(units string, mean float64, more object) object {
+	if math.IsNaN(mean) {
+		return nil
+	}
+	o := object{"units": units, "mean": mean}
+	maps.Copy(o, omitMissing(more))
+	return o
+}
+
+func sampleStatistics(units string, values []float64) object {
+	sorted, more := stats.Sorted(values), object{}
+	for key, q := range map[string]float64{"min": 0, "p50": 0.5, "p75": 0.75, "p90": 0.9, "p95": 0.95, "p99": 0.99, "max": 1} {
+		more[key] = stats.Quantile(sorted, q)
+	}
+	return statistics(units, stats.Mean(sorted), more)
+}
+
+// Benchmark returns a run as a benchmark report 0.2 of llm-d (llm-d/llm-d-benchmark,
+// br_v0_2_json_schema.json), ready for encoding/json. It leaves out scenario.stack,
+// which would have to be guessed.
+func Benchmark(r *runs.Run) map[string]any {
+	started := r.Info.Wall.Started
+	uid := sha256.Sum256(fmt.Append(nil, started.UnixNano(), r.Digest(), string(r.Info.Config)))
+	run := object{"uid": fmt.Sprintf("%x", uid[:16]), "keywords": []string{"reprise", kindOf(r.IsLive())},
+		"description": fmt.Sprintf("%s: %s run, latency model: %s", r.Name, kindOf(r.IsLive()), r.Info.LatencyModel)}
+	if ms := r.Info.Wall.TotalMs; r.IsLive() {
+		run["time"] = object{"start": started, "end": started.Add(time.Duration(ms * 1e6)), "duration": fmt.Sprintf("PT%.3fS", ms/1000)}
+	}
+	return omitMissing(object{"version": "0.2", "run": run, "scenario": scenario(r),
+		"results": object{"request_performance": object{"aggregate": aggregate(r)}}})
+}
+
+func scenario(r *runs.Run) object {
+	length := func(total string) object {
+		if mean := r.Figure(total) / r.Figure("accounting.completed"); mean >= 1 {
+			return object{"distribution": "other", "value": mean}
+		}
+		return nil
+	}
+	if length("total_input_tokens") == nil { // the schema requires the input length
+		return nil
+	}
+	standardized := object{"tool": "reprise", "tool_version": r.Info.Tool.Version, "source": "unknown",
+		"input_seq_len": length("total_input_tokens"), "output_seq_len": length("total_output_tokens"),
+		"concurrency": runs.Number(r.Setting("arrival.concurrency"))}
+	return object{"load": object{"metadata": object{}, "standardized": omitMissing(standardized), "native": object{"config": r.Info.Config}}}
+}
+
+func aggregate(r *runs.Run) object {
+	latency := func(units string, l *compare.Latency) object {
+		of := func(name string) float64 { return r.Figure(fmt.Sprintf(l.Summary, name)) }
+		return statistics(units, of("mean"), object{"stddev": of("std"), "min": of("min"), "p50": of("median"),
+			"p75": of("p75"), "p90": of("p90"), "p95": of("p95"), "p99": of("p99"), "max": of("max")})
+	}
+	rate := func(units, path string) object { return statistics(units, r.Figure(path), nil) }
+	count := func(status string) int64 { return r.Summary.Get("accounting." + status).Int() }
+	outputs, perToken := r.OfCompleted("output_tokens", math.NaN()), r.OfCompleted("e2e_ms", math.NaN())
+	for i, n := range outputs {
+		perToken[i] /= max(1, n)
+	}
+	return omitMissing(object{
+		"requests": omitMissing(object{"total": count("offered"), "failures": count("failed") + count("rejected"),
+			"incomplete":    count("unfinished") + count("cancelled"),
+			"input_length":  sampleStatistics("count", r.OfCompleted("input_tokens", math.NaN())),
+			"output_length": sampleStatistics("count", outputs)}),
+		"latency": omitMissing(object{"time_to_first_token": latency("ms", compare.TTFT), "request_latency": latency("ms", compare.E2E),
+			"time_per_output_token": latency("ms/token", compare.TPOT), "inter_token_latency": latency("ms/token", compare.ITL),
+			"normalized_time_per_output_token": sampleStatistics("ms/token", perToken)}),
+		"throughput": omitMissing(object{"request_rate": rate("queries/s", "request_throughput_rps"),
+			"input_token_rate":  rate("tokens/s", "input_throughput_tok_s"),
+			"output_token_rate": rate("tokens/s", "output_throughput_tok_s"),
+			"total_token_rate":  rate("tokens/s", "total_throughput_tok_s")}),
+	})
+}

@@ -1,0 +1,305 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/results/compare"
+)
+
+// Comparison lays out a comparison. all adds the less common figures and the paired requests.
+func Comparison(r *compare.Result, all bool) []Table {
+	tables := []Table{heading(r), figureTable(r, all)}
+	if r.Parts != nil {
+		tables = append(tables, partsTable(r.Parts))
+	}
+	if r.Pairs != nil && (all || r.NoVerdict != "") {
+		tables = append(tables, pairsTable(r.Pairs))
+	}
+	return tables
+}
+
+// Legend defines the figures that [Comparison] shows.
+func Legend(r *compare.Result, all bool) (t Table) {
+	seen := map[string]bool{}
+	for _, f := range r.Figures {
+		name := f.Label
+		if f.Unit == "ms" {
+			_, name, _ = strings.Cut(name, " ")
+		}
+		if (all || f.Primary || f.Common) && !seen[name] {
+			seen[name] = true
+			t.addText(name, f.Definition)
+		}
+	}
+	return t
+}
+
+// Differences formats differences on one line.
+func Differences(list ...compare.Difference) string {
+	var texts []string
+	for _, d := range list {
+		texts = append(texts, fmt.Sprintf("%s: %s → %s", d.What, d.Base, d.New))
+	}
+	return strings.Join(texts, "; ")
+}
+
+func heading(r *compare.Result) (t Table) {
+	const most = 8
+	name := "changed"
+	for _, d := range r.Changed[:min(len(r.Changed), most)] {
+		t.addText(name, Differences(d))
+		name = ""
+	}
+	if more := len(r.Changed) - most; more > 0 {
+		t.addText(name, human.Plural(more, "more key"))
+	} else if len(r.Changed) == 0 {
+		t.addText(name, "nothing in the configuration")
+	}
+	if r.SameWork {
+		t.addText("same work", workOf(r.Base))
+	} else {
+		t.addText("work differs", Differences(r.Work...))
+	}
+	t.addText("compared", methodOf(r))
+	if r.NoVerdict == "" {
+		t.addText("assumes", r.Assumption)
+	}
+	t.addText("no verdict", r.NoVerdict)
+	for _, w := range r.Warnings {
+		t.addText("warning", w)
+	}
+	for _, broken := range r.Regressions {
+		t.addText("regression", broken)
+	}
+	return t
+}
+
+func workOf(s compare.Side) string {
+	completed := "all"
+	if s.Completed != s.Offered {
+		completed = human.Count(float64(s.Completed))
+	}
+	return fmt.Sprintf("%s, %s input and %s output tokens, %s completed", requests(float64(s.Offered)),
+		human.Large(float64(s.InputTokens)), human.Large(float64(s.OutputTokens)), completed)
+}
+
+func requests(n float64) string {
+	if n == 1 {
+		return "1 request"
+	}
+	return human.Count(n) + " requests"
+}
+
+func kindOf(live bool) string {
+	if live {
+		return "live"
+	}
+	return "simulated"
+}
+
+func methodOf(r *compare.Result) string {
+	side := func(s compare.Side) string {
+		if len(s.Runs) == 1 {
+			return "one " + kindOf(s.Live) + " run"
+		}
+		return human.Plural(len(s.Runs), kindOf(s.Live)+" run")
+	}
+	sides := side(r.Base) + " against " + side(r.New)
+	if side(r.Base) == side(r.New) {
+		sides = side(r.Base) + " a side"
+	}
+	switch {
+	case !hasIntervals(r):
+		return sides
+	case r.Method == compare.Stretches:
+		return sides + "; intervals cover other traffic of this kind"
+	case r.Method == compare.Repeats:
+		return sides + "; intervals cover more runs of the same work; permutation test with Holm's correction"
+	}
+	return sides + "; intervals cover more live runs"
+}
+
+func hasIntervals(r *compare.Result) bool {
+	return slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Low.Known() })
+}
+
+// quantity formats a value in one of the units of figures and plots.
+func quantity(v float64, unit string) string {
+	switch unit {
+	case "ms":
+		return human.Duration(v)
+	case "share":
+		return human.Percent(v)
+	case "count":
+		return human.Count(v)
+	}
+	return human.Unit(human.Number(v), unit)
+}
+
+func figureTable(r *compare.Result, all bool) Table {
+	t := Table{Head: cells("", "base", "new", "change")}
+	intervals, infinite := hasIntervals(r), slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Infinite != nil })
+	if intervals {
+		t.Head = append(t.Head, Cell{Text: "95 % interval"})
+	}
+	if infinite {
+		t.Head = append(t.Head, Cell{Text: "failures as infinitely slow", Style: words})
+	}
+	t.Head = append(t.Head, Cell{Style: words})
+	for i, f := range r.Figures {
+		if i > 0 && r.Figures[i-1].Primary && !f.Primary {
+			t.add()
+		}
+		if !all && !f.Primary && !f.Common {
+			continue
+		}
+		row := cells(f.Label, withSpread(f.Base, f.BaseSpread, f.Unit), withSpread(f.New, f.NewSpread, f.Unit), human.Change(float64(f.Ratio)))
+		row[0].Help = f.Definition
+		if intervals {
+			row = append(row, intervalCell(&f.Estimate))
+		}
+		if infinite {
+			row = append(row, infiniteCell(f.Infinite))
+		}
+		t.add(append(row, Cell{Text: verdictOf(r, &f.Estimate), Style: styleOf(f.Verdict)})...)
+	}
+	return t
+}
+
+func withSpread(v, spread compare.Number, unit string) string {
+	if !spread.Known() {
+		return quantity(float64(v), unit)
+	}
+	return fmt.Sprintf("%s ± %.1f %%", quantity(float64(v), unit), 100*spread)
+}
+
+func intervalCell(e *compare.Estimate) Cell {
+	if !e.Low.Known() {
+		return Cell{Text: human.Missing}
+	}
+	return Cell{Text: strings.ReplaceAll(human.Change(float64(e.Low))+" … "+human.Change(float64(e.High)), " %", "")}
+}
+
+func infiniteCell(e *compare.Estimate) Cell {
+	if e == nil {
+		return Cell{}
+	}
+	c := Cell{Text: human.Duration(float64(e.Base)) + " → " + human.Duration(float64(e.New)), Style: styleOf(e.Verdict)}
+	if c.Style != words {
+		c.Text += " " + string(e.Verdict)
+	}
+	return c
+}
+
+func styleOf(v compare.Verdict) string {
+	switch {
+	case v.Better():
+		return good
+	case v.Worse():
+		return bad
+	}
+	return words
+}
+
+// verdictOf formats the verdict with its reason, or with the sample size needed for one.
+func verdictOf(r *compare.Result, e *compare.Estimate) string {
+	advice, wouldShow := "", " would show "+human.Percent(r.Show)
+	switch {
+	case e.Reason != "":
+		return cmp.Or(string(e.Verdict), "no interval") + ": " + e.Reason
+	case r.Method == compare.Crossed && e.Verdict == "" && r.Base.Live:
+		return "simulation error " + human.Change(float64(e.Ratio))
+	case r.Method == compare.Crossed && e.Verdict == "":
+		return "simulation error " + human.Change(float64(1/e.Ratio))
+	case e.RunsNeeded > 0:
+		advice = human.Count(float64(e.RunsNeeded)) + " runs a side" + wouldShow
+	case e.LongerTrace == 1:
+		advice = "this trace" + wouldShow
+	case e.LongerTrace > 1:
+		advice = "a trace " + human.Count(float64(e.LongerTrace)) + " times as long" + wouldShow
+	}
+	return strings.Trim(string(e.Verdict)+"; "+advice, "; ")
+}
+
+func partsTable(b *compare.Breakdown) Table {
+	t := Table{Head: cells("", "base", "new", "change", "slowest tenth: base", "new", "change"), Note: b.Note}
+	decimals := human.Decimals(max(b.Total.Base, b.Total.New))
+	scale := math.Pow10(decimals)
+	var columns [4][]float64
+	for _, p := range b.Parts {
+		for k, ms := range [...]float64{p.Base, p.New, p.SlowestBase, p.SlowestNew} {
+			columns[k] = append(columns[k], ms*scale)
+		}
+	}
+	for k := range columns {
+		total := apportion(columns[k])
+		columns[k] = slices.Insert(columns[k], 0, total)
+	}
+	ms := func(v float64) string { return human.Fixed(v/scale, decimals) + " ms" }
+	for i, p := range slices.Concat([]compare.Part{b.Total}, b.Parts) {
+		v := [...]float64{columns[0][i], columns[1][i], columns[2][i], columns[3][i]}
+		if i > 0 {
+			p.Label = "  " + p.Label
+		}
+		if i == 0 || v != [4]float64{} {
+			row := cells(p.Label, ms(v[0]), ms(v[1]), human.Signed(ms(v[1]-v[0])), ms(v[2]), ms(v[3]), human.Signed(ms(v[3]-v[2])))
+			row[0].Help = p.Definition
+			t.add(row...)
+		}
+	}
+	return t
+}
+
+// apportion rounds parts in place by largest remainder, so that they add up to their rounded total.
+func apportion(parts []float64) (total float64) {
+	remainders, floors := make([]float64, len(parts)), 0.0
+	for i, v := range parts {
+		parts[i] = math.Floor(v)
+		remainders[i], total, floors = v-parts[i], total+v, floors+parts[i]
+	}
+	total = math.Round(total)
+	for range min(int(total-floors), len(parts)) {
+		i := slices.Index(remainders, slices.Max(remainders))
+		parts[i], remainders[i] = parts[i]+1, -1
+	}
+	return total
+}
+
+func pairsTable(p *compare.Pairs) Table {
+	signed := func(ms float64) string { return human.Signed(human.Duration(ms)) }
+	t := Table{Title: fmt.Sprintf("The same requests, paired: %s took longer to the last token, %s were faster, %s were equal; differences p5 %s, p50 %s, p95 %s",
+		human.Count(float64(p.Slower)), human.Count(float64(p.Faster)), human.Count(float64(p.Equal)), signed(p.P5), signed(p.P50), signed(p.P95))}
+	for _, lost := range p.Lost {
+		t.Head = cells("lost most", "base", "new", "change")
+		t.add(cells(lost.Request, human.Duration(lost.Base), human.Duration(lost.New), signed(lost.New-lost.Base))...)
+	}
+	return t
+}
+
+// Variation lays out a workload's variation between repetitions.
+func Variation(v *compare.Variation) Table {
+	t := Table{Head: cells("", "free-running", "CV", "replayed", "CV", "reduction"),
+		Note: fmt.Sprintf("Means of %d free-running and %d replayed repetitions. CV = standard deviation ÷ mean; cumulative time = model + tool time.", v.Free, v.Replayed)}
+	cv := func(n compare.Number) string {
+		switch {
+		case !n.Known():
+			return string(compare.NotMeasured)
+		case n == 0:
+			return "never varies"
+		}
+		return human.Percent(float64(n))
+	}
+	for _, s := range v.Figures {
+		mean := human.Short
+		if strings.HasSuffix(s.Key, "_ms") {
+			mean = human.Duration
+		}
+		t.add(cells(s.Label, mean(float64(s.FreeMean)), cv(s.Free), mean(float64(s.ReplayedMean)), cv(s.Replayed), quantity(float64(s.Factor), "×"))...)
+	}
+	return t
+}

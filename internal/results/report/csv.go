@@ -1,0 +1,48 @@
+package report
+
+import (
+	"encoding/csv"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/results/compare"
+)
+
+// exact formats numbers so that they read back unchanged; a missing one is empty.
+func exact(numbers ...compare.Number) []string {
+	texts := make([]string, len(numbers))
+	for i, n := range numbers {
+		if n.Known() {
+			texts[i] = strings.Replace(strconv.FormatFloat(float64(n), 'g', -1, 64), "+Inf", "inf", 1)
+		}
+	}
+	return texts
+}
+
+// WriteComparisonCSV writes one row per figure, with the field names of the JSON output.
+func WriteComparisonCSV(w io.Writer, r *compare.Result) error {
+	lines := [][]string{strings.Fields("key unit primary base new base_cv new_cv ratio ratio_low ratio_high p adjusted_p " +
+		"verdict runs_needed longer_trace base_failures_infinite new_failures_infinite")}
+	advice := func(n int) string { return strings.TrimPrefix(strconv.Itoa(n), "0") }
+	for _, f := range r.Figures {
+		infinite := []string{"", ""}
+		if f.Infinite != nil {
+			infinite = exact(f.Infinite.Base, f.Infinite.New)
+		}
+		lines = append(lines, slices.Concat([]string{f.Key, f.Unit, strconv.FormatBool(f.Primary)},
+			exact(f.Base, f.New, f.BaseSpread, f.NewSpread, f.Ratio, f.Low, f.High, f.P, f.AdjustedP),
+			[]string{string(f.Verdict), advice(f.RunsNeeded), advice(f.LongerTrace)}, infinite))
+	}
+	return csv.NewWriter(w).WriteAll(lines)
+}
+
+// WriteVariationCSV writes a line for each total.
+func WriteVariationCSV(w io.Writer, v *compare.Variation) error {
+	lines := [][]string{strings.Fields("key free_mean free_cv replayed_mean replayed_cv factor")}
+	for _, s := range v.Figures {
+		lines = append(lines, append([]string{s.Key}, exact(s.FreeMean, s.Free, s.ReplayedMean, s.Replayed, s.Factor)...))
+	}
+	return csv.NewWriter(w).WriteAll(lines)
+}

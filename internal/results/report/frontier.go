@@ -1,0 +1,122 @@
+package report
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/results/compare"
+)
+
+// usdPath is the path of a run's cost in summary.json.
+const usdPath = "scaling.usd"
+
+// isLoad reports whether a configuration key sets the load on a GPU, not the system.
+func isLoad(key string) bool {
+	section, _, _ := strings.Cut(key, ".")
+	return key == "cluster.num_instances" || slices.Contains([]string{"trace", "arrival", "process", "limits", "ramp_ms"}, section)
+}
+
+// systems labels each run with the system settings that vary between runs, and reports whether the
+// runs have several loads.
+func (rep *Report) systems() (names []string, severalLoads bool) {
+	var all []map[string]string
+	keys := map[string]string{}
+	for i, r := range rep.runs {
+		all = append(all, compare.Settings(r.Run))
+		maps.Copy(keys, all[i])
+		severalLoads = severalLoads || r.Digest() != rep.runs[0].Digest()
+	}
+	names = make([]string, len(all))
+	for _, key := range slices.Sorted(maps.Keys(keys)) {
+		switch {
+		case key == "seed", !slices.ContainsFunc(all, func(s map[string]string) bool { return s[key] != all[0][key] }):
+		case isLoad(key):
+			severalLoads = true
+		default:
+			for i, s := range all {
+				names[i] = strings.TrimPrefix(names[i]+", "+key[strings.LastIndexByte(key, '.')+1:]+" "+cmp.Or(s[key], "not set"), ", ")
+			}
+		}
+	}
+	return names, severalLoads
+}
+
+// gpus returns the mean number of GPUs of a run.
+func (rep *Report) gpus(r *run) float64 {
+	if n := r.Figure("gpu_hours") * 3.6e6 / r.Figure("duration_ms"); n > 0 {
+		return n
+	}
+	return cmp.Or(rep.options.GPUs, math.NaN())
+}
+
+func (rep *Report) tokenPoint(r *run) [2]float64 {
+	return [2]float64{1000 / r.Figure("p90_tpot_ms"), r.Figure("output_throughput_tok_s") / rep.gpus(r)}
+}
+
+func (rep *Report) taskPoint(r *run) [2]float64 {
+	meanMs, perHour := r.Figure("tasks.mean_makespan_ms"), r.Figure("tasks.tasks_per_hour")
+	if r.tasks == nil && math.IsNaN(meanMs) { // each request is a task
+		meanMs, perHour = r.Figure("mean_e2e_latency_ms"), 3600*r.Figure("request_throughput_rps")
+	}
+	return [2]float64{3.6e6 / meanMs, perHour / rep.gpus(r)}
+}
+
+func (rep *Report) pricePoint(r *run) [2]float64 {
+	tokens, price := rep.tokenPoint(r), cmp.Or(rep.options.USDPerGPUHour, r.Figure(usdPath)/r.Figure("gpu_hours"))
+	return [2]float64{tokens[0], price / (tokens[1] * 0.0036)}
+}
+
+// frontiers plots per-GPU throughput against per-user speed, if the runs have several loads.
+func (rep *Report) frontiers() []Plot {
+	systems, severalLoads := rep.systems()
+	if !severalLoads {
+		return nil
+	}
+	const noGPUs = "Not measured: it needs completed requests and, for live runs, --gpus."
+	interactivity := Axis{Label: "interactivity: output tokens per second for one user (1000 ÷ p90 TPOT)"}
+	return []Plot{
+		{Key: "frontier", Title: "output tokens per second per GPU", X: interactivity, Empty: noGPUs,
+			Series: rep.frontier(systems, rep.tokenPoint, 1)},
+		{Key: "frontier-tasks", Title: "tasks per hour per GPU", X: Axis{Label: "tasks per hour for one user (3600 ÷ mean task time in s)"}, Empty: noGPUs,
+			Series: rep.frontier(systems, rep.taskPoint, 1)},
+		{Key: "frontier-price", Title: "US$ per million output tokens", X: interactivity, Empty: "Not measured: give a price with --usd-per-gpu-hour.",
+			Series: rep.frontier(systems, rep.pricePoint, -1)},
+	}
+}
+
+// frontier returns one series per system. better is 1 if a larger y is better, else −1.
+func (rep *Report) frontier(systems []string, point func(*run) [2]float64, better float64) (series []Series) {
+	for i, r := range rep.runs {
+		at, name := point(r), cmp.Or(systems[i], "all runs")
+		if sum := at[0] + at[1]; math.IsNaN(sum) || math.IsInf(sum, 0) {
+			continue
+		}
+		k := slices.IndexFunc(series, func(s Series) bool { return s.Name == name })
+		if k < 0 {
+			k, series = len(series), append(series, Series{Name: name, Colour: r.number})
+		}
+		series[k].Marks = append(series[k].Marks, Mark{r.Name, r.number, at})
+	}
+	for k := range series {
+		series[k].Line = steps(series[k].Marks, better)
+	}
+	return series
+}
+
+// steps returns the Pareto frontier as a step line. Between two points it keeps the worse y, because
+// nothing better was measured there.
+func steps(marks []Mark, better float64) (line [][2]float64) {
+	for _, m := range slices.SortedFunc(slices.Values(marks), func(a, b Mark) int {
+		return cmp.Or(cmp.Compare(b.At[0], a.At[0]), cmp.Compare(better*b.At[1], better*a.At[1]))
+	}) {
+		if line == nil {
+			line = append(line, m.At)
+		} else if y := line[len(line)-1][1]; better*m.At[1] > better*y {
+			line = append(line, [2]float64{m.At[0], y}, m.At)
+		}
+	}
+	return line
+}

@@ -1,0 +1,139 @@
+package report
+
+import (
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	g "maragu.dev/gomponents"
+	h "maragu.dev/gomponents/html"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/results/compare"
+)
+
+var (
+	//go:embed assets/page.css
+	pageStyle string
+	// pageScript is the bundle of web/, which "make page" builds.
+	//go:embed assets/page.js
+	pageScript string
+)
+
+// pageData is the input of the page's script.
+type pageData struct {
+	Runs          []pageRun `json:"runs"`
+	FromMs        float64   `json:"from"`
+	ToMs          float64   `json:"to"`
+	Distributions []Plot    `json:"distributions"`
+	OverTime      []Plot    `json:"overTime"`
+	Frontiers     []Plot    `json:"frontiers"`
+	Packed        string    `json:"packed"`
+}
+
+type pageRun struct {
+	Name    string         `json:"name"`
+	Number  int            `json:"number"`
+	Columns []packedColumn `json:"columns"`
+}
+
+// WriteHTML writes one self-contained page.
+func (rep *Report) WriteHTML(w io.Writer) error {
+	data, err := rep.pageData()
+	if err != nil {
+		return err
+	}
+	encoded, err := json.Marshal(data) // it escapes <, so no name can end the script element
+	if err != nil {
+		return err
+	}
+	body := h.Body(rep.header(), rep.sections(&data),
+		h.Footer(g.Text("Made by Reprise. This file holds every request and loads nothing. Plots use Apache ECharts.")),
+		h.Script(h.Type("application/json"), h.ID("data"), g.Raw(string(encoded))),
+		h.Script(g.Raw(pageScript)))
+	return h.Doctype(h.HTML(h.Lang("en"), rep.head(), body)).Render(w)
+}
+
+// contentPolicy keeps the page from loading anything.
+const contentPolicy = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:"
+
+func (rep *Report) head() g.Node {
+	return h.Head(
+		h.Meta(h.Charset("utf-8")),
+		h.Meta(h.Name("generator"), h.Content(Generator)),
+		h.Meta(h.Name("viewport"), h.Content("width=device-width")),
+		h.Meta(g.Attr("http-equiv", "Content-Security-Policy"), h.Content(contentPolicy)),
+		h.Link(h.Rel("icon"), h.Href("data:,")),
+		h.TitleEl(g.Text(rep.title()+" – Reprise")),
+		h.StyleEl(g.Raw(pageStyle)))
+}
+
+// header renders the title, the warnings and the run toggles.
+func (rep *Report) header() g.Node {
+	toggle := func(r *run) g.Node { return button(h.Class("key"), h.Aria("pressed", "true"), h.I(), g.Text(r.Name)) }
+	return g.Group{
+		h.Header(
+			h.Div(h.H1(g.Text(rep.title())), paragraph("lead", rep.lead())),
+			button(h.ID("theme"), h.Aria("label", "Switch between light and dark"), g.Text("◐"))),
+		g.Map(rep.warnings(), func(w string) g.Node { return paragraph("warning", "Warning: "+w+".") }),
+		h.NoScript(paragraph("warning", "The plots need JavaScript.")),
+		g.If(rep.several(), h.Div(h.ID("legend"), labelled("group", "Runs shown"), g.Map(rep.runs, toggle))),
+	}
+}
+
+func (rep *Report) several() bool { return len(rep.runs) > 1 }
+
+func (rep *Report) title() string {
+	if rep.several() {
+		return fmt.Sprintf("%d runs", len(rep.runs))
+	}
+	return rep.runs[0].Name
+}
+
+func (rep *Report) warnings() (all []string) {
+	for _, r := range rep.runs {
+		if all = append(all, compare.Caveats(r.Run)...); r.Summary.Get("saturated.state").Bool() {
+			all = append(all, r.Name+" is saturated: its queue keeps growing, so its latencies depend on the length of the trace")
+		}
+	}
+	return all
+}
+
+func (rep *Report) pageData() (d pageData, err error) {
+	d = pageData{Distributions: rep.distributions(), OverTime: rep.timePlots(), Frontiers: rep.frontiers()}
+	for _, plot := range d.OverTime {
+		for i := range plot.Series {
+			plot.Series[i].Line = nil // the script downsamples the full data at each zoom level
+		}
+	}
+	var p packer
+	for _, r := range rep.runs {
+		d.Runs = append(d.Runs, pageRun{r.Name, r.number, p.run(r)})
+	}
+	d.FromMs, d.ToMs = rep.span()
+	d.Packed, err = p.encode()
+	return d, err
+}
+
+func (rep *Report) lead() string {
+	if r := rep.runs[0]; !rep.several() {
+		lead := fmt.Sprintf("A %s run of %s: %s completed", kindOf(r.IsLive()), requests(r.Figure("accounting.offered")), human.Count(r.Figure("accounting.completed")))
+		if ms := r.Figure("duration_ms"); ms > 0 {
+			lead += " in " + human.Duration(ms)
+		}
+		return lead + "."
+	}
+	var keys []string
+	for _, c := range rep.comparisons {
+		for _, d := range c.Changed {
+			keys = append(keys, d.What)
+		}
+	}
+	if slices.Sort(keys); keys == nil {
+		return "The runs have the same configuration."
+	}
+	return "The runs differ in " + strings.Join(slices.Compact(keys), ", ") + "."
+}

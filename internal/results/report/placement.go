@@ -1,0 +1,95 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/results/compare"
+)
+
+// groupFigures are shown for buckets, pools and instances, if the summary has them.
+var groupFigures = []figure{
+	{"instances", "instances", "count", ""},
+	{"requests", "requests", "count", "requests that were sent there"},
+	{"completed", "completed", "count", ""},
+	{"input_tokens", "input tokens", "count", "of completed requests"},
+	{"output_tokens", "output tokens", "count", "of completed requests"},
+	{"mean_ttft_ms", "mean TTFT", "ms", compare.TTFT.Definition},
+	{"p90_ttft_ms", "p90 TTFT", "ms", compare.TTFT.Definition},
+	{"p90_tpot_ms", "p90 TPOT", "ms", compare.TPOT.Definition},
+	{"p90_queue_ms", "p90 queue", "ms", "wait for the first admission in this pool"},
+	{"preemptions", "preemptions", "count", ""},
+	{"utilisation", "busy", "share", "share of the time spent in passes"},
+	{"busy_share", "busy", "share", "share of the time spent in passes"},
+	{"gpu_hours", "GPU hours", "", ""},
+}
+
+var tierFigures = []figure{
+	{"l0_blocks", "GPU", "count", "prompt blocks found in the instance's KV cache"},
+	{"l1_blocks", "host memory", "count", "prompt blocks loaded from the instance's host memory"},
+	{"remote_blocks", "other instances", "count", "prompt blocks loaded from another instance"},
+	{"miss_blocks", "computed", "count", "prompt blocks that no tier had"},
+	{"load_wait_ms", "waited for loads", "ms", "sum over all requests"},
+}
+
+// placement shows routing decisions, buckets, pools, tiers and instances where a run has more than one.
+func (rep *Report) placement() (tables []Table) {
+	for _, r := range rep.runs {
+		add := func(title string, t Table) {
+			if t.Title, t.Run = title, r.number; rep.several() {
+				t.Title += " of " + r.Name
+			}
+			tables = append(tables, t)
+		}
+		if r.decisions != nil {
+			add("Routing decisions", r.routing())
+		}
+		for _, list := range [][2]string{{"Buckets", "per_bucket"}, {"Pools", "per_pool"}, {"Instances", "per_instance"}} {
+			if t := r.groups(list[1], groupFigures); len(t.Rows) > 1 {
+				add(list[0], t)
+			}
+		}
+		if r.Setting("cluster.cache.l1_blocks").Num > 0 || r.Setting("cluster.cache.remote_gbps").Num > 0 {
+			add("Cache tiers", r.groups("per_bucket", tierFigures))
+		}
+	}
+	return tables
+}
+
+// groups returns a table with one row per item of a list in summary.json.
+func (r *run) groups(list string, figures []figure) Table {
+	t, items := Table{Head: cells("")}, r.Summary.Get(list).Array()
+	figures = slices.DeleteFunc(slices.Clone(figures), func(f figure) bool {
+		return !slices.ContainsFunc(items, func(item gjson.Result) bool { return item.Get(f.path).Type == gjson.Number })
+	})
+	for _, f := range figures {
+		t.Head = append(t.Head, f.name())
+	}
+	for i, item := range items {
+		names := []string{item.Get("bucket").Str, item.Get("name").Str, item.Get("pool").Str, item.Get("instance").Raw}
+		names = slices.DeleteFunc(names, func(name string) bool { return name == "" || name == "default" })
+		row := cells(cmp.Or(strings.Join(names, " "), "default"))
+		for _, f := range figures {
+			row = append(row, f.cellOf(item, fmt.Sprintf("%s.%d.", list, i), r))
+		}
+		t.add(row...)
+	}
+	return t
+}
+
+func (r *run) routing() Table {
+	t := Table{Head: cells("why this bucket", "why this instance", "decisions", "mean regret"), Note: "reprise explain RUN REQUEST shows a single decision."}
+	t.Head[1].Style, t.Head[3].Help = words, "cached prompt blocks on the best instance minus those on the chosen one"
+	for _, d := range r.decisions {
+		row := cells(cmp.Or(d.GlobalReason, human.Missing), cmp.Or(d.LocalReason, human.Missing),
+			human.Count(float64(d.Count)), quantity(d.RegretBlocks/float64(d.Count), "blocks"))
+		row[1].Style = words
+		t.add(row...)
+	}
+	return t
+}

@@ -1,0 +1,91 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/runs"
+)
+
+// Columns are the columns of per_request.csv that a report reads.
+var Columns = compare.Columns.With(runs.Columns{Texts: []string{"bucket", "reason"}, Numbers: []string{"instance", "prefill_instance", "cached_tokens"}})
+
+// Options configure a report.
+type Options struct {
+	Compare       compare.Options
+	GPUs          float64 // for runs that record no GPU count; 0 if unknown
+	USDPerGPUHour float64 // 0 uses each run's own price
+}
+
+// Report describes one or more runs.
+type Report struct {
+	options     Options
+	runs        []*run
+	comparisons []*compare.Result // of each later group with the first
+}
+
+// run is a run with the other files that a report shows.
+type run struct {
+	*runs.Run
+	number    int // 1-based
+	fleet     runs.Fleet
+	decisions []runs.Decisions
+	tasks     []runs.Task // nil unless tasks have several calls
+}
+
+// New loads the data for a report and compares each later group of runs with the first. The runs must
+// have been read with [Columns].
+func New(groups [][]*runs.Run, o Options) (*Report, error) {
+	rep := &Report{options: o}
+	for i, r := range slices.Concat(groups...) {
+		rep.runs = append(rep.runs, &run{Run: r, number: i + 1})
+	}
+	for _, group := range groups[1:] {
+		result, err := compare.Runs(groups[0], group, o.Compare)
+		if err != nil {
+			return nil, err
+		}
+		rep.comparisons = append(rep.comparisons, result)
+	}
+	return rep, runs.Parallel(len(rep.runs), func(i int) error { return rep.runs[i].read() })
+}
+
+func (r *run) read() (err error) {
+	if r.fleet, err = r.Fleet(); err != nil {
+		return err
+	}
+	if r.decisions, err = r.Routing(); err == nil && r.HasTasks() {
+		r.tasks, err = r.Tasks()
+	}
+	return err
+}
+
+func (rep *Report) anyRun(has func(*run) bool) bool { return slices.ContainsFunc(rep.runs, has) }
+
+// Tables lists the main tables, for a terminal or Markdown.
+func (rep *Report) Tables() []Table {
+	return slices.Concat([]Table{rep.setup()}, rep.keyFigures(), rep.outcomes(), slices.Concat(rep.comparisonTables()...), rep.placement())
+}
+
+func (rep *Report) comparisonTables() (tables [][]Table) {
+	name := func(s compare.Side) string {
+		if len(s.Runs) == 1 {
+			return s.Runs[0]
+		}
+		return fmt.Sprintf("%s and %d more", s.Runs[0], len(s.Runs)-1)
+	}
+	number := 0
+	for _, c := range rep.comparisons {
+		unpaired := *c
+		unpaired.Pairs = nil // the requests that differ most have a table of their own
+		list := Comparison(&unpaired, false)
+		list[0].Title = fmt.Sprintf("%s (new) against %s (base)", name(c.New), name(c.Base))
+		number += len(c.New.Runs)
+		if len(c.New.Runs) == 1 {
+			list[0].Run = len(c.Base.Runs) + number
+		}
+		tables = append(tables, list)
+	}
+	return tables
+}

@@ -1,0 +1,132 @@
+package report
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"encoding/xml"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/results/runs"
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// simulate runs an example with some keys set, and returns the folder.
+func simulate(t *testing.T, name, example string, set ...string) string {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), name)
+	c, err := config.Load(config.Sources{File: filepath.Join("../../../examples", example), Out: dir, Set: set})
+	check(t, err)
+	s, err := config.Prepare(t.Context(), c, config.Options{})
+	check(t, err)
+	_, err = s.Run(t.Context())
+	check(t, err)
+	return dir
+}
+
+func reportOf(t *testing.T, dirs ...string) *Report {
+	t.Helper()
+	groups, err := runs.OpenGroups(slices.Collect(slices.Chunk(dirs, 1)), Columns)
+	check(t, err)
+	rep, err := New(groups, Options{USDPerGPUHour: 2})
+	check(t, err)
+	return rep
+}
+
+// markup is a run name that every format must escape.
+const markup = "<img src=x>|*"
+
+func TestEveryFormatCopesWithFewRequestsAndOddNames(t *testing.T) {
+	rep := reportOf(t, simulate(t, markup, "mooncake.yaml", "limits.requests=1"), simulate(t, "none", "mooncake.yaml", "limits.requests=0"))
+	var page, md bytes.Buffer
+	check(t, cmp.Or(rep.WriteHTML(&page), WriteMarkdown(&md, rep.Tables())))
+	for _, text := range []string{strings.Replace(page.String(), pageScript, "", 1), md.String()} {
+		if strings.Contains(text, "<img") || strings.Contains(text, " NaN") || strings.Contains(text, "ZgotmplZ") || !strings.Contains(text, "not measured") {
+			t.Errorf("want escaped names and \"not measured\":\n%s", text)
+		}
+	}
+	for _, p := range rep.Plots() {
+		var svg bytes.Buffer
+		check(t, p.WriteSVG(&svg))
+		if err := xml.Unmarshal(svg.Bytes(), new(any)); err != nil || strings.Contains(svg.String(), "NaN") || !strings.Contains(svg.String(), "<polyline") {
+			t.Errorf("%s: %v\n%s", p.Key, err, &svg)
+		}
+	}
+}
+
+func TestAMissingColumnOrKeyIsNeverFatal(t *testing.T) {
+	whole, dir := simulate(t, "whole", "sessions.yaml"), simulate(t, "damaged", "sessions.yaml", "cluster.num_instances=2")
+	for file, names := range map[string][]string{
+		"per_request.csv": slices.Concat(Columns.Numbers, Columns.Texts, []string{"arrival_ms", "end_ms", "task_id"}),
+		"instances.csv":   runs.SampleColumns.Numbers,
+		"summary.json":    {"accounting", "duration_ms", "gpu_hours", "per_instance", "tasks", "p90_tpot_ms"},
+	} {
+		path := filepath.Join(dir, file)
+		text, err := os.ReadFile(path)
+		check(t, err)
+		for _, name := range names {
+			check(t, os.WriteFile(path, regexp.MustCompile(`\b`+name+`\b`).ReplaceAll(text, []byte("other")), 0o666))
+			rep := reportOf(t, dir, whole)
+			if _, err := json.Marshal(rep.comparisons); err != nil || rep.WriteHTML(io.Discard) != nil {
+				t.Errorf("%s without %s cannot be reported: %v", file, name, err)
+			}
+		}
+		check(t, os.WriteFile(path, text, 0o666))
+	}
+}
+
+func TestTheFrontierStepsThroughUnbeatenPoints(t *testing.T) {
+	marks := []Mark{{At: [2]float64{1, 9}}, {At: [2]float64{2, 4}}, {At: [2]float64{3, 5}}, {At: [2]float64{6, 4.5}}}
+	for better, want := range map[float64]string{1: "[[6 4.5] [3 4.5] [3 5] [1 5] [1 9]]", -1: "[[6 4.5] [2 4.5] [2 4]]"} {
+		if got := fmt.Sprint(steps(marks, better)); got != want {
+			t.Errorf("%s, want %s", got, want)
+		}
+	}
+}
+
+func TestThePriceOnTheFrontierIsCostOverTokens(t *testing.T) {
+	rep := reportOf(t, simulate(t, "run", "mooncake.yaml", "limits.requests=5"))
+	r := rep.runs[0]
+	if got, want := rep.pricePoint(r)[1], 2*r.Figure("gpu_hours")/r.Figure("total_output_tokens")*1e6; !(math.Abs(got-want) < 1e-9*want) {
+		t.Errorf("%v US$ per million tokens, want %v", got, want)
+	}
+}
+
+func TestPrintedPartsAddUp(t *testing.T) {
+	parts := []float64{1.4, 1.45, 1.3, -1e-7, 0}
+	if total := apportion(parts); total != 4 || !slices.Equal(parts, []float64{1, 2, 1, 0, 0}) {
+		t.Errorf("%v, total %v", parts, total)
+	}
+}
+
+func TestTheBundleIsBuiltFromTheSources(t *testing.T) {
+	sources, _ := filepath.Glob("web/*.ts")
+	if sources == nil {
+		t.Skip("a download of this module does not include the module in web")
+	}
+	digest := sha256.New()
+	for _, file := range sources {
+		text, err := os.ReadFile(file)
+		check(t, err)
+		digest.Write(text)
+	}
+	if !strings.Contains(pageScript, fmt.Sprintf("%x", digest.Sum(nil))) {
+		t.Error("assets/page.js is stale: run make page")
+	}
+}

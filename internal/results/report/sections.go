@@ -1,0 +1,115 @@
+package report
+
+import (
+	g "maragu.dev/gomponents"
+	h "maragu.dev/gomponents/html"
+
+	"github.com/reprise-sim/reprise/internal/results/compare"
+)
+
+// sections renders the main part of the page. Tables and bars are plain HTML; the script draws the plots.
+func (rep *Report) sections(d *pageData) g.Node {
+	outcomes := rep.outcomes()
+	return h.Main(
+		rep.figuresSection(),
+		g.If(len(outcomes) > 0, section("ends", "How requests ended", g.Map(outcomes, htmlTable))),
+		frontierSection(d.Frontiers),
+		rep.comparisonSection(),
+		rep.partsSection(),
+		section("spread", "Latency of requests",
+			paragraph("note", "Each step to the right is a tenth of the remaining requests, so p99.9 is as visible as the median."),
+			h.Div(h.Class("plots"), g.Map(d.Distributions, htmlPlot))),
+		rep.timeSection(d.OverTime),
+		section("lanes", "Requests on their instances", rep.lanes()),
+		rep.placementSection(),
+		rep.requestsSection(),
+		section("setup", "Setup", htmlTable(rep.setup())),
+		section("definitions", "Definitions", htmlTable(rep.definitions())),
+	)
+}
+
+func (rep *Report) figuresSection() g.Node {
+	var tiles g.Node
+	tables := rep.keyFigures()
+	if !rep.several() {
+		tiles, tables = h.Div(h.ID("tiles"), g.Map(tables[0].Rows, htmlTile)), tables[1:]
+	}
+	return section("figures", "Key figures", tiles, g.Map(tables, htmlTable))
+}
+
+func frontierSection(plots []Plot) g.Node {
+	option := func(p Plot) g.Node { return h.Option(h.Value(p.Key), g.Text(p.Title)) }
+	return g.If(len(plots) > 0, section("frontier", "Frontier",
+		paragraph("note", "A point is a run. The step line joins each system's Pareto-optimal runs; nothing is interpolated."),
+		toolbar(h.Select(h.Aria("label", "Frontier"), g.Map(plots, option))),
+		g.Map(plots, htmlPlot)))
+}
+
+func (rep *Report) comparisonSection() g.Node {
+	var content g.Group
+	for i, tables := range rep.comparisonTables() {
+		content = append(content, collapsible(i == 0, tables...))
+	}
+	return g.If(content != nil, section("comparison", "Comparison", content))
+}
+
+func (rep *Report) partsSection() g.Node {
+	parts := rep.partBars()
+	key := func(p compare.PartName) g.Node { return legendKey(p.Key, withTooltip(p.Label, p.Definition)) }
+	group := func(b barGroup) g.Node {
+		if rep.several() {
+			return g.Group{h.H3(g.Text(b.Title)), g.Map(b.Bars, htmlBar)}
+		}
+		only := b.Bars[0]
+		only.Label = b.Title
+		return htmlBar(only)
+	}
+	return section("parts", "Where the time goes",
+		paragraph("note", "Mean time from arrival to last token, in parts that add up. "+parts.Note),
+		toolbar(g.Map(parts.Legend, key)),
+		g.Map(parts.Groups, group),
+		g.If(len(parts.Groups) == 0, paragraph("empty", parts.Empty)))
+}
+
+func (rep *Report) timeSection(plots []Plot) g.Node {
+	note := "Lines are means"
+	if !rep.several() {
+		note += "; bands go from the lowest to the highest sample"
+	}
+	return section("time", "Over time",
+		paragraph("note", note+". Zoom with Ctrl and the wheel, drag to move, or press + − ← → 0. The lanes below follow."),
+		zoomable(labelled("group", "Time series"), g.Map(plots, htmlPlot)))
+}
+
+// lanes renders the container of the Gantt view.
+func (rep *Report) lanes() g.Node {
+	if !rep.anyRun(func(r *run) bool { return r.Requests.Len > 0 }) {
+		return paragraph("empty", rep.runs[0].whyEmpty())
+	}
+	option := func(r *run) g.Node { return h.Option(g.Text(r.Name)) }
+	return g.Group{
+		paragraph("note", "A bar is a request. It takes the first free lane."),
+		toolbar(
+			h.Select(h.ID("lane-run"), h.Aria("label", "Run"), g.If(!rep.several(), g.Attr("hidden")), g.Map(rep.runs, option)),
+			h.Select(h.ID("lane-group"), h.Aria("label", "Lanes")),
+			button(g.Text("Whole run")),
+			legendKey("queue", g.Text("waiting to start")),
+			legendKey("own_prefill", g.Text("reading the prompt")),
+			legendKey("decode", g.Text("writing the answer")),
+			legendKey("bad", g.Text("not completed")),
+			legendKey("rest", h.ID("task-key"), g.Text("tools and pauses"))),
+		zoomable(labelled("img", "Gantt view"), h.Canvas(), h.Div(h.Class("tip"), g.Attr("hidden"))),
+	}
+}
+
+func (rep *Report) placementSection() g.Node {
+	tables := g.Map(rep.placement(), func(t Table) g.Node { return collapsible(t.Run == 1 && len(t.Rows) <= 16, t) })
+	return g.If(len(tables) > 0, section("placement", "Routing, buckets, pools and tiers", tables))
+}
+
+func (rep *Report) requestsSection() g.Node {
+	if rep.several() {
+		return section("slowest", "Requests that differ most", htmlTable(rep.differing()))
+	}
+	return section("slowest", "Slowest requests", htmlTable(rep.runs[0].slowest()))
+}

@@ -1,0 +1,254 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/runs"
+)
+
+// figure identifies a number in summary.json.
+type figure struct{ path, label, unit, definition string }
+
+// cell formats the figure for a run.
+func (f figure) cell(r *run) Cell { return f.cellOf(r.Summary, "", r) }
+
+// cellOf formats the figure from object, whose path in the run's summary is prefix.
+func (f figure) cellOf(object gjson.Result, prefix string, r *run) Cell {
+	c := Cell{Text: string(compare.NotMeasured), Key: prefix + f.path, Run: r.number}
+	if v := runs.Number(object.Get(f.path)); !math.IsNaN(v) {
+		c.Text = quantity(v, f.unit)
+	}
+	return c
+}
+
+func (f figure) name() Cell { return Cell{Text: f.label, Help: f.definition} }
+
+// totals lists the run-level figures that at least one run has.
+func (rep *Report) totals() (list []figure) {
+	for _, m := range compare.Rates {
+		list = append(list, figure{m.Summary, m.Label, m.Unit, m.Definition})
+	}
+	list = append(list,
+		figure{"tasks.tasks_per_hour", "tasks per hour", "", "tasks that completed in the measured window ÷ its hours"},
+		figure{"preemptions", "preemptions", "count", "times that a request lost its KV blocks and was computed again"},
+		figure{"acceptance_length", "acceptance length", "", "mean output tokens of a verification step in speculative decoding"},
+		figure{"faults.resumed_requests", "resumed after faults", "count", "requests that lost their instance and resumed elsewhere"},
+		figure{"faults.failed_requests", "failed by faults", "count", "requests that lost their instance and did not resume"},
+		figure{"gpu_hours", "GPU hours", "", "instances × GPUs of each × hours"},
+		figure{usdPath, "cost", "US$", "GPU hours × the configured price"})
+	return slices.DeleteFunc(list, func(f figure) bool {
+		return f != list[0] && !rep.anyRun(func(r *run) bool { return !math.IsNaN(r.Figure(f.path)) })
+	})
+}
+
+func (rep *Report) latencies() []*compare.Latency {
+	list := []*compare.Latency{compare.TTFT, compare.TPOT, compare.ITL, compare.E2E}
+	if rep.anyRun(func(r *run) bool { return r.Summary.Get("tasks").IsObject() }) {
+		list = append(list, compare.Makespan)
+	}
+	return list
+}
+
+func statistic(l *compare.Latency, name string) figure {
+	return figure{fmt.Sprintf(l.Summary, name), name + " " + l.Label, "ms", l.Definition}
+}
+
+// across returns a row with a cell for each run.
+func (rep *Report) across(first Cell, of func(*run) Cell) []Cell {
+	row := []Cell{first}
+	for _, r := range rep.runs {
+		c := of(r)
+		c.Run = r.number
+		row = append(row, c)
+	}
+	return row
+}
+
+// byRun returns a table of figures with a column for each run.
+func (rep *Report) byRun(figures ...figure) Table {
+	t := Table{Head: rep.across(Cell{}, func(r *run) Cell { return Cell{Text: r.Name} })}
+	for _, f := range figures {
+		t.add(rep.across(f.name(), func(r *run) Cell { return f.cell(r) })...)
+	}
+	return t
+}
+
+// keyFigures returns the headline tables. The first holds the totals.
+func (rep *Report) keyFigures() []Table {
+	figures := rep.totals()
+	if rep.several() {
+		for _, l := range rep.latencies() {
+			figures = append(figures, statistic(l, "median"), statistic(l, "p90"), statistic(l, "p99"))
+		}
+		return []Table{rep.byRun(figures...)}
+	}
+	t := Table{Head: cells("", "mean", "median", "p90", "p95", "p99", "max")}
+	for _, l := range rep.latencies() {
+		row := []Cell{{Text: l.Label, Help: l.Definition}}
+		for _, name := range t.Head[1:] {
+			row = append(row, statistic(l, name.Text).cell(rep.runs[0]))
+		}
+		t.add(row...)
+	}
+	return []Table{rep.byRun(figures...), t}
+}
+
+// outcomes counts requests by outcome. It returns nil if all completed normally.
+func (rep *Report) outcomes() []Table {
+	kinds := map[string]float64{}
+	for _, r := range rep.runs {
+		maps.Copy(kinds, r.Outcomes())
+	}
+	if len(kinds) == 0 {
+		return nil
+	}
+	t := rep.byRun(figure{"accounting.offered", "offered", "count", "requests that the workload released"},
+		figure{"accounting.completed", "completed", "count", "latencies and rates describe only these requests"})
+	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
+		t.add(rep.across(Cell{Text: kind}, func(r *run) Cell { return Cell{Text: human.Count(r.Outcomes()[kind])} })...)
+	}
+	return []Table{t}
+}
+
+// worst lists the ten rows with the largest values, the largest first.
+func worst(values []float64) (rows []int) {
+	const n = 10
+	for i, v := range values {
+		if math.IsNaN(v) || len(rows) == n && v <= values[rows[n-1]] {
+			continue
+		}
+		rows = append(rows, i)
+		slices.SortStableFunc(rows, func(a, b int) int { return cmp.Compare(values[b], values[a]) })
+		rows = rows[:min(n, len(rows))]
+	}
+	return rows
+}
+
+// slowest lists the slowest requests of a run.
+func (r *run) slowest() Table {
+	columns := []figure{{"arrival_ms", "arrived", "ms", "since the start of the run"}, {"input_tokens", "input tokens", "count", ""},
+		{"cached_tokens", "from the cache", "count", "at the first admission"}, {"output_tokens", "output tokens", "count", ""},
+		{"queue_ms", "queue", "ms", "until the scheduler first admitted it"},
+		{"ttft_ms", "TTFT", "ms", compare.TTFT.Definition}, {"e2e_ms", "E2E", "ms", compare.E2E.Definition}}
+	t, instances := Table{Head: cells("request", "served by")}, instanceNames(&r.Requests)
+	for _, f := range columns {
+		t.Head = append(t.Head, f.name())
+	}
+	for _, i := range worst(r.OfCompleted("e2e_ms", math.NaN())) {
+		row := cells(r.Requests.Texts("request_id").At(i), instances[i])
+		for _, f := range columns {
+			row = append(row, Cell{Text: quantity(r.Requests.Numbers(f.path)[i], f.unit)})
+		}
+		t.add(row...)
+	}
+	if t.Rows == nil {
+		return Table{Note: r.whyEmpty()}
+	}
+	return t
+}
+
+func (r *run) whyEmpty() string {
+	switch {
+	case r.Figure("accounting.completed") == 0:
+		return "Not measured: no request completed."
+	case r.Requests.Len == 0:
+		return "Not measured: the run has no per_request.csv (output.per_request)."
+	}
+	return "Not measured: no request has this value."
+}
+
+// differing lists the requests whose E2E differs most from the first run.
+func (rep *Report) differing() Table {
+	first := rep.runs[0]
+	unknown := slices.Repeat([]float64{math.NaN()}, first.Requests.Len)
+	e2e, apart := map[*run][]float64{}, slices.Clone(unknown)
+	for _, r := range rep.runs {
+		if e2e[r] = slices.Clone(unknown); r.Digest() != first.Digest() {
+			continue
+		}
+		mine := r.OfCompleted("e2e_ms", math.NaN())
+		for i, row := range runs.Pair(first.Run, r.Run) {
+			if row < 0 {
+				continue
+			}
+			e2e[r][row] = mine[i]
+			if d := math.Abs(mine[i] - e2e[first][row]); d > 0 && !(d <= apart[row]) {
+				apart[row] = d
+			}
+		}
+	}
+	t := rep.byRun()
+	t.Note = "Time to the last token of the same request in each run."
+	for _, i := range worst(apart) {
+		t.add(rep.across(Cell{Text: first.Requests.Texts("request_id").At(i)}, func(r *run) Cell { return Cell{Text: human.Duration(e2e[r][i])} })...)
+	}
+	if t.Rows == nil {
+		return Table{Note: "No request completed in two runs with different times."}
+	}
+	return t
+}
+
+// setup describes the configuration. Values that differ get one line per run.
+func (rep *Report) setup() (t Table) {
+	for i, fact := range rep.runs[0].setup() {
+		if !rep.anyRun(func(r *run) bool { return r.setup()[i] != fact }) {
+			t.addText(fact[0], fact[1])
+			continue
+		}
+		for _, r := range rep.runs {
+			t.add(Cell{Text: fact[0]}, Cell{Text: r.Name + ": " + cmp.Or(r.setup()[i][1], human.Missing), Style: differs})
+			fact[0] = ""
+		}
+	}
+	return t
+}
+
+func (r *run) setup() [][2]string {
+	var traces, fleet []string
+	for _, t := range r.Info.Traces {
+		traces = append(traces, fmt.Sprintf("%s, %s of %s rows", t.Path, human.Count(float64(t.Used)), human.Count(float64(t.Rows))))
+	}
+	arrivals := fmt.Sprintf("as in the trace, speed-up %s", r.Setting("arrival.speedup"))
+	if rate := cmp.Or(r.Setting("arrival.rate").Num, r.Setting("process.rate").Num); rate > 0 {
+		arrivals = fmt.Sprintf("drawn, %s per second", human.Short(rate))
+	} else if r.Setting("arrival.mode").Str == "concurrency" {
+		arrivals = fmt.Sprintf("%s concurrent tasks", r.Setting("arrival.concurrency"))
+	}
+	engine, accuracy := "", ""
+	if live := r.Info.Live; live != nil {
+		for _, t := range live.Targets {
+			fleet = append(fleet, fmt.Sprintf("%s (%s)", t.URL, strings.TrimSpace(t.Server+" "+t.Model)))
+		}
+		engine = "outputs forced by: " + live.Force
+	} else {
+		fleet = []string{human.Plural(r.Summary.Get("per_instance.#").Int(), "instance"), r.Setting("cluster.router.mode").Str}
+		engine = fmt.Sprintf("%s, %s blocks of %s tokens", r.Info.Rules, human.Count(runs.Number(r.Setting("engine.num_gpu_blocks"))), r.Setting("engine.block_size"))
+		accuracy = cmp.Or(r.Info.LatencySource, "these times are not a prediction for a GPU")
+	}
+	return [][2]string{{"trace", strings.Join(traces, "; ")}, {"arrivals", arrivals}, {"fleet", strings.Join(fleet, ", ")}, {"engine", engine},
+		{"latency model", r.Info.LatencyModel}, {"accuracy", accuracy}, {"expected", strings.Join(r.Info.Expected, "; ")},
+		{"program", fmt.Sprintf("reprise %s (%.7s), seed %d", r.Info.Tool.Version, r.Info.Tool.Commit, r.Info.Seed)}}
+}
+
+func (rep *Report) definitions() Table {
+	t := Table{Note: "Latencies describe completed requests. A percentile is a sample, chosen by rounded rank and never interpolated."}
+	for _, l := range rep.latencies() {
+		t.addText(l.Label, l.Definition)
+	}
+	for _, f := range rep.totals() {
+		t.addText(f.label, f.definition)
+	}
+	for _, p := range compare.PartNames {
+		t.addText(p.Label, p.Definition)
+	}
+	return t
+}

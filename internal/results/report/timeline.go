@@ -1,0 +1,76 @@
+package report
+
+import (
+	"io"
+	"math"
+
+	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/results/timeline"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// WriteTimeline writes the requests, tasks and samples of a finished run as a trace for Perfetto.
+// Passes and tools are only in the timeline that a simulation writes itself.
+func WriteTimeline(out io.Writer, r *runs.Run, window timeline.Window) error {
+	w := timeline.New(out, window)
+	if err := addRequests(w, r); err != nil {
+		return err
+	}
+	t, err := r.Table(rundir.SamplesFile, runs.SampleColumns)
+	if err != nil {
+		return err
+	}
+	times, waiting, running, used := t.Numbers("time_ms"), t.Numbers("queue_len"), t.Numbers("running"), t.Numbers("kv_blocks_used")
+	for i, name := range instanceNames(&t) {
+		w.Process(name).Counters(times[i], waiting[i], running[i], used[i])
+	}
+	return w.Close()
+}
+
+func addRequests(w *timeline.Writer, r *runs.Run) error {
+	folder, err := rundir.Open(r.Dir)
+	if err != nil {
+		return err
+	}
+	rows, err := folder.Requests()
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+	var order []string
+	steps := map[string][]timeline.Step{}
+	for range r.Requests.Len {
+		var row rundir.Record
+		if err := rows.Next(&row); err != nil {
+			return err
+		}
+		if w.Request(row.BucketName, &row.Row); steps[row.Task] == nil {
+			order = append(order, row.Task)
+		}
+		steps[row.Task] = append(steps[row.Task], timeline.Step{ID: row.Request, Kind: trace.LLM, StartMs: row.ArrivalMs, EndMs: row.EndMs})
+	}
+	if len(order) < r.Requests.Len {
+		for _, id := range order {
+			w.Task(timeline.Task{ID: id, Steps: steps[id]})
+		}
+	}
+	return nil
+}
+
+// instanceNames names the instance of each request or sample.
+func instanceNames(t *runs.Table) []string {
+	names, buckets, pools, prefill := make([]string, t.Len), t.Texts("bucket"), t.Texts("pool"), t.Numbers("prefill_instance")
+	for i, n := range t.Numbers("instance") {
+		if math.IsNaN(n) {
+			n = -1
+		}
+		pool := pools.At(i)
+		if !math.IsNaN(prefill[i]) {
+			pool = metrics.DecodePool.String()
+		}
+		names[i] = timeline.InstanceName(buckets.At(i), pool, int(n))
+	}
+	return names
+}

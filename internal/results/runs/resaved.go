@@ -1,0 +1,71 @@
+package runs
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+// checkDigits refuses requests that lost digits in a spreadsheet: long ids saved as
+// 1.2E+18, or times saved as they were displayed. The maxima in summary.json show the latter.
+func (r *Run) checkDigits() error {
+	path, ids := r.Path(rundir.RequestsFile), r.Requests.Texts("request_id")
+	if strings.Contains(ids.all.String(), "E+") {
+		for i := range r.Requests.Len {
+			if table.Shortened(ids.At(i)) {
+				return &rundir.CellError{File: path, Line: i + 2, Field: "request_id", Value: ids.At(i), Want: "all its digits: import the column as text"}
+			}
+		}
+	}
+	for _, names := range [][2]string{{"ttft_ms", "max_ttft_ms"}, {"tpot_ms", "max_tpot_ms"}, {"e2e_ms", "max_e2e_latency_ms"}} {
+		c, most := r.Requests.columns[names[0]], r.Figure(names[1])
+		if c == nil || slices.ContainsFunc(c.numbers, func(v float64) bool { return math.Abs(v-most) <= 1e-7*most }) {
+			continue
+		}
+		for _, scale := range []float64{1000, 100, 10, 1} {
+			if i := slices.Index(c.numbers, math.Round(most*scale)/scale); i >= 0 {
+				want := fmt.Sprintf("%v, as in %s: the column was rounded when it was saved", most, rundir.SummaryFile)
+				return &rundir.CellError{File: path, Line: i + 2, Field: c.name, Value: fmt.Sprint(c.numbers[i]), Want: want}
+			}
+		}
+	}
+	return nil
+}
+
+// sortByArrival undoes a spreadsheet's sorting of the requests.
+func (r *Run) sortByArrival() {
+	arrivals := r.Requests.Numbers("arrival_ms")
+	if slices.IsSorted(arrivals) || slices.ContainsFunc(arrivals, math.IsNaN) {
+		return
+	}
+	order := make([]int, len(arrivals))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(arrivals[a], arrivals[b]) })
+	r.Completed = permuted(r.Completed, order)
+	for _, c := range r.Requests.columns {
+		old := c.texts
+		if old == nil {
+			c.numbers = permuted(c.numbers, order)
+			continue
+		}
+		c.texts = &Texts{ends: []int{0}}
+		for _, i := range order {
+			c.texts.add([]byte(old.all.String()[old.ends[i]:old.ends[i+1]]))
+		}
+	}
+}
+
+func permuted[T any](values []T, order []int) []T {
+	moved := make([]T, len(order))
+	for to, from := range order {
+		moved[to] = values[from]
+	}
+	return moved
+}

@@ -1,0 +1,187 @@
+// Package runs reads run folders into typed columns.
+//
+// A [Run] holds run.json, summary.json and the requested columns of per_request.csv. Missing values
+// are NaN, never 0. The package computes no statistics and prints nothing.
+package runs
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Run is a complete run.
+type Run struct {
+	Dir       string
+	Name      string // folder name, with parents if needed for uniqueness
+	Info      rundir.Info
+	Summary   gjson.Result // summary.json
+	Live      gjson.Result // live.json; does not exist for a simulation
+	Requests  Table        // in order of arrival; empty if the run wrote no per_request.csv
+	Completed []bool       // by row of Requests
+}
+
+// identity lists the columns that are always read.
+var identity = Columns{Texts: []string{"request_id", "task_id", "status"}, Numbers: []string{"arrival_ms", "end_ms"}}
+
+// Open reads a run and parses only the wanted columns of its requests.
+func Open(dir string, want Columns) (*Run, error) {
+	r := &Run{Dir: dir, Name: filepath.Base(dir)}
+	info, err := r.readJSON(rundir.InfoFile, rundir.InfoSchema, rundir.InfoVersion)
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal([]byte(info.Raw), &r.Info); err != nil {
+		return nil, fmt.Errorf("%s: %w", r.Path(rundir.InfoFile), err)
+	}
+	if r.Summary, err = r.readJSON(rundir.SummaryFile, metrics.SummarySchema, metrics.SummaryVersion); err != nil {
+		return nil, err
+	}
+	if r.Live, err = r.readJSON(rundir.LiveFile, "reprise.live", 1); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	return r, r.readRequests(identity.With(want))
+}
+
+// Path returns the path of one of the run's files.
+func (r *Run) Path(file string) string { return filepath.Join(r.Dir, file) }
+
+func (r *Run) readJSON(file, schema string, version int64) (gjson.Result, error) {
+	text, err := textfile.ReadFile(r.Path(file))
+	if err != nil {
+		return gjson.Result{}, err
+	}
+	if err := json.Unmarshal(text, new(json.RawMessage)); err != nil {
+		return gjson.Result{}, fmt.Errorf("%s: %w: want the JSON that Reprise wrote", r.Path(file), err)
+	}
+	v := gjson.ParseBytes(text)
+	if s, n := v.Get("schema").Str, v.Get("version").Int(); s != schema || n != version {
+		return v, fmt.Errorf("%s: schema %q version %d: want %q version %d", r.Path(file), s, n, schema, version)
+	}
+	return v, nil
+}
+
+func (r *Run) readRequests(want Columns) (err error) {
+	offered, path := r.Summary.Get("accounting.offered"), r.Path(rundir.RequestsFile)
+	if r.Requests, err = r.table(rundir.RequestsFile, want, offered.Int()); err != nil || !r.Requests.Has("request_id") {
+		return err
+	}
+	if !r.Requests.Has("status") {
+		return fmt.Errorf("%s:1: column status is missing", path)
+	}
+	if offered.Type == gjson.Number && int64(r.Requests.Len) != offered.Int() {
+		return fmt.Errorf("%s: %d requests: want %d, as in %s", path, r.Requests.Len, offered.Int(), rundir.SummaryFile)
+	}
+	r.Completed = make([]bool, r.Requests.Len)
+	names := r.Requests.Texts("status")
+	for i := range r.Completed {
+		status, ok := metrics.ParseStatus(names.At(i))
+		if !ok {
+			status, ok = metrics.ParseStatus(strings.ToLower(strings.TrimSpace(names.At(i))))
+		}
+		if !ok {
+			return &rundir.CellError{File: path, Line: i + 2, Field: "status", Value: names.At(i), Want: "a status such as completed"}
+		}
+		r.Completed[i] = status == metrics.Completed
+	}
+	delete(r.Requests.columns, "status")
+	if err := r.checkDigits(); err != nil {
+		return err
+	}
+	r.sortByArrival()
+	return nil
+}
+
+// Table reads another CSV file of the run. A file that the run did not write has no rows.
+func (r *Run) Table(file string, want Columns) (Table, error) { return r.table(file, want, 0) }
+
+func (r *Run) table(file string, want Columns, rows int64) (Table, error) {
+	f, err := os.Open(r.Path(file))
+	if errors.Is(err, os.ErrNotExist) {
+		return Table{}, nil
+	}
+	if err != nil {
+		return Table{}, err
+	}
+	defer f.Close()
+	return readTable(f, f.Name(), want, int(min(max(rows, 0), 1<<20)))
+}
+
+// IsLive reports whether the run was measured on servers.
+func (r *Run) IsLive() bool { return r.Info.Kind == rundir.KindLive }
+
+// Figure returns the number at a dotted path of summary.json, or NaN.
+func (r *Run) Figure(path string) float64 { return Number(r.Summary.Get(path)) }
+
+// Number returns the value of a JSON number, or NaN for other types.
+func Number(v gjson.Result) float64 {
+	if v.Type != gjson.Number {
+		return math.NaN()
+	}
+	return v.Num
+}
+
+// Setting returns the value at a dotted path of the run's configuration.
+func (r *Run) Setting(path string) gjson.Result { return gjson.GetBytes(r.Info.Config, path) }
+
+// Digest identifies the run's trace.
+func (r *Run) Digest() string {
+	var digests []string
+	for _, t := range r.Info.Traces {
+		digests = append(digests, t.Digest)
+	}
+	return strings.Join(digests, " ")
+}
+
+// OfCompleted copies a column, substituting other for requests that did not complete.
+func (r *Run) OfCompleted(column string, other float64) []float64 {
+	values := make([]float64, r.Requests.Len)
+	for i, v := range r.Requests.Numbers(column) {
+		if values[i] = other; r.Completed[i] {
+			values[i] = v
+		}
+	}
+	return values
+}
+
+// Outcomes counts the requests that have a reason, by names such as "rejected: needs_blocks".
+func (r *Run) Outcomes() map[string]float64 {
+	counts := map[string]float64{}
+	for status, reasons := range r.Summary.Get("accounting.reasons").Map() {
+		for reason, n := range reasons.Map() {
+			counts[strings.ReplaceAll(status, "_", " ")+": "+reason] = n.Num
+		}
+	}
+	return counts
+}
+
+// Pair returns, for each request of b, its row in a, or −1. Requests pair by id, which is unique
+// in a trace, because a closed loop releases them in another order.
+func Pair(a, b *Run) []int32 {
+	idsA, idsB, inA := a.Requests.Texts("request_id"), b.Requests.Texts("request_id"), make([]int32, b.Requests.Len)
+	if idsA.equal(idsB) {
+		for i := range inA {
+			inA[i] = int32(i)
+		}
+		return inA
+	}
+	rows := make(map[string]int32, a.Requests.Len) // from 1
+	for i := range a.Requests.Len {
+		rows[trace.CurrentID(idsA.At(i))] = int32(i) + 1
+	}
+	for i := range inA {
+		inA[i] = rows[trace.CurrentID(idsB.At(i))] - 1
+	}
+	return inA
+}

@@ -1,0 +1,140 @@
+package runs
+
+import (
+	"bytes"
+	"io"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+// Table holds some columns of a CSV file. The zero value has no rows.
+type Table struct {
+	Len     int
+	columns map[string]*column
+}
+
+// Columns names the columns to read. A file may lack any of them but the first text column.
+type Columns struct{ Texts, Numbers []string }
+
+// With adds more columns.
+func (c Columns) With(more Columns) Columns {
+	return Columns{slices.Concat(c.Texts, more.Texts), slices.Concat(c.Numbers, more.Numbers)}
+}
+
+type column struct {
+	name    string
+	numbers []float64
+	texts   *Texts // nil in a column of numbers
+}
+
+// Texts is a column of text, stored without a pointer for each cell.
+type Texts struct {
+	all  strings.Builder
+	ends []int
+}
+
+// At returns the text of a row. A missing column is nil and returns "".
+func (t *Texts) At(row int) string {
+	if t == nil {
+		return ""
+	}
+	return table.UnescapeFormula(t.all.String()[t.ends[row]:t.ends[row+1]])
+}
+
+func (t *Texts) equal(other *Texts) bool {
+	return t != nil && other != nil && t.all.String() == other.all.String() && slices.Equal(t.ends, other.ends)
+}
+
+// Has reports whether a requested column exists.
+func (t *Table) Has(name string) bool { return t.columns[name] != nil }
+
+// Numbers returns a column. Empty cells are NaN, and so is a column that the file lacks.
+// The caller must not change it.
+func (t *Table) Numbers(name string) []float64 {
+	if c := t.columns[name]; c != nil {
+		return c.numbers
+	}
+	return slices.Repeat([]float64{math.NaN()}, t.Len)
+}
+
+// Texts returns a column of text.
+func (t *Table) Texts(name string) *Texts {
+	if c := t.columns[name]; c != nil {
+		return c.texts
+	}
+	return nil
+}
+
+// readTable reads the wanted columns. rows is the expected number of rows.
+func readTable(r io.Reader, file string, want Columns, rows int) (t Table, err error) {
+	in, err := table.OpenResaved(file, r, want.Texts[0])
+	if err != nil {
+		return t, err
+	}
+	for order := t.header(in.Names, want, rows); ; t.Len++ {
+		cells, err := in.NextBytes()
+		if err == io.EOF {
+			return t, nil
+		} else if err != nil {
+			return t, err
+		}
+		for i, c := range order {
+			switch {
+			case c == nil:
+			case c.texts != nil:
+				c.texts.add(textfile.UTF8(cells[i]))
+			case !c.addNumber(cells[i], in.Header):
+				return t, &rundir.CellError{File: file, Line: in.LineOf(i), Field: c.name, Value: string(cells[i]), Want: "a finite number or nothing"}
+			}
+		}
+	}
+}
+
+// header allocates the wanted columns and returns them in file order, with nil for the others.
+func (t *Table) header(names []string, want Columns, rows int) []*column {
+	order, keys := make([]*column, len(names)), make([]string, len(names))
+	for i, name := range names {
+		keys[i] = table.Key(name)
+	}
+	t.columns = map[string]*column{}
+	for k, name := range slices.Concat(want.Texts, want.Numbers) {
+		i := slices.Index(keys, table.Key(name))
+		if i < 0 || order[i] != nil {
+			continue
+		}
+		c := &column{name: name}
+		if k < len(want.Texts) {
+			c.texts = &Texts{ends: make([]int, 1, rows+1)}
+		} else {
+			c.numbers = make([]float64, 0, rows)
+		}
+		order[i], t.columns[name] = c, c
+	}
+	return order
+}
+
+func (t *Texts) add(cell []byte) {
+	t.all.Write(cell)
+	t.ends = append(t.ends, t.all.Len())
+}
+
+// addNumber appends a cell, NaN if it is empty, and reports whether it is valid.
+func (c *column) addNumber(cell []byte, h *table.Header) (ok bool) {
+	var v float64
+	if h.Decimal == '.' && len(cell) > 0 {
+		v, ok = parseNumber(cell)
+	}
+	if !ok {
+		v, ok = math.NaN(), true
+		if cell = bytes.TrimSpace(cell); len(cell) > 0 {
+			v, ok = h.Number(string(textfile.UTF8(cell)))
+		}
+	}
+	c.numbers = append(c.numbers, v)
+	return ok
+}

@@ -1,0 +1,63 @@
+package runs
+
+import (
+	"encoding/csv"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/files/table"
+)
+
+var idAndMs = Columns{Texts: []string{"id"}, Numbers: []string{"ms", "absent"}}
+
+func TestTablesAreReadOrRefusedWithAPlace(t *testing.T) {
+	for text, want := range map[string]string{
+		"ms,x,id\n1.5,y,a\n,y,b":            `"a" [1.5 NaN] [NaN NaN]`,
+		"\ufeffID,ms\r\n\r\n'=a,2\r\n,\r\n": `"=a" [2] [NaN]`,
+		"id,ms\n\"a,\"\"\nb\",3\n":          `"a,\"\nb" [3] [NaN]`,
+		"id,ms\n\"a\nb\",3\nc,fast\n":       `f:4: ms: "fast": want a finite number`,
+		"id,ms\na,NaN\n":                    `f:2: ms: "NaN": want a finite number`,
+		"id,task,ms\na,t,1\nTotal,,1\n":     `"a" [1] [NaN]`,
+		"id,ms\r\nZo\xeb,1\r\n":             `"Zoë" [1] [NaN]`,
+		"id,ms\na\n":                        `f:2: 1 cells: want 2`,
+		"id,ms\n\"a,1\nb,2\n":               `f:2: a stray "`,
+		"id,ms\ra,1\r":                      `"a" [1] [NaN]`,
+		"sep=;\nId;Ms\n\" a\";1.234,5\n;\n": `" a" [1234.5] [NaN]`,
+		"name;ms\na;1\n":                    `f:1: column id is missing`,
+		"":                                  `f: empty`,
+	} {
+		read, err := readTable(strings.NewReader(text), "f", idAndMs, 0)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprintf("%q %v %v", read.Texts("id").At(0), read.Numbers("ms"), read.Numbers("absent"))
+		}
+		if !strings.HasPrefix(got, want) {
+			t.Errorf("%q: %s, want %s", text, got, want)
+		}
+	}
+}
+
+func FuzzTable(f *testing.F) {
+	f.Add("id,ms\n\"a\"\"\n\",1\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		if read, err := readTable(strings.NewReader(text), "f", idAndMs, 0); err == nil && len(read.Numbers("ms")) != read.Len {
+			t.Errorf("%d values in %d rows", len(read.Numbers("ms")), read.Len)
+		}
+		text = strings.ReplaceAll(strings.ToValidUTF8(text, ""), "\r", "") // CSV does not keep it before a line feed
+		var file strings.Builder
+		csv.NewWriter(&file).WriteAll([][]string{{"id", "ms"}, {table.EscapeFormula(text), "1"}})
+		if read, err := readTable(strings.NewReader(file.String()), "f", idAndMs, 0); err != nil || read.Texts("id").At(0) != text {
+			t.Errorf("%q does not come back as a cell: %v", text, err)
+		}
+	})
+}
+
+func TestNamesHaveParentsWhereTheyClash(t *testing.T) {
+	all := []string{"x/a/r-1", "x/b/r-1", "x/b/r-2", "r-2"}
+	for i, want := range []string{"a/r-1", "b/r-1", "b/r-2", "r-2"} {
+		if got := shortName(all[i], all); got != want {
+			t.Errorf("%s is named %s, want %s", all[i], got, want)
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package runs
+
+import (
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+// Task is a task of a run.
+type Task struct {
+	FirstRow   int // index into Run.Requests
+	MakespanMs float64
+	Completed  bool
+}
+
+// HasTasks reports whether some task has several calls.
+func (r *Run) HasTasks() bool {
+	if !r.Requests.Has("task_id") {
+		return false
+	}
+	tasks, _ := r.tasksOfRequests()
+	return len(tasks) < r.Requests.Len
+}
+
+// tasksOfRequests spans each task from its first arrival to its last end.
+func (r *Run) tasksOfRequests() (tasks []Task, index map[string]int) {
+	ids, arrival, end := r.Requests.Texts("task_id"), r.Requests.Numbers("arrival_ms"), r.Requests.Numbers("end_ms")
+	index = map[string]int{}
+	for i := range r.Requests.Len {
+		k, ok := index[ids.At(i)]
+		if !ok {
+			k = len(tasks)
+			index[ids.At(i)], tasks = k, append(tasks, Task{FirstRow: i, Completed: true})
+		}
+		t := &tasks[k]
+		t.MakespanMs, t.Completed = max(t.MakespanMs, end[i]-arrival[t.FirstRow]), t.Completed && r.Completed[i]
+	}
+	return tasks, index
+}
+
+// Tasks lists the measured tasks that offered a call. The figures are those of tasks.csv, or
+// follow from the requests if the run has no such file.
+func (r *Run) Tasks() ([]Task, error) {
+	tasks, index := r.tasksOfRequests()
+	file, err := r.Table(rundir.TasksFile, Columns{Texts: []string{"task_id", "complete", "measured"}, Numbers: []string{"makespan_ms"}})
+	if err != nil {
+		return nil, err
+	}
+	ids, complete, measured := file.Texts("task_id"), file.Texts("complete"), file.Texts("measured")
+	for i, ms := range file.Numbers("makespan_ms") {
+		k, ok := index[ids.At(i)]
+		if !ok {
+			continue
+		}
+		t := &tasks[k]
+		t.MakespanMs, t.Completed = ms, table.Truth(complete.At(i)) == "true"
+		if t.Completed && table.Truth(measured.At(i)) == "false" {
+			t.FirstRow = -1
+		}
+	}
+	return slices.DeleteFunc(tasks, func(t Task) bool { return t.FirstRow < 0 }), nil
+}
+
+// Makespans lists the makespans of tasks, with other for a task that did not complete.
+func Makespans(tasks []Task, other float64) []float64 {
+	values := make([]float64, len(tasks))
+	for i, t := range tasks {
+		if values[i] = other; t.Completed {
+			values[i] = t.MakespanMs
+		}
+	}
+	return values
+}
+
+// Tools returns the count and total time of the run's tool calls, or NaN if not recorded.
+func (r *Run) Tools() (calls, ms float64, err error) {
+	file, err := r.Table(rundir.TasksFile, Columns{Texts: []string{"task_id"}, Numbers: []string{"tool_calls", "tool_ms"}})
+	return file.Sum("tool_calls"), file.Sum("tool_ms"), err
+}
+
+// Sum adds up a column's non-empty cells. It returns NaN if there are none.
+func (t *Table) Sum(column string) float64 {
+	total := math.NaN()
+	for _, v := range t.Numbers(column) {
+		if math.IsNaN(total) {
+			total = v
+		} else if !math.IsNaN(v) {
+			total += v
+		}
+	}
+	return total
+}

@@ -1,0 +1,136 @@
+package retokenize
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/live/force"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// smallModel has a byte-level tokenizer, so any text round-trips.
+const smallModel = "../../../tokenize/testdata"
+
+var referenceDay = time.Date(2026, 1, 15, 9, 30, 0, 0, time.UTC)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func cases(name string) (rows []gjson.Result) {
+	for line := range bytes.Lines(must(textfile.ReadFile("testdata/" + name + ".jsonl.gz"))) {
+		rows = append(rows, gjson.ParseBytes(line))
+	}
+	return rows
+}
+
+// taskOf returns a task with calls named 0, 1, … with these values of `messages`.
+func taskOf(messages ...string) *trace.Task {
+	task := &trace.Task{ID: "task"}
+	for i, m := range messages {
+		task.Nodes = append(task.Nodes, trace.Node{ID: fmt.Sprint(i), Extends: -1, Details: &trace.Details{Messages: []byte(m)}})
+	}
+	return task
+}
+
+// recorded converts a conversation to the recorder's format.
+func recorded(talk gjson.Result) *trace.Task {
+	var calls []string
+	var c conversation
+	for _, tool := range talk.Get("tools").Array() {
+		c.Tools = append(c.Tools, []byte(tool.Raw))
+	}
+	for i, m := range talk.Get("messages").Array() {
+		if m.Get("role").Str == "assistant" {
+			c.Reply = []byte(m.Raw)
+			calls = append(calls, string(must(json.Marshal(c))))
+			c = conversation{Extends: fmt.Sprint(len(calls) - 1), Keep: i}
+		}
+		c.Messages = append(c.Messages, []byte(m.Raw))
+	}
+	return taskOf(calls...)
+}
+
+func (t *Target) text(ids []uint32) string {
+	var text []byte
+	for _, id := range ids {
+		text = t.model.AppendPiece(text, id)
+	}
+	return string(text)
+}
+
+func idsOf(list gjson.Result) (ids []uint32) {
+	for _, id := range list.Array() {
+		ids = append(ids, uint32(id.Uint()))
+	}
+	return ids
+}
+
+func compareWithTransformers(t *testing.T, model string, target *Target) {
+	want := cases(model)
+	for i, talk := range cases("conversations") {
+		task, account := target.Task(recorded(talk))
+		if why := want[i].Get("calls.refused").Str; why != "" || task == nil {
+			if why == "" || task != nil || account.Refused[0].Reason != Template || !strings.Contains(account.Refused[0].Detail, why) {
+				t.Errorf("%s: refused %v, want %q", talk.Get("id"), account.Refused, why)
+			}
+			continue
+		}
+		before := ""
+		for k, w := range want[i].Get("calls").Array() {
+			n, prompt, reply := &task.Nodes[k], string([]rune(before)[:w.Get("keep").Int()])+w.Get("prompt").Str, w.Get("reply").Str
+			in, out := force.IDs(n.Input), force.IDs(n.Output)
+			if before = prompt + reply; target.text(in) != prompt || target.text(out) != reply {
+				t.Errorf("%s, call %d:\n got %q %q\nwant %q %q", talk.Get("id"), k, target.text(in), target.text(out), prompt, reply)
+			}
+			if w.Get("ids").Exists() && !(slices.Equal(in[n.Keep:], idsOf(w.Get("ids"))) && slices.Equal(out, idsOf(w.Get("reply_ids")))) {
+				t.Errorf("%s, call %d: got %v %v after %d kept, want %s", talk.Get("id"), k, in[n.Keep:], out, n.Keep, w.Raw)
+			}
+		}
+	}
+}
+
+func TestTextsMatchTransformers(t *testing.T) {
+	module := bytes.TrimSpace(must(exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/ardanlabs/jinja").Output()))
+	for _, c := range []struct{ model, template, words string }{
+		{"qwen3-8b", "Qwen3-8B-Q8_0", `{}`},
+		{"qwen3.6-35b-a3b", "Qwen3.6-35B-A3B-UD-Q4_K_M", `{}`},
+		{"llama-3.2-1b", "Llama-3.2-1B-Instruct-GGUF", `{"bos_token":"<|begin_of_text|>"}`},
+		{"gpt-oss-20b", "gpt-oss-20b-Q8_0", `{}`},
+		{"glm-5.2", "GLM-5.2", `{}`},
+		{"ministral-3-14b", "Ministral-3-14B-Instruct-2512-Q4_0", `{"bos_token":"<s>","eos_token":"</s>"}`},
+	} {
+		t.Run(c.model, func(t *testing.T) {
+			dir := t.TempDir()
+			must(0, os.CopyFS(dir, os.DirFS(smallModel)))
+			must(0, os.WriteFile(filepath.Join(dir, "tokenizer_config.json"), []byte(c.words), 0o666))
+			compareWithTransformers(t, c.model, must(Open(dir, filepath.Join(string(module), "testdata", "templates", c.template+".jinja"), referenceDay)))
+		})
+	}
+}
+
+func TestIDsAreThoseOfTransformers(t *testing.T) {
+	dir := os.Getenv("REPRISE_TOKENIZERS")
+	if dir == "" {
+		t.Skip("needs REPRISE_TOKENIZERS, see testdata/README.md")
+	}
+	for _, model := range []string{"smollm2-135m", "smollm3-3b", "granite-3.3-2b"} {
+		t.Run(model, func(t *testing.T) {
+			compareWithTransformers(t, model, must(Open(filepath.Join(dir, model), "", referenceDay)))
+		})
+	}
+}

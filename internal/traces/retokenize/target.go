@@ -1,0 +1,85 @@
+// Package retokenize converts the text of a trace to a model's tokens.
+//
+// A [Target] turns a task with messages into a task with the token ids that a server for that model
+// would see. Nodes, dependencies and times are unchanged. [Trace] converts a whole trace and reports
+// the token counts. The package is independent of file formats and servers.
+package retokenize
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"path/filepath"
+	"time"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/tokenize"
+)
+
+// Target is the model to tokenize for.
+type Target struct {
+	Name    string // for the header of the trace; may be empty
+	Context int    // maximum tokens of prompt plus output; 0: no limit
+	Reject  bool   // skip tasks with a refused call instead of failing
+
+	model      *tokenize.Model
+	transcript *tokenize.Transcript
+}
+
+// Open reads a model's folder. template is a Jinja file that replaces the model's chat
+// template, or "". A template that prints the date sees day.
+func Open(dir, template string, day time.Time) (*Target, error) {
+	var source []byte
+	if template != "" {
+		var err error
+		if source, err = textfile.ReadFile(template); err != nil {
+			return nil, err
+		}
+		if len(source) == 0 {
+			return nil, fmt.Errorf("%s: empty: want a Jinja chat template", template)
+		}
+	}
+	if filepath.Base(dir) == "tokenizer.json" {
+		dir = filepath.Dir(dir)
+	}
+	model, err := tokenize.OpenWithTemplate(dir, string(source))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s: no tokenizer.json: want the folder of a downloaded Hugging Face model", dir)
+	}
+	if err != nil {
+		return nil, err
+	}
+	context := cmp.Or(limit(dir, "config.json", "max_position_embeddings", "text_config.max_position_embeddings", "n_positions"),
+		limit(dir, "tokenizer_config.json", "model_max_length"))
+	return &Target{Context: context, model: model, transcript: model.Transcript(day)}, nil
+}
+
+// limit returns the first context length that a file defines, or 0. transformers writes 1e30 for an
+// unknown length.
+func limit(dir, file string, keys ...string) int {
+	text, err := textfile.ReadFile(filepath.Join(dir, file))
+	if err != nil {
+		return 0
+	}
+	for _, v := range gjson.GetManyBytes(text, keys...) {
+		if v.Num >= 1 && v.Num <= math.MaxInt32 {
+			return int(v.Num)
+		}
+	}
+	return 0
+}
+
+// Day returns the first of texts that parses as YYYY-MM-DD. It falls back to a fixed date, which keeps
+// runs reproducible.
+func Day(texts ...string) time.Time {
+	for _, text := range texts {
+		if day, err := time.Parse(time.DateOnly, text); err == nil {
+			return day
+		}
+	}
+	return time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
+}

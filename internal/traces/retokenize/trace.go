@@ -1,0 +1,150 @@
+package retokenize
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// heldBytes is how much message text a [Result] keeps converted in memory. A larger trace
+// is converted again on each pass.
+var heldBytes = 128 << 20
+
+// Result is a trace in the target's tokens, with its accounts.
+type Result struct {
+	Accounts []Account `json:"tasks"`
+	Total    Account   `json:"total"` // over the kept tasks
+	LeftOut  int       `json:"tasks_left_out"`
+
+	source trace.Trace
+	target *Target
+	report trace.Report
+	held   []*trace.Task
+	bytes  int
+}
+
+// Trace converts a trace. It returns an error that lists the refused calls, unless target.Reject is
+// set and at least one task remains.
+func Trace(source trace.Trace, target *Target) (*Result, error) {
+	r := &Result{source: source, target: target, report: *source.Report()}
+	r.report.Tasks, r.report.Untimed, r.report.FirstMs, r.report.LastMs = 0, 0, 0, 0
+	err := trace.Each(source, func(t *trace.Task) error {
+		r.add(target.Task(t))
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if r.LeftOut > 0 && (!target.Reject || r.report.Tasks == 0) {
+		return nil, r.refusal()
+	}
+	r.report.Calls, r.report.InputTokens, r.report.OutputTokens = r.Total.Calls, r.Total.TargetInput, r.Total.TargetOutput
+	r.report.Notes = slices.Concat(r.report.Notes, r.notes())
+	return r, nil
+}
+
+// add counts a converted task, which is nil if it was refused.
+func (r *Result) add(t *trace.Task, a Account) {
+	if r.Accounts = append(r.Accounts, a); t == nil {
+		r.LeftOut++
+		return
+	}
+	sum := &r.Total
+	sum.Calls, sum.Later, sum.Rewritten = sum.Calls+a.Calls, sum.Later+a.Later, sum.Rewritten+a.Rewritten
+	sum.SourceInput, sum.SourceOutput = sum.SourceInput+a.SourceInput, sum.SourceOutput+a.SourceOutput
+	sum.TargetInput, sum.TargetOutput = sum.TargetInput+a.TargetInput, sum.TargetOutput+a.TargetOutput
+	sum.toolCalls = sum.toolCalls || a.toolCalls
+	if math.IsNaN(t.ReleaseMs) {
+		r.report.Untimed++
+	} else if r.report.LastMs = t.ReleaseMs; r.report.Tasks == r.report.Untimed {
+		r.report.FirstMs = t.ReleaseMs
+	}
+	r.report.Tasks++
+	for i := range t.Nodes {
+		if d := t.Nodes[i].Details; d != nil {
+			r.bytes += len(d.Messages)
+		}
+	}
+	if r.held = append(r.held, t); r.bytes > heldBytes {
+		r.held = nil
+	}
+}
+
+// refusal names every call that exceeds the context, and the first 20 other refused ones.
+func (r *Result) refusal() error {
+	const shown = 20
+	place := "line "
+	if files := r.report.Files; len(files) == 1 {
+		place = files[0].Path + ":"
+	}
+	var lines strings.Builder
+	all, others := 0, 0
+	for _, a := range r.Accounts {
+		for _, f := range a.Refused {
+			if all++; f.Reason != Context {
+				others++
+			}
+			if f.Reason == Context || others <= shown {
+				fmt.Fprintln(&lines, textfile.Printable(fmt.Sprintf("%s%d: call %s: %s: %s", place, f.Line, f.Call, f.Reason, f.Detail)))
+			}
+		}
+	}
+	way := "reprise trace retokenize --on-refused reject leaves such tasks out"
+	if r.report.Tasks == 0 {
+		way = "no task is left"
+	}
+	return fmt.Errorf("%s%s refused in %d of %s; %s", &lines, human.Plural(all, "call"), r.LeftOut, human.Plural(len(r.Accounts), "task"), way)
+}
+
+func (r *Result) notes() (notes []string) {
+	if r.LeftOut > 0 {
+		notes = append(notes, fmt.Sprintf("%d of %d tasks left out: they have refused calls", r.LeftOut, len(r.Accounts)))
+	}
+	if r.Total.toolCalls && r.target.transcript.CallsAsText() {
+		notes = append(notes, "the chat template does not write tool calls: they are written as <tool_call> text")
+	}
+	if r.Total.Rewritten > 0 {
+		notes = append(notes, fmt.Sprintf("%d of %d later calls lose the end of their earlier context: the template or the agent rewrites it", r.Total.Rewritten, r.Total.Later))
+	}
+	return notes
+}
+
+// Header implements [trace.Trace].
+func (r *Result) Header() trace.Header {
+	h, m := r.source.Header(), r.target.model
+	h.Depth, h.TextOnly, h.Extended = trace.Tokens, false, r.Total.Later > 0
+	h.Model, h.Tokenizer, h.Template = r.target.Name, m.Digest(), m.TemplateDigest()
+	h.Server = nil // it served another model
+	return h
+}
+
+// Report implements [trace.Trace].
+func (r *Result) Report() *trace.Report { return &r.report }
+
+// Tasks implements [trace.Trace].
+func (r *Result) Tasks() (trace.Source, error) {
+	if left := r.held; left != nil {
+		return tasks.Func(func() (t *trace.Task, err error) {
+			if len(left) == 0 {
+				return nil, io.EOF
+			}
+			t, left = left[0], left[1:]
+			return tasks.Clone(t), nil
+		}), nil
+	}
+	source, err := r.source.Tasks()
+	return tasks.Map(source, func(t *trace.Task) bool {
+		converted, _ := r.target.Task(t)
+		if converted != nil {
+			*t = *converted
+		}
+		return converted != nil
+	}), err
+}

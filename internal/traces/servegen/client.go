@@ -1,0 +1,149 @@
+// Package servegen draws traces from the client statistics of Alibaba's ServeGen: for each
+// client, NAME-trace.csv has rate and burstiness by window and NAME-dataset.json the lengths.
+package servegen
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+const (
+	windowSeconds = 600
+	largestRate   = 10_000 // per second: the gaps of a window are held in memory
+)
+
+type client struct {
+	windows []window
+	lengths []lengths // windows with data, sorted by time
+	media   bool
+}
+
+type window struct {
+	startS, rate, shape float64
+	weibull             bool
+}
+
+func (w window) requests() int { return int(math.Round(w.rate * windowSeconds)) }
+
+type lengths struct {
+	startS        float64
+	input, output *arrival.Empirical
+}
+
+// readClient reads both files of a client and writes their text to sum.
+func readClient(path string, sum io.Writer) (*client, error) {
+	name, ok := strings.CutSuffix(path, "trace.csv")
+	if !ok {
+		return nil, fmt.Errorf("%s: want a file NAME-trace.csv with NAME-dataset.json beside it", path)
+	}
+	rates, errRates := textfile.ReadFile(path)
+	dataset, errDataset := textfile.ReadFile(name + "dataset.json")
+	if err := cmp.Or(errRates, errDataset); err != nil {
+		return nil, err
+	}
+	fmt.Fprintf(sum, "%s%s", rates, dataset)
+	c := &client{}
+	return c, errors.Join(c.readWindows(path, rates), c.readLengths(name+"dataset.json", dataset))
+}
+
+func (c *client) readWindows(path string, text []byte) error {
+	var refusal trace.Refusal
+	h := table.Unnamed(text, "start", "rate", "CV", "distribution", "shape", "scale")
+	for line, record := range table.Records(text) {
+		if line <= h.LastLine {
+			continue
+		}
+		switch f := c.addWindow(h, record); {
+		case f == nil:
+		case len(refusal.Faults) == 20:
+			refusal.More++
+		default:
+			f.File, f.Line, f.Value = path, int32(line), strconv.Quote(f.Value)
+			refusal.Faults = append(refusal.Faults, f)
+		}
+	}
+	if refusal.Faults != nil {
+		return &refusal
+	}
+	return nil
+}
+
+func (c *client) addWindow(h *table.Header, record []byte) (fault *trace.Fault) {
+	cells, bad := h.Cells(record, nil)
+	if bad == nil && len(cells) == 0 {
+		return nil
+	} else if bad != nil {
+		return &trace.Fault{Value: string(record), Want: "start, rate, CV, distribution, shape and scale, with commas between them"}
+	}
+	number := func(i int, field string, low, high float64) float64 {
+		v, err := strconv.ParseFloat(h.Plain(cells[i]), 64)
+		if fault == nil && (err != nil || !(v >= low && v <= high)) {
+			fault = &trace.Fault{Field: field, Value: cells[i], Want: fmt.Sprintf("a number from %g to %g", low, high)}
+		}
+		return v
+	}
+	earliest := 0.0
+	if n := len(c.windows); n > 0 {
+		earliest = c.windows[n-1].startS + windowSeconds
+	}
+	w := window{startS: number(0, "start", earliest, 1e11), rate: number(1, "rate", 0, largestRate), shape: 1}
+	switch kind := strings.ToLower(cells[3]); {
+	case kind == "" || w.rate == 0: // too few requests for a fit: Poisson
+	case kind == "gamma" || kind == "weibull":
+		w.shape, w.weibull = number(4, "shape", 1e-6, 1e100), kind == "weibull"
+	default:
+		return &trace.Fault{Field: "distribution", Value: cells[3], Want: "Gamma, Weibull or nothing"}
+	}
+	if fault == nil {
+		c.windows = append(c.windows, w)
+	}
+	return fault
+}
+
+func (c *client) readLengths(path string, text []byte) error {
+	var windows map[int]map[string]string
+	if err := json.Unmarshal(textfile.JSON(text), &windows); err != nil {
+		return fmt.Errorf("%s: expected distributions by window start: %w", path, err)
+	}
+	for _, start := range slices.Sorted(maps.Keys(windows)) {
+		w := windows[start]
+		input, errInput := distribution(cmp.Or(w["input_tokens"], w["text_tokens"]))
+		output, errOutput := distribution(w["output_tokens"])
+		if err := cmp.Or(errInput, errOutput); err != nil {
+			return fmt.Errorf("%s: window %d: %w", path, start, err)
+		}
+		if c.media = c.media || w["text_tokens"] != ""; input != nil && output != nil {
+			c.lengths = append(c.lengths, lengths{float64(start), input, output})
+		}
+	}
+	return nil
+}
+
+// distribution reads a Python dictionary of lengths and probabilities; {} gives nil.
+func distribution(literal string) (*arrival.Empirical, error) {
+	var values, weights []float64
+	for entry := range strings.FieldsFuncSeq(strings.Trim(literal, "{} "), func(r rune) bool { return r == ',' }) {
+		var value, weight float64
+		if _, err := fmt.Sscanf(entry, "%g:%g", &value, &weight); err != nil {
+			return nil, fmt.Errorf("found %q, expected tokens: probability", entry)
+		}
+		values, weights = append(values, value), append(weights, weight)
+	}
+	if values == nil {
+		return nil, nil
+	}
+	return arrival.NewEmpirical(values, weights)
+}

@@ -1,0 +1,90 @@
+package servegen
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// New returns the requests of some clients, merged by time. Its report has notes only.
+func New(paths []string, seed uint64) (trace.Trace, error) {
+	var clients []*client
+	t, sum, total := &tasks.Derived{}, sha256.New(), 0
+	for _, path := range paths {
+		c, err := readClient(path, sum)
+		if err != nil {
+			return nil, err
+		}
+		all, requests := len(c.windows), 0
+		c.windows = slices.DeleteFunc(c.windows, func(w window) bool { return w.requests() == 0 || c.lengths == nil })
+		for _, w := range c.windows {
+			requests += w.requests()
+		}
+		note := fmt.Sprintf("%s: %d requests in %d windows of %d s, %d of them quiet", path, requests, all, windowSeconds, all-len(c.windows))
+		if c.media {
+			note += "; prompts have their text tokens only, no images, audio or video"
+		}
+		clients, total, t.Counts.Notes = append(clients, c), total+requests, append(t.Counts.Notes, note)
+	}
+	if total == 0 {
+		return nil, fmt.Errorf("%s: %w: no window has both a rate and lengths", strings.Join(paths, ", "), trace.ErrNoRequests)
+	}
+	fmt.Fprint(sum, seed)
+	t.Head = trace.Header{Format: "servegen", Source: trace.Origin{Format: "servegen", Digest: fmt.Sprintf("sha256:%x", sum.Sum(nil))}}
+	t.Open = func() (trace.Source, error) {
+		var sources []trace.Source
+		for i, c := range clients {
+			name := fmt.Sprintf("client%d", i+1)
+			sources = append(sources, c.source(name, arrival.NewRand(seed, name)))
+		}
+		return tasks.Merge(sources), nil
+	}
+	return t, nil
+}
+
+// source draws each request's lengths from the latest window that has some, or the first.
+func (c *client) source(name string, r *arrival.Rand) trace.Source {
+	windows, lengths, count := c.windows, c.lengths, 0
+	var times []float64
+	return tasks.Func(func() (*trace.Task, error) {
+		if len(times) == 0 {
+			if len(windows) == 0 {
+				return nil, io.EOF
+			}
+			for len(lengths) > 1 && lengths[1].startS <= windows[0].startS {
+				lengths = lengths[1:]
+			}
+			times, windows = windows[0].arrivals(r), windows[1:]
+		}
+		count++
+		n := trace.Node{ID: fmt.Sprintf("%s:%d", name, count), Extends: -1,
+			InputTokens: arrival.Tokens(lengths[0].input.Draw(r)), OutputTokens: arrival.Tokens(lengths[0].output.Draw(r))}
+		t := &trace.Task{ID: n.ID, ReleaseMs: times[0], Nodes: []trace.Node{n}}
+		times = times[1:]
+		return t, nil
+	})
+}
+
+// arrivals draws gaps of the window's shape and stretches them to fill it, so that the
+// window has exactly its recorded rate.
+func (w window) arrivals(r *arrival.Rand) []float64 {
+	gap := r.Gamma
+	if w.weibull {
+		gap = r.Weibull
+	}
+	times, total := make([]float64, w.requests()+1), 0.0
+	for i := range times {
+		total += min(max(gap(w.shape), 1e-200), 1e200)
+		times[i] = total
+	}
+	for i, t := range times {
+		times[i] = arrival.Micros(1000 * (w.startS + float64(t/total*windowSeconds)))
+	}
+	return times[:w.requests()]
+}

@@ -1,0 +1,107 @@
+package servegen
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+)
+
+const (
+	rates   = "0,0,0,,0,0\n600,2,2,Gamma,0.25,2\n1200,2,0.52,Weibull,2,0.56\n"
+	dataset = `{"0":{"input_tokens":"{10: 0.5, 12: 0.5}","output_tokens":"{3: 1.0}"},"600":{"input_tokens":"{}","output_tokens":"{}"},
+"1200":{"input_tokens":"{99: 1.0}","output_tokens":"{3: 1.0}"}}`
+)
+
+func TestWindowsHaveTheirRateBurstinessAndLengths(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "c-")
+	err := errors.Join(os.WriteFile(name+"trace.csv", []byte(rates), 0o666), os.WriteFile(name+"dataset.json", []byte(dataset), 0o666))
+	tr, errNew := New([]string{name + "trace.csv"}, 1)
+	if err = errors.Join(err, errNew); err != nil {
+		t.Fatal(err)
+	}
+	all, err := tasks.All(tr)
+	if err != nil || len(all) != 2400 {
+		t.Fatalf("%d tasks, %v", len(all), err)
+	}
+	for i, want := range []struct{ cv, input float64 }{{2, 11}, {0.52, 99}} {
+		last, squares, input := float64(i+1)*600_000, 0.0, 0.0
+		for _, task := range all[i*1200:][:1200] {
+			squares += math.Pow(task.ReleaseMs-last-500, 2) / 1200
+			last, input = task.ReleaseMs, input+float64(task.Nodes[0].InputTokens)/1200
+		}
+		if cv := math.Sqrt(squares) / 500; math.Abs(cv/want.cv-1) > 0.15 || math.Abs(input-want.input) > 0.1 {
+			t.Errorf("window %d: CV %v and mean input %v, want %+v", i+1, cv, input, want)
+		}
+	}
+}
+
+// REPRISE_TRACES names a folder of public traces with an expected.json, as in package conformance.
+func TestPublicClientsHaveTheirKnownFigures(t *testing.T) {
+	dir := cmp.Or(os.Getenv("REPRISE_TRACES"), "testdata")
+	expected, err := os.ReadFile(filepath.Join(dir, "expected.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range gjson.ParseBytes(expected).ForEach {
+		if want.Get("format").Str != "servegen" {
+			continue
+		}
+		c, err := readClient(filepath.Join(dir, name.Str), io.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := c.figures()
+		got["length_windows"] = float64(len(c.lengths)) + want.Get("length_windows_without_data").Num
+		for key, v := range got {
+			if math.Abs(v-want.Get(key).Num) > 0.001 {
+				t.Errorf("%s: %s: got %v, want %v", name, key, v, want.Get(key))
+			}
+		}
+	}
+}
+
+func (c *client) figures() map[string]float64 {
+	f := map[string]float64{"windows": float64(len(c.windows)), "window_s": windowSeconds}
+	for _, w := range c.windows {
+		switch f["expected_requests"] += float64(w.requests()); {
+		case w.rate == 0:
+			f["quiet_windows"]++
+			f["arrivals.none"]++
+		case w.weibull:
+			f["arrivals.Weibull"]++
+		default:
+			f["arrivals.Gamma"]++
+		}
+	}
+	for _, l := range c.lengths {
+		f[fmt.Sprint("mean_input_tokens.", l.startS)], f[fmt.Sprint("mean_output_tokens.", l.startS)] = l.input.Expected(), l.output.Expected()
+	}
+	return f
+}
+
+func FuzzClient(f *testing.F) {
+	f.Add([]byte(rates), []byte(dataset))
+	f.Fuzz(func(t *testing.T, rates, dataset []byte) {
+		var c client
+		if c.readWindows("", rates) != nil || c.readLengths("", dataset) != nil {
+			return
+		}
+		for _, w := range c.windows {
+			w.rate = min(w.rate, 0.1)
+			if times := w.arrivals(arrival.NewRand(1, "")); !slices.IsSorted(times) || slices.ContainsFunc(times, math.IsNaN) {
+				t.Errorf("%+v: arrivals %v", w, times)
+			}
+		}
+	})
+}

@@ -1,0 +1,156 @@
+package transform
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/token"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Pool holds a trace in memory and makes fresh copies of its tasks. A copy keeps only the content that
+// the original shares with other tasks, such as a system prompt.
+type Pool struct {
+	tasks  []*trace.Task
+	shared map[*trace.Task][]int // by node: length of the context prefix shared with another task
+	mark   string                // between a name and the number of a copy; no name of the trace contains it
+}
+
+// Load reads a trace into a pool.
+func Load(t trace.Trace) (*Pool, error) {
+	h := t.Header()
+	if h.TextOnly {
+		return nil, errors.New("the trace has text but no tokens, so copies could not differ: name a tokenizer (--tokenizer)")
+	}
+	all, err := tasks.All(t)
+	if err != nil {
+		return nil, err
+	}
+	p := &Pool{tasks: all, shared: make(map[*trace.Task][]int, len(all)), mark: "~"}
+	for _, task := range all {
+		p.shared[task] = make([]int, len(task.Nodes))
+		for name := range names(task) {
+			for strings.Contains(name, p.mark) {
+				p.mark += "~"
+			}
+		}
+	}
+	switch h.Depth {
+	case trace.Blocks:
+		p.findShared(&tasks.Blocks{Size: h.BlockSize})
+	case trace.Tokens:
+		p.findShared(&tasks.Blocks{Size: 1, WithOutput: true})
+	}
+	return p, nil
+}
+
+// findShared marks the blocks used by several tasks in a first pass, and measures the shared prefixes
+// in a second.
+func (p *Pool) findShared(blocks *tasks.Blocks) {
+	const several = -1
+	var trie tasks.Trie[int]
+	for range 2 {
+		for i, t := range p.tasks {
+			shared := p.shared[t]
+			for node, words := range blocks.Of(t) {
+				shared[node] = 0
+				trie.Add(words, i, func(n int, user *int) {
+					if *user != i {
+						*user = several
+						shared[node] += n * blocks.Size
+					}
+				})
+			}
+		}
+	}
+}
+
+// Len returns the number of tasks.
+func (p *Pool) Len() int { return len(p.tasks) }
+
+// Sort sets the order of the tasks for [Pool.Repeated].
+func (p *Pool) Sort(compare func(a, b *trace.Task) int) { slices.SortStableFunc(p.tasks, compare) }
+
+// Repeated returns the task at a position of the endlessly repeated trace. From the second
+// round on it is a fresh copy.
+func (p *Pool) Repeated(position int) *trace.Task {
+	return p.fresh(position%len(p.tasks), tasks.RoundMark, position/len(p.tasks)+1)
+}
+
+// fresh returns copy number n of task i, with mark and n after its names. Number 1 is the original.
+func (p *Pool) fresh(i int, mark string, n int) *trace.Task {
+	t := tasks.Clone(p.tasks[i])
+	if n == 1 {
+		return t
+	}
+	suffix, used := mark+strconv.Itoa(n), vocabulary(t)
+	scope, shared := token.Identity(suffix), p.shared[p.tasks[i]]
+	rewrite(t, func(name string) string { return name + suffix }, func(node, position int, l token.Leaf) token.Leaf {
+		own := shared[node] - position // where the leaf stops being shared
+		l.BlockIDs = mapIDs(l.BlockIDs, func(k int, id uint64) uint64 {
+			if k*l.BlockSize < own {
+				return id
+			}
+			return tasks.BlockID(scope, id)
+		})
+		// Copies of copies change a later token, or they would equal the earlier copies.
+		l.Tokens = stamp(l.Tokens, own+len(p.mark)-1, n-1, used)
+		return l
+	})
+	return t
+}
+
+// stamp changes the token at a position to another one of the vocabulary. Block keys are chained, so
+// all later blocks differ too. A number beyond the size of the vocabulary carries into the next
+// tokens.
+func stamp(tokens []uint32, at, number int, vocabulary []uint32) []uint32 {
+	for ; number > 0 && len(tokens) > max(at, 0); at, number = at+1, number/len(vocabulary) {
+		if at >= 0 {
+			k, _ := slices.BinarySearch(vocabulary, tokens[at])
+			tokens = slices.Clone(tokens)
+			tokens[at] = vocabulary[(k+number)%len(vocabulary)]
+		}
+	}
+	return tokens
+}
+
+// vocabulary returns the sorted distinct token ids of a task. It pads a single id to two.
+func vocabulary(t *trace.Task) (ids []uint32) {
+	for i := range t.Nodes {
+		n := &t.Nodes[i]
+		for _, l := range tasks.Pieces(tasks.Pieces(nil, n.Input, int(n.Keep)), n.Output, 0) {
+			ids = append(ids, l.Tokens...)
+		}
+	}
+	slices.Sort(ids)
+	if ids = slices.Compact(ids); len(ids) == 1 {
+		return []uint32{ids[0] &^ 1, ids[0] | 1}
+	}
+	return ids
+}
+
+// draw is one task of the result.
+type draw struct {
+	order, task, copy int
+	byMs              float64
+}
+
+// source streams draws in order of their release.
+func (p *Pool) source(draws []draw) trace.Source {
+	release := func(d draw) float64 { return tasks.Moved(p.tasks[d.task].ReleaseMs, d.byMs) }
+	slices.SortFunc(draws, func(a, b draw) int { return cmp.Or(cmp.Compare(release(a), release(b)), a.order-b.order) })
+	return tasks.Func(func() (*trace.Task, error) {
+		if len(draws) == 0 {
+			return nil, io.EOF
+		}
+		t := p.fresh(draws[0].task, p.mark, draws[0].copy)
+		tasks.Move(t, draws[0].byMs)
+		draws = draws[1:]
+		return t, nil
+	})
+}

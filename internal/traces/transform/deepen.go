@@ -1,0 +1,106 @@
+package transform
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/token"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// longestPrompt bounds a prompt that [Deepen] makes, in tokens.
+const longestPrompt = 100_000_000
+
+// Deepen makes prompts and their shared prefixes factor times as long. As in AISimulate 0.13,
+// block id h becomes the ids h·factor to h·factor + factor − 1. Outputs keep their lengths,
+// also inside later prompts.
+func Deepen(t trace.Trace, factor float64) (trace.Source, error) {
+	h := t.Header()
+	if h.TextOnly || h.Depth == trace.Tokens {
+		return nil, errors.New("--by: prefix: want a trace with block ids or lengths, not text or token ids")
+	}
+	if factor != math.Trunc(factor) {
+		return nil, fmt.Errorf("factor: %g: want a whole number with --by prefix", factor)
+	}
+	err := trace.Each(t, func(task *trace.Task) error {
+		for i := range task.Nodes {
+			if n := &task.Nodes[i]; float64(n.InputTokens)*factor > longestPrompt {
+				return fmt.Errorf("factor: %g times the %d tokens of %q: want a prompt of at most %d tokens", factor, n.InputTokens, n.ID, longestPrompt)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	src, err := t.Tasks()
+	if err != nil {
+		return nil, err
+	}
+	return tasks.Map(src, func(task *trace.Task) bool {
+		d := deepening{tasks.Clone(task), task, int32(factor)}
+		for i := range task.Nodes {
+			d.node(&task.Nodes[i])
+		}
+		return true
+	}), nil
+}
+
+// deepening is a task before and after [Deepen].
+type deepening struct {
+	before, after *trace.Task
+	factor        int32
+}
+
+func (d deepening) node(n *trace.Node) {
+	if n.Input == nil {
+		n.InputTokens *= d.factor
+		return
+	}
+	added := tasks.Pieces(nil, n.Input, int(n.Keep))
+	for k := range added {
+		l := &added[k]
+		if l.Length *= int(d.factor); l.BlockIDs != nil {
+			l.BlockIDs = splitIDs(l.BlockIDs, uint64(d.factor))[:(l.Length+l.BlockSize-1)/l.BlockSize]
+		} else if k > 0 && added[k-1].BlockIDs != nil {
+			fillBlocks(&added[k-1], l)
+		}
+	}
+	if n.Keep > 0 {
+		n.Keep = d.position(n.Extends, n.Keep)
+	}
+	tasks.SetPrompt(d.after, n, added)
+}
+
+// position maps a position in the old context of a node to the new one.
+func (d deepening) position(node, at int32) int32 {
+	for at < d.before.Nodes[node].Keep {
+		node = d.before.Nodes[node].Extends
+	}
+	old := &d.before.Nodes[node]
+	return d.after.Nodes[node].Keep + (min(at, old.InputTokens)-old.Keep)*d.factor + max(0, at-old.InputTokens)
+}
+
+// splitIDs replaces each id by factor ids. Where the product would overflow, they are hashes.
+func splitIDs(ids []uint64, factor uint64) (split []uint64) {
+	for _, id := range ids {
+		for k := range factor {
+			if id < math.MaxInt64/factor {
+				split = append(split, id*factor+k)
+			} else {
+				split = append(split, tasks.BlockID(id, k))
+			}
+		}
+	}
+	return split
+}
+
+// fillBlocks gives private ids to the full blocks of a tail that was shorter than a block.
+func fillBlocks(blocks, tail *token.Leaf) {
+	for ; tail.Length >= blocks.BlockSize; tail.Length -= blocks.BlockSize {
+		blocks.BlockIDs = append(blocks.BlockIDs, tasks.BlockID(tail.Stream, uint64(tail.Length)))
+		blocks.Length += blocks.BlockSize
+	}
+}

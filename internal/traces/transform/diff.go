@@ -1,0 +1,167 @@
+package transform
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/token"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Difference lists the differences between two traces.
+type Difference struct {
+	Header  []Change `json:"header"`
+	OnlyA   []string `json:"only_in_a"` // ids of tasks
+	OnlyB   []string `json:"only_in_b"`
+	Changed []Change `json:"changed"` // the first change in each task
+	Same    int      `json:"same_tasks"`
+}
+
+// Change is a native-format field that differs between the traces.
+type Change struct {
+	Task  string `json:"task,omitempty"`
+	Node  string `json:"node,omitempty"`
+	Field string `json:"field"`
+	A     string `json:"a"`
+	B     string `json:"b"`
+}
+
+// Diff compares tasks with equal ids by their native encoding, so the traces may be in different
+// formats. It holds a in memory.
+func Diff(a, b trace.Trace) (*Difference, error) {
+	all, err := tasks.All(a)
+	if err != nil {
+		return nil, err
+	}
+	d := &Difference{Header: headerChanges(a.Header(), b.Header()), OnlyA: []string{}, OnlyB: []string{}, Changed: []Change{}}
+	unmatched := make(map[string]*trace.Task, len(all))
+	for _, t := range all {
+		unmatched[t.ID] = t
+	}
+	local := func(t trace.Trace) bool { return cmp.Or(t.Header().IDs, trace.IDsGlobal) != trace.IDsGlobal }
+	textA, textB := newPrinter(a.Header(), local(a) || local(b)), newPrinter(b.Header(), local(a) || local(b))
+	err = trace.Each(b, func(t *trace.Task) error {
+		other := unmatched[t.ID]
+		if other == nil {
+			d.OnlyB = append(d.OnlyB, t.ID)
+			return nil
+		}
+		delete(unmatched, t.ID)
+		d.compare(t.ID, textA.lines(other), textB.lines(t))
+		return errors.Join(textA.err, textB.err)
+	})
+	for _, t := range all {
+		if unmatched[t.ID] != nil {
+			d.OnlyA = append(d.OnlyA, t.ID)
+		}
+	}
+	return d, err
+}
+
+// headerChanges compares two headers, ignoring Source.
+func headerChanges(a, b trace.Header) []Change {
+	a.Source, b.Source = trace.Origin{}, trace.Origin{}
+	return append([]Change{}, changes("", gjson.Parse(newPrinter(a, false).text.String()), gjson.Parse(newPrinter(b, false).text.String()))...)
+}
+
+func (d *Difference) compare(task string, a, b []string) {
+	for i := range min(len(a), len(b)) { // the last line of each is empty
+		x, y := gjson.Parse(a[i]), gjson.Parse(b[i])
+		node := cmp.Or(x.Get("id").Str, y.Get("id").Str)
+		found := changes("", x, y)
+		if x.Exists() != y.Exists() {
+			found = []Change{{Field: "nodes", A: strconv.Itoa(len(a) - 1), B: strconv.Itoa(len(b) - 1)}}
+		}
+		if len(found) > 0 {
+			found[0].Task, found[0].Node = task, node
+			d.Changed = append(d.Changed, found[0])
+			return
+		}
+	}
+	d.Same++
+}
+
+// changes lists the fields in which two JSON values differ. In a list it stops at the first differing
+// element.
+func changes(path string, a, b gjson.Result) (all []Change) {
+	switch {
+	case a.Raw == b.Raw:
+		return nil
+	case a.IsObject() && b.IsObject():
+		x, y := a.Map(), b.Map()
+		for _, key := range append(a.Get("@keys").Array(), b.Get("@keys").Array()...) {
+			all = append(all, changes(strings.TrimPrefix(path+"."+key.Str, "."), x[key.Str], y[key.Str])...)
+			delete(x, key.Str)
+			delete(y, key.Str)
+		}
+		return all
+	case a.IsArray() && b.IsArray():
+		x, y := append(a.Array(), gjson.Result{}), append(b.Array(), gjson.Result{})
+		for i := 0; i < min(len(x), len(y)) && all == nil; i++ {
+			all = changes(fmt.Sprintf("%s[%d]", path, i), x[i], y[i])
+		}
+		return all
+	}
+	x, y := []rune(a.Raw), []rune(b.Raw)
+	from := max(0, tasks.Common(x, y)-excerptLength/2)
+	return []Change{{Field: path, A: excerpt(x, from), B: excerpt(y, from)}}
+}
+
+const excerptLength = 48
+
+func excerpt(text []rune, from int) string {
+	shown := cmp.Or(string(text[from:min(len(text), from+excerptLength)]), "nothing")
+	if from > 0 {
+		shown = "…" + shown
+	}
+	if from+excerptLength < len(text) {
+		shown += "…"
+	}
+	return shown
+}
+
+// printer writes tasks in the native format. Local block ids mean nothing outside their
+// file, so with renumber they count from 0 in each task.
+type printer struct {
+	text     strings.Builder
+	writer   *trace.Writer
+	renumber bool
+	err      error
+}
+
+func newPrinter(h trace.Header, renumber bool) *printer {
+	p := &printer{renumber: renumber}
+	if renumber {
+		h.IDs = trace.IDsGlobal
+	}
+	if p.writer, p.err = trace.NewWriter(&p.text, h); p.err == nil {
+		p.err = p.writer.Close() // only flushes
+	}
+	return p
+}
+
+func (p *printer) lines(t *trace.Task) []string {
+	if p.err != nil {
+		return nil
+	}
+	if numbers := map[uint64]uint64{}; p.renumber {
+		rewrite(t, sameName, func(_, _ int, l token.Leaf) token.Leaf {
+			l.Scope, l.BlockIDs = 0, mapIDs(l.BlockIDs, func(_ int, id uint64) uint64 {
+				if _, ok := numbers[id]; !ok {
+					numbers[id] = uint64(len(numbers))
+				}
+				return numbers[id]
+			})
+			return l
+		})
+	}
+	p.text.Reset()
+	p.err = errors.Join(p.writer.Write(t), p.writer.Close())
+	return strings.Split(p.text.String(), "\n")
+}

@@ -1,0 +1,84 @@
+// Package transform transforms traces: it slices, scales, mixes, resamples and redacts them. Tasks stay
+// whole unless the caller asks otherwise.
+package transform
+
+import (
+	"encoding/json"
+	"iter"
+	"slices"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/token"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// rewrite gives the nodes of t new names and content, and keeps them consistent: a prompt still starts
+// with the context that it extends. content receives the pieces that a call adds, prompt first and
+// then output, with their position in the call's context. Synthetic tokens are derived again from the
+// call's new name.
+func rewrite(t *trace.Task, name func(string) string, content func(node, position int, l token.Leaf) token.Leaf) {
+	t.ID = name(t.ID)
+	for i := range t.Nodes {
+		n := &t.Nodes[i]
+		rename(n, name)
+		if n.Input != nil {
+			pieces, position := tasks.Pieces(nil, n.Input, int(n.Keep)), int(n.Keep)
+			for k, l := range pieces {
+				if l.Stream != 0 {
+					l = trace.PrivatePrompt(n.ID, l.Length).Leaf()
+				}
+				pieces[k], position = content(i, position, l), position+l.Length
+			}
+			tasks.SetPrompt(t, n, pieces)
+		}
+		if n.Output != nil && n.Output.Leaf().Tokens != nil {
+			n.Output = tasks.Seq(content(i, int(n.InputTokens), n.Output.Leaf()))
+		} else {
+			n.Output = nil
+		}
+	}
+}
+
+func sameName(name string) string { return name }
+
+// rename renames a node, its session, and the references to other calls in its messages.
+func rename(n *trace.Node, name func(string) string) {
+	if n.ID = name(n.ID); n.Session != "" {
+		n.Session = name(n.Session)
+	}
+	d := n.Details
+	if d == nil || d.Messages == nil {
+		return
+	}
+	references := append(gjson.GetBytes(d.Messages, "messages.#.output_of").Array(), gjson.GetBytes(d.Messages, "extends"))
+	slices.SortFunc(references, func(a, b gjson.Result) int { return b.Index - a.Index })
+	for _, r := range references {
+		if r.Str != "" && r.Index > 0 && name(r.Str) != r.Str {
+			quoted, _ := json.Marshal(name(r.Str)) // a string always marshals
+			d.Messages = slices.Concat(d.Messages[:r.Index], quoted, d.Messages[r.Index+len(r.Raw):])
+		}
+	}
+}
+
+// names yields the names of a task, its nodes and its sessions.
+func names(t *trace.Task) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for i := range t.Nodes {
+			if n := &t.Nodes[i]; !yield(n.ID) || n.Session != "" && !yield(n.Session) {
+				return
+			}
+		}
+		yield(t.ID)
+	}
+}
+
+// mapIDs returns a new list with each id replaced. nil stays nil.
+func mapIDs[T any](ids []T, replace func(i int, id T) T) []T {
+	ids = slices.Clone(ids)
+	for i, id := range ids {
+		ids[i] = replace(i, id)
+	}
+	return ids
+}

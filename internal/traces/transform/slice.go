@@ -1,0 +1,77 @@
+package transform
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Named keeps the tasks that have one of the ids or contain one of the sessions. It
+// refuses a name that the trace does not have. Without names it keeps all.
+func Named(t trace.Trace, ids, sessions []string) (trace.Source, error) {
+	if len(ids)+len(sessions) == 0 {
+		return t.Tasks()
+	}
+	foundID, foundSession := map[string]bool{}, map[string]bool{}
+	wanted := func(task *trace.Task) (ok bool) {
+		if slices.Contains(ids, task.ID) {
+			ok, foundID[task.ID] = true, true
+		}
+		for i := range task.Nodes {
+			if s := task.Nodes[i].Session; slices.Contains(sessions, s) {
+				ok, foundSession[s] = true, true
+			}
+		}
+		return ok
+	}
+	err := trace.Each(t, func(task *trace.Task) error { wanted(task); return nil })
+	if err = cmp.Or(err, missing("task", ids, foundID), missing("session", sessions, foundSession)); err != nil {
+		return nil, err
+	}
+	src, err := t.Tasks()
+	if err != nil {
+		return nil, err
+	}
+	return tasks.Map(src, wanted), nil
+}
+
+func missing(kind string, names []string, found map[string]bool) error {
+	if i := slices.IndexFunc(names, func(name string) bool { return !found[name] }); i >= 0 {
+		return fmt.Errorf("--%s: %q: want the name of a %[1]s in the trace", kind, names[i])
+	}
+	return nil
+}
+
+// FirstCalls keeps the first n calls of src, truncating the last task if necessary.
+func FirstCalls(src trace.Source, n int) trace.Source { return &firstCalls{src, n} }
+
+type firstCalls struct {
+	trace.Source
+	left int
+}
+
+func (s *firstCalls) Next() (*trace.Task, error) {
+	if s.left <= 0 {
+		return nil, io.EOF
+	}
+	t, err := s.Source.Next()
+	if err != nil {
+		return nil, err
+	}
+	if calls := t.Calls(); calls <= s.left {
+		s.left -= calls
+		return t, nil
+	}
+	end := 0
+	for ; s.left > 0; end++ {
+		if t.Nodes[end].Kind == trace.LLM {
+			s.left--
+		}
+	}
+	t.Nodes = t.Nodes[:end]
+	return t, nil
+}
