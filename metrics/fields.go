@@ -17,6 +17,9 @@ type field struct {
 // ifSet marks an optional field: it is omitted if zero and may be missing on input.
 type ifSet struct{ value any }
 
+// added marks a field that is always written but that older versions lack.
+type added struct{ value any }
+
 // nullableFloat is a float64 that is null in JSON where it is undefined.
 type nullableFloat float64
 
@@ -76,8 +79,8 @@ func writeFields(fields []field) ([]byte, error) {
 	return append(append([]byte{'{'}, b.Bytes()...), '}'), nil
 }
 
-// readFields decodes a JSON object into fields. All but ifSet fields are required, and unknown keys
-// are ignored.
+// readFields decodes a JSON object into fields. All but ifSet and added fields are required, and
+// unknown keys are ignored.
 func readFields(object []byte, fields []field) error {
 	var texts map[string]json.RawMessage
 	if err := json.Unmarshal(object, &texts); err != nil {
@@ -85,10 +88,11 @@ func readFields(object []byte, fields []field) error {
 	}
 	for _, f := range fields {
 		text, ok := texts[f.key]
-		if _, optional := f.value.(ifSet); optional && !ok {
-			continue
-		}
 		if !ok {
+			switch f.value.(type) {
+			case ifSet, added:
+				continue
+			}
 			return fmt.Errorf("%s: missing", f.key)
 		}
 		if err := json.Unmarshal(text, f.pointer()); err != nil {
@@ -103,6 +107,8 @@ func (f field) pointer() any {
 	switch p := f.value.(type) {
 	case ifSet:
 		return p.value
+	case added:
+		return field{value: p.value}.pointer()
 	case *float64:
 		return (*nullableFloat)(p)
 	case *int64:

@@ -42,6 +42,7 @@ func (s *Summary) fields() []field {
 		{"schema", &schema},
 		{"version", &version},
 		{"latency_model", &s.LatencyModel},
+		{"findings", added{&s.Findings}},
 		{"accounting", &s.Accounting},
 		{"num_requests", &accounting.Offered},
 		{"completed_requests", &accounting.Completed},

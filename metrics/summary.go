@@ -11,6 +11,7 @@ const (
 // gaps and rates are exact instead of within 0.1 %, and nothing depends on real time.
 type Summary struct {
 	LatencyModel string // which model priced the passes
+	Findings     Findings
 
 	Accounting   Accounting
 	InputTokens  int64 // of completed requests
