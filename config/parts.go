@@ -81,7 +81,7 @@ func (s *Simulation) prepare() (err error) {
 		return err
 	}
 	s.tally = metrics.NewTally(metrics.Setup{
-		Buckets: bucketNames(s.ranges), SLA: c.SLA, ClosedLoop: c.Arrival.Mode == workload.ModeConcurrency,
+		Buckets: bucketNames(s.ranges), SLA: c.SLA, ClosedLoop: c.Arrival.Mode == workload.ModeConcurrency, Tasks: s.tasks,
 	})
 	s.cleanup = append(s.cleanup, s.tally.Close)
 	if s.record, err = s.newRecord(); err != nil {

@@ -43,9 +43,11 @@ func (s *Simulation) newDriver() (_ *workload.Driver, err error) {
 }
 
 // summarizeTasks adds the task figures to the summary of a run that ended at clockMs.
-func (s *Simulation) summarizeTasks(summary *metrics.Summary, clockMs float64) (err error) {
-	if s.tasks != nil {
-		summary.Tasks, err = s.tasks.Summary(summary.GPUHours() * 3.6e6 / clockMs)
+func (s *Simulation) summarizeTasks(summary *metrics.Summary, clockMs float64) error {
+	if s.tasks == nil {
+		return nil
 	}
+	tasks, err := s.tasks.Summary(summary.GPUHours() * 3.6e6 / clockMs)
+	summary.SetTasks(tasks)
 	return err
 }

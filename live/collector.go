@@ -29,7 +29,7 @@ type collector struct {
 	failures Failures
 	tools    ToolRuns
 	lags     []float64
-	rates    []float64 // output tokens per second of each call
+	rates    []callRate
 	warm     WarmCache
 	cached   bool // some response reported cached tokens
 	tasks    *metrics.Tasks
@@ -48,9 +48,9 @@ func newCollector(s *Settings, f *files) *collector {
 	b := &collector{
 		stream: s.Stream, files: f,
 		liveCalls: map[int32]*rundir.LiveCall{}, tokens: map[int32]rundir.CallTokens{}, gaps: make([]metrics.Gaps, len(s.Targets)),
-		tally: metrics.NewTally(metrics.Setup{Buckets: []string{bucket}, SLA: s.SLA, ClosedLoop: s.Arrival.Mode == workload.ModeConcurrency}),
 	}
 	b.tasks = metrics.NewTasks(s.Metrics, b.task)
+	b.tally = metrics.NewTally(metrics.Setup{Buckets: []string{bucket}, SLA: s.SLA, ClosedLoop: s.Arrival.Mode == workload.ModeConcurrency, Tasks: b.tasks})
 	return b
 }
 
@@ -146,11 +146,24 @@ func (b *collector) setTimes(r *metrics.Row, target int32, a *wire.Answer) {
 		return
 	}
 	for i := range last {
-		b.gaps[target].Add(a.Chunks[i+1].AtMs - a.Chunks[i].AtMs)
+		b.gaps[target].AddAt(a.Chunks[i+1].AtMs-a.Chunks[i].AtMs, a.Chunks[i+1].AtMs)
 	}
 	if r.LastMs > r.FirstMs {
-		b.rates = append(b.rates, (float64(r.OutputTokens)-first)/(r.LastMs-r.FirstMs)*1000)
+		b.rates = append(b.rates, callRate{r.LastMs, (float64(r.OutputTokens) - first) / (r.LastMs - r.FirstMs) * 1000})
 	}
+}
+
+// callRate is the output speed of a call that ended at endMs.
+type callRate struct{ endMs, tokensPerS float64 }
+
+// userRates returns the output speeds of the measured calls.
+func (b *collector) userRates(m *metrics.Measurement) (tokensPerS []float64) {
+	for _, r := range b.rates {
+		if m.Contains(r.endMs) {
+			tokensPerS = append(tokensPerS, r.tokensPerS)
+		}
+	}
+	return tokensPerS
 }
 
 // describe fills in a call's live-only columns.

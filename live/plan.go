@@ -57,7 +57,7 @@ func (p plan) summarize(b *collector, s *Settings, notReleased map[metrics.Reaso
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(b.summarizeTasks(summary, s.GPUs), summary.SetUserRates(b.rates)); err != nil {
+	if err := errors.Join(b.summarizeTasks(summary, s.GPUs), summary.SetUserRates(b.userRates(&summary.Measured))); err != nil {
 		return nil, err
 	}
 	summary.Outside(preemptions)

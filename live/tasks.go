@@ -44,7 +44,7 @@ func (b *collector) task(t *metrics.Task) error {
 func (b *collector) summarizeTasks(summary *metrics.Summary, gpus int) error {
 	tasks, err := b.tasks.Summary(float64(gpus))
 	if tasks.Windowed || gpus > 0 || slices.ContainsFunc(b.results, func(t *Task) bool { return t.Calls > 1 || t.ToolMs > 0 }) {
-		summary.Tasks = tasks
+		summary.SetTasks(tasks)
 	}
 	return err
 }

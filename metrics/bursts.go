@@ -66,7 +66,7 @@ func (r *Row) settleBursts(s Status, log *PassLog, gaps *Gaps, keepTokens bool) 
 	}
 	r.OutputTokens += b.extra
 	if s == Completed && b.extra > 0 {
-		gaps.addZeros(b.extra)
+		gaps.addZeros(b.extra, r.LastMs)
 	}
 	if keepTokens {
 		r.countBursts()
@@ -97,9 +97,9 @@ func (l *PassLog) count(pass int) {
 	l.chunks[i/logChunkLen].continued[i%logChunkLen]++
 }
 
-// addZeros adds n gaps between tokens of one pass.
-func (g *Gaps) addZeros(n int32) {
+// addZeros adds n gaps between tokens of one pass. A window counts them all at atMs.
+func (g *Gaps) addZeros(n int32, atMs float64) {
 	g.breaks.gap.Merge(Moments{N: int64(n)})
-	g.values = append(g.values, 0)
+	g.values, g.endsMs = append(g.values, 0), append(g.endsMs, atMs)
 	g.weigh(1, n)
 }

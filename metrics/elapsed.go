@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -13,39 +14,40 @@ import (
 // better the more requests it leaves hanging.
 type Elapsed struct {
 	Ms float64 // from 0 to the last end of a request that was not rejected
-	// Completed requests and their tokens per second of Ms.
+	// Completed requests and their tokens per second of Ms, or of its part inside a window.
 	RequestRate, InputRate, OutputRate float64
 	GoodRate                           float64 // requests within the SLA; NaN without one
-	TTFT, E2E                          Percentiles
+	TTFT, TPOT, E2E                    Percentiles
 }
 
-// Percentiles are the p50, p75, p90, p95 and p99 of a latency when every request that did not
-// complete counts as infinitely slow. A percentile that falls among those requests is +Inf.
+// Percentiles are the p50, p75, p90, p95 and p99 of a latency when every lost request (see
+// [Measurement]) counts as infinitely slow. A percentile that falls among those requests is +Inf.
 type Percentiles [len(percents)]float64
 
 // elapsed computes the figures from a summary that has its totals.
 func (t *Tally) elapsed(s *Summary) (e *Elapsed, err error) {
-	a, seconds := &s.Accounting, t.elapsedMs/1000
-	e = &Elapsed{Ms: t.elapsedMs, RequestRate: ratio(float64(a.Completed), seconds), GoodRate: math.NaN(),
-		InputRate: ratio(float64(s.InputTokens), seconds), OutputRate: ratio(float64(s.OutputTokens), seconds)}
-	if a.Offered == a.Rejected {
+	m := &t.measured
+	perSecond := func(n int64) float64 { return ratio(float64(n), (m.until(t.elapsedMs)-m.StartMs)/1000) }
+	e = &Elapsed{Ms: t.elapsedMs, RequestRate: perSecond(m.Calls - m.Lost), GoodRate: math.NaN(),
+		InputRate: perSecond(m.inputTokens), OutputRate: perSecond(m.outputTokens)}
+	if s.Accounting.Offered == s.Accounting.Rejected {
 		e.Ms = math.NaN()
 	}
 	if s.Goodput != nil {
-		e.GoodRate = ratio(float64(s.Goodput.Completed), seconds)
+		e.GoodRate = perSecond(m.good)
 	}
-	if e.TTFT, err = t.withFailures(ttft, &s.Latencies.TTFT, a); err != nil {
-		return nil, err
-	}
-	e.E2E, err = t.withFailures(e2e, &s.Latencies.E2E, a)
-	return e, err
+	var errs [3]error
+	e.TTFT, errs[0] = t.withFailures(ttft, &s.Latencies.TTFT)
+	e.TPOT, errs[1] = t.withFailures(tpot, &s.Latencies.TPOT)
+	e.E2E, errs[2] = t.withFailures(e2e, &s.Latencies.E2E)
+	return e, cmp.Or(errs[:]...)
 }
 
-// withFailures ranks the requests that did not complete after the samples of d.
-func (t *Tally) withFailures(figure int, d *Distribution, a *Accounting) (Percentiles, error) {
+// withFailures ranks the lost requests after the samples of d.
+func (t *Tally) withFailures(figure int, d *Distribution) (Percentiles, error) {
 	p := Percentiles{d.Median, d.P75, d.P90, d.P95, d.P99}
-	failures := a.Offered - a.Completed
-	if unmeasured := d.N == 0 && a.Completed > 0; failures == 0 || unmeasured {
+	failures := t.measured.Lost
+	if unmeasured := d.N == 0 && t.measured.Calls > failures; failures == 0 || unmeasured {
 		return p, nil
 	}
 	var ranks []int64
@@ -78,12 +80,12 @@ func (e *Elapsed) fields() []field {
 		{"elapsed_input_throughput_tok_s", &e.InputRate},
 		{"elapsed_output_throughput_tok_s", &e.OutputRate},
 		{"elapsed_goodput_rps", &e.GoodRate},
-	}, e.TTFT.fields("ttft"), e.E2E.fields("e2e_latency"))
+	}, e.TTFT.fields("ttft"), e.TPOT.fields("tpot"), e.E2E.fields("e2e_latency"))
 }
 
 func (p *Percentiles) fields(name string) (fields []field) {
 	for i, percent := range [len(percents)]string{"median", "p75", "p90", "p95", "p99"} {
-		fields = append(fields, field{percent + "_" + name + "_with_failures_ms", &p[i]})
+		fields = append(fields, field{percent + "_" + name + "_with_failures_ms", added{&p[i]}})
 	}
 	return fields
 }

@@ -58,7 +58,7 @@ func (r *Row) EndAt(s Status, reason string, atMs float64, tokenMs []float64, ga
 	r.OutputTokens = int32(seen)
 	if s == Completed {
 		for i := 1; i < seen; i++ {
-			gaps.Add(tokenMs[i] - tokenMs[i-1])
+			gaps.AddAt(tokenMs[i]-tokenMs[i-1], tokenMs[i])
 		}
 	}
 	if keepTokens {
@@ -93,7 +93,7 @@ func (r *Row) resolve(n run, s Status, log *PassLog, gaps *Gaps, keepTokens bool
 		r.SecondMs = from
 	}
 	if r.OutputTokens > 0 && s == Completed {
-		gaps.Add(from - r.LastMs)
+		gaps.AddAt(from-r.LastMs, from)
 	}
 	r.LastMs = log.End(n.from + int(n.n) - 1)
 	r.OutputTokens += n.n

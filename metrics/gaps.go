@@ -1,6 +1,11 @@
 package metrics
 
-import "github.com/reprise-sim/reprise/metrics/column"
+import (
+	"cmp"
+	"math"
+
+	"github.com/reprise-sim/reprise/metrics/column"
+)
 
 // Gaps collects the inter-token latencies of one instance, pooled over its requests. A pass that
 // continues k requests adds one gap with weight k.
@@ -12,6 +17,7 @@ type Gaps struct {
 	passes, breaks gapMoments
 
 	values []float64 // not yet collected
+	endsMs []float64 // when each ended
 	runs   []gapRun  // their weights
 }
 
@@ -22,14 +28,17 @@ type gapMoments struct{ gap, rate Moments }
 // gapRun is n gaps that count weight times each.
 type gapRun struct{ n, weight int32 }
 
-// Add adds one gap, in ms, between tokens that are not from adjacent passes.
-func (g *Gaps) Add(gapMs float64) {
+// Add is [Gaps.AddAt] for a run without a [Window].
+func (g *Gaps) Add(gapMs float64) { g.AddAt(gapMs, 0) }
+
+// AddAt adds one gap, in ms, that ends at atMs between tokens that are not from adjacent passes.
+func (g *Gaps) AddAt(gapMs, atMs float64) {
 	gapMs = max(0, gapMs)
 	g.breaks.gap.Add(gapMs)
 	if gapMs > 0 {
 		g.breaks.rate.Add(1000 / gapMs)
 	}
-	g.values = append(g.values, gapMs)
+	g.values, g.endsMs = append(g.values, gapMs), append(g.endsMs, atMs)
 	g.weigh(1, 1)
 }
 
@@ -64,6 +73,7 @@ func (g *Gaps) addPasses(before float64, ends []float64, continued []int32) {
 				g.values = append(g.values, end-before)
 				before = end
 			}
+			g.endsMs = append(g.endsMs, ends[from:i]...)
 			g.runs = append(g.runs, gapRun{int32(i - from), k})
 		}
 		before = ends[i-1]
@@ -126,15 +136,55 @@ func (m *gapMoments) merge(o gapMoments) {
 	m.rate.Merge(o.rate)
 }
 
-// moveTo moves the gaps into a column.
-func (g *Gaps) moveTo(c *column.Column) (err error) {
+// moveTo moves the gaps into a column. With a window, it drops those that end outside.
+func (g *Gaps) moveTo(c *column.Column, window *interval) (err error) {
+	endsMs := g.endsMs
 	eachRun(g.values, g.runs, func(values []float64, weight int64) {
-		if err == nil {
-			err = c.AddEqual(values, weight)
+		inside := values
+		if window != nil {
+			inside = values[:0]
+			for i, v := range values {
+				if window.contains(endsMs[i]) {
+					inside = append(inside, v)
+				}
+			}
+			endsMs = endsMs[len(values):]
+		}
+		if err == nil && len(inside) > 0 {
+			err = c.AddEqual(inside, weight)
 		}
 	})
-	g.values, g.runs = g.values[:0], g.runs[:0]
+	g.clear()
 	return err
+}
+
+func (g *Gaps) clear() { g.values, g.endsMs, g.runs = g.values[:0], g.endsMs[:0], g.runs[:0] }
+
+// momentsIn describes the gaps in some columns. The result does not depend on their order, which
+// follows from when they were collected.
+func momentsIn(columns []*column.Column) (m gapMoments, err error) {
+	describe := func(m *Moments, of func(gapMs float64) float64) {
+		sum := func(term func(float64) float64) (n int64, _ float64) {
+			var total fixedSum
+			for _, c := range columns {
+				err = cmp.Or(err, c.Values(func(values []float64, weight int64) {
+					for _, gapMs := range values {
+						if v := of(gapMs); !math.IsInf(v, 0) {
+							n += weight
+							total.add(term(v), weight)
+						}
+					}
+				}))
+			}
+			return n, total.value()
+		}
+		n, total := sum(func(v float64) float64 { return v })
+		m.N, m.Mean = n, total/float64(max(1, n))
+		_, m.M2 = sum(func(v float64) float64 { return float64((v - m.Mean) * (v - m.Mean)) })
+	}
+	describe(&m.gap, func(gapMs float64) float64 { return gapMs })
+	describe(&m.rate, func(gapMs float64) float64 { return 1000 / gapMs })
+	return m, err
 }
 
 // eachRun calls visit for each run of gaps of equal weight.

@@ -82,6 +82,11 @@ func (g *group) count(r *Row) {
 	c := g.of(r.Instance)
 	c.requests++
 	c.preemptions += int64(r.Preemptions)
+	if r.Status == Completed {
+		c.completed++
+		c.inputTokens += int64(r.InputTokens)
+		c.outputTokens += int64(r.OutputTokens)
+	}
 	if r.Status == Rejected {
 		c.rejected++
 	} else {
@@ -96,13 +101,10 @@ func (g *group) count(r *Row) {
 	}
 }
 
-// complete counts a completed row and keeps its samples.
-func (g *group) complete(r *Row, samples [figures]float64) error {
-	c := g.of(r.Instance)
-	c.completed++
-	c.inputTokens += int64(r.InputTokens)
-	c.outputTokens += int64(r.OutputTokens)
+// sample keeps the samples of a completed row.
+func (g *group) sample(instance int32, samples [figures]float64) error {
 	if !math.IsNaN(samples[ttft]) {
+		c := g.of(instance)
 		c.ttfts++
 		c.ttftSum += samples[ttft]
 	}

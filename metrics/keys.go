@@ -3,6 +3,7 @@ package metrics
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 )
 
 // MarshalJSON writes the keys of summary.json, always in the same order.
@@ -11,10 +12,11 @@ func (s *Summary) MarshalJSON() ([]byte, error) { return writeFields(s.fields())
 // UnmarshalJSON is the inverse of MarshalJSON.
 func (s *Summary) UnmarshalJSON(b []byte) error {
 	head := struct {
-		Schema  string
-		Version int
-		SLA     *SLA
-		Elapsed json.RawMessage `json:"elapsed_ms"`
+		Schema   string
+		Version  int
+		SLA      *SLA
+		Elapsed  json.RawMessage `json:"elapsed_ms"`
+		Measured json.RawMessage
 	}{}
 	if err := json.Unmarshal(b, &head); err != nil {
 		return err
@@ -26,9 +28,18 @@ func (s *Summary) UnmarshalJSON(b []byte) error {
 		s.Goodput = new(Goodput)
 	}
 	if head.Elapsed != nil {
-		s.Elapsed = new(Elapsed)
+		nan := math.NaN()
+		s.Elapsed = &Elapsed{TPOT: Percentiles{nan, nan, nan, nan, nan}} // older versions lack it
 	}
-	return readFields(b, s.fields())
+	err := readFields(b, s.fields())
+	if head.Measured == nil { // older versions measured the whole run
+		good := int64(-1)
+		if s.Goodput != nil {
+			good = s.Goodput.Completed
+		}
+		s.Measured = s.Accounting.WholeRun(good, s.DurationMs, s.Tasks != nil && s.Tasks.Profile != nil)
+	}
+	return err
 }
 
 // fields lists the JSON keys of a summary in order, with pointers to their values. Keys without a
@@ -44,6 +55,7 @@ func (s *Summary) fields() []field {
 		{"latency_model", &s.LatencyModel},
 		{"findings", added{&s.Findings}},
 		{"accounting", &s.Accounting},
+		{"measured", added{&s.Measured}},
 		{"num_requests", &accounting.Offered},
 		{"completed_requests", &accounting.Completed},
 		{"rejected_no_bucket", &noBucket},
@@ -64,6 +76,7 @@ func (s *Summary) fields() []field {
 	if g := s.Goodput; g != nil {
 		fields = append(fields,
 			field{"sla", &g.SLA},
+			field{"attainment", added{new(s.Attainment())}},
 			field{"goodput_completed_requests", &g.Completed},
 			field{"goodput_request_throughput_rps", &g.RequestRate},
 			field{"goodput_output_throughput_tok_s", &g.OutputRate})

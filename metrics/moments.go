@@ -33,3 +33,20 @@ func (m *Moments) Merge(o Moments) {
 func (m *Moments) Std() float64 {
 	return math.Sqrt(m.M2 / float64(m.N))
 }
+
+// fixedSum adds numbers that are not negative in fixed point, so that their order does not matter.
+// It is exact for sums below 2^53 of up to 2^37 terms, each rounded to 2^-26.
+type fixedSum struct {
+	whole    float64
+	fraction int64
+}
+
+const fixedOne = 1 << 26
+
+func (s *fixedSum) add(v float64, times int64) {
+	whole, fraction := math.Modf(v)
+	s.whole += float64(whole * float64(times))
+	s.fraction += int64(math.Round(fraction*fixedOne)) * times
+}
+
+func (s *fixedSum) value() float64 { return s.whole + float64(float64(s.fraction)/fixedOne) }

@@ -65,22 +65,29 @@ type pairTally struct {
 }
 
 // countHandoff counts a row that went through a pair.
-func (t *Tally) countHandoff(g *group, r *Row) error {
-	h, pair := r.Handoff, &g.pair
+func (g *group) countHandoff(r *Row) {
+	h := r.Handoff
 	if h.PrefillInstance < 0 {
-		return nil
+		return
 	}
-	c := countsOf(&pair.prefills, h.PrefillInstance)
+	c := countsOf(&g.pair.prefills, h.PrefillInstance)
 	c.requests++
 	c.preemptions += int64(h.PrefillPreemptions)
 	g.of(r.Instance).preemptions -= int64(h.PrefillPreemptions)
 	g.unplaced.preemptions += int64(h.PrefillPreemptions) // they stay in the bucket's total
-	if r.Status != Completed {
+	if r.Status == Completed {
+		c.completed++
+		c.inputTokens += int64(r.InputTokens)
+	}
+}
+
+// sampleHandoff keeps the times of a completed row, if it went through a pair.
+func (t *Tally) sampleHandoff(g *group, r *Row) error {
+	h, pair := r.Handoff, &g.pair
+	if h == nil || h.PrefillInstance < 0 {
 		return nil
 	}
-	c.completed++
-	c.inputTokens += int64(r.InputTokens)
-	parts := r.TTFTParts()
+	c, parts := countsOf(&pair.prefills, h.PrefillInstance), r.TTFTParts()
 	if ttft := r.TTFTMs(); !math.IsNaN(ttft) {
 		c.ttfts++
 		c.ttftSum += ttft

@@ -35,6 +35,10 @@ type Use struct {
 
 // Summary finishes the tally and collects any remaining gaps. All rows must have been added.
 func (t *Tally) Summary(run Run) (*Summary, error) {
+	if w := t.measured.window; w != nil && t.err == nil {
+		w.known(math.Inf(1))
+		t.err = t.catchUp()
+	}
 	for _, u := range run.Uses {
 		if u.Gaps != nil {
 			t.Take(u.Bucket, u.Gaps)
@@ -84,27 +88,28 @@ func (t *Tally) close(a *Accounting, run Run) error {
 	return nil
 }
 
-// throughput fills in the totals of completed requests.
+// throughput fills in the totals and rates of completed requests.
 func (t *Tally) throughput(s *Summary) {
 	for _, g := range t.groups {
 		c := g.total()
 		s.InputTokens += c.inputTokens
 		s.OutputTokens += c.outputTokens
 	}
-	completed := float64(s.Accounting.Completed)
 	s.DurationMs = t.lastEndMs
-	if completed == 0 {
+	if s.Accounting.Completed == 0 {
 		s.DurationMs = math.NaN()
 	}
-	seconds := s.DurationMs / 1000
-	s.RequestRate = ratio(completed, seconds)
-	s.InputRate = ratio(float64(s.InputTokens), seconds)
-	s.OutputRate = ratio(float64(s.OutputTokens), seconds)
-	s.TotalRate = ratio(float64(s.InputTokens+s.OutputTokens), seconds)
-	s.ReuseRatio = ratio(float64(t.cachedMax), float64(s.InputTokens))
-	s.FirstReuse = ratio(float64(t.cachedFirst), float64(s.InputTokens))
+	s.Measured = t.measurement(s)
+	m := &t.measured
+	perSecond := func(n int64) float64 { return ratio(float64(n), (m.EndMs-m.StartMs)/1000) }
+	s.RequestRate = perSecond(m.Calls - m.Lost)
+	s.InputRate = perSecond(m.inputTokens)
+	s.OutputRate = perSecond(m.outputTokens)
+	s.TotalRate = perSecond(m.inputTokens + m.outputTokens)
+	s.ReuseRatio = ratio(float64(m.cachedMax), float64(m.inputTokens))
+	s.FirstReuse = ratio(float64(m.cachedFirst), float64(m.inputTokens))
 	if t.setup.SLA != nil {
-		s.Goodput = &Goodput{*t.setup.SLA, t.good, ratio(float64(t.good), seconds), ratio(float64(t.goodTokens), seconds)}
+		s.Goodput = &Goodput{*t.setup.SLA, t.good, perSecond(m.good), perSecond(m.goodTokens)}
 	}
 }
 
@@ -122,12 +127,12 @@ func (t *Tally) latencies(s *Summary, uses []Use) (err error) {
 		s.Latencies = s.PerBucket[0].Latencies
 		return nil
 	}
-	s.Latencies, err = latencies(t.groups, t.sums, momentsOf(uses, func(Use) bool { return true }))
+	s.Latencies, err = t.describe(t.groups, t.sums, momentsOf(uses, func(Use) bool { return true }))
 	return err
 }
 
-// latencies describes the samples of some groups.
-func latencies(groups []*group, sums [figures]float64, gaps gapMoments) (l Latencies, err error) {
+// describe describes the samples of some groups. gaps are the moments of the whole run.
+func (t *Tally) describe(groups []*group, sums [figures]float64, gaps gapMoments) (l Latencies, err error) {
 	into := [figures]*Distribution{ttft: &l.TTFT, ttst: &l.TTST, tpot: &l.TPOT, e2e: &l.E2E}
 	columns := make([]*column.Column, len(groups))
 	for m, d := range into {
@@ -140,6 +145,11 @@ func latencies(groups []*group, sums [figures]float64, gaps gapMoments) (l Laten
 	}
 	for i, g := range groups {
 		columns[i] = g.gaps
+	}
+	if t.measured.window != nil {
+		if gaps, err = momentsIn(columns); err != nil {
+			return l, err
+		}
 	}
 	l.ITL, l.Rate, err = describeGaps(gaps, columns)
 	return l, err
@@ -218,6 +228,6 @@ func (t *Tally) bucket(i int, g *group, uses []Use, durationMs float64) (b Bucke
 		}
 	}
 	b.Utilisation = ratio(b.BusyMs, float64(float64(b.Instances)*durationMs)-absentMs)
-	b.Latencies, err = latencies([]*group{g}, g.sums, momentsOf(uses, mine))
+	b.Latencies, err = t.describe([]*group{g}, g.sums, momentsOf(uses, mine))
 	return b, err
 }

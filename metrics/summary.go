@@ -14,10 +14,11 @@ type Summary struct {
 	Findings     Findings
 
 	Accounting   Accounting
-	InputTokens  int64 // of completed requests
+	Measured     Measurement // what latencies, rates and shares cover
+	InputTokens  int64       // of completed requests
 	OutputTokens int64
 	DurationMs   float64 // from 0 to the last end of a completed request
-	RequestRate  float64 // completed requests per second of DurationMs
+	RequestRate  float64 // completed requests per second of the measurement
 	InputRate    float64 // tokens per second
 	OutputRate   float64
 	TotalRate    float64
@@ -74,8 +75,8 @@ type Fleet struct {
 // Goodput counts completed requests that meet an SLA.
 type Goodput struct {
 	SLA         SLA
-	Completed   int64
-	RequestRate float64 // per second of DurationMs
+	Completed   int64   // in the whole run
+	RequestRate float64 // per second of the measurement
 	OutputRate  float64 // their output tokens per second
 }
 
@@ -118,6 +119,12 @@ type InstanceSummary struct {
 	BusyMs       float64
 	BusyShare    float64 // BusyMs / DurationMs
 	Pool         string  // prefill or decode; "" if it does both
+}
+
+// SetTasks adds the task figures and their findings.
+func (s *Summary) SetTasks(tasks *TaskSummary) {
+	s.Tasks = tasks
+	s.Findings.Join(tasks.findings...)
 }
 
 // GPUHours returns the fleet's total allocated GPU time.

@@ -2,7 +2,6 @@ package metrics
 
 import (
 	"fmt"
-	"math"
 
 	"github.com/reprise-sim/reprise/metrics/column"
 )
@@ -13,6 +12,8 @@ type Setup struct {
 	SLA        *SLA
 	ClosedLoop bool   // arrivals wait for completions, so saturation is undefined
 	TempDir    string // for samples that do not fit in memory; "": the default temporary folder
+	// Tasks, if set, follows the same run. Its [Window] then limits latencies, rates and shares.
+	Tasks *Tasks
 }
 
 // Tally builds a [Summary] from ended rows and gaps. One goroutine feeds it, with rows in arrival
@@ -24,22 +25,26 @@ type Tally struct {
 	sums   [figures]float64
 	all    Accounting
 
-	placed                 int64 // rows with an instance
-	preemptions            int64
-	cachedFirst, cachedMax int64
-	good, goodTokens       int64
-	lastEndMs              float64 // of completed requests
-	elapsedMs              float64 // last end of a request that was not rejected
-	speculation            Speculation
-	ttftParts              TTFTParts // summed over handoffs
-	handoffs               int64
-	err                    error
+	measured measuring
+
+	placed      int64 // rows with an instance
+	preemptions int64
+	good        int64   // within the SLA, in the whole run
+	lastEndMs   float64 // of completed requests
+	elapsedMs   float64 // last end of a request that was not rejected
+	speculation Speculation
+	ttftParts   TTFTParts // summed over handoffs
+	handoffs    int64
+	err         error
 }
 
 // NewTally starts a tally, which must be closed.
 func NewTally(s Setup) *Tally {
 	t := &Tally{setup: s, spill: column.NewSpill(s.TempDir)}
 	t.all.Reasons = map[string]map[Reason]int64{}
+	if s.Tasks != nil && s.Tasks.window.limited {
+		t.measured.window = &s.Tasks.window
+	}
 	for range s.Buckets {
 		t.groups = append(t.groups, newGroup(t.spill))
 	}
@@ -64,9 +69,14 @@ func (t *Tally) add(r *Row) error {
 		return err
 	}
 	t.account(r)
-	if r.Bucket < 0 {
-		return nil
+	if r.Bucket >= 0 {
+		t.count(r)
 	}
+	return t.measure(r)
+}
+
+// count adds a row that reached a bucket to the counts of the whole run.
+func (t *Tally) count(r *Row) {
 	if r.Instance >= 0 {
 		t.placed++
 	}
@@ -76,23 +86,21 @@ func (t *Tally) add(r *Row) error {
 		t.speculation.add(r.Bursts)
 	}
 	if r.Handoff != nil {
-		if err := t.countHandoff(g, r); err != nil {
-			return err
+		g.countHandoff(r)
+	}
+	if r.Status == Completed {
+		t.lastEndMs = max(t.lastEndMs, r.EndMs)
+		if t.setup.SLA != nil && t.setup.SLA.Good(r) {
+			t.good++
 		}
 	}
-	if r.Status != Completed {
-		return nil
-	}
-	samples := samplesOf(r)
-	t.complete(r, samples)
-	return g.complete(r, samples)
 }
 
 // Take moves the gaps that an instance of a bucket has collected into the tally. Their moments stay
 // in g; see [Use].
 func (t *Tally) Take(bucket int32, g *Gaps) error {
 	if t.err == nil {
-		t.err = g.moveTo(t.groups[bucket].gaps)
+		t.err = t.measureGaps(bucket, g)
 	}
 	return t.err
 }
@@ -125,22 +133,6 @@ func (t *Tally) account(r *Row) {
 	if r.Reason != "" {
 		code, _ := Code(r.Reason)
 		t.all.countReason(r.Status.String(), code, 1)
-	}
-}
-
-// complete counts a completed row and its samples.
-func (t *Tally) complete(r *Row, samples [figures]float64) {
-	t.lastEndMs = max(t.lastEndMs, r.EndMs)
-	t.cachedFirst += int64(r.CachedTokens)
-	t.cachedMax += int64(r.CachedMax)
-	if t.setup.SLA != nil && t.setup.SLA.Good(r) {
-		t.good++
-		t.goodTokens += int64(r.OutputTokens)
-	}
-	for m, v := range samples {
-		if !math.IsNaN(v) {
-			t.sums[m] += v
-		}
 	}
 }
 

@@ -31,7 +31,9 @@ type TaskSummary struct {
 
 	Reuse    []TurnReuse
 	Profile  *Profile // nil unless the run had a fixed duration
-	Warnings []string
+	Warnings []string // the texts of the findings that [Summary.SetTasks] adds
+
+	findings Findings
 }
 
 // TurnReuse is the cache reuse of the calls in a range of session turns.
@@ -87,10 +89,10 @@ func (s *TaskSummary) countTask(t *Task) {
 	}
 }
 
-// fewTasks is the task count below which the summary warns of a small sample.
+// fewTasks is the task count below which a part of a run is too small a sample.
 const fewTasks = 20
 
-// finish derives rates and warnings. wantedMs is the configured length of the window.
+// finish derives rates and findings. wantedMs is the configured length of the window.
 func (s *TaskSummary) finish(gpus, wantedMs float64) {
 	const msPerHour = 3.6e6
 	ms := s.EndMs - s.StartMs
@@ -103,18 +105,29 @@ func (s *TaskSummary) finish(gpus, wantedMs float64) {
 	for i, g := range s.Reuse {
 		s.Reuse[i].Ratio = float64(g.CachedTokens) / float64(g.InputTokens)
 	}
-	s.Warnings = []string{}
-	if s.Windowed && ms == 0 {
-		s.Warnings = append(s.Warnings, "the run ended during the warm-up")
-	} else if !math.IsInf(wantedMs, 1) && s.EndMs < s.StartMs+wantedMs {
-		s.Warnings = append(s.Warnings, fmt.Sprintf("the run ended %s s into a window of %v s", figure(ms/1000), wantedMs/1000))
+	s.findings, s.Warnings = s.examine(wantedMs), []string{}
+	for _, f := range s.findings {
+		s.Warnings = append(s.Warnings, f.Text)
+	}
+}
+
+// examine returns the findings about the window.
+func (s *TaskSummary) examine(wantedMs float64) (f Findings) {
+	switch ms := s.EndMs - s.StartMs; {
+	case s.Windowed && ms == 0:
+		f.Add("empty_window", "The run ended during the warm-up, after %s, so nothing was measured; shorten the warm-up or use a longer trace.", human.Duration(s.EndMs))
+		return f
+	case !math.IsInf(wantedMs, 1) && s.EndMs < s.StartMs+wantedMs:
+		f.Add("short_window", "The run ended %s into a window of %s, so the figures include its draining; shorten the window or use a longer trace.",
+			human.Duration(ms), human.Duration(wantedMs))
 	}
 	if p := s.Profile; p != nil && p.Unsettled != nil && *p.Unsettled > 0 {
-		s.Warnings = append(s.Warnings, "the drain timed out with "+human.Plural(int(*p.Unsettled), "call")+" still in the service")
+		f.Add("drain_timeout", "The drain timed out with %s still in the service, which can slow a later run; allow a longer drain.", human.Plural(*p.Unsettled, "call"))
 	}
-	if s.Measured < fewTasks {
-		s.Warnings = append(s.Warnings, fmt.Sprintf("%s measured, fewer than %d: a longer run is needed", human.Plural(int(s.Measured), "task"), fewTasks))
+	if s.Windowed && s.Measured < fewTasks {
+		f.Add("few_tasks", "The window holds %s, fewer than %d, so the task figures are a small sample; measure for longer.", human.Plural(s.Measured, "completed task"), fewTasks)
 	}
+	return f
 }
 
 func (s *TaskSummary) distributions() [taskFigures]namedDistribution {
@@ -183,6 +196,5 @@ func (s *TaskSummary) facts() (facts [][2]string) {
 		}
 		facts = append(facts, [2]string{"turn reuse", strings.Join(turns, ", ")})
 	}
-	add(len(s.Warnings) > 0, "caution", strings.Join(s.Warnings, "; "))
 	return facts
 }

@@ -7,11 +7,11 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// Window holds the keys of `metrics:`: the part of a run that task figures cover. The
-// zero value is the whole run.
+// Window holds the keys of `metrics:`: the part of a run that latencies, rates, shares and task
+// figures cover. The zero value is the whole run.
 type Window struct {
 	WarmUp  *WarmUp  `yaml:"warm_up" json:"warm_up" doc:"unmeasured start; caches and running tasks carry over; null: none"`
-	Seconds *float64 `yaml:"window_s" json:"window_s" doc:"measured time after the warm-up; a task or call counts if it ends inside; null: until the run ends"`
+	Seconds *float64 `yaml:"window_s" json:"window_s" doc:"measured time after the warm-up; a task or call counts if it ends inside, a TTFT if its first token does; null: until the run ends"`
 }
 
 // WarmUp says when the window starts. Exactly one field is set.
@@ -46,6 +46,8 @@ func (w Window) Validate() error {
 type interval struct {
 	startMs, lengthMs float64
 	exclusive         bool // an end at exactly startMs belongs to the warm-up
+	limited           bool // it is not the whole run
+	priming, primed   bool // a snapshot has sent priming calls; they have ended
 
 	// While awaited > 0, the start is unknown: it is the end of the awaited-th task. Ends arrive out
 	// of order, but once that many are known, their maximum is an upper bound.
@@ -55,7 +57,7 @@ type interval struct {
 }
 
 func newInterval(w Window) interval {
-	v := interval{lengthMs: math.Inf(1), boundMs: math.Inf(1)}
+	v := interval{lengthMs: math.Inf(1), boundMs: math.Inf(1), limited: w != Window{}}
 	if w.Seconds != nil {
 		v.lengthMs = *w.Seconds * 1000
 	}
@@ -81,6 +83,7 @@ func (v *interval) ended(atMs float64) {
 // known reports whether the start is known, given all ends before nowMs. With too few tasks at the
 // end of the run (+Inf), the window never starts.
 func (v *interval) known(nowMs float64) bool {
+	v.primed = v.primed || math.IsInf(nowMs, 1)
 	switch {
 	case v.awaited == 0:
 	case v.boundMs < nowMs:
@@ -92,6 +95,12 @@ func (v *interval) known(nowMs float64) bool {
 	return v.awaited == 0
 }
 
-func (v *interval) contains(atMs float64) bool {
-	return (atMs > v.startMs || !v.exclusive) && atMs <= v.startMs+v.lengthMs
-}
+// started reports whether the start has become known and will not move any more.
+func (v *interval) started() bool { return v.awaited == 0 && (v.primed || !v.priming) }
+
+func (v *interval) endMs() float64 { return v.startMs + v.lengthMs }
+
+// precedes reports whether atMs belongs to the warm-up.
+func (v *interval) precedes(atMs float64) bool { return v.exclusive && atMs <= v.startMs }
+
+func (v *interval) contains(atMs float64) bool { return !v.precedes(atMs) && atMs <= v.endMs() }

@@ -39,7 +39,7 @@ type sentCall struct {
 
 // callResult holds a completed call's contribution to the task metrics.
 type callResult struct {
-	endMs                       float64
+	firstMs, endMs              float64
 	figures                     [callFigures]float64
 	turn, input, output, cached int32 // cached is -1 if unknown
 }
@@ -66,7 +66,7 @@ func NewTasks(w Window, write func(*Task) error) *Tasks {
 	for i := range t.samples {
 		t.samples[i] = column.New(t.spill)
 	}
-	t.summary.Windowed, t.summary.Reuse = w != Window{}, turnGroups()
+	t.summary.Windowed, t.summary.Reuse = t.window.limited, turnGroups()
 	return t
 }
 
@@ -76,6 +76,7 @@ func (t *Tasks) Close() error { return t.spill.Close() }
 // Begin moves time 0 of the window to atMs. It is called before the first Release.
 func (t *Tasks) Begin(atMs float64) {
 	t.window.startMs += atMs
+	t.window.primed, t.window.exclusive = true, t.window.exclusive || t.window.limited
 	t.summary.Windowed = true
 	if t.OnBegin != nil {
 		t.OnBegin(atMs)
@@ -98,6 +99,8 @@ func (t *Tasks) Send(task *OpenTask, movedMs float64) {
 	t.sent = append(t.sent, sentCall{task, movedMs})
 	if task != nil {
 		task.pending++
+	} else {
+		t.window.priming = true
 	}
 }
 
@@ -144,7 +147,7 @@ func (t *Tasks) Add(r *Row, modelMs float64) error {
 }
 
 func resultOf(r *Row, movedMs float64) callResult {
-	c := callResult{endMs: r.EndMs, turn: r.Turn, input: r.InputTokens, output: r.OutputTokens, cached: r.CachedTokens}
+	c := callResult{firstMs: r.FirstMs, endMs: r.EndMs, turn: r.Turn, input: r.InputTokens, output: r.OutputTokens, cached: r.CachedTokens}
 	c.figures = [...]float64{
 		callTTFT: r.TTFTMs(), callTPOT: r.TPOTMs(), callE2E: r.E2EMs(),
 		callPerToken: ratio(r.E2EMs(), float64(r.OutputTokens)), callMoved: movedMs,
@@ -161,9 +164,13 @@ func (t *Tasks) count(nowMs float64) {
 		return
 	}
 	for i := range t.early {
-		if c := &t.early[i]; t.window.contains(c.endMs) {
+		c := &t.early[i]
+		if t.window.contains(c.firstMs) {
+			t.sample(callTTFT, c.figures[callTTFT])
+		}
+		if t.window.contains(c.endMs) {
 			t.summary.countCall(c)
-			t.sample(0, c.figures[:]...)
+			t.sample(callTPOT, c.figures[callTPOT:]...)
 		}
 	}
 	t.early = t.early[:0]

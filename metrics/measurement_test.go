@@ -1,0 +1,103 @@
+package metrics
+
+import (
+	"encoding/json"
+	"math"
+	"strings"
+	"testing"
+
+	"github.com/tidwall/gjson"
+)
+
+// windowed summarises requests that are a task each.
+func windowed(t *testing.T, w Window, sla *SLA, notReleased map[Reason]int64, requests ...request) *Summary {
+	t.Helper()
+	tasks := NewTasks(w, nil)
+	tally := NewTally(Setup{Buckets: []string{"default"}, SLA: sla, Tasks: tasks})
+	defer tasks.Close()
+	defer tally.Close()
+	run, gaps := Run{InTrace: int64(len(requests)), NotReleased: notReleased}, new(Gaps)
+	for _, n := range notReleased {
+		run.InTrace += n
+	}
+	for _, q := range requests {
+		var r Row
+		r.reset(Label{}, q.arrival, 10, int32(len(q.tokens)))
+		r.Bucket, r.Instance = 0, 0
+		if q.status == Open {
+			q.status, q.end = Completed, q.tokens[len(q.tokens)-1]
+		}
+		r.EndAt(q.status, q.reason, q.end, q.tokens, gaps, false)
+		task := tasks.Release("t", 1, q.arrival)
+		tasks.Send(task, 0)
+		tasks.End(task, q.arrival)
+		must(t, tally.Take(0, gaps))
+		must(t, tally.Add(&r))
+		must(t, tasks.Add(&r, 0))
+	}
+	run.Uses = []Use{{Gaps: gaps}}
+	s, err := tally.Summary(run)
+	must(t, err)
+	of, err := tasks.Summary(1)
+	must(t, err)
+	s.SetTasks(of)
+	return s
+}
+
+func TestFiguresCoverTheWindowAndCountLostCalls(t *testing.T) {
+	requests := []request{
+		{arrival: 0, tokens: []float64{900, 1000}},                       // in the warm-up
+		{arrival: 0, tokens: []float64{800, 1100, 1200}},                 // its first token is in the warm-up
+		{arrival: 500, end: 500, status: Rejected, reason: QueueFull},    // lost in the warm-up
+		{arrival: 1500, tokens: []float64{1510, 1520}},                   // inside
+		{arrival: 1600, end: 4000, status: Failed, reason: Stalled},      // was due inside
+		{arrival: 2900, tokens: []float64{2930, 3500}},                   // ends after the window
+		{arrival: 3100, end: 4000, status: Unfinished, reason: TimeCap},  // arrives after the window
+		{arrival: 3200, tokens: []float64{3210}, reason: ContextClipped}, // after the window
+	}
+	const inside = `measured.start_ms=1000 measured.end_ms=3000 measured.calls=3 measured.lost=1 measured.good=2 measured.clipped=0
+		num_ttft_samples=2 max_ttft_ms=30 tasks.max_ttft_ms=30 per_bucket.0.max_ttft_ms=30 per_instance.0.mean_ttft_ms=20
+		num_e2e_latency_samples=2 num_itl_samples=3 max_itl_ms=300 min_itl_ms=10 request_throughput_rps=1 goodput_request_throughput_rps=1
+		output_throughput_tok_s=2.5 median_ttft_with_failures_ms=30 p99_tpot_with_failures_ms=null completed_requests=5`
+	for name, c := range map[string]struct {
+		window      Window
+		notReleased map[Reason]int64
+		want        string
+	}{
+		"seconds":         {Window{&WarmUp{Seconds: new(1.0)}, new(2.0)}, map[Reason]int64{TimeCap: 9}, inside},
+		"tasks":           {Window{&WarmUp{Tasks: new(2)}, new(2.0)}, nil, inside},
+		"too few tasks":   {Window{WarmUp: &WarmUp{Tasks: new(99)}}, nil, `measured.calls=0 attainment=null p99_ttft_ms=null mean_itl_ms=null findings.#(code=="empty_window").code="empty_window"`},
+		"whole run":       {Window{}, nil, `measured.windowed=false measured.calls=8 measured.lost=3 measured.clipped=1 attainment=0.25 goodput_completed_requests=3`},
+		"left out":        {Window{}, map[Reason]int64{Limit: 5, BeforeSnapshot: 5}, `attainment=0.25`},
+		"never released":  {Window{}, map[Reason]int64{PredecessorFailed: 4, TimeCap: 2, Interrupted: 2}, `measured.lost=11 attainment=0.125`},
+		"cut in a window": {Window{Seconds: new(9.0)}, map[Reason]int64{TimeCap: 8}, `attainment=0.125`},
+	} {
+		text := asJSON(t, windowed(t, c.window, bounds(100, 0, 0), c.notReleased, requests...))
+		for want := range strings.FieldsSeq(c.want) {
+			i := strings.LastIndex(want, "=")
+			if got := gjson.Get(text, want[:i]).Raw; got != want[i+1:] {
+				t.Errorf("%s: want %s, got %s", name, want, got)
+			}
+		}
+	}
+}
+
+func TestAWindowOverTheWholeRunChangesNoGap(t *testing.T) {
+	requests := []request{{tokens: []float64{1, 2.3, 7.1, 7.1}}, {arrival: 3, tokens: []float64{4, 9.7, 30.01}}}
+	whole, long := windowed(t, Window{}, nil, nil, requests...).Latencies, windowed(t, Window{Seconds: new(1.0)}, nil, nil, requests...).Latencies
+	for _, pair := range [][2]Distribution{{whole.ITL, long.ITL}, {whole.Rate, long.Rate}} {
+		if a, b := pair[0], pair[1]; a.N != b.N || a.P90 != b.P90 || !(math.Abs(a.Mean-b.Mean)+math.Abs(a.Std-b.Std) < 1e-6) {
+			t.Errorf("%+v became %+v", a, b)
+		}
+	}
+}
+
+func TestOlderSummariesMeasureTheWholeRun(t *testing.T) {
+	s := windowed(t, Window{}, bounds(100, 0, 0), map[Reason]int64{PredecessorFailed: 2},
+		request{tokens: []float64{5}}, request{end: 1, status: Failed, reason: Stalled})
+	var older Summary
+	must(t, json.Unmarshal([]byte(strings.Replace(asJSON(t, s), `"measured"`, `"other"`, 1)), &older))
+	if older.Measured != s.Measured || older.Attainment() != 0.25 {
+		t.Errorf("%+v, want %+v", older.Measured, s.Measured)
+	}
+}
