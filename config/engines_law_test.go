@@ -14,38 +14,15 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/rundir"
 	loop "github.com/reprise-sim/reprise/simulate"
 	"github.com/reprise-sim/reprise/token"
 )
 
-// keysOf draws one of several space-separated key=value lists.
-func keysOf(t *rapid.T, label string, choices ...string) []string {
-	return strings.Fields(rapid.SampledFrom(choices).Draw(t, label))
-}
-
 // drawEngine draws a backend with scarce blocks, slots and budget.
 func drawEngine(t *rapid.T) []string {
-	const sglang = "engine.backend=sglang engine.sglang.chunked_prefill_size=48 engine.sglang.num_reserved_decode_tokens=4 "
-	return slices.Concat(
-		keysOf(t, "engine", "engine.rules=vllm", "engine.rules=vllm-0.32", "engine.vllm.async_scheduling=false", "engine.vllm.async_scheduling_depth=3",
-			"engine.vllm.policy=priority", "engine.prefill_schedule_interval=3 engine.vllm.cache_aware_admission_window=4",
-			"engine.rules=aisimulate", "engine.backend=trtllm", "engine.backend=trtllm engine.trtllm.capacity_scheduler_policy=max_utilization",
-			sglang, sglang+"engine.sglang.disable_overlap_schedule=true", "engine.backend=sglang engine.rules=aisimulate engine.sglang.chunked_prefill_size=48"),
-		keysOf(t, "ranks", "", "engine.dp_size=2", "engine.dp_size=3"),
-		keysOf(t, "blocks", "engine.num_gpu_blocks=24", "engine.num_gpu_blocks=40", "engine.num_gpu_blocks=400"),
-		keysOf(t, "limits", "", "engine.max_num_seqs=3", "engine.max_num_batched_tokens=16"),
-		keysOf(t, "latency", "", "latency.model=fixed latency.prefill_ms=4 latency.decode_ms=2"),
-		[]string{"engine.block_size=4", "engine.kv_cache_bytes_per_token=100000"})
-}
-
-func speculation(method, acceptance string) string {
-	return fmt.Sprintf("engine.speculative={method: %s, num_speculative_tokens: 2, acceptance: %s}", method, acceptance)
-}
-
-func drawDrafts(t *rapid.T) string {
-	return rapid.SampledFrom([]string{"engine.speculative=null", speculation("eagle", "[0.8, 0.5]"), speculation("ngram", "[0.6]")}).Draw(t, "drafts")
+	return slices.Concat(drawScheduler(t), drawScarceMemory(t), []string{tokenBytes},
+		keysOf(t, "latency", "", "latency.model=fixed latency.prefill_ms=4 latency.decode_ms=2"))
 }
 
 const (
@@ -56,15 +33,11 @@ const (
 
 // drawFleet draws an engine, a router and tiers for one of the layouts.
 func drawFleet(t *rapid.T, layouts ...string) []string {
-	routers := []string{"", "cluster.router.mode=kv_router cluster.router.queue_threshold=0.001 cluster.router.kv_event_lag_ms=3"}
-	for _, p := range routing.Policies() {
-		routers = append(routers, "cluster.router.mode="+p.Mode)
-	}
 	layout := rapid.SampledFrom(layouts).Draw(t, "layout")
-	set := slices.Concat(drawEngine(t), []string{layout, drawDrafts(t)}, keysOf(t, "router", routers...),
+	set := slices.Concat(drawEngine(t), []string{layout, drawDrafts(t)}, drawLocalRouter(t),
 		keysOf(t, "tiers", "", "", "cluster.cache.l1_blocks=32 cluster.cache.remote_gbps=1"))
 	if layout != onePool {
-		set = append(set, keysOf(t, "wire", "", "cluster.transfer.latency_ms=2", "cluster.transfer.gbps=0.2 cluster.transfer.mode=missing")...)
+		set = append(set, drawWire(t)...)
 	}
 	return set
 }
