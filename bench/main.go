@@ -90,7 +90,7 @@ func measure(jobs []job, out string, runs int) (results []result, err error) {
 	for round := range runs {
 		fmt.Fprintf(os.Stderr, "round %d of %d\n", round+1, runs)
 		for i, j := range jobs {
-			path, err := j.trace(out)
+			path, err := j.trace(j.binary, out)
 			if err != nil {
 				return nil, err
 			}

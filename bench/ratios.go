@@ -49,7 +49,7 @@ func allWorkloads() []workload {
 		w.name, w.settings, w.check = v.name, slices.Concat(w.settings, v.settings), all(w.check.completed)
 		list = append(list, w)
 	}
-	study := workload{name: fleetRatio.name, file: conversation, settings: pool(reference, 8, "sla.ttft_ms=1000"), check: all(12_031), sizes: 16}
+	study := workload{name: fleetRatio.name, file: conversation, settings: pool(reference, 8, "sla.ttft_ms=1000"), check: all(conversationCheck.completed), sizes: 16}
 	runs := study
 	runs.name, runs.oneByOne = fleetRatio.base, true
 	return append(list, runs, study)

@@ -11,8 +11,11 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
+
+	"github.com/reprise-sim/reprise/internal/outside"
 )
 
 // workload is one timed run. Rows k of a generated trace arrive at k × gapMs and
@@ -22,7 +25,7 @@ type workload struct {
 	rows          int
 	input, output int
 	gapMs         float64
-	file          string // in place of generated rows
+	file          string // a trace, or the spec of one, in place of the rows
 	settings      []string
 	env           []string
 	check         check
@@ -54,9 +57,18 @@ const (
 	real      = "vllm"
 )
 
-// conversation is the whole Mooncake conversation trace (Apache-2.0,
-// kvcache-ai/Mooncake, FAST'25 release).
-var conversation = filepath.Join("bench", "testdata", "conversation_trace.jsonl.gz")
+const mooncakeTrace = "bench/testdata/conversation_trace.jsonl.gz" // below REPRISE_DATA
+
+// conversation is the trace of workload C, and conversationCheck its reference results.
+var conversation, conversationCheck = hourOfChat()
+
+// hourOfChat returns Mooncake's conversation trace, or without REPRISE_DATA the spec of a similar one.
+func hourOfChat() (string, check) {
+	if dir := outside.Folder(outside.DataVariable); dir != "" {
+		return filepath.Join(dir, mooncakeTrace), check{12_031, 3542944.092686997, 321.1362799685393, 0.08174359758426987}
+	}
+	return filepath.Join("examples", "long-prompts.yaml"), all(12_000)
+}
 
 // buckets is workload C's fleet as three buckets with all tiers.
 var buckets = append(pool(reference, 8, "cluster.num_instances=null"),
@@ -69,10 +81,9 @@ var workloads = []workload{
 		check: check{1000, 74834.50896799992, 143.60551515299932, 0}},
 	{name: "B", rows: 10_000, input: 512, output: 512, gapMs: 5, settings: pool(reference, 8),
 		check: check{10_000, 70660.53450800032, 6561.707295156094, 0}},
-	{name: "C", file: conversation, settings: pool(reference, 8),
-		check: check{12_031, 3542944.092686997, 321.1362799685393, 0.08174359758426987}},
-	{name: "C-buckets", file: conversation, settings: buckets, check: all(12_031)},
-	{name: "C-buckets-log", file: conversation, settings: append(slices.Clone(buckets), "output.routing_log=true"), check: all(12_031)},
+	{name: "C", file: conversation, settings: pool(reference, 8), check: conversationCheck},
+	{name: "C-buckets", file: conversation, settings: buckets, check: all(conversationCheck.completed)},
+	{name: "C-buckets-log", file: conversation, settings: append(slices.Clone(buckets), "output.routing_log=true"), check: all(conversationCheck.completed)},
 	{name: "D64", rows: 1000, input: 512, output: 64, gapMs: 40, settings: pool(reference, 1), check: check{1000, 40380.64532499993, unknown, unknown}},
 	{name: "D256", rows: 1000, input: 512, output: 256, gapMs: 40, settings: pool(reference, 1), check: check{1000, 42291.31916900019, unknown, unknown}},
 	{name: "D1024", rows: 1000, input: 512, output: 1024, gapMs: 40, settings: pool(reference, 1), check: check{1000, 97877.49941500003, unknown, unknown}},
@@ -85,7 +96,7 @@ var workloads = []workload{
 		check: check{100_000, 87990.30067900053, 8743.233021406422, 0}},
 	{name: "A-vllm", rows: 1000, input: 1024, output: 128, settings: pool(real, 1, "arrival.mode=concurrency", "arrival.concurrency=16"), check: all(1000)},
 	{name: "B-vllm", rows: 10_000, input: 512, output: 512, gapMs: 5, settings: pool(real, 8), check: all(10_000)},
-	{name: "C-vllm", file: conversation, settings: pool(real, 8), check: all(12_031)},
+	{name: "C-vllm", file: conversation, settings: pool(real, 8), check: all(conversationCheck.completed)},
 	{name: "D4096-vllm", rows: 1000, input: 512, output: 4096, gapMs: 40, settings: pool(real, 1), check: all(1000)},
 	{name: "E-vllm", rows: 100_000, input: 512, output: 512, gapMs: 0.625, settings: pool(real, 64), check: all(100_000)},
 	{name: "M1-vllm", rows: 1_000_000, input: 512, output: 512, gapMs: 1, settings: pool(real, 64), check: all(1_000_000)},
@@ -95,7 +106,16 @@ var workloads = []workload{
 func all(n int64) check { return check{n, unknown, unknown, unknown} }
 
 // trace returns the path of the workload's trace, generating it if necessary.
-func (w *workload) trace(dir string) (string, error) {
+func (w *workload) trace(binary, dir string) (string, error) {
+	if name, isSpec := strings.CutSuffix(filepath.Base(w.file), ".yaml"); isSpec {
+		path := filepath.Join(dir, name+".jsonl.gz")
+		if _, err := os.Stat(path); err == nil {
+			return path, nil
+		}
+		generate := exec.Command(binary, "trace", "generate", "--spec", w.file, "--to", "mooncake", "--out", path)
+		generate.Stderr = os.Stderr
+		return path, generate.Run()
+	}
 	if w.file != "" {
 		return w.file, nil
 	}

@@ -84,7 +84,7 @@ var serviceLanguage = scenario.Language[*serviceStory]{
 	//	offered 7: completed 5, rejected 2 (1 of them without a bucket)
 	"totals": (*serviceStory).totals,
 
-	// Runs the first rows of the conversation trace.
+	// Runs the first rows of the sample trace.
 	//
 	//	conversation first=300
 	"conversation": (*serviceStory).conversation,
@@ -216,7 +216,7 @@ func (s *serviceStory) simulate(t *testing.T, sources config.Sources) (refused s
 func (s *serviceStory) conversation(t *testing.T, td *datadriven.TestData) string {
 	var first string
 	td.ScanArgs(t, "first", &first)
-	sources := s.sources(filepath.Join("..", "bench", "testdata", "conversation_trace.jsonl.gz"))
+	sources := s.sources(filepath.Join("..", "examples", "mooncake.jsonl.gz"))
 	sources.Set = append(sources.Set, "limits.requests="+first)
 	if refused := s.simulate(t, sources); refused != "" {
 		return refused

@@ -35,8 +35,8 @@ func Example_sweep() {
 		fmt.Printf("%d instances: p90 TTFT %.0f ms\n", n, result.Summary.Latencies.TTFT.P90)
 	}
 	// Output:
-	// 4 instances: p90 TTFT 1183 ms
-	// 8 instances: p90 TTFT 778 ms
+	// 4 instances: p90 TTFT 673 ms
+	// 8 instances: p90 TTFT 503 ms
 }
 
 func Example_read() {

@@ -93,6 +93,9 @@ func paragraphs(text string) (all []string) {
 	return all
 }
 
+// outsideFile marks a line whose paths are below REPRISE_DATA.
+var outsideFile = regexp.MustCompile(`outside\.Data\(|REPRISE_DATA`)
+
 // missing returns the broken references in a line.
 func missing(t *testing.T, file, line string) (names []string) {
 	line = url.ReplaceAllString(line, "")
@@ -110,6 +113,9 @@ func missing(t *testing.T, file, line string) (names []string) {
 				names = append(names, m[1]+" "+n)
 			}
 		}
+	}
+	if outsideFile.MatchString(line) {
+		return names
 	}
 	for _, m := range namedFile.FindAllStringSubmatch(line, -1) {
 		// Other paths are outputs of commands, or sources of other projects.

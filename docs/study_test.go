@@ -1,13 +1,17 @@
 package docs_test
 
 import (
+	"errors"
 	"math"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/mooncake"
 )
 
 func TestTheBucketStudyCanBeRepeated(t *testing.T) {
@@ -15,10 +19,19 @@ func TestTheBucketStudyCanBeRepeated(t *testing.T) {
 	if len(rows) == 0 {
 		t.Fatal("the study has no table")
 	}
+	hour := filepath.Join(t.TempDir(), "hour.jsonl")
+	drawn := longPrompts(t)
+	w, err := mooncake.Create(hour, drawn.Header())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(trace.Each(drawn, w.Write), w.Close()); err != nil {
+		t.Fatal(err)
+	}
 	for _, row := range rows {
 		t.Run(row[1], func(t *testing.T) {
 			t.Parallel()
-			sources := config.Sources{File: "../examples/buckets/buckets.yaml", Trace: []string{"../bench/testdata/conversation_trace.jsonl.gz"}}
+			sources := config.Sources{File: "../examples/buckets/buckets.yaml", Trace: []string{hour}}
 			if set := strings.Trim(row[6], " `"); set != "" {
 				sources.Set = strings.Split(set, "` `")
 			}

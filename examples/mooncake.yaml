@@ -1,4 +1,4 @@
-# Real chat requests on eight simulated vLLM instances.
+# Generated chat requests, in Mooncake's format, on eight simulated vLLM instances.
 #
 #   reprise simulate examples/mooncake.yaml
 #
@@ -8,7 +8,7 @@ trace:
   path: mooncake.jsonl.gz      # relative to this file
 
 arrival:
-  mode: trace                  # requests start at their recorded times
+  mode: trace                  # requests start at their times in the trace
   speedup: 1                   # 2: in half the time
 
 engine:

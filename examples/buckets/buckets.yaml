@@ -7,10 +7,10 @@
 # docs/configuration.md.
 
 trace:
-  path: ../mooncake.jsonl.gz          # 1,000 chat requests; the study uses all 12,031
+  path: ../mooncake.jsonl.gz          # 1,000 generated chat requests; the study uses 12,000
 
 arrival:
-  speedup: 2                          # twice the recorded rate, with occasional overload
+  speedup: 2                          # twice the trace's rate, with occasional overload
 
 engine:
   block_size: 64                      # tokens in a KV block

@@ -1,8 +1,8 @@
-# One of eight instances crashes in the busiest minute of the conversation trace; see docs/faults.md.
+# One of four busy instances crashes for a minute; see docs/faults.md.
 
-trace: {path: ../../bench/testdata/conversation_trace.jsonl.gz}
-arrival: {speedup: 4}
+trace: {path: ../mooncake.jsonl.gz}
+arrival: {speedup: 2}
 cluster:
-  num_instances: 8
+  num_instances: 4
   faults:
-    - {at_ms: 540250, instance: 2, kind: crash, for_ms: 120000, detect_ms: 5000}
+    - {at_ms: 90000, instance: 2, kind: crash, for_ms: 60000, detect_ms: 5000}

@@ -1,0 +1,51 @@
+// Package outside finds other projects' data for tests. The repository holds none of it: two
+// environment variables name folders, and a test that lacks its folder is skipped.
+// CONTRIBUTING.md lists what the folders hold and where each file is published.
+package outside
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// The variables that name the folders. A relative path starts at the module's root.
+const (
+	DataVariable   = "REPRISE_DATA"   // public traces, measurements and model configurations
+	OracleVariable = "REPRISE_ORACLE" // cases that other simulators and schedulers have decided
+)
+
+// Folder returns the folder that a variable names, or "" if it is not set.
+func Folder(variable string) string {
+	dir := os.Getenv(variable)
+	if dir == "" || filepath.IsAbs(dir) {
+		return dir
+	}
+	return filepath.Join(moduleRoot(), dir)
+}
+
+// Data returns the path of a file or folder below REPRISE_DATA. It skips the test if the variable is
+// not set, and fails it if the file is missing there.
+func Data(t testing.TB, name string) string {
+	t.Helper()
+	dir := Folder(DataVariable)
+	if dir == "" {
+		t.Skipf("needs %s: set %s to the folder that holds it", name, DataVariable)
+	}
+	path := filepath.Join(dir, filepath.FromSlash(name))
+	if _, err := os.Stat(path); err != nil {
+		t.Fatalf("%s: %v", DataVariable, err)
+	}
+	return path
+}
+
+// moduleRoot returns the nearest folder with a go.mod, from the working directory upwards.
+func moduleRoot() string {
+	dir, _ := os.Getwd() // without it, paths stay relative
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			return dir
+		}
+	}
+	return "."
+}
