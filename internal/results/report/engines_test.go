@@ -68,7 +68,7 @@ func TestPartsAndTimelinesHoldForEveryKindOfEngine(t *testing.T) {
 
 func TestATimelineHasTasksAndKeepsItsWindow(t *testing.T) {
 	of := func(window string) map[string]float64 {
-		return nestedSlices(t, simulate(t, "run", "mooncake.yaml", "trace.path=../../examples/agents.jsonl", "output.timeline=true", "output.timeline_window="+window))
+		return nestedSlices(t, simulate(t, "run", "mooncake.yaml", "trace.path=../../../examples/agents.jsonl", "output.timeline=true", "output.timeline_window="+window))
 	}
 	all, part := of("null"), of("0..1ms")
 	if all["task"] == 0 || all["tool"] == 0 || all["llm"] != all["request"] || part["pass"] != 1 || part["request"] != 1 {

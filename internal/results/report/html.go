@@ -5,6 +5,8 @@ import (
 
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
+
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // The elements of the page. g.Text and all attributes escape their values.
@@ -51,6 +53,10 @@ func legendKey(colour string, label ...g.Node) g.Node {
 	return h.Span(h.Class("key"), h.I(h.Style(background(colour))), g.Group(label))
 }
 
+func htmlFinding(f metrics.Finding) g.Node {
+	return h.P(h.Class("warning"), g.Text(f.Text+" "), h.Code(g.Text(f.Code)))
+}
+
 func htmlTable(t Table) g.Node {
 	return h.Div(h.Class("table"), ofRun(t.Run), g.If(t.Title != "", h.H3(g.Text(t.Title))), htmlGrid(t))
 }
@@ -76,7 +82,7 @@ func htmlGrid(t Table) g.Node {
 		}
 		rows = append(rows, h.Tr(h.Th(h.Scope("row"), withTooltip(row[0].Text, row[0].Help)), g.Map(row[1:], htmlCell)))
 	}
-	return g.Group{h.Div(h.Class("scroll"), h.Table(head, bodies, h.TBody(rows))), paragraph("note", t.Note)}
+	return g.Group{g.Map(t.Findings, htmlFinding), h.Div(h.Class("scroll"), h.Table(head, bodies, h.TBody(rows))), paragraph("note", t.Note)}
 }
 
 func htmlCell(c Cell) g.Node {

@@ -78,6 +78,7 @@ func (rep *Report) header() g.Node {
 		h.Header(
 			h.Div(h.H1(g.Text(rep.title())), paragraph("lead", rep.lead())),
 			button(h.ID("theme"), h.Aria("label", "Switch between light and dark"), g.Text("◐"))),
+		g.Map(rep.findings(), htmlFinding),
 		g.Map(rep.warnings(), func(w string) g.Node { return paragraph("warning", "Warning: "+w+".") }),
 		h.NoScript(paragraph("warning", "The plots need JavaScript.")),
 		g.If(rep.several(), h.Div(h.ID("legend"), labelled("group", "Runs shown"), g.Map(rep.runs, toggle))),
@@ -95,9 +96,7 @@ func (rep *Report) title() string {
 
 func (rep *Report) warnings() (all []string) {
 	for _, r := range rep.runs {
-		if all = append(all, compare.Caveats(r.Run)...); r.Summary.Get("saturated.state").Bool() {
-			all = append(all, r.Name+" is saturated: its queue keeps growing, so its latencies depend on the length of the trace")
-		}
+		all = append(all, compare.Caveats(r.Run)...)
 	}
 	return all
 }

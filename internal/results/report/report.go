@@ -65,7 +65,7 @@ func (rep *Report) anyRun(has func(*run) bool) bool { return slices.ContainsFunc
 
 // Tables lists the main tables, for a terminal or Markdown.
 func (rep *Report) Tables() []Table {
-	return slices.Concat([]Table{rep.setup()}, rep.keyFigures(), rep.outcomes(), slices.Concat(rep.comparisonTables()...), rep.placement())
+	return slices.Concat([]Table{{Findings: rep.findings()}, rep.setup()}, rep.keyFigures(), rep.outcomes(), slices.Concat(rep.comparisonTables()...), rep.placement())
 }
 
 func (rep *Report) comparisonTables() (tables [][]Table) {

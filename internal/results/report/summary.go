@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/tidwall/gjson"
 
@@ -195,48 +194,6 @@ func (rep *Report) differing() Table {
 		return Table{Note: "No request completed in two runs with different times."}
 	}
 	return t
-}
-
-// setup describes the configuration. Values that differ get one line per run.
-func (rep *Report) setup() (t Table) {
-	for i, fact := range rep.runs[0].setup() {
-		if !rep.anyRun(func(r *run) bool { return r.setup()[i] != fact }) {
-			t.addText(fact[0], fact[1])
-			continue
-		}
-		for _, r := range rep.runs {
-			t.add(Cell{Text: fact[0]}, Cell{Text: r.Name + ": " + cmp.Or(r.setup()[i][1], human.Missing), Style: differs})
-			fact[0] = ""
-		}
-	}
-	return t
-}
-
-func (r *run) setup() [][2]string {
-	var traces, fleet []string
-	for _, t := range r.Info.Traces {
-		traces = append(traces, fmt.Sprintf("%s, %s of %s rows", t.Path, human.Count(float64(t.Used)), human.Count(float64(t.Rows))))
-	}
-	arrivals := fmt.Sprintf("as in the trace, speed-up %s", r.Setting("arrival.speedup"))
-	if rate := cmp.Or(r.Setting("arrival.rate").Num, r.Setting("process.rate").Num); rate > 0 {
-		arrivals = fmt.Sprintf("drawn, %s per second", human.Short(rate))
-	} else if r.Setting("arrival.mode").Str == "concurrency" {
-		arrivals = fmt.Sprintf("%s concurrent tasks", r.Setting("arrival.concurrency"))
-	}
-	engine, accuracy := "", ""
-	if live := r.Info.Live; live != nil {
-		for _, t := range live.Targets {
-			fleet = append(fleet, fmt.Sprintf("%s (%s)", t.URL, strings.TrimSpace(t.Server+" "+t.Model)))
-		}
-		engine = "outputs forced by: " + live.Force
-	} else {
-		fleet = []string{human.Plural(r.Summary.Get("per_instance.#").Int(), "instance"), r.Setting("cluster.router.mode").Str}
-		engine = fmt.Sprintf("%s, %s blocks of %s tokens", r.Info.Rules, human.Count(runs.Number(r.Setting("engine.num_gpu_blocks"))), r.Setting("engine.block_size"))
-		accuracy = cmp.Or(r.Info.LatencySource, "these times are not a prediction for a GPU")
-	}
-	return [][2]string{{"trace", strings.Join(traces, "; ")}, {"arrivals", arrivals}, {"fleet", strings.Join(fleet, ", ")}, {"engine", engine},
-		{"latency model", r.Info.LatencyModel}, {"accuracy", accuracy}, {"expected", strings.Join(r.Info.Expected, "; ")},
-		{"program", fmt.Sprintf("reprise %s (%.7s), seed %d", r.Info.Tool.Version, r.Info.Tool.Commit, r.Info.Seed)}}
 }
 
 func (rep *Report) definitions() Table {

@@ -10,9 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/jedib0t/go-pretty/v6/text"
-
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // Table is a table of formatted cells. Without a head it is a list of names and sentences.
@@ -22,6 +21,8 @@ type Table struct {
 	Rows  [][]Cell // nil separates groups of rows
 	Note  string
 	Run   int // 1-based run that it describes; 0 for all
+
+	Findings metrics.Findings // shown before everything else
 }
 
 // Cell is a cell of a table.
@@ -58,53 +59,6 @@ func (t *Table) addText(name, sentence string) {
 	}
 }
 
-// WriteText prints tables for a terminal. Colour marks verdicts only.
-func WriteText(w io.Writer, tables []Table, colour bool) error {
-	var blocks []string
-	for _, t := range tables {
-		var b strings.Builder
-		if t.Title != "" {
-			b.WriteString(textfile.Printable(t.Title) + "\n")
-		}
-		rows := t.Rows
-		if t.Head != nil {
-			rows = slices.Concat([][]Cell{t.Head}, rows)
-		}
-		alignRows(&b, rows, colour)
-		if t.Note != "" {
-			b.WriteString(textfile.Printable(t.Note) + "\n")
-		}
-		blocks = append(blocks, b.String())
-	}
-	_, err := io.WriteString(w, strings.Join(blocks, "\n"))
-	return err
-}
-
-var colours = map[string]text.Color{good: text.FgGreen, bad: text.FgRed}
-
-func alignRows(b *strings.Builder, rows [][]Cell, colour bool) {
-	widths := map[int]int{}
-	for _, row := range rows {
-		for i, c := range row {
-			widths[i] = max(widths[i], text.StringWidthWithoutEscSequences(textfile.Printable(c.Text)))
-		}
-	}
-	for _, row := range rows {
-		line := make([]string, len(row))
-		for i, c := range row {
-			shown := textfile.Printable(c.Text)
-			pad := strings.Repeat(" ", widths[i]-text.StringWidthWithoutEscSequences(shown))
-			if ink, ok := colours[c.Style]; ok && colour {
-				shown = ink.Sprint(shown)
-			}
-			if line[i] = pad + shown; i == 0 || c.Style != "" {
-				line[i] = shown + pad
-			}
-		}
-		b.WriteString(strings.TrimRight(strings.Join(line, "   "), " ") + "\n")
-	}
-}
-
 // markdown escapes text. An underscore inside a word has no meaning and stays as it is.
 var markdown = strings.NewReplacer(`\`, `\\`, "|", `\|`, "*", `\*`, "`", "\\`", "[", `\[`, "]", `\]`, "~", `\~`, "$", `\$`,
 	" _", ` \_`, "<", "&lt;", "&", "&amp;", "@", "@&#8203;")
@@ -117,10 +71,16 @@ func escapeMarkdown(s string) string {
 func WriteMarkdown(w io.Writer, tables []Table) error {
 	var blocks []string
 	for _, t := range tables {
+		for _, f := range t.Findings {
+			blocks = append(blocks, "> **Finding:** "+escapeMarkdown(f.Text+" ["+f.Code+"]")+"\n")
+		}
 		if t.Title != "" {
 			blocks = append(blocks, "**"+escapeMarkdown(t.Title)+"**\n")
 		}
-		if blocks = append(blocks, t.markdown()); t.Note != "" {
+		if grid := t.markdown(); grid != "" {
+			blocks = append(blocks, grid)
+		}
+		if t.Note != "" {
 			blocks = append(blocks, escapeMarkdown(t.Note)+"\n")
 		}
 	}

@@ -1,0 +1,39 @@
+package report
+
+import (
+	"strings"
+
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// findings lists the findings of all runs, each once. Among several runs, it names those that have it.
+func (rep *Report) findings() (all metrics.Findings) {
+	names := map[metrics.Finding][]string{}
+	for _, r := range rep.runs {
+		for _, f := range r.findings() {
+			all.Join(f)
+			names[f] = append(names[f], r.Name)
+		}
+	}
+	for i, f := range all {
+		switch {
+		case !rep.several():
+		case len(names[f]) == len(rep.runs):
+			all[i].Text = "all runs: " + f.Text
+		default:
+			all[i].Text = strings.Join(names[f], ", ") + ": " + f.Text
+		}
+	}
+	return all
+}
+
+func (r *run) findings() (list metrics.Findings) {
+	stored := r.Summary.Get("findings")
+	for _, f := range stored.Array() {
+		list.Join(metrics.Finding{Code: f.Get("code").Str, Text: f.Get("text").Str})
+	}
+	if !stored.Exists() && r.Summary.Get("saturated.state").Bool() { // written before summaries had findings
+		list.Add("saturated", "The queue keeps growing, so the latencies depend on the length of the trace; add instances or lower the load.")
+	}
+	return list
+}

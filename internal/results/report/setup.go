@@ -1,0 +1,127 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/runs"
+)
+
+// setup describes the configuration. Values that differ get one line per run.
+func (rep *Report) setup() (t Table) {
+	var facts [][][2]string
+	for _, r := range rep.runs {
+		facts = append(facts, r.setup())
+	}
+	for i, fact := range facts[0] {
+		if !slices.ContainsFunc(facts, func(other [][2]string) bool { return other[i] != fact }) {
+			t.addText(fact[0], fact[1])
+			continue
+		}
+		for k, r := range rep.runs {
+			t.add(Cell{Text: fact[0]}, Cell{Text: r.Name + ": " + cmp.Or(facts[k][i][1], human.Missing), Style: differs})
+			fact[0] = ""
+		}
+	}
+	return t
+}
+
+func (r *run) setup() [][2]string {
+	var traces, fleet []string
+	for _, t := range r.Info.Traces {
+		traces = append(traces, fmt.Sprintf("%s, %s of %s rows", t.Path, human.Count(float64(t.Used)), human.Count(float64(t.Rows))))
+	}
+	arrivals := fmt.Sprintf("as in the trace, speed-up %s", r.Setting("arrival.speedup"))
+	if rate := cmp.Or(r.Setting("arrival.rate").Num, r.Setting("process.rate").Num); rate > 0 {
+		arrivals = fmt.Sprintf("drawn, %s per second", human.Short(rate))
+	} else if r.Setting("arrival.mode").Str == "concurrency" {
+		arrivals = fmt.Sprintf("%s concurrent tasks", r.Setting("arrival.concurrency"))
+	}
+	engine, accuracy := "", ""
+	if live := r.Info.Live; live != nil {
+		for _, t := range live.Targets {
+			fleet = append(fleet, fmt.Sprintf("%s (%s)", t.URL, strings.TrimSpace(t.Server+" "+t.Model)))
+		}
+		engine = "outputs forced by: " + live.Force
+	} else {
+		fleet = slices.Concat([]string{r.size(), r.Setting("cluster.router.mode").Str}, r.scaling())
+		engine = fmt.Sprintf("%s, %s blocks of %s tokens", r.Info.Rules, human.Count(runs.Number(r.Setting("engine.num_gpu_blocks"))), r.Setting("engine.block_size"))
+		accuracy = cmp.Or(r.Info.LatencySource, "these times are not a prediction for a GPU")
+	}
+	return [][2]string{{"trace", strings.Join(traces, "; ")}, {"arrivals", arrivals}, {"fleet", strings.Join(fleet, ", ")}, {"faults", r.faults()},
+		{"engine", engine}, {"latency model", r.Info.LatencyModel}, {"accuracy", accuracy}, {"expected", strings.Join(r.Info.Expected, "; ")},
+		{"program", fmt.Sprintf("reprise %s (%.7s), seed %d", r.Info.Tool.Version, r.Info.Tool.Commit, r.Info.Seed)}}
+}
+
+// size says how many instances existed at a time, in all and in each pool.
+func (r *run) size() string {
+	span := func(use gjson.Result) string {
+		low, high := use.Get("min_instances").Raw, use.Get("max_instances").Raw
+		if low == high {
+			return high
+		}
+		return low + " to " + high
+	}
+	use := r.Summary.Get("scaling")
+	if !use.Get("max_instances").Exists() { // versions without this figure had no scaling and no faults
+		return human.Plural(r.Summary.Get("per_instance.#").Int(), "instance")
+	}
+	size := human.Plural(use.Get("max_instances").Int(), "instance")
+	if use.Get("min_instances").Int() < use.Get("max_instances").Int() {
+		size = fmt.Sprintf("%s instances, %.1f on average", span(use), use.Get("mean_instances").Num)
+	}
+	var pools []string
+	for _, p := range use.Get("pools").Array() {
+		names := slices.DeleteFunc([]string{p.Get("bucket").Str, p.Get("pool").Str}, func(s string) bool { return s == "default" || s == "aggregated" })
+		pools = append(pools, strings.Join(append(names, span(p)), " "))
+	}
+	if len(pools) > 1 {
+		size += " (" + strings.Join(pools, ", ") + ")"
+	}
+	return size
+}
+
+// scaling names the scaling policies of the fleet and its pools.
+func (r *run) scaling() (policies []string) {
+	for key, policy := range compare.Settings(r.Run) {
+		if strings.HasSuffix(key, ".scaling.policy") && policy != "none" {
+			policies = append(policies, "scaled by the "+policy+" policy")
+		}
+	}
+	slices.Sort(policies)
+	return slices.Compact(policies)
+}
+
+// faults lists the first scheduled faults, and how many of all did not occur.
+func (r *run) faults() string {
+	const most = 4
+	var list []string
+	for _, f := range r.Setting("cluster.faults").Array() {
+		if file := f.Get("path").Str; file != "" {
+			list = append(list, "those in "+file)
+			continue
+		}
+		target := "every instance"
+		if instance := f.Get("instance"); instance.Type == gjson.Number {
+			target = "instance " + instance.Raw
+		}
+		if pool := strings.TrimSpace(f.Get("bucket").Str + " " + f.Get("pool").Str); pool != "" {
+			target += " in " + pool
+		}
+		kind := strings.Replace(f.Get("kind").Str, "slow", "slowdown", 1)
+		list = append(list, fmt.Sprintf("%s of %s at %s", kind, target, human.Duration(f.Get("at_ms").Num)))
+	}
+	if len(list) > most {
+		list = append(list[:most], fmt.Sprintf("%d more", len(list)-most))
+	}
+	if missed := r.Summary.Get("faults.missed").Int(); missed > 0 {
+		list = append(list, fmt.Sprintf("%d missed, because the run had ended or the instance did not exist", missed))
+	}
+	return strings.Join(list, "; ")
+}
