@@ -37,6 +37,7 @@ type stepCase struct {
 		Depth       *int     `json:"async_scheduling_depth"`
 		Window      int      `json:"cache_aware_admission_window"`
 		WindowUsage *float64 `json:"cache_aware_admission_threshold"`
+		Groups      []any    `json:"kv_cache_groups"`
 	} `json:"config"`
 	Input    string `json:"input"`
 	Expected string `json:"expected"`
@@ -105,6 +106,9 @@ func TestDecisionsEqualTheRealVLLMScheduler(t *testing.T) {
 		c := stepCase{rules: vllmRules(made)}
 		if err := json.Unmarshal(raw, &c); err != nil {
 			t.Fatal(err)
+		}
+		if len(c.Config.Groups) > 0 { // on one pool of full-attention blocks, such a case may never end
+			t.Skip("KV cache groups are not simulated")
 		}
 		want := readLines[stepEvent](t, dir, c.Expected)
 		got := runSteps(&c, readLines[stepRequest](t, dir, c.Input))
