@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 
@@ -15,6 +16,8 @@ import (
 type Buckets struct {
 	buckets   []*bucket
 	views     []routing.BucketView
+	declared  []routing.BucketView // the part of views that the router may read
+	err       error                // the router has read more
 	router    routing.GlobalRouter
 	instances []*Instance
 	ledger    *metrics.Ledger
@@ -71,6 +74,7 @@ func NewBuckets(ranges []routing.Bucket, pools []*Cluster, s ServiceSetup) *Buck
 			v = k.past
 		}
 		b.views = append(b.views, v)
+		b.declared = append(b.declared, &declaredBucket{v, s.Router.Needs(), &b.err})
 	}
 	return b
 }
@@ -139,9 +143,9 @@ func (b *Buckets) Place(r *routing.Request, e *engine.Request, nowMs float64) er
 	if err != nil {
 		return err
 	}
-	to, err := b.router.RouteBucket(r, b.views)
-	if err != nil {
-		return err
+	to, err := b.router.RouteBucket(r, b.declared)
+	if err != nil || b.err != nil {
+		return cmp.Or(b.err, err)
 	}
 	d.ChooseBucket(to, home)
 	if to.Bucket < 0 {

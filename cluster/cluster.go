@@ -58,6 +58,7 @@ type Cluster struct {
 	relaxed      bool
 	startedMs    float64 // time of the last Start
 	view         view
+	declared     routing.View     // the part of view that the placement may read
 	queued       map[int32]queued // requests queued in the placement
 	released     []routing.Choice
 	inTransit    transitQueue
@@ -119,6 +120,7 @@ func NewBucket(instances []*Instance, s Setup) (*Cluster, error) {
 		c.ledger, c.job, c.ranks = instances[0].ledger, instances[0].job, len(instances[0].ranks)
 	}
 	c.view = view{c: c, blockSize: s.BlockSize, price: s.Price}
+	c.declared = c.view.declaredBy(s.Placement.Needs())
 	for _, in := range instances {
 		c.addInstance(in)
 		c.ready = append(c.ready, in.targets()...)

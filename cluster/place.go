@@ -40,7 +40,7 @@ func (c *Cluster) place(r *routing.Request, e *engine.Request, bestPrefix func()
 			d.Ranks = c.ranks
 		}
 	}
-	choice, later, err := c.placement.Place(r, &c.view, nowMs)
+	choice, later, err := c.placement.Place(r, c.declared, nowMs)
 	switch {
 	case err != nil:
 		return err

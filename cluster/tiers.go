@@ -94,6 +94,9 @@ func (t *tiers) sync(nowMs float64, asker *Instance) error {
 		if err := in.syncBlocks(nowMs, decided); err != nil {
 			return err
 		}
+		if in.due { // a pass has just ended, so it must schedule in this round
+			t.pool.touch(int(in.id))
+		}
 	}
 	return nil
 }

@@ -38,7 +38,8 @@ func (in *Instance) AdvanceTo(tMs float64) error {
 	return in.err
 }
 
-// Start runs the scheduler at tMs. The instance must have been advanced to tMs.
+// Start runs the scheduler at tMs. The instance must have been advanced to tMs. Whether its blocks are
+// merely watched, as for a routing log, must not change when it schedules.
 func (in *Instance) Start(tMs float64) error {
 	if !in.due {
 		if wake, flying := in.wakeMs(); flying || wake > tMs {
@@ -47,7 +48,7 @@ func (in *Instance) Start(tMs float64) error {
 		in.nowMs = tMs
 	}
 	in.decide(tMs)
-	for in.chains && in.err == nil && in.tiers == nil && in.decided > in.complete && in.endMs <= tMs {
+	for in.chains && in.err == nil && !in.queriesTiers() && in.decided > in.complete && in.endMs <= tMs {
 		in.finish(1)
 		in.decide(tMs)
 	}
@@ -119,7 +120,7 @@ func (in *Instance) queriesTiers() bool { return in.tiers != nil && in.tiers.on(
 // zeroLengthPass reports whether the oldest pass in flight has zero length. It then ends in the instant's
 // next round, which other instances can observe.
 func (in *Instance) zeroLengthPass() bool {
-	return in.tiers != nil && in.decided > in.complete && in.log.End(in.complete) <= in.nowMs
+	return in.decided > in.complete && in.log.End(in.complete) <= in.nowMs
 }
 
 // wakeMs returns the end of the oldest pass in flight, or else the time of the next submission.

@@ -1,0 +1,92 @@
+package cluster
+
+import (
+	"fmt"
+
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/routing"
+	"github.com/reprise-sim/reprise/token"
+)
+
+// A router's needs decide whether cached prefixes are tracked, and whether it is called ahead of
+// time. A routing log or a cache tier turns on the first and turns off the second, so a read that the
+// router did not declare would be right in some runs and wrong in others. These views refuse it in all.
+
+// undeclared keeps the first error for a read that needs a declaration.
+func undeclared(err *error, method, need string) {
+	if *err == nil {
+		*err = fmt.Errorf("the router calls %s but does not declare routing.%s: add it to the router's needs", method, need)
+	}
+}
+
+// declaredBy returns the view for a placement with the given needs.
+func (v *view) declaredBy(needs routing.Needs) routing.View {
+	switch {
+	case needs == 0:
+		return blindView{unlistedView{v}}
+	case needs&routing.Prefixes == 0:
+		return unlistedView{v}
+	}
+	return v
+}
+
+// unlistedView is a view without the meta store.
+type unlistedView struct{ *view }
+
+// Prefix implements [routing.View].
+func (v unlistedView) Prefix() []int32 {
+	undeclared(&v.err, "View.Prefix", "Prefixes")
+	return make([]int32, v.Len())
+}
+
+// Predicted implements [routing.View].
+func (v unlistedView) Predicted() int32 {
+	undeclared(&v.err, "View.Predicted", "Prefixes")
+	return 0
+}
+
+// blindView is also without the state of the instances.
+type blindView struct{ unlistedView }
+
+// Load implements [routing.View].
+func (v blindView) Load(int) engine.Load {
+	undeclared(&v.err, "View.Load", "Views")
+	return engine.Load{}
+}
+
+// Resident implements [routing.View].
+func (v blindView) Resident(int, *token.Seq) int {
+	undeclared(&v.err, "View.Resident", "Probes")
+	return 0
+}
+
+// declaredBucket is the view of a bucket for a global router with the given needs.
+type declaredBucket struct {
+	routing.BucketView
+	needs routing.Needs
+	err   *error
+}
+
+// Counts implements [routing.BucketView].
+func (v *declaredBucket) Counts() routing.Counts {
+	if v.needs == 0 {
+		undeclared(v.err, "BucketView.Counts", "Views")
+	}
+	return v.BucketView.Counts()
+}
+
+// Predicted implements [routing.BucketView].
+func (v *declaredBucket) Predicted() int32 {
+	if v.needs&routing.Prefixes == 0 {
+		undeclared(v.err, "BucketView.Predicted", "Prefixes")
+	}
+	return v.BucketView.Predicted()
+}
+
+// DrainMs implements [routing.BucketView].
+func (v *declaredBucket) DrainMs() (float64, bool) {
+	if v.needs == 0 {
+		undeclared(v.err, "BucketView.DrainMs", "Prices")
+	}
+	return v.BucketView.DrainMs()
+}

@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/routing"
+)
+
+// reader is a local and a global router that makes one read and then takes the first choice.
+type reader struct {
+	needs  routing.Needs
+	local  func(routing.View)
+	global func(routing.BucketView)
+}
+
+func (p reader) Needs() routing.Needs { return p.needs }
+
+func (p reader) RouteInstance(r *routing.Request, v routing.View, _ float64) (routing.Choice, error) {
+	if p.local != nil {
+		p.local(v)
+	}
+	return routing.Choice{Row: r.Row}, nil
+}
+
+func (p reader) RouteBucket(_ *routing.Request, buckets []routing.BucketView) (routing.BucketChoice, error) {
+	if p.global != nil {
+		p.global(buckets[0])
+	}
+	return routing.BucketChoice{}, nil
+}
+
+// placeWith routes one request through a service of one instance. A log also turns on the meta store.
+func placeWith(t *testing.T, p reader, logs bool) error {
+	settings, ledger := engine.Defaults(), &metrics.Ledger{}
+	if err := engine.Resolve(&settings); err != nil {
+		t.Fatal(err)
+	}
+	model, err := latency.New(latency.Defaults())
+	if err != nil {
+		t.Fatal(err)
+	}
+	setup, service := Setup{Placement: routing.Immediate(p, p.needs), BlockSize: settings.BlockSize, Ledger: ledger}, ServiceSetup{Router: p, Ledger: ledger}
+	if logs {
+		setup.Tiers, service.Log = &TierSettings{BlockSize: settings.BlockSize}, func(*routing.Decision) error { return nil }
+	}
+	c, err := NewBucket([]*Instance{NewInstance(0, 0, Equipment{Rank: engine.NewInstance(&settings, 0), Model: model, Ledger: ledger})}, setup)
+	if err != nil {
+		t.Fatal(err)
+	}
+	row := ledger.Open(metrics.Label{}, 0, 8, 1)
+	return NewBuckets([]routing.Bucket{{Max: routing.Unlimited}}, []*Cluster{c}, service).
+		Place(&routing.Request{Row: row, InputTokens: 8, Rank: -1}, &engine.Request{Row: row, InputTokens: 8, MaxTokens: 1}, 0)
+}
+
+func TestUndeclaredReadsFailWithAndWithoutALog(t *testing.T) {
+	for _, c := range []struct {
+		read, need string
+		router     reader // with too few needs
+		enough     routing.Needs
+	}{
+		{"View.Prefix", "Prefixes", reader{needs: routing.Views, local: func(v routing.View) { _ = v.Prefix()[0] }}, routing.Prefixes},
+		{"View.Predicted", "Prefixes", reader{local: func(v routing.View) { v.Predicted() }}, routing.Prefixes},
+		{"View.Load", "Views", reader{local: func(v routing.View) { v.Load(0) }}, routing.Views},
+		{"View.Resident", "Probes", reader{local: func(v routing.View) { v.Resident(0, nil) }}, routing.Probes},
+		{"BucketView.Predicted", "Prefixes", reader{needs: routing.Views, global: func(v routing.BucketView) { v.Predicted() }}, routing.Prefixes},
+		{"BucketView.Counts", "Views", reader{global: func(v routing.BucketView) { v.Counts() }}, routing.Views},
+		{"BucketView.DrainMs", "Prices", reader{global: func(v routing.BucketView) { v.DrainMs() }}, routing.Prices},
+	} {
+		for _, logs := range []bool{false, true} {
+			p, want := c.router, "calls "+c.read+" but does not declare routing."+c.need
+			if err := placeWith(t, p, logs); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s, log %v: %v; want an error that %s", c.read, logs, err, want)
+			}
+			p.needs |= c.enough
+			if err := placeWith(t, p, logs); err != nil {
+				t.Errorf("%s, declared, log %v: %v", c.read, logs, err)
+			}
+		}
+	}
+}
