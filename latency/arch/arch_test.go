@@ -11,11 +11,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/outside"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
 func TestConfigsMatchTheCatalogue(t *testing.T) {
-	paths, err := filepath.Glob("testdata/configs/*.json")
+	paths, err := filepath.Glob(filepath.Join(outside.Data(t, "latency/arch/testdata/configs"), "*.json"))
 	if err != nil || len(paths) < 14 {
 		t.Fatal(paths, err)
 	}
@@ -34,6 +35,9 @@ func TestConfigsMatchTheCatalogue(t *testing.T) {
 		want, err := Find(name)
 		if err != nil {
 			t.Fatal(err)
+		}
+		if got.Positions != 0 && got.Positions != want.Positions {
+			t.Errorf("%s: %d positions, want %d", name, got.Positions, want.Positions)
 		}
 		got.Source, got.Positions, got.Others, got.Type = want.Source, want.Positions, want.Others, want.Type // may differ from the config
 		if !reflect.DeepEqual(got, want) {
@@ -54,15 +58,6 @@ func TestRotaryTablesFollowFromTheLongestSequence(t *testing.T) {
 		}
 		if got := 2 * m.RotaryTable(); got != c.bytes {
 			t.Errorf("%s: %d bytes, want %d", c.name, got, c.bytes)
-		}
-		f, err := os.Open("testdata/configs/" + c.name + ".json")
-		if err != nil {
-			continue
-		}
-		read, err := ReadConfig(f.Name(), c.name, f)
-		f.Close()
-		if err != nil || read.Positions != 0 && read.Positions != m.Positions {
-			t.Errorf("%s: %d positions, want %d: %v", c.name, read.Positions, m.Positions, err)
 		}
 	}
 }
@@ -167,7 +162,7 @@ func TestModelsAreFoundByAliasAndOrganisation(t *testing.T) {
 
 // ReadConfig never panics, and an accepted model has a plausible parameter count.
 func FuzzReadConfig(f *testing.F) {
-	paths, _ := filepath.Glob("testdata/configs/*.json")
+	paths, _ := filepath.Glob("testdata/invented/*.json")
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
 		if err != nil {
@@ -234,20 +229,16 @@ func TestRewrittenConfigurationsGiveTheSameModel(t *testing.T) {
 	const tools = `"unsloth_version":"2025.3.19","unsloth_fixed":true,"transformers.js_config":{"a":1},"use_flash_attention_2":true,
 		"neftune_noise_alpha":5,"num_labels":2,"keys_to_ignore_at_inference":["x"],"time_step_limit":[0.0, Infinity],`
 	for _, c := range []struct{ name, old, new string }{
-		{"llama-3.1-8b", "{", "\ufeff{" + tools},
-		{"llama-3.1-8b", "4096", "4096.0"},
-		{"gemma-4-e2b", `"global_head_dim": 512`, `"per_layer_config":{` + strings.Join(strings.Fields(`"04" "09" "14" "19" "24" "29" "34"`), `:{"head_dim":512},`) + `:{"head_dim":512}}`},
-		{"inkling-2-mini", `"loop_num_passes": 3`, `"loop_config":{"core_start":6,"core_end":18,"num_passes":3}`},
-		{"hy4-preview", "{", `{"per_layer_config":{"05":{"kv_lora_rank":512,"num_key_value_heads":64}},`},
-		{"qwen3-30b-a3b", `"num_experts"`, `"num_local_experts"`},
-		{"deepseek-v3.2", "{", `{"layer_types":[` + layers(61, `"indexed_attention",`, 1, "", 0) + "],"},
+		{"llama", "{", "\ufeff{" + tools},
+		{"llama", "256", "256.0"},
+		{"gemma4", `"global_head_dim": 128`, `"per_layer_config":{"01":{"head_dim":128},"03":{"head_dim":128}}`},
+		{"inkling2_loop", `"loop_num_passes": 3`, `"loop_config":{"core_start":1,"core_end":3,"num_passes":3}`},
+		{"deepseek_v32", "{", `{"per_layer_config":{"02":{"kv_lora_rank":128,"num_key_value_heads":8}},`},
+		{"qwen3_moe", `"num_experts"`, `"num_local_experts"`},
+		{"deepseek_v32", "{", `{"layer_types":[` + layers(4, `"indexed_attention",`, 1, "", 0) + "],"},
 	} {
-		text, err := os.ReadFile("testdata/configs/" + c.name + ".json")
-		if err != nil {
-			t.Fatal(err)
-		}
-		want, _ := ReadConfig("c.json", "c", bytes.NewReader(text))
-		got, err := ReadConfig("c.json", "c", strings.NewReader(strings.Replace(string(text), c.old, c.new, 1)))
+		want, _ := invented(t, c.name, "", "")
+		got, err := invented(t, c.name, c.old, c.new)
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %v", c.name, err)
 		}
@@ -292,19 +283,15 @@ func TestParameterCountsMatchCheckpoints(t *testing.T) {
 
 func TestInvalidLayerPatternsAreRejected(t *testing.T) {
 	for _, c := range []struct{ name, old, new, want string }{
-		{"deepseek-v4.1-flash", "[2,8,14,20]", "[2,40]", "kv_source_layer_ids: 40: want layers from 0 to 39"},
-		{"deepseek-v4.1-flash", "[2,8,14,20]", "[]", "kv_source_layer_ids: no valid layers"},
-		{"inkling-2-mini", `_end": 18`, `_end": 25`, "loop_config: 3 passes over layers 6 to 25"},
-		{"iquest-q1", `_block": 21`, `_block": 20`, "num_hybrid_layers_block: 20"},
-		{"longcat-2.0", `"num_layers": 38`, `"num_layers": 1e9`, "num_layers: 1000000000"},
-		{"step-5-preview", `"topk":512,`, "", "sparse_config: topk: missing"},
-		{"k2-horizon-mova-36b-a4b", `experts": 64`, `experts": 2`, "value experts 2"},
+		{"deepseek_v41", "[1, 2]", "[1, 4]", "kv_source_layer_ids: 4: want layers from 0 to 3"},
+		{"deepseek_v41", "[1, 2]", "[]", "kv_source_layer_ids: no valid layers"},
+		{"inkling2_loop", `_end": 3`, `_end": 5`, "loop_config: 3 passes over layers 1 to 5"},
+		{"iquest_q1", `_block": 2`, `_block": 1`, "num_hybrid_layers_block: 1"},
+		{"longcat_flash", `"num_layers": 2`, `"num_layers": 1e9`, "num_layers: 1000000000"},
+		{"step5", `"topk": 8,`, "", "sparse_config: topk: missing"},
+		{"k2_horizon", `mova_num_experts": 6`, `mova_num_experts": 1`, "value experts 1"},
 	} {
-		text, err := os.ReadFile("testdata/configs/" + c.name + ".json")
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, err = ReadConfig("c.json", "c", strings.NewReader(strings.Replace(string(text), c.old, c.new, 1)))
+		_, err := invented(t, c.name, c.old, c.new)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %s", c.name, err, c.want)
 		}

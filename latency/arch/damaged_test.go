@@ -12,15 +12,15 @@ import (
 
 // Byte-level fuzzing rarely keeps a config valid enough to reach a family's reader.
 func TestADamagedFieldGivesAnErrorOrAValidModel(t *testing.T) {
-	paths, _ := filepath.Glob("testdata/configs/*.json")
+	paths, _ := filepath.Glob("testdata/invented/*.json")
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		var config map[string]any
-		if json.Unmarshal(text, &config) != nil { // Python's Infinity
-			continue
+		if err := json.Unmarshal(text, &config); err != nil {
+			t.Fatal(err)
 		}
 		if inner, ok := config["text_config"].(map[string]any); ok {
 			config = inner

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/outside"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/setting"
@@ -120,7 +121,12 @@ func TestMemoryFollowsTheSettings(t *testing.T) {
 
 // Every config.json that parses can also be deployed and priced.
 func TestConfigurationsArePriced(t *testing.T) {
-	paths, err := filepath.Glob("../arch/testdata/configs/*.json")
+	t.Run("invented", func(t *testing.T) { priceConfigurations(t, "../arch/testdata/invented") })
+	t.Run("published", func(t *testing.T) { priceConfigurations(t, outside.Data(t, "latency/arch/testdata/configs")) })
+}
+
+func priceConfigurations(t *testing.T, dir string) {
+	paths, err := filepath.Glob(filepath.Join(dir, "*.json"))
 	if err != nil || len(paths) == 0 {
 		t.Fatal(paths, err)
 	}
