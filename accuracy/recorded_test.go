@@ -4,13 +4,15 @@ import (
 	"math"
 	"strings"
 	"testing"
+
+	"github.com/reprise-sim/reprise/internal/outside"
 )
 
 // LLMServingSim's recorded runs, simulated with tables from the same GPU, are within 2 % in mean
 // TPOT and 5 % in all other statistics.
 func TestTablesReproduceARecordedRun(t *testing.T) {
 	for _, folder := range []string{"rtx4090-llama-3.1-8b", "rtxpro6000-qwen3-32b-tp2"} {
-		outcomes, err := Recorded("testdata/" + folder)
+		outcomes, err := Recorded(outside.Data(t, "accuracy/testdata/"+folder))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -29,8 +31,21 @@ func TestTablesReproduceARecordedRun(t *testing.T) {
 	}
 }
 
+// The example's tables follow a plain roofline, and its request times the built-in one.
+func TestTablesFromARooflineAgreeWithIt(t *testing.T) {
+	outcomes, err := Recorded("../examples/recorded")
+	if err != nil || len(outcomes) != 15 {
+		t.Fatalf("%d figures, %v", len(outcomes), err)
+	}
+	for _, o := range outcomes {
+		if !(math.Abs(o.Error()) < 0.2) {
+			t.Errorf("%s: %v ms from the tables, %v from the roofline", o.Value.Name(), o.Predicted, o.Value.Value)
+		}
+	}
+}
+
 func TestARecordedRunNeedsItsSettings(t *testing.T) {
-	if _, err := Recorded("testdata"); err == nil || !strings.Contains(err.Error(), "run.json") {
+	if _, err := Recorded(t.TempDir()); err == nil || !strings.Contains(err.Error(), "run.json") {
 		t.Errorf("a folder without a run: %v", err)
 	}
 }

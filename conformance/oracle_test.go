@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/reprise-sim/reprise/internal/outside"
 )
 
 // moduleRoot is the base of relative folders.
@@ -21,10 +23,7 @@ const moduleRoot = ".."
 func indexes(t testing.TB) []string {
 	t.Helper()
 	roots := []string{filepath.Join(moduleRoot, "testdata", "oracle")}
-	if dir := os.Getenv("REPRISE_ORACLE"); dir != "" {
-		if !filepath.IsAbs(dir) {
-			dir = filepath.Join(moduleRoot, dir)
-		}
+	if dir := outside.Folder(outside.OracleVariable); dir != "" {
 		roots = append(roots, dir)
 	}
 	var found []string
@@ -43,9 +42,15 @@ func indexes(t testing.TB) []string {
 }
 
 // eachCase runs a subtest for every case of each accepted index. An index is either an object with
-// "engine" and "cases", or a plain list whose folder name serves as the engine.
+// "engine" and "cases", or a plain list whose folder name serves as the engine. A copy of a
+// bundled case, with the same names of folder and case, runs only once.
 func eachCase(t *testing.T, run func(t *testing.T, dir string, raw json.RawMessage), accepts func(engine string) bool) {
-	seen := 0
+	if outside.Folder(outside.OracleVariable) == "" {
+		t.Run("outside", func(t *testing.T) {
+			t.Skip("needs the cases on public traces: set", outside.OracleVariable, "to their folder")
+		})
+	}
+	seen := map[string]bool{}
 	for _, index := range indexes(t) {
 		data, err := os.ReadFile(index)
 		if err != nil {
@@ -69,11 +74,14 @@ func eachCase(t *testing.T, run func(t *testing.T, dir string, raw json.RawMessa
 			if err := json.Unmarshal(raw, &c); err != nil {
 				t.Fatalf("%s: %v", index, err)
 			}
-			seen++
-			t.Run(c.Name, func(t *testing.T) { run(t, filepath.Dir(index), raw) })
+			dir := filepath.Dir(index)
+			if name := filepath.Join(filepath.Base(dir), c.Name); !seen[name] {
+				seen[name] = true
+				t.Run(c.Name, func(t *testing.T) { run(t, dir, raw) })
+			}
 		}
 	}
-	if seen == 0 {
+	if len(seen) == 0 {
 		t.Fatal("no case found")
 	}
 }

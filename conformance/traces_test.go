@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -15,17 +14,28 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/outside"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/stats"
 )
 
-// Each public trace yields the values in expected.json and simulates to completion. An entry that
-// is a string marks a file that is not a trace. REPRISE_TRACES selects another such folder.
-func TestPublicTracesHaveTheirKnownFigures(t *testing.T) {
-	dir := cmp.Or(os.Getenv("REPRISE_TRACES"), filepath.Join(moduleRoot, "trace/formats/testdata/public"))
+// Each trace yields its known figures and simulates to completion.
+func TestTracesHaveTheirKnownFigures(t *testing.T) {
+	own := filepath.Join(moduleRoot, "trace/formats/testdata/public")
+	t.Run("own", func(t *testing.T) { checkFigures(t, own, readFile(t, own, "expected.json")) })
+	t.Run("published", func(t *testing.T) {
+		checkFigures(t, outside.Data(t, "trace/formats/testdata/public"), readFile(t, own, "published.json"))
+	})
+	if dir := outside.Folder(outside.TracesVariable); dir != "" {
+		t.Run("whole", func(t *testing.T) { checkFigures(t, dir, readFile(t, dir, "expected.json")) })
+	}
+}
+
+// checkFigures takes the figures by file name. A string in their place marks a file that is not a trace.
+func checkFigures(t *testing.T, dir string, figures []byte) {
 	var expected map[string]any
-	succeed(t, json.Unmarshal(readFile(t, dir, "expected.json"), &expected))
+	succeed(t, json.Unmarshal(figures, &expected))
 	for name, entry := range expected {
 		t.Run(name, func(t *testing.T) {
 			input := config.Defaults().Trace

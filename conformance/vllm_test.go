@@ -103,6 +103,9 @@ func (x idHit) MarshalJSON() ([]byte, error) { return json.Marshal([]any{x.ID, x
 func TestDecisionsEqualTheRealVLLMScheduler(t *testing.T) {
 	var made string // the vLLM version that recorded the case
 	eachCase(t, func(t *testing.T, dir string, raw json.RawMessage) {
+		if strings.Contains(made, "hybrid KV cache") {
+			t.Skip("needs a hybrid KV cache")
+		}
 		c := stepCase{rules: vllmRules(made)}
 		if err := json.Unmarshal(raw, &c); err != nil {
 			t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/outside"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/routing/routingtest"
 	"github.com/reprise-sim/reprise/token"
@@ -55,10 +56,7 @@ type oracleCase struct {
 func oracleCases(t *testing.T) (cases []*oracleCase) {
 	t.Helper()
 	roots := []string{filepath.Join("..", "testdata", "oracle")}
-	if dir := os.Getenv("REPRISE_ORACLE"); dir != "" {
-		if !filepath.IsAbs(dir) {
-			dir = filepath.Join("..", dir)
-		}
+	if dir := outside.Folder(outside.OracleVariable); dir != "" {
 		roots = append(roots, dir)
 	}
 	for _, root := range roots {

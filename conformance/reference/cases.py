@@ -57,7 +57,7 @@ def write_model(folder: Path) -> str:
     """Writes the configuration of a tiny model. No weights are needed, because it never runs."""
     folder.mkdir(parents=True, exist_ok=True)
     config = {
-        "architectures": ["LlamaForCausalLM"], "model_type": "llama", "vocab_size": 32768, "hidden_size": 64, "intermediate_size": 64,
+        "architectures": ["LlamaForCausalLM"], "model_type": "llama", "vocab_size": 131072, "hidden_size": 64, "intermediate_size": 64,
         "num_hidden_layers": 1, "num_attention_heads": 1, "max_position_embeddings": 8192, "eos_token_id": 2, "tie_word_embeddings": True, "dtype": "float32",
     }  # fmt: skip
     (folder / "config.json").write_text(json.dumps(config))

@@ -174,13 +174,19 @@ def modules_used(model: str) -> list[str]:
     return [name for name in sys.modules if name not in before and name.startswith("sglang.")]
 
 
-def main(folder: Path, count: int, seed: int = 0) -> None:
+def set_up(folder: Path) -> str:
+    """Prepares SGLang to schedule in child processes, and returns the model."""
     logging.disable(logging.ERROR)  # retractions and refusals are expected here
     model = write_model(folder / "model")
     ModelRegistry.models["LlamaForCausalLM"] = LlamaForCausalLM
     for name in in_child(300, modules_used, model):  # once, instead of in every case
         import_module(name)
     gc.freeze()
+    return model
+
+
+def main(folder: Path, count: int, seed: int = 0) -> None:
+    model = set_up(folder)
     write_cases(folder, f"SGLang {VERSION}", range(seed, seed + count), lambda number: in_child(120, random_case, model, number))
 
 

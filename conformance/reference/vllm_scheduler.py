@@ -256,10 +256,15 @@ def random_case(model: str, number: int) -> Case:
     return {"config": settings, "max_steps": MAX_STEPS, "input": requests, "expected": Replay(base, settings, requests).run()}
 
 
-def main(folder: Path, count: int, seed: int = 0) -> None:
+def set_up(folder: Path) -> str:
+    """Prepares vLLM to schedule without kernels, and returns the model."""
     init_none_hash(HASH)
     current_platform.check_and_update_config = lambda _: None  # it asks for CPU kernels, and none will run
-    model = write_model(folder / "model")
+    return write_model(folder / "model")
+
+
+def main(folder: Path, count: int, seed: int = 0) -> None:
+    model = set_up(folder)
     write_cases(folder, f"vLLM {vllm.__version__}", range(seed, seed + count), lambda number: random_case(model, number))
 
 

@@ -1,4 +1,4 @@
-// Package outside finds other projects' data for tests. The repository holds none of it: two
+// Package outside finds other projects' data for tests. The repository holds none of it:
 // environment variables name folders, and a test that lacks its folder is skipped.
 // CONTRIBUTING.md lists what the folders hold and where each file is published.
 package outside
@@ -11,8 +11,9 @@ import (
 
 // The variables that name the folders. A relative path starts at the module's root.
 const (
-	DataVariable   = "REPRISE_DATA"   // public traces, measurements and model configurations
+	DataVariable   = "REPRISE_DATA"   // samples of public traces, measurements and model configurations
 	OracleVariable = "REPRISE_ORACLE" // cases that other simulators and schedulers have decided
+	TracesVariable = "REPRISE_TRACES" // whole public traces, with their figures in expected.json
 )
 
 // Folder returns the folder that a variable names, or "" if it is not set.

@@ -84,7 +84,7 @@ func TestRangesEndWhereMeasurementsEnd(t *testing.T) {
 
 func TestOperatorTablesRefuseWhatTheyDoNotCover(t *testing.T) {
 	m, err := latency.NewFor(settings(func(s *latency.Settings) {
-		s.Model, s.GPU, s.Path, s.Outside = "table", "rtx-4090", "../../accuracy/testdata/rtx4090-llama-3.1-8b/profile", "error"
+		s.Model, s.GPU, s.Path, s.Outside = "table", "rtx-4090", "../../examples/recorded/profile", "error"
 	}), one)
 	if err != nil {
 		t.Fatal(err)

@@ -44,8 +44,8 @@ func TestFormatIsDetectedFromContent(t *testing.T) {
 
 func TestTablesOfSeveralDialectsAreOneTrace(t *testing.T) {
 	plain := tracetest.File(t, "a.csv", table)
-	azure := tracetest.File(t, "b.csv", "TIMESTAMP,ContextTokens,GeneratedTokens\n2023-11-16 18:17:03.9799600,4808,10\n")
-	burst := tracetest.File(t, "c.csv", "Timestamp,Model,Request tokens,Response tokens,Total tokens,Log Type\n5,ChatGPT,472,18,490,API log\n")
+	azure := tracetest.File(t, "b.csv", "TIMESTAMP,ContextTokens,GeneratedTokens\n2025-02-03 09:41:27.1234500,3100,25\n")
+	burst := tracetest.File(t, "c.csv", "Timestamp,Model,Request tokens,Response tokens,Total tokens,Log Type\n8,ChatGPT,300,25,325,API log\n")
 	for _, paths := range [][]string{{plain, azure}, {azure, plain}, {burst, plain}, {azure, burst, plain}} {
 		tr, err := formats.Open(paths, formats.Options{})
 		if err != nil {
@@ -126,7 +126,7 @@ func TestAMissingFileIsNamed(t *testing.T) {
 }
 
 func TestWritableFormatsRoundTrip(t *testing.T) {
-	tr, err := formats.Open([]string{"../mooncake/testdata/synthetic_head.jsonl.gz"}, formats.Options{})
+	tr, err := formats.Open([]string{"../../examples/mooncake.jsonl.gz"}, formats.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -168,12 +168,12 @@ func TestWritableFormatsRoundTrip(t *testing.T) {
 }
 
 func ExampleOpen() {
-	tr, err := formats.Open([]string{"../mooncake/testdata/conversation_head.jsonl.gz"}, formats.Options{})
+	tr, err := formats.Open([]string{"../../examples/mooncake.jsonl.gz"}, formats.Options{})
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
 	r := tr.Report()
 	fmt.Printf("%s: %d requests within %.0f s, ids of %d tokens\n", tr.Header().Format, r.Calls, r.LastMs/1000, tr.Header().BlockSize)
-	// Output: mooncake: 400 requests within 141 s, ids of 512 tokens
+	// Output: mooncake: 1000 requests within 315 s, ids of 512 tokens
 }

@@ -4,14 +4,24 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/outside"
 	"github.com/reprise-sim/reprise/trace/formats"
 )
 
 // Package conformance checks the figures of these traces.
-func TestPublicTracesSurviveEveryWriter(t *testing.T) {
-	paths, _ := filepath.Glob("testdata/public/*.gz")
+func TestSampleTracesSurviveEveryWriter(t *testing.T) {
+	t.Run("own", func(t *testing.T) { writeSamples(t, "testdata/public") })
+	t.Run("published", func(t *testing.T) { writeSamples(t, outside.Data(t, "trace/formats/testdata/public")) })
+}
+
+func writeSamples(t *testing.T, dir string) {
+	paths, _ := filepath.Glob(filepath.Join(dir, "*"))
+	paths = slices.DeleteFunc(paths, func(path string) bool {
+		return slices.Contains([]string{"README.md", "expected.json", "published.json"}, filepath.Base(path))
+	})
 	if len(paths) == 0 {
 		t.Fatal("no sample traces")
 	}

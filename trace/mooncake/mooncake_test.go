@@ -15,6 +15,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/internal/outside"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/tracetest"
 	"github.com/reprise-sim/reprise/trace/mooncake"
@@ -34,47 +35,53 @@ func load(t testing.TB, paths ...string) trace.Trace {
 	return tr
 }
 
-// Every row of the real traces is read as encoding/json reads it.
-func TestRealRowsAreReadExactly(t *testing.T) {
-	for _, path := range []string{"testdata/conversation_head.jsonl.gz", "testdata/synthetic_head.jsonl.gz"} {
-		packed, err := os.ReadFile(path)
-		if err != nil {
+// Every row is read as encoding/json reads it.
+func TestRowsAreReadExactly(t *testing.T) {
+	t.Run("sample", func(t *testing.T) { checkRows(t, "../../examples/mooncake.jsonl.gz") })
+	t.Run("published", func(t *testing.T) {
+		checkRows(t, outside.Data(t, "trace/mooncake/testdata/conversation_head.jsonl.gz"))
+		checkRows(t, outside.Data(t, "trace/mooncake/testdata/synthetic_head.jsonl.gz"))
+	})
+}
+
+func checkRows(t *testing.T, path string) {
+	packed, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	unpacked, err := gzip.NewReader(bytes.NewReader(packed))
+	if err != nil {
+		t.Fatal(err)
+	}
+	tr := load(t, path)
+	tracetest.Check(t, tr)
+	tasks := tracetest.Tasks(t, tr)
+	lines := bufio.NewScanner(unpacked)
+	for i := 0; lines.Scan(); i++ {
+		var want struct {
+			Timestamp    float64  `json:"timestamp"`
+			InputLength  int32    `json:"input_length"`
+			OutputLength int32    `json:"output_length"`
+			HashIDs      []uint64 `json:"hash_ids"`
+		}
+		if err := json.Unmarshal(lines.Bytes(), &want); err != nil {
 			t.Fatal(err)
 		}
-		unpacked, err := gzip.NewReader(bytes.NewReader(packed))
-		if err != nil {
-			t.Fatal(err)
+		task, n := tasks[i], &tasks[i].Nodes[0]
+		l := n.Input.Leaf()
+		if task.ReleaseMs != want.Timestamp || n.InputTokens != want.InputLength || n.OutputTokens != want.OutputLength ||
+			!slices.Equal(l.BlockIDs, want.HashIDs) || l.BlockSize != 512 || l.Scope != 0 || n.Line != int32(i+1) {
+			t.Fatalf("%s:%d: read %s", path, i+1, tracetest.Story(tasks[i:i+1]))
 		}
-		tr := load(t, path)
-		tracetest.Check(t, tr)
-		tasks := tracetest.Tasks(t, tr)
-		lines := bufio.NewScanner(unpacked)
-		for i := 0; lines.Scan(); i++ {
-			var want struct {
-				Timestamp    float64  `json:"timestamp"`
-				InputLength  int32    `json:"input_length"`
-				OutputLength int32    `json:"output_length"`
-				HashIDs      []uint64 `json:"hash_ids"`
-			}
-			if err := json.Unmarshal(lines.Bytes(), &want); err != nil {
-				t.Fatal(err)
-			}
-			task, n := tasks[i], &tasks[i].Nodes[0]
-			l := n.Input.Leaf()
-			if task.ReleaseMs != want.Timestamp || n.InputTokens != want.InputLength || n.OutputTokens != want.OutputLength ||
-				!slices.Equal(l.BlockIDs, want.HashIDs) || l.BlockSize != 512 || l.Scope != 0 || n.Line != int32(i+1) {
-				t.Fatalf("%s:%d: read %s", path, i+1, tracetest.Story(tasks[i:i+1]))
-			}
-		}
-		if h := tr.Header(); h.Depth != trace.Blocks || h.BlockSize != 512 || h.IDs != trace.IDsGlobal || h.Format != "mooncake" {
-			t.Errorf("%s: header %+v", path, h)
-		}
+	}
+	if h := tr.Header(); h.Depth != trace.Blocks || h.BlockSize != 512 || h.IDs != trace.IDsGlobal || h.Format != "mooncake" {
+		t.Errorf("%s: header %+v", path, h)
 	}
 }
 
 // traces locates a full public trace, or skips the test.
 func traces(t *testing.T, name string) string {
-	dir := os.Getenv("REPRISE_TRACES")
+	dir := outside.Folder(outside.TracesVariable)
 	if dir == "" {
 		t.Skipf("%s: REPRISE_TRACES does not say where it is", name)
 	}

@@ -38,7 +38,7 @@ func TestConcurrentTasksEvictEachOtherInOrderOfTime(t *testing.T) {
 }
 
 func TestLinesBetweenBendsFollowTheCurve(t *testing.T) {
-	s := of(t, "../mooncake/testdata/conversation_head.jsonl.gz", formats.Options{}, stats.Options{}).Sharing
+	s := of(t, "../../examples/mooncake.jsonl.gz", formats.Options{}, stats.Options{}).Sharing
 	bends := s.Curve.Bends(0.001)
 	for i, to := range bends[1:] {
 		for from, size := bends[i], bends[i].Blocks; size < to.Blocks; size++ {

@@ -13,6 +13,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/internal/outside"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
 	"github.com/reprise-sim/reprise/trace/internal/tracetest"
@@ -35,7 +36,7 @@ func of(t testing.TB, path string, f formats.Options, o stats.Options) *stats.St
 // The hit rates of Mooncake's published traces. The order of use inside a request moves
 // them by less than 0.2 points.
 func TestHitRatesOfTheFullTraces(t *testing.T) {
-	dir := os.Getenv("REPRISE_TRACES")
+	dir := outside.Folder(outside.TracesVariable)
 	if dir == "" {
 		t.Skip("mooncake/conversation_trace.jsonl.gz, mooncake/synthetic_trace.jsonl: set REPRISE_TRACES to their folder")
 	}

@@ -2,17 +2,21 @@
 //
 //	go run ./accuracy/internal/page docs            writes them
 //	go run ./accuracy/internal/page -check docs     fails if they are not up to date
+//
+// Two recorded runs come from REPRISE_DATA. Without it, the check is skipped and writing fails.
 package main
 
 import (
 	"bytes"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 
 	"github.com/reprise-sim/reprise/accuracy"
+	"github.com/reprise-sim/reprise/internal/outside"
 )
 
 func main() {
@@ -29,6 +33,14 @@ func main() {
 }
 
 func run(dir string, check bool) error {
+	if outside.Folder(outside.DataVariable) == "" {
+		const why = "the page needs two recorded runs: set " + outside.DataVariable + " to the folder that holds them"
+		if !check {
+			return errors.New(why)
+		}
+		fmt.Println("accuracy: skipped:", why)
+		return nil
+	}
 	files, err := files(dir)
 	if err != nil {
 		return err

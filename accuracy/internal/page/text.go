@@ -6,12 +6,14 @@ import (
 	"encoding/csv"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"text/template"
 
 	"github.com/reprise-sim/reprise/accuracy"
+	"github.com/reprise-sim/reprise/internal/outside"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
@@ -42,7 +44,7 @@ func parts(r *accuracy.Report) (map[string]string, error) {
 		"Blocks": groups(r.Groups, func(g *accuracy.Group) bool { return g.Metric == "kv_blocks value" }),
 	}
 	for name, folder := range map[string]string{"RTX4090": "rtx4090-llama-3.1-8b", "RTXPRO6000": "rtxpro6000-qwen3-32b-tp2"} {
-		outcomes, err := accuracy.Recorded("accuracy/testdata/" + folder)
+		outcomes, err := accuracy.Recorded(filepath.Join(outside.Folder(outside.DataVariable), "accuracy", "testdata", folder))
 		if err != nil {
 			return nil, err
 		}

@@ -2,12 +2,12 @@ package retokenize
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -73,11 +73,10 @@ func (t *Target) text(ids []uint32) string {
 	return string(text)
 }
 
-func idsOf(list gjson.Result) (ids []uint32) {
-	for _, id := range list.Array() {
-		ids = append(ids, uint32(id.Uint()))
-	}
-	return ids
+// digest returns the length and SHA-256 of a text, or of ids printed as [1 2 3].
+func digest(v any) string {
+	text := fmt.Sprint(v)
+	return fmt.Sprintf("%d:%x", len(text), sha256.Sum256([]byte(text)))
 }
 
 func compareWithTransformers(t *testing.T, model string, target *Target) {
@@ -90,14 +89,13 @@ func compareWithTransformers(t *testing.T, model string, target *Target) {
 			}
 			continue
 		}
-		before := ""
 		for k, w := range want[i].Get("calls").Array() {
-			n, prompt, reply := &task.Nodes[k], string([]rune(before)[:w.Get("keep").Int()])+w.Get("prompt").Str, w.Get("reply").Str
+			n := &task.Nodes[k]
 			in, out := force.IDs(n.Input), force.IDs(n.Output)
-			if before = prompt + reply; target.text(in) != prompt || target.text(out) != reply {
-				t.Errorf("%s, call %d:\n got %q %q\nwant %q %q", talk.Get("id"), k, target.text(in), target.text(out), prompt, reply)
+			if digest(target.text(in)) != w.Get("prompt").Str || digest(target.text(out)) != w.Get("reply").Str {
+				t.Errorf("%s, call %d:\n got %q %q\nwant %s", talk.Get("id"), k, target.text(in), target.text(out), w.Raw)
 			}
-			if w.Get("ids").Exists() && !(slices.Equal(in[n.Keep:], idsOf(w.Get("ids"))) && slices.Equal(out, idsOf(w.Get("reply_ids")))) {
+			if w.Get("ids").Exists() && (digest(in[n.Keep:]) != w.Get("ids").Str || digest(out) != w.Get("reply_ids").Str) {
 				t.Errorf("%s, call %d: got %v %v after %d kept, want %s", talk.Get("id"), k, in[n.Keep:], out, n.Keep, w.Raw)
 			}
 		}

@@ -1,7 +1,6 @@
 package servegen
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +13,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/outside"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 )
 
@@ -46,10 +46,18 @@ func TestWindowsHaveTheirRateBurstinessAndLengths(t *testing.T) {
 	}
 }
 
-// REPRISE_TRACES names a folder of public traces with an expected.json, as in package conformance.
-func TestPublicClientsHaveTheirKnownFigures(t *testing.T) {
-	dir := cmp.Or(os.Getenv("REPRISE_TRACES"), "testdata")
-	expected, err := os.ReadFile(filepath.Join(dir, "expected.json"))
+func TestClientsHaveTheirKnownFigures(t *testing.T) {
+	t.Run("invented", func(t *testing.T) { checkFigures(t, "testdata", "testdata/expected.json") })
+	t.Run("published", func(t *testing.T) {
+		checkFigures(t, outside.Data(t, "internal/servegen/testdata"), "testdata/published.json")
+	})
+	if dir := outside.Folder(outside.TracesVariable); dir != "" {
+		t.Run("whole", func(t *testing.T) { checkFigures(t, dir, filepath.Join(dir, "expected.json")) })
+	}
+}
+
+func checkFigures(t *testing.T, dir, figures string) {
+	expected, err := os.ReadFile(figures)
 	if err != nil {
 		t.Fatal(err)
 	}

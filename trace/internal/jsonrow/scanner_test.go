@@ -270,7 +270,7 @@ func BenchmarkScanRow(b *testing.B) {
 		for i := range ids {
 			ids[i] = uint64(100_000 + i)
 		}
-		line := appendList([]byte(`{"time": 1234567, "count": 6758, "output": 500, "ids": `), ids)
+		line := appendList([]byte(`{"time": 1234567, "count": 6400, "output": 500, "ids": `), ids)
 		line = append(line, '}')
 		b.Run(fmt.Sprintf("ids=%d", n), func(b *testing.B) {
 			b.SetBytes(int64(len(line)))
