@@ -58,53 +58,52 @@ const (
 
 // taskVectors are small workloads that follow the unit tests of AISimulate 0.13 and Dynamo 1.6.
 // A prefill takes 10 ms and a decode 1 ms. want has "arrival input/cached+output" of each call.
-// V-36 and V-37 are in package token, V-38 to V-41 and V-49 in workload, V-44 in simulate.
 var taskVectors = []struct {
 	name, rows string
 	set        []string
 	want       string
 }{
-	{"V-24 block ids give the length", `{"timestamp":0,"output_length":1,"hash_ids":[7,8]}`, []string{"trace.block_size=4"}, "0 8/0+1"},
-	{"V-25 six tokens fill one engine block of 4", sixThenSeven, []string{"trace.block_size=4", "engine.block_size=4"}, "0 6/0+1, 50 7/4+1"},
-	{"V-25 six tokens fill three engine blocks of 2", sixThenSeven, []string{"trace.block_size=4"}, "0 6/0+1, 50 7/6+1"},
-	{"V-26 a delay follows the completion", `{"session_id":"a","timestamp":0,"input_length":4,"output_length":1}
+	{"block ids give the length", `{"timestamp":0,"output_length":1,"hash_ids":[7,8]}`, []string{"trace.block_size=4"}, "0 8/0+1"},
+	{"six tokens fill one engine block of 4", sixThenSeven, []string{"trace.block_size=4", "engine.block_size=4"}, "0 6/0+1, 50 7/4+1"},
+	{"six tokens fill three engine blocks of 2", sixThenSeven, []string{"trace.block_size=4"}, "0 6/0+1, 50 7/6+1"},
+	{"a delay follows the completion", `{"session_id":"a","timestamp":0,"input_length":4,"output_length":1}
 {"session_id":"a","delay":25,"input_length":5,"output_length":1}`, nil, "0 4/0+1, 35 5/0+1"},
-	{"V-28 block ids keep all 64 bits",
+	{"block ids keep all 64 bits",
 		graphHeader + graphRow("a0", 130, 1, "18446744073709551615,1,4294967297", "", "") + graphRow("a1", 130, 1, "18446744073709551615,4294967297,1", "a0", "completion"),
 		nil, "0 130/0+1, 10 130/64+1"},
-	{"V-28 a wrong number of block ids is refused", graphHeader + graphRow("a0", 130, 1, "1,2", "", ""), nil, "hash_ids"},
-	{"V-29 starts and delays stretch alike", `{"session_id":"a","timestamp":0,"input_length":4,"output_length":1,"hash_ids":[1]}
+	{"a wrong number of block ids is refused", graphHeader + graphRow("a0", 130, 1, "1,2", "", ""), nil, "hash_ids"},
+	{"starts and delays stretch alike", `{"session_id":"a","timestamp":0,"input_length":4,"output_length":1,"hash_ids":[1]}
 {"session_id":"a","delay":10,"input_length":5,"output_length":1,"hash_ids":[2]}
 {"session_id":"b","timestamp":10,"input_length":6,"output_length":1,"hash_ids":[3]}`,
 		[]string{"arrival.speedup=0.1"}, "0 4/0+1, 100 6/0+1, 110 5/0+1"},
-	{"V-30 applied-compute prompts grow by answers and tool results",
+	{"applied-compute prompts grow by answers and tool results",
 		`{"num_turns":2,"input_prompt_length":100,"assistant_response_length":[10,20],"tool_call_output_length":[30,40],"tool_call_latency":[0.5,1.25],"final_assistant_response_length":50}`,
 		[]string{oneLane, "engine.enable_prefix_caching=false"}, "0 100/0+10, 519 140/0+20, 1798 200/0+50"},
-	{"V-31 a legacy edge waits for its delay and its tool", `{"request_id":"root","timestamp":0,"input_length":4,"output_length":1,"hash_ids":[1],"wait_for":[]}
+	{"a legacy edge waits for its delay and its tool", `{"request_id":"root","timestamp":0,"input_length":4,"output_length":1,"hash_ids":[1],"wait_for":[]}
 {"request_id":"child","wait_for":["root"],"delay":10,"tool_wait_ms":6,"input_length":5,"output_length":1,"hash_ids":[2]}
 {"request_id":"second","timestamp":0,"input_length":6,"output_length":1,"hash_ids":[3],"wait_for":[]}`,
 		[]string{oneLane}, "0 4/0+1, 26 5/0+1, 36 6/0+1"},
-	{"V-32 Dynamo requests keep their starts and pauses", dynamoRow("a0", 4, `"request_received_ms":100,"total_time_ms":50`, 150) +
+	{"Dynamo requests keep their starts and pauses", dynamoRow("a0", 4, `"request_received_ms":100,"total_time_ms":50`, 150) +
 		dynamoRow("b0", 5, `"request_received_ms":105,"total_time_ms":1`, 106) + dynamoRow("a1", 6, `"total_time_ms":30`, 190),
 		[]string{"engine.enable_prefix_caching=false"}, "0 4/0+1, 5 5/0+1, 20 6/0+1"},
-	{"V-34 a constant rate", requestsAt(0, 0, 0, 0), []string{"arrival={process: constant, rate: 10}"}, "0 4/0+1, 100 4/0+1, 200 4/0+1, 300 4/0+1"},
-	{"V-35 a speed-up counts from the first arrival", requestsAt(100, 150, 300), []string{"arrival.speedup=2"}, "0 4/0+1, 25 4/0+1, 100 4/0+1"},
-	{"V-42 a delta follows the earlier prompt and output", `{"session_id":"a","timestamp":0,"input_length":6,"output_length":2,"hash_ids":[10,11]}
+	{"a constant rate", requestsAt(0, 0, 0, 0), []string{"arrival={process: constant, rate: 10}"}, "0 4/0+1, 100 4/0+1, 200 4/0+1, 300 4/0+1"},
+	{"a speed-up counts from the first arrival", requestsAt(100, 150, 300), []string{"arrival.speedup=2"}, "0 4/0+1, 25 4/0+1, 100 4/0+1"},
+	{"a delta follows the earlier prompt and output", `{"session_id":"a","timestamp":0,"input_length":6,"output_length":2,"hash_ids":[10,11]}
 {"session_id":"a","delay":0,"input_length":3,"output_length":1,"hash_ids":[12]}`,
 		[]string{"trace.format=mooncake-delta", "trace.block_size=4"}, "0 6/0+2, 11 11/6+1"},
-	{"V-43 a delta follows only the emitted output", `{"session_id":"a","timestamp":0,"input_length":1,"output_length":9,"hash_ids":[10]}
+	{"a delta follows only the emitted output", `{"session_id":"a","timestamp":0,"input_length":1,"output_length":9,"hash_ids":[10]}
 {"session_id":"a","delay":0,"input_length":1,"output_length":5,"hash_ids":[12]}
 {"session_id":"a","delay":0,"input_length":1,"output_length":1,"hash_ids":[13]}`,
 		[]string{"trace.format=mooncake-delta", "engine.max_model_len=3"}, "0 1/0+2, 11 4/+0, 11 5/+0"},
-	{"V-45 sessions on two pools keep their starts and delays", twoSessions, []string{twoPools}, "0 64/0+2, 5 128/0+2, 22 192/0+2"},
-	{"V-46 a session on two pools holds its slot", twoSessions, []string{twoPools, "arrival={mode: concurrency, concurrency: 1}"}, "0 64/0+2, 22 192/0+2, 34 128/0+2"},
-	{"V-47 children start on dispatch and on completion",
+	{"sessions on two pools keep their starts and delays", twoSessions, []string{twoPools}, "0 64/0+2, 5 128/0+2, 22 192/0+2"},
+	{"a session on two pools holds its slot", twoSessions, []string{twoPools, "arrival={mode: concurrency, concurrency: 1}"}, "0 64/0+2, 22 192/0+2, 34 128/0+2"},
+	{"children start on dispatch and on completion",
 		graphHeader + graphRow("a0", 256, 20, "1,2,3,4", "", "") + graphRow("a1", 8, 1, "5", "a0", "dispatch") + graphRow("a2", 9, 1, "6", "a0", "completion"),
 		[]string{oneLane, twoPools}, "0 256/0+20, 0 8/0+1, 30 9/0+1"},
-	{"V-48 a rejected root ends its play",
+	{"a rejected root ends its play",
 		graphHeader + graphRow("a0", 100, 1, "1,2", "", "") + graphRow("a1", 4, 1, "3", "a0", "completion") + graphRow("b0", 5, 1, "4", "", ""),
 		[]string{oneLane, "engine.num_gpu_blocks=8"}, "0 100/+0, 0 5/0+1"},
-	{"V-50 a lane waits for a child that outlives its root",
+	{"a lane waits for a child that outlives its root",
 		graphHeader + graphRow("a0", 4, 1, "1", "", "") + graphRow("a1", 5, 100, "2", "a0", "dispatch") + graphRow("b0", 6, 1, "3", "", ""),
 		[]string{oneLane, twoPools}, "0 4/0+1, 0 5/0+100, 110 6/0+1"},
 }
@@ -150,7 +149,7 @@ func openRows(t *testing.T, rows string, o formats.Options) trace.Trace {
 	return tr
 }
 
-func TestVectorV27DeeperPrefixes(t *testing.T) {
+func TestDeeperPrefixes(t *testing.T) {
 	src, err := transform.Deepen(openRows(t, `{"input_length":6,"output_length":1,"hash_ids":[7,8]}`, formats.Options{BlockSize: 3}), 3)
 	succeed(t, err)
 	defer src.Close()
@@ -162,7 +161,7 @@ func TestVectorV27DeeperPrefixes(t *testing.T) {
 }
 
 // The reference calls the last request line:2. Reprise counts lines from 1.
-func TestVectorV33RequestNames(t *testing.T) {
+func TestRequestNames(t *testing.T) {
 	all, err := tasks.All(openRows(t, `{"request_id":"own","session_id":"s","timestamp":0,"input_length":4,"output_length":1}
 {"session_id":"s","delay":1,"input_length":4,"output_length":1}
 `+requestsAt(5), formats.Options{}))
@@ -173,7 +172,7 @@ func TestVectorV33RequestNames(t *testing.T) {
 }
 
 // A simulated engine cannot contradict the plan. A real server that does makes a replay unfaithful.
-func TestVectorV43OnlyEmittedTokensAreAppended(t *testing.T) {
+func TestOnlyEmittedTokensAreAppended(t *testing.T) {
 	d, err := workload.New(openRows(t, `{"session_id":"a","timestamp":0,"input_length":1,"output_length":3,"hash_ids":[10],"output_token_ids":[20,21,22]}
 {"session_id":"a","delay":0,"input_length":1,"output_length":1,"hash_ids":[12]}`, formats.Options{Format: "mooncake-delta", BlockSize: 1}), workload.Defaults(), workload.Limits{})
 	succeed(t, err)

@@ -14,7 +14,7 @@ func acceptance(stream int, rates ...float64) engine.Acceptance {
 }
 
 func TestDrawsMatchAISimulate(t *testing.T) {
-	t.Run("RNG-1", func(t *testing.T) {
+	t.Run("generator", func(t *testing.T) {
 		s := chacha.New(42)
 		for _, want := range []uint64{9713269763989775522, 10011513049433592189, 11740708795755607249, 7487565853151867058, 633513173585076202, 7654602743214997928} {
 			if got := s.Uint64(); got != want {
@@ -28,12 +28,12 @@ func TestDrawsMatchAISimulate(t *testing.T) {
 		rates  []float64
 		want   string
 	}{
-		{"RNG-2", 0, []float64{0.8, 0.6, 0.4}, "332344314332113314311214"},
-		{"RNG-3", 1, []float64{0.8, 0.6, 0.4}, "433421341241341443332424"},
-		{"RNG-4", 0, []float64{0.85, 0.3}, "222231223322222211132212"},
-		{"RNG-5", 0, []float64{0.5}, "111222112211221221211212"},
-		{"RNG-6", 0, []float64{1, 0.5}, "222333223322332332322323"},
-		{"RNG-7", 0, []float64{0.85, 0.3, 0, 0, 0}, "222232232232221113312321"},
+		{"three drafts", 0, []float64{0.8, 0.6, 0.4}, "332344314332113314311214"},
+		{"second stream", 1, []float64{0.8, 0.6, 0.4}, "433421341241341443332424"},
+		{"two drafts", 0, []float64{0.85, 0.3}, "222231223322222211132212"},
+		{"one draft", 0, []float64{0.5}, "111222112211221221211212"},
+		{"a certain draft", 0, []float64{1, 0.5}, "222333223322332332322323"},
+		{"trailing zeros", 0, []float64{0.85, 0.3, 0, 0, 0}, "222232232232221113312321"},
 	} {
 		t.Run(c.id, func(t *testing.T) {
 			a, got := acceptance(c.stream, c.rates...), ""
@@ -45,7 +45,7 @@ func TestDrawsMatchAISimulate(t *testing.T) {
 			}
 		})
 	}
-	t.Run("RNG-8", func(t *testing.T) {
+	t.Run("mean", func(t *testing.T) {
 		a, sum := acceptance(0, 0.7, 0.5, 0.2), int32(0)
 		for range 200_000 {
 			sum += a.Tokens(nil, 0, 3)

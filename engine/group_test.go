@@ -82,13 +82,13 @@ type scripted struct {
 func (s scripted) Schedule(*engine.Pass, *engine.Effects) engine.Decision { return s.decision }
 
 func TestVectors(t *testing.T) {
-	t.Run("DP-4 a group asks for another try if one rank does", func(t *testing.T) {
+	t.Run("a group asks for another try if one rank does", func(t *testing.T) {
 		g := engine.NewGroup([]engine.Rank{scripted{}, scripted{decision: engine.Changed}, scripted{}}, 1, false)
 		if got := g.Schedule(new(engine.Pass), new(engine.Effects)); got != engine.Changed {
 			t.Errorf("decision %d, want Changed", got)
 		}
 	})
-	t.Run("TRT-2 whole outputs limit the batch", func(t *testing.T) {
+	t.Run("whole outputs limit the batch", func(t *testing.T) {
 		s := engine.Defaults()
 		s.Backend, s.BlockSize, s.NumGPUBlocks, s.EnablePrefixCaching = "trtllm", 32, 7319, false
 		r := resolved(t, s)

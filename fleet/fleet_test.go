@@ -74,12 +74,12 @@ func TestVectors(t *testing.T) {
 		return NewBill(pools).Close(&metrics.Summary{}, 0, make([]float64, len(pools)), endMs).GPUHours
 	}
 	for id, c := range map[string][2]float64{
-		"V-71":      {hours(25, PoolInfo{Initial: 1, GPUs: 4}), 0.1 / 3600},
-		"V-80":      {hours(5000, PoolInfo{Initial: 2, GPUs: 2}, PoolInfo{Initial: 1, GPUs: 4}), 40. / 3600},
-		"V-81":      {traffic.Mean(HitRate), 0.375},
-		"V-82":      {traffic.AcceptLength(), 2},
-		"V-83/itl":  {traffic.Mean(TPOT), 5},
-		"V-83/ttft": {traffic.Mean(TTFT), 5},
+		"hours of a pool": {hours(25, PoolInfo{Initial: 1, GPUs: 4}), 0.1 / 3600},
+		"hours of a pair": {hours(5000, PoolInfo{Initial: 2, GPUs: 2}, PoolInfo{Initial: 1, GPUs: 4}), 40. / 3600},
+		"hit rate":        {traffic.Mean(HitRate), 0.375},
+		"accept length":   {traffic.AcceptLength(), 2},
+		"TPOT":            {traffic.Mean(TPOT), 5},
+		"TTFT":            {traffic.Mean(TTFT), 5},
 	} {
 		t.Run(id, func(t *testing.T) {
 			if !(math.Abs(c[0]-c[1]) < 1e-15) {

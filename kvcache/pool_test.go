@@ -241,7 +241,7 @@ func TestVectorPOOL3CopiesAreEvictedOneByOne(t *testing.T) {
 		all = append(all, l)
 	}
 	if p.Active() != 4 {
-		t.Fatalf("POOL-1: active %d, want 4", p.Active())
+		t.Fatalf("active %d, want 4", p.Active())
 	}
 	for _, l := range all {
 		drop(p, l)
@@ -279,30 +279,30 @@ func TestVectorPOOL6to9SharedPrefixOutlivesItsSuffixes(t *testing.T) {
 	p.Take(p1, p.Match(p1.Words, 3), 4)
 	p.Register(p1, 3)
 	if p.Active() != 4 {
-		t.Fatalf("POOL-6: active %d, want 4", p.Active())
+		t.Fatalf("active %d, want 4", p.Active())
 	}
 	p.Grow(1) // 17 tokens
 	p.Register(p1, 4)
 	if p.Active() != 5 {
-		t.Fatalf("POOL-6: active %d, want 5", p.Active())
+		t.Fatalf("active %d, want 5", p.Active())
 	}
 	p2 := &Lease{Words: []uint64{0, 1, 100}}
 	h := p.Match(p2.Words, 3)
 	if h.Blocks != 2 || h.Idle != 0 {
-		t.Fatalf("POOL-7: hit %+v", h)
+		t.Fatalf("hit %+v", h)
 	}
 	p.Take(p2, h, 2)
 	p.Register(p2, 3)
 	if p.Active() != 7 {
-		t.Fatalf("POOL-7: active %d, want 7", p.Active())
+		t.Fatalf("active %d, want 7", p.Active())
 	}
 	p.Release(p1, 5, 4)
 	if p.Active() != 4 || p.Idle() != 2 {
-		t.Fatalf("POOL-8: active %d idle %d, want 4 and 2", p.Active(), p.Idle())
+		t.Fatalf("active %d idle %d, want 4 and 2", p.Active(), p.Idle())
 	}
 	p.Release(p2, 4, 3)
 	if p.Active() != 0 || p.Idle() != 5 {
-		t.Fatalf("POOL-8: active %d idle %d, want 0 and 5", p.Active(), p.Idle())
+		t.Fatalf("active %d idle %d, want 0 and 5", p.Active(), p.Idle())
 	}
 	p.Grow(5)
 	for i, left := range [][2]int32{{3, 3}, {2, 3}, {2, 2}, {1, 1}} { // cached blocks of p1 and p2
@@ -310,11 +310,11 @@ func TestVectorPOOL6to9SharedPrefixOutlivesItsSuffixes(t *testing.T) {
 		a := p.Match([]uint64{0, 1, 2, 3}, 4).Blocks
 		b := p.Match([]uint64{0, 1, 100}, 3).Blocks
 		if [2]int32{a, b} != left {
-			t.Errorf("POOL-9: after %d evictions %d and %d blocks are left, want %v", i+1, a, b, left)
+			t.Errorf("after %d evictions %d and %d blocks are left, want %v", i+1, a, b, left)
 		}
 	}
 	if p.Active() != 9 || p.Idle() != 1 {
-		t.Errorf("POOL-9: active %d idle %d, want 9 and 1", p.Active(), p.Idle())
+		t.Errorf("active %d idle %d, want 9 and 1", p.Active(), p.Idle())
 	}
 }
 

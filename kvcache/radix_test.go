@@ -30,7 +30,7 @@ func TestRadixVectors(t *testing.T) {
 		run  func(r *Radix) []int
 		want []int
 	}{
-		{"RDX-1 pages are taken whole", func(r *Radix) []int {
+		{"pages are taken whole", func(r *Radix) []int {
 			c := claimOf(r, 1, 3)
 			first := r.Free()
 			r.Grow(c, 4)
@@ -38,12 +38,12 @@ func TestRadixVectors(t *testing.T) {
 			claimOf(r, 2, 5)
 			return []int{first, second, r.Free()}
 		}, []int{8, 8, 0}},
-		{"RDX-2 eviction trims a leaf", func(r *Radix) []int {
+		{"eviction trims a leaf", func(r *Radix) []int {
 			c := cachedStream(r, 1, 12)
 			r.MakeRoom(1)
 			return []int{r.Free(), r.Peek(c, 12)}
 		}, []int{4, 8}},
-		{"RDX-3 a locked path stays and keeps its time", func(r *Radix) []int {
+		{"a locked path stays and keeps its time", func(r *Radix) []int {
 			old := claimOf(r, 1, 4)
 			r.Insert(old, 4)
 			r.MakeRoom(12)
@@ -52,13 +52,13 @@ func TestRadixVectors(t *testing.T) {
 			r.MakeRoom(4)
 			return []int{locked, r.Peek(old.Content, 4), r.Peek(young, 8)}
 		}, []int{4, 0, 8}},
-		{"RDX-4 both parts of a split keep their time", func(r *Radix) []int {
+		{"both parts of a split keep their time", func(r *Radix) []int {
 			old, young := cachedStream(r, 1, 8), cachedStream(r, 2, 4)
 			matched := r.Match(old, 7).Len()
 			r.MakeRoom(8)
 			return []int{matched, r.Peek(old, 8), r.Peek(young, 4)}
 		}, []int{4, 0, 4}},
-		{"RDX-5 duplicates return to the pool", func(r *Radix) []int {
+		{"duplicates return to the pool", func(r *Radix) []int {
 			cachedStream(r, 1, 4)
 			return []int{r.Insert(claimOf(r, 1, 8), 8), r.Free(), r.Locked()}
 		}, []int{4, 4, 8}},

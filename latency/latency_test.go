@@ -28,79 +28,76 @@ func polynomial(t testing.TB, speedup float64) Model {
 	return mustNew(t, s)
 }
 
-// TIM-4 to TIM-16 (test vectors of AISimulate 0.13).
+// Test vectors of AISimulate 0.13.
 func TestPolynomialMatchesTheReference(t *testing.T) {
 	for _, c := range []struct {
-		id      string
 		pass    *Pass
 		speedup float64
 		want    Duration
 	}{
-		{"TIM-4", &Pass{PrefillSeqs: 1, PrefillBefore: 128}, 1, Duration{}},
-		{"TIM-5 above", decode(2048, 1024), 1, Duration{DecodeMs: 34.01}},
-		{"TIM-5 full", decode(1024, 1024), 1, Duration{DecodeMs: 34.01}},
-		{"TIM-5 no pool", decode(1, 0), 1, Duration{DecodeMs: 34.01}},
-		{"TIM-6", prefill(1, 1), 1, Duration{PrefillMs: 16.516604}},
-		{"TIM-7", prefill(1, 4), 1, Duration{PrefillMs: 16.56216}},
-		{"TIM-7", prefill(1, 4), 2, Duration{PrefillMs: 8.28108}},
-		{"TIM-7", prefill(1, 4), 3, Duration{PrefillMs: 5.52072}},
-		{"TIM-8", prefill(1, 8), 1, Duration{PrefillMs: 16.622913999999998}},
-		{"TIM-8", prefill(1, 8), 2, Duration{PrefillMs: 8.311456999999999}},
-		{"TIM-8", prefill(1, 8), 3, Duration{PrefillMs: 5.540971}},
-		{"TIM-9", prefill(1, 100), 1, Duration{PrefillMs: 18.023974000000003}},
-		{"TIM-9", prefill(1, 100), 2, Duration{PrefillMs: 9.011987000000001}},
-		{"TIM-10", prefill(1, 512), 1, Duration{PrefillMs: 24.385704}},
-		{"TIM-10", prefill(1, 1024), 1, Duration{PrefillMs: 32.490711999999995}},
-		{"TIM-10", prefill(4, 256), 1, Duration{PrefillMs: 32.490711999999995}},
-		{"TIM-11", prefill(1, 4096), 1, Duration{PrefillMs: 85.75598}},
-		{"TIM-11", prefill(1, 8192), 1, Duration{PrefillMs: 169.136918}},
-		{"TIM-11", prefill(1, 16384), 1, Duration{PrefillMs: 378.277933}},
-		{"TIM-11", prefill(1, 32768), 1, Duration{PrefillMs: 966.076509}},
-		{"TIM-12", prefill(2, 6), 1, Duration{PrefillMs: 16.683681999999997}},
-		{"TIM-12", prefill(2, 6), 2, Duration{PrefillMs: 8.341840999999999}},
-		{"TIM-13", decode(0, 1024), 1, Duration{DecodeMs: 5.74}},
-		{"TIM-13", decode(512, 1024), 1, Duration{DecodeMs: 26.31}},
-		{"TIM-13", decode(1024, 1024), 1, Duration{DecodeMs: 34.01}},
-		{"TIM-14", decode(1, 1<<20), 1, Duration{DecodeMs: 5.7400519999999995}},
-		{"TIM-14", decode(100, 1<<20), 1, Duration{DecodeMs: 5.745151000000001}},
-		{"TIM-14", decode(4096, 1<<20), 1, Duration{DecodeMs: 5.950584}},
-		{"TIM-14", decode(262144, 1<<20), 1, Duration{DecodeMs: 17.63375}},
-		{"TIM-14", decode(524288, 1<<20), 1, Duration{DecodeMs: 26.31}},
-		{"TIM-15", decode(18, 24), 1, Duration{DecodeMs: 31.768749999999997}},
-		{"TIM-15", decode(13, 24), 1, Duration{DecodeMs: 27.443229}},
-		{"TIM-15", decode(18, 24), 2, Duration{DecodeMs: 15.884374999999999}},
-		{"TIM-15", decode(13, 24), 2, Duration{DecodeMs: 13.721614}},
-		{"TIM-16", &Pass{PrefillSeqs: 2, PrefillNew: 12}, 1, Duration{PrefillMs: 16.683681999999997}},
+		{&Pass{PrefillSeqs: 1, PrefillBefore: 128}, 1, Duration{}},
+		{decode(2048, 1024), 1, Duration{DecodeMs: 34.01}},
+		{decode(1024, 1024), 1, Duration{DecodeMs: 34.01}},
+		{decode(1, 0), 1, Duration{DecodeMs: 34.01}},
+		{prefill(1, 1), 1, Duration{PrefillMs: 16.516604}},
+		{prefill(1, 4), 1, Duration{PrefillMs: 16.56216}},
+		{prefill(1, 4), 2, Duration{PrefillMs: 8.28108}},
+		{prefill(1, 4), 3, Duration{PrefillMs: 5.52072}},
+		{prefill(1, 8), 1, Duration{PrefillMs: 16.622913999999998}},
+		{prefill(1, 8), 2, Duration{PrefillMs: 8.311456999999999}},
+		{prefill(1, 8), 3, Duration{PrefillMs: 5.540971}},
+		{prefill(1, 100), 1, Duration{PrefillMs: 18.023974000000003}},
+		{prefill(1, 100), 2, Duration{PrefillMs: 9.011987000000001}},
+		{prefill(1, 512), 1, Duration{PrefillMs: 24.385704}},
+		{prefill(1, 1024), 1, Duration{PrefillMs: 32.490711999999995}},
+		{prefill(4, 256), 1, Duration{PrefillMs: 32.490711999999995}},
+		{prefill(1, 4096), 1, Duration{PrefillMs: 85.75598}},
+		{prefill(1, 8192), 1, Duration{PrefillMs: 169.136918}},
+		{prefill(1, 16384), 1, Duration{PrefillMs: 378.277933}},
+		{prefill(1, 32768), 1, Duration{PrefillMs: 966.076509}},
+		{prefill(2, 6), 1, Duration{PrefillMs: 16.683681999999997}},
+		{prefill(2, 6), 2, Duration{PrefillMs: 8.341840999999999}},
+		{decode(0, 1024), 1, Duration{DecodeMs: 5.74}},
+		{decode(512, 1024), 1, Duration{DecodeMs: 26.31}},
+		{decode(1024, 1024), 1, Duration{DecodeMs: 34.01}},
+		{decode(1, 1<<20), 1, Duration{DecodeMs: 5.7400519999999995}},
+		{decode(100, 1<<20), 1, Duration{DecodeMs: 5.745151000000001}},
+		{decode(4096, 1<<20), 1, Duration{DecodeMs: 5.950584}},
+		{decode(262144, 1<<20), 1, Duration{DecodeMs: 17.63375}},
+		{decode(524288, 1<<20), 1, Duration{DecodeMs: 26.31}},
+		{decode(18, 24), 1, Duration{DecodeMs: 31.768749999999997}},
+		{decode(13, 24), 1, Duration{DecodeMs: 27.443229}},
+		{decode(18, 24), 2, Duration{DecodeMs: 15.884374999999999}},
+		{decode(13, 24), 2, Duration{DecodeMs: 13.721614}},
+		{&Pass{PrefillSeqs: 2, PrefillNew: 12}, 1, Duration{PrefillMs: 16.683681999999997}},
 	} {
 		got, err := polynomial(t, c.speedup).Cost(c.pass)
 		if err != nil || got != c.want {
-			t.Errorf("%s, speedup %v: %+v, %v, want %+v", c.id, c.speedup, got, err, c.want)
+			t.Errorf("%+v, speedup %v: %+v, %v, want %+v", c.pass, c.speedup, got, err, c.want)
 		}
 	}
 }
 
-// TIM-6 to TIM-8 (test vectors of AISimulate 0.13) and V-98: prices
-// before any rounding.
+// Test vectors of AISimulate 0.13: prices before any rounding.
 func TestRawPolynomialIsEvaluatedInTheReferencesOrder(t *testing.T) {
 	for _, c := range []struct {
-		id   string
 		pass *Pass
 		want Duration
 	}{
-		{"TIM-6", prefill(1, 1), Duration{PrefillMs: 16.5166038609989}},
-		{"TIM-7", prefill(1, 4), Duration{PrefillMs: 16.5621604959824}},
-		{"TIM-8", prefill(1, 8), Duration{PrefillMs: 16.6229144639296}},
-		{"TIM-9", prefill(1, 100), Duration{PrefillMs: 18.023973988999998}},
-		{"V-98", prefill(1, 1024), Duration{PrefillMs: 32.4907119025664}},
-		{"V-98", decode(1, 2), Duration{DecodeMs: 26.310000000000002}}, // 26.31 in decimals
+		{prefill(1, 1), Duration{PrefillMs: 16.5166038609989}},
+		{prefill(1, 4), Duration{PrefillMs: 16.5621604959824}},
+		{prefill(1, 8), Duration{PrefillMs: 16.6229144639296}},
+		{prefill(1, 100), Duration{PrefillMs: 18.023973988999998}},
+		{prefill(1, 1024), Duration{PrefillMs: 32.4907119025664}},
+		{decode(1, 2), Duration{DecodeMs: 26.310000000000002}}, // 26.31 in decimals
 	} {
 		if got, err := (Polynomial{}).Cost(c.pass); err != nil || got != c.want {
-			t.Errorf("%s: %+v, %v, want %+v", c.id, got, err, c.want)
+			t.Errorf("%+v: %+v, %v, want %+v", c.pass, got, err, c.want)
 		}
 	}
 }
 
-// TIM-3 (test vectors of AISimulate 0.13).
+// Test vectors of AISimulate 0.13.
 func TestFixedChargesOnlyForActivePhases(t *testing.T) {
 	m := fixed(t, 7, 3)
 	for _, c := range []struct {
@@ -211,7 +208,7 @@ func (r raw) Decodes(_ *Pass, dst []float64) error {
 }
 func (raw) Predicts() string { return "a GPU" }
 
-// TIM-2 (test vectors of AISimulate 0.13), and Scale's rules for invalid prices.
+// Test vectors of AISimulate 0.13, and Scale's rules for invalid prices.
 func TestInvalidPricesAreRejected(t *testing.T) {
 	inf, nan := math.Inf(1), math.NaN()
 	for _, c := range []struct {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TIM-1 (test vectors of AISimulate 0.13).
+// Test vectors of AISimulate 0.13.
 func TestSpeedupsDivide(t *testing.T) {
 	for _, c := range []struct{ ms, ratio, want float64 }{{12, 3, 4}, {12, 0, 12}, {0, 3, 0}} {
 		if got, err := wholeNanos(c.ms, c.ratio); err != nil || got != c.want {

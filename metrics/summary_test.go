@@ -74,9 +74,9 @@ func TestVectors(t *testing.T) {
 		{tokens: []float64{100, 150, 200}}, {tokens: []float64{100, 120, 140}}, {tokens: []float64{100}},
 	}
 	samples := []float64{0, 1, 1, 2.5, 4, 4, 7.25, 9.5, 15, 22, 22, 100}
-	var v85 []request
+	var spread []request
 	for _, i := range []int{11, 3, 0, 7, 1, 9, 4, 2, 8, 10, 6, 5} {
-		v85 = append(v85, request{tokens: []float64{samples[i]}, end: 100})
+		spread = append(spread, request{tokens: []float64{samples[i]}, end: 100})
 	}
 	for _, c := range []struct {
 		id       string
@@ -85,21 +85,21 @@ func TestVectors(t *testing.T) {
 		requests []request
 		want     string // expected JSON fields
 	}{
-		{"V-71", nil, Run{DecodeFleet: Fleet{0.025, 4}}, []request{{input: 32, cached: 8, end: 25}},
+		{"no output", nil, Run{DecodeFleet: Fleet{0.025, 4}}, []request{{input: 32, cached: 8, end: 25}},
 			`"duration_ms":25 "decode_worker_seconds":0.025 "gpu_hours":0.00002777777777777778 "num_ttft_samples":0 "mean_e2e_latency_ms":null "num_itl_samples":0 "completed_requests":1`},
-		{"V-72", nil, Run{}, []request{{tokens: []float64{5, 6}, status: Unfinished, reason: TimeCap}}, `"num_requests":1 "completed_requests":0 "duration_ms":null "num_ttft_samples":0`},
-		{"V-73", nil, Run{}, []request{{tokens: []float64{50, 60, 75, 95}}}, `"mean_ttft_ms":50 "mean_ttst_ms":10 "mean_tpot_ms":15 "mean_e2e_latency_ms":95`},
-		{"V-74", bounds(150, 30, 0), Run{}, abc, `"goodput_completed_requests":2 "goodput_request_throughput_rps":10 "goodput_output_throughput_tok_s":20`},
-		{"V-75 at the bound", bounds(0, 50, 0), Run{}, []request{{tokens: []float64{100, 160, 200}}}, `"goodput_completed_requests":1`},
-		{"V-75 above it", bounds(0, 50, 0), Run{}, []request{{tokens: []float64{100, 160, 201}}}, `"goodput_completed_requests":0`},
-		{"V-76 late", bounds(0, 0, 150), Run{}, []request{{tokens: []float64{1, 200}}}, `"goodput_completed_requests":0`},
-		{"V-76", bounds(0, 0, 150), Run{}, []request{{tokens: []float64{1, 120}}}, `"goodput_completed_requests":1`},
-		{"V-77 end to end", bounds(0, 0, 100), Run{}, []request{{end: 100}}, `"goodput_completed_requests":1 "num_e2e_latency_samples":0`},
-		{"V-77 first token", bounds(100, 0, 0), Run{}, []request{{end: 100}}, `"goodput_completed_requests":0`},
-		{"V-78", nil, Run{}, []request{{input: 60, cached: 20, end: 1}, {input: 40, end: 1}}, `"prefix_cache_reused_ratio":0.2 "first_admission_prefix_cache_reused_ratio":0.2`},
-		{"V-80", nil, Run{PrefillFleet: Fleet{10, 2}, DecodeFleet: Fleet{5, 4}}, nil, `"gpu_hours":0.011111111111111112`},
-		{"V-85", nil, Run{}, v85, `"mean_ttft_ms":15.6875 "median_ttft_ms":7.25 "p75_ttft_ms":15 "p90_ttft_ms":22 "p95_ttft_ms":22 "p99_ttft_ms":100 "std_ttft_ms":26.49353793`},
-		{"V-86", nil, Run{}, []request{{tokens: []float64{5, 15}}, {tokens: []float64{5, 35, 65, 95}}}, `"mean_tpot_ms":20 "mean_itl_ms":25`},
+		{"unfinished", nil, Run{}, []request{{tokens: []float64{5, 6}, status: Unfinished, reason: TimeCap}}, `"num_requests":1 "completed_requests":0 "duration_ms":null "num_ttft_samples":0`},
+		{"token times", nil, Run{}, []request{{tokens: []float64{50, 60, 75, 95}}}, `"mean_ttft_ms":50 "mean_ttst_ms":10 "mean_tpot_ms":15 "mean_e2e_latency_ms":95`},
+		{"goodput", bounds(150, 30, 0), Run{}, abc, `"goodput_completed_requests":2 "goodput_request_throughput_rps":10 "goodput_output_throughput_tok_s":20`},
+		{"at the bound", bounds(0, 50, 0), Run{}, []request{{tokens: []float64{100, 160, 200}}}, `"goodput_completed_requests":1`},
+		{"above it", bounds(0, 50, 0), Run{}, []request{{tokens: []float64{100, 160, 201}}}, `"goodput_completed_requests":0`},
+		{"late", bounds(0, 0, 150), Run{}, []request{{tokens: []float64{1, 200}}}, `"goodput_completed_requests":0`},
+		{"within E2E", bounds(0, 0, 150), Run{}, []request{{tokens: []float64{1, 120}}}, `"goodput_completed_requests":1`},
+		{"end to end", bounds(0, 0, 100), Run{}, []request{{end: 100}}, `"goodput_completed_requests":1 "num_e2e_latency_samples":0`},
+		{"first token", bounds(100, 0, 0), Run{}, []request{{end: 100}}, `"goodput_completed_requests":0`},
+		{"reuse", nil, Run{}, []request{{input: 60, cached: 20, end: 1}, {input: 40, end: 1}}, `"prefix_cache_reused_ratio":0.2 "first_admission_prefix_cache_reused_ratio":0.2`},
+		{"GPU hours", nil, Run{PrefillFleet: Fleet{10, 2}, DecodeFleet: Fleet{5, 4}}, nil, `"gpu_hours":0.011111111111111112`},
+		{"percentiles", nil, Run{}, spread, `"mean_ttft_ms":15.6875 "median_ttft_ms":7.25 "p75_ttft_ms":15 "p90_ttft_ms":22 "p95_ttft_ms":22 "p99_ttft_ms":100 "std_ttft_ms":26.49353793`},
+		{"TPOT and ITL", nil, Run{}, []request{{tokens: []float64{5, 15}}, {tokens: []float64{5, 35, 65, 95}}}, `"mean_tpot_ms":20 "mean_itl_ms":25`},
 	} {
 		t.Run(c.id, func(t *testing.T) {
 			s := tallied(t, Setup{SLA: c.sla}, c.run, c.requests...)

@@ -35,41 +35,41 @@ func TestVectorsOfRoundRobin(t *testing.T) {
 	for i := range int32(3) {
 		ready(rr, i, 10+i)
 	}
-	expect(t, "V-19", targets(t, rr, 4), []int32{10, 11, 12, 10})
+	expect(t, "in turn", targets(t, rr, 4), []int32{10, 11, 12, 10})
 	rr.Worker(Change{State: Draining, Worker: 2})
-	expect(t, "V-19 after a drain", targets(t, rr, 1), []int32{11})
+	expect(t, "after a drain", targets(t, rr, 1), []int32{11})
 
 	rr = NewRoundRobin()
 	for i := range int32(3) {
 		ready(rr, i+1, 10*(i+1), 10*(i+1)+1)
 	}
-	expect(t, "V-20", targets(t, rr, 4), []int32{10, 20, 30, 11})
+	expect(t, "ranks", targets(t, rr, 4), []int32{10, 20, 30, 11})
 	rr.Worker(Change{State: Draining, Worker: 3})
-	expect(t, "V-20 drained", targets(t, rr, 1), []int32{21})
+	expect(t, "drained", targets(t, rr, 1), []int32{21})
 	rr.Worker(Change{State: Removed, Worker: 3})
 	ready(rr, 3, 30, 31)
-	expect(t, "V-20 back", targets(t, rr, 2), []int32{30, 10})
+	expect(t, "back", targets(t, rr, 2), []int32{30, 10})
 	ready(rr, 4, 40, 41)
-	expect(t, "V-20 grown", targets(t, rr, 3), []int32{20, 31, 40})
+	expect(t, "grown", targets(t, rr, 3), []int32{20, 31, 40})
 
 	rr = NewRoundRobin()
 	ready(rr, 1, 10, 11)
 	ready(rr, 2, 20, 21)
 	if _, err := rr.RouteInstance(&Request{Rank: 5}, nil, 0); err == nil {
-		t.Error("V-21: a rank that does not exist must be refused")
+		t.Error("a rank that does not exist must be refused")
 	}
-	expect(t, "V-21", targets(t, rr, 3), []int32{10, 20, 11})
+	expect(t, "after a refusal", targets(t, rr, 3), []int32{10, 20, 11})
 
 	rr = NewRoundRobin()
 	ready(rr, 1, 10, 11)
 	ready(rr, 2, 20, 21)
 	for i, want := range []int32{11, 21} {
 		if c, err := rr.RouteInstance(&Request{Rank: 1}, nil, 0); err != nil || c.Target != want {
-			t.Errorf("V-22: choice %d is %v (%v), want %d", i, c.Target, err, want)
+			t.Errorf("choice %d is %v (%v), want %d", i, c.Target, err, want)
 		}
 	}
 	if _, err := rr.RouteInstance(&Request{Rank: 2}, nil, 0); err == nil {
-		t.Error("V-22: rank 2 of two must be refused")
+		t.Error("rank 2 of two must be refused")
 	}
 }
 

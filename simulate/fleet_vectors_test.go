@@ -81,20 +81,20 @@ func (g *gate) Settled(_ float64, released []routing.Choice) []routing.Choice {
 
 // The expected values are those of the tests of AISimulate 0.13.
 func TestScalingVectors(t *testing.T) {
-	t.Run("V-03", func(t *testing.T) {
+	t.Run("growth is withdrawn during start-up", func(t *testing.T) {
 		s, seen := scaled(t, "A@0:4/2", false, 100, 2, 200, 2, 300, 1, 400, 1)
 		s.model, s.startupMs = latency.Fixed{PrefillMs: 1000, DecodeMs: 1000}, 200
 		r := s.play(t, way{})
 		prints(t, "[1 in 0 out 0 queued: 0 ready with 1; 0 in 0 out 0 queued: 0 ready with 1; 1 starting with 0; "+
 			"0 in 0 out 0 queued: 0 ready with 1; 1 ready with 0; 0 in 0 out 0 queued: 0 ready with 1;] 2000 2200", *seen, r.summary.DurationMs, r.lifeMs())
 	})
-	t.Run("V-09", func(t *testing.T) { // the topology settles after growth, a drain and a removal
+	t.Run("the topology settles after growth, a drain and a removal", func(t *testing.T) {
 		s, _ := scaled(t, "A@0:4/2 B@0:4/2 C@0:4/2 D@0:4/2", false, 0, 2, 1, 1)
 		s.placement = gates(2, 1, 1)
 		rows := s.play(t, way{}).rows
 		prints(t, "0 0 1 1", rows[0].SubmitMs, rows[1].SubmitMs, rows[2].SubmitMs, rows[3].RouterQueueMs)
 	})
-	t.Run("V-13", func(t *testing.T) {
+	t.Run("the next tick must be finite", func(t *testing.T) {
 		for _, ms := range []float64{math.NaN(), math.Inf(1), math.Inf(-1)} {
 			s, _ := scaled(t, "A@0:4/2", false, 5, 1)
 			policy := watched{s.policy(0), func(_ *fleet.Snapshot, nextMs *float64) { *nextMs = ms }}
@@ -103,7 +103,7 @@ func TestScalingVectors(t *testing.T) {
 			prints(t, fmt.Sprintf("at 5 ms: scaling policy test: next tick: %v: want a finite time", ms), err)
 		}
 	})
-	t.Run("V-66", func(t *testing.T) { // a window has the output that the context allowed
+	t.Run("a window has the output that the context allowed", func(t *testing.T) {
 		s, _ := scaled(t, "A@0:7/4 B@99:4/1", true, 50, 1)
 		inner, outputs := s.policy, []int32{}
 		s.engine.MaxModelLen, s.policy = new(8), func(pool int) fleet.Policy {
@@ -112,18 +112,18 @@ func TestScalingVectors(t *testing.T) {
 		s.play(t, way{})
 		prints(t, "[1 1]", outputs)
 	})
-	t.Run("V-68", func(t *testing.T) {
+	t.Run("each window has its own traffic", func(t *testing.T) {
 		s, seen := scaled(t, "A@0:4/2 B@3000:4/2", true, 2000, 1)
 		s.play(t, way{})
 		prints(t, "[1 in 1 out 0 queued: 0 ready with 0; 1 in 1 out 0 queued: 0 ready with 0;]", *seen)
 	})
-	t.Run("V-69", func(t *testing.T) { // the sample comes before the tick of its instant
+	t.Run("the sample comes before the tick of its instant", func(t *testing.T) {
 		s, seen := scaled(t, "A@0:4/2", true, 0.1, 2, 20, 3)
 		s.placement, s.sampleMs = gates(1), 0.1
 		r := s.play(t, way{})
 		prints(t, "[1 in 0 out 1 queued: 0 ready with 0; 1 in 0 out 0 queued: 0 ready with 0;] 0.1 0.2", (*seen)[:2], r.samples[3].TimeMs, r.samples[4].TimeMs)
 	})
-	t.Run("V-84", func(t *testing.T) {
+	t.Run("arrivals and ends count in their own windows", func(t *testing.T) {
 		s, seen := scaled(t, "A@0:4/2 B@99:4/2", false, 5, 1, 20, 1)
 		s.play(t, way{})
 		prints(t, "[1 in 0 out 0 queued: 0 ready with 1; 0 in 1 out 0 queued: 0 ready with 0;]", *seen)
@@ -146,7 +146,7 @@ func TestVectorsOfScalingByCall(t *testing.T) {
 			noError(t, stepper.Decide())
 		}
 	}
-	t.Run("V-62", func(t *testing.T) {
+	t.Run("drained pools end with their last request", func(t *testing.T) {
 		r, stepper, scale := begin(t)
 		scale(20, "prefill", 0)
 		scale(20, "decode", 0)
@@ -154,7 +154,7 @@ func TestVectorsOfScalingByCall(t *testing.T) {
 		prints(t, "2 <nil> <nil>", len(stepper.Instances()), stepper.Cancel(0), stepper.Decide())
 		prints(t, "cancelled NaN 0 +Inf", r.rows[0].Status, r.rows[0].Handoff.ActivatedMs, len(stepper.Instances()), stepper.NextMs())
 	})
-	t.Run("V-63", func(t *testing.T) {
+	t.Run("a hand-off waits for a new decode instance", func(t *testing.T) {
 		r, stepper, scale := begin(t)
 		scale(5, "decode", 0)
 		prints(t, "<nil> 1", stepper.Advance(100), r.service.Kept())

@@ -30,7 +30,7 @@ func (s scene) each(t *testing.T, check func(t *testing.T, o *outcome)) {
 }
 
 // The pass that completes a prompt costs its prefill only, so the tokens are there at 10 and 12.
-func TestVectorV02OneRequest(t *testing.T) {
+func TestOneRequest(t *testing.T) {
 	setUpF(flat(t, "A@0:8/2")).each(t, func(t *testing.T, o *outcome) {
 		r := &o.rows[0]
 		if fmt.Sprint(r.TokenMs) != "[10 12]" || r.CachedTokens != 0 || r.TTFTMs() != 10 || r.E2EMs() != 12 || r.TPOTMs() != 2 {
@@ -41,7 +41,7 @@ func TestVectorV02OneRequest(t *testing.T) {
 
 // Five short requests, one a second, and a cap of 2500 ms. The cap is inclusive and stops before
 // the first later event.
-func TestVectorV04CapStopsTheRun(t *testing.T) {
+func TestCapStopsTheRun(t *testing.T) {
 	s := setUpF(flat(t, "A@0:8/2 B@1000:8/2 C@2000:8/2 D@3000:8/2 E@4000:8/2"))
 	s.limits.MaxSimTimeMs = new(float64)
 	*s.limits.MaxSimTimeMs = 2500
@@ -79,7 +79,7 @@ func TestCapIsInclusive(t *testing.T) {
 
 // A request at 0 and a cap of 0. It is offered, and nothing takes any time. AISimulate reports a
 // duration of 0; here none is defined, as nothing has completed.
-func TestVectorV05NothingWithinTheCap(t *testing.T) {
+func TestNothingWithinTheCap(t *testing.T) {
 	s := setUpF(flat(t, "A@0:8/2"))
 	s.limits.MaxSimTimeMs = new(float64)
 	s.each(t, func(t *testing.T, o *outcome) {
@@ -94,7 +94,7 @@ func TestVectorV05NothingWithinTheCap(t *testing.T) {
 
 // A request at 10 and a cap of 5: nothing is offered, the clock stays at 0, and samples change
 // nothing.
-func TestVectorV06NothingBeforeTheCap(t *testing.T) {
+func TestNothingBeforeTheCap(t *testing.T) {
 	s := setUpF(flat(t, "A@10:8/2"))
 	s.limits.MaxSimTimeMs = new(float64)
 	*s.limits.MaxSimTimeMs = 5
@@ -111,7 +111,7 @@ func TestVectorV06NothingBeforeTheCap(t *testing.T) {
 }
 
 // On an idle system a request is admitted when it arrives, under all rule sets.
-func TestVectorV14IdleSystemAdmitsAtArrival(t *testing.T) {
+func TestIdleSystemAdmitsAtArrival(t *testing.T) {
 	for _, rules := range []string{"aisimulate", "vllm", "vllm asynchronous"} {
 		t.Run(rules, func(t *testing.T) {
 			s := setUpF(flat(t, "A@0:8/1 B@10:8/1 C@20:8/1"))
@@ -156,9 +156,9 @@ func TestVectorsOfBrokenPlacements(t *testing.T) {
 		breaks answers
 		want   []string
 	}{
-		{"V-10", answers{choice: routing.Choice{Target: 4242}}, []string{"at 5 ms", "A", "target 4242 of 1"}},
-		{"V-11", answers{choice: routing.Choice{Row: 7}}, []string{"at 5 ms", "A", "answered for row 7"}},
-		{"V-44", answers{needs: routing.Ends, keeps: true}, []string{"dead end", "2 requests in flight", "2 kept by the placement", "A", "B", "arrived at 5 ms"}},
+		{"unknown target", answers{choice: routing.Choice{Target: 4242}}, []string{"at 5 ms", "A", "target 4242 of 1"}},
+		{"wrong row", answers{choice: routing.Choice{Row: 7}}, []string{"at 5 ms", "A", "answered for row 7"}},
+		{"never released", answers{needs: routing.Ends, keeps: true}, []string{"dead end", "2 requests in flight", "2 kept by the placement", "A", "B", "arrived at 5 ms"}},
 	} {
 		for _, w := range ways {
 			t.Run(c.id+" "+w.String(), func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// A vector is a line with its id and settings, then commands with the facts that hold
+// A vector is a line with its name and settings, then commands with the facts that hold
 // after each. "submit A 0..4+8..12 3" has two ranges of token ids and three outputs.
 // Facts: P is prefill chunks/new/earlier tokens, D decodes/context, and out=A2* says that
 // A got two tokens and finished.

@@ -96,7 +96,7 @@ func want[T comparable](t *testing.T, got []T, want ...T) {
 }
 
 func TestCostVectors(t *testing.T) {
-	t.Run("V-89", func(t *testing.T) { // prefill load decays
+	t.Run("prefill load decays", func(t *testing.T) {
 		g := newRig(1, 1, func(s *routing.Settings) { s.PrefillLoadModel = "latency" })
 		g.send(1, 64)
 		at := g.ready[0].prefillTokens
@@ -107,18 +107,18 @@ func TestCostVectors(t *testing.T) {
 		g.tell(engine.First, 1)
 		want(t, []int64{at(15_000), at(20_000), at(1e18)}, 128, 64, 0)
 	})
-	t.Run("V-91", func(t *testing.T) { // overlap picks the rank
+	t.Run("overlap picks the rank", func(t *testing.T) {
 		g := newRig(1, 2, nil)
 		want(t, []int32{g.send(1, 64, 0, 1)}, 1)
 		want(t, []int32{g.log.BestAvailable, *g.log.Regret}, 1, 0)
 	})
-	t.Run("V-96", func(t *testing.T) { // a new worker has no load
+	t.Run("a new worker has no load", func(t *testing.T) {
 		g := newRig(1, 2, nil)
 		want(t, []int32{g.send(1, 64), g.send(2, 64)}, 0, 1)
 		g.join(2)
 		want(t, []int32{g.send(3, 64)}, 4)
 	})
-	t.Run("V-97", func(t *testing.T) { // the example of docs/routers.md
+	t.Run("the example of the router guide", func(t *testing.T) {
 		for _, c := range []struct{ scale, credit, first, second float64 }{{1, 1, 48, 40}, {0, 1, 36, 30}, {1, 0, 54, 40}} {
 			g := newRig(2, 1, nil)
 			long := token.Stream(1, 30*64)
@@ -133,7 +133,7 @@ func TestCostVectors(t *testing.T) {
 }
 
 func TestQueueVectors(t *testing.T) {
-	t.Run("V-90", func(t *testing.T) {
+	t.Run("a busy rank queues", func(t *testing.T) {
 		one, two := newRig(1, 1, withQueue("fcfs")), newRig(1, 2, withQueue("fcfs"))
 		want(t, []int32{one.send(1, 64), one.send(2, 64), two.send(1, 64), two.send(2, 64)}, 0, queued, 0, 1)
 	})
@@ -142,11 +142,11 @@ func TestQueueVectors(t *testing.T) {
 		second, third routing.Request
 		first         int32
 	}{
-		{id: "V-92/fcfs", policy: "fcfs", first: 2},
-		{id: "V-92/lcfs", policy: "lcfs", first: 3},
-		{id: "V-92/wspt", policy: "wspt", first: 3},
-		{"V-93", "fcfs", routing.Request{Priority: 1_000_000}, routing.Request{StrictPriority: 1}, 3},
-		{"V-94", "fcfs", routing.Request{}, routing.Request{Priority: 1000}, 3},
+		{id: "fcfs", policy: "fcfs", first: 2},
+		{id: "lcfs", policy: "lcfs", first: 3},
+		{id: "wspt", policy: "wspt", first: 3},
+		{"strict priority", "fcfs", routing.Request{Priority: 1_000_000}, routing.Request{StrictPriority: 1}, 3},
+		{"priority", "fcfs", routing.Request{}, routing.Request{Priority: 1000}, 3},
 		{"negative priority", "fcfs", routing.Request{Priority: -5}, routing.Request{}, 2},
 	} {
 		t.Run(c.id, func(t *testing.T) {
@@ -159,7 +159,7 @@ func TestQueueVectors(t *testing.T) {
 			want(t, g.order(1), c.first, 5-c.first)
 		})
 	}
-	t.Run("V-95", func(t *testing.T) {
+	t.Run("wspt counts uncached tokens", func(t *testing.T) {
 		g := newRig(1, 1, withQueue("wspt"))
 		g.env.BlockSize = 16
 		g.send(0, 64)

@@ -13,7 +13,7 @@ func TestEachFactAllowsItsErrand(t *testing.T) {
 	}{
 		"source first":           {Source, []step{{Arrived, Prefill}, {Held, Reserve}, {Reserved, Move}, {Moved, Activate}, {Activated, Release}, {Released, Finish}}},
 		"destination first":      {Destination, []step{{Arrived, Reserve}, {Reserved, Prefill}, {Held, Move}, {Moved, Activate}, {Activated, Release}, {Released, Finish}}},
-		"PD-17 a repeated fact":  {Source, []step{{Arrived, Prefill}, {Arrived, 0}, {Held, Reserve}, {Held, 0}}},
+		"a repeated fact":        {Source, []step{{Arrived, Prefill}, {Arrived, 0}, {Held, Reserve}, {Held, 0}}},
 		"lost during prefill":    {Destination, []step{{Arrived, Reserve}, {Reserved, Prefill}, {Lost, Finish}}},
 		"lost during a transfer": {Source, []step{{Arrived, Prefill}, {Held, Reserve}, {Reserved, Move}, {Lost, Release}, {Moved, 0}, {Released, Finish}}},
 	} {
