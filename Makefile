@@ -10,7 +10,6 @@
 # make e2e     the tests on a real vLLM for CPUs (e2e/README.md)
 # make clients  real clients and load tools, from the package index, against the simulated server
 # make report  read reports with Chromium, DuckDB and llm-d's schema
-# make page    rebuild the script of the report page (needs npm)
 # make conformance  the oracle cases, and those below REPRISE_ORACLE
 # make reference  random cases, decided by AISimulate and the newest vLLM and SGLang, and compared
 
@@ -24,7 +23,7 @@ NOT_RACED = TestCommandsOfThePagesRun|TestExamplesOfTheHelpRun|TestFitRecoversCo
 # Property tests draw the same cases every time; RAPID_SEED=0 draws new ones.
 export RAPID_SEED ?= 1
 
-.PHONY: report page build test lint docs accuracy bench fuzz race conformance integrations clients e2e reference
+.PHONY: report build test lint docs accuracy bench fuzz race conformance integrations clients e2e reference
 
 build:
 	$(GO) build -ldflags '-X main.commit=$(COMMIT)' -o bin/reprise ./cmd/reprise
@@ -64,9 +63,6 @@ clients:
 
 report:
 	internal/results/report/check.sh bin/report
-
-page:
-	$(GO) -C internal/results/report/web generate
 
 conformance:
 	$(GO) test -count=1 ./conformance/...

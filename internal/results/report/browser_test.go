@@ -39,7 +39,7 @@ func TestToolChromiumDrawsEveryPanel(t *testing.T) {
 		{"many", []string{flat("many", "trace.path="+manyRequests(t, 100_000), "cluster.num_instances=32")}, ""},
 		{"rejected", []string{flat("rejected", "limits.requests=50", "engine.num_gpu_blocks=2")}, "parts plot-ttft plot-tpot plot-e2e plot-completed"},
 		{"tasks", []string{simulate(t, "tasks", "sessions.yaml")}, ""},
-		{"loads", []string{flat(markup), flat("slow", "arrival.speedup=0.5"), flat("routed", "cluster.router.mode=least_loaded")}, ""},
+		{"loads", []string{flat(markup, "arrival.speedup=20"), flat("slow", "arrival.speedup=0.5"), flat("routed", "cluster.router.mode=least_loaded")}, ""},
 	}
 	var files Files
 	var reports []*Report
@@ -71,7 +71,14 @@ func checkPage(t *testing.T, seen gjson.Result, rep *Report, empty string) {
 		if state.Str != want {
 			t.Errorf("%s: %s, want %s", id, state, want)
 		}
+		if id == "lanes" {
+			want = "This view needs JavaScript."
+		}
+		if got := seen.Get("withoutScript." + id).Str; got != want {
+			t.Errorf("%s without JavaScript: %s, want %s", id, got, want)
+		}
 	}
+	checkControls(t, seen, rep)
 	if all := " of " + human.Count(rep.runs[0].Figure("num_requests")) + " "; !strings.Contains(seen.Get("lanes").Str, all) {
 		t.Errorf("%s: want all requests", seen.Get("lanes"))
 	}
@@ -83,5 +90,26 @@ func checkPage(t *testing.T, seen gjson.Result, rep *Report, empty string) {
 		if math.IsNaN(want) != (text == "not measured") || math.Abs(got-want) > 0.005*want+1e-6 {
 			t.Errorf("%s is %q, but %v in summary.json", c.Get("key"), text, want)
 		}
+	}
+}
+
+func checkControls(t *testing.T, seen gjson.Result, rep *Report) {
+	for _, r := range rep.runs {
+		if ms := r.Figure("max_ttft_ms"); ms < 100_000 {
+			digits, unit, _ := strings.Cut(human.Duration(ms), " ")
+			value, _ := strconv.ParseFloat(digits, 64)
+			if want := fmt.Sprintf("%s\n%v %s", r.Name, value, unit); !strings.Contains(seen.Get("slowest").Str, want) {
+				t.Errorf("the end of the TTFT plot shows %q, want %q", seen.Get("slowest"), want)
+			}
+		}
+	}
+	if !rep.several() {
+		return
+	}
+	if first := rep.runs[0]; !strings.Contains(seen.Get("mark").Str, first.Name+": "+human.Number(rep.tokenPoint(first)[1])) {
+		t.Errorf("the frontier's first point shows %q", seen.Get("mark"))
+	}
+	if !strings.Contains(seen.Get("rescaled").Raw, "plot-waiting") {
+		t.Errorf("hiding the overloaded run rescales only %s", seen.Get("rescaled"))
 	}
 }

@@ -15,7 +15,7 @@ fi
 
 browser=${REPRISE_CHROMIUM:-$(command -v chromium || command -v chromium-browser || command -v google-chrome || true)}
 if [ -n "$browser" ] && (cd web && npm ci --silent); then
-	(cd web && npx tsc)
+	(cd web && npx tsc) # checks the types of the page's script
 	export REPRISE_CHROMIUM=$browser
 else
 	unset REPRISE_CHROMIUM

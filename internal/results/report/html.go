@@ -46,11 +46,18 @@ func zoomable(content ...g.Node) g.Node {
 	return h.Div(h.Class("zoom"), h.TabIndex("0"), g.Group(content))
 }
 
-// background returns the style for a colour variable of page.css.
-func background(colour string) string { return "background:var(--" + colour + ")" }
+// scripted is the class of elements that show only if the page's script runs.
+const scripted = "scripted"
+
+// cssColour refers to a colour of page.css.
+func cssColour(name string) string { return "var(--" + name + ")" }
+
+func background(colour string) string { return "background:" + cssColour(colour) }
+
+func swatch(colour string) g.Node { return h.I(h.Style(background(colour))) }
 
 func legendKey(colour string, label ...g.Node) g.Node {
-	return h.Span(h.Class("key"), h.I(h.Style(background(colour))), g.Group(label))
+	return h.Span(h.Class("key"), swatch(colour), g.Group(label))
 }
 
 func htmlFinding(f metrics.Finding) g.Node {
@@ -95,11 +102,11 @@ func htmlTile(row []Cell) g.Node {
 	return h.Div(h.B(ofRun(figure.Run), h.Data("key", figure.Key), g.Text(figure.Text)), h.Span(withTooltip(name.Text, name.Help)))
 }
 
-// htmlPlot renders the container in which the script draws a plot.
-func htmlPlot(p Plot) g.Node {
+// htmlPlot renders a plot for a usual width and a fixed height, in pixels, and what goes below it.
+func htmlPlot(p Plot, width, height float64, below ...g.Node) g.Node {
 	content := paragraph("empty", p.Empty)
 	if len(p.Series) > 0 {
-		content = h.Div(h.Class("plot"), labelled("img", p.Title))
+		content = g.Group{h.Div(h.Class("plot"), labelled("img", p.Title), g.Raw(p.inline(width, height))), g.Group(below)}
 	}
 	return h.Figure(h.ID("plot-"+p.Key), h.FigCaption(withTooltip(p.Title, p.Help)), content)
 }

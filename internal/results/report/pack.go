@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/timeline"
 )
 
-// packedColumn locates a column in the page's data; web/data.ts reads it. Values are integers × Unit,
+// packedColumn locates a column in the page's data; assets/data.js reads it. Values are integers × Unit,
 // stored byte plane by byte plane, and the largest value of the width is "missing". Width 0 means N
 // bytes of text, one line per value.
 type packedColumn struct {
@@ -118,7 +118,7 @@ func (p *packer) run(r *run) []packedColumn {
 	p.numbers(packedColumn{Name: "time", Unit: timeUnit, Delta: true}, r.fleet.TimeMs)
 	for _, s := range allTimeSeries {
 		if s.unit == "share" {
-			p.numbers(packedColumn{Name: s.key, Unit: 0.0001}, s.samples(r))
+			p.numbers(packedColumn{Name: s.key, Unit: 1e-6}, s.samples(r))
 		} else if s.samples != nil {
 			p.numbers(packedColumn{Name: s.key, Unit: 1}, s.samples(r))
 		}

@@ -1,7 +1,7 @@
 package report
 
 import (
-	_ "embed"
+	"embed"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -18,20 +18,30 @@ import (
 var (
 	//go:embed assets/page.css
 	pageStyle string
-	// pageScript is the bundle of web/, which "make page" builds.
-	//go:embed assets/page.js
-	pageScript string
+	//go:embed assets/*.js
+	scripts embed.FS
 )
 
-// pageData is the input of the page's script.
+// pageScript joins the scripts into one, in which they share their names.
+func pageScript() string {
+	var all []byte
+	files, _ := scripts.ReadDir("assets") // embedded files cannot fail to read
+	for _, f := range files {
+		text, _ := scripts.ReadFile("assets/" + f.Name())
+		all = append(all, text...)
+	}
+	return string(all)
+}
+
+// pageData is the input of the page's script; web/types.d.ts describes it.
 type pageData struct {
-	Runs          []pageRun `json:"runs"`
-	FromMs        float64   `json:"from"`
-	ToMs          float64   `json:"to"`
-	Distributions []Plot    `json:"distributions"`
-	OverTime      []Plot    `json:"overTime"`
-	Frontiers     []Plot    `json:"frontiers"`
-	Packed        string    `json:"packed"`
+	Runs       []pageRun `json:"runs"`
+	FromMs     float64   `json:"from"`
+	ToMs       float64   `json:"to"`
+	TimeSteps  []float64 `json:"timeSteps"`
+	TimePoints int       `json:"timePoints"`
+	Plots      []Plot    `json:"plots"` // those that change with the runs shown
+	Packed     string    `json:"packed"`
 }
 
 type pageRun struct {
@@ -42,7 +52,8 @@ type pageRun struct {
 
 // WriteHTML writes one self-contained page.
 func (rep *Report) WriteHTML(w io.Writer) error {
-	data, err := rep.pageData()
+	distributions, overTime := rep.distributions(), rep.timePlots()
+	data, err := rep.pageData(slices.Concat(distributions, overTime))
 	if err != nil {
 		return err
 	}
@@ -50,10 +61,10 @@ func (rep *Report) WriteHTML(w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	body := h.Body(rep.header(), rep.sections(&data),
-		h.Footer(g.Text("Made by Reprise. This file holds every request and loads nothing. Plots use Apache ECharts.")),
+	body := h.Body(rep.header(), rep.sections(distributions, overTime),
+		h.Footer(g.Text("Made by Reprise. This file holds every request and loads nothing.")),
 		h.Script(h.Type("application/json"), h.ID("data"), g.Raw(string(encoded))),
-		h.Script(g.Raw(pageScript)))
+		h.Script(h.Type("module"), g.Raw(pageScript())))
 	return h.Doctype(h.HTML(h.Lang("en"), rep.head(), body)).Render(w)
 }
 
@@ -73,14 +84,15 @@ func (rep *Report) head() g.Node {
 
 // header renders the title, the warnings and the run toggles.
 func (rep *Report) header() g.Node {
-	toggle := func(r *run) g.Node { return button(h.Class("key"), h.Aria("pressed", "true"), h.I(), g.Text(r.Name)) }
+	toggle := func(r *run) g.Node {
+		return button(h.Class("key"), h.Aria("pressed", "true"), h.Disabled(), swatch(runColour(r.number)), g.Text(r.Name))
+	}
 	return g.Group{
 		h.Header(
 			h.Div(h.H1(g.Text(rep.title())), paragraph("lead", rep.lead())),
-			button(h.ID("theme"), h.Aria("label", "Switch between light and dark"), g.Text("◐"))),
+			button(h.ID("theme"), h.Class(scripted), h.Aria("label", "Switch between light and dark"), g.Text("◐"))),
 		g.Map(rep.findings(), htmlFinding),
 		g.Map(rep.warnings(), func(w string) g.Node { return paragraph("warning", "Warning: "+w+".") }),
-		h.NoScript(paragraph("warning", "The plots need JavaScript.")),
 		g.If(rep.several(), h.Div(h.ID("legend"), labelled("group", "Runs shown"), g.Map(rep.runs, toggle))),
 	}
 }
@@ -101,11 +113,17 @@ func (rep *Report) warnings() (all []string) {
 	return all
 }
 
-func (rep *Report) pageData() (d pageData, err error) {
-	d = pageData{Distributions: rep.distributions(), OverTime: rep.timePlots(), Frontiers: rep.frontiers()}
-	for _, plot := range d.OverTime {
-		for i := range plot.Series {
-			plot.Series[i].Line = nil // the script downsamples the full data at each zoom level
+func (rep *Report) pageData(plots []Plot) (d pageData, err error) {
+	d = pageData{TimeSteps: timeSteps, TimePoints: timePoints, Plots: []Plot{}}
+	for _, plot := range plots {
+		if plot.X.Unit == clockTime { // the script thins the packed data at each zoom level
+			plot.Series = slices.Clone(plot.Series)
+			for i := range plot.Series {
+				plot.Series[i].Line = nil
+			}
+		}
+		if plot.Series != nil {
+			d.Plots = append(d.Plots, plot)
 		}
 	}
 	var p packer

@@ -9,10 +9,10 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/stats"
 )
 
-// Plot describes a chart for the HTML page or an SVG file.
+// Plot describes a chart for the HTML page or an SVG file. The page's script reads it as JSON.
 type Plot struct {
 	Key    string   `json:"key"`
-	Title  string   `json:"title"`
+	Title  string   `json:"-"`
 	Help   string   `json:"-"`
 	X      Axis     `json:"x"`
 	Y      Axis     `json:"y"`
@@ -20,29 +20,37 @@ type Plot struct {
 	Empty  string   `json:"-"` // shown if there are no series
 }
 
-// Axis describes an axis. The unit tail is −log10(1 − share): it gives p99.9 as much room as p90.
+// Axis describes an axis.
 type Axis struct {
-	Label string `json:"label"`
+	Label string `json:"-"`
 	Unit  string `json:"unit"`
 	Log   bool   `json:"log"`
+	// The range of a tail or time axis. Other axes follow the data.
+	From float64 `json:"from"`
+	To   float64 `json:"to"`
 }
 
-const tail = "tail"
+// Units that only axes have.
+const (
+	tail      = "tail" // −log10(1 − share), which gives p99.9 as much room as p90
+	clockTime = "time" // ms since the start of the run
+)
 
 // Series is a line with optional named points.
 type Series struct {
-	Name   string       `json:"name"`
-	Colour int          `json:"colour"` // 1-based
-	Run    int          `json:"run"`    // 1-based; 0 if it spans several runs
-	Line   [][2]float64 `json:"line"`
-	Marks  []Mark       `json:"marks,omitempty"`
+	Name   string       `json:"-"`
+	Colour int          `json:"-"`   // 1-based
+	Run    int          `json:"run"` // 1-based; 0 if it spans several runs
+	Line   [][2]float64 `json:"line,omitempty"`
+	Band   [][2]float64 `json:"-"` // outline of an area behind the line
+	Marks  []Mark       `json:"-"`
 }
 
 // Mark is a point that represents a run.
 type Mark struct {
-	Name string     `json:"name"`
-	Run  int        `json:"run"`
-	At   [2]float64 `json:"at"`
+	Name string
+	Run  int
+	At   [2]float64
 }
 
 // Plots lists all plots.
@@ -50,11 +58,12 @@ func (rep *Report) Plots() []Plot {
 	return slices.Concat(rep.distributions(), rep.timePlots(), rep.frontiers())
 }
 
-// overlay adds a line to p for each run that has data.
-func (rep *Report) overlay(p Plot, line func(*run) [][2]float64) Plot {
+// overlay adds a series to p for each run that has data.
+func (rep *Report) overlay(p Plot, of func(*run) Series) Plot {
 	for _, r := range rep.runs {
-		if points := line(r); len(points) > 0 {
-			p.Series = append(p.Series, Series{Name: r.Name, Colour: r.number, Run: r.number, Line: points})
+		if s := of(r); len(s.Line) > 0 {
+			s.Name, s.Colour, s.Run = r.Name, r.number, r.number
+			p.Series = append(p.Series, s)
 		}
 	}
 	return p
@@ -67,14 +76,15 @@ func (rep *Report) distributions() (plots []Plot) {
 	}
 	for _, l := range list {
 		p := rep.overlay(Plot{Key: l.Key, Title: l.Label, Help: l.Definition, Empty: rep.runs[0].whyEmpty(),
-			X: Axis{Label: "percentile", Unit: tail}, Y: Axis{Unit: "ms"}}, func(r *run) [][2]float64 {
+			X: Axis{Label: "percentile", Unit: tail}, Y: Axis{Unit: "ms"}}, func(r *run) Series {
 			if l == compare.Makespan {
-				return tailCurve(runs.Makespans(r.tasks, math.NaN()))
+				return Series{Line: tailCurve(runs.Makespans(r.tasks, math.NaN()))}
 			}
-			return tailCurve(r.OfCompleted(l.Column, math.NaN()))
+			return Series{Line: tailCurve(r.OfCompleted(l.Column, math.NaN()))}
 		})
 		low, high := p.extent(1)
-		p.Y.Log = low > 0 && high > 10*low
+		_, last := p.extent(0)
+		p.X.To, p.Y.Log = max(1, last), low > 0 && high > 10*low
 		plots = append(plots, p)
 	}
 	return plots
@@ -84,7 +94,7 @@ func (rep *Report) distributions() (plots []Plot) {
 func (p *Plot) extent(axis int) (low, high float64) {
 	low, high = math.Inf(1), math.Inf(-1)
 	for _, s := range p.Series {
-		for _, point := range s.Line {
+		for _, point := range slices.Concat(s.Line, s.Band) {
 			low, high = min(low, point[axis]), max(high, point[axis])
 		}
 		for _, m := range s.Marks {
@@ -104,76 +114,6 @@ func tailCurve(values []float64) (points [][2]float64) {
 	for k := range int(math.Ceil(perDecade*max(1, math.Log10(2*float64(len(sorted)))))) + 1 {
 		x := float64(k) / perDecade
 		points = append(points, [2]float64{x, stats.Quantile(sorted, 1-math.Pow(10, -x))})
-	}
-	return points
-}
-
-// timeSeries is a quantity over time: samples of the fleet or, without them, a rate of events.
-type timeSeries struct {
-	key, title, unit, help string
-	samples, events        func(*run) []float64
-}
-
-var allTimeSeries = []timeSeries{
-	{"offered", "requests offered per second", "", "arrivals", nil, func(r *run) []float64 { return r.Requests.Numbers("arrival_ms") }},
-	{"completed", "requests completed per second", "", "ends of completed requests", nil, func(r *run) []float64 { return r.OfCompleted("end_ms", math.NaN()) }},
-	{"waiting", "requests waiting", "", "sent to an instance and not running", func(r *run) []float64 { return r.fleet.Waiting }, nil},
-	{"running", "requests running", "", "admitted by a scheduler", func(r *run) []float64 { return r.fleet.Running }, nil},
-	{"kv", "KV cache in use", "share", "blocks that running requests hold ÷ all blocks", func(r *run) []float64 { return r.fleet.KVShare }, nil},
-	{"instances", "instances", "count", "instances that serve requests", func(r *run) []float64 { return r.fleet.Instances }, nil},
-}
-
-// span returns the interval from the first arrival of any run to the last end.
-func (rep *Report) span() (fromMs, toMs float64) {
-	fromMs = math.Inf(1)
-	for _, r := range rep.runs {
-		for _, ms := range slices.Concat(r.Requests.Numbers("arrival_ms"), r.Requests.Numbers("end_ms"), r.fleet.TimeMs) {
-			if !math.IsNaN(ms) {
-				fromMs, toMs = min(fromMs, ms), max(toMs, ms)
-			}
-		}
-	}
-	fromMs = min(fromMs, toMs)
-	return fromMs, max(toMs, fromMs+1)
-}
-
-func (rep *Report) timePlots() (plots []Plot) {
-	from, to := rep.span()
-	for _, s := range allTimeSeries {
-		p := Plot{Key: s.key, Title: s.title, Help: s.help, X: Axis{Label: "seconds"}, Y: Axis{Unit: s.unit}, Empty: rep.runs[0].whyEmpty()}
-		if s.samples != nil {
-			p.Empty = "Not measured: instances.csv has no such samples."
-		}
-		plots = append(plots, rep.overlay(p, func(r *run) [][2]float64 { return s.downsample(r, from, to) }))
-	}
-	return plots
-}
-
-// downsample returns the mean or the rate in each of at most 200 time bins.
-func (s *timeSeries) downsample(r *run, fromMs, toMs float64) (points [][2]float64) {
-	var times, values []float64
-	if s.samples != nil {
-		times, values = r.fleet.TimeMs, s.samples(r)
-	} else {
-		times = s.events(r)
-		values = times
-	}
-	bins := int(min(200, math.Ceil((toMs-fromMs)/1000)))
-	width, sums, counts := (toMs-fromMs)/float64(bins), make([]float64, bins), make([]float64, bins)
-	for i, v := range values {
-		if !math.IsNaN(v) {
-			k := min(bins-1, int((times[i]-fromMs)/width))
-			sums[k] += v
-			counts[k]++
-		}
-	}
-	for k, n := range counts {
-		switch seconds := (fromMs + float64((float64(k)+0.5)*width)) / 1000; {
-		case s.samples == nil && slices.Max(counts) > 0:
-			points = append(points, [2]float64{seconds, 1000 * n / width})
-		case n > 0:
-			points = append(points, [2]float64{seconds, sums[k] / n})
-		}
 	}
 	return points
 }

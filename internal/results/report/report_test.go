@@ -3,7 +3,6 @@ package report
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
 	"encoding/json"
 	"encoding/xml"
 	"fmt"
@@ -56,8 +55,8 @@ func TestEveryFormatCopesWithFewRequestsAndOddNames(t *testing.T) {
 	rep := reportOf(t, simulate(t, markup, "mooncake.yaml", "limits.requests=1"), simulate(t, "none", "mooncake.yaml", "limits.requests=0"))
 	var page, md bytes.Buffer
 	check(t, cmp.Or(rep.WriteHTML(&page), WriteMarkdown(&md, rep.Tables())))
-	for _, text := range []string{strings.Replace(page.String(), pageScript, "", 1), md.String()} {
-		if strings.Contains(text, "<img") || strings.Contains(text, " NaN") || strings.Contains(text, "ZgotmplZ") || !strings.Contains(text, "not measured") {
+	for _, text := range []string{strings.Replace(page.String(), pageScript(), "", 1), md.String()} {
+		if strings.Contains(text, "<img") || strings.Contains(text, "NaN") || strings.Contains(text, "ZgotmplZ") || !strings.Contains(text, "not measured") {
 			t.Errorf("want escaped names and \"not measured\":\n%s", text)
 		}
 	}
@@ -112,21 +111,5 @@ func TestPrintedPartsAddUp(t *testing.T) {
 	parts := []float64{1.4, 1.45, 1.3, -1e-7, 0}
 	if total := apportion(parts); total != 4 || !slices.Equal(parts, []float64{1, 2, 1, 0, 0}) {
 		t.Errorf("%v, total %v", parts, total)
-	}
-}
-
-func TestTheBundleIsBuiltFromTheSources(t *testing.T) {
-	sources, _ := filepath.Glob("web/*.ts")
-	if sources == nil {
-		t.Skip("a download of this module does not include the module in web")
-	}
-	digest := sha256.New()
-	for _, file := range sources {
-		text, err := os.ReadFile(file)
-		check(t, err)
-		digest.Write(text)
-	}
-	if !strings.Contains(pageScript, fmt.Sprintf("%x", digest.Sum(nil))) {
-		t.Error("assets/page.js is stale: run make page")
 	}
 }

@@ -7,19 +7,22 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/compare"
 )
 
-// sections renders the main part of the page. Tables and bars are plain HTML; the script draws the plots.
-func (rep *Report) sections(d *pageData) g.Node {
+// wideArea is the width of a plot across the page, in pixels, less the margins of its axes.
+const wideArea = 1016
+
+// sections renders the main part of the page. Only the lanes need the script.
+func (rep *Report) sections(distributions, overTime []Plot) g.Node {
 	outcomes := rep.outcomes()
 	return h.Main(
 		rep.figuresSection(),
 		g.If(len(outcomes) > 0, section("ends", "How requests ended", g.Map(outcomes, htmlTable))),
-		frontierSection(d.Frontiers),
+		frontierSection(rep.frontiers()),
 		rep.comparisonSection(),
 		rep.partsSection(),
 		section("spread", "Latency of requests",
 			paragraph("note", "Each step to the right is a tenth of the remaining requests, so p99.9 is as visible as the median."),
-			h.Div(h.Class("plots"), g.Map(d.Distributions, htmlPlot))),
-		rep.timeSection(d.OverTime),
+			h.Div(h.Class("plots"), g.Map(distributions, func(p Plot) g.Node { return htmlPlot(p, 280, 220) }))),
+		rep.timeSection(overTime),
 		section("lanes", "Requests on their instances", rep.lanes()),
 		rep.placementSection(),
 		rep.requestsSection(),
@@ -39,10 +42,14 @@ func (rep *Report) figuresSection() g.Node {
 
 func frontierSection(plots []Plot) g.Node {
 	option := func(p Plot) g.Node { return h.Option(h.Value(p.Key), g.Text(p.Title)) }
+	key := func(s Series) g.Node { return legendKey(runColour(s.Colour), g.Text(s.Name)) }
+	plot := func(p Plot) g.Node {
+		return htmlPlot(p, wideArea, 320, paragraph("axis", p.X.Label), g.If(len(p.Series) > 1, toolbar(g.Map(p.Series, key))))
+	}
 	return g.If(len(plots) > 0, section("frontier", "Frontier",
 		paragraph("note", "A point is a run. The step line joins each system's Pareto-optimal runs; nothing is interpolated."),
-		toolbar(h.Select(h.Aria("label", "Frontier"), g.Map(plots, option))),
-		g.Map(plots, htmlPlot)))
+		h.Select(h.Class(scripted), h.Aria("label", "Frontier"), g.Map(plots, option)),
+		g.Map(plots, plot)))
 }
 
 func (rep *Report) comparisonSection() g.Node {
@@ -77,8 +84,9 @@ func (rep *Report) timeSection(plots []Plot) g.Node {
 		note += "; bands go from the lowest to the highest sample"
 	}
 	return section("time", "Over time",
-		paragraph("note", note+". Zoom with Ctrl and the wheel, drag to move, or press + − ← → 0. The lanes below follow."),
-		zoomable(labelled("group", "Time series"), g.Map(plots, htmlPlot)))
+		h.P(h.Class("note"), g.Text(note+". "),
+			h.Span(h.Class(scripted), g.Text("Zoom with Ctrl and the wheel, drag to move, or press + − ← → 0. The lanes below follow."))),
+		zoomable(labelled("group", "Time series"), g.Map(plots, func(p Plot) g.Node { return htmlPlot(p, wideArea, 82) })))
 }
 
 // lanes renders the container of the Gantt view.
@@ -87,7 +95,7 @@ func (rep *Report) lanes() g.Node {
 		return paragraph("empty", rep.runs[0].whyEmpty())
 	}
 	option := func(r *run) g.Node { return h.Option(g.Text(r.Name)) }
-	return g.Group{
+	return g.Group{paragraph("empty unscripted", "This view needs JavaScript."), h.Div(h.Class(scripted),
 		paragraph("note", "A bar is a request. It takes the first free lane."),
 		toolbar(
 			h.Select(h.ID("lane-run"), h.Aria("label", "Run"), g.If(!rep.several(), g.Attr("hidden")), g.Map(rep.runs, option)),
@@ -98,8 +106,8 @@ func (rep *Report) lanes() g.Node {
 			legendKey("decode", g.Text("writing the answer")),
 			legendKey("bad", g.Text("not completed")),
 			legendKey("rest", h.ID("task-key"), g.Text("tools and pauses"))),
-		zoomable(labelled("img", "Gantt view"), h.Canvas(), h.Div(h.Class("tip"), g.Attr("hidden"))),
-	}
+		zoomable(labelled("img", "Gantt view"), h.Canvas()),
+	)}
 }
 
 func (rep *Report) placementSection() g.Node {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"html"
 	"io"
-	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,131 +15,173 @@ import (
 // Generator marks the start of every page and plot, so that a later report may overwrite the file.
 const Generator = "reprise report"
 
-// palette holds the colours of runs, as in the light theme of assets/page.css.
-var palette = [...]string{"#2563b0", "#d9730d", "#14866d", "#a8438f", "#8a6d00", "#0e93b0", "#c8372d", "#6b4fc8"}
+// lightTheme holds the colours of a file, which are the light ones of assets/page.css.
+var lightTheme = map[string]string{"bg": "#fff", "ink": "#1c2330", "soft": "#5b6575", "line": "#dde2e9", "grid": "#eef1f5",
+	"run0": "#2563b0", "run1": "#d9730d", "run2": "#14866d", "run3": "#a8438f", "run4": "#8a6d00", "run5": "#0e93b0", "run6": "#c8372d", "run7": "#6b4fc8"}
 
-// The frame of an SVG plot, in pixels.
-const svgWidth, svgLeft, svgRight, svgTop, svgBottom, svgLine = 720.0, 76.0, 680.0, 50.0, 370.0, 18.0
+// runColour names the colour of a 1-based run.
+func runColour(run int) string { return "run" + strconv.Itoa((run-1)%8) }
 
-// scale maps an axis to pixels.
-type scale struct {
-	Axis
-	low, high, from, to float64
-	ticks               []float64
+// canvas draws the area of a plot, with the axes' labels around it.
+//
+// Ticks and points are placed in percent, and only lines are stretched. So a page may give the area
+// any width, and its text keeps its size.
+type canvas struct {
+	strings.Builder
+	width, height float64 // for which labels are placed, in pixels
+	colour        func(name string) string
+	x, y          scale
 }
 
-func (p *Plot) scale(axis int, a Axis, from, to float64) scale {
-	low, high := p.extent(axis)
-	s := scale{Axis: a, from: from, to: to}
-	switch {
-	case a.Unit == tail:
-		s.high, s.ticks = high, []float64{math.Log10(2)}
-		for x := 1.0; x <= high; x++ {
-			s.ticks = append(s.ticks, x)
-		}
-	case a.Log:
-		s.low, s.high = math.Floor(math.Log10(low)), math.Ceil(math.Log10(high))
-		for x := s.low; x <= s.high; x++ {
-			s.ticks = append(s.ticks, math.Pow(10, x))
-		}
-	default:
-		step := roundStep(high / 6)
-		n := max(1, math.Ceil(high/step))
-		for k := 0.0; k <= n; k++ {
-			s.high, s.ticks = k*step, append(s.ticks, k*step)
-		}
-	}
-	return s
-}
+// Sizes in pixels. letterWidth is generous for the usual sans-serif fonts at 12 pixels.
+const letterWidth, lineHeight, phoneWidth = 7.0, 18.0, 250.0
 
-// roundStep rounds x up to 1, 2 or 5 times a power of ten.
-func roundStep(x float64) float64 {
-	if x <= 0 {
-		return 1
-	}
-	power := math.Pow(10, math.Floor(math.Log10(x)))
-	for _, factor := range [...]float64{1, 2, 5} {
-		if factor*power >= x {
-			return factor * power
-		}
-	}
-	return 10 * power
-}
+func escape(text string) string { return html.EscapeString(textfile.Printable(text)) }
 
-func (s *scale) pixel(v float64) float64 {
-	if s.Log {
-		v = math.Log10(v)
-	}
-	return s.from + (s.to-s.from)*(v-s.low)/(s.high-s.low)
-}
+func (c *canvas) printf(format string, args ...any) { fmt.Fprintf(c, format, args...) }
 
-func (s *scale) label(v float64) string {
-	switch {
-	case s.Unit == tail:
-		return "p" + strconv.FormatFloat(100-float64(100*math.Pow(10, -v)), 'f', max(0, int(v)-2), 64)
-	case s.Unit == "share":
-		return human.Percent(v)
-	case s.Unit == "ms" && v >= 1000:
-		return human.Short(v/1000) + " s"
-	case s.Unit == "ms":
-		return human.Short(v) + " ms"
-	}
-	return human.Short(v)
-}
-
-type canvas struct{ strings.Builder }
-
-func (c *canvas) text(x, y float64, anchor, text string) {
-	fmt.Fprintf(c, `<text x="%.1f" y="%.1f" text-anchor="%s">%s</text>`+"\n", x, y, anchor, html.EscapeString(textfile.Printable(text)))
-}
-
-func (c *canvas) dot(x, y float64, colour string) {
-	fmt.Fprintf(c, `<circle cx="%.1f" cy="%.1f" r="4.5" fill="%s"/>`+"\n", x, y, colour)
-}
-
-// WriteSVG draws the plot, or the reason why it has no data.
+// WriteSVG draws the plot with its title and legend, or the reason why it has no data.
 func (p *Plot) WriteSVG(w io.Writer) error {
-	var c canvas
-	fmt.Fprintf(&c, `<svg xmlns="http://www.w3.org/2000/svg" role="img" width="%g" height="%g" viewBox="0 0 %[1]g %[2]g" font-family="sans-serif" font-size="12" fill="#1c2330">
-<metadata>%s</metadata><title>%s</title><rect width="100%%" height="100%%" fill="#fff"/><text x="16" y="22" font-size="15" font-weight="bold">%[4]s</text>
-`, svgWidth, svgBottom+float64(svgLine*float64(3+len(p.Series))), Generator, html.EscapeString(p.Title))
-	c.text(16, 38, "start", p.Help)
-	if len(p.Series) == 0 {
-		c.text(svgWidth/2, svgBottom/2, "middle", p.Empty)
-	} else {
-		p.draw(&c)
+	const width, left, top = 720.0, 76.0, 56.0
+	c := &canvas{width: 604, height: 320, colour: func(name string) string { return lightTheme[name] }}
+	text := func(x, y float64, anchor, colour, text string) {
+		c.printf(`<text x="%g" y="%g" text-anchor="%s" fill="%s">%s</text>`+"\n", x, y, anchor, c.colour(colour), escape(text))
 	}
-	_, err := io.WriteString(w, c.String()+"</svg>\n")
+	text(16, 40, "start", "soft", p.Help)
+	y := top + c.height + 2*lineHeight
+	if len(p.Series) == 0 {
+		text(width/2, y/2, "middle", "soft", p.Empty)
+	} else {
+		c.area(p, fmt.Sprintf(`x="%g" y="%g" width="%g"`, left, top, c.width))
+		text(left+float64(c.width/2), y, "middle", "soft", p.X.Label)
+	}
+	for _, s := range p.Series {
+		c.printf(`<circle cx="%g" cy="%g" r="4.5" fill="%s"/>`, left, y+lineHeight, c.colour(runColour(s.Colour)))
+		for _, line := range wrap(s.Name, int(c.width/letterWidth)) {
+			y += lineHeight
+			text(left+12, y+4, "start", "ink", line)
+		}
+	}
+	_, err := fmt.Fprintf(w, `<svg xmlns="http://www.w3.org/2000/svg" role="img" width="%g" height="%g" viewBox="0 0 %[1]g %[2]g" font-family="sans-serif" font-size="12">
+<metadata>%s</metadata><title>%s</title><rect width="100%%" height="100%%" fill="%s"/><text x="16" y="22" font-size="15" font-weight="bold" fill="%s">%[4]s</text>
+%[7]s</svg>
+`, width, y+lineHeight, Generator, escape(p.Title), c.colour("bg"), c.colour("ink"), c.String())
 	return err
 }
 
-func (p *Plot) draw(c *canvas) {
-	x, y := p.scale(0, p.X, svgLeft, svgRight), p.scale(1, p.Y, svgBottom, svgTop)
-	for _, v := range x.ticks {
-		fmt.Fprintf(c, `<path d="M%.1f %gV%g" stroke="#e3e7ed"/>`, x.pixel(v), svgTop, svgBottom)
-		c.text(x.pixel(v), svgBottom+svgLine, "middle", x.label(v))
+// inline draws the plot for the page, in the colours of its theme.
+func (p *Plot) inline(width, height float64) string {
+	c := &canvas{width: width, height: height, colour: cssColour}
+	c.area(p, `width="100%"`)
+	return c.String()
+}
+
+// area draws a plot that has series. place holds the attributes that position it.
+func (c *canvas) area(p *Plot, place string) {
+	c.x, c.y = p.scale(0, c.width), p.scale(1, c.height)
+	c.printf(`<svg %s height="%g" overflow="visible">`+"\n", place, c.height)
+	c.axes()
+	// This viewport cuts lines at the sides. It is higher than the area, so that a line along zero stays whole.
+	c.printf(`<svg class="lines" y="-5%%" height="110%%" viewBox="0 %g %g %g" preserveAspectRatio="none" stroke-linejoin="round" stroke-linecap="round">`+"\n",
+		-c.height/20, c.width, c.height+c.height/10)
+	for _, s := range p.Series {
+		c.series(s)
 	}
-	for _, v := range y.ticks {
-		fmt.Fprintf(c, `<path d="M%g %.1fH%g" stroke="#e3e7ed"/>`, svgLeft, y.pixel(v), svgRight)
-		c.text(svgLeft-8, y.pixel(v)+4, "end", y.label(v))
+	c.WriteString("</svg>\n")
+	c.marks(p.Series)
+	c.WriteString("</svg>\n")
+}
+
+func (c *canvas) axes() {
+	const line = `<line %s="100%%" stroke="%s" shape-rendering="crispEdges"/>`
+	c.printf(`<g class="x" text-anchor="middle" fill="%s">`, c.colour("soft"))
+	free := -c.width
+	for _, v := range c.x.ticks {
+		label, at := c.x.label(v), float64(c.width*c.x.share(v))
+		if half := float64(textWidth(label) / 2); c.x.Unit == tail && at-half < free {
+			label = ""
+		} else {
+			free = at + half
+		}
+		c.printf(`<svg x="%.2f%%" overflow="visible">`+line+`<text y="100%%" dy="17">%s</text></svg>`+"\n", 100*c.x.share(v), "y2", c.colour("grid"), label)
 	}
-	c.text((svgLeft+svgRight)/2, svgBottom+2*svgLine, "middle", p.X.Label)
-	for i, s := range p.Series {
-		colour := palette[(s.Colour-1)%len(palette)]
-		fmt.Fprintf(c, `<polyline fill="none" stroke-width="2" stroke="%s" points="`, colour)
-		for _, point := range s.Line {
-			fmt.Fprintf(c, "%.1f,%.1f ", x.pixel(point[0]), y.pixel(point[1]))
-		}
-		c.WriteString("\"/>\n")
-		if len(s.Line) == 1 {
-			c.dot(x.pixel(s.Line[0][0]), y.pixel(s.Line[0][1]), colour)
-		}
+	c.printf(`</g><g class="y" text-anchor="end" fill="%s">`, c.colour("soft"))
+	for _, v := range c.y.ticks {
+		c.printf(`<svg y="%.2f%%" overflow="visible">`+line+`<text x="-8" y="4">%s</text></svg>`+"\n", 100*(1-c.y.share(v)), "x2", c.colour("grid"), c.y.label(v))
+	}
+	c.printf(`</g><line y1="100%%" x2="100%%" y2="100%%" stroke="%s" shape-rendering="crispEdges"/>`+"\n", c.colour("line"))
+}
+
+func (c *canvas) series(s Series) {
+	colour, line, thickness := c.colour(runColour(s.Colour)), s.Line, 1.8
+	if len(line) == 1 { // a line without length is a dot, which no width of the area distorts
+		line, thickness = [][2]float64{line[0], line[0]}, 7
+	}
+	c.printf(`<g data-run="%d">`, s.Run)
+	if s.Band != nil {
+		c.printf(`<polygon fill="%s" fill-opacity="0.2" points="%s"/>`, colour, c.points(s.Band))
+	}
+	c.printf(`<polyline fill="none" stroke="%s" stroke-width="%g" vector-effect="non-scaling-stroke" points="%s"/></g>`+"\n", colour, thickness, c.points(line))
+}
+
+func (c *canvas) points(line [][2]float64) (text []byte) {
+	for _, p := range line {
+		text = append(strconv.AppendFloat(text, c.width*c.x.share(p[0]), 'f', 1, 64), ',')
+		text = append(strconv.AppendFloat(text, c.height*(1-c.y.share(p[1])), 'f', 1, 64), ' ')
+	}
+	return text
+}
+
+// box is a rectangle by its centre and its size, in pixels.
+type box struct{ x, y, width, height float64 }
+
+func (a box) overlaps(b box) bool {
+	return 2*max(a.x-b.x, b.x-a.x) < a.width+b.width && 2*max(a.y-b.y, b.y-a.y) < a.height+b.height
+}
+
+func textWidth(text string) float64 { return float64(letterWidth * float64(widthOf(text))) }
+
+// marks draws the points of runs. Each name takes the first place around its point that is free. A name
+// that would cover something on a phone has the class "wide".
+func (c *canvas) marks(series []Series) {
+	dot := func(m Mark, width float64) box {
+		return box{float64(width * c.x.share(m.At[0])), float64(c.height * (1 - c.y.share(m.At[1]))), 10, 10}
+	}
+	var taken, onPhone []box
+	for _, s := range series {
 		for _, m := range s.Marks {
-			c.dot(x.pixel(m.At[0]), y.pixel(m.At[1]), colour)
-			c.text(x.pixel(m.At[0]), y.pixel(m.At[1])-9, "middle", m.Name)
+			taken, onPhone = append(taken, dot(m, c.width)), append(onPhone, dot(m, phoneWidth))
 		}
-		legend := svgBottom + float64(svgLine*float64(3+i))
-		c.dot(svgLeft, legend, colour)
-		c.text(svgLeft+12, legend+4, "start", s.Name)
 	}
+	for _, s := range series {
+		for _, m := range s.Marks {
+			at := dot(m, c.width)
+			c.printf(`<svg class="mark" data-run="%d" x="%.2f%%" y="%.2f%%" overflow="visible"><circle r="5" fill="%s"><title>%s: %s at %s</title></circle>`,
+				m.Run, 100*at.x/c.width, 100*at.y/c.height, c.colour(runColour(s.Colour)), escape(m.Name), human.Number(m.At[1]), human.Number(m.At[0]))
+			if label, found := freePlace(at, textWidth(m.Name), c.width, taken); found {
+				class, narrow := "wide", label
+				narrow.x += dot(m, phoneWidth).x - at.x
+				if !slices.ContainsFunc(onPhone, narrow.overlaps) {
+					class, onPhone = "", append(onPhone, narrow)
+				}
+				taken = append(taken, label)
+				c.printf(`<text class="%s" x="%.0f" y="%.0f" text-anchor="middle" fill="%s">%s</text>`, class, label.x-at.x, label.y-at.y+4, c.colour("ink"), escape(m.Name))
+			}
+			c.WriteString("</svg>\n")
+		}
+	}
+}
+
+// freePlace finds room for a text above, below or beside a point, and not far beyond the area's sides.
+func freePlace(point box, width, areaWidth float64, taken []box) (box, bool) {
+	const overhang = 20
+	half := float64(width / 2)
+	side := half + 8
+	for _, shift := range [...][2]float64{{0, -14}, {0, 14}, {side, 0}, {-side, 0}, {side, -14}, {-side, -14}, {side, 14}, {-side, 14}} {
+		b := box{point.x + shift[0], point.y + shift[1], width, 14}
+		if b.x-half >= -overhang && b.x+half <= areaWidth+overhang && !slices.ContainsFunc(taken, b.overlaps) {
+			return b, true
+		}
+	}
+	return box{}, false
 }

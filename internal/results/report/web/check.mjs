@@ -15,36 +15,81 @@ function panels() {
     return copy.getImageData(0, 0, canvas.width, canvas.height).data
       .some((red, i, rgba) => i % 4 === 0 && rgba[i + 3] > 100 && Math.max(Math.abs(red - rgba[i + 1]), Math.abs(red - rgba[i + 2])) > 50)
   }
-  const state = panel => panel.querySelector('.empty')?.textContent ??
-    ([...panel.querySelectorAll('canvas')].some(coloured) || [...panel.querySelectorAll('.bar i')].some(i => i.offsetWidth) ? 'drawn' : 'blank')
+  const inked = line => line.checkVisibility() && getComputedStyle(line).stroke.startsWith('rgb') && line.points.length > 1
+  const drawn = panel => [...panel.querySelectorAll('canvas')].some(coloured) || [...panel.querySelectorAll('polyline')].some(inked) ||
+    [...panel.querySelectorAll('.bar i')].some(i => i.offsetWidth)
+  const state = panel => [...panel.querySelectorAll('.empty')].find(p => p.checkVisibility())?.textContent ?? (drawn(panel) ? 'drawn' : 'blank')
   return Object.fromEntries([...document.querySelectorAll('figure:not([hidden]), #lanes, #parts')].map(panel => [panel.id, state(panel)]))
 }
 
-async function useControls(page, seen) {
+/** Runs in the page: the labels and the coordinates of each plot that the script can change. */
+function drawings() {
+  return Object.fromEntries([...document.querySelectorAll('#spread figure:has(svg), #time figure:has(svg)')].map(figure => [figure.id, {
+    labels: [...figure.querySelectorAll('text')].map(text => text.textContent).join('|'),
+    numbers: [...figure.querySelectorAll('polyline, polygon')].flatMap(line => [...line.points].flatMap(p => [p.x, p.y])),
+  }]))
+}
+
+/** The plots that differ by more than the rounding of the packed data. */
+function differing(before, after) {
+  return Object.keys(before).filter(id => before[id].labels !== after[id].labels || before[id].numbers.length !== after[id].numbers.length ||
+    before[id].numbers.some((v, i) => !(Math.abs(v - after[id].numbers[i]) < 1)))
+}
+
+/** Zooming in changes the plots over time, and zooming out gives what Go drew. */
+async function zoom(page, seen) {
   const lanes = page.locator('#lanes .zoom')
-  if (await lanes.count()) {
-    const whole = await lanes.getAttribute('aria-label')
-    const shows = all => page.waitForFunction(([label, same]) => (document.querySelector('#lanes .zoom').ariaLabel === label) === same, [whole, all])
-    if (!whole.endsWith('0:00.001')) { // a run without a duration cannot zoom
-      await lanes.press('+')
-      await shows(false)
-      await lanes.press('0')
-      await shows(true)
-    }
-    await lanes.hover()
+  const [whole, written] = [await lanes.getAttribute('aria-label'), await page.evaluate(drawings)]
+  const shows = all => page.waitForFunction(([label, same]) => (document.querySelector('#lanes .zoom').ariaLabel === label) === same, [whole, all])
+  if (whole.endsWith('0:00.001')) return // a run without a duration cannot zoom
+  await lanes.press('+')
+  await shows(false)
+  if (!differing(written, await page.evaluate(drawings)).includes('plot-offered')) seen.problems.push('the plots do not zoom')
+  await lanes.press('0')
+  await shows(true)
+  seen.problems.push(...differing(written, await page.evaluate(drawings)).map(id => `${id} differs after a zoom`))
+}
+
+/** Hiding a run hides all of it, and showing it again gives what Go drew. */
+async function toggle(page, seen) {
+  const [button, written] = [page.locator('#legend button').first(), await page.evaluate(drawings)]
+  await button.press('Enter')
+  if (await page.locator('[data-run="1"]:visible').count()) seen.problems.push('the hidden run is still visible')
+  seen.rescaled = differing(written, await page.evaluate(drawings))
+  await button.press('Enter')
+  seen.problems.push(...differing(written, await page.evaluate(drawings)).map(id => `${id} differs after a toggle`))
+}
+
+async function useControls(page, seen) {
+  const tip = async (target, position) => {
+    await target.hover({ position, force: true })
+    return (await page.locator('.tip').allInnerTexts()).join()
+  }
+  if (await page.locator('#lanes .zoom').count()) {
+    await zoom(page, seen)
+    await page.locator('#lanes .zoom').hover()
     await page.selectOption('#lane-group', { index: 1 })
   }
-  for (const plot of await page.locator('#plot-ttft .plot, #plot-running .plot').all()) await plot.hover()
+  for (const area of await page.locator('#plot-ttft .plot > svg').all()) {
+    const width = await area.evaluate(svg => svg.clientWidth)
+    seen.slowest = await tip(page.locator('#plot-ttft .plot'), { x: 60 + width + 4, y: 100 })
+  }
+  for (const mark of await page.locator('#plot-frontier .mark circle').first().all()) seen.mark = await tip(mark)
   for (let index = 1; index < await page.locator('#frontier option').count(); index++) {
     await page.selectOption('#frontier select', { index })
     seen.panels = { ...await page.evaluate(panels), ...seen.panels }
   }
-  if (await page.locator('#legend').count()) {
-    await page.locator('#legend button').first().press('Enter')
-    if (await page.locator('[data-run="1"]:visible').count()) seen.problems.push('the hidden run is still visible')
-  }
+  if (await page.locator('#legend').count()) await toggle(page, seen)
   await page.locator('#theme').press('Enter')
-  await page.waitForSelector('html.dark')
+  await page.waitForFunction(() => getComputedStyle(document.body).backgroundColor !== 'rgb(255, 255, 255)')
+}
+
+async function visitWithoutScript(context, file) {
+  const page = await context.newPage()
+  await page.goto(pathToFileURL(file).href)
+  const seen = await page.evaluate(panels)
+  await page.close()
+  return seen
 }
 
 async function visit(context, file) {
@@ -74,9 +119,10 @@ async function visit(context, file) {
 
 const [executablePath, ...files] = process.argv.slice(2)
 const browser = await chromium.launch({ executablePath, args: ['--disable-gpu', '--disable-quic'] })
-const context = await browser.newContext({ viewport: { width: 1180, height: 900 }, offline: true })
-context.setDefaultTimeout(120_000)
+const options = { viewport: { width: 1180, height: 900 }, offline: true }
+const [context, withoutScript] = [await browser.newContext(options), await browser.newContext({ ...options, javaScriptEnabled: false })]
+for (const c of [context, withoutScript]) c.setDefaultTimeout(120_000)
 const results = []
-for (const file of files) results.push(await visit(context, file))
+for (const file of files) results.push({ ...await visit(context, file), withoutScript: await visitWithoutScript(withoutScript, file) })
 await browser.close()
 console.log(JSON.stringify(results))

@@ -1,47 +1,38 @@
-import { completed, type Run } from './data'
-import { colour, find } from './dom'
-import { clock, duration, number } from './format'
-import { LEFT, RIGHT, type View } from './view'
-
 const AXIS = 24
 
-/** The lanes of one instance, or of all tasks. */
-interface Band { name: string; lanes: number; top: number }
-
-/**
- * The Gantt view. It has a canvas of its own, because a chart library keeps an object for each bar
- * and 100,000 requests have 300,000.
- */
-export class Lanes {
-  private canvas = find<HTMLCanvasElement>('#lanes canvas')
-  private context = this.canvas.getContext('2d')!
-  private tip = find('#lanes .tip')
-  private runChoice = find<HTMLSelectElement>('#lane-run')
-  private groupChoice = find<HTMLSelectElement>('#lane-group')
-  private bands: Band[] = []
-  private laneHeight = 0
+/** The Gantt view. It is drawn on a canvas, because 100,000 requests have 300,000 bars. */
+class Lanes {
+  canvas = /** @type {HTMLCanvasElement} */ (find('#lanes canvas'))
+  context = /** @type {CanvasRenderingContext2D} */ (this.canvas.getContext('2d'))
+  runChoice = /** @type {HTMLSelectElement} */ (find('#lane-run'))
+  groupChoice = /** @type {HTMLSelectElement} */ (find('#lane-group'))
+  /** @type {{name: string, lanes: number, top: number}[]} the lanes of each instance, or of all tasks */
+  bands = []
+  laneHeight = 0
   /** The y of each request; NaN if it is not shown. */
-  private tops: Float64Array = new Float64Array()
+  tops = new Float64Array()
 
-  constructor(private runs: Run[], private view: View) {
+  /** @param {Run[]} runs @param {View} view */
+  constructor(runs, view) {
+    this.runs = runs
+    this.view = view
     this.runChoice.onchange = () => { this.listGroups(); this.draw() }
     this.groupChoice.onchange = () => { this.layOut(); this.draw() }
-    this.canvas.onpointermove = e => this.describe(e)
-    this.canvas.onpointerleave = () => { this.tip.hidden = true }
+    onHover(this.canvas, e => this.describe(e))
     find('#lanes button').onclick = () => view.reset()
     this.listGroups()
   }
 
-  private get run() { return this.runs[this.runChoice.selectedIndex] }
+  get run() { return this.runs[this.runChoice.selectedIndex] }
 
-  private get byTask() { return this.groupChoice.value === 'tasks' }
+  get byTask() { return this.groupChoice.value === 'tasks' }
 
-  private instances() {
+  instances() {
     const names = this.run.texts.instance
     return [...names.keys()].sort((a, b) => names[a].localeCompare(names[b], 'en', { numeric: true }))
   }
 
-  private listGroups() {
+  listGroups() {
     const { instance, task } = this.run.texts
     this.groupChoice.replaceChildren(
       ...(task ? [new Option('tasks', 'tasks')] : []),
@@ -50,11 +41,11 @@ export class Lanes {
     this.layOut()
   }
 
-  private layOut() {
+  layOut() {
     const { instance, lane, task, taskLane } = this.run.numbers
     const { byTask, groupChoice: { value: choice } } = this
     const all = (byTask ? ['tasks'] : this.run.texts.instance).map(name => ({ name, lanes: 0, top: NaN }))
-    const bandOf = (i: number) => all[byTask ? 0 : instance[i]]
+    const bandOf = (/** @type {number} */ i) => all[byTask ? 0 : instance[i]]
     const lanes = byTask ? task.map(k => taskLane[k]) : lane
     lanes.forEach((n, i) => { bandOf(i).lanes = Math.max(bandOf(i).lanes, n + 1) })
     this.bands = byTask ? all : (choice === 'all' ? this.instances() : [+choice]).map(k => all[k])
@@ -89,23 +80,26 @@ export class Lanes {
       if (b.lanes * this.laneHeight > 9) context.fillText(b.name, 0, b.top + b.lanes * this.laneHeight / 2, LEFT - 6)
     }
     context.textAlign = 'center'
-    for (const t of view.ticks(canvas)) context.fillText(clock(t), LEFT + (t - view.from) / view.msPerPixel(canvas), height - AXIS / 2)
+    const ticks = view.ticks().filter((_, i) => width > 728 || i % 3 === 0) // as page.css thins those of the plots
+    for (const t of ticks) context.fillText(clock(t), LEFT + (t - view.from) / view.msPerPixel(canvas), height - AXIS / 2)
     this.drawBars()
-    canvas.parentElement!.ariaLabel = `Gantt view of ${number(this.tops.length)} requests, from ${clock(view.from)} to ${clock(view.to)}`
+    find('#lanes .zoom').ariaLabel = `Gantt view of ${number(this.tops.length)} requests, from ${clock(view.from)} to ${clock(view.to)}`
   }
 
   /** Paints one colour after the other, because a change of colour costs more than a bar. */
-  private drawBars() {
+  drawBars() {
     const { run, context, view, tops, laneHeight } = this
     const { arrival, admitted, ttft, life, taskStart, taskEnd, taskLane } = run.numbers
     const perPixel = view.msPerPixel(this.canvas)
     const thickness = laneHeight > 3 ? laneHeight - 1 : Math.max(laneHeight, 0.3)
-    const bar = (from: number, to: number, y: number, leastWidth: number) => {
+    /** @type {(from: number, to: number, y: number, leastWidth: number) => void} */
+    const bar = (from, to, y, leastWidth) => {
       from = Math.max(from, view.from)
       const width = (Math.min(to, view.to) - from) / perPixel
       if (width >= 0 && width + leastWidth > 0.1) context.fillRect(LEFT + (from - view.from) / perPixel, y, Math.max(width, leastWidth), thickness)
     }
-    const paint = (name: string, length: Float64Array, leastWidth: number, done = true) => {
+    /** @type {(name: string, length: Float64Array, leastWidth: number, done?: boolean) => void} */
+    const paint = (name, length, leastWidth, done = true) => {
       context.fillStyle = colour(name)
       arrival.forEach((t, i) => { if (completed(run, i) === done) bar(t, t + length[i], tops[i], leastWidth) })
     }
@@ -117,21 +111,19 @@ export class Lanes {
     paint('bad', life, 2, false)
   }
 
-  private describe(e: PointerEvent) {
+  /** @param {PointerEvent} e */
+  describe(e) {
     const { numbers: n, texts } = this.run
     const t = this.view.timeAt(this.canvas, e)
     const near = 2 * this.view.msPerPixel(this.canvas)
     const i = this.tops.findIndex((top, k) =>
       e.offsetY >= top && e.offsetY < top + Math.max(1, this.laneHeight) && t >= n.arrival[k] - near && t <= n.arrival[k] + n.life[k] + near)
-    this.tip.hidden = i < 0
-    if (i < 0) return
-    this.tip.textContent = [
+    if (i < 0) return []
+    return [[
       `${texts.id[i]}${texts.task ? ` of task ${texts.task[n.task[i]]}` : ''}, ${texts.instance[n.instance[i]]}`,
       `${number(n.input[i])} input tokens (${number(n.cached[i])} cached), ${number(n.output[i])} output tokens`,
       `started after ${duration(n.admitted[i])}, first token after ${duration(n.ttft[i])}, ended after ${duration(n.life[i])}`,
       texts.failure[n.failure[i]],
-    ].join('\n')
-    this.tip.style.left = `${Math.max(0, Math.min(e.offsetX + 14, this.canvas.clientWidth - this.tip.offsetWidth))}px`
-    this.tip.style.top = `${e.offsetY + 16}px`
+    ].join('\n').trim()]
   }
 }

@@ -1,43 +1,45 @@
 /** Margins of everything that has the time axis, in pixels. */
-export const LEFT = 84
-export const RIGHT = 24
-
-const STEPS = [0.001, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1200, 1800, 3600, 7200, 21600]
-const DAY = 86_400_000
+const LEFT = 84
+const RIGHT = 24
 
 /** The part of the run that the time plots and the lanes show, in ms. */
-export class View {
-  from: number
-  to: number
-  readonly listeners: (() => void)[] = []
-  private frame = 0
+class View {
+  /** @type {(() => void)[]} */
+  listeners = []
+  frame = 0
 
-  constructor(private start: number, private end: number) {
-    this.from = start
-    this.to = end
+  /** @param {Data} data */
+  constructor(data) {
+    this.from = this.start = data.from
+    this.to = this.end = data.to
+    this.steps = data.timeSteps
+    this.points = data.timePoints
   }
 
   get span() { return this.to - this.from }
 
   reset() { this.show(this.start, Infinity) }
 
-  /** Round times for the axis of an element. */
-  ticks(element: HTMLElement): number[] {
-    const least = this.span / Math.max(2, element.clientWidth / 100)
-    const step = STEPS.map(s => 1000 * s).find(ms => ms >= least) ?? Math.ceil(least / DAY) * DAY
-    const ticks = []
-    for (let t = Math.ceil(this.from / step) * step; t <= this.to; t += step) ticks.push(t)
-    return ticks
+  /** Round times for an axis. */
+  ticks() {
+    const day = 86_400_000
+    const least = this.span / 10
+    return multiples(this.steps.find(ms => ms >= least) ?? Math.ceil(least / day) * day, this.from, this.to)
   }
 
-  msPerPixel(element: HTMLElement) { return this.span / (element.clientWidth - LEFT - RIGHT) }
+  /** @param {HTMLElement} element */
+  msPerPixel(element) { return this.span / (element.clientWidth - LEFT - RIGHT) }
 
-  timeAt(element: HTMLElement, e: MouseEvent) {
+  /** @param {HTMLElement} element @param {MouseEvent} e */
+  timeAt(element, e) {
     return this.from + (e.clientX - element.getBoundingClientRect().left - LEFT) * this.msPerPixel(element)
   }
 
-  /** Lets the mouse and the keyboard move the view on an element. The wheel alone scrolls the page. */
-  attach(element: HTMLElement) {
+  /**
+   * Lets the mouse and the keyboard move the view on an element. The wheel alone scrolls the page.
+   * @param {HTMLElement} element
+   */
+  attach(element) {
     element.addEventListener('wheel', e => {
       if (!e.ctrlKey && !e.metaKey) return
       e.preventDefault()
@@ -46,7 +48,8 @@ export class View {
     element.onpointermove = e => {
       if (e.buttons === 1) this.move(-e.movementX * this.msPerPixel(element))
     }
-    const keys: Record<string, () => void> = {
+    /** @type {Record<string, () => void>} */
+    const keys = {
       '+': () => this.zoom(0.5),
       '=': () => this.zoom(0.5),
       '-': () => this.zoom(2),
@@ -61,13 +64,16 @@ export class View {
     }
   }
 
-  private move(ms: number) { this.show(this.from + ms, this.span) }
+  /** @param {number} ms */
+  move(ms) { this.show(this.from + ms, this.span) }
 
-  private zoom(factor: number, at = this.from + this.span / 2) {
+  /** @param {number} factor */
+  zoom(factor, at = this.from + this.span / 2) {
     if (factor > 1 || this.span > 10) this.show(at - (at - this.from) * factor, this.span * factor)
   }
 
-  private show(from: number, span: number) {
+  /** @param {number} from @param {number} span */
+  show(from, span) {
     span = Math.min(span, this.end - this.start)
     this.from = Math.max(this.start, Math.min(from, this.end - span))
     this.to = this.from + span

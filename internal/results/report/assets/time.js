@@ -1,0 +1,48 @@
+// Each zoom thins the full data again, as overtime.go does for the whole run.
+
+/**
+ * Events per second in the view, as a step line. A step is at least a second long, or the whole view.
+ * @param {Float64Array} times @param {View} view @returns {Point[]}
+ */
+function rate(times, view) {
+  const counts = new Array(Math.max(1, Math.min(view.points / 2, Math.floor(view.span / 1000)))).fill(0)
+  const width = view.span / counts.length
+  for (const t of times) {
+    // Packed times are rounded, so the first and the last one may lie just outside the run.
+    if (t >= view.from - 0.02 && t <= view.to + 0.02) counts[Math.min(counts.length - 1, Math.trunc((t - view.from) / width))]++
+  }
+  return counts.flatMap((n, k) => [[view.from + k * width, 1000 * n / width], [view.from + (k + 1) * width, 1000 * n / width]])
+}
+
+/**
+ * The means of the samples in the view and of one on each side, and the outline of their extremes.
+ * @param {Float64Array} times @param {Float64Array} values @param {View} view @returns {Shape}
+ */
+function thin(times, values, view) {
+  /** @type {{number: number, n: number, sumMs: number, sum: number, low: number, high: number}[]} */
+  const bins = []
+  values.forEach((v, i) => {
+    if (isNaN(v) || times[i + 1] < view.from || times[i - 1] > view.to) return
+    const number = Math.floor(view.points * (times[i] - view.from) / view.span)
+    let bin = bins.at(-1)
+    if (bin?.number !== number) bins.push(bin = { number, n: 0, sumMs: 0, sum: 0, low: v, high: v })
+    bin.n++
+    bin.sumMs += times[i]
+    bin.sum += v
+    bin.low = Math.min(bin.low, v)
+    bin.high = Math.max(bin.high, v)
+  })
+  /** @type {(value: (bin: typeof bins[0]) => number) => Point[]} */
+  const along = value => bins.map(bin => [bin.sumMs / bin.n, value(bin)])
+  return { line: along(bin => bin.sum / bin.n), band: [...along(bin => bin.high), ...along(bin => bin.low).reverse()] }
+}
+
+/** @param {string} key of the plot @param {Run} run @param {View} view @returns {Shape} */
+function shapeOverTime(key, run, view) {
+  const { arrival, life, time } = run.numbers
+  switch (key) {
+    case 'offered': return { line: rate(arrival, view), band: [] }
+    case 'completed': return { line: rate(arrival.map((t, i) => completed(run, i) ? t + life[i] : NaN), view), band: [] }
+    default: return thin(time, run.numbers[key], view)
+  }
+}

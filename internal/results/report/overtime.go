@@ -1,0 +1,107 @@
+package report
+
+import (
+	"math"
+	"slices"
+)
+
+// timeSeries is a quantity over time: samples of the fleet or, without them, a rate of events.
+type timeSeries struct {
+	key, title, unit, help string
+	samples, events        func(*run) []float64
+}
+
+var allTimeSeries = []timeSeries{
+	{"offered", "requests offered per second", "", "arrivals", nil, func(r *run) []float64 { return r.Requests.Numbers("arrival_ms") }},
+	{"completed", "requests completed per second", "", "ends of completed requests", nil, func(r *run) []float64 { return r.OfCompleted("end_ms", math.NaN()) }},
+	{"waiting", "requests waiting", "", "sent to an instance and not running", func(r *run) []float64 { return r.fleet.Waiting }, nil},
+	{"running", "requests running", "", "admitted by a scheduler", func(r *run) []float64 { return r.fleet.Running }, nil},
+	{"kv", "KV cache in use", "share", "blocks that running requests hold ÷ all blocks", func(r *run) []float64 { return r.fleet.KVShare }, nil},
+	{"instances", "instances", "count", "instances that serve requests", func(r *run) []float64 { return r.fleet.Instances }, nil},
+}
+
+// span returns the interval from the first arrival of any run to the last end.
+func (rep *Report) span() (fromMs, toMs float64) {
+	fromMs = math.Inf(1)
+	for _, r := range rep.runs {
+		for _, times := range [][]float64{r.Requests.Numbers("arrival_ms"), r.Requests.Numbers("end_ms"), r.fleet.TimeMs} {
+			for _, ms := range times {
+				if !math.IsNaN(ms) {
+					fromMs, toMs = min(fromMs, ms), max(toMs, ms)
+				}
+			}
+		}
+	}
+	fromMs = min(fromMs, toMs)
+	return fromMs, max(toMs, fromMs+1)
+}
+
+func (rep *Report) timePlots() (plots []Plot) {
+	from, to := rep.span()
+	for _, s := range allTimeSeries {
+		p := Plot{Key: s.key, Title: s.title, Help: s.help, Y: Axis{Unit: s.unit}, Empty: rep.runs[0].whyEmpty(),
+			X: Axis{Label: "time since the start of the run (minutes:seconds)", Unit: clockTime, From: from, To: to}}
+		if s.samples != nil {
+			p.Empty = "Not measured: instances.csv has no such samples."
+		}
+		plots = append(plots, rep.overlay(p, func(r *run) Series {
+			if s.samples == nil {
+				return Series{Line: rate(s.events(r), from, to)}
+			}
+			means, band := thin(r.fleet.TimeMs, s.samples(r), from, to)
+			if rep.several() {
+				band = nil
+			}
+			return Series{Line: means, Band: band}
+		}))
+	}
+	return plots
+}
+
+// timePoints is the number of points of a line over time. assets/time.js thins a zoomed part alike.
+const timePoints = 300
+
+// rate returns the events per second as a step line, or nil without events. A step is at least a
+// second long, or the whole interval.
+func rate(timesMs []float64, fromMs, toMs float64) (line [][2]float64) {
+	counts := make([]float64, int(max(1, min(timePoints/2, (toMs-fromMs)/1000))))
+	width := (toMs - fromMs) / float64(len(counts))
+	for _, ms := range timesMs {
+		if !math.IsNaN(ms) {
+			counts[min(len(counts)-1, int((ms-fromMs)/width))]++
+		}
+	}
+	if slices.Max(counts) == 0 {
+		return nil
+	}
+	for k, n := range counts {
+		start := fromMs + float64(float64(k)*width)
+		line = append(line, [2]float64{start, 1000 * n / width}, [2]float64{start + width, 1000 * n / width})
+	}
+	return line
+}
+
+// thin returns the means of samples in bins of equal length, and the outline of the bins' extremes:
+// along the highest values and back along the lowest. The samples are in order of time.
+func thin(timesMs, values []float64, fromMs, toMs float64) (means, band [][2]float64) {
+	type bin struct{ number, n, sumMs, sum, low, high float64 }
+	var bins []bin
+	for i, v := range values {
+		if math.IsNaN(v) || math.IsInf(v, 0) {
+			continue
+		}
+		number := math.Floor(timePoints * (timesMs[i] - fromMs) / (toMs - fromMs))
+		if len(bins) == 0 || bins[len(bins)-1].number != number {
+			bins = append(bins, bin{number: number, low: v, high: v})
+		}
+		b := &bins[len(bins)-1]
+		*b = bin{number, b.n + 1, b.sumMs + timesMs[i], b.sum + v, min(b.low, v), max(b.high, v)}
+	}
+	for _, b := range bins {
+		means, band = append(means, [2]float64{b.sumMs / b.n, b.sum / b.n}), append(band, [2]float64{b.sumMs / b.n, b.high})
+	}
+	for _, b := range slices.Backward(bins) {
+		band = append(band, [2]float64{b.sumMs / b.n, b.low})
+	}
+	return means, band
+}

@@ -1,0 +1,111 @@
+package report
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/human"
+)
+
+// scale is an axis with its range and its ticks. assets/scale.js finds the same ones after a zoom.
+type scale struct {
+	Axis
+	low, high float64 // exponents on a logarithmic axis
+	ticks     []float64
+}
+
+// timeSteps are the round distances between ticks on a time axis, in ms. Longer ones are whole days.
+var timeSteps = []float64{1, 5, 20, 50, 100, 200, 500, 1e3, 2e3, 5e3, 10e3, 20e3, 30e3, 60e3, 120e3, 300e3, 600e3, 1200e3, 1800e3, 3600e3, 7200e3, 21600e3}
+
+// scale returns axis 0 or 1 for a length in pixels.
+func (p *Plot) scale(axis int, pixels float64) scale {
+	low, high := p.extent(axis)
+	s := scale{Axis: [...]Axis{p.X, p.Y}[axis]}
+	switch {
+	case s.Unit == tail:
+		s.high, s.ticks = s.To, append([]float64{math.Log10(2)}, multiples(1, 1, s.To)...)
+	case s.Unit == clockTime:
+		s.low, s.high, s.ticks = s.From, s.To, multiples(timeStep((s.To-s.From)/10), s.From, s.To)
+	case s.Log:
+		s.low, s.high = math.Floor(math.Log10(low)), math.Ceil(math.Log10(high))
+		for _, exponent := range multiples(1, s.low, s.high) {
+			s.ticks = append(s.ticks, math.Pow(10, exponent))
+		}
+	default:
+		step := roundStep(high / min(7, math.Floor(pixels/27)))
+		if s.Unit == "count" {
+			step = max(1, step)
+		}
+		s.high = step * max(1, math.Ceil(high/step))
+		s.ticks = multiples(step, 0, s.high)
+	}
+	return s
+}
+
+// multiples lists the multiples of step in a closed interval, with a margin for rounding errors.
+func multiples(step, from, to float64) (list []float64) {
+	for k := math.Ceil(from / step); k <= to/step+1e-9; k++ {
+		list = append(list, k*step)
+	}
+	return list
+}
+
+// roundStep rounds x up to 1, 2 or 5 times a power of ten.
+func roundStep(x float64) float64 {
+	if x <= 0 {
+		return 1
+	}
+	power := math.Pow(10, math.Floor(math.Log10(x)))
+	for _, factor := range [...]float64{1, 2, 5} {
+		if factor*power >= x {
+			return factor * power
+		}
+	}
+	return 10 * power
+}
+
+func timeStep(leastMs float64) float64 {
+	const day = 86_400_000
+	for _, ms := range timeSteps {
+		if ms >= leastMs {
+			return ms
+		}
+	}
+	return day * math.Ceil(leastMs/day)
+}
+
+// share returns how far along the axis a value lies, from 0 to 1.
+func (s *scale) share(v float64) float64 {
+	if s.Log {
+		v = math.Log10(v)
+	}
+	return (v - s.low) / (s.high - s.low)
+}
+
+func (s *scale) label(v float64) string {
+	switch {
+	case s.Unit == tail:
+		return "p" + strconv.FormatFloat(100-float64(100*math.Pow(10, -v)), 'f', max(0, int(v)-2), 64)
+	case s.Unit == clockTime:
+		return clock(v)
+	case s.Unit == "share":
+		return human.Percent(v)
+	case s.Unit == "ms" && v >= 1000:
+		return human.Short(v/1000) + " s"
+	case s.Unit == "ms":
+		return human.Short(v) + " ms"
+	}
+	return human.Short(v)
+}
+
+// clock formats a time of the run: 1:02:03, 2:03 or 2:03.25.
+func clock(ms float64) string {
+	n := int64(math.Round(ms))
+	seconds := fmt.Sprintf("%02d", n/1000%60) + strings.TrimRight(fmt.Sprintf(".%03d", n%1000), ".0")
+	if n >= 3_600_000 {
+		return fmt.Sprintf("%d:%02d:%s", n/3_600_000, n/60_000%60, seconds)
+	}
+	return fmt.Sprintf("%d:%s", n/60_000, seconds)
+}

@@ -1,0 +1,70 @@
+package report
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestAxesHaveRoundTicksThatCoverTheData(t *testing.T) {
+	for _, c := range []struct {
+		axis      Axis
+		low, high float64
+		want      string
+	}{
+		{Axis{}, 0, 0, "0|1"},
+		{Axis{}, 3, 1400, "0|500|1,000|1,500"},
+		{Axis{Unit: "count"}, 1, 1, "0|1"},
+		{Axis{Unit: "share"}, 0, 0.29, "0 %|10 %|20 %|30 %"},
+		{Axis{Unit: "ms", Log: true}, 32, 1750, "10 ms|100 ms|1 s|10 s"},
+		{Axis{Unit: tail, To: 3.2}, 0, 3.2, "p50|p90|p99|p99.9"},
+		{Axis{Unit: clockTime, From: 59_900, To: 60_500}, 59_900, 60_500, "0:59.9|1:00|1:00.1|1:00.2|1:00.3|1:00.4|1:00.5"},
+		{Axis{Unit: clockTime, To: 7_000_000}, 0, 7_000_000, "0:00|20:00|40:00|1:00:00|1:20:00|1:40:00"},
+	} {
+		p := Plot{Y: c.axis, Series: []Series{{Line: [][2]float64{{0, c.low}, {1, c.high}}}}}
+		s := p.scale(1, 82)
+		var labels []string
+		for _, v := range s.ticks {
+			labels = append(labels, s.label(v))
+		}
+		if got := strings.Join(labels, "|"); got != c.want || s.share(c.low) < 0 || s.share(c.high) > 1 {
+			t.Errorf("%+v: %s from %v to %v, want %s", c.axis, got, s.low, s.high, c.want)
+		}
+	}
+}
+
+func TestThinningKeepsEventsAndExtremes(t *testing.T) {
+	if got := fmt.Sprint(rate([]float64{0, 10, math.NaN(), 2500}, 0, 2500)); got != "[[0 1.6] [1250 1.6] [1250 0.8] [2500 0.8]]" {
+		t.Errorf("rate: %s", got)
+	}
+	means, band := thin([]float64{0, 4, 5, 2000}, []float64{1, 9, math.NaN(), 2}, 0, 3000)
+	if got := fmt.Sprint(means, band); got != "[[2 5] [2000 2]] [[2 9] [2000 2] [2000 2] [2 1]]" {
+		t.Errorf("means and band: %s", got)
+	}
+}
+
+func TestNamesOfCoincidingPointsDoNotCoverEachOther(t *testing.T) {
+	point := box{300, 100, 10, 10}
+	taken := []box{point}
+	for range 4 {
+		label, found := freePlace(point, 60, 600, taken)
+		if found && slices.ContainsFunc(taken, label.overlaps) || !found && len(taken) < 3 {
+			t.Fatalf("%v among %v", label, taken)
+		}
+		taken = append(taken, label)
+	}
+	if label, _ := freePlace(box{600, 100, 10, 10}, 200, 600, nil); label.x+100 > 600 {
+		t.Errorf("%v leaves the plot", label)
+	}
+}
+
+func TestFilesHaveTheLightColoursOfThePage(t *testing.T) {
+	for name, colour := range lightTheme {
+		if !regexp.MustCompile("--" + name + `: light-dark\(` + colour + ",").MatchString(pageStyle) {
+			t.Errorf("%s is not %s in page.css", name, colour)
+		}
+	}
+}
