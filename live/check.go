@@ -33,10 +33,17 @@ func (r *Replay) check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.notes = slices.Concat(r.notes, r.found.notes(r.servers[0].Model), idle)
+	r.notes = append(r.notes, r.found.notes(r.servers[0].Model)...)
+	if len(r.found.models) > 1 {
+		r.find("several_models", "The calls were recorded from the models %s and all go to %s, so the results describe only that model; ids are only right if the tokenizers are the same.",
+			strings.Join(slices.Sorted(maps.Keys(r.found.models)), ", "), r.servers[0].Model)
+	}
+	if len(idle) > 0 {
+		r.find("tools_not_executed", "Tools without a command take their recorded time: %s; name a --tool-command to execute them.", strings.Join(idle, ", "))
+	}
 	if n := r.found.isolated; n > 0 {
-		r.notes = append(r.notes, fmt.Sprintf("%d of %d tasks begin like an earlier one but cannot reuse its cached prefix: each has its own cache salt (--cache-salt run shares one)",
-			n, r.source.Report().Tasks))
+		r.find("isolated_prefixes", "%d of %d tasks begin like an earlier one but cannot reuse its cached prefix, as each has its own cache salt; --cache-salt run shares one.",
+			n, r.source.Report().Tasks)
 	}
 	if err := r.refuse(); err != nil {
 		return err
@@ -113,8 +120,7 @@ type findings struct {
 	calls      int             // calls to send
 	lengthOnly int             // calls forced by length only, because they lack ids
 	samples    []*promptSample
-	mismatch   string   // describes a tokenizer mismatch, if any
-	unchecked  []string // a warning if the tokenizer could not be checked
+	mismatch   string // describes a tokenizer mismatch, if any
 
 	firstBlocks map[token.Key]string // first prompt block → task id
 	isolated    int                  // tasks whose salt hides a first block shared with an earlier task
@@ -220,10 +226,7 @@ func calls(n int) string { return human.Plural(n, "call") }
 
 // notes returns the warnings about sending the calls to the given model.
 func (f *findings) notes(model string) (notes []string) {
-	if recorded := slices.Sorted(maps.Keys(f.models)); len(recorded) > 1 {
-		notes = append(notes, fmt.Sprintf("calls were recorded from models %s, all go to %s: the results describe only that model, and ids are only right if the tokenizers are the same",
-			strings.Join(recorded, ", "), model))
-	} else if len(recorded) == 1 && recorded[0] != model {
+	if recorded := slices.Collect(maps.Keys(f.models)); len(recorded) == 1 && recorded[0] != model {
 		notes = append(notes, otherModelNote(recorded[0], model))
 	}
 	if len(f.unknown) > 0 {

@@ -1,13 +1,11 @@
 package live
 
 import (
-	"errors"
 	"fmt"
 	"runtime"
 	"strings"
 	"time"
 
-	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -97,19 +95,4 @@ func (r *Repetition) Outage() error {
 	a := &r.Summary.Accounting
 	return fmt.Errorf("%d of %s failed: the server does not answer any more (%s); results cover %s",
 		a.Failed, calls(int(a.Offered)), strings.Join(r.Failures.Gone, ", "), calls(int(a.Completed)))
-}
-
-// headlines returns the warnings printed above the results.
-func (r *Repetition) headlines() (lines []string) {
-	if err := errors.Join(r.Outage(), r.Invalid()); err != nil {
-		lines = strings.Split(err.Error(), "\n")
-	}
-	if c := &r.Client; c.CPUShare >= busyShare {
-		lines = append(lines, fmt.Sprintf("the client used %.0f %% of its %s: latencies may include its own delays", 100*c.CPUShare, human.Plural(c.Cores, "CPU core")))
-	}
-	if r.Warm.Calls > 0 {
-		lines = append(lines, fmt.Sprintf("warm cache: %s found at least %d cached tokens that this run had not sent (use a cache salt and a new --run-id, or restart the server)",
-			calls(r.Warm.Calls), r.Warm.Tokens))
-	}
-	return append(lines, r.Notes...)
 }

@@ -164,10 +164,11 @@ func (h *history) rebuild(f *files) (*Repetition, error) {
 		return nil, err
 	}
 	one.Info.Interrupted = one.Summary.Accounting.Unfinished+one.Summary.Accounting.NotReleased > 0
-	one.Notes = append(one.Notes, "made from the journal: server metrics and routing decisions are missing")
+	one.Notes = append(one.Notes, fromJournal)
 	if h.damage.Lines != nil {
-		one.Notes = append(one.Notes, h.damage.String())
+		one.Summary.Findings.Add(journalDamaged, "Results are missing: %s; replay again.", h.damage.String())
 	}
+	one.examine()
 	return one, b.err
 }
 

@@ -11,14 +11,15 @@ import (
 // plan holds the data, other than events, needed to compute a repetition's results. It is the first
 // line of the journal.
 type plan struct {
-	Version int
-	Info    rundir.Info // includes the settings
-	InTrace int64       // calls
-	Planned Fidelity
-	Exact   string
-	Servers []liveView
-	Astray  []string
-	Notes   []string `json:",omitempty"`
+	Version  int
+	Info     rundir.Info // includes the settings
+	InTrace  int64       // calls
+	Planned  Fidelity
+	Exact    string
+	Servers  []liveView
+	Astray   []string
+	Findings metrics.Findings `json:",omitempty"`
+	Notes    []string         `json:",omitempty"` // of a version without findings
 	// Replaces is set while the files in the folder are still those of an overwritten run.
 	Replaces bool `json:",omitempty"`
 }
@@ -32,7 +33,7 @@ func (r *Replay) plan(l *loop) (plan, error) {
 	}
 	report := r.source.Report()
 	priming := int64(max(0, l.driver.Counts().InTrace-report.Calls)) // calls of a snapshot, one token each
-	p := plan{Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.exact().String(), Notes: r.found.unchecked, Replaces: r.folders.replaces(),
+	p := plan{Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.exact().String(), Findings: r.findings, Replaces: r.folders.replaces(),
 		Planned: Fidelity{PlannedCalls: int64(report.Calls) + priming, PlannedTokens: report.OutputTokens + priming}}
 	if r.routes != nil {
 		positions := report.InputTokens + report.OutputTokens - int64(report.Calls)
@@ -61,9 +62,10 @@ func (p plan) summarize(b *collector, s *Settings, notReleased map[metrics.Reaso
 		return nil, err
 	}
 	summary.Outside(preemptions)
+	summary.Findings.Join(append(olderNotes(p.Notes), p.Findings...)...)
 	if !b.cached {
 		summary.ReuseRatio, summary.FirstReuse = math.NaN(), math.NaN()
 	}
 	return &Repetition{Summary: summary, Info: &p.Info, Fidelity: b.fidelity, Failures: b.failures, Tools: b.tools,
-		Lag: lagOf(b.lags, s.MaxLagMs), Tasks: b.results, Astray: p.Astray, Warm: b.warm, Notes: p.Notes}, nil
+		Lag: lagOf(b.lags, s.MaxLagMs), Tasks: b.results, Astray: p.Astray, Warm: b.warm}, nil
 }

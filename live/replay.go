@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/live/probe"
 	"github.com/reprise-sim/reprise/live/wire"
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
@@ -47,15 +48,16 @@ type Replay struct {
 	clock    *clock
 	client   *wire.Client
 
-	trace   trace.Trace // with paces and arrivals applied
-	source  trace.Trace // the original trace
-	servers []*probe.Capabilities
-	mode    force.Mix
-	limits  force.Limits
-	filler  force.Filler
-	found   *findings
-	notes   []string
-	routes  *routeTables // nil unless experts are forced
+	trace    trace.Trace // with paces and arrivals applied
+	source   trace.Trace // the original trace
+	servers  []*probe.Capabilities
+	mode     force.Mix
+	limits   force.Limits
+	filler   force.Filler
+	found    *findings
+	notes    []string
+	findings metrics.Findings // of the preparation
+	routes   *routeTables     // nil unless experts are forced
 
 	folders *folders
 
@@ -202,7 +204,7 @@ func (r *Replay) Servers() (lines []string) {
 	return lines
 }
 
-// Notes returns warnings for the user.
+// Notes returns remarks on the preparation, and the texts of its findings.
 func (r *Replay) Notes() []string { return r.notes }
 
 // onAbort registers a cleanup for [Replay.Abort].

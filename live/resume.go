@@ -115,8 +115,13 @@ func load(dir string) (*Repetition, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Repetition{Summary: &run.Summary, Info: &run.Info, Fidelity: f.Fidelity, Failures: f.Failures, Tools: f.Tools, Lag: f.Lag,
-		Tasks: tasks, Astray: f.Astray, Dir: dir, Warm: f.Warm, Client: f.Client, Notes: f.Notes}, nil
+	one := &Repetition{Summary: &run.Summary, Info: &run.Info, Fidelity: f.Fidelity, Failures: f.Failures, Tools: f.Tools, Lag: f.Lag,
+		Tasks: tasks, Astray: f.Astray, Dir: dir, Warm: f.Warm, Client: f.Client, Notes: f.Notes}
+	if run.Summary.Findings == nil { // older versions stored none
+		run.Summary.Findings = olderNotes(f.Notes)
+		one.examine()
+	}
+	return one, nil
 }
 
 // loadTasks reads a repetition's tasks.csv, which a spreadsheet may have saved again.

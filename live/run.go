@@ -33,7 +33,7 @@ type Repetition struct {
 	Dir      string   // output folder; "" if no files were written
 	Warm     WarmCache
 	Client   Client
-	Notes    []string // other warnings, such as gaps in a journal
+	Notes    []string // how the run was recovered, and the texts of the findings that no other field shows
 }
 
 // Faithful reports whether every offered call matched the recording.
@@ -156,10 +156,14 @@ func (r *Replay) measure(ctx context.Context, l *loop, p plan, draft *rundir.Dra
 		b.failures.Gone = r.unreachable(ctx)
 	}
 	p.Info.Interrupted, p.InTrace, p.Astray = l.ended == workload.Interrupted, int64(l.driver.Counts().InTrace), slices.Concat(p.Astray, r.deviations(c))
-	if one, err = p.summarize(b, &r.settings, l.driver.NotReleased(), c.preemptions); err == nil && r.options.Dial == nil { // else the server may be in this process
+	if one, err = p.summarize(b, &r.settings, l.driver.NotReleased(), c.preemptions); err != nil {
+		return nil, c, err
+	}
+	if r.options.Dial == nil { // else the server may be in this process
 		one.Client = clientOf(cpu, p.Info.Wall.LoopMs)
 	}
-	return one, c, err
+	one.examine()
+	return one, c, nil
 }
 
 // info returns the contents of run.json.

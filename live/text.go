@@ -31,8 +31,8 @@ func (r *Replay) Plan() []string {
 	return []string{fmt.Sprintf("forcing %s (%s); tools %s, waits %s; %s; run %s", r.level(), r.mode.Name(), s.Tools, s.Think, salt, s.Run)}
 }
 
-// WriteText prints the warnings, the last repetition's table, each repetition's fidelity and the
-// variation between repetitions.
+// WriteText prints the last repetition's table, each repetition's fidelity, the variation between
+// repetitions and the findings of all.
 func (r *Result) WriteText(w io.Writer) error {
 	n := len(r.Repetitions)
 	if n == 0 {
@@ -49,19 +49,21 @@ func (r *Result) WriteText(w io.Writer) error {
 			}
 		}
 	}
-	if each((*Repetition).headlines); b.Len() > 0 {
-		b.WriteByte('\n')
-	}
 	if n > 1 {
 		fmt.Fprintf(&b, "repetition %d\n", n)
 	}
-	if err := metrics.WriteTable(&b, r.Repetitions[n-1].Summary); err != nil {
+	last := *r.Repetitions[n-1].Summary
+	last.Findings = nil // they follow with those of the other repetitions
+	if err := metrics.WriteTable(&b, &last); err != nil {
 		return err
 	}
 	b.WriteByte('\n')
 	each((*Repetition).lines)
 	if v := r.Variation(); v != nil {
 		fmt.Fprintln(&b, v)
+	}
+	if lines := r.findings().Lines(); lines != nil {
+		fmt.Fprintf(&b, "\n%s\n", strings.Join(lines, "\n"))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
@@ -79,11 +81,10 @@ func (r *Repetition) lines() []string {
 		lines = append(lines, r.Tools.String())
 	}
 	if lag.N > 0 {
-		line := fmt.Sprintf("lag of sending: p50 %.2f, p90 %.2f, p99 %.2f, most %.2f ms", float64(lag.P50), float64(lag.P90), float64(lag.P99), float64(lag.Max))
-		if lag.Degraded {
-			line += fmt.Sprintf(": degraded, p99 is above %d ms: this machine was too slow", DegradedMs)
-		}
-		lines = append(lines, line)
+		lines = append(lines, fmt.Sprintf("lag of sending: p50 %.2f, p90 %.2f, p99 %.2f, most %.2f ms", float64(lag.P50), float64(lag.P90), float64(lag.P99), float64(lag.Max)))
+	}
+	if slices.Contains(r.Notes, fromJournal) {
+		lines = append(lines, fromJournal)
 	}
 	for _, u := range v.First {
 		for _, d := range u.Differences {
@@ -224,7 +225,7 @@ func (r *Result) MarshalJSON() ([]byte, error) {
 	}{Faithful: r.Faithful(), Interrupted: r.Interrupted, Repetitions: []repetition{}, Variation: r.Variation()}
 	for _, one := range r.Repetitions {
 		out.Repetitions = append(out.Repetitions, repetition{one.Faithful(), one.Summary, one.Fidelity, one.Failures, one.Tools, one.Lag, one.Dir,
-			one.Invalid() == nil, one.Client, one.Warm, slices.Concat(one.headlines(), one.Astray)})
+			one.Invalid() == nil, one.Client, one.Warm, one.warnings()})
 	}
 	return json.Marshal(out)
 }

@@ -62,14 +62,14 @@ func textsOf(talk gjson.Result) (texts []string) {
 
 // checkTokenizer checks some recorded prompts against each server's tokenizer. A mismatch is an
 // error with tokens: exact, and otherwise a note and a [Replay.TokenizerMismatch]. If the model
-// name differs and no check is possible, the results carry a warning.
+// name differs and no check is possible, the results carry a finding.
 func (r *Replay) checkTokenizer(ctx context.Context) error {
 	for i, c := range r.servers {
 		for _, w := range r.found.samples {
 			recorded := cmp.Or(w.n.Details.Model, r.source.Header().Model)
 			fits, checked := w.fits(ctx, r.prober(r.settings.Targets[i]), c, recorded != c.Model)
 			if !checked && recorded != "" && recorded != c.Model && !r.settings.lengthsOnly() {
-				r.found.unchecked = []string{fmt.Sprintf("tokenizer not checked: the trace is from %s, and %s does not show how %s reads its ids", recorded, c.URL, c.Model)}
+				r.find(tokenizerUnchecked, "The tokenizer was not checked: the trace is from %s, and %s does not show how %s reads its ids; --tokens length works on any model.", recorded, c.URL, c.Model)
 			}
 			if fits {
 				continue

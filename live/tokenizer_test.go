@@ -119,7 +119,7 @@ func TestCompletionsRevealAnotherTokenizer(t *testing.T) {
 					t.Fatal(err)
 				}
 				blind, notes := option == "neither", fmt.Sprint(result.Repetitions[0].Notes)
-				if result.Faithful() != (blind || shift == 0) || strings.Contains(notes, "tokenizer not checked") != blind {
+				if result.Faithful() != (blind || shift == 0) || strings.Contains(notes, "tokenizer was not checked") != blind {
 					t.Errorf("%s, shift %d: faithful %t, notes %s", option, shift, result.Faithful(), notes)
 				}
 			})

@@ -53,9 +53,9 @@ func (s *Settings) command(n *trace.Node) string {
 // runs reports whether n is a tool that the replay executes.
 func (s *Settings) runs(n *trace.Node) bool { return s.command(n) != "" }
 
-// checkTools rejects commands for tools that are not in the trace, and warns about tools without a
+// checkTools rejects commands for tools that are not in the trace, and lists the tools without a
 // command. has holds the trace's tool names.
-func (s *Settings) checkTools(has map[string]bool) (notes []string, err error) {
+func (s *Settings) checkTools(has map[string]bool) (idle []string, err error) {
 	if s.Tools.Kind != PaceExecute {
 		return nil, nil
 	}
@@ -65,11 +65,7 @@ func (s *Settings) checkTools(has map[string]bool) (notes []string, err error) {
 			return nil, &setting.Error{Field: "tool-command", Value: name, Want: "the name of a tool of the trace: " + cmp.Or(strings.Join(names, ", "), "it has none")}
 		}
 	}
-	idle := slices.DeleteFunc(names, func(name string) bool { return s.runs(&trace.Node{Kind: trace.Tool, Name: name}) })
-	if len(idle) > 0 {
-		notes = append(notes, "tools without a command take their recorded time: "+strings.Join(idle, ", "))
-	}
-	return notes, nil
+	return slices.DeleteFunc(names, func(name string) bool { return s.runs(&trace.Node{Kind: trace.Tool, Name: name}) }), nil
 }
 
 // ToolRuns counts the tools that were run.

@@ -13,7 +13,9 @@ type Measurement struct {
 	StartMs, EndMs float64 // rates are per second of this time; EndMs is NaN if no call completed
 	Calls          int64   // calls that completed inside the window, and the lost ones
 	// Lost counts the calls that were due but not served: rejected, failed, cancelled, unfinished or
-	// never released. A call that was lost in the warm-up, or arrived after the window, is left out.
+	// never released. It leaves out a call that was lost in the warm-up and is older than all that
+	// outlast it, a call that arrived after the window, and one that the planned end of the run cut off
+	// before it had taken longer than every completed call.
 	Lost    int64
 	Clipped int64 // completed, but cut short at the context length
 	Good    int64 // served in full and within the SLA; −1 without one
@@ -75,6 +77,14 @@ type measuring struct {
 	rows []Row
 	gaps []bucketGaps
 
+	timed *Profile // nil unless the run has a fixed duration
+
+	// Whether these calls are lost depends on the completed ones.
+	earlyMs   []float64 // arrivals of calls that were lost in the warm-up
+	cutOffMs  []float64 // how long calls had been open at the planned end
+	oldestMs  float64   // first arrival of a call that completed after the warm-up
+	longestMs float64   // of completed calls
+
 	inputTokens, outputTokens int64 // of completed calls
 	cachedFirst, cachedMax    int64
 	good, goodTokens          int64 // with clipped calls
@@ -94,7 +104,11 @@ func (m *measuring) warmingUp(atMs float64) bool { return m.window != nil && m.w
 
 // measure adds a row to the figures of the window, or keeps it until that is possible.
 func (t *Tally) measure(r *Row) error {
-	if m := &t.measured; m.waits() {
+	m := &t.measured
+	if tasks := t.setup.Tasks; tasks != nil {
+		m.timed = tasks.summary.Profile
+	}
+	if m.waits() {
 		kept := *r
 		if r.Handoff != nil {
 			kept.Handoff = new(*r.Handoff)
@@ -134,11 +148,12 @@ func (t *Tally) catchUp() (err error) {
 func (t *Tally) sample(r *Row) error {
 	m := &t.measured
 	if r.Status != Completed {
-		if m.window == nil || !m.window.precedes(r.EndMs) && r.ArrivalMs <= m.window.endMs() {
-			m.Lost++
-			m.Calls++
-		}
+		m.lose(r)
 		return nil
+	}
+	m.longestMs = max(m.longestMs, r.EndMs-r.ArrivalMs)
+	if !m.warmingUp(r.EndMs) {
+		m.oldestMs = min(m.oldestMs, r.ArrivalMs)
 	}
 	samples, g := samplesOf(r), t.groups[r.Bucket]
 	if !m.contains(r.FirstMs) {
@@ -157,6 +172,19 @@ func (t *Tally) sample(r *Row) error {
 		}
 	}
 	return g.sample(r.Instance, samples)
+}
+
+// lose counts a call that did not complete.
+func (m *measuring) lose(r *Row) {
+	switch {
+	case m.window != nil && r.ArrivalMs > m.window.endMs():
+	case m.warmingUp(r.EndMs):
+		m.earlyMs = append(m.earlyMs, r.ArrivalMs)
+	case r.Reason == TimeCap && (m.timed != nil && r.EndMs >= m.timed.CutOffMs || m.window != nil && r.EndMs >= m.window.endMs()):
+		m.cutOffMs = append(m.cutOffMs, r.EndMs-r.ArrivalMs)
+	default:
+		m.Lost++
+	}
 }
 
 // complete counts a call that completed inside the window.
@@ -197,14 +225,24 @@ func (m *measuring) until(lastMs float64) float64 {
 // measurement completes the measurement of a summary that has its accounting and duration.
 func (t *Tally) measurement(s *Summary) Measurement {
 	m := &t.measured
-	over := t.setup.Tasks != nil && t.setup.Tasks.summary.Profile != nil
+	over := m.timed != nil
 	if m.window != nil {
 		m.Windowed, m.StartMs = true, min(m.window.startMs, t.elapsedMs)
 		over = over || m.window.endMs() <= t.elapsedMs
 	}
 	m.EndMs = m.until(s.DurationMs)
-	unsent := s.Accounting.neverSent(over)
-	m.Lost, m.Calls = m.Lost+unsent, m.Calls+unsent
+	m.Lost += s.Accounting.neverSent(over)
+	for _, ms := range m.cutOffMs {
+		if ms > m.longestMs {
+			m.Lost++
+		}
+	}
+	for _, ms := range m.earlyMs {
+		if ms >= m.oldestMs {
+			m.Lost++
+		}
+	}
+	m.Calls += m.Lost
 	if t.setup.SLA == nil {
 		m.Good = -1
 	}

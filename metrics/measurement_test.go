@@ -47,8 +47,8 @@ func windowed(t *testing.T, w Window, sla *SLA, notReleased map[Reason]int64, re
 func TestFiguresCoverTheWindowAndCountLostCalls(t *testing.T) {
 	requests := []request{
 		{arrival: 0, tokens: []float64{900, 1000}},                       // in the warm-up
-		{arrival: 0, tokens: []float64{800, 1100, 1200}},                 // its first token is in the warm-up
-		{arrival: 500, end: 500, status: Rejected, reason: QueueFull},    // lost in the warm-up
+		{arrival: 0, end: 500, status: Rejected, reason: QueueFull},      // lost in the warm-up
+		{arrival: 100, tokens: []float64{800, 1100, 1200}},               // its first token is in the warm-up
 		{arrival: 1500, tokens: []float64{1510, 1520}},                   // inside
 		{arrival: 1600, end: 4000, status: Failed, reason: Stalled},      // was due inside
 		{arrival: 2900, tokens: []float64{2930, 3500}},                   // ends after the window
@@ -79,6 +79,27 @@ func TestFiguresCoverTheWindowAndCountLostCalls(t *testing.T) {
 				t.Errorf("%s: want %s, got %s", name, want, got)
 			}
 		}
+	}
+}
+
+func TestAWarmUpDoesNotHideTheLossesOfABurst(t *testing.T) {
+	s := windowed(t, Window{WarmUp: &WarmUp{Seconds: new(1.0)}}, nil, nil,
+		request{status: Rejected, reason: MaxModelLen}, request{tokens: []float64{2000}}, request{status: Rejected, reason: MaxModelLen})
+	if m := s.Measured; m.Calls != 3 || m.Lost != 2 {
+		t.Errorf("%+v", m)
+	}
+}
+
+func TestThePlannedEndOfARunLosesOnlyOverdueCalls(t *testing.T) {
+	tasks := NewTasks(Window{}, nil)
+	defer tasks.Close()
+	tasks.SetProfile(&Profile{CutOffMs: 1000})
+	s := tallied(t, Setup{Tasks: tasks}, Run{InTrace: 9, NotReleased: map[Reason]int64{TimeCap: 6}},
+		request{end: 1000, status: Unfinished, reason: TimeCap},
+		request{tokens: []float64{100}},
+		request{arrival: 950, end: 1000, status: Unfinished, reason: TimeCap})
+	if m := s.Measured; m.Calls != 2 || m.Lost != 1 {
+		t.Errorf("%+v", m)
 	}
 }
 

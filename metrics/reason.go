@@ -45,6 +45,9 @@ var reasons = []Reason{NoBucket, NeedsBlocks, NeedsBudget, EmptyPrompt, EmptyOut
 	TimeCap, Limit, Interrupted, PredecessorFailed, BeforeSnapshot, ClientCancelled, QueueFull, InstanceLost, NoInstance,
 	UnknownTokens, OutsideVocabulary, Unsupported, ServerRefused, ServerError, Unreachable, BrokenStream, Stalled, TimedOut, ClientLimit}
 
+// InterruptedRun is the finding of a run that the user stopped.
+var InterruptedRun = Finding{Interrupted, "The run was interrupted, so its figures cover only a part of the trace; run it again."}
+
 // Reasons lists all reasons.
 func Reasons() []Reason { return slices.Clone(reasons) }
 

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/reprise-sim/reprise/metrics/column"
 )
@@ -42,6 +43,7 @@ type Tally struct {
 func NewTally(s Setup) *Tally {
 	t := &Tally{setup: s, spill: column.NewSpill(s.TempDir)}
 	t.all.Reasons = map[string]map[Reason]int64{}
+	t.measured.oldestMs = math.Inf(1)
 	if s.Tasks != nil && s.Tasks.window.limited {
 		t.measured.window = &s.Tasks.window
 	}

@@ -80,15 +80,15 @@ func TestAReplayNamesTheLimitsOfItsClient(t *testing.T) {
 	wantExit(t, limited("-n 64", append(args, "--concurrency", "60")...), refused, "want ulimit -n 84")
 	wantExit(t, limited("-f 20", args...), failed, "TTFT.*reprise replay finish")
 	wantExit(t, exec.Command("reprise", "replay", "finish", out), succeeded, `[1-9]\d* completed`)
-	wantExit(t, exec.Command("reprise", append(args, "--overwrite", "--max-lag", "1ns", "--allow-unfaithful")...), failed, "^the run is invalid: .* later than --max-lag")
+	wantExit(t, exec.Command("reprise", append(args, "--overwrite", "--max-lag", "1ns", "--allow-unfaithful")...), failed, `\[invalid_run\].*the run is invalid: .* later than --max-lag`)
 }
 
-func TestAnOutageIsReportedFirst(t *testing.T) {
+func TestAnOutageIsReported(t *testing.T) {
 	args, _ := replaying(t, func(n int, server *httptest.Server) {
 		if n >= 3 {
 			server.Listener.Close()
 			server.CloseClientConnections()
 		}
 	})
-	wantExit(t, exec.Command("reprise", args...), failed, "^58 of 60 calls failed: the server does not answer any more")
+	wantExit(t, exec.Command("reprise", args...), failed, `! 58 of 60 calls failed: the server does not answer any more.*\[server_lost\]`)
 }

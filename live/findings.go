@@ -1,0 +1,92 @@
+package live
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// The codes of the findings that have no other key in live.json than notes.
+const (
+	tokenizerUnchecked = "tokenizer_unchecked"
+	journalDamaged     = "journal_damaged"
+	olderNote          = "note" // of a version without findings
+)
+
+// fromJournal is the note of a recovered run. It is no finding, since the figures are the same.
+const fromJournal = "made from the journal: server metrics and routing decisions are missing"
+
+// find records a finding of the preparation. Every repetition gets it, and [Replay.Notes] announces it.
+func (r *Replay) find(code, format string, args ...any) {
+	f := metrics.Finding{Code: code, Text: fmt.Sprintf(format, args...)}
+	if !r.findings.Has(code) {
+		r.findings, r.notes = append(r.findings, f), append(r.notes, f.Text)
+	}
+}
+
+// examine adds the findings about the servers and the client to the summary, and fills in the notes.
+func (r *Repetition) examine() {
+	f := &r.Summary.Findings
+	if err := r.Outage(); err != nil {
+		f.Add("server_lost", "%v, so replay again once the server is back.", err)
+	}
+	if err := r.Invalid(); err != nil {
+		f.Add("invalid_run", "The %s; lower the load or give the client more resources.", strings.TrimPrefix(err.Error(), "the "))
+	} else if r.Lag.Degraded {
+		f.Add("client_lag", "The client sent calls late, by %s at p99, and the latencies include that; replay from a less busy machine.", human.Duration(float64(r.Lag.P99)))
+	}
+	if c := &r.Client; c.CPUShare >= busyShare {
+		f.Add("client_busy", "The client used %.0f %% of its %s, so the latencies may include its own delays; give it more cores.", 100*c.CPUShare, human.Plural(c.Cores, "CPU core"))
+	}
+	if r.Warm.Calls > 0 {
+		f.Add("warm_cache", "The cache was warm: %s found at least %d cached tokens that this run had not sent; use a cache salt and a new --run-id, or restart the server.",
+			calls(r.Warm.Calls), r.Warm.Tokens)
+	}
+	if n := r.Fidelity.Unfaithful; n > 0 {
+		f.Add("unfaithful", "The answers to %d of %s differ from the recording, so the server did other work; check its forcing.", n, calls(int(r.Summary.Accounting.Completed)))
+	} else if len(r.Astray) > 0 {
+		f.Add("unfaithful", "The run is not faithful: %s.", r.Astray[0])
+	}
+	if r.Info != nil && r.Info.Interrupted {
+		f.Join(metrics.InterruptedRun)
+	}
+	for _, one := range *f {
+		if slices.Contains([]string{tokenizerUnchecked, journalDamaged, olderNote}, one.Code) && !slices.Contains(r.Notes, one.Text) {
+			r.Notes = append(r.Notes, one.Text)
+		}
+	}
+}
+
+// olderNotes returns the notes that a version without findings stored.
+func olderNotes(notes []string) (f metrics.Findings) {
+	for _, text := range notes {
+		if text != fromJournal {
+			f.Add(olderNote, "%s", text)
+		}
+	}
+	return f
+}
+
+// warnings returns the texts of the findings, and the forcing failures.
+func (r *Repetition) warnings() (texts []string) {
+	for _, f := range r.Summary.Findings {
+		texts = append(texts, f.Text)
+	}
+	return append(texts, r.Astray...)
+}
+
+// findings lists the findings of all repetitions. One that only some have names its repetition.
+func (r *Result) findings() (all metrics.Findings) {
+	for i, one := range r.Repetitions {
+		for _, f := range one.Summary.Findings {
+			if slices.ContainsFunc(r.Repetitions, func(other *Repetition) bool { return !slices.Contains(other.Summary.Findings, f) }) {
+				f.Text = fmt.Sprintf("repetition %d: %s", i+1, f.Text)
+			}
+			all.Join(f)
+		}
+	}
+	return all
+}
