@@ -55,10 +55,8 @@ func (f failOn) check(s *metrics.Summary) error {
 	if err != nil {
 		return fail(err)
 	}
-	for _, c := range f {
-		if held := c.Check(summary); held != nil {
-			err = errors.Join(err, fmt.Errorf("--fail-on %w", held))
-		}
+	for _, held := range bound.Check(f, summary) {
+		err = errors.Join(err, fmt.Errorf("--fail-on %w", held))
 	}
 	if err != nil {
 		return &failure{regressed, err}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -22,18 +23,26 @@ import (
 
 // verdictFlags are the flags that compare and report share.
 type verdictFlags struct {
-	primary        []string
-	show, failures string
+	primary            []string
+	show, failures, by string
 }
 
 var failureModes = []string{string(compare.FailuresAuto), string(compare.FailuresInfinite), string(compare.FailuresIgnore)}
 
 func (f *verdictFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringSliceVar(&f.primary, "primary", nil, "`FIGURES` that get a verdict, such as p90_ttft,p99_e2e")
-	flags.StringVar(&f.show, "show", "3%", "report how many runs would detect a change of this `PERCENT`")
-	flags.StringVar(&f.failures, "failures", "auto", "count failures as infinitely slow in a second column; infinite gives it verdicts: `auto|infinite|ignore`")
+	f.addPrimary(cmd)
+	flags.StringVar(&f.show, "show", f.show, "report how many runs would detect a change of this `PERCENT`")
+	flags.StringVar(&f.failures, "failures", f.failures, "count lost calls as infinitely slow, or ignore them: `auto|infinite|ignore`")
+	flags.StringVar(&f.by, "by", "", "add figures for groups of requests: `bucket|prompt-length[=LIMITS]`")
 	complete(cmd, "failures", oneOf(failureModes...))
+	complete(cmd, "by", oneOf("bucket", "prompt-length"))
+}
+
+// addPrimary adds --primary alone, and gives the other flags their defaults.
+func (f *verdictFlags) addPrimary(cmd *cobra.Command) {
+	f.show, f.failures = "3%", string(compare.FailuresAuto)
+	cmd.Flags().StringSliceVar(&f.primary, "primary", nil, "`FIGURES` that get a verdict in a comparison, such as p90_ttft,p99_e2e")
 }
 
 func (f *verdictFlags) options() (o compare.Options, err error) {
@@ -50,6 +59,11 @@ func (f *verdictFlags) options() (o compare.Options, err error) {
 		}
 		o.Primary = append(o.Primary, key)
 	}
+	if f.by != "" {
+		if o.By, err = compare.ParseGrouping(f.by); err != nil {
+			return o, fmt.Errorf("--by: %w", err)
+		}
+	}
 	return o, nil
 }
 
@@ -61,6 +75,27 @@ type compareFlags struct {
 	json, csv, md          bool
 }
 
+// addGates adds --fail-on-regression.
+func (f *compareFlags) addGates(cmd *cobra.Command) {
+	cmd.Flags().StringSliceVar(&f.gates, "fail-on-regression", nil, "exit with 3 on a regression above `FIGURE=PERCENT`, such as p90_ttft=5%, or if the new side does less of the work")
+}
+
+// gatedOptions returns the options with their gates.
+func (f *compareFlags) gatedOptions() (compare.Options, error) {
+	o, err := f.options()
+	if err != nil {
+		return o, err
+	}
+	for _, text := range f.gates {
+		gate, err := compare.ParseGate(text)
+		if err != nil {
+			return o, fmt.Errorf("--fail-on-regression: %w", err)
+		}
+		o.Gates = append(o.Gates, gate)
+	}
+	return o, nil
+}
+
 func newCompare() *cobra.Command {
 	var f compareFlags
 	cmd := &cobra.Command{
@@ -70,7 +105,9 @@ func newCompare() *cobra.Command {
 gives each figure's change with a 95 % interval, and splits the time to the last token
 into parts that add up.
 
-Each argument is the folder of a run or of repetitions. Two folders need no "--".
+Each argument is the folder of a run or of repetitions. Two folders need no "--", and
+the folder of replay --against holds both sides. Each distinct system gets its own column.
+Lost calls count as infinitely slow, and a side that does less of the work never wins.
 Only primary figures get a verdict: p90 of task makespan or E2E, p90 TPOT, p90 TTFT, and
 output throughput in a closed loop or at saturation. A verdict needs five live runs a
 side (four with one primary figure), or simulations of one trace with 200 requests or more.
@@ -85,7 +122,7 @@ Exit codes: 0 success, 2 bad command line or run, 3 regression found.`,
 	}
 	f.add(cmd)
 	flags := cmd.Flags()
-	flags.StringSliceVar(&f.gates, "fail-on-regression", nil, "exit with 3 on a significant regression above `FIGURE=PERCENT`, such as p90_ttft=5%")
+	f.addGates(cmd)
 	flags.BoolVar(&f.strict, "strict", false, "refuse runs that did not do the same work")
 	flags.BoolVar(&f.all, "all", false, "print all figures and the requests that slowed most")
 	flags.BoolVar(&f.variation, "variation", false, "compare run-to-run variation: FREE... -- REPLAYED...")
@@ -93,17 +130,25 @@ Exit codes: 0 success, 2 bad command line or run, 3 regression found.`,
 	flags.BoolVar(&f.csv, "csv", false, "print CSV, one row per figure")
 	flags.BoolVar(&f.md, "md", false, "print Markdown")
 	cmd.MarkFlagsMutuallyExclusive("json", "csv", "md")
-	for _, name := range []string{"fail-on-regression", "strict", "primary"} {
+	for _, name := range []string{"fail-on-regression", "strict", "primary", "by"} {
 		cmd.MarkFlagsMutuallyExclusive("variation", name)
 	}
 	return cmd
 }
 
-// groupsOf splits arguments at "--" into two groups, or else makes a group of each. Unlike
-// elsewhere, flags may follow the "--". It returns nil if those flags ask for help.
+// groupsOf splits arguments at "--" into two groups, or else makes a group of each, and two of
+// a folder of replay --against. Unlike elsewhere, flags may follow the "--". It returns nil
+// if those flags ask for help.
 func groupsOf(cmd *cobra.Command, args []string) ([][]string, error) {
 	dash, flags := cmd.ArgsLenAtDash(), cmd.Flags()
-	groups := slices.Collect(slices.Chunk(args, 1))
+	var groups [][]string
+	for _, path := range args {
+		if sides := runs.Sides(path); sides != nil {
+			groups = append(groups, sides[:1], sides[1:])
+		} else {
+			groups = append(groups, []string{path})
+		}
+	}
 	if dash >= 0 {
 		base, rest := slices.Clone(args[:dash]), slices.Clone(args[dash:])
 		if slices.Contains(rest, "--") {
@@ -137,16 +182,9 @@ func (f *compareFlags) run(cmd *cobra.Command, args []string) error {
 	case f.variation:
 		return f.vary(cmd.OutOrStdout(), paths)
 	}
-	o, err := f.options()
+	o, err := f.gatedOptions()
 	if err != nil {
 		return err
-	}
-	for _, text := range f.gates {
-		gate, err := compare.ParseGate(text)
-		if err != nil {
-			return fmt.Errorf("--fail-on-regression: %w", err)
-		}
-		o.Gates = append(o.Gates, gate)
 	}
 	return f.compare(cmd, paths, o)
 }
@@ -158,25 +196,55 @@ func (f *compareFlags) compare(cmd *cobra.Command, paths [][]string, o compare.O
 	if err != nil {
 		return err
 	}
-	r, err := compare.Runs(sides[0], sides[1], o)
+	results, err := compare.Systems(sides[0], sides[1], o)
 	if err != nil {
 		return err
 	}
-	if differs := "work differs: " + textfile.Printable(reports.Differences(r.Work...)); !r.SameWork && f.strict {
-		return errors.New("--strict: " + differs)
-	} else if !r.SameWork && f.csv {
-		remark(cmd.ErrOrStderr(), differs)
+	for _, r := range results {
+		differs := "work differs: " + textfile.Printable(reports.Differences(r.Work...))
+		if !r.SameWork && f.strict {
+			return errors.New("--strict: " + differs)
+		} else if !r.SameWork && f.csv {
+			remark(cmd.ErrOrStderr(), differs)
+		}
+		if f.csv {
+			remark(cmd.ErrOrStderr(), r.Warnings...)
+		}
 	}
 	if f.csv {
-		remark(cmd.ErrOrStderr(), r.Warnings...)
-		err = reports.WriteComparisonCSV(cmd.OutOrStdout(), r)
+		err = reports.WriteComparisonCSV(cmd.OutOrStdout(), results...)
 	} else {
-		err = f.print(cmd.OutOrStdout(), r, append(reports.Comparison(r, f.all), reports.Legend(r, f.all))...)
+		first := struct {
+			*compare.Result
+			Others []*compare.Result `json:"others,omitempty"`
+		}{results[0], results[1:]}
+		err = f.print(cmd.OutOrStdout(), first, reports.Comparisons(results, f.all)...)
 	}
-	if err == nil && len(r.Regressions) > 0 {
-		return &failure{regressed, errors.New("regression: " + strings.Join(r.Regressions, "; "))}
+	return cmp.Or(fail(err), gateError(results))
+}
+
+// gateError reports the gates that failed, or else those that could not be checked.
+func gateError(results []*compare.Result) error {
+	var regressions, unchecked []string
+	for _, r := range results {
+		pair := ""
+		if len(results) > 1 {
+			pair = r.New.Name + " against " + r.Base.Name + ": "
+		}
+		if len(r.Regressions) > 0 {
+			regressions = append(regressions, "regression: "+pair+strings.Join(r.Regressions, "; "))
+		}
+		if len(r.Unchecked) > 0 {
+			unchecked = append(unchecked, "--fail-on-regression: "+pair+strings.Join(r.Unchecked, "; "))
+		}
 	}
-	return fail(err)
+	switch {
+	case regressions != nil:
+		return &failure{regressed, errors.New(strings.Join(regressions, "\n"))}
+	case unchecked != nil:
+		return &failure{refused, errors.New(strings.Join(unchecked, "\n"))}
+	}
+	return nil
 }
 
 func (f *compareFlags) print(w io.Writer, value any, tables ...reports.Table) error {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -39,7 +40,7 @@ Ctrl-C cancels the open calls and writes complete files. After a second Ctrl-C o
 use "reprise replay finish" or --resume. See docs/replay.md.
 
 Exit codes: 0 success, 1 the run failed, is unfaithful or invalid, 2 bad command line or trace,
-3 a condition of --fail-on holds in a repetition, 130 interrupted.`,
+3 a condition of --fail-on holds in a repetition or --against finds a regression, 130 interrupted.`,
 		Example: `  reprise replay examples/agents.jsonl --target http://localhost:8000
   reprise replay examples/agents.jsonl --target http://localhost:8000 --concurrency 2 --tools none -n 3 --out run
   reprise replay examples/agents.jsonl --target http://localhost:8000 --tokens length --rate 5 --json`,
@@ -81,7 +82,7 @@ func (f *replayFlags) run(cmd *cobra.Command, args []string) error {
 		Begun: abort.arm, Progress: bar.update, Resume: f.resume, Observers: observers,
 	}
 	if f.against != nil {
-		return f.simulateRecordedst(ctx, cmd, t, o, &abort, bar.stop)
+		return f.runAgainst(ctx, cmd, t, o, &abort, bar.stop)
 	}
 	r, err := f.prepare(ctx, cmd, f.settings, t, o)
 	if err != nil {
@@ -206,7 +207,7 @@ func (f *replayFlags) resolve(cmd *cobra.Command) (err error) {
 	if s.Run == "" {
 		s.Run = rand.Text()[:12]
 	}
-	return f.failOn.validate(s.SLA)
+	return cmp.Or(f.failOn.validate(s.SLA), f.checkAgainst(cmd))
 }
 
 // ms converts a duration to milliseconds.

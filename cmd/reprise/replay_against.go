@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -26,8 +26,36 @@ type againstRun struct {
 	sides [2]*live.Replay
 }
 
-// simulateRecordedst runs both sides. done ends the progress bar.
-func (f *replayFlags) simulateRecordedst(ctx context.Context, cmd *cobra.Command, t trace.Trace, o live.Options, abort *aborter, done func()) (err error) {
+// addAgainst adds the flags of the comparison.
+func (f *replayFlags) addAgainst(cmd *cobra.Command) {
+	f.comparison.addGates(cmd)
+	f.comparison.addPrimary(cmd)
+}
+
+// checkAgainst refuses gates that could not be checked after the run.
+func (f *replayFlags) checkAgainst(cmd *cobra.Command) error {
+	for _, name := range []string{"fail-on-regression", "primary"} {
+		if cmd.Flags().Changed(name) && f.against == nil {
+			return fmt.Errorf("--%s: want --against as well; --fail-on checks a single system", name)
+		}
+	}
+	o, err := f.comparison.gatedOptions()
+	if err != nil {
+		return err
+	}
+	if n := o.RunsForGates(); f.settings.Repetitions < n {
+		return fmt.Errorf("--fail-on-regression: %s a side cannot show a regression: want -n %d or more", human.Plural(f.settings.Repetitions, "run"), n)
+	}
+	for _, g := range o.Gates {
+		if why := g.NeverLive(f.settings.SLA != nil); why != "" {
+			return fmt.Errorf("--fail-on-regression: %s: %s", g.Key, why)
+		}
+	}
+	return nil
+}
+
+// runAgainst runs both sides. done ends the progress bar.
+func (f *replayFlags) runAgainst(ctx context.Context, cmd *cobra.Command, t trace.Trace, o live.Options, abort *aborter, done func()) (err error) {
 	dir, cleanUp := f.out, func() error { return nil }
 	abort.left = "interrupted: the same command with --resume keeps the complete repetitions"
 	if dir == "" { // the comparison reads run folders
@@ -73,20 +101,25 @@ func (d *againstRun) prepareSides(ctx context.Context, t trace.Trace, o live.Opt
 func (d *againstRun) conclude(results [2]*live.Result) error {
 	stderr := d.cmd.ErrOrStderr()
 	if d.out != "" && !d.quiet && len(results[0].Repetitions) > 0 {
-		remark(stderr, fmt.Sprintf("files of the runs: %s (compare them again: reprise compare %s -- %s)", d.out, d.dirs[0], d.dirs[1]))
+		remark(stderr, fmt.Sprintf("files of the runs: %s (compare them again: reprise compare %[1]s)", d.out))
 	}
 	if results[0].Interrupted {
 		remark(stderr, "interrupted: the runs were not compared")
 		return errInterrupted
 	}
-	printer := compareFlags{json: d.json}
-	if err := printer.compare(d.cmd, [][]string{d.dirs[:1], d.dirs[1:]}, compare.Options{}); err != nil {
-		return fail(err)
+	o, err := d.comparison.gatedOptions()
+	if err != nil {
+		return err
+	}
+	d.comparison.json = d.json
+	compared := d.comparison.compare(d.cmd, [][]string{d.dirs[:1], d.dirs[1:]}, o)
+	if _, coded := errors.AsType[*failure](compared); !coded {
+		compared = fail(compared)
 	}
 	both := &live.Result{Repetitions: slices.Concat(results[0].Repetitions, results[1].Repetitions)}
-	err := d.verdict(both)
+	var held error
 	for _, one := range both.Repetitions {
-		err = cmp.Or(err, d.failOn.check(one.Summary))
+		held = cmp.Or(held, d.failOn.check(one.Summary))
 	}
-	return err
+	return errors.Join(d.verdict(both), held, compared) // the first sets the exit status
 }

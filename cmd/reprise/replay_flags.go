@@ -20,9 +20,10 @@ type replayFlags struct {
 	settings live.Settings
 	trace    traceFlags
 
-	against   []string
-	telemetry telemetryFlags
-	failOn    failOn
+	against    []string
+	comparison compareFlags // with --against
+	telemetry  telemetryFlags
+	failOn     failOn
 
 	tools, think                  string
 	toolCommands, header          []string
@@ -128,6 +129,7 @@ func (f *replayFlags) addOutput(cmd *cobra.Command) {
 	flags.Float64Var(&f.e2eMs, "sla-e2e", 0, "goodput: maximum end-to-end latency, ms; excludes the other two")
 	addSLO(cmd, &f.settings.SLA)
 	f.failOn.add(cmd)
+	f.addAgainst(cmd)
 	flags.StringVar(&f.out, "out", "", "write the results to `DIR`; repetitions get subfolders")
 	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing output")
 	flags.BoolVar(&f.resume, "resume", false, "keep the complete repetitions in --out and run the others")

@@ -11,23 +11,38 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// figure is a number in summary.json, or the quotient of two.
+// figure is a number in summary.json.
 type figure struct {
-	path, per string
-	scale     scale
+	path  string
+	scale scale
+	// worse is the direction, '<' or '>', in which the figure gets worse if dropping work can improve
+	// it, and otherwise 0.
+	worse byte
+	// ranked is the path of the same percentile with lost calls counted as infinitely slow.
+	ranked string
 }
+
+// The figures that bound the share of lost calls.
+const (
+	attainment = "attainment"
+	lost       = "lost"
+)
 
 // figures lists the metrics other than latencies.
 var figures = map[string]figure{
-	"output_throughput":  {"output_throughput_tok_s", "", plain},
-	"request_throughput": {"request_throughput_rps", "", plain},
-	"goodput":            {"goodput_request_throughput_rps", "", plain},
-	"attainment":         {"goodput_completed_requests", "accounting.offered", shares},
-	"cache_hit_ratio":    {"prefix_cache_reused_ratio", "", shares},
-	"preemptions":        {"preemptions", "", plain},
-	"rejected":           {"accounting.rejected", "", plain},
-	"failed":             {"accounting.failed", "", plain},
-	"unfinished":         {"accounting.unfinished", "", plain},
+	"output_throughput":  {path: "output_throughput_tok_s", scale: plain, worse: '<'},
+	"request_throughput": {path: "request_throughput_rps", scale: plain, worse: '<'},
+	"goodput":            {path: "goodput_request_throughput_rps", scale: plain, worse: '<'},
+	"cache_hit_ratio":    {path: "first_admission_prefix_cache_reused_ratio", scale: shares, worse: '<'},
+	"preemptions":        {path: "preemptions", scale: plain, worse: '>'},
+	"gpu_hours":          {path: "gpu_hours", scale: plain, worse: '>'},
+	"cost":               {path: "scaling.usd", scale: plain, worse: '>'},
+	attainment:           {path: "attainment", scale: shares},
+	lost:                 {path: "measured.lost", scale: plain},
+	"rejected":           {path: "accounting.rejected", scale: plain},
+	"failed":             {path: "accounting.failed", scale: plain},
+	"unfinished":         {path: "accounting.unfinished", scale: plain},
+	"findings":           {path: "findings.#", scale: plain},
 }
 
 var latency = regexp.MustCompile(`^(mean|min|max|median|p50|p75|p90|p95|p99)_(ttft|tpot|itl|e2e|makespan)(?:_latency)?(?:_ms)?$`)
@@ -35,14 +50,20 @@ var latency = regexp.MustCompile(`^(mean|min|max|median|p50|p75|p90|p95|p99)_(tt
 // figureNamed finds a figure by its short name or its key in summary.json.
 func figureNamed(name string) (figure, bool) {
 	if m := latency.FindStringSubmatch(name); m != nil {
-		path := strings.NewReplacer("p50", "median", "e2e", "e2e_latency").Replace(m[1] + "_" + m[2] + "_ms")
+		stem := strings.NewReplacer("p50", "median", "e2e", "e2e_latency").Replace(m[1] + "_" + m[2])
+		f := figure{path: stem + "_ms", scale: times, worse: '>'}
 		if m[2] == "makespan" {
-			path = "tasks." + path
+			f.path = "tasks." + f.path
+		} else if percentile := m[1][0] == 'p' || m[1] == "median"; percentile && m[2] != "itl" {
+			f.ranked = stem + "_with_failures_ms"
 		}
-		return figure{path, "", times}, true
+		return f, true
+	}
+	if name == "prefix_cache_reused_ratio" {
+		return figure{path: name, scale: shares, worse: '<'}, true
 	}
 	for short, f := range figures {
-		if name == short || name == f.path && f.per == "" {
+		if name == short || name == f.path {
 			return f, true
 		}
 	}
@@ -72,6 +93,9 @@ func ParseConditions(list string) ([]Condition, error) {
 		if !strings.ContainsAny(t.operator, "<>") {
 			return nil, fmt.Errorf("%q: want >, >=, < or <=", t.text)
 		}
+		if f.path == figures[lost].path && t.unit == "%" {
+			f.scale = shares
+		}
 		limit, err := t.value(f.scale)
 		if err != nil {
 			return nil, err
@@ -84,25 +108,93 @@ func ParseConditions(list string) ([]Condition, error) {
 func (c Condition) String() string { return c.text }
 
 // NeedsSLO reports whether the figure exists only in a run with latency targets.
-func (c Condition) NeedsSLO() bool { return strings.HasPrefix(c.path, "goodput") }
+func (c Condition) NeedsSLO() bool {
+	return strings.HasPrefix(c.path, "goodput") || c.path == attainment
+}
 
-// Check returns an error if the condition holds for the text of a summary.json. A
-// figure without a value fails too: a run that completed nothing must not pass.
-func (c Condition) Check(summary []byte) error {
-	found := gjson.GetBytes(summary, c.path)
-	v := found.Num
-	if c.per != "" {
-		v /= gjson.GetBytes(summary, c.per).Num
-	}
-	if found.Type != gjson.Number || math.IsNaN(v) {
-		return fmt.Errorf("%v: the run has no %s", c, c.name)
-	}
-	if c.operator[0] == '>' && v > c.limit || c.operator[0] == '<' && v < c.limit || len(c.operator) == 2 && v == c.limit {
-		unit := ""
-		if strings.HasSuffix(c.path, "_ms") {
-			unit = " ms"
+// Check returns an error for each condition that holds for the text of a summary.json.
+//
+// Dropping work never passes a condition. A figure without a value fails it, and percentiles count
+// lost calls as infinitely slow. Other figures cannot count them, so they fail as soon as a call is
+// lost or cut short, unless a condition on lost or attainment says how many may be.
+func Check(conditions []Condition, summary []byte) (held []error) {
+	r := run{Result: gjson.ParseBytes(summary)}
+	r.calls, r.lost, r.clipped = r.Get("measured.calls").Num, r.Get("measured.lost").Num, r.Get("measured.clipped").Num
+	r.tolerant = slices.ContainsFunc(conditions, func(c Condition) bool {
+		return c.path == figures[lost].path && c.operator[0] == '>' || c.path == attainment && c.operator[0] == '<'
+	})
+	for _, c := range conditions {
+		if why := c.check(&r); why != "" {
+			held = append(held, fmt.Errorf("%v: %s", c, why))
 		}
-		return fmt.Errorf("%v: %s is %.7g%s", c, c.name, v, unit)
 	}
-	return nil
+	return held
+}
+
+// run is a summary with its counts of measured calls.
+type run struct {
+	gjson.Result
+	calls, lost, clipped float64
+	tolerant             bool // a condition bounds the lost calls
+}
+
+// check says why the condition holds, or returns "".
+func (c Condition) check(r *run) string {
+	guards := c.operator[0] == c.worse
+	ranks := guards && c.ranked != ""
+	v := c.valueIn(r, ranks && r.lost > 0)
+	switch {
+	case math.IsNaN(v):
+		return "the run has no " + c.name
+	case math.IsInf(v, 1):
+		return fmt.Sprintf("%s is infinite: %.0f of %.0f calls were lost", c.name, r.lost, r.calls)
+	case c.operator[0] == '>' && v > c.limit, c.operator[0] == '<' && v < c.limit, len(c.operator) == 2 && v == c.limit:
+		return fmt.Sprintf("%s is %.7g%s", c.name, v, c.suffix(r, ranks))
+	}
+	uncounted := r.lost + r.clipped
+	if ranks && strings.Contains(c.path, "e2e") {
+		uncounted = r.clipped
+	} else if ranks {
+		uncounted = 0
+	}
+	if guards && uncounted > 0 && !r.tolerant {
+		return fmt.Sprintf("%s cannot account for the %.0f of %.0f calls that were lost or cut short; add a condition such as lost>1%% to allow some",
+			c.name, uncounted, r.calls)
+	}
+	return ""
+}
+
+// valueIn returns the figure, or NaN.
+func (c Condition) valueIn(r *run, ranked bool) float64 {
+	found := r.Get(c.path)
+	switch {
+	case c.path == figures[lost].path && c.unit == "%":
+		return (r.lost + r.clipped) / r.calls
+	case c.path == figures[lost].path:
+		return r.lost + r.clipped
+	case found.Type != gjson.Number:
+		return math.NaN()
+	case !ranked:
+		return found.Num
+	case r.Get(c.ranked).Type == gjson.Number:
+		return r.Get(c.ranked).Num
+	}
+	return math.Inf(1)
+}
+
+// suffix returns the unit of the figure, or what it counts.
+func (c Condition) suffix(r *run, ranks bool) string {
+	switch {
+	case ranks && r.lost > 0:
+		return " ms with lost calls counted as infinitely slow"
+	case strings.HasSuffix(c.path, "_ms"):
+		return " ms"
+	case c.path == figures["findings"].path && r.Get(c.path).Num > 0:
+		var codes []string
+		for _, code := range r.Get("findings.#.code").Array() {
+			codes = append(codes, code.Str)
+		}
+		return " (" + strings.Join(slices.Compact(codes), ", ") + ")"
+	}
+	return ""
 }

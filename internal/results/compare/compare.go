@@ -12,16 +12,16 @@ import (
 )
 
 // Columns are the columns of per_request.csv that a comparison reads.
-var Columns = runs.Columns{Numbers: slices.Concat(
-	[]string{"input_tokens", "output_tokens", "cached_tokens_max", "ttft_ms", "tpot_ms", "e2e_ms"}, partColumns)}
+var Columns = runs.Columns{Texts: []string{"bucket"}, Numbers: slices.Concat(
+	[]string{"input_tokens", "output_tokens", "requested_output_tokens", "cached_tokens", "ttft_ms", "tpot_ms", "e2e_ms"}, partColumns)}
 
-// Failures selects whether incomplete requests are also counted as infinitely slow.
+// Failures selects how lost requests count.
 type Failures string
 
 const (
-	FailuresAuto     Failures = "auto"     // if there are any, without a verdict
-	FailuresInfinite Failures = "infinite" // always, with verdicts that gates check too
-	FailuresIgnore   Failures = "ignore"
+	FailuresAuto     Failures = "auto"     // as infinitely slow, and a side that loses more cannot win
+	FailuresInfinite Failures = "infinite" // the same, and [Figure].Infinite is set even if none is lost
+	FailuresIgnore   Failures = "ignore"   // not at all
 )
 
 // Options configure a comparison. The zero value selects the defaults.
@@ -30,6 +30,7 @@ type Options struct {
 	Show     float64  // relative change for which more runs are advised; default 0.03
 	Failures Failures
 	Gates    []Gate // their figures are primary too
+	By       Grouping
 }
 
 // seed makes draws repeatable: the same runs give the same result.
@@ -38,6 +39,7 @@ const seed = 42
 // run is a run with its derived data.
 type run struct {
 	*runs.Run
+	coverage
 	side    int
 	inFirst []int32 // for each request, its row in the first base run, or −1
 	paired  int     // requests that have such a row
@@ -59,7 +61,7 @@ type comparison struct {
 	all      []*run // base, then new
 	sides    [2][]*run
 	hasTasks bool
-	infinite bool         // failures are also counted as infinitely slow
+	infinite bool         // lost requests count as infinitely slow
 	draws    *stats.Draws // nil unless stretches give intervals
 }
 
@@ -72,7 +74,9 @@ func Runs(base, new []*runs.Run, o Options) (*Result, error) {
 			return nil, err
 		}
 		for _, r := range list {
-			c.sides[side] = append(c.sides[side], &run{Run: r, side: side})
+			one := &run{Run: r, side: side}
+			one.cover()
+			c.sides[side] = append(c.sides[side], one)
 		}
 	}
 	c.all, c.Base, c.New = slices.Concat(c.sides[:]...), describe(base), describe(new)
@@ -84,14 +88,20 @@ func Runs(base, new []*runs.Run, o Options) (*Result, error) {
 	}
 	c.Changed = c.changedSettings()
 	c.compareWork()
+	c.weighWork()
 	c.chooseMethod()
 	if err := c.each(c.measure); err != nil {
 		return nil, err
 	}
 	c.estimateAll()
 	c.Parts, c.Pairs = c.breakdown(), c.pairs()
-	c.warn()
-	return &c.Result, c.checkGates()
+	c.examine()
+	c.checkGates()
+	var err error
+	if c.Groups, err = c.groups(); err != nil {
+		return nil, fmt.Errorf("--by: %w", err)
+	}
+	return &c.Result, nil
 }
 
 func checkSide(side []*runs.Run) error {
@@ -118,8 +128,12 @@ func describe(side []*runs.Run) Side {
 	r := side[0]
 	s := Side{Live: r.IsLive(), Offered: Number(r.Figure("accounting.offered")), Completed: Number(r.Figure("accounting.completed")),
 		InputTokens: Number(r.Figure("total_input_tokens")), OutputTokens: Number(r.Figure("total_output_tokens"))}
+	s.Name, s.Measured, s.Findings = r.Name, new(r.Measured()), findingsOf(side)
 	for _, r := range side {
 		s.Runs = append(s.Runs, r.Name)
+	}
+	if len(side) > 1 {
+		s.Name = fmt.Sprintf("%s and %d more", r.Name, len(side)-1)
 	}
 	return s
 }
@@ -128,9 +142,7 @@ func (c *comparison) each(work func(*run) error) error {
 	return runs.Parallel(len(c.all), func(i int) error { return work(c.all[i]) })
 }
 
-func (r *run) hasFailures() bool {
-	return r.Figure("accounting.completed") < r.Figure("accounting.offered")
-}
+func (r *run) hasFailures() bool { return r.Lost > 0 }
 
 // read pairs a run's requests with the first run's and collects its workload facts.
 func (c *comparison) read(r *run) (err error) {
@@ -151,24 +163,44 @@ func (c *comparison) read(r *run) (err error) {
 
 // chooseFigures lists the primary figures, then the others that apply to these runs.
 func (c *comparison) chooseFigures() {
-	primary := slices.Clone(c.options.Primary)
-	if len(primary) == 0 {
-		primary = c.defaultPrimary()
-	}
-	for _, g := range c.options.Gates {
-		primary = append(primary, g.Key)
+	primary := c.options.named()
+	if len(c.options.Primary) == 0 {
+		all := Options{Primary: c.defaultPrimary(), Gates: c.options.Gates}.named()
+		// Too few live runs for all of them may still suffice for the gates.
+		if len(primary) == 0 || !c.Base.Live || enough(len(c.sides[0]), len(c.sides[1]), len(all)) {
+			primary = all
+		}
 	}
 	var others []Figure
 	for _, m := range measures() {
 		switch {
 		case slices.Contains(primary, m.Key):
 			c.Figures = append(c.Figures, Figure{Measure: m, Primary: true})
-		case m.latency == Makespan && !c.hasTasks, m.Key == goodput && !c.all[0].Summary.Get("sla").IsObject():
-		default:
+		case c.applies(&m):
 			others = append(others, Figure{Measure: m})
 		}
 	}
 	c.Figures = append(c.Figures, others...)
+}
+
+func (c *comparison) applies(m *Measure) bool {
+	switch m.Key {
+	case goodput, attainment:
+		return slices.ContainsFunc(c.all, func(r *run) bool { return r.Good >= 0 })
+	case gpuHours, cost:
+		return !slices.ContainsFunc(c.all, func(r *run) bool { return !(r.value(m) > 0) })
+	}
+	return m.latency != Makespan || c.hasTasks
+}
+
+// named lists the keys of the figures that the options make primary.
+func (o Options) named() []string {
+	keys := slices.Clone(o.Primary)
+	for _, g := range o.Gates {
+		keys = append(keys, g.Key)
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }
 
 func (c *comparison) defaultPrimary() []string {

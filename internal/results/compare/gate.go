@@ -9,9 +9,12 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/results/stats"
 )
 
-// Gate is a regression check. It fails if the figure is significantly worse and the change exceeds Limit.
+// Gate is a regression check. It fails if the figure is worse by more than Limit, and whenever the
+// new side did less work. Simulations have no noise, so their exact change counts. The change of live
+// runs must also be significant.
 type Gate struct {
 	Key   string
 	Limit float64 // relative
@@ -39,23 +42,63 @@ func ParsePercent(text string) (float64, error) {
 	return v / 100, nil
 }
 
-// checkGates lists the failed gates. A gate that could never fail is an error.
-func (c *comparison) checkGates() error {
+// RunsForGates returns how many live runs a side needs before the gates can be checked.
+func (o Options) RunsForGates() (n int) {
+	for len(o.Gates) > 0 && !enough(n, n, len(o.named())) {
+		n++
+	}
+	return n
+}
+
+// NeverLive says why live runs cannot have the gate's figure, or returns "".
+func (g Gate) NeverLive(hasTargets bool) string {
+	switch {
+	case g.Key == gpuHours, g.Key == cost:
+		return "only simulations have a cost"
+	case (g.Key == attainment || g.Key == goodput) && !hasTargets:
+		return "no latency targets: want --slo as well"
+	}
+	return ""
+}
+
+// checkGates lists the gates that fail, and those that could never fail.
+func (c *comparison) checkGates() {
+	exact := !c.Base.Live && !c.New.Live
 	for _, g := range c.options.Gates {
 		f := &c.Figures[slices.IndexFunc(c.Figures, func(f Figure) bool { return f.Key == g.Key })]
 		switch {
-		case c.NoVerdict != "", f.Verdict == "", f.Verdict == NotMeasured:
-			why := cmp.Or(f.Reason, c.NoVerdict, "its intervals are unreliable; use a percentile")
-			return fmt.Errorf("--fail-on-regression: %s can get no verdict: %s", g.Key, why)
-		case g.fails(&f.Estimate):
-			c.Regressions = append(c.Regressions, fmt.Sprintf("%s is %s: %s, limit %s", g.Key, f.Verdict, human.Change(float64(f.Ratio)), human.Percent(g.Limit)))
-		case f.Infinite != nil && g.fails(f.Infinite):
-			c.Regressions = append(c.Regressions, g.Key+" is slower with failures counted as infinitely slow")
+		case f.Verdict == NotMeasured, !exact && (c.NoVerdict != "" || f.Verdict == ""):
+			c.Unchecked = append(c.Unchecked, fmt.Sprintf("%s can get no verdict: %s", g.Key, cmp.Or(f.Reason, c.NoVerdict)))
+		case g.exceededBy(f) && (exact || f.AdjustedP <= stats.Level):
+			c.Regressions = append(c.Regressions, fmt.Sprintf("%s is %s, limit %s", g.Key, f.worsening(), human.Percent(g.Limit)))
 		}
 	}
-	return nil
+	if len(c.options.Gates) > 0 && c.barred(&c.New) {
+		c.Regressions = append(c.Regressions, "the new side "+c.New.LessWork)
+	}
 }
 
-func (g Gate) fails(e *Estimate) bool {
-	return e.Verdict.Worse() && (!e.Ratio.Known() || math.Abs(float64(e.Ratio)-1) > g.Limit)
+func (g Gate) exceededBy(f *Figure) bool {
+	if f.higherIsBetter() {
+		return f.New < f.Base*Number(1-g.Limit-rounding)
+	}
+	return f.New > f.Base*Number(1+g.Limit+rounding)
+}
+
+// worsening describes a change for the worse.
+func (f *Figure) worsening() string {
+	change := human.Change(float64(f.Ratio))
+	switch {
+	case f.New.Infinite():
+		change = human.Duration(float64(f.Base)) + " → ∞"
+	case !f.Ratio.Known():
+		change = "from 0"
+	}
+	switch {
+	case f.higherIsBetter():
+		return "lower: " + change
+	case f.isCost():
+		return "higher: " + change
+	}
+	return "slower: " + change
 }

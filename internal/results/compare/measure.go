@@ -42,6 +42,12 @@ const (
 	requestThroughput = "request_throughput"
 	goodput           = "goodput"
 	cacheHits         = "cache_hit_ratio"
+	attainment        = "attainment"
+	gpuHours          = "gpu_hours"
+	cost              = "cost"
+
+	// A later admission also finds the blocks that a request computed before it was preempted.
+	cacheHitsPath = "first_admission_prefix_cache_reused_ratio"
 )
 
 // Rates are the figures where higher is better.
@@ -52,9 +58,21 @@ var Rates = []Measure{
 		Definition: "completed requests ÷ time to the last completion"},
 	{Key: goodput, Label: "goodput", Unit: "req/s", Summary: "goodput_request_throughput_rps",
 		Definition: "requests that meet all latency targets ÷ time to the last completion"},
-	{Key: cacheHits, Label: "cache hit ratio", Unit: "share", Summary: "prefix_cache_reused_ratio",
-		Definition: "input tokens from the prefix cache ÷ input tokens, of completed requests"},
+	{Key: cacheHits, Label: "cache hit ratio", Unit: "share", Summary: cacheHitsPath,
+		Definition: "input tokens from the prefix cache at the first admission ÷ input tokens, of completed requests"},
 }
+
+// outcomes are the figures by which a deployment is chosen.
+var outcomes = []Measure{
+	{Key: attainment, Label: "SLO attainment", Unit: "share", Summary: "attainment", Common: true,
+		Definition: "requests that meet all latency targets ÷ requests that were due, lost ones included"},
+	{Key: gpuHours, Label: "GPU-hours", Summary: "gpu_hours", Common: true, Definition: "instances × GPUs of each × hours, over the whole run"},
+	{Key: cost, Label: "cost", Unit: "US$", Summary: "scaling.usd", Common: true, Definition: "GPU-hours × the configured price"},
+}
+
+func (m *Measure) isCost() bool { return m.Key == gpuHours || m.Key == cost }
+
+func (m *Measure) higherIsBetter() bool { return m.latency == nil && !m.isCost() }
 
 // measures lists all figures.
 func measures() (all []Measure) {
@@ -70,19 +88,22 @@ func measures() (all []Measure) {
 				Summary: fmt.Sprintf(l.Summary, s.summary), Common: s.common && l != ITL, latency: l, quantile: s.quantile})
 		}
 	}
-	return append(all, Rates...)
+	return slices.Concat(all, outcomes, Rates)
 }
 
 // Key returns the key of a figure. It also accepts the figure's name in summary.json.
 func Key(name string) (string, error) {
 	plain := strings.NewReplacer("median_", "p50_", "_latency", "", "_ms", "").Replace(strings.ToLower(strings.TrimSpace(name)))
-	if plain == "throughput" {
+	switch plain {
+	case "throughput":
 		plain = outputThroughput
+	case "prefix_cache_reused_ratio":
+		plain = cacheHits
 	}
 	all := measures()
 	if i := slices.IndexFunc(all, func(m Measure) bool { return m.Key == plain || m.Summary == name }); i >= 0 {
 		return all[i].Key, nil
 	}
-	return "", fmt.Errorf("%q: want mean, p50, p75, p90, p95 or p99 of e2e, ttft, tpot, itl or makespan, such as p90_ttft, or one of %s, %s, %s, %s",
-		name, outputThroughput, requestThroughput, goodput, cacheHits)
+	return "", fmt.Errorf("%q: want mean, p50, p75, p90, p95 or p99 of e2e, ttft, tpot, itl or makespan, such as p90_ttft, or one of %s",
+		name, strings.Join([]string{attainment, cost, gpuHours, outputThroughput, requestThroughput, goodput, cacheHits}, ", "))
 }

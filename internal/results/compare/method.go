@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/stats"
@@ -37,9 +38,13 @@ func (c *comparison) chooseMethod() {
 		c.Method, c.NoVerdict = SideBySide, "the runs replay different requests"
 	default:
 		c.Method, c.Assumption = Stretches, "the ten stretches of the trace are independent samples of its traffic"
-		if c.NoVerdict = cmp.Or(c.tooFewRequests(), c.longMemory()); c.NoVerdict == "" {
-			c.draws = stats.NewDraws(seed)
-		}
+		c.NoVerdict = cmp.Or(c.tooFewRequests(), c.longMemory())
+	}
+	if c.changed("metrics.") {
+		c.NoVerdict = "the sides have different warm-ups or windows"
+	}
+	if c.Method == Stretches && c.NoVerdict == "" {
+		c.draws = stats.NewDraws(seed)
 	}
 }
 
@@ -54,8 +59,8 @@ func (c *comparison) tooFewRequests() string {
 		if !r.Requests.Has("arrival_ms") || !r.Requests.Has("end_ms") {
 			return r.Name + " has no per_request.csv with arrival_ms and end_ms (output.per_request)"
 		}
-		if n := r.Figure("accounting.completed"); n < minRequests {
-			return fmt.Sprintf("%s completed %s; intervals need %d", r.Name, human.Plural(int(n), "request"), minRequests)
+		if n := r.Calls - r.Lost; n < minRequests {
+			return fmt.Sprintf("%s completed %s; intervals need %d", r.Name, human.Plural(n, "measured request"), minRequests)
 		}
 	}
 	used := c.stretches(c.all[0])
@@ -71,8 +76,9 @@ func (c *comparison) tooFewRequests() string {
 func (c *comparison) longMemory() string {
 	var memory, ms float64
 	for _, r := range c.all {
-		arrival := r.sinceStart("arrival_ms")
-		if m := stats.Memory(arrival, r.sinceStart("end_ms")); m > memory {
+		n := r.arrived()
+		arrival := r.sinceStart("arrival_ms")[:n]
+		if m := stats.Memory(arrival, r.sinceStart("end_ms")[:n]); m > memory {
 			memory, ms = m, m*slices.Max(arrival)/stats.Stretches
 		}
 	}
@@ -86,15 +92,21 @@ func (c *comparison) longMemory() string {
 	return fmt.Sprintf("queues remember for %s; %s", human.Duration(ms), advice)
 }
 
-// sinceStart returns a column of times relative to the first arrival.
+// arrived counts the requests that arrive before the window ends.
+func (r *run) arrived() int {
+	arrival := r.Requests.Numbers("arrival_ms")
+	return sort.Search(len(arrival), func(i int) bool { return r.Windowed && arrival[i] > r.EndMs })
+}
+
+// sinceStart returns a column of times relative to the first arrival or the end of the warm-up.
 func (r *run) sinceStart(column string) []float64 {
 	times, arrival := r.Requests.Numbers(column), r.Requests.Numbers("arrival_ms")
-	if len(times) == 0 || arrival[0] == 0 {
+	if len(times) == 0 || max(arrival[0], r.StartMs) == 0 {
 		return times
 	}
 	times = slices.Clone(times)
 	for i := range times {
-		times[i] -= arrival[0]
+		times[i] -= max(arrival[0], r.StartMs)
 	}
 	return times
 }
@@ -103,10 +115,11 @@ func (r *run) sinceStart(column string) []float64 {
 // request uses its own arrival.
 func (c *comparison) stretches(r *run) []uint8 {
 	first, stretch := c.all[0].sinceStart("arrival_ms"), make([]uint8, r.Requests.Len)
-	if len(first) == 0 {
+	n := c.all[0].arrived()
+	if n == 0 {
 		return stretch
 	}
-	last := slices.Max(first)
+	last := slices.Max(first[:n])
 	for i, at := range r.sinceStart("arrival_ms") {
 		if row := r.inFirst[i]; row >= 0 {
 			at = first[row]

@@ -34,7 +34,7 @@ func (c *comparison) pairs() *Pairs {
 	if len(c.all) > 2 || base.Digest() != new.Digest() {
 		return nil
 	}
-	before, after := base.OfCompleted(E2E.Column, math.NaN()), new.OfCompleted(E2E.Column, math.NaN())
+	before, after := base.latencies(E2E, math.NaN()), new.latencies(E2E, math.NaN())
 	p, ids := &Pairs{Lost: []Pair{}}, new.Requests.Texts("request_id")
 	var differences []float64
 	for i, row := range new.inFirst {

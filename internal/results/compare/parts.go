@@ -150,9 +150,14 @@ func Split(r *runs.Run, d Detail, rows []int32) (m Means) {
 	return m
 }
 
-// Slowest lists the rows of the given share of completed requests with the longest E2E.
+// Slowest lists the rows of the given share of measured requests with the longest E2E.
 func Slowest(r *runs.Run, share float64) (rows []int32) {
-	e2e := r.OfCompleted(E2E.Column, math.NaN())
+	e2e, measured := r.OfCompleted(E2E.Column, math.NaN()), r.Measured()
+	for i, endMs := range r.Requests.Numbers("end_ms") {
+		if !measured.Contains(endMs) {
+			e2e[i] = math.NaN()
+		}
+	}
 	sorted := stats.Sorted(e2e)
 	if len(sorted) == 0 {
 		return nil
@@ -210,13 +215,13 @@ func (c *comparison) breakdown() *Breakdown {
 	return b
 }
 
-// commonRows lists for each run the requests that completed in all runs. Runs of different traces have
+// commonRows lists for each run the requests that all runs completed and measured. Runs of different traces have
 // none in common, so each contributes all its completed requests.
 func (c *comparison) commonRows() [][]int32 {
 	rows, completed := make([][]int32, len(c.all)), make([]int, c.all[0].Requests.Len)
 	for k, r := range c.all {
 		for i, ms := range r.Requests.Numbers(E2E.Column) {
-			if !r.Completed[i] || math.IsNaN(ms) {
+			if !r.served[i] || math.IsNaN(ms) {
 				continue
 			}
 			if rows[k] = append(rows[k], int32(i)); r.inFirst[i] >= 0 {

@@ -10,6 +10,7 @@ import (
 	"math"
 
 	"github.com/reprise-sim/reprise/internal/results/stats"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // Number is a value that may be missing (NaN, null in JSON) or infinite ("inf" in JSON).
@@ -20,12 +21,15 @@ var missing = Number(math.NaN())
 // Known reports whether the number is not missing.
 func (n Number) Known() bool { return !math.IsNaN(float64(n)) }
 
+// Infinite reports whether the number is infinite.
+func (n Number) Infinite() bool { return math.IsInf(float64(n), 0) }
+
 // MarshalJSON implements [json.Marshaler].
 func (n Number) MarshalJSON() ([]byte, error) {
 	switch {
 	case !n.Known():
 		return []byte("null"), nil
-	case math.IsInf(float64(n), 0):
+	case n.Infinite():
 		return []byte(`"inf"`), nil
 	}
 	return json.Marshal(float64(n))
@@ -53,6 +57,7 @@ const (
 	Higher      Verdict = "higher"
 	Lower       Verdict = "lower"
 	NotShown    Verdict = "no difference shown"
+	Withheld    Verdict = "no verdict" // it would favour a side that did less work
 )
 
 // Worse reports whether the new side is worse.
@@ -77,21 +82,30 @@ type Result struct {
 	Level      float64 `json:"level"`                // significance level for adjusted p-values
 	Show       float64 `json:"show"`                 // relative change for which more runs are advised
 
-	Figures     []Figure   `json:"figures"` // the primary ones first
-	Parts       *Breakdown `json:"parts"`   // nil if no request completed in all runs
-	Pairs       *Pairs     `json:"pairs"`   // nil unless each side has one run
-	Warnings    []string   `json:"warnings"`
-	Regressions []string   `json:"regressions"` // failed [Gate]s
+	Figures []Figure   `json:"figures"`          // the primary ones first
+	Parts   *Breakdown `json:"parts"`            // nil if no request completed in all runs
+	Pairs   *Pairs     `json:"pairs"`            // nil unless each side has one run
+	Groups  []Group    `json:"groups,omitempty"` // with [Options].By
+
+	Findings    metrics.Findings `json:"findings"`                  // of the comparison; each side has its own too
+	Warnings    []string         `json:"warnings"`                  // the texts of all findings
+	Regressions []string         `json:"regressions"`               // failed [Gate]s
+	Unchecked   []string         `json:"unchecked_gates,omitempty"` // gates that these runs can neither pass nor fail
 }
 
 // Side names the runs of a side. The counts come from its first run.
 type Side struct {
+	Name         string   `json:"name"`
 	Runs         []string `json:"runs"`
 	Live         bool     `json:"live"`
 	Offered      Number   `json:"offered"`
 	Completed    Number   `json:"completed"`
 	InputTokens  Number   `json:"input_tokens"`
 	OutputTokens Number   `json:"output_tokens"`
+
+	Measured *metrics.Measurement `json:"measured"`
+	LessWork string               `json:"less_work,omitempty"` // how it did less than the other side, over all runs
+	Findings metrics.Findings     `json:"findings"`            // of all its runs
 }
 
 // Difference is a property that differs between runs, with its value on each side.
@@ -106,8 +120,25 @@ type Figure struct {
 	Measure
 	Primary bool `json:"primary"`
 	Estimate
-	// Infinite counts requests that did not complete as infinitely slow. Only percentiles have it.
+	// Infinite counts lost requests as infinitely slow. Only percentiles have it. It is the figure's
+	// own estimate too, unless it is infinite on both sides.
 	Infinite *Estimate `json:"failures_infinite,omitempty"`
+	// Completed leaves lost requests out. It is set if the figure's own estimate counts some.
+	Completed *Values `json:"completed_only,omitempty"`
+}
+
+// Values are the values of a figure on both sides, without statistics.
+type Values struct {
+	Base  Number `json:"base"`
+	New   Number `json:"new"`
+	Ratio Number `json:"ratio"` // new ÷ base; missing unless both are finite and base is above 0
+}
+
+func valuesOf(base, new float64) Values {
+	if !(base > 0) || math.IsInf(base+new, 0) {
+		return Values{Number(base), Number(new), missing}
+	}
+	return Values{Number(base), Number(new), Number(new / base)}
 }
 
 // Estimate holds a figure's value on both sides and the statistics of its change.
@@ -124,7 +155,7 @@ type Estimate struct {
 	AdjustedP Number `json:"adjusted_p"`
 
 	Verdict Verdict `json:"verdict,omitempty"`
-	Reason  string  `json:"reason,omitempty"` // why it is not measured or has no interval
+	Reason  string  `json:"reason,omitempty"` // why it is not measured, or its interval or verdict is missing or surprising
 	// The sample size needed to detect a change of [Result].Show: runs per side, or a multiple of
 	// the trace's length.
 	RunsNeeded  int `json:"runs_needed,omitempty"`

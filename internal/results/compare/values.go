@@ -2,8 +2,8 @@ package compare
 
 import (
 	"math"
+	"slices"
 
-	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/results/stats"
 )
 
@@ -28,22 +28,37 @@ func (c *comparison) measure(r *run) error {
 	}
 	for _, f := range c.Figures {
 		if drawn := r.figures[variant{key: f.Key}]; f.latency != Makespan || r.Summary.Get(f.Summary).Exists() {
-			r.figures[variant{key: f.Key}] = stats.Drawn{All: r.Figure(f.Summary), Each: drawn.Each}
+			r.figures[variant{key: f.Key}] = stats.Drawn{All: r.value(&f.Measure), Each: drawn.Each}
 		}
 	}
 	return nil
 }
 
-// sample returns the values of a latency, using failed for incomplete requests and tasks.
-func (r *run) sample(l *Latency, stretch []uint8, failed float64) *stats.Sample {
-	if l != Makespan {
-		return stats.NewSample(r.OfCompleted(l.Column, failed), stretch)
+// value returns a figure from the summary, or NaN.
+func (r *run) value(m *Measure) float64 {
+	if m.Key == attainment { // older summaries lack the key
+		return r.Attainment()
 	}
-	ofTask := make([]uint8, len(r.tasks))
-	for i, t := range r.tasks {
-		ofTask[i] = stretch[t.FirstRow]
+	return r.Figure(m.Summary)
+}
+
+// sample returns the values of a latency, with ifLost for lost requests and tasks.
+func (r *run) sample(l *Latency, stretch []uint8, ifLost float64) *stats.Sample {
+	if l == Makespan {
+		ofTask := make([]uint8, len(r.tasks))
+		for i, t := range r.tasks {
+			ofTask[i] = stretch[t.FirstRow]
+		}
+		return stats.NewSample(r.makespans(ifLost), ofTask)
 	}
-	return stats.NewSample(runs.Makespans(r.tasks, failed), ofTask)
+	values, stretch := r.latencies(l, ifLost), slices.Clip(stretch)
+	if r.Calls > r.Lost && !slices.ContainsFunc(values, func(ms float64) bool { return ms < math.Inf(1) }) {
+		return stats.NewSample(nil, nil) // completed calls lack this latency
+	}
+	for i := range r.unlisted { // they have no arrival, so all stretches share them
+		values, stretch = append(values, ifLost), append(stretch, uint8(i%stats.Stretches))
+	}
+	return stats.NewSample(values, stretch)
 }
 
 func (c *comparison) drawLatency(r *run, l *Latency, draws *stats.Draws, s *stats.Sample, infinite bool) {
@@ -59,33 +74,39 @@ func (c *comparison) drawLatency(r *run, l *Latency, draws *stats.Draws, s *stat
 }
 
 func (r *run) drawRates(draws *stats.Draws, stretch []uint8) {
-	total := func(of func(row int) float64) (t stats.Totals) {
+	total := func(rows []bool, values []float64) (t stats.Totals) {
 		for i, k := range stretch {
-			if r.Completed[i] {
-				t[k] += of(i)
+			if rows[i] {
+				t[k] += values[i]
 			}
 		}
 		return t
 	}
-	column := func(name string) stats.Totals {
-		values := r.Requests.Numbers(name)
-		return total(func(i int) float64 { return values[i] })
+	column := func(name string) stats.Totals { return total(r.served, r.Requests.Numbers(name)) }
+	ones, arrival := slices.Repeat([]float64{1}, r.Requests.Len), slices.Clone(r.Requests.Numbers("arrival_ms"))
+	for i, at := range arrival {
+		arrival[i] = max(at, r.StartMs)
 	}
-	ms := stats.Durations(r.Requests.Numbers("arrival_ms"), stretch, r.Figure("duration_ms"))
+	ms, served, good, due := stats.Durations(arrival, stretch, r.EndMs), total(r.served, ones), total(r.withinTargets(), ones), total(r.lost, ones)
+	for k := range due {
+		due[k] += served[k] + float64(r.unlisted)/stats.Stretches
+	}
 	r.figures[variant{key: outputThroughput}] = draws.Ratio(column("output_tokens"), ms)
-	r.figures[variant{key: requestThroughput}] = draws.Ratio(total(func(int) float64 { return 1 }), ms)
-	r.figures[variant{key: goodput}] = draws.Ratio(total(r.meetsTargets()), ms)
-	r.figures[variant{key: cacheHits}] = draws.Ratio(column("cached_tokens_max"), column("input_tokens"))
+	r.figures[variant{key: requestThroughput}] = draws.Ratio(served, ms)
+	r.figures[variant{key: goodput}] = draws.Ratio(good, ms)
+	r.figures[variant{key: attainment}] = draws.Ratio(good, due)
+	r.figures[variant{key: cacheHits}] = draws.Ratio(column("cached_tokens"), column("input_tokens"))
 }
 
-// meetsTargets returns an indicator function: 1 if a request meets all latency targets, else 0.
-func (r *run) meetsTargets() func(row int) float64 {
-	ttft, tpot, e2e := r.Requests.Numbers(TTFT.Column), r.Requests.Numbers(TPOT.Column), r.Requests.Numbers(E2E.Column)
+// withinTargets marks the requests that were served in full and meet all latency targets.
+func (r *run) withinTargets() []bool {
+	ttft, tpot, e2e := r.latencies(TTFT, math.NaN()), r.Requests.Numbers(TPOT.Column), r.Requests.Numbers(E2E.Column)
+	output, wanted := r.Requests.Numbers("output_tokens"), r.Requests.Numbers("requested_output_tokens")
 	maxTTFT, maxTPOT, maxE2E := r.Figure("sla.ttft_ms"), r.Figure("sla.itl_ms"), r.Figure("sla.e2e_ms")
-	return func(i int) float64 {
-		if ttft[i] > maxTTFT || tpot[i] > maxTPOT || e2e[i] > maxE2E {
-			return 0
-		}
-		return 1
+	good := make([]bool, r.Requests.Len)
+	for i := range good {
+		misses := ttft[i] > maxTTFT || tpot[i] > maxTPOT || e2e[i] > maxE2E || r.Clipped > 0 && output[i] < wanted[i]
+		good[i] = r.served[i] && !misses
 	}
+	return good
 }

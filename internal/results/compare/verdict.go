@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -14,22 +15,31 @@ const rounding = 1e-9
 
 // estimateAll compares every figure and judges the primary ones.
 func (c *comparison) estimateAll() {
-	var primary, infinite []judged
+	var primary []*Figure
 	for i := range c.Figures {
 		f := &c.Figures[i]
 		f.Estimate = *c.estimate(f, false)
 		if c.infinite && f.quantile > 0 && f.latency != ITL {
-			f.Infinite = c.estimate(f, true)
+			c.countLost(f)
 		}
 		if f.Primary {
-			primary = append(primary, judged{&f.Estimate, f.latency == nil})
-		}
-		if f.Primary && f.Infinite != nil && c.options.Failures == FailuresInfinite {
-			infinite = append(infinite, judged{Estimate: f.Infinite})
+			primary = append(primary, f)
 		}
 	}
 	c.judge(primary)
-	c.judge(infinite)
+}
+
+// countLost lets a percentile count lost requests as infinitely slow. If it is then infinite on both
+// sides, only the completed requests can tell them apart.
+func (c *comparison) countLost(f *Figure) {
+	f.Infinite = c.estimate(f, true)
+	if f.Infinite.Verdict == NotMeasured || f.Infinite.Base.Infinite() && f.Infinite.New.Infinite() {
+		return
+	}
+	if slices.ContainsFunc(c.all, (*run).hasFailures) {
+		f.Completed = new(valuesOf(float64(f.Base), float64(f.New)))
+	}
+	f.Estimate, f.Infinite = *f.Infinite, &f.Estimate
 }
 
 func (c *comparison) estimate(f *Figure, infinite bool) *Estimate {
@@ -43,6 +53,9 @@ func (c *comparison) estimate(f *Figure, infinite bool) *Estimate {
 		drawn[r.side], e.values[r.side] = append(drawn[r.side], d), append(e.values[r.side], d.All)
 	}
 	e.Base, e.New = Number(stats.GeometricMean(e.values[0])), Number(stats.GeometricMean(e.values[1]))
+	if f.Key == attainment { // one run with 0 would make the geometric mean 0
+		e.Base, e.New = Number(stats.Mean(e.values[0])), Number(stats.Mean(e.values[1]))
+	}
 	e.BaseSpread, e.NewSpread = Number(stats.Variation(e.values[0])), Number(stats.Variation(e.values[1]))
 	if e.Verdict == NotMeasured {
 		return e
@@ -50,9 +63,9 @@ func (c *comparison) estimate(f *Figure, infinite bool) *Estimate {
 	all := slices.Concat(e.values[:]...)
 	switch {
 	case math.IsInf(slices.Max(all), 1):
-		e.change = c.changeToInfinite(e, f.Primary)
+		e.change = c.extremeChange(e, f.Primary)
 	case slices.Min(all) <= 0:
-		e.Reason = "a run has 0"
+		e.change, e.Reason = c.extremeChange(e, f.Primary), "a run has 0"
 		if e.Base > 0 {
 			e.Ratio = e.New / e.Base
 		}
@@ -76,6 +89,10 @@ func (r *run) whyMissing(f *Figure, infinite bool) string {
 	switch {
 	case r.Figure("accounting.completed") == 0:
 		return "no request completed in " + r.Name
+	case r.Calls == r.Lost:
+		return "no request completed in the window of " + r.Name
+	case r.Good < 0 && (f.Key == attainment || f.Key == goodput):
+		return r.Name + " has no latency targets"
 	case f.latency == Makespan && r.tasks != nil:
 		return "no task completed in " + r.Name
 	case infinite:
@@ -94,7 +111,7 @@ func (c *comparison) change(f *Figure, e *Estimate, drawn [2][]stats.Drawn) (_ s
 		return stats.Repeats(base, new, seed), ""
 	case c.Method == Repeats, c.Method == Crossed && (c.Base.Live && len(base) > 1 || c.New.Live && len(new) > 1):
 		return stats.Welch(base, new), ""
-	case c.draws == nil:
+	case c.draws == nil, f.isCost():
 		return untested, ""
 	case f.latency == ITL:
 		return untested, "runs do not store individual gaps"
@@ -102,7 +119,9 @@ func (c *comparison) change(f *Figure, e *Estimate, drawn [2][]stats.Drawn) (_ s
 		return untested, fmt.Sprintf("fewer than %d tasks", minTasks)
 	}
 	change := c.draws.Compare(drawn[0], drawn[1])
-	if math.IsNaN(change.Error) {
+	if math.IsNaN(change.Error) && slices.ContainsFunc(c.all, (*run).hasFailures) {
+		return change, "some stretches lose too many requests"
+	} else if math.IsNaN(change.Error) {
 		return change, "per_request.csv has too few values"
 	}
 	if f.Key == "mean_ttft" { // its intervals cover only 79 to 91 %
@@ -111,9 +130,9 @@ func (c *comparison) change(f *Figure, e *Estimate, drawn [2][]stats.Drawn) (_ s
 	return change, ""
 }
 
-// changeToInfinite handles a percentile that falls among the failures in some run. That run is
-// infinitely slow, so only the sign of the change is meaningful.
-func (c *comparison) changeToInfinite(e *Estimate, primary bool) stats.Change {
+// extremeChange handles a figure that is 0 in some run, or a percentile that falls among the lost
+// requests. Only the sign of the change is meaningful.
+func (c *comparison) extremeChange(e *Estimate, primary bool) stats.Change {
 	var capped [2][]float64
 	for side, values := range e.values {
 		for _, v := range values {
@@ -124,27 +143,26 @@ func (c *comparison) changeToInfinite(e *Estimate, primary bool) stats.Change {
 	switch {
 	case c.Method == Repeats && primary:
 		change.P = stats.Repeats(capped[0], capped[1], seed).P
-	case c.Method == Stretches && e.Base != e.New:
+	case c.Method == Stretches && e.Base != e.New && (e.Base + e.New).Infinite():
 		change.P = 0
 	}
 	return change
 }
 
-// judged is a primary figure.
-type judged struct {
-	*Estimate
-	rate bool // higher is better
+// enough reports whether so many live runs can give verdicts on so many figures.
+func enough(base, new, figures int) bool {
+	return min(base, new) >= minRepeats && float64(figures)*stats.SmallestP(base, new) <= stats.Level
 }
 
 // judge applies Holm's correction across the primary figures and sets their verdicts.
-func (c *comparison) judge(figures []judged) {
+func (c *comparison) judge(figures []*Figure) {
 	var p []float64
 	for _, f := range figures {
 		p = append(p, f.change.P)
 	}
 	tested := len(stats.Sorted(p))
 	a, b := len(c.sides[0]), len(c.sides[1])
-	if c.Method == Repeats && c.NoVerdict == "" && float64(tested)*stats.SmallestP(a, b) > stats.Level {
+	if c.Method == Repeats && c.NoVerdict == "" && !enough(a, b, tested) {
 		c.NoVerdict = fmt.Sprintf("%d and %d runs are too few for %d primary figures: add runs, or name fewer with --primary", a, b, tested)
 	}
 	for i, adjusted := range stats.Holm(p) {
@@ -153,10 +171,11 @@ func (c *comparison) judge(figures []judged) {
 			continue
 		}
 		if c.NoVerdict == "" {
-			f.Verdict = f.verdict()
+			f.Verdict, f.Reason = f.verdict(), cmp.Or(f.Reason, f.disagreement(tested))
+			c.withhold(&f.Estimate)
 		}
 		switch {
-		case f.Verdict.Better(), f.Verdict.Worse(), !f.Low.Known():
+		case f.Verdict != "" && f.Verdict != NotShown, !f.Low.Known():
 		case c.Method == Repeats:
 			f.RunsNeeded = stats.RunsNeeded(f.values[0], f.values[1], tested, c.Show, stats.Level)
 		default:
@@ -165,16 +184,30 @@ func (c *comparison) judge(figures []judged) {
 	}
 }
 
-func (f judged) verdict() Verdict {
+func (f *Figure) verdict() Verdict {
 	switch up := f.change.Log > 0; {
 	case f.AdjustedP > stats.Level:
 		return NotShown
-	case f.rate && up:
+	case f.higherIsBetter() && up:
 		return Higher
-	case f.rate:
+	case f.higherIsBetter():
 		return Lower
 	case up:
 		return Slower
 	}
 	return Faster
+}
+
+// disagreement explains an interval that suggests another verdict than the test gives.
+func (f *Figure) disagreement(tested int) string {
+	excludesZero, shown := f.Low > 1 || f.High < 1, f.AdjustedP <= stats.Level
+	switch {
+	case !f.Low.Known(), excludesZero == shown:
+		return ""
+	case shown:
+		return fmt.Sprintf("the interval includes 0, but the test assumes no normal distribution and gives p = %.3f", f.AdjustedP)
+	case tested > 1:
+		return fmt.Sprintf("the interval excludes 0, but corrected for %d figures p is %.3f, above %v", tested, f.AdjustedP, stats.Level)
+	}
+	return fmt.Sprintf("the interval excludes 0, but p is %.3f, above %v", f.AdjustedP, stats.Level)
 }

@@ -141,6 +141,9 @@ func (c *comparison) changedSettings() []Difference {
 				facts = append(facts, fact{key, cmp.Or(mine[key], "not set")})
 			}
 		}
+		if c.Base.Live != c.New.Live && r.cacheSalt() != "" {
+			facts = append(facts, fact{"cache_salt", r.cacheSalt()})
+		}
 		if live := r.Info.Live; live != nil {
 			for _, t := range live.Targets {
 				facts = append(facts, fact{"server", cmp.Or(t.Server, "unknown")}, fact{"served model", t.Model})

@@ -9,11 +9,19 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // Comparison lays out a comparison. all adds the less common figures and the paired requests.
 func Comparison(r *compare.Result, all bool) []Table {
-	tables := []Table{heading(r), figureTable(r, all)}
+	tables := []Table{heading(r)}
+	if findings := findingsOf(r); findings != nil {
+		tables = append(tables, Table{Findings: findings})
+	}
+	tables = append(tables, figureTable(r, all))
+	if r.Groups != nil {
+		tables = append(tables, groupsTable(r.Groups))
+	}
 	if r.Parts != nil {
 		tables = append(tables, partsTable(r.Parts))
 	}
@@ -21,6 +29,24 @@ func Comparison(r *compare.Result, all bool) []Table {
 		tables = append(tables, pairsTable(r.Pairs))
 	}
 	return tables
+}
+
+// findingsOf lists the findings of both sides, and then those of the comparison.
+func findingsOf(r *compare.Result) (all metrics.Findings) {
+	for _, f := range r.Base.Findings {
+		if slices.Contains(r.New.Findings, f) {
+			all.Add(f.Code, "both: %s", f.Text)
+		} else {
+			all.Add(f.Code, "base: %s", f.Text)
+		}
+	}
+	for _, f := range r.New.Findings {
+		if !slices.Contains(r.Base.Findings, f) {
+			all.Add(f.Code, "new: %s", f.Text)
+		}
+	}
+	all.Join(r.Findings...)
+	return all
 }
 
 // Legend defines the figures that [Comparison] shows.
@@ -65,18 +91,37 @@ func heading(r *compare.Result) (t Table) {
 	} else {
 		t.addText("work differs", Differences(r.Work...))
 	}
+	t.addText("measured", windowsOf(r))
+	if slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Completed != nil }) {
+		t.addText("lost calls", "count as infinitely slow in percentiles")
+	}
 	t.addText("compared", methodOf(r))
 	if r.NoVerdict == "" {
 		t.addText("assumes", r.Assumption)
 	}
 	t.addText("no verdict", r.NoVerdict)
-	for _, w := range r.Warnings {
-		t.addText("warning", w)
-	}
 	for _, broken := range r.Regressions {
 		t.addText("regression", broken)
 	}
 	return t
+}
+
+// windowsOf names the measured times, unless both sides measure their whole runs.
+func windowsOf(r *compare.Result) string {
+	span := func(m *metrics.Measurement) string {
+		if !m.Windowed {
+			return "the whole run"
+		}
+		return fmt.Sprintf("from %s to %s", human.Duration(m.StartMs), human.Duration(m.EndMs))
+	}
+	switch base, new := r.Base.Measured, r.New.Measured; {
+	case !base.Windowed && !new.Windowed:
+		return ""
+	case span(base) == span(new):
+		return span(base)
+	default:
+		return "base " + span(base) + ", new " + span(new)
+	}
 }
 
 func workOf(s compare.Side) string {
@@ -143,12 +188,9 @@ func quantity(v float64, unit string) string {
 
 func figureTable(r *compare.Result, all bool) Table {
 	t := Table{Head: cells("", "base", "new", "change")}
-	intervals, infinite := hasIntervals(r), slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Infinite != nil })
+	intervals := hasIntervals(r)
 	if intervals {
 		t.Head = append(t.Head, Cell{Text: "95 % interval"})
-	}
-	if infinite {
-		t.Head = append(t.Head, Cell{Text: "failures as infinitely slow", Style: words})
 	}
 	t.Head = append(t.Head, Cell{Style: words})
 	for i, f := range r.Figures {
@@ -158,24 +200,27 @@ func figureTable(r *compare.Result, all bool) Table {
 		if !all && !f.Primary && !f.Common {
 			continue
 		}
+		if strings.HasSuffix(f.Unit, "/s") { // a long unit would widen two columns
+			f.Label, f.Unit = f.Label+", "+f.Unit, ""
+		}
 		row := cells(f.Label, withSpread(f.Base, f.BaseSpread, f.Unit), withSpread(f.New, f.NewSpread, f.Unit), human.Change(float64(f.Ratio)))
 		row[0].Help = f.Definition
 		if intervals {
 			row = append(row, intervalCell(&f.Estimate))
 		}
-		if infinite {
-			row = append(row, infiniteCell(f.Infinite))
-		}
 		t.add(append(row, Cell{Text: verdictOf(r, &f.Estimate), Style: styleOf(f.Verdict)})...)
+		if other := otherCount(&f); other != nil && (f.Primary || all) {
+			t.add(append(other, make([]Cell, len(t.Head)-len(other))...)...)
+		}
 	}
 	return t
 }
 
 func withSpread(v, spread compare.Number, unit string) string {
 	if !spread.Known() {
-		return quantity(float64(v), unit)
+		return amount(v, unit)
 	}
-	return fmt.Sprintf("%s ± %.1f %%", quantity(float64(v), unit), 100*spread)
+	return fmt.Sprintf("%s ± %.1f %%", amount(v, unit), 100*spread)
 }
 
 func intervalCell(e *compare.Estimate) Cell {
@@ -185,15 +230,15 @@ func intervalCell(e *compare.Estimate) Cell {
 	return Cell{Text: strings.ReplaceAll(human.Change(float64(e.Low))+" … "+human.Change(float64(e.High)), " %", "")}
 }
 
-func infiniteCell(e *compare.Estimate) Cell {
-	if e == nil {
-		return Cell{}
+// otherCount returns a row that counts lost requests the other way than the figure does, or nil.
+func otherCount(f *compare.Figure) []Cell {
+	switch {
+	case f.Completed != nil:
+		return valuesRow("  completed calls only", *f.Completed, f.Unit)
+	case f.Infinite != nil && f.Infinite.Base.Infinite():
+		return cells("  with lost calls", amount(f.Infinite.Base, f.Unit), amount(f.Infinite.New, f.Unit))
 	}
-	c := Cell{Text: human.Duration(float64(e.Base)) + " → " + human.Duration(float64(e.New)), Style: styleOf(e.Verdict)}
-	if c.Style != words {
-		c.Text += " " + string(e.Verdict)
-	}
-	return c
+	return nil
 }
 
 func styleOf(v compare.Verdict) string {
@@ -209,12 +254,14 @@ func styleOf(v compare.Verdict) string {
 // verdictOf formats the verdict with its reason, or with the sample size needed for one.
 func verdictOf(r *compare.Result, e *compare.Estimate) string {
 	advice, wouldShow := "", " would show "+human.Percent(r.Show)
+	verdict := string(e.Verdict)
+	if e.Reason != "" {
+		verdict = cmp.Or(verdict, "no interval") + ": " + e.Reason
+	}
 	switch {
-	case e.Reason != "":
-		return cmp.Or(string(e.Verdict), "no interval") + ": " + e.Reason
-	case r.Method == compare.Crossed && e.Verdict == "" && r.Base.Live:
+	case r.Method == compare.Crossed && verdict == "" && r.Base.Live:
 		return "simulation error " + human.Change(float64(e.Ratio))
-	case r.Method == compare.Crossed && e.Verdict == "":
+	case r.Method == compare.Crossed && verdict == "":
 		return "simulation error " + human.Change(float64(1/e.Ratio))
 	case e.RunsNeeded > 0:
 		advice = human.Count(float64(e.RunsNeeded)) + " runs a side" + wouldShow
@@ -223,7 +270,7 @@ func verdictOf(r *compare.Result, e *compare.Estimate) string {
 	case e.LongerTrace > 1:
 		advice = "a trace " + human.Count(float64(e.LongerTrace)) + " times as long" + wouldShow
 	}
-	return strings.Trim(string(e.Verdict)+"; "+advice, "; ")
+	return strings.Trim(verdict+"; "+advice, "; ")
 }
 
 func partsTable(b *compare.Breakdown) Table {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/results/compare"
 )
 
@@ -21,19 +22,29 @@ func exact(numbers ...compare.Number) []string {
 	return texts
 }
 
-// WriteComparisonCSV writes one row per figure, with the field names of the JSON output.
-func WriteComparisonCSV(w io.Writer, r *compare.Result) error {
+// WriteComparisonCSV writes one row per figure, with the field names of the JSON output. The figures
+// of groups follow those of all requests.
+func WriteComparisonCSV(w io.Writer, results ...*compare.Result) error {
 	lines := [][]string{strings.Fields("key unit primary base new base_cv new_cv ratio ratio_low ratio_high p adjusted_p " +
-		"verdict runs_needed longer_trace base_failures_infinite new_failures_infinite")}
+		"verdict runs_needed longer_trace base_failures_infinite new_failures_infinite base_name new_name group")}
 	advice := func(n int) string { return strings.TrimPrefix(strconv.Itoa(n), "0") }
-	for _, f := range r.Figures {
-		infinite := []string{"", ""}
-		if f.Infinite != nil {
-			infinite = exact(f.Infinite.Base, f.Infinite.New)
+	for _, r := range results {
+		names := []string{table.EscapeFormula(r.Base.Name), table.EscapeFormula(r.New.Name)}
+		for _, f := range r.Figures {
+			infinite := []string{"", ""}
+			if f.Infinite != nil {
+				infinite = exact(f.Infinite.Base, f.Infinite.New)
+			}
+			lines = append(lines, slices.Concat([]string{f.Key, f.Unit, strconv.FormatBool(f.Primary)},
+				exact(f.Base, f.New, f.BaseSpread, f.NewSpread, f.Ratio, f.Low, f.High, f.P, f.AdjustedP),
+				[]string{string(f.Verdict), advice(f.RunsNeeded), advice(f.LongerTrace)}, infinite, names, []string{""}))
 		}
-		lines = append(lines, slices.Concat([]string{f.Key, f.Unit, strconv.FormatBool(f.Primary)},
-			exact(f.Base, f.New, f.BaseSpread, f.NewSpread, f.Ratio, f.Low, f.High, f.P, f.AdjustedP),
-			[]string{string(f.Verdict), advice(f.RunsNeeded), advice(f.LongerTrace)}, infinite))
+		for _, g := range r.Groups {
+			for _, f := range g.Figures {
+				lines = append(lines, slices.Concat([]string{f.Key, f.Unit, "false"}, exact(f.Base, f.New), make([]string, 2),
+					exact(f.Ratio), make([]string, 9), names, []string{g.Name}))
+			}
+		}
 	}
 	return csv.NewWriter(w).WriteAll(lines)
 }

@@ -10,7 +10,7 @@ import (
 func (rep *Report) findings() (all metrics.Findings) {
 	names := map[metrics.Finding][]string{}
 	for _, r := range rep.runs {
-		for _, f := range r.findings() {
+		for _, f := range r.Findings() {
 			all.Join(f)
 			names[f] = append(names[f], r.Name)
 		}
@@ -25,15 +25,4 @@ func (rep *Report) findings() (all metrics.Findings) {
 		}
 	}
 	return all
-}
-
-func (r *run) findings() (list metrics.Findings) {
-	stored := r.Summary.Get("findings")
-	for _, f := range stored.Array() {
-		list.Join(metrics.Finding{Code: f.Get("code").Str, Text: f.Get("text").Str})
-	}
-	if !stored.Exists() && r.Summary.Get("saturated.state").Bool() { // written before summaries had findings
-		list.Add("saturated", "The queue keeps growing, so the latencies depend on the length of the trace; add instances or lower the load.")
-	}
-	return list
 }

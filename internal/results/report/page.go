@@ -12,7 +12,6 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"github.com/reprise-sim/reprise/internal/human"
-	"github.com/reprise-sim/reprise/internal/results/compare"
 )
 
 var (
@@ -82,7 +81,7 @@ func (rep *Report) head() g.Node {
 		h.StyleEl(g.Raw(pageStyle)))
 }
 
-// header renders the title, the warnings and the run toggles.
+// header renders the title, the findings and the run toggles.
 func (rep *Report) header() g.Node {
 	toggle := func(r *run) g.Node {
 		return button(h.Class("key"), h.Aria("pressed", "true"), h.Disabled(), swatch(runColour(r.number)), g.Text(r.Name))
@@ -92,7 +91,6 @@ func (rep *Report) header() g.Node {
 			h.Div(h.H1(g.Text(rep.title())), paragraph("lead", rep.lead())),
 			button(h.ID("theme"), h.Class(scripted), h.Aria("label", "Switch between light and dark"), g.Text("◐"))),
 		g.Map(rep.findings(), htmlFinding),
-		g.Map(rep.warnings(), func(w string) g.Node { return paragraph("warning", "Warning: "+w+".") }),
 		g.If(rep.several(), h.Div(h.ID("legend"), labelled("group", "Runs shown"), g.Map(rep.runs, toggle))),
 	}
 }
@@ -104,13 +102,6 @@ func (rep *Report) title() string {
 		return fmt.Sprintf("%d runs", len(rep.runs))
 	}
 	return rep.runs[0].Name
-}
-
-func (rep *Report) warnings() (all []string) {
-	for _, r := range rep.runs {
-		all = append(all, compare.Caveats(r.Run)...)
-	}
-	return all
 }
 
 func (rep *Report) pageData(plots []Plot) (d pageData, err error) {

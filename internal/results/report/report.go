@@ -1,7 +1,6 @@
 package report
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
@@ -42,11 +41,11 @@ func New(groups [][]*runs.Run, o Options) (*Report, error) {
 		rep.runs = append(rep.runs, &run{Run: r, number: i + 1})
 	}
 	for _, group := range groups[1:] {
-		result, err := compare.Runs(groups[0], group, o.Compare)
+		results, err := compare.Systems(groups[0], group, o.Compare)
 		if err != nil {
 			return nil, err
 		}
-		rep.comparisons = append(rep.comparisons, result)
+		rep.comparisons = append(rep.comparisons, results...)
 	}
 	return rep, runs.Parallel(len(rep.runs), func(i int) error { return rep.runs[i].read() })
 }
@@ -69,21 +68,13 @@ func (rep *Report) Tables() []Table {
 }
 
 func (rep *Report) comparisonTables() (tables [][]Table) {
-	name := func(s compare.Side) string {
-		if len(s.Runs) == 1 {
-			return s.Runs[0]
-		}
-		return fmt.Sprintf("%s and %d more", s.Runs[0], len(s.Runs)-1)
-	}
-	number := 0
 	for _, c := range rep.comparisons {
-		unpaired := *c
-		unpaired.Pairs = nil // the requests that differ most have a table of their own
-		list := Comparison(&unpaired, false)
-		list[0].Title = fmt.Sprintf("%s (new) against %s (base)", name(c.New), name(c.Base))
-		number += len(c.New.Runs)
+		brief := *c
+		brief.Pairs, brief.Base.Findings, brief.New.Findings = nil, nil, nil // the report shows these elsewhere
+		list := Comparison(&brief, false)
+		list[0].Title = titleOf(c)
 		if len(c.New.Runs) == 1 {
-			list[0].Run = len(c.Base.Runs) + number
+			list[0].Run = 1 + slices.IndexFunc(rep.runs, func(r *run) bool { return r.Name == c.New.Name })
 		}
 		tables = append(tables, list)
 	}

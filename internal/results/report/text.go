@@ -95,6 +95,9 @@ type grid struct {
 // leastProse is the narrowest column in which words are wrapped. With less room, they go below their row.
 const leastProse = 24
 
+// leastRemark is the room for a last column without a head. It holds a verdict such as "slower".
+const leastRemark = 6
+
 func newGrid(t *Table, width int, colour bool) *grid {
 	printable := func(row []Cell) []Cell {
 		row = slices.Clone(row)
@@ -139,12 +142,18 @@ func (g *grid) isProse(column int) bool {
 
 // narrow makes the table narrower step by step, until it fits.
 func (g *grid) narrow() {
-	for _, step := range []func(){func() { g.gap = 2 }, g.wrapHead, g.abbreviate} {
+	prose := leastProse
+	shortenRemarks := func() {
+		if g.heads != nil && columnWidth(g.heads, g.columns()-1) == 0 {
+			prose = leastRemark
+		}
+	}
+	for _, step := range []func(){func() { g.gap = 2 }, g.wrapHead, shortenRemarks, g.abbreviate} {
 		need := -g.gap
 		for i := range g.columns() {
 			width := columnWidth(g.all(), i)
 			if g.isProse(i) {
-				width = min(width, leastProse)
+				width = min(width, prose)
 			}
 			need += g.gap + width
 		}

@@ -28,15 +28,33 @@ func Find(path string) ([]string, error) {
 	}
 	var dirs []string
 	for _, e := range entries {
-		if dir := filepath.Join(path, e.Name()); strings.HasPrefix(e.Name(), "repetition-") && isRun(dir) {
+		if dir := filepath.Join(path, e.Name()); strings.HasPrefix(e.Name(), repetition) && isRun(dir) {
 			dirs = append(dirs, dir)
 		}
 	}
-	if dirs == nil {
+	if sides := Sides(path); dirs == nil && sides != nil {
+		return nil, fmt.Errorf("%s: holds two sides: want it alone, or one of %s", path, strings.Join(sides, " and "))
+	} else if dirs == nil {
 		return nil, fmt.Errorf("%s: no %s: %s", path, rundir.InfoFile, want)
 	}
 	slices.SortStableFunc(dirs, func(a, b string) int { return len(a) - len(b) }) // 9 before 10
 	return dirs, nil
+}
+
+// repetition begins the name of a repetition's folder.
+const repetition = "repetition-"
+
+// IsRepetition reports whether the run is one of several in a folder.
+func (r *Run) IsRepetition() bool { return strings.HasPrefix(filepath.Base(r.Dir), repetition) }
+
+// Sides returns the folders base and new in one that replay --against wrote, and otherwise nil.
+func Sides(path string) []string {
+	sides := []string{filepath.Join(path, "base"), filepath.Join(path, "new")}
+	lacksRuns := func(dir string) bool { return !isRun(dir) && !isRun(filepath.Join(dir, repetition+"1")) }
+	if isRun(path) || slices.ContainsFunc(sides, lacksRuns) {
+		return nil
+	}
+	return sides
 }
 
 func isRun(dir string) bool {

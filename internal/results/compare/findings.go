@@ -1,0 +1,114 @@
+package compare
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/results/stats"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+var sideNames = [2]string{"base", "new"}
+
+// findingsOf joins the findings of a side's runs. A code that several runs have is listed for the first.
+func findingsOf(side []*runs.Run) (all metrics.Findings) {
+	if len(side) == 1 {
+		return side[0].Findings()
+	}
+	for _, r := range side {
+		earlier := all
+		for _, f := range r.Findings() {
+			if earlier.Has(f.Code) {
+				continue
+			}
+			where := r.Name
+			others := slices.DeleteFunc(slices.Clone(side), func(other *runs.Run) bool { return other == r || !other.Findings().Has(f.Code) })
+			if len(others) > 0 {
+				where += " and " + human.Plural(len(others), "more run")
+			}
+			all.Add(f.Code, "In %s: %s", where, f.Text)
+		}
+	}
+	return all
+}
+
+// examine lists the findings of the comparison itself, and fills in the warnings.
+func (c *comparison) examine() {
+	c.warnOfLessWork()
+	c.warnOfSalt()
+	if c.changed("sla.") {
+		c.Findings.Add("targets_differ", "The sides have different latency targets, so attainment and goodput are not comparable; give both the same --slo.")
+	}
+	for side := range c.sides {
+		if c.Method == Repeats {
+			c.warnOfOrder(side)
+		}
+		if c.sides[side][0].IsLive() {
+			c.warnOfGroups(side)
+		}
+	}
+	for i, side := range []*Side{&c.Base, &c.New} {
+		for _, f := range side.Findings {
+			c.Warnings = append(c.Warnings, sideNames[i]+": "+f.Text)
+		}
+	}
+	for _, f := range c.Findings {
+		c.Warnings = append(c.Warnings, f.Text)
+	}
+}
+
+// changed reports whether a key of a section differs.
+func (c *comparison) changed(prefix string) bool {
+	return slices.ContainsFunc(c.Changed, func(d Difference) bool { return strings.HasPrefix(d.What, prefix) })
+}
+
+func (c *comparison) warnOfLessWork() {
+	for i, side := range []*Side{&c.Base, &c.New} {
+		switch {
+		case c.barred(side):
+			c.Findings.Add("less_work", "The %s side %s, so no verdict favours it; let both sides serve the same calls.", sideNames[i], side.LessWork)
+		case side.LessWork != "":
+			c.Findings.Add("less_work", "The %s side %s, which can make it look faster; leave out --failures ignore.", sideNames[i], side.LessWork)
+		}
+	}
+}
+
+// cacheSalt says which calls shared cached prefixes. In a simulation all calls of the run do.
+func (r *run) cacheSalt() string {
+	if !r.IsLive() {
+		return "run"
+	}
+	return r.Setting("cache_salt").Str
+}
+
+// warnOfSalt names sides of which only one kept tasks from sharing prefixes.
+func (c *comparison) warnOfSalt() {
+	for side, list := range c.sides {
+		mine, other := list[0], c.sides[1-side][0]
+		if mine.cacheSalt() == "task" && other.cacheSalt() != "task" {
+			c.Findings.Add("cache_salt_differs", "Tasks share cached prefixes in %s, but in %s each has its own cache salt: the cache hit ratios are %s and %s; "+
+				"replay with --cache-salt run.", sideNames[1-side], sideNames[side], human.Percent(other.Figure(cacheHitsPath)), human.Percent(mine.Figure(cacheHitsPath)))
+		}
+	}
+}
+
+func (c *comparison) warnOfOrder(side int) {
+	byStart := func(a, b *run) int { return a.Info.Wall.Started.Compare(b.Info.Wall.Started) }
+	if byStart(slices.MaxFunc(c.sides[side], byStart), slices.MinFunc(c.sides[1-side], byStart)) < 0 {
+		c.Findings.Add("run_order", "All %s runs started before all %s runs, so a drift over time looks like a difference; "+
+			"reprise replay --against interleaves the order.", sideNames[side], sideNames[1-side])
+	}
+}
+
+func (c *comparison) warnOfGroups(side int) {
+	for _, f := range c.Figures {
+		if lower, found := stats.Groups(f.values[side]); f.Primary && found {
+			x := stats.Sorted(f.values[side])
+			c.Findings.Add("two_groups", "The %s runs fall into two groups of %d and %d whose %s is %s apart; find what changed between the runs.",
+				sideNames[side], lower, len(x)-lower, f.Label, human.Percent(stats.Mean(x[lower:])/stats.Mean(x[:lower])-1))
+			return
+		}
+	}
+}

@@ -1,0 +1,216 @@
+package compare
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/results/stats"
+)
+
+// Grouping says how to divide the requests of a comparison. The zero value does not divide them.
+type Grouping struct {
+	ByBucket, ByLength bool
+	Limits             []float64 // the longest prompt of each group but the last; nil chooses them
+}
+
+// ParseGrouping reads bucket, prompt-length, or prompt-length=4096,32768.
+func ParseGrouping(text string) (g Grouping, err error) {
+	name, limits, hasLimits := strings.Cut(strings.ToLower(strings.TrimSpace(text)), "=")
+	g.ByBucket, g.ByLength = name == "bucket" && !hasLimits, slices.Contains([]string{"prompt-length", "prompt_length", "length"}, name)
+	if !g.ByBucket && !g.ByLength {
+		return g, fmt.Errorf("%q: want bucket, prompt-length, or limits as in prompt-length=4096,32768", text)
+	}
+	if !hasLimits {
+		return g, nil
+	}
+	for limit := range strings.SplitSeq(limits, ",") {
+		n, err := strconv.ParseUint(strings.TrimSpace(limit), 10, 31)
+		if err != nil || n == 0 || g.Limits != nil && float64(n) <= slices.Max(g.Limits) {
+			return g, fmt.Errorf("%q: want ascending numbers of tokens, as in prompt-length=4096,32768", text)
+		}
+		g.Limits = append(g.Limits, float64(n))
+	}
+	return g, nil
+}
+
+// Group describes some of the requests. It has no verdicts, since among many groups some differ by chance.
+type Group struct {
+	Name    string        `json:"name"`
+	Figures []GroupFigure `json:"figures"`
+}
+
+// GroupFigure is a figure of the requests of a group.
+type GroupFigure struct {
+	Key   string `json:"key"`
+	Label string `json:"label"`
+	Unit  string `json:"unit"`
+	Values
+}
+
+// groups computes the primary latencies and the attainment of each group that has requests.
+func (c *comparison) groups() (groups []Group, err error) {
+	by := c.options.By
+	if !by.ByBucket && !by.ByLength {
+		return nil, nil
+	}
+	if i := slices.IndexFunc(c.all, func(r *run) bool { return !r.Requests.Has("input_tokens") }); i >= 0 {
+		return nil, fmt.Errorf("%s has no per_request.csv: want one (output.per_request)", c.all[i].Name)
+	}
+	names, groupOf := c.lengthGroups()
+	if by.ByBucket {
+		if names, groupOf, err = c.bucketGroups(); err != nil {
+			return nil, err
+		}
+	}
+	rows := map[*run][][]int{}
+	for _, r := range c.all {
+		rows[r] = make([][]int, len(names))
+		for i, k := range groupOf(r) {
+			rows[r][k] = append(rows[r][k], i)
+		}
+	}
+	for _, name := range names {
+		groups = append(groups, Group{Name: name})
+	}
+	for _, m := range c.groupMeasures() {
+		values := make([][2][]float64, len(names))
+		for _, r := range c.all {
+			of := c.ofRows(r, m)
+			for k := range names {
+				values[k][r.side] = append(values[k][r.side], of(rows[r][k]))
+			}
+		}
+		mean := stats.GeometricMean
+		if m.latency == nil {
+			mean = stats.Mean
+		}
+		for k, v := range values {
+			groups[k].Figures = append(groups[k].Figures, GroupFigure{m.Key, m.Label, m.Unit, valuesOf(mean(v[0]), mean(v[1]))})
+		}
+	}
+	return slices.DeleteFunc(groups, func(g Group) bool { return g.Figures[0].Base+g.Figures[0].New == 0 }), nil
+}
+
+// Keys of the counts of a group.
+const (
+	groupCalls = "requests"
+	groupLost  = "lost"
+)
+
+func (c *comparison) groupMeasures() []Measure {
+	list := []Measure{{Key: groupCalls, Label: "requests", Unit: "count"}}
+	if slices.ContainsFunc(c.all, (*run).hasFailures) {
+		list = append(list, Measure{Key: groupLost, Label: "lost", Unit: "count"})
+	}
+	for _, f := range c.Figures {
+		perRequest := f.latency != nil && f.latency.Column != ""
+		if perRequest && (f.Primary || f.quantile == 0.9) || f.Key == attainment {
+			list = append(list, f.Measure)
+		}
+	}
+	return list
+}
+
+// ofRows returns a function that computes a figure from some rows of a run.
+func (c *comparison) ofRows(r *run, m Measure) func(rows []int) float64 {
+	count := func(marked []bool, rows []int) (n float64) {
+		for _, i := range rows {
+			if marked[i] {
+				n++
+			}
+		}
+		return n
+	}
+	calls := func(rows []int) float64 { return count(r.served, rows) + count(r.lost, rows) }
+	switch m.Key {
+	case groupCalls:
+		return calls
+	case groupLost:
+		return func(rows []int) float64 { return count(r.lost, rows) }
+	case attainment:
+		good := r.withinTargets()
+		if r.Good < 0 {
+			return func([]int) float64 { return math.NaN() }
+		}
+		return func(rows []int) float64 { return count(good, rows) / calls(rows) }
+	}
+	ifLost := math.NaN()
+	if c.infinite {
+		ifLost = math.Inf(1)
+	}
+	all := r.latencies(m.latency, ifLost)
+	return func(rows []int) float64 {
+		values := make([]float64, len(rows))
+		for k, i := range rows {
+			values[k] = all[i]
+		}
+		if m.quantile == 0 {
+			return stats.Mean(stats.Sorted(values))
+		}
+		return stats.Quantile(stats.Sorted(values), m.quantile)
+	}
+}
+
+// lengthGroups divides by prompt length: at the given limits, at those of the first run with buckets,
+// or at powers of four.
+func (c *comparison) lengthGroups() (names []string, groupOf func(*run) []int) {
+	limits := c.options.By.Limits
+	for i := 0; limits == nil && i < len(c.all); i++ {
+		for _, limit := range c.all[i].Setting("cluster.buckets.#.input_length_max").Array() {
+			if limit.Num > 0 {
+				limits = append(limits, limit.Num)
+			}
+		}
+	}
+	if limits == nil {
+		limits = []float64{256, 1024, 4096, 16384, 65536, 262144}
+	}
+	limits = slices.Compact(slices.Sorted(slices.Values(limits)))
+	from := 0.0
+	for _, limit := range limits {
+		names, from = append(names, fmt.Sprintf("%s to %s tokens", human.Count(from), human.Count(limit))), limit+1
+	}
+	return append(names, fmt.Sprintf("from %s tokens", human.Count(from))), func(r *run) []int {
+		groups := make([]int, r.Requests.Len)
+		for i, tokens := range r.Requests.Numbers("input_tokens") {
+			groups[i], _ = slices.BinarySearch(limits, tokens)
+		}
+		return groups
+	}
+}
+
+// bucketGroups gives each request the bucket that it had in the first run with buckets, so that a
+// group holds the same requests on both sides.
+func (c *comparison) bucketGroups() (names []string, groupOf func(*run) []int, err error) {
+	i := slices.IndexFunc(c.all, func(r *run) bool { return r.Summary.Get("per_bucket.#").Int() > 1 })
+	if i < 0 {
+		return nil, nil, errors.New("no run has several buckets: want prompt-length")
+	}
+	guide := c.all[i]
+	if slices.ContainsFunc(c.all, func(r *run) bool { return r.Digest() != guide.Digest() }) {
+		return nil, nil, errors.New("the runs replay different traces, so their buckets hold different requests: want prompt-length")
+	}
+	index := map[string]int{}
+	for k, name := range guide.Summary.Get("per_bucket.#.name").Array() {
+		index[name.Str], names = k, append(names, fmt.Sprintf("bucket %s of %s", name.Str, sideNames[guide.side]))
+	}
+	buckets, none := guide.Requests.Texts("bucket"), len(names)
+	return append(names, "no bucket of "+sideNames[guide.side]), func(r *run) []int {
+		groups := slices.Repeat([]int{none}, r.Requests.Len)
+		for i, row := range runs.Pair(guide.Run, r.Run) {
+			if row < 0 {
+				continue
+			}
+			if k, known := index[buckets.At(int(row))]; known {
+				groups[i] = k
+			}
+		}
+		return groups
+	}, nil
+}

@@ -1,0 +1,44 @@
+package compare
+
+import (
+	"math/rand/v2"
+	"testing"
+)
+
+func TestAServerThatFailsMoreCallsNeverWins(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 20 {
+		failed := random.IntN(4) // on both sides
+		base := repeats(5, fixture{failed: failed})
+		worse := repeats(5, fixture{failed: failed, scale: 0.1 + random.Float64()/2})
+		for i := range 1 + random.IntN(5) {
+			worse[i].failed += 1 + random.IntN(1+random.IntN(20-failed))
+		}
+		o := Options{Gates: []Gate{{[]string{"p50_ttft", "p90_ttft", "p90_e2e"}[random.IntN(3)], 10}}}
+		r, err := compareFixtures(t, base, worse, o)
+		if err != nil || len(r.Regressions) == 0 {
+			t.Fatalf("the gate passed: %v", err)
+		}
+		swapped, err := compareFixtures(t, worse, base, o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, f := range r.Figures {
+			if other := swapped.Figures[i]; f.Verdict.Better() || other.Verdict.Worse() {
+				t.Fatalf("%s is %s, and %s with the sides swapped", f.Key, f.Verdict, other.Verdict)
+			}
+		}
+	}
+}
+
+func TestAnIntervalThatContradictsTheVerdictIsExplained(t *testing.T) {
+	for want, e := range map[string]Estimate{
+		"the interval excludes 0, but corrected for 3 figures p is 0.083, above 0.032":             {Low: 0.93, High: 0.995, AdjustedP: 0.083},
+		"the interval includes 0, but the test assumes no normal distribution and gives p = 0.024": {Low: 0.99, High: 1.5, AdjustedP: 0.024},
+		"": {Low: 0.99, High: 1.5, AdjustedP: 0.2},
+	} {
+		if got := (&Figure{Estimate: e}).disagreement(3); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}

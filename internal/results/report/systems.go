@@ -1,0 +1,105 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/results/compare"
+)
+
+// Comparisons lays out the results of [compare.Systems]. Several begin with a column for each system.
+func Comparisons(results []*compare.Result, all bool) []Table {
+	if len(results) == 1 {
+		return append(Comparison(results[0], all), Legend(results[0], all))
+	}
+	tables := []Table{systemsTable(results)}
+	for _, r := range results {
+		list := Comparison(r, all)
+		list[0].Title = titleOf(r)
+		tables = append(tables, list...)
+	}
+	return append(tables, Legend(results[0], all))
+}
+
+func titleOf(r *compare.Result) string {
+	return fmt.Sprintf("%s (new) against %s (base)", r.New.Name, r.Base.Name)
+}
+
+// systemsTable shows the common figures of all systems, those of the base side first.
+func systemsTable(results []*compare.Result) Table {
+	type system struct {
+		in  *compare.Result
+		new bool
+	}
+	var systems []system
+	t := Table{Head: cells("")}
+	for _, isNew := range []bool{false, true} {
+		var names []string
+		for _, r := range results {
+			name := r.Base.Name
+			if isNew {
+				name = r.New.Name
+			}
+			if !slices.Contains(names, name) {
+				names, systems = append(names, name), append(systems, system{r, isNew})
+			}
+		}
+		t.Head = append(t.Head, cells(names...)...)
+	}
+	var shown []string
+	for _, r := range results {
+		for _, f := range r.Figures {
+			if slices.Contains(shown, f.Key) || !f.Primary && !f.Common {
+				continue
+			}
+			row := []Cell{{Text: f.Label, Help: f.Definition}}
+			for _, s := range systems {
+				row = append(row, Cell{Text: cmp.Or(valueIn(s.in, f.Key, s.new), human.Missing)})
+			}
+			shown = append(shown, f.Key)
+			t.add(row...)
+		}
+	}
+	return t
+}
+
+// valueIn formats a figure of one side, or returns "" if the comparison lacks it.
+func valueIn(r *compare.Result, key string, new bool) string {
+	i := slices.IndexFunc(r.Figures, func(f compare.Figure) bool { return f.Key == key })
+	if i < 0 {
+		return ""
+	}
+	f := &r.Figures[i]
+	if new {
+		return amount(f.New, f.Unit)
+	}
+	return amount(f.Base, f.Unit)
+}
+
+// groupsTable shows the figures of each group of requests.
+func groupsTable(groups []compare.Group) Table {
+	t := Table{Head: cells("", "base", "new", "change")}
+	for _, g := range groups {
+		t.add(cells(g.Name, "", "", "")...)
+		for _, f := range g.Figures {
+			t.add(valuesRow("  "+f.Label, f.Values, f.Unit)...)
+		}
+	}
+	return t
+}
+
+func valuesRow(label string, v compare.Values, unit string) []Cell {
+	return cells(label, amount(v.Base, unit), amount(v.New, unit), human.Change(float64(v.Ratio)))
+}
+
+// amount is [quantity] with cents, so that close costs can be told apart.
+func amount(v compare.Number, unit string) string {
+	if unit == "US$" && v >= 1 {
+		return "$" + human.Fixed(float64(v), 2)
+	} else if unit == "US$" && v.Known() {
+		return "$" + human.Number(float64(v))
+	}
+	return quantity(float64(v), unit)
+}

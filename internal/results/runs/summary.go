@@ -1,0 +1,71 @@
+package runs
+
+import (
+	"encoding/json"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// section decodes a part of summary.json, and reports whether that was possible.
+func (r *Run) section(key string, into any) bool {
+	return json.Unmarshal([]byte(r.Summary.Get(key).Raw), into) == nil
+}
+
+// Timed reports whether the run repeated its trace for a fixed time.
+func (r *Run) Timed() bool { return r.Summary.Get("tasks.profile").IsObject() }
+
+// WholeRun counts the run's calls without regard to a window.
+func (r *Run) WholeRun() metrics.Measurement {
+	var a metrics.Accounting
+	r.section("accounting", &a)
+	good := int64(-1)
+	if n := r.Summary.Get("goodput_completed_requests"); n.Exists() {
+		good = n.Int()
+	}
+	return a.WholeRun(good, r.Figure("duration_ms"), r.Timed())
+}
+
+// Measured says which calls the run's figures cover. Older versions measured the whole run.
+func (r *Run) Measured() (m metrics.Measurement) {
+	if r.section("measured", &m) {
+		return m
+	}
+	return r.WholeRun()
+}
+
+// Findings returns the findings of the run. For a run of an older version, which stored none, it
+// derives those that its files still show.
+func (r *Run) Findings() (f metrics.Findings) {
+	if !r.section("findings", &f) {
+		f = r.olderFindings()
+	}
+	if r.Info.Interrupted && !f.Has(metrics.InterruptedRun.Code) {
+		f.Join(metrics.InterruptedRun)
+	}
+	return f
+}
+
+func (r *Run) olderFindings() (f metrics.Findings) {
+	if r.Summary.Get("saturated.state").Bool() {
+		f.Add("saturated", "The queue keeps growing, so the latencies depend on the length of the trace; add instances or lower the load.")
+	}
+	if r.Setting("metrics.warm_up").IsObject() || r.Setting("metrics.window_s").Num > 0 {
+		f.Add("window_ignored", "The version that wrote this run applied its window to task figures only; run it again.")
+	}
+	if faithful := r.Live.Get("faithful"); faithful.Exists() && !faithful.Bool() {
+		f.Add("unfaithful", "The run is not faithful: calls failed or differ from the recording; live.json lists them.")
+	}
+	if n := r.Live.Get("warm_cache.calls").Int(); n > 0 {
+		f.Add("warm_cache", "The prompts of %s were in a warm cache; replay with a cache salt.", human.Plural(n, "call"))
+	}
+	if gone := r.Live.Get("failures.servers_gone.0"); gone.Exists() {
+		f.Add("server_lost", "The server %s stopped answering; replay again.", gone)
+	}
+	if valid := r.Live.Get("valid"); valid.Exists() && !valid.Bool() {
+		f.Add("invalid_run", "The run is invalid: the client did not keep up; replay from a larger machine.")
+	} else if r.Live.Get("lag.degraded").Bool() {
+		f.Add("client_lag", "Calls were sent late, by %s at p99; replay from a larger machine.", human.Duration(r.Live.Get("lag.p99_ms").Num))
+	}
+	return f
+}
