@@ -156,7 +156,8 @@ func (r *Replay) measure(ctx context.Context, l *loop, p plan, draft *rundir.Dra
 		b.failures.Gone = r.unreachable(ctx)
 	}
 	p.Info.Interrupted, p.InTrace, p.Astray = l.ended == workload.Interrupted, int64(l.driver.Counts().InTrace), slices.Concat(p.Astray, r.deviations(c))
-	if one, err = p.summarize(b, &r.settings, l.driver.NotReleased(), c.preemptions); err != nil {
+	one, err = p.summarize(b, &r.settings, l.driver.NotReleased(), c.preemptions)
+	if err != nil {
 		return nil, c, err
 	}
 	if r.options.Dial == nil { // else the server may be in this process

@@ -60,7 +60,8 @@ func (f *verdictFlags) options() (o compare.Options, err error) {
 		o.Primary = append(o.Primary, key)
 	}
 	if f.by != "" {
-		if o.By, err = compare.ParseGrouping(f.by); err != nil {
+		o.By, err = compare.ParseGrouping(f.by)
+		if err != nil {
 			return o, fmt.Errorf("--by: %w", err)
 		}
 	}

@@ -97,10 +97,11 @@ func Runs(base, new []*runs.Run, o Options) (*Result, error) {
 	c.Parts, c.Pairs = c.breakdown(), c.pairs()
 	c.examine()
 	c.checkGates()
-	var err error
-	if c.Groups, err = c.groups(); err != nil {
+	groups, err := c.groups()
+	if err != nil {
 		return nil, fmt.Errorf("--by: %w", err)
 	}
+	c.Groups = groups
 	return &c.Result, nil
 }
 

@@ -23,12 +23,8 @@ func findingsOf(side []*runs.Run) (all metrics.Findings) {
 			if earlier.Has(f.Code) {
 				continue
 			}
-			where := r.Name
-			others := slices.DeleteFunc(slices.Clone(side), func(other *runs.Run) bool { return other == r || !other.Findings().Has(f.Code) })
-			if len(others) > 0 {
-				where += " and " + human.Plural(len(others), "more run")
-			}
-			all.Add(f.Code, "In %s: %s", where, f.Text)
+			with := slices.DeleteFunc(slices.Clone(side), func(other *runs.Run) bool { return !other.Findings().Has(f.Code) })
+			all.Add(f.Code, "%s Found in %d of %d runs, first in %s.", f.Text, len(with), len(side), r.Name)
 		}
 	}
 	return all

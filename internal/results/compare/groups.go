@@ -64,9 +64,10 @@ func (c *comparison) groups() (groups []Group, err error) {
 	}
 	names, groupOf := c.lengthGroups()
 	if by.ByBucket {
-		if names, groupOf, err = c.bucketGroups(); err != nil {
-			return nil, err
-		}
+		names, groupOf, err = c.bucketGroups()
+	}
+	if err != nil {
+		return nil, err
 	}
 	rows := map[*run][][]int{}
 	for _, r := range c.all {

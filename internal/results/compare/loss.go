@@ -48,14 +48,10 @@ func (r *run) warmingUp(atMs float64) bool { return r.StartMs > 0 && atMs <= r.S
 
 // latencies returns a latency by row: NaN outside the window, and ifLost for a lost request.
 func (r *run) latencies(l *Latency, ifLost float64) []float64 {
-	values, arrival := slices.Clone(r.Requests.Numbers(l.Column)), r.Requests.Numbers("arrival_ms")
-	for i, ms := range values {
-		switch {
-		case r.lost[i]:
+	values := r.OfMeasured(l.Column)
+	for i, lost := range r.lost {
+		if lost {
 			values[i] = ifLost
-		case l == TTFT && r.Completed[i] && r.Contains(arrival[i]+ms):
-		case l == TTFT || !r.served[i]:
-			values[i] = math.NaN()
 		}
 	}
 	return values

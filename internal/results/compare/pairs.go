@@ -34,7 +34,7 @@ func (c *comparison) pairs() *Pairs {
 	if len(c.all) > 2 || base.Digest() != new.Digest() {
 		return nil
 	}
-	before, after := base.latencies(E2E, math.NaN()), new.latencies(E2E, math.NaN())
+	before, after := base.OfMeasured(E2E.Column), new.OfMeasured(E2E.Column)
 	p, ids := &Pairs{Lost: []Pair{}}, new.Requests.Texts("request_id")
 	var differences []float64
 	for i, row := range new.inFirst {

@@ -152,12 +152,7 @@ func Split(r *runs.Run, d Detail, rows []int32) (m Means) {
 
 // Slowest lists the rows of the given share of measured requests with the longest E2E.
 func Slowest(r *runs.Run, share float64) (rows []int32) {
-	e2e, measured := r.OfCompleted(E2E.Column, math.NaN()), r.Measured()
-	for i, endMs := range r.Requests.Numbers("end_ms") {
-		if !measured.Contains(endMs) {
-			e2e[i] = math.NaN()
-		}
-	}
+	e2e := r.OfMeasured(E2E.Column)
 	sorted := stats.Sorted(e2e)
 	if len(sorted) == 0 {
 		return nil

@@ -81,14 +81,14 @@ func aggregate(r *runs.Run) object {
 	}
 	rate := func(units, path string) object { return statistics(units, r.Figure(path), nil) }
 	count := func(status string) int64 { return r.Summary.Get("accounting." + status).Int() }
-	outputs, perToken := r.OfCompleted("output_tokens", math.NaN()), r.OfCompleted("e2e_ms", math.NaN())
+	outputs, perToken := r.OfMeasured("output_tokens"), r.OfMeasured("e2e_ms")
 	for i, n := range outputs {
 		perToken[i] /= max(1, n)
 	}
 	return omitMissing(object{
 		"requests": omitMissing(object{"total": count("offered"), "failures": count("failed") + count("rejected"),
 			"incomplete":    count("unfinished") + count("cancelled"),
-			"input_length":  sampleStatistics("count", r.OfCompleted("input_tokens", math.NaN())),
+			"input_length":  sampleStatistics("count", r.OfMeasured("input_tokens")),
 			"output_length": sampleStatistics("count", outputs)}),
 		"latency": omitMissing(object{"time_to_first_token": latency("ms", compare.TTFT), "request_latency": latency("ms", compare.E2E),
 			"time_per_output_token": latency("ms/token", compare.TPOT), "inter_token_latency": latency("ms/token", compare.ITL),

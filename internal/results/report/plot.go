@@ -80,7 +80,7 @@ func (rep *Report) distributions() (plots []Plot) {
 			if l == compare.Makespan {
 				return Series{Line: tailCurve(runs.Makespans(r.tasks, math.NaN()))}
 			}
-			return Series{Line: tailCurve(r.OfCompleted(l.Column, math.NaN()))}
+			return Series{Line: tailCurve(r.OfMeasured(l.Column))}
 		})
 		low, high := p.extent(1)
 		_, last := p.extent(0)

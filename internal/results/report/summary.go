@@ -142,7 +142,7 @@ func (r *run) slowest() Table {
 	for _, f := range columns {
 		t.Head = append(t.Head, f.name())
 	}
-	for _, i := range worst(r.OfCompleted("e2e_ms", math.NaN())) {
+	for _, i := range worst(r.OfMeasured("e2e_ms")) {
 		row := cells(r.Requests.Texts("request_id").At(i), instances[i])
 		for _, f := range columns {
 			row = append(row, Cell{Text: quantity(r.Requests.Numbers(f.path)[i], f.unit)})
@@ -174,7 +174,7 @@ func (rep *Report) differing() Table {
 		if e2e[r] = slices.Clone(unknown); r.Digest() != first.Digest() {
 			continue
 		}
-		mine := r.OfCompleted("e2e_ms", math.NaN())
+		mine := r.OfMeasured("e2e_ms")
 		for i, row := range runs.Pair(first.Run, r.Run) {
 			if row < 0 {
 				continue

@@ -2,6 +2,7 @@ package runs
 
 import (
 	"encoding/json"
+	"math"
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/metrics"
@@ -32,6 +33,23 @@ func (r *Run) Measured() (m metrics.Measurement) {
 		return m
 	}
 	return r.WholeRun()
+}
+
+// OfMeasured copies a column, with NaN for requests that did not complete inside the window. A TTFT
+// counts if its first token falls inside.
+func (r *Run) OfMeasured(column string) []float64 {
+	values, measured := r.OfCompleted(column, math.NaN()), r.Measured()
+	arrival, end := r.Requests.Numbers("arrival_ms"), r.Requests.Numbers("end_ms")
+	for i, v := range values {
+		atMs := end[i]
+		if column == "ttft_ms" {
+			atMs = arrival[i] + v
+		}
+		if !measured.Contains(atMs) {
+			values[i] = math.NaN()
+		}
+	}
+	return values
 }
 
 // Findings returns the findings of the run. For a run of an older version, which stored none, it
