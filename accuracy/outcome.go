@@ -91,12 +91,12 @@ func figuresOf(c *Case, o Options) (f figures, experts bool, err error) {
 		return f, false, err
 	}
 	experts = s.Deployment.Model.MoE()
-	f, err = run(c, &s, o)
+	f, err = runCase(c, &s, o)
 	return f, experts, err
 }
 
 // run predicts a case according to its mode.
-func run(c *Case, s *roofline.Setup, o Options) (figures, error) {
+func runCase(c *Case, s *roofline.Setup, o Options) (figures, error) {
 	if c.blocksOnly() {
 		return blocks(c, s)
 	}

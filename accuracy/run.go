@@ -1,6 +1,7 @@
 package accuracy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -8,11 +9,10 @@ import (
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/roofline"
 	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/routing"
-	"github.com/reprise-sim/reprise/simulate"
 	"github.com/reprise-sim/reprise/synth"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -75,53 +75,24 @@ func (c *Case) lengths(nominal int) *arrival.DistributionSettings {
 
 // serve runs a trace on one instance.
 func serve(t trace.Trace, arrivals workload.Settings, s engine.Settings, m latency.Model, passes cluster.PassObserver) (*Served, error) {
-	driver, err := workload.New(t, arrivals, workload.Limits{})
-	if err != nil {
+	plan := run.Of(run.Fixed(1, s, m))
+	plan.Arrival = arrivals
+	served := &Served{}
+	var lost error
+	end, err := run.Rows(context.Background(), plan, t, run.Options{Workers: 1, Passes: passes, Row: func(r *metrics.Row) {
+		if r.Status != metrics.Completed && lost == nil {
+			lost = fmt.Errorf("request %s: %v (%s)", r.Request, r.Status, r.Reason)
+		}
+		served.TTFT, served.Arrival = append(served.TTFT, r.TTFTMs()), append(served.Arrival, r.ArrivalMs)
+		served.TPOT, served.E2E = append(served.TPOT, r.TPOTMs()), append(served.E2E, r.E2EMs())
+		served.Tokens += int64(r.OutputTokens)
+	}})
+	if err := cmp.Or(err, lost); err != nil {
 		return nil, err
 	}
-	defer driver.Close()
-	seen := &watcher{served: &Served{}}
-	ledger := &metrics.Ledger{}
-	in := cluster.NewInstance(0, 0, cluster.Equipment{Rank: engine.New(&s), BlockSize: s.BlockSize, Model: m, Ledger: ledger, Passes: passes})
-	pool, err := cluster.NewBucket([]*cluster.Instance{in}, cluster.Setup{Placement: routing.New(routing.Defaults(), 0), FrontMs: latency.FrontMs(m)})
-	if err != nil {
-		return nil, err
-	}
-	loop := &simulate.Loop{
-		Driver: driver, Ledger: ledger, Observer: seen, CapMs: math.Inf(1), Workers: 1,
-		Service: pool,
-	}
-	end, err := loop.Run(context.Background())
-	if err != nil {
-		return nil, err
-	}
-	seen.served.ClockMs = end.ClockMs
-	return seen.served, seen.err
+	served.ClockMs = end.ClockMs
+	return served, nil
 }
-
-// watcher collects the times of requests.
-type watcher struct {
-	served *Served
-	err    error
-}
-
-// Row implements [simulate.Observer].
-func (w *watcher) Row(_ int32, r *metrics.Row) error {
-	if r.Status != metrics.Completed {
-		return fmt.Errorf("request %s: %v (%s)", r.Request, r.Status, r.Reason)
-	}
-	w.served.TTFT, w.served.Arrival = append(w.served.TTFT, r.TTFTMs()), append(w.served.Arrival, r.ArrivalMs)
-	w.served.TPOT = append(w.served.TPOT, r.TPOTMs())
-	w.served.E2E = append(w.served.E2E, r.E2EMs())
-	w.served.Tokens += int64(r.OutputTokens)
-	return nil
-}
-
-// Gaps implements [simulate.Observer].
-func (w *watcher) Gaps(*cluster.Instance, *metrics.Gaps) error { return nil }
-
-// Sample implements [simulate.Observer].
-func (w *watcher) Sample(metrics.Sample) error { return nil }
 
 // Mean returns the mean of the non-NaN values, or NaN if there are none.
 func Mean(list []float64) float64 {

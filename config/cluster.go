@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/reprise-sim/reprise/cluster"
@@ -127,29 +126,42 @@ func (c *Config) where(key string) string {
 		return ""
 	}
 	o, ok := c.reading.Written(key)
-	if !ok {
+	if !ok || o.At == "" {
 		return ""
 	}
 	return fmt.Sprintf(" (at %s)", o.At)
 }
 
-// ranges returns the pools' buckets in id order. By default one bucket covers all lengths.
-func (c *Config) ranges(pools []*pool) []routing.Bucket {
-	ranges := []routing.Bucket{{Name: soleBucket, Max: routing.Unlimited}}
-	if c.Cluster.Buckets != nil {
-		_, ranges = cluster.ByLength(c.Cluster.Buckets)
+// ranges returns the buckets in id order. By default one bucket covers all lengths.
+func (c *Config) ranges() []routing.Bucket {
+	if c.Cluster.Buckets == nil {
+		return []routing.Bucket{{Name: soleBucket, Max: routing.Unlimited}}
 	}
-	for _, p := range pools { // in a pair, the decode pool wins
-		r := &ranges[p.bucket]
-		r.MaxSeqs, r.BlockSize = int32(min(p.Engine.MaxNumSeqs*p.Engine.DPSize, math.MaxInt32)), int32(p.Engine.BlockSize)
-	}
+	_, ranges := cluster.ByLength(c.Cluster.Buckets)
 	return ranges
 }
 
-func bucketNames(ranges []routing.Bucket) []string {
-	names := make([]string, len(ranges))
-	for i := range ranges {
-		names[i] = ranges[i].Name
+// checkFleet validates scaling settings, prices and inline faults. Files are read later, by Prepare.
+func (c *Config) checkFleet() error {
+	var p setting.Problems
+	price := func(key string, usd *float64) {
+		if usd != nil {
+			p.Check(*usd >= 0 && *usd <= 1e9, key+".usd_per_gpu_hour", *usd, "a price from 0 to 1e9, or null")
+		}
 	}
-	return names
+	price("cluster", c.Cluster.USDPerGPUHour)
+	for _, l := range c.layers() {
+		price(l.key, l.USDPerGPUHour)
+	}
+	for i, f := range c.Cluster.Faults {
+		if f.Path == "" {
+			p.Under(fmt.Sprintf("cluster.faults.%d", i), f.Validate())
+		}
+	}
+	errs := []error{p.Err()}
+	for _, one := range c.pools() {
+		s := &one.Cluster.Scaling
+		errs = append(errs, one.rename(inSection("cluster.scaling", s.Validate(s.Policy))))
+	}
+	return distinct(errs)
 }

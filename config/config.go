@@ -13,9 +13,6 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
 	"github.com/reprise-sim/reprise/workload"
-
-	_ "github.com/reprise-sim/reprise/engine/paged" // registers the engines
-	_ "github.com/reprise-sim/reprise/engine/radix"
 )
 
 // Config is a configuration, with the keys of docs/configuration.md. Zero
@@ -32,12 +29,16 @@ type Config struct {
 	Output  Output            `yaml:"output" json:"output" doc:"the files of a run"`
 	Metrics metrics.Window    `yaml:"metrics" json:"metrics,omitzero" doc:"the part of a run that task figures cover"`
 
-	repeats   *repeated         // set when repeating an earlier run
-	memory    string            // notes on settings derived from GPU memory; "" if none
-	poolNotes map[string]string // the same notes by pool name, for pools with their own engine
-	fromRun   bool              // the file is a run.json
-	served    bool              // calls come from outside, not from a trace
-	reading   *keys.Reading     // nil if the configuration was built in code
+	traceless bool          // the trace may be given to the run instead
+	served    bool          // calls come from outside, not from a trace
+	built     bool          // it was built in code, so its keys have no place in a file
+	reading   *keys.Reading // the keys that the user set; nil before the first Resolve of a built one
+	earlier   *earlier      // nil unless it was read from a run.json
+
+	// The outcome of the last Resolve.
+	resolved    *Config                // a copy, to tell which fields code has changed since
+	derived     []string               // the keys that it filled in
+	derivations map[string]*derivation // by [pool.engineKey]
 }
 
 // Trace holds the keys of `trace:`.
@@ -76,14 +77,21 @@ func Defaults() Config {
 	}
 }
 
-// Resolve validates a configuration and fills in derived values, such as the full name of the rule
-// set. It reports each invalid setting as a [setting.Error] with the key's full path.
+// Resolve validates a configuration and fills in derived values, such as the number of KV blocks.
+// Those of an earlier call are derived again, unless code has assigned them since. It reports each
+// invalid setting as a [setting.Error] with the key's full path.
 func (c *Config) Resolve() error {
+	c.unresolve()
+	c.inherit()
+	written := keys.Copy(*c)
+	defer c.remember(&written)
+
 	var p setting.Problems
-	if !c.served {
-		under(&p, "trace", c.Trace.Validate())
-	} else {
+	switch {
+	case c.served:
 		p.Check(!c.Output.Trace, "output.trace", true, "false: a server has no input trace to rewrite")
+	case !c.traceless || len(c.Trace.Path) > 0:
+		under(&p, "trace", c.Trace.Validate())
 	}
 	under(&p, "arrival", c.Arrival.Validate())
 	add(&p, c.resolveEngines())
@@ -142,7 +150,7 @@ func oneOf(words []string) string { return "one of " + strings.Join(words, ", ")
 // located adds the file and line of each setting to err.
 func (c *Config) located(err error) error {
 	found := setting.All(err)
-	if c.reading == nil || len(found) == 0 {
+	if c.reading == nil || c.built || len(found) == 0 {
 		return err
 	}
 	var problems keys.Problems
@@ -150,4 +158,18 @@ func (c *Config) located(err error) error {
 		problems = append(problems, c.reading.Locate(e))
 	}
 	return problems
+}
+
+// checkTasks checks the settings of task results.
+func (c *Config) checkTasks(p *setting.Problems) {
+	under(p, "metrics", c.Metrics.Validate())
+	if c.Metrics != (metrics.Window{}) {
+		p.Check(!c.served, "metrics", "set", "nothing: a server sees no tasks")
+		p.Check(c.Output.Tasks != setting.Off, "output.tasks", false, "auto or true: the window of metrics applies to task figures")
+	}
+	p.Check(!c.Output.Trace || c.Arrival.SnapshotSeed == nil, "output.trace", true, "false with arrival.snapshot_seed, which replays only parts of tasks")
+	if c.Arrival.Profile != nil {
+		p.Check(!c.Output.Trace, "output.trace", true, "false with arrival.profile, which repeats and cuts off tasks")
+		p.Check(c.Output.Tasks != setting.Off, "output.tasks", false, "auto or true: the task figures report arrival.profile")
+	}
 }

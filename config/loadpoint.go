@@ -1,13 +1,15 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"math"
 	"path/filepath"
+	"slices"
 
-	"github.com/reprise-sim/reprise/cluster"
+	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
@@ -27,7 +29,7 @@ type LoadPoint struct {
 	Cached float64
 
 	config *Config
-	calls  *sameCalls
+	calls  trace.Trace // one task for each completed call, at its arrival in the run
 }
 
 // OpenLoadPoint reads a run folder. c describes the servers; nil means that the run is a simulation
@@ -45,22 +47,41 @@ func OpenLoadPoint(dir string, c *Config) (*LoadPoint, error) {
 			return nil, err
 		}
 	}
-	p := &LoadPoint{Dir: dir, config: c, calls: &sameCalls{}}
+	p := &LoadPoint{Dir: dir, config: c}
 	arrivals, err := p.read(r)
 	if err != nil {
 		return nil, err
 	}
+	if err := c.Resolve(); err != nil {
+		return nil, c.located(err)
+	}
 	input, err := c.openTrace()
 	if err != nil {
-		return nil, c.located(inSection("trace", err))
+		return nil, c.located(err)
 	}
-	if err := c.sameTrace(input); err != nil {
-		return nil, err
-	}
-	if err := p.calls.gather(input, arrivals); err != nil {
+	if p.calls, err = sameCalls(input, arrivals); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	return p, nil
+}
+
+// sameCalls returns the calls of a trace that arrived in a run, each as a task at its time there.
+func sameCalls(input trace.Trace, arrivals map[uint64]float64) (trace.Trace, error) {
+	var calls []*trace.Task
+	err := trace.Each(input, func(t *trace.Task) error {
+		for _, call := range t.Nodes {
+			if atMs, ok := arrivals[token.Identity(trace.CurrentID(call.ID))]; ok && call.Kind == trace.LLM {
+				call.After, call.NotBeforeMs, call.Extends, call.Keep = nil, 0, -1, 0
+				calls = append(calls, &trace.Task{ID: call.ID, ReleaseMs: atMs, Nodes: []trace.Node{call}})
+			}
+		}
+		return nil
+	})
+	if err == nil && len(calls) != len(arrivals) {
+		err = fmt.Errorf("%d of its requests are calls of the trace: want all %d", len(calls), len(arrivals))
+	}
+	slices.SortStableFunc(calls, func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
+	return trace.Of(input.Header(), calls...), err
 }
 
 // Config returns the servers' configuration.
@@ -103,66 +124,42 @@ func (p *LoadPoint) read(r *rundir.Run) (arrivals map[uint64]float64, err error)
 
 // Simulate runs the calls again, priced by m, with requestUs of front-end time per request.
 func (p *LoadPoint) Simulate(ctx context.Context, m latency.Model, requestUs float64) (requests []fit.Request, cached float64, err error) {
-	c := *p.config
-	c.Latency.RequestUs = &requestUs
-	return p.simulate(ctx, c, m)
+	return p.simulate(ctx, m, func(l *latency.Settings) { l.RequestUs = &requestUs })
 }
 
 // SimulateFitted reruns the calls with a model that already includes host and front-end time.
 func (p *LoadPoint) SimulateFitted(ctx context.Context, m latency.Model) ([]fit.Request, error) {
-	c := *p.config
-	c.Latency.RequestUs, c.Latency.HostUs = nil, 0
-	requests, _, err := p.simulate(ctx, c, m)
+	requests, _, err := p.simulate(ctx, m, func(l *latency.Settings) { l.RequestUs, l.HostUs = nil, 0 })
 	return requests, err
 }
 
-func (p *LoadPoint) simulate(ctx context.Context, c Config, m latency.Model) (requests []fit.Request, cached float64, err error) {
-	c.Output.Dir, c.Limits = nil, workload.Limits{}
-	arrivals := workload.Defaults()
-	arrivals.Origin = workload.OriginRecorded
-	s := &Simulation{config: &c, trace: p.calls, calls: len(p.calls.tasks)}
-	if err := s.initPools(m); err != nil {
-		return nil, 0, c.located(err)
+// simulate runs the calls with m and the adjusted settings in each pool without an engine of its own.
+func (p *LoadPoint) simulate(ctx context.Context, m latency.Model, adjust func(*latency.Settings)) (requests []fit.Request, cached float64, err error) {
+	plan := p.config.plan()
+	plan.Arrival, plan.Limits, plan.Window = workload.Defaults(), workload.Limits{}, metrics.Window{}
+	plan.Arrival.Origin = workload.OriginRecorded
+	for i, pool := range p.config.pools() {
+		if !pool.ownEngine() {
+			plan.Pools[i].Model = m
+			adjust(&plan.Pools[i].Latency)
+		}
 	}
-	if s.driver, err = workload.New(p.calls, arrivals, workload.Limits{}); err != nil {
+	var seen cachedShare
+	var lost error
+	_, err = run.Rows(ctx, plan, p.calls, run.Options{Row: func(r *metrics.Row) {
+		if r.Status != metrics.Completed && lost == nil {
+			lost = fmt.Errorf("request %s completed in the run but not in the simulation: %s", r.Request, r.Reason)
+		}
+		requests = append(requests, fit.Request{
+			TTFTMs: r.TTFTMs(), TPOTMs: r.TPOTMs(), E2EMs: r.E2EMs(), ID: token.Identity(r.Request), Prompt: r.InputTokens, QueueMs: r.QueueMs(),
+		})
+		seen.add(true, r.CachedTokens, r.InputTokens)
+	}})
+	if err := cmp.Or(p.config.explained(err), lost); err != nil {
 		return nil, 0, err
 	}
-	defer s.driver.Close()
-	loop, err := s.newLoop()
-	if err != nil {
-		return nil, 0, c.located(err)
-	}
-	seen := &requestObserver{}
-	loop.Observer = seen
-	if _, err := loop.Run(ctx); err != nil {
-		return nil, 0, err
-	}
-	return seen.requests, seen.cached.share(), nil
+	return requests, seen.share(), nil
 }
-
-// requestObserver collects request latencies.
-type requestObserver struct {
-	requests []fit.Request
-	cached   cachedShare
-}
-
-// Row implements [simulate.Observer].
-func (o *requestObserver) Row(_ int32, r *metrics.Row) error {
-	if r.Status != metrics.Completed {
-		return fmt.Errorf("request %s completed in the run but not in the simulation: %s", r.Request, r.Reason)
-	}
-	o.requests = append(o.requests, fit.Request{
-		TTFTMs: r.TTFTMs(), TPOTMs: r.TPOTMs(), E2EMs: r.E2EMs(), ID: token.Identity(r.Request), Prompt: r.InputTokens, QueueMs: r.QueueMs(),
-	})
-	o.cached.add(true, r.CachedTokens, r.InputTokens)
-	return nil
-}
-
-// Gaps implements [simulate.Observer].
-func (*requestObserver) Gaps(*cluster.Instance, *metrics.Gaps) error { return nil }
-
-// Sample implements [simulate.Observer].
-func (*requestObserver) Sample(metrics.Sample) error { return nil }
 
 // cachedShare counts prompt tokens from the prefix cache.
 type cachedShare struct{ cached, of int64 }

@@ -1,7 +1,9 @@
 package config
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -9,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -34,17 +37,22 @@ func hardware(t *testing.T, dir, out string, set ...string) *Config {
 // runTo runs a configuration, priced by a model.
 func runTo(t *testing.T, c *Config, m latency.Model) string {
 	t.Helper()
-	s, err := Prepare(context.Background(), c, Options{})
+	var f folder
+	plan, options, err := f.begin(c, &Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m != nil {
-		s.pools[0].model = m
-		if s.loop, err = s.newLoop(); err != nil {
-			t.Fatal(err)
-		}
+	plan.Pools[0].Model = cmp.Or(m, plan.Pools[0].Model)
+	input, err := c.openTrace()
+	if err := errors.Join(err, c.describe(plan, rundir.Tool{})); err != nil {
+		t.Fatal(err)
 	}
-	r, err := s.Run(context.Background())
+	s, err := run.New(plan, input, options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended, err := s.Run(context.Background())
+	r, err := f.save(c, ended, err)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,10 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/cluster"
-	"github.com/reprise-sim/reprise/internal/traces/moe"
-	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -24,9 +21,6 @@ type pool struct {
 	size   int
 	name   string  // display name: "prefill", "short decode"
 	layers []layer // the innermost last
-	model  latency.Model
-
-	experts *moe.Recording // nil: passes are not priced by expert ids
 }
 
 // layer is a place in the configuration that can override common sections.
@@ -71,7 +65,6 @@ func (c *Config) poolsOf(whole pool, key string, prefill, decode *cluster.PoolSe
 // layered builds a pool's configuration from its layers.
 func (c *Config) layered(p pool) *pool {
 	p.Config = new(*c)
-	p.memory = c.poolNotes[p.name]
 	for _, l := range p.layers {
 		p.applyLayer(l)
 	}
@@ -91,8 +84,8 @@ func (c *Config) applyLayer(l layer) {
 	}
 }
 
-// inherit fills unset pool and bucket keys from the common sections. A run.json sets all keys, so
-// there command-line values for common keys take precedence.
+// inherit fills unset pool and bucket keys from the common sections. An opaque run.json sets all
+// keys, so there command-line values for common keys take precedence.
 func (c *Config) inherit() {
 	for _, p := range c.pools() {
 		below := *c
@@ -108,7 +101,7 @@ func (c *Config) inherit() {
 
 func inherit[T any](c *Config, key, commonKey string, own, common *T) {
 	if own != nil {
-		c.reading.Inherit(key, commonKey, own, common, c.fromRun)
+		c.reading.Inherit(key, commonKey, own, common, c.earlier != nil && c.earlier.opaque)
 	}
 }
 
@@ -117,22 +110,44 @@ func (p *pool) ownEngine() bool {
 	return slices.ContainsFunc(p.layers, func(l layer) bool { return l.Engine != nil || l.Latency != nil })
 }
 
-// resolveEngines resolves the engine and the latency model of every pool. If no pool uses
-// the common sections they may be incomplete, and take the values of the last pool.
+// engineKey identifies the engine that the pool runs: the key of its innermost layer, or "" for the
+// common one.
+func (p *pool) engineKey() string {
+	if !p.ownEngine() {
+		return ""
+	}
+	return p.layers[len(p.layers)-1].key
+}
+
+// prefix introduces a message about the pool's own engine.
+func (p *pool) prefix() string {
+	if !p.ownEngine() {
+		return ""
+	}
+	return p.name + ": "
+}
+
+// resolveEngines resolves the engine and the latency model of every pool. If no pool uses the common
+// sections, they may be incomplete.
 func (c *Config) resolveEngines() error {
 	var errs []error
-	pools, notes := c.pools(), map[string]string{}
+	pools, repeated := c.pools(), !c.changesEngine()
+	c.derivations = map[string]*derivation{}
+	resolve := func(in *Config, key string) error {
+		c.derivations[key] = &derivation{}
+		return in.resolveEngine(c.derivations[key], c.storedEngine(key), repeated)
+	}
 	for _, p := range pools {
 		if p.ownEngine() {
-			errs = append(errs, p.rename(p.resolveEngine()))
+			errs = append(errs, p.rename(resolve(p.Config, p.engineKey())))
 			own := p.layers[len(p.layers)-1]
-			own.Engine, own.Latency, notes[p.name] = &p.Engine, &p.Latency, p.memory
+			own.Engine, own.Latency = new(p.Engine), new(p.Latency)
 		}
 	}
-	if c.poolNotes = notes; len(pools) == 0 || len(notes) < len(pools) {
-		return distinct(append(errs, c.resolveEngine()))
+	used := len(pools) == 0 || len(errs) < len(pools)
+	if err := resolve(c, ""); used {
+		errs = append(errs, err)
 	}
-	c.Engine, c.Latency = pools[len(pools)-1].Engine, pools[len(pools)-1].Latency
 	return distinct(errs)
 }
 
@@ -170,37 +185,6 @@ func distinct(errs []error) error {
 	return p.Err()
 }
 
-// router returns the pool's router settings, with KV router terms adapted to prefill or decode.
-func (p *pool) router() routing.Settings {
-	switch p.job {
-	case metrics.PrefillPool:
-		return p.Cluster.Router.ForPrefill()
-	case metrics.DecodePool:
-		return p.Cluster.Router.ForDecode()
-	}
-	return p.Cluster.Router
-}
-
-// gpus returns the number of GPUs of one instance.
-func (p *pool) gpus() int64 {
-	return int64(p.Engine.TensorParallelSize) * int64(p.Engine.DPSize) * int64(max(1, p.Latency.Pipeline))
-}
-
-// describePools returns one text if all pools agree, and otherwise each pool's name and text.
-func describePools(pools []*pool, text func(*pool) string) string {
-	var texts, named []string
-	for _, p := range pools {
-		t := text(p)
-		if texts = append(texts, t); t != "" {
-			named = append(named, p.name+": "+t)
-		}
-	}
-	if len(slices.Compact(texts)) == 1 {
-		return texts[0]
-	}
-	return strings.Join(named, "; ")
-}
-
 // layers lists every layer once.
 func (c *Config) layers() (all []layer) {
 	for _, p := range c.pools() {
@@ -211,24 +195,6 @@ func (c *Config) layers() (all []layer) {
 		}
 	}
 	return all
-}
-
-// detach deep-copies the pools and the sections that hold paths.
-func (c *Config) detach() {
-	k := &c.Cluster
-	k.Prefill, k.Decode, k.Buckets = clone(k.Prefill), clone(k.Decode), slices.Clone(k.Buckets)
-	for i := range k.Buckets {
-		b := &k.Buckets[i]
-		b.Prefill, b.Decode = clone(b.Prefill), clone(b.Decode)
-	}
-	for _, l := range c.layers() {
-		l.Scaling = clone(l.Scaling)
-		if l.Latency = clone(l.Latency); l.Latency != nil {
-			l.Latency.Experts = clone(l.Latency.Experts)
-		}
-	}
-	c.Latency.Experts = clone(c.Latency.Experts)
-	k.Faults = slices.Clone(k.Faults)
 }
 
 func clone[T any](p *T) *T {

@@ -243,8 +243,19 @@ func TestOneBucketOverEverythingIsAPool(t *testing.T) {
 		n := s.buckets[0].NumInstances
 		bucket := s.with(section{"buckets": []section{{"name": "default", "input_length_min": 0, "input_length_max": nil, "num_instances": n}}})
 		a, b := bucket.simulate(rt, t, config.Options{}), s.with(section{"buckets": nil, "num_instances": n}).simulate(rt, t, config.Options{})
-		sameFiles(t, a.Dir, b.Dir, allFiles...)
+		sameResults(t, a, b)
 	})
+}
+
+// sameResults compares the files of two runs, apart from the findings on their settings.
+func sameResults(t *testing.T, a, b *config.Result) {
+	t.Helper()
+	sameFiles(t, a.Dir, b.Dir, allFiles[1:]...)
+	a.Summary.Findings, b.Summary.Findings = nil, nil
+	x, _ := json.Marshal(a.Summary)
+	if y, err := json.Marshal(b.Summary); err != nil || string(x) != string(y) {
+		t.Errorf("the summaries of %s and %s differ: %v", a.Dir, b.Dir, err)
+	}
 }
 
 var allFiles = []string{rundir.SummaryFile, rundir.RequestsFile, rundir.SamplesFile, rundir.RoutingFile}
@@ -273,7 +284,7 @@ func TestDisabledTiersHaveNoEffect(t *testing.T) {
 		s := drawService(rt)
 		off := s.with(section{"cache": section{"l1_blocks": 0, "remote_gbps": 0, "load_policy": "cheaper", "remote_latency_us": 3}})
 		a, b := off.simulate(rt, t, config.Options{}), s.with(section{"cache": nil}).simulate(rt, t, config.Options{})
-		sameFiles(t, a.Dir, b.Dir, allFiles...)
+		sameResults(t, a, b)
 	})
 }
 

@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"sync"
-	"time"
 
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/setting"
@@ -27,11 +28,9 @@ type Sizing struct {
 // Study compares the configured run with one trial per fixed fleet size.
 type Study struct {
 	facts    fleet.Study
-	run      *Simulation
+	main     *Simulation
 	pool     int
 	progress func(done, all int)
-	wait     func() error // waits for the trials
-	ideal    *fleet.Ideal
 }
 
 // PrepareStudy is like [Prepare], but also refuses configurations that cannot be sized.
@@ -39,26 +38,31 @@ func PrepareStudy(ctx context.Context, c *Config, z Sizing, o Options) (_ *Study
 	if err := c.checkStudy(); err != nil {
 		return nil, c.located(err)
 	}
-	y := &Study{progress: o.Progress}
-	o.Progress, o.Workers = nil, 1
-	if y.run, err = Prepare(ctx, c, o); err != nil {
-		return nil, err
-	}
-	s := y.run
-	if y.pool, err = fleet.FindPool(s.fleet.pools, z.Bucket, z.Pool); err != nil {
-		err = fmt.Errorf("--%w", err)
-	} else if r := s.trace.Report(); c.Limits.Requests == nil && min((r.LastMs-r.FirstMs)/c.Arrival.Speedup, c.capMs())/z.WindowMs >= fleet.MaxWindows {
-		err = tooManyWindows(z.WindowMs)
-	}
-	if err != nil {
-		return nil, errors.Join(err, s.Abort(), s.close())
-	}
 	empty := fleet.Attainment{SLA: c.SLA, WindowMs: z.WindowMs}
-	y.facts = fleet.Study{Pool: s.fleet.pools[y.pool], Attain: z.Attain, Actual: empty}
+	y := &Study{progress: o.Progress, facts: fleet.Study{Attain: z.Attain, Actual: empty}}
 	for _, n := range z.Instances {
 		y.facts.Trials = append(y.facts.Trials, fleet.Trial{Instances: n, Attainment: empty})
 	}
-	s.study, s.fleet.attainment = y, &y.facts.Actual
+	row := o.Row
+	o.Progress, o.Workers, o.Row = nil, 1, func(r *metrics.Row) {
+		y.facts.Actual.Row(r)
+		if row != nil {
+			row(r)
+		}
+	}
+	if y.main, err = Prepare(ctx, c, o); err != nil {
+		return nil, err
+	}
+	pools := y.main.plan.PoolInfos()
+	if y.pool, err = fleet.FindPool(pools, z.Bucket, z.Pool); err != nil {
+		err = fmt.Errorf("--%w", err)
+	} else if c.Limits.Requests == nil && y.main.run.ArrivalSpanMs()/z.WindowMs >= fleet.MaxWindows {
+		err = tooManyWindows(z.WindowMs)
+	}
+	if err != nil {
+		return nil, errors.Join(err, y.main.Abort(), y.main.run.Close())
+	}
+	y.facts.Pool = pools[y.pool]
 	return y, nil
 }
 
@@ -77,8 +81,8 @@ func (c *Config) checkStudy() error {
 	return p.Err()
 }
 
-// Notes returns remarks to show the user.
-func (y *Study) Notes() []string { return y.run.Notes() }
+// Notes is [Simulation.Notes] for the configured run.
+func (y *Study) Notes() []string { return y.main.Notes() }
 
 // Run runs all sizes in parallel. If ctx is cancelled, it leaves no files.
 func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
@@ -87,6 +91,7 @@ func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 	defer trials.Wait()
 	defer cancel(nil)
 	var mu sync.Mutex
+	calls := y.main.trace.Report().Calls
 	slots, done := make(chan struct{}, runtime.GOMAXPROCS(0)), 0
 	for i := range y.facts.Trials {
 		trials.Go(func() {
@@ -100,52 +105,50 @@ func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			if done++; y.progress != nil {
-				y.progress(done*y.run.calls, len(y.facts.Trials)*y.run.calls)
+				y.progress(done*calls, len(y.facts.Trials)*calls)
 			}
 		})
 	}
-	y.wait = func() error {
+	var ideal *fleet.Ideal
+	r, err := y.main.run.Run(ctx)
+	if err == nil {
 		trials.Wait()
-		return context.Cause(ctx)
+		err = context.Cause(ctx)
 	}
-	_, err := y.run.Run(ctx)
-	return y.ideal, err
+	if err == nil {
+		ideal, err = y.conclude(r)
+	}
+	if _, err := y.main.folder.save(y.main.config, r, err); err != nil {
+		return nil, err
+	}
+	return ideal, nil
 }
 
 // try runs the trace without faults and files, with the pool at a fixed size.
 func (y *Study) try(ctx context.Context, t *fleet.Trial) error {
-	c := *y.run.config
-	c.detach()
-	c.Output.Dir, c.Cluster.Faults = nil, nil
-	s := &Simulation{config: &c, options: Options{Workers: 1}, started: time.Now()}
-	s.fleet.attainment = &t.Attainment
-	s.adjust = func(pools []*pool) {
-		pools[y.pool].size, pools[y.pool].Cluster.Scaling.Policy = t.Instances, fleet.None
-	}
-	err := s.prepare()
-	if err == nil {
-		_, err = s.loop.Run(ctx)
-	}
-	return errors.Join(err, s.close())
+	plan := *y.main.plan
+	plan.Pools, plan.Faults = slices.Clone(plan.Pools), nil
+	plan.Pools[y.pool].Instances, plan.Pools[y.pool].Scaling.Policy = t.Instances, fleet.None
+	end, err := run.Rows(ctx, &plan, y.main.trace, run.Options{Workers: 1, Row: t.Row})
+	t.EndMs = end.ClockMs
+	return err
 }
 
-// conclude waits for the trials and writes ideal.csv before the main run closes its files.
-func (y *Study) conclude(summary *metrics.Summary, clockMs float64) error {
-	if err := y.wait(); err != nil {
-		return err
-	}
+// conclude compares the configured run with the trials, and writes ideal.csv.
+func (y *Study) conclude(r *run.Result) (*fleet.Ideal, error) {
 	if y.facts.Actual.Overflow {
-		return tooManyWindows(y.facts.Actual.WindowMs)
+		return nil, tooManyWindows(y.facts.Actual.WindowMs)
 	}
-	y.facts.Sizes, y.facts.EndMs = summary.Scaling.Pools[y.pool].Sizes, clockMs
-	y.ideal = y.facts.Ideal()
-	d := y.run.draft.Load()
+	y.facts.Sizes, y.facts.EndMs = r.Summary.Scaling.Pools[y.pool].Sizes, r.ClockMs
+	y.facts.Configured = r.Summary
+	ideal := y.facts.Ideal()
+	d := y.main.folder.draft.Load()
 	if d == nil {
-		return nil
+		return ideal, nil
 	}
 	f, err := d.File(rundir.IdealFile)
 	if err == nil {
-		_, err = f.Write(y.ideal.CSV())
+		_, err = f.Write(ideal.CSV())
 	}
-	return err
+	return ideal, err
 }

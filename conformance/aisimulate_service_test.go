@@ -7,10 +7,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/engine/paged"
-	_ "github.com/reprise-sim/reprise/engine/radix"
+	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
@@ -50,14 +49,12 @@ type workerCase struct {
 		G3     json.RawMessage `json:"g3_offload"`
 		State  json.RawMessage `json:"state_cache"`
 	} `json:"rank"`
-
-	ranks []engine.Rank // ranks created so far
 }
 
 // stalls reports whether a worker reached the state in which the reference idles despite pending
 // work (docs/fidelity.md).
-func (w *workerCase) stalls() bool {
-	return slices.ContainsFunc(w.ranks, func(r engine.Rank) bool {
+func (r *replay) stalls() bool {
+	return slices.ContainsFunc(r.ranks, func(r engine.Rank) bool {
 		rank, ok := r.(*paged.Rank)
 		return ok && rank.Unstalled()
 	})
@@ -73,6 +70,7 @@ func succeed(t *testing.T, err error) {
 func (w *workerCase) settings(t *testing.T) engine.Settings {
 	r, s := &w.Rank, engine.Defaults()
 	s.Backend, s.Rules, s.DPSize = r.Backend, "aisimulate", max(1, w.DPSize)
+	s.TensorParallelSize = max(1, w.TPSize)
 	s.NumGPUBlocks, s.BlockSize, s.MaxModelLen = r.NumGPUBlocks, r.BlockSize, r.MaxModelLen
 	s.MaxNumSeqs, s.MaxNumBatchedTokens = cmp.Or(r.MaxNumSeqs, math.MaxInt32), cmp.Or(r.MaxBatched, math.MaxInt32)
 	s.EnablePrefixCaching, s.EnableChunkedPrefill = r.PrefixCaching, r.Chunked
@@ -100,63 +98,37 @@ func (w *workerCase) settings(t *testing.T) engine.Settings {
 	return s
 }
 
-func (w *workerCase) pool(t *testing.T, job metrics.Pool, size int, router routing.Settings, ledger *metrics.Ledger) *cluster.Cluster {
-	r, settings := &w.Rank, w.settings(t)
-	model, err := latency.New(latency.Settings{
+func (w *workerCase) pool(t *testing.T, role metrics.Pool, size int, router routing.Settings) run.Pool {
+	r, p := &w.Rank, run.Fixed(size, w.settings(t), nil)
+	p.Role, p.Router = role, router
+	p.Latency = latency.Settings{
 		Model: r.Timing.Type, Speedup: r.Speedup, DecodeSpeedup: r.DecodeSpeedup, PrefillMs: r.Timing.PrefillMs, DecodeMs: r.Timing.DecodeMs,
-	})
-	succeed(t, err)
-	var instances []*cluster.Instance
-	for i := range size {
-		made := engine.NewInstance(&settings, i)
-		w.ranks = append(w.ranks, engine.Ranks(made)...)
-		instances = append(instances, cluster.NewInstance(0, int32(i), cluster.Equipment{
-			Rank: made, Model: model, Ledger: ledger, Pool: job, PricesOwnPhase: engine.Reference.PricesOwnPhase,
-			ChainsFreePasses: engine.Reference.ChainsFreePasses,
-		}))
 	}
-	pool, err := cluster.NewBucket(instances, cluster.Setup{
-		Placement: routing.New(router, 42), BlockSize: settings.BlockSize, Ledger: ledger, Environment: cluster.Environment(&settings, model, 42),
-	})
-	succeed(t, err)
-	return pool
-}
-
-func (w *workerCase) fleet(size int, clockMs float64) metrics.Fleet {
-	return metrics.Fleet{WorkerSeconds: float64(size) * clockMs / 1000, GPUs: int64(max(1, w.DPSize) * max(1, w.TPSize))}
+	if r.TokenBytes > 0 {
+		p.Engine.KVCacheBytesPerToken = &r.TokenBytes
+	}
+	return p
 }
 
 func (c *replayCase) split() bool { return c.Topology.Kind != "aggregated" }
 
-// pool returns the one pool of a case, or the prefill pool of its pair.
-func (c *replayCase) pool(t *testing.T, ledger *metrics.Ledger) *cluster.Cluster {
+// plan returns the service of a case: one pool, or a pair.
+func (c *replayCase) plan(t *testing.T) *run.Plan {
 	e, router := &c.Engine, c.Router.settings(t)
 	if !c.split() {
-		return e.pool(t, metrics.Aggregated, c.Topology.Workers, router, ledger)
+		return run.Of(e.pool(t, metrics.Aggregated, c.Topology.Workers, router))
 	}
-	source, settings := &e.Prefill.Rank, e.Prefill.settings(t)
-	backend, err := settings.Builder()
-	succeed(t, err)
-	setup := cluster.PairSetup{TokenBytes: source.TokenBytes, DestinationFirst: backend.DestinationFirst}
+	p := run.Of(e.Prefill.pool(t, metrics.PrefillPool, c.Topology.PrefillWorkers, router), e.Decode.pool(t, metrics.DecodePool, c.Topology.DecodeWorkers, router))
+	source := &e.Prefill.Rank
 	if source.Bandwidth > 0 && source.TokenBytes > 0 {
-		setup.Transfer.GBps = &source.Bandwidth
+		p.Transfer.GBps = &source.Bandwidth
 	} else {
-		setup.Transfer.LatencyMs = c.Topology.HandoffMs
+		p.Transfer.LatencyMs = c.Topology.HandoffMs
 	}
 	if source.TransferMode == "destination_missing" {
-		setup.Transfer.Mode = "missing"
+		p.Transfer.Mode = "missing"
 	}
-	prefill := e.Prefill.pool(t, metrics.PrefillPool, c.Topology.PrefillWorkers, router.ForPrefill(), ledger)
-	_, err = cluster.NewPair(prefill, e.Decode.pool(t, metrics.DecodePool, c.Topology.DecodeWorkers, router.ForDecode(), ledger), setup)
-	succeed(t, err)
-	return prefill
-}
-
-func (c *replayCase) fleets(clockMs float64) (prefill, decode metrics.Fleet) {
-	if !c.split() {
-		return prefill, c.Engine.fleet(c.Topology.Workers, clockMs)
-	}
-	return c.Engine.Prefill.fleet(c.Topology.PrefillWorkers, clockMs), c.Engine.Decode.fleet(c.Topology.DecodeWorkers, clockMs)
+	return p
 }
 
 // replayPlacement records where the reference served a request.

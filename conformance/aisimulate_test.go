@@ -1,20 +1,17 @@
 package conformance
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
 	"math"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/cluster"
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/routing"
-	"github.com/reprise-sim/reprise/simulate"
-	"github.com/reprise-sim/reprise/workload"
+	"github.com/reprise-sim/reprise/setting"
 )
 
 // replayCase is one case of the reference simulator.
@@ -109,7 +106,7 @@ func TestReplaysEqualTheReferenceSimulator(t *testing.T) {
 		}
 		for _, stepwise := range []bool{false, true} {
 			got := c.run(t, dir, stepwise)
-			if c.Engine.Decode.stalls() {
+			if c.split() && got.stalls() {
 				t.Skip("a decode worker of the reference stalls")
 			}
 			got.compareRows(t, readLines[replayRow](t, dir, c.Expected))
@@ -121,65 +118,37 @@ func TestReplaysEqualTheReferenceSimulator(t *testing.T) {
 	}, func(engine string) bool { return engine == "aisimulate" })
 }
 
-// replay observes the simulation loop and collects results for comparison.
+// replay holds the results of a case for comparison.
 type replay struct {
 	rows      map[int]metrics.Row // by line of the input, from 0
-	tally     *metrics.Tally
 	summary   *metrics.Summary
 	decisions decisions
-	tasks     *metrics.Tasks
+	ranks     []engine.Rank
 	plays     int // tasks in the trace
 }
-
-func (r *replay) Row(_ int32, row *metrics.Row) error {
-	r.rows[int(row.Line)-1] = *row
-	return errors.Join(r.tally.Add(row), r.tasks.Add(row, 0))
-}
-
-func (r *replay) Gaps(in *cluster.Instance, g *metrics.Gaps) error {
-	return r.tally.Take(in.Bucket(), g)
-}
-func (r *replay) Sample(metrics.Sample) error { return nil }
 
 // run replays a case.
 func (c *replayCase) run(t *testing.T, dir string, stepwise bool) *replay {
 	t.Helper()
-	ledger := &metrics.Ledger{KeepTokens: true}
 	tr, arrival := c.workload(t, dir)
-	tasks := metrics.NewTasks(metrics.Window{}, nil)
-	defer tasks.Close()
-	driver, err := workload.New(tr, arrival, workload.Limits{MaxSimTimeMs: c.CapMs}, workload.ReportTasks(tasks))
-	succeed(t, err)
-	defer driver.Close()
-	setup := metrics.Setup{Buckets: []string{"default"}, ClosedLoop: c.Load.Mode != workload.ModeTrace}
+	plan := c.plan(t)
+	plan.Arrival, plan.Limits.MaxSimTimeMs, plan.Seed, plan.Tasks = arrival, c.CapMs, 42, setting.On
 	if c.SLA != nil {
-		setup.SLA = &metrics.SLA{TTFTMs: c.SLA.TTFT, ITLMs: c.SLA.ITL, E2EMs: c.SLA.E2E}
+		plan.SLA = &metrics.SLA{TTFTMs: c.SLA.TTFT, ITLMs: c.SLA.ITL, E2EMs: c.SLA.E2E}
 	}
-	got := &replay{rows: map[int]metrics.Row{}, tally: metrics.NewTally(setup), tasks: tasks, plays: tr.Report().Tasks}
-	defer got.tally.Close()
-	service := cluster.ServiceSetup{Router: routing.StrictInputLength{}, Ledger: ledger}
+	got := &replay{rows: map[int]metrics.Row{}, plays: tr.Report().Tasks}
+	o := run.Options{
+		Stepwise: stepwise, TokenMs: true, Row: func(row *metrics.Row) { got.rows[int(row.Line)-1] = *row },
+		Engine: func(e engine.Rank) { got.ranks = append(got.ranks, engine.Ranks(e)...) },
+	}
 	if stepwise && c.Routing != "" {
-		service.Log = got.decisions.add
+		o.Decision = got.decisions.add
 	}
-	all := []routing.Bucket{{Max: routing.Unlimited, BlockSize: int32(max(c.Engine.Rank.BlockSize, c.Engine.Prefill.Rank.BlockSize))}}
-	loop := simulate.Loop{
-		Driver: driver, Service: cluster.NewBuckets(all, []*cluster.Cluster{c.pool(t, ledger)}, service), Ledger: ledger, Observer: got,
-		CapMs: math.Inf(1), SampleMs: 1000, Stepwise: stepwise,
-	}
-	if c.CapMs != nil {
-		loop.CapMs = *c.CapMs
-	}
-	end, err := loop.Run(context.Background())
+	s, err := run.New(plan, tr, o)
 	succeed(t, err)
-	run := metrics.Run{InTrace: int64(tr.Report().Calls), NotReleased: driver.NotReleased()}
-	run.PrefillFleet, run.DecodeFleet = c.fleets(end.ClockMs)
-	for _, in := range loop.Service.Instances() {
-		run.Uses = append(run.Uses, in.Use())
-	}
-	got.summary, err = got.tally.Summary(run)
+	result, err := s.Run(t.Context())
 	succeed(t, err)
-	got.summary.Tasks, err = tasks.Summary(0)
-	succeed(t, err)
+	got.summary = result.Summary
 	return got
 }
 

@@ -1,8 +1,11 @@
 package fleet
 
 import (
+	"cmp"
 	"math"
+	"slices"
 
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -54,6 +57,7 @@ func (a *Attainment) meets(window int, share float64) bool {
 type Trial struct {
 	Instances int
 	Attainment
+	EndMs float64 // when its last request ended; 0: as in the configured run
 }
 
 // Study holds the results of the configured run and of the fixed-size trials.
@@ -62,17 +66,20 @@ type Study struct {
 	Attain float64 // share of each window's requests that must meet the SLA
 	Trials []Trial // by ascending size
 
-	Actual Attainment // of the run as configured
-	Sizes  Sizes
-	EndMs  float64
+	Actual     Attainment // of the run as configured
+	Sizes      Sizes
+	EndMs      float64
+	Configured *metrics.Summary // of the same run; may be nil
 }
 
 // Ideal compares a run's fleet with the smallest sufficient fleet in each window.
 type Ideal struct {
-	WindowMs float64  `json:"window_ms"`
-	Attain   float64  `json:"attain"`
-	Largest  int      `json:"largest_size"`
-	Within   *float64 `json:"within_sla"`
+	System   string           `json:"system,omitempty"` // as configured
+	Findings metrics.Findings `json:"findings"`
+	WindowMs float64          `json:"window_ms"`
+	Attain   float64          `json:"attain"`
+	Largest  int              `json:"largest_size"`
+	Within   *float64         `json:"within_sla"`
 	// NeededGPUHours counts the largest size for the windows that no size met.
 	NeededGPUHours float64  `json:"needed_gpu_hours"`
 	HadGPUHours    float64  `json:"had_gpu_hours"` // with starting and draining instances
@@ -100,33 +107,45 @@ func (s *Study) Ideal() *Ideal {
 	}
 	var all tally
 	for i, t := range s.Actual.windows {
-		w := Window{StartMs: float64(float64(i) * d.WindowMs), Requests: t.requests, Within: t.share(), Needed: s.needed(i)}
+		w := Window{StartMs: float64(float64(i) * d.WindowMs), Requests: t.requests, Within: t.share()}
 		endMs := min(w.StartMs+d.WindowMs, max(s.EndMs, w.StartMs+1))
 		ready := s.Sizes.InstanceMs(func(p metrics.PoolSize) int { return p.Ready }, w.StartMs, endMs)
 		w.Had = math.Round(ready/(endMs-w.StartMs)*1e6) / 1e6
-		size := d.Largest
-		if w.Needed != nil {
-			size = *w.Needed
+		trial, met := s.needed(i)
+		size := trial.Instances
+		if met {
+			w.Needed = &size
 		} else {
 			d.Unmet++
 		}
 		if w.TooFew = t.requests > 0 && w.Had < float64(size); w.TooFew {
 			d.Below++
 		}
-		d.NeededGPUHours += s.Pool.gpuHours(float64(size) * (endMs - w.StartMs))
+		neededMs := min(d.WindowMs, max(cmp.Or(trial.EndMs, s.EndMs)-w.StartMs, 1)) // without the configured fleet's backlog
+		d.NeededGPUHours += s.Pool.gpuHours(float64(size) * neededMs)
 		d.HadGPUHours += s.Pool.gpuHours(s.Sizes.InstanceMs(metrics.PoolSize.Paid, w.StartMs, endMs))
 		d.Windows = append(d.Windows, w)
 		all = tally{all.requests + t.requests, all.good + t.good}
 	}
 	d.Within = all.share()
+	if d.Unmet > 0 {
+		d.Findings.Add("no_size", "No size met the SLA in %s, where the sum counts %s: try larger sizes with --instances, or another layout.",
+			human.Plural(d.Unmet, "window"), human.Plural(d.Largest, "instance"))
+	}
+	if c := s.Configured; c != nil {
+		d.System = c.System
+		// The windows say where the configured fleet was too small.
+		d.Findings.Join(slices.DeleteFunc(slices.Clone(c.Findings), func(f metrics.Finding) bool { return f.Code == "overload" })...)
+	}
 	return d
 }
 
-func (s *Study) needed(window int) *int {
+// needed returns the smallest trial that met the SLA in a window, or else the largest.
+func (s *Study) needed(window int) (t *Trial, met bool) {
 	for i := range s.Trials {
 		if t := &s.Trials[i]; t.meets(window, s.Attain) {
-			return &t.Instances
+			return t, true
 		}
 	}
-	return nil
+	return &s.Trials[len(s.Trials)-1], false
 }

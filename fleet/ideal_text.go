@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // CSV returns the content of ideal.csv.
@@ -32,6 +33,15 @@ func (d *Ideal) String() string {
 	line := func(cells ...any) {
 		b.WriteString(strings.TrimRight(fmt.Sprintf("%-12s%6s%6s   %7s   %s", cells...), " ") + "\n")
 	}
+	paragraph := func(lines []string) {
+		if len(lines) > 0 {
+			b.WriteString(strings.Join(lines, "\n") + "\n\n")
+		}
+	}
+	if d.System != "" {
+		paragraph(human.Wrap("As configured: "+d.System, metrics.TableWidth))
+	}
+	paragraph(human.Wrap(d.balance(), metrics.TableWidth))
 	line("window", "needed", "had", "requests within the SLA", "")
 	for _, w := range d.Windows {
 		needed, remark := fmt.Sprintf(">%d", d.Largest), ""
@@ -43,12 +53,11 @@ func (d *Ideal) String() string {
 		}
 		line(d.clock(w.StartMs), needed, fmt.Sprint(math.Floor(10*w.Had)/10), percent(w.Within), remark)
 	}
-	line("all", "–", "–", percent(d.Within), d.balance())
+	line("all", "–", "–", percent(d.Within), "")
 	b.WriteByte('\n')
-	if d.Unmet > 0 {
-		fmt.Fprintf(&b, "No size met the SLA in %s; the sum counts %s there.\n", human.Plural(d.Unmet, "window"), human.Plural(d.Largest, "instance"))
-	}
-	return b.String() + d.Note + "\n"
+	paragraph(human.Wrap(d.Note, metrics.TableWidth))
+	paragraph(d.Findings.Lines())
+	return strings.TrimSuffix(b.String(), "\n")
 }
 
 func (d *Ideal) balance() string {

@@ -23,35 +23,13 @@ import (
 // memory is an in-memory trace.
 type memory []*trace.Task
 
-func (m memory) Header() trace.Header { return trace.Header{Depth: trace.Tokens} }
+func (m memory) Header() trace.Header         { return m.trace().Header() }
+func (m memory) Report() *trace.Report        { return m.trace().Report() }
+func (m memory) Tasks() (trace.Source, error) { return m.trace().Tasks() }
 
-func (m memory) Report() *trace.Report {
-	r := &trace.Report{Tasks: len(m)}
-	for _, t := range m {
-		r.Calls += t.Calls()
-		r.LastMs = t.ReleaseMs
-		for i := range t.Nodes {
-			r.InputTokens += int64(t.Nodes[i].InputTokens)
-			r.OutputTokens += int64(t.Nodes[i].OutputTokens)
-		}
-	}
-	return r
+func (m memory) trace() trace.Trace {
+	return trace.Of(trace.Header{Depth: trace.Tokens}, m...)
 }
-
-func (m memory) Tasks() (trace.Source, error) { return &memorySource{m}, nil }
-
-type memorySource struct{ left memory }
-
-func (s *memorySource) Next() (*trace.Task, error) {
-	if len(s.left) == 0 {
-		return nil, io.EOF
-	}
-	t := s.left[0]
-	s.left = s.left[1:]
-	return t, nil
-}
-
-func (s *memorySource) Close() error { return nil }
 
 // perToken is how long the server takes for an output token, in ms; prompts cost
 // nothing.

@@ -98,19 +98,20 @@ func (p *Percentiles) line() string {
 // are over the elapsed time.
 func rateFacts(s *Summary) [][2]string {
 	e := &Elapsed{Ms: s.DurationMs, RequestRate: s.RequestRate, InputRate: s.InputRate, OutputRate: s.OutputRate}
-	lost := s.Elapsed != nil && s.Accounting.Failed+s.Accounting.Unfinished > 0
-	if lost {
+	if s.Elapsed != nil && s.Accounting.Failed+s.Accounting.Unfinished > 0 {
 		e = s.Elapsed
 	}
-	facts := [][2]string{{"throughput", fmt.Sprintf("%s requests/s, %s input and %s output tokens/s, over %s s",
-		figure(e.RequestRate), figure(e.InputRate), figure(e.OutputRate), figure(e.Ms/1000))}}
-	if g := s.Goodput; g != nil {
-		share := s.DurationMs / e.Ms
-		facts = append(facts, [2]string{"goodput", fmt.Sprintf("%d requests within %s: %s requests/s, %s output tokens/s",
-			g.Completed, g.SLA, figure(g.RequestRate*share), figure(g.OutputRate*share))})
+	line := fmt.Sprintf("%s requests/s, %s input and %s output tok/s", figure(e.RequestRate), figure(e.InputRate), figure(e.OutputRate))
+	if !s.Measured.Windowed {
+		line += ", over " + figure(e.Ms/1000) + " s"
 	}
-	if lost {
-		facts = append(facts, [2]string{"failed as ∞", fmt.Sprintf("TTFT %s ms; E2E %s ms", e.TTFT.line(), e.E2E.line())})
+	facts := [][2]string{{"throughput", line}}
+	if g := s.Goodput; g != nil {
+		share := ratio(e.RequestRate, s.RequestRate)
+		facts = append(facts, [2]string{"goodput", fmt.Sprintf("%s requests/s, %s output tok/s", figure(g.RequestRate*share), figure(g.OutputRate*share))})
+	}
+	if s.Elapsed != nil && s.Measured.Lost > 0 {
+		facts = append(facts, [2]string{"failed as ∞", fmt.Sprintf("TTFT %s ms; E2E %s ms", s.Elapsed.TTFT.line(), s.Elapsed.E2E.line())})
 	}
 	return facts
 }

@@ -54,8 +54,5 @@ func engineFacts(s *Summary) (facts [][2]string) {
 		facts = append(facts, [2]string{"ranks", fmt.Sprintf("waited %s s for the slowest one, %s %% of their time in steps",
 			figure(w.Ms/1000), figure(100*w.Share))})
 	}
-	if s.Engine != "" {
-		facts = append(facts, [2]string{"engine", s.Engine})
-	}
 	return facts
 }

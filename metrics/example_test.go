@@ -50,16 +50,13 @@ func ExampleTally() {
 		fmt.Println(err)
 	}
 	// Output:
-	// ms                            mean    p50    p90    p95    p99    max  samples
-	// TTFT  time to first token    12.50  15.00  15.00  15.00  15.00  15.00        2
-	// TPOT  time per output token  10.00  10.00  10.00  10.00  10.00  10.00        2
-	// ITL   gap between tokens     10.00  10.00  10.00  10.00  10.00  10.00        4
-	// E2E   time to last token     32.50  35.00  35.00  35.00  35.00  35.00        2
+	// ms                           mean    p50    p90    p95    p99    max  samples
+	// TTFT time to first token    12.50  15.00  15.00  15.00  15.00  15.00        2
+	// TPOT time per output token  10.00  10.00  10.00  10.00  10.00  10.00        2
+	// ITL  gap between tokens     10.00  10.00  10.00  10.00  10.00  10.00        4
+	// E2E  time to last token     32.50  35.00  35.00  35.00  35.00  35.00        2
 	//
 	// requests      2 in the trace, 2 offered: 2 completed
-	// throughput    50.00 requests/s, 5000 input and 150.0 output tokens/s, over 0.040 s
-	// prefix reuse  0.000 % of input tokens, 0.000 % at first admission
-	// preemptions   0
-	// saturated     unknown: too few requests to tell growth from chance: 2 of 100 needed
-	// priced by     fixed
+	// throughput    50.00 requests/s, 5000 input and 150.0 output tok/s, over 0.040 s
+	// prefix reuse  0.000 % of input tokens
 }

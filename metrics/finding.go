@@ -4,10 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
-	"unicode/utf8"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/human"
 )
 
 // Finding names something that decides a result although the user may not know of it. A healthy
@@ -15,6 +14,11 @@ import (
 type Finding struct {
 	Code string `json:"code"` // stable, for programs
 	Text string `json:"text"` // one sentence with the figure and what to do
+}
+
+// NoEffect returns the finding that a setting changes nothing in this run.
+func NoEffect(setting, why string) Finding {
+	return Finding{Code: "no_effect", Text: fmt.Sprintf("%s has no effect, because %s: leave it out.", setting, why)}
 }
 
 // Findings is a list of findings without repeats. It is never null in JSON.
@@ -52,29 +56,10 @@ func (f *Findings) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// Lines formats the findings for a terminal: each is wrapped to 80 columns and ends with its code.
+// Lines formats the findings for a terminal: each is wrapped to [TableWidth] and ends with its code.
 func (f Findings) Lines() (lines []string) {
 	for _, one := range f {
-		lines = append(lines, wrap("! ", "  ", textfile.EscapeControls(one.Text+" ["+one.Code+"]"))...)
+		lines = append(lines, human.Hang("! ", textfile.EscapeControls(one.Text+" ["+one.Code+"]"), TableWidth)...)
 	}
 	return lines
-}
-
-// screenWidth is the width of a plain terminal, in columns.
-const screenWidth = 80
-
-// wrap breaks text between words so that it fits the screen. The first line begins with first and
-// the others with rest. A word that is too long keeps a line of its own.
-func wrap(first, rest, text string) (lines []string) {
-	line, empty := first, true
-	for word := range strings.FieldsSeq(text) {
-		if !empty && utf8.RuneCountInString(line)+1+utf8.RuneCountInString(word) > screenWidth {
-			lines, line, empty = append(lines, line), rest, true
-		}
-		if !empty {
-			line += " "
-		}
-		line, empty = line+word, false
-	}
-	return append(lines, line)
 }

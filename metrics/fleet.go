@@ -75,27 +75,21 @@ type Faults struct {
 	P99TTFTBeforeMs *float64 `json:"p99_ttft_before_ms"`
 }
 
-// fleetFacts returns the lines on a fleet that changed or has a price, and on its faults.
+// fleetFacts returns the lines on a fleet that changed, and on its faults.
 func fleetFacts(run *Summary) (facts [][2]string) {
 	s, f := run.Scaling, run.Faults
-	if s != nil && (s.USD != nil || s.Started+s.Stopped > 0 || f != nil) {
-		facts = append(facts, [2]string{"fleet", s.line()})
+	if s != nil && s.Min < s.Max {
+		facts = append(facts, [2]string{"fleet", fmt.Sprintf("%d to %d instances, %.1f on average", s.Min, s.Max, s.Mean)})
 	}
 	if f != nil {
 		facts = append(facts, [2]string{"faults", f.line()})
 	}
-	if n := run.Accounting.Reasons[Unfinished.String()][NoInstance]; n > 0 {
-		facts = append(facts, [2]string{"ended early", human.Plural(n, "request") + " waited for a working instance, and none was expected"})
-	}
 	return facts
 }
 
-func (s *Scaling) line() string {
-	line := human.Plural(s.Max, "instance")
-	if s.Min < s.Max {
-		line = fmt.Sprintf("%d to %d instances, %.1f on average", s.Min, s.Max, s.Mean)
-	}
-	line += fmt.Sprintf("; %s GPU-hours", figure(s.GPUHours))
+// cost formats the GPU time and its price.
+func (s *Scaling) cost() string {
+	line := figure(s.GPUHours) + " GPU-hours"
 	if s.USD != nil {
 		line += ", $" + figure(*s.USD)
 	}

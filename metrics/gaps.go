@@ -154,11 +154,12 @@ func (g *Gaps) moveTo(c *column.Column, window *interval) (err error) {
 			err = c.AddEqual(inside, weight)
 		}
 	})
-	g.clear()
+	g.Discard()
 	return err
 }
 
-func (g *Gaps) clear() { g.values, g.endsMs, g.runs = g.values[:0], g.endsMs[:0], g.runs[:0] }
+// Discard drops the gaps that were not yet collected. Their moments stay.
+func (g *Gaps) Discard() { g.values, g.endsMs, g.runs = g.values[:0], g.endsMs[:0], g.runs[:0] }
 
 // momentsIn describes the gaps in some columns. The result does not depend on their order, which
 // follows from when they were collected.

@@ -32,6 +32,7 @@ type group struct {
 	sums      [figures]float64 // column sums, accumulated in row order
 	gaps      *column.Column
 	queue     backlog
+	overload  overload
 	instances []counts // by instance
 	unplaced  counts   // sent to the bucket, but to none of its instances
 
@@ -91,6 +92,7 @@ func (g *group) count(r *Row) {
 		c.rejected++
 	} else {
 		g.queue.add(r)
+		g.overload.add(r)
 	}
 	g.tiers.add(&r.Tiers)
 	if r.Tiers.LengthMatch != NoHome {

@@ -52,6 +52,7 @@ func (s *Summary) fields() []field {
 	fields := []field{
 		{"schema", &schema},
 		{"version", &version},
+		{"system", ifSet{&s.System}},
 		{"latency_model", &s.LatencyModel},
 		{"findings", added{&s.Findings}},
 		{"accounting", &s.Accounting},

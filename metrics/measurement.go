@@ -126,7 +126,7 @@ func (t *Tally) measureGaps(bucket int32, g *Gaps) error {
 		return g.moveTo(t.groups[bucket].gaps, m.window)
 	}
 	m.gaps = append(m.gaps, bucketGaps{bucket, Gaps{values: slices.Clone(g.values), endsMs: slices.Clone(g.endsMs), runs: slices.Clone(g.runs)}})
-	g.clear()
+	g.Discard()
 	return nil
 }
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 
+	"github.com/jedib0t/go-pretty/v6/table"
+
 	"github.com/reprise-sim/reprise/metrics/column"
 )
 
@@ -139,18 +141,18 @@ func (t *Tally) pools(s *Summary, uses []Use) (err error) {
 }
 
 // poolTable renders a row for each prefill and decode pool; "" if there are none.
-func poolTable(s *Summary) string {
+func poolTable(s *Summary) []string {
 	if len(s.PerPool) == 0 {
-		return ""
+		return nil
 	}
-	t := bucketTable("pool", "instances", "requests", "busy", "queue p99", "GPU-hours")
+	var rows []table.Row
 	for i := range s.PerPool {
 		p := &s.PerPool[i]
 		name := p.Pool
 		if len(s.PerBucket) > 1 {
 			name = p.Bucket + " " + name
 		}
-		t.AppendRow([]any{name, p.Instances, p.Requests, figure(100*p.BusyShare) + " %", figure(p.Queue.P99) + " ms", figure(p.GPUHours)})
+		rows = append(rows, table.Row{name, p.Instances, p.Requests, figure(100*p.BusyShare) + " %", figure(p.Queue.P99) + " ms", figure(p.GPUHours)})
 	}
-	return "\n" + render(t) + "\n"
+	return numberTable(table.Row{"pool", "instances", "requests", "busy", "queue p99", "GPU-hours"}, rows)
 }

@@ -64,6 +64,7 @@ func (t *Tally) Summary(run Run) (*Summary, error) {
 	if err := t.parts(s, run.Uses); err != nil {
 		return nil, err
 	}
+	t.findings(s, run.Uses)
 	err := t.latencies(s, run.Uses)
 	if err == nil {
 		s.Elapsed, err = t.elapsed(s)

@@ -10,6 +10,7 @@ const (
 // AISimulate's report, undefined values are NaN or −1 (null in JSON) instead of 0, percentiles of
 // gaps and rates are exact instead of within 0.1 %, and nothing depends on real time.
 type Summary struct {
+	System       string // what was simulated: instances, model, GPUs, engine and routers; "" if unknown
 	LatencyModel string // which model priced the passes
 	Findings     Findings
 

@@ -11,89 +11,151 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/human"
 )
 
 // TableWidth is the maximum line width of a report, in columns.
-const TableWidth = 100
+const TableWidth = 80
 
-// WriteTable prints a summary at most 100 columns wide: latencies, a table of buckets if there are
-// several, and the other results.
-func WriteTable(w io.Writer, s *Summary) error {
-	_, err := fmt.Fprintf(w, "%s\n%s\n%s\n", latencyTable(&s.Latencies), bucketTables(s)+poolTable(s), factTable(s))
+// WriteTable prints a summary within [TableWidth]: what ran, attainment and cost, then the latencies,
+// the other results, and last the findings.
+func WriteTable(w io.Writer, s *Summary) error { return WriteTableWith(w, s, nil, false) }
+
+// WriteTableWith is [WriteTable] with more labelled lines before the findings. verbose adds how the
+// figures came about.
+func WriteTableWith(w io.Writer, s *Summary, more [][2]string, verbose bool) error {
+	below := slices.Concat(facts(s), s.Tasks.facts())
+	if verbose {
+		below = append(below, background(s)...)
+	}
+	blocks := [][]string{
+		append(human.Wrap(textfile.EscapeControls(s.System), TableWidth), labelled(answer(s))...),
+		latencyTable(&s.Latencies), bucketLatencies(s), bucketShares(s.PerBucket), poolTable(s),
+		labelled(append(below, more...)), s.Findings.Lines(),
+	}
+	var texts []string
+	for _, lines := range blocks {
+		if len(lines) > 0 {
+			texts = append(texts, strings.Join(lines, "\n")+"\n")
+		}
+	}
+	_, err := io.WriteString(w, strings.Join(texts, "\n"))
 	return err
 }
 
-// latencyTable renders a row for each latency.
-func latencyTable(l *Latencies) string {
-	t := table.NewWriter()
-	t.SetStyle(plainStyle())
-	t.AppendHeader(table.Row{"ms", "mean", "p50", "p90", "p95", "p99", "max", "samples"})
+// answer returns the lines on attainment and cost.
+func answer(s *Summary) (facts [][2]string) {
+	m := &s.Measured
+	if g := s.Goodput; g != nil && m.Calls > 0 {
+		share := math.Floor(1000*float64(m.Good)/float64(m.Calls)) / 10 // 100 only if none misses
+		facts = append(facts, [2]string{"attainment", fmt.Sprintf("%v %% of %s within %s", share, human.Plural(m.Calls, "request"), g.SLA)})
+	}
+	if s.Scaling != nil {
+		facts = append(facts, [2]string{"cost", s.Scaling.cost()})
+	}
+	if m.Windowed {
+		facts = append(facts, [2]string{"measured", fmt.Sprintf("from %s to %s s; counts and cost cover the whole run", figure(m.StartMs/1000), figure(m.EndMs/1000))})
+	}
+	return facts
+}
+
+// latencyTable renders a row for each latency. Its names are spelled out if there is room.
+func latencyTable(l *Latencies) []string {
+	header := table.Row{"ms", "mean", "p50", "p90", "p95", "p99", "max", "samples"}
+	var spelled, short []table.Row
 	for _, row := range []struct {
-		name string
-		d    *Distribution
+		name, meaning string
+		d             *Distribution
 	}{
-		{"TTFT  time to first token", &l.TTFT},
-		{"TPOT  time per output token", &l.TPOT},
-		{"ITL   gap between tokens", &l.ITL},
-		{"E2E   time to last token", &l.E2E},
+		{"TTFT", "time to first token", &l.TTFT},
+		{"TPOT", "time per output token", &l.TPOT},
+		{"ITL", "gap between tokens", &l.ITL},
+		{"E2E", "time to last token", &l.E2E},
 	} {
 		d := row.d
-		t.AppendRow(table.Row{row.name, figure(d.Mean), figure(d.Median), figure(d.P90), figure(d.P95), figure(d.P99), figure(d.Max), d.N})
+		cells := table.Row{figure(d.Mean), figure(d.Median), figure(d.P90), figure(d.P95), figure(d.P99), figure(d.Max), d.N}
+		spelled = append(spelled, append(table.Row{fmt.Sprintf("%-4s %s", row.name, row.meaning)}, cells...))
+		short = append(short, append(table.Row{row.name}, cells...))
 	}
-	var columns []table.ColumnConfig
-	for i := 2; i <= 8; i++ {
+	if lines := render(header, spelled); fits(lines) {
+		return lines
+	}
+	return numberTable(header, short)
+}
+
+// labelled renders lines of a label and a text.
+func labelled(facts [][2]string) (lines []string) {
+	for _, f := range facts {
+		lines = append(lines, human.Hang(fmt.Sprintf("%-12s  ", f[0]), textfile.EscapeControls(f[1]), TableWidth)...)
+	}
+	return lines
+}
+
+// numberTable renders rows of a name and numbers. Columns that do not fit go into a further table.
+func numberTable(header table.Row, rows []table.Row) []string {
+	columns := func(from, to int) (table.Row, []table.Row) {
+		cut := func(row table.Row) table.Row { return slices.Concat(row[:1], row[from:to]) }
+		var part []table.Row
+		for _, row := range rows {
+			part = append(part, cut(row))
+		}
+		return cut(header), part
+	}
+	lines := render(header, rows)
+	if fits(lines) || len(header) <= 2 {
+		return lines
+	}
+	half := len(header)/2 + 1
+	return slices.Concat(numberTable(columns(1, half)), []string{""}, numberTable(columns(half, len(header))))
+}
+
+func fits(lines []string) bool {
+	return !slices.ContainsFunc(lines, func(line string) bool { return text.StringWidthWithoutEscSequences(line) > TableWidth })
+}
+
+// render renders a table whose columns after the first are aligned to the right.
+func render(header table.Row, rows []table.Row) []string {
+	t := table.NewWriter()
+	t.SetStyle(plainStyle())
+	t.AppendHeader(header)
+	t.AppendRows(rows)
+	columns := []table.ColumnConfig{{Number: 1, WidthMax: nameWidth, WidthMaxEnforcer: text.WrapHard}}
+	for i := 2; i <= len(header); i++ {
 		columns = append(columns, table.ColumnConfig{Number: i, Align: text.AlignRight, AlignHeader: text.AlignRight})
 	}
 	t.SetColumnConfigs(columns)
-	return render(t)
-}
-
-// factTable renders the labelled lines below the tables.
-func factTable(s *Summary) string {
-	t := table.NewWriter()
-	t.SetStyle(plainStyle())
-	for _, f := range append(facts(s), s.Tasks.facts()...) {
-		t.AppendRow(table.Row{f[0], f[1]})
-	}
-	t.SetColumnConfigs([]table.ColumnConfig{{Number: 2, WidthMax: TableWidth - 16, WidthMaxEnforcer: text.WrapSoft}})
-	return render(t)
-}
-
-// render renders a table without trailing spaces.
-func render(t table.Writer) string {
 	lines := strings.Split(t.Render(), "\n")
 	for i, line := range lines {
 		lines[i] = strings.TrimRight(line, " ")
 	}
-	return strings.Join(lines, "\n")
+	return lines
 }
+
+// nameWidth is the column at which the names of rows wrap.
+const nameWidth = 30
 
 // facts returns the label and text of each line below the tables.
 func facts(s *Summary) [][2]string {
 	facts := append([][2]string{{"requests", accountLine(&s.Accounting)}}, rateFacts(s)...)
-	facts = append(facts,
-		[2]string{"prefix reuse", fmt.Sprintf("%s %% of input tokens, %s %% at first admission", figure(100*s.ReuseRatio), figure(100*s.FirstReuse))})
+	reuse := figure(100*s.FirstReuse) + " % of input tokens"
+	if again := figure(100 * s.ReuseRatio); again != figure(100*s.FirstReuse) {
+		reuse += ", " + again + " % with admissions after preemption"
+	}
+	facts = append(facts, [2]string{"prefix reuse", reuse})
 	if tiers := tierLine(s.PerBucket); tiers != "" {
 		facts = append(facts, [2]string{"cache tiers", tiers})
 	}
-	facts = append(facts, fleetFacts(s)...)
-	facts = append(facts, engineFacts(s)...)
-	source := [2]string{"priced by", s.LatencyModel}
-	if s.LatencyModel == Measured {
-		source = [2]string{"measured on", "real servers"}
+	if s.Preemptions > 0 {
+		facts = append(facts, [2]string{"preemptions", fmt.Sprint(s.Preemptions)})
 	}
-	return append(facts,
-		[2]string{"preemptions", countOf(s.Preemptions)},
-		[2]string{"saturated", saturationLine(&s.Saturation)},
-		source)
+	return slices.Concat(facts, fleetFacts(s), engineFacts(s))
 }
 
-// countOf formats a count that may be unknown.
-func countOf(n int64) string {
-	if n < 0 {
-		return "not known"
-	}
-	return fmt.Sprint(n)
+// background returns the lines on how the figures came about.
+func background(s *Summary) [][2]string {
+	return [][2]string{{"saturated", saturationLine(&s.Saturation)}, {"engine", s.Engine}, {"priced by", s.LatencyModel}}
 }
 
 // accountLine formats the request counts by outcome.
@@ -123,13 +185,18 @@ func reasonList(reasons map[Reason]int64) string {
 	if len(reasons) == 0 {
 		return ""
 	}
-	names := slices.SortedFunc(maps.Keys(reasons), func(a, b Reason) int {
-		return cmp.Or(cmp.Compare(reasons[b], reasons[a]), cmp.Compare(a, b))
-	})
+	names := byFrequency(reasons)
 	for i, name := range names {
 		names[i] = fmt.Sprintf("%s %d", name, reasons[name])
 	}
 	return " (" + strings.Join(names, ", ") + ")"
+}
+
+// byFrequency sorts reasons, the most frequent first.
+func byFrequency(reasons map[Reason]int64) []Reason {
+	return slices.SortedFunc(maps.Keys(reasons), func(a, b Reason) int {
+		return cmp.Or(cmp.Compare(reasons[b], reasons[a]), cmp.Compare(a, b))
+	})
 }
 
 // saturationLine formats the saturation verdict.

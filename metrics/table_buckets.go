@@ -5,38 +5,32 @@ import (
 	"math"
 
 	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/jedib0t/go-pretty/v6/text"
 )
 
-// nameWidth is the column at which bucket names wrap. It leaves room for 9-digit latencies.
-const nameWidth = 14
-
-// bucketTables renders each bucket's latencies and cache sources, or "" for a single bucket.
-func bucketTables(s *Summary) string {
+// bucketLatencies renders a row for each of several buckets, and one for the requests that reached none.
+func bucketLatencies(s *Summary) []string {
 	if len(s.PerBucket) < 2 {
-		return ""
+		return nil
 	}
-	return "\n" + bucketLatencies(s) + "\n\n" + bucketShares(s.PerBucket) + "\n"
-}
-
-// bucketLatencies renders a row for each bucket, and one for the requests that reached none.
-func bucketLatencies(s *Summary) string {
-	t := bucketTable("bucket (ms)", "requests", "completed", "rejected", "TTFT mean", "p99", "TPOT mean", "E2E mean", "p99")
+	var rows []table.Row
 	for i := range s.PerBucket {
 		b := &s.PerBucket[i]
 		l := &b.Latencies
-		t.AppendRow(table.Row{b.Name, b.Requests, b.Completed, b.Rejected,
+		rows = append(rows, table.Row{b.Name, b.Requests, b.Completed,
 			figure(l.TTFT.Mean), figure(l.TTFT.P99), figure(l.TPOT.Mean), figure(l.E2E.Mean), figure(l.E2E.P99)})
 	}
 	if n := s.Accounting.Reasons[Rejected.String()][NoBucket]; n > 0 {
-		t.AppendRow(table.Row{"(no bucket)", n, 0, n, "–", "–", "–", "–", "–"})
+		rows = append(rows, table.Row{"(no bucket)", n, 0, "–", "–", "–", "–", "–"})
 	}
-	return render(t)
+	return numberTable(table.Row{"bucket (ms)", "requests", "completed", "TTFT mean", "p99", "TPOT mean", "E2E mean", "p99"}, rows)
 }
 
 // bucketShares renders each bucket's cache sources, length match rate and utilisation.
-func bucketShares(buckets []BucketSummary) string {
-	t := bucketTable("bucket (%)", "L0", "L1", "remote", "miss", "length match", "utilisation")
+func bucketShares(buckets []BucketSummary) []string {
+	if len(buckets) < 2 {
+		return nil
+	}
+	var rows []table.Row
 	for i := range buckets {
 		b := &buckets[i]
 		all := b.blocks()
@@ -47,22 +41,9 @@ func bucketShares(buckets []BucketSummary) string {
 		} {
 			row = append(row, figure(100*share))
 		}
-		t.AppendRow(row)
+		rows = append(rows, row)
 	}
-	return render(t)
-}
-
-// bucketTable returns an empty table of buckets: a name, then numbers.
-func bucketTable(header ...any) table.Writer {
-	t := table.NewWriter()
-	t.SetStyle(plainStyle())
-	t.AppendHeader(header)
-	columns := []table.ColumnConfig{{Number: 1, WidthMax: nameWidth, WidthMaxEnforcer: text.WrapHard}}
-	for i := 2; i <= len(header); i++ {
-		columns = append(columns, table.ColumnConfig{Number: i, Align: text.AlignRight, AlignHeader: text.AlignRight})
-	}
-	t.SetColumnConfigs(columns)
-	return t
+	return numberTable(table.Row{"bucket (%)", "L0", "L1", "remote", "miss", "length match", "utilisation"}, rows)
 }
 
 // blocks returns the full blocks of the prompts of all admitted requests.

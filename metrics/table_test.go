@@ -66,7 +66,7 @@ func TestTables(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var b strings.Builder
-			must(t, WriteTable(&b, s))
+			must(t, WriteTableWith(&b, s, nil, name == "overload"))
 			for _, line := range strings.Split(b.String(), "\n") {
 				if n := utf8.RuneCountInString(line); n > TableWidth {
 					t.Errorf("%d columns: %s", n, line)

@@ -32,7 +32,12 @@ type Info struct {
 	Traces        []Trace `json:"traces"`
 	// Config is the resolved configuration, which reproduces the run.
 	Config json.RawMessage `json:"config"`
-	Wall   Wall            `json:"wall"`
+	// Derived lists the keys of Config that the user did not set, but that followed from others. A
+	// section stands for all of its keys. It is nil in live runs and in those of older versions.
+	Derived []string `json:"derived,omitzero"`
+	// KeptDerived marks a changed repetition of a run without Derived, whose values it had to keep.
+	KeptDerived bool `json:"kept_derived,omitempty"`
+	Wall        Wall `json:"wall"`
 	// Expected gives the ranges of TPOT and TTFT to expect on a real server, one line each.
 	Expected []string `json:"expected,omitempty"`
 }

@@ -5,8 +5,11 @@ import (
 	"encoding/hex"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -41,4 +44,24 @@ func Digest(t trace.Trace) string {
 		fmt.Fprintln(sum, f.Digest)
 	}
 	return "sha256:" + hex.EncodeToString(sum.Sum(nil))
+}
+
+// notRequests are the reasons for leaving out a row that loses no request.
+var notRequests = []string{"a row of totals", "child", "no requests"}
+
+// TraceFindings returns the rows that a trace's reader left out, and what it had to assume. timed says
+// whether the run starts tasks at their recorded times.
+func TraceFindings(t trace.Trace, timed bool) (found metrics.Findings) {
+	r := t.Report()
+	for _, l := range r.LeftOut {
+		if !slices.Contains(notRequests, l.Reason) {
+			found.Add("rows_left_out", "%d of the trace's %s are left out (%s), so the load is lower than the file's: mend or remove them.", l.Rows, human.Plural(r.Rows, "row"), l.Reason)
+		}
+	}
+	for _, note := range r.Notes {
+		if !slices.Contains(r.Minor, note) && (timed || !slices.Contains(r.OnArrivals, note)) {
+			found.Add("trace_reading", "Check how the trace was read: %s.", note)
+		}
+	}
+	return found
 }

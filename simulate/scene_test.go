@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"math"
 	"slices"
 	"strings"
@@ -208,33 +207,13 @@ func compare(a, b *outcome, labels bool) string {
 // tasks is an in-memory trace.
 type tasks []*trace.Task
 
-func (m tasks) Header() trace.Header { return trace.Header{Format: "memory"} }
+func (m tasks) Header() trace.Header         { return m.trace().Header() }
+func (m tasks) Report() *trace.Report        { return m.trace().Report() }
+func (m tasks) Tasks() (trace.Source, error) { return m.trace().Tasks() }
 
-func (m tasks) Report() *trace.Report {
-	r := &trace.Report{Rows: len(m), Tasks: len(m), Independent: true}
-	for _, t := range m {
-		r.Calls += t.Calls()
-		r.Independent = r.Independent && t.Calls() == 1
-	}
-	return r
-}
-
-func (m tasks) Tasks() (trace.Source, error) {
-	sorted := slices.Clone(m)
-	slices.SortStableFunc(sorted, func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
-	return &source{sorted}, nil
-}
-
-type source struct{ left tasks }
-
-func (s *source) Close() error { return nil }
-func (s *source) Next() (*trace.Task, error) {
-	if len(s.left) == 0 {
-		return nil, io.EOF
-	}
-	t := s.left[0]
-	s.left = s.left[1:]
-	return t, nil
+func (m tasks) trace() trace.Trace {
+	sorted := slices.SortedStableFunc(slices.Values(m), func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
+	return trace.Of(trace.Header{Format: "memory"}, sorted...)
 }
 
 // flat parses one request per word: "A@10:8/2" arrives at 10 ms with 8 input and 2 output tokens.

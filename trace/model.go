@@ -233,6 +233,9 @@ type Report struct {
 	// same task.
 	OutOfOrder int
 	Notes      []string // remarks a user should see, one line each
+	// Minor holds the Notes that decide no result, and OnArrivals those that matter only if tasks
+	// start at their recorded times.
+	Minor, OnArrivals []string
 	// MaxDPRank is the largest rank that a call prefers, and MaxDPRankAt the "file:line"
 	// of the first such call; "" if no call prefers a rank above 0.
 	MaxDPRank   int32

@@ -21,7 +21,7 @@ func (p *play) accumulate(i, emitted int32) {
 		if emitted >= p.task.Nodes[i].OutputTokens {
 			return
 		}
-		p.planned, p.task = p.task, tasks.Clone(p.task)
+		p.planned, p.task = p.task, p.task.Clone()
 	}
 	call, later := &p.task.Nodes[i], p.task.Nodes[i+1:]
 	k := slices.IndexFunc(later, func(n trace.Node) bool { return n.Kind == trace.LLM })

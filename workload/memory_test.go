@@ -3,7 +3,6 @@ package workload_test
 import (
 	"cmp"
 	"io"
-	"math"
 	"slices"
 
 	"github.com/reprise-sim/reprise/trace"
@@ -12,31 +11,13 @@ import (
 // memory is an in-memory trace. Its tasks may be unsorted.
 type memory []*trace.Task
 
-func (m memory) Header() trace.Header { return trace.Header{Format: "memory"} }
+func (m memory) Header() trace.Header         { return m.trace().Header() }
+func (m memory) Report() *trace.Report        { return m.trace().Report() }
+func (m memory) Tasks() (trace.Source, error) { return m.trace().Tasks() }
 
-func (m memory) Report() *trace.Report {
-	r := &trace.Report{Rows: len(m), Tasks: len(m), Independent: true, FirstMs: math.Inf(1), LastMs: math.Inf(-1)}
-	for _, t := range m {
-		r.Calls += t.Calls()
-		r.Independent = r.Independent && t.Calls() == 1
-		if math.IsNaN(t.ReleaseMs) {
-			r.Untimed++
-			continue
-		}
-		r.FirstMs, r.LastMs = min(r.FirstMs, t.ReleaseMs), max(r.LastMs, t.ReleaseMs)
-	}
-	if r.Untimed == r.Tasks {
-		r.FirstMs, r.LastMs = 0, 0
-	}
-	return r
-}
-
-func (m memory) Tasks() (trace.Source, error) {
-	sorted := slices.Clone(m)
-	slices.SortStableFunc(sorted, func(a, b *trace.Task) int {
-		return cmp.Compare(a.ReleaseMs, b.ReleaseMs) // NaN, untimed, comes first
-	})
-	return &pass{left: sorted}, nil
+func (m memory) trace() trace.Trace {
+	sorted := slices.SortedStableFunc(slices.Values(m), func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
+	return trace.Of(trace.Header{Format: "memory"}, sorted...)
 }
 
 // pass streams tasks, then returns err, or io.EOF if err is nil.

@@ -59,7 +59,7 @@ func (l timeline) cut(t *trace.Task, u float64) float64 {
 // resume returns the rest of a task from cutMs on. Nodes keep their positions: a node that had started
 // becomes a wait, or stays a tool, for its remaining time, and an edge from it becomes a timer.
 func (l timeline) resume(t *trace.Task, cutMs float64) *trace.Task {
-	rest := tasks.Clone(t)
+	rest := t.Clone()
 	for i := range rest.Nodes {
 		n := &rest.Nodes[i]
 		n.After, n.NotBeforeMs = nil, max(0, n.NotBeforeMs-cutMs)

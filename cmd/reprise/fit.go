@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/internal/fitting"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -109,7 +110,7 @@ func (f *fitFlags) run(ctx context.Context, w io.Writer, runs []string) error {
 	if predict.Hardware(f.settings) {
 		card.Settings, card.Deployment = &f.settings, &f.deployment
 	}
-	front, err := f.fitFront(ctx, card, runs)
+	front, err := fitting.Front(ctx, card, runs, f.config)
 	if err != nil {
 		return err
 	}
@@ -169,4 +170,9 @@ func printCard(w io.Writer, c *fit.Card, front string) error {
 	_, err := fmt.Fprintf(w, "domain: %d to %d new tokens, %d to %d decodes, %d to %d tokens of context\n",
 		c.Domain.Tokens[0], c.Domain.Tokens[1], c.Domain.Decodes[0], c.Domain.Decodes[1], c.Domain.Context[0], c.Domain.Context[1])
 	return err
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }

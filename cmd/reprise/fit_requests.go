@@ -2,21 +2,13 @@ package main
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
-	"math"
-	"os"
-	"path/filepath"
-	"strings"
 
-	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/internal/fitting"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/predict"
-	"github.com/reprise-sim/reprise/rundir"
 )
 
 // runRequests implements fit --requests.
@@ -24,114 +16,21 @@ func (f *fitFlags) runRequests(ctx context.Context, w io.Writer, runs []string) 
 	if len(runs) == 0 {
 		return errors.New("--requests: want the folders of runs")
 	}
-	points, err := f.loadPoints(runs)
+	requests, err := fitting.PrepareRequests(runs, f.config, f.settings)
 	if err != nil {
 		return err
 	}
-	model, err := f.inLoop(points[0])
+	card, err := requests.Solve(ctx)
+	if err == nil {
+		err = f.write(card)
+	}
 	if err != nil {
-		return err
-	}
-	loop := fit.Loop{Knobs: model.Knobs()}
-	for _, p := range points {
-		loop.Measured = append(loop.Measured, fit.MediansOf(p.Requests))
-	}
-	cached := make([]float64, len(points))
-	loop.Simulate = func(values []float64) ([]fit.Medians, error) {
-		m, err := model.Model(values)
-		if err != nil {
-			return nil, err
-		}
-		return simulatePoints(ctx, points, m, model.RequestUs(values), cached)
-	}
-	found, err := loop.Solve()
-	if err != nil {
-		return fail(err)
-	}
-	card := model.Card(found)
-	for i, p := range points {
-		card.Requests.Points = append(card.Requests.Points, fit.PointCard{
-			Data: p.Dir, Requests: len(p.Requests), LeftOut: p.LeftOut, Measured: loop.Measured[i], Predicted: found.Medians[i],
-			CachedMeasured: percent(p.Cached), CachedPredicted: percent(cached[i]),
-		})
-	}
-	if card.Data, card.Digest, err = digestOf(runs); err != nil {
-		return err
-	}
-	if err := f.write(card); err != nil {
 		return fail(err)
 	}
 	if f.json {
 		return fail(printJSON(w, card))
 	}
 	return fail(printRequestCard(w, card))
-}
-
-// loadPoints opens the runs.
-func (f *fitFlags) loadPoints(runs []string) (points []*config.LoadPoint, err error) {
-	for _, dir := range runs {
-		var c *config.Config
-		if f.config != "" {
-			if c, err = config.Load(config.Sources{File: f.config}); err != nil {
-				return nil, err
-			}
-		}
-		p, err := config.OpenLoadPoint(dir, c)
-		if err != nil {
-			return nil, err
-		}
-		points = append(points, p)
-	}
-	return points, nil
-}
-
-// inLoop returns the model to fit. --gpu and --model override the run's configuration.
-func (f *fitFlags) inLoop(p *config.LoadPoint) (*predict.InLoop, error) {
-	s := p.Config().Latency
-	if predict.Hardware(f.settings) {
-		s = f.settings
-	}
-	if s.Model != "roofline" {
-		return nil, fmt.Errorf("%s: latency.model: %q: want roofline, there or by --gpu and --model: request times alone cannot determine another model", p.Dir, s.Model)
-	}
-	return predict.NewInLoop(s, p.Deployment())
-}
-
-// simulatePoints returns the medians of each load point and stores its cache hit rate in cached.
-func simulatePoints(ctx context.Context, points []*config.LoadPoint, m latency.Model, requestUs float64, cached []float64) ([]fit.Medians, error) {
-	var medians []fit.Medians
-	for i, p := range points {
-		requests, share, err := p.Simulate(ctx, m, requestUs)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", p.Dir, err)
-		}
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-		medians, cached[i] = append(medians, fit.MediansOf(requests)), share
-	}
-	return medians, nil
-}
-
-// percent converts a fraction to a percentage, and NaN to -1.
-func percent(share float64) float64 {
-	if math.IsNaN(share) {
-		return -1
-	}
-	return 100 * share
-}
-
-// digestOf returns the names of the runs and a digest of their per_request.csv files.
-func digestOf(runs []string) (data, digest string, err error) {
-	sum := sha256.New()
-	for _, dir := range runs {
-		text, err := os.ReadFile(filepath.Join(dir, rundir.RequestsFile))
-		if err != nil {
-			return "", "", err
-		}
-		sum.Write(text)
-	}
-	return strings.Join(runs, ", "), "sha256:" + hex.EncodeToString(sum.Sum(nil)), nil
 }
 
 // printRequestCard prints the parameters and errors of a model fitted to request times.

@@ -73,7 +73,7 @@ func (f *fleetFlags) run(cmd *cobra.Command, args []string) error {
 		return suggestOverwrite(err)
 	}
 	if !f.quiet {
-		remark(cmd.ErrOrStderr(), study.Notes()...)
+		remark(cmd.ErrOrStderr(), c.Rederived()...)
 	}
 	ideal, err := study.Run(ctx)
 	bar.stop()

@@ -12,10 +12,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/engine"
+	simulation "github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/latency/roofline"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // showFlags are the flags of `reprise latency show`.
@@ -93,8 +95,11 @@ type shown struct {
 	Predicts string              `json:"predicts"`
 	Memory   *capacity.Breakdown `json:"memory"`
 	Problem  string              `json:"memory_problem,omitempty"`
+	Findings metrics.Findings    `json:"findings"`
 	Passes   []pass              `json:"passes"`
 	Expected []string            `json:"expected,omitempty"`
+
+	blockSize int
 }
 
 // defaultPasses lists the passes shown by default.
@@ -156,10 +161,16 @@ func (f *showFlags) run(cmd *cobra.Command) error {
 		longest = max(longest, p.sums.DecodeLongest, (p.sums.PrefillBefore+p.sums.PrefillNew)/max(1, p.sums.PrefillSeqs))
 	}
 	s.Expected = m.Expect(longest, 0, 0)
-	memory, err := f.plan()
-	if s.Memory = &memory; err != nil {
+	e, err := f.engine()
+	if err != nil {
+		return err
+	}
+	memory, err := simulation.Memory(e, f.settings)
+	s.Memory, s.blockSize, e.NumGPUBlocks = &memory, e.BlockSize, memory.Blocks
+	if err != nil {
 		s.Problem = err.Error()
 	}
+	s.Findings = simulation.StartUp(&simulation.Pool{Engine: e, Latency: f.settings})
 	if f.json {
 		return fail(printJSON(w, s))
 	}
@@ -201,22 +212,18 @@ func (f *showFlags) passes(m *roofline.Model) ([]pass, error) {
 	return list, nil
 }
 
-// plan computes the memory breakdown, using the engine's defaults for unset flags.
-func (f *showFlags) plan() (capacity.Breakdown, error) {
-	c, err := predict.Choose(f.settings, f.deployment, f.memory)
-	if err != nil {
-		return capacity.Breakdown{}, err
-	}
+// engine returns the engine of the flags, with the server's defaults for unset ones.
+func (f *showFlags) engine() (engine.Settings, error) {
 	e := engine.Defaults()
-	e.Backend = f.deployment.Backend
+	e.Backend, e.TensorParallelSize, e.DPSize = f.deployment.Backend, f.deployment.TensorParallel, f.deployment.DataParallel
 	if b, err := e.Builder(); err == nil {
-		e.BlockSize = cmp.Or(b.BlockSize, e.BlockSize)
+		e.BlockSize, e.Rules = cmp.Or(b.BlockSize, e.BlockSize), b.Rules[0]
 	}
-	f.memory = capacity.Settings{
-		Utilization: cmp.Or(c.Utilization, e.GPUMemoryUtilization), BlockSize: cmp.Or(c.BlockSize, e.BlockSize),
-		MaxTokens: cmp.Or(c.MaxTokens, e.MaxNumBatchedTokens), MaxSeqs: cmp.Or(c.MaxSeqs, e.MaxNumSeqs),
-	}
-	return predict.Memory(f.settings, f.deployment, f.memory)
+	c, err := predict.Choose(f.settings, f.deployment, f.memory)
+	e.GPUMemoryUtilization, e.BlockSize = cmp.Or(c.Utilization, e.GPUMemoryUtilization), cmp.Or(c.BlockSize, e.BlockSize)
+	e.MaxNumBatchedTokens, e.MaxNumSeqs = cmp.Or(c.MaxTokens, e.MaxNumBatchedTokens), cmp.Or(c.MaxSeqs, e.MaxNumSeqs)
+	e.SGLang.ChunkedPrefillSize = e.MaxNumBatchedTokens
+	return e, err
 }
 
 // parseCounts parses N@M, where @M is optional.
@@ -234,10 +241,11 @@ func parseCounts(flag, text string) (n, m int64, err error) {
 
 func (f *showFlags) print(w io.Writer, s *shown) error {
 	fmt.Fprintln(w, strings.Join(append([]string{s.Model, s.Predicts}, s.Expected...), "\n"))
-	if s.Problem != "" {
-		fmt.Fprintf(w, "memory: %s\n", s.Problem)
-	} else {
-		fmt.Fprintf(w, "memory: %s\n", predict.Explain(s.Memory, f.memory.BlockSize))
+	if s.Problem == "" {
+		fmt.Fprintf(w, "memory: %s\n", predict.Explain(s.Memory, s.blockSize))
+	}
+	for _, line := range s.Findings.Lines() {
+		fmt.Fprintln(w, line)
 	}
 	if len(s.Passes) == 1 {
 		return printPass(w, &s.Passes[0])

@@ -156,11 +156,14 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 	if f.events != "" && v.Changes() {
 		return errors.Join(errors.New("--kv-events: want no cluster.scaling and no cluster.faults: each instance has a fixed port"), v.Abort())
 	}
-	if events, err = f.publisher(cmd.Context(), v.Ranks(), c.Engine.BlockSize); err != nil {
+	if events, err = f.publisher(cmd.Context(), v.Ranks(), v.Engine().BlockSize); err != nil {
 		return errors.Join(err, v.Abort())
 	}
 	if !f.quiet {
-		remark(cmd.ErrOrStderr(), v.Notes()...)
+		remark(cmd.ErrOrStderr(), c.Rederived()...)
+		for _, line := range v.Findings().Lines() {
+			fmt.Fprintln(cmd.ErrOrStderr(), line)
+		}
 		remark(cmd.ErrOrStderr(), fmt.Sprintf("serving %s on http://%s (Ctrl-C to end)", f.model, listener.Addr()))
 	}
 	end, err := f.serve(cmd, listener, tokenizer, v, events)
@@ -171,7 +174,7 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return fail(err)
 	}
-	if err := printSummary(cmd.OutOrStdout(), result, false); err != nil {
+	if err := printSummary(cmd.OutOrStdout(), result, nil); err != nil {
 		return fail(err)
 	}
 	if result.Dir != "" && !f.quiet {
@@ -202,12 +205,12 @@ func (f *serveFlags) publisher(ctx context.Context, ranks []int, blockSize int) 
 func (f *serveFlags) serve(cmd *cobra.Command, listener net.Listener, tokenizer serve.Tokenizer, v *config.Serving, events *serve.KVEvents) (simulate.End, error) {
 	closing, now, stop := f.stopContexts(cmd.Context())
 	defer stop()
-	c := v.Config()
+	c, e := v.Config(), v.Engine()
 	backend := serve.NewBackend(f.speed, v.Stepper)
 	server := serve.NewServer(backend, serve.Options{
 		Model: f.model, Tokenizer: tokenizer, Vocabulary: f.vocabulary, ContextTokens: v.ContextTokens(), OutputTokens: f.output,
 		Seed: uint64(c.Seed), Version: build().String(),
-		BlockSize: c.Engine.BlockSize, Blocks: c.Engine.NumGPUBlocks, Caching: c.Engine.EnablePrefixCaching, Tiered: c.Cluster.Cache.Host(), Events: events,
+		BlockSize: e.BlockSize, Blocks: e.NumGPUBlocks, Caching: e.EnablePrefixCaching, Tiered: c.Cluster.Cache.Host(), Events: events,
 	})
 	defer context.AfterFunc(closing, func() {
 		if n := backend.Open(); n > 0 && !f.quiet {

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/config"
@@ -27,6 +26,7 @@ type simulateFlags struct {
 	unroutable string
 	json       bool
 	quiet      bool
+	verbose    bool
 	keys       keyFlags
 	failOn     failOn
 	likeServer bool
@@ -65,6 +65,7 @@ Exit codes: 0 success, 1 the run failed, 2 bad command line, configuration or tr
 	complete(cmd, "on-unroutable", oneOf("refuse", "reject"))
 	complete(cmd, "set", settings(config.Defaults()))
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")
+	flags.BoolVarP(&f.verbose, "verbose", "v", false, "also show how settings were derived and passes priced")
 	flags.StringVar(&f.window, "timeline-window", "", "write a timeline of this part of the run: `FROM..TO`, such as 60s..90s (output.timeline_window)")
 	flags.BoolVar(&f.likeServer, "like-server", false, "start from the recorded server's settings")
 	f.keys.add(cmd)
@@ -124,21 +125,34 @@ func (f *simulateFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	abort.running.Store(true)
 	if !f.quiet {
-		remark(cmd.ErrOrStderr(), s.Notes()...)
+		remark(cmd.ErrOrStderr(), c.Rederived()...)
 	}
 	result, err := s.Run(ctx)
 	bar.stop()
 	if err != nil {
 		return fail(err)
 	}
-	return f.print(ctx, cmd.OutOrStdout(), cmd.ErrOrStderr(), result)
-}
-
-// print shows a result and returns the error that sets the exit status.
-func (f *simulateFlags) print(ctx context.Context, stdout, stderr io.Writer, r *config.Result) error {
-	if err := printSummary(stdout, r, f.json); err != nil {
+	if f.json {
+		err = printJSON(cmd.OutOrStdout(), result.Summary)
+	} else {
+		err = printSummary(cmd.OutOrStdout(), result, f.derivations(c, s))
+	}
+	if err != nil {
 		return fail(err)
 	}
+	return f.conclude(ctx, cmd.ErrOrStderr(), result)
+}
+
+// derivations returns the lines of --verbose on the trace and the settings, or nil without that flag.
+func (f *simulateFlags) derivations(c *config.Config, s *config.Simulation) []string {
+	if !f.verbose {
+		return nil
+	}
+	return append(append([]string{}, s.Trace().Report().Remarks()...), c.Derivations()...)
+}
+
+// conclude names the files of a result and returns the error that sets the exit status.
+func (f *simulateFlags) conclude(ctx context.Context, stderr io.Writer, r *config.Result) error {
 	if r.Dir != "" && !f.quiet {
 		remark(stderr, fmt.Sprintf("files of the run: %s (repeat it: reprise simulate %s)", r.Dir, filepath.Join(r.Dir, rundir.InfoFile)))
 	}
@@ -152,29 +166,24 @@ func (f *simulateFlags) print(ctx context.Context, stdout, stderr io.Writer, r *
 	return f.failOn.check(r.Summary)
 }
 
-// printSummary prints the figures of a run.
-func printSummary(w io.Writer, r *config.Result, asJSON bool) error {
-	if asJSON {
-		return printJSON(w, r.Summary)
+// printSummary prints the figures of a run. Unless derivations is nil, it also says how they came about.
+func printSummary(w io.Writer, r *config.Result, derivations []string) error {
+	var more [][2]string
+	verbose := derivations != nil
+	if verbose {
+		more = append(more, [2]string{"predicts", r.Info.LatencySource})
 	}
-	if err := metrics.WriteTable(w, r.Summary); err != nil {
-		return err
+	for _, line := range derivations {
+		more = append(more, [2]string{"derived", line})
 	}
-	headline := "Not a hardware prediction: set --gpu and --model to get one."
-	if r.Info.LatencySource != "" {
-		headline = "Predicts " + r.Info.LatencySource + "."
-	}
-	fmt.Fprintln(w)
-	headline = text.WrapSoft(headline, metrics.TableWidth)
-	for _, expected := range r.Info.Expected {
-		headline += "\n" + text.WrapSoft(expected, metrics.TableWidth)
-	}
-	for line := range strings.Lines(headline) {
-		if _, err := fmt.Fprintln(w, strings.TrimRight(line, " \n")); err != nil {
-			return err
+	label := "real servers"
+	for _, line := range r.Info.Expected {
+		if i := strings.IndexAny(line, "(;"); i > 0 && !verbose { // the evidence follows
+			line = line[:i]
 		}
+		more, label = append(more, [2]string{label, line}), ""
 	}
-	return nil
+	return metrics.WriteTableWith(w, r.Summary, more, verbose)
 }
 
 func printJSON(w io.Writer, v any) error {

@@ -3,6 +3,7 @@ package keys
 import (
 	"maps"
 	"reflect"
+	"slices"
 	"strings"
 )
 
@@ -64,4 +65,47 @@ func (r *Reading) Blame(missing, requiredBy string) {
 	if o, ok := r.Written(requiredBy); ok {
 		r.origins[missing] = o
 	}
+}
+
+// Fork returns a copy of r that decodes into another struct of the same type.
+func (r *Reading) Fork(into any) *Reading {
+	return &Reading{into: reflect.ValueOf(into).Elem(), planned: r.planned, problems: slices.Clip(r.problems), origins: maps.Clone(r.origins)}
+}
+
+// Reads reports whether r decodes into the struct that into points to.
+func (r *Reading) Reads(into any) bool { return r.into.Addr().Interface() == into }
+
+// Mark records that a key was set at o, and forgets the keys below it.
+func (r *Reading) Mark(path string, o Origin) { r.note(path, o, false) }
+
+// Forget makes a key and those below it count as not set. Their values stay.
+func (r *Reading) Forget(path string) {
+	maps.DeleteFunc(r.origins, func(key string, _ Origin) bool { return Within(key, path) })
+}
+
+// Overrides lists the keys that were set outside a file, in no order.
+func (r *Reading) Overrides() (paths []string) {
+	for path, o := range r.origins {
+		if o.Dir == "" {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// Unmentioned lists the keys of a section that were not set. A section of which nothing was set
+// stands for all of its keys, and one that is null has none.
+func (r *Reading) Unmentioned(path string) (paths []string) {
+	var walk func(path string, v reflect.Value)
+	walk = func(path string, v reflect.Value) {
+		if !r.Mentions(path) {
+			paths = append(paths, path)
+		} else if isSection(v.Type()) {
+			eachChild(v, func(name string, v reflect.Value) { walk(join(path, name), v) })
+		}
+	}
+	if v, ok := Lookup(r.into.Addr().Interface(), path); ok && !v.IsZero() {
+		walk(path, v)
+	}
+	return paths
 }

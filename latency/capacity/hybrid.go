@@ -37,3 +37,17 @@ func Sequences(d *work.Deployment, g *hardware.GPU, s Settings) int {
 	}
 	return s.MaxSeqs
 }
+
+// RequestBytes returns the cache that one request of the given length needs on the fullest GPU. A
+// sliding window holds its own tokens and those of one pass, as in vLLM's max_memory_usage_bytes.
+func RequestBytes(d *work.Deployment, tokens, passTokens int) float64 {
+	sum := 0.0
+	for _, l := range d.Model.Caches() {
+		held := tokens
+		if w := l.Attention.Window; w > 0 {
+			held = min(tokens, w-1+passTokens)
+		}
+		sum += float64(float64(l.Count) * float64(held) * layerBytes(d, &l.Attention))
+	}
+	return sum/float64(d.Layout.PP) + states(d, Settings{MaxSeqs: 1}, func(*arch.Attention) bool { return false })
+}

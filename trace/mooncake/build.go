@@ -217,6 +217,7 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 	}
 	if trace.IsUnixMs(1000 * report.FirstMs) {
 		note("timestamps look like Unix seconds, but this format has milliseconds: they span %.6g ms (--format json-log reads seconds)", report.LastMs-report.FirstMs)
+		report.OnArrivals = append(report.OnArrivals, report.Notes[len(report.Notes)-1])
 	}
 	switch d := &r.deltas; {
 	case d.declared || f.asked.Prompts == trace.PromptsWhole:
@@ -230,6 +231,7 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 	}
 	if c.split > 0 {
 		note("%s with rows in several files: merged by session id", jsonrow.Plural(c.split, "session"))
+		report.Minor = append(report.Minor, report.Notes[len(report.Notes)-1])
 	}
 	return nil
 }

@@ -209,8 +209,12 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 			continue
 		}
 		notes := append(f.files[in].notes(), f.files[in].guesses(report)...)
+		if !f.files[in].has(arrival) {
+			report.OnArrivals = append(report.OnArrivals, notes[0])
+		}
 		if f.files[in].id >= 0 && !f.keepIDs {
-			notes = append(notes, "request_id has duplicates: requests are named after their lines")
+			const note = "request_id has duplicates: requests are named after their lines"
+			notes, report.Minor = append(notes, note), append(report.Minor, note)
 		}
 		switch top := &s.largest; {
 		case top.labelled && s.labelled == 1 && 2*int64(top.input) >= s.input:
@@ -232,8 +236,11 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 func (f *file) guesses(r *trace.Report) (notes []string) {
 	if f.clock.unit != nil && f.stated == nil && r.LastMs > r.FirstMs {
 		note := fmt.Sprintf("%s has no unit: read as %v, which spans %s", f.name(arrival), f.clock, span(r.LastMs-r.FirstMs))
-		if !f.clock.unix {
+		if f.clock.unix { // the size of the numbers leaves one unit
+			r.Minor = append(r.Minor, note)
+		} else {
 			note += " (name it timestamp_s or timestamp_ms to choose)"
+			r.OnArrivals = append(r.OnArrivals, note)
 		}
 		notes = append(notes, note)
 	}

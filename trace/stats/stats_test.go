@@ -3,7 +3,6 @@ package stats_test
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"math"
 	"os"
 	"path/filepath"
@@ -192,7 +191,7 @@ func TestPercentilesAreSamples(t *testing.T) {
 			tasks = append(tasks, &trace.Task{Nodes: []trace.Node{{InputTokens: int32(n), Extends: -1}}})
 			sum += n
 		}
-		s, err := stats.Of(memory(tasks), stats.Options{})
+		s, err := stats.Of(trace.Of(trace.Header{}, tasks...), stats.Options{})
 		if err != nil {
 			r.Fatal(err)
 		}
@@ -241,27 +240,6 @@ func TestRateIsCountedByWindow(t *testing.T) {
 		t.Errorf("peak %v at %v, mean %v", r.Peak, r.PeakAtMs, r.Mean)
 	}
 }
-
-// memory is an in-memory trace.
-type memory []*trace.Task
-
-func (m memory) Header() trace.Header  { return trace.Header{} }
-func (m memory) Report() *trace.Report { return &trace.Report{Tasks: len(m), LastMs: 0} }
-func (m memory) Tasks() (trace.Source, error) {
-	rest := slices.Clone(m)
-	return &rest, nil
-}
-
-func (m *memory) Next() (*trace.Task, error) {
-	if len(*m) == 0 {
-		return nil, io.EOF
-	}
-	t := (*m)[0]
-	*m = (*m)[1:]
-	return t, nil
-}
-
-func (m *memory) Close() error { return nil }
 
 func ExampleRate_Spark() {
 	r := &stats.Rate{PerS: []float64{0, 1, 2, 4, 8, 4, 3}, Peak: 8}

@@ -62,7 +62,7 @@ type conversion struct {
 // Task returns a retokenized copy of source, or nil if the account has refusals.
 func (t *Target) Task(source *trace.Task) (*trace.Task, Account) {
 	c := &conversion{
-		Target: t, task: tasks.Clone(source), account: Account{Task: source.ID},
+		Target: t, task: source.Clone(), account: Account{Task: source.ID},
 		conversations: map[string]*conversation{}, converted: map[string]int32{}, memo: tokenize.Memo{},
 	}
 	a := &c.account

@@ -136,7 +136,7 @@ func (r *Result) Tasks() (trace.Source, error) {
 				return nil, io.EOF
 			}
 			t, left = left[0], left[1:]
-			return tasks.Clone(t), nil
+			return t.Clone(), nil
 		}), nil
 	}
 	source, err := r.source.Tasks()

@@ -10,23 +10,6 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Clone returns a copy of t that may be modified. Token sequences and texts are shared.
-func Clone(t *trace.Task) *trace.Task {
-	c := *t
-	c.Nodes = slices.Clone(t.Nodes)
-	for i := range c.Nodes {
-		n := &c.Nodes[i]
-		n.After = slices.Clone(n.After)
-		if n.Details != nil {
-			n.Details = new(*n.Details)
-		}
-		if r := Recorded(n); r != nil {
-			n.Details.Recorded = new(*r)
-		}
-	}
-	return &c
-}
-
 // Recorded returns the recorded times of a node, nil if it has none.
 func Recorded(n *trace.Node) *trace.Recorded {
 	if n.Details == nil {

@@ -84,7 +84,7 @@ func (p *Pool) Repeated(position int) *trace.Task {
 
 // fresh returns copy number n of task i, with mark and n after its names. Number 1 is the original.
 func (p *Pool) fresh(i int, mark string, n int) *trace.Task {
-	t := tasks.Clone(p.tasks[i])
+	t := p.tasks[i].Clone()
 	if n == 1 {
 		return t
 	}

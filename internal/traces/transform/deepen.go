@@ -40,7 +40,7 @@ func Deepen(t trace.Trace, factor float64) (trace.Source, error) {
 		return nil, err
 	}
 	return tasks.Map(src, func(task *trace.Task) bool {
-		d := deepening{tasks.Clone(task), task, int32(factor)}
+		d := deepening{task.Clone(), task, int32(factor)}
 		for i := range task.Nodes {
 			d.node(&task.Nodes[i])
 		}

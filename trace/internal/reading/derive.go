@@ -45,7 +45,7 @@ func Regroup(t trace.Trace, group func([]*trace.Task) []*trace.Task) (trace.Trac
 			if next++; next > len(all) {
 				return nil, io.EOF
 			}
-			return tasks.Clone(all[next-1]), nil
+			return all[next-1].Clone(), nil
 		}), nil
 	}}, nil
 }

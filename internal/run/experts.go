@@ -1,9 +1,8 @@
-package config
+package run
 
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 
@@ -15,48 +14,54 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/trace"
 )
 
 // countExperts makes pools price passes by the trace's recorded expert ids, if enabled and the ids
 // fit the model.
-func (s *Simulation) countExperts() error {
+func (s *service) countExperts(t trace.Trace) error {
 	open := sync.OnceValues(func() (*moe.Recording, error) {
-		r, err := moe.Open(s.trace)
+		r, err := moe.Open(t)
 		if r != nil {
 			s.cleanup = append(s.cleanup, r.Close)
 		}
 		return r, err
 	})
-	for _, p := range s.pools {
-		note, err := p.countExperts(open)
+	for i := range s.plan.Pools {
+		p := &s.plan.Pools[i]
+		ids, err := p.countExperts(open, &s.findings)
 		if err != nil {
-			return p.rename(err)
+			return inPool(i, "latency", err)
 		}
-		if note != "" && !slices.Contains(s.notes, note) {
-			s.notes = append(s.notes, note)
-		}
+		s.experts[p] = ids
 	}
 	return nil
 }
 
-func (p *pool) countExperts(open func() (*moe.Recording, error)) (note string, err error) {
+// countExperts returns the ids by which the pool's passes are priced, or nil, and adapts its model.
+func (p *Pool) countExperts(open func() (*moe.Recording, error), found *metrics.Findings) (*moe.Recording, error) {
 	l := p.Latency
 	e := cmp.Or(l.Experts, &latency.Experts{})
 	if !*cmp.Or(e.IDs, new(predict.Hardware(l) && e.Profile == "" && l.Routing == "")) {
-		return "", nil
+		return nil, nil
 	}
 	r, err := open()
 	if err != nil || r == nil && e.IDs == nil {
-		return "", err
+		return nil, err
 	}
-	if p.experts, err = countable(r, &l); err != nil && e.IDs == nil {
-		return "experts: the ids beside the trace are not used: " + err.Error(), nil
+	ids, err := countable(r, &l)
+	if err != nil && e.IDs == nil {
+		found.Add("expert_ids", "The expert ids beside the trace are not used (%v): set latency.experts.ids to false to accept typical routing.", err)
+		return nil, nil
 	} else if err != nil {
-		return "", &setting.Error{Field: "latency.experts.ids", Value: true, Want: "false: " + err.Error()}
+		return nil, &setting.Error{Field: "experts.ids", Value: true, Want: "false: " + err.Error()}
 	}
-	l.Experts = e.WithRecorded(p.experts.Shares())
-	p.model, err = latency.NewFor(l, p.deployment())
-	return fmt.Sprintf("experts: passes are counted from the ids of %d positions; %d positions have none and follow the profile", r.Known, r.Holes), inSection("latency", err)
+	if 10*r.Holes > r.Known+r.Holes {
+		found.Add("expert_ids", "%d of %d token positions have no expert ids and follow the profile of the others: record again to price them all.", r.Holes, r.Known+r.Holes)
+	}
+	l.Experts = e.WithRecorded(ids.Shares())
+	p.Model, err = latency.NewFor(l, Deployment(p.Engine))
+	return ids, err
 }
 
 // countable returns the recording adapted to the configured model, or an error if it cannot price
@@ -77,14 +82,14 @@ func countable(r *moe.Recording, l *latency.Settings) (*moe.Recording, error) {
 	return r.For(work.MixtureOf(model))
 }
 
-// newInstance creates an instance that counts expert activations if the pool has expert ids.
-func (p *pool) newInstance(id int32, e cluster.Equipment) *cluster.Instance {
-	if p.experts == nil {
-		return cluster.NewInstance(p.bucket, id, e)
+// newCounting creates an instance. It counts expert activations unless ids is nil.
+func newCounting(bucket, id int32, e cluster.Equipment, ids *moe.Recording) *cluster.Instance {
+	if ids == nil {
+		return cluster.NewInstance(bucket, id, e)
 	}
-	m := &countedModel{Model: e.Model, counter: p.experts.Counter(), ledger: e.Ledger}
+	m := &countedModel{Model: e.Model, counter: ids.Counter(), ledger: e.Ledger}
 	e.Model, e.Singly = m, true
-	m.instance = cluster.NewInstance(p.bucket, id, e)
+	m.instance = cluster.NewInstance(bucket, id, e)
 	return m.instance
 }
 

@@ -1,11 +1,10 @@
-package config
+package output
 
 import (
+	"cmp"
 	"errors"
-	"io"
 
 	"github.com/reprise-sim/reprise/cluster"
-	"github.com/reprise-sim/reprise/internal/results/parquet"
 	"github.com/reprise-sim/reprise/internal/results/timeline"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
@@ -13,32 +12,6 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 )
-
-// window returns the time range of the timeline.
-func (o *Output) window() (timeline.Window, error) {
-	if o.TimelineWindow == nil {
-		return timeline.ParseWindow("")
-	}
-	w, err := timeline.ParseWindow(*o.TimelineWindow)
-	if err != nil {
-		err = &setting.Error{Field: "output.timeline_window", Value: *o.TimelineWindow, Want: timeline.WindowForm}
-	}
-	return w, err
-}
-
-// startExports starts the Parquet files and the timeline. The CSV files must have been started.
-func (s *Simulation) startExports(d *rundir.Draft, r *record) (err error) {
-	o := &s.config.Output
-	if o.Parquet {
-		for _, file := range []string{rundir.RequestsFile, rundir.SamplesFile} {
-			err = errors.Join(err, d.Derive(parquet.Name(file), file, parquet.FromCSV))
-		}
-	}
-	if err == nil && o.Timeline {
-		r.timeline, err = s.newTimeline(d)
-	}
-	return err
-}
 
 // runTimeline forwards simulation events to the timeline writer.
 type runTimeline struct {
@@ -49,21 +22,22 @@ type runTimeline struct {
 	tasks   trace.Trace // nil if every task is a single call
 	speedup float64
 	calls   map[string]timeline.Observed
+	tracks  []*passTrack
 }
 
-func (s *Simulation) newTimeline(d *rundir.Draft) (t *runTimeline, err error) {
-	c := s.config
-	t = &runTimeline{buckets: bucketNames(s.ranges), speedup: c.Arrival.Speedup, calls: map[string]timeline.Observed{}}
-	if t.window, err = c.Output.window(); err != nil {
-		return nil, err
+func newTimeline(s *Setup, d *rundir.Draft) (t *runTimeline, err error) {
+	t = &runTimeline{buckets: s.Routing.Buckets, speedup: s.Arrival.Speedup, calls: map[string]timeline.Observed{}}
+	window := *cmp.Or(s.TimelineWindow, new(""))
+	if t.window, err = timeline.ParseWindow(window); err != nil {
+		return nil, &setting.Error{Field: "output.timeline_window", Value: window, Want: timeline.WindowForm}
 	}
 	file, err := d.File(rundir.TimelineFile)
 	if err != nil {
 		return nil, err
 	}
 	t.Writer = timeline.New(file, t.window)
-	if !c.served && !s.trace.Report().Independent {
-		t.tasks = s.driver.Trace()
+	if s.Trace != nil && !s.Trace.Report().Independent {
+		t.tasks = s.Played
 	}
 	return t, nil
 }
@@ -88,34 +62,35 @@ func (t *runTimeline) finish() error {
 	if t.tasks == nil {
 		return t.Close()
 	}
-	source, err := t.tasks.Tasks()
-	if err != nil {
-		return err
-	}
-	defer source.Close()
-	for {
-		task, err := source.Next()
-		if err == io.EOF {
-			return t.Close()
-		}
-		if err != nil {
-			return err
-		}
+	err := trace.Each(t.tasks, func(task *trace.Task) error {
 		t.Task(timeline.Place(task, t.speedup, t.calls))
+		return nil
+	})
+	return errors.Join(err, t.Close())
+}
+
+func (t *runTimeline) watch() *passTrack {
+	p := &passTrack{timeline: t}
+	t.tracks = append(t.tracks, p)
+	return p
+}
+
+func (t *runTimeline) flush() {
+	for _, p := range t.tracks {
+		p.flush()
 	}
 }
 
 // passTrack buffers the passes of one instance, because instances run concurrently.
 type passTrack struct {
-	timeline *runTimeline // nil if disabled
+	timeline *runTimeline
 	instance *cluster.Instance
 	passes   []timeline.Pass
 }
 
-func (p *passTrack) add(in *cluster.Instance, first *latency.Pass, startMs float64, ends []float64) {
-	if p.instance = in; p.timeline == nil {
-		return
-	}
+// Passes implements [cluster.PassObserver].
+func (p *passTrack) Passes(in *cluster.Instance, first *latency.Pass, startMs float64, ends []float64) {
+	p.instance = in
 	for _, endMs := range ends {
 		if p.timeline.window.Touches(startMs, endMs) {
 			p.passes = append(p.passes, timeline.Pass{StartMs: startMs, EndMs: endMs, PrefillTokens: first.PrefillNew, Decodes: first.DecodeSeqs})

@@ -1,4 +1,4 @@
-package config
+package run
 
 import (
 	"cmp"
@@ -23,18 +23,22 @@ const maxListed = 3
 
 // checkRoutable refuses a trace with requests that fit no bucket (docs/design/buckets.md 2). With
 // limits.requests, it checks only requests that are certain to be sent.
-func (s *Simulation) checkRoutable() error {
-	gaps := gapsBetween(s.ranges)
+func checkRoutable(p *Plan, t trace.Trace) error {
+	gaps := gapsBetween(p.Buckets)
 	if len(gaps) == 0 {
 		return nil
 	}
-	found, first, err := s.misfits(gaps)
+	found, first, err := misfits(p, t, gaps)
 	if err != nil || found == 0 {
 		return err
 	}
+	var files []string
+	for _, f := range t.Report().Files {
+		files = append(files, f.Path)
+	}
 	return &unroutable{
-		files: s.config.Trace.Path, mode: s.config.Cluster.GlobalRouter.Mode,
-		found: found, first: first, gaps: gaps, top: s.ranges[len(s.ranges)-1].Max,
+		files: files, mode: p.GlobalRouter.Mode,
+		found: found, first: first, gaps: gaps, top: p.Buckets[len(p.Buckets)-1].Max,
 	}
 }
 
@@ -54,7 +58,7 @@ func (u *unroutable) Error() string {
 	if u.found == 1 {
 		fits = "request fits"
 	}
-	fmt.Fprintf(&b, "%s: %d %s no bucket:", strings.Join(u.files, ", "), u.found, fits)
+	fmt.Fprintf(&b, "%s: %d %s no bucket:", cmp.Or(strings.Join(u.files, ", "), "trace"), u.found, fits)
 	for _, m := range u.first {
 		place := fmt.Sprintf("line %d", m.line)
 		if len(u.files) > 1 { // the request id identifies the file
@@ -98,12 +102,12 @@ func gapsBetween(ranges []routing.Bucket) []routing.Bucket {
 
 // misfits counts the requests within the limit whose length is in a gap, and lists
 // the first ones in the file.
-func (s *Simulation) misfits(gaps []routing.Bucket) (found int, first []misfit, err error) {
-	certain, err := workload.Certain(s.trace, s.config.Arrival, s.config.Limits)
+func misfits(p *Plan, t trace.Trace, gaps []routing.Bucket) (found int, first []misfit, err error) {
+	certain, err := workload.Certain(t, p.Arrival, p.Limits)
 	if err != nil {
 		return 0, nil, err
 	}
-	err = workload.EachInReach(s.trace, s.config.Arrival, s.config.Limits, func(task *trace.Task, reached []bool) error {
+	err = workload.EachInReach(t, p.Arrival, p.Limits, func(task *trace.Task, reached []bool) error {
 		for i := range task.Nodes {
 			n := &task.Nodes[i]
 			if reached[i] && n.Kind == trace.LLM && certain(n.ID) && slices.ContainsFunc(gaps, func(g routing.Bucket) bool { return g.Holds(n.InputTokens) }) {

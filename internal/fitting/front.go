@@ -1,4 +1,4 @@
-package main
+package fitting
 
 import (
 	"context"
@@ -13,17 +13,20 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// fitFront fits the front-end time to the first run that has request times, stores it in card and
-// returns a one-line summary.
-func (f *fitFlags) fitFront(ctx context.Context, card *fit.Card, runs []string) (string, error) {
+// Front fits the front-end time to the first run that has request times, stores it in card and
+// returns a one-line summary. configFile is as for [PrepareRequests].
+func Front(ctx context.Context, card *fit.Card, runs []string, configFile string) (string, error) {
 	const notFitted = "time in front of the engine: not fitted: "
-	i := slices.IndexFunc(runs, func(run string) bool { return exists(filepath.Join(run, rundir.RequestsFile)) })
+	i := slices.IndexFunc(runs, func(run string) bool {
+		_, err := os.Stat(filepath.Join(run, rundir.RequestsFile))
+		return err == nil
+	})
 	if i < 0 {
 		return notFitted + "want a RUN with " + rundir.RequestsFile, nil
 	}
-	points, err := f.loadPoints(runs[i : i+1])
+	points, err := loadPoints(runs[i:i+1], configFile)
 	switch {
-	case err != nil && f.config != "":
+	case err != nil && configFile != "":
 		return "", err
 	case err != nil:
 		return notFitted + err.Error() + " (--config)", nil
@@ -43,9 +46,4 @@ func (f *fitFlags) fitFront(ctx context.Context, card *fit.Card, runs []string) 
 		return notFitted + err.Error(), ctx.Err()
 	}
 	return fmt.Sprintf("time in front of the engine: %.1f ms + %.2f µs per prompt token", card.Front.Ms, 1000*card.Front.TokenMs), nil
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
 }

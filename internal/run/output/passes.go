@@ -1,4 +1,4 @@
-package config
+package output
 
 import (
 	"math"
@@ -8,42 +8,52 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
 )
 
 // passesFile is the name of the pass log.
 const passesFile = "passes.jsonl"
 
-// watch observes the passes of one instance. Instances run in parallel, so each has its own; one
-// goroutine collects their output.
-type watch struct {
-	model   latency.Model
-	sourced latency.Sourced // nil if price sources are not tracked
-	shares  latency.Shares
+// passFile writes the pass log.
+type passFile struct {
+	file      *rundir.File
+	instances []*passLines
+}
 
-	log    bool   // passes are logged
+func newPassFile(d *rundir.Draft) (*passFile, error) {
+	file, err := d.File(passesFile)
+	return &passFile{file: file}, err
+}
+
+func (f *passFile) watch() *passLines {
+	w := &passLines{}
+	f.instances = append(f.instances, w)
+	return w
+}
+
+func (f *passFile) flush() error {
+	for _, w := range f.instances {
+		if len(w.text) == 0 {
+			continue
+		}
+		if _, err := f.file.Write(w.text); err != nil {
+			return err
+		}
+		w.text = w.text[:0]
+	}
+	return nil
+}
+
+// passLines buffers the log of one instance.
+type passLines struct {
 	text   []byte // lines that are not written yet
 	step   int
 	buffer []engine.Share
-
-	track passTrack
 }
 
-// Passes implements [cluster.PassObserver].
-func (w *watch) Passes(in *cluster.Instance, first *latency.Pass, startMs float64, ends []float64) {
-	if w.sourced != nil {
-		s := w.sourced.Shares(first)
-		w.shares.Add(&s, float64(len(ends)))
-	}
-	w.track.add(in, first, startMs, ends)
-	if !w.log {
-		return
-	}
-	w.line(in, first, startMs, ends[0])
-}
-
-// line appends a pass in the format of a server's pass log. Simulated scheduling and forcing take no
+// Passes appends a pass in the format of a server's pass log. Simulated scheduling and forcing take no
 // time.
-func (w *watch) line(in *cluster.Instance, p *latency.Pass, startMs, endMs float64) {
+func (w *passLines) Passes(in *cluster.Instance, p *latency.Pass, startMs float64, ends []float64) {
 	field := func(name string, v int64) {
 		w.text = append(w.text, name...)
 		w.text = strconv.AppendInt(w.text, v, 10)
@@ -58,7 +68,7 @@ func (w *watch) line(in *cluster.Instance, p *latency.Pass, startMs, endMs float
 	field(`,"t_sched_ns":`, int64(math.Round(d.AtMs*1e6)))
 	field(`,"t_sched_end_ns":`, int64(math.Round(d.AtMs*1e6)))
 	field(`,"t_start_ns":`, int64(math.Round(startMs*1e6)))
-	field(`,"t_end_ns":`, int64(math.Round(endMs*1e6)))
+	field(`,"t_end_ns":`, int64(math.Round(ends[0]*1e6)))
 	w.text = append(w.text, `,"prefill":[`...)
 	if p.PrefillSeqs > 0 {
 		w.prompts(in, p, d.Rank)
@@ -78,7 +88,7 @@ func (w *watch) line(in *cluster.Instance, p *latency.Pass, startMs, endMs float
 
 // prompts appends a pass's prefill chunks as [new tokens, preceding tokens]. The engine lists a
 // one-token chunk like a decode, so those chunks are inferred from the totals.
-func (w *watch) prompts(in *cluster.Instance, p *latency.Pass, rank int32) {
+func (w *passLines) prompts(in *cluster.Instance, p *latency.Pass, rank int32) {
 	seqs, before := p.PrefillSeqs, p.PrefillBefore
 	chunk := func(n, x int64) {
 		if w.text[len(w.text)-1] == ']' {
@@ -99,44 +109,4 @@ func (w *watch) prompts(in *cluster.Instance, p *latency.Pass, rank int32) {
 		chunk(1, max(0, before/seqs))
 		before -= before / seqs
 	}
-}
-
-// watch returns an observer for the next instance, or nil if nothing needs its passes.
-func (s *Simulation) watch(model latency.Model) *watch {
-	w := &watch{model: model, log: s.record != nil && s.record.passes != nil}
-	w.sourced, _ = latency.AsSourced(model)
-	if s.record != nil {
-		w.track.timeline = s.record.timeline
-	}
-	if !w.log && w.track.timeline == nil && w.sourced == nil {
-		return nil
-	}
-	s.watches = append(s.watches, w)
-	return w
-}
-
-// shares returns the share of each source in a model's prices.
-func (s *Simulation) shares(model latency.Model) map[string]float64 {
-	var sum latency.Shares
-	for _, w := range s.watches {
-		if w.sourced != nil && w.model.Name() == model.Name() {
-			sum.Add(&w.shares, 1)
-		}
-	}
-	return sum.Fractions()
-}
-
-// flushPasses writes the buffered passes of all instances.
-func (s *Simulation) flushPasses() error {
-	for _, w := range s.watches {
-		w.track.flush()
-		if len(w.text) == 0 {
-			continue
-		}
-		if _, err := s.record.passes.Write(w.text); err != nil {
-			return err
-		}
-		w.text = w.text[:0]
-	}
-	return nil
 }

@@ -1,4 +1,4 @@
-package config
+package output
 
 import (
 	"errors"
@@ -31,11 +31,11 @@ type callTimes struct {
 // traceFile is the name of the output trace.
 const traceFile = "trace.jsonl"
 
-func newRetrace(c *Config, t trace.Trace, d *rundir.Draft) (*retrace, error) {
+func newRetrace(a *workload.Settings, t trace.Trace, d *rundir.Draft) (*retrace, error) {
 	r := &retrace{input: t, speedup: 1, zeroMs: math.NaN(), seen: map[uint64]callTimes{}}
-	if c.Arrival.Mode == workload.ModeTrace {
-		r.speedup, r.zeroMs = c.Arrival.Speedup, 0
-		if c.Arrival.Origin == workload.OriginFirst {
+	if a.Mode == workload.ModeTrace {
+		r.speedup, r.zeroMs = a.Speedup, 0
+		if a.Origin == workload.OriginFirst {
 			r.zeroMs = t.Report().FirstMs
 		}
 	}
@@ -71,7 +71,9 @@ func (r *retrace) write() error {
 			return err
 		}
 	}
-	err = eachTask(r.input, func(i int, t *trace.Task) error {
+	i := -1
+	err = trace.Each(r.input, func(t *trace.Task) error {
+		i++
 		if t.Calls() > 0 && math.IsInf(r.firstMs(t), 1) {
 			return nil
 		}
@@ -92,7 +94,7 @@ func (r *retrace) write() error {
 func (r *retrace) starts() ([]float64, error) {
 	var starts []float64
 	lastMs := 0.0
-	err := eachTask(r.input, func(_ int, t *trace.Task) error {
+	err := trace.Each(r.input, func(t *trace.Task) error {
 		firstMs := r.firstMs(t)
 		if !math.IsInf(firstMs, 1) {
 			lastMs = max(lastMs, firstMs)

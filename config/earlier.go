@@ -1,0 +1,130 @@
+package config
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+// earlier is the run whose run.json a configuration was read from.
+type earlier struct {
+	file  string
+	trace *rundir.Trace // nil if its configuration is used for other requests
+	// engines holds its resolved engines by the key of their pool, "" for the common one.
+	engines map[string]engine.Settings
+	// opaque: the file does not say which settings were derived, so all count as the user's.
+	opaque bool
+	stale  bool // it is opaque and was itself run with a changed engine
+}
+
+// readRun applies a run.json, and takes the settings that it lists as derived back.
+func (c *Config) readRun(s *Sources, text []byte, d *keys.Document) error {
+	var info rundir.Info
+	if err := json.Unmarshal(text, &info); err != nil {
+		return fmt.Errorf("%s: %w", s.File, err)
+	}
+	e := &earlier{file: s.File, opaque: info.Derived == nil, stale: info.KeptDerived, engines: map[string]engine.Settings{}}
+	switch {
+	case info.Version != rundir.InfoVersion:
+		return fmt.Errorf("%s: version: %d: want %d", e.file, info.Version, rundir.InfoVersion)
+	case info.Kind == rundir.KindLive:
+		return fmt.Errorf("%s: a run on real servers: want the run of a simulation, or a configuration (and --trace for what was replayed)", e.file)
+	case len(info.Config) == 0:
+		return fmt.Errorf("%s: config: missing: want the configuration of the run", e.file)
+	case s.Served || len(s.Trace) > 0:
+	case len(info.Traces) == 0 && s.Traceless:
+	case len(info.Traces) == 0:
+		return fmt.Errorf("%s: a run of a server, whose requests came from outside: want --trace as well", e.file)
+	case len(info.Traces) > 1:
+		return fmt.Errorf("%s: traces: %d: want 1", e.file, len(info.Traces))
+	default:
+		e.trace = &info.Traces[0]
+	}
+	c.earlier = e
+	c.reading.Document(d.Section("config"))
+	if e.opaque {
+		return nil
+	}
+	for _, p := range c.pools() {
+		e.engines[p.engineKey()] = keys.Copy(p.Engine)
+	}
+	for _, key := range c.unmentioned() { // empty values are not stored
+		c.reading.Mark(key, keys.Origin{At: e.file, Dir: filepath.Dir(e.file)})
+	}
+	for _, key := range info.Derived {
+		c.reading.Forget(key)
+		c.reset(key)
+	}
+	return nil
+}
+
+// shapesEngine matches the keys from which engine settings are derived.
+var shapesEngine = regexp.MustCompile(`(^|\.)(engine|latency)(\.|$)|\.(buckets(\.\d+)?|prefill|decode)$`)
+
+// changesEngine reports whether a flag, a setting or code has overridden such a key.
+func (c *Config) changesEngine() bool {
+	return slices.ContainsFunc(c.reading.Overrides(), shapesEngine.MatchString)
+}
+
+// repeats returns the trace of the run that the configuration repeats, or nil.
+func (c *Config) repeats() *rundir.Trace {
+	overridden := func(key string) bool { return keys.Within(key, "trace.path") }
+	if c.earlier == nil || slices.ContainsFunc(c.reading.Overrides(), overridden) {
+		return nil
+	}
+	return c.earlier.trace
+}
+
+// keepsDerived reports whether settings that an earlier run derived from other inputs count as the
+// user's, because its run.json does not list them.
+func (c *Config) keepsDerived() bool {
+	return c.earlier != nil && c.earlier.opaque && (c.earlier.stale || c.changesEngine())
+}
+
+// storedEngine returns the engine that the earlier run resolved for a pool, or nil.
+func (c *Config) storedEngine(key string) *engine.Settings {
+	if c.earlier == nil {
+		return nil
+	}
+	if e, ok := c.earlier.engines[key]; ok {
+		return new(keys.Copy(e))
+	}
+	return nil
+}
+
+// Rederived lists the derived settings that differ from those in the run.json that the
+// configuration was read from, one line for each engine.
+func (c *Config) Rederived() (lines []string) {
+	for _, p := range c.pools() {
+		stored := c.storedEngine(p.engineKey())
+		if stored == nil {
+			continue
+		}
+		var changes []string
+		for _, key := range keys.Diff(stored, &p.Engine) {
+			was, _ := keys.Lookup(stored, key)
+			is, _ := keys.Lookup(&p.Engine, key)
+			if key = "engine." + key; slices.Contains(derivable, key) && !p.wrote(key) {
+				changes = append(changes, fmt.Sprintf("%s %s (was %s)", key, shown(is), shown(was)))
+			}
+		}
+		if line := p.prefix() + "derived again: " + strings.Join(changes, ", "); changes != nil && !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+// shown formats the value of a key.
+func shown(v reflect.Value) string {
+	text, _ := json.Marshal(v.Interface())
+	return strings.Trim(string(text), `"`)
+}

@@ -1,0 +1,209 @@
+package config
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/routing"
+	"github.com/reprise-sim/reprise/routing/kvrouter"
+)
+
+// withoutEffect finds the keys that the user changed from their defaults, but that nothing in this
+// configuration reads.
+func (c *Config) withoutEffect(pools []*pool) (found metrics.Findings) {
+	defaults := new(Defaults())
+	// A common key is without effect only if it has none in any pool.
+	var idle []string
+	reasons := map[string]string{}
+	used := map[string]bool{}
+	for _, p := range pools {
+		for _, common := range keys.Diff(defaults, p.Config) {
+			key, why := p.keyOf(common), p.unread(common)
+			switch {
+			case !c.chose(key) || ofLayer.MatchString(common):
+			case why == "":
+				used[key] = true
+			case reasons[key] == "":
+				idle, reasons[key] = append(idle, key), why
+			}
+		}
+	}
+	for _, key := range keys.Diff(defaults, c) {
+		if c.chose(key) && !slices.ContainsFunc(pools, func(p *pool) bool { return p.keyOf(key) == key }) {
+			idle, reasons[key] = append(idle, key), "every pool has its own value"
+		}
+	}
+	for _, key := range idle {
+		if !used[key] {
+			found.Join(metrics.NoEffect(key, reasons[key]))
+		}
+	}
+	return found
+}
+
+// ofLayer matches the keys of buckets and pools.
+var ofLayer = regexp.MustCompile(`^cluster\.(buckets|prefill|decode)\b`)
+
+// chose reports whether the user is known to have set a key.
+func (c *Config) chose(key string) bool {
+	if c.earlier != nil && c.earlier.opaque {
+		return slices.Contains(c.reading.Overrides(), key)
+	}
+	return c.reading.Mentions(key) && !slices.ContainsFunc(c.derived, func(d string) bool { return keys.Within(key, d) })
+}
+
+// unread says why the pool does not read a key of the common sections, or returns "" if it does.
+func (p *pool) unread(key string) string {
+	section, name, _ := strings.Cut(key, ".")
+	if section == "cluster" {
+		section, name, _ = strings.Cut(name, ".")
+	}
+	first, _, _ := strings.Cut(name, ".")
+	switch section {
+	case "engine":
+		return p.unreadOfEngine(name)
+	case "latency":
+		return p.unreadOfLatency(first)
+	case "router":
+		return p.unreadOfRouter(first)
+	case "global_router", "on_unroutable":
+		return p.unreadOfBuckets(first)
+	case "scaling":
+		return p.unreadOfScaling(first)
+	case "cache", "meta_store":
+		return p.unreadOfCache(first)
+	case "transfer":
+		return when(first == "mode" && p.Cluster.Transfer.GBps == nil, "without cluster.transfer.gbps the size of a transfer does not matter")
+	case "arrival", "limits":
+		return when(p.served, "a server takes its calls as they come")
+	case "trace":
+		return when(p.served && first != "path", "a server reads no trace")
+	case "output":
+		return p.unreadOfOutput(first)
+	}
+	return ""
+}
+
+// when returns the reason if it applies, and otherwise "".
+func when(applies bool, reason string) string {
+	if applies {
+		return reason
+	}
+	return ""
+}
+
+func (p *pool) unreadOfEngine(name string) string {
+	e, k, hardware := &p.Engine, &p.Cluster, predict.Hardware(p.Latency)
+	switch name {
+	case "vllm.async_scheduling_depth":
+		return when(!e.VLLM.AsyncScheduling, "engine.vllm.async_scheduling is off")
+	case "vllm.long_prefill_token_threshold_adaptive":
+		return when(e.VLLM.LongPrefillTokenThreshold == 0, "engine.vllm.long_prefill_token_threshold is 0")
+	case "vllm.cache_aware_admission_threshold":
+		return when(e.VLLM.CacheAwareWindow == 0, "engine.vllm.cache_aware_admission_window is 0")
+	case "sglang.schedule_low_priority_values_first", "sglang.disable_priority_preemption", "sglang.priority_scheduling_preemption_threshold":
+		return when(!e.SGLang.Priorities && e.SGLang.EvictionPolicy != "priority", "engine.sglang.enable_priority_scheduling is off")
+	case "sglang.prefill_decode_interval_min_bs":
+		return when(e.SGLang.PrefillDecodeInterval == 0, "engine.sglang.prefill_decode_interval is 0")
+	case "sglang.disable_overlap_after_prefill":
+		return when(e.SGLang.DisableOverlap, "engine.sglang.disable_overlap_schedule turns off all overlap")
+	case "sglang.num_reserved_decode_tokens":
+		return when(p.job != metrics.DecodePool, "only a decode pool reads it")
+	case "sglang.radix_eviction_policy", "sglang.waiting_prefix_refresh":
+		return when(!e.EnablePrefixCaching, "engine.enable_prefix_caching is off")
+	case "max_num_batched_tokens":
+		return when(e.Backend == "sglang" && k.Router.Mode != kvrouter.Mode, "SGLang's budget is engine.sglang.chunked_prefill_size")
+	case "gpu_memory_utilization":
+		return when(!hardware || p.wrote("engine.num_gpu_blocks"), "it only serves to derive engine.num_gpu_blocks from a named GPU and model")
+	case "kv_cache_bytes_per_token":
+		return when(!k.Cache.Host() && !k.Cache.Remote() && k.Transfer.GBps == nil, "it only prices cache tiers and transfers with a bandwidth")
+	}
+	return ""
+}
+
+func (p *pool) unreadOfLatency(name string) string {
+	switch name {
+	case "expert_parallel_size", "routing", "experts":
+		m, err := predict.Model(p.Latency.ModelName)
+		return when(err == nil && !m.MoE(), "the model has no experts")
+	case "request_us":
+		return when(p.job == metrics.DecodePool, "a request passes only the front end of the prefill pool")
+	}
+	return ""
+}
+
+func (p *pool) unreadOfRouter(name string) string {
+	k := &p.Cluster
+	switch {
+	case name == "mode" || name == "load_alpha" && k.watchesBuckets(): // the global router shares the idea of load
+		return ""
+	case name == "queue_policy" && k.Router.Mode == kvrouter.Mode:
+		return when(k.Router.QueueThreshold == nil && k.Router.Classes() == nil, "without cluster.router.queue_threshold the router has no queue")
+	}
+	return unreadOfPolicy(routing.Policies(), k.Router.Mode, name)
+}
+
+func (p *pool) unreadOfBuckets(name string) string {
+	k := &p.Cluster
+	switch {
+	case k.Buckets == nil:
+		return "there are no buckets"
+	case name == "" || name == "mode" || name == "view_delay_ms" && k.watchesBuckets():
+		return ""
+	}
+	return unreadOfPolicy(routing.GlobalPolicies(), k.GlobalRouter.Mode, name)
+}
+
+// watchesBuckets reports whether the global router looks at the state of buckets.
+func (k *Cluster) watchesBuckets() bool {
+	return k.Buckets != nil && routing.NewGlobal(k.GlobalRouter).Needs() != 0
+}
+
+func unreadOfPolicy[New any](all []routing.Policy[New], mode, name string) string {
+	reads := slices.ContainsFunc(all, func(p routing.Policy[New]) bool { return p.Mode == mode && slices.Contains(p.Keys, name) })
+	return when(!reads, "the router "+mode+" does not read it")
+}
+
+func (p *pool) unreadOfScaling(name string) string {
+	policy := p.Cluster.Scaling.Policy
+	reads := slices.ContainsFunc(fleet.Builders(), func(b fleet.Builder) bool { return b.Name == policy && slices.Contains(b.Keys, name) })
+	switch {
+	case reads || name == "policy" || name == "startup_ms" && len(p.Cluster.Faults) > 0: // restarts take that time
+		return ""
+	case policy == fleet.None:
+		return "cluster.scaling.policy is none"
+	}
+	return "the policy " + policy + " does not read it"
+}
+
+func (p *pool) unreadOfCache(name string) string {
+	k := &p.Cluster
+	switch name {
+	case "l1_blocks", "l1_gbps":
+		return when(!k.Cache.Host(), "the host memory needs both a size and a bandwidth")
+	case "remote_latency_us":
+		return when(!k.Cache.Remote(), "cluster.cache.remote_gbps is 0")
+	case "load_policy":
+		return when(!k.Cache.Host() && !k.Cache.Remote(), "there is no tier to load from")
+	case "ttl_seconds", "withdraw_delay_ms":
+		needs := routing.New(k.Router, 0).Needs() | routing.NewGlobal(k.GlobalRouter).Needs()
+		return when(!k.Cache.Remote() && needs&routing.Prefixes == 0, "neither the routers nor a remote tier look up blocks in the meta store")
+	}
+	return ""
+}
+
+func (p *pool) unreadOfOutput(name string) string {
+	switch o := &p.Output; {
+	case name == "timeline_window" && !o.Timeline:
+		return "output.timeline is off"
+	case name == "sample_interval_ms" && !o.Samples:
+		return "output.samples is off"
+	}
+	stored := p.earlier != nil && !slices.Contains(p.reading.Overrides(), "output."+name) // a run.json names no folder
+	return when(p.Output.Dir == nil && !stored && name != "tasks", "no files are written without --out")
+}

@@ -1,0 +1,96 @@
+package config_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/config"
+)
+
+// calls writes a trace of n equal calls, one every gapMs. They share their first shared blocks.
+func calls(t *testing.T, n, gapMs, input, output, shared int) string {
+	var b strings.Builder
+	for i := range n {
+		ids := ""
+		if shared > 0 {
+			var list []string
+			for block := range (input + 511) / 512 {
+				if block >= shared {
+					block += 1000 * (i + 1)
+				}
+				list = append(list, fmt.Sprint(block))
+			}
+			ids = `,"hash_ids":[` + strings.Join(list, ",") + "]"
+		}
+		fmt.Fprintf(&b, `{"timestamp":%d,"input_length":%d,"output_length":%d%s}`+"\n", gapMs*i, input, output, ids)
+	}
+	return write(t, t.TempDir(), "calls.jsonl", b.String())
+}
+
+func TestFindingsNameWhatDecidesAResult(t *testing.T) {
+	on := func(gpu, model string) string { return "latency.gpu=" + gpu + " latency.model_name=" + model + " " }
+	llama, pair := on("h100-sxm", "llama-3.1-8b"), "cluster.prefill.num_instances=1 cluster.decode.num_instances=1 "
+	chat, heavy, alike := calls(t, 200, 250, 1000, 100, 0), calls(t, 400, 100, 8000, 10, 0), calls(t, 200, 100, 2000, 100, 2)
+	long := calls(t, 2, 60_000, 100_000, 10, 0)
+	for _, c := range []struct{ trace, set, codes, text string }{
+		{chat, llama, "", ""},
+		{chat, llama + "cluster.num_instances=4 cluster.router.mode=least_tokens sla.ttft_ms=500", "", ""},
+		{chat, llama + "engine.backend=sglang", "", ""},
+		{chat, llama + "engine.backend=trtllm", "", ""},
+		{chat, on("h100-sxm", "gpt-oss-120b") + "engine.tensor_parallel_size=2", "", ""},
+		{chat, "", "no_hardware", "Not a hardware prediction"},
+
+		{heavy, llama, "overload", "to 39.9 s"},
+		{heavy, llama + "cluster.num_instances=4", "", ""},
+		{heavy, llama + "arrival.mode=concurrency arrival.concurrency=200", "", ""},
+		{alike, llama + "cluster.num_instances=5 cluster.router.mode=prefix_affinity", "idle_instances", "4 of 5 instances"},
+		{chat, llama + "cluster.buckets=[{name:\ta,input_length_max:\t2000,num_instances:\t1},{name:\tb,input_length_min:\t2001,num_instances:\t2}]", "idle_instances", "Bucket b"},
+		{chat, llama + "engine.max_model_len=900", "rejected", "200 of 200 requests were rejected (max_model_len 200)"},
+		{chat, llama + "engine.max_model_len=1050", "clipped", "200 of 200 answers"},
+		{chat, llama + "limits.max_sim_time_ms=10000", "not_completed", "raise limits.max_sim_time_ms"},
+		{chat, llama + "limits.requests=10", "", ""},
+
+		{long, on("h200-sxm", "qwen3-32b"), "beyond_context", "2 of 2 calls (up to 100010 tokens) exceed the context of qwen3-32b, 40960 tokens"},
+		{long, on("h200-sxm", "qwen3-32b") + "engine.max_model_len=131072", "beyond_context", "only with RoPE scaling"},
+		{chat, on("h200-sxm", "qwen3-235b-a22b-fp8") + "engine.tensor_parallel_size=8", "would_not_start", "1536 ÷ 8"},
+		{chat, on("h200-sxm", "qwen3-235b-a22b-fp8") + "engine.tensor_parallel_size=8 latency.expert_parallel_size=8", "", ""},
+		{chat, llama + "engine.num_gpu_blocks=512 engine.max_model_len=32768", "would_not_start", "32768 tokens, and has room for 32704"},
+		{chat, llama + "engine.num_gpu_blocks=513 engine.max_model_len=32768", "", ""},
+		{chat, llama + "engine.num_gpu_blocks=513", "would_not_start", "the model's context, 131072"},
+		{chat, llama + "engine.num_gpu_blocks=99999", "would_not_start", "engine.num_gpu_blocks is 99999"},
+		{calls(t, 1, 0, 10, 2, 0), on("l4", "llama-3.1-405b") + "engine.num_gpu_blocks=9999", "would_not_start", "weights 811"},
+		{chat, llama + "engine.backend=sglang engine.num_gpu_blocks=20000", "block_size", "20000 tokens"},
+
+		{chat, llama + pair, "free_transfer", "131 MB"},
+		{chat, llama + pair + "cluster.transfer.gbps=25", "", ""},
+		{calls(t, 400, 100, 4000, 500, 0), llama + "cluster.scaling.policy=utilization cluster.scaling.metric=busy cluster.scaling.interval_ms=1000", "instant_startup", "startup_ms"},
+
+		{chat, llama + "engine.backend=sglang engine.max_num_batched_tokens=512", "no_effect", "engine.max_num_batched_tokens"},
+		{chat, llama + "latency.expert_parallel_size=2", "no_effect", "no experts"},
+		{chat, llama + "cluster.scaling.min=3", "no_effect", "cluster.scaling.min"},
+		{chat, llama + "cluster.cache.l1_blocks=1000", "no_effect", "lengths only"},
+		{alike, llama + "cluster.cache.l1_blocks=1000", "", ""},
+		{chat, llama + "cluster.router.prefix_k=2", "no_effect", "round_robin does not read it"},
+		{chat, llama + pair + "cluster.transfer.gbps=25 cluster.decode.router.prefix_k=2", "no_effect", "cluster.decode.router.prefix_k"},
+		{chat, llama + pair + "cluster.transfer.gbps=25 cluster.router.load_alpha=1 cluster.decode.router.mode=least_loaded", "", ""},
+		{chat, llama + "output.timeline=true", "no_effect", "--out"},
+		{chat, llama + "engine.vllm.async_scheduling=false", "no_host_time", "latency.host_us"},
+	} {
+		var set []string
+		for s := range strings.SplitSeq(c.set, " ") {
+			if s != "" {
+				set = append(set, strings.ReplaceAll(s, "\t", " "))
+			}
+		}
+		found := simulate(t, config.Sources{Trace: []string{c.trace}, Set: set}, config.Options{}).Findings
+		var codes []string
+		for _, f := range found {
+			codes = append(codes, f.Code)
+		}
+		if strings.Join(slices.Compact(codes), " ") != c.codes || !strings.Contains(fmt.Sprint(found), c.text) {
+			t.Errorf("%s:\n got %v\nwant %s with %q", c.set, found, c.codes, c.text)
+		}
+	}
+}

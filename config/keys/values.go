@@ -1,0 +1,102 @@
+package keys
+
+import (
+	"reflect"
+	"strconv"
+	"strings"
+)
+
+// Copy returns a settings struct that shares no exported pointer or list with v.
+func Copy[T any](v T) T {
+	detach(reflect.ValueOf(&v).Elem())
+	return v
+}
+
+// detach replaces the pointers and lists in v with copies.
+func detach(v reflect.Value) {
+	switch {
+	case !v.CanSet():
+	case v.Kind() == reflect.Struct:
+		for i := range v.NumField() {
+			detach(v.Field(i))
+		}
+	case v.Kind() == reflect.Pointer && !v.IsNil():
+		own := reflect.New(v.Type().Elem())
+		own.Elem().Set(v.Elem())
+		v.Set(own)
+		detach(own.Elem())
+	case v.Kind() == reflect.Slice && !v.IsNil():
+		v.Set(reflect.AppendSlice(reflect.MakeSlice(v.Type(), 0, v.Len()), v))
+		for i := range v.Len() {
+			detach(v.Index(i))
+		}
+	}
+}
+
+// Lookup returns the field of a key in the settings struct that root points to. It returns false
+// if the key is unknown, or if a section or list item above it does not exist.
+func Lookup(root any, path string) (v reflect.Value, ok bool) {
+	v = reflect.ValueOf(root)
+	for part := range strings.SplitSeq(path, ".") {
+		v = child(v, part)
+	}
+	return v, v.IsValid()
+}
+
+// child returns a section's key or a list's item, or the zero Value.
+func child(v reflect.Value, name string) reflect.Value {
+	switch v = reflect.Indirect(v); v.Kind() {
+	case reflect.Struct:
+		v, _ = find(v, name)
+		return v
+	case reflect.Slice:
+		if i, err := strconv.Atoi(name); err == nil && i >= 0 && i < v.Len() {
+			return v.Index(i)
+		}
+	}
+	return reflect.Value{}
+}
+
+// eachChild visits the keys of a section, or the items of a list of sections. It reports whether v
+// is one of the two and not null.
+func eachChild(v reflect.Value, visit func(name string, v reflect.Value)) bool {
+	v = reflect.Indirect(v)
+	switch {
+	case !v.IsValid():
+		return false
+	case isSection(v.Type()):
+		eachField(v, func(f field, v reflect.Value) { visit(f.key, v) })
+		return true
+	case isList(v.Type()) && !v.IsNil():
+		for i := range v.Len() {
+			visit(strconv.Itoa(i), v.Index(i))
+		}
+		return true
+	}
+	return false
+}
+
+// Diff lists the keys of the settings struct after whose values differ from those in before. A
+// section or list item that before lacks is listed, and then all keys in it.
+func Diff(before, after any) (paths []string) {
+	var walk func(path string, a, b reflect.Value)
+	walk = func(path string, a, b reflect.Value) {
+		if a.IsValid() && reflect.DeepEqual(a.Interface(), b.Interface()) {
+			return
+		}
+		at := len(paths)
+		paths = append(paths, path)
+		nested := eachChild(b, func(name string, v reflect.Value) { walk(join(path, name), child(a, name), v) })
+		if nested && eachChild(a, func(string, reflect.Value) {}) {
+			paths = append(paths[:at], paths[at+1:]...)
+		}
+	}
+	walk("", reflect.ValueOf(before), reflect.ValueOf(after))
+	return paths
+}
+
+// Within reports whether a key is section or lies below it.
+func Within(key, section string) bool {
+	rest, ok := strings.CutPrefix(key, section)
+	return ok && (rest == "" || rest[0] == '.')
+}

@@ -1,0 +1,135 @@
+package config
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/latency"
+)
+
+// file is a setting that may be the path of a file.
+type file struct {
+	key  string
+	path *string
+}
+
+// latencyFiles returns the latency and tokenizer settings that may be paths.
+func (c *Config) latencyFiles() []file {
+	of := func(key string, s *latency.Settings) []file {
+		files := []file{{key + ".gpu", &s.GPU}, {key + ".model_name", &s.ModelName}, {key + ".kernels", &s.Kernels}, {key + ".path", &s.Path}}
+		if e := s.Experts; e != nil {
+			key += ".experts."
+			files = append(files, file{key + "profile", &e.Profile}, file{key + "placement_profile", &e.PlacementProfile})
+			if e.Listed() {
+				files = append(files, file{key + "placement", &e.Placement})
+			}
+		}
+		return files
+	}
+	files := append(of("latency", &c.Latency), file{"trace.tokenizer", &c.Trace.Tokenizer})
+	for _, l := range c.layers() {
+		if l.Latency != nil {
+			files = append(files, of(l.key+".latency", l.Latency)...)
+		}
+	}
+	return files
+}
+
+// isPath reports whether the setting is a path relative to dir rather than a catalogue name.
+func (f *file) isPath(dir string) bool {
+	switch filepath.Ext(*f.path) {
+	case ".csv", ".json", ".gz":
+		return true
+	case "":
+		if *f.path == "" {
+			return false
+		}
+	}
+	_, err := os.Stat(relativeTo(dir, *f.path))
+	return err == nil
+}
+
+// anchor makes paths relative to the working directory instead of the file that names them.
+func (c *Config) anchor() {
+	dirOf := func(key string) string {
+		o, _ := c.reading.Origin(key)
+		return o.Dir
+	}
+	for _, f := range c.latencyFiles() {
+		if f.isPath(dirOf(f.key)) {
+			*f.path = relativeTo(dirOf(f.key), *f.path)
+		}
+	}
+	files := c.inputFiles()
+	if c.Output.Dir != nil {
+		files = append(files, file{"output.dir", c.Output.Dir})
+	}
+	for _, f := range files {
+		*f.path = relativeTo(dirOf(f.key), *f.path)
+	}
+}
+
+// inputFiles returns the settings that are always paths: traces, schedules and lists of faults.
+func (c *Config) inputFiles() []file {
+	files := []file{{"cluster.scaling.path", &c.Cluster.Scaling.Path}}
+	for i := range c.Trace.Path {
+		files = append(files, file{fmt.Sprint("trace.path.", i), &c.Trace.Path[i]})
+	}
+	for _, l := range c.layers() {
+		if l.Scaling != nil {
+			files = append(files, file{l.key + ".scaling.path", &l.Scaling.Path})
+		}
+	}
+	for i := range c.Cluster.Faults {
+		files = append(files, file{fmt.Sprintf("cluster.faults.%d.path", i), &c.Cluster.Faults[i].Path})
+	}
+	return files
+}
+
+// relativeTo resolves a path that is relative to dir. "-" is standard input.
+func relativeTo(dir, path string) string {
+	if path == "" || path == "-" || dir == "" || filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(dir, filepath.FromSlash(path))
+}
+
+// portable returns the configuration for run.json. Paths are relative to the run folder, and
+// output.dir is unset so that repeating the run overwrites nothing.
+func (c *Config) portable() (json.RawMessage, error) {
+	p := keys.Copy(*c)
+	if c.Output.Dir == nil {
+		return json.Marshal(&p)
+	}
+	p.Output.Dir = nil
+	for _, f := range p.latencyFiles() {
+		if f.isPath("") {
+			*f.path = relativePath(*c.Output.Dir, *f.path)
+		}
+	}
+	for _, f := range p.inputFiles() {
+		if *f.path != "" && *f.path != "-" {
+			*f.path = relativePath(*c.Output.Dir, *f.path)
+		}
+	}
+	return json.Marshal(&p)
+}
+
+// relativePath returns path relative to dir, or absolute if that is impossible.
+func relativePath(dir, path string) string {
+	from, err := filepath.Abs(dir)
+	if err != nil {
+		return path
+	}
+	to, err := filepath.Abs(path)
+	if err != nil {
+		return path
+	}
+	if relative, err := filepath.Rel(from, to); err == nil {
+		return filepath.ToSlash(relative)
+	}
+	return to
+}

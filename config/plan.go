@@ -1,0 +1,52 @@
+package config
+
+import (
+	"cmp"
+
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/run/output"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+// plan turns a resolved configuration into the plan of a run.
+func (c *Config) plan() *run.Plan {
+	pools, k := c.pools(), &c.Cluster
+	plan := &run.Plan{
+		GlobalRouter: k.GlobalRouter, LocalRouter: k.Router, RejectUnroutable: k.OnUnroutable == unroutableReject,
+		Cache: k.Cache, MetaStore: k.MetaStore, Transfer: k.Transfer, Faults: k.Faults,
+		Arrival: c.Arrival, Limits: c.Limits, SLA: c.SLA, Window: c.Metrics, Seed: c.Seed,
+		Tasks: c.Output.Tasks, Output: output.Settings{Settings: c.Output.Settings, Passes: c.Output.Passes, Trace: c.Output.Trace},
+		Findings: c.findings(),
+	}
+	for _, p := range pools {
+		plan.Pools = append(plan.Pools, run.Pool{
+			Name: p.name, Bucket: p.bucket, Role: p.job, Instances: p.size,
+			Engine: p.Engine, Latency: p.Latency, ServerSeqs: c.derivations[p.engineKey()].serverSeqs,
+			Router: p.Cluster.Router, Scaling: fleet.Scaling(p.Cluster.Scaling), USDPerGPUHour: p.Cluster.USDPerGPUHour,
+		})
+	}
+	plan.Buckets = run.Sized(c.ranges(), plan.Pools)
+	return plan
+}
+
+// describe adds the configuration to the plan's run.json.
+func (c *Config) describe(plan *run.Plan, tool rundir.Tool) (err error) {
+	plan.Info = rundir.Info{Tool: tool, KeptDerived: c.keepsDerived()}
+	if c.earlier == nil || !c.earlier.opaque {
+		plan.Info.Derived = append([]string{}, c.derived...)
+	}
+	plan.Info.Config, err = c.portable()
+	return err
+}
+
+// explained gives the errors of a run the keys that override a setting for the pool at fault, and
+// the places where the user set them.
+func (c *Config) explained(err error) error {
+	var errs []error
+	pools := c.pools()
+	for _, e := range run.PoolErrors(err) {
+		errs = append(errs, pools[e.Pool].rename(e.Err))
+	}
+	return c.located(cmp.Or(distinct(errs), err))
+}

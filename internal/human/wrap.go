@@ -1,0 +1,47 @@
+package human
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/jedib0t/go-pretty/v6/text"
+)
+
+// Wrap breaks a text into lines of at most width columns: between words, but not between a number
+// and its unit. A word that is too long keeps a line of its own.
+func Wrap(s string, width int) (lines []string) {
+	var pieces []string
+	previous := ""
+	for word := range strings.FieldsSeq(s) {
+		if last, _ := utf8.DecodeLastRuneInString(previous); unicode.IsDigit(last) && isUnit(word) {
+			pieces[len(pieces)-1] += " " + word
+		} else {
+			pieces = append(pieces, word)
+		}
+		previous = word
+	}
+	for _, piece := range pieces {
+		if n := len(lines) - 1; n >= 0 && text.StringWidthWithoutEscSequences(lines[n]+" "+piece) <= width {
+			lines[n] += " " + piece
+		} else {
+			lines = append(lines, piece)
+		}
+	}
+	return lines
+}
+
+func isUnit(word string) bool {
+	return slices.Contains([]string{"%", "ms", "s", "min", "M", "MB", "GB", "US$", "tok/s", "req/s"}, strings.TrimRight(word, ",;.:)"))
+}
+
+// Hang wraps a text beside a label, which stands only in the first line.
+func Hang(label, s string, width int) []string {
+	indent := utf8.RuneCountInString(label)
+	lines := Wrap(s, width-indent)
+	for i := range lines {
+		lines[i], label = label+lines[i], strings.Repeat(" ", indent)
+	}
+	return lines
+}

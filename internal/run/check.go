@@ -1,0 +1,117 @@
+package run
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/routing"
+	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// checkTrace refuses a trace that the plan cannot run.
+func checkTrace(p *Plan, t trace.Trace) error {
+	missing := routing.Needs(0)
+	if lengthsOnly(t) {
+		missing |= routing.Content
+	}
+	if err := cmp.Or(checkRanks(p, t.Report()), checkNeeds(p, missing)); err != nil {
+		return err
+	}
+	if _, homebound := routing.NewGlobal(p.GlobalRouter).(routing.Homebound); !homebound || p.RejectUnroutable {
+		return nil
+	}
+	return checkRoutable(p, t)
+}
+
+// lengthsOnly reports whether the trace says nothing about shared prefixes.
+func lengthsOnly(t trace.Trace) bool {
+	h := t.Header()
+	return h.Depth == trace.Lengths && !h.Extended
+}
+
+// checkRanks refuses a trace in which a call prefers a rank that some pool lacks.
+func checkRanks(p *Plan, r *trace.Report) error {
+	smallest := math.MaxInt
+	for i := range p.Pools {
+		smallest = min(smallest, p.Pools[i].Engine.DPSize)
+	}
+	if int(r.MaxDPRank) >= smallest {
+		return fmt.Errorf("%s: dp_rank: %d: want a rank below engine.dp_size, %d", r.MaxDPRankAt, r.MaxDPRank, smallest)
+	}
+	return nil
+}
+
+// checkNeeds refuses policies that require missing data, or prices that the latency model lacks.
+func checkNeeds(plan *Plan, missing routing.Needs) error {
+	var errs []error
+	for i := range plan.Pools {
+		p, lacks := &plan.Pools[i], missing
+		if _, ok := p.price()(1); !ok {
+			lacks |= routing.Prices
+		}
+		errs = append(errs, inPool(i, "cluster.router", p.Router.Without(lacks)), inPool(i, "cluster.global_router", plan.GlobalRouter.Without(lacks)))
+	}
+	return errors.Join(errs...)
+}
+
+// checkAcceptance refuses recorded acceptance if no call has acceptance data, and finds calls that
+// lack it. t is nil for a server.
+func checkAcceptance(p *Plan, t trace.Trace, found *metrics.Findings) error {
+	i := slices.IndexFunc(p.Pools, func(p Pool) bool { return p.speculates() && p.Engine.Speculative.Acceptance.Recorded })
+	refuse := func(why string) error {
+		return inPool(i, "engine", &setting.Error{Field: "speculative.acceptance", Value: "recorded", Want: "rates: " + why})
+	}
+	switch {
+	case i < 0:
+		return nil
+	case t == nil:
+		return refuse("a server has no trace")
+	}
+	recorded := 0
+	err := eachDetails(t, func(d *trace.Details) {
+		if d.Accepted != nil {
+			recorded++
+		}
+	})
+	switch calls := t.Report().Calls; {
+	case err != nil:
+		return err
+	case recorded == 0:
+		return refuse("no call of the trace has the field accepted")
+	case recorded < calls:
+		found.Add("acceptance_missing", "%d of %d calls have no record of accepted drafts and use assumed rates: set engine.speculative.fallback_acceptance to yours.", calls-recorded, calls)
+	}
+	return nil
+}
+
+// eachDetails visits the details of the nodes that have some.
+func eachDetails(t trace.Trace, visit func(*trace.Details)) error {
+	return trace.Each(t, func(task *trace.Task) error {
+		for i := range task.Nodes {
+			if d := task.Nodes[i].Details; d != nil {
+				visit(d)
+			}
+		}
+		return nil
+	})
+}
+
+// maxSamples limits the expected number of lines of instances.csv, to about half a gigabyte.
+const maxSamples = 10_000_000
+
+// checkSamples refuses a sample interval that would exceed maxSamples while tasks arrive. How long
+// the run continues after that is not known yet.
+func checkSamples(spanMs, sampleMs float64, instances int) error {
+	lines := (spanMs/sampleMs + 1) * float64(instances)
+	if sampleMs == 0 || lines <= maxSamples {
+		return nil
+	}
+	least := spanMs * float64(instances) / maxSamples
+	return &setting.Error{Field: "output.sample_interval_ms", Value: sampleMs,
+		Want: fmt.Sprintf("more: tasks arrive over %.4g ms, which would be %.3g lines of instances.csv; %.2g ms give %d, output.samples: false gives none", spanMs, lines, least, maxSamples)}
+}

@@ -1,0 +1,49 @@
+package run
+
+import (
+	"cmp"
+
+	"github.com/reprise-sim/reprise/setting"
+)
+
+// PoolError is an error in the settings of one pool. Its keys are those of the common sections.
+type PoolError struct {
+	Pool int // index in [Plan.Pools]
+	Err  error
+}
+
+func (e *PoolError) Error() string { return e.Err.Error() }
+func (e *PoolError) Unwrap() error { return e.Err }
+
+// PoolErrors lists the errors of pools that err joins.
+func PoolErrors(err error) (all []*PoolError) {
+	switch e := err.(type) {
+	case *PoolError:
+		return []*PoolError{e}
+	case interface{ Unwrap() []error }:
+		for _, part := range e.Unwrap() {
+			all = append(all, PoolErrors(part)...)
+		}
+	}
+	return all
+}
+
+// inPool attributes an error in a section to a pool. It keeps nil.
+func inPool(pool int, section string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &PoolError{pool, inSection(section, err)}
+}
+
+// inSection prefixes the keys in err with a section's path.
+func inSection(section string, err error) error {
+	var p setting.Problems
+	for _, e := range setting.All(err) {
+		if e.Field != section {
+			e.Field = section + "." + e.Field
+		}
+		p.Check(false, e.Field, e.Value, e.Want)
+	}
+	return cmp.Or(p.Err(), err)
+}

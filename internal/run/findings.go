@@ -1,0 +1,139 @@
+package run
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/routing"
+	"github.com/reprise-sim/reprise/routing/kvrouter"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// planFindings returns what can be said of a plan before it sees a call.
+func planFindings(plan *Plan) (found metrics.Findings) {
+	for i := range plan.Pools {
+		p := &plan.Pools[i]
+		if latency.Predicts(p.Model) == "" {
+			found.Add("no_hardware", "Not a hardware prediction: the times come from the latency model %s, which stands for no GPU; set --gpu and --model to get one.", cmp.Or(p.Latency.Model, p.Model.Name()))
+		}
+		found.Join(StartUp(p)...)
+		d := p.deployed()
+		if d == nil {
+			continue
+		}
+		if e := &p.Engine; p.Latency.HostUs == 0 && (e.SGLang.DisableOverlap || !e.VLLM.AsyncScheduling && strings.HasPrefix(e.Rules, "vllm")) {
+			found.Add("no_host_time", "Without overlap the scheduler's time no longer hides behind a pass, but here it adds 0 ms: set latency.host_us to what your server needs.")
+		}
+		if t := &plan.Transfer; p.prefills() && t.GBps == nil && t.LatencyMs == 0 {
+			found.Add("free_transfer", "KV moves from prefill to decode in no time, although 1,000 prompt tokens are %s MB: set cluster.transfer.gbps to your network's bandwidth%s.",
+				human.Number(p.tokenBytes()/1000), networkOf(p))
+		}
+		if n := capacity.HybridBlock(d, p.Engine.BlockSize); n > p.Engine.BlockSize && strings.HasPrefix(p.Engine.Rules, "vllm") {
+			found.Add("block_size", "vLLM would raise engine.block_size from %d to %d for this hybrid model, and reuse shorter prefixes less: leave the key out.", p.Engine.BlockSize, n)
+		}
+	}
+	found.Join(plan.Findings...)
+	return found
+}
+
+// networkOf suggests the bandwidth of the network cards of a pool's instance, or returns "".
+func networkOf(p *Pool) string {
+	gpu, err := predict.GPU(p.Latency.GPU)
+	if err != nil || gpu.RDMA == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", such as %g GB/s for each %s", gpu.RDMA/1e9, gpu.Name)
+}
+
+// traceFindings adds what the trace's reader assumed, and the settings that this trace gives nothing
+// to act on.
+func traceFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
+	r, a := t.Report(), &p.Arrival
+	found.Join(rundir.TraceFindings(t, a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil)...)
+	if r.Independent {
+		for _, k := range []struct {
+			key string
+			set bool
+		}{{"tools", a.Tools != ""}, {"think", a.Think != ""}, {"turns", a.Turns != workload.TurnsAfterPrevious}, {"snapshot_seed", a.SnapshotSeed != nil}} {
+			if k.set {
+				found.Join(metrics.NoEffect("arrival."+k.key, "each task of this trace is a single call"))
+			}
+		}
+	}
+	const noContent = "this trace has lengths only, so no prompts share a prefix"
+	if lengthsOnly(t) && p.Cache.Remote() {
+		found.Join(metrics.NoEffect("cluster.cache.remote_gbps", noContent))
+	}
+	var classes []string
+	for i := range p.Pools {
+		for _, c := range p.Pools[i].Router.Classes() {
+			if p.Pools[i].Router.Mode == kvrouter.Mode && c.Name != routing.DefaultClass {
+				classes = append(classes, c.Name)
+			}
+		}
+	}
+	if len(classes) == 0 {
+		return nil
+	}
+	err := eachDetails(t, func(d *trace.Details) {
+		classes = slices.DeleteFunc(classes, func(name string) bool { return name == d.Class })
+	})
+	for _, name := range classes {
+		found.Join(metrics.NoEffect(fmt.Sprintf("The class %q in cluster.router.policy_classes", name), "no request of the trace has it"))
+	}
+	return err
+}
+
+// runFindings adds what only the finished run shows. t is nil for a server.
+func (s *service) runFindings(summary *metrics.Summary, t trace.Trace) {
+	plan, calls, found := s.plan, s.observer.calls, &summary.Findings
+	contextFindings(calls, found)
+	for i := range plan.Pools {
+		p := &plan.Pools[i]
+		if started := summary.Scaling.Pools[i].Started; started > 0 && p.Scaling.Policy != fleet.None && p.Scaling.StartupMs == 0 && latency.Predicts(p.Model) != "" {
+			found.Add("instant_startup", "Scaling started %s in no time, while real ones load for a minute or more: set cluster.scaling.startup_ms.", human.Plural(started, "instance"))
+		}
+		if clamped := sharesOf(p.Model, s.sources)[latency.Clamped.String()]; clamped >= 0.05 {
+			found.Add("outside_measurements", "About %.0f %% of the pass time lies outside what the latency model has measured: measure such passes too, or name the GPU and the model.", 10*math.Ceil(10*clamped))
+		}
+		inFlight := summary.Latencies.E2E.Mean * summary.RequestRate / 1000 / float64(p.Instances*p.Engine.DPSize) // Little's law
+		if p.ServerSeqs > 0 && inFlight > float64(p.Engine.MaxNumSeqs)/2 {
+			found.Add("lower_max_num_seqs", "A rank runs at most %d requests where the server allows %d, because the simulation reserves their recurrent states: set engine.max_num_seqs to try more.", p.Engine.MaxNumSeqs, p.ServerSeqs)
+		}
+		if p.Router.Mode == "session_affinity" && calls.all > 0 && !calls.session {
+			found.Join(metrics.NoEffect("The router session_affinity", "no call belongs to a session"))
+		}
+	}
+	if t != nil && lengthsOnly(t) && plan.Cache.Host() && summary.Preemptions == 0 {
+		found.Join(metrics.NoEffect("The host memory in cluster.cache", "this trace has lengths only and no request was preempted, so nothing is loaded again"))
+	}
+	if f := summary.Faults; f != nil && f.Missed > 0 {
+		found.Join(metrics.NoEffect(human.Plural(f.Missed, "item")+" of cluster.faults", "the run had ended, or the instance did not exist"))
+	}
+}
+
+// contextFindings adds a finding for each bucket that served calls beyond its model's context.
+func contextFindings(c *calls, found *metrics.Findings) {
+	for _, b := range c.buckets {
+		if b.beyond == 0 {
+			continue
+		}
+		advice := fmt.Sprintf("a real server refuses them, as engine.max_model_len=%d does", b.context)
+		if n := b.pool.Engine.MaxModelLen; n != nil {
+			advice = fmt.Sprintf("a real server takes engine.max_model_len=%d only with RoPE scaling, so give --model that config.json", *n)
+		}
+		found.Add("beyond_context", "%d of %s (up to %d tokens) exceed the context of %s, %d tokens, and were served: %s.",
+			b.beyond, human.Plural(c.all, "call"), b.longest, b.model, b.context, advice)
+	}
+}

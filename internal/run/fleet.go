@@ -1,0 +1,118 @@
+package run
+
+import (
+	"cmp"
+	"sort"
+
+	"github.com/reprise-sim/reprise/cluster"
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// fleetRun holds a run's scalers, faults and their accounting.
+type fleetRun struct {
+	plan    *Plan
+	pools   []fleet.PoolInfo
+	scalers []cluster.Scaler
+	faults  []fleet.Fault
+
+	control *cluster.Fleet // nil if the instances never change
+	bill    *fleet.Bill
+	impact  *fleet.Impact
+}
+
+// newFleet builds the scaling policies and the fault schedule.
+func newFleet(p *Plan) (f *fleetRun, err error) {
+	f = &fleetRun{plan: p, pools: p.PoolInfos()}
+	for i := range p.Pools {
+		scaling := &p.Pools[i].Scaling
+		policy, err := fleet.New(scaling.Policy, fleet.Setup{Settings: scaling.Settings, Pool: f.pools[i], All: f.pools, SLA: p.SLA})
+		if err != nil {
+			return nil, inPool(i, "cluster.scaling", err)
+		}
+		if policy != nil {
+			f.scalers = append(f.scalers, cluster.Scaler{Name: scaling.Policy, Policy: policy, Pools: []int{i}})
+		}
+	}
+	if f.faults, err = fleet.Plan(p.Faults, f.pools); err != nil {
+		return nil, inSection("cluster.faults", err)
+	}
+	f.bill, f.impact = fleet.NewBill(f.pools), fleet.NewImpact(f.faults)
+	return f, nil
+}
+
+func (f *fleetRun) planned() bool { return len(f.scalers)+len(f.faults) > 0 }
+
+// manage attaches a controller that changes the service's instances.
+func (f *fleetRun) manage(s *service) (err error) {
+	files := s.observer.files
+	setup := cluster.FleetSetup{Scalers: f.scalers, Faults: f.faults, Orders: func(o *fleet.Order) error {
+		f.bill.Order(o)
+		f.impact.Order(o)
+		return files.Order(o)
+	}}
+	for i := range f.plan.Pools {
+		p := &f.plan.Pools[i]
+		setup.Pools = append(setup.Pools, cluster.FleetPool{
+			PoolInfo: f.pools[i], StartupMs: p.Scaling.StartupMs, New: func(id int32) *cluster.Instance { return s.newInstance(p, id) },
+		})
+	}
+	if f.control, err = cluster.NewFleet(s.buckets, setup); err != nil || !f.planned() {
+		return err
+	}
+	return files.StartOrders()
+}
+
+// poolOf returns the index of an instance's pool.
+func (f *fleetRun) poolOf(u *metrics.Use) int {
+	return sort.Search(len(f.plan.Pools), func(i int) bool {
+		p := &f.plan.Pools[i]
+		return cmp.Or(cmp.Compare(p.Bucket, u.Bucket), cmp.Compare(p.Role, u.Pool)) >= 0
+	})
+}
+
+// account adds the GPU time of its instances to run.
+func (f *fleetRun) account(run *metrics.Run, clockMs float64) {
+	var decode, prefill role // as in AISimulate, aggregated instances count as decode
+	for i := range run.Uses {
+		u, r := &run.Uses[i], &decode
+		if u.Pool == metrics.PrefillPool {
+			r = &prefill
+		}
+		gpus, absentMs := f.plan.Pools[f.poolOf(u)].gpus(), u.AbsentMs(clockMs)
+		u.GPUSeconds = float64(gpus) * (clockMs - absentMs) / 1000
+		*r = role{r.workers + 1, r.gpus + gpus, r.absentGPUMs + float64(float64(gpus)*absentMs)}
+	}
+	run.DecodeFleet, run.PrefillFleet = decode.fleet(clockMs), prefill.fleet(clockMs)
+}
+
+// role accumulates the usage of all prefill or all decode instances.
+type role struct {
+	workers, gpus int64
+	absentGPUMs   float64
+}
+
+// fleet describes the instances. If their GPUs do not divide evenly among them, each GPU
+// counts as a worker, so that the GPU-hours are right.
+func (r role) fleet(clockMs float64) metrics.Fleet {
+	if r.workers == 0 {
+		return metrics.Fleet{}
+	}
+	if r.gpus%r.workers != 0 {
+		r.workers = r.gpus
+	}
+	each := r.gpus / r.workers
+	return metrics.Fleet{WorkerSeconds: (float64(float64(r.workers)*clockMs) - r.absentGPUMs/float64(each)) / 1000, GPUs: each}
+}
+
+// summarize adds size, cost and faults to a summary.
+func (f *fleetRun) summarize(summary *metrics.Summary, uses []metrics.Use, tasks int64, clockMs float64) {
+	busyMs := make([]float64, len(f.pools))
+	for i := range uses {
+		busyMs[f.poolOf(&uses[i])] += uses[i].BusyMs
+	}
+	summary.Scaling = f.bill.Close(summary, tasks, busyMs, clockMs)
+	if f.control != nil {
+		summary.Faults = f.impact.Close(f.control.LateFaults())
+	}
+}

@@ -1,0 +1,209 @@
+package run
+
+import (
+	"cmp"
+	"math"
+	"reflect"
+	"slices"
+
+	"github.com/reprise-sim/reprise/cluster"
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/run/output"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/routing"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/workload"
+
+	_ "github.com/reprise-sim/reprise/engine/paged" // registers the engines
+	_ "github.com/reprise-sim/reprise/engine/radix"
+)
+
+// Plan is a resolved configuration. Runs only read it, so they may share one.
+type Plan struct {
+	Pools   []Pool // by bucket, then role
+	Buckets []routing.Bucket
+
+	GlobalRouter     routing.GlobalSettings
+	LocalRouter      routing.Settings // the common one, whose idea of load the global router shares
+	RejectUnroutable bool             // reject requests that fit no bucket instead of refusing the trace
+	Cache            cluster.CacheSettings
+	MetaStore        cluster.MetaStoreSettings
+	Transfer         cluster.TransferSettings
+	Faults           []fleet.Fault
+
+	Arrival workload.Settings
+	Limits  workload.Limits
+	Seed    int64
+
+	SLA    *metrics.SLA
+	Window metrics.Window
+	Tasks  setting.Switch // whether task figures are reported
+	Output output.Settings
+
+	Info     rundir.Info      // the parts of run.json that describe the program and the configuration
+	Findings metrics.Findings // about what the user wrote
+}
+
+// Pool is a group of identical instances: a bucket, or its prefill or decode side.
+type Pool struct {
+	Name      string // "prefill", "short decode"; "" if it is the only pool
+	Bucket    int32
+	Role      metrics.Pool
+	Instances int
+
+	Engine  engine.Settings
+	Latency latency.Settings
+	Model   latency.Model // prices the passes; nil: built from Latency
+	// ServerSeqs is the real server's max_num_seqs if Engine has a lower one, and otherwise 0.
+	ServerSeqs int
+
+	Router        routing.Settings
+	Scaling       fleet.Scaling
+	USDPerGPUHour *float64
+}
+
+// Of returns the plan of one bucket with the given pools, and defaults for all else.
+func Of(pools ...Pool) *Plan {
+	all := routing.Bucket{Name: "default", Max: routing.Unlimited}
+	return &Plan{
+		Pools: pools, Buckets: Sized([]routing.Bucket{all}, pools), GlobalRouter: routing.GlobalDefaults(), LocalRouter: routing.Defaults(),
+		Cache: cluster.CacheDefaults(), MetaStore: cluster.MetaStoreDefaults(), Transfer: cluster.TransferDefaults(),
+		Arrival: workload.Defaults(), Tasks: setting.Auto,
+	}
+}
+
+// Fixed returns a pool of n instances behind the default router.
+func Fixed(n int, e engine.Settings, m latency.Model) Pool {
+	return Pool{Instances: n, Engine: e, Model: m, Router: routing.Defaults(), Scaling: fleet.Scaling{Policy: fleet.None}}
+}
+
+// Sized gives each bucket the limits of its engine. In a pair, those of the decode pool count.
+func Sized(buckets []routing.Bucket, pools []Pool) []routing.Bucket {
+	for i := range pools {
+		b, e := &buckets[pools[i].Bucket], &pools[i].Engine
+		b.MaxSeqs, b.BlockSize = int32(min(e.MaxNumSeqs*e.DPSize, math.MaxInt32)), int32(e.BlockSize)
+	}
+	return buckets
+}
+
+// BuildModels gives each pool that lacks one its latency model. Equal pools share a model.
+func (p *Plan) BuildModels() (err error) {
+	var built []*Pool
+	for i := range p.Pools {
+		pool := &p.Pools[i]
+		if pool.Model != nil {
+			continue
+		}
+		d := Deployment(pool.Engine)
+		same := slices.IndexFunc(built, func(o *Pool) bool { return Deployment(o.Engine) == d && reflect.DeepEqual(o.Latency, pool.Latency) })
+		if same >= 0 {
+			pool.Model = built[same].Model
+			continue
+		}
+		if pool.Model, err = latency.NewFor(pool.Latency, d); err != nil {
+			return inPool(i, "latency", err)
+		}
+		built = append(built, pool)
+	}
+	return nil
+}
+
+// PoolInfos describes the pools to scaling policies and faults.
+func (p *Plan) PoolInfos() (infos []fleet.PoolInfo) {
+	for i := range p.Pools {
+		pool := &p.Pools[i]
+		infos = append(infos, fleet.PoolInfo{
+			Bucket: p.Buckets[pool.Bucket].Name, Job: fleet.Job(pool.Role.String()), Initial: pool.Instances,
+			MaxSeqs: min(pool.Engine.MaxNumSeqs, math.MaxInt32) * pool.Engine.DPSize,
+			Scaled:  pool.Scaling.Policy != fleet.None, GPUs: int(pool.gpus()), USDPerGPUHour: pool.USDPerGPUHour,
+		})
+	}
+	return infos
+}
+
+func (p *Plan) bucketNames() []string {
+	names := make([]string, len(p.Buckets))
+	for i := range p.Buckets {
+		names[i] = p.Buckets[i].Name
+	}
+	return names
+}
+
+// any reports whether some pool has a property.
+func (p *Plan) any(has func(*Pool) bool) bool {
+	for i := range p.Pools {
+		if has(&p.Pools[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+// localPolicies names the local router of each bucket: prefill+decode if a pair has two.
+func (p *Plan) localPolicies() []string {
+	modes := make([]string, len(p.Buckets))
+	for i := range p.Pools {
+		if mode, m := p.Pools[i].Router.Mode, &modes[p.Pools[i].Bucket]; *m == "" {
+			*m = mode
+		} else if *m != mode {
+			*m += "+" + mode
+		}
+	}
+	return modes
+}
+
+// capMs returns the simulated time limit.
+func (p *Plan) capMs() float64 { return *cmp.Or(p.Limits.MaxSimTimeMs, new(math.Inf(1))) }
+
+// Deployment returns the engine settings that a latency model needs.
+func Deployment(e engine.Settings) latency.Deployment {
+	_ = engine.Resolve(&e) // for the full name of the rules; errors are reported under engine
+	d := latency.Deployment{Backend: e.Backend, Rules: e.Rules, TensorParallel: e.TensorParallelSize, DataParallel: e.DPSize}
+	if s := e.Speculative; s != nil {
+		d.Draft = latency.Draft{Method: s.Method, Tokens: s.NumTokens}
+	}
+	return d
+}
+
+// tokenBudget returns the setting that limits the tokens of a pass. It is negative for SGLang without
+// chunks.
+func tokenBudget(e *engine.Settings) int {
+	if e.Backend == "sglang" {
+		return e.SGLang.ChunkedPrefillSize
+	}
+	return e.MaxNumBatchedTokens
+}
+
+// gpus returns the number of GPUs of one instance.
+func (p *Pool) gpus() int64 {
+	return int64(p.Engine.TensorParallelSize) * int64(p.Engine.DPSize) * int64(max(1, p.Latency.Pipeline))
+}
+
+func (p *Pool) speculates() bool { return p.Engine.Speculative != nil }
+func (p *Pool) prefills() bool   { return p.Role == metrics.PrefillPool }
+
+// tokenBytes returns the KV bytes per token, or 0 if unknown.
+func (p *Pool) tokenBytes() float64 { return *cmp.Or(p.Engine.KVCacheBytesPerToken, new(0.0)) }
+
+// router returns the pool's router settings, with KV router terms adapted to prefill or decode.
+func (p *Pool) router() routing.Settings {
+	switch p.Role {
+	case metrics.PrefillPool:
+		return p.Router.ForPrefill()
+	case metrics.DecodePool:
+		return p.Router.ForDecode()
+	}
+	return p.Router
+}
+
+// price returns the function that prices a prefill.
+func (p *Pool) price() func(tokens int64) (float64, bool) {
+	budget := tokenBudget(&p.Engine)
+	if budget < 1 {
+		budget = math.MaxInt32
+	}
+	return cluster.Price(p.Model, budget)
+}

@@ -1,0 +1,94 @@
+package run
+
+import (
+	"slices"
+	"time"
+
+	"github.com/reprise-sim/reprise/cluster"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/simulate"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// Result is the outcome of a run. Its files are not in place before [Result.Save].
+type Result struct {
+	Summary *metrics.Summary
+	Info    *rundir.Info
+	ClockMs float64 // time of the last event
+
+	draft *rundir.Draft
+	wall  rundir.Wall
+}
+
+// Save completes the run's folder, if it has one.
+func (r *Result) Save() error {
+	if r.draft == nil {
+		return nil
+	}
+	r.Info.Wall = r.wall
+	r.Info.Wall.Started, r.Info.Wall.TotalMs = r.wall.Started.UTC(), milliseconds(time.Since(r.wall.Started))
+	return r.draft.Close(r.Info, r.Summary)
+}
+
+// milliseconds converts d to ms with µs precision.
+func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+
+// Findings returns the findings that are known before the run.
+func (s *service) Findings() metrics.Findings { return s.findings }
+
+// result summarizes a run on t, which is nil for a server.
+func (s *service) result(end simulate.End, t trace.Trace, facts metrics.Run, wall rundir.Wall) (*Result, error) {
+	p, o := s.plan, s.observer
+	facts.LatencyModel = describePools(p, func(p *Pool) string { return p.Model.Name() })
+	facts.Engine, facts.Uses = describePools(p, (*Pool).describeEngine), cluster.Uses(s.buckets)
+	s.fleet.account(&facts, end.ClockMs)
+	summary, err := o.tally.Summary(facts)
+	if err != nil {
+		return nil, err
+	}
+	tasks := summary.Accounting.Offered
+	if o.tasks != nil {
+		figures, err := o.tasks.Summary(summary.GPUHours() * 3.6e6 / end.ClockMs)
+		if err != nil {
+			return nil, err
+		}
+		summary.SetTasks(figures)
+		tasks = figures.Released
+	} else if t != nil && !t.Report().Independent {
+		tasks = int64(t.Report().Tasks)
+	}
+	s.fleet.summarize(summary, facts.Uses, tasks, end.ClockMs)
+	summary.System = describeSystem(p)
+	summary.Findings.Join(s.findings...)
+	s.runFindings(summary, t)
+
+	info := p.Info
+	info.Interrupted, info.Seed, info.LatencyModel = end.Reason == workload.Interrupted, p.Seed, facts.LatencyModel
+	info.Rules = describePools(p, func(p *Pool) string { return p.Engine.Rules })
+	info.LatencySource = describePools(p, func(p *Pool) string { return describeSource(p.Model, sharesOf(p.Model, s.sources)) })
+	info.Traces = []rundir.Trace{}
+	if t != nil {
+		info.Traces, info.Expected = append(info.Traces, rundir.TraceOf(t)), expected(p, o.calls.p90Prompt(), &summary.Latencies)
+	}
+	wall.Started = s.options.Started
+	return &Result{Summary: summary, Info: &info, ClockMs: end.ClockMs, draft: s.options.Draft, wall: wall}, o.files.Finish()
+}
+
+// expected returns the latency ranges to expect on a real server, based on similar measured runs.
+func expected(plan *Plan, prompt int64, l *metrics.Latencies) (lines []string) {
+	for i := range plan.Pools {
+		p := &plan.Pools[i]
+		own := latency.Expect(p.Model, prompt, l.TPOT.Mean, l.TTFT.Mean)
+		switch {
+		case own != nil && (p.prefills() || p.speculates()):
+			return []string{"TPOT and TTFT: error not measured for disaggregated serving or speculative decoding"}
+		case i > 0 && !slices.Equal(own, lines):
+			return []string{"TPOT and TTFT: error not measured for pools with different engines or GPUs"}
+		}
+		lines = own
+	}
+	return lines
+}

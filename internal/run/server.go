@@ -1,0 +1,71 @@
+package run
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"time"
+
+	"github.com/reprise-sim/reprise/cluster"
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/run/output"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/simulate"
+)
+
+// Server is a plan that takes its calls from outside instead of a trace.
+type Server struct {
+	*service
+	began time.Time
+}
+
+// NewServer builds a server. An error means that the plan is invalid.
+func NewServer(p *Plan, o Options) (*Server, error) {
+	s, err := newService(p, o)
+	if err != nil {
+		return nil, err
+	}
+	err = errors.Join(checkNeeds(s.plan, 0), checkAcceptance(s.plan, nil, &s.findings))
+	if err == nil {
+		err = s.start(output.Setup{}, nil)
+	}
+	if err != nil {
+		return nil, errors.Join(err, s.close())
+	}
+	return &Server{service: s}, nil
+}
+
+// Stepper returns the service as a stepper at time 0. notify receives each call's progress.
+func (s *Server) Stepper(notify func(simulate.News)) *simulate.Stepper {
+	s.began = time.Now()
+	return simulate.NewStepper(s.buckets, s.ledger, s.observer, s.observer.files.SampleMs(), notify)
+}
+
+// ContextTokens returns the limit on a call's prompt plus output: the smaller of the model's context
+// and a rank's KV capacity, in the largest pool.
+func (s *Server) ContextTokens() (most int) {
+	for i := range s.plan.Pools {
+		if p := &s.plan.Pools[i]; !p.prefills() {
+			most = max(most, min(heldTokens(&p.Engine), *cmp.Or(p.Engine.MaxModelLen, new(math.MaxInt))))
+		}
+	}
+	return most
+}
+
+// Instances returns the instances of all pools.
+func (s *Server) Instances() []*cluster.Instance { return s.buckets.Instances() }
+
+// Changes reports whether the plan scales instances or schedules faults.
+func (s *Server) Changes() bool { return s.fleet.planned() }
+
+// Finish returns the result of a run that has ended.
+func (s *Server) Finish(end simulate.End) (*Result, error) {
+	r, err := s.result(end, nil, metrics.Run{InTrace: int64(s.ledger.Len())}, rundir.Wall{LoopMs: milliseconds(time.Since(s.began))})
+	return r, errors.Join(err, s.close())
+}
+
+// heldTokens returns the tokens that the KV cache of one rank holds.
+func heldTokens(e *engine.Settings) int {
+	return engine.New(e).Load().BlocksTotal / e.DPSize * e.BlockSize
+}

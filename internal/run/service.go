@@ -1,0 +1,200 @@
+package run
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/reprise-sim/reprise/cluster"
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/run/output"
+	"github.com/reprise-sim/reprise/internal/traces/moe"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/routing"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// Options control how a run executes. None of them changes a result.
+type Options struct {
+	Draft    *rundir.Draft // receives the files; nil: none are written
+	Started  time.Time     // when the command began, for run.json
+	Workers  int           // goroutines that advance instances; 0: GOMAXPROCS
+	Stepwise bool          // disable running ahead and visit every instant, for tests
+
+	// The observers may be nil.
+	Row       func(*metrics.Row) // each request that has ended, in order of arrival; it must not be kept
+	Progress  func(ended, calls int)
+	Passes    cluster.PassObserver // called from the goroutines that advance instances
+	Decision  func(*routing.Decision) error
+	Transfers func(*cluster.Transfer)
+	Blocks    cluster.BlockObserver
+	Engine    func(engine.Rank) // the engine of each new instance
+	TokenMs   bool              // rows hold the times of all tokens
+
+	rowsOnly bool // see [Rows]
+}
+
+// service is what simulations and servers share: the instances of a plan, and what watches them.
+type service struct {
+	plan    *Plan // a copy with its own pools, each of which has a model
+	options Options
+	experts map[*Pool]*moe.Recording // of the pools that price passes by expert ids
+
+	ledger   *metrics.Ledger
+	buckets  *cluster.Buckets
+	fleet    *fleetRun
+	observer *observer
+	sources  []*sources
+	findings metrics.Findings // known before the run
+	cleanup  []func() error
+}
+
+// newService checks a plan. Its instances are made by [service.start].
+func newService(p *Plan, o Options) (s *service, err error) {
+	s = &service{plan: new(*p), options: o, experts: map[*Pool]*moe.Recording{}}
+	s.plan.Pools = slices.Clone(p.Pools)
+	if err := s.plan.BuildModels(); err != nil {
+		return nil, err
+	}
+	if !o.rowsOnly {
+		s.findings = planFindings(s.plan)
+	}
+	s.fleet, err = newFleet(s.plan)
+	return s, err
+}
+
+// start opens the files and builds idle instances. files has what the service cannot know: the
+// trace, if there is one.
+func (s *service) start(files output.Setup, tasks *metrics.Tasks) (err error) {
+	p := s.plan
+	files.Settings, files.Arrival, files.Pools = p.Output, p.Arrival, s.fleet.pools
+	files.Routing = rundir.Routing{
+		Buckets: p.bucketNames(), BucketPolicy: p.GlobalRouter.Mode, LocalPolicies: p.localPolicies(),
+		Handoffs: p.any((*Pool).prefills), Speculation: p.any((*Pool).speculates), Parts: true, Fleet: true, Faults: len(s.fleet.faults) > 0,
+	}
+	s.observer = &observer{options: &s.options, fleet: s.fleet, tasks: tasks, calls: newCalls(p)}
+	if s.observer.files, err = output.Open(s.options.Draft, files); err != nil {
+		return err
+	}
+	if !s.options.rowsOnly {
+		closedLoop := files.Trace != nil && p.Arrival.Mode == workload.ModeConcurrency
+		s.observer.tally = metrics.NewTally(metrics.Setup{Buckets: files.Routing.Buckets, SLA: p.SLA, ClosedLoop: closedLoop, Tasks: tasks})
+		s.cleanup = append(s.cleanup, s.observer.tally.Close)
+	}
+	served := files.Trace == nil
+	s.ledger = &metrics.Ledger{KeepTokens: served || s.options.TokenMs || s.observer.files.NeedsTokens()}
+	if err := s.newBuckets(); err != nil {
+		return err
+	}
+	if !served && !s.fleet.planned() { // the caller of a server may scale it
+		return nil
+	}
+	return s.fleet.manage(s)
+}
+
+// close releases the run's resources in reverse order.
+func (s *service) close() (err error) {
+	for _, release := range slices.Backward(s.cleanup) {
+		err = errors.Join(err, release())
+	}
+	s.cleanup = nil
+	return err
+}
+
+// newBuckets builds the bucketed service with idle instances.
+func (s *service) newBuckets() error {
+	p := s.plan
+	setup := cluster.ServiceSetup{
+		Router: routing.NewGlobal(p.GlobalRouter), Ledger: s.ledger, ViewDelayMs: p.GlobalRouter.ViewDelayMs,
+		Modes: [2]string{p.GlobalRouter.Mode, p.LocalRouter.Mode}, LoadAlpha: p.LocalRouter.LoadAlpha, Log: s.observer.files.RoutingLog(),
+	}
+	if s.options.Decision != nil {
+		setup.Log = s.options.Decision
+	}
+	var clusters []*cluster.Cluster
+	for i := range p.Pools {
+		pool := &p.Pools[i]
+		made, err := s.newCluster(pool, &setup)
+		switch {
+		case err != nil:
+		case pool.Role == metrics.DecodePool: // reached through its prefill pool
+			err = pair(clusters[len(clusters)-1], made, &p.Pools[i-1], p.Transfer)
+		default:
+			clusters = append(clusters, made)
+		}
+		if err != nil {
+			return fmt.Errorf("bucket %s: %w", p.Buckets[pool.Bucket].Name, err)
+		}
+	}
+	s.buckets = cluster.NewBuckets(slices.Clone(p.Buckets), clusters, setup)
+	return nil
+}
+
+// pair joins a prefill pool and its decode pool.
+func pair(prefill, decode *cluster.Cluster, source *Pool, transfer cluster.TransferSettings) error {
+	backend, err := source.Engine.Builder()
+	if err == nil {
+		_, err = cluster.NewPair(prefill, decode, cluster.PairSetup{Transfer: transfer, TokenBytes: source.tokenBytes(), DestinationFirst: backend.DestinationFirst})
+	}
+	return err
+}
+
+// newCluster builds a pool's instances and router.
+func (s *service) newCluster(p *Pool, shared *cluster.ServiceSetup) (*cluster.Cluster, error) {
+	router := p.router()
+	setup := cluster.Setup{
+		Placement: routing.New(router, uint64(s.plan.Seed)), Router: &router,
+		BlockSize: p.Engine.BlockSize, Ledger: s.ledger, Price: p.price(), Environment: cluster.Environment(&p.Engine, p.Model, uint64(s.plan.Seed)),
+		Transfers: s.options.Transfers, Blocks: s.options.Blocks,
+	}
+	if p.Role != metrics.DecodePool { // a request passes the front end once
+		setup.FrontMs, setup.Front = p.Latency.Front(p.Model), p.Latency.VaryingFront(p.Model)
+	}
+	cache := &s.plan.Cache
+	looks := (setup.Placement.Needs() | shared.Router.Needs()) & routing.Prefixes
+	if cache.Host() || cache.Remote() || looks != 0 || shared.Log != nil || s.options.Blocks != nil {
+		setup.Tiers = cluster.Tiers(cache, &s.plan.MetaStore, p.Engine.BlockSize, p.tokenBytes())
+	}
+	instances := make([]*cluster.Instance, p.Instances)
+	for i := range instances {
+		instances[i] = s.newInstance(p, int32(i))
+	}
+	return cluster.NewBucket(instances, setup)
+}
+
+// newInstance creates an idle instance of a pool.
+func (s *service) newInstance(p *Pool, id int32) *cluster.Instance {
+	rules, _ := p.Engine.RuleSet() // without a rule set, all work is priced
+	e := cluster.Equipment{
+		Rank: engine.NewInstance(&p.Engine, int(id)), BlockSize: p.Engine.BlockSize, Model: p.Model, HostMs: p.Latency.HostUs / 1000,
+		Ledger: s.ledger, Pool: p.Role, PricesOwnPhase: rules.PricesOwnPhase, ChainsFreePasses: rules.ChainsFreePasses,
+	}
+	if s.options.Engine != nil {
+		s.options.Engine(e.Rank)
+	}
+	e.Passes, e.Singly = s.watch(p.Model), s.observer.files.LogsPasses()
+	in := newCounting(p.Bucket, id, e, s.experts[p])
+	if s.observer.files.NeedsParts() {
+		in.MeasureParts()
+	}
+	return in
+}
+
+// watch returns an observer of the next instance's passes, or nil if nothing needs them.
+func (s *service) watch(m latency.Model) cluster.PassObserver {
+	all := s.observer.files.Watch()
+	if sourced, ok := latency.AsSourced(m); ok && !s.options.rowsOnly {
+		counted := &sources{name: m.Name(), model: sourced}
+		s.sources, all = append(s.sources, counted), append(all, counted)
+	}
+	if s.options.Passes != nil {
+		all = append(all, s.options.Passes)
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	return passObservers(all)
+}

@@ -1,0 +1,133 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"time"
+
+	"github.com/reprise-sim/reprise/internal/run/output"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/simulate"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// Simulation is a plan, ready to run on a trace. The caller must call Run once, or Close.
+type Simulation struct {
+	*service
+	trace  trace.Trace // with drawn arrivals, if the plan has some
+	driver *workload.Driver
+}
+
+// New builds a simulation. An error means that the plan or the trace is invalid.
+func New(p *Plan, t trace.Trace, o Options) (*Simulation, error) {
+	service, err := newService(p, o)
+	if err != nil {
+		return nil, err
+	}
+	s := &Simulation{service: service}
+	if err := s.prepare(t); err != nil {
+		return nil, errors.Join(err, s.close())
+	}
+	return s, nil
+}
+
+// Rows runs a plan for the observers in o alone: it writes no files and spends nothing on a summary.
+func Rows(ctx context.Context, p *Plan, t trace.Trace, o Options) (simulate.End, error) {
+	o.Draft, o.rowsOnly = nil, true
+	s, err := New(p, t, o)
+	if err != nil {
+		return simulate.End{}, err
+	}
+	end, err := s.loop().Run(ctx)
+	return end, errors.Join(err, s.close())
+}
+
+// prepare builds all components, running cheap checks first.
+func (s *Simulation) prepare(t trace.Trace) (err error) {
+	p := s.plan
+	if err := s.countExperts(t); err != nil {
+		return err
+	}
+	if s.trace, err = workload.Drawn(t, p.Arrival.DrawnArrivals(), p.Seed); err != nil {
+		return err
+	}
+	tasks, err := s.newTasks()
+	if err != nil {
+		return err
+	}
+	if s.driver, err = workload.New(s.trace, p.Arrival, p.Limits, workload.Seed(uint64(p.Seed)), workload.ReportTasks(tasks)); err != nil {
+		return err
+	}
+	s.cleanup = append(s.cleanup, s.driver.Close)
+	if err := checkTrace(p, s.trace); err != nil {
+		return err
+	}
+	if !s.options.rowsOnly {
+		if err := cmp.Or(checkAcceptance(p, s.trace, &s.findings), traceFindings(p, s.trace, &s.findings)); err != nil {
+			return err
+		}
+	}
+	if err := s.start(output.Setup{Trace: s.trace, Played: s.driver.Trace()}, tasks); err != nil {
+		return err
+	}
+	s.observer.due = min(s.driver.Counts().InTrace, *cmp.Or(p.Limits.Requests, new(math.MaxInt)))
+	if p.Arrival.Mode != workload.ModeTrace {
+		return nil
+	}
+	return checkSamples(s.ArrivalSpanMs(), s.observer.files.SampleMs(), len(s.buckets.Instances()))
+}
+
+// newTasks starts the task figures, or returns nil if the run has none.
+func (s *Simulation) newTasks() (*metrics.Tasks, error) {
+	p := s.plan
+	hasTasks := !s.trace.Report().Independent || p.Window != metrics.Window{} || p.Arrival.SnapshotSeed != nil || p.Arrival.Profile != nil
+	if s.options.rowsOnly || !p.Tasks.Is(hasTasks) {
+		return nil, nil
+	}
+	write, err := output.Tasks(s.options.Draft)
+	if err != nil {
+		return nil, err
+	}
+	tasks := metrics.NewTasks(p.Window, write)
+	s.cleanup = append(s.cleanup, tasks.Close)
+	return tasks, nil
+}
+
+// ArrivalSpanMs returns the time over which the tasks of an open loop arrive.
+func (s *Simulation) ArrivalSpanMs() float64 {
+	r := s.trace.Report()
+	return min((r.LastMs-r.FirstMs)/s.plan.Arrival.Speedup, s.plan.capMs())
+}
+
+func (s *Simulation) loop() *simulate.Loop {
+	return &simulate.Loop{
+		Driver: s.driver, Service: s.buckets, Ledger: s.ledger, Observer: s.observer,
+		CapMs: s.plan.capMs(), SampleMs: s.observer.files.SampleMs(), Workers: s.options.Workers, Stepwise: s.options.Stepwise,
+	}
+}
+
+// Run runs the simulation to its end. If ctx is cancelled first, open requests are unfinished.
+func (s *Simulation) Run(ctx context.Context) (r *Result, err error) {
+	defer func() { err = errors.Join(err, s.close()) }()
+	var writing time.Duration
+	loop := s.loop()
+	loop.Output = func(tell func() error) error {
+		began := time.Now()
+		defer func() { writing += time.Since(began) }()
+		return tell()
+	}
+	began := time.Now()
+	end, err := loop.Run(ctx)
+	if err != nil {
+		return nil, err
+	}
+	wall := rundir.Wall{LoopMs: milliseconds(time.Since(began) - writing), OutputMs: milliseconds(writing)}
+	return s.result(end, s.trace, metrics.Run{InTrace: int64(s.driver.Counts().InTrace), NotReleased: s.driver.NotReleased()}, wall)
+}
+
+// Close releases a simulation that will not run.
+func (s *Simulation) Close() error { return s.close() }

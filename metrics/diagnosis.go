@@ -1,0 +1,132 @@
+package metrics
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/human"
+)
+
+// findings adds the findings that follow from the rows alone, in simulations and on real servers.
+func (t *Tally) findings(s *Summary, uses []Use) {
+	s.Accounting.findings(t.measured.timed != nil, &s.Findings)
+	for i, g := range t.groups {
+		if !t.setup.ClosedLoop {
+			g.overload.finding(&s.PerBucket[i], s.within(s.PerBucket[i].Name, ""), &s.Findings)
+		}
+	}
+	for from, to := 0, 1; from < len(uses); to++ { // pool by pool
+		if to == len(uses) || uses[to].Bucket != uses[from].Bucket || uses[to].Pool != uses[from].Pool {
+			s.findIdle(s.PerInstance[from:to], uses[from:to])
+			from = to
+		}
+	}
+	s.findIdleBuckets()
+}
+
+// within names a bucket or pool for a sentence, or returns "" if it is the whole fleet.
+func (s *Summary) within(bucket, pool string) (text string) {
+	if pool != "" {
+		text = " in the " + pool + " pool"
+	}
+	if len(s.PerBucket) > 1 {
+		text += " in bucket " + bucket
+	}
+	return text
+}
+
+// remedies says what to do about the most common reasons for which requests are not served.
+var remedies = map[Reason]string{
+	NoBucket:    "give a bucket their lengths",
+	NeedsBlocks: "give an instance more KV cache, with more GPUs or an fp8 cache",
+	NeedsBudget: "turn on chunked prefill, or raise the token budget",
+	MaxModelLen: "raise engine.max_model_len",
+	QueueFull:   "add instances, or raise the limit of the queue",
+	TimeCap:     "raise limits.max_sim_time_ms",
+	Interrupted: "let the run finish",
+	NoInstance:  "keep an instance working",
+}
+
+// findings adds the requests that the latencies leave out or that were cut short. A timed run has
+// a [Profile], which ends it on purpose.
+func (a *Accounting) findings(timed bool, found *Findings) {
+	remedy := func(reasons map[Reason]int64) string {
+		return cmp.Or(remedies[byFrequency(reasons)[0]], "see the column reason in per_request.csv (--out)")
+	}
+	if reasons := a.Reasons[Rejected.String()]; a.Rejected > 0 && len(reasons) > 0 {
+		found.Add("rejected", "%d of %s were rejected%s, and the latencies cover only the others: %s.",
+			a.Rejected, human.Plural(a.Offered, "request"), reasonList(reasons), remedy(reasons))
+	}
+	lost, reasons := int64(0), map[Reason]int64{}
+	for _, outcome := range []string{Failed.String(), Unfinished.String(), notReleased} {
+		for why, n := range a.Reasons[outcome] {
+			if why != Limit && why != BeforeSnapshot && !(timed && why == TimeCap) && n > 0 {
+				lost, reasons[why] = lost+n, reasons[why]+n
+			}
+		}
+	}
+	if lost > 0 {
+		found.Add("not_completed", "%d of %s failed or did not finish%s, and the latencies cover only the others: %s.",
+			lost, human.Plural(a.InTrace, "request"), reasonList(reasons), remedy(reasons))
+	}
+	if n := a.Reasons[Completed.String()][ContextClipped]; n > 0 {
+		found.Add("clipped", "%d of %s were cut short at the context length, which makes them faster: raise engine.max_model_len.", n, human.Plural(a.Completed, "answer"))
+	}
+}
+
+// An instance or bucket is idle beside a busy one if it has less than idleShare of that one's work.
+const (
+	busyShare = 0.5 // of a bucket's time
+	// busyRequests is the mean number of requests in a busy instance. Below it, routers that follow the
+	// load rightly leave instances unused.
+	busyRequests = 2
+	idleShare    = 0.1
+	// leastEach is the mean number of requests per instance below which chance leaves some without.
+	leastEach = 5
+)
+
+// findIdle finds the idle instances of one pool. It ignores those that lived for less than half the run.
+func (s *Summary) findIdle(pool []InstanceSummary, uses []Use) {
+	var rates []float64 // requests per ms of life
+	var requests int64
+	for i := range pool {
+		if lifeMs := s.DurationMs - uses[i].AbsentMs(s.DurationMs); lifeMs > s.DurationMs/2 {
+			rates, requests = append(rates, float64(pool[i].Requests)/lifeMs), requests+pool[i].Requests
+		}
+	}
+	if len(rates) < 2 || requests < leastEach*int64(len(rates)) {
+		return
+	}
+	l := &s.PerBucket[uses[0].Bucket].Latencies
+	stayMs := l.E2E.Mean
+	if uses[0].Pool == PrefillPool {
+		stayMs = l.TTFT.Mean
+	}
+	idle, most := 0, slices.Max(rates)
+	for _, rate := range rates {
+		if rate < idleShare*most {
+			idle++
+		}
+	}
+	if idle > 0 && most*stayMs >= busyRequests { // Little's law
+		s.Findings.Add("idle_instances", "%d of %d instances%s were idle, each with less than a tenth of the busiest one's requests: check the router, or use fewer instances.",
+			idle, len(rates), s.within(pool[0].Bucket, pool[0].Pool))
+	}
+}
+
+// findIdleBuckets finds buckets whose instances are idle while those of another are busy.
+func (s *Summary) findIdleBuckets() {
+	busiest := 0.0
+	for i := range s.PerBucket {
+		if u := s.PerBucket[i].Utilisation; u > busiest {
+			busiest = u
+		}
+	}
+	for i := range s.PerBucket {
+		b := &s.PerBucket[i]
+		if busiest >= busyShare && b.Utilisation < idleShare*busiest && s.Accounting.Offered >= leastEach*int64(len(s.PerInstance)) {
+			s.Findings.Add("idle_instances", "Bucket %s, with %s, was busy for %s of the time and another for %s: move instances or the border between them.",
+				b.Name, human.Plural(b.Instances, "instance"), human.Percent(b.Utilisation), human.Percent(busiest))
+		}
+	}
+}

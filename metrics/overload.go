@@ -1,0 +1,113 @@
+package metrics
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/reprise-sim/reprise/internal/human"
+)
+
+// A stretch of arrivals is overloaded if most of its requests wait long for a scheduler: the queue
+// stands, where that of a burst drains.
+const (
+	stretchMs  = 10_000
+	longWaitMs = 2_000
+	// A client sees no admission, and its wait for the first token includes the prefill.
+	longTTFTMs = 10_000
+	// Periods of overload count if they delay this many requests, and 1 % of all.
+	leastDelayed = 20
+)
+
+// period is a time of arrivals.
+type period struct {
+	fromMs, toMs      float64
+	requests, delayed int64
+	longestMs         float64 // wait
+}
+
+func (p *period) extend(by period) {
+	if p.requests == 0 {
+		p.fromMs = by.fromMs
+	}
+	p.toMs, p.requests, p.delayed, p.longestMs = by.toMs, p.requests+by.requests, p.delayed+by.delayed, max(p.longestMs, by.longestMs)
+}
+
+// overload finds the periods of overload among requests that come in order of arrival.
+type overload struct {
+	stretch, open period // the latest arrivals, and the overloaded stretches just before them
+	worst         period // with the most delayed requests
+	periods       int
+	delayed       int64 // in all periods
+}
+
+// add records a request that was not refused.
+func (o *overload) add(r *Row) {
+	if o.stretch.requests > 0 && r.ArrivalMs >= o.stretch.fromMs+stretchMs {
+		o.endStretch()
+	}
+	ms, long := r.waitMs()
+	one := period{fromMs: r.ArrivalMs, toMs: r.ArrivalMs, requests: 1, longestMs: ms}
+	if long {
+		one.delayed = 1
+	}
+	o.stretch.extend(one)
+}
+
+// waitMs returns the time for which a request waited to be served, and whether that is long.
+func (r *Row) waitMs() (ms float64, long bool) {
+	until := func(atMs float64) float64 {
+		if math.IsNaN(atMs) {
+			return r.EndMs
+		}
+		return atMs
+	}
+	switch h := r.Handoff; {
+	case math.IsNaN(r.AdmitMs) && r.Status == Completed && math.IsNaN(r.FirstMs): // not streamed
+		return 0, false
+	case math.IsNaN(r.AdmitMs):
+		ms = until(r.FirstMs) - r.ArrivalMs
+		return ms, ms > longTTFTMs
+	case h != nil && !math.IsNaN(h.HeldMs):
+		ms = until(h.DecodeAdmitMs) - h.HeldMs
+	}
+	ms += r.AdmitMs - r.ArrivalMs
+	return ms, ms > longWaitMs
+}
+
+func (o *overload) endStretch() {
+	if 2*o.stretch.delayed > o.stretch.requests {
+		o.open.extend(o.stretch)
+	} else {
+		o.endPeriod()
+	}
+	o.stretch = period{}
+}
+
+func (o *overload) endPeriod() {
+	if o.open.delayed >= leastDelayed {
+		o.periods, o.delayed = o.periods+1, o.delayed+o.open.delayed
+		if o.open.delayed > o.worst.delayed {
+			o.worst = o.open
+		}
+	}
+	o.open = period{}
+}
+
+// finding describes the overload of a bucket. where names it, or is "" if it is the only one.
+func (o *overload) finding(b *BucketSummary, where string, found *Findings) {
+	const advice = "add instances or lower the load"
+	o.endStretch()
+	o.endPeriod()
+	w := &o.worst
+	switch saturated := b.Saturation.State; {
+	case o.periods > 0 && 100*o.delayed >= b.Requests:
+		others := ""
+		if o.periods > 1 {
+			others = fmt.Sprintf(", the worst of %d such periods", o.periods)
+		}
+		found.Add("overload", "The load%s exceeded the capacity from %s to %s s%s, when %d requests arrived and waited up to %s: %s.",
+			where, human.Short(w.fromMs/1000), human.Short(w.toMs/1000), others, w.requests, human.Duration(w.longestMs), advice)
+	case saturated != nil && *saturated:
+		found.Add("overload", "The load%s exceeds the capacity, and a longer run would be slower still (%s): %s.", where, b.Saturation.Reason, advice)
+	}
+}

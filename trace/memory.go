@@ -1,0 +1,88 @@
+package trace
+
+import (
+	"io"
+	"math"
+	"slices"
+)
+
+// InMemory reads all tasks of a trace, so that further passes read no file. Goroutines may share the
+// result.
+func InMemory(t Trace) (Trace, error) {
+	m := &memory{header: t.Header()}
+	err := Each(t, func(task *Task) error {
+		m.tasks = append(m.tasks, task)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	m.report = *t.Report()
+	return m, nil
+}
+
+// Of returns a trace in memory that holds the given tasks. They must be valid and in the order of a
+// [Source], and the caller must not modify them.
+func Of(h Header, tasks ...*Task) Trace {
+	m := &memory{header: h, tasks: tasks, report: Report{Tasks: len(tasks), Independent: true}}
+	r := &m.report
+	for i, t := range tasks {
+		if math.IsNaN(t.ReleaseMs) {
+			r.Untimed++
+		} else {
+			r.FirstMs, r.LastMs = tasks[min(i, r.Untimed)].ReleaseMs, t.ReleaseMs
+		}
+		r.Rows += len(t.Nodes)
+		r.Independent = r.Independent && len(t.Nodes) == 1 && t.Nodes[0].Kind == LLM
+		for j := range t.Nodes {
+			if n := &t.Nodes[j]; n.Kind == LLM {
+				r.Calls++
+				r.InputTokens += int64(n.InputTokens)
+				r.OutputTokens += int64(n.OutputTokens)
+			}
+		}
+	}
+	return m
+}
+
+// memory is a trace whose tasks are held in memory.
+type memory struct {
+	header Header
+	report Report
+	tasks  []*Task
+}
+
+func (m *memory) Header() Header         { return m.header }
+func (m *memory) Report() *Report        { return &m.report }
+func (m *memory) Tasks() (Source, error) { return &memorySource{m.tasks}, nil }
+
+// memorySource yields copies, because the caller owns each task.
+type memorySource struct{ left []*Task }
+
+func (s *memorySource) Next() (*Task, error) {
+	if len(s.left) == 0 {
+		return nil, io.EOF
+	}
+	t := s.left[0]
+	s.left = s.left[1:]
+	return t.Clone(), nil
+}
+
+func (*memorySource) Close() error { return nil }
+
+// Clone returns a copy of t that may be modified. Token sequences and texts are shared.
+func (t *Task) Clone() *Task {
+	c := *t
+	c.Nodes = slices.Clone(t.Nodes)
+	for i := range c.Nodes {
+		n := &c.Nodes[i]
+		n.After = slices.Clone(n.After)
+		if n.Details != nil {
+			n.Details = new(*n.Details)
+			if r := n.Details.Recorded; r != nil {
+				n.Details.Recorded = new(*r)
+			}
+		}
+	}
+	return &c
+}
