@@ -86,15 +86,11 @@ func (c *call) inflate(coding string) {
 // sent records the time at which the request is forwarded.
 func (c *call) sent() { c.startMs = c.r.now() }
 
-// guard recovers from a panic in work, so that a recorder bug cannot affect the traffic.
+// guard runs work for the call, and marks the call if that panics.
 func (c *call) guard(work func()) {
-	defer func() {
-		if recover() != nil {
-			c.fault.Store(true)
-			c.r.opts.Log("a call could not be recorded (internal error in the recorder)")
-		}
-	}()
-	work()
+	if !c.r.guard(work) {
+		c.fault.Store(true)
+	}
 }
 
 // unreachable records that the server did not respond.

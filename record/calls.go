@@ -2,10 +2,12 @@ package record
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/json"
 	"errors"
 	"os"
 
+	"github.com/reprise-sim/reprise/internal/files/seal"
 	"github.com/reprise-sim/reprise/record/internal/cassette"
 	"github.com/reprise-sim/reprise/record/internal/graph"
 	"github.com/reprise-sim/reprise/record/internal/journal"
@@ -26,6 +28,7 @@ type callsHead struct {
 	LeftOut    map[string]int `json:"left_out,omitempty"`
 	Unrecorded int            `json:"unrecorded,omitempty"` // requests to other endpoints
 	Notes      []string       `json:"notes,omitempty"`
+	Rows       int            `json:"rows,omitempty"`
 }
 
 // CallRow is one line of the call log, which also lists calls left out of the trace. Times are ms
@@ -59,32 +62,44 @@ type CallRow struct {
 	Exchange json.RawMessage `json:"exchange,omitempty"`
 }
 
-// draftCalls writes the call log to a temporary file, which is renamed once the trace is written.
-func draftCalls(dir string, start *journal.Start, g *graph.Recording, r *Result) (path string, err error) {
-	f, err := os.CreateTemp(dir, ".calls.*")
+// writeCalls writes the call log. It calls written after each row.
+func writeCalls(path string, j *journal.Journal, g *graph.Recording, r *Result, written func()) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
-		return "", err
+		return err
 	}
-	b := bufio.NewWriterSize(f, 1<<16)
-	e := json.NewEncoder(b)
+	var text bytes.Buffer
+	out, e := bufio.NewWriterSize(f, 1<<16), json.NewEncoder(&text)
 	e.SetEscapeHTML(false)
+	start, sealer, loader := &j.Start, seal.Writer{Rows: len(g.Calls)}, j.NewLoader()
 	err = e.Encode(callsHead{
 		Schema: "reprise.calls", Version: 1, Upstream: start.Upstream, Started: start.Started, Redacted: start.Redacted,
-		Complete: len(r.Incomplete) == 0, Incomplete: r.Incomplete, LeftOut: r.LeftOut, Unrecorded: g.Unrecorded, Notes: r.Notes,
+		Complete: len(r.Incomplete) == 0, Incomplete: r.Incomplete, LeftOut: r.LeftOut, Unrecorded: g.Unrecorded, Notes: r.Notes, Rows: sealer.Rows,
 	})
-	for i := range g.Calls {
-		if err == nil {
-			row := rowOf(&g.Calls[i])
-			if !start.Redacted {
-				row.Exchange = cassette.Encode(g.Calls[i].Call)
-			}
-			err = e.Encode(row)
+	if err == nil {
+		_, err = out.Write(sealer.Line(text.Bytes()))
+	}
+	var line []byte
+	for i := 0; err == nil && i < len(g.Calls); i++ {
+		c := g.Calls[i]
+		var tape json.RawMessage
+		c.Call, tape = loader.Whole(c.Call)
+		text.Reset()
+		if err = errors.Join(loader.Err(), e.Encode(rowOf(&c))); err != nil {
+			break
 		}
+		line = append(line[:0], text.Bytes()...)
+		if !start.Redacted {
+			line = append(line[:len(line)-len("}\n")], `,"exchange":`...)
+			line = append(cassette.Append(line, c.Call, tape), "}\n"...)
+		}
+		_, err = out.Write(sealer.Line(line))
+		written()
 	}
-	if err = errors.Join(err, b.Flush(), f.Close()); err != nil {
-		return "", errors.Join(err, os.Remove(f.Name()))
+	if err == nil {
+		err = out.Flush()
 	}
-	return f.Name(), nil
+	return errors.Join(err, f.Close())
 }
 
 // rowOf converts a call to its line in the call log.

@@ -14,13 +14,28 @@ import (
 type deltaEncoder struct {
 	mu    sync.Mutex
 	tree  *lineage.Tree
+	spill *scratch
 	talks *talk.Book
 	// routed maps each call to the length of its prefix that has expert ids.
 	routed map[int64]int
 }
 
-func newDeltaEncoder(redacted bool) *deltaEncoder {
-	return &deltaEncoder{tree: lineage.New(), talks: talk.New(redacted), routed: map[int64]int{}}
+// residentTokens is how many tokens are kept in memory to find shared prefixes: 32 MiB. The others
+// are in a scratch file.
+const residentTokens = 8 << 20
+
+// newDeltaEncoder returns an encoder whose scratch file is in dir.
+func newDeltaEncoder(dir string, redacted bool) *deltaEncoder {
+	spill := &scratch{dir: dir}
+	return &deltaEncoder{tree: lineage.New(residentTokens, spill), spill: spill, talks: talk.New(redacted), routed: map[int64]int{}}
+}
+
+// close frees the memory and the scratch file.
+func (k *deltaEncoder) close() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.spill.close()
+	k.tree, k.talks = lineage.New(0, k.spill), talk.New(true)
 }
 
 // ids holds a call's token ids and their sources.
@@ -50,7 +65,9 @@ func (k *deltaEncoder) ids(i *ids) *journal.IDs {
 func (k *deltaEncoder) learnIDs(seq int64, input, output []uint32) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.tree.Add(seq, input)
+	if k.tree.Len(seq) == 0 {
+		k.tree.Add(seq, input)
+	}
 	k.tree.Add(seq, output)
 }
 

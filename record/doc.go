@@ -13,7 +13,8 @@
 // headers are not forwarded.
 //
 // Ids from /tokenize include the output's end token. Lookups stop after a 401, 403 or 404, and slow
-// to one a minute after three failures. A request over 8 MiB gets no local ids, nor does one whose
+// to one a minute after three failures. Beyond 64 waiting calls, requests and responses wait in the
+// journal, where [LookUp] finds them after the recorder has ended. A request over 8 MiB gets no local ids, nor does one whose
 // template exceeds 200 levels, 50 million steps, 32 MiB per value or 256 MiB in total.
 //
 // Reported counts are normalized: cache reads and writes are added for Anthropic and Bedrock, and

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/reprise-sim/reprise/internal/files/linelog"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/record/internal/graph"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/trace"
@@ -15,55 +17,70 @@ import (
 
 // expertWriter writes a recording's expert ids to the trace's sidecar file.
 type expertWriter struct {
-	blobs  *os.File // the journal's blob file; nil if no response had ids
-	tables *tables
-	calls  int
-	notes  []string
-	bySeq  map[int64]*graph.Call
+	blobPath string
+	blobs    *os.File // the journal's blob file; nil if no response had ids
+	tables   tables
+	nodes    map[string]*trace.Experts // where the ids of each node are
+	failed   []error                   // one for each node whose ids are unusable
+	bySeq    map[int64]*graph.Call
 	// known maps each call to the length of its prefix that has expert ids in the trace, including
 	// inherited ones.
 	known map[int64]int32
-	out   *experts.Writer // nil without a source of expert ids
-	path  string
+	out   *experts.Writer
 }
 
-// addExperts writes each call's expert ids and references them from its node.
-func addExperts(g *graph.Recording, blobPath, tracePath string, kept *tables) (*expertWriter, error) {
-	r := &expertWriter{tables: kept, bySeq: map[int64]*graph.Call{}, known: map[int64]int32{}, path: experts.Path(tracePath)}
+// write writes each call's expert ids beside the trace at tracePath, if there are any, and adds the
+// outcome to result.
+func (r *expertWriter) write(g *graph.Recording, tracePath string, result *Result) (err error) {
+	returned := slices.ContainsFunc(g.Calls, func(c graph.Call) bool { return c.Experts != nil })
+	if !returned && r.tables.dir == "" {
+		return nil
+	}
+	r.nodes, r.bySeq, r.known = map[string]*trace.Experts{}, map[int64]*graph.Call{}, map[int64]int32{}
 	byID := map[string]*graph.Call{}
-	returned := false
 	for i := range g.Calls {
 		c := &g.Calls[i]
-		r.bySeq[c.Seq] = c
-		if c.Node != "" {
-			byID[c.Node] = c
-		}
-		returned = returned || c.Experts != nil
+		r.bySeq[c.Seq], byID[c.Node] = c, c
 	}
-	if !returned && kept.dir == "" {
-		return r, nil
-	}
-	var err error
 	if returned {
-		if r.blobs, err = os.Open(blobPath); err != nil {
-			return nil, err
+		if r.blobs, err = os.Open(r.blobPath); err != nil {
+			return err
 		}
 		defer r.blobs.Close()
 	}
-	if r.out, err = experts.Create(r.path); err != nil {
-		return nil, err
+	if r.out, err = experts.Create(experts.Path(tracePath)); err != nil {
+		return err
 	}
-	for _, t := range g.Tasks {
+	for t := range g.Tasks {
 		for i := range t.Nodes {
-			if c := byID[t.Nodes[i].ID]; c != nil {
-				r.add(&t.Nodes[i], c)
+			if n := &t.Nodes[i]; n.Kind == trace.LLM {
+				r.add(n, byID[n.ID])
 			}
 		}
 	}
-	return r, nil
+	r.account(result)
+	if len(r.nodes) == 0 {
+		return r.out.Abort()
+	}
+	return r.out.Close()
 }
 
-// add writes the rows that a call does not inherit. Unusable rows are skipped with a note.
+// account adds the numbers of calls with and without expert ids to a result.
+func (r *expertWriter) account(result *Result) {
+	result.Experts, result.tables = len(r.nodes), r.tables.read
+	if r.tables.missed > 0 && (len(r.tables.read) > 0 || r.tables.hurried) {
+		result.Partial += r.tables.missed
+		result.Incomplete = append(result.Incomplete, fmt.Sprintf("the expert ids of %s did not arrive in --routes-dir in time", human.Plural(r.tables.missed, "call")))
+	} else if r.tables.missed > 0 {
+		result.Notes = append(result.Notes, "--routes-dir has no expert ids of these calls: start the server with REPRISE_RECORD_ROUTES=all")
+	}
+	if len(r.failed) > 0 {
+		result.Partial += len(r.failed)
+		result.Incomplete = append(result.Incomplete, fmt.Sprintf("the expert ids of %s are left out (first: %v)", human.Plural(len(r.failed), "call"), r.failed[0]))
+	}
+}
+
+// add writes the rows that a call does not inherit. Unusable rows are skipped.
 func (r *expertWriter) add(n *trace.Node, c *graph.Call) {
 	from := min(r.known[c.Extends], n.Keep)
 	r.known[c.Seq] = from
@@ -72,16 +89,20 @@ func (r *expertWriter) add(n *trace.Node, c *graph.Call) {
 		err = r.out.Add(n.ID, own)
 	}
 	if err != nil {
-		r.notes = append(r.notes, fmt.Sprintf("expert ids of %s are left out: %v", n.ID, err))
+		r.failed = append(r.failed, fmt.Errorf("%s: %w", n.ID, err))
 		return
 	}
 	if own == nil {
+		if c.Outcome == journal.Done && r.tables.dir != "" {
+			r.tables.missed++
+		}
 		return
 	}
-	n.Details.Experts = &trace.Experts{Key: n.ID, From: from, Holes: own.Holes(from)}
-	r.calls++
-	if r.known[c.Seq] += int32(own.Rows); len(n.Details.Experts.Holes) > 0 {
-		r.known[c.Seq] = n.Details.Experts.Holes[0][0]
+	holes := own.Holes(from)
+	r.nodes[n.ID] = &trace.Experts{Key: n.ID, From: from, Holes: holes}
+	r.known[c.Seq] += int32(own.Rows)
+	if len(holes) > 0 {
+		r.known[c.Seq] = holes[0][0]
 	}
 }
 
@@ -148,24 +169,4 @@ func (r *expertWriter) returned(e *journal.Experts) (*experts.Table, error) {
 		t.IDs[i] = binary.LittleEndian.Uint16(packed[2*i:])
 	}
 	return t, nil
-}
-
-// close completes the file. If there are no ids, it removes any file left by an earlier recording.
-func (r *expertWriter) close() error {
-	if r.out != nil && r.calls > 0 {
-		return r.out.Close()
-	}
-	err := os.Remove(r.path)
-	if errors.Is(err, os.ErrNotExist) {
-		err = nil
-	}
-	return errors.Join(err, r.abort())
-}
-
-// abort drops the file.
-func (r *expertWriter) abort() error {
-	if r.out == nil {
-		return nil
-	}
-	return r.out.Abort()
 }

@@ -6,15 +6,12 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/record/internal/graph"
 	"github.com/reprise-sim/reprise/record/internal/journal"
-	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/experts"
 )
 
 // Format is the source format named in the header of a recorded trace.
@@ -22,9 +19,10 @@ const Format = "record"
 
 // Result summarizes the conversion of a journal to a trace.
 type Result struct {
-	Tasks, Calls, Tools int // in the trace
-	WithIDs             int // calls whose prompt and output have token ids
-	Experts             int // calls with expert ids
+	Path                string // of the trace
+	Tasks, Calls, Tools int    // in the trace
+	WithIDs             int    // calls whose prompt and output have token ids
+	Experts             int    // calls with expert ids
 	LeftOut             map[string]int
 	Failure             string   // reason of the first call left out as failed
 	Incomplete          []string // what is missing, one line each
@@ -32,7 +30,16 @@ type Result struct {
 	tables              []string // the server's route tables that were copied into the trace
 	// Lost counts journal entries that could not be written, Damaged lines that could not be read.
 	Lost, Damaged int
+	// Missing counts the answered calls that are not in the trace, and Partial the calls in it whose
+	// token or expert ids were given up.
+	Missing, Partial int
+	// Waiting counts the calls whose ids [LookUp] may still find.
+	Waiting int
 }
+
+// Loss reports whether anything is lost that had passed through the recorder. The calls in flight
+// when a recorder is killed are not: their clients got no answer.
+func (r *Result) Loss() bool { return r.Lost+r.Damaged+r.Missing+r.Partial > 0 }
 
 // Finish converts a journal to a trace at path, even if its recorder was killed. It also writes the
 // call log to path + [CallsSuffix], and any expert ids to a sidecar file. Expert ids missing from
@@ -44,67 +51,26 @@ func Finish(journalPath, path, routesDir string) (*Result, error) {
 
 // FinishContext is [Finish], but stops waiting for files in routesDir when ctx ends.
 func FinishContext(ctx context.Context, journalPath, path, routesDir string) (*Result, error) {
-	j, err := journal.Open(journalPath)
-	if err != nil {
-		return nil, err
-	}
-	return finish(j, journal.BlobPath(journalPath), path, Format, &tables{dir: routesDir, began: time.Now(), cancel: ctx.Done()})
+	return Output{Path: path, RoutesDir: routesDir}.Finish(ctx, journalPath)
 }
 
-// finish writes a journal's trace and sidecar files.
-func finish(j *journal.Journal, blobPath, path, format string, kept *tables) (*Result, error) {
-	g := graph.Build(j)
-	result := summarize(g)
-	routed, err := addExperts(g, blobPath, path, kept)
-	if err != nil {
-		return nil, err
-	}
-	result.Experts, result.tables = routed.calls, routed.tables.read
-	result.Notes = append(result.Notes, routed.notes...)
-	calls, err := draftCalls(filepath.Dir(path), &j.Start, g, result)
-	if err != nil {
-		return nil, errors.Join(err, routed.abort())
-	}
-	date, _, _ := strings.Cut(j.Start.Started, "T")
-	err = writeTrace(path, g.Tasks, trace.Header{
-		Model: g.Model, Tokenizer: j.Start.Tokenizer, Template: j.Start.Template, Server: j.Server, Date: date,
-		Source:     trace.Origin{Format: format, Digest: j.Digest},
-		Incomplete: strings.Join(result.Incomplete, "; "),
-	})
-	if err != nil {
-		return nil, errors.Join(err, routed.abort(), os.Remove(calls))
-	}
-	if err = errors.Join(routed.close(), os.Rename(calls, path+CallsSuffix)); err != nil {
-		_ = os.Remove(calls) // fails harmlessly if it was renamed
-		return nil, errors.Join(err, os.Remove(path))
-	}
-	return result, nil
-}
-
-// Discard removes a finished journal and the server's route tables for it.
+// Discard removes a finished journal and the server's route tables for it, once the trace is on disk.
 func Discard(journalPath string, r *Result) error {
+	for _, suffix := range append(companions(), "") {
+		if f, err := os.OpenFile(r.Path+suffix, os.O_WRONLY, 0); err == nil {
+			if err := errors.Join(f.Sync(), f.Close()); err != nil {
+				return err
+			}
+		}
+	}
 	for _, path := range r.tables {
 		_ = os.Remove(path) // the server owns the folder and may deny this
 	}
 	return errors.Join(os.Remove(journalPath), os.Remove(journal.BlobPath(journalPath)))
 }
 
-// writeTrace writes tasks in the native format, readable only by the owner.
-func writeTrace(path string, tasks []*trace.Task, h trace.Header) error {
-	w, err := trace.Create(path, h)
-	if err != nil {
-		return err
-	}
-	for _, t := range tasks {
-		if err := w.Write(t); err != nil {
-			return errors.Join(err, w.Abort())
-		}
-	}
-	if err := w.Close(); err != nil {
-		return err
-	}
-	return os.Chmod(path, 0o600)
-}
+// companions returns the suffixes of the files that accompany a trace.
+func companions() []string { return append(experts.Suffixes(), CallsSuffix) }
 
 func severalAnswers(calls int) string {
 	if calls == 1 {
@@ -123,20 +89,10 @@ func failure(c *journal.Call) string {
 
 // summarize counts the contents of a recording.
 func summarize(g *graph.Recording) *Result {
-	r := &Result{Tasks: len(g.Tasks), LeftOut: map[string]int{}, Incomplete: g.Incomplete(), Notes: slices.Clone(g.Notes),
-		Lost: g.Lost, Damaged: len(g.Damage.Lines)}
-	for _, t := range g.Tasks {
-		for i := range t.Nodes {
-			switch n := &t.Nodes[i]; n.Kind {
-			case trace.LLM:
-				r.Calls++
-				if n.Input != nil && n.Output != nil {
-					r.WithIDs++
-				}
-			case trace.Tool:
-				r.Tools++
-			}
-		}
+	r := &Result{
+		Tasks: g.Size.Tasks, Calls: g.Size.Calls, Tools: g.Size.Tools, WithIDs: g.Size.WithIDs,
+		LeftOut: map[string]int{}, Incomplete: g.Incomplete(), Notes: slices.Clone(g.Notes),
+		Lost: g.Lost, Damaged: len(g.Damage.Lines), Missing: g.Missing(), Partial: g.Unsettled, Waiting: len(g.Waiting),
 	}
 	several, corrected := 0, 0
 	for i := range g.Calls {

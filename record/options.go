@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/tokenize"
 )
 
@@ -51,13 +52,14 @@ type Options struct {
 
 // Validate returns an error for the first invalid option.
 func (o *Options) Validate() error {
+	shown := human.URL(fmt.Sprint(o.Upstream))
 	switch {
 	case o.Upstream == nil || o.Upstream.Host == "" || o.Upstream.Scheme != "http" && o.Upstream.Scheme != "https":
-		return fmt.Errorf("upstream: %v: want a URL such as http://localhost:8000", o.Upstream)
+		return fmt.Errorf("upstream: %s: want a URL such as http://localhost:8000", shown)
 	case o.Upstream.RawQuery != "" || o.Upstream.Fragment != "":
-		return fmt.Errorf("upstream: %s: want no query and no fragment: each request supplies its own", public(o.Upstream))
+		return fmt.Errorf("upstream: %s: want no query and no fragment: each request supplies its own", shown)
 	case strings.HasSuffix(strings.TrimRight(o.Upstream.Path, "/"), "/v1"):
-		return fmt.Errorf("upstream: %s: want it without /v1, which is in the path of each request", public(o.Upstream))
+		return fmt.Errorf("upstream: %s: want it without /v1, which is in the path of each request", shown)
 	case o.Journal == "":
 		return errors.New("journal: want a file")
 	case !slices.Contains([]string{"", AskAuto, AskAlways, AskNever}, o.Ask):

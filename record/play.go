@@ -26,6 +26,7 @@ type Player struct {
 	Log func(line string)
 
 	cassette       *cassette.Cassette
+	notes          []string
 	played, missed atomic.Int64
 }
 
@@ -37,7 +38,9 @@ func NewPlayer(path string) (*Player, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f.Name(), err)
 		}
-		if c.Len() > 0 {
+		if c.Len() > 0 && c.Altered != "" {
+			return &Player{cassette: c, notes: []string{f.Name() + " " + c.Altered}}, nil
+		} else if c.Len() > 0 {
 			return &Player{cassette: c}, nil
 		}
 	}
@@ -52,8 +55,11 @@ func NewPlayer(path string) (*Player, error) {
 	if c.Len() == 0 {
 		return nil, fmt.Errorf("%s: no call has its text: want a recording made without --redact", path)
 	}
-	return &Player{cassette: c}, nil
+	return &Player{cassette: c, notes: t.Report().Notes}, nil
 }
+
+// Notes returns warnings about the recording, such as that it was cut.
+func (p *Player) Notes() []string { return p.notes }
 
 // Rebuilt reports whether responses are rebuilt from the trace's text, without the original chunks.
 func (p *Player) Rebuilt() bool { return p.cassette.FromTrace }

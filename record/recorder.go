@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -64,13 +65,6 @@ func New(o Options) (*Recorder, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	if o.Log == nil {
-		o.Log = func(string) {}
-	}
-	o.Ask, o.MaxCallBytes = cmp.Or(o.Ask, AskAuto), cmp.Or(o.MaxCallBytes, DefaultMaxCallBytes)
-	if o.Transport == nil {
-		o.Transport = transport()
-	}
 	start := &journal.Start{Upstream: public(o.Upstream), Started: time.Now().UTC().Format(time.RFC3339), Redacted: o.Redact}
 	if o.Tokenizer != nil {
 		start.Tokenizer, start.Template = o.Tokenizer.Digest(), o.Tokenizer.TemplateDigest()
@@ -80,18 +74,31 @@ func New(o Options) (*Recorder, error) {
 		return nil, err
 	}
 	w.Hide(secretsIn(o.Upstream)...)
-	r := &Recorder{opts: o, journal: w, began: time.Now(), salt: random(), deltas: newDeltaEncoder(o.Redact)}
+	r := newRecorder(o, w)
+	r.survey = newSurvey(r)
+	if r.opts.Ask == AskAuto {
+		r.server.read(r.ctx, startWait)
+	}
+	r.proxy = r.newProxy()
+	return r, nil
+}
+
+// newRecorder returns a recorder that can look up ids, but not yet forward requests.
+func newRecorder(o Options, w *journal.Writer) *Recorder {
+	if o.Log == nil {
+		o.Log = func(string) {}
+	}
+	o.Ask, o.MaxCallBytes = cmp.Or(o.Ask, AskAuto), cmp.Or(o.MaxCallBytes, DefaultMaxCallBytes)
+	if o.Transport == nil {
+		o.Transport = transport()
+	}
+	r := &Recorder{opts: o, journal: w, began: time.Now(), salt: random(), deltas: newDeltaEncoder(filepath.Dir(o.Journal), o.Redact)}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.traffic, r.hangUp = context.WithCancel(r.ctx)
 	r.memory.left.Store(inFlightShare * int64(o.MaxCallBytes))
-	r.survey = newSurvey(r)
 	r.server = &description{r: r}
-	if o.Ask == AskAuto {
-		r.server.read(r.ctx, startWait)
-	}
 	r.ids = newResolver(r)
-	r.proxy = r.newProxy()
-	return r, nil
+	return r
 }
 
 // transport returns a transparent transport: it leaves compression alone, ignores proxy settings
@@ -107,7 +114,7 @@ func transport() http.RoundTripper {
 	return keepalive.Transport{Transport: t}
 }
 
-// public formats a URL without the parts that may hold credentials: user, password and query.
+// public formats a URL for files, without the parts that may hold credentials: user, password and query.
 func public(u *url.URL) string {
 	v := *u
 	v.User, v.RawQuery, v.Fragment = nil, "", ""
@@ -155,21 +162,42 @@ func (r *Recorder) append(e *journal.Entry) bool {
 	return false
 }
 
-// Close ends the recording. It waits for calls in flight and for missing token ids until ctx ends,
-// then cancels the remaining calls and takes up to a second more to record them. The HTTP server
-// must have stopped accepting requests.
-func (r *Recorder) Close(ctx context.Context) error {
+// guard reports whether work ran without a panic, so that a recorder bug cannot affect the traffic.
+func (r *Recorder) guard(work func()) (ok bool) {
+	defer func() {
+		if recover() != nil {
+			r.opts.Log("a call could not be recorded (internal error in the recorder)")
+		}
+	}()
+	work()
+	return true
+}
+
+// EndCalls waits for the calls in flight until ctx ends, then cancels them and takes up to a second
+// more to record them. The HTTP server must have stopped accepting requests.
+func (r *Recorder) EndCalls(ctx context.Context) {
+	if r.traffic.Err() != nil {
+		return
+	}
 	await(ctx, &r.calls)
 	r.hangUp()
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
 	await(last, &r.calls)
+	await(last, &r.survey.running)
+}
+
+// Close ends the recording. After [Recorder.EndCalls], it waits for missing token ids until ctx
+// ends, or for a second if it has. The remaining lookups stay in the journal, for [LookUp].
+func (r *Recorder) Close(ctx context.Context) error {
+	r.EndCalls(ctx)
 	if ctx.Err() != nil {
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
 		ctx = last
 	}
 	r.ids.close(ctx)
-	await(last, &r.survey.running)
-	r.stop()
+	r.deltas.close()
 	r.append(&journal.Entry{End: &journal.End{Ms: r.now(), Unrecorded: r.Counts().PassedOn}})
 	return r.journal.Close()
 }

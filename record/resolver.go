@@ -2,109 +2,218 @@ package record
 
 import (
 	"context"
+	"fmt"
+	"net/http"
 	"sync"
-	"sync/atomic"
 
+	"github.com/reprise-sim/reprise/record/internal/graph"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
 const (
-	resolverQueue   = 1024 // calls waiting for ids; further calls keep only their lengths
-	resolverWorkers = 2    // concurrent requests to the server
+	residentLookups = 64 // calls that wait for ids in memory; further ones wait in the journal
+	// Concurrent requests to the server, during the recording and after it.
+	resolverWorkers, closingWorkers = 2, 8
 )
 
 // resolver finds token ids in the background for calls whose responses had none.
 type resolver struct {
 	r       *Recorder
-	queue   chan unresolved
-	open    atomic.Int64
-	memory  budget
-	workers sync.WaitGroup
 	tokens  *tokenizers
-	mu      sync.Mutex // guards closed and full
-	closed  bool       // no more calls are accepted
-	full    bool       // an overflow has been logged
+	backlog backlog
+	workers sync.WaitGroup
+
+	mu       sync.Mutex
+	wake     sync.Cond
+	queue    []turn
+	failed   []turn // vital lookups to try once more at the end
+	open     int    // lookups in the queue or under way
+	resident int    // lookups in memory
+	memory   int    // their bytes
+	closed   bool   // no more calls are accepted
 }
 
-// unresolved is a call and the ids found for it so far.
-type unresolved struct {
-	call  *call
-	found ids
-	coded *journal.IDs // as written to the journal, or nil
-	size  int          // bytes reserved
+// turn is a lookup in the queue: in memory or in the journal.
+type turn struct {
+	lookup *lookup
+	parked *journal.Waiting
+	header http.Header // never written to disk
 }
 
 func newResolver(r *Recorder) *resolver {
-	s := &resolver{r: r, tokens: &tokenizers{r: r}}
-	s.queue = make(chan unresolved, resolverQueue)
-	s.memory.left.Store(queuedShare * int64(r.opts.MaxCallBytes))
+	s := &resolver{r: r, tokens: &tokenizers{r: r}, backlog: newBacklog(r)}
+	s.wake.L = &s.mu
 	for range resolverWorkers {
-		s.workers.Go(func() {
-			for u := range s.queue {
-				if r.ctx.Err() == nil {
-					u.call.guard(func() { s.find(u) })
-				}
-				s.memory.take(-u.size)
-				s.open.Add(-1)
-			}
-		})
+		s.workers.Go(s.work)
 	}
 	return s
 }
 
-func (s *resolver) pending() int { return int(s.open.Load()) }
+func (s *resolver) pending() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.open
+}
 
-// resolve queues a call, if there is room.
-func (s *resolver) resolve(c *call, found ids, coded *journal.IDs) {
-	if !s.tokens.any() || c.request == nil || c.request.Broken || c.request.Batched {
+// resolve queues a lookup. Without a tokenizer, it keeps a vital one for later.
+func (s *resolver) resolve(l *lookup) {
+	t, possible := turn{lookup: l, header: l.header}, s.tokens.any()
+	if !possible && !l.Vital {
 		return
+	}
+	if !possible || !s.reserve(l) {
+		t.lookup, t.parked = nil, s.backlog.put(l)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed {
-		return
-	}
-	if size := len(c.body) + c.reply.Size(); len(s.queue) < cap(s.queue) && s.memory.take(size) {
-		s.open.Add(1)
-		s.queue <- unresolved{c, found, coded, size}
-	} else if !s.full {
-		s.r.opts.Log("calls end faster than the server returns their token ids: some keep their lengths only")
-		s.full = true
+	switch {
+	case t.lookup == nil && t.parked == nil: // the journal counts the loss
+	case possible:
+		s.queue, s.open = append(s.queue, t), s.open+1
+		s.wake.Signal()
+	default:
+		s.failed = append(s.failed, t)
 	}
 }
 
-// close stops accepting calls and waits until the queue is done or ctx ends.
+// reserve reports whether a lookup may wait in memory, and counts it if so.
+func (s *resolver) reserve(l *lookup) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed || s.resident == residentLookups || s.memory+l.size() > queuedShare*s.r.opts.MaxCallBytes {
+		return false
+	}
+	s.resident, s.memory = s.resident+1, s.memory+l.size()
+	return true
+}
+
+// next waits for a turn. ok is false once the resolver is closed and its queue is empty.
+func (s *resolver) next() (t turn, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for len(s.queue) == 0 && !s.closed {
+		s.wake.Wait()
+	}
+	if len(s.queue) == 0 {
+		return t, false
+	}
+	t, s.queue[0] = s.queue[0], turn{}
+	s.queue = s.queue[1:]
+	return t, true
+}
+
+func (s *resolver) work() {
+	for t, ok := s.next(); ok; t, ok = s.next() {
+		settled := false
+		if s.r.ctx.Err() == nil {
+			s.r.guard(func() { settled = s.take(t) })
+		}
+		if !settled && t.parked == nil {
+			t.parked = s.backlog.put(t.lookup)
+		}
+		s.mu.Lock()
+		if t.lookup != nil {
+			s.resident, s.memory = s.resident-1, s.memory-t.lookup.size()
+		}
+		if !settled && t.parked != nil {
+			s.failed = append(s.failed, turn{parked: t.parked, header: t.header})
+		}
+		s.open--
+		s.mu.Unlock()
+	}
+}
+
+// close works off the queue until ctx ends. What is left then stays in the journal, for [LookUp].
 func (s *resolver) close(ctx context.Context) {
 	s.mu.Lock()
-	s.closed = true
-	close(s.queue)
+	if s.tokens.any() {
+		s.queue, s.open = append(s.queue, s.failed...), s.open+len(s.failed)
+	}
+	s.closed, s.failed = true, nil
+	s.wake.Broadcast()
 	s.mu.Unlock()
+	for range closingWorkers - resolverWorkers {
+		s.workers.Go(s.work)
+	}
 	await(ctx, &s.workers)
+	s.r.stop()
+	s.workers.Wait()
 }
 
-// find looks up a call's missing ids and writes them to the journal.
-func (s *resolver) find(u unresolved) {
-	c, found := u.call, u.found
+// take looks up a call's missing ids and writes them to the journal. It reports whether that settles
+// the call: not if the trace still cannot have it, nor if the lookup was cancelled.
+func (s *resolver) take(t turn) (settled bool) {
+	l := t.lookup
+	if l == nil {
+		var err error
+		if l, err = s.backlog.get(t.parked); err != nil {
+			s.r.opts.Log("the token ids of a call cannot be looked up: " + err.Error())
+			return false
+		}
+		l.header = t.header
+	}
+	found, fresh := s.find(l)
+	lacking := found.inputFrom == "" && l.PromptTokens < 0 || found.outputFrom == "" && l.OutputTokens < 0
+	if !found.whole() && (s.r.ctx.Err() != nil || l.Vital && lacking) {
+		return false
+	}
+	if !fresh && t.parked == nil {
+		return true
+	}
+	k, coded := s.r.deltas, l.Known
+	if l.Known.InputFrom == "" && found.inputFrom != "" { // else its encoding stays; other calls may extend it
+		coded = *k.ids(&found)
+	}
+	coded.Seq, coded.OutputFrom, coded.Output = l.Seq, found.outputFrom, journal.Pack(found.output)
+	if s.r.append(&journal.Entry{IDs: &coded}) && fresh && found.inputFrom != "" {
+		k.learnIDs(l.Seq, found.input, found.output)
+	}
+	return true
+}
+
+// find returns a call's ids, and whether any of them are new.
+func (s *resolver) find(l *lookup) (found ids, fresh bool) {
+	found = ids{input: l.Prompt, output: journal.Unpack(l.Known.Output), inputFrom: l.Known.InputFrom, outputFrom: l.Known.OutputFrom}
 	if found.inputFrom == "" {
-		if prompt, from := s.tokens.prompt(c); agrees(prompt, c.reply.PromptTokens) {
-			found.input, found.inputFrom = prompt, from
+		if prompt, from := s.tokens.prompt(l); agrees(prompt, l.PromptTokens) {
+			found.input, found.inputFrom, fresh = prompt, from, true
 		}
 	}
 	if found.outputFrom == "" {
-		if output, from := s.tokens.output(c, found.input); output != nil {
-			found.output, found.outputFrom = output, from
+		if output, from := s.tokens.output(l, found.input); output != nil {
+			found.output, found.outputFrom, fresh = output, from, true
 		}
 	}
-	if found.inputFrom == u.found.inputFrom && found.outputFrom == u.found.outputFrom {
-		return
+	return found, fresh
+}
+
+// LookUp finds the ids of the calls that wait in the journal of an ended recording, and adds them to
+// it. It asks o.Upstream with the credentials in header, unless o.IDs is [IDsLocal], and then
+// o.Tokenizer. It stops when ctx ends.
+func LookUp(ctx context.Context, o Options, header http.Header) error {
+	j, err := journal.Open(o.Journal, nil)
+	if err != nil {
+		return err
 	}
-	k := s.r.deltas
-	coded, input := k.ids(&found), found.input
-	if u.coded != nil && u.found.inputFrom != "" { // keep the prompt's encoding; other calls may extend it
-		coded.Base, coded.Keep, coded.Own, input = u.coded.Base, u.coded.Keep, u.coded.Own, nil
+	defer j.Close()
+	waiting := graph.Build(j).Waiting
+	if len(waiting) == 0 {
+		return nil
 	}
-	coded.Seq = c.seq
-	if s.r.append(&journal.Entry{IDs: coded}) && found.inputFrom != "" {
-		k.learnIDs(c.seq, input, found.output)
+	w, err := journal.Reopen(o.Journal, j)
+	if err != nil {
+		return err
 	}
+	r := newRecorder(o, w)
+	defer r.deltas.close()
+	r.ids.mu.Lock()
+	for _, one := range waiting {
+		r.ids.failed = append(r.ids.failed, turn{parked: one, header: header})
+	}
+	r.ids.mu.Unlock()
+	r.ids.close(ctx)
+	if err := w.Close(); err != nil {
+		return notWritten{fmt.Errorf("%s: %w", o.Journal, err)}
+	}
+	return nil
 }

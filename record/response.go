@@ -159,7 +159,7 @@ func (c *call) parseBuffered() {
 		case errors.Is(err, errTooLarge):
 			c.giveUp()
 		case err != nil:
-			c.reply.Fail("unreadable", "the answer cannot be decoded: "+err.Error())
+			c.reply.Fail(journal.Unreadable, "the answer cannot be decoded: "+err.Error())
 		case c.stream:
 			c.events.Write(text, c.event)
 		default:

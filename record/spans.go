@@ -22,6 +22,11 @@ const SpansFormat = "otlp"
 // may be in different files. redact drops all text. It fails if a file cannot be read or none has
 // an inference span.
 func FromSpans(files []string, path string, redact bool) (*Result, error) {
+	return Output{Path: path}.FromSpans(files, redact)
+}
+
+// FromSpans is like the function [FromSpans].
+func (o Output) FromSpans(files []string, redact bool) (*Result, error) {
 	var all otlp.Telemetry
 	sum := sha256.New()
 	for _, name := range files {
@@ -33,11 +38,12 @@ func FromSpans(files []string, path string, redact bool) (*Result, error) {
 	if !slices.ContainsFunc(j.Entries, func(e journal.Entry) bool { return e.Call != nil }) {
 		return nil, fmt.Errorf("%s: %d spans, expected one of an inference (gen_ai.operation.name: chat, text_completion, generate_content)", strings.Join(files, ", "), len(all.Spans))
 	}
-	if len(graph.Build(j).Tasks) == 0 {
+	g := graph.Build(j)
+	if g.Size.Tasks == 0 {
 		return nil, fmt.Errorf("%s: no successful inference has token counts, expected gen_ai.usage.input_tokens and gen_ai.usage.output_tokens", strings.Join(files, ", "))
 	}
 	j.Digest = "sha256:" + hex.EncodeToString(sum.Sum(nil))
-	result, err := finish(j, "", path, SpansFormat, &tables{})
+	result, err := o.write(j, g, SpansFormat, &expertWriter{})
 	if err != nil {
 		return nil, err
 	}

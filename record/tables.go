@@ -22,10 +22,12 @@ const (
 // tables reads the expert ids that the vLLM plug-in saves, one file per call (integrations/vllm,
 // REPRISE_RECORD_ROUTES=all).
 type tables struct {
-	dir    string // "" if there is none
-	began  time.Time
-	cancel <-chan struct{} // closed to stop waiting
-	read   []string        // files used in the trace
+	dir     string // "" if there is none
+	began   time.Time
+	cancel  <-chan struct{} // closed to stop waiting
+	read    []string        // files used in the trace
+	missed  int             // finished calls without a file
+	hurried bool            // cancel has ended the wait for one
 }
 
 // of returns the table for a response id, or nil.
@@ -60,6 +62,7 @@ func (t *tables) of(response string) (*experts.Table, error) {
 		}
 		select {
 		case <-t.cancel:
+			t.hurried = true
 			return nil, nil
 		case <-time.After(20 * time.Millisecond):
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"sync"
@@ -32,7 +33,7 @@ type tokenizers struct {
 
 // any reports whether any tokenizer is available.
 func (t *tokenizers) any() bool {
-	return t.r.opts.IDs != IDsAnswer && (!t.lacks(tokenizePath) || t.r.opts.Tokenizer != nil)
+	return !t.lacks(tokenizePath) || t.r.opts.Tokenizer != nil
 }
 
 // lacks reports whether a server endpoint is unavailable or disabled.
@@ -51,20 +52,20 @@ func agrees(ids []uint32, count int32) bool {
 }
 
 // prompt finds a prompt's ids by rendering the original request, or else by tokenizing its chat form.
-func (t *tokenizers) prompt(c *call) (ids []uint32, from string) {
-	if t.r.opts.IDs != IDsLocal && t.r.server.read(t.r.ctx, describeTimeout).renders[c.api] {
-		if ids := t.fromServer(c, c.path+renderPath, c.body); ids != nil {
+func (t *tokenizers) prompt(c *lookup) (ids []uint32, from string) {
+	if t.r.opts.IDs != IDsLocal && t.r.server.read(t.r.ctx, describeTimeout).renders[c.API] {
+		if ids := t.fromServer(c, c.Path+renderPath, c.Body); ids != nil {
 			return ids, journal.FromRender
 		}
 	}
-	return t.conversation(c, func(systemFirst bool) []byte { return wire.TokenizePrompt(c.api, c.body, systemFirst) })
+	return t.conversation(c, func(systemFirst bool) []byte { return wire.TokenizePrompt(c.API, c.Body, systemFirst) })
 }
 
 // conversation tokenizes a conversation. If that fails for Anthropic's API, it retries with the
 // system messages first, which some templates require.
-func (t *tokenizers) conversation(c *call, request func(systemFirst bool) []byte) (ids []uint32, from string) {
+func (t *tokenizers) conversation(c *lookup, request func(systemFirst bool) []byte) (ids []uint32, from string) {
 	body := request(false)
-	if ids, from = t.tokens(c, body); ids != nil || c.api != wire.Messages {
+	if ids, from = t.tokens(c, body); ids != nil || c.API != wire.Messages {
 		return ids, from
 	}
 	if other := request(true); !bytes.Equal(other, body) {
@@ -75,27 +76,20 @@ func (t *tokenizers) conversation(c *call, request func(systemFirst bool) []byte
 
 // output finds a response's ids, which must match the server's count if there is one. It tokenizes
 // the conversation with the response, to include the end token; failing that, the text alone.
-func (t *tokenizers) output(c *call, prompt []uint32) (ids []uint32, from string) {
-	a, count := c.reply, c.reply.OutputTokens
-	if !a.Ended || c.request.Choices != 1 {
-		count = -1 // the count is partial or covers several choices
-	}
-	if a.Ended && prompt != nil {
-		candidates := [][]byte{a.TrimmedMessage()}
-		if count >= 0 { // some servers keep the newline before a tool call in the text
-			candidates = append(candidates, a.ChatMessage())
+func (t *tokenizers) output(c *lookup, prompt []uint32) (ids []uint32, from string) {
+	for _, message := range c.Replies {
+		if prompt == nil {
+			break
 		}
-		for _, message := range candidates {
-			whole, from := t.conversation(c, func(systemFirst bool) []byte { return wire.TokenizeWhole(c.api, c.body, message, systemFirst) })
-			if ids := extractOutput(whole, prompt, t.ending(c), a.AtLimit()); agrees(ids, count) {
-				return ids, from
-			}
+		whole, from := t.conversation(c, func(systemFirst bool) []byte { return wire.TokenizeWhole(c.API, c.Body, message, systemFirst) })
+		if ids := extractOutput(whole, prompt, t.ending(c), c.AtLimit); agrees(ids, c.OutputTokens) {
+			return ids, from
 		}
 	}
-	if a.Text() == "" || len(a.Tools) > 0 {
+	if c.Text == "" {
 		return nil, ""
 	}
-	if text, from := t.tokens(c, wire.TokenizeText(c.request.Model, a.Text())); agrees(text, count) {
+	if text, from := t.tokens(c, wire.TokenizeText(c.Model, c.Text)); agrees(text, c.OutputTokens) {
 		return text, from
 	}
 	return nil, ""
@@ -117,8 +111,8 @@ func extractOutput(whole, prompt, ending []uint32, atLimit bool) []uint32 {
 
 // ending returns the tokens that a model's template appends to a response: the common suffix of two
 // conversations with different responses.
-func (t *tokenizers) ending(c *call) []uint32 {
-	model := c.request.Model
+func (t *tokenizers) ending(c *lookup) []uint32 {
+	model := c.Model
 	if known, ok := t.endings.Load(model); ok {
 		return known.([]uint32)
 	}
@@ -136,7 +130,7 @@ func (t *tokenizers) ending(c *call) []uint32 {
 }
 
 // tokens tries the server's /tokenize, then the local tokenizer, and returns the source used.
-func (t *tokenizers) tokens(c *call, body []byte) (ids []uint32, from string) {
+func (t *tokenizers) tokens(c *lookup, body []byte) (ids []uint32, from string) {
 	if body == nil {
 		return nil, ""
 	}
@@ -150,7 +144,7 @@ func (t *tokenizers) tokens(c *call, body []byte) (ids []uint32, from string) {
 }
 
 // fromServer requests ids with the client's credentials. It returns nil on failure.
-func (t *tokenizers) fromServer(c *call, path string, body []byte) []uint32 {
+func (t *tokenizers) fromServer(c *lookup, path string, body []byte) []uint32 {
 	if t.lacks(path) {
 		return nil
 	}
@@ -160,11 +154,7 @@ func (t *tokenizers) fromServer(c *call, path string, body []byte) []uint32 {
 	if err != nil {
 		return nil
 	}
-	for name, values := range c.header {
-		if isSecret(name) {
-			req.Header[name] = values
-		}
-	}
+	maps.Copy(req.Header, c.header)
 	authorize(req.Header, t.r.opts.Upstream)
 	req.Header.Set("Content-Type", "application/json")
 	resp, err := t.r.opts.Transport.RoundTrip(req)

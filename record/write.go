@@ -36,7 +36,8 @@ func (c *call) write() {
 	stored, routed := c.experts(k.routes(e.IDs), max(int(e.Input), len(found.input)))
 	e.Experts = stored
 	c.r.journal.Hide(c.secrets...) // other calls may have evicted them since
-	if c.r.append(&journal.Entry{Call: e}) {
+	written := c.r.append(&journal.Entry{Call: e})
+	if written {
 		k.learn(e, &found, c.reply, routed)
 	}
 	c.tally(e, found)
@@ -46,8 +47,9 @@ func (c *call) write() {
 			c.r.accepts.LoadOrStore(c.added.kind, true)
 		}
 	}
-	if (e.Outcome == journal.Done || e.Outcome == journal.Cancelled && e.FirstMs != nil) && !found.whole() {
-		c.r.ids.resolve(c, found, e.IDs)
+	answered := e.Outcome == journal.Done || e.Outcome == journal.Cancelled && e.FirstMs != nil
+	if q := c.request; written && answered && !found.whole() && c.r.opts.IDs != IDsAnswer && q != nil && !q.Broken && !q.Batched {
+		c.r.ids.resolve(newLookup(c, e, found))
 	}
 }
 
@@ -96,7 +98,7 @@ func (c *call) addRequest(e *journal.Call, q *wire.Request) {
 func (c *call) outcome() (outcome, reason string) {
 	switch a := c.reply; {
 	case c.fault.Load():
-		return journal.Failed, "recorder_fault"
+		return journal.Failed, journal.Fault
 	case c.tooBig:
 		return journal.Failed, journal.TooLarge
 	case c.broken != "":

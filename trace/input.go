@@ -8,6 +8,7 @@ import (
 	"sync"
 	"weak"
 
+	"github.com/reprise-sim/reprise/internal/files/seal"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace/internal/linefile"
 )
@@ -21,7 +22,8 @@ type Input struct {
 	scope   uint64 // hash of the digest
 	first   int64  // offset of the first row after the header
 	cut     linefile.Cut
-	firstMs float64 // earliest task release, set by validation
+	seal    *seal.Check // nil if the format has none; filled by validation
+	firstMs float64     // earliest task release, set by validation
 
 	// Several readers look at the head in turn. A weak pointer keeps a corpus from holding
 	// the heads of all its files.

@@ -193,7 +193,7 @@ const (
 // Origin identifies the source of a native trace.
 type Origin struct {
 	Format string `json:"format,omitempty"`
-	Digest string `json:"digest,omitempty"` // "sha256:…"
+	Digest string `json:"digest,omitempty"` // "sha256:…", or "xxh128:…" of a recorder's journal
 }
 
 // Source streams the tasks of a trace, sorted by ReleaseMs, then file, then line. A caller that stops
@@ -261,6 +261,9 @@ func (r *Report) Remarks() (lines []string) {
 type File struct {
 	Path, Digest, Mark string
 	Bytes              int64
+	// Altered says how a recording differs from what the recorder wrote; "" if it does not, or if the
+	// file has no checksum.
+	Altered string
 }
 
 // LeftOut counts rows that were not used for one reason.

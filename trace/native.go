@@ -3,6 +3,7 @@ package trace
 import (
 	"fmt"
 
+	"github.com/reprise-sim/reprise/internal/files/seal"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 
@@ -62,17 +63,19 @@ func (f *nativeFormat) NewReader() RowReader[nativeRow] {
 func (f *nativeFormat) Begin(first []byte, at Place) (bool, error) {
 	var s jsonrow.Scanner
 	s.Reset(first)
-	h := readHeader(&s)
+	h, rows := readHeader(&s)
+	at.File.seal = &seal.Check{Rows: rows}
 	if fault := s.Fault(); fault != nil {
 		return false, &Refusal{Faults: []*Fault{at.Fault(fault.Field, fault.Value, fault.Want)}}
 	}
 	return true, f.add(at, &h)
 }
 
-var headerFields = []string{"schema", "version", "block_size", "ids", "ids_cover", "model", "tokenizer", "template", "source", "server", "date", "incomplete", "text_only"}
+var headerFields = []string{"schema", "version", "block_size", "ids", "ids_cover", "model", "tokenizer", "template", "source", "server", "date", "incomplete", "text_only", "rows"}
 
-func readHeader(s *jsonrow.Scanner) Header {
-	h := Header{Format: Native}
+// readHeader returns a header and the number of rows that it states, or 0.
+func readHeader(s *jsonrow.Scanner) (h Header, rows int) {
+	h.Format = Native
 	m := jsonrow.Members{Names: headerFields}
 	for s.Open(); s.Member(&m); {
 		switch m.Name {
@@ -106,6 +109,8 @@ func readHeader(s *jsonrow.Scanner) Header {
 			h.Date = string(s.Text(wantText))
 		case "incomplete":
 			h.Incomplete = string(s.Text(wantText))
+		case "rows":
+			rows = int(s.Count(wantCount))
 		}
 	}
 	s.Close()
@@ -115,7 +120,7 @@ func readHeader(s *jsonrow.Scanner) Header {
 	if !m.Has("version") {
 		s.Missing("version", fmt.Sprint(nativeVersion))
 	}
-	return h
+	return h, rows
 }
 
 // readOrigin parses the header's "source" field.

@@ -3,6 +3,8 @@ package trace
 import (
 	"fmt"
 	"math"
+	"path/filepath"
+	"strings"
 
 	"github.com/reprise-sim/reprise/token"
 )
@@ -119,6 +121,14 @@ func (r *nativeReader) Describe(h *Header, report *Report) error {
 	h.Extended = r.extended
 	for _, in := range f.files {
 		report.Files[in.number].Mark = f.prefix(in)
+		switch problem := in.seal.Problem(); {
+		case in.seal.Cut(): // traces made from this one inherit the warning
+			h.Incomplete = strings.TrimPrefix(h.Incomplete+"; "+filepath.Base(in.Name())+" "+problem, "; ")
+			report.Files[in.number].Altered = problem
+		case problem != "":
+			report.Notes = append(report.Notes, in.Name()+" "+problem)
+			report.Files[in.number].Altered = problem
+		}
 	}
 	switch {
 	case r.prompts[Blocks] > 0:

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/files/seal"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/trace/internal/linefile"
 )
@@ -19,18 +20,28 @@ type Writer struct {
 	close  func() error
 	abort  func() error
 	line   jsonrow.Line
+	seal   seal.Writer
 	turns  map[string]int32  // calls of the task so far, by session
 	scopes map[string]uint64 // first source scope of block ids, by session ("" for the file)
 }
 
 // Create starts a file in the native format: plain or, if the name ends in .gz or .zst, compressed.
 // The file appears under its final name only after Close.
-func Create(path string, h Header) (*Writer, error) {
-	f, err := linefile.Create(path)
+func Create(path string, h Header) (*Writer, error) { return create(linefile.Create, path, h, 0) }
+
+// CreateRecording is like [Create] for a recording with a known number of nodes. The file states that
+// number and a checksum, so that readers warn if it is cut or altered. It is compressed for speed.
+func CreateRecording(path string, h Header, nodes int) (*Writer, error) {
+	return create(linefile.CreateFast, path, h, nodes)
+}
+
+func create(open func(string) (*linefile.Output, error), path string, h Header, nodes int) (*Writer, error) {
+	f, err := open(path)
 	if err != nil {
 		return nil, err
 	}
 	w := newWriter(h, f, f.Close, f.Abort)
+	w.seal.Rows = nodes
 	if err := w.begin(); err != nil {
 		return nil, errors.Join(err, f.Abort())
 	}
@@ -81,20 +92,31 @@ func (w *Writer) begin() error {
 	if h.TextOnly {
 		w.line.True("text_only")
 	}
+	w.line.Count("rows", int64(w.seal.Rows))
 	text, err := w.line.End()
 	if err == nil {
-		_, err = w.out.Write(text)
+		_, err = w.out.Write(w.seal.Line(text))
 	}
 	return err
 }
 
 // Write adds a task, one node per line.
-func (w *Writer) Write(t *Task) error {
+func (w *Writer) Write(t *Task) error { return w.WriteFilled(t, nil) }
+
+// WriteFilled is like [Writer.Write] for a task that is too large to hold with its content. Unless it
+// is nil, fill completes a copy of each node just before that is written.
+func (w *Writer) WriteFilled(t *Task, fill func(i int, n *Node) error) error {
 	clear(w.turns)
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		if !ordered(n, int32(i)) {
 			return fmt.Errorf("node %s: refers to a node that does not come before it", n.ID)
+		}
+		if fill != nil {
+			n = new(*n)
+			if err := fill(i, n); err != nil {
+				return fmt.Errorf("node %s: %w", n.ID, err)
+			}
 		}
 		w.line.Begin()
 		w.node(t, n)
@@ -102,7 +124,7 @@ func (w *Writer) Write(t *Task) error {
 		if err != nil {
 			return fmt.Errorf("node %s: %w", n.ID, err)
 		}
-		if _, err := w.out.Write(text); err != nil {
+		if _, err := w.out.Write(w.seal.Line(text)); err != nil {
 			return err
 		}
 	}

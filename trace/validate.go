@@ -60,7 +60,7 @@ func (s *validation[R]) file(in *Input) error {
 		return err
 	}
 	defer w.close()
-	in.firstMs = math.Inf(1)
+	w.seal, in.firstMs = in.seal, math.Inf(1)
 	lastMs, lastRelease := math.Inf(-1), math.Inf(-1)
 	for {
 		g, err := w.read()

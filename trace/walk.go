@@ -5,6 +5,7 @@ import (
 	"hash"
 	"io"
 
+	"github.com/reprise-sim/reprise/internal/files/seal"
 	"github.com/reprise-sim/reprise/trace/internal/linefile"
 )
 
@@ -41,8 +42,9 @@ type walk[R any] struct {
 	places []position
 	label  Label // of the last row read
 	ahead  bool
-	slabs  [2]*Slab // for this group and the next; identical unless recycling
-	text   int      // bytes of rows read
+	slabs  [2]*Slab    // for this group and the next; identical unless recycling
+	text   int         // bytes of rows read
+	seal   *seal.Check // receives every line; nil except in validation
 }
 
 // newWalk starts at the first row of in. If recycle is set, a group is valid only until the next read.
@@ -116,6 +118,9 @@ func (w *walk[R]) parse() error {
 				err = fmt.Errorf("%v: %w", Place{w.input, w.lines.Number()}, err)
 			}
 			return err
+		}
+		if w.seal != nil {
+			w.seal.Add(line.Text)
 		}
 		if line.Offset < w.input.first {
 			continue

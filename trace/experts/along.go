@@ -3,6 +3,7 @@ package experts
 import (
 	"errors"
 	"os"
+	"path/filepath"
 
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -10,7 +11,7 @@ import (
 // Along wraps dst so that writing a task also copies its expert ids from from to a new file at path.
 // Closing the result closes from.
 func Along(dst trace.Sink, path string, from *File) (trace.Sink, error) {
-	to, err := Create(path)
+	to, err := Create(filepath.Join(filepath.Dir(path), ".new."+filepath.Base(path)))
 	if err != nil {
 		return nil, errors.Join(err, from.Close())
 	}
@@ -45,15 +46,15 @@ func (a *along) Write(t *trace.Task) error {
 	return a.Sink.Write(t)
 }
 
-// Close commits both files or neither.
+// Close commits both files or neither. Earlier ones stay until both are whole.
 func (a *along) Close() error {
 	if err := errors.Join(a.to.Close(), a.from.Close()); err != nil {
 		return errors.Join(err, a.Sink.Abort())
 	}
 	if err := a.Sink.Close(); err != nil {
-		return errors.Join(err, os.Remove(a.path))
+		return errors.Join(err, os.Remove(a.to.path))
 	}
-	return nil
+	return os.Rename(a.to.path, a.path)
 }
 
 func (a *along) Abort() error { return errors.Join(a.to.Abort(), a.from.Close(), a.Sink.Abort()) }

@@ -28,6 +28,9 @@ func Path(tracePath string) string {
 	return tracePath + suffix
 }
 
+// Suffixes returns what an expert file may add to the name of its trace.
+func Suffixes() []string { return []string{suffix, suffix + compressed} }
+
 // Find returns the path of a trace's existing expert file, compressed or not, or else [Path].
 func Find(tracePath string) string {
 	for _, path := range []string{tracePath + suffix, tracePath + suffix + compressed} {

@@ -1,6 +1,7 @@
 package linelog
 
 import (
+	"errors"
 	"io"
 	"io/fs"
 	"os"
@@ -28,6 +29,29 @@ func Create(path string, mode fs.FileMode) (*File, error) {
 	}
 	lock(f)
 	return &File{Disk: f}, nil
+}
+
+// Reopen continues a file that nobody is writing. d is its damage: a cut last line is removed.
+func Reopen(path string, d Damage) (*File, error) {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return nil, err
+	}
+	lock(f)
+	file := &File{Disk: f}
+	if d.Cut {
+		err = f.Truncate(d.CutAt)
+	}
+	if err == nil {
+		file.Size, err = f.Seek(0, io.SeekEnd)
+	}
+	if err == nil {
+		err = file.Append([]byte("\n")) // the last line may lack only its end
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return file, nil
 }
 
 // Append writes all of data or nothing.

@@ -38,6 +38,7 @@ func Seal(object []byte) []byte {
 type Damage struct {
 	Lines []int // numbers of damaged lines, from 1
 	Cut   bool  // the last line is incomplete, as after a kill during a write
+	CutAt int64 // offset of that line
 }
 
 // String names the damaged lines; it is empty if there are none.
@@ -54,32 +55,49 @@ func (d Damage) String() string {
 }
 
 // Read calls take for every intact object, and for every other line with verified set to false.
-// take reports whether it accepted the text.
+// take reports whether it accepted the text, which is valid only during the call.
 func Read(r io.Reader, take func(object []byte, verified bool) bool) (d Damage, err error) {
-	lines := bufio.NewReaderSize(r, 1<<16)
-	for n := 1; err == nil; n++ {
-		var line []byte
-		if line, err = lines.ReadBytes('\n'); err != nil && err != io.EOF {
+	return Scan(r, func(object []byte, _ int64, verified bool) bool { return take(object, verified) })
+}
+
+// Scan is like [Read], but also passes the offset of each object.
+func Scan(r io.Reader, take func(object []byte, at int64, verified bool) bool) (d Damage, err error) {
+	lines := bufio.NewReaderSize(r, 1<<18)
+	var whole []byte
+	for n, at := 1, int64(0); err == nil; n, at = n+1, at+int64(len(whole)) {
+		if whole, err = readLine(lines, whole[:0]); err != nil && err != io.EOF {
 			return d, err
 		}
-		if line = bytes.TrimRight(line, "\r\n"); len(line) == 0 {
+		line := bytes.TrimRight(whole, "\r\n")
+		if len(line) == 0 {
 			continue
 		}
 		objects, used := intact(line), 0
 		for _, object := range objects {
-			if take(object, true) {
+			if take(object, at+int64(cap(line)-cap(object)), true) {
 				used += len(object)
 			}
 		}
 		switch {
-		case used == len(line) || objects == nil && take(line, false):
+		case used == len(line) || objects == nil && take(line, at, false):
 		case err == io.EOF:
-			d.Cut = true
+			d.Cut, d.CutAt = true, at
 		default:
 			d.Lines = append(d.Lines, n)
 		}
 	}
 	return d, nil
+}
+
+// readLine appends the next line to dst, with its line end.
+func readLine(r *bufio.Reader, dst []byte) ([]byte, error) {
+	for {
+		piece, err := r.ReadSlice('\n')
+		dst = append(dst, piece...)
+		if err != bufio.ErrBufferFull {
+			return dst, err
+		}
+	}
 }
 
 // intact returns the objects with valid checksums. A line has several if a newline was damaged.

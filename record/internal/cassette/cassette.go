@@ -30,6 +30,8 @@ type Cassette struct {
 	byKey map[uint64][]*call // in recorded order
 	// FromTrace is set if the answers are rebuilt from a trace's text.
 	FromTrace bool
+	// Altered says how a call log differs from what the recorder wrote, if it does.
+	Altered string
 }
 
 type call struct {

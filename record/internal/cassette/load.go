@@ -1,6 +1,7 @@
 package cassette
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/files/seal"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/record/internal/wire"
 	"github.com/reprise-sim/reprise/trace"
@@ -28,17 +30,40 @@ type exchange struct {
 	Answer   *journal.Tape     `json:"answer,omitempty"`
 }
 
-// Encode returns the "exchange" field of a call's line in the call log.
-func Encode(c *journal.Call) json.RawMessage {
-	x := exchange{Session: c.Who.Session, Sampling: c.Sampling, Other: c.Other, Answer: c.Tape}
+// Append appends the "exchange" field of a call's line in the call log. tape is the call's tape as
+// JSON, or nil. It and the messages are copied as they are, because they are most of the log.
+func Append(dst []byte, c *journal.Call, tape json.RawMessage) []byte {
+	x := exchange{Session: c.Who.Session, Sampling: c.Sampling, Other: c.Other}
+	var messages []json.RawMessage
 	if t := c.Talk; t != nil {
-		x.System, x.Tools, x.Base, x.Keep, x.Messages, x.Prompt = t.System, t.Offered, t.Base, t.Keep, t.Messages, t.Prompt
-		if x.Answer == nil && c.Outcome == journal.Done {
+		x.System, x.Tools, x.Base, x.Keep, x.Prompt, messages = t.System, t.Offered, t.Base, t.Keep, t.Prompt, t.Messages
+		if tape == nil && c.Outcome == journal.Done {
 			x.Answer = rebuild(c)
 		}
 	}
 	text, _ := json.Marshal(x) // all of it was read from JSON
-	return text
+	dst = append(dst, text[:len(text)-1]...)
+	member := func(name string) {
+		if dst[len(dst)-1] != '{' {
+			dst = append(dst, ',')
+		}
+		dst = append(dst, name...)
+	}
+	if len(messages) > 0 {
+		member(`"messages":[`)
+		for _, m := range messages {
+			if bytes.IndexByte(m, '\n') >= 0 { // a message of a span may be indented
+				m, _ = json.Marshal(m)
+			}
+			dst = append(append(dst, m...), ',')
+		}
+		dst[len(dst)-1] = ']'
+	}
+	if tape != nil {
+		member(`"answer":`)
+		dst = append(dst, tape...)
+	}
+	return append(dst, '}')
 }
 
 // row is a line of the call log.
@@ -48,6 +73,7 @@ type row struct {
 	LeftOut                   any     `json:"left_out"` // a reason; in the first line, counts by reason
 	StartMs                   float64 `json:"start_ms"`
 	Status                    int
+	Rows                      int // in the first line
 	Exchange                  *exchange
 	messages                  []*value
 }
@@ -62,13 +88,18 @@ func (r *row) playable() bool {
 func FromCalls(in io.Reader) (*Cassette, error) {
 	var rows []*row
 	bySeq, system, offered := map[int64]*row{}, map[uint64][]*value{}, map[uint64]value{}
+	var check seal.Check
 	for d, line := json.NewDecoder(in), 1; ; line++ {
-		r := new(row)
-		if err := d.Decode(r); err == io.EOF {
+		var text json.RawMessage
+		r, err := new(row), d.Decode(&text)
+		if err == io.EOF {
 			break
-		} else if err != nil {
+		}
+		if err = cmp.Or(err, json.Unmarshal(text, r)); err != nil {
 			return nil, fmt.Errorf("line %d: %w", line, err)
 		}
+		check.Add(text)
+		check.Rows = cmp.Or(check.Rows, r.Rows)
 		x := r.Exchange
 		if x == nil {
 			continue
@@ -84,7 +115,7 @@ func FromCalls(in io.Reader) (*Cassette, error) {
 			offered[x.Tools.Digest] = tools(string(x.Tools.Text))
 		}
 	}
-	c := new(Cassette)
+	c := &Cassette{Altered: check.Problem()}
 	for _, r := range rows {
 		if x := r.Exchange; r.playable() {
 			q := newRequest(r.API, r.Model, x.Prompt, x.Sampling, x.Other)

@@ -65,7 +65,7 @@ func (b *builder) noteUncertain() {
 		t, who := it.call.Talk, b.who(it)
 		switch {
 		case t == nil || who.Session != "" || who.Task != "":
-		case it.evidence == First && (strings.Contains(t.Roles, "a") || who.Previous != ""):
+		case it.evidence == First && (strings.Contains(t.Joined().Roles, "a") || who.Previous != ""):
 			orphans = append(orphans, it.id)
 		case it.ambiguous:
 			guessed = append(guessed, it.id)

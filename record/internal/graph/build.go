@@ -2,7 +2,6 @@ package graph
 
 import (
 	"cmp"
-	"encoding/json"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/files/linelog"
@@ -10,10 +9,11 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Recording is the task graph built from a journal.
+// Recording is the task graph built from a journal. It holds no tokens and no text: [Recording.Tasks]
+// reads them from the journal.
 type Recording struct {
-	Tasks []*trace.Task // in order of release
-	Calls []Call        // all finished calls, by start time
+	Calls []Call // all finished calls, by start time
+	Size  Size
 	// Model is the model of all calls, "" if there are several.
 	Model string
 	// InFlight counts unfinished calls. Lost counts entries that could not be written, LostCalls
@@ -25,6 +25,22 @@ type Recording struct {
 	Ended                     bool
 	Unrecorded                int      // requests to other endpoints
 	Notes                     []string // one-line warnings for the user
+	// Dropped counts the answered calls that are left out, by reason.
+	Dropped map[string]int
+	// Unsettled counts the calls in the trace whose ids were never looked up. Waiting lists the calls
+	// for which a lookup can still be made.
+	Unsettled int
+	Waiting   []*journal.Waiting
+
+	tasks   [][]*item // in order of release
+	origin  float64   // start of the first node
+	content *content
+}
+
+// Size counts what a trace holds.
+type Size struct {
+	Tasks, Nodes, Calls, Tools int
+	WithIDs                    int // calls whose prompt and output have token ids
 }
 
 // Call is a journal call and its place in the trace.
@@ -59,13 +75,15 @@ func Build(j *journal.Journal) *Recording {
 		b.place(it)
 	}
 	b.finishTools()
-	r := &b.recording
-	r.Damage, r.Running = j.Damage, j.Running
-	r.Tasks = b.tasks()
+	r := b.recording
+	r.Damage, r.Running, r.content = j.Damage, j.Running, b.content
+	b.group()
 	b.noteUncertain()
 	r.Notes = slices.Concat(j.Notes, r.Notes)
-	for _, it := range b.all {
-		r.Calls = append(r.Calls, b.report(it))
+	r.Calls = make([]Call, len(b.all))
+	for i, it := range b.all {
+		r.Calls[i] = b.report(it)
+		b.account(it)
 	}
 	return r
 }
@@ -73,16 +91,17 @@ func Build(j *journal.Journal) *Recording {
 // builder holds the state of Build.
 type builder struct {
 	journal   *journal.Journal
-	recording Recording
-	all       []*item // all calls, including those left out, by start time
-	calls     []*item // calls that become nodes, by start time
-	tools     []*item // marked tool runs, by start time
-	items     []*item // all that become nodes
-	bySeq     map[int64]*item
+	recording *Recording
+	*content
+	all       []*item          // all calls, including those left out, by start time
+	calls     []*item          // calls that become nodes, by start time
+	tools     []*item          // marked tool runs, in the order of their marks
+	items     []*item          // all that become nodes
+	waiting   []*item          // tool runs not yet placed, by start time
 	out       map[*item]string // why calls are left out
-	ids       map[int64]*journal.IDs
-	shared    map[uint64]json.RawMessage // system prompts and tool lists, by digest
-	contexts  map[int64]*context
+	parked    map[int64]*journal.Waiting
+	unsettled map[int64]bool // parked calls without a later line of ids
+	noted     map[string]bool
 	families  families
 	names     map[string][]*item // by the names that marks and headers may use
 	unplaced  map[string]*item   // calls not yet placed, by name
@@ -98,29 +117,31 @@ type builder struct {
 
 func newBuilder(j *journal.Journal) *builder {
 	return &builder{
-		journal:  j,
-		bySeq:    map[int64]*item{},
-		out:      map[*item]string{},
-		ids:      map[int64]*journal.IDs{},
-		shared:   map[uint64]json.RawMessage{},
-		contexts: map[int64]*context{},
-		families: newFamilies(),
-		names:    map[string][]*item{},
-		unplaced: map[string]*item{},
-		used:     map[string]bool{},
-		counts:   map[string]int{},
-		index:    newIndex(),
-		agents:   map[toolCall]*item{},
-		answered: map[string]bool{},
-		invoked:  map[string]*journal.Mark{},
-		joins:    map[string][]*journal.Mark{},
-		spawns:   map[string]*journal.Mark{},
+		journal:   j,
+		recording: &Recording{Dropped: map[string]int{}},
+		content:   newContent(j),
+		out:       map[*item]string{},
+		parked:    map[int64]*journal.Waiting{},
+		unsettled: map[int64]bool{},
+		noted:     map[string]bool{},
+		families:  newFamilies(),
+		names:     map[string][]*item{},
+		unplaced:  map[string]*item{},
+		used:      map[string]bool{},
+		counts:    map[string]int{},
+		index:     newIndex(),
+		agents:    map[toolCall]*item{},
+		answered:  map[string]bool{},
+		invoked:   map[string]*journal.Mark{},
+		joins:     map[string][]*journal.Mark{},
+		spawns:    map[string]*journal.Mark{},
 	}
 }
 
 // decode collects the calls and the loss counts from the entries.
 func (b *builder) decode() {
-	r := &b.recording
+	r := b.recording
+	ids := map[int64]*journal.IDs{}
 	open := map[int64]bool{} // calls that have begun
 	for i := range b.journal.Entries {
 		switch e := &b.journal.Entries[i]; {
@@ -129,21 +150,23 @@ func (b *builder) decode() {
 		case e.Call != nil:
 			c := e.Call
 			delete(open, c.Seq)
-			it := &item{kind: trace.LLM, call: c, start: c.StartMs, end: max(c.EndMs, c.StartMs), attempt: c.Retry, open: true}
+			it := &item{kind: trace.LLM, call: c, start: c.StartMs, end: max(c.EndMs, c.StartMs), attempt: c.Retry, open: true, loader: b.loader}
 			b.bySeq[c.Seq] = it
 			b.all = append(b.all, it)
 			if c.IDs != nil {
-				b.ids[c.Seq] = c.IDs
+				ids[c.Seq] = c.IDs
 			}
 			if t := c.Talk; t != nil {
-				b.share(t.System)
-				b.share(t.Offered)
+				b.share(c)
 				for _, id := range t.Answers {
 					b.answered[id] = true
 				}
 			}
 		case e.IDs != nil:
-			b.ids[e.IDs.Seq] = e.IDs
+			ids[e.IDs.Seq] = e.IDs
+			delete(b.unsettled, e.IDs.Seq)
+		case e.Waiting != nil:
+			b.parked[e.Waiting.Seq], b.unsettled[e.Waiting.Seq] = e.Waiting, true
 		case e.Lost != nil:
 			clear(open) // their ends may be among the lost entries
 			r.Lost += e.Lost.Entries
@@ -156,18 +179,11 @@ func (b *builder) decode() {
 	r.InFlight = max(0, len(open)-r.LostCalls-len(b.journal.Damage.Lines))
 	slices.SortStableFunc(b.all, byStart)
 	for i, it := range b.all {
-		it.order = i
+		it.order, it.ids = i, ids[it.call.Seq]
 	}
 	b.tokens()
 	b.choose()
 	b.model()
-}
-
-// share stores a text for the other calls that refer to its digest.
-func (b *builder) share(s journal.Shared) {
-	if s.Text != nil {
-		b.shared[s.Digest] = s.Text
-	}
 }
 
 func byStart(a, b *item) int {
@@ -226,11 +242,14 @@ func (b *builder) model() {
 
 // place finds a call's session, id and predecessors. Calls must be placed in start order.
 func (b *builder) place(it *item) {
+	stored := it.call.Talk
+	it.call.Talk = stored.Joined()
+	defer func() { it.call.Talk = stored }()
 	b.join(it)
 	b.nameCall(it)
 	it.first = it
 	if it.continues, it.matchedBy = b.index.predecessor(it, it.family); it.continues != nil {
-		b.index.markContinued(it.continues)
+		it.continues.continued = true
 		it.continues.end = min(it.continues.end, it.start) // its client had already moved on
 		it.first = it.continues.first
 	}
@@ -239,7 +258,7 @@ func (b *builder) place(it *item) {
 	}
 	b.linkPrefix(it)
 	b.index.add(it)
-	it.family.calls = append(it.family.calls, it)
+	it.family.calls, it.family.longestMs = append(it.family.calls, it), max(it.family.longestMs, it.end-it.start+1)
 	b.put(it)
 	b.markPlaced(it)
 }
@@ -254,7 +273,7 @@ func (b *builder) put(it *item) {
 // report returns a call's place in the trace.
 func (b *builder) report(it *item) Call {
 	c := Call{Call: it.call, LeftOut: b.out[it], Evidence: it.evidence}
-	c.InputFrom, c.OutputFrom = b.from(it)
+	c.InputFrom, c.OutputFrom = it.sources()
 	if c.LeftOut != "" {
 		return c
 	}

@@ -63,8 +63,8 @@ func TestEveryJournalMakesATrace(t *testing.T) {
 			t.Fatal(err)
 		}
 		seen, calls := map[string]bool{}, 0
-		for _, task := range r.Tasks {
-			if err := w.Write(task); err != nil {
+		for task := range r.Tasks {
+			if err := w.WriteFilled(&task.Task, task.Fill); err != nil {
 				t.Fatal(err)
 			}
 			calls += task.Calls()

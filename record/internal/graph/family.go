@@ -3,6 +3,7 @@ package graph
 import (
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
@@ -14,6 +15,15 @@ type family struct {
 	calls   []*item // by start time
 	tools   []*item // tool runs marked by the agent
 	nodes   []*item // all that become nodes
+	// openTools holds the tool runs for which nothing may wait yet, and longestMs bounds the duration
+	// of the calls. They keep searches short in a long session.
+	openTools []*item
+	longestMs float64
+}
+
+// since returns the calls that started at or after a time.
+func (f *family) since(ms float64) []*item {
+	return f.calls[sort.Search(len(f.calls), func(i int) bool { return f.calls[i].start >= ms }):]
 }
 
 // families finds the family of a session.
@@ -119,6 +129,7 @@ func (b *builder) unite(calls []*item) {
 		}
 		into.nodes = append(into.nodes, other.nodes...)
 		into.tools = append(into.tools, other.tools...)
+		into.openTools, into.longestMs = append(into.openTools, other.openTools...), max(into.longestMs, other.longestMs)
 		into.calls = append(into.calls, other.calls...)
 		slices.SortFunc(into.calls, byStart)
 	}

@@ -1,6 +1,9 @@
 package graph
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // index finds the call that a request continues.
 type index struct {
@@ -10,14 +13,12 @@ type index struct {
 	byTalk     map[uint64][]*item // by conversation digest, excluding the response
 	byAnswer   map[uint64][]*item
 	reused     map[string]bool // tool call ids used in several responses
-	bySeq      map[int64]*item
-	next       map[*item]int // number of calls that continue it
 }
 
 func newIndex() index {
 	return index{
 		byResponse: map[string]*item{}, byTool: map[string]*item{}, byNext: map[uint64][]*item{},
-		byTalk: map[uint64][]*item{}, bySeq: map[int64]*item{}, next: map[*item]int{},
+		byTalk:   map[uint64][]*item{},
 		byAnswer: map[uint64][]*item{}, reused: map[string]bool{},
 	}
 }
@@ -25,7 +26,6 @@ func newIndex() index {
 // add indexes a call.
 func (x *index) add(it *item) {
 	c := it.call
-	x.bySeq[c.Seq] = it
 	if c.Response != "" {
 		x.byResponse[c.Response] = it
 	}
@@ -82,7 +82,10 @@ func (x *index) byMessages(chain []uint64, roles string, fits func(*item) bool) 
 			return o, Said
 		}
 		answered := i+1 < len(roles) && strings.HasPrefix(roles[i+1:], "a")
-		if o := x.choose(x.byTalk[chain[i]], fits); o != nil && answered {
+		if !answered {
+			continue
+		}
+		if o := x.choose(x.byTalk[chain[i]], fits); o != nil {
 			return o, Talked
 		}
 	}
@@ -91,8 +94,12 @@ func (x *index) byMessages(chain []uint64, roles string, fits func(*item) bool) 
 
 // choose returns the latest of equivalent calls, preferring those not yet continued.
 func (x *index) choose(alike []*item, fits func(*item) bool) (best *item) {
-	for _, o := range alike {
-		if fits(o) && (best == nil || x.next[o] == 0 || x.next[best] > 0) {
+	for _, o := range slices.Backward(alike) {
+		switch {
+		case !fits(o):
+		case !o.continued:
+			return o
+		case best == nil:
 			best = o
 		}
 	}
@@ -111,6 +118,3 @@ func (x *index) prefix(it *item, fits func(*item) bool) (*item, string) {
 	}
 	return nil, ""
 }
-
-// markContinued records that a call continues o.
-func (x *index) markContinued(o *item) { x.next[o]++ }

@@ -62,11 +62,11 @@ func (b *builder) latest(it *item) (found *item) {
 		}
 		return 0
 	}
-	for _, o := range it.family.calls {
-		if o.end > it.start {
-			continue
+	for _, o := range slices.Backward(it.family.calls) {
+		if found != nil && rank(found) == 2 && o.start+it.family.longestMs < found.end {
+			break // no earlier call ended later
 		}
-		if found == nil || rank(o) > rank(found) || rank(o) == rank(found) && o.end >= found.end {
+		if o.end <= it.start && (found == nil || rank(o) > rank(found) || rank(o) == rank(found) && o.end > found.end) {
 			found = o
 		}
 	}
@@ -76,13 +76,14 @@ func (b *builder) latest(it *item) (found *item) {
 // openEnds returns sub-agent calls whose results it may use: final calls in the family that ran
 // between before and it and have no dependents yet. It also includes marked tool runs.
 func (b *builder) openEnds(it, before *item) (ends []*item) {
-	for _, o := range it.family.calls {
-		if o != before && o.open && o.start >= before.end && o.end <= it.start && b.isLast(o) {
+	for _, o := range it.family.since(before.end) {
+		if o != before && o.open && o.end <= it.start && b.isLast(o) {
 			ends = append(ends, o)
 		}
 	}
-	for _, o := range it.family.tools {
-		if o.open && o.ended && o.session == it.session && o.start >= before.start && o.end <= it.start {
+	it.family.openTools = slices.DeleteFunc(it.family.openTools, func(o *item) bool { return !o.open || o.endMark == nil })
+	for _, o := range it.family.openTools {
+		if o.session == it.session && o.start >= before.start && o.end <= it.start {
 			ends = append(ends, o)
 		}
 	}
@@ -139,13 +140,9 @@ func issued(o *item, id string) int {
 
 // run returns the run of before's tool call i, with the result found in the later call.
 func (b *builder) run(it, before *item, i int) *item {
-	t := &before.call.Talk.Tools[i]
 	r := &item{
-		kind: trace.Tool, id: fmt.Sprintf("%s/t%d", before.id, i), name: t.Name, session: it.session, family: it.family,
-		start: before.end, end: it.start, args: t.Args, result: resultOf(it.call.Talk.Messages, t.ID),
-	}
-	if r.result == nil && it.call.Talk.Keep > 0 { // an earlier call had the same messages
-		r.result = resultOf(b.messages(it.call), t.ID)
+		kind: trace.Tool, id: fmt.Sprintf("%s/t%d", before.id, i), name: before.call.Talk.Tools[i].Name, session: it.session, family: it.family,
+		start: before.end, end: it.start, inferred: &toolUse{before, it, i},
 	}
 	r.wait(true, before)
 	return r
@@ -167,7 +164,7 @@ func newUser(before, now *journal.Talk, evidence string) bool {
 		if before == nil {
 			return false
 		}
-		known = min(len(before.Roles), len(now.Roles))
+		known = min(before.Len(), len(now.Roles))
 	}
 	return strings.ContainsRune(now.Roles[known:], 'u')
 }

@@ -1,12 +1,10 @@
 package graph
 
 import (
-	"encoding/json"
 	"math"
 	"sort"
 
 	"github.com/reprise-sim/reprise/record/internal/journal"
-	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -20,8 +18,8 @@ type item struct {
 	family     *family
 	start, end float64
 	after      []link
-	args       json.RawMessage
-	result     json.RawMessage
+	endMark    *journal.Mark // the mark of that run's end, if there is one
+	inferred   *toolUse      // set for a tool run that the agent did not mark
 	attempt    int32
 	evidence   string // how its dependencies were found
 	continues  *item  // call whose conversation it continues, or nil
@@ -29,16 +27,25 @@ type item struct {
 	first      *item  // first call of its conversation
 	open       bool   // nothing waits for it yet
 	ambiguous  bool   // several calls produced the responses that it repeats
-	ended      bool   // a tool run whose end is marked
-	order      int    // index among all calls
+	continued  bool   // a later call continues its conversation
+	order      int    // index among all calls, or among all marked tool runs
 	placed     int    // placement order among all nodes, from 1; 0 until placed
 	// Calls only: tokens and the inherited prefix.
-	input, output *token.Seq
-	inputTokens   int32
-	outputTokens  int32
-	extends       *item
-	keep          int32
-	index         int32 // among the nodes of its task
+	loader       *journal.Loader
+	ids          *journal.IDs
+	prompt       promptState
+	base         *item // the call whose first ids.Keep tokens start the prompt in the journal
+	inputTokens  int32
+	outputTokens int32
+	extends      *item
+	keep         int32
+	index        int32 // among the nodes of its task
+}
+
+// toolUse is a tool call in the response of asker, whose result is in the request of user.
+type toolUse struct {
+	asker, user *item
+	index       int // among asker's tool calls
 }
 
 // link is an edge from an earlier item.
@@ -70,17 +77,18 @@ func (it *item) written(at float64) (tokens int32, lastMs float64, exact bool) {
 	if it.call == nil {
 		return 0, it.start, false
 	}
-	chunks := len(it.call.ChunkMs)
-	n := sort.Search(chunks, func(i int) bool { return it.call.ChunkMs[i] > at })
+	c, _ := it.loader.Whole(it.call)
+	chunks := len(c.ChunkMs)
+	n := sort.Search(chunks, func(i int) bool { return c.ChunkMs[i] > at })
 	if n == 0 {
 		return 0, it.start, false
 	}
-	lastMs = it.call.ChunkMs[n-1]
-	if len(it.call.ChunkIDs) != chunks {
+	lastMs = c.ChunkMs[n-1]
+	if len(c.ChunkIDs) != chunks {
 		share := int64(it.outputTokens) * int64(n) / int64(chunks)
 		return int32(share), lastMs, n == chunks || int(it.outputTokens) == chunks
 	}
-	for _, ids := range it.call.ChunkIDs[:n] {
+	for _, ids := range c.ChunkIDs[:n] {
 		tokens += ids
 	}
 	return min(tokens, it.outputTokens), lastMs, true

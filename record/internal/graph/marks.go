@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/trace"
@@ -29,6 +30,7 @@ func (b *builder) marks() {
 			b.toolEnd(m)
 		}
 	}
+	b.waiting = slices.SortedFunc(slices.Values(b.tools), byStart)
 }
 
 // toolStart begins a tool run.
@@ -37,16 +39,16 @@ func (b *builder) toolStart(m *journal.Mark) {
 	if session == "" {
 		session = m.Task
 	}
-	it := &item{kind: trace.Tool, id: m.Tool, name: m.Name, session: session, start: m.Ms, end: m.Ms, args: m.Args, mark: m, open: true}
+	it := &item{kind: trace.Tool, id: m.Tool, name: m.Name, session: session, start: m.Ms, end: m.Ms, mark: m, open: true}
 	b.claim(it, m.Tool)
-	b.tools = append(b.tools, it)
+	it.order, b.tools = len(b.tools), append(b.tools, it)
 }
 
 // toolEnd ends the latest open run with that name. An agent's clock may go backwards.
 func (b *builder) toolEnd(m *journal.Mark) {
-	for _, it := range slices.Backward(b.tools) {
-		if !it.ended && slices.Contains(b.names[m.Tool], it) {
-			it.end, it.ended, it.result = max(it.start, m.Ms), true, m.Result
+	for _, it := range slices.Backward(b.names[m.Tool]) {
+		if it.endMark == nil {
+			it.end, it.endMark = max(it.start, m.Ms), m
 			return
 		}
 	}
@@ -55,7 +57,8 @@ func (b *builder) toolEnd(m *journal.Mark) {
 
 // note adds a warning, unless it is a duplicate.
 func (b *builder) note(format string, args ...any) {
-	if s := fmt.Sprintf(format, args...); !slices.Contains(b.recording.Notes, s) {
+	if s := fmt.Sprintf(format, args...); !b.noted[s] {
+		b.noted[s] = true
 		b.recording.Notes = append(b.recording.Notes, s)
 	}
 }
@@ -128,11 +131,16 @@ func (b *builder) lastOf(it *item, session string) (found *item) {
 // placeTools places the remaining tool runs that had started by a time. A run that depends on a
 // call starting at the same time is placed after that call.
 func (b *builder) placeTools(at float64) {
-	for _, it := range b.tools {
-		if it.family == nil && it.start <= at && !b.blocked(it) {
+	n := sort.Search(len(b.waiting), func(i int) bool { return b.waiting[i].start > at })
+	due := slices.SortedFunc(slices.Values(b.waiting[:n]), func(a, b *item) int { return a.order - b.order })
+	for _, it := range due {
+		if !b.blocked(it) {
 			b.placeTool(it)
 		}
 	}
+	left := slices.DeleteFunc(b.waiting[:n], func(it *item) bool { return it.family != nil })
+	b.waiting = b.waiting[n-len(left):]
+	copy(b.waiting, left)
 }
 
 // blocked reports whether a tool run depends on a call that has started but is not yet placed.
@@ -183,7 +191,7 @@ func (b *builder) placeTool(it *item) {
 	} else {
 		it.family = b.families.of(it.session, m.Task, parent)
 	}
-	it.family.tools = append(it.family.tools, it)
+	it.family.tools, it.family.openTools = append(it.family.tools, it), append(it.family.openTools, it)
 	if others := b.resolve(it, m.After); len(others) > 0 {
 		it.wait(false, others...)
 	} else if o := b.latestOrRunning(it); o != nil {
@@ -205,13 +213,13 @@ func (b *builder) first(names []string) *item {
 }
 
 // latestOrRunning returns a tool run's default dependency: the last call started in its session.
-func (b *builder) latestOrRunning(it *item) (found *item) {
-	for _, o := range it.family.calls {
+func (b *builder) latestOrRunning(it *item) *item {
+	for _, o := range slices.Backward(it.family.calls) {
 		if o.session == it.session && o.start <= it.start {
-			found = o
+			return o
 		}
 	}
-	return found
+	return nil
 }
 
 // spawnedBy returns the item that spawned a call's session, if this is the session's first call and
@@ -237,7 +245,7 @@ func (b *builder) spawnedBy(it *item) *item {
 func (b *builder) finishTools() {
 	b.placeTools(math.Inf(1))
 	for _, it := range b.tools {
-		if !it.ended {
+		if it.endMark == nil {
 			b.note("the tool run %q has no end: its duration is set to 0", it.id)
 		}
 	}

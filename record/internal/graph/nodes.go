@@ -2,51 +2,77 @@ package graph
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
 
-	"github.com/tidwall/gjson"
-
-	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// tasks groups all items into tasks, in release order.
-func (b *builder) tasks() []*trace.Task {
-	byFamily := map[*family][]*item{}
+// Task is a task whose nodes lack their tokens and text. [Task.Fill] adds them.
+type Task struct {
+	trace.Task
+	items   []*item
+	content *content
+}
+
+// group sorts all items into tasks, in release order, and counts them.
+func (b *builder) group() {
+	r, byFamily := b.recording, map[*family][]*item{}
 	var families []*family
 	slices.SortFunc(b.items, func(a, b *item) int { return cmp.Or(cmp.Compare(a.start, b.start), cmp.Compare(a.placed, b.placed)) })
 	for _, it := range b.items {
 		if byFamily[it.family] == nil {
 			families = append(families, it.family)
 		}
+		it.index = int32(len(byFamily[it.family]))
 		byFamily[it.family] = append(byFamily[it.family], it)
 	}
-	if len(b.items) == 0 {
-		return nil
+	if len(b.items) > 0 {
+		r.origin = b.items[0].start
 	}
-	origin := b.items[0].start
-	var tasks []*trace.Task
 	for _, f := range families {
 		if len(f.calls) == 0 {
 			b.note("task %s has marks and no calls: it is left out", f.task)
 			continue
 		}
-		tasks = append(tasks, b.task(f, byFamily[f], origin))
+		r.tasks = append(r.tasks, byFamily[f])
+		r.Size.add(byFamily[f])
 	}
-	return tasks
 }
 
-// task converts a family's items to a task. Times are relative to origin.
-func (b *builder) task(f *family, items []*item, origin float64) *trace.Task {
-	t := &trace.Task{ID: f.task, Nodes: make([]trace.Node, len(items))}
+// add counts a task.
+func (s *Size) add(items []*item) {
+	s.Tasks++
+	s.Nodes += len(items)
+	for _, it := range items {
+		switch it.kind {
+		case trace.LLM:
+			s.Calls++
+		case trace.Tool:
+			s.Tools++
+		}
+		if it.prompt == hasIDs && it.hasOutput() {
+			s.WithIDs++
+		}
+	}
+}
+
+// Tasks yields the tasks in order of release.
+func (r *Recording) Tasks(yield func(*Task) bool) {
+	for _, items := range r.tasks {
+		if !yield(r.task(items)) {
+			return
+		}
+	}
+}
+
+// task converts a family's items to a task.
+func (r *Recording) task(items []*item) *Task {
 	release := items[0].start
-	t.ReleaseMs = round(release - origin)
+	t := &Task{trace.Task{ID: items[0].family.task, ReleaseMs: round(release - r.origin), Nodes: make([]trace.Node, len(items))}, items, r.content}
 	turns := map[string]int32{}
 	for i, it := range items {
-		it.index = int32(i)
 		n := &t.Nodes[i]
 		*n = trace.Node{ID: it.id, Session: it.session, Name: it.name, Kind: it.kind, Extends: -1}
 		for _, l := range it.after {
@@ -56,8 +82,8 @@ func (b *builder) task(f *family, items []*item, origin float64) *trace.Task {
 			n.NotBeforeMs = round(it.start - release)
 		}
 		n.Details = &trace.Details{
-			Attempt: it.attempt, Args: it.args, Result: it.result,
-			Recorded: &trace.Recorded{StartMs: round(it.start - origin), FirstTokenMs: math.NaN(), EndMs: round(it.end - origin)},
+			Attempt:  it.attempt,
+			Recorded: &trace.Recorded{StartMs: round(it.start - r.origin), FirstTokenMs: math.NaN(), EndMs: round(it.end - r.origin)},
 		}
 		if it.kind != trace.LLM {
 			n.DurationMs = round(it.end - it.start)
@@ -65,38 +91,32 @@ func (b *builder) task(f *family, items []*item, origin float64) *trace.Task {
 		}
 		n.Turn = turns[it.session]
 		turns[it.session]++
-		b.fill(n, it, origin)
+		r.describeCall(n, it)
 	}
 	return t
 }
 
-// fill sets the node fields that only calls have.
-func (b *builder) fill(n *trace.Node, it *item, origin float64) {
+// describeCall sets the node fields that only calls have.
+func (r *Recording) describeCall(n *trace.Node, it *item) {
 	c, d := it.call, n.Details
-	n.Input, n.Output, n.InputTokens, n.OutputTokens = it.input, it.output, it.inputTokens, it.outputTokens
+	n.InputTokens, n.OutputTokens = it.inputTokens, it.outputTokens
 	if it.extends != nil {
-		n.Extends, n.Keep = it.extends.index, it.keep
+		n.Extends, n.Keep = it.extends.index, min(it.keep, n.InputTokens)
 	}
-	if it.input == nil {
-		n.Keep = min(n.Keep, n.InputTokens)
-	}
-	if b.recording.Model == "" {
+	if r.Model == "" {
 		d.Model = c.Model
 	}
-	d.Sampling = c.Sampling
-	n.Priority = int32(min(max(gjson.GetBytes(c.Sampling, "priority").Int(), math.MinInt32), math.MaxInt32))
 	d.Finish = c.Finish
 	if c.Outcome == journal.Cancelled {
 		d.Finish = journal.Cancelled
 	}
 	if c.FirstMs != nil {
-		d.Recorded.FirstTokenMs = round(*c.FirstMs - origin)
+		d.Recorded.FirstTokenMs = round(*c.FirstMs - r.origin)
 	}
 	if c.EndUnknown {
 		d.Recorded.EndMs = math.NaN()
 	}
-	d.Recorded.IDs = sources(b.from(it))
-	d.Messages = b.text(it)
+	d.Recorded.IDs = sources(it.sources())
 }
 
 // sources combines the sources of input and output ids into one label.
@@ -108,32 +128,4 @@ func sources(input, output string) string {
 		return output
 	}
 	return input + "+" + output
-}
-
-func inFlight(calls int) string {
-	if calls == 1 {
-		return "1 call was in flight at its end"
-	}
-	return fmt.Sprintf("%d calls were in flight at its end", calls)
-}
-
-// Incomplete returns one line for each way in which the recording is incomplete.
-func (r *Recording) Incomplete() (why []string) {
-	if r.LostCalls > 0 {
-		why = append(why, fmt.Sprintf("%s could not be written: %s", human.Plural(r.LostCalls, "call"), r.Why))
-	} else if r.Lost > 0 {
-		why = append(why, fmt.Sprintf("%d entries could not be written: %s", r.Lost, r.Why))
-	}
-	if r.Running {
-		why = append(why, "the journal is still being written")
-	} else if !r.Ended {
-		why = append(why, "the recorder was stopped before it could end")
-	}
-	if r.InFlight > 0 {
-		why = append(why, inFlight(r.InFlight))
-	}
-	if len(r.Damage.Lines) > 0 {
-		why = append(why, r.Damage.String())
-	}
-	return why
 }

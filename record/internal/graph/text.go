@@ -29,31 +29,31 @@ type text struct {
 }
 
 // text returns a call's conversation for the trace, or nil. It is relative to the call's
-// predecessor in its task, which may differ from its base in the journal.
-func (b *builder) text(it *item) json.RawMessage {
-	t := it.call.Talk
+// predecessor in its task, which may differ from its base in the journal. call is it with its text.
+func (c *content) text(it *item, call *journal.Call) (json.RawMessage, error) {
+	t := call.Talk
 	if t == nil || len(t.Messages) == 0 && t.Prompt == "" && t.Reply == nil {
-		return nil
+		return nil, nil
 	}
-	kept := text{API: it.call.API, Prompt: t.Prompt, Reply: t.Reply, System: b.shared[t.System.Digest], Tools: b.shared[t.Offered.Digest]}
-	if o := b.followed(it); o != nil && o.call.Talk != nil {
-		if kept.Keep = commonMessages(t.Chain, o.call.Talk.Chain); kept.Keep > 0 {
-			kept.Extends = o.id
-			kept.System, kept.Tools = b.changed(t.System, o.call.Talk.System), b.changed(t.Offered, o.call.Talk.Offered)
-		}
+	kept := text{API: call.API, Prompt: t.Prompt, Reply: t.Reply}
+	o := it.followed()
+	if o != nil && o.call.Talk != nil {
+		kept.Keep = commonMessages(it.call.Talk.Joined().Chain, o.call.Talk.Joined().Chain)
 	}
-	if kept.Previous = it.call.Who.Previous; it.matchedBy == Response {
+	if kept.Keep > 0 {
+		kept.Extends = o.id
+		kept.System, kept.Tools = c.changed(t.System, o.call.Talk.System), c.changed(t.Offered, o.call.Talk.Offered)
+	} else {
+		kept.System, kept.Tools = c.shared(t.System.Digest), c.shared(t.Offered.Digest)
+	}
+	kept.Previous, kept.Messages = call.Who.Previous, t.Messages
+	if it.matchedBy == Response {
 		kept.Previous = it.continues.id
 	}
-	if kept.Messages = t.Messages; kept.Keep != t.Keep {
-		kept.Messages = b.messages(it.call)[kept.Keep:]
+	if kept.Keep != t.Keep {
+		kept.Messages = c.messages(it, call, kept.Keep)
 	}
-	raw, err := json.Marshal(kept)
-	if err != nil {
-		b.note("the messages of %s are not valid JSON and are left out", it.id)
-		return nil
-	}
-	return raw
+	return json.Marshal(kept)
 }
 
 // commonMessages returns the number of leading messages that two conversations share.
@@ -66,34 +66,32 @@ func commonMessages(a, b []uint64) int {
 }
 
 // changed returns a shared text if it differs from before, or an empty list if it was removed.
-func (b *builder) changed(now, before journal.Shared) json.RawMessage {
+func (c *content) changed(now, before journal.Shared) json.RawMessage {
 	switch {
 	case now.Digest == before.Digest:
 		return nil
 	case now.Digest == 0:
 		return json.RawMessage("[]")
 	}
-	return b.shared[now.Digest]
+	return c.shared(now.Digest)
 }
 
-// messages returns all messages of a call, following its bases in the journal. Missing ones are null.
-func (b *builder) messages(c *journal.Call) []json.RawMessage {
-	all := make([]json.RawMessage, len(c.Talk.Chain))
-	for i := range all {
-		all[i] = json.RawMessage("null")
-	}
+// messages returns the messages of a call from a position on, following its bases in the journal.
+// Missing ones are null. call is it with its text.
+func (c *content) messages(it *item, call *journal.Call, first int) []json.RawMessage {
+	all := slices.Repeat([]json.RawMessage{json.RawMessage("null")}, max(first, len(it.call.Talk.Joined().Chain)))
 	end := len(all)
-	for range b.all { // bounded, in case a damaged journal has a cycle
-		from := min(max(0, c.Talk.Keep), end)
-		copy(all[from:end], c.Talk.Messages)
+	for range len(c.bySeq) { // bounded, in case a damaged journal has a cycle
+		from := min(max(0, call.Talk.Keep), end)
+		copy(all[from:end], call.Talk.Messages)
 		end = from
-		base := b.bySeq[c.Talk.Base]
-		if end == 0 || base == nil || base.call.Talk == nil {
+		base := c.bySeq[call.Talk.Base]
+		if end <= first || base == nil || base.call.Talk == nil {
 			break
 		}
-		c = base.call
+		call = c.loader.Text(base.call)
 	}
-	return all
+	return all[first:]
 }
 
 // resultOf returns the result of a tool call in messages, or nil.

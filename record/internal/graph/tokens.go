@@ -1,78 +1,101 @@
 package graph
 
-import (
-	"github.com/reprise-sim/reprise/record/internal/journal"
-	"github.com/reprise-sim/reprise/token"
+import "slices"
+
+// promptState says whether the ids of a call's prompt are known.
+type promptState uint8
+
+const (
+	unchecked promptState = iota
+	noIDs                 // it has none, or its base is missing
+	hasIDs
 )
 
-// context holds a call's prompt ids, followed by its output ids if they are known.
-type context struct {
-	input, whole *token.Seq
-	base         *item // call from which the prompt inherits keep tokens
-	keep         int32
-}
-
-// tokens sets the token ids and lengths of all calls.
+// tokens sets the lengths of all calls.
 func (b *builder) tokens() {
 	for _, it := range b.all {
-		c := it.call
-		it.inputTokens, it.outputTokens = c.Input, c.Output
-		if c.Choices > 1 && c.Output > 0 { // usage is the sum over all choices
-			it.outputTokens = max(1, c.Output/int32(c.Choices))
-		}
-		ids := b.ids[c.Seq]
-		if ids == nil {
-			continue
-		}
-		if ctx := b.context(c.Seq); ctx != nil {
-			it.input, it.inputTokens = ctx.input, int32(ctx.input.Len())
-			it.extends, it.keep = ctx.base, ctx.keep
-		}
-		if ids.OutputFrom != "" {
-			output := journal.Unpack(ids.Output)
-			it.output, it.outputTokens = token.IDs(output), int32(len(output))
-		}
+		b.measure(it)
 	}
 }
 
-// from returns the sources of a call's prompt and output ids; "" if they are missing.
-func (b *builder) from(it *item) (input, output string) {
-	ids := b.ids[it.call.Seq]
-	if ids != nil && it.input != nil {
-		input = ids.InputFrom
+// measure sets a call's lengths and finds out whether its prompt has ids.
+func (b *builder) measure(it *item) {
+	if it.prompt != unchecked {
+		return
 	}
-	if ids != nil && it.output != nil {
-		output = ids.OutputFrom
+	c, ids := it.call, it.ids
+	it.prompt, it.inputTokens, it.outputTokens = noIDs, c.Input, c.Output // set first, to break cycles in a damaged journal
+	if c.Choices > 1 && c.Output > 0 {                                    // usage is the sum over all choices
+		it.outputTokens = max(1, c.Output/int32(c.Choices))
+	}
+	if ids == nil {
+		return
+	}
+	own, output := ids.Lengths()
+	if it.hasOutput() {
+		it.outputTokens = output
+	}
+	if ids.InputFrom == "" {
+		return
+	}
+	if ids.Base != 0 && ids.Keep > 0 {
+		base := b.bySeq[ids.Base]
+		if base == nil {
+			return
+		}
+		b.measure(base)
+		if base.contextTokens() < ids.Keep {
+			return
+		}
+		it.base, it.extends, it.keep = base, base, ids.Keep
+	}
+	it.prompt, it.inputTokens = hasIDs, it.keep+own
+}
+
+// hasOutput reports whether the ids of a call's output are known.
+func (it *item) hasOutput() bool { return it.ids != nil && it.ids.OutputFrom != "" }
+
+// contextTokens returns the length of a call's context: its prompt ids, followed by its output ids
+// if they are known.
+func (it *item) contextTokens() int32 {
+	switch {
+	case it.prompt != hasIDs:
+		return 0
+	case it.hasOutput():
+		return it.inputTokens + it.outputTokens
+	}
+	return it.inputTokens
+}
+
+// sources returns the sources of a call's prompt and output ids; "" if they are missing.
+func (it *item) sources() (input, output string) {
+	if it.prompt == hasIDs {
+		input = it.ids.InputFrom
+	}
+	if it.hasOutput() {
+		output = it.ids.OutputFrom
 	}
 	return input, output
 }
 
-// context returns a call's tokens, or nil if its prompt has no ids or its base is missing.
-func (b *builder) context(seq int64) *context {
-	if c, ok := b.contexts[seq]; ok {
-		return c
-	}
-	b.contexts[seq] = nil // breaks cycles in a damaged journal
-	ids, it := b.ids[seq], b.bySeq[seq]
-	if ids == nil || it == nil || ids.InputFrom == "" {
-		return nil
-	}
-	c := &context{}
-	var before *token.Seq
-	if ids.Base != 0 && ids.Keep > 0 {
-		base := b.context(ids.Base)
-		if base == nil || base.whole.Len() < int(ids.Keep) {
-			return nil
+// context reads the positions [from, to) of a call's context into buffer, following its bases.
+func (it *item) context(buffer []uint32, from, to int32) []uint32 {
+	ids := slices.Grow(buffer[:0], int(to-from)+1)[:to-from] // never nil
+	for o := it; to > from; o = o.base {
+		if first := max(from, o.inputTokens); to > first {
+			o.loader.Output(ids[first-from:to-from], o.ids, int(first-o.inputTokens))
+			to = first
 		}
-		before, c.base, c.keep = base.whole, b.bySeq[ids.Base], ids.Keep
+		inherited := int32(0)
+		if o.base != nil {
+			inherited = o.ids.Keep
+		}
+		if first := max(from, inherited); to > first {
+			o.loader.Own(ids[first-from:to-from], o.ids, int(first-inherited))
+			to = first
+		}
 	}
-	c.input = before.Extend(int(c.keep), token.IDs(journal.Unpack(ids.Own)))
-	c.whole = c.input
-	if ids.OutputFrom != "" {
-		c.whole = c.input.Extend(c.input.Len(), token.IDs(journal.Unpack(ids.Output)))
-	}
-	b.contexts[seq] = c
-	return c
+	return ids
 }
 
 // linkPrefix finds the call in the same task whose tokens the prompt extends. The journal's base
@@ -82,22 +105,22 @@ func (b *builder) linkPrefix(it *item) {
 		return
 	}
 	it.extends, it.keep = nil, 0
-	o := b.followed(it)
+	o := it.followed()
 	if o == nil {
 		return
 	}
-	if it.input == nil {
+	if it.prompt != hasIDs {
 		it.extends, it.keep = o, kept(it, o)
 		return
 	}
-	if n := common(b.contexts[it.call.Seq].input, b.contexts[o.call.Seq]); n > 0 {
+	if n := b.common(it, o); n > 0 {
 		it.extends, it.keep = o, n
 	}
 }
 
 // followed returns the call whose conversation it continues, or else the latest call of its session
 // that it depends on, looking through tool runs and waits.
-func (b *builder) followed(it *item) (found *item) {
+func (it *item) followed() (found *item) {
 	if it.continues != nil {
 		return it.continues
 	}
@@ -129,29 +152,12 @@ func kept(it, o *item) int32 {
 	return 0
 }
 
-// common returns the length of the common prefix of a prompt and a context.
-func common(input *token.Seq, of *context) int32 {
-	if of == nil {
-		return 0
-	}
-	a, b := flat(input), flat(of.whole)
-	n := 0
-	for n < min(len(a), len(b)) && a[n] == b[n] {
+// common returns the length of the common prefix of a call's prompt and o's context.
+func (b *builder) common(it, o *item) (n int32) {
+	end := min(it.inputTokens, o.contextTokens())
+	b.input, b.output = it.context(b.input, 0, end), o.context(b.output, 0, end)
+	for n < end && b.input[n] == b.output[n] {
 		n++
 	}
-	return int32(n)
-}
-
-// flat returns the ids of a sequence whose leaves are all explicit.
-func flat(s *token.Seq) []uint32 {
-	ids := make([]uint32, s.Len())
-	for end := len(ids); s != nil && end > 0; {
-		parent, from := s.Parent()
-		if end > from {
-			copy(ids[from:end], s.Leaf().Tokens)
-			end = from
-		}
-		s = parent
-	}
-	return ids
+	return n
 }

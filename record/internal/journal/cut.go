@@ -1,7 +1,5 @@
 package journal
 
-import "slices"
-
 // cut returns the entry to write, with only the new part of its conversation. Otherwise a session's
 // size would be quadratic in its length.
 func (e *Entry) cut() *Entry {
@@ -14,15 +12,49 @@ func (e *Entry) cut() *Entry {
 	return &Entry{Call: &c}
 }
 
-// join undoes cut. If base's line is damaged, only the new messages remain.
-func (t *Talk) join(base *Talk) {
-	if base == nil || t.Keep < 0 || t.Keep > min(len(base.Chain), len(base.Roles)) || t.Answered < 0 || t.Answered > len(base.Answers) {
+// link connects a conversation that was cut to its base. If base's line is damaged, only the new
+// messages remain.
+func (t *Talk) link(base *Talk) {
+	if base == nil || t.Keep < 0 || t.Keep > base.Len() || t.Answered < 0 || t.Answered > base.answers() {
 		t.Base, t.Keep, t.Answered = 0, 0, 0
 		return
 	}
-	t.Chain = slices.Concat(base.Chain[:t.Keep], t.Chain)
-	t.Roles = base.Roles[:t.Keep] + t.Roles
-	t.Answers = slices.Concat(base.Answers[:t.Answered], t.Answers)
+	t.base = base
+}
+
+// Len returns the number of messages, including those that were cut.
+func (t *Talk) Len() int {
+	if t.base == nil {
+		return len(t.Roles)
+	}
+	return t.Keep + len(t.Roles)
+}
+
+func (t *Talk) answers() int {
+	if t.base == nil {
+		return len(t.Answers)
+	}
+	return t.Answered + len(t.Answers)
+}
+
+// Joined undoes cut: its result has the digests, roles and answers of the whole conversation. Kept
+// for all calls, they would be quadratic in a session's length.
+func (t *Talk) Joined() *Talk {
+	if t == nil || t.base == nil {
+		return t
+	}
+	whole, roles := *t, make([]byte, t.Len())
+	whole.base, whole.Chain, whole.Answers = nil, make([]uint64, t.Len()), make([]string, t.answers())
+	messages, answers := len(roles), len(whole.Answers)
+	for part := t; part != nil && messages+answers > 0; part = part.base {
+		from, answered := min(part.Len()-len(part.Roles), messages), min(part.answers()-len(part.Answers), answers)
+		copy(whole.Chain[from:messages], part.Chain)
+		copy(roles[from:messages], part.Roles)
+		copy(whole.Answers[answered:answers], part.Answers)
+		messages, answers = from, answered
+	}
+	whole.Roles = string(roles)
+	return &whole
 }
 
 // request returns the part of a conversation that later calls can share.

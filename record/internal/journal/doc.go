@@ -2,6 +2,6 @@
 // as events happen, so that it survives a crash.
 //
 // An [Entry] is the start or end of a call, token ids found later, an agent's mark, or a note. A
-// [Writer] appends entries and tolerates a full disk, and [Read] returns all intact lines. Package
-// graph interprets them.
+// [Writer] appends entries and tolerates a full disk, [Read] indexes all intact lines, and a
+// [Loader] fetches their content. Package graph interprets them.
 package journal

@@ -25,6 +25,8 @@ type Entry struct {
 	// Spare repeats the ids and messages of an earlier line. Later calls are stored as
 	// differences to them and must survive damage to that line.
 	Spare *Spare `json:"spare,omitempty"`
+	// Waiting marks a call whose ids are still to be looked up. A later line of ids settles it.
+	Waiting *Waiting `json:"waiting,omitempty"`
 }
 
 // Start is the first line, which describes the recording.
@@ -54,8 +56,10 @@ const (
 
 // Reasons for which a call that may have succeeded is not recorded.
 const (
-	TooLarge = "too_large" // it exceeded the recorder's memory limit
-	Damaged  = "damaged"   // its line in the journal is damaged
+	TooLarge   = "too_large"      // it exceeded the recorder's memory limit
+	Damaged    = "damaged"        // its line in the journal is damaged
+	Unreadable = "unreadable"     // the recorder could not decode the response
+	Fault      = "recorder_fault" // the recorder panicked
 )
 
 // Spare is the part of a call that other calls build on.
@@ -64,6 +68,22 @@ type Spare struct {
 	IDs     *IDs     `json:"tokens,omitempty"`
 	Talk    *Talk    `json:"talk,omitempty"`
 	Experts *Experts `json:"experts,omitempty"`
+	line    span
+}
+
+// call returns what remains of a call whose own line is damaged.
+func (s *Spare) call() *Call {
+	return &Call{Seq: s.Of, Outcome: Failed, Reason: Damaged, Input: -1, Output: -1, Cached: -1, Talk: s.Talk, Experts: s.Experts, line: s.line}
+}
+
+// Waiting locates the request and response of a call in the blob file, for a lookup of its ids.
+type Waiting struct {
+	Seq      int64  `json:"seq"`
+	Offset   int64  `json:"offset"`
+	Size     int32  `json:"size"`
+	Checksum uint32 `json:"checksum"`
+	// Encrypted is set if the text must not reach the disk. The key ends with the recorder.
+	Encrypted bool `json:"encrypted,omitempty"`
 }
 
 // Call is a finished call. Times are ms from the start of the recording; unreported counts are -1.
@@ -104,6 +124,7 @@ type Call struct {
 	// as it was sent. Both are omitted if redacted.
 	Other map[string]string `json:"other,omitempty"`
 	Tape  *Tape             `json:"tape,omitempty"`
+	line  span
 }
 
 // Who is a call's identity as stated by the client.
@@ -137,6 +158,8 @@ type IDs struct {
 	Keep       int32  `json:"keep,omitempty"`
 	Own        []byte `json:"own,omitempty"`
 	Output     []byte `json:"output,omitempty"`
+
+	own, output packed // in an outline, instead of Own and Output
 }
 
 // Talk is a request's conversation. Digests use a salt that is never stored, so they reveal only
@@ -169,7 +192,8 @@ type Talk struct {
 	Prompt   string            `json:"prompt,omitempty"`
 	Reply    json.RawMessage   `json:"reply,omitempty"`
 	// Copied is set while recording if the response also appears in its own prompt.
-	Copied bool `json:"-"`
+	Copied bool  `json:"-"`
+	base   *Talk // the conversation that has the omitted messages, once the journal is read
 }
 
 // Shared is JSON that many calls repeat. Text is stored only with the digest's first occurrence,
@@ -231,6 +255,7 @@ type Mark struct {
 	Of      []string        `json:"of,omitempty"` // join: sessions, tools or calls
 	Args    json.RawMessage `json:"args,omitempty"`
 	Result  json.RawMessage `json:"result,omitempty"`
+	line    span
 }
 
 // Lost counts the entries that could not be written.

@@ -59,6 +59,9 @@ func TestAFullDiskIsSurvivedAndReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []Entry{{Lost: &Lost{Entries: 3, Calls: 2, Why: errFull.Error()}}, *call(1), *call(4)}
+	for _, e := range j.Entries[1:] {
+		e.Call.line = span{}
+	}
 	if !reflect.DeepEqual(j.Entries, want) || j.Damage.Lines != nil {
 		t.Errorf("%+v", j)
 	}
@@ -90,7 +93,7 @@ func TestAConversationIsWrittenOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return j.Entries[slices.IndexFunc(j.Entries, func(e Entry) bool { return e.Call.Seq == 9 })].Call.Talk
+		return j.Entries[slices.IndexFunc(j.Entries, func(e Entry) bool { return e.Call.Seq == 9 })].Call.Talk.Joined()
 	}
 	want := &Talk{Base: 8, Keep: 16, Answered: 8, Chain: whole.Chain[:18], Roles: "utatatatatatatatat", Answers: whole.Answers[:9]}
 	if got := talk(string(d.bytes)); !reflect.DeepEqual(got, want) {
@@ -164,7 +167,7 @@ func TestSecretsAreMaskedEverywhere(t *testing.T) {
 	if got := string(d.bytes); strings.Contains(got, "secret") || strings.Contains(got, "4567890123") || !strings.Contains(got, "EMPTY") {
 		t.Error(got)
 	}
-	if _, ok := parse(d.bytes, true); !ok {
+	if line, _, _ := strings.Cut(string(d.bytes), "\n"); !wellFormed([]byte(line), true) {
 		t.Errorf("masking broke the entry: %s", d.bytes)
 	}
 }
@@ -182,12 +185,57 @@ func TestTheLatestSecretsAreRemembered(t *testing.T) {
 	}
 }
 
+// Whatever an outline omits, a loader reads back as it was written.
+func TestALoaderCompletesOutlines(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		text := rapid.StringOf(rapid.RuneFrom([]rune(`a\",:{}[]é`)))
+		quoted := rapid.Map(text, func(s string) json.RawMessage { b, _ := json.Marshal(map[string]string{"own": s}); return b })
+		own := rapid.SliceOf(rapid.Uint32()).Draw(t, "own")
+		c := &Call{
+			Seq: 1, Outcome: Done, Error: text.Draw(t, "error"), Sampling: quoted.Draw(t, "sampling"), ChunkMs: []float64{1, 2.5},
+			Talk: &Talk{Messages: rapid.SliceOfN(quoted, 1, 3).Draw(t, "messages"), Prompt: text.Draw(t, "prompt")},
+			IDs:  &IDs{InputFrom: FromServer, Own: Pack(own)}, Tape: &Tape{Pieces: []Piece{{Text: text.Draw(t, "tape")}}},
+		}
+		d := &disk{room: 1 << 20}
+		w := newWriter(d, &disk{})
+		w.begin(&Start{})
+		w.Append(&Entry{Call: c})
+		j, err := Read(strings.NewReader(string(d.bytes)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		l, outline := j.NewLoader(), j.Entries[0].Call
+		from := rapid.IntRange(0, len(own)).Draw(t, "from")
+		ids := make([]uint32, rapid.IntRange(0, len(own)-from).Draw(t, "ids"))
+		l.Own(ids, outline.IDs, from)
+		if n, _ := outline.IDs.Lengths(); int(n) != len(own) || !slices.Equal(ids, own[from:][:len(ids)]) || !slices.Equal(outline.ChunkMs, []float64{2.5}) {
+			t.Fatalf("%d ids, %v from %d; %+v", n, ids, from, outline)
+		}
+		whole, tape := l.Whole(outline)
+		err = json.Unmarshal(tape, &whole.Tape)
+		whole.IDs = c.IDs
+		if err != nil || l.Err() != nil || !reflect.DeepEqual(whole, c) {
+			t.Fatalf("%+v, %v, %v", whole, err, l.Err())
+		}
+	})
+}
+
 func FuzzRead(f *testing.F) {
+	f.Add(`{"start":{"schema":"reprise.journal","version":1}}` + "\n" + `{"call":{"seq":1,"ids":{"own":"AQAAAA=="},"talk":{"messages":[1]},"chunk_ms":[1],"tape":{}}}`)
 	f.Add(`{"start":{"schema":"reprise.journal","version":1}}` + "\n" + `{"begin":{"seq":1,"ms":0}}` + "\n" + `{"call":{"seq":1`)
 	f.Fuzz(func(t *testing.T, text string) {
 		j, err := Read(strings.NewReader(text))
 		if err == nil && len(j.Damage.Lines) > strings.Count(text, "\n")+1 {
 			t.Fatalf("%d entries of %q", len(j.Entries), text)
+		}
+		for i := 0; err == nil && i < len(j.Entries); i++ {
+			if c, l := j.Entries[i].Call, j.NewLoader(); c != nil {
+				l.Whole(c)
+				if c.IDs != nil {
+					own, _ := c.IDs.Lengths()
+					l.Own(make([]uint32, own), c.IDs, 0)
+				}
+			}
 		}
 	})
 }

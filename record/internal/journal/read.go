@@ -1,22 +1,20 @@
 package journal
 
 import (
-	"bytes"
-	"crypto/sha256"
-	"encoding/hex"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
-	"unicode/utf8"
 
-	"github.com/tidwall/gjson"
+	"github.com/zeebo/xxh3"
 
 	"github.com/reprise-sim/reprise/internal/files/linelog"
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Journal is a parsed journal file.
+// Journal is the index of a journal file. Its entries are outlines: they lack ids, text, sampling,
+// the tape and all chunk times but the last, which a [Loader] reads when they are needed.
 type Journal struct {
 	Start   Start
 	Entries []Entry // without the first line
@@ -24,30 +22,53 @@ type Journal struct {
 	Damage  linelog.Damage
 	Running bool     // its recorder is still writing
 	Notes   []string // warnings from its producer
-	Digest  string   // "sha256:…" of the bytes
+	Digest  string   // identifies the bytes
+	file    io.ReaderAt
 }
 
-// Open reads the journal at path.
-func Open(path string) (*Journal, error) {
+// Open indexes the journal at path. progress, if set, receives the share that has been read. The
+// journal must be closed.
+func Open(path string, progress func(share float64)) (*Journal, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
-	j, err := Read(f)
+	info, err := f.Stat()
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, errors.Join(err, f.Close())
+	}
+	j, err := read(f, func(at int64) {
+		if progress != nil {
+			progress(min(1, float64(at)/float64(info.Size())))
+		}
+	})
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
 	}
 	j.Running = linelog.InUse(path)
 	return j, nil
 }
 
-// Read parses a journal. It skips and lists damaged lines, and rejects input that is not a journal.
-func Read(r io.Reader) (*Journal, error) {
-	sum := sha256.New()
-	j := reader{calls: map[int64]*Call{}, ids: map[int64]bool{}}
+// Close releases the file.
+func (j *Journal) Close() error {
+	if c, ok := j.file.(io.Closer); ok {
+		return c.Close()
+	}
+	return nil
+}
+
+// Read indexes a journal. It skips and lists damaged lines, and rejects input that is not a journal.
+func Read(r io.ReaderAt) (*Journal, error) { return read(r, func(int64) {}) }
+
+func read(r io.ReaderAt, reached func(at int64)) (*Journal, error) {
+	sum := xxh3.New() // SHA-256 would take longer than all the rest
+	j := reader{Journal: &Journal{file: r}, calls: map[int64]*Call{}, ids: map[int64]bool{}}
 	var err error
-	switch j.Damage, err = linelog.Read(io.TeeReader(r, sum), j.take); {
+	j.Damage, err = linelog.Scan(io.TeeReader(io.NewSectionReader(r, 0, math.MaxInt64), sum), func(line []byte, at int64, verified bool) bool {
+		reached(at)
+		return j.take(line, at, verified)
+	})
+	switch {
 	case err != nil:
 		return nil, err
 	case j.Start.Schema == Schema && j.Start.Version != Version:
@@ -55,23 +76,25 @@ func Read(r io.Reader) (*Journal, error) {
 	case j.Start.Schema != Schema && !j.verified:
 		return nil, fmt.Errorf("line 1: expected {\"start\":{\"schema\":%q, …", Schema)
 	}
-	for _, e := range j.Entries {
-		j.join(e.Call)
-	}
-	j.Digest = "sha256:" + hex.EncodeToString(sum.Sum(nil))
-	return &j.Journal, nil
+	j.link()
+	j.Digest = fmt.Sprintf("xxh128:%x", sum.Sum128().Bytes())
+	return j.Journal, nil
 }
 
 // reader holds the state of Read.
 type reader struct {
-	Journal
+	*Journal
+	decoder
 	verified bool // some entry had a checksum
 	calls    map[int64]*Call
 	ids      map[int64]bool // calls that have a line of ids
 }
 
-func (j *reader) take(line []byte, verified bool) bool {
-	e, ok := parse(line, verified)
+func (j *reader) take(line []byte, at int64, verified bool) bool {
+	if !wellFormed(line, verified) {
+		return false
+	}
+	e, ok := j.outline(line, at)
 	if !ok {
 		return false
 	}
@@ -101,7 +124,7 @@ func (j *reader) add(e Entry) {
 // restore uses a spare copy if its original is missing.
 func (j *reader) restore(s *Spare) {
 	if j.calls[s.Of] == nil {
-		c := &Call{Seq: s.Of, Outcome: Failed, Reason: Damaged, Input: -1, Output: -1, Cached: -1, Talk: s.Talk, Experts: s.Experts}
+		c := s.call()
 		if !j.ids[s.Of] {
 			c.IDs = s.IDs
 		}
@@ -112,33 +135,22 @@ func (j *reader) restore(s *Spare) {
 	}
 }
 
-// join completes the conversation of a call from the calls that it builds on.
-func (j *reader) join(c *Call) *Talk {
-	if c == nil || c.Talk == nil {
-		return nil
-	}
-	if t := c.Talk; t.Cut {
-		t.Cut = false // cleared first, to break cycles
-		t.join(j.join(j.calls[t.Base]))
-	}
-	return c.Talk
-}
-
-// parse decodes a line. It replaces invalid UTF-8, which agents send and servers accept but traces
-// forbid. Older journals have no checksums, so it accepts an unverified line with exactly one
-// member; a line with a bad checksum has two.
-func parse(line []byte, verified bool) (e Entry, ok bool) {
-	if !utf8.Valid(line) {
-		line = bytes.ToValidUTF8(line, []byte("\ufffd"))
-	}
-	if json.Unmarshal(line, &e) != nil || !verified && len(gjson.ParseBytes(line).Map()) != 1 {
-		return e, false
-	}
-	n := 0
-	for _, set := range []bool{e.Start != nil, e.Begin != nil, e.Call != nil, e.IDs != nil, e.Mark != nil, e.Lost != nil, e.End != nil, e.Server != nil, e.Spare != nil} {
-		if set {
-			n++
+// link connects the conversations to those that they build on.
+func (j *reader) link() {
+	open := map[*Talk]bool{} // being linked; they would close a cycle
+	var link func(c *Call) *Talk
+	link = func(c *Call) *Talk {
+		if c == nil || c.Talk == nil || open[c.Talk] {
+			return nil
 		}
+		if t := c.Talk; t.Cut {
+			t.Cut, open[t] = false, true
+			t.link(link(j.calls[t.Base]))
+			delete(open, t)
+		}
+		return c.Talk
 	}
-	return e, n == 1
+	for _, e := range j.Entries {
+		link(e.Call)
+	}
 }

@@ -21,7 +21,7 @@ type Writer struct {
 	lines, blobs *linelog.File
 	spare        []byte // last call's backup; written after the next call, away from the original
 	lost         Lost
-	lostAt       int64 // offset of the line that counts losses
+	lostAt       int64 // offset of the line that counts losses; -1 in a reopened journal
 	secrets      secrets
 	closed       bool
 }
@@ -44,6 +44,22 @@ func Create(path string, start *Start) (*Writer, error) {
 		return nil, errors.Join(err, w.Close(), os.Remove(path), os.Remove(BlobPath(path)))
 	}
 	return w, nil
+}
+
+// Reopen continues the journal j at path, whose recorder has ended, to add lines of ids.
+func Reopen(path string, j *Journal) (*Writer, error) {
+	if j.Running {
+		return nil, fmt.Errorf("%s: is being written by a recorder", path)
+	}
+	blobs, err := os.Open(BlobPath(path))
+	if err != nil {
+		return nil, err
+	}
+	lines, err := linelog.Reopen(path, j.Damage)
+	if err != nil {
+		return nil, errors.Join(err, blobs.Close())
+	}
+	return &Writer{lines: lines, blobs: &linelog.File{Disk: blobs}, lostAt: -1}, nil
 }
 
 func newWriter(lines, blobs linelog.Disk) *Writer {
@@ -82,6 +98,14 @@ func (w *Writer) Hide(texts ...string) {
 	}
 }
 
+// Reveals reports whether JSON text holds one of the texts to hide.
+func (w *Writer) Reveals(text []byte) bool {
+	w.mu.Lock()
+	hidden := slices.Clone(w.secrets)
+	w.mu.Unlock()
+	return hidden.in(text)
+}
+
 // Append writes an entry, as a whole or not at all, and reports whether it did.
 func (w *Writer) Append(e *Entry) bool {
 	line, spare, err := w.encode(e.cut())
@@ -117,7 +141,7 @@ func (w *Writer) encode(e *Entry) (line, spare []byte, err error) {
 		return nil, nil, err
 	}
 	if c := e.Call; c != nil && (c.IDs != nil || c.Talk != nil) {
-		spare, err = hidden.line(&Entry{Spare: &Spare{c.Seq, c.IDs, c.Talk.request(), c.Experts}})
+		spare, err = hidden.line(&Entry{Spare: &Spare{Of: c.Seq, IDs: c.IDs, Talk: c.Talk.request(), Experts: c.Experts}})
 	} else if e.IDs != nil {
 		spare, err = hidden.line(&Entry{Spare: &Spare{Of: e.IDs.Seq, IDs: e.IDs}})
 	}
@@ -146,7 +170,16 @@ func (w *Writer) lose(e *Entry, why error) {
 	if e.Call != nil {
 		w.lost.Calls++
 	}
-	_, _ = w.lines.WriteAt(w.lost.line(), w.lostAt) // Close tries again and reports it
+	_ = w.writeLost() // Close tries again and reports it
+}
+
+// writeLost updates the line that counts losses. A reopened journal keeps its recorder's counts.
+func (w *Writer) writeLost() error {
+	if w.lostAt < 0 {
+		return errors.New(w.lost.Why)
+	}
+	_, err := w.lines.WriteAt(w.lost.line(), w.lostAt)
+	return err
 }
 
 // Blob appends b to the blob file and returns its offset.
@@ -177,7 +210,7 @@ func (w *Writer) Close() (err error) {
 	defer w.mu.Unlock()
 	w.closed = true
 	if w.lost.Entries > 0 {
-		_, err = w.lines.WriteAt(w.lost.line(), w.lostAt)
+		err = w.writeLost()
 	}
-	return errors.Join(err, w.lines.Sync(), w.lines.Close(), w.blobs.Close())
+	return errors.Join(err, w.lines.Sync(), w.lines.Close(), w.blobs.Sync(), w.blobs.Close())
 }

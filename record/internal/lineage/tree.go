@@ -1,18 +1,19 @@
 package lineage
 
-import "slices"
-
 // Tree is a radix tree of call contexts. It is not safe for concurrent use.
 type Tree struct {
 	branches map[branch]*run
 	ends     map[int64]position // end of each call's context
+	store    store
 }
 
 // run is a sequence of tokens that call seq added to the tree.
 type run struct {
 	seq    int64
-	from   int // position of tokens[0] in the context
-	tokens []uint32
+	from   int      // position of the first token in the context
+	tokens []uint32 // nil while they are not in memory
+	length int
+	offset int64 // of the tokens in the spill file; -1 if they are not there
 }
 
 // position is a point in the tree. The next token either continues the run or starts a branch. The
@@ -28,10 +29,14 @@ type branch struct {
 	first uint32
 }
 
-// New returns an empty tree.
-func New() *Tree {
-	return &Tree{branches: map[branch]*run{}, ends: map[int64]position{}}
+// New returns an empty tree that keeps about limit tokens in memory, and the others in spill. If
+// spill fails, matches get shorter, but never wrong.
+func New(limit int, spill Spill) *Tree {
+	return &Tree{branches: map[branch]*run{}, ends: map[int64]position{}, store: store{limit: limit, spill: spill}}
 }
+
+// Len returns the length of a call's context.
+func (t *Tree) Len(seq int64) int { return t.ends[seq].at }
 
 // Longest returns the call that shares the longest prefix with ids and that prefix's length, or 0, 0.
 func (t *Tree) Longest(ids []uint32) (base int64, keep int) {
@@ -45,8 +50,9 @@ func (t *Tree) Longest(ids []uint32) (base int64, keep int) {
 // walk follows ids from p as far as they match.
 func (t *Tree) walk(p position, ids []uint32) position {
 	for {
-		if p.in != nil {
-			n := common(ids, p.in.tokens[p.at-p.in.from:])
+		if p.in != nil && len(ids) > 0 && p.at < p.in.from+p.in.length {
+			tokens := t.store.tokens(p.in)
+			n := common(ids, tokens[min(p.at-p.in.from, len(tokens)):])
 			p.at, ids = p.at+n, ids[n:]
 		}
 		if len(ids) == 0 {
@@ -56,7 +62,7 @@ func (t *Tree) walk(p position, ids []uint32) position {
 		if next == nil {
 			return p
 		}
-		p.in = next
+		p, ids = position{next, p.at + 1}, ids[1:]
 	}
 }
 
@@ -76,9 +82,9 @@ func common(a, b []uint32) int {
 func (t *Tree) Add(seq int64, more []uint32) {
 	end := t.walk(t.ends[seq], more)
 	if known := end.at - t.ends[seq].at; known < len(more) {
-		added := &run{seq: seq, from: end.at, tokens: slices.Clone(more[known:])}
-		t.branches[branch{end, added.tokens[0]}] = added
-		end = position{added, end.at + len(added.tokens)}
+		added := t.store.add(seq, end.at, more[known:])
+		t.branches[branch{end, more[known]}] = added
+		end = position{added, end.at + added.length}
 	}
 	t.ends[seq] = end
 }

@@ -1,6 +1,7 @@
 package lineage_test
 
 import (
+	"io"
 	"slices"
 	"testing"
 
@@ -18,10 +19,32 @@ func common(a, b []uint32) int {
 	return n
 }
 
-// Longest matches a brute-force search, even when outputs are added late.
+// disk is a spill file in memory that fails once it is full.
+type disk struct {
+	text []byte
+	room int
+}
+
+func (d *disk) ReadAt(p []byte, at int64) (int, error) { return copy(p, d.text[at:]), nil }
+
+func (d *disk) WriteAt(p []byte, at int64) (int, error) {
+	if int(at)+len(p) > d.room {
+		return 0, io.ErrShortWrite
+	}
+	d.text = append(d.text[:at], p...)
+	return len(p), nil
+}
+
+// Longest matches a brute-force search, even when outputs are added late and tokens are spilled.
+// On a full disk, a match may be shorter.
 func TestTheLongestContextIsFound(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tree := lineage.New()
+		full := rapid.Bool().Draw(t, "full")
+		spill := &disk{room: 1 << 20}
+		if full {
+			spill.room = rapid.IntRange(0, 200).Draw(t, "room")
+		}
+		tree := lineage.New(rapid.IntRange(0, 200).Draw(t, "limit"), spill)
 		contexts := [][]uint32{nil} // by call, from 1
 		tokens := rapid.SliceOfN(rapid.Uint32Range(0, 1), 0, 40)
 		for range rapid.IntRange(1, 20).Draw(t, "steps") {
@@ -38,7 +61,7 @@ func TestTheLongestContextIsFound(t *testing.T) {
 				longest = max(longest, common(c, ids))
 			}
 			base, keep := tree.Longest(ids)
-			if keep != longest || (base == 0) != (keep == 0) || common(contexts[base], ids) != keep {
+			if keep != longest && !full || (base == 0) != (keep == 0) || common(contexts[base], ids) < keep {
 				t.Fatalf("%d kept of call %d, which shares %d; %d are shared", keep, base, common(contexts[base], ids), longest)
 			}
 			tree.Add(int64(len(contexts)), ids)

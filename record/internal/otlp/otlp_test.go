@@ -276,7 +276,7 @@ func FuzzRead(f *testing.F) {
 			return
 		}
 		r := graph.Build(Journal(&all, false))
-		for _, task := range r.Tasks {
+		for task := range r.Tasks {
 			if task.Calls() == 0 {
 				t.Fatal("a task without a call")
 			}

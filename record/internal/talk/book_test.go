@@ -88,15 +88,19 @@ func TestConversationsRoundTrip(t *testing.T) {
 		if err := w.Close(); err != nil {
 			t.Fatal(err)
 		}
-		j, err := journal.Open(path)
+		j, err := journal.Open(path, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		calls := map[string]stored{}
 		r := graph.Build(j)
-		for _, task := range r.Tasks {
-			for i := range task.Nodes {
-				if text := task.Nodes[i].Details.Messages; text != nil {
+		defer j.Close()
+		for task := range r.Tasks {
+			for i, n := range task.Nodes {
+				if err := task.Fill(i, &n); err != nil {
+					t.Fatal(err)
+				}
+				if text := n.Details.Messages; text != nil {
 					var s stored
 					if err := json.Unmarshal(text, &s); err != nil {
 						t.Fatal(err)

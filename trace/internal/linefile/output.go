@@ -26,6 +26,16 @@ type Output struct {
 
 // Create starts a file. Close replaces any existing file of that name.
 func Create(path string) (*Output, error) {
+	return create(path, gzip.DefaultCompression, zstd.WithEncoderConcurrency(1))
+}
+
+// CreateFast is like [Create], but compresses for speed. With zstd, token ids then take a third of the
+// time and no more space.
+func CreateFast(path string) (*Output, error) {
+	return create(path, gzip.BestSpeed, zstd.WithEncoderConcurrency(2), zstd.WithEncoderLevel(zstd.SpeedFastest))
+}
+
+func create(path string, gzipLevel int, zstdOptions ...zstd.EOption) (*Output, error) {
 	hidden := filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+"."+strconv.Itoa(os.Getpid()))
 	o := &Output{path: path}
 	f, err := os.OpenFile(hidden, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o666)
@@ -35,12 +45,13 @@ func Create(path string) (*Output, error) {
 	o.f = f
 	switch {
 	case strings.HasSuffix(path, ".gz"):
-		o.packed = gzip.NewWriter(f)
+		o.packed, err = gzip.NewWriterLevel(f, gzipLevel)
 	case strings.HasSuffix(path, ".zst"):
-		if o.packed, err = zstd.NewWriter(f, zstd.WithEncoderConcurrency(1)); err != nil {
-			f.Close()
-			return nil, errors.Join(err, os.Remove(hidden))
-		}
+		o.packed, err = zstd.NewWriter(f, zstdOptions...)
+	}
+	if err != nil {
+		f.Close()
+		return nil, errors.Join(err, os.Remove(hidden))
 	}
 	if o.packed != nil {
 		o.w = bufio.NewWriterSize(o.packed, 1<<16)

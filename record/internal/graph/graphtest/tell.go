@@ -13,10 +13,13 @@ import (
 // messages is set, it includes the text of calls.
 func Tell(r *graph.Recording, messages bool) string {
 	var b strings.Builder
-	for _, task := range r.Tasks {
+	for task := range r.Tasks {
 		fmt.Fprintf(&b, "task %s\n", task.ID)
-		for i := range task.Nodes {
-			tellNode(&b, task, &task.Nodes[i], messages)
+		for i, n := range task.Nodes {
+			if err := task.Fill(i, &n); err != nil {
+				fmt.Fprintln(&b, err)
+			}
+			tellNode(&b, &task.Task, &n, messages)
 		}
 	}
 	for _, c := range r.Calls {

@@ -1,0 +1,135 @@
+// Package draft writes files so that an earlier version stays whole until the new one is.
+//
+// [WriteFile] does that for one file, and a [Set] for a file and those that accompany it.
+package draft
+
+import (
+	"crypto/rand"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// WriteFile is like [os.WriteFile], but leaves an existing file as it was if it fails.
+func WriteFile(path string, data []byte) error {
+	info, err := os.Stat(path)
+	if err == nil && !info.Mode().IsRegular() { // such as /dev/stdout
+		return os.WriteFile(path, data, 0o666)
+	}
+	target, mode := path, fs.FileMode(0o666)
+	if resolved, err := filepath.EvalSymlinks(path); err == nil && info != nil {
+		target, mode = resolved, info.Mode().Perm()
+	}
+	temporary := filepath.Join(filepath.Dir(target), ".reprise-"+rand.Text())
+	if err = os.WriteFile(temporary, data, mode); err == nil {
+		err = os.Rename(temporary, target)
+	}
+	if err != nil {
+		_ = os.Remove(temporary) // it may not exist
+	}
+	return about(path, err)
+}
+
+// about makes a file system error name path.
+func about(path string, err error) error {
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		return &fs.PathError{Op: e.Op, Path: path, Err: e.Err}
+	}
+	return err
+}
+
+// Set is a file and its companions, whose names start with its name. They are written in a hidden
+// folder beside their final place.
+type Set struct {
+	path, dir string
+	mu        sync.Mutex // keeps Discard from interrupting Publish
+	discarded bool
+}
+
+// New starts the set of the file at path. It removes what a killed process has left of one.
+func New(path string) (*Set, error) {
+	s := &Set{path: path, dir: filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".draft")}
+	_ = os.RemoveAll(s.dir) // if this fails, so does Mkdir
+	if err := os.Mkdir(s.dir, 0o700); err != nil {
+		return nil, &fs.PathError{Op: "open", Path: path, Err: errors.Unwrap(err)}
+	}
+	return s, nil
+}
+
+// Path returns the path at which the main file is to be written.
+func (s *Set) Path() string { return filepath.Join(s.dir, filepath.Base(s.path)) }
+
+// Discard removes what has not been published. Any goroutine may call it.
+func (s *Set) Discard() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.discarded = true
+	_ = os.RemoveAll(s.dir) // it fails if a writer adds a file meanwhile
+	return os.RemoveAll(s.dir)
+}
+
+// Explain returns err with the final paths in its message.
+func (s *Set) Explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	return explained{err, strings.ReplaceAll(err.Error(), s.Path(), s.path)}
+}
+
+type explained struct {
+	error
+	text string
+}
+
+func (e explained) Error() string { return e.text }
+func (e explained) Unwrap() error { return e.error }
+
+// Publish moves the main file to path, after its companions. These have the given suffixes; those
+// of an earlier file are removed if the set lacks them.
+func (s *Set) Publish(path string, suffixes ...string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.discarded {
+		return fs.ErrClosed
+	}
+	for _, suffix := range append(suffixes, "") {
+		if info, err := os.Stat(path + suffix); err == nil && info.IsDir() {
+			return &fs.PathError{Op: "replace", Path: path + suffix, Err: errors.New("is a folder")}
+		}
+	}
+	for _, suffix := range suffixes {
+		err := os.Rename(s.Path()+suffix, path+suffix)
+		if errors.Is(err, fs.ErrNotExist) {
+			err = os.Remove(path + suffix)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return errors.Join(os.Rename(s.Path(), path), os.RemoveAll(s.dir))
+}
+
+// Unfinished returns the label of the nth result, from 1, that was not allowed to replace another.
+func Unfinished(n int) string {
+	if n == 1 {
+		return "unfinished"
+	}
+	return "unfinished-" + strconv.Itoa(n)
+}
+
+// Beside returns a free path for a result that must not replace the file at path. It keeps the
+// extensions, which select the format: a.jsonl.zst gives a.unfinished.jsonl.zst.
+func Beside(path string) string {
+	stem := strings.TrimSuffix(strings.TrimSuffix(path, ".zst"), ".gz")
+	stem = strings.TrimSuffix(stem, filepath.Ext(stem))
+	for n := 1; ; n++ {
+		free := stem + "." + Unfinished(n) + path[len(stem):]
+		if _, err := os.Lstat(free); err != nil {
+			return free
+		}
+	}
+}

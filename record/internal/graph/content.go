@@ -1,0 +1,108 @@
+package graph
+
+import (
+	"encoding/json"
+	"math"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/record/internal/journal"
+	"github.com/reprise-sim/reprise/token"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// content reads the tokens and the text of items from the journal.
+type content struct {
+	loader        *journal.Loader
+	bySeq         map[int64]*item
+	holders       map[uint64]*journal.Call   // the call that has a system prompt or tool list, by digest
+	recent        map[uint64]json.RawMessage // some of those texts
+	input, output []uint32                   // buffers
+}
+
+func newContent(j *journal.Journal) *content {
+	return &content{loader: j.NewLoader(), bySeq: map[int64]*item{}, holders: map[uint64]*journal.Call{}, recent: map[uint64]json.RawMessage{}}
+}
+
+// Fill adds the tokens and the text to n, a copy of node i. They are valid until the next call. The
+// tokens that a prompt keeps of an earlier call are placeholders.
+func (t *Task) Fill(i int, n *trace.Node) (err error) {
+	c, it, d := t.content, t.items[i], *n.Details
+	n.Details = &d
+	switch {
+	case it.call != nil:
+		err = c.fillCall(n, it)
+	case it.inferred != nil:
+		d.Args, d.Result = c.toolUse(it.inferred)
+	case it.mark != nil:
+		d.Args = c.loader.Mark(it.mark).Args
+		if it.endMark != nil {
+			d.Result = c.loader.Mark(it.endMark).Result
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return c.loader.Err()
+}
+
+func (c *content) fillCall(n *trace.Node, it *item) (err error) {
+	if it.prompt == hasIDs {
+		c.input = it.context(c.input, n.Keep, n.InputTokens)
+		n.Input = token.Stream(1, int(n.Keep)).Extend(int(n.Keep), token.IDs(c.input))
+	}
+	if it.hasOutput() {
+		c.output = append(c.output[:0], make([]uint32, n.OutputTokens+1)...)[:n.OutputTokens] // never nil
+		c.loader.Output(c.output, it.ids, 0)
+		n.Output = token.IDs(c.output)
+	}
+	call := c.loader.Text(it.call)
+	n.Details.Sampling = call.Sampling
+	n.Priority = int32(min(max(gjson.GetBytes(call.Sampling, "priority").Int(), math.MinInt32), math.MaxInt32))
+	n.Details.Messages, err = c.text(it, call)
+	return err
+}
+
+// toolUse returns the arguments and the result of a tool call.
+func (c *content) toolUse(u *toolUse) (args, result json.RawMessage) {
+	tools := c.loader.Text(u.asker.call).Talk.Tools
+	if u.index >= len(tools) { // the loader has failed
+		return nil, nil
+	}
+	tool, user := tools[u.index], c.loader.Text(u.user.call)
+	result = resultOf(user.Talk.Messages, tool.ID)
+	for _, from := range []int{u.asker.call.Talk.Len(), 0} {
+		if result == nil && from < user.Talk.Keep { // an earlier call had the same messages
+			result = resultOf(c.messages(u.user, user, from), tool.ID)
+		}
+	}
+	return tool.Args, result
+}
+
+// share notes which of the texts that many calls repeat are in a call's line.
+func (c *content) share(call *journal.Call) {
+	for _, s := range []journal.Shared{call.Talk.System, call.Talk.Offered} {
+		if s.Text != nil {
+			c.holders[s.Digest] = call
+		}
+	}
+}
+
+// shared returns the text with a digest, or nil.
+func (c *content) shared(digest uint64) json.RawMessage {
+	const remembered = 16
+	text, holder := c.recent[digest], c.holders[digest]
+	if text != nil || holder == nil {
+		return text
+	}
+	t := c.loader.Text(holder).Talk
+	text = t.Offered.Text
+	if t.System.Digest == digest && t.System.Text != nil {
+		text = t.System.Text
+	}
+	if len(c.recent) == remembered {
+		clear(c.recent)
+	}
+	c.recent[digest] = text
+	return text
+}

@@ -1,0 +1,114 @@
+package journal
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"unicode/utf8"
+
+	"github.com/tidwall/gjson"
+)
+
+// span is a range of the journal's bytes. It is zero for an entry that exists only in memory.
+type span struct {
+	at   int64
+	size int32
+}
+
+// packed locates token ids in the journal, in base64.
+type packed struct {
+	at           int64
+	size, tokens int32
+}
+
+// decoder parses lines. Its results may refer to the line, but not to its own buffer.
+type decoder struct{ rest []byte }
+
+// masked is the shortest text that hides a secret.
+var masked = bytes.Repeat([]byte("*"), minSecretLen)
+
+// wellFormed checks a line whose checksum does not vouch for its syntax: one that has none, as in
+// older journals, or one in which a secret was masked. A line with a bad checksum has two members.
+func wellFormed(line []byte, verified bool) bool {
+	if verified && !bytes.Contains(line, masked) {
+		return bytes.HasSuffix(line, []byte(`"}`)) // the checksum does not cover its own end
+	}
+	return json.Unmarshal(line, new(Entry)) == nil && (verified || len(gjson.ParseBytes(line).Map()) == 1)
+}
+
+// decode parses a line, except for its bulk.
+func (d *decoder) decode(line []byte) (e Entry, b bulk, ok bool) {
+	d.rest = b.strip(d.rest[:0], line, "")
+	if json.Unmarshal(validUTF8(d.rest), &e) != nil {
+		return e, b, false
+	}
+	n := 0
+	for _, set := range []bool{e.Start != nil, e.Begin != nil, e.Call != nil, e.IDs != nil, e.Mark != nil, e.Lost != nil, e.End != nil, e.Server != nil, e.Spare != nil, e.Waiting != nil} {
+		if set {
+			n++
+		}
+	}
+	return e, b, n == 1
+}
+
+// validUTF8 replaces invalid UTF-8, which agents send and servers accept but traces forbid.
+func validUTF8(text []byte) []byte {
+	if utf8.Valid(text) {
+		return text
+	}
+	return bytes.ToValidUTF8(text, []byte("\ufffd"))
+}
+
+// outline parses the line at an offset, and replaces what grows with a call's size by its place.
+func (d *decoder) outline(line []byte, at int64) (e Entry, ok bool) {
+	e, b, ok := d.decode(line)
+	if !ok {
+		return e, false
+	}
+	here, ids := span{at, int32(len(line))}, e.IDs
+	switch {
+	case e.Call != nil:
+		c := e.Call
+		ids, c.line = c.IDs, here
+		c.Talk.outline()
+		c.ChunkIDs, c.Sampling, c.Metrics, c.Other, c.Error = nil, nil, nil, nil, ""
+		if last := bytes.Trim(b.chunkMs[bytes.LastIndexByte(b.chunkMs, ',')+1:], "[] "); len(last) > 0 {
+			c.ChunkMs = []float64{gjson.ParseBytes(last).Num}
+		}
+	case e.Spare != nil:
+		ids, e.Spare.line = e.Spare.IDs, here
+		e.Spare.Talk.outline()
+	case e.Mark != nil:
+		e.Mark.Args, e.Mark.Result, e.Mark.line = nil, nil, here
+	}
+	if ids != nil {
+		ids.own, ids.output = locate(b.own, line, at), locate(b.output, line, at)
+	}
+	return e, true
+}
+
+// locate returns the place of quoted ids, which are a slice of the line at an offset.
+func locate(quoted, line []byte, at int64) packed {
+	if len(quoted) < 2 || quoted[0] != '"' {
+		return packed{}
+	}
+	text := quoted[1 : len(quoted)-1]
+	size := base64.RawStdEncoding.DecodedLen(len(bytes.TrimRight(text, "=")))
+	return packed{at + int64(cap(line)-cap(text)), int32(len(text)), int32(size / 4)}
+}
+
+// outline drops a conversation's text. A shared text that the line has becomes empty, but not nil.
+func (t *Talk) outline() {
+	if t == nil {
+		return
+	}
+	t.Prompt, t.Reply = "", nil
+	for _, s := range []*Shared{&t.System, &t.Offered} {
+		if s.Text != nil {
+			s.Text = json.RawMessage{}
+		}
+	}
+	for i := range t.Tools {
+		t.Tools[i].Args = nil
+	}
+}

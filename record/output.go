@@ -1,0 +1,144 @@
+package record
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/record/internal/graph"
+	"github.com/reprise-sim/reprise/record/internal/journal"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// ErrNotWritten is wrapped by errors in writing a recording, as opposed to errors in its input.
+var ErrNotWritten = errors.New("the trace is not written")
+
+// Output says where and how a recording is written. Its files appear only once all are whole.
+type Output struct {
+	Path      string
+	RoutesDir string // as in [Finish]
+	// Protect keeps a file at Path if the recording has no calls, or if only the recording is
+	// incomplete. The recording then goes beside it, to [Result.Path].
+	Protect bool
+	// Begun, if set, receives a function that deletes the unfinished files.
+	Begun func(abort func() error)
+	// Progress, if set, receives the share of the work that is done, from any goroutine.
+	Progress func(share float64)
+}
+
+// indexShare is roughly the share of the work that indexing the journal takes.
+const indexShare = 0.25
+
+// Finish is like [FinishContext]. Its memory follows the number of calls, not their size.
+func (o Output) Finish(ctx context.Context, journalPath string) (*Result, error) {
+	j, err := journal.Open(journalPath, func(share float64) { o.report(indexShare * share) })
+	if err != nil {
+		return nil, err
+	}
+	defer j.Close()
+	return o.write(j, graph.Build(j), Format, &expertWriter{
+		blobPath: journal.BlobPath(journalPath), tables: tables{dir: o.RoutesDir, began: time.Now(), cancel: ctx.Done()},
+	})
+}
+
+func (o Output) report(share float64) {
+	if o.Progress != nil {
+		o.Progress(share)
+	}
+}
+
+// write writes a recording's trace and its companions.
+func (o Output) write(j *journal.Journal, g *graph.Recording, format string, routes *expertWriter) (*Result, error) {
+	files, err := draft.New(o.Path)
+	if err != nil {
+		return nil, notWritten{err}
+	}
+	defer files.Discard()
+	if o.Begun != nil {
+		o.Begun(files.Discard)
+	}
+	r := summarize(g)
+	if err = routes.write(g, files.Path(), r); err == nil {
+		err = o.writeBoth(files.Path(), j, g, r, format, routes)
+	}
+	if err == nil {
+		r.Path = o.place(r)
+		err = files.Publish(r.Path, companions()...)
+	}
+	if err != nil {
+		return nil, notWritten{files.Explain(err)}
+	}
+	return r, nil
+}
+
+type notWritten struct{ error }
+
+func (e notWritten) Unwrap() []error { return []error{e.error, ErrNotWritten} }
+
+// writeBoth writes the trace and the call log side by side.
+func (o Output) writeBoth(path string, j *journal.Journal, g *graph.Recording, r *Result, format string, routes *expertWriter) error {
+	var rows atomic.Int64
+	written := func() {
+		o.report(indexShare + float64((1-indexShare)*float64(rows.Add(1)))/float64(g.Size.Nodes+len(g.Calls)))
+	}
+	logged := make(chan error)
+	go func() { logged <- writeCalls(path+CallsSuffix, j, g, r, written) }()
+	date, _, _ := strings.Cut(j.Start.Started, "T")
+	err := writeTrace(path, g, trace.Header{
+		Model: g.Model, Tokenizer: j.Start.Tokenizer, Template: j.Start.Template, Server: j.Server, Date: date,
+		Source:     trace.Origin{Format: format, Digest: j.Digest},
+		Incomplete: strings.Join(r.Incomplete, "; "),
+	}, func(n *trace.Node) {
+		n.Details.Experts = routes.nodes[n.ID]
+		written()
+	})
+	return cmp.Or(err, <-logged)
+}
+
+// writeTrace writes the tasks in the native format, readable only by the owner. It passes each node
+// to complete first.
+func writeTrace(path string, g *graph.Recording, h trace.Header, complete func(*trace.Node)) error {
+	w, err := trace.CreateRecording(path, h, g.Size.Nodes)
+	if err != nil {
+		return err
+	}
+	for t := range g.Tasks {
+		err := w.WriteFilled(&t.Task, func(i int, n *trace.Node) error {
+			complete(n)
+			return t.Fill(i, n)
+		})
+		if err != nil {
+			return errors.Join(err, w.Abort())
+		}
+	}
+	if err := w.Close(); err != nil {
+		return err
+	}
+	return os.Chmod(path, 0o600)
+}
+
+// place returns the path that a recording gets.
+func (o Output) place(r *Result) string {
+	_, err := os.Stat(o.Path)
+	if o.Protect && err == nil && (r.Calls == 0 || len(r.Incomplete) > 0 && !isIncomplete(o.Path)) {
+		return draft.Beside(o.Path)
+	}
+	return o.Path
+}
+
+// isIncomplete reports whether the file at path is a trace whose header says so.
+func isIncomplete(path string) bool {
+	in, err := trace.OpenInput(path)
+	if err != nil {
+		return false
+	}
+	head, _ := in.Head() // empty after an error
+	return trace.SniffNative(head) && gjson.GetBytes(head, "incomplete").Str != ""
+}

@@ -1,0 +1,31 @@
+package record
+
+import "os"
+
+// scratch is a file without a name, created by the first write. It lies beside the journal, because
+// the temporary folder may be in memory.
+type scratch struct {
+	dir    string
+	file   *os.File
+	closed bool
+}
+
+func (s *scratch) WriteAt(p []byte, at int64) (n int, err error) {
+	if s.file == nil && !s.closed {
+		if s.file, err = os.CreateTemp(s.dir, ".reprise-*"); err != nil {
+			return 0, err
+		}
+		_ = os.Remove(s.file.Name()) // some systems cannot unlink an open file
+	}
+	return s.file.WriteAt(p, at)
+}
+
+func (s *scratch) ReadAt(p []byte, at int64) (int, error) { return s.file.ReadAt(p, at) }
+
+func (s *scratch) close() {
+	if s.file != nil {
+		_ = s.file.Close() // nothing in it is needed
+		_ = os.Remove(s.file.Name())
+	}
+	s.file, s.closed = nil, true
+}
