@@ -52,7 +52,7 @@ func runTo(t *testing.T, c *Config, m latency.Model) string {
 		t.Fatal(err)
 	}
 	ended, err := s.Run(context.Background())
-	r, err := f.save(c, ended, err)
+	r, err := f.save(ended, err)
 	if err != nil {
 		t.Fatal(err)
 	}

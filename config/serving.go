@@ -79,7 +79,7 @@ func (v *Serving) Notes() []string { return notes(v.config, v.Findings()) }
 // Finish completes the files of a run that has ended.
 func (v *Serving) Finish(end simulate.End) (*Result, error) {
 	r, err := v.server.Finish(end)
-	return v.folder.save(v.config, r, err)
+	return v.folder.save(r, err)
 }
 
 // Abort deletes the run's files.

@@ -19,7 +19,7 @@ import (
 // Options control how a run executes. Apart from Trace, none of them changes a result.
 type Options struct {
 	Tool      rundir.Tool // the program, for run.json
-	Overwrite bool        // an earlier run in the folder may be replaced
+	Overwrite bool        // a finished run may replace the one in the folder; any other goes beside it
 	Workers   int         // goroutines that advance instances; 0: GOMAXPROCS
 	Stepwise  bool        // disable running ahead and visit every instant, for tests
 	// Trace, if set, is simulated instead of the configured trace. Runs may share it.
@@ -92,14 +92,18 @@ func (c *Config) resolveFor(t trace.Trace) error {
 }
 
 // save completes the files of a run that has ended with r or err.
-func (f *folder) save(c *Config, r *run.Result, err error) (*Result, error) {
+func (f *folder) save(r *run.Result, err error) (*Result, error) {
 	if err == nil {
 		err = r.Save()
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.abort())
 	}
-	return &Result{Summary: r.Summary, Info: r.Info, Dir: *cmp.Or(c.Output.Dir, new("")), Findings: r.Summary.Findings}, nil
+	result := &Result{Summary: r.Summary, Info: r.Info, Findings: r.Summary.Findings}
+	if d := f.draft.Load(); d != nil {
+		result.Dir = d.Dir()
+	}
+	return result, nil
 }
 
 // Simulation is a prepared run. The caller must call Run once, or Abort.
@@ -162,7 +166,7 @@ func notes(c *Config, findings metrics.Findings) []string {
 // which open requests are unfinished.
 func (s *Simulation) Run(ctx context.Context) (*Result, error) {
 	r, err := s.run.Run(ctx)
-	return s.folder.save(s.config, r, err)
+	return s.folder.save(r, err)
 }
 
 // Abort deletes the run's files. Any goroutine may call it during Run, which then fails. After Run

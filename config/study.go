@@ -118,8 +118,12 @@ func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 	if err == nil {
 		ideal, err = y.conclude(r)
 	}
-	if _, err := y.main.folder.save(y.main.config, r, err); err != nil {
+	saved, err := y.main.folder.save(r, err)
+	if err != nil {
 		return nil, err
+	}
+	if dir := y.main.config.Output.Dir; dir != nil && saved.Dir != *dir {
+		return nil, fmt.Errorf("%s is unchanged, because the new result is unfinished: that one is in %s", *dir, saved.Dir)
 	}
 	return ideal, nil
 }

@@ -8,7 +8,9 @@ import (
 	"io"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/reprise-sim/reprise/internal/files/linelog"
 	"github.com/reprise-sim/reprise/live/probe"
@@ -19,14 +21,21 @@ import (
 // Finish rebuilds the output files of a replay that was killed or could not write them, from the
 // journals in its folder. Open calls count as unfinished. The result includes repetitions that were
 // already complete. If only writing fails, Finish returns both the result and the error.
+// A run that was to overwrite the one in dir is rebuilt beside it.
 func Finish(dir string) (*Result, error) {
-	dirs := []string{dir}
-	for i := 1; exists(repetitionDir(dir, i)); i++ {
-		dirs = append(dirs, repetitionDir(dir, i))
-	}
 	result := &Result{}
-	for i, dir := range dirs {
-		one, err := finish(dir, dirs[i+1:])
+	if err := separate(dir); err != nil {
+		return result, err
+	}
+	if later := rundir.Later(dir); later != "" && rundir.HasJournal(later) && !rundir.HasJournal(dir) {
+		result.Unchanged, result.Beside, dir = dir, later, later
+	}
+	dirs := []string{dir}
+	for i := 1; exists(rundir.RepetitionDir(dir, i)); i++ {
+		dirs = append(dirs, rundir.RepetitionDir(dir, i))
+	}
+	for _, dir := range dirs {
+		one, err := finish(dir)
 		if one != nil {
 			result.Repetitions = append(result.Repetitions, one)
 			result.Interrupted = result.Interrupted || one.Info.Interrupted
@@ -41,13 +50,28 @@ func Finish(dir string) (*Result, error) {
 	return result, nil
 }
 
+// separate moves a journal that [replacing] finds in dir to a folder beside it.
+func separate(dir string) error {
+	for _, inner := range []string{".", rundir.RepetitionDir("", 1)} {
+		if from := filepath.Join(dir, inner); replacing(from) && notRunning(from) == nil {
+			beside, err := rundir.Beside(dir)
+			if err != nil {
+				return err
+			}
+			to, now := filepath.Join(beside, inner), time.Now()
+			return errors.Join(os.MkdirAll(to, 0o777), os.Rename(journalPath(from), journalPath(to)), os.Chtimes(journalPath(to), now, now))
+		}
+	}
+	return nil
+}
+
 func exists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
 }
 
-// finish returns the repetition in dir, or nil. later lists the folders of later repetitions.
-func finish(dir string, later []string) (*Repetition, error) {
+// finish returns the repetition in dir, or nil.
+func finish(dir string) (*Repetition, error) {
 	if err := notRunning(dir); err != nil {
 		return nil, err
 	}
@@ -65,11 +89,6 @@ func finish(dir string, later []string) (*Repetition, error) {
 	if h.plan == nil { // killed before its first call
 		return nil, nil
 	}
-	if h.plan.Replaces { // complete the --overwrite, so that two runs are never mixed
-		if err := removeRuns(later); err != nil {
-			return nil, err
-		}
-	}
 	if done, _ := load(dir); done != nil && done.Info.Wall.Started.Equal(h.plan.Info.Wall.Started) {
 		return done, os.Remove(f.Name()) // killed after its files were complete
 	}
@@ -78,7 +97,7 @@ func finish(dir string, later []string) (*Repetition, error) {
 
 // write rebuilds the repetition and writes its files.
 func (h *history) write(dir string) (*Repetition, error) {
-	draft, err := rundir.Create(dir, true)
+	draft, err := rundir.Redo(dir)
 	if err != nil {
 		return nil, err
 	}

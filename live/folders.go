@@ -5,125 +5,151 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
-	"slices"
-	"strconv"
 	"sync"
+	"time"
 
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
 // folders manages the output folder, which has a subfolder per repetition if there are several. It
-// never mixes repetitions of two runs.
+// never mixes repetitions of two runs: one that is to overwrite another is written beside it.
 type folders struct {
-	dir       string // "": nothing is written
-	each      bool   // one subfolder per repetition
-	overwrite bool
-	old       []string            // an earlier run's folders, kept until the first new one is complete
-	kept      map[int]*Repetition // complete repetitions of a resumed run
-	attempt   string              // makes a resumed run's cache salts unique
+	dir     string              // "": nothing is written
+	each    bool                // one subfolder per repetition
+	old     string              // the folder to replace once the run is finished; "" if there is none
+	oldAt   time.Time           // when its run was written
+	kept    map[int]*Repetition // complete repetitions of a resumed run
+	attempt string              // makes a resumed run's cache salts unique
 
 	mu   sync.Mutex // any goroutine may abort
 	open *rundir.Draft
 }
 
-// repetitionName matches the name of a repetition's folder.
-var repetitionName = regexp.MustCompile(`^repetition-[1-9][0-9]*$`)
-
 // newFolders checks that all repetitions can be written, and starts the first.
-func newFolders(dir string, repetitions int, overwrite bool) (*folders, error) {
-	f := &folders{dir: dir, each: repetitions > 1, overwrite: overwrite}
-	if dir == "" {
+func newFolders(o *Options, repetitions int) (*folders, error) {
+	f := &folders{dir: o.Out, each: repetitions > 1}
+	if f.dir == "" {
 		return f, nil
 	}
-	for i := 1; i <= repetitions && exists(f.of(i)); i++ {
-		if err := notRunning(f.of(i)); err != nil {
-			return nil, err
-		}
-		if !overwrite && exists(journalPath(f.of(i))) {
-			return nil, fmt.Errorf("%s: holds an unfinished replay: want reprise replay finish %[1]s, --resume or --overwrite", dir)
-		}
+	if err := f.check(repetitions, o.Overwrite || o.Resume); err != nil {
+		return nil, err
 	}
-	if f.each {
-		if err := f.findOld(); err != nil {
+	if later := rundir.Later(f.dir); o.Resume && later != "" {
+		return nil, fmt.Errorf("--resume: %s holds a later run than %s: want --out %[1]s to continue that one, or remove it", later, f.dir)
+	}
+	if at := rundir.Written(f.dir); !at.IsZero() && (!o.Resume || replacing(f.of(1))) {
+		beside, err := rundir.Beside(f.dir)
+		if err != nil {
 			return nil, err
 		}
+		f.dir, f.old, f.oldAt = beside, f.dir, at
 	}
 	_, err := f.begin(1)
 	return f, err
 }
 
-// findOld lists the repetitions of an earlier run. Any other entry is an error.
-func (f *folders) findOld() error {
-	entries, err := os.ReadDir(f.dir)
+// check refuses a folder with other files than those of an earlier run that may be replaced.
+func (f *folders) check(repetitions int, overwrite bool) error {
+	for i := 1; i <= repetitions && exists(f.of(i)); i++ {
+		if err := notRunning(f.of(i)); err != nil {
+			return err
+		}
+		if !overwrite && exists(journalPath(f.of(i))) {
+			return fmt.Errorf("%s: holds an unfinished replay: want reprise replay finish %[1]s, --resume or --overwrite", f.dir)
+		}
+	}
+	entries, err := rundir.Entries(f.dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
+	if !f.each {
+		_, err := rundir.Create(f.dir, overwrite)
+		return err
+	}
 	for _, e := range entries {
-		dir := filepath.Join(f.dir, e.Name())
-		if !e.IsDir() || !repetitionName.MatchString(e.Name()) {
+		if !rundir.IsRepetition(e) {
 			return fmt.Errorf("%s: holds %s: want a new folder, an empty one or a run folder of several repetitions", f.dir, e.Name())
 		}
-		if _, err := rundir.Create(dir, f.overwrite); err != nil {
+		if _, err := rundir.Create(filepath.Join(f.dir, e.Name()), overwrite); err != nil {
 			return err
 		}
-		f.old = append(f.old, dir)
 	}
 	return err
-}
-
-func repetitionDir(dir string, i int) string {
-	return filepath.Join(dir, "repetition-"+strconv.Itoa(i))
 }
 
 // of returns the folder of a repetition, counted from 1.
 func (f *folders) of(repetition int) string {
 	if f.each {
-		return repetitionDir(f.dir, repetition)
+		return rundir.RepetitionDir(f.dir, repetition)
 	}
 	return f.dir
 }
 
 // begin returns the draft of a repetition, or nil if no files are written. The first draft is
 // created before any request is sent.
-func (f *folders) begin(repetition int) (*rundir.Draft, error) {
+func (f *folders) begin(repetition int) (d *rundir.Draft, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.dir == "" || repetition == 1 && f.open != nil {
+	switch {
+	case f.dir == "" || repetition == 1 && f.open != nil:
 		return f.open, nil
+	case repetition == 1 || f.kept != nil:
+		d, err = rundir.Redo(f.of(repetition))
+	default: // files without a result are those of a killed process
+		d, err = rundir.Create(f.of(repetition), rundir.Written(f.of(repetition)).IsZero())
 	}
-	d, err := rundir.Create(f.of(repetition), f.overwrite)
 	f.open = d
 	return d, err
 }
 
-// replaces reports whether files of an overwritten run are still there.
-func (f *folders) replaces() bool {
-	return len(f.old) > 0 || f.dir != "" && f.kept == nil && exists(filepath.Join(f.dir, rundir.InfoFile))
-}
-
-// done removes the rest of an overwritten run once a repetition is complete.
-func (f *folders) done(repetition int) error {
-	old := slices.DeleteFunc(f.old, func(dir string) bool { return dir == f.of(repetition) })
-	f.old = nil
-	return removeRuns(old)
-}
-
-func removeRuns(dirs []string) error {
-	for _, dir := range dirs {
-		if err := rundir.Remove(dir); err != nil {
-			return err
+// finished reports whether a result may replace another. That takes all repetitions, each run to its
+// end on servers that were there throughout and answered most calls.
+func (r *Result) finished(repetitions int) bool {
+	for _, one := range r.Repetitions {
+		a := &one.Summary.Accounting
+		if one.Dir == "" || one.Info.Interrupted || one.Outage() != nil || one.Failures.Kinds[metrics.Unreachable] > 0 || a.Completed <= a.Failed {
+			return false
 		}
+	}
+	return len(r.Repetitions) == repetitions
+}
+
+// conclude lets a finished run replace the earlier one. Any other run stays beside it.
+func (f *folders) conclude(r *Result, finished bool) error {
+	f.mu.Lock() // an abort waits for the move
+	defer f.mu.Unlock()
+	switch {
+	case f.old == "":
+		return nil
+	case !finished:
+		r.Unchanged = f.old
+		if exists(f.dir) {
+			r.Beside = f.dir
+		}
+		return nil
+	case !rundir.Written(f.old).Equal(f.oldAt):
+		return fmt.Errorf("%s: another run has written it meanwhile: want a folder for each; this one is in %s", f.old, f.dir)
+	}
+	if err := rundir.Replace(f.old, f.dir); err != nil {
+		return err
+	}
+	f.dir, f.old = f.old, ""
+	for i, one := range r.Repetitions {
+		one.Dir = f.of(i + 1)
 	}
 	return nil
 }
 
 // abort deletes the files of the current repetition.
-func (f *folders) abort() error {
+func (f *folders) abort() (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.open == nil {
-		return nil
+	if f.open != nil {
+		err = f.open.Abort()
 	}
-	return f.open.Abort()
+	if f.old != "" {
+		_ = os.Remove(f.dir) // only if it is empty
+	}
+	return err
 }

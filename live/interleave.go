@@ -27,5 +27,8 @@ func Interleave(ctx context.Context, a, b *Replay) (results [2]*Result, err erro
 	for _, r := range results {
 		r.Interrupted = ctx.Err() != nil
 	}
-	return results, errors.Join(err, a.Abort(), b.Abort())
+	err = errors.Join(err, a.Abort(), b.Abort())
+	// Both sides replace their earlier runs or neither does, so that the folders stay comparable.
+	finished := err == nil && results[0].finished(a.settings.Repetitions) && results[1].finished(a.settings.Repetitions)
+	return results, errors.Join(err, a.folders.conclude(results[0], finished), b.folders.conclude(results[1], finished))
 }

@@ -121,23 +121,46 @@ func TestResumeRunsOnlyWhatIsMissing(t *testing.T) {
 	}
 }
 
-func TestAKilledOverwriteNeverMixesTwoRuns(t *testing.T) {
-	for _, resume := range []bool{false, true} {
-		dir, p, tr := t.TempDir(), live.Defaults(), open(t, "agents.jsonl")
-		p.Repetitions = 2
-		w := journalKeeper{filepath.Join(dir, "repetition-1"), filepath.Join(t.TempDir(), "kept")}
-		for _, o := range []live.Options{{Out: dir}, {Out: dir, Overwrite: true, Observers: []live.Observer{w}}} {
-			if _, err := run(t, timed, p, tr, o); err != nil {
-				t.Fatal(err)
-			}
+// killedOverwrite leaves two complete repetitions in a folder, and the journal of a run with seed 7
+// that was to overwrite them in into, a path relative to the folder. edit may change its plan.
+func killedOverwrite(t *testing.T, into string, edit func(line []byte) []byte) (dir string, p live.Settings) {
+	dir, p = filepath.Join(t.TempDir(), "run"), live.Defaults()
+	p.Repetitions = 2
+	w := journalKeeper{filepath.Join(t.TempDir(), "repetition-1"), filepath.Join(t.TempDir(), "kept")}
+	if _, err := run(t, timed, p, open(t, "agents.jsonl"), live.Options{Out: dir}); err != nil {
+		t.Fatal(err)
+	}
+	p.Seed = 7
+	if _, err := run(t, timed, p, open(t, "agents.jsonl"), live.Options{Out: filepath.Dir(w.dir), Observers: []live.Observer{w}}); err != nil {
+		t.Fatal(err)
+	}
+	var journal []byte
+	for line := range bytes.Lines(contents(t, w.link)) {
+		journal = append(journal, linelog.Seal(edit(append(bytes.Clone(line[:len(line)-linelog.Overhead-1]), '}')))...)
+	}
+	os.MkdirAll(filepath.Join(dir, into), 0o777)
+	os.WriteFile(filepath.Join(dir, into, rundir.JournalFile), journal, 0o600)
+	return dir, p
+}
+
+func TestAKilledOverwriteIsFinishedBesideTheOldRun(t *testing.T) {
+	asBefore := func(line []byte) []byte { // earlier versions wrote into the old run's folder
+		return bytes.Replace(line, []byte(`{"plan":{`), []byte(`{"plan":{"Replaces":true,`), 1)
+	}
+	for into, edit := range map[string]func([]byte) []byte{"repetition-1": asBefore, "../run.unfinished/repetition-1": bytes.Clone} {
+		dir, p := killedOverwrite(t, into, edit)
+		if r, err := live.Finish(dir); err != nil || len(r.Repetitions) != 1 || r.Repetitions[0].Info.Seed != 7 || r.Beside != dir+".unfinished" {
+			t.Fatalf("%s: %+v, %v", into, r, err)
 		}
-		os.Rename(w.link, filepath.Join(w.dir, rundir.JournalFile)) // as after a kill: the new journal beside complete files
-		if p.Seed = 7; resume {
-			if r, err := run(t, timed, p, tr, live.Options{Out: dir, Resume: true}); err != nil || r.Repetitions[1].Info.Seed != 7 {
-				t.Errorf("resume: %+v, %v", r, err)
-			}
-		} else if r, err := live.Finish(dir); err != nil || len(r.Repetitions) != 1 {
-			t.Errorf("finish: %+v, %v", r, err)
+		if r, err := live.Finish(dir); err != nil || len(r.Repetitions) != 2 || r.Repetitions[0].Info.Seed == 7 {
+			t.Errorf("%s: the old run: %+v, %v", into, r, err)
 		}
+		if _, err := run(t, timed, p, open(t, "agents.jsonl"), live.Options{Out: dir, Resume: true}); !strings.Contains(fmt.Sprint(err), "run.unfinished holds a later run") {
+			t.Errorf("%s: resume: %v", into, err)
+		}
+	}
+	dir, p := killedOverwrite(t, "repetition-1", asBefore)
+	if r, err := run(t, timed, p, open(t, "agents.jsonl"), live.Options{Out: dir, Resume: true}); err != nil || r.Repetitions[1].Info.Seed != 7 || r.Beside != "" {
+		t.Errorf("resume: %+v, %v", r, err)
 	}
 }

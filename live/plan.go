@@ -20,7 +20,7 @@ type plan struct {
 	Astray   []string
 	Findings metrics.Findings `json:",omitempty"`
 	Notes    []string         `json:",omitempty"` // of a version without findings
-	// Replaces is set while the files in the folder are still those of an overwritten run.
+	// Replaces was set by earlier versions while the folder still had the files of an overwritten run.
 	Replaces bool `json:",omitempty"`
 }
 
@@ -33,7 +33,7 @@ func (r *Replay) plan(l *loop) (plan, error) {
 	}
 	report := r.source.Report()
 	priming := int64(max(0, l.driver.Counts().InTrace-report.Calls)) // calls of a snapshot, one token each
-	p := plan{Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.exact().String(), Findings: r.findings, Replaces: r.folders.replaces(),
+	p := plan{Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.exact().String(), Findings: r.findings,
 		Planned: Fidelity{PlannedCalls: int64(report.Calls) + priming, PlannedTokens: report.OutputTokens + priming}}
 	if r.routes != nil {
 		positions := report.InputTokens + report.OutputTokens - int64(report.Calls)

@@ -24,7 +24,7 @@ import (
 type Options struct {
 	Tool      rundir.Tool // the program, for run.json
 	Out       string      // output folder; "" writes no files
-	Overwrite bool        // an earlier run in the folder may be replaced
+	Overwrite bool        // a finished run may replace the one in the folder
 	Header    http.Header // for every request
 	Key       string      // API key; "" for none
 	Experts   []string    // expert file for each trace file, for experts: exact
@@ -118,7 +118,7 @@ func (r *Replay) prepare(ctx context.Context) error {
 	if err := workload.Check(r.trace, s.Arrival); err != nil {
 		return err
 	}
-	if r.folders, err = newFolders(r.options.Out, s.Repetitions, r.options.Overwrite || r.options.Resume); err != nil {
+	if r.folders, err = newFolders(&r.options, s.Repetitions); err != nil {
 		return err
 	}
 	r.onAbort(r.folders.abort)

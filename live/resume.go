@@ -28,11 +28,11 @@ func (r *Replay) resume() error {
 	f.kept = map[int]*Repetition{}
 	// The server may still cache what an interrupted repetition sent under the same --run-id.
 	f.attempt = "+" + strconv.FormatInt(time.Now().UnixMilli(), 36)
-	if replacing(f.of(1)) {
+	if f.old != "" {
 		r.notes = append(r.notes, "resuming: no repetition is complete; those of the overwritten run are replaced")
 		return nil
 	}
-	if beyond := repetitionDir(f.dir, r.settings.Repetitions+1); exists(beyond) {
+	if beyond := rundir.RepetitionDir(f.dir, r.settings.Repetitions+1); exists(beyond) {
 		return fmt.Errorf("--resume: %s exists: want -n as in the earlier run, or larger", beyond)
 	}
 	for i := 1; i <= r.settings.Repetitions; i++ {
@@ -47,13 +47,12 @@ func (r *Replay) resume() error {
 			f.kept[i] = one
 		}
 	}
-	f.old = nil
 	r.notes = append(r.notes, fmt.Sprintf("resuming: %d of %s complete", len(f.kept), human.Plural(r.settings.Repetitions, "repetition")))
 	return nil
 }
 
-// replacing reports whether a run with --overwrite was killed in its first repetition, which
-// leaves the files of the earlier run in place.
+// replacing reports whether dir has the journal of one run among the files of another. Earlier
+// versions left that behind if a run with --overwrite was killed in its first repetition.
 func replacing(dir string) bool {
 	f, err := os.Open(journalPath(dir))
 	if err != nil {

@@ -18,6 +18,9 @@ import (
 type Result struct {
 	Repetitions []*Repetition
 	Interrupted bool
+	// Unchanged is the output folder if this run, being unfinished, did not overwrite it. Beside is
+	// the folder that has this run instead; "" if it has no files.
+	Unchanged, Beside string `json:"-"`
 }
 
 // Repetition is one pass over the trace.
@@ -68,7 +71,8 @@ func (r *Replay) Run(ctx context.Context) (*Result, error) {
 		result.Interrupted = true
 	}
 	err = errors.Join(err, r.Abort())
-	if err != nil && len(result.Repetitions) == 0 {
+	err = errors.Join(err, r.folders.conclude(result, err == nil && result.finished(r.settings.Repetitions)))
+	if err != nil && len(result.Repetitions) == 0 && result.Unchanged == "" {
 		return nil, err
 	}
 	return result, err
@@ -126,7 +130,7 @@ func (r *Replay) repeat(ctx context.Context, i int) (one *Repetition, err error)
 	if err != nil {
 		return one, fmt.Errorf("%w; reprise replay finish %s makes the files from the journal", err, r.folders.dir)
 	}
-	return one, r.folders.done(i)
+	return one, nil
 }
 
 // measure runs a loop and computes its results. Write errors stay in the collector.
@@ -163,6 +167,7 @@ func (r *Replay) measure(ctx context.Context, l *loop, p plan, draft *rundir.Dra
 	if r.options.Dial == nil { // else the server may be in this process
 		one.Client = clientOf(cpu, p.Info.Wall.LoopMs)
 	}
+	scrapes.examine(&one.Summary.Findings)
 	one.examine()
 	return one, c, nil
 }

@@ -12,12 +12,14 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -32,6 +34,8 @@ type scrapes struct {
 	file    *csv.Writer
 	samples *rundir.Samples
 	err     error // first error writing samples
+	// taken and missed count the scrapes that succeeded and failed.
+	taken, missed atomic.Int64
 }
 
 // scrape starts the scrapers. It does nothing without a draft.
@@ -77,13 +81,14 @@ func (r *Replay) metricsOf(ctx context.Context, url string) (text []byte, ok boo
 func (r *Replay) scrapeOnce(ctx context.Context, s *scrapes, at int32, url string) {
 	atMs := r.clock.now()
 	text, ok := r.metricsOf(ctx, url)
-	if !ok {
-		return
-	}
 	families, err := parseMetrics(text)
-	if err != nil {
+	if !ok || err != nil {
+		if ctx.Err() == nil {
+			s.missed.Add(1)
+		}
 		return
 	}
+	s.taken.Add(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if sample, ok := sampleOf(families); ok {
@@ -111,6 +116,13 @@ func (s *scrapes) end() error {
 	}
 	s.file.Flush()
 	return errors.Join(s.file.Error(), s.err)
+}
+
+// examine adds a finding if some scrapes failed. If all did, the servers have no metrics.
+func (s *scrapes) examine(f *metrics.Findings) {
+	if taken, missed := s.taken.Load(), s.missed.Load(); taken > 0 && missed > 0 {
+		f.Add("scrapes_missed", "%d of %d requests for /metrics failed, so the server metrics have gaps; check the servers' logs.", missed, taken+missed)
+	}
 }
 
 // parseMetrics parses the Prometheus text format.

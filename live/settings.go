@@ -7,6 +7,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
@@ -157,9 +158,10 @@ const maxSetting = 1e12 // keeps times within the range of a Duration
 func checkTarget(p *setting.Problems, target string) {
 	const field = "target"
 	u, err := url.Parse(target)
+	target = human.URL(target)
 	switch {
 	case err == nil && u.User != nil:
-		p.Check(false, field, u.Redacted(), "no user and password in it: the files of the run would show them (REPRISE_API_KEY, --header)")
+		p.Check(false, field, target, "no user and password in it: the files of the run would show them (REPRISE_API_KEY, --header)")
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "":
 		p.Check(false, field, target, "the URL of a server, such as http://localhost:8000")
 	case strings.HasSuffix(u.Path, "/v1"):

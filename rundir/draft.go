@@ -26,6 +26,8 @@ type Draft struct {
 	dir  string
 	made []string      // folders created, innermost first
 	old  []os.FileInfo // files of an earlier run to be replaced
+	// protects is set if those have a result that only a finished run may replace.
+	protects bool
 
 	mu     sync.Mutex
 	files  []*File
@@ -35,10 +37,25 @@ type Draft struct {
 
 // Create starts a draft in dir, creating the folder if needed. It refuses a non-empty folder unless
 // overwrite is set and the folder holds only run files. The old run stays until the new one is
-// complete.
+// complete, and for good if that is interrupted or has no request: see [Draft.Dir].
 func Create(dir string, overwrite bool) (*Draft, error) {
+	d, err := create(dir, overwrite)
+	if err == nil {
+		d.protects = holdsRequests(dir)
+	}
+	return d, err
+}
+
+// Redo starts a draft that supersedes an earlier attempt at the same run, however it ends.
+func Redo(dir string) (*Draft, error) { return create(dir, true) }
+
+// Dir returns the folder of the run. After Close, it is one [Beside] the folder passed to [Create] if
+// the run was not allowed to replace the result there.
+func (d *Draft) Dir() string { return d.dir }
+
+func create(dir string, overwrite bool) (*Draft, error) {
 	d := &Draft{dir: dir}
-	entries, err := os.ReadDir(dir)
+	entries, err := Entries(dir)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		if err := d.makeFolders(); err != nil {
@@ -130,8 +147,8 @@ func (d *Draft) File(name string) (*File, error) {
 }
 
 // Close flushes all files, adds run.json and summary.json, and then renames the files into place.
-// An error leaves no temporary files. It also leaves an earlier run intact, unless a rename failed;
-// the folder then has no run.json.
+// An error leaves no temporary files. It also leaves an earlier run intact, or names the folder that has
+// the new one.
 func (d *Draft) Close(info *Info, s *metrics.Summary) error {
 	info.Schema, info.Version = InfoSchema, InfoVersion
 	err := errors.Join(d.writeJSON(SummaryFile, s), d.writeJSON(InfoFile, info))
@@ -150,7 +167,9 @@ func (d *Draft) Close(info *Info, s *metrics.Summary) error {
 	if err == nil {
 		err = d.checkUnchanged()
 	}
-	if err == nil {
+	if err == nil && d.protects {
+		err = d.publishBeside(finished(info, &s.Accounting))
+	} else if err == nil {
 		err = d.publish()
 	}
 	if err != nil {
@@ -190,7 +209,7 @@ func (d *Draft) writeJSON(name string, v any) error {
 // checkUnchanged checks that no other run has written to the folder since Create, so that its files
 // are neither replaced nor mixed with ours.
 func (d *Draft) checkUnchanged() error {
-	entries, err := os.ReadDir(d.dir)
+	entries, err := Entries(d.dir)
 	if err != nil {
 		return err
 	}
@@ -231,6 +250,24 @@ func (d *Draft) publish() error {
 		}
 	}
 	return last.rename()
+}
+
+// publishBeside completes the run beside the earlier one, which it then replaces if it is finished.
+func (d *Draft) publishBeside(finished bool) error {
+	dir := d.dir
+	beside, err := Beside(dir)
+	if err != nil {
+		return err
+	}
+	d.dir, d.old, d.made = beside, nil, []string{beside}
+	for _, f := range d.files {
+		f.path = filepath.Join(beside, filepath.Base(f.path))
+	}
+	if err := d.publish(); err != nil || !finished {
+		return err
+	}
+	d.dir = dir
+	return Replace(dir, beside)
 }
 
 // remove removes temporary files, and the folders that were made for them.

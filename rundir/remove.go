@@ -8,7 +8,7 @@ import (
 
 // Remove deletes a run and its folder. It refuses a folder that holds other files.
 func Remove(dir string) error {
-	d, err := Create(dir, true)
+	d, err := create(dir, true)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/go-zeromq/zmq4"
 	"github.com/vmihailenco/msgpack/v5"
@@ -35,6 +36,7 @@ type socket struct {
 	topic       []byte
 	mu          sync.Mutex // guards subscribers
 	subscribers map[*subscriber]bool
+	dropped     atomic.Int64 // messages that a subscriber had no room for
 	next        uint64
 	backlog     *backlog // nil if event replay is off
 }

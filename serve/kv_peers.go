@@ -59,11 +59,23 @@ func (s *socket) publish(n kvMessage) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for to := range s.subscribers {
-		if to.subscriptions.Load() > 0 && len(to.queue) < cap(to.queue) && to.bytes.Load() < maxQueuedBytes {
+		switch {
+		case to.subscriptions.Load() == 0:
+		case len(to.queue) < cap(to.queue) && to.bytes.Load() < maxQueuedBytes:
 			to.bytes.Add(int64(len(n.payload)))
 			to.queue <- n
+		default:
+			s.dropped.Add(1)
 		}
 	}
+}
+
+// Dropped returns the number of messages that slow subscribers have missed.
+func (k *KVEvents) Dropped() (n int) {
+	for _, s := range k.sockets {
+		n += int(s.dropped.Load())
+	}
+	return n
 }
 
 // serve tracks a peer's subscriptions until it disconnects. In ZMTP 3.0 a subscription is the byte

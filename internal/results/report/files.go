@@ -52,18 +52,22 @@ func isGenerated(path string) bool {
 	return bytes.Contains(head, []byte(`name="generator" content="`+Generator)) || bytes.Contains(head, []byte("<metadata>"+Generator))
 }
 
-// Write writes each file under a temporary name and renames it. It returns the paths that it wrote.
+// Write writes all files under temporary names and then renames them, so that a full disk leaves an
+// earlier report whole. It returns the paths that it wrote.
 func (f *Files) Write() (written []string, err error) {
+	temporary := make([]string, len(f.paths))
 	for i, path := range f.paths {
-		temporary := filepath.Join(filepath.Dir(path), ".reprise-"+rand.Text())
+		temporary[i] = filepath.Join(filepath.Dir(path), ".reprise-"+rand.Text())
+		defer os.Remove(temporary[i])
 		if err = os.MkdirAll(filepath.Dir(path), 0o777); err == nil {
-			err = os.WriteFile(temporary, f.contents[i], 0o666)
-		}
-		if err == nil {
-			err = os.Rename(temporary, path)
+			err = os.WriteFile(temporary[i], f.contents[i], 0o666)
 		}
 		if err != nil {
-			os.Remove(temporary)
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	for i, path := range f.paths {
+		if err := os.Rename(temporary[i], path); err != nil {
 			return written, fmt.Errorf("%s: %w", path, err)
 		}
 		written = append(written, path)

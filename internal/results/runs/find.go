@@ -32,6 +32,9 @@ func Find(path string) ([]string, error) {
 			dirs = append(dirs, dir)
 		}
 	}
+	if advice := unfinished(path); dirs == nil && advice != "" {
+		return nil, fmt.Errorf("%s: %s", path, advice)
+	}
 	if sides := Sides(path); dirs == nil && sides != nil {
 		return nil, fmt.Errorf("%s: holds two sides: want it alone, or one of %s", path, strings.Join(sides, " and "))
 	} else if dirs == nil {
@@ -66,12 +69,14 @@ func isRun(dir string) bool {
 func OpenGroups(paths [][]string, want Columns) ([][]*Run, error) {
 	var dirs []string
 	var groupOf []int
+	advice := map[int]string{} // by the first run of a folder
 	for g, group := range paths {
 		for _, path := range group {
 			found, err := Find(path)
 			if err != nil {
 				return nil, err
 			}
+			advice[len(dirs)] = unfinished(path)
 			dirs, groupOf = append(dirs, found...), append(groupOf, slices.Repeat([]int{g}, len(found))...)
 		}
 	}
@@ -85,7 +90,7 @@ func OpenGroups(paths [][]string, want Columns) ([][]*Run, error) {
 	}
 	groups := make([][]*Run, len(paths))
 	for i, r := range all {
-		r.Name = shortName(r.Dir, dirs)
+		r.Name, r.unfinished = shortName(r.Dir, dirs), advice[i]
 		groups[groupOf[i]] = append(groups[groupOf[i]], r)
 	}
 	return groups, nil

@@ -30,6 +30,8 @@ type Run struct {
 	Live      gjson.Result // live.json; does not exist for a simulation
 	Requests  Table        // in order of arrival; empty if the run wrote no per_request.csv
 	Completed []bool       // by row of Requests
+
+	unfinished string // what its folder lacks, if it is the first run there
 }
 
 // identity lists the columns that are always read.

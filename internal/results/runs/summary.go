@@ -61,6 +61,9 @@ func (r *Run) Findings() (f metrics.Findings) {
 	if r.Info.Interrupted && !f.Has(metrics.InterruptedRun.Code) {
 		f.Join(metrics.InterruptedRun)
 	}
+	if r.unfinished != "" {
+		f.Add("unfinished_repetitions", "%s.", r.unfinished)
+	}
 	return f
 }
 

@@ -1,0 +1,189 @@
+package rundir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// Only a finished run replaces a result. So a run that is to replace one is first completed in a
+// folder [Beside] it, and stays there if it turns out interrupted or empty.
+
+var (
+	repetitionName = regexp.MustCompile(`^repetition-[1-9][0-9]*$`)
+	besideName     = regexp.MustCompile(`^unfinished(-[0-9]+)?$`)
+)
+
+// RepetitionDir returns the folder of a repetition, counted from 1.
+func RepetitionDir(dir string, i int) string {
+	return filepath.Join(dir, "repetition-"+strconv.Itoa(i))
+}
+
+// IsRepetition reports whether an entry is the folder of a repetition.
+func IsRepetition(e fs.DirEntry) bool { return e.IsDir() && repetitionName.MatchString(e.Name()) }
+
+// Entries lists a folder of results, without a run that [Beside] had to put inside it.
+func Entries(dir string) ([]fs.DirEntry, error) {
+	entries, err := os.ReadDir(dir)
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.IsDir() && besideName.MatchString(e.Name()) }), err
+}
+
+// withRepetitions returns dir and the folders of its repetitions.
+func withRepetitions(dir string) []string {
+	dirs := []string{dir}
+	entries, _ := os.ReadDir(dir) // a folder that cannot be read has none
+	for _, e := range entries {
+		if IsRepetition(e) {
+			dirs = append(dirs, filepath.Join(dir, e.Name()))
+		}
+	}
+	return dirs
+}
+
+// lastWritten returns the last time at which one of the named files of a run or its repetitions was
+// written, or zero.
+func lastWritten(dir string, names ...string) (last time.Time) {
+	for _, dir := range withRepetitions(dir) {
+		for _, name := range names {
+			if info, err := os.Stat(filepath.Join(dir, name)); err == nil && info.ModTime().After(last) {
+				last = info.ModTime()
+			}
+		}
+	}
+	return last
+}
+
+// Written returns the time at which a result was last added to dir, or zero if it holds none.
+func Written(dir string) time.Time { return lastWritten(dir, InfoFile, JournalFile) }
+
+// HasJournal reports whether a run or one of its repetitions has a journal.
+func HasJournal(dir string) bool { return !lastWritten(dir, JournalFile).IsZero() }
+
+// finished reports whether a run may replace a result. A server has no trace and always ends by a
+// signal, so it is finished unless that cut off a request.
+func finished(info *Info, a *metrics.Accounting) bool {
+	return a.Offered > 0 && (!info.Interrupted || len(info.Traces) == 0 && a.Unfinished == 0)
+}
+
+// holdsRequests reports whether dir has a run with a request, or a journal that may have one.
+func holdsRequests(dir string) bool {
+	var summary struct{ Accounting struct{ Offered int64 } }
+	_, err := os.Stat(filepath.Join(dir, InfoFile))
+	return HasJournal(dir) || err == nil && readJSON(filepath.Join(dir, SummaryFile), &summary) == nil && summary.Accounting.Offered > 0
+}
+
+// places returns where the nth unfinished run of dir may be: beside dir, or inside.
+func places(dir string, n int) (beside, inside string) {
+	named := filepath.Clean(dir)
+	if base := filepath.Base(named); base == "." || base == ".." {
+		named, _ = filepath.Abs(named) // if this fails, so does the rename
+	}
+	return named + "." + draft.Unfinished(n), filepath.Join(dir, draft.Unfinished(n))
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// Beside creates a folder for a run that must not replace the one in dir yet: DIR.unfinished, with a
+// number if that is taken. It is DIR/unfinished if dir is a mount point or its parent is read-only.
+func Beside(dir string) (string, error) {
+	info, err := os.Stat(dir)
+	if err != nil {
+		return "", err
+	}
+	for n := 1; ; n++ {
+		beside, inside := places(dir, n)
+		if exists(beside) {
+			continue
+		}
+		switch err := os.Mkdir(inside, info.Mode().Perm()); {
+		case errors.Is(err, fs.ErrExist):
+		case err != nil:
+			return "", err
+		case os.Rename(inside, beside) == nil: // which proves that files can move back
+			return beside, nil
+		default:
+			return inside, nil
+		}
+	}
+}
+
+// Later returns the folder [Beside] dir with the latest run, if that is later than the one in dir.
+func Later(dir string) (found string) {
+	last := Written(dir)
+	for n, free := 1, 0; free < 10; n++ { // users may have removed some
+		beside, inside := places(dir, n)
+		free++
+		for _, other := range []string{beside, inside} {
+			at := Written(other)
+			if !at.IsZero() {
+				free = 0
+			}
+			if at.After(last) {
+				found, last = other, at
+			}
+		}
+	}
+	return found
+}
+
+// Replace moves the finished run or repetitions in from, a folder [Beside] dir, into dir, and deletes
+// those that were there. Where files can have two names, from stays whole until dir is.
+func Replace(dir, from string) error {
+	err := empty(dir)
+	if err == nil {
+		err = link(dir, from)
+	}
+	if err != nil {
+		return fmt.Errorf("%w; the new run is in %s", err, from)
+	}
+	return errors.Join(empty(from), os.Remove(from))
+}
+
+// empty deletes the files of a run and of its repetitions.
+func empty(dir string) error {
+	for _, dir := range withRepetitions(dir) { // first, because it marks a complete run
+		if err := os.Remove(filepath.Join(dir, InfoFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if path := filepath.Join(dir, e.Name()); IsRepetition(e) {
+			err = errors.Join(err, Remove(path))
+		} else if isRunFile(e.Name()) || e.Name() == JournalFile {
+			err = errors.Join(err, os.Remove(path))
+		}
+	}
+	return err
+}
+
+// link gives the files in from a name in dir, run.json last.
+func link(dir, from string) error {
+	entries, err := os.ReadDir(from)
+	if i := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return e.Name() == InfoFile }); i >= 0 {
+		entries[i], entries[len(entries)-1] = entries[len(entries)-1], entries[i]
+	}
+	for _, e := range entries {
+		source, target := filepath.Join(from, e.Name()), filepath.Join(dir, e.Name())
+		switch {
+		case err != nil:
+		case e.IsDir():
+			err = errors.Join(os.Mkdir(target, 0o777), link(target, source))
+		case os.Link(source, target) != nil:
+			err = os.Rename(source, target)
+		}
+	}
+	return err
+}
