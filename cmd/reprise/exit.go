@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 )
 
@@ -34,6 +36,22 @@ func fail(err error) error {
 
 // noFile is the message for a command that was interrupted before it had a result.
 const noFile = "interrupted: no file was written"
+
+// notReplaced is the error of a command whose result went beside the one that it was to replace.
+func notReplaced(old, beside, why string) error {
+	return fail(fmt.Errorf("%s is unchanged, because the new result %s: that one is in %s", old, why, beside))
+}
+
+// also adds a later error to the first. It is printed last, and sets the exit code only if it is alone.
+func also(first, later error) error {
+	switch {
+	case first == nil || later == nil:
+		return cmp.Or(first, later)
+	case errors.Is(first, errInterrupted):
+		return &failure{interrupted, later}
+	}
+	return &failure{report(first, io.Discard), fmt.Errorf("%v\nreprise: %v", first, later)}
+}
 
 // errInterrupted ends an interrupted command that has already printed its message.
 var errInterrupted = &failure{interrupted, errors.New("interrupted")}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/fitting"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
@@ -150,7 +151,7 @@ func (f *fitFlags) write(card *fit.Card) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(f.out, append(text, '\n'), 0o666)
+	return draft.WriteFile(f.out, append(text, '\n'))
 }
 
 // printCard prints a fitted model's formula, errors and domain.

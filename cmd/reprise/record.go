@@ -15,7 +15,6 @@ import (
 	"slices"
 	"strconv"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -41,16 +40,12 @@ type recordFlags struct {
 	quiet       bool
 }
 
-// Shutdown timeouts for open calls. Container runtimes kill a process 10 s after SIGTERM, so
-// termLimit bounds the whole shutdown, including lookups of token and expert ids.
-const (
-	grace     = 10 * time.Second
-	termGrace = 5 * time.Second
-	termLimit = 6500 * time.Millisecond
-)
-
-// recorderGCPercent keeps the heap close to the size of the buffered calls.
-const recorderGCPercent = 50
+// collectEagerly keeps the heap close to the size of the buffered calls and of the index.
+func collectEagerly() {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(50)
+	}
+}
 
 func newRecord() *cobra.Command {
 	var f recordFlags
@@ -60,7 +55,7 @@ func newRecord() *cobra.Command {
 		Long: `Record an agent's calls as a trace. A proxy between the agent and its server keeps token
 ids, times, tool calls and dependencies.
 
-  reprise record --upstream http://localhost:8000 --listen :8080 --out agent.jsonl.zst
+  reprise record --upstream http://localhost:8000 --listen 127.0.0.1:8080 --out agent.jsonl.zst
   OPENAI_BASE_URL=http://localhost:8080/v1 python agent.py
 
 The recorder captures completions, chats, responses, messages and vLLM's generate; other
@@ -90,36 +85,6 @@ Exit codes: 0 success, 1 the recording failed or lost calls, 2 bad command line.
 	complete(cmd, "return-token-ids", oneOf(record.AskAuto, record.AskAlways, record.AskNever))
 	complete(cmd, "ids", oneOf(record.IDsAuto, record.IDsLocal, record.IDsAnswer))
 	cmd.AddCommand(newRecordFinish(), newRecordOTLP(), newRecordPlay())
-	return cmd
-}
-
-func newRecordFinish() *cobra.Command {
-	var f recordFlags
-	cmd := &cobra.Command{
-		Use:   "finish JOURNAL --out FILE",
-		Short: "Recover the trace of a killed recorder",
-		Long: `Recover the trace from the journal of a killed recorder. It has every call that had
-ended. The journal stays.
-
-  reprise record finish agent.jsonl.zst.journal --out agent.jsonl.zst`,
-		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.checkOut(); err != nil {
-				return err
-			}
-			result, err := record.Finish(args[0], f.out, f.routesDir)
-			if err != nil {
-				return err
-			}
-			f.printResult(cmd.ErrOrStderr(), result)
-			return lossOf(result)
-		},
-	}
-	flags := cmd.Flags()
-	flags.StringVarP(&f.out, "out", "o", "", "`FILE` for the trace; .gz and .zst are compressed")
-	f.addRoutesDir(cmd)
-	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing output")
-	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")
 	return cmd
 }
 
@@ -158,18 +123,8 @@ func (f *recordFlags) options(stderr io.Writer) (record.Options, error) {
 	if f.upstream == "" {
 		return o, errors.New("--upstream: want the URL of the server, such as http://localhost:8000")
 	}
-	u, err := url.Parse(f.upstream)
-	if err != nil {
-		return o, fmt.Errorf("--upstream: %w", err)
-	}
-	o.Upstream = u
-	if f.tokenizer != "" {
-		if o.Tokenizer, err = tokenize.Open(f.tokenizer); err != nil {
-			return o, fmt.Errorf("--tokenizer: %w", err)
-		}
-	}
-	if err := o.Validate(); err != nil {
-		return o, fmt.Errorf("--%w", err)
+	if err := f.addSources(&o); err != nil {
+		return o, err
 	}
 	if err := f.checkOut(); err != nil {
 		return o, err
@@ -178,6 +133,26 @@ func (f *recordFlags) options(stderr io.Writer) (record.Options, error) {
 		return o, fmt.Errorf("%s: exists: an earlier recording was stopped; reprise record finish %[1]s --out FILE recovers its trace; then remove the journal", o.Journal)
 	}
 	return o, nil
+}
+
+// addSources adds the server and the tokenizer to o, if they are given, and validates it.
+func (f *recordFlags) addSources(o *record.Options) (err error) {
+	if f.tokenizer != "" {
+		if o.Tokenizer, err = tokenize.Open(f.tokenizer); err != nil {
+			return fmt.Errorf("--tokenizer: %w", err)
+		}
+	}
+	if f.upstream == "" {
+		o.IDs = record.IDsLocal
+		return nil
+	}
+	if o.Upstream, err = url.Parse(f.upstream); err != nil { // the error quotes parts of the URL
+		return fmt.Errorf("--upstream: %s: want a URL such as http://localhost:8000", human.URL(f.upstream))
+	}
+	if err := o.Validate(); err != nil {
+		return fmt.Errorf("--%w", err)
+	}
+	return nil
 }
 
 func (f *recordFlags) run(cmd *cobra.Command) error {
@@ -191,17 +166,15 @@ func (f *recordFlags) run(cmd *cobra.Command) error {
 		return fmt.Errorf("--listen: %w", err)
 	}
 	if loopsBack(o.Upstream, listener) {
-		return errors.Join(fmt.Errorf("--upstream: %s: want the server: this is where the recorder itself listens (--listen)", o.Upstream.Redacted()), listener.Close())
+		return errors.Join(fmt.Errorf("--upstream: %s: want the server: this is where the recorder itself listens (--listen)", human.URL(f.upstream)), listener.Close())
 	}
 	tightenUmask(0o077)
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(recorderGCPercent)
-	}
+	collectEagerly()
 	r, err := record.New(o)
 	if err != nil {
 		return errors.Join(fmt.Errorf("--out: %w", err), listener.Close())
 	}
-	stopped := aborter{left: fmt.Sprintf("interrupted: all calls that had ended are in %s; reprise record finish %[1]s --out %s recovers the trace", o.Journal, f.out)}
+	stopped := aborter{left: "interrupted: " + f.recovery(o.Journal)}
 	stopped.running.Store(true)
 	ctx, stop := onInterrupt(cmd.Context(), &stopped)
 	defer stop()
@@ -209,28 +182,24 @@ func (f *recordFlags) run(cmd *cobra.Command) error {
 	signal.Notify(terminated, syscall.SIGTERM)
 	// A second Ctrl-C does not wait for the calls in flight; the journal stays.
 	if !f.quiet {
-		remark(stderr, fmt.Sprintf("recording http://%s, which passes on to %s; Ctrl-C ends it", listener.Addr(), o.Upstream.Redacted()))
+		remark(stderr, fmt.Sprintf("recording http://%s, which passes on to %s; Ctrl-C ends it", listener.Addr(), human.URL(f.upstream)))
 	}
 	server, served := serveUntil(ctx, listener, r)
 	signal.Stop(terminated)
-	result, err := f.shutdown(server, r, o, len(terminated) > 0)
+	result, err := f.shutdown(stderr, server, r, &stopped, len(terminated) > 0)
 	if err = errors.Join(served, err); err != nil {
 		if lost := r.Counts().LostCalls; lost > 0 {
 			err = fmt.Errorf("%s could not be written: %w", human.Plural(lost, "call"), err)
 		}
-		return f.unfinished(o.Journal, err)
+		return fail(fmt.Errorf("%w; what was recorded is in %s; reprise record finish %[2]s --out FILE recovers the trace", err, o.Journal))
 	}
 	f.printResult(stderr, result)
-	if f.keepJournal || len(result.Incomplete) > 0 {
-		return lossOf(result)
+	if !f.keepJournal && len(result.Incomplete) == 0 {
+		if err := record.Discard(o.Journal, result); err != nil {
+			return fail(err)
+		}
 	}
-	return fail(record.Discard(o.Journal, result))
-}
-
-// unfinished returns the error for a recording that has only a journal, with the command that
-// recovers it.
-func (f *recordFlags) unfinished(journal string, err error) error {
-	return fail(fmt.Errorf("%w; what was recorded is in %s; reprise record finish %[2]s --out FILE recovers the trace", err, journal))
+	return f.verdict(o.Journal, result)
 }
 
 // loopsBack reports whether u points to the listener itself, which would make requests loop.
@@ -266,61 +235,5 @@ func serveUntil(ctx context.Context, l net.Listener, h http.Handler) (*http.Serv
 		return server, err
 	case <-ctx.Done():
 		return server, nil
-	}
-}
-
-// shutdown gives open calls a grace period, cancels the rest and writes the trace.
-func (f *recordFlags) shutdown(server *http.Server, r *record.Recorder, o record.Options, terminated bool) (*record.Result, error) {
-	wait, limit := grace, time.Hour
-	if terminated {
-		wait, limit = termGrace, termLimit
-	}
-	if n := r.Counts().InFlight; n > 0 && o.Log != nil {
-		o.Log(fmt.Sprintf("waiting for %s in flight, %v at most; Ctrl-C stops waiting", human.Plural(n, "call"), wait))
-	}
-	all, cancel := context.WithTimeout(context.Background(), limit)
-	defer cancel()
-	calls, cancelCalls := context.WithTimeout(all, wait)
-	defer cancelCalls()
-	if server.Shutdown(calls) != nil {
-		_ = server.Close() // frees calls whose clients have stopped reading
-	}
-	if err := r.Close(calls); err != nil {
-		return nil, err
-	}
-	return record.FinishContext(all, o.Journal, f.out, f.routesDir)
-}
-
-// lossOf returns an error if part of the recording could not be written.
-func lossOf(r *record.Result) error {
-	if r.Lost == 0 {
-		return nil
-	}
-	return fail(errors.New("part of the recording is lost"))
-}
-
-// printResult summarizes a recording. Losses are printed even with --quiet.
-func (f *recordFlags) printResult(w io.Writer, r *record.Result) {
-	if f.quiet && r.Lost+r.Damaged+r.LeftOut["too_large"] == 0 {
-		return
-	}
-	line := fmt.Sprintf("%s: %s, %s (%d with token ids", f.out, human.Plural(r.Tasks, "task"), human.Plural(r.Calls, "call"), r.WithIDs)
-	if r.Experts > 0 {
-		line += fmt.Sprintf(", %d with expert ids", r.Experts)
-	}
-	remark(w, line+"), "+human.Plural(r.Tools, "tool run"))
-	for _, why := range sortedKeys(r.LeftOut) {
-		line := fmt.Sprintf("%s left out: %s", human.Plural(r.LeftOut[why], "call"), why)
-		switch why {
-		case "failed":
-			line += fmt.Sprintf(" (first: %s)", r.Failure)
-		case "too_large":
-			line += " (passed unrecorded; --max-call-mib raises the limit)"
-		}
-		remark(w, line)
-	}
-	remark(w, r.Notes...)
-	for _, why := range r.Incomplete {
-		remark(w, "the recording is incomplete: "+why)
 	}
 }

@@ -29,12 +29,15 @@ the messages. See docs/record.md.`,
 			if err := f.checkOut(); err != nil && f.out != "-" {
 				return err
 			}
-			result, err := f.fromSpans(cmd.OutOrStdout(), args)
+			var abort aborter
+			_, stop := onInterrupt(cmd.Context(), &abort)
+			defer stop()
+			result, err := f.fromSpans(cmd.OutOrStdout(), args, &abort)
 			if err != nil {
-				return err
+				return writingFailed(err)
 			}
 			f.printResult(cmd.ErrOrStderr(), result)
-			return nil
+			return f.displaced(result)
 		},
 	}
 	flags := cmd.Flags()
@@ -46,15 +49,16 @@ the messages. See docs/record.md.`,
 }
 
 // fromSpans writes the trace to --out. Standard output gets no calls file.
-func (f *recordFlags) fromSpans(stdout io.Writer, files []string) (*record.Result, error) {
+func (f *recordFlags) fromSpans(stdout io.Writer, files []string, abort *aborter) (*record.Result, error) {
 	if f.out != "-" {
-		return record.FromSpans(files, f.out, f.redact)
+		return f.output(abort).FromSpans(files, f.redact)
 	}
 	dir, err := os.MkdirTemp("", "reprise-*")
 	if err != nil {
 		return nil, fail(err)
 	}
 	defer os.RemoveAll(dir)
+	abort.arm(func() error { return os.RemoveAll(dir) })
 	path := filepath.Join(dir, "trace.jsonl")
 	result, err := record.FromSpans(files, path, f.redact)
 	if err != nil {
@@ -64,6 +68,6 @@ func (f *recordFlags) fromSpans(stdout io.Writer, files []string) (*record.Resul
 	if err == nil {
 		_, err = stdout.Write(text)
 	}
-	f.out = "standard output" // for messages
+	f.out, result.Path = "standard output", "standard output" // for messages
 	return result, fail(err)
 }

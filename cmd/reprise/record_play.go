@@ -62,6 +62,7 @@ func (f *playFlags) run(cmd *cobra.Command, path string) error {
 	ctx, stop := signal.NotifyContext(cmd.Context(), stopSignals()...)
 	defer stop()
 	remark(remarks, fmt.Sprintf("playing http://%s, which answers from %s; Ctrl-C ends it", listener.Addr(), path))
+	remark(cmd.ErrOrStderr(), p.Notes()...)
 	if p.Rebuilt() {
 		remark(remarks, "no answers in "+path+record.CallsSuffix+": they are rebuilt from the text and function calls in the trace")
 	}

@@ -36,7 +36,7 @@ func startRecorder(t *testing.T, args ...string) (cmd *exec.Cmd, address string,
 	return startListening(t, exec.Command("reprise", append([]string{"record", "--listen", "127.0.0.1:0"}, args...)...))
 }
 
-// startListening starts a command that records or plays.
+// startListening starts a command that records, plays or serves.
 func startListening(t *testing.T, cmd *exec.Cmd) (_ *exec.Cmd, address string, stderr *stderrLines, ended chan struct{}) {
 	t.Helper()
 	pipe, err := cmd.StderrPipe()
@@ -51,7 +51,7 @@ func startListening(t *testing.T, cmd *exec.Cmd) (_ *exec.Cmd, address string, s
 	found := make(chan string, 1)
 	go func() {
 		defer close(ended)
-		listens := regexp.MustCompile(`(?:recording|playing) (http://\S+),`)
+		listens := regexp.MustCompile(`(?:recording|playing|serving \S+ on) (http://[^\s,]+)`)
 		for lines := bufio.NewScanner(pipe); lines.Scan(); {
 			stderr.mu.Lock()
 			stderr.text.WriteString(lines.Text() + "\n")

@@ -52,7 +52,7 @@ Exit codes: 0 success, 1 the run failed, is unfaithful or invalid, 2 bad command
 	return cmd
 }
 
-func (f *replayFlags) run(cmd *cobra.Command, args []string) error {
+func (f *replayFlags) run(cmd *cobra.Command, args []string) (err error) {
 	if err := f.resolve(cmd); err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (f *replayFlags) run(cmd *cobra.Command, args []string) error {
 		tables = append(tables, experts.Find(path))
 	}
 	observers, stopTelemetry, err := f.telemetry.start(cmd, &f.settings)
-	defer stopTelemetry()
+	defer func() { err = also(err, stopTelemetry()) }()
 	if err != nil {
 		return err
 	}
@@ -92,13 +92,23 @@ func (f *replayFlags) run(cmd *cobra.Command, args []string) error {
 	f.announce(cmd, r)
 	result, err := r.Run(ctx)
 	bar.stop()
-	if err != nil && result != nil {
-		err = errors.Join(err, f.show(cmd, result))
+	switch {
+	case err == nil:
+		err = f.print(cmd, result)
+	case result != nil && len(result.Repetitions) > 0:
+		err = fail(errors.Join(err, f.show(cmd, result)))
+	default:
+		err = fail(err)
 	}
-	if err != nil {
-		return fail(err)
+	return also(err, displaced(result))
+}
+
+// displaced returns an error if a replay did not replace the run that it was to overwrite.
+func displaced(r *live.Result) error {
+	if r == nil || r.Beside == "" {
+		return nil
 	}
-	return f.print(cmd, result)
+	return notReplaced(r.Unchanged, r.Beside, "is unfinished")
 }
 
 // prepare probes the servers and checks the trace. Its errors name flags.

@@ -73,10 +73,11 @@ func (f *replayFlags) runAgainst(ctx context.Context, cmd *cobra.Command, t trac
 	f.announce(cmd, d.sides[0])
 	f.announce(cmd, d.sides[1])
 	results, err := live.Interleave(ctx, d.sides[0], d.sides[1])
-	if done(); err != nil {
-		return fail(err)
+	done()
+	if err = fail(err); err == nil {
+		err = d.conclude(results)
 	}
-	return d.conclude(results)
+	return also(also(err, displaced(results[0])), displaced(results[1]))
 }
 
 func (d *againstRun) prepareSides(ctx context.Context, t trace.Trace, o live.Options, drop func() error) (err error) {
@@ -100,7 +101,10 @@ func (d *againstRun) prepareSides(ctx context.Context, t trace.Trace, o live.Opt
 
 func (d *againstRun) conclude(results [2]*live.Result) error {
 	stderr := d.cmd.ErrOrStderr()
-	if d.out != "" && !d.quiet && len(results[0].Repetitions) > 0 {
+	for i, r := range results {
+		d.dirs[i] = cmp.Or(r.Beside, d.dirs[i])
+	}
+	if d.out != "" && !d.quiet && results[0].Unchanged == "" && len(results[0].Repetitions) > 0 {
 		remark(stderr, fmt.Sprintf("files of the runs: %s (compare them again: reprise compare %[1]s)", d.out))
 	}
 	if results[0].Interrupted {

@@ -25,13 +25,19 @@ its --out folder. Calls that were open count as unfinished. No server is needed.
 To run the missing repetitions, repeat the replay command with --resume.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			journals, _ := filepath.Glob(filepath.Join(args[0], "*", rundir.JournalFile)) // only a bad pattern fails
-			inheritMode(append(journals, filepath.Join(args[0], rundir.JournalFile))...)
+			for _, dir := range []string{args[0], cmp.Or(rundir.Later(args[0]), args[0])} {
+				journals, _ := filepath.Glob(filepath.Join(dir, "*", rundir.JournalFile)) // only a bad pattern fails
+				inheritMode(append(journals, filepath.Join(dir, rundir.JournalFile))...)
+			}
 			result, err := live.Finish(args[0])
 			if len(result.Repetitions) == 0 {
 				return err
 			}
-			return fail(errors.Join(err, f.show(cmd, result)))
+			err = errors.Join(err, f.show(cmd, result))
+			if beside := displaced(result); beside != nil {
+				remark(cmd.ErrOrStderr(), beside.Error())
+			}
+			return fail(err)
 		},
 	}
 	cmd.Flags().BoolVar(&f.json, "json", false, "print JSON")

@@ -6,11 +6,13 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -67,6 +69,10 @@ func TestAKilledReplayIsFinishedAndResumed(t *testing.T) {
 		cmd.Wait()
 		close(killed)
 		wantExit(t, exec.Command("reprise", args...), refused, "replay finish")
+		const named = `1 of 3 repetitions is complete;.*finish.*repetition-2.*--resume`
+		wantExit(t, exec.Command("reprise", "report", out), succeeded, strings.ReplaceAll(named, " ", `\s+`))
+		wantExit(t, exec.Command("reprise", "compare", out, "--", out, "--json"), succeeded, named)
+		wantExit(t, exec.Command("reprise", "report", filepath.Join(out, "repetition-2")), refused, "unfinished replay; reprise replay finish")
 		wantExit(t, exec.Command("reprise", "replay", "finish", out), succeeded, fmt.Sprint(" ", done, " completed, 1 unfinished"))
 		if info, err := os.Stat(filepath.Join(out, "repetition-2", rundir.CallsFile)); err != nil || info.Mode() != 0o600 {
 			t.Errorf("the run of a private trace: %v, %v", info, err)
@@ -91,4 +97,25 @@ func TestAnOutageIsReported(t *testing.T) {
 		}
 	})
 	wantExit(t, exec.Command("reprise", args...), failed, `! 58 of 60 calls failed: the server does not answer any more.*\[server_lost\]`)
+}
+
+func TestAnOutageReplacesNoResult(t *testing.T) {
+	args, out := replaying(t, func(n int, server *httptest.Server) {
+		if n >= 60+50 {
+			server.Listener.Close()
+			server.CloseClientConnections()
+		}
+	})
+	wantExit(t, exec.Command("reprise", args...), succeeded, "")
+	wantExit(t, exec.Command("reprise", append(args, "--overwrite", "--allow-unfaithful")...), failed, `run is unchanged, .*run.unfinished\n$`)
+	if !wholeRuns(out) {
+		t.Error("the earlier run is gone")
+	}
+}
+
+func TestLostSpansFailAReplay(t *testing.T) {
+	collector := httptest.NewServer(http.NotFoundHandler())
+	defer collector.Close()
+	args, _ := replaying(t, nil)
+	wantExit(t, exec.Command("reprise", append(args, "--otlp", collector.URL)...), failed, "--otlp: the spans of 60 tasks did not reach")
 }

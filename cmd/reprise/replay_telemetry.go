@@ -22,18 +22,21 @@ func (f *telemetryFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.listen, "metrics-listen", "", "serve Prometheus metrics at `HOST:PORT`")
 }
 
-// start launches the requested exporters. The caller must call stop, even after an error.
-func (f *telemetryFlags) start(cmd *cobra.Command, s *live.Settings) (observers []live.Observer, stop func(), err error) {
+// start launches the requested exporters. The caller must call stop, even after an error. It
+// fails if spans were lost.
+func (f *telemetryFlags) start(cmd *cobra.Command, s *live.Settings) (observers []live.Observer, stop func() error, err error) {
 	var exporter *telemetry.Exporter
 	routes := http.NewServeMux()
 	server := &http.Server{Handler: routes, ReadHeaderTimeout: 10 * time.Second}
-	stop = func() {
-		if server.Close(); exporter == nil {
-			return
+	stop = func() error {
+		server.Close()
+		if exporter == nil {
+			return nil
 		}
 		if err := exporter.Close(); err != nil {
-			remark(cmd.ErrOrStderr(), "--otlp: "+err.Error())
+			return fail(fmt.Errorf("--otlp: %w", err))
 		}
+		return nil
 	}
 	if f.otlp != "" {
 		if exporter, err = telemetry.NewExporter(f.otlp, os.Getenv(telemetry.HeadersVariable)); err != nil {

@@ -167,6 +167,9 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 		remark(cmd.ErrOrStderr(), fmt.Sprintf("serving %s on http://%s (Ctrl-C to end)", f.model, listener.Addr()))
 	}
 	end, err := f.serve(cmd, listener, tokenizer, v, events)
+	if events != nil && events.Dropped() > 0 {
+		remark(cmd.ErrOrStderr(), fmt.Sprintf("--kv-events: slow subscribers missed %s; --kv-events-replay lets them catch up", human.Plural(events.Dropped(), "message")))
+	}
 	if err != nil {
 		return fail(errors.Join(err, v.Abort()))
 	}
@@ -180,7 +183,7 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 	if result.Dir != "" && !f.quiet {
 		remark(cmd.ErrOrStderr(), "files of the run: "+result.Dir)
 	}
-	return nil
+	return runDisplaced(c, result)
 }
 
 // publisher returns the KV event publisher, or nil without --kv-events. ranks holds each instance's

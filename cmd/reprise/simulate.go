@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -140,7 +141,18 @@ func (f *simulateFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return fail(err)
 	}
-	return f.conclude(ctx, cmd.ErrOrStderr(), result)
+	return also(f.conclude(ctx, cmd.ErrOrStderr(), result), runDisplaced(c, result))
+}
+
+// runDisplaced returns an error if a run did not replace the one that it was to overwrite.
+func runDisplaced(c *config.Config, r *config.Result) error {
+	switch {
+	case c.Output.Dir == nil || r.Dir == *c.Output.Dir:
+		return nil
+	case r.Summary.Accounting.Offered == 0:
+		return notReplaced(*c.Output.Dir, r.Dir, "has no requests")
+	}
+	return notReplaced(*c.Output.Dir, r.Dir, "is unfinished")
 }
 
 // derivations returns the lines of --verbose on the trace and the settings, or nil without that flag.
@@ -193,10 +205,10 @@ func printJSON(w io.Writer, v any) error {
 	return e.Encode(v)
 }
 
-// remark prints diagnostics with control characters escaped.
+// remark prints diagnostics with control characters escaped and keys in URLs hidden.
 func remark(w io.Writer, lines ...string) {
 	for _, line := range lines {
-		fmt.Fprintf(w, "reprise: %s\n", textfile.EscapeControls(line))
+		fmt.Fprintf(w, "reprise: %s\n", textfile.EscapeControls(human.HideKeys(line)))
 	}
 }
 

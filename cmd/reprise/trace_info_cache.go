@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/trace/stats"
 )
 
@@ -89,5 +90,5 @@ func (f *cacheFlags) writeCurve(s *stats.Sharing) error {
 		}
 		text = fmt.Appendf(text, "%d,%d,%s,%v\n", p.Blocks, tokens, size, p.HitRate)
 	}
-	return os.WriteFile(f.curve, text, 0o666)
+	return draft.WriteFile(f.curve, text)
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
@@ -59,8 +61,35 @@ func (f *outputFlags) create(stdout io.Writer, h trace.Header) (trace.Sink, erro
 }
 
 // write writes the tasks of src, which come from t, and closes src. If ctx is cancelled or
-// a task is refused, no file is left.
+// a task is refused, no file is left. A trace without tasks goes beside an existing file.
 func (f *outputFlags) write(ctx context.Context, cmd *cobra.Command, t trace.Trace, src trace.Source) error {
+	ahead := &peeked{Source: src}
+	ahead.task, ahead.err = src.Next()
+	if _, err := os.Stat(f.out); err != nil || ahead.err != io.EOF || !f.overwrite || f.out == "-" {
+		return f.save(ctx, cmd, t, ahead)
+	}
+	old := f.out
+	f.out = draft.Beside(old)
+	return cmp.Or(f.save(ctx, cmd, t, ahead), notReplaced(old, f.out, "has no tasks"))
+}
+
+// peeked is a source whose first task has been read.
+type peeked struct {
+	trace.Source
+	task  *trace.Task
+	err   error
+	taken bool
+}
+
+func (p *peeked) Next() (*trace.Task, error) {
+	if p.taken {
+		return p.Source.Next()
+	}
+	p.taken = true
+	return p.task, p.err
+}
+
+func (f *outputFlags) save(ctx context.Context, cmd *cobra.Command, t trace.Trace, src trace.Source) error {
 	var held bytes.Buffer // with --strict, standard output gets all or nothing
 	stdout := cmd.OutOrStdout()
 	if f.strict {

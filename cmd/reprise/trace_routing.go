@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/traces/moe"
 	"github.com/reprise-sim/reprise/trace/experts"
 )
@@ -71,7 +72,7 @@ func (f *expertsFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	if f.profile != "" {
 		text, _ := json.Marshal(r.Shares()) // counts are finite
-		if err := os.WriteFile(f.profile, append(text, '\n'), 0o666); err != nil {
+		if err := draft.WriteFile(f.profile, append(text, '\n')); err != nil {
 			return fail(err)
 		}
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -41,7 +42,8 @@ expectation, and exit with 2.`,
 
 // traceCheck is the result of validating a trace.
 type traceCheck struct {
-	Files []string `json:"files"`
+	Files   []string `json:"files"`
+	Altered []string `json:"altered_files,omitempty"` // recordings that were cut or changed
 	traceReading
 	Tasks       int   `json:"tasks"`
 	Calls       int   `json:"calls"`
@@ -86,6 +88,9 @@ func newTraceCheck(t trace.Trace) traceCheck {
 	}
 	for _, f := range r.Files {
 		c.Files = append(c.Files, f.Path)
+		if f.Altered != "" {
+			c.Altered = append(c.Altered, f.Path)
+		}
 	}
 	for _, l := range r.LeftOut {
 		if c.LeftOut == nil {
@@ -97,7 +102,12 @@ func newTraceCheck(t trace.Trace) traceCheck {
 }
 
 func printCheck(w io.Writer, c traceCheck) error {
-	printSome(w, c.Files, func(f string) string { return f + ": ok" })
+	printSome(w, c.Files, func(f string) string {
+		if slices.Contains(c.Altered, f) {
+			return f + ": valid, but not as it was recorded"
+		}
+		return f + ": ok"
+	})
 	depth := c.Depth
 	if c.BlockSize > 0 {
 		depth = fmt.Sprintf("%s of %d tokens", depth, c.BlockSize)
