@@ -248,12 +248,12 @@ func TestOneBucketOverEverythingIsAPool(t *testing.T) {
 }
 
 // sameResults compares the files of two runs, apart from the findings on their settings.
-func sameResults(t *testing.T, a, b *config.Result) {
+func sameResults(t *testing.T, a, b *rundir.Run) {
 	t.Helper()
 	sameFiles(t, a.Dir, b.Dir, allFiles[1:]...)
 	a.Summary.Findings, b.Summary.Findings = nil, nil
-	x, _ := json.Marshal(a.Summary)
-	if y, err := json.Marshal(b.Summary); err != nil || string(x) != string(y) {
+	x, _ := json.Marshal(&a.Summary)
+	if y, err := json.Marshal(&b.Summary); err != nil || string(x) != string(y) {
 		t.Errorf("the summaries of %s and %s differ: %v", a.Dir, b.Dir, err)
 	}
 }

@@ -8,35 +8,35 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
 )
 
-func simulate(ctx context.Context, sources config.Sources) (*config.Result, error) {
-	c, err := config.Load(sources)
-	if err != nil {
-		return nil, err
-	}
-	run, err := config.Prepare(ctx, c, config.Options{})
-	if err != nil {
-		return nil, err
-	}
-	return run.Run(ctx)
-}
-
 func Example_sweep() {
-	ctx, path := context.Background(), "../examples/mooncake.yaml"
-	for _, n := range []int{4, 8} {
-		result, err := simulate(ctx, config.Sources{File: path, Set: []string{fmt.Sprint("cluster.num_instances=", n)}})
+	ctx, path := context.Background(), "../examples/mooncake.jsonl.gz"
+	t, err := reprise.ReadTrace(path)
+	if err != nil {
+		log.Fatal(err)
+	}
+	base, err := reprise.Load("", "latency.gpu=h100-sxm", "latency.model_name=llama-3.1-70b", "engine.tensor_parallel_size=4")
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, n := range []int{2, 8} {
+		c, err := base.With(fmt.Sprint("cluster.num_instances=", n))
 		if err != nil {
 			log.Fatal(err)
 		}
-		fmt.Printf("%d instances: p90 TTFT %.0f ms\n", n, result.Summary.Latencies.TTFT.P90)
+		r, err := reprise.Simulate(ctx, c, t)
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Printf("%d instances: p90 TTFT %.0f s, overload %t\n", n, r.Summary.Latencies.TTFT.P90/1000, r.Findings.Has("overload"))
 	}
 	// Output:
-	// 4 instances: p90 TTFT 673 ms
-	// 8 instances: p90 TTFT 503 ms
+	// 2 instances: p90 TTFT 231 s, overload true
+	// 8 instances: p90 TTFT 4 s, overload false
 }
 
 func Example_read() {

@@ -112,6 +112,7 @@ func (r *Replay) prepare(ctx context.Context) error {
 	if r.trace, err = s.paced(r.source); err != nil {
 		return err
 	}
+	r.findings.Join(rundir.TraceFindings(r.source, s.Arrival.Mode == workload.ModeTrace && s.Process == nil)...)
 	if r.trace, err = workload.Drawn(r.trace, s.Process, s.Seed); err != nil {
 		return err
 	}

@@ -43,7 +43,6 @@ var remedies = map[Reason]string{
 	MaxModelLen: "raise engine.max_model_len",
 	QueueFull:   "add instances, or raise the limit of the queue",
 	TimeCap:     "raise limits.max_sim_time_ms",
-	Interrupted: "let the run finish",
 	NoInstance:  "keep an instance working",
 }
 
@@ -60,7 +59,9 @@ func (a *Accounting) findings(timed bool, found *Findings) {
 	lost, reasons := int64(0), map[Reason]int64{}
 	for _, outcome := range []string{Failed.String(), Unfinished.String(), notReleased} {
 		for why, n := range a.Reasons[outcome] {
-			if why != Limit && why != BeforeSnapshot && !(timed && why == TimeCap) && n > 0 {
+			if why == Interrupted {
+				found.Join(InterruptedRun)
+			} else if why != Limit && why != BeforeSnapshot && !(timed && why == TimeCap) && n > 0 {
 				lost, reasons[why] = lost+n, reasons[why]+n
 			}
 		}

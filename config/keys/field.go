@@ -4,47 +4,66 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/reprise-sim/reprise/setting"
 )
 
 // field is a key of a settings struct.
 type field struct {
-	key  string
-	doc  string
-	like string
-	enum []string // nil: any value
-	typ  reflect.Type
+	key   string
+	doc   string
+	like  string
+	enum  []string // nil: any value
+	typ   reflect.Type
+	index []int // in the struct
 }
 
-// eachField visits the keys of a struct and their values in the order of its fields; inlined
-// structs are flattened.
-func eachField(v reflect.Value, visit func(f field, v reflect.Value)) {
-	t := v.Type()
+// structFields holds the result of fieldsOf for each type.
+var structFields sync.Map
+
+// fieldsOf lists the keys of a struct type in the order of its fields; inlined structs are flattened.
+func fieldsOf(t reflect.Type) (fields []field) {
+	if known, ok := structFields.Load(t); ok {
+		return known.([]field)
+	}
 	for i := range t.NumField() {
 		sf := t.Field(i)
 		key, option, _ := strings.Cut(sf.Tag.Get("yaml"), ",")
 		switch {
 		case option == "inline":
-			eachField(v.Field(i), visit)
+			for _, f := range fieldsOf(sf.Type) {
+				f.index = append([]int{i}, f.index...)
+				fields = append(fields, f)
+			}
 		case key != "" && key != "-":
-			f := field{key: key, doc: sf.Tag.Get("doc"), like: sf.Tag.Get("like"), typ: sf.Type}
+			f := field{key: key, doc: sf.Tag.Get("doc"), like: sf.Tag.Get("like"), typ: sf.Type, index: []int{i}}
 			if enum, ok := sf.Tag.Lookup("enum"); ok {
 				f.enum = strings.Split(enum, ",")
 			}
-			visit(f, v.Field(i))
+			fields = append(fields, f)
 		}
+	}
+	structFields.Store(t, fields)
+	return fields
+}
+
+// eachField visits the keys of a struct and their values.
+func eachField(v reflect.Value, visit func(f field, v reflect.Value)) {
+	for _, f := range fieldsOf(v.Type()) {
+		visit(f, v.FieldByIndex(f.index))
 	}
 }
 
 // find returns the struct field for a key.
 func find(v reflect.Value, key string) (found reflect.Value, ok bool) {
-	eachField(v, func(f field, v reflect.Value) {
-		if f.key == key {
-			found, ok = v, true
+	fields := fieldsOf(v.Type())
+	for i := range fields {
+		if fields[i].key == key {
+			return v.FieldByIndex(fields[i].index), true
 		}
-	})
-	return found, ok
+	}
+	return found, false
 }
 
 // names lists the keys of a struct, sorted.
@@ -105,7 +124,7 @@ func walk(v reflect.Value, path string) []Key {
 	}
 	var keys []Key
 	eachField(v, func(f field, v reflect.Value) {
-		k := Key{Path: join(path, f.key), Doc: f.doc, Enum: f.enum, Type: f.typ, Default: v, Like: f.like}
+		k := Key{Path: join(path, f.key), Doc: f.doc, Enum: slices.Clone(f.enum), Type: f.typ, Default: v, Like: f.like}
 		switch {
 		case f.like != "":
 		case isList(f.typ):

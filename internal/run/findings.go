@@ -59,21 +59,13 @@ func networkOf(p *Pool) string {
 // traceFindings adds what the trace's reader assumed, and the settings that this trace gives nothing
 // to act on.
 func traceFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
-	r, a := t.Report(), &p.Arrival
+	a := &p.Arrival
 	found.Join(rundir.TraceFindings(t, a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil)...)
-	if r.Independent {
-		for _, k := range []struct {
-			key string
-			set bool
-		}{{"tools", a.Tools != ""}, {"think", a.Think != ""}, {"turns", a.Turns != workload.TurnsAfterPrevious}, {"snapshot_seed", a.SnapshotSeed != nil}} {
-			if k.set {
-				found.Join(metrics.NoEffect("arrival."+k.key, "each task of this trace is a single call"))
-			}
-		}
+	if err := arrivalFindings(a, t, found); err != nil {
+		return err
 	}
-	const noContent = "this trace has lengths only, so no prompts share a prefix"
 	if lengthsOnly(t) && p.Cache.Remote() {
-		found.Join(metrics.NoEffect("cluster.cache.remote_gbps", noContent))
+		found.Join(metrics.NoEffect("cluster.cache.remote_gbps", "this trace has lengths only, so no prompts share a prefix"))
 	}
 	var classes []string
 	for i := range p.Pools {
@@ -91,6 +83,34 @@ func traceFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
 	})
 	for _, name := range classes {
 		found.Join(metrics.NoEffect(fmt.Sprintf("The class %q in cluster.router.policy_classes", name), "no request of the trace has it"))
+	}
+	return err
+}
+
+// arrivalFindings finds settings for the parts of tasks that the trace lacks.
+func arrivalFindings(a *workload.Settings, t trace.Trace, found *metrics.Findings) (err error) {
+	var tools, waits bool
+	if a.Tools != "" || a.Think != "" {
+		err = trace.Each(t, func(task *trace.Task) error {
+			for i := range task.Nodes {
+				n := &task.Nodes[i]
+				tools = tools || n.Kind == trace.Tool
+				waits = waits || n.Kind == trace.Think
+			}
+			return nil
+		})
+	}
+	for _, k := range []struct {
+		idle     bool
+		key, why string
+	}{
+		{a.Tools != "" && !tools, "tools", "this trace has no tools"},
+		{a.Think != "" && !waits, "think", "this trace has no waits"},
+		{a.Turns != workload.TurnsAfterPrevious && t.Report().Independent, "turns", "each task of this trace is a single call"},
+	} {
+		if k.idle {
+			found.Join(metrics.NoEffect("arrival."+k.key, k.why))
+		}
 	}
 	return err
 }

@@ -70,10 +70,10 @@ func New(d Deployment) (*Deployment, error) {
 	}
 	if d.Model.MoE() {
 		f := d.Model.Routed()
-		d.prefill = newDistinct(f.Experts, f.TopK, d.Routing.Prefill)
+		d.prefill = distinctOf(f.Experts, f.TopK, d.Routing.Prefill)
 		d.decode = d.prefill
 		if d.Routing.Decode != d.Routing.Prefill {
-			d.decode = newDistinct(f.Experts, f.TopK, d.Routing.Decode)
+			d.decode = distinctOf(f.Experts, f.TopK, d.Routing.Decode)
 		}
 		d.spread = squaredMaximum(d.Layout.ExpertEP)
 	}

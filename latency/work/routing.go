@@ -3,6 +3,7 @@ package work
 import (
 	"fmt"
 	"math/bits"
+	"sync"
 )
 
 // Routing holds the skew a of expert popularity in each phase. The i-th most popular of E experts
@@ -42,6 +43,28 @@ type distinct struct {
 
 // octave is a power of two with bit length octaveBits. The table covers 32,768 tokens.
 const octave, octaveBits, doublings = 512, 10, 6
+
+// tables holds the latest results of distinctOf. Resolving and checking one configuration asks for the
+// same table many times.
+var tables struct {
+	sync.Mutex
+	of map[[3]float64]*distinct
+}
+
+// distinctOf is [newDistinct] with a small cache.
+func distinctOf(experts, topK int, a float64) *distinct {
+	const most = 64
+	tables.Lock()
+	defer tables.Unlock()
+	key := [3]float64{float64(experts), float64(topK), a}
+	if tables.of[key] == nil {
+		if len(tables.of)%most == 0 {
+			tables.of = map[[3]float64]*distinct{}
+		}
+		tables.of[key] = newDistinct(experts, topK, a)
+	}
+	return tables.of[key]
+}
 
 // newDistinct builds the table by repeated multiplication, so it is bit-identical on every CPU.
 func newDistinct(experts, topK int, a float64) *distinct {

@@ -1,0 +1,210 @@
+package config_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/routing"
+)
+
+// probe is a key, values for it, and the settings under which it is read.
+type probe struct {
+	key            string
+	values, beside []string
+}
+
+// A key that the drawn runs give nothing to act on is tried on a trace of its own, without drawn settings.
+const (
+	agents = "trace.path=../examples/agents.jsonl"
+	burst  = "trace.path=../examples/mooncake.jsonl.gz limits.requests=300 arrival.speedup=50"
+)
+
+// probeHints holds the values that a key's type does not suggest, then "|" and the settings that it needs.
+var probeHints = map[string]string{
+	"arrival.cv": "3|arrival.process=gamma arrival.rate=100", "arrival.smoothness": "3|arrival.process=gamma arrival.rate=100",
+	"arrival.process": "|arrival.rate=100", "arrival.rate": "100|", "arrival.tools": "none|" + agents, "arrival.think": "none|" + agents, "arrival.graph_rules": "aisimulate|",
+	"arrival.max_in_flight": "|arrival.mode=concurrency", "arrival.idle_caps.global_s": "0.0001|" + agents, "arrival.idle_caps.task_s": "0.0001|" + agents,
+	"arrival.profile.duration_s": "0.05|", "arrival.profile.grace_s": "0|arrival.profile.duration_s=0.05",
+	"arrival.profile.drain_s": "0|arrival.profile.duration_s=0.05 arrival.profile.grace_s=0",
+	"metrics.warm_up.seconds": "0.02|", "metrics.window_s": "0.02|",
+	"latency.gpu": "b200-sxm|", "latency.model_name": "qwen3-8b|", "latency.weights": "fp8|", "latency.kv_cache_dtype": "fp8|",
+	"latency.routing": "uniform|", "latency.engine": "plain|", "latency.calibration": "off|", "latency.model": "polynomial|",
+	"latency.experts.placement": "round_robin|latency.expert_parallel_size=2", "latency.experts.host_gbps": "|latency.experts.in_host=0.5",
+	"latency.experts.redundant":                              "2 32|latency.expert_parallel_size=2",
+	"engine.vllm.long_prefill_token_threshold_adaptive":      "|engine.vllm.long_prefill_token_threshold=2",
+	"engine.vllm.cache_aware_admission_threshold":            "0 1|engine.vllm.cache_aware_admission_window=4",
+	"engine.sglang.prefill_decode_interval_min_bs":           "|engine.sglang.prefill_decode_interval=3",
+	"engine.sglang.shortest_prefill_aging_factor":            "|engine.sglang.schedule_policy=shortest-prefill-first",
+	"engine.sglang.schedule_low_priority_values_first":       "|engine.sglang.enable_priority_scheduling=true",
+	"engine.sglang.disable_priority_preemption":              "|engine.sglang.enable_priority_scheduling=true",
+	"engine.sglang.allow_auto_truncate":                      "|engine.max_model_len=20",
+	"engine.speculative.acceptance":                          "[0.1]|",
+	"engine.gpu_memory_utilization":                          "0.3|" + burst + " latency.gpu=h100-sxm latency.model_name=llama-3.1-8b",
+	"engine.vllm.scheduler_reserve_full_isl":                 "|" + burst + " engine.num_gpu_blocks=1000",
+	"engine.sglang.waiting_prefix_refresh":                   "|" + burst + " engine.backend=sglang engine.block_size=64 engine.num_gpu_blocks=4000 arrival.speedup=2",
+	"engine.sglang.priority_scheduling_preemption_threshold": "100|engine.sglang.enable_priority_scheduling=true engine.max_num_seqs=2",
+	"latency.experts.ids":                                    "false|trace.path=../examples/moe/text.jsonl latency.gpu=h100-sxm latency.model_name=granite-3.1-1b-a400m",
+	"cluster.router.overlap_score_credit_decay":              "100|" + burst + " cluster.num_instances=3 cluster.router.mode=kv_router",
+	"cluster.global_router.spill_load":                       "0.01|cluster.global_router.mode=spill",
+	"cluster.on_unroutable":                                  "|cluster.buckets.0.input_length_min=10",
+	"cluster.transfer.mode":                                  "|cluster.transfer.gbps=0.01",
+	"cluster.meta_store.ttl_seconds":                         "0.001|",
+}
+
+// probes lists the keys that can change a result, other than those that name files or hold lists.
+func probes() (all []probe) {
+	var walk func(list []keys.Key)
+	walk = func(list []keys.Key) {
+		for _, k := range list {
+			if slices.Contains([]string{"trace", "output", "cluster.prefill", "cluster.decode"}, k.Path) || k.List() {
+				continue
+			}
+			walk(k.Keys)
+			values, beside, _ := strings.Cut(probeHints[k.Path], "|")
+			p := probe{k.Path, strings.Fields(values), strings.Fields(beside)}
+			if len(p.values) == 0 {
+				p.values = valuesOf(&k)
+			}
+			if len(p.values) > 0 {
+				all = append(all, p)
+			}
+		}
+	}
+	walk(keys.Walk(config.Defaults()))
+	return all
+}
+
+// valuesOf returns values other than its default that suit a key's type.
+func valuesOf(k *keys.Key) []string {
+	values := slices.Clone(k.Enum)
+	kind := k.Type.Kind()
+	if k.Optional() {
+		kind = k.Type.Elem().Kind()
+	}
+	switch kind {
+	case reflect.Bool:
+		values = []string{"true", "false"}
+	case reflect.Int, reflect.Int64:
+		values = []string{"1", "2", "4", "100"}
+	case reflect.Float64:
+		values = []string{"0.01", "0.5", "0.95", "4", "100"}
+	}
+	return slices.DeleteFunc(values, func(v string) bool { return v == "" || v == fmt.Sprint(reflect.Indirect(k.Default)) })
+}
+
+// figures is a run as text. It is empty if the settings are refused.
+type figures struct {
+	config, summary string // the latter without findings
+	findings        metrics.Findings
+}
+
+func figuresOf(t rapid.TB, trace string, set []string) figures {
+	c, err := config.Load(config.Sources{Trace: []string{trace}, Set: set})
+	var s *config.Simulation
+	if err == nil {
+		s, err = config.Prepare(context.Background(), c, config.Options{Workers: 1})
+	}
+	if err != nil {
+		return figures{}
+	}
+	r, err := s.Run(context.Background())
+	if err != nil {
+		t.Fatalf("%q: %v", set, err)
+	}
+	r.Summary.Findings = nil
+	text, err := json.Marshal(r.Summary)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return figures{string(r.Info.Config), string(text), r.Findings}
+}
+
+func (r figures) saysNoEffect(key string) bool {
+	return slices.ContainsFunc(r.findings, func(f metrics.Finding) bool { return f.Code == "no_effect" && strings.HasPrefix(f.Text, key+" ") })
+}
+
+// partOf returns what the drawn settings must hold for a key to be read.
+func partOf(key string) string {
+	section, name := key[:max(0, strings.LastIndexByte(key, '.'))], key[strings.LastIndexByte(key, '.')+1:]
+	for _, p := range routing.Policies() {
+		if section == "cluster.router" && slices.Contains(p.Keys, name) {
+			return "cluster.router.mode=" + p.Mode
+		}
+	}
+	for _, b := range fleet.Builders() {
+		if section == "cluster.scaling" && slices.Contains(b.Keys, name) {
+			return "cluster.scaling.policy=" + b.Name
+		}
+	}
+	return map[string]string{
+		"engine.sglang": "num_reserved_decode_tokens", "engine.trtllm": "backend=trtllm", "engine.aisimulate": "rules=aisimulate",
+		"engine.speculative": "method:", "latency.experts": "qwen3-30b-a3b", "cluster.global_router": "cluster.buckets",
+		"cluster.transfer": "prefill", "cluster.meta_store": "remote_gbps",
+	}[section]
+}
+
+// A key that is neither refused nor named in a finding changes the result of some drawn run.
+func TestEveryKeyTakesPartIsRefusedOrGivesAFinding(t *testing.T) {
+	t.Parallel()
+	const drawn, tries = 3000, 400
+	dir := t.TempDir()
+	settings, traces := make([][]string, drawn), rapid.Custom(drawTrace)
+	for i := range settings {
+		settings[i] = rapid.Custom(drawSettings).Example(i)
+	}
+	for _, p := range probes() {
+		silent, refused, part := 0, 0, partOf(p.key)
+		own := len(p.beside) > 0 && strings.HasPrefix(p.beside[0], "trace.path")
+		for i := 0; i < drawn && silent < tries && refused < 30+30*silent; i++ {
+			set := slices.Concat(settings[i], p.beside)
+			if own {
+				set = p.beside
+			} else if !strings.Contains(strings.Join(set, " "), part) {
+				continue
+			}
+			trace := write(t, dir, "trace.jsonl", traces.Example(i))
+			got := figuresOf(t, trace, append(slices.Clip(set), p.key+"="+p.values[(silent+refused)%len(p.values)]))
+			if got.summary == "" || got.saysNoEffect(p.key) {
+				refused++
+			} else if plain := figuresOf(t, trace, set); plain.config == got.config { // it had that value
+				refused++
+			} else if plain.summary != got.summary {
+				silent = 0
+				break
+			} else {
+				silent++
+			}
+			if own && silent == len(p.values) {
+				break
+			}
+		}
+		if silent > 0 {
+			t.Errorf("%s: accepted without a finding in %d runs, and changed none", p.key, silent)
+		}
+	}
+}
+
+func TestAKeyWithoutEffectChangesNothing(t *testing.T) {
+	dir, all := t.TempDir(), probes()
+	rapid.Check(t, func(rt *rapid.T) {
+		set, trace := drawSettings(rt), write(t, dir, "trace.jsonl", drawTrace(rt))
+		plain := figuresOf(rt, trace, set)
+		for _, p := range rapid.SliceOfN(rapid.SampledFrom(all), 8, 8).Draw(rt, "keys") {
+			setting := p.key + "=" + rapid.SampledFrom(p.values).Draw(rt, "value")
+			if got := figuresOf(rt, trace, append(slices.Clip(set), setting)); got.saysNoEffect(p.key) && got.summary != plain.summary {
+				rt.Fatalf("%s changes the result of %q, although %v", setting, set, got.findings)
+			}
+		}
+	})
+}
