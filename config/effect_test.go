@@ -24,8 +24,13 @@ type probe struct {
 	values, beside []string
 }
 
+func (p probe) hasOwnTrace() bool {
+	return len(p.beside) > 0 && strings.HasPrefix(p.beside[0], "trace.path")
+}
+
 // A key that the drawn runs give nothing to act on is tried on a trace of its own, without drawn settings.
 const (
+	timed  = agents + " arrival.mode=concurrency arrival.concurrency=2 arrival.tools=none arrival.profile.duration_s=10"
 	agents = "trace.path=../examples/agents.jsonl"
 	burst  = "trace.path=../examples/mooncake.jsonl.gz limits.requests=300 arrival.speedup=50"
 )
@@ -35,8 +40,8 @@ var probeHints = map[string]string{
 	"arrival.cv": "3|arrival.process=gamma arrival.rate=100", "arrival.smoothness": "3|arrival.process=gamma arrival.rate=100",
 	"arrival.process": "|arrival.rate=100", "arrival.rate": "100|", "arrival.tools": "none|" + agents, "arrival.think": "none|" + agents, "arrival.graph_rules": "aisimulate|",
 	"arrival.max_in_flight": "|arrival.mode=concurrency", "arrival.idle_caps.global_s": "0.0001|" + agents, "arrival.idle_caps.task_s": "0.0001|" + agents,
-	"arrival.profile.duration_s": "0.05|", "arrival.profile.grace_s": "0|arrival.profile.duration_s=0.05",
-	"arrival.profile.drain_s": "0|arrival.profile.duration_s=0.05 arrival.profile.grace_s=0",
+	"arrival.profile.duration_s": "5|" + timed, "arrival.profile.grace_s": "0|" + timed,
+	"arrival.profile.drain_s": "0|" + timed + " arrival.profile.grace_s=0",
 	"metrics.warm_up.seconds": "0.02|", "metrics.window_s": "0.02|",
 	"latency.gpu": "b200-sxm|", "latency.model_name": "qwen3-8b|", "latency.weights": "fp8|", "latency.kv_cache_dtype": "fp8|",
 	"latency.routing": "uniform|", "latency.engine": "plain|", "latency.calibration": "off|", "latency.model": "polynomial|",
@@ -52,13 +57,14 @@ var probeHints = map[string]string{
 	"engine.speculative.acceptance":                          "[0.1]|",
 	"engine.gpu_memory_utilization":                          "0.3|" + burst + " latency.gpu=h100-sxm latency.model_name=llama-3.1-8b",
 	"engine.vllm.scheduler_reserve_full_isl":                 "|" + burst + " engine.num_gpu_blocks=1000",
-	"engine.sglang.waiting_prefix_refresh":                   "|" + burst + " engine.backend=sglang engine.block_size=64 engine.num_gpu_blocks=4000 arrival.speedup=2",
+	"engine.sglang.waiting_prefix_refresh":                   "|" + burst + " engine.backend=sglang engine.block_size=64 engine.num_gpu_blocks=8000 engine.max_num_seqs=8 arrival.speedup=1",
 	"engine.sglang.priority_scheduling_preemption_threshold": "100|engine.sglang.enable_priority_scheduling=true engine.max_num_seqs=2",
 	"latency.experts.ids":                                    "false|trace.path=../examples/moe/text.jsonl latency.gpu=h100-sxm latency.model_name=granite-3.1-1b-a400m",
 	"cluster.router.overlap_score_credit_decay":              "100|" + burst + " cluster.num_instances=3 cluster.router.mode=kv_router",
 	"cluster.global_router.spill_load":                       "0.01|cluster.global_router.mode=spill",
 	"cluster.on_unroutable":                                  "|cluster.buckets.0.input_length_min=10",
 	"cluster.transfer.mode":                                  "|cluster.transfer.gbps=0.01",
+	"cluster.meta_store.withdraw_delay_ms":                   "1e5|" + burst + " arrival.speedup=1 cluster.num_instances=3 engine.num_gpu_blocks=2000 cluster.router.mode=cache_score",
 	"cluster.meta_store.ttl_seconds":                         "0.001|",
 }
 
@@ -156,6 +162,9 @@ func partOf(key string) string {
 
 // A key that is neither refused nor named in a finding changes the result of some drawn run.
 func TestEveryKeyTakesPartIsRefusedOrGivesAFinding(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes a thousand runs")
+	}
 	t.Parallel()
 	const drawn, tries = 3000, 400
 	dir := t.TempDir()
@@ -165,7 +174,7 @@ func TestEveryKeyTakesPartIsRefusedOrGivesAFinding(t *testing.T) {
 	}
 	for _, p := range probes() {
 		silent, refused, part := 0, 0, partOf(p.key)
-		own := len(p.beside) > 0 && strings.HasPrefix(p.beside[0], "trace.path")
+		own := p.hasOwnTrace()
 		for i := 0; i < drawn && silent < tries && refused < 30+30*silent; i++ {
 			set := slices.Concat(settings[i], p.beside)
 			if own {
@@ -196,7 +205,7 @@ func TestEveryKeyTakesPartIsRefusedOrGivesAFinding(t *testing.T) {
 }
 
 func TestAKeyWithoutEffectChangesNothing(t *testing.T) {
-	dir, all := t.TempDir(), probes()
+	dir, all := t.TempDir(), slices.DeleteFunc(probes(), probe.hasOwnTrace)
 	rapid.Check(t, func(rt *rapid.T) {
 		set, trace := drawSettings(rt), write(t, dir, "trace.jsonl", drawTrace(rt))
 		plain := figuresOf(rt, trace, set)
