@@ -18,9 +18,8 @@ import (
 
 // derivation explains how the unset keys of one engine were filled in.
 type derivation struct {
-	notes      []string
-	findings   metrics.Findings
-	serverSeqs int // see [run.Pool]
+	notes    []string
+	findings metrics.Findings
 }
 
 // Derivations explains the settings that follow from the backend and the hardware, one per line.
@@ -57,6 +56,7 @@ func (c *Config) resolveEngine(d *derivation, stored *engine.Settings, repeated 
 		if stored.NumGPUBlocks != e.NumGPUBlocks {
 			d.notes = nil
 		}
+		stored.Layout = e.Layout
 		*e, err = *stored, nil
 	}
 	add(&p, err)
@@ -68,6 +68,7 @@ func (c *Config) resolveEngine(d *derivation, stored *engine.Settings, repeated 
 // deriveCache fills in the size and the number of KV blocks, and the limits that go with them.
 func (c *Config) deriveCache(d *derivation) error {
 	e, defaults := &c.Engine, engine.Defaults()
+	e.Layout = nil
 	backend, _ := e.Builder() // engine.Resolve reports it
 	resized := backend.BlockSize > 0 && !c.wrote("engine.block_size")
 	if resized {
@@ -115,10 +116,11 @@ func (c *Config) fitMemory(d *derivation) error {
 	if c.Engine.KVCacheBytesPerToken == nil {
 		c.Engine.KVCacheBytesPerToken = new(spread.Model.KVBytesPerToken(spread.Cache))
 	}
+	b, err := run.Memory(c.Engine, c.Latency)
+	c.Engine.Layout = b.Layout
 	if c.wrote("engine.num_gpu_blocks") {
 		return nil
 	}
-	b, err := run.Memory(c.Engine, c.Latency)
 	if err != nil {
 		return inSection("latency", err)
 	}
@@ -182,7 +184,6 @@ func (c *Config) applyGPUDefaults(spread *work.Deployment, d *derivation) error 
 	}
 	taken = tokens.take(chosen.MaxTokens, taken)
 	taken = seqs.take(chosen.MaxSeqs, taken)
-	d.serverSeqs = chosen.ServerSeqs
 	if chosen.ServerSeqs > 0 {
 		taken[len(taken)-1] += fmt.Sprintf(" (the server allows %d, but their linear-attention states would fill the memory)", chosen.ServerSeqs)
 	}

@@ -22,7 +22,7 @@ func (c *Config) plan() *run.Plan {
 	for _, p := range pools {
 		plan.Pools = append(plan.Pools, run.Pool{
 			Name: p.name, Bucket: p.bucket, Role: p.job, Instances: p.size,
-			Engine: p.Engine, Latency: p.Latency, ServerSeqs: c.derivations[p.engineKey()].serverSeqs,
+			Engine: p.Engine, Latency: p.Latency,
 			Router: p.Cluster.Router, Scaling: fleet.Scaling(p.Cluster.Scaling), USDPerGPUHour: p.Cluster.USDPerGPUHour,
 		})
 	}

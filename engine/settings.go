@@ -1,5 +1,7 @@
 package engine
 
+import "github.com/reprise-sim/reprise/latency/capacity"
+
 // Settings are the keys of `engine:`. Zero values are not defaults;
 // start from [Defaults].
 type Settings struct {
@@ -25,6 +27,10 @@ type Settings struct {
 	SGLang     SGLang     `yaml:"sglang" json:"sglang" doc:"settings of backend sglang"`
 
 	Speculative *Speculative `yaml:"speculative" json:"speculative" doc:"speculative decoding; null: off"`
+
+	// Layout describes the cache of a model with windows or states. It follows from the GPU and the
+	// model, and is no key. If it is nil, all blocks are those of full attention.
+	Layout *capacity.Layout `yaml:"-" json:"-"`
 }
 
 // TRTLLM holds the settings of TensorRT-LLM, named as in its SchedulerConfig.

@@ -106,8 +106,15 @@ func (p *Pool) describeEngine() string {
 		return text
 	}
 	text += "; checked against " + set.Checked
+	var except []string
 	if set.Unchecked != nil && set.Unchecked(e) != "" {
-		text += ", except for " + set.Unchecked(e)
+		except = append(except, set.Unchecked(e))
+	}
+	if p.approximated(p.deployed()) {
+		except = append(except, "this model's windows or states")
+	}
+	if except != nil {
+		text += ", except for " + strings.Join(except, " and ")
 	}
 	return text
 }

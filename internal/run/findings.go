@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/latency"
-	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
@@ -39,9 +38,7 @@ func planFindings(plan *Plan) (found metrics.Findings) {
 			found.Add("free_transfer", "KV moves from prefill to decode in no time, although 1,000 prompt tokens are %s MB: set cluster.transfer.gbps to your network's bandwidth%s.",
 				human.Number(p.tokenBytes()/1000), networkOf(p))
 		}
-		if n := capacity.HybridBlock(d, p.Engine.BlockSize); n > p.Engine.BlockSize && strings.HasPrefix(p.Engine.Rules, "vllm") {
-			found.Add("block_size", "vLLM would raise engine.block_size from %d to %d for this hybrid model, and reuse shorter prefixes less: leave the key out.", p.Engine.BlockSize, n)
-		}
+		layoutFindings(p, d, &found)
 	}
 	found.Join(plan.Findings...)
 	return found
@@ -126,10 +123,6 @@ func (s *service) runFindings(summary *metrics.Summary, t trace.Trace) {
 		}
 		if clamped := sharesOf(p.Model, s.sources)[latency.Clamped.String()]; clamped >= 0.05 {
 			found.Add("outside_measurements", "About %.0f %% of the pass time lies outside what the latency model has measured: measure such passes too, or name the GPU and the model.", 10*math.Ceil(10*clamped))
-		}
-		inFlight := summary.Latencies.E2E.Mean * summary.RequestRate / 1000 / float64(p.Instances*p.Engine.DPSize) // Little's law
-		if p.ServerSeqs > 0 && inFlight > float64(p.Engine.MaxNumSeqs)/2 {
-			found.Add("lower_max_num_seqs", "A rank runs at most %d requests where the server allows %d, because the simulation reserves their recurrent states: set engine.max_num_seqs to try more.", p.Engine.MaxNumSeqs, p.ServerSeqs)
 		}
 		if p.Router.Mode == "session_affinity" && calls.all > 0 && !calls.session {
 			found.Join(metrics.NoEffect("The router session_affinity", "no call belongs to a session"))

@@ -57,8 +57,6 @@ type Pool struct {
 	Engine  engine.Settings
 	Latency latency.Settings
 	Model   latency.Model // prices the passes; nil: built from Latency
-	// ServerSeqs is the real server's max_num_seqs if Engine has a lower one, and otherwise 0.
-	ServerSeqs int
 
 	Router        routing.Settings
 	Scaling       fleet.Scaling

@@ -21,7 +21,8 @@ const (
 
 // Settings are an engine's memory settings.
 type Settings struct {
-	Rule Rule
+	Rule   Rule
+	Scheme Scheme
 	// Utilization is the fraction of the memory that the engine may use.
 	Utilization float64
 	BlockSize   int // tokens
@@ -46,6 +47,9 @@ type Breakdown struct {
 	TokenBytes float64 `json:"token_bytes"`
 	BlockBytes float64 `json:"block_bytes"`
 	Blocks     int     `json:"blocks"`
+
+	// Layout is nil for full attention, and under the scheme Reserved.
+	Layout *Layout `json:"-"`
 }
 
 // minBlocks is the smallest usable pool, since engines reserve one block.
@@ -61,22 +65,31 @@ func Plan(d *work.Deployment, g *hardware.GPU, s Settings) (Breakdown, error) {
 	return b, nil
 }
 
-// plan tries two layouts and returns the one with more blocks: reserving the sliding windows for
+// plan returns the breakdown under the settings' scheme.
+func plan(d *work.Deployment, g *hardware.GPU, s Settings) Breakdown {
+	if s.Scheme.For(d) == Grouped {
+		return grouped(d, g, s)
+	}
+	return reserved(d, g, s)
+}
+
+// reserved tries two layouts and returns the one with more blocks: reserving the sliding windows for
 // every sequence, or treating all layers as full attention. The second wins with many sequences,
 // little memory or no full-attention layer.
-func plan(d *work.Deployment, g *hardware.GPU, s Settings) Breakdown {
-	apart, whole := allocate(d, g, s, smallWindow), allocate(d, g, s, func(*arch.Attention) bool { return false })
+func reserved(d *work.Deployment, g *hardware.GPU, s Settings) Breakdown {
+	apart, whole := allocate(d, g, s, smallWindow, s.MaxSeqs), allocate(d, g, s, noWindow, s.MaxSeqs)
 	if apart.Blocks > whole.Blocks {
 		return apart
 	}
 	return whole
 }
 
-// allocate computes the breakdown. aside selects the layers whose cache is reserved per sequence.
-func allocate(d *work.Deployment, g *hardware.GPU, s Settings, aside func(*arch.Attention) bool) Breakdown {
+// allocate computes the breakdown. It reserves the states of seqs sequences, and their windows in the
+// layers that aside selects.
+func allocate(d *work.Deployment, g *hardware.GPU, s Settings, aside func(*arch.Attention) bool, seqs int) Breakdown {
 	b := Breakdown{
 		Total: g.Memory, Usable: s.Utilization * g.Memory,
-		Weights: Weights(d), States: states(d, s, aside), TokenBytes: tokenBytes(d, aside),
+		Weights: Weights(d), States: states(d, s.BlockSize, seqs, aside), TokenBytes: tokenBytes(d, aside),
 	}
 	if s.ReserveBytes > 0 {
 		b.Runtime = s.ReserveBytes
@@ -174,6 +187,8 @@ func tokenBytes(d *work.Deployment, aside func(*arch.Attention) bool) float64 {
 // Sequences seldom fill wider windows, so those count as full attention.
 func smallWindow(a *arch.Attention) bool { return a.Window > 0 && a.Window <= 4096 }
 
+func noWindow(*arch.Attention) bool { return false }
+
 // layerBytes returns the cache bytes per token in one layer.
 func layerBytes(d *work.Deployment, a *arch.Attention) float64 {
 	switch {
@@ -188,17 +203,17 @@ func layerBytes(d *work.Deployment, a *arch.Attention) float64 {
 
 // states returns the memory that is independent of sequence length: linear-attention states, and
 // the windows of the layers selected by aside, whose older blocks the engine frees.
-func states(d *work.Deployment, s Settings, aside func(*arch.Attention) bool) float64 {
+func states(d *work.Deployment, block, seqs int, aside func(*arch.Attention) bool) float64 {
 	sum := 0.0
 	for _, l := range d.Model.Caches() {
 		switch a := &l.Attention; {
 		case a.Linear != nil:
 			sum += float64(l.Count*a.Linear.StateBytes()) / float64(d.Layout.TP)
 		case aside(a):
-			sum += float64(float64(l.Count) * float64(a.Window+s.BlockSize) * layerBytes(d, a))
+			sum += float64(float64(l.Count) * float64(a.Window+block) * layerBytes(d, a))
 		}
 	}
-	return sum * float64(s.MaxSeqs) / float64(d.Layout.PP)
+	return sum * float64(seqs) / float64(d.Layout.PP)
 }
 
 // These constants are fitted to the block counts of real vLLM servers with dense models, as logged

@@ -3,10 +3,12 @@ package capacity
 import (
 	"math"
 
-	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/work"
 )
+
+// latentBlock is the block size of MLA kernels, in tokens.
+const latentBlock = 128
 
 // HybridBlock returns the smallest multiple of block whose page holds one linear-attention state,
 // as in vLLM's Platform._align_hybrid_block_size.
@@ -19,7 +21,7 @@ func HybridBlock(d *work.Deployment, block int) int {
 			state = float64(a.Linear.StateBytes()) / float64(d.Layout.TP)
 		}
 		if a.Latent != nil {
-			unit = max(block, 128)
+			unit = max(block, latentBlock)
 		}
 	}
 	if state == 0 || token == 0 {
@@ -28,10 +30,11 @@ func HybridBlock(d *work.Deployment, block int) int {
 	return unit * int(math.Ceil(state/(token*float64(unit))))
 }
 
-// Sequences halves s.MaxSeqs until the linear-attention states are no larger than the KV cache.
+// Sequences halves s.MaxSeqs until the reserved linear-attention states are no larger than the KV
+// cache. Only the scheme Reserved needs that.
 func Sequences(d *work.Deployment, g *hardware.GPU, s Settings) int {
-	for ; s.MaxSeqs > 1; s.MaxSeqs /= 2 {
-		if b := allocate(d, g, s, func(*arch.Attention) bool { return false }); b.States <= b.Cache {
+	for ; s.MaxSeqs > 1 && s.Scheme.For(d) == Reserved; s.MaxSeqs /= 2 {
+		if b := allocate(d, g, s, noWindow, s.MaxSeqs); b.States <= b.Cache {
 			break
 		}
 	}
@@ -49,5 +52,5 @@ func RequestBytes(d *work.Deployment, tokens, passTokens int) float64 {
 		}
 		sum += float64(float64(l.Count) * float64(held) * layerBytes(d, &l.Attention))
 	}
-	return sum/float64(d.Layout.PP) + states(d, Settings{MaxSeqs: 1}, func(*arch.Attention) bool { return false })
+	return sum/float64(d.Layout.PP) + states(d, 0, 1, noWindow)
 }

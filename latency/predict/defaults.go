@@ -18,6 +18,7 @@ type server struct {
 	block          int
 	utilization    float64 // 0: see staticFraction
 	rule           capacity.Rule
+	scheme         capacity.Scheme
 	tiers          []tier
 }
 
@@ -34,10 +35,10 @@ type tier struct {
 // requests depending on its pool; this table uses 2,048. The aisimulate rules have no row, because
 // their defaults do not depend on the GPU.
 var servers = []server{
-	{"vllm", "vllm-0.35", 64, 1, capacity.Measured, append([]tier{{name: "gb10", tokens: 2048, seqs: 256}}, vllmTiers...)},
-	{"vllm", "vllm-0.32", 16, vllmUtilization, capacity.OfAll, vllmTiers},
-	{"sglang", "sglang-1.0", 1, 0, capacity.Static, sglangTiers(128, 128)},
-	{"sglang", "sglang-0.5", 1, 0, capacity.Static, sglangTiers(48, 32)},
+	{"vllm", "vllm-0.35", 64, 1, capacity.Measured, capacity.Reserved, append([]tier{{name: "gb10", tokens: 2048, seqs: 256}}, vllmTiers...)},
+	{"vllm", "vllm-0.32", 16, vllmUtilization, capacity.OfAll, capacity.Reserved, vllmTiers},
+	{"sglang", "sglang-1.0", 1, 0, capacity.Static, capacity.Reserved, sglangTiers(128, 128)},
+	{"sglang", "sglang-0.5", 1, 0, capacity.Static, capacity.Reserved, sglangTiers(48, 32)},
 }
 
 // vllmUtilization is vLLM's default memory share without the extensible KV cache.
@@ -100,7 +101,7 @@ func Choose(s latency.Settings, d latency.Deployment, set capacity.Settings) (Ch
 	}
 	v = v.on(&gpu)
 	t, block := v.tier(&gpu), v.block
-	c.Rule = v.rule
+	c.Rule, c.Scheme = v.rule, v.scheme
 	if v.backend == "vllm" { // a pass must have a token for every sequence
 		t.tokens, block = max(t.tokens, set.MaxSeqs), capacity.HybridBlock(spread, max(attentionBlock(block, spread, &gpu), sparseBlock(spread.Model, gpu.Generation == "hopper")))
 		t.seqs = min(t.seqs, cmp.Or(set.MaxTokens, t.tokens))

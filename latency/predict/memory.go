@@ -8,7 +8,7 @@ import (
 )
 
 // Memory returns the memory breakdown and KV block count of a rank. It uses the same latency
-// settings as [Setup] and the engine limits in m. The backend determines m.Rule.
+// settings as [Setup] and the engine limits in m. The backend determines m.Rule and m.Scheme.
 func Memory(s latency.Settings, d latency.Deployment, m capacity.Settings) (capacity.Breakdown, error) {
 	gpu, spread, err := place(s, d)
 	if err != nil {
@@ -16,7 +16,7 @@ func Memory(s latency.Settings, d latency.Deployment, m capacity.Settings) (capa
 	}
 	switch v := findServer(d); {
 	case v != nil:
-		m.Rule = v.on(&gpu).rule
+		m.Rule, m.Scheme = v.on(&gpu).rule, v.scheme
 	case d.Backend == "trtllm":
 		m.Rule = capacity.OfFree
 	case d.Backend == "sglang":

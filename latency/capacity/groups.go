@@ -1,0 +1,59 @@
+package capacity
+
+import (
+	"math"
+
+	"github.com/reprise-sim/reprise/latency/hardware"
+	"github.com/reprise-sim/reprise/latency/work"
+)
+
+// Group is a set of layers of one kind, for which a request has one block table (vLLM's KV cache
+// group). The blocks of all groups have the same number of bytes.
+type Group struct {
+	Kind      Kind
+	BlockSize int // tokens
+	Window    int // tokens; only for that kind
+}
+
+// grouped is the breakdown under the scheme Grouped.
+func grouped(d *work.Deployment, g *hardware.GPU, s Settings) Breakdown {
+	b := allocate(d, g, s, noWindow, 0)
+	b.Layout = &Layout{Layers: Kinds(d)}
+	block := HybridBlock(d, s.BlockSize)
+	for block%s.BlockSize != 0 { // routers and cache tiers count in blocks of s.BlockSize
+		block += latentBlock
+	}
+	b.Layout.Groups, b.BlockBytes = groupsOf(b.Layout.Layers, block)
+	b.BlockBytes /= float64(d.Layout.PP)
+	b.Blocks = int(math.Floor(b.Cache / b.BlockBytes))
+	return b
+}
+
+// groupsOf splits layers into groups of equal width, and returns them with the bytes of a block. A
+// kind with smaller pages takes more tokens per block, or is padded if the sizes do not divide
+// (vLLM 0.35 unify_kv_cache_spec_page_size and _get_kv_cache_groups_uniform_page_size).
+func groupsOf(kinds []Layers, block int) (groups []Group, blockBytes float64) {
+	page, fewest, most := 0.0, math.MaxInt, 0
+	for _, k := range kinds {
+		fewest, most = min(fewest, k.Count), max(most, k.Count)
+		if k.Kind == State {
+			page = max(page, k.Bytes)
+		} else {
+			page = max(page, float64(block)*k.Bytes)
+		}
+	}
+	width := fewest
+	if 2*most < 3*fewest {
+		width = most
+	}
+	for _, k := range kinds {
+		g := Group{Kind: k.Kind, BlockSize: block, Window: k.Window}
+		if times := page / (float64(block) * k.Bytes); k.Kind != State && times == math.Floor(times) {
+			g.BlockSize *= int(times)
+		}
+		for range (k.Count + width - 1) / width {
+			groups = append(groups, g)
+		}
+	}
+	return groups, float64(width) * page
+}

@@ -1,0 +1,92 @@
+package capacity
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/reprise-sim/reprise/latency/work"
+)
+
+// Kind is what a layer keeps of a request.
+type Kind uint8
+
+const (
+	Window Kind = iota // keys and values of the last tokens
+	State              // one recurrent state
+	Full               // keys and values of all tokens
+)
+
+// Layers are the layers of a model that cache alike.
+type Layers struct {
+	Kind   Kind
+	Count  int     // over all pipeline stages
+	Window int     // tokens; only for that kind
+	Bytes  float64 // in one layer on one GPU: of a token, or of a state
+}
+
+// Layout is how an engine divides the cache of a model with windows or states. It is not modified
+// once built.
+type Layout struct {
+	Layers []Layers
+	Groups []Group // under the scheme Grouped
+}
+
+// Scheme is an engine's way to cache windows and states.
+type Scheme uint8
+
+const (
+	// Reserved is an approximation: windows and states are set aside for MaxSeqs requests, or
+	// windows count as full attention if that leaves more blocks. It has no [Layout].
+	Reserved Scheme = iota
+	// Grouped draws the blocks of all layers from one pool, on demand (vLLM 0.35).
+	Grouped
+)
+
+// Kinds lists the layers that have a cache of their own, by kind, with full attention last as in
+// most models' order. Llama 4's chunked attention counts as full, as it does in vLLM by default.
+func Kinds(d *work.Deployment) (kinds []Layers) {
+	for _, l := range d.Model.Caches() {
+		a := &l.Attention
+		k := Layers{Kind: Full, Count: l.Count, Bytes: layerBytes(d, a)}
+		switch {
+		case a.Linear != nil:
+			k.Kind, k.Bytes = State, float64(a.Linear.StateBytes())/float64(d.Layout.TP)
+		case a.Window > 0 && d.Model.Type != "llama4":
+			k.Kind, k.Window = Window, a.Window
+		}
+		same := slices.IndexFunc(kinds, func(o Layers) bool { return o.Kind == k.Kind && o.Window == k.Window && o.Bytes == k.Bytes })
+		if same >= 0 {
+			kinds[same].Count += k.Count
+		} else if k.Bytes > 0 {
+			kinds = append(kinds, k)
+		}
+	}
+	slices.SortStableFunc(kinds, func(a, b Layers) int { return cmp.Compare(a.Kind, b.Kind) })
+	return kinds
+}
+
+// Hybrid reports whether a model has windows or states.
+func Hybrid(d *work.Deployment) bool {
+	kinds := Kinds(d)
+	return len(kinds) > 0 && kinds[0].Kind != Full
+}
+
+// Packed reports whether engines give a model a layout of its own, which no [Scheme] describes: for
+// compressed attention, for indexer keys, and for Kimi K3, the Kimi Linear with latent experts.
+func Packed(d *work.Deployment) bool {
+	for i := range d.Model.Layers {
+		l := &d.Model.Layers[i]
+		if l.Attention.Compression.Ratio+l.Attention.Compression.Recent > 0 || l.Attention.Index != nil || d.Model.Type == "kimi_linear" && l.FFN.ExpertHidden > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// For returns the scheme that applies to a model: s, or Reserved if s has no layout for it.
+func (s Scheme) For(d *work.Deployment) Scheme {
+	if !Hybrid(d) || Packed(d) {
+		return Reserved
+	}
+	return s
+}
