@@ -1,4 +1,6 @@
 # make build   the program, bin/reprise
+# make dist    archives and wheels for TARGETS, in dist
+# make packages  install the packages for this machine and run them
 # make test    all tests
 # make lint    vet, staticcheck, gofmt, and no fused multiply-add on arm64
 # make accuracy docs/accuracy.md: every bundled measurement simulated again (half a minute)
@@ -15,6 +17,7 @@
 
 GO       ?= go
 FUZZTIME ?= 10s
+TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 COMMIT   := $(shell git describe --always --abbrev=40 --dirty --exclude '*' 2>/dev/null)
 CONCURRENT = ./cluster/... ./simulate/... ./trace/... ./record/... ./keepalive ./live/... ./rundir/... ./config/... ./cmd/... ./serve/... ./internal/results/compare ./internal/results/runs ./internal/results/telemetry
 # Long computations that start no goroutines beyond those of the other tests.
@@ -23,10 +26,21 @@ NOT_RACED = TestCommandsOfThePagesRun|TestExamplesOfTheHelpRun|TestFitRecoversCo
 # Property tests draw the same cases every time; RAPID_SEED=0 draws new ones.
 export RAPID_SEED ?= 1
 
-.PHONY: report build test lint docs accuracy bench fuzz race conformance integrations clients e2e reference
+ifeq ($(shell command -v $(GO)),)
+$(error Reprise needs Go 1.26 or newer on the PATH: install it from https://go.dev/dl/)
+endif
+
+.PHONY: dist packages report build test lint docs accuracy bench fuzz race conformance integrations clients e2e reference
 
 build:
 	$(GO) build -ldflags '-X main.commit=$(COMMIT)' -o bin/reprise ./cmd/reprise
+
+# -trimpath keeps this machine's paths out of the program.
+dist:
+	GO=$(GO) GOFLAGS="$$($(GO) env GOFLAGS) -trimpath" python3 python/dist.py dist $(TARGETS)
+
+packages:
+	python/check.sh
 
 test:
 	$(GO) test ./...
@@ -55,6 +69,7 @@ fuzz:
 
 # By default every process of a command test would sleep for a second at its exit.
 race: export GORACE = atexit_sleep_ms=0
+race: export CGO_ENABLED = 1
 race:
 	$(GO) test -race -vet=off -short -skip '$(NOT_RACED)' $(CONCURRENT)
 

@@ -13,7 +13,7 @@ import (
 // repository lists the files of the checkout, without hidden and generated folders.
 func repository(t *testing.T) (files []string) {
 	t.Helper()
-	generated := []string{"node_modules", "bin", "build", "out", "scratch", "venv", "__pycache__"}
+	generated := []string{"node_modules", "bin", "dist", "build", "out", "scratch", "venv", "__pycache__"}
 	err := fs.WalkDir(os.DirFS(".."), ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil || name == "." || name == ".ci":

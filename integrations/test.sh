@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# test.sh FOLDER: ruff on all Python, and the tests and types of the packages beside this file. Their
-# Python environment stays in FOLDER. Parts that need torch are run by the end-to-end tests (e2e/).
+# test.sh FOLDER: ruff on all Python, the types of the program's package, and the tests and types of the
+# packages beside this file. Their environment stays in FOLDER. Parts that need torch are run by the end-to-end tests (e2e/).
 #
 # Prints one line and passes where there is no python3.11 with venv, or no package index.
 set -euo pipefail
@@ -16,13 +16,14 @@ skip() {
 }
 
 python3.11 -c 'import venv, ensurepip' 2>/dev/null || skip "there is no python3.11 with venv"
-if ! "$python" -c 'import pytest, mypy, numpy, ruff' 2>/dev/null; then
+if ! "$python" -c 'import pytest, mypy, numpy, ruff, hatchling' 2>/dev/null; then
 	python3.11 -m venv "$folder"
-	"$python" -m pip install -qqq --no-compile --disable-pip-version-check --retries 0 --timeout 30 pytest mypy numpy ruff ||
-		skip "pytest, mypy, numpy and ruff cannot be installed"
+	"$python" -m pip install -qqq --no-compile --disable-pip-version-check --retries 0 --timeout 30 pytest mypy numpy ruff hatchling ||
+		skip "pytest, mypy, numpy, ruff and hatchling cannot be installed"
 fi
 export PYTHONDONTWRITEBYTECODE= PYTHONPYCACHEPREFIX=$folder/bytecode
 "$python" -m ruff check --no-cache ..
+(cd .. && "$python" -m mypy --cache-dir "$folder/mypy")
 for package in */pyproject.toml; do
 	package=$(dirname "$package")
 	echo "$package"

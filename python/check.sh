@@ -1,0 +1,47 @@
+#!/usr/bin/env bash
+# check.sh: builds the packages for this machine, and runs the program outside the checkout as the
+# wheel, the archive and pip install of the checkout provide it.
+#
+# Prints one line and passes where there is no python3 with venv, or no package index.
+set -euo pipefail
+
+root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+cd "$scratch"
+export PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_QUIET=1
+pip=$scratch/tools/bin/pip
+
+if ! { python3 -m venv tools && "$pip" download --retries 0 --timeout 30 --no-deps --dest probe hatchling; }; then
+	echo "packages: skipped: they need python3 with venv and a package index"
+	exit
+fi
+
+# simulates COMMAND...: a sample runs on a GPU and a model against a target, with nothing on the PATH.
+simulates() {
+	rm -rf demo run
+	PATH=/nowhere "$@" init demo >log 2>&1 &&
+		PATH=/nowhere "$@" simulate demo/requests.csv --gpu h100-sxm --model llama-3.1-8b --instances 2 --slo 'ttft<=2s' --out run >log 2>&1 &&
+		grep -q '"goodput_completed_requests": *[1-9]' run/summary.json || { cat log && false; }
+	echo "packages: $* simulates"
+}
+
+# installs NAME SOURCE [PATH]: pip installs SOURCE into a new environment, and both ways to run it work.
+installs() {
+	"$scratch/tools/bin/python" -m venv --without-pip "$1"
+	PATH=${3:-$PATH} "$pip" --python "$1/bin/python" install "$2"
+	simulates "$1/bin/reprise"
+	simulates "$1/bin/python" -m reprise
+}
+
+tools/bin/python "$root/python/dist.py" dist "$(go env GOHOSTOS)/$(go env GOHOSTARCH)"
+installs from-wheel dist/*.whl /nowhere
+installs from-source "$root"
+tar -xzf dist/*.tar.gz
+simulates ./reprise-*/reprise
+
+if said=$(GO=no-such-go "$pip" wheel --no-deps "$root" 2>&1) || [[ $said != *"Building Reprise needs Go"* || $said == *Traceback* ]]; then
+	echo "$said"
+	echo "packages: want a build without Go to fail with one sentence" >&2
+	exit 1
+fi
