@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -43,15 +44,12 @@ func startRecorder(t *testing.T, upstream *Server, flags ...string) *recorder {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = r.cmd.Process.Kill(); _ = r.cmd.Wait() }) // it may have ended
-	for range 100 {
-		if resp, err := http.Get(r.URL + "/reprise/v1/status"); err == nil {
-			resp.Body.Close()
-			return r
-		}
-		time.Sleep(100 * time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	if err := awaitURL(ctx, r.URL+"/reprise/v1/status"); err != nil {
+		t.Fatal(err)
 	}
-	t.Fatal("the recorder does not answer")
-	return nil
+	return r
 }
 
 // awaitInFlight waits until exactly n calls are in flight.

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -103,26 +104,65 @@ func (s *Server) spawn(port int) error {
 	return nil
 }
 
-// awaitReady waits until the server is healthy and has built its OpenAPI description, which takes
-// up to 30 s on a busy machine.
+// awaitReady waits until the server has served, ended, or used up its time.
 func (s *Server) awaitReady() error {
-	deadline := time.After(readyWithin)
-	for {
-		if r, err := http.Get(s.URL + "/openapi.json"); err == nil {
+	ctx, cancel := context.WithTimeout(context.Background(), readyWithin)
+	defer cancel()
+	served := make(chan error, 1)
+	go func() { served <- s.warmUp(ctx) }()
+	select {
+	case err := <-served:
+		if err != nil {
+			return fmt.Errorf("server %s does not serve: %w\n%s", s.kind, err, s.tail())
+		}
+		return nil
+	case err := <-s.exit:
+		s.exit <- err
+		return fmt.Errorf("server %s ended at start: %w\n%s", s.kind, err, s.tail())
+	case <-ctx.Done():
+		return fmt.Errorf("server %s is not ready after %s\n%s", s.kind, readyWithin, s.tail())
+	}
+}
+
+// warmUp waits until the server listens, and then uses what it loads on first use: its OpenAPI
+// description, its kernels and its chat template. On a busy machine, that takes longer than Reprise
+// waits for a server.
+func (s *Server) warmUp(ctx context.Context) error {
+	if err := awaitURL(ctx, s.URL+"/openapi.json"); err != nil {
+		return err
+	}
+	for path, body := range map[string]fields{
+		completions: {"prompt": []int{5, 6, 7}},
+		chat:        {"messages": []fields{{"role": "user", "content": "ready?"}}},
+	} {
+		body["max_tokens"], body["cache_salt"] = 2, "warm-up"
+		r, err := s.post(path, body)
+		if err != nil {
+			return err
+		}
+		if r.status != http.StatusOK {
+			return fmt.Errorf("%s: status %d: %s", path, r.status, r.message)
+		}
+	}
+	return nil
+}
+
+// awaitURL asks for a URL until it answers with status 200.
+func awaitURL(ctx context.Context, url string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	for ctx.Err() == nil {
+		if r, err := http.DefaultClient.Do(request); err == nil {
 			r.Body.Close()
 			if r.StatusCode == http.StatusOK {
 				return nil
 			}
 		}
-		select {
-		case err := <-s.exit:
-			s.exit <- err
-			return fmt.Errorf("server %s ended at start: %w\n%s", s.kind, err, s.tail())
-		case <-deadline:
-			return fmt.Errorf("server %s is not ready after %s\n%s", s.kind, readyWithin, s.tail())
-		case <-time.After(200 * time.Millisecond):
-		}
+		time.Sleep(100 * time.Millisecond)
 	}
+	return fmt.Errorf("%s does not answer: %w", url, ctx.Err())
 }
 
 func (s *Server) tail() string {

@@ -227,7 +227,7 @@ func passes(t *testing.T, s *Server) []pass {
 // the log is flushed when the engine falls idle.
 func awaitTokens(t *testing.T, s *Server, from, tokens int) []pass {
 	t.Helper()
-	deadline := time.Now().Add(20 * time.Second)
+	deadline := time.Now().Add(time.Minute)
 	for {
 		log := passes(t, s)[from:]
 		sum := 0
