@@ -1,6 +1,7 @@
 package docs_test
 
 import (
+	"context"
 	"errors"
 	"math"
 	"path/filepath"
@@ -47,4 +48,16 @@ func TestTheBucketStudyCanBeRepeated(t *testing.T) {
 			}
 		})
 	}
+}
+
+func simulate(ctx context.Context, sources config.Sources) (*config.Result, error) {
+	c, err := config.Load(sources)
+	if err != nil {
+		return nil, err
+	}
+	run, err := config.Prepare(ctx, c, config.Options{})
+	if err != nil {
+		return nil, err
+	}
+	return run.Run(ctx)
 }
