@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/gjson"
-
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 )
@@ -102,43 +100,13 @@ func (r *run) otherLengths(first *run) (n float64) {
 	return n
 }
 
-// Settings flattens a run's configuration to dotted keys. It omits null values and keys that cannot
-// affect results.
-func Settings(r *runs.Run) map[string]string {
-	flat := map[string]string{}
-	var walk func(path string, v gjson.Result)
-	walk = func(path string, v gjson.Result) {
-		switch {
-		case v.Type == gjson.Null, slices.Contains([]string{"output", "trace.path", "run", "repetitions"}, path):
-		case v.IsObject(), v.IsArray() && v.Get("0").IsObject():
-			v.ForEach(func(key, inner gjson.Result) bool {
-				walk(strings.TrimPrefix(path+"."+key.String(), "."), inner)
-				return true
-			})
-		case v.IsArray():
-			flat[path] = strings.Trim(fmt.Sprint(v.Array()), "[]")
-		default:
-			flat[path] = v.String()
-		}
-	}
-	walk("", gjson.ParseBytes(r.Info.Config))
-	return flat
-}
-
-// changedSettings lists the keys that differ. A key present on only one side counts only if the same
-// program wrote both configurations, since another version may not have the key.
+// changedSettings lists the settings, the servers and the versions that differ.
 func (c *comparison) changedSettings() []Difference {
-	first, keys := c.all[0], map[string]string{}
-	alike := !slices.ContainsFunc(c.all, func(r *run) bool { return r.Info.Tool != first.Info.Tool || r.Info.Kind != first.Info.Kind })
-	for _, r := range c.all {
-		maps.Copy(keys, Settings(r.Run))
-	}
-	settings := c.effectiveSettings(keys)
+	keys, settings := c.varyingKeys()
 	return c.differences(func(r *run) (facts []fact) {
-		mine := settings[r]
-		for _, key := range slices.Sorted(maps.Keys(keys)) {
-			if alike || r.Setting(key).Exists() {
-				facts = append(facts, fact{key, cmp.Or(mine[key], "not set")})
+		for _, key := range keys {
+			if c.knows(r, key) {
+				facts = append(facts, fact{key, cmp.Or(settings[r][key], "not set")})
 			}
 		}
 		if c.Base.Live != c.New.Live && r.cacheSalt() != "" {

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/runs"
 )
 
 // usdPath is the path of a run's cost in summary.json.
@@ -19,30 +21,33 @@ func isLoad(key string) bool {
 	return key == "cluster.num_instances" || slices.Contains([]string{"trace", "arrival", "process", "limits", "ramp_ms"}, section)
 }
 
-// systems labels each run with the system settings that vary between runs, and reports whether the
-// runs have several loads.
+// systems labels each run with the system settings that its user chose and that vary between runs. It
+// reports whether the runs have several loads.
 func (rep *Report) systems() (names []string, severalLoads bool) {
-	var all []map[string]string
-	keys := map[string]string{}
-	for i, r := range rep.runs {
-		all = append(all, compare.Settings(r.Run))
-		maps.Copy(keys, all[i])
+	var all []*runs.Run
+	for _, r := range rep.runs {
+		all = append(all, r.Run)
 		severalLoads = severalLoads || r.Digest() != rep.runs[0].Digest()
 	}
-	names = make([]string, len(all))
-	for _, key := range slices.Sorted(maps.Keys(keys)) {
-		switch {
-		case key == "seed", !slices.ContainsFunc(all, func(s map[string]string) bool { return s[key] != all[0][key] }):
-		case isLoad(key):
-			severalLoads = true
-		default:
-			for i, s := range all {
-				names[i] = strings.TrimPrefix(names[i]+", "+key[strings.LastIndexByte(key, '.')+1:]+" "+cmp.Or(s[key], "not set"), ", ")
+	for i, choices := range compare.Choices(all) {
+		var parts []string
+		if rep.anyRun(func(r *run) bool { return r.IsLive() != all[i].IsLive() }) {
+			parts = append(parts, kindOf(all[i].IsLive()))
+		}
+		for _, key := range slices.Sorted(maps.Keys(choices)) {
+			if isLoad(key) {
+				severalLoads = true
+			} else if key != "seed" {
+				parts = append(parts, plainSection.ReplaceAllString(key, "")+" "+choices[key])
 			}
 		}
+		names = append(names, strings.Join(parts, ", "))
 	}
 	return names, severalLoads
 }
+
+// plainSection matches the sections without which a key is still clear.
+var plainSection = regexp.MustCompile(`^(cluster|engine|latency)\.`)
 
 // gpus returns the mean number of GPUs of a run.
 func (rep *Report) gpus(r *run) float64 {
@@ -89,8 +94,12 @@ func (rep *Report) frontiers() []Plot {
 
 // frontier returns one series per system. better is 1 if a larger y is better, else −1.
 func (rep *Report) frontier(systems []string, point func(*run) [2]float64, better float64) (series []Series) {
+	unnamed := "all runs"
+	if slices.Max(systems) != "" {
+		unnamed = "defaults"
+	}
 	for i, r := range rep.runs {
-		at, name := point(r), cmp.Or(systems[i], "all runs")
+		at, name := point(r), cmp.Or(systems[i], unnamed)
 		if sum := at[0] + at[1]; math.IsNaN(sum) || math.IsInf(sum, 0) {
 			continue
 		}

@@ -113,3 +113,14 @@ func TestPrintedPartsAddUp(t *testing.T) {
 		t.Errorf("%v, total %v", parts, total)
 	}
 }
+
+func TestLegendsNameWhatTheUserChanged(t *testing.T) {
+	with := func(name string, set ...string) string {
+		return simulate(t, name, "mooncake.yaml", append(set, "limits.requests=5", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}")...)
+	}
+	rep := reportOf(t, with("tp1"), with("tp2", "engine.tensor_parallel_size=2"))
+	if names, _ := rep.systems(); !slices.Equal(names, []string{"tensor_parallel_size 1", "tensor_parallel_size 2"}) ||
+		rep.lead() != "The runs differ in engine.tensor_parallel_size." {
+		t.Errorf("legends %q; %s", names, rep.lead())
+	}
+}

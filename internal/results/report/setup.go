@@ -13,19 +13,28 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/runs"
 )
 
-// setup describes the configuration. Values that differ get one line per run.
+// setup describes the configuration. Where the runs differ, each value gets a line that names its runs.
 func (rep *Report) setup() (t Table) {
 	var facts [][][2]string
 	for _, r := range rep.runs {
 		facts = append(facts, r.setup())
 	}
 	for i, fact := range facts[0] {
-		if !slices.ContainsFunc(facts, func(other [][2]string) bool { return other[i] != fact }) {
+		var values []string
+		names := map[string][]string{}
+		for k, r := range rep.runs {
+			value := facts[k][i][1]
+			if names[value] == nil {
+				values = append(values, value)
+			}
+			names[value] = append(names[value], r.Name)
+		}
+		if len(values) == 1 {
 			t.addText(fact[0], fact[1])
 			continue
 		}
-		for k, r := range rep.runs {
-			t.add(Cell{Text: fact[0]}, Cell{Text: r.Name + ": " + cmp.Or(facts[k][i][1], human.Missing), Style: differs})
+		for _, value := range values {
+			t.add(Cell{Text: fact[0]}, Cell{Text: strings.Join(names[value], ", ") + ": " + cmp.Or(value, human.Missing), Style: differs})
 			fact[0] = ""
 		}
 	}

@@ -37,6 +37,7 @@ func (rep *Report) totals() (list []figure) {
 		list = append(list, figure{m.Summary, m.Label, m.Unit, m.Definition})
 	}
 	list = append(list,
+		figure{"attainment", "SLO attainment", "share", "requests that meet all latency targets ÷ requests that were due, lost ones included"},
 		figure{"tasks.tasks_per_hour", "tasks per hour", "", "tasks that completed in the measured window ÷ its hours"},
 		figure{"preemptions", "preemptions", "count", "times that a request lost its KV blocks and was computed again"},
 		figure{"acceptance_length", "acceptance length", "", "mean output tokens of a verification step in speculative decoding"},

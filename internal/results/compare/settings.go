@@ -1,0 +1,144 @@
+package compare
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/results/runs"
+)
+
+// Settings flattens a run's configuration to dotted keys. It omits null values and keys that cannot
+// affect results.
+func Settings(r *runs.Run) map[string]string {
+	flat := map[string]string{}
+	var walk func(path string, v gjson.Result)
+	walk = func(path string, v gjson.Result) {
+		switch {
+		case v.Type == gjson.Null, slices.Contains([]string{"output", "trace.path", "run", "repetitions"}, path):
+		case v.IsObject(), v.IsArray() && v.Get("0").IsObject():
+			v.ForEach(func(key, inner gjson.Result) bool {
+				walk(strings.TrimPrefix(path+"."+key.String(), "."), inner)
+				return true
+			})
+		case v.IsArray():
+			flat[path] = strings.Trim(fmt.Sprint(v.Array()), "[]")
+		default:
+			flat[path] = v.String()
+		}
+	}
+	walk("", gjson.ParseBytes(r.Info.Config))
+	return flat
+}
+
+// Choices returns, for each run, the settings that its user chose and in which the runs differ.
+func Choices(all []*runs.Run) []map[string]string {
+	c := &comparison{}
+	for _, r := range all {
+		c.all = append(c.all, &run{Run: r})
+	}
+	keys, settings := c.varyingKeys()
+	choices := make([]map[string]string, len(all))
+	for i, r := range c.all {
+		choices[i] = map[string]string{}
+		for _, key := range keys {
+			if value := settings[r][key]; value != "" && (!r.derived(key) || !c.chosen(key, settings)) {
+				choices[i][r.source(key)] = value
+			}
+		}
+	}
+	return choices
+}
+
+// varyingKeys lists the keys whose values differ between runs, and returns each run's settings.
+//
+// It leaves out a key that no user chose, if a choice explains it: more GPUs hold more KV blocks. A
+// derived value that changed by itself, as with another version of the catalogue, stays.
+func (c *comparison) varyingKeys() ([]string, map[*run]map[string]string) {
+	all := map[string]string{}
+	for _, r := range c.all {
+		maps.Copy(all, Settings(r.Run))
+	}
+	settings := c.effectiveSettings(all)
+	var keys, chosen []string
+	for _, key := range slices.Sorted(maps.Keys(all)) {
+		values := map[string]bool{}
+		for _, r := range c.all {
+			if c.knows(r, key) {
+				values[settings[r][key]] = true
+			}
+		}
+		if len(values) < 2 {
+			continue
+		}
+		keys = append(keys, key)
+		if c.chosen(key, settings) {
+			chosen = append(chosen, key)
+		}
+	}
+	return slices.DeleteFunc(keys, func(key string) bool {
+		return !slices.Contains(chosen, key) && slices.ContainsFunc(chosen, func(cause string) bool { return mayExplain(cause, key) })
+	}), settings
+}
+
+// knows reports whether the program that wrote a run has a key. Another version, or a replay, may not,
+// and then its absence is no difference.
+func (c *comparison) knows(r *run, key string) bool {
+	section, found := key, r.Setting(key)
+	for !found.Exists() && strings.Contains(section, ".") {
+		section = section[:strings.LastIndexByte(section, '.')]
+		found = r.Setting(section)
+	}
+	if found.Exists() && (section == key || !found.IsObject()) { // the key itself, an unset section or a shorter list
+		return true
+	}
+	return slices.ContainsFunc(c.all, func(other *run) bool {
+		return other.Info.Tool == r.Info.Tool && other.Info.Kind == r.Info.Kind && other.Setting(key).Exists()
+	})
+}
+
+// chosen reports whether some run has a key that it did not derive.
+func (c *comparison) chosen(key string, settings map[*run]map[string]string) bool {
+	return slices.ContainsFunc(c.all, func(r *run) bool { return settings[r][key] != "" && !r.derived(key) })
+}
+
+var (
+	instanceKey = regexp.MustCompile(`(^|\.)(engine|latency)\.`)
+	memoryKey   = regexp.MustCompile(`^(.*)engine\.(num_gpu_blocks|kv_cache_bytes_per_token)$`)
+)
+
+// mayExplain reports whether a derived key can follow from another. Except for its seed, the settings
+// of an instance follow only from each other.
+func mayExplain(cause, key string) bool {
+	return instanceKey.MatchString(cause) || !instanceKey.MatchString(key) || strings.HasSuffix(key, ".seed")
+}
+
+// derived reports whether the run computed a key's value from other keys.
+//
+// Older runs do not say what they derived. On a named GPU, their KV memory is taken as derived.
+func (r *run) derived(key string) bool {
+	key = r.source(key)
+	if r.Info.Derived == nil {
+		m := memoryKey.FindStringSubmatch(key)
+		return m != nil && !r.Info.KeptDerived && r.Setting(r.settingKey(m[1]+"latency.gpu")).Str != ""
+	}
+	return r.listsAsDerived(key)
+}
+
+// source returns the common key whose value a pool merely inherits, or else the pool's own key.
+func (r *run) source(key string) string {
+	key = r.settingKey(key)
+	outer, _ := overridden(key)
+	if outer != "" && r.listsAsDerived(key) && r.Setting(key).String() == r.Setting(r.settingKey(outer)).String() {
+		return r.source(outer)
+	}
+	return key
+}
+
+func (r *run) listsAsDerived(key string) bool {
+	return slices.ContainsFunc(r.Info.Derived, func(section string) bool { return key == section || strings.HasPrefix(key, section+".") })
+}

@@ -1,0 +1,64 @@
+package compare
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+func TestChangesNameWhatTheUserChose(t *testing.T) {
+	const blocks, older = "engine.num_gpu_blocks", "no list"
+	gpu := func(tp, blocks, instances int) string {
+		return fmt.Sprintf(`{"latency":{"gpu":"h100"},"engine":{"tp":%d,"num_gpu_blocks":%d},"cluster":{"n":%d}}`, tp, blocks, instances)
+	}
+	pools := func(seqs int) string {
+		return fmt.Sprintf(`{"engine":{"seqs":%d},"cluster":{"prefill":{"engine":{"seqs":4}},"decode":{"engine":{"seqs":%[1]d}}}}`, seqs)
+	}
+	for name, c := range map[string]struct {
+		configs, derived [2]string
+		changed, choices string
+	}{
+		"derived on both sides": {[2]string{gpu(2, 364, 1), gpu(8, 999, 1)}, [2]string{blocks, blocks},
+			"engine.tp", "[map[engine.tp:2] map[engine.tp:8]]"},
+		"chosen on one side": {[2]string{gpu(2, 364, 1), gpu(8, 500, 1)}, [2]string{blocks, ""},
+			blocks + " engine.tp", "[map[engine.tp:2] map[engine.num_gpu_blocks:500 engine.tp:8]]"},
+		"explained by no choice": {[2]string{gpu(2, 364, 1), gpu(2, 370, 2)}, [2]string{blocks, blocks},
+			"cluster.n " + blocks, "[map[cluster.n:1 engine.num_gpu_blocks:364] map[cluster.n:2 engine.num_gpu_blocks:370]]"},
+		"older runs on a GPU": {[2]string{gpu(2, 364, 1), gpu(8, 999, 1)}, [2]string{older, older},
+			"engine.tp", "[map[engine.tp:2] map[engine.tp:8]]"},
+		"older runs without a GPU": {[2]string{`{"engine":{"tp":1,"num_gpu_blocks":5}}`, `{"engine":{"tp":2,"num_gpu_blocks":6}}`}, [2]string{older, older},
+			blocks + " engine.tp", "[map[engine.num_gpu_blocks:5 engine.tp:1] map[engine.num_gpu_blocks:6 engine.tp:2]]"},
+		"a derived section on one side": {[2]string{`{"engine":{"tp":1}}`, `{"engine":{"tp":2,"draft":{"k":3}}}`}, [2]string{"", "engine.draft"},
+			"engine.tp", "[map[engine.tp:1] map[engine.tp:2]]"},
+		"inherited by one pool": {[2]string{pools(7), pools(9)}, [2]string{"cluster.decode.engine.seqs", "cluster.decode.engine.seqs"},
+			"cluster.decode.engine.seqs", "[map[engine.seqs:7] map[engine.seqs:9]]"},
+	} {
+		var pair comparison
+		var both []*runs.Run
+		for side, config := range c.configs {
+			r := &runs.Run{Info: rundir.Info{Config: []byte(config)}}
+			if c.derived[side] != older {
+				r.Info.Derived = append([]string{}, strings.Fields(c.derived[side])...)
+			}
+			both, pair.all = append(both, r), append(pair.all, &run{Run: r, side: side})
+		}
+		var changed []string
+		for _, d := range pair.changedSettings() {
+			changed = append(changed, d.What)
+		}
+		if got := fmt.Sprint(Choices(both)); strings.Join(changed, " ") != c.changed || got != c.choices {
+			t.Errorf("%s: changed %v, choices %s", name, changed, got)
+		}
+	}
+}
+
+func TestAKeyThatAnotherVersionLacksIsNoChange(t *testing.T) {
+	older := &runs.Run{Info: rundir.Info{Config: []byte(`{"cluster":{"faults":null}}`)}}
+	newer := &runs.Run{Info: rundir.Info{Config: []byte(`{"cluster":{"faults":[{"kind":"crash"}],"added":1}}`), Tool: rundir.Tool{Version: "2"}}}
+	if got := fmt.Sprint(Choices([]*runs.Run{older, newer})); got != "[map[] map[cluster.faults.0.kind:crash]]" {
+		t.Error(got)
+	}
+}
