@@ -39,7 +39,7 @@ func TestFindingsNameWhatDecidesAResult(t *testing.T) {
 		{chat, llama + "cluster.num_instances=4 cluster.router.mode=least_tokens sla.ttft_ms=500", "", ""},
 		{chat, llama + "engine.backend=sglang", "", ""},
 		{chat, llama + "engine.backend=trtllm", "", ""},
-		{chat, on("h100-sxm", "gpt-oss-120b") + "engine.tensor_parallel_size=2", "", ""},
+		{chat, on("h100-sxm", "gpt-oss-120b") + "engine.tensor_parallel_size=2 engine.rules=vllm-0.32", "approximate_cache", "set aside for 1024 requests"},
 		{chat, "", "no_hardware", "Not a hardware prediction"},
 
 		{heavy, llama, "overload", "to 39.9 s"},

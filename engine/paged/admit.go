@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/kvcache"
 )
 
 // admissible counts the requests that are ready for admission.
@@ -17,7 +16,7 @@ func (r *Rank) admissible() int {
 func (r *Rank) admit(st *step, fx *engine.Effects) {
 	st.served = len(st.chunks)
 	if r.lower != nil {
-		r.catchUp(r.pass, afterAll) // register running requests' blocks before a new request looks them up
+		r.kv.catchUp(r.pass, afterAll) // register running requests' blocks before a new request looks them up
 	}
 	if r.window > 0 && !st.deferring {
 		r.sortWindow()
@@ -66,31 +65,18 @@ func (r *Rank) refuseHead(st *step) bool {
 	return reason != ""
 }
 
-// prefixHit returns a request's prefix cache hit and the largest usable hit, in blocks.
-func (r *Rank) prefixHit(q *request) (hit kvcache.Hit, limit int32) {
-	samples := q.outputs < q.limit
-	limit = q.known() / r.blockSize
-	if samples && !r.usesFullHit { // the last known token has to be computed
-		limit = (q.known() - 1) / r.blockSize
-	}
-	if r.caching {
-		r.nameBlocks(q, r.offloadBlocks(q))
-	}
-	return r.lookUp(q.lease.Words, limit, r.pass), limit
-}
-
 // admitHead tries to admit the head of the queue.
 func (r *Rank) admitHead(st *step, fx *engine.Effects) bool {
 	s := r.waiting.head()
 	q := r.requests[s]
-	hit, limit := r.prefixHit(q)
+	hit, limit := r.kv.lookUp(q)
 	if r.lower != nil && limit > hit.Blocks {
 		if n := r.lower.Find(q.row, q.lease.Words, hit.Blocks, min(limit, int32(len(q.lease.Words)))); n > 0 {
 			return r.beginLoad(s, hit, n, fx)
 		}
 	}
 	if r.dropsHitBlock && hit.Blocks > 0 && q.outputs < q.limit {
-		hit = r.lookUp(q.lease.Words, hit.Blocks-1, r.pass)
+		hit = r.kv.match(q.lease.Words, hit.Blocks-1, r.pass)
 	}
 	cached := hit.Blocks * r.blockSize
 	n, ok := r.firstChunk(q, cached, st)
@@ -98,14 +84,14 @@ func (r *Rank) admitHead(st *step, fx *engine.Effects) bool {
 		r.blocked = len(st.chunks) == 0 && !hit.Growing && !r.adaptive && r.lower == nil
 		return false
 	}
-	blocks := r.blocks(r.withLookahead(cached + n))
-	if r.required(q, blocks, r.reserveWhole)-hit.Blocks+hit.Idle+r.loads.owed > r.pool.Available() {
+	blocks := r.kv.blocks(r.kv.withLookahead(cached + n))
+	if r.required(q, blocks, r.reserveWhole)-hit.Blocks+hit.Idle+r.loads.owed > r.kv.available() {
 		r.blocked = !hit.Growing && (r.reserveWhole || !r.adaptive && r.lower == nil && len(st.chunks) == 0)
 		return false
 	}
-	r.pool.Take(&q.lease, hit, blocks-hit.Blocks)
+	r.kv.admit(q, hit, n)
 	r.takeWaiting()
-	r.emitUsed(q, hit.Blocks, hit.Blocks, fx)
+	r.kv.emitUsed(q, hit.Blocks, hit.Blocks, fx)
 	r.run(s, cached, n, st, fx)
 	r.blocked = false
 	return n > 0 || st.left > 0
@@ -115,15 +101,15 @@ func (r *Rank) admitHead(st *step, fx *engine.Effects) bool {
 // allocation of the given size. If whole is set, all its known tokens must fit.
 func (r *Rank) required(q *request, blocks int32, whole bool) int32 {
 	if r.reservesOutput {
-		return r.blocks(q.prompt+q.limit) + r.promised(r.pass+1)
+		return r.kv.blocks(q.prompt+q.limit) + r.promised(r.pass+1)
 	}
 	// Transfers and loads free their blocks only as time advances. Until then, a request that
 	// preempts itself would loop through zero-duration passes.
 	if q.thrashes && r.handoffs.incoming()+len(r.handoffs.held)+r.loads.n > 0 {
-		blocks = max(blocks, r.blocks(int32(r.peak(q.known(), min(1+r.drafts, q.limit-q.outputs)))))
+		blocks = max(blocks, r.kv.blocks(int32(r.peak(q.known(), min(1+r.drafts, q.limit-q.outputs)))))
 	}
 	if whole {
-		blocks = max(blocks, r.blocks(q.known()))
+		blocks = max(blocks, r.kv.blocks(q.known()))
 	}
 	if r.running.n > 0 {
 		blocks += r.watermark
@@ -134,7 +120,7 @@ func (r *Rank) required(q *request, blocks int32, whole bool) int32 {
 // promised returns how many blocks the running and incoming requests may still allocate, starting
 // at pass p.
 func (r *Rank) promised(p int) (n int32) {
-	add := func(q *request) { n += r.blocks(q.prompt+q.limit) - r.held(q, q.computedAt(p)) }
+	add := func(q *request) { n += r.kv.blocks(q.prompt+q.limit) - r.kv.held(q, q.computedAt(p)) }
 	for s := r.running.head; s != none; s = r.requests[s].next {
 		add(r.requests[s])
 	}
@@ -151,9 +137,7 @@ func (r *Rank) run(s int32, cached, n int32, st *step, fx *engine.Effects) {
 	q := r.requests[s]
 	r.append(s)
 	r.leaveSharedQueue(q)
-	if q.lease.Grows {
-		r.growing++
-	}
+	r.kv.start(q)
 	if r.verifies {
 		r.spec.restart(s)
 	}

@@ -25,21 +25,21 @@ func (r *Rank) reserveBursts(st *step, fx *engine.Effects) {
 			k.drafts = r.drafts
 		}
 	}
-	for st.spare = r.burstBlocks(st); st.spare > r.pool.Available(); st.spare = r.burstBlocks(st) {
+	for st.spare = r.burstBlocks(st); st.spare > r.kv.available(); st.spare = r.burstBlocks(st) {
 		v := r.pickVictim()
 		if i := slices.IndexFunc(st.chunks, func(k chunk) bool { return k.slot == v }); i >= 0 {
 			st.wasted = append(st.wasted, st.chunks[i])
 		}
 		r.preempt(v, st, fx)
 	}
-	r.pool.Grow(st.spare)
+	r.kv.pool.Grow(st.spare)
 }
 
 // burstBlocks returns how many more blocks the pass needs if all drafts are accepted.
 func (r *Rank) burstBlocks(st *step) (n int32) {
 	for _, k := range st.chunks {
 		if q := r.requests[k.slot]; q.yields() {
-			n += r.newBlocks(q, q.computed, min(1+k.drafts, q.limit-q.outputs))
+			n += r.kv.newBlocks(q, q.computed, min(1+k.drafts, q.limit-q.outputs))
 		}
 	}
 	return n
@@ -50,12 +50,12 @@ func (r *Rank) burstBlocks(st *step) (n int32) {
 func (r *Rank) burst(k *chunk, p int) {
 	q := r.requests[k.slot]
 	o := outcome{pass: p, slot: k.slot, drafts: k.drafts}
-	had := r.held(q, q.computed)
+	had := r.kv.held(q, q.computed)
 	r.emit(q, &o)
-	q.computed, q.reserved, q.lastToken = q.known()-1, r.held(q, q.known()), p
+	q.computed, q.reserved, q.lastToken = q.known()-1, r.kv.held(q, q.known()), p
 	q.pastPrefill = true
 	r.step.spare -= q.reserved - had
-	r.register(q, q.computed, p)
+	r.kv.register(q, q.computed, p)
 	r.addPartial(k.slot)
 	r.inFlight.list = append(r.inFlight.list, o)
 }

@@ -11,7 +11,7 @@ type candidate struct{ slot, hit int32 }
 // sortWindow orders the first waiting requests by cached prefix, longest first.
 // Preempted ones keep their places (vLLM 0.35 _reorder_waiting_by_cached_prefix).
 func (r *Rank) sortWindow() {
-	usage := 1 - float64(r.pool.Available())/float64(r.pool.Size())
+	usage := 1 - float64(r.kv.available())/float64(r.kv.size())
 	if r.waiting.len() < 2 || usage < r.windowUsage {
 		return
 	}
@@ -20,7 +20,7 @@ func (r *Rank) sortWindow() {
 	sorted := r.candidates[:0]
 	for i := range n {
 		if s := *queue.at(i); !r.requests[s].again {
-			hit, _ := r.prefixHit(r.requests[s])
+			hit, _ := r.kv.lookUp(r.requests[s])
 			sorted = append(sorted, candidate{s, hit.Blocks})
 		}
 	}

@@ -3,9 +3,9 @@ package paged
 // decodes is the set of decoding requests. Each computes one token per pass, so a pass needs only
 // sums over them (docs/design/schedulers.md 10).
 type decodes struct {
-	n       int     // members
-	context int64   // sum of their known tokens at the start of the next pass
-	need    []int32 // need[r]: members that need a new block in passes congruent to r modulo the block size
+	all     *roster
+	n       int   // members
+	context int64 // sum of their known tokens at the start of the next pass
 	ends    marks
 	// starts orders members by request.start. All grow by one token per pass, so the first is the
 	// longest. Stale entries are removed lazily.
@@ -32,8 +32,8 @@ func (r *Rank) join(s int32, p int) {
 	q.computed = q.known() - 1
 	r.dec.n++
 	r.dec.context += int64(q.known())
-	r.dec.need[r.residue(q)]++
-	r.noteStart(s)
+	r.kv.join(q)
+	r.dec.noteStart(s)
 	r.dec.ends.push(mark{q.lastDecode(), q.order, s})
 	for _, t := range r.partials {
 		if o := r.requests[t]; o.order > q.order {
@@ -46,12 +46,11 @@ func (r *Rank) join(s int32, p int) {
 // are updated to that point. The caller sets its new state.
 func (r *Rank) leave(s int32, p int) {
 	q := r.requests[s]
-	residue := r.residue(q)
+	r.kv.leave(q)
 	q.outputs, q.computed = q.outputsAt(p), q.computedAt(p)
 	q.lag, q.lastToken, q.join = p > q.join, p-1, p
 	r.dec.n--
 	r.dec.context -= int64(q.known())
-	r.dec.need[residue]--
 	for _, t := range r.partials {
 		if o := r.requests[t]; o.order > q.order {
 			o.ahead--
@@ -64,54 +63,43 @@ func (r *Rank) leave(s int32, p int) {
 func (q *request) start() int { return q.join - int(q.known()) }
 
 // noteStart pushes a new member onto starts, and compacts the heap if it is mostly stale.
-func (r *Rank) noteStart(s int32) {
-	if d := &r.dec; len(d.starts) > 2*d.n+16 {
+func (d *decodes) noteStart(s int32) {
+	if len(d.starts) > 2*d.n+16 {
 		old := d.starts
 		d.starts = old[:0]
 		for _, e := range old {
-			if r.isStart(e) {
+			if d.isStart(e) {
 				d.starts.push(e)
 			}
 		}
 	}
-	r.dec.starts.push(mark{r.requests[s].start(), r.requests[s].order, s})
+	d.starts.push(mark{d.all.requests[s].start(), d.all.requests[s].order, s})
 }
 
-func (r *Rank) isStart(e mark) bool {
-	q := r.requests[e.slot]
+func (d *decodes) isStart(e mark) bool {
+	q := d.all.requests[e.slot]
 	return q.state == decoding && q.order == e.order && q.start() == e.pass
 }
 
 // longest returns the largest sequence length in the decode set, or 0 if the set is empty.
-func (r *Rank) longest() int64 {
-	if r.dec.n == 0 {
+func (d *decodes) longest() int64 {
+	if d.n == 0 {
 		return 0
 	}
-	for !r.isStart(r.dec.starts[0]) {
-		r.dec.starts.pop()
+	for !d.isStart(d.starts[0]) {
+		d.starts.pop()
 	}
-	return int64(r.pass - r.dec.starts[0].pass)
-}
-
-// residue returns the pass number, modulo the block size, at which a member needs a new block.
-func (r *Rank) residue(q *request) int {
-	bs := int(r.blockSize)
-	return ((q.join-int(q.computed))%bs + bs) % bs
-}
-
-// opensBlock reports whether a member needs a new block in pass p.
-func (r *Rank) opensBlock(q *request, p int) bool {
-	return q.computedAt(p)%r.blockSize == 0
+	return int64(d.all.pass - d.starts[0].pass)
 }
 
 // nextEnding returns the first pass in which a member gets its last token.
-func (r *Rank) nextEnding() (pass int, ok bool) {
-	for len(r.dec.ends) > 0 {
-		e := r.dec.ends[0]
-		if q := r.requests[e.slot]; q.state == decoding && q.order == e.order && q.lastDecode() == e.pass {
+func (d *decodes) nextEnding() (pass int, ok bool) {
+	for len(d.ends) > 0 {
+		e := d.ends[0]
+		if q := d.all.requests[e.slot]; q.state == decoding && q.order == e.order && q.lastDecode() == e.pass {
 			return e.pass, true
 		}
-		r.dec.ends.pop()
+		d.ends.pop()
 	}
 	return 0, false
 }

@@ -59,8 +59,8 @@ func (r *Rank) overlong(prompt int32) string {
 
 // oversized returns a rejection reason if the tokens exceed the whole pool.
 func (r *Rank) oversized(tokens int32) string {
-	if n := r.blocks(tokens); n > r.pool.Size() {
-		return fmt.Sprintf("needs_blocks: %d of %d", n, r.pool.Size())
+	if n := r.kv.blocks(tokens); n > r.kv.size() {
+		return fmt.Sprintf("needs_blocks: %d of %d", n, r.kv.size())
 	}
 	return ""
 }
@@ -71,7 +71,7 @@ func (r *Rank) limit(e *engine.Request) int32 {
 	if r.maxModelLen > 0 {
 		n = max(0, min(n, r.maxModelLen-e.InputTokens))
 	}
-	if room := int64(r.pool.Size())*int64(r.blockSize) - int64(e.InputTokens); r.cutsOutput && room > 0 {
+	if room := int64(r.kv.size())*int64(r.blockSize) - int64(e.InputTokens); r.cutsOutput && room > 0 {
 		n = int32(min(int64(n), room))
 	}
 	return n

@@ -1,8 +1,6 @@
 package paged
 
 import (
-	"slices"
-
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/kvcache"
 )
@@ -40,18 +38,7 @@ func (r *Rank) Release(row int32, _ *engine.Effects) {
 
 func (r *Rank) releaseHeld(s int32) {
 	q := r.requests[s]
-	r.release(q, r.held(q, q.computed), r.cacheableAt(s, r.pass)/r.blockSize, r.done-1)
-}
-
-// takeRow removes a request from a list of slots.
-func (r *Rank) takeRow(list *[]int32, row int32) (slot int32, ok bool) {
-	i := slices.IndexFunc(*list, func(s int32) bool { return r.requests[s].row == row })
-	if i < 0 {
-		return none, false
-	}
-	slot = (*list)[i]
-	*list = slices.Delete(*list, i, i+1)
-	return slot, true
+	r.release(q, finished, r.pass, r.done-1)
 }
 
 // Reserve implements [engine.Destination].
@@ -96,27 +83,26 @@ func (r *Rank) reserve(s int32, fx *engine.Effects) bool {
 		return false
 	}
 	q := r.requests[s]
-	r.pool.At(r.pass)
+	r.kv.begin()
 	if r.caching {
-		r.nameBlocks(q, r.offloadBlocks(q))
+		r.kv.nameBlocks(q, r.kv.offloadBlocks(q))
 	}
-	blocks := r.blocks(q.prompt)
+	blocks := r.kv.blocks(q.prompt)
 	if r.verifies {
-		blocks = r.blocks(int32(r.peak(q.prompt, 1)))
+		blocks = r.kv.blocks(int32(r.peak(q.prompt, 1)))
 	}
 	var hit kvcache.Hit
 	room := blocks
 	if r.reservesOutput { // this policy does not reuse a cached prefix at the destination
-		room = r.blocks(q.prompt+q.limit) + r.promised(r.pass)
+		room = r.kv.blocks(q.prompt+q.limit) + r.promised(r.pass)
 	} else {
-		hit = r.lookUp(q.lease.Words, r.nameable(q)/r.blockSize, r.pass-1)
+		hit = r.kv.match(q.lease.Words, r.kv.nameable(q)/r.blockSize, r.pass-1)
 	}
-	if room-hit.Blocks+hit.Idle+r.loads.owed > r.pool.Available() {
+	if room-hit.Blocks+hit.Idle+r.loads.owed > r.kv.available() {
 		return false
 	}
-	r.pool.Take(&q.lease, hit, blocks-hit.Blocks)
-	q.reserved = blocks
-	fx.Add(engine.Event{Kind: engine.Reserved, Row: q.row, N: (r.blocks(q.prompt) - hit.Blocks) * r.blockSize})
+	r.kv.setAside(q, hit, blocks)
+	fx.Add(engine.Event{Kind: engine.Reserved, Row: q.row, N: (r.kv.blocks(q.prompt) - hit.Blocks) * r.blockSize})
 	return true
 }
 
@@ -128,21 +114,12 @@ func (r *Rank) Activate(row int32, fx *engine.Effects) {
 		return
 	}
 	q := r.requests[s]
-	r.catchUp(r.pass-1, afterAll)
-	r.register(q, r.nameable(q), r.done-1)
-	r.emitStored(fx)
+	r.kv.catchUp(r.pass-1, afterAll)
+	r.kv.register(q, r.kv.nameable(q), r.done-1)
+	r.kv.emitStored(fx)
 	h.received, h.sharedQueue = r.insertByTicket(h.received, s), r.insertByTicket(h.sharedQueue, s)
 	r.blocked = false
 	r.reserveBetweenPasses(fx)
-}
-
-// insertByTicket inserts a request before the first one with a later ticket.
-func (r *Rank) insertByTicket(list []int32, s int32) []int32 {
-	at := 0
-	for at < len(list) && r.requests[list[at]].ticket < r.requests[s].ticket {
-		at++
-	}
-	return slices.Insert(list, at, s)
 }
 
 // nextReceived returns the received prompt to admit before the head of the queue, or none.
@@ -193,5 +170,5 @@ func (r *Rank) cancelIncoming(q *request) {
 	}
 	r.takeRow(&h.receiving, q.row)
 	r.takeRow(&h.received, q.row)
-	r.pool.Release(&q.lease, q.reserved, q.lease.Registered())
+	r.kv.giveUp(q)
 }

@@ -346,7 +346,7 @@ func TestRankMatchesPerRequestReference(t *testing.T) {
 		if len(w.open) > 0 {
 			t.Fatalf("%d requests are left", len(w.open))
 		}
-		if n := w.rank.pool.Active(); n != 0 {
+		if n := w.rank.kv.pool.Active(); n != 0 {
 			t.Fatalf("%d blocks leaked", n)
 		}
 	})

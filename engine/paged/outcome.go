@@ -47,7 +47,7 @@ func (r *Rank) advance(st *step) {
 		r.advanceChunk(&st.chunks[i], p)
 	}
 	if st.spare > 0 {
-		r.pool.Shrink(st.spare)
+		r.kv.pool.Shrink(st.spare)
 	}
 	if news := r.inFlight.list[from:]; len(news) > 1 && !r.oneByOne() {
 		slices.SortFunc(news, func(a, b outcome) int { return cmp.Compare(a.order, b.order) })
@@ -60,7 +60,7 @@ func (r *Rank) advance(st *step) {
 // endDecodes removes the requests that get their last token in pass p from the decode set.
 func (r *Rank) endDecodes(p int) {
 	for {
-		last, ok := r.nextEnding()
+		last, ok := r.dec.nextEnding()
 		if !ok || last > p {
 			return
 		}
@@ -126,7 +126,7 @@ func (r *Rank) Complete(n int, fx *engine.Effects) {
 		i++
 	}
 	l.prompts = append(l.prompts[:0], l.prompts[i:]...)
-	r.emitStored(fx)
+	r.kv.emitStored(fx)
 	r.reservePending(fx)
 }
 
@@ -175,7 +175,7 @@ func (r *Rank) finish(s int32, pass int, fx *engine.Effects) {
 		r.waiting.remove(s)
 		r.backlog -= int64(q.prompt)
 	case partial, finishing:
-		r.catchUp(r.pass-1, afterAll)
+		r.kv.catchUp(r.pass-1, afterAll)
 		r.vacate(s, pass)
 	}
 	if r.verifies { // passes scheduled beyond its end yield nothing
@@ -200,8 +200,14 @@ func (r *Rank) vacate(s int32, pass int) {
 		r.handoffs.held = append(r.handoffs.held, s)
 		return
 	}
-	r.release(q, r.held(q, q.computed), r.cacheableAt(s, pass+1)/r.blockSize, pass)
+	r.release(q, finished, pass+1, pass)
 	q.state = retired
+}
+
+// release frees the blocks of a request; see [manager.free].
+func (r *Rank) release(q *request, why exit, at, pass int) {
+	r.kv.free(q, why, at, pass)
+	r.blocked, r.handoffs.tried = false, false
 }
 
 // forget discards the outcomes of a request.
@@ -234,15 +240,14 @@ func (r *Rank) Cancel(row int32, fx *engine.Effects) bool {
 		r.releaseHeld(s)
 	case retired:
 	default:
-		r.catchUp(r.pass-1, afterAll)
-		held, full := r.held(q, q.computedAt(r.pass)), r.cacheableAt(s, r.pass)/r.blockSize
+		r.kv.catchUp(r.pass-1, afterAll)
+		r.release(q, cancelled, r.pass, r.done-1)
 		switch q.state {
 		case decoding:
 			r.leave(s, r.pass)
 		case partial:
 			r.removePartial(s)
 		}
-		r.release(q, held, full, r.done-1)
 		r.unlink(s)
 	}
 	r.blocked = false
@@ -261,16 +266,6 @@ func (r *Rank) Abandon(fx *engine.Effects) {
 		q.outputs = q.outputsAt(r.pass)
 		r.closeRun(q, fx)
 	}
-}
-
-// find returns the slot of a request.
-func (r *Rank) find(row int32) (slot int32, ok bool) {
-	for s := range r.requests {
-		if q := r.requests[s]; q.state != unused && q.row == row {
-			return int32(s), true
-		}
-	}
-	return none, false
 }
 
 // chunkTokens counts the prompt tokens of in-flight passes, excluding preempted requests.

@@ -52,6 +52,6 @@ func (r *Rank) addPrefill(k *chunk, c *latency.Pass) bool {
 func (r *Rank) decodePass(n int, c *latency.Pass) {
 	*c = latency.Pass{}
 	c.DecodeSeqs, c.DecodeNew, c.Sampled = int64(n), int64(n), int64(n)
-	c.DecodeContext, c.DecodeLongest = r.dec.context, r.longest()
-	c.PoolTokens = int64(r.pool.Size()+r.nullBlocks) * int64(r.blockSize)
+	c.DecodeContext, c.DecodeLongest = r.dec.context, r.dec.longest()
+	c.PoolTokens = int64(r.kv.size()+r.nullBlocks) * int64(r.blockSize)
 }

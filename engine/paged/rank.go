@@ -4,40 +4,23 @@ import (
 	"fmt"
 
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/kvcache"
 	"github.com/reprise-sim/reprise/token"
 )
 
 // Rank is one scheduler with its pool. It implements [engine.Rank].
 type Rank struct {
 	rules
-	blockSize   int32
-	maxModelLen int32 // 0: no limit
-	chunking    bool
-	caching     bool
-	interval    int // prefill cadence; 1: off
-
-	pool     *kvcache.Pool
-	requests []*request          // by slot
-	slabs    []*[slabLen]request // backing storage, so that growth never copies a request
-	unused   []int32
-	words    []uint64 // arena for the words of future requests
-	hashing  token.Scratch
+	roster
+	kv       manager
+	interval int // prefill cadence; 1: off
 
 	waiting  queue
-	backlog  int64 // prompt tokens of waiting requests
-	running  list
+	backlog  int64   // prompt tokens of waiting requests
 	partials []int32 // partially prefilled running requests, in order
 	dec      decodes
-	orders   int // running-list positions assigned so far
 
-	pass  int // next pass to schedule
-	done  int // completed passes
 	step  step
 	steps int // walks so far
-
-	growing  int // running requests whose generated blocks others may look up
-	pendings []pending
 
 	lower    engine.Lower // nil: no tiers below the pool
 	loads    loads
@@ -58,39 +41,17 @@ var _ engine.Rank = (*Rank)(nil)
 
 // New creates an empty rank from settings that Resolve has accepted.
 func New(s *engine.Settings) *Rank {
-	r := &Rank{
-		blockSize: int32(s.BlockSize),
-		rules:     versionOf(s).rules(s),
-		chunking:  s.EnableChunkedPrefill,
-		caching:   s.EnablePrefixCaching,
-		interval:  s.PrefillScheduleInterval,
-		running:   list{head: none, tail: none},
-	}
-	if s.MaxModelLen != nil {
-		r.maxModelLen = int32(*s.MaxModelLen)
-	}
+	r := &Rank{rules: rulesOf(s), interval: s.PrefillScheduleInterval}
+	r.running = list{head: none, tail: none}
+	r.kv, r.dec.all = newManager(s, r.rules, &r.roster), &r.roster
 	if s.Speculative != nil {
 		r.Speculate(s.Speculative.NewAcceptance(0))
 	}
-	r.pool = kvcache.NewPool(s.NumGPUBlocks-int(r.nullBlocks), s.EnablePrefixCaching)
-	r.dec.need = make([]int32, s.BlockSize)
 	r.waiting = &fcfsQueue{}
 	if r.byPriority {
 		r.waiting = &priorityQueue{less: r.moreUrgent}
 	}
 	return r
-}
-
-// moreUrgent orders waiting requests under the priority policy.
-func (r *Rank) moreUrgent(a, b int32) bool {
-	p, q := r.requests[a], r.requests[b]
-	if p.priority != q.priority {
-		return p.priority < q.priority
-	}
-	if p.arrival != q.arrival {
-		return p.arrival < q.arrival
-	}
-	return p.id < q.id
 }
 
 // Submit implements [engine.Rank].
@@ -132,7 +93,7 @@ func (r *Rank) Stuck() (row int32, reason string, ok bool) {
 	} else {
 		q = r.requests[r.waiting.head()]
 	}
-	if whole := r.blocks(q.known()); whole > r.pool.Size() {
+	if whole := r.kv.blocks(q.known()); whole > r.kv.size() {
 		return q.row, r.oversized(q.known()), true
 	}
 	return q.row, fmt.Sprintf("needs_budget: %d of %d", q.known(), r.budget), true
@@ -143,9 +104,9 @@ func (r *Rank) Load() engine.Load {
 	return engine.Load{
 		Waiting:       r.waiting.len() + r.loads.n + r.handoffs.incoming(),
 		Running:       r.running.n,
-		BlocksUsed:    int(r.pool.Active()),
-		BlocksCached:  int(r.pool.Idle()),
-		BlocksTotal:   int(r.pool.Size()),
+		BlocksUsed:    int(r.kv.pool.Active()),
+		BlocksCached:  int(r.kv.pool.Idle()),
+		BlocksTotal:   int(r.kv.size()),
 		PrefillTokens: r.prefillTokens(),
 	}
 }
@@ -162,28 +123,4 @@ func (r *Rank) prefillTokens() int {
 }
 
 // Resident implements [engine.Rank].
-func (r *Rank) Resident(prompt *token.Seq) int {
-	words := r.Words(nil, prompt)
-	hit := r.lookUp(words, int32((prompt.Len()-1)/int(r.blockSize)), r.pass-1)
-	return int(hit.Blocks * r.blockSize)
-}
-
-// cacheableAt returns how many tokens of a request are both computed and known at the start of pass
-// p. Other requests can hit the full blocks among them. Under asynchronous scheduling, a decoded
-// token is still unknown when the pass that computes its KV is scheduled, so its block becomes
-// cacheable only when that pass completes.
-func (r *Rank) cacheableAt(s int32, p int) int32 {
-	if r.verifies {
-		return r.spec.slots[s].registered
-	}
-	q := r.requests[s]
-	lag, last := q.lag, q.lastToken
-	if q.state == decoding {
-		lag, last = p > q.join, p-1
-	}
-	n := q.computedAt(p)
-	if r.depth > 1 && lag && last >= r.done {
-		n--
-	}
-	return n
-}
+func (r *Rank) Resident(prompt *token.Seq) int { return int(r.kv.resident(prompt)) }

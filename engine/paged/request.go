@@ -47,6 +47,7 @@ type request struct {
 	hold        bool  // keeps its blocks after finishing
 	computed    int32 // tokens whose KV exists or is being written
 	reserved    int32 // blocks set aside for a load, a transfer or drafts, in use or not
+	registered  int32 // under the verifies rule: tokens whose full blocks are in the cache
 	outputs     int32 // tokens generated
 	join        int   // pass at which it joined the decode set, or left it
 	order       int   // position in the running list; increases with each admission
@@ -94,25 +95,6 @@ func (q *request) yields() bool { return q.computed >= q.known() && q.outputs < 
 // lastDecode returns the pass in which a decoding request gets its last token.
 func (q *request) lastDecode() int { return q.join + int(q.limit-q.outputs) - 1 }
 
-// held returns how many blocks a running request holds when n of its tokens are
-// computed.
-func (r *Rank) held(q *request, n int32) int32 {
-	if int64(n) <= int64(q.reserved)*int64(r.blockSize) {
-		return q.reserved
-	}
-	return r.blocks(n)
-}
-
-// newBlocks returns how many more blocks a request needs to compute n more tokens.
-func (r *Rank) newBlocks(q *request, computed, n int32) int32 {
-	return r.held(q, r.withLookahead(computed+n)) - r.held(q, computed)
-}
-
-// blocks returns how many blocks n tokens need.
-func (r *Rank) blocks(n int32) int32 {
-	return int32((uint32(n) + uint32(r.blockSize) - 1) / uint32(r.blockSize))
-}
-
 // slot allocates a slot for a new request.
 func (r *Rank) slot(e *engine.Request) int32 {
 	s := r.freeSlot()
@@ -128,28 +110,11 @@ func (r *Rank) slot(e *engine.Request) int32 {
 	return s
 }
 
-// slabLen is how many requests are allocated at once.
-const slabLen = 32
-
-// freeSlot returns the most recently freed slot, or a new one.
-func (r *Rank) freeSlot() (s int32) {
-	if n := len(r.unused); n > 0 {
-		s, r.unused = r.unused[n-1], r.unused[:n-1]
-		return s
-	}
-	n := len(r.requests)
-	if n/slabLen == len(r.slabs) {
-		r.slabs = append(r.slabs, new([slabLen]request))
-	}
-	r.requests = append(r.requests, &r.slabs[n/slabLen][n%slabLen])
-	return int32(n)
-}
-
 // Recycle implements [engine.Recycler].
 func (r *Rank) Recycle(abandoned engine.Rank) {
 	if old, ok := abandoned.(*Rank); ok {
-		r.slabs, r.requests, r.unused, r.words = old.slabs, old.requests[:0], old.unused[:0], old.words
-		r.pool.Recycle(old.pool)
+		r.slabs, r.requests, r.unused, r.kv.arena = old.slabs, old.requests[:0], old.unused[:0], old.kv.arena
+		r.kv.pool.Recycle(old.kv.pool)
 	}
 }
 
@@ -164,91 +129,4 @@ func (r *Rank) drop(s int32) {
 }
 
 // Words implements [engine.Namer].
-func (r *Rank) Words(dst []uint64, seq *token.Seq) []uint64 { return r.wordsWith(nil, dst, seq) }
-
-func (r *Rank) wordsWith(scratch *token.Scratch, dst []uint64, seq *token.Seq) []uint64 {
-	if r.hashesNextToken {
-		return seq.LookaheadWords(dst, int(r.blockSize))
-	}
-	return seq.WordsWith(scratch, dst, int(r.blockSize))
-}
-
-// nameable returns how many tokens of q can be part of a block whose identity is known.
-func (r *Rank) nameable(q *request) int32 {
-	if r.hashesNextToken {
-		return q.known() - 1
-	}
-	return q.known()
-}
-
-// nameBlocks ensures that the words of q's first full blocks are known. Content that the trace
-// does not identify is unique to q.
-func (r *Rank) nameBlocks(q *request, full int32) {
-	if q.lease.Words == nil {
-		seq := q.promptSeq
-		if seq != nil && q.outputSeq != nil {
-			seq = seq.Extend(int(q.prompt), q.outputSeq)
-		}
-		if seq != nil {
-			q.lease.Words = r.wordsWith(&r.hashing, r.allocWords(seq.Len()/int(r.blockSize)), seq)
-		}
-	}
-	if have := int32(len(q.lease.Words)); have < full {
-		own := token.Stream(uint64(q.row)*2+1, int(full*r.blockSize)).Words(nil, int(r.blockSize))
-		q.lease.Words = append(q.lease.Words, own[have:full]...)
-	}
-}
-
-// allocWords returns an empty slice with capacity n. Short requests share a backing array, which
-// stays alive while the cache refers to any of them.
-func (r *Rank) allocWords(n int) []uint64 {
-	const shared = 1024
-	if n > shared/16 {
-		return make([]uint64, 0, n)
-	}
-	if n > len(r.words) {
-		r.words = make([]uint64, shared)
-	}
-	w := r.words[:0:n]
-	r.words = r.words[n:]
-	return w
-}
-
-// list is the running list, in order of admission.
-type list struct {
-	head, tail int32
-	n          int
-}
-
-// none is the null slot.
-const none int32 = -1
-
-func (r *Rank) append(s int32) {
-	q := r.requests[s]
-	r.orders++
-	q.order = r.orders
-	q.prev, q.next = r.running.tail, none
-	if r.running.tail == none {
-		r.running.head = s
-	} else {
-		r.requests[r.running.tail].next = s
-	}
-	r.running.tail = s
-	r.running.n++
-}
-
-func (r *Rank) unlink(s int32) {
-	q := r.requests[s]
-	if q.prev == none {
-		r.running.head = q.next
-	} else {
-		r.requests[q.prev].next = q.next
-	}
-	if q.next == none {
-		r.running.tail = q.prev
-	} else {
-		r.requests[q.next].prev = q.prev
-	}
-	q.prev, q.next = none, none
-	r.running.n--
-}
+func (r *Rank) Words(dst []uint64, seq *token.Seq) []uint64 { return r.kv.words(nil, dst, seq) }

@@ -9,6 +9,11 @@ import (
 // rules is a rule set as data: the differences between the schedulers, and the settings that only
 // some of them have. docs/design/schedulers.md names the sources.
 type rules struct {
+	blockSize   int32
+	maxModelLen int32 // 0: no limit
+	chunking    bool
+	caching     bool
+
 	maxRunning int
 	budget     int32 // tokens per pass
 	depth      int   // maximum passes in flight
@@ -83,6 +88,29 @@ const (
 	firstRunning
 	worstRunning // largest (priority, arrival)
 )
+
+// peak returns the maximum KV slots that a request needs to make progress when running alone.
+func (r *rules) peak(prompt, limit int32) int64 {
+	n := int64(prompt) + int64(limit)
+	if !r.bursts && limit > 0 { // the last token is never computed
+		n += int64(r.drafts+r.lookahead) - 1
+	}
+	if r.maxModelLen > prompt {
+		n = min(n, int64(r.maxModelLen))
+	}
+	return n
+}
+
+// oneByOne reports whether requests are scheduled individually, outside the decode set.
+func (r *rules) oneByOne() bool { return r.bursts || r.verifies }
+
+// rulesOf returns the rules of resolved settings.
+func rulesOf(s *engine.Settings) rules {
+	r := versionOf(s).rules(s)
+	r.blockSize, r.maxModelLen = int32(s.BlockSize), int32(valueOr(s.MaxModelLen, 0))
+	r.chunking, r.caching = s.EnableChunkedPrefill, s.EnablePrefixCaching
+	return r
+}
 
 // aisimulate is the vLLM model of AISimulate 0.13 (engine/scheduler/vllm/core.rs).
 func aisimulate(s *engine.Settings) rules {

@@ -60,7 +60,7 @@ func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 // begin sets up a step.
 func (r *Rank) begin(throttled bool) *step {
 	st := &r.step
-	r.pool.At(r.pass)
+	r.kv.begin()
 	st.left, st.threshold, st.preempted, st.decoded = r.budget, 0, false, 0
 	st.chunks, st.wasted, st.refused, st.skipped, st.wants = st.chunks[:0], st.wasted[:0], st.refused[:0], st.skipped[:0], st.wants[:0]
 	if r.threshold > 0 && r.running.n+r.waiting.len() > 1 {
@@ -122,19 +122,19 @@ func (r *Rank) serveAtOnce(st *step) bool {
 	members := int32(r.dec.n)
 	var need, given int32
 	if members > 0 {
-		need = r.dec.need[r.pass%len(r.dec.need)]
+		need = r.kv.decodeDemand()
 	}
 	for _, s := range r.partials {
 		q := r.requests[s]
 		want := max(0, min(r.wanted(s, st), st.left-q.ahead-given))
 		st.wants = append(st.wants, want)
 		given += want
-		need += r.newBlocks(q, q.computed, want)
+		need += r.kv.newBlocks(q, q.computed, want)
 	}
-	if members+given > st.left || need > r.pool.Available() {
+	if members+given > st.left || need > r.kv.available() {
 		return false
 	}
-	r.pool.Grow(need)
+	r.kv.pool.Grow(need)
 	st.left -= members + given
 	st.decoded = int(members)
 	for i, want := range st.wants {
@@ -148,13 +148,12 @@ func (r *Rank) serveAtOnce(st *step) bool {
 // compute schedules n tokens for a partial request whose blocks are allocated.
 func (r *Rank) compute(s int32, n int32, st *step) {
 	q := r.requests[s]
-	r.catchUp(r.pass, q.order)
+	r.kv.catchUp(r.pass, q.order)
 	st.chunks = append(st.chunks, chunk{slot: s, n: n, before: q.computed})
 	q.computed += n
 	q.lag = false
 	if r.verifies {
-		r.allocated(&st.chunks[len(st.chunks)-1])
-	} else {
-		r.register(q, q.computed, r.pass)
+		st.chunks[len(st.chunks)-1].drafts = max(0, q.computed-q.known()-r.spec.slots[s].inFlight)
 	}
+	r.kv.scheduled(q)
 }

@@ -14,13 +14,12 @@ type speculation struct {
 
 // drafting is a request's speculation state. Except for call, only verify.go needs its fields.
 type drafting struct {
-	offered    int32 // drafts for its next pass
-	inFlight   int32 // maximum tokens that its in-flight passes can yield
-	passes     int32 // in-flight passes
-	registered int32 // tokens whose full blocks are in the cache
-	lastPass   int   // last pass that scheduled it
-	skipped    bool  // skipped in the queue since it last ran
-	call       engine.Request
+	offered  int32 // drafts for its next pass
+	inFlight int32 // maximum tokens that its in-flight passes can yield
+	passes   int32 // in-flight passes
+	lastPass int   // last pass that scheduled it
+	skipped  bool  // skipped in the queue since it last ran
+	call     engine.Request
 }
 
 var _ engine.Speculator = (*Rank)(nil)
@@ -30,9 +29,6 @@ func (r *Rank) Speculate(a engine.Acceptance) {
 	r.spec.acceptance = a
 	r.spec.drafter, _ = a.(engine.Drafter)
 }
-
-// oneByOne reports whether requests are scheduled individually, outside the decode set.
-func (r *Rank) oneByOne() bool { return r.bursts || r.verifies }
 
 // open initializes the state of the request in slot s.
 func (sp *speculation) open(s int32, e *engine.Request) {
@@ -58,24 +54,4 @@ func (r *Rank) emit(q *request, o *outcome) {
 	q.outputs += o.burst
 	q.runBase = q.outputs
 	o.ends = q.outputs == q.limit
-}
-
-// withLookahead returns how many KV slots a request needs when n tokens are computed.
-func (r *Rank) withLookahead(n int32) int32 {
-	if r.lookahead > 0 && r.maxModelLen > 0 {
-		return min(n+r.lookahead, r.maxModelLen)
-	}
-	return n + r.lookahead
-}
-
-// peak returns the maximum KV slots that a request needs to make progress when running alone.
-func (r *Rank) peak(prompt, limit int32) int64 {
-	n := int64(prompt) + int64(limit)
-	if !r.bursts && limit > 0 { // the last token is never computed
-		n += int64(r.drafts+r.lookahead) - 1
-	}
-	if r.maxModelLen > prompt {
-		n = min(n, int64(r.maxModelLen))
-	}
-	return n
 }

@@ -30,24 +30,6 @@ func (r *Rank) padding(cached int32, st *step) int32 {
 	return r.drafts
 }
 
-// allocated records the blocks and drafts of a newly scheduled chunk. The request keeps its draft
-// blocks even if the drafts are rejected.
-func (r *Rank) allocated(k *chunk) {
-	q := r.requests[k.slot]
-	q.reserved = r.held(q, r.withLookahead(q.computed))
-	k.drafts = max(0, q.computed-q.known()-r.spec.slots[k.slot].inFlight)
-	r.registerKnown(k.slot, q.computed, r.pass)
-}
-
-// registerKnown caches the blocks of up to n tokens, as far as their identity is known.
-func (r *Rank) registerKnown(s, n int32, pass int) {
-	q, d := r.requests[s], &r.spec.slots[s]
-	if n = min(n, r.nameable(q)); n-d.registered >= r.blockSize {
-		d.registered = n - n%r.blockSize
-		r.register(q, n, pass)
-	}
-}
-
 // await records that pass p, which has a chunk of the request, is in flight.
 func (r *Rank) await(k *chunk, p int) {
 	q, d := r.requests[k.slot], &r.spec.slots[k.slot]
@@ -76,7 +58,7 @@ func (r *Rank) verify(o *outcome) {
 	d.inFlight -= o.planned
 	d.passes--
 	if r.registersOnUpdate {
-		r.registerKnown(o.slot, q.known()-1, r.pass-1)
+		r.kv.registerKnown(q, q.known()-1, r.pass-1)
 	}
 	if r.spec.drafter != nil && r.depth == 1 {
 		d.offered = r.spec.drafter.Drafts(&d.call, r.drafts)

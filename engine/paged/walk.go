@@ -38,13 +38,10 @@ func (r *Rank) serve(s int32, want int32, st *step) int32 {
 	q := r.requests[s]
 	q.stamp = r.steps
 	st.left -= want
+	r.kv.extend(q, q.computedAt(r.pass), want)
 	if q.state == decoding {
 		st.decoded++
-		if r.opensBlock(q, r.pass) {
-			r.pool.Grow(1)
-		}
 	} else {
-		r.pool.Grow(r.newBlocks(q, q.computed, want))
 		r.compute(s, want, st)
 	}
 	return q.next
@@ -54,10 +51,10 @@ func (r *Rank) serve(s int32, want int32, st *step) int32 {
 // false and the request that followed s.
 func (r *Rank) makeRoom(s int32, want int32, st *step, fx *engine.Effects) (next int32, ok bool) {
 	q := r.requests[s]
-	fresh := r.newBlocks(q, q.computedAt(r.pass), want)
-	for fresh > r.pool.Available() {
+	fresh := r.kv.newBlocks(q, q.computedAt(r.pass), want)
+	for fresh > r.kv.available() {
 		v := r.pickVictim()
-		r.catchUp(r.pass, q.order)
+		r.kv.catchUp(r.pass, q.order)
 		next = q.next
 		r.preempt(v, st, fx)
 		if v == s {
@@ -118,7 +115,7 @@ func (r *Rank) preempt(s int32, st *step, fx *engine.Effects) {
 		st.decoded--
 		at++ // its block is allocated, but its token is undone
 	}
-	held, full := r.held(q, q.computedAt(at)), r.cacheableAt(s, at)/r.blockSize
+	r.release(q, preempted, at, r.done-1)
 	switch q.state {
 	case decoding:
 		r.leave(s, r.pass)
@@ -130,11 +127,6 @@ func (r *Rank) preempt(s int32, st *step, fx *engine.Effects) {
 			st.chunks = slices.Delete(st.chunks, i, i+1)
 		}
 	}
-	if r.caching { // cache its private blocks too, so that it can hit them when it resumes
-		r.nameBlocks(q, full)
-		r.pool.Register(&q.lease, full)
-	}
-	r.release(q, held, full, r.done-1)
 	r.unlink(s)
 	if q.hold { // a token in flight is useless without the KV (vLLM 0.35 drop_stale_output)
 		r.inFlight.forget(s)

@@ -1,0 +1,87 @@
+package paged
+
+import (
+	"slices"
+
+	"github.com/reprise-sim/reprise/engine"
+)
+
+// blockLog holds the block events that have not been reported yet.
+type blockLog struct {
+	on        bool                // there are tiers below the pool
+	stored    []engine.BlockEvent // computed by in-flight passes
+	evictions []engine.BlockEvent
+}
+
+// evicted notes that the last copy of blocks has left the pool.
+func (l *blockLog) evicted(words []uint64, lo, hi int32, pass int) {
+	l.dropEvicted(words, lo, hi)
+	l.evictions = append(l.evictions, engine.BlockEvent{Kind: engine.Evicted, Words: words, From: lo, To: hi, Pass: pass})
+}
+
+// watch switches block events on or off. Evictions are noted either way.
+func (m *manager) watch(on bool) {
+	m.log.on = on
+	m.pool.Watch(m.log.evicted)
+}
+
+// report emits all pending block events.
+func (m *manager) report(fx *engine.Effects) {
+	m.catchUp(m.pass-1, afterAll)
+	m.emitStored(fx)
+	m.pool.Settle()
+	fx.Blocks = append(fx.Blocks, m.log.evictions...)
+	m.log.evictions = m.log.evictions[:0]
+}
+
+// queueStored queues a Stored event until the pass completes.
+func (m *manager) queueStored(q *request, from, to int32, pass int) {
+	if m.log.on && m.caching && from < to {
+		m.log.stored = append(m.log.stored, engine.BlockEvent{
+			Kind: engine.Stored, Words: q.lease.Words, From: from, To: to, Prompt: q.prompt / m.blockSize, Pass: pass,
+		})
+	}
+}
+
+// dropEvicted drops blocks that were evicted before their pass completed, so that they are never reported
+// as stored. This happens only under asynchronous scheduling.
+func (l *blockLog) dropEvicted(words []uint64, lo, hi int32) {
+	for i := len(l.stored) - 1; i >= 0; i-- {
+		e := l.stored[i]
+		from, to := max(lo, e.From), min(hi, e.To)
+		for n := int32(0); n < to; n++ {
+			if words[n] != e.Words[n] {
+				to = n
+			}
+		}
+		if from >= to {
+			continue
+		}
+		l.stored[i].To = from
+		if e.From = to; e.From < e.To {
+			l.stored = slices.Insert(l.stored, i+1, e)
+		}
+	}
+}
+
+// emitStored emits the Stored events of completed passes.
+func (m *manager) emitStored(fx *engine.Effects) {
+	if !m.log.on {
+		return
+	}
+	m.pool.Settle()
+	m.log.stored = slices.DeleteFunc(m.log.stored, func(e engine.BlockEvent) bool {
+		if e.Pass < m.done && e.From < e.To {
+			fx.Blocks = append(fx.Blocks, e)
+		}
+		return e.Pass < m.done
+	})
+}
+
+// emitUsed emits the Used event of an admission or a load.
+func (m *manager) emitUsed(q *request, hits, found int32, fx *engine.Effects) {
+	if m.log.on && found > 0 {
+		m.emitStored(fx) // it may have hit blocks that are not reported yet
+		fx.Blocks = append(fx.Blocks, engine.BlockEvent{Kind: engine.Used, Words: q.lease.Words, To: hits, Found: found, Pass: m.pass})
+	}
+}

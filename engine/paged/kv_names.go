@@ -1,0 +1,61 @@
+package paged
+
+import "github.com/reprise-sim/reprise/token"
+
+// words appends the words of a sequence's blocks. scratch may be nil.
+func (m *manager) words(scratch *token.Scratch, dst []uint64, seq *token.Seq) []uint64 {
+	if m.hashesNextToken {
+		return seq.LookaheadWords(dst, int(m.blockSize))
+	}
+	return seq.WordsWith(scratch, dst, int(m.blockSize))
+}
+
+// nameable returns how many tokens of q can be part of a block whose identity is known.
+func (m *manager) nameable(q *request) int32 {
+	if m.hashesNextToken {
+		return q.known() - 1
+	}
+	return q.known()
+}
+
+// nameBlocks ensures that the words of q's first full blocks are known. Content that the trace
+// does not identify is unique to q.
+func (m *manager) nameBlocks(q *request, full int32) {
+	if q.lease.Words == nil {
+		seq := q.promptSeq
+		if seq != nil && q.outputSeq != nil {
+			seq = seq.Extend(int(q.prompt), q.outputSeq)
+		}
+		if seq != nil {
+			q.lease.Words = m.words(&m.hashing, m.allocWords(seq.Len()/int(m.blockSize)), seq)
+		}
+	}
+	if have := int32(len(q.lease.Words)); have < full {
+		own := token.Stream(uint64(q.row)*2+1, int(full*m.blockSize)).Words(nil, int(m.blockSize))
+		q.lease.Words = append(q.lease.Words, own[have:full]...)
+	}
+}
+
+// allocWords returns an empty slice with capacity n. Short requests share a backing array, which
+// stays alive while the cache refers to any of them.
+func (m *manager) allocWords(n int) []uint64 {
+	const shared = 1024
+	if n > shared/16 {
+		return make([]uint64, 0, n)
+	}
+	if n > len(m.arena) {
+		m.arena = make([]uint64, shared)
+	}
+	w := m.arena[:0:n]
+	m.arena = m.arena[n:]
+	return w
+}
+
+// offloadBlocks returns how many blocks of a prompt go to the tiers below the pool, even if their
+// content is unique to the request.
+func (m *manager) offloadBlocks(q *request) int32 {
+	if !m.log.on {
+		return 0
+	}
+	return q.prompt / m.blockSize
+}
