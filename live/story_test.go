@@ -214,7 +214,8 @@ func (s *story) replay(t *testing.T, td *datadriven.TestData) (out string) {
 			t.Fatal(err)
 		}
 		checkOutcomeCounts(t, text.String())
-		_, rest, _ := strings.Cut(text.String(), "measured on   real servers\n")
+		_, rest, _ := strings.Cut(text.String(), "\nprefix reuse ")
+		_, rest, _ = strings.Cut(rest, "\n")
 		out += strings.TrimSpace(rest) + "\n"
 		for _, one := range result.Repetitions {
 			out += fmt.Sprintf("faithful %v, interrupted %v\n", one.Faithful(), one.Info.Interrupted) + calls(t, one.Dir)
