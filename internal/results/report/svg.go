@@ -57,7 +57,7 @@ func (p *Plot) WriteSVG(w io.Writer) error {
 	}
 	for _, s := range p.Series {
 		c.printf(`<circle cx="%g" cy="%g" r="4.5" fill="%s"/>`, left, y+lineHeight, c.colour(runColour(s.Colour)))
-		for _, line := range wrap(s.Name, int(c.width/letterWidth)) {
+		for _, line := range human.Wrap(s.Name, int(c.width/letterWidth)) {
 			y += lineHeight
 			text(left+12, y+4, "start", "ink", line)
 		}

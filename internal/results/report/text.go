@@ -7,13 +7,12 @@ import (
 	"sort"
 	"strconv"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/jedib0t/go-pretty/v6/text"
 	"golang.org/x/term"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/compare"
 )
 
@@ -43,7 +42,7 @@ func screenWidth(w io.Writer) int {
 }
 
 func (t *Table) lines(width int, colour bool) []string {
-	lines := slices.Concat(t.Findings.Lines(), wrap(textfile.Printable(t.Title), width))
+	lines := slices.Concat(t.Findings.Lines(), human.Wrap(textfile.Printable(t.Title), width))
 	if g := newGrid(t, width, colour); g.columns() > 0 {
 		g.narrow()
 		for i, columns := range g.parts() {
@@ -53,37 +52,10 @@ func (t *Table) lines(width int, colour bool) []string {
 			lines = append(lines, g.lines(columns)...)
 		}
 	}
-	return append(lines, wrap(textfile.Printable(t.Note), width)...)
+	return append(lines, human.Wrap(textfile.Printable(t.Note), width)...)
 }
 
 func widthOf(s string) int { return text.StringWidthWithoutEscSequences(s) }
-
-// wrap breaks a text between words, but not between a number and its unit. A word that is too long
-// keeps a line of its own.
-func wrap(s string, width int) (lines []string) {
-	var pieces []string
-	previous := ""
-	for word := range strings.FieldsSeq(s) {
-		if last, _ := utf8.DecodeLastRuneInString(previous); unicode.IsDigit(last) && isUnit(word) {
-			pieces[len(pieces)-1] += " " + word
-		} else {
-			pieces = append(pieces, word)
-		}
-		previous = word
-	}
-	for _, piece := range pieces {
-		if n := len(lines) - 1; n >= 0 && widthOf(lines[n])+1+widthOf(piece) <= width {
-			lines[n] += " " + piece
-		} else {
-			lines = append(lines, piece)
-		}
-	}
-	return lines
-}
-
-func isUnit(word string) bool {
-	return slices.Contains([]string{"%", "ms", "s", "min", "M", "GB", "US$", "tok/s", "req/s"}, strings.TrimRight(word, ",;.:)"))
-}
 
 // grid lays out a table's cells on a screen. Cells are never broken, except for a last column of words.
 type grid struct {
@@ -172,7 +144,7 @@ func (g *grid) wrapHead() {
 	head := g.heads[0]
 	g.heads = nil
 	for i, c := range head {
-		lines := wrap(c.Text, max(columnWidth(g.rows, i), (widthOf(c.Text)+1)/2))
+		lines := human.Wrap(c.Text, max(columnWidth(g.rows, i), (widthOf(c.Text)+1)/2))
 		for len(g.heads) < len(lines) {
 			g.heads = slices.Insert(g.heads, 0, make([]Cell, len(head)))
 		}
@@ -254,7 +226,7 @@ func (g *grid) addProse(line string, c Cell) (string, []string) {
 		indent = 2
 	}
 	var below []string
-	for i, part := range wrap(c.Text, g.width-indent) {
+	for i, part := range human.Wrap(c.Text, g.width-indent) {
 		if i == 0 && beside {
 			line += g.ink(part, c.Style)
 		} else {
