@@ -10,8 +10,8 @@ import (
 // checked.
 type SLA struct {
 	TTFTMs *float64 `yaml:"ttft_ms" json:"ttft_ms,omitempty" doc:"maximum time to first token"`
-	ITLMs  *float64 `yaml:"itl_ms" json:"itl_ms,omitempty" doc:"maximum TPOT: a request's mean gap between tokens"`
-	E2EMs  *float64 `yaml:"e2e_ms" json:"e2e_ms,omitempty" doc:"maximum end-to-end latency; excludes the other two"`
+	ITLMs  *float64 `yaml:"itl_ms" json:"itl_ms,omitempty" doc:"maximum TPOT: a request's mean gap between tokens; you may write tpot_ms"`
+	E2EMs  *float64 `yaml:"e2e_ms" json:"e2e_ms,omitempty" doc:"maximum end-to-end latency"`
 }
 
 // Validate reports every invalid setting as a [setting.Error].
@@ -25,10 +25,7 @@ func (s *SLA) Validate() error {
 			p.Check(*b.bound > 0 && *b.bound <= math.MaxFloat64, b.key, *b.bound, "a finite number above 0")
 		}
 	}
-	if s.E2EMs != nil {
-		p.Check(s.TTFTMs == nil && s.ITLMs == nil, "e2e_ms", *s.E2EMs, "no ttft_ms or itl_ms beside it")
-	}
-	p.Check(s.TTFTMs != nil || s.ITLMs != nil || s.E2EMs != nil, "sla", "no bound", "ttft_ms, itl_ms or both, or e2e_ms")
+	p.Check(s.TTFTMs != nil || s.ITLMs != nil || s.E2EMs != nil, "sla", "no bound", "at least one of ttft_ms, tpot_ms and e2e_ms")
 	return p.Err()
 }
 
@@ -36,7 +33,7 @@ func (s *SLA) Validate() error {
 // only meet an end-to-end bound, measured to its end.
 func (s *SLA) Good(r *Row) bool {
 	if r.OutputTokens == 0 {
-		return s.E2EMs != nil && r.EndMs-r.ArrivalMs <= *s.E2EMs
+		return s.E2EMs != nil && s.TTFTMs == nil && s.ITLMs == nil && r.EndMs-r.ArrivalMs <= *s.E2EMs
 	}
 	ttft, e2e := r.TTFTMs(), r.E2EMs()
 	switch {

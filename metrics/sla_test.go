@@ -17,7 +17,7 @@ func TestInvalidSLABoundsAreRejected(t *testing.T) {
 		{*bounds(100, 20, 0), nil},
 		{*bounds(0, 0, 1), nil},
 		{SLA{}, []string{"sla"}},
-		{*bounds(100, 0, 50), []string{"e2e_ms"}},
+		{*bounds(100, 20, 50), nil},
 		{*bounds(-1, math.NaN(), 0), []string{"ttft_ms", "itl_ms"}},
 		{*bounds(math.Inf(1), 0, 0), []string{"ttft_ms"}},
 	} {
@@ -28,6 +28,29 @@ func TestInvalidSLABoundsAreRejected(t *testing.T) {
 		if fmt.Sprint(got) != fmt.Sprint(c.want) {
 			t.Errorf("%v: %v, want %v", c.sla, got, c.want)
 		}
+	}
+}
+
+func TestARequestMustMeetAllThreeTargets(t *testing.T) {
+	sla := bounds(100, 20, 130)
+	for _, c := range []struct {
+		tokens []float64
+		want   bool
+	}{
+		{[]float64{100, 115, 130}, true},
+		{[]float64{101, 102, 103}, false}, // TTFT
+		{[]float64{10, 35, 60}, false},    // TPOT
+		{[]float64{100, 120, 140}, false}, // E2E
+	} {
+		var l Ledger
+		r := l.Row(l.Open(Label{}, 0, 10, 3))
+		r.EndAt(Completed, "", c.tokens[2], c.tokens, new(Gaps), false)
+		if got := sla.Good(r); got != c.want {
+			t.Errorf("tokens at %v: good: %v", c.tokens, got)
+		}
+	}
+	if silent := (&Row{EndMs: 1}); sla.Good(silent) || !bounds(0, 0, 130).Good(silent) {
+		t.Error("a request without tokens must meet an E2E target, and no other")
 	}
 }
 

@@ -216,7 +216,7 @@ func (s SLA) String() string {
 	for _, b := range []struct {
 		name  string
 		bound *float64
-	}{{"TTFT", s.TTFTMs}, {"ITL", s.ITLMs}, {"E2E", s.E2EMs}} {
+	}{{"TTFT", s.TTFTMs}, {"TPOT", s.ITLMs}, {"E2E", s.E2EMs}} {
 		if b.bound != nil {
 			bounds = append(bounds, fmt.Sprintf("%s ≤ %v ms", b.name, *b.bound))
 		}
