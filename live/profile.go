@@ -13,6 +13,9 @@ func (s *Settings) arrivalOf(repetition int) workload.Settings {
 	if repetition == 0 {
 		a.Profile = nil
 	}
+	if p := s.Process; p != nil && a.Mode == workload.ModeConcurrency { // the slots cap these arrivals
+		a.Process, a.Rate, a.CV, a.Smoothness = p.Process, p.Rate, p.CV, p.Smoothness
+	}
 	return a
 }
 

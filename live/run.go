@@ -169,6 +169,7 @@ func (r *Replay) measure(ctx context.Context, l *loop, p plan, draft *rundir.Dra
 	}
 	scrapes.examine(&one.Summary.Findings)
 	one.examine()
+	one.Summary.Findings.Join(l.driver.Findings()...)
 	return one, c, nil
 }
 

@@ -131,7 +131,7 @@ func (s *Settings) Validate() error {
 	s.checkTasks(&p)
 	p.Check(s.Tools.Kind == PaceExecute || len(s.ToolCommands) == 0, "tool-command", "given", "nothing unless tools: execute")
 	p.Check(s.Tools.Kind != PaceExecute || len(s.ToolCommands) > 0, "tool-command", "not given", "a command for each tool, with tools: execute")
-	p.Under("arrival", s.Arrival.Validate())
+	p.Under("arrival", s.arrivalOf(1).Validate())
 	p.Under("limits", s.Limits.Validate())
 	s.checkProcess(&p)
 	p.Under("router", s.Router.Validate())
@@ -184,11 +184,10 @@ func (s *Settings) checkProcess(p *setting.Problems) {
 	if s.RampMs > 0 {
 		p.Check(s.Arrival.Mode == workload.ModeConcurrency, "ramp", s.RampMs, "0 unless concurrency is set")
 	}
-	if s.Process == nil {
+	if s.Process == nil || s.arrivalOf(1).Capped() { // then it was checked with the slots
 		return
 	}
 	p.Under("arrival", s.Process.Validate())
-	p.Check(s.Arrival.Mode == workload.ModeTrace, "arrival", s.Process.Process, "nothing beside concurrency")
 	p.Check(s.Arrival.Speedup == 1, "speedup", s.Arrival.Speedup, "1 where arrivals are generated: set their rate instead")
 	p.Check(s.Arrival.Turns == workload.TurnsAfterPrevious, "turns", s.Arrival.Turns, "after_previous where arrivals are generated")
 }

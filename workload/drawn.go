@@ -19,6 +19,10 @@ func (s Settings) DrawnArrivals() *arrival.ProcessSettings {
 	return &arrival.ProcessSettings{Process: cmp.Or(s.Process, "poisson"), Rate: s.Rate, CV: s.CV, Smoothness: s.Smoothness}
 }
 
+// Capped reports whether tasks arrive at a drawn rate and then wait for one of a limited number of
+// slots, as with --request-rate and --max-concurrency of vllm bench serve.
+func (s Settings) Capped() bool { return s.Mode == ModeConcurrency && s.DrawnArrivals() != nil }
+
 // checkDrawn checks the process and refuses settings that need recorded times.
 func (s Settings) checkDrawn(p *setting.Problems) {
 	process := s.DrawnArrivals()
@@ -28,7 +32,12 @@ func (s Settings) checkDrawn(p *setting.Problems) {
 	for _, e := range setting.All(process.Validate()) {
 		p.Check(false, e.Field, e.Value, e.Want)
 	}
-	p.Check(s.Mode != ModeConcurrency, "process", process.Process, "no process or rate with mode concurrency")
+	if s.Capped() {
+		const want = "nothing with drawn arrivals"
+		p.Check(s.Profile == nil, "profile", "set", want)
+		p.Check(s.SnapshotSeed == nil, "snapshot_seed", "set", want)
+		p.Check(s.IdleCaps == nil || s.IdleCaps.GlobalS == nil, "idle_caps.global_s", "set", want)
+	}
 	p.Check(s.Speedup == 1, "speedup", s.Speedup, "1 with drawn arrivals: change the rate instead")
 	p.Check(s.Turns != TurnsRecorded, "turns", s.Turns, "after_previous with drawn arrivals")
 }

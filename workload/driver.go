@@ -123,7 +123,11 @@ func newDriver(r *trace.Report, s Settings, l Limits) *Driver {
 		d.limit = *l.Requests
 	}
 	if s.Mode == ModeConcurrency {
-		d.gate = &slots{unused: s.slots()}
+		free := &slots{unused: s.slots()}
+		d.gate = free
+		if s.Capped() {
+			d.gate = &capped{slots: free, times: newTimetable(1, OriginFirst)}
+		}
 		return d
 	}
 	table := newTimetable(s.Speedup, s.Origin)
@@ -137,7 +141,7 @@ func newDriver(r *trace.Report, s Settings, l Limits) *Driver {
 
 // open reads the first tasks of the run.
 func (d *Driver) open(s Settings) error {
-	if d.aisimulate && s.Mode == ModeConcurrency && d.profile == nil {
+	if d.aisimulate && s.Mode == ModeConcurrency && d.profile == nil && !s.Capped() {
 		d.source.sortTasks()
 	}
 	if s.SnapshotSeed != nil {

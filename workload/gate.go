@@ -81,17 +81,21 @@ type slots struct {
 func (s *slots) expect(*trace.Task) error { return nil }
 
 func (s *slots) nextStartMs(nowMs float64) float64 {
-	at := math.Inf(1)
+	if s.late {
+		return s.opensMs()
+	}
+	return max(nowMs, s.opensMs())
+}
+
+// opensMs returns when the slot of the next task became or becomes free, +Inf if that is unknown.
+func (s *slots) opensMs() float64 {
 	switch {
 	case s.takesUnused():
-		at = s.nextMs()
+		return s.nextMs()
 	case len(s.freeMs) > 0:
-		at = s.freeMs[0].atMs
+		return s.freeMs[0].atMs
 	}
-	if s.late {
-		return at
-	}
-	return max(nowMs, at)
+	return math.Inf(1)
 }
 
 func (s *slots) earliest(nowMs float64) float64 {

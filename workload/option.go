@@ -29,7 +29,7 @@ func RunTools(which func(*trace.Node) bool) Option {
 func LateFeedback() Option {
 	return func(d *Driver) {
 		d.late = true
-		if s, ok := d.gate.(*slots); ok {
+		if s := d.slots(); s != nil {
 			s.late = true
 		}
 	}
@@ -39,7 +39,7 @@ func LateFeedback() Option {
 // It has no effect in mode trace.
 func RampSlots(overMs float64) Option {
 	return func(d *Driver) {
-		if s, ok := d.gate.(*slots); ok {
+		if s := d.slots(); s != nil {
 			s.everyMs = overMs / float64(s.unused)
 		}
 	}

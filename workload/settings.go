@@ -33,7 +33,7 @@ type Settings struct {
 
 	// A task keeps its slot from its start until its last node has ended, pauses included. Parallel
 	// calls of one task share the slot.
-	Concurrency *int `yaml:"concurrency,omitempty" json:"concurrency,omitempty" doc:"mode concurrency: concurrent tasks"`
+	Concurrency *int `yaml:"concurrency,omitempty" json:"concurrency,omitempty" doc:"mode concurrency: concurrent tasks; with a rate, the most that run at once"`
 	MaxInFlight *int `yaml:"max_in_flight,omitempty" json:"max_in_flight,omitempty" doc:"alias of concurrency"`
 
 	Tools        string    `yaml:"tools,omitempty" json:"tools,omitempty" doc:"tool times: recorded, none, scaled:FACTOR, fixed:MS or drawn; empty: recorded"`
