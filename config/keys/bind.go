@@ -38,6 +38,11 @@ func (r *Reading) bind(s source, n ast.Node, v reflect.Value, path string) {
 		v.SetZero()
 	case v.Kind() == reflect.Slice:
 		r.list(s, n, v, path)
+	case v.Kind() == reflect.Float64 && setting.UnitOf(path) != nil:
+		unit := setting.UnitOf(path)
+		if !setScalar(n, v) && !setWithUnit(n, v, unit) {
+			r.add(at, path, fmt.Sprintf("%s: want %s", found(n), unit.Want))
+		}
 	default:
 		if !setScalar(n, v) {
 			r.add(at, path, fmt.Sprintf("%s: want %s", found(n), wanted(v.Type())))
@@ -77,20 +82,26 @@ func (r *Reading) section(s source, n ast.Node, v reflect.Value, path string) {
 		r.add(s.at(n), path, fmt.Sprintf("%s: want keys and values", found(n)))
 		return
 	}
-	seen := map[string]string{}
+	if s.seen == nil {
+		s.seen = map[string]string{}
+	}
 	for _, e := range entries(n) {
 		key, at := keyText(e), s.at(e.Key)
-		if first, twice := seen[key]; twice {
+		full := r.canonical(join(path, key))
+		if first, twice := s.seen[full]; twice {
 			r.add(at, join(path, key), "the key stands here again: remove it here or at "+first)
 			continue
 		}
-		seen[key] = at
-		field, ok := find(v, key)
+		s.seen[full] = at
+		field, ok := find(v, strings.TrimPrefix(full, join(path, "")))
+		if !ok && full != join(path, key) { // an alias of a key in another section
+			field, ok = r.target(s, full)
+		}
 		if !ok {
 			r.unknown(at, v, path, key)
 			continue
 		}
-		r.bind(s, e.Value, field, join(path, key))
+		r.bind(s, e.Value, field, full)
 	}
 }
 

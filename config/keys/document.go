@@ -145,6 +145,7 @@ type source struct {
 	dir      string
 	argument bool
 	anchors  map[string]ast.Node
+	seen     map[string]string // where each key stands, while a mapping is bound
 }
 
 // at returns the location of a node.

@@ -54,7 +54,7 @@ func (r *Reading) SetBy(name, argument string) {
 		r.add(at.name, "", "want key=value")
 		return
 	}
-	r.set(at, unbracketed(path), text)
+	r.set(at, r.canonical(unbracketed(path)), text)
 }
 
 // unbracketed converts a[0].b to a.0.b.
@@ -283,6 +283,9 @@ func (r *Reading) unknown(at string, section reflect.Value, path, key string) {
 
 // suggest finds a key of the same name in another section, or a similar key in this one.
 func (r *Reading) suggest(section reflect.Value, path, key string) string {
+	if other := r.aliasBelow(join(path, key)); other != "" {
+		return bracketed(other)
+	}
 	if other := elsewhere(walk(r.into, ""), key); other != "" {
 		return other
 	}

@@ -42,6 +42,16 @@ func setScalar(n ast.Node, v reflect.Value) bool {
 	return setInteger(n, v)
 }
 
+// setWithUnit sets a number that is written with a unit.
+func setWithUnit(n ast.Node, v reflect.Value, unit *setting.Unit) bool {
+	text, _ := textOf(n)
+	f, ok := unit.Parse(text)
+	if ok {
+		v.SetFloat(f)
+	}
+	return ok
+}
+
 var switchType = reflect.TypeFor[setting.Switch]()
 
 // setSwitch sets a value that is true, false or auto.

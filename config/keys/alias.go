@@ -1,0 +1,30 @@
+package keys
+
+import (
+	"cmp"
+	"strings"
+)
+
+// Aliased is a settings struct whose keys have other names too.
+type Aliased interface {
+	// Aliases maps other names to keys. Both are full paths.
+	Aliases() map[string]string
+}
+
+// canonical returns the key that path is another name of, or path itself.
+func (r *Reading) canonical(path string) string {
+	if a, ok := r.into.Addr().Interface().(Aliased); ok {
+		return cmp.Or(a.Aliases()[path], path)
+	}
+	return path
+}
+
+// aliasBelow returns the key that is meant by a path that only ends in an alias, or "".
+func (r *Reading) aliasBelow(path string) string {
+	for rest, more := path, true; more; _, rest, more = strings.Cut(rest, ".") {
+		if key := r.canonical(rest); key != rest {
+			return strings.TrimSuffix(path, rest) + key
+		}
+	}
+	return ""
+}

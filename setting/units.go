@@ -1,0 +1,46 @@
+package setting
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// Unit is the unit of a key that also takes a number with another unit of the same quantity.
+type Unit struct {
+	// Want describes the accepted values for a message.
+	Want string
+	// Pattern matches a value with a unit. Its groups are the number, the prefix and the base unit.
+	Pattern *regexp.Regexp
+	bytes   float64 // in one of the key's own unit
+}
+
+// amount matches a number and an SI or IEC prefix. Case matters, since b is a bit and B a byte.
+const amount = `^([0-9]+\.?[0-9]*|\.[0-9]+) ?([kKMGT]i?)`
+
+// units maps the suffix of a key to its unit.
+var units = map[string]*Unit{
+	"gbps": {
+		Want: "gigabytes per second, or a bandwidth such as 25GB/s or 200Gbit/s", bytes: 1e9,
+		Pattern: regexp.MustCompile(amount + `(B|[bB]ytes?|b|bits?)(?:/s|ps)$`),
+	},
+	"gib": {Want: "gibibytes, or a size such as 512GiB or 2TB", bytes: 1 << 30, Pattern: regexp.MustCompile(amount + `(B?)$`)},
+}
+
+var prefixes = map[string]float64{"K": 1e3, "M": 1e6, "G": 1e9, "T": 1e12, "KI": 1 << 10, "MI": 1 << 20, "GI": 1 << 30, "TI": 1 << 40}
+
+// UnitOf returns the unit that the suffix of a key names, or nil if the key takes only numbers.
+func UnitOf(key string) *Unit { return units[key[strings.LastIndexAny(key, "._")+1:]] }
+
+// Parse converts a number with a unit to the key's own unit.
+func (u *Unit) Parse(text string) (v float64, ok bool) {
+	m := u.Pattern.FindStringSubmatch(text)
+	if m == nil {
+		return 0, false
+	}
+	v, err := strconv.ParseFloat(m[1], 64)
+	if m[3] == "b" || strings.HasPrefix(m[3], "bit") {
+		v /= 8
+	}
+	return v * (prefixes[strings.ToUpper(m[2])] / u.bytes), err == nil
+}
