@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # compare.sh FOLDER [SEED]: lets AISimulate and the schedulers of vLLM and SGLang decide random
-# workloads, and names the cases that Reprise decides differently. Packages and cases stay in FOLDER.
+# workloads, and names the cases that Reprise decides differently. It also checks the flags of
+# --server-command against both servers' argument parsers. Packages and cases stay in FOLDER.
 #
 #   VERSIONS  newest (default): vLLM and SGLang as the package index has them today, 1,000 cases of each kind
 #             pinned: the versions that the newest rule sets follow, and few cases
@@ -57,6 +58,10 @@ scheduler() {
 		tail -n 30 "$folder/$1.log" >&2
 		echo "reference: $1_scheduler.py cannot drive this version of $1; see $folder/$1.log" >&2
 		status=1
+	elif ! PYTHONPATH=$folder/$1/lib/python3.11/site-packages "$torch" server_flags.py "$1" "$cases/flags-$1.json" 2>"$folder/$1.log"; then
+		tail -n 30 "$folder/$1.log" >&2
+		echo "reference: server_flags.py cannot read the flags of this version of $1; see $folder/$1.log" >&2
+		status=1
 	fi
 }
 
@@ -75,7 +80,7 @@ for part in ${ONLY:-aisimulate vllm sglang}; do
 	esac
 done
 
-if REPRISE_ORACLE=$cases go test -count=1 -timeout 1h .. >"$folder/differences.txt" 2>&1; then
+if REPRISE_ORACLE=$cases go test -count=1 -timeout 1h .. ../../internal/servercmd >"$folder/differences.txt" 2>&1; then
 	echo "reference: no case differs"
 else
 	grep -e '--- FAIL' "$folder/differences.txt" || cat "$folder/differences.txt"

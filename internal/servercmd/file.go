@@ -1,0 +1,73 @@
+package servercmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/goccy/go-yaml"
+	"github.com/goccy/go-yaml/lexer"
+	"github.com/goccy/go-yaml/token"
+
+	"github.com/reprise-sim/reprise/config/keys"
+)
+
+// underlay reads the YAML file of --config, whose keys are flags. The command line wins over it.
+func (c *Command) underlay(file string, read func(path string) ([]byte, error)) error {
+	text, err := read(file)
+	if err != nil {
+		return err
+	}
+	entries, err := mapping(file, text)
+	if err != nil {
+		return err
+	}
+	under := &Command{server: c.server, values: map[string]string{}}
+	spellings := c.server.spellings()
+	for _, e := range entries {
+		option := strings.ReplaceAll(fmt.Sprint("--", e.Key), "_", "-")
+		if _, known := spellings[option]; !known && e.Value == false { // as good as left out
+			continue
+		}
+		if err := under.apply(spellings, arguments(option, e.Value)); err != nil {
+			return fmt.Errorf("%s: %w", file, err)
+		}
+	}
+	maps.Copy(under.values, c.values)
+	c.values, c.unknown = under.values, append(c.unknown, under.unknown...)
+	return nil
+}
+
+// mapping decodes a YAML mapping. It refuses aliases, which can expand without bound.
+func mapping(file string, text []byte) (entries yaml.MapSlice, err error) {
+	if _, err := keys.Parse(file, text); err != nil {
+		return nil, err
+	}
+	for _, t := range lexer.Tokenize(string(text)) {
+		if t.Type == token.AliasType || t.Type == token.TagType {
+			return nil, fmt.Errorf("%s:%d: an alias or a tag: want plain values", file, t.Position.Line)
+		}
+	}
+	if yaml.Unmarshal(text, &entries) != nil { // its message would quote the file
+		return nil, fmt.Errorf("%s: want the server's flags as keys, each once", file)
+	}
+	return entries, nil
+}
+
+// arguments writes an entry of the file as on a command line.
+func arguments(option string, value any) []string {
+	switch v := value.(type) {
+	case nil:
+		return nil
+	case []any:
+		if len(v) == 0 {
+			return nil
+		}
+		value = v[0]
+	case map[string]any:
+		text, _ := json.Marshal(v) // the flag refuses an empty text
+		value = string(text)
+	}
+	return []string{fmt.Sprint(option, "=", value)}
+}

@@ -1,0 +1,185 @@
+package servercmd
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// sglang follows ServerArgs of SGLang 0.5.23 and 1.0.1.
+var sglang = &server{
+	name:      "sglang",
+	modules:   []string{"sglang.launch_server"},
+	model:     "model-path",
+	suffixes:  map[string]float64{"k": 1e3, "M": 1e6, "G": 1e9, "T": 1e12, "Ki": 1 << 10, "Mi": 1 << 20, "Gi": 1 << 30, "Ti": 1 << 40},
+	variables: regexp.MustCompile(`^(?:-e|--env=)?(SGL(?:ANG)?_\w+)=`),
+	combine:   combineSGLang,
+	flags: slices.Concat([]flag{
+		{names: "model-path model", key: "latency.model_name"},
+		{names: "quantization", key: "latency.weights", neutral: "unquant"},
+		{names: "kv-cache-dtype", key: "latency.kv_cache_dtype", neutral: "auto"},
+		{names: "context-length", kind: size, key: "engine.max_model_len"},
+
+		{names: "tp-size tensor-parallel-size", kind: integer},
+		{names: "dp-size data-parallel-size", kind: integer},
+		{names: "attn-dp-size attention-data-parallel-size", kind: integer, key: "engine.dp_size"},
+		{names: "enable-dp-attention", kind: toggle, neutral: "false"},
+		{names: "pp-size pipeline-parallel-size", kind: integer, key: "latency.pipeline_parallel_size", neutral: "1"},
+		{names: "ep-size expert-parallel-size ep", kind: integer, key: "latency.expert_parallel_size", neutral: "1"},
+
+		{names: "page-size", kind: integer, key: "engine.block_size"},
+		{names: "mem-fraction-static", kind: number, key: "engine.gpu_memory_utilization"},
+		{names: "max-total-tokens", kind: size},
+		{names: "disable-radix-cache", kind: toggle, key: "engine.enable_prefix_caching", inverted: true},
+		{names: "radix-eviction-policy", key: "engine.sglang.radix_eviction_policy", values: "lru lfu slru priority"},
+		{names: "enable-hierarchical-cache enable-hicache", kind: toggle, neutral: "false"},
+		{names: "hicache-ratio", kind: number},
+		{names: "hicache-size", kind: integer, neutral: "0"},
+
+		{names: "max-running-requests", kind: integer, key: "engine.max_num_seqs"},
+		{names: "max-running-requests-cap", kind: integer, key: "engine.sglang.max_running_requests_cap"},
+		{names: "max-queued-requests", kind: integer, key: "engine.sglang.max_queued_requests"},
+		{names: "chunked-prefill-size", kind: integer, key: "engine.sglang.chunked_prefill_size"},
+		{names: "max-prefill-tokens", kind: size, key: "engine.sglang.max_prefill_tokens"},
+		{names: "prefill-max-requests", kind: integer, key: "engine.sglang.prefill_max_requests"},
+		{names: "prefill-decode-interval", kind: integer, key: "engine.sglang.prefill_decode_interval"},
+		{names: "prefill-decode-interval-min-bs", kind: integer, key: "engine.sglang.prefill_decode_interval_min_bs"},
+		{names: "schedule-policy", key: "engine.sglang.schedule_policy", values: "fcfs lpm dfs-weight lof hrrn shortest-prefill-first"},
+		{names: "shortest-prefill-aging-factor", kind: number, key: "engine.sglang.shortest_prefill_aging_factor"},
+		{names: "schedule-conservativeness", kind: number, key: "engine.sglang.schedule_conservativeness"},
+		{names: "retraction-policy", key: "engine.sglang.retraction_policy", values: "length priority"},
+		{names: "disable-overlap-schedule", kind: toggle, key: "engine.sglang.disable_overlap_schedule"},
+		{names: "enable-mixed-chunk", kind: toggle, key: "engine.sglang.enable_mixed_chunk"},
+		{names: "min-free-slots-delay", kind: integer, key: "engine.sglang.min_free_slots_delay"},
+		{names: "allow-auto-truncate", kind: toggle, key: "engine.sglang.allow_auto_truncate"},
+		{names: "num-reserved-decode-tokens", kind: integer, key: "engine.sglang.num_reserved_decode_tokens"},
+		{names: "enable-priority-scheduling", kind: toggle, key: "engine.sglang.enable_priority_scheduling"},
+		{names: "schedule-low-priority-values-first", kind: toggle, key: "engine.sglang.schedule_low_priority_values_first"},
+		{names: "disable-priority-preemption", kind: toggle, key: "engine.sglang.disable_priority_preemption"},
+		{names: "priority-scheduling-preemption-threshold", kind: integer, key: "engine.sglang.priority_scheduling_preemption_threshold"},
+
+		{names: "speculative-algorithm"},
+		{names: "speculative-num-steps", kind: integer},
+		{names: "speculative-num-draft-tokens", kind: integer},
+		{names: "speculative-draft-model-path speculative-draft-model"},
+
+		// These are unmodelled, unless they have a neutral value.
+		{names: "speculative-eagle-topk", kind: integer, neutral: "1"},
+		{names: "dtype", neutral: "auto half float16 bfloat16"},
+		{names: "model-impl", neutral: "auto sglang"},
+		{names: "device", neutral: "cuda"},
+		{names: "dcp-size decode-context-parallel-size", kind: integer, neutral: "1"},
+		{names: "attn-cp-size attention-context-parallel-size", kind: integer, neutral: "1"},
+		{names: "moe-a2a-backend", neutral: "none"},
+		{names: "load-balance-method", neutral: "auto round_robin"},
+		{names: "hicache-write-policy", neutral: "write_through"},
+		{names: "disaggregation-mode", neutral: "null"},
+		{names: "cpu-offload-gb", kind: integer, neutral: "0"},
+		{names: "stream-interval", kind: integer, neutral: "1"},
+	},
+		harmless(word, `config model-type host port grpc-port nccl-port fastapi-root-path api-key admin-api-key served-model-name
+			ssl-keyfile ssl-certfile ssl-ca-certs ssl-keyfile-password weight-version warmups file-storage-path
+			log-level log-level-http log-requests-level log-requests-format decode-log-interval crash-dump-folder
+			otlp-traces-endpoint otlp-service-name kv-events-config extra-metric-labels export-metrics-to-file-dir
+			watchdog-timeout soft-watchdog-timeout dist-timeout dist-init-addr|nccl-init-addr nnodes node-rank base-gpu-id gpu-id-step
+			chat-template hf-chat-template-name completion-template default-chat-template-kwargs reasoning-parser tool-call-parser
+			tool-server grammar-backend constrained-json-whitespace-pattern sampling-defaults preferred-sampling-params random-seed
+			tokenizer-path tokenizer-mode tokenizer-backend tokenizer-worker-num detokenizer-worker-num revision
+			load-format model-loader-extra-config download-dir limit-mm-data-per-request mm-process-config
+			disaggregation-bootstrap-port disaggregation-ib-device`),
+		harmless(list, `log-requests-target uvicorn-access-log-exclude-prefixes bucket-time-to-first-token bucket-inter-token-latency
+			bucket-e2e-request-latency prompt-tokens-buckets generation-tokens-buckets allowed-media-domains`),
+		harmless(toggle, `dry-run trust-remote-code trust-request-chat-template skip-tokenizer-init skip-server-warmup grpc-mode
+			enable-http2 enable-ssl-refresh enable-cache-report stream-response-default-include-usage incremental-streaming-output
+			log-requests enable-metrics enable-mfu-metrics enable-metrics-for-all-schedulers enable-request-time-stats-logging
+			enable-trace export-metrics-to-file show-time-cost sleep-on-idle enable-p2p-check weight-loader-disable-mmap
+			enable-memory-saver enable-custom-logit-processor constrained-json-disable-any-whitespace use-ray`),
+	),
+}
+
+// combineSGLang implements [server.combine]. Under attention data parallelism, --tp-size and
+// --max-running-requests count all ranks.
+func combineSGLang(t *translation) error {
+	n, err := t.counts("tp-size", "pp-size", "dp-size", "attn-dp-size", "page-size")
+	if err != nil {
+		return err
+	}
+	gpus, stages, replicas, ranks, page := n[0], n[1], n[2], n[3], n[4]
+	t.take("dp-size")
+	if t.take("enable-dp-attention") != "" && ranks == 1 { // the spelling of 0.5
+		t.set("dp-size", "engine.dp_size", replicas)
+		ranks, replicas = replicas, 1
+	}
+	t.Replicas = replicas
+	if gpus%ranks != 0 {
+		return fmt.Errorf("--tp-size: %d: want a multiple of the %d attention ranks", gpus, ranks)
+	}
+	if t.left["tp-size"] != "" {
+		t.set("tp-size", "engine.tensor_parallel_size", gpus/ranks)
+	}
+	if t.peek("ep-size", 0) == float64(gpus) || t.left["moe-a2a-backend"] != "" { // all-to-all backends span all GPUs
+		t.set("ep-size", "latency.enable_expert_parallel", true)
+	}
+	if tokens := t.peek("max-total-tokens", -1); tokens >= 0 {
+		t.set("max-total-tokens", "engine.block_size", page)
+		t.set("max-total-tokens", "engine.num_gpu_blocks", int(tokens)/page)
+	}
+	offloadSGLang(t, float64(gpus*stages))
+	speculateSGLang(t)
+	scheduleSGLang(t, ranks, stages)
+	return nil
+}
+
+// scheduleSGLang applies the adjustments that SGLang makes to its scheduler's arguments.
+func scheduleSGLang(t *translation, ranks, stages int) {
+	if most := int(t.peek("max-running-requests", 0)); most > 0 {
+		t.set("max-running-requests", "engine.max_num_seqs", max(1, most/ranks))
+	}
+	const prefillTokens = 16384 // the default
+	if chunk := int(t.peek("chunked-prefill-size", 0)) / ranks; chunk > int(t.peek("max-prefill-tokens", prefillTokens)) {
+		t.set("max-prefill-tokens", "engine.sglang.max_prefill_tokens", chunk)
+	}
+	if stages > 1 {
+		t.left["disable-overlap-schedule"] = "true"
+	}
+	if t.left["enable-priority-scheduling"] == "true" && t.left["schedule-low-priority-values-first"] == "" {
+		t.left["schedule-low-priority-values-first"] = "false" // unlike the key's default
+	}
+}
+
+// offloadSGLang translates HiCache. --hicache-size counts 10⁹ bytes for each GPU.
+func offloadSGLang(t *translation, gpus float64) {
+	gb, ratio := t.peek("hicache-size", 0), t.peek("hicache-ratio", 2)
+	t.take("hicache-size")
+	t.take("hicache-ratio")
+	switch {
+	case t.take("enable-hierarchical-cache") == "":
+	case gb != 0:
+		t.hostMemory("hicache-size", "l1_gib", gb*gpus*1e9/(1<<30))
+	default:
+		t.hostMemory("hicache-ratio", "l1_ratio", ratio)
+	}
+}
+
+// speculateSGLang translates speculative decoding. A tree of drafts is taken for a chain of its depth.
+func speculateSGLang(t *translation) {
+	methods := map[string]string{"EAGLE": "eagle", "EAGLE3": "eagle", "NEXTN": "mtp", "NGRAM": "ngram"}
+	method := methods[strings.ToUpper(t.left["speculative-algorithm"])]
+	if method == "" {
+		return
+	}
+	drafts := t.peek("speculative-num-steps", 3)
+	switch draft := t.take("speculative-draft-model-path"); {
+	case method == "ngram": // its count includes the token that is verified anyway
+		drafts = t.peek("speculative-num-draft-tokens", 12) - 1
+	case draft == "": // the checkpoint's own layer drafts
+		method = "mtp"
+	}
+	t.take("speculative-num-steps")
+	t.take("speculative-num-draft-tokens")
+	t.speculate("speculative-algorithm", method, int(drafts))
+	if t.left["max-running-requests"] == "" {
+		t.left["max-running-requests"] = "48" // SGLang's default with speculation
+	}
+}

@@ -1,0 +1,163 @@
+package servercmd
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/precision"
+)
+
+// Setting is a configuration key that a command sets.
+type Setting struct {
+	Flag  string // the server's flag, such as --max-num-seqs
+	Key   string
+	Value string // YAML
+}
+
+// Translation is a command in the terms of the configuration.
+type Translation struct {
+	Settings []Setting
+	// Replicas is the number of independent engines that the command starts; each is an instance.
+	Replicas int
+	// Unmodelled names the flags and environment variables that may change results but set no key.
+	Unmodelled []string
+}
+
+// translation is a Translation in the making.
+type translation struct {
+	Translation
+	left  map[string]string // the values that have not been translated yet
+	model *arch.Model       // nil if unknown
+}
+
+// Translate returns the settings that a command stands for. m is the model that it will run, or nil
+// if that is unknown. What the command leaves to the server's defaults is left to Reprise's.
+func (c *Command) Translate(m *arch.Model) (*Translation, error) {
+	t := &translation{Translation: Translation{Replicas: 1, Unmodelled: slices.Clone(c.unknown)}, left: maps.Clone(c.values), model: m}
+	for _, f := range c.server.flags {
+		if f.harmless || slices.Contains(strings.Fields(f.neutral), t.left[f.name()]) {
+			delete(t.left, f.name())
+		}
+	}
+	t.Settings = []Setting{{c.server.name, "engine.backend", c.server.name}}
+	if t.take(c.server.model) != "" && c.Model() != "" {
+		t.left[c.server.model] = c.Model()
+	}
+	t.formats()
+	if err := c.server.combine(t); err != nil {
+		return nil, err
+	}
+	for _, f := range c.server.flags {
+		value, given := t.left[f.name()]
+		switch {
+		case !given, f.key == "", f.values != "" && !slices.Contains(strings.Fields(f.values), value):
+			continue
+		case f.inverted:
+			value = strconv.FormatBool(value != "true")
+		case f.kind == word:
+			value = strconv.Quote(value)
+		}
+		t.set(f.name(), f.key, value)
+	}
+	for name := range t.left {
+		name, _, _ = strings.Cut(name, ".")
+		t.Unmodelled = append(t.Unmodelled, "--"+name)
+	}
+	slices.Sort(t.Unmodelled)
+	t.Unmodelled = slices.Compact(t.Unmodelled)
+	return &t.Translation, nil
+}
+
+// set translates a flag to a key.
+func (t *translation) set(name, key string, value any) {
+	delete(t.left, name)
+	t.Settings = append(t.Settings, Setting{"--" + name, key, fmt.Sprint(value)})
+}
+
+// take returns the value of a flag, "" if it is not given, and counts the flag as translated.
+func (t *translation) take(name string) string {
+	defer delete(t.left, name)
+	return t.left[name]
+}
+
+// peek returns the numeric value of a flag, or unset if it is not given or is no number.
+func (t *translation) peek(name string, unset float64) float64 {
+	v, err := strconv.ParseFloat(t.left[name], 64)
+	if err != nil || !(math.Abs(v) < 1<<53) {
+		return unset
+	}
+	return v
+}
+
+// maxCount is far above any real count of GPUs or tokens per page, and keeps products in range.
+const maxCount = 1 << 20
+
+// counts returns the values of flags that count GPUs, ranks or tokens, and default to 1.
+func (t *translation) counts(names ...string) (counts []int, err error) {
+	for _, name := range names {
+		n := t.peek(name, 1)
+		if n < 1 || n > maxCount {
+			return nil, fmt.Errorf("--%s: %s: want a number from 1 to %d", name, t.left[name], maxCount)
+		}
+		counts = append(counts, int(n))
+	}
+	return counts, nil
+}
+
+// hostMemory sets one of the keys that size the host's KV cache, and clears the others.
+func (t *translation) hostMemory(name, key string, value float64) {
+	for _, other := range []string{"l1_blocks", "l1_gib", "l1_ratio"} {
+		if other != key {
+			t.set(name, "cluster.cache."+other, 0)
+		}
+	}
+	t.set(name, "cluster.cache."+key, decimal(value))
+}
+
+// speculate turns speculative decoding on.
+func (t *translation) speculate(name, method string, drafts int) {
+	t.set(name, "engine.speculative.method", method)
+	t.set(name, "engine.speculative.num_speculative_tokens", drafts)
+}
+
+// quantizations maps the methods of both engines that imply a number format to it.
+var quantizations = map[string]precision.Format{
+	"fp8": precision.FP8, "fp8_per_tensor": precision.FP8, "fp8_per_channel": precision.FP8, "fbgemm_fp8": precision.FP8,
+	"modelopt_fp8": precision.FP8, "w8a8_fp8": precision.FP8,
+	"fp8_per_block": precision.FP8Block, "mxfp8": precision.FP8Block, "modelopt_mxfp8": precision.FP8Block,
+	"awq": precision.INT4, "auto_awq": precision.INT4, "awq_marlin": precision.INT4,
+	"gptq": precision.INT4, "auto_gptq": precision.INT4, "gptq_marlin": precision.INT4,
+	"modelopt_fp4": precision.NVFP4, "nvfp4_online": precision.NVFP4, "petit_nvfp4": precision.NVFP4, "mxfp4": precision.MXFP4,
+}
+
+// loaders are the methods that read the format from a quantized checkpoint.
+var loaders = []string{"compressed-tensors", "modelopt", "modelopt_mixed", "moe_wna16", "quark", "gpt_oss_mxfp4", "deepseek_v4_fp8"}
+
+// formats translates the number formats, which both engines name alike.
+func (t *translation) formats() {
+	if name := t.take("kv-cache-dtype"); name != "" {
+		if f, err := precision.Find(name); err == nil {
+			t.set("kv-cache-dtype", "latency.kv_cache_dtype", f.Name)
+		} else {
+			t.Unmodelled = append(t.Unmodelled, "--kv-cache-dtype")
+		}
+	}
+	stored := precision.BF16
+	if t.model != nil {
+		stored = t.model.Weights[arch.Experts]
+	}
+	method := t.take("quantization")
+	switch f, known := quantizations[method]; {
+	case method == "":
+	case known && math.Abs(f.Bytes-stored.Bytes) < 0.25, slices.Contains(loaders, method) && stored.Bytes < 2: // the checkpoint's own
+	case known:
+		t.set("quantization", "latency.weights", f.Name)
+	default:
+		t.Unmodelled = append(t.Unmodelled, "--quantization")
+	}
+}

@@ -1,0 +1,164 @@
+package servercmd
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// vllm follows EngineArgs and FrontendArgs of vLLM 0.32 and 0.35, and its FlexibleArgumentParser.
+var vllm = &server{
+	name:      "vllm",
+	modules:   []string{"vllm.entrypoints.openai.api_server", "vllm.entrypoints.launchers.api_server.entry"},
+	model:     "model",
+	negates:   true,
+	suffixes:  map[string]float64{"k": 1e3, "m": 1e6, "g": 1e9, "t": 1e12, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40},
+	variables: regexp.MustCompile(`^(?:-e|--env=)?(VLLM_\w+)=`),
+	combine:   combineVLLM,
+	flags: slices.Concat([]flag{
+		{names: "model", key: "latency.model_name"},
+		{names: "quantization -q", key: "latency.weights", neutral: "None"},
+		{names: "kv-cache-dtype", key: "latency.kv_cache_dtype", neutral: "auto"},
+		{names: "max-model-len", kind: size, key: "engine.max_model_len", neutral: "-1 auto"},
+		{names: "enforce-eager", kind: toggle, neutral: "false"},
+
+		{names: "tensor-parallel-size -tp", kind: integer, key: "engine.tensor_parallel_size"},
+		{names: "pipeline-parallel-size -pp", kind: integer, key: "latency.pipeline_parallel_size", neutral: "1"},
+		{names: "data-parallel-size -dp", kind: integer, key: "engine.dp_size"},
+		{names: "enable-expert-parallel -ep", kind: toggle, key: "latency.enable_expert_parallel", neutral: "false"},
+		{names: "expert-placement-strategy", key: "latency.experts.placement", values: "round_robin", neutral: "linear"},
+
+		{names: "block-size", kind: integer, key: "engine.block_size"},
+		{names: "gpu-memory-utilization device-memory-utilization", kind: number, key: "engine.gpu_memory_utilization"},
+		{names: "num-gpu-blocks-override", kind: integer, key: "engine.num_gpu_blocks", neutral: "None"},
+		{names: "kv-cache-memory-bytes", kind: size, key: "engine.kv_cache_memory_bytes", neutral: "None"},
+		{names: "enable-prefix-caching", kind: toggle, key: "engine.enable_prefix_caching"},
+		{names: "kv-offloading-size", kind: number, neutral: "None 0"},
+		{names: "kv-offloading-backend", neutral: "native"},
+		{names: "kv-transfer-config", kind: object},
+
+		{names: "max-num-seqs", kind: integer, key: "engine.max_num_seqs"},
+		{names: "max-num-batched-tokens", kind: size, key: "engine.max_num_batched_tokens"},
+		{names: "enable-chunked-prefill", kind: toggle, key: "engine.enable_chunked_prefill"},
+		{names: "prefill-schedule-interval", kind: integer, key: "engine.prefill_schedule_interval"},
+		{names: "async-scheduling", kind: toggle, key: "engine.vllm.async_scheduling"},
+		{names: "async-scheduling-depth", kind: integer, key: "engine.vllm.async_scheduling_depth"},
+		{names: "scheduling-policy", key: "engine.vllm.policy", values: "fcfs priority"},
+		{names: "watermark", kind: number, key: "engine.vllm.watermark"},
+		{names: "scheduler-reserve-full-isl", kind: toggle, key: "engine.vllm.scheduler_reserve_full_isl"},
+		{names: "long-prefill-token-threshold", kind: integer, key: "engine.vllm.long_prefill_token_threshold"},
+		{names: "long-prefill-token-threshold-adaptive", kind: toggle, key: "engine.vllm.long_prefill_token_threshold_adaptive"},
+		{names: "max-num-active-seqs", kind: integer, key: "engine.vllm.max_num_active_seqs", neutral: "None"},
+		{names: "max-num-scheduled-tokens", kind: size, key: "engine.vllm.max_num_scheduled_tokens", neutral: "None"},
+		{names: "cache-aware-admission-window", kind: integer, key: "engine.vllm.cache_aware_admission_window"},
+		{names: "cache-aware-admission-threshold", kind: number, key: "engine.vllm.cache_aware_admission_threshold"},
+
+		{names: "speculative-config -sc", kind: object},
+		{names: "spec-method"},
+		{names: "spec-model"},
+		{names: "spec-tokens", kind: integer},
+
+		// These are unmodelled, unless they have a neutral value.
+		{names: "dtype", neutral: "auto half float16 bfloat16"},
+		{names: "runner", neutral: "auto generate"},
+		{names: "model-impl", neutral: "auto vllm"},
+		{names: "decode-context-parallel-size -dcp", kind: integer, neutral: "1"},
+		{names: "prefill-context-parallel-size -pcp", kind: integer, neutral: "1"},
+		{names: "all2all-backend", neutral: "auto allgather_reducescatter"},
+		{names: "cpu-offload-gb", kind: number, neutral: "0"},
+		{names: "stream-interval", kind: integer, neutral: "1"},
+		{names: "optimization-level -O", neutral: "2"},
+		{names: "performance-mode", neutral: "balanced"},
+		{names: "enable-lora", kind: toggle, neutral: "false"},
+		{names: "enable-eplb", kind: toggle, neutral: "false"},
+		{names: "enable-dbo", kind: toggle, neutral: "false"},
+		{names: "disable-custom-all-reduce", kind: toggle, neutral: "false"},
+		{names: "compilation-config -cc"},
+		{names: "attention-config -ac"},
+		{names: "diffusion-config -dc"},
+		{names: "pp-microbatch-min-tokens"},         // what vLLM takes --pp for
+		{names: "swa-bounded-replay", kind: toggle}, // and --sw
+	},
+		harmless(word, `config host port uds root-path grpc-port api-server-count|-asc shutdown-timeout middleware
+			ssl-keyfile ssl-certfile ssl-ca-certs ssl-cert-reqs ssl-ciphers allowed-origins allowed-methods allowed-headers
+			h11-max-incomplete-event-size h11-max-header-count sse-keep-alive-interval fingerprint-mode fingerprint-value
+			log-level uvicorn-log-level logging-config log-config-file max-log-len disable-access-log-for-endpoints
+			otlp-traces-endpoint show-hidden-metrics-for-version kv-cache-metrics-sample custom-histogram-buckets kv-events-config
+			chat-template chat-template-content-format default-chat-template-kwargs response-role reasoning-effort-map
+			tool-call-parser tool-parser-plugin tool-server tool-strict-level reasoning-parser reasoning-parser-plugin reasoning-config
+			structured-outputs-config generation-config override-generation-config max-logprobs logprobs-mode seed
+			tokenizer tokenizer-mode tokenizer-revision revision code-revision hf-token config-format prefix-caching-hash-algo
+			load-format download-dir model-loader-extra-config safetensors-load-strategy safetensors-prefetch-num-threads
+			safetensors-prefetch-block-size pt-load-map-location max-parallel-loading-workers
+			allowed-local-media-path limit-mm-per-prompt media-io-kwargs mm-processor-kwargs mm-processor-cache-gb
+			mm-processor-cache-type mm-encoder-tp-mode
+			distributed-executor-backend distributed-timeout-seconds master-addr master-port nnodes|-n node-rank|-r device-ids
+			data-parallel-size-local|-dpl data-parallel-rank|-dpn data-parallel-start-rank|-dpr data-parallel-address|-dpa
+			data-parallel-rpc-port|-dpp data-parallel-backend|-dpb swap-space guided-decoding-backend`),
+		harmless(list, `api-key served-model-name allowed-media-domains ignore-patterns collect-detailed-traces`),
+		harmless(toggle, `headless grpc trust-remote-code trust-request-chat-template enable-auto-tool-choice allow-credentials
+			exclude-tools-when-tool-choice-none return-tokens-as-token-ids skip-tokenizer-init use-tqdm-on-load enable-ssl-refresh
+			enable-prompt-tokens-details enable-force-include-usage enable-per-request-metrics enable-server-load-tracking
+			enable-tokenizer-info-endpoint enable-request-id-headers disable-fastapi-docs enable-offline-docs enable-sleep-mode
+			disable-log-stats enable-log-requests enable-log-outputs enable-log-deltas log-error-stack disable-uvicorn-access-log
+			aggregate-engine-logging enable-logging-iteration-details kv-cache-metrics cudagraph-metrics enable-mfu-metrics
+			fail-on-environ-validation data-parallel-hybrid-lb|-dph data-parallel-external-lb|-dpe
+			data-parallel-multi-port-external-lb|-dpm`),
+	),
+}
+
+// combineVLLM implements [server.combine]. --tensor-parallel-size counts the GPUs of one rank.
+func combineVLLM(t *translation) error {
+	n, err := t.counts("data-parallel-size")
+	if err != nil {
+		return err
+	}
+	ranks, experts := n[0], t.left["enable-expert-parallel"] != ""
+	if t.model != nil {
+		experts = t.model.MoE()
+	}
+	if !experts { // only ranks that share experts step together (DPEngineCoreProc)
+		t.take("data-parallel-size")
+		t.Replicas, ranks = ranks, 1
+	}
+	if t.left["enforce-eager"] != "" {
+		t.set("enforce-eager", "latency.engine", "vllm-eager")
+	}
+	offloadVLLM(t, float64(ranks))
+	speculateVLLM(t)
+	return nil
+}
+
+// offloadVLLM translates KV offloading. Its size is that of one data-parallel rank, over all its GPUs.
+func offloadVLLM(t *translation, ranks float64) {
+	const connector, bytes = "kv-transfer-config.kv_connector", "kv-transfer-config.kv_connector_extra_config.cpu_bytes_to_use"
+	if gib := t.peek("kv-offloading-size", 0); gib != 0 && t.left["kv-offloading-backend"] == "" {
+		t.hostMemory("kv-offloading-size", "l1_gib", gib*ranks)
+	} else if n := t.peek(bytes, 0); n != 0 && t.left[connector] == "OffloadingConnector" {
+		t.hostMemory("kv-transfer-config", "l1_gib", n/(1<<30)*ranks)
+		for _, name := range []string{connector, bytes, "kv-transfer-config.kv_role"} {
+			t.take(name)
+		}
+	}
+}
+
+// speculateVLLM translates speculative decoding. Without a method, vLLM takes it from the draft model.
+func speculateVLLM(t *translation) {
+	const config = "speculative-config."
+	method := strings.ToLower(cmp.Or(t.left["spec-method"], t.left[config+"method"], t.left["spec-model"], t.left[config+"model"]))
+	drafts := int(t.peek("spec-tokens", t.peek(config+"num_speculative_tokens", 1)))
+	for _, known := range []string{"ngram", "eagle", "mtp"} {
+		if !strings.Contains(method, known) {
+			continue
+		}
+		t.speculate("speculative-config", known, drafts)
+		for _, name := range []string{"spec-method", "spec-model", "spec-tokens"} {
+			t.take(name)
+		}
+		for _, field := range []string{"method", "model", "num_speculative_tokens", "prompt_lookup_min", "prompt_lookup_max", "draft_tensor_parallel_size"} {
+			t.take(config + field)
+		}
+		return
+	}
+}
