@@ -1,11 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
+	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/engine"
@@ -23,20 +26,24 @@ type entry struct {
 	Settings []string          `json:"settings,omitempty"`
 	About    string            `json:"about"`
 	Checked  map[string]string `json:"checked_against,omitempty"` // by rule set
+
+	cells []string               // in the columns of its list, in place of About
+	known func(name string) bool // reports other names of the entry; may be nil
 }
 
 // catalog lists the built-in items by kind.
 var catalog = []struct {
 	kind, short string
 	entries     func() []entry
+	columns     []string // nil: each entry has a sentence
 }{
-	{"engines", "Serving engines and their rule sets (engine.backend, engine.rules)", engines},
-	{"routers", "Local and global routers (cluster.router.mode, cluster.global_router.mode)", routers},
-	{"scaling", "Autoscaling policies (cluster.scaling.policy)", scalingPolicies},
-	{"latency", "Latency models (latency.model)", latencyModels},
-	{"formats", "Trace formats (trace.format)", traceFormats},
-	{"gpus", "Supported GPUs (latency.gpu)", gpus},
-	{"models", "Supported language models (latency.model_name)", languageModels},
+	{"engines", "Serving engines and their rule sets (engine.backend, engine.rules)", engines, nil},
+	{"routers", "Local and global routers (cluster.router.mode, cluster.global_router.mode)", routers, nil},
+	{"scaling", "Autoscaling policies (cluster.scaling.policy)", scalingPolicies, nil},
+	{"latency", "Latency models (latency.model)", latencyModels, nil},
+	{"formats", "Trace formats (trace.format)", traceFormats, nil},
+	{"gpus", "Supported GPUs (latency.gpu)", gpus, []string{"GB", "GB/s", "link GB/s", "bf16 TFLOP/s", "fp8", "fp4"}},
+	{"models", "Supported language models (latency.model_name)", languageModels, []string{"total", "active", "layers", "KV KiB", "weights"}},
 }
 
 func newCatalog() *cobra.Command {
@@ -44,45 +51,78 @@ func newCatalog() *cobra.Command {
 	for _, c := range catalog {
 		asJSON := false
 		list := &cobra.Command{
-			Use:   c.kind,
+			Use:   c.kind + " [WORD...]",
 			Short: c.short,
-			Args:  cobra.NoArgs,
-			RunE: func(cmd *cobra.Command, _ []string) error {
-				if asJSON {
-					return fail(printJSON(cmd.OutOrStdout(), c.entries()))
+			Long:  c.short + ".\nWith words, only entries whose name has all of them are listed. --json has more detail.",
+			RunE: func(cmd *cobra.Command, words []string) error {
+				entries := matching(c.entries(), words)
+				switch {
+				case len(entries) == 0:
+					return fmt.Errorf("%q: no such name among the %s: want a part of one", strings.Join(words, " "), c.kind)
+				case asJSON:
+					return fail(printJSON(cmd.OutOrStdout(), entries))
 				}
-				return fail(printEntries(cmd.OutOrStdout(), c.entries()))
+				return fail(printEntries(cmd.OutOrStdout(), c.columns, entries))
 			},
 		}
 		list.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 		lists = append(lists, list)
 	}
 	return group("catalog", "List the built-in GPUs, models, engines, routers and formats", `  reprise catalog engines
+  reprise catalog models llama 70b
   reprise catalog formats --json`, lists...)
 }
 
-// printEntries prints one entry per line, grouped by configuration key.
-func printEntries(w io.Writer, entries []entry) error {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	key := ""
+// matching returns the entries whose name has every word. If there are none, it tries a single word
+// as another name of an entry.
+func matching(entries []entry, words []string) []entry {
+	found := slices.DeleteFunc(slices.Clone(entries), func(e entry) bool {
+		return slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(e.Name, strings.ToLower(w)) })
+	})
+	if len(found) > 0 || len(words) != 1 {
+		return found
+	}
+	return slices.DeleteFunc(entries, func(e entry) bool { return e.known == nil || !e.known(words[0]) })
+}
+
+// printEntries prints a table that fits 80 columns, grouped by configuration key.
+func printEntries(w io.Writer, columns []string, entries []entry) error {
+	const screen, gap = 80, 2
+	t := tabwriter.NewWriter(w, 0, 0, gap, ' ', 0)
+	if columns != nil {
+		fmt.Fprintf(t, "name\t%s\n", strings.Join(columns, "\t"))
+	}
+	key, longest := "", slices.MaxFunc(entries, func(a, b entry) int { return len(a.Name) - len(b.Name) })
 	for _, e := range entries {
 		if e.Key != key {
 			key = e.Key
 			fmt.Fprintf(t, "%s:\n", key)
 		}
-		about := e.About
-		if len(e.Rules) > 0 {
-			about += " (rules: " + strings.Join(e.Rules, ", ") + ")"
+		if e.cells != nil {
+			fmt.Fprintf(t, "%s\t%s\n", e.Name, strings.Join(e.cells, "\t"))
+			continue
 		}
-		if len(e.Settings) > 0 {
-			about += " (settings: " + strings.Join(e.Settings, ", ") + ")"
-		}
-		fmt.Fprintf(t, "%s\t%s\n", e.Name, about)
-		for _, name := range e.Rules {
-			fmt.Fprintf(t, "\t  %s: checked against %s\n", name, e.Checked[name])
+		name := e.Name
+		for _, sentence := range e.sentences() {
+			for line := range strings.Lines(text.WrapSoft(sentence, max(screen/2, screen-gap-len(longest.Name)))) {
+				fmt.Fprintf(t, "%s\t%s\n", name, strings.TrimSpace(line))
+				name = ""
+			}
 		}
 	}
 	return t.Flush()
+}
+
+// sentences describes an entry.
+func (e *entry) sentences() []string {
+	all := []string{e.About}
+	for _, name := range e.Rules {
+		all = append(all, name+": checked against "+e.Checked[name])
+	}
+	if len(e.Settings) > 0 {
+		all = append(all, "settings: "+strings.Join(e.Settings, ", "))
+	}
+	return all
 }
 
 func engines() (list []entry) {
@@ -130,7 +170,11 @@ func gpus() (list []entry) {
 			about += fmt.Sprintf(", %.5g fp4", g.FP4/1e12)
 		}
 		about += fmt.Sprintf(", %.0f GB/s, %.1f GB, link %.0f GB/s; source %s", g.Bandwidth/1e9, g.Memory/1e9, g.Link/1e9, g.Source)
-		list = append(list, entry{Name: g.Name, About: about})
+		whole := func(v float64) string { return cmp.Or(strings.TrimPrefix(fmt.Sprintf("%.0f", v), "0"), "-") }
+		list = append(list, entry{Name: g.Name, About: about, cells: []string{
+			fmt.Sprintf("%.1f", g.Memory/1e9), whole(g.Bandwidth / 1e9), whole(g.Link / 1e9),
+			whole(g.BF16 / 1e12), whole(g.FP8 / 1e12), whole(g.FP4 / 1e12),
+		}})
 	}
 	return list
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/precision"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -55,12 +56,27 @@ A catalogue with another header is rewritten, and the original is kept as FILE.b
 func languageModels() (list []entry) {
 	added, err := predict.AddedModels(predict.ModelsFile())
 	for _, m := range append(arch.All(), added...) {
-		list = append(list, entry{Name: m.Name, About: aboutModel(m)})
+		list = append(list, entry{Name: m.Name, About: aboutModel(m), cells: modelCells(m), known: func(name string) bool {
+			found, err := arch.Find(name)
+			return err == nil && found.Name == m.Name
+		}})
 	}
 	if err != nil {
 		list = append(list, entry{Name: "(your own)", About: err.Error()})
 	}
 	return list
+}
+
+// modelCells returns a model's row in the catalogue. The cache per token is in bf16.
+func modelCells(m *arch.Model) []string {
+	format, _, _ := strings.Cut(m.Weights.String(), " ")
+	billions := func(n int64) string {
+		if n < 1e9 {
+			return human.Short(float64(n)/1e6) + "M"
+		}
+		return human.Short(float64(n)/1e9) + "B"
+	}
+	return []string{billions(m.Total()), billions(m.Active()), fmt.Sprint(m.Depth()), fmt.Sprintf("%.4g", m.KVBytesPerToken(precision.BF16)/1024), format}
 }
 
 func aboutModel(m *arch.Model) string {
