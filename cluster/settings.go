@@ -151,7 +151,9 @@ func (s *MetaStoreSettings) visibility() kvcache.Visibility {
 // CacheSettings are the keys of `cluster.cache:`: the tiers below an instance's KV
 // pool. Zero values are not defaults; start from [CacheDefaults].
 type CacheSettings struct {
-	L1Blocks        int          `yaml:"l1_blocks" json:"l1_blocks" doc:"blocks in each instance's host memory"`
+	L1Blocks        int          `yaml:"l1_blocks" json:"l1_blocks" doc:"host memory in KV blocks per rank, whose size depends on the engine; 0: none, or l1_gib or l1_ratio"`
+	L1GiB           float64      `yaml:"l1_gib,omitempty" json:"l1_gib,omitempty" doc:"host memory for KV offloading in GiB per instance, over all its GPUs"`
+	L1Ratio         float64      `yaml:"l1_ratio,omitempty" json:"l1_ratio,omitempty" doc:"host memory as a multiple of the KV cache in GPU memory"`
 	L1GBps          setting.Rate `yaml:"l1_gbps" json:"l1_gbps" doc:"host-to-GPU bandwidth, GB/s; 0: off, .inf: instant"`
 	L1Scope         string       `yaml:"l1_scope" json:"l1_scope" doc:"who shares the host memory: nobody" enum:"instance"`
 	RemoteGBps      setting.Rate `yaml:"remote_gbps" json:"remote_gbps" doc:"bandwidth between instances of a bucket, GB/s; 0: off, .inf: instant"`
@@ -169,6 +171,10 @@ func CacheDefaults() CacheSettings {
 func (s *CacheSettings) Validate() error {
 	var p setting.Problems
 	p.Check(s.L1Blocks >= 0 && s.L1Blocks <= math.MaxInt32, "l1_blocks", s.L1Blocks, "a number of blocks, or 0")
+	p.Check(s.L1GiB >= 0 && s.L1GiB <= math.MaxFloat64, "l1_gib", s.L1GiB, "a finite number, at least 0")
+	p.Check(s.L1Ratio >= 0 && s.L1Ratio <= math.MaxFloat64, "l1_ratio", s.L1Ratio, "a finite number, at least 0")
+	p.Check(s.L1Blocks == 0 || s.L1GiB == 0 && s.L1Ratio == 0, "l1_blocks", s.L1Blocks, "0 beside l1_gib or l1_ratio: the host memory has one size")
+	p.Check(s.L1GiB == 0 || s.L1Ratio == 0, "l1_ratio", s.L1Ratio, "0 beside l1_gib: the host memory has one size")
 	p.Check(s.L1GBps >= 0, "l1_gbps", s.L1GBps, "a number, at least 0")
 	p.Check(s.L1Scope == "instance", "l1_scope", s.L1Scope, "instance")
 	p.Check(s.RemoteGBps >= 0, "remote_gbps", s.RemoteGBps, "a number, at least 0")
@@ -179,11 +185,13 @@ func (s *CacheSettings) Validate() error {
 }
 
 // Host and Remote report whether each tier is enabled.
-func (s *CacheSettings) Host() bool   { return s.L1Blocks > 0 && s.L1GBps > 0 }
+func (s *CacheSettings) Host() bool {
+	return (s.L1Blocks > 0 || s.L1GiB > 0 || s.L1Ratio > 0) && s.L1GBps > 0
+}
 func (s *CacheSettings) Remote() bool { return s.RemoteGBps > 0 }
 
 // Tiers converts valid settings for a bucket whose blocks hold blockSize tokens of tokenBytes bytes
-// each.
+// each. The host memory must be given in blocks.
 func Tiers(s *CacheSettings, m *MetaStoreSettings, blockSize int, tokenBytes float64) *TierSettings {
 	t := &TierSettings{
 		BlockSize: blockSize, Remote: s.Remote(), Cheaper: s.LoadPolicy == "cheaper", Visibility: m.visibility(),

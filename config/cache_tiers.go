@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 
+	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -23,14 +24,19 @@ func (c *Config) CacheTiers() (tiers []CacheTier, bytesPerToken float64) {
 		}
 		e := &p.Engine
 		own := e.NumGPUBlocks * e.DPSize * e.BlockSize
-		one, device, host = cmp.Or(one, own), device+p.size*own, host+p.size*max(own, c.Cluster.Cache.L1Blocks*e.BlockSize)
+		one, device, host = cmp.Or(one, own), device+p.size*own, host+p.size*max(own, p.hostBlocks()*e.DPSize*e.BlockSize)
 		if e.KVCacheBytesPerToken != nil {
 			bytesPerToken = cmp.Or(bytesPerToken, *e.KVCacheBytesPerToken)
 		}
 	}
 	tiers = []CacheTier{{"L0 of one instance", one}, {"L0 of all instances", device}}
-	if cache := &c.Cluster.Cache; cache.L1Blocks > 0 && cache.L1GBps > 0 {
+	if c.Cluster.Cache.Host() {
 		tiers = append(tiers, CacheTier{"with L1", host})
 	}
 	return tiers, bytesPerToken
+}
+
+// hostBlocks returns the KV blocks in the host memory of one rank.
+func (c *Config) hostBlocks() int {
+	return (&run.Pool{Engine: c.Engine, Latency: c.Latency}).HostBlocks(&c.Cluster.Cache)
 }

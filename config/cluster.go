@@ -104,12 +104,22 @@ func (c *Config) checkCluster() error {
 // checkTiers reports cache tiers that the engine's settings rule out.
 func (c *Config) checkTiers() error {
 	var p setting.Problems
+	cache := &c.Cluster.Cache
+	sizeKey, size := "cluster.cache.l1_blocks", float64(cache.L1Blocks)
+	if cache.L1GiB > 0 {
+		sizeKey, size = "cluster.cache.l1_gib", cache.L1GiB
+	} else if cache.L1Ratio > 0 {
+		sizeKey, size = "cluster.cache.l1_ratio", cache.L1Ratio
+	}
+	if cache.Host() && c.Engine.KVCacheBytesPerToken != nil {
+		p.Check(c.hostBlocks() != 0, sizeKey, size, "0, or room for at least one block")
+	}
 	for _, tier := range []struct {
 		on    bool
 		field string
 		value any
 	}{
-		{c.Cluster.Cache.Host(), "cluster.cache.l1_blocks", c.Cluster.Cache.L1Blocks},
+		{cache.Host(), sizeKey, size},
 		{c.Cluster.Cache.Remote(), "cluster.cache.remote_gbps", float64(c.Cluster.Cache.RemoteGBps)},
 	} {
 		if tier.on {

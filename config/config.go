@@ -35,6 +35,9 @@ type Config struct {
 	reading   *keys.Reading // the keys that the user set; nil before the first Resolve of a built one
 	earlier   *earlier      // nil unless it was read from a run.json
 
+	command    *rundir.ServerCommand // nil unless keys came from a server's command line
+	servedName string
+
 	// The outcome of the last Resolve.
 	resolved    *Config                // a copy, to tell which fields code has changed since
 	derived     []string               // the keys that it filled in

@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
@@ -123,6 +124,15 @@ func (c *Config) fitMemory(d *derivation) error {
 	}
 	if err != nil {
 		return inSection("latency", err)
+	}
+	if bytes := c.Engine.KVCacheMemoryBytes; bytes > 0 {
+		c.Engine.NumGPUBlocks = int(min((float64(bytes)-b.States)/b.BlockBytes, math.MaxInt32))
+		if c.Engine.NumGPUBlocks < 2 { // engines reserve one
+			c.Engine.NumGPUBlocks = b.Blocks
+			return &setting.Error{Field: "engine.kv_cache_memory_bytes", Value: bytes, Want: fmt.Sprintf("at least %.0f, for two blocks", math.Ceil(b.States+float64(2*b.BlockBytes)))}
+		}
+		d.notes = append(d.notes, fmt.Sprintf("engine.num_gpu_blocks: %d blocks of %d tokens fit engine.kv_cache_memory_bytes", c.Engine.NumGPUBlocks, c.Engine.BlockSize))
+		return nil
 	}
 	c.Engine.NumGPUBlocks = b.Blocks
 	d.notes = append(d.notes, "engine.num_gpu_blocks: "+predict.Explain(&b, c.Engine.BlockSize))

@@ -48,7 +48,7 @@ func (c *Config) readRun(s *Sources, text []byte, d *keys.Document) error {
 	default:
 		e.trace = &info.Traces[0]
 	}
-	c.earlier = e
+	c.earlier, c.command = e, info.ServerCommand
 	c.reading.Document(d.Section("config"))
 	if e.opaque {
 		return nil

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -118,7 +119,10 @@ func (p *pool) unreadOfEngine(name string) string {
 		return when(!e.EnablePrefixCaching, "engine.enable_prefix_caching is off")
 	case "max_num_batched_tokens":
 		return when(e.Backend == "sglang" && k.Router.Mode != kvrouter.Mode, "SGLang's budget is engine.sglang.chunked_prefill_size")
-	case "gpu_memory_utilization":
+	case "gpu_memory_utilization", "kv_cache_memory_bytes":
+		if name == "gpu_memory_utilization" && e.KVCacheMemoryBytes > 0 {
+			return "engine.kv_cache_memory_bytes sizes the cache"
+		}
 		return when(!hardware || p.wrote("engine.num_gpu_blocks"), "it only serves to derive engine.num_gpu_blocks from a named GPU and model")
 	case "kv_cache_bytes_per_token":
 		return when(!k.Cache.Host() && !k.Cache.Remote() && k.Transfer.GBps == nil, "it only prices cache tiers and transfers with a bandwidth")
@@ -128,9 +132,15 @@ func (p *pool) unreadOfEngine(name string) string {
 
 func (p *pool) unreadOfLatency(name string) string {
 	switch name {
-	case "expert_parallel_size", "routing", "experts":
+	case "expert_parallel_size", "enable_expert_parallel", "routing", "experts":
+		if name == "enable_expert_parallel" && p.Latency.ExpertGPUs > 0 {
+			return "latency.expert_parallel_size is set"
+		}
 		m, err := predict.Model(p.Latency.ModelName)
 		return when(err == nil && !m.MoE(), "the model has no experts")
+	case "outside":
+		info, err := os.Stat(p.Latency.Path)
+		return when(p.Latency.Outside == "clamp" && err == nil && info.IsDir(), "the roofline always fills the gaps of operator tables, unless it is error")
 	case "request_us":
 		return when(p.job == metrics.DecodePool, "a request passes only the front end of the prefill pool")
 	}
@@ -184,7 +194,7 @@ func (p *pool) unreadOfScaling(name string) string {
 func (p *pool) unreadOfCache(name string) string {
 	k := &p.Cluster
 	switch name {
-	case "l1_blocks", "l1_gbps":
+	case "l1_blocks", "l1_gib", "l1_ratio", "l1_gbps":
 		return when(!k.Cache.Host(), "the host memory needs both a size and a bandwidth")
 	case "remote_latency_us":
 		return when(!k.Cache.Remote(), "cluster.cache.remote_gbps is 0")

@@ -19,6 +19,7 @@ func (c *Config) findings() (found metrics.Findings) {
 				p.Engine.NumGPUBlocks, b.Blocks)
 		}
 	}
+	found.Join(c.commandFindings(pools)...)
 	found.Join(c.withoutEffect(pools)...)
 	return found
 }

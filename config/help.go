@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,12 +18,13 @@ func Help(key string) (string, error) {
 	var b strings.Builder
 	var paths []string
 	var visit func(all []keys.Key, inside bool)
-	wanted := "." + strings.NewReplacer("-", "_", "[]", "", "[0]", "", ".0", "").Replace(strings.ToLower(key))
+	name := strings.NewReplacer("-", "_", "[]", "", "[0]", "", ".0", "").Replace(strings.ToLower(key))
+	wanted, other := "."+name, cmp.Or(aliases()[name], aliases()["engine."+name], aliases()["sla."+name])
 	visit = func(all []keys.Key, inside bool) {
 		for _, k := range all {
 			path := strings.ReplaceAll(k.Path, "[]", "")
 			paths = append(paths, path)
-			shown := inside && !hasOneValue(k) || strings.HasSuffix("."+path, wanted)
+			shown := inside && !hasOneValue(k) || strings.HasSuffix("."+path, wanted) || path == other
 			if shown {
 				describeKey(&b, &k)
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"path"
 	"slices"
 	"strconv"
@@ -13,24 +14,17 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/servercmd"
 	"github.com/reprise-sim/reprise/latency/arch"
 	gpus "github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// serverArguments maps keys to the arguments of each engine that set them.
-var serverArguments = map[string]map[string]string{
-	"vllm": {
-		"engine.max_model_len": "max_model_len", "engine.max_num_seqs": "max_num_seqs", "engine.max_num_batched_tokens": "max_num_batched_tokens",
-		"engine.enable_prefix_caching": "enable_prefix_caching", "engine.enable_chunked_prefill": "enable_chunked_prefill",
-		"engine.vllm.async_scheduling": "async_scheduling", "engine.vllm.policy": "policy", "engine.vllm.long_prefill_token_threshold": "long_prefill_token_threshold",
-	},
-	"sglang": {
-		"engine.max_model_len": "max_model_len", "engine.max_num_seqs": "max_running_requests",
-		"engine.sglang.chunked_prefill_size": "chunked_prefill_size", "engine.sglang.max_prefill_tokens": "max_prefill_tokens",
-		"engine.sglang.schedule_policy": "schedule_policy", "engine.sglang.schedule_conservativeness": "schedule_conservativeness",
-		"engine.sglang.disable_overlap_schedule": "disable_overlap_schedule", "engine.sglang.enable_mixed_chunk": "enable_mixed_chunk",
-	},
+// serverArguments lists the recorded arguments of each engine that are flags of the same name.
+var serverArguments = map[string]string{
+	"vllm": "max_model_len max_num_seqs max_num_batched_tokens enable_prefix_caching enable_chunked_prefill async_scheduling long_prefill_token_threshold",
+	"sglang": "max_running_requests chunked_prefill_size max_prefill_tokens schedule_policy schedule_conservativeness " +
+		"disable_overlap_schedule enable_mixed_chunk",
 }
 
 // Like turns a recorded server into configuration keys. The value is "" for a key that the
@@ -42,19 +36,23 @@ func Like(s *trace.Server) map[string]string {
 		"engine.backend": s.Engine, "engine.rules": rulesOf(s), "engine.block_size": count(s.BlockSize), "engine.num_gpu_blocks": count(s.NumBlocks),
 		"engine.tensor_parallel_size": count(s.Parallel.Tensor), "latency.gpu": "", "latency.model_name": "",
 	}
-	for key, name := range serverArguments[s.Engine] {
-		like[key] = arg(name)
+	for name := range strings.FieldsSeq(serverArguments[s.Engine]) {
+		like[servercmd.Key(s.Engine, name)] = arg(name)
 	}
-	if s.Engine == "sglang" {
+	switch s.Engine {
+	case "vllm":
+		like["engine.vllm.policy"] = arg("policy")
+	case "sglang":
+		like["engine.max_model_len"] = arg("max_model_len")
 		like["engine.enable_prefix_caching"] = map[string]string{"true": "false", "false": "true"}[arg("disable_radix_cache")]
 	}
 	ranks := "cluster.num_instances"
-	if arg("enable_dp_attention") == "true" || arg("enable_expert_parallel") == "true" { // the ranks step together
+	if attention, _ := strconv.Atoi(arg("attn_dp_size")); attention > 1 || arg("enable_dp_attention") == "true" || arg("enable_expert_parallel") == "true" { // the ranks step together
 		ranks = "engine.dp_size"
 	}
 	like[ranks] = count(s.Parallel.Data)
-	if chunk, _ := strconv.Atoi(arg("chunked_prefill_size")); chunk > 0 && ranks == "engine.dp_size" { // SGLang reports it for one rank
-		like["engine.sglang.chunked_prefill_size"] = count(chunk * s.Parallel.Data)
+	if s.Engine == "sglang" && ranks == "engine.dp_size" && s.Parallel.Data > 1 {
+		perRank(like, s.Parallel.Data)
 	}
 	if gpu, err := gpus.Find(s.GPU); err == nil {
 		like["latency.gpu"] = gpu.Name
@@ -78,6 +76,20 @@ func Like(s *trace.Server) map[string]string {
 		like["engine.speculative"] = ""
 	}
 	return like
+}
+
+// perRank converts what SGLang reports under attention data parallelism: the chunk of one rank, the
+// requests of all ranks, and a conservativeness that it has already multiplied by 0.3.
+func perRank(like map[string]string, ranks int) {
+	for key, convert := range map[string]func(float64) float64{
+		"engine.sglang.chunked_prefill_size":      func(v float64) float64 { return v * float64(ranks) },
+		"engine.max_num_seqs":                     func(v float64) float64 { return max(1, math.Floor(v/float64(ranks))) },
+		"engine.sglang.schedule_conservativeness": func(v float64) float64 { return math.Round(v/0.3*1e9) / 1e9 },
+	} {
+		if v, _ := strconv.ParseFloat(like[key], 64); v > 0 {
+			like[key] = strconv.FormatFloat(convert(v), 'f', -1, 64)
+		}
+	}
 }
 
 // rulesOf returns the rule set for a server's version, or "" if unknown.
@@ -105,6 +117,9 @@ func (c *Config) likeServer(say func(string)) error {
 		like["engine.num_gpu_blocks"] = strconv.Itoa(s.BlockSize * s.NumBlocks / c.Engine.BlockSize)
 	}
 	priced := cmp.Or(c.Latency.GPU, like["latency.gpu"]) != "" && cmp.Or(c.Latency.ModelName, like["latency.model_name"]) != ""
+	if priced && c.changesMemory(like) {
+		delete(like, "engine.num_gpu_blocks")
+	}
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(like)), func(key string) bool { return c.wrote(key) || c.overrules(key, s) })
 	var taken, kept []string
 	for _, key := range keys {
@@ -124,6 +139,21 @@ func (c *Config) likeServer(say func(string)) error {
 	return nil
 }
 
+// changesMemory reports whether the user's settings leave another amount of memory for the KV cache
+// than the server had.
+func (c *Config) changesMemory(like map[string]string) bool {
+	gpu, _ := gpus.Find(c.Latency.GPU)
+	given, _ := arch.Find(c.Latency.ModelName)
+	recorded, _ := arch.Find(like["latency.model_name"])
+	differs := func(key string, value any, unreported string) bool {
+		was := cmp.Or(like[key], unreported)
+		return c.wrote(key) && was != "" && was != fmt.Sprint(value)
+	}
+	return differs("latency.gpu", gpu.Name, "") || given != nil && recorded != nil && given.Name != recorded.Name ||
+		differs("engine.tensor_parallel_size", c.Engine.TensorParallelSize, "") || differs("latency.pipeline_parallel_size", c.Latency.Pipeline, "1") ||
+		differs("latency.kv_cache_dtype", c.Latency.KVCache, "") || differs("latency.weights", c.Latency.Weights, "")
+}
+
 // overrules reports whether the user's other settings make the server's value inapplicable.
 func (c *Config) overrules(key string, s *trace.Server) bool {
 	otherEngine := c.wrote("engine.backend") && c.Engine.Backend != s.Engine
@@ -131,7 +161,7 @@ func (c *Config) overrules(key string, s *trace.Server) bool {
 	case key == "cluster.num_instances":
 		return len(c.Cluster.Buckets) > 0 || c.wrote("cluster.prefill") || c.wrote("cluster.prefill.num_instances")
 	case key == "engine.num_gpu_blocks":
-		return c.wrote("engine.gpu_memory_utilization")
+		return c.wrote("engine.gpu_memory_utilization") || c.wrote("engine.kv_cache_memory_bytes")
 	case key == "engine.rules", key == "engine.max_num_batched_tokens":
 		return otherEngine
 	case strings.HasPrefix(key, "engine."+s.Engine+"."):

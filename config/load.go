@@ -22,6 +22,8 @@ type Sources struct {
 	Served bool
 	// Traceless allows a configuration without a trace, for runs that get one by [Options].Trace.
 	Traceless bool
+	// ServerCommand is the command line of a vLLM or SGLang server. Its flags apply before Short.
+	ServerCommand string
 	// Short lists shorthand flags. They apply before Set.
 	Short []Short
 	// LikeServer, if set, makes Load fill unset keys from the server in the trace's header. It
@@ -49,12 +51,12 @@ func Load(s Sources) (*Config, error) {
 	if s.OnUnroutable != "" {
 		c.reading.Give("--on-unroutable", "cluster.on_unroutable", s.OnUnroutable)
 	}
-	for _, short := range s.Short {
-		c.reading.SetBy(short.Flag, short.Set)
+	if s.ServerCommand != "" {
+		if err := c.applyCommand(&s); err != nil {
+			return nil, fmt.Errorf("%s: %w", commandFlag, err)
+		}
 	}
-	for _, argument := range s.Set {
-		c.reading.Set(argument)
-	}
+	c.applyArguments(&s)
 	if s.LikeServer != nil && c.reading.Err() == nil {
 		if err := c.likeServer(s.LikeServer); err != nil {
 			return nil, err
@@ -65,6 +67,19 @@ func Load(s Sources) (*Config, error) {
 		return nil, err
 	}
 	return &c, nil
+}
+
+// applyArguments applies the shorthand flags and the key=value arguments.
+func (c *Config) applyArguments(s *Sources) {
+	capped := c.Arrival.Capped()
+	for _, short := range s.Short {
+		if !short.UnlessCapped || !capped {
+			c.reading.SetBy(short.Flag, short.Set)
+		}
+	}
+	for _, argument := range s.Set {
+		c.reading.Set(argument)
+	}
 }
 
 // maxFile limits a configuration's size in bytes. A larger file is probably not a configuration,

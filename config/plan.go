@@ -32,7 +32,7 @@ func (c *Config) plan() *run.Plan {
 
 // describe adds the configuration to the plan's run.json.
 func (c *Config) describe(plan *run.Plan, tool rundir.Tool) (err error) {
-	plan.Info = rundir.Info{Tool: tool, KeptDerived: c.keepsDerived()}
+	plan.Info = rundir.Info{Tool: tool, KeptDerived: c.keepsDerived(), ServerCommand: c.commandRecord()}
 	if c.earlier == nil || !c.earlier.opaque {
 		plan.Info.Derived = append([]string{}, c.derived...)
 	}

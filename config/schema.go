@@ -14,6 +14,10 @@ import (
 // Schema generates the configuration's JSON Schema (draft 2020-12) from its Go types.
 func Schema() ([]byte, error) {
 	root := sectionSchema(keys.Walk(Defaults()))
+	for alias, key := range aliases() {
+		section, name, _ := strings.Cut(alias, ".")
+		root.Properties[section].Properties[name] = &schema{Ref: reference(key)}
+	}
 	root.Dialect = "https://json-schema.org/draft/2020-12/schema"
 	root.Title = "Reprise configuration"
 	text, err := json.MarshalIndent(root, "", "  ")
@@ -57,7 +61,13 @@ func keySchema(k *keys.Key) *schema {
 	case k.Type == reflect.TypeFor[setting.Switch]():
 		return &schema{Enum: []any{true, false, setting.Auto}, Description: k.Doc, Default: k.Default.Interface()}
 	case k.Like != "":
-		s.Ref = "#/properties/" + strings.ReplaceAll(k.Like, ".", "/properties/")
+		s.Ref = reference(k.Like)
+	case setting.UnitOf(k.Path) != nil:
+		types := []string{"number", "string"}
+		if k.Optional() {
+			types = append(types, "null")
+		}
+		s.Type, s.Pattern = types, setting.UnitOf(k.Path).Pattern.String()
 	case k.Word() != "":
 		s.Type, s.Items, s.Pattern = []string{"array", "number", "string", "null"}, &schema{Type: "number"}, "^"+k.Word()+"$"
 	case k.List():
@@ -81,6 +91,11 @@ func keySchema(k *keys.Key) *schema {
 	}
 	s.Description, s.Default = k.Doc, defaultOf(k)
 	return s
+}
+
+// reference returns the address of a key in the schema.
+func reference(key string) string {
+	return "#/properties/" + strings.ReplaceAll(key, ".", "/properties/")
 }
 
 // jsonType returns the JSON Schema name of a type.

@@ -72,7 +72,7 @@ func tooManyWindows(ms float64) error {
 
 func (c *Config) checkStudy() error {
 	var p setting.Problems
-	p.Check(c.SLA != nil, "sla", "missing", "the latency targets to size the fleet for: ttft_ms, itl_ms or e2e_ms")
+	p.Check(c.SLA != nil, "sla", "missing", "the latency targets to size the fleet for: ttft_ms, tpot_ms or e2e_ms")
 	p.Check(c.Arrival.Mode != workload.ModeConcurrency, "arrival.mode", c.Arrival.Mode, "trace: in a closed loop the arrivals of a window depend on the fleet")
 	for _, path := range c.Trace.Path {
 		info, err := os.Stat(path)

@@ -9,6 +9,8 @@ import (
 type Short struct {
 	Flag string // the flag and its value, for messages
 	Set  string // key=value
+	// UnlessCapped skips the argument if the file has both a rate and a concurrency.
+	UnlessCapped bool
 }
 
 // LoadSpec reads a synthetic trace spec from defaults, an optional YAML file, shorthand flags and

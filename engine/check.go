@@ -31,6 +31,7 @@ func (s *Settings) checkShared() error {
 	if bytes := s.KVCacheBytesPerToken; bytes != nil {
 		p.Check(*bytes > 0 && *bytes <= math.MaxFloat64, "kv_cache_bytes_per_token", *bytes, "a finite number above 0, or null")
 	}
+	p.Check(s.KVCacheMemoryBytes >= 0, "kv_cache_memory_bytes", s.KVCacheMemoryBytes, "a number of bytes, or 0")
 	checkCount(&p, "dp_size", s.DPSize, maxRanks)
 	checkCount(&p, "prefill_schedule_interval", s.PrefillScheduleInterval, math.MaxInt32)
 	p.Check(s.PrefillScheduleInterval <= 1 || s.Backend == "vllm", "prefill_schedule_interval", s.PrefillScheduleInterval, "1: only backend vllm has a prefill cadence")

@@ -19,6 +19,7 @@ type Settings struct {
 	EnableChunkedPrefill    bool     `yaml:"enable_chunked_prefill" json:"enable_chunked_prefill" doc:"split prompts over passes"`
 	KVCacheBytesPerToken    *float64 `yaml:"kv_cache_bytes_per_token" json:"kv_cache_bytes_per_token" doc:"KV bytes per token, over all layers and GPUs; null: from latency.model_name"`
 	GPUMemoryUtilization    float64  `yaml:"gpu_memory_utilization" json:"gpu_memory_utilization" doc:"usable fraction of GPU memory, for deriving num_gpu_blocks"`
+	KVCacheMemoryBytes      int64    `yaml:"kv_cache_memory_bytes,omitempty" json:"kv_cache_memory_bytes,omitempty" doc:"KV cache on each GPU, for deriving num_gpu_blocks; empty: what gpu_memory_utilization leaves"`
 	PrefillScheduleInterval int      `yaml:"prefill_schedule_interval" json:"prefill_schedule_interval" doc:"vllm: prefill only every n-th pass; needs dp_size above 1 or vllm-0.35"`
 
 	VLLM       VLLM       `yaml:"vllm" json:"vllm" doc:"settings of the vllm rules"`

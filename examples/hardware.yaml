@@ -5,4 +5,4 @@ trace: {path: mooncake.jsonl.gz}
 engine: {block_size: 16}
 cluster: {num_instances: 4}
 latency: {gpu: h100-sxm, model_name: llama-3.1-8b}
-sla: {ttft_ms: 2000, itl_ms: 50}
+sla: {ttft_ms: 2000, tpot_ms: 50}

@@ -25,4 +25,4 @@ cluster:
   num_instances: 8
   router: {mode: round_robin}
 
-sla: {ttft_ms: 2000, itl_ms: 50}   # latency targets for goodput
+sla: {ttft_ms: 2000, tpot_ms: 50}   # latency targets for goodput

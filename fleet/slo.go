@@ -39,7 +39,7 @@ func newSLO(s Setup) (Policy, error) {
 		add(s.Pool.Job != Prefill, E2E, s.SLA.E2EMs)
 	}
 	if o.goals == nil {
-		keys := map[Job]string{Aggregated: "sla.ttft_ms, sla.itl_ms or sla.e2e_ms", Prefill: "sla.ttft_ms for the prefill pool", Decode: "sla.itl_ms or sla.e2e_ms for the decode pool"}
+		keys := map[Job]string{Aggregated: "sla.ttft_ms, sla.tpot_ms or sla.e2e_ms", Prefill: "sla.ttft_ms for the prefill pool", Decode: "sla.tpot_ms or sla.e2e_ms for the decode pool"}
 		return nil, &setting.Error{Field: "policy", Value: "slo", Want: "a latency target beside it: " + keys[s.Pool.Job]}
 	}
 	return &tracker{Setup: s, pressure: o.pressure, stepwise: true}, nil

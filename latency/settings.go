@@ -23,18 +23,19 @@ type Settings struct {
 	PrefillMs *float64 `yaml:"prefill_ms,omitempty" json:"prefill_ms,omitempty" doc:"model fixed: prefill time per pass"`
 	DecodeMs  *float64 `yaml:"decode_ms,omitempty" json:"decode_ms,omitempty" doc:"model fixed: decode time per pass"`
 
-	GPU         string `yaml:"gpu,omitempty" json:"gpu,omitempty" doc:"catalogue name or .csv file; changes engine defaults"`
-	ModelName   string `yaml:"model_name,omitempty" json:"model_name,omitempty" doc:"catalogue name, Hugging Face name, or a config.json or its folder"`
-	Weights     string `yaml:"weights,omitempty" json:"weights,omitempty" doc:"model roofline: weight formats, such as fp8 or mxfp4 attention=bf16; empty: the checkpoint's"`
-	KVCache     string `yaml:"kv_cache_dtype,omitempty" json:"kv_cache_dtype,omitempty" doc:"model roofline: KV cache format; empty: the checkpoint's or engine's"`
-	Pipeline    int    `yaml:"pipeline_parallel_size,omitempty" json:"pipeline_parallel_size,omitempty" doc:"model roofline: pipeline stages; empty: 1"`
-	ExpertGPUs  int    `yaml:"expert_parallel_size,omitempty" json:"expert_parallel_size,omitempty" doc:"model roofline: expert-parallel ranks; empty: 1, experts are sharded"`
-	Routing     string `yaml:"routing,omitempty" json:"routing,omitempty" doc:"model roofline: expert popularity: recorded (real text), random (random tokens) or uniform; empty: recorded"`
-	Engine      string `yaml:"engine,omitempty" json:"engine,omitempty" doc:"model roofline: preset for host time and CUDA graphs: plain, vllm, vllm-0.12, vllm-eager, sglang or trtllm; empty: engine.backend"`
-	Calibration string `yaml:"calibration,omitempty" json:"calibration,omitempty" doc:"model roofline: corrections from measured runs: auto, off, or engine (none by model kind or number format; use it to compare formats); empty: auto"`
-	Kernels     string `yaml:"kernels,omitempty" json:"kernels,omitempty" doc:"model roofline: .csv file that overrides kernel constants"`
-	Path        string `yaml:"path,omitempty" json:"path,omitempty" doc:"model table: the measurements; model fitted: the output of reprise fit"`
-	Outside     string `yaml:"outside,omitempty" json:"outside,omitempty" doc:"model table: outside the measured range, use the roofline (analytic), the last value (clamp) or stop (error); empty: analytic with a GPU and model, else clamp"`
+	GPU           string `yaml:"gpu,omitempty" json:"gpu,omitempty" doc:"catalogue name or .csv file; changes engine defaults"`
+	ModelName     string `yaml:"model_name,omitempty" json:"model_name,omitempty" doc:"catalogue name, Hugging Face name, or a config.json or its folder"`
+	Weights       string `yaml:"weights,omitempty" json:"weights,omitempty" doc:"model roofline: weight formats, such as fp8 or mxfp4 attention=bf16; empty: the checkpoint's"`
+	KVCache       string `yaml:"kv_cache_dtype,omitempty" json:"kv_cache_dtype,omitempty" doc:"model roofline: KV cache format; empty: the checkpoint's or engine's"`
+	Pipeline      int    `yaml:"pipeline_parallel_size,omitempty" json:"pipeline_parallel_size,omitempty" doc:"model roofline: pipeline stages; empty: 1"`
+	ExpertGPUs    int    `yaml:"expert_parallel_size,omitempty" json:"expert_parallel_size,omitempty" doc:"model roofline: expert-parallel ranks; empty: 1, experts are sharded"`
+	AllExpertGPUs bool   `yaml:"enable_expert_parallel,omitempty" json:"enable_expert_parallel,omitempty" doc:"model roofline: unless expert_parallel_size is set, every GPU of a stage is an expert-parallel rank"`
+	Routing       string `yaml:"routing,omitempty" json:"routing,omitempty" doc:"model roofline: expert popularity: recorded (real text), random (random tokens) or uniform; empty: recorded"`
+	Engine        string `yaml:"engine,omitempty" json:"engine,omitempty" doc:"model roofline: preset for host time and CUDA graphs: plain, vllm, vllm-0.12, vllm-eager, sglang or trtllm; empty: engine.backend"`
+	Calibration   string `yaml:"calibration,omitempty" json:"calibration,omitempty" doc:"model roofline: corrections from measured runs: auto, off, or engine (none by model kind or number format; use it to compare formats); empty: auto"`
+	Kernels       string `yaml:"kernels,omitempty" json:"kernels,omitempty" doc:"model roofline: .csv file that overrides kernel constants"`
+	Path          string `yaml:"path,omitempty" json:"path,omitempty" doc:"model table: the measurements; model fitted: the output of reprise fit"`
+	Outside       string `yaml:"outside,omitempty" json:"outside,omitempty" doc:"model table: outside the measured range, use the roofline (analytic), the last value (clamp) or stop (error); empty: analytic with a GPU and model, else clamp"`
 
 	Experts *Experts `yaml:"experts,omitempty" json:"experts,omitempty" doc:"expert routing and placement in the roofline model"`
 }
@@ -94,7 +95,7 @@ func (s Settings) optional() []optional {
 		{"prefill_ms", s.PrefillMs != nil}, {"decode_ms", s.DecodeMs != nil},
 		{"gpu", s.GPU != ""}, {"model_name", s.ModelName != ""}, {"weights", s.Weights != ""}, {"kv_cache_dtype", s.KVCache != ""},
 		{"pipeline_parallel_size", s.Pipeline != 0}, {"expert_parallel_size", s.ExpertGPUs != 0}, {"routing", s.Routing != ""},
-		{"engine", s.Engine != ""}, {"calibration", s.Calibration != ""}, {"kernels", s.Kernels != ""},
+		{"enable_expert_parallel", s.AllExpertGPUs}, {"engine", s.Engine != ""}, {"calibration", s.Calibration != ""}, {"kernels", s.Kernels != ""},
 		{"path", s.Path != ""}, {"outside", s.Outside != ""}, {"experts", s.Experts != nil},
 	}
 }
@@ -155,6 +156,9 @@ func Register(name string, k Kind) { kinds[name] = k }
 
 // Names returns the sorted names of the registered models.
 func Names() []string { return slices.Sorted(maps.Keys(kinds)) }
+
+// Takes reports whether the named model accepts a model-specific setting.
+func Takes(name, key string) bool { return slices.Contains(kinds[name].Keys, key) }
 
 // About returns a one-line description of the named model, or "" if it is unknown.
 func About(name string) string { return kinds[name].About }

@@ -37,7 +37,9 @@ type Info struct {
 	Derived []string `json:"derived,omitzero"`
 	// KeptDerived marks a changed repetition of a run without Derived, whose values it had to keep.
 	KeptDerived bool `json:"kept_derived,omitempty"`
-	Wall        Wall `json:"wall"`
+	// ServerCommand is set if settings came from the command line of a server.
+	ServerCommand *ServerCommand `json:"server_command,omitempty"`
+	Wall          Wall           `json:"wall"`
 	// Expected gives the ranges of TPOT and TTFT to expect on a real server, one line each.
 	Expected []string `json:"expected,omitempty"`
 }
@@ -64,4 +66,11 @@ type Wall struct {
 	LoopMs   float64   `json:"loop_ms"`   // the event loop, without output
 	OutputMs float64   `json:"output_ms"` // tallying and writing results
 	TotalMs  float64   `json:"total_ms"`  // the whole run
+}
+
+// ServerCommand is what a run keeps of a server's command line. The text itself may hold secrets.
+type ServerCommand struct {
+	Keys       []string `json:"keys"`                 // of the configuration, that it set
+	Unmodelled []string `json:"unmodelled,omitempty"` // flags and environment variables, without their values
+	Replicas   int      `json:"replicas,omitempty"`   // independent engines that it starts, if several
 }

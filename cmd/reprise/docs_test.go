@@ -133,6 +133,7 @@ func TestThePageOfCommandsHasThemAll(t *testing.T) {
 // must not collide with the repository.
 func TestCommandsOfThePagesNameRealFlagsAndFreeOutputs(t *testing.T) {
 	command := regexp.MustCompile("(?m)(?:^ *|`)reprise ([^`|#\n]+)")
+	serverCommand := regexp.MustCompile(`(--server-command) '[^']*'`) // holds the flags of a server
 	root, tracked, seen := newRoot(), trackedFiles(t), 0
 	for _, page := range pages(t) {
 		text, err := os.ReadFile(page)
@@ -141,7 +142,7 @@ func TestCommandsOfThePagesNameRealFlagsAndFreeOutputs(t *testing.T) {
 		}
 		for _, m := range command.FindAllStringSubmatch(strings.ReplaceAll(string(text), "\\\n", ""), -1) {
 			seen++
-			args := strings.Fields(m[1])
+			args := strings.Fields(serverCommand.ReplaceAllString(m[1], "$1"))
 			cmd, _, err := root.Find(args)
 			if err != nil {
 				t.Errorf("%s: %s: %v", page, m[1], err)

@@ -17,6 +17,7 @@ import (
 type fleetFlags struct {
 	sources                config.Sources
 	sizing                 config.Sizing
+	keys                   keyFlags
 	instances, attain      string
 	window                 time.Duration
 	overwrite, json, quiet bool
@@ -33,7 +34,7 @@ the fleet had. The result is an estimate: a window inherits the queues and cache
 its fixed size.
 
 --out writes ideal.csv beside the files of the configured run.`,
-		Example: `  reprise fleet examples/mooncake.yaml --set sla.ttft_ms=5000 --instances 1..4 --window 60s`,
+		Example: `  reprise fleet examples/mooncake.yaml --slo 'ttft<=5s' --instances 1..4 --window 60s`,
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    f.run,
 	}
@@ -49,6 +50,8 @@ its fixed size.
 	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing output")
 	flags.BoolVar(&f.json, "json", false, "print JSON")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")
+	f.keys.addSystem(cmd)
+	f.keys.addLoad(cmd)
 	complete(cmd, "set", settings(config.Defaults()))
 	complete(cmd, "pool", oneOf("prefill", "decode"))
 	return cmd
@@ -56,6 +59,9 @@ its fixed size.
 
 func (f *fleetFlags) run(cmd *cobra.Command, args []string) error {
 	if err := f.parse(args); err != nil {
+		return err
+	}
+	if err := f.keys.apply(cmd.Flags(), &f.sources); err != nil {
 		return err
 	}
 	c, err := config.Load(f.sources)

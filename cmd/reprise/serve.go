@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/signal"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -37,6 +39,7 @@ type serveFlags struct {
 	set        []string
 	overwrite  bool
 	quiet      bool
+	keys       keyFlags
 }
 
 func newServe() *cobra.Command {
@@ -54,13 +57,14 @@ Ctrl-C stops new requests and finishes the open ones. A second Ctrl-C cancels th
 
 Exit codes: 0 stopped, 1 the server failed, 2 bad command line or configuration.`,
 		Example: `  reprise serve examples/serve.yaml --listen 127.0.0.1:0 --for 100ms
-  reprise serve examples/serve.yaml --listen 127.0.0.1:0 --for 100ms --out served`,
+  reprise serve examples/serve.yaml --listen 127.0.0.1:0 --for 100ms --out served
+  reprise serve --gpu h100-sxm --model llama-3.1-8b --instances 2 --listen 127.0.0.1:0 --for 100ms`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args) },
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:8000", "`ADDRESS` to listen on; port 0 picks a free one")
-	flags.StringVar(&f.model, "model", "simulated", "served model `NAME`")
+	flags.StringVar(&f.model, "model", "simulated", "served model `NAME`; with --gpu, also the model from the catalogue")
 	flags.IntVar(&f.output, "output-tokens", 256, "output length if a request sets no limit")
 	flags.StringVar(&f.tokenizer, "tokenizer", "", "model `DIR` with tokenizer.json (default: one token per byte)")
 	flags.IntVar(&f.vocabulary, "vocabulary", 0, "vocabulary size (default: the tokenizer's)")
@@ -73,6 +77,7 @@ Exit codes: 0 stopped, 1 the server failed, 2 bad command line or configuration.
 	flags.StringArrayVar(&f.set, "set", nil, "set a configuration `key=value`; repeatable")
 	flags.BoolVar(&f.overwrite, "overwrite", false, "replace existing output")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")
+	f.keys.addSystem(cmd)
 	complete(cmd, "set", settings(config.Defaults()))
 	return cmd
 }
@@ -122,6 +127,25 @@ func (f *serveFlags) openTokenizer() (serve.Tokenizer, error) {
 	return m, nil
 }
 
+// load reads the configuration that the command line describes, and settles the served name.
+func (f *serveFlags) load(cmd *cobra.Command, args []string) (*config.Config, error) {
+	flags, sources := cmd.Flags(), config.Sources{Out: f.out, Set: f.set, Served: true}
+	if len(args) == 1 {
+		sources.File = args[0]
+	}
+	if flags.Changed("model") && flags.Changed("gpu") {
+		sources.Short = []config.Short{{Flag: "--model", Set: "latency.model_name=" + strconv.Quote(f.model)}}
+	}
+	if err := f.keys.apply(flags, &sources); err != nil {
+		return nil, err
+	}
+	c, err := config.Load(sources)
+	if err == nil && !flags.Changed("model") {
+		f.model = cmp.Or(c.ServedName(), f.model)
+	}
+	return c, err
+}
+
 func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 	if err := f.check(cmd); err != nil {
 		return err
@@ -130,11 +154,7 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	sources := config.Sources{Out: f.out, Set: f.set, Served: true}
-	if len(args) == 1 {
-		sources.File = args[0]
-	}
-	c, err := config.Load(sources)
+	c, err := f.load(cmd, args)
 	if err != nil {
 		return err
 	}

@@ -69,7 +69,8 @@ Exit codes: 0 success, 1 the run failed, 2 bad command line, configuration or tr
 	flags.BoolVarP(&f.verbose, "verbose", "v", false, "also show how settings were derived and passes priced")
 	flags.StringVar(&f.window, "timeline-window", "", "write a timeline of this part of the run: `FROM..TO`, such as 60s..90s (output.timeline_window)")
 	flags.BoolVar(&f.likeServer, "like-server", false, "start from the recorded server's settings")
-	f.keys.add(cmd)
+	f.keys.addSystem(cmd)
+	f.keys.addLoad(cmd)
 	f.failOn.add(cmd)
 	return cmd
 }
@@ -86,7 +87,7 @@ func (f *simulateFlags) load(cmd *cobra.Command, args []string) (c *config.Confi
 	if f.unroutable == "" && cmd.Flags().Changed("on-unroutable") {
 		return nil, errors.New("--on-unroutable: \"\": want refuse or reject")
 	}
-	if sources.Short, err = f.keys.settings(cmd.Flags()); err != nil {
+	if err := f.keys.apply(cmd.Flags(), &sources); err != nil {
 		return nil, err
 	}
 	if flag := "--timeline-window"; f.window != "" {

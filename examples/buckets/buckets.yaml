@@ -40,6 +40,6 @@ cluster:
 
   cache:                              # tiers below GPU memory
     l1_blocks: 16384                  # L1: 128 GiB of host memory per instance
-    l1_gbps: 32
-    remote_gbps: 12.5                 # loads from other instances in the bucket, at 100 Gbit/s
+    l1_gbps: 32GB/s
+    remote_gbps: 100Gbit/s            # loads from other instances in the bucket
     remote_latency_us: 10

@@ -126,6 +126,7 @@ func (s *Simulation) Run(ctx context.Context) (r *Result, err error) {
 		return nil, err
 	}
 	wall := rundir.Wall{LoopMs: milliseconds(time.Since(began) - writing), OutputMs: milliseconds(writing)}
+	s.findings.Join(s.driver.Findings()...)
 	return s.result(end, s.trace, metrics.Run{InTrace: int64(s.driver.Counts().InTrace), NotReleased: s.driver.NotReleased()}, wall)
 }
 

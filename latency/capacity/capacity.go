@@ -183,6 +183,20 @@ func tokenBytes(d *work.Deployment, aside func(*arch.Attention) bool) float64 {
 	return sum / float64(d.Layout.PP)
 }
 
+// Copies returns how often the GPUs of a rank together hold the cache of a token, and whether the
+// cache has latent vectors.
+func Copies(d *work.Deployment) (copies float64, latent bool) {
+	none, single := func(*arch.Attention) bool { return false }, *d
+	single.Layout.TP = 1
+	for _, l := range d.Model.Caches() {
+		latent = latent || l.Attention.Latent != nil
+	}
+	if once := tokenBytes(&single, none); once > 0 {
+		return tokenBytes(d, none) * float64(d.Layout.TP) / once, latent
+	}
+	return 1, latent
+}
+
 // smallWindow reports whether a layer's sliding window is small enough to reserve per sequence.
 // Sequences seldom fill wider windows, so those count as full attention.
 func smallWindow(a *arch.Attention) bool { return a.Window > 0 && a.Window <= 4096 }

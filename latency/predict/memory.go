@@ -31,7 +31,7 @@ func Memory(s latency.Settings, d latency.Deployment, m capacity.Settings) (capa
 
 // Explain formats a breakdown on one line: "28114 blocks of 16 tokens: 76.5 GB usable, …".
 func Explain(b *capacity.Breakdown, blockSize int) string {
-	text := fmt.Sprintf("%d blocks of %d tokens (%.3g MB each): %.1f GB usable − weights %.1f − activations %.1f − runtime %.1f",
+	text := fmt.Sprintf("%d blocks of %d tokens (%.3g MB per GPU): %.1f GB usable − weights %.1f − activations %.1f − runtime %.1f",
 		b.Blocks, blockSize, b.BlockBytes/1e6, b.Usable/1e9, b.Weights/1e9, b.Activations/1e9, b.Runtime/1e9)
 	if b.Positions >= 0.05e9 {
 		text += fmt.Sprintf(" − rotary angles %.1f", b.Positions/1e9)

@@ -10,7 +10,7 @@ import (
 
 // hardwareKeys are the settings that describe the GPU, model and engine.
 var hardwareKeys = []string{
-	"gpu", "model_name", "weights", "kv_cache_dtype", "pipeline_parallel_size", "expert_parallel_size", "routing", "engine",
+	"gpu", "model_name", "weights", "kv_cache_dtype", "pipeline_parallel_size", "expert_parallel_size", "enable_expert_parallel", "routing", "engine",
 	"calibration", "kernels", "experts",
 }
 

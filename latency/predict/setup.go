@@ -79,6 +79,9 @@ var routings = map[string]work.Routing{"": work.Recorded, "recorded": work.Recor
 // layout combines the parallelism settings of s and d.
 func layout(s latency.Settings, d latency.Deployment) work.Layout {
 	l := work.Layout{TP: d.TensorParallel, DP: d.DataParallel, PP: max(1, s.Pipeline), ExpertEP: max(1, s.ExpertGPUs)}
+	if s.AllExpertGPUs && s.ExpertGPUs == 0 {
+		l.ExpertEP = max(1, l.TP*l.DP)
+	}
 	l.ExpertTP = max(1, l.TP*l.DP/l.ExpertEP)
 	return l
 }

@@ -26,7 +26,7 @@ cluster:
 
 sla:                          # requests that meet these targets count as goodput
   ttft_ms: 800                # time to first token
-  itl_ms: 40                  # mean time per output token
+  tpot_ms: 40                 # mean time per output token
 
 # output:
 #   dir: run                  # writes summary.json, per_request.csv and more

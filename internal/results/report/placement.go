@@ -54,7 +54,7 @@ func (rep *Report) placement() (tables []Table) {
 				add(list[0], t)
 			}
 		}
-		if r.Setting("cluster.cache.l1_blocks").Num > 0 || r.Setting("cluster.cache.remote_gbps").Num > 0 {
+		if r.Setting("cluster.cache.l1_blocks").Num+r.Setting("cluster.cache.l1_gib").Num+r.Setting("cluster.cache.l1_ratio").Num > 0 || r.Setting("cluster.cache.remote_gbps").Num > 0 {
 			add("Cache tiers", r.groups("per_bucket", tierFigures))
 		}
 	}

@@ -28,7 +28,7 @@ var kept = strings.Fields(`model model_path dtype quantization cache_dtype kv_ca
 	enable_prefix_caching disable_radix_cache max_num_seqs max_running_requests max_num_batched_tokens
 	enable_chunked_prefill chunked_prefill_size max_prefill_tokens long_prefill_token_threshold policy schedule_policy
 	schedule_conservativeness async_scheduling disable_overlap_schedule enable_mixed_chunk
-	tensor_parallel_size tp_size pipeline_parallel_size pp_size data_parallel_size dp_size ep_size
+	tensor_parallel_size tp_size pipeline_parallel_size pp_size data_parallel_size dp_size attn_dp_size ep_size
 	enable_expert_parallel enable_dp_attention num_speculative_tokens speculative_algorithm`)
 
 // Info accumulates the contents of the pages.
@@ -123,7 +123,8 @@ func (i *Info) Server() *trace.Server {
 	}
 	p := trace.Parallel{Tensor: i.number("tensor_parallel_size", "tp_size"), Pipeline: i.number("pipeline_parallel_size", "pp_size"),
 		Data: cmp.Or(i.number("data_parallel_size", "dp_size"), s.Parallel.Data), Expert: i.number("ep_size")}
-	if i.number("enable_dp_attention") > 0 { // SGLang's tp_size then covers all ranks
+	if ranks := i.number("attn_dp_size"); ranks > 1 || i.number("enable_dp_attention") > 0 { // SGLang's tp_size then covers all ranks
+		p.Data = max(p.Data, ranks)
 		p.Tensor /= max(1, p.Data)
 	}
 	if i.number("enable_expert_parallel") > 0 {

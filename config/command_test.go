@@ -1,0 +1,110 @@
+package config_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+)
+
+const fewRequests = "timestamp_s,input_tokens,output_tokens\n0,900,20\n0.1,300,9\n0.15,2000,30\n"
+
+func TestAServerCommandEqualsItsKeys(t *testing.T) {
+	trace := []string{write(t, t.TempDir(), "few.csv", fewRequests)}
+	for _, c := range []struct{ command, set, keys string }{
+		{"vllm serve llama-3.1-70b -tp 4 --kv-cache-dtype fp8 --max-model-len 8K --port 1", "",
+			"latency.model_name=llama-3.1-70b engine.tensor_parallel_size=4 latency.kv_cache_dtype=fp8 engine.max_model_len=8192"},
+		{"vllm serve llama-3.1-70b -tp 4 --max-num-seqs 2", "engine.tensor_parallel_size=2 latency.model_name=qwen3-32b",
+			"latency.model_name=qwen3-32b engine.tensor_parallel_size=2 engine.max_num_seqs=2"},
+		{"vllm serve llama-3.1-8b -dp 2", "", "latency.model_name=llama-3.1-8b cluster.num_instances=2"},
+		{"vllm serve $MODEL -dp 2", "latency.model_name=qwen3-30b-a3b", "latency.model_name=qwen3-30b-a3b engine.dp_size=2"},
+		{"sglang serve qwen3-30b-a3b --tp 4 --attn-dp-size 2 --max-running-requests 4", "",
+			"engine.backend=sglang latency.model_name=qwen3-30b-a3b engine.tensor_parallel_size=2 engine.dp_size=2 engine.max_num_seqs=2"},
+	} {
+		const gpu = "latency.gpu=h200-sxm "
+		got := load(t, config.Sources{Trace: trace, ServerCommand: c.command, Set: strings.Fields(gpu + c.set)})
+		want := load(t, config.Sources{Trace: trace, Set: strings.Fields(gpu + c.keys)})
+		sameOutcome(t, c.command, outcome(t, got, nil), outcome(t, want, nil))
+	}
+}
+
+func TestARunKeepsItsServerCommandUntilAnotherReplacesIt(t *testing.T) {
+	dir := t.TempDir()
+	first := config.Sources{
+		Trace: []string{write(t, dir, "few.csv", fewRequests)}, Set: []string{"latency.gpu=h200-sxm"}, Out: filepath.Join(dir, "first"),
+		ServerCommand: "vllm serve qwen3-30b-a3b -tp 2 -ep --kv-offloading-size 8 --no-async-scheduling --expert-placement-strategy round_robin " +
+			"-sc.method=ngram --api-key SECRET --lora-modules a=SECRET",
+	}
+	was := simulate(t, first, config.Options{})
+	file := filepath.Join(first.Out, "run.json")
+	if text, _ := os.ReadFile(file); strings.Contains(string(text), "SECRET") || !was.Summary.Findings.Has("unmodelled_flag") {
+		t.Errorf("findings %v, run.json %s", was.Summary.Findings, text)
+	}
+	again := simulate(t, config.Sources{File: file}, config.Options{})
+	if !slices.Equal(again.Summary.Findings, was.Summary.Findings) || !slices.Equal(again.Info.ServerCommand.Keys, was.Info.ServerCommand.Keys) {
+		t.Errorf("repeated: %v, %v; want %v, %v", again.Summary.Findings, again.Info.ServerCommand, was.Summary.Findings, was.Info.ServerCommand)
+	}
+	wider := simulate(t, config.Sources{File: file, Set: []string{"engine.tensor_parallel_size=4"}}, config.Options{})
+	if !strings.Contains(wider.Summary.System, "EP4") {
+		t.Errorf("expert parallelism does not follow the GPUs: %s", wider.Summary.System)
+	}
+	const second = "sglang serve llama-3.1-8b"
+	replaced := load(t, config.Sources{File: file, ServerCommand: second})
+	direct := load(t, config.Sources{Trace: first.Trace, Set: first.Set, ServerCommand: second})
+	sameOutcome(t, "another command", outcome(t, replaced, nil), outcome(t, direct, nil))
+}
+
+func TestHostMemoryHoldsTheTokensThatFitItsBytes(t *testing.T) {
+	const gib, llama, latent = 1 << 30, 80 * 8 * 128 * 2 * 2, 61 * 576 * 2 // bytes per token
+	for _, c := range []struct {
+		command, set string
+		tokens       int
+	}{
+		{"vllm serve llama-3.1-70b -tp 2", "cluster.cache.l1_gib=2TiB", 2048 * gib / llama},
+		{"vllm serve llama-3.1-70b -tp 8 --kv-offloading-size 2048", "", 2048 * gib / llama},
+		{"vllm serve llama-3.1-70b -tp 2 --kv-offloading-size 2048", "engine.backend=sglang engine.tensor_parallel_size=4", 2048 * gib / llama},
+		{"vllm serve llama-3.1-70b -tp 4 --kv-offloading-size 2048 --kv-cache-dtype fp8", "", 2 * 2048 * gib / llama},
+		{"vllm serve llama-3.1-70b -tp 16 --kv-offloading-size 8192", "", 8192 * gib / llama / 2}, // two GPUs share each KV head
+		{"sglang serve llama-3.1-70b --tp 4 --enable-hicache --hicache-size 500", "", 4 * 500_000_000_000 / llama},
+		{"vllm serve deepseek-v3 -tp 8 --kv-offloading-size 2048", "", 2048 * gib / latent},
+		{"sglang serve deepseek-v3 --tp 8 --enable-hicache --hicache-size 500", "", 500_000_000_000 / latent}, // each GPU has a copy
+		{"sglang serve deepseek-v3 --tp 8 --attn-dp-size 8 --enable-hicache --hicache-size 500", "", 8 * 500_000_000_000 / latent},
+		{"sglang serve llama-3.1-8b --enable-hicache --max-total-tokens 100k", "", 200_000},
+	} {
+		made := load(t, config.Sources{Traceless: true, ServerCommand: c.command, Set: strings.Fields("latency.gpu=h200-sxm " + c.set)})
+		tiers, _ := made.CacheTiers()
+		if got := tiers[len(tiers)-1].Tokens; got > c.tokens || got < c.tokens-64 {
+			t.Errorf("%s %s: %d tokens, want %d in whole blocks", c.command, c.set, got, c.tokens)
+		}
+	}
+}
+
+func TestAKVCacheInBytesFollowsTheLayout(t *testing.T) {
+	c := load(t, config.Sources{Traceless: true, ServerCommand: "vllm serve llama-3.1-8b --kv-cache-memory-bytes 8G", Set: []string{"latency.gpu=h100-sxm"}})
+	wider, err := c.With("engine.tensor_parallel_size=2")
+	const tokenBytes = 128 << 10
+	if err != nil || c.Engine.NumGPUBlocks*c.Engine.BlockSize != 8<<30/tokenBytes || wider.Engine.NumGPUBlocks != 2*c.Engine.NumGPUBlocks {
+		t.Errorf("%d blocks, and with two GPUs %+v, %v", c.Engine.NumGPUBlocks, wider, err)
+	}
+}
+
+func TestEveryAliasNamesAKeyAndHidesNone(t *testing.T) {
+	paths := map[string]bool{}
+	var visit func([]keys.Key)
+	visit = func(all []keys.Key) {
+		for _, k := range all {
+			paths[k.Path] = true
+			visit(k.Keys)
+		}
+	}
+	visit(keys.Walk(config.Defaults()))
+	for alias, key := range new(config.Config).Aliases() {
+		if paths[alias] || !paths[key] {
+			t.Errorf("%s stands for %s", alias, key)
+		}
+	}
+}
