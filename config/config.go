@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
+	"github.com/reprise-sim/reprise/trace/sheet"
 	"github.com/reprise-sim/reprise/workload"
 )
 
@@ -57,6 +58,12 @@ type Trace struct {
 	Prompts      string `yaml:"prompts,omitempty" json:"prompts,omitempty" doc:"whether a row holds the whole prompt or only added tokens (whole, added); empty: from the file"`
 	Sessions     bool   `yaml:"sessions,omitempty" json:"sessions,omitempty" doc:"infer conversations from vllm-vcr block hashes"`
 	OutputTokens int    `yaml:"output_tokens,omitempty" json:"output_tokens,omitempty" doc:"output length of requests without an answer or token limit"`
+
+	Rows         string `yaml:"rows,omitempty" json:"rows,omitempty" doc:"plain: every row is a request with its counts as written, even a duplicate or a warm-up; empty or auto: read what it means"`
+	TimeUnit     string `yaml:"time_unit,omitempty" json:"time_unit,omitempty" doc:"unit of the times in a request log or Mooncake trace (s, ms, us, ns); empty: from the file"`
+	Sharing      string `yaml:"sharing,omitempty" json:"sharing,omitempty" doc:"source of a request log's shared prefixes (logged, sessions, none); empty: the columns that it has"`
+	SharedPrefix int    `yaml:"shared_prefix,omitempty" json:"shared_prefix,omitempty" doc:"tokens with which all prompts of a request log start"`
+	OnlyModel    string `yaml:"only_model,omitempty" json:"only_model,omitempty" doc:"read only the rows of a request log that name this model"`
 }
 
 // Output holds the keys of `output:`.
@@ -145,6 +152,12 @@ func (t *Trace) Validate() error {
 	prompts := []string{"auto", trace.PromptsWhole, trace.PromptsAdded}
 	p.Check(t.Prompts == "" || slices.Contains(prompts, t.Prompts), "prompts", t.Prompts, oneOf(prompts))
 	p.Check(t.OutputTokens >= 0 && t.OutputTokens < 1<<30, "output_tokens", t.OutputTokens, "a number of tokens")
+	rows := []string{"auto", formats.RowsPlain}
+	p.Check(t.Rows == "" || slices.Contains(rows, t.Rows), "rows", t.Rows, oneOf(rows))
+	p.Check(t.TimeUnit == "" || slices.Contains(formats.TimeUnits(), t.TimeUnit), "time_unit", t.TimeUnit, oneOf(formats.TimeUnits()))
+	sharing := []string{"auto", sheet.SharingLogged, sheet.SharingSessions, sheet.SharingNone}
+	p.Check(t.Sharing == "" || slices.Contains(sharing, t.Sharing), "sharing", t.Sharing, oneOf(sharing))
+	p.Check(t.SharedPrefix >= 0 && t.SharedPrefix < 1<<30, "shared_prefix", t.SharedPrefix, "a number of tokens")
 	return p.Err()
 }
 

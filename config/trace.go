@@ -29,7 +29,8 @@ func (t *Trace) tokenized(source trace.Trace, err error) (trace.Trace, error) {
 
 // Open opens and validates the configured trace.
 func (t *Trace) Open() (trace.Trace, error) {
-	o := formats.Options{Format: t.Format, IDs: t.IDs, IDsCover: t.IDsCover, Prompts: t.Prompts, Sessions: t.Sessions, OutputTokens: t.OutputTokens}
+	o := formats.Options{Format: t.Format, IDs: t.IDs, IDsCover: t.IDsCover, Prompts: t.Prompts, Sessions: t.Sessions, OutputTokens: t.OutputTokens,
+		Rows: t.Rows, TimeUnit: t.TimeUnit, Sharing: t.Sharing, SharedPrefix: t.SharedPrefix, OnlyModel: t.OnlyModel}
 	if t.BlockSize != nil {
 		o.BlockSize = *t.BlockSize
 	}
@@ -38,8 +39,16 @@ func (t *Trace) Open() (trace.Trace, error) {
 
 // openTrace opens the configured trace, and refuses to repeat a run whose trace has changed.
 func (c *Config) openTrace() (trace.Trace, error) {
-	t, err := c.Trace.Open()
 	was := c.repeats()
+	// Older versions took every row as a request. A run that starts from one of theirs looks as old,
+	// so it states how it reads rows.
+	if c.earlier != nil && c.earlier.opaque && c.Trace.Rows == "" {
+		c.Trace.Rows = formats.Auto
+		if was != nil {
+			c.Trace.Rows = formats.RowsPlain
+		}
+	}
+	t, err := c.Trace.Open()
 	// A run that read whole prompts overrides a guess that they are deltas: older versions made none.
 	guessed := err == nil && c.Trace.Format == formats.Auto && c.Trace.Prompts == "" && t.Header().Reading.Prompts == trace.PromptsAdded
 	if guessed && was != nil && was.Format == "mooncake" {

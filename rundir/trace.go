@@ -47,14 +47,16 @@ func Digest(t trace.Trace) string {
 }
 
 // notRequests are the reasons for leaving out a row that loses no request.
-var notRequests = []string{"a row of totals", "child", "no requests"}
+var notRequests = []string{"a row of totals", "child", "no requests", trace.OtherModel}
 
 // TraceFindings returns the rows that a trace's reader left out, and what it had to assume. timed says
 // whether the run starts tasks at their recorded times.
 func TraceFindings(t trace.Trace, timed bool) (found metrics.Findings) {
 	r := t.Report()
 	for _, l := range r.LeftOut {
-		if !slices.Contains(notRequests, l.Reason) {
+		if l.Reason == trace.Duplicate || l.Reason == trace.ResponseCache || l.Reason == trace.WarmUp {
+			found.Add("not_requests", "%d of the trace's %s are no load on the servers (%s) and are left out: --rows plain keeps them.", l.Rows, human.Plural(r.Rows, "row"), l.Reason)
+		} else if !slices.Contains(notRequests, l.Reason) {
 			found.Add("rows_left_out", "%d of the trace's %s are left out (%s), so the load is lower than the file's: mend or remove them.", l.Rows, human.Plural(r.Rows, "row"), l.Reason)
 		}
 	}

@@ -266,6 +266,14 @@ type File struct {
 	Altered string
 }
 
+// Reasons for leaving out a row that is no request of the workload.
+const (
+	Duplicate     = "duplicate"
+	ResponseCache = "answered from a response cache"
+	WarmUp        = "warm-up"
+	OtherModel    = "another model"
+)
+
 // LeftOut counts rows that were not used for one reason.
 type LeftOut struct {
 	Reason string

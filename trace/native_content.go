@@ -16,7 +16,7 @@ type content struct {
 
 var (
 	inputFields  = []string{"extends", "keep", "tokens", "hash_ids", "length"}
-	outputFields = []string{"tokens", "length", "finish"}
+	outputFields = []string{"tokens", "length", "finish", "hash_ids"}
 )
 
 // input parses a call's "input" field.
@@ -29,9 +29,6 @@ func (r *nativeReader) input(w *nativeRow, slab *Slab) {
 			w.extends = r.name(slab)
 		case "keep":
 			w.node.Keep = s.Count(wantCount)
-		case "hash_ids":
-			r.ids = s.Uint64s(r.ids[:0], wantBlockID)
-			c.ids, c.kind = slab.IDs(r.ids), Blocks
 		default:
 			r.content(m.Name, c, slab)
 		}
@@ -62,15 +59,21 @@ func (r *nativeReader) output(w *nativeRow, slab *Slab) {
 		}
 		w.node.Details.Finish = slab.Text(s.Text(wantText))
 	}
+	if m.Has("hash_ids") && (len(w.output.ids) != 1 || m.Has("tokens")) {
+		s.Fail("hash_ids", jsonrow.Plural(len(w.output.ids), "id"), "one id for the whole output, and no tokens")
+	}
 	r.resolveLength(&w.output, &m, false)
 }
 
-// content parses the "tokens" or "length" field.
+// content parses the "tokens", "hash_ids" or "length" field.
 func (r *nativeReader) content(name string, c *content, slab *Slab) {
 	switch name {
 	case "tokens":
 		r.tokens = r.scan.Uint32s(r.tokens[:0], wantTokenID)
 		c.tokens, c.kind = slab.Tokens(r.tokens), Tokens
+	case "hash_ids":
+		r.ids = r.scan.Uint64s(r.ids[:0], wantBlockID)
+		c.ids, c.kind = slab.IDs(r.ids), Blocks
 	case "length":
 		c.length = r.scan.Count(wantCount)
 	}

@@ -13,8 +13,11 @@ import (
 func (r *nativeReader) fill(w *nativeRow, t *Task, i int, slab *Slab) error {
 	n := &t.Nodes[i]
 	n.InputTokens, n.OutputTokens = w.input.length, w.output.length
-	if w.output.kind == Tokens {
+	switch w.output.kind {
+	case Tokens:
 		n.Output = slab.Seq(token.IDs(w.output.tokens))
+	case Blocks:
+		n.Output = BlockOutput(w.output.ids[0], int(n.OutputTokens), r.scope(w))
 	}
 	if w.extends == "" {
 		r.prompts[w.input.kind]++

@@ -129,6 +129,9 @@ func (w *Writer) output(n *Node, finish string) {
 		w.line.Refuse("output: %d tokens of content, expected %d", n.Output.Len(), n.OutputTokens)
 	case l.Tokens != nil:
 		jsonrow.List(&w.line, "tokens", l.Tokens)
+	case len(l.BlockIDs) == 1 && l.Length == int(n.OutputTokens):
+		w.line.Int("length", int64(n.OutputTokens))
+		jsonrow.List(&w.line, "hash_ids", l.BlockIDs)
 	case l.BlockIDs != nil || n.Output != nil && l.Stream != Generated(n.ID, 0).Leaf().Stream:
 		w.line.Refuse("output: tokens of another node")
 	default:

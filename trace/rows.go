@@ -115,3 +115,12 @@ func Generated(id string, n int) *token.Seq { return token.Stream(token.Identity
 func SessionScope(in *Input, session string) uint64 {
 	return token.Identity(strconv.FormatUint(in.scope, 16) + "/" + session)
 }
+
+// BlockOutput returns n output tokens with the content of a block id, so that the prompt of another
+// task can repeat them. It is nil if n is 0.
+func BlockOutput(id uint64, n int, scope uint64) *token.Seq {
+	if n == 0 {
+		return nil
+	}
+	return token.Blocks([]uint64{id}, n, n, scope)
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
+	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
 func newTrace() *cobra.Command {
@@ -40,6 +41,14 @@ func (f *traceFlags) add(cmd *cobra.Command) {
 	flags.IntVar(&f.settings.OutputTokens, "output-tokens", 0, "output length of requests that have neither an answer nor a token limit")
 	flags.StringVar(&f.settings.IDsCover, "ids-cover", f.settings.IDsCover, "which blocks have ids: started, full")
 	flags.StringVar(&f.settings.Tokenizer, "tokenizer", "", "`DIR` with a model's tokenizer.json and chat template, to turn the text of the trace into tokens")
+	flags.StringVar(&f.settings.Rows, "rows", "", "plain takes every row as a request, with its counts as written: `auto|plain`")
+	flags.StringVar(&f.settings.TimeUnit, "time-unit", "", "unit of the times in a request log or Mooncake trace: `s|ms|us|ns`")
+	flags.StringVar(&f.settings.Sharing, "sharing", "", "source of a request log's shared prefixes: `logged|sessions|none` (default: the columns that it has)")
+	flags.IntVar(&f.settings.SharedPrefix, "shared-prefix", 0, "all prompts of a request log start with the same `N` tokens")
+	flags.StringVar(&f.settings.OnlyModel, "only-model", "", "read only the rows of a request log whose model is `NAME`")
+	complete(cmd, "rows", oneOf(formats.Auto, formats.RowsPlain))
+	complete(cmd, "time-unit", oneOf(formats.TimeUnits()...))
+	complete(cmd, "sharing", oneOf(sheet.SharingLogged, sheet.SharingSessions, sheet.SharingNone))
 	complete(cmd, "format", oneOf(append([]string{f.settings.Format}, formats.Names()...)...))
 	complete(cmd, "prompts", oneOf(trace.PromptsWhole, trace.PromptsAdded))
 	complete(cmd, "ids-cover", oneOf(f.settings.IDsCover, trace.CoverStarted, trace.CoverFull))

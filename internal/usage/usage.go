@@ -5,6 +5,7 @@ package usage
 
 import (
 	"math"
+	"slices"
 
 	"github.com/tidwall/gjson"
 )
@@ -39,6 +40,30 @@ func (r *Report) Add(object gjson.Result) {
 		if p != nil && (part.n[count] > 0 || r.from[count] == nil || count == input && allCached) {
 			r.n[count], r.from[count] = part.n[count], p
 		}
+	}
+}
+
+// Field is one of a provider's counts.
+type Field struct {
+	count int
+	from  *provider
+}
+
+// Named returns the field at a path of a usage object. It panics if no provider has that path.
+func Named(path string) Field {
+	for i := range providers {
+		if count := slices.Index(providers[i].paths[:], path); count >= 0 {
+			return Field{count, &providers[i]}
+		}
+	}
+	panic("usage: no field " + path)
+}
+
+// Set records a count that a log holds in a column of its own. Of several columns for one count,
+// the first that is not 0 is used.
+func (r *Report) Set(f Field, n int32) {
+	if r.from[f.count] == nil || r.n[f.count] == 0 && n > 0 {
+		r.n[f.count], r.from[f.count] = int64(n), f.from
 	}
 }
 

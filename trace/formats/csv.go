@@ -12,11 +12,12 @@ func init() {
 		Looks: "a header with a timestamp, input_tokens and output_tokens, or names like these",
 		Sniff: sheet.Sniff,
 		table: true,
+		takes: ofLogs,
 		Open: func(inputs []*trace.Input, o Options) (trace.Trace, error) {
 			if err := sheet.Idle(o.BlockSize, o.IDs, o.IDsCover); err != nil {
 				return nil, err
 			}
-			return sheet.Open(inputs)
+			return sheet.OpenWith(inputs, forLog(o.forReader()))
 		},
 	})
 }

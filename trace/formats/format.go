@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/readers/aiperf"
 	"github.com/reprise-sim/reprise/trace/internal/readers/delta"
 	"github.com/reprise-sim/reprise/trace/mooncake"
+	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
 // Auto, as a format or a setting, means detection from the content.
@@ -27,7 +28,19 @@ type Options struct {
 	Prompts      string // trace.PromptsWhole or trace.PromptsAdded; "" or Auto detects it
 	Sessions     bool   // infer conversations from block ids, in formats that support it
 	OutputTokens int    // output length of calls that have neither a response nor a limit
+
+	Rows         string // RowsPlain; "" or Auto reads what each row means
+	TimeUnit     string // one of TimeUnits; "" uses the format's or the column's
+	Sharing      string // for request logs, a sheet.Sharing constant; "" or Auto uses what the log has
+	SharedPrefix int    // for request logs, the tokens with which all prompts start
+	OnlyModel    string // for request logs, the model whose rows are read
+
+	milliseconds bool // the log has Mooncake's field names, and so its unit
 }
+
+// RowsPlain takes every row as a request with its counts as written, and by default rebuilds no
+// shared prefixes.
+const RowsPlain = "plain"
 
 // Format is a readable trace format.
 type Format struct {
@@ -93,6 +106,10 @@ func Open(paths []string, o Options) (trace.Trace, error) {
 	}
 	if f.Name == mooncake.Name && o.Prompts == trace.PromptsAdded || f.Name == aiperf.Name && hasLengths(inputs[0]) {
 		f, _ = named(delta.Name)
+	}
+	if f.Name == mooncake.Name && o.readsAsLog(inputs) {
+		f, _ = named(sheet.JSONName)
+		o.milliseconds = true
 	}
 	if err := (f.takes | blockSize | idRules).check(f.Name, o.forReader()); err != nil { // f.Open checks these two
 		return nil, err

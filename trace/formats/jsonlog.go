@@ -15,6 +15,7 @@ func init() {
 		Looks: "objects with prompt_tokens and completion_tokens, or names like these",
 		Over:  []string{mooncake.Name},
 		Sniff: sniffJSONLog,
+		takes: ofLogs,
 		Open: func(inputs []*trace.Input, o Options) (trace.Trace, error) {
 			tables, _ := named(sheet.Name)
 			return tables.Open(inputs, o)
@@ -29,4 +30,22 @@ func sniffJSONLog(head []byte) bool {
 	}
 	s := signsOf(head)
 	return !s.has("schema|.schema") && !slices.ContainsFunc(all, func(f Format) bool { return f.signs != nil && f.signs(s) })
+}
+
+// readsAsLog reports whether rows with Mooncake's field names need the reader of request logs,
+// because of another field or of an option that only it has.
+func (o Options) readsAsLog(inputs []*trace.Input) bool {
+	if o.Format != "" && o.Format != Auto {
+		return false
+	}
+	needed := o.forReader().Sharing != "" || o.SharedPrefix > 0 || o.OnlyModel != ""
+	for _, in := range inputs {
+		head, _ := in.Head() // format detection has reported any error
+		isLog, saysMore := sheet.SniffLog(head)
+		if !isLog && len(head) > 0 {
+			return false
+		}
+		needed = needed || saysMore && o.Rows != RowsPlain
+	}
+	return needed
 }

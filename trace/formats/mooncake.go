@@ -16,7 +16,7 @@ func init() {
 		About:  "Mooncake's request logs: arrival in ms, lengths, ids of prompt blocks, optional sessions",
 		Looks:  "a row with output_length and input_length or hash_ids",
 		Sniff:  mooncake.Sniff,
-		takes:  prompts,
+		takes:  prompts | timeUnit,
 		Open:   openMooncake,
 		Create: func(path string, h trace.Header) (trace.Sink, error) { return mooncake.Create(path, h) },
 		Write:  func(w io.Writer, h trace.Header) (trace.Sink, error) { return mooncake.NewWriter(w, h), nil },
@@ -33,7 +33,7 @@ func (o Options) guessesPrompts() bool {
 
 // openMooncake reads Mooncake rows, as deltas if the whole trace shows that they are.
 func openMooncake(inputs []*trace.Input, o Options) (trace.Trace, error) {
-	options := mooncake.Options{BlockSize: o.BlockSize, IDs: o.IDs, IDsCover: o.IDsCover, Prompts: o.forReader().Prompts}
+	options := mooncake.Options{BlockSize: o.BlockSize, IDs: o.IDs, IDsCover: o.IDsCover, Prompts: o.forReader().Prompts, TimeUnit: o.TimeUnit}
 	if o.guessesPrompts() {
 		options.Prompts = Auto
 	}

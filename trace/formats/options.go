@@ -4,6 +4,7 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
+	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
 // option is a bit set of the [Options] that a format accepts.
@@ -15,6 +16,10 @@ const (
 	prompts
 	sessions
 	outputTokens
+	timeUnit
+	logRules // Sharing, SharedPrefix and OnlyModel
+
+	ofLogs = timeUnit | logRules
 )
 
 // forReader returns the options with Auto replaced by "".
@@ -26,7 +31,16 @@ func (o Options) forReader() reading.Options {
 		return word
 	}
 	return reading.Options{BlockSize: o.BlockSize, IDs: chosen(o.IDs), IDsCover: chosen(o.IDsCover), Prompts: chosen(o.Prompts),
-		Sessions: o.Sessions, OutputTokens: o.OutputTokens}
+		Sessions: o.Sessions, OutputTokens: o.OutputTokens, Plain: o.Rows == RowsPlain, TimeUnit: o.TimeUnit,
+		Sharing: chosen(o.Sharing), SharedPrefix: o.SharedPrefix, OnlyModel: o.OnlyModel, Milliseconds: o.milliseconds}
+}
+
+// TimeUnits lists the values of [Options.TimeUnit].
+func TimeUnits() []string { return []string{"s", "ms", "us", "ns"} }
+
+// forLog returns the options of a request log.
+func forLog(o reading.Options) sheet.Options {
+	return sheet.Options{Sharing: o.Sharing, SharedPrefix: o.SharedPrefix, OnlyModel: o.OnlyModel, TimeUnit: o.TimeUnit, Plain: o.Plain, Milliseconds: o.Milliseconds}
 }
 
 // check returns setting errors for the options that a format does not accept.
@@ -39,6 +53,10 @@ func (takes option) check(format string, o reading.Options) error {
 	p.Check(o.Prompts == "" || takes&prompts != 0, "prompts", o.Prompts, want)
 	p.Check(!o.Sessions || takes&sessions != 0, "sessions", o.Sessions, want)
 	p.Check(o.OutputTokens == 0 || takes&outputTokens != 0, "output_tokens", o.OutputTokens, want)
+	p.Check(o.TimeUnit == "" || takes&timeUnit != 0, "time_unit", o.TimeUnit, want)
+	p.Check(o.Sharing == "" || takes&logRules != 0, "sharing", o.Sharing, want)
+	p.Check(o.SharedPrefix == 0 || takes&logRules != 0, "shared_prefix", o.SharedPrefix, want)
+	p.Check(o.OnlyModel == "" || takes&logRules != 0, "only_model", o.OnlyModel, want)
 	return p.Err()
 }
 

@@ -30,18 +30,18 @@ func (r sizeRange) best() int64 {
 	return r.low
 }
 
-// sizeSearch finds the block size that explains the number of ids in every row.
-type sizeSearch struct {
+// sizeFit holds the block sizes that explain the number of ids in the rows of one or all files.
+type sizeFit struct {
+	file          *trace.Input
 	started, full sizeRange
-	misfits       int // rows that contradict the chosen size
 }
 
-func newSizeSearch() sizeSearch {
+func newSizeFit(file *trace.Input) sizeFit {
 	all := sizeRange{1, math.MaxInt32}
-	return sizeSearch{started: all, full: all}
+	return sizeFit{file, all, all}
 }
 
-func (s *sizeSearch) add(tokens, ids int64) {
+func (s *sizeFit) add(tokens, ids int64) {
 	s.full.narrow(tokens, ids)
 	switch {
 	case tokens > 0 && ids > 0:
@@ -51,15 +51,56 @@ func (s *sizeSearch) add(tokens, ids int64) {
 	}
 }
 
+// best returns the likeliest size and the blocks that ids then cover; 0 if no size fits.
+func (s *sizeFit) best() (size int64, cover string) {
+	started, full := s.started.best(), s.full.best()
+	if full > 0 && (started == 0 || full&(full-1) == 0 && started&(started-1) != 0) {
+		return full, trace.CoverFull
+	}
+	return started, trace.CoverStarted
+}
+
+// sizeSearch finds the block size that explains the number of ids in every row.
+type sizeSearch struct {
+	all     sizeFit
+	files   []sizeFit // in the order of validation
+	misfits int       // rows that contradict the chosen size
+}
+
+func newSizeSearch() sizeSearch { return sizeSearch{all: newSizeFit(nil)} }
+
+func (s *sizeSearch) add(file *trace.Input, tokens, ids int64) {
+	i := len(s.files) - 1
+	for i >= 0 && s.files[i].file != file {
+		i--
+	}
+	if i < 0 {
+		i, s.files = len(s.files), append(s.files, newSizeFit(file))
+	}
+	s.all.add(tokens, ids)
+	s.files[i].add(tokens, ids)
+}
+
+// conflict names two files with different block sizes, if no size fits all rows, or returns "".
+func (s *sizeSearch) conflict() string {
+	if size, _ := s.all.best(); size > 0 {
+		return ""
+	}
+	first, _ := s.files[0].best()
+	for _, other := range s.files[1:] {
+		if size, _ := other.best(); first > 0 && size > 0 && size != first {
+			return fmt.Sprintf("\n  %s has blocks of %d tokens and %s of %d: a trace has one block size (reprise trace mix merges such files)",
+				s.files[0].file.Name(), first, other.file.Name(), size)
+		}
+	}
+	return ""
+}
+
 // advice suggests options that fit all rows, or returns "".
 func (s *sizeSearch) advice() string {
 	const form = "\n  block size %d fits all rows if ids cover %s blocks: use --block-size %[1]d --ids-cover %[2]s (trace.block_size, trace.ids_cover)"
-	started, full := s.started.best(), s.full.best()
-	switch {
-	case full > 0 && (started == 0 || full&(full-1) == 0 && started&(started-1) != 0):
-		return fmt.Sprintf(form, full, trace.CoverFull)
-	case started > 0:
-		return fmt.Sprintf(form, started, trace.CoverStarted)
+	if size, cover := s.all.best(); size > 0 {
+		return fmt.Sprintf(form, size, cover)
 	}
 	return ""
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
+	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
 
 // counts collects statistics for the report's notes.
@@ -209,15 +210,14 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 	if c.flat > 0 && c.alike != nil {
 		return c.alike.at.Fault("session_id", c.alike.session, "another name: this form is reserved for rows without a session")
 	}
-	h.Reading = trace.Reading{Unit: "ms", Origin: "0", Prompts: trace.PromptsWhole}
+	h.Reading = trace.Reading{Unit: cmp.Or(f.asked.TimeUnit, "ms"), Origin: "0", Prompts: trace.PromptsWhole}
 	if small, unix := &c.clocks[0], &c.clocks[1]; unix.at.File != nil {
 		if h.Reading.Origin = "1970"; small.at.File != nil {
 			return small.at.Fault("timestamp", number(small.timeMs), fmt.Sprintf("Unix time in milliseconds as at %v: a trace cannot mix two clocks", unix.at))
 		}
 	}
-	if trace.IsUnixMs(1000 * report.FirstMs) {
-		note("timestamps look like Unix seconds, but this format has milliseconds: they span %.6g ms (--format json-log reads seconds)", report.LastMs-report.FirstMs)
-		report.OnArrivals = append(report.OnArrivals, report.Notes[len(report.Notes)-1])
+	if f.asked.TimeUnit == "" {
+		questionUnit(report, c.withIDs > 0)
 	}
 	switch d := &r.deltas; {
 	case d.declared || f.asked.Prompts == trace.PromptsWhole:
@@ -234,6 +234,28 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 		report.Minor = append(report.Minor, report.Notes[len(report.Notes)-1])
 	}
 	return nil
+}
+
+// questionUnit adds a note if the timestamps may be seconds. Other tools write these field names
+// with seconds, such as guidellm in its replay traces, and then mostly without block ids.
+func questionUnit(r *trace.Report, withIDs bool) {
+	perSecond := float64(reading.TooFast)
+	if !withIDs {
+		perSecond = 100
+	}
+	if !withIDs && r.LastMs != math.Trunc(r.LastMs) {
+		perSecond = 10
+	}
+	note, spanMs := "", r.LastMs-r.FirstMs
+	switch {
+	case trace.IsUnixMs(1000 * r.FirstMs):
+		note = fmt.Sprintf("timestamps look like Unix seconds, but this format has milliseconds: they span %.6g ms (--time-unit s reads seconds)", spanMs)
+	case reading.Crowded(r, perSecond):
+		note = fmt.Sprintf("timestamps are read as milliseconds, so %d tasks arrive within %.6g ms (--time-unit s or ms states the unit)", r.Tasks-r.Untimed, spanMs)
+	default:
+		return
+	}
+	r.Notes, r.OnArrivals = append(r.Notes, note), append(r.OnArrivals, note)
 }
 
 // number formats a number for an error message.

@@ -30,16 +30,27 @@ type Options struct {
 	// Prompts decides what happens if the turns look like deltas: "auto" returns [ErrDeltas] on clear
 	// evidence, "" only adds a note, and trace.PromptsWhole does neither.
 	Prompts string
+	// TimeUnit is the unit of timestamps and delays: s, ms, us or ns; "": ms.
+	TimeUnit string
 }
+
+// unitMs holds the milliseconds of each [Options.TimeUnit].
+var unitMs = map[string]float64{"": 1, "s": 1e3, "ms": 1, "us": 1e-3, "ns": 1e-6}
 
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	f := &format{asked: o, blockSize: o.BlockSize, ids: o.IDs, cover: o.IDsCover, sheets: mooncaketable.Files{}}
+	f.unitMs = unitMs[o.TimeUnit]
+	if f.unitMs == 0 {
+		return nil, fmt.Errorf("time_unit: found %q, expected s, ms, us or ns", o.TimeUnit)
+	}
+	var declared mooncaketable.Declared
 	for _, in := range inputs {
-		if err := f.peek(in); err != nil {
+		if err := f.peek(in, &declared); err != nil {
 			return nil, err
 		}
 	}
+	f.blockSize = cmp.Or(f.blockSize, declared.BlockSize)
 	if f.blockSize == 0 {
 		f.blockSize = DefaultBlockSize
 	}
@@ -60,20 +71,19 @@ func Open(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	}
 	t, err := trace.OpenRows(inputs, f)
 	if err != nil && f.checker != nil && f.checker.sizes.misfits > 0 {
-		err = fmt.Errorf("%w%s", err, f.checker.sizes.advice())
+		err = fmt.Errorf("%w%s", err, cmp.Or(f.checker.sizes.conflict(), f.checker.sizes.advice()))
 	}
 	return t, err
 }
 
 // peek detects a table and reads block_size and ids_cover from the first row. Options take
 // precedence; a row that contradicts them is refused later.
-func (f *format) peek(in *trace.Input) error {
+func (f *format) peek(in *trace.Input, declared *mooncaketable.Declared) error {
 	row, err := f.sheets.Add(in)
-	f.blockSize = cmp.Or(f.blockSize, mooncaketable.BlockSize(row))
 	if auto(f.cover) && gjson.GetBytes(row, "ids_cover").Str == trace.CoverFull {
 		f.cover = trace.CoverFull
 	}
-	return err
+	return cmp.Or(err, declared.Add(in, row))
 }
 
 // checkUnused returns a setting error for each block id option, for a trace without ids.
@@ -99,6 +109,7 @@ func oneOf(key, value string, known ...string) error {
 type format struct {
 	asked      Options
 	blockSize  int
+	unitMs     float64
 	ids, cover string
 	sheets     mooncaketable.Files
 	checker    *reader // the validation pass, which sees every row

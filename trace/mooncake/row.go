@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"strconv"
 
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
@@ -135,7 +136,7 @@ func (r *reader) Parse(line []byte, at trace.Place, w *row, slab *trace.Slab) (e
 func (r *reader) value(f fields, w *row, slab *trace.Slab) {
 	switch s := &r.scan; f {
 	case timeField:
-		w.timeMs = s.Time(wantTime)
+		w.timeMs = r.time()
 	case inputField:
 		w.input = s.Count(wantTokens)
 	case outputField:
@@ -151,7 +152,7 @@ func (r *reader) value(f fields, w *row, slab *trace.Slab) {
 	case requestField:
 		w.request = slab.Text(s.Name(wantText))
 	case delayField:
-		w.delayMs = s.Time(wantTime)
+		w.delayMs = r.time()
 	case priorityField:
 		w.priority = int32(s.Int(math.MinInt32, math.MaxInt32, wantInt32))
 	case strictField:
@@ -169,6 +170,20 @@ func (r *reader) value(f fields, w *row, slab *trace.Slab) {
 			s.Fail("", jsonrow.Excerpt(cover), r.format.cover+", from --ids-cover or the first row")
 		}
 	}
+}
+
+// time reads a time or a pause, in ms.
+func (r *reader) time() float64 {
+	unitMs := r.format.unitMs
+	if unitMs == 1 {
+		return r.scan.Time(wantTime)
+	}
+	text := r.scan.Raw()
+	v, err := strconv.ParseFloat(string(text), 64)
+	if err != nil || !(v >= 0 && v*unitMs <= trace.MaxMs) {
+		r.scan.Fail("", jsonrow.Excerpt(text), "a time in "+r.format.asked.TimeUnit+", 0 or more")
+	}
+	return jsonrow.Micros(v * unitMs)
 }
 
 // skipUnknown skips a field, and fails if it belongs to another format.
@@ -227,7 +242,7 @@ func (r *reader) checkBlockCount(w *row) {
 	if r.scan.Fault() != nil {
 		return
 	}
-	r.sizes.add(int64(w.input), int64(len(w.ids)))
+	r.sizes.add(w.at.File, int64(w.input), int64(len(w.ids)))
 	if int64(len(w.ids)) != blocks {
 		r.sizes.misfits++
 		r.scan.Fail("hash_ids", jsonrow.Plural(len(w.ids), "id"),

@@ -126,6 +126,9 @@ func (c *columns) number(text string) (ms float64, k clock, ok bool) {
 		}
 	}
 	k.unix = trace.IsUnixMs(ms)
+	if !k.unix && c.stated == nil && c.guessed != seconds {
+		k.unit, ms = c.guessed, c.guessed.inMs(text)
+	}
 	return ms, k, ms >= 0 && ms <= trace.MaxMs
 }
 

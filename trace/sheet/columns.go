@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/usage"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/mooncaketable"
 )
@@ -95,16 +96,21 @@ func known(key string) bool {
 // columns maps roles to a file's columns.
 type columns struct {
 	*table.Header
-	paths  []string     // JSON path of each column; nil for a table
-	fits   [roles][]int // candidate columns for each role, best first
-	day    int          // separate date column, or -1
-	id     int          // request_id column of a per_request.csv, or -1
-	stated *unit        // arrival unit from the header, or nil
+	paths   []string     // JSON path of each column; nil for a table
+	fits    [roles][]int // candidate columns for each role, best first
+	day     int          // separate date column, or -1
+	id      int          // request_id column of a per_request.csv, or -1
+	stated  *unit        // arrival unit from the header or the user, or nil
+	guessed *unit        // unit of times from the start, unless one is stated
+
+	means      [meanings][]int // columns of each meaning, best first
+	counts     []count
+	inputField usage.Field
 }
 
 // findColumns reads the header at the start of a file. It returns nil if there is none.
 func findColumns(head []byte) *columns {
-	c := &columns{day: -1, id: -1}
+	c := &columns{day: -1, id: -1, guessed: seconds}
 	if isJSON(head) {
 		c.Header, c.paths = jsonHeader(head)
 	} else if c.Header = table.FindHeader(head, known); c.Header == nil {
@@ -149,9 +155,12 @@ func (c *columns) at(r role) int      { return c.fits[r][0] }
 func (c *columns) name(r role) string { return textfile.Printable(c.Names[c.at(r)]) }
 
 // list formats the column names for a message.
-func (c *columns) list() string {
+func (c *columns) list() string { return brief(c.Names, string(c.Separator)) }
+
+// brief joins names for a message, and cuts the result if it is long.
+func brief(names []string, separator string) string {
 	const most = 300
-	text := []rune(strings.Join(c.Names, string(c.Separator)))
+	text := []rune(strings.Join(names, separator))
 	if len(text) > most {
 		text = append(text[:most], '…')
 	}
@@ -213,9 +222,6 @@ func (c *columns) notes() (notes []string) {
 		if len(fits) > 1 {
 			notes = append(notes, fmt.Sprintf("%s come from column %s, not from %s", what[r], c.name(role(r)), textfile.Printable(c.Names[fits[1]])))
 		}
-	}
-	if i := c.Column("cache_read_input_tokens", "usage.cache_read_input_tokens"); i >= 0 {
-		notes = append(notes, fmt.Sprintf("%s is taken as the whole prompt; Anthropic's API counts %s separately, so add those first", c.name(input), textfile.Printable(c.Names[i])))
 	}
 	return notes
 }

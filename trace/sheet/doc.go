@@ -2,5 +2,6 @@
 // columns found by name.
 //
 // [Open] reads gateway, database and spreadsheet exports, as tables or JSON objects. The rows carry
-// no content, so prompts share no prefixes.
+// no content. Sessions and cached tokens, if logged, say which prompts share a prefix, and other
+// columns which rows are no requests.
 package sheet

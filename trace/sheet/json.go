@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/tidwall/gjson"
 
@@ -15,6 +16,7 @@ import (
 // Limits of the search for columns in JSON rows.
 const (
 	maxJSONRows    = 100
+	maxMeaningRows = 2000 // for optional columns, which providers leave out where they are 0
 	maxJSONDepth   = 4
 	maxJSONColumns = 500
 )
@@ -27,25 +29,30 @@ func isJSON(head []byte) bool {
 // Only columns with a known name get a path; the others are never read.
 func jsonHeader(head []byte) (*table.Header, []string) {
 	h, paths := &table.Header{Separator: ',', Decimal: '.'}, []string{}
+	rows, seen := 0, map[string]bool{}
 	var add func(object gjson.Result, prefix, parent string, depth int)
 	add = func(object gjson.Result, prefix, parent string, depth int) {
 		for field, value := range object.ForEach {
-			name, path := prefix+field.Str, parent+gjson.Escape(field.Str)
+			name := prefix + field.Str
 			if value.IsObject() && depth < maxJSONDepth {
-				add(value, name+".", path+".", depth+1)
-			} else if len(paths) < maxJSONColumns && !slices.Contains(h.Names, name) {
-				key := table.Key(name)
-				if !known(key) {
+				add(value, name+".", parent+gjson.Escape(field.Str)+".", depth+1)
+			} else if len(seen) < maxJSONColumns && !seen[name] {
+				seen[name] = true
+				key, path := table.Key(name), parent+gjson.Escape(field.Str)
+				switch _, rank := meaningOf(key); {
+				case rank >= 0:
+				case rows >= maxJSONRows:
+					continue
+				case !known(key):
 					path = ""
 				}
 				h.Names, h.Keys, paths = append(h.Names, name), append(h.Keys, key), append(paths, path)
 			}
 		}
 	}
-	rows := 0
 	for row := range trace.HeadRows(head) {
 		add(gjson.ParseBytes(row), "", "", 1)
-		if rows++; rows == maxJSONRows {
+		if rows++; rows == maxMeaningRows {
 			break
 		}
 	}
@@ -103,9 +110,25 @@ func SniffJSON(head []byte) bool {
 	switch {
 	case !has("input_length", "input_tokens") || !has("output_length", "output_tokens"):
 		return true
+	case slices.ContainsFunc(c.Names, func(name string) bool { return strings.HasPrefix(name, "hash_ids.") }): // RAGPulse's ids of passages
+		return true
 	case !c.has(arrival) || has("delay", "delay_ms"):
 		return false
 	}
 	k := c.detectClock(head).clock
 	return k.date || !has("session_id", "output_token_ids") && (!has("timestamp", "created_time") || k.unix && k.unit != milliseconds && has("input_tokens", ""))
+}
+
+// SniffLog reports whether head holds Mooncake rows that are also a request log, because they have
+// no field that only that format reads, and whether some field then says more about a row.
+func SniffLog(head []byte) (isLog, saysMore bool) {
+	if !isJSON(head) || bytes.Contains(head, []byte(`"hash_ids"`)) {
+		return false, false
+	}
+	c := findColumns(head)
+	if !c.has(input) || !c.has(output) || c.Column("delay", "delay_ms", "output_token_ids", "context_mode", "message_mode", "priority", "strict_priority", "policy_class", "dp_rank") >= 0 {
+		return false, false
+	}
+	c.findMeanings(&Options{})
+	return true, slices.ContainsFunc([]meaning{cacheRead, cacheWrite, reasoning, responseCache, warmUp, requestCount}, c.says)
 }

@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
@@ -13,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
+	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
 
 // row is a request.
@@ -23,6 +23,13 @@ type row struct {
 	date          time.Duration // after the format's first date
 	input, output int32
 	labelled      bool // its first cell says "Total" or the like
+
+	session, model string
+	cached         int32  // -1 if unknown
+	identity       uint64 // hash of its request id, time and counts; 0 without an id
+	// Cached and reasoning tokens were added to the counts. With corrected and fromTotal, only the
+	// row's other counts showed that they were missing.
+	moreInput, moreOutput, corrected, fromTotal bool
 }
 
 // reader reads the rows of one pass.
@@ -32,6 +39,7 @@ type reader struct {
 	name   []byte
 	sums   map[*trace.Input]*sums
 	ids    map[uint64]bool // hashes of the request ids, during validation
+	census census
 
 	earliest, latest time.Duration // dates of the rows built so far
 
@@ -86,7 +94,34 @@ func (r *reader) Parse(line []byte, at trace.Place, w *row, slab *trace.Slab) er
 	if err != nil {
 		return err
 	}
-	return r.lengths(f, w)
+	if err := r.lengths(f, w); err != nil {
+		return err
+	}
+	return r.identify(f, w, slab)
+}
+
+// identify reads a row's session, model and request id, and leaves it out if it is no request.
+func (r *reader) identify(f *file, w *row, slab *trace.Slab) error {
+	name := func(m meaning) string {
+		return table.UnescapeFormula(slab.Text(textfile.UTF8([]byte(f.text(m, r.cells)))))
+	}
+	if f.says(model) {
+		w.model = name(model)
+	}
+	if f.says(session) {
+		w.session = name(session)
+		if table.Shortened(w.session) {
+			return w.at.Fault(f.nameOf(session), quote(w.session), table.WantDigits)
+		}
+	}
+	if err := r.isRequest(f, w); err != nil {
+		return err
+	}
+	if id := f.text(requestID, r.cells); id != "" {
+		at := token.Chain(token.Key(token.Identity(id)), token.Identity(f.timeText(r.cells)))
+		w.identity = uint64(token.Chain(at, uint64(w.input)<<32|uint64(w.output)))
+	}
+	return r.format.isFirst(w)
 }
 
 // time reads a row's arrival.
@@ -122,13 +157,17 @@ func (r *reader) time(f *file, w *row) error {
 
 // lengths reads a row's token counts.
 func (r *reader) lengths(f *file, w *row) (err error) {
-	if w.input, err = r.tokens(f, input, w.at); err != nil {
+	if w.input, err = r.tokens(f, f.at(input), w.at); err != nil {
 		if slices.Contains(missing, r.cells[f.at(input)]) && slices.Contains(missing, r.cells[f.at(output)]) {
 			return trace.LeaveOut("no token counts")
 		}
 		return err
 	}
-	w.output, err = r.tokens(f, output, w.at)
+	w.output, err = r.tokens(f, f.at(output), w.at)
+	w.cached = -1
+	if err == nil && f.counts != nil {
+		err = r.applyUsage(f, w)
+	}
 	switch {
 	case err != nil:
 		return err
@@ -140,19 +179,6 @@ func (r *reader) lengths(f *file, w *row) (err error) {
 		return trace.LeaveOut("no output tokens")
 	}
 	return nil
-}
-
-func (r *reader) tokens(f *file, of role, at trace.Place) (int32, error) {
-	text := r.cells[f.at(of)]
-	n, ok := f.Whole(text, f.at(of))
-	if ok && n >= 0 && n <= math.MaxInt32 {
-		return int32(n), nil
-	}
-	want := "a whole number of tokens, from 0 to 2147483647"
-	if mark := strings.LastIndexAny(text, ".,"); mark > 0 && mark == len(text)-4 {
-		want += ", without a thousands separator"
-	}
-	return 0, at.Fault(f.name(of), quote(text), want)
 }
 
 func quote(cell string) string { return strconv.Quote(jsonrow.Excerpt([]byte(cell))) }
@@ -173,6 +199,13 @@ func (r *reader) Build(rows []row, t *trace.Task, slab *trace.Slab) error {
 	}
 	n := &t.Nodes[0]
 	n.ID, n.Line, n.InputTokens, n.OutputTokens = t.ID, w.at.Line, w.input, w.output
+	n.Session = w.session
+	if r.format.sharing.source == SharingLogged {
+		n.Keep = max(0, min(w.cached, w.input)) // for [rebuilder.call], which clears it
+	}
+	if !r.format.checked {
+		r.census.add(w)
+	}
 	r.enter(w.at.File)
 	r.sum.add(w)
 	r.earliest, r.latest = min(r.earliest, w.date), max(r.latest, w.date)
@@ -190,7 +223,7 @@ func (s *sums) add(w *row) {
 }
 
 // Describe reports how the files were read, and corrects the assumptions of [format.open].
-func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
+func (r *reader) Describe(h *trace.Header, report *trace.Report) (err error) {
 	f := r.format
 	if r.earliest < f.origin { // shifting all dates keeps their order
 		f.origin = r.earliest
@@ -203,51 +236,73 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 	if f.mixed {
 		report.Notes = append(report.Notes, "some files have dates and others times from 0: the earliest date is taken as 0")
 	}
-	for _, in := range f.inputs {
-		s := r.sums[in]
-		if s == nil || s.rows == 0 {
-			continue
-		}
-		notes := append(f.files[in].notes(), f.files[in].guesses(report)...)
-		if !f.files[in].has(arrival) {
-			report.OnArrivals = append(report.OnArrivals, notes[0])
-		}
-		if f.files[in].id >= 0 && !f.keepIDs {
-			const note = "request_id has duplicates: requests are named after their lines"
-			notes, report.Minor = append(notes, note), append(report.Minor, note)
-		}
-		switch top := &s.largest; {
-		case top.labelled && s.labelled == 1 && 2*int64(top.input) >= s.input:
-			f.totals[top.at], f.reread = true, true
-		case s.rows > 3 && 2*int64(top.input) == s.input && 2*int64(top.output) == s.output:
-			notes = append(notes, fmt.Sprintf("%v is the sum of all other rows: delete it if it is a row of totals", top.at))
-		}
-		for _, note := range notes {
-			if !slices.Contains(report.Notes, note) {
-				report.Notes = append(report.Notes, note)
-			}
+	if f.repeated == nil {
+		f.repeated = map[uint64]trace.Place{}
+		for identity := range repeats(r.census.identities) {
+			f.repeated[identity], f.reread = trace.Place{}, true
 		}
 	}
+	for _, in := range f.inputs {
+		if s := r.sums[in]; s != nil && s.rows > 0 {
+			f.describeFile(f.files[in], s, report)
+		}
+	}
+	r.census.describe(report)
 	h.Reading = f.reading()
-	return nil
+	f.sharing, err = r.census.chooseSharing(&f.options, report)
+	return err
 }
 
-// guesses returns a note for each assumption about the file's times.
-func (f *file) guesses(r *trace.Report) (notes []string) {
-	if f.clock.unit != nil && f.stated == nil && r.LastMs > r.FirstMs {
-		note := fmt.Sprintf("%s has no unit: read as %v, which spans %s", f.name(arrival), f.clock, span(r.LastMs-r.FirstMs))
-		if f.clock.unix { // the size of the numbers leaves one unit
-			r.Minor = append(r.Minor, note)
+// describeFile adds the notes on one file, and finds its row of totals.
+func (f *format) describeFile(one *file, s *sums, report *trace.Report) {
+	for i, note := range one.notes() {
+		if i == 0 && !one.has(arrival) {
+			addNote(report, &report.OnArrivals, note)
 		} else {
-			note += " (name it timestamp_s or timestamp_ms to choose)"
-			r.OnArrivals = append(r.OnArrivals, note)
+			addNote(report, nil, note)
 		}
-		notes = append(notes, note)
+	}
+	one.noteGuesses(report, f.options.TimeUnit != "")
+	if one.id >= 0 && !f.keepIDs {
+		addNote(report, &report.Minor, "request_id has duplicates: requests are named after their lines")
+	}
+	switch top := &s.largest; {
+	case top.labelled && s.labelled == 1 && 2*int64(top.input) >= s.input:
+		f.totals[top.at], f.reread = true, true
+	case s.rows > 3 && 2*int64(top.input) == s.input && 2*int64(top.output) == s.output:
+		addNote(report, nil, fmt.Sprintf("%v is the sum of all other rows: delete it if it is a row of totals", top.at))
+	}
+	one.noteIgnored(report, &f.options)
+}
+
+// noteGuesses adds a note for each assumption about the file's times. chosen says that the user
+// stated their unit.
+func (f *file) noteGuesses(r *trace.Report, chosen bool) {
+	if f.clock.unit != nil && !chosen && r.LastMs > r.FirstMs {
+		spans := fmt.Sprintf("read as %v, which spans %s", f.clock, span(r.LastMs-r.FirstMs))
+		switch {
+		case f.stated != nil && reading.Crowded(r, reading.TooFast):
+			addNote(r, &r.OnArrivals, fmt.Sprintf("%s is %s for %d requests (--time-unit states its unit)", f.name(arrival), spans, r.Tasks))
+		case f.stated != nil:
+		case f.clock.unix || f.clock.unit == seconds && plausibleSeconds(r): // the size of Unix times leaves one unit
+			addNote(r, &r.Minor, f.name(arrival)+" has no unit: "+spans)
+		default:
+			addNote(r, &r.OnArrivals, f.name(arrival)+" has no unit: "+spans+" (--time-unit states it)")
+		}
 	}
 	if f.ambiguous != "" {
-		notes = append(notes, fmt.Sprintf("%s: %s is read as a decimal fraction, not as thousands", f.name(arrival), f.ambiguous))
+		addNote(r, nil, fmt.Sprintf("%s: %s is read as a decimal fraction, not as thousands", f.name(arrival), f.ambiguous))
 	}
-	return notes
+}
+
+// plausibleSeconds reports whether times that were read as seconds can hardly be anything else: as
+// milliseconds they would be 500 requests per second, or 100 with fractions of a millisecond.
+func plausibleSeconds(r *trace.Report) bool {
+	gapMs, mostMs := (r.LastMs-r.FirstMs)/float64(r.Tasks-r.Untimed-1), 2e3
+	if math.Mod(r.LastMs, 1000) != 0 {
+		mostMs = 10e3
+	}
+	return gapMs <= mostMs && !reading.Crowded(r, reading.TooFast)
 }
 
 func (f *format) reading() trace.Reading {

@@ -2,6 +2,7 @@ package sheet
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -19,8 +20,11 @@ const (
 )
 
 // Open validates the files and returns their trace.
-func Open(inputs []*trace.Input) (trace.Trace, error) {
-	f := format{inputs: inputs, files: map[*trace.Input]*file{}, name: Name}
+func Open(inputs []*trace.Input) (trace.Trace, error) { return OpenWith(inputs, Options{}) }
+
+// OpenWith is [Open] with options.
+func OpenWith(inputs []*trace.Input, o Options) (trace.Trace, error) {
+	f := format{options: o, inputs: inputs, files: map[*trace.Input]*file{}, name: Name}
 	for _, in := range inputs {
 		if err := f.add(in); err != nil {
 			return nil, err
@@ -41,16 +45,6 @@ func Open(inputs []*trace.Input) (trace.Trace, error) {
 	return nil, f.unordered.timeFault("dates like 2024-03-01: no row shows whether the day or the month comes first")
 }
 
-// Idle returns a setting error for each block id option that is set: tables have no ids.
-func Idle(blockSize int, ids, cover string) error {
-	const want = "nothing: a table has no block ids"
-	var p setting.Problems
-	p.Check(blockSize == 0, "block_size", blockSize, want)
-	p.Check(ids == "" || ids == "auto", "ids", ids, want)
-	p.Check(cover == "" || cover == "auto", "ids_cover", cover, want)
-	return p.Err()
-}
-
 // file is the layout detected from the start of a file.
 type file struct {
 	*columns
@@ -67,6 +61,7 @@ func (f *file) timeFault(want string) error {
 // format implements [trace.RowFormat] for the files of one trace.
 type format struct {
 	name      string
+	options   Options
 	inputs    []*trace.Input
 	files     map[*trace.Input]*file // without empty files
 	timed     *file                  // first file with dates, else first with times
@@ -80,6 +75,10 @@ type format struct {
 	keepIDs   bool                 // requests keep the ids of a per_request.csv
 	checked   bool                 // validation is complete
 	reread    bool                 // validation disproved an assumption
+
+	repeated    map[uint64]trace.Place // the first row of each identity that several rows have
+	otherModels models
+	sharing     sharing
 }
 
 // add reads the start of a file.
@@ -97,11 +96,19 @@ func (f *format) add(in *trace.Input) error {
 	if f.files[in] = one; c.paths != nil {
 		f.name, one.above = JSONName, 0
 	}
-	if err := c.check(one.header); err != nil || !c.has(arrival) {
+	if err := c.check(one.header); err != nil {
 		return err
 	}
-	if one.times = c.detectClock(head); one.first == "" {
-		return nil
+	c.findMeanings(&f.options)
+	c.stated = cmp.Or(unitNamed(f.options.TimeUnit), c.stated)
+	if f.options.Milliseconds {
+		c.guessed = milliseconds
+	}
+	if c.has(arrival) {
+		one.times = c.detectClock(head)
+	}
+	if err := f.options.check(one); err != nil || one.first == "" {
+		return err
 	}
 	f.timed, f.order = cmp.Or(f.timed, one), cmp.Or(f.order, one.order)
 	if one.needsOrder {
@@ -122,17 +129,23 @@ func (f *format) add(in *trace.Input) error {
 }
 
 // open checks all rows on a copy of f. It assumes that the first date is the
-// earliest and that no row is a total; [reader.Describe] corrects both.
+// earliest and that no row is a total or a duplicate; [reader.Describe] corrects that.
 func (f format) open(order table.DateOrder) (trace.Trace, error) {
 	f.order, f.totals = order, map[trace.Place]bool{}
 	if f.timed != nil {
 		f.firstDate, _ = table.Date(f.timed.first, order)
 	}
 	for {
-		f.reread = false
-		if t, err := trace.OpenRows(f.inputs, &f); err != nil || !f.reread {
+		f.reread, f.otherModels, f.sharing = false, models{}, sharing{}
+		t, err := trace.OpenRows(f.inputs, &f)
+		switch {
+		case errors.Is(err, trace.ErrNoRequests) && len(f.otherModels) > 0:
+			return nil, &setting.Error{Field: "only_model", Value: f.options.OnlyModel, Want: "a model of the log: " + f.otherModels.String()}
+		case err != nil:
+			return nil, err
+		case !f.reread:
 			f.checked = true
-			return t, err
+			return f.sharing.apply(t), nil
 		}
 	}
 }
@@ -151,5 +164,5 @@ func (f *format) Cut(head []byte) trace.Cut {
 func (f *format) Begin([]byte, trace.Place) (bool, error) { return false, nil }
 
 func (f *format) NewReader() trace.RowReader[row] {
-	return &reader{format: f, latest: math.MinInt64, sums: map[*trace.Input]*sums{}, ids: map[uint64]bool{}}
+	return &reader{format: f, latest: math.MinInt64, sums: map[*trace.Input]*sums{}, ids: map[uint64]bool{}, census: census{models: models{}}}
 }

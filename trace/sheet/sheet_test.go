@@ -185,6 +185,7 @@ func TestBlockIDOptionsAreRefused(t *testing.T) {
 // Tables are read or refused.
 func FuzzOpen(f *testing.F) {
 	f.Add(azure)
+	f.Add("id,ts,session_id,model,isl,cached_tokens,osl,cache_hit\na,0,s,m,40,0,9,\nb,1,s,m,60,48,1,\nb,1,s,m,60,48,1,\nc,2,,n,9,,1,True\n")
 	f.Add("Title\nid;ts;isl;osl\n\"a\nb\";1/13/24 1:00 PM;1.000;2\nc;1/12/24 1:00;1;1\nTotal;;1.001;3")
 	f.Add(`[{"created":1700000000,"usage":{"prompt_tokens":5,"completion_tokens":6}}]`)
 	f.Add("arrived_at;num_prefill_tokens;num_decode_tokens\n0;100;10\n;;\n\"1\";2;3\n")

@@ -151,6 +151,9 @@ func (m *mixture) reblock(i int, n *trace.Node) {
 		ids[k] = tasks.BlockID(scope+uint64(k*size%l.BlockSize), id)
 	}
 	n.Input = n.Input.Extend(int(n.Keep), token.Blocks(ids, size, own, token.Identity("mix")))
+	if n.Output != nil && n.Output.Leaf().BlockIDs != nil {
+		n.Output = trace.BlockOutput(tasks.BlockID(scope, n.Output.Leaf().BlockIDs[0]), n.Output.Len(), token.Identity("mix"))
+	}
 }
 
 func (m *mixture) open() (trace.Source, error) {

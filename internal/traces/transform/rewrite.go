@@ -33,7 +33,7 @@ func rewrite(t *trace.Task, name func(string) string, content func(node, positio
 			}
 			tasks.SetPrompt(t, n, pieces)
 		}
-		if n.Output != nil && n.Output.Leaf().Tokens != nil {
+		if n.Output != nil && (n.Output.Leaf().Tokens != nil || n.Output.Leaf().BlockIDs != nil) {
 			n.Output = tasks.Seq(content(i, int(n.InputTokens), n.Output.Leaf()))
 		} else {
 			n.Output = nil

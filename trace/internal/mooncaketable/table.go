@@ -4,6 +4,7 @@ package mooncaketable
 
 import (
 	"encoding/json"
+	"fmt"
 	"math"
 	"strconv"
 	"strings"
@@ -41,12 +42,22 @@ func (f Files) Add(in *trace.Input) (first []byte, err error) {
 	return nil, err
 }
 
-// BlockSize returns the valid block size that a row from [Files.Add] declares, or 0.
-func BlockSize(row []byte) int {
-	if size := gjson.GetBytes(row, "block_size").Int(); size > 0 && size <= math.MaxInt32 {
-		return int(size)
+// Declared is the block size that the files of a trace declare in their first rows.
+type Declared struct {
+	BlockSize int // 0 if none does
+	in        *trace.Input
+}
+
+// Add reads a row from [Files.Add]. It refuses a size that differs from that of an earlier file.
+func (d *Declared) Add(in *trace.Input, row []byte) error {
+	switch size := gjson.GetBytes(row, "block_size").Int(); {
+	case size <= 0 || size > math.MaxInt32:
+	case d.in == nil:
+		d.BlockSize, d.in = int(size), in
+	case int(size) != d.BlockSize:
+		return fmt.Errorf("%s: block_size: found %d, expected %d as in %s: a trace has one block size (reprise trace mix merges such files)", in.Name(), size, d.BlockSize, d.in.Name())
 	}
-	return 0
+	return nil
 }
 
 // JSON converts a table record to JSON. It returns the rows of other inputs unchanged.

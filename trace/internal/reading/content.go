@@ -15,7 +15,16 @@ import (
 func BlockSize(h *trace.Header, v jsonrow.Value) {
 	size := int(v.Int(1, math.MaxInt32))
 	if h.BlockSize = cmp.Or(h.BlockSize, size); size != 0 && size != h.BlockSize {
-		v.Fail(fmt.Sprintf("%d: the block size of the trace", h.BlockSize))
+		v.Fail(fmt.Sprint(h.BlockSize, wantBlockSize))
+	}
+}
+
+const wantBlockSize = ": the block size of the trace"
+
+// noteBlockSize remembers the current file as the source of the block size, if the row has set it.
+func (p *Pass) noteBlockSize(before, after int) {
+	if before != after {
+		p.sizeFrom = p.At.File
 	}
 }
 

@@ -17,6 +17,13 @@ type Options struct {
 	Prompts       string
 	Sessions      bool
 	OutputTokens  int
+	Plain         bool // every row is a request
+	TimeUnit      string
+
+	// These apply to request logs; see sheet.Options.
+	Sharing, OnlyModel string
+	SharedPrefix       int
+	Milliseconds       bool
 }
 
 // Format describes a format of JSON rows. R is a parsed row.
@@ -34,7 +41,8 @@ type Format[R any] struct {
 	Label func(row *R) trace.Label
 	Build func(p *Pass, rows []R, t *trace.Task) error
 
-	originMs float64 // set by the validation pass
+	originMs float64      // set by the validation pass
+	sizeFrom *trace.Input // the file whose header stated the block size, or nil
 }
 
 // Tasks returns a format with one task per row.
@@ -76,15 +84,21 @@ func (f *jsonRows[R]) Begin(first []byte, at trace.Place) (bool, error) {
 	if f.Format.Begin == nil {
 		return false, nil
 	}
-	p := Pass{At: at}
+	p, size := Pass{At: at, sizeFrom: f.sizeFrom}, f.Header.BlockSize
 	v := p.tree.Parse(first)
 	header := !p.Failed() && f.Format.Begin(&f.Header, v)
+	p.noteBlockSize(size, f.Header.BlockSize)
+	f.sizeFrom = p.sizeFrom
 	return header, p.refusal()
 }
 
 func (f *jsonRows[R]) NewReader() trace.RowReader[R] { return f.newReader() }
 
-func (f *Format[R]) newReader() *reader[R] { return &reader[R]{f, newPass(f.Header)} }
+func (f *Format[R]) newReader() *reader[R] {
+	p := newPass(f.Header)
+	p.sizeFrom = f.sizeFrom
+	return &reader[R]{f, p}
+}
 
 // reader implements [trace.RowReader].
 type reader[R any] struct {
@@ -100,7 +114,9 @@ func (r *reader[R]) Parse(line []byte, at trace.Place, row *R, slab *trace.Slab)
 		}
 	}
 	if v := r.tree.Parse(line); !r.Failed() {
+		size := r.Header.BlockSize
 		err = r.format.Parse(r.Pass, v, row)
+		r.noteBlockSize(size, r.Header.BlockSize)
 	}
 	return cmp.Or(r.refusal(), err)
 }

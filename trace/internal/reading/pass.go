@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
@@ -21,6 +22,7 @@ type Pass struct {
 	extraRows      int
 	originMs       float64
 	tokens         []uint32
+	sizeFrom       *trace.Input // the file that stated the block size, or nil
 }
 
 func newPass(h trace.Header) *Pass {
@@ -36,7 +38,11 @@ func (p *Pass) refusal() error {
 	}
 	r := &trace.Refusal{}
 	for _, f := range p.tree.Faults() {
-		r.Faults = append(r.Faults, p.At.Fault(f.Field, f.Value, f.Want))
+		want := f.Want
+		if p.sizeFrom != nil && p.sizeFrom != p.At.File && strings.HasSuffix(want, wantBlockSize) {
+			want += ", as in " + p.sizeFrom.Name()
+		}
+		r.Faults = append(r.Faults, p.At.Fault(f.Field, f.Value, want))
 	}
 	return r
 }

@@ -50,13 +50,14 @@ func Synthesized(head []byte) (found bool) {
 // Open validates the files and returns their trace.
 func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 	tables := mooncaketable.Files{}
+	var declared mooncaketable.Declared
 	for _, in := range inputs {
 		first, err := tables.Add(in)
-		if err != nil {
+		if err := cmp.Or(err, declared.Add(in, first)); err != nil {
 			return nil, err
 		}
-		o.BlockSize = cmp.Or(o.BlockSize, mooncaketable.BlockSize(first))
 	}
+	o.BlockSize = cmp.Or(o.BlockSize, declared.BlockSize)
 	f := reading.Format[row]{
 		Header: trace.Header{Format: Name, BlockSize: 512, IDs: trace.IDsGlobal, IDsCover: trace.CoverStarted,
 			Reading: trace.Reading{Unit: "ms", Origin: "0", Prompts: trace.PromptsAdded}},

@@ -47,6 +47,9 @@ func OpenAIPerf(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 		if v.Opt("error").Exists() || meta.Opt("was_cancelled").Bool() {
 			return trace.LeaveOut(failed)
 		}
+		if !o.Plain && meta.Opt("benchmark_phase").Text() == "warmup" {
+			return trace.LeaveOut(trace.WarmUp)
+		}
 		n := p.Call(cmp.Or(meta.Opt("x_request_id").Text(), p.RowName()),
 			metrics.Get("input_sequence_length").Get("value").Count(), metrics.Get("output_sequence_length").Get("value").Count())
 		agent := meta.Opt("x_correlation_id").Text()
@@ -57,16 +60,18 @@ func OpenAIPerf(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 		p.Single(t, startMs, n)
 		return nil
 	})
-	return withConversations(f.Open(inputs, o))
+	return new(limits).noteClosedLoop(withConversations(f.Open(inputs, o)))
 }
 
 // OpenGuideLLM reads benchmarks.json (guidellm 0.8, GenerativeBenchmarksReport). The
 // benchmarks of a sweep follow each other as they ran.
 func OpenGuideLLM(inputs []*trace.Input, _ reading.Options) (trace.Trace, error) {
-	return withConversations(reading.Requests(inputs, header(GuideLLM, "s since 1970", "first start"), func(p *reading.Pass, v jsonrow.Value) (calls []trace.Node) {
+	var stated limits
+	return stated.noteClosedLoop(withConversations(reading.Requests(inputs, header(GuideLLM, "s since 1970", "first start"), func(p *reading.Pass, v jsonrow.Value) (calls []trace.Node) {
 		rows := 0
 		for _, b := range v.Get("benchmarks").List() {
 			requests := b.Get("requests")
+			stated.addStrategy(b)
 			for range len(requests.Opt("errored").List()) + len(requests.Opt("incomplete").List()) {
 				p.LeaveOut(failed)
 				rows++
@@ -87,12 +92,14 @@ func OpenGuideLLM(inputs []*trace.Input, _ reading.Options) (trace.Trace, error)
 		}
 		p.Entries(rows + len(calls))
 		return calls
-	}))
+	})))
 }
 
 // OpenVLLMBench reads the result of vllm bench serve --save-result --save-detailed.
 func OpenVLLMBench(inputs []*trace.Input, _ reading.Options) (trace.Trace, error) {
-	return reading.Requests(inputs, header(VLLMBench, "s", "first start"), func(p *reading.Pass, v jsonrow.Value) (calls []trace.Node) {
+	var stated limits
+	return stated.noteClosedLoop(reading.Requests(inputs, header(VLLMBench, "s", "first start"), func(p *reading.Pass, v jsonrow.Value) (calls []trace.Node) {
+		stated.add(v.Opt("max_concurrency").Count())
 		lengths := v.Get("input_lens").List()
 		column := func(field jsonrow.Value) []jsonrow.Value {
 			if list := field.ListOf(len(lengths), "one for each of input_lens"); list != nil {
@@ -115,7 +122,7 @@ func OpenVLLMBench(inputs []*trace.Input, _ reading.Options) (trace.Trace, error
 		}
 		p.Entries(len(lengths))
 		return calls
-	})
+	}))
 }
 
 // entryName returns the id of request i in the current document, such as request_7 in a file's first

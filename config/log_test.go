@@ -1,0 +1,94 @@
+package config_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/synth"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// served is a run as a gateway would log it.
+type served struct {
+	log               string // time, session, prompt, cached and output tokens
+	reuse, medianTTFT float64
+}
+
+func serveOn(t *testing.T, router string, input trace.Trace, path ...string) (s served) {
+	var log strings.Builder
+	var cached, prompts float64
+	var ttfts []float64
+	set := []string{"latency.gpu=h100-sxm", "latency.model_name=llama-3.1-8b", "cluster.num_instances=3", "cluster.router.mode=" + router}
+	if input != nil {
+		path = []string{"unused"}
+	}
+	simulate(t, config.Sources{Trace: path, Set: set}, config.Options{Trace: input, Row: func(r *metrics.Row) {
+		fmt.Fprintf(&log, "%v,%s,%d,%d,%d\n", r.ArrivalMs, r.Session, r.InputTokens, r.CachedTokens, r.OutputTokens)
+		cached, prompts, ttfts = cached+float64(r.CachedTokens), prompts+float64(r.InputTokens), append(ttfts, r.FirstMs-r.ArrivalMs)
+	}})
+	slices.Sort(ttfts)
+	return served{log.String(), cached / prompts, ttfts[len(ttfts)/2]}
+}
+
+func TestALogOfARunGivesItsReuseAndTTFT(t *testing.T) {
+	around := func(mean float64) *arrival.DistributionSettings {
+		return &arrival.DistributionSettings{Distribution: "uniform", Min: new(mean / 2), Max: new(mean * 3 / 2)}
+	}
+	agents, err := synth.New(synth.Spec{Tasks: 60, Seed: 1, BlockSize: 64, SystemPrefixTokens: 1024, KeepOutput: true,
+		Input: around(2000), TurnInput: around(600), Output: around(300), Turns: around(8), Think: around(3000)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	logged := serveOn(t, "session_affinity", agents)
+	both := write(t, t.TempDir(), "both.csv", "timestamp_ms,session_id,prompt_tokens,cached_tokens,completion_tokens\n"+logged.log)
+	for _, router := range []string{"session_affinity", "kv_router", "round_robin"} {
+		want, got := serveOn(t, router, agents), serveOn(t, router, nil, both)
+		if math.Abs(got.reuse-want.reuse) > 0.02 || math.Abs(got.medianTTFT/want.medianTTFT-1) > 0.1 {
+			t.Errorf("%s: reuse %.3f and TTFT %.1f ms, want %.3f and %.1f", router, got.reuse, got.medianTTFT, want.reuse, want.medianTTFT)
+		}
+	}
+	alone := write(t, t.TempDir(), "alone.csv", "timestamp_ms,other,prompt_tokens,cached_tokens,completion_tokens\n"+logged.log)
+	if got := serveOn(t, "session_affinity", nil, alone); math.Abs(got.reuse-logged.reuse) > 0.02 {
+		t.Errorf("cached tokens alone: reuse %.3f, want %.3f", got.reuse, logged.reuse)
+	}
+}
+
+func TestAnOlderRunKeepsItsReadingOfALog(t *testing.T) {
+	dir := t.TempDir()
+	log := write(t, dir, "log.csv", "id,timestamp_s,session_id,input_tokens,cache_read_input_tokens,output_tokens\na,0,s,900,0,5\nb,1,s,100,896,5\nb,1,s,100,896,5\n")
+	run := func(name string, s config.Sources) string {
+		s.Out = filepath.Join(dir, name)
+		simulate(t, s, config.Options{})
+		return s.Out
+	}
+	from := func(dir string) config.Sources { return config.Sources{File: filepath.Join(dir, rundir.InfoFile)} }
+	plain, meant := run("plain", config.Sources{Trace: []string{log}, Set: []string{"trace.rows=plain"}}), run("meant", config.Sources{Trace: []string{log}})
+	sameFiles(t, meant, run("again", from(meant)), "per_request.csv")
+
+	var info map[string]any
+	text, err := os.ReadFile(from(meant).File)
+	if err != nil || json.Unmarshal(text, &info) != nil {
+		t.Fatal(err)
+	}
+	delete(info, "derived")
+	text, _ = json.Marshal(info)
+	older := config.Sources{File: write(t, meant, rundir.InfoFile, string(text))}
+	repeated := run("repeated", older)
+	sameFiles(t, plain, repeated, "per_request.csv")
+	sameFiles(t, plain, run("twice", from(repeated)), "per_request.csv")
+
+	older.Trace = []string{log}
+	anew := run("anew", older)
+	sameFiles(t, meant, anew, "per_request.csv")
+	sameFiles(t, meant, run("anew-twice", from(anew)), "per_request.csv")
+}
