@@ -46,7 +46,12 @@ tokenizer; --ids file keeps them apart.`,
 			if err != nil {
 				return err
 			}
-			return f.out.writeAll(writing(), cmd, mixed)
+			src, err := mixed.Tasks()
+			if err != nil {
+				return fail(err)
+			}
+			remark(cmd.ErrOrStderr(), mixed.Report().Notes...)
+			return f.out.writeCompared(writing(), cmd, mixed, src, traces...)
 		},
 	}
 	cmd.Flags().StringVar(&ids, "ids", formats.Auto, "with file, the traces share no blocks: `auto|file`")

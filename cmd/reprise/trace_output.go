@@ -118,16 +118,6 @@ func (f *outputFlags) save(ctx context.Context, cmd *cobra.Command, t trace.Trac
 	return fail(err)
 }
 
-// writeAll writes a whole trace and shows its notes.
-func (f *outputFlags) writeAll(ctx context.Context, cmd *cobra.Command, t trace.Trace) error {
-	src, err := t.Tasks()
-	if err != nil {
-		return fail(err)
-	}
-	remark(cmd.ErrOrStderr(), t.Report().Notes...)
-	return f.write(ctx, cmd, t, src)
-}
-
 func (f *outputFlags) report(w io.Writer, count int, lossy lossySink) {
 	if f.out != "-" {
 		remark(w, fmt.Sprintf("%s: %s written", f.out, human.Plural(count, "task")))
@@ -167,8 +157,9 @@ func (s strictSink) Write(t *trace.Task) error {
 
 // transformFlags are the flags of a command that reads a trace and writes another.
 type transformFlags struct {
-	in  traceFlags
-	out outputFlags
+	in       traceFlags
+	out      outputFlags
+	compares bool // print the reusable share before and after
 }
 
 func (f *transformFlags) add(cmd *cobra.Command) {
@@ -189,5 +180,8 @@ func (f *transformFlags) run(cmd *cobra.Command, files []string, change func(tra
 		return err
 	}
 	remark(cmd.ErrOrStderr(), t.Report().Remarks()...)
+	if f.compares {
+		return f.out.writeCompared(writing(), cmd, t, src, t)
+	}
 	return f.out.write(writing(), cmd, t, src)
 }

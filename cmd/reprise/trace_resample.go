@@ -11,9 +11,9 @@ func newTraceResample() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resample FILE...",
 		Short: "Resample a trace in blocks of time",
-		Long: `Draw blocks of time with replacement until the span of the trace is full. Tasks stay whole
-and bursts survive. A task that is drawn again is a fresh copy, as in trace scale. Run
-several seeds to see how much a result depends on the particular recording.`,
+		Long: `Draw blocks of time with replacement until the span of the trace is full. Conversations
+stay whole and bursts survive. One that is drawn again is a fresh copy, as in trace scale.
+Run several seeds to see how much a result depends on the particular recording.`,
 		Example: `  reprise trace resample examples/mooncake.jsonl.gz --seed 7 --out another.jsonl`,
 		Args:    requireFiles,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -23,6 +23,7 @@ type drawFlags struct {
 
 func (f *drawFlags) add(cmd *cobra.Command) {
 	f.transformFlags.add(cmd)
+	f.compares = true
 	cmd.Flags().Uint64Var(&f.seed, "seed", 42, "random `seed`")
 	cmd.Flags().DurationVar(&f.block, "block", 0, "length of a time block (default: 1/20 of the span, at least 10 tasks on average)")
 }
@@ -41,9 +42,10 @@ func newTraceScale() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "scale N FILE...",
 		Short: "Multiply the load of a trace",
-		Long: `Write a trace with N times the load; N may be a fraction. Each task is repeated with a
-fresh identity (NAME~2, NAME~3) and moved within its block of time. A copy keeps the
-prefix that its task shares with other tasks and shares nothing else.
+		Long: `Write a trace with N times the load; N may be a fraction. Each conversation is repeated
+whole with a fresh identity (NAME~2, NAME~3) and moved within its block of time. A copy
+keeps the prefix that it shares with other conversations and shares nothing else. Requests
+without a session form a conversation if their prompts continue each other.
 --by rate keeps the tasks and divides the gaps between them instead.
 --by prefix makes each prompt and its shared prefix N times as long.`,
 		Example: `  reprise trace scale 3 examples/mooncake.jsonl.gz --out triple.jsonl

@@ -17,8 +17,12 @@ import (
 // the original shares with other tasks, such as a system prompt.
 type Pool struct {
 	tasks  []*trace.Task
-	shared map[*trace.Task][]int // by node: length of the context prefix shared with another task
+	shared map[*trace.Task][]int // by node: length of the context prefix shared with another conversation
 	mark   string                // between a name and the number of a copy; no name of the trace contains it
+
+	blocks       *tasks.Blocks    // nil if the trace has only lengths
+	group        []int            // by task: its conversation
+	vocabularies map[int][]uint32 // of the conversations with several tasks
 }
 
 // Load reads a trace into a pool.
@@ -32,7 +36,8 @@ func Load(t trace.Trace) (*Pool, error) {
 		return nil, err
 	}
 	p := &Pool{tasks: all, shared: make(map[*trace.Task][]int, len(all)), mark: "~"}
-	for _, task := range all {
+	for i, task := range all {
+		p.group = append(p.group, i)
 		p.shared[task] = make([]int, len(task.Nodes))
 		for name := range names(task) {
 			for strings.Contains(name, p.mark) {
@@ -42,27 +47,31 @@ func Load(t trace.Trace) (*Pool, error) {
 	}
 	switch h.Depth {
 	case trace.Blocks:
-		p.findShared(&tasks.Blocks{Size: h.BlockSize})
+		p.blocks = &tasks.Blocks{Size: h.BlockSize}
 	case trace.Tokens:
-		p.findShared(&tasks.Blocks{Size: 1, WithOutput: true})
+		p.blocks = &tasks.Blocks{Size: 1, WithOutput: true}
 	}
+	p.findShared()
 	return p, nil
 }
 
-// findShared marks the blocks used by several tasks in a first pass, and measures the shared prefixes
-// in a second.
-func (p *Pool) findShared(blocks *tasks.Blocks) {
+// findShared marks the blocks used by several conversations in a first pass, and measures the shared
+// prefixes in a second.
+func (p *Pool) findShared() {
 	const several = -1
+	if p.blocks == nil {
+		return
+	}
 	var trie tasks.Trie[int]
 	for range 2 {
 		for i, t := range p.tasks {
-			shared := p.shared[t]
-			for node, words := range blocks.Of(t) {
+			shared, me := p.shared[t], p.group[i]
+			for node, words := range p.blocks.Of(t) {
 				shared[node] = 0
-				trie.Add(words, i, func(n int, user *int) {
-					if *user != i {
+				trie.Add(words, me, func(n int, user *int) {
+					if *user != me {
 						*user = several
-						shared[node] += n * blocks.Size
+						shared[node] += n * p.blocks.Size
 					}
 				})
 			}
@@ -88,7 +97,10 @@ func (p *Pool) fresh(i int, mark string, n int) *trace.Task {
 	if n == 1 {
 		return t
 	}
-	suffix, used := mark+strconv.Itoa(n), vocabulary(t)
+	suffix, used := mark+strconv.Itoa(n), p.vocabularies[p.group[i]]
+	if used == nil {
+		used = vocabulary(t)
+	}
 	scope, shared := token.Identity(suffix), p.shared[p.tasks[i]]
 	rewrite(t, func(name string) string { return name + suffix }, func(node, position int, l token.Leaf) token.Leaf {
 		own := shared[node] - position // where the leaf stops being shared
@@ -119,6 +131,15 @@ func stamp(tokens []uint32, at, number int, vocabulary []uint32) []uint32 {
 	return tokens
 }
 
+// vocabularyOf returns the vocabulary of a conversation, with which all its copies are stamped alike.
+func (p *Pool) vocabularyOf(c conversation) (ids []uint32) {
+	for _, i := range c {
+		ids = append(ids, vocabulary(p.tasks[i])...)
+	}
+	slices.Sort(ids)
+	return slices.Clone(slices.Compact(ids))
+}
+
 // vocabulary returns the sorted distinct token ids of a task. It pads a single id to two.
 func vocabulary(t *trace.Task) (ids []uint32) {
 	for i := range t.Nodes {
@@ -138,6 +159,14 @@ func vocabulary(t *trace.Task) (ids []uint32) {
 type draw struct {
 	order, task, copy int
 	byMs              float64
+}
+
+// draw appends a copy of each task of a conversation, all shifted alike.
+func (p *Pool) draw(draws []draw, c conversation, number int, byMs float64) []draw {
+	for _, task := range c {
+		draws = append(draws, draw{len(draws), task, number, byMs})
+	}
+	return draws
 }
 
 // source streams draws in order of their release.

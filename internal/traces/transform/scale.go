@@ -10,30 +10,37 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Scale repeats each task factor times; a fraction repeats that share of the tasks. Each
-// round of copies is rotated within each block of time by a random offset, which keeps the
-// span, the bursts and the shape of the load.
+// Scale repeats each conversation factor times; a fraction repeats that share of the tasks, in whole
+// conversations. Each round of copies is rotated within each block of time by a random offset, which
+// keeps the span, the bursts and the shape of the load.
 func (p *Pool) Scale(factor float64, seed uint64, blockMs float64) (trace.Source, error) {
 	total := math.Round(factor * float64(len(p.tasks)))
 	if !(total >= 1 && total <= maxTasks) {
 		return nil, fmt.Errorf("factor: %g gives %g tasks: want 1 to %d", factor, total, maxTasks)
 	}
-	l, r := p.timeline(blockMs), arrival.NewRand(seed, "scale")
-	draws, byMs := make([]draw, 0, int(total)), make([]float64, len(p.tasks))
-	for round := 1; len(draws) < cap(draws); round++ {
-		for i := range p.tasks {
-			if r.Below(uint64(len(p.tasks)-i)) < uint64(cap(draws)-len(draws)) { // selection sampling
-				draws = append(draws, draw{len(draws), i, round, byMs[i]})
+	all := p.conversations()
+	l, r := p.timeline(all, blockMs), arrival.NewRand(seed, "scale")
+	draws, byMs := make([]draw, 0, int(total)), make([]float64, len(all))
+	for round := 1; (round-1)*len(p.tasks) < int(total); round++ {
+		left := len(p.tasks)
+		for i, c := range all {
+			if int(r.Below(uint64(left))) < int(total)-len(draws) { // selection sampling
+				draws = p.draw(draws, c, round, l.inside(p, c, byMs[i]))
 			}
+			left -= len(c)
 		}
 		for b, block := range l.blocks {
 			offsetMs, endMs := arrival.Micros(r.Float64()*l.blockMs), l.firstMs+float64(float64(b+1)*l.blockMs)
 			for _, i := range block {
-				if byMs[i] = offsetMs; p.tasks[i].ReleaseMs+offsetMs >= endMs {
+				byMs[i] = offsetMs
+				if p.tasks[all[i][0]].ReleaseMs+offsetMs >= endMs {
 					byMs[i] = arrival.Micros(offsetMs - l.blockMs)
 				}
 			}
 		}
+	}
+	if len(draws) == 0 {
+		return nil, fmt.Errorf("factor: %g draws none of the %d conversations: want a larger one, or another seed", factor, len(all))
 	}
 	return p.source(draws), nil
 }
