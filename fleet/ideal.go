@@ -87,6 +87,8 @@ type Ideal struct {
 	Unmet          int      `json:"windows_unmet"`
 	Note           string   `json:"note"`
 	Windows        []Window `json:"windows"`
+	// Configured is the summary of the run as configured, with the findings above; it may be nil.
+	Configured *metrics.Summary `json:"-"`
 }
 
 // Window is one window of arrivals.
@@ -136,6 +138,8 @@ func (s *Study) Ideal() *Ideal {
 		d.System = c.System
 		// The windows say where the configured fleet was too small.
 		d.Findings.Join(slices.DeleteFunc(slices.Clone(c.Findings), func(f metrics.Finding) bool { return f.Code == "overload" })...)
+		d.Configured = new(*c)
+		d.Configured.Findings = d.Findings
 	}
 	return d
 }

@@ -18,6 +18,7 @@ type fleetFlags struct {
 	sources                config.Sources
 	sizing                 config.Sizing
 	keys                   keyFlags
+	failOn                 failOn
 	instances, attain      string
 	window                 time.Duration
 	overwrite, json, quiet bool
@@ -33,7 +34,8 @@ fleet that meets sla in each window of arrivals. One more run, as configured, sh
 the fleet had. The result is an estimate: a window inherits the queues and caches of
 its fixed size.
 
---out writes ideal.csv beside the files of the configured run.`,
+--out writes ideal.csv beside the files of the configured run. --fail-on checks the
+findings, and the figures of the configured run.`,
 		Example: `  reprise fleet examples/mooncake.yaml --slo 'ttft<=5s' --instances 1..4 --window 60s`,
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    f.run,
@@ -52,6 +54,7 @@ its fixed size.
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")
 	f.keys.addSystem(cmd)
 	f.keys.addLoad(cmd)
+	f.failOn.add(cmd)
 	complete(cmd, "set", settings(config.Defaults()))
 	complete(cmd, "pool", oneOf("prefill", "decode"))
 	return cmd
@@ -65,6 +68,9 @@ func (f *fleetFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	c, err := config.Load(f.sources)
+	if err == nil {
+		err = f.failOn.validate(c.SLA)
+	}
 	if err != nil {
 		return err
 	}
@@ -90,7 +96,10 @@ func (f *fleetFlags) run(cmd *cobra.Command, args []string) error {
 	default:
 		_, err = fmt.Fprint(cmd.OutOrStdout(), ideal)
 	}
-	return fail(err)
+	if err != nil {
+		return fail(err)
+	}
+	return f.failOn.check(ideal.Configured)
 }
 
 func (f *fleetFlags) parse(args []string) error {

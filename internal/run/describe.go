@@ -2,12 +2,14 @@ package run
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/latency/work"
 )
@@ -62,7 +64,11 @@ func (p *Pool) describeInstance() string {
 	if d == nil || err != nil {
 		return ""
 	}
-	text := fmt.Sprintf("%s on %s %s", d.Model.Name, gpu.Name, d.Layout)
+	name := d.Model.Name
+	if alias, err := arch.Find(p.Latency.ModelName); err == nil && alias.Name == name { // several checkpoints share a catalogue entry
+		name = path.Base(p.Latency.ModelName)
+	}
+	text := fmt.Sprintf("%s on %s %s", name, gpu.Name, d.Layout)
 	if p.Latency.Weights != "" {
 		text += fmt.Sprintf(", %s weights", d.Weights)
 	}

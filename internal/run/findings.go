@@ -142,11 +142,11 @@ func contextFindings(c *calls, found *metrics.Findings) {
 		if b.beyond == 0 {
 			continue
 		}
-		advice := fmt.Sprintf("a real server refuses them, as engine.max_model_len=%d does", b.context)
+		advice := fmt.Sprintf("set engine.max_model_len=%d to refuse them as a real server does", b.context)
 		if n := b.pool.Engine.MaxModelLen; n != nil {
 			advice = fmt.Sprintf("a real server takes engine.max_model_len=%d only with RoPE scaling, so give --model that config.json", *n)
 		}
-		found.Add("beyond_context", "%d of %s (up to %d tokens) exceed the context of %s, %d tokens, and were served: %s.",
+		found.Add("beyond_context", "The run served %d of %s (up to %d tokens) beyond the context of %s, %d tokens: %s.",
 			b.beyond, human.Plural(c.all, "call"), b.longest, b.model, b.context, advice)
 	}
 }
