@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -119,4 +120,30 @@ func TestFinishFailsIfItCannotWriteOrALineIsDamaged(t *testing.T) {
 	text, _ := os.ReadFile(out + ".journal")
 	os.WriteFile(out+".journal", bytes.Replace(text, []byte(`"one"`), []byte(`"onf"`), 1), 0o600)
 	wantExit(t, exec.Command("reprise", finish...), failed, `1 answered call lost: damaged.*t.jsonl is unchanged, .*t.unfinished.jsonl\n$`)
+}
+
+func TestCallsWithoutLengthsAreLostUntilFinishLooksThemUp(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		switch {
+		case req.URL.Path == "/v1/completions":
+			fmt.Fprint(w, `{"choices":[{"text":"hello","finish_reason":"length"}]}`)
+		case req.URL.Path == "/tokenize" && req.Header.Get("Authorization") == "Bearer invented":
+			fmt.Fprint(w, `{"tokens":[1,2]}`)
+		default:
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	defer server.Close()
+	t.Setenv(keyVariable, "invented")
+	for _, source := range [][]string{{"--upstream", server.URL}, {"--tokenizer", "../../tokenize/testdata"}} {
+		out := filepath.Join(t.TempDir(), "t.jsonl")
+		cmd, address, stderr, ended := startRecorder(t, "--upstream", server.URL, "--out", out)
+		ask(t, address, "one")
+		ask(t, address, "two")
+		if code := signalled(cmd, os.Interrupt, ended); code != failed || !strings.Contains(stderr.String(), "2 calls can still get token ids") {
+			t.Errorf("exit %d: %s", code, stderr)
+		}
+		finish := []string{"record", "finish", out + ".journal", "--out", out, "--overwrite"}
+		wantExit(t, exec.Command("reprise", append(finish, source...)...), succeeded, `t.jsonl: 2 tasks, 2 calls \(2 with token ids\), 0 tool runs\n$`)
+	}
 }
