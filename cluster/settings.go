@@ -31,6 +31,15 @@ func (b *BucketSettings) Paired() bool { return b.Prefill != nil || b.Decode != 
 // MaxInstances limits the number of instances, to catch typing mistakes.
 const MaxInstances = 1_000_000
 
+// MaxRanks limits the ranks of all pools together. An idle rank takes 2 to 6 kB of memory.
+const MaxRanks = 1 << 20
+
+// FewerRanks is the expectation for a size that gives a service more than [MaxRanks]. The pool at
+// fault has dpSize ranks per instance, set by dpKey.
+func FewerRanks(dpKey string, dpSize int, ranks int64) string {
+	return fmt.Sprintf("fewer instances: with %s %d, all pools together would have %d ranks; the limit is %d, so that they fit in memory", dpKey, dpSize, ranks, MaxRanks)
+}
+
 // bucketName matches names that are safe in file names and CSV cells.
 var bucketName = regexp.MustCompile(`^[A-Za-z0-9._-]+$`)
 

@@ -113,7 +113,10 @@ func (c *Config) Resolve() error {
 	c.checkTasks(&p)
 	under(&p, "limits", c.Limits.Validate())
 	under(&p, "output", c.Output.Settings.Validate())
-	return p.Err()
+	if err := p.Err(); err != nil {
+		return err
+	}
+	return c.checkSizes()
 }
 
 // under adds a section's problems. A problem without a key is attributed to the section itself.

@@ -30,6 +30,7 @@ type Study struct {
 	facts    fleet.Study
 	main     *Simulation
 	pool     int
+	atOnce   int // trials that fit in memory together
 	progress func(done, all int)
 }
 
@@ -58,6 +59,8 @@ func PrepareStudy(ctx context.Context, c *Config, z Sizing, o Options) (_ *Study
 		err = fmt.Errorf("--%w", err)
 	} else if c.Limits.Requests == nil && y.main.run.ArrivalSpanMs()/z.WindowMs >= fleet.MaxWindows {
 		err = tooManyWindows(z.WindowMs)
+	} else {
+		y.atOnce, err = y.main.config.trialsAtOnce(y.pool, slices.Max(z.Instances))
 	}
 	if err != nil {
 		return nil, errors.Join(err, y.main.Abort(), y.main.run.Close())
@@ -92,7 +95,7 @@ func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 	defer cancel(nil)
 	var mu sync.Mutex
 	calls := y.main.trace.Report().Calls
-	slots, done := make(chan struct{}, runtime.GOMAXPROCS(0)), 0
+	slots, done := make(chan struct{}, min(runtime.GOMAXPROCS(0), y.atOnce)), 0
 	for i := range y.facts.Trials {
 		trials.Go(func() {
 			slots <- struct{}{}

@@ -35,6 +35,14 @@ func (s *Schedule) FirstMs() float64 {
 	return (*s)[0].AtMs
 }
 
+// Peak returns the largest target of the remaining steps.
+func (s *Schedule) Peak() (target int) {
+	for _, step := range *s {
+		target = max(target, step.Target)
+	}
+	return target
+}
+
 // Tick implements [Policy]. It consumes the steps that are due.
 func (s *Schedule) Tick(now *Snapshot, targets []int) float64 {
 	for ; len(*s) > 0 && (*s)[0].AtMs <= now.AtMs; *s = (*s)[1:] {

@@ -38,6 +38,14 @@ func Defaults() Settings {
 	}
 }
 
+// Most returns the size up to which a policy other than schedule may grow a pool of the initial size.
+func (s Settings) Most(initial int) int {
+	if s.Max != nil {
+		return *s.Max
+	}
+	return max(64, s.Min, initial)
+}
+
 const (
 	// MaxTarget limits the size of a scaled pool.
 	MaxTarget = 10_000

@@ -30,10 +30,7 @@ func (t *tracker) FirstMs() float64 { return t.IntervalMs }
 
 // Tick implements [Policy].
 func (t *tracker) Tick(s *Snapshot, targets []int) float64 {
-	most := max(64, t.Min, t.Pool.Initial)
-	if t.Max != nil {
-		most = *t.Max
-	}
+	most := t.Most(t.Pool.Initial)
 	have := min(targets[0], most)
 	t.peak = max(t.peak, t.Min, min(t.wanted(&s.Traffic, &s.Pools[0], have), most))
 	targets[0] = have

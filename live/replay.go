@@ -119,6 +119,9 @@ func (r *Replay) prepare(ctx context.Context) error {
 	if err := workload.Check(r.trace, s.Arrival); err != nil {
 		return err
 	}
+	if err := workload.CheckCopies(r.trace.Report(), s.Arrival, s.Limits); err != nil {
+		return err
+	}
 	if r.folders, err = newFolders(&r.options, s.Repetitions); err != nil {
 		return err
 	}

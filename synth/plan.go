@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 )
 
 // plan holds all random draws for one task.
@@ -83,21 +84,27 @@ const maxTurns = 1_000_000
 // latestMs is the latest arrival that a float64 holds with µs precision.
 const latestMs = (1 << 53) / 1000
 
-// check refuses a plan that a trace cannot hold.
-func (p *plan) check() error {
+// check refuses a plan that a trace or the memory cannot hold.
+func (p *plan) check(s *Spec) error {
 	if p.releaseMs > latestMs {
 		return fmt.Errorf("arrival at %v ms: want at most %d", p.releaseMs, int64(latestMs))
 	}
 	if len(p.turns) > maxTurns {
 		return fmt.Errorf("turns: more than %d: want no more", maxTurns)
 	}
+	added := int64(s.SystemPrefixTokens)
 	for i, t := range p.turns {
+		added += int64(t.input)
 		if t.thinkMs > latestMs {
 			return fmt.Errorf("turn %d, pause: %v ms: want at most %d", i, t.thinkMs, int64(latestMs))
 		}
 		if all := t.prompt + int64(t.output); all > math.MaxInt32 {
 			return fmt.Errorf("turn %d, prompt and output: %d tokens: want at most %d", i, all, math.MaxInt32)
 		}
+	}
+	if ids := added / int64(s.BlockSize); ids > tasks.MaxBlockIDs {
+		return fmt.Errorf("block_size: %d gives %d block ids for the %d tokens of system_prefix_tokens, input and turn_input over all turns: want at most %d in a task",
+			s.BlockSize, ids, added, tasks.MaxBlockIDs)
 	}
 	return nil
 }

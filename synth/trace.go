@@ -52,7 +52,7 @@ func (t *Trace) count() error {
 	var p plan
 	for i := range t.spec.Tasks {
 		d.next(&p)
-		if err := p.check(); err != nil {
+		if err := p.check(&t.spec); err != nil {
 			return fmt.Errorf("task %d: %w", i, err)
 		}
 		r.Calls += len(p.turns)

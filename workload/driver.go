@@ -86,6 +86,9 @@ func New(t trace.Trace, s Settings, l Limits, options ...Option) (*Driver, error
 	if err := p.Err(); err != nil {
 		return nil, err
 	}
+	if err := CheckCopies(t.Report(), s, l); err != nil {
+		return nil, err
+	}
 	d := newDriver(t.Report(), s, l)
 	for _, option := range options {
 		option(d)

@@ -3,6 +3,7 @@ package workload
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 
@@ -40,6 +41,36 @@ func (p Profile) check(problems *setting.Problems) {
 	problems.Check(duration > 0 && duration <= longestS, "profile.duration_s", duration, "a number above 0, at most 1e+09")
 	problems.Check(grace >= 0 && grace <= longestS, "profile.grace_s", grace, "a number from 0 to 1e+09")
 	problems.Check(drain >= 0 && drain <= longestS, "profile.drain_s", drain, "a number from 0 to 1e+09")
+}
+
+// A profile holds a copy of a task for each slot. At either limit the copies take a few GB.
+const (
+	maxProfileSlots = 1_000_000
+	maxProfileCalls = 10_000_000
+)
+
+// CheckCopies refuses a profile whose slots hold more tasks than fit in memory. Without a profile, the
+// trace limits them. The settings must be valid. [New] calls it too.
+func CheckCopies(r *trace.Report, s Settings, l Limits) error {
+	if s.Profile == nil || r.Tasks == 0 {
+		return nil
+	}
+	filled := s.slots()
+	if l.Requests != nil && s.SnapshotSeed == nil && s.GraphRules != GraphAISimulate { // these fill all slots before the first call
+		filled = min(filled, *l.Requests)
+	}
+	calls := max(1, (r.Calls+r.Tasks-1)/r.Tasks)
+	most := max(r.Tasks, min(maxProfileSlots, maxProfileCalls/calls))
+	if filled <= most {
+		return nil
+	}
+	field := "arrival.concurrency"
+	if s.Concurrency == nil {
+		field = "arrival.max_in_flight"
+	}
+	return &setting.Error{Field: field, Value: s.slots(), Want: fmt.Sprintf(
+		"at most %d with arrival.profile (--duration), which holds a copy of a task in memory for each slot; the limits are %d tasks and %d calls",
+		most, maxProfileSlots, maxProfileCalls)}
 }
 
 // profile is the state of a run with a [Profile].

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
 )
 
@@ -31,6 +32,38 @@ func TestAProfileRefillsItsSlotsFromOneCursorUntilTheCutOff(t *testing.T) {
 		Sent: 8, Completed: 8, Unsettled: p.Unsettled, LastResponseMs: 400, CallsPerS: 20}
 	if left := c.driver.NotReleased(); p != want || left[workload.TimeCap] != 1 {
 		t.Errorf("%+v, not released %v", p, left)
+	}
+}
+
+func TestAProfileRefusesMoreCopiesThanFitInMemory(t *testing.T) {
+	single, agents := &trace.Report{Tasks: 3, Calls: 3}, &trace.Report{Tasks: 2, Calls: 999}
+	few := workload.Limits{Requests: new(100)}
+	for name, c := range map[string]struct {
+		report *trace.Report
+		slots  int
+		limits workload.Limits
+		change func(*workload.Settings)
+		want   string // "": accepted
+	}{
+		"most slots":            {report: single, slots: 1_000_000},
+		"too many slots":        {report: single, slots: 1_000_001, want: "arrival.concurrency: 1000001: want at most 1000000 with arrival.profile"},
+		"most calls":            {report: agents, slots: 20_000},
+		"too many calls":        {report: agents, slots: 20_001, want: "want at most 20000 "},
+		"the trace has as many": {report: &trace.Report{Tasks: 3e6, Calls: 3e6}, slots: 3e6},
+		"no profile":            {report: single, slots: 1e9, change: func(s *workload.Settings) { s.Profile = nil }},
+		"few calls":             {report: single, slots: 1e9, limits: few},
+		"few after a snapshot":  {single, 1e9, few, func(s *workload.Settings) { s.SnapshotSeed = new(int64) }, "at most 1000000 "},
+		"few in id order":       {single, 1e9, few, func(s *workload.Settings) { s.GraphRules = workload.GraphAISimulate }, "at most 1000000 "},
+		"alias":                 {report: single, slots: 1e9, change: func(s *workload.Settings) { s.Concurrency, s.MaxInFlight = nil, s.Concurrency }, want: "arrival.max_in_flight"},
+	} {
+		s := profiled(inSlots(c.slots), 1)
+		if c.change != nil {
+			c.change(&s)
+		}
+		err := workload.CheckCopies(c.report, s, c.limits)
+		if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%s: %v; want %q", name, err, c.want)
+		}
 	}
 }
 

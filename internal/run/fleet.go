@@ -2,11 +2,13 @@ package run
 
 import (
 	"cmp"
+	"fmt"
 	"sort"
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/setting"
 )
 
 // fleetRun holds a run's scalers, faults and their accounting.
@@ -34,11 +36,36 @@ func newFleet(p *Plan) (f *fleetRun, err error) {
 			f.scalers = append(f.scalers, cluster.Scaler{Name: scaling.Policy, Policy: policy, Pools: []int{i}})
 		}
 	}
+	if err := f.checkSchedules(); err != nil {
+		return nil, err
+	}
 	if f.faults, err = fleet.Plan(p.Faults, f.pools); err != nil {
 		return nil, inSection("cluster.faults", err)
 	}
 	f.bill, f.impact = fleet.NewBill(f.pools), fleet.NewImpact(f.faults)
 	return f, nil
+}
+
+// checkSchedules refuses the first schedule that would grow the service beyond [cluster.MaxRanks].
+func (f *fleetRun) checkSchedules() error {
+	ranks := int64(0)
+	for i := range f.plan.Pools {
+		p := &f.plan.Pools[i]
+		ranks += int64(p.Instances) * int64(p.Engine.DPSize)
+	}
+	for _, s := range f.scalers {
+		schedule, ok := s.Policy.(*fleet.Schedule)
+		if !ok {
+			continue
+		}
+		p := &f.plan.Pools[s.Pools[0]]
+		ranks += int64(max(0, schedule.Peak()-p.Instances)) * int64(p.Engine.DPSize)
+		if ranks > cluster.MaxRanks {
+			want := fmt.Sprintf("a target below %d, for %s", schedule.Peak(), cluster.FewerRanks("engine.dp_size", p.Engine.DPSize, ranks))
+			return inPool(s.Pools[0], "cluster.scaling", &setting.Error{Field: "path", Value: p.Scaling.Path, Want: want})
+		}
+	}
+	return nil
 }
 
 func (f *fleetRun) planned() bool { return len(f.scalers)+len(f.faults) > 0 }

@@ -61,6 +61,9 @@ func (w *Writer) Abort() error { return w.flat.Abort() }
 
 // Write adds a task, one call per line.
 func (w *Writer) Write(t *trace.Task) error {
+	if err := flat.CheckIDs(t, w.blockSize); err != nil {
+		return err
+	}
 	declare := w.resemblesDeltas(t)
 	for u := range w.flat.Flatten(t) {
 		w.rows++

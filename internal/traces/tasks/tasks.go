@@ -10,6 +10,10 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
+// MaxBlockIDs limits the block ids that are made for one task or prompt, which is held in memory
+// while it is written. So many take about 2 GB.
+const MaxBlockIDs = 50_000_000
+
 // Recorded returns the recorded times of a node, nil if it has none.
 func Recorded(n *trace.Node) *trace.Recorded {
 	if n.Details == nil {

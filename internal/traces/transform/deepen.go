@@ -24,15 +24,7 @@ func Deepen(t trace.Trace, factor float64) (trace.Source, error) {
 	if factor != math.Trunc(factor) {
 		return nil, fmt.Errorf("factor: %g: want a whole number with --by prefix", factor)
 	}
-	err := trace.Each(t, func(task *trace.Task) error {
-		for i := range task.Nodes {
-			if n := &task.Nodes[i]; float64(n.InputTokens)*factor > longestPrompt {
-				return fmt.Errorf("factor: %g times the %d tokens of %q: want a prompt of at most %d tokens", factor, n.InputTokens, n.ID, longestPrompt)
-			}
-		}
-		return nil
-	})
-	if err != nil {
+	if err := trace.Each(t, func(task *trace.Task) error { return checkDepth(task, factor) }); err != nil {
 		return nil, err
 	}
 	src, err := t.Tasks()
@@ -46,6 +38,24 @@ func Deepen(t trace.Trace, factor float64) (trace.Source, error) {
 		}
 		return true
 	}), nil
+}
+
+// checkDepth refuses a factor that makes a prompt too long, or a task too large for memory.
+func checkDepth(t *trace.Task, factor float64) error {
+	ids := 0
+	for i := range t.Nodes {
+		n := &t.Nodes[i]
+		if float64(n.InputTokens)*factor > longestPrompt {
+			return fmt.Errorf("factor: %g times the %d tokens of %q: want a prompt of at most %d tokens", factor, n.InputTokens, n.ID, longestPrompt)
+		}
+		for _, l := range tasks.Pieces(nil, n.Input, int(n.Keep)) {
+			ids += len(l.BlockIDs)
+		}
+	}
+	if float64(ids)*factor > tasks.MaxBlockIDs {
+		return fmt.Errorf("factor: %g times the %d block ids of task %q: want at most %d in a task", factor, ids, t.ID, tasks.MaxBlockIDs)
+	}
+	return nil
 }
 
 // deepening is a task before and after [Deepen].

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
@@ -47,6 +48,17 @@ func (w *Writer) Put(line *jsonrow.Line, n *trace.Node) error {
 	}
 	_, err = w.Write(text)
 	return err
+}
+
+// CheckIDs refuses a task with a prompt that is too long for [DerivedIDs].
+func CheckIDs(t *trace.Task, blockSize int) error {
+	for i := range t.Nodes {
+		if n := &t.Nodes[i]; blockSize > 0 && n.Input.Len()/blockSize > tasks.MaxBlockIDs {
+			return fmt.Errorf("node %s: %d tokens at block size %d: want at most %d block ids in a prompt, or the native format",
+				n.ID, n.Input.Len(), blockSize, tasks.MaxBlockIDs)
+		}
+	}
+	return nil
 }
 
 // DerivedIDs names each block by a hash of the prompt up to the block's end, so shared prefixes stay

@@ -35,6 +35,9 @@ func NewWriter(out flat.Output, h trace.Header) trace.Sink {
 
 // Write adds a task, one call per line.
 func (w *Writer) Write(t *trace.Task) error {
+	if err := flat.CheckIDs(t, w.blockSize); err != nil {
+		return err
+	}
 	sessions := map[string]string{} // current output name of each session
 	for u := range w.Flatten(t) {
 		n, context := u.Node, u.Context()

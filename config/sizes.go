@@ -1,0 +1,74 @@
+package config
+
+import (
+	"fmt"
+
+	"github.com/reprise-sim/reprise/cluster"
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/setting"
+)
+
+// maxServed limits the instances of a server. The Prometheus metrics of each take about 60 kB.
+const maxServed = 50_000
+
+// largest returns the most instances that the pool may have, and the key that says so. The targets
+// of a schedule are checked when its file is read.
+func (p *pool) largest() (instances int, key string) {
+	s := &p.Cluster.Scaling
+	if most := s.Most(p.size); s.Policy != fleet.None && s.Policy != "schedule" && most > p.size {
+		if s.Max == nil && most == s.Min {
+			return most, p.keyOf("cluster.scaling.min")
+		}
+		return most, p.keyOf("cluster.scaling.max")
+	}
+	if len(p.layers) == 0 {
+		return p.size, "cluster.num_instances"
+	}
+	return p.size, p.layers[len(p.layers)-1].key + ".num_instances"
+}
+
+// total sums a size over the pools at their largest, each instance counting as much as per says. It
+// also returns the pool with the largest share.
+func total(pools []*pool, per func(*pool) int) (sum int64, largest *pool) {
+	most := int64(-1)
+	for _, p := range pools {
+		instances, _ := p.largest()
+		n := int64(instances) * int64(per(p))
+		if n > most {
+			most, largest = n, p
+		}
+		sum += n
+	}
+	return sum, largest
+}
+
+func (p *pool) ranks() int { return p.Engine.DPSize }
+
+// checkSizes refuses valid pools that together cannot fit in memory.
+func (c *Config) checkSizes() error {
+	tooMany := func(p *pool, want string) error {
+		instances, key := p.largest()
+		return &setting.Error{Field: key, Value: instances, Want: want}
+	}
+	pools := c.pools()
+	if ranks, p := total(pools, (*pool).ranks); ranks > cluster.MaxRanks {
+		return tooMany(p, cluster.FewerRanks(p.keyOf("engine.dp_size"), p.ranks(), ranks))
+	}
+	if instances, p := total(pools, func(*pool) int { return 1 }); c.served && instances > maxServed {
+		return tooMany(p, fmt.Sprintf("fewer instances: the server would have %d in all; the limit is %d, so that their metrics fit in memory", instances, maxServed))
+	}
+	return nil
+}
+
+// trialsAtOnce returns how many runs fit in memory together if one pool has a fixed number of
+// instances. It is an error if none does.
+func (c *Config) trialsAtOnce(sized, instances int) (int, error) {
+	pools := c.pools()
+	p := pools[sized]
+	p.size, p.Cluster.Scaling.Policy = instances, fleet.None
+	ranks, _ := total(pools, (*pool).ranks)
+	if ranks > cluster.MaxRanks {
+		return 0, fmt.Errorf("--instances: %d: want %s", instances, cluster.FewerRanks(p.keyOf("engine.dp_size"), p.ranks(), ranks))
+	}
+	return int(cluster.MaxRanks / max(ranks, 1)), nil
+}
