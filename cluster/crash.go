@@ -20,6 +20,7 @@ func (in *Instance) lose(n int32, resumes bool, nowMs float64) {
 	row := in.ledger.Row(n)
 	row.Lose(in.id, nowMs, resumes, &in.log, &in.gaps, in.ledger.KeepTokens)
 	if in.parts != nil {
+		in.parts.revoke(n, &row.Parts, nowMs)
 		row.LoseParts(in.parts.mark(nowMs))
 	}
 }

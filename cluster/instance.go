@@ -150,7 +150,7 @@ func (in *Instance) Submit(r *engine.Request, atMs float64) {
 		return
 	}
 	if row.Admissions == 0 { // else it resumes after a crash
-		row.SubmitMs = atMs
+		row.SubmitMs, row.Tiers.ReloadWaitMs = atMs, row.Tiers.LoadWaitMs
 	}
 	in.inbox.push(r, atMs)
 	in.forgetPlan()

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"slices"
+
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
@@ -14,6 +16,7 @@ import (
 type partsMeter struct {
 	prefillNs int64
 	inFlight  []charge // passes with prefill that may not be complete
+	preempted []pendingPreemption
 	chunks    []engine.Share
 	ranks     []latency.Pass // scratch
 }
@@ -22,6 +25,14 @@ type partsMeter struct {
 type charge struct {
 	pass int
 	ns   int64
+}
+
+// pendingPreemption is a preemption that takes effect when the passes in flight end. The request may
+// finish in one of them.
+type pendingPreemption struct {
+	row    int32
+	atMs   float64
+	before metrics.Parts
 }
 
 // MeasureParts makes the instance fill in [metrics.Row].Parts. No other result changes.
@@ -42,8 +53,12 @@ func (in *Instance) meterEvent(e *engine.Event, row *metrics.Row, nowMs float64)
 	case engine.Admitted:
 		row.Parts.Admit(m.mark(nowMs))
 	case engine.Preempted: // it still takes part in the passes in flight
-		row.Parts.Preempt(m.mark(max(nowMs, in.endMs)))
+		atMs := max(nowMs, in.endMs)
+		m.preempted = slices.DeleteFunc(m.preempted, func(p pendingPreemption) bool { return p.atMs <= nowMs })
+		m.preempted = append(m.preempted, pendingPreemption{e.Row, atMs, row.Parts})
+		row.Parts.Preempt(m.mark(atMs))
 	case engine.Finished:
+		m.revoke(e.Row, &row.Parts, in.log.End(e.Pass))
 		at := m.mark(in.log.End(e.Pass))
 		for _, c := range m.inFlight {
 			if c.pass > e.Pass {
@@ -51,6 +66,16 @@ func (in *Instance) meterEvent(e *engine.Event, row *metrics.Row, nowMs float64)
 			}
 		}
 		row.Parts.Complete(at)
+	}
+}
+
+// revoke undoes the preemptions of a request that leaves the instance at atMs, before they take effect.
+func (m *partsMeter) revoke(row int32, parts *metrics.Parts, atMs float64) {
+	for _, p := range m.preempted {
+		if p.row == row && p.atMs > atMs {
+			*parts = p.before
+			return
+		}
 	}
 }
 

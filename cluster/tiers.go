@@ -166,7 +166,9 @@ func (t *tiers) loaded(l *load, nowMs float64) {
 	row := t.ledger.Row(l.row)
 	row.Tiers.RemoteStale += l.stale
 	row.Tiers.LoadWaitMs += nowMs - l.beganMs
-	if row.Admissions == 0 {
+	if row.Admissions > 0 {
+		row.Tiers.ReloadWaitMs += nowMs - l.beganMs
+	} else {
 		row.Tiers.L0, row.Tiers.L1, row.Tiers.Remote = l.hits, 0, 0
 		for _, s := range l.sources {
 			n := max(0, min(s.From+s.Blocks, l.usable)-s.From)

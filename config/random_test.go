@@ -183,7 +183,10 @@ func drawLoad(t *rapid.T) []string {
 
 // drawTrace draws the text of a trace of up to 24 tasks, whose prompts share prefixes. In half of the
 // traces, some tasks go on with a second call, which arrives just as the first one's last pass ends.
-func drawTrace(t *rapid.T) string {
+func drawTrace(t *rapid.T) string { return drawTraceOf(t, 1, 24) }
+
+// drawTraceOf is [drawTrace] with the given bounds on the number of tasks.
+func drawTraceOf(t *rapid.T, least, most int) string {
 	const block = 4
 	var text strings.Builder
 	fmt.Fprintf(&text, `{"schema":"reprise.trace","version":1,"block_size":%d,"ids":"global"}`+"\n", block)
@@ -202,7 +205,7 @@ func drawTrace(t *rapid.T) string {
 			task, id, when, strings.Join(ids, ","), c.Input, c.Output, c.Output%3*20)
 	}
 	atMs, chains := 0, rapid.Bool().Draw(t, "chains")
-	for i, c := range rapid.SliceOfN(rapid.Custom(drawTracedCall), 1, 24).Draw(t, "calls") {
+	for i, c := range rapid.SliceOfN(rapid.Custom(drawTracedCall), least, most).Draw(t, "calls") {
 		atMs += c.GapMs
 		call(i, "0", fmt.Sprint(`"not_before_ms":`, atMs), c)
 		if chains && c.Added > 0 {

@@ -179,8 +179,11 @@ func (s *Story) blocks(b *strings.Builder, t *metrics.Tiers) {
 	if t.RemoteStale > 0 {
 		say(b, "%s listed on other instances but evicted before the fetch.", was(t.RemoteStale, "block"))
 	}
-	if t.LoadWaitMs > 0 {
-		say(b, "Loading took %s ms, part of its wait.", number(t.LoadWaitMs))
+	if ms := t.LoadWaitMs - t.ReloadWaitMs; ms > 0 {
+		say(b, "Loading took %s ms, part of its wait.", number(ms))
+	}
+	if t.ReloadWaitMs > 0 {
+		say(b, "Because it lost its blocks, it spent %s ms on loads outside that wait.", number(t.ReloadWaitMs))
 	}
 	b.WriteByte('\n')
 }

@@ -58,7 +58,7 @@ func TestOutcomes(t *testing.T) {
 	}{
 		{"completed", rundir.Record{
 			Row: metrics.Row{Status: metrics.Completed, ArrivalMs: 100, SubmitMs: 100.04, EndMs: 450, OutputTokens: 17, Preemptions: 1,
-				Tiers: metrics.Tiers{L0: 1, L1: 2, Remote: 3, Miss: 4, RemoteStale: 2, LoadWaitMs: 1.5}},
+				Tiers: metrics.Tiers{L0: 1, L1: 2, Remote: 3, Miss: 4, RemoteStale: 2, LoadWaitMs: 2, ReloadWaitMs: 0.5}},
 			QueueMs: 2, PrefillMs: 90, TTFTMs: 92.04, TPOTMs: 12.5,
 		}, `
 Of its 10 full blocks 1 came from L0 (the KV pool), 2 from L1 (host memory), 3 from other instances,
@@ -66,6 +66,7 @@ and 4 had to be computed.
 That saved the prefill of 24 tokens.
 2 blocks were listed on other instances but evicted before the fetch.
 Loading took 1.5 ms, part of its wait.
+Because it lost its blocks, it spent 0.5 ms on loads outside that wait.
 
 First token after 92.04 ms: 0.04 routing, 2 waiting, 90 prefill.
 It ended as completed 350 ms after arrival, with 17 tokens, one every 12.5 ms, and 1 preemption.

@@ -91,6 +91,9 @@ type Tiers struct {
 	RemoteStale          int32 // listed remotely but already evicted, over all loads; always known
 	LengthMatch          Match
 	LoadWaitMs           float64 // total duration of its loads; always known
+	// ReloadWaitMs is the part of LoadWaitMs outside [Row.QueueMs]: loads after the first admission,
+	// and those on an instance that crashed before it.
+	ReloadWaitMs float64
 }
 
 // Match records whether a request's bucket matches its length.

@@ -21,6 +21,9 @@ func (r *Record) MarshalJSON() ([]byte, error) {
 	if whole.Loss != nil || whole.RouterQueueMs > 0 {
 		all = slices.Concat(all, fleetColumns, faultColumns)
 	}
+	if whole.Tiers.ReloadWaitMs > 0 {
+		all = slices.Concat(all, tierColumns)
+	}
 	if whole.Live != nil {
 		all = slices.Concat(columns, liveColumns)
 	}

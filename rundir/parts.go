@@ -15,6 +15,9 @@ var partColumns = []column{
 	{"recompute_ms", func(r *Record) any { return &r.Split.RecomputeMs }},
 }
 
+// tierColumns are written if a cache tier is on.
+var tierColumns = []column{{"reload_wait_ms", func(r *Record) any { return &r.Tiers.ReloadWaitMs }}}
+
 // split fills in the part columns from the row.
 func (r *Record) split() {
 	s := &r.Split

@@ -14,6 +14,7 @@ type Routing struct {
 	Handoffs, Speculation     bool     // write the hand-off and speculation columns
 	LocalPolicies             []string // by bucket, in place of LocalPolicy; may be nil
 	Fleet, Faults             bool     // write the wait and retry columns, and those of the first loss
+	Tiers                     bool     // write the time of reloads
 }
 
 // Requests writes per_request.csv.
@@ -39,6 +40,9 @@ func (d *Draft) Requests(r Routing) (*Requests, error) {
 	}
 	if r.Faults {
 		all = append(all, faultColumns...)
+	}
+	if r.Tiers {
+		all = append(all, tierColumns...)
 	}
 	return d.requests(r, all)
 }

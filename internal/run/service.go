@@ -74,6 +74,7 @@ func (s *service) start(files output.Setup, tasks *metrics.Tasks) (err error) {
 	files.Routing = rundir.Routing{
 		Buckets: p.bucketNames(), BucketPolicy: p.GlobalRouter.Mode, LocalPolicies: p.localPolicies(),
 		Handoffs: p.any((*Pool).prefills), Speculation: p.any((*Pool).speculates), Parts: true, Fleet: true, Faults: len(s.fleet.faults) > 0,
+		Tiers: p.Cache.Host() || p.Cache.Remote(),
 	}
 	s.observer = &observer{options: &s.options, fleet: s.fleet, tasks: tasks, calls: newCalls(p)}
 	if s.observer.files, err = output.Open(s.options.Draft, files); err != nil {

@@ -34,7 +34,7 @@ type PartName struct {
 var PartNames = [partCount]PartName{
 	{"routing", "routing", "from the arrival until the request reaches an instance; live: client lag"},
 	{"queue", "waiting to start", "queue: until the scheduler first admits the request, without tier loads"},
-	{"loads", "loading from tiers", "waiting for KV blocks from host memory or another instance"},
+	{"loads", "loading from tiers", "waiting for KV blocks from host memory or another instance, before the first admission"},
 	{"own_prefill", "reading the prompt", "own prefill: passes with a chunk of this prompt, priced without other prompts"},
 	{"others_prefill", "others' prompts", "time that the prefill of other requests added"},
 	{"hand_off", "KV transfer", "reservation, transfer and decode queue between a prefill and a decode instance"},
@@ -43,7 +43,7 @@ var PartNames = [partCount]PartName{
 	{"rest", "rest", "passes without the request and gaps between passes; live: network and client"},
 }
 
-var partColumns = []string{"submit_ms", "queue_ms", "load_wait_ms", "own_prefill_ms", "others_prefill_ms", "decode_ms", "recompute_ms",
+var partColumns = []string{"submit_ms", "queue_ms", "load_wait_ms", "reload_wait_ms", "own_prefill_ms", "others_prefill_ms", "decode_ms", "recompute_ms",
 	"reserve_ms", "transfer_ms", "decode_queue_ms", "lag_ms", "server_queue_ms", "server_prefill_ms", "server_decode_ms"}
 
 // Detail is the granularity of a latency breakdown. A part that some run lacks is merged into a wider one.
@@ -106,6 +106,29 @@ func (m Means) Total() (ms float64) {
 	return ms
 }
 
+// queuedLoads sums the loads before the first admission, in ns. Later ones belong to the
+// recomputation. For a run without reload_wait_ms, it counts what fits into each request's queue time.
+func queuedLoads(r *runs.Run, rows []int32) (ns int64) {
+	if !r.Requests.Has("load_wait_ms") {
+		return 0
+	}
+	all, queued := r.Requests.Numbers("load_wait_ms"), r.Requests.Numbers("queue_ms")
+	var later []float64
+	if r.Requests.Has("reload_wait_ms") {
+		later = r.Requests.Numbers("reload_wait_ms")
+	}
+	for _, i := range rows {
+		ms := all[i]
+		if later != nil {
+			ms -= later[i]
+		}
+		if ms = min(ms, queued[i]); ms > 0 {
+			ns += metrics.Nanoseconds(ms)
+		}
+	}
+	return ns
+}
+
 // Split breaks down the mean E2E of the given rows. It sums integer nanoseconds and assigns the
 // remainder to rest.
 func Split(r *runs.Run, d Detail, rows []int32) (m Means) {
@@ -126,8 +149,7 @@ func Split(r *runs.Run, d Detail, rows []int32) (m Means) {
 		p[routing] = sum("submit_ms") - sum("arrival_ms")
 	}
 	if d >= byPhase && !r.IsLive() {
-		p[loads], p[handOff] = sum("load_wait_ms"), sum("reserve_ms")+sum("transfer_ms")+sum("decode_queue_ms")
-		p[loads] = min(p[loads], sum("queue_ms")) // loads after a preemption belong to the recomputation
+		p[loads], p[handOff] = queuedLoads(r, rows), sum("reserve_ms")+sum("transfer_ms")+sum("decode_queue_ms")
 		p[queue] = sum("queue_ms") - p[loads]
 	}
 	switch {
