@@ -2,28 +2,180 @@ package config_test
 
 import (
 	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/rundir"
 )
 
-func TestEveryDrawnConfigurationRuns(t *testing.T) {
+// observation is a way to run a configuration and to watch it.
+type observation struct {
+	Output   []string // settings of `output`; nil: no folder is written
+	Procs    int      // GOMAXPROCS
+	Stepwise bool
+	Hooks    bool // the caller is told of blocks and transfers
+	Listens  bool // with Hooks: instances stop after every pass, from their first block on
+}
+
+// leastFiles are the files that need nothing from the service but its rows.
+var leastFiles = []string{"output.routing_log=false", "output.samples=false", "output.tokens=true"}
+
+// drawWindow draws the part of a run that is measured.
+func drawWindow(t *rapid.T) []string {
+	return keysOf(t, "window", "", "", "", "metrics.warm_up.tasks=3", "metrics.warm_up.seconds=0.02 metrics.window_s=0.05")
+}
+
+func drawObservation(t *rapid.T, window []string) observation {
+	tasks := "output.tasks=false"
+	if len(window) > 0 { // it needs task figures
+		tasks = ""
+	}
+	return observation{
+		Output: slices.Concat(leastFiles,
+			keysOf(t, "log", "", "output.routing_log=true"), keysOf(t, "passes", "", "", "output.passes=true"),
+			keysOf(t, "samples", "", "output.samples=true output.sample_interval_ms=2", "output.samples=true output.sample_interval_ms=25"),
+			keysOf(t, "other files", "", "", "output.timeline=true", "output.trace=true", "output.parquet=true", "output.tasks=true", tasks,
+				"output.tokens=false output.per_request=false")),
+		Procs:    rapid.SampledFrom([]int{1, 4}).Draw(t, "procs"),
+		Stepwise: rapid.IntRange(0, 3).Draw(t, "stepwise") == 3, Hooks: rapid.IntRange(0, 2).Draw(t, "hooks") == 2,
+		Listens: rapid.Bool().Draw(t, "listens"),
+	}
+}
+
+// resultLines are the lines of a run's results, by file.
+type resultLines map[string][]string
+
+// observe runs a configuration and returns its results.
+func observe(t rapid.TB, dir string, s config.Sources, o observation) resultLines {
+	must := func(err error) {
+		if err != nil {
+			t.Fatalf("%+v: %v", o, err)
+		}
+	}
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(o.Procs))
+	if o.Output != nil {
+		s.Out, s.Set = filepath.Join(dir, "run"), slices.Concat(s.Set, o.Output)
+		must(os.RemoveAll(s.Out))
+	}
+	options := config.Options{Stepwise: o.Stepwise}
+	if o.Hooks {
+		options.Transfers = func(*cluster.Transfer) {}
+		options.Blocks = func(in *cluster.Instance, _ *engine.BlockEvent, _ float64) {
+			if o.Listens {
+				in.Listen()
+			}
+		}
+	}
+	c, err := config.Load(s)
+	must(err)
+	sim, err := config.Prepare(context.Background(), c, options)
+	must(err)
+	result, err := sim.Run(context.Background())
+	must(err)
+
+	all := resultLines{}
+	addSummary := func(name string) {
+		text, err := result.Summary.MarshalJSON()
+		must(err)
+		all[name] = strings.Split(string(text), ",")
+	}
+	if result.Summary.Tasks != nil { // output.tasks decides whether there are task figures
+		addSummary("summary with tasks")
+		result.Summary.Tasks = nil
+	}
+	addSummary(rundir.SummaryFile)
+	if o.Output == nil {
+		return all
+	}
+	for _, name := range []string{rundir.RequestsFile, rundir.TokensFile, rundir.TasksFile, rundir.FleetFile, rundir.RoutingFile, rundir.SamplesFile, "passes.jsonl"} {
+		text, err := os.ReadFile(filepath.Join(s.Out, name))
+		if os.IsNotExist(err) {
+			continue
+		}
+		must(err)
+		lines := strings.Split(string(text), "\n")
+		switch name {
+		case rundir.RequestsFile: // this column is empty if nothing tracks prefixes
+			all[name] = withoutColumn(lines, "bucket_predicted_prefix")
+		case rundir.SamplesFile:
+			all[fmt.Sprint(name, " every ", c.Output.SampleIntervalMs)] = lines
+		case "passes.jsonl": // ordered within each instance only
+			all[name] = slices.Sorted(slices.Values(lines))
+		default:
+			all[name] = lines
+		}
+	}
+	return all
+}
+
+func withoutColumn(lines []string, name string) []string {
+	column := slices.Index(strings.Split(lines[0], ","), name)
+	for i, line := range lines {
+		cells := strings.Split(line, ",")
+		if column < len(cells) {
+			lines[i] = strings.Join(slices.Delete(cells, column, column+1), ",")
+		}
+	}
+	return lines
+}
+
+// sameHoweverObserved fails if two observations of a configuration disagree in a result that both have.
+func sameHoweverObserved(t rapid.TB, dir string, s config.Sources, ways ...observation) {
+	ways = append([]observation{{Output: leastFiles, Procs: 1}, {Procs: 1}}, ways...)
+	var seen []resultLines
+	for _, o := range ways {
+		got := observe(t, dir, s, o)
+		for k, want := range seen {
+			for _, name := range slices.Sorted(maps.Keys(want)) {
+				a, b := want[name], got[name]
+				if b == nil || slices.Equal(a, b) {
+					continue
+				}
+				i := 0
+				for i < min(len(a), len(b))-1 && a[i] == b[i] {
+					i++
+				}
+				t.Fatalf("%s differs\n%+v\n%s\n%+v\n%s", name, ways[k], a[i], o, b[i])
+			}
+		}
+		seen = append(seen, got)
+	}
+}
+
+// In each tie a call arrives just as a pass ends, and used to be served earlier if blocks were watched.
+func TestWatchingBlocksDoesNotBreakTies(t *testing.T) {
+	const row = `{"timestamp":%d,"input_length":%d,"output_length":%d,"hash_ids":[1]}` + "\n"
+	for name, c := range map[string]struct{ set, calls string }{
+		"passes of zero length": {"engine.rules=aisimulate latency.prefill_ms=3 latency.decode_ms=0", fmt.Sprintf(row+row, 0, 8, 40, 3, 8, 2)},
+		"prefill under overlap": {"engine.backend=sglang engine.sglang.chunked_prefill_size=24 latency.prefill_ms=4 latency.decode_ms=2 cluster.prefill={} cluster.decode={}",
+			fmt.Sprintf(row+row, 0, 40, 5, 4, 1, 30)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			s := config.Sources{Trace: []string{write(t, dir, "trace.jsonl", c.calls)}, Set: strings.Fields("latency.model=fixed " + c.set)}
+			sameHoweverObserved(t, dir, s, observation{Output: []string{"output.routing_log=true"}, Procs: 1}, observation{Output: leastFiles, Procs: 1, Hooks: true})
+		})
+	}
+}
+
+func TestFilesLogsAndProcessorsNeverChangeAResult(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(rt *rapid.T) {
-		set := drawSettings(rt)
-		rt.Log(set)
-		c, err := config.Load(config.Sources{Trace: []string{write(t, dir, "trace.jsonl", drawTrace(rt))}, Set: set})
-		if err != nil {
-			rt.Fatal(err)
-		}
-		s, err := config.Prepare(context.Background(), c, config.Options{})
-		if err == nil {
-			_, err = s.Run(context.Background())
-		}
-		if err != nil {
-			rt.Fatal(err)
-		}
+		set, calls := drawSettings(rt), drawTrace(rt)
+		window := drawWindow(rt)
+		rt.Logf("%q %q\n%s", set, window, calls)
+		s := config.Sources{Trace: []string{write(t, dir, "trace.jsonl", calls)}, Set: append(set, window...)}
+		sameHoweverObserved(rt, dir, s, drawObservation(rt, window), drawObservation(rt, window))
 	})
 }

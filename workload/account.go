@@ -19,6 +19,7 @@ type Counts struct {
 	InTrace  int // includes snapshot priming calls and profile rounds
 	Offered  int // released
 	InFlight int // released and not ended
+	Tasks    int // started, without those that prime a snapshot
 	Skipped  int // will not be released because a call of their task failed
 }
 

@@ -35,6 +35,7 @@ func (d *Driver) read() {
 func (d *Driver) start(startMs float64, buf []Call) []Call {
 	t, order := d.ahead, d.order
 	d.gate.enter()
+	d.counts.Tasks++
 	d.read()
 	if d.profile != nil {
 		d.moveCursor(t, int(order), startMs)

@@ -39,8 +39,8 @@ func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 
 // Findings returns the findings that are known before the run.
 func (s *service) Findings() metrics.Findings { return s.findings }
 
-// result summarizes a run on t, which is nil for a server.
-func (s *service) result(end simulate.End, t trace.Trace, facts metrics.Run, wall rundir.Wall) (*Result, error) {
+// result summarizes a run that has released so many tasks of t, which is nil for a server.
+func (s *service) result(end simulate.End, t trace.Trace, tasks int, facts metrics.Run, wall rundir.Wall) (*Result, error) {
 	p, o := s.plan, s.observer
 	facts.LatencyModel = describePools(p, func(p *Pool) string { return p.Model.Name() })
 	facts.Engine, facts.Uses = describePools(p, (*Pool).describeEngine), cluster.Uses(s.buckets)
@@ -49,18 +49,14 @@ func (s *service) result(end simulate.End, t trace.Trace, facts metrics.Run, wal
 	if err != nil {
 		return nil, err
 	}
-	tasks := summary.Accounting.Offered
 	if o.tasks != nil {
 		figures, err := o.tasks.Summary(summary.GPUHours() * 3.6e6 / end.ClockMs)
 		if err != nil {
 			return nil, err
 		}
 		summary.SetTasks(figures)
-		tasks = figures.Released
-	} else if t != nil && !t.Report().Independent {
-		tasks = int64(t.Report().Tasks)
 	}
-	s.fleet.summarize(summary, facts.Uses, tasks, end.ClockMs)
+	s.fleet.summarize(summary, facts.Uses, int64(tasks), end.ClockMs)
 	summary.System = describeSystem(p)
 	summary.Findings.Join(s.findings...)
 	s.runFindings(summary, t)

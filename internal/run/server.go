@@ -61,7 +61,7 @@ func (s *Server) Changes() bool { return s.fleet.planned() }
 
 // Finish returns the result of a run that has ended.
 func (s *Server) Finish(end simulate.End) (*Result, error) {
-	r, err := s.result(end, nil, metrics.Run{InTrace: int64(s.ledger.Len())}, rundir.Wall{LoopMs: milliseconds(time.Since(s.began))})
+	r, err := s.result(end, nil, s.ledger.Len(), metrics.Run{InTrace: int64(s.ledger.Len())}, rundir.Wall{LoopMs: milliseconds(time.Since(s.began))})
 	return r, errors.Join(err, s.close())
 }
 

@@ -127,7 +127,7 @@ func (s *Simulation) Run(ctx context.Context) (r *Result, err error) {
 	}
 	wall := rundir.Wall{LoopMs: milliseconds(time.Since(began) - writing), OutputMs: milliseconds(writing)}
 	s.findings.Join(s.driver.Findings()...)
-	return s.result(end, s.trace, metrics.Run{InTrace: int64(s.driver.Counts().InTrace), NotReleased: s.driver.NotReleased()}, wall)
+	return s.result(end, s.trace, s.driver.Counts().Tasks, metrics.Run{InTrace: int64(s.driver.Counts().InTrace), NotReleased: s.driver.NotReleased()}, wall)
 }
 
 // Close releases a simulation that will not run.
