@@ -26,6 +26,7 @@ func (p *Pair) run(e errand) error {
 	case handoff.Prefill: // one token, which the client never sees
 		prompt := t.request
 		prompt.MaxTokens, prompt.ClientLimit, prompt.Output, prompt.Hold = min(prompt.MaxTokens, 1), 0, nil, true
+		prompt.MayReturn = p.prefill.tracks // its decode instance may crash
 		t.inPrefill = true
 		return p.place(p.prefill, t, prompt)
 	case handoff.Reserve:

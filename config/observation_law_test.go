@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -169,10 +170,29 @@ func TestWatchingBlocksDoesNotBreakTies(t *testing.T) {
 	}
 }
 
+// The decode instance dies during the transfer, and the request goes back to the same prefill instance.
+func TestARetryFindsItsPromptOfUnknownContent(t *testing.T) {
+	dir := t.TempDir()
+	s := config.Sources{Trace: []string{write(t, dir, "trace.jsonl", `{"timestamp":0,"input_length":9,"output_length":5}`)}, Set: []string{
+		"engine.block_size=4", "latency={model: fixed, prefill_ms: 4, decode_ms: 2}", "cluster={prefill: {}, decode: {}, transfer: {latency_ms: 10}}",
+		"cluster.faults=[{at_ms: 8, pool: decode, instance: 0, kind: crash, for_ms: 2}]",
+	}}
+	sameHoweverObserved(t, dir, s, observation{Output: []string{"output.routing_log=true"}, Procs: 1})
+	if reused := simulate(t, s, config.Options{}).Summary.ReuseRatio; reused != 8.0/9 {
+		t.Errorf("%v of the prompt is reused, want its two full blocks", reused)
+	}
+}
+
+var blockIDs = regexp.MustCompile(`"hash_ids":\[[0-9,]*\],`)
+
 func TestFilesLogsAndProcessorsNeverChangeAResult(t *testing.T) {
 	dir := t.TempDir()
 	rapid.Check(t, func(rt *rapid.T) {
 		set, calls := drawSettings(rt), drawTrace(rt)
+		if rapid.IntRange(0, 3).Draw(rt, "lengths only") == 3 { // but for one call, because some routers need content
+			first := blockIDs.FindStringIndex(calls)[1]
+			calls = calls[:first] + blockIDs.ReplaceAllString(calls[first:], "")
+		}
 		window := drawWindow(rt)
 		rt.Logf("%q %q\n%s", set, window, calls)
 		s := config.Sources{Trace: []string{write(t, dir, "trace.jsonl", calls)}, Set: append(set, window...)}

@@ -16,10 +16,13 @@ type Request struct {
 	Priority    int32   // smaller is more urgent
 	Arrival     float64 // orders requests; ties go by id
 
-	Rank     int32   // within its instance, chosen by the placement
-	Hold     bool    // prefill only: it keeps its blocks after its last token; see [Source]
-	Accepted []int32 // recorded tokens per pass under speculation; nil: no record
-	cursor   recordCursor
+	Rank int32 // within its instance, chosen by the placement
+	Hold bool  // prefill only: it keeps its blocks after its last token; see [Source]
+	// MayReturn: the request may be submitted to this rank again after it has left, and then finds its
+	// prompt in the cache even if the content is unknown.
+	MayReturn bool
+	Accepted  []int32 // recorded tokens per pass under speculation; nil: no record
+	cursor    recordCursor
 
 	// ClientLimit is the output limit that the client sent, if a stop token ends the output earlier,
 	// at MaxTokens. Some schedulers plan with the client's parameters.

@@ -51,10 +51,10 @@ func (m *manager) allocWords(n int) []uint64 {
 	return w
 }
 
-// offloadBlocks returns how many blocks of a prompt go to the tiers below the pool, even if their
-// content is unique to the request.
+// offloadBlocks returns how many blocks of a prompt are cached even if their content is unique to the
+// request: for the tiers below the pool, or for the request's return.
 func (m *manager) offloadBlocks(q *request) int32 {
-	if !m.log.on {
+	if !m.log.on && !q.mayReturn {
 		return 0
 	}
 	return q.prompt / m.blockSize

@@ -45,6 +45,7 @@ type request struct {
 	thrashes    bool  // preempted again while running alone, with no new token
 	preemptedAt int32 // known tokens at the last preemption
 	hold        bool  // keeps its blocks after finishing
+	mayReturn   bool  // see [engine.Request]
 	computed    int32 // tokens whose KV exists or is being written
 	reserved    int32 // blocks set aside for a load, a transfer or drafts, in use or not
 	registered  int32 // under the verifies rule: tokens whose full blocks are in the cache
@@ -101,7 +102,7 @@ func (r *Rank) slot(e *engine.Request) int32 {
 	q := r.requests[s]
 	*q = request{
 		row: e.Row, prompt: e.InputTokens, limit: r.limit(e), priority: e.Priority, arrival: e.Arrival, id: e.ID,
-		promptSeq: e.Prompt, outputSeq: e.Output, state: waiting, prev: none, next: none, lastToken: -1, hold: e.Hold,
+		promptSeq: e.Prompt, outputSeq: e.Output, state: waiting, prev: none, next: none, lastToken: -1, hold: e.Hold, mayReturn: e.MayReturn,
 	}
 	q.lease.Grows = e.Output != nil && r.caching && !r.oneByOne()
 	if r.oneByOne() {
