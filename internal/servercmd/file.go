@@ -11,6 +11,7 @@ import (
 	"github.com/goccy/go-yaml/token"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
 )
 
 // underlay reads the YAML file of --config, whose keys are flags. The command line wins over it.
@@ -44,6 +45,7 @@ func mapping(file string, text []byte) (entries yaml.MapSlice, err error) {
 	if _, err := keys.Parse(file, text); err != nil {
 		return nil, err
 	}
+	text = textfile.YAML(text)
 	for _, t := range lexer.Tokenize(string(text)) {
 		if t.Type == token.AliasType || t.Type == token.TagType {
 			return nil, fmt.Errorf("%s:%d: an alias or a tag: want plain values", file, t.Position.Line)

@@ -13,7 +13,7 @@ import (
 
 var files = map[string]string{
 	"v.yaml": "model: M\ntensor_parallel_size: 8\nmax-model-len: 4k\nenable-prefix-caching: false\nenable-lora: true\nuse-replayssm: false\n" +
-		"served-model-name: [a, b]\napi-key: SECRET\nspeculative-config:\n  method: mtp\n  num_speculative_tokens: 2\n",
+		"served-model-name: [a, b]\napi-key: SECRET\nspeculative-config:\n\u00a0\u00a0method: mtp\n  num_speculative_tokens: 2\n",
 	"alias.yaml": "a: &x [SECRET]\nb: *x\n",
 	"list.yaml":  "- SECRET\n",
 }
