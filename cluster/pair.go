@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster/internal/handoff"
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
 )
@@ -32,6 +33,9 @@ type Pair struct {
 type PairSetup struct {
 	Transfer   TransferSettings
 	TokenBytes float64 // KV bytes per token; needed with Transfer.GBps
+	// Layout and TensorParallel size the transfers of a model with windows or states. Layout may be nil.
+	Layout         *capacity.Layout
+	TensorParallel int
 	// DestinationFirst reserves decode blocks before the prefill; see [engine.Builder].
 	DestinationFirst bool
 }

@@ -51,11 +51,21 @@ func (s *TransferSettings) Validate() error {
 // Ms returns the time to transfer a prompt. missing is the number of its tokens that the
 // destination has not cached.
 func (s *TransferSettings) Ms(prompt, missing int32, tokenBytes float64) float64 {
+	return s.moveMs(float64(s.sent(prompt, missing)) * tokenBytes)
+}
+
+// sent returns how many tokens of a prompt are transferred.
+func (s *TransferSettings) sent(prompt, missing int32) int32 {
+	if s.Mode == "missing" {
+		return missing
+	}
+	return prompt
+}
+
+// moveMs returns the time of a transfer of the given size.
+func (s *TransferSettings) moveMs(bytes float64) float64 {
 	if s.GBps == nil {
 		return s.LatencyMs
 	}
-	if s.Mode == "missing" {
-		prompt = missing
-	}
-	return s.LatencyMs + float64(float64(prompt)*tokenBytes/(*s.GBps*1e9)*1000)
+	return s.LatencyMs + float64(bytes/(*s.GBps*1e9)*1000)
 }

@@ -23,7 +23,7 @@ func (c *Config) CacheTiers() (tiers []CacheTier, bytesPerToken float64) {
 			continue
 		}
 		e := &p.Engine
-		own := e.NumGPUBlocks * e.DPSize * e.BlockSize
+		own := e.Layout.Tokens(e.NumGPUBlocks*e.DPSize, e.BlockSize)
 		one, device, host = cmp.Or(one, own), device+p.size*own, host+p.size*max(own, p.hostBlocks()*e.DPSize*e.BlockSize)
 		if e.KVCacheBytesPerToken != nil {
 			bytesPerToken = cmp.Or(bytesPerToken, *e.KVCacheBytesPerToken)

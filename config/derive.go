@@ -57,7 +57,10 @@ func (c *Config) resolveEngine(d *derivation, stored *engine.Settings, repeated 
 		if stored.NumGPUBlocks != e.NumGPUBlocks {
 			d.notes = nil
 		}
-		stored.Layout = e.Layout
+		if e.Layout != nil {
+			memory, _ := run.Memory(*stored, c.Latency)
+			stored.Layout = memory.Layout
+		}
 		*e, err = *stored, nil
 	}
 	add(&p, err)

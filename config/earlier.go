@@ -20,6 +20,8 @@ type earlier struct {
 	trace *rundir.Trace // nil if its configuration is used for other requests
 	// engines holds its resolved engines by the key of their pool, "" for the common one.
 	engines map[string]engine.Settings
+	// ungrouped holds its engines in the same way, unless it had KV cache groups.
+	ungrouped map[string]*ungrouped
 	// opaque: the file does not say which settings were derived, so all count as the user's.
 	opaque bool
 	stale  bool // it is opaque and was itself run with a changed engine
@@ -50,6 +52,12 @@ func (c *Config) readRun(s *Sources, text []byte, d *keys.Document) error {
 	}
 	c.earlier, c.command = e, info.ServerCommand
 	c.reading.Document(d.Section("config"))
+	if !info.CacheGroups {
+		e.ungrouped = map[string]*ungrouped{}
+		for _, p := range c.pools() {
+			e.ungrouped[p.engineKey()] = &ungrouped{keys.Copy(p.Engine), keys.Copy(p.Latency)}
+		}
+	}
 	if e.opaque {
 		return nil
 	}
@@ -64,6 +72,14 @@ func (c *Config) readRun(s *Sources, text []byte, d *keys.Document) error {
 		c.reset(key)
 	}
 	return nil
+}
+
+// ungroupedEngine returns the engine of a pool if the run, which may be nil, had no KV cache groups.
+func (e *earlier) ungroupedEngine(key string) *ungrouped {
+	if e == nil {
+		return nil
+	}
+	return e.ungrouped[key]
 }
 
 // shapesEngine matches the keys from which engine settings are derived.

@@ -107,6 +107,8 @@ func (p *pool) unreadOfEngine(name string) string {
 		return when(e.VLLM.LongPrefillTokenThreshold == 0, "engine.vllm.long_prefill_token_threshold is 0")
 	case "vllm.cache_aware_admission_threshold":
 		return when(e.VLLM.CacheAwareWindow == 0, "engine.vllm.cache_aware_admission_window is 0")
+	case "vllm.prefix_cache_retention_interval":
+		return when(!e.Layout.Grouped() || !e.EnablePrefixCaching, "only the prefix cache of vllm-0.35 reads it, for a named model with windows or states")
 	case "sglang.schedule_low_priority_values_first", "sglang.disable_priority_preemption", "sglang.priority_scheduling_preemption_threshold":
 		return when(!e.SGLang.Priorities && e.SGLang.EvictionPolicy != "priority", "engine.sglang.enable_priority_scheduling is off")
 	case "sglang.prefill_decode_interval_min_bs":

@@ -135,7 +135,11 @@ func (c *Config) resolveEngines() error {
 	c.derivations = map[string]*derivation{}
 	resolve := func(in *Config, key string) error {
 		c.derivations[key] = &derivation{}
-		return in.resolveEngine(c.derivations[key], c.storedEngine(key), repeated)
+		err := in.resolveEngine(c.derivations[key], c.storedEngine(key), repeated)
+		if err == nil {
+			in.fitBlocks(c.derivations[key], c.earlier.ungroupedEngine(key), repeated)
+		}
+		return err
 	}
 	for _, p := range pools {
 		if p.ownEngine() {

@@ -49,7 +49,7 @@ func drawUnnamedHardware(t *rapid.T) []string {
 // drawNamedHardware draws a GPU and a model that fits it. Its memory is derived or scarce.
 func drawNamedHardware(t *rapid.T) []string {
 	set := slices.Concat(keysOf(t, "gpu", "latency.gpu=h100-sxm", "latency.gpu=h200-sxm", "latency.gpu=a100-sxm-80"),
-		keysOf(t, "model", "latency.model_name=llama-3.1-8b", "latency.model_name=qwen3-30b-a3b", "latency.model_name=gpt-oss-20b"),
+		keysOf(t, "model", "latency.model_name=llama-3.1-8b", "latency.model_name=qwen3-30b-a3b", "latency.model_name=gpt-oss-20b", "latency.model_name=qwen3.5-9b"),
 		keysOf(t, "tp", "", "engine.tensor_parallel_size=2"))
 	if rapid.Bool().Draw(t, "scarce") {
 		set = append(set, drawScarceMemory(t)...)

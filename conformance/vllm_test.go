@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/engine/paged"
+	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/token"
 )
 
@@ -34,16 +35,24 @@ type stepCase struct {
 		Interval      int                 `json:"prefill_schedule_interval"`
 		Speculative   *engine.Speculative `json:"speculative"`
 		// Since vLLM 0.35.
-		Depth       *int     `json:"async_scheduling_depth"`
-		Window      int      `json:"cache_aware_admission_window"`
-		WindowUsage *float64 `json:"cache_aware_admission_threshold"`
-		Groups      []any    `json:"kv_cache_groups"`
+		Depth       *int        `json:"async_scheduling_depth"`
+		Window      int         `json:"cache_aware_admission_window"`
+		WindowUsage *float64    `json:"cache_aware_admission_threshold"`
+		Groups      []stepGroup `json:"kv_cache_groups"`
+		Retention   *int        `json:"prefix_cache_retention_interval"`
 	} `json:"config"`
 	Input    string `json:"input"`
 	Expected string `json:"expected"`
 	MaxSteps int    `json:"max_steps"`
 
 	rules string
+}
+
+// stepGroup is a KV cache group of a hybrid model.
+type stepGroup struct {
+	Kind      string `json:"kind"`
+	BlockSize int    `json:"block_size"`
+	Window    int    `json:"window"`
 }
 
 // stepRequest is one line of a case's input.
@@ -79,6 +88,7 @@ type stepEvent struct {
 	Running   int        `json:"running"`
 	Waiting   int        `json:"waiting"`
 	Free      int        `json:"free"`
+	Idle      []int      `json:"idle,omitempty"` // cached free blocks by group, if there are groups
 }
 
 type idTokens struct {
@@ -103,19 +113,17 @@ func (x idHit) MarshalJSON() ([]byte, error) { return json.Marshal([]any{x.ID, x
 func TestDecisionsEqualTheRealVLLMScheduler(t *testing.T) {
 	var made string // the vLLM version that recorded the case
 	eachCase(t, func(t *testing.T, dir string, raw json.RawMessage) {
-		if strings.Contains(made, "hybrid KV cache") {
-			t.Skip("needs a hybrid KV cache")
-		}
 		c := stepCase{rules: vllmRules(made)}
 		if err := json.Unmarshal(raw, &c); err != nil {
 			t.Fatal(err)
 		}
-		if len(c.Config.Groups) > 0 { // on one pool of full-attention blocks, such a case may never end
-			t.Skip("KV cache groups are not simulated")
-		}
 		want := readLines[stepEvent](t, dir, c.Expected)
 		got := runSteps(&c, readLines[stepRequest](t, dir, c.Input))
 		for i := range min(len(got), len(want)) {
+			for len(want[i].Idle) > 1 { // a rank reports the sum
+				want[i].Idle[1] += want[i].Idle[0]
+				want[i].Idle = want[i].Idle[1:]
+			}
 			if a, b := asJSON(got[i]), asJSON(want[i]); a != b {
 				t.Fatalf("event %d:\n got %s\nwant %s", i, a, b)
 			}
@@ -178,6 +186,9 @@ func (c *stepCase) settings() engine.Settings {
 		LongPrefillTokenThreshold: c.Config.LongThreshold, LongPrefillAdaptive: c.Config.LongAdaptive,
 		MaxNumActiveSeqs: c.Config.MaxActive, MaxNumScheduledTokens: c.Config.MaxScheduled,
 		AsyncDepth: c.Config.Depth, CacheAwareWindow: c.Config.Window, CacheAwareThreshold: c.Config.WindowUsage,
+	}
+	if c.Config.Groups != nil {
+		s.Layout, s.VLLM.RetentionInterval = &capacity.Layout{Groups: groupsOf(c.Config.Groups)}, *cmp.Or(c.Config.Retention, new(-1))
 	}
 	return s
 }
@@ -402,6 +413,9 @@ func (s *stepper) update() {
 func (s *stepper) counts(e *stepEvent) {
 	l := s.rank.Load()
 	e.Running, e.Waiting, e.Free = l.Running, l.Waiting, l.BlocksTotal-l.BlocksUsed
+	if s.c.Config.Groups != nil {
+		e.Idle = []int{l.BlocksCached}
+	}
 	if e.Ev == "schedule" {
 		s.events = append(s.events, *e)
 	}

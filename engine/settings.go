@@ -53,6 +53,7 @@ type VLLM struct {
 	AsyncDepth          *int     `yaml:"async_scheduling_depth" json:"async_scheduling_depth" doc:"vllm-0.35: passes in flight under async_scheduling; null: 2"`
 	CacheAwareWindow    int      `yaml:"cache_aware_admission_window" json:"cache_aware_admission_window" doc:"vllm-0.35: among this many waiting requests, admit the longest cached prefix first; 0: off"`
 	CacheAwareThreshold *float64 `yaml:"cache_aware_admission_threshold" json:"cache_aware_admission_threshold" doc:"vllm-0.35: KV usage from which that window applies; null: 0.5"`
+	RetentionInterval   int      `yaml:"prefix_cache_retention_interval" json:"prefix_cache_retention_interval" doc:"vllm-0.35: also cache windows and states every this many tokens; 0: off; -1: at every block, as null does in vLLM"`
 }
 
 // AISimulate holds the settings of the AISimulate rule set.

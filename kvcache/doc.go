@@ -6,6 +6,8 @@
 // cached and are evicted in order of release, a request's last block first. Content is given as
 // words, one integer per block (see token.Seq.Words).
 //
+// [Groups] shares a pool among full attention, sliding windows and recurrent states.
+//
 // A [Radix] is SGLang's equivalent: pages under a radix tree, held through a [Claim]. A [Directory]
 // tracks blocks across the instances of a bucket.
 package kvcache

@@ -20,6 +20,8 @@ type Pool struct {
 	evicted func(words []uint64, lo, hi int32, step int)
 	step    int
 	taken   []allocation
+
+	evictResume func(entry int32) // drops a block of a window or state; see [Groups]
 }
 
 // allocation is the number of active blocks after an allocation in a step.
@@ -279,6 +281,10 @@ func (p *Pool) shrinkTo(n int32) {
 func (p *Pool) evict(n int32) {
 	c := p.unused.oldest
 	nd := p.entries[c].node
+	if nd == resumeNode {
+		p.evictResume(c)
+		return
+	}
 	if nd == none {
 		data := &p.entries[c].data
 		n = min(n, data.blocks)

@@ -157,6 +157,16 @@ func (t *tree[E]) push(l *list, c int32) {
 	l.newest = c
 }
 
+// pushFront inserts an entry as the least recently used.
+func (t *tree[E]) pushFront(l *list, c int32) {
+	if l.oldest == none {
+		t.push(l, c)
+		return
+	}
+	t.entries[c].older, t.entries[c].newer = none, l.oldest
+	t.entries[l.oldest].older, l.oldest = c, c
+}
+
 // pushAfter inserts c directly after at.
 func (t *tree[E]) pushAfter(l *list, at, c int32) {
 	next := t.entries[at].newer

@@ -37,6 +37,8 @@ type Info struct {
 	Derived []string `json:"derived,omitzero"`
 	// KeptDerived marks a changed repetition of a run without Derived, whose values it had to keep.
 	KeptDerived bool `json:"kept_derived,omitempty"`
+	// CacheGroups says that num_gpu_blocks counts the blocks of a model's windows and states too.
+	CacheGroups bool `json:"cache_groups,omitempty"`
 	// ServerCommand is set if settings came from the command line of a server.
 	ServerCommand *ServerCommand `json:"server_command,omitempty"`
 	Wall          Wall           `json:"wall"`

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
 
@@ -169,7 +170,7 @@ func cacheInfo(o *Options) prometheus.Collector {
 		Name: "vllm:cache_config_info", Help: "Information of the LLMEngine CacheConfig.",
 		ConstLabels: prometheus.Labels{
 			"block_size": strconv.Itoa(o.BlockSize), "num_gpu_blocks": strconv.Itoa(o.Blocks),
-			"kv_cache_size_tokens": strconv.Itoa(o.BlockSize * o.Blocks),
+			"kv_cache_size_tokens": strconv.Itoa(cmp.Or(o.CacheTokens, o.BlockSize*o.Blocks)),
 		},
 	})
 	g.Set(1)

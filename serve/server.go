@@ -23,6 +23,7 @@ type Options struct {
 	Version      string // name and version of this program
 	BlockSize    int    // tokens per KV block
 	Blocks       int    // KV blocks per instance
+	CacheTokens  int    // tokens that they hold; 0: Blocks × BlockSize
 	Caching      bool   // prefix caching is on
 	Tiered       bool   // instances have caches outside of their GPUs
 	// Events, if set, receives the content of calls for publishing KV events.

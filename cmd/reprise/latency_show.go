@@ -166,7 +166,7 @@ func (f *showFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	memory, err := simulation.Memory(e, f.settings)
-	s.Memory, s.blockSize, e.NumGPUBlocks = &memory, e.BlockSize, memory.Blocks
+	s.Memory, s.blockSize, e.NumGPUBlocks, e.Layout = &memory, e.BlockSize, memory.Blocks, memory.Layout
 	if err != nil {
 		s.Problem = err.Error()
 	}

@@ -4,11 +4,13 @@
 
 The scheduler, its block pool and the loop of the engine come from the installed package; only
 the model is missing: every request gets the tokens of its case. Time is the number of the step.
+Since vLLM 0.35, COUNT more cases in FOLDER/hybrid have sliding windows or recurrent states.
 """
 
 import copy
 import functools
 import itertools
+import math
 import os
 import random
 import sys
@@ -30,7 +32,7 @@ from vllm.v1 import kv_cache_interface as kv
 from vllm.v1.core.kv_cache_utils import get_request_block_hasher, init_none_hash
 from vllm.v1.core.sched.async_scheduler import AsyncScheduler
 from vllm.v1.core.sched.scheduler import Scheduler
-from vllm.v1.core.single_type_kv_cache_manager import FullAttentionManager
+from vllm.v1.core.single_type_kv_cache_manager import FullAttentionManager, MambaManager, SlidingWindowManager
 from vllm.v1.outputs import DraftTokenIds, ModelRunnerOutput
 from vllm.v1.request import Request, RequestStatus
 from vllm.v1.structured_output import StructuredOutputManager
@@ -79,6 +81,36 @@ def random_settings(r: random.Random) -> Case:
     return settings
 
 
+def random_groups(r: random.Random, settings: Case) -> Case:
+    """The settings that add windows or states, with a pool that holds at least one request."""
+    block, length = r.choice([4, 8, 16, 32]), settings["max_model_len"]
+    if r.random() < 0.5:
+        full = {"kind": "full", "block_size": block}
+        other = [{"kind": "state", "block_size": block}]
+    else:
+        sizes = r.choice([(block, block), (block, block), (block, 2 * block), (2 * block, block)])
+        full = {"kind": "full", "block_size": sizes[0]}
+        other = [{"kind": "window", "block_size": sizes[1], "window": w} for w in r.sample([8, 17, 32, 50, 128], r.choice([1, 1, 2]))]
+    kinds = [[g] * r.randint(1, 3) for g in other] + [[full] * r.choice([0, 1, 1, 1, 1, 2])]
+    r.shuffle(kinds)
+    groups = [g for kind in kinds for g in kind]
+    in_flight = settings["max_num_batched_tokens"] * (settings["async_scheduling_depth"] if settings["async_scheduling"] else 1)
+    drafts = (settings["speculative"] or {}).get("num_speculative_tokens", 0)
+
+    def most(g: Case) -> int:
+        if g["kind"] == "state":
+            return 3 + drafts
+        return -(-min(g.get("window", length) - 1 + in_flight, length) // g["block_size"]) + (g["kind"] == "window")
+
+    fewest, unit = sum(map(most, groups)) + 1, math.lcm(*(g["block_size"] for g in groups))
+    return {
+        "kv_cache_groups": groups,
+        "block_size": min(g["block_size"] for g in groups),
+        "num_gpu_blocks": fewest + r.choice([0, 2, fewest // 2, fewest, 4 * fewest]),
+        "prefix_cache_retention_interval": r.choice([0, 0, 0, None, 3 * unit]) if settings["enable_prefix_caching"] else 0,
+    }
+
+
 def random_requests(r: random.Random, settings: Case) -> list[Case]:
     """Requests that share prefixes, extend earlier outputs, and are sometimes aborted."""
     length, spread, step = settings["max_model_len"], r.choice([0, 1, 3, 10, 40]), 0
@@ -112,6 +144,20 @@ def full_attention(block: int) -> Any:
     return kv.KVCacheGroup({"layer": kv.AttentionSpec(**shape)}, kv.ManagerConfig(FullAttentionManager, FullAttentionManager.Params()), block)
 
 
+def cache_group(name: str, group: Case, settings: Case) -> Any:
+    """A KV cache group of one layer, as vLLM's layers describe themselves on NVIDIA GPUs."""
+    block, caching = group["block_size"], settings["enable_prefix_caching"]
+    if group["kind"] != "state":
+        manager = SlidingWindowManager.config(sliding_window=group["window"]) if "window" in group else FullAttentionManager.config()
+        return kv.KVCacheGroup({name: kv.AttentionSpec(block_size=block, num_kv_heads=1, head_size=16, dtype=torch.float32)}, manager, block)
+    block = block if caching else settings["max_model_len"]
+    manager = MambaManager.config(
+        enable_prefix_caching=caching, num_speculative_blocks=(settings["speculative"] or {}).get("num_speculative_tokens", 0),
+        num_prefill_checkpoint_blocks=int(caching), prefill_checkpoint_alignment=1 if caching else None,
+    )  # fmt: skip
+    return kv.KVCacheGroup({name: kv.MambaSpec(block_size=block, shapes=((16,),), dtypes=(torch.float32,))}, manager, block)
+
+
 def scheduler(base: Any, settings: Case) -> Scheduler:
     """The scheduler that vLLM builds for these settings."""
     config = copy.copy(base)
@@ -125,8 +171,12 @@ def scheduler(base: Any, settings: Case) -> Scheduler:
         object.__setattr__(config.cache_config, name, settings[name])
     block = settings["block_size"]
     pool = kv.KVCacheConfig(num_blocks=settings["num_gpu_blocks"], kv_cache_tensors=[], kv_cache_groups=[full_attention(block)])
+    if "kv_cache_groups" in settings:
+        pool.kv_cache_groups = [cache_group(f"layer{i}", g, settings) for i, g in enumerate(settings["kv_cache_groups"])]
+        pool.prefix_cache_retention_interval = settings["prefix_cache_retention_interval"]
+    unit = math.lcm(*(g.block_size for g in pool.kv_cache_groups)) if "kv_cache_groups" in settings else block
     kind = AsyncScheduler if settings["async_scheduling"] else Scheduler
-    return kind(config, pool, StructuredOutputManager(config), block_size=block, hash_block_size=block)
+    return kind(config, pool, StructuredOutputManager(config), block_size=unit, hash_block_size=block if settings["enable_prefix_caching"] else unit)
 
 
 class Replay:
@@ -244,13 +294,18 @@ class Replay:
 
     def log(self, event: Case) -> None:
         s = self.scheduler
-        free = s.kv_cache_manager.block_pool.get_num_free_blocks()
+        pool = s.kv_cache_manager.block_pool
+        free = pool.get_num_free_blocks()
+        if "kv_cache_groups" in self.settings:
+            event["idle"] = [sum(b.ref_cnt == 0 and b.block_hash is not None for b in pool.blocks)]
         self.events.append(event | {"running": len(s.running), "waiting": len(s.waiting), "free": free})
 
 
-def random_case(model: str, number: int) -> Case:
+def random_case(model: str, number: int, hybrid: bool = False) -> Case:
     r = random.Random(number)
     settings = random_settings(r)
+    if hybrid:
+        settings |= random_groups(r, settings)
     requests = random_requests(r, settings)
     base = base_config(model, **settings["speculative"] or {})
     return {"config": settings, "max_steps": MAX_STEPS, "input": requests, "expected": Replay(base, settings, requests).run()}
@@ -266,6 +321,9 @@ def set_up(folder: Path) -> str:
 def main(folder: Path, count: int, seed: int = 0) -> None:
     model = set_up(folder)
     write_cases(folder, f"vLLM {vllm.__version__}", range(seed, seed + count), lambda number: random_case(model, number))
+    if not OLD:
+        engine = f"vLLM {vllm.__version__}, hybrid KV cache"
+        write_cases(folder / "hybrid", engine, range(seed, seed + count), lambda number: random_case(model, number, hybrid=True))
 
 
 if __name__ == "__main__":

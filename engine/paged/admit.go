@@ -70,51 +70,65 @@ func (r *Rank) admitHead(st *step, fx *engine.Effects) bool {
 	s := r.waiting.head()
 	q := r.requests[s]
 	hit, limit := r.kv.lookUp(q)
-	if r.lower != nil && limit > hit.Blocks {
-		if n := r.lower.Find(q.row, q.lease.Words, hit.Blocks, min(limit, int32(len(q.lease.Words)))); n > 0 {
-			return r.beginLoad(s, hit, n, fx)
+	if from := hit.tokens / r.blockSize; r.lower != nil && limit > from {
+		n := r.lower.Find(q.row, q.lease.Words, from, min(limit, int32(len(q.lease.Words))))
+		if r.kv.usable(from+n) > hit.tokens {
+			return r.beginLoad(s, hit, from+n, st, fx)
 		}
 	}
 	if r.dropsHitBlock && hit.Blocks > 0 && q.outputs < q.limit {
-		hit = r.kv.match(q.lease.Words, hit.Blocks-1, r.pass)
+		hit = r.kv.lookUpFull(q, hit.Blocks-1, r.pass)
 	}
-	cached := hit.Blocks * r.blockSize
-	n, ok := r.firstChunk(q, cached, st)
-	if !ok {
-		r.blocked = len(st.chunks) == 0 && !hit.Growing && !r.adaptive && r.lower == nil
+	n, ok := r.firstChunk(q, hit.tokens, st)
+	if !ok || hit.fresh {
+		r.blocked = len(st.chunks) == 0 && !hit.Growing && !hit.fresh && !r.adaptive && r.lower == nil
 		return false
 	}
-	blocks := r.kv.blocks(r.kv.withLookahead(cached + n))
-	if r.required(q, blocks, r.reserveWhole)-hit.Blocks+hit.Idle+r.loads.owed > r.kv.available() {
-		r.blocked = !hit.Growing && (r.reserveWhole || !r.adaptive && r.lower == nil && len(st.chunks) == 0)
+	if r.shortOf(q, hit, r.kv.newBlocks(q, hit.tokens, n), r.reserveWhole) > 0 {
+		r.blocked = (r.reserveWhole || !r.adaptive && r.lower == nil && len(st.chunks) == 0) && r.staysShort(q, hit, st)
 		return false
 	}
 	r.kv.admit(q, hit, n)
 	r.takeWaiting()
-	r.kv.emitUsed(q, hit.Blocks, hit.Blocks, fx)
-	r.run(s, cached, n, st, fx)
+	r.kv.emitUsed(q, hit.tokens/r.blockSize, hit.tokens/r.blockSize, fx)
+	r.run(s, hit.tokens, n, st, fx)
 	r.blocked = false
 	return n > 0 || st.left > 0
 }
 
-// required returns the number of blocks, free or already owned, needed to admit q with an
-// allocation of the given size. If whole is set, all its known tokens must fit.
-func (r *Rank) required(q *request, blocks int32, whole bool) int32 {
+// shortOf returns how many blocks are missing for the head of the queue to take its hit and fresh
+// more.
+func (r *Rank) shortOf(q *request, hit prefix, fresh int32, whole bool) int32 {
+	return r.required(q, hit.tokens, hit.Blocks, fresh, whole) + hit.Idle + r.loads.owed - r.kv.available()
+}
+
+// staysShort reports whether the head of the queue, which does not fit, cannot fit before a running
+// request leaves. With windows or states, running requests also return blocks.
+func (r *Rank) staysShort(q *request, hit prefix, st *step) bool {
+	if r.kv.hybrid == nil || hit.Growing {
+		return !hit.Growing
+	}
+	return r.reserveWhole && len(st.chunks) == 0 && r.kv.stays(r.shortOf(q, hit, 0, true), hit)
+}
+
+// required returns how many blocks must be available to admit q, which has the given computed tokens
+// and blocks, with fresh more. If whole is set, all its known tokens must fit.
+func (r *Rank) required(q *request, computed, owned, fresh int32, whole bool) int32 {
 	if r.reservesOutput {
-		return r.kv.blocks(q.prompt+q.limit) + r.promised(r.pass+1)
+		return r.kv.most(q.prompt+q.limit) + r.promised(r.pass+1) - owned
 	}
 	// Transfers and loads free their blocks only as time advances. Until then, a request that
 	// preempts itself would loop through zero-duration passes.
 	if q.thrashes && r.handoffs.incoming()+len(r.handoffs.held)+r.loads.n > 0 {
-		blocks = max(blocks, r.kv.blocks(int32(r.peak(q.known(), min(1+r.drafts, q.limit-q.outputs)))))
+		fresh = max(fresh, r.kv.most(int32(r.peak(q.known(), min(1+r.drafts, q.limit-q.outputs))))-owned)
 	}
 	if whole {
-		blocks = max(blocks, r.kv.blocks(q.known()))
+		fresh = max(fresh, r.kv.wholeDemand(q, computed, owned))
 	}
 	if r.running.n > 0 {
-		blocks += r.watermark
+		fresh += r.watermark
 	}
-	return blocks
+	return fresh
 }
 
 // promised returns how many blocks the running and incoming requests may still allocate, starting
@@ -173,7 +187,7 @@ func (r *Rank) firstChunk(q *request, cached int32, st *step) (n int32, ok bool)
 			return 0, false
 		}
 	}
-	n = min(n, st.left)
+	n = r.kv.align(q, cached, min(n, st.left))
 	return n, n > 0 || rest == 0
 }
 

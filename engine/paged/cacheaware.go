@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// candidate is a waiting request and its number of cached blocks.
+// candidate is a waiting request and its number of cached tokens.
 type candidate struct{ slot, hit int32 }
 
 // sortWindow orders the first waiting requests by cached prefix, longest first.
@@ -21,7 +21,7 @@ func (r *Rank) sortWindow() {
 	for i := range n {
 		if s := *queue.at(i); !r.requests[s].again {
 			hit, _ := r.kv.lookUp(r.requests[s])
-			sorted = append(sorted, candidate{s, hit.Blocks})
+			sorted = append(sorted, candidate{s, hit.tokens})
 		}
 	}
 	slices.SortStableFunc(sorted, func(a, b candidate) int { return cmp.Compare(b.hit, a.hit) })

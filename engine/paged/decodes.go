@@ -32,7 +32,7 @@ func (r *Rank) join(s int32, p int) {
 	q.computed = q.known() - 1
 	r.dec.n++
 	r.dec.context += int64(q.known())
-	r.kv.join(q)
+	r.kv.join(s)
 	r.dec.noteStart(s)
 	r.dec.ends.push(mark{q.lastDecode(), q.order, s})
 	for _, t := range r.partials {
@@ -46,7 +46,7 @@ func (r *Rank) join(s int32, p int) {
 // are updated to that point. The caller sets its new state.
 func (r *Rank) leave(s int32, p int) {
 	q := r.requests[s]
-	r.kv.leave(q)
+	r.kv.leave(q, p)
 	q.outputs, q.computed = q.outputsAt(p), q.computedAt(p)
 	q.lag, q.lastToken, q.join = p > q.join, p-1, p
 	r.dec.n--

@@ -59,7 +59,7 @@ func (r *Rank) overlong(prompt int32) string {
 
 // oversized returns a rejection reason if the tokens exceed the whole pool.
 func (r *Rank) oversized(tokens int32) string {
-	if n := r.kv.blocks(tokens); n > r.kv.size() {
+	if n := r.kv.most(tokens); n > r.kv.size() {
 		return fmt.Sprintf("needs_blocks: %d of %d", n, r.kv.size())
 	}
 	return ""

@@ -2,7 +2,6 @@ package paged
 
 import (
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/kvcache"
 )
 
 // handoffs lists the requests in transit to or from another pool.
@@ -84,25 +83,20 @@ func (r *Rank) reserve(s int32, fx *engine.Effects) bool {
 	}
 	q := r.requests[s]
 	r.kv.begin()
-	if r.caching {
-		r.kv.nameBlocks(q, r.kv.offloadBlocks(q))
-	}
-	blocks := r.kv.blocks(q.prompt)
+	slots, limit := q.prompt, r.kv.nameable(q)/r.blockSize
 	if r.verifies {
-		blocks = r.kv.blocks(int32(r.peak(q.prompt, 1)))
+		slots = int32(r.peak(q.prompt, 1))
 	}
-	var hit kvcache.Hit
-	room := blocks
+	room := r.kv.receiving(q.prompt-1, slots)
 	if r.reservesOutput { // this policy does not reuse a cached prefix at the destination
-		room = r.kv.blocks(q.prompt+q.limit) + r.promised(r.pass)
-	} else {
-		hit = r.kv.match(q.lease.Words, r.kv.nameable(q)/r.blockSize, r.pass-1)
+		room, limit = r.kv.most(q.prompt+q.limit)+r.promised(r.pass), 0
 	}
+	hit := r.kv.lookUpFull(q, limit, r.pass-1)
 	if room-hit.Blocks+hit.Idle+r.loads.owed > r.kv.available() {
 		return false
 	}
-	r.kv.setAside(q, hit, blocks)
-	fx.Add(engine.Event{Kind: engine.Reserved, Row: q.row, N: (r.kv.blocks(q.prompt) - hit.Blocks) * r.blockSize})
+	r.kv.setAside(q, hit, q.prompt-1, slots)
+	fx.Add(engine.Event{Kind: engine.Reserved, Row: q.row, N: r.kv.blocks(q.prompt)*r.blockSize - hit.tokens})
 	return true
 }
 

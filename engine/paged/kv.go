@@ -12,9 +12,10 @@ type manager struct {
 	rules
 	*roster // only read
 
-	pool *kvcache.Pool
-	need []int32 // need[r]: decoding requests that take a block in passes congruent to r modulo the block size
-	log  blockLog
+	pool   *kvcache.Pool
+	hybrid *hybrid // nil if all layers are full attention
+	need   []int32 // need[r]: decoding requests that take a block in passes congruent to r modulo the block size
+	log    blockLog
 
 	growing  int // running requests whose generated blocks others may look up
 	pendings []pending
@@ -24,40 +25,88 @@ type manager struct {
 }
 
 func newManager(s *engine.Settings, r rules, requests *roster) manager {
-	return manager{
-		rules: r, roster: requests, need: make([]int32, s.BlockSize),
-		pool: kvcache.NewPool(s.NumGPUBlocks-int(r.nullBlocks), s.EnablePrefixCaching),
+	m := manager{rules: r, roster: requests, pool: kvcache.NewPool(s.NumGPUBlocks-int(r.nullBlocks), s.EnablePrefixCaching)}
+	if s.Layout.Grouped() {
+		m.hybrid = &hybrid{Groups: kvcache.NewGroups(m.pool, groupRules(s, &r))}
+	} else {
+		m.need = make([]int32, s.BlockSize)
 	}
+	return m
 }
 
 func (m *manager) size() int32      { return m.pool.Size() }
 func (m *manager) available() int32 { return m.pool.Available() }
 
 // begin starts the scheduling of a pass.
-func (m *manager) begin() { m.pool.At(m.pass) }
+func (m *manager) begin() {
+	m.pool.At(m.pass)
+	if h := m.hybrid; h != nil {
+		h.Begin()
+		h.now = h.now[:0]
+	}
+}
 
-// lookUp returns a request's prefix cache hit and the largest usable hit, in blocks.
-func (m *manager) lookUp(q *request) (hit kvcache.Hit, limit int32) {
+// prefix is a cache hit. Its blocks are counted over all groups.
+type prefix struct {
+	kvcache.Hit
+	tokens int32
+	loose  int32 // see [kvcache.GroupHit]
+	fresh  bool
+}
+
+// lookUp returns a request's prefix cache hit, and the largest usable hit in blocks of blockSize.
+func (m *manager) lookUp(q *request) (hit prefix, limit int32) {
 	samples := q.outputs < q.limit
 	limit = q.known() / m.blockSize
 	if samples && !m.usesFullHit { // the last known token has to be computed
 		limit = (q.known() - 1) / m.blockSize
 	}
+	if m.hybrid != nil {
+		tokens := m.usable(limit)
+		return prefixOf(m.hybrid.Find(m.tablesOf(q), int(tokens))), tokens / m.blockSize
+	}
+	return m.lookUpFull(q, limit, m.pass), limit
+}
+
+// lookUpFull returns a request's hit in the layers of full attention in pass p, up to limit blocks of
+// blockSize.
+func (m *manager) lookUpFull(q *request, limit int32, p int) prefix {
+	if m.hybrid != nil {
+		return prefixOf(m.hybrid.FindFull(m.tablesOf(q), int(limit*m.blockSize)))
+	}
 	if m.caching {
 		m.nameBlocks(q, m.offloadBlocks(q))
 	}
-	return m.match(q.lease.Words, limit, m.pass), limit
+	hit := m.match(q.lease.Words, limit, p)
+	return prefix{Hit: hit, tokens: hit.Blocks * m.blockSize}
+}
+
+// usable returns the tokens of the longest hit within n blocks of blockSize.
+func (m *manager) usable(n int32) int32 {
+	tokens := n * m.blockSize
+	if m.hybrid != nil {
+		tokens -= tokens % int32(m.hybrid.Unit())
+	}
+	return tokens
 }
 
 // resident returns how many tokens of a prompt a request would find between passes.
-func (m *manager) resident(prompt *token.Seq) int32 {
-	hit := m.match(m.words(nil, nil, prompt), int32((prompt.Len()-1)/int(m.blockSize)), m.pass-1)
-	return hit.Blocks * m.blockSize
+func (m *manager) resident(prompt *token.Seq) int {
+	words := m.words(nil, nil, prompt)
+	if m.hybrid != nil {
+		return m.hybrid.Resident(words, prompt.Len()-1)
+	}
+	return int(m.match(words, int32((prompt.Len()-1)/int(m.blockSize)), m.pass-1).Blocks * m.blockSize)
 }
 
-// admit gives a waiting request its hit, and blocks for n tokens after it.
-func (m *manager) admit(q *request, hit kvcache.Hit, n int32) {
-	m.pool.Take(&q.lease, hit, m.blocks(m.withLookahead(hit.Blocks*m.blockSize+n))-hit.Blocks)
+// admit gives a waiting request the hit of its last lookup, and blocks for n tokens after it.
+func (m *manager) admit(q *request, hit prefix, n int32) {
+	if m.hybrid == nil {
+		m.pool.Take(&q.lease, hit.Hit, m.newBlocks(q, hit.tokens, n))
+		return
+	}
+	m.hybrid.Take(&q.tables.Table, int(hit.tokens))
+	m.extend(q, hit.tokens, n)
 }
 
 // start notes that a request runs.
@@ -66,16 +115,32 @@ func (m *manager) start(q *request) {
 	if q.lease.Grows {
 		m.growing++
 	}
+	if q.tables != nil {
+		q.tables.flights = q.tables.flights[:0]
+	}
 }
 
-// extend gives a running request the blocks for n tokens after the computed ones.
-func (m *manager) extend(q *request, computed, n int32) { m.pool.Grow(m.newBlocks(q, computed, n)) }
+// extend gives a request the blocks for n tokens after the computed ones.
+func (m *manager) extend(q *request, computed, n int32) {
+	switch {
+	case m.hybrid == nil:
+		m.pool.Grow(m.newBlocks(q, computed, n))
+	case q.state == decoding:
+		m.decode(q, m.pass)
+	default:
+		m.hybrid.Grow(&q.tables.Table, q.chunk(computed, n))
+	}
+}
 
-// scheduled caches what a request computes in the next pass. Under the verifies rule it keeps its
-// draft blocks even if the drafts are rejected.
-func (m *manager) scheduled(q *request) {
-	if m.verifies {
+// scheduled caches the n tokens that a request computes in the next pass. Under the verifies rule it
+// keeps its draft blocks even if the drafts are rejected.
+func (m *manager) scheduled(q *request, n int32) {
+	if m.hybrid != nil {
+		m.fly(q, m.pass, n)
+	} else if m.verifies {
 		q.reserved = m.held(q, m.withLookahead(q.computed))
+	}
+	if m.verifies {
 		m.registerKnown(q, q.computed, m.pass)
 	} else {
 		m.register(q, q.computed, m.pass)
@@ -94,6 +159,10 @@ const (
 // free releases the blocks that a request holds at the start of pass at. Its full blocks stay cached;
 // those that were not registered yet count as stored in the given pass.
 func (m *manager) free(q *request, why exit, at, pass int) {
+	if m.hybrid != nil {
+		m.freeGroups(q, why, at, pass)
+		return
+	}
 	held, full := m.held(q, q.computedAt(at)), m.cacheableAt(q, at)/m.blockSize
 	if why == preempted && m.caching { // cache its private blocks too, so that it can hit them when it resumes
 		m.nameBlocks(q, full)
@@ -108,18 +177,45 @@ func (m *manager) free(q *request, why exit, at, pass int) {
 	m.pool.Release(&q.lease, held, full)
 }
 
-// setAside gives a request that does not run yet its hit and further blocks, up to a total of n,
-// which a load or a transfer will fill. giveUp undoes it.
-func (m *manager) setAside(q *request, hit kvcache.Hit, n int32) {
-	m.pool.Take(&q.lease, hit, n-hit.Blocks)
-	q.reserved = n
+// setAside gives a request that does not run yet the hit of lookUpFull, and the other blocks with
+// which it can compute from one position to another. A load or a transfer will fill them.
+func (m *manager) setAside(q *request, hit prefix, from, to int32) {
+	q.reserved = m.receiving(from, to)
+	if m.hybrid != nil {
+		m.hybrid.Receive(&q.tables.Table, int(from), int(to))
+	} else {
+		m.pool.Take(&q.lease, hit.Hit, q.reserved-hit.Blocks)
+	}
 }
 
-func (m *manager) giveUp(q *request) { m.pool.Release(&q.lease, q.reserved, q.lease.Registered()) }
+// loaded caches what a load has brought, up to q.computed. That may be less than was set aside.
+func (m *manager) loaded(q *request) {
+	if m.hybrid == nil {
+		m.pool.Register(&q.lease, q.computed/m.blockSize)
+		return
+	}
+	t, at := &q.tables.Table, int(q.computed)
+	m.hybrid.Receive(t, at, at)
+	m.hybrid.Register(t, at, at)
+	q.reserved = int32(m.hybrid.Held(t))
+}
+
+// giveUp undoes setAside.
+func (m *manager) giveUp(q *request) {
+	if m.hybrid != nil {
+		m.hybrid.Release(&q.tables.Table, 0, 0, false)
+	} else {
+		m.pool.Release(&q.lease, q.reserved, q.lease.Registered())
+	}
+}
 
 // register caches the full blocks among q's first n tokens. Generated blocks are included only if
 // another request may look them up.
 func (m *manager) register(q *request, n int32, pass int) {
+	if m.hybrid != nil {
+		m.registerGroups(q, int(n), pass)
+		return
+	}
 	full := n / m.blockSize
 	if q.outputSeq == nil {
 		full = min(full, int32(len(q.lease.Words)))
@@ -129,36 +225,14 @@ func (m *manager) register(q *request, n int32, pass int) {
 	m.queueStored(q, from, full, pass)
 }
 
-// held returns how many blocks a running request holds when n of its tokens are
-// computed.
-func (m *manager) held(q *request, n int32) int32 {
-	if int64(n) <= int64(q.reserved)*int64(m.blockSize) {
-		return q.reserved
-	}
-	return m.blocks(n)
-}
-
-// newBlocks returns how many more blocks a request needs to compute n more tokens.
-func (m *manager) newBlocks(q *request, computed, n int32) int32 {
-	return m.held(q, m.withLookahead(computed+n)) - m.held(q, computed)
-}
-
-// blocks returns how many blocks n tokens need.
-func (m *manager) blocks(n int32) int32 {
-	return int32((uint32(n) + uint32(m.blockSize) - 1) / uint32(m.blockSize))
-}
-
-// withLookahead returns how many KV slots a request needs when n tokens are computed.
-func (m *manager) withLookahead(n int32) int32 {
-	if m.lookahead > 0 && m.maxModelLen > 0 {
-		return min(n+m.lookahead, m.maxModelLen)
-	}
-	return n + m.lookahead
-}
-
 // registerKnown caches the blocks of up to n tokens, as far as their identity is known.
 func (m *manager) registerKnown(q *request, n int32, pass int) {
-	if n = min(n, m.nameable(q)); n-q.registered >= m.blockSize {
+	if m.hybrid != nil {
+		m.registerGroups(q, int(n), pass)
+		return
+	}
+	n = min(n, m.nameable(q))
+	if n-q.registered >= m.blockSize {
 		q.registered = n - n%m.blockSize
 		m.register(q, n, pass)
 	}

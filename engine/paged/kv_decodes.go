@@ -1,22 +1,68 @@
 package paged
 
 // Decoding requests take a block every blockSize passes, so the manager keeps their demand by the
-// pass number modulo the block size, and allocates for many passes at once.
+// pass number modulo the block size, and allocates for many passes at once. Hybrid models differ;
+// see type hybrid.
 
-// join adds a decoding request to the sums. leave removes it.
-func (m *manager) join(q *request) {
-	m.need[m.residue(q)]++
+// join notes that the request in slot s decodes from now on.
+func (m *manager) join(s int32) {
+	q := m.requests[s]
+	if m.hybrid == nil {
+		m.need[m.residue(q)]++
+		return
+	}
+	q.tables.slot, q.tables.due = s, -1
+	m.visitAt(q, q.join)
 }
 
-func (m *manager) leave(q *request) {
-	m.need[m.residue(q)]--
+// leave notes that a request stops decoding at the start of pass p.
+func (m *manager) leave(q *request, p int) {
+	if m.hybrid == nil {
+		m.need[m.residue(q)]--
+		return
+	}
+	for pass := max(q.join, p-m.depth); pass < p; pass++ {
+		m.fly(q, pass, 1)
+	}
 }
 
 // decodeDemand returns how many blocks the decoding requests take in the next pass.
-func (m *manager) decodeDemand() int32 { return m.need[m.pass%len(m.need)] }
+func (m *manager) decodeDemand() int32 {
+	if m.hybrid != nil {
+		return m.collectDue()
+	}
+	return m.need[m.pass%len(m.need)]
+}
+
+// extendAll gives all decoding requests their next token's blocks, and partials[i] those of wants[i]
+// tokens, after which it calls compute for that request. need is the sum of their demands.
+func (m *manager) extendAll(need int32, partials, wants []int32, compute func(s, n int32)) {
+	if m.hybrid == nil {
+		m.pool.Grow(need)
+	}
+	for i, want := range wants {
+		if want == 0 {
+			continue
+		}
+		if m.hybrid != nil {
+			q := m.requests[partials[i]]
+			m.decodeBefore(q.order)
+			m.trim(q)
+			m.extend(q, q.computed, want)
+		}
+		compute(partials[i], want)
+	}
+	if m.hybrid != nil {
+		m.decodeBefore(afterAll)
+	}
+}
 
 // skip allocates the blocks of the next n passes, in which only members requests decode.
 func (m *manager) skip(n, members int) {
+	if m.hybrid != nil {
+		m.skipGroups(n)
+		return
+	}
 	bs := len(m.need)
 	if m.log.on { // pass by pass, so that evictions can be reported with their times
 		for p := m.pass; p < m.pass+n; p++ {
@@ -38,6 +84,9 @@ func (m *manager) skip(n, members int) {
 
 // beforeShortage counts the upcoming passes, up to limit, for which enough blocks are available.
 func (m *manager) beforeShortage(limit, members int) int {
+	if m.hybrid != nil {
+		return m.groupsBeforeShortage(limit, members)
+	}
 	bs := len(m.need)
 	free := int(m.pool.Available())
 	if members*((limit+bs-1)/bs) <= free {

@@ -22,7 +22,11 @@ func (l *blockLog) evicted(words []uint64, lo, hi int32, pass int) {
 // watch switches block events on or off. Evictions are noted either way.
 func (m *manager) watch(on bool) {
 	m.log.on = on
-	m.pool.Watch(m.log.evicted)
+	if m.hybrid != nil {
+		m.hybrid.Watch(m.log.evicted)
+	} else {
+		m.pool.Watch(m.log.evicted)
+	}
 }
 
 // report emits all pending block events.

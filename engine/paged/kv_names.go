@@ -36,6 +36,25 @@ func (m *manager) nameBlocks(q *request, full int32) {
 	}
 }
 
+// nameAll gives words to all blocks that q can reach. It returns how many of them routers and cache
+// tiers learn of: those of the prompt, and of an output that others may look up.
+func (m *manager) nameAll(q *request) (public int) {
+	all, seq := int((q.prompt+q.limit)/m.blockSize), q.promptSeq
+	if seq != nil && q.outputSeq != nil {
+		seq = seq.Extend(int(q.prompt), q.outputSeq)
+	}
+	words := m.allocWords(max(all, seq.Len()/int(m.blockSize)))
+	if seq != nil {
+		words = m.words(&m.hashing, words, seq)
+	}
+	public = max(len(words), int(q.prompt/m.blockSize))
+	for i := len(words); i < all; i++ { // unique to q
+		words = append(words, (uint64(q.row+1)<<32|uint64(i))*0x9E3779B97F4A7C15)
+	}
+	q.lease.Words = words
+	return public
+}
+
 // allocWords returns an empty slice with capacity n. Short requests share a backing array, which
 // stays alive while the cache refers to any of them.
 func (m *manager) allocWords(n int) []uint64 {

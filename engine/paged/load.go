@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/kvcache"
 )
 
 // A request that hits in a lower cache tier leaves the queue. Until its load completes, it holds
@@ -27,22 +26,25 @@ func (r *Rank) Attach(l engine.Lower) {
 	r.kv.watch(l != nil)
 }
 
-// beginLoad allocates n blocks to load after a hit. Under every rule set, it returns false unless
-// all known tokens fit.
-func (r *Rank) beginLoad(s int32, hit kvcache.Hit, n int32, fx *engine.Effects) bool {
+// beginLoad allocates the blocks to load after a hit, up to block found. Under every rule set, it
+// returns false unless all known tokens fit.
+func (r *Rank) beginLoad(s int32, hit prefix, found int32, st *step, fx *engine.Effects) bool {
 	q := r.requests[s]
-	whole := r.loadBlocks(q)
-	if r.required(q, whole, true)-hit.Blocks+hit.Idle+r.loads.owed > r.kv.available() {
-		r.blocked = r.reserveWhole && !hit.Growing // otherwise it may fit once the tier evicts the hit
+	whole, from, to, kept := r.loadBlocks(q), hit.tokens/r.blockSize, r.kv.usable(found), hit
+	if r.kv.hybrid != nil { // the windows and states of the hit are of no use after the load
+		kept = r.kv.lookUpFull(q, from, r.pass)
+	}
+	if r.shortOf(q, kept, whole-kept.Blocks, true) > 0 {
+		r.blocked = r.reserveWhole && r.staysShort(q, hit, st) // otherwise it may fit once the tier evicts the hit
 		return false
 	}
-	r.kv.setAside(q, hit, hit.Blocks+n)
+	r.kv.setAside(q, kept, to, to)
 	r.waiting.pop() // its prompt still counts as not computed
 	r.leaveSharedQueue(q)
 	q.state = loading
 	r.loads.n++
 	r.loads.owed += whole - q.reserved
-	r.kv.emitUsed(q, hit.Blocks, q.reserved, fx)
+	r.kv.emitUsed(q, from, found, fx)
 	r.lower.Begin(q.row)
 	return true
 }
@@ -50,9 +52,9 @@ func (r *Rank) beginLoad(s int32, hit kvcache.Hit, n int32, fx *engine.Effects) 
 // loadBlocks returns how many blocks a loading request holds or is owed.
 func (r *Rank) loadBlocks(q *request) int32 {
 	if r.reservesOutput {
-		return r.kv.blocks(q.prompt + q.limit)
+		return r.kv.most(q.prompt + q.limit)
 	}
-	return r.kv.blocks(int32(r.peak(q.known(), min(1, q.limit))))
+	return r.kv.most(int32(r.peak(q.known(), min(1, q.limit))))
 }
 
 // Loaded implements [engine.Tiered].
@@ -60,8 +62,10 @@ func (r *Rank) Loaded(row int32, blocks int32) {
 	s := slices.IndexFunc(r.requests, func(q *request) bool { return q.state == loading && q.row == row })
 	q := r.requests[s]
 	q.state = loaded
-	q.computed = blocks * r.blockSize
-	r.kv.pool.Register(&q.lease, blocks)
+	q.computed = r.kv.usable(blocks)
+	r.loads.owed += q.reserved
+	r.kv.loaded(q)
+	r.loads.owed -= q.reserved
 	r.loads.ready = append(r.loads.ready, int32(s))
 	r.blocked = false
 }
@@ -76,8 +80,8 @@ func (r *Rank) admitLoaded(st *step, fx *engine.Effects) bool {
 		return false
 	}
 	fresh := r.kv.newBlocks(q, q.computed, n)
-	if r.required(q, q.reserved+fresh, r.reserveWhole)-q.reserved > r.kv.available() {
-		r.blocked = r.reserveWhole
+	if r.required(q, q.computed, q.reserved, fresh, r.reserveWhole) > r.kv.available() {
+		r.blocked = r.reserveWhole && r.kv.hybrid == nil
 		return false
 	}
 	r.loads.ready = slices.Delete(r.loads.ready, 0, 1)
@@ -112,7 +116,7 @@ func (r *Rank) Secure() bool {
 	left := r.kv.size()
 	for s := r.running.head; s != none && left >= 0; s = r.requests[s].next {
 		q := r.requests[s]
-		left -= r.kv.blocks(q.prompt + q.limit + int32(r.depth)*r.drafts + r.lookahead)
+		left -= r.kv.most(q.prompt + q.limit + int32(r.depth)*r.drafts + r.lookahead)
 	}
 	return left >= 0
 }

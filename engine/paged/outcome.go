@@ -126,6 +126,7 @@ func (r *Rank) Complete(n int, fx *engine.Effects) {
 		i++
 	}
 	l.prompts = append(l.prompts[:0], l.prompts[i:]...)
+	r.kv.completed(r.partials)
 	r.kv.emitStored(fx)
 	r.reservePending(fx)
 }
@@ -197,6 +198,7 @@ func (r *Rank) vacate(s int32, pass int) {
 	r.unlink(s)
 	if q.hold {
 		q.state = holding
+		r.kv.trim(q)
 		r.handoffs.held = append(r.handoffs.held, s)
 		return
 	}

@@ -93,7 +93,7 @@ func (r *Rank) Stuck() (row int32, reason string, ok bool) {
 	} else {
 		q = r.requests[r.waiting.head()]
 	}
-	if whole := r.kv.blocks(q.known()); whole > r.kv.size() {
+	if whole := r.kv.most(q.known()); whole > r.kv.size() {
 		return q.row, r.oversized(q.known()), true
 	}
 	return q.row, fmt.Sprintf("needs_budget: %d of %d", q.known(), r.budget), true
@@ -123,4 +123,4 @@ func (r *Rank) prefillTokens() int {
 }
 
 // Resident implements [engine.Rank].
-func (r *Rank) Resident(prompt *token.Seq) int { return int(r.kv.resident(prompt)) }
+func (r *Rank) Resident(prompt *token.Seq) int { return r.kv.resident(prompt) }

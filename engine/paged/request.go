@@ -68,7 +68,8 @@ type request struct {
 
 	prev, next int32 // neighbours in the running list
 
-	lease kvcache.Lease
+	lease  kvcache.Lease // of a hybrid model, only the words
+	tables *tables       // of a hybrid model, from its first lookup
 }
 
 // outputsAt returns the number of outputs at the start of pass p.
@@ -104,7 +105,7 @@ func (r *Rank) slot(e *engine.Request) int32 {
 		row: e.Row, prompt: e.InputTokens, limit: r.limit(e), priority: e.Priority, arrival: e.Arrival, id: e.ID,
 		promptSeq: e.Prompt, outputSeq: e.Output, state: waiting, prev: none, next: none, lastToken: -1, hold: e.Hold, mayReturn: e.MayReturn,
 	}
-	q.lease.Grows = e.Output != nil && r.caching && !r.oneByOne()
+	q.lease.Grows = e.Output != nil && r.caching && !r.oneByOne() && r.kv.hybrid == nil
 	if r.oneByOne() {
 		r.spec.open(s, e)
 	}
@@ -125,6 +126,7 @@ func (r *Rank) drop(s int32) {
 		r.spec.restart(s)
 	}
 	r.leaveSharedQueue(r.requests[s])
+	r.kv.forget(r.requests[s])
 	*r.requests[s] = request{}
 	r.unused = append(r.unused, s)
 }

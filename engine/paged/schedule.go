@@ -126,7 +126,7 @@ func (r *Rank) serveAtOnce(st *step) bool {
 	}
 	for _, s := range r.partials {
 		q := r.requests[s]
-		want := max(0, min(r.wanted(s, st), st.left-q.ahead-given))
+		want := r.kv.align(q, q.computed, max(0, min(r.wanted(s, st), st.left-q.ahead-given)))
 		st.wants = append(st.wants, want)
 		given += want
 		need += r.kv.newBlocks(q, q.computed, want)
@@ -134,14 +134,9 @@ func (r *Rank) serveAtOnce(st *step) bool {
 	if members+given > st.left || need > r.kv.available() {
 		return false
 	}
-	r.kv.pool.Grow(need)
 	st.left -= members + given
 	st.decoded = int(members)
-	for i, want := range st.wants {
-		if want > 0 {
-			r.compute(r.partials[i], want, st)
-		}
-	}
+	r.kv.extendAll(need, r.partials, st.wants, func(s, n int32) { r.compute(s, n, st) })
 	return true
 }
 
@@ -155,5 +150,5 @@ func (r *Rank) compute(s int32, n int32, st *step) {
 	if r.verifies {
 		st.chunks[len(st.chunks)-1].drafts = max(0, q.computed-q.known()-r.spec.slots[s].inFlight)
 	}
-	r.kv.scheduled(q)
+	r.kv.scheduled(q, n)
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/kvcache"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -111,6 +112,11 @@ func checkVLLM035(p *setting.Problems, s *engine.Settings) {
 	p.Check(v.CacheAwareWindow >= 0, "vllm.cache_aware_admission_window", v.CacheAwareWindow, "a number of requests, or 0")
 	p.Check(v.CacheAwareWindow <= 0 || s.EnablePrefixCaching, "vllm.cache_aware_admission_window", v.CacheAwareWindow,
 		"0, or engine.enable_prefix_caching true: the window is sorted by cached prefix")
+	p.Check(v.RetentionInterval >= -1, "vllm.prefix_cache_retention_interval", v.RetentionInterval, "a number of tokens, 0 or -1")
+	if s.Layout.Grouped() && v.RetentionInterval > 0 {
+		unit := kvcache.NewGroups(kvcache.NewPool(0, true), groupRules(s, &rules{})).Unit()
+		p.Check(v.RetentionInterval%unit == 0, "vllm.prefix_cache_retention_interval", v.RetentionInterval, fmt.Sprintf("a multiple of this model's block, %d tokens", unit))
+	}
 	p.Check(usage >= 0 && usage <= 1, "vllm.cache_aware_admission_threshold", usage, "a fraction from 0 to 1")
 }
 

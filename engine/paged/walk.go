@@ -13,7 +13,7 @@ func (r *Rank) walk(st *step, fx *engine.Effects) {
 	s := r.running.head
 	for s != none && st.left > 0 {
 		q := r.requests[s]
-		want := min(r.wanted(s, st), st.left)
+		want := r.kv.align(q, q.computedAt(r.pass), min(r.wanted(s, st), st.left))
 		if want == 0 {
 			s = q.next
 			continue
@@ -51,6 +51,7 @@ func (r *Rank) serve(s int32, want int32, st *step) int32 {
 // false and the request that followed s.
 func (r *Rank) makeRoom(s int32, want int32, st *step, fx *engine.Effects) (next int32, ok bool) {
 	q := r.requests[s]
+	r.kv.trim(q)
 	fresh := r.kv.newBlocks(q, q.computedAt(r.pass), want)
 	for fresh > r.kv.available() {
 		v := r.pickVictim()

@@ -104,7 +104,7 @@ func describePools(plan *Plan, text func(*Pool) string) string {
 }
 
 // describeEngine names the backend and rule set, and their validation.
-func (p *Pool) describeEngine() string {
+func (p *Pool) describeEngine(plan *Plan) string {
 	e := &p.Engine
 	text := fmt.Sprintf("%s, rules %s", e.Backend, e.Rules)
 	set, err := e.RuleSet()
@@ -116,8 +116,8 @@ func (p *Pool) describeEngine() string {
 	if set.Unchecked != nil && set.Unchecked(e) != "" {
 		except = append(except, set.Unchecked(e))
 	}
-	if p.approximated(p.deployed()) {
-		except = append(except, "this model's windows or states")
+	if cache := p.uncheckedCache(plan); cache != "" {
+		except = append(except, cache)
 	}
 	if except != nil {
 		text += ", except for " + strings.Join(except, " and ")

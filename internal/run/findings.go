@@ -36,9 +36,9 @@ func planFindings(plan *Plan) (found metrics.Findings) {
 		}
 		if t := &plan.Transfer; p.prefills() && t.GBps == nil && t.LatencyMs == 0 {
 			found.Add("free_transfer", "KV moves from prefill to decode in no time, although 1,000 prompt tokens are %s MB: set cluster.transfer.gbps to your network's bandwidth%s.",
-				human.Number(p.tokenBytes()/1000), networkOf(p))
+				human.Number(p.promptBytes(1000)/1e6), networkOf(p))
 		}
-		layoutFindings(p, d, &found)
+		layoutFindings(plan, p, d, &found)
 	}
 	found.Join(plan.Findings...)
 	return found

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/routing"
 )
 
 // approximated reports whether the pool's model has windows or states that its engine does not cache
@@ -15,11 +16,42 @@ func (p *Pool) approximated(d *work.Deployment) bool {
 	return d != nil && p.Engine.Layout == nil && capacity.Hybrid(d)
 }
 
-// layoutFindings says how the cache of a model with windows or states differs from the real one.
-func layoutFindings(p *Pool, d *work.Deployment, found *metrics.Findings) {
-	if !p.approximated(d) {
-		return
+// uncheckedCache returns the part of a pool's cache that the checks of its rule set do not cover, or "".
+func (p *Pool) uncheckedCache(plan *Plan) string {
+	switch {
+	case p.approximated(p.deployed()):
+		return "this model's windows or states"
+	case p.Engine.Layout != nil && (plan.tiered() || plan.any((*Pool).prefills)):
+		return "windows and states in transfers and cache tiers"
 	}
+	return ""
+}
+
+func (p *Plan) tiered() bool { return p.Cache.Host() || p.Cache.Remote() }
+
+// promptBytes returns the size of a whole prompt's transfer.
+func (p *Pool) promptBytes(tokens int) float64 {
+	if e := &p.Engine; e.Layout != nil {
+		return e.Layout.TransferBytes(tokens, tokens, e.TensorParallelSize, p.tokenBytes())
+	}
+	return float64(tokens) * p.tokenBytes()
+}
+
+// layoutFindings says how the cache of a model with windows or states differs from the real one.
+func layoutFindings(plan *Plan, p *Pool, d *work.Deployment, found *metrics.Findings) {
+	e := &p.Engine
+	switch grouped := e.Layout.Grouped() && e.EnablePrefixCaching; {
+	case p.approximated(d):
+		reservedFinding(p, d, found)
+	case grouped && !e.Layout.Has(capacity.Full) && (plan.tiered() || routing.New(p.router(), 0).Needs()&routing.Prefixes != 0):
+		found.Add("approximate_cache", "Cache tiers and the meta store follow the blocks of full attention, of which %s has none: they stay empty, so reuse may be too low.", d.Model.Name)
+	case grouped && plan.tiered():
+		found.Add("approximate_cache", "Cache tiers count a block of %s with the KV of all its layers and without states, and a request can resume after any loaded block: hits in them may be too many.", d.Model.Name)
+	}
+}
+
+// reservedFinding describes the approximation of the scheme [capacity.Reserved].
+func reservedFinding(p *Pool, d *work.Deployment, found *metrics.Findings) {
 	e := &p.Engine
 	how := "all layers keep every token"
 	if memory, _ := Memory(*e, p.Latency); memory.States > 0 {

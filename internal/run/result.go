@@ -43,7 +43,7 @@ func (s *service) Findings() metrics.Findings { return s.findings }
 func (s *service) result(end simulate.End, t trace.Trace, tasks int, facts metrics.Run, wall rundir.Wall) (*Result, error) {
 	p, o := s.plan, s.observer
 	facts.LatencyModel = describePools(p, func(p *Pool) string { return p.Model.Name() })
-	facts.Engine, facts.Uses = describePools(p, (*Pool).describeEngine), cluster.Uses(s.buckets)
+	facts.Engine, facts.Uses = describePools(p, func(pool *Pool) string { return pool.describeEngine(p) }), cluster.Uses(s.buckets)
 	s.fleet.account(&facts, end.ClockMs)
 	summary, err := o.tally.Summary(facts)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/engine/paged"
 	"github.com/reprise-sim/reprise/internal/run/output"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -65,7 +66,10 @@ func (s *Server) Finish(end simulate.End) (*Result, error) {
 	return r, errors.Join(err, s.close())
 }
 
-// heldTokens returns the tokens that the KV cache of one rank holds.
+// heldTokens returns the tokens of the longest call that the KV cache of one rank holds.
 func heldTokens(e *engine.Settings) int {
+	if e.Layout.Grouped() {
+		return paged.Longest(e)
+	}
 	return engine.New(e).Load().BlocksTotal / e.DPSize * e.BlockSize
 }

@@ -138,7 +138,10 @@ func (s *service) newBuckets() error {
 func pair(prefill, decode *cluster.Cluster, source *Pool, transfer cluster.TransferSettings) error {
 	backend, err := source.Engine.Builder()
 	if err == nil {
-		_, err = cluster.NewPair(prefill, decode, cluster.PairSetup{Transfer: transfer, TokenBytes: source.tokenBytes(), DestinationFirst: backend.DestinationFirst})
+		_, err = cluster.NewPair(prefill, decode, cluster.PairSetup{
+			Transfer: transfer, TokenBytes: source.tokenBytes(), DestinationFirst: backend.DestinationFirst,
+			Layout: source.Engine.Layout, TensorParallel: source.Engine.TensorParallelSize,
+		})
 	}
 	return err
 }

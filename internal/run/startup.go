@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/engine/paged"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/capacity"
@@ -96,11 +97,18 @@ func checkVLLM(e *engine.Settings, d *work.Deployment, memory *capacity.Breakdow
 		refuse("without chunked prefill vLLM needs a pass for %s, %d tokens; set engine.max_model_len to at most %d", limit, context, e.MaxNumBatchedTokens)
 	}
 	held := (e.NumGPUBlocks - 1) * e.BlockSize // one block is reserved
+	if e.Layout.Grouped() {
+		held = paged.Longest(e)
+		if e.Layout.Has(capacity.State) && e.MaxNumSeqs > e.NumGPUBlocks {
+			refuse("with CUDA graphs vLLM needs a block for the state of each sequence, and has %d; lower engine.max_num_seqs from %d, which also frees memory", e.NumGPUBlocks, e.MaxNumSeqs)
+		}
+	}
 	if context <= held {
 		return
 	}
-	// Layers with a window or a state need less than the whole context.
-	if room := float64(float64(held)*memory.TokenBytes) + memory.States; room > 0 && capacity.RequestBytes(d, context, e.MaxNumBatchedTokens) <= room {
+	// Approximated windows and states need less than the whole context.
+	room := float64(float64(held)*memory.TokenBytes) + memory.States
+	if room > 0 && e.Layout == nil && capacity.Hybrid(d) && capacity.RequestBytes(d, context, e.MaxNumBatchedTokens) <= room {
 		return
 	}
 	refuse("vLLM needs KV cache for one request of %s, %d tokens, and has room for %d; lower engine.max_model_len or use more GPUs", limit, context, held)

@@ -50,6 +50,13 @@ type Breakdown struct {
 
 	// Layout is nil for full attention, and under the scheme Reserved.
 	Layout *Layout `json:"-"`
+	// Reserved is, under the scheme Grouped, the breakdown in whose blocks earlier versions counted.
+	Reserved *Breakdown `json:"-"`
+}
+
+// Bytes returns the size of a cache with the given number of blocks, with its reserved states.
+func (b *Breakdown) Bytes(blocks int) float64 {
+	return float64(float64(blocks)*b.BlockBytes) + b.States
 }
 
 // minBlocks is the smallest usable pool, since engines reserve one block.

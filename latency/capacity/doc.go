@@ -5,7 +5,8 @@
 // and how many GPUs it needs.
 //
 // KV heads are split over GPUs, while latent vectors and rotary angles are copied to each.
-// Linear-attention states are reserved for max_num_seqs requests; callers halve its default until
-// they take at most half of the free memory. Sliding windows of up to 4,096 tokens count as states
-// when that leaves more room.
+//
+// A [Scheme] says how an engine caches sliding windows and linear-attention states, and a [Layout] is
+// the result for one model. For other engines they are reserved for max_num_seqs requests; callers
+// halve its default until the states take at most half of the free memory.
 package capacity

@@ -2,6 +2,7 @@ package capacity
 
 import (
 	"math"
+	"slices"
 
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/work"
@@ -15,10 +16,33 @@ type Group struct {
 	Window    int // tokens; only for that kind
 }
 
+// Grouped reports whether l, which may be nil, has KV cache groups.
+func (l *Layout) Grouped() bool { return l != nil && len(l.Groups) > 0 }
+
+// Has reports whether there are layers of a kind.
+func (l *Layout) Has(k Kind) bool {
+	return slices.ContainsFunc(l.Layers, func(layers Layers) bool { return layers.Kind == k })
+}
+
+// Tokens returns how many tokens of full attention fit into blocks of blockSize tokens, or into those
+// of l's groups. Without full attention, it counts all groups. l may be nil.
+func (l *Layout) Tokens(blocks, blockSize int) int {
+	if !l.Grouped() {
+		return blocks * blockSize
+	}
+	perToken := 0.0
+	for _, g := range l.Groups {
+		if g.Kind == Full || !l.Has(Full) {
+			perToken += 1 / float64(g.BlockSize)
+		}
+	}
+	return int(math.Round(float64(blocks) / perToken))
+}
+
 // grouped is the breakdown under the scheme Grouped.
 func grouped(d *work.Deployment, g *hardware.GPU, s Settings) Breakdown {
 	b := allocate(d, g, s, noWindow, 0)
-	b.Layout = &Layout{Layers: Kinds(d)}
+	b.Layout, b.Reserved = &Layout{Layers: Kinds(d)}, new(reserved(d, g, s))
 	block := HybridBlock(d, s.BlockSize)
 	for block%s.BlockSize != 0 { // routers and cache tiers count in blocks of s.BlockSize
 		block += latentBlock

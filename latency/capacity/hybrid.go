@@ -43,6 +43,7 @@ func Sequences(d *work.Deployment, g *hardware.GPU, s Settings) int {
 
 // RequestBytes returns the cache that one request of the given length needs on the fullest GPU. A
 // sliding window holds its own tokens and those of one pass, as in vLLM's max_memory_usage_bytes.
+// It is an estimate for models without a [Layout].
 func RequestBytes(d *work.Deployment, tokens, passTokens int) float64 {
 	sum := 0.0
 	for _, l := range d.Model.Caches() {

@@ -31,6 +31,24 @@ type Layout struct {
 	Groups []Group // under the scheme Grouped
 }
 
+// TransferBytes returns the bytes that move a prompt to another pool: sent tokens of full attention,
+// the last window, and the states of all tp GPUs. tokenBytes is a token in all attention layers.
+func (l *Layout) TransferBytes(prompt, sent, tp int, tokenBytes float64) float64 {
+	var all, moved, states float64 // on one GPU
+	for _, k := range l.Layers {
+		bytes, tokens := float64(float64(k.Count)*k.Bytes), sent
+		switch k.Kind {
+		case State:
+			states += bytes
+			continue
+		case Window:
+			tokens = min(prompt, k.Window)
+		}
+		all, moved = all+bytes, moved+float64(bytes*float64(tokens))
+	}
+	return float64(states*float64(tp)) + moved*tokenBytes/max(all, 1)
+}
+
 // Scheme is an engine's way to cache windows and states.
 type Scheme uint8
 

@@ -35,7 +35,7 @@ type tier struct {
 // requests depending on its pool; this table uses 2,048. The aisimulate rules have no row, because
 // their defaults do not depend on the GPU.
 var servers = []server{
-	{"vllm", "vllm-0.35", 64, 1, capacity.Measured, capacity.Reserved, append([]tier{{name: "gb10", tokens: 2048, seqs: 256}}, vllmTiers...)},
+	{"vllm", "vllm-0.35", 64, 1, capacity.Measured, capacity.Grouped, append([]tier{{name: "gb10", tokens: 2048, seqs: 256}}, vllmTiers...)},
 	{"vllm", "vllm-0.32", 16, vllmUtilization, capacity.OfAll, capacity.Reserved, vllmTiers},
 	{"sglang", "sglang-1.0", 1, 0, capacity.Static, capacity.Reserved, sglangTiers(128, 128)},
 	{"sglang", "sglang-0.5", 1, 0, capacity.Static, capacity.Reserved, sglangTiers(48, 32)},
@@ -86,8 +86,8 @@ func (v *server) tier(g *hardware.GPU) (t tier) {
 // Choice holds the settings that a real server picks for a model on a GPU.
 type Choice struct {
 	capacity.Settings
-	// ServerSeqs is the server's default MaxSeqs if Reprise had to lower it, otherwise 0. Servers
-	// allocate linear-attention states on demand, but Reprise reserves them up front.
+	// ServerSeqs is the server's default MaxSeqs if Reprise had to lower it, otherwise 0. Only
+	// the scheme [capacity.Reserved] needs that.
 	ServerSeqs int
 }
 

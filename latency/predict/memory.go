@@ -2,6 +2,7 @@ package predict
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
@@ -29,10 +30,28 @@ func Memory(s latency.Settings, d latency.Deployment, m capacity.Settings) (capa
 	return b, nil
 }
 
+// describeGroups lists KV cache groups: "5 × window of 64 tokens and 1 × full attention of 128 tokens".
+func describeGroups(groups []capacity.Group) string {
+	names := map[capacity.Kind]string{capacity.Window: "window", capacity.State: "state", capacity.Full: "full attention"}
+	var parts []string
+	first := 0
+	for i, g := range groups {
+		if i+1 == len(groups) || groups[i+1] != g {
+			parts = append(parts, fmt.Sprintf("%d × %s of %d tokens", i+1-first, names[g.Kind], g.BlockSize))
+			first = i + 1
+		}
+	}
+	return strings.Join(parts, " and ")
+}
+
 // Explain formats a breakdown on one line: "28114 blocks of 16 tokens: 76.5 GB usable, …".
 func Explain(b *capacity.Breakdown, blockSize int) string {
-	text := fmt.Sprintf("%d blocks of %d tokens (%.3g MB per GPU): %.1f GB usable − weights %.1f − activations %.1f − runtime %.1f",
-		b.Blocks, blockSize, b.BlockBytes/1e6, b.Usable/1e9, b.Weights/1e9, b.Activations/1e9, b.Runtime/1e9)
+	size := fmt.Sprintf("of %d tokens", blockSize)
+	if b.Layout.Grouped() {
+		size = "shared by " + describeGroups(b.Layout.Groups)
+	}
+	text := fmt.Sprintf("%d blocks %s (%.3g MB per GPU): %.1f GB usable − weights %.1f − activations %.1f − runtime %.1f",
+		b.Blocks, size, b.BlockBytes/1e6, b.Usable/1e9, b.Weights/1e9, b.Activations/1e9, b.Runtime/1e9)
 	if b.Positions >= 0.05e9 {
 		text += fmt.Sprintf(" − rotary angles %.1f", b.Positions/1e9)
 	}

@@ -1,0 +1,63 @@
+package config
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/predict"
+)
+
+// ungrouped is an engine of a run that had no KV cache groups. If its model has windows or states, its
+// blocks were those of the scheme capacity.Reserved.
+type ungrouped struct {
+	engine  engine.Settings
+	latency latency.Settings
+}
+
+// bytes returns the size of the engine's cache on one GPU, or 0 if u is nil or names no hardware.
+func (u *ungrouped) bytes() float64 {
+	if u == nil || !predict.Hardware(u.latency) {
+		return 0
+	}
+	memory, _ := run.Memory(u.engine, u.latency)
+	return cmp.Or(memory.Reserved, &memory).Bytes(u.engine.NumGPUBlocks)
+}
+
+// fitBlocks deals with a number of KV blocks that was not derived, for a model with KV cache groups.
+// A number from a run without groups keeps its bytes. Any other may be as old, and gets a finding.
+// old is the engine of such a run, or nil.
+func (c *Config) fitBlocks(d *derivation, old *ungrouped, repeated bool) {
+	e := &c.Engine
+	if !e.Layout.Grouped() || !c.wrote("engine.num_gpu_blocks") && (old == nil || !repeated) {
+		return
+	}
+	now, _ := run.Memory(*e, c.Latency) // the start-up check reports a lack of memory
+	overridden := slices.ContainsFunc(c.reading.Overrides(), func(key string) bool { return strings.HasSuffix(key, "num_gpu_blocks") })
+	if bytes := old.bytes(); bytes > 0 && !overridden {
+		blocks := max(2, int(bytes/now.BlockBytes))
+		if e.NumGPUBlocks == old.engine.NumGPUBlocks || e.NumGPUBlocks == blocks { // Resolve may run again
+			e.NumGPUBlocks = blocks
+			d.findings.Add("converted_blocks", "The %d KV blocks of the older run.json were %.1f GB, which are now %d blocks that windows and states share with full attention: results differ from that run's.",
+				old.engine.NumGPUBlocks, bytes/1e9, blocks)
+			return
+		}
+	}
+	if e.NumGPUBlocks >= now.Blocks-now.Blocks/20 { // as many as a real server has
+		return
+	}
+	was := now.Reserved
+	for fewer := *e; was.States > was.Cache && fewer.MaxNumSeqs > 1 && !c.wrote("engine.max_num_seqs"); { // the former default
+		fewer.MaxNumSeqs /= 2
+		memory, _ := run.Memory(fewer, c.Latency)
+		was = memory.Reserved
+	}
+	bytes := was.Bytes(e.NumGPUBlocks)
+	if same := int(bytes / now.BlockBytes); same > e.NumGPUBlocks {
+		d.findings.Add("hybrid_blocks", "The %d KV blocks are %.1f GB and hold this model's windows or states too, as in vLLM: if the number is from an earlier Reprise, it meant %.1f GB, so set engine.num_gpu_blocks=%d.",
+			e.NumGPUBlocks, now.Bytes(e.NumGPUBlocks)/1e9, bytes/1e9, min(same, now.Blocks))
+	}
+}

@@ -1,0 +1,228 @@
+package paged
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/token"
+)
+
+// hybridSettings draws a small pool with windows or states.
+func hybridSettings(t *rapid.T) engine.Settings {
+	s := engine.Defaults()
+	s.BlockSize = rapid.IntRange(2, 6).Draw(t, "block size")
+	s.NumGPUBlocks = rapid.IntRange(20, 150).Draw(t, "blocks")
+	s.MaxNumSeqs, s.MaxNumBatchedTokens = 1000, rapid.IntRange(4, 40).Draw(t, "budget")
+	s.EnablePrefixCaching = rapid.IntRange(0, 4).Draw(t, "caching") > 0
+	s.VLLM.AsyncScheduling = rapid.Bool().Draw(t, "async")
+	s.VLLM.Policy = rapid.SampledFrom([]string{"fcfs", "fcfs", "priority"}).Draw(t, "policy")
+	s.VLLM.ReserveFullISL = rapid.IntRange(0, 3).Draw(t, "reserve") > 0
+	s.VLLM.RetentionInterval = rapid.SampledFrom([]int{0, 0, 0, -1, 4 * s.BlockSize}).Draw(t, "retention")
+	other := capacity.Group{Kind: capacity.State, BlockSize: s.BlockSize}
+	full := capacity.Group{Kind: capacity.Full, BlockSize: s.BlockSize}
+	if rapid.Bool().Draw(t, "windows") {
+		other.Kind, other.Window = capacity.Window, rapid.IntRange(2, 20).Draw(t, "window")
+		other.BlockSize *= rapid.SampledFrom([]int{1, 1, 2}).Draw(t, "window blocks")
+		full.BlockSize *= rapid.SampledFrom([]int{1, 1, 2}).Draw(t, "full blocks")
+	}
+	s.Layout = &capacity.Layout{Groups: slices.Concat(
+		slices.Repeat([]capacity.Group{other}, rapid.IntRange(1, 3).Draw(t, "other groups")),
+		slices.Repeat([]capacity.Group{full}, rapid.SampledFrom([]int{1, 1, 1, 2, 0}).Draw(t, "full groups")),
+	)}
+	if err := Resolve(&s); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// everyThird is a lower tier that holds the prompts of every third request.
+type everyThird struct {
+	found   int32
+	loading map[int32]int32 // blocks by row
+}
+
+func (l *everyThird) Find(row int32, _ []uint64, from, limit int32) int32 {
+	if row%3 != 0 {
+		return 0
+	}
+	l.found = limit
+	return limit - from
+}
+func (l *everyThird) Begin(row int32)  { l.loading[row] = l.found }
+func (l *everyThird) Forget(row int32) { delete(l.loading, row) }
+
+// twins are two ranks with the same input. The first skips stretches. The second schedules every
+// pass, and has another max_num_seqs that never binds.
+type twins struct {
+	ranks    [2]*Rank
+	tiers    [2]*everyThird // nil without tiers
+	fx       [2]engine.Effects
+	flight   int
+	rows     int32
+	open     map[int32]bool
+	earlier  [][]uint32 // prompts with their outputs
+	arriving []int32    // transfers under way
+}
+
+func (w *twins) both(do func(r *Rank, fx *engine.Effects)) {
+	for i, r := range w.ranks {
+		do(r, &w.fx[i])
+	}
+}
+
+func (w *twins) submit(t *rapid.T) {
+	var prompt []uint32
+	if len(w.earlier) > 0 && rapid.Bool().Draw(t, "shares") {
+		prompt = rapid.SampledFrom(w.earlier).Draw(t, "earlier")
+		prompt = prompt[:min(len(prompt), rapid.IntRange(1, 100).Draw(t, "shared"))]
+	}
+	prompt = slices.Concat(prompt, ids(t, rapid.IntRange(1, 20).Draw(t, "own"), "prompt"))
+	output := ids(t, rapid.IntRange(1, 50).Draw(t, "outputs"), "output")
+	e := engine.Request{
+		Row: w.rows, ID: fmt.Sprint(w.rows), Arrival: float64(w.rows), Priority: rapid.Int32Range(0, 1).Draw(t, "priority"),
+		Prompt: token.IDs(prompt), InputTokens: int32(len(prompt)), MaxTokens: int32(len(output)),
+	}
+	if rapid.Bool().Draw(t, "named output") {
+		e.Output = token.IDs(output)
+	}
+	if w.ranks[0].Refuse(&e) != "" {
+		return
+	}
+	w.rows++
+	w.earlier, w.open[e.Row] = append(w.earlier, slices.Concat(prompt, output)), true
+	if rapid.IntRange(0, 7).Draw(t, "transferred") == 7 {
+		w.both(func(r *Rank, fx *engine.Effects) { r.Reserve(&e, fx) })
+	} else {
+		w.both(func(r *Rank, _ *engine.Effects) { r.Submit(&e) })
+	}
+}
+
+func (w *twins) cancel(t *rapid.T) {
+	if len(w.open) > 0 {
+		row := rapid.SampledFrom(slices.Sorted(maps.Keys(w.open))).Draw(t, "row")
+		w.both(func(r *Rank, fx *engine.Effects) { r.Cancel(row, fx) })
+		delete(w.open, row)
+	}
+}
+
+// deliver ends all transfers and loads. A load may bring less than was found.
+func (w *twins) deliver(t *rapid.T) {
+	for _, row := range w.arriving {
+		w.both(func(r *Rank, fx *engine.Effects) { r.Activate(row, fx) })
+	}
+	w.arriving = nil
+	if w.tiers[0] == nil {
+		return
+	}
+	for _, row := range slices.Sorted(maps.Keys(w.tiers[0].loading)) {
+		blocks := w.tiers[0].loading[row] - rapid.Int32Range(0, 1).Draw(t, "lost")
+		for i, r := range w.ranks {
+			r.Loaded(row, blocks)
+			w.tiers[i].Forget(row)
+		}
+	}
+}
+
+func (w *twins) complete(n int) {
+	w.both(func(r *Rank, fx *engine.Effects) { r.Complete(n, fx) })
+	w.flight -= n
+}
+
+func (w *twins) advance(t *rapid.T) {
+	var s engine.Stretch
+	var p [2]engine.Pass
+	bulk, single := w.ranks[0], w.ranks[1]
+	switch {
+	case w.flight == bulk.Depth():
+		w.complete(1)
+	case bulk.Stretch(rapid.IntRange(1, 60).Draw(t, "limit"), &s):
+		bulk.Skip(s.Passes)
+		bulk.Complete(max(0, w.flight+s.Passes-bulk.Depth()), &w.fx[0])
+		for i := range s.Passes {
+			if w.flight == single.Depth() {
+				single.Complete(1, &w.fx[1])
+				w.flight--
+			}
+			if d := single.Schedule(&p[1], &w.fx[1]); d != engine.Decided || p[1].Cost != s.First {
+				t.Fatalf("pass %d of %d: %v, %+v, want %+v", i, s.Passes, d, p[1].Cost, s.First)
+			}
+			s.First.Advance(1)
+			w.flight++
+		}
+	default:
+		d := bulk.Schedule(&p[0], &w.fx[0])
+		if other := single.Schedule(&p[1], &w.fx[1]); d != other || !reflect.DeepEqual(p[0], p[1]) {
+			t.Fatalf("%v %+v, but pass by pass %v %+v", d, p[0], other, p[1])
+		}
+		if d == engine.Decided {
+			w.flight++
+		} else {
+			w.complete(w.flight)
+		}
+	}
+}
+
+// compare checks that both ranks have reported the same and hold the same.
+func (w *twins) compare(t *rapid.T) {
+	a, b := w.ranks[0], w.ranks[1]
+	if !slices.Equal(w.fx[0].Events, w.fx[1].Events) || a.Load() != b.Load() {
+		t.Fatalf("%+v %+v, but pass by pass %+v %+v", w.fx[0].Events, a.Load(), w.fx[1].Events, b.Load())
+	}
+	for _, e := range w.fx[0].Events {
+		switch e.Kind {
+		case engine.Finished:
+			delete(w.open, e.Row)
+		case engine.Reserved:
+			w.arriving = append(w.arriving, e.Row)
+		}
+	}
+	w.both(func(_ *Rank, fx *engine.Effects) { fx.Reset() })
+}
+
+func (w *twins) probe(t *rapid.T) {
+	for _, tokens := range w.earlier {
+		if a, b := w.ranks[0].Resident(token.IDs(tokens)), w.ranks[1].Resident(token.IDs(tokens)); a != b {
+			t.Fatalf("%d tokens are resident, but pass by pass %d", a, b)
+		}
+	}
+}
+
+// With windows or states, stretches give the decisions and the cache of scheduling every pass, a
+// max_num_seqs that never binds changes nothing, and every request ends and returns its blocks.
+func TestHybridStretchesEqualSinglePasses(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		s, w := hybridSettings(t), &twins{open: map[int32]bool{}}
+		tiered := rapid.IntRange(0, 3).Draw(t, "tiers") == 3
+		for i := range w.ranks {
+			s.MaxNumSeqs *= 2
+			w.ranks[i] = New(&s)
+			if tiered {
+				w.tiers[i] = &everyThird{loading: map[int32]int32{}}
+				w.ranks[i].Attach(w.tiers[i])
+			}
+		}
+		t.Repeat(map[string]func(*rapid.T){
+			"submit": w.submit, "submit 2": w.submit, "step": w.advance, "step 2": w.advance, "step 3": w.advance, "step 4": w.advance,
+			"cancel": w.cancel, "deliver": w.deliver, "probe": w.probe, "": w.compare,
+		})
+		for i := 0; len(w.open)+w.flight > 0; i++ {
+			if i == 20_000 {
+				t.Fatalf("%d requests are left", len(w.open))
+			}
+			w.deliver(t)
+			w.advance(t)
+			w.compare(t)
+		}
+		w.probe(t)
+		if n := w.ranks[0].Load().BlocksUsed; n != 0 {
+			t.Fatalf("%d blocks leaked", n)
+		}
+	})
+}

@@ -1,0 +1,58 @@
+package paged
+
+import "math"
+
+// held returns how many blocks a running request holds when n of its tokens are
+// computed.
+func (m *manager) held(q *request, n int32) int32 {
+	if int64(n) <= int64(q.reserved)*int64(m.blockSize) {
+		return q.reserved
+	}
+	return m.blocks(n)
+}
+
+// newBlocks returns how many more blocks a request needs to compute n more tokens.
+func (m *manager) newBlocks(q *request, computed, n int32) int32 {
+	if m.hybrid != nil {
+		return int32(m.hybrid.Demand(&q.tables.Table, q.chunk(computed, n)))
+	}
+	return m.held(q, m.withLookahead(computed+n)) - m.held(q, computed)
+}
+
+// blocks returns how many blocks n tokens need.
+func (m *manager) blocks(n int32) int32 {
+	return int32((uint32(n) + uint32(m.blockSize) - 1) / uint32(m.blockSize))
+}
+
+// withLookahead returns how many KV slots a request needs when n tokens are computed.
+func (m *manager) withLookahead(n int32) int32 {
+	if m.lookahead > 0 && m.maxModelLen > 0 {
+		return min(n+m.lookahead, m.maxModelLen)
+	}
+	return n + m.lookahead
+}
+
+// wholeDemand returns how many more blocks a request with the given computed tokens and blocks must be
+// able to get for all its known tokens.
+func (m *manager) wholeDemand(q *request, computed, owned int32) int32 {
+	if m.hybrid != nil {
+		return int32(m.hybrid.WholeDemand(&q.tables.Table, q.chunk(computed, q.known()-computed)))
+	}
+	return m.blocks(q.known()) - owned
+}
+
+// most returns how many blocks a request of the given length can hold at once.
+func (m *manager) most(tokens int32) int32 {
+	if m.hybrid != nil {
+		return int32(min(m.hybrid.Most(int(tokens)), math.MaxInt32))
+	}
+	return m.blocks(tokens)
+}
+
+// receiving returns how many blocks a request holds after [manager.setAside].
+func (m *manager) receiving(from, to int32) int32 {
+	if m.hybrid != nil {
+		return int32(m.hybrid.Receiving(int(from), int(to)))
+	}
+	return m.blocks(to)
+}

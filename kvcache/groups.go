@@ -1,0 +1,178 @@
+package kvcache
+
+import "math"
+
+// Group is a set of layers for which a request has one block table. Without Window or State, they
+// are full attention.
+type Group struct {
+	BlockSize int  // tokens
+	Window    int  // tokens of a sliding window
+	State     bool // block i is the recurrent state after (i+1)·BlockSize tokens, or on the way there
+}
+
+// GroupRules configure [Groups].
+type GroupRules struct {
+	Groups   []Group
+	WordSize int // tokens per word; it divides all block sizes
+	// Retention is the distance of extra resume points, in tokens: 0 for none, negative for all.
+	Retention int
+	Drafts    int // blocks that a state group keeps for draft tokens
+	Lookahead int // slots of attention groups beyond the tokens of a pass
+	MaxLen    int // tokens of a request; 0: no limit
+	InFlight  int // tokens that all passes in flight can have
+}
+
+// Groups shares a [Pool] among full attention, sliding windows and recurrent states, as vLLM 0.35's
+// HybridKVCacheCoordinator does (docs/design/hybrid.md). A request holds its blocks through a [Table].
+//
+// Full groups keep their runs in the pool's tree. The others cache only the few blocks from which a
+// request can resume. Those can outlive the blocks before them, so they are found by a hash of the
+// whole prefix. Positions are in tokens.
+type Groups struct {
+	GroupRules
+	pool    *Pool
+	bands   []band
+	unit    int // least common multiple of the block sizes
+	aligns  bool
+	demoted int32 // newest of the demoted blocks, which are at the front of the eviction order
+	step    int   // counts calls of Begin
+	growing int   // tables that hold blocks and have Grows set
+	watched bool
+	probe   Table
+}
+
+// band is a run of equal window or state groups, whose tables always have the same shape, or a
+// single full group.
+type band struct {
+	size   int
+	groups int
+	full   bool
+	state  bool
+	reach  int // tokens before a position that are needed to go on from it
+	resumeBlocks
+}
+
+// unbounded is more tokens than a request can have.
+const unbounded = math.MaxInt32
+
+// NewGroups divides an empty pool, which must be used only through the result from then on.
+func NewGroups(p *Pool, r GroupRules) *Groups {
+	g := &Groups{GroupRules: r, pool: p, unit: 1, demoted: none}
+	if g.MaxLen == 0 {
+		g.MaxLen = unbounded
+	}
+	for i, group := range r.Groups {
+		b := band{size: group.BlockSize, groups: 1, state: group.State, reach: group.Window - 1, full: !group.State && group.Window == 0}
+		if !b.full && i > 0 && group == r.Groups[i-1] {
+			g.bands[len(g.bands)-1].groups++
+			continue
+		}
+		for step := g.unit; g.unit%b.size != 0; {
+			g.unit += step
+		}
+		if b.state {
+			b.reach, g.aligns = 1, p.caching
+		}
+		if b.state && !p.caching { // one running state
+			b.size = unbounded
+		}
+		g.bands = append(g.bands, b)
+	}
+	p.evictResume = g.evict
+	return g
+}
+
+// Unit returns the number of tokens of which every hit is a multiple.
+func (g *Groups) Unit() int { return g.unit }
+
+// Begin starts the scheduling of a pass.
+func (g *Groups) Begin() { g.step++ }
+
+// Watch is [Pool.Watch] for the first full group, in words. It reports only the public ones; see
+// [Groups.Open]. It must precede the first request.
+func (g *Groups) Watch(evicted func(words []uint64, lo, hi int32, step int)) {
+	first := g.firstFull()
+	if first < 0 {
+		return
+	}
+	g.watched = true
+	stride := int32(g.bands[first].size / g.WordSize)
+	g.pool.Watch(func(names []uint64, lo, hi int32, step int) {
+		words := names[len(names):cap(names)] // see Groups.names
+		lo, hi = lo*stride, min(hi*stride, int32(len(words)))
+		if lo < hi {
+			evicted(words, lo, hi, step)
+		}
+	})
+}
+
+// firstFull returns the first band of full attention, or -1.
+func (g *Groups) firstFull() int {
+	for i := range g.bands {
+		if g.bands[i].full {
+			return i
+		}
+	}
+	return -1
+}
+
+func ceil(a, b int) int { return (a + b - 1) / b }
+
+// floor rounds a position down to the unit.
+func (g *Groups) floor(position int) int { return position / g.unit * g.unit }
+
+// needed returns the blocks [lo, hi) of a window or state from which a request can go on at a position.
+func (b *band) needed(position int) (lo, hi int) {
+	return max(position-b.reach, 0) / b.size, position / b.size
+}
+
+// widest returns how many blocks a window can hold for a request of the given length: its own tokens
+// and those in flight, at any offset (SlidingWindowSpec.max_memory_usage_bytes).
+func (g *Groups) widest(b *band, tokens int) int {
+	return ceil(min(b.reach+g.InFlight, tokens), b.size) + 1
+}
+
+// Most returns how many blocks a request of the given length can hold at once.
+func (g *Groups) Most(tokens int) (n int) {
+	for i := range g.bands {
+		switch b := &g.bands[i]; {
+		case b.full:
+			n += ceil(tokens, b.size)
+		case !b.state:
+			n += b.groups * g.widest(b, tokens)
+		case g.aligns: // the previous state, a checkpoint and the running state
+			n += b.groups * (3 + g.Drafts)
+		default:
+			n += b.groups * (1 + g.Drafts)
+		}
+	}
+	return n
+}
+
+// Steady returns for how many tokens a decoding request takes at most one block in each group, and
+// the number of groups.
+func (g *Groups) Steady() (tokens, groups int) {
+	tokens = unbounded
+	for i := range g.bands {
+		tokens = min(tokens, g.bands[i].size)
+	}
+	return tokens, len(g.Groups)
+}
+
+// Unchanged returns how many more tokens a decoding request can compute before it takes, releases or
+// registers a block. lag of its computed tokens are always in flight.
+func (g *Groups) Unchanged(computed, lag int) int {
+	until := func(position, size int) int { return (size - position%size) % size }
+	n := until(computed+1-lag, g.unit)
+	for i := range g.bands {
+		b := &g.bands[i]
+		n = min(n, until(computed, b.size))
+		if !b.full {
+			n = min(n, until(computed-lag-b.reach, b.size))
+		}
+		if b.state { // the decode state moves on
+			n = min(n, until(computed-lag, b.size))
+		}
+	}
+	return n
+}

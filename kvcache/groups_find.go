@@ -1,0 +1,192 @@
+package kvcache
+
+// GroupHit is the result of a lookup in [Groups].
+type GroupHit struct {
+	Tokens int
+	Blocks int32 // over all groups
+	Idle   int32 // unreferenced blocks among them
+	// Loose counts the idle blocks whose eviction can lower the request's demand.
+	Loose int32
+	// Growing means that a decoding request may lengthen the hit.
+	Growing bool
+	// Fresh means that the pass being scheduled has yet to compute one of its states.
+	Fresh bool
+}
+
+// Find returns the longest prefix, of at most limit tokens, from which every group can go on. t must
+// hold nothing; [Groups.Demand] then counts from the hit, and [Groups.Take] takes it.
+func (g *Groups) Find(t *Table, limit int) GroupHit {
+	longest, growing := g.longest(t, limit)
+	hit := g.resumable(t, longest)
+	t.junction = 0
+	if hit < longest && g.firstFull() >= 0 {
+		t.junction = longest
+	}
+	p := g.fullPrefix(t, hit)
+	p.Growing = growing || g.Retention != 0 && g.growing > 0
+	for i := range g.bands {
+		b := &g.bands[i]
+		if b.full {
+			continue
+		}
+		lo, hi := b.needed(hit)
+		for ; lo < hi; lo++ {
+			c := b.index[g.key(t, (lo+1)*b.size)]
+			p.Fresh = p.Fresh || b.state && b.contents[c].step == g.step
+			for _, e := range b.copies(c) {
+				p.Blocks++
+				if g.pool.entries[e].data.refs == 0 {
+					p.Idle++
+					p.Loose++
+				}
+			}
+		}
+	}
+	return p
+}
+
+// FindFull is like [Groups.Find] for a request whose windows and states come from elsewhere; see
+// [Groups.Receive].
+func (g *Groups) FindFull(t *Table, limit int) GroupHit {
+	longest, _ := g.longest(t, limit)
+	return g.fullPrefix(t, longest)
+}
+
+// Resident returns the tokens that [Groups.Find] would find for the words.
+func (g *Groups) Resident(words []uint64, limit int) int {
+	g.Open(&g.probe, words, 0, 0, false)
+	longest, _ := g.longest(&g.probe, limit)
+	return g.resumable(&g.probe, longest)
+}
+
+// longest returns the longest hit of all full groups.
+func (g *Groups) longest(t *Table, limit int) (tokens int, growing bool) {
+	if !g.pool.caching {
+		return 0, false
+	}
+	g.pool.settle()
+	limit = min(limit, len(t.words)*g.WordSize)
+	for i := range g.bands {
+		if b := &g.bands[i]; b.full {
+			h := g.pool.Match(t.rows[i].lease.Words, int32(limit/b.size))
+			limit, growing = int(h.Blocks)*b.size, growing || h.Growing
+		}
+	}
+	return g.floor(limit), growing
+}
+
+// resumable returns the last position up to hit at which all windows and states are cached.
+func (g *Groups) resumable(t *Table, hit int) int {
+	for i := 0; i < len(g.bands); i++ {
+		b := &g.bands[i]
+		if b.full {
+			continue
+		}
+		lo, hi := b.needed(hit)
+		for lo < hi && b.complete(g.key(t, (lo+1)*b.size)) {
+			lo++
+		}
+		if lo < hi { // every position between that block and hit needs it too
+			hit, i = g.floor(lo*b.size), -1
+		}
+	}
+	return hit
+}
+
+// fullPrefix seats a table at a hit and describes its blocks in the full groups.
+func (g *Groups) fullPrefix(t *Table, hit int) GroupHit {
+	p, pool := GroupHit{Tokens: hit}, g.pool
+	for i := range g.bands {
+		b, r := &g.bands[i], &t.rows[i]
+		r.seat(hit / b.size)
+		if !b.full {
+			continue
+		}
+		h := pool.Match(r.lease.Words, int32(r.length))
+		p.Blocks, p.Idle = p.Blocks+h.Blocks, p.Idle+h.Idle
+		for n := h.node; n != root; n = pool.nodes[n].parent {
+			if first := &pool.entries[pool.nodes[n].first]; first.data.refs == 0 && first.next != none {
+				p.Loose += pool.nodes[n].len()
+			}
+		}
+	}
+	return p
+}
+
+// Take refers to the blocks of the hit that [Groups.Find] has just returned for t.
+func (g *Groups) Take(t *Table, hit int) {
+	g.takeFull(t)
+	for i := range g.bands {
+		b, r := &g.bands[i], &t.rows[i]
+		if b.full {
+			continue
+		}
+		lo, hi := b.needed(hit)
+		r.add(lo, hi)
+		r.origin = hit
+		for ; lo < hi; lo++ {
+			r.cached = append(r.cached, lo)
+			for _, e := range b.copies(b.index[g.key(t, (lo+1)*b.size)]) {
+				g.refer(e)
+				r.entries = append(r.entries, e)
+			}
+		}
+	}
+}
+
+func (g *Groups) takeFull(t *Table) {
+	t.holds = true
+	if t.grows {
+		g.growing++
+	}
+	for i := range g.bands {
+		if r := &t.rows[i]; g.bands[i].full {
+			g.pool.Take(&r.lease, g.pool.Match(r.lease.Words, int32(r.length)), 0)
+		}
+	}
+}
+
+// received returns the entries of a window or state that let a request compute from one position to
+// another.
+func (g *Groups) received(b *band, from, to int) (lo, hi int) {
+	lo, _ = b.needed(from)
+	if b.state {
+		return lo, ceil(to, b.size) + g.Drafts
+	}
+	return lo, ceil(to, b.size)
+}
+
+// Receiving returns how many blocks a table holds after [Groups.Receive].
+func (g *Groups) Receiving(from, to int) (n int) {
+	for i := range g.bands {
+		if b := &g.bands[i]; b.full {
+			n += ceil(to, b.size)
+		} else {
+			lo, hi := g.received(b, from, to)
+			n += b.groups * (hi - lo)
+		}
+	}
+	return n
+}
+
+// Receive takes the hit of [Groups.FindFull], and new blocks for all else that a request needs to
+// compute from one position to another. Before anything is registered, a second call may move the
+// windows and states to an earlier position.
+func (g *Groups) Receive(t *Table, from, to int) {
+	if !t.holds {
+		g.takeFull(t)
+	}
+	for i := range g.bands {
+		b, r := &g.bands[i], &t.rows[i]
+		if b.full {
+			g.pool.Grow(int32(max(0, ceil(to, b.size)-r.length)))
+			r.length = max(r.length, ceil(to, b.size))
+			continue
+		}
+		g.release(b, r, unbounded)
+		lo, hi := g.received(b, from, to)
+		r.add(lo, hi)
+		r.length, r.considered, r.drafting = hi, lo, true
+		g.pool.Grow(int32(b.groups * (hi - lo)))
+	}
+}

@@ -1,0 +1,175 @@
+package kvcache
+
+import "slices"
+
+// Table holds the blocks of one request in all groups. Its storage can be reused through [Groups.Open].
+type Table struct {
+	words    []uint64
+	public   int      // leading words that a watcher may learn of
+	keys     []uint64 // keys[i] is the hash of words[:i+1]; filled on demand
+	prompt   int
+	junction int // where the full groups' hit ended, if the others' was shorter; otherwise 0
+	grows    bool
+	holds    bool
+	rows     []row // by band
+}
+
+// row is a table's part in one band.
+type row struct {
+	length     int   // entries, including gaps
+	considered int   // entries that Register has passed
+	lease      Lease // of a full group
+
+	held    []span  // ascending
+	cached  []int   // the held entries that are in the cache, ascending
+	entries []int32 // for each of those, its copy in each group of the band
+
+	drafting    bool // it has its draft blocks
+	checkpoint  int  // position of the last chunk's checkpoint, or 0
+	origin, tip int  // positions of the state that it hit and of the deepest that it registered
+}
+
+// span is the entries [lo, hi) of a table.
+type span struct{ lo, hi int }
+
+// Open prepares t, which holds nothing, for a request. With caching, words must cover all tokens that
+// it can reach. grows means that others may look up what it generates.
+func (g *Groups) Open(t *Table, words []uint64, public, prompt int, grows bool) {
+	*t = Table{words: words, public: public, keys: t.keys[:0], prompt: prompt, grows: grows, rows: t.rows}
+	if t.rows == nil {
+		t.rows = make([]row, len(g.bands))
+	}
+	for i := range t.rows {
+		t.rows[i].lease = Lease{Grows: grows}
+		if g.bands[i].full && g.pool.caching {
+			t.rows[i].lease.Words = g.names(t, i)
+		}
+	}
+}
+
+// names returns one word for each block of a full group. All full groups share the pool's tree, so
+// their names differ. For a watcher, the public words follow in the spare capacity of the first
+// group's names, which the tree keeps as they are.
+func (g *Groups) names(t *Table, band int) []uint64 {
+	size, first := g.bands[band].size, band == g.firstFull()
+	var public []uint64
+	switch {
+	case first && g.watched && t != &g.probe:
+		public = t.words[:t.public]
+	case first && size == g.WordSize:
+		return t.words
+	}
+	n := len(t.words) * g.WordSize / size
+	names := make([]uint64, n, n+len(public))
+	copy(names[n:cap(names)], public)
+	if first && size == g.WordSize {
+		copy(names, t.words)
+		return names
+	}
+	for i := range names {
+		names[i] = g.key(t, (i+1)*size) + uint64(band)
+	}
+	return names
+}
+
+// key identifies the prefix that ends at a position. It is odd, or 0 for the empty prefix.
+func (g *Groups) key(t *Table, position int) uint64 {
+	n := position / g.WordSize
+	if n == 0 {
+		return 0
+	}
+	if have := len(t.keys); have < n {
+		h := uint64(0x9E3779B97F4A7C15)
+		if have > 0 {
+			h = t.keys[have-1]
+		}
+		for _, word := range t.words[have:n] {
+			h = (h ^ word) * 0xD6E8FEB86659FD93
+			h ^= h >> 29
+			t.keys = append(t.keys, h)
+		}
+	}
+	return t.keys[n-1] | 1
+}
+
+// seat makes the row that of a request with a hit of the given number of entries, which it does not
+// hold yet.
+func (r *row) seat(length int) {
+	*r = row{length: length, considered: length, lease: r.lease, held: r.held[:0], cached: r.cached[:0], entries: r.entries[:0]}
+}
+
+// count returns the number of entries that have a block.
+func (r *row) count() (n int) {
+	for _, s := range r.held {
+		n += s.hi - s.lo
+	}
+	return n
+}
+
+func (r *row) has(i int) bool {
+	return slices.ContainsFunc(r.held, func(s span) bool { return s.lo <= i && i < s.hi })
+}
+
+// add appends the entries [lo, hi).
+func (r *row) add(lo, hi int) {
+	switch last := len(r.held) - 1; {
+	case lo >= hi:
+	case last >= 0 && r.held[last].hi == lo:
+		r.held[last].hi = hi
+	default:
+		r.held = append(r.held, span{lo, hi})
+	}
+}
+
+// dropBelow removes the entries before i and returns how many there were.
+func (r *row) dropBelow(i int) (n int) {
+	for len(r.held) > 0 && r.held[0].lo < i {
+		s := &r.held[0]
+		n += min(s.hi, i) - s.lo
+		s.lo = i
+		if s.hi <= i {
+			r.held = slices.Delete(r.held, 0, 1)
+		}
+	}
+	return n
+}
+
+// dropFrom removes the entries from i on, all of which are in the last span.
+func (r *row) dropFrom(i int) {
+	last := len(r.held) - 1
+	r.held[last].hi = i
+	if r.held[last].lo >= i {
+		r.held = r.held[:last]
+	}
+}
+
+// Held returns the number of blocks that a table refers to.
+func (g *Groups) Held(t *Table) (n int) {
+	for i := range g.bands {
+		if b := &g.bands[i]; b.full {
+			n += t.rows[i].length
+		} else {
+			n += b.groups * t.rows[i].count()
+		}
+	}
+	return n
+}
+
+// Spare bounds the number of blocks that a running request can return without leaving.
+func (g *Groups) Spare(t *Table) (n int) {
+	for i := range g.bands {
+		if b := &g.bands[i]; !b.full {
+			n += b.groups * max(0, t.rows[i].count()-ceil(b.reach, b.size))
+		}
+	}
+	return n
+}
+
+// Registered returns how many leading public words of a table the first full group has cached.
+func (g *Groups) Registered(t *Table) int32 {
+	i := g.firstFull()
+	if i < 0 {
+		return 0
+	}
+	return int32(min(int(t.rows[i].lease.path)*g.bands[i].size/g.WordSize, t.public))
+}
