@@ -33,6 +33,14 @@ def target() -> str:
     return chosen
 
 
+def commit(root: Path) -> str:
+    """The commit of a checkout, as `make build` states it, or "" for other source trees."""
+    if not (root / ".git").exists() or not shutil.which("git"):
+        return ""
+    describe = ["git", "describe", "--always", "--abbrev=40", "--dirty", "--exclude", "*"]
+    return subprocess.run(describe, cwd=root, capture_output=True, text=True, check=False).stdout.strip()
+
+
 class Go:
     """The go command in a checkout, set up for one target."""
 
@@ -67,7 +75,7 @@ class Hook(BuildHookInterface):  # type: ignore[type-arg]
         go = Go(Path(self.root), target())
         self.scratch = tempfile.TemporaryDirectory()
         program, licences = Path(self.scratch.name, "reprise"), Path(self.scratch.name, "THIRD-PARTY-LICENSES")
-        go("build", "-ldflags=-s -w", "-o", str(program), PROGRAM)
+        go("build", f"-ldflags=-s -w -X main.commit={commit(go.root)}", "-o", str(program), PROGRAM)
         licences.write_text(go.licences(), encoding="utf-8")
         build_data["pure_python"], build_data["tag"] = False, "py3-none-" + TAGS[target()]
         build_data["shared_scripts"][str(program)] = program.name
