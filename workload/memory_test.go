@@ -11,13 +11,15 @@ import (
 // memory is an in-memory trace. Its tasks may be unsorted.
 type memory []*trace.Task
 
-func (m memory) Header() trace.Header         { return m.trace().Header() }
-func (m memory) Report() *trace.Report        { return m.trace().Report() }
-func (m memory) Tasks() (trace.Source, error) { return m.trace().Tasks() }
+func (m memory) Header() trace.Header  { return m.trace().Header() }
+func (m memory) Report() *trace.Report { return m.trace().Report() }
+func (m memory) trace() trace.Trace    { return trace.Of(trace.Header{Format: "memory"}, m.sorted()...) }
 
-func (m memory) trace() trace.Trace {
-	sorted := slices.SortedStableFunc(slices.Values(m), func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
-	return trace.Of(trace.Header{Format: "memory"}, sorted...)
+// Tasks yields the tasks themselves, not copies, since tests know them by their address.
+func (m memory) Tasks() (trace.Source, error) { return &pass{left: m.sorted()}, nil }
+
+func (m memory) sorted() []*trace.Task {
+	return slices.SortedStableFunc(slices.Values(m), func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
 }
 
 // pass streams tasks, then returns err, or io.EOF if err is nil.
