@@ -7,7 +7,7 @@ import (
 )
 
 // aliases are other names for attributes of the GenAI conventions: those of older versions,
-// OpenLLMetry, Sentry, OpenInference (llm.*, tool.*) and the Vercel AI SDK (ai.*).
+// OpenLLMetry, Sentry, OpenInference (llm.*, tool.*), vLLM (gen_ai.latency.*, in seconds) and the Vercel AI SDK (ai.*).
 var aliases = map[string][]string{
 	"gen_ai.usage.input_tokens":  {"gen_ai.usage.prompt_tokens", "llm.usage.prompt_tokens", "llm.token_count.prompt", "ai.usage.inputTokens", "ai.usage.promptTokens"},
 	"gen_ai.usage.output_tokens": {"gen_ai.usage.completion_tokens", "llm.usage.completion_tokens", "llm.token_count.completion", "ai.usage.outputTokens", "ai.usage.completionTokens"},
@@ -18,12 +18,13 @@ var aliases = map[string][]string{
 		"gen_ai.usage.cache_write_input_tokens", "gen_ai.usage.input_tokens.cache_write", "llm.token_count.prompt_details.cache_write"},
 	"gen_ai.usage.reasoning.output_tokens": {"gen_ai.usage.reasoning_tokens", "gen_ai.usage.output_tokens.reasoning",
 		"llm.token_count.completion_details.reasoning", "ai.usage.reasoningTokens"},
-	"gen_ai.request.model":       {"llm.model_name", "ai.model.id"},
-	"gen_ai.response.id":         {"ai.response.id"},
-	"gen_ai.tool.name":           {"tool.name", "ai.toolCall.name", "traceloop.entity.name"},
-	"gen_ai.tool.call.id":        {"tool.id", "tool_call.id", "ai.toolCall.id"},
-	"gen_ai.tool.call.arguments": {"ai.toolCall.args"},
-	"gen_ai.tool.call.result":    {"ai.toolCall.result"},
+	"gen_ai.response.time_to_first_chunk": {"gen_ai.latency.time_to_first_token"},
+	"gen_ai.request.model":                {"llm.model_name", "ai.model.id"},
+	"gen_ai.response.id":                  {"ai.response.id"},
+	"gen_ai.tool.name":                    {"tool.name", "ai.toolCall.name", "traceloop.entity.name"},
+	"gen_ai.tool.call.id":                 {"tool.id", "tool_call.id", "ai.toolCall.id"},
+	"gen_ai.tool.call.arguments":          {"ai.toolCall.args"},
+	"gen_ai.tool.call.result":             {"ai.toolCall.result"},
 }
 
 // operations maps the span kinds of other exporters, in lower case, to operation names.
@@ -38,8 +39,8 @@ func (s *Span) normalize() {
 		s.setDefault(name, s.text(others...))
 	}
 	kind := strings.ToLower(s.text("openinference.span.kind", "llm.request.type", "ai.operationId", "traceloop.span.kind"))
-	if kind == "" && s.text("gen_ai.request.model") != "" && s.text("gen_ai.usage.output_tokens") != "" {
-		kind = "llm" // conventions before 1.27 have no operation name
+	if kind == "" && s.text("gen_ai.request.model", "gen_ai.latency.time_to_first_token", "gen_ai.latency.e2e") != "" && s.text("gen_ai.usage.output_tokens") != "" {
+		kind = "llm" // conventions before 1.27 have no operation name, and vLLM's llm_request spans no model either
 	}
 	s.setDefault("gen_ai.operation.name", operations[kind[strings.LastIndexByte(kind, '.')+1:]])
 	if s.text("openinference.span.kind") != "" {
