@@ -7,7 +7,7 @@ import (
 	"regexp"
 )
 
-var traceName = regexp.MustCompile(`(?i)^[^.].*\.(jsonl?|ndjson|traj|csv|tsv)(\.gz|\.zst)?$`)
+var traceName = regexp.MustCompile(`(?i)^[^.].*\.(jsonl?|ndjson|traj|csv|tsv|parquet)(\.gz|\.zst)?$`)
 
 // expand replaces each directory by the trace files in and below it, sorted by name.
 func expand(paths []string) (files []string, err error) {
@@ -27,7 +27,7 @@ func expand(paths []string) (files []string, err error) {
 			return nil, err
 		}
 		if len(files) == before {
-			return nil, fmt.Errorf("%s: is a directory without .json, .jsonl, .traj or .csv files, expected a trace", path)
+			return nil, fmt.Errorf("%s: is a directory without .json, .jsonl, .traj, .csv or .parquet files, expected a trace", path)
 		}
 	}
 	return files, nil

@@ -70,7 +70,7 @@ var binaries = []struct {
 }{
 	{0, "PK\x03\x04", "a spreadsheet (.xlsx, .ods) or a zip archive", "save the sheet as CSV, or unpack the archive"},
 	{0, "\xd0\xcf\x11\xe0", "an Excel workbook (.xls)", "save the sheet as CSV"},
-	{0, "PAR1", "a Parquet file (.parquet)", "export it as CSV or JSON Lines"},
+	{0, "PAR1", "a Parquet file inside gzip or zstd", "unpack it"},
 	{0, "ARROW1", "an Arrow or Feather file", "export it as CSV or JSON Lines"},
 	{0, "SQLite format 3", "an SQLite database", "export the table as CSV"},
 	{0, "\xfd7zXZ", "xz compression", "unpack it, or use gzip or zstd"},

@@ -17,6 +17,8 @@ import (
 
 	"github.com/tidwall/pretty"
 	"golang.org/x/text/encoding/charmap"
+
+	"github.com/reprise-sim/reprise/internal/files/parquetcsv"
 )
 
 // byteOrderMark is U+FEFF in UTF-8.
@@ -26,7 +28,7 @@ const byteOrderMark = "\ufeff"
 const maxBytes = 1 << 30
 
 // NewReader streams the text of r as UTF-8 without a byte order mark. Lines end
-// in LF or CRLF. It refuses binary formats that [Binary] knows.
+// in LF or CRLF. Parquet becomes CSV. It refuses binary formats that [Binary] knows.
 func NewReader(r io.Reader) (io.Reader, error) {
 	b := bufio.NewReaderSize(r, HeadSize)
 	magic, _ := b.Peek(4) // a read error comes back with the next Read
@@ -41,6 +43,9 @@ func NewReader(r io.Reader) (io.Reader, error) {
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
+	if parquetcsv.Is(head) {
+		return parquetText(b)
+	}
 	if err := Binary(head); err != nil {
 		return nil, err
 	}
@@ -49,6 +54,18 @@ func NewReader(r io.Reader) (io.Reader, error) {
 		b.Discard(len(mark))
 	}
 	return b, nil
+}
+
+// parquetText holds the file in memory, because Parquet is read from its end.
+func parquetText(r io.Reader) (io.Reader, error) {
+	stored, err := io.ReadAll(io.LimitReader(r, maxBytes+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(stored) > maxBytes {
+		return nil, fmt.Errorf("more than %d MiB of Parquet: want a smaller file", maxBytes>>20)
+	}
+	return parquetcsv.NewReader(bytes.NewReader(stored), int64(len(stored)))
 }
 
 // ReadAll returns all text of r, through [NewReader] and [Clean].

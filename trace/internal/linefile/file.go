@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/files/parquetcsv"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 )
 
@@ -21,6 +22,7 @@ type File struct {
 	modified    time.Time
 	compression textfile.Compression
 	encoding    textfile.Encoding
+	parquet     bool     // the text is the table as CSV
 	unpacked    *os.File // the text of a file that is not stored as plain UTF-8, nil before Unpack
 	length      int64    // of unpacked
 }
@@ -76,7 +78,10 @@ func opened(path string, f *os.File) (*File, error) {
 		f.Close()
 		return nil, err
 	}
-	file.compression = textfile.CompressionOf(magic[:n])
+	file.compression, file.parquet = textfile.CompressionOf(magic[:n]), parquetcsv.Is(magic[:n])
+	if file.parquet {
+		return file, nil
+	}
 	head := file.head()
 	if err := textfile.Binary(head); err != nil {
 		f.Close()
@@ -99,7 +104,7 @@ func (f *File) head() []byte {
 
 // plain reports whether offsets in the text are offsets in the stored file.
 func (f *File) plain() bool {
-	return f.compression == textfile.Uncompressed && f.encoding == textfile.Encoding{}
+	return f.compression == textfile.Uncompressed && f.encoding == textfile.Encoding{} && !f.parquet
 }
 
 // Plain decompresses stored if it is compressed.
@@ -141,7 +146,7 @@ func (f *File) Size() int64 { return f.size }
 
 // TextSize estimates the decompressed size.
 func (f *File) TextSize() int64 {
-	if f.compression == textfile.Uncompressed {
+	if f.compression == textfile.Uncompressed && !f.parquet {
 		return f.size
 	}
 	return 8 * f.size
@@ -172,11 +177,19 @@ func (f *File) Read(sum hash.Hash) (io.ReadCloser, error) {
 	if f.plain() {
 		return io.NopCloser(stored), nil
 	}
-	r, err := f.compression.Reader(bufio.NewReaderSize(stored, 1<<16))
+	r, err := f.unpack(stored)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", Name(f.path), err)
 	}
 	return io.NopCloser(io.MultiReader(f.encoding.Reader(r), drain{stored})), nil
+}
+
+// unpack undoes the compression of the stored bytes. Parquet is read at offsets instead.
+func (f *File) unpack(stored io.Reader) (io.Reader, error) {
+	if f.parquet {
+		return parquetcsv.NewReader(f.stored, f.size)
+	}
+	return f.compression.Reader(bufio.NewReaderSize(stored, 1<<16))
 }
 
 // drain consumes what the decompressor left, so that the digest covers the whole file.

@@ -1,0 +1,99 @@
+// Package parquetcsv streams a Parquet file as CSV text, so that every reader of tables reads Parquet.
+//
+// Line 1 has the column names and line n+1 has row n. A field of a record is named like
+// usage.prompt_tokens, a list of values is written like [1,2], and a timestamp in RFC 3339. The cells
+// of nulls, maps and lists of records are empty. Memory holds one page of each column.
+package parquetcsv
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/parquet-go/parquet-go"
+)
+
+// Is reports whether head starts a Parquet file.
+func Is(head []byte) bool { return bytes.HasPrefix(head, []byte("PAR1")) }
+
+// chunk is the amount of text that is prepared at a time, in bytes.
+const chunk = 1 << 15
+
+type reader struct {
+	columns []*column
+	rows    int64 // still to be read
+	text    []byte
+	from    int // start of the unread text
+	err     error
+}
+
+// NewReader returns the text of a Parquet file of the given size.
+func NewReader(stored io.ReaderAt, size int64) (_ io.Reader, err error) {
+	defer explain(&err)
+	f, err := parquet.OpenFile(stored, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true))
+	if err != nil {
+		return nil, err
+	}
+	r := &reader{columns: columnsOf(f.Root(), "")}
+	for _, group := range f.RowGroups() {
+		if group.NumRows() < 0 {
+			return nil, errors.New("a negative number of rows")
+		}
+		r.rows += group.NumRows()
+	}
+	readable := false
+	for _, c := range r.columns {
+		r.text = append(appendText(r.text, []byte(c.name)), ',')
+		readable = readable || c.pages != nil
+	}
+	if !readable {
+		return nil, errors.New("no column of numbers, times or text")
+	}
+	r.text[len(r.text)-1] = '\n'
+	return r, nil
+}
+
+// explain names the format in an error. The library panics on some damaged files.
+func explain(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("%v", cause)
+	}
+	if *err != nil && *err != io.EOF {
+		*err = fmt.Errorf("found a damaged or unsupported Parquet file (%v), expected a whole table", *err)
+	}
+}
+
+func (r *reader) Read(p []byte) (int, error) {
+	if r.from == len(r.text) && r.err == nil {
+		r.text, r.from = r.text[:0], 0
+		r.err = r.fill()
+	}
+	if r.from == len(r.text) {
+		return 0, r.err
+	}
+	n := copy(p, r.text[r.from:])
+	r.from += n
+	return n, nil
+}
+
+// fill appends whole rows to the text.
+func (r *reader) fill() (err error) {
+	defer explain(&err)
+	for ; len(r.text) < chunk; r.rows-- {
+		if r.rows <= 0 {
+			return io.EOF
+		}
+		text := r.text
+		for _, c := range r.columns {
+			text, err = c.appendCell(text)
+			if err != nil {
+				return fmt.Errorf("column %q: %w", c.name, err)
+			}
+			text = append(text, ',')
+		}
+		text[len(text)-1] = '\n'
+		r.text = text
+	}
+	return nil
+}

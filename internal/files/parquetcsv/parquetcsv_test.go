@@ -1,0 +1,99 @@
+package parquetcsv_test
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"math"
+	"strings"
+	"testing"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/deprecated"
+
+	"github.com/reprise-sim/reprise/internal/files/parquetcsv"
+)
+
+type counts struct {
+	In  int32  `parquet:"in"`
+	Out *int64 `parquet:"out,optional"`
+}
+
+type request struct {
+	At    int64            `parquet:"at,timestamp(microsecond)"`
+	Spark deprecated.Int96 `parquet:"spark"`
+	Day   int32            `parquet:"day,date"`
+	Cost  int64            `parquet:"cost,decimal(3:10)"`
+	Wait  float64          `parquet:"wait (s)"`
+	Text  string           `parquet:"text,dict"`
+	Usage counts           `parquet:"usage"`
+	IDs   []uint64         `parquet:"ids,list"`
+	Turns []counts         `parquet:"turns,list"`
+	OK    bool             `parquet:"ok"`
+}
+
+func stored[T any](t testing.TB, rows []T, options ...parquet.WriterOption) []byte {
+	var b bytes.Buffer
+	if err := parquet.Write(&b, rows, options...); err != nil {
+		t.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+func text(file []byte) (string, error) {
+	r, err := parquetcsv.NewReader(bytes.NewReader(file), int64(len(file)))
+	if err != nil {
+		return "", err
+	}
+	all, err := io.ReadAll(io.LimitReader(r, 1<<22))
+	return string(all), err
+}
+
+var requests = []request{
+	{1773482400_250000, deprecated.Int96{5e8, 0, 2440589}, 1, 10000, 0.125, "# a \"b\",\nc", counts{7, new(int64(3))}, []uint64{1, math.MaxUint64}, []counts{{In: 1}}, true},
+	{Spark: deprecated.Int96{0, 0, 2440588}, Cost: -1250, Wait: math.NaN(), Text: "plain"},
+}
+
+func TestEachRowIsOneLine(t *testing.T) {
+	const want = `at,spark,day,cost,"wait (s)",text,usage.in,usage.out,ids,turns,ok
+2026-03-14T10:00:00.25Z,1970-01-02T00:00:00.5Z,1970-01-02,10,0.125,"# a ""b"", c",7,3,"[1,18446744073709551615]",,true
+1970-01-01T00:00:00Z,1970-01-01T00:00:00Z,1970-01-01,-1.25,,plain,0,,,,false
+`
+	if got, err := text(stored(t, requests)); got != want || err != nil {
+		t.Errorf("%s%v\nwant\n%s", got, err, want)
+	}
+}
+
+func TestRowsContinueAcrossPagesAndRowGroups(t *testing.T) {
+	type row struct {
+		N   int64   `parquet:"n"`
+		IDs []int64 `parquet:"ids,list"`
+	}
+	rows, want := []row{}, []byte("n,ids\n")
+	for n := range int64(5000) {
+		rows, want = append(rows, row{n, []int64{n, -n, 1}}), fmt.Appendf(want, "%d,\"[%[1]d,%d,1]\"\n", n, -n)
+	}
+	got, err := text(stored(t, rows, parquet.PageBufferSize(500), parquet.MaxRowsPerRowGroup(700), parquet.Compression(&parquet.Snappy)))
+	if got != string(want) || err != nil {
+		t.Errorf("%d bytes, want %d: %v", len(got), len(want), err)
+	}
+}
+
+func TestATruncatedFileIsRefused(t *testing.T) {
+	file := stored(t, requests)
+	for size := 4; size < len(file); size += 97 {
+		if _, err := text(file[:size]); err == nil || !strings.Contains(err.Error(), "damaged") {
+			t.Fatalf("%d bytes: %v", size, err)
+		}
+	}
+}
+
+// FuzzText checks that any file gives whole lines or an error.
+func FuzzText(f *testing.F) {
+	f.Add(stored(f, requests))
+	f.Fuzz(func(t *testing.T, file []byte) {
+		if got, err := text(file); err == nil && len(got) < 1<<22 && !strings.HasSuffix(got, "\n") {
+			t.Errorf("a partial line: %q", got)
+		}
+	})
+}
