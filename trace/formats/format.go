@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/readers/agentlog"
 	"github.com/reprise-sim/reprise/trace/internal/readers/aiperf"
 	"github.com/reprise-sim/reprise/trace/internal/readers/delta"
 	"github.com/reprise-sim/reprise/trace/mooncake"
@@ -92,15 +93,20 @@ func Open(paths []string, o Options) (trace.Trace, error) {
 	if len(paths) == 0 {
 		return nil, errors.New("path: found nothing, expected a file")
 	}
-	paths, err := expand(paths)
+	files, err := expand(paths)
 	if err != nil {
 		return nil, err
 	}
-	inputs, err := trace.OpenInputs(paths...)
+	inputs, err := trace.OpenInputs(files...)
 	if err != nil {
 		return nil, err
 	}
 	f, err := choose(inputs, o.Format)
+	if err != nil || o.Format == agentlog.Claude || o.Format == agentlog.Codex {
+		if t, err := openAgentFolders(inputs, paths, o); t != nil || err != nil {
+			return t, err
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -76,6 +76,7 @@ func candidates(head []byte, s *signs) (alike []*Format) {
 var nonTraces = []struct{ pattern, is string }{
 	{`^\{"start":\{"schema":"reprise\.journal"`, "the journal of a recorder, expected a trace: reprise record finish makes it"},
 	{`^\{"schema":"reprise\.calls"`, "the calls of a recording, expected its trace: the file of that name without .calls.jsonl"},
+	{`(?m)^\{"record_type":"state"`, "an early Codex log without token counts, expected a rollout with token_count events"},
 	{`^\{\s*"resource_?[sS]pans"`, "OpenTelemetry spans, expected a trace: reprise record otlp makes one"},
 	{`^\{\s*"\d+":\s*\{\s*"\w+":\s*"\{`, "ServeGen length distributions, expected a trace: give the -trace.csv beside it to reprise trace generate --servegen"},
 	{`^[^{\n]*\b(time_us|prompt_time|token_time)\b`, "a profile of measured kernel or pass times, expected a trace of requests"},

@@ -1,0 +1,85 @@
+package formats
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/readers/agentlog"
+	"github.com/reprise-sim/reprise/trace/internal/readers/aiperf"
+	"github.com/reprise-sim/reprise/trace/mooncake"
+)
+
+// Formats of coding agents' session logs.
+func init() {
+	over := []string{mooncake.Name, aiperf.Name}
+	registerReader(Format{
+		Name: agentlog.Claude, Over: over, signs: isClaude,
+		About: "Claude Code's session logs, with tools, sub-agents and forks",
+		Looks: "rows with type, sessionId, uuid and message",
+	}, agentlog.OpenClaude)
+	registerReader(Format{
+		Name: agentlog.Codex, Over: over, signs: isCodex,
+		About: "Codex's session logs (rollouts), with tools, sub-agents and forks",
+		Looks: "rows with a payload and a type such as session_meta",
+	}, agentlog.OpenCodex)
+}
+
+func isClaude(s *signs) bool {
+	return s.has("type", "isSidechain") || s.has("type", "sessionId", "uuid", "message", ".role") ||
+		slices.Contains(agentlog.ClaudeBookkeeping, s.top["type"]) && s.has("sessionId|leafUuid|snapshot")
+}
+
+func isCodex(s *signs) bool {
+	return s.has("payload") && slices.Contains(agentlog.CodexTypes, s.top["type"])
+}
+
+func isAgentLog(in *trace.Input) bool {
+	head, _ := in.Head() // format detection reports an unreadable file
+	s := signsOf(head[:min(len(head), 1<<14)])
+	return isClaude(s) || isCodex(s)
+}
+
+// openAgentFolders opens folders of session logs without the indexes, settings and saved tool results
+// that agents keep beside them: the .json files and the files of no known format. It returns nil if the
+// folders hold no logs or nothing else. given are the paths that the user named.
+func openAgentFolders(inputs []*trace.Input, given []string, o Options) (trace.Trace, error) {
+	if !slices.ContainsFunc(inputs, isAgentLog) {
+		return nil, nil
+	}
+	var kept []*trace.Input
+	var skipped []string
+	for _, in := range inputs {
+		if slices.Contains(given, in.Path()) || isAgentLog(in) || !isSideFile(in) {
+			kept = append(kept, in)
+		} else {
+			skipped = append(skipped, textfile.Printable(filepath.Base(in.Path())))
+		}
+	}
+	if len(skipped) == 0 {
+		return nil, nil
+	}
+	f, err := choose(kept, o.Format)
+	if err != nil {
+		return nil, err
+	}
+	t, err := f.Open(kept, o)
+	if err != nil {
+		return nil, err
+	}
+	note := fmt.Sprintf("%s beside the session logs skipped, such as %s", human.Plural(len(skipped), "other file"), skipped[0])
+	r := t.Report()
+	r.Notes, r.Minor = append(r.Notes, note), append(r.Minor, note)
+	return t, nil
+}
+
+func isSideFile(in *trace.Input) bool {
+	if filepath.Ext(in.Path()) == ".json" {
+		return true
+	}
+	_, err := recognise(in, nil)
+	return err != nil
+}

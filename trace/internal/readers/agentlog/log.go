@@ -1,0 +1,258 @@
+// Package agentlog reads the session logs of the coding agents Claude Code and Codex.
+//
+// One pass over the rows collects agents, calls and tools, without any text. It spans all files,
+// because a fork repeats its parent's rows and a sub-agent has its own file. A session with its
+// sub-agents and forks is a task.
+package agentlog
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/usage"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
+)
+
+// agent is a session, a sub-agent or a fork. Its calls follow each other.
+type agent struct {
+	name   string
+	parent *agent // the agent that started it, or that it was forked from
+	calls  []*call
+}
+
+// call is one request to a model. Times are ms since 1970.
+type call struct {
+	agent          *agent
+	previous       *call // the call whose conversation it continues
+	model          string
+	tools          []*tool
+	startMs, endMs float64
+	line           int32
+	tokens         usage.Tokens
+	afterPerson    bool // a person's message came before it
+	rewritten      bool // the history was compacted or rolled back before it
+	dropped        bool // it is a copy of previous, or has no counts
+}
+
+// tool is a tool run. endMs is NaN until its result is logged.
+type tool struct {
+	id             uint64
+	name           string
+	startMs, endMs float64
+}
+
+// dialect reads the rows of one agent program.
+type dialect interface {
+	// begin starts a file.
+	begin()
+	// row reads a row of the given type and reports whether the type is known.
+	row(kind string, v jsonrow.Value) bool
+	// finish runs after the last row of all files.
+	finish()
+}
+
+// log collects the agents of all files. It is the [trace.RowFormat] of the pass.
+type log struct {
+	format  string
+	dialect dialect
+	tree    jsonrow.Tree
+	at      trace.Place
+	broken  *trace.Fault // the previous row broke off, which is allowed at the end of a file
+
+	agents  []*agent
+	byName  map[string]*agent
+	words   map[string]string // names of models and tools, stored once
+	running map[uint64]*tool  // by id, until the result
+
+	unknown                  map[string]int // rows by type
+	unknownUsage             int            // such rows with token counts
+	halfWritten, compactions int
+	report                   trace.Report // takes notes and rows left out
+}
+
+func newLog(format string) *log {
+	return &log{format: format, byName: map[string]*agent{}, words: map[string]string{}, running: map[uint64]*tool{}, unknown: map[string]int{}}
+}
+
+// read reads all rows and returns their trace.
+func (l *log) read(inputs []*trace.Input, d dialect) (trace.Trace, error) {
+	l.dialect = d
+	rows, err := trace.OpenRows(inputs, l)
+	if err != nil {
+		return nil, err
+	}
+	l.endFile()
+	d.finish()
+	l.report.Files, l.report.Rows = rows.Report().Files, rows.Report().Rows
+	sessions := l.sessions()
+	if len(sessions) == 0 {
+		where := inputs[0].Name()
+		if len(inputs) > 1 {
+			where += " and " + human.Plural(len(inputs)-1, "other file")
+		}
+		return nil, fmt.Errorf("%s: %w: no model call with token counts in %s", where, trace.ErrNoRequests, human.Plural(l.report.Rows, "row"))
+	}
+	l.remarks()
+	return newTrace(rows.Header(), l.report, sessions), nil
+}
+
+func (l *log) Name() string                                     { return l.format }
+func (l *log) Begin([]byte, trace.Place) (bool, error)          { return false, nil }
+func (l *log) NewReader() trace.RowReader[struct{}]             { return l }
+func (l *log) Label(*struct{}) trace.Label                      { return trace.Label{} }
+func (l *log) Build([]struct{}, *trace.Task, *trace.Slab) error { return nil }
+func (l *log) Describe(*trace.Header, *trace.Report) error      { return nil }
+
+// Parse reads a row. A row that breaks off is refused when another row of its file follows.
+func (l *log) Parse(line []byte, at trace.Place, _ *struct{}, _ *trace.Slab) error {
+	if at.File != l.at.File {
+		l.endFile()
+		l.dialect.begin()
+	}
+	earlier := l.broken
+	l.at, l.broken = at, nil
+	if fault := cmp.Or(earlier, l.row(line)); fault != nil {
+		return fault
+	}
+	return nil
+}
+
+func (l *log) row(line []byte) *trace.Fault {
+	v := l.tree.Parse(line)
+	if faults := l.tree.Faults(); len(faults) > 0 {
+		fault := l.at.Fault(faults[0].Field, "broken JSON", faults[0].Want) // an excerpt could show a prompt
+		if json.NewDecoder(bytes.NewReader(line)).Decode(new(json.RawMessage)) != io.ErrUnexpectedEOF {
+			return fault
+		}
+		l.broken = fault
+		return nil
+	}
+	kind := strings.ToLower(strings.TrimSpace(object(v).Opt("type").Text()))
+	if !l.dialect.row(kind, v) {
+		l.unknown[cmp.Or(kind, "none")]++
+		if bytes.Contains(line, []byte(`"output_tokens"`)) {
+			l.unknownUsage++
+		}
+	}
+	if faults := l.tree.Faults(); len(faults) > 0 {
+		return l.at.Fault(faults[0].Field, faults[0].Value, faults[0].Want)
+	}
+	return nil
+}
+
+func (l *log) endFile() {
+	if l.broken != nil {
+		l.halfWritten++
+		l.broken = nil
+	}
+}
+
+// object returns v. If v is another type, the fault does not quote it, since it could be a prompt.
+func object(v jsonrow.Value) jsonrow.Value {
+	if v.Exists() && !v.IsObject() {
+		v.Found("another value", "an object in {}")
+	}
+	return v
+}
+
+// agent returns the agent of a name, which need not have appeared yet.
+func (l *log) agent(name string) *agent {
+	a := l.byName[name]
+	if a == nil {
+		a = &agent{name: name}
+		l.byName[name], l.agents = a, append(l.agents, a)
+	}
+	return a
+}
+
+func (l *log) word(v jsonrow.Value) string {
+	word := v.Text()
+	if l.words[word] == "" {
+		l.words[word] = word
+	}
+	return l.words[word]
+}
+
+// startTool adds a tool run to a call, unless a copy of the row has done so.
+func (l *log) startTool(c *call, id uint64, name string, ms float64) {
+	if !slices.ContainsFunc(c.tools, func(t *tool) bool { return t.id == id }) {
+		t := &tool{id, name, ms, math.NaN()}
+		l.running[id], c.tools = t, append(c.tools, t)
+	}
+}
+
+func (l *log) endTool(id uint64, ms float64) {
+	if t := l.running[id]; t != nil {
+		t.endMs = max(ms, t.startMs)
+		delete(l.running, id)
+	}
+}
+
+// count is a field of a usage object and its meaning.
+type count struct {
+	name  string
+	field usage.Field
+}
+
+// tokens applies the usage rules to the counts in v. An absent count is 0.
+func tokens(v jsonrow.Value, counts []count) usage.Tokens {
+	var r usage.Report
+	for _, c := range counts {
+		r.Set(c.field, v.Opt(c.name).Count())
+	}
+	return r.Tokens()
+}
+
+// leaveOut counts a request that cannot be replayed.
+func (l *log) leaveOut(reason string) {
+	i := slices.IndexFunc(l.report.LeftOut, func(o trace.LeftOut) bool { return o.Reason == reason })
+	if i < 0 {
+		i, l.report.LeftOut = len(l.report.LeftOut), append(l.report.LeftOut, trace.LeftOut{Reason: reason})
+	}
+	l.report.LeftOut[i].Rows++
+}
+
+// warn adds a note about n things that change the load, if there are any.
+func (l *log) warn(n int, noun, rest string) {
+	if n > 0 {
+		l.report.Notes = append(l.report.Notes, human.Plural(n, noun)+rest)
+	}
+}
+
+// remark is like [log.warn] for a note that decides no result.
+func (l *log) remark(n int, noun, rest string) {
+	before := len(l.report.Notes)
+	l.warn(n, noun, rest)
+	l.report.Minor = append(l.report.Minor, l.report.Notes[before:]...)
+}
+
+// missingLog ends the note on sub-agents that are known only from their parent's rows.
+const missingLog = " without a log, whose calls are missing: give the whole folder"
+
+// remarks adds the notes that both dialects share.
+func (l *log) remarks() {
+	const mostTypes = 5
+	rows, names := 0, []string{}
+	for i, kind := range slices.Sorted(maps.Keys(l.unknown)) {
+		rows += l.unknown[kind]
+		if i < mostTypes {
+			names = append(names, textfile.Printable(jsonrow.Excerpt([]byte(kind))))
+		} else if i == mostTypes {
+			names = append(names, "…")
+		}
+	}
+	l.remark(rows, "row", " of an unknown type skipped: "+strings.Join(names, ", "))
+	l.warn(l.unknownUsage, "row", " of an unknown type with token counts: calls may be missing")
+	l.remark(l.halfWritten, "half-written last line", " skipped")
+	l.remark(l.compactions, "compaction", ": a call that wrote a summary counts only if the log has its usage")
+}
