@@ -90,6 +90,7 @@ func TestFlagsBecomeKeysOrAreNamed(t *testing.T) {
 		{dense + "--no-enable-prefix-caching --disable-chunked-prefill --async-scheduling", "async_scheduling=true enable_chunked_prefill=false enable_prefix_caching=false"},
 		{dense + "--enable-chunked-prefill False --enable-prefix-caching=true", "enable_chunked_prefill=false enable_prefix_caching=true"},
 		{dense + "--kv-cache-dtype fp8_e4m3 -qfp8 --enforce-eager", "engine=vllm-eager kv_cache_dtype=fp8 weights=fp8"},
+		{dense + "--prefix-cache-retention-interval None", "prefix_cache_retention_interval=-1"},
 		{moe + "-q fp8", ""},
 		{moe + "-q awq_marlin", "weights=int4"},
 		{moe + "-q compressed-tensors", ""},

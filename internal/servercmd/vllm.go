@@ -34,6 +34,7 @@ var vllm = &server{
 		{names: "num-gpu-blocks-override", kind: integer, key: "engine.num_gpu_blocks", neutral: "None"},
 		{names: "kv-cache-memory-bytes", kind: size, key: "engine.kv_cache_memory_bytes", neutral: "None"},
 		{names: "enable-prefix-caching", kind: toggle, key: "engine.enable_prefix_caching"},
+		{names: "prefix-cache-retention-interval", neutral: "0"},
 		{names: "kv-offloading-size", kind: number, neutral: "None 0"},
 		{names: "kv-offloading-backend", neutral: "native"},
 		{names: "kv-transfer-config", kind: object},
@@ -124,6 +125,9 @@ func combineVLLM(t *translation) error {
 	}
 	if t.left["enforce-eager"] != "" {
 		t.set("enforce-eager", "latency.engine", "vllm-eager")
+	}
+	if every := t.left["prefix-cache-retention-interval"]; every != "" {
+		t.set("prefix-cache-retention-interval", "engine.vllm.prefix_cache_retention_interval", strings.Replace(every, "None", "-1", 1))
 	}
 	offloadVLLM(t, float64(ranks))
 	speculateVLLM(t)
