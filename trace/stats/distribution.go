@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"maps"
 	"math"
 	"slices"
 )
@@ -30,18 +31,47 @@ type Bucket struct {
 	Count int     `json:"count"`
 }
 
-// samples collects the values of a distribution.
-type samples struct{ values []float64 }
+// samples collects the values of a distribution. Lengths repeat, so it counts the first distinct
+// values, and lists only the others.
+type samples struct {
+	counts map[float64]int
+	others []float64
+	n      int
+}
 
-func (s *samples) add(v float64) { s.values = append(s.values, v) }
+const maxCounted = 1 << 17
+
+func (s *samples) add(v float64) {
+	if s.counts == nil {
+		s.counts = map[float64]int{}
+	}
+	s.n++
+	if len(s.counts) < maxCounted || s.counts[v] > 0 {
+		s.counts[v]++
+	} else {
+		s.others = append(s.others, v)
+	}
+}
+
+// sorted returns all values.
+func (s *samples) sorted() []float64 {
+	all := make([]float64, 0, s.n)
+	for _, v := range slices.Sorted(maps.Keys(s.counts)) {
+		for range s.counts[v] {
+			all = append(all, v)
+		}
+	}
+	all = append(all, s.others...)
+	slices.Sort(all)
+	return all
+}
 
 // distribution sorts and summarises the values. It returns nil if there are none.
 func (s *samples) distribution() *Distribution {
-	v := s.values
+	v := s.sorted()
 	if len(v) == 0 {
 		return nil
 	}
-	slices.Sort(v)
 	sum, squares := 0.0, 0.0
 	for _, x := range v {
 		sum += x
