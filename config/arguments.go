@@ -40,7 +40,7 @@ func isConfiguration(path string) bool {
 	isYAML := extension == ".yaml" || extension == ".yml"
 	info, err := os.Stat(path)
 	switch {
-	case path == "-" || slices.Contains([]string{".csv", ".tsv", ".jsonl", ".ndjson", ".gz", ".zst"}, extension):
+	case path == "-" || slices.Contains([]string{".csv", ".tsv", ".jsonl", ".ndjson", ".gz", ".zst", ".parquet"}, extension):
 		return false
 	case err != nil:
 		return isYAML

@@ -41,7 +41,7 @@ func (c *Config) latencyFiles() []file {
 // isPath reports whether the setting is a path relative to dir rather than a catalogue name.
 func (f *file) isPath(dir string) bool {
 	switch filepath.Ext(*f.path) {
-	case ".csv", ".json", ".gz":
+	case ".csv", ".json", ".gz", ".parquet":
 		return true
 	case "":
 		if *f.path == "" {

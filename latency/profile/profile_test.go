@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/parquet-go/parquet-go"
 	"pgregory.net/rapid"
 
 	"github.com/reprise-sim/reprise/latency"
@@ -176,6 +177,19 @@ func TestRowsAbovePeakAreDropped(t *testing.T) {
 	s := work.Sums{DecodeSeqs: 1, DecodeNew: 1, DecodeContext: 101}
 	if ms, from, ok := p.Attention(&s); !ok || ms != 0.009 || from != latency.Exact {
 		t.Errorf("%v, %v, %v", ms, from, ok)
+	}
+	type measured struct {
+		Layer  string  `parquet:"layer"`
+		Tokens int64   `parquet:"tokens"`
+		TimeUs float64 `parquet:"time_us"`
+	}
+	for _, name := range []string{"attention.parquet", "more.parquet"} { // the first counts as a copy of attention.csv
+		if err := parquet.WriteFile(filepath.Join(dir, name), []measured{{"embedding", 1, 400}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if more, err := ReadOperators(dir, d, g); err != nil || more.Rows != p.Rows+1 {
+		t.Errorf("with Parquet: %+v, %v", more, err)
 	}
 	write("other.csv", "a,b\n1,2\n")
 	if _, err := ReadOperators(dir, d, g); err == nil || !strings.Contains(err.Error(), "other.csv: columns a,b: want one of the kinds") {

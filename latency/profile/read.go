@@ -36,14 +36,17 @@ var kernelKinds = []kind{
 	{[]string{"op_name", "batch_size", "isl", "step", "num_heads", "num_key_value_heads", "head_dim", "kv_cache_dtype", "latency"}, addKernel},
 }
 
-// ReadOperators reads all .csv and .csv.gz files in a folder. It counts and drops rows that exceed
-// the GPU's peak. A file with unknown columns is an error.
+// ReadOperators reads all .csv, .csv.gz and .parquet files in a folder. It counts and drops rows that
+// exceed the GPU's peak. A file with unknown columns is an error.
 func ReadOperators(folder string, d *work.Deployment, g *hardware.GPU) (*Operators, error) {
 	var paths []string
+	hasCSV := map[string]bool{}    // by name without extension; x.csv is listed before its copy x.parquet
 	files, _ := os.ReadDir(folder) // a folder that cannot be read has no tables
 	for _, f := range files {
-		if name := strings.TrimSuffix(strings.ToLower(f.Name()), ".gz"); strings.HasSuffix(name, ".csv") && name[0] != '.' {
-			paths = append(paths, filepath.Join(folder, f.Name()))
+		name := strings.TrimSuffix(strings.ToLower(f.Name()), ".gz")
+		stem, isParquet := strings.CutSuffix(name, ".parquet")
+		if f.Name()[0] != '.' && (strings.HasSuffix(name, ".csv") || isParquet && !hasCSV[stem]) {
+			paths, hasCSV[strings.TrimSuffix(name, ".csv")] = append(paths, filepath.Join(folder, f.Name())), true
 		}
 	}
 	slices.Sort(paths)
