@@ -51,7 +51,7 @@ func TestEveryFormatGivesTheSameResultInAnySpelling(t *testing.T) {
 }
 
 // incidental matches the lines of a result that depend on a file's bytes or on the wall clock.
-var incidental = regexp.MustCompile(`.*(sha256|wall).*`)
+var incidental = regexp.MustCompile(`.*(sha256|wall).*|"file_crc32c":"\w+"`)
 
 func resultOf(t *testing.T, command string) string {
 	t.Helper()
