@@ -17,6 +17,9 @@ type Radix struct {
 	spare    *Prefix // removed nodes, linked through parent
 	clock    int
 	evicted  func(c *Content, from, to int)
+
+	side    *Side
+	windows bool // side holds windows
 }
 
 // RadixRules configures a tree. The zero value is SGLang's UnifiedRadixCache with LRU eviction;
@@ -48,6 +51,7 @@ type Prefix struct {
 	hits, priority  int
 	children, locks int32
 	heapPos         int32 // 1-based position in the leaf heap; 0: absent
+	side            share
 }
 
 // Len returns the number of tokens from the root to the end of the node.
@@ -60,6 +64,7 @@ type Claim struct {
 
 	tip            *Prefix
 	held, inserted int
+	side           sideClaim
 }
 
 // Held returns the token capacity of the claim's pages, including shared pages.
@@ -113,37 +118,84 @@ func (t *Radix) Up(tokens int) int { return t.Down(tokens + t.page - 1) }
 
 // Peek returns how many of the first limit tokens of c are cached. It changes nothing.
 func (t *Radix) Peek(c *Content, limit int) int {
-	for at := &t.root; ; {
+	_, end := t.descend(&t.root, c, limit)
+	return end
+}
+
+// descend returns the length of the cached prefix and the node in which it ends. It starts at a node
+// of that prefix.
+func (t *Radix) descend(at *Prefix, c *Content, limit int) (*Prefix, int) {
+	for {
 		next, end := t.child(at, c, limit)
-		if next == nil || end < next.to {
-			return end
+		if next == nil {
+			return at, end
+		}
+		if end < next.to {
+			return next, end
 		}
 		at = next
 	}
 }
 
-// Match finds the same prefix as Peek, splits the node there and marks the path as used. The result
-// is valid until the next eviction.
+// Match finds the same prefix as [Radix.Resumable], ends a node there and marks the path as used. The
+// result is valid until the next eviction.
 func (t *Radix) Match(c *Content, limit int) *Prefix {
-	for at := &t.root; ; {
-		next, end := t.child(at, c, limit)
-		if next == nil {
-			t.touchPath(at)
-			return at
+	n, end := t.descend(&t.root, c, limit)
+	if end < n.to {
+		n = t.split(n, end)
+		if t.QuietSplit {
+			t.touchPath(n.parent)
+			return n
 		}
-		if end < next.to {
-			next = t.split(next, end)
-			if t.QuietSplit {
-				t.touchPath(at)
-				return next
-			}
-		}
-		at = next
 	}
+	return t.use(n)
+}
+
+// use marks the path to the last resume point up to the end of n as used, and returns that point.
+func (t *Radix) use(n *Prefix) *Prefix {
+	if t.side != nil {
+		n, _ = t.resumePoint(n, n.to)
+		t.clock++
+		t.touchShares(n)
+	}
+	t.touchPath(n)
+	return n
+}
+
+// Bookmark remembers where a sequence left the tree. The zero value remembers nothing.
+type Bookmark struct {
+	node       *Prefix
+	salt, next uint64 // of the node, and the hash of the sequence's page after it
+}
+
+// Refresh has the effect of [Radix.Match] under SGLang's rules. If it is repeated with the same
+// arguments, it does not read the sequence again unless the tree has changed at the bookmark.
+func (t *Radix) Refresh(c *Content, limit int, b *Bookmark) {
+	n := b.node
+	known := n != nil && n.salt == b.salt
+	if !known || t.children[b.salt+b.next] != nil {
+		if !known {
+			n = &t.root
+		}
+		var end int
+		n, end = t.descend(n, c, limit)
+		if end < n.to {
+			n = t.split(n, end)
+		}
+		*b = Bookmark{node: n, salt: n.salt, next: c.Hash(end, min(end+t.page, limit))}
+	}
+	t.use(n)
 }
 
 // Lock locks the path to tip for c and unlocks its previous path.
 func (t *Radix) Lock(c *Claim, tip *Prefix) {
+	t.lockPath(c, tip)
+	if t.side != nil {
+		t.lockShares(c, tip)
+	}
+}
+
+func (t *Radix) lockPath(c *Claim, tip *Prefix) {
 	old := c.tip
 	c.tip, c.held = tip, max(c.held, tip.to)
 	n := tip
@@ -175,14 +227,36 @@ func (t *Radix) Missing(c *Claim, tokens int) int { return max(0, t.Up(tokens)-c
 // Grow gives c the pages that it is missing. It panics unless they are free.
 func (t *Radix) Grow(c *Claim, tokens int) {
 	n := t.Missing(c, tokens)
+	if t.windows {
+		t.side.free -= t.missingWindows(c, tokens)
+	}
 	c.held += n
-	if t.free -= n; t.free < 0 {
+	if t.free -= n; t.free < 0 || t.windows && t.side.free < 0 {
 		panic("kvcache: not enough free pages")
 	}
 }
 
-// Shrink frees the private pages of c.
+// Allocate is like Grow, but evicts first. It changes nothing and returns false if that would not
+// free enough.
+func (t *Radix) Allocate(c *Claim, tokens int) bool {
+	missing := t.Missing(c, tokens)
+	if missing > t.Available() || t.windows && t.missingWindows(c, tokens) > t.side.Available() {
+		return false
+	}
+	t.makePageRoom(missing)
+	if t.windows {
+		t.makeSideRoom(t.missingWindows(c, tokens))
+	}
+	t.Grow(c, tokens)
+	return true
+}
+
+// Shrink frees the private pages and states of c.
 func (t *Radix) Shrink(c *Claim) {
+	if t.side != nil {
+		t.side.free += t.side.Owned(c)
+		c.side.states, c.side.retired = 0, 0
+	}
 	t.free += c.held - c.Shared()
 	c.held = c.Shared()
 }
@@ -191,16 +265,31 @@ func (t *Radix) Shrink(c *Claim) {
 func (t *Radix) Release(c *Claim) {
 	t.Shrink(c)
 	t.unlock(c.tip)
+	if t.side != nil {
+		t.lockShares(c, &t.root)
+		c.side = sideClaim{}
+	}
 	c.tip, c.held, c.inserted = nil, 0, 0
 }
 
 // Insert adds the full pages among the leading tokens of c to the tree and extends c's path over
 // them. It frees duplicate pages and returns the position of the first new page. c must already
-// have a locked path.
+// have a locked path. In a tree of states it must own the state after these tokens.
 func (t *Radix) Insert(c *Claim, tokens int) (from int) {
 	if t.Disabled {
 		return 0
 	}
+	if t.side == nil {
+		return t.insertPages(c, tokens)
+	}
+	shared, owned := c.Shared(), t.side.Owned(c)
+	from = t.insertPages(c, tokens)
+	t.insertShares(c, shared, from)
+	t.side.free += owned - t.side.Owned(c)
+	return from
+}
+
+func (t *Radix) insertPages(c *Claim, tokens int) (from int) {
 	at, end := c.tip, t.Down(tokens)
 	var cut *Prefix
 	for {
@@ -215,14 +304,14 @@ func (t *Radix) Insert(c *Claim, tokens int) (from int) {
 	}
 	from = at.to
 	t.free += from - c.tip.to
-	t.Lock(c, at)
+	t.lockPath(c, at)
 	switch {
 	case from >= end:
 	case t.Extends && c.Alone():
 		at.content, at.to = c.Content, end
 		t.locked += end - from
 	default:
-		t.Lock(c, t.addLeaf(at, c, end))
+		t.lockPath(c, t.addLeaf(at, c, end))
 	}
 	t.clock++
 	for n := c.tip; n != &t.root; n = n.parent { // locked, so none is in the heap
@@ -291,8 +380,11 @@ func (t *Radix) split(n *Prefix, at int) *Prefix {
 	n.parent, n.from, n.key = upper, at, t.key(upper, n.content)
 	t.children[n.key] = n
 	if !t.QuietSplit {
-		n.used = t.clock
+		upper.used, n.used = t.clock, t.clock
 		t.leaves.update(n)
+	}
+	if t.side != nil {
+		t.side.divide(upper)
 	}
 	return upper
 }

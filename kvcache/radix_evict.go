@@ -28,25 +28,38 @@ func (e Eviction) rank(n *Prefix) int {
 // Watch makes the tree report the tokens that it evicts.
 func (t *Radix) Watch(evicted func(c *Content, from, to int)) { t.evicted = evicted }
 
-// MakeRoom evicts until the given number of tokens is free. If that is impossible, it
-// evicts all it can and returns false.
+// MakeRoom evicts until the given number of tokens is free, also among the windows. If that is
+// impossible, it evicts all it can and returns false.
 func (t *Radix) MakeRoom(tokens int) bool {
+	fits := t.makePageRoom(tokens)
+	return (!t.windows || t.makeSideRoom(tokens)) && fits
+}
+
+func (t *Radix) makePageRoom(tokens int) bool {
 	for t.free < tokens && t.evictable > 0 {
 		n := t.leaves.nodes[0]
 		from := n.from
 		if t.Trims {
 			from = max(from, n.to-t.Up(tokens-t.free))
 		}
-		if t.evicted != nil {
-			t.evicted(n.content, from, n.to)
-		}
-		t.free += n.to - from
-		t.evictable -= n.to - from
-		if n.to = from; n.to == n.from {
-			t.removeLeaf(n)
-		}
+		t.evict(n, from)
 	}
 	return t.free >= tokens
+}
+
+// evict frees the tokens of an unlocked leaf from a position on.
+func (t *Radix) evict(n *Prefix, from int) {
+	if t.evicted != nil {
+		t.evicted(n.content, from, n.to)
+	}
+	if t.side != nil {
+		t.side.drop(n)
+	}
+	t.free += n.to - from
+	t.evictable -= n.to - from
+	if n.to = from; n.to == n.from {
+		t.removeLeaf(n)
+	}
 }
 
 func (t *Radix) removeLeaf(n *Prefix) {

@@ -1,0 +1,82 @@
+package kvcache
+
+// AddWindows gives an empty tree a [Side] pool of the given size for layers that look back over
+// window tokens. Every new page then takes a page of that pool too.
+func (t *Radix) AddWindows(window, tokens int) {
+	tokens = t.Down(tokens)
+	t.side, t.windows = &Side{window: window, size: tokens, free: tokens}, true
+}
+
+// AddStates gives an empty tree a [Side] pool of recurrent states.
+func (t *Radix) AddStates(states int) { t.side = &Side{size: states, free: states} }
+
+// Retired returns the position before which c has given up its windows.
+func (c *Claim) Retired() int { return c.side.retired }
+
+// Retire frees the private window pages of c that end at or before a position. If c has no pages
+// there yet, it will take them without windows.
+func (t *Radix) Retire(c *Claim, before int) {
+	t.side.free += t.side.Owned(c)
+	c.side.retired = max(c.side.retired, c.Shared(), t.Down(max(0, before)))
+	t.side.free -= t.side.Owned(c)
+}
+
+// missingWindows returns the window tokens that [Radix.Grow] would take.
+func (t *Radix) missingWindows(c *Claim, tokens int) int {
+	return max(0, t.Up(tokens)-max(c.held, c.side.retired))
+}
+
+// HoldStates lets c own n states, if eviction can free those that it lacks.
+func (t *Radix) HoldStates(c *Claim, n int) bool {
+	more := n - c.side.states
+	if !t.makeSideRoom(more) {
+		return false
+	}
+	t.side.free -= more
+	c.side.states = n
+	return true
+}
+
+// insertShares completes an insert that has extended the path of c from position shared on. A node
+// takes the claim's window, or the last node one of its states, unless the tree has them already.
+// The first new page is at position fresh.
+func (t *Radix) insertShares(c *Claim, shared, fresh int) {
+	switch tip := c.tip; {
+	case t.windows:
+		t.insertWindows(c, shared, fresh)
+	case tip != &t.root && !tip.side.held:
+		c.side.states--
+		t.side.give(tip, t.clock)
+		t.dropEarlierStates(tip)
+	}
+	t.touchShares(c.tip)
+	t.lockShares(c, c.tip)
+}
+
+// insertWindows splits nodes where the claim's windows begin. It also splits the last window off a
+// new leaf, so that a lock covers no more. SGLang counts the insert only for the lowest part.
+func (t *Radix) insertWindows(c *Claim, shared, fresh int) {
+	from, now := max(shared, c.side.retired), t.clock
+	for n := c.tip; n.to > from; n = n.parent {
+		if n.side.held {
+			continue
+		}
+		if n.from < from {
+			t.split(n, from).hits--
+		}
+		t.side.give(n, now)
+	}
+	if tail := c.tip.to - t.Up(t.side.window); tail > max(from, fresh) {
+		t.split(c.tip, tail).hits--
+	}
+}
+
+// dropEarlierStates keeps one state per path, besides locked ones and those at forks
+// (SGLang 1.0 MambaComponent._evict_excess_path_states).
+func (t *Radix) dropEarlierStates(tip *Prefix) {
+	for n := tip.parent; n != &t.root; n = n.parent {
+		if n.side.locks == 0 && n.children == 1 {
+			t.side.drop(n)
+		}
+	}
+}

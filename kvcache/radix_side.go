@@ -1,0 +1,214 @@
+package kvcache
+
+import "container/heap"
+
+// Side is the second pool of a hybrid model's [Radix]: it holds the tokens of the sliding-window
+// layers, or recurrent states (SGLang 1.0 SWAComponent and MambaComponent). A node can lose its share
+// of this pool and keep its pages. A sequence can then no longer be resumed there.
+type Side struct {
+	window                int // tokens that a resumed sequence needs before it; 0: the pool holds states
+	size, free, evictable int // window tokens, or states
+	unlocked              holders
+}
+
+// share is what a node has in the [Side] pool.
+type share struct {
+	used           int   // on the tree's clock
+	locks, heapPos int32 // heapPos: 1-based; 0: absent
+	held           bool
+}
+
+// sideClaim is what a [Claim] has in the [Side] pool.
+type sideClaim struct {
+	anchor     *Prefix // the claim locks the shares from here up
+	lockedFrom int     // to the node that starts here
+	retired    int     // leading tokens that need no private window
+	states     int     // private
+}
+
+// Side returns the second pool, or nil for a model with full attention only.
+func (t *Radix) Side() *Side { return t.side }
+
+// Size returns the capacity in window tokens or states.
+func (s *Side) Size() int { return s.size }
+
+// Free returns the unused capacity.
+func (s *Side) Free() int { return s.free }
+
+// Available returns the free plus evictable capacity.
+func (s *Side) Available() int { return s.free + s.evictable }
+
+// Owned returns the window tokens or states that c holds outside the tree.
+func (s *Side) Owned(c *Claim) int {
+	if s.window == 0 {
+		return c.side.states
+	}
+	return max(0, c.held-max(c.Shared(), c.side.retired))
+}
+
+// weight returns the size of a node's share.
+func (s *Side) weight(n *Prefix) int {
+	if s.window == 0 {
+		return 1
+	}
+	return n.to - n.from
+}
+
+// reach returns how many tokens before a position a claim depends on.
+func (s *Side) reach() int { return max(s.window, 1) }
+
+// Resumable is like [Radix.Peek], but returns a length at which a hybrid model can go on.
+func (t *Radix) Resumable(c *Content, limit int) int {
+	n, end := t.descend(&t.root, c, limit)
+	if t.side != nil {
+		_, end = t.resumePoint(n, end)
+	}
+	return end
+}
+
+// ResumableLocked returns the result of [Radix.Resumable] in a tree with a [Side] pool, and how many
+// of those tokens are locked.
+func (t *Radix) ResumableLocked(c *Content, limit int) (tokens, locked int) {
+	n, end := t.resumePoint(t.descend(&t.root, c, limit))
+	for n != &t.root && n.locks == 0 {
+		n = n.parent
+	}
+	return end, min(end, n.to)
+}
+
+// resumePoint returns the last position up to end that has a state, or a whole window before it,
+// and its node. Node n holds the token before end.
+func (t *Radix) resumePoint(n *Prefix, end int) (*Prefix, int) {
+	s := t.side
+	if s.window == 0 && end < n.to {
+		n, end = n.parent, n.from
+	}
+	for at := n; at != &t.root && at.to > end-s.reach(); at = at.parent {
+		if !at.side.held {
+			n, end = at.parent, at.from
+		}
+	}
+	return n, end
+}
+
+// touchShares marks as used the state of tip, or the window and one more page before it.
+func (t *Radix) touchShares(tip *Prefix) {
+	s := t.side
+	from := tip.to - 1
+	if s.window > 0 {
+		from = tip.to - s.window - t.page
+	}
+	for n := tip; n != &t.root && n.to > from; n = n.parent {
+		n.side.used = t.clock
+		s.unlocked.update(n)
+	}
+}
+
+// lockShares moves the lock of c to the state of tip, or to the nodes that hold its window.
+func (t *Radix) lockShares(c *Claim, tip *Prefix) {
+	for n := c.side.anchor; n != nil && n.to > c.side.lockedFrom; n = n.parent {
+		t.side.addLock(n, -1)
+	}
+	c.side.anchor, c.side.lockedFrom = tip, tip.to
+	for n := tip; n != &t.root && n.to > tip.to-t.side.reach(); n = n.parent {
+		t.side.addLock(n, 1)
+		c.side.lockedFrom = n.from
+	}
+	if t.side.window == 0 { // the upper part of a split node has no state to unlock
+		c.side.lockedFrom = max(0, tip.to-1)
+	}
+}
+
+func (s *Side) addLock(n *Prefix, locks int32) {
+	s.change(n, n.side.held, n.side.locks+locks)
+}
+
+// give hands a node its share, which a claim has owned.
+func (s *Side) give(n *Prefix, now int) {
+	n.side.used = now
+	s.free -= s.weight(n)
+	s.change(n, true, n.side.locks)
+}
+
+// drop frees the share of an unlocked node, if it has one.
+func (s *Side) drop(n *Prefix) {
+	if n.side.held {
+		s.free += s.weight(n)
+		s.change(n, false, 0)
+	}
+}
+
+func (s *Side) change(n *Prefix, held bool, locks int32) {
+	if n.side.heapPos > 0 {
+		s.evictable -= s.weight(n)
+	}
+	n.side.held, n.side.locks = held, locks
+	s.unlocked.update(n)
+	if n.side.heapPos > 0 {
+		s.evictable += s.weight(n)
+	}
+}
+
+// divide shares out a split node: both parts keep their windows, and the lower part keeps the state.
+func (s *Side) divide(upper *Prefix) {
+	upper.side.heapPos = 0
+	if s.window == 0 {
+		upper.side = share{}
+	}
+	s.unlocked.update(upper)
+}
+
+// makeSideRoom evicts the least recently used shares until n is free. A leaf loses its pages too.
+func (t *Radix) makeSideRoom(n int) bool {
+	s := t.side
+	for s.free < n && s.evictable > 0 {
+		victim := s.unlocked[0]
+		if victim.heapPos > 0 {
+			t.evict(victim, victim.from)
+		} else {
+			s.drop(victim)
+		}
+	}
+	return s.free >= n
+}
+
+// holders is a heap of the nodes with an unlocked share. Nodes that were used together lie on one
+// path, and the upper ones go first.
+type holders []*Prefix
+
+// update adds, moves or removes a node that has changed.
+func (h *holders) update(n *Prefix) {
+	switch belongs := n.side.held && n.side.locks == 0; {
+	case belongs && n.side.heapPos > 0:
+		heap.Fix(h, int(n.side.heapPos-1))
+	case belongs:
+		heap.Push(h, n)
+	case n.side.heapPos > 0:
+		heap.Remove(h, int(n.side.heapPos-1))
+	}
+}
+
+func (h holders) Len() int { return len(h) }
+
+func (h holders) Less(i, j int) bool {
+	a, b := h[i], h[j]
+	return a.side.used < b.side.used || a.side.used == b.side.used && a.to < b.to
+}
+
+func (h holders) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].side.heapPos, h[j].side.heapPos = int32(i+1), int32(j+1)
+}
+
+func (h *holders) Push(x any) {
+	n := x.(*Prefix)
+	*h = append(*h, n)
+	n.side.heapPos = int32(len(*h))
+}
+
+func (h *holders) Pop() any {
+	last := len(*h) - 1
+	n := (*h)[last]
+	*h, n.side.heapPos = (*h)[:last], 0
+	return n
+}
