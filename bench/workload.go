@@ -103,6 +103,7 @@ var workloads = []workload{
 	{name: "B-vllm", rows: 10_000, input: 512, output: 512, gapMs: 5, settings: pool(real, 8), check: all(10_000)},
 	{name: "C-vllm", file: conversation, settings: pool(real, 8), check: all(conversationCheck.completed)},
 	{name: "C-dense", file: conversation, settings: named("qwen3-32b"), check: all(conversationCheck.completed)},
+	{name: "C-sglang-dense", file: conversation, settings: append(named("qwen3-32b"), "engine.backend=sglang"), check: all(conversationCheck.completed)},
 	{name: "D4096-vllm", rows: 1000, input: 512, output: 4096, gapMs: 40, settings: pool(real, 1), check: all(1000)},
 	{name: "E-vllm", rows: 100_000, input: 512, output: 512, gapMs: 0.625, settings: pool(real, 64), check: all(100_000)},
 	{name: "M1-vllm", rows: 1_000_000, input: 512, output: 512, gapMs: 1, settings: pool(real, 64), check: all(1_000_000)},

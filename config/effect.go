@@ -8,6 +8,8 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
@@ -119,6 +121,17 @@ func (p *pool) unreadOfEngine(name string) string {
 		return when(p.job != metrics.DecodePool, "only a decode pool reads it")
 	case "sglang.radix_eviction_policy", "sglang.waiting_prefix_refresh":
 		return when(!e.EnablePrefixCaching, "engine.enable_prefix_caching is off")
+	case "sglang.swa_full_tokens_ratio":
+		return when(!e.Layout.Has(capacity.Window), "the model has no pool of sliding windows")
+	case "sglang.disable_hybrid_swa_memory":
+		pooled := *e
+		pooled.SGLang.NoWindowPool = false
+		memory, _ := run.Memory(pooled, p.Latency)
+		return when(!hardware || !memory.Layout.Has(capacity.Window), "the model has no pool of sliding windows")
+	case "sglang.mamba_full_memory_ratio":
+		return when(!e.Layout.Has(capacity.State) || e.SGLang.MaxStates != nil, "no pool of recurrent states is sized by it")
+	case "sglang.max_mamba_cache_size", "sglang.mamba_track_interval":
+		return when(!e.Layout.Has(capacity.State), "the model has no pool of recurrent states")
 	case "max_num_batched_tokens":
 		return when(e.Backend == "sglang" && k.Router.Mode != kvrouter.Mode, "SGLang's budget is engine.sglang.chunked_prefill_size")
 	case "gpu_memory_utilization", "kv_cache_memory_bytes":

@@ -33,6 +33,7 @@ const (
 	timed  = agents + " arrival.mode=concurrency arrival.concurrency=2 arrival.tools=none arrival.profile.duration_s=10"
 	agents = "trace.path=../examples/agents.jsonl"
 	burst  = "trace.path=../examples/mooncake.jsonl.gz limits.requests=300 arrival.speedup=50"
+	hybrid = burst + " engine.backend=sglang latency.gpu=h200-sxm latency.model_name="
 )
 
 // probeHints holds the values that a key's type does not suggest, then "|" and the settings that it needs.
@@ -60,6 +61,11 @@ var probeHints = map[string]string{
 	"engine.vllm.scheduler_reserve_full_isl":                 "|" + burst + " engine.num_gpu_blocks=1000",
 	"engine.sglang.waiting_prefix_refresh":                   "|" + burst + " engine.backend=sglang engine.block_size=64 engine.num_gpu_blocks=8000 engine.max_num_seqs=8 arrival.speedup=1",
 	"engine.sglang.priority_scheduling_preemption_threshold": "100|engine.sglang.enable_priority_scheduling=true engine.max_num_seqs=2",
+	"engine.sglang.swa_full_tokens_ratio":                    "0.1|" + hybrid + "gemma-4-31b",
+	"engine.sglang.disable_hybrid_swa_memory":                "|" + hybrid + "gemma-4-31b",
+	"engine.sglang.mamba_full_memory_ratio":                  "0.1|" + hybrid + "qwen3.5-9b",
+	"engine.sglang.max_mamba_cache_size":                     "10|" + hybrid + "qwen3.5-9b",
+	"engine.sglang.mamba_track_interval":                     "64|" + hybrid + "qwen3.5-9b trace.path=testdata/two-turns.jsonl",
 	"latency.experts.ids":                                    "false|trace.path=../examples/moe/text.jsonl latency.gpu=h100-sxm latency.model_name=granite-3.1-1b-a400m",
 	"cluster.router.overlap_score_credit_decay":              "100|" + burst + " cluster.num_instances=3 cluster.router.mode=kv_router",
 	"cluster.global_router.spill_load":                       "0.01|cluster.global_router.mode=spill",

@@ -27,18 +27,21 @@ func (u *ungrouped) bytes() float64 {
 	return cmp.Or(memory.Reserved, &memory).Bytes(u.engine.NumGPUBlocks)
 }
 
-// fitBlocks deals with a number of KV blocks that was not derived, for a model with KV cache groups.
+// fitBlocks deals with a number of KV blocks that was not derived, for a model with a cache layout.
 // A number from a run without groups keeps its bytes. Any other may be as old, and gets a finding.
 // old is the engine of such a run, or nil.
 func (c *Config) fitBlocks(d *derivation, old *ungrouped, repeated bool) {
 	e := &c.Engine
-	if !e.Layout.Grouped() || !c.wrote("engine.num_gpu_blocks") && (old == nil || !repeated) {
+	if e.Layout == nil || !c.wrote("engine.num_gpu_blocks") && (old == nil || !repeated) {
 		return
 	}
 	now, _ := run.Memory(*e, c.Latency) // the start-up check reports a lack of memory
 	overridden := slices.ContainsFunc(c.reading.Overrides(), func(key string) bool { return strings.HasSuffix(key, "num_gpu_blocks") })
+	if e.Layout.States > 0 && e.NumGPUBlocks <= now.Blocks { // SGLang's pages never included the states
+		return
+	}
 	if bytes := old.bytes(); bytes > 0 && !overridden {
-		blocks := max(2, int(bytes/now.BlockBytes))
+		blocks := max(2, int((bytes-now.States)/now.BlockBytes))
 		if e.NumGPUBlocks == old.engine.NumGPUBlocks || e.NumGPUBlocks == blocks { // Resolve may run again
 			e.NumGPUBlocks = blocks
 			d.findings.Add("converted_blocks", "The %d KV blocks of the older run.json were %.1f GB, which are now %d blocks that windows and states share with full attention: results differ from that run's.",
@@ -46,7 +49,7 @@ func (c *Config) fitBlocks(d *derivation, old *ungrouped, repeated bool) {
 			return
 		}
 	}
-	if e.NumGPUBlocks >= now.Blocks-now.Blocks/20 { // as many as a real server has
+	if !e.Layout.Grouped() || e.NumGPUBlocks >= now.Blocks-now.Blocks/20 { // as many as a real server has
 		return
 	}
 	was := now.Reserved

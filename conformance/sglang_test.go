@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/engine/radix"
+	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/token"
 )
 
@@ -26,6 +28,8 @@ type sglangCase struct {
 		Context    *int `json:"context_length"`
 		NoCache    bool `json:"disable_radix_cache"`
 		Overlap    bool
+		StateChunk int `json:"mamba_chunk_size"`
+		Window     int `json:"sliding_window"` // earlier tokens that a token attends to
 	}
 }
 
@@ -38,6 +42,10 @@ type sglangRequest struct {
 	Priority       *int32
 }
 
+// sglangPool holds the free, evictable and locked tokens, then the free and evictable window tokens or
+// states.
+type sglangPool [5]int
+
 // sglangPass is one iteration of the event loop. Mode is empty if the scheduler crashed.
 type sglangPass struct {
 	T                                      int
@@ -48,12 +56,12 @@ type sglangPass struct {
 	Full                                   bool
 	Ratio                                  float64
 	Idle                                   *float64
-	Pool                                   [3]int
+	Pool                                   sglangPool
 	Result                                 []struct {
 		Of       int
 		Out      []string
 		Finished [][]any
-		Pool     [3]int
+		Pool     sglangPool
 	}
 }
 
@@ -91,6 +99,12 @@ func (c *sglangCase) settings(t *testing.T, rules string) *engine.Settings {
 		s.SGLang.SchedulePolicy = "fcfs"
 	}
 	s.SGLang.MixedChunk = k.MixedChunk && k.ChunkedPrefillSize > 0
+	switch {
+	case k.Window > 0:
+		s.Layout = &capacity.Layout{Layers: []capacity.Layers{{Kind: capacity.Window, Window: k.Window + 1}}}
+	case k.MaxStates != nil:
+		s.Layout = &capacity.Layout{Layers: []capacity.Layers{{Kind: capacity.State}}, States: *k.MaxStates, StateChunk: cmp.Or(k.StateChunk, 64)}
+	}
 	if err := engine.Resolve(&s); err != nil {
 		t.Fatal(err)
 	}
@@ -262,7 +276,7 @@ func (r *sglangRun) plan(w *sglangPass) {
 func (r *sglangRun) compareState(w *sglangPass) {
 	want := radix.State{
 		Running: w.Running, Waiting: w.Waiting, Chunked: w.Chunked, Full: w.Full, Ratio: w.Ratio,
-		Free: w.Pool[0], Evictable: w.Pool[1], Locked: w.Pool[2],
+		Free: w.Pool[0], Evictable: w.Pool[1], Locked: w.Pool[2], SideFree: w.Pool[3], SideEvictable: w.Pool[4],
 	}
 	if w.Idle != nil {
 		want.Ratio = *w.Idle
@@ -278,7 +292,7 @@ func (r *sglangRun) results(w *sglangPass) {
 	for _, result := range w.Result {
 		r.complete(1)
 		s := r.rank.State()
-		r.same(w, "pool after the result", [3]int{s.Free, s.Evictable, s.Locked}, result.Pool)
+		r.same(w, "pool after the result", sglangPool{s.Free, s.Evictable, s.Locked, s.SideFree, s.SideEvictable}, result.Pool)
 	}
 }
 

@@ -34,6 +34,12 @@ type SGLang struct {
 	SyncAfterPrefill bool    `yaml:"disable_overlap_after_prefill" json:"disable_overlap_after_prefill" doc:"sglang-1.0: wait for a prefill's result before scheduling"`
 	AgingFactor      float64 `yaml:"shortest_prefill_aging_factor" json:"shortest_prefill_aging_factor" doc:"sglang-1.0, shortest-prefill-first: tokens discounted from a waiting prompt per prompt token computed"`
 	MaxRunningCap    *int    `yaml:"max_running_requests_cap" json:"max_running_requests_cap" doc:"sglang-1.0: lower cap on running requests, divided by dp_size; null: max_num_seqs"`
+
+	WindowRatio   float64 `yaml:"swa_full_tokens_ratio" json:"swa_full_tokens_ratio" doc:"sglang-1.0: tokens in the pool of sliding-window layers, per token in that of full attention"`
+	NoWindowPool  bool    `yaml:"disable_hybrid_swa_memory" json:"disable_hybrid_swa_memory" doc:"sglang-1.0: cache sliding-window layers like full attention"`
+	StateRatio    float64 `yaml:"mamba_full_memory_ratio" json:"mamba_full_memory_ratio" doc:"sglang-1.0: memory for recurrent states, per byte of KV cache"`
+	MaxStates     *int    `yaml:"max_mamba_cache_size" json:"max_mamba_cache_size" doc:"sglang-1.0: recurrent states over all ranks; null: by that ratio"`
+	TrackInterval int     `yaml:"mamba_track_interval" json:"mamba_track_interval" doc:"sglang-1.0: tokens between the states that a decoding request saves"`
 }
 
 // defaultSGLang returns the defaults of SGLang 1.0 ServerArgs on a GPU of 60 to 160 GiB.
@@ -41,6 +47,6 @@ func defaultSGLang() SGLang {
 	return SGLang{
 		SchedulePolicy: "fcfs", ChunkedPrefillSize: 8192, MaxPrefillTokens: 16384, Conservativeness: 1, ClipMaxNewTokens: 4096,
 		EvictionPolicy: "lru", RefreshWaiting: true, RetractionPolicy: "length", ReservedDecode: 512,
-		LowValuesFirst: true, PreemptionThreshold: 10,
+		LowValuesFirst: true, PreemptionThreshold: 10, WindowRatio: 0.8, StateRatio: 0.9, TrackInterval: 256,
 	}
 }

@@ -2,11 +2,14 @@
 
     python sglang_scheduler.py FOLDER COUNT [SEED]
 
+COUNT cases have full attention. From SGLang 1.0 on, the first 20 numbers, or a twentieth of them if
+that is more, also give a case with sliding windows or recurrent states.
 The scheduler, its radix cache and its event loops come from the installed package. The forward call
 and the sockets are replaced: every request gets the tokens of its case. Time is the number of the pass.
 """
 
 import gc
+import json
 import logging
 import os
 import random
@@ -31,17 +34,48 @@ from sglang.srt.models.llama import LlamaForCausalLM
 from sglang.srt.models.registry import ModelRegistry
 from sglang.srt.sampling.sampling_params import SamplingParams
 from sglang.srt.server_args import PortArgs, ServerArgs
-from sglang_workload import random_requests, random_settings
+from sglang_workload import random_hybrid, random_requests, random_settings
 
 VERSION = version("sglang")
+OLD = VERSION.startswith("0.")
 MAX_PASSES = 600
 STOP_TOKEN = 2
 VARIABLES = {"waiting_prefix_refresh": "SGLANG_ENABLE_WAITING_PREFIX_REFRESH", "disable_overlap_after_prefill": "SGLANG_DISABLE_OVERLAP_AFTER_PREFILL"}
 
 
+def slide(original: Any, model: Any, config: Any, **options: Any) -> None:
+    """Gives the first layer the window that SGLang expects there."""
+    original(model, config, **options)
+    model.model.layers[0].self_attn.attn.sliding_window_size = config.sliding_window
+
+
+def hybrid_model(dense: str, window: int, state_chunk: int) -> str:
+    """A tiny model with a layer of each kind. Only its configuration matters: the layers are Llama's."""
+    config = json.loads(Path(dense, "config.json").read_text()) | {"num_hidden_layers": 2, "num_key_value_heads": 1, "head_dim": 64}
+    if window:
+        config |= {"layer_types": ["sliding_attention", "full_attention"], "sliding_window": window}
+        wrap(LlamaForCausalLM, "__init__", slide)
+    if state_chunk:
+        config |= {
+            "architectures": ["Qwen3NextForCausalLM"], "model_type": "qwen3_next", "full_attention_interval": 2, "pad_token_id": 0,
+            "mamba_chunk_size": state_chunk,
+            "linear_num_key_heads": 1, "linear_num_value_heads": 1, "linear_key_head_dim": 32, "linear_value_head_dim": 32,
+        }  # fmt: skip
+        ModelRegistry.models["Qwen3NextForCausalLM"] = LlamaForCausalLM
+        # SGLang tracks states only on GPUs. The scheduler's part of that needs no kernel.
+        wrap(import_module("sglang.srt.arg_groups.mamba_hook"), "_platform_supports_mamba_cache_extra_buffer", lambda _: True)
+        wrap(torch.Tensor, "pin_memory", lambda _, tensor: tensor)
+    folder = Path(tempfile.mkdtemp())
+    (folder / "config.json").write_text(json.dumps(config))
+    return str(folder)
+
+
 def scheduler(model: str, settings: Case) -> Any:
     """The scheduler that SGLang builds for these settings. A process can build only one."""
     arguments = dict(settings)
+    window, state_chunk = arguments.pop("sliding_window", 0), arguments.pop("mamba_chunk_size", 0)
+    if window or state_chunk:
+        model = hybrid_model(model, window, state_chunk)
     arguments["disable_overlap_schedule"] = not arguments.pop("overlap")
     for name, variable in VARIABLES.items():
         os.environ[variable] = str(int(arguments.pop(name, False)))
@@ -87,8 +121,14 @@ class Replay:
         self.log[-1].setdefault(key, []).append(value)
 
     def pool(self) -> list[int]:
-        s = self.scheduler
-        return [s.token_to_kv_pool_allocator.available_size(), s.tree_cache.evictable_size(), s.tree_cache.protected_size()]
+        """Free, evictable and locked tokens. Hybrid models add the free and evictable window tokens or states."""
+        tree, pools = self.scheduler.tree_cache, self.scheduler.token_to_kv_pool_allocator
+        sizes = [pools.available_size(), tree.evictable_size(), tree.protected_size()]
+        if self.scheduler.is_hybrid_swa:
+            return [pools.full_available_size(), *sizes[1:], pools.swa_available_size(), tree.window_evictable_size(pools.target_window_pool())]
+        if self.scheduler.is_hybrid_ssm:
+            return [*sizes, pools.state_slots.available_size(), tree.mamba_evictable_size()]
+        return sizes
 
     def receive(self, *_: Any, **__: Any) -> list[Any]:
         t = len(self.log)
@@ -161,16 +201,16 @@ class Replay:
         return found
 
 
-def random_case(model: str, number: int) -> Case:
+def random_case(model: str, number: int, hybrid: bool) -> Case:
     r = random.Random(number)
-    settings = random_settings(r, old=VERSION.startswith("0."))
-    requests = random_requests(r, settings)
+    settings = random_settings(r, OLD)
+    requests = random_hybrid(r, settings, states=number % 2 == 1) if hybrid else random_requests(r, settings)
     return {"config": settings, "input": requests, "expected": Replay(scheduler(model, settings), requests).run()}
 
 
-def modules_used(model: str) -> list[str]:
+def modules_used(model: str, number: int) -> list[str]:
     before = set(sys.modules)
-    random_case(model, 0)
+    random_case(model, number, hybrid=not OLD)
     return [name for name in sys.modules if name not in before and name.startswith("sglang.")]
 
 
@@ -179,15 +219,20 @@ def set_up(folder: Path) -> str:
     logging.disable(logging.ERROR)  # retractions and refusals are expected here
     model = write_model(folder / "model")
     ModelRegistry.models["LlamaForCausalLM"] = LlamaForCausalLM
-    for name in in_child(300, modules_used, model):  # once, instead of in every case
-        import_module(name)
+    for number in [0] if OLD else [0, 1]:
+        for name in in_child(300, modules_used, model, number):  # once, instead of in every case
+            import_module(name)
     gc.freeze()
     return model
 
 
 def main(folder: Path, count: int, seed: int = 0) -> None:
     model = set_up(folder)
-    write_cases(folder, f"SGLang {VERSION}", range(seed, seed + count), lambda number: in_child(120, random_case, model, number))
+    numbers = range(seed, seed + count)
+    write_cases(folder, f"SGLang {VERSION}", numbers, lambda number: in_child(120, random_case, model, number, False))
+    if not OLD:
+        hybrid, numbers = folder.with_name(folder.name + "-hybrid"), numbers[: max(20, count // 20)]
+        write_cases(hybrid, f"SGLang {VERSION}, hybrid models", numbers, lambda number: in_child(120, random_case, model, number, True))
 
 
 if __name__ == "__main__":

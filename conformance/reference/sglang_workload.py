@@ -2,7 +2,7 @@
 
 import random
 
-from cases import Case, random_prompt
+from cases import Case, Segments, random_prompt
 
 
 def random_settings(r: random.Random, old: bool) -> Case:
@@ -46,6 +46,17 @@ def random_settings(r: random.Random, old: bool) -> Case:
     return settings
 
 
+def random_request(r: random.Random, i: int, at: int, prompt: Segments, tokens: int, ignore_eos: bool) -> Case:
+    request = {
+        "id": f"{r.choice('abc')}{i:03}", "arrival_pass": at, "prompt": prompt,
+        "output_length": tokens, "output": [[5000 + i, tokens]], "priority": r.choice([-5, 0, 5, 20, 40]),
+        "max_new_tokens": tokens + (0 if ignore_eos else r.choice([0, 0, 1, 30])), "ignore_eos": ignore_eos,
+    }  # fmt: skip
+    if r.random() < 0.1:
+        request["abort_pass"] = at + r.randint(0, 30)
+    return request
+
+
 def random_requests(r: random.Random, settings: Case) -> list[Case]:
     """Requests that end by length, by a stop token or by an abort. Some workloads have a queue of more than 128."""
     crowd = r.random() < 0.05
@@ -56,12 +67,30 @@ def random_requests(r: random.Random, settings: Case) -> list[Case]:
         at += r.randint(0, spread)
         tokens = r.choice([1, 2] if crowd else [1, 2, r.randint(1, 30), r.randint(1, 100), r.randint(1, 100)])
         ignore_eos = r.random() < exact
-        request = {
-            "id": f"{r.choice('abc')}{i:03}", "arrival_pass": at, "prompt": random_prompt(r, requests, longest),
-            "output_length": tokens, "output": [[5000 + i, tokens]], "priority": r.choice([-5, 0, 5, 20, 40]),
-            "max_new_tokens": tokens + (0 if ignore_eos else r.choice([0, 0, 1, 30])), "ignore_eos": ignore_eos,
-        }  # fmt: skip
-        if r.random() < 0.1:
-            request["abort_pass"] = at + r.randint(0, 30)
-        requests.append(request)
+        requests.append(random_request(r, i, at, random_prompt(r, requests, longest), tokens, ignore_eos))
+    return requests
+
+
+def random_hybrid(r: random.Random, settings: Case, states: bool) -> list[Case]:
+    """Adds window layers or states to the settings. Returns requests long enough to leave windows and to cross the grid of states."""
+    settings |= {
+        "max_total_tokens": r.choice([800, 1280, 2048, 4096]), "context_length": r.choice([640, 4096, 4096]),
+        "chunked_prefill_size": r.choice([-1, 64, 96, 128, 256, 512]), "max_running_requests": r.choice([2, 5, 16, 64]),
+    }  # fmt: skip
+    settings["enable_mixed_chunk"] &= settings["chunked_prefill_size"] > 0
+    if states:
+        settings |= {"max_mamba_cache_size": r.choice([5, 11, 16, 25, 60]), "mamba_track_interval": r.choice([16, 64, 256])}
+        settings["mamba_chunk_size"] = r.choice([8, 16, 64, 128])
+    else:
+        window, tokens = r.choice([7, 32, 63, 127]), settings["max_total_tokens"]
+        least = (window + 2 * settings["page_size"] + 16) / tokens  # SGLang refuses a pool that is no larger than a window
+        settings |= {"sliding_window": window, "swa_full_tokens_ratio": max(least, r.choice([0.15, 0.3, 0.5, 0.8, 1.0]))}
+        if settings["disable_radix_cache"]:  # or SGLang sizes the window pool for that many requests
+            del settings["max_running_requests"]
+    spread, exact, at = r.choice([0, 3, 20, 50]), r.choice([0, 0, 0.5, 1]), 0
+    requests: list[Case] = []
+    for i in range(r.randint(5, 20)):
+        at += r.randint(0, spread)
+        tokens = r.choice([1, 2, r.randint(1, 30), r.randint(1, 30), r.randint(1, 100), r.randint(100, 250)])
+        requests.append(random_request(r, i, at, random_prompt(r, requests, r.choice([150, 600])), tokens, r.random() < exact))
     return requests

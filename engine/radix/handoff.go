@@ -68,25 +68,23 @@ func (r *Rank) reserveHead(headroom int, fx *engine.Effects) {
 	q := h.reserving[0]
 	r.pool.Lock(&q.claim, r.pool.Match(q.claim.Content, q.prompt))
 	missing := r.pool.Missing(&q.claim, q.prompt)
-	if h.due = missing+headroom <= r.pool.Available(); !h.due {
+	h.due = missing+headroom <= r.pool.Available() && r.receivePrefix(q, q.prompt, r.recurrent.own)
+	if !h.due {
 		r.pool.Release(&q.claim)
 		return
 	}
-	r.allocate(q, q.prompt)
 	h.reserving[0], h.reserving = nil, h.reserving[1:]
 	r.move(q, reserved)
 	q.emit(fx, engine.Event{Kind: engine.Reserved, N: int32(missing)})
 }
 
-// allocate gives q pages for the given number of tokens, if eviction can free them.
-func (r *Rank) allocate(q *request, tokens int) bool {
-	missing := r.pool.Missing(&q.claim, tokens)
-	if missing > r.pool.Available() {
-		return false
+// receivePrefix gives q pages for tokens that were computed elsewhere. A hybrid model also gets their
+// last window, or a number of states. It reports whether eviction could free all that.
+func (r *Rank) receivePrefix(q *request, tokens, states int) bool {
+	if r.slides() {
+		r.pool.Retire(&q.claim, tokens-r.sliding.kept)
 	}
-	r.pool.MakeRoom(missing)
-	r.pool.Grow(&q.claim, tokens)
-	return true
+	return (!r.hasStates() || r.pool.HoldStates(&q.claim, states)) && r.pool.Allocate(&q.claim, tokens)
 }
 
 // Activate implements [engine.Destination].

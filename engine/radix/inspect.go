@@ -34,6 +34,7 @@ type State struct {
 	Full                    bool   // admission waits until a request leaves Running
 	Ratio                   float64
 	Free, Evictable, Locked int // tokens
+	SideFree, SideEvictable int // window tokens or states of a hybrid model
 }
 
 // State returns the current state.
@@ -41,6 +42,9 @@ func (r *Rank) State() State {
 	s := State{
 		Running: ids(r.running), Waiting: ids(r.waiting), Ratio: r.ratio.now,
 		Free: r.pool.Free(), Evictable: r.pool.Evictable(), Locked: r.pool.Locked(),
+	}
+	if side := r.pool.Side(); side != nil {
+		s.SideFree, s.SideEvictable = side.Free(), side.Available()-side.Free()
 	}
 	if p, ok := r.planner.(*sglang); ok {
 		if s.Full = p.full; p.chunked != nil {

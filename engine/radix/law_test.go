@@ -4,18 +4,20 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"testing"
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/token"
 )
 
-var worlds = flag.Uint64("worlds", 300, "random workloads of TestLaws")
+var worlds = flag.Uint64("worlds", 500, "random workloads of TestLaws")
 
-// Over random settings and workloads with groups, drafts, hand-offs, loads and
-// cancellations: every request ends once with its tokens, no page is lost, block events
+// Over random settings and workloads with windows, states, groups, drafts, hand-offs,
+// loads and cancellations: every request ends once with its tokens, no page is lost, block events
 // describe the tree, and stretches change nothing.
 func TestLaws(t *testing.T) {
 	skipped := 0
@@ -25,7 +27,10 @@ func TestLaws(t *testing.T) {
 			single.run(false)
 			fast.run(true)
 			skipped += fast.skipped
-			for _, same := range []bool{slices.Equal(single.events, fast.events), slices.Equal(single.costs, fast.costs), slices.Equal(single.evictions(), fast.evictions())} {
+			for _, same := range []bool{
+				slices.Equal(single.events, fast.events), slices.Equal(single.costs, fast.costs), slices.Equal(single.evictions(), fast.evictions()),
+				reflect.DeepEqual(single.rank(0).State(), fast.rank(0).State()),
+			} {
 				if !same {
 					t.Fatalf("stretches change the run under %+v:\n%v\n%v", single.settings, single.events, fast.events)
 				}
@@ -39,8 +44,12 @@ func TestLaws(t *testing.T) {
 
 func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
 
-func randomSettings(r *rand.Rand) engine.Settings {
-	for rules := pick(r, "sglang", "sglang-0.5", "aisimulate"); ; {
+func randomSettings(r *rand.Rand, hybrid bool) engine.Settings {
+	rules := "sglang"
+	if !hybrid {
+		rules = pick(r, "sglang", "sglang-0.5", "aisimulate")
+	}
+	for {
 		s := engine.Defaults()
 		s.Backend, s.Rules, s.BlockSize, s.DPSize = "sglang", rules, pick(r, 1, 3, 4), pick(r, 1, 1, 2)
 		s.NumGPUBlocks, s.MaxNumSeqs, s.EnablePrefixCaching = pick(r, 100, 160, 600)/s.BlockSize, pick(r, 1, 3, 16), r.IntN(8) > 0
@@ -54,6 +63,14 @@ func randomSettings(r *rand.Rand) engine.Settings {
 			g.SyncAfterPrefill, g.IntervalMinBatch, g.ReservedDecode = r.IntN(5) == 0, r.IntN(3), pick(r, 0, 8, 512)
 			g.MaxQueuedRequests, g.MinFreeSlotsDelay, g.MaxNewTokens = pick(r, nil, nil, new(3)), pick(r, nil, nil, new(2)), pick(r, nil, new(40))
 			g.EvictionPolicy = pick(r, "lru", "lru", "lfu", "priority")
+		}
+		if hybrid {
+			s.NumGPUBlocks *= 5
+			g.WindowRatio, g.TrackInterval = pick(r, 0.2, 0.4, 1), 24
+			s.Layout = &capacity.Layout{
+				Layers: []capacity.Layers{{Kind: pick(r, capacity.Window, capacity.Window, capacity.State), Window: pick(r, 2, 16, 50)}},
+				States: pick(r, 5, 16, 60), StateChunk: pick(r, 12, 48),
+			}
 		}
 		if Resolve(&s) == nil {
 			return s
@@ -93,23 +110,27 @@ type page struct {
 
 func newWorld(t *testing.T, seed uint64) *world {
 	r := rand.New(rand.NewPCG(seed, 12))
-	w := &world{T: t, settings: randomSettings(r), tokens: map[int32]int32{}, ends: map[int32]int32{}, cached: map[page]bool{}}
+	hybrid, scale := seed%2 == 1, 1
+	if hybrid { // long enough to leave windows and to save states
+		scale = 6
+	}
+	w := &world{T: t, settings: randomSettings(r, hybrid), tokens: map[int32]int32{}, ends: map[int32]int32{}, cached: map[page]bool{}}
 	w.engine = engine.New(&w.settings)
-	job, spread := pick(r, "whole", "whole", "prefill", "decode"), pick(r, 1, 60, 400)
+	job, spread := pick(r, "whole", "whole", "prefill", "decode"), scale*pick(r, 1, 60, 400)
 	if lower := pick[engine.Lower](r, nil, w); r.IntN(2) == 0 {
 		for _, rank := range engine.Ranks(w.engine) {
 			rank.(*Rank).Attach(lower)
 		}
 	}
 	for row := range int32(20) {
-		prompt := token.Stream(100+r.Uint64N(3), r.IntN(45))
+		prompt := token.Stream(100+r.Uint64N(3), r.IntN(45*scale))
 		if row > 0 && r.IntN(3) == 0 {
 			turn := pick(r, w.requests...)
 			prompt = turn.Prompt.Extend(turn.Prompt.Len(), turn.Output)
 		}
-		prompt = prompt.Extend(prompt.Len(), token.Stream(200+uint64(row), pick(r, 0, r.IntN(20))))
+		prompt = prompt.Extend(prompt.Len(), token.Stream(200+uint64(row), pick(r, 0, r.IntN(20*scale))))
 		e := engine.Request{
-			Row: row, ID: fmt.Sprint(row), Prompt: prompt, InputTokens: int32(prompt.Len()), MaxTokens: r.Int32N(50),
+			Row: row, ID: fmt.Sprint(row), Prompt: prompt, InputTokens: int32(prompt.Len()), MaxTokens: r.Int32N(50 * int32(scale)),
 			Priority: 20 * r.Int32N(3), Rank: r.Int32N(int32(w.settings.DPSize)), Hold: job == "prefill",
 		}
 		if e.Hold {
@@ -254,6 +275,9 @@ func (w *world) observe() {
 		if lost != 0 {
 			w.Fatalf("%d tokens leaked from the pool", lost)
 		}
+		if side := r.pool.Side(); side != nil && (side.Free() < 0 || len(r.requests) == 0 && side.Available() != side.Size()) {
+			w.Fatalf("of %d window tokens or states, %d are free and %d available", side.Size(), side.Free(), side.Available())
+		}
 	}
 	for _, e := range w.fx.Blocks {
 		for _, p := range pagesOf(e.Rank, e.Words)[e.From:e.To] {
@@ -316,7 +340,11 @@ func (w *world) audit() {
 			w.Errorf("request %d ended %d times", e.Row, w.ends[e.Row])
 		}
 		r, seq := w.rank(e.Row), e.Prompt.Extend(e.Prompt.Len(), e.Output)
-		resident := r.Resident(seq.Extend(seq.Len(), token.Stream(999, 1)))
+		usable := r.Resident(seq.Extend(seq.Len(), token.Stream(999, 1)))
+		resident := r.pool.Peek(&r.tiers.probe, seq.Len())
+		if usable > resident || usable < resident && r.pool.Side() == nil {
+			w.Fatalf("request %d can resume after %d of its %d cached tokens", e.Row, usable, resident)
+		}
 		for i, p := range pagesOf(e.Rank, seq.Words(nil, r.page)) {
 			if r.tiers.attached && w.cached[p] != (i*r.page < resident) {
 				w.Fatalf("request %d has %d tokens cached, but events say %v of page %d", e.Row, resident, w.cached[p], i)

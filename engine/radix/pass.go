@@ -180,6 +180,9 @@ func (r *Rank) receive(b *batch, end int, fx *engine.Effects) {
 		}
 		q.out += int(w.yield) * (end - b.from)
 		ends := !w.partial && (q.out >= q.stop || q.cancelled)
+		if r.recurrent.buffered() && b.prefills == 0 {
+			r.trackDecodes(q, int(w.yield)*(end-b.from))
+		}
 		if i < b.prefills {
 			r.computed(q, int(w.before+w.n))
 			if !w.partial && (!ends || q.Hold) {

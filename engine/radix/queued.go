@@ -1,5 +1,7 @@
 package radix
 
+import "github.com/reprise-sim/reprise/kvcache"
+
 // Constants of SGLang 1.0 SchedulePlanner.
 const (
 	longQueue  = 128 // longest queue for which lpm and hrrn match prefixes
@@ -8,12 +10,13 @@ const (
 
 // queued is the scheduling policies' state for a waiting request.
 type queued struct {
-	entry      int  // enqueue sequence number
-	entryClock int  // sglang.clock at that time
-	hit        int  // cached tokens at the latest lookup
-	lookedUp   int  // sequence length at the last admission attempt
-	follows    bool // another waiting request will compute its first tokens
-	inWindow   bool // see sglang.window
+	entry      int              // enqueue sequence number
+	entryClock int              // sglang.clock at that time
+	hit        int              // cached tokens at the latest lookup
+	lookedUp   int              // sequence length at the last admission attempt
+	follows    bool             // another waiting request will compute its first tokens
+	inWindow   bool             // see sglang.window
+	bookmark   kvcache.Bookmark // of the latest refresh
 }
 
 // work returns how many tokens the prefill has to compute.

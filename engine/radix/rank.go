@@ -24,6 +24,8 @@ type Rank struct {
 	grouped    bool
 	drafts     int
 	acceptance engine.Acceptance
+	sliding    sliding
+	recurrent  recurrent
 
 	pool     *kvcache.Radix
 	requests []*request // all, in no particular order
@@ -72,6 +74,8 @@ type planner interface {
 	steady(limit int) int
 	// demand returns the free tokens needed to run n decode passes without eviction.
 	demand(n int) int
+	// evictAhead performs the evictions of n such passes.
+	evictAhead(n int)
 	// skipped accounts for n passes that were scheduled without a plan.
 	skipped(n int)
 
@@ -137,6 +141,10 @@ func (r *Rank) needsPages(tokens int) string {
 	return fmt.Sprintf("needs_blocks: %d of %d", r.pool.Up(tokens)/r.page, r.pool.Size()/r.page)
 }
 
+func (r *Rank) needsWindows(tokens int) string {
+	return fmt.Sprintf("needs_blocks: %d of %d for sliding windows", r.pool.Up(tokens)/r.page, r.pool.Side().Size()/r.page)
+}
+
 // Submit implements [engine.Rank].
 func (r *Rank) Submit(e *engine.Request) {
 	q := r.newRequest(e, waiting)
@@ -199,6 +207,9 @@ func (r *Rank) Stuck() (row int32, reason string, ok bool) {
 	if n := min(r.pool.Up(q.known()), r.chunk); n > r.maxPrefill && need+r.page < r.pool.Size() {
 		return q.Row, fmt.Sprintf("needs_budget: %d of %d", n, r.maxPrefill), true
 	}
+	if r.slides() && need+r.page < r.pool.Size() {
+		return q.Row, r.needsWindows(max(r.windowNeed(q.known(), q.left(), r.chunk), r.pool.Side().Size()+1)), true
+	}
 	return q.Row, r.needsPages(max(need, r.pool.Size()+1)), true
 }
 
@@ -230,5 +241,5 @@ func (r *Rank) Load() engine.Load {
 // Resident implements [engine.Rank].
 func (r *Rank) Resident(prompt *token.Seq) int {
 	r.tiers.probe.Set(prompt, 0)
-	return r.pool.Peek(&r.tiers.probe, prompt.Len()-1)
+	return r.pool.Resumable(&r.tiers.probe, prompt.Len()-1)
 }

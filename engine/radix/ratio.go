@@ -33,6 +33,11 @@ func (r *ratio) decay(n int) {
 	r.now = max(now, r.lowest)
 }
 
+// floor returns a value that the ratio does not fall below within n steps.
+func (r *ratio) floor(n int) float64 {
+	return min(r.now, max(r.lowest, r.now-float64(float64(n+1)*r.step)))
+}
+
 // estimate sets the ratio from the requests that survive a retraction.
 func (r *ratio) estimate(survivors []*request) {
 	generated, asked := 0, 1

@@ -68,13 +68,13 @@ func (p *reference) start(q *request) int {
 // take allocates a chunk, or starts a load instead.
 func (p *reference) take(q *request, start, n int, fx *engine.Effects) bool {
 	if q.state == running {
-		return p.allocate(q, start+n)
+		return p.pool.Allocate(&q.claim, start+n)
 	}
 	p.pool.Lock(&q.claim, p.pool.Match(q.claim.Content, start))
 	if p.load(q, fx) {
 		return true
 	}
-	if !p.allocate(q, start+n) {
+	if !p.pool.Allocate(&q.claim, start+n) {
 		p.pool.Release(&q.claim)
 		return false
 	}

@@ -46,6 +46,7 @@ type request struct {
 	index     int  // index in Rank.requests
 	refusal   string
 
+	resume resume
 	queued
 	engine.Request
 }
@@ -128,7 +129,7 @@ func (r *Rank) retract(q *request, fx *engine.Effects) {
 
 func (r *Rank) free(q *request) {
 	r.pool.Release(&q.claim)
-	q.slots, r.handoff.due = 0, true
+	q.slots, q.resume, r.handoff.due = 0, resume{}, true
 }
 
 // forget ends a request. Batches may still list it.

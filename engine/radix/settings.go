@@ -18,7 +18,7 @@ func init() {
 		Backend: "sglang",
 		Doc:     "radix cache, prefill before decode, retraction",
 		RuleSets: []engine.RuleSet{
-			{Name: "sglang-1.0", Checked: "the scheduler of SGLang 1.0.1, pass by pass", Pads: true},
+			{Name: "sglang-1.0", Checked: "the scheduler of SGLang 1.0.1, pass by pass", Unchecked: unchecked, Pads: true},
 			{Name: "sglang-0.5", Checked: "the scheduler of SGLang 0.5.23, pass by pass", Pads: true},
 			engine.Reference,
 		},
@@ -58,6 +58,7 @@ func Resolve(s *engine.Settings) error {
 		checkChunk(&own, s)
 		if v, real := versions[s.Rules]; real {
 			checkSGLang(&own, s, v)
+			checkSecondPool(&top, &own, s)
 		} else {
 			top.Check(s.EnableChunkedPrefill, "enable_chunked_prefill", false, "true for backend sglang under rules: aisimulate")
 			checkReference(&own, s)
@@ -77,6 +78,8 @@ func checkValues(p *setting.Problems, g *engine.SGLang) {
 	factor := fmt.Sprintf("from 0 to %d", maxFactor)
 	p.Check(g.Conservativeness >= 0 && g.Conservativeness <= maxFactor, "schedule_conservativeness", g.Conservativeness, factor)
 	p.Check(g.AgingFactor >= 0 && g.AgingFactor <= maxFactor, "shortest_prefill_aging_factor", g.AgingFactor, factor)
+	p.Check(g.WindowRatio > 0 && g.WindowRatio <= 1, "swa_full_tokens_ratio", g.WindowRatio, "above 0, at most 1")
+	p.Check(g.StateRatio > 0 && g.StateRatio <= maxFactor, "mamba_full_memory_ratio", g.StateRatio, fmt.Sprintf("above 0, at most %d", maxFactor))
 	for _, c := range []struct {
 		key         string
 		n           *int
@@ -93,6 +96,8 @@ func checkValues(p *setting.Problems, g *engine.SGLang) {
 		{"priority_scheduling_preemption_threshold", &g.PreemptionThreshold, 0, math.MaxInt32},
 		{"max_new_tokens", g.MaxNewTokens, 1, math.MaxInt32},
 		{"max_running_requests_cap", g.MaxRunningCap, 1, math.MaxInt32},
+		{"max_mamba_cache_size", g.MaxStates, 1, math.MaxInt32},
+		{"mamba_track_interval", &g.TrackInterval, 1, maxFactor},
 	} {
 		n := orElse(c.n, c.least)
 		p.Check(n >= c.least && n <= c.most, c.key, n, fmt.Sprintf("from %d to %d", c.least, c.most))

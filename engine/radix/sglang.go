@@ -43,6 +43,7 @@ func newSGLang(r *Rank, s *engine.Settings, v version) *sglang {
 	})
 	r.ratio = newRatio(s, 1)
 	r.maxRunning = max(1, min(r.maxRunning, r.pool.Size()/2, orElse(g.MaxRunningCap, unlimited)/s.DPSize))
+	r.addSecondPool(s)
 	if !g.DisableOverlap {
 		r.depth = 2
 	}
@@ -90,7 +91,7 @@ func (p *sglang) merge() {
 		p.forget(q)
 		p.chunked = nil
 	case p.unsaved:
-		p.cache(q, q.slots, q.lastRow)
+		p.save(q, q.slots, q.lastRow, false)
 	}
 	p.unsaved = false
 	generates := slices.ContainsFunc(p.last, func(q *request) bool { return q.maxNew > 0 })
@@ -132,7 +133,7 @@ func (p *sglang) countDown(n, decoding int) bool {
 
 // mayPrefill reports whether it is worth sorting the queue and building a prefill batch.
 func (p *sglang) mayPrefill() bool {
-	if p.preempts || len(p.running) == 0 {
+	if p.preempts || p.slides() || len(p.running) == 0 {
 		p.full = false
 	}
 	if p.chunked != nil {
@@ -146,9 +147,12 @@ func (p *sglang) mayPrefill() bool {
 }
 
 // closed reports whether admission is blocked until the decode batch changes.
-func (p *sglang) closed() bool {
+func (p *sglang) closed() bool { return p.full || len(p.waiting) == 0 || p.delayed() }
+
+// delayed reports whether prefills wait for more free slots.
+func (p *sglang) delayed() bool {
 	n := len(p.running)
-	return p.full || len(p.waiting) == 0 || p.minFree > 1 && n > 0 && p.maxRunning-n < p.minFree
+	return p.minFree > 1 && n > 0 && p.maxRunning-n < p.minFree
 }
 
 func (p *sglang) stepped(prefills, computes bool) {
@@ -164,17 +168,16 @@ func (p *sglang) abort() bool { return true }
 
 func (p *sglang) wake() { p.full, p.queue.sorted = false, false }
 
-// cache splits the node at the end of the prompt, so that the output can be evicted separately.
-func (p *sglang) cache(q *request, tokens, pass int) {
-	p.insert(q, tokens, pass)
-	p.pool.Favor(&q.claim, q.prompt)
-}
+func (p *sglang) cache(q *request, tokens, pass int) { p.save(q, tokens, pass, q.state != reserved) }
 
-func (p *sglang) prefilled(q *request, tokens, pass int) { p.cache(q, tokens, pass) }
+func (p *sglang) prefilled(q *request, tokens, pass int) { p.save(q, tokens, pass, false) }
 
 func (p *sglang) steady(limit int) int {
-	if len(p.last) > 0 || p.awaitsPrefill() || !p.closed() || p.preempts && p.full {
+	switch {
+	case len(p.last) > 0 || p.awaitsPrefill() || !p.closed() || p.preempts && p.full:
 		return 0
+	case p.slides():
+		return p.steadySliding(limit)
 	}
 	return limit
 }

@@ -50,6 +50,9 @@ func (p *sglang) decodesFit() bool {
 }
 
 func (p *sglang) addDecodes(b *batch, drafts int, fx *engine.Effects) {
+	if p.slides() {
+		p.retireDecoding()
+	}
 	p.pool.MakeRoom(p.page * len(p.running))
 	for _, q := range p.running {
 		p.pool.Grow(&q.claim, p.target(q))
@@ -85,7 +88,7 @@ func (p *sglang) retractUntilFit(fx *engine.Effects) {
 		p.running = p.running[:rest]
 		p.evictRequest(q, rest, fx)
 		if rest == 0 && !slices.ContainsFunc(p.requests, holdsPagesIdly) {
-			p.reject(q, p.needsPages(p.pool.Size()+1))
+			p.reject(q, p.outgrown())
 			break
 		}
 		p.enqueue(q)
@@ -100,4 +103,12 @@ func holdsPagesIdly(q *request) bool { return q.state != running && q.claim.Held
 func (p *sglang) evictRequest(q *request, rest int, fx *engine.Effects) {
 	p.retract(q, fx)
 	p.pool.MakeRoom(retractSteps * rest)
+}
+
+// outgrown returns why a request that runs alone cannot go on.
+func (p *sglang) outgrown() string {
+	if size, _ := p.capacity(); size < p.pool.Size() {
+		return p.needsWindows(size + 1)
+	}
+	return p.needsPages(p.pool.Size() + 1)
 }

@@ -79,15 +79,17 @@ func (p *sglang) sortOnce(order func(a, b *request) int) {
 // refresh periodically marks as used the prefixes that the policy does not look up, in reverse list
 // order. It returns the length of the list.
 func (p *sglang) refresh(list []*request) int {
-	if len(list) > 0 && p.settings.RefreshWaiting && p.pool.Eviction == kvcache.LRU {
+	if len(list) > 0 && p.refreshes() {
 		if p.queue.refreshes++; p.queue.refreshes%recheckEvery == 1 {
 			for _, q := range slices.Backward(list[:min(len(list), longQueue)]) {
-				p.pool.Match(q.claim.Content, q.known())
+				p.pool.Refresh(q.claim.Content, q.known(), &q.bookmark)
 			}
 		}
 	}
 	return len(list)
 }
+
+func (p *sglang) refreshes() bool { return p.settings.RefreshWaiting && p.pool.Eviction == kvcache.LRU }
 
 func (p *sglang) lookUp(list []*request) {
 	for _, q := range list {

@@ -1,6 +1,7 @@
 package radix
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -17,6 +18,7 @@ type admission struct {
 	inputLeft, chunkLeft int
 	promised             float64 // tokens for this pass and for expected outputs
 	taken                int     // tokens for this pass
+	windowsPromised      int     // window tokens for the requests of this pass
 	preempted            []*request
 	endings              []ending // see fitsUncached
 }
@@ -64,17 +66,25 @@ func (p *sglang) output(q *request) int { return min(q.maxNew, p.clip) }
 
 func (a *admission) remaining() float64 { return float64(a.pool.Available()) - a.promised }
 func (a *admission) current() int       { return a.pool.Available() - a.taken }
-func (a *admission) outOfMemory() bool  { return a.remaining() <= 0 || a.current() <= 0 }
-func (a *admission) outOfBudget() bool  { return a.inputLeft <= 0 || a.chunkLeft <= 0 }
+func (a *admission) outOfMemory() bool {
+	return a.remaining() <= 0 || a.current() <= 0 || a.windowsLeft() <= 0
+}
+func (a *admission) outOfBudget() bool { return a.inputLeft <= 0 || a.chunkLeft <= 0 }
 
-// add puts n tokens of q into the batch and charges them, with one spare page.
-func (a *admission) add(q *request, n int) {
+// add puts n tokens of q into the batch and charges them, with one spare page. If the chunk was
+// cut although the budget allows more, the rest of the request is promised too.
+func (a *admission) add(q *request, n int, cut bool) {
 	a.b.addChunk(q, n)
 	n, output := a.pool.Up(n), a.output(q)
 	if q.slots < q.known() {
 		a.chunked, a.unsaved, output = q, true, 0
 	}
 	a.promised += float64(n + a.page + output)
+	a.windowsPromised += a.windowNeed(n, output, a.chunkLeft)
+	if rest := q.known() - q.slots; cut && rest > 0 {
+		a.promised += float64(a.pool.Up(rest) + a.output(q))
+		a.windowsPromised += a.windowNeed(rest, a.output(q), a.chunkLeft)
+	}
 	a.taken += n + a.page
 	a.inputLeft -= n
 	a.chunkLeft -= n
@@ -83,7 +93,7 @@ func (a *admission) add(q *request, n int) {
 // continueChunk adds the next chunk of the unfinished prompt, unless it has to wait.
 func (a *admission) continueChunk() bool {
 	q := a.chunked
-	limit := min(a.chunkLeft, int(a.remaining()))
+	limit := min(a.chunkLeft, int(a.remaining()), a.windowsLeft()-a.page)
 	if limit <= 0 {
 		if a.parksChunk || a.chunkLeft <= 0 {
 			return false
@@ -95,10 +105,8 @@ func (a *admission) continueChunk() bool {
 		limit = min(limit, a.pool.Down(a.chunkLeft-kept))
 	}
 	a.chunked = nil
-	a.add(q, min(limit, q.known()-q.slots))
-	if kept > 0 && a.chunked != nil && a.promisesRest {
-		a.promised += float64(a.pool.Up(q.known()-q.slots) + a.output(q))
-	}
+	cut := a.branchCut(q, q.slots, limit)
+	a.add(q, cmp.Or(cut, min(limit, q.known()-q.slots)), cut > 0 || kept > 0 && a.promisesRest)
 	return true
 }
 
@@ -132,45 +140,60 @@ func (a *admission) consider(q *request) bool {
 	}
 	prefix := a.pool.Match(q.claim.Content, q.known()-1)
 	q.hit, q.lookedUp = prefix.Len(), q.known()
-	if len(a.b.rows) >= orElse(a.settings.PrefillMaxRequests, unlimited) {
-		return false
-	}
 	pinned := q.claim.Held() > 0 // by a load
 	a.pool.Lock(&q.claim, prefix)
-	n, fits := a.firstChunk(q), a.fits(q)
-	if !fits {
-		a.full = len(a.b.rows)+len(a.running) > 0
-	}
-	if !fits || n <= 0 {
-		if !pinned {
+	n, cut := a.firstChunk(q)
+	if n <= 0 {
+		// A loaded prefix stays locked, unless it has grown into memory that this batch needs.
+		if pinned && a.current()+a.page*len(a.b.rows) >= 0 && a.windowsLeft() >= 0 {
+			a.pool.Shrink(&q.claim)
+		} else {
 			a.pool.Release(&q.claim)
 		}
 		return false
 	}
-	if a.load(q, a.fx) {
+	if a.windowsLeft() >= a.sliding.kept && a.load(q, a.fx) {
 		return true
 	}
 	q.slots = q.hit
 	a.admit(q, q.hit, a.fx)
-	a.add(q, n)
+	a.add(q, n, cut)
 	a.full = a.full || a.outOfMemory()
 	return !a.outOfMemory() && !a.outOfBudget()
 }
 
-// firstChunk returns how many tokens the budgets allow a waiting request; 0 or less: none.
-func (a *admission) firstChunk(q *request) int {
-	rest := q.known() - q.hit
+// firstChunk returns how many tokens memory and budgets allow a waiting request whose prefix is
+// locked; 0 or less: none. cut: the chunk ends at the request's branching point.
+func (a *admission) firstChunk(q *request) (n int, cut bool) {
+	fits, limit := !a.hasStates() || a.statesFit(q), a.chunkLeft
+	if len(a.b.rows) >= orElse(a.settings.PrefillMaxRequests, unlimited) {
+		return 0, false
+	}
+	if a.pool.Side() != nil {
+		a.noteBranch(q)
+	}
+	if a.slides() {
+		limit = a.windowLimit(q)
+		fits = limit > 0
+	}
+	if !fits || !a.fits(q) {
+		a.full = len(a.b.rows)+len(a.running) > 0
+		return 0, false
+	}
+	rest, toBranch := q.known()-q.hit, a.branchCut(q, q.hit, limit)
 	switch {
 	case a.uncached(q):
-		return min(rest, a.chunkLeft)
+		return min(rest, limit), false
 	case a.chunk == unlimited && len(a.b.rows) > 0 && a.pool.Up(rest) >= a.inputLeft:
-		return 0
-	case a.pool.Up(rest) <= a.chunkLeft:
-		return rest
+		return 0, false
+	case toBranch > 0 && a.chunked == nil:
+		return toBranch, true
+	case a.pool.Up(rest) <= limit:
+		return rest, false
 	case a.chunked != nil:
-		return 0
+		return 0, false
 	}
-	return a.pool.Down(a.chunkLeft)
+	return a.pool.Down(limit), false
 }
 
 // preemptFor retracts much less urgent requests if their reserved output makes room for q
@@ -204,6 +227,12 @@ func (a *admission) preemptFor(q *request) bool {
 // launch allocates the pages of a prefill batch. With pages of several tokens SGLang
 // first makes room for one more page per request.
 func (p *sglang) launch(b *batch, fx *engine.Effects) {
+	if p.slides() && p.pool.Disabled {
+		p.retireUncached(b)
+	}
+	if p.hasStates() {
+		p.startChunks(b)
+	}
 	room := int(b.cost.PrefillNew)
 	if p.page > 1 {
 		room += p.page * len(b.rows)
@@ -211,7 +240,7 @@ func (p *sglang) launch(b *batch, fx *engine.Effects) {
 	p.pool.MakeRoom(room)
 	for i := range b.rows {
 		w := &b.rows[i]
-		if !p.allocate(w.request, w.slots) {
+		if !p.pool.Allocate(&w.claim, w.slots) {
 			p.crash = fmt.Sprintf("SGLang runs out of memory: a prefill chunk of %d tokens finds room for %d; "+
 				"raise engine.num_gpu_blocks, lower engine.sglang.chunked_prefill_size, or use engine.rules: sglang-1.0", w.n, p.pool.Free())
 			return

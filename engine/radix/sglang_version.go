@@ -19,7 +19,7 @@ type version struct {
 	decodesAge bool
 
 	priorityPolicies []string // policies that work with priorities
-	unknownKeys      []string // settings added in later versions
+	unknownKeys      []string // settings that only later rule sets have
 }
 
 var versions = map[string]version{
@@ -32,6 +32,9 @@ var versions = map[string]version{
 	"sglang-0.5": {
 		refusalMargin: promptMargin + 1, outputMargin: 2, decodesAge: true,
 		priorityPolicies: []string{"fcfs", "lof"},
-		unknownKeys:      []string{"disable_overlap_after_prefill", "shortest_prefill_aging_factor", "max_running_requests_cap"},
+		unknownKeys: []string{
+			"disable_overlap_after_prefill", "shortest_prefill_aging_factor", "max_running_requests_cap",
+			"swa_full_tokens_ratio", "disable_hybrid_swa_memory", "mamba_full_memory_ratio", "max_mamba_cache_size", "mamba_track_interval",
+		},
 	},
 }

@@ -26,7 +26,7 @@ func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
 		s.First.AddDecode(int64(q.prompt + q.planned))
 	}
 	limit = r.planner.steady(min(limit, toEnd))
-	if room := r.pool.Available(); n*r.pool.Up(limit) > room {
+	if _, room := r.capacity(); n*r.pool.Up(limit) > room {
 		limit = sort.Search(limit, func(i int) bool { return r.growth(i+1) > room })
 	}
 	s.First.Sampled, s.First.PoolTokens = int64(n), int64(r.pool.Size())
@@ -44,7 +44,7 @@ func (r *Rank) growth(n int) (tokens int) {
 
 // Skip implements [engine.Rank].
 func (r *Rank) Skip(n int) {
-	r.evictAhead(n)
+	r.planner.evictAhead(n)
 	b := r.newBatch(n)
 	for _, q := range r.running {
 		q.slots += n

@@ -38,6 +38,9 @@ func (r *Rank) Attach(l engine.Lower) {
 
 // heldCopy returns how many of the first tokens of c some hand-off still holds.
 func (r *Rank) heldCopy(c *kvcache.Content, limit int) (tokens int) {
+	if r.hasStates() { // pages after the saved state never enter the tree
+		return 0
+	}
 	for _, q := range r.handoff.held {
 		tokens = max(tokens, c.Mismatch(&q.claim.Content.Runs, 0, min(limit, q.prompt)))
 	}
@@ -121,7 +124,11 @@ func (r *Rank) load(q *request, fx *engine.Effects) bool {
 		return false
 	}
 	found := hit + r.page*int(t.lower.Find(q.Row, words, int32(hit/r.page), int32(limit)))
-	if found == hit || !r.allocate(q, found) {
+	if found == hit {
+		return false
+	}
+	if !r.receivePrefix(q, found, 1) {
+		r.pool.Shrink(&q.claim)
 		return false
 	}
 	r.move(q, loading)
@@ -134,6 +141,10 @@ func (r *Rank) load(q *request, fx *engine.Effects) bool {
 // returns to the front of the queue.
 func (r *Rank) Loaded(row int32, blocks int32) {
 	q := r.find(row)
+	if r.slides() { // a load that ends early needs an earlier window
+		r.pool.Shrink(&q.claim)
+		r.receivePrefix(q, int(blocks)*r.page, 0)
+	}
 	r.pool.Insert(&q.claim, int(blocks)*r.page)
 	r.pool.Shrink(&q.claim)
 	r.move(q, waiting)
@@ -162,7 +173,7 @@ func (r *Rank) Secure() bool {
 	if r.count[running] < len(r.requests) {
 		return false
 	}
-	room := r.pool.Size()
+	room, _ := r.capacity()
 	for _, q := range r.requests {
 		room -= r.pool.Up(q.prompt + q.stop + 2*(r.drafts+1))
 	}

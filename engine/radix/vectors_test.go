@@ -125,7 +125,7 @@ func (v *vector) do(l *line) {
 		q.out = int(l.take("outputs", 0))
 		q.planned, q.slots = q.out, q.known()
 		v.pool.Lock(&q.claim, v.pool.Match(q.claim.Content, q.prompt-1))
-		v.allocate(q, q.slots)
+		v.pool.Allocate(&q.claim, q.slots)
 		v.running = append(v.running, q)
 	case "reserve":
 		v.Reserve(v.request(l), &v.fx)

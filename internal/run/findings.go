@@ -124,6 +124,7 @@ func (s *service) runFindings(summary *metrics.Summary, t trace.Trace) {
 		if clamped := sharesOf(p.Model, s.sources)[latency.Clamped.String()]; clamped >= 0.05 {
 			found.Add("outside_measurements", "About %.0f %% of the pass time lies outside what the latency model has measured: measure such passes too, or name the GPU and the model.", 10*math.Ceil(10*clamped))
 		}
+		s.separateFindings(p, summary)
 		if p.Router.Mode == "session_affinity" && calls.all > 0 && !calls.session {
 			found.Join(metrics.NoEffect("The router session_affinity", "no call belongs to a session"))
 		}

@@ -21,6 +21,7 @@ import (
 func Memory(e engine.Settings, l latency.Settings) (capacity.Breakdown, error) {
 	return predict.Memory(l, Deployment(e), capacity.Settings{
 		Utilization: e.GPUMemoryUtilization, BlockSize: e.BlockSize, MaxTokens: tokenBudget(&e), MaxSeqs: e.MaxNumSeqs,
+		Pools: separatePools(&e),
 	})
 }
 

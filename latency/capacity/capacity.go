@@ -23,6 +23,7 @@ const (
 type Settings struct {
 	Rule   Rule
 	Scheme Scheme
+	Pools  Pools
 	// Utilization is the fraction of the memory that the engine may use.
 	Utilization float64
 	BlockSize   int // tokens
@@ -74,8 +75,11 @@ func Plan(d *work.Deployment, g *hardware.GPU, s Settings) (Breakdown, error) {
 
 // plan returns the breakdown under the settings' scheme.
 func plan(d *work.Deployment, g *hardware.GPU, s Settings) Breakdown {
-	if s.Scheme.For(d) == Grouped {
+	switch s.Scheme.For(d) {
+	case Grouped:
 		return grouped(d, g, s)
+	case Separate:
+		return separate(d, g, s)
 	}
 	return reserved(d, g, s)
 }

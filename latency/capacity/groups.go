@@ -21,7 +21,7 @@ func (l *Layout) Grouped() bool { return l != nil && len(l.Groups) > 0 }
 
 // Has reports whether there are layers of a kind.
 func (l *Layout) Has(k Kind) bool {
-	return slices.ContainsFunc(l.Layers, func(layers Layers) bool { return layers.Kind == k })
+	return l != nil && slices.ContainsFunc(l.Layers, func(layers Layers) bool { return layers.Kind == k })
 }
 
 // Tokens returns how many tokens of full attention fit into blocks of blockSize tokens, or into those

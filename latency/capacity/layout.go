@@ -29,6 +29,10 @@ type Layers struct {
 type Layout struct {
 	Layers []Layers
 	Groups []Group // under the scheme Grouped
+
+	// Under the scheme Separate, States is the size of a rank's state pool, and StateChunk the chunk of
+	// the model's recurrent kernels, in tokens.
+	States, StateChunk int
 }
 
 // TransferBytes returns the bytes that move a prompt to another pool: sent tokens of full attention,
@@ -58,6 +62,8 @@ const (
 	Reserved Scheme = iota
 	// Grouped draws the blocks of all layers from one pool, on demand (vLLM 0.35).
 	Grouped
+	// Separate gives the windows or the states a pool of their own, of a fixed size (SGLang 1.0).
+	Separate
 )
 
 // Kinds lists the layers that have a cache of their own, by kind, with full attention last as in
@@ -103,7 +109,7 @@ func Packed(d *work.Deployment) bool {
 
 // For returns the scheme that applies to a model: s, or Reserved if s has no layout for it.
 func (s Scheme) For(d *work.Deployment) Scheme {
-	if !Hybrid(d) || Packed(d) {
+	if !Hybrid(d) || Packed(d) || s == Separate && !separable(d) {
 		return Reserved
 	}
 	return s

@@ -37,7 +37,7 @@ type tier struct {
 var servers = []server{
 	{"vllm", "vllm-0.35", 64, 1, capacity.Measured, capacity.Grouped, append([]tier{{name: "gb10", tokens: 2048, seqs: 256}}, vllmTiers...)},
 	{"vllm", "vllm-0.32", 16, vllmUtilization, capacity.OfAll, capacity.Reserved, vllmTiers},
-	{"sglang", "sglang-1.0", 1, 0, capacity.Static, capacity.Reserved, sglangTiers(128, 128)},
+	{"sglang", "sglang-1.0", 1, 0, capacity.Static, capacity.Separate, sglangTiers(128, 128)},
 	{"sglang", "sglang-0.5", 1, 0, capacity.Static, capacity.Reserved, sglangTiers(48, 32)},
 }
 

@@ -23,6 +23,10 @@ func Memory(s latency.Settings, d latency.Deployment, m capacity.Settings) (capa
 	case d.Backend == "sglang":
 		m.Rule = capacity.Static
 	}
+	// SGLang 1.0 has no window pool for Gemma 3 under FlashAttention 3, its default on Hopper.
+	if spread.Model.Type == "gemma3" && gpu.Generation == "hopper" {
+		m.Pools.WindowRatio = 0
+	}
 	b, err := capacity.Plan(spread, &gpu, m)
 	if err != nil {
 		return b, settingError("gpu", s.GPU, fmt.Errorf("more memory: %w", err))
@@ -55,7 +59,10 @@ func Explain(b *capacity.Breakdown, blockSize int) string {
 	if b.Positions >= 0.05e9 {
 		text += fmt.Sprintf(" − rotary angles %.1f", b.Positions/1e9)
 	}
-	if b.States > 0 {
+	switch {
+	case b.Layout != nil && b.Layout.States > 0:
+		text += fmt.Sprintf(" − a pool of %d states %.1f", b.Layout.States, b.States/1e9)
+	case b.States > 0:
 		text += fmt.Sprintf(" − states of sequences %.1f", b.States/1e9)
 	}
 	return text + fmt.Sprintf(" = %.1f GB of cache", b.Cache/1e9)

@@ -1,0 +1,93 @@
+package radix
+
+import (
+	"fmt"
+
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/setting"
+)
+
+// secondPool returns the window or the number of states of the model's second pool. Both are 0 for
+// full attention. SGLang's window leaves out the token itself.
+func secondPool(s *engine.Settings) (window, states int) {
+	if s.Layout == nil {
+		return 0, 0
+	}
+	switch l := s.Layout.Layers[0]; l.Kind {
+	case capacity.Window:
+		return max(1, l.Window-1), 0
+	case capacity.State:
+		return 0, max(1, s.Layout.States)
+	}
+	return 0, 0
+}
+
+// addSecondPool gives the rank of a hybrid model its pool of windows or states.
+func (r *Rank) addSecondPool(s *engine.Settings) {
+	switch window, states := secondPool(s); {
+	case window > 0:
+		r.addWindows(s, window)
+	case states > 0:
+		r.pool.AddStates(states)
+		r.recurrent = newRecurrent(s)
+		r.maxRunning = min(r.maxRunning, StateCap(s))
+	}
+}
+
+// StateCap returns how many requests a rank's pool of recurrent states lets run at once, or 0 if it
+// has no such pool (SGLang 1.0 KVCacheConfigurator.resolve_max_num_reqs).
+func StateCap(s *engine.Settings) int {
+	_, states := secondPool(s)
+	if states == 0 {
+		return 0
+	}
+	return states / statesPerRequest(s)
+}
+
+// checkSecondPool refuses the pools with which SGLang does not start.
+func checkSecondPool(top, own *setting.Problems, s *engine.Settings) {
+	switch window, states := secondPool(s); {
+	case window > 0:
+		own.Check(windowTokens(s) > window+s.BlockSize, "swa_full_tokens_ratio", s.SGLang.WindowRatio,
+			fmt.Sprintf("a larger ratio or engine.num_gpu_blocks: the window pool has %d tokens and needs more than %d", windowTokens(s), window+s.BlockSize))
+	case states > 0:
+		own.Check(StateCap(s) > 0, "max_mamba_cache_size", states*s.DPSize,
+			fmt.Sprintf("at least %d, the recurrent states of one request per rank: set it, or raise mamba_full_memory_ratio", statesPerRequest(s)*s.DPSize))
+		chunk := s.Layout.StateChunk
+		top.Check(!newRecurrent(s).buffered() || max(chunk, s.BlockSize)%min(chunk, s.BlockSize) == 0, "block_size", s.BlockSize,
+			fmt.Sprintf("a divisor or a multiple of %d, the grid on which SGLang saves recurrent states", chunk))
+	}
+}
+
+// save inserts the first tokens of q into the tree. final: the request has ended. With full attention
+// it splits the node at the end of the prompt, so that the output can be evicted separately.
+func (p *sglang) save(q *request, tokens, pass int, final bool) {
+	switch {
+	case p.pool.Disabled:
+	case p.slides():
+		p.saveWindows(q, tokens, pass, final)
+	case p.hasStates():
+		p.saveState(q, tokens, pass, final)
+	default:
+		p.insert(q, tokens, pass)
+		p.pool.Favor(&q.claim, q.prompt)
+	}
+}
+
+// capacity returns how many tokens fit both the pages and the windows, and how many more do now.
+func (r *Rank) capacity() (size, available int) {
+	size, available = r.pool.Size(), r.pool.Available()
+	if r.slides() {
+		return min(size, r.pool.Side().Size()), min(available, r.pool.Side().Available())
+	}
+	return size, available
+}
+
+// unchecked returns what no recorded decision covers in a model with a second pool.
+func unchecked(s *engine.Settings) string {
+	if window, states := secondPool(s); window+states > 0 && s.Speculative != nil {
+		return "the windows or states of drafts"
+	}
+	return ""
+}

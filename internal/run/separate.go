@@ -1,0 +1,54 @@
+package run
+
+import (
+	"slices"
+
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/engine/radix"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// separatePools returns the settings that size SGLang's pools of windows and states.
+func separatePools(e *engine.Settings) capacity.Pools {
+	g := &e.SGLang
+	pools := capacity.Pools{WindowRatio: g.WindowRatio, StateRatio: g.StateRatio}
+	if g.NoWindowPool {
+		pools.WindowRatio = 0
+	}
+	if g.MaxStates != nil {
+		pools.States = max(1, *g.MaxStates/max(1, e.DPSize))
+	}
+	return pools
+}
+
+// separateFindings says where SGLang's pools of windows and states decide a run, or are approximated.
+func (s *service) separateFindings(p *Pool, summary *metrics.Summary) {
+	e, found := &p.Engine, &summary.Findings
+	if e.Backend != "sglang" || e.Layout == nil || e.Layout.Layers[0].Kind == capacity.Full {
+		return
+	}
+	inFlight := summary.Latencies.E2E.Mean * summary.RequestRate / 1000 / float64(p.Instances*e.DPSize) // Little's law
+	if most := radix.StateCap(e); most > 0 && most < e.MaxNumSeqs && inFlight > float64(most)/2 {
+		found.Add("state_cap", "SGLang runs at most %s per rank, because its pool holds %d recurrent states: raise engine.sglang.mamba_full_memory_ratio or max_mamba_cache_size to run more.",
+			human.Plural(most, "request"), e.Layout.States)
+	}
+	if ratio := e.SGLang.WindowRatio; e.Layout.Layers[0].Kind == capacity.Window && ratio > 0.5 && shortOfMemory(summary) {
+		found.Add("window_pool", "SGLang gives the sliding-window layers %.0f %% of the tokens of full attention, far more than long requests need: if the KV cache is too small, lower engine.sglang.swa_full_tokens_ratio.", 100*ratio)
+	}
+	if !e.EnablePrefixCaching {
+		found.Add("approximate_cache", "The pool of windows or states is sized by its ratio, whereas SGLang without a prefix cache sizes it for --max-running-requests if that is given.")
+	}
+	if e.Speculative != nil && e.Layout.States > 0 {
+		found.Add("approximate_cache", "SGLang sets recurrent states aside for draft tokens, which the simulation leaves out, so the real server runs fewer requests at once.")
+	}
+	if s.plan.Cache.Host() || s.plan.Cache.Remote() {
+		found.Add("approximate_cache", "Under SGLang, a prefix in a lower cache tier counts as a hit at any length, as if its window or state were stored with it, so reuse may be too high.")
+	}
+}
+
+// shortOfMemory reports whether a run shows what a lack of KV cache causes.
+func shortOfMemory(s *metrics.Summary) bool {
+	return s.Preemptions > 0 || slices.ContainsFunc(s.Findings, func(f metrics.Finding) bool { return f.Code == "overload" || f.Code == "rejected" })
+}

@@ -1,0 +1,65 @@
+package capacity
+
+import (
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/latency/hardware"
+	"github.com/reprise-sim/reprise/latency/work"
+)
+
+// Pools are the settings of the scheme Separate.
+type Pools struct {
+	// WindowRatio is the tokens in the window pool per token of full attention. If it is 0, window
+	// layers are cached like full attention.
+	WindowRatio float64
+	StateRatio  float64 // bytes of states per byte of KV cache
+	States      int     // states of a rank; 0: by StateRatio
+}
+
+// separable reports whether a model has full attention and either one size of window or states.
+func separable(d *work.Deployment) bool {
+	kinds := Kinds(d)
+	other := func(k Layers) bool { return k.Kind != Full && (k.Kind != kinds[0].Kind || k.Window != kinds[0].Window) }
+	return kinds[len(kinds)-1].Kind == Full && !slices.ContainsFunc(kinds, other)
+}
+
+// separate is the breakdown under the scheme Separate. A block counts the pages of full attention and
+// their share of the window pool (SGLang 1.0 HybridSWAPoolConfigurator). The state pool has a spare
+// state (KVCacheConfigurator._handle_max_mamba_cache).
+func separate(d *work.Deployment, g *hardware.GPU, s Settings) Breakdown {
+	b, layout := allocate(d, g, s, noWindow, 0), &Layout{Layers: Kinds(d)}
+	b.Reserved = new(reserved(d, g, s))
+	var bytes [Full + 1]float64
+	for i := range layout.Layers {
+		k := &layout.Layers[i]
+		if k.Kind == Window && s.Pools.WindowRatio == 0 {
+			k.Kind, k.Window = Full, 0
+		}
+		bytes[k.Kind] += float64(k.Count) * k.Bytes / float64(d.Layout.PP)
+	}
+	if bytes[State] > 0 {
+		layout.States, layout.StateChunk = s.Pools.States, stateChunk(d)
+		if layout.States == 0 {
+			layout.States = max(0, int(b.Cache*s.Pools.StateRatio/(1+s.Pools.StateRatio)/bytes[State])-1)
+		}
+		b.States = float64(float64(layout.States+1) * bytes[State])
+		b.Cache = max(0, b.Cache-b.States)
+	}
+	b.TokenBytes = bytes[Full] + float64(s.Pools.WindowRatio*bytes[Window])
+	b.BlockBytes = b.TokenBytes * float64(s.BlockSize)
+	b.Blocks = int(math.Floor(b.Cache / b.BlockBytes))
+	if b.Blocks >= minBlocks || s.Pools.States > 0 {
+		b.Layout = layout
+	}
+	return b
+}
+
+// stateChunk returns the chunk of a model's recurrent kernels: chunk_size in the configurations of
+// Nemotron-H, and otherwise that of Flash Linear Attention (SGLang 1.0 mamba_cache_chunk_size).
+func stateChunk(d *work.Deployment) int {
+	if d.Model.Type == "nemotron_h" {
+		return 128
+	}
+	return 64
+}
