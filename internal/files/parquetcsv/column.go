@@ -25,7 +25,7 @@ type column struct {
 func columnsOf(record *parquet.Column, prefix string) (all []*column) {
 	for _, field := range record.Columns() {
 		name, leaf := prefix+field.Name(), field
-		// A list wraps its element in a repeated group (LogicalTypes.md of parquet-format).
+		// A list wraps its element in a repeated group (Parquet's logical types).
 		if inner := field.Columns(); len(inner) == 1 && inner[0].Repeated() {
 			leaf = inner[0]
 			if len(leaf.Columns()) == 1 {

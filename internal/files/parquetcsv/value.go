@@ -16,7 +16,7 @@ import (
 // formatter appends a value that is not null as a cell.
 type formatter func(text []byte, v *parquet.Value) []byte
 
-// formatterOf follows LogicalTypes.md of parquet-format.
+// formatterOf follows the logical types of apache/parquet-format.
 func formatterOf(t parquet.Type) formatter {
 	var logical format.LogicalTypeValue
 	if l := t.LogicalType(); l != nil {
