@@ -10,4 +10,4 @@ cluster:
   num_instances: 2
   usd_per_gpu_hour: 2.40
   router: {mode: least_loaded}
-  scaling: {policy: utilization, min: 2, max: 16, interval_ms: 30000, startup_ms: 90000, cooldown_ms: 300000, waiting_per_instance: 0.5}
+  scaling: {policy: utilization, min: 2, max: 16, interval_ms: 30000, startup_ms: 90000, cooldown_ms: 300000}

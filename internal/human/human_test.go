@@ -2,6 +2,7 @@ package human
 
 import (
 	"math"
+	"strings"
 	"testing"
 )
 
@@ -22,5 +23,12 @@ func TestOnlyOneIsSingular(t *testing.T) {
 		if got := Plural(n, "call"); got != want {
 			t.Errorf("%d: %q, want %q", n, got, want)
 		}
+	}
+}
+
+func TestWrappingKeepsANumberWithItsUnitAndStatistic(t *testing.T) {
+	got := strings.Join(Hang("! ", "waits of p90 12 ms and 3 % lost", 12), "|")
+	if want := "! waits of|  p90 12 ms|  and 3 %|  lost"; got != want {
+		t.Errorf("%q, want %q", got, want)
 	}
 }

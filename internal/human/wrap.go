@@ -10,12 +10,12 @@ import (
 )
 
 // Wrap breaks a text into lines of at most width columns: between words, but not between a number
-// and its unit. A word that is too long keeps a line of its own.
+// and its unit or its statistic. A word that is too long keeps a line of its own.
 func Wrap(s string, width int) (lines []string) {
 	var pieces []string
 	previous := ""
 	for word := range strings.FieldsSeq(s) {
-		if last, _ := utf8.DecodeLastRuneInString(previous); unicode.IsDigit(last) && isUnit(word) {
+		if last, _ := utf8.DecodeLastRuneInString(previous); unicode.IsDigit(last) && isUnit(word) || isStatistic(previous) && strings.ContainsAny(word[:1], "-0123456789") {
 			pieces[len(pieces)-1] += " " + word
 		} else {
 			pieces = append(pieces, word)
@@ -34,6 +34,10 @@ func Wrap(s string, width int) (lines []string) {
 
 func isUnit(word string) bool {
 	return slices.Contains([]string{"%", "ms", "s", "min", "M", "MB", "GB", "US$", "tok/s", "req/s"}, strings.TrimRight(word, ",;.:)"))
+}
+
+func isStatistic(word string) bool {
+	return slices.Contains([]string{"min", "mean", "p50", "p90", "p95", "p99", "max"}, word)
 }
 
 // Hang wraps a text beside a label, which stands only in the first line.
