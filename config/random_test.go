@@ -53,6 +53,9 @@ func drawNamedHardware(t *rapid.T) []string {
 		keysOf(t, "tp", "", "engine.tensor_parallel_size=2"))
 	if rapid.Bool().Draw(t, "scarce") {
 		set = append(set, drawScarceMemory(t)...)
+		if slices.Contains(set, "latency.model_name=gpt-oss-20b") && !slices.Contains(set, "engine.num_gpu_blocks=400") {
+			set[len(set)-2] = "engine.num_gpu_blocks=48" // SGLang's window pool must hold one window
+		}
 	}
 	return set
 }
