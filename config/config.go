@@ -64,6 +64,7 @@ type Trace struct {
 	Sharing      string `yaml:"sharing,omitempty" json:"sharing,omitempty" doc:"source of a request log's shared prefixes (logged, sessions, none); empty: the columns that it has"`
 	SharedPrefix int    `yaml:"shared_prefix,omitempty" json:"shared_prefix,omitempty" doc:"tokens with which all prompts of a request log start"`
 	OnlyModel    string `yaml:"only_model,omitempty" json:"only_model,omitempty" doc:"read only the rows of a request log that name this model"`
+	ClassColumn  string `yaml:"class_column,omitempty" json:"class_column,omitempty" doc:"column of a request log that holds each request's class, such as its tenant or tier"`
 }
 
 // Output holds the keys of `output:`.

@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 
@@ -17,7 +18,7 @@ type Attainment struct {
 	SLA      *metrics.SLA
 	WindowMs float64
 	Overflow bool // a request arrived after the last window
-	windows  []tally
+	windows  []tallies
 }
 
 type tally struct{ requests, good int64 }
@@ -30,6 +31,24 @@ func (t tally) share() *float64 {
 	return new(float64(t.good) / float64(t.requests))
 }
 
+// tallies holds a tally for each class, and under "" that of the requests without one.
+type tallies map[string]tally
+
+func (ts tallies) add(class string, t tally) {
+	ts[class] = tally{ts[class].requests + t.requests, ts[class].good + t.good}
+}
+
+// lowest returns the requests of all classes, and the lowest share of any, or nil without requests.
+func (ts tallies) lowest() (requests int64, share *float64) {
+	for _, t := range ts {
+		requests += t.requests
+		if share == nil || *t.share() < *share {
+			share = t.share()
+		}
+	}
+	return requests, share
+}
+
 // Row counts an ended request. An incomplete request misses the SLA, but a request cut short by the
 // run's time limit is ignored.
 func (a *Attainment) Row(r *metrics.Row) {
@@ -39,18 +58,23 @@ func (a *Attainment) Row(r *metrics.Row) {
 	}
 	i := int(r.ArrivalMs / a.WindowMs)
 	for len(a.windows) <= i {
-		a.windows = append(a.windows, tally{})
+		a.windows = append(a.windows, tallies{})
 	}
-	a.windows[i].requests++
+	one := tally{requests: 1}
 	if r.Status == metrics.Completed && a.SLA.Good(r) {
-		a.windows[i].good++
+		one.good = 1
 	}
+	a.windows[i].add(r.Class, one)
 }
 
-// meets reports whether at least a share of the window's requests met the SLA.
+// meets reports whether at least a share of the window's requests met the SLA in every class.
 func (a *Attainment) meets(window int, share float64) bool {
 	const rounding = 1e-12
-	return window >= len(a.windows) || a.windows[window].requests == 0 || *a.windows[window].share() >= share-rounding
+	if window >= len(a.windows) {
+		return true
+	}
+	_, lowest := a.windows[window].lowest()
+	return lowest == nil || *lowest >= share-rounding
 }
 
 // Trial is a run with a fixed number of instances.
@@ -81,14 +105,33 @@ type Ideal struct {
 	Largest  int              `json:"largest_size"`
 	Within   *float64         `json:"within_sla"`
 	// NeededGPUHours counts the largest size for the windows that no size met.
-	NeededGPUHours float64  `json:"needed_gpu_hours"`
-	HadGPUHours    float64  `json:"had_gpu_hours"` // with starting and draining instances
-	Below          int      `json:"windows_below"`
-	Unmet          int      `json:"windows_unmet"`
-	Note           string   `json:"note"`
-	Windows        []Window `json:"windows"`
+	NeededGPUHours float64      `json:"needed_gpu_hours"`
+	HadGPUHours    float64      `json:"had_gpu_hours"` // with starting and draining instances
+	Below          int          `json:"windows_below"`
+	Unmet          int          `json:"windows_unmet"`
+	Note           string       `json:"note"`
+	Windows        []Window     `json:"windows"`
+	Classes        []ClassShare `json:"per_class,omitempty"` // with these, each Within is that of the lowest class
 	// Configured is the summary of the run as configured, with the findings above; it may be nil.
 	Configured *metrics.Summary `json:"-"`
+}
+
+// ClassShare is the attainment of one class in the run as configured.
+type ClassShare struct {
+	Name     string   `json:"name"`
+	Requests int64    `json:"requests"`
+	Within   *float64 `json:"within_sla"`
+}
+
+// shares lists the classes, or returns nil if no request has one.
+func (ts tallies) shares() (list []ClassShare) {
+	if _, unnamed := ts[""]; unnamed && len(ts) == 1 {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(ts)) {
+		list = append(list, ClassShare{name, ts[name].requests, ts[name].share()})
+	}
+	return list
 }
 
 // Window is one window of arrivals.
@@ -107,9 +150,10 @@ func (s *Study) Ideal() *Ideal {
 		WindowMs: s.Actual.WindowMs, Attain: s.Attain, Largest: s.Trials[len(s.Trials)-1].Instances, Windows: []Window{},
 		Note: "An estimate: each size runs the whole trace, so a window inherits that size's queues and caches.",
 	}
-	var all tally
+	all := tallies{}
 	for i, t := range s.Actual.windows {
-		w := Window{StartMs: float64(float64(i) * d.WindowMs), Requests: t.requests, Within: t.share()}
+		w := Window{StartMs: float64(float64(i) * d.WindowMs)}
+		w.Requests, w.Within = t.lowest()
 		endMs := min(w.StartMs+d.WindowMs, max(s.EndMs, w.StartMs+1))
 		ready := s.Sizes.InstanceMs(func(p metrics.PoolSize) int { return p.Ready }, w.StartMs, endMs)
 		w.Had = math.Round(ready/(endMs-w.StartMs)*1e6) / 1e6
@@ -120,16 +164,19 @@ func (s *Study) Ideal() *Ideal {
 		} else {
 			d.Unmet++
 		}
-		if w.TooFew = t.requests > 0 && w.Had < float64(size); w.TooFew {
+		if w.TooFew = w.Requests > 0 && w.Had < float64(size); w.TooFew {
 			d.Below++
 		}
 		neededMs := min(d.WindowMs, max(cmp.Or(trial.EndMs, s.EndMs)-w.StartMs, 1)) // without the configured fleet's backlog
 		d.NeededGPUHours += s.Pool.gpuHours(float64(size) * neededMs)
 		d.HadGPUHours += s.Pool.gpuHours(s.Sizes.InstanceMs(metrics.PoolSize.Paid, w.StartMs, endMs))
 		d.Windows = append(d.Windows, w)
-		all = tally{all.requests + t.requests, all.good + t.good}
+		for class, one := range t {
+			all.add(class, one)
+		}
 	}
-	d.Within = all.share()
+	_, d.Within = all.lowest()
+	d.Classes = all.shares()
 	if d.Unmet > 0 {
 		d.Findings.Add("no_size", "No size met the SLA in %s, where the sum counts %s: try larger sizes with --instances, or another layout.",
 			human.Plural(d.Unmet, "window"), human.Plural(d.Largest, "instance"))

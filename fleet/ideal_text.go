@@ -55,9 +55,21 @@ func (d *Ideal) String() string {
 	}
 	line("all", "–", "–", percent(d.Within), "")
 	b.WriteByte('\n')
+	paragraph(d.classLines())
 	paragraph(human.Wrap(d.Note, metrics.TableWidth))
 	paragraph(d.Findings.Lines())
 	return strings.TrimSuffix(b.String(), "\n")
+}
+
+func (d *Ideal) classLines() []string {
+	if d.Classes == nil {
+		return nil
+	}
+	lines := []string{"Each share is that of the lowest class. Over all windows:"}
+	for _, c := range d.Classes {
+		lines = append(lines, human.Hang("  ", fmt.Sprintf("%s: %s of %s", metrics.ClassName(c.Name), percent(c.Within), human.Plural(c.Requests, "request")), metrics.TableWidth)...)
+	}
+	return lines
 }
 
 func (d *Ideal) balance() string {

@@ -27,6 +27,9 @@ type goal struct {
 }
 
 func newSLO(s Setup) (Policy, error) {
+	if len(s.SLA.OwnTargets()) > 0 {
+		return nil, &setting.Error{Field: "policy", Value: "slo", Want: "another policy beside sla.classes: this one sees the latencies of all classes together"}
+	}
 	o := &slo{percentile: s.Percentile}
 	add := func(applies bool, latency Figure, bound *float64) {
 		if applies && bound != nil {

@@ -44,13 +44,13 @@ type collector struct {
 	err             error
 }
 
-func newCollector(s *Settings, f *files) *collector {
+func newCollector(s *Settings, f *files, classes map[string]int) *collector {
 	b := &collector{
 		stream: s.Stream, files: f,
 		liveCalls: map[int32]*rundir.LiveCall{}, tokens: map[int32]rundir.CallTokens{}, gaps: make([]metrics.Gaps, len(s.Targets)),
 	}
 	b.tasks = metrics.NewTasks(s.Metrics, b.task)
-	b.tally = metrics.NewTally(metrics.Setup{Buckets: []string{bucket}, SLA: s.SLA, ClosedLoop: s.Arrival.Mode == workload.ModeConcurrency, Tasks: b.tasks})
+	b.tally = metrics.NewTally(metrics.Setup{Buckets: []string{bucket}, SLA: s.SLA, ClosedLoop: s.Arrival.Mode == workload.ModeConcurrency, Tasks: b.tasks, Classes: classes})
 	return b
 }
 

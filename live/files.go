@@ -19,13 +19,13 @@ type files struct {
 }
 
 // newFiles creates the output files. It returns nil without a draft.
-func newFiles(d *rundir.Draft, router string, servers int) (*files, error) {
+func newFiles(d *rundir.Draft, router string, servers int, classes bool) (*files, error) {
 	if d == nil {
 		return nil, nil
 	}
 	var f files
 	var errs [6]error
-	f.requests, errs[0] = d.LiveRequests(rundir.Routing{Buckets: []string{bucket}, LocalPolicy: router})
+	f.requests, errs[0] = d.LiveRequests(rundir.Routing{Buckets: []string{bucket}, LocalPolicy: router, Classes: classes})
 	f.calls, errs[1] = rundir.NewLines(d, rundir.CallsFile, appendLine[callLine])
 	f.tools, errs[2] = rundir.NewLines(d, rundir.ToolsFile, appendLine[toolLine])
 	f.tokens, errs[3] = d.LiveTokens()

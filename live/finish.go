@@ -102,7 +102,7 @@ func (h *history) write(dir string) (*Repetition, error) {
 		return nil, err
 	}
 	defer draft.Abort()
-	files, err := newFiles(draft, h.settings.Router.Mode, 1) // routing decisions are not in the journal
+	files, err := newFiles(draft, h.settings.Router.Mode, 1, h.plan.Classes != nil) // routing decisions are not in the journal
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +154,7 @@ func (h *history) take(line []byte, verified bool) bool {
 
 // rebuild feeds the events to a new collector.
 func (h *history) rebuild(f *files) (*Repetition, error) {
-	b, p := newCollector(&h.settings, f), *h.plan
+	b, p := newCollector(&h.settings, f, h.plan.Classes), *h.plan
 	defer b.close()
 	b.fidelity = p.Planned
 	open := h.release(b)

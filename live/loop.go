@@ -174,7 +174,7 @@ func (l *loop) start(c workload.Call) {
 		return
 	}
 	f := &activeCall{Call: c, n: n, sentMs: math.NaN()}
-	f.release = &release{Label: metrics.Label{Request: n.ID, Task: c.Task.ID, Session: n.Session, Turn: n.Turn, Line: n.Line},
+	f.release = &release{Label: metrics.Label{Request: n.ID, Task: c.Task.ID, Session: n.Session, Turn: n.Turn, Line: n.Line, Class: n.Class()},
 		DueMs: c.ReadyMs, Input: n.InputTokens, Output: n.OutputTokens}
 	l.collector.arrive(f.release)
 	f.row = f.release.Row

@@ -12,8 +12,9 @@ import (
 // line of the journal.
 type plan struct {
 	Version  int
-	Info     rundir.Info // includes the settings
-	InTrace  int64       // calls
+	Info     rundir.Info    // includes the settings
+	InTrace  int64          // calls
+	Classes  map[string]int `json:",omitempty"`
 	Planned  Fidelity
 	Exact    string
 	Servers  []liveView
@@ -33,7 +34,7 @@ func (r *Replay) plan(l *loop) (plan, error) {
 	}
 	report := r.source.Report()
 	priming := int64(max(0, l.driver.Counts().InTrace-report.Calls)) // calls of a snapshot, one token each
-	p := plan{Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.exact().String(), Findings: r.findings,
+	p := plan{Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.exact().String(), Findings: r.findings, Classes: r.classes,
 		Planned: Fidelity{PlannedCalls: int64(report.Calls) + priming, PlannedTokens: report.OutputTokens + priming}}
 	if r.routes != nil {
 		positions := report.InputTokens + report.OutputTokens - int64(report.Calls)

@@ -58,6 +58,7 @@ type Replay struct {
 	notes    []string
 	findings metrics.Findings // of the preparation
 	routes   *routeTables     // nil unless experts are forced
+	classes  map[string]int   // see [metrics.Setup]
 
 	folders *folders
 
@@ -109,6 +110,9 @@ func (r *Replay) prepare(ctx context.Context) error {
 		}
 	}
 	var err error
+	if r.classes, err = rundir.ClassesOf(r.source, s.SLA); err != nil {
+		return err
+	}
 	if r.trace, err = s.paced(r.source); err != nil {
 		return err
 	}

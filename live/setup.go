@@ -23,14 +23,14 @@ func (r *Replay) newLoop(t trace.Trace, repetition int, d *rundir.Draft) (*loop,
 	if l.tick == nil {
 		l.tick = func(Progress) {}
 	}
-	files, err := newFiles(d, s.Router.Mode, len(r.servers))
+	files, err := newFiles(d, s.Router.Mode, len(r.servers), r.classes != nil)
 	if err != nil {
 		return nil, err
 	}
 	if files != nil && files.routing != nil {
 		l.targets.log = func(d *routing.Decision) error { return files.routing.Add(d.Clone()) }
 	}
-	l.collector = newCollector(s, files)
+	l.collector = newCollector(s, files, r.classes)
 	l.encoder = newEncoder(r.mode, func(p nodeRef, s *payload) error { return r.buildCall(l, p, s) })
 	if l.driver, err = workload.New(t, s.arrivalOf(repetition), s.Limits, append(s.driverOptions(), workload.Announce(l.scheduleEncoding), workload.ReportTasks(l.collector.tasks))...); err != nil {
 		return nil, errors.Join(err, l.collector.close())

@@ -85,6 +85,8 @@ type measuring struct {
 	oldestMs  float64   // first arrival of a call that completed after the warm-up
 	longestMs float64   // of completed calls
 
+	unsent int64 // calls that were due but never released; known at the end
+
 	inputTokens, outputTokens int64 // of completed calls
 	cachedFirst, cachedMax    int64
 	good, goodTokens          int64 // with clipped calls
@@ -147,8 +149,13 @@ func (t *Tally) catchUp() (err error) {
 // window, and everything else if its end does.
 func (t *Tally) sample(r *Row) error {
 	m := &t.measured
+	c := t.classOf(r)
 	if r.Status != Completed {
 		m.lose(r)
+		if c != nil {
+			c.timed = m.timed
+			c.lose(r)
+		}
 		return nil
 	}
 	m.longestMs = max(m.longestMs, r.EndMs-r.ArrivalMs)
@@ -163,6 +170,9 @@ func (t *Tally) sample(r *Row) error {
 	}
 	if m.contains(r.EndMs) {
 		m.complete(r, t.setup.SLA)
+		if c != nil {
+			c.complete(r, t.setup.SLA)
+		}
 	} else {
 		samples[tpot], samples[e2e] = math.NaN(), math.NaN()
 	}
@@ -170,6 +180,9 @@ func (t *Tally) sample(r *Row) error {
 		if !math.IsNaN(v) {
 			t.sums[k] += v
 		}
+	}
+	if c != nil {
+		return cmp.Or(c.samples.sample(-1, samples), g.sample(r.Instance, samples))
 	}
 	return g.sample(r.Instance, samples)
 }
@@ -201,11 +214,11 @@ func (m *measuring) complete(r *Row, sla *SLA) {
 	if sla == nil {
 		return
 	}
-	bounds := *sla
+	bounds := sla.For(r.Class)
 	if m.warmingUp(r.FirstMs) {
 		bounds.TTFTMs = nil
 	}
-	if bounds.Good(r) {
+	if bounds == (SLA{}) || bounds.Good(r) {
 		m.good++
 		m.goodTokens += int64(r.OutputTokens)
 		if !clipped {
@@ -231,19 +244,26 @@ func (t *Tally) measurement(s *Summary) Measurement {
 		over = over || m.window.endMs() <= t.elapsedMs
 	}
 	m.EndMs = m.until(s.DurationMs)
-	m.Lost += s.Accounting.neverSent(over)
+	m.unsent = s.Accounting.neverSent(over)
+	return m.settle(m, t.setup.SLA)
+}
+
+// settle counts the calls whose loss depends on the completed calls of the whole run.
+func (m *measuring) settle(whole *measuring, sla *SLA) Measurement {
+	m.Windowed, m.StartMs, m.EndMs = whole.Windowed, whole.StartMs, whole.EndMs
+	m.Lost += m.unsent
 	for _, ms := range m.cutOffMs {
-		if ms > m.longestMs {
+		if ms > whole.longestMs {
 			m.Lost++
 		}
 	}
 	for _, ms := range m.earlyMs {
-		if ms >= m.oldestMs {
+		if ms >= whole.oldestMs {
 			m.Lost++
 		}
 	}
 	m.Calls += m.Lost
-	if t.setup.SLA == nil {
+	if sla == nil {
 		m.Good = -1
 	}
 	return m.Measurement

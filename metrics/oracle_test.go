@@ -194,7 +194,7 @@ func bounds(ttft, itl, e2e float64) *SLA {
 		}
 		return &ms
 	}
-	return &SLA{bound(ttft), bound(itl), bound(e2e)}
+	return &SLA{TTFTMs: bound(ttft), ITLMs: bound(itl), E2EMs: bound(e2e)}
 }
 
 func must(t interface{ Fatal(...any) }, err error) {

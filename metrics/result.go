@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 
@@ -65,7 +66,7 @@ func (t *Tally) Summary(run Run) (*Summary, error) {
 		return nil, err
 	}
 	t.findings(s, run.Uses)
-	err := t.latencies(s, run.Uses)
+	err := cmp.Or(t.perClass(s), t.latencies(s, run.Uses))
 	if err == nil {
 		s.Elapsed, err = t.elapsed(s)
 	}

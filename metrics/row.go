@@ -30,8 +30,9 @@ func ParseStatus(name string) (Status, bool) {
 // Label identifies a request in the trace.
 type Label struct {
 	Request, Task, Session string
-	Turn                   int32 // position in its session, from 0
-	Line                   int32 // 1-based line of the input
+	Turn                   int32  // position in its session, from 0
+	Line                   int32  // 1-based line of the input
+	Class                  string `json:",omitempty"` // traffic class; "" if it has none
 }
 
 // Row records one offered request. The code that serves the request fills in times as they occur,

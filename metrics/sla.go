@@ -1,7 +1,9 @@
 package metrics
 
 import (
+	"fmt"
 	"math"
+	"slices"
 
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -12,26 +14,74 @@ type SLA struct {
 	TTFTMs *float64 `yaml:"ttft_ms" json:"ttft_ms,omitempty" doc:"maximum time to first token"`
 	ITLMs  *float64 `yaml:"itl_ms" json:"itl_ms,omitempty" doc:"maximum TPOT: a request's mean gap between tokens; you may write tpot_ms"`
 	E2EMs  *float64 `yaml:"e2e_ms" json:"e2e_ms,omitempty" doc:"maximum end-to-end latency"`
+	// Classes is a pointer so that an SLA is comparable.
+	Classes *[]ClassSLA `yaml:"classes,omitempty" json:"classes,omitempty" doc:"a list of classes with their own targets, in place of all those above"`
+}
+
+// ClassSLA is an item of `sla.classes:`.
+type ClassSLA struct {
+	Name   string   `yaml:"name" json:"name" doc:"the class of the requests"`
+	TTFTMs *float64 `yaml:"ttft_ms" json:"ttft_ms,omitempty" doc:"maximum time to first token"`
+	TPOTMs *float64 `yaml:"tpot_ms" json:"tpot_ms,omitempty" doc:"maximum TPOT"`
+	E2EMs  *float64 `yaml:"e2e_ms" json:"e2e_ms,omitempty" doc:"maximum end-to-end latency"`
+}
+
+func (c *ClassSLA) bounds() SLA { return SLA{TTFTMs: c.TTFTMs, ITLMs: c.TPOTMs, E2EMs: c.E2EMs} }
+
+// OwnTargets lists the classes with their own targets. s may be nil.
+func (s *SLA) OwnTargets() []ClassSLA {
+	if s == nil || s.Classes == nil {
+		return nil
+	}
+	return *s.Classes
+}
+
+// For returns the bounds of a class: its own, or else the common ones.
+func (s *SLA) For(class string) SLA {
+	own := s.OwnTargets()
+	for i := range own {
+		if own[i].Name == class {
+			return own[i].bounds()
+		}
+	}
+	return SLA{TTFTMs: s.TTFTMs, ITLMs: s.ITLMs, E2EMs: s.E2EMs}
 }
 
 // Validate reports every invalid setting as a [setting.Error].
 func (s *SLA) Validate() error {
+	const wantBound = "at least one of ttft_ms, tpot_ms and e2e_ms"
 	var p setting.Problems
-	for _, b := range []struct {
-		key   string
-		bound *float64
-	}{{"ttft_ms", s.TTFTMs}, {"itl_ms", s.ITLMs}, {"e2e_ms", s.E2EMs}} {
-		if b.bound != nil {
-			p.Check(*b.bound > 0 && *b.bound <= math.MaxFloat64, b.key, *b.bound, "a finite number above 0")
-		}
+	s.checkBounds(&p, "", "itl_ms")
+	own := s.OwnTargets()
+	for i, c := range own {
+		at, bounds := fmt.Sprintf("classes.%d", i), c.bounds()
+		bounds.checkBounds(&p, at+".", "tpot_ms")
+		p.Check(bounds != SLA{}, at, "no bound", wantBound)
+		first := slices.IndexFunc(own, func(o ClassSLA) bool { return o.Name == c.Name })
+		p.Check(c.Name != "" && first == i, at+".name", c.Name, "the name of a class, once")
 	}
-	p.Check(s.TTFTMs != nil || s.ITLMs != nil || s.E2EMs != nil, "sla", "no bound", "at least one of ttft_ms, tpot_ms and e2e_ms")
+	p.Check(len(own) > 0 || s.For("") != SLA{}, "sla", "no bound", wantBound)
 	return p.Err()
 }
 
-// Good reports whether a completed request is at or below every bound. A request without tokens can
-// only meet an end-to-end bound, measured to its end.
+func (s *SLA) checkBounds(p *setting.Problems, prefix, tpotKey string) {
+	for _, b := range []struct {
+		key   string
+		bound *float64
+	}{{"ttft_ms", s.TTFTMs}, {tpotKey, s.ITLMs}, {"e2e_ms", s.E2EMs}} {
+		if b.bound != nil {
+			p.Check(*b.bound > 0 && *b.bound <= math.MaxFloat64, prefix+b.key, *b.bound, "a finite number above 0")
+		}
+	}
+}
+
+// Good reports whether a completed request is at or below every bound of its class. A request without
+// tokens can only meet an end-to-end bound, measured to its end.
 func (s *SLA) Good(r *Row) bool {
+	if s.Classes != nil {
+		bounds := s.For(r.Class)
+		return bounds == SLA{} || bounds.Good(r)
+	}
 	if r.OutputTokens == 0 {
 		return s.E2EMs != nil && s.TTFTMs == nil && s.ITLMs == nil && r.EndMs-r.ArrivalMs <= *s.E2EMs
 	}

@@ -45,6 +45,7 @@ type Summary struct {
 	Tasks            *TaskSummary
 	Scaling          *Scaling // of a simulation
 	Faults           *Faults
+	PerClass         []ClassSummary // by name
 }
 
 // Accounting counts every request of the trace by outcome:

@@ -32,7 +32,7 @@ func WriteTableWith(w io.Writer, s *Summary, more [][2]string, verbose bool) err
 	}
 	blocks := [][]string{
 		append(human.Wrap(textfile.EscapeControls(s.System), TableWidth), labelled(answer(s))...),
-		latencyTable(&s.Latencies), bucketLatencies(s), bucketShares(s.PerBucket), poolTable(s),
+		latencyTable(&s.Latencies), classTable(s), bucketLatencies(s), bucketShares(s.PerBucket), poolTable(s),
 		labelled(append(below, more...)), s.Findings.Lines(),
 	}
 	var texts []string
@@ -49,8 +49,8 @@ func WriteTableWith(w io.Writer, s *Summary, more [][2]string, verbose bool) err
 func answer(s *Summary) (facts [][2]string) {
 	m := &s.Measured
 	if g := s.Goodput; g != nil && m.Calls > 0 {
-		share := math.Floor(1000*float64(m.Good)/float64(m.Calls)) / 10 // 100 only if none misses
-		facts = append(facts, [2]string{"attainment", fmt.Sprintf("%v %% of %s within %s", share, human.Plural(m.Calls, "request"), g.SLA)})
+		facts = append(facts, [2]string{"attainment", fmt.Sprintf("%v %% of %s within %s", m.percent(), human.Plural(m.Calls, "request"), g.SLA)})
+		facts = append(facts, lowestClass(s.PerClass)...)
 	}
 	if s.Scaling != nil {
 		facts = append(facts, [2]string{"cost", s.Scaling.cost()})
@@ -59,6 +59,11 @@ func answer(s *Summary) (facts [][2]string) {
 		facts = append(facts, [2]string{"measured", fmt.Sprintf("from %s to %s s; counts and cost cover the whole run", figure(m.StartMs/1000), figure(m.EndMs/1000))})
 	}
 	return facts
+}
+
+// percent returns the attainment with one decimal. It is 100 only if no call misses.
+func (m *Measurement) percent() float64 {
+	return math.Floor(1000*float64(m.Good)/float64(m.Calls)) / 10
 }
 
 // latencyTable renders a row for each latency. Its names are spelled out if there is room.
@@ -221,7 +226,14 @@ func (s SLA) String() string {
 			bounds = append(bounds, fmt.Sprintf("%s ≤ %v ms", b.name, *b.bound))
 		}
 	}
-	return strings.Join(bounds, " and ")
+	var parts []string
+	if bounds != nil {
+		parts = append(parts, strings.Join(bounds, " and "))
+	}
+	for _, c := range s.OwnTargets() {
+		parts = append(parts, fmt.Sprintf("%v for %s", c.bounds(), ClassName(c.Name)))
+	}
+	return strings.Join(parts, "; ")
 }
 
 // figure formats v with about four significant digits, or a dash for NaN.

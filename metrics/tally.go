@@ -15,6 +15,9 @@ type Setup struct {
 	TempDir    string // for samples that do not fit in memory; "": the default temporary folder
 	// Tasks, if set, follows the same run. Its [Window] then limits latencies, rates and shares.
 	Tasks *Tasks
+	// Classes has the calls in the trace of each class that gets figures of its own, and under "" those
+	// of all others. It is nil for a run without classes.
+	Classes map[string]int
 }
 
 // Tally builds a [Summary] from ended rows and gaps. One goroutine feeds it, with rows in arrival
@@ -27,6 +30,7 @@ type Tally struct {
 	all    Accounting
 
 	measured measuring
+	classes  map[string]*class // nil without classes
 
 	placed      int64 // rows with an instance
 	preemptions int64
@@ -50,6 +54,7 @@ func NewTally(s Setup) *Tally {
 	for range s.Buckets {
 		t.groups = append(t.groups, newGroup(t.spill))
 	}
+	t.startClasses()
 	return t
 }
 
@@ -71,6 +76,9 @@ func (t *Tally) add(r *Row) error {
 		return err
 	}
 	t.account(r)
+	if c := t.classOf(r); c != nil {
+		c.count(r)
+	}
 	if r.Bucket >= 0 {
 		t.count(r)
 	}

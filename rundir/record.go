@@ -69,6 +69,9 @@ var columns = []column{
 	{"load_wait_ms", func(r *Record) any { return &r.Tiers.LoadWaitMs }},
 }
 
+// classColumns come last in a run with classes.
+var classColumns = []column{{"class", func(r *Record) any { return &r.Class }}}
+
 // header returns the CSV header line.
 func header(columns []column) string {
 	names := make([]string, len(columns))

@@ -4,12 +4,14 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -44,6 +46,32 @@ func Digest(t trace.Trace) string {
 		fmt.Fprintln(sum, f.Digest)
 	}
 	return "sha256:" + hex.EncodeToString(sum.Sum(nil))
+}
+
+// ClassesOf returns the value of [metrics.Setup].Classes for a trace. It refuses too many classes, and
+// a target for a class that the trace lacks. sla may be nil.
+func ClassesOf(t trace.Trace, sla *metrics.SLA) (map[string]int, error) {
+	r := t.Report()
+	if len(r.Classes) > trace.MaxClasses {
+		return nil, fmt.Errorf("the trace's field class (or policy_class, slo_class) has too many different values: want at most %d", trace.MaxClasses)
+	}
+	want := "a class of the trace, which has none: --class-column names the column of a request log that holds them"
+	if len(r.Classes) > 0 {
+		want = fmt.Sprintf("a class of the trace: %.40q", slices.Sorted(maps.Keys(r.Classes)))
+	}
+	var p setting.Problems
+	for i, c := range sla.OwnTargets() {
+		p.Check(r.Classes[c.Name] > 0, fmt.Sprintf("sla.classes.%d.name", i), c.Name, want)
+	}
+	if len(r.Classes) == 0 {
+		return nil, p.Err()
+	}
+	classes := map[string]int{"": r.Calls}
+	for name, calls := range r.Classes {
+		classes[name] = calls
+		classes[""] = max(0, classes[""]-calls)
+	}
+	return classes, p.Err()
 }
 
 // notRequests are the reasons for leaving out a row that loses no request.

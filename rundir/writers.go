@@ -15,6 +15,7 @@ type Routing struct {
 	LocalPolicies             []string // by bucket, in place of LocalPolicy; may be nil
 	Fleet, Faults             bool     // write the wait and retry columns, and those of the first loss
 	Tiers                     bool     // write the time of reloads
+	Classes                   bool     // write the class
 }
 
 // Requests writes per_request.csv.
@@ -49,6 +50,9 @@ func (d *Draft) Requests(r Routing) (*Requests, error) {
 
 // requests starts per_request.csv with the given columns.
 func (d *Draft) requests(r Routing, columns []column) (*Requests, error) {
+	if r.Classes {
+		columns = slices.Concat(columns, classColumns)
+	}
 	f, err := d.File(RequestsFile)
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/simulate"
@@ -15,6 +16,7 @@ import (
 // call is one choice of a request, in a form that is common to all APIs.
 type call struct {
 	envelope
+	class          string // traffic class
 	id             string // of the request
 	created        int64  // Unix time, s
 	name           string // of the call in the cluster
@@ -137,6 +139,9 @@ const (
 	priorityHeader = "X-Vllm-Priority"
 )
 
+// classHeader names the traffic class of a request.
+const classHeader = "X-Request-Class"
+
 // initCall validates the envelope and sets the id, session and priority of c. q enables the extra
 // checks of vLLM's OpenAI-compatible endpoints, and is nil for other endpoints.
 func (s *Server) initCall(c *call, r *http.Request, prefix string, q *sampling) *failure {
@@ -164,6 +169,7 @@ func (s *Server) initCall(c *call, r *http.Request, prefix string, q *sampling) 
 	if n, err := strconv.Atoi(r.Header.Get(priorityHeader)); err == nil {
 		c.Priority = integer(n)
 	}
+	c.class = strings.ToValidUTF8(r.Header.Get(classHeader), "\uFFFD")
 	c.id = prefix + c.RequestID
 	c.created = s.options.Now().Unix()
 	return nil
@@ -172,7 +178,7 @@ func (s *Server) initCall(c *call, r *http.Request, prefix string, q *sampling) 
 // offer converts c for the simulator.
 func (c *call) offer() *simulate.Offer {
 	return &simulate.Offer{
-		Label:  metrics.Label{Request: c.name, Task: c.id, Session: c.SessionID},
+		Label: metrics.Label{Request: c.name, Task: c.id, Session: c.SessionID, Class: c.class}, Class: c.class,
 		Prompt: token.IDs(salted(c.prompt, c.CacheSalt)), Output: token.IDs(salted(c.output, c.CacheSalt)),
 		MaxTokens: int32(len(c.output)), Priority: int32(max(math.MinInt32, min(math.MaxInt32, c.Priority))),
 	}

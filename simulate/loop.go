@@ -175,7 +175,7 @@ func (l *Loop) instant(t float64) error {
 // place opens the row of a call and lets the service place it.
 func (l *Loop) place(c *workload.Call, nowMs float64) error {
 	n := &c.Task.Nodes[c.Node]
-	label := metrics.Label{Request: n.ID, Task: c.Task.ID, Session: n.Session, Turn: n.Turn, Line: n.Line}
+	label := metrics.Label{Request: n.ID, Task: c.Task.ID, Session: n.Session, Turn: n.Turn, Line: n.Line, Class: n.Class()}
 	row := l.Ledger.Open(label, c.DueMs, n.InputTokens, n.OutputTokens)
 	if row != c.Row {
 		return fmt.Errorf("call %s is row %d of the driver and row %d of the ledger", n.ID, c.Row, row)

@@ -76,6 +76,14 @@ type Node struct {
 	Details *Details
 }
 
+// Class returns the node's traffic class, or "".
+func (n *Node) Class() string {
+	if n.Details == nil {
+		return ""
+	}
+	return n.Details.Class
+}
+
 // Details holds the rarely used fields of a node.
 type Details struct {
 	Model   string
@@ -240,6 +248,27 @@ type Report struct {
 	// of the first such call; "" if no call prefers a rank above 0.
 	MaxDPRank   int32
 	MaxDPRankAt string
+	// Classes counts the calls that have a class, by its name. It stops at one name more than
+	// [MaxClasses].
+	Classes map[string]int
+}
+
+// MaxClasses limits the classes of a run.
+const MaxClasses = 100
+
+// countClasses adds the calls of a task to Classes.
+func (r *Report) countClasses(t *Task) {
+	for i := range t.Nodes {
+		n := &t.Nodes[i]
+		class := n.Class()
+		if class == "" || n.Kind != LLM || len(r.Classes) > MaxClasses {
+			continue
+		}
+		if r.Classes == nil {
+			r.Classes = map[string]int{}
+		}
+		r.Classes[class]++
+	}
 }
 
 // Remarks returns the notes to show the user, one per line.

@@ -152,6 +152,7 @@ func (y *tally[R]) add(t *Task, err error, g *group[R]) bool {
 func (y *tally[R]) count(t *Task) {
 	r := &y.report
 	r.Tasks++
+	r.countClasses(t)
 	if math.IsNaN(t.ReleaseMs) {
 		r.Untimed++
 	} else {

@@ -1,9 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -11,18 +15,38 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// addSLO adds --slo, which sets *sla. A repeated flag adds targets.
+// addSLO adds --slo, which sets *sla. A repeated flag adds targets. A class applies to the targets
+// after it in the same flag.
 func addSLO(cmd *cobra.Command, sla **metrics.SLA) {
-	earlier := ""
-	cmd.Flags().Func("slo", "latency `TARGETS` for goodput, such as \"ttft<=800ms,tpot<=40ms\" or \"e2e<=10s\"", func(list string) error {
-		targets, err := bound.ParseSLO(earlier + list)
-		if err != nil {
-			return err
+	byClass := map[string][]string{}
+	cmd.Flags().Func("slo", "latency `TARGETS` for goodput, such as \"ttft<=800ms,tpot<=40ms\", or \"batch:e2e<=10m\" for one class", func(list string) (err error) {
+		class := ""
+		for target := range strings.SplitSeq(list, ",") {
+			named, rest := bound.CutClass(target)
+			class = cmp.Or(named, class)
+			byClass[class] = append(byClass[class], rest)
 		}
-		earlier += list + ","
-		*sla = &metrics.SLA{TTFTMs: targets["ttft_ms"], ITLMs: targets["itl_ms"], E2EMs: targets["e2e_ms"]}
-		return (*sla).Validate()
+		*sla, err = slaOf(byClass)
+		return err
 	})
+}
+
+// slaOf parses the targets of each class, and under "" the common ones.
+func slaOf(byClass map[string][]string) (*metrics.SLA, error) {
+	sla := &metrics.SLA{}
+	for _, class := range slices.Sorted(maps.Keys(byClass)) {
+		targets, err := bound.ParseSLO(strings.Join(byClass[class], ","))
+		if err != nil {
+			return nil, err
+		}
+		ttft, tpot, e2e := targets["ttft_ms"], targets["itl_ms"], targets["e2e_ms"]
+		if class == "" {
+			sla.TTFTMs, sla.ITLMs, sla.E2EMs = ttft, tpot, e2e
+		} else {
+			sla.Classes = new(append(sla.OwnTargets(), metrics.ClassSLA{Name: class, TTFTMs: ttft, TPOTMs: tpot, E2EMs: e2e}))
+		}
+	}
+	return sla, sla.Validate()
 }
 
 // failOn holds the conditions of --fail-on.

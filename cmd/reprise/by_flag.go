@@ -44,6 +44,9 @@ func flagOf(flags *pflag.FlagSet, field string) string {
 	if name, ok := otherFlags[field]; ok {
 		return name
 	}
+	if strings.HasPrefix(field, "sla.classes.") {
+		return "slo"
+	}
 	name := strings.ReplaceAll(field, "_", "-")
 	part, _, _ := strings.Cut(name, ".")
 	for _, name := range []string{name[strings.LastIndexByte(name, '.')+1:], part} {

@@ -46,6 +46,7 @@ func (f *traceFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.settings.Sharing, "sharing", "", "source of a request log's shared prefixes: `logged|sessions|none` (default: the columns that it has)")
 	flags.IntVar(&f.settings.SharedPrefix, "shared-prefix", 0, "all prompts of a request log start with the same `N` tokens")
 	flags.StringVar(&f.settings.OnlyModel, "only-model", "", "read only the rows of a request log whose model is `NAME`")
+	flags.StringVar(&f.settings.ClassColumn, "class-column", "", "the column `NAME` of a request log holds each request's class, such as its tenant or tier")
 	complete(cmd, "rows", oneOf(formats.Auto, formats.RowsPlain))
 	complete(cmd, "time-unit", oneOf(formats.TimeUnits()...))
 	complete(cmd, "sharing", oneOf(sheet.SharingLogged, sheet.SharingSessions, sheet.SharingNone))

@@ -3,6 +3,7 @@
 package bound
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -14,10 +15,12 @@ type term struct{ text, name, operator, number, unit string }
 
 var termForm = regexp.MustCompile(`^([a-z][\w.]*) *(<=|>=|<|>|=|:) *(\d+\.?\d*|\.\d+) *([a-zµ%/]*)$`)
 
+var operators = strings.NewReplacer("≤", "<=", "≥", ">=")
+
 // terms splits a list. example is shown if a part is not a comparison.
 func terms(list, example string) ([]term, error) {
 	var all []term
-	for text := range strings.SplitSeq(strings.NewReplacer("≤", "<=", "≥", ">=").Replace(list), ",") {
+	for text := range strings.SplitSeq(operators.Replace(list), ",") {
 		text = strings.TrimSpace(text)
 		m := termForm.FindStringSubmatch(strings.ToLower(text))
 		if m == nil {
@@ -28,16 +31,18 @@ func terms(list, example string) ([]term, error) {
 	return all, nil
 }
 
-// scale maps the units of a quantity to powers of ten.
+// scale maps the units of a quantity to powers of ten, and to factors where those do not suffice.
 type scale struct {
 	exponents map[string]string
+	factors   map[string]float64
 	want      string
 }
 
 var (
-	times  = scale{map[string]string{"": "", "ms": "", "s": "e3", "us": "e-3", "µs": "e-3"}, "a time in ms, s or us"}
-	shares = scale{map[string]string{"": "", "%": "e-2"}, "a share such as 0.99 or 99%"}
-	plain  = scale{map[string]string{"": "", "/s": ""}, "a number without a unit"}
+	times = scale{map[string]string{"": "", "ms": "", "s": "e3", "us": "e-3", "µs": "e-3", "m": "e4", "min": "e4", "h": "e5"},
+		map[string]float64{"m": 6, "min": 6, "h": 36}, "a time in us, ms, s, m or h"}
+	shares = scale{map[string]string{"": "", "%": "e-2"}, nil, "a share such as 0.99 or 99%"}
+	plain  = scale{map[string]string{"": "", "/s": ""}, nil, "a number without a unit"}
 )
 
 // value returns the term's number in the scale's base unit.
@@ -47,12 +52,23 @@ func (t term) value(s scale) (float64, error) {
 	if !known || err != nil || s.want == shares.want && v > 1 {
 		return 0, fmt.Errorf("%q: want %s", t.text, s.want)
 	}
-	return v, nil
+	return v * cmp.Or(s.factors[t.unit], 1), nil
 }
 
 // slaKeys maps the names of latencies to keys of the sla section. itl_ms bounds a
 // request's mean gap between tokens, which is its TPOT.
 var slaKeys = map[string]string{"ttft": "ttft_ms", "tpot": "itl_ms", "itl": "itl_ms", "e2e": "e2e_ms", "e2el": "e2e_ms", "e2e_latency": "e2e_ms"}
+
+// CutClass splits a target like "batch:e2e<=10m" into its class and the rest. The class is "" if it
+// names none, and may contain colons.
+func CutClass(target string) (class, rest string) {
+	for i, r := range target {
+		if r == ':' && termForm.MatchString(strings.ToLower(operators.Replace(strings.TrimSpace(target[i+1:])))) {
+			return strings.TrimSpace(target[:i]), target[i+1:]
+		}
+	}
+	return "", target
+}
 
 // ParseSLO parses targets like "ttft<=800ms,tpot<=40ms" into milliseconds, keyed as in the sla
 // section. vLLM's spelling "ttft:800" works too.

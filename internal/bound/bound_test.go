@@ -22,6 +22,18 @@ func TestTargetsInAnySpelling(t *testing.T) {
 	}
 }
 
+func TestATargetMayNameAClassAndTakeMinutes(t *testing.T) {
+	for target, want := range map[string]string{
+		"e2e<=10m": "", "e2e:600s": "", "Batch:e2e<=10min": "Batch", " a:b c : E2E ≤ 10 m": "a:b c", "ttft:e2e:600000": "ttft",
+	} {
+		class, rest := CutClass(target)
+		got, err := ParseSLO(rest)
+		if class != want || err != nil || *got["e2e_ms"] != 600_000 {
+			t.Errorf("%s: class %q, %v, %v", target, class, got, err)
+		}
+	}
+}
+
 func TestConditionsFailARunIfTheyHold(t *testing.T) {
 	summary := []byte(`{"p99_ttft_ms":800,"median_e2e_latency_ms":2500,"mean_tpot_ms":null,"attainment":0.99,"findings":[{"code":"overload"}]}`)
 	for text, want := range map[string]string{

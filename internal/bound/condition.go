@@ -140,6 +140,9 @@ type run struct {
 
 // check says why the condition holds, or returns "".
 func (c Condition) check(r *run) string {
+	if why := c.checkClasses(r); why != "" {
+		return why
+	}
 	guards := c.operator[0] == c.worse
 	ranks := guards && c.ranked != ""
 	v := c.valueIn(r, ranks && r.lost > 0)
@@ -148,7 +151,7 @@ func (c Condition) check(r *run) string {
 		return "the run has no " + c.name
 	case math.IsInf(v, 1):
 		return fmt.Sprintf("%s is infinite: %.0f of %.0f calls were lost", c.name, r.lost, r.calls)
-	case c.operator[0] == '>' && v > c.limit, c.operator[0] == '<' && v < c.limit, len(c.operator) == 2 && v == c.limit:
+	case c.holdsFor(v):
 		return fmt.Sprintf("%s is %.7g%s", c.name, v, c.suffix(r, ranks))
 	}
 	uncounted := r.lost + r.clipped
@@ -162,6 +165,24 @@ func (c Condition) check(r *run) string {
 			c.name, uncounted, r.calls)
 	}
 	return ""
+}
+
+func (c Condition) holdsFor(v float64) bool {
+	return c.operator[0] == '>' && v > c.limit || c.operator[0] == '<' && v < c.limit || len(c.operator) == 2 && v == c.limit
+}
+
+// checkClasses names the classes that miss a lower limit on attainment, or returns "".
+func (c Condition) checkClasses(r *run) string {
+	if c.path != attainment || c.operator[0] != '<' {
+		return ""
+	}
+	var missed []string
+	for _, class := range r.Get("per_class").Array() {
+		if v := class.Get(attainment); v.Type == gjson.Number && c.holdsFor(v.Num) {
+			missed = append(missed, fmt.Sprintf("%s is %.7g in the class %q", c.name, v.Num, class.Get("name").Str))
+		}
+	}
+	return strings.Join(missed, "; ")
 }
 
 // valueIn returns the figure, or NaN.

@@ -29,12 +29,23 @@ func NewServer(p *Plan, o Options) (*Server, error) {
 	}
 	err = errors.Join(checkNeeds(s.plan, 0), checkAcceptance(s.plan, nil, &s.findings))
 	if err == nil {
-		err = s.start(output.Setup{}, nil)
+		err = s.start(output.Setup{}, nil, servedClasses(p.SLA))
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.close())
 	}
 	return &Server{service: s}, nil
+}
+
+// servedClasses returns the classes that a server tells apart: those with their own targets.
+func servedClasses(sla *metrics.SLA) (classes map[string]int) {
+	for _, c := range sla.OwnTargets() {
+		if classes == nil {
+			classes = map[string]int{}
+		}
+		classes[c.Name] = 0
+	}
+	return classes
 }
 
 // Stepper returns the service as a stepper at time 0. notify receives each call's progress.

@@ -68,13 +68,13 @@ func newService(p *Plan, o Options) (s *service, err error) {
 
 // start opens the files and builds idle instances. files has what the service cannot know: the
 // trace, if there is one.
-func (s *service) start(files output.Setup, tasks *metrics.Tasks) (err error) {
+func (s *service) start(files output.Setup, tasks *metrics.Tasks, classes map[string]int) (err error) {
 	p := s.plan
 	files.Settings, files.Arrival, files.Pools = p.Output, p.Arrival, s.fleet.pools
 	files.Routing = rundir.Routing{
 		Buckets: p.bucketNames(), BucketPolicy: p.GlobalRouter.Mode, LocalPolicies: p.localPolicies(),
 		Handoffs: p.any((*Pool).prefills), Speculation: p.any((*Pool).speculates), Parts: true, Fleet: true, Faults: len(s.fleet.faults) > 0,
-		Tiers: p.Cache.Host() || p.Cache.Remote(),
+		Tiers: p.Cache.Host() || p.Cache.Remote(), Classes: classes != nil,
 	}
 	s.observer = &observer{options: &s.options, fleet: s.fleet, tasks: tasks, calls: newCalls(p)}
 	if s.observer.files, err = output.Open(s.options.Draft, files); err != nil {
@@ -82,7 +82,7 @@ func (s *service) start(files output.Setup, tasks *metrics.Tasks) (err error) {
 	}
 	if !s.options.rowsOnly {
 		closedLoop := files.Trace != nil && p.Arrival.Mode == workload.ModeConcurrency
-		s.observer.tally = metrics.NewTally(metrics.Setup{Buckets: files.Routing.Buckets, SLA: p.SLA, ClosedLoop: closedLoop, Tasks: tasks})
+		s.observer.tally = metrics.NewTally(metrics.Setup{Buckets: files.Routing.Buckets, SLA: p.SLA, ClosedLoop: closedLoop, Tasks: tasks, Classes: classes})
 		s.cleanup = append(s.cleanup, s.observer.tally.Close)
 	}
 	served := files.Trace == nil

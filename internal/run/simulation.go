@@ -49,6 +49,10 @@ func Rows(ctx context.Context, p *Plan, t trace.Trace, o Options) (simulate.End,
 // prepare builds all components, running cheap checks first.
 func (s *Simulation) prepare(t trace.Trace) (err error) {
 	p := s.plan
+	classes, err := rundir.ClassesOf(t, p.SLA)
+	if err != nil {
+		return err
+	}
 	if err := s.countExperts(t); err != nil {
 		return err
 	}
@@ -71,7 +75,7 @@ func (s *Simulation) prepare(t trace.Trace) (err error) {
 			return err
 		}
 	}
-	if err := s.start(output.Setup{Trace: s.trace, Played: s.driver.Trace()}, tasks); err != nil {
+	if err := s.start(output.Setup{Trace: s.trace, Played: s.driver.Trace()}, tasks, classes); err != nil {
 		return err
 	}
 	s.observer.due = min(s.driver.Counts().InTrace, *cmp.Or(p.Limits.Requests, new(math.MaxInt)))

@@ -35,6 +35,7 @@ type Options struct {
 	Sharing      string // for request logs, a sheet.Sharing constant; "" or Auto uses what the log has
 	SharedPrefix int    // for request logs, the tokens with which all prompts start
 	OnlyModel    string // for request logs, the model whose rows are read
+	ClassColumn  string // for request logs, the column that holds each request's class
 
 	milliseconds bool // the log has Mooncake's field names, and so its unit
 }

@@ -38,7 +38,7 @@ func (o Options) readsAsLog(inputs []*trace.Input) bool {
 	if o.Format != "" && o.Format != Auto {
 		return false
 	}
-	needed := o.forReader().Sharing != "" || o.SharedPrefix > 0 || o.OnlyModel != ""
+	needed := o.forReader().Sharing != "" || o.SharedPrefix > 0 || o.OnlyModel != "" || o.ClassColumn != ""
 	for _, in := range inputs {
 		head, _ := in.Head() // format detection has reported any error
 		isLog, saysMore := sheet.SniffLog(head)

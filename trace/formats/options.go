@@ -17,7 +17,7 @@ const (
 	sessions
 	outputTokens
 	timeUnit
-	logRules // Sharing, SharedPrefix and OnlyModel
+	logRules // Sharing, SharedPrefix, OnlyModel and ClassColumn
 
 	ofLogs = timeUnit | logRules
 )
@@ -32,7 +32,7 @@ func (o Options) forReader() reading.Options {
 	}
 	return reading.Options{BlockSize: o.BlockSize, IDs: chosen(o.IDs), IDsCover: chosen(o.IDsCover), Prompts: chosen(o.Prompts),
 		Sessions: o.Sessions, OutputTokens: o.OutputTokens, Plain: o.Rows == RowsPlain, TimeUnit: o.TimeUnit,
-		Sharing: chosen(o.Sharing), SharedPrefix: o.SharedPrefix, OnlyModel: o.OnlyModel, Milliseconds: o.milliseconds}
+		Sharing: chosen(o.Sharing), SharedPrefix: o.SharedPrefix, OnlyModel: o.OnlyModel, ClassColumn: o.ClassColumn, Milliseconds: o.milliseconds}
 }
 
 // TimeUnits lists the values of [Options.TimeUnit].
@@ -40,7 +40,8 @@ func TimeUnits() []string { return []string{"s", "ms", "us", "ns"} }
 
 // forLog returns the options of a request log.
 func forLog(o reading.Options) sheet.Options {
-	return sheet.Options{Sharing: o.Sharing, SharedPrefix: o.SharedPrefix, OnlyModel: o.OnlyModel, TimeUnit: o.TimeUnit, Plain: o.Plain, Milliseconds: o.Milliseconds}
+	return sheet.Options{Sharing: o.Sharing, SharedPrefix: o.SharedPrefix, OnlyModel: o.OnlyModel, ClassColumn: o.ClassColumn,
+		TimeUnit: o.TimeUnit, Plain: o.Plain, Milliseconds: o.Milliseconds}
 }
 
 // check returns setting errors for the options that a format does not accept.
@@ -57,6 +58,7 @@ func (takes option) check(format string, o reading.Options) error {
 	p.Check(o.Sharing == "" || takes&logRules != 0, "sharing", o.Sharing, want)
 	p.Check(o.SharedPrefix == 0 || takes&logRules != 0, "shared_prefix", o.SharedPrefix, want)
 	p.Check(o.OnlyModel == "" || takes&logRules != 0, "only_model", o.OnlyModel, want)
+	p.Check(o.ClassColumn == "" || takes&logRules != 0, "class_column", o.ClassColumn, want)
 	return p.Err()
 }
 

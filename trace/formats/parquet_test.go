@@ -55,6 +55,50 @@ func TestParquetGivesTheTasksOfTheSameRowsAsText(t *testing.T) {
 	}
 }
 
+func TestANamedColumnIsTheClassInEveryKindOfLog(t *testing.T) {
+	type meta struct {
+		Tier string `parquet:"tier"`
+	}
+	type logged struct {
+		In   int32 `parquet:"prompt_tokens"`
+		Out  int32 `parquet:"completion_tokens"`
+		Meta meta  `parquet:"meta"`
+	}
+	for _, path := range []string{
+		tracetest.File(t, "a.csv", "input_tokens;output_tokens;Meta Tier\n7;3;NA\n7;3;\n7;3;\"a;b\"\n"),
+		tracetest.File(t, "a.jsonl", `{"input_length":7,"output_length":3,"meta":{"tier":"NA"}}
+{"input_length":7,"output_length":3,"meta":{"tier":null}}
+{"input_length":7,"output_length":3,"meta":{"tier":"a;b"}}`),
+		parquetFolder(t, logged{7, 3, meta{"NA"}}, logged{7, 3, meta{}}, logged{7, 3, meta{"a;b"}}),
+	} {
+		tr, err := formats.Open([]string{path}, formats.Options{ClassColumn: "meta.tier"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var classes []string
+		for _, task := range tracetest.Tasks(t, tr) {
+			classes = append(classes, task.Nodes[0].Class())
+		}
+		if got := fmt.Sprintf("%q %v", classes, tr.Report().Classes); got != `["NA" "" "a;b"] map[NA:1 a;b:1]` {
+			t.Errorf("%s: %s", path, got)
+		}
+	}
+}
+
+func TestMoreThanAHundredClassesAreRefused(t *testing.T) {
+	text := "input_tokens,output_tokens,user\n"
+	for i := range 101 {
+		text += fmt.Sprintf("7,3,u%d\n", i)
+		if i < 99 {
+			continue
+		}
+		_, err := formats.Open([]string{tracetest.File(t, "a.csv", text)}, formats.Options{ClassColumn: "user"})
+		if refused := strings.Contains(fmt.Sprint(err), "user"); refused != (i == 100) {
+			t.Errorf("%d classes: %v", i+1, err)
+		}
+	}
+}
+
 func parquetFolder[T any](t *testing.T, rows ...T) string {
 	dir := t.TempDir()
 	if err := parquet.WriteFile(filepath.Join(dir, "a.parquet"), rows); err != nil {

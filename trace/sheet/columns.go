@@ -100,6 +100,7 @@ type columns struct {
 	fits    [roles][]int // candidate columns for each role, best first
 	day     int          // separate date column, or -1
 	id      int          // request_id column of a per_request.csv, or -1
+	class   int          // column of the requests' classes, or -1
 	stated  *unit        // arrival unit from the header or the user, or nil
 	guessed *unit        // unit of times from the start, unless one is stated
 
@@ -109,14 +110,23 @@ type columns struct {
 }
 
 // findColumns reads the header at the start of a file. It returns nil if there is none.
-func findColumns(head []byte) *columns {
-	c := &columns{day: -1, id: -1, guessed: seconds}
+func findColumns(head []byte) *columns { return findColumnsWith(head, "") }
+
+// findColumnsWith also finds the column of classes, if it is named.
+func findColumnsWith(head []byte, class string) *columns {
+	c := &columns{day: -1, id: -1, class: -1, guessed: seconds}
 	if isJSON(head) {
-		c.Header, c.paths = jsonHeader(head)
+		c.Header, c.paths = jsonHeader(head, class)
 	} else if c.Header = table.FindHeader(head, known); c.Header == nil {
 		if c.Header = table.FindHeader(head, nil); c.Header == nil {
 			return nil
 		}
+	}
+	if class != "" {
+		c.class = slices.Index(c.Names, class)
+	}
+	if c.class < 0 {
+		c.class = slices.IndexFunc(c.Names, func(name string) bool { return sameName(name, class) })
 	}
 	for r := range roles {
 		for i := range c.Keys {
@@ -143,6 +153,11 @@ func findColumns(head []byte) *columns {
 		}
 	}
 	return c
+}
+
+// sameName reports whether a column has the name that the user gave, apart from case and punctuation.
+func sameName(name, given string) bool {
+	return given != "" && (name == given || table.Key(given) != "" && table.Key(name) == table.Key(given))
 }
 
 func (c *columns) rank(r role, column int) int {

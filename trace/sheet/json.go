@@ -26,8 +26,8 @@ func isJSON(head []byte) bool {
 }
 
 // jsonHeader makes a column of every field in the first rows, nested ones included.
-// Only columns with a known name get a path; the others are never read.
-func jsonHeader(head []byte) (*table.Header, []string) {
+// Only columns with a known name and that of the classes get a path; the others are never read.
+func jsonHeader(head []byte, class string) (*table.Header, []string) {
 	h, paths := &table.Header{Separator: ',', Decimal: '.'}, []string{}
 	rows, seen := 0, map[string]bool{}
 	var add func(object gjson.Result, prefix, parent string, depth int)
@@ -40,7 +40,7 @@ func jsonHeader(head []byte) (*table.Header, []string) {
 				seen[name] = true
 				key, path := table.Key(name), parent+gjson.Escape(field.Str)
 				switch _, rank := meaningOf(key); {
-				case rank >= 0:
+				case rank >= 0, sameName(name, class):
 				case rows >= maxJSONRows:
 					continue
 				case !known(key):

@@ -220,7 +220,7 @@ var (
 
 // noteIgnored lists the columns that were not read.
 func (c *columns) noteIgnored(report *trace.Report, o *Options) {
-	read := slices.Concat(slices.Concat(c.means[:]...), []int{c.day, c.id})
+	read := slices.Concat(slices.Concat(c.means[:]...), []int{c.day, c.id, c.class})
 	for r := range roles {
 		read = append(read, c.fits[r]...) // another note names the choice
 	}

@@ -14,6 +14,7 @@ type Options struct {
 	Sharing      string // one of the Sharing constants; "" uses what the log has, or nothing if Plain
 	SharedPrefix int    // tokens with which all prompts start
 	OnlyModel    string // read only the rows of this model
+	ClassColumn  string // the column that holds each request's class
 	TimeUnit     string // of numeric times, such as "ms"; it overrides the column's name
 	// Plain takes every row as a request, with its input and output counts as written.
 	Plain bool
@@ -40,6 +41,7 @@ func (o *Options) check(f *file) error {
 	p.Check(o.Sharing != SharingLogged || f.says(cacheRead), "sharing", o.Sharing, lacks("cached_tokens"))
 	p.Check(o.Sharing != SharingSessions || f.says(session), "sharing", o.Sharing, lacks("session_id"))
 	p.Check(o.OnlyModel == "" || f.says(model), "only_model", o.OnlyModel, lacks("model"))
+	p.Check(o.ClassColumn == "" || f.class >= 0, "class_column", o.ClassColumn, "one of the columns of "+f.header.File.Name()+": "+f.list())
 	p.Check(o.TimeUnit == "" || f.has(arrival) && !f.clock.date, "time_unit", o.TimeUnit, lacks("of times that are numbers"))
 	return p.Err()
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
@@ -25,6 +26,7 @@ type row struct {
 	labelled      bool // its first cell says "Total" or the like
 
 	session, model string
+	class          string
 	cached         int32  // -1 if unknown
 	identity       uint64 // hash of its request id, time and counts; 0 without an id
 	// Cached and reasoning tokens were added to the counts. With corrected and fromTotal, only the
@@ -57,6 +59,9 @@ type sums struct {
 
 // missing lists the spellings of a null value.
 var missing = []string{"", "null", "NULL", "None", "NaN", "nan", "NA", "N/A", "n/a", `\N`, "-"}
+
+// noClass lists those of them that cannot be the name of a region or a tier.
+var noClass = []string{"", "null", "NULL", `\N`}
 
 // enter switches to the given file.
 func (r *reader) enter(in *trace.Input) {
@@ -100,13 +105,16 @@ func (r *reader) Parse(line []byte, at trace.Place, w *row, slab *trace.Slab) er
 	return r.identify(f, w, slab)
 }
 
-// identify reads a row's session, model and request id, and leaves it out if it is no request.
+// identify reads a row's session, model, class and request id, and leaves it out if it is no request.
 func (r *reader) identify(f *file, w *row, slab *trace.Slab) error {
 	name := func(m meaning) string {
 		return table.UnescapeFormula(slab.Text(textfile.UTF8([]byte(f.text(m, r.cells)))))
 	}
 	if f.says(model) {
 		w.model = name(model)
+	}
+	if f.class >= 0 && !slices.Contains(noClass, r.cells[f.class]) {
+		w.class = table.UnescapeFormula(slab.Text(textfile.UTF8([]byte(r.cells[f.class]))))
 	}
 	if f.says(session) {
 		w.session = name(session)
@@ -200,6 +208,10 @@ func (r *reader) Build(rows []row, t *trace.Task, slab *trace.Slab) error {
 	n := &t.Nodes[0]
 	n.ID, n.Line, n.InputTokens, n.OutputTokens = t.ID, w.at.Line, w.input, w.output
 	n.Session = w.session
+	if w.class != "" {
+		n.Details = slab.Details()
+		n.Details.Class = w.class
+	}
 	if r.format.sharing.source == SharingLogged {
 		n.Keep = max(0, min(w.cached, w.input)) // for [rebuilder.call], which clears it
 	}
@@ -225,6 +237,9 @@ func (s *sums) add(w *row) {
 // Describe reports how the files were read, and corrects the assumptions of [format.open].
 func (r *reader) Describe(h *trace.Header, report *trace.Report) (err error) {
 	f := r.format
+	if n := len(report.Classes); f.options.ClassColumn != "" && report.Calls > 0 && (n == 0 || n > trace.MaxClasses) {
+		return &setting.Error{Field: "class_column", Value: f.options.ClassColumn, Want: fmt.Sprintf("a column with 1 to %d different values", trace.MaxClasses)}
+	}
 	if r.earliest < f.origin { // shifting all dates keeps their order
 		f.origin = r.earliest
 		f.reread = f.mixed // but not their place among times from 0

@@ -87,7 +87,7 @@ func (f *format) add(in *trace.Input) error {
 	if err != nil || len(head) == 0 {
 		return err
 	}
-	c := findColumns(head)
+	c := findColumnsWith(head, f.options.ClassColumn)
 	if c == nil {
 		return trace.Place{File: in, Line: skipped + 1}.Fault("", "no column names", "a header like timestamp,input_tokens,output_tokens")
 	}

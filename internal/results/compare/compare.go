@@ -12,7 +12,7 @@ import (
 )
 
 // Columns are the columns of per_request.csv that a comparison reads.
-var Columns = runs.Columns{Texts: []string{"bucket"}, Numbers: slices.Concat(
+var Columns = runs.Columns{Texts: []string{"bucket", "class"}, Numbers: slices.Concat(
 	[]string{"input_tokens", "output_tokens", "requested_output_tokens", "cached_tokens", "ttft_ms", "tpot_ms", "e2e_ms"}, partColumns)}
 
 // Failures selects how lost requests count.
@@ -95,6 +95,7 @@ func Runs(base, new []*runs.Run, o Options) (*Result, error) {
 	}
 	c.estimateAll()
 	c.Parts, c.Pairs = c.breakdown(), c.pairs()
+	c.Classes = c.classes()
 	c.examine()
 	c.checkGates()
 	groups, err := c.groups()

@@ -71,6 +71,8 @@ func (c *comparison) checkGates() {
 			c.Unchecked = append(c.Unchecked, fmt.Sprintf("%s can get no verdict: %s", g.Key, cmp.Or(f.Reason, c.NoVerdict)))
 		case g.exceededBy(f) && (exact || f.AdjustedP <= stats.Level):
 			c.Regressions = append(c.Regressions, fmt.Sprintf("%s is %s, limit %s", g.Key, f.worsening(), human.Percent(g.Limit)))
+		case exact && g.Key == attainment:
+			c.checkClasses(g)
 		}
 	}
 	if len(c.options.Gates) > 0 && c.barred(&c.New) {

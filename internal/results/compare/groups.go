@@ -105,9 +105,9 @@ const (
 )
 
 func (c *comparison) groupMeasures() []Measure {
-	list := []Measure{{Key: groupCalls, Label: "requests", Unit: "count"}}
+	list := []Measure{{Key: groupCalls, Label: "requests", Unit: "count", Summary: "measured.calls"}}
 	if slices.ContainsFunc(c.all, (*run).hasFailures) {
-		list = append(list, Measure{Key: groupLost, Label: "lost", Unit: "count"})
+		list = append(list, Measure{Key: groupLost, Label: "lost", Unit: "count", Summary: "measured.lost"})
 	}
 	for _, f := range c.Figures {
 		perRequest := f.latency != nil && f.latency.Column != ""

@@ -82,10 +82,11 @@ type Result struct {
 	Level      float64 `json:"level"`                // significance level for adjusted p-values
 	Show       float64 `json:"show"`                 // relative change for which more runs are advised
 
-	Figures []Figure   `json:"figures"`          // the primary ones first
-	Parts   *Breakdown `json:"parts"`            // nil if no request completed in all runs
-	Pairs   *Pairs     `json:"pairs"`            // nil unless each side has one run
-	Groups  []Group    `json:"groups,omitempty"` // with [Options].By
+	Figures []Figure   `json:"figures"`           // the primary ones first
+	Parts   *Breakdown `json:"parts"`             // nil if no request completed in all runs
+	Pairs   *Pairs     `json:"pairs"`             // nil unless each side has one run
+	Groups  []Group    `json:"groups,omitempty"`  // with [Options].By
+	Classes []Group    `json:"classes,omitempty"` // if the requests have classes
 
 	Findings    metrics.Findings `json:"findings"`                  // of the comparison; each side has its own too
 	Warnings    []string         `json:"warnings"`                  // the texts of all findings

@@ -98,14 +98,16 @@ func (r *run) drawRates(draws *stats.Draws, stretch []uint8) {
 	r.figures[variant{key: cacheHits}] = draws.Ratio(column("cached_tokens"), column("input_tokens"))
 }
 
-// withinTargets marks the requests that were served in full and meet all latency targets.
+// withinTargets marks the requests that were served in full and meet all latency targets of their class.
 func (r *run) withinTargets() []bool {
 	ttft, tpot, e2e := r.latencies(TTFT, math.NaN()), r.Requests.Numbers(TPOT.Column), r.Requests.Numbers(E2E.Column)
 	output, wanted := r.Requests.Numbers("output_tokens"), r.Requests.Numbers("requested_output_tokens")
-	maxTTFT, maxTPOT, maxE2E := r.Figure("sla.ttft_ms"), r.Figure("sla.itl_ms"), r.Figure("sla.e2e_ms")
+	sla, classes := r.Targets(), r.Requests.Texts("class")
+	above := func(ms float64, bound *float64) bool { return bound != nil && ms > *bound }
 	good := make([]bool, r.Requests.Len)
 	for i := range good {
-		misses := ttft[i] > maxTTFT || tpot[i] > maxTPOT || e2e[i] > maxE2E || r.Clipped > 0 && output[i] < wanted[i]
+		most := sla.For(classes.At(i))
+		misses := above(ttft[i], most.TTFTMs) || above(tpot[i], most.ITLMs) || above(e2e[i], most.E2EMs) || r.Clipped > 0 && output[i] < wanted[i]
 		good[i] = r.served[i] && !misses
 	}
 	return good

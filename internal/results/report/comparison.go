@@ -19,6 +19,9 @@ func Comparison(r *compare.Result, all bool) []Table {
 		tables = append(tables, Table{Findings: findings})
 	}
 	tables = append(tables, figureTable(r, all))
+	if r.Classes != nil {
+		tables = append(tables, classChanges(r.Classes))
+	}
 	if r.Groups != nil {
 		tables = append(tables, groupsTable(r.Groups))
 	}

@@ -89,7 +89,7 @@ func (rep *Report) keyFigures() []Table {
 		for _, l := range rep.latencies() {
 			figures = append(figures, statistic(l, "median"), statistic(l, "p90"), statistic(l, "p99"))
 		}
-		return []Table{rep.byRun(figures...)}
+		return append([]Table{rep.byRun(figures...)}, rep.classes()...)
 	}
 	t := Table{Head: cells("", "mean", "median", "p90", "p95", "p99", "max")}
 	for _, l := range rep.latencies() {
@@ -99,7 +99,7 @@ func (rep *Report) keyFigures() []Table {
 		}
 		t.add(row...)
 	}
-	return []Table{rep.byRun(figures...), t}
+	return append([]Table{rep.byRun(figures...), t}, rep.classes()...)
 }
 
 // outcomes counts requests by outcome. It returns nil if all completed normally.

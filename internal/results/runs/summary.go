@@ -35,6 +35,13 @@ func (r *Run) Measured() (m metrics.Measurement) {
 	return r.WholeRun()
 }
 
+// Targets returns the run's latency targets, which have no bound if it had none.
+func (r *Run) Targets() *metrics.SLA {
+	var sla metrics.SLA
+	r.section("sla", &sla)
+	return &sla
+}
+
 // OfMeasured copies a column, with NaN for requests that did not complete inside the window. A TTFT
 // counts if its first token falls inside.
 func (r *Run) OfMeasured(column string) []float64 {

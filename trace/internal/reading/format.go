@@ -22,6 +22,7 @@ type Options struct {
 
 	// These apply to request logs; see sheet.Options.
 	Sharing, OnlyModel string
+	ClassColumn        string
 	SharedPrefix       int
 	Milliseconds       bool
 }

@@ -1,0 +1,63 @@
+package compare
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/results/stats"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// classes takes the figures of each class from the summaries. A side that lacks a class has none.
+func (c *comparison) classes() (groups []Group) {
+	found := map[string][2][]gjson.Result{}
+	for _, r := range c.all {
+		for _, class := range r.Summary.Get("per_class").Array() {
+			name := class.Get("name").Str
+			sides := found[name]
+			sides[r.side] = append(sides[r.side], class)
+			found[name] = sides
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		g := Group{Name: name}
+		for _, m := range c.groupMeasures() {
+			g.Figures = append(g.Figures, GroupFigure{m.Key, m.Label, m.Unit, valuesOf(meanOf(found[name][0], &m), meanOf(found[name][1], &m))})
+		}
+		groups = append(groups, g)
+	}
+	return groups
+}
+
+// meanOf averages a figure over the entries of a class in the runs of a side.
+func meanOf(entries []gjson.Result, m *Measure) float64 {
+	var values []float64
+	for _, e := range entries {
+		values = append(values, runs.Number(e.Get(m.Summary)))
+	}
+	switch {
+	case values == nil:
+		return float64(missing)
+	case m.latency == nil:
+		return stats.Mean(values)
+	}
+	return stats.GeometricMean(values)
+}
+
+// checkClasses applies a gate to each class of two simulations.
+func (c *comparison) checkClasses(g Gate) {
+	for _, class := range c.Classes {
+		for _, v := range class.Figures {
+			f := &Figure{Estimate: Estimate{Base: v.Base, New: v.New, Ratio: v.Ratio}}
+			if v.Key == g.Key && g.exceededBy(f) {
+				c.Regressions = append(c.Regressions, fmt.Sprintf("%s of the class %s is %s, limit %s",
+					g.Key, metrics.ClassName(class.Name), f.worsening(), human.Percent(g.Limit)))
+			}
+		}
+	}
+}

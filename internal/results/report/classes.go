@@ -1,0 +1,58 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// classes returns a table for each run whose requests have classes.
+func (rep *Report) classes() (tables []Table) {
+	for _, r := range rep.runs {
+		if r.Summary.Get("per_class").IsArray() {
+			tables = append(tables, r.classes())
+		}
+	}
+	return tables
+}
+
+func (r *run) classes() Table {
+	figures := []figure{{"measured.calls", "requests", "count", "measured requests, lost ones included"}, {"measured.lost", "lost", "count", "due but not served"}}
+	for _, l := range []struct {
+		name string
+		*compare.Latency
+	}{{"TTFT", compare.TTFT}, {"TPOT", compare.TPOT}, {"E2E", compare.E2E}} {
+		f := statistic(l.Latency, "p99")
+		f.label = "p99 " + l.name
+		figures = append(figures, f)
+	}
+	t := Table{Title: "Classes of " + r.Name, Head: cells("class"), Run: r.number}
+	if targets := r.Targets().String(); targets != "" {
+		figures = append(figures, figure{"attainment", "attainment", "share", "requests that meet the targets of their class ÷ its requests"})
+		t.Note = "Targets: " + targets + "."
+	}
+	for _, f := range figures {
+		t.Head = append(t.Head, f.name())
+	}
+	for i, class := range r.Summary.Get("per_class").Array() {
+		row := cells(metrics.ClassName(class.Get("name").Str))
+		for _, f := range figures {
+			row = append(row, f.cellOf(class, fmt.Sprintf("per_class.%d.", i), r))
+		}
+		t.add(row...)
+	}
+	return t
+}
+
+// classChanges shows each class on both sides of a comparison.
+func classChanges(classes []compare.Group) Table {
+	classes = slices.Clone(classes)
+	for i := range classes {
+		classes[i].Name = "class " + metrics.ClassName(classes[i].Name)
+	}
+	t := groupsTable(classes)
+	t.Note = "The latencies of a class describe its completed requests."
+	return t
+}
