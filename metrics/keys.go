@@ -55,6 +55,7 @@ func (s *Summary) fields() []field {
 		{"system", ifSet{&s.System}},
 		{"latency_model", &s.LatencyModel},
 		{"findings", added{&s.Findings}},
+		{"load", ifSet{&s.Load}},
 		{"accounting", &s.Accounting},
 		{"measured", added{&s.Measured}},
 		{"num_requests", &accounting.Offered},

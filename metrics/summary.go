@@ -37,6 +37,7 @@ type Summary struct {
 
 	// The following are zero, and left out of JSON, where they do not apply.
 	Engine           string // backend, rule set and how it was checked
+	Load             *Load  // of a run that played a trace
 	Speculation      *Speculation
 	AcceptanceLength float64 // mean tokens per verification: 1 + accepted drafts
 	RankWait         *RankWait

@@ -45,13 +45,15 @@ func WriteTableWith(w io.Writer, s *Summary, more [][2]string, verbose bool) err
 	return err
 }
 
-// answer returns the lines on attainment and cost.
-func answer(s *Summary) (facts [][2]string) {
+// answer returns the lines on the load, attainment and cost.
+func answer(s *Summary) [][2]string {
 	m := &s.Measured
+	facts := s.Load.facts()
 	if g := s.Goodput; g != nil && m.Calls > 0 {
 		facts = append(facts, [2]string{"attainment", fmt.Sprintf("%v %% of %s within %s", m.percent(), human.Plural(m.Calls, "request"), g.SLA)})
 		facts = append(facts, lowestClass(s.PerClass)...)
 	}
+	facts = append(facts, s.Load.taskTime()...)
 	if s.Scaling != nil {
 		facts = append(facts, [2]string{"cost", s.Scaling.cost()})
 	}
