@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/screen"
 )
 
 // Generator marks the start of every page and plot, so that a later report may overwrite the file.
@@ -166,7 +167,7 @@ func (a box) fits(areaWidth float64, taken []box) bool {
 	return a.x-half >= -overhang && a.x+half <= areaWidth+overhang && !slices.ContainsFunc(taken, a.overlaps)
 }
 
-func textWidth(text string) float64 { return float64(letterWidth * float64(widthOf(text))) }
+func textWidth(text string) float64 { return float64(letterWidth * float64(screen.Columns(text))) }
 
 // marks draws the points of runs. Each name takes the first place around its point that is free. A name
 // that would cover something on a phone has the class "wide".

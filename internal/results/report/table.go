@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -36,9 +37,9 @@ type Cell struct {
 
 // Styles of cells. All of them are aligned left.
 const (
-	words   = "words"
-	good    = "good"
-	bad     = "bad"
+	words   = screen.Words
+	good    = screen.Good
+	bad     = screen.Bad
 	differs = "differs" // between runs
 )
 

@@ -10,6 +10,8 @@ import (
 
 	"github.com/tidwall/gjson"
 	"pgregory.net/rapid"
+
+	"github.com/reprise-sim/reprise/internal/screen"
 )
 
 func TestNoTableBreaksInsideANumber(t *testing.T) {
@@ -33,7 +35,7 @@ func TestNoTableBreaksInsideANumber(t *testing.T) {
 		}
 		lines := table.lines(width, rapid.Bool().Draw(t, "colour"))
 		text := strings.Join(lines, "\n")
-		if slices.ContainsFunc(lines, func(line string) bool { return widthOf(line) > width }) ||
+		if slices.ContainsFunc(lines, func(line string) bool { return screen.Columns(line) > width }) ||
 			slices.ContainsFunc(numbers, func(n string) bool { return strings.Count(text, n) != 1 }) ||
 			strings.Count(text, "37.5") != strings.Count(text, "37.5 ms") {
 			t.Fatalf("want each number once and whole, in %d columns:\n%s", width, text)

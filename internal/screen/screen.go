@@ -1,0 +1,24 @@
+// Package screen fits text to a terminal. Every command lays out its tables with [Table].
+//
+// It gets formatted cells and returns lines, and knows nothing of what they mean.
+package screen
+
+import (
+	"io"
+	"os"
+	"strconv"
+
+	"golang.org/x/term"
+)
+
+// Standard is the width of text that needs one where there is no terminal.
+const Standard = 80
+
+// Width returns COLUMNS (POSIX.1, section 8.3), else the width of the terminal, else 0.
+func Width(w io.Writer) int {
+	width, _ := strconv.Atoi(os.Getenv("COLUMNS"))
+	if file, ok := w.(*os.File); ok && width <= 0 {
+		width, _, _ = term.GetSize(int(file.Fd()))
+	}
+	return max(width, 0)
+}
