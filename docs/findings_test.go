@@ -1,0 +1,124 @@
+package docs_test
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+var (
+	findingCode = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
+	codeCell    = regexp.MustCompile("(?m)^\\| (`[^|]+`) \\|")
+)
+
+// codeArgument returns the expression that gives a finding its code, if the node makes one: a
+// Finding literal, or a call of Add or find with a code and then a sentence.
+func codeArgument(node ast.Node) ast.Expr {
+	switch n := node.(type) {
+	case *ast.CallExpr:
+		if name := lastName(n.Fun); (name == "Add" || name == "find") && len(n.Args) > 1 && isSentence(n.Args[1]) {
+			return n.Args[0]
+		}
+	case *ast.CompositeLit:
+		if lastName(n.Type) != "Finding" || len(n.Elts) == 0 {
+			return nil
+		}
+		for _, element := range n.Elts {
+			if field, ok := element.(*ast.KeyValueExpr); ok && lastName(field.Key) == "Code" {
+				return field.Value
+			}
+		}
+		return n.Elts[0]
+	}
+	return nil
+}
+
+// isSentence reports whether an expression is or begins with a text that has words or verbs.
+func isSentence(e ast.Expr) bool {
+	if sum, ok := e.(*ast.BinaryExpr); ok {
+		return isSentence(sum.X) || isSentence(sum.Y)
+	}
+	return strings.ContainsAny(literal(e), " %")
+}
+
+func lastName(e ast.Expr) string {
+	switch e := e.(type) {
+	case *ast.Ident:
+		return e.Name
+	case *ast.SelectorExpr:
+		return e.Sel.Name
+	}
+	return ""
+}
+
+func literal(e ast.Expr) (text string) {
+	if l, ok := e.(*ast.BasicLit); ok && l.Kind == token.STRING {
+		text, _ = strconv.Unquote(l.Value)
+	}
+	return text
+}
+
+// codesInSource returns the codes of the findings that the program makes, each with a file.
+func codesInSource(t *testing.T) map[string]string {
+	type use struct {
+		file string
+		code ast.Expr
+	}
+	var uses []use
+	named := map[string]string{} // texts by package and name
+	for _, name := range repository(t) {
+		if path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || strings.Contains(name, "testdata/") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), "../"+name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ast.Inspect(file, func(node ast.Node) bool {
+			if spec, ok := node.(*ast.ValueSpec); ok && len(spec.Values) == len(spec.Names) {
+				for i, value := range spec.Values {
+					named[path.Base(path.Dir(name))+"."+spec.Names[i].Name] = literal(value)
+				}
+			}
+			if code := codeArgument(node); code != nil {
+				uses = append(uses, use{name, code})
+			}
+			return true
+		})
+	}
+	codes := map[string]string{}
+	for _, u := range uses {
+		home := path.Base(path.Dir(u.file))
+		if other, ok := u.code.(*ast.SelectorExpr); ok {
+			home = lastName(other.X)
+		}
+		for _, code := range []string{literal(u.code), named[home+"."+lastName(u.code)]} {
+			if findingCode.MatchString(code) {
+				codes[code] = u.file
+			}
+		}
+	}
+	return codes
+}
+
+func TestThePageOfFindingsHasTheCodesOfTheSource(t *testing.T) {
+	codes, listed := codesInSource(t), map[string]bool{}
+	for _, row := range codeCell.FindAllStringSubmatch(page(t, "findings.md"), -1) {
+		for code := range strings.SplitSeq(strings.ReplaceAll(row[1], "`", ""), ", ") {
+			listed[code] = true
+			if codes[code] == "" {
+				t.Errorf("findings.md lists %s, but no Add, find or Finding in the source has that code as a constant", code)
+			}
+		}
+	}
+	for code, file := range codes {
+		if !listed[code] {
+			t.Errorf("%s: findings.md has no row for %s", file, code)
+		}
+	}
+}
