@@ -18,6 +18,7 @@ import (
 // addSLO adds --slo, which sets *sla. A repeated flag adds targets. A class applies to the targets
 // after it in the same flag.
 func addSLO(cmd *cobra.Command, sla **metrics.SLA) {
+	defer beginGroup(cmd, resultGroup)()
 	byClass := map[string][]string{}
 	cmd.Flags().Func("slo", "latency `TARGETS` for goodput, such as \"ttft<=800ms,tpot<=40ms\", or \"batch:e2e<=10m\" for one class", func(list string) (err error) {
 		class := ""
@@ -53,6 +54,7 @@ func slaOf(byClass map[string][]string) (*metrics.SLA, error) {
 type failOn []bound.Condition
 
 func (f *failOn) add(cmd *cobra.Command) {
+	defer beginGroup(cmd, resultGroup)()
 	cmd.Flags().Func("fail-on", "exit with 3 if one of the `CONDITIONS` holds, such as \"p99_ttft>800ms,attainment<99%\"", func(list string) error {
 		conditions, err := bound.ParseConditions(list)
 		*f = append(*f, conditions...)

@@ -59,6 +59,7 @@ var loadFlags = []keyFlag{
 // addSystem adds the flags for hardware, engine, cluster and targets. If the command already has a
 // flag of one of these names, it keeps its own meaning.
 func (f *keyFlags) addSystem(cmd *cobra.Command) {
+	defer beginGroup(cmd, systemGroup)()
 	flags := cmd.Flags()
 	f.define(flags, systemFlags)
 	flags.StringVar(&f.command, "server-command", "", "take the model and settings from a `COMMAND` such as 'vllm serve MODEL -tp 4'; other flags override it")
@@ -80,6 +81,7 @@ func (f *keyFlags) addSystem(cmd *cobra.Command) {
 
 // addLoad adds the flags for the load and for reading the trace.
 func (f *keyFlags) addLoad(cmd *cobra.Command) {
+	defer beginGroup(cmd, loadGroup)()
 	flags := cmd.Flags()
 	f.define(flags, loadFlags)
 	complete(cmd, "arrival", oneOf(arrival.Processes()...))

@@ -60,6 +60,7 @@ func (f *replayFlags) add(cmd *cobra.Command) {
 
 // addForcing adds the flags that control forcing.
 func (f *replayFlags) addForcing(cmd *cobra.Command) {
+	defer beginGroup(cmd, forcingGroup)()
 	s, flags := &f.settings, cmd.Flags()
 	modes := append([]string{live.Auto}, force.Names()...)
 	tokens := []string{live.Auto, live.TokensExact, live.TokensLength, live.TokensNone}
@@ -81,6 +82,7 @@ func (f *replayFlags) addForcing(cmd *cobra.Command) {
 
 // addArrival adds the load and timing flags.
 func (f *replayFlags) addArrival(cmd *cobra.Command) {
+	defer beginGroup(cmd, loadGroup)()
 	s, flags := &f.settings, cmd.Flags()
 	flags.StringVar(&f.tools, "tools", s.Tools.String(), "tool `TIMING`: recorded, none, scaled:FACTOR, fixed:MS, drawn or execute")
 	flags.StringArrayVar(&f.toolCommands, "tool-command", nil, "`NAME=COMMAND` for --tools execute, run by the shell; * matches other tools; repeatable")
@@ -89,7 +91,7 @@ func (f *replayFlags) addArrival(cmd *cobra.Command) {
 	flags.StringVar(&s.Arrival.Turns, "turns", s.Arrival.Turns, "start later calls after their dependencies, or at their recorded times: `after_previous|recorded`")
 	flags.IntVar(&f.concurrency, "concurrency", 0, "keep this many tasks running, instead of using recorded times; with --rate, at most this many")
 	flags.DurationVar(&f.ramp, "ramp", 0, "time to reach --concurrency")
-	flags.StringVar(&f.process, "arrival", "", "draw the tasks' arrivals: `"+strings.Join(arrival.Processes(), "|")+"`, in place of recorded times")
+	flags.StringVar(&f.process, "arrival", "", "ignore recorded times and draw the tasks' arrivals from a `PROCESS`: "+strings.Join(arrival.Processes(), ", "))
 	flags.Float64Var(&f.rate, "rate", 0, "mean arrivals per second, by default as a Poisson process")
 	flags.Float64Var(&f.cv, "cv", 0, "with --arrival gamma: coefficient of variation of the gaps")
 	flags.IntVar(&f.limit, "limit", 0, "send at most this many calls")
@@ -103,6 +105,7 @@ func (f *replayFlags) addArrival(cmd *cobra.Command) {
 
 // addServers adds the flags about servers and requests.
 func (f *replayFlags) addServers(cmd *cobra.Command) {
+	defer beginGroup(cmd, serverGroup)()
 	s, flags := &f.settings, cmd.Flags()
 	flags.StringArrayVar(&s.Targets, "target", nil, "server `URL`; repeatable")
 	flags.StringArrayVar(&f.against, "against", nil, "alternate with a second system at `URL` and compare the two; repeatable")
@@ -131,6 +134,7 @@ func (f *replayFlags) addServers(cmd *cobra.Command) {
 
 // addOutput adds the flags for targets and results.
 func (f *replayFlags) addOutput(cmd *cobra.Command) {
+	defer beginGroup(cmd, resultGroup)()
 	flags := cmd.Flags()
 	flags.Float64Var(&f.ttftMs, "sla-ttft", 0, "goodput: maximum time to first token, ms")
 	flags.Float64Var(&f.itlMs, "sla-itl", 0, "goodput: maximum TPOT, the mean gap between the tokens of a call, ms")

@@ -14,6 +14,7 @@ import (
 
 // addTasks adds the flags that shape and measure tasks.
 func (f *replayFlags) addTasks(cmd *cobra.Command) {
+	defer beginGroup(cmd, windowGroup)()
 	s, flags := &f.settings, cmd.Flags()
 	caps := func() *workload.IdleCaps {
 		s.Arrival.IdleCaps = cmp.Or(s.Arrival.IdleCaps, &workload.IdleCaps{})

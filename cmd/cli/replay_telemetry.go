@@ -17,6 +17,7 @@ import (
 type telemetryFlags struct{ otlp, listen string }
 
 func (f *telemetryFlags) add(cmd *cobra.Command) {
+	defer beginGroup(cmd, resultGroup)()
 	flags := cmd.Flags()
 	flags.StringVar(&f.otlp, "otlp", "", "send spans to this OTLP/HTTP collector `URL`")
 	flags.StringVar(&f.listen, "metrics-listen", "", "serve Prometheus metrics at `HOST:PORT`")

@@ -6,6 +6,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// referenceGroup heads the commands that describe Reprise itself.
+const referenceGroup = "Reference"
+
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "reprise",
@@ -24,8 +27,13 @@ real servers. The same trace, configuration and seed always give the same simula
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("%w\nSee: %s --help", err, cmd.CommandPath())
 	})
-	root.AddCommand(newSimulate(), newReplay(), newRecord(), newServe(), newCompare(), newReport(), newExplain(), newFleet(), newSweep(), newRecommend(), newTrace(), newLatency(), newFit(), newCatalog(), newSchema(), newVersion())
-	root.AddCommand(newInit())
+	addCommands(root, "Simulate", newInit(), newSimulate(), newSweep(), newRecommend(), newFleet(), newServe())
+	addCommands(root, "Real servers", newRecord(), newReplay(), newFit())
+	addCommands(root, "Traces and results", newTrace(), newReport(), newCompare(), newExplain())
+	addCommands(root, referenceGroup, newLatency(), newCatalog(), newSchema(), newVersion())
+	root.SetHelpCommandGroupID(referenceGroup)
+	root.SetCompletionCommandGroupID(referenceGroup)
+	showGroups(root)
 	addConfigHelp(root)
 	root.InitDefaultCompletionCmd()
 	for _, cmd := range root.Commands() {

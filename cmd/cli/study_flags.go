@@ -61,6 +61,7 @@ func addJobs(cmd *cobra.Command, jobs *int) {
 
 // addAttain adds --attain, which sets *share.
 func addAttain(cmd *cobra.Command, share *float64, of string) {
+	defer beginGroup(cmd, resultGroup)()
 	cmd.Flags().Func("attain", "`share` of "+of+": 95% or 0.95 (default: sla.attain, or else 99%)", func(text string) (err error) {
 		*share, err = parseShare(text)
 		return err

@@ -28,6 +28,7 @@ type traceFlags struct {
 }
 
 func (f *traceFlags) add(cmd *cobra.Command) {
+	defer beginGroup(cmd, readingGroup)()
 	flags := cmd.Flags()
 	f.settings = config.Defaults().Trace
 	flags.StringVar(&f.settings.Format, "format", f.settings.Format, "format of the files (see: reprise catalog formats)")

@@ -1,0 +1,95 @@
+package cli
+
+import (
+	"cmp"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/reprise-sim/reprise/internal/screen"
+)
+
+// Headings of the groups of flags in a command's help.
+const (
+	ownGroup     = "Flags"
+	systemGroup  = "Simulated system"
+	serverGroup  = "Servers and requests"
+	loadGroup    = "Load"
+	windowGroup  = "Tasks and the measured window"
+	forcingGroup = "Forcing the recorded output"
+	resultGroup  = "Targets and results"
+	readingGroup = "Reading the trace"
+)
+
+// groupOrder is the order of the groups in the help.
+var groupOrder = []string{ownGroup, systemGroup, serverGroup, loadGroup, windowGroup, forcingGroup, resultGroup, readingGroup}
+
+// groupAnnotation holds the group of a flag. It stays with a flag that another command takes over.
+const groupAnnotation = "group"
+
+// beginGroup puts the flags that cmd gains until end is called into a group, except those that have
+// one by then. A function that defines flags begins with
+//
+//	defer beginGroup(cmd, loadGroup)()
+func beginGroup(cmd *cobra.Command, heading string) (end func()) {
+	earlier := map[string]bool{}
+	cmd.Flags().VisitAll(func(flag *pflag.Flag) { earlier[flag.Name] = true })
+	return func() {
+		cmd.Flags().VisitAll(func(flag *pflag.Flag) {
+			if !earlier[flag.Name] && groupOf(flag) == ownGroup {
+				_ = cmd.Flags().SetAnnotation(flag.Name, groupAnnotation, []string{heading}) // the flag exists
+			}
+		})
+	}
+}
+
+func groupOf(flag *pflag.Flag) string {
+	return cmp.Or(strings.Join(flag.Annotations[groupAnnotation], ""), ownGroup)
+}
+
+// groupedFlags lists the flags of a command by group. A flag that is alone in its group stands with
+// the command's own.
+func groupedFlags(cmd *cobra.Command) string {
+	members := map[string][]*pflag.Flag{}
+	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
+		if !flag.Hidden {
+			members[groupOf(flag)] = append(members[groupOf(flag)], flag)
+		}
+	})
+	for _, heading := range groupOrder[1:] {
+		if len(members[heading]) == 1 {
+			members[ownGroup] = append(members[ownGroup], members[heading]...)
+			delete(members, heading)
+		}
+	}
+	var sections []string
+	for _, heading := range groupOrder {
+		flags := pflag.NewFlagSet(heading, pflag.ContinueOnError)
+		for _, flag := range members[heading] {
+			flags.AddFlag(flag)
+		}
+		if flags.HasFlags() {
+			sections = append(sections, heading+":\n"+flags.FlagUsagesWrapped(screen.Width(os.Stdout)))
+		}
+	}
+	return strings.TrimSpace(strings.Join(sections, "\n"))
+}
+
+func init() { cobra.AddTemplateFunc("groupedFlags", groupedFlags) }
+
+// showGroups makes the help of all commands list flags by group.
+func showGroups(root *cobra.Command) {
+	const plain = "Flags:\n{{.LocalFlags.FlagUsages | trimTrailingWhitespaces}}"
+	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), plain, "{{groupedFlags .}}", 1))
+}
+
+// addCommands adds commands under a heading of the root's help.
+func addCommands(root *cobra.Command, heading string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: heading, Title: heading + ":"})
+	for _, cmd := range commands {
+		cmd.GroupID = heading
+	}
+	root.AddCommand(commands...)
+}

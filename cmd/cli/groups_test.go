@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"io"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// headingsInHelp returns the heading under which the help of a command lists each flag.
+func headingsInHelp(t *testing.T, cmd *cobra.Command) map[string]string {
+	var out strings.Builder
+	run(append(strings.Fields(cmd.CommandPath())[1:], "--help"), nil, &out, io.Discard)
+	_, usage, _ := strings.Cut(out.String(), "\nUsage:\n")
+	headings, heading := map[string]string{}, ""
+	for _, m := range regexp.MustCompile(`(?m)^(\w.*):$|^  (?:-\w, |    )--([\w-]+)`).FindAllStringSubmatch(usage, -1) {
+		switch {
+		case m[1] != "":
+			heading = m[1]
+		case headings[m[2]] != "":
+			t.Errorf("%s lists --%s twice", cmd.CommandPath(), m[2])
+		default:
+			headings[m[2]] = heading
+		}
+	}
+	return headings
+}
+
+func TestHelpListsEveryFlagInItsGroup(t *testing.T) {
+	var reading cobra.Command
+	new(traceFlags).add(&reading)
+	for _, cmd := range documented(newRoot()) {
+		headings := headingsInHelp(t, cmd)
+		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
+			same := reading.Flag(flag.Name)
+			reads := same != nil && same.Usage == flag.Usage
+			switch heading := headings[flag.Name]; {
+			case flag.Hidden:
+			case heading == "", reads != (heading == readingGroup), heading == ownGroup && cmd.Name() == "replay":
+				t.Errorf("%s lists --%s under %q", cmd.CommandPath(), flag.Name, heading)
+			}
+		})
+	}
+}
+
+func TestEveryCommandOfTheRootIsInAGroup(t *testing.T) {
+	for _, cmd := range newRoot().Commands() {
+		if cmd.GroupID == "" && !cmd.Hidden {
+			t.Errorf("%s: want it added by addCommands", cmd.Name())
+		}
+	}
+}
