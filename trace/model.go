@@ -116,7 +116,17 @@ type Recorded struct {
 	// IDs names the source of a call's token ids: "server" if the response had them, "" if unknown.
 	// Different sources for input and output are joined by +.
 	IDs string
+	// Instance names the server that answered, and CachedTokens is its hit in the prefix cache. Both
+	// are zero if unknown.
+	Instance     string
+	CachedTokens int32
 }
+
+// Values of [Details].Finish for a call that did not complete.
+const (
+	FinishFailed    = "error"
+	FinishCancelled = "cancelled"
+)
 
 // Task is a group of nodes that arrives as a unit and holds one concurrency slot.
 type Task struct {
@@ -251,6 +261,8 @@ type Report struct {
 	// Classes counts the calls that have a class, by its name. It stops at one name more than
 	// [MaxClasses].
 	Classes map[string]int
+	// Measured counts the calls whose first token or end was recorded.
+	Measured int
 }
 
 // MaxClasses limits the classes of a run.
@@ -268,6 +280,16 @@ func (r *Report) countClasses(t *Task) {
 			r.Classes = map[string]int{}
 		}
 		r.Classes[class]++
+	}
+}
+
+// countMeasured adds a call to Measured.
+func (r *Report) countMeasured(n *Node) {
+	if n.Details == nil || n.Details.Recorded == nil {
+		return
+	}
+	if at := n.Details.Recorded; at.FirstTokenMs > at.StartMs || at.EndMs > at.StartMs {
+		r.Measured++
 	}
 }
 

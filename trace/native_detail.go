@@ -12,7 +12,7 @@ import (
 
 var (
 	expertFields   = []string{"key", "from", "holes"}
-	recordedFields = []string{"start_ms", "first_token_ms", "end_ms", "ids"}
+	recordedFields = []string{"start_ms", "first_token_ms", "end_ms", "ids", "instance", "cached_tokens"}
 )
 
 // detail parses a field of Details.
@@ -118,6 +118,10 @@ func (r *nativeReader) recorded(slab *Slab) *Recorded {
 			rec.EndMs = s.Time(wantMs)
 		case "ids":
 			rec.IDs = slab.Text(s.Text(wantText))
+		case "instance":
+			rec.Instance = slab.Text(s.Text(wantText))
+		case "cached_tokens":
+			rec.CachedTokens = s.Count(wantCount)
 		}
 	}
 	return rec

@@ -266,5 +266,7 @@ func (w *Writer) recorded(r *Recorded) {
 		}
 	}
 	w.line.Optional("ids", r.IDs)
+	w.line.Optional("instance", r.Instance)
+	w.line.Count("cached_tokens", int64(r.CachedTokens))
 	w.line.Shut('}')
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strconv"
 )
 
 // Slice skips offset tasks of src and yields the next n. Tasks stay whole and keep their times.
@@ -83,9 +84,12 @@ func (s *until) Close() error { return s.src.Close() }
 
 // Redact strips messages, tool arguments and tool results from src. A replay needs only ids and times.
 // Closing the result closes src.
-func Redact(src Source) Source { return redacted{src} }
+func Redact(src Source) Source { return redacted{src, map[string]string{"": ""}} }
 
-type redacted struct{ src Source }
+type redacted struct {
+	src       Source
+	instances map[string]string // the number that stands for each name, which may be an address
+}
 
 func (s redacted) Next() (*Task, error) {
 	t, err := s.src.Next()
@@ -95,9 +99,20 @@ func (s redacted) Next() (*Task, error) {
 	for i := range t.Nodes {
 		if d := t.Nodes[i].Details; d != nil {
 			d.Messages, d.Args, d.Result = nil, nil, nil
+			s.numberInstance(d.Recorded)
 		}
 	}
 	return t, nil
+}
+
+func (s redacted) numberInstance(r *Recorded) {
+	if r == nil {
+		return
+	}
+	if _, seen := s.instances[r.Instance]; !seen {
+		s.instances[r.Instance] = strconv.Itoa(len(s.instances))
+	}
+	r.Instance = s.instances[r.Instance]
 }
 
 func (s redacted) Close() error { return s.src.Close() }

@@ -107,6 +107,7 @@ type columns struct {
 	means      [meanings][]int // columns of each meaning, best first
 	counts     []count
 	inputField usage.Field
+	measuring  *measuring // nil without measured times
 }
 
 // findColumns reads the header at the start of a file. It returns nil if there is none.

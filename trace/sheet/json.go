@@ -40,7 +40,7 @@ func jsonHeader(head []byte, class string) (*table.Header, []string) {
 				seen[name] = true
 				key, path := table.Key(name), parent+gjson.Escape(field.Str)
 				switch _, rank := meaningOf(key); {
-				case rank >= 0, sameName(name, class):
+				case rank >= 0, sameName(name, class), isMeasure(key):
 				case rows >= maxJSONRows:
 					continue
 				case !known(key):
@@ -131,5 +131,6 @@ func SniffLog(head []byte) (isLog, saysMore bool) {
 		return false, false
 	}
 	c.findMeanings(&Options{})
-	return true, slices.ContainsFunc([]meaning{cacheRead, cacheWrite, reasoning, responseCache, warmUp, requestCount}, c.says)
+	measured := c.namesMeasuredTimes() && !c.says(session) // the turns of a Mooncake session wait for each other
+	return true, measured || slices.ContainsFunc([]meaning{cacheRead, cacheWrite, reasoning, responseCache, warmUp, requestCount}, c.says)
 }

@@ -220,7 +220,7 @@ var (
 
 // noteIgnored lists the columns that were not read.
 func (c *columns) noteIgnored(report *trace.Report, o *Options) {
-	read := slices.Concat(slices.Concat(c.means[:]...), []int{c.day, c.id, c.class})
+	read := slices.Concat(slices.Concat(c.means[:]...), []int{c.day, c.id, c.class}, c.measuring.read())
 	for r := range roles {
 		read = append(read, c.fits[r]...) // another note names the choice
 	}

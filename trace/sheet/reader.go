@@ -29,6 +29,7 @@ type row struct {
 	class          string
 	cached         int32  // -1 if unknown
 	identity       uint64 // hash of its request id, time and counts; 0 without an id
+	served         served
 	// Cached and reasoning tokens were added to the counts. With corrected and fromTotal, only the
 	// row's other counts showed that they were missing.
 	moreInput, moreOutput, corrected, fromTotal bool
@@ -102,6 +103,7 @@ func (r *reader) Parse(line []byte, at trace.Place, w *row, slab *trace.Slab) er
 	if err := r.lengths(f, w); err != nil {
 		return err
 	}
+	r.measure(f, w, slab)
 	return r.identify(f, w, slab)
 }
 
@@ -219,6 +221,9 @@ func (r *reader) Build(rows []row, t *trace.Task, slab *trace.Slab) error {
 		r.census.add(w)
 	}
 	r.enter(w.at.File)
+	if r.file.measuring != nil {
+		w.record(n, slab)
+	}
 	r.sum.add(w)
 	r.earliest, r.latest = min(r.earliest, w.date), max(r.latest, w.date)
 	return nil
@@ -287,6 +292,7 @@ func (f *format) describeFile(one *file, s *sums, report *trace.Report) {
 	case s.rows > 3 && 2*int64(top.input) == s.input && 2*int64(top.output) == s.output:
 		addNote(report, nil, fmt.Sprintf("%v is the sum of all other rows: delete it if it is a row of totals", top.at))
 	}
+	one.noteMeasures(report)
 	one.noteIgnored(report, &f.options)
 }
 

@@ -106,6 +106,7 @@ func (f *format) add(in *trace.Input) error {
 	}
 	if c.has(arrival) {
 		one.times = c.detectClock(head)
+		c.measuring = one.findMeasures(head)
 	}
 	if err := f.options.check(one); err != nil || one.first == "" {
 		return err

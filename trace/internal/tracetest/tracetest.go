@@ -147,6 +147,8 @@ func details(b *strings.Builder, d *trace.Details) {
 		say("first token", r.FirstTokenMs, !math.IsNaN(r.FirstTokenMs))
 		say("to", r.EndMs, !math.IsNaN(r.EndMs))
 		say("ids from", r.IDs, r.IDs != "")
+		say("on", r.Instance, r.Instance != "")
+		say("cached", r.CachedTokens, r.CachedTokens != 0)
 	}
 }
 

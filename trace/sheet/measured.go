@@ -1,0 +1,377 @@
+package sheet
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// measure is what a column says about how a request was served. Such columns change no simulation,
+// so a cell that cannot be read is unknown instead of a fault.
+type measure int
+
+const (
+	ttft       measure = iota // a duration
+	latency                   // a duration, to the end of the answer
+	tpot                      // a duration
+	firstToken                // a time on the clock of the arrivals
+	end                       // likewise
+	instance
+	status    // a word or an HTTP status
+	errorText // anything but nothing means a failure
+	succeeded // true or false
+	cancelled // true or false
+	measures  // number of measures
+)
+
+// measureNames lists the known column names of each measure, best first. They come from benchmark
+// tools, OpenTelemetry's GenAI conventions, LiteLLM's spend tables, and the access logs of nginx and Envoy.
+var measureNames = [measures][]string{
+	ttft: keys(`ttft time_to_first_token time_to_first_chunk first_token_latency`),
+	latency: keys(`e2e e2el e2e_latency end_to_end_latency e2e_request_latency total_latency latency total_duration duration
+		response_time total_time elapsed elapsed_time`),
+	tpot:       keys(`tpot time_per_output_token inter_token_latency`),
+	firstToken: keys(`completion_start_time first_token_time first_token_at first_token_timestamp`),
+	end:        keys(`end_time ended_at end_timestamp finished_at finish_time completed_at`),
+	instance:   keys(`instance instance_id instance_name pod pod_name upstream upstream_addr upstream_host replica`),
+	status:     keys(`status status_code http_status http_status_code response_code outcome finish_reason`),
+	errorText:  keys(`error error_type error_code error_message`),
+	succeeded:  keys(`success succeeded`),
+	cancelled:  keys(`cancelled canceled was_cancelled aborted`),
+}
+
+var measureNamespace = regexp.MustCompile(`^(` + exporters + `|server|client|gateway|upstream|http|k8s|timings?)*$`)
+
+// measureOf returns the measure of a column's key, the rank of its name or else -1, and the unit that
+// the key states.
+func measureOf(key string) (m measure, rank int, stated *unit) {
+	for m := range measures {
+		for rank, name := range measureNames[m] {
+			before, after, found := strings.Cut(key, name)
+			if !found || !measureNamespace.MatchString(before) {
+				continue
+			}
+			stated := unitNamed(strings.TrimPrefix(after, "in"))
+			if after == "" || stated != nil && m <= end {
+				return m, rank, stated
+			}
+		}
+	}
+	return 0, -1, nil
+}
+
+func isMeasure(key string) bool {
+	_, rank, _ := measureOf(key)
+	return rank >= 0
+}
+
+// measuring holds the columns of a file's measures. It is nil for a file without measured times.
+type measuring struct {
+	columns [measures][]int // best first
+	units   [tpot + 1]*unit // of the durations
+	guessed []measure       // the durations whose unit is not stated
+}
+
+func (m *measuring) has(what measure) bool { return len(m.columns[what]) > 0 }
+
+// measureColumns finds the columns of measures by their names.
+func (c *columns) measureColumns() *measuring {
+	m, ranks := &measuring{}, make([]int, len(c.Keys))
+	for i, key := range c.Keys {
+		what, rank, _ := measureOf(key)
+		if rank >= 0 && i != c.at(arrival) {
+			m.columns[what] = append(m.columns[what], i)
+			ranks[i] = rank
+		}
+	}
+	for what := range measures {
+		slices.SortStableFunc(m.columns[what], func(a, b int) int { return ranks[a] - ranks[b] })
+	}
+	return m
+}
+
+// namesMeasuredTimes reports whether a column is named like a duration that was measured.
+func (c *columns) namesMeasuredTimes() bool {
+	if !c.has(arrival) {
+		return false
+	}
+	m := c.measureColumns()
+	return m.has(ttft) || m.has(latency)
+}
+
+// findMeasures finds the measured times of a file, whose clock must be known.
+func (f *file) findMeasures(head []byte) *measuring {
+	if f.first == "" {
+		return nil
+	}
+	m := f.measureColumns()
+	timed := func() bool { return slices.ContainsFunc([]measure{ttft, latency, firstToken, end}, m.has) }
+	if !timed() {
+		return nil
+	}
+	var rows [][]string
+	for _, cells := range f.sample(head) {
+		rows = append(rows, slices.Clone(cells))
+		if len(rows) == maxSample {
+			break
+		}
+	}
+	for _, what := range []measure{firstToken, end} {
+		m.columns[what] = slices.DeleteFunc(m.columns[what], func(column int) bool {
+			return !(median(rows, func(cells []string) float64 { return f.sinceArrival(cells, column, cmp.Or(f.order, table.DayFirst)) }) >= 0)
+		})
+	}
+	if !timed() {
+		return nil
+	}
+	f.findUnits(m, rows)
+	return m
+}
+
+// median returns the median of a value of the rows, without NaN. It is NaN if none is left.
+func median(rows [][]string, of func(cells []string) float64) float64 {
+	var values []float64
+	for _, cells := range rows {
+		if v := of(cells); !math.IsNaN(v) {
+			values = append(values, v)
+		}
+	}
+	if values == nil {
+		return math.NaN()
+	}
+	slices.Sort(values)
+	return values[len(values)/2]
+}
+
+// The shortest usual times. Each unit is a thousand times the next, so one unit puts a time between
+// such a bound and its thousandfold.
+const (
+	usualTokenMs = 1
+	usualFirstMs = 10
+	leastFirstMs = 2
+)
+
+// unitFor returns the smallest unit in which a number is at least leastMs, or else seconds.
+func unitFor(number, leastMs float64) *unit {
+	for _, u := range slices.Backward(unixUnits) {
+		if number*u.ms >= leastMs {
+			return u
+		}
+	}
+	return seconds
+}
+
+// findUnits gives each duration the unit that its name states, or else the one in which it is usual.
+// A TTFT takes the unit of the latency if that is possible.
+func (f *file) findUnits(m *measuring, rows [][]string) {
+	typical := func(what measure, perToken bool) float64 {
+		return median(rows, func(cells []string) float64 {
+			number, ok := f.Number(cells[m.columns[what][0]])
+			tokens, _ := f.Whole(cells[f.at(output)], f.at(output))
+			switch {
+			case !ok || number <= 0 || tokens <= 0:
+				return math.NaN()
+			case perToken:
+				return number / float64(tokens)
+			}
+			return number
+		})
+	}
+	for _, what := range []measure{latency, tpot, ttft} {
+		if !m.has(what) {
+			continue
+		}
+		column := m.columns[what][0]
+		_, _, m.units[what] = measureOf(f.Keys[column])
+		if m.units[what] == nil && f.Units != nil {
+			m.units[what] = unitNamed(f.Units[column])
+		}
+		if m.units[what] != nil {
+			continue
+		}
+		number := typical(what, what == latency)
+		m.units[what] = unitFor(number, usualTokenMs)
+		if !math.IsNaN(number) { // otherwise the cells have units, or nothing
+			m.guessed = append(m.guessed, what)
+		}
+		if what != ttft {
+			continue
+		}
+		m.units[ttft] = unitFor(number, usualFirstMs)
+		if whole := m.units[latency]; whole != nil && number*whole.ms >= leastFirstMs && number <= typical(latency, false) {
+			m.units[ttft] = whole
+		}
+	}
+}
+
+// sinceArrival returns the ms from a row's arrival to the time in a column, or NaN.
+func (f *file) sinceArrival(cells []string, column int, order table.DateOrder) float64 {
+	if !f.clock.date {
+		from, _, _ := f.number(f.timeText(cells))
+		to, k, ok := f.number(cells[column])
+		if _, _, stated := measureOf(f.Keys[column]); stated != nil {
+			return stated.inMs(f.Plain(cells[column])) - from
+		}
+		if !ok || k != f.clock {
+			return math.NaN()
+		}
+		return to - from
+	}
+	from, _ := table.Date(f.timeText(cells), order)
+	to, ok := table.Date(cells[column], order)
+	if !ok {
+		return math.NaN()
+	}
+	return float64(to.Sub(from)) / float64(time.Millisecond)
+}
+
+// duration reads a cell such as 72, "72 ms" or "1m3.5s" in ms. It is NaN for any other.
+func (f *file) duration(what measure, cells []string) float64 {
+	m := f.measuring
+	if !m.has(what) {
+		return math.NaN()
+	}
+	cell := cells[m.columns[what][0]]
+	if !strings.HasSuffix(cell, "s") {
+		return m.units[what].inMs(f.Plain(cell))
+	}
+	d, err := time.ParseDuration(strings.ReplaceAll(cell, " ", ""))
+	if err != nil {
+		return math.NaN()
+	}
+	return float64(d) / float64(time.Millisecond)
+}
+
+// served is how a row's request was served.
+type served struct {
+	ttftMs, latencyMs float64 // NaN if unknown
+	instance          string
+	finish            string // "" if it completed
+}
+
+// measure reads how a row's request was served.
+func (r *reader) measure(f *file, w *row, slab *trace.Slab) {
+	m := f.measuring
+	if m == nil {
+		return
+	}
+	known := func(what, at measure) float64 {
+		ms := f.duration(what, r.cells)
+		if !(ms > 0) && m.has(at) {
+			ms = f.sinceArrival(r.cells, m.columns[at][0], r.format.order)
+		}
+		if !(ms > 0 && ms < maxOffsetMs) { // logs write 0 or -1 for a time that they lack
+			return math.NaN()
+		}
+		return ms
+	}
+	s := &w.served
+	s.ttftMs = known(ttft, firstToken)
+	s.latencyMs = known(latency, end)
+	if perToken := f.duration(tpot, r.cells); math.IsNaN(s.latencyMs) && perToken > 0 && perToken < maxOffsetMs {
+		s.latencyMs = s.ttftMs + float64(perToken*float64(w.output-1))
+	}
+	s.finish = m.finish(r.cells)
+	if m.has(instance) && !slices.Contains(missing, r.cells[m.columns[instance][0]]) {
+		s.instance = slab.Text(textfile.UTF8([]byte(r.cells[m.columns[instance][0]])))
+	}
+}
+
+// clientClosed is the status that nginx and its imitators log for a client that has left.
+const clientClosed = 499
+
+var (
+	cancelledWord = regexp.MustCompile(`(?i)cancel|abort|disconnect|unfinished`)
+	failedWord    = regexp.MustCompile(`(?i)fail|error|time[d_ -]*out|reject|exceeded|unavailable`)
+	noError       = []string{"0", "false", "f", "no", "none", "nil", "<nil>", "ok", "200", "{}", "[]"}
+)
+
+// finish returns why a row's request did not complete, or "".
+func (m *measuring) finish(cells []string) (finish string) {
+	for what := status; what < measures; what++ {
+		for _, column := range m.columns[what] {
+			switch one := finishOf(what, cells[column]); one {
+			case trace.FinishCancelled:
+				return one
+			case trace.FinishFailed:
+				finish = one
+			}
+		}
+	}
+	return finish
+}
+
+// finishOf returns what one cell says of the end of its request.
+func finishOf(what measure, cell string) string {
+	switch {
+	case slices.Contains(missing, cell), what == status && slices.Contains([]string{"200", "success", "completed", "stop", "length"}, cell):
+	case what == cancelled && isTrue(cell):
+		return trace.FinishCancelled
+	case what == succeeded && !isTrue(cell):
+		return trace.FinishFailed
+	case what == errorText && slices.Contains(noError, strings.ToLower(table.Truth(cell))):
+	case what == status || what == errorText:
+		code, _ := strconv.Atoi(cell[:min(len(cell), len("500"))])
+		if code == clientClosed || cancelledWord.MatchString(cell) {
+			return trace.FinishCancelled
+		}
+		if what == errorText || code >= 400 || failedWord.MatchString(cell) {
+			return trace.FinishFailed
+		}
+	}
+	return ""
+}
+
+// record gives a call the times that its row measured.
+func (w *row) record(n *trace.Node, slab *trace.Slab) {
+	if n.Details == nil {
+		n.Details = slab.Details()
+	}
+	s, r := &w.served, slab.Recorded()
+	*r = trace.Recorded{StartMs: w.timeMs, FirstTokenMs: w.timeMs + s.ttftMs, EndMs: w.timeMs + s.latencyMs, Instance: s.instance, CachedTokens: max(0, min(w.cached, w.input))}
+	n.Details.Recorded = r
+	n.Details.Finish = s.finish
+}
+
+// read returns the columns of the measures that are read.
+func (m *measuring) read() (columns []int) {
+	if m == nil {
+		return nil
+	}
+	for what, list := range m.columns {
+		if measure(what) < status {
+			list = list[:min(1, len(list))]
+		}
+		columns = append(columns, list...)
+	}
+	return columns
+}
+
+// noteMeasures says which columns hold the measured times, and which units were assumed.
+func (f *file) noteMeasures(report *trace.Report) {
+	m := f.measuring
+	if m == nil {
+		return
+	}
+	var names []string
+	for what := range instance {
+		if !m.has(what) {
+			continue
+		}
+		name := textfile.Printable(f.Names[m.columns[what][0]])
+		if slices.Contains(m.guessed, what) {
+			name += fmt.Sprintf(" (without a unit: read as %s)", m.units[what].words[0])
+		}
+		names = append(names, name)
+	}
+	addNote(report, &report.Minor, "measured times: "+strings.Join(names, ", "))
+}
