@@ -3,10 +3,9 @@ package explain
 import (
 	"fmt"
 	"slices"
-	"strings"
-	"text/tabwriter"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/routing"
 )
 
@@ -32,7 +31,7 @@ func hasCosts(d *routing.Decision) bool {
 }
 
 // queueing describes the request's wait in the router's queue, or its rejection there.
-func queueing(b *strings.Builder, d *routing.Decision) {
+func queueing(b *page, d *routing.Decision) {
 	queue := "the router's queue"
 	if d.Class != "" {
 		queue += " of class " + textfile.Printable(d.Class)
@@ -48,16 +47,15 @@ func queueing(b *strings.Builder, d *routing.Decision) {
 }
 
 // costTable lists the terms of each candidate's cost.
-func costTable(b *strings.Builder, d *routing.Decision, s *routing.Settings) {
-	t := tabwriter.NewWriter(b, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintf(t, "\t%s\trequests\tprefill tokens\toverlap\tprefill blocks\tcredit\tdecode blocks\tcost\t\n", targetHeading(d))
+func costTable(b *page, d *routing.Decision, s *routing.Settings) {
+	t := screen.NewTable("", "<"+targetHeading(d), "requests", "prefill tokens", "overlap", "prefill blocks", "credit", "decode blocks", "cost")
 	for _, c := range d.Instances {
 		if k := c.Terms; k != nil {
-			fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%s\t%s\t%d\t%s\t\n", mark(d.ChosenInstance, c.ID), target(d, c.ID),
+			t.Addf("%s\t%s\t%d\t%d\t%d\t%s\t%s\t%d\t%s", mark(d.ChosenInstance, c.ID), target(d, c.ID),
 				k.Requests, k.PrefillTokens, k.Overlap, number(k.PrefillBlocks), number(k.Credit), k.DecodeBlocks, optional(c.Score))
 		}
 	}
-	t.Flush()
+	b.table(t)
 	noteTruncated(b, len(d.Instances), d.InstancesTotal)
 	fmt.Fprintf(b, "  cost = %s × max(prefill blocks − credit, 0) + decode blocks + %s × requests\n",
 		number(s.PrefillLoadScale), number(s.DecodeActiveRequestWeight))

@@ -8,7 +8,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/routing"
@@ -62,7 +61,7 @@ func (s *Story) findLater(run *rundir.Run) error {
 }
 
 // choices describes every routing decision for the request.
-func (s *Story) choices(b *strings.Builder) {
+func (s *Story) choices(b *page) {
 	if s.unlogged {
 		say(b, "The run logged no routing decision for it (see output.routing_log).")
 		return
@@ -82,7 +81,7 @@ func (s *Story) choices(b *strings.Builder) {
 }
 
 // loss describes when the request lost its instance, and what that cost.
-func loss(b *strings.Builder, r *rundir.Record) {
+func loss(b *page, r *rundir.Record) {
 	l := r.Loss
 	if l == nil {
 		return
@@ -100,7 +99,7 @@ func loss(b *strings.Builder, r *rundir.Record) {
 }
 
 // handoff prints the TTFT breakdown of a disaggregated request, up to the last phase it finished.
-func handoff(b *strings.Builder, r *rundir.Record) {
+func handoff(b *page, r *rundir.Record) {
 	if !math.IsNaN(r.TTFTMs) {
 		say(b, "First token after %s ms:", number(r.TTFTMs))
 	}

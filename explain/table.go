@@ -2,40 +2,37 @@ package explain
 
 import (
 	"fmt"
-	"strings"
-	"text/tabwriter"
 
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/routing"
 )
 
 // bucketTable lists the buckets as the global router saw them.
-func bucketTable(b *strings.Builder, d *routing.Decision) {
-	t := tabwriter.NewWriter(b, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "\tbucket\tlengths\tpenalty\tload\tmiss\tscore\twaiting\tactive\tKV used\tprefix\tdrain ms\t")
+func bucketTable(b *page, d *routing.Decision) {
+	t := screen.NewTable("", "<bucket", "lengths", "penalty", "load", "miss", "score", "waiting", "active", "KV used", "prefix", "drain ms")
 	for i := range d.Buckets {
 		c := &d.Buckets[i]
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d\t%s\t\n",
+		t.Addf("%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%d\t%s",
 			mark(d.ChosenBucket, c.ID), c.Name, lengths(c), number(c.LengthPenalty), number(c.Load), number(c.Miss), optional(c.Score),
 			c.QueueSum, c.Active, share(c.BlocksUsed, c.BlocksTotal), c.PredictedPrefix, optional(c.DrainMs))
 	}
-	t.Flush()
+	b.table(t)
 	noteTruncated(b, len(d.Buckets), d.BucketsTotal)
 }
 
 // instanceTable lists the instances as the local router saw them.
-func instanceTable(b *strings.Builder, d *routing.Decision) {
-	t := tabwriter.NewWriter(b, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "\t"+targetHeading(d)+"\twaiting\trunning\tKV blocks\tload\tprefix\tscore\tprobed\t")
+func instanceTable(b *page, d *routing.Decision) {
+	t := screen.NewTable("", "<"+targetHeading(d), "waiting", "running", "KV blocks", "load", "prefix", "score", "probed")
 	for i := range d.Instances {
 		c := &d.Instances[i]
 		probed := "–"
 		if c.Probed != nil {
 			probed = fmt.Sprint(*c.Probed)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t\n",
+		t.Addf("%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s",
 			mark(d.ChosenInstance, c.ID), target(d, c.ID), serverCount(d, c.Queue), c.Running, serverCount(d, c.BlocksUsed), number(c.Load), serverCount(d, c.Prefix), optional(c.Score), probed)
 	}
-	t.Flush()
+	b.table(t)
 	noteTruncated(b, len(d.Instances), d.InstancesTotal)
 }
 
@@ -48,7 +45,7 @@ func serverCount(d *routing.Decision, n int32) string {
 }
 
 // noteTruncated adds a note if the log omits candidates.
-func noteTruncated(b *strings.Builder, shown, total int) {
+func noteTruncated(b *page, shown, total int) {
 	if total > shown {
 		fmt.Fprintf(b, "  The log lists only the best of %d candidates.\n", total)
 	}

@@ -7,17 +7,17 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
 // WriteText prints the explanation, wrapped at 100 columns.
 func (s *Story) WriteText(w io.Writer) error {
-	var b strings.Builder
+	b := page{width: screen.Within(w, math.MaxInt32)}
 	s.arrival(&b)
 	s.choices(&b)
 	s.outcome(&b)
@@ -26,7 +26,7 @@ func (s *Story) WriteText(w io.Writer) error {
 }
 
 // arrival describes the request and its arrival.
-func (s *Story) arrival(b *strings.Builder) {
+func (s *Story) arrival(b *page) {
 	d := &s.Decision
 	say(b, "Request %s arrived at %s ms with %s%s.", textfile.Printable(d.RequestID), exact(d.TimeMs), human.Plural(d.InputLength, "prompt token"), s.inBlocks())
 	if d.SessionID != "" && d.SessionID != d.RequestID {
@@ -48,7 +48,7 @@ func (s *Story) fullBlocks() int32 {
 }
 
 // bucketChoice describes the global router's decision, if there is more than one bucket.
-func (s *Story) bucketChoice(b *strings.Builder) {
+func (s *Story) bucketChoice(b *page) {
 	d := &s.Decision
 	if d.ChosenBucket == nil || d.ChosenBucketName == nil {
 		b.WriteByte('\n')
@@ -78,7 +78,7 @@ func (s *Story) bucketChoice(b *strings.Builder) {
 }
 
 // match adds a note if the chosen bucket does not match the prompt length.
-func (s *Story) match(b *strings.Builder) {
+func (s *Story) match(b *page) {
 	d := &s.Decision
 	switch {
 	case d.LengthBucketMatch == nil:
@@ -94,7 +94,7 @@ func (s *Story) match(b *strings.Builder) {
 }
 
 // instanceChoice describes the local router's decision.
-func (s *Story) instanceChoice(b *strings.Builder) {
+func (s *Story) instanceChoice(b *page) {
 	d := &s.Decision
 	if d.ChosenInstance == nil || d.LocalReason == nil {
 		return
@@ -134,7 +134,7 @@ func (s *Story) instanceChoice(b *strings.Builder) {
 }
 
 // prefixes describes the regret of the decision, according to the meta stores.
-func (s *Story) prefixes(b *strings.Builder) {
+func (s *Story) prefixes(b *page) {
 	d := &s.Decision
 	if d.Regret == nil {
 		return
@@ -159,7 +159,7 @@ func (s *Story) prefixes(b *strings.Builder) {
 }
 
 // outcome describes the request's cache hits, crashes and latencies.
-func (s *Story) outcome(b *strings.Builder) {
+func (s *Story) outcome(b *page) {
 	b.WriteByte('\n')
 	if s.Record == nil {
 		say(b, "Its outcome is unknown: the run wrote no per_request.csv.")
@@ -171,7 +171,7 @@ func (s *Story) outcome(b *strings.Builder) {
 }
 
 // blocks describes the prompt's cache hits by tier.
-func (s *Story) blocks(b *strings.Builder, t *metrics.Tiers) {
+func (s *Story) blocks(b *page, t *metrics.Tiers) {
 	if t.Miss < 0 {
 		return
 	}
@@ -193,7 +193,7 @@ func (s *Story) blocks(b *strings.Builder, t *metrics.Tiers) {
 }
 
 // times describes the request's latencies and final status.
-func (s *Story) times(b *strings.Builder, r *rundir.Record) {
+func (s *Story) times(b *page, r *rundir.Record) {
 	switch {
 	case r.Handoff != nil:
 		handoff(b, r)
@@ -227,28 +227,26 @@ func split[C any](all []C, won func(*C) bool) (*C, []C) {
 	return &all[at], slices.Delete(slices.Clone(all), at, at+1)
 }
 
-// width is the line width in columns.
-const width = 100
+// widest is the width of paragraphs, unless the screen is narrower.
+const widest = 100
+
+// page collects the text of an explanation.
+type page struct {
+	strings.Builder
+	width int // of the screen
+}
 
 // say writes a word-wrapped paragraph, or nothing if the text is empty.
-func say(b *strings.Builder, format string, args ...any) {
-	column := 0
-	for _, word := range strings.Fields(fmt.Sprintf(format, args...)) {
-		n := utf8.RuneCountInString(word)
-		switch {
-		case column == 0:
-		case column+1+n > width:
-			b.WriteByte('\n')
-			column = 0
-		default:
-			b.WriteByte(' ')
-			column++
-		}
-		b.WriteString(word)
-		column += n
+func say(b *page, format string, args ...any) {
+	for _, line := range human.Wrap(fmt.Sprintf(format, args...), min(b.width, widest)) {
+		fmt.Fprintln(b, line)
 	}
-	if column > 0 {
-		b.WriteByte('\n')
+}
+
+// table writes a table, indented.
+func (b *page) table(t *screen.Table) {
+	for _, line := range t.Lines(max(b.width-2, 1)) {
+		fmt.Fprintln(b, strings.TrimRight("  "+line, " "))
 	}
 }
 

@@ -97,7 +97,7 @@ It ended as unfinished (interrupted) 7 ms after arrival, with 1 token.
 	} {
 		s := &Story{Record: &c.record}
 		s.Decision.InputLength, s.settings.Engine.BlockSize = 43, 4
-		var got strings.Builder
+		got := page{width: widest}
 		s.outcome(&got)
 		if got.String() != c.want {
 			t.Errorf("%s: got%swant%s", c.name, got.String(), c.want)

@@ -2,11 +2,13 @@ package fleet
 
 import (
 	"fmt"
+	"io"
 	"math"
 	"strconv"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -28,21 +30,26 @@ func (d *Ideal) CSV() []byte {
 }
 
 // String formats the result as a table.
-func (d *Ideal) String() string {
+func (d *Ideal) String() string { return d.text(metrics.TableWidth) }
+
+// WriteText prints the table.
+func (d *Ideal) WriteText(w io.Writer) error {
+	_, err := io.WriteString(w, d.text(screen.Within(w, metrics.TableWidth)))
+	return err
+}
+
+func (d *Ideal) text(width int) string {
 	var b strings.Builder
-	line := func(cells ...any) {
-		b.WriteString(strings.TrimRight(fmt.Sprintf("%-12s%6s%6s   %7s   %s", cells...), " ") + "\n")
-	}
 	paragraph := func(lines []string) {
 		if len(lines) > 0 {
 			b.WriteString(strings.Join(lines, "\n") + "\n\n")
 		}
 	}
 	if d.System != "" {
-		paragraph(human.Wrap("As configured: "+d.System, metrics.TableWidth))
+		paragraph(human.Wrap("As configured: "+d.System, width))
 	}
-	paragraph(human.Wrap(d.balance(), metrics.TableWidth))
-	line("window", "needed", "had", "requests within the SLA", "")
+	paragraph(human.Wrap(d.balance(), width))
+	t := screen.NewTable("window", "needed", "had", "requests within the SLA", "<")
 	for _, w := range d.Windows {
 		needed, remark := fmt.Sprintf(">%d", d.Largest), ""
 		if w.Needed != nil {
@@ -53,23 +60,23 @@ func (d *Ideal) String() string {
 		} else if w.TooFew {
 			remark = "← too few"
 		}
-		line(d.clock(w.StartMs), needed, fmt.Sprint(math.Floor(10*w.Had)/10), percent(w.Within), remark)
+		t.Add(d.clock(w.StartMs), needed, fmt.Sprint(math.Floor(10*w.Had)/10), percent(w.Within), remark)
 	}
-	line("all", "–", "–", percent(d.Within), "")
-	b.WriteByte('\n')
-	paragraph(d.classLines())
-	paragraph(human.Wrap(d.Note, metrics.TableWidth))
-	paragraph(d.Findings.Lines())
+	t.Add("all", "–", "–", percent(d.Within), "")
+	paragraph(t.Lines(width))
+	paragraph(d.classLines(width))
+	paragraph(human.Wrap(d.Note, width))
+	paragraph(d.Findings.Wrap(width))
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-func (d *Ideal) classLines() []string {
+func (d *Ideal) classLines(width int) []string {
 	if d.Classes == nil {
 		return nil
 	}
 	lines := []string{"Each share is that of the lowest class. Over all windows:"}
 	for _, c := range d.Classes {
-		lines = append(lines, human.Hang("  ", fmt.Sprintf("%s: %s of %s", metrics.ClassName(c.Name), percent(c.Within), human.Plural(c.Requests, "request")), metrics.TableWidth)...)
+		lines = append(lines, human.Hang("  ", fmt.Sprintf("%s: %s of %s", metrics.ClassName(c.Name), percent(c.Within), human.Plural(c.Requests, "request")), width)...)
 	}
 	return lines
 }
@@ -103,5 +110,5 @@ func percent(share *float64) string {
 	if share == nil {
 		return "–"
 	}
-	return fmt.Sprintf("%.1f %%", 100**share)
+	return human.Attainment(*share)
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -54,7 +55,8 @@ func (r *Result) WriteText(w io.Writer) error {
 	}
 	last := *r.Repetitions[n-1].Summary
 	last.Findings = nil // they follow with those of the other repetitions
-	if err := metrics.WriteTable(&b, &last); err != nil {
+	width := screen.Within(w, metrics.TableWidth)
+	if err := metrics.WriteTable(screen.Writer{Out: &b, Width: width}, &last); err != nil {
 		return err
 	}
 	b.WriteByte('\n')
@@ -62,7 +64,7 @@ func (r *Result) WriteText(w io.Writer) error {
 	if v := r.Variation(); v != nil {
 		fmt.Fprintln(&b, v)
 	}
-	if lines := r.findings().Lines(); lines != nil {
+	if lines := r.findings().Wrap(width); lines != nil {
 		fmt.Fprintf(&b, "\n%s\n", strings.Join(lines, "\n"))
 	}
 	_, err := io.WriteString(w, b.String())

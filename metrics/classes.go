@@ -7,10 +7,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/screen"
 )
 
 // ClassSummary holds the metrics of the requests of one class.
@@ -119,22 +118,22 @@ func lowestClass(classes []ClassSummary) [][2]string {
 }
 
 // classTable renders a row for each class.
-func classTable(s *Summary) []string {
+func classTable(s *Summary, width int) []string {
 	if len(s.PerClass) == 0 {
 		return nil
 	}
-	header := table.Row{"class (ms)", "requests", "lost", "TTFT p50", "p99", "TPOT p99", "E2E p99"}
+	header := []string{"class (ms)", "requests", "lost", "TTFT p50", "p99", "TPOT p99", "E2E p99"}
 	if s.Goodput != nil {
 		header = append(header, "met %")
 	}
-	var rows []table.Row
+	t := screen.NewTable(header...)
 	for i := range s.PerClass {
 		c, met := &s.PerClass[i], "–"
 		if c.Measured.Calls > 0 {
 			met = fmt.Sprint(c.Measured.percent())
 		}
-		row := table.Row{ClassName(c.Name), c.Measured.Calls, c.Measured.Lost, figure(c.TTFT.Median), figure(c.TTFT.P99), figure(c.TPOT.P99), figure(c.E2E.P99), met}
-		rows = append(rows, row[:len(header)])
+		row := []any{ClassName(c.Name), c.Measured.Calls, c.Measured.Lost, figure(c.TTFT.Median), figure(c.TTFT.P99), figure(c.TPOT.P99), figure(c.E2E.P99), met}
+		t.Add(row[:len(header)]...)
 	}
-	return numberTable(header, rows)
+	return t.Lines(width)
 }

@@ -57,9 +57,12 @@ func (f *Findings) UnmarshalJSON(b []byte) error {
 }
 
 // Lines formats the findings for a terminal: each is wrapped to [TableWidth] and ends with its code.
-func (f Findings) Lines() (lines []string) {
+func (f Findings) Lines() []string { return f.Wrap(TableWidth) }
+
+// Wrap is [Findings.Lines] for a terminal that may be narrower.
+func (f Findings) Wrap(width int) (lines []string) {
 	for _, one := range f {
-		lines = append(lines, human.Hang("! ", textfile.EscapeControls(one.Text+" ["+one.Code+"]"), TableWidth)...)
+		lines = append(lines, human.Hang("! ", textfile.EscapeControls(one.Text+" ["+one.Code+"]"), min(width, TableWidth))...)
 	}
 	return lines
 }

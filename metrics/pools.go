@@ -4,8 +4,7 @@ import (
 	"cmp"
 	"math"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/metrics/column"
 )
 
@@ -141,18 +140,18 @@ func (t *Tally) pools(s *Summary, uses []Use) (err error) {
 }
 
 // poolTable renders a row for each prefill and decode pool; "" if there are none.
-func poolTable(s *Summary) []string {
+func poolTable(s *Summary, width int) []string {
 	if len(s.PerPool) == 0 {
 		return nil
 	}
-	var rows []table.Row
+	t := screen.NewTable("pool", "instances", "requests", "busy", "queue p99", "GPU-hours")
 	for i := range s.PerPool {
 		p := &s.PerPool[i]
 		name := p.Pool
 		if len(s.PerBucket) > 1 {
 			name = p.Bucket + " " + name
 		}
-		rows = append(rows, table.Row{name, p.Instances, p.Requests, figure(100*p.BusyShare) + " %", figure(p.Queue.P99) + " ms", figure(p.GPUHours)})
+		t.Add(name, p.Instances, p.Requests, figure(100*p.BusyShare)+" %", figure(p.Queue.P99)+" ms", figure(p.GPUHours))
 	}
-	return numberTable(table.Row{"pool", "instances", "requests", "busy", "queue p99", "GPU-hours"}, rows)
+	return t.Lines(width)
 }

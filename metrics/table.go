@@ -9,11 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/jedib0t/go-pretty/v6/text"
-
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/screen"
 )
 
 // TableWidth is the maximum line width of a report, in columns.
@@ -30,10 +28,11 @@ func WriteTableWith(w io.Writer, s *Summary, more [][2]string, verbose bool) err
 	if verbose {
 		below = append(below, background(s)...)
 	}
+	width := screen.Within(w, TableWidth)
 	blocks := [][]string{
-		append(human.Wrap(textfile.EscapeControls(s.System), TableWidth), labelled(answer(s))...),
-		latencyTable(&s.Latencies), classTable(s), bucketLatencies(s), bucketShares(s.PerBucket), poolTable(s),
-		labelled(append(below, more...)), s.Findings.Lines(),
+		append(human.Wrap(textfile.EscapeControls(s.System), width), labelled(answer(s), width)...),
+		latencyTable(&s.Latencies, width), classTable(s, width), bucketLatencies(s, width), bucketShares(s.PerBucket, width), poolTable(s, width),
+		labelled(append(below, more...), width), s.Findings.Wrap(width),
 	}
 	var texts []string
 	for _, lines := range blocks {
@@ -64,14 +63,12 @@ func answer(s *Summary) [][2]string {
 }
 
 // percent returns the attainment with one decimal. It is 100 only if no call misses.
-func (m *Measurement) percent() float64 {
-	return math.Floor(1000*float64(m.Good)/float64(m.Calls)) / 10
-}
+func (m *Measurement) percent() float64 { return human.Attained(float64(m.Good) / float64(m.Calls)) }
 
 // latencyTable renders a row for each latency. Its names are spelled out if there is room.
-func latencyTable(l *Latencies) []string {
-	header := table.Row{"ms", "mean", "p50", "p90", "p95", "p99", "max", "samples"}
-	var spelled, short []table.Row
+func latencyTable(l *Latencies, width int) []string {
+	t := screen.NewTable("ms", "mean", "p50", "p90", "p95", "p99", "max", "samples")
+	var short []string
 	for _, row := range []struct {
 		name, meaning string
 		d             *Distribution
@@ -82,66 +79,21 @@ func latencyTable(l *Latencies) []string {
 		{"E2E", "time to last token", &l.E2E},
 	} {
 		d := row.d
-		cells := table.Row{figure(d.Mean), figure(d.Median), figure(d.P90), figure(d.P95), figure(d.P99), figure(d.Max), d.N}
-		spelled = append(spelled, append(table.Row{fmt.Sprintf("%-4s %s", row.name, row.meaning)}, cells...))
-		short = append(short, append(table.Row{row.name}, cells...))
+		spelled := fmt.Sprintf("%-4s %s", row.name, row.meaning)
+		short = append(short, spelled, row.name)
+		t.Add(spelled, figure(d.Mean), figure(d.Median), figure(d.P90), figure(d.P95), figure(d.P99), figure(d.Max), d.N)
 	}
-	if lines := render(header, spelled); fits(lines) {
-		return lines
-	}
-	return numberTable(header, short)
+	t.Short = strings.NewReplacer(short...)
+	return t.Lines(width)
 }
 
 // labelled renders lines of a label and a text.
-func labelled(facts [][2]string) (lines []string) {
+func labelled(facts [][2]string, width int) (lines []string) {
 	for _, f := range facts {
-		lines = append(lines, human.Hang(fmt.Sprintf("%-12s  ", f[0]), textfile.EscapeControls(f[1]), TableWidth)...)
+		lines = append(lines, human.Hang(fmt.Sprintf("%-12s  ", f[0]), textfile.EscapeControls(f[1]), width)...)
 	}
 	return lines
 }
-
-// numberTable renders rows of a name and numbers. Columns that do not fit go into a further table.
-func numberTable(header table.Row, rows []table.Row) []string {
-	columns := func(from, to int) (table.Row, []table.Row) {
-		cut := func(row table.Row) table.Row { return slices.Concat(row[:1], row[from:to]) }
-		var part []table.Row
-		for _, row := range rows {
-			part = append(part, cut(row))
-		}
-		return cut(header), part
-	}
-	lines := render(header, rows)
-	if fits(lines) || len(header) <= 2 {
-		return lines
-	}
-	half := len(header)/2 + 1
-	return slices.Concat(numberTable(columns(1, half)), []string{""}, numberTable(columns(half, len(header))))
-}
-
-func fits(lines []string) bool {
-	return !slices.ContainsFunc(lines, func(line string) bool { return text.StringWidthWithoutEscSequences(line) > TableWidth })
-}
-
-// render renders a table whose columns after the first are aligned to the right.
-func render(header table.Row, rows []table.Row) []string {
-	t := table.NewWriter()
-	t.SetStyle(plainStyle())
-	t.AppendHeader(header)
-	t.AppendRows(rows)
-	columns := []table.ColumnConfig{{Number: 1, WidthMax: nameWidth, WidthMaxEnforcer: text.WrapHard}}
-	for i := 2; i <= len(header); i++ {
-		columns = append(columns, table.ColumnConfig{Number: i, Align: text.AlignRight, AlignHeader: text.AlignRight})
-	}
-	t.SetColumnConfigs(columns)
-	lines := strings.Split(t.Render(), "\n")
-	for i, line := range lines {
-		lines[i] = strings.TrimRight(line, " ")
-	}
-	return lines
-}
-
-// nameWidth is the column at which the names of rows wrap.
-const nameWidth = 30
 
 // facts returns the label and text of each line below the tables.
 func facts(s *Summary) [][2]string {
@@ -257,14 +209,4 @@ func figure(v float64) string {
 		return fmt.Sprintf("%.2f", v)
 	}
 	return fmt.Sprintf("%.3f", v)
-}
-
-// plainStyle returns a table without a frame.
-func plainStyle() table.Style {
-	s := table.StyleDefault
-	s.Name = "plain"
-	s.Options = table.OptionsNoBordersAndSeparators
-	s.Box.PaddingLeft, s.Box.PaddingRight = "", "  "
-	s.Format.Header = text.FormatDefault
-	return s
 }

@@ -4,46 +4,46 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/reprise-sim/reprise/internal/screen"
 )
 
 // bucketLatencies renders a row for each of several buckets, and one for the requests that reached none.
-func bucketLatencies(s *Summary) []string {
+func bucketLatencies(s *Summary, width int) []string {
 	if len(s.PerBucket) < 2 {
 		return nil
 	}
-	var rows []table.Row
+	t := screen.NewTable("bucket (ms)", "requests", "completed", "TTFT mean", "p99", "TPOT mean", "E2E mean", "p99")
 	for i := range s.PerBucket {
 		b := &s.PerBucket[i]
 		l := &b.Latencies
-		rows = append(rows, table.Row{b.Name, b.Requests, b.Completed,
-			figure(l.TTFT.Mean), figure(l.TTFT.P99), figure(l.TPOT.Mean), figure(l.E2E.Mean), figure(l.E2E.P99)})
+		t.Add(b.Name, b.Requests, b.Completed,
+			figure(l.TTFT.Mean), figure(l.TTFT.P99), figure(l.TPOT.Mean), figure(l.E2E.Mean), figure(l.E2E.P99))
 	}
 	if n := s.Accounting.Reasons[Rejected.String()][NoBucket]; n > 0 {
-		rows = append(rows, table.Row{"(no bucket)", n, 0, "–", "–", "–", "–", "–"})
+		t.Add("(no bucket)", n, 0, "–", "–", "–", "–", "–")
 	}
-	return numberTable(table.Row{"bucket (ms)", "requests", "completed", "TTFT mean", "p99", "TPOT mean", "E2E mean", "p99"}, rows)
+	return t.Lines(width)
 }
 
 // bucketShares renders each bucket's cache sources, length match rate and utilisation.
-func bucketShares(buckets []BucketSummary) []string {
+func bucketShares(buckets []BucketSummary, width int) []string {
 	if len(buckets) < 2 {
 		return nil
 	}
-	var rows []table.Row
+	t := screen.NewTable("bucket (%)", "GPU", "host", "remote", "miss", "length match", "utilisation")
 	for i := range buckets {
 		b := &buckets[i]
 		all := b.blocks()
-		row := table.Row{b.Name}
+		row := []any{b.Name}
 		for _, share := range []float64{
 			ratio(b.L0Blocks, all), ratio(b.L1Blocks, all), ratio(b.RemoteBlocks, all), ratio(b.MissBlocks, all),
 			b.LengthMatchRate, b.Utilisation,
 		} {
 			row = append(row, figure(100*share))
 		}
-		rows = append(rows, row)
+		t.Add(row...)
 	}
-	return numberTable(table.Row{"bucket (%)", "GPU", "host", "remote", "miss", "length match", "utilisation"}, rows)
+	return t.Lines(width)
 }
 
 // blocks returns the full blocks of the prompts of all admitted requests.

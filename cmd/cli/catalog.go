@@ -6,12 +6,11 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
-	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/routing"
@@ -85,32 +84,46 @@ func matching(entries []entry, words []string) []entry {
 	return slices.DeleteFunc(entries, func(e entry) bool { return e.known == nil || !e.known(words[0]) })
 }
 
-// printEntries prints a table that fits 80 columns, grouped by configuration key.
+// printEntries prints a table for each configuration key.
 func printEntries(w io.Writer, columns []string, entries []entry) error {
-	const screen, gap = 80, 2
-	t := tabwriter.NewWriter(w, 0, 0, gap, ' ', 0)
-	if columns != nil {
-		fmt.Fprintf(t, "name\t%s\n", strings.Join(columns, "\t"))
-	}
-	key, longest := "", slices.MaxFunc(entries, func(a, b entry) int { return len(a.Name) - len(b.Name) })
-	for _, e := range entries {
-		if e.Key != key {
-			key = e.Key
-			fmt.Fprintf(t, "%s:\n", key)
+	out := screen.Writer{Out: w, Width: cmp.Or(screen.Width(w), screen.Standard)}
+	for len(entries) > 0 {
+		key := entries[0].Key
+		if key != "" {
+			fmt.Fprintf(w, "%s:\n", key)
 		}
-		if e.cells != nil {
-			fmt.Fprintf(t, "%s\t%s\n", e.Name, strings.Join(e.cells, "\t"))
-			continue
+		var t screen.Table
+		if columns != nil {
+			t.Head = wordCells("name", columns...)
 		}
-		name := e.Name
-		for _, sentence := range e.sentences() {
-			for line := range strings.Lines(text.WrapSoft(sentence, max(screen/2, screen-gap-len(longest.Name)))) {
-				fmt.Fprintf(t, "%s\t%s\n", name, strings.TrimSpace(line))
-				name = ""
-			}
+		for ; len(entries) > 0 && entries[0].Key == key; entries = entries[1:] {
+			t.Rows = append(t.Rows, entries[0].rows()...)
+		}
+		if err := t.Write(out); err != nil {
+			return err
 		}
 	}
-	return t.Flush()
+	return nil
+}
+
+func (e *entry) rows() (rows [][]screen.Cell) {
+	if e.cells != nil {
+		return [][]screen.Cell{wordCells(e.Name, e.cells...)}
+	}
+	name := e.Name
+	for _, sentence := range e.sentences() {
+		rows = append(rows, wordCells(name, sentence))
+		name = ""
+	}
+	return rows
+}
+
+func wordCells(name string, texts ...string) []screen.Cell {
+	row := []screen.Cell{{Text: name}}
+	for _, text := range texts {
+		row = append(row, screen.Cell{Text: text, Style: screen.Words})
+	}
+	return row
 }
 
 // sentences describes an entry.

@@ -19,6 +19,9 @@ const referenceHead = `# Commands
 Results go to standard output and messages to standard error. Each command's --help adds details and examples.
 A flag that links to a configuration key has that key's meaning.
 
+Tables fit the width in COLUMNS, or else that of the terminal. A wider table is divided between its columns, and each part repeats the names of the rows.
+An attainment is rounded down, so 100 % means that no request missed its targets.
+
 | exit status | meaning |
 |---|---|
 | 0 | success |

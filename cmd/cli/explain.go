@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/explain"
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -40,7 +41,7 @@ A request without a name in the trace is named by its line: request_1 is the fir
 			if asJSON {
 				return fail(printJSON(cmd.OutOrStdout(), story))
 			}
-			return fail(story.WriteText(cmd.OutOrStdout()))
+			return fail(story.WriteText(screen.Fit(cmd.OutOrStdout())))
 		},
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")

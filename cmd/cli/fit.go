@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/fitting"
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -155,7 +156,8 @@ func (f *fitFlags) write(card *fit.Card) error {
 }
 
 // printCard prints a fitted model's formula, errors and domain.
-func printCard(w io.Writer, c *fit.Card, front string) error {
+func printCard(out io.Writer, c *fit.Card, front string) error {
+	w := screen.Fit(out)
 	fmt.Fprintf(w, "%s: %s\n", c.Base, predict.Formula(c))
 	fmt.Fprintf(w, "fitted to %d passes; left out: %d of warm-up, %d stalled, %d empty, %d mistimed, %d of frequent kinds\n",
 		c.Passes, c.Dropped.WarmUp, c.Dropped.Stalled, c.Dropped.Empty, c.Dropped.Mistimed, c.Dropped.Crowded)

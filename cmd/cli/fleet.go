@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/screen"
 )
 
 // fleetFlags are the flags of `reprise fleet`.
@@ -97,7 +98,7 @@ func (f *fleetFlags) run(cmd *cobra.Command, args []string) error {
 	case f.json:
 		err = printJSON(cmd.OutOrStdout(), ideal)
 	default:
-		_, err = fmt.Fprint(cmd.OutOrStdout(), ideal)
+		err = ideal.WriteText(screen.Fit(cmd.OutOrStdout()))
 	}
 	if err != nil {
 		return fail(err)

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/engine"
 	simulation "github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -244,23 +244,24 @@ func parseCounts(flag, text string) (n, m int64, err error) {
 	return n, m, nil
 }
 
-func (f *showFlags) print(w io.Writer, s *shown) error {
+func (f *showFlags) print(out io.Writer, s *shown) error {
+	w := screen.Fit(out)
 	fmt.Fprintln(w, strings.Join(append([]string{s.Model, s.Predicts}, s.Expected...), "\n"))
 	if s.Problem == "" {
 		fmt.Fprintf(w, "memory: %s\n", predict.Explain(s.Memory, s.blockSize))
 	}
-	for _, line := range s.Findings.Lines() {
+	for _, line := range s.Findings.Wrap(screen.Within(w, screen.Standard)) {
 		fmt.Fprintln(w, line)
 	}
 	if len(s.Passes) == 1 {
 		return printPass(w, &s.Passes[0])
 	}
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
+	t := screen.Table{Numbered: true}
 	fmt.Fprintln(w)
 	for _, p := range s.Passes {
-		fmt.Fprintf(t, "%.3f ms\t %s\n", p.Ms, p.Name)
+		t.Rows = append(t.Rows, wordCells(fmt.Sprintf("%.3f ms", p.Ms), p.Name))
 	}
-	return t.Flush()
+	return t.Write(w)
 }
 
 // printPass prints one row per operator.
@@ -269,8 +270,7 @@ func printPass(w io.Writer, p *pass) error {
 	if err := printRanks(w, p.Ranks); err != nil {
 		return err
 	}
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "operator\tms\tshare\tGFLOP\tGB\tof full speed\t from")
+	t := screen.NewTable("operator", "ms", "share", "GFLOP", "GB", "of full speed", "<from")
 	for _, l := range p.Lines {
 		ofPeak, source := "–", l.From.String()
 		if l.Source != "" {
@@ -279,7 +279,7 @@ func printPass(w io.Writer, p *pass) error {
 		if l.LimitMs > 0 {
 			ofPeak = fmt.Sprintf("%.0f %%", 100*l.LimitMs/l.Ms)
 		}
-		fmt.Fprintf(t, "%s\t%.3f\t%.1f %%\t%.4g\t%.4g\t%s\t %s\n", l.Name, l.Ms, 100*l.Ms/p.Ms, l.FLOPs/1e9, (l.Bytes+l.Message)/1e9, ofPeak, source)
+		t.Addf("%s\t%.3f\t%.1f %%\t%.4g\t%.4g\t%s\t%s", l.Name, l.Ms, 100*l.Ms/p.Ms, l.FLOPs/1e9, (l.Bytes+l.Message)/1e9, ofPeak, source)
 	}
-	return t.Flush()
+	return t.Write(w)
 }

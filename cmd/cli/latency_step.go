@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
@@ -76,14 +76,15 @@ func printRanks(w io.Writer, ranks []shownRank) error {
 	if ranks == nil {
 		return nil
 	}
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "rank\ttokens\twith padding\t work")
+	t := screen.NewTable("rank", "tokens", "with padding", "<work")
+	t.Numbered = true
 	for i, r := range ranks {
 		if r.Slowest {
 			r.Work += " (slowest)"
 		}
-		fmt.Fprintf(t, "%d\t%d\t%d\t %s\n", i, r.Tokens, r.Padded, r.Work)
+		t.Addf("%d\t%d\t%d\t%s", i, r.Tokens, r.Padded, r.Work)
 	}
-	fmt.Fprint(t, "\nOperators of the slowest rank; experts run once, over the tokens of all ranks:\n\n")
-	return t.Flush()
+	t.Write(w)
+	_, err := fmt.Fprint(w, "\nOperators of the slowest rank; experts run once, over the tokens of all ranks:\n\n")
+	return err
 }

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/accuracy"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/screen"
 )
 
 // validateFlags are the flags of `reprise latency validate`.
@@ -104,7 +104,7 @@ func (f *validateFlags) serving(cmd *cobra.Command) error {
 	if f.json {
 		return fail(printJSON(cmd.OutOrStdout(), report))
 	}
-	return fail(f.print(cmd.OutOrStdout(), report))
+	return fail(f.print(screen.Fit(cmd.OutOrStdout()), report))
 }
 
 // cases loads the measurements selected by --data and --source.
@@ -132,27 +132,27 @@ func (f *validateFlags) cases() ([]*accuracy.Case, error) {
 }
 
 func (f *validateFlags) print(w io.Writer, r *accuracy.Report) error {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "figures\tMAPE\tmedian\tP90\tbias\tkind\ttrust\tmetric\tsource\t ")
+	t := screen.NewTable("figures", "MAPE", "median", "P90", "bias", "<kind", "<trust", "<metric", "<source")
+	t.Numbered = true
 	line := func(g *accuracy.Group, more string) {
 		kind := "dense"
 		if g.Experts {
 			kind = "experts"
 		}
 		e := &g.Errors
-		fmt.Fprintf(t, "%d\t%.1f\t%.1f\t%.1f\t%+.1f\t%s\t%s\t%s\t%s\t %s\n", e.Count, e.MAPE, e.Median, e.P90, e.Bias, kind, g.Trust, g.Metric, g.Source, more)
+		t.Addf("%d\t%.1f\t%.1f\t%.1f\t%+.1f\t%s\t%s\t%s\t%s%s", e.Count, e.MAPE, e.Median, e.P90, e.Bias, kind, g.Trust, g.Metric, g.Source, more)
 	}
 	for i := range r.Totals {
 		line(&r.Totals[i], "")
 	}
 	if f.groups {
-		fmt.Fprintln(t, "\t\t\t\t\t\t\t\t\t")
+		t.Add()
 		for i := range r.Groups {
 			g := &r.Groups[i]
-			line(g, fmt.Sprintf("%s %s %s", g.Engine, g.Model, g.GPU))
+			line(g, fmt.Sprintf(" %s %s %s", g.Engine, g.Model, g.GPU))
 		}
 	}
-	if err := t.Flush(); err != nil {
+	if err := t.Write(w); err != nil {
 		return err
 	}
 	for _, l := range r.LeftOut {

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/net/http/httpguts"
 
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
@@ -162,7 +163,7 @@ func (f *replayFlags) show(cmd *cobra.Command, r *live.Result) error {
 	if f.json {
 		err = printJSON(stdout, r)
 	} else {
-		err = r.WriteText(stdout)
+		err = r.WriteText(screen.Fit(stdout))
 	}
 	if err != nil {
 		return fail(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -168,7 +169,7 @@ func printSummary(w io.Writer, r *config.Result, derivations []string) error {
 		}
 		more, label = append(more, [2]string{label, line}), ""
 	}
-	return metrics.WriteTableWith(w, r.Summary, more, verbose)
+	return metrics.WriteTableWith(screen.Fit(w), r.Summary, more, verbose)
 }
 
 func printJSON(w io.Writer, v any) error {

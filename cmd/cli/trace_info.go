@@ -6,11 +6,12 @@ import (
 	"math"
 	"os"
 	"runtime/debug"
+	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/stats"
 )
@@ -84,7 +85,7 @@ func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 			Tiers []tierHits `json:"tiers,omitempty"`
 		}{check.traceReading, s, tiers}))
 	}
-	w := cmd.OutOrStdout()
+	w := screen.Fit(cmd.OutOrStdout())
 	if err := printCheck(w, check); err != nil {
 		return fail(err)
 	}
@@ -95,38 +96,50 @@ func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 // barWidth is the width of a histogram's longest bar.
 const barWidth = 40
 
+// besideBar is the room for the edges, the count and the share of a bar.
+const besideBar = 42
+
 // printStats prints a trace's statistics as text.
-func printStats(w io.Writer, s *stats.Stats, tiers []tierHits) error {
-	var b strings.Builder
+func printStats(out screen.Writer, s *stats.Stats, tiers []tierHits) error {
+	var text strings.Builder
+	w := screen.Writer{Out: &text, Width: out.Width}
 	if s.Characters > 0 {
-		fmt.Fprintf(&b, "%d characters of text; --tokenizer DIR counts its tokens\n", s.Characters)
+		fmt.Fprintf(w, "%d characters of text; --tokenizer DIR counts its tokens\n", s.Characters)
 	}
 	for _, h := range []struct {
 		title string
 		d     *stats.Distribution
 	}{{"prompt tokens", s.Input}, {"output tokens", s.Output}} {
 		if h.d != nil {
-			fmt.Fprintf(&b, "\n%s\n%s", h.title, h.d.Bars(barWidth))
+			fmt.Fprintf(w, "\n%s\n%s", h.title, h.d.Bars(max(1, screen.Within(w, besideBar+barWidth)-besideBar)))
 		}
 	}
 	if r := s.Rate; r != nil && len(r.PerS) > 1 {
-		fmt.Fprintf(&b, "\ntasks per second over the %d windows of %s s: mean %.4g, peak %.4g at %s s\n|%s|\n",
-			len(r.PerS), seconds(r.WindowMs), r.Mean, r.Peak, seconds(r.PeakAtMs), r.Spark())
+		fmt.Fprintf(w, "\ntasks per second over the %d windows of %s s: mean %.4g, peak %.4g at %s s\n",
+			len(r.PerS), seconds(r.WindowMs), r.Mean, r.Peak, seconds(r.PeakAtMs))
+		printSpark(w, r.Spark())
 	}
-	b.WriteString("\n")
-	printDistributions(&b, []distributionRow{
+	fmt.Fprintln(w)
+	printDistributions(w, []distributionRow{
 		{"prompt tokens", s.Input}, {"output tokens", s.Output}, {"calls of a task", s.Turns}, {"ms between tasks", s.Gaps},
 		{"ms of a pause", s.Pauses}, {"ms of a tool", s.Tool}, {"ms of a wait", s.Wait},
 	})
 	if s.Agents != nil {
-		printAgents(&b, s)
+		printAgents(w, s)
 	}
 	if s.Sharing != nil {
-		b.WriteString("\n")
-		printSharing(&b, s.Sharing, tiers)
+		fmt.Fprintln(w)
+		printSharing(w, s.Sharing, tiers)
 	}
-	_, err := io.WriteString(w, b.String())
+	_, err := io.WriteString(out.Out, text.String())
 	return err
+}
+
+// printSpark prints a sparkline, in pieces if it is wider than the screen.
+func printSpark(w screen.Writer, spark string) {
+	for piece := range slices.Chunk([]rune(spark), max(1, screen.Within(w, math.MaxInt)-2)) {
+		fmt.Fprintf(w.Out, "|%s|\n", string(piece))
+	}
 }
 
 // assumptions words each choice of a reader, by the flag that changes it and its value.
@@ -171,15 +184,14 @@ type distributionRow struct {
 
 // printDistributions prints a table of distributions.
 func printDistributions(w io.Writer, rows []distributionRow) {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "\tmean\tmin\tp50\tp90\tp95\tp99\tmax\tsamples\t")
+	t := screen.NewTable("", "mean", "min", "p50", "p90", "p95", "p99", "max", "samples")
 	for _, row := range rows {
 		if d := row.d; d != nil {
-			fmt.Fprintf(t, "%s\t%.1f\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t\n", row.name, d.Mean,
+			t.Addf("%s\t%.1f\t%s\t%s\t%s\t%s\t%s\t%s\t%d", row.name, d.Mean,
 				number(d.Min), number(d.Median), number(d.P90), number(d.P95), number(d.P99), number(d.Max), d.Count)
 		}
 	}
-	t.Flush()
+	t.Write(w)
 }
 
 // tierNames words the tiers of the JSON as a run's summary does.
@@ -189,16 +201,15 @@ var tierNames = strings.NewReplacer("L0", "GPU memory", "L1", "host memory")
 func printSharing(w io.Writer, s *stats.Sharing, tiers []tierHits) {
 	fmt.Fprintf(w, "%d blocks of %d tokens in all prompts, %d distinct\n", s.Blocks, s.BlockSize, s.Distinct)
 	fmt.Fprintf(w, "%d distinct blocks are shared between sessions; the cache sees prompts in order of %s (--order)\n", s.Shared, s.Order)
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "LRU cache of\thits\tof all blocks\t")
+	t := screen.NewTable("LRU cache of", "hits", "of all blocks")
 	for _, c := range s.Caches {
-		fmt.Fprintf(t, "%d blocks\t%d\t%.2f %%\t\n", c.Blocks, c.Hits, 100*c.HitRate)
+		t.Addf("%d blocks\t%d\t%.2f %%", c.Blocks, c.Hits, 100*c.HitRate)
 	}
 	for _, c := range tiers {
-		fmt.Fprintf(t, "%s, %d blocks\t%d\t%.2f %%\t\n", tierNames.Replace(c.Tier), c.Blocks, c.Hits, 100*c.HitRate)
+		t.Addf("%s, %d blocks\t%d\t%.2f %%", tierNames.Replace(c.Tier), c.Blocks, c.Hits, 100*c.HitRate)
 	}
-	fmt.Fprintf(t, "no limit\t%d\t%.2f %%\t\n", s.Hits, 100*s.HitRate)
-	t.Flush()
+	t.Addf("no limit\t%d\t%.2f %%", s.Hits, 100*s.HitRate)
+	t.Write(w)
 }
 
 // seconds formats milliseconds as seconds.

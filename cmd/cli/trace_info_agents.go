@@ -3,16 +3,15 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"io"
-	"text/tabwriter"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/trace/stats"
 )
 
 // printAgents prints the figures of a trace with sessions or graphs.
-func printAgents(w io.Writer, s *stats.Stats) {
+func printAgents(w screen.Writer, s *stats.Stats) {
 	a, e := s.Agents, s.Edges
 	fmt.Fprintf(w, "\n%s, %s, %s; %s, %d inferred\n", human.Plural(s.Tools, "tool"), human.Plural(s.Waits, "wait"),
 		human.Plural(a.SubAgents, "sub-agent"), human.Plural(e.Completion+e.Dispatch+e.Output, "edge"), e.Inferred)
@@ -29,15 +28,17 @@ func printAgents(w io.Writer, s *stats.Stats) {
 		fmt.Fprintf(w, "%s without a recorded duration, counted as 0 ms\n", human.Plural(a.UntimedCalls, "call"))
 	}
 	if len(a.ByTurn) > 0 {
-		t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-		fmt.Fprintln(t, "\nturn\tcalls\tmean new tokens\tmean reused tokens\t")
+		fmt.Fprintln(w)
+		t := screen.NewTable("turn", "calls", "mean new tokens", "mean reused tokens")
+		t.Numbered = true
 		for _, n := range a.ByTurn {
-			fmt.Fprintf(t, "%s\t%d\t%.1f\t%.1f\t\n", n.Turns, n.Calls, float64(n.New)/float64(n.Calls), float64(n.Reused)/float64(n.Calls))
+			t.Addf("%s\t%d\t%.1f\t%.1f", n.Turns, n.Calls, float64(n.New)/float64(n.Calls), float64(n.Reused)/float64(n.Calls))
 		}
-		t.Flush()
+		t.Write(w)
 	}
 	if f := a.InFlight; f != nil {
-		fmt.Fprintf(w, "\ntasks in flight over %d windows of %s s: mean %.4g, peak %d at %s s\n|%s|\n",
-			len(f.Windows), seconds(f.WindowMs), f.Mean, f.Peak, seconds(f.PeakAtMs), f.Spark())
+		fmt.Fprintf(w, "\ntasks in flight over %d windows of %s s: mean %.4g, peak %d at %s s\n",
+			len(f.Windows), seconds(f.WindowMs), f.Mean, f.Peak, seconds(f.PeakAtMs))
+		printSpark(w, f.Spark())
 	}
 }

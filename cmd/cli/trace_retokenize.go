@@ -4,12 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/internal/traces/retokenize"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/live"
@@ -119,22 +118,21 @@ func (f *retokenizeFlags) run(cmd *cobra.Command, args []string) error {
 
 // printAccounts prints each task's token counts, with dashes for unknown source counts.
 func printAccounts(w io.Writer, r *retokenize.Result) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "task\tcalls\tsource input\tsource output\ttarget input\ttarget output")
+	t := screen.NewTable("task", "calls", "source input", "source output", "target input", "target output", "<")
 	line := func(name string, a *retokenize.Account) {
-		source, note := fmt.Sprintf("%d\t%d", a.SourceInput, a.SourceOutput), ""
+		row := []any{name, a.Calls, a.SourceInput, a.SourceOutput, a.TargetInput, a.TargetOutput}
 		if a.SourceInput == 0 {
-			source = "–\t–"
+			row[2], row[3] = "–", "–"
 		}
 		if len(a.Refused) > 0 {
 			first := a.Refused[0]
-			note = fmt.Sprintf("  left out: call %s: %s: %s", first.Call, first.Reason, first.Detail)
+			row = append(row, fmt.Sprintf("left out: call %s: %s: %s", first.Call, first.Reason, first.Detail))
 		}
-		fmt.Fprintf(table, "%s\t%d\t%s\t%d\t%d%s\n", textfile.Printable(name), a.Calls, source, a.TargetInput, a.TargetOutput, textfile.Printable(note))
+		t.Add(row...)
 	}
 	for i := range r.Accounts {
 		line(r.Accounts[i].Task, &r.Accounts[i])
 	}
 	line("total written", &r.Total)
-	return table.Flush()
+	return t.Write(w)
 }

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/internal/traces/moe"
 	"github.com/reprise-sim/reprise/trace/experts"
 )
@@ -79,20 +79,19 @@ func (f *expertsFlags) run(cmd *cobra.Command, args []string) error {
 	if f.json {
 		return fail(printJSON(cmd.OutOrStdout(), batches))
 	}
-	return fail(f.print(cmd.OutOrStdout(), r, batches))
+	return fail(f.print(screen.Fit(cmd.OutOrStdout()), r, batches))
 }
 
 func (f *expertsFlags) print(w io.Writer, r *moe.Recording, batches []moe.Batch) error {
 	fmt.Fprintf(w, "%v; %d positions with ids, %d without\n", r.Mixture, r.Known, r.Holes)
 	fmt.Fprintf(w, "distinct experts of a layer (load of the busiest of %d ranks / mean load)\n\n", f.ranks)
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "phase\tcalls\tpasses\tids\tprofile\tlengths\tuniform")
+	t := screen.NewTable("phase", "calls", "passes", "ids", "profile", "lengths", "uniform")
 	for _, b := range batches {
-		fmt.Fprintf(table, "%s\t%d\t%d", b.Phase, b.Calls, b.Passes)
-		for _, t := range []moe.Touch{b.IDs, b.Profile, b.Lengths, b.Uniform} {
-			fmt.Fprintf(table, "\t%.1f (%.2f)", t.Distinct, t.Busiest)
+		row := []any{b.Phase, b.Calls, b.Passes}
+		for _, touch := range []moe.Touch{b.IDs, b.Profile, b.Lengths, b.Uniform} {
+			row = append(row, fmt.Sprintf("%.1f (%.2f)", touch.Distinct, touch.Busiest))
 		}
-		fmt.Fprintln(table)
+		t.Add(row...)
 	}
-	return table.Flush()
+	return t.Write(w)
 }

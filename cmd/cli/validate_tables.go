@@ -2,13 +2,12 @@ package cli
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"text/tabwriter"
 
 	"github.com/reprise-sim/reprise/accuracy"
+	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
@@ -49,17 +48,15 @@ func (f *validateFlags) leaveOut() ([]tableErrors, error) {
 }
 
 func printTables(w io.Writer, list []tableErrors) error {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "\twithout the shape\t\t\twithout the point\t\t\t\tbuilt-in law\t\tfrom 8k on\t\t ")
-	fmt.Fprintln(t, "format\tkernels\tmedian\tP90\tkernels\tmedian\tP90\ttable\tmedian\tP90\tmedian\tP90\t ")
+	t := screen.NewTable("format", "without the shape: kernels", "median", "P90", "without the point: kernels", "median", "P90", "table", "built-in law: median", "P90", "from 8k on: median", "P90")
 	for _, table := range list {
 		for _, e := range table.Formats {
-			fmt.Fprintf(t, "%s\t%d\t%.1f\t%.1f\t%d\t%.1f\t%.1f\t%s\t%.1f\t%.1f\t%.1f\t%.1f\t \n",
+			t.Addf("%s\t%d\t%.1f\t%.1f\t%d\t%.1f\t%.1f\t%s\t%.1f\t%.1f\t%.1f\t%.1f",
 				e.Format, e.Shapes.Count, e.Shapes.Median, e.Shapes.P90, e.Points.Count, e.Points.Median, e.Points.P90, table.Table,
 				e.Law.Median, e.Law.P90, e.LongLaw.Median, e.LongLaw.P90)
 		}
 	}
-	return t.Flush()
+	return t.Write(w)
 }
 
 // recordedFigure pairs a measured figure with its prediction.
@@ -88,12 +85,11 @@ func (f *validateFlags) simulateRecorded() ([]recordedFigure, error) {
 }
 
 func printRecorded(w io.Writer, list []recordedFigure) error {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(t, "figure\tmeasured, ms\tsimulated, ms\terror %\trun\t ")
+	t := screen.NewTable("figure", "measured, ms", "simulated, ms", "error %", "<run")
 	for _, r := range list {
-		fmt.Fprintf(t, "%s\t%.1f\t%.1f\t%+.1f\t%s\t \n", r.Metric, r.MeasuredMs, r.PredictedMs, r.Error, r.Folder)
+		t.Addf("%s\t%.1f\t%.1f\t%+.1f\t%s", r.Metric, r.MeasuredMs, r.PredictedMs, r.Error, r.Folder)
 	}
-	return t.Flush()
+	return t.Write(w)
 }
 
 // show prints the result of get as JSON or text.
@@ -105,5 +101,5 @@ func show[T any](w io.Writer, asJSON bool, get func() (T, error), asText func(io
 	if asJSON {
 		return fail(printJSON(w, what))
 	}
-	return fail(asText(w, what))
+	return fail(asText(screen.Fit(w), what))
 }

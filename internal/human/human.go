@@ -91,6 +91,13 @@ func Duration(ms float64) string {
 // Percent formats a fraction: 0.03 is 3 %.
 func Percent(share float64) string { return Unit(Short(100*share), "%") }
 
+// Attained returns the percentage of an attainment, rounded down to one decimal: it is 100 only if
+// no call misses, and never reaches a target that was missed.
+func Attained(share float64) float64 { return math.Floor(float64(1000*share)+1e-9) / 10 }
+
+// Attainment formats an attainment: 2,999 of 3,000 is 99.9 %.
+func Attainment(share float64) string { return Unit(Fixed(Attained(share), 1), "%") }
+
 // Change formats a ratio as a signed percentage: 0.892 is −10.8 %.
 func Change(ratio float64) string { return Unit(Signed(Fixed(100*(ratio-1), 1)), "%") }
 

@@ -6,6 +6,14 @@ import (
 	"testing"
 )
 
+func TestAnAttainmentIsRoundedDown(t *testing.T) {
+	for share, want := range map[float64]string{2999.0 / 3000: "99.9 %", 1: "100.0 %", 0.57: "57.0 %", 0: "0.0 %", math.NaN(): Missing} {
+		if got := Attainment(share); got != want {
+			t.Errorf("%v: %s, want %s", share, got, want)
+		}
+	}
+}
+
 func TestNumbersKeepThreeDigitsAndTheirUnit(t *testing.T) {
 	for want, got := range map[string]string{
 		"36.3 ms": Duration(36.31), "10.0 ms": Duration(9.999), "1.00 s": Duration(999.7), "−12.0 min": Duration(-720_000), "0 ms": Duration(0),

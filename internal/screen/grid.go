@@ -1,6 +1,7 @@
 package screen
 
 import (
+	"math"
 	"slices"
 	"sort"
 	"strings"
@@ -14,15 +15,16 @@ import (
 // Columns returns the width of a text on a screen.
 func Columns(s string) int { return text.StringWidthWithoutEscSequences(s) }
 
-// grid lays out a table's cells on a screen. Cells are never broken, except for a last column of words.
+// grid lays out a table's cells on a screen. Cells are never broken, except for long names and a last
+// column of words.
 type grid struct {
-	heads, rows [][]Cell // heads has a row for each line of the head
-	width, gap  int
-	colour      bool
-	short       *strings.Replacer
+	heads, rows      [][]Cell // heads has a row for each line of the head
+	width, gap       int
+	colour, numbered bool
+	short            *strings.Replacer
 }
 
-// leastGap is the least space between columns.
+// leastGap is the space between columns, unless less of it saves dividing the table.
 const leastGap = 2
 
 // leastProse is the narrowest column in which words are wrapped. With less room, they go below their row.
@@ -30,6 +32,9 @@ const leastProse = 24
 
 // leastRemark is the room for a last column without a head. It holds a verdict such as "slower".
 const leastRemark = 6
+
+// longName is the width from which the names of rows may be broken.
+const longName = 30
 
 func newGrid(t *Table, width int) *grid {
 	printable := func(row []Cell) []Cell {
@@ -39,7 +44,7 @@ func newGrid(t *Table, width int) *grid {
 		}
 		return row
 	}
-	g := &grid{width: width, gap: max(t.Gap, leastGap), colour: t.Colour, short: t.Short}
+	g := &grid{width: width, gap: max(t.Gap, leastGap), colour: t.Colour, numbered: t.Numbered, short: t.Short}
 	if t.Head != nil {
 		g.heads = [][]Cell{printable(t.Head)}
 	}
@@ -67,10 +72,27 @@ func columnWidth(rows [][]Cell, column int) (width int) {
 	return width
 }
 
-// isProse reports whether a column is the last one and holds words.
+// isProse reports whether a column is the last one and holds words. A short one with a head, such as
+// a yes or no, stays in its row like a figure.
 func (g *grid) isProse(column int) bool {
-	return column > 0 && column == g.columns()-1 &&
-		slices.ContainsFunc(g.all(), func(row []Cell) bool { return column < len(row) && row[column].Style != "" })
+	if column == 0 || column < g.columns()-1 {
+		return false
+	}
+	isShort := columnWidth(g.heads, column) > 0 && columnWidth(g.all(), column) <= leastRemark
+	return !isShort && slices.ContainsFunc(g.all(), func(row []Cell) bool { return column < len(row) && row[column].Style != "" })
+}
+
+// need returns the width of the whole table, if a last column of words gets at most prose.
+func (g *grid) need(gap, prose int) int {
+	need := -gap
+	for i := range g.columns() {
+		width := columnWidth(g.all(), i)
+		if g.isProse(i) {
+			width = min(width, prose)
+		}
+		need += gap + width
+	}
+	return need
 }
 
 // narrow makes the table narrower step by step, until it fits.
@@ -81,20 +103,57 @@ func (g *grid) narrow() {
 			prose = leastRemark
 		}
 	}
-	for _, step := range []func(){func() { g.gap = leastGap }, g.wrapHead, shortenRemarks, g.abbreviate} {
-		need := -g.gap
-		for i := range g.columns() {
-			width := columnWidth(g.all(), i)
-			if g.isProse(i) {
-				width = min(width, prose)
-			}
-			need += g.gap + width
-		}
-		if need <= g.width {
+	breakNames := func() { g.breakNames(g.need(g.gap, prose) - g.width) }
+	for _, step := range []func(){func() { g.gap = leastGap }, g.wrapHead, shortenRemarks, g.abbreviate, g.squeeze, breakNames} {
+		if g.need(g.gap, prose) <= g.width {
 			return
 		}
 		step()
 	}
+}
+
+// squeeze leaves one space between the columns, if the table then fits.
+func (g *grid) squeeze() {
+	if g.heads != nil && g.need(1, math.MaxInt) <= g.width {
+		g.gap = 1
+	}
+}
+
+// breakNames saves up to excess columns by continuing long names on further lines.
+func (g *grid) breakNames(excess int) {
+	if g.heads == nil {
+		return
+	}
+	room := max(min(longName, g.width/2), columnWidth(g.rows, 0)-excess, 2)
+	var rows [][]Cell
+	for _, row := range g.rows {
+		rows = append(rows, row)
+		if len(row) == 0 || Columns(strings.TrimSpace(row[0].Text)) <= room {
+			continue
+		}
+		lines := cut(row[0].Text, room)
+		row[0].Text = lines[0]
+		for _, line := range lines[1:] {
+			rows = append(rows, []Cell{{Text: line}})
+		}
+	}
+	g.rows = rows
+}
+
+// cut breaks a text between words, and inside those that are wider than width.
+func cut(s string, width int) (lines []string) {
+	for _, line := range human.Wrap(s, width) {
+		piece := ""
+		for _, r := range line {
+			if Columns(piece+string(r)) > width {
+				lines = append(lines, piece)
+				piece = ""
+			}
+			piece += string(r)
+		}
+		lines = append(lines, piece)
+	}
+	return lines
 }
 
 // wrapHead breaks the heads that are wider than their figures, and aligns them at the bottom.
@@ -132,14 +191,32 @@ func (g *grid) parts() [][]int {
 	return g.divide(sort.Search(g.width, func(width int) bool { return len(g.divide(width)) <= len(fewest) }))
 }
 
-// divide fills parts of a width with columns. Each part begins with the first column.
+// names returns the columns that name the rows, and their width: the first, and as many of the
+// columns of words after it as half of the screen holds.
+func (g *grid) names() (columns []int, width int) {
+	columns, width = []int{0}, columnWidth(g.all(), 0)
+	var head []Cell
+	if g.heads != nil {
+		head = g.heads[len(g.heads)-1]
+	}
+	for i := 1; i < len(head)-1 && head[i].Style != ""; i++ {
+		wider := width + g.gap + columnWidth(g.all(), i)
+		if wider > g.width/2 {
+			break
+		}
+		columns, width = append(columns, i), wider
+	}
+	return columns, width
+}
+
+// divide fills parts of a width with columns. Each part begins with the names of the rows.
 func (g *grid) divide(width int) [][]int {
-	first := columnWidth(g.all(), 0)
-	parts, used := [][]int{{0}}, first
-	for i := 1; i < g.columns(); i++ {
+	names, first := g.names()
+	parts, used := [][]int{slices.Clone(names)}, first
+	for i := len(names); i < g.columns(); i++ {
 		need := g.gap + columnWidth(g.all(), i)
-		if i > 1 && !g.isProse(i) && used+need > width {
-			parts, used = append(parts, []int{0}), first
+		if i > len(names) && !g.isProse(i) && used+need > width {
+			parts, used = append(parts, slices.Clone(names)), first
 		}
 		parts[len(parts)-1] = append(parts[len(parts)-1], i)
 		used += need
@@ -162,7 +239,7 @@ func (g *grid) lines(columns []int) (lines []string) {
 			case prose && k == len(columns)-1:
 				line, below = g.addProse(line, row[i])
 			default:
-				line += g.pad(row[i], widths[k], i == 0) + strings.Repeat(" ", g.gap)
+				line += g.pad(row[i], widths[k], i == 0 && !g.numbered) + strings.Repeat(" ", g.gap)
 			}
 		}
 		line = strings.TrimRight(line, " ")
@@ -180,7 +257,8 @@ func (g *grid) addProse(line string, c Cell) (string, []string) {
 	if indent+Columns(c.Text) <= g.width {
 		return line + g.ink(c.Text, c.Style), nil
 	}
-	beside := g.width-indent >= leastProse
+	room := g.width - indent
+	beside := room >= leastProse && !slices.ContainsFunc(human.Wrap(c.Text, room), func(part string) bool { return Columns(part) > room })
 	if !beside {
 		indent = 2
 	}

@@ -14,8 +14,12 @@ import (
 // Standard is the width of text that needs one where there is no terminal.
 const Standard = 80
 
-// Width returns COLUMNS (POSIX.1, section 8.3), else the width of the terminal, else 0.
+// Width returns that of a [Writer], else COLUMNS (POSIX.1, section 8.3), else the width of the
+// terminal, else 0.
 func Width(w io.Writer) int {
+	if fitted, ok := w.(Writer); ok {
+		return fitted.Width
+	}
 	width, _ := strconv.Atoi(os.Getenv("COLUMNS"))
 	if file, ok := w.(*os.File); ok && width <= 0 {
 		width, _, _ = term.GetSize(int(file.Fd()))

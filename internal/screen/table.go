@@ -1,15 +1,23 @@
 package screen
 
-import "strings"
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"math"
+	"strings"
+)
 
-// Table is a table of formatted cells. The first column names the rows.
+// Table is a table of formatted cells. The first column names the rows, together with the columns of
+// words that follow it.
 type Table struct {
 	Head []Cell
 	Rows [][]Cell // nil separates groups of rows
 
-	Gap    int               // between columns, while there is room; at least 2
-	Short  *strings.Replacer // shortens the names of rows if there is not
-	Colour bool              // for Good and Bad
+	Numbered bool              // the first column holds figures, and is aligned right
+	Gap      int               // between columns, while there is room; at least 2
+	Short    *strings.Replacer // shortens the names of rows if there is not
+	Colour   bool              // for Good and Bad
 }
 
 // Cell is a cell of a table.
@@ -25,9 +33,48 @@ const (
 	Bad   = "bad"
 )
 
-// Lines lays the table out within a width. A table that is too wide is divided between its columns.
+// NewTable returns a table with these heads. A head that begins with < is that of a column of words.
+func NewTable(heads ...string) *Table {
+	t := new(Table)
+	for _, head := range heads {
+		c := Cell{Text: head}
+		if text, left := strings.CutPrefix(head, "<"); left {
+			c = Cell{text, Words}
+		}
+		t.Head = append(t.Head, c)
+	}
+	return t
+}
+
+// Add adds a row whose cells have the styles of their heads.
+func (t *Table) Add(values ...any) {
+	row := make([]Cell, len(values))
+	for i, v := range values {
+		row[i] = Cell{fmt.Sprint(v), t.Head[i].Style}
+	}
+	t.Rows = append(t.Rows, row)
+}
+
+// Addf adds a row. Tabs in the format, but not those in the arguments, separate its cells.
+func (t *Table) Addf(format string, args ...any) {
+	var values []any
+	for cell := range strings.SplitSeq(format, "\t") {
+		verbs := strings.Count(strings.ReplaceAll(cell, "%%", ""), "%")
+		values = append(values, fmt.Sprintf(cell, args[:verbs]...))
+		args = args[verbs:]
+	}
+	t.Add(values...)
+}
+
+// Write prints the table within the [Width] of w.
+func (t *Table) Write(w io.Writer) error {
+	_, err := io.WriteString(w, strings.Join(append(t.Lines(Width(w)), ""), "\n"))
+	return err
+}
+
+// Lines lays the table out within a width, if that is not 0. A table that is too wide is divided between its columns.
 func (t *Table) Lines(width int) (lines []string) {
-	g := newGrid(t, width)
+	g := newGrid(t, cmp.Or(width, math.MaxInt32))
 	if g.columns() == 0 {
 		return nil
 	}

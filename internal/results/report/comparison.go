@@ -183,7 +183,7 @@ func quantity(v float64, unit string) string {
 		return human.Duration(v)
 	case "share":
 		if v >= 0.1 { // as the attainment of a first screen is rounded
-			v = roundedDown(v)
+			v = human.Attained(v) / 100
 		}
 		return human.Percent(v)
 	case "US$":

@@ -13,14 +13,7 @@ import (
 )
 
 // attained formats a share with one decimal. It rounds down, so that a miss never looks like the target.
-func attained(share *float64) string {
-	if share == nil {
-		return human.Missing
-	}
-	return human.Fixed(100*roundedDown(*share), 1) + " %"
-}
-
-func roundedDown(share float64) float64 { return math.Floor(float64(1000*share)+1e-9) / 1000 }
+func attained(share *float64) string { return human.Attainment(orNaN(share)) }
 
 func dollars(usd float64) string {
 	if math.IsNaN(usd) {

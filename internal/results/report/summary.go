@@ -25,6 +25,9 @@ func (f figure) cellOf(object gjson.Result, prefix string, r *run) Cell {
 	c := Cell{Text: string(compare.NotMeasured), Key: prefix + f.path, Run: r.number}
 	if v := runs.Number(object.Get(f.path)); !math.IsNaN(v) {
 		c.Text = quantity(v, f.unit)
+		if f.path == "attainment" {
+			c.Text = human.Attainment(v)
+		}
 	}
 	return c
 }

@@ -32,7 +32,7 @@ func trialTable(axes []string, percentile string, records []study.Record) (t Tab
 	records = slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool { return r["status"] != string(study.OK) })
 	columns := slices.DeleteFunc([]column{
 		{"gpus", "GPUs", human.Short}, {"usd_per_hour", "$/h", func(v float64) string { return human.Fixed(v, 2) }},
-		{"attainment", "attainment", func(v float64) string { return attained(&v) }},
+		{"attainment", "attainment", human.Attainment},
 		{percentile + "_ttft_ms", percentile + " TTFT", human.Duration}, {percentile + "_tpot_ms", percentile + " TPOT", human.Duration},
 		{"output_throughput_tok_s", "output tok/s", human.Count},
 	}, func(c column) bool {

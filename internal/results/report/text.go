@@ -33,7 +33,7 @@ func (t *Table) lines(width int, colour bool) []string {
 		grid.Rows = append(grid.Rows, onScreen(row))
 	}
 	wrap := func(text string) []string { return human.Wrap(textfile.Printable(text), width) }
-	return slices.Concat(t.Findings.Lines(), wrap(t.Title), grid.Lines(width), wrap(t.Note))
+	return slices.Concat(t.Findings.Wrap(width), wrap(t.Title), grid.Lines(width), wrap(t.Note))
 }
 
 func onScreen(row []Cell) (shown []screen.Cell) {

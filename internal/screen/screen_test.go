@@ -1,0 +1,75 @@
+package screen
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+func TestATableFitsAndKeepsEveryFigure(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		width, columns := rapid.IntRange(40, 140).Draw(t, "width"), rapid.IntRange(1, 14).Draw(t, "columns")
+		head := []string{"name"}
+		for range columns {
+			head = append(head, rapid.SampledFrom([]string{"p99", "TTFT mean", "<concurrency"}).Draw(t, "head"))
+		}
+		table := NewTable(append(head, "<from")...)
+		var figures []string
+		for range rapid.IntRange(1, 3).Draw(t, "rows") {
+			row := []any{strings.Repeat(rapid.SampledFrom([]string{"a", "混", "a b"}).Draw(t, "name"), rapid.IntRange(1, 99).Draw(t, "length"))}
+			for range columns {
+				figures = append(figures, fmt.Sprintf("7,%03d ms", len(figures)))
+				row = append(row, figures[len(figures)-1])
+			}
+			table.Add(append(row, rapid.SampledFrom([]string{"yes", "measured: a_table_with_a_very_long_name"}).Draw(t, "from"))...)
+		}
+		text := strings.Join(table.Lines(width), "\n")
+		for line := range strings.SplitSeq(text, "\n") {
+			if Columns(line) > width {
+				t.Fatalf("want %d columns:\n%s", width, text)
+			}
+		}
+		for _, figure := range figures {
+			if !strings.Contains(text, figure) {
+				t.Fatalf("%s is missing:\n%s", figure, text)
+			}
+		}
+	})
+}
+
+func TestARowStaysOnOneLine(t *testing.T) {
+	table := NewTable("dtype", "<users", "attainment", "output tok/s", "<meets")
+	table.Addf("%s\t%d\t%.1f %%\t%d\t%s", "fp8", 25, 99.9, 1255, "yes")
+	for width, want := range map[int]string{
+		0:  "dtype  users  attainment  output tok/s  meets|fp8    25         99.9 %          1255  yes",
+		39: "                          output|dtype  users  attainment   tok/s  meets|fp8    25         99.9 %    1255  yes",
+		35: "                       output|dtype users attainment  tok/s meets|fp8   25        99.9 %   1255 yes",
+		30: "dtype  users  attainment|fp8    25         99.9 %||              output|dtype  users   tok/s  meets|fp8    25       1255  yes",
+	} {
+		if got := strings.Join(table.Lines(width), "|"); got != want {
+			t.Errorf("%d columns:\n%s\nwant\n%s", width, got, want)
+		}
+	}
+}
+
+func TestACellStaysText(t *testing.T) {
+	table := NewTable("name", "calls")
+	table.Addf("%s\t%d", "a\tb\x1b[2J%d", 3)
+	if got, want := table.Lines(0)[1], `"a\tb\x1b[2J%d"      3`; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+}
+
+func TestOnlyAFittedWriterFollowsTheScreen(t *testing.T) {
+	t.Setenv("COLUMNS", "16")
+	var b strings.Builder
+	if plain, fitted := Within(&b, 80), Within(Fit(&b), 80); plain != 80 || fitted != 16 {
+		t.Errorf("widths %d and %d", plain, fitted)
+	}
+	fmt.Fprint(Fit(&b), "a   b\n one pass takes 10 ms here\n")
+	if want := "a   b\n one pass\n   takes 10 ms\n   here\n"; b.String() != want {
+		t.Errorf("%q, want %q", b.String(), want)
+	}
+}
