@@ -20,6 +20,7 @@ type plan struct {
 	Exact    string
 	Servers  []liveView
 	Astray   []string
+	Trace    string           `json:",omitempty"` // how a request log was read
 	Findings metrics.Findings `json:",omitempty"`
 	Notes    []string         `json:",omitempty"` // of a version without findings
 	// Replaces was set by earlier versions while the folder still had the files of an overwritten run.
@@ -37,6 +38,7 @@ func (r *Replay) plan(l *loop) (plan, error) {
 	priming := int64(max(0, l.driver.Counts().InTrace-report.Calls)) // calls of a snapshot, one token each
 	p := plan{Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.exact().String(), Findings: r.findings, Classes: r.classes,
 		Planned: Fidelity{PlannedCalls: int64(report.Calls) + priming, PlannedTokens: report.OutputTokens + priming}}
+	p.Trace = report.Summary
 	if r.routes != nil {
 		positions := report.InputTokens + report.OutputTokens - int64(report.Calls)
 		p.Layers = int64(r.servers[0].Package.MoE.HiddenLayers)
@@ -71,6 +73,7 @@ func (p plan) summarize(b *collector, s *Settings, notReleased map[metrics.Reaso
 		v.PlannedCalls, v.PlannedTokens, v.PlannedExperts = v.PlannedCalls-beyond, b.released.outputs, b.released.positions*p.Layers
 	}
 	summary.Outside(preemptions)
+	summary.Trace = p.Trace
 	summary.Findings.Join(append(olderNotes(p.Notes), p.Findings...)...)
 	if !b.cached {
 		summary.ReuseRatio, summary.FirstReuse = math.NaN(), math.NaN()

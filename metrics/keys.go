@@ -54,6 +54,7 @@ func (s *Summary) fields() []field {
 		{"version", &version},
 		{"system", ifSet{&s.System}},
 		{"latency_model", &s.LatencyModel},
+		{"trace", ifSet{&s.Trace}},
 		{"findings", added{&s.Findings}},
 		{"load", ifSet{&s.Load}},
 		{"accounting", &s.Accounting},

@@ -12,6 +12,7 @@ const (
 type Summary struct {
 	System       string // what was simulated: instances, model, GPUs, engine and routers; "" if unknown
 	LatencyModel string // which model priced the passes
+	Trace        string // how a request log was read; "" for other traces
 	Findings     Findings
 
 	Accounting   Accounting

@@ -103,6 +103,9 @@ func facts(s *Summary) [][2]string {
 		reuse += ", " + again + " % with admissions after preemption"
 	}
 	facts = append(facts, [2]string{"prefix reuse", reuse})
+	if s.Trace != "" {
+		facts = append(facts, [2]string{"trace", s.Trace})
+	}
 	if tiers := tierLine(s.PerBucket); tiers != "" {
 		facts = append(facts, [2]string{"cache tiers", tiers})
 	}

@@ -254,6 +254,8 @@ type Report struct {
 	// Minor holds the Notes that decide no result, and OnArrivals those that matter only if tasks
 	// start at their recorded times.
 	Minor, OnArrivals []string
+	// Summary says in a few words how a request log was read. It is "" for other traces.
+	Summary string
 	// MaxDPRank is the largest rank that a call prefers, and MaxDPRankAt the "file:line"
 	// of the first such call; "" if no call prefers a rank above 0.
 	MaxDPRank   int32
@@ -315,6 +317,9 @@ type File struct {
 	// Altered says how a recording differs from what the recorder wrote; "" if it does not, or if the
 	// file has no checksum.
 	Altered string
+	// Partition holds the columns that were read from the names of the file's folders, as in
+	// "date=2026-03-01/model=big". Digest does not cover them.
+	Partition string
 }
 
 // Reasons for leaving out a row that is no request of the workload.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/trace/internal/linefile"
 )
 
@@ -133,6 +134,9 @@ func newTally[R any](reader RowReader[R]) *tally[R] {
 // duplicated.
 func (y *tally[R]) add(t *Task, err error, g *group[R]) bool {
 	if err == nil {
+		err = checkLengths(t, g.places)
+	}
+	if err == nil {
 		err = y.ids.unique(&g.label, g.places, t)
 	}
 	if err != nil {
@@ -146,6 +150,19 @@ func (y *tally[R]) add(t *Task, err error, g *group[R]) bool {
 		}
 	}
 	return true
+}
+
+// checkLengths refuses a call that no model can have served. Runs take memory by the token.
+func checkLengths(t *Task, places []position) error {
+	for i := range t.Nodes {
+		switch n := &t.Nodes[i]; {
+		case n.InputTokens > jsonrow.MaxTokens:
+			return placeOf(n, places).Fault("input tokens", fmt.Sprint(n.InputTokens), jsonrow.WantFewerTokens)
+		case n.OutputTokens > jsonrow.MaxTokens:
+			return placeOf(n, places).Fault("output tokens", fmt.Sprint(n.OutputTokens), jsonrow.WantFewerTokens)
+		}
+	}
+	return nil
 }
 
 // count adds a task to the report.

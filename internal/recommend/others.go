@@ -126,6 +126,7 @@ func (s *Study) closest(ctx context.Context, _ *outcome, a *Answer) (metrics.Fin
 	if a.Closest == nil {
 		return nil, err
 	}
+	a.Trace = o.Trace()
 	return o.Findings(), err
 }
 

@@ -117,6 +117,7 @@ func (s *Study) Run(ctx context.Context) (*Answer, error) {
 	steps := []func(context.Context, *outcome, *Answer) (metrics.Findings, error){s.closest, s.baseline}
 	if best != nil {
 		a.Best, a.trial, a.best = s.fleet(best), best.Trial, best.point
+		a.Trace = best.Trace()
 		a.Findings = s.cautions(best)
 		steps = append(steps[1:], s.headroom, s.sensitivity, s.measured, s.oneFewer, s.closedLoop)
 	}

@@ -72,6 +72,7 @@ func (s *service) result(end simulate.End, t trace.Trace, tasks int, facts metri
 	info.Traces = []rundir.Trace{}
 	if t != nil {
 		info.Traces = append(info.Traces, rundir.TraceOf(t))
+		summary.Trace = t.Report().Summary
 	}
 	if t != nil && outside == nil && len(deployments) == len(p.Pools) {
 		info.Expected = expected(deployments, &summary.Latencies)

@@ -104,7 +104,10 @@ func Conclude(axes []string, rows []study.Row, target study.Target) *study.Sweep
 	s := &study.Sweep{Schema: study.SweepSchema, Version: study.Version, Target: target, Axes: axes}
 	s.Rows = study.Results{Axes: axes, Rows: rows, Target: &s.Target}
 	for i := range rows {
-		s.System = cmp.Or(s.System, rows[i].System())
+		if s.System == "" {
+			s.System = rows[i].System()
+			s.Trace = rows[i].Trace()
+		}
 	}
 	if len(axes) > 0 && IsLoad(axes[len(axes)-1]) {
 		s.Knees = knees(&s.Rows)

@@ -21,6 +21,9 @@ type Tokens struct {
 type Report struct {
 	n    [counts]int64
 	from [counts]*provider // nil: not reported
+
+	// CacheApart says that the input count lacks the cached tokens, whatever the names suggest.
+	CacheApart bool
 }
 
 // Add parses a usage object. Counts are cumulative, so a later one replaces an earlier one unless
@@ -72,7 +75,7 @@ func (r *Report) Tokens() Tokens {
 	n := r.n
 	cache := n[cacheRead] + n[cacheWrite]
 	rest := func() int64 { return n[total] - n[input] - n[output] }
-	beside := r.excluded(cacheRead) || r.excluded(cacheWrite)
+	beside := r.CacheApart || r.excluded(cacheRead) || r.excluded(cacheWrite)
 	corrected := !beside && r.from[input] != nil && cache > 0 && (cache > n[input] || rest() == cache && rest() != n[reasoning])
 	if beside || corrected {
 		n[input] += cache

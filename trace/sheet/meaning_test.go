@@ -97,7 +97,7 @@ func TestRowsAreReadForWhatTheyMean(t *testing.T) {
 		{Options{}, "ts_s,isl,osl,region,session_id\n0,5,1,eu,a\n1,6,1,us,b", "5/1 6/1"},
 		{Options{}, "ts_s,isl,osl,kv_cached_len\n0,5,1,0", "5/1 ! kv_cached_len may say what prompts share…"},
 		{Options{}, "ts_s,isl,osl,session_id,cached_tokens\n0,5,1,a,0\n1,9,1,a,0", "5/1 9/1 ! no row has cached tokens…"},
-		{Options{}, "ts_s,isl,osl,cached_tokens\n0,50,1,0\n1,50,1,32", "…cannot rank routers…"},
+		{Options{}, "ts_s,isl,osl,cached_tokens\n0,50,1,0\n1,50,1,32", "50/1 50/1"},
 		{Options{}, "timestamp,isl,osl\n0,5,1\n0.35,6,1", "5/1 6/1"},
 		{Options{}, "timestamp,isl,osl\n0,5,1\n350,6,1", "5/1 6/1 ! timestamp has no unit: read as seconds…"},
 		{Options{TimeUnit: "ms"}, "timestamp,isl,osl\n0,5,1\n350,6,1", "5/1 6/1"},

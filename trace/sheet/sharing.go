@@ -2,6 +2,7 @@ package sheet
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
@@ -16,43 +17,56 @@ type sharing struct {
 	turns  map[uint64]int32 // rows by hashed session, if there are several
 }
 
-// chooseSharing decides on the source of shared prefixes, and states what that assumes. An
-// assumption that the user chose is a minor note.
+// chooseSharing decides on the source of shared prefixes, and states what that assumes. What the log
+// itself says and what the user chose are minor notes.
 func (c *census) chooseSharing(o *Options, report *trace.Report) (sharing, error) {
 	s := sharing{source: o.Sharing, prefix: int32(o.SharedPrefix), turns: repeats(c.sessions)}
-	lesser := &report.Minor
 	if s.source == "" {
-		switch lesser = nil; {
-		case o.Plain:
-			s.source = SharingNone
-		case c.cachedTokens > 0:
-			s.source = SharingLogged
-		case c.logged == 0 && len(s.turns) > 0:
-			s.source = SharingSessions
-		case len(s.turns) > 0:
-			addNote(report, nil, "no row has cached tokens, so the turns of a session share nothing; if the server did not cache or report them, use --sharing sessions")
-			fallthrough
-		default:
-			s.source = SharingNone
-		}
+		s.source = c.bestSource(o, len(s.turns) > 0, report)
 	}
 	share := human.Percent(float64(c.cachedTokens) / float64(report.InputTokens))
 	switch {
 	case s.source == SharingLogged && s.prefix > 0:
 		return s, &setting.Error{Field: "shared_prefix", Value: s.prefix, Want: "nothing: the log has cached tokens, which --sharing none or sessions ignores"}
 	case s.source == SharingLogged && len(s.turns) > 0:
-		addNote(report, lesser, fmt.Sprintf("shared prefixes are rebuilt from sessions and cached tokens (%s of the prompt tokens); what the logged cache missed is missed here too, "+
-			"so a better cache or router may gain more than is shown (--sharing logged confirms this)", share))
+		report.Summary = fmt.Sprintf("shared prefixes from logged sessions and cached tokens (%s)", share)
+		addNote(report, &report.Minor, fmt.Sprintf("shared prefixes are rebuilt from sessions and cached tokens (%s of the prompt tokens); what the logged cache missed is missed here too, "+
+			"so a better cache or router may gain more than is shown", share))
 	case s.source == SharingLogged:
-		addNote(report, nil, fmt.Sprintf("shared prefixes reproduce the cached tokens (%s of the prompts), a lower bound on sharing; without sessions "+
+		report.Summary = fmt.Sprintf("one shared prefix from logged cached tokens (%s); without sessions, the log cannot rank routers or size caches", share)
+		addNote(report, &report.Minor, fmt.Sprintf("shared prefixes reproduce the cached tokens (%s of the prompts), a lower bound on sharing; without sessions "+
 			"all hits fall on one prefix, so this log cannot rank routers or size caches: add a column session_id", share))
 	case s.source == SharingSessions:
+		report.Summary = "shared prefixes assumed from logged sessions"
+		lesser := &report.Minor
+		if o.Sharing == "" { // nothing in the log bears the assumption out
+			lesser = nil
+		}
 		addNote(report, lesser, "each prompt is assumed to extend the latest shorter one of its session, which overstates sharing if clients edit their history (--sharing sessions confirms this)")
+	case s.prefix == 0:
+		report.Summary = "lengths only, so no prompts share a prefix"
 	}
 	if s.prefix > 0 {
-		addNote(report, &report.Minor, fmt.Sprintf("all prompts start with the same %s", human.Plural(s.prefix, "token")))
+		note := fmt.Sprintf("all prompts start with the same %s", human.Plural(s.prefix, "token"))
+		report.Summary = strings.TrimPrefix(report.Summary+"; "+note, "; ")
+		addNote(report, &report.Minor, note)
 	}
 	return s, nil
+}
+
+// bestSource returns the source of shared prefixes that a log has. turns says that some session has
+// several rows.
+func (c *census) bestSource(o *Options, turns bool, report *trace.Report) string {
+	switch {
+	case o.Plain:
+	case c.cachedTokens > 0:
+		return SharingLogged
+	case c.logged == 0 && turns:
+		return SharingSessions
+	case turns:
+		addNote(report, nil, "no row has cached tokens, so the turns of a session share nothing; if the server did not cache or report them, use --sharing sessions")
+	}
+	return SharingNone
 }
 
 // hasContent reports whether prompts get block ids.

@@ -144,6 +144,7 @@ func RecommendationTables(r *study.Recommendation, dir string) []Table {
 		t.addAlternatives(r.Alternatives)
 	}
 	t.addSearch(r)
+	t.addText("trace", r.Trace)
 	tables := []Table{t, {Findings: r.Findings}}
 	if best != nil && dir != "" {
 		tables = append(tables, Table{Note: "Before you buy, start one instance with " + filepath.Join(dir, study.LaunchFile) + `, replay the trace on it, and run "reprise fit".`})

@@ -15,6 +15,7 @@ import (
 func SweepTables(s *study.Sweep, records []study.Record) []Table {
 	var head Table
 	head.addText("first trial", s.System)
+	head.addText("trace", s.Trace)
 	if variesBounds(s) {
 		head.addText("target", fmt.Sprintf("%.6g %% of the calls within the bounds of their trial", 100*s.Target.Attain))
 	} else {

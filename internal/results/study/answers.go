@@ -12,8 +12,9 @@ import (
 type Sweep struct {
 	Schema   string           `json:"schema"`
 	Version  int              `json:"version"`
-	Live     bool             `json:"live"`   // the trials were replays on real servers
-	System   string           `json:"system"` // of the first trial that ran
+	Live     bool             `json:"live"`            // the trials were replays on real servers
+	System   string           `json:"system"`          // of the first trial that ran
+	Trace    string           `json:"trace,omitempty"` // how that trial read its request log
 	Target   Target           `json:"target"`
 	Axes     []string         `json:"axes"`
 	Rows     Results          `json:"rows"`
@@ -34,6 +35,7 @@ type Recommendation struct {
 	Schema  string `json:"schema"`
 	Version int    `json:"version"`
 	Target  Target `json:"target"`
+	Trace   string `json:"trace,omitempty"` // how the request log was read
 
 	Best         *Fleet `json:"best"`
 	BestMeasured *Fleet `json:"best_measured"` // the best inside the measured region, if Best is outside

@@ -106,6 +106,9 @@ func (t *Trial) Figure(path string) float64 {
 // System describes what ran.
 func (t *Trial) System() string { return gjson.GetBytes(t.Summary, "system").Str }
 
+// Trace says how the run's request log was read; "" for other traces.
+func (t *Trial) Trace() string { return gjson.GetBytes(t.Summary, "trace").Str }
+
 // Findings returns the findings of the run.
 func (t *Trial) Findings() (found metrics.Findings) {
 	_ = json.Unmarshal([]byte(gjson.GetBytes(t.Summary, "findings").Raw), &found) // without a summary there are none

@@ -75,6 +75,12 @@ func (s *Scanner) Key() ([]byte, bool) {
 	return key, true
 }
 
+// AtObject reports whether the next value is an object.
+func (s *Scanner) AtObject() bool {
+	s.skipSpace()
+	return s.at < len(s.line) && s.line[s.at] == '{'
+}
+
 // Close checks that nothing follows the object.
 func (s *Scanner) Close() {
 	if s.skipSpace(); s.fault == nil && s.at < len(s.line) {

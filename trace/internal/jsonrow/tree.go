@@ -20,6 +20,7 @@ type node struct {
 	ids                 span // range in Tree.ids for a list of plain integers, whose children are built lazily
 	parent, child, next int32
 	failed              bool
+	asked               bool // a reader has looked the field up
 }
 
 // Parse reads a row. Its values are valid until the next call.
@@ -132,4 +133,32 @@ func (t *Tree) path(i int32) string {
 		index++
 	}
 	return fmt.Sprintf("%s[%d]", t.path(n.parent), index)
+}
+
+// Unasked yields the name and value of each field that no reader has looked up, in the row and in the
+// objects below it that a reader has entered. Of a list it visits the first element.
+func (t *Tree) Unasked(yield func(name string, raw []byte) bool) { t.unasked(0, "", yield) }
+
+func (t *Tree) unasked(parent int32, prefix string, yield func(string, []byte) bool) bool {
+	first := t.nodes[parent].child
+	if first == 0 {
+		return true
+	}
+	if t.nodes[first].key == (span{}) {
+		return t.unasked(first, prefix, yield)
+	}
+	entered := parent == 0
+	for c := first; c != 0; c = t.nodes[c].next {
+		entered = entered || t.nodes[c].asked
+	}
+	for c := first; c != 0 && entered; c = t.nodes[c].next {
+		n := &t.nodes[c]
+		switch {
+		case !n.asked && !yield(prefix+string(t.bytes(n.key)), t.bytes(n.text)):
+			return false
+		case n.asked && n.child != 0 && !t.unasked(c, prefix+string(t.bytes(n.key))+".", yield):
+			return false
+		}
+	}
+	return true
 }

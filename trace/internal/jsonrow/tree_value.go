@@ -44,6 +44,7 @@ func (v Value) Get(names ...string) Value {
 				field.Fail("the field once")
 			}
 			got = field
+			t.nodes[c].asked = true
 		}
 	}
 	return got
@@ -208,6 +209,23 @@ func (v Value) Int(low, high int64) int64 {
 
 // Count returns an integer from 0 to 2^31 − 1.
 func (v Value) Count() int32 { return int32(v.Int(0, math.MaxInt32)) }
+
+// MaxTokens is the most tokens of a prompt or an output. The longest context of a served model is
+// Llama 4 Scout's 10,485,760.
+const MaxTokens = 1 << 24
+
+// WantFewerTokens is what a fault expects in place of a count above [MaxTokens].
+const WantFewerTokens = "at most 16777216 tokens, which is more than any model's context"
+
+// Tokens returns the length of a prompt or an output, or of a part of one.
+func (v Value) Tokens() int32 {
+	n := v.Count()
+	if n > MaxTokens {
+		v.Fail(WantFewerTokens)
+		return 0
+	}
+	return n
+}
 
 // Seconds, Millis and Nanos read a time in that unit and return it in ms.
 func (v Value) Seconds() float64 { return v.time(Micros(v.number()*1e3), "seconds, from 0 to 1e12") }

@@ -1,0 +1,59 @@
+package usage
+
+// Evidence counts the calls of one model by what they show about its input count. Field names do not
+// always tell whether that count includes the cached tokens, but a model is logged in one way.
+type Evidence struct {
+	Cached    int32 // calls with cached tokens whose names leave the question open
+	Corrected int32 // those whose own counts add the cached tokens to the input
+	Proofs    int32 // those of them that rounding does not explain
+
+	// Calls whose total has the cached tokens beside the input, and calls whose total does not.
+	totalApart, totalWhole int32
+}
+
+// cacheStep is the coarsest step in which caches commonly report hits: OpenAI's 128 tokens.
+const cacheStep = 128
+
+// Evidence returns what the counts of this call show.
+func (r *Report) Evidence() (e Evidence) {
+	cache := r.n[cacheRead] + r.n[cacheWrite]
+	if cache == 0 || r.excluded(cacheRead) || r.excluded(cacheWrite) {
+		return e
+	}
+	e.Cached = 1
+	rest := r.n[total] - r.n[input] - r.n[output]
+	excess := cache - r.n[input]
+	switch {
+	case rest == cache && rest != r.n[reasoning]:
+		e.Corrected = 1
+		e.Proofs = 1
+		e.totalApart = 1
+	case excess > min(cacheStep, r.n[input]):
+		e.Corrected = 1
+		e.Proofs = 1
+	case excess > 0:
+		e.Corrected = 1
+	case rest == 0:
+		e.totalWhole = 1
+	}
+	return e
+}
+
+// Add adds the evidence of other calls.
+func (e *Evidence) Add(other Evidence) {
+	e.Cached += other.Cached
+	e.Corrected += other.Corrected
+	e.Proofs += other.Proofs
+	e.totalApart += other.totalApart
+	e.totalWhole += other.totalWhole
+}
+
+// CacheApart reports whether the input counts of all calls lack the cached tokens. That takes proof
+// from one call in a hundred, so that a damaged row does not decide, and totals that agree.
+func (e *Evidence) CacheApart() bool {
+	mixed := e.totalApart > 0 && e.totalWhole > 0
+	return e.Proofs > 0 && 100*int64(e.Proofs) >= int64(e.Cached) && !mixed
+}
+
+// Sure reports whether most calls prove it, and more than one.
+func (e *Evidence) Sure() bool { return e.Proofs > 1 && e.Proofs >= e.Cached-e.Proofs }
