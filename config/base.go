@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -121,7 +122,7 @@ func (b *Base) YAML(dir string) []byte {
 func (b *Base) OpenTrace() (trace.Trace, error) {
 	c := b.c
 	if err := c.Trace.Validate(); err != nil {
-		return nil, c.located(inSection("trace", err))
+		return nil, c.located(invalid.In("trace", err))
 	}
 	before := c.Trace
 	t, err := c.openTrace()
@@ -132,7 +133,7 @@ func (b *Base) OpenTrace() (trace.Trace, error) {
 }
 
 // CheckSLA reports the invalid keys of the section sla, which must be there.
-func (b *Base) CheckSLA() error { return b.c.located(inSection("sla", b.c.SLA.Validate())) }
+func (b *Base) CheckSLA() error { return b.c.located(invalid.In("sla", b.c.SLA.Validate())) }
 
 // Point is a resolved [Base].
 type Point struct{ *Config }

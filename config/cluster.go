@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/setting"
@@ -57,7 +58,7 @@ func (c *Cluster) resolve() error {
 	case c.Buckets != nil && c.NumInstances != nil:
 		// The caller reports this conflict, because it knows where both keys were set.
 	case c.Buckets != nil:
-		add(&p, cluster.CheckBuckets(c.Buckets))
+		p.Add(cluster.CheckBuckets(c.Buckets))
 	case c.paired():
 	case c.NumInstances == nil:
 		one := 1
@@ -73,17 +74,10 @@ func (c *Cluster) resolve() error {
 	return p.Err()
 }
 
-// add appends setting errors whose keys are already full paths.
-func add(p *setting.Problems, err error) {
-	for _, e := range setting.All(err) {
-		p.Check(false, e.Field, e.Value, e.Want)
-	}
-}
-
 // checkCluster reports settings that conflict with the cluster.
 func (c *Config) checkCluster() error {
 	var p setting.Problems
-	add(&p, c.checkFleet())
+	p.Add(c.checkFleet())
 	if k := &c.Cluster; k.Buckets != nil && k.NumInstances != nil {
 		p.Check(false, "cluster.num_instances", *k.NumInstances, "null, or cluster.buckets"+c.where("cluster.buckets")+" null: set only one of the two")
 	}
@@ -92,7 +86,7 @@ func (c *Config) checkCluster() error {
 	for i, pool := range pools {
 		errs = append(errs, pool.checkTiers())
 		if slices.ContainsFunc(pool.layers, func(l layer) bool { return l.Router != nil }) {
-			errs = append(errs, pool.rename(inSection("cluster.router", pool.Cluster.Router.Validate())))
+			errs = append(errs, pool.rename(invalid.In("cluster.router", pool.Cluster.Router.Validate())))
 		}
 		if pool.job == metrics.DecodePool {
 			errs = append(errs, checkPair(pools[i-1], pool))
@@ -171,7 +165,7 @@ func (c *Config) checkFleet() error {
 	errs := []error{p.Err()}
 	for _, one := range c.pools() {
 		s := &one.Cluster.Scaling
-		errs = append(errs, one.rename(inSection("cluster.scaling", s.Validate(s.Policy))))
+		errs = append(errs, one.rename(invalid.In("cluster.scaling", s.Validate(s.Policy))))
 	}
 	return distinct(errs)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/internal/policy"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
@@ -106,43 +107,23 @@ func (c *Config) Resolve() error {
 	case c.served:
 		p.Check(!c.Output.Trace, "output.trace", true, "false: a server has no input trace to rewrite")
 	case !c.traceless || len(c.Trace.Path) > 0:
-		under(&p, "trace", c.Trace.Validate())
+		p.Add(invalid.In("trace", c.Trace.Validate()))
 	}
-	under(&p, "arrival", c.Arrival.Validate())
-	add(&p, c.resolveEngines())
-	under(&p, "cluster", c.Cluster.resolve())
-	add(&p, c.checkCluster())
+	p.Add(invalid.In("arrival", c.Arrival.Validate()))
+	p.Add(c.resolveEngines())
+	p.Add(invalid.In("cluster", c.Cluster.resolve()))
+	p.Add(c.checkCluster())
 	if c.SLA != nil {
-		under(&p, "sla", c.SLA.Validate())
+		p.Add(invalid.In("sla", c.SLA.Validate()))
 	}
 	c.checkPolicy(&p)
 	c.checkTasks(&p)
-	under(&p, "limits", c.Limits.Validate())
-	under(&p, "output", c.Output.Settings.Validate())
+	p.Add(invalid.In("limits", c.Limits.Validate()))
+	p.Add(invalid.In("output", c.Output.Settings.Validate()))
 	if err := p.Err(); err != nil {
 		return err
 	}
 	return c.checkSizes()
-}
-
-// under adds a section's problems. A problem without a key is attributed to the section itself.
-func under(p *setting.Problems, section string, err error) {
-	for _, e := range setting.All(err) {
-		if e.Field != section {
-			e.Field = section + "." + e.Field
-		}
-		p.Check(false, e.Field, e.Value, e.Want)
-	}
-}
-
-// inSection prefixes the keys in err with a section's path.
-func inSection(section string, err error) error {
-	var p setting.Problems
-	under(&p, section, err)
-	if wrong := p.Err(); wrong != nil {
-		return wrong
-	}
-	return err
 }
 
 // Validate reports every invalid setting as a [setting.Error].
@@ -187,7 +168,7 @@ func (c *Config) located(err error) error {
 
 // checkTasks checks the settings of task results.
 func (c *Config) checkTasks(p *setting.Problems) {
-	under(p, "metrics", c.Metrics.Validate())
+	p.Add(invalid.In("metrics", c.Metrics.Validate()))
 	if c.Metrics != (metrics.Window{}) {
 		p.Check(!c.served, "metrics", "set", "nothing: a server sees no tasks")
 		p.Check(c.Output.Tasks != setting.Off, "output.tasks", false, "auto or true: the window of metrics applies to task figures")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
@@ -66,9 +67,9 @@ func (c *Config) resolveEngine(d *derivation, stored *engine.Settings, repeated 
 		}
 		*e, err = *stored, nil
 	}
-	add(&p, err)
-	under(&p, "engine", engine.Resolve(e))
-	under(&p, "latency", c.Latency.Validate())
+	p.Add(err)
+	p.Add(invalid.In("engine", engine.Resolve(e)))
+	p.Add(invalid.In("latency", c.Latency.Validate()))
 	return p.Err()
 }
 
@@ -118,7 +119,7 @@ func (c *Config) fitMemory(d *derivation) error {
 		err = c.applyGPUDefaults(spread, d)
 	}
 	if err != nil {
-		return inSection("latency", err)
+		return invalid.In("latency", err)
 	}
 	if c.Engine.KVCacheBytesPerToken == nil {
 		c.Engine.KVCacheBytesPerToken = new(spread.Model.KVBytesPerToken(spread.Cache))
@@ -128,12 +129,14 @@ func (c *Config) fitMemory(d *derivation) error {
 	if c.wrote("engine.num_gpu_blocks") {
 		return nil
 	}
-	var short *setting.Error
-	if errors.As(err, &short) {
-		short.Want += d.shortage
+	if wrong, ok := errors.AsType[*setting.Error](err); ok {
+		wrong.Want += d.shortage
+	}
+	if short, ok := errors.AsType[*capacity.Shortage](err); ok {
+		short.Text += d.shortage
 	}
 	if err != nil {
-		return inSection("latency", err)
+		return invalid.In("latency", err)
 	}
 	if bytes := c.Engine.KVCacheMemoryBytes; bytes > 0 {
 		c.Engine.NumGPUBlocks = int(min((float64(bytes)-b.States)/b.BlockBytes, math.MaxInt32))

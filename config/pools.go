@@ -159,7 +159,8 @@ func (c *Config) resolveEngines() error {
 func (p *pool) rename(err error) error {
 	var renamed setting.Problems
 	for _, e := range setting.All(err) {
-		renamed.Check(false, p.keyOf(e.Field), e.Value, e.Want)
+		e.Field = p.keyOf(e.Field)
+		renamed.Add(e)
 	}
 	return cmp.Or(renamed.Err(), err)
 }
@@ -182,7 +183,9 @@ func distinct(errs []error) error {
 	seen := map[string]bool{}
 	for _, err := range errs {
 		for _, e := range setting.All(err) {
-			p.Check(seen[e.Error()], e.Field, e.Value, e.Want)
+			if !seen[e.Error()] {
+				p.Add(e)
+			}
 			seen[e.Error()] = true
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/internal/traces/retokenize"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
@@ -59,7 +60,7 @@ func (c *Config) openTrace() (trace.Trace, error) {
 	}
 	switch {
 	case err != nil:
-		return nil, inSection("trace", err)
+		return nil, invalid.In("trace", err)
 	case was != nil && was.Digest != rundir.Digest(t):
 		return nil, fmt.Errorf("%s: the trace is not what it was when %s was written: its digest is %s, that of the run is %s; pass the trace with --trace to use it anyway",
 			c.Trace.Path[0], c.earlier.file, rundir.Digest(t), was.Digest)
@@ -89,5 +90,5 @@ func TraceOfRun(path string, paths []string) (*Trace, error) {
 	if len(paths) > 0 {
 		t.Path = paths
 	}
-	return t, inSection("trace", t.Validate())
+	return t, invalid.In("trace", t.Validate())
 }

@@ -1,6 +1,7 @@
 package live
 
 import (
+	"errors"
 	"fmt"
 	"runtime"
 	"strings"
@@ -77,14 +78,22 @@ func (r *Replay) tasksAtOnce(n int) (most int, err error) {
 
 // Invalid returns an error if the results reflect the client's limits rather than the server's.
 func (r *Repetition) Invalid() error {
-	offered := calls(int(r.Summary.Accounting.Offered))
-	if n := r.Failures.Kinds[metrics.ClientLimit]; n > 0 {
-		return fmt.Errorf("the run is invalid: %d of %s failed because the client ran out of open files or ports (ulimit -n)", n, offered)
-	}
-	if lag := &r.Lag; lag.Late > 0 {
-		return fmt.Errorf("the run is invalid: the client sent %d of %s later than --max-lag %v, one by %.2f ms", lag.Late, offered, duration(lag.LimitMs), float64(lag.Max))
+	if why := r.whyInvalid(); why != "" {
+		return errors.New("the run is invalid: " + why)
 	}
 	return nil
+}
+
+// whyInvalid says how the client spoilt the run, or returns "".
+func (r *Repetition) whyInvalid() string {
+	offered := calls(int(r.Summary.Accounting.Offered))
+	if n := r.Failures.Kinds[metrics.ClientLimit]; n > 0 {
+		return fmt.Sprintf("%d of %s failed because the client ran out of open files or ports (ulimit -n)", n, offered)
+	}
+	if lag := &r.Lag; lag.Late > 0 {
+		return fmt.Sprintf("the client sent %d of %s later than --max-lag %v, one by %.2f ms", lag.Late, offered, duration(lag.LimitMs), float64(lag.Max))
+	}
+	return ""
 }
 
 // Outage returns an error if a server stopped responding.

@@ -3,7 +3,6 @@ package live
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/metrics"
@@ -33,8 +32,8 @@ func (r *Repetition) examine() {
 	if err := r.Outage(); err != nil {
 		f.Add("server_lost", "%v, so replay again once the server is back.", err)
 	}
-	if err := r.Invalid(); err != nil {
-		f.Add("invalid_run", "The %s; lower the load or give the client more resources.", strings.TrimPrefix(err.Error(), "the "))
+	if why := r.whyInvalid(); why != "" {
+		f.Add("invalid_run", "The run is invalid: %s; lower the load or give the client more resources.", why)
 	} else if r.Lag.Degraded {
 		f.Add("client_lag", "The client sent calls late, by %s at p99, and the latencies include that; replay from a less busy machine.", human.Duration(float64(r.Lag.P99)))
 	}

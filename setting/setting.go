@@ -11,10 +11,17 @@ import (
 type Error struct {
 	Field string // key path within the section, such as "vllm.watermark"
 	Value any    // the actual value
-	Want  string // describes the valid values
+	Want  string // describes the valid values; "" if Cause does, as for a fault inside a file
+	Cause error  // the underlying error, or nil
 }
 
+// Unwrap returns the cause.
+func (e *Error) Unwrap() error { return e.Cause }
+
 func (e *Error) Error() string {
+	if e.Want == "" && e.Cause != nil {
+		return fmt.Sprintf("%s: %v", e.Field, e.Cause)
+	}
 	return fmt.Sprintf("%s: %v: want %s", e.Field, e.Value, e.Want)
 }
 
@@ -24,7 +31,14 @@ type Problems struct{ errs []error }
 // Check records a problem unless ok.
 func (p *Problems) Check(ok bool, field string, value any, want string) {
 	if !ok {
-		p.errs = append(p.errs, &Error{field, value, want})
+		p.errs = append(p.errs, &Error{Field: field, Value: value, Want: want})
+	}
+}
+
+// Add records the setting errors in err as they are.
+func (p *Problems) Add(err error) {
+	for _, e := range All(err) {
+		p.errs = append(p.errs, e)
 	}
 }
 

@@ -8,12 +8,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/live"
+	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -102,13 +102,21 @@ func (d *againstRun) prepareSides(ctx context.Context, t trace.Trace, o live.Opt
 		d.sides = sides
 		return d.checkTokenizers(sides)
 	}
-	err = unprepared(ctx, d.cmd, err)
-	for own, other := range map[string]string{"--target": "--against", "--worker": "--against-worker"} {
-		if rest, ok := strings.CutPrefix(err.Error(), own); ok && failed == 1 {
-			return errors.New(other + rest)
-		}
+	if failed == 1 {
+		err = ofOtherSide(err)
 	}
-	return err
+	return unprepared(ctx, d.cmd, err)
+}
+
+// ofOtherSide attributes the errors of servers to the flags that name the second side's.
+func ofOtherSide(err error) error {
+	flags := map[string]string{"target": "against", "worker": "against-worker"}
+	var p setting.Problems
+	for _, e := range setting.All(err) {
+		e.Field = cmp.Or(flags[e.Field], e.Field)
+		p.Add(e)
+	}
+	return cmp.Or(p.Err(), err)
 }
 
 func (d *againstRun) conclude(results [2]*live.Result) error {

@@ -12,7 +12,12 @@ type Problem struct {
 	Key  string // full path of the key, if any
 	Text string // what was found and what was expected
 	More string // optional lines of help, such as the valid keys
+
+	cause error
 }
+
+// Unwrap returns the cause of the setting's error, or nil.
+func (p *Problem) Unwrap() error { return p.cause }
 
 func (p *Problem) Error() string {
 	parts := []string{p.At, bracketed(p.Key), p.Text}
@@ -63,6 +68,14 @@ const maxProblems = 20
 
 // Problems lists the errors in a configuration.
 type Problems []*Problem
+
+// Unwrap returns the problems, so that [errors.As] finds their causes.
+func (ps Problems) Unwrap() (all []error) {
+	for _, p := range ps {
+		all = append(all, p)
+	}
+	return all
+}
 
 func (ps Problems) Error() string {
 	if len(ps) == 1 {

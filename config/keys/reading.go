@@ -205,7 +205,11 @@ func (r *Reading) Locate(e *setting.Error) *Problem {
 	if !ok {
 		o, _ = r.Origin(e.Field)
 	}
-	return &Problem{At: o.At, Key: e.Field, Text: fmt.Sprintf("%v: want %s", plain(e.Value), e.Want)}
+	text := fmt.Sprintf("%v: want %s", plain(e.Value), e.Want)
+	if e.Want == "" && e.Cause != nil {
+		text = e.Cause.Error()
+	}
+	return &Problem{At: o.At, Key: e.Field, Text: text, cause: e.Cause}
 }
 
 // plain formats a value for a message: integers get no exponent, and empty values become visible.

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -97,8 +98,8 @@ func (s *Study) resolve(h *shape) error {
 	}
 	p, err := s.lab.Point(b)
 	if err != nil {
-		if _, lack, ok := strings.Cut(sweep.Reason(err), "want more memory: "); ok {
-			return &tooSmall{text: lack}
+		if short, ok := errors.AsType[*capacity.Shortage](err); ok {
+			return &tooSmall{text: short.Text}
 		}
 		return err
 	}

@@ -1,10 +1,6 @@
 package run
 
-import (
-	"cmp"
-
-	"github.com/reprise-sim/reprise/setting"
-)
+import "github.com/reprise-sim/reprise/internal/invalid"
 
 // PoolError is an error in the settings of one pool. Its keys are those of the common sections.
 type PoolError struct {
@@ -33,17 +29,5 @@ func inPool(pool int, section string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return &PoolError{pool, inSection(section, err)}
-}
-
-// inSection prefixes the keys in err with a section's path.
-func inSection(section string, err error) error {
-	var p setting.Problems
-	for _, e := range setting.All(err) {
-		if e.Field != section {
-			e.Field = section + "." + e.Field
-		}
-		p.Check(false, e.Field, e.Value, e.Want)
-	}
-	return cmp.Or(p.Err(), err)
+	return &PoolError{pool, invalid.In(section, err)}
 }

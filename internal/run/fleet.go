@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -40,7 +41,7 @@ func newFleet(p *Plan, build func(string, fleet.Setup) (fleet.Policy, error)) (f
 		return nil, err
 	}
 	if f.faults, err = fleet.Plan(p.Faults, f.pools); err != nil {
-		return nil, inSection("cluster.faults", err)
+		return nil, invalid.In("cluster.faults", err)
 	}
 	f.faults = onReplicas(f.faults, p.Pools, f.pools)
 	f.bill, f.impact = fleet.NewBill(f.pools), fleet.NewImpact(f.faults)

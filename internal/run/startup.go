@@ -1,6 +1,7 @@
 package run
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -13,7 +14,6 @@ import (
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/setting"
 )
 
 // Memory returns the memory breakdown of one rank of an engine on its named GPU and model. If the
@@ -46,8 +46,8 @@ func StartUp(p *Pool) (found metrics.Findings) {
 	if d != nil && p.Latency.GPU != "" {
 		var err error
 		memory, err = Memory(*e, p.Latency)
-		if problems := setting.All(err); len(problems) > 0 {
-			refuse("%s", strings.TrimPrefix(problems[0].Want, "more memory: "))
+		if short, ok := errors.AsType[*capacity.Shortage](err); ok {
+			refuse("%s", short.Text)
 			return found
 		}
 		if e.NumGPUBlocks > memory.Blocks+memory.Blocks/20 { // real servers are within 5 % of the estimate

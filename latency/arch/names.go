@@ -2,12 +2,12 @@ package arch
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 
+	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
@@ -19,9 +19,8 @@ func Find(name string) (*Model, error) {
 	if m := derive(want); m != nil {
 		return m, nil
 	}
-	return nil, fmt.Errorf("model %q: want one of the catalogue (reprise catalog models), such as %s, or the path of a config.json; "+
-		"to add it, run: reprise catalog add CONFIG.json --name NAME",
-		name, strings.Join(nearest(want), ", "))
+	return nil, &invalid.Name{Kind: "model", Name: name, Want: "one of the catalogue (reprise catalog models), such as " + strings.Join(nearest(want), ", ") +
+		", or the path of a config.json; to add it, run: reprise catalog add CONFIG.json --name NAME"}
 }
 
 // suffix matches a trailing fine-tuning suffix or number format. It captures only the format.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
@@ -26,8 +27,7 @@ func ParseWeights(text string) (Weights, error) {
 		name, format, _ := strings.Cut(word, "=")
 		c := slices.Index(componentNames[:], strings.ReplaceAll(name, "-", " "))
 		if c < 0 {
-			return Weights{}, fmt.Errorf("weights: %q: want component=format with one of %s", word,
-				strings.ReplaceAll(strings.Join(componentNames[:], ", "), "shared experts", "shared-experts"))
+			return Weights{}, &invalid.Name{Kind: "weights", Name: word, Want: "component=format with one of " + strings.ReplaceAll(strings.Join(componentNames[:], ", "), "shared experts", "shared-experts")}
 		}
 		if w[c], err = precision.Find(format); err != nil {
 			return Weights{}, fmt.Errorf("weights: %s: %w", name, err)

@@ -62,15 +62,22 @@ func (b *Breakdown) Bytes(blocks int) float64 {
 	return float64(float64(blocks)*b.BlockBytes) + b.States
 }
 
+// Shortage is the error for a model that does not fit into the memory of its GPUs.
+type Shortage struct {
+	Text string // the shortfall, and a setting with which the model fits
+}
+
+func (e *Shortage) Error() string { return e.Text }
+
 // minBlocks is the smallest usable pool, since engines reserve one block.
 const minBlocks = 2
 
 // Plan returns the memory breakdown of a deployment. If the model does not fit, it returns both the
-// breakdown and an error.
+// breakdown and a [*Shortage].
 func Plan(d *work.Deployment, g *hardware.GPU, s Settings) (Breakdown, error) {
 	b := plan(d, g, s)
 	if b.Blocks < minBlocks {
-		return b, tooLarge(d, g, s, b)
+		return b, &Shortage{Text: tooLarge(d, g, s, b)}
 	}
 	return b, nil
 }
@@ -136,18 +143,18 @@ func (b *Breakdown) nonCache() float64 {
 }
 
 // tooLarge reports the shortfall and suggests a setting with which the model fits.
-func tooLarge(d *work.Deployment, g *hardware.GPU, s Settings, b Breakdown) error {
+func tooLarge(d *work.Deployment, g *hardware.GPU, s Settings, b Breakdown) string {
 	needs := b.nonCache() + minBlocks*b.BlockBytes
 	text := fmt.Sprintf("%s needs %.1f GB on each %s (weights %.1f) and may use %.1f: %.1f too much", d.Model.Name,
 		needs/1e9, g.Name, b.Weights/1e9, b.Usable/1e9, max((needs-b.Usable)/1e9, 0.1))
 	fuller := s
 	if fuller.Utilization = 0.9; plan(d, g, fuller).Blocks >= minBlocks {
-		return fmt.Errorf("%s; it fits with engine.gpu_memory_utilization %v instead of %v", text, fuller.Utilization, s.Utilization)
+		return fmt.Sprintf("%s; it fits with engine.gpu_memory_utilization %v instead of %v", text, fuller.Utilization, s.Utilization)
 	}
 	fewer := s
 	for fewer.MaxSeqs = s.MaxSeqs / 2; b.States > 0 && fewer.MaxSeqs > 0; fewer.MaxSeqs /= 2 {
 		if plan(d, g, fewer).Blocks >= minBlocks {
-			return fmt.Errorf("%s; it fits with the states of %d requests at once (engine.max_num_seqs) instead of %d", text, fewer.MaxSeqs, s.MaxSeqs)
+			return fmt.Sprintf("%s; it fits with the states of %d requests at once (engine.max_num_seqs) instead of %d", text, fewer.MaxSeqs, s.MaxSeqs)
 		}
 	}
 	for n := 2 * d.Layout.TP; n <= 1024; n *= 2 {
@@ -157,10 +164,10 @@ func tooLarge(d *work.Deployment, g *hardware.GPU, s Settings, b Breakdown) erro
 			larger.Layout.ExpertTP = n * d.Layout.DP / d.Layout.ExpertEP
 		}
 		if more, err := work.New(larger); err == nil && plan(more, g, s).Blocks >= minBlocks {
-			return fmt.Errorf("%s; it fits with tensor parallelism over %d GPUs (--tp, engine.tensor_parallel_size)", text, n)
+			return fmt.Sprintf("%s; it fits with tensor parallelism over %d GPUs (--tp, engine.tensor_parallel_size)", text, n)
 		}
 	}
-	return fmt.Errorf("%s", text)
+	return text
 }
 
 // rotaryTable returns the bytes of the bf16 RoPE table, which every GPU holds.

@@ -2,13 +2,15 @@ package hardware
 
 import (
 	"bytes"
-	_ "embed"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/latency/precision"
+
+	_ "embed"
 )
 
 // GPU holds the peak rates and sizes of a GPU. Unknown or absent values are 0.
@@ -58,7 +60,7 @@ func Find(name string) (GPU, error) {
 	for _, g := range catalogue() {
 		names = append(names, g.Name)
 	}
-	return GPU{}, fmt.Errorf("GPU %q: want one of %s, or a .csv file with one", name, strings.Join(names, ", "))
+	return GPU{}, &invalid.Name{Kind: "GPU", Name: name, Want: "one of " + strings.Join(names, ", ") + ", or a .csv file with one"}
 }
 
 // Generations returns the distinct GPU generations in the catalogue.

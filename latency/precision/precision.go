@@ -1,8 +1,9 @@
 package precision
 
 import (
-	"fmt"
 	"strings"
+
+	"github.com/reprise-sim/reprise/internal/invalid"
 )
 
 // Unit is a GPU's matrix unit for one precision. Each has its own peak FLOP/s.
@@ -68,7 +69,7 @@ func Find(name string) (Format, error) {
 			return f, nil
 		}
 	}
-	return Format{}, fmt.Errorf("number format %q: want one of %s", name, strings.Join(Names(), ", "))
+	return Format{}, &invalid.Name{Kind: "number format", Name: name, Want: "one of " + strings.Join(Names(), ", ")}
 }
 
 // Names lists the formats.

@@ -6,26 +6,21 @@ import (
 	"io/fs"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// settingError converts each line of err to a [setting.Error], splitting it at ": want ". File
-// positions become part of the value.
+// settingError attributes err to a setting. An error with several lines gives a [setting.Error] for each.
 func settingError(field string, value any, err error) error {
-	if path := (*fs.PathError)(nil); errors.As(err, &path) {
-		return &setting.Error{Field: field, Value: value, Want: fmt.Sprintf("a file that can be read: %v", path.Err)}
+	if path, ok := errors.AsType[*fs.PathError](err); ok {
+		return &setting.Error{Field: field, Value: value, Want: fmt.Sprintf("a file that can be read: %v", path.Err), Cause: err}
+	}
+	if unknown, ok := errors.AsType[*invalid.Name](err); ok && unknown.Name == value {
+		return &setting.Error{Field: field, Value: value, Want: unknown.Want, Cause: err}
 	}
 	var p setting.Problems
-	for _, line := range strings.Split(err.Error(), "\n") {
-		found, want, ok := strings.Cut(line, ": want ")
-		switch {
-		case !ok:
-			p.Check(false, field, value, line)
-		case strings.HasSuffix(found, fmt.Sprintf("%q", value)): // a catalogue error, such as `GPU "h900"`
-			p.Check(false, field, value, want)
-		default:
-			p.Check(false, field, found, want)
-		}
+	for line := range strings.SplitSeq(err.Error(), "\n") {
+		p.Add(&setting.Error{Field: field, Value: value, Cause: errors.New(line)})
 	}
 	return p.Err()
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/roofline"
@@ -57,7 +58,7 @@ func checkFitted(c *fit.Card, s latency.Settings, d latency.Deployment) error {
 		described[i] = fmt.Sprintf("%s on %s %s with %s weights", spread.Model.Name, gpu.Name, spread.Layout, spread.Weights)
 	}
 	if described[0] != described[1] {
-		return fmt.Errorf("a fit for %s: this one is for %s", described[1], described[0])
+		return &invalid.Name{Kind: "fit", Name: s.Path, Want: fmt.Sprintf("a fit for %s: this one is for %s", described[1], described[0])}
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/setting"
 )
 
 // Memory returns the memory breakdown and KV block count of a rank. It uses the same latency
@@ -30,7 +31,7 @@ func Memory(s latency.Settings, d latency.Deployment, m capacity.Settings) (capa
 	}
 	b, err := capacity.Plan(spread, &gpu, m)
 	if err != nil {
-		return b, settingError("gpu", s.GPU, fmt.Errorf("more memory: %w", err))
+		return b, &setting.Error{Field: "gpu", Value: s.GPU, Want: fmt.Sprint("more memory: ", err), Cause: err}
 	}
 	return b, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/kernel"
 	"github.com/reprise-sim/reprise/latency/roofline"
 	"github.com/reprise-sim/reprise/latency/work"
+	"github.com/reprise-sim/reprise/setting"
 )
 
 // Hardware reports whether s names a GPU and a language model, which determine the memory.
@@ -97,7 +98,7 @@ func Setup(s latency.Settings, d latency.Deployment) (roofline.Setup, error) {
 		return made, err
 	}
 	if n := made.Deployment.Layout.GPUs(); n > 1 && made.GPU.Link == 0 {
-		return made, settingError("gpu", s.GPU, fmt.Errorf("its link_gbps, needed for collectives over %d GPUs", n))
+		return made, &setting.Error{Field: "gpu", Value: s.GPU, Want: fmt.Sprintf("its link_gbps, needed for collectives over %d GPUs", n)}
 	}
 	name := s.Engine
 	if name == "" {

@@ -2,13 +2,14 @@ package roofline
 
 import (
 	"bytes"
-	_ "embed"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/latency/hardware"
+
+	_ "embed"
 )
 
 // Engine is a preset that describes a serving engine's host overhead and kernel choices.
@@ -70,7 +71,7 @@ func FindEngine(name string) (Engine, error) {
 		}
 		names = append(names, e.Name)
 	}
-	return Engine{}, fmt.Errorf("engine %q: want one of %s", name, strings.Join(names, ", "))
+	return Engine{}, &invalid.Name{Kind: "engine", Name: name, Want: "one of " + strings.Join(names, ", ")}
 }
 
 // readEngines reads presets in the format of the embedded engines.csv.

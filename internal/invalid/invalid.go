@@ -1,0 +1,31 @@
+// Package invalid holds what the errors of settings share across packages.
+package invalid
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/reprise-sim/reprise/setting"
+)
+
+// Name is the error for a name that a catalogue lacks.
+type Name struct {
+	Kind string // what the catalogue holds, such as GPU
+	Name string
+	Want string // describes the valid names
+}
+
+func (e *Name) Error() string { return fmt.Sprintf("%s %q: want %s", e.Kind, e.Name, e.Want) }
+
+// In prefixes the keys in err with the path of their section, unless a key is the section itself.
+// Other errors are unchanged.
+func In(section string, err error) error {
+	var p setting.Problems
+	for _, e := range setting.All(err) {
+		if e.Field != section {
+			e.Field = section + "." + e.Field
+		}
+		p.Add(e)
+	}
+	return cmp.Or(p.Err(), err)
+}
