@@ -4,12 +4,10 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/precision"
-	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
 
@@ -22,11 +20,7 @@ func Deploy(c *Case) (roofline.Setup, error) {
 	}
 	pool := plan.Pools[len(plan.Pools)-1]
 	pool.Latency.Calibration = "off"
-	return setupOf(&pool)
-}
-
-func setupOf(p *run.Pool) (roofline.Setup, error) {
-	return predict.Setup(p.Latency, run.Deployment(p.Engine))
+	return pool.Roofline()
 }
 
 // findModel looks up a source's model, and returns the name under which the catalogue has it.

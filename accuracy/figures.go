@@ -110,9 +110,8 @@ func (c *Case) blocksOnly() bool {
 
 // blocks predicts the number of KV blocks.
 func blocks(p *run.Pool) (*figures, error) {
-	memory, err := run.Memory(p.Engine, p.Latency)
-	if err != nil {
-		return nil, fmt.Errorf("capacity: %w", err)
+	if p.Shortage != nil {
+		return nil, fmt.Errorf("capacity: %w", p.Shortage)
 	}
-	return &figures{stages: map[string]map[string]float64{"": {"kv_blocks value": float64(memory.Blocks)}}}, nil
+	return &figures{stages: map[string]map[string]float64{"": {"kv_blocks value": float64(p.Memory.Blocks)}}}, nil
 }

@@ -174,7 +174,7 @@ func (t *trial) price() error {
 		if !t.Calibrated || t.Weigh != nil {
 			p.Latency.Calibration = "off"
 		}
-		s, err := setupOf(p)
+		s, err := p.Roofline()
 		if err != nil {
 			return err
 		}

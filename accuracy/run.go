@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
@@ -33,11 +34,16 @@ func (c *Case) plan() (*run.Plan, error) {
 	}
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
-		memory, _ := run.Memory(p.Engine, p.Latency)
-		if memory.Weights > memory.Total {
+		if p.Memory.Weights > p.Memory.Total {
 			return nil, refused
 		}
-		p.Engine.NumGPUBlocks, p.Engine.Layout = max(memory.Blocks, c.leastBlocks(p)), nil
+		p.Deployment, err = p.With(func(e *engine.Settings, _ *latency.Settings) {
+			e.NumGPUBlocks = max(p.Memory.Blocks, c.leastBlocks(p))
+			e.Layout = nil
+		})
+		if err != nil {
+			return nil, err
+		}
 	}
 	return plan, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/invalid"
+	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -75,6 +76,9 @@ func (b *Base) Without(paths ...string) *Base {
 
 // Written returns the values as they were written, with nothing derived. The caller must not modify them.
 func (b *Base) Written() *Config { return b.c }
+
+// Loader returns what reads the GPUs and models for b and all that is derived from it.
+func (b *Base) Loader() *predict.Loader { return b.c.loader }
 
 // Mentions reports whether a key, or one below it, is set.
 func (b *Base) Mentions(key string) bool { return b.c.reading.Mentions(key) }

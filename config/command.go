@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/servercmd"
 	"github.com/reprise-sim/reprise/latency"
-	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -36,7 +35,7 @@ func (c *Config) applyCommand(s *Sources) error {
 	if final.namesGPU() && final.Latency.ModelName == "" {
 		return errors.New("it names no model, or only by a variable: want --model as well")
 	}
-	model, _ := predict.Model(final.Latency.ModelName) // Resolve reports an unknown one
+	model, _ := c.loader.Model(final.Latency.ModelName) // Resolve reports an unknown one
 	t, err := command.Translate(model)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/internal/policy"
 	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/setting"
@@ -43,6 +45,7 @@ type Config struct {
 	command    *rundir.ServerCommand // nil unless keys came from a server's command line
 	servedName string
 	program    *policy.Program // nil unless [Sources].Policy named one
+	loader     *predict.Loader // holds the GPUs and models of all copies; nil before a built one is resolved
 
 	// The outcome of the last Resolve.
 	resolved    *Config                // a copy, to tell which fields code has changed since
@@ -98,6 +101,7 @@ func Defaults() Config {
 // invalid setting as a [setting.Error] with the key's full path.
 func (c *Config) Resolve() error {
 	c.unresolve()
+	c.loader = cmp.Or(c.loader, new(predict.Loader))
 	c.inherit()
 	written := keys.Copy(*c)
 	defer c.remember(&written)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/fleet"
-	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
@@ -134,7 +133,7 @@ func (p *pool) unreadOfEngine(name string) string {
 	case "sglang.disable_hybrid_swa_memory":
 		pooled := *e
 		pooled.SGLang.NoWindowPool = false
-		memory, _ := run.Memory(pooled, p.Latency)
+		memory, _ := p.deployment().MemoryUnder(pooled)
 		return when(!hardware || !memory.Layout.Has(capacity.Window), "the model has no pool of sliding windows")
 	case "sglang.mamba_full_memory_ratio":
 		return when(!e.Layout.Has(capacity.State) || e.SGLang.MaxStates != nil, "no pool of recurrent states is sized by it")
@@ -159,11 +158,11 @@ func (p *pool) unreadOfLatency(name string) string {
 		if name == "enable_expert_parallel" && p.Latency.ExpertGPUs > 0 {
 			return "latency.expert_parallel_size is set"
 		}
-		m, err := predict.Model(p.Latency.ModelName)
-		return when(err == nil && !m.MoE(), "the model has no experts")
+		w := p.deployment().Sharded
+		return when(w != nil && !w.Model.MoE(), "the model has no experts")
 	case "all2all_backend", "two_batch_overlap":
-		if spread, err := predict.Deployment(p.Latency, p.deployment()); err == nil {
-			return predict.NoAllToAll(spread, p.Engine.Backend)
+		if w := p.deployment().Sharded; w != nil {
+			return predict.NoAllToAll(w, p.Engine.Backend)
 		}
 	case "outside":
 		info, err := os.Stat(p.Latency.Path)

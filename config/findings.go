@@ -1,20 +1,13 @@
 package config
 
-import (
-	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/latency/predict"
-	"github.com/reprise-sim/reprise/metrics"
-)
+import "github.com/reprise-sim/reprise/metrics"
 
 // findings returns what can be said of the resolved configuration from the keys that the user set.
 func (c *Config) findings() (found metrics.Findings) {
 	pools := c.pools()
 	for _, p := range pools {
-		found.Join(c.derivations[p.engineKey()].findings...)
-		if !c.keepsDerived() || !predict.Hardware(p.Latency) {
-			continue
-		}
-		if b, _ := run.Memory(p.Engine, p.Latency); b.Blocks != p.Engine.NumGPUBlocks {
+		found.Join(c.derivations[p.engineKey()].notes.Findings...)
+		if b := p.deployment().Memory; c.keepsDerived() && b != nil && b.Blocks != p.Engine.NumGPUBlocks {
 			found.Add("kept_blocks", "The run keeps the %d KV blocks of an older run.json, although %d fit with the changed settings: start from your configuration, or set engine.num_gpu_blocks=%[2]d.",
 				p.Engine.NumGPUBlocks, b.Blocks)
 		}

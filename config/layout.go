@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/predict"
 )
@@ -19,12 +19,15 @@ type ungrouped struct {
 }
 
 // bytes returns the size of the engine's cache on one GPU, or 0 if u is nil or names no hardware.
-func (u *ungrouped) bytes() float64 {
+func (u *ungrouped) bytes(now *deploy.Deployment) float64 {
 	if u == nil || !predict.Hardware(u.latency) {
 		return 0
 	}
-	memory, _ := run.Memory(u.engine, u.latency)
-	return cmp.Or(memory.Reserved, &memory).Bytes(u.engine.NumGPUBlocks)
+	then, err := now.With(func(e *engine.Settings, l *latency.Settings) { *e, *l = u.engine, u.latency })
+	if err != nil {
+		return 0
+	}
+	return cmp.Or(then.Memory.Reserved, then.Memory).Bytes(u.engine.NumGPUBlocks)
 }
 
 // fitBlocks deals with a number of KV blocks that was not derived, for a model with a cache layout.
@@ -35,16 +38,17 @@ func (c *Config) fitBlocks(d *derivation, old *ungrouped, repeated bool) {
 	if e.Layout == nil || !c.wrote("engine.num_gpu_blocks") && (old == nil || !repeated) {
 		return
 	}
-	now, _ := run.Memory(*e, c.Latency) // the start-up check reports a lack of memory
+	now := d.Memory // the start-up check reports a lack of memory
 	overridden := slices.ContainsFunc(c.reading.Overrides(), func(key string) bool { return strings.HasSuffix(key, "num_gpu_blocks") })
 	if e.Layout.States > 0 && e.NumGPUBlocks <= now.Blocks { // SGLang's pages never included the states
 		return
 	}
-	if bytes := old.bytes(); bytes > 0 && !overridden {
+	if bytes := old.bytes(&d.Deployment); bytes > 0 && !overridden {
 		blocks := max(2, int((bytes-now.States)/now.BlockBytes))
 		if e.NumGPUBlocks == old.engine.NumGPUBlocks || e.NumGPUBlocks == blocks { // Resolve may run again
 			e.NumGPUBlocks = blocks
-			d.findings.Add("converted_blocks", "The %d KV blocks of the older run.json were %.1f GB, which are now %d blocks that windows and states share with full attention: results differ from that run's.",
+			d.Engine.NumGPUBlocks = blocks
+			d.notes.Findings.Add("converted_blocks", "The %d KV blocks of the older run.json were %.1f GB, which are now %d blocks that windows and states share with full attention: results differ from that run's.",
 				old.engine.NumGPUBlocks, bytes/1e9, blocks)
 			return
 		}
@@ -55,12 +59,12 @@ func (c *Config) fitBlocks(d *derivation, old *ungrouped, repeated bool) {
 	was := now.Reserved
 	for fewer := *e; was.States > was.Cache && fewer.MaxNumSeqs > 1 && !c.wrote("engine.max_num_seqs"); { // the former default
 		fewer.MaxNumSeqs /= 2
-		memory, _ := run.Memory(fewer, c.Latency)
+		memory, _ := d.MemoryUnder(fewer)
 		was = memory.Reserved
 	}
 	bytes := was.Bytes(e.NumGPUBlocks)
 	if same := int(bytes / now.BlockBytes); same > e.NumGPUBlocks {
-		d.findings.Add("hybrid_blocks", "The %d KV blocks are %.1f GB and hold this model's windows or states too, as in vLLM: if the number is from an earlier Reprise, it meant %.1f GB, so set engine.num_gpu_blocks=%d.",
+		d.notes.Findings.Add("hybrid_blocks", "The %d KV blocks are %.1f GB and hold this model's windows or states too, as in vLLM: if the number is from an earlier Reprise, it meant %.1f GB, so set engine.num_gpu_blocks=%d.",
 			e.NumGPUBlocks, now.Bytes(e.NumGPUBlocks)/1e9, bytes/1e9, min(same, now.Blocks))
 	}
 }

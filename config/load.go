@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -49,6 +50,7 @@ func Load(s Sources) (*Config, error) {
 // read applies the sources to the defaults. Problems with single keys stay in the reading.
 func read(s Sources) (*Config, error) {
 	c := Defaults()
+	c.loader = new(predict.Loader)
 	c.served, c.traceless = s.Served, s.Traceless
 	if err := c.describePolicy(s.Policy); err != nil {
 		return nil, err

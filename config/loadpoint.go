@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
@@ -88,7 +89,7 @@ func sameCalls(input trace.Trace, arrivals map[uint64]float64) (trace.Trace, err
 func (p *LoadPoint) Config() *Config { return p.config }
 
 // Deployment returns the server settings that a latency model needs.
-func (p *LoadPoint) Deployment() latency.Deployment { return p.config.deployment() }
+func (p *LoadPoint) Deployment() latency.Deployment { return deploy.Server(p.config.Engine) }
 
 // read loads a run's requests and returns their arrival times by hashed id.
 func (p *LoadPoint) read(r *rundir.Run) (arrivals map[uint64]float64, err error) {

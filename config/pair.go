@@ -6,6 +6,7 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -85,7 +86,7 @@ func checkPair(prefill, decode *pool) error {
 	if same("engine.backend", func(p *pool) any { return p.Engine.Backend }) {
 		same("engine.block_size", func(p *pool) any { return p.Engine.BlockSize })
 	}
-	if differentModels(prefill.Latency.ModelName, decode.Latency.ModelName) {
+	if differentModels(prefill.deployment().Sharded, decode.deployment().Sharded) {
 		same("latency.model_name", func(p *pool) any { return p.Latency.ModelName })
 	}
 	// Named hardware either supplies the bytes per token or reports its own error.
@@ -98,20 +99,6 @@ func checkPair(prefill, decode *pool) error {
 
 // differentModels reports whether two known models differ in width or depth. Comparing names would
 // fail on aliases and quantized checkpoints.
-func differentModels(a, b string) bool {
-	if a == b || a == "" || b == "" {
-		return false
-	}
-	var shapes [2]struct{ hidden, layers int }
-	for i, name := range [...]string{a, b} {
-		m, err := predict.Model(name)
-		if err != nil {
-			return false
-		}
-		shapes[i].hidden = m.Hidden
-		for _, l := range m.Layers {
-			shapes[i].layers += l.Count
-		}
-	}
-	return shapes[0] != shapes[1]
+func differentModels(a, b *work.Deployment) bool {
+	return a != nil && b != nil && (a.Model.Hidden != b.Model.Hidden || a.Model.Depth() != b.Model.Depth())
 }

@@ -23,8 +23,8 @@ func (c *Config) Plan() *run.Plan {
 	for _, p := range pools {
 		plan.Pools = append(plan.Pools, run.Pool{
 			Name: p.name, Bucket: p.bucket, Role: p.job, Instances: p.size,
-			Engine: p.Engine, Latency: p.Latency,
-			Router: p.Cluster.Router, Scaling: fleet.Scaling(p.Cluster.Scaling), USDPerGPUHour: p.Cluster.USDPerGPUHour,
+			Deployment: *p.deployment(),
+			Router:     p.Cluster.Router, Scaling: fleet.Scaling(p.Cluster.Scaling), USDPerGPUHour: p.Cluster.USDPerGPUHour,
 		})
 	}
 	plan.Buckets = run.Sized(c.ranges(), plan.Pools)

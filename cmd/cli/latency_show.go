@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/engine"
-	simulation "github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
@@ -145,7 +145,8 @@ func (f *showFlags) run(cmd *cobra.Command) error {
 	if err := f.check(cmd.Flags().Changed); err != nil {
 		return err
 	}
-	setup, err := predict.Setup(f.settings, f.deployment)
+	loader := new(predict.Loader)
+	setup, err := loader.Setup(f.settings, f.deployment)
 	if err != nil {
 		return err
 	}
@@ -163,16 +164,16 @@ func (f *showFlags) run(cmd *cobra.Command) error {
 		longest = max(longest, p.sums.DecodeLongest, (p.sums.PrefillBefore+p.sums.PrefillNew)/max(1, p.sums.PrefillSeqs))
 	}
 	s.Expected = m.Expect(longest, 0, 0)
-	e, err := f.engine()
+	d, err := f.resolve(loader)
 	if err != nil {
 		return err
 	}
-	memory, err := simulation.Memory(e, f.settings)
-	s.Memory, s.blockSize, e.NumGPUBlocks, e.Layout = &memory, e.BlockSize, memory.Blocks, memory.Layout
-	if err != nil {
-		s.Problem = err.Error()
+	s.Memory = d.Memory
+	s.blockSize = d.Engine.BlockSize
+	s.Findings = d.StartUp("")
+	if d.Shortage != nil {
+		s.Problem = d.Shortage.Error()
 	}
-	s.Findings = simulation.StartUp(&simulation.Pool{Engine: e, Latency: f.settings})
 	if f.json {
 		return fail(printJSON(w, s))
 	}
@@ -214,21 +215,38 @@ func (f *showFlags) passes(m *roofline.Model) ([]pass, error) {
 	return list, nil
 }
 
-// engine returns the engine of the flags, with the server's defaults for unset ones.
-func (f *showFlags) engine() (engine.Settings, error) {
+// resolve returns the deployment of the flags, with the server's defaults for unset ones. Its model
+// need not fit.
+func (f *showFlags) resolve(loader *predict.Loader) (deploy.Deployment, error) {
 	e := engine.Defaults()
-	e.Backend, e.TensorParallelSize, e.DPSize = f.deployment.Backend, f.deployment.TensorParallel, f.deployment.DataParallel
-	if b, err := e.Builder(); err == nil {
-		e.BlockSize, e.Rules = cmp.Or(b.BlockSize, e.BlockSize), b.Rules[0]
+	e.TensorParallelSize = f.deployment.TensorParallel
+	e.DPSize = f.deployment.DataParallel
+	if f.deployment.Backend == "plain" { // no server, so no defaults by GPU
+		e.Rules = engine.Reference.Name
+	} else {
+		e.Backend = f.deployment.Backend
 	}
 	if d := f.deployment.Draft; d.Tokens > 0 {
 		e.Speculative = &engine.Speculative{Method: d.Method, NumTokens: d.Tokens}
 	}
-	c, err := predict.Choose(f.settings, f.deployment, f.memory)
-	e.GPUMemoryUtilization, e.BlockSize = cmp.Or(c.Utilization, e.GPUMemoryUtilization), cmp.Or(c.BlockSize, e.BlockSize)
-	e.MaxNumBatchedTokens, e.MaxNumSeqs = cmp.Or(c.MaxTokens, e.MaxNumBatchedTokens), cmp.Or(c.MaxSeqs, e.MaxNumSeqs)
-	e.SGLang.ChunkedPrefillSize = e.MaxNumBatchedTokens
-	return e, err
+	m := &f.memory
+	e.GPUMemoryUtilization = cmp.Or(m.Utilization, e.GPUMemoryUtilization)
+	e.BlockSize = cmp.Or(m.BlockSize, e.BlockSize)
+	e.MaxNumSeqs = cmp.Or(m.MaxSeqs, e.MaxNumSeqs)
+	if e.Backend == "sglang" {
+		e.SGLang.ChunkedPrefillSize = cmp.Or(m.MaxTokens, e.SGLang.ChunkedPrefillSize)
+	} else {
+		e.MaxNumBatchedTokens = cmp.Or(m.MaxTokens, e.MaxNumBatchedTokens)
+	}
+	set := map[string]bool{
+		"engine.gpu_memory_utilization": m.Utilization > 0, "engine.block_size": m.BlockSize > 0, "engine.max_num_seqs": m.MaxSeqs > 0,
+		"engine.max_num_batched_tokens": m.MaxTokens > 0, "engine.sglang.chunked_prefill_size": m.MaxTokens > 0,
+	}
+	d, _, err := deploy.Resolve(loader, e, f.settings, func(key string) bool { return set[key] })
+	if d.Memory != nil {
+		return d, nil
+	}
+	return d, err
 }
 
 // parseCounts parses N@M, where @M is optional.

@@ -6,17 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
-	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -35,17 +35,13 @@ type shape struct {
 
 // tooSmall is the reason for excluding a valid shape: its GPUs cannot serve the trace.
 type tooSmall struct {
+	kind string // equal for reasons that differ only in their figures
 	text string
 	// context: a lower engine.max_model_len would admit it.
 	context bool
 }
 
 func (e *tooSmall) Error() string { return e.text }
-
-func gpuName(name string) string {
-	gpu, _ := predict.GPU(name) // an unknown one keeps its name
-	return cmp.Or(gpu.Name, name)
-}
 
 // findShapes resolves the points of the grid. It refuses a question in which no shape is even valid,
 // or whose costs cannot be compared.
@@ -99,13 +95,13 @@ func (s *Study) resolve(h *shape) error {
 	p, err := s.lab.Point(b)
 	if err != nil {
 		if short, ok := errors.AsType[*capacity.Shortage](err); ok {
-			return &tooSmall{text: short.Text}
+			return &tooSmall{kind: "memory", text: short.Text}
 		}
 		return err
 	}
 	assignments := counts(p.Sections, slices.Repeat([]int{1}, len(p.Sections)))
-	if budget := run.TokenBudget(&p.Plan.Pools[0].Engine); slices.Contains(s.grid.Labels(h.choice), defaultBudget) && s.Axes == nil &&
-		!slices.ContainsFunc(p.Plan.Pools, func(other run.Pool) bool { return run.TokenBudget(&other.Engine) != budget }) {
+	if budget := p.Plan.Pools[0].TokenBudget(); slices.Contains(s.grid.Labels(h.choice), defaultBudget) && s.Axes == nil &&
+		!slices.ContainsFunc(p.Plan.Pools, func(other run.Pool) bool { return other.TokenBudget() != budget }) {
 		assignments = append(assignments, set(s.budgetKey(), budget)) // so that the answer names it
 	}
 	if h.point, err = s.vary(p.Base, assignments...); err != nil {
@@ -144,25 +140,26 @@ func (e beyondContext) Error() string { return string(e) }
 func (s *Study) guard(plan *run.Plan) error {
 	gpus := 0
 	for i := range plan.Pools {
-		p := plan.Pools[i]
+		p := &plan.Pools[i]
 		gpus += int(p.GPUs())
 		longest := min(s.traffic.longestCall, int(plan.Buckets[p.Bucket].Max)+s.traffic.longestOutput)
-		if model, err := predict.Model(p.Latency.ModelName); err == nil && p.Engine.MaxModelLen == nil && model.Positions > 0 && longest > model.Positions {
+		if w := p.Sharded; w != nil && p.Engine.MaxModelLen == nil && w.Model.Positions > 0 && longest > w.Model.Positions {
 			return beyondContext(fmt.Sprintf("the trace has calls of up to %d tokens, and the context of %s is %d: want --set engine.max_model_len=%[3]d, "+
-				"which counts longer calls as misses, or a larger value if your servers extend the context", longest, model.Name, model.Positions))
+				"which counts longer calls as misses, or a larger value if your servers extend the context", longest, w.Model.Name, w.Model.Positions))
 		}
 		longest = min(longest, *cmp.Or(p.Engine.MaxModelLen, new(math.MaxInt)))
-		held := run.Longest(&p.Engine)
-		if found := run.StartUp(&p); found != nil {
-			p.Engine.MaxModelLen = &longest
-			return &tooSmall{text: found[0].Text, context: run.StartUp(&p) == nil && held >= longest}
+		held := p.Longest()
+		if refusals := p.Refusals(); refusals != nil {
+			shorter, err := p.With(func(e *engine.Settings, _ *latency.Settings) { e.MaxModelLen = &longest })
+			starts := err == nil && shorter.Refusals() == nil
+			return &tooSmall{kind: p.Name + refusals[0].Rule, text: p.StartUp(p.Name)[0].Text, context: starts && held >= longest}
 		}
 		if held < longest {
-			return &tooSmall{text: fmt.Sprintf("The KV cache holds %d tokens, and the longest call has %d.", held, longest)}
+			return &tooSmall{kind: "cache", text: fmt.Sprintf("The KV cache holds %d tokens, and the longest call has %d.", held, longest)}
 		}
 	}
 	if gpus > s.MaxGPUs {
-		return &tooSmall{text: fmt.Sprintf("Its smallest fleet has more GPUs than --max-gpus, %d.", s.MaxGPUs)}
+		return &tooSmall{kind: "GPUs", text: fmt.Sprintf("Its smallest fleet has more GPUs than --max-gpus, %d.", s.MaxGPUs)}
 	}
 	return nil
 }
@@ -172,9 +169,9 @@ func checkPrices(shapes []*shape, priced bool) error {
 	var all, unpriced []string
 	for _, h := range shapes {
 		for _, p := range h.pools() {
-			all, priced = append(all, gpuName(p.Latency.GPU)), priced || p.USDPerGPUHour != nil
+			all, priced = append(all, cmp.Or(p.GPUName(), p.Latency.GPU)), priced || p.USDPerGPUHour != nil
 			if p.USDPerGPUHour == nil {
-				unpriced = append(unpriced, gpuName(p.Latency.GPU))
+				unpriced = append(unpriced, cmp.Or(p.GPUName(), p.Latency.GPU))
 			} else if *p.USDPerGPUHour == 0 {
 				return errors.New("usd_per_gpu_hour: 0: want a price above 0, or none to count GPUs")
 			}
@@ -191,28 +188,31 @@ func checkPrices(shapes []*shape, priced bool) error {
 // has the figures of its first shape.
 func (s *Study) exclusions() []study.Exclusion {
 	list := []study.Exclusion{}
+	var kinds []string
 	for _, h := range s.all {
 		if h.excluded == nil {
 			continue
 		}
-		reason := s.exclusion(h)
-		i := slices.IndexFunc(list, func(e study.Exclusion) bool { return kindOf(e.Reason) == kindOf(reason) })
+		reason, kind := s.exclusion(h)
+		i := slices.Index(kinds, kind)
 		if i < 0 {
-			i, list = len(list), append(list, study.Exclusion{Reason: reason})
+			i = len(list)
+			kinds = append(kinds, kind)
+			list = append(list, study.Exclusion{Reason: reason})
 		}
 		list[i].Shapes++
 	}
 	return list
 }
 
-// figure matches the numbers in a sentence.
-var figure = regexp.MustCompile(` \d[\d.,]*`)
-
-// kindOf returns a reason without its figures, which differ with every budget.
-func kindOf(reason string) string { return figure.ReplaceAllString(reason, "") }
-
-// exclusion returns the reason for a shape's exclusion. One of size starts with the GPU and the layout.
-func (s *Study) exclusion(h *shape) string {
+// exclusion returns the reason for a shape's exclusion, and what it shares with reasons that differ only
+// in their figures. One of size starts with the GPU and the layout.
+func (s *Study) exclusion(h *shape) (reason, kind string) {
+	small, ok := errors.AsType[*tooSmall](h.excluded)
+	if !ok {
+		reason = sweep.Reason(h.excluded)
+		return reason, reason
+	}
 	var names []string
 	for i, label := range s.grid.Labels(h.choice) {
 		switch s.grid[i].Name {
@@ -222,10 +222,11 @@ func (s *Study) exclusion(h *shape) string {
 			names = append(names, "TP"+label)
 		}
 	}
-	if names == nil || !errors.As(h.excluded, new(*tooSmall)) {
-		return sweep.Reason(h.excluded)
+	if names == nil {
+		return small.text, small.kind
 	}
-	return strings.Join(names, " ") + ": " + h.excluded.Error()
+	where := strings.Join(names, " ") + ": "
+	return where + small.text, where + small.kind
 }
 
 // contextFinding names the shapes that only an unused part of the context excludes.

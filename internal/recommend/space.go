@@ -102,7 +102,7 @@ func (s *Study) routers() sweep.Grid {
 // layouts returns the axis of the ways to spread a model over GPUs. Only the roofline prices them.
 func (s *Study) layouts() sweep.Grid {
 	b, c := s.fixed, s.fixed.Written()
-	model, err := predict.Model(c.Latency.ModelName)
+	model, err := b.Loader().Model(c.Latency.ModelName)
 	if err != nil || !isRoofline(b) {
 		return nil
 	}

@@ -35,7 +35,7 @@ func newCalls(plan *Plan) *calls {
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
 		b := bucketCalls{pool: p, context: math.MaxInt32}
-		if d := p.deployed(); d != nil && d.Model.Positions > 0 {
+		if d := p.Sharded; d != nil && d.Model.Positions > 0 {
 			b.model, b.context = d.Model.Name, int32(min(d.Model.Positions, math.MaxInt32))
 		}
 		c.buckets[p.Bucket] = b

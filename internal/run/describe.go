@@ -2,16 +2,12 @@ package run
 
 import (
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/latency"
-	"github.com/reprise-sim/reprise/latency/arch"
-	"github.com/reprise-sim/reprise/latency/predict"
-	"github.com/reprise-sim/reprise/latency/work"
 )
 
 // describeSystem says what runs: the instances with their model, GPUs and layout, then the engine
@@ -21,7 +17,7 @@ func describeSystem(plan *Plan) string {
 	instances, gpus, scaled := 0, int64(0), false
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
-		units, sizes = append(units, p.describeInstance()), append(sizes, fmt.Sprint(p.Name, " ", p.Instances))
+		units, sizes = append(units, p.Describe()), append(sizes, fmt.Sprint(p.Name, " ", p.Instances))
 		named = append(named, p.Name+": "+times(p.Instances, units[i]))
 		instances, gpus = instances+p.Instances, gpus+int64(p.Instances)*p.GPUs()
 		scaled = scaled || p.Scaling.Policy != fleet.None
@@ -57,43 +53,6 @@ func times(n int, kind string) string {
 		return human.Plural(n, "instance")
 	}
 	return fmt.Sprintf("%d × %s", n, kind)
-}
-
-// describeInstance names the model, the GPU, the layout and the formats that the user chose. It
-// returns "" without a named GPU and model.
-func (p *Pool) describeInstance() string {
-	d := p.deployed()
-	gpu, err := predict.GPU(p.Latency.GPU)
-	if d == nil || err != nil {
-		return ""
-	}
-	name := d.Model.Name
-	if alias, err := arch.Find(p.Latency.ModelName); err == nil && alias.Name == name { // several checkpoints share a catalogue entry
-		name = path.Base(p.Latency.ModelName)
-	}
-	text := fmt.Sprintf("%s on %s %s", name, gpu.Name, d.Layout)
-	if d.Exchanging() {
-		text += " by " + d.Exchange.String()
-	}
-	if p.Latency.TwoBatches && d.Exchange != work.Gather {
-		text += " with two-batch overlap"
-	}
-	if p.Latency.Weights != "" {
-		text += fmt.Sprintf(", %s weights", d.Weights)
-	}
-	if d.Cache.Name != "bf16" {
-		text += fmt.Sprintf(", %s KV cache", d.Cache.Name)
-	}
-	return text
-}
-
-// deployed returns the pool's language model as it is spread over GPUs, or nil if it names none.
-func (p *Pool) deployed() *work.Deployment {
-	if p.Latency.ModelName == "" {
-		return nil
-	}
-	d, _ := predict.Deployment(p.Latency, Deployment(p.Engine)) // building the latency model has checked it
-	return d
 }
 
 // describePools returns one text if all pools agree, and otherwise each pool's name and text.

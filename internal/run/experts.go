@@ -49,7 +49,7 @@ func (p *Pool) countExperts(open func() (*moe.Recording, error), found *metrics.
 	if err != nil || r == nil && e.IDs == nil {
 		return nil, err
 	}
-	ids, err := countable(r, &l)
+	ids, err := p.countable(r)
 	if err != nil && e.IDs == nil {
 		found.Add("expert_ids", "The expert ids beside the trace are not used (%v): set latency.experts.ids to false to accept typical routing.", err)
 		return nil, nil
@@ -59,15 +59,16 @@ func (p *Pool) countExperts(open func() (*moe.Recording, error), found *metrics.
 	if 10*r.Holes > r.Known+r.Holes {
 		found.Add("expert_ids", "%d of %d token positions have no expert ids and follow the profile of the others: record again to price them all.", r.Holes, r.Known+r.Holes)
 	}
-	l.Experts = e.WithRecorded(ids.Shares())
-	p.Model, err = latency.NewFor(l, Deployment(p.Engine))
+	counted := p.Deployment
+	counted.Latency.Experts = e.WithRecorded(ids.Shares())
+	p.Model, err = counted.NewModel()
 	return ids, err
 }
 
 // countable returns the recording adapted to the configured model, or an error if it cannot price
 // that model's passes.
-func countable(r *moe.Recording, l *latency.Settings) (*moe.Recording, error) {
-	switch {
+func (p *Pool) countable(r *moe.Recording) (*moe.Recording, error) {
+	switch l := &p.Latency; {
 	case r == nil:
 		return nil, errors.New("no expert ids were found beside the trace (TRACE.experts.safetensors)")
 	case l.Model != "roofline":
@@ -75,11 +76,7 @@ func countable(r *moe.Recording, l *latency.Settings) (*moe.Recording, error) {
 	case l.Pipeline > 1:
 		return nil, errors.New("ids are not counted with pipeline stages; use latency.experts.profile")
 	}
-	model, err := predict.Model(l.ModelName)
-	if err != nil {
-		return nil, err
-	}
-	return r.For(work.MixtureOf(model))
+	return r.For(work.MixtureOf(p.Sharded.Model))
 }
 
 // newCounting creates an instance. It counts expert activations unless ids is nil.

@@ -10,7 +10,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/predict"
-	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/routing/kvrouter"
@@ -26,25 +25,25 @@ func planFindings(plan *Plan) (found metrics.Findings) {
 		if latency.Predicts(p.Model) == "" {
 			found.Add("no_hardware", "Not a hardware prediction: the times come from the latency model %s, which stands for no GPU; set --gpu and --model to get one.", cmp.Or(p.Latency.Model, p.Model.Name()))
 		}
-		found.Join(StartUp(p)...)
-		d := p.deployed()
+		found.Join(p.StartUp(p.Name)...)
+		d := p.Sharded
 		if d == nil {
 			continue
 		}
-		if p.Latency.HostUs == 0 && Deployment(p.Engine).Serial {
+		if p.Latency.HostUs == 0 && p.Server().Serial {
 			found.Add("no_host_time", "Without overlap the scheduler's time no longer hides behind a pass, and yours is not known (the roofline estimates it; other latency models add nothing): set latency.host_us to what your server needs.")
 		}
 		if predict.Undescribed(p.Latency) {
 			found.Add("undescribed_tables", "The operator tables do not say for what they were measured, and are right only if that is %s on %s %s with weights %s and cache %s: say so in %s beside them.",
 				d.Model.Name, p.Latency.GPU, d.Layout, d.Weights, d.Cache.Name, predict.DescriptionFile)
 		}
-		if d.Exchange == work.DeepEP && predict.AssumesDeepEP(p.Latency, Deployment(p.Engine)) {
+		if p.AssumesDeepEP() {
 			found.Add("assumed_all2all", "Tokens reach the experts on %d GPUs by DeepEP, as is usual at that size, but %s needs a flag for it: set latency.all2all_backend to deepep, or to auto for a server without the flag.",
 				d.Layout.ExpertEP, p.Engine.Backend)
 		}
 		transferFindings(p, &plan.Transfer, &found)
 		rankFindings(p, &found)
-		layoutFindings(plan, p, d, &found)
+		layoutFindings(plan, p, &found)
 	}
 	found.Join(plan.Findings...)
 	return found

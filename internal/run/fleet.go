@@ -84,7 +84,7 @@ func (f *fleetRun) manage(s *service) (err error) {
 		p := &f.plan.Pools[i]
 		pool := cluster.FleetPool{
 			PoolInfo: f.pools[i], StartupMs: p.Scaling.StartupMs, New: func(id int32) *cluster.Instance { return s.newInstance(p, id) },
-			BatchTokens: max(TokenBudget(&p.Engine), 0), Stages: p.Latency.Pipeline,
+			BatchTokens: max(p.TokenBudget(), 0), Stages: p.Latency.Pipeline,
 		}
 		if p.Engine.Backend == "sglang" { // its budget is for all ranks
 			pool.BatchTokens /= p.Engine.DPSize

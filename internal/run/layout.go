@@ -2,24 +2,16 @@ package run
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/reprise-sim/reprise/latency/capacity"
-	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// approximated reports whether the pool's model has windows or states that its engine does not cache
-// as the real one does. d is nil without a named model.
-func (p *Pool) approximated(d *work.Deployment) bool {
-	return d != nil && p.Engine.Layout == nil && capacity.Hybrid(d)
-}
-
 // uncheckedCache returns the part of a pool's cache that the checks of its rule set do not cover, or "".
 func (p *Pool) uncheckedCache(plan *Plan) string {
 	switch {
-	case p.approximated(p.deployed()):
+	case p.Approximated():
 		return "this model's windows or states"
 	case p.Engine.Layout != nil && (plan.tiered() || plan.any((*Pool).prefills)):
 		return "windows and states in transfers and cache tiers"
@@ -29,20 +21,12 @@ func (p *Pool) uncheckedCache(plan *Plan) string {
 
 func (p *Plan) tiered() bool { return p.Cache.Host() || p.Cache.Remote() }
 
-// promptBytes returns the size of a whole prompt's transfer.
-func (p *Pool) promptBytes(tokens int) float64 {
-	if e := &p.Engine; e.Layout != nil {
-		return e.Layout.TransferBytes(tokens, tokens, e.TensorParallelSize, p.tokenBytes())
-	}
-	return float64(tokens) * p.tokenBytes()
-}
-
 // layoutFindings says how the cache of a model with windows or states differs from the real one.
-func layoutFindings(plan *Plan, p *Pool, d *work.Deployment, found *metrics.Findings) {
-	e := &p.Engine
+func layoutFindings(plan *Plan, p *Pool, found *metrics.Findings) {
+	e, d := &p.Engine, p.Sharded
 	switch grouped := e.Layout.Grouped() && e.EnablePrefixCaching; {
-	case p.approximated(d):
-		reservedFinding(p, d, found)
+	case p.Approximated():
+		reservedFinding(p, found)
 	case grouped && !e.Layout.Has(capacity.Full) && (plan.tiered() || (routing.New(p.router(), 0).Needs()|plan.programNeeds(p))&routing.Prefixes != 0):
 		found.Add("approximate_cache", "%s has no full attention, so cache tiers and the meta store follow its windows or states, and miss a prefix whose beginning is not cached: reuse may be too low.", d.Model.Name)
 	case grouped && plan.Cache.Remote():
@@ -51,13 +35,13 @@ func layoutFindings(plan *Plan, p *Pool, d *work.Deployment, found *metrics.Find
 }
 
 // reservedFinding describes the approximation of the scheme [capacity.Reserved].
-func reservedFinding(p *Pool, d *work.Deployment, found *metrics.Findings) {
-	e := &p.Engine
+func reservedFinding(p *Pool, found *metrics.Findings) {
+	e, d := &p.Engine, p.Sharded
 	how := "all layers keep every token"
-	if memory, _ := Memory(*e, p.Latency); memory.States > 0 {
+	if memory := p.Memory; memory != nil && memory.States > 0 {
 		how = fmt.Sprintf("%.1f GB are set aside for %d requests (engine.max_num_seqs)", memory.States/1e9, e.MaxNumSeqs)
 	}
-	if n := capacity.HybridBlock(d, e.BlockSize); n > e.BlockSize && strings.HasPrefix(e.Rules, "vllm") {
+	if n := capacity.HybridBlock(d, e.BlockSize); n > e.BlockSize && p.UnderVLLM() {
 		how += fmt.Sprintf(", blocks have %d tokens instead of vLLM's %d", e.BlockSize, n)
 	}
 	found.Add("approximate_cache", "The windows or states of %s are approximated under %s: %s, and every cached block counts as a hit, so reuse may be too high and capacity too low.",

@@ -1,13 +1,10 @@
 package run
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/internal/human"
-	"github.com/reprise-sim/reprise/latency/capacity"
-	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -19,8 +16,8 @@ func (s *service) pair(prefill, decode *cluster.Cluster, source, destination *Po
 	}
 	t := &s.plan.Transfer
 	s.pairs[source], err = cluster.NewPair(prefill, decode, cluster.PairSetup{
-		Transfer: *t, TokenBytes: source.tokenBytes(), DestinationFirst: backend.DestinationFirst,
-		Layout: source.Engine.Layout, TensorParallel: source.Engine.TensorParallelSize,
+		Transfer: *t, TokenBytes: source.TokenBytes(), DestinationFirst: backend.DestinationFirst,
+		Layout: source.Engine.Layout, TensorParallel: source.KVShards(),
 		Links: [2]cluster.Link{source.link(t), destination.link(t)},
 	})
 	return err
@@ -36,14 +33,7 @@ func (p *Pool) link(t *cluster.TransferSettings) cluster.Link {
 	case t.GBps != nil:
 		return cluster.Link{GBps: *t.GBps}
 	}
-	gpu, err := predict.GPU(p.Latency.GPU)
-	d := p.deployed()
-	if err != nil || d == nil {
-		return cluster.Link{}
-	}
-	copies, _ := capacity.Copies(d) // each GPU needs its own copy of what they replicate
-	cards := float64(d.Layout.TP*d.Layout.PP) / copies
-	return cluster.Link{GBps: cards * cmp.Or(gpu.RDMA, gpu.Host, gpu.Link) / 1e9, PerRank: true}
+	return cluster.Link{GBps: p.NetworkGBps(), PerRank: p.Memory != nil}
 }
 
 // describeLink says at which bandwidth KV leaves or enters the pool, or returns "".
@@ -65,13 +55,12 @@ func transferFindings(p *Pool, t *cluster.TransferSettings, found *metrics.Findi
 	if p.Role == metrics.Aggregated || t.GBps != nil {
 		return
 	}
-	gpu, _ := predict.GPU(p.Latency.GPU)
 	switch link := p.link(t); {
 	case link.GBps == 0 && p.prefills() && t.LatencyMs == 0:
 		found.Add("free_transfer", "KV moves from prefill to decode in no time, although 1,000 prompt tokens are %s MB: set cluster.transfer.gbps to your network's bandwidth.",
-			human.Number(p.promptBytes(1000)/1e6))
-	case link.GBps > 0 && gpu.RDMA == 0:
-		found.Add("assumed_link", "The network of %s is unknown, so KV moves as fast as its bus allows, %s: set cluster.transfer.gbps to your network's bandwidth.", gpu.Name, p.describeLink(t))
+			human.Number(p.PromptBytes(1000)/1e6))
+	case link.GBps > 0 && p.GPU.RDMA == 0:
+		found.Add("assumed_link", "The network of %s is unknown, so KV moves as fast as its bus allows, %s: set cluster.transfer.gbps to your network's bandwidth.", p.GPU.Name, p.describeLink(t))
 	}
 }
 

@@ -2,7 +2,6 @@ package run
 
 import (
 	"github.com/reprise-sim/reprise/internal/calibration"
-	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -29,7 +28,7 @@ func deployments(plan *Plan, prompt int64) (list []calibration.Deployment) {
 		if p.Latency.Model != "roofline" {
 			continue
 		}
-		s, err := predict.Setup(p.Latency, Deployment(p.Engine))
+		s, err := p.Roofline()
 		if err != nil || !s.Ranged { // building the model reports the error
 			continue
 		}

@@ -5,11 +5,11 @@ import (
 	"math"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/policy"
 	"github.com/reprise-sim/reprise/internal/run/output"
 	"github.com/reprise-sim/reprise/latency"
@@ -60,9 +60,8 @@ type Pool struct {
 	Role      metrics.Pool
 	Instances int
 
-	Engine  engine.Settings
-	Latency latency.Settings
-	Model   latency.Model // prices the passes; nil: built from Latency
+	deploy.Deployment               // of each instance
+	Model             latency.Model // prices the passes; nil: built from Latency
 
 	Router        routing.Settings
 	Scaling       fleet.Scaling
@@ -84,7 +83,7 @@ func Of(pools ...Pool) *Plan {
 
 // Fixed returns a pool of n instances behind the default router.
 func Fixed(n int, e engine.Settings, m latency.Model) Pool {
-	return Pool{Instances: n, Engine: e, Model: m, Router: routing.Defaults(), Scaling: fleet.Scaling{Policy: fleet.None}}
+	return Pool{Instances: n, Deployment: deploy.Deployment{Engine: e}, Model: m, Router: routing.Defaults(), Scaling: fleet.Scaling{Policy: fleet.None}}
 }
 
 // Sized gives each bucket the limits of its engine. In a pair, those of the decode pool count.
@@ -105,13 +104,13 @@ func (p *Plan) BuildModels() (err error) {
 			continue
 		}
 		pool.built = true
-		d := Deployment(pool.Engine)
-		same := slices.IndexFunc(built, func(o *Pool) bool { return Deployment(o.Engine) == d && reflect.DeepEqual(o.Latency, pool.Latency) })
+		d := pool.Server()
+		same := slices.IndexFunc(built, func(o *Pool) bool { return o.Server() == d && reflect.DeepEqual(o.Latency, pool.Latency) })
 		if same >= 0 {
 			pool.Model = built[same].Model
 			continue
 		}
-		if pool.Model, err = latency.NewFor(pool.Latency, d); err != nil {
+		if pool.Model, err = pool.NewModel(); err != nil {
 			return inPool(i, "latency", err)
 		}
 		built = append(built, pool)
@@ -166,36 +165,8 @@ func (p *Plan) localPolicies() []string {
 // capMs returns the simulated time limit.
 func (p *Plan) capMs() float64 { return *cmp.Or(p.Limits.MaxSimTimeMs, new(math.Inf(1))) }
 
-// Deployment returns the engine settings that a latency model needs.
-func Deployment(e engine.Settings) latency.Deployment {
-	_ = engine.Resolve(&e) // for the full name of the rules; errors are reported under engine
-	d := latency.Deployment{Backend: e.Backend, Rules: e.Rules, TensorParallel: e.TensorParallelSize, DataParallel: e.DPSize}
-	d.Serial = e.SGLang.DisableOverlap && strings.HasPrefix(e.Rules, "sglang") || !e.VLLM.AsyncScheduling && strings.HasPrefix(e.Rules, "vllm")
-	if s := e.Speculative; s != nil {
-		d.Draft = latency.Draft{Method: s.Method, Tokens: s.NumTokens}
-	}
-	return d
-}
-
-// TokenBudget returns the setting that limits the tokens of a pass. It is negative for SGLang without
-// chunks.
-func TokenBudget(e *engine.Settings) int {
-	if e.Backend == "sglang" {
-		return e.SGLang.ChunkedPrefillSize
-	}
-	return e.MaxNumBatchedTokens
-}
-
-// GPUs returns the number of GPUs of one instance.
-func (p *Pool) GPUs() int64 {
-	return int64(p.Engine.TensorParallelSize) * int64(p.Engine.DPSize) * int64(max(1, p.Latency.Pipeline))
-}
-
 func (p *Pool) speculates() bool { return p.Engine.Speculative != nil }
 func (p *Pool) prefills() bool   { return p.Role == metrics.PrefillPool }
-
-// tokenBytes returns the KV bytes per token, or 0 if unknown.
-func (p *Pool) tokenBytes() float64 { return *cmp.Or(p.Engine.KVCacheBytesPerToken, new(0.0)) }
 
 // router returns the pool's router settings, with KV router terms adapted to prefill or decode.
 func (p *Pool) router() routing.Settings {
@@ -210,7 +181,7 @@ func (p *Pool) router() routing.Settings {
 
 // price returns the function that prices a prefill.
 func (p *Pool) price() func(tokens int64) (float64, bool) {
-	budget := TokenBudget(&p.Engine)
+	budget := p.TokenBudget()
 	if budget < 1 {
 		budget = math.MaxInt32
 	}

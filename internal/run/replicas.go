@@ -1,32 +1,20 @@
 package run
 
 import (
+	"errors"
 	"slices"
-	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/latency"
-	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// independentRanks reports whether an engine has ranks that do not step together. vLLM couples only
-// the ranks of a model with experts (EngineCoreProc.run_engine_core).
-func independentRanks(e *engine.Settings, l *latency.Settings) bool {
-	set, _ := e.RuleSet()
-	if e.DPSize <= 1 || l.ModelName == "" || !strings.HasPrefix(set.Name, "vllm") {
-		return false
-	}
-	m, err := predict.Model(l.ModelName)
-	return err == nil && !m.MoE()
-}
-
 // withReplicas returns the plan with an instance for each independent rank. Pools keep their ranks if
 // the trace or a scaling schedule relies on how they are numbered.
 func (p *Plan) withReplicas(t trace.Trace) (*Plan, error) {
-	splits := func(p *Pool) bool { return independentRanks(&p.Engine, &p.Latency) && p.Scaling.Path == "" }
+	splits := func(p *Pool) bool { return p.IndependentRanks() && p.Scaling.Path == "" }
 	if !p.any(splits) {
 		return p, nil
 	}
@@ -39,17 +27,17 @@ func (p *Plan) withReplicas(t trace.Trace) (*Plan, error) {
 	split.Pools = slices.Clone(p.Pools)
 	for i := range split.Pools {
 		if pool := &split.Pools[i]; splits(pool) {
-			pool.split()
+			err = errors.Join(err, pool.split())
 		}
 	}
 	split.Buckets = Sized(slices.Clone(p.Buckets), split.Pools)
-	return split, nil
+	return split, err
 }
 
 // split makes an instance of each rank.
-func (p *Pool) split() {
+func (p *Pool) split() (err error) {
 	n := p.Engine.DPSize
-	p.replicas, p.Engine.DPSize = n, 1
+	p.replicas = n
 	p.Instances *= n
 	p.Scaling.Min *= n
 	if most := p.Scaling.Max; most != nil {
@@ -58,6 +46,8 @@ func (p *Pool) split() {
 	if p.built {
 		p.Model = nil
 	}
+	p.Deployment, err = p.With(func(e *engine.Settings, _ *latency.Settings) { e.DPSize = 1 })
+	return err
 }
 
 // onReplicas repeats each fault for all the instances that were the ranks of its instance.
@@ -83,7 +73,7 @@ const smallChunk = 1024
 // rankFindings says where the ranks or stages of a pool are slower than they need be.
 func rankFindings(p *Pool, found *metrics.Findings) {
 	e := &p.Engine
-	if independentRanks(e, &p.Latency) {
+	if p.IndependentRanks() {
 		found.Add("lock_step", "Under vLLM the ranks of a dense model are independent, but here they step together, because calls, a schedule or clients rely on their numbers: times are too long, so use %d times the instances with engine.dp_size=1.", e.DPSize)
 	}
 	if p.Latency.Pipeline > 1 && e.Backend == "sglang" && e.Rules == engine.Reference.Name {
@@ -92,7 +82,7 @@ func rankFindings(p *Pool, found *metrics.Findings) {
 	if e.DPSize <= 1 || p.Latency.GPU == "" || p.Role == metrics.DecodePool {
 		return
 	}
-	chunk := TokenBudget(e) / e.DPSize
+	chunk := p.TokenBudget() / e.DPSize
 	if e.Backend == "sglang" && e.EnableChunkedPrefill && chunk > 0 && chunk < smallChunk {
 		found.Add("small_chunks", "SGLang divides its chunk among %d ranks, so each computes only %d prompt tokens in a pass, which is slow: raise engine.sglang.chunked_prefill_size if your server does.", e.DPSize, chunk)
 	}

@@ -3,25 +3,11 @@ package run
 import (
 	"slices"
 
-	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/engine/radix"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/metrics"
 )
-
-// separatePools returns the settings that size SGLang's pools of windows and states.
-func separatePools(e *engine.Settings) capacity.Pools {
-	g := &e.SGLang
-	pools := capacity.Pools{WindowRatio: g.WindowRatio, StateRatio: g.StateRatio}
-	if g.NoWindowPool {
-		pools.WindowRatio = 0
-	}
-	if g.MaxStates != nil {
-		pools.States = max(1, *g.MaxStates/max(1, e.DPSize))
-	}
-	return pools
-}
 
 // separateFindings says where SGLang's pools of windows and states decide a run, or are approximated.
 func (s *service) separateFindings(p *Pool, summary *metrics.Summary) {

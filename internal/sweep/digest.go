@@ -13,7 +13,6 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
@@ -41,8 +40,8 @@ func (l *Lab) Digest(p *Point, abort bool) (string, error) {
 	}
 	for i := range p.Plan.Pools { // a name may come from the user's catalogue
 		s := &p.Plan.Pools[i].Latency
-		gpu, _ := predict.GPU(s.GPU) // a pool need not name either
-		model, _ := predict.Model(s.ModelName)
+		gpu, _ := p.Base.Loader().GPU(s.GPU) // a pool need not name either
+		model, _ := p.Base.Loader().Model(s.ModelName)
 		if model != nil {
 			parts = append(parts, model.Hidden, model.Vocab, model.TiedHead, model.Layers, model.Weights, model.Others, model.Positions, model.Cache)
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/trial"
-	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -93,8 +92,7 @@ func (l *Lab) Point(b *config.Base) (*Point, error) {
 	p := &Point{Base: b, Plan: resolved.Plan(), Sections: resolved.Sections(), resolved: resolved, trace: l.Trace(b)}
 	var prices []keys.Assignment
 	for i, pool := range p.Plan.Pools {
-		gpu, _ := predict.GPU(pool.Latency.GPU) // without a GPU there is no price
-		usd, known := l.Prices[gpu.Name]
+		usd, known := l.Prices[pool.GPUName()]
 		if !known || pool.USDPerGPUHour != nil && *pool.USDPerGPUHour == usd {
 			continue
 		}

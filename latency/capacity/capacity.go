@@ -161,7 +161,7 @@ func tooLarge(d *work.Deployment, g *hardware.GPU, s Settings, b Breakdown) stri
 		larger := *d
 		larger.Layout.TP = n
 		if d.Model.MoE() {
-			larger.Layout.ExpertTP = n * d.Layout.DP / d.Layout.ExpertEP
+			larger.Layout.ExpertTP = larger.Layout.StageGPUs() / d.Layout.ExpertEP
 		}
 		if more, err := work.New(larger); err == nil && plan(more, g, s).Blocks >= minBlocks {
 			return fmt.Sprintf("%s; it fits with tensor parallelism over %d GPUs (--tp, engine.tensor_parallel_size)", text, n)
@@ -245,7 +245,7 @@ func Copies(d *work.Deployment) (copies float64, latent bool) {
 		latent = latent || l.Attention.Latent != nil
 	}
 	if once := tokenBytes(&single, none); once > 0 {
-		return tokenBytes(d, none) * float64(d.Layout.TP) / once, latent
+		return tokenBytes(d, none) * float64(d.Layout.KVShards()) / once, latent
 	}
 	return 1, latent
 }
@@ -264,7 +264,7 @@ func layerBytes(d *work.Deployment, a *arch.Attention) float64 {
 	case a.Latent != nil:
 		return float64(float64(a.CachedPerToken())*a.Entries()*d.Cache.Bytes) + a.StoredIndexBytes()
 	}
-	heads := max(1, float64(a.KVHeads)/float64(d.Layout.TP))
+	heads := max(1, float64(a.KVHeads)/float64(d.Layout.KVShards()))
 	return float64(2*heads*float64(a.HeadDim)*a.Entries()*d.Cache.Bytes) + a.StoredIndexBytes()
 }
 
@@ -310,5 +310,5 @@ func activations(d *work.Deployment, s Settings) float64 {
 
 // runtime returns the memory of the driver context and the collectives.
 func runtime(l work.Layout) float64 {
-	return contextBytes + float64(bytesPerDoubling*math.Log2(float64(l.TP*l.DP*l.PP)))
+	return contextBytes + float64(bytesPerDoubling*math.Log2(float64(l.GPUs())))
 }

@@ -101,11 +101,10 @@ type Choice struct {
 // (arg_groups/speculative_hook.py).
 const speculativeSeqs = 48
 
-// Choose fills the zero fields of set as the deployment's server does on the GPU. They
-// stay zero if its defaults do not depend on the GPU.
-func Choose(s latency.Settings, d latency.Deployment, set capacity.Settings) (Choice, error) {
+// Choose is [Choose] on the loaded GPU and model.
+func (l *Loader) Choose(s latency.Settings, d latency.Deployment, set capacity.Settings) (Choice, error) {
 	c, v := Choice{Settings: set}, findServer(d)
-	gpu, spread, err := place(s, d)
+	gpu, spread, err := l.place(s, d)
 	if err != nil || v == nil {
 		return c, err
 	}
@@ -141,7 +140,7 @@ func Choose(s latency.Settings, d latency.Deployment, set capacity.Settings) (Ch
 // for smaller graphs under attention data parallelism.
 func (v *server) decodeGraph(t tier, l work.Layout, seqs int) int {
 	graph := t.graphs[0]
-	if l.TP*l.DP >= 4 {
+	if l.StageGPUs() >= 4 {
 		graph = t.graphs[1]
 	}
 	if v.rules == "sglang-1.0" && l.DP > 1 && seqs > 0 {

@@ -90,9 +90,8 @@ func serverExchange(w *work.Deployment, d latency.Deployment, g *hardware.GPU) w
 	return work.Gather
 }
 
-// AssumesDeepEP reports whether the settings leave the method open, and Reprise takes DeepEP although
-// the server needs a flag for it.
-func AssumesDeepEP(s latency.Settings, d latency.Deployment) bool {
-	g, w, err := place(s, d)
+// AssumesDeepEP is [AssumesDeepEP] on the loaded GPU and model.
+func (l *Loader) AssumesDeepEP(s latency.Settings, d latency.Deployment) bool {
+	g, w, err := l.place(s, d)
 	return err == nil && s.AllToAll == "" && !s.TwoBatches && w.Exchange == work.DeepEP && serverExchange(w, d, &g) != work.DeepEP
 }

@@ -21,28 +21,30 @@ func init() {
 		Check: func(s latency.Settings, p *setting.Problems) {
 			p.Check(s.Path != "", "path", "not set", "the file that reprise fit wrote")
 		},
-		New: func(s latency.Settings, d latency.Deployment) (latency.Model, error) {
-			text, err := textfile.ReadFile(s.Path)
-			if err != nil {
-				return nil, settingError("path", s.Path, err)
-			}
-			card, err := fit.ReadCard(s.Path, text)
-			if err == nil {
-				err = checkFitted(card, s, d)
-			}
-			if err == nil {
-				var m latency.Model
-				if m, err = Fitted(card, filepath.Base(s.Path)); err == nil {
-					return m, nil
-				}
-			}
-			return nil, settingError("path", s.Path, err)
-		},
+		New: anew.newFitted,
 	})
 }
 
+func (l *Loader) newFitted(s latency.Settings, d latency.Deployment) (latency.Model, error) {
+	text, err := textfile.ReadFile(s.Path)
+	if err != nil {
+		return nil, settingError("path", s.Path, err)
+	}
+	card, err := fit.ReadCard(s.Path, text)
+	if err == nil {
+		err = l.checkFitted(card, s, d)
+	}
+	if err == nil {
+		var m latency.Model
+		if m, err = l.fitted(card, filepath.Base(s.Path)); err == nil {
+			return m, nil
+		}
+	}
+	return nil, settingError("path", s.Path, err)
+}
+
 // checkFitted refuses named hardware other than that which a fit states, since its times would not follow.
-func checkFitted(c *fit.Card, s latency.Settings, d latency.Deployment) error {
+func (l *Loader) checkFitted(c *fit.Card, s latency.Settings, d latency.Deployment) error {
 	if !Hardware(s) || c.Settings == nil || c.Deployment == nil {
 		return nil
 	}
@@ -51,7 +53,7 @@ func checkFitted(c *fit.Card, s latency.Settings, d latency.Deployment) error {
 		latency.Settings
 		latency.Deployment
 	}{{*c.Settings, *c.Deployment}, {s, d}} {
-		gpu, spread, err := place(side.Settings, side.Deployment)
+		gpu, spread, err := l.place(side.Settings, side.Deployment)
 		if err != nil {
 			return nil // the memory and the fit's own model report it
 		}
@@ -70,13 +72,15 @@ const (
 )
 
 // Fitted builds the model that c describes. name is the file name to show in reports.
-func Fitted(c *fit.Card, name string) (latency.Model, error) {
+func Fitted(c *fit.Card, name string) (latency.Model, error) { return anew.fitted(c, name) }
+
+func (l *Loader) fitted(c *fit.Card, name string) (latency.Model, error) {
 	known := describeFit(c)
 	switch {
 	case c.Base == baseSums && len(c.Weights) == len(fit.SumParts):
 		return &fit.Sums{Weights: c.Weights, Title: fmt.Sprintf("fitted %s (sums of a pass)", name), Known: known, FrontEnd: c.Front}, nil
 	case c.Base == baseRoofline && len(c.Weights) > int(roofline.Eager) && len(c.Weights) <= int(roofline.Groups) && c.Settings != nil && c.Deployment != nil:
-		s, err := Setup(*c.Settings, *c.Deployment)
+		s, err := l.Setup(*c.Settings, *c.Deployment)
 		if err != nil {
 			return nil, err
 		}

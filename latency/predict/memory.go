@@ -9,10 +9,9 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// Memory returns the memory breakdown and KV block count of a rank. It uses the same latency
-// settings as [Setup] and the engine limits in m. The backend determines m.Rule and m.Scheme.
-func Memory(s latency.Settings, d latency.Deployment, m capacity.Settings) (capacity.Breakdown, error) {
-	gpu, spread, err := place(s, d)
+// Memory is [Memory] on the loaded GPU and model.
+func (l *Loader) Memory(s latency.Settings, d latency.Deployment, m capacity.Settings) (capacity.Breakdown, error) {
+	gpu, spread, err := l.place(s, d)
 	if err != nil {
 		return capacity.Breakdown{}, err
 	}

@@ -59,6 +59,9 @@ func checkpoint(path string) (*arch.Model, error) {
 		title = filepath.Base(filepath.Dir(whole))
 	}
 	m, err := arch.ReadConfig(path, title, f)
+	if info, _ := f.Stat(); err == nil && info != nil && !info.Mode().IsRegular() { // the name of a pipe says nothing
+		m.Name = m.Type
+	}
 	if err != nil || m.Weights != arch.Uniform(precision.BF16) {
 		return m, err
 	}

@@ -10,7 +10,7 @@ import (
 
 // newPasses builds a model from measured passes. Outside their range it falls back to the roofline,
 // if one is configured.
-func newPasses(s latency.Settings, d latency.Deployment) (latency.Model, error) {
+func (l *Loader) newPasses(s latency.Settings, d latency.Deployment) (latency.Model, error) {
 	f, err := os.Open(s.Path)
 	if err != nil {
 		return nil, settingError("path", s.Path, err)
@@ -18,7 +18,7 @@ func newPasses(s latency.Settings, d latency.Deployment) (latency.Model, error) 
 	defer f.Close()
 	options := profile.PassOptions{Strict: s.Outside == "error"}
 	if Hardware(s) && s.Outside != "clamp" && s.Outside != "error" {
-		setup, err := Setup(s, d)
+		setup, err := l.Setup(s, d)
 		if err != nil {
 			return nil, err
 		}

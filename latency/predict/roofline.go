@@ -19,14 +19,16 @@ func init() {
 		About: "from a GPU and a language model: FLOPs and bytes of every operator at the speed of measured kernels, and the engine's own time",
 		Keys:  hardwareKeys,
 		Check: checkHardware,
-		New: func(s latency.Settings, d latency.Deployment) (latency.Model, error) {
-			setup, err := Setup(s, d)
-			if err != nil {
-				return nil, err
-			}
-			return roofline.New(setup)
-		},
+		New:   anew.newRoofline,
 	})
+}
+
+func (l *Loader) newRoofline(s latency.Settings, d latency.Deployment) (latency.Model, error) {
+	setup, err := l.Setup(s, d)
+	if err != nil {
+		return nil, err
+	}
+	return roofline.New(setup)
 }
 
 // checkHardware validates the hardwareKeys.

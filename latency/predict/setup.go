@@ -40,9 +40,9 @@ func GPU(name string) (hardware.GPU, error) {
 	return list[0], nil
 }
 
-// Deployment returns the language model with its configured parallel layout and formats.
-func Deployment(s latency.Settings, d latency.Deployment) (*work.Deployment, error) {
-	m, err := Model(s.ModelName)
+// Deployment is [Deployment] on the loaded GPU and model.
+func (l *Loader) Deployment(s latency.Settings, d latency.Deployment) (*work.Deployment, error) {
+	m, err := l.Model(s.ModelName)
 	if err != nil {
 		return nil, settingError("model_name", s.ModelName, err)
 	}
@@ -52,7 +52,7 @@ func Deployment(s latency.Settings, d latency.Deployment) (*work.Deployment, err
 			return nil, settingError("weights", s.Weights, err)
 		}
 	}
-	gpu, _ := GPU(s.GPU) // the GPU is optional here
+	gpu, _ := l.GPU(s.GPU) // the GPU is optional here
 	if spread.Cache, err = cacheFormat(s.KVCache, d.Backend, &spread, &gpu); err != nil {
 		return nil, settingError("kv_cache_dtype", s.KVCache, err)
 	}
@@ -68,12 +68,12 @@ func Deployment(s latency.Settings, d latency.Deployment) (*work.Deployment, err
 }
 
 // place resolves the GPU and the deployment.
-func place(s latency.Settings, d latency.Deployment) (hardware.GPU, *work.Deployment, error) {
-	gpu, err := GPU(s.GPU)
+func (l *Loader) place(s latency.Settings, d latency.Deployment) (hardware.GPU, *work.Deployment, error) {
+	gpu, err := l.GPU(s.GPU)
 	if err != nil {
 		return gpu, nil, settingError("gpu", s.GPU, err)
 	}
-	spread, err := Deployment(s, d)
+	spread, err := l.Deployment(s, d)
 	return gpu, spread, err
 }
 
@@ -84,17 +84,17 @@ var routings = map[string]work.Routing{"": work.Recorded, "recorded": work.Recor
 func layout(s latency.Settings, d latency.Deployment) work.Layout {
 	l := work.Layout{TP: d.TensorParallel, DP: d.DataParallel, PP: max(1, s.Pipeline), ExpertEP: max(1, s.ExpertGPUs)}
 	if s.AllExpertGPUs && s.ExpertGPUs == 0 {
-		l.ExpertEP = max(1, l.TP*l.DP)
+		l.ExpertEP = max(1, l.StageGPUs())
 	}
-	l.ExpertTP = max(1, l.TP*l.DP/l.ExpertEP)
+	l.ExpertTP = max(1, l.StageGPUs()/l.ExpertEP)
 	return l
 }
 
-// Setup resolves settings to the inputs of a roofline model.
-func Setup(s latency.Settings, d latency.Deployment) (roofline.Setup, error) {
+// Setup is [Setup] on the loaded GPU and model.
+func (l *Loader) Setup(s latency.Settings, d latency.Deployment) (roofline.Setup, error) {
 	made := roofline.Setup{Tables: kernel.BuiltIn(), Factors: roofline.Unit(), Draft: d.Draft, TwoBatches: s.TwoBatches, Serial: d.Serial && s.HostUs == 0}
 	var err error
-	if made.GPU, made.Deployment, err = place(s, d); err != nil {
+	if made.GPU, made.Deployment, err = l.place(s, d); err != nil {
 		return made, err
 	}
 	if n := made.Deployment.Layout.GPUs(); n > 1 && made.GPU.Link == 0 {

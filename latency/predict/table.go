@@ -16,7 +16,7 @@ func init() {
 		About: "from measurements: a folder of operators (the roofline fills the gaps) or a file of whole passes",
 		Keys:  append([]string{"path", "outside"}, hardwareKeys...),
 		Check: checkTable,
-		New:   newTable,
+		New:   anew.newTable,
 	})
 }
 
@@ -30,18 +30,18 @@ func checkTable(s latency.Settings, p *setting.Problems) {
 }
 
 // newTable builds a model from measured operators (a folder) or passes (a file).
-func newTable(s latency.Settings, d latency.Deployment) (latency.Model, error) {
+func (l *Loader) newTable(s latency.Settings, d latency.Deployment) (latency.Model, error) {
 	info, err := os.Stat(s.Path)
 	if err != nil {
 		return nil, settingError("path", s.Path, err)
 	}
 	if !info.IsDir() {
-		return newPasses(s, d)
+		return l.newPasses(s, d)
 	}
 	if !Hardware(s) {
 		return nil, &setting.Error{Field: "gpu", Value: "not set", Want: "gpu and model_name: operator tables apply to one model on one GPU"}
 	}
-	setup, err := Setup(s, d)
+	setup, err := l.Setup(s, d)
 	if err != nil {
 		return nil, err
 	}

@@ -27,7 +27,7 @@ const nodeGPUs = 8
 func (s *Setup) coupled() int {
 	l := s.Deployment.Layout
 	if !s.Deployment.Model.MoE() {
-		return l.TP * l.PP
+		return l.RankGPUs()
 	}
 	return l.GPUs()
 }

@@ -55,7 +55,7 @@ func (d *Deployment) ExchangeOps(t float64, prompts bool, dst []Op) []Op {
 		return dst
 	}
 	l, layers := d.Layout, MixtureOf(d.Model).Layers
-	n := l.TP * l.DP
+	n := l.StageGPUs()
 	if d.Exchange == Gather {
 		all := bf16 * t * float64(d.Model.Hidden) * float64(l.DP)
 		return append(dst,

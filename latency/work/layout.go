@@ -23,7 +23,17 @@ func Sole() Layout { return Layout{TP: 1, DP: 1, PP: 1, ExpertTP: 1, ExpertEP: 1
 func Tensor(n int) Layout { return Layout{TP: n, DP: 1, PP: 1, ExpertTP: n, ExpertEP: 1} }
 
 // GPUs returns the number of GPUs in an instance.
-func (l Layout) GPUs() int { return l.TP * l.DP * l.PP }
+func (l Layout) GPUs() int { return l.RankGPUs() * l.DP }
+
+// RankGPUs returns the number of GPUs of one attention data-parallel rank, over all stages.
+func (l Layout) RankGPUs() int { return l.TP * l.PP }
+
+// StageGPUs returns the number of GPUs of one pipeline stage, over all ranks.
+func (l Layout) StageGPUs() int { return l.TP * l.DP }
+
+// KVShards returns into how many parts the GPUs of one rank and stage split the cache of a token. Parts
+// are equal where the cache has fewer heads than that, or latent vectors.
+func (l Layout) KVShards() int { return l.TP }
 
 // String formats the layout as in "TP4", "DP8 EP8" or "TP2 PP2", omitting sizes of 1.
 func (l Layout) String() string {
@@ -100,7 +110,7 @@ func (d *Deployment) check() error {
 		}
 	}
 	moe := d.Model.MoE()
-	if moe && l.ExpertTP*l.ExpertEP != l.TP*l.DP {
+	if moe && l.ExpertTP*l.ExpertEP != l.StageGPUs() {
 		return fmt.Errorf("experts over %d × %d GPUs, attention over %d × %d: want the same GPUs", l.ExpertTP, l.ExpertEP, l.TP, l.DP)
 	}
 	if depth := d.Model.Depth(); depth < l.PP {

@@ -1,0 +1,187 @@
+package deploy
+
+import (
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/engine/paged"
+	"github.com/reprise-sim/reprise/internal/invalid"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/latency/hardware"
+	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/latency/roofline"
+	"github.com/reprise-sim/reprise/latency/work"
+)
+
+// Deployment is one instance as its real server would start. Copies share what its fields point to,
+// so that is never modified: [Deployment.With] makes another one. A Deployment with only Engine and
+// Latency set stands for no hardware.
+type Deployment struct {
+	Engine  engine.Settings // with all defaults
+	Latency latency.Settings
+
+	Sharded *work.Deployment    // the language model as it lies on the GPUs; nil without a named model
+	GPU     *hardware.GPU       // nil without a named GPU
+	Memory  *capacity.Breakdown // of one rank; nil without both
+	// Shortage is the error of a model that does not fit, or nil. Its cause is a [*capacity.Shortage].
+	Shortage error
+
+	loader *predict.Loader
+}
+
+// With returns the deployment with changed settings. It derives none of them again. change must assign
+// new values to fields that are pointers, not write through them.
+func (d Deployment) With(change func(*engine.Settings, *latency.Settings)) (Deployment, error) {
+	change(&d.Engine, &d.Latency)
+	if err := d.load(); err != nil {
+		return d, err
+	}
+	d.planMemory()
+	return d, nil
+}
+
+// load looks up the GPU and the language model. One without the other only labels a latency model
+// that needs neither, so it may be unknown.
+func (d *Deployment) load() (err error) {
+	d.Sharded, d.GPU, d.Memory, d.Shortage = nil, nil, nil, nil
+	if d.Latency.GPU != "" {
+		if gpu, unknown := d.loader.GPU(d.Latency.GPU); unknown == nil {
+			d.GPU = &gpu
+		}
+	}
+	if d.Latency.ModelName != "" {
+		d.Sharded, err = d.loader.Deployment(d.Latency, d.Server())
+	}
+	if !predict.Hardware(d.Latency) {
+		return nil
+	}
+	if err == nil && d.GPU == nil {
+		_, err = d.loader.Memory(d.Latency, d.Server(), capacity.Settings{}) // it names the key at fault
+	}
+	return invalid.In("latency", err)
+}
+
+// planMemory fills in Memory and Shortage.
+func (d *Deployment) planMemory() {
+	if d.Sharded == nil || d.GPU == nil {
+		return
+	}
+	memory, err := d.MemoryUnder(d.Engine)
+	d.Memory, d.Shortage = &memory, err
+}
+
+// MemoryUnder returns the memory of one rank under other engine settings. If the model does not fit,
+// it returns an error as well.
+func (d *Deployment) MemoryUnder(e engine.Settings) (capacity.Breakdown, error) {
+	if independentRanks(&e, d.Sharded) {
+		e.DPSize = 1
+	}
+	return d.loader.Memory(d.Latency, Server(e), capacity.Settings{
+		Utilization: e.GPUMemoryUtilization, BlockSize: e.BlockSize, MaxTokens: *tokenBudget(&e), MaxSeqs: e.MaxNumSeqs,
+		Pools: separatePools(&e),
+	})
+}
+
+// Server returns the engine settings that a latency model needs.
+func (d *Deployment) Server() latency.Deployment { return Server(d.Engine) }
+
+// Server returns the engine settings that a latency model needs.
+func Server(e engine.Settings) latency.Deployment {
+	_ = engine.Resolve(&e) // for the full name of the rules; errors are reported under engine
+	d := latency.Deployment{Backend: e.Backend, Rules: e.Rules, TensorParallel: e.TensorParallelSize, DataParallel: e.DPSize}
+	d.Serial = e.SGLang.DisableOverlap && strings.HasPrefix(e.Rules, "sglang") || !e.VLLM.AsyncScheduling && strings.HasPrefix(e.Rules, "vllm")
+	if s := e.Speculative; s != nil {
+		d.Draft = latency.Draft{Method: s.Method, Tokens: s.NumTokens}
+	}
+	return d
+}
+
+// NewModel builds the latency model that prices the passes.
+func (d *Deployment) NewModel() (latency.Model, error) { return d.loader.NewFor(d.Latency, d.Server()) }
+
+// Roofline returns the inputs of the deployment's roofline model.
+func (d *Deployment) Roofline() (roofline.Setup, error) { return d.loader.Setup(d.Latency, d.Server()) }
+
+// AssumesDeepEP reports whether tokens reach the experts by DeepEP, although the settings do not ask for
+// it and the server needs a flag for it.
+func (d *Deployment) AssumesDeepEP() bool {
+	return d.Sharded != nil && d.Sharded.Exchange == work.DeepEP && d.loader.AssumesDeepEP(d.Latency, d.Server())
+}
+
+// Layout returns the parallel sizes. Those of the experts are known only for a named model.
+func (d *Deployment) Layout() work.Layout {
+	if d.Sharded != nil {
+		return d.Sharded.Layout
+	}
+	return work.Layout{TP: d.Engine.TensorParallelSize, DP: d.Engine.DPSize, PP: max(1, d.Latency.Pipeline), ExpertEP: 1}
+}
+
+// GPUs returns the number of GPUs.
+func (d *Deployment) GPUs() int64 { return int64(d.Layout().GPUs()) }
+
+// TokenBudget returns the setting that limits the tokens of a pass. It is negative for SGLang without
+// chunks.
+func (d *Deployment) TokenBudget() int { return *tokenBudget(&d.Engine) }
+
+func tokenBudget(e *engine.Settings) *int {
+	if e.Backend == "sglang" {
+		return &e.SGLang.ChunkedPrefillSize
+	}
+	return &e.MaxNumBatchedTokens
+}
+
+// Longest returns the tokens of the longest request that the KV cache of a rank holds.
+func (d *Deployment) Longest() int {
+	e := &d.Engine
+	if e.Layout.Grouped() {
+		return paged.Longest(e)
+	}
+	return (e.NumGPUBlocks - 1) * e.BlockSize // one block is reserved
+}
+
+// GPUName returns the name of the GPU in its catalogue or file, or "".
+func (d *Deployment) GPUName() string {
+	if d.GPU == nil {
+		return ""
+	}
+	return d.GPU.Name
+}
+
+// ModelName returns the name of the language model for people, or "".
+func (d *Deployment) ModelName() string {
+	if d.Sharded == nil {
+		return ""
+	}
+	name := d.Sharded.Model.Name
+	if alias, err := arch.Find(d.Latency.ModelName); err == nil && alias.Name == name { // several checkpoints share a catalogue entry
+		return path.Base(d.Latency.ModelName)
+	}
+	return name
+}
+
+// Describe names the model, the GPU, the layout and the formats that the user chose. It returns ""
+// without a named GPU and model.
+func (d *Deployment) Describe() string {
+	w := d.Sharded
+	if w == nil || d.GPU == nil {
+		return ""
+	}
+	text := fmt.Sprintf("%s on %s %s", d.ModelName(), d.GPU.Name, w.Layout)
+	if w.Exchanging() {
+		text += " by " + w.Exchange.String()
+	}
+	if d.Latency.TwoBatches && w.Exchange != work.Gather {
+		text += " with two-batch overlap"
+	}
+	if d.Latency.Weights != "" {
+		text += fmt.Sprintf(", %s weights", w.Weights)
+	}
+	if w.Cache.Name != "bf16" {
+		text += fmt.Sprintf(", %s KV cache", w.Cache.Name)
+	}
+	return text
+}

@@ -1,0 +1,215 @@
+package deploy
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/invalid"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/setting"
+)
+
+// Notes explain how the unset keys of an engine were filled in.
+type Notes struct {
+	Lines    []string
+	Findings metrics.Findings
+}
+
+// resolver derives the settings of a deployment in place.
+type resolver struct {
+	Deployment
+	notes Notes
+	set   func(key string) bool
+	// advice explains a default that leaves little memory, in case the model does not fit.
+	advice string
+}
+
+// Resolve loads the model and the GPU, and derives the keys that are not set. set tells whether the user
+// set a key, such as engine.block_size; a value other than the default counts as set too. The loader may
+// be nil. Errors name full keys, and come with the deployment as far as it is known. It is no error if
+// the model does not fit, but the user has given the number of blocks.
+func Resolve(loader *predict.Loader, e engine.Settings, l latency.Settings, set func(key string) bool) (Deployment, Notes, error) {
+	r := resolver{Deployment: Deployment{Engine: e, Latency: l, loader: loader}, set: set}
+	var p setting.Problems
+	p.Add(r.deriveCache())
+	p.Add(r.validate())
+	return r.Deployment, r.notes, p.Err()
+}
+
+// Repeat returns the deployment with the engine of an earlier run, whose values stand however this
+// version would derive them.
+func (d Deployment) Repeat(stored engine.Settings) (Deployment, error) {
+	hadLayout := d.Engine.Layout != nil
+	d.Engine = stored
+	if err := d.validate(); err != nil {
+		return d, err
+	}
+	if err := d.load(); err != nil {
+		return d, err
+	}
+	d.planMemory()
+	if hadLayout {
+		d.Engine.Layout = d.Memory.Layout
+	}
+	return d, nil
+}
+
+// validate checks both sections, and fills in the full name of the engine's rules.
+func (d *Deployment) validate() error {
+	var p setting.Problems
+	p.Add(invalid.In("engine", engine.Resolve(&d.Engine)))
+	p.Add(invalid.In("latency", d.Latency.Validate()))
+	return p.Err()
+}
+
+// deriveCache fills in the size and the number of KV blocks, and the limits that go with them.
+func (r *resolver) deriveCache() error {
+	e, defaults := &r.Engine, engine.Defaults()
+	e.Layout = nil
+	backend, _ := e.Builder() // validate reports it
+	resized := backend.BlockSize > 0 && !r.set("engine.block_size")
+	if resized {
+		e.BlockSize = backend.BlockSize
+	}
+	err := r.fitMemory()
+	switch {
+	case resized && r.set("engine.num_gpu_blocks"):
+		r.notes.Findings.Add("block_size", "The %d KV blocks hold %d tokens, because a block of %s has %s by default: set engine.block_size together with engine.num_gpu_blocks.",
+			e.NumGPUBlocks, e.NumGPUBlocks*e.BlockSize, e.Backend, human.Plural(e.BlockSize, "token"))
+	case resized && !predict.Hardware(r.Latency): // the same memory for every backend
+		e.NumGPUBlocks = defaults.NumGPUBlocks * defaults.BlockSize / e.BlockSize
+	}
+	return err
+}
+
+// fitMemory derives the number of KV blocks and the bytes per token from the GPU and the model,
+// unless the user set them.
+func (r *resolver) fitMemory() error {
+	if probe := r.Deployment; probe.validate() != nil {
+		return nil // Resolve reports it
+	}
+	e := &r.Engine
+	if u := e.GPUMemoryUtilization; predict.Hardware(r.Latency) && !(u > 0 && u <= 1) {
+		return &setting.Error{Field: "engine.gpu_memory_utilization", Value: u, Want: "a fraction above 0, at most 1"}
+	}
+	if err := r.load(); err != nil || !predict.Hardware(r.Latency) {
+		return err
+	}
+	if err := r.applyGPUDefaults(); err != nil {
+		return invalid.In("latency", err)
+	}
+	if e.KVCacheBytesPerToken == nil {
+		e.KVCacheBytesPerToken = new(r.Sharded.Model.KVBytesPerToken(r.Sharded.Cache))
+	}
+	r.planMemory()
+	e.Layout = r.Memory.Layout
+	if r.set("engine.num_gpu_blocks") {
+		return nil
+	}
+	return r.countBlocks()
+}
+
+// countBlocks gives the engine the KV blocks that its memory holds.
+func (r *resolver) countBlocks() error {
+	e, b := &r.Engine, r.Memory
+	if short, ok := errors.AsType[*capacity.Shortage](r.Shortage); ok {
+		short = &capacity.Shortage{Text: short.Text + r.advice}
+		return &setting.Error{Field: "latency.gpu", Value: r.Latency.GPU, Want: "more memory: " + short.Text, Cause: short}
+	}
+	e.NumGPUBlocks = b.Blocks
+	bytes := e.KVCacheMemoryBytes
+	if bytes <= 0 {
+		r.notes.Lines = append(r.notes.Lines, "engine.num_gpu_blocks: "+predict.Explain(b, e.BlockSize))
+		return nil
+	}
+	blocks := int(min((float64(bytes)-b.States)/b.BlockBytes, math.MaxInt32))
+	if blocks < 2 { // engines reserve one
+		return &setting.Error{Field: "engine.kv_cache_memory_bytes", Value: bytes, Want: fmt.Sprintf("at least %.0f, for two blocks", math.Ceil(b.States+float64(2*b.BlockBytes)))}
+	}
+	e.NumGPUBlocks = blocks
+	r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("engine.num_gpu_blocks: %d blocks of %d tokens fit engine.kv_cache_memory_bytes", blocks, e.BlockSize))
+	return nil
+}
+
+// byGPU is an engine setting whose default depends on the GPU.
+type byGPU[T comparable] struct {
+	key   string
+	value *T
+	set   T // the user's value; zero if unset
+}
+
+func gpuKey[T comparable](r *resolver, key string, value *T, defaults T) byGPU[T] {
+	k := byGPU[T]{key: key, value: value}
+	if r.set("engine."+key) || *value != defaults {
+		k.set = *value
+	}
+	return k
+}
+
+// take applies the server's choice unless the user set the key, and lists it.
+func (k byGPU[T]) take(chosen T, taken []string) []string {
+	var zero T
+	if k.set != zero || chosen == zero {
+		return taken
+	}
+	*k.value = chosen
+	return append(taken, fmt.Sprint(k.key, " ", chosen))
+}
+
+// budget returns the setting that limits the tokens per pass.
+func (r *resolver) budget() byGPU[int] {
+	e, defaults := &r.Engine, engine.Defaults()
+	if e.Backend == "sglang" {
+		return gpuKey(r, "sglang.chunked_prefill_size", &e.SGLang.ChunkedPrefillSize, defaults.SGLang.ChunkedPrefillSize)
+	}
+	return gpuKey(r, "max_num_batched_tokens", &e.MaxNumBatchedTokens, defaults.MaxNumBatchedTokens)
+}
+
+// applyGPUDefaults gives unset engine settings the values that the simulated server chooses on
+// the named GPU, and notes them.
+func (r *resolver) applyGPUDefaults() error {
+	e, defaults, tokens := &r.Engine, engine.Defaults(), r.budget()
+	block, seqs := gpuKey(r, "block_size", &e.BlockSize, defaults.BlockSize), gpuKey(r, "max_num_seqs", &e.MaxNumSeqs, defaults.MaxNumSeqs)
+	share := gpuKey(r, "gpu_memory_utilization", &e.GPUMemoryUtilization, defaults.GPUMemoryUtilization)
+	server := r.Server()
+	chosen, err := r.loader.Choose(r.Latency, server, capacity.Settings{BlockSize: block.set, MaxTokens: tokens.set, MaxSeqs: seqs.set, Utilization: share.set})
+	if err != nil {
+		return err
+	}
+	if !e.EnableChunkedPrefill && e.Backend == "vllm" && chosen.MaxTokens > 0 { // a whole prompt must fit into a pass
+		chosen.MaxTokens = max(chosen.MaxTokens, *cmp.Or(e.MaxModelLen, &defaults.MaxNumBatchedTokens))
+	}
+	taken := block.take(chosen.BlockSize, nil)
+	taken = share.take(chosen.Utilization, taken)
+	if share.set == 0 && chosen.Rule == capacity.Measured {
+		taken[len(taken)-1] += " (less a safety margin)"
+	}
+	if n := chosen.RankGraphs; n > 0 {
+		taken[len(taken)-1] += fmt.Sprintf(" (beside CUDA graphs for %d requests on each rank)", n)
+		r.advice = r.explainGraphs(&chosen)
+	}
+	taken = tokens.take(chosen.MaxTokens, taken)
+	taken = seqs.take(chosen.MaxSeqs, taken)
+	if chosen.ServerSeqs > 0 {
+		taken[len(taken)-1] += fmt.Sprintf(" (the server allows %d, but their linear-attention states would fill the memory)", chosen.ServerSeqs)
+	}
+	if chosen.Speculative {
+		r.notes.Findings.Add("speculative_batch", "With speculative decoding SGLang runs at most %s at once on a rank, unless it is told otherwise: set engine.max_num_seqs if your server has --max-running-requests.",
+			human.Plural(chosen.MaxSeqs, "request"))
+	}
+	if r.Latency.KVCache == "" && r.Sharded.Cache.Name != "bf16" {
+		taken = append(taken, "kv_cache_dtype "+r.Sharded.Cache.Name)
+	}
+	if len(taken) > 0 {
+		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("defaults of %s on %s: %s", server.Rules, r.Latency.GPU, strings.Join(taken, ", ")))
+	}
+	return nil
+}

@@ -1,0 +1,55 @@
+package deploy
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/latency/work"
+)
+
+// UnderVLLM reports whether the engine follows the rules of a version of vLLM.
+func (d *Deployment) UnderVLLM() bool { return strings.HasPrefix(d.Engine.Rules, "vllm") }
+
+// IndependentRanks reports whether the engine has ranks that do not step together.
+func (d *Deployment) IndependentRanks() bool { return independentRanks(&d.Engine, d.Sharded) }
+
+// independentRanks follows vLLM, which couples only the ranks of a model with experts
+// (EngineCoreProc.run_engine_core). w is nil without a named model.
+func independentRanks(e *engine.Settings, w *work.Deployment) bool {
+	set, _ := e.RuleSet()
+	dense := w != nil && !w.Model.MoE()
+	return e.DPSize > 1 && dense && strings.HasPrefix(set.Name, "vllm")
+}
+
+// checkVLLM applies vLLM's check_enough_kv_cache_memory and SchedulerConfig.verify_max_model_len.
+func (d *Deployment) checkVLLM(refuse func(string, ...any)) {
+	e := &d.Engine
+	if e.MaxNumBatchedTokens < e.MaxNumSeqs && d.Sharded != nil {
+		refuse("vLLM needs a token for each sequence in a pass; raise engine.max_num_batched_tokens from %d to engine.max_num_seqs, %d", e.MaxNumBatchedTokens, e.MaxNumSeqs)
+	}
+	context, limit := 0, "engine.max_model_len"
+	if e.MaxModelLen != nil {
+		context = *e.MaxModelLen
+	} else if d.Sharded != nil {
+		context, limit = d.Sharded.Model.Positions, "the model's context"
+	}
+	if !e.EnableChunkedPrefill && e.MaxNumBatchedTokens < context {
+		refuse("without chunked prefill vLLM needs a pass for %s, %d tokens; set engine.max_model_len to at most %d", limit, context, e.MaxNumBatchedTokens)
+	}
+	held := d.Longest()
+	if e.Layout.Grouped() && e.Layout.Has(capacity.State) && e.MaxNumSeqs > e.NumGPUBlocks {
+		refuse("with CUDA graphs vLLM needs a block for the state of each sequence, and has %d; lower engine.max_num_seqs from %d, which also frees memory", e.NumGPUBlocks, e.MaxNumSeqs)
+	}
+	if context <= held {
+		return
+	}
+	// Approximated windows and states need less than the whole context.
+	memory := cmp.Or(d.Memory, &capacity.Breakdown{})
+	room := float64(float64(held)*memory.TokenBytes) + memory.States
+	if room > 0 && e.Layout == nil && capacity.Hybrid(d.Sharded) && capacity.RequestBytes(d.Sharded, context, e.MaxNumBatchedTokens) <= room {
+		return
+	}
+	refuse("vLLM needs KV cache for one request of %s, %d tokens, and has room for %d; lower engine.max_model_len or use more GPUs", limit, context, held)
+}

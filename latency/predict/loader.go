@@ -1,0 +1,93 @@
+package predict
+
+import (
+	"sync"
+
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/latency/hardware"
+	"github.com/reprise-sim/reprise/latency/roofline"
+	"github.com/reprise-sim/reprise/latency/work"
+)
+
+// Loader reads each GPU and language model once, so that all that is derived from a name agrees, and
+// a pipe can stand for a file. The functions of this package that share a name with its methods read
+// them anew, as a nil Loader does. The zero value is ready for use by any number of goroutines.
+type Loader struct{ gpus, models sync.Map }
+
+// GPU is [GPU], once for each name.
+func (l *Loader) GPU(name string) (hardware.GPU, error) {
+	if l == nil {
+		return GPU(name)
+	}
+	return once(&l.gpus, name, GPU)
+}
+
+// Model is [Model], once for each name. The caller must not modify the model.
+func (l *Loader) Model(name string) (*arch.Model, error) {
+	if l == nil {
+		return Model(name)
+	}
+	return once(&l.models, name, Model)
+}
+
+// once returns what load returned for the first call with this name.
+func once[T any](loaded *sync.Map, name string, load func(string) (T, error)) (T, error) {
+	first, ok := loaded.Load(name)
+	if !ok {
+		first, _ = loaded.LoadOrStore(name, sync.OnceValues(func() (T, error) { return load(name) }))
+	}
+	return first.(func() (T, error))()
+}
+
+// NewFor is [latency.NewFor].
+func (l *Loader) NewFor(s latency.Settings, d latency.Deployment) (latency.Model, error) {
+	var build func(latency.Settings, latency.Deployment) (latency.Model, error)
+	switch s.Model {
+	case "roofline":
+		build = l.newRoofline
+	case "table":
+		build = l.newTable
+	case "fitted":
+		build = l.newFitted
+	default:
+		return latency.NewFor(s, d)
+	}
+	if err := s.Validate(); err != nil {
+		return nil, err
+	}
+	m, err := build(s, d)
+	if err != nil {
+		return nil, err
+	}
+	return latency.Scale(m, s.Speedup, s.DecodeSpeedup)
+}
+
+// anew is the Loader that keeps nothing.
+var anew *Loader
+
+// Deployment returns the language model with its configured parallel layout and formats.
+func Deployment(s latency.Settings, d latency.Deployment) (*work.Deployment, error) {
+	return anew.Deployment(s, d)
+}
+
+// Setup resolves settings to the inputs of a roofline model.
+func Setup(s latency.Settings, d latency.Deployment) (roofline.Setup, error) { return anew.Setup(s, d) }
+
+// Choose fills the zero fields of set as the deployment's server does on the GPU. They
+// stay zero if its defaults do not depend on the GPU.
+func Choose(s latency.Settings, d latency.Deployment, set capacity.Settings) (Choice, error) {
+	return anew.Choose(s, d, set)
+}
+
+// Memory returns the memory breakdown and KV block count of a rank. It uses the same latency
+// settings as [Setup] and the engine limits in m. The backend determines m.Rule and m.Scheme.
+// If the model does not fit, the cause of the error is a [*capacity.Shortage].
+func Memory(s latency.Settings, d latency.Deployment, m capacity.Settings) (capacity.Breakdown, error) {
+	return anew.Memory(s, d, m)
+}
+
+// AssumesDeepEP reports whether the settings leave the method open, and Reprise takes DeepEP although
+// the server needs a flag for it.
+func AssumesDeepEP(s latency.Settings, d latency.Deployment) bool { return anew.AssumesDeepEP(s, d) }
