@@ -35,9 +35,7 @@ type Story struct {
 
 // settings are the configuration keys that an explanation needs.
 type settings struct {
-	Engine struct {
-		BlockSize int32 `json:"block_size"`
-	} `json:"engine"`
+	Engine  blocks `json:"engine"`
 	Cluster struct {
 		Router          routing.Settings       `json:"router"`
 		GlobalRouter    routing.GlobalSettings `json:"global_router"`
@@ -45,6 +43,11 @@ type settings struct {
 		Buckets         []layer
 	} `json:"cluster"`
 	Router *routing.Settings `json:"router"` // of a replay
+}
+
+// blocks are the keys of an engine that an explanation needs.
+type blocks struct {
+	BlockSize int32 `json:"block_size"`
 }
 
 // Find looks up a request in a run folder.

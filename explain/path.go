@@ -14,24 +14,36 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// layer is a bucket or a pool, which may have a router of its own.
+// layer is a bucket or a pool, which may have an engine and a router of its own.
 type layer struct {
 	Name            string
+	Engine          *blocks
 	Router          *routing.Settings
 	Prefill, Decode *layer
 }
 
-// router returns the router that made the decision.
-func (s *Story) router() *routing.Settings {
+// layers returns the bucket of the decision, and its pool or else the bucket again.
+func (s *Story) layers() (bucket, pool *layer) {
 	c, d := &s.settings.Cluster, &s.Decision
-	bucket := layer{Prefill: c.Prefill, Decode: c.Decode}
+	bucket = &layer{Prefill: c.Prefill, Decode: c.Decode}
 	for _, b := range c.Buckets {
 		if d.ChosenBucketName != nil && b.Name == *d.ChosenBucketName {
-			bucket = b
+			bucket = &b
 		}
 	}
-	pool := map[string]*layer{"prefill": bucket.Prefill, "decode": bucket.Decode}[d.Pool]
-	return cmp.Or(cmp.Or(pool, &bucket).Router, bucket.Router, s.settings.Router, &c.Router)
+	return bucket, cmp.Or(map[string]*layer{"prefill": bucket.Prefill, "decode": bucket.Decode}[d.Pool], bucket)
+}
+
+// router returns the router that made the decision.
+func (s *Story) router() *routing.Settings {
+	bucket, pool := s.layers()
+	return cmp.Or(pool.Router, bucket.Router, s.settings.Router, &s.settings.Cluster.Router)
+}
+
+// blockSize returns the tokens in a KV block of the pool that took the request.
+func (s *Story) blockSize() int32 {
+	bucket, pool := s.layers()
+	return cmp.Or(pool.Engine, bucket.Engine, &s.settings.Engine).BlockSize
 }
 
 // eventful reports whether the record shows more than a single, immediate placement.

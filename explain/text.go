@@ -36,15 +36,15 @@ func (s *Story) arrival(b *page) {
 
 // inBlocks formats the prompt length in blocks.
 func (s *Story) inBlocks() string {
-	if s.settings.Engine.BlockSize < 1 {
+	if s.blockSize() < 1 {
 		return ""
 	}
-	return fmt.Sprintf(", %s of %d", human.Plural(s.fullBlocks(), "full block"), s.settings.Engine.BlockSize)
+	return fmt.Sprintf(", %s of %d", human.Plural(s.fullBlocks(), "full block"), s.blockSize())
 }
 
 // fullBlocks returns the number of full blocks of the prompt.
 func (s *Story) fullBlocks() int32 {
-	return s.Decision.InputLength / max(s.settings.Engine.BlockSize, 1)
+	return s.Decision.InputLength / max(s.blockSize(), 1)
 }
 
 // bucketChoice describes the global router's decision, if there is more than one bucket.
@@ -154,7 +154,7 @@ func (s *Story) prefixes(b *page) {
 		say(b, "The instance held %s of the prompt, according to the meta store; no other instance held more.", held)
 	default:
 		say(b, "The instance held %s of the prompt, according to the meta store; the best instance held %d. The regret of the decision is %s (%s).",
-			held, d.BestAvailable, human.Plural(*d.Regret, "block"), human.Plural(*d.Regret*s.settings.Engine.BlockSize, "token"))
+			held, d.BestAvailable, human.Plural(*d.Regret, "block"), human.Plural(*d.Regret*s.blockSize(), "token"))
 	}
 }
 
@@ -178,7 +178,7 @@ func (s *Story) blocks(b *page, t *metrics.Tiers) {
 	say(b, "Of its %s %d came from GPU memory, %d from host memory, %d from other instances, and %d had to be computed.",
 		human.Plural(s.fullBlocks(), "full block"), t.L0, t.L1, t.Remote, t.Miss)
 	if saved := t.L0 + t.L1 + t.Remote; saved > 0 {
-		say(b, "That saved the prefill of %s.", human.Plural(saved*s.settings.Engine.BlockSize, "token"))
+		say(b, "That saved the prefill of %s.", human.Plural(saved*s.blockSize(), "token"))
 	}
 	if t.RemoteStale > 0 {
 		say(b, "%s listed on other instances but evicted before the fetch.", was(t.RemoteStale, "block"))

@@ -53,6 +53,7 @@ func (s *Summary) fields() []field {
 		{"schema", &schema},
 		{"version", &version},
 		{"system", ifSet{&s.System}},
+		{"deployments", ifSet{&s.Deployments}},
 		{"latency_model", &s.LatencyModel},
 		{"trace", ifSet{&s.Trace}},
 		{"findings", added{&s.Findings}},

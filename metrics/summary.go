@@ -10,9 +10,10 @@ const (
 // AISimulate's report, undefined values are NaN or −1 (null in JSON) instead of 0, percentiles of
 // gaps and rates are exact instead of within 0.1 %, and nothing depends on real time.
 type Summary struct {
-	System       string // what was simulated: instances, model, GPUs, engine and routers; "" if unknown
-	LatencyModel string // which model priced the passes
-	Trace        string // how a request log was read; "" for other traces
+	System       string       // what was simulated: instances, model, GPUs, engine and routers; "" if unknown
+	Deployments  []Deployment // the same as fields, for each pool; nil for a replay and in summaries of older versions
+	LatencyModel string       // which model priced the passes
+	Trace        string       // how a request log was read; "" for other traces
 	Findings     Findings
 
 	Accounting   Accounting

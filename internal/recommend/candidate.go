@@ -138,7 +138,7 @@ func (s *Study) fleet(o *outcome) *study.Fleet {
 		return nil
 	}
 	f := &study.Fleet{
-		System: o.System(), GPUs: *cmp.Or(o.GPUs, new(0.0)), USDPerHour: o.USDPerHour, USDPerMillion: study.Known(o.Figure("scaling.per_million_output_tokens.usd")),
+		System: o.System(), Deployments: o.Deployments(), GPUs: *cmp.Or(o.GPUs, new(0.0)), USDPerHour: o.USDPerHour, USDPerMillion: study.Known(o.Figure("scaling.per_million_output_tokens.usd")),
 		Attainment: o.Attainment, Meets: o.meets, Saturated: o.Saturated, WorstWindow: o.WorstWindow, LongPrompts: o.LongPrompts, Misses: o.Misses, Digest: o.Digest,
 	}
 	f.Settings = slices.DeleteFunc(sweep.Settings(o.point.Base, s.fixed), func(m study.Member) bool {

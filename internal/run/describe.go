@@ -8,7 +8,22 @@ import (
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/metrics"
 )
+
+// Deployments says what each pool runs.
+func (p *Plan) Deployments() (list []metrics.Deployment) {
+	for i := range p.Pools {
+		pool := &p.Pools[i]
+		l := pool.Layout()
+		list = append(list, metrics.Deployment{
+			Name: pool.Name, Instances: pool.Instances, Model: pool.ModelName(), GPU: pool.GPUName(),
+			TensorParallel: l.TP, DataParallel: l.DP, PipelineParallel: l.PP, ExpertParallel: l.ExpertEP, Layout: l.String(),
+			Rules: pool.Engine.Rules, Blocks: pool.Engine.NumGPUBlocks, BlockSize: pool.Engine.BlockSize, Router: pool.Router.Mode,
+		})
+	}
+	return list
+}
 
 // describeSystem says what runs: the instances with their model, GPUs and layout, then the engine
 // and the routers.

@@ -56,6 +56,7 @@ func (s *service) result(end simulate.End, t trace.Trace, tasks int, facts metri
 	}
 	s.fleet.summarize(summary, facts.Uses, int64(tasks), end.ClockMs)
 	summary.System = describeSystem(p)
+	summary.Deployments = p.Deployments()
 	summary.Findings.Join(s.findings...)
 	s.runFindings(summary, t)
 	for i := range p.Pools {

@@ -107,6 +107,7 @@ func Conclude(axes []string, rows []study.Row, target study.Target) *study.Sweep
 		if s.System == "" {
 			s.System = rows[i].System()
 			s.Trace = rows[i].Trace()
+			s.Deployments = rows[i].Deployments()
 		}
 	}
 	if len(axes) > 0 && IsLoad(axes[len(axes)-1]) {

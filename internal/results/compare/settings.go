@@ -130,16 +130,16 @@ func (r *run) derived(key string) bool {
 	key = r.source(key)
 	if r.Info.Derived == nil {
 		m := memoryKey.FindStringSubmatch(key)
-		return m != nil && !r.Info.KeptDerived && r.Setting(r.settingKey(m[1]+"latency.gpu")).Str != ""
+		return m != nil && !r.Info.KeptDerived && r.Setting(r.SettingKey(m[1]+"latency.gpu")).Str != ""
 	}
 	return r.listsAsDerived(key)
 }
 
 // source returns the common key whose value a pool merely inherits, or else the pool's own key.
 func (r *run) source(key string) string {
-	key = r.settingKey(key)
-	outer, _ := overridden(key)
-	if outer != "" && r.listsAsDerived(key) && r.Setting(key).String() == r.Setting(r.settingKey(outer)).String() {
+	key = r.SettingKey(key)
+	outer, _ := runs.Overridden(key)
+	if outer != "" && r.listsAsDerived(key) && r.Setting(key).String() == r.Setting(r.SettingKey(outer)).String() {
 		return r.source(outer)
 	}
 	return key

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"path"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/human"
@@ -40,13 +39,11 @@ func (r *run) origin() string {
 }
 
 func (r *run) hardware() hardware {
-	w := hardwareOf(r.Summary.Get("system").Str)
+	w := hardwareOf(r.Deployments())
 	if live := r.Info.Live; live != nil {
 		for _, t := range live.Targets {
 			w.add(t.Model, "")
 		}
-	} else if gpu := r.Setting("latency.gpu").Str; w.models == nil && gpu != "" { // older versions did not describe the system
-		w.add(r.Setting("latency.model_name").Str, path.Base(gpu))
 	}
 	return w
 }

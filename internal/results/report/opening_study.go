@@ -14,8 +14,8 @@ import (
 
 func orNaN(v *float64) float64 { return *cmp.Or(v, new(math.NaN())) }
 
-func studyOrigin(live bool, system string) string {
-	if !live && system != "" && hardwareOf(system).gpus == nil {
+func studyOrigin(live bool, system string, w hardware) string {
+	if !live && system != "" && w.gpus == nil {
 		return "Simulated, without a named GPU"
 	}
 	return originOf(live)
@@ -32,8 +32,8 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *ope
 	if i := slices.IndexFunc(records, func(r study.Record) bool { return r["digest"] == f.Digest }); i >= 0 {
 		trial = records[i]
 	}
-	w := hardwareOf(f.System)
-	o.origin = studyOrigin(false, f.System)
+	w := hardwareOfStudy(f.Deployments, f.System)
+	o.origin = studyOrigin(false, f.System, w)
 	o.title, o.lead = cmp.Or(w.title(f.GPUs), human.Plural(f.Instances, "instance")), "The closest fleet: "+f.System+"."
 	if r.Best != nil {
 		o.lead = "The recommended fleet: " + f.System + "."
@@ -72,7 +72,7 @@ func trialLatencies(trial study.Record, target *study.Target) []tile {
 }
 
 func sweepOpening(s *study.Sweep, records []study.Record) *opening {
-	o := &opening{origin: studyOrigin(s.Live, s.System), title: sweepTitle(s), findings: s.Findings}
+	o := &opening{origin: studyOrigin(s.Live, s.System, hardwareOfStudy(s.Deployments, s.System)), title: sweepTitle(s), findings: s.Findings}
 	meeting := slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool { return r["meets"] != "true" })
 	o.lead = human.Plural(len(records), "trial") + "."
 	if len(records) > 0 && all(records, func(r study.Record) bool { return r.Number("num_requests") == records[0].Number("num_requests") }) {
@@ -128,7 +128,7 @@ func bestTrial(axes []string, meeting []study.Record) (best study.Record, how st
 
 // sweepTitle says what a sweep varied, and names the hardware that all of its trials share.
 func sweepTitle(s *study.Sweep) string {
-	w := hardwareOf(s.System)
+	w := hardwareOfStudy(s.Deployments, s.System)
 	var names []string
 	for _, axis := range s.Axes {
 		names = append(names, shortAxis(axis))

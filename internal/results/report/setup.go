@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/compare"
-	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // setup describes the configuration. Where the runs differ, each value gets a line that names its runs.
@@ -62,13 +62,30 @@ func (r *run) setup() [][2]string {
 		}
 		engine = "outputs forced by: " + live.Force
 	} else {
-		fleet = slices.Concat([]string{r.size(), r.Setting("cluster.router.mode").Str}, r.scaling())
-		engine = fmt.Sprintf("%s, %s blocks of %s tokens", r.Info.Rules, human.Count(runs.Number(r.Setting("engine.num_gpu_blocks"))), r.Setting("engine.block_size"))
+		pools := r.Deployments()
+		routers := byPool(pools, func(d *metrics.Deployment) string { return d.Router })
+		fleet = slices.Concat([]string{r.size(), routers}, r.scaling())
+		engine = byPool(pools, func(d *metrics.Deployment) string {
+			return fmt.Sprintf("%s, %s blocks of %s", d.Rules, human.Count(float64(d.Blocks)), human.Plural(d.BlockSize, "token"))
+		})
 		accuracy = cmp.Or(r.Info.LatencySource, "these times are not a prediction for a GPU")
 	}
 	return [][2]string{{"trace", strings.Join(traces, "; ")}, {"arrivals", arrivals}, {"fleet", strings.Join(fleet, ", ")}, {"faults", r.faults()},
 		{"engine", engine}, {"latency model", r.Info.LatencyModel}, {"accuracy", accuracy}, {"expected", strings.Join(r.Info.Expected, "; ")},
 		{"program", fmt.Sprintf("reprise %s (%.7s), seed %d", r.Info.Tool.Version, r.Info.Tool.Commit, r.Info.Seed)}}
+}
+
+// byPool returns one text if all pools agree, and otherwise each pool's name and text.
+func byPool(pools []metrics.Deployment, text func(*metrics.Deployment) string) string {
+	var texts, named []string
+	for i := range pools {
+		texts = append(texts, text(&pools[i]))
+		named = append(named, pools[i].Name+": "+texts[i])
+	}
+	if len(slices.Compact(texts)) == 1 {
+		return texts[0]
+	}
+	return strings.Join(named, "; ")
 }
 
 // size says how many instances existed at a time, in all and in each pool.

@@ -20,6 +20,8 @@ type Sweep struct {
 	Rows     Results          `json:"rows"`
 	Knees    []Knee           `json:"knees"` // nil unless the last axis is a load
 	Findings metrics.Findings `json:"findings"`
+
+	Deployments []metrics.Deployment `json:"deployments,omitempty"` // the pools of System
 }
 
 // Knee is the load at which a series of trials stops meeting the target.
@@ -66,6 +68,8 @@ type Fleet struct {
 	LongPrompts   *float64 `json:"long_prompt_attainment"`
 	Misses        Misses   `json:"misses"`
 	Digest        string   `json:"digest"`
+
+	Deployments []metrics.Deployment `json:"deployments,omitempty"` // the pools of System
 }
 
 // Sensitivity holds the best fleet's shape, sized again for other pass times.

@@ -109,6 +109,12 @@ func (t *Trial) System() string { return gjson.GetBytes(t.Summary, "system").Str
 // Trace says how the run's request log was read; "" for other traces.
 func (t *Trial) Trace() string { return gjson.GetBytes(t.Summary, "trace").Str }
 
+// Deployments says what each pool ran.
+func (t *Trial) Deployments() (list []metrics.Deployment) {
+	_ = json.Unmarshal([]byte(gjson.GetBytes(t.Summary, "deployments").Raw), &list) // without a summary there are none
+	return list
+}
+
 // Findings returns the findings of the run.
 func (t *Trial) Findings() (found metrics.Findings) {
 	_ = json.Unmarshal([]byte(gjson.GetBytes(t.Summary, "findings").Raw), &found) // without a summary there are none

@@ -1,0 +1,20 @@
+package metrics
+
+// Deployment says what the instances of one pool ran.
+type Deployment struct {
+	Name      string `json:"name"`      // such as prefill or "short decode"; "" for the only pool
+	Instances int    `json:"instances"` // at the start
+	Model     string `json:"model"`     // "" if none was named
+	GPU       string `json:"gpu"`       // "" if none was named
+
+	TensorParallel   int    `json:"tensor_parallel_size"`
+	DataParallel     int    `json:"dp_size"`
+	PipelineParallel int    `json:"pipeline_parallel_size"`
+	ExpertParallel   int    `json:"expert_parallel_size"`
+	Layout           string `json:"layout"` // these sizes for people, such as DP8 EP8
+
+	Rules     string `json:"rules"`          // of the scheduler, such as vllm-0.35
+	Blocks    int    `json:"num_gpu_blocks"` // of one rank
+	BlockSize int    `json:"block_size"`
+	Router    string `json:"router"`
+}
