@@ -23,9 +23,8 @@ func (c *Config) CacheTiers() (tiers []CacheTier, bytesPerToken float64) {
 			continue
 		}
 		e := &p.Engine
-		inHost := (&run.Pool{Deployment: *p.deployment()}).HostBlocks(&c.Cluster.Cache)
 		own := e.Layout.Tokens(e.NumGPUBlocks*e.DPSize, e.BlockSize)
-		one, device, host = cmp.Or(one, own), device+p.size*own, host+p.size*max(own, inHost*e.DPSize*e.BlockSize)
+		one, device, host = cmp.Or(one, own), device+p.size*own, host+p.size*max(own, p.hostBlocks()*e.DPSize*e.BlockSize)
 		if e.KVCacheBytesPerToken != nil {
 			bytesPerToken = cmp.Or(bytesPerToken, *e.KVCacheBytesPerToken)
 		}
@@ -35,4 +34,9 @@ func (c *Config) CacheTiers() (tiers []CacheTier, bytesPerToken float64) {
 		tiers = append(tiers, CacheTier{"with L1", host})
 	}
 	return tiers, bytesPerToken
+}
+
+// hostBlocks returns the KV blocks in the host memory of one rank.
+func (p *pool) hostBlocks() int {
+	return run.HostBlocks(p.deployment(), &p.Cluster.Cache, p.Engine.DPSize)
 }

@@ -96,17 +96,17 @@ func (c *Config) checkCluster() error {
 }
 
 // checkTiers reports cache tiers that the engine's settings rule out.
-func (c *Config) checkTiers() error {
-	var p setting.Problems
-	cache := &c.Cluster.Cache
+func (p *pool) checkTiers() error {
+	var problems setting.Problems
+	cache := &p.Cluster.Cache
 	sizeKey, size := "cluster.cache.l1_blocks", float64(cache.L1Blocks)
 	if cache.L1GiB > 0 {
 		sizeKey, size = "cluster.cache.l1_gib", cache.L1GiB
 	} else if cache.L1Ratio > 0 {
 		sizeKey, size = "cluster.cache.l1_ratio", cache.L1Ratio
 	}
-	if cache.Host() && c.Engine.KVCacheBytesPerToken != nil {
-		p.Check(c.hostBlocks() != 0, sizeKey, size, "0, or room for at least one block")
+	if cache.Host() && p.Engine.KVCacheBytesPerToken != nil {
+		problems.Check(p.hostBlocks() != 0, sizeKey, size, "0, or room for at least one block")
 	}
 	for _, tier := range []struct {
 		on    bool
@@ -114,14 +114,14 @@ func (c *Config) checkTiers() error {
 		value any
 	}{
 		{cache.Host(), sizeKey, size},
-		{c.Cluster.Cache.Remote(), "cluster.cache.remote_gbps", float64(c.Cluster.Cache.RemoteGBps)},
+		{p.Cluster.Cache.Remote(), "cluster.cache.remote_gbps", float64(p.Cluster.Cache.RemoteGBps)},
 	} {
 		if tier.on {
-			p.Check(c.Engine.KVCacheBytesPerToken != nil, tier.field, tier.value, "0, or engine.kv_cache_bytes_per_token: loads are priced by the bytes of a block")
-			p.Check(c.Engine.EnablePrefixCaching, tier.field, tier.value, "0, or engine.enable_prefix_caching true: a tier holds prefixes")
+			problems.Check(p.Engine.KVCacheBytesPerToken != nil, tier.field, tier.value, "0, or engine.kv_cache_bytes_per_token: loads are priced by the bytes of a block")
+			problems.Check(p.Engine.EnablePrefixCaching, tier.field, tier.value, "0, or engine.enable_prefix_caching true: a tier holds prefixes")
 		}
 	}
-	return p.Err()
+	return problems.Err()
 }
 
 // where returns the place where a key was set, or "".

@@ -70,7 +70,7 @@ func TestLoadPointReproducesItsRun(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m, err := latency.NewFor(c.Latency, c.deployment())
+		m, err := latency.NewFor(c.Latency, c.Plan().Pools[0].Server())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +94,7 @@ func TestFitRecoversCoefficientsFromRequests(t *testing.T) {
 	truth := []float64{2, 1, 1.2, 1.5} // step, sequences, decode attention, request (15 ms)
 	for i, speedup := range []float64{0.5, 1, 2, 3} {
 		c := hardware(t, dir, fmt.Sprint(i), fmt.Sprint("arrival.speedup=", speedup), "latency.request_us=15000", "latency.calibration=off")
-		m, err := predict.NewInLoop(c.Latency, c.deployment())
+		m, err := predict.NewInLoop(c.Latency, c.Plan().Pools[0].Server())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,19 +4,21 @@ import (
 	"math"
 
 	"github.com/reprise-sim/reprise/cluster"
+	"github.com/reprise-sim/reprise/internal/deploy"
 )
 
-// HostBlocks returns how many KV blocks the host memory of one of the pool's ranks holds.
-func (p *Pool) HostBlocks(cache *cluster.CacheSettings) int {
-	e, blocks := &p.Engine, float64(cache.L1Blocks)
-	token, resume := p.StoredBytes()
+// HostBlocks returns how many KV blocks the host memory of one rank holds, if so many ranks share that of an
+// instance.
+func HostBlocks(d *deploy.Deployment, cache *cluster.CacheSettings, ranks int) int {
+	e, blocks := &d.Engine, float64(cache.L1Blocks)
+	token, resume := d.StoredBytes()
 	switch {
 	case cache.L1Ratio > 0:
 		blocks = cache.L1Ratio * float64(e.Layout.Tokens(e.NumGPUBlocks, e.BlockSize)/e.BlockSize)
 	case cache.L1GiB > 0:
-		blocks = cache.L1GiB * (1 << 30) / float64(max(e.DPSize, p.replicas)) / (token * p.HostCopies() * float64(e.BlockSize))
+		blocks = cache.L1GiB * (1 << 30) / float64(ranks) / (token * d.HostCopies() * float64(e.BlockSize))
 	case resume > 0: // the given blocks have all attention layers
-		blocks *= p.TokenBytes() / token
+		blocks *= d.TokenBytes() / token
 	}
 	return int(min(blocks, math.MaxInt32))
 }
@@ -24,7 +26,7 @@ func (p *Pool) HostBlocks(cache *cluster.CacheSettings) int {
 // tiers returns the settings of the pool's cache tiers and meta store.
 func (p *Pool) tiers(plan *Plan) *cluster.TierSettings {
 	cache := plan.Cache
-	cache.L1Blocks = p.HostBlocks(&cache)
+	cache.L1Blocks = HostBlocks(&p.Deployment, &cache, max(p.Engine.DPSize, p.replicas))
 	token, resume := p.StoredBytes()
 	t := cluster.Tiers(&cache, &plan.MetaStore, p.Engine.BlockSize, token)
 	if resume > 0 {

@@ -1,6 +1,10 @@
 package compare
 
-import "maps"
+import (
+	"maps"
+
+	"github.com/reprise-sim/reprise/internal/results/runs"
+)
 
 // effectiveSettings returns the settings of each run, with inherited values filled in for pools that
 // have no section of their own. It deletes redundant entries from keys.

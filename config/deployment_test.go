@@ -1,0 +1,76 @@
+package config_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/latency/capacity"
+)
+
+// piped returns a path from which the content of a file can be read once.
+func piped(t *testing.T, file string) string {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { r.Close() })
+	go func() {
+		w.Write(text)
+		w.Close()
+	}()
+	return fmt.Sprint("/dev/fd/", r.Fd())
+}
+
+func TestAllPointsOfASearchShareOneReadingOfTheModel(t *testing.T) {
+	systems := func(model string) (list []string) {
+		b, err := config.LoadBase(config.Sources{Trace: []string{"../examples/gateway.csv"}, Set: []string{"latency.model_name=" + model, "limits.requests=5"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, gpu := range []string{"h100-sxm", "b200-sxm"} {
+			varied, _ := b.With(keys.Assign("test", "latency.gpu", gpu), keys.Assign("test", "engine.dp_size", "2"))
+			p, err := varied.Resolve()
+			if err != nil {
+				t.Fatal(err)
+			}
+			s, err := config.Prepare(t.Context(), p.Config, config.Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			r, err := s.Run(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			d := r.Summary.Deployments[0]
+			list = append(list, fmt.Sprint(d.GPU, d.Instances, d.Blocks, r.Summary.Latencies.E2E.Mean))
+		}
+		return list
+	}
+	const file = "../examples/config.json"
+	if got, want := fmt.Sprint(systems(piped(t, file))), fmt.Sprint(systems(file)); got != want {
+		t.Errorf("from a pipe: %s, want %s", got, want)
+	}
+}
+
+func TestALackOfMemoryKeepsItsTypeInEveryPool(t *testing.T) {
+	for _, fleet := range []string{
+		"cluster.num_instances=1",
+		"cluster={prefill: {latency: {gpu: l4}}, decode: {engine: {tensor_parallel_size: 8}}}",
+		"cluster.buckets=[{name: all, num_instances: 1, engine: {max_num_seqs: 8}}]",
+	} {
+		_, err := config.Load(config.Sources{Traceless: true, Set: []string{"latency={gpu: h100-sxm, model_name: llama-3.1-70b}", fleet}})
+		short, ok := errors.AsType[*capacity.Shortage](err)
+		if !ok || !strings.Contains(err.Error(), short.Text) {
+			t.Errorf("%s: %v: want a shortage", fleet, err)
+		}
+	}
+}

@@ -1,0 +1,77 @@
+package report
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/human"
+)
+
+// drawFleet returns the settings of one pool, of a prefill and a decode pool, or of buckets of either.
+func drawFleet(r *rand.Rand) []string {
+	pick := func(values ...string) string { return values[r.IntN(len(values))] }
+	pool := func() string {
+		return "num_instances: " + pick("1", "2") +
+			pick("", ", engine: {tensor_parallel_size: 2}", ", engine: {gpu_memory_utilization: 0.7}") +
+			pick("", ", latency: {gpu: h200}") +
+			pick("", ", router: {mode: least_tokens}", ", router: {mode: least_loaded}")
+	}
+	service := func() string {
+		return pick(pool(), fmt.Sprintf("prefill: {%s}, decode: {%s}", pool(), pool()), fmt.Sprintf("prefill: {%s}, decode: {%s}", pool(), pool()))
+	}
+	cluster := pick(
+		fmt.Sprintf("num_instances: 2, router: {mode: %s}", pick("random", "power_of_two")),
+		fmt.Sprintf("prefill: {%s}, decode: {%s}", pool(), pool()),
+		fmt.Sprintf("buckets: [{name: long, input_length_min: 1025, %s}, {name: short, input_length_max: 1024, %s}]", service(), service()),
+	)
+	return []string{
+		"latency={gpu: h100, model_name: llama-3.1-8b}", "engine.backend=" + pick("vllm", "sglang"), "cluster={" + cluster + "}", "limits.requests=2",
+	}
+}
+
+func TestTheReportNamesWhatEachPoolOfThePlanRan(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for range 25 {
+		set := drawFleet(r)
+		dir := filepath.Join(t.TempDir(), "run")
+		c, err := config.Load(config.Sources{Trace: []string{"../../../examples/gateway.csv"}, Out: dir, Set: append(set, "trace.sharing=none")})
+		check(t, err)
+		s, err := config.Prepare(t.Context(), c, config.Options{})
+		check(t, err)
+		_, err = s.Run(t.Context())
+		check(t, err)
+
+		ran := reportOf(t, dir).runs[0]
+		rows := map[string]string{}
+		for _, row := range ran.setup() {
+			rows[row[0]] = row[1]
+		}
+		for _, p := range c.Plan().Pools {
+			blocks := fmt.Sprintf("%s, %s blocks of %d token", p.Engine.Rules, human.Count(float64(p.Engine.NumGPUBlocks)), p.Engine.BlockSize)
+			for row, want := range map[string]string{"fleet": p.Router.Mode, "engine": blocks} {
+				if strings.Contains(rows[row], ": ") {
+					want = p.Name + ": " + want
+				}
+				if !strings.Contains(rows[row], want) {
+					t.Errorf("%q: %s: %s: want %s", set, row, rows[row], want)
+				}
+			}
+			if gpu := strings.ToUpper(p.GPUName()); !slices.Contains(ran.hardware().gpus, gpu) {
+				t.Errorf("%q: the title lacks %s", set, gpu)
+			}
+		}
+
+		stored := ran.Deployments()
+		ran.Summary = gjson.Parse("{}") // as older versions wrote it
+		if rebuilt := ran.Deployments(); !slices.Equal(rebuilt, stored) {
+			t.Errorf("%q: from the configuration %+v, want %+v", set, rebuilt, stored)
+		}
+	}
+}
