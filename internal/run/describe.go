@@ -22,6 +22,9 @@ func (p *Plan) Deployments() (list []metrics.Deployment) {
 			Rules: pool.Engine.Rules, Blocks: pool.Engine.NumGPUBlocks, BlockSize: pool.Engine.BlockSize, Router: pool.Router.Mode,
 		})
 	}
+	if len(list) == 1 { // as with a single bucket
+		list[0].Name = ""
+	}
 	return list
 }
 

@@ -38,6 +38,9 @@ func (r *Run) Deployments() (list []metrics.Deployment) {
 	for _, i := range order {
 		list = append(list, r.configuredPools(buckets[i].Get("name").Str, fmt.Sprint("cluster.buckets.", i))...)
 	}
+	if len(list) == 1 {
+		list[0].Name = ""
+	}
 	return list
 }
 
