@@ -51,6 +51,7 @@ func (b *Base) With(set ...keys.Assignment) (*Base, error) {
 	c := next.c
 	for _, a := range set {
 		path := c.reading.Apply(a)
+		c.yieldPools(path)
 		if a.File() == "" {
 			continue
 		}

@@ -1,9 +1,7 @@
 package config
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,50 +12,25 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-const commandFlag = "--server-command"
+const (
+	commandFlag    = "--server-command"
+	deploymentFlag = "--deployment"
+)
 
 // ServedName returns the name under which the server of [Sources].ServerCommand offers its model, or "".
 func (c *Config) ServedName() string { return c.servedName }
 
+// Fleet returns the servers of [Sources].ServerCommand or Deployments as the user wrote them, or nil.
+func (b *Base) Fleet() *servercmd.Fleet { return b.c.fleet }
+
 // applyCommand sets the keys that the server's command line stands for. It runs before the other
 // arguments, which override it.
 func (c *Config) applyCommand(s *Sources) error {
-	command, err := servercmd.Parse(s.ServerCommand, readFile)
+	fleet, err := servercmd.ParseFleet(s.ServerCommand, readFile)
 	if err != nil {
 		return err
 	}
-	c.undoCommand()
-	// The meaning of some flags depends on the engine, GPU and model that the run ends up with.
-	final := new(keys.Copy(*c))
-	final.reading = c.reading.Fork(final)
-	final.Engine.Backend, final.Latency.ModelName = command.Engine(), cmp.Or(command.Model(), final.Latency.ModelName)
-	final.applyArguments(s)
-	if final.namesGPU() && final.Latency.ModelName == "" {
-		return errors.New("it names no model, or only by a variable: want --model as well")
-	}
-	model, _ := c.loader.Model(final.Latency.ModelName) // Resolve reports an unknown one
-	t, err := command.Translate(model)
-	if err != nil {
-		return err
-	}
-	c.servedName, c.command = command.ServedName(), &rundir.ServerCommand{Unmodelled: t.Unmodelled}
-	if t.Replicas > 1 {
-		c.command.Replicas = t.Replicas
-		if k := &final.Cluster; k.NumInstances == nil && k.Buckets == nil && !k.paired() {
-			t.Settings = append(t.Settings, servercmd.Setting{Flag: "--data-parallel-size", Key: "cluster.num_instances", Value: fmt.Sprint(t.Replicas)})
-		}
-	}
-	for _, set := range t.Settings {
-		switch {
-		case final.takes(set.Key, command.Engine()):
-			c.reading.SetBy(commandFlag+" "+set.Flag, set.Key+"="+set.Value)
-			c.command.Keys = append(c.command.Keys, set.Key)
-		case set.Key != "latency.model_name": // without a GPU, the run says that it stands for none
-			c.command.Unmodelled = append(c.command.Unmodelled, set.Flag)
-		}
-	}
-	c.command.Keys, c.command.Unmodelled = sortedSet(c.command.Keys), sortedSet(c.command.Unmodelled)
-	return nil
+	return c.newFleetReader(s, commandFlag, fleet).apply()
 }
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
@@ -76,6 +49,8 @@ func (c *Config) takes(key, engine string) bool {
 		if c.Engine.Backend != engine {
 			return false
 		}
+	case key == "engine.rules":
+		return c.Engine.Backend == engine
 	case key == "engine.max_num_batched_tokens":
 		return c.Engine.Backend != "sglang"
 	case section == "cluster" && name == "cache": // loads are priced by the bytes of a token
@@ -91,8 +66,10 @@ func (c *Config) undoCommand() {
 		return
 	}
 	for _, key := range c.command.Keys {
-		if keys.Within(key, "engine.speculative") {
-			key = "engine.speculative"
+		for _, section := range []string{"engine.speculative", "cluster.prefill", "cluster.decode"} {
+			if keys.Within(key, section) {
+				key = section
+			}
 		}
 		c.reading.Forget(key)
 		c.reset(key)
@@ -112,9 +89,31 @@ func (c *Config) commandRecord() *rundir.ServerCommand {
 	record.Keys = slices.DeleteFunc(slices.Clone(record.Keys), func(key string) bool {
 		_, exists := keys.Lookup(c, key)
 		o, written := c.reading.Written(key)
-		return !exists || written && o.Dir == "" && !strings.HasPrefix(o.At, commandFlag)
+		return !exists || written && o.Dir == "" && !fromFleet(o)
 	})
+	record.Notes = maps.Clone(record.Notes)
+	maps.DeleteFunc(record.Notes, func(key string, _ []string) bool { return key != "" && !slices.Contains(record.Keys, key) })
 	return &record
+}
+
+// fromFleet reports whether a server's command or a deployment set a key.
+func fromFleet(o keys.Origin) bool {
+	return strings.HasPrefix(o.At, commandFlag) || strings.HasPrefix(o.At, deploymentFlag)
+}
+
+// yieldPools takes back what a fleet has set for single pools under a common key, so that a later
+// assignment to that key reaches all pools.
+func (c *Config) yieldPools(common string) {
+	if c.fleet == nil {
+		return
+	}
+	for _, p := range c.fleet.Pools {
+		key := poolKey(p.Role, common)
+		if o, written := c.reading.Written(key); key != common && written && fromFleet(o) && c.reading.Wrote(key) {
+			c.reading.Forget(key)
+			c.reset(key)
+		}
+	}
 }
 
 // commandFindings returns the ways in which the run differs from the server command.
@@ -125,11 +124,21 @@ func (c *Config) commandFindings(pools []*pool) (found metrics.Findings) {
 	if names := c.command.Unmodelled; len(names) > 0 {
 		found.Add("unmodelled_flag", "This run does not model %s of the server command: check the figures against a replay on that server.", strings.Join(names, ", "))
 	}
-	instances := 0
+	instances, targets := 0, 0
 	for _, p := range pools {
 		instances += p.size
+		targets = max(targets, p.size*p.Engine.DPSize)
 		if s := p.Engine.Speculative; s != nil && s.Acceptance.Rates == nil && !s.Acceptance.Recorded {
 			found.Add("assumed_acceptance", "The server command does not say how many drafts are accepted, so the run assumes 85 %% of the first, 30 %% of the second and no others: set engine.speculative.acceptance.")
+		}
+	}
+	notes := c.commandRecord().Notes
+	if targets < 2 { // no router has a choice
+		delete(notes, servercmd.RouterKey)
+	}
+	for _, key := range slices.Sorted(maps.Keys(notes)) {
+		for _, note := range notes[key] {
+			found.Add("deployment_reading", "%s", note)
 		}
 	}
 	if n := c.command.Replicas; n > 1 && n != instances {

@@ -22,6 +22,13 @@ func TestAServerCommandEqualsItsKeys(t *testing.T) {
 			"latency.model_name=qwen3-32b engine.tensor_parallel_size=2 engine.max_num_seqs=2"},
 		{"vllm serve llama-3.1-8b -dp 2", "", "latency.model_name=llama-3.1-8b cluster.num_instances=2"},
 		{"vllm serve $MODEL -dp 2", "latency.model_name=qwen3-30b-a3b", "latency.model_name=qwen3-30b-a3b engine.dp_size=2"},
+		{"vllm serve llama-3.1-8b -tp $TP", "engine.tensor_parallel_size=2", "latency.model_name=llama-3.1-8b engine.tensor_parallel_size=2"},
+		{"vllm serve llama-3.1-8b -dp 2 & vllm serve llama-3.1-8b -dp 2 & vllm-router --cache-threshold 1.0 --intra-node-data-parallel-size 2", "",
+			"latency.model_name=llama-3.1-8b cluster.num_instances=4 cluster.router.mode=least_loaded"},
+		{"sglang serve qwen3-8b --disaggregation-mode prefill --tp 2 & sglang serve qwen3-8b --disaggregation-mode decode & " +
+			"python3 -m sglang_router.launch_router --prefill http://a 1 --decode http://b --decode http://c --policy random --decode-policy power_of_two", "",
+			"engine.backend=sglang latency.model_name=qwen3-8b cluster.prefill.engine.tensor_parallel_size=2 cluster.decode.num_instances=2 " +
+				"cluster.prefill.router.mode=random cluster.decode.router.mode=power_of_two"},
 		{"sglang serve qwen3-30b-a3b --tp 4 --attn-dp-size 2 --max-running-requests 4", "",
 			"engine.backend=sglang latency.model_name=qwen3-30b-a3b engine.tensor_parallel_size=2 engine.dp_size=2 engine.max_num_seqs=2"},
 	} {

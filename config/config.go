@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/internal/policy"
+	"github.com/reprise-sim/reprise/internal/servercmd"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
@@ -44,8 +45,9 @@ type Config struct {
 
 	command    *rundir.ServerCommand // nil unless keys came from a server's command line
 	servedName string
-	program    *policy.Program // nil unless [Sources].Policy named one
-	loader     *predict.Loader // holds the GPUs and models of all copies; nil before a built one is resolved
+	fleet      *servercmd.Fleet // what set those keys, unless a run.json did
+	program    *policy.Program  // nil unless [Sources].Policy named one
+	loader     *predict.Loader  // holds the GPUs and models of all copies; nil before a built one is resolved
 
 	// The outcome of the last Resolve.
 	resolved    *Config                // a copy, to tell which fields code has changed since

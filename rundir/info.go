@@ -77,6 +77,8 @@ type ServerCommand struct {
 	Keys       []string `json:"keys"`                 // of the configuration, that it set
 	Unmodelled []string `json:"unmodelled,omitempty"` // flags and environment variables, without their values
 	Replicas   int      `json:"replicas,omitempty"`   // independent engines that it starts, if several
+	// Notes holds what was assumed in reading it, by the key that each sentence is about, or "".
+	Notes map[string][]string `json:"notes,omitempty"`
 }
 
 // Policy is what a run keeps of a policy program. The command is left out: it may hold secrets, and

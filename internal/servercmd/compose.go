@@ -27,16 +27,7 @@ type composition struct {
 // engine with settings, as JSON by key, and sentences on what the command leaves out. The command is ""
 // for an engine without a table. Every word of it is quoted for a POSIX shell.
 func Compose(engine string, settings map[string]json.RawMessage) (command string, notes []string) {
-	c := &composition{left: maps.Clone(settings)}
-	maps.DeleteFunc(c.left, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
-	c.take("engine.backend")
-	if i := slices.IndexFunc(servers, func(s *server) bool { return s.name == engine }); i >= 0 {
-		c.server = servers[i]
-		c.start()
-		c.formats()
-		c.server.compose(c)
-		c.rows()
-	}
+	c := composed(engine, settings)
 	for _, key := range slices.Sorted(maps.Keys(c.left)) {
 		c.note("No flag sets %s: %s.", key, c.left[key])
 	}
@@ -48,6 +39,21 @@ func Compose(engine string, settings map[string]json.RawMessage) (command string
 		c.words[i] = quoted
 	}
 	return strings.Join(c.words, " "), c.notes
+}
+
+// composed writes the flags for settings. Those without a flag stay in left.
+func composed(engine string, settings map[string]json.RawMessage) *composition {
+	c := &composition{left: maps.Clone(settings)}
+	maps.DeleteFunc(c.left, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
+	c.take("engine.backend")
+	if i := slices.IndexFunc(servers, func(s *server) bool { return s.name == engine }); i >= 0 {
+		c.server = servers[i]
+		c.start()
+		c.formats()
+		c.server.compose(c)
+		c.rows()
+	}
+	return c
 }
 
 func (c *composition) note(format string, args ...any) {

@@ -1,8 +1,11 @@
-// Package servercmd reads and writes the command line of a vLLM or SGLang server. Nothing is executed.
+// Package servercmd reads and writes the command lines of vLLM and SGLang servers and of their routers.
+// Nothing is executed.
 //
-// [Parse] splits the text as a shell does and matches its flags as the server's parser does.
-// [Command.Translate] turns them into configuration keys, and names the flags that it cannot turn.
-// [Compose] goes the other way.
+// [ParseFleet] finds them in a pasted script, and [Find] in a container's command. Flags are matched as
+// the server's parser does. [Command.Translate] turns them into configuration keys, and names the flags
+// that it cannot turn. [Compose] goes the other way, and [Command.Changes] says how a user's own
+// command must change for other settings.
+//
 // Each engine has one table that pairs flags with keys; "make reference" checks it against the
-// engine's own parser. Values of flags without a key may be secrets and never leave the package.
+// engine's own parser. Values of flags without a key may be secrets, so no message holds them.
 package servercmd

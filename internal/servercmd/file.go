@@ -2,6 +2,7 @@ package servercmd
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"strings"
@@ -24,15 +25,15 @@ func (c *Command) underlay(file string, read func(path string) ([]byte, error)) 
 	if err != nil {
 		return err
 	}
-	under := &Command{server: c.server, values: map[string]string{}}
+	under := &Command{server: c.server, values: map[string]string{}, pasted: true}
 	spellings := c.server.spellings()
 	for _, e := range entries {
 		option := strings.ReplaceAll(fmt.Sprint("--", e.Key), "_", "-")
 		if _, known := spellings[option]; !known && e.Value == false { // as good as left out
 			continue
 		}
-		if err := under.apply(spellings, arguments(option, e.Value)); err != nil {
-			return fmt.Errorf("%s: %w", file, err)
+		if err := under.apply(spellings, plainWords(arguments(option, e.Value)...)); err != nil {
+			return fmt.Errorf("%s: %w", file, errors.Unwrap(err)) // its word stands nowhere
 		}
 	}
 	maps.Copy(under.values, c.values)

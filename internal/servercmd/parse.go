@@ -12,105 +12,98 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/script"
 )
-
-// Command is a parsed command line.
-type Command struct {
-	server *server
-	// values holds the last value of each flag by its usual name, and that of each field of an
-	// object as "flag.field". Toggles are true or false, and sizes have no suffix.
-	values  map[string]string
-	unknown []string // flags outside the table and environment variables, without their values
-}
-
-// Parse reads a command line. read returns the file that --config names.
-func Parse(text string, read func(path string) ([]byte, error)) (*Command, error) {
-	s, before, args, err := launch(text)
-	if err != nil {
-		return nil, err
-	}
-	c := &Command{server: s, values: map[string]string{}}
-	for _, word := range before {
-		if m := s.variables.FindStringSubmatch(word); m != nil && !harmlessVariable.MatchString(m[1]) {
-			c.unknown = append(c.unknown, m[1])
-		}
-	}
-	if err := c.apply(s.spellings(), args); err != nil {
-		return nil, err
-	}
-	if file, ok := c.values["config"]; ok {
-		if err := c.underlay(file, read); err != nil {
-			return nil, fmt.Errorf("--config: %w", err)
-		}
-	}
-	return c, nil
-}
-
-// Engine returns the name of the server, as in engine.backend.
-func (c *Command) Engine() string { return c.server.name }
-
-// Model returns the model's name or path, or "" if the command has none or a variable holds it.
-func (c *Command) Model() string {
-	name := c.known(c.server.model)
-	return cmp.Or(strings.TrimRight(name, "/"), name)
-}
-
-// ServedName returns the name under which the server offers its model.
-func (c *Command) ServedName() string {
-	return cmp.Or(c.known("served-model-name"), c.known(c.server.model))
-}
-
-// known returns the value of a flag, or "" if a variable holds it.
-func (c *Command) known(name string) string {
-	if strings.Contains(c.values[name], expansion) {
-		return ""
-	}
-	return c.values[name]
-}
-
-func (c *Command) hasModel() bool { return c.values[c.server.model] != "" }
 
 // flagForm matches an option, the field of an object after it, and the value after "=".
 var flagForm = regexp.MustCompile(`(?s)^(--?[A-Za-z][\w-]*)(\.[^=\s]*)?(=.*)?$`)
 
-func isFlag(word string) bool { return flagForm.MatchString(word) }
+func isFlag(w script.Word) bool { return flagForm.MatchString(w.Text()) }
 
 // apply reads the arguments of the server.
-func (c *Command) apply(spellings map[string]spelling, args []string) error {
+func (c *Command) apply(spellings map[string]spelling, args []script.Word) error {
 	after := "the command"
 	for len(args) > 0 {
-		m := flagForm.FindStringSubmatch(args[0])
-		if m == nil {
-			if c.hasModel() {
-				return fmt.Errorf("a stray word after %s: want a flag; variables are not expanded, and JSON needs quotes", after)
-			}
-			c.values[c.server.model], args, after = args[0], args[1:], "the model"
-			continue
+		taken := 1
+		var err error
+		if isFlag(args[0]) {
+			after, taken, err = c.applyFlag(spellings, args, after)
+		} else {
+			err = c.applyPositional(args[0], after)
+			after = "the model"
 		}
-		option, field, attached := strings.ReplaceAll(m[1], "_", "-"), m[2], m[3]
-		found := resolve(spellings, option)
-		if _, short := spellings[option[:2]]; short && found == nil { // as in -O3
-			option, field, attached = option[:2], "", "="+args[0][2:]
-			found = resolve(spellings, option)
-		}
-		if found == nil && option[1] != '-' { // it may be a secret that begins with a dash
-			return fmt.Errorf("an unknown short flag after %s: want a flag of %s", after, c.server.name)
-		}
-		f, err := c.choose(option, found)
 		if err != nil {
-			return err
+			return &Error{args[0], err}
 		}
-		values := []string{strings.TrimPrefix(attached, "=")}
-		args, after = args[1:], option
-		if attached == "" {
-			n := c.arity(f.flag, args)
-			values, args = args[:n], args[n:]
-		}
-		if err := c.store(f, field, values); err != nil {
-			return fmt.Errorf("%s: %w", option, err)
-		}
+		args = args[taken:]
 	}
 	return nil
+}
+
+// applyPositional reads a word that belongs to no flag: the model, or a variable that may hold flags.
+func (c *Command) applyPositional(w script.Word, after string) error {
+	unknown := script.IsUnknown(w.Text())
+	if !unknown {
+		c.doubtModel()
+	}
+	switch {
+	case !c.hasModel():
+		c.values[c.server.model] = w.Text()
+		c.arguments = append(c.arguments, Argument{c.server.model, []script.Word{w}, w})
+	case unknown && !c.pasted:
+		c.arguments = append(c.arguments, Argument{Words: []script.Word{w}})
+	default:
+		return fmt.Errorf("a stray word after %s: want a flag; a variable needs a value, and JSON needs quotes", after)
+	}
+	return nil
+}
+
+// doubtModel is called where the command names its model. A variable that was taken for it is none.
+func (c *Command) doubtModel() {
+	for i, a := range c.arguments {
+		if a.Name == c.server.model && script.IsUnknown(a.Words[0].Text()) {
+			c.arguments[i] = Argument{Words: a.Words}
+			delete(c.values, c.server.model)
+		}
+	}
+}
+
+// applyFlag reads the flag that begins args. It returns its option and the number of its words.
+func (c *Command) applyFlag(spellings map[string]spelling, args []script.Word, after string) (option string, taken int, err error) {
+	first := args[0]
+	m := flagForm.FindStringSubmatch(first.Text())
+	option = strings.ReplaceAll(m[1], "_", "-")
+	field, attached := m[2], m[3]
+	found := resolve(spellings, option)
+	if _, short := spellings[option[:2]]; short && found == nil { // as in -O3
+		option, field, attached = option[:2], "", "="+first.Text()[2:]
+		found = resolve(spellings, option)
+	}
+	if found == nil && option[1] != '-' { // it may be a secret that begins with a dash
+		return "", 0, fmt.Errorf("an unknown short flag after %s: want a flag of %s", after, c.server.name)
+	}
+	f, err := c.choose(option, found)
+	if err != nil {
+		return "", 0, err
+	}
+	if f.name() == c.server.model {
+		c.doubtModel()
+	}
+	taken = 1
+	values := []script.Word{first.Slice(len(first.Text())-len(attached)+1, len(first.Text()))}
+	if attached == "" {
+		values = args[1 : 1+c.arity(f.flag, args[1:])]
+		taken += len(values)
+	}
+	a := Argument{Name: cmp.Or(f.name(), strings.TrimLeft(option, "-")) + field, Words: args[:taken:taken]}
+	if len(values) > 0 {
+		a.Value = values[0]
+	}
+	c.arguments = append(c.arguments, a)
+	if err := c.store(f, field, values); err != nil {
+		return "", 0, fmt.Errorf("%s: %w", option, err)
+	}
+	return option, taken, nil
 }
 
 // choose returns the flag that an option stands for. It makes up a row for an unknown one.
@@ -135,15 +128,18 @@ func (c *Command) choose(option string, found []spelling) (spelling, error) {
 var togglePrefix = regexp.MustCompile(`^--(enable|disable|no|use|skip)-`)
 
 // arity returns how many of the following arguments are values of a flag.
-func (c *Command) arity(f *flag, args []string) int {
+func (c *Command) arity(f *flag, args []script.Word) int {
 	n := slices.IndexFunc(args, isFlag)
 	if n < 0 {
 		n = len(args)
 	}
 	switch {
 	case f.kind == list:
+		for n > 1 && !c.pasted && script.IsUnknown(args[n-1].Text()) { // it may hold flags
+			n--
+		}
 		return n
-	case f.kind == toggle && (n == 0 || !isTruth(args[0])): // older versions take true or false
+	case f.kind == toggle && (n == 0 || !isTruth(args[0].Text())): // older versions take true or false
 		return 0
 	}
 	return min(n, 1)
@@ -154,30 +150,31 @@ func isTruth(text string) bool {
 }
 
 // store checks and keeps the value of a flag, or of one of its fields.
-func (c *Command) store(f spelling, field string, values []string) error {
+func (c *Command) store(f spelling, field string, values []script.Word) error {
 	name := f.name()
 	switch {
 	case name == "":
 		return nil
 	case f.kind == toggle && len(values) == 0:
-		values = []string{"true"}
+		values = []script.Word{script.Plain("true")}
 	case len(values) == 0 && f.harmless:
 		return nil
 	case len(values) == 0:
 		return fmt.Errorf("no value: want %s", wants[f.kind])
 	}
-	value, ok := values[0], true
+	value, ok := values[0].Text(), true
 	switch {
 	case f.harmless, slices.Contains(strings.Fields(f.neutral), value):
 	case f.kind == object && field != "":
 		name += strings.ReplaceAll(field, "-", "_")
-	case f.kind == object:
-		return c.storeFields(name, value)
+	case f.kind == object && !script.IsUnknown(value):
+		return c.storeFields(name, script.QuoteUnknown(value))
+	case script.Variables(value) != nil: // see [Command.Gaps]
 	default:
 		value, ok = c.server.normal(f, value)
 	}
 	if !ok {
-		return fmt.Errorf("%s: want %s", shown(values[0]), wants[f.kind])
+		return fmt.Errorf("%s: want %s", shown(values[0].Text()), wants[f.kind])
 	}
 	c.values[name] = value
 	return nil
@@ -190,10 +187,7 @@ var wants = map[kind]string{
 
 // shown formats a value for a message.
 func shown(value string) string {
-	if strings.Contains(value, expansion) {
-		return "a variable, which is not expanded"
-	}
-	return textfile.Printable(strconv.Quote(value))
+	return textfile.Printable(strconv.Quote(script.Show(value)))
 }
 
 var sizeForm = regexp.MustCompile(`^(\d+(?:\.\d+)?)([A-Za-z]+)$`)

@@ -76,7 +76,7 @@ func compareFlag(t *testing.T, s *server, real realFlag, pinned bool) {
 	}
 	for _, read := range real.Read {
 		c := &Command{server: s, values: map[string]string{s.model: "M"}}
-		err := c.apply(spellings, read.Arguments)
+		err := c.apply(spellings, plainWords(read.Arguments...))
 		option, _, _ := strings.Cut(strings.ReplaceAll(read.Arguments[0], "_", "-"), "=")
 		abbreviated := !slices.Contains(real.Options, option)
 		switch {

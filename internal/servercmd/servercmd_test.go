@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/script"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
@@ -67,6 +68,13 @@ var pasted = []string{
 	"python -m vllm.entrypoints.openai.api_server --model M -tp 4 --max-model-len 32k --served-model-name a b --disable-log-requests",
 	"docker run --gpus all -p 8000:8000 -e HF_TOKEN=SECRET vllm/vllm-openai:latest --model M -tp 4 --max-model-len 32k --port ${PORT:-80}",
 	`["vllm", "serve", "M", "-tp", "4", "--max-model-len", "32k"]`,
+	`["/bin/sh", "-c", "vllm serve M -tp 4 --max-model-len 32k"]`,
+	`bash -euo pipefail -c 'exec vllm serve "$@" --max-model-len 32k' -- M -tp 4`,
+	"docker run vllm/vllm-openai-rocm:v0.35.0 M -tp 4 --max-model-len 32k",
+	"python -m dynamo.vllm --model M -tp 4 --max-model-len 32k",
+	`TP=4; ARGS="-tp $TP"; MORE=(--max-model-len); MORE+=(${LENGTH:-32k}); echo vllm serve N; vllm serve M $ARGS "${MORE[@]}" ${EAGER:+--enforce-eager}`,
+	`cd /srv && export TP=4 && eval "vllm serve M -tp $TP --max-model-len 32k"`,
+	"serve() {\n  vllm serve M -tp 4 --max-model-len 32k\n}",
 	"sglang serve M --tp 4 --context-length 32k",
 	"uv run python3 -u -m sglang.launch_server --model M --tensor-parallel-size=4 --context-len 32000 --host 0.0.0.0 --api-key SECRET",
 }
@@ -148,7 +156,8 @@ func TestBadCommandsAreRefusedWithoutTheirSecrets(t *testing.T) {
 		{"vllm serve M $MORE", "a stray word after the model"},
 		{"vllm serve M --api-key -SECRET", "an unknown short flag after --api-key"},
 		{"vllm serve M -tp", "-tp: no value: want a whole number"},
-		{"vllm serve M -tp $N", "-tp: a variable, which is not expanded"},
+		{"if a; then vllm serve M; else vllm serve M -tp 2; fi", "its branches start the server with different settings"},
+		{"f() { f; f; }; f", "expand too far"},
 		{"vllm serve M --max-num-seqs 1k", `--max-num-seqs: "1k": want a whole number`},
 		{"vllm serve M --max-model-len 9999999t", "want a whole number, such as"},
 		{"vllm serve M --gpu-memory-utilization nan", "want a number"},
@@ -159,7 +168,7 @@ func TestBadCommandsAreRefusedWithoutTheirSecrets(t *testing.T) {
 		{"vllm serve --config none.yaml", "--config: file does not exist"},
 		{"vllm serve --config alias.yaml", "alias.yaml:2: an alias"},
 		{"vllm serve --config list.yaml", "want the server's flags as keys"},
-		{"vllm serve " + strings.Repeat("M", maxText), "want at most 65536"},
+		{"vllm serve " + strings.Repeat("M", script.MaxText), "want at most 131072"},
 	} {
 		_, err := translated(c[0], readFile)
 		if err == nil || !strings.Contains(err.Error(), c[1]) || strings.Contains(err.Error(), "SECRET") {

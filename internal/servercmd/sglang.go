@@ -10,12 +10,18 @@ import (
 // sglang follows ServerArgs of SGLang 0.5.23 and 1.0.1.
 var sglang = &server{
 	name:      "sglang",
-	modules:   []string{"sglang.launch_server"},
+	modules:   []string{"sglang.launch_server", "dynamo.sglang"},
 	model:     "model-path",
 	suffixes:  map[string]float64{"k": 1e3, "M": 1e6, "G": 1e9, "T": 1e12, "Ki": 1 << 10, "Mi": 1 << 20, "Gi": 1 << 30, "Ti": 1 << 40},
-	variables: regexp.MustCompile(`^(?:-e|--env=)?(SGL(?:ANG)?_\w+)=`),
+	variables: regexp.MustCompile(`^SGL(?:ANG)?_\w+$`),
 	combine:   combineSGLang,
 	compose:   composeSGLang,
+	replicas:  "dp-size",
+	combined: map[string]string{
+		"tp-size": "engine.tensor_parallel_size", "dp-size": "engine.dp_size", "max-total-tokens": "engine.num_gpu_blocks",
+		"hicache-size": hostCache, "hicache-ratio": hostCache, "moe-a2a-backend": "latency.all2all_backend",
+		"speculative-algorithm": speculation, "speculative-num-steps": speculation, "speculative-num-draft-tokens": speculation,
+	},
 	flags: slices.Concat([]flag{
 		{names: "model-path model", key: "latency.model_name"},
 		{names: "quantization", key: "latency.weights", neutral: "unquant"},

@@ -4,16 +4,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 
-	"mvdan.cc/sh/v3/syntax"
+	"github.com/reprise-sim/reprise/internal/script"
 )
-
-// maxText limits a command line in bytes, and with it the depth of the shell parser's recursion.
-const maxText = 1 << 16
 
 var (
 	// continuation matches a line's final backslash, with the spaces that pasting leaves after it.
@@ -21,132 +19,137 @@ var (
 	// typeset undoes what word processors and other systems do to a command.
 	typeset = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u00a0", " ", "\ufeff", "", "“", `"`, "”", `"`, "‘", "'", "’", "'", "–", "--", "—", "--")
 	fence   = regexp.MustCompile("(?m)^[ \t]*```\\w*[ \t]*$")
-
-	escaped       = regexp.MustCompile(`\\(.)`)
-	escapedQuoted = regexp.MustCompile("\\\\([$`\"\\\\])")
+	// yamlLine matches an item of a list that is a flag, and the keys around a container's command.
+	yamlLine = regexp.MustCompile(`(?m)^[ \t]*(?:- +["']?--?[A-Za-z]|(?:- +)?"?(?:apiVersion|kind|services|containers|image|command|args|entrypoint)"?:(?:\s|$))`)
 )
 
-// simpleCommands returns the words of each simple command in a shell text, after its assignments.
-// A JSON list, as in a Dockerfile or a pod's command, is one command.
-func simpleCommands(text string) (commands [][]string, err error) {
-	if len(text) > maxText {
-		return nil, fmt.Errorf("%d bytes: want at most %d", len(text), maxText)
-	}
-	text = fence.ReplaceAllString(continuation.ReplaceAllString(typeset.Replace(text), "\\\n"), "")
-	var list []string
-	if json.Unmarshal([]byte(text), &list) == nil {
-		return [][]string{list}, nil
-	}
-	file, err := syntax.NewParser().Parse(strings.NewReader(text), "")
-	if err != nil {
-		return nil, fmt.Errorf("not a shell command: %w", err)
-	}
-	syntax.Walk(file, func(n syntax.Node) bool {
-		switch n := n.(type) {
-		case *syntax.DeclClause:
-			commands = append(commands, assignments(n.Args))
-		case *syntax.CallExpr:
-			words := assignments(n.Assigns)
-			for _, w := range n.Args {
-				words = appendWord(words, w)
-			}
-			if last := len(commands) - 1; last >= 0 && len(words) > 0 && isFlag(words[0]) { // the backslash is missing
-				commands[last] = append(commands[last], words...)
-			} else {
-				commands = append(commands, words)
-			}
-		default:
-			return true
-		}
-		return false
-	})
-	return commands, nil
-}
+// ErrYAML refuses a manifest, or lines of one, in place of a command.
+var ErrYAML = errors.New("it is YAML, whose flags would be lost: want a shell command, or --deployment with the whole file")
 
-// assignments returns "NAME=" for each assignment.
-func assignments(list []*syntax.Assign) (words []string) {
-	for _, a := range list {
-		if a.Name != nil {
-			words = append(words, a.Name.Value+"=")
-		}
+func plainWords(texts ...string) (words []script.Word) {
+	for _, text := range texts {
+		words = append(words, script.Plain(text))
 	}
 	return words
 }
 
-// appendWord appends a word without its quotes. Where continued lines were joined into one, a
-// backslash escapes the space before the next word; that space is dropped.
-func appendWord(words []string, w *syntax.Word) []string {
-	text := unquote(w.Parts, escaped)
-	if first, ok := w.Parts[0].(*syntax.Lit); ok && strings.HasPrefix(first.Value, `\ `) {
-		text = strings.TrimSpace(text)
-		if text == "" {
-			return words
-		}
+// pastedCalls returns the simple commands of a pasted text. A JSON list, as in a Dockerfile, is one command.
+func pastedCalls(text string) (calls []script.Call, err error) {
+	if len(text) > script.MaxText {
+		return nil, fmt.Errorf("%d bytes: want at most %d", len(text), script.MaxText)
 	}
-	return append(words, text)
-}
-
-// expansion stands for a variable or a substitution, whose value is not known.
-const expansion = "$…"
-
-func unquote(parts []syntax.WordPart, escape *regexp.Regexp) string {
-	var b strings.Builder
-	for _, part := range parts {
-		switch p := part.(type) {
-		case *syntax.Lit:
-			b.WriteString(escape.ReplaceAllString(p.Value, "$1"))
-		case *syntax.SglQuoted:
-			b.WriteString(p.Value)
-		case *syntax.DblQuoted:
-			b.WriteString(unquote(p.Parts, escapedQuoted))
+	text = fence.ReplaceAllString(continuation.ReplaceAllString(typeset.Replace(text), "\\\n"), "")
+	var list []string
+	if json.Unmarshal([]byte(text), &list) == nil {
+		return script.Run(plainWords(list...), script.Environment{})
+	}
+	all, err := script.Read(text)
+	for _, call := range all {
+		first := call.Words[0].Text()
+		switch last := len(calls) - 1; {
+		case first == "-", yamlLine.MatchString(first):
+			return nil, ErrYAML
+		case last >= 0 && isFlag(call.Words[0]): // the backslash is missing
+			calls[last].Words = slices.Concat(calls[last].Words, call.Words)
 		default:
-			b.WriteString(expansion)
+			calls = append(calls, call)
 		}
 	}
-	return b.String()
+	if err != nil && yamlLine.MatchString(text) {
+		return nil, ErrYAML
+	}
+	return calls, err
 }
+
+// searchers are programs whose arguments may name a server without starting it.
+var searchers = []string{"pgrep", "pkill", "killall", "grep", "which", "pip", "pip3"}
 
 // start returns the server that a command starts and the index of its first argument, or nil.
 // Whatever comes before, such as python, nohup or docker run, is skipped.
-func start(words []string) (*server, int) {
-	for i, word := range words {
+func start(words []script.Word) (*server, int) {
+	for i, w := range words {
 		for _, s := range servers {
 			switch {
-			case path.Base(word) == s.name && i+1 < len(words) && words[i+1] == "serve":
+			case path.Base(w.Text()) == s.name && i+1 < len(words) && words[i+1].Text() == "serve":
 				return s, i + 2
-			case slices.Contains(s.modules, strings.TrimPrefix(word, "-m")):
+			case slices.Contains(s.modules, strings.TrimPrefix(w.Text(), "-m")):
 				return s, i + 1
 			}
 		}
 	}
-	if i := slices.IndexFunc(words, vllmImage.MatchString); i >= 0 {
+	if i := slices.IndexFunc(words, func(w script.Word) bool { return vllmImage.MatchString(w.Text()) }); i >= 0 && !slices.ContainsFunc(words[:i], fetchesImage) {
 		return vllm, i + 1
 	}
 	return nil, 0
 }
 
-// vllmImage matches the container image whose entry point is vllm serve.
-var vllmImage = regexp.MustCompile(`(^|/)vllm/vllm-openai([:@]|$)`)
+func fetchesImage(w script.Word) bool { return w.Text() == "pull" }
 
-// launch finds the one server that a text starts. It returns its arguments, and the words before them.
-func launch(text string) (s *server, before, args []string, err error) {
-	commands, err := simpleCommands(text)
+// vllmImage matches the container images whose entry point is vllm serve.
+var vllmImage = regexp.MustCompile(`(^|/)vllm/vllm-openai(-\w+)*([:@]|$)`)
+
+// Mention matches text that may hold the command or the image of a server or a router.
+var Mention = regexp.MustCompile(`vllm|sglang|dynamo|smg|--tensor.parallel|--routing-logic`)
+
+// Script holds the servers and routers that a script starts.
+type Script struct {
+	// Pools holds the servers by role. Only routers and other programs leave it empty.
+	Pools   []Pool
+	Routers []*Router
+}
+
+// Find reads the command of a container. read returns the file that --config names.
+func Find(words []script.Word, env script.Environment, read func(path string) ([]byte, error)) (*Script, error) {
+	calls, err := script.Run(words, env)
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, err
 	}
-	for _, words := range commands {
-		switch next, first := start(words); {
-		case next != nil && s != nil:
-			return nil, nil, nil, errors.New("it starts two servers: want one; give prefill and decode pools or buckets in a configuration")
-		case next != nil:
-			s, before, args = next, append(before, words[:first]...), words[first:]
-		case s == nil:
-			before = append(before, words...)
+	for i, call := range calls {
+		if i == 0 || !isFlag(call.Words[0]) {
+			continue
+		}
+		if s, _ := start(calls[i-1].Words); s != nil {
+			return nil, &Error{call.Words[0], errors.New("a flag begins a command of the script, so the server does not get it: want a backslash at the end of the line before, and no comment between them")}
 		}
 	}
-	if s == nil {
-		return nil, nil, nil, errors.New("it starts no known server: want vllm serve, python -m vllm.entrypoints.openai.api_server, " +
-			"sglang serve or python -m sglang.launch_server, in quotes with its arguments")
-	}
-	return s, before, args, nil
+	return find(calls, Command{read: read})
 }
+
+// find picks the servers and routers from a script's calls. Each command starts as a copy of like.
+func find(calls []script.Call, like Command) (*Script, error) {
+	var found Script
+	var commands []*Command
+	var starting []script.Call
+	for _, call := range calls {
+		if slices.Contains(searchers, path.Base(call.Words[0].Text())) {
+			continue
+		}
+		if r := readRouter(call); r != nil {
+			found.Routers = append(found.Routers, r)
+			continue
+		}
+		s, first := start(call.Words)
+		if s == nil {
+			continue
+		}
+		if len(commands) == maxCommands {
+			return nil, fmt.Errorf("it starts more than %d servers: want fewer", maxCommands)
+		}
+		c := like
+		c.server = s
+		c.start = call.Words[first-1]
+		c.variables = maps.Clone(call.Variables)
+		maps.Copy(c.variables, script.Assignments(call.Words[:first]))
+		if err := c.parse(call.Words[first:]); err != nil {
+			return nil, err
+		}
+		commands = append(commands, &c)
+		starting = append(starting, call)
+	}
+	var err error
+	found.Pools, err = poolsOf(commands, starting)
+	return &found, err
+}
+
+// maxCommands is more than fit into a script without a loop.
+const maxCommands = 2048

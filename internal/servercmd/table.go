@@ -47,10 +47,13 @@ type server struct {
 	// negates: a toggle x has the negative spelling no-x, and enable-x and disable-x negate each other.
 	negates   bool
 	suffixes  map[string]float64 // of sizes
-	variables *regexp.Regexp     // matches the environment variables that configure it
+	variables *regexp.Regexp     // matches the names of the environment variables that configure it
 	// combine translates the flags whose meaning depends on other flags or on the model.
 	combine func(*translation) error
 	compose func(*composition) // the inverse
+	// combined pairs the flags and fields that combine reads with the keys that they decide.
+	combined map[string]string
+	replicas string // the flag that starts independent engines
 }
 
 var servers = []*server{vllm, sglang}
@@ -65,7 +68,7 @@ func harmless(k kind, names string) (rows []flag) {
 }
 
 // harmlessVariable matches the engines' environment variables that change no result.
-var harmlessVariable = regexp.MustCompile(`LOG|_KEY$|_TOKEN$|TIMEOUT|_PORT$|_IP$|_(ROOT|DIR|PATH)$|USAGE|TRACK|MODELSCOPE|` +
+var harmlessVariable = regexp.MustCompile(`LOG|_KEY$|_TOKEN$|TIMEOUT|_PORT$|_HOST$|_IP$|_(ROOT|DIR|PATH)$|USAGE|TRACK|MODELSCOPE|` +
 	`MULTIPROC_METHOD|DEV_MODE|ALLOW_LONG_MAX_MODEL_LEN|ALLOW_OVERWRITE_LONGER_CONTEXT_LEN`)
 
 // spelling is one way to write a flag.

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/script"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
@@ -44,6 +45,11 @@ func (c *Command) Translate(m *arch.Model) (*Translation, error) {
 			delete(t.left, f.name())
 		}
 	}
+	for name, value := range c.values {
+		if _, open := c.gapKey(name, value); open {
+			delete(t.left, name)
+		}
+	}
 	t.Settings = []Setting{{c.server.name, "engine.backend", c.server.name}}
 	if t.take(c.server.model) != "" && c.Model() != "" {
 		t.left[c.server.model] = c.Model()
@@ -55,7 +61,7 @@ func (c *Command) Translate(m *arch.Model) (*Translation, error) {
 	for _, f := range c.server.flags {
 		value, given := t.left[f.name()]
 		switch {
-		case !given, f.key == "", f.values != "" && !slices.Contains(strings.Fields(f.values), value):
+		case !given, f.key == "", script.Variables(value) != nil, f.values != "" && !slices.Contains(strings.Fields(f.values), value):
 			continue
 		case f.inverted:
 			value = strconv.FormatBool(value != "true")

@@ -10,13 +10,20 @@ import (
 // vllm follows EngineArgs and FrontendArgs of vLLM 0.32 and 0.35, and its FlexibleArgumentParser.
 var vllm = &server{
 	name:      "vllm",
-	modules:   []string{"vllm.entrypoints.openai.api_server", "vllm.entrypoints.launchers.api_server.entry"},
+	modules:   []string{"vllm.entrypoints.openai.api_server", "vllm.entrypoints.launchers.api_server.entry", "vllm.entrypoints.grpc_server", "dynamo.vllm"},
 	model:     "model",
 	negates:   true,
 	suffixes:  map[string]float64{"k": 1e3, "m": 1e6, "g": 1e9, "t": 1e12, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40},
-	variables: regexp.MustCompile(`^(?:-e|--env=)?(VLLM_\w+)=`),
+	variables: regexp.MustCompile(`^VLLM_\w+$`),
 	combine:   combineVLLM,
 	compose:   composeVLLM,
+	replicas:  "data-parallel-size",
+	combined: map[string]string{
+		"kv-offloading-size": hostCache, "kv-transfer-config": hostCache, "kv-transfer-config.kv_connector_extra_config.cpu_bytes_to_use": hostCache,
+		"speculative-config": speculation, "speculative-config.method": speculation, "speculative-config.num_speculative_tokens": speculation,
+		"spec-method": speculation, "spec-tokens": speculation, "enforce-eager": "latency.engine", "enable-dbo": "latency.two_batch_overlap",
+		"prefix-cache-retention-interval": "engine.vllm.prefix_cache_retention_interval",
+	},
 	flags: slices.Concat([]flag{
 		{names: "model", key: "latency.model_name"},
 		{names: "quantization -q", key: "latency.weights", neutral: "None"},

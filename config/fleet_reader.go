@@ -1,0 +1,254 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/policy"
+	"github.com/reprise-sim/reprise/internal/script"
+	"github.com/reprise-sim/reprise/internal/servercmd"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+const countKey = "cluster.num_instances"
+
+// fleetReader turns the servers of a script or a deployment into keys.
+type fleetReader struct {
+	c     *Config
+	flag  string
+	fleet *servercmd.Fleet
+	// final is c with the later arguments applied. The meaning of some flags depends on the engine, GPU
+	// and model that the run ends up with.
+	final *Config
+	// where returns the file and line of a word, or "".
+	where func(script.Word) string
+
+	settings [][]servercmd.Setting // of each pool, by their common keys; Flag names the origin
+	gaps     []servercmd.Gap
+	record   rundir.ServerCommand
+}
+
+func (c *Config) newFleetReader(s *Sources, flag string, fleet *servercmd.Fleet) *fleetReader {
+	c.undoCommand()
+	final := new(keys.Copy(*c))
+	final.reading = c.reading.Fork(final)
+	first := fleet.Pools[0].Command()
+	final.Engine.Backend = first.Engine()
+	final.Latency.ModelName = cmp.Or(first.Model(), final.Latency.ModelName)
+	final.applyArguments(s)
+	return &fleetReader{
+		c: c, flag: flag, fleet: fleet, final: final,
+		where: func(script.Word) string { return "" }, settings: make([][]servercmd.Setting, len(fleet.Pools)),
+	}
+}
+
+// poolKey returns the key under which the pool of a role has its own value of a common key.
+func poolKey(role, common string) string {
+	if role == "" {
+		return common
+	}
+	if common == countKey {
+		return "cluster." + role + ".num_instances"
+	}
+	for _, s := range sections {
+		if rest, ok := strings.CutPrefix(common, s[1]+"."); ok {
+			return "cluster." + role + "." + s[0] + "." + rest
+		}
+	}
+	return common
+}
+
+// overridden reports whether an argument sets a key, or one below it.
+func (r *fleetReader) overridden(key string) bool {
+	return slices.ContainsFunc(r.final.reading.Overrides(), func(other string) bool { return keys.Within(other, key) })
+}
+
+// miss records the gaps of a pool that no argument fills.
+func (r *fleetReader) miss(role string, gaps ...servercmd.Gap) {
+	for _, g := range gaps {
+		if !r.overridden(g.Key) && !r.overridden(poolKey(role, g.Key)) {
+			r.gaps = append(r.gaps, g)
+		}
+	}
+}
+
+// note records an assumption, which holds as long as the fleet's value of a key does, or always for "".
+func (r *fleetReader) note(key, format string, args ...any) {
+	if r.record.Notes == nil {
+		r.record.Notes = map[string][]string{}
+	}
+	if text := fmt.Sprintf(format, args...); !slices.Contains(r.record.Notes[key], text) {
+		r.record.Notes[key] = append(r.record.Notes[key], text)
+	}
+}
+
+// add gives a pool a setting that was read at a word.
+func (r *fleetReader) add(pool int, at script.Word, s servercmd.Setting) {
+	s.Flag = strings.Join(strings.Fields(r.where(at)+" "+s.Flag), " ")
+	r.settings[pool] = append(r.settings[pool], s)
+}
+
+// apply sets the keys.
+func (r *fleetReader) apply() error {
+	for i := range r.fleet.Pools {
+		if err := r.readPool(i); err != nil {
+			return err
+		}
+	}
+	if err := r.gapError(); err != nil {
+		return err
+	}
+	if r.final.namesGPU() && r.final.Latency.ModelName == "" {
+		return r.located(r.fleet.Pools[0].Command().Start(), errors.New("it names no model, or only by a variable: want --model as well"))
+	}
+	for i, own := range r.settings {
+		for _, s := range own {
+			r.set(i, s)
+		}
+	}
+	r.record.Keys = sortedSet(r.record.Keys)
+	r.record.Unmodelled = sortedSet(r.record.Unmodelled)
+	r.c.servedName = r.fleet.Pools[0].Command().ServedName()
+	r.c.command = &r.record
+	r.c.fleet = r.fleet
+	return nil
+}
+
+func (r *fleetReader) located(at script.Word, err error) error {
+	if where := r.where(at); where != "" {
+		return fmt.Errorf("%s: %w", where, err)
+	}
+	return err
+}
+
+// readPool collects the settings of a pool's servers, their number and their router.
+func (r *fleetReader) readPool(i int) error {
+	p := &r.fleet.Pools[i]
+	command := p.Command()
+	name := r.final.Latency.ModelName
+	if !r.overridden("latency.model_name") {
+		name = cmp.Or(command.Model(), name)
+	}
+	model, _ := r.c.loader.Model(name) // Resolve reports an unknown one
+	t, err := p.Translate(model)
+	if err != nil {
+		return r.located(command.Start(), err)
+	}
+	r.miss(p.Role, command.Gaps()...)
+	r.record.Unmodelled = append(r.record.Unmodelled, t.Unmodelled...)
+	for _, s := range t.Settings {
+		switch {
+		case r.final.takes(s.Key, command.Engine()):
+			r.add(i, command.Argument(strings.TrimPrefix(s.Flag, "--")).Value, s)
+		case s.Key != "latency.model_name": // without a GPU, the run says that it stands for none
+			r.record.Unmodelled = append(r.record.Unmodelled, s.Flag)
+		}
+	}
+	r.readCount(i, t.Replicas)
+	r.readRouter(i)
+	return nil
+}
+
+// readCount sets the number of a pool's instances. Each of its servers starts so many engines.
+func (r *fleetReader) readCount(i, engines int) {
+	p := &r.fleet.Pools[i]
+	k := &r.final.Cluster
+	ownPools := p.Role == "" && (k.Buckets != nil || k.paired()) // the configuration has its own counts
+	switch {
+	case ownPools && engines > 1:
+		r.record.Replicas = engines
+	case ownPools:
+	case p.Uncounted:
+		r.miss(p.Role, servercmd.Gap{Key: poolKey(p.Role, countKey), Subject: "the number of servers", Word: p.Command().Start()})
+		r.add(i, script.Word{}, servercmd.Setting{Key: countKey, Value: "1"})
+	case p.Servers > 0 || p.Role != "":
+		r.add(i, script.Word{}, servercmd.Setting{Key: countKey, Value: fmt.Sprint(p.Servers * engines)})
+	case engines > 1:
+		r.record.Replicas = engines
+		if k.NumInstances == nil {
+			r.add(i, script.Word{}, servercmd.Setting{Flag: "--data-parallel-size", Key: countKey, Value: fmt.Sprint(engines)})
+		}
+	}
+}
+
+// readRouter sets the router of a pool, unless an argument or a program replaces it.
+func (r *fleetReader) readRouter(i int) {
+	p, router := &r.fleet.Pools[i], r.fleet.Router
+	byProgram := r.c.program != nil && r.c.program.Plays(policy.Router)
+	switch {
+	case byProgram, r.overridden(servercmd.RouterKey), r.overridden(poolKey(p.Role, servercmd.RouterKey)):
+	case router != nil:
+		t, gap := router.Translate(p.Role)
+		if gap != nil {
+			r.miss(p.Role, *gap)
+		}
+		for _, s := range t.Settings {
+			r.add(i, router.Start(), s)
+		}
+		r.record.Unmodelled = append(r.record.Unmodelled, t.Unmodelled...)
+		if flag := router.RanksFlag(p.Command().Ranks()); flag != "" {
+			r.note("", "The run lets the router choose among each server's data-parallel ranks, but %s does so only with %s: without it, expect fewer cache hits.", router.Name(), flag)
+		}
+	case p.Servers > 0 && !r.final.reading.Mentions(servercmd.RouterKey):
+		r.add(i, script.Word{}, servercmd.Setting{Key: servercmd.RouterKey, Value: "random"})
+		r.note(servercmd.RouterKey, "No router was found, so the run assumes \"random\", as a Kubernetes Service balances: name yours with --router.")
+	}
+}
+
+// set applies a pool's setting: to the common key if all pools agree, and otherwise to the pool's own.
+func (r *fleetReader) set(pool int, s servercmd.Setting) {
+	differs := slices.ContainsFunc(r.settings, func(own []servercmd.Setting) bool {
+		return !slices.ContainsFunc(own, func(other servercmd.Setting) bool { return other.Key == s.Key && other.Value == s.Value })
+	})
+	key := s.Key
+	switch own := poolKey(r.fleet.Pools[pool].Role, key); {
+	case key == countKey:
+		key = own
+	case !differs, r.overridden(key):
+	case own != key:
+		key = own
+	default: // the pools share it, and the prefill pool's cache is the one that saves work
+		r.record.Unmodelled = append(r.record.Unmodelled, s.Flag[strings.LastIndexByte(s.Flag, ' ')+1:])
+		if pool > 0 {
+			return
+		}
+	}
+	r.c.reading.SetBy(strings.TrimSpace(r.flag+" "+s.Flag), key+"="+s.Value)
+	r.record.Keys = append(r.record.Keys, key)
+}
+
+// gapFlags are the shorthand flags for the keys that may have gaps.
+var gapFlags = map[string]string{
+	"engine.tensor_parallel_size": "--tp", servercmd.RouterKey: "--router", countKey: "--instances", "latency.gpu": "--gpu",
+}
+
+// gapError refuses the settings that cannot be read, and says how to give each.
+func (r *fleetReader) gapError() error {
+	var lines []string
+	variables := false
+	for _, g := range r.gaps {
+		way := cmp.Or(gapFlags[g.Key], "--set "+g.Key+"=VALUE")
+		if g.Key == "cluster.cache" || g.Key == "engine.speculative" {
+			way = "--set with the keys under " + g.Key
+		}
+		cause := "Reprise cannot tell what it stands for: want"
+		if g.Variables != nil {
+			variables = true
+			cause = servercmd.NameVariables(g.Variables) + " has no value here: want the value, or"
+		}
+		if line := r.located(g.Word, fmt.Errorf("%s: %s %s", g.Subject, cause, way)).Error(); !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	if variables && r.flag == deploymentFlag {
+		lines = append(lines, `to fill variables in, give the output of "kustomize build" or "docker compose config", or the ConfigMap as another --deployment`)
+	}
+	if lines == nil {
+		return nil
+	}
+	return errors.New(strings.Join(lines, "\n"))
+}

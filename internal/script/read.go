@@ -1,0 +1,300 @@
+package script
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+const (
+	// MaxText limits a script in bytes, and with it the depth of the shell parser's recursion.
+	MaxText = 1 << 17
+	// maxWork limits the bytes that variables, loops and functions may expand to.
+	maxWork = 1 << 22
+	// maxDepth limits the nesting of shells and functions.
+	maxDepth = 16
+)
+
+// Call is a simple command.
+type Call struct {
+	Words []Word // never empty
+	// Variables holds those that have been given or assigned, exported or not. Do not modify it.
+	Variables map[string][]Word
+	// Repeated reports that the call is in a loop over a list of unknown length.
+	Repeated bool
+
+	arms []arm // the branches that lead to it
+}
+
+// Environment is what a script knows of its variables.
+type Environment struct {
+	Values map[string]Word
+	// Open reports that further variables may be set, so that no default is certain.
+	Open bool
+}
+
+// SyntaxError reports a text that is no shell script.
+type SyntaxError struct {
+	At  Span
+	Err error // it may quote the text
+}
+
+func (e *SyntaxError) Error() string { return "not a shell command: " + e.Err.Error() }
+
+// reader follows a script.
+type reader struct {
+	frame
+	open      bool
+	pasted    bool // the arguments of the outermost script are unknown
+	variables map[string][]Word
+	functions map[string]*function
+
+	arms     []arm
+	choices  int // how many there have been
+	repeated bool
+
+	calls []Call
+	work  int
+	err   error
+}
+
+// frame is the script or the function that is being read.
+type frame struct {
+	text      Word
+	arguments []Word
+	depth     int
+}
+
+type function struct {
+	text   Word
+	body   *syntax.Stmt
+	called bool
+}
+
+func newReader(env Environment) *reader {
+	r := &reader{open: env.Open, variables: map[string][]Word{}, functions: map[string]*function{}}
+	for name, value := range env.Values {
+		r.variables[name] = []Word{value}
+	}
+	return r
+}
+
+// Read returns the calls of a script whose arguments are unknown, with those of functions that it only defines.
+func Read(text string) ([]Call, error) {
+	r := newReader(Environment{})
+	r.pasted = true
+	r.script(Plain(text), nil)
+	for _, name := range slices.Sorted(maps.Keys(r.functions)) {
+		if f := r.functions[name]; !f.called {
+			r.within(f.text, nil, func() { r.statement(f.body) })
+		}
+	}
+	return r.calls, r.err
+}
+
+// Run returns the calls that a command line stands for: those of its script if it is "sh -c", or else itself.
+func Run(words []Word, env Environment) ([]Call, error) {
+	r := newReader(env)
+	r.call(words)
+	return r.calls, r.err
+}
+
+func (r *reader) spend(bytes int) {
+	r.work += bytes
+	if r.work > maxWork && r.err == nil {
+		r.err = fmt.Errorf("its variables, loops and functions expand too far: want at most %d MiB", maxWork>>20)
+	}
+}
+
+// within reads a script or a function.
+func (r *reader) within(text Word, arguments []Word, read func()) {
+	outer := r.frame
+	r.frame = frame{text, arguments, outer.depth + 1}
+	if r.depth > maxDepth {
+		r.spend(maxWork + 1)
+	}
+	if r.err == nil {
+		read()
+	}
+	r.frame = outer
+}
+
+func (r *reader) script(text Word, arguments []Word) {
+	r.spend(len(text.text))
+	if len(text.text) > MaxText {
+		r.err = fmt.Errorf("%d bytes: want at most %d", len(text.text), MaxText)
+	}
+	r.within(text, arguments, func() {
+		file, err := syntax.NewParser().Parse(strings.NewReader(text.text), "")
+		if err != nil {
+			where, _ := errors.AsType[syntax.ParseError](err)
+			offset := int(where.Pos.Offset())
+			r.err = &SyntaxError{text.Slice(offset, offset+1).Used(), err}
+			return
+		}
+		r.statements(file.Stmts)
+	})
+}
+
+func (r *reader) statements(list []*syntax.Stmt) {
+	for _, s := range list {
+		r.statement(s)
+	}
+}
+
+func (r *reader) statement(s *syntax.Stmt) {
+	r.spend(1)
+	if s == nil || r.err != nil {
+		return
+	}
+	switch c := s.Cmd.(type) {
+	case *syntax.CallExpr:
+		r.simple(c)
+	case *syntax.DeclClause:
+		for _, a := range c.Args {
+			r.assign(a)
+		}
+	case *syntax.BinaryCmd:
+		r.binary(c)
+	case *syntax.Block:
+		r.statements(c.Stmts)
+	case *syntax.Subshell:
+		r.isolated(func() { r.statements(c.Stmts) })
+	case *syntax.TimeClause:
+		r.statement(c.Stmt)
+	case *syntax.IfClause:
+		r.ifClause(c)
+	case *syntax.CaseClause:
+		r.caseClause(c)
+	case *syntax.WhileClause:
+		r.statements(c.Cond)
+		r.choose(branch{body: c.Do})
+	case *syntax.ForClause:
+		r.forClause(c)
+	case *syntax.FuncDecl:
+		r.functions[c.Name.Value] = &function{text: r.text, body: c.Body}
+	}
+}
+
+// snapshot returns a copy of the variables.
+func (r *reader) snapshot() map[string][]Word {
+	r.spend(len(r.variables))
+	return maps.Clone(r.variables)
+}
+
+// isolated reads something whose assignments do not outlast it.
+func (r *reader) isolated(read func()) {
+	outer := r.snapshot()
+	read()
+	r.variables = outer
+}
+
+func (r *reader) simple(c *syntax.CallExpr) {
+	words := r.words(c.Args)
+	run := func() {
+		for _, a := range c.Assigns {
+			r.assign(a)
+		}
+		r.call(words)
+	}
+	if len(words) > 0 && len(c.Assigns) > 0 {
+		r.isolated(run)
+	} else {
+		run()
+	}
+}
+
+// call follows a simple command.
+func (r *reader) call(words []Word) {
+	if len(words) == 0 || r.builtIn(words[0].text, words[1:]) {
+		return
+	}
+	if f, ok := r.functions[words[0].text]; ok {
+		f.called = true
+		r.within(f.text, words[1:], func() { r.statement(f.body) })
+		return
+	}
+	i := scriptIndex(words)
+	if i < 0 {
+		r.calls = append(r.calls, Call{Words: words, Variables: r.snapshot(), Repeated: r.repeated, arms: slices.Clone(r.arms)})
+		return
+	}
+	r.isolated(func() {
+		maps.Copy(r.variables, Assignments(words[:i]))
+		r.script(words[i], words[min(i+2, len(words)):]) // the word after the script is its $0
+	})
+}
+
+var assignment = regexp.MustCompile(`^(?:-e|--env=)?([A-Za-z_]\w*)=`)
+
+// Assignments returns the variables that the words of a launcher set, such as env or docker run.
+func Assignments(words []Word) map[string][]Word {
+	variables := map[string][]Word{}
+	for _, w := range words {
+		if m := assignment.FindStringSubmatch(w.text); m != nil {
+			variables[m[1]] = []Word{w.Slice(len(m[0]), len(w.text))}
+		}
+	}
+	return variables
+}
+
+// builtIn follows the shell's own commands that matter to the others.
+func (r *reader) builtIn(name string, arguments []Word) bool {
+	switch name {
+	case "echo", "printf", ":": // their words only look like commands
+	case "eval":
+		r.script(joinSpaced(arguments), r.arguments)
+	case "set":
+		if len(arguments) > 0 && arguments[0].text == "--" {
+			r.arguments = arguments[1:]
+		}
+	case "shift":
+		n, err := strconv.Atoi(Join(arguments...).text)
+		if err != nil || n < 0 {
+			n = 1
+		}
+		r.arguments = r.arguments[min(n, len(r.arguments)):]
+	case "unset":
+		for _, w := range arguments {
+			delete(r.variables, w.text)
+		}
+	case "read":
+		for _, w := range arguments {
+			r.variables[w.text] = []Word{Unknown(w.text)}
+		}
+	default:
+		return false
+	}
+	return true
+}
+
+var (
+	shells       = []string{"sh", "bash", "dash", "ash", "zsh"}
+	shortOptions = regexp.MustCompile(`^[-+][A-Za-z]+$`)
+)
+
+// scriptIndex returns the index of the script in "… sh -c SCRIPT …", or -1.
+func scriptIndex(words []Word) int {
+	shell := slices.IndexFunc(words, func(w Word) bool { return slices.Contains(shells, path.Base(w.text)) })
+	inline := false
+	for i := shell + 1; shell >= 0 && i < len(words); i++ {
+		switch text := words[i].text; {
+		case shortOptions.MatchString(text):
+			inline = inline || strings.Contains(text, "c")
+			i += strings.Count(strings.ToLower(text), "o") // as in -o pipefail
+		case strings.HasPrefix(text, "--"):
+		case inline:
+			return i
+		default:
+			return -1
+		}
+	}
+	return -1
+}

@@ -1,0 +1,242 @@
+package script
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Span is a range of bytes in the caller's input. The zero Span is nowhere.
+type Span struct{ From, To int32 }
+
+// origin says where a byte was written. If a variable carried it, used is the reference to that variable.
+type origin struct{ written, used Span }
+
+// Word is a text that remembers where its bytes came from. Parts of it may be unknown.
+type Word struct {
+	text string
+	from []origin // one for each byte
+
+	// Home is where the word stands among its neighbours, with its quotes.
+	Home Span
+	// Spaced reports that white space separates it from them. Otherwise it is an item of a list.
+	Spaced bool
+}
+
+// An unknown part is its variable's name between two characters of Unicode's private use area,
+// which pass through the shell's grammar and JSON strings as letters do.
+const opening, closing = "\ue000", "\ue001"
+
+var unknownPart = regexp.MustCompile(opening + `(\w*)` + closing)
+
+// Plain returns a word that stands nowhere.
+func Plain(text string) Word { return Word{text: text, from: make([]origin, len(text))} }
+
+// Written returns a word whose i-th byte was written at spans[i].
+func Written(text string, spans []Span) Word {
+	w := Plain(text)
+	for i, s := range spans {
+		w.from[i] = origin{s, s}
+	}
+	return w
+}
+
+var identifier = regexp.MustCompile(`^\w+$`)
+
+// Unknown returns the value of a variable that is not known. The name may be "".
+func Unknown(name string) Word {
+	if !identifier.MatchString(name) {
+		name = ""
+	}
+	return Plain(opening + name + closing)
+}
+
+// Text returns the word with a mark for each unknown part. [Variables], [Show] and [Parts] read the marks.
+func (w Word) Text() string { return w.text }
+
+// String returns the word with ${NAME} for each unknown part.
+func (w Word) String() string { return Show(w.text) }
+
+// Show writes the unknown parts of a text as ${NAME}.
+func Show(text string) string { return unknownPart.ReplaceAllString(text, "$${$1}") }
+
+// Variables lists the names of the unknown parts of a text. The output of a command has the name "".
+func Variables(text string) (names []string) {
+	for _, m := range unknownPart.FindAllStringSubmatch(text, -1) {
+		names = append(names, m[1])
+	}
+	return names
+}
+
+// IsUnknown reports whether a text consists of unknown parts alone.
+func IsUnknown(text string) bool { return text != "" && unknownPart.ReplaceAllString(text, "") == "" }
+
+var bareInJSON = regexp.MustCompile(`("\s*:\s*)(` + unknownPart.String() + `)`)
+
+// QuoteUnknown turns the unknown values of a JSON object into strings, so that the rest can be read.
+func QuoteUnknown(object string) string { return bareInJSON.ReplaceAllString(object, `$1"$2"`) }
+
+// Part is a piece of known text, or the name of an unknown variable.
+type Part struct {
+	Text     string
+	Variable bool
+}
+
+// Parts divides a text into its known and unknown parts.
+func Parts(text string) (parts []Part) {
+	for text != "" {
+		m := unknownPart.FindStringSubmatchIndex(text)
+		if m == nil {
+			return append(parts, Part{Text: text})
+		}
+		if m[0] > 0 {
+			parts = append(parts, Part{Text: text[:m[0]]})
+		}
+		parts = append(parts, Part{text[m[2]:m[3]], true})
+		text = text[m[1]:]
+	}
+	return parts
+}
+
+// Slice returns the bytes from i up to j, with the home of the whole word.
+func (w Word) Slice(i, j int) Word {
+	j = max(0, min(j, len(w.text)))
+	i = max(0, min(i, j))
+	w.text = w.text[i:j]
+	w.from = w.from[i:j:j]
+	return w
+}
+
+// Join concatenates words. The result has no home.
+func Join(words ...Word) Word {
+	var text strings.Builder
+	var from []origin
+	for _, w := range words {
+		text.WriteString(w.text)
+		from = append(from, w.from...)
+	}
+	return Word{text: text.String(), from: from}
+}
+
+func joinSpaced(words []Word) Word {
+	var all []Word
+	for i, w := range words {
+		if i > 0 {
+			all = append(all, Plain(" "))
+		}
+		all = append(all, w)
+	}
+	return Join(all...)
+}
+
+// Through returns the value of a variable as a reference to it yields it.
+func (w Word) Through(reference Word) Word {
+	used := reference.Used()
+	w.from = slices.Clone(w.from)
+	for i := range w.from {
+		w.from[i].used = used
+	}
+	return w
+}
+
+// Written returns where the word's text stands in one piece, which may be in the value of a variable.
+// It is nowhere if the text was put together, or is not known.
+func (w Word) Written() Span {
+	if w.text == "" {
+		return Span{}
+	}
+	whole := w.from[0].written
+	for _, o := range w.from[1:] {
+		if o.written.From != whole.To {
+			return Span{}
+		}
+		whole.To = o.written.To
+	}
+	return whole
+}
+
+// Used returns where the word stands with the references to its variables.
+func (w Word) Used() Span {
+	if w.text == "" {
+		return Span{}
+	}
+	return spanning(w.from[0].used, w.from[len(w.from)-1].used)
+}
+
+func spanning(first, last Span) Span {
+	if first.To == 0 || last.To < first.To {
+		return Span{}
+	}
+	return Span{first.From, last.To}
+}
+
+// place returns the home of the word that the bytes from i up to j make. If one variable carried it
+// together with its neighbours, that is in the variable's value.
+func (w Word) place(i, j int) Span {
+	if i >= j || j > len(w.text) {
+		return Span{}
+	}
+	first, last := w.from[i], w.from[j-1]
+	carried := i > 0 && w.from[i-1].used == first.used || j < len(w.text) && w.from[j].used == last.used
+	if carried {
+		return spanning(first.written, last.written)
+	}
+	return spanning(first.used, last.used)
+}
+
+// unescape removes the backslashes before line feeds and the given characters; "" stands for all.
+func (w Word) unescape(special string) Word {
+	var pieces []Word
+	begin := 0
+	for i := 0; i+1 < len(w.text); i++ {
+		switch next := w.text[i+1]; {
+		case w.text[i] != '\\':
+			continue
+		case next == '\n':
+			pieces = append(pieces, w.Slice(begin, i))
+			begin = i + 2
+		case special == "" || strings.IndexByte(special, next) >= 0:
+			pieces = append(pieces, w.Slice(begin, i))
+			begin = i + 1
+		}
+		i++
+	}
+	return Join(append(pieces, w.Slice(begin, len(w.text)))...)
+}
+
+// quotedSpecials are the characters that a backslash escapes between double quotes.
+const quotedSpecials = "$`\"\\"
+
+var (
+	quotedPiece = regexp.MustCompile(`(?s)'[^']*'|"(?:\\.|[^"\\])*"|(?:\\\S|[^\s'"\\])+`)
+	quotedWord  = regexp.MustCompile(`(?:` + quotedPiece.String() + `)+`)
+)
+
+// Split divides a text into words by its quotes and white space, and expands nothing. Compose reads a
+// command so if it is a string. ok is false if a quote is not closed.
+func Split(text Word) (words []Word, ok bool) {
+	for _, m := range quotedWord.FindAllStringIndex(text.text, -1) {
+		var pieces []Word
+		for _, p := range quotedPiece.FindAllStringIndex(text.text[m[0]:m[1]], -1) {
+			piece := text.Slice(m[0]+p[0], m[0]+p[1])
+			switch inner := piece.Slice(1, len(piece.text)-1); piece.text[0] {
+			case '\'':
+				piece = inner
+			case '"':
+				piece = inner.unescape(quotedSpecials)
+			default:
+				piece = piece.unescape("")
+			}
+			pieces = append(pieces, piece)
+		}
+		words = append(words, Join(pieces...).at(text.place(m[0], m[1])))
+	}
+	return words, !strings.ContainsAny(quotedWord.ReplaceAllString(text.text, ""), `'"`)
+}
+
+// at gives a home to a word of a text.
+func (w Word) at(home Span) Word {
+	w.Home = home
+	w.Spaced = true
+	return w
+}
