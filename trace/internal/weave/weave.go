@@ -65,6 +65,12 @@ func (o *Owner) Spawn(session string) *Owner {
 	return &Owner{pass: o.pass, task: o.task, session: session, last: o.last}
 }
 
+// SpawnAfter is [Owner.Spawn] for a sub-agent that an earlier call with recorded times started.
+func (o *Owner) SpawnAfter(call int32, session string) *Owner {
+	_, endMs := times(&o.task.Nodes[call])
+	return &Owner{pass: o.pass, task: o.task, session: session, last: end{node: call, ms: endMs}}
+}
+
 // Join makes the first call of o that starts at fromMs or later wait for a finished
 // sub-agent, in place of its own previous call.
 func (o *Owner) Join(child *Owner, fromMs float64) {

@@ -3,8 +3,11 @@ package agentlog
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/usage"
@@ -20,7 +23,8 @@ const Claude = "claude-code"
 
 // ClaudeBookkeeping lists the row types of Claude Code that are no part of a conversation.
 var ClaudeBookkeeping = strings.Fields(`summary file-history-snapshot queue-operation permission-mode last-prompt
-	ai-title custom-title agent-name agent-color agent-setting tag mode pr-link worktree-state`)
+	ai-title custom-title agent-name agent-color agent-setting tag mode pr-link worktree-state
+	api-request api-request-blob api-request-route api-request-shape atis-latch tools-used cost-state`)
 
 var claudeCounts = []count{
 	{"input_tokens", usage.Named("input_tokens")}, {"output_tokens", usage.Named("output_tokens")},
@@ -41,31 +45,41 @@ type claude struct {
 
 	rows   map[uint64]history // by uuid, in this file
 	latest map[*agent]history // in this file, for rows whose parent is absent
+	sent   map[uint64]float64 // the times of this file's api-request rows, by id
 }
 
 // message is a call and what its rows have shown so far.
 type message struct {
 	call
 	file     *trace.Input
-	bytes    int32 // of its text and tool arguments
-	finished bool  // its last row has a stop reason
+	bytes    int32       // of its text and tool arguments
+	finished bool        // its last row has a stop reason
+	runs     []usage.Run // nil unless it holds several
 }
 
 // history is the state of a conversation at a row.
 type history struct {
 	agent                  *agent
 	last                   *call
-	ms                     float64 // of the latest row; 0 before the first
+	ms                     float64  // of the latest row; 0 before the first
+	answers                []string // as in [call]
 	afterPerson, rewritten bool
 }
 
-func (c *claude) begin() { c.rows, c.latest = map[uint64]history{}, map[*agent]history{} }
+func (c *claude) begin() {
+	c.rows = map[uint64]history{}
+	c.latest = map[*agent]history{}
+	c.sent = map[uint64]float64{}
+}
 
 func (c *claude) row(kind string, v jsonrow.Value) bool {
 	known := slices.Contains([]string{"user", "assistant", "system", "attachment", "progress"}, kind)
 	if !known { // it may still be another row's parent
 		if id, parent := v.Opt("uuid"), v.Opt("parentUuid"); id.IsText() && parent.IsText() {
 			c.rows[token.Identity(id.Text())] = c.rows[token.Identity(parent.Text())]
+		}
+		if kind == "api-request" && v.Opt("id").IsText() && v.Opt("timestamp").IsText() {
+			c.sent[token.Identity(v.Opt("id").Text())] = v.Opt("timestamp").Date()
 		}
 		return slices.Contains(ClaudeBookkeeping, kind)
 	}
@@ -75,6 +89,10 @@ func (c *claude) row(kind string, v jsonrow.Value) bool {
 		c.response(v, &h, id)
 	case "user":
 		c.input(v, &h)
+	case "attachment": // how a notification reaches an agent in the middle of its turn
+		if a := v.Opt("attachment"); a.IsObject() && h.notify(a.Opt("prompt")) {
+			h.ms = max(h.ms, reading.Known(v.Opt("timestamp").Date(), 0))
+		}
 	case "system":
 		h.ms = max(h.ms, reading.Known(v.Opt("timestamp").Date(), 0))
 		if v.Opt("subtype").Text() == "compact_boundary" {
@@ -118,18 +136,50 @@ func blocks(m jsonrow.Value) []jsonrow.Value {
 	return slices.DeleteFunc(content.List(), func(b jsonrow.Value) bool { return !b.IsObject() })
 }
 
-// input reads a person's message or tool results.
+// A notification tells an agent that tasks in the background have ended: sub-agents or commands.
+var (
+	notification = regexp.MustCompile(`^"(\s|\\n)*(<|\\u003c)task-notification`)
+	taskID       = regexp.MustCompile(`task-id(?:>|\\u003e)([\w.@:-]+)`)
+)
+
+// notify reports whether a text is a notification, and notes the tasks that it names.
+func (h *history) notify(text jsonrow.Value) bool {
+	if !notification.Match(text.Raw()) {
+		return false
+	}
+	h.noteTasks(text)
+	return true
+}
+
+func (h *history) noteTasks(text jsonrow.Value) {
+	for _, m := range taskID.FindAllSubmatch(text.Raw(), -1) {
+		h.answers = append(slices.Clip(h.answers), string(m[1]))
+	}
+}
+
+// input reads a person's message, a notification or tool results.
 func (c *claude) input(v jsonrow.Value, h *history) {
-	ms, person := v.Get("timestamp").Date(), !v.Opt("isMeta").Bool() && !v.Opt("isCompactSummary").Bool() && !v.Opt("isSidechain").Bool()
-	for _, b := range blocks(object(v.Opt("message"))) {
+	ms, m := v.Get("timestamp").Date(), object(v.Opt("message"))
+	person := !v.Opt("isMeta").Bool() && !v.Opt("isCompactSummary").Bool() && !v.Opt("isSidechain").Bool()
+	if origin := v.Opt("origin"); origin.IsObject() && origin.Opt("kind").Text() == "task-notification" {
+		h.noteTasks(m.Opt("content"))
+		person = false
+	} else if h.notify(m.Opt("content")) {
+		person = false
+	}
+	var ended *tool
+	for _, b := range blocks(m) {
 		if b.Opt("type").Text() == "tool_result" {
 			person = false
-			c.endTool(token.Identity(b.Opt("tool_use_id").Text()), ms)
+			ended = c.endTool(token.Identity(b.Opt("tool_use_id").Text()), ms)
+		} else if h.notify(b.Opt("text")) {
+			person = false
 		}
 	}
 	if result := v.Opt("toolUseResult"); result.IsObject() && result.Opt("agentId").IsText() && h.last != nil {
 		child := c.agent(v.Opt("sessionId").Text() + "/" + result.Opt("agentId").Text())
 		child.parent, c.launched[child] = h.last.agent, true
+		ended.spawn(child)
 	}
 	h.ms, h.afterPerson = max(h.ms, ms), h.afterPerson || person
 }
@@ -150,13 +200,17 @@ func (c *claude) response(v jsonrow.Value, h *history, row uint64) {
 	if one == nil {
 		one = &message{call: c.newCall(h, ms), file: c.at.File}
 		one.model, c.messages[id] = model, one
+		if ref := v.Opt("requestRef"); ref.IsText() {
+			one.startMs = min(max(one.startMs, c.sent[token.Identity(ref.Text())]), ms)
+		}
 		h.agent.calls = append(h.agent.calls, &one.call)
 	}
 	// A fork's copy of a row adds nothing, and may have another time or no counts.
-	t := tokens(object(m.Opt("usage")), claudeCounts)
+	t, runs := claudeUsage(object(m.Opt("usage")))
 	own := one.file == c.at.File && ms >= one.endMs || t.Output > one.tokens.Output
 	if own && t.Prompt > 0 {
 		one.tokens, one.finished, one.endMs = t, m.Opt("stop_reason").Exists(), max(one.endMs, ms)
+		one.runs = runs
 	}
 	for _, b := range blocks(m) {
 		if own {
@@ -169,6 +223,18 @@ func (c *claude) response(v jsonrow.Value, h *history, row uint64) {
 	*h = history{agent: h.agent, last: &one.call, ms: one.endMs}
 }
 
+// claudeUsage reads the usage of a response, and its runs if it has several.
+func claudeUsage(v jsonrow.Value) (usage.Tokens, []usage.Run) {
+	t, runs := tokens(v, claudeCounts), usage.Runs(gjson.ParseBytes(v.Opt("iterations").Raw()))
+	if runs == nil {
+		checkLengths(v, t)
+	}
+	for _, run := range runs {
+		checkLengths(v, run.Tokens)
+	}
+	return t, runs
+}
+
 // newCall returns a call whose first row has the time ms. It started with its latest input.
 func (c *claude) newCall(h *history, ms float64) call {
 	startMs := cmp.Or(h.ms, ms)
@@ -179,13 +245,15 @@ func (c *claude) newCall(h *history, ms float64) call {
 			}
 		}
 		if a := h.agent; a.parent == nil && len(a.calls) == 0 && h.last.agent != a {
-			a.parent = h.last.agent // a fork
+			a.parent = h.last.agent
+			a.fork = true
 		}
 	}
 	if h.rewritten {
 		c.compactions++
 	}
-	return call{agent: h.agent, previous: h.last, startMs: min(startMs, ms), endMs: ms, line: c.at.Line, afterPerson: h.afterPerson, rewritten: h.rewritten}
+	return call{agent: h.agent, previous: h.last, startMs: min(startMs, ms), endMs: ms, line: c.at.Line,
+		answers: h.answers, afterPerson: h.afterPerson, rewritten: h.rewritten}
 }
 
 // Text has about usualBytes per token, and hardly ever mostBytes.
@@ -215,4 +283,26 @@ func (c *claude) finish() {
 		}
 	}
 	c.warn(missing, "sub-agent", missingLog)
+	c.splitRuns()
+}
+
+// splitRuns makes a call of each run of a model.
+func (c *claude) splitRuns() {
+	runs := map[*call][]usage.Run{}
+	for _, m := range c.messages {
+		if m.runs != nil {
+			runs[&m.call] = m.runs
+		}
+	}
+	for _, a := range c.agents {
+		var calls []*call
+		for _, one := range a.calls {
+			if runs[one] != nil {
+				calls = append(calls, one.split(runs[one])...)
+			}
+			calls = append(calls, one)
+		}
+		a.calls = calls
+	}
+	c.remark(len(runs), "response", " with several runs of a model: each run is a call")
 }

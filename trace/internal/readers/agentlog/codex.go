@@ -1,9 +1,12 @@
 package agentlog
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/usage"
 	"github.com/reprise-sim/reprise/token"
@@ -26,8 +29,9 @@ var codexCounts = []count{
 	{"total_tokens", usage.Named("total_tokens")},
 }
 
-// copyGapMs separates the history that a fork writes at once from its own rows: no model answers sooner.
-const copyGapMs = 500
+// copyGapMs separates the history that a fork writes at once from its own rows: hardly a model answers
+// sooner. A sub-agent that does not say that it is a fork has mostly none, so it gets a shorter gap.
+const copyGapMs, spawnGapMs = 500, 100
 
 // OpenCodex validates Codex's rollouts and returns their trace.
 func OpenCodex(inputs []*trace.Input, _ reading.Options) (trace.Trace, error) {
@@ -46,6 +50,7 @@ type thread struct {
 	self    *agent
 	model   string
 	opening bool    // no time has passed since the rollout began
+	copies  bool    // it says that it starts with another's history
 	ownFrom int32   // the ordinal of the first row that is not inherited, if stated
 	nowMs   float64 // of the latest row
 	total   usage.Tokens
@@ -72,15 +77,19 @@ func (c *codex) row(kind string, v jsonrow.Value) bool {
 		return false
 	}
 	ms, p := v.Get("timestamp").Date(), object(v.Get("payload"))
-	c.opening = c.opening && ms < c.nowMs+copyGapMs
+	ordinal := v.Opt("ordinal")
+	mayCopy := c.copies || kind == "session_meta" || !ordinal.Exists() && ms < c.nowMs+spawnGapMs
+	c.opening = c.opening && mayCopy && ms < c.nowMs+copyGapMs
 	if kind == "session_meta" {
 		c.meta(p, ms)
 	} else if c.self == nil {
 		c.self = c.agent(string(trace.Place{File: c.at.File}.AppendTaskID(nil)))
 	}
 	c.nowMs = max(c.nowMs, ms)
-	ordinal := v.Opt("ordinal")
-	inherited := c.opening && c.self.parent != nil || ordinal.Exists() && ordinal.Count() < c.ownFrom
+	inherited := c.opening && c.self.parent != nil
+	if ordinal.Exists() && c.ownFrom > 0 {
+		inherited = ordinal.Count() < c.ownFrom
+	}
 	switch kind {
 	case "turn_context":
 		c.model, c.next.startMs = cmp.Or(c.word(p.Opt("model")), c.model), ms
@@ -91,8 +100,11 @@ func (c *codex) row(kind string, v jsonrow.Value) bool {
 		}
 	case "token_usage_record":
 		if t := tokens(object(p.Opt("usage")), codexCounts); t.Prompt > 0 {
+			checkLengths(p.Opt("usage"), t)
 			c.close(t, ms, inherited, func(r *report) bool { return r.recorded }).recorded = true
 		}
+	case "inter_agent_communication":
+		c.notify(ms)
 	case "event_msg":
 		c.event(p, ms, inherited)
 	case "response_item":
@@ -107,7 +119,9 @@ func (c *codex) meta(p jsonrow.Value, ms float64) {
 	switch {
 	case a == c.self:
 	case c.opening && (c.self.parent != nil || ms >= c.nowMs):
+		c.self.fork = c.self.fork || c.self.parent == nil
 		c.self.parent = cmp.Or(c.self.parent, a)
+		c.copies = true
 	default:
 		c.thread = thread{self: a, opening: true, ownFrom: p.Opt("subagent_history_start_ordinal").Count(), next: call{startMs: ms}}
 		spawn := p
@@ -116,11 +130,13 @@ func (c *codex) meta(p jsonrow.Value, ms float64) {
 				spawn = spawn.Opt(field)
 			}
 		}
-		parent := cmp.Or(p.Opt("parent_thread_id").Text(), p.Opt("forked_from_id").Text())
-		if parent == "" && spawn.IsObject() {
-			parent = spawn.Opt("parent_thread_id").Text()
+		spawner, origin := p.Opt("parent_thread_id").Text(), p.Opt("forked_from_id").Text()
+		if spawner == "" && spawn.IsObject() {
+			spawner = spawn.Opt("parent_thread_id").Text()
 		}
-		if parent != "" {
+		c.copies = origin != ""
+		if parent := cmp.Or(spawner, origin); parent != "" {
+			a.fork = spawner == ""
 			a.parent = c.agent(parent)
 		}
 	}
@@ -129,7 +145,7 @@ func (c *codex) meta(p jsonrow.Value, ms float64) {
 func (c *codex) event(p jsonrow.Value, ms float64, inherited bool) {
 	switch p.Opt("type").Text() {
 	case "user_message":
-		c.next.startMs, c.next.afterPerson = ms, true
+		c.input(p.Opt("message"), ms, true)
 	case "task_started", "turn_started", "turn_aborted":
 		if c.open != nil {
 			c.leaveOut("no token counts")
@@ -151,6 +167,7 @@ func (c *codex) tokenCount(info jsonrow.Value, ms float64, inherited bool) {
 		t = usage.Tokens{Prompt: total.Prompt - c.total.Prompt, Output: total.Output - c.total.Output, Cached: max(0, total.Cached-c.total.Cached)}
 	}
 	if t.Prompt > 0 && (total != c.total || !sum.Exists()) {
+		checkLengths(info, t)
 		r := c.close(t, ms, inherited, func(r *report) bool { return r.counted })
 		r.counted, r.total = true, total
 	} else if c.open == nil {
@@ -166,10 +183,16 @@ func (c *codex) item(p jsonrow.Value, ms float64, inherited bool) {
 	kind, id := p.Opt("type").Text(), token.Identity(c.self.name+" "+p.Opt("call_id").Text())
 	switch role := p.Opt("role").Text(); {
 	case strings.HasSuffix(kind, "_output"):
-		c.endTool(id, ms)
+		if t := c.endTool(id, ms); t != nil && t.name == "spawn_agent" && p.Opt("output").IsText() {
+			if child := gjson.Get(p.Opt("output").Text(), "agent_id").Str; child != "" {
+				t.spawn(c.agent(child))
+			}
+		}
 		c.next.startMs = ms
+	case kind == "agent_message":
+		c.notify(ms)
 	case kind == "message" && role != "assistant":
-		c.next.startMs, c.next.afterPerson = ms, c.next.afterPerson || role == "user"
+		c.input(p.Opt("content"), ms, role == "user")
 	case inherited || kind != "message" && kind != "reasoning" && !strings.HasSuffix(kind, "_call"):
 	default:
 		writer := c.open
@@ -183,6 +206,23 @@ func (c *codex) item(p jsonrow.Value, ms float64, inherited bool) {
 			c.startTool(writer, id, cmp.Or(c.word(p.Opt("name")), kind), ms)
 		}
 	}
+}
+
+// input reads a message to the model. Codex writes the end of a sub-agent as one of the user's.
+func (c *codex) input(content jsonrow.Value, ms float64, ofUser bool) {
+	const tagWithin = 100 // bytes, with the JSON around the text
+	if text := content.Raw(); bytes.Contains(text[:min(len(text), tagWithin)], []byte("subagent_notification")) {
+		c.notify(ms)
+		return
+	}
+	c.next.startMs = ms
+	c.next.afterPerson = c.next.afterPerson || ofUser
+}
+
+// notify reads a message from another agent. The next call gets those of all that have answered.
+func (c *codex) notify(ms float64) {
+	c.next.startMs = ms
+	c.next.answers = []string{anyAgent}
 }
 
 // opened returns the call that is writing at ms.
@@ -207,6 +247,9 @@ func (c *codex) close(t usage.Tokens, ms float64, inherited bool, stated func(*r
 	}
 	r := &report{bare: c.open == nil, inherited: inherited}
 	r.call = *c.opened(ms)
+	for _, t := range r.tools {
+		t.call = &r.call
+	}
 	r.tokens, c.open, c.last = t, nil, r
 	c.self.calls, c.reports[c.self] = append(c.self.calls, &r.call), append(c.reports[c.self], r)
 	return r

@@ -10,7 +10,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"math"
 	"slices"
@@ -28,6 +27,9 @@ type agent struct {
 	name   string
 	parent *agent // the agent that started it, or that it was forked from
 	calls  []*call
+
+	fork      bool  // it continues its parent's conversation, and owes it no answer
+	spawnedBy *tool // nil unless a result of the tool names the agent
 }
 
 // call is one request to a model. Times are ms since 1970.
@@ -36,19 +38,34 @@ type call struct {
 	previous       *call // the call whose conversation it continues
 	model          string
 	tools          []*tool
+	answers        []string // ids of the background tasks whose end it was told of
 	startMs, endMs float64
 	line           int32
 	tokens         usage.Tokens
 	afterPerson    bool // a person's message came before it
 	rewritten      bool // the history was compacted or rolled back before it
 	dropped        bool // it is a copy of previous, or has no counts
+	goesOn         bool // another run of a model follows in the same response
 }
+
+// isAnswer reports whether the call ends its agent's turn.
+func (c *call) isAnswer() bool { return len(c.tools) == 0 && !c.goesOn }
 
 // tool is a tool run. endMs is NaN until its result is logged.
 type tool struct {
 	id             uint64
 	name           string
 	startMs, endMs float64
+	call           *call
+	spawned        bool // its result names a new sub-agent
+}
+
+// spawn records that the tool's result names a sub-agent. A later one resumes it. t may be nil.
+func (t *tool) spawn(a *agent) {
+	if t != nil && a.spawnedBy == nil {
+		a.spawnedBy = t
+		t.spawned = true
+	}
 }
 
 // dialect reads the rows of one agent program.
@@ -67,17 +84,17 @@ type log struct {
 	dialect dialect
 	tree    jsonrow.Tree
 	at      trace.Place
-	broken  *trace.Fault // the previous row broke off, which is allowed at the end of a file
+	torn    tornRows
 
 	agents  []*agent
 	byName  map[string]*agent
 	words   map[string]string // names of models and tools, stored once
 	running map[uint64]*tool  // by id, until the result
 
-	unknown                  map[string]int // rows by type
-	unknownUsage             int            // such rows with token counts
-	halfWritten, compactions int
-	report                   trace.Report // takes notes and rows left out
+	unknown      map[string]int // rows by type
+	unknownUsage int            // such rows with token counts
+	compactions  int
+	report       trace.Report // takes notes and rows left out
 }
 
 func newLog(format string) *log {
@@ -91,7 +108,12 @@ func (l *log) read(inputs []*trace.Input, d dialect) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.endFile()
+	if err := l.torn.finish(rows.Report().Rows); err != nil {
+		return nil, err
+	}
+	if l.torn.inside > 0 {
+		l.report.LeftOut = append(l.report.LeftOut, trace.LeftOut{Reason: "torn line", Rows: l.torn.inside})
+	}
 	d.finish()
 	l.report.Files, l.report.Rows = rows.Report().Files, rows.Report().Rows
 	sessions := l.sessions()
@@ -113,15 +135,14 @@ func (l *log) Label(*struct{}) trace.Label                      { return trace.L
 func (l *log) Build([]struct{}, *trace.Task, *trace.Slab) error { return nil }
 func (l *log) Describe(*trace.Header, *trace.Report) error      { return nil }
 
-// Parse reads a row. A row that breaks off is refused when another row of its file follows.
+// Parse reads a row.
 func (l *log) Parse(line []byte, at trace.Place, _ *struct{}, _ *trace.Slab) error {
+	l.torn.settle(at.File == l.at.File)
 	if at.File != l.at.File {
-		l.endFile()
 		l.dialect.begin()
 	}
-	earlier := l.broken
-	l.at, l.broken = at, nil
-	if fault := cmp.Or(earlier, l.row(line)); fault != nil {
+	l.at = at
+	if fault := l.row(line); fault != nil {
 		return fault
 	}
 	return nil
@@ -131,10 +152,10 @@ func (l *log) row(line []byte) *trace.Fault {
 	v := l.tree.Parse(line)
 	if faults := l.tree.Faults(); len(faults) > 0 {
 		fault := l.at.Fault(faults[0].Field, "broken JSON", faults[0].Want) // an excerpt could show a prompt
-		if json.NewDecoder(bytes.NewReader(line)).Decode(new(json.RawMessage)) != io.ErrUnexpectedEOF {
+		if json.Valid(line) {                                               // it is whole, but in another encoding or too deep
 			return fault
 		}
-		l.broken = fault
+		l.torn.add(fault)
 		return nil
 	}
 	kind := strings.ToLower(strings.TrimSpace(object(v).Opt("type").Text()))
@@ -150,11 +171,36 @@ func (l *log) row(line []byte) *trace.Fault {
 	return nil
 }
 
-func (l *log) endFile() {
-	if l.broken != nil {
-		l.halfWritten++
-		l.broken = nil
+// tornRows counts the rows that are no JSON. A program that is stopped while it writes leaves one at the
+// end of a file, and inside it once the session is resumed.
+type tornRows struct {
+	first        *trace.Fault
+	pending      bool // the latest row is one
+	inside, last int
+}
+
+func (t *tornRows) add(fault *trace.Fault) {
+	t.first = cmp.Or(t.first, fault)
+	t.pending = true
+}
+
+// settle counts the latest row, once it is known whether its file goes on.
+func (t *tornRows) settle(goesOn bool) {
+	if t.pending && goesOn {
+		t.inside++
+	} else if t.pending {
+		t.last++
 	}
+	t.pending = false
+}
+
+// finish refuses logs of which most rows are no JSON, since no interruption explains that.
+func (t *tornRows) finish(rows int) error {
+	t.settle(false)
+	if 2*t.inside >= rows {
+		return &trace.Refusal{Faults: []*trace.Fault{t.first}, More: t.inside + t.last - 1}
+	}
+	return nil
 }
 
 // object returns v. If v is another type, the fault does not quote it, since it could be a prompt.
@@ -186,16 +232,19 @@ func (l *log) word(v jsonrow.Value) string {
 // startTool adds a tool run to a call, unless a copy of the row has done so.
 func (l *log) startTool(c *call, id uint64, name string, ms float64) {
 	if !slices.ContainsFunc(c.tools, func(t *tool) bool { return t.id == id }) {
-		t := &tool{id, name, ms, math.NaN()}
+		t := &tool{id: id, name: name, startMs: ms, endMs: math.NaN(), call: c}
 		l.running[id], c.tools = t, append(c.tools, t)
 	}
 }
 
-func (l *log) endTool(id uint64, ms float64) {
-	if t := l.running[id]; t != nil {
+// endTool ends a tool run and returns it, or nil if it is not running.
+func (l *log) endTool(id uint64, ms float64) *tool {
+	t := l.running[id]
+	if t != nil {
 		t.endMs = max(ms, t.startMs)
 		delete(l.running, id)
 	}
+	return t
 }
 
 // count is a field of a usage object and its meaning.
@@ -211,6 +260,13 @@ func tokens(v jsonrow.Value, counts []count) usage.Tokens {
 		r.Set(c.field, v.Opt(c.name).Count())
 	}
 	return r.Tokens()
+}
+
+// checkLengths refuses the usage v of a call that no model can have served.
+func checkLengths(v jsonrow.Value, t usage.Tokens) {
+	if most := max(t.Prompt, t.Output); most > jsonrow.MaxTokens {
+		v.Found(human.Plural(most, "token"), jsonrow.WantFewerTokens)
+	}
 }
 
 // leaveOut counts a request that cannot be replayed.
@@ -253,6 +309,6 @@ func (l *log) remarks() {
 	}
 	l.remark(rows, "row", " of an unknown type skipped: "+strings.Join(names, ", "))
 	l.warn(l.unknownUsage, "row", " of an unknown type with token counts: calls may be missing")
-	l.remark(l.halfWritten, "half-written last line", " skipped")
+	l.remark(l.torn.last, "half-written last line", " skipped")
 	l.remark(l.compactions, "compaction", ": a call that wrote a summary counts only if the log has its usage")
 }

@@ -15,11 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/internal/weave"
 )
 
-// Tools of both programs that wait for a sub-agent, and those that wait for a person.
-var (
-	agentTools  = []string{"Task", "Agent", "TaskOutput", "wait", "wait_agent"}
-	personTools = []string{"AskUserQuestion", "ExitPlanMode", "exit_plan_mode", "request_user_input"}
-)
+// personTools are the tools of both programs that wait for a person.
+var personTools = []string{"AskUserQuestion", "ExitPlanMode", "exit_plan_mode", "request_user_input"}
 
 // blockSize is the granularity of the prefix that sessions share, in tokens.
 const blockSize = 64
@@ -120,14 +117,6 @@ type builder struct {
 	nodes    map[*call]int32
 }
 
-// runner is an agent that has made a call.
-type runner struct {
-	*weave.Owner
-	parent   *runner
-	latest   *call
-	answered []*runner // sub-agents whose answer ends after the start of the latest call
-}
-
 func build(s *session, originMs float64, slab *trace.Slab) *trace.Task {
 	b := builder{pass: &reading.Pass{Slab: slab}, task: &trace.Task{}, originMs: originMs, runners: map[*agent]*runner{}, nodes: map[*call]int32{}}
 	b.nobody = weave.Start(b.pass, b.task, s.name, b.ms(s.calls[0].startMs))
@@ -144,45 +133,39 @@ func build(s *session, originMs float64, slab *trace.Slab) *trace.Task {
 
 func (b *builder) ms(unixMs float64) float64 { return max(0, jsonrow.Micros(unixMs-b.originMs)) }
 
-// runner returns the runner of an agent. A new one starts after the latest call of the nearest agent above.
-func (b *builder) runner(a *agent) *runner {
-	if b.runners[a] == nil {
-		r, from := &runner{}, b.nobody
-		for up := a.parent; up != nil && r.parent == nil; up = up.parent {
-			r.parent = b.runners[up]
-		}
-		if r.parent != nil {
-			from = r.parent.Owner
-		}
-		r.Owner, b.runners[a] = from.Spawn(a.name), r
-	}
-	return b.runners[a]
-}
-
 // add adds a call, after the tools of its agent's previous call.
 func (b *builder) add(c *call) {
-	r := b.runner(c.agent)
-	own, joined := r.Last(), r.latest != nil && b.runTools(r, true)
+	r := b.runner(c)
+	own, joined := r.Last(), false
+	var read []*runner
+	if r.latest != nil {
+		joined = b.runTools(r, true)
+		read = r.readBy(c)
+	}
 	n := trace.Node{Line: c.line, InputTokens: c.tokens.Prompt, OutputTokens: c.tokens.Output, Extends: -1}
 	b.setPrompt(&n, c)
 	b.pass.Details(&n).Model = c.model
 	b.pass.Record(&n, b.ms(c.startMs), math.NaN(), b.ms(c.endMs))
+	messenger, woken := b.nodes[r.messenger(c)]
 	before := weave.Unknown
-	if c.afterPerson {
+	if c.afterPerson && !woken {
 		before = weave.Person
 	}
 	added := r.Call(n, before)
 	if joined { // a sub-agent that an earlier call started does not wait for the latest one
 		waitFor(added, own)
 	}
+	for _, child := range read {
+		b.await(added, child.Last())
+	}
+	if woken {
+		b.await(added, messenger)
+	}
 	if r.latest == nil && n.Keep > 0 {
 		waitFor(added, n.Extends)
 	}
-	b.nodes[c], r.latest = r.Last(), c
-	r.answered = slices.DeleteFunc(r.answered, func(child *runner) bool { return child.latest.endMs < c.startMs })
-	if r.parent != nil && len(c.tools) == 0 && !slices.Contains(r.parent.answered, r) {
-		r.parent.answered = append(r.parent.answered, r)
-	}
+	b.nodes[c] = r.Last()
+	r.made(c)
 }
 
 func waitFor(n *trace.Node, node int32) {
@@ -194,15 +177,13 @@ func waitFor(n *trace.Node, node int32) {
 // runTools adds the finished tools of a runner's latest call. A tool that waited for sub-agents is replaced
 // by them, so that its time follows their simulated calls. It reports whether a next call waits for any.
 func (b *builder) runTools(r *runner, goesOn bool) (joined bool) {
-	waited := map[*runner]bool{}
 	for _, t := range r.latest.tools {
-		replaced := false
-		for _, child := range r.answered {
-			if ms := child.latest.endMs; ms >= t.startMs && ms <= t.endMs && len(child.latest.tools) == 0 && slices.Contains(agentTools, t.name) {
-				if goesOn && !waited[child] {
-					r.Join(child.Owner, 0)
-				}
-				replaced, waited[child] = true, true
+		children := r.awaitedBy(t)
+		replaced := len(children) > 0
+		joined = joined || replaced
+		for _, child := range children {
+			if goesOn {
+				r.Join(child.Owner, 0)
 			}
 		}
 		what := weave.Tool
@@ -213,7 +194,7 @@ func (b *builder) runTools(r *runner, goesOn bool) (joined bool) {
 			r.Run(what, t.name, b.ms(t.startMs), t.endMs-t.startMs)
 		}
 	}
-	return len(waited) > 0
+	return joined
 }
 
 // setPrompt says what a prompt repeats. A conversation that only grew repeats its previous prompt, even
@@ -237,13 +218,10 @@ func (b *builder) setPrompt(n *trace.Node, c *call) {
 	}
 }
 
-// maxShared is more than any model's context, in tokens. A longer prompt gets no block ids.
-const maxShared = 1 << 24
-
 // firstPrompt returns the full blocks of an agent's first prompt, or nil if it shares none. Its cache hits
 // are the program's instructions, which all sessions of a model share.
 func firstPrompt(c *call, cached int32) *token.Seq {
-	if cached < blockSize || c.tokens.Prompt > maxShared {
+	if cached < blockSize {
 		return nil
 	}
 	ids, scope := make([]uint64, c.tokens.Prompt/blockSize), token.Identity(c.model)
