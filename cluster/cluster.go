@@ -313,7 +313,7 @@ func (c *Cluster) NextMs() float64 {
 	}
 	next := c.inTransit.nextMs()
 	if c.tiers != nil {
-		next = min(next, c.tiers.net.nextMs())
+		next = min(next, c.tiers.net.NextMs())
 	}
 	c.refresh()
 	return min(next, c.nextMs.earliest())
@@ -344,9 +344,9 @@ func (c *Cluster) Settle(nowMs float64, ended func(Ended)) error {
 		}
 	}
 	if c.tiers != nil {
-		c.tiers.net.finish(nowMs, func(l *load) {
+		c.tiers.net.Finish(nowMs, func(l *Load) {
 			c.tiers.loaded(l, nowMs)
-			c.touch(int(l.target) / c.ranks)
+			c.touch(int(l.Target) / c.ranks)
 		})
 	}
 	c.arrive(nowMs)
@@ -376,7 +376,7 @@ func (c *Cluster) Start(nowMs float64) error {
 		}
 	}
 	if c.tiers != nil {
-		c.tiers.net.start(nowMs)
+		c.tiers.net.Start(nowMs)
 	}
 	return nil
 }

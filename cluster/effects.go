@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/tier"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
 )
@@ -54,9 +55,17 @@ func (in *Instance) countTiers(row *metrics.Row) {
 		return
 	}
 	if t.L0 < 0 { // it did not wait for a load
-		t.L0, t.L1, t.Remote = row.CachedTokens/in.blockSize, 0, 0
+		countFound(t, row.CachedTokens/in.blockSize)
 	}
-	t.Miss = row.InputTokens/in.blockSize - t.L0 - t.L1 - t.Remote
+	t.Miss = row.InputTokens/in.blockSize - t.Found()
+}
+
+// countFound starts the counts of a row with the blocks that were in device memory.
+func countFound(t *metrics.Tiers, hits int32) {
+	for source := range tier.Count {
+		*t.From(source) = 0
+	}
+	t.L0 = hits
 }
 
 // collectBlockEvents collects the instance's block events. Evictions are unreported since pass first, which was

@@ -155,7 +155,7 @@ func (p *managedPool) hang(in *Instance, fault *fleet.Fault, why fleet.Order) {
 		p.readyAt(in, in.life.readyMs+ms)
 	}
 	if p.tiers != nil {
-		p.tiers.net.delay(in, ms)
+		p.tiers.net.Delay(in.has, ms)
 	}
 	if pair := p.bucket.pair; pair != nil {
 		pair.delay(in, ms)

@@ -147,7 +147,7 @@ func (p *managedPool) empty(in *Instance) bool {
 		return false
 	}
 	l, pair := in.Load(p.fleet.nowMs), p.bucket.pair
-	return l.Waiting+l.Running == 0 && (p.tiers == nil || !p.tiers.net.uses(in)) && (pair == nil || !pair.uses(in))
+	return l.Waiting+l.Running == 0 && (p.tiers == nil || !p.tiers.net.Uses(in.has)) && (pair == nil || !pair.uses(in))
 }
 
 // remove takes an instance that is empty or dead out of the pool.

@@ -201,6 +201,9 @@ func (s *CacheSettings) Host() bool {
 }
 func (s *CacheSettings) Remote() bool { return s.RemoteGBps > 0 }
 
+// Tiered reports whether any tier lies below device memory.
+func (s *CacheSettings) Tiered() bool { return s.Host() || s.Remote() }
+
 // Tiers converts valid settings for a bucket whose blocks hold blockSize tokens of tokenBytes bytes
 // each. The host memory must be given in blocks.
 func Tiers(s *CacheSettings, m *MetaStoreSettings, blockSize int, tokenBytes float64) *TierSettings {

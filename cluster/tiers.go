@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/tier"
 	"github.com/reprise-sim/reprise/kvcache"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -28,12 +29,12 @@ func (s *TierSettings) on() bool { return s.HostBlocks > 0 || s.Remote }
 type tiers struct {
 	TierSettings
 	dir            *kvcache.Directory
-	net            *network
+	net            *Network
 	pool           *Cluster
 	ranks          int32 // per instance; the directory and the lanes are indexed by target
 	ledger         *metrics.Ledger
 	price          func(tokens int64) (float64, bool)
-	loads          map[int32]*load      // by row
+	loads          map[int32]*Load      // by row
 	blocks         BlockObserver        // may be nil
 	events         *eventIndex          // nil unless the placement subscribes to KV events
 	packed         bool                 // see pack
@@ -50,10 +51,9 @@ func newTiers(c *Cluster, s *Setup) (*tiers, error) {
 	t := &tiers{
 		TierSettings: *s.Tiers,
 		dir:          kvcache.NewDirectory(len(instances)*ranks, s.Tiers.HostBlocks, s.Tiers.Visibility),
-		net:          newNetwork(len(instances)*ranks, s.Tiers.Wires, s.Transfers),
-		pool:         c, ranks: int32(ranks), ledger: s.Ledger, price: s.Price, loads: map[int32]*load{}, blocks: s.Blocks,
+		pool:         c, ranks: int32(ranks), ledger: s.Ledger, price: s.Price, loads: map[int32]*Load{}, blocks: s.Blocks,
 	}
-	t.net.holds, t.net.hangEndMs = t.holds, t.hangEndMs
+	t.net = t.newNetwork(len(instances)*ranks, s.Transfers)
 	for _, in := range instances {
 		if err := t.attach(in); err != nil {
 			return nil, err
@@ -77,7 +77,7 @@ func (t *tiers) attach(in *Instance) error {
 		rank.Attach(&lower{t: t, in: in, finder: kvcache.Finder{
 			Instance: in.target(int32(i)), Host: t.HostBlocks > 0, Remote: t.Remote,
 			Usable:  func(owner int32) bool { return t.pool.isReady(int(owner / t.ranks)) },
-			Backlog: func(owner int32) float64 { return t.net.backlog(owner, in.nowMs) },
+			Backlog: func(owner int32) float64 { return t.net.Backlog(tier.Remote, owner, in.nowMs) },
 		}})
 	}
 	return nil
@@ -157,55 +157,50 @@ func (t *tiers) resume(target int32, words []uint64, blocks int32, atMs float64)
 
 // loaded completes a load. The blocks enter the instance's pool, and remote blocks also enter its
 // host memory.
-func (t *tiers) loaded(l *load, nowMs float64) {
-	if l.cancelled {
+func (t *tiers) loaded(l *Load, nowMs float64) {
+	if l.Cancelled {
 		return
 	}
-	in, rank := t.pool.instances[l.target/t.ranks], l.target%t.ranks
+	in, rank := t.pool.instances[l.Target/t.ranks], l.Target%t.ranks
 	in.AdvanceTo(nowMs) // the instance keeps the error
-	delete(t.loads, l.row)
+	delete(t.loads, l.Row)
 	t.unpin(l)
-	in.tiered[rank].Loaded(l.row, l.usable)
+	in.tiered[rank].Loaded(l.Row, l.Usable)
 	in.plan.drop()
-	t.dir.Store(l.target, l.words, l.hits, l.usable, nowMs)
-	t.events.post(in, &engine.BlockEvent{Kind: engine.Stored, Words: l.words, From: l.hits, To: l.usable, Pass: in.decided, Rank: rank})
-	for i := len(l.sources) - 1; i >= 0; i-- {
-		if s := l.sources[i]; !s.Host {
-			t.dir.Keep(l.target, l.words, s.From, min(s.From+s.Blocks, l.usable), nowMs)
+	t.dir.Store(l.Target, l.Words, l.Hits, l.Usable, nowMs)
+	t.events.post(in, &engine.BlockEvent{Kind: engine.Stored, Words: l.Words, From: l.Hits, To: l.Usable, Pass: in.decided, Rank: rank})
+	for i := len(l.Sources) - 1; i >= 0; i-- {
+		if s := l.Sources[i]; s.Tier() > tier.Host {
+			t.dir.Keep(l.Target, l.Words, s.From, min(s.From+s.Blocks, l.Usable), nowMs)
 		}
 	}
-	t.resume(l.target, l.words, l.usable, nowMs)
-	row := t.ledger.Row(l.row)
-	row.Tiers.RemoteStale += l.stale
-	row.Tiers.LoadWaitMs += nowMs - l.beganMs
+	t.resume(l.Target, l.Words, l.Usable, nowMs)
+	row := t.ledger.Row(l.Row)
+	row.Tiers.RemoteStale += l.Stale
+	row.Tiers.LoadWaitMs += nowMs - l.BeganMs
 	if row.Admissions > 0 {
-		row.Tiers.ReloadWaitMs += nowMs - l.beganMs
+		row.Tiers.ReloadWaitMs += nowMs - l.BeganMs
 	} else {
-		row.Tiers.L0, row.Tiers.L1, row.Tiers.Remote = l.hits, 0, 0
-		for _, s := range l.sources {
-			n := max(0, min(s.From+s.Blocks, l.usable)-s.From)
-			if s.Host {
-				row.Tiers.L1 += n
-			} else {
-				row.Tiers.Remote += n
-			}
+		countFound(&row.Tiers, l.Hits)
+		for _, s := range l.Sources {
+			*row.Tiers.From(s.Tier()) += max(0, min(s.From+s.Blocks, l.Usable)-s.From)
 		}
 	}
 	in.wake(nowMs)
 }
 
-func (t *tiers) pin(l *load) {
-	for _, s := range l.sources {
-		if s.Host {
-			t.dir.Pin(l.target, l.words, s.From, s.From+s.Blocks)
+func (t *tiers) pin(l *Load) {
+	for _, s := range l.Sources {
+		if s.Tier() == tier.Host {
+			t.dir.Pin(l.Target, l.Words, s.From, s.From+s.Blocks)
 		}
 	}
 }
 
-func (t *tiers) unpin(l *load) {
-	for _, s := range l.sources {
-		if s.Host {
-			t.dir.Unpin(l.target, l.words, s.From, s.From+s.Blocks)
+func (t *tiers) unpin(l *Load) {
+	for _, s := range l.Sources {
+		if s.Tier() == tier.Host {
+			t.dir.Unpin(l.Target, l.Words, s.From, s.From+s.Blocks)
 		}
 	}
 }
@@ -216,7 +211,7 @@ type lower struct {
 	in          *Instance
 	finder      kvcache.Finder
 	sources     []kvcache.Source
-	found       *load
+	found       *Load
 	unresumable int32
 }
 
@@ -253,8 +248,8 @@ func (l *lower) Find(row int32, words []uint64, from, limit int32) int32 {
 	if len(l.sources) == 0 {
 		return 0
 	}
-	l.found = &load{row: row, target: l.finder.Instance, words: words, hits: from, usable: endOf(l.sources)}
-	return l.found.usable - from
+	l.found = &Load{Row: row, Target: l.finder.Instance, Words: words, Hits: from, Usable: endOf(l.sources)}
+	return l.found.Usable - from
 }
 
 // endOf returns the block after the last source, or 0.
@@ -271,10 +266,7 @@ func (l *lower) Unresumable() int32 { return l.unresumable }
 // cheaperRuns counts the leading runs that are faster to load than to compute.
 func (l *lower) cheaperRuns() int {
 	for i, s := range l.sources {
-		ms := l.t.Wires.remoteMs(s.Blocks)
-		if s.Host {
-			ms = l.t.Wires.hostMs(s.Blocks)
-		}
+		ms := l.t.net.Ms(s.Tier(), s.Blocks)
 		if compute, ok := l.t.price(int64(s.Blocks) * int64(l.t.BlockSize)); ok && ms >= compute {
 			return i
 		}
@@ -285,17 +277,17 @@ func (l *lower) cheaperRuns() int {
 // Begin implements [engine.Lower].
 func (l *lower) Begin(row int32) {
 	f := l.found
-	f.sources = append(f.sources, l.sources...)
+	f.Sources = append(f.Sources, l.sources...)
 	l.t.loads[row] = f
 	l.t.pin(f)
-	l.t.net.enqueue(f, l.in.nowMs)
+	l.t.net.Enqueue(f, l.in.nowMs)
 }
 
 // Forget implements [engine.Lower].
 func (l *lower) Forget(row int32) {
 	f := l.t.loads[row]
 	delete(l.t.loads, row)
-	l.t.net.cancelQueued(f)
+	l.t.net.CancelQueued(f)
 	l.t.unpin(f)
-	f.cancelled = true
+	f.Cancelled = true
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/tier"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/token"
 )
@@ -183,5 +184,5 @@ func (v *view) RemoteMs(blocks int32) float64 {
 	if blocks == 0 || !v.Remote() {
 		return 0
 	}
-	return v.c.tiers.Wires.remoteMs(blocks)
+	return v.c.tiers.net.Ms(tier.Remote, blocks)
 }

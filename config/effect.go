@@ -147,7 +147,7 @@ func (p *pool) unreadOfEngine(name string) string {
 		}
 		return when(!hardware || p.wrote("engine.num_gpu_blocks"), "it only serves to derive engine.num_gpu_blocks from a named GPU and model")
 	case "kv_cache_bytes_per_token":
-		return when(!k.Cache.Host() && !k.Cache.Remote() && k.Transfer.GBps == nil && !(hardware && p.job != metrics.Aggregated), "it only prices cache tiers and transfers with a bandwidth")
+		return when(!k.Cache.Tiered() && k.Transfer.GBps == nil && !(hardware && p.job != metrics.Aggregated), "it only prices cache tiers and transfers with a bandwidth")
 	}
 	return ""
 }
@@ -224,7 +224,7 @@ func (p *pool) unreadOfCache(name string) string {
 	case "remote_latency_us":
 		return when(!k.Cache.Remote(), "cluster.cache.remote_gbps is 0")
 	case "load_policy":
-		return when(!k.Cache.Host() && !k.Cache.Remote(), "there is no tier to load from")
+		return when(!k.Cache.Tiered(), "there is no tier to load from")
 	case "ttl_seconds", "withdraw_delay_ms":
 		needs := routing.New(k.Router, 0).Needs() | routing.NewGlobal(k.GlobalRouter).Needs()
 		if p.program != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/screen"
+	"github.com/reprise-sim/reprise/internal/tier"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -175,9 +176,14 @@ func (s *Story) blocks(b *page, t *metrics.Tiers) {
 	if t.Miss < 0 {
 		return
 	}
-	say(b, "Of its %s %d came from GPU memory, %d from host memory, %d from other instances, and %d had to be computed.",
-		human.Plural(s.fullBlocks(), "full block"), t.L0, t.L1, t.Remote, t.Miss)
-	if saved := t.L0 + t.L1 + t.Remote; saved > 0 {
+	var found []string
+	came := "came "
+	for source := range tier.Count {
+		found = append(found, fmt.Sprintf("%d %sfrom %s", *t.From(source), came, source.Place()))
+		came = ""
+	}
+	say(b, "Of its %s %s, and %d had to be computed.", human.Plural(s.fullBlocks(), "full block"), strings.Join(found, ", "), t.Miss)
+	if saved := t.Found(); saved > 0 {
 		say(b, "That saved the prefill of %s.", human.Plural(saved*s.blockSize(), "token"))
 	}
 	if t.RemoteStale > 0 {

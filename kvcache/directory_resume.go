@@ -32,10 +32,8 @@ func (d *Directory) Resume(instance int32, words []uint64, blocks, size int32, a
 func (d *Directory) Resumable(found []Source, instance int32, words []uint64) []Source {
 	var stack [16]piece
 	for ; len(found) > 0; found = found[:len(found)-1] {
-		s, holder := &found[len(found)-1], instance
-		if !s.Host {
-			holder = s.Owner
-		}
+		s := &found[len(found)-1]
+		holder := s.Holder(instance)
 		pieces := d.pieces(stack[:0], words, s.From, s.From+s.Blocks)
 		for i := len(pieces) - 1; i >= 0; i-- {
 			p := pieces[i]

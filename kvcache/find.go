@@ -1,11 +1,38 @@
 package kvcache
 
+import "github.com/reprise-sim/reprise/internal/tier"
+
+// Tier is a level of the KV cache.
+type Tier = tier.Tier
+
+// The tiers of a [Source].
+const (
+	HostTier   = tier.Host
+	RemoteTier = tier.Remote
+)
+
 // Source is a place from which a run of blocks can be loaded.
 type Source struct {
 	Host   bool  // the instance's own host memory
 	Owner  int32 // the remote instance, unless Host is set
 	From   int32 // first block
 	Blocks int32
+}
+
+// Tier returns the tier that holds the blocks.
+func (s Source) Tier() Tier {
+	if s.Host {
+		return HostTier
+	}
+	return RemoteTier
+}
+
+// Holder returns the instance that holds the blocks which were found for finder.
+func (s Source) Holder(finder int32) int32 {
+	if s.Host {
+		return finder
+	}
+	return s.Owner
 }
 
 // piece is the part of a block sequence that lies on one node.

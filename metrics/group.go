@@ -3,6 +3,7 @@ package metrics
 import (
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/tier"
 	"github.com/reprise-sim/reprise/metrics/column"
 )
 
@@ -51,11 +52,17 @@ type counts struct {
 }
 
 // tierSums sums blocks by source tier. A sum is NaN until some row has a value.
-type tierSums struct{ l0, l1, remote, miss, stale, loadWaitMs float64 }
+type tierSums struct {
+	found                   [tier.Count]float64
+	miss, stale, loadWaitMs float64
+}
 
 func newGroup(s *column.Spill) *group {
 	nan := math.NaN()
-	g := &group{gaps: column.New(s), tiers: tierSums{nan, nan, nan, nan, nan, nan}}
+	g := &group{gaps: column.New(s), tiers: tierSums{miss: nan, stale: nan, loadWaitMs: nan}}
+	for source := range tier.Count {
+		g.tiers.found[source] = nan
+	}
 	for m := range g.columns {
 		g.columns[m] = column.New(s)
 	}
@@ -138,9 +145,9 @@ func (g *group) total() counts {
 
 // add adds the known counts of a row.
 func (s *tierSums) add(t *Tiers) {
-	addKnown(&s.l0, t.L0)
-	addKnown(&s.l1, t.L1)
-	addKnown(&s.remote, t.Remote)
+	for source := range tier.Count {
+		addKnown(&s.found[source], *t.From(source))
+	}
 	addKnown(&s.miss, t.Miss)
 	addKnown(&s.stale, t.RemoteStale)
 	if !math.IsNaN(t.LoadWaitMs) {

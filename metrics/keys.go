@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+
+	"github.com/reprise-sim/reprise/internal/tier"
 )
 
 // MarshalJSON writes the keys of summary.json, always in the same order.
@@ -181,10 +183,10 @@ func (s *BucketSummary) fields() []field {
 		{"output_tokens", &s.OutputTokens},
 	}
 	fields = append(fields, s.Latencies.fields()...)
+	for source := range tier.Count {
+		fields = append(fields, field{source.Key(), s.from(source)})
+	}
 	return append(fields,
-		field{"l0_blocks", &s.L0Blocks},
-		field{"l1_blocks", &s.L1Blocks},
-		field{"remote_blocks", &s.RemoteBlocks},
 		field{"miss_blocks", &s.MissBlocks},
 		field{"remote_stale_blocks", &s.RemoteStaleBlocks},
 		field{"load_wait_ms", &s.LoadWaitMs},

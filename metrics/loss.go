@@ -43,7 +43,7 @@ func (r *Row) Lose(instance int32, atMs float64, resumes bool, log *PassLog, gap
 		r.Loss.handoff = r.Handoff
 	}
 	if r.Admissions == 0 {
-		r.Tiers.L0, r.Tiers.L1, r.Tiers.Remote = -1, -1, -1
+		r.Tiers.unknown()
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/tier"
 	"github.com/reprise-sim/reprise/metrics/column"
 )
 
@@ -211,10 +212,12 @@ func (t *Tally) bucket(i int, g *group, uses []Use, durationMs float64) (b Bucke
 		Bucket: i, Name: t.setup.Buckets[i],
 		Requests: c.requests, Completed: c.completed, Rejected: c.rejected,
 		InputTokens: c.inputTokens, OutputTokens: c.outputTokens, Preemptions: c.preemptions,
-		L0Blocks: g.tiers.l0, L1Blocks: g.tiers.l1, RemoteBlocks: g.tiers.remote, MissBlocks: g.tiers.miss,
-		RemoteStaleBlocks: g.tiers.stale, LoadWaitMs: g.tiers.loadWaitMs,
+		MissBlocks: g.tiers.miss, RemoteStaleBlocks: g.tiers.stale, LoadWaitMs: g.tiers.loadWaitMs,
 		LengthMatchRate: ratio(float64(g.atHome), float64(g.homes)),
 		Saturation:      undetermined("closed loop: arrivals wait for completions"),
+	}
+	for source := range tier.Count {
+		*b.from(source) = g.tiers.found[source]
 	}
 	if !t.setup.ClosedLoop {
 		b.Saturation = g.queue.judge()

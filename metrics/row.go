@@ -119,8 +119,9 @@ func (r *Row) reset(l Label, arrivalMs float64, input, requested int32) {
 		Label: l, Bucket: -1, Instance: -1,
 		ArrivalMs: arrivalMs, SubmitMs: nan, AdmitMs: nan, FirstMs: nan, SecondMs: nan, LastMs: nan, EndMs: nan,
 		InputTokens: input, RequestedTokens: requested,
-		Tiers: Tiers{PredictedPrefix: -1, L0: -1, L1: -1, Remote: -1, Miss: -1},
+		Tiers: Tiers{PredictedPrefix: -1, Miss: -1},
 	}
+	r.Tiers.unknown()
 }
 
 // Admit records an admission with the number of tokens that came from a cache.

@@ -3,8 +3,10 @@ package metrics
 import (
 	"fmt"
 	"math"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/screen"
+	"github.com/reprise-sim/reprise/internal/tier"
 )
 
 // bucketLatencies renders a row for each of several buckets, and one for the requests that reached none.
@@ -30,25 +32,29 @@ func bucketShares(buckets []BucketSummary, width int) []string {
 	if len(buckets) < 2 {
 		return nil
 	}
-	t := screen.NewTable("bucket (%)", "GPU", "host", "remote", "miss", "length match", "utilisation")
+	heads := []string{"bucket (%)"}
+	for source := range tier.Count {
+		heads = append(heads, source.String())
+	}
+	t := screen.NewTable(append(heads, "miss", "length match", "utilisation")...)
 	for i := range buckets {
 		b := &buckets[i]
-		all := b.blocks()
-		row := []any{b.Name}
-		for _, share := range []float64{
-			ratio(b.L0Blocks, all), ratio(b.L1Blocks, all), ratio(b.RemoteBlocks, all), ratio(b.MissBlocks, all),
-			b.LengthMatchRate, b.Utilisation,
-		} {
-			row = append(row, figure(100*share))
+		all, row := b.blocks(), []any{b.Name}
+		for source := range tier.Count {
+			row = append(row, figure(100*ratio(*b.from(source), all)))
 		}
-		t.Add(row...)
+		t.Add(append(row, figure(100*ratio(b.MissBlocks, all)), figure(100*b.LengthMatchRate), figure(100*b.Utilisation))...)
 	}
 	return t.Lines(width)
 }
 
 // blocks returns the full blocks of the prompts of all admitted requests.
 func (b *BucketSummary) blocks() float64 {
-	return b.L0Blocks + b.L1Blocks + b.RemoteBlocks + b.MissBlocks
+	all := b.MissBlocks
+	for source := range tier.Count {
+		all += *b.from(source)
+	}
+	return all
 }
 
 // tierLine describes the loads from lower cache tiers over all buckets, or returns "" if there were
@@ -61,18 +67,23 @@ func tierLine(buckets []BucketSummary) string {
 			continue
 		}
 		sum.Requests += b.Requests
-		sum.L0Blocks += b.L0Blocks
-		sum.L1Blocks += b.L1Blocks
-		sum.RemoteBlocks += b.RemoteBlocks
+		for source := range tier.Count {
+			*sum.from(source) += *b.from(source)
+		}
 		sum.MissBlocks += b.MissBlocks
 		sum.RemoteStaleBlocks += b.RemoteStaleBlocks
 		sum.LoadWaitMs += b.LoadWaitMs
 	}
-	if !(sum.L1Blocks+sum.RemoteBlocks+sum.RemoteStaleBlocks > 0) {
+	all := sum.blocks()
+	if loaded := all - sum.L0Blocks - sum.MissBlocks; !(loaded+sum.RemoteStaleBlocks > 0) {
 		return ""
 	}
-	all := sum.blocks()
-	return fmt.Sprintf("%s %% of prompt blocks from GPU memory, %s %% from host memory, %s %% from other instances, %s %% computed; %.0f were gone when fetched; loads took %s ms per request",
-		figure(100*sum.L0Blocks/all), figure(100*sum.L1Blocks/all), figure(100*sum.RemoteBlocks/all), figure(100*sum.MissBlocks/all),
-		sum.RemoteStaleBlocks, figure(sum.LoadWaitMs/float64(sum.Requests)))
+	var shares []string
+	of := "of prompt blocks "
+	for source := range tier.Count {
+		shares = append(shares, fmt.Sprintf("%s %% %sfrom %s", figure(100**sum.from(source)/all), of, source.Place()))
+		of = ""
+	}
+	return fmt.Sprintf("%s, %s %% computed; %.0f were gone when fetched; loads took %s ms per request",
+		strings.Join(shares, ", "), figure(100*sum.MissBlocks/all), sum.RemoteStaleBlocks, figure(sum.LoadWaitMs/float64(sum.Requests)))
 }

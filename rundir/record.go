@@ -1,8 +1,10 @@
 package rundir
 
 import (
+	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/tier"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -28,7 +30,7 @@ type column struct {
 }
 
 // columns are the columns that every run has, in order.
-var columns = []column{
+var columns = slices.Concat([]column{
 	{"request_id", func(r *Record) any { return &r.Request }},
 	{"task_id", func(r *Record) any { return &r.Task }},
 	{"session_id", func(r *Record) any { return &r.Session }},
@@ -61,12 +63,18 @@ var columns = []column{
 	{"local_policy", func(r *Record) any { return &r.LocalPolicy }},
 	{"length_bucket_match", func(r *Record) any { return &r.Tiers.LengthMatch }},
 	{"bucket_predicted_prefix", func(r *Record) any { return (*optional)(&r.Tiers.PredictedPrefix) }},
-	{"l0_blocks", func(r *Record) any { return (*optional)(&r.Tiers.L0) }},
-	{"l1_blocks", func(r *Record) any { return (*optional)(&r.Tiers.L1) }},
-	{"remote_blocks", func(r *Record) any { return (*optional)(&r.Tiers.Remote) }},
+}, foundColumns(), []column{
 	{"miss_blocks", func(r *Record) any { return (*optional)(&r.Tiers.Miss) }},
 	{"remote_stale_blocks", func(r *Record) any { return (*optional)(&r.Tiers.RemoteStale) }},
 	{"load_wait_ms", func(r *Record) any { return &r.Tiers.LoadWaitMs }},
+})
+
+// foundColumns returns a column for the blocks from each cache tier.
+func foundColumns() (list []column) {
+	for source := range tier.Count {
+		list = append(list, column{source.Key(), func(r *Record) any { return (*optional)(r.Tiers.From(source)) }})
+	}
+	return list
 }
 
 // classColumns come last in a run with classes.

@@ -13,13 +13,11 @@ func (p *Pool) uncheckedCache(plan *Plan) string {
 	switch {
 	case p.Approximated():
 		return "this model's windows or states"
-	case p.Engine.Layout != nil && (plan.tiered() || plan.any((*Pool).prefills)):
+	case p.Engine.Layout != nil && (plan.Cache.Tiered() || plan.any((*Pool).prefills)):
 		return "windows and states in transfers and cache tiers"
 	}
 	return ""
 }
-
-func (p *Plan) tiered() bool { return p.Cache.Host() || p.Cache.Remote() }
 
 // layoutFindings says how the cache of a model with windows or states differs from the real one.
 func layoutFindings(plan *Plan, p *Pool, found *metrics.Findings) {
@@ -27,7 +25,7 @@ func layoutFindings(plan *Plan, p *Pool, found *metrics.Findings) {
 	switch grouped := e.Layout.Grouped() && e.EnablePrefixCaching; {
 	case p.Approximated():
 		reservedFinding(p, found)
-	case grouped && !e.Layout.Has(capacity.Full) && (plan.tiered() || (routing.New(p.router(), 0).Needs()|plan.programNeeds(p))&routing.Prefixes != 0):
+	case grouped && !e.Layout.Has(capacity.Full) && (plan.Cache.Tiered() || (routing.New(p.router(), 0).Needs()|plan.programNeeds(p))&routing.Prefixes != 0):
 		found.Add("approximate_cache", "%s has no full attention, so cache tiers and the meta store follow its windows or states, and miss a prefix whose beginning is not cached: reuse may be too low.", d.Model.Name)
 	case grouped && plan.Cache.Remote():
 		found.Add("approximate_cache", "An instance is assumed to keep the windows or states of %s for other instances as long as the blocks before them: remote hits may be too many.", d.Model.Name)

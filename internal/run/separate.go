@@ -29,7 +29,7 @@ func (s *service) separateFindings(p *Pool, summary *metrics.Summary) {
 	if e.Speculative != nil && e.Layout.States > 0 {
 		found.Add("approximate_cache", "SGLang sets recurrent states aside for draft tokens, which the simulation leaves out, so the real server runs fewer requests at once.")
 	}
-	if s.plan.Cache.Host() || s.plan.Cache.Remote() {
+	if s.plan.Cache.Tiered() {
 		found.Add("approximate_cache", "Under SGLang, a prefix in a lower cache tier counts as a hit at any length, as if its window or state were stored with it, so reuse may be too high.")
 	}
 }

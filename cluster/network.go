@@ -1,0 +1,241 @@
+package cluster
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/tier"
+	"github.com/reprise-sim/reprise/kvcache"
+)
+
+// Load is a request that waits for blocks.
+type Load struct {
+	Row, Target int32
+	Words       []uint64
+	Hits        int32 // blocks found in device memory
+	Sources     []kvcache.Source
+	Usable      int32 // leading blocks available after the load, up to the first stale one
+	Stale       int32
+	BeganMs     float64
+	Cancelled   bool // its request has been cancelled
+	left        int  // unfinished moves
+}
+
+// Move is a queued or running transfer of consecutive blocks from one source.
+type Move struct {
+	Load                    *Load
+	Source                  kvcache.Source
+	Moved                   int32 // fewer than the source's blocks if the holder has lost some
+	AskedMs, StartMs, EndMs float64
+	holder                  int32 // the target that sends the blocks, which may be the load's own
+	seq                     int   // submission order
+}
+
+// Route is the way from one tier into device memory.
+type Route struct {
+	GBps, LatencyMs float64
+	// Holds returns how many of the blocks [from, to) a holder still has when their move starts.
+	Holds func(holder int32, words []uint64, from, to int32, nowMs float64) int32
+}
+
+// Pinned is [Route.Holds] for a tier that keeps the blocks of a load until it ends.
+func Pinned(_ int32, _ []uint64, from, to int32, _ float64) int32 { return to - from }
+
+// lane is a target's end of a route. It receives one move at a time, first come, first served, and
+// sends one at a time.
+type lane struct {
+	queue              []*Move // moves wait at their destination
+	receiving, sending *Move
+}
+
+// Network holds the lanes of a pool's targets. A move occupies its tier's lane at both ends.
+type Network struct {
+	Routes     [tier.Count]Route
+	BlockBytes float64
+	Extra      int32                      // blocks that each move carries beside its own
+	HangEndMs  func(target int32) float64 // earliest time of a move from or to a target
+	Started    func(*Move)                // may be nil
+
+	lanes   [][tier.Count]lane // by target
+	asked   int
+	running []*Move
+	waiting []int32 // targets whose lanes may have a queue, ascending
+}
+
+// Grow adds targets.
+func (n *Network) Grow(targets int) {
+	n.lanes = append(n.lanes, make([][tier.Count]lane, targets)...)
+}
+
+// Ms returns the time to move blocks from a tier.
+func (n *Network) Ms(from tier.Tier, blocks int32) float64 {
+	route := &n.Routes[from]
+	return route.LatencyMs + float64(blocks+n.Extra)*n.BlockBytes/(route.GBps*1e6)
+}
+
+// ends returns the lanes that a move occupies.
+func (n *Network) ends(m *Move) (from, to *lane) {
+	t := m.Source.Tier()
+	return &n.lanes[m.holder][t], &n.lanes[m.Load.Target][t]
+}
+
+// Enqueue queues the moves of a load, in block order.
+func (n *Network) Enqueue(l *Load, nowMs float64) {
+	l.BeganMs = nowMs
+	if at, listed := slices.BinarySearch(n.waiting, l.Target); !listed {
+		n.waiting = slices.Insert(n.waiting, at, l.Target)
+	}
+	for _, s := range l.Sources {
+		m := &Move{Load: l, Source: s, AskedMs: nowMs, holder: s.Holder(l.Target), seq: n.asked}
+		n.asked++
+		_, to := n.ends(m)
+		to.queue = append(to.queue, m)
+		l.left++
+	}
+}
+
+// Backlog returns the remaining time of what a holder has to send from a tier: the rest of the
+// running move and the full durations of those that wait.
+func (n *Network) Backlog(from tier.Tier, holder int32, nowMs float64) float64 {
+	ms := 0.0
+	if m := n.lanes[holder][from].sending; m != nil {
+		ms = m.EndMs - nowMs
+	}
+	for _, target := range n.waiting {
+		for _, m := range n.lanes[target][from].queue {
+			if m.holder == holder {
+				ms += n.Ms(from, m.Source.Blocks)
+			}
+		}
+	}
+	return ms
+}
+
+// Start starts the moves whose lanes are free, oldest first.
+func (n *Network) Start(nowMs float64) {
+	if len(n.waiting) == 0 {
+		return
+	}
+	for m := n.oldestReady(); m != nil; m = n.oldestReady() {
+		n.launch(m, nowMs)
+	}
+	n.waiting = slices.DeleteFunc(n.waiting, func(target int32) bool {
+		return !slices.ContainsFunc(n.lanes[target][:], func(p lane) bool { return len(p.queue) > 0 })
+	})
+}
+
+func (n *Network) oldestReady() (oldest *Move) {
+	for _, target := range n.waiting {
+		for t := range tier.Count {
+			to := &n.lanes[target][t]
+			if to.receiving != nil || len(to.queue) == 0 {
+				continue
+			}
+			m := to.queue[0]
+			if n.lanes[m.holder][t].sending == nil && (oldest == nil || m.seq < oldest.seq) {
+				oldest = m
+			}
+		}
+	}
+	return oldest
+}
+
+// launch starts a move. If the holder no longer has a block, the move ends before it, and the
+// request's later blocks are not fetched.
+func (n *Network) launch(m *Move, nowMs float64) {
+	l, s := m.Load, m.Source
+	from, to := n.ends(m)
+	to.queue = slices.Delete(to.queue, 0, 1)
+	to.receiving = m
+	from.sending = m
+	m.StartMs = nowMs
+	m.Moved = n.Routes[s.Tier()].Holds(m.holder, l.Words, s.From, s.From+s.Blocks, nowMs)
+	m.EndMs = max(nowMs, n.HangEndMs(l.Target), n.HangEndMs(m.holder)) + n.Ms(s.Tier(), m.Moved)
+	if m.Moved < s.Blocks {
+		n.cutShort(m, s.Blocks-m.Moved)
+	}
+	n.running = append(n.running, m)
+	if n.Started != nil {
+		n.Started(m)
+	}
+}
+
+// cutShort ends a load after the blocks that a move carries, because more were lost.
+func (n *Network) cutShort(m *Move, lost int32) {
+	m.Load.Stale += lost
+	m.Load.Usable = min(m.Load.Usable, m.Source.From+m.Moved)
+	n.CancelQueued(m.Load)
+}
+
+// CancelQueued cancels the moves of a load that have not started.
+func (n *Network) CancelQueued(l *Load) {
+	for t := range tier.Count {
+		to := &n.lanes[l.Target][t]
+		queued := len(to.queue)
+		to.queue = slices.DeleteFunc(to.queue, func(m *Move) bool { return m.Load == l })
+		l.left -= queued - len(to.queue)
+	}
+}
+
+// NextMs returns when the next move ends.
+func (n *Network) NextMs() float64 {
+	next := math.Inf(1)
+	for _, m := range n.running {
+		next = min(next, m.EndMs)
+	}
+	return next
+}
+
+// Finish ends the moves that end at nowMs, by (target, row, submission), and reports completed loads.
+func (n *Network) Finish(nowMs float64, over func(*Load)) {
+	var ending []*Move
+	n.running = slices.DeleteFunc(n.running, func(m *Move) bool {
+		if m.EndMs <= nowMs {
+			ending = append(ending, m)
+		}
+		return m.EndMs <= nowMs
+	})
+	slices.SortFunc(ending, func(a, b *Move) int {
+		return cmp.Or(cmp.Compare(a.Load.Target, b.Load.Target), cmp.Compare(a.Load.Row, b.Load.Row), cmp.Compare(a.seq, b.seq))
+	})
+	for _, m := range ending {
+		from, to := n.ends(m)
+		from.sending = nil
+		to.receiving = nil
+		m.Load.left--
+		if m.Load.left == 0 {
+			over(m.Load)
+		}
+	}
+}
+
+func (m *Move) touches(among func(target int32) bool) bool {
+	return among(m.Load.Target) || among(m.holder)
+}
+
+// Uses reports whether a move from or to one of some targets is running.
+func (n *Network) Uses(among func(target int32) bool) bool {
+	return slices.ContainsFunc(n.running, func(m *Move) bool { return m.touches(among) })
+}
+
+// Delay makes the running moves from and to some targets end later.
+func (n *Network) Delay(among func(target int32) bool, ms float64) {
+	for _, m := range n.running {
+		if m.touches(among) {
+			m.EndMs += ms
+		}
+	}
+}
+
+// Abort ends the running moves from and to some targets at nowMs, without their blocks.
+func (n *Network) Abort(among func(target int32) bool, nowMs float64) {
+	for _, m := range n.running {
+		if m.touches(among) {
+			lost := m.Moved
+			m.Moved = 0
+			m.EndMs = nowMs
+			n.cutShort(m, lost)
+		}
+	}
+}

@@ -1,0 +1,30 @@
+// Package tier names the places from which a prompt's cached blocks can come.
+//
+// The cache finds blocks by tier, the cluster moves them, and the metrics count them. All of them
+// keep arrays that a [Tier] indexes.
+package tier
+
+// Tier is a level of the KV cache. Nearer tiers come first, as their columns do.
+type Tier uint8
+
+const (
+	Device Tier = iota // the rank's own pool, from which nothing is loaded
+	Host               // its host memory
+	Remote             // another instance
+	Count
+)
+
+var names = [Count]struct{ key, label, place string }{
+	Device: {"l0_blocks", "GPU", "GPU memory"},
+	Host:   {"l1_blocks", "host", "host memory"},
+	Remote: {"remote_blocks", "remote", "other instances"},
+}
+
+// Key returns the name of the tier's blocks, as a column of per_request.csv and in summary.json.
+func (t Tier) Key() string { return names[t].key }
+
+// String returns the head of the tier's column on a screen.
+func (t Tier) String() string { return names[t].label }
+
+// Place returns the words that follow "from" in a sentence.
+func (t Tier) Place() string { return names[t].place }
