@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/reprise-sim/reprise/cluster/internal/fetch"
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
@@ -344,7 +345,7 @@ func (c *Cluster) Settle(nowMs float64, ended func(Ended)) error {
 		}
 	}
 	if c.tiers != nil {
-		c.tiers.net.Finish(nowMs, func(l *Load) {
+		c.tiers.net.Finish(nowMs, func(l *fetch.Load) {
 			c.tiers.loaded(l, nowMs)
 			c.touch(int(l.Target) / c.ranks)
 		})

@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 
+	"github.com/reprise-sim/reprise/cluster/internal/fetch"
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/tier"
 	"github.com/reprise-sim/reprise/kvcache"
@@ -29,21 +30,21 @@ func (s *TierSettings) on() bool { return s.HostBlocks > 0 || s.Remote }
 type tiers struct {
 	TierSettings
 	dir            *kvcache.Directory
-	net            *Network
+	net            *fetch.Network
 	pool           *Cluster
 	ranks          int32 // per instance; the directory and the lanes are indexed by target
 	ledger         *metrics.Ledger
 	price          func(tokens int64) (float64, bool)
-	loads          map[int32]*Load      // by row
-	blocks         BlockObserver        // may be nil
-	events         *eventIndex          // nil unless the placement subscribes to KV events
-	packed         bool                 // see pack
-	others         []*kvcache.Directory // see share
-	synced, stored watch                // see sync and syncStores
-	err            error                // of an instance that was synced
-	delayedView    bool                 // the global router sees the meta store as it was
-	outputs        bool                 // the content of some output is known, so decoding may store blocks of other prompts
-	eventsOnly     bool                 // the meta store is unused; blocks are watched only for events
+	loads          map[int32]*fetch.Load // by row
+	blocks         BlockObserver         // may be nil
+	events         *eventIndex           // nil unless the placement subscribes to KV events
+	packed         bool                  // see pack
+	others         []*kvcache.Directory  // see share
+	synced, stored watch                 // see sync and syncStores
+	err            error                 // of an instance that was synced
+	delayedView    bool                  // the global router sees the meta store as it was
+	outputs        bool                  // the content of some output is known, so decoding may store blocks of other prompts
+	eventsOnly     bool                  // the meta store is unused; blocks are watched only for events
 }
 
 func newTiers(c *Cluster, s *Setup) (*tiers, error) {
@@ -51,7 +52,7 @@ func newTiers(c *Cluster, s *Setup) (*tiers, error) {
 	t := &tiers{
 		TierSettings: *s.Tiers,
 		dir:          kvcache.NewDirectory(len(instances)*ranks, s.Tiers.HostBlocks, s.Tiers.Visibility),
-		pool:         c, ranks: int32(ranks), ledger: s.Ledger, price: s.Price, loads: map[int32]*Load{}, blocks: s.Blocks,
+		pool:         c, ranks: int32(ranks), ledger: s.Ledger, price: s.Price, loads: map[int32]*fetch.Load{}, blocks: s.Blocks,
 	}
 	t.net = t.newNetwork(len(instances)*ranks, s.Transfers)
 	for _, in := range instances {
@@ -157,7 +158,7 @@ func (t *tiers) resume(target int32, words []uint64, blocks int32, atMs float64)
 
 // loaded completes a load. The blocks enter the instance's pool, and remote blocks also enter its
 // host memory.
-func (t *tiers) loaded(l *Load, nowMs float64) {
+func (t *tiers) loaded(l *fetch.Load, nowMs float64) {
 	if l.Cancelled {
 		return
 	}
@@ -189,7 +190,7 @@ func (t *tiers) loaded(l *Load, nowMs float64) {
 	in.wake(nowMs)
 }
 
-func (t *tiers) pin(l *Load) {
+func (t *tiers) pin(l *fetch.Load) {
 	for _, s := range l.Sources {
 		if s.Tier() == tier.Host {
 			t.dir.Pin(l.Target, l.Words, s.From, s.From+s.Blocks)
@@ -197,7 +198,7 @@ func (t *tiers) pin(l *Load) {
 	}
 }
 
-func (t *tiers) unpin(l *Load) {
+func (t *tiers) unpin(l *fetch.Load) {
 	for _, s := range l.Sources {
 		if s.Tier() == tier.Host {
 			t.dir.Unpin(l.Target, l.Words, s.From, s.From+s.Blocks)
@@ -211,7 +212,7 @@ type lower struct {
 	in          *Instance
 	finder      kvcache.Finder
 	sources     []kvcache.Source
-	found       *Load
+	found       *fetch.Load
 	unresumable int32
 }
 
@@ -248,7 +249,7 @@ func (l *lower) Find(row int32, words []uint64, from, limit int32) int32 {
 	if len(l.sources) == 0 {
 		return 0
 	}
-	l.found = &Load{Row: row, Target: l.finder.Instance, Words: words, Hits: from, Usable: endOf(l.sources)}
+	l.found = &fetch.Load{Row: row, Target: l.finder.Instance, Words: words, Hits: from, Usable: endOf(l.sources)}
 	return l.found.Usable - from
 }
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"github.com/reprise-sim/reprise/cluster/internal/fetch"
 	"github.com/reprise-sim/reprise/internal/tier"
 	"github.com/reprise-sim/reprise/kvcache"
 )
@@ -27,13 +28,13 @@ type Transfer struct {
 }
 
 // newNetwork gives each tier its route. started, if set, is called for each transfer that starts.
-func (t *tiers) newNetwork(targets int, started func(*Transfer)) *Network {
+func (t *tiers) newNetwork(targets int, started func(*Transfer)) *fetch.Network {
 	w := &t.Wires
-	n := &Network{BlockBytes: w.BlockBytes, Extra: w.ResumeBlocks, HangEndMs: t.hangEndMs}
-	n.Routes[tier.Host] = Route{GBps: w.HostGBps, Holds: Pinned}
-	n.Routes[tier.Remote] = Route{GBps: w.RemoteGBps, LatencyMs: w.RemoteLatMs, Holds: t.holds}
+	n := &fetch.Network{BlockBytes: w.BlockBytes, Extra: w.ResumeBlocks, HangEndMs: t.hangEndMs}
+	n.Routes[tier.Host] = fetch.Route{GBps: w.HostGBps, Holds: fetch.Pinned}
+	n.Routes[tier.Remote] = fetch.Route{GBps: w.RemoteGBps, LatencyMs: w.RemoteLatMs, Holds: t.holds}
 	if started != nil {
-		n.Started = func(m *Move) {
+		n.Started = func(m *fetch.Move) {
 			started(&Transfer{
 				Row: m.Load.Row, Instance: m.Load.Target, Source: m.Source, Moved: m.Moved,
 				AskedMs: m.AskedMs, StartMs: m.StartMs, EndMs: m.EndMs,

@@ -1,4 +1,8 @@
-package cluster
+// Package fetch times the loads of cached blocks from the tiers below device memory.
+//
+// A [Network] takes loads, and reports when they end. It knows targets only by number: a target is
+// one rank of an instance. docs/design/buckets.md gives the rules.
+package fetch
 
 import (
 	"cmp"
