@@ -1,8 +1,10 @@
 package live
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"strings"
 	"time"
@@ -63,7 +65,7 @@ func (r *Replay) checkOpenFiles() error {
 func (r *Replay) tasksAtOnce(n int) (most int, err error) {
 	a := &r.settings.Arrival
 	if a.Mode == workload.ModeConcurrency && a.Concurrency != nil {
-		return min(*a.Concurrency, r.trace.Report().Tasks, n), nil
+		return int(min(math.Ceil(float64(*a.Concurrency)**cmp.Or(a.Scale, new(1.0))), float64(min(r.trace.Report().Tasks, n)))), nil
 	}
 	var window []float64
 	err = trace.Each(&head{r.trace, n, *r.trace.Report()}, func(t *trace.Task) error {

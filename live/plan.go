@@ -34,7 +34,7 @@ func (r *Replay) plan(l *loop) (plan, error) {
 	if err != nil {
 		return plan{}, err
 	}
-	report := r.source.Report()
+	report := r.trace.Report()
 	priming := int64(max(0, l.driver.Counts().InTrace-report.Calls)) // calls of a snapshot, one token each
 	p := plan{Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.exact().String(), Findings: r.findings, Classes: r.classes,
 		Planned: Fidelity{PlannedCalls: int64(report.Calls) + priming, PlannedTokens: report.OutputTokens + priming}}

@@ -14,7 +14,15 @@ func (s *Settings) arrivalOf(repetition int) workload.Settings {
 	if repetition == 0 {
 		a.Profile = nil
 	}
-	if p := s.Process; p != nil && a.Mode == workload.ModeConcurrency { // the slots cap these arrivals
+	if a.Mode == workload.ModeConcurrency { // the slots cap drawn arrivals
+		return s.withProcess(a)
+	}
+	return a
+}
+
+// withProcess returns a with the replay's drawn arrivals.
+func (s *Settings) withProcess(a workload.Settings) workload.Settings {
+	if p := s.Process; p != nil {
 		a.Process, a.Rate, a.CV, a.Smoothness = p.Process, p.Rate, p.CV, p.Smoothness
 	}
 	return a

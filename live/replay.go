@@ -52,7 +52,7 @@ type Replay struct {
 	clock    *clock
 	client   *wire.Client
 
-	trace    trace.Trace // with paces and arrivals applied
+	trace    trace.Trace // with arrivals, copies and paces applied
 	source   trace.Trace // the original trace
 	servers  []*probe.Capabilities
 	workers  []*probe.Capabilities // behind the servers, if the user has named them
@@ -117,14 +117,17 @@ func (r *Replay) survey(ctx context.Context) error {
 		}
 	}
 	var err error
-	if r.classes, err = rundir.ClassesOf(r.source, s.SLA); err != nil {
-		return err
-	}
-	if r.trace, err = s.paced(r.source); err != nil {
-		return err
-	}
 	r.findings.Join(rundir.TraceFindings(r.source, s.Arrival.Mode == workload.ModeTrace && s.Process == nil)...)
-	if r.trace, err = workload.Drawn(r.trace, s.Process, s.Seed); err != nil {
+	if r.trace, err = workload.Drawn(r.source, s.Process, s.Seed); err != nil {
+		return err
+	}
+	if r.trace, err = workload.Scaled(r.trace, s.arrivalOf(1), s.Limits, s.Seed); err != nil {
+		return err
+	}
+	if r.trace, err = s.paced(r.trace); err != nil {
+		return err
+	}
+	if r.classes, err = rundir.ClassesOf(r.trace, s.SLA); err != nil {
 		return err
 	}
 	if err := workload.Check(r.trace, s.Arrival); err != nil {

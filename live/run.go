@@ -175,7 +175,8 @@ func (r *Replay) measure(ctx context.Context, l *loop, p plan, draft *rundir.Dra
 	r.addCounts(one.Summary, c)
 	scrapes.examine(&one.Summary.Findings)
 	one.examine()
-	one.Summary.Findings.Join(l.driver.Findings()...)
+	l.driver.Describe(one.Summary)
+	b.tally.DescribeStart(one.Summary)
 	return one, c, nil
 }
 

@@ -32,7 +32,7 @@ func (r *Replay) newLoop(t trace.Trace, repetition int, d *rundir.Draft) (*loop,
 	}
 	l.collector = newCollector(s, files, r.classes)
 	l.encoder = newEncoder(r.modes, func(p nodeRef, s *payload) error { return r.buildCall(l, p, s) })
-	if l.driver, err = workload.New(t, s.arrivalOf(repetition), s.Limits, append(s.driverOptions(), workload.Announce(l.scheduleEncoding), workload.ReportTasks(l.collector.tasks))...); err != nil {
+	if l.driver, err = workload.New(t, s.withProcess(s.arrivalOf(repetition)), s.Limits, append(s.driverOptions(), workload.Announce(l.scheduleEncoding), workload.ReportTasks(l.collector.tasks))...); err != nil {
 		return nil, errors.Join(err, l.collector.close())
 	}
 	return l, nil

@@ -9,8 +9,22 @@ import (
 
 // Load says which load ran: the key `load` of summary.json. A nil field does not apply to the run.
 type Load struct {
-	Scale float64 `json:"scale"` // multiple of the trace's conversations, or of the slots
-	Users *int    `json:"users"` // size of a steady population
+	Scale   float64 `json:"scale"` // multiple of the trace's conversations, or of the slots
+	Speedup float64 `json:"speedup"`
+	// These include the scale.
+	Users       *int     `json:"users"`       // size of a steady population
+	Concurrency *int     `json:"concurrency"` // slots; with a rate, the most tasks at once
+	Rate        *float64 `json:"rate"`        // drawn arrivals per second
+
+	Tasks     int     `json:"tasks"`                // that started
+	SpanS     float64 `json:"span_s"`               // from the first of these starts to the last
+	PeakTasks *int    `json:"peak_tasks,omitempty"` // the most slots of a closed loop that had a task
+	HeldTasks *int    `json:"held_tasks,omitempty"` // drawn arrivals that waited for a slot
+	// Level is the share of the load that was present while the measured calls ran.
+	Level float64 `json:"level"`
+	// Reached says that the load was present, and steady, for long enough to judge a fleet by it.
+	Reached bool   `json:"reached"`
+	Start   *Start `json:"common_start,omitempty"` // of a closed loop with an SLA
 
 	// Repeats is the number of tasks that a run of fixed duration repeats. IdleCapS is the longest
 	// pause that they keep.
@@ -40,17 +54,53 @@ func (l *Load) facts() (facts [][2]string) {
 	return [][2]string{{"load", strings.Join(parts, "; ")}}
 }
 
-// given describes the load that was asked for. It is nil for a trace as recorded.
+// given describes the load that was asked for, and what ran of it. It is nil for a trace as recorded.
 func (l *Load) given() (parts []string) {
-	switch {
-	case l.Users != nil && l.Repeats != nil:
-		return []string{human.Plural(*l.Users, "active user") + ", repeating " + human.Plural(*l.Repeats, "task")}
-	case l.Users != nil:
-		return []string{human.Plural(*l.Users, "active user")}
-	case l.Scale != 1:
-		return []string{human.Short(l.Scale) + " times the conversations"}
+	if l.Users == nil && l.Concurrency == nil && l.Rate == nil && l.Scale == 1 && l.Speedup == 1 {
+		return nil
 	}
-	return nil
+	text := l.asked()
+	switch {
+	case l.Repeats != nil:
+		text += ", repeating " + human.Plural(*l.Repeats, "task")
+	case l.PeakTasks != nil && l.Concurrency != nil && *l.PeakTasks < *l.Concurrency:
+		text += ", but only " + human.Plural(*l.PeakTasks, "task") + " ran"
+	case l.PeakTasks != nil:
+		text += fmt.Sprintf(", %d in all", l.Tasks)
+	default:
+		text += ": " + human.Plural(l.Tasks, "task") + " started in " + human.Duration(1000*l.SpanS)
+	}
+	switch {
+	case l.Reached:
+		return []string{text}
+	case l.Repeats != nil && l.Level > 0.99:
+		return []string{text, "not steady"}
+	}
+	return []string{text, "not reached"}
+}
+
+// asked describes the load that was asked for.
+func (l *Load) asked() string {
+	var parts []string
+	switch {
+	case l.Users != nil:
+		parts = append(parts, human.Plural(*l.Users, "active user"))
+	case l.Rate != nil && l.Concurrency != nil:
+		parts = append(parts, fmt.Sprintf("%.6g arrivals/s, at most %d at a time", *l.Rate, *l.Concurrency))
+	case l.Rate != nil:
+		parts = append(parts, fmt.Sprintf("%.6g arrivals/s", *l.Rate))
+	case l.Concurrency != nil:
+		parts = append(parts, human.Plural(*l.Concurrency, "task")+" at a time")
+	}
+	if l.Scale != 1 && parts != nil {
+		parts[0] += fmt.Sprintf(" (scaled by %.6g)", l.Scale)
+	} else if l.Scale != 1 {
+		parts = append(parts, fmt.Sprintf("%.6g times the conversations", l.Scale))
+	}
+	if l.Speedup != 1 {
+		parts = append(parts, fmt.Sprintf("%.6g times the recorded speed", l.Speedup))
+	}
+	return strings.Join(parts, " at ")
 }
 
 // taskTime returns the line on the time of a population's tasks.

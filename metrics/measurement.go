@@ -150,6 +150,7 @@ func (t *Tally) catchUp() (err error) {
 func (t *Tally) sample(r *Row) error {
 	m := &t.measured
 	c := t.classOf(r)
+	t.opening.see(r)
 	if r.Status != Completed {
 		m.lose(r)
 		if c != nil {
@@ -169,7 +170,9 @@ func (t *Tally) sample(r *Row) error {
 		return err
 	}
 	if m.contains(r.EndMs) {
+		good := m.Good
 		m.complete(r, t.setup.SLA)
+		t.opening.count(r, m.Good > good)
 		if c != nil {
 			c.complete(r, t.setup.SLA)
 		}

@@ -30,6 +30,7 @@ type Tally struct {
 	all    Accounting
 
 	measured measuring
+	opening  opening
 	classes  map[string]*class // nil without classes
 
 	placed      int64 // rows with an instance

@@ -70,6 +70,7 @@ type Driver struct {
 	queue heap
 	rows  rows
 
+	meter   meter
 	counts  Counts
 	waiting int // unreleased calls and executed tools of started tasks
 	running int // released calls and tools that have not ended
@@ -120,7 +121,7 @@ func New(t trace.Trace, s Settings, l Limits, options ...Option) (*Driver, error
 func newDriver(r *trace.Report, s Settings, l Limits) *Driver {
 	d := &Driver{
 		source: &peekSource{}, speedup: 1, limit: math.MaxInt, order: -1, counts: Counts{InTrace: r.Calls},
-		aisimulate: s.GraphRules == GraphAISimulate, caps: s.IdleCaps,
+		aisimulate: s.GraphRules == GraphAISimulate, caps: s.IdleCaps, meter: meter{asked: s},
 	}
 	if l.Requests != nil {
 		d.limit = *l.Requests
@@ -174,7 +175,9 @@ func (d *Driver) Next() float64 {
 // Release appends all calls that are due at nowMs to buf, in the order (due time,
 // task, node). They count as sent.
 func (d *Driver) Release(nowMs float64, buf []Call) []Call {
-	if d.advance(nowMs); nowMs >= d.cutOffMs() {
+	d.advance(nowMs)
+	d.meterTime(nowMs)
+	if nowMs >= d.cutOffMs() {
 		d.Stop(TimeCap)
 	}
 	for !d.closed() {
@@ -204,8 +207,10 @@ func (d *Driver) inTaskOrder() bool { return d.table == nil && !d.aisimulate }
 func (d *Driver) Done(row int32, o Outcome, nowMs float64) {
 	f := *d.rows.get(row)
 	d.rows.remove(row)
+	d.meterTime(nowMs)
 	d.running--
 	if !f.isTool() {
+		d.meterEnd(&f, nowMs)
 		d.counts.InFlight--
 		if d.profiling() {
 			d.profile.End(o.Status, nowMs)

@@ -15,8 +15,9 @@ import (
 type play struct {
 	task    *trace.Task
 	planned *trace.Task // the task as read, once accumulate has changed it
-	order   int64       // position of the task in the trace
-	speedup float64     // divides pauses
+	startMs float64
+	order   int64   // position of the task in the trace
+	speedup float64 // divides pauses
 	queue   *heap
 	runs    func(*trace.Node) bool // which tools the loop runs; nil: none
 	// announce, if set, is called for each queued call.

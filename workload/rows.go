@@ -15,9 +15,10 @@ type rows struct {
 
 // flight is a call that has been released and has not ended.
 type flight struct {
-	play *play // nil if nothing depends on the call
-	node int32
-	open bool
+	play           *play   // nil if nothing depends on the call
+	sentMs, taskMs float64 // when the call and its task started
+	node           int32
+	open           bool
 }
 
 // isTool reports whether the flight is a tool that the loop runs.
@@ -26,13 +27,14 @@ func (f *flight) isTool() bool {
 }
 
 // add opens the next row.
-func (r *rows) add(p *play, node int32) int32 {
+func (r *rows) add(f flight) int32 {
 	if int(r.next-r.first) == len(r.ring) {
 		r.grow()
 	}
 	row := r.next
 	r.next++
-	*r.at(row) = flight{play: p, node: node, open: true}
+	f.open = true
+	*r.at(row) = f
 	return row
 }
 

@@ -31,6 +31,9 @@ type Settings struct {
 	Origin  string  `yaml:"origin" json:"origin" doc:"mode trace: time 0 is the first task, or the trace's own zero" enum:"first,recorded"`
 	Turns   string  `yaml:"turns" json:"turns" doc:"mode trace: later calls follow their dependencies, or their recorded times" enum:"after_previous,recorded"`
 
+	// The driver multiplies its slots by Scale. For more conversations, pass it a trace from [Scaled].
+	Scale *float64 `yaml:"scale,omitempty" json:"scale,omitempty" doc:"multiplies the conversations and keeps the trace's peaks; mode concurrency: multiplies the slots; null: 1"`
+
 	// A task keeps its slot from its start until its last node has ended, pauses included. Parallel
 	// calls of one task share the slot.
 	Concurrency *int `yaml:"concurrency,omitempty" json:"concurrency,omitempty" doc:"mode concurrency: concurrent tasks; with a rate, the most that run at once"`
@@ -67,6 +70,7 @@ func (s Settings) Validate() error {
 	default:
 		p.Check(false, "mode", s.Mode, "one of trace, concurrency")
 	}
+	p.Check(s.scale() > 0 && finite(s.scale()), "scale", s.scale(), "a finite number above 0")
 	s.checkTasks(&p)
 	s.checkDrawn(&p)
 	return p.Err()
@@ -107,9 +111,9 @@ func (s Settings) checkSlots(p *setting.Problems) {
 // slots returns the concurrency. s must be valid and in mode concurrency.
 func (s Settings) slots() int {
 	if s.Concurrency != nil {
-		return *s.Concurrency
+		return s.scaleSlots(*s.Concurrency)
 	}
-	return *s.MaxInFlight
+	return s.scaleSlots(*s.MaxInFlight)
 }
 
 // Limits are the keys of `limits:`, which end a run early. Only nil means no limit; 0 is a limit.

@@ -35,6 +35,7 @@ func (d *Driver) read() {
 func (d *Driver) start(startMs float64, buf []Call) []Call {
 	t, order := d.ahead, d.order
 	d.gate.enter()
+	d.meterStart(t, startMs)
 	d.counts.Tasks++
 	d.read()
 	if d.profile != nil {
@@ -42,7 +43,7 @@ func (d *Driver) start(startMs float64, buf []Call) []Call {
 	}
 	if d.inTaskOrder() && isSingleCall(t) {
 		d.reportSingleCall(t, startMs)
-		return append(buf, d.call(t, nil, 0, startMs))
+		return append(buf, d.call(t, flight{sentMs: startMs, taskMs: startMs}))
 	}
 	d.begin(t, order, startMs)
 	return buf
@@ -52,6 +53,7 @@ func (d *Driver) start(startMs float64, buf []Call) []Call {
 func (d *Driver) begin(t *trace.Task, order int64, startMs float64) {
 	p := newPlay(t, order, startMs, d.speedup, &d.queue, d.runs)
 	p.announce, p.byID = d.announce, d.aisimulate
+	p.startMs = startMs
 	d.reportStart(p, startMs)
 	if d.table != nil {
 		p.startRecorded(d.table)
@@ -74,23 +76,25 @@ func (d *Driver) send(q due, buf []Call) []Call {
 	if d.independent {
 		waits = nil
 	}
-	c := d.call(q.play.task, waits, q.node, q.atMs)
+	c := d.call(q.play.task, flight{play: waits, node: q.node, sentMs: q.atMs, taskMs: q.play.startMs})
 	q.play.release(q.node, c.DueMs)
 	d.reportSend(q)
 	return append(buf, c)
 }
 
-// call allocates the row of a call sent now. p is nil if nothing depends on the call.
-func (d *Driver) call(t *trace.Task, p *play, node int32, dueMs float64) Call {
+// call allocates the row of a call sent now.
+func (d *Driver) call(t *trace.Task, f flight) Call {
+	node, dueMs := f.node, f.sentMs
 	d.running++
 	if t.Nodes[node].Kind == trace.LLM {
 		d.counts.Offered++
 		d.counts.InFlight++
+		d.meterSend(dueMs)
 		if d.profiling() {
 			d.profile.Send(dueMs)
 		}
 	}
-	return Call{Row: d.rows.add(p, node), Task: t, Node: node, DueMs: d.gate.stamp(dueMs, d.nowMs), ReadyMs: dueMs}
+	return Call{Row: d.rows.add(f), Task: t, Node: node, DueMs: d.gate.stamp(dueMs, d.nowMs), ReadyMs: dueMs}
 }
 
 // finishIfDone applies the idle cap after a change at atMs, and ends the task if it is over.

@@ -52,6 +52,7 @@ var loadFlags = []keyFlag{
 	{"arrival", "arrival.process", true, "ignore recorded times and draw arrivals from a `PROCESS`: " + strings.Join(arrival.Processes(), ", ")},
 	{"rate", "arrival.rate", false, "draw `N` arrivals per second, by default as a Poisson process"},
 	{"cv", "arrival.cv", false, "with --arrival gamma: the gaps' coefficient of variation, a `NUMBER`"},
+	{"scale", "arrival.scale", false, "run `FACTOR` times as many conversations, with the trace's peaks; in a closed loop, that many times the slots"},
 	{"speedup", "arrival.speedup", false, "divide recorded times and pauses by `FACTOR`"},
 	{"limit", "limits.requests", false, "release at most `N` calls"},
 }

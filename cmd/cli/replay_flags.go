@@ -35,7 +35,7 @@ type replayFlags struct {
 	headers                       http.Header
 	key                           string
 	process                       string
-	rate, cv                      float64
+	rate, cv, scale               float64
 	concurrency, limit            int
 	ramp, retryDelay              time.Duration
 	stall, timeout, scrape        time.Duration
@@ -87,6 +87,7 @@ func (f *replayFlags) addArrival(cmd *cobra.Command) {
 	flags.StringVar(&f.tools, "tools", s.Tools.String(), "tool `TIMING`: recorded, none, scaled:FACTOR, fixed:MS, drawn or execute")
 	flags.StringArrayVar(&f.toolCommands, "tool-command", nil, "`NAME=COMMAND` for --tools execute, run by the shell; * matches other tools; repeatable")
 	flags.StringVar(&f.think, "think", s.Think.String(), "`TIMING` of human and idle waits: recorded, none, scaled:FACTOR, fixed:MS or drawn")
+	flags.Float64Var(&f.scale, "scale", 1, "run this many times the conversations, with the trace's peaks; in a closed loop, that many times the slots")
 	flags.Float64Var(&s.Arrival.Speedup, "speedup", 1, "divide recorded times and pauses by this factor")
 	flags.StringVar(&s.Arrival.Turns, "turns", s.Arrival.Turns, "start later calls after their dependencies, or at their recorded times: `after_previous|recorded`")
 	flags.IntVar(&f.concurrency, "concurrency", 0, "keep this many tasks running, instead of using recorded times; with --rate, at most this many")
@@ -180,6 +181,9 @@ func (f *replayFlags) arrival(cmd *cobra.Command) {
 	s, flags := &f.settings, cmd.Flags()
 	if flags.Changed("concurrency") {
 		s.Arrival.Mode, s.Arrival.Concurrency = workload.ModeConcurrency, &f.concurrency
+	}
+	if flags.Changed("scale") {
+		s.Arrival.Scale = &f.scale
 	}
 	if flags.Changed("limit") {
 		s.Limits.Requests = &f.limit

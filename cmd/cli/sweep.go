@@ -30,8 +30,9 @@ func newSweep() *cobra.Command {
 		Short: "Run every combination of some settings",
 		Long: `Simulate every point of a grid, on all cores, and print a row for each. The grid is the
 product of the axes in --space and then those of --vary; the last one changes fastest.
-If the last axis is the rate, the speedup or the concurrency, the sweep also finds the knee:
-the first load that misses the target.
+If the last axis is a load (scale, users, rate, speedup or concurrency), the sweep also finds
+the knee: the first load that misses the target. --vary scale=max and --vary users=max
+search for it, and so say how many users fit.
 
 --out keeps each finished trial, so the same command goes on after Ctrl-C or a kill.
 With --target the trials are replays on a real server. Then only the load may vary, and the
@@ -71,6 +72,9 @@ func (f *sweepFlags) run(cmd *cobra.Command, args []string) error {
 		err = errors.New("nothing varies: want --vary KEY=A,B or --space FILE")
 	}
 	if err == nil {
+		grid, err = grid.SearchLast()
+	}
+	if err == nil {
 		err = f.live.check(cmd)
 	}
 	if err != nil {
@@ -102,7 +106,7 @@ func (f *sweepFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	bar := newProgress(cmd.ErrOrStderr(), f.quiet)
 	defer bar.stop()
-	lab.Runner.Progress = func(done int) { bar.trials(done, shard.Size(grid)) }
+	lab.Runner.Progress = func(done int) { bar.trials(done, shard.Trials(grid)) }
 	result, err := lab.Sweep(ctx, base, grid, shard)
 	bar.stop()
 	if err != nil {

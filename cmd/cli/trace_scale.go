@@ -43,9 +43,10 @@ func newTraceScale() *cobra.Command {
 		Use:   "scale N FILE...",
 		Short: "Multiply the load of a trace",
 		Long: `Write a trace with N times the load; N may be a fraction. Each conversation is repeated
-whole with a fresh identity (NAME~2, NAME~3) and moved within its block of time. A copy
-keeps the prefix that it shares with other conversations and shares nothing else. Requests
+whole with a fresh identity (NAME~2, NAME~3) and moved a little in time, so that peaks
+stay peaks. A copy keeps the prefix that it shares with other conversations. Requests
 without a session form a conversation if their prompts continue each other.
+--scale N of simulate and replay runs the same copies without a file.
 --by rate keeps the tasks and divides the gaps between them instead.
 --by prefix makes each prompt and its shared prefix N times as long.`,
 		Example: `  reprise trace scale 3 examples/mooncake.jsonl.gz --out triple.jsonl
@@ -70,7 +71,11 @@ without a session form a conversation if their prompts continue each other.
 				if err != nil {
 					return nil, err
 				}
-				return pool.Scale(factor, f.seed, blockMs)
+				scaled, err := pool.Scale(factor, f.seed, blockMs)
+				if err != nil {
+					return nil, err
+				}
+				return scaled.Source(), nil
 			})
 		},
 	}

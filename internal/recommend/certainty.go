@@ -13,7 +13,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/sweep"
 	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/workload"
 )
 
 // beyond is how many times --max-gpus the fleets that check the winner may have.
@@ -80,48 +79,6 @@ func (s *Study) calibrationFinding(a *Answer) (found metrics.Findings) {
 	return found
 }
 
-// headroom raises the load on the best fleet in steps of 5 % until it fails, or the load has doubled.
-func (s *Study) headroom(ctx context.Context, best *outcome, a *Answer) (metrics.Findings, error) {
-	t := best.Trial
-	for percent := 100; percent <= 200; percent += 5 {
-		factor := float64(percent) / 100
-		if percent > 100 {
-			p, err := s.loaded(best.point, factor)
-			if p == nil {
-				a.Headroom, a.Loads = nil, []study.Load{}
-				return nil, err
-			}
-			if t, err = s.lab.Run(ctx, p, false); err != nil {
-				return nil, err
-			}
-		}
-		meets, p := t.Meets(&s.lab.Target), s.lab.Target.Percentile()
-		a.Loads = append(a.Loads, study.Load{Factor: factor, Attainment: t.Attainment, Meets: meets, Percentile: p,
-			TTFTMs: study.Known(t.Figure(p + "_ttft_ms")), TPOTMs: study.Known(t.Figure(p + "_tpot_ms")), E2EMs: study.Known(t.Figure(p + "_e2e_latency_ms"))})
-		if !meets {
-			break
-		}
-		a.Headroom = &factor
-	}
-	return nil, nil
-}
-
-// loaded returns a point with a multiple of its load, or nil if the load has no rate.
-func (s *Study) loaded(p *sweep.Point, factor float64) (*sweep.Point, error) {
-	switch a := &p.Plan.Arrival; {
-	case a.Rate != nil:
-		return s.vary(p.Base, set(sweep.Rate, *a.Rate*factor))
-	case a.DrawnArrivals() != nil || len(s.traffic.prompts) == 1:
-		return nil, nil
-	case a.Mode == workload.ModeConcurrency:
-		slots := math.Ceil(float64(float64(*cmp.Or(a.Concurrency, a.MaxInFlight))*factor) - 1e-9)
-		return s.vary(p.Base.Without("arrival.max_in_flight"), set(sweep.Concurrency, int(slots)))
-	}
-	faster := *p
-	faster.Haste = factor
-	return &faster, nil
-}
-
 // closedLoop compares the best fleet with a much larger one, if its own latency decides its load.
 func (s *Study) closedLoop(ctx context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
 	if !s.traffic.closedLoop {
@@ -142,9 +99,10 @@ func (s *Study) closedLoop(ctx context.Context, best *outcome, _ *Answer) (found
 }
 
 // cautions returns what the best fleet's own run says about the question. It leaves out overload: the
-// target allows the periods that the fleet has, and the worst window shows them.
+// target allows the periods that the fleet has, and the worst window shows them. A common start
+// that the fleet survives decides nothing.
 func (s *Study) cautions(best *outcome) metrics.Findings {
-	found := slices.DeleteFunc(best.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" })
+	found := slices.DeleteFunc(best.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" || f.Code == "common_start" })
 	const leastMs, calls = 600e3, 20
 	if needMs := max(leastMs, calls*best.Figure("p90_e2e_latency_ms")); best.SpanMs < needMs {
 		found.Add("short_trace", "The arrivals span only %s, so the fleet may pass because the trace ends before its queues have grown: use at least %s of traffic.",

@@ -119,7 +119,7 @@ func (s *Study) Run(ctx context.Context) (*Answer, error) {
 		a.Best, a.trial, a.best = s.fleet(best), best.Trial, best.point
 		a.Trace = best.Trace()
 		a.Findings = s.cautions(best)
-		steps = append(steps[1:], s.headroom, s.sensitivity, s.measured, s.oneFewer, s.closedLoop)
+		steps = append(steps[1:], s.headroom, s.sensitivity, s.measured, s.oneFewer, s.closedLoop, s.commonStart)
 	}
 	found := make([]metrics.Findings, len(steps))
 	err = s.lab.Runner.Each(ctx, len(steps), func(ctx context.Context, i int) (err error) {

@@ -190,7 +190,7 @@ func TestMarginsOfAKnownLoad(t *testing.T) {
 	a.change = func(q *Question) { q.ModelError = 0.5 }
 	_, got := a.answer(t)
 	y := got.Sensitivity
-	if got.Best.GPUs != 3 || *got.Best.USDPerHour != 6 || y.Faster.GPUs != 2 || y.Slower.GPUs != 4 || got.Baseline.GPUs != 6 || *got.Headroom != 1.2 {
+	if got.Best.GPUs != 3 || *got.Best.USDPerHour != 6 || y.Faster.GPUs != 2 || y.Slower.GPUs != 4 || got.Baseline.GPUs != 6 || *got.Headroom != 1.05 { // copies fall between the even arrivals
 		t.Errorf("best %v, faster %v, slower %v, today %v GPUs; headroom %v", got.Best.GPUs, y.Faster.GPUs, y.Slower.GPUs, got.Baseline.GPUs, *got.Headroom)
 	}
 }

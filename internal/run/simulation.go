@@ -18,7 +18,7 @@ import (
 // Simulation is a plan, ready to run on a trace. The caller must call Run once, or Close.
 type Simulation struct {
 	*service
-	trace  trace.Trace // with drawn arrivals, if the plan has some
+	trace  trace.Trace // with drawn arrivals and copies, if the plan has some
 	driver *workload.Driver
 }
 
@@ -53,14 +53,17 @@ func Rows(ctx context.Context, p *Plan, t trace.Trace, o Options) (simulate.End,
 // prepare builds all components, running cheap checks first.
 func (s *Simulation) prepare(t trace.Trace) (err error) {
 	p := s.plan
-	classes, err := rundir.ClassesOf(t, p.SLA)
-	if err != nil {
-		return err
-	}
 	if err := s.countExperts(t); err != nil {
 		return err
 	}
-	if s.trace, err = workload.Drawn(t, p.Arrival.DrawnArrivals(), p.Seed); err != nil {
+	if t, err = workload.Drawn(t, p.Arrival.DrawnArrivals(), p.Seed); err != nil {
+		return err
+	}
+	if s.trace, err = workload.Scaled(t, p.Arrival, p.Limits, p.Seed); err != nil {
+		return err
+	}
+	classes, err := rundir.ClassesOf(s.trace, p.SLA)
+	if err != nil {
 		return err
 	}
 	tasks, err := s.newTasks()
@@ -71,11 +74,11 @@ func (s *Simulation) prepare(t trace.Trace) (err error) {
 		return err
 	}
 	s.cleanup = append(s.cleanup, s.driver.Close)
-	if err := checkTrace(p, s.trace); err != nil {
+	if err := checkTrace(p, t); err != nil { // what holds for a call holds for its copies
 		return err
 	}
 	if !s.options.rowsOnly {
-		if err := cmp.Or(checkAcceptance(p, s.trace, &s.findings), traceFindings(p, s.trace, &s.findings)); err != nil {
+		if err := cmp.Or(checkAcceptance(p, t, &s.findings), traceFindings(p, t, &s.findings)); err != nil {
 			return err
 		}
 	}
@@ -137,8 +140,12 @@ func (s *Simulation) Run(ctx context.Context) (r *Result, err error) {
 		return nil, err
 	}
 	wall := rundir.Wall{LoopMs: milliseconds(time.Since(began) - writing), OutputMs: milliseconds(writing)}
-	s.findings.Join(s.driver.Findings()...)
-	return s.result(end, s.trace, s.driver.Counts().Tasks, metrics.Run{InTrace: int64(s.driver.Counts().InTrace), NotReleased: s.driver.NotReleased()}, wall)
+	r, err = s.result(end, s.trace, s.driver.Counts().Tasks, metrics.Run{InTrace: int64(s.driver.Counts().InTrace), NotReleased: s.driver.NotReleased()}, wall)
+	if r != nil {
+		s.driver.Describe(r.Summary)
+		s.observer.tally.DescribeStart(r.Summary)
+	}
+	return r, err
 }
 
 // Close releases a simulation that will not run.

@@ -23,7 +23,7 @@ func (l *Lab) Digest(p *Point, abort bool) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	parts := []any{l.Build, json.RawMessage(identity), digestOf(p.trace), p.Haste, l.Target.WindowMs}
+	parts := []any{l.Build, json.RawMessage(identity), digestOf(p.trace), l.Target.WindowMs}
 	policy, err := p.resolved.PolicyDigest() // anew for each trial, which starts the program as it is then
 	if err != nil {
 		return "", err

@@ -24,13 +24,17 @@ const (
 	Rate        = "arrival.rate"
 	Speedup     = "arrival.speedup"
 	Concurrency = "arrival.concurrency"
+	Scale       = "arrival.scale"
+	Users       = "arrival.users"
 )
 
 // Attain is the key of the share that a trial must reach.
 const Attain = "sla.attain"
 
 // IsLoad reports whether a key sets the load.
-func IsLoad(key string) bool { return key == Rate || key == Speedup || key == Concurrency }
+func IsLoad(key string) bool {
+	return slices.Contains([]string{Rate, Speedup, Concurrency, Scale, Users}, key)
+}
 
 // Size returns the number of points, or a number above [MaxPoints].
 func (g Grid) Size() int {

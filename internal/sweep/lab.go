@@ -15,7 +15,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/workload"
 )
 
 // Lab turns configurations into trials. Goroutines may share it once its fields are set.
@@ -76,8 +75,6 @@ type Point struct {
 	Plan *run.Plan
 	// Sections holds for each pool the section with its own keys, such as cluster.prefill.
 	Sections []string
-	// Haste, if above 0, multiplies the rate at which tasks arrive.
-	Haste float64
 
 	resolved config.Point
 	trace    trace.Trace
@@ -129,9 +126,6 @@ func (l *Lab) Run(ctx context.Context, p *Point, abort bool) (*study.Trial, erro
 	target := l.Target
 	spec := trial.Spec{Plan: p.Plan, Trace: p.trace, Target: &target, Abort: abort, Digest: digest,
 		Explain: func(err error) string { return Reason(p.resolved.Explain(err)) }}
-	if p.Haste > 0 {
-		spec.Trace = workload.Hastened(p.trace, p.Haste)
-	}
 	return l.Runner.Run(ctx, spec)
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/reprise-sim/reprise/config"
@@ -27,6 +26,9 @@ func (s Shard) Size(g Grid) int { return (g.Size() - s.Index + s.Of - 1) / s.Of 
 
 // Prepare checks a grid and reads its traces. It refuses a grid of which no point is possible.
 func (l *Lab) Prepare(base *config.Base, g Grid) error {
+	if g.Searches() {
+		return l.prepareSearch(base, g)
+	}
 	if err := g.Check(base); err != nil {
 		return err
 	}
@@ -61,24 +63,12 @@ func (l *Lab) pointAt(base *config.Base, g Grid, i int) (*Point, error) {
 
 // Sweep runs the points of a shard of a grid that was prepared.
 func (l *Lab) Sweep(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
+	if g.Searches() {
+		return l.search(ctx, base, g, shard)
+	}
 	rows := make([]study.Row, shard.Size(g))
-	err := l.Runner.Each(ctx, len(rows), func(ctx context.Context, i int) error {
-		row, choice := &rows[i], g.Choice(shard.Index+i*shard.Of)
-		b, err := g.Apply(base, choice)
-		row.Labels, row.Settings = g.Labels(choice), Settings(b, base)
-		var p *Point
-		if err == nil {
-			p, err = l.Point(b)
-		}
-		if err != nil {
-			row.Trial = Refusal(err)
-			l.Runner.Count()
-			return nil
-		}
-		row.Trial, err = l.Run(ctx, p, false)
-		if err != nil && !errors.Is(err, context.Canceled) {
-			return fmt.Errorf("with %s: %w", describe(g.Names(), row.Labels), err)
-		}
+	err := l.Runner.Each(ctx, len(rows), func(ctx context.Context, i int) (err error) {
+		rows[i], err = l.row(ctx, base, g, g.Choice(shard.Index+i*shard.Of))
 		return err
 	})
 	if err != nil {
@@ -89,6 +79,26 @@ func (l *Lab) Sweep(ctx context.Context, base *config.Base, g Grid, shard Shard)
 		s.Knees = nil
 	}
 	return s, nil
+}
+
+// row runs one point of a grid.
+func (l *Lab) row(ctx context.Context, base *config.Base, g Grid, choice []int) (row study.Row, err error) {
+	b, err := g.Apply(base, choice)
+	row.Labels, row.Settings = g.Labels(choice), Settings(b, base)
+	var p *Point
+	if err == nil {
+		p, err = l.Point(b)
+	}
+	if err != nil {
+		row.Trial = Refusal(err)
+		l.Runner.Count()
+		return row, nil
+	}
+	row.Trial, err = l.Run(ctx, p, false)
+	if err != nil && !errors.Is(err, context.Canceled) {
+		return row, fmt.Errorf("with %s: %w", describe(g.Names(), row.Labels), err)
+	}
+	return row, err
 }
 
 func describe(axes, labels []string) string {
@@ -110,6 +120,9 @@ func Conclude(axes []string, rows []study.Row, target study.Target) *study.Sweep
 			s.Deployments = rows[i].Deployments()
 		}
 	}
+	for i := range rows {
+		rows[i].Unreached = unreached(axes, rows[i].Trial)
+	}
 	if len(axes) > 0 && IsLoad(axes[len(axes)-1]) {
 		s.Knees = knees(&s.Rows)
 	}
@@ -129,37 +142,6 @@ func IdleWindow(t *study.Target) metrics.Findings {
 	return metrics.Findings{metrics.NoEffect("--window", fmt.Sprintf("no window has %d arrivals with a target", trial.WindowCalls))}
 }
 
-// load returns the value of a row's last axis.
-func load(r *study.Row) float64 {
-	v, _ := strconv.ParseFloat(r.Labels[len(r.Labels)-1], 64) // the trials of other labels were refused
-	return v
-}
-
-// knees returns the knee of each series: the rows that differ only in the last axis.
-func knees(results *study.Results) (found []study.Knee) {
-	last := len(results.Axes) - 1
-	for rows := results.Rows; len(rows) > 0; {
-		n := 1
-		for n < len(rows) && slices.Equal(rows[n].Labels[:last], rows[0].Labels[:last]) {
-			n++
-		}
-		series := slices.DeleteFunc(slices.Clone(rows[:n]), func(r study.Row) bool { return r.Status != study.OK })
-		slices.SortStableFunc(series, func(a, b study.Row) int { return cmp.Compare(load(&a), load(&b)) })
-		knee := study.Knee{Labels: rows[0].Labels[:last], Settings: slices.DeleteFunc(slices.Clone(rows[0].Settings), func(m study.Member) bool {
-			return m.Key == results.Axes[last] || m.Key == "arrival.mode"
-		})}
-		for i := range series {
-			if !series[i].Meets(results.Target) {
-				knee.Fails = new(load(&series[i]))
-				break
-			}
-			knee.Meets = new(load(&series[i]))
-		}
-		found, rows = append(found, knee), rows[n:]
-	}
-	return found
-}
-
 // gather returns one finding for each kind that the trials have, with their number and an example.
 // It leaves out overload, which the rows show.
 func gather(results *study.Results) (found metrics.Findings) {
@@ -175,7 +157,7 @@ func gather(results *study.Results) (found metrics.Findings) {
 			ran++
 		}
 		var seen []*kind
-		for _, f := range results.Rows[i].Findings() {
+		for _, f := range rowFindings(&results.Rows[i], results.Target) {
 			at := slices.IndexFunc(kinds, func(k *kind) bool {
 				return k.Finding == f || k.Code == f.Code && k.row != i && f.Code != "no_effect" && !slices.Contains(seen, k)
 			})

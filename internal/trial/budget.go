@@ -21,7 +21,8 @@ func newBudget(s *Spec, scorer *Scorer, abort func()) *budget {
 	if !s.Abort || p.SLA == nil || p.Window != (metrics.Window{}) || p.Arrival.Profile != nil || p.Arrival.SnapshotSeed != nil {
 		return nil
 	}
-	b := &budget{scorer: scorer, calls: min(s.Trace.Report().Calls, *cmp.Or(p.Limits.Requests, new(math.MaxInt))), dueMs: deadline(p.SLA, ""), abort: abort}
+	copies := min(math.Ceil(*cmp.Or(p.Arrival.Scale, new(1.0))), math.MaxInt32) // of a call, at most
+	b := &budget{scorer: scorer, calls: min(int(copies)*s.Trace.Report().Calls, *cmp.Or(p.Limits.Requests, new(math.MaxInt))), dueMs: deadline(p.SLA, ""), abort: abort}
 	for _, class := range p.SLA.OwnTargets() {
 		b.dueMs = min(b.dueMs, deadline(p.SLA, class.Name))
 	}

@@ -79,6 +79,7 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 	if t.Summary, err = json.Marshal(&brief); err != nil {
 		return nil, err
 	}
+	t.Load = summary.Load
 	t.Saturated = summary.Saturation.State != nil && *summary.Saturation.State
 	t.Misses.NotCompleted = measured.Lost + measured.Clipped
 	calls := slices.DeleteFunc(s.calls, func(c call) bool { return !measured.Contains(c.endMs) })

@@ -26,6 +26,7 @@ var wordings = map[string]struct{ topic, phrase string }{
 	"global_router.mode":          {"bucket router", "buckets by *"},
 	"scaling.policy":              {"scaling", "scaled by the * policy"},
 	"arrival.speedup":             {"load", "* × the recorded load"},
+	"arrival.scale":               {"load", "* × the users"},
 	"arrival.rate":                {"load", "* arrivals/s"},
 	"arrival.concurrency":         {"load", "* concurrent tasks"},
 	"usd_per_gpu_hour":            {"price", "$* per GPU-hour"},

@@ -88,6 +88,9 @@ func (r *run) traffic() string {
 	} else if names != nil {
 		text += " from " + listOf(names)
 	}
+	if scale := r.Setting("arrival.scale").Num; scale > 0 && scale != 1 {
+		text += fmt.Sprintf(", with %s times the users", human.Short(scale))
+	}
 	if speedup := r.Setting("arrival.speedup").Num; speedup > 0 && speedup != 1 {
 		text += fmt.Sprintf(", at %s times the recorded speed", human.Short(speedup))
 	}

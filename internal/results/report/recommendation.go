@@ -177,9 +177,13 @@ func margin(r *study.Recommendation) string {
 		parts = append(parts, text)
 	}
 	switch h := r.Headroom; {
+	case h == nil && r.Findings.Has("load_not_reached"), h == nil && r.Findings.Has("not_steady"), h == nil && r.Findings.Has("concurrency_cap"):
+		parts = append(parts, "none for more traffic, since that load was not reached")
 	case h == nil:
 	case *h == 1:
 		parts = append(parts, "5 % more traffic is too much")
+	case *h < 2 && len(r.Loads) > 0 && r.Loads[len(r.Loads)-1].Meets:
+		parts = append(parts, fmt.Sprintf("traffic can grow by at least %.0f %%, and more could not be tried", 100*(*h-1)))
 	case len(r.Loads) > 0 && r.Loads[len(r.Loads)-1].Meets:
 		parts = append(parts, "traffic can at least double")
 	default:

@@ -55,6 +55,12 @@ func (r *run) setup() [][2]string {
 	} else if r.Setting("arrival.mode").Str == "concurrency" {
 		arrivals = fmt.Sprintf("%s concurrent tasks", r.Setting("arrival.concurrency"))
 	}
+	if scale := r.Setting("arrival.scale").Num; scale > 0 && scale != 1 {
+		arrivals += ", times " + human.Short(scale)
+	}
+	if load := r.Summary.Get("load"); load.Get("peak_tasks").Int() < load.Get("concurrency").Int() && load.Get("peak_tasks").Exists() {
+		arrivals += ", but only " + load.Get("peak_tasks").Raw + " ran"
+	}
 	engine, accuracy := "", ""
 	if live := r.Info.Live; live != nil {
 		for _, t := range live.Targets {

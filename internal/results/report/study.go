@@ -93,7 +93,8 @@ func recommendedCosts(r *study.Recommendation, records []study.Record) Plot {
 }
 
 // loadAxes labels the axes that set the load.
-var loadAxes = map[string]string{"arrival.rate": "arrivals per second", "arrival.speedup": "multiple of the trace's load", "arrival.concurrency": "concurrent tasks"}
+var loadAxes = map[string]string{"arrival.rate": "arrivals per second", "arrival.speedup": "multiple of the trace's load", "arrival.concurrency": "concurrent tasks",
+	"arrival.scale": "multiple of the trace's users", "arrival.users": "users"}
 
 // mostNamed is the number of trials up to which a plot names each.
 const mostNamed = 12

@@ -60,9 +60,12 @@ func trialTable(axes []string, percentile string, records []study.Record) (t Tab
 				row[len(row)-1].Text = c.format(v)
 			}
 		}
-		if r["meets"] == "true" {
+		switch r["meets"] {
+		case "true":
 			t.add(append(row, Cell{Text: "yes", Style: good})...)
-		} else {
+		case "":
+			t.add(append(row, Cell{Text: "unreached", Style: bad})...)
+		default:
 			t.add(append(row, Cell{Text: "no", Style: bad})...)
 		}
 	}
@@ -115,15 +118,7 @@ func kneeTable(s *study.Sweep) (t Table) {
 		if len(k.Labels) != len(s.Axes)-1 {
 			continue
 		}
-		load, text := shortAxis(s.Axes[len(k.Labels)]), "no trial ran"
-		switch {
-		case k.Meets != nil && k.Fails != nil:
-			text = fmt.Sprintf("meets the target up to %s %v, and misses it at %v", load, *k.Meets, *k.Fails)
-		case k.Meets != nil:
-			text = fmt.Sprintf("meets the target at every load, up to %s %v", load, *k.Meets)
-		case k.Fails != nil:
-			text = fmt.Sprintf("misses the target at the lowest load, %s %v", load, *k.Fails)
-		}
+		text := describeKnee(&k, s.Axes[len(k.Labels)])
 		name := pointName(s.Axes[:len(k.Labels)], func(i int) string { return k.Labels[i] })
 		t.addText(label, strings.TrimPrefix(name+": ", ": ")+text)
 		label = ""

@@ -30,6 +30,9 @@ type Knee struct {
 	Settings Object   `json:"settings"`
 	Fails    *float64 `json:"fails"` // the lowest load that fails; nil if none does
 	Meets    *float64 `json:"meets"` // the load before it; nil if there is none
+	// Unreached is the load that ended the series because its trial did not reach it. Fails is then nil.
+	Unreached *float64 `json:"not_reached,omitempty"`
+	Searched  bool     `json:"searched,omitempty"` // the loads come from a search for the highest one
 }
 
 // Recommendation is recommendation.json. A fleet that does not exist is nil.

@@ -77,6 +77,8 @@ type Results struct {
 type Row struct {
 	Labels   []string // by axis; "" where an axis does not apply
 	Settings Object   // the keys that the axes set
+	// Unreached says that the trial did not have the load of this row, so it cannot pass.
+	Unreached bool
 	*Trial
 }
 
@@ -91,6 +93,9 @@ func (r *Results) object(row *Row) (o Object) {
 	var meets *bool
 	if row.Status == OK || row.Status == Aborted {
 		meets = new(row.Meets(r.Target))
+	}
+	if row.Unreached && row.Meets(r.Target) {
+		meets = nil
 	}
 	for i, value := range []any{row.Status, row.Reason, row.GPUs, row.USDPerHour, row.Attainment, meets, row.Digest} {
 		o.Add(OwnColumns[i], value)

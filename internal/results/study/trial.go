@@ -63,9 +63,10 @@ type Score struct {
 	Misses      Misses   `json:"misses"`
 	// Lowest is the lowest attainment that the target applies to: overall, of a class if classes have
 	// their own bounds, or of a window if the target has windows.
-	Lowest    *float64 `json:"lowest_attainment"`
-	Saturated bool     `json:"saturated"`
-	SpanMs    float64  `json:"arrival_span_ms"`
+	Lowest    *float64      `json:"lowest_attainment"`
+	Saturated bool          `json:"saturated"`
+	SpanMs    float64       `json:"arrival_span_ms"`
+	Load      *metrics.Load `json:"load,omitempty"` // nil in trials of older versions
 }
 
 // Window is a period of arrivals.
@@ -93,6 +94,26 @@ func (t *Trial) Meets(target *Target) bool {
 		return target.SLA == nil && t.Misses.NotCompleted == 0
 	}
 	return target.Reaches(*t.Lowest)
+}
+
+// Reached reports whether a trial that ran had the load that was asked for.
+func (t *Trial) Reached() bool { return t.Load == nil || t.Load.Reached }
+
+// MissesAnyway reports whether a trial that did not reach its load shows that it would miss the target
+// there too: the rest of the load would only add to it. Slots without a task are simply another load.
+func (t *Trial) MissesAnyway(target *Target) bool {
+	l := t.Load
+	emptySlots := l.PeakTasks != nil && *l.PeakTasks < *l.Concurrency
+	return !t.Meets(target) && !emptySlots
+}
+
+// FailsByStart reports whether the trial misses the target only in the common start of its closed loop.
+func (t *Trial) FailsByStart(target *Target) bool {
+	if t.Status != OK || t.Attainment == nil || t.Load == nil || t.Load.Start == nil {
+		return false
+	}
+	later := t.Load.Start.Attainment
+	return !target.Reaches(*t.Attainment) && (later == nil || target.Reaches(*later))
 }
 
 // Figure returns the number at a dotted path of the summary, or NaN.

@@ -13,7 +13,7 @@ import (
 )
 
 // retrace writes a run's input tasks with their simulated times. Replaying the result with the same
-// settings and arrival.speedup 1 reproduces the run.
+// settings, arrival.speedup 1 and no copies reproduces the run.
 type retrace struct {
 	input   trace.Trace
 	speedup float64

@@ -41,6 +41,9 @@ func (c *Counter) Reset() {
 // Add counts n positions of a call, starting at first. It skips positions without ids.
 func (c *Counter) Add(id string, first, n int32) error {
 	r, of := c.recording, c.recording.byID[tasks.Original(id)]
+	if of == nil {
+		of = r.byID[tasks.Copied(id)]
+	}
 	for position := first; position < first+n; position++ {
 		row, err := c.row(of, position)
 		switch {

@@ -8,6 +8,14 @@ const (
 	PrimeMark = "~prime" // a call that primes the cache for a snapshot
 )
 
+// Copied returns the name of which a name is a scaled copy, such as NAME for NAME~2, or else the name.
+func Copied(name string) string {
+	if original, ok := strings.CutSuffix(strings.TrimRight(name, "0123456789"), "~"); ok {
+		return strings.TrimRight(original, "~")
+	}
+	return name
+}
+
 // Original returns a name without its round suffix.
 func Original(name string) string {
 	original, _, _ := strings.Cut(name, RoundMark)

@@ -65,7 +65,7 @@ func TestConversationsAreCopiedOrDroppedWhole(t *testing.T) {
 		}
 		resampled, _ := must(transform.Load(tr)).Resample(1, 0)
 		for factor, src := range map[float64]trace.Source{
-			4: must(must(transform.Load(tr)).Scale(4, 1, 0)), 0.25: must(must(transform.Load(tr)).Scale(0.25, 1, 0)), 1: resampled,
+			4: must(must(transform.Load(tr)).Scale(4, 1, 0)).Source(), 0.25: must(must(transform.Load(tr)).Scale(0.25, 1, 0)).Source(), 1: resampled,
 		} {
 			out := saved(t, tr, src)
 			turns := map[int32]int{}
@@ -89,7 +89,7 @@ func TestOutputsThatALogReusesSurviveTransforms(t *testing.T) {
 	log := open(t, "time_s,session_id,isl,cached_tokens,osl\n0,a,100,0,60\n1,a,200,160,9\n")
 	mixed := must(transform.Mix([]trace.Trace{log, log}, []string{"a", "b"}, transform.MixOptions{}))
 	for name, out := range map[string]trace.Trace{
-		"scale": saved(t, log, must(must(transform.Load(log)).Scale(2, 1, 0))), "mix": saved(t, mixed, must(mixed.Tasks())),
+		"scale": saved(t, log, must(must(transform.Load(log)).Scale(2, 1, 0)).Source()), "mix": saved(t, mixed, must(mixed.Tasks())),
 	} {
 		first := map[string][]uint64{}
 		for _, task := range must(tasks.All(out)) {

@@ -1,63 +1,254 @@
 package transform
 
 import (
-	"errors"
+	"cmp"
+	"container/heap"
 	"fmt"
+	"io"
 	"math"
+	"slices"
+	"strconv"
 
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Scale repeats each conversation factor times; a fraction repeats that share of the tasks, in whole
-// conversations. Each round of copies is rotated within each block of time by a random offset, which
-// keeps the span, the bursts and the shape of the load.
-func (p *Pool) Scale(factor float64, seed uint64, blockMs float64) (trace.Source, error) {
-	total := math.Round(factor * float64(len(p.tasks)))
-	if !(total >= 1 && total <= maxTasks) {
-		return nil, fmt.Errorf("factor: %g gives %g tasks: want 1 to %d", factor, total, maxTasks)
-	}
-	all := p.conversations()
-	l, r := p.timeline(all, blockMs), arrival.NewRand(seed, "scale")
-	draws, byMs := make([]draw, 0, int(total)), make([]float64, len(all))
-	for round := 1; (round-1)*len(p.tasks) < int(total); round++ {
-		left := len(p.tasks)
-		for i, c := range all {
-			if int(r.Below(uint64(left))) < int(total)-len(draws) { // selection sampling
-				draws = p.draw(draws, c, round, l.inside(p, c, byMs[i]))
-			}
-			left -= len(c)
-		}
-		for b, block := range l.blocks {
-			offsetMs, endMs := arrival.Micros(r.Float64()*l.blockMs), l.firstMs+float64(float64(b+1)*l.blockMs)
-			for _, i := range block {
-				byMs[i] = offsetMs
-				if p.tasks[all[i][0]].ReleaseMs+offsetMs >= endMs {
-					byMs[i] = arrival.Micros(offsetMs - l.blockMs)
-				}
-			}
-		}
-	}
-	if len(draws) == 0 {
-		return nil, fmt.Errorf("factor: %g draws none of the %d conversations: want a larger one, or another seed", factor, len(all))
-	}
-	return p.source(draws), nil
+// Scaled is a trace with a multiple of its conversations. It makes each copy when a pass reaches it.
+//
+// Copy k of all conversations is rotated by one offset within each stretch of time, which keeps the
+// span and the peaks of the load. Offsets depend only on the seed and k, and so does the order in
+// which a fraction takes the conversations. A larger factor therefore holds every smaller one.
+type Scaled struct {
+	pool      *Pool
+	factor    float64
+	seed      uint64
+	all       []conversation
+	rank      []int // by conversation; 0 has the most tokens
+	loose     int   // see [timeline]
+	stretches []stretch
+	endMs     float64 // of the span
 }
 
-// Faster divides the gaps between tasks by factor. Pauses inside tasks are unchanged.
-func Faster(t trace.Trace, factor float64) (trace.Source, error) {
-	r := t.Report()
-	if r.Untimed > 0 || r.FirstMs == r.LastMs {
-		return nil, errors.New("--by: rate: want a trace whose tasks all have arrival times, and not the same one")
+// FactorError says that a factor gives too few or too many tasks.
+type FactorError struct {
+	Factor float64
+	Want   string
+}
+
+func (e *FactorError) Error() string { return fmt.Sprintf("factor: %g: want %s", e.Factor, e.Want) }
+
+// Scale repeats each conversation factor times. A fraction repeats that share of the conversations,
+// and of their tokens. blockMs is the longest stretch; 0 chooses one.
+func (p *Pool) Scale(factor float64, seed uint64, blockMs float64) (*Scaled, error) {
+	if most := maxTasks / float64(max(1, len(p.tasks))); !(factor > 0 && factor <= most) {
+		return nil, &FactorError{factor, fmt.Sprintf("a number above 0, at most %.6g: the limit is %d tasks", most, maxTasks)}
 	}
-	src, err := t.Tasks()
-	if err != nil {
-		return nil, err
+	all := p.conversations()
+	l := p.timeline(all, blockMs)
+	s := &Scaled{pool: p, factor: factor, seed: seed, all: all, rank: p.ranks(all), loose: l.loose, stretches: l.stretches(p, all), endMs: l.edgeMs(len(l.blocks))}
+	phase := s.phase(0)
+	for c := range all {
+		if s.has(c, 0, phase) {
+			return s, nil
+		}
 	}
-	return tasks.Map(src, func(task *trace.Task) bool {
-		since := task.ReleaseMs - r.FirstMs
-		tasks.Move(task, since/factor-since)
-		return true
-	}), nil
+	return nil, &FactorError{factor, fmt.Sprintf("a larger one, or another seed: it keeps none of the %d conversations", len(all))}
+}
+
+// ranks numbers the conversations by their tokens, from the most.
+func (p *Pool) ranks(all []conversation) []int {
+	tokens, order := make([]int64, len(all)), make([]int, len(all))
+	for i, c := range all {
+		order[i] = i
+		for _, task := range c {
+			for _, n := range p.tasks[task].Nodes {
+				tokens[i] += int64(n.InputTokens) + int64(n.OutputTokens)
+			}
+		}
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(tokens[b], tokens[a]) })
+	rank := make([]int, len(all))
+	for r, i := range order {
+		rank[i] = r
+	}
+	return rank
+}
+
+// phase returns the offset in [0, 1) of the sequence that picks the conversations of copy k.
+func (s *Scaled) phase(k int) float64 {
+	return arrival.NewRand(s.seed, "scale.phase\x00"+strconv.Itoa(k)).Float64()
+}
+
+// turn returns the share of a stretch by which copy k is rotated in it.
+func (s *Scaled) turn(k, stretch int) float64 {
+	return arrival.NewRand(uint64(token.Chain(token.Key(s.seed), uint64(k)))+uint64(stretch), "scale.turn").Float64()
+}
+
+// has reports whether copy k of a conversation exists; the original is 0. The multiples of the golden
+// ratio are spread evenly over any run of ranks, so a fraction takes long and short ones alike.
+func (s *Scaled) has(c, k int, phase float64) bool {
+	const golden = 0.6180339887498949
+	_, place := math.Modf(phase + float64(golden*float64(s.rank[c])))
+	return place < s.factor-float64(k)
+}
+
+// placed is the next task of a copy of a conversation.
+type placed struct {
+	releaseMs, byMs float64
+	copy            int32
+	task            int32
+	conversation    int32
+	turn            int32 // the index of task in its conversation
+}
+
+// place visits the first task of each copy that starts in a stretch. Stretch −1 stands for the
+// conversations that no rotation moves.
+func (s *Scaled) place(stretch int, visit func(placed)) {
+	first, end := 0, s.loose
+	if stretch >= 0 {
+		first, end = s.stretches[stretch].first, s.stretches[stretch].end
+	}
+	for k := 0; float64(k) < s.factor && first < end; k++ {
+		phase, turn := s.phase(k), s.turn(k, stretch)
+		for c := first; c < end; c++ {
+			if !s.has(c, k, phase) {
+				continue
+			}
+			one := placed{copy: int32(k), conversation: int32(c)}
+			if k > 0 && stretch >= 0 {
+				one.byMs = s.shift(&s.stretches[stretch], s.all[c], turn)
+			}
+			visit(s.at(one, 0))
+		}
+	}
+}
+
+// shift returns how far a rotation moves a conversation. It stays within the part of its stretch from
+// which its later tasks fit the span, or else they would thin out the load.
+func (s *Scaled) shift(in *stretch, c conversation, turn float64) float64 {
+	startMs, lastMs := s.pool.spanOf(c)
+	lengthMs := min(in.toMs, s.endMs-(lastMs-startMs)) - in.fromMs
+	if !(lengthMs > 0) {
+		return 0
+	}
+	return arrival.Micros(in.fromMs + math.Mod(startMs-in.fromMs+float64(turn*lengthMs), lengthMs) - startMs)
+}
+
+// at returns a copy of a conversation at one of its tasks.
+func (s *Scaled) at(one placed, turn int) placed {
+	task := s.all[one.conversation][turn]
+	one.turn, one.task = int32(turn), int32(task)
+	one.releaseMs = tasks.Moved(s.pool.tasks[task].ReleaseMs, one.byMs)
+	return one
+}
+
+// Source starts a pass over the tasks, in order of their release.
+func (s *Scaled) Source() trace.Source {
+	var queue placements
+	push := func(one placed) { heap.Push(&queue, one) }
+	s.place(-1, push)
+	next := 0 // stretch
+	return tasks.Func(func() (*trace.Task, error) {
+		const roundingMs = 0.01
+		for next < len(s.stretches) && (len(queue) == 0 || queue[0].releaseMs >= s.stretches[next].fromMs-roundingMs) {
+			s.place(next, push)
+			next++
+		}
+		if len(queue) == 0 {
+			return nil, io.EOF
+		}
+		one := queue[0]
+		if turn := int(one.turn) + 1; turn < len(s.all[one.conversation]) {
+			queue[0] = s.at(one, turn)
+			heap.Fix(&queue, 0)
+		} else {
+			heap.Pop(&queue)
+		}
+		t := s.pool.fresh(int(one.task), s.pool.mark, int(one.copy)+1)
+		tasks.Move(t, one.byMs)
+		return t, nil
+	})
+}
+
+// placements is a heap by release. Untimed tasks come first.
+type placements []placed
+
+func (q placements) Len() int      { return len(q) }
+func (q placements) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
+func (q *placements) Push(one any) { *q = append(*q, one.(placed)) }
+
+func (q *placements) Pop() any {
+	*q = (*q)[:len(*q)-1]
+	return nil
+}
+
+func (q placements) Less(i, j int) bool {
+	a, b := &q[i], &q[j]
+	return cmp.Or(cmp.Compare(a.releaseMs, b.releaseMs), cmp.Compare(a.copy, b.copy), cmp.Compare(a.task, b.task)) < 0
+}
+
+// Report returns the report of the original trace with the totals of this one. It makes no copy.
+func (s *Scaled) Report(original *trace.Report) trace.Report {
+	r := *original
+	r.Tasks, r.Calls, r.InputTokens, r.OutputTokens, r.Untimed = 0, 0, 0, 0, 0
+	r.FirstMs, r.LastMs, r.Classes = math.Inf(1), 0, nil
+	copies := make([]int, len(s.pool.tasks))
+	for stretch := -1; stretch < len(s.stretches); stretch++ {
+		s.place(stretch, func(one placed) {
+			for turn, task := range s.all[one.conversation] {
+				copies[task]++
+				if ms := s.at(one, turn).releaseMs; math.IsNaN(ms) {
+					r.Untimed++
+				} else {
+					r.FirstMs, r.LastMs = min(r.FirstMs, ms), max(r.LastMs, ms)
+				}
+			}
+		})
+	}
+	r.FirstMs = min(r.FirstMs, r.LastMs)
+	for i, t := range s.pool.tasks {
+		count(&r, t, copies[i])
+	}
+	return r
+}
+
+// count adds copies of a task to the totals of a report.
+func count(r *trace.Report, t *trace.Task, copies int) {
+	r.Tasks += copies
+	for i := range t.Nodes {
+		n := &t.Nodes[i]
+		if n.Kind != trace.LLM || copies == 0 {
+			continue
+		}
+		r.Calls += copies
+		r.InputTokens += int64(copies) * int64(n.InputTokens)
+		r.OutputTokens += int64(copies) * int64(n.OutputTokens)
+		if n.Details == nil || n.Details.Class == "" {
+			continue
+		}
+		if r.Classes == nil {
+			r.Classes = map[string]int{}
+		}
+		r.Classes[n.Details.Class] += copies
+	}
+}
+
+// CopyBytes estimates the memory of one copy of every task: its nodes, and the ids that it renews.
+func (p *Pool) CopyBytes() (bytes float64) {
+	const nodeBytes, blockIDBytes, tokenBytes = 400, 8, 4
+	var pieces []token.Leaf
+	for _, t := range p.tasks {
+		for i := range t.Nodes {
+			n := &t.Nodes[i]
+			pieces = tasks.Pieces(tasks.Pieces(pieces[:0], n.Input, int(n.Keep)), n.Output, 0)
+			size := nodeBytes
+			for _, l := range pieces {
+				size += blockIDBytes*len(l.BlockIDs) + tokenBytes*len(l.Tokens)
+			}
+			bytes += float64(size)
+		}
+	}
+	return bytes
 }

@@ -81,7 +81,7 @@ func TestCopiesShareOnlyWhatTasksShare(t *testing.T) {
 		tr := agents(t, uint64(seed), 6, blockSize)
 		for range 2 { // the second time it copies copies
 			before := sharing(tr)
-			tr = saved(t, tr, must(must(transform.Load(tr)).Scale(3, 1, 0)))
+			tr = saved(t, tr, must(must(transform.Load(tr)).Scale(3, 1, 0)).Source())
 			after, shared := sharing(tr), systemPrompt/before.BlockSize
 			if after.Blocks != 3*before.Blocks || after.Shared != shared || after.Distinct-shared != 3*(before.Distinct-shared) {
 				t.Errorf("block size %d: %+v from %+v", blockSize, after, before)

@@ -1,0 +1,199 @@
+package sweep
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// Max is the value of an axis that stands for a search for the highest load that meets the target.
+const Max = "max"
+
+// Limits of a search.
+const (
+	closeEnough = 1.05 // ratio of the load that misses to the one that meets
+	lowestScale = 0.01
+	// usersPerInstance is where a search for users starts. Fewer would make a small sample.
+	usersPerInstance = 8
+)
+
+func isMax(v keys.Value) bool { return strings.EqualFold(v.Label, Max) }
+
+func searches(a keys.Axis) bool { return IsLoad(a.Name) && slices.ContainsFunc(a.Values, isMax) }
+
+// Searches reports whether the last axis is a search.
+func (g Grid) Searches() bool { return len(g) > 0 && searches(g[len(g)-1]) }
+
+// SearchLast returns the grid with its search, if it has one, as the last axis.
+func (g Grid) SearchLast() (Grid, error) {
+	i := slices.IndexFunc(g, searches)
+	if i < 0 {
+		return g, nil
+	}
+	search, others := g[i], slices.Delete(slices.Clone(g), i, i+1)
+	switch {
+	case search.Name != Scale && search.Name != Users:
+		return nil, fmt.Errorf("%s: %s: want numbers: max is for scale and users, and scale=max multiplies any other load", search.At, search.Name)
+	case len(search.Values) > 1:
+		return nil, fmt.Errorf("%s: %s: want max alone, or numbers", search.At, search.Name)
+	case slices.ContainsFunc(others, searches):
+		return nil, fmt.Errorf("%s: %s: want max in one axis only", search.At, search.Name)
+	}
+	return append(others, search), nil
+}
+
+// At returns a grid that searches with one load in place of the search.
+func (g Grid) At(load float64) Grid {
+	g = slices.Clone(g)
+	axis, label := &g[len(g)-1], labelOf(load)
+	axis.Values = []keys.Value{{Label: label, Set: []keys.Assignment{keys.Assign(axis.At, axis.Name, label)}}}
+	return g
+}
+
+func labelOf(load float64) string { return strconv.FormatFloat(load, 'f', -1, 64) }
+
+// Trials returns the number of trials of the shard, or 0 if a search decides it.
+func (s Shard) Trials(g Grid) int {
+	if g.Searches() {
+		return 0
+	}
+	return s.Size(g)
+}
+
+// FirstLoad returns the load with which a search on an axis starts, for so many instances.
+func FirstLoad(axis string, instances int) float64 {
+	if axis == Users {
+		return float64(usersPerInstance * instances)
+	}
+	return 1
+}
+
+// prepareSearch is [Lab.Prepare] for a grid that searches.
+func (l *Lab) prepareSearch(base *config.Base, g Grid) error {
+	if err := l.Prepare(base, g.At(1)); err != nil {
+		return err
+	}
+	return CheckSearch(g, base.Written().Arrival.Mode, &l.Target)
+}
+
+// CheckSearch refuses a search that cannot end: without a bound on latencies, a closed loop passes at any size.
+func CheckSearch(g Grid, mode string, target *study.Target) error {
+	axis := &g[len(g)-1]
+	if closedLoop := axis.Name == Users || mode == workload.ModeConcurrency; closedLoop && target.SLA == nil {
+		return fmt.Errorf("%s: want --slo as well: users wait for a slow fleet, so without a target any number of them fits", axis.At)
+	}
+	return nil
+}
+
+// search finds the knee for each combination of the other axes that a shard holds.
+func (l *Lab) search(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
+	series, axis := make([][]study.Row, shard.Size(g)), g[len(g)-1].Name
+	err := l.Runner.Each(ctx, len(series), func(ctx context.Context, i int) (err error) {
+		point := shard.Index + i*shard.Of
+		instances := 0
+		if p, err := l.pointAt(base, g.At(1), point); err == nil { // else the first row has the reason
+			for i := range p.Plan.Pools {
+				instances += p.Plan.Pools[i].Instances
+			}
+		}
+		series[i], err = climb(g.Names(), FirstLoad(axis, max(1, instances)), &l.Target, func(load float64) (study.Row, error) {
+			return l.row(ctx, base, g.At(load), g.Choice(point))
+		})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	s := concludeSearch(g.Names(), slices.Concat(series...), l.Target)
+	if shard != Whole {
+		s.Knees = nil
+	}
+	return s, nil
+}
+
+// SearchLive is [Rising] for a grid of one axis that searches.
+func SearchLive(g Grid, first float64, target study.Target, try func(label string) (*study.Trial, error)) (*study.Sweep, error) {
+	rows, err := climb(g.Names(), first, &target, func(load float64) (row study.Row, err error) {
+		label := labelOf(load)
+		row = study.Row{Labels: []string{label}, Settings: study.Object{{Key: g[0].Name, Value: study.Literal(label)}}}
+		row.Trial, err = try(label)
+		if err != nil {
+			row.Trial = &study.Trial{Status: study.Skipped, Reason: "the sweep ended early"}
+		}
+		return row, err
+	})
+	s := concludeSearch(g.Names(), rows, target)
+	s.Live = true
+	return s, err
+}
+
+func concludeSearch(axes []string, rows []study.Row, target study.Target) *study.Sweep {
+	s := Conclude(axes, rows, target)
+	for i := range s.Knees {
+		s.Knees[i].Searched = true
+	}
+	return s
+}
+
+// climb doubles or halves a load until the verdict changes, and then bisects. It returns the rows by
+// rising load, also with an error. A load that cannot run, or that passes without being reached, ends
+// the search, because no higher one would say more.
+func climb(axes []string, load float64, target *study.Target, try func(load float64) (study.Row, error)) (rows []study.Row, err error) {
+	meets, fails := 0.0, math.Inf(1)
+	for more := true; more; load, more = nextLoad(meets, fails, axes[len(axes)-1] == Users) {
+		var row study.Row
+		row, err = try(load)
+		rows = append(rows, row)
+		if err != nil || row.Status != study.OK {
+			break
+		}
+		if !row.Meets(target) {
+			fails = load
+		} else if unreached(axes, row.Trial) {
+			break
+		} else {
+			meets = load
+		}
+	}
+	sortByLoad(rows)
+	return rows, err
+}
+
+func sortByLoad(rows []study.Row) {
+	slices.SortStableFunc(rows, func(a, b study.Row) int { return cmp.Compare(load(&a), load(&b)) })
+}
+
+// nextLoad returns the roundest load between the highest that meets the target, 0 if none does, and
+// the lowest that fails, +Inf if none does. It returns false if they are close enough.
+func nextLoad(meets, fails float64, whole bool) (next float64, more bool) {
+	const rounding = 1e-9
+	switch {
+	case math.IsInf(fails, 1):
+		next = 2 * meets
+	case meets == 0:
+		next = fails / 2
+	case fails/meets <= closeEnough+rounding:
+		return 0, false
+	default:
+		next = math.Sqrt(meets * fails)
+	}
+	if whole {
+		next = math.Round(next)
+	}
+	for _, digits := range []int{2, 3} {
+		rounded, _ := strconv.ParseFloat(strconv.FormatFloat(next, 'g', digits, 64), 64) // it is a number
+		if meets < rounded && rounded < fails && rounded >= lowestScale {
+			return rounded, true
+		}
+	}
+	return 0, false
+}

@@ -1,0 +1,25 @@
+package transform
+
+import (
+	"errors"
+
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Faster divides the gaps between tasks by factor. Pauses inside tasks are unchanged.
+func Faster(t trace.Trace, factor float64) (trace.Source, error) {
+	r := t.Report()
+	if r.Untimed > 0 || r.FirstMs == r.LastMs {
+		return nil, errors.New("--by: rate: want a trace whose tasks all have arrival times, and not the same one")
+	}
+	src, err := t.Tasks()
+	if err != nil {
+		return nil, err
+	}
+	return tasks.Map(src, func(task *trace.Task) bool {
+		since := task.ReleaseMs - r.FirstMs
+		tasks.Move(task, since/factor-since)
+		return true
+	}), nil
+}

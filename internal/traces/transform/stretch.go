@@ -1,0 +1,73 @@
+package transform
+
+import (
+	"math"
+	"sort"
+)
+
+// stretch is a time in which conversations start at an even rate, as far as their number can tell.
+type stretch struct {
+	fromMs, toMs float64
+	first, end   int // its conversations
+}
+
+// Limits of the division of a block.
+const (
+	// unevenGap is the critical value of the Kolmogorov–Smirnov test at the level of 1 %, times √n.
+	unevenGap      = 1.63
+	leastStarts    = 4
+	leastStretchMs = 1000
+)
+
+// edgeMs returns the start of a block.
+func (l *timeline) edgeMs(block int) float64 { return l.firstMs + float64(float64(block)*l.blockMs) }
+
+// stretches divides the blocks in which conversations start, so that a peak gets a stretch of its own.
+func (l *timeline) stretches(p *Pool, all []conversation) (even []stretch) {
+	startsMs := make([]float64, len(all))
+	for i, c := range all {
+		startsMs[i], _ = p.spanOf(c)
+	}
+	for b, block := range l.blocks {
+		if len(block) > 0 {
+			even = stretch{l.edgeMs(b), l.edgeMs(b + 1), block[0], block[0] + len(block)}.divide(startsMs, even)
+		}
+	}
+	return even
+}
+
+// divide cuts a stretch until its parts are even, and appends those that have a start.
+func (s stretch) divide(startsMs []float64, even []stretch) []stretch {
+	if s.first == s.end {
+		return even
+	}
+	own := startsMs[s.first:s.end]
+	cutMs, uneven := s.cut(own)
+	if !uneven {
+		return append(even, s)
+	}
+	middle := s.first + sort.SearchFloat64s(own, cutMs)
+	even = stretch{s.fromMs, cutMs, s.first, middle}.divide(startsMs, even)
+	return stretch{cutMs, s.toMs, middle, s.end}.divide(startsMs, even)
+}
+
+// cut returns the time at which the share of the starts so far differs most from the share of the
+// time, and whether chance cannot explain that gap.
+func (s stretch) cut(startsMs []float64) (atMs float64, uneven bool) {
+	const microsecond = 1e-3
+	n, lengthMs := float64(len(startsMs)), s.toMs-s.fromMs
+	if n < leastStarts || lengthMs <= leastStretchMs {
+		return 0, false
+	}
+	gap := 0.0
+	for i, ms := range startsMs {
+		elapsed := (ms - s.fromMs) / lengthMs
+		if behind := elapsed - float64(i)/n; behind > gap {
+			gap, atMs = behind, ms
+		}
+		if ahead := float64(i+1)/n - elapsed; ahead > gap {
+			gap, atMs = ahead, ms+microsecond
+		}
+	}
+	return atMs, gap*math.Sqrt(n) > unevenGap && s.fromMs < atMs && atMs < s.toMs
+}

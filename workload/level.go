@@ -1,0 +1,125 @@
+package workload
+
+import "math"
+
+// The level of a load is the share of it that was present while the measured calls ran. It is near 1
+// if the start and the end of the run are short beside the rest.
+
+// ages records how old the tasks of an open loop were while their calls ran. That tells how much of
+// the load has built up at any time after the first task, whatever bursts the arrivals have.
+type ages struct{ sent, ended histogram }
+
+// histogram holds times in bins that grow by an eighth. Its sums are whole microseconds, so the order
+// in which calls end does not change them.
+type histogram []struct{ count, us float64 }
+
+func (h *histogram) add(ms float64) {
+	const drop = 52 - 3
+	us := math.Round(max(0, ms) * 1000)
+	bin := int(math.Float64bits(1+us)>>drop - math.Float64bits(1)>>drop)
+	if missing := bin + 1 - len(*h); missing > 0 {
+		*h = append(*h, make(histogram, missing)...)
+	}
+	(*h)[bin].count++
+	(*h)[bin].us += us
+}
+
+// upTo returns the sum of the times, each cut to a finite limit.
+func (h histogram) upTo(limitMs float64) (us float64) {
+	for _, bin := range h {
+		us += min(bin.us, float64(bin.count*float64(limitMs*1000)))
+	}
+	return us
+}
+
+// add records a call that ran between two ages of its task.
+func (a *ages) add(fromMs, toMs float64) {
+	a.sent.add(fromMs)
+	a.ended.add(max(fromMs, toMs))
+}
+
+// work returns the time that calls ran before their tasks reached an age.
+func (a *ages) work(ageMs float64) float64 {
+	ageMs = min(max(0, ageMs), oldestMs)
+	return max(0, a.ended.upTo(ageMs)-a.sent.upTo(ageMs))
+}
+
+// oldestMs is above any age.
+const oldestMs = 1e18
+
+// buildUpMs returns the age by which tasks have done nine tenths of their work.
+func (a *ages) buildUpMs() float64 {
+	const step = 1.05
+	ageMs, enough := 0.01, 0.9*a.work(oldestMs)
+	for a.work(ageMs) < enough {
+		ageMs *= step
+	}
+	return ageMs
+}
+
+// level returns the level between two times, which count from the first task. Tasks start for spanMs.
+//
+// At time t, the tasks have ages from t − spanMs to t. So the load is the share L(t) of the work that
+// is done between these ages, and the calls see ∫L² ÷ ∫L on average.
+func (a *ages) level(spanMs, fromMs, toMs float64) float64 {
+	const steps = 64
+	all := a.work(oldestMs)
+	if all == 0 {
+		return 1
+	}
+	var load, squares float64
+	for _, part := range [][2]float64{{fromMs, min(spanMs, toMs)}, {max(fromMs, spanMs), toMs}} {
+		stepMs := max(0, part[1]-part[0]) / steps
+		for i := range steps {
+			t := part[0] + float64((float64(i)+0.5)*stepMs)
+			share := max(0, a.work(t)-a.work(t-spanMs)) / all
+			load += float64(share * stepMs)
+			squares += float64(float64(share*share) * stepMs)
+		}
+	}
+	if load == 0 {
+		return 0
+	}
+	return min(1, squares/load)
+}
+
+// occupancy records how many slots of a closed loop had a task while calls ran. That number changes
+// only while the slots open, and after the trace has run out.
+type occupancy struct {
+	periods []period
+	nowMs   float64
+}
+
+// period is a time with a constant number of tasks.
+type period struct {
+	fromMs, toMs float64
+	tasks        int
+	callMs       float64 // ∫ calls in flight
+}
+
+// advance records the time since the last event, in which so many tasks were open and calls in flight.
+func (o *occupancy) advance(toMs float64, tasks, calls int) {
+	if !(toMs > o.nowMs) {
+		return
+	}
+	if n := len(o.periods); n == 0 || o.periods[n-1].tasks != tasks {
+		o.periods = append(o.periods, period{fromMs: o.nowMs, tasks: tasks})
+	}
+	p := &o.periods[len(o.periods)-1]
+	p.callMs += float64(float64(calls) * (toMs - o.nowMs))
+	p.toMs, o.nowMs = toMs, toMs
+}
+
+// level returns the level of so many slots between two times of the run, or 1 if no call ran then.
+func (o *occupancy) level(slots int, fromMs, toMs float64) float64 {
+	var callMs, taskMs float64
+	for _, p := range o.periods {
+		inside := max(0, min(p.toMs, toMs)-max(p.fromMs, fromMs)) / (p.toMs - p.fromMs)
+		callMs += float64(inside * p.callMs)
+		taskMs += float64(float64(inside*p.callMs) * float64(p.tasks))
+	}
+	if callMs == 0 {
+		return 1
+	}
+	return min(1, taskMs/callMs/float64(slots))
+}

@@ -1,0 +1,247 @@
+package workload
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// leastLevel is the level from which a load counts as reached.
+const leastLevel = 0.75
+
+// meter follows the load that a driver really offers.
+type meter struct {
+	asked Settings
+
+	firstMs, lastMs float64 // starts of tasks
+	calls           int     // of the tasks that have started
+
+	ages      ages      // of an open loop
+	occupancy occupancy // of a closed loop
+	emptied   int       // slots whose last task has ended
+	woken     int       // calls that the idle cap moved to one instant
+}
+
+// closedSlots returns the slots of a closed loop, or nil. Slots that cap drawn arrivals are none.
+func (d *Driver) closedSlots() *slots {
+	s, _ := d.gate.(*slots)
+	return s
+}
+
+// meterStart records the start of a task.
+func (d *Driver) meterStart(t *trace.Task, startMs float64) {
+	m := &d.meter
+	if d.counts.Tasks == 0 {
+		m.firstMs = startMs
+	}
+	m.lastMs = max(m.lastMs, startMs)
+	m.calls += t.Calls()
+}
+
+// meterTime records the time up to an event, before the event changes anything.
+func (d *Driver) meterTime(atMs float64) {
+	s, m := d.closedSlots(), &d.meter
+	if s == nil {
+		return
+	}
+	calls := d.counts.InFlight
+	if d.priming > 0 {
+		calls = 0
+	}
+	for d.ahead == nil && len(s.freeMs) > 0 && s.freeMs[0].atMs <= m.occupancy.nowMs {
+		s.freeMs.pop() // no task will take it
+		m.emptied++
+	}
+	m.occupancy.advance(min(atMs, d.cutOffMs()), s.used-m.emptied, calls)
+}
+
+// meterSend records a call that is due at dueMs.
+func (d *Driver) meterSend(dueMs float64) {
+	if d.profiling() && math.Abs(dueMs-d.wakeMs()) < 1e-3 {
+		d.meter.woken++
+	}
+}
+
+// wakeMs returns when the tasks go on that began a profile with a pause above the idle cap.
+func (d *Driver) wakeMs() float64 { return d.profile.StartMs + capMs(d.caps.TaskS) }
+
+// meterEnd records the end of a call.
+func (d *Driver) meterEnd(f *flight, endMs float64) {
+	if d.closedSlots() == nil {
+		d.meter.ages.add(f.sentMs-f.taskMs, endMs-f.taskMs)
+	}
+}
+
+// Describe gives the summary of a run that has ended its Load, and the findings that say why that is
+// not the load that was asked for. The summary must have its task figures.
+func (d *Driver) Describe(s *metrics.Summary) {
+	m, a := &d.meter, &d.meter.asked
+	l := &metrics.Load{Scale: a.scale(), Speedup: d.speedup, Tasks: d.counts.Tasks, SpanS: (m.lastMs - m.firstMs) / 1000, Level: 1}
+	if a.Rate != nil {
+		l.Rate = new(*a.Rate * a.scale())
+	}
+	if free := d.slots(); free != nil {
+		l.Concurrency = new(free.used + free.unused)
+	}
+	d.describeWindow(l, &s.Measured)
+	var short metrics.Findings
+	if d.closedSlots() != nil {
+		short = d.judgeSlots(l, s)
+	} else {
+		short = d.judgeArrivals(l, s)
+	}
+	l.Reached = len(short) == 0
+	if asRecorded := a.Mode == ModeTrace && a.Scale == nil && a.Speedup == 1 && a.DrawnArrivals() == nil; !asRecorded {
+		s.Findings.Join(short...)
+	}
+	s.Load = l
+}
+
+// describeWindow says what a run repeated, and when it was measured.
+func (d *Driver) describeWindow(l *metrics.Load, measured *metrics.Measurement) {
+	beganMs := 0.0
+	if free := d.slots(); free != nil {
+		beganMs = free.fromMs
+	}
+	if measured.Windowed && !math.IsNaN(measured.EndMs) {
+		l.WarmUpS = new(seconds(measured.StartMs - beganMs))
+		l.WindowS = new(seconds(measured.EndMs - measured.StartMs))
+	}
+	if d.profile != nil {
+		l.Repeats, l.IdleCapS = new(d.trace.Report().Tasks), d.caps.TaskS
+	}
+}
+
+// seconds converts a difference of times, without its rounding error.
+func seconds(ms float64) float64 { return math.Round(max(0, ms)*1000) / 1e6 }
+
+// judgeSlots sets the level of a closed loop, and returns what kept it from its load.
+func (d *Driver) judgeSlots(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
+	slots, used := *l.Concurrency, d.closedSlots().used
+	l.PeakTasks = &used
+	toMs := s.Measured.EndMs
+	if math.IsNaN(toMs) {
+		toMs = math.Inf(1)
+	}
+	l.Level = min(d.meter.occupancy.level(slots, s.Measured.StartMs, toMs), float64(used)/float64(slots))
+	switch {
+	case used < slots:
+		found.Add("load_not_reached", "Only %s ran at once, so %d of the %d slots stayed empty: %s.", human.Plural(used, "task"), slots-used, slots, d.fillAdvice(slots))
+	case l.Level < leastLevel:
+		found.Add("load_not_reached", "Only %s of the %d slots had a task on average while calls ran: %s.", human.Short(l.Level*float64(slots)), slots, d.fillAdvice(slots))
+	case d.profile != nil:
+		return d.judgeProfile(slots, s)
+	}
+	return found
+}
+
+// fillAdvice says how to keep so many slots busy.
+func (d *Driver) fillAdvice(slots int) string {
+	const profile = "arrival.profile.duration_s (in a replay, --duration)"
+	r := d.trace.Report()
+	switch {
+	case d.stopped == Limit:
+		return "raise --limit, which ended the run"
+	case d.profile != nil || d.stopped != "":
+		return "let the run last longer"
+	case r.Independent && r.LastMs > r.FirstMs: // a log may not show what one user does
+		return "the trace ran out, and " + profile + " repeats it"
+	}
+	return fmt.Sprintf("the trace ran out; --users %d repeats it in a steady state, and %s for a fixed time", slots, profile)
+}
+
+// judgeProfile finds the signs that a run of fixed duration has not settled.
+func (d *Driver) judgeProfile(slots int, s *metrics.Summary) (found metrics.Findings) {
+	const leastWoken = 5
+	if woken := d.meter.woken; woken >= leastWoken && 20*woken >= slots && s.Measured.Contains(d.wakeMs()) {
+		found.Add("not_steady", "%d calls of the %d slots arrived in one burst, %s after the start, because the idle cap ended their pauses together: --users %d has no such burst.",
+			woken, slots, human.Duration(capMs(d.caps.TaskS)), slots)
+	}
+	t := s.Tasks
+	if t == nil || t.Completed == 0 && t.Failed > 0 {
+		return found
+	}
+	durationMs := d.profile.CutOffMs - d.profile.StartMs
+	advice := func(taskMs float64) string {
+		if d.trace.Report().Independent {
+			return "run for at least " + human.Duration(4*taskMs)
+		}
+		return fmt.Sprintf("run for at least %s, or use --users %d", human.Duration(4*taskMs), slots)
+	}
+	if t.Makespan.N == 0 {
+		found.Add("not_steady", "No whole task ended in the measured part of %s, so the run shows only some stages of the tasks: %s.", human.Duration(durationMs), advice(durationMs))
+		return found
+	}
+	// By Little's law, a task of a steady state takes the slots ÷ the rate at which tasks end.
+	ended := float64(t.Measured) * float64(t.Completed+t.Failed) / float64(t.Completed)
+	taskMs := float64(slots) * (min(t.EndMs, d.profile.CutOffMs) - t.StartMs) / ended
+	switch startsTogether := d.cuts == nil; {
+	case taskMs > 1.5*t.Makespan.Mean:
+		found.Add("not_steady", "The makespan of %s counts only the short tasks, since the %d slots end one task each in %s: %s.",
+			human.Duration(t.Makespan.Mean), slots, human.Duration(taskMs), advice(taskMs))
+	case startsTogether && slots > 1 && durationMs < 2*t.Makespan.Mean:
+		found.Add("not_steady", "The run lasted %s and a task %s, so the tasks that started together were still in step: %s.",
+			human.Duration(durationMs), human.Duration(t.Makespan.Mean), advice(t.Makespan.Mean))
+	}
+	return found
+}
+
+// judgeArrivals sets the level of an open loop, and returns what kept it from its load. A burst has no
+// rate to sustain, and a queue that keeps growing is the fleet's doing.
+func (d *Driver) judgeArrivals(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
+	m, w := &d.meter, &s.Measured
+	if c, ok := d.gate.(*capped); ok {
+		l.HeldTasks, found = &c.held, d.Findings()
+	}
+	burst := m.asked.DrawnArrivals() != nil && m.asked.Rate == nil
+	if burst || d.counts.Offered == 0 || math.IsNaN(w.EndMs) || w.EndMs <= w.StartMs {
+		return found
+	}
+	spanMs := m.lastMs - m.firstMs
+	sent := min(1, float64(d.counts.Offered+d.counts.Skipped)/float64(m.calls)) // below 1 if a limit cut tasks short
+	l.Level = sent * m.ages.level(spanMs, max(0, w.StartMs-m.firstMs), w.EndMs-m.firstMs)
+	if saturated := s.Saturation.State; saturated != nil && *saturated {
+		return found
+	}
+	if l.Level >= leastLevel {
+		drawn := float64(l.Tasks-1) / l.SpanS
+		if len(found) == 0 && l.Rate != nil && drawn < leastLevel**l.Rate {
+			found.Add("load_not_reached", "The %s are too few to average out, and arrived at only %s per second: %s.",
+				human.Plural(l.Tasks, "task"), human.Short(drawn), d.sustainAdvice(spanMs, 2*spanMs))
+		}
+		return found
+	}
+	buildUpMs := m.ages.buildUpMs()
+	found.Add("load_not_reached", "The %s started within %s, but a task's calls go on for %s, so the measured calls met only %.0f %% of the load that these arrivals build up: %s.",
+		human.Plural(l.Tasks, "task"), human.Duration(spanMs), human.Duration(buildUpMs), 100*l.Level, d.sustainAdvice(spanMs, buildUpMs))
+	return found
+}
+
+// sustainAdvice says how to keep arrivals up until their load is steady.
+func (d *Driver) sustainAdvice(spanMs, buildUpMs float64) string {
+	a, needMs := &d.meter.asked, 3*buildUpMs
+	var advice string
+	switch {
+	case d.stopped == Limit:
+		advice = "raise --limit, which ended the run"
+	case d.stopped != "":
+		advice = "let the run last longer"
+	case spanMs >= needMs:
+		return fmt.Sprintf("measure between %s and %s", human.Duration(buildUpMs), human.Duration(spanMs))
+	case a.Rate != nil && spanMs > 0 && !a.Capped():
+		times := 2.0
+		for times*spanMs < needMs {
+			times *= 2
+		}
+		advice = fmt.Sprintf("--rate %.6g --scale %.6g keeps that rate up for longer", *a.Rate/times, a.scale()*times)
+	default:
+		advice = "use a trace whose tasks start over at least " + human.Duration(needMs)
+	}
+	if d.trace.Report().Independent {
+		return advice
+	}
+	return advice + ", or ask for a steady population with --users N"
+}
