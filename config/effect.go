@@ -2,13 +2,13 @@ package config
 
 import (
 	"cmp"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
@@ -165,7 +165,7 @@ func (p *pool) unreadOfLatency(name string) string {
 			return predict.NoAllToAll(w, p.Engine.Backend)
 		}
 	case "outside":
-		info, err := os.Stat(p.Latency.Path)
+		info, err := input.Stat(p.Latency.Path)
 		return when(p.Latency.Outside == "clamp" && err == nil && info.IsDir(), "the roofline always fills the gaps of operator tables, unless it is error")
 	case "request_us", "prompt_token_us":
 		return when(p.job == metrics.DecodePool, "a request passes only the front end of the prefill pool")

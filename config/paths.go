@@ -3,11 +3,11 @@ package config
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/latency"
 )
 
@@ -49,7 +49,7 @@ func (f *file) isPath(dir string) bool {
 			return false
 		}
 	}
-	_, err := os.Stat(relativeTo(dir, *f.path))
+	_, err := input.Stat(relativeTo(dir, *f.path))
 	return err == nil
 }
 

@@ -2,9 +2,9 @@ package fleet
 
 import (
 	"fmt"
-	"os"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -107,7 +107,7 @@ func (s *Setup) applies(r *table.Row) bool {
 
 // readTable reads a CSV file and blames the key path if it cannot be opened.
 func readTable(path, want string) (*table.Table, error) {
-	f, err := os.Open(path)
+	f, err := input.Open(path)
 	if err != nil {
 		return nil, &setting.Error{Field: "path", Value: path, Want: fmt.Sprintf("%s (%v)", want, err)}
 	}

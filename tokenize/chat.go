@@ -11,6 +11,7 @@ import (
 
 	"github.com/ardanlabs/jinja"
 
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/tokenize/internal/template"
 )
 
@@ -24,7 +25,7 @@ func (m *Model) openTemplate(dir, source string) error {
 	}
 	m.namedTokens = map[string]string{}
 	path := filepath.Join(dir, "tokenizer_config.json")
-	text, err := os.ReadFile(path)
+	text, err := input.ReadFile(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 	case err != nil:
@@ -37,7 +38,7 @@ func (m *Model) openTemplate(dir, source string) error {
 	}
 	if source != "" {
 		path = "the given template"
-	} else if file, err := os.ReadFile(filepath.Join(dir, "chat_template.jinja")); err == nil {
+	} else if file, err := input.ReadFile(filepath.Join(dir, "chat_template.jinja")); err == nil {
 		path, source = filepath.Join(dir, "chat_template.jinja"), string(file)
 	} else if len(config.Template) > 0 && json.Unmarshal(config.Template, &source) != nil {
 		return fmt.Errorf("%s: chat_template: several, expected one: put it into chat_template.jinja", path)

@@ -4,11 +4,11 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/tokenize/internal/template"
 )
 
@@ -39,7 +39,7 @@ func Open(dir string) (*Model, error) { return OpenWithTemplate(dir, "") }
 // OpenWithTemplate is like [Open], but uses source as the chat template if it is not empty.
 func OpenWithTemplate(dir, source string) (*Model, error) {
 	path := filepath.Join(dir, "tokenizer.json")
-	text, err := os.ReadFile(path)
+	text, err := input.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/precision"
@@ -31,11 +31,11 @@ type description struct {
 
 // Undescribed reports whether the settings name a folder of operator tables without a [DescriptionFile].
 func Undescribed(s latency.Settings) bool {
-	info, err := os.Stat(s.Path)
+	info, err := input.Stat(s.Path)
 	if s.Model != "table" || err != nil || !info.IsDir() {
 		return false
 	}
-	_, err = os.Stat(filepath.Join(s.Path, DescriptionFile))
+	_, err = input.Stat(filepath.Join(s.Path, DescriptionFile))
 	return err != nil
 }
 

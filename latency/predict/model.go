@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/precision"
@@ -19,14 +20,14 @@ import (
 
 // isFile reports whether a setting is a path: it has the extension, or such a file exists.
 func isFile(name, extension string) bool {
-	info, err := os.Stat(name)
+	info, err := input.Stat(name)
 	return err == nil && !info.IsDir() || strings.EqualFold(filepath.Ext(name), extension)
 }
 
 // Model loads a language model from a config.json, a folder that contains one, the built-in
 // catalogue or the user's catalogue.
 func Model(name string) (*arch.Model, error) {
-	if info, err := os.Stat(name); err == nil && info.IsDir() {
+	if info, err := input.Stat(name); err == nil && info.IsDir() {
 		return checkpoint(filepath.Join(name, "config.json"))
 	}
 	if isFile(name, ".json") {
@@ -49,7 +50,7 @@ func named(name string) func(*arch.Model) bool {
 
 // checkpoint reads a config.json and the hf_quant_config.json that ModelOpt puts beside it.
 func checkpoint(path string) (*arch.Model, error) {
-	f, err := os.Open(path)
+	f, err := input.Open(path)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +60,7 @@ func checkpoint(path string) (*arch.Model, error) {
 		title = filepath.Base(filepath.Dir(whole))
 	}
 	m, err := arch.ReadConfig(path, title, f)
-	if info, _ := f.Stat(); err == nil && info != nil && !info.Mode().IsRegular() { // the name of a pipe says nothing
+	if info, _ := input.Stat(path); err == nil && info != nil && !info.Mode().IsRegular() { // the name of a pipe says nothing
 		m.Name = m.Type
 	}
 	if err != nil || m.Weights != arch.Uniform(precision.BF16) {

@@ -1,8 +1,7 @@
 package predict
 
 import (
-	"os"
-
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/profile"
 	"github.com/reprise-sim/reprise/latency/roofline"
@@ -11,7 +10,7 @@ import (
 // newPasses builds a model from measured passes. Outside their range it falls back to the roofline,
 // if one is configured.
 func (l *Loader) newPasses(s latency.Settings, d latency.Deployment) (latency.Model, error) {
-	f, err := os.Open(s.Path)
+	f, err := input.Open(s.Path)
 	if err != nil {
 		return nil, settingError("path", s.Path, err)
 	}

@@ -2,10 +2,10 @@ package predict
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
@@ -23,7 +23,7 @@ func GPU(name string) (hardware.GPU, error) {
 	if !isFile(name, ".csv") {
 		return hardware.Find(name)
 	}
-	text, err := os.ReadFile(name)
+	text, err := input.ReadFile(name)
 	if err != nil {
 		return hardware.GPU{}, err
 	}
@@ -108,7 +108,7 @@ func (l *Loader) Setup(s latency.Settings, d latency.Deployment) (roofline.Setup
 		return made, settingError("engine", name, err)
 	}
 	if s.Kernels != "" {
-		text, err := os.ReadFile(s.Kernels)
+		text, err := input.ReadFile(s.Kernels)
 		if err == nil {
 			made.Tables, err = made.Tables.Over(s.Kernels, text)
 		}

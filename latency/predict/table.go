@@ -2,9 +2,9 @@ package predict
 
 import (
 	"fmt"
-	"os"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/profile"
 	"github.com/reprise-sim/reprise/latency/roofline"
@@ -31,7 +31,7 @@ func checkTable(s latency.Settings, p *setting.Problems) {
 
 // newTable builds a model from measured operators (a folder) or passes (a file).
 func (l *Loader) newTable(s latency.Settings, d latency.Deployment) (latency.Model, error) {
-	info, err := os.Stat(s.Path)
+	info, err := input.Stat(s.Path)
 	if err != nil {
 		return nil, settingError("path", s.Path, err)
 	}

@@ -3,11 +3,11 @@ package profile
 import (
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/precision"
@@ -40,8 +40,8 @@ var kernelKinds = []kind{
 // exceed the GPU's peak. A file with unknown columns is an error.
 func ReadOperators(folder string, d *work.Deployment, g *hardware.GPU) (*Operators, error) {
 	var paths []string
-	hasCSV := map[string]bool{}    // by name without extension; x.csv is listed before its copy x.parquet
-	files, _ := os.ReadDir(folder) // a folder that cannot be read has no tables
+	hasCSV := map[string]bool{}       // by name without extension; x.csv is listed before its copy x.parquet
+	files, _ := input.ReadDir(folder) // a folder that cannot be read has no tables
 	for _, f := range files {
 		name := strings.TrimSuffix(strings.ToLower(f.Name()), ".gz")
 		stem, isParquet := strings.CutSuffix(name, ".parquet")
@@ -55,7 +55,7 @@ func ReadOperators(folder string, d *work.Deployment, g *hardware.GPU) (*Operato
 	}
 	p := newOperators(d, g)
 	for _, path := range paths {
-		f, err := os.Open(path)
+		f, err := input.Open(path)
 		if err != nil {
 			return nil, err
 		}

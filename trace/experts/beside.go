@@ -1,8 +1,7 @@
 package experts
 
 import (
-	"os"
-
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -11,7 +10,7 @@ func Beside(files []trace.File) (*File, error) {
 	var paths, marks []string
 	for _, file := range files {
 		path := Find(file.Path)
-		if _, err := os.Stat(path); err == nil {
+		if _, err := input.Stat(path); err == nil {
 			paths, marks = append(paths, path), append(marks, file.Mark)
 		}
 	}

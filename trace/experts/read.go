@@ -13,6 +13,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -52,6 +53,7 @@ func OpenAll(paths, marks []string) (*File, error) {
 
 // Open opens an expert file and validates its header. It detects zstd compression by content.
 func Open(path string) (*File, error) {
+	input.Watch(path)
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err

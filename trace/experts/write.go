@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/reprise-sim/reprise/internal/files/input"
 )
 
 // Suffixes appended to a trace's file name to name its expert file.
@@ -34,7 +36,7 @@ func Suffixes() []string { return []string{suffix, suffix + compressed} }
 // Find returns the path of a trace's existing expert file, compressed or not, or else [Path].
 func Find(tracePath string) string {
 	for _, path := range []string{tracePath + suffix, tracePath + suffix + compressed} {
-		if _, err := os.Stat(path); err == nil {
+		if _, err := input.Stat(path); err == nil {
 			return path
 		}
 	}

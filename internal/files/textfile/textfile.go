@@ -18,6 +18,7 @@ import (
 	"github.com/tidwall/pretty"
 	"golang.org/x/text/encoding/charmap"
 
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/parquetcsv"
 )
 
@@ -97,7 +98,7 @@ func Decode(stored []byte) ([]byte, error) { return ReadAll(bytes.NewReader(stor
 
 // ReadFile is [ReadAll] for a path. Its errors name the path.
 func ReadFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
+	f, err := input.Open(path)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/parquetcsv"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 )
@@ -159,7 +160,7 @@ func (f *File) Unchanged() error {
 		return err
 	}
 	if info.Size() != f.size || !info.ModTime().Equal(f.modified) {
-		return fmt.Errorf("%s: the file has changed since it was opened", Name(f.path))
+		return &input.ChangedError{Path: Name(f.path)}
 	}
 	return nil
 }

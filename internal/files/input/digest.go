@@ -1,0 +1,71 @@
+package input
+
+import (
+	"encoding/hex"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/zeebo/xxh3"
+)
+
+// weights lists the extensions of the weights in a model's folder, which no run reads.
+var weights = []string{".safetensors", ".bin", ".pt", ".pth", ".gguf", ".onnx", ".h5", ".msgpack"}
+
+// Digest returns the digest of what [Open] gives for a file. For a folder it covers the names and the
+// content of the files in it, without hidden ones, weights and subfolders.
+func Digest(path string) (string, error) {
+	info, err := Stat(path)
+	if err != nil {
+		return "", err
+	}
+	if info.IsDir() {
+		return hashed(func(w io.Writer) error { return copyFolder(w, path) })
+	}
+	return hashed(func(w io.Writer) error { return copyFile(w, Open, path) })
+}
+
+// DigestOnDisk returns the digest of a file that is no input, and so is neither kept nor watched.
+func DigestOnDisk(path string) (string, error) {
+	return hashed(func(w io.Writer) error { return copyFile(w, os.Open, path) })
+}
+
+func hashed(content func(io.Writer) error) (string, error) {
+	sum := xxh3.New() // fast enough for the program itself
+	err := content(sum)
+	digest := sum.Sum128().Bytes()
+	return hex.EncodeToString(digest[:]), err
+}
+
+func copyFolder(w io.Writer, dir string) error {
+	entries, err := ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		path := filepath.Join(dir, e.Name())
+		unread := e.Name()[0] == '.' || slices.Contains(weights, strings.ToLower(filepath.Ext(path)))
+		if info, err := Stat(path); unread || err != nil || !info.Mode().IsRegular() { // a model's folder may hold links
+			continue
+		}
+		digest, err := Digest(path)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(w, "%q %s\n", e.Name(), digest)
+	}
+	return nil
+}
+
+func copyFile[F io.ReadCloser](w io.Writer, open func(string) (F, error), path string) error {
+	f, err := open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	_, err = io.Copy(w, f)
+	return err
+}

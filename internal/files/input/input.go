@@ -1,0 +1,121 @@
+// Package input opens the files from which simulations are built: models, tables, schedules and faults.
+//
+// Its functions behave like those of package os until a command calls [Freeze]. From then on each file
+// is read from disk once, and all trials of a study see the same bytes, whatever happens to the file.
+// A file that cannot be kept in memory is watched instead: see [Watch].
+//
+// The state belongs to the process, as the file system does, so that no reader needs a handle to it.
+package input
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+)
+
+// maxKept is the size from which a file is watched and not kept.
+const maxKept = 256 << 20
+
+// snapshot holds what has been seen of the file system.
+type snapshot struct {
+	infos, contents, listings, stamps sync.Map // functions that return each, by path
+}
+
+var frozen struct {
+	sync.RWMutex
+	*snapshot // nil unless there are holders
+	holders   int
+}
+
+// Freeze keeps every file as it is first seen, until thaw is called. Calls that overlap share their files.
+func Freeze() (thaw func()) {
+	frozen.Lock()
+	defer frozen.Unlock()
+	if frozen.holders == 0 {
+		frozen.snapshot = &snapshot{}
+	}
+	frozen.holders++
+	return func() {
+		frozen.Lock()
+		defer frozen.Unlock()
+		frozen.holders--
+		if frozen.holders == 0 {
+			frozen.snapshot = nil
+		}
+	}
+}
+
+func current() *snapshot {
+	frozen.RLock()
+	defer frozen.RUnlock()
+	return frozen.snapshot
+}
+
+// once returns what read returned when it was first called for a path.
+func once[T any](seen *sync.Map, path string, read func(string) (T, error)) (T, error) {
+	if path == "" { // which is not "."
+		return read(path)
+	}
+	first, _ := seen.LoadOrStore(filepath.Clean(path), sync.OnceValues(func() (T, error) { return read(path) }))
+	return first.(func() (T, error))()
+}
+
+// Stat is [os.Stat].
+func Stat(path string) (fs.FileInfo, error) {
+	if s := current(); s != nil {
+		return once(&s.infos, path, os.Stat)
+	}
+	return os.Stat(path)
+}
+
+// ReadDir is [os.ReadDir]. The caller must not modify the list.
+func ReadDir(path string) ([]fs.DirEntry, error) {
+	if s := current(); s != nil {
+		return once(&s.listings, path, os.ReadDir)
+	}
+	return os.ReadDir(path)
+}
+
+// Open is [os.Open].
+func Open(path string) (io.ReadCloser, error) {
+	s := current()
+	if s == nil {
+		return os.Open(path)
+	}
+	if info, err := Stat(path); err == nil && info.Size() >= maxKept {
+		Watch(path)
+	}
+	if _, watched := s.stamps.Load(filepath.Clean(path)); watched {
+		return os.Open(path)
+	}
+	content, err := once(&s.contents, path, readLimited)
+	return io.NopCloser(bytes.NewReader(content)), err
+}
+
+// readLimited reads a file whose size may be unknown, such as a pipe.
+func readLimited(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	content, err := io.ReadAll(io.LimitReader(f, maxKept))
+	if len(content) == maxKept {
+		return nil, fmt.Errorf("%s: %d MiB or more: want a smaller file", path, maxKept>>20)
+	}
+	return content, err
+}
+
+// ReadFile is [os.ReadFile].
+func ReadFile(path string) ([]byte, error) {
+	f, err := Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(f)
+}

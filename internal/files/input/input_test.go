@@ -1,0 +1,79 @@
+package input
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func write(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestAFrozenFileStaysAsItWasFirstSeen(t *testing.T) {
+	t.Chdir(t.TempDir())
+	write(t, "a.csv", "first")
+	thaw := Freeze()
+	before, _ := Digest(".")
+	_, missing := ReadFile("b.csv")
+	write(t, "a.csv", "second")
+	write(t, "b.csv", "new")
+	text, err := ReadFile("./a.csv")
+	if during, _ := Digest("."); string(text) != "first" || err != nil || during != before {
+		t.Errorf("%q, %v; digest %s, was %s", text, err, during, before)
+	}
+	if _, err := ReadFile("b.csv"); !errors.Is(missing, fs.ErrNotExist) || err != missing {
+		t.Errorf("a file that was missing: %v, then %v", missing, err)
+	}
+	thaw()
+	if after, _ := Digest("."); after == before {
+		t.Error("the files are still frozen")
+	}
+}
+
+func TestEveryChangeOfAWatchedFileIsNamed(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for name, change := range map[string]func(){
+		"grown":    func() { write(t, "a", "longer") },
+		"removed":  func() { _ = os.Remove("a") },
+		"replaced": func() { _ = os.Rename("b", "a") },
+	} {
+		write(t, "a", "one")
+		write(t, "b", "two")
+		thaw := Freeze()
+		Watch("a")
+		before := Unchanged()
+		change()
+		Watch("a")
+		if e, ok := errors.AsType[*ChangedError](Unchanged()); before != nil || !ok || e.Path != "a" {
+			t.Errorf("%s: %v before, %v after", name, before, e)
+		}
+		thaw()
+	}
+}
+
+// A file that a run opened by itself could differ from the one in the digest of its trial.
+func TestRunsOpenNoFileByThemselves(t *testing.T) {
+	direct := regexp.MustCompile(`\bos\.(Open|ReadFile|ReadDir|Stat)\(`)
+	for _, dir := range []string{"latency", "fleet", "engine", "routing", "cluster", "workload", "tokenize", "internal/run", "internal/deploy"} {
+		_ = filepath.WalkDir(filepath.Join("../../..", dir), func(path string, e fs.DirEntry, err error) error {
+			if err != nil || e.Name() == "calibrate" { // a tool that makes the built-in tables
+				return fs.SkipDir
+			}
+			if filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
+				return nil
+			}
+			if text, _ := os.ReadFile(path); direct.Match(text) {
+				t.Errorf("%s calls %s…): want the function of package input", path, direct.Find(text))
+			}
+			return nil
+		})
+	}
+}

@@ -1,0 +1,59 @@
+package input
+
+import (
+	"io/fs"
+	"os"
+)
+
+// ChangedError names a file that has changed while it was in use.
+type ChangedError struct{ Path string }
+
+func (e *ChangedError) Error() string { return e.Path + ": the file has changed since it was opened" }
+
+// Stamp is the state of a file at one time.
+type Stamp struct {
+	Path string
+	info fs.FileInfo // nil if there was no file
+}
+
+// StampOf returns the present state of a file.
+func StampOf(path string) Stamp {
+	info, _ := os.Stat(path) // a missing file is a state too
+	return Stamp{path, info}
+}
+
+// Changed reports whether the file has been written, replaced, created or removed since.
+func (s Stamp) Changed() bool {
+	was := s.info
+	is := StampOf(s.Path).info
+	if was == nil || is == nil {
+		return (was == nil) != (is == nil)
+	}
+	return !os.SameFile(was, is) || was.Size() != is.Size() || !was.ModTime().Equal(is.ModTime())
+}
+
+// Watch makes [Unchanged] compare the file with the stamp, unless it is watched already. It does nothing
+// without [Freeze].
+func (s Stamp) Watch() {
+	if snapshot := current(); snapshot != nil {
+		_, _ = once(&snapshot.stamps, s.Path, func(string) (Stamp, error) { return s, nil })
+	}
+}
+
+// Watch is for a file that is too large to keep, or that another program reads. It must be called before
+// the file is first read.
+func Watch(path string) { StampOf(path).Watch() }
+
+// Unchanged returns a [*ChangedError] if a watched file has changed. Otherwise all that was read since
+// [Freeze] belongs to one state of each file.
+func Unchanged() (err error) {
+	if s := current(); s != nil {
+		s.stamps.Range(func(_, first any) bool {
+			if stamp, _ := first.(func() (Stamp, error))(); stamp.Changed() {
+				err = &ChangedError{stamp.Path}
+			}
+			return err == nil
+		})
+	}
+	return err
+}
