@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/metrics"
@@ -103,11 +105,12 @@ func (y *Study) Run(ctx context.Context) (*fleet.Ideal, error) {
 		}
 	})
 	var ideal *fleet.Ideal
+	y.main.run.AbandonWith(ctx)
 	r, err := y.main.run.Run(ctx)
 	if err == nil {
 		trials.Wait()
-		err = context.Cause(ctx)
 	}
+	err = cmp.Or(input.Unchanged(), context.Cause(ctx), err)
 	if err == nil {
 		ideal, err = y.conclude(r)
 	}

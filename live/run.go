@@ -180,6 +180,9 @@ func (r *Replay) measure(ctx context.Context, l *loop, p plan, draft *rundir.Dra
 	return one, c, nil
 }
 
+// Info returns what the run.json of each repetition will say of the settings, the trace and the servers.
+func (r *Replay) Info() (*rundir.Info, error) { return r.info(0) }
+
 // info returns the contents of run.json.
 func (r *Replay) info(i int) (*rundir.Info, error) {
 	s := &r.settings

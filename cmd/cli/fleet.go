@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/screen"
 )
 
@@ -64,6 +65,7 @@ findings, and the figures of the configured run.`,
 }
 
 func (f *fleetFlags) run(cmd *cobra.Command, args []string) error {
+	defer input.Freeze()()
 	if err := f.parse(args); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/recommend"
 	reports "github.com/reprise-sim/reprise/internal/results/report"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -93,6 +94,7 @@ func (f *recommendFlags) parse(cmd *cobra.Command) (err error) {
 }
 
 func (f *recommendFlags) run(cmd *cobra.Command, args []string) (err error) {
+	defer input.Freeze()()
 	var abort aborter
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
@@ -118,7 +120,7 @@ func (f *recommendFlags) run(cmd *cobra.Command, args []string) (err error) {
 	}
 	s, err := recommend.Prepare(ctx, lab, f.question)
 	if err == nil {
-		err = f.begin(folder, &abort)
+		err = f.begin(cmd, folder, &abort)
 	}
 	if err != nil {
 		return err
@@ -128,6 +130,7 @@ func (f *recommendFlags) run(cmd *cobra.Command, args []string) (err error) {
 	if err != nil {
 		return f.ended(cmd.ErrOrStderr(), err)
 	}
+	f.tellReuse(cmd.ErrOrStderr(), lab.Runner)
 	return f.conclude(cmd, answer, folder)
 }
 

@@ -19,6 +19,9 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/loadtest"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/sweep"
 	"github.com/reprise-sim/reprise/internal/trial"
@@ -45,6 +48,7 @@ func (f *studyFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.out, "out", "", "write the results to `DIR`, and reuse the trials that it holds")
 	addJobs(cmd, &f.jobs)
 	f.runFlags.add(cmd)
+	flags.Lookup("overwrite").Usage = "run the trials in --out again, and replace other results there"
 }
 
 // maxJobs is far above the cores of any machine.
@@ -160,6 +164,9 @@ func (f *studyFlags) lab(cmd *cobra.Command, files []string) (*sweep.Lab, *sweep
 		lab.Prices[gpu.Name] = usd
 	}
 	folder, err := sweep.NewFolder(f.out, files, f.overwrite)
+	if err == nil && !f.overwrite {
+		err = loadtest.Absent(f.out)
+	}
 	if err == nil {
 		lab.Runner = trial.NewRunner(f.jobs, folder.Store())
 		lab.Build, err = buildIdentity()
@@ -181,19 +188,36 @@ func buildIdentity() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return sweep.Content(path)
+	return input.DigestOnDisk(path)
 }
 
 // begin creates the folder, and from then on lets a stop signal end the trials instead of the process.
-func (f *studyFlags) begin(folder *sweep.Folder, abort *aborter) error {
+func (f *studyFlags) begin(cmd *cobra.Command, folder *sweep.Folder, abort *aborter) error {
 	if folder != nil {
 		abort.left = "interrupted: " + f.kept()
 	}
 	abort.running.Store(true)
-	return folder.Create()
+	err := folder.Create()
+	// If this command is stopped, the next must not mix its trials with those of the program before an
+	// edit. A shard leaves the trials of the others alone.
+	renewsProgram := f.overwrite && cmd.Flags().Changed("policy") && !cmd.Flags().Changed("shard")
+	if err == nil && folder != nil && renewsProgram {
+		err = folder.Store().DropPrograms()
+	}
+	return err
+}
+
+// tellReuse says how many trials came from the folder, if any did.
+func (f *studyFlags) tellReuse(stderr io.Writer, r *trial.Runner) {
+	if reused, all := r.Reused(); reused > 0 && !f.quiet {
+		remark(stderr, fmt.Sprintf("reused %d of %s from %s; --overwrite runs them again", reused, human.Plural(all, "trial"), f.out))
+	}
 }
 
 func (f *studyFlags) kept() string {
+	if f.overwrite {
+		return "the finished trials are in " + f.out + "; repeat the command without --overwrite to go on"
+	}
 	return "the finished trials are in " + f.out + "; repeat the command to go on"
 }
 

@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/human"
 	reports "github.com/reprise-sim/reprise/internal/results/report"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -20,7 +22,7 @@ import (
 type sweepFlags struct {
 	studyFlags
 	shard string
-	live  liveSweep
+	live  liveFlags
 }
 
 func newSweep() *cobra.Command {
@@ -35,6 +37,7 @@ the knee: the first load that misses the target. --vary scale=max and --vary use
 search for it, and so say how many users fit.
 
 --out keeps each finished trial, so the same command goes on after Ctrl-C or a kill.
+--overwrite runs them again.
 With --target the trials are replays on a real server. Then only the load may vary, and the
 flags of "reprise replay" apply. See docs/sweep.md.
 
@@ -66,6 +69,13 @@ func (f *sweepFlags) parseShard(cmd *cobra.Command) (s sweep.Shard, err error) {
 	return s, nil
 }
 
+// In a grid of more than largeGrid points the rows are most of the heap, which must not triple between
+// two collections.
+const (
+	largeGrid          = 5000
+	largeGridGCPercent = 50
+)
+
 func (f *sweepFlags) run(cmd *cobra.Command, args []string) error {
 	grid, err := f.grid(cmd)
 	if err == nil && grid == nil {
@@ -87,6 +97,10 @@ func (f *sweepFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	defer input.Freeze()()
+	if grid.Size() > largeGrid {
+		defer debug.SetGCPercent(debug.SetGCPercent(largeGridGCPercent))
+	}
 	var abort aborter
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
@@ -99,7 +113,7 @@ func (f *sweepFlags) run(cmd *cobra.Command, args []string) error {
 		err = lab.Prepare(base, grid)
 	}
 	if err == nil {
-		err = f.begin(folder, &abort)
+		err = f.begin(cmd, folder, &abort)
 	}
 	if err != nil {
 		return err
@@ -107,15 +121,20 @@ func (f *sweepFlags) run(cmd *cobra.Command, args []string) error {
 	bar := newProgress(cmd.ErrOrStderr(), f.quiet)
 	defer bar.stop()
 	lab.Runner.Progress = func(done int) { bar.trials(done, shard.Trials(grid)) }
+	lab.Judge = f.failOn.checkJSON
 	result, err := lab.Sweep(ctx, base, grid, shard)
 	bar.stop()
 	if err != nil {
 		return f.ended(cmd.ErrOrStderr(), err)
 	}
+	f.tellReuse(cmd.ErrOrStderr(), lab.Runner)
 	if cmd.Flags().Changed("shard") {
-		return f.conclude(cmd, result, nil, fmt.Sprintf("the trials of shard %s are in %s; without --shard, the command writes the results", f.shard, f.out))
+		return f.conclude(cmd, result, fmt.Sprintf("the trials of shard %s are in %s; without --shard, the command writes the results", f.shard, f.out))
 	}
-	return f.conclude(cmd, result, folder, "results: "+f.out+" (draw them: reprise report "+f.out+" --html sweep.html)")
+	if err := folder.WriteSweep(result); err != nil {
+		return also(f.ended(cmd.ErrOrStderr(), err), f.conclude(cmd, result, ""))
+	}
+	return f.conclude(cmd, result, "results: "+f.out+" (draw them: reprise report "+f.out+" --html sweep.html)")
 }
 
 // firstGPU names the first GPU of an axis, because the flags of a server's command line that describe
@@ -127,28 +146,23 @@ func firstGPU(g sweep.Grid) []config.Short {
 	return nil
 }
 
-// conclude stores and prints a sweep, and returns the error that sets the exit status.
-func (f *sweepFlags) conclude(cmd *cobra.Command, s *study.Sweep, folder *sweep.Folder, where string) error {
-	text, err := jsonOf(s)
-	if err != nil {
-		return fail(err)
-	}
-	unsaved := folder.Write(map[string][]byte{study.ResultsFile: s.Rows.CSV(), study.SweepFile: text})
+// conclude prints a sweep and where it is stored, and returns the error that sets the exit status.
+func (f *sweepFlags) conclude(cmd *cobra.Command, s *study.Sweep, where string) (err error) {
 	if f.json {
-		_, err = cmd.OutOrStdout().Write(text)
+		err = s.WriteJSON(cmd.OutOrStdout())
 	} else {
-		err = reports.WriteText(cmd.OutOrStdout(), reports.SweepTables(s, s.Rows.Records()), false)
+		err = reports.WriteText(cmd.OutOrStdout(), reports.SweepTables(s, reports.SweepRecords(s)), false)
 	}
-	if err := errors.Join(unsaved, err); err != nil {
+	if err != nil {
 		return f.ended(cmd.ErrOrStderr(), err)
 	}
-	if f.out != "" && !f.quiet {
+	if where != "" && f.out != "" && !f.quiet {
 		remark(cmd.ErrOrStderr(), where)
 	}
 	var held []error
 	for _, row := range s.Rows.Rows {
-		if err := f.failOn.checkJSON(row.Summary); row.Status == study.OK && err != nil {
-			held = append(held, fmt.Errorf("with %s: %w", strings.Join(row.Labels, ", "), err))
+		if row.Held != nil {
+			held = append(held, fmt.Errorf("with %s: %w", strings.Join(row.Labels, ", "), row.Held))
 		}
 	}
 	if held != nil {

@@ -3,250 +3,319 @@ package cli
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/loadtest"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/sweep"
-	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// liveSweep gives `reprise sweep` the flags of `reprise replay`. It notes what the user typed, and
-// gives that to a replay of its own for each load.
+// liveSweep runs the replays of a sweep.
 type liveSweep struct {
-	typed      [][2]string // flags and their values, in order
-	replayOnly []string
-	shared     []string
-}
-
-// noted is the value of a flag that notes each use.
-type noted struct {
-	pflag.Value
-	name string
-	in   *liveSweep
-}
-
-func (n noted) Set(text string) error {
-	n.in.typed = append(n.in.typed, [2]string{n.name, text})
-	return n.Value.Set(text)
-}
-
-func (l *liveSweep) add(cmd *cobra.Command) {
-	flags := cmd.Flags()
-	newReplay().Flags().VisitAll(func(flag *pflag.Flag) {
-		own := flags.Lookup(flag.Name)
-		switch {
-		case own != nil:
-			l.shared = append(l.shared, flag.Name)
-		case flag.Name == "against" || flag.Name == "repetitions":
-			return
-		default:
-			own, l.replayOnly = flag, append(l.replayOnly, flag.Name)
-			own.Hidden = flag.Name != "target" && flag.Name != "resume"
-			flags.AddFlag(own)
-		}
-		own.Value = noted{own.Value, flag.Name, l}
-	})
-	flags.Lookup("target").Usage = "replay on the server at `URL` instead of simulating; repeatable"
-	flags.Lookup("resume").Usage = "with --target: keep the loads that --out holds, and run the others"
-}
-
-// check refuses the flags of replays in a simulated sweep, and those of simulations in a live one.
-func (l *liveSweep) check(cmd *cobra.Command) (err error) {
-	isLive := cmd.Flags().Changed("target")
-	cmd.Flags().Visit(func(flag *pflag.Flag) {
-		replays := slices.Contains(l.replayOnly, flag.Name)
-		switch {
-		case replays && !isLive && flag.Name != "resume": // a simulated sweep always resumes
-			err = fmt.Errorf("--%s: want --target as well: it is a flag of replays", flag.Name)
-		case isLive && !replays && !slices.Contains(l.shared, flag.Name) && !slices.Contains([]string{"vary", "space", "attain", "window"}, flag.Name):
-			err = fmt.Errorf("--%s: want no --target: it is a flag of simulations", flag.Name)
-		}
-	})
-	return err
-}
-
-// ofSweep lists the shared flags that the sweep deals with itself.
-var ofSweep = []string{"out", "resume", "json", "fail-on", "run-id", "window"}
-
-// replay returns the flags of the replay at one load, and its command line without the secrets.
-func (l *liveSweep) replay(parent *cobra.Command, flag, load string) (f *replayFlags, cmd *cobra.Command, line []string, err error) {
-	f, cmd = &replayFlags{settings: live.Defaults()}, &cobra.Command{}
-	f.add(cmd)
-	cmd.SetErr(parent.ErrOrStderr())
-	for _, t := range append(slices.Clone(l.typed), [2]string{flag, load}) {
-		if t[0] == "run-id" { // the name is part of the cache salt
-			err = cmp.Or(err, cmd.Flags().Set(t[0], t[1]+"-"+load))
-		}
-		if slices.Contains(ofSweep, t[0]) {
-			continue
-		}
-		err = cmp.Or(err, cmd.Flags().Set(t[0], t[1]))
-		if !slices.Contains([]string{"header", "quiet", "overwrite"}, t[0]) {
-			line = append(line, t[:]...)
-		}
-	}
-	if err == nil {
-		err = f.resolve(cmd)
-	}
-	if err == nil && f.settings.CacheSalt == live.SaltNone {
-		err = errors.New("--cache-salt: none: want another: each load would find the prompts of the one before in the cache")
-	}
-	return f, cmd, line, cmp.Or(err, byFlag(cmd.Flags(), f.settings.Validate()))
-}
-
-// liveTrials runs the replays of a sweep.
-type liveTrials struct {
 	*sweepFlags
 	cmd    *cobra.Command
-	flag   string // of the load
+	abort  aborter
 	paths  []string
+	resume bool
 	trace  trace.Trace
 	target study.Target
-	store  *trial.Store
-	begin  func() error
-	abort  *aborter
-	ran    bool
+	work   *loadtest.Work
+	folder *loadtest.Folder
+
+	unreachable            error // why a resumed sweep can only use the loads that it has
+	reused, sent, measured int   // loads
 }
 
 func (f *sweepFlags) runLive(cmd *cobra.Command, args []string, grid sweep.Grid) error {
 	if len(grid) > 1 || !sweep.IsLoad(grid[0].Name) {
 		return errors.New("--target: want one axis, and that a load: --vary rate=…, speedup=… or concurrency=…")
 	}
-	var abort aborter
-	ctx, stop := onInterrupt(cmd.Context(), &abort)
+	l := &liveSweep{sweepFlags: f, cmd: cmd, paths: args, resume: f.live.resume}
+	ctx, stop := onInterrupt(cmd.Context(), &l.abort)
 	defer stop()
-	l := &liveTrials{sweepFlags: f, cmd: cmd, flag: strings.TrimPrefix(grid[0].Name, "arrival."), paths: args, abort: &abort}
-	folder, err := sweep.NewFolder(f.out, sweep.SweepFiles, f.overwrite)
-	if err == nil {
-		l.store, l.begin = folder.Store(), func() error { return f.begin(folder, &abort) }
-		err = l.prepare(grid)
+	f.live.set.SetErr(cmd.ErrOrStderr())
+	if err := l.prepare(&grid[0]); err != nil {
+		return err
+	}
+	if err := l.openFolder(ctx); err != nil {
+		return err
+	}
+	defer l.folder.Close()
+	result, err := sweep.Rising(grid, l.target, func(load string) (*study.Trial, error) { return l.try(ctx, load) })
+	if err != nil && l.sent == 0 {
+		return err
+	}
+	if err != nil && l.measured+l.reused == 0 {
+		return also(err, l.unreplaced())
+	}
+	return also(err, l.finish(result))
+}
+
+// prepare checks every load before the first is sent, and opens the trace.
+func (l *liveSweep) prepare(axis *keys.Axis) (err error) {
+	f := &l.live
+	if l.target, err = l.studyFlags.target(l.cmd); err != nil {
+		return err
+	}
+	if l.out == "" && l.cmd.Flags().Changed("out") {
+		return errors.New("--out: \"\": want a folder")
+	}
+	if l.resume && (l.out == "" || l.overwrite) {
+		return errors.New("--resume: want --out with the folder of the earlier sweep, and no --overwrite")
+	}
+	if err := cmp.Or(f.resolveAt(loadtest.Flag(axis.Name), axis.Values[0].Label), l.checkLoads(axis)); err != nil {
+		return err
+	}
+	sla := f.settings.SLA
+	if sla != nil && l.attain > 0 { // so that a report on a run judges it alike
+		sla.Attain = &l.attain
+	}
+	if err := cmp.Or(requireFiles(l.cmd, l.paths), l.failOn.validate(sla)); err != nil {
+		return err
+	}
+	l.trace, err = f.trace.open(&f.set, l.paths)
+	if err == nil && sweep.Small(l.trace) { // so that a log may grow meanwhile
+		l.trace, err = trace.InMemory(l.trace)
 	}
 	if err != nil {
 		return err
 	}
-	result, err := sweep.Rising(grid, l.target, func(load string) (*study.Trial, error) { return l.try(ctx, load) })
-	if err != nil && result.Rows.Rows[0].Status != study.OK {
-		return err
-	}
-	return also(err, f.conclude(cmd, result, folder, "results, and a run for each load: "+f.out))
+	l.target.Attain = cmp.Or(l.attain, sla.Share())
+	l.target.SLA = sla
+	l.target.TraceDigest = rundir.Digest(l.trace)
+	reading, _ := f.trace.settingsFor(&f.set, l.paths) // open has checked them
+	l.work, err = loadtest.NewWork(axis.Name, f.settings, reading, l.trace)
+	return err
 }
 
-// prepare checks every load before the first is sent, and opens the trace.
-func (l *liveTrials) prepare(grid sweep.Grid) (err error) {
-	resume := l.cmd.Flags().Changed("resume")
-	if l.target, err = l.studyFlags.target(l.cmd); err != nil {
-		return err
-	}
-	if resume && l.out == "" {
-		return errors.New("--resume: want --out with the folder of the earlier sweep")
-	}
-	var first *replayFlags
-	for i, v := range grid[0].Values {
-		f, _, _, err := l.live.replay(l.cmd, l.flag, v.Label)
-		if err != nil {
+func (l *liveSweep) checkLoads(axis *keys.Axis) error {
+	for i, v := range axis.Values {
+		s, err := loadtest.At(l.live.settings, axis.Name, v.Label)
+		if err = cmp.Or(err, byFlag(l.live.set.Flags(), s.Validate())); err != nil {
 			return err
 		}
-		if _, err := os.Stat(filepath.Join(l.dir(v.Label), rundir.InfoFile)); l.out != "" && err == nil && !resume && !l.overwrite {
-			return fmt.Errorf("%s: holds a run: want --resume to keep it, or --overwrite", l.dir(v.Label))
+		if slices.ContainsFunc(axis.Values[:i], func(other keys.Value) bool { return loadtest.Value(other.Label) == loadtest.Value(v.Label) }) {
+			return fmt.Errorf("%s: %s stands twice: want each value once", axis.At, v.Label)
 		}
-		if slices.ContainsFunc(grid[0].Values[:i], func(other keys.Value) bool { return other.Label == v.Label }) {
-			return fmt.Errorf("%s: %s stands twice: want each value once", grid[0].At, v.Label)
+	}
+	return nil
+}
+
+// openFolder checks --out. A resumed sweep must have the settings and the servers of the earlier one.
+func (l *liveSweep) openFolder(ctx context.Context) (err error) {
+	l.folder, err = loadtest.Open(l.out, l.work, l.resume, l.overwrite)
+	if err == nil && l.folder.Resumes() {
+		err = l.probe(ctx)
+	}
+	if m, ok := errors.AsType[*loadtest.Mismatch](err); ok {
+		if flag := l.flagFor(m.Key); flag != "" {
+			m.Key += " (--" + flag + ")"
 		}
-		first = cmp.Or(first, f)
-	}
-	l.target.Attain = cmp.Or(l.target.Attain, first.settings.SLA.Share())
-	if err := cmp.Or(requireFiles(l.cmd, l.paths), l.failOn.validate(first.settings.SLA)); err != nil {
-		return err
-	}
-	if l.trace, err = first.trace.open(l.cmd, l.paths); err == nil {
-		l.target.SLA, l.target.TraceDigest = first.settings.SLA, rundir.Digest(l.trace)
+		return fmt.Errorf("--resume: %w", m)
 	}
 	return err
 }
 
-func (l *liveTrials) dir(load string) string {
-	if l.out == "" {
-		return ""
+// flagFor returns the flag behind a key of the settings, or "".
+func (l *liveSweep) flagFor(key string) string {
+	flags := l.cmd.Flags()
+	if strings.HasPrefix(key, "sla.") && !flags.Changed(flagOf(flags, key)) {
+		return "slo"
 	}
-	return filepath.Join(l.out, l.flag+"-"+load)
+	for _, name := range []string{key, strings.TrimSuffix(key, "_ms"), strings.TrimSuffix(key, "s")} {
+		if flag := flagOf(flags, name); flags.Lookup(flag) != nil && flag != "trace" && flag != key {
+			return flag
+		}
+	}
+	return ""
 }
 
-// try replays one load, unless --resume finds its trial.
-func (l *liveTrials) try(ctx context.Context, load string) (t *study.Trial, err error) {
-	f, cmd, line, err := l.live.replay(l.cmd, l.flag, load)
+// probe compares the servers with those of the earlier loads. If they are gone, their loads still count.
+func (l *liveSweep) probe(ctx context.Context) error {
+	f := l.live.replayFlags
+	f.telemetry = telemetryFlags{}
+	o, _, _ := f.options(&l.live.set, l.paths, &l.abort, newLiveProgress(nil, true)) // only telemetry can fail
+	r, err := f.prepare(ctx, &l.live.set, keys.Copy(f.settings), l.trace, o)
+	if errors.As(err, new(*live.Unable)) && l.folder.MeasuredAt(f.settings.Targets) {
+		l.unreachable = err
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(l.admit(r, ""), r.Abort())
+}
+
+func (l *liveSweep) admit(r *live.Replay, dir string) error {
+	info, err := r.Info()
+	if err != nil {
+		return err
+	}
+	return l.folder.Admit(info, dir)
+}
+
+// try returns the trial of a load, which it replays unless --resume has found its run.
+func (l *liveSweep) try(ctx context.Context, load string) (*study.Trial, error) {
+	if run := l.folder.Kept(load); run != nil {
+		l.reused++
+		return l.work.Score(load, run, loadtest.CallsOf(run), &l.target)
+	}
+	if l.unreachable != nil {
+		return nil, l.unreachable
+	}
+	var seen seenCalls
+	one, err := l.replay(ctx, load, &seen)
+	if one == nil && ctx.Err() != nil {
+		remark(l.cmd.ErrOrStderr(), l.stoppedAt(load))
+		return nil, errInterrupted
+	}
+	if one == nil && l.sent == 0 {
+		return nil, err
+	}
+	var t *study.Trial
+	if err == nil {
+		t, err = l.score(load, one, seen)
+	}
+	if err != nil {
+		return nil, fail(fmt.Errorf("at %s %s: %w", loadtest.Flag(l.work.Axis), load, err))
+	}
+	l.measured++
+	return t, nil
+}
+
+func (l *liveSweep) stoppedAt(load string) string {
+	text := "interrupted at " + loadtest.Flag(l.work.Axis) + " " + load
+	if dir := l.folder.Dir(); dir != "" {
+		text += ": to go on, repeat the command with --resume --out " + dir
+	}
+	if l.overwrite {
+		text += " and without --overwrite"
+	}
+	return text
+}
+
+// replay sends one load. It returns nil unless that has run to its end.
+func (l *liveSweep) replay(ctx context.Context, load string, seen *seenCalls) (_ *live.Repetition, err error) {
+	f, flags := l.live.replayFlags, &l.live.set
+	f.settings, _ = loadtest.At(f.settings, l.work.Axis, load) // it has been checked
+	dir, again, err := l.folder.Vacate(load)
 	if err != nil {
 		return nil, err
 	}
-	digest, _ := sweep.Digest(line, l.target.TraceDigest, l.target.WindowMs) // texts and a finite number
-	if l.cmd.Flags().Changed("resume") {
-		if t := l.store.Get(digest); t != nil {
-			return t, nil
-		}
-		f.overwrite = true // what the folder holds is not this trial
+	if again { // the server may still cache what was sent under the same --run-id
+		f.settings.Run += "-" + rand.Text()[:4]
 	}
-	f.out = l.dir(load)
-	if sla := f.settings.SLA; sla != nil && l.attain > 0 { // so that a report on the run judges it alike
-		sla.Attain = &l.attain
-	}
-	scorer := trial.NewScorer(f.settings.SLA, &l.target)
-	bar := newLiveProgress(cmd.ErrOrStderr(), f.quiet)
+	f.out = dir
+	bar := newLiveProgress(flags.ErrOrStderr(), f.quiet)
 	defer bar.stop()
-	o, done, err := f.options(cmd, l.paths, l.abort, bar)
+	o, done, err := f.options(flags, l.paths, &l.abort, bar)
 	defer func() { err = also(err, done()) }()
 	if err != nil {
 		return nil, err
 	}
-	o.Observers = append(o.Observers, scoring{scorer})
-	r, err := f.prepare(ctx, cmd, f.settings, l.trace, o)
-	if err == nil {
-		err = l.begin()
+	if dir == "" {
+		o.Observers = append(o.Observers, seen)
 	}
+	r, err := f.prepare(ctx, flags, f.settings, l.trace, o)
 	if err != nil {
 		return nil, err
 	}
-	if !l.ran {
-		f.announce(cmd, r)
+	if err := l.begin(r, dir, f.settings.Run); err != nil {
+		return nil, errors.Join(err, r.Abort())
 	}
-	l.ran = true
 	result, err := r.Run(ctx)
-	if err == nil && result.Interrupted {
-		remark(l.cmd.ErrOrStderr(), "interrupted: the results cover the loads before "+load)
-		return nil, errInterrupted
+	if err != nil || len(result.Repetitions) == 0 || result.Repetitions[0].Info.Interrupted {
+		return nil, err
 	}
-	if err == nil {
-		err = cmp.Or(result.Repetitions[0].Invalid(), result.Repetitions[0].Outage())
-	}
-	if err == nil {
-		t, err = scorer.Trial(digest, result.Repetitions[0].Summary)
-	}
-	if err == nil {
-		err = l.store.Put(t)
-	}
-	if err != nil {
-		return nil, fail(fmt.Errorf("at %s %s: %w", l.flag, load, err))
-	}
-	return t, nil
+	return result.Repetitions[0], nil
 }
 
-// scoring shows the calls of a replay to a scorer.
-type scoring struct{ *trial.Scorer }
+// begin lets a prepared replay start, and from then on lets a stop signal end it instead of the process.
+func (l *liveSweep) begin(r *live.Replay, dir, run string) error {
+	if err := l.admit(r, dir); err != nil {
+		return fmt.Errorf("the servers have changed: %w", err)
+	}
+	if err := l.folder.Begin(run); err != nil {
+		return err
+	}
+	if l.sent == 0 {
+		if dir != "" {
+			l.abort.left = "interrupted: the finished loads are in " + l.folder.Dir() + ", where --resume goes on"
+		}
+		l.abort.running.Store(true)
+		l.live.announce(l.cmd, r)
+	}
+	l.sent++
+	return nil
+}
 
-func (s scoring) Call(_ *trace.Task, row *metrics.Row, _ *rundir.LiveCall) { s.Add(row) }
-func (scoring) Begin(int, string, time.Time)                               {}
-func (scoring) Offered()                                                   {}
-func (scoring) Tool(*trace.Task, string, float64, float64)                 {}
-func (scoring) End()                                                       {}
+// score judges a replay by its files if it has some, so that a resumed sweep gives the same figures.
+func (l *liveSweep) score(load string, one *live.Repetition, seen seenCalls) (*study.Trial, error) {
+	if err := cmp.Or(one.Invalid(), one.Outage()); err != nil {
+		return nil, err
+	}
+	if one.Dir == "" {
+		return l.work.Score(load, &rundir.Run{Info: *one.Info, Summary: *one.Summary}, seen.each, &l.target)
+	}
+	run, err := rundir.Open(one.Dir)
+	if err != nil {
+		return nil, err
+	}
+	return l.work.Score(load, run, loadtest.CallsOf(run), &l.target)
+}
+
+// finish stores and prints the loads that have run.
+func (l *liveSweep) finish(s *study.Sweep) error {
+	s.Findings.Join(l.folder.Findings()...)
+	for i := range s.Rows.Rows {
+		if row := &s.Rows.Rows[i]; row.Status == study.OK {
+			row.Held = l.failOn.checkJSON(row.Summary)
+		}
+	}
+	if l.reused > 0 && !l.quiet {
+		remark(l.cmd.ErrOrStderr(), fmt.Sprintf("reused %d of %s from %s; --overwrite runs them again", l.reused, human.Plural(l.reused+l.measured, "trial"), l.out))
+	}
+	written, err := l.folder.Conclude(s)
+	where := "results, and a run for each load: " + l.folder.Dir()
+	if !written {
+		where = "the results in " + l.folder.Dir() + " are unchanged; the runs of all finished loads are there"
+	}
+	return also(also(fail(err), l.unreplaced()), l.conclude(l.cmd, s, where))
+}
+
+// unreplaced returns an error if the sweep did not replace the one that it was to overwrite.
+func (l *liveSweep) unreplaced() error {
+	if old := l.folder.Unreplaced(); old != "" {
+		return notReplaced(old, l.folder.Dir(), "is unfinished")
+	}
+	return nil
+}
+
+// seenCalls keeps the calls of a replay that writes no files.
+type seenCalls []metrics.Row
+
+func (s seenCalls) each(show func(*metrics.Row)) error {
+	for i := range s {
+		show(&s[i])
+	}
+	return nil
+}
+
+func (s *seenCalls) Call(_ *trace.Task, row *metrics.Row, _ *rundir.LiveCall) { *s = append(*s, *row) }
+func (*seenCalls) Begin(int, string, time.Time)                               {}
+func (*seenCalls) Offered()                                                   {}
+func (*seenCalls) Tool(*trace.Task, string, float64, float64)                 {}
+func (*seenCalls) End()                                                       {}

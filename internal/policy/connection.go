@@ -36,12 +36,12 @@ type connection struct {
 }
 
 // connect starts a program. Its error output goes to log, or into error messages if that is nil.
-func connect(p *Program, log io.Writer) (*connection, error) {
+func connect(ctx context.Context, p *Program, log io.Writer) (*connection, error) {
 	stdin, input, errIn := os.Pipe()
 	output, stdout, errOut := os.Pipe()
 	defer stdin.Close()
 	defer stdout.Close()
-	ctx, kill := context.WithCancel(context.Background())
+	ctx, kill := context.WithCancel(ctx)
 	c := &connection{
 		timeout: p.timeout, input: input, output: output, messages: json.NewEncoder(input), answers: bufio.NewReaderSize(output, maxLine),
 		kill: kill, exited: make(chan struct{}),

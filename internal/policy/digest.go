@@ -1,24 +1,29 @@
 package policy
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"mvdan.cc/sh/v3/expand"
 	"mvdan.cc/sh/v3/syntax"
+
+	"github.com/reprise-sim/reprise/internal/files/input"
 )
 
-// Digest identifies the command, and the present content of the files that it names. Files that the
-// program opens by itself, such as imported modules, are not covered.
+// Digest identifies the command, and the present content of the files that it names or finds on PATH.
+// Files that the program opens by itself, such as imported modules, are not covered.
 func (p *Program) Digest() (string, error) {
 	h := sha256.New()
 	fmt.Fprintf(h, "%q\n", p.command)
-	for _, path := range namedFiles(p.command) {
-		f, err := os.Open(path)
+	for _, file := range p.files {
+		f, err := os.Open(file.Path)
 		if err != nil {
 			return "", err
 		}
@@ -30,6 +35,71 @@ func (p *Program) Digest() (string, error) {
 		fmt.Fprintf(h, "\n%d\n", n)
 	}
 	return fmt.Sprintf("sha256:%x", h.Sum(nil)), nil
+}
+
+// filesOf returns the present state of the files of a command. A log is taken to be its output.
+func filesOf(command string) (files []input.Stamp) {
+	for _, path := range append(namedFiles(command), programsOnPath(command)...) {
+		if filepath.Ext(path) != ".log" {
+			files = append(files, input.StampOf(path))
+		}
+	}
+	return files
+}
+
+// launcher matches the programs that only start another. They differ between machines on which a policy
+// is the same.
+var launcher = regexp.MustCompile(`^(python[0-9.]*|pypy[0-9.]*|uvx?|poetry|pipx|conda|node|npx|deno|bun|ruby|perl|java|julia|Rscript|go|cargo|(ba|da|z)?sh|env|exec|nice|nohup|stdbuf|taskset|time|timeout|tee)$`)
+
+// programsOnPath returns for each simple command the first of its words that PATH finds, other than a launcher.
+func programsOnPath(command string) (files []string) {
+	file, err := syntax.NewParser().Parse(strings.NewReader(command), "")
+	if err != nil {
+		return nil
+	}
+	config := expansion()
+	search := os.Getenv("PATH")
+	syntax.Walk(file, func(n syntax.Node) bool {
+		call, ok := n.(*syntax.CallExpr)
+		if !ok {
+			return true
+		}
+		for _, a := range call.Assigns {
+			if a.Name.Value == "PATH" {
+				search, _ = expand.Literal(config, a.Value) // a substitution cannot be followed
+			}
+		}
+		arguments, _ := expand.Fields(config, call.Args...)
+		if path := firstOnPath(arguments, search); path != "" {
+			files = append(files, path)
+		}
+		return true
+	})
+	return files
+}
+
+func firstOnPath(arguments []string, search string) string {
+	for _, word := range arguments {
+		if launcher.MatchString(filepath.Base(word)) {
+			continue
+		}
+		if word == "cd" || word == "-m" || filepath.Base(word) != word {
+			break // the rest are the arguments of a named file
+		}
+		for _, dir := range filepath.SplitList(search) {
+			if path, err := exec.LookPath(cmp.Or(dir, ".") + string(filepath.Separator) + word); err == nil {
+				return path
+			}
+		}
+		if info, err := os.Stat(word); err == nil && info.Mode().IsRegular() {
+			break
+		}
+	}
+	return ""
+}
+
+func expansion() *expand.Config {
+	return &expand.Config{Env: expand.ListEnviron(os.Environ()...), ReadDir2: os.ReadDir}
 }
 
 // namedFiles lists the regular files that the arguments and variables of a shell command name: as a whole,
@@ -65,7 +135,7 @@ func words(command string) (all []string) {
 	if err != nil {
 		return strings.Fields(command)
 	}
-	config := &expand.Config{Env: expand.ListEnviron(os.Environ()...), ReadDir2: os.ReadDir}
+	config := expansion()
 	syntax.Walk(file, func(n syntax.Node) bool {
 		switch n := n.(type) {
 		case *syntax.Redirect:

@@ -119,14 +119,17 @@ func TestTheDigestFollowsTheNamedFiles(t *testing.T) {
 		{"WEIGHTS=w.json ./router", "w.json", true},
 		{"python3 -m in.b", "in/b.py", true},
 		{"cd in && python3 c.py", "in/c.py", true},
+		{"PATH=in:$PATH router", "in/router", true},
+		{"PATH=in:$PATH timeout 60 router a.py", "in/router", true},
+		{"python3 a.py --log a.log", "a.log", false},
 		{"python3 a.py 2>log", "log", false},
 		{"python3 a.py", "w.json", false},
 	} {
 		var digests [2]string
 		for i := range digests {
-			err := os.WriteFile(filepath.FromSlash(c.file), []byte{byte(i)}, 0o666)
+			err := os.WriteFile(filepath.FromSlash(c.file), []byte{byte(i)}, 0o777)
 			if err == nil {
-				digests[i], err = (&Program{command: c.command}).Digest()
+				digests[i], err = (&Program{command: c.command, files: filesOf(c.command)}).Digest()
 			}
 			if err != nil {
 				t.Fatal(err)

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"context"
 	"errors"
 	"io"
 	"reflect"
@@ -12,6 +13,7 @@ type Process struct {
 	program *Program
 	hello   hello
 	log     io.Writer
+	ctx     context.Context // its end kills the program
 
 	connection *connection // nil before the first decision and after the end
 	err        error       // why it has ended
@@ -20,8 +22,11 @@ type Process struct {
 // NewProcess prepares the program for a run. keys has the type of [Program.DefaultKeys]. The program's
 // error output goes to log; if that is nil, errors quote its end.
 func (p *Program) NewProcess(keys any, seed int64, log io.Writer) *Process {
-	return &Process{program: p, hello: hello{Type: "hello", Protocol: protocol, Seed: seed, Keys: keys}, log: log}
+	return &Process{program: p, hello: hello{Type: "hello", Protocol: protocol, Seed: seed, Keys: keys}, log: log, ctx: context.Background()}
 }
+
+// KillWith makes the end of ctx kill the program. It must be called before the first decision.
+func (p *Process) KillWith(ctx context.Context) { p.ctx = ctx }
 
 // call sends a message and decodes the answer. After an error the program has ended.
 func (p *Process) call(message, answer any) error {
@@ -38,7 +43,7 @@ func (p *Process) call(message, answer any) error {
 }
 
 func (p *Process) start() (err error) {
-	p.connection, err = connect(p.program, p.log)
+	p.connection, err = connect(p.ctx, p.program, p.log)
 	if err != nil {
 		return err
 	}

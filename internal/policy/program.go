@@ -2,6 +2,7 @@ package policy
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/routing"
 )
 
@@ -46,6 +48,7 @@ var word = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]{0,63}$`)
 type Program struct {
 	command string
 	timeout time.Duration
+	files   []input.Stamp // those of the command that it does not write
 	declaration
 	keys reflect.Value // a struct with their defaults
 }
@@ -75,8 +78,23 @@ type key struct {
 
 // Describe runs a shell command until it has said what it is. A timeout of 0 is [DefaultTimeout].
 func Describe(command string, timeout time.Duration) (*Program, error) {
-	p := &Program{command: command, timeout: cmp.Or(timeout, DefaultTimeout)}
-	c, err := connect(p, nil)
+	p, err := describe(command, timeout)
+	if err == nil && slices.ContainsFunc(p.files, input.Stamp.Changed) { // an edit does not happen twice, but the program's own output does
+		p, err = describe(command, timeout)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p.files = slices.DeleteFunc(p.files, input.Stamp.Changed)
+	for _, f := range p.files {
+		f.Watch()
+	}
+	return p, nil
+}
+
+func describe(command string, timeout time.Duration) (*Program, error) {
+	p := &Program{command: command, timeout: cmp.Or(timeout, DefaultTimeout), files: filesOf(command)}
+	c, err := connect(context.Background(), p, nil)
 	if err != nil {
 		return nil, err
 	}

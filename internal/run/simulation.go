@@ -46,6 +46,7 @@ func Rows(ctx context.Context, p *Plan, t trace.Trace, o Options) (simulate.End,
 	if err != nil {
 		return simulate.End{}, err
 	}
+	s.AbandonWith(ctx)
 	end, err := s.loop().Run(ctx)
 	return end, errors.Join(err, s.close())
 }
@@ -146,6 +147,14 @@ func (s *Simulation) Run(ctx context.Context) (r *Result, err error) {
 		s.observer.tally.DescribeStart(r.Summary)
 	}
 	return r, err
+}
+
+// AbandonWith is for a caller that wants no result once ctx ends. The run then fails at once, and does not
+// wait for an answer of its policy program.
+func (s *Simulation) AbandonWith(ctx context.Context) {
+	if s.program != nil {
+		s.program.KillWith(ctx)
+	}
 }
 
 // Close releases a simulation that will not run.

@@ -5,47 +5,44 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
-	"github.com/zeebo/xxh3"
-
+	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/fit"
+	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// Digest returns the name of a trial. It covers all that decides the outcome: the program, the resolved
-// configuration, the content of the files that it reads, and the rules for scoring and aborting.
+// Digest returns the name of a trial. It covers all that decides its figures and findings: the program,
+// the resolved configuration, the files as package input gives them to the run, and the rules for scoring
+// and aborting. It hashes whole values, so a new key, or a new field of a point or a target, counts by itself.
 func (l *Lab) Digest(p *Point, abort bool) (string, error) {
 	identity, err := p.resolved.Identity(l.content)
 	if err != nil {
 		return "", err
 	}
-	parts := []any{l.Build, json.RawMessage(identity), digestOf(p.trace), l.Target.WindowMs}
-	policy, err := p.resolved.PolicyDigest() // anew for each trial, which starts the program as it is then
+	policy, err := l.once("policy", p.resolved.PolicyDigest)
 	if err != nil {
 		return "", err
 	}
-	if policy != "" {
-		parts = append(parts, policy)
+	target := l.Target
+	target.SLA = nil        // that of the plan counts
+	target.TraceDigest = "" // likewise
+	if !abort {
+		target.Attain = 0
 	}
-	if abort {
-		parts = append(parts, l.Target.Attain)
-	}
-	for _, f := range p.trace.Report().Files {
-		table, _ := l.content(experts.Find(f.Path)) // most traces have none
-		parts = append(parts, table)
-	}
-	for i := range p.Plan.Pools { // a name may come from the user's catalogue
-		s := &p.Plan.Pools[i].Latency
-		gpu, _ := p.Base.Loader().GPU(s.GPU) // a pool need not name either
-		model, _ := p.Base.Loader().Model(s.ModelName)
-		if model != nil {
-			parts = append(parts, model.Hidden, model.Vocab, model.TiedHead, model.Layers, model.Weights, model.Others, model.Positions, model.Cache)
+	parts := []any{l.Build, json.RawMessage(identity), p, p.Plan.Findings, p.traceDigest, policy, target}
+	for i := range p.Plan.Pools {
+		named, err := l.named(p.Base.Loader(), &p.Plan.Pools[i].Latency)
+		if err != nil {
+			return "", err
 		}
-		parts = append(parts, fmt.Sprint(gpu))
+		parts = append(parts, named)
 	}
 	return Digest(parts...)
 }
@@ -57,47 +54,70 @@ func Digest(parts ...any) (string, error) {
 	return hex.EncodeToString(sum[:16]), err
 }
 
-// content returns the digest of a file or a folder. It reads each once.
-func (l *Lab) content(path string) (string, error) {
-	read, _ := l.contents.LoadOrStore(path, sync.OnceValues(func() (string, error) { return Content(path) }))
-	return read.(func() (string, error))()
+// once returns what digest returned when it was first called for a key.
+func (l *Lab) once(key any, digest func() (string, error)) (string, error) {
+	first, _ := l.digests.LoadOrStore(key, sync.OnceValues(digest))
+	return first.(func() (string, error))()
 }
 
-// weightBytes is the size from which a file in a folder counts by its size alone. Such files are the
-// weights in a model's folder, which no run reads.
-const weightBytes = 256 << 20
-
-// Content returns the digest of a file, or of the files in a folder and their names.
-func Content(path string) (string, error) {
-	root, err := filepath.EvalSymlinks(path)
-	if err != nil {
-		return "", err
-	}
-	sum := xxh3.New() // fast enough for the program itself
-	err = filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		info, err := os.Stat(name) // a model's folder may hold links
-		if err != nil || !info.Mode().IsRegular() {
-			if entry.IsDir() && name != root && entry.Name()[0] == '.' {
-				return fs.SkipDir
-			}
-			return nil
-		}
-		relative, _ := filepath.Rel(root, name) // name lies below root
-		fmt.Fprintln(sum, filepath.ToSlash(relative), info.Size())
-		if name != root && info.Size() >= weightBytes {
-			return nil
-		}
-		f, err := os.Open(name)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		_, err = io.Copy(sum, f)
-		return err
+// content returns the name and the digest of a file or a folder. Results show the name, but not the place.
+func (l *Lab) content(path string) (string, error) {
+	type file string
+	return l.once(file(path), func() (string, error) {
+		digest, err := input.Digest(path)
+		return filepath.Base(path) + " " + digest, err
 	})
-	digest := sum.Sum128().Bytes()
-	return hex.EncodeToString(digest[:]), err
+}
+
+// named returns the digest of what latency settings stand for beyond the files that they name: entries
+// of the user's catalogue, files beside a config.json, and the files that a fitted model names.
+func (l *Lab) named(loader *predict.Loader, s *latency.Settings) (string, error) {
+	return l.once([4]string{s.GPU, s.ModelName, s.Model, s.Path}, func() (string, error) {
+		parts := hardwareOf(loader, s)
+		if s.Model != "fitted" {
+			return Digest(parts...)
+		}
+		text, _ := textfile.ReadFile(s.Path) // building the model reports a bad file
+		if card, err := fit.ReadCard(s.Path, text); err == nil && card.Settings != nil {
+			paths := []string{card.Settings.Kernels}
+			if e := card.Settings.Experts; e != nil {
+				paths = append(paths, e.Profile, e.PlacementProfile, e.Placement)
+			}
+			for _, path := range paths {
+				content, _ := l.content(path) // most are not set
+				parts = append(parts, content)
+			}
+			parts = append(parts, hardwareOf(loader, card.Settings)...)
+		}
+		return Digest(parts...)
+	})
+}
+
+// hardwareOf returns the GPU and the language model of latency settings, which need not name either.
+func hardwareOf(loader *predict.Loader, s *latency.Settings) []any {
+	gpu, _ := loader.GPU(s.GPU)
+	model, _ := loader.Model(s.ModelName)
+	if model != nil {
+		model = new(*model)
+		model.Source = "" // the place of its file
+	}
+	return []any{fmt.Sprint(gpu), model}
+}
+
+// traceDigest covers the files of a trace, the expert ids beside them, and all that its reader has to say.
+func traceDigest(t trace.Trace) (string, error) {
+	report := *t.Report()
+	report.Files = slices.Clone(report.Files)
+	var tables []string
+	for i := range report.Files {
+		path := experts.Find(report.Files[i].Path)
+		report.Files[i].Path = ""
+		table := ""
+		if _, err := input.Stat(path); err == nil { // most traces have none
+			input.Watch(path)
+			table, _ = input.Digest(path) // a run that needs it reports the error
+		}
+		tables = append(tables, table)
+	}
+	return Digest(t.Header(), report, tables)
 }

@@ -3,6 +3,7 @@ package sweep
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -18,6 +19,7 @@ type Folder struct {
 	Dir string
 	// names lists the files of the command, the one that sums the others up last.
 	names []string
+	store *trial.Store
 }
 
 // The files of each command.
@@ -32,7 +34,7 @@ func NewFolder(dir string, names []string, overwrite bool) (*Folder, error) {
 	if dir == "" {
 		return nil, nil
 	}
-	f := &Folder{dir, names}
+	f := &Folder{Dir: dir, names: names, store: &trial.Store{Dir: filepath.Join(dir, study.TrialsDir), Overwrite: overwrite}}
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return nil, fmt.Errorf("--out: %s: is a file: want a folder", dir)
 	}
@@ -71,7 +73,7 @@ func (f *Folder) Store() *trial.Store {
 	if f == nil {
 		return nil
 	}
-	return &trial.Store{Dir: f.path(study.TrialsDir)}
+	return f.store
 }
 
 // Create makes the folder.
@@ -85,6 +87,21 @@ func (f *Folder) Create() error {
 // Write replaces the command's files. Those without content are removed. Until all are written, the
 // folder lacks the last one, so that no mix of two results can be taken for one.
 func (f *Folder) Write(content map[string][]byte) error {
+	writers := map[string]func(io.Writer) error{}
+	for name, text := range content {
+		if text != nil {
+			writers[name] = draft.Bytes(text)
+		}
+	}
+	return f.write(writers)
+}
+
+// WriteSweep is [Folder.Write] for the files of a sweep, which may be too large to hold in memory.
+func (f *Folder) WriteSweep(s *study.Sweep) error {
+	return f.write(map[string]func(io.Writer) error{study.ResultsFile: s.Rows.WriteCSV, study.SweepFile: s.WriteJSON})
+}
+
+func (f *Folder) write(content map[string]func(io.Writer) error) error {
 	if f == nil {
 		return nil
 	}
@@ -101,7 +118,7 @@ func (f *Folder) Write(content map[string][]byte) error {
 		case content[name] == nil:
 			err = remove(name)
 		default:
-			err = draft.WriteFile(f.path(name), content[name])
+			err = draft.Write(f.path(name), content[name])
 		}
 	}
 	return err

@@ -2,7 +2,6 @@ package sweep
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,10 +9,10 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/trial"
-	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -24,60 +23,23 @@ type Lab struct {
 	Prices map[string]float64 // of a GPU-hour, by the GPU's name in the catalogue
 	Target study.Target       // Open fills in the SLA and the trace
 
-	traces   map[string]trace.Trace // by their settings
-	contents sync.Map               // the digests of files, by path
+	// Judge, if set, checks the summary of each trial of a sweep that ran whole. Its error goes into the row.
+	Judge func(summary []byte) error
+
+	traces  map[string]source // by their settings
+	digests sync.Map          // see [Lab.once]
 }
 
-// Open reads the traces of a grid. It keeps a single one in memory, and reads several again for each trial.
-func (l *Lab) Open(base *config.Base, g Grid) error {
-	l.traces, l.Target.SLA = map[string]trace.Trace{}, base.Written().SLA
-	g = slices.DeleteFunc(slices.Clone(g), func(a keys.Axis) bool { return !Grid{a}.Sets(base, "trace") })
-	for i := range g.Size() {
-		one, err := g.Apply(base, g.Choice(i))
-		if err != nil {
-			return err
-		}
-		if len(g) == 0 {
-			one = base // so that it learns how the trace is read
-		}
-		before := traceKey(one)
-		t, err := one.OpenTrace()
-		if err == nil && g.Size() == 1 {
-			t, err = trace.InMemory(t)
-			l.Target.TraceDigest = digestOf(t)
-		}
-		if err != nil {
-			return err
-		}
-		l.traces[before], l.traces[traceKey(one)] = t, t
-	}
-	return nil
-}
-
-func digestOf(t trace.Trace) string {
-	if t == nil {
-		return ""
-	}
-	return rundir.Digest(t)
-}
-
-func traceKey(b *config.Base) string {
-	text, _ := json.Marshal(b.Written().Trace) // it holds only texts and whole numbers
-	return string(text)
-}
-
-// Trace returns the trace of a configuration of the grid that was opened.
-func (l *Lab) Trace(b *config.Base) trace.Trace { return l.traces[traceKey(b)] }
-
-// Point is a configuration that is ready to run.
+// Point is a configuration that is ready to run. Its exported fields are part of a trial's [Lab.Digest].
 type Point struct {
-	Base *config.Base // with the prices
-	Plan *run.Plan
+	Base *config.Base `json:"-"` // with the prices
+	Plan *run.Plan    `json:"-"`
 	// Sections holds for each pool the section with its own keys, such as cluster.prefill.
 	Sections []string
 
-	resolved config.Point
-	trace    trace.Trace
+	resolved    config.Point
+	trace       trace.Trace
+	traceDigest string
 }
 
 // Point resolves a configuration. An error means that it is impossible.
@@ -87,6 +49,7 @@ func (l *Lab) Point(b *config.Base) (*Point, error) {
 		return nil, err
 	}
 	p := &Point{Base: b, Plan: resolved.Plan(), Sections: resolved.Sections(), resolved: resolved, trace: l.Trace(b)}
+	p.traceDigest = l.traces[traceKey(b)].digest
 	var prices []keys.Assignment
 	for i, pool := range p.Plan.Pools {
 		usd, known := l.Prices[pool.GPUName()]
@@ -119,14 +82,18 @@ func (p *Point) Check() error {
 
 // Run returns the trial of a point. With abort, it stops as soon as the target is out of reach.
 func (l *Lab) Run(ctx context.Context, p *Point, abort bool) (*study.Trial, error) {
+	return l.runBy(ctx, l.Runner.Run, p, abort)
+}
+
+func (l *Lab) runBy(ctx context.Context, outcome func(context.Context, trial.Spec) (*study.Trial, error), p *Point, abort bool) (*study.Trial, error) {
 	digest, err := l.Digest(p, abort)
 	if err != nil {
-		return Refusal(err), nil
+		return Refusal(err), input.Unchanged()
 	}
 	target := l.Target
 	spec := trial.Spec{Plan: p.Plan, Trace: p.trace, Target: &target, Abort: abort, Digest: digest,
 		Explain: func(err error) string { return Reason(p.resolved.Explain(err)) }}
-	return l.Runner.Run(ctx, spec)
+	return outcome(ctx, spec)
 }
 
 // Refusal returns the trial of an impossible point.

@@ -133,6 +133,7 @@ func SearchLive(g Grid, first float64, target study.Target, try func(label strin
 	})
 	s := concludeSearch(g.Names(), rows, target)
 	s.Live = true
+	s.Unfinished = err != nil
 	return s, err
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/trial"
@@ -44,6 +45,9 @@ func (l *Lab) Prepare(base *config.Base, g Grid) error {
 		if err == nil {
 			l.Target.SLA = cmp.Or(l.Target.SLA, p.Plan.SLA)
 			return nil
+		}
+		if changed := input.Unchanged(); changed != nil {
+			return changed
 		}
 		first = cmp.Or(first, err)
 	}
@@ -94,11 +98,24 @@ func (l *Lab) row(ctx context.Context, base *config.Base, g Grid, choice []int) 
 		l.Runner.Count()
 		return row, nil
 	}
-	row.Trial, err = l.Run(ctx, p, false)
+	err = l.fill(ctx, &row, p)
 	if err != nil && !errors.Is(err, context.Canceled) {
 		return row, fmt.Errorf("with %s: %w", describe(g.Names(), row.Labels), err)
 	}
 	return row, err
+}
+
+// fill runs a point, and keeps in its row only as much as the results show.
+func (l *Lab) fill(ctx context.Context, row *study.Row, p *Point) error {
+	t, err := l.runBy(ctx, l.Runner.Outcome, p, false)
+	if err != nil {
+		return err
+	}
+	if l.Judge != nil && t.Status == study.OK {
+		row.Held = l.Judge(t.Summary)
+	}
+	row.Trial = t.Brief()
+	return nil
 }
 
 func describe(axes, labels []string) string {
@@ -209,5 +226,6 @@ func Rising(g Grid, target study.Target, try func(label string) (*study.Trial, e
 	}
 	s = Conclude(g.Names(), rows, target)
 	s.Live = true
+	s.Unfinished = err != nil
 	return s, err
 }

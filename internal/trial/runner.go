@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/reprise-sim/reprise/cluster"
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/metrics"
@@ -81,7 +82,7 @@ func (r *Runner) Rows(ctx context.Context, p *run.Plan, t trace.Trace, row func(
 	defer release()
 	defer r.Count()
 	end, err := run.Rows(ctx, p, t, run.Options{Workers: 1, Row: row})
-	return end.ClockMs, cmp.Or(err, ctx.Err())
+	return end.ClockMs, cmp.Or(ctx.Err(), input.Unchanged(), err)
 }
 
 // Spec describes a trial.
@@ -96,27 +97,41 @@ type Spec struct {
 	Explain func(error) string
 }
 
-// Run returns the outcome of a trial, which it runs unless it knows its digest. An error means that the
-// trial was interrupted, failed or could not be stored. The caller must not modify the result.
+// Run is [Runner.Outcome] for a search that may ask for a trial again: it remembers each by its digest.
+// The caller must not modify the result.
 func (r *Runner) Run(ctx context.Context, s Spec) (*study.Trial, error) {
 	r.mu.Lock()
 	outcome := r.known[s.Digest]
 	if outcome == nil {
-		outcome = sync.OnceValues(func() (*study.Trial, error) {
-			defer r.Count()
-			if t := r.store.Get(s.Digest); t != nil {
-				return t, nil
-			}
-			t, err := r.simulate(ctx, &s)
-			if err != nil || t.Status == study.Refused { // a missing file may be there next time
-				return t, err
-			}
-			return t, r.store.Put(t)
-		})
+		outcome = sync.OnceValues(func() (*study.Trial, error) { return r.Outcome(ctx, s) })
 		r.known[s.Digest] = outcome
 	}
 	r.mu.Unlock()
 	return outcome()
+}
+
+// Outcome returns a trial from the store, or else runs and stores it. An error means that the trial was
+// interrupted, failed or could not be stored, or that one of the study's files has changed.
+func (r *Runner) Outcome(ctx context.Context, s Spec) (*study.Trial, error) {
+	defer r.Count()
+	if t := r.store.Get(s.Digest); t != nil {
+		return t, input.Unchanged()
+	}
+	t, err := r.simulate(ctx, &s)
+	if err := cmp.Or(input.Unchanged(), err); err != nil { // a change is the cause of any other error
+		return nil, err
+	}
+	if t.Status == study.Refused { // a missing file may be there next time
+		return t, nil
+	}
+	return t, r.store.Put(t, s.Plan.Program != nil)
+}
+
+// Reused returns how many trials came from earlier commands, and how many there were in all.
+func (r *Runner) Reused() (reused, all int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.store.Reused(), r.done
 }
 
 func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
@@ -134,10 +149,14 @@ func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
 	}
 	t := &study.Trial{Digest: s.Digest, Status: study.Refused}
 	simulation, err := run.New(s.Plan, s.Trace, options)
+	if errors.As(err, new(*input.ChangedError)) {
+		return nil, err
+	}
 	if err != nil {
 		t.Reason = s.Explain(err)
 		return t, nil
 	}
+	simulation.AbandonWith(ctx)
 	result, err := simulation.Run(running)
 	switch {
 	case ctx.Err() != nil:

@@ -2,9 +2,14 @@ package trial
 
 import (
 	"encoding/json"
+	"errors"
 	"hash/crc32"
 	"os"
 	"path/filepath"
+	"sync"
+	"sync/atomic"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -12,12 +17,21 @@ import (
 
 // Store keeps each trial in a file that is named after its digest. Several processes may share the
 // folder. A nil Store keeps nothing.
-type Store struct{ Dir string }
+type Store struct {
+	Dir string
+	// Overwrite hides the trials of earlier commands.
+	Overwrite bool
+
+	own    sync.Map // the digests that this process has stored
+	reused atomic.Int64
+}
 
 // stored is the content of a file.
 type stored struct {
 	Trial json.RawMessage `json:"trial"`
 	CRC32 uint32          `json:"crc32"` // of the bytes of Trial
+	// Program says that a policy program took part, which may have read files that no digest covers.
+	Program bool `json:"program,omitempty"`
 }
 
 func (s *Store) path(digest string) string { return filepath.Join(s.Dir, digest+".json") }
@@ -27,11 +41,43 @@ func (s *Store) Get(digest string) *study.Trial {
 	if s == nil {
 		return nil
 	}
-	text, _ := os.ReadFile(s.path(digest)) // nothing decodes as nothing
-	if t := decode(text); t != nil && t.Digest == digest {
-		return t
+	if _, own := s.own.Load(digest); own || s.Overwrite { // so that the count of reused trials does not depend on timing
+		return nil
 	}
-	return nil
+	t := decode(read(s.path(digest)))
+	if t == nil || t.Digest != digest {
+		return nil
+	}
+	s.reused.Add(1)
+	return t
+}
+
+// read returns the content of a regular file, or nothing.
+func read(path string) []byte {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	text, _ := os.ReadFile(path)
+	return text
+}
+
+// Reused returns how many trials [Store.Get] has found.
+func (s *Store) Reused() int {
+	if s == nil {
+		return 0
+	}
+	return int(s.reused.Load())
+}
+
+// DropPrograms removes the trials in which a policy program took part.
+func (s *Store) DropPrograms() error {
+	entries, err := os.ReadDir(s.Dir)
+	for _, e := range entries {
+		if path := filepath.Join(s.Dir, e.Name()); gjson.GetBytes(read(path), "program").Bool() {
+			err = errors.Join(err, os.Remove(path))
+		}
+	}
+	return err
 }
 
 func decode(text []byte) (t *study.Trial) {
@@ -42,17 +88,18 @@ func decode(text []byte) (t *study.Trial) {
 	return t
 }
 
-// Put stores a trial. Its file appears whole or not at all.
-func (s *Store) Put(t *study.Trial) error {
+// Put stores a trial, and whether a policy program took part. Its file appears whole or not at all.
+func (s *Store) Put(t *study.Trial, program bool) error {
 	if s == nil {
 		return nil
 	}
 	text, err := json.Marshal(t)
 	if err == nil {
-		text, err = json.Marshal(stored{text, crc32.ChecksumIEEE(text)})
+		text, err = json.Marshal(stored{text, crc32.ChecksumIEEE(text), program})
 	}
 	if err != nil {
 		return err
 	}
+	s.own.Store(t.Digest, true)
 	return draft.WriteFile(s.path(t.Digest), append(text, '\n'))
 }

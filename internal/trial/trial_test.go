@@ -53,8 +53,9 @@ func TestTheScoreCountsMissesWindowsAndLongPrompts(t *testing.T) {
 
 func TestTheStoreReturnsATrialWholeOrNotAtAll(t *testing.T) {
 	s := &Store{Dir: t.TempDir()}
+	earlier := &Store{Dir: s.Dir}
 	want := &study.Trial{Digest: "d", Status: study.OK, GPUs: new(4.0), Summary: []byte(`{"a":1.5}`)}
-	if err := s.Put(want); err != nil || !reflect.DeepEqual(s.Get("d"), want) {
+	if err := earlier.Put(want, false); err != nil || !reflect.DeepEqual(s.Get("d"), want) {
 		t.Fatalf("%v, %+v", err, s.Get("d"))
 	}
 	text, _ := os.ReadFile(s.path("d"))

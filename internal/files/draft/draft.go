@@ -4,8 +4,10 @@
 package draft
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -15,23 +17,42 @@ import (
 )
 
 // WriteFile is like [os.WriteFile], but leaves an existing file as it was if it fails.
-func WriteFile(path string, data []byte) error {
+func WriteFile(path string, data []byte) error { return Write(path, Bytes(data)) }
+
+// Bytes returns the function that writes data.
+func Bytes(data []byte) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	}
+}
+
+// Write is [WriteFile] for content that a function writes.
+func Write(path string, content func(io.Writer) error) error {
 	info, err := os.Stat(path)
 	if err == nil && !info.Mode().IsRegular() { // such as /dev/stdout
-		return os.WriteFile(path, data, 0o666)
+		return create(path, content, 0o666)
 	}
 	target, mode := path, fs.FileMode(0o666)
 	if resolved, err := filepath.EvalSymlinks(path); err == nil && info != nil {
 		target, mode = resolved, info.Mode().Perm()
 	}
 	temporary := filepath.Join(filepath.Dir(target), ".reprise-"+rand.Text())
-	if err = os.WriteFile(temporary, data, mode); err == nil {
+	if err = create(temporary, content, mode); err == nil {
 		err = os.Rename(temporary, target)
 	}
 	if err != nil {
 		_ = os.Remove(temporary) // it may not exist
 	}
 	return about(path, err)
+}
+
+func create(path string, content func(io.Writer) error, mode fs.FileMode) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(content(f), f.Close())
 }
 
 // about makes a file system error name path.

@@ -24,19 +24,34 @@ func SweepTables(s *study.Sweep, records []study.Record) []Table {
 	return []Table{head, trialTable(s.Axes, s.Target.Percentile(), records), notRun(s.Axes, records), kneeTable(s), {Findings: s.Findings}}
 }
 
-// trialTable has a row for each trial that ran whole. It leaves out the figures that none has.
-func trialTable(axes []string, percentile string, records []study.Record) (t Table) {
-	type column struct {
-		key, name string
-		format    func(float64) string
+// SweepRecords returns the rows of a sweep with the figures that [SweepTables] shows.
+func SweepRecords(s *study.Sweep) []study.Record {
+	var keys []string
+	for _, c := range trialColumns(s.Target.Percentile()) {
+		keys = append(keys, c.key)
 	}
-	records = slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool { return r["status"] != string(study.OK) })
-	columns := slices.DeleteFunc([]column{
+	return s.Rows.Records(keys...)
+}
+
+// trialColumn is a figure in the table of trials.
+type trialColumn struct {
+	key, name string
+	format    func(float64) string
+}
+
+func trialColumns(percentile string) []trialColumn {
+	return []trialColumn{
 		{"gpus", "GPUs", human.Short}, {"usd_per_hour", "$/h", func(v float64) string { return human.Fixed(v, 2) }},
 		{"attainment", "attainment", human.Attainment},
 		{percentile + "_ttft_ms", percentile + " TTFT", human.Duration}, {percentile + "_tpot_ms", percentile + " TPOT", human.Duration},
 		{"output_throughput_tok_s", "output tok/s", human.Count},
-	}, func(c column) bool {
+	}
+}
+
+// trialTable has a row for each trial that ran whole. It leaves out the figures that none has.
+func trialTable(axes []string, percentile string, records []study.Record) (t Table) {
+	records = slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool { return r["status"] != string(study.OK) })
+	columns := slices.DeleteFunc(trialColumns(percentile), func(c trialColumn) bool {
 		return !slices.ContainsFunc(records, func(r study.Record) bool { return !math.IsNaN(r.Number(c.key)) })
 	})
 	if len(records) == 0 {

@@ -1,9 +1,13 @@
 package study
 
 import (
+	"bufio"
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
+	"strings"
 
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -22,6 +26,40 @@ type Sweep struct {
 	Findings metrics.Findings `json:"findings"`
 
 	Deployments []metrics.Deployment `json:"deployments,omitempty"` // the pools of System
+	// Unfinished says that a live sweep ended before its last load.
+	Unfinished bool `json:"unfinished,omitempty"`
+}
+
+// WriteJSON writes sweep.json, row by row.
+func (s *Sweep) WriteJSON(to io.Writer) error {
+	frame := *s
+	frame.Rows = Results{}
+	var text bytes.Buffer
+	e := json.NewEncoder(&text)
+	e.SetIndent("", "  ")
+	e.SetEscapeHTML(false)
+	if err := e.Encode(&frame); err != nil {
+		return err
+	}
+	const opening = "\n  \"rows\": ["
+	head, tail, _ := strings.Cut(text.String(), opening)
+	w := bufio.NewWriter(to) // it keeps the first error
+	w.WriteString(head + opening)
+	for i := range s.Rows.Rows {
+		row, err := json.Marshal(s.Rows.whole(&s.Rows.Rows[i]))
+		if err != nil {
+			return err
+		}
+		text.Reset()
+		_ = json.Indent(&text, row, "    ", "  ") // row is valid
+		end := ","
+		if i == len(s.Rows.Rows)-1 {
+			end = "\n  "
+		}
+		fmt.Fprintf(w, "\n    %s%s", text.Bytes(), end)
+	}
+	w.WriteString(tail)
+	return w.Flush()
 }
 
 // Knee is the load at which a series of trials stops meeting the target.

@@ -5,6 +5,7 @@ import (
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
+	"io"
 	"math"
 	"os"
 	"slices"
@@ -80,6 +81,7 @@ type Row struct {
 	// Unreached says that the trial did not have the load of this row, so it cannot pass.
 	Unreached bool
 	*Trial
+	Held error // says which conditions of --fail-on hold in the trial
 }
 
 // OwnColumns are the columns of results.csv between the axes and the figures of the summary.
@@ -114,11 +116,16 @@ func (r *Results) object(row *Row) (o Object) {
 func (r Results) MarshalJSON() ([]byte, error) {
 	rows := make([]Object, len(r.Rows))
 	for i := range r.Rows {
-		rows[i] = r.object(&r.Rows[i])
-		rows[i].Add("settings", r.Rows[i].Settings)
-		rows[i].Add("findings", r.Rows[i].Findings())
+		rows[i] = r.whole(&r.Rows[i])
 	}
 	return json.Marshal(rows)
+}
+
+func (r *Results) whole(row *Row) Object {
+	o := r.object(row)
+	o.Add("settings", row.Settings)
+	o.Add("findings", row.Findings())
+	return o
 }
 
 // UnmarshalJSON ignores the rows, which [ReadRecords] reads from results.csv.
@@ -126,6 +133,13 @@ func (*Results) UnmarshalJSON([]byte) error { return nil }
 
 // CSV returns results.csv.
 func (r *Results) CSV() []byte {
+	var text bytes.Buffer
+	_ = r.WriteCSV(&text) // a buffer cannot fail
+	return text.Bytes()
+}
+
+// WriteCSV writes results.csv, row by row.
+func (r *Results) WriteCSV(to io.Writer) error {
 	head, column := slices.Concat(r.Axes, OwnColumns), map[string]int{}
 	for i, name := range head {
 		column[name], head[i] = i, table.EscapeFormula(name)
@@ -137,9 +151,8 @@ func (r *Results) CSV() []byte {
 			}
 		}
 	}
-	var text bytes.Buffer
-	w := csv.NewWriter(&text)
-	_ = w.Write(head) // a buffer cannot fail
+	w := csv.NewWriter(to)
+	_ = w.Write(head) // w keeps the error
 	for i := range r.Rows {
 		cells := make([]string, len(head))
 		for _, m := range r.object(&r.Rows[i]) {
@@ -152,7 +165,7 @@ func (r *Results) CSV() []byte {
 		_ = w.Write(cells)
 	}
 	w.Flush()
-	return text.Bytes()
+	return w.Error()
 }
 
 func cellOf(value json.RawMessage) string {
@@ -175,13 +188,16 @@ func (r Record) Number(column string) float64 {
 	return v
 }
 
-// Records returns the rows as [ReadRecords] would read them.
-func (r *Results) Records() []Record {
+// Records returns the rows as [ReadRecords] would read them, but of the summary's figures only the named ones.
+func (r *Results) Records(figures ...string) []Record {
+	columns := slices.Concat(r.Axes, OwnColumns, figures)
 	records := make([]Record, len(r.Rows))
 	for i := range r.Rows {
 		records[i] = Record{}
 		for _, m := range r.object(&r.Rows[i]) {
-			records[i][m.Key] = cellOf(m.Value)
+			if at := slices.Index(columns, m.Key); at >= 0 {
+				records[i][columns[at]] = cellOf(m.Value) // m.Key would keep a copy of the summary alive
+			}
 		}
 	}
 	return records

@@ -1,6 +1,7 @@
 package study
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -114,6 +115,25 @@ func (t *Trial) FailsByStart(target *Target) bool {
 	}
 	later := t.Load.Start.Attainment
 	return !target.Reaches(*t.Attainment) && (later == nil || target.Reaches(*later))
+}
+
+// Brief returns a copy with only those parts of the summary that the rows of a sweep need: its single
+// values, its findings and its deployments.
+func (t *Trial) Brief() *Trial {
+	brief := *t
+	if t.Summary == nil {
+		return &brief
+	}
+	var summary Object
+	gjson.ParseBytes(t.Summary).ForEach(func(key, value gjson.Result) bool {
+		if value.Type != gjson.JSON || key.Str == "findings" || key.Str == "deployments" {
+			summary = append(summary, Member{key.Str, json.RawMessage(value.Raw)})
+		}
+		return true
+	})
+	text, _ := summary.MarshalJSON()  // it cannot fail
+	brief.Summary = bytes.Clone(text) // without spare capacity
+	return &brief
 }
 
 // Figure returns the number at a dotted path of the summary, or NaN.

@@ -1,0 +1,103 @@
+package sweep
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// source is a trace that was opened, with the digest of what was read.
+type source struct {
+	trace  trace.Trace
+	digest string
+}
+
+// Open reads the traces of a grid. It keeps a single one in memory, and of several as many as are
+// [Small] together. The others are read again for each trial, and must not change.
+func (l *Lab) Open(base *config.Base, g Grid) error {
+	l.traces = map[string]source{}
+	l.Target.SLA = base.Written().SLA
+	g = slices.DeleteFunc(slices.Clone(g), func(a keys.Axis) bool { return !Grid{a}.Sets(base, "trace") })
+	var opened []trace.Trace
+	for i := range g.Size() {
+		one, err := g.Apply(base, g.Choice(i))
+		if err != nil {
+			return err
+		}
+		if len(g) == 0 {
+			one = base // so that it learns how the trace is read
+		}
+		before := traceKey(one)
+		t, err := one.OpenTrace()
+		if err != nil {
+			return err
+		}
+		opened = append(opened, t)
+		s, err := newSource(t, g.Size() == 1 || Small(opened...))
+		if err != nil {
+			return err
+		}
+		l.traces[before] = s
+		l.traces[traceKey(one)] = s
+	}
+	if g.Size() == 1 {
+		l.Target.TraceDigest = rundir.Digest(opened[0])
+	}
+	return sameFiles(opened)
+}
+
+func newSource(t trace.Trace, inMemory bool) (s source, err error) {
+	s.trace = t
+	if inMemory {
+		if s.trace, err = trace.InMemory(t); err != nil {
+			return s, err
+		}
+	} else {
+		for _, f := range t.Report().Files {
+			input.Watch(f.Path)
+		}
+	}
+	s.digest, err = traceDigest(s.trace)
+	return s, err
+}
+
+// Small reports whether traces may be kept in memory together at little cost.
+func Small(traces ...trace.Trace) bool {
+	const mostRows, mostBytes = 200_000, 32 << 20
+	var rows, bytes int64
+	for _, t := range traces {
+		rows += int64(t.Report().Rows)
+		for _, f := range t.Report().Files {
+			bytes += f.Bytes
+		}
+	}
+	return rows <= mostRows && bytes <= mostBytes
+}
+
+// sameFiles refuses a file that has changed between two ways of reading it.
+func sameFiles(traces []trace.Trace) error {
+	digests := map[string]string{}
+	for _, t := range traces {
+		for _, f := range t.Report().Files {
+			digests[f.Path] = cmp.Or(digests[f.Path], f.Digest)
+			if digests[f.Path] != f.Digest {
+				return &input.ChangedError{Path: f.Path}
+			}
+		}
+	}
+	return nil
+}
+
+func traceKey(b *config.Base) string {
+	text, _ := json.Marshal(b.Written().Trace) // it holds only texts and whole numbers
+	return string(text)
+}
+
+// Trace returns the trace of a configuration of the grid that was opened.
+func (l *Lab) Trace(b *config.Base) trace.Trace { return l.traces[traceKey(b)].trace }
