@@ -115,6 +115,7 @@ func (c *Config) Resolve() error {
 	case !c.traceless || len(c.Trace.Path) > 0:
 		p.Add(invalid.In("trace", c.Trace.Validate()))
 	}
+	c.Arrival.ImplyMode()
 	p.Add(invalid.In("arrival", c.Arrival.Validate()))
 	p.Add(c.resolveEngines())
 	p.Add(invalid.In("cluster", c.Cluster.resolve()))
@@ -180,7 +181,17 @@ func (c *Config) checkTasks(p *setting.Problems) {
 		p.Check(c.Output.Tasks != setting.Off, "output.tasks", false, "auto or true: the window of metrics applies to task figures")
 	}
 	p.Check(!c.Output.Trace || c.Arrival.SnapshotSeed == nil, "output.trace", true, "false with arrival.snapshot_seed, which replays only parts of tasks")
-	if c.Arrival.Profile != nil {
+	if c.SLA.BoundsTasks() {
+		p.Check(!c.served, "sla", c.SLA.String(), "no makespan or slowdown: a server sees no tasks")
+		p.Check(c.Output.Tasks != setting.Off, "output.tasks", false, "auto or true: the task figures report the bounds for tasks")
+		if c.SLA.Slowdown != nil {
+			p.Check(c.Arrival.Turns != workload.TurnsRecorded, "sla.slowdown", *c.SLA.Slowdown, "nothing with arrival.turns: recorded, where no call waits for a slow one")
+		}
+	}
+	if c.Arrival.Users != nil {
+		p.Check(!c.Output.Trace, "output.trace", true, "false with arrival.users, which repeats and cuts off tasks")
+		p.Check(c.Output.Tasks != setting.Off, "output.tasks", false, "auto or true: the task figures report arrival.users")
+	} else if c.Arrival.Profile != nil {
 		p.Check(!c.Output.Trace, "output.trace", true, "false with arrival.profile, which repeats and cuts off tasks")
 		p.Check(c.Output.Tasks != setting.Off, "output.tasks", false, "auto or true: the task figures report arrival.profile")
 	}

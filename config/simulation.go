@@ -39,6 +39,8 @@ type Options struct {
 	Progress func(ended, calls int)
 	// PolicyLog, if set, receives the error output of the policy program. Otherwise errors quote its end.
 	PolicyLog io.Writer
+
+	task func(startMs float64, good bool) // see [run.Options]
 }
 
 // Result is the outcome of a run.
@@ -66,7 +68,7 @@ func (f *folder) abort() error {
 func (f *folder) begin(c *Config, o *Options) (*run.Plan, run.Options, error) {
 	options := run.Options{
 		Started: time.Now(), Workers: o.Workers, Stepwise: o.Stepwise, Row: o.Row, Transfers: o.Transfers, Blocks: o.Blocks, Progress: o.Progress,
-		PolicyLog: o.PolicyLog,
+		PolicyLog: o.PolicyLog, Task: o.task,
 	}
 	if o.Begun != nil {
 		o.Begun(f.abort)

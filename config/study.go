@@ -54,6 +54,7 @@ func PrepareStudy(ctx context.Context, c *Config, z Sizing, o Options) (_ *Study
 			row(r)
 		}
 	}
+	o.task = y.facts.Actual.Task
 	if y.main, err = Prepare(ctx, c, o); err != nil {
 		return nil, err
 	}
@@ -79,6 +80,10 @@ func tooManyWindows(ms float64) error {
 func (c *Config) checkStudy() error {
 	var p setting.Problems
 	p.Check(c.SLA != nil, "sla", "missing", "the latency targets to size the fleet for: ttft_ms, tpot_ms or e2e_ms")
+	if n := c.Arrival.Users; n != nil {
+		p.Check(false, "arrival.users", *n, "nothing: a steady population needs the same fleet at all times, which reprise recommend finds")
+		return p.Err()
+	}
 	p.Check(c.Arrival.Mode != workload.ModeConcurrency, "arrival.mode", c.Arrival.Mode, "trace: in a closed loop the arrivals of a window depend on the fleet")
 	for _, path := range c.Trace.Path {
 		info, err := os.Stat(path)
@@ -129,7 +134,7 @@ func (y *Study) try(ctx context.Context, i int) (err error) {
 	plan, t := *y.main.run.Plan(), &y.facts.Trials[i]
 	plan.Pools, plan.Faults = slices.Clone(plan.Pools), nil
 	plan.Pools[y.pool].Instances, plan.Pools[y.pool].Scaling.Policy = t.Instances, fleet.None
-	if t.EndMs, err = y.runner.Rows(ctx, &plan, y.main.trace, t.Row); err != nil {
+	if t.EndMs, err = y.runner.Rows(ctx, &plan, y.main.trace, t.Row, t.Task); err != nil {
 		return fmt.Errorf("with %d instances: %w", t.Instances, err)
 	}
 	return nil

@@ -34,14 +34,19 @@ func (t tally) share() *float64 {
 // tallies holds a tally for each class, and under "" that of the requests without one.
 type tallies map[string]tally
 
+// ofTasks is the key of the tally of the tasks that have a bound. No class has this name.
+const ofTasks = "\x00tasks"
+
 func (ts tallies) add(class string, t tally) {
 	ts[class] = tally{ts[class].requests + t.requests, ts[class].good + t.good}
 }
 
 // lowest returns the requests of all classes, and the lowest share of any, or nil without requests.
 func (ts tallies) lowest() (requests int64, share *float64) {
-	for _, t := range ts {
-		requests += t.requests
+	for class, t := range ts {
+		if class != ofTasks {
+			requests += t.requests
+		}
 		if share == nil || *t.share() < *share {
 			share = t.share()
 		}
@@ -53,18 +58,31 @@ func (ts tallies) lowest() (requests int64, share *float64) {
 // run's time limit is ignored.
 func (a *Attainment) Row(r *metrics.Row) {
 	a.Overflow = a.Overflow || r.ArrivalMs/a.WindowMs >= MaxWindows
-	if a.Overflow || r.Reason == metrics.TimeCap {
+	if r.Reason != metrics.TimeCap {
+		a.count(r.Class, r.ArrivalMs, r.Status == metrics.Completed && a.SLA.Good(r))
+	}
+}
+
+// Task counts a task that was held against the bounds for tasks, in the window of its start. Like a
+// class, the tasks must reach the share by themselves.
+func (a *Attainment) Task(startMs float64, good bool) {
+	a.Overflow = a.Overflow || startMs/a.WindowMs >= MaxWindows
+	a.count(ofTasks, startMs, good)
+}
+
+func (a *Attainment) count(class string, atMs float64, good bool) {
+	if a.Overflow {
 		return
 	}
-	i := int(r.ArrivalMs / a.WindowMs)
+	i := int(atMs / a.WindowMs)
 	for len(a.windows) <= i {
 		a.windows = append(a.windows, tallies{})
 	}
 	one := tally{requests: 1}
-	if r.Status == metrics.Completed && a.SLA.Good(r) {
+	if good {
 		one.good = 1
 	}
-	a.windows[i].add(r.Class, one)
+	a.windows[i].add(class, one)
 }
 
 // meets reports whether at least a share of the window's requests met the SLA in every class.
@@ -176,6 +194,7 @@ func (s *Study) Ideal() *Ideal {
 		}
 	}
 	_, d.Within = all.lowest()
+	delete(all, ofTasks)
 	d.Classes = all.shares()
 	if d.Unmet > 0 {
 		d.Findings.Add("no_size", "No size met the SLA in %s, where the sum counts %s: try larger sizes with --instances, or another layout.",

@@ -44,6 +44,9 @@ func clientOf(cpu time.Duration, wallMs float64) Client {
 // warns if that depends on the server's speed.
 func (r *Replay) checkOpenFiles() error {
 	s, limit, calls := &r.settings, openFilesLimit(), r.found.calls
+	if users := s.Arrival.Users; users != nil { // they repeat the trace, and may all wait for a slow server
+		calls = *users
+	}
 	if s.Limits.Requests != nil {
 		calls = min(calls, *s.Limits.Requests)
 	}
@@ -64,6 +67,9 @@ func (r *Replay) checkOpenFiles() error {
 // tasksAtOnce returns how many of the first n tasks overlap however fast the server is.
 func (r *Replay) tasksAtOnce(n int) (most int, err error) {
 	a := &r.settings.Arrival
+	if a.Users != nil {
+		return n, nil
+	}
 	if a.Mode == workload.ModeConcurrency && a.Concurrency != nil {
 		return int(min(math.Ceil(float64(*a.Concurrency)**cmp.Or(a.Scale, new(1.0))), float64(min(r.trace.Report().Tasks, n)))), nil
 	}

@@ -157,6 +157,7 @@ func (h *history) rebuild(f *files) (*Repetition, error) {
 	b, p := newCollector(&h.settings, f, h.plan.Classes), *h.plan
 	defer b.close()
 	b.fidelity = p.Planned
+	b.tasks.Judge(h.settings.SLA, p.Alone.Of)
 	open := h.release(b)
 	gone := map[string]bool{}
 	for _, e := range h.events {

@@ -14,7 +14,7 @@ func Interleave(ctx context.Context, a, b *Replay) (results [2]*Result, err erro
 		defer r.close()
 		results[i] = &Result{}
 		if err == nil {
-			err = r.warmUp(ctx)
+			err = r.leadIn(ctx)
 		}
 	}
 	for turn := 0; err == nil && turn < 2*a.settings.Repetitions && ctx.Err() == nil; turn++ {

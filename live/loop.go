@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
@@ -178,7 +179,7 @@ func (l *loop) start(c workload.Call) {
 		DueMs: c.ReadyMs, Input: n.InputTokens, Output: n.OutputTokens}
 	l.collector.arrive(f.release)
 	f.row = f.release.Row
-	if refusal := l.refused[tasks.Original(n.ID)]; refusal != nil {
+	if refusal := l.refusalOf(n); refusal != nil {
 		l.open--
 		now := max(c.ReadyMs, 0)
 		e := unanswered(f.release, metrics.Rejected, refusal.Reason, refusal.Detail, math.NaN())
@@ -199,6 +200,15 @@ func (l *loop) start(c workload.Call) {
 	f.at = at
 	f.wants.Store(l.wanted(f))
 	l.launch(f)
+}
+
+// refusalOf returns why a call, or the one that it repeats or primes, cannot be sent; nil if it can.
+func (l *loop) refusalOf(n *trace.Node) *force.Refusal {
+	if refusal := l.refused[tasks.Original(n.ID)]; refusal != nil {
+		return refusal
+	}
+	primed, _, _ := strings.Cut(n.ID, tasks.PrimeMark)
+	return l.refused[primed]
 }
 
 // end reports a call's outcome to the router, the collector and the driver.
@@ -222,7 +232,7 @@ func (l *loop) end(f *activeCall, a *wire.Answer) {
 // scheduleEncoding arranges for a call's body to be encoded shortly before dueMs.
 func (l *loop) scheduleEncoding(t *trace.Task, node int32, dueMs float64) {
 	n := &t.Nodes[node]
-	if n.Kind != trace.LLM || l.refused[tasks.Original(n.ID)] != nil {
+	if n.Kind != trace.LLM || l.refusalOf(n) != nil {
 		return
 	}
 	p := nodeRef{t, node}

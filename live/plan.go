@@ -6,15 +6,17 @@ import (
 
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/workload"
 )
 
 // plan holds the data, other than events, needed to compute a repetition's results. It is the first
 // line of the journal.
 type plan struct {
 	Version  int
-	Info     rundir.Info    // includes the settings
-	InTrace  int64          // calls
-	Classes  map[string]int `json:",omitempty"`
+	Info     rundir.Info        // includes the settings
+	InTrace  int64              // calls
+	Classes  map[string]int     `json:",omitempty"`
+	Alone    workload.Makespans `json:",omitempty"`
 	Planned  Fidelity
 	Layers   int64 `json:",omitempty"` // with forced experts
 	Exact    string
@@ -36,7 +38,7 @@ func (r *Replay) plan(l *loop) (plan, error) {
 	}
 	report := r.trace.Report()
 	priming := int64(max(0, l.driver.Counts().InTrace-report.Calls)) // calls of a snapshot, one token each
-	p := plan{Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.exact().String(), Findings: r.findings, Classes: r.classes,
+	p := plan{Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.exact().String(), Findings: r.findings, Classes: r.classes, Alone: r.alone,
 		Planned: Fidelity{PlannedCalls: int64(report.Calls) + priming, PlannedTokens: report.OutputTokens + priming}}
 	p.Trace = report.Summary
 	if r.routes != nil {
@@ -69,7 +71,7 @@ func (p plan) summarize(b *collector, s *Settings, notReleased map[metrics.Reaso
 	if err := errors.Join(b.summarizeTasks(summary, s.GPUs), summary.SetUserRates(b.userRates(&summary.Measured))); err != nil {
 		return nil, err
 	}
-	if v, beyond := &b.fidelity, notReleased[metrics.Limit]; beyond > 0 { // only now is it known which calls the limit admits
+	if v, beyond := &b.fidelity, notReleased[metrics.Limit]; beyond > 0 && s.Arrival.Users == nil { // only now is it known which calls the limit admits
 		v.PlannedCalls, v.PlannedTokens, v.PlannedExperts = v.PlannedCalls-beyond, b.released.outputs, b.released.positions*p.Layers
 	}
 	summary.Outside(preemptions)

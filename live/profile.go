@@ -1,18 +1,23 @@
 package live
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/workload"
 )
 
 // arrivalOf returns a repetition's arrival settings. The warm-up (0) runs its tasks once.
 func (s *Settings) arrivalOf(repetition int) workload.Settings {
 	a := s.Arrival
+	a.ImplyMode()
 	if repetition == 0 {
 		a.Profile = nil
+		a.Concurrency = cmp.Or(a.Concurrency, a.Users)
+		a.Users = nil
 	}
 	if a.Mode == workload.ModeConcurrency { // the slots cap drawn arrivals
 		return s.withProcess(a)
@@ -26,6 +31,18 @@ func (s *Settings) withProcess(a workload.Settings) workload.Settings {
 		a.Process, a.Rate, a.CV, a.Smoothness = p.Process, p.Rate, p.CV, p.Smoothness
 	}
 	return a
+}
+
+// populate chooses the duration and the window for users, and says how long they will run.
+func (r *Replay) populate() error {
+	s := &r.settings
+	played, err := workload.Steady(r.trace, &s.Arrival, &s.Metrics, uint64(s.Seed))
+	if err != nil || s.Arrival.Users == nil {
+		return err
+	}
+	r.trace = played
+	r.notes = append(r.notes, "the users run for "+human.Duration(*s.Arrival.Profile.DurationS*1000)+" after their priming calls; --duration changes that")
+	return nil
 }
 
 // drainPoll is the polling interval while servers still work on cancelled calls.
@@ -42,6 +59,10 @@ func (r *Replay) endProfile(ctx context.Context, l *loop) {
 	v.PlannedCalls = int64(l.driver.Counts().InTrace)
 	priming := v.PlannedCalls - int64(p.Rounds*report.Calls) // one token each
 	v.PlannedTokens = int64(p.Rounds)*report.OutputTokens + priming
+	if p.Users > 0 { // their first tasks are partly skipped, and no round is meant to be whole
+		v.PlannedCalls = int64(l.driver.Counts().Offered)
+		v.PlannedTokens = l.collector.released.outputs
+	}
 	if p.Cancelled == 0 {
 		return
 	}

@@ -61,9 +61,10 @@ type Replay struct {
 	filler   force.Filler
 	found    *findings
 	notes    []string
-	findings metrics.Findings // of the preparation
-	routes   *routeTables     // nil unless experts are forced
-	classes  map[string]int   // see [metrics.Setup]
+	findings metrics.Findings   // of the preparation
+	routes   *routeTables       // nil unless experts are forced
+	alone    workload.Makespans // nil unless the slowdown has a bound
+	classes  map[string]int     // see [metrics.Setup]
 
 	folders *folders
 
@@ -112,7 +113,7 @@ func (r *Replay) survey(ctx context.Context) error {
 	}
 	if s.CacheSalt == Auto {
 		s.CacheSalt = SaltTask
-		if r.source.Report().Independent {
+		if r.source.Report().Independent || s.Arrival.Users != nil {
 			s.CacheSalt = SaltRun
 		}
 	}
@@ -128,6 +129,9 @@ func (r *Replay) survey(ctx context.Context) error {
 		return err
 	}
 	if r.classes, err = rundir.ClassesOf(r.trace, s.SLA); err != nil {
+		return err
+	}
+	if err := r.populate(); err != nil {
 		return err
 	}
 	if err := workload.Check(r.trace, s.Arrival); err != nil {

@@ -60,7 +60,7 @@ func (r *Result) Faithful() bool {
 func (r *Replay) Run(ctx context.Context) (*Result, error) {
 	defer r.close()
 	result := &Result{}
-	err := r.warmUp(ctx)
+	err := r.leadIn(ctx)
 	for i := 1; err == nil && i <= r.settings.Repetitions && ctx.Err() == nil; i++ {
 		var one *Repetition
 		if one, err = r.repeat(ctx, i); one != nil {
@@ -78,9 +78,20 @@ func (r *Replay) Run(ctx context.Context) (*Result, error) {
 	return result, err
 }
 
+// leadIn does what precedes the first repetition, unless all repetitions are kept.
+func (r *Replay) leadIn(ctx context.Context) error {
+	if len(r.folders.kept) == r.settings.Repetitions {
+		return nil
+	}
+	if err := r.warmUp(ctx); err != nil {
+		return err
+	}
+	return r.measureAlone(ctx)
+}
+
 // warmUp replays the first tasks under a separate salt and discards the results.
 func (r *Replay) warmUp(ctx context.Context) error {
-	if r.settings.WarmupTasks == 0 || len(r.folders.kept) == r.settings.Repetitions {
+	if r.settings.WarmupTasks == 0 {
 		return nil
 	}
 	tasks, err := newHead(r.trace, r.settings.WarmupTasks)

@@ -33,7 +33,8 @@ const (
 )
 
 // Values of Settings.CacheSalt: which calls may share cached prefixes (vLLM 0.32). [Auto] means
-// SaltTask, or SaltRun if every task is a single call, since no calls could share otherwise.
+// SaltTask, or SaltRun if every task is a single call, since no calls could share otherwise, and for
+// users, who share their system prompt.
 const (
 	SaltTask = "task" // the calls of one copy of a task
 	SaltRun  = "run"  // all calls of one repetition

@@ -14,8 +14,12 @@ import (
 
 // newLoop returns the event loop for one pass over t.
 func (r *Replay) newLoop(t trace.Trace, repetition int, d *rundir.Draft) (*loop, error) {
+	return r.newLoopWith(&r.settings, t, repetition, d)
+}
+
+// newLoopWith is newLoop under other settings, and with more options for the driver.
+func (r *Replay) newLoopWith(s *Settings, t trace.Trace, repetition int, d *rundir.Draft, more ...workload.Option) (*loop, error) {
 	r.clock.restart()
-	s := &r.settings
 	l := &loop{Settings: s, header: r.header, client: r.client, clock: r.clock, repetition: repetition,
 		salt: s.Run + r.folders.attempt, foreignIDs: r.TokenizerMismatch() != nil,
 		refused: r.found.refused, routes: r.routes, events: make(chan func(), 1024), tick: r.options.Progress,
@@ -32,14 +36,19 @@ func (r *Replay) newLoop(t trace.Trace, repetition int, d *rundir.Draft) (*loop,
 	}
 	l.collector = newCollector(s, files, r.classes)
 	l.encoder = newEncoder(r.modes, func(p nodeRef, s *payload) error { return r.buildCall(l, p, s) })
-	if l.driver, err = workload.New(t, s.withProcess(s.arrivalOf(repetition)), s.Limits, append(s.driverOptions(), workload.Announce(l.scheduleEncoding), workload.ReportTasks(l.collector.tasks))...); err != nil {
+	l.collector.tasks.Judge(s.SLA, r.alone.Of)
+	options := append(s.driverOptions(), workload.Announce(l.scheduleEncoding), workload.ReportTasks(l.collector.tasks))
+	if l.driver, err = workload.New(t, s.withProcess(s.arrivalOf(repetition)), s.Limits, append(options, more...)...); err != nil {
 		return nil, errors.Join(err, l.collector.close())
 	}
 	return l, nil
 }
 
 func (s *Settings) driverOptions() []workload.Option {
-	options := []workload.Option{workload.LateFeedback()}
+	options := []workload.Option{workload.LateFeedback(), workload.Seed(uint64(s.Seed))}
+	if s.SLA.BoundsTasks() {
+		options = append(options, workload.FinishTasks())
+	}
 	if s.OnFailure == Continue {
 		options = append(options, workload.GoOnAfterFailure())
 	}

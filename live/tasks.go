@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/workload"
 )
 
 // Task holds the results of one task. Times are ms since the start of the run.
@@ -43,7 +44,7 @@ func (b *collector) task(t *metrics.Task) error {
 // would duplicate the request statistics.
 func (b *collector) summarizeTasks(summary *metrics.Summary, gpus int) error {
 	tasks, err := b.tasks.Summary(float64(gpus))
-	if tasks.Windowed || gpus > 0 || slices.ContainsFunc(b.results, func(t *Task) bool { return t.Calls > 1 || t.ToolMs > 0 }) {
+	if tasks.Windowed || tasks.Targets != nil || gpus > 0 || slices.ContainsFunc(b.results, func(t *Task) bool { return t.Calls > 1 || t.ToolMs > 0 }) {
 		summary.SetTasks(tasks)
 	}
 	return err
@@ -52,9 +53,18 @@ func (b *collector) summarizeTasks(summary *metrics.Summary, gpus int) error {
 // checkTasks checks the settings of task results.
 func (s *Settings) checkTasks(p *setting.Problems) {
 	p.Under("metrics", s.Metrics.Validate())
+	if s.SLA != nil && s.SLA.Slowdown != nil {
+		p.Check(s.Arrival.Turns != workload.TurnsRecorded, "turns", s.Arrival.Turns, "after_previous with a bound on the slowdown: at recorded times no call waits for a slow one")
+	}
+	p.Check(s.GPUs >= 0, "gpus", s.GPUs, "at least 0")
+	if s.Arrival.Users != nil {
+		p.Check(s.Tools.Kind != PaceExecute, "tools", s.Tools.Kind, "another value with --users, who start in the middle of a task")
+		p.Check(s.Experts != ExpertsExact, "experts", s.Experts, "native with --users: repeated tasks have other tokens")
+		p.Check(s.RampMs == 0, "ramp", s.RampMs, "0 with --users, who start at their own moments")
+		return
+	}
 	p.Check(s.Arrival.Profile == nil || s.Arrival.Profile.DurationS != nil, "duration", "not set", "a time: --grace and --drain follow it")
 	p.Check(s.Arrival.SnapshotSeed == nil || s.Tools.Kind != PaceExecute, "tools", s.Tools.Kind, "another value with a snapshot, which skips the first tools of a task")
-	p.Check(s.GPUs >= 0, "gpus", s.GPUs, "at least 0")
 	p.Check(s.Arrival.SnapshotSeed == nil || s.Experts != ExpertsExact, "experts", s.Experts, "native with a snapshot: its priming calls have no recorded experts")
 	p.Check(s.Arrival.Profile == nil || s.Experts != ExpertsExact, "experts", s.Experts, "native with --duration: repeated tasks have other tokens")
 }

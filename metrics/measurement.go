@@ -46,8 +46,13 @@ func (m *Measurement) Attainment() float64 {
 	return ratio(float64(m.Good), float64(m.Calls))
 }
 
-// Attainment returns [Measurement.Attainment].
-func (s *Summary) Attainment() float64 { return s.Measured.Attainment() }
+// Attainment returns [Measurement.Attainment], or that of the tasks if they have bounds and it is lower.
+func (s *Summary) Attainment() float64 {
+	if t := s.taskTargets(); t != nil {
+		return min(s.Measured.Attainment(), t.Attainment())
+	}
+	return s.Measured.Attainment()
+}
 
 // WholeRun returns the measurement of a run without a window, from its counts. good is the number of
 // requests within the SLA, or −1. A timed run has a [Profile].
@@ -235,7 +240,7 @@ func (m *measuring) until(lastMs float64) float64 {
 	if m.window == nil {
 		return lastMs
 	}
-	return max(m.StartMs, min(m.window.endMs(), lastMs))
+	return max(m.StartMs, min(m.window.endMs(), m.timed.lastedMs(lastMs)))
 }
 
 // measurement completes the measurement of a summary that has its accounting and duration.

@@ -14,6 +14,12 @@ type Profile struct {
 	GraceEndMs float64 `json:"grace_end_ms"` // calls still in flight are cancelled
 	DrainEndMs float64 `json:"drain_end_ms"` // the service must have dropped them
 
+	// OvertimeMs is how far the cut-off moved, so that the tasks with a target could end.
+	OvertimeMs float64 `json:"overtime_ms,omitempty"`
+
+	Users   int  `json:"users,omitempty"` // size of a steady population; their first tasks precede the rounds
+	Reached bool `json:"-"`               // the users were kept busy until the cut-off
+
 	Rounds int `json:"rounds"` // passes over the trace that have begun
 	Cursor int `json:"cursor"` // position in the trace of the next task, from 0
 
@@ -64,10 +70,23 @@ func (p *Profile) End(status Status, atMs float64) {
 	}
 }
 
+// lastedMs returns until when a run whose last event was at lastMs had its load. Users who all pause at
+// the end still count. p may be nil.
+func (p *Profile) lastedMs(lastMs float64) float64 {
+	const roundingMs = 1e-3 // the window ends at the cut-off, by another sum
+	if p == nil || !p.Reached {
+		return lastMs
+	}
+	return max(lastMs, p.CutOffMs+roundingMs)
+}
+
 // line formats the profile for the printed summary.
 func (p *Profile) line() string {
 	text := fmt.Sprintf("%s s, %s of the trace: %s sent, %d completed (%s/s), %d cancelled", figure((p.CutOffMs-p.StartMs)/1000),
 		human.Plural(p.Rounds, "round"), human.Plural(int(p.Sent), "call"), p.Completed, figure(p.CallsPerS), p.Cancelled)
+	if p.OvertimeMs > 0 {
+		text += "; " + figure(p.OvertimeMs/1000) + " s were added for tasks to end"
+	}
 	if n := p.TaskShifts.Count + p.GlobalShifts.Count; n > 0 {
 		text += "; idle caps shortened " + human.Plural(int(n), "pause")
 	}

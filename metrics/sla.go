@@ -14,10 +14,14 @@ type SLA struct {
 	TTFTMs *float64 `yaml:"ttft_ms" json:"ttft_ms,omitempty" doc:"maximum time to first token"`
 	ITLMs  *float64 `yaml:"itl_ms" json:"itl_ms,omitempty" doc:"maximum TPOT: a request's mean gap between tokens; you may write tpot_ms"`
 	E2EMs  *float64 `yaml:"e2e_ms" json:"e2e_ms,omitempty" doc:"maximum end-to-end latency"`
+	// The bounds for tasks hold for those that start inside the window. They do not change which requests
+	// are good.
+	MakespanMs *float64 `yaml:"makespan_ms,omitempty" json:"makespan_ms,omitempty" doc:"maximum time of a task, from its start to its end"`
+	Slowdown   *float64 `yaml:"slowdown,omitempty" json:"slowdown,omitempty" doc:"maximum time of a task, as a multiple of its time alone on the fleet"`
 	// Attain is read by what judges a whole run. It does not change which requests are good.
-	Attain *float64 `yaml:"attain,omitempty" json:"attain,omitempty" doc:"share of the requests that must meet the bounds, for report, recommend, sweep and fleet; unset: 0.99"`
+	Attain *float64 `yaml:"attain,omitempty" json:"attain,omitempty" doc:"share of the requests, and of the tasks, that must meet the bounds, for report, recommend, sweep and fleet; unset: 0.99"`
 	// Classes is a pointer so that an SLA is comparable.
-	Classes *[]ClassSLA `yaml:"classes,omitempty" json:"classes,omitempty" doc:"a list of classes with their own targets, in place of all those above"`
+	Classes *[]ClassSLA `yaml:"classes,omitempty" json:"classes,omitempty" doc:"a list of classes with their own targets, in place of those for requests above"`
 }
 
 // ClassSLA is an item of `sla.classes:`.
@@ -46,7 +50,7 @@ func (s *SLA) Share() float64 {
 	return *s.Attain
 }
 
-// For returns the bounds of a class: its own, or else the common ones.
+// For returns the bounds for the requests of a class: its own, or else the common ones.
 func (s *SLA) For(class string) SLA {
 	own := s.OwnTargets()
 	for i := range own {
@@ -71,7 +75,13 @@ func (s *SLA) Validate() error {
 		first := slices.IndexFunc(own, func(o ClassSLA) bool { return o.Name == c.Name })
 		p.Check(c.Name != "" && first == i, at+".name", c.Name, "the name of a class, once")
 	}
-	p.Check(len(own) > 0 || s.For("") != SLA{}, "sla", "no bound", wantBound)
+	if ms := s.MakespanMs; ms != nil {
+		p.Check(*ms > 0 && *ms <= math.MaxFloat64, "makespan_ms", *ms, "a finite number above 0")
+	}
+	if x := s.Slowdown; x != nil {
+		p.Check(*x >= 1 && *x <= math.MaxFloat64, "slowdown", *x, "a finite number of at least 1, such as 1.5 for half as long again")
+	}
+	p.Check(len(own) > 0 || s.For("") != SLA{} || s.BoundsTasks(), "sla", "no bound", wantBound+", or makespan_ms or slowdown for tasks")
 	return p.Err()
 }
 
@@ -89,7 +99,7 @@ func (s *SLA) checkBounds(p *setting.Problems, prefix, tpotKey string) {
 // Good reports whether a completed request is at or below every bound of its class. A request without
 // tokens can only meet an end-to-end bound, measured to its end.
 func (s *SLA) Good(r *Row) bool {
-	if s.Classes != nil {
+	if s.Classes != nil || s.BoundsTasks() {
 		bounds := s.For(r.Class)
 		return bounds == SLA{} || bounds.Good(r)
 	}

@@ -48,10 +48,15 @@ func WriteTableWith(w io.Writer, s *Summary, more [][2]string, verbose bool) err
 func answer(s *Summary) [][2]string {
 	m := &s.Measured
 	facts := s.Load.facts()
-	if g := s.Goodput; g != nil && m.Calls > 0 {
-		facts = append(facts, [2]string{"attainment", fmt.Sprintf("%v %% of %s within %s", m.percent(), human.Plural(m.Calls, "request"), g.SLA)})
+	if g := s.Goodput; g != nil && m.Calls > 0 && (g.SLA.callBounds() != "" || m.Good < m.Calls) {
+		within := "served in full"
+		if bounds := g.SLA.callBounds(); bounds != "" {
+			within = "within " + bounds
+		}
+		facts = append(facts, [2]string{"attainment", fmt.Sprintf("%v %% of %s %s", m.percent(), human.Plural(m.Calls, "request"), within)})
 		facts = append(facts, lowestClass(s.PerClass)...)
 	}
+	facts = append(facts, s.taskAttainment()...)
 	facts = append(facts, s.Load.taskTime()...)
 	if s.Scaling != nil {
 		facts = append(facts, [2]string{"cost", s.Scaling.cost()})
@@ -178,6 +183,15 @@ func saturationLine(s *Saturation) string {
 
 // String formats the bounds of an SLA.
 func (s SLA) String() string {
+	calls, tasks := s.callBounds(), s.taskBounds()
+	if calls == "" || tasks == "" {
+		return calls + tasks
+	}
+	return calls + "; " + tasks + " for tasks"
+}
+
+// callBounds formats the bounds for requests.
+func (s *SLA) callBounds() string {
 	var bounds []string
 	for _, b := range []struct {
 		name  string

@@ -43,6 +43,7 @@ type OpenTask struct {
 	pending   int // released calls whose rows have not been added
 	completed int
 	lost      bool // a call was rejected, failed or was cancelled
+	clipped   bool // an answer was cut short at the context length
 	closed    bool // the driver releases no further call
 }
 
@@ -58,6 +59,7 @@ func (t *OpenTask) add(r *Row, modelMs float64) {
 		t.completed++
 	}
 	t.lost = t.lost || r.Status != Completed && r.Status != Unfinished
+	t.clipped = t.clipped || r.Reason == ContextClipped
 	if r.Status != Rejected && r.Admissions == 0 {
 		t.CachedTokens = -1
 	} else if t.CachedTokens >= 0 {

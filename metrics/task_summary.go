@@ -29,11 +29,14 @@ type TaskSummary struct {
 	PerToken                            Distribution // E2E / output tokens, ms
 	Moved                               Distribution // shift of a call's start within its task from the recording, ms
 
+	Targets *TaskTargets // nil without bounds for tasks
+
 	Reuse    []TurnReuse
 	Profile  *Profile // nil unless the run had a fixed duration
 	Warnings []string // the texts of the findings that [Summary.SetTasks] adds
 
 	findings Findings
+	ended    int64 // tasks of a population that ended inside the window, also failed and resumed ones
 }
 
 // TurnReuse is the cache reuse of the calls in a range of session turns.
@@ -76,6 +79,9 @@ func (s *TaskSummary) countCall(c *callResult) {
 
 func (s *TaskSummary) countTask(t *Task) {
 	s.Released++
+	if t.Measured && s.users() > 0 {
+		s.ended++
+	}
 	switch t.Status {
 	case Completed:
 		s.Completed++
@@ -89,6 +95,32 @@ func (s *TaskSummary) countTask(t *Task) {
 	}
 }
 
+// users returns the size of a steady population, or 0.
+func (s *TaskSummary) users() int {
+	if s.Profile == nil {
+		return 0
+	}
+	return s.Profile.Users
+}
+
+// TaskTimeMs returns the mean time of a population's tasks by Little's law: the users divided by the rate
+// at which tasks end. It is NaN for other loads, if no task ended, and in a summary that was read.
+func (s *TaskSummary) TaskTimeMs() float64 {
+	return ratio(float64(s.users())*(s.EndMs-s.StartMs), float64(s.ended))
+}
+
+// ofPopulation corrects the figures that count only the tasks which began and ended in the run. If those
+// are clearly shorter than the task time, their distributions would mislead, and are left out.
+func (s *TaskSummary) ofPopulation() {
+	const tolerance = 1.25
+	s.PerUser = s.PerHour / float64(s.users())
+	if s.Targets == nil && s.TaskTimeMs() > tolerance*s.Makespan.Mean {
+		for _, d := range []*Distribution{&s.Makespan, &s.InModel, &s.InTools, &s.Waiting} {
+			*d = undefined()
+		}
+	}
+}
+
 // fewTasks is the task count below which a part of a run is too small a sample.
 const fewTasks = 20
 
@@ -99,6 +131,9 @@ func (s *TaskSummary) finish(gpus, wantedMs float64) {
 	s.PerHour = ratio(float64(s.Measured)*msPerHour, ms)
 	s.PerGPU = ratio(s.PerHour, gpus)
 	s.PerUser = ratio(msPerHour, s.Makespan.Mean)
+	if s.users() > 0 {
+		s.ofPopulation()
+	}
 	s.OutputRate = ratio(float64(s.OutputTokens)*1000, ms)
 	s.Interactivity = ratio(1000, s.PerToken.P90)
 	s.Reuse = slices.DeleteFunc(slices.Clone(s.Reuse), func(g TurnReuse) bool { return g.InputTokens == 0 })
@@ -113,6 +148,7 @@ func (s *TaskSummary) finish(gpus, wantedMs float64) {
 
 // examine returns the findings about the window.
 func (s *TaskSummary) examine(wantedMs float64) (f Findings) {
+	s.Targets.examine(&f)
 	switch ms := s.EndMs - s.StartMs; {
 	case s.Windowed && ms == 0:
 		f.Add("empty_window", "The run ended during the warm-up, after %s, so nothing was measured; shorten the warm-up or use a longer trace.", human.Duration(s.EndMs))
@@ -161,7 +197,7 @@ func (s *TaskSummary) fields() []field {
 	for _, d := range s.distributions() {
 		fields = append(fields, d.fields(d.key, d.unit)...)
 	}
-	return append(fields, field{"reuse_by_turn", &s.Reuse}, field{"profile", ifSet{&s.Profile}}, field{"warnings", &s.Warnings})
+	return append(fields, field{"targets", ifSet{&s.Targets}}, field{"reuse_by_turn", &s.Reuse}, field{"profile", ifSet{&s.Profile}}, field{"warnings", &s.Warnings})
 }
 
 // facts returns the lines of the printed summary; a nil summary has none.

@@ -15,6 +15,11 @@ type Tasks struct {
 	// OnBegin and OnEnd are optional hooks that Begin and End call.
 	OnBegin func(atMs float64)
 	OnEnd   func(*OpenTask)
+	// OnJudged is an optional hook for each task that [Tasks.Judge] counts, in order of their starts.
+	OnJudged func(startMs float64, good bool)
+
+	sla     *SLA // nil without bounds for tasks
+	aloneMs func(task string) float64
 
 	window interval
 	write  func(*Task) error
@@ -24,8 +29,8 @@ type Tasks struct {
 	early []callResult // calls that ended before the start of the window was known
 
 	spill   *column.Spill
-	samples [taskFigures]*column.Column
-	sums    [taskFigures]float64
+	samples [taskSamples]*column.Column
+	sums    [taskSamples]float64
 	summary TaskSummary
 	lastMs  float64
 	err     error
@@ -55,8 +60,10 @@ const (
 	taskInModel
 	taskInTools
 	taskWaiting
-	taskFigures
+	taskSlowdown
+	taskSamples
 	callFigures = taskMakespan
+	taskFigures = taskSlowdown // those that every summary has
 )
 
 // NewTasks returns a Tasks for a valid window. If write is not nil, it receives every task in
@@ -179,7 +186,14 @@ func (t *Tasks) count(nowMs float64) {
 		task.Measured = task.Status != Unfinished && t.window.contains(task.EndMs)
 		t.lastMs = max(t.lastMs, task.EndMs)
 		t.summary.countTask(task)
-		if task.Measured && task.Status == Completed && !task.Resumed {
+		sampled := task.Measured && !task.Resumed
+		if t.sla != nil { // all that start inside run to their end, so the long ones have their share
+			sampled = t.startsInside(task)
+		}
+		if sampled && t.sla != nil {
+			t.judge(t.open[0])
+		}
+		if sampled && task.Status == Completed {
 			t.sample(taskMakespan, task.MakespanMs(), task.InModelMs, task.InToolsMs, task.WaitingMs)
 		}
 		if t.write != nil {
@@ -213,8 +227,12 @@ func (t *Tasks) Summary(gpus float64) (*TaskSummary, error) {
 			*d.Distribution, t.err = describe(t.sums[i], t.samples[i:i+1])
 		}
 	}
-	s.StartMs = min(t.window.startMs, t.lastMs)
-	s.EndMs = min(s.StartMs+t.window.lengthMs, t.lastMs)
+	if s.Targets != nil && t.err == nil {
+		s.Targets.Slowdown, t.err = describe(t.sums[taskSlowdown], t.samples[taskSlowdown:])
+	}
+	lastMs := s.Profile.lastedMs(t.lastMs)
+	s.StartMs = min(t.window.startMs, lastMs)
+	s.EndMs = min(s.StartMs+t.window.lengthMs, lastMs)
 	s.finish(gpus, t.window.lengthMs)
 	return &s, t.err
 }

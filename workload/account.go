@@ -48,6 +48,9 @@ func (d *Driver) Stop(why Reason) {
 	if d.closed() {
 		return
 	}
+	if d.awaits() {
+		d.endOvertime()
+	}
 	d.stopped = why
 	d.ahead, d.queue, d.waiting = nil, nil, 0
 }

@@ -11,6 +11,7 @@ import (
 
 // Check verifies that a trace has the data that the settings need. [New] calls it too.
 func Check(t trace.Trace, s Settings) error {
+	s.ImplyMode()
 	switch r := t.Report(); {
 	case t.Header().TextOnly:
 		return &setting.Error{Field: "trace.tokenizer", Value: "not set",

@@ -26,7 +26,7 @@ func (s Settings) Capped() bool { return s.Mode == ModeConcurrency && s.DrawnArr
 // checkDrawn checks the process and refuses settings that need recorded times.
 func (s Settings) checkDrawn(p *setting.Problems) {
 	process := s.DrawnArrivals()
-	if process == nil {
+	if process == nil || s.Users != nil { // users refuse it
 		return
 	}
 	for _, e := range setting.All(process.Validate()) {

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -57,9 +58,12 @@ type Driver struct {
 	accumulate bool     // prompts hold only the output that was emitted
 	profile    *profile // nil without a [Profile]
 
-	cuts    map[*trace.Task]float64 // recorded time at which a snapshot resumes a task
-	history int                     // calls before these cuts
-	priming int                     // slots that still send priming calls
+	overtime *overtime // see [FinishTasks]
+	alone    *alone    // see [Alone]
+
+	cuts    map[*trace.Task]cut // of the resumed tasks that have not started yet
+	history int                 // calls before the cuts
+	priming int                 // slots that still send priming calls
 
 	caps   *IdleCaps
 	idleMs float64 // when a call last ended
@@ -86,6 +90,9 @@ func New(t trace.Trace, s Settings, l Limits, options ...Option) (*Driver, error
 	p.Under("limits", l.Validate())
 	if err := p.Err(); err != nil {
 		return nil, err
+	}
+	if s.ImplyMode(); s.Users != nil {
+		s.Profile = cmp.Or(s.Profile, &Profile{})
 	}
 	if err := CheckCopies(t.Report(), s, l); err != nil {
 		return nil, err
@@ -153,6 +160,9 @@ func (d *Driver) open(s Settings) error {
 			return err
 		}
 	}
+	if s.Users != nil {
+		d.populate(d.profile.users)
+	}
 	d.read()
 	d.enforceLimit()
 	return d.err
@@ -178,7 +188,7 @@ func (d *Driver) Release(nowMs float64, buf []Call) []Call {
 	d.advance(nowMs)
 	d.meterTime(nowMs)
 	if nowMs >= d.cutOffMs() {
-		d.Stop(TimeCap)
+		d.cutOff()
 	}
 	for !d.closed() {
 		queued, opens := d.queueMs(), d.nextStartMs(nowMs)

@@ -1,5 +1,7 @@
 package workload
 
+import "slices"
+
 // heap is a binary min-heap. It is not generic, so that comparisons are inlined: they dominate the
 // driver's cost per call.
 type heap []due
@@ -31,6 +33,22 @@ func (h *heap) pop() due {
 	s.siftUp(hole, s[last])
 	s[last], *h = due{}, s[:last]
 	return top
+}
+
+// bringForward removes a gap from the times of an idle play's elements. They were mostly pushed last and
+// are due late, so the search from the end is short.
+func (h heap) bringForward(p *play, g gap) {
+	var found []int
+	for i := len(h) - 1; len(found) < max(1, p.queued); i-- { // a trailing pause is not counted in queued
+		if h[i].play == p {
+			found = append(found, i)
+		}
+	}
+	for _, i := range slices.Backward(found) { // sifting moves only elements before i
+		x := h[i]
+		x.atMs = g.moved(x.atMs)
+		h.siftUp(i, x)
+	}
 }
 
 // removeAll removes the elements for which gone is true.

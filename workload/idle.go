@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/reprise-sim/reprise/metrics"
@@ -11,6 +12,19 @@ import (
 type IdleCaps struct {
 	TaskS   *float64 `yaml:"task_s,omitempty" json:"task_s,omitempty" doc:"longest time that a task has no call running"`
 	GlobalS *float64 `yaml:"global_s,omitempty" json:"global_s,omitempty" doc:"mode concurrency: longest time that no task has a call running"`
+}
+
+// idleCaps returns the caps that apply. A profile has AISimulate's defaults, and users have only that for
+// tasks, since a quiet moment is part of their load.
+func (s Settings) idleCaps() *IdleCaps {
+	caps := *cmp.Or(s.IdleCaps, &IdleCaps{})
+	if s.Profile != nil || s.Users != nil {
+		caps.TaskS = cmp.Or(caps.TaskS, new(defaultTaskIdleS))
+	}
+	if s.Profile != nil && s.Users == nil {
+		caps.GlobalS = cmp.Or(caps.GlobalS, new(defaultGlobalIdleS))
+	}
+	return &caps
 }
 
 // capMs converts a cap to ms. An unset cap is +Inf.
@@ -43,9 +57,13 @@ func (d *Driver) capTask(p *play, sinceMs float64) {
 		p.unreleased++
 		d.waiting++
 	}
+	sinceMs = max(sinceMs, p.busyMs)
 	g := gap{sinceMs + capMs(d.caps.TaskS), p.nextMs()}
 	if g.toMs > g.fromMs && !p.over() {
-		d.cutOut(g, p)
+		d.countShift(g, p)
+		d.alone.skip(sinceMs, g)
+		d.queue.bringForward(p, g)
+		p.cutOut(g)
 	}
 }
 
@@ -72,20 +90,18 @@ func (d *Driver) capAll() bool {
 	if g.toMs <= g.fromMs || d.nextStartMs(d.nowMs) <= g.fromMs {
 		return false
 	}
-	d.cutOut(g, nil)
+	d.cutOutOfAll(g)
 	return true
 }
 
-// cutOut removes a gap from one play, or from all if only is nil.
-func (d *Driver) cutOut(g gap, only *play) {
-	d.countShift(g, only)
+// cutOutOfAll removes a gap from all plays.
+func (d *Driver) cutOutOfAll(g gap) {
+	d.countShift(g, nil)
 	queued, moved := d.queue, map[*play]bool{}
 	d.queue = d.queue[:0]
 	for _, q := range queued {
-		if only == nil || q.play == only {
-			q.atMs = g.moved(q.atMs)
-			moved[q.play] = true
-		}
+		q.atMs = g.moved(q.atMs)
+		moved[q.play] = true
 		d.queue.push(q)
 	}
 	for p := range moved {

@@ -88,9 +88,12 @@ func (d *Driver) Describe(s *metrics.Summary) {
 	}
 	d.describeWindow(l, &s.Measured)
 	var short metrics.Findings
-	if d.closedSlots() != nil {
+	switch {
+	case a.Users != nil:
+		short = d.judgeUsers(l, s)
+	case d.closedSlots() != nil:
 		short = d.judgeSlots(l, s)
-	} else {
+	default:
 		short = d.judgeArrivals(l, s)
 	}
 	l.Reached = len(short) == 0

@@ -27,6 +27,10 @@ type play struct {
 	result     *metrics.OpenTask // nil: not reported
 	recordedMs float64           // the start of the play, on the clock of the recording
 
+	resumed bool    // it starts in its middle
+	busyMs  float64 // until then it counts as having a call running: the one in which it was resumed
+	awaited bool    // see [FinishTasks]
+
 	nodes []nodeState // parallel to task.Nodes
 	edges []outEdge
 

@@ -52,17 +52,21 @@ const (
 // CheckCopies refuses a profile whose slots hold more tasks than fit in memory. Without a profile, the
 // trace limits them. The settings must be valid. [New] calls it too.
 func CheckCopies(r *trace.Report, s Settings, l Limits) error {
-	if s.Profile == nil || r.Tasks == 0 {
+	if s.Profile == nil && s.Users == nil || r.Tasks == 0 {
 		return nil
 	}
 	filled := s.slots()
-	if l.Requests != nil && s.SnapshotSeed == nil && s.GraphRules != GraphAISimulate { // these fill all slots before the first call
+	if l.Requests != nil && s.startsInOrder() { // else all slots are filled before the first call
 		filled = min(filled, *l.Requests)
 	}
 	calls := max(1, (r.Calls+r.Tasks-1)/r.Tasks)
 	most := max(r.Tasks, min(maxProfileSlots, maxProfileCalls/calls))
 	if filled <= most {
 		return nil
+	}
+	if s.Users != nil {
+		return &setting.Error{Field: "arrival.users", Value: *s.Users, Want: fmt.Sprintf(
+			"at most %d users, because each holds a copy of a task in memory; the limits are %d tasks and %d calls", most, maxProfileSlots, maxProfileCalls)}
 	}
 	field := "arrival.concurrency"
 	if s.Concurrency == nil {
@@ -79,6 +83,7 @@ type profile struct {
 	settings Profile
 	pool     *transform.Pool
 	slots    int
+	users    *population // nil without [Settings].Users
 
 	roundMs float64 // when the latest round began
 	stalled int     // rounds that began at that same instant
@@ -90,13 +95,18 @@ func (d *Driver) openProfile(s Settings) (trace.Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	if d.aisimulate {
-		pool.Sort(byOrdinal)
-	}
-	caps := cmp.Or(s.IdleCaps, &IdleCaps{})
-	d.caps = &IdleCaps{TaskS: cmp.Or(caps.TaskS, new(defaultTaskIdleS)), GlobalS: cmp.Or(caps.GlobalS, new(defaultGlobalIdleS))}
+	d.caps = s.idleCaps()
 	d.limit = min(d.limit, math.MaxInt32) // rows have 32 bits
 	p := &profile{settings: *s.Profile, pool: pool, slots: s.slots()}
+	if s.Users != nil {
+		p.Users = p.slots
+		p.users, err = newPopulation(d.trace, p.slots, capMs(d.caps.TaskS), d.seed)
+	} else if d.aisimulate {
+		pool.Sort(byOrdinal)
+	}
+	if err != nil {
+		return nil, err
+	}
 	p.Rounds, p.Unsettled = 1, new(int64)
 	p.begin(0)
 	if d.profile = p; d.tasks != nil {
@@ -105,23 +115,33 @@ func (d *Driver) openProfile(s Settings) (trace.Source, error) {
 	return p.source(math.MaxInt), nil
 }
 
-// source yields the first count tasks of the repeated trace.
+// source yields the first count tasks of the run: the one that each user starts in, and the repeated trace.
 func (p *profile) source(count int) trace.Source {
 	next := 0
 	return tasks.Func(func() (*trace.Task, error) {
 		if next == count || p.pool.Len() == 0 {
 			return nil, io.EOF
 		}
+		position := next
+		if p.users != nil {
+			position = p.users.position(next)
+		}
 		next++
-		return p.pool.Repeated(next - 1), nil
+		return p.pool.Repeated(position), nil
 	})
 }
 
-// begin sets the deadlines.
+// begin starts the clock.
 func (p *profile) begin(atMs float64) {
-	duration, grace, drain := p.settings.seconds()
+	duration, _, _ := p.settings.seconds()
 	p.StartMs = atMs
-	p.CutOffMs = atMs + float64(duration*1000)
+	p.cutOffAt(atMs + float64(duration*1000))
+}
+
+// cutOffAt sets the time from which no call is sent, and the deadlines that follow it.
+func (p *profile) cutOffAt(atMs float64) {
+	_, grace, drain := p.settings.seconds()
+	p.CutOffMs = atMs
 	p.GraceEndMs = p.CutOffMs + float64(grace*1000)
 	p.DrainEndMs = p.GraceEndMs + float64(drain*1000)
 }
@@ -131,16 +151,25 @@ func (d *Driver) profiling() bool { return d.profile != nil && d.priming == 0 }
 
 // cutOffMs returns when the driver stops releasing calls, +Inf if that is not known.
 func (d *Driver) cutOffMs() float64 {
-	if !d.profiling() {
+	if !d.profiling() || d.awaits() {
 		return math.Inf(1)
 	}
 	return d.profile.CutOffMs
 }
 
+// cutOff stops a profile whose time is up.
+func (d *Driver) cutOff() {
+	if d.profile.users != nil && !d.closed() {
+		d.profile.Reached = true
+	}
+	d.Stop(TimeCap)
+}
+
 // DeadlineMs returns when the loop must cancel the calls in flight: the end of a profile's grace
-// period. It is +Inf without a profile, and until a snapshot has primed the cache.
+// period. It is +Inf without a profile, until a snapshot has primed the cache, and while [FinishTasks]
+// may still move it.
 func (d *Driver) DeadlineMs() float64 {
-	if !d.profiling() {
+	if !d.profiling() || d.overtime != nil && !d.closed() {
 		return math.Inf(1)
 	}
 	return d.profile.GraceEndMs
@@ -162,13 +191,13 @@ func (d *Driver) Trace() trace.Trace {
 		return d.trace
 	}
 	return &tasks.Derived{Head: d.trace.Header(), Counts: *d.trace.Report(), Open: func() (trace.Source, error) {
-		return p.source(p.Rounds * p.pool.Len()), nil
+		return p.source(p.Users + p.Rounds*p.pool.Len()), nil
 	}}
 }
 
 // countRound updates the counts if the task at this position begins a new round.
 func (d *Driver) countRound(order int) {
-	if p := d.profile; p != nil && order == p.Rounds*p.pool.Len() {
+	if p := d.profile; p != nil && order == p.Users+p.Rounds*p.pool.Len() {
 		p.Rounds++
 		d.counts.InTrace += d.trace.Report().Calls
 	}
@@ -181,14 +210,17 @@ func (d *Driver) moveCursor(t *trace.Task, order int, startMs float64) {
 	p := d.profile
 	d.countRound(order)
 	p.Unsent += int64(t.Calls())
-	if p.Cursor = (order + 1) % p.pool.Len(); p.Cursor > 0 {
+	if order < p.Users {
+		return
+	}
+	if p.Cursor = (order - p.Users + 1) % p.pool.Len(); p.Cursor > 0 {
 		return
 	}
 	if startMs != p.roundMs {
 		p.roundMs, p.stalled = startMs, 0
 	}
 	if p.stalled++; p.stalled > 2*p.slots+1 {
-		d.err = errors.New("arrival.profile: the tasks take no time, so the run would never end; run without a profile to see whether all calls are rejected")
+		d.err = errors.New("arrival.profile: the tasks take no time, so the run would never end; run without a profile or users to see whether all calls are rejected")
 	}
 }
 

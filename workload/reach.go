@@ -9,12 +9,17 @@ import (
 
 var errOutOfReach = errors.New("no later task can start")
 
+// startsInOrder reports whether tasks are read as they start, in the order of the trace.
+func (s Settings) startsInOrder() bool {
+	return s.Users == nil && s.SnapshotSeed == nil && s.GraphRules != GraphAISimulate
+}
+
 // EachInReach visits the tasks that can start before [Limits].Requests calls have been released, and
 // marks their reachable nodes. This is exact for single calls and for one conversation. Where the
 // server's speed decides the order, it includes every candidate.
 func EachInReach(t trace.Trace, s Settings, l Limits, visit func(task *trace.Task, reached []bool) error) error {
 	left := math.MaxInt
-	if l.Requests != nil && s.SnapshotSeed == nil && s.GraphRules != GraphAISimulate { // these start calls out of order
+	if l.Requests != nil && s.startsInOrder() {
 		left = *l.Requests
 	}
 	var reached []bool

@@ -31,7 +31,8 @@ func (d *Driver) reportStart(p *play, startMs float64) {
 			p.result.ToolCalls++
 		}
 	}
-	if p.recordedMs, p.result.Resumed = d.cuts[p.task]; !p.result.Resumed {
+	p.result.Resumed = p.resumed
+	if !p.resumed {
 		p.recordedMs = recordedRelease(p.task)
 	}
 	if d.table == nil {

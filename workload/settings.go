@@ -1,6 +1,10 @@
 package workload
 
-import "github.com/reprise-sim/reprise/setting"
+import (
+	"cmp"
+
+	"github.com/reprise-sim/reprise/setting"
+)
 
 // Arrival modes.
 const (
@@ -39,6 +43,9 @@ type Settings struct {
 	Concurrency *int `yaml:"concurrency,omitempty" json:"concurrency,omitempty" doc:"mode concurrency: concurrent tasks; with a rate, the most that run at once"`
 	MaxInFlight *int `yaml:"max_in_flight,omitempty" json:"max_in_flight,omitempty" doc:"alias of concurrency"`
 
+	// Users selects mode concurrency. [Steady] chooses the rest of its settings.
+	Users *int `yaml:"users,omitempty" json:"users,omitempty" doc:"keep so many users busy with the trace's tasks, in a steady state; profile and metrics then default to a warm-up and a window that suit the trace"`
+
 	Tools        string    `yaml:"tools,omitempty" json:"tools,omitempty" doc:"tool times: recorded, none, scaled:FACTOR, fixed:MS or drawn; empty: recorded"`
 	Think        string    `yaml:"think,omitempty" json:"think,omitempty" doc:"human and idle waits; values as for tools; empty: recorded"`
 	IdleCaps     *IdleCaps `yaml:"idle_caps,omitempty" json:"idle_caps,omitempty" doc:"shorten long pauses"`
@@ -62,6 +69,7 @@ func Defaults() Settings {
 // in the chosen mode.
 func (s Settings) Validate() error {
 	var p setting.Problems
+	s.ImplyMode()
 	switch s.Mode {
 	case ModeTrace:
 		s.checkTimes(&p)
@@ -74,6 +82,13 @@ func (s Settings) Validate() error {
 	s.checkTasks(&p)
 	s.checkDrawn(&p)
 	return p.Err()
+}
+
+// ImplyMode selects mode concurrency if Users is set, whose closed loop needs no other key.
+func (s *Settings) ImplyMode() {
+	if s.Users != nil && s.Mode == ModeTrace {
+		s.Mode = ModeConcurrency
+	}
 }
 
 // checkTimes validates mode trace. It rejects a concurrency cap, which conflicts with recorded times.
@@ -100,7 +115,11 @@ func (s Settings) checkSlots(p *setting.Problems) {
 		p.Check(*s.MaxInFlight >= 1, "max_in_flight", *s.MaxInFlight, want)
 		p.Check(s.Concurrency == nil, "max_in_flight", *s.MaxInFlight, "nothing when its alias concurrency is set")
 	}
-	p.Check(s.Concurrency != nil || s.MaxInFlight != nil, "concurrency", "not set", "the number of tasks in flight, at least 1")
+	if s.Users != nil {
+		s.checkUsers(p)
+	} else {
+		p.Check(s.Concurrency != nil || s.MaxInFlight != nil, "concurrency", "not set", "the number of tasks in flight, at least 1")
+	}
 
 	const untimed = " with mode concurrency, which ignores recorded times and keeps pauses as they are"
 	p.Check(s.Speedup == 1, "speedup", s.Speedup, "1"+untimed)
@@ -109,12 +128,7 @@ func (s Settings) checkSlots(p *setting.Problems) {
 }
 
 // slots returns the concurrency. s must be valid and in mode concurrency.
-func (s Settings) slots() int {
-	if s.Concurrency != nil {
-		return s.scaleSlots(*s.Concurrency)
-	}
-	return s.scaleSlots(*s.MaxInFlight)
-}
+func (s Settings) slots() int { return s.scaleSlots(*cmp.Or(s.Users, s.Concurrency, s.MaxInFlight)) }
 
 // Limits are the keys of `limits:`, which end a run early. Only nil means no limit; 0 is a limit.
 type Limits struct {

@@ -21,7 +21,6 @@ const warmUpCalls = 10
 
 // takeSnapshot cuts the first task of each slot and starts the priming calls.
 func (d *Driver) takeSnapshot(slots int, seed uint64) error {
-	d.cuts = map[*trace.Task]float64{}
 	for slot := 0; slot < slots && d.source.peek(slot) != nil; slot++ {
 		t := d.source.buffered[slot]
 		if err := checkTask(t, 1); err != nil {
@@ -32,17 +31,35 @@ func (d *Driver) takeSnapshot(slots int, seed uint64) error {
 		}
 		line := newTimeline(t)
 		cutMs := line.cut(t, arrival.NewRand(seed, "workload.snapshot\x00"+t.ID).Float64())
-		rest, priming := line.resume(t, cutMs), primingTask(t, line.primers(t, cutMs))
-		if skipped := t.Calls() - rest.Calls(); skipped > 0 {
-			d.source.buffered[slot] = rest
-			d.cuts[rest] = recordedRelease(t) + cutMs
-			d.history += skipped
+		if rest := line.resume(t, cutMs); rest.Calls() < t.Calls() {
+			d.resume(slot, rest, cut{recordedMs: recordedRelease(t) + cutMs})
 		}
-		d.counts.InTrace += len(priming.Nodes)
-		d.priming++
-		d.begin(priming, int64(slot), 0)
+		d.prime(slot, primingTask(t, line.primers(t, cutMs)))
 	}
 	return nil
+}
+
+// cut is the place at which a task is resumed.
+type cut struct {
+	recordedMs float64 // on the clock of the recording
+	busyMs     float64 // how long the calls that run there go on
+}
+
+// resume replaces the first task of a slot by its rest.
+func (d *Driver) resume(slot int, rest *trace.Task, at cut) {
+	if d.cuts == nil {
+		d.cuts = map[*trace.Task]cut{}
+	}
+	d.history += d.source.buffered[slot].Calls() - rest.Calls()
+	d.source.buffered[slot] = rest
+	d.cuts[rest] = at
+}
+
+// prime starts the priming calls of a slot.
+func (d *Driver) prime(slot int, priming *trace.Task) {
+	d.counts.InTrace += len(priming.Nodes)
+	d.priming++
+	d.begin(priming, int64(slot), 0)
 }
 
 // cut maps u in [0, 1) to a time 25 to 75 % of the way from a task's first call start to its last.
@@ -81,20 +98,15 @@ func (l timeline) resume(t *trace.Task, cutMs float64) *trace.Task {
 	return rest
 }
 
-// primers lists the nodes whose prompts prime the cache: the last call before the cut of
-// each session that continues, by session name, and then warmUpCalls repetitions. Without
-// such a session, the first call after the cut is repeated.
-func (l timeline) primers(t *trace.Task, cutMs float64) (nodes []int) {
-	last, continues, first := map[string]int{}, map[string]bool{}, none
+// openSessions lists the last call before the cut of each session that continues, by session name.
+func (l timeline) openSessions(t *trace.Task, cutMs float64) (nodes []int) {
+	last, continues := map[string]int{}, map[string]bool{}
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
 		switch before, has := last[n.Session]; {
 		case n.Kind != trace.LLM:
 		case l[i].StartMs >= cutMs:
 			continues[n.Session] = true
-			if first == none || l[i].StartMs < l[first].StartMs {
-				first = i
-			}
 		case !has || l[i].StartMs >= l[before].StartMs:
 			last[n.Session] = i
 		}
@@ -104,13 +116,31 @@ func (l timeline) primers(t *trace.Task, cutMs float64) (nodes []int) {
 			nodes = append(nodes, last[session])
 		}
 	}
+	return nodes
+}
+
+// primers lists the nodes whose prompts prime the cache for a snapshot: those of the open sessions, and
+// then warmUpCalls repetitions. Without such a session, the first call after the cut is repeated.
+func (l timeline) primers(t *trace.Task, cutMs float64) []int {
+	nodes := l.openSessions(t, cutMs)
 	if nodes == nil {
-		return slices.Repeat([]int{first}, warmUpCalls)
+		return slices.Repeat([]int{l.firstCall(t, cutMs)}, warmUpCalls)
 	}
 	for i := range warmUpCalls {
 		nodes = append(nodes, nodes[i])
 	}
 	return nodes
+}
+
+// firstCall returns the first call from the cut on.
+func (l timeline) firstCall(t *trace.Task, cutMs float64) int {
+	first := none
+	for i, s := range l {
+		if t.Nodes[i].Kind == trace.LLM && s.StartMs >= cutMs && (first == none || s.StartMs < l[first].StartMs) {
+			first = i
+		}
+	}
+	return first
 }
 
 // primingTask sends the prompts of some nodes one after the other, each for one token. It
@@ -134,9 +164,11 @@ func primingTask(t *trace.Task, nodes []int) *trace.Task {
 	return priming
 }
 
-// checkPrimed fails the run if a priming call did not complete: the cache would be cold.
+// checkPrimed fails a snapshot if a priming call was lost: the cache would be cold. A rejected prompt was
+// never in the cache, and the warm-up of a population makes up for any loss.
 func (d *Driver) checkPrimed(f flight, status metrics.Status) {
-	if d.priming > 0 && status != metrics.Completed && !d.closed() {
+	harmless := status == metrics.Completed || status == metrics.Rejected || d.profile != nil && d.profile.users != nil
+	if d.priming > 0 && !harmless && !d.closed() {
 		d.err = fmt.Errorf("arrival.snapshot_seed: priming call %s ended as %v, so the snapshot is not valid", f.play.task.Nodes[f.node].ID, status)
 	}
 }

@@ -57,8 +57,16 @@ func TestSnapshotPrimesEachSessionAndThenResumes(t *testing.T) {
 
 func TestASnapshotFailsWithAPrimingCall(t *testing.T) {
 	tasks, s := twoAgents(t)
-	c := play(mustNew(t, tasks, s, workload.Limits{}), func(workload.Call) (float64, metrics.Status) { return 1, metrics.Rejected })
+	c := play(mustNew(t, tasks, s, workload.Limits{}), func(workload.Call) (float64, metrics.Status) { return 1, metrics.Failed })
 	if err := c.driver.Err(); err == nil || !strings.Contains(err.Error(), "b~prime0") || len(c.calls) != 2 {
+		t.Errorf("%d calls, error %v", len(c.calls), err)
+	}
+}
+
+func TestASnapshotIgnoresARejectedPrimingCall(t *testing.T) {
+	tasks, s := twoAgents(t)
+	c := play(mustNew(t, tasks, s, workload.Limits{}), func(workload.Call) (float64, metrics.Status) { return 1, metrics.Rejected })
+	if err := c.driver.Err(); err != nil || len(c.calls) != 28 {
 		t.Errorf("%d calls, error %v", len(c.calls), err)
 	}
 }

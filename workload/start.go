@@ -41,7 +41,8 @@ func (d *Driver) start(startMs float64, buf []Call) []Call {
 	if d.profile != nil {
 		d.moveCursor(t, int(order), startMs)
 	}
-	if d.inTaskOrder() && isSingleCall(t) {
+	watchesEnds := d.overtime != nil || d.alone != nil
+	if d.inTaskOrder() && isSingleCall(t) && !watchesEnds {
 		d.reportSingleCall(t, startMs)
 		return append(buf, d.call(t, flight{sentMs: startMs, taskMs: startMs}))
 	}
@@ -54,7 +55,15 @@ func (d *Driver) begin(t *trace.Task, order int64, startMs float64) {
 	p := newPlay(t, order, startMs, d.speedup, &d.queue, d.runs)
 	p.announce, p.byID = d.announce, d.aisimulate
 	p.startMs = startMs
+	if c, ok := d.cuts[t]; ok {
+		delete(d.cuts, t)
+		p.resumed = true
+		p.recordedMs = c.recordedMs
+		p.busyMs = startMs + c.busyMs
+	}
 	d.reportStart(p, startMs)
+	d.await(p, startMs)
+	d.alone.begin(startMs)
 	if d.table != nil {
 		p.startRecorded(d.table)
 	} else {
@@ -105,6 +114,8 @@ func (d *Driver) finishIfDone(p *play, atMs float64) {
 	if p.endMs <= max(d.nowMs, d.cutOffMs()) { // else its last tool outlasts the profile
 		d.reportEnd(p)
 	}
+	d.settle(p)
+	d.alone.end(p)
 	if d.priming > 0 {
 		d.primed()
 	} else {

@@ -20,7 +20,7 @@ import (
 func addSLO(cmd *cobra.Command, sla **metrics.SLA) {
 	defer beginGroup(cmd, resultGroup)()
 	byClass := map[string][]string{}
-	cmd.Flags().Func("slo", "latency `TARGETS` for goodput, such as \"ttft<=800ms,tpot<=40ms\", or \"batch:e2e<=10m\" for one class", func(list string) (err error) {
+	cmd.Flags().Func("slo", "latency `TARGETS` for goodput, such as \"ttft<=800ms,tpot<=40ms\", \"batch:e2e<=10m\" for one class, or \"makespan<=20m\" and \"slowdown<=1.5\" for tasks", func(list string) (err error) {
 		class := ""
 		for target := range strings.SplitSeq(list, ",") {
 			named, rest := bound.CutClass(target)
@@ -41,9 +41,13 @@ func slaOf(byClass map[string][]string) (*metrics.SLA, error) {
 			return nil, err
 		}
 		ttft, tpot, e2e := targets["ttft_ms"], targets["itl_ms"], targets["e2e_ms"]
-		if class == "" {
-			sla.TTFTMs, sla.ITLMs, sla.E2EMs = ttft, tpot, e2e
-		} else {
+		makespan, slowdown := targets["makespan_ms"], targets["slowdown"]
+		switch {
+		case class == "":
+			*sla = metrics.SLA{TTFTMs: ttft, ITLMs: tpot, E2EMs: e2e, MakespanMs: makespan, Slowdown: slowdown}
+		case makespan != nil || slowdown != nil:
+			return nil, fmt.Errorf("class %q: want makespan and slowdown before any class, or in an --slo of their own: they apply to all tasks", class)
+		default:
 			sla.Classes = new(append(sla.OwnTargets(), metrics.ClassSLA{Name: class, TTFTMs: ttft, TPOTMs: tpot, E2EMs: e2e}))
 		}
 	}

@@ -48,6 +48,7 @@ var systemFlags = []keyFlag{
 
 // loadFlags describe when calls arrive.
 var loadFlags = []keyFlag{
+	{"users", "arrival.users", false, "keep `N` users busy with the trace's tasks, and measure their steady state"},
 	{"concurrency", "arrival.concurrency", false, "ignore recorded times and run `N` tasks at a time; with --rate, at most N"},
 	{"arrival", "arrival.process", true, "ignore recorded times and draw arrivals from a `PROCESS`: " + strings.Join(arrival.Processes(), ", ")},
 	{"rate", "arrival.rate", false, "draw `N` arrivals per second, by default as a Poisson process"},
@@ -154,7 +155,7 @@ func (f *keyFlags) apply(flags *pflag.FlagSet, s *config.Sources) error {
 }
 
 // loadResets returns the assignments that clear the arrival keys which conflict with the load flags.
-// A rate or a concurrency that is given alone replaces the other.
+// A rate, a concurrency or a number of users that is given alone replaces the others.
 func loadResets(flags *pflag.FlagSet) (short []config.Short) {
 	drawn, slots := "", flags.Changed("concurrency")
 	if flags.Changed("rate") {
@@ -162,6 +163,13 @@ func loadResets(flags *pflag.FlagSet) (short []config.Short) {
 	}
 	if flags.Changed("arrival") {
 		drawn, short = "--arrival", []config.Short{{Flag: "--arrival", Set: "arrival={cv: null, smoothness: null}"}}
+	}
+	if flags.Changed("users") {
+		return append(short, config.Short{Flag: "--users",
+			Set: "arrival={concurrency: null, max_in_flight: null, snapshot_seed: null, speedup: 1, process: '', rate: null, cv: null, smoothness: null}"})
+	}
+	if slots || drawn != "" {
+		short = append(short, config.Short{Flag: cmp.Or(drawn, "--concurrency"), Set: "arrival.users=null"})
 	}
 	if slots {
 		short = append(short, config.Short{Flag: "--concurrency", Set: "arrival={mode: concurrency, max_in_flight: null, speedup: 1}"})

@@ -36,7 +36,7 @@ type replayFlags struct {
 	key                           string
 	process                       string
 	rate, cv, scale               float64
-	concurrency, limit            int
+	users, concurrency, limit     int
 	ramp, retryDelay              time.Duration
 	stall, timeout, scrape        time.Duration
 	maxLag, maxRetryWait          time.Duration
@@ -90,6 +90,7 @@ func (f *replayFlags) addArrival(cmd *cobra.Command) {
 	flags.Float64Var(&f.scale, "scale", 1, "run this many times the conversations, with the trace's peaks; in a closed loop, that many times the slots")
 	flags.Float64Var(&s.Arrival.Speedup, "speedup", 1, "divide recorded times and pauses by this factor")
 	flags.StringVar(&s.Arrival.Turns, "turns", s.Arrival.Turns, "start later calls after their dependencies, or at their recorded times: `after_previous|recorded`")
+	flags.IntVar(&f.users, "users", 0, "load test: keep this many users busy with the trace's tasks, and measure their steady state")
 	flags.IntVar(&f.concurrency, "concurrency", 0, "keep this many tasks running, instead of using recorded times; with --rate, at most this many")
 	flags.DurationVar(&f.ramp, "ramp", 0, "time to reach --concurrency")
 	flags.StringVar(&f.process, "arrival", "", "ignore recorded times and draw the tasks' arrivals from a `PROCESS`: "+strings.Join(arrival.Processes(), ", "))
@@ -99,7 +100,7 @@ func (f *replayFlags) addArrival(cmd *cobra.Command) {
 	flags.DurationVar(&f.maxTime, "max-time", 0, "time limit per repetition")
 	flags.IntVarP(&s.Repetitions, "repetitions", "n", s.Repetitions, "number of replays; several also report the variation of task times")
 	flags.IntVar(&s.WarmupTasks, "warmup", 0, "unmeasured tasks before the first repetition")
-	flags.Int64Var(&s.Seed, "seed", s.Seed, "seed for generated arrivals and for routers")
+	flags.Int64Var(&s.Seed, "seed", s.Seed, "seed for generated arrivals, for the start of users and for routers")
 	complete(cmd, "turns", oneOf(workload.TurnsAfterPrevious, workload.TurnsRecorded))
 	complete(cmd, "arrival", oneOf(arrival.Processes()...))
 }
@@ -184,6 +185,9 @@ func (f *replayFlags) arrival(cmd *cobra.Command) {
 	}
 	if flags.Changed("scale") {
 		s.Arrival.Scale = &f.scale
+	}
+	if flags.Changed("users") {
+		s.Arrival.Mode, s.Arrival.Users = workload.ModeConcurrency, &f.users
 	}
 	if flags.Changed("limit") {
 		s.Limits.Requests = &f.limit

@@ -53,7 +53,7 @@ func (f *replayFlags) addProfile(cmd *cobra.Command) {
 		a.Profile = cmp.Or(a.Profile, &workload.Profile{})
 		return a.Profile
 	}
-	flags.Func("duration", "with --concurrency: send calls for this `TIME`, repeating the trace as needed",
+	flags.Func("duration", "with --users or --concurrency: send calls for this `TIME`, repeating the trace as needed",
 		func(text string) error { return setSeconds(&profile().DurationS, text) })
 	flags.Func("grace", "with --duration: further `TIME` before calls in flight are cancelled (default 30s)",
 		func(text string) error { return setSecondsOrZero(&profile().GraceS, text) })

@@ -42,7 +42,7 @@ func (f *studyFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.vary, "vary", nil, "an axis: `KEY=A,B,1..8`; a flag's name, such as tp or rate, stands for its key; repeatable")
 	flags.StringVar(&f.space, "space", "", "YAML `FILE` that maps axes to lists of values, or to named variants")
-	addAttain(cmd, &f.attain, "the calls that must meet --slo")
+	addAttain(cmd, &f.attain, "the calls, and of the tasks, that must meet --slo")
 	flags.DurationVar(&f.window, "window", 0, "also ask for that share in each window of this length that has 100 arrivals")
 	flags.StringSliceVar(&f.prices, "price", nil, "US$ per GPU-hour: `GPU=PRICE,...`")
 	flags.StringVar(&f.out, "out", "", "write the results to `DIR`, and reuse the trials that it holds")

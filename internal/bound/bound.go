@@ -41,8 +41,9 @@ type scale struct {
 var (
 	times = scale{map[string]string{"": "", "ms": "", "s": "e3", "us": "e-3", "µs": "e-3", "m": "e4", "min": "e4", "h": "e5"},
 		map[string]float64{"m": 6, "min": 6, "h": 36}, "a time in us, ms, s, m or h"}
-	shares = scale{map[string]string{"": "", "%": "e-2"}, nil, "a share such as 0.99 or 99%"}
-	plain  = scale{map[string]string{"": "", "/s": ""}, nil, "a number without a unit"}
+	shares  = scale{map[string]string{"": "", "%": "e-2"}, nil, "a share such as 0.99 or 99%"}
+	factors = scale{map[string]string{"": "", "x": ""}, nil, "a factor such as 1.5"}
+	plain   = scale{map[string]string{"": "", "/s": ""}, nil, "a number without a unit"}
 )
 
 // value returns the term's number in the scale's base unit.
@@ -57,7 +58,8 @@ func (t term) value(s scale) (float64, error) {
 
 // slaKeys maps the names of latencies to keys of the sla section. itl_ms bounds a
 // request's mean gap between tokens, which is its TPOT.
-var slaKeys = map[string]string{"ttft": "ttft_ms", "tpot": "itl_ms", "itl": "itl_ms", "e2e": "e2e_ms", "e2el": "e2e_ms", "e2e_latency": "e2e_ms"}
+var slaKeys = map[string]string{"ttft": "ttft_ms", "tpot": "itl_ms", "itl": "itl_ms", "e2e": "e2e_ms", "e2el": "e2e_ms", "e2e_latency": "e2e_ms",
+	"makespan": "makespan_ms", "slowdown": "slowdown"}
 
 // CutClass splits a target like "batch:e2e<=10m" into its class and the rest. The class is "" if it
 // names none, and may contain colons.
@@ -70,7 +72,7 @@ func CutClass(target string) (class, rest string) {
 	return "", target
 }
 
-// ParseSLO parses targets like "ttft<=800ms,tpot<=40ms" into milliseconds, keyed as in the sla
+// ParseSLO parses targets like "ttft<=800ms,tpot<=40ms" into milliseconds, or a factor, keyed as in the sla
 // section. vLLM's spelling "ttft:800" works too.
 func ParseSLO(list string) (map[string]*float64, error) {
 	all, err := terms(list, "ttft<=800ms,tpot<=40ms")
@@ -80,10 +82,14 @@ func ParseSLO(list string) (map[string]*float64, error) {
 	targets := map[string]*float64{}
 	for _, t := range all {
 		key := slaKeys[strings.TrimSuffix(t.name, "_ms")]
-		ms, err := t.value(times)
+		unit := times
+		if key == "slowdown" {
+			unit = factors
+		}
+		ms, err := t.value(unit)
 		switch {
 		case key == "":
-			return nil, fmt.Errorf("%q: want ttft, tpot or e2e, which apply to each request (--fail-on takes percentiles)", t.text)
+			return nil, fmt.Errorf("%q: want ttft, tpot or e2e, which apply to each request, or makespan or slowdown for each task (--fail-on takes percentiles)", t.text)
 		case t.operator[0] == '>':
 			return nil, fmt.Errorf("%q: want an upper limit, with <=", t.text)
 		case targets[key] != nil:

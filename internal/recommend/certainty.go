@@ -81,7 +81,7 @@ func (s *Study) calibrationFinding(a *Answer) (found metrics.Findings) {
 
 // closedLoop compares the best fleet with a much larger one, if its own latency decides its load.
 func (s *Study) closedLoop(ctx context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
-	if !s.traffic.closedLoop {
+	if !s.traffic.closedLoop || best.point.Plan.SLA.BoundsTasks() {
 		return nil, nil
 	}
 	large := candidate{&shape{point: best.shape.point, aside: true}, nil}
@@ -93,7 +93,7 @@ func (s *Study) closedLoop(ctx context.Context, best *outcome, _ *Answer) (found
 		return nil, err
 	}
 	const e2e = "mean_e2e_latency_ms"
-	found.Add("closed_loop", "Calls wait for earlier ones, so a slow fleet gets less load: they take %s on average, and %s on four times the fleet. If that matters, add a bound on e2e.",
+	found.Add("closed_loop", "Calls wait for earlier ones, so a slow fleet gets less load: they take %s on average, and %s on four times the fleet. If that matters, add a bound on e2e, or on the slowdown of tasks.",
 		human.Duration(best.Figure(e2e)), human.Duration(o.Figure(e2e)))
 	return found, nil
 }

@@ -152,7 +152,7 @@ func checkQuestion(q *Question) error {
 		classes = append(classes, c.Name)
 	}
 	for _, class := range classes {
-		if b := sla.For(class); b.TTFTMs == nil && b.E2EMs == nil && b.ITLMs != nil {
+		if b := sla.For(class); b.TTFTMs == nil && b.E2EMs == nil && b.ITLMs != nil && !sla.BoundsTasks() {
 			return fmt.Errorf("--slo: %v: want a bound on ttft or e2e as well: without one, a fleet passes while its requests wait for minutes", b)
 		}
 	}

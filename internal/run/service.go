@@ -38,7 +38,11 @@ type Options struct {
 	TokenMs   bool              // rows hold the times of all tokens
 	PolicyLog io.Writer         // the error output of the policy program; nil: errors quote its end
 
-	rowsOnly bool // see [Rows]
+	// Task, if set, sees each task that is held against the bounds for tasks.
+	Task func(startMs float64, good bool)
+
+	alone    workload.Option // set in the run that measures each task alone
+	rowsOnly bool            // see [Rows]
 }
 
 // service is what simulations and servers share: the instances of a plan, and what watches them.

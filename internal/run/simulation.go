@@ -20,6 +20,7 @@ type Simulation struct {
 	*service
 	trace  trace.Trace // with drawn arrivals and copies, if the plan has some
 	driver *workload.Driver
+	alone  workload.Makespans // of each task; filled before the run if the slowdown has a bound
 }
 
 // New builds a simulation. An error means that the plan or the trace is invalid.
@@ -47,7 +48,13 @@ func Rows(ctx context.Context, p *Plan, t trace.Trace, o Options) (simulate.End,
 		return simulate.End{}, err
 	}
 	s.AbandonWith(ctx)
-	end, err := s.loop().Run(ctx)
+	var end simulate.End
+	if err = s.measureAlone(ctx); err == nil {
+		end, err = s.loop().Run(ctx)
+	}
+	if tasks := s.observer.tasks; tasks != nil && err == nil {
+		_, err = tasks.Summary(0) // it judges the last tasks
+	}
 	return end, errors.Join(err, s.close())
 }
 
@@ -67,11 +74,14 @@ func (s *Simulation) prepare(t trace.Trace) (err error) {
 	if err != nil {
 		return err
 	}
+	if s.trace, err = workload.Steady(s.trace, &p.Arrival, &p.Window, uint64(p.Seed)); err != nil {
+		return err
+	}
 	tasks, err := s.newTasks()
 	if err != nil {
 		return err
 	}
-	if s.driver, err = workload.New(s.trace, p.Arrival, p.Limits, workload.Seed(uint64(p.Seed)), workload.ReportTasks(tasks)); err != nil {
+	if s.driver, err = workload.New(s.trace, p.Arrival, p.Limits, s.driverOptions(tasks)...); err != nil {
 		return err
 	}
 	s.cleanup = append(s.cleanup, s.driver.Close)
@@ -93,11 +103,22 @@ func (s *Simulation) prepare(t trace.Trace) (err error) {
 	return checkSamples(s.ArrivalSpanMs(), s.observer.files.SampleMs(), len(s.buckets.Instances()))
 }
 
+func (s *Simulation) driverOptions(tasks *metrics.Tasks) []workload.Option {
+	options := []workload.Option{workload.Seed(uint64(s.plan.Seed)), workload.ReportTasks(tasks)}
+	if s.plan.SLA.BoundsTasks() {
+		options = append(options, workload.FinishTasks())
+	}
+	if s.options.alone != nil {
+		options = append(options, s.options.alone)
+	}
+	return options
+}
+
 // newTasks starts the task figures, or returns nil if the run has none.
 func (s *Simulation) newTasks() (*metrics.Tasks, error) {
 	p := s.plan
 	hasTasks := !s.trace.Report().Independent || p.Window != metrics.Window{} || p.Arrival.SnapshotSeed != nil || p.Arrival.Profile != nil
-	if s.options.rowsOnly || !p.Tasks.Is(hasTasks) {
+	if !p.SLA.BoundsTasks() && (s.options.rowsOnly || !p.Tasks.Is(hasTasks)) {
 		return nil, nil
 	}
 	write, err := output.Tasks(s.options.Draft)
@@ -105,6 +126,9 @@ func (s *Simulation) newTasks() (*metrics.Tasks, error) {
 		return nil, err
 	}
 	tasks := metrics.NewTasks(p.Window, write)
+	s.alone = workload.Makespans{}
+	tasks.Judge(p.SLA, s.alone.Of)
+	tasks.OnJudged = s.options.Task
 	s.cleanup = append(s.cleanup, tasks.Close)
 	return tasks, nil
 }
@@ -128,6 +152,9 @@ func (s *Simulation) loop() *simulate.Loop {
 // Run runs the simulation to its end. If ctx is cancelled first, open requests are unfinished.
 func (s *Simulation) Run(ctx context.Context) (r *Result, err error) {
 	defer func() { err = errors.Join(err, s.close()) }()
+	if err := s.measureAlone(ctx); err != nil {
+		return nil, err
+	}
 	var writing time.Duration
 	loop := s.loop()
 	loop.Output = func(tell func() error) error {

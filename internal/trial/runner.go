@@ -73,15 +73,15 @@ func (r *Runner) Count() {
 	}
 }
 
-// Rows runs a plan only to show its requests to row, and returns the time of its last event.
-func (r *Runner) Rows(ctx context.Context, p *run.Plan, t trace.Trace, row func(*metrics.Row)) (float64, error) {
+// Rows runs a plan only to show its requests to row and its judged tasks to task, and returns the time of its last event.
+func (r *Runner) Rows(ctx context.Context, p *run.Plan, t trace.Trace, row func(*metrics.Row), task func(startMs float64, good bool)) (float64, error) {
 	release, err := r.admit(ctx, p)
 	if err != nil {
 		return 0, err
 	}
 	defer release()
 	defer r.Count()
-	end, err := run.Rows(ctx, p, t, run.Options{Workers: 1, Row: row})
+	end, err := run.Rows(ctx, p, t, run.Options{Workers: 1, Row: row, Task: task})
 	return end.ClockMs, cmp.Or(ctx.Err(), input.Unchanged(), err)
 }
 
@@ -143,7 +143,7 @@ func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
 	running, abort := context.WithCancel(ctx)
 	defer abort()
 	scorer := NewScorer(s.Plan.SLA, s.Target)
-	options := run.Options{Workers: 1, Row: scorer.Add}
+	options := run.Options{Workers: 1, Row: scorer.Add, Task: scorer.Task}
 	if budget := newBudget(s, scorer, abort); budget != nil {
 		options.Review = budget.review
 	}

@@ -54,6 +54,7 @@ type Scorer struct {
 	sla    *metrics.SLA
 	target *study.Target
 	calls  []call
+	tasks  []call // those with a bound, by their start; kept only for a target with windows
 	missed int
 }
 
@@ -69,6 +70,18 @@ func (s *Scorer) Add(r *metrics.Row) {
 	if m != 0 {
 		s.missed++
 	}
+}
+
+// Task counts a task that was held against the bounds for tasks.
+func (s *Scorer) Task(startMs float64, good bool) {
+	if s.target.WindowMs == nil {
+		return
+	}
+	task := call{arrivalMs: startMs}
+	if !good {
+		task.miss = lateEnd
+	}
+	s.tasks = append(s.tasks, task)
 }
 
 // Trial returns the trial of a run that has ended with a summary.
@@ -97,8 +110,13 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 	lowest := *t.Attainment
 	if ms := s.target.WindowMs; ms == nil {
 		t.WorstWindow = worstWindow(calls, firstMs, t.SpanMs/4, 3, 1)
-	} else if worst := worstWindow(calls, 0, *ms, math.Inf(1), WindowCalls); worst != nil {
-		t.WorstWindow, lowest = worst, min(lowest, worst.Attainment)
+	} else {
+		for _, arrivals := range [][]call{calls, s.tasks} {
+			worst := worstWindow(arrivals, 0, *ms, math.Inf(1), WindowCalls)
+			if worst != nil && (t.WorstWindow == nil || worst.Attainment < t.WorstWindow.Attainment) {
+				t.WorstWindow, lowest = worst, min(lowest, worst.Attainment)
+			}
+		}
 	}
 	for _, class := range summary.PerClass {
 		if class.Measured.Calls > 0 && s.sla.OwnTargets() != nil {

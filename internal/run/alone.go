@@ -1,0 +1,38 @@
+package run
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// measureAlone runs the tasks one at a time, if their slowdown has a bound. The fleet is the one that the
+// run starts with, and neither scales nor fails.
+func (s *Simulation) measureAlone(ctx context.Context) error {
+	if s.plan.SLA == nil || s.plan.SLA.Slowdown == nil {
+		return nil
+	}
+	p := *s.plan
+	options := Options{Workers: 1, PolicyLog: s.options.PolicyLog}
+	p.Arrival, options.alone = workload.Alone(p.Arrival, s.alone)
+	p.SLA = nil
+	p.Window = metrics.Window{}
+	p.Faults = nil
+	p.Limits = workload.Limits{}
+	if s.driver.Independent() { // then the limit admits the same calls
+		p.Limits.Requests = s.plan.Limits.Requests
+	}
+	p.Pools = slices.Clone(p.Pools)
+	for i := range p.Pools {
+		p.Pools[i].Scaling.Policy = fleet.None
+		p.Pools[i].Instances = max(p.Pools[i].Instances, p.Pools[i].replicas, 1)
+	}
+	if _, err := Rows(ctx, &p, s.trace, options); err != nil {
+		return fmt.Errorf("sla.slowdown: with each task alone: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,52 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// targetNotes says how the bounds for tasks make a replay longer.
+func (s *Settings) targetNotes() (notes []string) {
+	if s.SLA != nil && s.SLA.Slowdown != nil {
+		notes = append(notes, "for the slowdown, each task first runs alone; its long pauses are counted, but not waited for")
+	}
+	if s.SLA.BoundsTasks() && s.Arrival.Profile != nil {
+		notes = append(notes, "the load stays on until the tasks that started in time have ended; --max-time limits that")
+	}
+	return notes
+}
+
+// measureAlone replays the tasks one at a time under a salt of their own, if their slowdown has a bound.
+func (r *Replay) measureAlone(ctx context.Context) (err error) {
+	s, played := r.settings, r.trace
+	if s.SLA == nil || s.SLA.Slowdown == nil || ctx.Err() != nil {
+		return nil
+	}
+	if most := s.Limits.Requests; most != nil && s.Arrival.Users == nil { // later tasks cannot start
+		if played, err = newHead(played, *most); err != nil {
+			return err
+		}
+	}
+	r.alone = workload.Makespans{}
+	var alone workload.Option
+	s.Arrival, alone = workload.Alone(s.Arrival, r.alone)
+	s.Run += "-alone"
+	s.Process = nil
+	s.RampMs = 0
+	s.Limits = workload.Limits{}
+	s.SLA = nil
+	l, err := r.newLoopWith(&s, played, 0, nil, alone)
+	if err != nil {
+		return err
+	}
+	l.encodeFirst()
+	r.clock.restart()
+	err = errors.Join(l.run(ctx), l.close())
+	if failed := l.collector.failures.Calls; err == nil && failed > 0 {
+		return fmt.Errorf("slowdown: %s failed while the tasks ran alone, so their times are unknown: replay without that bound to see why, or add --retries", calls(failed))
+	}
+	return err
+}

@@ -1,0 +1,137 @@
+package metrics
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/human"
+)
+
+// TaskTargets says how the tasks that started inside the window did against the bounds for tasks: the
+// key `tasks.targets` of summary.json. Resumed tasks do not count.
+type TaskTargets struct {
+	Tasks, Good int64
+	Lost        int64 // they lost a call, or an answer was cut short
+	Unfinished  int64 // the run ended first
+
+	Slowdown Distribution // of completed tasks: makespan ÷ makespan alone; empty without a bound on it
+}
+
+// Attainment returns the share of the tasks that met every bound, or NaN without tasks.
+func (t *TaskTargets) Attainment() float64 { return ratio(float64(t.Good), float64(t.Tasks)) }
+
+// MarshalJSON implements [json.Marshaler].
+func (t *TaskTargets) MarshalJSON() ([]byte, error) { return writeFields(t.fields()) }
+
+// UnmarshalJSON implements [json.Unmarshaler].
+func (t *TaskTargets) UnmarshalJSON(b []byte) error { return readFields(b, t.fields()) }
+
+func (t *TaskTargets) fields() []field {
+	return append([]field{{"tasks", &t.Tasks}, {"good", &t.Good}, {"lost", &t.Lost}, {"unfinished", &t.Unfinished},
+		{"attainment", new(t.Attainment())}}, t.Slowdown.fields("slowdown", "")...)
+}
+
+// BoundsTasks reports whether there is a bound for tasks. s may be nil.
+func (s *SLA) BoundsTasks() bool { return s != nil && (s.MakespanMs != nil || s.Slowdown != nil) }
+
+// taskBounds formats the bounds for tasks.
+func (s *SLA) taskBounds() string {
+	var bounds []string
+	if s.MakespanMs != nil {
+		bounds = append(bounds, fmt.Sprintf("makespan ≤ %v s", *s.MakespanMs/1000))
+	}
+	if s.Slowdown != nil {
+		bounds = append(bounds, fmt.Sprintf("slowdown ≤ %v", *s.Slowdown))
+	}
+	return strings.Join(bounds, " and ")
+}
+
+// Judge holds the tasks against the bounds for tasks that sla has, if any. It is called before the
+// first Add. For a bound on the slowdown, aloneMs returns the makespan of a task alone, or NaN.
+func (t *Tasks) Judge(sla *SLA, aloneMs func(task string) float64) {
+	if sla.BoundsTasks() {
+		t.sla = sla
+		t.aloneMs = aloneMs
+		t.summary.Targets = &TaskTargets{}
+	}
+}
+
+// startsInside reports whether a task started inside the window, and not in a profile's overtime.
+func (t *Tasks) startsInside(task *Task) bool {
+	const roundingMs = 1e-6
+	if p := t.summary.Profile; p != nil && task.StartMs >= p.CutOffMs-p.OvertimeMs-roundingMs {
+		return false
+	}
+	return !task.Resumed && task.StartMs >= t.window.startMs && task.StartMs < t.window.endMs()
+}
+
+// judge counts a task that started inside the window.
+func (t *Tasks) judge(task *OpenTask) {
+	targets, good := t.summary.Targets, false
+	switch {
+	case task.Status == Failed || task.clipped:
+		targets.Lost++
+	case task.Status == Unfinished:
+		targets.Unfinished++
+	default:
+		good = t.withinBounds(&task.Task)
+	}
+	targets.Tasks++
+	if good {
+		targets.Good++
+	}
+	if t.OnJudged != nil {
+		t.OnJudged(task.StartMs, good)
+	}
+}
+
+// withinBounds samples the slowdown of a completed task, and reports whether it meets every bound.
+func (t *Tasks) withinBounds(task *Task) bool {
+	const rounding = 1e-9 // a makespan is a difference of large times
+	ms := task.MakespanMs()
+	good := t.sla.MakespanMs == nil || ms*(1-rounding) <= *t.sla.MakespanMs
+	if t.sla.Slowdown == nil {
+		return good
+	}
+	slowdown := 1.0
+	if aloneMs := t.aloneMs(task.ID); aloneMs != 0 { // a task without calls may take no time
+		slowdown = ms / aloneMs
+	}
+	t.sample(taskSlowdown, slowdown)
+	return good && slowdown*(1-rounding) <= *t.sla.Slowdown
+}
+
+// examine adds the findings about tasks that could not be judged.
+func (t *TaskTargets) examine(found *Findings) {
+	switch {
+	case t == nil:
+	case t.Tasks == 0:
+		found.Add("no_task_judged", "No task started inside the window, so the bounds for tasks are not met: measure for longer.")
+	case t.Unfinished > 0:
+		found.Add("tasks_cut_off", "The run ended before %d of the %s that started inside the window, and they count as misses: let it run without a limit on calls or time.",
+			t.Unfinished, human.Plural(t.Tasks, "task"))
+	}
+}
+
+// taskTargets returns the result for the bounds for tasks, or nil.
+func (s *Summary) taskTargets() *TaskTargets {
+	if s.Tasks == nil {
+		return nil
+	}
+	return s.Tasks.Targets
+}
+
+// taskAttainment returns the line on the bounds for tasks.
+func (s *Summary) taskAttainment() [][2]string {
+	t := s.taskTargets()
+	if t == nil || t.Tasks == 0 || s.Goodput == nil {
+		return nil
+	}
+	percent := math.Floor(1000*float64(t.Good)/float64(t.Tasks)) / 10
+	text := fmt.Sprintf("%v %% of %s within %s", percent, human.Plural(t.Tasks, "task"), s.Goodput.SLA.taskBounds())
+	if d := &t.Slowdown; d.N > 0 {
+		text += fmt.Sprintf("; slowdown p50 %.2f, p90 %.2f, max %.2f", d.Median, d.P90, d.Max)
+	}
+	return [][2]string{{"attainment", text}}
+}

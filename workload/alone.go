@@ -1,0 +1,77 @@
+package workload
+
+import (
+	"math"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+)
+
+// Makespans holds how long each task of a trace takes, in ms.
+type Makespans map[string]float64
+
+// Of returns the makespan of a task, or of the one that it repeats. It is NaN if unknown.
+func (m Makespans) Of(task string) float64 {
+	if ms, ok := m[task]; ok {
+		return ms
+	}
+	if i := strings.LastIndex(task, tasks.RoundMark); i >= 0 {
+		return m.Of(task[:i])
+	}
+	return math.NaN()
+}
+
+// alone follows a run of one task at a time.
+type alone struct {
+	makespans Makespans
+	capMs     float64 // the idle cap of the run that this one is compared with
+
+	startMs   float64 // of the current task
+	skippedMs float64 // its pauses that count, but were not waited for
+}
+
+// livePauseS is how much of a pause a lone task waits on the wall clock. It lets the server's state settle.
+const livePauseS = 1.0
+
+// Alone returns the settings and the option of a driver that plays each task of a trace once, with no
+// other beside it. Tools and pauses are as under s. It enters each task that does not fail in makespans.
+// After [LateFeedback], long pauses are added to the makespan instead of being waited for.
+func Alone(s Settings, makespans Makespans) (Settings, Option) {
+	one := Defaults()
+	one.Mode = ModeConcurrency
+	one.Concurrency = new(1)
+	one.Tools = s.Tools
+	one.Think = s.Think
+	one.GraphRules = s.GraphRules
+	capS := s.idleCaps().TaskS
+	return one, func(d *Driver) {
+		d.alone = &alone{makespans: makespans, capMs: capMs(capS)}
+		d.speedup = s.Speedup
+		d.caps = &IdleCaps{TaskS: capS}
+		if d.late && d.alone.capMs > livePauseS*1000 {
+			d.caps.TaskS = new(livePauseS)
+		}
+	}
+}
+
+// begin records the start of a task. Like the other methods, it does nothing for nil.
+func (a *alone) begin(atMs float64) {
+	if a != nil {
+		a.startMs = atMs
+		a.skippedMs = 0
+	}
+}
+
+// skip records that a gap was cut out of a pause that began at sinceMs.
+func (a *alone) skip(sinceMs float64, g gap) {
+	if a != nil {
+		a.skippedMs += min(g.toMs, sinceMs+a.capMs) - g.fromMs
+	}
+}
+
+// end enters a task that is over.
+func (a *alone) end(p *play) {
+	if a != nil && !p.failed {
+		a.makespans[strings.Clone(p.task.ID)] = p.endMs - a.startMs + a.skippedMs
+	}
+}

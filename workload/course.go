@@ -1,0 +1,111 @@
+package workload
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// The speed that is assumed for a call whose duration was not recorded. It only decides where users
+// start and how long they are measured.
+const (
+	assumedPromptTokenMs = 0.05
+	assumedOutputTokenMs = 25
+)
+
+// course is how a task runs at its recorded pace under an idle cap.
+type course struct {
+	line    timeline // without the cap
+	removed []gap    // the beginnings of the pauses that exceed the cap, in order
+	ms      float64  // with the cap
+	pauseMs float64  // the longest time without a call, with the cap
+}
+
+// newCourse runs each node as early as its edges allow. Recorded starts do not count, because they
+// contain the recorded tools and waits, which the settings may have changed.
+func newCourse(t *trace.Task, capMs float64) *course {
+	c := &course{line: make(timeline, len(t.Nodes))}
+	var calls []metrics.Span
+	endMs := 0.0
+	for i := range t.Nodes {
+		n := &t.Nodes[i]
+		s := metrics.Span{StartMs: n.NotBeforeMs, Ms: expectedMs(n)}
+		for _, e := range n.After {
+			s.StartMs = max(s.StartMs, c.line.firedMs(e))
+		}
+		if n.Kind == trace.LLM {
+			calls = append(calls, s)
+		}
+		c.line[i] = s
+		endMs = max(endMs, s.StartMs+s.Ms)
+	}
+	slices.SortStableFunc(calls, func(a, b metrics.Span) int { return cmp.Compare(a.StartMs, b.StartMs) })
+	c.ms = endMs
+	idleMs := 0.0
+	for _, s := range append(calls, metrics.Span{StartMs: endMs}) {
+		c.pauseMs = max(c.pauseMs, min(s.StartMs-idleMs, capMs))
+		if g := (gap{idleMs, s.StartMs - capMs}); g.toMs > g.fromMs {
+			c.removed = append(c.removed, g)
+			c.ms -= g.toMs - g.fromMs
+		}
+		idleMs = max(idleMs, s.StartMs+s.Ms)
+	}
+	return c
+}
+
+// expectedMs returns the recorded duration of a node, or else an estimate.
+func expectedMs(n *trace.Node) float64 {
+	if ms, known := tasks.Duration(n); known && (ms > 0 || n.Kind != trace.LLM) {
+		return ms
+	}
+	return float64(assumedPromptTokenMs*float64(n.InputTokens-n.Keep)) + float64(assumedOutputTokenMs*float64(max(1, n.OutputTokens)))
+}
+
+// uncapped returns the moment of the timeline that the task reaches after ms under the cap.
+func (c *course) uncapped(ms float64) float64 {
+	for _, g := range c.removed {
+		if ms >= g.fromMs {
+			ms += g.toMs - g.fromMs
+		}
+	}
+	return ms
+}
+
+// busyMs returns for how long the calls that run at a moment of the timeline go on.
+func (l timeline) busyMs(t *trace.Task, atMs float64) (ms float64) {
+	for i, s := range l {
+		if t.Nodes[i].Kind == trace.LLM && s.StartMs < atMs {
+			ms = max(ms, s.StartMs+s.Ms-atMs)
+		}
+	}
+	return ms
+}
+
+// courses are the courses of all tasks of a trace.
+type courses struct {
+	each    []*course
+	ms      float64 // of all, end to end
+	pauseMs float64 // the longest
+	calls   int
+}
+
+func newCourses(t trace.Trace, capMs float64) (*courses, error) {
+	all := &courses{}
+	return all, trace.Each(t, func(task *trace.Task) error {
+		if err := checkTask(task, 1); err != nil {
+			return err
+		}
+		c := newCourse(task, capMs)
+		all.each = append(all.each, c)
+		all.ms += c.ms
+		all.pauseMs = max(all.pauseMs, c.pauseMs)
+		all.calls += task.Calls()
+		return nil
+	})
+}
+
+// callEveryMs returns the mean time from one call of a user to the next.
+func (c *courses) callEveryMs() float64 { return c.ms / float64(max(1, c.calls)) }

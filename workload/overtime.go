@@ -1,0 +1,38 @@
+package workload
+
+// FinishTasks keeps up the load of a [Profile] beyond its duration, until the tasks that started within
+// it have ended. Tasks that a snapshot or a population resumes are not waited for.
+func FinishTasks() Option { return func(d *Driver) { d.overtime = &overtime{} } }
+
+// overtime counts the tasks that a profile waits for.
+type overtime struct{ awaited int }
+
+// await makes the profile wait for a task that starts at startMs, if it has to.
+func (d *Driver) await(p *play, startMs float64) {
+	if d.overtime != nil && d.profiling() && !p.resumed && startMs < d.profile.CutOffMs {
+		p.awaited = true
+		d.overtime.awaited++
+	}
+}
+
+// awaits reports whether the end of a profile depends on tasks that are still running.
+func (d *Driver) awaits() bool { return d.overtime != nil && d.overtime.awaited > 0 }
+
+// settle records the end of a task.
+func (d *Driver) settle(p *play) {
+	if !p.awaited {
+		return
+	}
+	d.overtime.awaited--
+	if !d.awaits() && !d.closed() {
+		d.endOvertime()
+	}
+}
+
+// endOvertime moves the deadlines of a profile that has outlasted its duration to the present.
+func (d *Driver) endOvertime() {
+	if lateMs := d.nowMs - d.profile.CutOffMs; lateMs > 0 {
+		d.profile.OvertimeMs += lateMs
+		d.profile.cutOffAt(d.nowMs)
+	}
+}

@@ -1,0 +1,89 @@
+package workload
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// A population is a profile that starts in its steady state. The tasks are laid end to end, with their
+// pauses capped, and user i starts at a random moment of the i-th of as many equal parts as there are
+// users. So each task has the share of the users that its length gives it in a long run, and their
+// pauses do not end together.
+
+// population says which task each user is in at the start, and which tasks follow.
+type population struct {
+	courses *courses
+	order   []int   // of the trace's tasks, shuffled so that any stretch is a sample of them
+	starts  []start // by user
+	rounds  int     // copies of a task that the starts may have used
+}
+
+// start is the place at which a user enters the run.
+type start struct {
+	task, round int
+	cutMs       float64 // on the task's timeline
+	primeMs     float64 // when the user's priming calls begin
+}
+
+// newPopulation places the users on the tasks of t.
+func newPopulation(t trace.Trace, users int, capMs float64, seed uint64) (*population, error) {
+	all, err := newCourses(t, capMs)
+	if err != nil {
+		return nil, fmt.Errorf("trace: %w", err)
+	}
+	p := &population{courses: all, order: make([]int, len(all.each))}
+	if len(p.order) == 0 {
+		return p, nil
+	}
+	r := arrival.NewRand(seed, "workload.population")
+	for i := range p.order { // Fisher and Yates, inside out
+		k := r.Below(uint64(i + 1))
+		p.order[i] = p.order[k]
+		p.order[k] = i
+	}
+	// Priming calls come at the pace of the users' own. Routers would place a single burst blindly.
+	primeOverMs := min(all.callEveryMs(), capMs)
+	var next, round int
+	var beforeMs float64 // length of the tasks before next
+	for user := range users {
+		atMs := float64((float64(user) + r.Float64()) / float64(users) * all.ms)
+		for next+1 < len(p.order) && atMs >= beforeMs+all.each[p.order[next]].ms {
+			beforeMs += all.each[p.order[next]].ms
+			next++
+			round = 0
+		}
+		task := p.order[next]
+		p.starts = append(p.starts, start{task, round, all.each[task].uncapped(atMs - beforeMs), r.Float64() * primeOverMs})
+		round++
+		p.rounds = max(p.rounds, round)
+	}
+	return p, nil
+}
+
+// position maps the n-th task of the run to its position in the repeated trace.
+func (p *population) position(n int) int {
+	tasks := len(p.order)
+	if n < len(p.starts) {
+		return p.starts[n].round*tasks + p.starts[n].task
+	}
+	n -= len(p.starts)
+	return (p.rounds+n/tasks)*tasks + p.order[n%tasks]
+}
+
+// populate cuts the first task of each user, and primes the cache once for each session that is open.
+func (d *Driver) populate(p *population) {
+	for user, s := range p.starts {
+		t, line := d.source.peek(user), p.courses.each[s.task].line
+		d.counts.InTrace += t.Calls()
+		d.resume(user, line.resume(t, s.cutMs), cut{recordedRelease(t) + s.cutMs, line.busyMs(t, s.cutMs)})
+		shareNothing := func(node int) bool { return t.Nodes[node].Input == nil }
+		if open := slices.DeleteFunc(line.openSessions(t, s.cutMs), shareNothing); len(open) > 0 {
+			priming := primingTask(t, open)
+			priming.Nodes[0].NotBeforeMs = s.primeMs
+			d.prime(user, priming)
+		}
+	}
+}

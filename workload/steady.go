@@ -1,0 +1,151 @@
+package workload
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// The window of a population lasts for windowCalls calls at the recorded pace, within these limits.
+const (
+	shortestWindowS = 1800
+	longestWindowS  = 7200
+	windowCalls     = 5000
+)
+
+// warmUpShare is the most that the warm-up takes of a duration that the user has set.
+const warmUpShare = 0.25
+
+// checkUsers checks the settings of a population.
+func (s Settings) checkUsers(p *setting.Problems) {
+	const want = "nothing with arrival.users (--users), which sets the load and the start itself"
+	p.Check(*s.Users >= 1, "users", *s.Users, "at least 1")
+	if s.Concurrency != nil {
+		p.Check(false, "concurrency", *s.Concurrency, want)
+	}
+	if s.MaxInFlight != nil {
+		p.Check(false, "max_in_flight", *s.MaxInFlight, want)
+	}
+	if s.SnapshotSeed != nil {
+		p.Check(false, "snapshot_seed", *s.SnapshotSeed, want)
+	}
+	if s.Rate != nil {
+		p.Check(false, "rate", *s.Rate, want)
+	} else if process := s.DrawnArrivals(); process != nil {
+		p.Check(false, "process", process.Process, want)
+	}
+}
+
+// Steady prepares a run of [Settings].Users, and does nothing for other loads. It returns the tasks that
+// the users repeat, and fills in what s and w leave open of the duration, the warm-up and the window.
+// Both must be valid. seed is that of [Seed].
+func Steady(t trace.Trace, s *Settings, w *metrics.Window, seed uint64) (trace.Trace, error) {
+	if s.Users == nil {
+		return t, nil
+	}
+	s.ImplyMode()
+	if err := cmp.Or(Check(t, *s), CheckCopies(t.Report(), *s, Limits{})); err != nil {
+		return nil, err
+	}
+	t, err := transform.JoinSessions(t)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkRepeatable(t, *s.Users); err != nil {
+		return nil, err
+	}
+	paced, err := Paced(t, *s, seed)
+	if err != nil {
+		return nil, err
+	}
+	profile := *cmp.Or(s.Profile, &Profile{})
+	s.Profile = &profile
+	all, err := newCourses(paced, capMs(s.idleCaps().TaskS))
+	if err != nil {
+		return nil, fmt.Errorf("trace: %w", err)
+	}
+	return t, s.schedule(all, w)
+}
+
+// checkRepeatable refuses a log of unrelated calls, which does not show what one user does. In a
+// recording, a single call is all that its user did.
+func checkRepeatable(t trace.Trace, users int) error {
+	r := t.Report()
+	timedLog := r.LastMs > r.FirstMs && t.Header().Source.Format != "record"
+	if !r.Independent || !timedLog {
+		return nil
+	}
+	return &setting.Error{Field: "arrival.users", Value: users,
+		Want: "a trace with sessions or tasks: this one has single calls at recorded times, so it does not say what one user does; --scale F gives F times its users"}
+}
+
+// schedule fills in the warm-up, the window and the duration of s.Profile.
+func (s *Settings) schedule(all *courses, w *metrics.Window) error {
+	durationS := s.Profile.DurationS
+	if w.WarmUp == nil {
+		w.WarmUp = &metrics.WarmUp{Seconds: new(s.warmUpS(all, w.Seconds))}
+	}
+	warmUpS := w.WarmUp.Seconds
+	switch {
+	case warmUpS == nil && durationS == nil:
+		return &setting.Error{Field: "metrics.warm_up.tasks", Value: *w.WarmUp.Tasks,
+			Want: "a warm-up in seconds, or arrival.profile.duration_s (--duration) as well: users need to know when the run ends"}
+	case warmUpS == nil:
+	case durationS == nil:
+		callsS := math.Ceil(windowCalls * all.callEveryMs() / 1000 / float64(s.slots()))
+		w.Seconds = cmp.Or(w.Seconds, new(min(max(shortestWindowS, callsS), longestWindowS)))
+		s.Profile.DurationS = new(*warmUpS + *w.Seconds)
+	case *warmUpS >= *durationS:
+		return &setting.Error{Field: "arrival.profile.duration_s", Value: *durationS, Want: fmt.Sprintf("more than the warm-up of %v s", *warmUpS)}
+	default:
+		w.Seconds = cmp.Or(w.Seconds, new(*durationS-*warmUpS))
+	}
+	return nil
+}
+
+// warmUpS returns one idle cap, in which every user has sent a call, or what a set duration leaves.
+// A cap above the default counts only as far as the trace has such pauses.
+func (s *Settings) warmUpS(all *courses, windowS *float64) float64 {
+	seconds := min(*s.idleCaps().TaskS, max(defaultTaskIdleS, math.Ceil(all.pauseMs/1000)))
+	switch durationS := s.Profile.DurationS; {
+	case durationS == nil:
+		return seconds
+	case windowS == nil:
+		return min(seconds, *durationS*warmUpShare)
+	default:
+		return min(seconds, max(0, *durationS-*windowS))
+	}
+}
+
+// judgeUsers completes the load of a population, and returns what kept it from its steady state.
+func (d *Driver) judgeUsers(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
+	const settlingCalls = 3 // of each user
+	p, all := d.profile, d.profile.users.courses
+	l.Users = new(p.Users)
+	l.Concurrency = nil
+	if ms := s.Tasks.TaskTimeMs(); ms > 0 {
+		l.TaskS = new(seconds(ms))
+	}
+	if all.pauseMs == 0 && all.calls > 0 {
+		s.Findings.Add("no_pauses", "The tasks have no pauses, so each user sends the next call as soon as one ends, as with --concurrency: for people, use a trace with their waits.")
+	}
+	if d.priming > 0 || l.WindowS == nil || *l.WindowS == 0 {
+		l.Level = 0
+	}
+	neededMs := min(capMs(d.caps.TaskS), defaultTaskIdleS*1000, max(all.pauseMs, settlingCalls*all.callEveryMs()))
+	endedEarly := d.nowMs < p.CutOffMs-p.OvertimeMs
+	switch {
+	case l.Level == 0, endedEarly && *l.WindowS*1000 < neededMs/warmUpShare:
+		found.Add("load_not_reached", "The run ended before the %s had been measured in their steady state: %s.", human.Plural(p.Users, "user"), d.fillAdvice(p.Users))
+	case *l.WarmUpS < seconds(neededMs):
+		found.Add("not_steady", "The warm-up of %s is shorter than the %s that these tasks need to fill queues and caches, so an overloaded fleet may pass: allow that warm-up, as a --duration of %s does.",
+			human.Duration(*l.WarmUpS*1000), human.Duration(neededMs), human.Duration(neededMs/warmUpShare))
+	}
+	return found
+}
