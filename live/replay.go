@@ -131,6 +131,11 @@ func (r *Replay) survey(ctx context.Context) error {
 	if r.classes, err = rundir.ClassesOf(r.trace, s.SLA); err != nil {
 		return err
 	}
+	copied, err := workload.CopyFindings(r.source, s.arrivalOf(1))
+	if err != nil {
+		return err
+	}
+	r.findings.Join(copied...)
 	if err := r.populate(); err != nil {
 		return err
 	}

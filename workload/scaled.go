@@ -46,6 +46,7 @@ func Scaled(t trace.Trace, s Settings, l Limits, seed int64) (trace.Trace, error
 	if err != nil {
 		return nil, err
 	}
+	pool.GivePreamblesContent()
 	if err := checkScale(pool, t.Report(), s.scale(), l); err != nil {
 		return nil, err
 	}

@@ -54,7 +54,9 @@ func planFindings(plan *Plan) (found metrics.Findings) {
 func traceFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
 	a := &p.Arrival
 	found.Join(rundir.TraceFindings(t, a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil)...)
-	if err := arrivalFindings(a, t, found); err != nil {
+	copied, err := workload.CopyFindings(t, *a)
+	found.Join(copied...)
+	if err := cmp.Or(err, arrivalFindings(a, t, found)); err != nil {
 		return err
 	}
 	if LengthsOnly(t) && p.Cache.Remote() {
@@ -71,7 +73,7 @@ func traceFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
 	if len(classes) == 0 {
 		return nil
 	}
-	err := eachDetails(t, func(d *trace.Details) {
+	err = eachDetails(t, func(d *trace.Details) {
 		classes = slices.DeleteFunc(classes, func(name string) bool { return name == d.Class })
 	})
 	for _, name := range classes {

@@ -14,11 +14,14 @@ import (
 )
 
 // Pool holds a trace in memory and makes fresh copies of its tasks. A copy keeps only the content that
-// the original shares with other tasks, such as a system prompt.
+// the original shares with other tasks, and its system prompt and tool definitions if the trace has their text.
 type Pool struct {
 	tasks  []*trace.Task
 	shared map[*trace.Task][]int // by node: length of the context prefix shared with another conversation
 	mark   string                // between a name and the number of a copy; no name of the trace contains it
+
+	preambles map[*trace.Task][]*preamble // by node, for the tasks that have some
+	ownIDs    map[*trace.Task][]uint32    // the vocabularies of the other tasks, once they were copied
 
 	blocks       *tasks.Blocks    // nil if the trace has only lengths
 	group        []int            // by task: its conversation
@@ -35,7 +38,7 @@ func Load(t trace.Trace) (*Pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Pool{tasks: all, shared: make(map[*trace.Task][]int, len(all)), mark: "~"}
+	p := &Pool{tasks: all, shared: make(map[*trace.Task][]int, len(all)), ownIDs: map[*trace.Task][]uint32{}, mark: "~"}
 	for i, task := range all {
 		p.group = append(p.group, i)
 		p.shared[task] = make([]int, len(task.Nodes))
@@ -51,6 +54,7 @@ func Load(t trace.Trace) (*Pool, error) {
 	case trace.Tokens:
 		p.blocks = &tasks.Blocks{Size: 1, WithOutput: true}
 	}
+	p.findPreambles()
 	p.findShared()
 	return p, nil
 }
@@ -59,6 +63,7 @@ func Load(t trace.Trace) (*Pool, error) {
 // prefixes in a second.
 func (p *Pool) findShared() {
 	const several = -1
+	defer p.keepPreambles()
 	if p.blocks == nil {
 		return
 	}
@@ -99,7 +104,7 @@ func (p *Pool) fresh(i int, mark string, n int) *trace.Task {
 	}
 	suffix, used := mark+strconv.Itoa(n), p.vocabularies[p.group[i]]
 	if used == nil {
-		used = vocabulary(t)
+		used = p.ownVocabulary(p.tasks[i])
 	}
 	scope, shared := token.Identity(suffix), p.shared[p.tasks[i]]
 	rewrite(t, func(name string) string { return name + suffix }, func(node, position int, l token.Leaf) token.Leaf {
@@ -129,6 +134,14 @@ func stamp(tokens []uint32, at, number int, vocabulary []uint32) []uint32 {
 		}
 	}
 	return tokens
+}
+
+// ownVocabulary returns the vocabulary of a task that is a conversation by itself.
+func (p *Pool) ownVocabulary(t *trace.Task) []uint32 {
+	if p.ownIDs[t] == nil {
+		p.ownIDs[t] = slices.Clone(vocabulary(t))
+	}
+	return p.ownIDs[t]
 }
 
 // vocabularyOf returns the vocabulary of a conversation, with which all its copies are stamped alike.
