@@ -73,7 +73,7 @@ func allWorkloads() []workload {
 	return slices.Concat([]workload{
 		{name: "chat", trace: chat, settings: pool(reference, 8), want: chatFigures, peers: true},
 		{name: "uniform-10k", trace: uniform(10_000, 512, 512, 5), settings: pool(reference, 8), want: figures{70660.53450800032, 6561.707295156094, 0}, peers: true},
-	}, deployments(chat), hybrids(chat), growth(), depth())
+	}, deployments(chat), hybrids(chat), growth(), depth(), scales(chat))
 }
 
 // deployments are what users simulate: named GPUs and models behind real routers.
@@ -160,6 +160,17 @@ func growth() []workload {
 		{name: "instances-1000-pools", trace: few, settings: paired(1000), against: "instances-10-pools"},
 		{name: "instances-1000-least-tokens", trace: few, settings: llama(leastOf1000, noLog), against: "instances-1000"},
 		{name: "instances-1000-logged", trace: few, settings: llama(leastOf1000), against: "instances-1000-least-tokens"},
+	}
+}
+
+// scales shows how cost follows the number of users, on a fleet that grows with them.
+func scales(chat source) []workload {
+	times := func(factor int) []string {
+		return llama("arrival.scale="+strconv.Itoa(factor), "cluster.num_instances="+strconv.Itoa(8*factor))
+	}
+	return []workload{
+		{name: "scale-2", trace: chat, settings: times(2), against: "llama"},
+		{name: "scale-20", trace: chat, settings: times(20), against: "scale-2"},
 	}
 }
 

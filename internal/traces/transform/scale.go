@@ -237,7 +237,7 @@ func count(r *trace.Report, t *trace.Task, copies int) {
 
 // CopyBytes estimates the memory of one copy of every task: its nodes, and the ids that it renews.
 func (p *Pool) CopyBytes() (bytes float64) {
-	const nodeBytes, blockIDBytes, tokenBytes = 400, 8, 4
+	const nodeBytes, blockIDBytes, tokenBytes = 600, 8, 4
 	var pieces []token.Leaf
 	for _, t := range p.tasks {
 		for i := range t.Nodes {
