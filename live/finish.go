@@ -189,6 +189,10 @@ func (h *history) rebuild(f *files) (*Repetition, error) {
 		one.Summary.Findings.Add(journalDamaged, "Results are missing: %s; replay again.", h.damage.String())
 	}
 	one.examine()
+	if i := slices.IndexFunc(h.events, func(e entry) bool { return e.Load != nil }); i >= 0 {
+		one.Summary.Load = h.events[i].Load.Load
+		one.Summary.Findings.Join(h.events[i].Load.Findings...)
+	}
 	return one, b.err
 }
 

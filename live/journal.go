@@ -22,6 +22,13 @@ type entry struct {
 	Stopped  bool       `json:"stopped,omitempty"`   // Tool was stopped
 	PrimedMs *float64   `json:"primed_ms,omitempty"` // priming of the cache has ended
 	AliveMs  float64    `json:"alive_ms,omitempty"`  // heartbeat
+	Load     *loadRun   `json:"load,omitempty"`      // the last call has ended
+}
+
+// loadRun is what the driver has found out about the load, which the calls alone do not tell.
+type loadRun struct {
+	*metrics.Load
+	Findings metrics.Findings `json:"findings"`
 }
 
 // journal logs a repetition's events as they happen, so that [Finish] can rebuild its files after a

@@ -186,8 +186,10 @@ func (r *Replay) measure(ctx context.Context, l *loop, p plan, draft *rundir.Dra
 	r.addCounts(one.Summary, c)
 	scrapes.examine(&one.Summary.Findings)
 	one.examine()
+	earlier := len(one.Summary.Findings)
 	l.driver.Describe(one.Summary)
 	b.tally.DescribeStart(one.Summary)
+	b.journal.add(entry{Load: &loadRun{one.Summary.Load, slices.Clone(one.Summary.Findings[earlier:])}})
 	return one, c, nil
 }
 

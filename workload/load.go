@@ -218,6 +218,10 @@ func (d *Driver) judgeArrivals(l *metrics.Load, s *metrics.Summary) (found metri
 		return found
 	}
 	buildUpMs := m.ages.buildUpMs()
+	if spanMs == 0 {
+		found.Add("load_not_reached", "No task started later than the first, so the run is one batch and not a steady load: %s.", d.sustainAdvice(spanMs, buildUpMs))
+		return found
+	}
 	found.Add("load_not_reached", "The %s started within %s, but a task's calls go on for %s, so the measured calls met only %.0f %% of the load that these arrivals build up: %s.",
 		human.Plural(l.Tasks, "task"), human.Duration(spanMs), human.Duration(buildUpMs), 100*l.Level, d.sustainAdvice(spanMs, buildUpMs))
 	return found

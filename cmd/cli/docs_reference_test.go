@@ -52,7 +52,7 @@ var flagKeys = map[string]map[string]string{
 		"window": "metrics.window_s", "window-after": "metrics.warm_up",
 		"sla-ttft": "sla.ttft_ms", "sla-itl": "sla.itl_ms", "sla-e2e": "sla.e2e_ms",
 		"arrival": "arrival.process", "concurrency": "arrival.concurrency", "cv": "arrival.cv",
-		"limit": "limits.requests", "rate": "arrival.rate", "seed": "seed", "speedup": "arrival.speedup",
+		"limit": "limits.requests", "rate": "arrival.rate", "scale": "arrival.scale", "seed": "seed", "speedup": "arrival.speedup",
 	},
 	"report": {"timeline-window": "output.timeline_window"},
 }

@@ -41,20 +41,24 @@ type liveSweep struct {
 
 func (f *sweepFlags) runLive(cmd *cobra.Command, args []string, grid sweep.Grid) error {
 	if len(grid) > 1 || !sweep.IsLoad(grid[0].Name) {
-		return errors.New("--target: want one axis, and that a load: --vary rate=…, speedup=… or concurrency=…")
+		return errors.New("--target: want one axis, and that a load: --vary scale=…, users=…, rate=…, speedup=… or concurrency=…")
 	}
 	l := &liveSweep{sweepFlags: f, cmd: cmd, paths: args, resume: f.live.resume}
 	ctx, stop := onInterrupt(cmd.Context(), &l.abort)
 	defer stop()
 	f.live.set.SetErr(cmd.ErrOrStderr())
-	if err := l.prepare(&grid[0]); err != nil {
+	if err := l.prepareGrid(grid); err != nil {
 		return err
 	}
 	if err := l.openFolder(ctx); err != nil {
 		return err
 	}
 	defer l.folder.Close()
-	result, err := sweep.Rising(grid, l.target, func(load string) (*study.Trial, error) { return l.try(ctx, load) })
+	loads := sweep.Rising
+	if grid.Searches() {
+		loads = sweep.SearchLive
+	}
+	result, err := loads(grid, l.target, func(load string) (*study.Trial, error) { return l.try(ctx, load) })
 	if err != nil && l.sent == 0 {
 		return err
 	}
@@ -62,6 +66,17 @@ func (f *sweepFlags) runLive(cmd *cobra.Command, args []string, grid sweep.Grid)
 		return also(err, l.unreplaced())
 	}
 	return also(err, l.finish(result))
+}
+
+// prepareGrid prepares the loads of the only axis. Of a search, only the first is known.
+func (l *liveSweep) prepareGrid(grid sweep.Grid) error {
+	if !grid.Searches() {
+		return l.prepare(&grid[0])
+	}
+	if err := l.prepare(&grid.At(1)[0]); err != nil {
+		return err
+	}
+	return sweep.CheckSearch(grid, l.live.settings.Arrival.Mode, &l.target)
 }
 
 // prepare checks every load before the first is sent, and opens the trace.

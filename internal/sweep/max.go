@@ -69,8 +69,8 @@ func (s Shard) Trials(g Grid) int {
 	return s.Size(g)
 }
 
-// FirstLoad returns the load with which a search on an axis starts, for so many instances.
-func FirstLoad(axis string, instances int) float64 {
+// firstLoad returns the load with which a search on an axis starts, for so many instances.
+func firstLoad(axis string, instances int) float64 {
 	if axis == Users {
 		return float64(usersPerInstance * instances)
 	}
@@ -105,7 +105,7 @@ func (l *Lab) search(ctx context.Context, base *config.Base, g Grid, shard Shard
 				instances += p.Plan.Pools[i].Instances
 			}
 		}
-		series[i], err = climb(g.Names(), FirstLoad(axis, max(1, instances)), &l.Target, func(load float64) (study.Row, error) {
+		series[i], err = climb(g.Names(), firstLoad(axis, max(1, instances)), &l.Target, func(load float64) (study.Row, error) {
 			return l.row(ctx, base, g.At(load), g.Choice(point))
 		})
 		return err
@@ -121,8 +121,8 @@ func (l *Lab) search(ctx context.Context, base *config.Base, g Grid, shard Shard
 }
 
 // SearchLive is [Rising] for a grid of one axis that searches.
-func SearchLive(g Grid, first float64, target study.Target, try func(label string) (*study.Trial, error)) (*study.Sweep, error) {
-	rows, err := climb(g.Names(), first, &target, func(load float64) (row study.Row, err error) {
+func SearchLive(g Grid, target study.Target, try func(label string) (*study.Trial, error)) (*study.Sweep, error) {
+	rows, err := climb(g.Names(), firstLoad(g[0].Name, 1), &target, func(load float64) (row study.Row, err error) {
 		label := labelOf(load)
 		row = study.Row{Labels: []string{label}, Settings: study.Object{{Key: g[0].Name, Value: study.Literal(label)}}}
 		row.Trial, err = try(label)

@@ -24,7 +24,7 @@ func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 		Reading: trace.Reading{Unit: "s", Origin: "start of each conversation", Prompts: trace.PromptsWhole}}
 	t, err := reading.Tasks(h, parse).Open(inputs, o)
 	if err == nil && t.Report().Tasks > 1 {
-		const note = "all conversations start at 0; --concurrency N runs a fixed number at a time"
+		const note = "all conversations start at 0; --users N keeps a number of them active"
 		r := t.Report()
 		r.Notes, r.OnArrivals = append(r.Notes, note), append(r.OnArrivals, note)
 	}
