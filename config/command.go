@@ -35,9 +35,9 @@ func (c *Config) applyCommand(s *Sources) error {
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
 
-// namesGPU reports whether any pool names a GPU.
+// namesGPU reports whether any pool names a GPU, or a correction does.
 func (c *Config) namesGPU() bool {
-	return c.Latency.GPU != "" || slices.ContainsFunc(c.pools(), func(p *pool) bool { return p.Latency.GPU != "" })
+	return c.Latency.GPU != "" || c.corrected() || slices.ContainsFunc(c.pools(), func(p *pool) bool { return p.Latency.GPU != "" })
 }
 
 // takes reports whether the configuration has a use for a key from the command line of an engine.
@@ -56,7 +56,7 @@ func (c *Config) takes(key, engine string) bool {
 	case section == "cluster" && name == "cache": // loads are priced by the bytes of a token
 		return c.namesGPU() || c.Engine.KVCacheBytesPerToken != nil
 	}
-	return section != "latency" || c.namesGPU() && (!c.wrote("latency.model") || latency.Takes(c.Latency.Model, name))
+	return section != "latency" || c.namesGPU() && (!c.wrote("latency.model") || c.loader.Takes(c.Latency, name))
 }
 
 // undoCommand takes back the keys that the server command of an earlier run set, since a new

@@ -47,6 +47,7 @@ func (c *Config) resolveEngine(d *derivation, stored *engine.Settings, repeated 
 		e.Speculative.Seed = new(c.Seed)
 	}
 	c.chooseModel()
+	c.adoptCorrection()
 	d.Deployment, d.notes, err = deploy.Resolve(c.loader, *e, c.Latency, c.wrote)
 	if stored != nil && repeated {
 		stored.Speculative = e.Speculative

@@ -167,7 +167,7 @@ func (c *Config) overrules(key string, s *trace.Server) bool {
 	case strings.HasPrefix(key, "engine."+s.Engine+"."):
 		return otherEngine || strings.HasPrefix(c.Engine.Rules, "aisimulate")
 	}
-	return strings.HasPrefix(key, "latency.") && c.wrote("latency.model") && c.Latency.Model != "roofline"
+	return strings.HasPrefix(key, "latency.") && c.wrote("latency.model") && c.Latency.Model != "roofline" && !c.corrected()
 }
 
 // recordedServer reads the server in the header of the trace.

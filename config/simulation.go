@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/measured"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -118,6 +119,7 @@ type Simulation struct {
 	folder folder
 	trace  trace.Trace
 	run    *run.Simulation
+	logged *measured.Sample // nil unless the trace has measured times for this load
 }
 
 // Prepare resolves c, reads the trace and builds the simulation. An error means that the
@@ -147,6 +149,9 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 			plan.Findings.Join(metrics.NoEffect("trace."+key, "the run was given a trace that is already read"))
 		}
 	}
+	if err := s.sampleLog(&options); err != nil {
+		return err
+	}
 	s.run, err = run.New(plan, s.trace, options)
 	return err
 }
@@ -170,6 +175,9 @@ func notes(c *Config, findings metrics.Findings) []string {
 // which open requests are unfinished.
 func (s *Simulation) Run(ctx context.Context) (*Result, error) {
 	r, err := s.run.Run(ctx)
+	if err == nil {
+		s.describeLog(r.Summary)
+	}
 	return s.folder.save(r, err)
 }
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/synth"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -116,7 +117,34 @@ func gatewayLog(t *testing.T) string {
 		t.Fatal(err)
 	}
 	slices.Sort(rows)
-	return "timestamp,session_id,prompt_tokens,cached_tokens,completion_tokens\n" + strings.Join(rows, "")
+	return withTimes(t, "timestamp,session_id,prompt_tokens,cached_tokens,completion_tokens", rows)
+}
+
+// withTimes returns a log with the times of the tutorial's fleet, which is slower than predicted.
+func withTimes(t *testing.T, header string, rows []string) string {
+	t.Helper()
+	plain := filepath.Join(t.TempDir(), "plain.csv")
+	if err := os.WriteFile(plain, []byte(header+"\n"+strings.Join(rows, "")), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	c, err := config.Load(config.Sources{
+		Trace: []string{plain}, ServerCommand: "vllm serve meta-llama/Llama-3.3-70B-Instruct -tp 4 --max-model-len 32768",
+		Set: []string{"latency.gpu=h100-sxm", "cluster.num_instances=4", "cluster.router.mode=session_affinity", "latency.speedup=0.8", "latency.request_us=45000"},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	log := header + ",ttft_ms,latency_ms\n"
+	s, err := config.Prepare(t.Context(), c, config.Options{Row: func(r *metrics.Row) {
+		log += fmt.Sprintf("%s,%.0f,%.0f\n", strings.TrimSpace(rows[r.Line-2]), r.TTFTMs(), r.E2EMs())
+	}})
+	if err == nil {
+		_, err = s.Run(t.Context())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return log
 }
 
 func TestTheGatewayLogFollowsItsSpec(t *testing.T) {

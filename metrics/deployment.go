@@ -17,4 +17,6 @@ type Deployment struct {
 	Blocks    int    `json:"num_gpu_blocks"` // of one rank
 	BlockSize int    `json:"block_size"`
 	Router    string `json:"router"`
+
+	Correction float64 `json:"correction,omitempty"` // the factor on its passes from reprise fit; 0 if none applies
 }

@@ -104,6 +104,7 @@ func (s *Summary) fields() []field {
 		field{"tasks", ifSet{&s.Tasks}},
 		field{"scaling", ifSet{&s.Scaling}},
 		field{"faults", ifSet{&s.Faults}},
+		field{"logged", ifSet{&s.Logged}},
 		field{"per_class", ifSet{&s.PerClass}},
 		field{"per_pool", ifSet{&s.PerPool}},
 		field{"per_bucket", &s.PerBucket},

@@ -49,6 +49,7 @@ type Summary struct {
 	Scaling          *Scaling // of a simulation
 	Faults           *Faults
 	PerClass         []ClassSummary // by name
+	Logged           *Logged        // of a log with measured times, simulated at its own load
 }
 
 // Accounting counts every request of the trace by outcome:

@@ -24,7 +24,7 @@ func WriteTable(w io.Writer, s *Summary) error { return WriteTableWith(w, s, nil
 // WriteTableWith is [WriteTable] with more labelled lines before the findings. verbose adds how the
 // figures came about.
 func WriteTableWith(w io.Writer, s *Summary, more [][2]string, verbose bool) error {
-	below := slices.Concat(facts(s), s.Tasks.facts())
+	below := slices.Concat(facts(s), s.Tasks.facts(), s.Logged.facts())
 	if verbose {
 		below = append(below, background(s)...)
 	}

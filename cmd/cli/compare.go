@@ -106,8 +106,8 @@ func newCompare() *cobra.Command {
 gives each figure's change with a 95 % interval, and splits the time to the last token
 into parts that add up.
 
-Each argument is the folder of a run or of repetitions. Two folders need no "--", and
-the folder of replay --against holds both sides. Each distinct system gets its own column.
+Each argument is the folder of a run or of repetitions, or a log with measured times. Two need
+no "--", and the folder of replay --against holds both sides. Each distinct system gets its own column.
 Lost calls count as infinitely slow, and a side that does less of the work never wins.
 Only primary figures get a verdict: p90 of task makespan or E2E, p90 TPOT, p90 TTFT, and
 output throughput in a closed loop or at saturation. A verdict needs five live runs a
@@ -193,7 +193,9 @@ func (f *compareFlags) run(cmd *cobra.Command, args []string) error {
 // compare compares two sides and prints the result.
 func (f *compareFlags) compare(cmd *cobra.Command, paths [][]string, o compare.Options) error {
 	defer debug.SetGCPercent(debug.SetGCPercent(15)) // columns hold no pointers, so collecting often is cheap
-	sides, err := runs.OpenGroups(paths, compare.Columns)
+	var logs logsAsRuns
+	defer logs.close()
+	sides, err := logs.open(paths, compare.Columns)
 	if err != nil {
 		return err
 	}

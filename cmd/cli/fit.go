@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -31,28 +32,39 @@ type fitFlags struct {
 	settings   latency.Settings
 	deployment latency.Deployment
 	json       bool
+	correction correctionFlags
 }
 
 func newFit() *cobra.Command {
 	f := fitFlags{settings: latency.Defaults()}
 	f.settings.Model = "roofline"
 	cmd := &cobra.Command{
-		Use:   "fit [RUN]…",
-		Short: "Fit a latency model to measured passes or requests",
-		Long: `Fit a latency model to a pass log: passes.jsonl of a RUN, or --pass-log of a real server. With --gpu and
---model the fit adjusts the roofline; without them a pass is linear in its token counts. If a RUN has
-per_request.csv, the fit also finds the front-end time (HTTP and tokenizing). Use the result with
-latency.model=fitted and latency.path.
+		Use:   "fit [RUN | LOG | RESULT]…",
+		Short: "Correct the prediction with a log or benchmark, or fit a latency model",
+		Long: `With --requests and a request log that has TTFT or total latency, or a result of vllm bench serve, SGLang,
+guidellm or AIPerf, fit one factor on all passes and one time per request. Describe the measured servers as
+for simulate; a log also needs --instances. Without --out this is only a check. The correction applies to the
+same GPU, model and engine at any load, size, router, layout and format.
 
-With --requests you need no pass log. Each RUN is a load point; Reprise simulates it again until the median
-TTFT and TPOT match. A replay needs --config, which describes its servers and its trace.`,
-		Example: `  reprise simulate examples/mooncake.yaml --set limits.requests=200 --set output.passes=true --out measured
+With --requests and folders of runs, each RUN is a load point, and Reprise simulates it again until the median
+TTFT and TPOT match. A replay needs --config, which describes its servers and its trace.
+
+Without --requests, fit a latency model to a pass log: passes.jsonl of a RUN, or --pass-log of a real server.
+With --gpu and --model the fit adjusts the roofline; without them a pass is linear in its token counts. If a
+RUN has per_request.csv, the fit also finds the front-end time (HTTP and tokenizing).
+
+Use any result with --fitted FILE. See docs/calibrate.md.
+
+Exit codes: 0 success, 1 the fit failed, 2 bad input, or a description that the measurements contradict.`,
+		Example: `  reprise fit --requests examples/gateway.csv --gpu h100-sxm --model llama-3.1-70b --tp 4 --instances 4 --router session_affinity --out mine.json
+  reprise simulate examples/gateway.csv --gpu h100-sxm --model llama-3.1-70b --tp 8 --fitted mine.json
+  reprise simulate examples/mooncake.yaml --set limits.requests=200 --set output.passes=true --out measured
   reprise fit measured --out model.json
-  reprise simulate examples/mooncake.yaml --set latency.model=fitted --set latency.path=model.json --set limits.requests=50
+  reprise simulate examples/mooncake.yaml --fitted model.json --set limits.requests=50
   reprise simulate examples/hardware.yaml --set limits.requests=200 --set latency.request_us=12000 --out slow
   reprise simulate examples/hardware.yaml --set limits.requests=200 --set latency.request_us=12000 --set arrival.speedup=8 --out fast
   reprise fit --requests slow fast --gpu h100-sxm --model llama-3.1-8b --out requests.json`,
-		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), cmd.OutOrStdout(), args) },
+		RunE: f.choose,
 	}
 	flags, s := cmd.Flags(), &f.settings
 	flags.StringArrayVar(&f.logs, "pass-log", nil, "pass log `FILE`; repeatable")
@@ -68,16 +80,30 @@ TTFT and TPOT match. A replay needs --config, which describes its servers and it
 	flags.IntVar(&f.deployment.DataParallel, "dp", 1, "attention data-parallel ranks")
 	flags.IntVar(&s.ExpertGPUs, "ep", 0, "expert-parallel ranks")
 	flags.BoolVar(&f.json, "json", false, "print JSON")
+	f.correction.add(cmd)
 	return cmd
 }
 
-func (f *fitFlags) run(ctx context.Context, w io.Writer, runs []string) error {
+// choose runs the kind of fit that the arguments call for.
+func (f *fitFlags) choose(cmd *cobra.Command, args []string) error {
 	switch {
 	case f.requests && len(f.logs) > 0:
 		return errors.New("--pass-log: want no pass log with --requests")
-	case f.requests:
-		return f.runRequests(ctx, w, runs)
-	case f.config != "" && len(runs) == 0:
+	case f.requests && slices.ContainsFunc(args, isMeasurement):
+		return f.runCorrection(cmd, args)
+	}
+	if err := f.correction.refuseOwn(cmd); err != nil {
+		return err
+	}
+	if f.requests {
+		return f.runRequests(cmd.Context(), cmd.OutOrStdout(), args)
+	}
+	return f.run(cmd.Context(), cmd.OutOrStdout(), args)
+}
+
+// run fits a model to pass logs.
+func (f *fitFlags) run(ctx context.Context, w io.Writer, runs []string) error {
+	if f.config != "" && len(runs) == 0 {
 		return fmt.Errorf("--config: %q: want a RUN that it describes", f.config)
 	}
 	if s := f.settings; (s.GPU == "") != (s.ModelName == "") {

@@ -17,7 +17,7 @@ import (
 // runRequests implements fit --requests.
 func (f *fitFlags) runRequests(ctx context.Context, w io.Writer, runs []string) error {
 	if len(runs) == 0 {
-		return errors.New("--requests: want the folders of runs")
+		return errors.New("--requests: want the folders of runs, a log or a benchmark's result")
 	}
 	requests, err := fitting.PrepareRequests(runs, f.config, f.settings)
 	if err != nil {
@@ -45,13 +45,7 @@ var knobNames = map[string]string{
 
 // requestTables lays out how well a model reproduces the request times to which it was fitted, and what the fit changed.
 func requestTables(r *fit.RequestCard) []reports.Table {
-	row := func(texts ...string) (cells []reports.Cell) {
-		for _, text := range texts {
-			cells = append(cells, reports.Cell{Text: text})
-		}
-		return cells
-	}
-	medians := reports.Table{Head: row("median of", "requests", "TTFT", "TPOT", "E2E", "prefix reuse")}
+	medians := reports.Table{Head: textCells("median of", "requests", "TTFT", "TPOT", "E2E", "prefix reuse")}
 	var notes []string
 	for _, p := range r.Points {
 		add := func(source string, m fit.Medians, cached float64) {
@@ -59,7 +53,7 @@ func requestTables(r *fit.RequestCard) []reports.Table {
 			if p.CachedMeasured >= 0 {
 				reuse = human.Count(cached) + " %"
 			}
-			medians.Rows = append(medians.Rows, row(p.Data+", "+source, human.Count(float64(p.Requests)), human.Duration(m.TTFTMs), human.Duration(m.TPOTMs), human.Duration(m.E2EMs), reuse))
+			medians.Rows = append(medians.Rows, textCells(p.Data+", "+source, human.Count(float64(p.Requests)), human.Duration(m.TTFTMs), human.Duration(m.TPOTMs), human.Duration(m.E2EMs), reuse))
 		}
 		add("measured", p.Measured, p.CachedMeasured)
 		add("fitted", p.Predicted, p.CachedPredicted)
@@ -72,12 +66,12 @@ func requestTables(r *fit.RequestCard) []reports.Table {
 		notes = append(notes, fmt.Sprintf("For a run that is left out of the fit, they are off by %.1f %%.", r.HeldOut.MAPE))
 	}
 	medians.Note = strings.Join(notes, " ")
-	factors := reports.Table{Head: row("factor on", "before", "fitted")}
+	factors := reports.Table{Head: textCells("factor on", "before", "fitted")}
 	var kept []string
 	for _, k := range r.Knobs {
 		name := cmp.Or(knobNames[k.Name], k.Name)
 		if k.Told {
-			factors.Rows = append(factors.Rows, row(name, human.Number(k.Prior), human.Number(k.Value)))
+			factors.Rows = append(factors.Rows, textCells(name, human.Number(k.Prior), human.Number(k.Value)))
 		} else {
 			kept = append(kept, name)
 		}

@@ -24,6 +24,7 @@ type keyFlags struct {
 	all     []keyFlag
 	sla     *metrics.SLA
 	command string // --server-command
+	fitted  string
 	policy  config.PolicyCommand
 }
 
@@ -65,6 +66,7 @@ func (f *keyFlags) addSystem(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	f.define(flags, systemFlags)
 	flags.StringVar(&f.command, "server-command", "", "take the model and settings from a `COMMAND` such as 'vllm serve MODEL -tp 4'; other flags override it")
+	flags.StringVar(&f.fitted, "fitted", "", "take pass times from the `FILE` that reprise fit wrote (latency.model=fitted, latency.path)")
 	flags.StringVar(&f.policy.Command, "policy", "", "let the program that `COMMAND` starts route or scale, such as 'python3 my_router.py'; its keys are policy.NAME")
 	flags.DurationVar(&f.policy.Timeout, "policy-timeout", policy.DefaultTimeout, "how long that program may take to start or to answer")
 	addSLO(cmd, &f.sla)
@@ -87,7 +89,12 @@ func (f *keyFlags) addLoad(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	f.define(flags, loadFlags)
 	complete(cmd, "arrival", oneOf(arrival.Processes()...))
+	f.addReading(cmd)
+}
 
+// addReading adds the flags for reading the trace.
+func (f *keyFlags) addReading(cmd *cobra.Command) {
+	flags := cmd.Flags()
 	var reading cobra.Command // each flag about reading a trace is named after its key
 	new(traceFlags).add(&reading)
 	reading.Flags().VisitAll(func(flag *pflag.Flag) {
@@ -131,6 +138,12 @@ func (f *keyFlags) apply(flags *pflag.FlagSet, s *config.Sources) error {
 	}
 	if flags.Changed("policy-timeout") && (f.policy.Timeout <= 0 || f.policy.Command == "") {
 		return fmt.Errorf("--policy-timeout: %v: want a time above 0, and --policy", f.policy.Timeout)
+	}
+	if flags.Changed("fitted") {
+		if f.fitted == "" {
+			return errors.New(`--fitted: "": want the file that reprise fit wrote`)
+		}
+		s.Short = append(s.Short, config.Short{Flag: "--fitted", Set: "latency.model=fitted"}, config.Short{Flag: "--fitted", Set: "latency.path=" + strconv.Quote(f.fitted)})
 	}
 	s.Policy = f.policy
 	s.ServerCommand, s.Short = f.command, append(s.Short, loadResets(flags)...)

@@ -144,7 +144,7 @@ func (f *recommendFlags) conclude(cmd *cobra.Command, a *recommend.Answer, folde
 		study.ResultsFile: a.Results.CSV(), study.ConfigFile: a.Config(f.out), study.LaunchFile: a.Launch(), study.RecommendationFile: text,
 	})
 	toMeasure := f.out
-	if f.question.Base.Written().Latency.Path != "" { // its times were measured already
+	if f.question.Base.Written().Latency.Path != "" && !a.Uncorrected() { // its times were measured already
 		toMeasure = ""
 	}
 	if f.json {

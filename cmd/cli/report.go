@@ -27,6 +27,7 @@ type reportFlags struct {
 	html, svg, plot, format, out string
 	timeline, window, parquet    string
 	overwrite                    bool
+	logs                         logsAsRuns
 }
 
 const benchmarkReport = "benchmark-report"
@@ -41,7 +42,8 @@ func newReport() *cobra.Command {
 		Long: `Show runs on one HTML page that needs no network, or export them for other tools.
 Without a flag, print the main tables.
 
-Each argument is the folder of a run or of repetitions, and is compared with the first.
+Each argument is the folder of a run or of repetitions, or a log with measured times,
+and is compared with the first.
 BASE... -- NEW... makes two sides instead. Runs at several loads also get a frontier.
 The folder of a sweep or a recommendation gets its answer, and plots of cost and load.
 See docs/report.md.`,
@@ -96,6 +98,7 @@ func (f *reportFlags) run(cmd *cobra.Command, args []string) error {
 	if err = cmp.Or(err, f.check()); err != nil || paths == nil {
 		return err
 	}
+	defer f.logs.close()
 	files := &reports.Files{Overwrite: f.overwrite}
 	rep, benchmark, err := f.open(paths, files)
 	if err == nil && f.svg != "" {
@@ -147,7 +150,7 @@ func (f *reportFlags) open(paths [][]string, files *reports.Files) (rep presenta
 			return s, nil, nil
 		}
 	}
-	groups, err := runs.OpenGroups(paths, reports.Columns)
+	groups, err := f.logs.open(paths, reports.Columns)
 	if err == nil {
 		rep, err = reports.New(groups, f.report)
 	}

@@ -106,6 +106,7 @@ func (f *simulateFlags) run(cmd *cobra.Command, args []string) error {
 	if f.json {
 		err = printJSON(cmd.OutOrStdout(), result.Summary)
 	} else {
+		spellOutFit(c, result)
 		err = printSummary(cmd.OutOrStdout(), result, f.derivations(c, s))
 	}
 	if err != nil {

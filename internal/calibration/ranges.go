@@ -97,11 +97,24 @@ func (d Deployment) Range(figure string) Range {
 	return all[slices.IndexFunc(all, func(r Range) bool { return r.Figure == figure && r.Class == class })]
 }
 
+// Corrected returns the range of TPOT after a correction by one measured run of the same GPU, model and
+// engine. carried says that this run had another layout or number format. The ranges are those of 1,810
+// published closed loops, each corrected by the TPOT of another one of its publisher.
+func Corrected(carried bool) Range {
+	if carried {
+		return Range{Figure: TPOT, Low: 0.82, High: 1.23, Like: "corrected by a run with another layout or format"}
+	}
+	return Range{Figure: TPOT, Low: 0.85, High: 1.17, Like: "corrected by a run at another load"}
+}
+
 // Expect describes, in one line, what to expect on a real server. ms is the prediction; if it is 0,
 // the line gives factors instead of times.
 func (r Range) Expect(ms float64) string {
 	name := map[string]string{TPOT: "mean TPOT", TTFT: "mean TTFT"}[r.Figure]
 	basis := fmt.Sprintf("in 8 of 10 cases (%s; %d publishers, each left out of the fit)", r.Like, r.Publishers)
+	if r.Publishers == 0 {
+		basis = fmt.Sprintf("in 8 of 10 cases (%s)", r.Like)
+	}
 	if !(ms > 0) {
 		return fmt.Sprintf("%s: expect %.2f to %.2f times the prediction %s", name, r.Low, r.High, basis)
 	}

@@ -106,6 +106,22 @@ func (d *Deployment) NewModel() (latency.Model, error) { return d.loader.NewFor(
 // Roofline returns the inputs of the deployment's roofline model.
 func (d *Deployment) Roofline() (roofline.Setup, error) { return d.loader.Setup(d.Latency, d.Server()) }
 
+// Correction returns how a correction from reprise fit bears on the deployment, or nil if it has none.
+func (d *Deployment) Correction() *predict.Correction {
+	return d.loader.Correction(d.Latency, d.Server())
+}
+
+// Corrected reports whether a correction applies to the deployment.
+func (d *Deployment) Corrected() bool {
+	c := d.Correction()
+	return c != nil && c.Applies
+}
+
+// UsesRoofline reports whether the roofline prices the passes, with or without a correction.
+func (d *Deployment) UsesRoofline() bool {
+	return d.Latency.Model == "roofline" || d.loader.CorrectionOf(d.Latency) != nil
+}
+
 // AssumesDeepEP reports whether tokens reach the experts by DeepEP, although the settings do not ask for
 // it and the server needs a flag for it.
 func (d *Deployment) AssumesDeepEP() bool {

@@ -1,5 +1,5 @@
-// Package fitting fits latency models to the request times of finished runs, by simulating those
-// runs again until the times agree.
+// Package fitting fits latency models to the request times of finished runs, and corrects the roofline
+// by those of logs and benchmarks. It simulates the requests again until the times agree.
 package fitting
 
 import (

@@ -16,6 +16,7 @@ const (
 	TracesVariable = "REPRISE_TRACES" // whole public traces, with their figures in expected.json
 
 	MeasurementsVariable = "REPRISE_MEASUREMENTS" // published serving runs that are not bundled
+	BenchmarksVariable   = "REPRISE_BENCHMARKS"   // the requests of published benchmark runs
 )
 
 // Folder returns the folder that a variable names, or "" if it is not set.

@@ -30,7 +30,7 @@ func (s *Study) sensitivity(ctx context.Context, best *outcome, a *Answer) (foun
 		into  **study.Fleet
 	}
 	changes := []change{{"latency.speedup", speedup(y.Factor), &y.Faster}, {"latency.speedup", speedup(1 / y.Factor), &y.Slower}}
-	calibrated := slices.ContainsFunc(best.pools(), func(p run.Pool) bool { return p.Latency.Model == "roofline" && p.Latency.Calibration != "off" })
+	calibrated := slices.ContainsFunc(best.pools(), func(p run.Pool) bool { return p.UsesRoofline() && !p.Corrected() && p.Latency.Calibration != "off" })
 	if calibrated {
 		changes = append(changes, change{"latency.calibration", func(*run.Pool) any { return "off" }, &y.Uncalibrated})
 	}

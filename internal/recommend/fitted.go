@@ -9,12 +9,13 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/sweep"
 	"github.com/reprise-sim/reprise/latency/fit"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // isRoofline reports whether passes are priced from the hardware, so that any GPU and layout has times.
 func isRoofline(b *config.Base) bool {
 	l := &b.Written().Latency
-	return l.Model == "roofline" || !b.Mentions("latency.model") && l.Path == "" && l.ModelName != ""
+	return l.Model == "roofline" || b.Loader().CorrectionOf(*l) != nil || !b.Mentions("latency.model") && l.Path == "" && l.ModelName != ""
 }
 
 // asFitted keeps a fitted model or a table to the deployment that was measured: its times are the same
@@ -22,6 +23,9 @@ func isRoofline(b *config.Base) bool {
 // the keys that are not set.
 func asFitted(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, error) {
 	l := &b.Written().Latency
+	if card := b.Loader().CorrectionOf(*l); card != nil {
+		return asCorrected(b, card)
+	}
 	if l.Path == "" || isRoofline(b) {
 		return b, nil
 	}
@@ -41,18 +45,57 @@ func asFitted(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, err
 		return b, nil
 	}
 	was, d := card.Settings, card.Deployment
-	var supplied []keys.Assignment
-	for _, k := range []struct {
-		key   string
-		value any
-	}{
+	return supply(b, []keyValue{
 		{gpuKey, was.GPU}, {"latency.model_name", was.ModelName}, {"engine.backend", d.Backend}, {tpKey, d.TensorParallel}, {dpKey, d.DataParallel},
 		{"latency.pipeline_parallel_size", was.Pipeline}, {epKey, was.ExpertGPUs}, {allEPKey, was.AllExpertGPUs},
 		{"latency.weights", was.Weights}, {"latency.kv_cache_dtype", was.KVCache},
-	} {
+	})
+}
+
+// asCorrected supplies what a correction was measured on, if the question names no model. A correction
+// carries to any layout, so the search keeps its axes.
+func asCorrected(b *config.Base, card *fit.Card) (*config.Base, error) {
+	was := card.Settings
+	values := []keyValue{{gpuKey, was.GPU}}
+	if !b.Mentions("latency.model_name") {
+		values = append(values, []keyValue{
+			{"latency.model_name", was.ModelName}, {"engine.backend", card.Deployment.Backend}, {"latency.engine", was.Engine},
+			{"latency.weights", was.Weights}, {"latency.kv_cache_dtype", was.KVCache},
+		}...)
+	}
+	return supply(b, values)
+}
+
+type keyValue struct {
+	key   string
+	value any
+}
+
+// supply sets the keys that the user has not, unless their values are zero.
+func supply(b *config.Base, values []keyValue) (*config.Base, error) {
+	var supplied []keys.Assignment
+	for _, k := range values {
 		if !b.Mentions(k.key) && !reflect.ValueOf(k.value).IsZero() {
 			supplied = append(supplied, set(k.key, k.value))
 		}
 	}
 	return b.With(supplied...)
+}
+
+// uncorrected names the shapes of the search to which the correction does not apply. They compete with
+// the others although their times are less certain.
+func (s *Study) uncorrected() (found metrics.Findings) {
+	for _, h := range s.shapes {
+		for _, p := range h.pools() {
+			if !p.Corrected() {
+				found.Join(p.CorrectionFindings()...)
+			}
+		}
+	}
+	return found
+}
+
+// Uncorrected reports whether a correction was given, but does not apply to the best fleet.
+func (a *Answer) Uncorrected() bool {
+	return a.trial != nil && a.trial.Findings().Has("fit_not_applied")
 }

@@ -129,7 +129,7 @@ func (s *Study) Run(ctx context.Context) (*Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.Findings.Join(slices.Concat(append(found, s.contextFinding())...)...)
+	a.Findings.Join(slices.Concat(append(found, s.contextFinding(), s.uncorrected())...)...)
 	a.Results = s.results(&a.Target)
 	a.Search.Shapes, a.Search.Trials, a.Search.MaxGPUs, a.Search.Excluded = len(s.shapes), len(s.tried.outcomes), s.MaxGPUs, s.exclusions()
 	return a, nil

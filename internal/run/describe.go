@@ -20,6 +20,7 @@ func (p *Plan) Deployments() (list []metrics.Deployment) {
 			Name: pool.Name, Instances: pool.Instances, Model: pool.ModelName(), GPU: pool.GPUName(),
 			TensorParallel: l.TP, DataParallel: l.DP, PipelineParallel: l.PP, ExpertParallel: l.ExpertEP, Layout: l.String(),
 			Rules: pool.Engine.Rules, Blocks: pool.Engine.NumGPUBlocks, BlockSize: pool.Engine.BlockSize, Router: pool.Router.Mode,
+			Correction: pool.correctionFactor(),
 		})
 	}
 	if len(list) == 1 { // as with a single bucket
@@ -61,6 +62,9 @@ func describeSystem(plan *Plan) string {
 	}
 	if links := describePools(plan, func(p *Pool) string { return p.describeLink(&plan.Transfer) }); links != "" {
 		text += "; KV transfers: " + links
+	}
+	if corrections := describePools(plan, (*Pool).describeCorrection); corrections != "" {
+		text += "; " + corrections
 	}
 	return text
 }

@@ -71,7 +71,7 @@ func (p *Pool) countable(r *moe.Recording) (*moe.Recording, error) {
 	switch l := &p.Latency; {
 	case r == nil:
 		return nil, errors.New("no expert ids were found beside the trace (TRACE.experts.safetensors)")
-	case l.Model != "roofline":
+	case !p.UsesRoofline():
 		return nil, errors.New("only latency.model roofline counts ids")
 	case l.Pipeline > 1:
 		return nil, errors.New("ids are not counted with pipeline stages; use latency.experts.profile")

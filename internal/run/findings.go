@@ -25,6 +25,7 @@ func planFindings(plan *Plan) (found metrics.Findings) {
 		if latency.Predicts(p.Model) == "" {
 			found.Add("no_hardware", "Not a hardware prediction: the times come from the latency model %s, which stands for no GPU; set --gpu and --model to get one.", cmp.Or(p.Latency.Model, p.Model.Name()))
 		}
+		found.Join(p.CorrectionFindings()...)
 		found.Join(p.StartUp(p.Name)...)
 		d := p.Sharded
 		if d == nil {

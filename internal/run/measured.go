@@ -1,7 +1,11 @@
 package run
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/reprise-sim/reprise/internal/calibration"
+	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -12,9 +16,31 @@ func Unmeasured(plan *Plan, p90Prompt int64) metrics.Findings {
 	return unmeasured(deployments(plan, p90Prompt))
 }
 
-func unmeasured(list []calibration.Deployment) (found metrics.Findings) {
+// checked is a pool, as far as that decides how well its times are known.
+type checked struct {
+	calibration.Deployment
+	// corrected is set if the user has measured the TPOT of its GPU, model and engine, and carried if
+	// that was in another layout or format.
+	corrected, carried bool
+}
+
+// measuredByUser reports whether the user's own measurements cover the pool.
+func (c *checked) measuredByUser() bool { return c.corrected && !c.carried }
+
+// rangeOf returns the range of a figure, and false if that is unknown.
+func (c *checked) rangeOf(figure string) (calibration.Range, bool) {
+	switch {
+	case c.Unmeasured() != "" && (figure != calibration.TPOT || !c.measuredByUser()):
+		return calibration.Range{}, false
+	case figure == calibration.TPOT && c.corrected:
+		return calibration.Corrected(c.carried), true
+	}
+	return c.Range(figure), true
+}
+
+func unmeasured(list []checked) (found metrics.Findings) {
 	for i := range list {
-		if missing := list[i].Unmeasured(); missing != "" {
+		if missing := list[i].Unmeasured(); missing != "" && !list[i].measuredByUser() {
 			found.Add("unmeasured", "Reprise was not checked against real runs of %s, so the error of these times is unknown: measure one run, and give it to reprise fit.", missing)
 		}
 	}
@@ -22,18 +48,22 @@ func unmeasured(list []calibration.Deployment) (found metrics.Findings) {
 }
 
 // deployments describes the pools that use the calibrated roofline.
-func deployments(plan *Plan, prompt int64) (list []calibration.Deployment) {
+func deployments(plan *Plan, prompt int64) (list []checked) {
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
-		if p.Latency.Model != "roofline" {
+		if !p.UsesRoofline() {
 			continue
 		}
 		s, err := p.Roofline()
 		if err != nil || !s.Ranged { // building the model reports the error
 			continue
 		}
-		d := s.Describe(min(prompt, int64(plan.Buckets[p.Bucket].Max)))
+		d := checked{Deployment: s.Describe(min(prompt, int64(plan.Buckets[p.Bucket].Max)))}
 		d.Traits |= plan.Traits(p)
+		if c := p.Correction(); c != nil && c.Applies && c.MeasuresDecodes() {
+			d.corrected = true
+			d.carried = c.Carried || p.Role != metrics.Aggregated
+		}
 		list = append(list, d)
 	}
 	return list
@@ -51,15 +81,56 @@ func (p *Plan) Traits(pool *Pool) (traits calibration.Traits) {
 }
 
 // expected returns the latencies to expect on a real server: the widest range of any pool.
-func expected(list []calibration.Deployment, l *metrics.Latencies) []string {
-	line := func(figure string, ms float64) string {
-		widest := list[0].Range(figure)
-		for _, d := range list[1:] {
-			if r := d.Range(figure); r.High/r.Low > widest.High/widest.Low {
+func expected(list []checked, l *metrics.Latencies) (lines []string) {
+	add := func(figure string, ms float64) {
+		var widest calibration.Range
+		for i := range list {
+			r, known := list[i].rangeOf(figure)
+			if !known {
+				return
+			}
+			if i == 0 || r.High/r.Low > widest.High/widest.Low {
 				widest = r
 			}
 		}
-		return widest.Expect(ms)
+		lines = append(lines, widest.Expect(ms))
 	}
-	return []string{line(calibration.TPOT, l.TPOT.Mean), line(calibration.TTFT, l.TTFT.Mean)}
+	add(calibration.TPOT, l.TPOT.Mean)
+	add(calibration.TTFT, l.TTFT.Mean)
+	return lines
+}
+
+// CorrectionFindings says where a pool's correction does not apply, and repeats the doubts of its fit
+// where it does.
+func (p *Pool) CorrectionFindings() (found metrics.Findings) {
+	c := p.Correction()
+	switch {
+	case c == nil:
+	case !c.Applies:
+		found.Add("fit_not_applied", "%s corrects only %s, so the times of %s on %s under %s are not corrected: measure that too, or allow for the wider error.",
+			c.File, c.For, p.ModelName(), p.GPUName(), cmp.Or(p.Latency.Engine, p.Engine.Backend))
+	case slices.ContainsFunc(c.Card.Findings, func(f fit.Finding) bool { return f.Code == "description_in_doubt" }):
+		found.Add("description_in_doubt", "The fit of %s doubted the description of the measured servers, and its factor of %.2f may hide that mistake: see the findings in that file.", c.File, c.Card.Weights[0])
+	}
+	return found
+}
+
+// describeCorrection says whether the pool's times are corrected. It is "" without a correction.
+func (p *Pool) describeCorrection() string {
+	c := p.Correction()
+	switch {
+	case c == nil:
+		return ""
+	case !c.Applies:
+		return "not corrected"
+	}
+	return "corrected by " + c.File
+}
+
+// correctionFactor returns the factor on the pool's passes, or 0 if it has none.
+func (p *Pool) correctionFactor() float64 {
+	if !p.Corrected() {
+		return 0
+	}
+	return p.Correction().Card.Weights[0]
 }

@@ -1,6 +1,7 @@
 package arch
 
 import (
+	"reflect"
 	"slices"
 
 	"github.com/reprise-sim/reprise/latency/precision"
@@ -264,4 +265,10 @@ func (m *Model) Routed() *FFN {
 		}
 	}
 	return nil
+}
+
+// SameShape reports whether two models do the same work for a token, apart from their number formats.
+// Fine-tuned and quantized checkpoints have the shape of their base.
+func (m *Model) SameShape(other *Model) bool {
+	return m.Hidden == other.Hidden && m.Vocab == other.Vocab && reflect.DeepEqual(m.Layers, other.Layers)
 }

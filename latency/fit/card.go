@@ -21,7 +21,7 @@ const (
 type Card struct {
 	Schema  string `json:"schema"`
 	Version int    `json:"version"`
-	// Base names the features that the weights apply to: "sums" of a pass, or "roofline".
+	// Base names the features that the weights apply to: "sums" of a pass, "roofline", or [BaseFactor].
 	Base string `json:"base"`
 	// Settings and Deployment configure a roofline base.
 	Settings   *latency.Settings   `json:"settings,omitempty"`
@@ -49,6 +49,18 @@ type Card struct {
 	Total float64 `json:"total_ratio,omitempty"`
 	// Front is the front-end time, if requests were logged along with the passes.
 	Front *latency.Front `json:"front,omitempty"`
+
+	// Findings say what the user should check before relying on the model.
+	Findings []Finding `json:"findings,omitempty"`
+}
+
+// BaseFactor is the base of a correction: one factor on the passes of whichever roofline a run has.
+const BaseFactor = "factor"
+
+// Finding is a remark on a fit, with a code for programs.
+type Finding struct {
+	Code string `json:"code"`
+	Text string `json:"text"`
 }
 
 // Domain is the range of the measured passes.

@@ -25,6 +25,8 @@ type Loop struct {
 	Measured []Medians // of each load point
 	// Simulate returns the medians of each load point for the given knob values.
 	Simulate func(values []float64) ([]Medians, error)
+	// TTFTWeight multiplies the errors of TTFT; 0 means 1.
+	TTFTWeight float64
 }
 
 // Found is the result of a [Loop].

@@ -1,6 +1,7 @@
 package fit
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
@@ -100,6 +101,16 @@ func (l *Loop) predicted(list []Medians) []float64 {
 	return figures
 }
 
+// weights returns the weight of each observation's squared error.
+func (l *Loop) weights() []float64 {
+	w := cmp.Or(l.TTFTWeight, 1)
+	each := Medians{TTFTMs: w * w, TPOTMs: 1}
+	for b := range bands {
+		each.ttftBands[b], each.tpotBands[b] = each.TTFTMs, each.TPOTMs
+	}
+	return l.predicted(slices.Repeat([]Medians{each}, len(l.Measured)))
+}
+
 // points returns the load point of each observation.
 func (l *Loop) points() []int {
 	var list []int
@@ -114,13 +125,13 @@ func (l *Loop) points() []int {
 // samples returns the linearised observations, with one part per active knob and an intercept.
 func (s *search) samples() []Sample {
 	var list []Sample
-	from, measured := s.predicted(s.current), s.measured()
+	from, measured, weights := s.predicted(s.current), s.measured(), s.weights()
 	for i := range measured {
 		rest := from[i]
 		for j, k := range s.active {
 			rest -= float64(s.slope[i][j] * s.at[k])
 		}
-		list = append(list, Sample{Parts: append(append([]float64(nil), s.slope[i]...), rest), Value: measured[i]})
+		list = append(list, Sample{Parts: append(append([]float64(nil), s.slope[i]...), rest), Value: measured[i], Weight: weights[i]})
 	}
 	return list
 }
@@ -129,13 +140,16 @@ func (s *search) samples() []Sample {
 // The pull grows with the noise, which is the variance that the fit leaves. So exact measurements move
 // the knobs freely, and noisy ones move only those that they depend on strongly. The last weight is that of the intercept, 1.
 func (s *search) solve(samples []Sample) (weights []float64, noise float64) {
-	var low, high []float64
+	var low, high, trust []float64
+	for i := range samples {
+		trust = append(trust, samples[i].weight())
+	}
 	for _, k := range s.active {
 		low, high = append(low, s.Knobs[k].Low), append(high, s.Knobs[k].High)
 	}
 	low, high, noise = append(low, 1), append(high, 1), leastNoise
 	for round := 0; ; round++ {
-		normal, right := normalEquations(samples, values(samples), slices.Repeat([]float64{1}, len(samples)), Prior{Weights: low})
+		normal, right := normalEquations(samples, values(samples), trust, Prior{Weights: low})
 		for j, k := range s.active {
 			pull := s.Knobs[k].pull(noise)
 			normal[j][j], right[j] = normal[j][j]+pull, right[j]+float64(pull*s.Knobs[k].Prior)
@@ -147,7 +161,7 @@ func (s *search) solve(samples []Sample) (weights []float64, noise float64) {
 		squares := 0.0
 		for i := range samples {
 			e := samples[i].Error(weights)
-			squares += float64(e * e)
+			squares += float64(trust[i] * e * e)
 		}
 		noise = max(leastNoise, squares/float64(max(1, len(samples)-len(s.active))))
 	}
@@ -155,10 +169,10 @@ func (s *search) solve(samples []Sample) (weights []float64, noise float64) {
 
 // loss evaluates the objective of [search.solve] on simulated medians.
 func (s *search) loss(list []Medians, at []float64, noise float64) (sum float64) {
-	measured := s.measured()
+	measured, weights := s.measured(), s.weights()
 	for i, ms := range s.predicted(list) {
 		e := ms/measured[i] - 1
-		sum += float64(e * e)
+		sum += float64(weights[i] * e * e)
 	}
 	for _, k := range s.active {
 		off := at[k] - s.Knobs[k].Prior

@@ -14,11 +14,14 @@ type RequestCard struct {
 
 // PointCard is a load point.
 type PointCard struct {
-	Data      string  `json:"data"` // folder of the run
+	Data      string  `json:"data"` // folder of the run, or file of the measurements
 	Requests  int     `json:"requests"`
 	LeftOut   int     `json:"left_out"` // requests that did not complete
 	Measured  Medians `json:"measured"`
 	Predicted Medians `json:"predicted"`
+	// Before holds the medians without a correction, and Reasons why requests were left out of one.
+	Before  Medians        `json:"before,omitzero"`
+	Reasons map[string]int `json:"left_out_reasons,omitempty"`
 	// Prefix cache hit rates, in % of prompt tokens, or -1 if unknown. A large difference points to
 	// a simulation mismatch unrelated to latency.
 	CachedMeasured  float64 `json:"cached_measured"`

@@ -3,9 +3,9 @@ package predict
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
@@ -13,11 +13,22 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
+// fittedKeys are the keys of a fit that holds the times itself: the others size the KV cache. A correction
+// takes all keys of the roofline.
+var fittedKeys = []string{"path", "gpu", "model_name", "weights", "kv_cache_dtype", "pipeline_parallel_size", "expert_parallel_size", "enable_expert_parallel"}
+
+// Takes is [latency.Takes] for the model of s, where that depends on its file.
+func (l *Loader) Takes(s latency.Settings, key string) bool {
+	if s.Model == "fitted" && l.CorrectionOf(s) == nil {
+		return slices.Contains(fittedKeys, key)
+	}
+	return latency.Takes(s.Model, key)
+}
+
 func init() {
 	latency.Register("fitted", latency.Kind{
-		About: "as fitted to measured passes (reprise fit)",
-		// The fit holds the times. The other keys size the KV cache.
-		Keys: []string{"path", "gpu", "model_name", "weights", "kv_cache_dtype", "pipeline_parallel_size", "expert_parallel_size", "enable_expert_parallel"},
+		About: "as fitted to measured passes or requests (reprise fit)",
+		Keys:  append([]string{"path"}, hardwareKeys...),
 		Check: func(s latency.Settings, p *setting.Problems) {
 			p.Check(s.Path != "", "path", "not set", "the file that reprise fit wrote")
 		},
@@ -26,14 +37,17 @@ func init() {
 }
 
 func (l *Loader) newFitted(s latency.Settings, d latency.Deployment) (latency.Model, error) {
-	text, err := textfile.ReadFile(s.Path)
+	card, err := l.card(s.Path)
 	if err != nil {
 		return nil, settingError("path", s.Path, err)
 	}
-	card, err := fit.ReadCard(s.Path, text)
-	if err == nil {
-		err = l.checkFitted(card, s, d)
+	if card.Base == fit.BaseFactor {
+		return l.newCorrected(s, d)
 	}
+	if err := checkFittedKeys(s); err != nil {
+		return nil, err
+	}
+	err = l.checkFitted(card, s, d)
 	if err == nil {
 		var m latency.Model
 		if m, err = l.fitted(card, filepath.Base(s.Path)); err == nil {
@@ -41,6 +55,21 @@ func (l *Loader) newFitted(s latency.Settings, d latency.Deployment) (latency.Mo
 		}
 	}
 	return nil, settingError("path", s.Path, err)
+}
+
+// checkFittedKeys refuses the keys of the roofline that only a correction follows.
+func checkFittedKeys(s latency.Settings) error {
+	var p setting.Problems
+	for _, k := range []struct {
+		key   string
+		given bool
+	}{
+		{"routing", s.Routing != ""}, {"engine", s.Engine != ""}, {"calibration", s.Calibration != ""}, {"kernels", s.Kernels != ""},
+		{"experts", s.Experts != nil}, {"all2all_backend", s.AllToAll != ""}, {"two_batch_overlap", s.TwoBatches},
+	} {
+		p.Check(!k.given, k.key, "set", "nothing: model fitted does not use it, unless its file is a correction (latency.model: roofline, table)")
+	}
+	return p.Err()
 }
 
 // checkFitted refuses named hardware other than that which a fit states, since its times would not follow.
@@ -77,6 +106,8 @@ func Fitted(c *fit.Card, name string) (latency.Model, error) { return anew.fitte
 func (l *Loader) fitted(c *fit.Card, name string) (latency.Model, error) {
 	known := describeFit(c)
 	switch {
+	case c.Base == fit.BaseFactor:
+		return nil, fmt.Errorf("base %q: want the settings of a run beside it: a correction is built by latency.NewFor, with model fitted and its path", c.Base)
 	case c.Base == baseSums && len(c.Weights) == len(fit.SumParts):
 		return &fit.Sums{Weights: c.Weights, Title: fmt.Sprintf("fitted %s (sums of a pass)", name), Known: known, FrontEnd: c.Front}, nil
 	case c.Base == baseRoofline && len(c.Weights) > int(roofline.Eager) && len(c.Weights) <= int(roofline.Groups) && c.Settings != nil && c.Deployment != nil:

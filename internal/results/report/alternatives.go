@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 func valueOf(a *study.Alternative) string { return strings.Trim(string(a.Value), `"`) }
@@ -19,7 +20,7 @@ func priceOf(f *study.Fleet) (amount float64, text string) {
 }
 
 // addAlternatives adds a row for each other value of an axis. Values of the same cost share a row.
-func (t *Table) addAlternatives(all []study.Alternative) {
+func (t *Table) addAlternatives(all []study.Alternative, partlyCorrected bool) {
 	type row struct {
 		axis, cost string
 		values     []string
@@ -29,6 +30,9 @@ func (t *Table) addAlternatives(all []study.Alternative) {
 		r := row{axis: shortAxis(a.Axis) + " ", cost: "no size meets the target"}
 		if a.Fleet != nil {
 			_, r.cost = priceOf(a.Fleet)
+			if partlyCorrected && !isCorrected(a.Fleet) {
+				r.cost += " (not corrected)"
+			}
 		} else if a.Excluded {
 			r.cost = "cannot run"
 		}
@@ -89,4 +93,9 @@ func bucketsPay(all []study.Alternative) string {
 		verdict = "pay: "
 	}
 	return verdict + withText + " with buckets, " + withoutText + " with one pool"
+}
+
+// isCorrected reports whether a correction from reprise fit applies to all pools of a fleet.
+func isCorrected(f *study.Fleet) bool {
+	return f != nil && f.Deployments != nil && !slices.ContainsFunc(f.Deployments, func(d metrics.Deployment) bool { return d.Correction == 0 })
 }

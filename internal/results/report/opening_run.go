@@ -19,6 +19,8 @@ func (rep *Report) opening() *opening {
 	o := &opening{origin: r.origin(), lead: r.lead(), answer: r.answer(), tiles: rep.tiles(rep.runs), findings: rep.findings()}
 	o.title = r.hardware().title(rep.namedGPUs(r))
 	switch {
+	case o.title == "" && r.IsLog():
+		o.title = "Your servers"
 	case o.title == "" && r.IsLive():
 		o.title = "A replay"
 	case o.title == "":
@@ -108,6 +110,9 @@ func (r *run) lead() string {
 			servers = appendNew(servers, t.Server)
 		}
 		return text + ". Replayed on " + human.Plural(len(live.Targets), "server") + strings.TrimSuffix(", version "+listOf(servers), ", version ") + "."
+	}
+	if r.IsLog() {
+		return text + ". The times are those in the log."
 	}
 	fleet := r.Summary.Get("system").Str
 	if fleet == "" || r.resized() {

@@ -141,7 +141,7 @@ func RecommendationTables(r *study.Recommendation, dir string) []Table {
 		t.addText("margin", margin(r))
 		t.addText("model error", sensitivity(r))
 		t.addText("buckets", bucketsPay(r.Alternatives))
-		t.addAlternatives(r.Alternatives)
+		t.addAlternatives(r.Alternatives, r.Findings.Has("fit_not_applied"))
 	}
 	t.addSearch(r)
 	t.addText("trace", r.Trace)

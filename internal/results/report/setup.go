@@ -67,7 +67,7 @@ func (r *run) setup() [][2]string {
 			fleet = append(fleet, fmt.Sprintf("%s (%s)", t.URL, strings.TrimSpace(t.Server+" "+t.Model)))
 		}
 		engine = "outputs forced by: " + live.Force
-	} else {
+	} else if !r.IsLog() {
 		pools := r.Deployments()
 		routers := byPool(pools, func(d *metrics.Deployment) string { return d.Router })
 		fleet = slices.Concat([]string{r.size(), routers}, r.scaling())

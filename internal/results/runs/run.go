@@ -123,6 +123,9 @@ func (r *Run) table(file string, want Columns, rows int64) (Table, error) {
 // IsLive reports whether the run was measured on servers.
 func (r *Run) IsLive() bool { return r.Info.Kind == rundir.KindLive }
 
+// IsLog reports whether the run stands for a log with measured times, which says nothing of its servers.
+func (r *Run) IsLog() bool { return r.IsLive() && r.Info.Live == nil }
+
 // Figure returns the number at a dotted path of summary.json, or NaN.
 func (r *Run) Figure(path string) float64 { return Number(r.Summary.Get(path)) }
 

@@ -32,6 +32,16 @@ func Move(t *trace.Task, byMs float64) {
 	}
 }
 
+// Unmeasure forgets how long a single request took. Its times hold only under the load that it met.
+func Unmeasure(t *trace.Task) {
+	if len(t.Nodes) != 1 || t.Nodes[0].Kind != trace.LLM {
+		return
+	}
+	if r := Recorded(&t.Nodes[0]); r != nil {
+		*r = trace.Recorded{StartMs: r.StartMs, FirstTokenMs: math.NaN(), EndMs: math.NaN(), IDs: r.IDs}
+	}
+}
+
 // Moved returns a shifted time, rounded to microseconds and at least 0. NaN stays NaN.
 func Moved(ms, byMs float64) float64 {
 	if byMs == 0 {

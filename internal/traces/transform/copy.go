@@ -192,6 +192,7 @@ func (p *Pool) source(draws []draw) trace.Source {
 		}
 		t := p.fresh(draws[0].task, p.mark, draws[0].copy)
 		tasks.Move(t, draws[0].byMs)
+		tasks.Unmeasure(t)
 		draws = draws[1:]
 		return t, nil
 	})

@@ -20,6 +20,7 @@ func Faster(t trace.Trace, factor float64) (trace.Source, error) {
 	return tasks.Map(src, func(task *trace.Task) bool {
 		since := task.ReleaseMs - r.FirstMs
 		tasks.Move(task, since/factor-since)
+		tasks.Unmeasure(task)
 		return true
 	}), nil
 }

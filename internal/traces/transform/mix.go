@@ -115,6 +115,7 @@ func ifSame(a, b string) string {
 
 // adopt rewrites a task of trace i for the mixture.
 func (m *mixture) adopt(i int, t *trace.Task) {
+	tasks.Unmeasure(t)
 	if m.Aligned {
 		tasks.Move(t, -m.traces[i].Report().FirstMs)
 	}

@@ -168,6 +168,7 @@ func (s *Scaled) Source() trace.Source {
 		}
 		t := s.pool.fresh(int(one.task), s.pool.mark, int(one.copy)+1)
 		tasks.Move(t, one.byMs)
+		tasks.Unmeasure(t)
 		return t, nil
 	})
 }

@@ -1,0 +1,245 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/fitting"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/measured"
+	reports "github.com/reprise-sim/reprise/internal/results/report"
+	"github.com/reprise-sim/reprise/latency/fit"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+// correctionFlags are the flags of fit that describe the servers of logs and benchmark results.
+type correctionFlags struct {
+	keys keyFlags
+	set  []string
+	own  []string // names of the flags that apply only to such files
+}
+
+// add follows the flags that fit has for all kinds of input.
+func (f *correctionFlags) add(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	end := beginGroup(cmd, systemGroup)
+	f.keys.define(flags, slices.DeleteFunc(slices.Clone(systemFlags), func(k keyFlag) bool { return k.name != "instances" && k.name != "router" }))
+	flags.StringVar(&f.keys.command, "server-command", "", "take the model and settings from the `COMMAND` that started the servers; other flags override it")
+	flags.StringArrayVar(&f.set, "set", nil, "set a configuration `key=value`; repeatable")
+	complete(cmd, "router", oneOf(routerNames()...))
+	complete(cmd, "set", settings(config.Defaults()))
+	end()
+	end = beginGroup(cmd, loadGroup)
+	f.keys.define(flags, []keyFlag{
+		{"rate", "arrival.rate", false, "a benchmark whose result does not say so sent `N` requests per second"},
+		{"concurrency", "arrival.concurrency", false, "such a benchmark ran at most `N` requests at a time"},
+	})
+	end()
+	f.keys.addReading(cmd)
+	f.own = []string{"server-command", "set"}
+	for _, k := range f.keys.all {
+		f.own = append(f.own, k.name)
+	}
+	f.keys.all = append(f.keys.all,
+		keyFlag{name: "gpu", key: "latency.gpu", text: true}, keyFlag{name: "model", key: "latency.model_name", text: true},
+		keyFlag{name: "weights", key: "latency.weights", text: true}, keyFlag{name: "kv-cache-dtype", key: "latency.kv_cache_dtype", text: true},
+		keyFlag{name: "tp", key: "engine.tensor_parallel_size"}, keyFlag{name: "dp", key: "engine.dp_size"}, keyFlag{name: "ep", key: "latency.expert_parallel_size"})
+}
+
+// refuseOwn returns an error if a flag is given that only logs and benchmark results take.
+func (f *correctionFlags) refuseOwn(cmd *cobra.Command) error {
+	if i := slices.IndexFunc(f.own, cmd.Flags().Changed); i >= 0 {
+		return fmt.Errorf("--%s: want it only with --requests and a log or a benchmark's result: --config describes the servers of a run", f.own[i])
+	}
+	return nil
+}
+
+// isMeasurement reports whether an argument is a log or a benchmark's result, and not a run or its
+// repetitions.
+func isMeasurement(path string) bool {
+	return !exists(filepath.Join(path, rundir.InfoFile)) && !exists(filepath.Join(path, "repetition-1"))
+}
+
+// describe returns the configuration of the measured servers, and the load that the flags state.
+func (f *fitFlags) describe(cmd *cobra.Command) (base *config.Base, pace measured.Pace, err error) {
+	flags := cmd.Flags()
+	sources := config.Sources{Traceless: true, Set: f.correction.set}
+	if f.config != "" {
+		sources.File = setupsOf([]string{f.config})[0]
+	}
+	if preset := f.settings.Engine; flags.Changed("engine") {
+		backend, _, _ := strings.Cut(preset, "-")
+		if backend != "plain" {
+			sources.Short = append(sources.Short, config.Short{Flag: "--engine", Set: fmt.Sprintf("engine.backend=%q", backend)})
+		}
+		if backend != preset || preset == "plain" {
+			sources.Short = append(sources.Short, config.Short{Flag: "--engine", Set: fmt.Sprintf("latency.engine=%q", preset)})
+		}
+	}
+	if err := f.correction.keys.apply(flags, &sources); err != nil {
+		return nil, pace, err
+	}
+	if base, err = config.LoadBase(sources); err != nil {
+		return nil, pace, err
+	}
+	a := &base.Written().Arrival
+	if flags.Changed("rate") && a.Rate != nil {
+		pace.Rate = *a.Rate
+	}
+	if flags.Changed("concurrency") && a.Concurrency != nil {
+		pace.Concurrency = *a.Concurrency
+	}
+	return base, pace, nil
+}
+
+// runCorrection implements fit --requests for logs and benchmark results.
+func (f *fitFlags) runCorrection(cmd *cobra.Command, paths []string) error {
+	for _, path := range paths {
+		measurement, err := os.Stat(path)
+		if err != nil && path != "-" {
+			return fmt.Errorf("%w: want the folder of a run, a log or a benchmark's result", err)
+		}
+		if !isMeasurement(path) {
+			return fmt.Errorf("%s: a run among logs or results: want one kind, since they are fitted in different ways", path)
+		}
+		if out, problem := os.Stat(f.out); err == nil && problem == nil && os.SameFile(measurement, out) {
+			return fmt.Errorf("--out: %s: want another file than the measurements", f.out)
+		}
+	}
+	base, pace, err := f.describe(cmd)
+	if err != nil {
+		return err
+	}
+	correction, err := fitting.PrepareCorrection(base, paths, pace)
+	if err != nil {
+		return err
+	}
+	o, err := correction.Solve(cmd.Context())
+	if err != nil {
+		return err
+	}
+	if o.Refusal == nil {
+		err = f.write(o.Card)
+	}
+	switch w := cmd.OutOrStdout(); {
+	case err != nil:
+	case !f.json:
+		err = reports.WriteText(w, f.correctionTables(o), false)
+	case o.Refusal == nil:
+		err = printJSON(w, o.Card)
+	}
+	if o.Refusal != nil && f.out != "" {
+		return errors.Join(o.Refusal, fmt.Errorf("%s was not written", f.out))
+	}
+	return cmp.Or(o.Refusal, fail(err))
+}
+
+// correctionTables lays out the medians before and after a correction, what it says, and its findings.
+func (f *fitFlags) correctionTables(o *fitting.Outcome) []reports.Table {
+	points := o.Card.Requests.Points
+	has := func(of func(fit.Medians) float64) bool {
+		return slices.ContainsFunc(points, func(p fit.PointCard) bool { return of(p.Measured) > 0 })
+	}
+	var table reports.Table
+	var columns []func(fit.Medians) float64
+	head := []string{"median of " + human.Plural(points[0].Requests, "request")}
+	if len(points) > 1 {
+		head[0] = "median of"
+	}
+	for _, c := range []struct {
+		name string
+		of   func(fit.Medians) float64
+	}{
+		{"TTFT", func(m fit.Medians) float64 { return m.TTFTMs }},
+		{"TPOT", func(m fit.Medians) float64 { return m.TPOTMs }},
+		{"E2E", func(m fit.Medians) float64 { return m.E2EMs }},
+	} {
+		if has(c.of) {
+			head = append(head, c.name)
+			columns = append(columns, c.of)
+		}
+	}
+	table.Head = textCells(head...)
+	add := func(name string, m fit.Medians) {
+		row := []string{name}
+		for _, of := range columns {
+			row = append(row, human.Missing)
+			if of(m) > 0 {
+				row[len(row)-1] = human.Duration(of(m))
+			}
+		}
+		table.Rows = append(table.Rows, textCells(row...))
+	}
+	for i, p := range points {
+		if i > 0 {
+			table.Rows = append(table.Rows, nil)
+		}
+		add(filepath.Base(p.Data)+", measured", p.Measured)
+		add("predicted before", p.Before)
+		if o.Refusal == nil {
+			add("predicted now", p.Predicted)
+		}
+	}
+	if o.Refusal == nil {
+		table.Note = strings.Join(f.correctionNotes(o), " ")
+	}
+	return []reports.Table{table, {Findings: o.Findings}}
+}
+
+// correctionNotes says in sentences what was fitted, and to what.
+func (f *fitFlags) correctionNotes(o *fitting.Outcome) []string {
+	r := o.Card.Requests
+	notes := []string{fmt.Sprintf("Your passes take %s times as long as predicted.", fitting.Factor(o.Card.Weights[0]))}
+	if request := r.Knobs[1]; request.Told {
+		notes = append(notes, fmt.Sprintf("Each request takes %s outside the engine, with your network and gateway.", human.Duration(r.RequestUs/1000)))
+	} else {
+		notes = append(notes, fmt.Sprintf("The time outside the engine is not fitted, and stays %s for each request.", human.Duration(r.RequestUs/1000)))
+	}
+	for i, l := range o.Loads {
+		name := filepath.Base(l.Name)
+		if l.Rebuilt {
+			notes = append(notes, fmt.Sprintf("The load of %s is rebuilt from the benchmark's settings.", name))
+		}
+		if l.Compared < l.Measured {
+			notes = append(notes, fmt.Sprintf("The fit uses %s of the %s measured requests of %s.", human.Count(float64(l.Compared)), human.Count(float64(l.Measured)), name))
+		}
+		if l.Instances > 1 {
+			notes = append(notes, fmt.Sprintf("The %d instances of %s are simulated one by one.", l.Instances, name))
+		}
+		if p := &r.Points[i]; p.LeftOut > 0 {
+			notes = append(notes, fmt.Sprintf("The fit leaves out %s of %s (%s).", human.Plural(p.LeftOut, "row"), name, measured.Reasons(p.Reasons)))
+		}
+	}
+	if f.out != "" {
+		notes = append(notes, fmt.Sprintf("To use the correction, add --fitted %s to a simulation.", f.out))
+	}
+	return notes
+}
+
+func textCells(texts ...string) (cells []reports.Cell) {
+	for _, text := range texts {
+		cells = append(cells, reports.Cell{Text: text})
+	}
+	return cells
+}
+
+// spellOutFit gives the advice of a printed summary the paths of this run, which a stored one must not have.
+func spellOutFit(c *config.Config, r *config.Result) {
+	l := r.Summary.Logged
+	if l == nil || l.Advice == "" || len(c.Trace.Path) != 1 {
+		return
+	}
+	fleet := "with this fleet's flags"
+	if r.Dir != "" {
+		fleet = "--config " + r.Dir
+	}
+	l.Advice = fmt.Sprintf("reprise fit --requests %s %s corrects the prediction, if this fleet wrote the log", c.Trace.Path[0], fleet)
+}

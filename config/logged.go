@@ -1,0 +1,52 @@
+package config
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/measured"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// atRecordedLoad reports whether single requests start when the trace says that they did.
+func (s *Simulation) atRecordedLoad() bool {
+	a, recorded := s.config.Arrival, workload.Defaults()
+	recorded.Origin, recorded.Turns = a.Origin, a.Turns
+	return reflect.DeepEqual(a, recorded) && (s.trace.Report().Independent || a.Turns == workload.TurnsRecorded)
+}
+
+// sampleLog lets the run compare its times with those of the trace, if that has some for this load.
+func (s *Simulation) sampleLog(o *run.Options) (err error) {
+	if s.trace.Report().Measured == 0 || !s.atRecordedLoad() {
+		return nil
+	}
+	s.logged, err = measured.NewSample(s.trace)
+	observe := o.Row
+	o.Row = func(r *metrics.Row) {
+		s.logged.Add(r)
+		if observe != nil {
+			observe(r)
+		}
+	}
+	return err
+}
+
+// describeLog adds the measured medians to a summary, and how to correct a prediction that misses them.
+func (s *Simulation) describeLog(summary *metrics.Summary) {
+	if s.logged == nil {
+		return
+	}
+	s.logged.Describe(summary)
+	if summary.Logged == nil {
+		return
+	}
+	open := *summary.Logged
+	if !slices.ContainsFunc(summary.Deployments, func(d metrics.Deployment) bool { return d.Correction == 0 }) {
+		open.TTFT = nil // another fit would not change it
+	}
+	if open.Differs() {
+		summary.Logged.Advice = "if this fleet wrote the log, reprise fit --requests LOG corrects the prediction"
+	}
+}

@@ -1,0 +1,182 @@
+package fitting
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/measured"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/hardware"
+	"github.com/reprise-sim/reprise/latency/roofline"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// A wrong description usually fits as well as the right one, so only the size of the factor reveals it.
+// Of 1,810 published runs, 14 % are beyond the first limit and 2 % beyond the second.
+const (
+	doubtedFactor = 1.4
+	refusedFactor = 2
+	// mostLeft is the error of the leading figure that may remain.
+	mostLeft = 0.15
+	// reuseApart is the difference in the cached share of the prompts that shows another cache or router.
+	reuseApart  = 0.1
+	fewRequests = 20
+)
+
+// distance returns how far a factor is from 1, up or down, as a factor.
+func distance(factor float64) float64 { return max(factor, 1/factor) }
+
+func beyond(factor, limit float64) bool { return distance(factor) > limit }
+
+// Factor formats a factor on the passes.
+func Factor(factor float64) string { return strconv.FormatFloat(factor, 'f', 2, 64) }
+
+const checkDescription = "Check the GPU, the layout and the number of instances"
+
+// judge returns the findings of a finished fit, and why it must not be used.
+func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal error) {
+	factor := f.at.factor
+	for i, l := range f.loads {
+		if l.Doubt.Text != "" && beyond(factor, refusedFactor) {
+			return nil, fmt.Errorf("%s: %s", l.Name, l.Doubt.Text)
+		}
+		if l.Doubt.Text != "" {
+			found.Add("times_in_doubt", "In %s, %s.", l.Name, l.Doubt.Text)
+		}
+		f.compareServer(l, &found)
+		f.judgeLoad(i, &found)
+	}
+	if beyond(factor, refusedFactor) {
+		size := Factor(factor)
+		if distance(factor) >= largestFactor {
+			size = "at least " + size
+			if factor < 1 {
+				size = "at most " + Factor(factor)
+			}
+		}
+		speedup := cmp.Or(f.plan.Pools[0].Latency.Speedup, 1) / factor
+		return found, fmt.Errorf("your passes take %s times as long as predicted, so the description is probably wrong. %s%s. If you are sure of it, state --set latency.speedup=%.2g",
+			size, checkDescription, f.neighbours(ctx), speedup)
+	}
+	for i, l := range f.loads {
+		if off := 1/f.ratio(i, leading(l)) - 1; math.Abs(off) > mostLeft {
+			return found, fmt.Errorf("%s: with the best factor, %s, the median %s is still off by %s, so the description is probably wrong. %s, and that all files are from the same servers",
+				l.Name, Factor(factor), leading(l).name, human.Percent(math.Abs(off)), checkDescription)
+		}
+	}
+	if beyond(factor, doubtedFactor) {
+		doubt := metrics.Findings{{Code: "description_in_doubt", Text: "Few servers are this far off. " + checkDescription + f.neighbours(ctx) + "."}}
+		found = append(doubt, found...)
+	}
+	return found, nil
+}
+
+// judgeLoad adds what limits the evidence of one load.
+func (f *fitter) judgeLoad(i int, found *metrics.Findings) {
+	l, now := f.loads[i], &f.current[i]
+	if l.Compared < fewRequests {
+		found.Add("thin_evidence", "%s has times for only %s, so the correction is uncertain: measure a hundred or more.", l.Name, human.Plural(l.Compared, "request"))
+	}
+	if leading(l).name == ttft.name {
+		found.Add("thin_evidence", "%s has only the TTFT, so the factor comes from the prompts alone, and TPOT may be as far off as before: add the total latency to the log.", l.Name)
+	}
+	if math.Abs(l.Cached-now.cached) > reuseApart {
+		found.Add("reuse_differs", "Your servers had %s of the prompt tokens of %s cached, but the simulated ones %s, and the factor makes up for that: check the router and the size of the KV cache.",
+			human.Percent(l.Cached), l.Name, human.Percent(now.cached))
+	}
+	if leading(l).name == tpot.name && math.Abs(1/f.ratio(i, ttft)-1) > unexplained {
+		found.Add("ttft_unexplained", "The median TTFT of %s is %s, but %s in the corrected simulation, so do not rely on simulated TTFTs: check whether prompts share prefixes, and the server's limits on a batch.",
+			l.Name, human.Duration(l.Medians.TTFTMs), human.Duration(now.medians.TTFTMs))
+	}
+}
+
+// compareServer adds a finding where a result contradicts the description.
+func (f *fitter) compareServer(l *measured.Load, found *metrics.Findings) {
+	pool := &f.plan.Pools[0]
+	differs := func(flag string, stated, described any) {
+		found.Add("description_in_doubt", "%s was measured with %s %v, but the description has %v: correct that flag.", l.Name, flag, stated, described)
+	}
+	if engine := l.Server.Engine; engine != "" && engine != pool.Engine.Backend {
+		differs("--engine", engine, pool.Engine.Backend)
+	}
+	if tp := l.Server.TensorParallel; tp > 0 && tp != pool.Engine.TensorParallelSize && tp != pool.Engine.TensorParallelSize*pool.Engine.DPSize {
+		differs("--tp", tp, pool.Engine.TensorParallelSize)
+	}
+	// The name is looked up in the catalogue only: a result does not choose files to read.
+	if named, err := arch.Find(l.Server.Model); err == nil && !named.SameShape(pool.Sharded.Model) {
+		differs("--model", l.Server.Model, pool.Sharded.Model.Name)
+	}
+}
+
+// neighbour is a description that is easily mistaken for the given one.
+type neighbour struct {
+	name   string
+	set    keys.Assignment
+	factor float64
+}
+
+// nearby lists half and twice the tensor parallelism, the other of bf16 and fp8, and the cards whose
+// names start alike.
+func (s *servers) nearby() (all []neighbour) {
+	add := func(name, key string, value any) {
+		all = append(all, neighbour{name: name, set: keys.Assign("the fit", key, fmt.Sprint(value))})
+	}
+	pool := &s.plan.Pools[0]
+	family := func(gpu string) string {
+		name, _, _ := strings.Cut(gpu, "-")
+		return strings.TrimRight(name, "gs") // a10 and a10g
+	}
+	for _, gpu := range hardware.All() {
+		if gpu.Name != pool.GPU.Name && family(gpu.Name) == family(pool.GPU.Name) {
+			add(gpu.Name, "latency.gpu", gpu.Name)
+		}
+	}
+	tp := pool.Engine.TensorParallelSize
+	if tp%2 == 0 {
+		add(fmt.Sprint("TP", tp/2), "engine.tensor_parallel_size", tp/2)
+	}
+	add(fmt.Sprint("TP", 2*tp), "engine.tensor_parallel_size", 2*tp)
+	switch roofline.MainFormat(pool.Sharded.Model, pool.Sharded.Weights).Name {
+	case "bf16":
+		add("fp8 weights", "latency.weights", "fp8")
+	default:
+		add("bf16 weights", "latency.weights", "bf16")
+	}
+	return all
+}
+
+// neighbours names the nearby descriptions that need a smaller correction, as the end of a sentence.
+func (f *fitter) neighbours(ctx context.Context) string {
+	const tolerance, gain = 0.03, 1.1
+	var better []neighbour
+	for _, n := range f.nearby() {
+		other, err := f.with(n.set)
+		if err != nil { // the model does not fit it
+			continue
+		}
+		trial := &fitter{servers: other, loads: f.loads}
+		if trial.moveTo(ctx, knobs{1, f.at.requestMs}) != nil {
+			continue
+		}
+		if trial.searchFactor(ctx, tolerance) == nil && distance(trial.at.factor)*gain < distance(f.at.factor) {
+			n.factor = trial.at.factor
+			better = append(better, n)
+		}
+	}
+	if better == nil {
+		return ""
+	}
+	slices.SortStableFunc(better, func(a, b neighbour) int { return cmp.Compare(distance(a.factor), distance(b.factor)) })
+	text := fmt.Sprintf(": %s would need a factor of %s", better[0].name, Factor(better[0].factor))
+	for _, n := range better[1:] {
+		text += fmt.Sprintf(", %s of %s", n.name, Factor(n.factor))
+	}
+	return text
+}

@@ -1,0 +1,105 @@
+package measured
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"math"
+
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// WriteRun writes the requests of a log as the folder of a measured run. They keep the ids that a
+// simulation of the log gives them.
+func WriteRun(dir string, t trace.Trace, tool rundir.Tool) error {
+	if t.Report().Measured == 0 {
+		return errors.New("no measured times: want the folder of a run, or a log with the time of each request's arrival and a column such as ttft_ms or latency_ms")
+	}
+	draft, err := rundir.Create(dir, false)
+	if err != nil {
+		return err
+	}
+	summary, err := writeRequests(draft, t)
+	if err != nil {
+		return errors.Join(err, draft.Abort())
+	}
+	config := json.RawMessage(`{"arrival":{"mode":"trace","speedup":1}}`)
+	return draft.Close(&rundir.Info{Kind: rundir.KindLive, Tool: tool, LatencyModel: metrics.Measured, Traces: []rundir.Trace{rundir.TraceOf(t)}, Config: config}, summary)
+}
+
+// writeRequests writes per_request.csv, and returns the summary of its rows.
+func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error) {
+	buckets := []string{"default"}
+	classes, err := rundir.ClassesOf(t, nil)
+	if err != nil {
+		return nil, err
+	}
+	file, err := draft.Requests(rundir.Routing{Buckets: buckets, Classes: classes != nil})
+	if err != nil {
+		return nil, err
+	}
+	tally := metrics.NewTally(metrics.Setup{Buckets: buckets, Classes: classes})
+	defer tally.Close()
+	var units census
+	calls, untimed := int64(0), int64(0)
+	err = eachCall(t, func(c call) error {
+		times, lacks := timesOf(c.Node)
+		if calls < sampleSize {
+			units.add(times, lacks, c.OutputTokens)
+		}
+		calls++
+		if !times.known() && lacks != reasonFailed && lacks != reasonCancelled {
+			untimed++
+		}
+		row := rowOf(c, c.startMs-t.Report().FirstMs, times, lacks)
+		return cmp.Or(tally.Add(&row), file.Add(&row))
+	})
+	doubt := units.doubt()
+	if err == nil && doubt.Impossible {
+		err = errors.New(doubt.Text)
+	}
+	if err != nil {
+		return nil, err
+	}
+	summary, err := tally.Summary(metrics.Run{LatencyModel: metrics.Measured, InTrace: calls, Uses: []metrics.Use{{BusyMs: math.NaN()}}})
+	if err != nil {
+		return nil, err
+	}
+	summary.Findings.Join(rundir.TraceFindings(t, false)...)
+	if doubt.Text != "" {
+		summary.Findings.Add("times_in_doubt", "In the log, %s.", doubt.Text)
+	}
+	if untimed > 0 {
+		summary.Findings.Add("untimed_requests", "%d of the log's %d requests have no measured time, so its latencies cover only the others.", untimed, calls)
+	}
+	return summary, nil
+}
+
+// rowOf returns the row of a call that arrived at a time of the run.
+func rowOf(c call, atMs float64, t Times, lacks string) metrics.Row {
+	nan := math.NaN()
+	r := metrics.Row{
+		Label:     metrics.Label{Request: c.ID, Task: c.task, Session: c.Session, Turn: c.Turn, Line: c.Line, Class: c.Class()},
+		ArrivalMs: atMs, SubmitMs: atMs, AdmitMs: nan, FirstMs: atMs + t.TTFTMs, SecondMs: nan, LastMs: atMs + t.E2EMs, EndMs: atMs,
+		InputTokens: c.InputTokens, OutputTokens: c.OutputTokens, RequestedTokens: c.OutputTokens,
+		Status: metrics.Completed, Tiers: metrics.Tiers{PredictedPrefix: -1, L0: -1, L1: -1, Remote: -1, Miss: -1},
+	}
+	for _, ms := range []float64{r.FirstMs, r.LastMs} {
+		if ms > r.EndMs {
+			r.EndMs = ms
+		}
+	}
+	if c.Details != nil && c.Details.Recorded != nil && c.Details.Recorded.CachedTokens > 0 {
+		r.CachedTokens = c.Details.Recorded.CachedTokens
+		r.CachedMax, r.Admissions = r.CachedTokens, 1
+	}
+	switch lacks {
+	case reasonFailed:
+		r.Status, r.Reason = metrics.Failed, metrics.ServerError
+	case reasonCancelled:
+		r.Status, r.Reason = metrics.Cancelled, metrics.ClientCancelled
+	}
+	return r
+}

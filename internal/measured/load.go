@@ -1,0 +1,251 @@
+package measured
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// Load is one load under which servers were measured.
+type Load struct {
+	Name, Digest string
+	Benchmark    bool   // a benchmark tool wrote it, not a gateway
+	Server       Server // what its file says of the server
+
+	// Parts are simulated one by one. Each starts on idle servers.
+	Parts []Part
+	// Instances counts the servers that a log names, each of which is a part; 0 if it names none.
+	Instances int
+	// Rebuilt is set if the starts of the requests are unknown, and drawn from the benchmark's settings.
+	Rebuilt bool
+
+	// Times are those of the requests to compare, or nil for a result that has only Medians.
+	Times   []Times
+	Medians Times
+	// Compared counts the requests behind Medians, and Measured all that have times.
+	Compared, Measured int
+	LeftOut            map[string]int // requests without usable times, by reason
+	Cached             float64        // share of the prompt tokens that the servers had cached, or NaN
+
+	Doubt    Doubt
+	Findings metrics.Findings
+
+	byID map[string]Times
+}
+
+// Server is what a result says of the server that it measured. Zero values are unknown.
+type Server struct {
+	Engine, Model  string
+	TensorParallel int
+}
+
+// Part is a trace that reproduces a load, or a share of it.
+type Part struct {
+	Trace   trace.Trace
+	Arrival workload.Settings
+}
+
+// Compares returns the measured times of a request, and whether it is compared. The others are only load.
+func (l *Load) Compares(id string) (Times, bool) {
+	if l.byID == nil {
+		return l.Medians, true
+	}
+	t, ok := l.byID[id]
+	return t, ok
+}
+
+// take keeps the requests of a census as those to compare.
+func (l *Load) take(c *census) {
+	l.Times = c.times
+	l.Medians = Quantiles(c.times, 0.5)
+	l.Compared = len(c.times)
+	l.Doubt = c.doubt()
+}
+
+// Options say how to read a file.
+type Options struct {
+	// Open opens a trace. asLog asks for the reader of JSON logs, where the format is not stated.
+	Open func(path string, asLog bool) (trace.Trace, error)
+	// Pace replaces what a result without start times says of its load, where its fields are not zero.
+	Pace Pace
+	// Fleet is the number of instances that the user stated, or 0. With Pooled, the fleet has several
+	// pools or shared caches, so its instances cannot be simulated one by one.
+	Fleet  int
+	Pooled bool
+}
+
+// Formats of the trace readers for the results of benchmark tools.
+var (
+	resultFormats    = []string{"vllm-bench", "guidellm"}
+	benchmarkFormats = append([]string{"aiperf-profile", "llmservingsim-run", "vllm-vcr"}, resultFormats...)
+)
+
+// aiperfRequests is the file with the requests in a folder that AIPerf wrote.
+const aiperfRequests = "profile_export.jsonl"
+
+// Read returns the loads of a file: a log or a result is one, and a file to which a tool has appended
+// summaries has several.
+func Read(path string, o Options) ([]*Load, error) {
+	if _, err := os.Stat(filepath.Join(path, aiperfRequests)); err == nil {
+		path = filepath.Join(path, aiperfRequests)
+	}
+	t, unreadable := o.Open(path, false)
+	if unreadable == nil && t.Header().Format == "mooncake" && t.Report().Measured == 0 {
+		if log, err := o.Open(path, true); err == nil { // its rows may have measured times, which that format ignores
+			t = log
+		}
+	}
+	var results []result
+	var text []byte
+	if unreadable != nil || slices.Contains(resultFormats, t.Header().Format) {
+		text, _ = textfile.ReadFile(path) // what is no result has the error of the trace readers
+		results = readResults(text)
+	}
+	timed := unreadable == nil && t.Report().Untimed == 0 && !slices.ContainsFunc(results, func(r result) bool { return r.sampled })
+	if results != nil && !timed {
+		return rebuildAll(path, fmt.Sprintf("sha256:%x", sha256.Sum256(text)), results, o.Pace)
+	}
+	if unreadable != nil {
+		return nil, unreadable
+	}
+	l, err := ofTrace(path, t, o)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	if results != nil {
+		l.Server = results[0].server
+	}
+	return []*Load{l}, nil
+}
+
+var errNoTimes = errors.New("no measured times: want a log with the time of each request's arrival and a column such as ttft_ms or latency_ms, " +
+	"or the result of a benchmark (see docs/calibrate.md)")
+
+// ofTrace returns the load of a trace whose calls have recorded times.
+func ofTrace(path string, t trace.Trace, o Options) (*Load, error) {
+	if t.Report().Measured == 0 {
+		return nil, errNoTimes
+	}
+	l := &Load{Name: path, Digest: rundir.Digest(t), Benchmark: slices.Contains(benchmarkFormats, t.Header().Format), LeftOut: map[string]int{}, byID: map[string]Times{}}
+	for _, left := range t.Report().LeftOut {
+		l.LeftOut[left.Reason] += left.Rows
+	}
+	for _, f := range rundir.TraceFindings(t, !l.Benchmark) {
+		if f.Code != "not_requests" && f.Code != "rows_left_out" { // LeftOut has those
+			l.Findings.Join(f)
+		}
+	}
+	if o.Pace != (Pace{}) {
+		l.Findings.Join(metrics.NoEffect("--rate or --concurrency", path+" has the start of each request"))
+	}
+	all, err := survey(t, l.LeftOut)
+	if err != nil {
+		return nil, err
+	}
+	l.Measured = all.measured
+	calls, err := l.collect(t, all.choose(t))
+	if err != nil {
+		return nil, err
+	}
+	if l.Compared == 0 && !l.Doubt.Impossible {
+		return nil, fmt.Errorf("no request with usable times (%s): want some that completed", Reasons(l.LeftOut))
+	}
+	if spreadSeconds(calls) {
+		l.Findings.Add("trace_reading", "Check how the trace was read: the arrivals of %s are whole seconds, so those of one second are spread over it at random.", path)
+	}
+	l.divide(t.Header(), calls, l.separable(all, o))
+	return l, nil
+}
+
+// collect reads the chosen calls, each as a task of its own, and keeps the times of those to compare.
+func (l *Load) collect(t trace.Trace, roles []role) (calls []*trace.Task, err error) {
+	var c census
+	var cached, prompt int64
+	next := 0
+	err = eachCall(t, func(one call) error {
+		if next == len(roles) {
+			return errors.New("the file has changed while it was read")
+		}
+		role := roles[next]
+		next++
+		if role == unused {
+			return nil
+		}
+		n := *one.Node
+		n.After, n.NotBeforeMs = nil, 0
+		n.Extends, n.Keep = -1, 0
+		calls = append(calls, (&trace.Task{ID: n.ID, ReleaseMs: one.startMs, Nodes: []trace.Node{n}}).Clone())
+		times, lacks := timesOf(&n)
+		if role == compared && c.add(times, lacks, n.OutputTokens) {
+			l.byID[n.ID] = times
+			cached += int64(n.Details.Recorded.CachedTokens)
+			prompt += int64(n.InputTokens)
+		}
+		return nil
+	})
+	l.take(&c)
+	l.Cached = math.NaN()
+	if cached > 0 {
+		l.Cached = float64(cached) / float64(prompt)
+	}
+	return calls, err
+}
+
+// separable reports whether the instances that a log names are simulated one by one. If that is not
+// plain, it adds a finding.
+func (l *Load) separable(all *overview, o Options) bool {
+	const fewest = 5 // requests of an instance on average; fewer suggest that the names are those of connections
+	named := len(all.instances)
+	ignored := func(why string) bool {
+		l.Findings.Join(metrics.NoEffect("The column of instances in "+l.Name, why))
+		return false
+	}
+	switch {
+	case named == 0, named == 1 && o.Pooled:
+		return false
+	case o.Pooled:
+		return ignored("the fleet has several pools or shares its caches, so it is simulated as a whole")
+	case 10*all.placed < 9*all.measured:
+		return ignored("it is empty in more than a tenth of the rows")
+	case all.placed < fewest*named:
+		return ignored(fmt.Sprintf("its %d values are too many to be servers", named))
+	case named == 1 && o.Fleet > 1:
+		return ignored(fmt.Sprintf("it has one value, but the fleet has %d instances", o.Fleet))
+	case o.Fleet > 0 && o.Fleet != named:
+		l.Findings.Join(metrics.NoEffect(fmt.Sprintf("The number of instances, %d,", o.Fleet), fmt.Sprintf("%s names %d, which are simulated one by one", l.Name, named)))
+	}
+	l.Instances = named
+	return true
+}
+
+// divide makes the parts: one for all calls, or one for each instance.
+func (l *Load) divide(h trace.Header, calls []*trace.Task, separate bool) {
+	instance := func(t *trace.Task) string {
+		if !separate {
+			return ""
+		}
+		return instanceOf(&t.Nodes[0])
+	}
+	slices.SortStableFunc(calls, func(a, b *trace.Task) int { return cmp.Compare(instance(a), instance(b)) })
+	for len(calls) > 0 {
+		n := 1
+		for n < len(calls) && instance(calls[n]) == instance(calls[0]) {
+			n++
+		}
+		if !separate || instance(calls[0]) != "" {
+			l.Parts = append(l.Parts, Part{trace.Of(h, calls[:n]...), workload.Defaults()})
+		}
+		calls = calls[n:]
+	}
+}

@@ -1,0 +1,70 @@
+package measured
+
+import (
+	"math"
+
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/token"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// sampleSize is about the most requests that a [Sample] holds.
+const sampleSize = 100_000
+
+// Sample pairs the measured times of a log's requests with those of a simulation. Of a long log it
+// takes the requests whose hashed ids are multiples of a step.
+type Sample struct {
+	step      uint64
+	waiting   map[uint64]sampled
+	census    census
+	simulated []Times
+}
+
+type sampled struct {
+	times Times
+	lacks string
+}
+
+// NewSample reads the measured times of a trace.
+func NewSample(t trace.Trace) (*Sample, error) {
+	s := &Sample{step: uint64(t.Report().Measured/sampleSize + 1), waiting: map[uint64]sampled{}}
+	return s, eachCall(t, func(c call) error {
+		if id := token.Identity(c.ID); id%s.step == 0 {
+			times, lacks := timesOf(c.Node)
+			s.waiting[id] = sampled{times, lacks}
+		}
+		return nil
+	})
+}
+
+// Add takes a simulated request that has ended.
+func (s *Sample) Add(r *metrics.Row) {
+	one, ok := s.waiting[token.Identity(r.Request)]
+	if ok && r.Status == metrics.Completed && s.census.add(one.times, one.lacks, r.RequestedTokens) {
+		s.simulated = append(s.simulated, one.times.Of(r))
+	}
+}
+
+// Describe adds the medians of both sides to the simulation's summary, or else questions their unit.
+func (s *Sample) Describe(summary *metrics.Summary) {
+	if d := s.census.doubt(); d.Text != "" {
+		summary.Findings.Add("times_in_doubt", "In the log, %s.", d.Text)
+		return
+	}
+	if len(s.simulated) == 0 {
+		return
+	}
+	measured, simulated := Quantiles(s.census.times, 0.5), Quantiles(s.simulated, 0.5)
+	pair := func(measuredMs, simulatedMs float64) *metrics.MedianPair {
+		if math.IsNaN(measuredMs) || math.IsNaN(simulatedMs) {
+			return nil
+		}
+		return &metrics.MedianPair{MeasuredMs: measuredMs, SimulatedMs: simulatedMs}
+	}
+	summary.Logged = &metrics.Logged{
+		Requests: len(s.simulated),
+		TTFT:     pair(measured.TTFTMs, simulated.TTFTMs),
+		TPOT:     pair(measured.TPOTMs, simulated.TPOTMs),
+		E2E:      pair(measured.E2EMs, simulated.E2EMs),
+	}
+}

@@ -1,0 +1,210 @@
+package predict
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/calibration"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/fit"
+	"github.com/reprise-sim/reprise/latency/roofline"
+	"github.com/reprise-sim/reprise/setting"
+)
+
+// card reads a fitted model, once for each path.
+func (l *Loader) card(path string) (*fit.Card, error) {
+	read := func(path string) (*fit.Card, error) {
+		text, err := textfile.ReadFile(path)
+		if err != nil {
+			return nil, err
+		}
+		c, err := fit.ReadCard(path, text)
+		if err == nil && c.Base == fit.BaseFactor {
+			err = checkCorrection(c)
+		}
+		return c, err
+	}
+	if l == nil {
+		return read(path)
+	}
+	return once(&l.cards, path, read)
+}
+
+func checkCorrection(c *fit.Card) error {
+	const most = 1000
+	switch {
+	case len(c.Weights) != 1 || c.Weights[0] < 1.0/most || c.Weights[0] > most:
+		return fmt.Errorf("weights %v: want one factor, from %v to %v", c.Weights, 1.0/most, most)
+	case c.Settings == nil || c.Deployment == nil || !Hardware(*c.Settings):
+		return errors.New("a correction without its GPU and model: want settings and deployment, as reprise fit writes them")
+	case c.Requests != nil && !(c.Requests.RequestUs >= 0 && c.Requests.RequestUs <= math.MaxInt32):
+		return fmt.Errorf("request_us %v: want a time, at least 0", c.Requests.RequestUs)
+	}
+	return nil
+}
+
+// CorrectionOf returns the fit that s names if it is a correction of the roofline, and otherwise nil. The
+// caller must not modify it.
+func (l *Loader) CorrectionOf(s latency.Settings) *fit.Card {
+	if s.Model != "fitted" || s.Path == "" {
+		return nil
+	}
+	c, err := l.card(s.Path)
+	if err != nil || c.Base != fit.BaseFactor { // building the model reports a bad file
+		return nil
+	}
+	return c
+}
+
+// Correction is a fit of one factor to a user's measurements, as it bears on one deployment. The factor
+// carries to other loads, layouts and number formats, but not to another GPU, model or engine: on 1,810
+// published runs it made those no better (docs/calibrate.md).
+type Correction struct {
+	Card *fit.Card
+	File string // its name, without the folder
+	For  string // what was measured, such as "llama-3.1-8b on h100-sxm under vllm"
+
+	Applies bool
+	Carried bool // it was measured with another layout, number format or way of drafting
+}
+
+// Correction returns how the correction that s names bears on a deployment. It is nil if s names none,
+// or if the deployment is invalid.
+func (l *Loader) Correction(s latency.Settings, d latency.Deployment) *Correction {
+	card := l.CorrectionOf(s)
+	if card == nil {
+		return nil
+	}
+	gpu, spread, err := l.place(s, d)
+	if err != nil {
+		return nil
+	}
+	was, server := *card.Settings, *card.Deployment
+	c := &Correction{Card: card, File: filepath.Base(s.Path)}
+	// A file that described the measured GPU or model may lie elsewhere by now. Its name must do then.
+	if _, err := l.GPU(was.GPU); err != nil && sameFile(was.GPU, s.GPU) {
+		was.GPU = s.GPU
+	}
+	if _, err := l.Model(was.ModelName); err != nil && sameFile(was.ModelName, s.ModelName) {
+		was.ModelName = s.ModelName
+	}
+	c.For = fmt.Sprintf("%s on %s under %s", was.ModelName, was.GPU, presetOf(was, server))
+	measuredGPU, measured, err := l.place(was, server)
+	if err != nil {
+		return c
+	}
+	c.For = fmt.Sprintf("%s on %s under %s", measured.Model.Name, measuredGPU.Name, presetOf(was, server))
+	sameEngine := server.Backend == d.Backend && presetOf(was, server) == presetOf(s, d)
+	c.Applies = sameEngine && measuredGPU.Name == gpu.Name && measured.Model.SameShape(spread.Model)
+	c.Carried = measured.Layout != spread.Layout || measured.Weights != spread.Weights || measured.Cache != spread.Cache || server.Draft != d.Draft
+	return c
+}
+
+// sameFile reports whether two paths end alike: in a file's name, or in the folder of a config.json.
+func sameFile(a, b string) bool {
+	last := func(path string) string {
+		return filepath.Base(strings.TrimSuffix(filepath.ToSlash(path), "/config.json"))
+	}
+	return last(a) == last(b)
+}
+
+func presetOf(s latency.Settings, d latency.Deployment) string {
+	if s.Engine == "" {
+		return d.Backend
+	}
+	return s.Engine
+}
+
+// MeasuresDecodes reports whether the evidence included the time of output tokens.
+func (c *Correction) MeasuresDecodes() bool {
+	r := c.Card.Requests
+	return r == nil || r.Points == nil || slices.ContainsFunc(r.Points, func(p fit.PointCard) bool { return p.Measured.TPOTMs > 0 || p.Measured.E2EMs > 0 })
+}
+
+// replacesFront reports whether the correction has a time per request of its own.
+func (c *Correction) replacesFront() bool {
+	r := c.Card.Requests
+	if r == nil {
+		return false
+	}
+	kept := slices.ContainsFunc(r.Knobs, func(k fit.KnobCard) bool { return k.Name == "request" && !k.Told })
+	return !kept || c.Card.Settings.RequestUs != nil
+}
+
+// newCorrected builds the roofline of s, with its correction if that applies.
+func (l *Loader) newCorrected(s latency.Settings, d latency.Deployment) (latency.Model, error) {
+	var p setting.Problems
+	checkHardware(s, &p)
+	if p.Err() != nil {
+		return nil, p.Err()
+	}
+	c := l.Correction(s, d)
+	if c == nil || !c.Applies {
+		return l.newRoofline(s, d)
+	}
+	if s.RequestUs == nil && c.replacesFront() {
+		s.RequestUs = new(c.Card.Requests.RequestUs)
+	}
+	setup, err := l.Setup(s, d)
+	if err != nil {
+		return nil, err
+	}
+	m, err := roofline.New(setup)
+	return corrected{m, c.Card.Weights[0], c}, err
+}
+
+// corrected is a roofline whose passes all take a multiple of their time.
+type corrected struct {
+	*roofline.Model
+	factor float64
+	by     *Correction
+}
+
+func (m corrected) Name() string {
+	return fmt.Sprintf("%s, × %.3g by %s", m.Model.Name(), m.factor, m.by.File)
+}
+
+func (m corrected) Predicts() string {
+	return fmt.Sprintf("%s; all passes take %.3g times as long, as fitted to %s", m.Model.Predicts(), m.factor, m.by.Card.Data)
+}
+
+// Expect implements [latency.Ranged]. TTFT keeps the range of the roofline.
+func (m corrected) Expect(prompt int64, tpotMs, ttftMs float64) []string {
+	lines := m.Model.Expect(prompt, tpotMs, ttftMs)
+	if !m.by.MeasuresDecodes() {
+		return lines
+	}
+	return append([]string{calibration.Corrected(m.by.Carried).Expect(tpotMs)}, lines[min(1, len(lines)):]...)
+}
+
+func (m corrected) Cost(p *latency.Pass) (latency.Duration, error) { return m.scale(m.Model.Cost(p)) }
+
+func (m corrected) Step(ranks []latency.Pass) (latency.Duration, error) {
+	return m.scale(m.Model.Step(ranks))
+}
+
+func (m corrected) Decodes(first *latency.Pass, dst []float64) error {
+	return m.scaleAll(dst, m.Model.Decodes(first, dst))
+}
+
+func (m corrected) StepDecodes(first []latency.Pass, dst []float64) error {
+	return m.scaleAll(dst, m.Model.StepDecodes(first, dst))
+}
+
+func (m corrected) scale(d latency.Duration, err error) (latency.Duration, error) {
+	d.PrefillMs *= m.factor
+	d.DecodeMs *= m.factor
+	return d, err
+}
+
+func (m corrected) scaleAll(ms []float64, err error) error {
+	for i := range ms {
+		ms[i] *= m.factor
+	}
+	return err
+}
