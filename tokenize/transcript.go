@@ -41,6 +41,27 @@ func (m *Model) Transcript(now time.Time) *Transcript {
 // text, between <tool_call> and </tool_call>.
 func (t *Transcript) CallsAsText() bool { return t.callsAsText }
 
+// ToolsText returns tool definitions as text, in the Hermes format, for a template that drops them.
+func ToolsText(tools json.RawMessage) (string, error) {
+	tools, err := normalizeTools(tools)
+	if err != nil || tools == nil {
+		return "", err
+	}
+	var list []json.RawMessage
+	if err := read(tools, &list); err != nil {
+		return "", err
+	}
+	var text strings.Builder
+	for _, one := range list {
+		v, err := ordered(one)
+		if err != nil {
+			return "", err
+		}
+		text.WriteString(template.JSON(v, nil) + "\n")
+	}
+	return "<tools>\n" + text.String() + "</tools>", nil
+}
+
 // Prompt returns the text of a conversation with the generation prompt.
 func (t *Transcript) Prompt(messages, tools json.RawMessage) (string, error) {
 	return t.render(messages, tools, true)

@@ -1,6 +1,7 @@
 package retokenize
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,15 +24,17 @@ type conversation struct {
 	Messages []json.RawMessage `json:"messages"`
 	Prompt   string            `json:"prompt"`
 	Reply    json.RawMessage   `json:"reply"`
+	Hidden   int32             `json:"hidden_reasoning"` // tokens of the reply's reasoning, which lacks their text
 
 	// chat and functions are the whole conversation and its tools in OpenAI's chat API.
 	chat      []json.RawMessage
 	functions json.RawMessage
+	fillings  *filling // the reasoning that was made up for its answers
 }
 
 // readConversation reconstructs a call's whole conversation. earlier holds the previous calls'
-// conversations.
-func readConversation(n *trace.Node, earlier map[string]*conversation) (*conversation, error) {
+// conversations. systemFirst moves later system messages of Anthropic's API to the front.
+func readConversation(n *trace.Node, earlier map[string]*conversation, systemFirst bool) (*conversation, error) {
 	c := &conversation{}
 	if n.Details != nil && len(n.Details.Messages) > 0 {
 		var into any = c
@@ -48,7 +51,7 @@ func readConversation(n *trace.Node, earlier map[string]*conversation) (*convers
 	if len(c.Messages) == 0 && c.Prompt == "" {
 		return nil, errors.New("the call has no messages: want a chat log, a trajectory or a recording without --redact")
 	}
-	if err := c.translate(); err != nil || c.Previous == "" {
+	if err := c.translate(systemFirst); err != nil || c.Previous == "" {
 		return c, err
 	}
 	from := earlier[c.Previous]
@@ -80,6 +83,7 @@ func (c *conversation) extend(from *conversation) error {
 		return fmt.Errorf("messages.keep: %d: want 0 to %d, the messages of %s", c.Keep, len(from.Messages), c.Extends)
 	}
 	c.Messages = slices.Concat(from.Messages[:c.Keep], c.Messages)
+	c.fillings = from.fillings
 	if c.System == nil {
 		c.System = from.System
 	}
@@ -90,7 +94,7 @@ func (c *conversation) extend(from *conversation) error {
 }
 
 // translate fills in chat and functions.
-func (c *conversation) translate() (err error) {
+func (c *conversation) translate(systemFirst bool) (err error) {
 	all, lead := slices.Concat(c.System, c.Messages), json.RawMessage("null")
 	if c.API != "messages" && c.API != "responses" {
 		if c.chat = all; len(c.Tools) > 0 {
@@ -104,12 +108,12 @@ func (c *conversation) translate() (err error) {
 	var chat *translate.Chat
 	if c.API == "messages" {
 		var q translate.Messages
-		if err = json.Unmarshal(fmt.Appendf(nil, `{"system":%s,"messages":%s,"tools":%s}`, lead, list(all), list(c.Tools)), &q); err == nil {
-			chat, err = q.Chat(true)
+		if err = json.Unmarshal(fmt.Appendf(nil, `{"system":%s,"messages":%s,"tools":%s}`, lead, unredacted(list(all)), list(declared(c.Tools, withSchema))), &q); err == nil {
+			chat, err = q.Chat(systemFirst)
 		}
 	} else {
 		var q translate.Responses
-		if err = json.Unmarshal(fmt.Appendf(nil, `{"instructions":%s,"input":%s,"tools":%s}`, lead, list(items(all)), list(c.Tools)), &q); err == nil {
+		if err = json.Unmarshal(fmt.Appendf(nil, `{"instructions":%s,"input":%s,"tools":%s}`, lead, list(items(all)), list(declared(c.Tools, withoutGrammar))), &q); err == nil {
 			chat, err = q.Chat()
 		}
 	}
@@ -123,7 +127,7 @@ func (c *conversation) translate() (err error) {
 }
 
 // items returns the input items of a Responses API request. It flattens the lists in which a recording
-// groups each response's items, and drops encrypted reasoning, which has no text.
+// groups each response's items, and keeps only the place and the summary of encrypted reasoning.
 func items(messages []json.RawMessage) (input []json.RawMessage) {
 	for _, m := range messages {
 		for _, item := range gjson.ParseBytes(m).Array() {
@@ -132,10 +136,54 @@ func items(messages []json.RawMessage) (input []json.RawMessage) {
 				input = append(input, []byte(`{"role":"user","content":`+item.Raw+"}"))
 			case item.Get("encrypted_content").Str == "":
 				input = append(input, []byte(item.Raw))
+			case item.Get("type").Str == "reasoning":
+				input = append(input, with([]byte(item.Raw), "encrypted_content", ""))
 			}
 		}
 	}
 	return input
+}
+
+// unredacted turns Anthropic's blocks of encrypted reasoning into empty ones, which keep their place.
+func unredacted(messages json.RawMessage) json.RawMessage {
+	return bytes.ReplaceAll(messages, []byte(`"redacted_thinking"`), []byte(`"thinking"`))
+}
+
+// declared converts the definitions that a hosted API takes, but a local server would refuse.
+func declared(tools []json.RawMessage, convert func(json.RawMessage) json.RawMessage) []json.RawMessage {
+	all := make([]json.RawMessage, len(tools))
+	for i, tool := range tools {
+		all[i] = convert(tool)
+	}
+	return all
+}
+
+// withSchema gives an empty schema to a tool that Anthropic defines itself.
+func withSchema(tool json.RawMessage) json.RawMessage {
+	if gjson.GetBytes(tool, "input_schema").Exists() {
+		return tool
+	}
+	return with(tool, "input_schema", struct{}{})
+}
+
+// withoutGrammar moves the grammar of a custom tool, such as Codex's apply_patch, into its description.
+func withoutGrammar(tool json.RawMessage) json.RawMessage {
+	grammar := gjson.GetBytes(tool, "format.definition").Str
+	if grammar == "" {
+		return tool
+	}
+	return with(with(tool, "format", nil), "description", gjson.GetBytes(tool, "description").Str+"\n"+grammar)
+}
+
+// with returns an object with a member set. Anything but an object stays as it is.
+func with(object json.RawMessage, name string, v any) json.RawMessage {
+	var members map[string]json.RawMessage
+	if json.Unmarshal(object, &members) != nil || members == nil {
+		return object
+	}
+	members[name], _ = json.Marshal(v) // callers pass strings and empty values
+	text, _ := json.Marshal(members)   // it was read from JSON
+	return text
 }
 
 // list joins JSON values into a list.

@@ -28,6 +28,7 @@ type Target struct {
 
 	model      *tokenize.Model
 	transcript *tokenize.Transcript
+	gaps       gaps
 }
 
 // Open reads a model's folder. template is a Jinja file that replaces the model's chat
@@ -55,7 +56,8 @@ func Open(dir, template string, day time.Time) (*Target, error) {
 	}
 	context := cmp.Or(limit(dir, "config.json", "max_position_embeddings", "text_config.max_position_embeddings", "n_positions"),
 		limit(dir, "tokenizer_config.json", "model_max_length"))
-	return &Target{Context: context, model: model, transcript: model.Transcript(day)}, nil
+	transcript := model.Transcript(day)
+	return &Target{Context: context, model: model, transcript: transcript, gaps: probe(transcript)}, nil
 }
 
 // limit returns the first context length that a file defines, or 0. transformers writes 1e30 for an

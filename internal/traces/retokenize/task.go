@@ -47,6 +47,7 @@ type Account struct {
 	Refused   []Refusal `json:"refused,omitempty"`
 
 	toolCalls bool // some response calls a tool
+	changes   changes
 }
 
 // conversion is the state of converting one task.
@@ -98,11 +99,12 @@ func (c *conversion) moveEdges(n *trace.Node, source *trace.Task) {
 // call tokenizes node i. Prompt and output are tokenized separately, as on a server.
 func (c *conversion) call(i int32) (reason string, err error) {
 	n := &c.task.Nodes[i]
-	talk, err := readConversation(n, c.conversations)
+	talk, err := readConversation(n, c.conversations, c.gaps.system == refused)
 	if err != nil {
 		return NoText, err
 	}
 	c.conversations[n.ID] = talk
+	recordedInput, recordedOutput := n.InputTokens, n.OutputTokens
 	if err := cmp.Or(c.input(n, talk), c.output(n, talk)); errors.Is(err, tokenize.ErrNoTemplate) {
 		return Template, errors.New("the model has no chat template: want one in its folder, or --template FILE")
 	} else if err != nil {
@@ -112,6 +114,8 @@ func (c *conversion) call(i int32) (reason string, err error) {
 	dropSource(n.Details, n.OutputTokens)
 	c.account.TargetInput += int64(n.InputTokens)
 	c.account.TargetOutput += int64(n.OutputTokens)
+	c.account.changes.lostInput += int64(max(0, recordedInput-n.InputTokens))
+	c.account.changes.lostOutput += int64(max(0, recordedOutput-n.OutputTokens))
 	if n.OutputTokens == 0 {
 		return EmptyOutput, errors.New("the call has no answer and no output length")
 	}
@@ -142,6 +146,7 @@ func (c *conversion) input(n *trace.Node, talk *conversation) error {
 		}
 		if c.account.Later++; keep < context.Len() {
 			c.account.Rewritten++
+			c.account.changes.rewritten += int64(context.Len() - keep)
 		}
 		n.Extends, n.Keep, n.Input = at, int32(keep), context.Extend(keep, token.IDs(slices.Clone(ids)))
 	} else if outputOf != "" {
@@ -161,13 +166,16 @@ func (c *conversion) prompt(talk *conversation) (ids []uint32, outputOf string, 
 		ids, err = c.model.Encode(talk.Prompt, true)
 		return ids, "", err
 	}
-	chat := slices.Clone(talk.chat)
+	chat, functions, err := c.arrange(talk)
+	if err != nil {
+		return nil, "", err
+	}
 	for i, m := range chat {
 		if of := gjson.GetBytes(m, "output_of").Str; of != "" {
 			chat[i], outputOf = []byte(`{"role":"assistant","content":"`+placeholder+`"}`), of
 		}
 	}
-	text, err := c.transcript.Prompt(list(chat), talk.functions)
+	text, err := c.transcript.Prompt(list(chat), functions)
 	if err != nil {
 		return nil, "", err
 	}
@@ -189,7 +197,7 @@ func (c *conversion) output(n *trace.Node, talk *conversation) (err error) {
 	c.account.toolCalls = c.account.toolCalls || reply.Get("tool_calls.0").Exists()
 	text := reply.Get("content").Str
 	if talk.Prompt == "" {
-		if text, err = c.transcript.Output(talk.Reply, talk.functions); err != nil {
+		if text, err = c.answer(n.ID, talk); err != nil {
 			return err
 		}
 	}

@@ -61,6 +61,7 @@ func (r *Result) add(t *trace.Task, a Account) {
 	sum.SourceInput, sum.SourceOutput = sum.SourceInput+a.SourceInput, sum.SourceOutput+a.SourceOutput
 	sum.TargetInput, sum.TargetOutput = sum.TargetInput+a.TargetInput, sum.TargetOutput+a.TargetOutput
 	sum.toolCalls = sum.toolCalls || a.toolCalls
+	sum.changes.add(a.changes)
 	if math.IsNaN(t.ReleaseMs) {
 		r.report.Untimed++
 	} else if r.report.LastMs = t.ReleaseMs; r.report.Tasks == r.report.Untimed {
@@ -110,10 +111,7 @@ func (r *Result) notes() (notes []string) {
 	if r.Total.toolCalls && r.target.transcript.CallsAsText() {
 		notes = append(notes, "the chat template does not write tool calls: they are written as <tool_call> text")
 	}
-	if r.Total.Rewritten > 0 {
-		notes = append(notes, fmt.Sprintf("%d of %d later calls lose the end of their earlier context: the template or the agent rewrites it", r.Total.Rewritten, r.Total.Later))
-	}
-	return notes
+	return append(notes, r.Total.notes()...)
 }
 
 // Header implements [trace.Trace].
@@ -121,6 +119,7 @@ func (r *Result) Header() trace.Header {
 	h, m := r.source.Header(), r.target.model
 	h.Depth, h.TextOnly, h.Extended = trace.Tokens, false, r.Total.Later > 0
 	h.Model, h.Tokenizer, h.Template = r.target.Name, m.Digest(), m.TemplateDigest()
+	h.BlockSize, h.IDs, h.IDsCover = 0, "", ""
 	h.Server = nil // it served another model
 	return h
 }

@@ -1,0 +1,48 @@
+package retokenize
+
+import "fmt"
+
+// changes records how converted calls differ from the recorded ones.
+type changes struct {
+	toolsAsText, reasoningAsText bool
+	moved, systemAsUser          bool  // of later system messages
+	filled                       int64 // tokens of made-up reasoning
+	rewritten                    int64 // tokens of earlier contexts that later prompts do not keep
+	lostInput, lostOutput        int64 // by how many tokens calls are shorter than recorded
+}
+
+func (c *changes) add(other changes) {
+	c.toolsAsText = c.toolsAsText || other.toolsAsText
+	c.reasoningAsText = c.reasoningAsText || other.reasoningAsText
+	c.moved = c.moved || other.moved
+	c.systemAsUser = c.systemAsUser || other.systemAsUser
+	c.filled += other.filled
+	c.rewritten += other.rewritten
+	c.lostInput += other.lostInput
+	c.lostOutput += other.lostOutput
+}
+
+// notableLoss is the share of the recorded tokens from which a loss is told. Tokenizers differ by less.
+const notableLoss = 0.1
+
+// notes says what was added to keep the work, and what was lost all the same.
+func (a *Account) notes() (notes []string) {
+	c := &a.changes
+	add := func(applies bool, format string, args ...any) {
+		if applies {
+			notes = append(notes, fmt.Sprintf(format, args...))
+		}
+	}
+	percent := func(part, all int64) float64 { return 100 * float64(part) / float64(max(1, all)) }
+	add(c.toolsAsText, "the chat template does not write tool definitions: they are written as <tools> text")
+	add(c.reasoningAsText, "the chat template does not write reasoning: it is written as <think> text")
+	add(c.systemAsUser, "the chat template does not write later system messages in their place: they are written as user messages")
+	add(c.moved, "the chat template refuses later system messages: they are moved to the front, as a server does")
+	add(c.filled > 0, "%.0f %% of the output tokens are made-up words, in place of reasoning that the server hid", percent(c.filled, a.TargetOutput))
+	add(a.Rewritten > 0, "%d of %d later calls lose the end of their earlier context (%.1f %% of all prompt tokens): the template or the agent rewrites it",
+		a.Rewritten, a.Later, percent(c.rewritten, a.TargetInput))
+	lostInput, lostOutput := percent(c.lostInput, a.SourceInput), percent(c.lostOutput, a.SourceOutput)
+	add(lostInput >= 100*notableLoss, "prompts lose %.0f %% of their recorded tokens: this tokenizer needs fewer, or the server added text, as for its own tools", lostInput)
+	add(lostOutput >= 100*notableLoss, "outputs lose %.0f %% of their recorded tokens: this tokenizer needs fewer, or the trace lacks their text, as for hidden reasoning without a count", lostOutput)
+	return notes
+}

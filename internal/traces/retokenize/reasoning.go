@@ -1,0 +1,153 @@
+package retokenize
+
+import (
+	"cmp"
+	"encoding/json"
+	"math/rand/v2"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/token"
+)
+
+// reasoningFields are the names under which APIs return reasoning.
+var reasoningFields = []string{"reasoning", "reasoning_content", "thinking"}
+
+// reasoningOf returns the reasoning of a message. found is set also if that is empty.
+func reasoningOf(m json.RawMessage) (text string, found bool) {
+	for _, v := range gjson.GetManyBytes(m, reasoningFields...) {
+		if v.Type == gjson.String {
+			return v.Str, true
+		}
+	}
+	return "", false
+}
+
+func thinkTags(reasoning string) string { return "<think>\n" + reasoning + "\n</think>\n\n" }
+
+// withThinkTags writes the reasoning of a message into its text.
+func withThinkTags(m json.RawMessage) json.RawMessage {
+	reasoning, _ := reasoningOf(m)
+	if reasoning == "" || roleOf(m) != "assistant" {
+		return m
+	}
+	return with(m, "content", thinkTags(reasoning)+textOf(m))
+}
+
+// answer returns the text that the model generates for a call's reply. Hidden reasoning is filled up to its
+// recorded number of tokens.
+func (c *conversion) answer(id string, talk *conversation) (string, error) {
+	if talk.Hidden <= 0 {
+		return c.written(talk.Reply, talk.functions)
+	}
+	summary, _ := reasoningOf(talk.Reply)
+	start := cmp.Or(summary, "So")
+	var sizes [2]int // without reasoning, and with its start
+	for i, reasoning := range []string{"", start} {
+		text, err := c.written(with(talk.Reply, "reasoning", reasoning), talk.functions)
+		if err != nil {
+			return "", err
+		}
+		ids, err := c.model.Encode(text, false)
+		if err != nil {
+			return "", err
+		}
+		sizes[i] = len(ids)
+	}
+	missing := max(0, min(int(talk.Hidden), cmp.Or(c.Context, maxHidden), maxHidden)-(sizes[1]-sizes[0]))
+	filled := start + c.filler(token.Identity(c.task.ID+" "+id), missing)
+	c.account.changes.filled += int64(missing)
+	talk.Reply = with(talk.Reply, "reasoning", filled)
+	talk.fillings = &filling{talk.fillings, countAnswers(talk.chat), answerKey(talk.Reply), filled}
+	return c.written(talk.Reply, talk.functions)
+}
+
+// maxHidden is more reasoning than any model writes in one call, in tokens.
+const maxHidden = 1 << 21
+
+// written returns the text of a reply with its reasoning, even if the template does not write that.
+func (c *conversion) written(reply, functions json.RawMessage) (string, error) {
+	if c.gaps.tools {
+		functions = nil
+	}
+	reasoning, _ := reasoningOf(reply)
+	if !c.gaps.reasoning || reasoning == "" {
+		return c.transcript.Output(reply, functions)
+	}
+	c.account.changes.reasoningAsText = true
+	text, err := c.transcript.Output(withThinkTags(reply), functions)
+	if !strings.Contains(text, reasoning) { // DeepSeek-R1's template cuts it out
+		text = thinkTags(reasoning) + text
+	}
+	return text, err
+}
+
+var fillerWords = strings.Fields(`a I the of to and in is it that for on with as this we then so if not but or be can will should need
+	first next now check look find read write call test case file line code value result step way part each all one two more other`)
+
+// filler returns words of so many tokens. Tokenizers split text at spaces, so the tokens of words add up.
+func (c *conversion) filler(seed uint64, tokens int) string {
+	sizes := make([]int, len(fillerWords))
+	for i, word := range fillerWords {
+		ids, _ := c.model.Encode(" "+word, false) // a word that fails is taken as one token
+		sizes[i] = max(1, len(ids))
+	}
+	var text strings.Builder
+	for draws := rand.NewPCG(seed, 0); tokens >= sizes[0]; {
+		i := int(draws.Uint64() % uint64(len(fillerWords)))
+		if sizes[i] > tokens {
+			i = 0
+		}
+		text.WriteString(" " + fillerWords[i])
+		tokens -= sizes[i]
+	}
+	if tokens > 0 {
+		text.WriteString(".")
+	}
+	return text.String()
+}
+
+// filling is the reasoning that was made up for an answer. Those of a conversation form a list.
+type filling struct {
+	earlier   *filling
+	answer    int    // the number of assistant messages before it
+	key       string // see answerKey
+	reasoning string
+}
+
+// answerKey tells an answer from another one that a client has put in its place.
+func answerKey(m json.RawMessage) string {
+	return cmp.Or(gjson.GetBytes(m, "tool_calls.0.id").Str, strings.TrimSpace(textOf(m)))
+}
+
+func countAnswers(chat []json.RawMessage) (n int) {
+	for _, m := range chat {
+		if roleOf(m) == "assistant" {
+			n++
+		}
+	}
+	return n
+}
+
+// restore gives the answers in a later prompt their reasoning, if the client sent that back.
+func (f *filling) restore(chat []json.RawMessage) {
+	if f == nil {
+		return
+	}
+	var answers []int
+	for i, m := range chat {
+		if roleOf(m) == "assistant" {
+			answers = append(answers, i)
+		}
+	}
+	for ; f != nil; f = f.earlier {
+		if f.answer >= len(answers) {
+			continue
+		}
+		m := &chat[answers[f.answer]]
+		if _, sentBack := reasoningOf(*m); sentBack && answerKey(*m) == f.key {
+			*m = with(*m, "reasoning", f.reasoning)
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package retokenize
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/live/force"
+)
+
+// withTemplate returns a target whose template writes each message unless skip holds, and refuses one if refuse does.
+func withTemplate(t *testing.T, skip, refuse string) *Target {
+	path := filepath.Join(t.TempDir(), "t.jinja")
+	must(0, os.WriteFile(path, []byte(`{% for m in messages %}{% if `+refuse+` %}{{ raise_exception('no') }}{% endif %}{% if not (`+skip+
+		`) %}<|im_start|>{{ m.role }}
+{{ m.content }}<|im_end|>
+{% endif %}{% endfor %}{% if add_generation_prompt %}<|im_start|>assistant
+{% endif %}`), 0o666))
+	return must(Open(smallModel, path, referenceDay))
+}
+
+func wantNote(t *testing.T, a Account, want string) {
+	t.Helper()
+	if notes := strings.Join(a.notes(), "\n"); !strings.Contains(notes, want) || want == "" && notes != "" {
+		t.Errorf("notes %q, want %q", notes, want)
+	}
+}
+
+func TestToolDefinitionsAreKept(t *testing.T) {
+	target := withTemplate(t, "false", "false")
+	for api, tool := range map[string]string{
+		"chat":      `{"type":"function","function":{"name":"f","description":"a < b"}}`,
+		"messages":  `{"name":"f","description":"a < b"}`,
+		"responses": `{"type":"custom","name":"f","format":{"type":"grammar","definition":"a < b"}}`,
+	} {
+		task, account := target.Task(taskOf(`{"api":"` + api + `","tools":[` + tool + `],"messages":[` + ask + `]` + reply))
+		if task == nil || !strings.Contains(target.text(force.IDs(task.Nodes[0].Input)), "a < b") {
+			t.Errorf("%s: %+v", api, account)
+		}
+		wantNote(t, account, "<tools> text")
+	}
+}
+
+func TestHiddenReasoningIsFilledAndStaysInItsToolLoop(t *testing.T) {
+	const calls = `,"hidden_reasoning":1000,"reply":{"role":"assistant","content":"","tool_calls":[{"id":"c","function":{"name":"f","arguments":"{}"}}]}}`
+	target := withTemplate(t, "false", "false")
+	for api, history := range map[string]string{
+		"responses": `[{"type":"reasoning","encrypted_content":"x"},{"type":"function_call","call_id":"c","name":"f","arguments":"{}"}],{"type":"function_call_output","call_id":"c","output":"1"}`,
+		"messages": `{"role":"assistant","content":[{"type":"redacted_thinking"},{"type":"tool_use","id":"c","name":"f","input":{}}]},
+			{"role":"user","content":[{"type":"tool_result","tool_use_id":"c","content":"1"}]}`,
+	} {
+		first := `{"api":"` + api + `","messages":[` + ask + `]` + calls
+		task, account := target.Task(taskOf(first, `{"api":"`+api+`","extends":"0","keep":1,"messages":[`+history+`]`+reply))
+		bare, _ := target.Task(taskOf(strings.Replace(first, "1000", "0", 1)))
+		if added := task.Nodes[0].OutputTokens - bare.Nodes[0].OutputTokens; added < 998 || added > 1002 || account.Rewritten > 0 {
+			t.Errorf("%s: %d tokens added, %+v", api, added, account)
+		}
+		wantNote(t, account, "made-up words")
+	}
+}
+
+func TestLaterSystemMessagesStayInTheirPlace(t *testing.T) {
+	const later = "m.role == 'system' and not loop.first"
+	for _, c := range []struct {
+		skip, refuse, note string
+		rewritten          int
+	}{{"false", "false", "", 0}, {later, "false", "as user messages", 0}, {"false", later, "moved to the front", 1}} {
+		target := withTemplate(t, c.skip, c.refuse)
+		for api, role := range map[string]string{"chat": "system", "messages": "system", "responses": "developer"} {
+			second := strings.Replace(dialects[api][1], ask+"]", fmt.Sprintf(`%s,{"role":%q,"content":"remember"}]`, ask, role), 1)
+			task, account := target.Task(taskOf(dialects[api][0], second))
+			if task == nil || account.Rewritten != c.rewritten || !strings.Contains(target.text(force.IDs(task.Nodes[1].Input)), "remember") {
+				t.Errorf("%s, %+v: %+v", api, c, account)
+			}
+			wantNote(t, account, c.note)
+		}
+	}
+}
+
+func TestALossIsToldWithItsShare(t *testing.T) {
+	source := taskOf(dialects["chat"][0])
+	source.Nodes[0].OutputTokens = 10_000
+	_, account := must(Open(smallModel, "", referenceDay)).Task(source)
+	wantNote(t, account, "outputs lose 100 %")
+}
