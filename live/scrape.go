@@ -18,7 +18,10 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
+	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/dialect"
+	"github.com/reprise-sim/reprise/internal/files/jsondepth"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -58,6 +61,7 @@ func (r *Replay) scrape(ctx context.Context, d *rundir.Draft) (*scrapes, error) 
 		s.running.Go(func() {
 			ticker := time.NewTicker(duration(r.settings.ScrapeMs))
 			defer ticker.Stop()
+			r.scrapeSettings(ctx, s, c.URL, c.Dialect)
 			for {
 				r.scrapeOnce(ctx, s, int32(i), c.URL)
 				select {
@@ -81,6 +85,25 @@ func (r *Replay) metricsOf(ctx context.Context, url string) (p page, ok bool) {
 	}
 	p, err = parseMetrics(text)
 	return p, err == nil
+}
+
+// scrapeSettings adds the settings of a server that reports them on a page of its own, as SGLang does.
+func (r *Replay) scrapeSettings(ctx context.Context, s *scrapes, url string, d *dialect.Dialect) {
+	if d != dialect.SGLang {
+		return
+	}
+	for _, path := range d.Pages {
+		text, status, err := r.client.Get(ctx, url+path, r.header)
+		if err != nil || status != http.StatusOK || !jsondepth.OK(text) {
+			continue
+		}
+		if labels := dialect.SettingsLabels(gjson.ParseBytes(text)); labels != "" {
+			s.mu.Lock()
+			s.file.Write([]string{cell(r.clock.now()), url, dialect.SettingsRow, labels, "1"})
+			s.mu.Unlock()
+			return
+		}
+	}
 }
 
 // scrapeOnce samples the server at index at.

@@ -170,7 +170,8 @@ func cacheInfo(o *Options) prometheus.Collector {
 		Name: "vllm:cache_config_info", Help: "Information of the LLMEngine CacheConfig.",
 		ConstLabels: prometheus.Labels{
 			"block_size": strconv.Itoa(o.BlockSize), "num_gpu_blocks": strconv.Itoa(o.Blocks),
-			"kv_cache_size_tokens": strconv.Itoa(cmp.Or(o.CacheTokens, o.BlockSize*o.Blocks)),
+			"kv_cache_size_tokens":  strconv.Itoa(cmp.Or(o.CacheTokens, o.BlockSize*o.Blocks)),
+			"enable_prefix_caching": map[bool]string{true: "True", false: "False"}[o.Caching],
 		},
 	})
 	g.Set(1)

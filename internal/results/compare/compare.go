@@ -184,6 +184,7 @@ func (c *comparison) chooseFigures() {
 		case slices.Contains(primary, m.Key):
 			c.Figures = append(c.Figures, Figure{Measure: m, Primary: true})
 		case c.applies(&m):
+			m.Common = m.Common || m.Key == cacheHits && (c.Base.Live || c.New.Live) // a server's cache may be off, or warm
 			others = append(others, Figure{Measure: m})
 		}
 	}

@@ -44,6 +44,6 @@ func sameSystem(a, b *runs.Run) bool {
 	}
 	pair := &comparison{all: []*run{{Run: a}, {Run: b, side: 1}}}
 	return a.IsLive() == b.IsLive() && !slices.ContainsFunc(pair.changedSettings(), func(d Difference) bool {
-		return d.Base != d.New && d.What != "reprise" && !strings.HasSuffix(d.What, "seed")
+		return d.Base != d.New && d.What != "reprise" && !slices.Contains(sizedAtStart, d.What) && !strings.HasSuffix(d.What, "seed")
 	})
 }

@@ -117,6 +117,7 @@ func (c *comparison) changedSettings() []Difference {
 				facts = append(facts, fact{"server", cmp.Or(t.Server, "unknown")}, fact{"served model", t.Model})
 			}
 		}
+		facts = append(facts, r.serverSettings()...)
 		return append(facts, fact{"reprise", fmt.Sprintf("%s (%.7s)", r.Info.Tool.Version, r.Info.Tool.Commit)})
 	})
 }

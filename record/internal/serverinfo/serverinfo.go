@@ -14,22 +14,13 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/dialect"
 	"github.com/reprise-sim/reprise/trace"
 )
 
 // Pages are the pages to read, the slowest last. vLLM has /server_info only with
 // VLLM_SERVER_DEV_MODE=1; older SGLang calls it /get_server_info.
 var Pages = []string{"/version", "/v1/models", "/metrics", "/get_server_info", "/server_info?config_format=json"}
-
-// kept are the arguments that affect scheduling or cost. No others are kept: SGLang reports
-// its API key among them.
-var kept = strings.Fields(`model model_path dtype quantization cache_dtype kv_cache_dtype max_model_len context_length
-	block_size page_size num_gpu_blocks max_total_num_tokens gpu_memory_utilization mem_fraction_static
-	enable_prefix_caching disable_radix_cache max_num_seqs max_running_requests max_num_batched_tokens
-	enable_chunked_prefill chunked_prefill_size max_prefill_tokens long_prefill_token_threshold policy schedule_policy
-	schedule_conservativeness async_scheduling disable_overlap_schedule enable_mixed_chunk
-	tensor_parallel_size tp_size pipeline_parallel_size pp_size data_parallel_size dp_size attn_dp_size ep_size
-	enable_expert_parallel enable_dp_attention num_speculative_tokens speculative_algorithm`)
 
 // Info accumulates the contents of the pages.
 type Info struct {
@@ -77,7 +68,7 @@ func (i *Info) arguments(object gjson.Result) {
 }
 
 func (i *Info) argument(name string, v gjson.Result) {
-	if v.Type == gjson.Null || v.Type == gjson.JSON || !slices.Contains(kept, name) {
+	if v.Type == gjson.Null || v.Type == gjson.JSON || !slices.Contains(dialect.Settings, name) {
 		return
 	}
 	if i.server.Args == nil {

@@ -1,0 +1,36 @@
+package compare
+
+import (
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+func TestChangesNameWhatTheServersReported(t *testing.T) {
+	replay := func(caching, blocks, radix string) []*runs.Run {
+		r := fixture{live: true}.open(t)
+		text := "time_ms,target,name,labels,value\n" +
+			`0,u,reprise:server_config_info,"disable_radix_cache=""` + radix + `""",1` + "\n" +
+			`0,u,vllm:cache_config_info,"block_size=""16"",enable_prefix_caching=""` + caching + `"",engine=""` + blocks + `"",num_gpu_blocks=""` + blocks + `""",1` + "\n"
+		if err := os.WriteFile(r.Path(rundir.ScrapesFile), []byte(text), 0o666); err != nil {
+			t.Fatal(err)
+		}
+		return []*runs.Run{r}
+	}
+	r, err := Runs(replay("True", "9", "false"), replay("False", "9", "true"), Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := []Difference{{"disable_radix_cache", "false", "true"}, {"enable_prefix_caching", "true", "false"}}; !slices.Equal(r.Changed, want) {
+		t.Errorf("changed %v, want %v", r.Changed, want)
+	}
+	if !slices.ContainsFunc(r.Figures, func(f Figure) bool { return f.Key == cacheHits && f.Common }) {
+		t.Error("the cache hit ratio is not shown")
+	}
+	if !sameSystem(replay("True", "9", "false")[0], replay("True", "8", "false")[0]) || sameSystem(replay("True", "9", "false")[0], replay("False", "9", "false")[0]) {
+		t.Error("want another system for another setting, but not for the blocks of a restart")
+	}
+}
