@@ -79,6 +79,7 @@ race:
 
 clients:
 	REPRISE_CLIENTS=$${REPRISE_CLIENTS:-$${XDG_CACHE_HOME:-$$HOME/.cache}/reprise/clients} $(GO) test -count=1 -v -timeout 30m -run 'Unchanged|Gateway|LlamaCpp' ./serve
+	REPRISE_CLIENTS=$${REPRISE_CLIENTS:-$${XDG_CACHE_HOME:-$$HOME/.cache}/reprise/clients} $(GO) test -count=1 -v -timeout 30m -run CodingAgentsRunUnchanged ./record
 
 report:
 	internal/results/report/check.sh bin/report

@@ -15,8 +15,12 @@ import (
 // tokenized converts an opened trace to the tokens of trace.tokenizer, if that is set. It does not
 // check context lengths; the engine or server does.
 func (t *Trace) tokenized(source trace.Trace, err error) (trace.Trace, error) {
-	if err != nil || t.Tokenizer == "" {
+	if err != nil {
 		return source, err
+	}
+	if t.Tokenizer == "" {
+		noteEstimatedSharing(source)
+		return source, nil
 	}
 	target, err := retokenize.Open(t.Tokenizer, "", retokenize.Day(source.Header().Date))
 	if err != nil {
@@ -91,4 +95,17 @@ func TraceOfRun(path string, paths []string) (*Trace, error) {
 		t.Path = paths
 	}
 	return t, invalid.In("trace", t.Validate())
+}
+
+// noteEstimatedSharing tells a run what the tasks of a recording without token ids share.
+func noteEstimatedSharing(source trace.Trace) {
+	h, r := source.Header(), source.Report()
+	if h.Source.Format != "record" || h.Depth == trace.Tokens || r.Tasks < 2 {
+		return
+	}
+	sharing := "its tasks share no prefix"
+	if h.Depth == trace.Blocks {
+		sharing = "what its tasks share is estimated from equal system prompts and cached tokens"
+	}
+	r.Notes = append(r.Notes, "the recording has no token ids, so "+sharing+"; --tokenizer finds what their texts share")
 }

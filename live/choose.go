@@ -54,7 +54,7 @@ func (s *Settings) choose(servers []*probe.Capabilities, h trace.Header) (choice
 		most = force.Floating
 	case h.Depth < trace.Tokens && s.Tokens == TokensExact:
 		return choice{}, &setting.Error{Field: "tokens", Value: TokensExact,
-			Want: fmt.Sprintf("a trace with token ids, or %s: this one has %s only", TokensLength, h.Depth)}
+			Want: fmt.Sprintf("a trace with token ids, or %s: this one has %s only; --tokenizer makes ids from a recording's text", TokensLength, h.Depth)}
 	case h.Depth < trace.Tokens:
 		most = force.Lengths
 	}

@@ -35,6 +35,17 @@
 //     whole words, or 64 anywhere.
 //   - order: it is next in its session.
 //
+// # Sub-agents
+//
+// A conversation is a sub-agent of the call that has its prompt as a tool argument of at least 16 bytes,
+// of the parent that a header or mark names, or of the tool call whose result has its answer. Each open
+// tool call takes one sub-agent. Among equal ones, that is the one whose agent receives the answer.
+//
+// A call waits for those of its agent's descendants whose answers it quotes, also in JSON, XML or
+// indented. If nobody quotes an answer, the call that has the result of the starting tool call waits
+// for it, or else the next one after a user message or a tool named wait, join or TaskOutput. The
+// sub-agent then replaces that tool's run. A tool that only starts a sub-agent stays a run.
+//
 // A pause before a user message is a wait, unless [Options.PauseTool] is set. A tool that starts during
 // a response waits for the tokens received by then. Server-side tools are part of the call.
 //

@@ -93,11 +93,15 @@ func (o Output) writeBoth(path string, j *journal.Journal, g *graph.Recording, r
 	logged := make(chan error)
 	go func() { logged <- writeCalls(path+CallsSuffix, j, g, r, written) }()
 	date, _, _ := strings.Cut(j.Start.Started, "T")
-	err := writeTrace(path, g, trace.Header{
+	h := trace.Header{
 		Model: g.Model, Tokenizer: j.Start.Tokenizer, Template: j.Start.Template, Server: j.Server, Date: date,
 		Source:     trace.Origin{Format: format, Digest: j.Digest},
 		Incomplete: strings.Join(r.Incomplete, "; "),
-	}, func(n *trace.Node) {
+	}
+	if g.BlockSize > 0 {
+		h.BlockSize, h.IDs, h.IDsCover = g.BlockSize, trace.IDsGlobal, trace.CoverFull
+	}
+	err := writeTrace(path, g, h, func(n *trace.Node) {
 		n.Details.Experts = routes.nodes[n.ID]
 		written()
 	})

@@ -2,6 +2,7 @@ package record
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -22,12 +23,16 @@ import (
 type Player struct {
 	// Pauses reproduces each chunk's recorded delay since the request.
 	Pauses bool
-	// Log, if set, receives a line for each request without a recorded response.
+	// Tolerant also answers a request that differs from a recorded one at the same position: with the same
+	// task, the same answers so far and results for the same tool calls. Ids and paths that have changed
+	// are replaced in the response.
+	Tolerant bool
+	// Log, if set, receives a line for each request without a recorded response, and for each tolerated difference.
 	Log func(line string)
 
-	cassette       *cassette.Cassette
-	notes          []string
-	played, missed atomic.Int64
+	cassette                *cassette.Cassette
+	notes                   []string
+	played, missed, inexact atomic.Int64
 }
 
 // NewPlayer loads the recording at path, using its call log if that has the responses.
@@ -69,6 +74,9 @@ func (p *Player) Counts() (answers, played, missed int) {
 	return p.cassette.Len(), int(p.played.Load()), int(p.missed.Load())
 }
 
+// Tolerated returns the number of played responses whose requests differed from the recorded ones.
+func (p *Player) Tolerated() int { return int(p.inexact.Load()) }
+
 // ServeHTTP implements [http.Handler].
 func (p *Player) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	who, _ := identify(req.Header, takeSession(req.URL))
@@ -100,6 +108,13 @@ func (p *Player) call(w http.ResponseWriter, req *http.Request, api wire.API, se
 		return
 	}
 	p.played.Add(1)
+	if a.Inexact {
+		p.inexact.Add(1)
+	}
+	for _, line := range a.Differences {
+		p.log(line)
+	}
+	keepOrder(req.Context(), a)
 	w.Header().Set("Content-Type", a.Tape.Type)
 	w.WriteHeader(a.Status)
 	for ms, piece := range a.Tape.All {
@@ -115,7 +130,26 @@ func (p *Player) call(w http.ResponseWriter, req *http.Request, api wire.API, se
 	}
 }
 
-func (p *Player) find(req *http.Request, api wire.API, session string) (*cassette.Answer, error) {
+// keepOrder holds a response back until the calls that ran beside it have come, but no longer than it took. An
+// agent's next request depends on which of its sub-agents have ended.
+func keepOrder(ctx context.Context, m *cassette.Match) {
+	ctx, cancel := context.WithTimeout(ctx, time.Duration((m.EndMs-m.StartMs)*1e6))
+	defer cancel()
+	for _, asked := range m.Beside {
+		select {
+		case <-asked:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (p *Player) log(line string) {
+	if p.Log != nil {
+		p.Log(line)
+	}
+}
+
+func (p *Player) find(req *http.Request, api wire.API, session string) (*cassette.Match, error) {
 	const most = inFlightShare * DefaultMaxCallBytes
 	body, err := io.ReadAll(http.MaxBytesReader(nil, req.Body, most))
 	if err == nil {
@@ -128,14 +162,12 @@ func (p *Player) find(req *http.Request, api wire.API, session string) (*cassett
 	if q.Broken {
 		return nil, errors.New("the request is not a JSON object")
 	}
-	return p.cassette.Take(q, cmp.Or(session, q.Session))
+	return p.cassette.Take(q, cmp.Or(session, q.Session), p.Tolerant)
 }
 
 // refuse sends an error that the OpenAI and Anthropic clients display and do not retry.
 func (p *Player) refuse(w http.ResponseWriter, status int, why error) {
-	if p.Log != nil {
-		p.Log(why.Error())
-	}
+	p.log(why.Error())
 	reply(w, status, map[string]any{"type": "error", "error": map[string]string{
 		"type": "invalid_request_error", "code": "not_in_recording", "message": "reprise record play: " + why.Error()}})
 }

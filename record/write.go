@@ -67,7 +67,7 @@ func (c *call) entry() *journal.Call {
 		Seq: c.seq, API: string(c.api), Who: c.who, Retry: c.retry, Model: a.Model,
 		StartMs: c.startMs, EndMs: max(c.lastMs, c.startMs), Status: c.status,
 		Response: a.ID, Finish: a.Finish, Input: a.PromptTokens, Output: a.OutputTokens, Cached: a.Cached,
-		ChunkMs: a.ChunkMs, ChunkIDs: a.IDsByChunk(), Metrics: a.Metrics, Corrected: a.Corrected,
+		ChunkMs: a.ChunkMs, ChunkIDs: a.IDsByChunk(), Metrics: a.Metrics, Corrected: a.Corrected, Hidden: a.Hidden(),
 		Unchecked: c.lossy && a.HasIDs() && a.OutputTokens < 0,
 	}
 	if c.lastMs == 0 { // no response; the call ended when the client disconnected

@@ -142,7 +142,8 @@ func (r *nativeReader) Describe(h *Header, report *Report) error {
 	if h.Incomplete != "" {
 		report.Notes = append(report.Notes, "the recording is incomplete: "+h.Incomplete)
 	}
-	if n := r.prompts[Lengths]; n > 0 && h.Depth != Lengths {
+	estimated := h.Source.Format == "record" && h.Depth == Blocks // the recorder gives block ids only to first prompts
+	if n := r.prompts[Lengths]; n > 0 && h.Depth != Lengths && !estimated {
 		report.Notes = append(report.Notes, fmt.Sprintf("%d of %d prompts are known by their length only: their new tokens share no prefix", n, report.Calls))
 	}
 	return nil

@@ -16,8 +16,8 @@ import (
 
 // playFlags are the flags of `reprise record play`.
 type playFlags struct {
-	listen        string
-	pauses, quiet bool
+	listen                  string
+	pauses, tolerant, quiet bool
 }
 
 func newRecordPlay() *cobra.Command {
@@ -32,6 +32,8 @@ func newRecordPlay() *cobra.Command {
 
 Streams come in their recorded chunks. Identical requests get their answers in the recorded
 order. Any other request gets status 400 and a message that says what differs.
+Ids that the client makes up, and the order of parallel tool results, do not matter.
+Claude Code and Codex need --tolerant, because their tool results hold times and random ids.
 Keep TRACE.calls.jsonl beside the trace: it holds the answers as they were sent.
 
 Exit codes after Ctrl-C: 0 every call was answered, 1 some were not in the recording.`,
@@ -41,6 +43,7 @@ Exit codes after Ctrl-C: 0 every call was answered, 1 some were not in the recor
 	flags := cmd.Flags()
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:8080", "`ADDRESS` to listen on; port 0 picks a free one")
 	flags.BoolVar(&f.pauses, "pauses", false, "keep the recorded delays between chunks")
+	flags.BoolVar(&f.tolerant, "tolerant", false, "match requests by their position in the conversation, and report what differs")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "hide progress and remarks")
 	return cmd
 }
@@ -59,6 +62,7 @@ func (f *playFlags) run(cmd *cobra.Command, path string) error {
 		remarks = io.Discard
 	}
 	p.Pauses, p.Log = f.pauses, func(line string) { remark(cmd.ErrOrStderr(), textfile.Printable(line)) }
+	p.Tolerant = f.tolerant
 	ctx, stop := signal.NotifyContext(cmd.Context(), stopSignals()...)
 	defer stop()
 	remark(remarks, fmt.Sprintf("playing http://%s, which answers from %s; Ctrl-C ends it", listener.Addr(), path))
@@ -72,6 +76,9 @@ func (f *playFlags) run(cmd *cobra.Command, path string) error {
 	}
 	answers, played, missed := p.Counts()
 	remark(remarks, fmt.Sprintf("%d of %s played", played, human.Plural(answers, "answer")))
+	if n := p.Tolerated(); n > 0 {
+		remark(cmd.ErrOrStderr(), human.Plural(n, "request")+" differed from the recording")
+	}
 	if missed > 0 {
 		return fail(fmt.Errorf("%s not in the recording", human.Plural(missed, "call")))
 	}

@@ -36,6 +36,7 @@ recorded token ids. The server is forced to write the recorded output, and every
 Reprise probes the server and uses the strongest forcing that works, unless --tokens or
 --force asks for another. Calls that the server would truncate are refused before the start.
 REPRISE_API_KEY is sent as a bearer token and never written to a file.
+For a load test, "reprise sweep --target" replays at rising loads and finds the knee.
 
 Ctrl-C cancels the open calls and writes complete files. After a second Ctrl-C or a kill,
 use "reprise replay finish" or --resume. See docs/replay.md.

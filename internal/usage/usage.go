@@ -95,6 +95,14 @@ func (r *Report) Tokens() Tokens {
 	return Tokens{known(input), known(output), known(cacheRead), corrected}
 }
 
+// Reasoning returns the number of output tokens that are reasoning, or -1 if it is not reported.
+func (r *Report) Reasoning() int32 {
+	if r.from[reasoning] == nil {
+		return -1
+	}
+	return int32(r.n[reasoning])
+}
+
 // excluded reports whether the provider excludes a cache count from the input count.
 func (r *Report) excluded(count int) bool {
 	p, in := r.from[count], r.from[input]

@@ -5,6 +5,7 @@
 package cassette
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -18,16 +19,18 @@ import (
 
 // Answer is a recorded response.
 type Answer struct {
-	Status  int
-	StartMs float64 // request time, on the tape's clock
-	Tape    *journal.Tape
+	Status         int
+	StartMs, EndMs float64 // on the tape's clock
+	Tape           *journal.Tape
 }
 
 // Cassette holds the calls of a recording. Take is safe for concurrent use.
 type Cassette struct {
 	mu    sync.Mutex
 	calls []*call
-	byKey map[uint64][]*call // in recorded order
+	// The calls by their [keys], in recorded order.
+	byContent, byPosition map[uint64][]*call
+	told                  map[[2]uint64]bool // differences that a match has reported
 	// FromTrace is set if the answers are rebuilt from a trace's text.
 	FromTrace bool
 	// Altered says how a call log differs from what the recorder wrote, if it does.
@@ -37,17 +40,31 @@ type Cassette struct {
 type call struct {
 	name, session string
 	request
+	ids    uint64 // as in [keys]
 	answer Answer
-	played bool
+	asked  chan struct{} // closed once it is played
 }
 
 // add adds a call whose request is complete.
 func (c *Cassette) add(one *call) {
-	if c.byKey == nil {
-		c.byKey = map[uint64][]*call{}
+	if c.calls == nil {
+		c.byContent, c.byPosition, c.told = map[uint64][]*call{}, map[uint64][]*call{}, map[[2]uint64]bool{}
 	}
-	key := one.key()
-	c.calls, c.byKey[key] = append(c.calls, one), append(c.byKey[key], one)
+	k := one.keys()
+	one.ids = k.ids
+	one.asked = make(chan struct{})
+	c.calls = append(c.calls, one)
+	c.byContent[k.content] = append(c.byContent[k.content], one)
+	c.byPosition[k.position] = append(c.byPosition[k.position], one)
+}
+
+func (one *call) played() bool {
+	select {
+	case <-one.asked:
+		return true
+	default:
+		return false
+	}
 }
 
 // Len returns the number of responses.
@@ -62,27 +79,101 @@ func (c *Cassette) Models() (names []string) {
 	return slices.Compact(names)
 }
 
-// Take returns the first unplayed response to a request, preferring the same session.
-func (c *Cassette) Take(q *wire.Request, session string) (*Answer, error) {
+// Match is the response to a request.
+type Match struct {
+	Answer
+	Inexact bool
+	// Differences says how the request differs from the recorded one, except as earlier matches have said.
+	Differences []string
+	// Beside has a channel for each unplayed call that ran at the same time. It closes when that is played.
+	// It is set only for a tolerant match.
+	Beside []<-chan struct{}
+}
+
+// Take returns an unplayed response to a request. If tolerant is set, any call at the same position in a
+// conversation will do, and the response gets the request's volatile words in place of the recorded ones.
+func (c *Cassette) Take(q *wire.Request, session string, tolerant bool) (*Match, error) {
 	asked := requestOf(q, c.FromTrace)
 	if q.Model == "" { // the recording took the model from the response
 		asked.fields["model"] = c.calls[0].fields["model"]
 	}
-	same := c.byKey[asked.key()]
-	if len(same) == 0 {
-		return nil, c.explain(&asked)
-	}
+	k := asked.keys()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	i := slices.IndexFunc(same, func(one *call) bool { return !one.played && one.session == session })
-	if i < 0 {
-		i = slices.IndexFunc(same, func(one *call) bool { return !one.played })
+	same := c.byContent[k.content]
+	one, differences := closest(same, &asked, k.ids, session)
+	if one == nil {
+		one, differences = closest(c.byPosition[k.position], &asked, k.ids, session)
 	}
-	if i < 0 {
+	switch {
+	case one != nil && (tolerant || len(differences) == 0):
+	case len(same) > 0:
 		return nil, fmt.Errorf("the recording has this request %s (call %s), and every answer has been played", human.Plural(len(same), "time"), same[0].name)
+	case one != nil:
+		return nil, fmt.Errorf("%w; --tolerant accepts that", describe(one, differences))
+	case tolerant && len(c.byPosition[k.position]) > 0:
+		return nil, fmt.Errorf("the request is at the position of call %s, and every answer there has been played", c.byPosition[k.position][0].name)
+	default:
+		return nil, c.explain(&asked)
 	}
-	same[i].played = true
-	return &same[i].answer, nil
+	close(one.asked)
+	m := &Match{Answer: one.answer}
+	if tolerant {
+		c.tolerate(m, one, differences)
+	}
+	return m, nil
+}
+
+// closest returns the unplayed call that is most like a request: one with its tool call ids, then one with
+// the fewest differences, then one of its session, then the first.
+func closest(calls []*call, asked *request, ids uint64, session string) (best *call, differences []difference) {
+	const enough = 64 // calls to compare
+	var least []int
+	unplayed := slices.DeleteFunc(slices.Clone(calls), (*call).played)
+	count := func(differs bool) int {
+		if differs {
+			return 1
+		}
+		return 0
+	}
+	slices.SortStableFunc(unplayed, func(a, b *call) int {
+		return cmp.Or(count(a.ids != ids)-count(b.ids != ids), count(a.session != session)-count(b.session != session))
+	})
+	for _, one := range unplayed[:min(enough, len(unplayed))] {
+		d, bytes := asked.differences(&one.request), 0
+		for _, each := range d {
+			bytes += each.size()
+		}
+		if score := []int{count(one.ids != ids), bytes}; best == nil || slices.Compare(score, least) < 0 {
+			best, differences, least = one, d, score
+		}
+		if len(differences) == 0 {
+			break
+		}
+	}
+	return best, differences
+}
+
+// tolerate completes a tolerant match with a call.
+func (c *Cassette) tolerate(m *Match, one *call, differences []difference) {
+	m.Inexact = len(differences) > 0
+	for _, d := range differences {
+		ownAnswer := d.parts[0] != nil && d.parts[0].Role == wire.Assistant // it has the names that were put in
+		if !ownAnswer && !c.told[d.key()] {
+			c.told[d.key()] = true
+			m.Differences = append(m.Differences, fmt.Sprintf("call %s differs in %s", one.name, d))
+		}
+	}
+	var used []alias
+	m.Tape, used = substitute(m.Tape, aliases(differences))
+	for _, a := range used {
+		m.Differences = append(m.Differences, fmt.Sprintf("call %s is answered with %s in place of %s", one.name, a.now, a.recorded))
+	}
+	for _, other := range c.calls {
+		if other.answer.StartMs < m.EndMs && other.answer.EndMs > m.StartMs && !other.played() {
+			m.Beside = append(m.Beside, other.asked)
+		}
+	}
 }
 
 // explain says how a request differs from the closest call.
@@ -100,6 +191,11 @@ func (c *Cassette) explain(asked *request) error {
 			closest, least, best = one, d, score
 		}
 	}
+	return describe(closest, least)
+}
+
+// describe returns the error for a request that differs from a call.
+func describe(closest *call, least []difference) error {
 	const most = 3
 	var lines []string
 	for _, d := range least[:min(most, len(least))] {

@@ -14,9 +14,9 @@ func FuzzFromCalls(f *testing.F) {
 		if err != nil || c.Len() == 0 {
 			return
 		}
-		if a, err := c.Take(wire.ParseRequest(wire.Chat, []byte(request), 0), ""); err == nil {
+		if a, err := c.Take(wire.ParseRequest(wire.Chat, []byte(request), 0), "", true); err == nil {
 			for _, piece := range a.Tape.All {
-				if len(piece) > 3*len(calls) {
+				if len(piece) > 3*len(calls)*(1+len(request)) {
 					t.Fatalf("a piece of %d bytes", len(piece))
 				}
 			}

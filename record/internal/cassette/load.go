@@ -72,10 +72,11 @@ type row struct {
 	Node, API, Model, Outcome string
 	LeftOut                   any     `json:"left_out"` // a reason; in the first line, counts by reason
 	StartMs                   float64 `json:"start_ms"`
+	EndMs                     float64 `json:"end_ms"`
 	Status                    int
 	Rows                      int // in the first line
 	Exchange                  *exchange
-	messages                  []*value
+	messages                  []message
 }
 
 // playable reports whether the client received the taped response and acted on it. Error responses
@@ -87,7 +88,7 @@ func (r *row) playable() bool {
 // FromCalls loads a call log. Redacted and older logs have no responses.
 func FromCalls(in io.Reader) (*Cassette, error) {
 	var rows []*row
-	bySeq, system, offered := map[int64]*row{}, map[uint64][]*value{}, map[uint64]value{}
+	bySeq, system, offered := map[int64]*row{}, map[uint64][]message{}, map[uint64]value{}
 	var check seal.Check
 	for d, line := json.NewDecoder(in), 1; ; line++ {
 		var text json.RawMessage
@@ -120,28 +121,28 @@ func FromCalls(in io.Reader) (*Cassette, error) {
 		if x := r.Exchange; r.playable() {
 			q := newRequest(r.API, r.Model, x.Prompt, x.Sampling, x.Other)
 			q.system, q.fields["tools"], q.messages = system[x.System.Digest], offered[x.Tools.Digest], r.conversation(bySeq)
-			c.add(&call{name: cmp.Or(r.Node, fmt.Sprint(r.Seq)), session: x.Session, request: q, answer: Answer{r.Status, r.StartMs, x.Answer}})
+			c.add(&call{name: cmp.Or(r.Node, fmt.Sprint(r.Seq)), session: x.Session, request: q, answer: Answer{r.Status, r.StartMs, r.EndMs, x.Answer}})
 		}
 	}
 	return c, nil
 }
 
 // conversation returns all messages of a row, including inherited ones.
-func (r *row) conversation(bySeq map[int64]*row) []*value {
+func (r *row) conversation(bySeq map[int64]*row) []message {
 	if r == nil {
 		return nil
 	}
 	if x := r.Exchange; r.messages == nil {
-		r.messages = []*value{} // set first, to break cycles
+		r.messages = []message{} // set first, to break cycles
 		r.messages = append(r.messages, head(bySeq[x.Base].conversation(bySeq), x.Keep)...)
 		for _, m := range x.Messages {
-			r.messages = append(r.messages, message(r.API, string(m)))
+			r.messages = append(r.messages, newMessage(r.API, string(m)))
 		}
 	}
 	return r.messages
 }
 
-func head(list []*value, n int) []*value { return list[:min(max(n, 0), len(list))] }
+func head(list []message, n int) []message { return list[:min(max(n, 0), len(list))] }
 
 // FromTrace loads the calls of a trace that have their text.
 func FromTrace(t trace.Trace) (*Cassette, error) {
@@ -182,5 +183,5 @@ func callOf(n *trace.Node, model string, earlier map[string]request) *call {
 	if r := d.Recorded; r != nil && r.EndMs >= r.StartMs {
 		seen.StartMs, seen.EndMs = r.StartMs, r.EndMs
 	}
-	return &call{name: n.ID, session: n.Session, request: q, answer: Answer{200, seen.StartMs, rebuild(seen)}}
+	return &call{name: n.ID, session: n.Session, request: q, answer: Answer{200, seen.StartMs, seen.EndMs, rebuild(seen)}}
 }

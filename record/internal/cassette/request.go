@@ -3,7 +3,6 @@ package cassette
 import (
 	"cmp"
 	"encoding/binary"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -22,10 +21,21 @@ type value struct {
 
 func plain(text string) value { return value{text, xxh3.HashString(text)} }
 
+// message is a message of a request, split into its parts. Requests share their messages.
+type message []*part
+
+// part is a message or a tool result.
+type part struct {
+	wire.Part
+	// gist is the digest of its text without volatile words: of all of an assistant message, and of the last
+	// text of any other. It is 0 for a tool result.
+	gist uint64
+}
+
 // request holds everything that determines a response.
 type request struct {
 	fields           map[string]value
-	system, messages []*value
+	system, messages []message
 }
 
 // newRequest returns a request without messages or tools.
@@ -49,10 +59,10 @@ func requestOf(q *wire.Request, forTrace bool) request {
 	r := newRequest(string(q.API), q.Model, q.Prompt, q.Sampling, other)
 	r.fields["tools"] = tools(string(q.Offered()))
 	for _, m := range q.System {
-		r.system = append(r.system, message(string(q.API), m.Raw))
+		r.system = append(r.system, newMessage(string(q.API), m.Raw))
 	}
 	for _, m := range q.Messages {
-		r.messages = append(r.messages, message(string(q.API), m.Raw))
+		r.messages = append(r.messages, newMessage(string(q.API), m.Raw))
 	}
 	return r
 }
@@ -64,79 +74,102 @@ func tools(list string) value {
 	return plain(list)
 }
 
-func message(api, raw string) *value {
-	return &value{wire.Canonical(raw), wire.MessageDigest(wire.API(api), raw)}
+func newMessage(api, raw string) (m message) {
+	for _, p := range wire.Parts(wire.API(api), raw) {
+		one := &part{Part: p}
+		if p.Role == wire.Assistant {
+			one.gist = gist(p.Said())
+		} else if texts := one.texts(); len(texts) > 0 && p.Role != wire.Tool {
+			one.gist = gist(texts[len(texts)-1])
+		}
+		m = append(m, one)
+	}
+	return m
 }
 
-func messages(api string, list gjson.Result) (all []*value) {
+func (p *part) texts() (all []string) {
+	for _, heard := range p.Heard() {
+		all = append(all, heard.Text)
+	}
+	return all
+}
+
+func messages(api string, list gjson.Result) (all []message) {
 	for _, m := range list.Array() {
-		all = append(all, message(api, m.Raw))
+		all = append(all, newMessage(api, m.Raw))
 	}
 	return all
 }
 
-// key returns a hash that is equal for matching requests.
-func (r *request) key() uint64 {
-	var b []byte
+// placed is a part in its conversation.
+type placed struct {
+	*part
+	number int // of its message, from 1
+	turn   int // the number of assistant messages up to it
+	// answers is set for a tool result. It stands for the place of its tool call, which is the same whatever
+	// ids the client gives it and in whatever order the results come.
+	answers uint64
+}
+
+// sequence returns the parts of messages, with the results of parallel tool calls in the order of those calls.
+func sequence(list []message) (all []placed) {
+	turn, places := 0, map[string]uint64{}
+	for i, m := range list {
+		for _, p := range m {
+			if p.Role == wire.Assistant {
+				turn++
+			}
+			for k, id := range p.Calls() {
+				places[id] = uint64(turn)<<32 + uint64(k)
+			}
+			one := placed{part: p, number: i + 1, turn: turn}
+			if len(p.Answers) > 0 {
+				one.answers = cmp.Or(places[p.Answers[0]], xxh3.HashString(p.Answers[0]))
+			}
+			at := len(all)
+			for at > 0 && one.answers != 0 && all[at-1].answers > one.answers {
+				at--
+			}
+			all = slices.Insert(all, at, one)
+		}
+	}
+	return all
+}
+
+// keys identify a request at three levels.
+type keys struct {
+	content  uint64 // all that the model sees, except ids
+	position uint64 // the task, the model's answers so far and the tool calls that have results
+	ids      uint64 // the ids of the tool calls
+}
+
+// positionFields are the fields that even a tolerant match compares.
+var positionFields = []string{"api", "model", "stream", "prompt", "token_ids", "previous_response_id"}
+
+func (r *request) keys() keys {
+	var content, position, ids []byte
+	add := binary.LittleEndian.AppendUint64
 	for _, name := range slices.Sorted(maps.Keys(r.fields)) {
-		b = binary.LittleEndian.AppendUint64(append(b, name...), r.fields[name].digest)
+		content = add(append(content, name...), r.fields[name].digest)
 	}
-	for _, m := range slices.Concat(r.system, r.messages) {
-		b = binary.LittleEndian.AppendUint64(b, m.digest)
+	for _, name := range positionFields {
+		position = add(position, r.fields[name].digest)
 	}
-	return xxh3.Hash(b)
-}
-
-// difference is a part of a request that does not match the recording.
-type difference struct{ part, got, recorded string }
-
-func (r *request) differences(recorded *request) (all []difference) {
-	names := maps.Clone(r.fields)
-	maps.Copy(names, recorded.fields)
-	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if got, want := r.fields[name], recorded.fields[name]; got.digest != want.digest {
-			all = append(all, difference{name, got.text, want.text})
+	for _, p := range sequence(r.system) {
+		content = add(content, p.Digest)
+	}
+	var task uint64
+	for _, p := range sequence(r.messages) {
+		content = add(add(content, p.Digest), p.answers)
+		ids = append(ids, strings.Join(p.Calls(), " ")...)
+		switch {
+		case p.Role == wire.Assistant:
+			position = add(position, p.gist)
+		case p.answers != 0:
+			position = add(position, p.answers)
+		case p.turn == 0 && (p.Role == wire.User || task == 0):
+			task = p.gist
 		}
 	}
-	return slices.Concat(all, listDifferences("system message", r.system, recorded.system), listDifferences("message", r.messages, recorded.messages))
-}
-
-func listDifferences(name string, got, recorded []*value) (all []difference) {
-	at := func(list []*value, i int) value {
-		if i < len(list) {
-			return *list[i]
-		}
-		return value{digest: 1}
-	}
-	for i := range max(len(got), len(recorded)) {
-		if g, r := at(got, i), at(recorded, i); g.digest != r.digest {
-			all = append(all, difference{fmt.Sprint(name, " ", i+1), g.text, r.text})
-		}
-	}
-	return all
-}
-
-// common returns the length of the common prefix in bytes.
-func (d difference) common() (n int) {
-	for n < min(len(d.got), len(d.recorded)) && d.got[n] == d.recorded[n] {
-		n++
-	}
-	return n
-}
-
-// String shows both texts around the first differing byte.
-func (d difference) String() string {
-	const before, width = 40, 100
-	from := max(0, d.common()-before)
-	excerpt := func(text string) string {
-		shown := strings.ToValidUTF8(text[from:min(len(text), from+width)], "")
-		if from > 0 {
-			shown = "…" + shown
-		}
-		if len(text) > from+width {
-			shown += "…"
-		}
-		return cmp.Or(shown, "nothing")
-	}
-	return fmt.Sprintf("%s: got %s, recorded %s", d.part, excerpt(d.got), excerpt(d.recorded))
+	return keys{xxh3.Hash(content), xxh3.Hash(add(position, task)), xxh3.Hash(ids)}
 }

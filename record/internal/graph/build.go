@@ -16,6 +16,8 @@ type Recording struct {
 	Size  Size
 	// Model is the model of all calls, "" if there are several.
 	Model string
+	// BlockSize is set if prompts have block ids, which stand for what they share.
+	BlockSize int
 	// InFlight counts unfinished calls. Lost counts entries that could not be written, LostCalls
 	// the calls among them, and Why gives the reason. Ended is set after a clean shutdown.
 	InFlight, Lost, LostCalls int
@@ -71,10 +73,13 @@ func Build(j *journal.Journal) *Recording {
 	b.decode()
 	b.marks()
 	b.indexUnplaced()
+	b.future = newFuture(b.all, b.bySeq)
 	for _, it := range b.calls {
 		b.place(it)
 	}
 	b.finishTools()
+	b.estimateUnseen()
+	b.shareOpenings()
 	r := b.recording
 	r.Damage, r.Running, r.content = j.Damage, j.Running, b.content
 	b.group()
@@ -108,9 +113,10 @@ type builder struct {
 	used      map[string]bool    // node ids
 	counts    map[string]int     // calls so far, by session
 	index     index
-	agents    map[toolCall]*item         // each sub-agent's first call, by the tool call that started it
+	future    future
+	offers    map[uint64][]*delegation   // tool calls that may start a sub-agent, by the digest of its prompt
+	waits     map[toolCall][]*item       // the sub-agents' calls that stand for a tool call
 	runs      map[toolCall]*item         // inferred tool runs
-	answered  map[string]bool            // tool calls whose results appear in some conversation
 	invoked   map[string]*journal.Mark   // invocations, by the call that they announce
 	joins     map[string][]*journal.Mark // joins waiting for the next call, by session
 	spawns    map[string]*journal.Mark   // by the session that they start
@@ -131,9 +137,9 @@ func newBuilder(j *journal.Journal) *builder {
 		used:      map[string]bool{},
 		counts:    map[string]int{},
 		index:     newIndex(),
-		agents:    map[toolCall]*item{},
+		offers:    map[uint64][]*delegation{},
+		waits:     map[toolCall][]*item{},
 		runs:      map[toolCall]*item{},
-		answered:  map[string]bool{},
 		invoked:   map[string]*journal.Mark{},
 		joins:     map[string][]*journal.Mark{},
 		spawns:    map[string]*journal.Mark{},
@@ -158,11 +164,8 @@ func (b *builder) decode() {
 			if c.IDs != nil {
 				ids[c.Seq] = c.IDs
 			}
-			if t := c.Talk; t != nil {
+			if c.Talk != nil {
 				b.share(c)
-				for _, id := range t.Answers {
-					b.answered[id] = true
-				}
 			}
 		case e.IDs != nil:
 			ids[e.IDs.Seq] = e.IDs
@@ -249,20 +252,35 @@ func (b *builder) place(it *item) {
 	defer func() { it.call.Talk = stored }()
 	b.join(it)
 	b.nameCall(it)
-	it.first = it
-	if it.continues, it.matchedBy = b.index.predecessor(it, it.family); it.continues != nil {
+	it.continues, it.matchedBy = b.predecessor(it)
+	if it.continues != nil {
 		it.continues.continued = true
 		it.continues.end = min(it.continues.end, it.start) // its client had already moved on
-		it.first = it.continues.first
 	}
-	if !b.stated(it) {
+	if b.stated(it) {
+		b.enlist(it, it.dependency())
+	} else {
 		b.infer(it)
 	}
+	b.announce(it)
 	b.linkPrefix(it)
 	b.index.add(it)
 	it.family.calls, it.family.longestMs = append(it.family.calls, it), max(it.family.longestMs, it.end-it.start+1)
 	b.put(it)
 	b.markPlaced(it)
+}
+
+// predecessor finds the call that it continues in its family. Sub-agents with equal prompts may say the
+// same, so a session that has begun is searched first.
+func (b *builder) predecessor(it *item) (*item, string) {
+	if b.counts[it.session] > 1 {
+		o, evidence := b.index.predecessor(it, func(o *item) bool { return o.session == it.session })
+		if o != nil && (evidence == Said || evidence == ToolIDs) {
+			return o, evidence
+		}
+		it.ambiguous = false
+	}
+	return b.index.predecessor(it, func(o *item) bool { return o.family == it.family })
 }
 
 // put adds an item as a node. Nodes can only depend on earlier ones.

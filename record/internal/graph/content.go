@@ -51,6 +51,9 @@ func (c *content) fillCall(n *trace.Node, it *item) (err error) {
 		c.input = it.context(c.input, n.Keep, n.InputTokens)
 		n.Input = token.Stream(1, int(n.Keep)).Extend(int(n.Keep), token.IDs(c.input))
 	}
+	if it.opening != nil {
+		n.Input = it.opening.blocks(n.ID)
+	}
 	if it.hasOutput() {
 		c.output = append(c.output[:0], make([]uint32, n.OutputTokens+1)...)[:n.OutputTokens] // never nil
 		c.loader.Output(c.output, it.ids, 0)

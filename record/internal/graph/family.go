@@ -93,8 +93,8 @@ func (b *builder) join(it *item) {
 		if s := b.spawns[who.Session]; s != nil && parent == "" {
 			parent = s.Parent
 		}
-		if calls, agent := b.origin(it); agent && parent == "" {
-			parent = calls[0].session
+		if parent == "" && b.counts[who.Session] == 0 && b.origin(it).asked != nil {
+			parent = it.origin.asked.by.session
 		}
 		it.session, it.family = who.Session, b.families.of(who.Session, who.Task, parent)
 		return
@@ -103,11 +103,11 @@ func (b *builder) join(it *item) {
 		it.session, it.family, it.evidence = before.session, before.family, evidence
 		return
 	}
-	calls, agent := b.origin(it)
+	calls := b.origin(it).calls
 	switch {
 	case len(calls) == 0:
 		it.session, it.family = b.families.anonymous("")
-	case !agent && sameAgent(it, calls[0]): // the agent continues from its own summary
+	case it.origin.asked == nil && sameAgent(it, calls[0]): // the agent continues from its own summary
 		it.session, it.family = calls[0].session, calls[0].family
 	default:
 		b.unite(calls)
@@ -119,20 +119,23 @@ func (b *builder) join(it *item) {
 func (b *builder) unite(calls []*item) {
 	into := calls[0].family
 	for _, o := range calls[1:] {
-		other := o.family
-		if other == into || !other.unnamed || !into.unnamed {
-			continue
+		if o.family != into && o.family.unnamed && into.unnamed {
+			b.families.merge(into, o.family)
 		}
-		for _, n := range other.nodes {
-			n.family = into
-			b.families.bySession[n.session] = into
-		}
-		into.nodes = append(into.nodes, other.nodes...)
-		into.tools = append(into.tools, other.tools...)
-		into.openTools, into.longestMs = append(into.openTools, other.openTools...), max(into.longestMs, other.longestMs)
-		into.calls = append(into.calls, other.calls...)
-		slices.SortFunc(into.calls, byStart)
 	}
+}
+
+// merge moves the nodes of other into a family.
+func (f *families) merge(into, other *family) {
+	for _, n := range other.nodes {
+		n.family = into
+		f.bySession[n.session] = into
+	}
+	into.nodes = append(into.nodes, other.nodes...)
+	into.tools = append(into.tools, other.tools...)
+	into.openTools, into.longestMs = append(into.openTools, other.openTools...), max(into.longestMs, other.longestMs)
+	into.calls = append(into.calls, other.calls...)
+	slices.SortFunc(into.calls, byStart)
 }
 
 // sameAgent reports whether two calls have the same system prompt.

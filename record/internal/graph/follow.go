@@ -50,10 +50,10 @@ func (x *index) add(it *item) {
 }
 
 // predecessor returns the call that it continues, or nil, and the evidence. A candidate's response
-// must have been complete when it started. If within is set, only that family is searched.
-func (x *index) predecessor(it *item, within *family) (*item, string) {
+// must have been complete when it started. If within is set, only such calls are searched.
+func (x *index) predecessor(it *item, within func(*item) bool) (*item, string) {
 	fits := func(o *item) bool {
-		return o != nil && o != it && o.answeredBy(it.start) && (within == nil || o.family == within)
+		return o != nil && o != it && o.answeredBy(it.start) && (within == nil || within(o))
 	}
 	if o := x.byResponse[it.call.Who.Previous]; it.call.Who.Previous != "" && fits(o) {
 		return o, Response

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -13,19 +14,24 @@ import (
 func (b *builder) infer(it *item) {
 	before := it.continues
 	it.evidence = it.matchedBy
-	if before == nil {
+	if before == nil || b.forks(it) {
 		if b.linkOrigin(it) {
+			b.enlist(it, it.dependency())
 			return
 		}
 		before, it.evidence = b.latest(it), Order
 	}
+	b.enlist(it, before)
 	if before == nil {
 		it.evidence = First
 		return
 	}
-	ends := b.subagentEnds(it, before)
-	loose := slices.DeleteFunc(b.openEnds(it, before), func(o *item) bool { return slices.Contains(ends, o) })
-	others := slices.Concat(ends, loose, b.between(it, before, len(ends) > 0, loose))
+	w := b.awaited(it, before)
+	runs := markedRuns(it, before)
+	if len(runs) == 0 {
+		runs = b.between(w)
+	}
+	others := slices.Concat(w.ends, runs)
 	if !slices.ContainsFunc(others, func(o *item) bool { return o.dependsOn(before, map[*item]bool{}) }) {
 		others = append(others, before)
 	}
@@ -40,8 +46,7 @@ func (b *builder) linkOrigin(it *item) bool {
 		it.wait(false, spawned)
 		return true
 	}
-	calls, _ := b.origin(it)
-	calls = slices.DeleteFunc(calls, func(o *item) bool { return o.family != it.family })
+	calls := slices.DeleteFunc(slices.Clone(b.origin(it).calls), func(o *item) bool { return o.family != it.family })
 	if len(calls) == 0 {
 		return false
 	}
@@ -73,50 +78,27 @@ func (b *builder) latest(it *item) (found *item) {
 	return found
 }
 
-// openEnds returns sub-agent calls whose results it may use: final calls in the family that ran
-// between before and it and have no dependents yet. It also includes marked tool runs.
-func (b *builder) openEnds(it, before *item) (ends []*item) {
-	for _, o := range it.family.since(before.end) {
-		if o != before && o.open && o.end <= it.start && b.isLast(o) {
-			ends = append(ends, o)
-		}
-	}
+// markedRuns returns the tool runs that the agent marked between two calls, and for which nothing waits yet.
+func markedRuns(it, before *item) (runs []*item) {
 	it.family.openTools = slices.DeleteFunc(it.family.openTools, func(o *item) bool { return !o.open || o.endMark == nil })
 	for _, o := range it.family.openTools {
 		if o.session == it.session && o.start >= before.start && o.end <= it.start {
-			ends = append(ends, o)
+			runs = append(runs, o)
 		}
 	}
-	return ends
+	return runs
 }
 
-// between infers the tool runs and waits between two calls. It adds one run per new tool result in
-// the request, or think time if the request has a new message from the user rather than a
-// sub-agent. A proxy only sees when all results were ready, so each duration is an upper bound. It
-// adds nothing if the agent marked its runs, or if enough other calls ended meanwhile to explain
-// the results.
-func (b *builder) between(it, before *item, helped bool, loose []*item) (all []*item) {
-	t := it.call.Talk
-	if t == nil {
-		return nil
+// between infers the tool runs and waits between two calls. It adds one run for each new tool result
+// that no sub-agent explains, or think time if the request has a new message from the user rather than
+// an agent. A proxy only sees when all results were ready, so each duration is an upper bound.
+func (b *builder) between(g *gap) (all []*item) {
+	it, before := g.it, g.before
+	for _, i := range g.results {
+		all = append(all, b.run(g, i))
 	}
-	var runs []int
-	for _, id := range t.Answers {
-		if i := issued(before, id); i >= 0 && it.matchedBy != Dropped && !slices.Contains(runs, i) && b.agents[toolCall{before, id}] == nil {
-			runs = append(runs, i)
-		}
-	}
-	marked := slices.ContainsFunc(loose, func(o *item) bool { return o.kind == trace.Tool })
-	switch {
-	case marked || len(loose) > 0 && len(runs) <= len(loose):
-		return nil
-	case len(runs) > 0:
-		for _, i := range runs {
-			all = append(all, b.run(it, before, i))
-		}
+	if len(all) > 0 || len(g.ends) > 0 || !g.prompted {
 		return all
-	case helped || !newUser(before.call.Talk, t, it.matchedBy):
-		return nil
 	}
 	w := &item{kind: trace.Think, id: before.id + "/w", session: it.session, family: it.family, start: before.end, end: it.start}
 	if name := b.journal.Start.PauseTool; name != "" {
@@ -143,19 +125,49 @@ func issued(o *item, id string) int {
 }
 
 // run returns the run of before's tool call i. It runs once: the first call with its result adds it.
-func (b *builder) run(it, before *item, i int) *item {
+func (b *builder) run(g *gap, i int) *item {
+	it, before := g.it, g.before
 	key := toolCall{before, before.call.Talk.Tools[i].ID}
 	if r := b.runs[key]; r != nil {
 		return r
 	}
 	r := &item{
 		kind: trace.Tool, id: fmt.Sprintf("%s/t%d", before.id, i), name: before.call.Talk.Tools[i].Name, session: it.session, family: it.family,
-		start: before.end, end: it.start, inferred: &toolUse{before, it, i},
+		start: before.end, end: it.start, inferred: &toolUse{asker: before, user: it, index: i, unseenMs: g.hiddenUntil()},
+	}
+	if r.inferred.unseenMs > 0 {
+		r.end = r.start
 	}
 	r.wait(true, before)
 	b.addInferred(r)
 	b.runs[key] = r
 	return r
+}
+
+// estimateUnseen gives a tool run whose end was hidden the median duration of that tool's other runs. To
+// last until its result was sent, it would include the sub-agent's model time, which no server could shorten.
+func (b *builder) estimateUnseen() {
+	var unseen []*item
+	seen := map[string][]float64{}
+	for _, it := range b.items {
+		if it.inferred != nil && it.inferred.unseenMs > 0 {
+			unseen = append(unseen, it)
+		} else if it.kind == trace.Tool {
+			seen[it.name] = append(seen[it.name], it.end-it.start)
+		}
+	}
+	for _, durations := range seen {
+		slices.Sort(durations)
+	}
+	for _, it := range unseen {
+		if durations := seen[it.name]; len(durations) > 0 {
+			it.end = min(it.start+durations[(len(durations)-1)/2], it.inferred.unseenMs)
+		}
+	}
+	if len(unseen) > 0 {
+		b.note("the end of %s is unknown, because the agent also waited for a sub-agent (first: %s): each takes the median time of that tool's other runs, or none",
+			human.Plural(len(unseen), "tool run"), unseen[0].id)
+	}
 }
 
 // addInferred adds an inferred item as a node.

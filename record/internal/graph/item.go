@@ -21,15 +21,16 @@ type item struct {
 	endMark    *journal.Mark // the mark of that run's end, if there is one
 	inferred   *toolUse      // set for a tool run that the agent did not mark
 	attempt    int32
-	evidence   string // how its dependencies were found
-	continues  *item  // call whose conversation it continues, or nil
-	matchedBy  string // evidence for continues
-	first      *item  // first call of its conversation
-	open       bool   // nothing waits for it yet
-	ambiguous  bool   // several calls produced the responses that it repeats
-	continued  bool   // a later call continues its conversation
-	order      int    // index among all calls, or among all marked tool runs
-	placed     int    // placement order among all nodes, from 1; 0 until placed
+	evidence   string  // how its dependencies were found
+	continues  *item   // call whose conversation it continues, or nil
+	matchedBy  string  // evidence for continues
+	agent      *agent  // whose call it is
+	origin     *origin // what its conversation starts from; nil until that is asked
+	open       bool    // nothing waits for it yet
+	ambiguous  bool    // several calls produced the responses that it repeats
+	continued  bool    // a later call continues its conversation
+	order      int     // index among all calls, or among all marked tool runs
+	placed     int     // placement order among all nodes, from 1; 0 until placed
 	// Calls only: tokens and the inherited prefix.
 	loader       *journal.Loader
 	ids          *journal.IDs
@@ -39,13 +40,16 @@ type item struct {
 	outputTokens int32
 	extends      *item
 	keep         int32
-	index        int32 // among the nodes of its task
+	opening      *opening // set if its prompt has no ids and extends no call
+	index        int32    // among the nodes of its task
 }
 
 // toolUse is a tool call in the response of asker, whose result is in the request of user.
 type toolUse struct {
 	asker, user *item
 	index       int // among asker's tool calls
+	// unseenMs is set if user waited for a sub-agent, which hid the end of the run. It ended by then.
+	unseenMs float64
 }
 
 // link is an edge from an earlier item.
@@ -122,6 +126,17 @@ func (it *item) wait(inferred bool, others ...*item) {
 	if latest >= first {
 		it.after[latest].delayMs = round(it.start - at)
 	}
+}
+
+// source returns it if it is a call, or else the call behind it, or nil.
+func (it *item) source() *item {
+	for it.call == nil {
+		if len(it.after) == 0 {
+			return nil
+		}
+		it = it.after[0].from
+	}
+	return it
 }
 
 // dependsOn reports whether it depends on o, directly or not. seen caches the items that do not.

@@ -24,6 +24,8 @@ type text struct {
 	Messages []json.RawMessage `json:"messages,omitempty"`
 	Prompt   string            `json:"prompt,omitempty"`
 	Reply    json.RawMessage   `json:"reply,omitempty"`
+	// Hidden counts the reply's tokens of reasoning, if it withholds them or has only their summary.
+	Hidden int32 `json:"hidden_reasoning,omitempty"`
 	// Previous is the call that previous_response_id names, or that id if the call is unknown.
 	Previous string `json:"previous,omitempty"`
 }
@@ -35,7 +37,7 @@ func (c *content) text(it *item, call *journal.Call) (json.RawMessage, error) {
 	if t == nil || len(t.Messages) == 0 && t.Prompt == "" && t.Reply == nil {
 		return nil, nil
 	}
-	kept := text{API: call.API, Prompt: t.Prompt, Reply: t.Reply}
+	kept := text{API: call.API, Prompt: t.Prompt, Reply: t.Reply, Hidden: call.Hidden}
 	o := it.followed()
 	if o != nil && o.call.Talk != nil {
 		kept.Keep = commonMessages(it.call.Talk.Joined().Chain, o.call.Talk.Joined().Chain)

@@ -1,6 +1,9 @@
 package graph
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // promptState says whether the ids of a call's prompt are known.
 type promptState uint8
@@ -110,7 +113,7 @@ func (b *builder) linkPrefix(it *item) {
 		return
 	}
 	if it.prompt != hasIDs {
-		it.extends, it.keep = o, kept(it, o)
+		it.extends, it.keep = kept(it, o)
 		return
 	}
 	if n := b.common(it, o); n > 0 {
@@ -125,14 +128,7 @@ func (it *item) followed() (found *item) {
 		return it.continues
 	}
 	for _, l := range it.after {
-		o := l.from
-		for o != nil && o.call == nil {
-			if len(o.after) == 0 {
-				o = nil
-			} else {
-				o = o.after[0].from
-			}
-		}
+		o := l.from.source()
 		if o != nil && o.session == it.session && (found == nil || o.end > found.end) {
 			found = o
 		}
@@ -140,16 +136,56 @@ func (it *item) followed() (found *item) {
 	return found
 }
 
-// kept estimates how many tokens a prompt without ids inherits from o. A request that repeats o's
-// conversation inherits o's prompt, and also o's output if it repeats that verbatim.
-func kept(it, o *item) int32 {
-	switch it.matchedBy {
-	case Said, ToolIDs, Response:
-		return min(o.inputTokens+o.outputTokens, it.inputTokens)
-	case Talked, Dropped:
-		return min(o.inputTokens, it.inputTokens)
+// maxRewind limits how many calls of a conversation are searched for one that a prompt still starts with.
+const maxRewind = 64
+
+// kept estimates which call's tokens a prompt without ids starts with, and how many. A request that
+// repeats o's conversation inherits o's prompt, and also o's output if it repeats that verbatim. If the
+// system prompt, the tools or earlier messages have changed, it keeps what the server reports as cached.
+func kept(it, o *item) (from *item, tokens int32) {
+	if !slices.Contains([]string{Said, ToolIDs, Response, Talked, Dropped}, it.matchedBy) {
+		return o, 0
 	}
-	return 0
+	cached := min(max(it.call.Cached, 0), it.inputTokens)
+	if repeats(it, o) {
+		tokens = o.inputTokens + o.outputTokens
+		lacksReasoning := o.call.Hidden > 0 && it.inputTokens < tokens
+		if it.matchedBy == Talked || it.matchedBy == Dropped || lacksReasoning {
+			tokens = o.inputTokens
+		}
+		return o, min(tokens, it.inputTokens)
+	}
+	from = o.continues
+	for steps := 0; from != nil && steps < maxRewind && it.matchedBy != Response; steps++ {
+		if !repeats(it, from) {
+			from = from.continues
+			continue
+		}
+		if it.call.Cached < 0 {
+			return from, min(from.inputTokens, it.inputTokens)
+		}
+		if cached <= from.inputTokens+from.outputTokens || preambleOf(it) != preambleOf(o) {
+			return from, min(cached, from.inputTokens+from.outputTokens)
+		}
+		break
+	}
+	return o, min(cached, o.inputTokens+o.outputTokens)
+}
+
+// repeats reports whether a request starts with all of o's. Its conversation must be joined.
+func repeats(it, o *item) bool {
+	now, then := it.call.Talk, o.call.Talk
+	if it.matchedBy == ToolIDs && strings.HasPrefix(now.Roles, "t") { // a span may have only the new messages
+		return true
+	}
+	if preambleOf(it) != preambleOf(o) {
+		return false
+	}
+	if it.matchedBy == Response || now == nil || then == nil {
+		return true
+	}
+	chain := then.Joined().Chain
+	return commonMessages(now.Chain, chain) == len(chain)
 }
 
 // common returns the length of the common prefix of a call's prompt and o's context.

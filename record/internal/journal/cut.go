@@ -37,6 +37,14 @@ func (t *Talk) answers() int {
 	return t.Answered + len(t.Answers)
 }
 
+// NewAnswers returns the ids of the tool results that are not among the first Keep messages.
+func (t *Talk) NewAnswers() []string {
+	if t.base != nil {
+		return t.Answers
+	}
+	return t.Answers[min(max(t.Answered, 0), len(t.Answers)):]
+}
+
 // Joined undoes cut: its result has the digests, roles and answers of the whole conversation. Kept
 // for all calls, they would be quadratic in a session's length.
 func (t *Talk) Joined() *Talk {
@@ -64,5 +72,6 @@ func (t *Talk) request() *Talk {
 	}
 	shared := *t
 	shared.Reply, shared.Prompt, shared.Tools, shared.Said, shared.Quotes = nil, "", nil, nil, nil
+	shared.Prompts = nil
 	return &shared
 }

@@ -117,6 +117,8 @@ type Call struct {
 	Sampling json.RawMessage `json:"sampling,omitempty"`
 	Metrics  json.RawMessage `json:"metrics,omitempty"` // as reported by the server
 	Experts  *Experts        `json:"experts,omitempty"`
+	// Hidden counts the output tokens of reasoning that the response withheld or only summarized.
+	Hidden int32 `json:"hidden,omitempty"`
 	// Corrected is set if the reported input count lacked the cached tokens.
 	Corrected bool `json:"corrected,omitempty"`
 	// Unchecked is set if a gateway may have dropped output ids, and there is no count to tell.
@@ -180,6 +182,12 @@ type Talk struct {
 	Answers []string   `json:"answers,omitempty"` // ids of the tool calls whose results are in it
 	Tools   []ToolCall `json:"tools,omitempty"`   // tool calls in the response
 	Quotes  []Quote    `json:"quotes,omitempty"`  // output that it repeats from other conversations
+	// Prompts holds the digests of the user's texts after the last assistant message. One that equals
+	// a tool call's word shows a sub-agent.
+	Prompts []uint64 `json:"prompts,omitempty"`
+	// Bytes is the size of the whole conversation, and Preamble that of System and Offered in it.
+	Bytes    int `json:"bytes,omitempty"`
+	Preamble int `json:"preamble,omitempty"`
 	// Said holds the digests of the request's last assistant messages, oldest first. Answer is the
 	// same digest of the response, or 0 if that is empty.
 	Said   []uint64 `json:"said,omitempty"`
@@ -206,13 +214,15 @@ type Shared struct {
 	Text   json.RawMessage `json:"text,omitempty"`
 }
 
-// Quote records that a new message repeats output of call Of: either an argument of its tool call
-// Arg, which starts a sub-agent, or its response. A response appears as the result of tool call
-// Result, or inside other text.
+// Quote records that a new message repeats the response of call Of, or an equal one: in the result of
+// tool call Result, or in other text. In older journals, it may instead repeat an argument of Of's tool
+// call Arg.
 type Quote struct {
 	Of     int64  `json:"of"`
 	Arg    string `json:"arg,omitempty"`
 	Result string `json:"result,omitempty"`
+	// Again is set if an earlier request had the same message.
+	Again bool `json:"again,omitempty"`
 }
 
 // ToolCall is a tool call in a response. It was complete at Ms, after Output tokens.
@@ -222,6 +232,7 @@ type ToolCall struct {
 	Args   json.RawMessage `json:"args,omitempty"` // omitted if redacted
 	Ms     float64         `json:"ms"`
 	Output int32           `json:"output,omitempty"`
+	Words  []uint64        `json:"words,omitempty"` // digests of its longer string arguments
 }
 
 // Experts locates a call's expert ids in the blob file: Rows × Layers × TopK little-endian uint16

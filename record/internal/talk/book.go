@@ -19,6 +19,9 @@ type Book struct {
 // comparedAnswers is how many of a request's assistant messages are matched to earlier responses.
 const comparedAnswers = 8
 
+// maxWords limits the digests of a request's prompts, and of a tool call's arguments.
+const maxWords = 256
+
 // prefix is the first messages of a call.
 type prefix struct {
 	seq      int64
@@ -38,9 +41,11 @@ func (b *Book) Entry(q *wire.Request, a *wire.Reply) *journal.Talk {
 	known := b.known(q.Chain)
 	t := &journal.Talk{
 		System: journal.Shared{Digest: q.SystemDigest()}, Offered: journal.Shared{Digest: q.ToolsDigest()},
-		Chain: q.Chain, Roles: q.Roles(), Next: q.After(a), Answers: q.Answers(), Quotes: b.outputs.quotes(q.Messages[known.messages:], known.messages == 0),
+		Chain: q.Chain, Roles: q.Roles(), Next: q.After(a), Answers: q.Answers(),
 		Base: known.seq, Keep: known.messages, Said: q.Said(comparedAnswers), Answer: q.Answer(a), Copied: copied(q, a),
 	}
+	t.Preamble, t.Bytes = q.Sizes()
+	b.listen(q, t)
 	if !strings.ContainsRune(t.Roles[:known.messages], wire.Assistant) {
 		t.Quotes = append(t.Quotes, b.outputs.summaries(q, !b.shared[t.System.Digest])...)
 	}
@@ -53,6 +58,9 @@ func (b *Book) Entry(q *wire.Request, a *wire.Reply) *journal.Talk {
 			continue
 		}
 		call := journal.ToolCall{ID: tool.ID, Name: tool.Name, Ms: tool.Ms, Output: tool.Output}
+		for _, word := range tool.Words() {
+			call.Words = appendDigest(call.Words, q, word)
+		}
 		if !b.redacted {
 			call.Args = JSON(tool.Args)
 		}
@@ -70,6 +78,30 @@ func (b *Book) Entry(q *wire.Request, a *wire.Reply) *journal.Talk {
 	t.Messages = texts(q.Messages[known.messages:])
 	t.Prompt, t.Reply = q.Prompt, a.ChatMessage()
 	return t
+}
+
+// listen notes what the new messages of a request quote, and the prompts that its response answers.
+func (b *Book) listen(q *wire.Request, t *journal.Talk) {
+	unanswered := strings.LastIndexByte(t.Roles, wire.Assistant) + 1
+	for i := min(t.Keep, unanswered); i < len(q.Messages); i++ {
+		for _, heard := range q.Messages[i].Heard() {
+			for _, of := range b.outputs.quoted(heard.Text) {
+				t.Quotes = append(t.Quotes, journal.Quote{Of: of, Result: heard.Result, Again: i < t.Keep})
+			}
+			if i >= unanswered && q.Messages[i].Role != wire.System && heard.Result == "" {
+				t.Prompts = appendDigest(t.Prompts, q, heard.Text)
+			}
+		}
+	}
+}
+
+// appendDigest appends the digest of a text that is too long to recur by chance.
+func appendDigest(digests []uint64, q *wire.Request, text string) []uint64 {
+	text = strings.TrimSpace(text)
+	if len(text) < minExactLen || len(digests) == maxWords {
+		return digests
+	}
+	return append(digests, q.TextDigest(text))
 }
 
 // Learn adds the conversation of a call whose entry has been written.

@@ -1,6 +1,7 @@
 package talk
 
 import (
+	"encoding/binary"
 	"slices"
 	"strings"
 	"unicode"
@@ -13,7 +14,7 @@ import (
 )
 
 const (
-	maxExact        = 1 << 14 // arguments and responses kept for exact matching
+	maxExact        = 1 << 14 // responses kept for exact matching
 	maxSubstrings   = 1 << 7  // responses kept for substring matching
 	minExactLen     = 16      // bytes; shorter texts match by chance
 	minPhraseLen    = 24      // likewise, as whole words inside other text
@@ -21,82 +22,71 @@ const (
 	maxSubstringLen = 1 << 17 // longer responses only match exactly
 )
 
-// outputIndex holds recent responses and tool arguments.
+// outputIndex holds recent responses.
 type outputIndex struct {
-	exact   map[uint64]journal.Quote // by text digest
-	order   []uint64                 // keys of exact, oldest first
-	answers []answer                 // oldest first
+	exact   map[uint64]int64 // the latest call with a response, by text digest
+	order   []uint64         // keys of exact, oldest first
+	answers []answer         // oldest first; no two have the same text
 }
 
+// answer is a response in its [plain] form.
 type answer struct {
 	seq  int64
 	text string
 }
 
-func newOutputIndex() outputIndex { return outputIndex{exact: map[uint64]journal.Quote{}} }
+func newOutputIndex() outputIndex { return outputIndex{exact: map[uint64]int64{}} }
 
 // add indexes a response. One copied from its own prompt is excluded from substring matching.
 func (s *outputIndex) add(seq int64, a *wire.Reply, copied bool) {
-	for i := range a.Tools {
-		for _, word := range a.Tools[i].Words() {
-			s.remember(word, journal.Quote{Of: seq, Arg: a.Tools[i].ID})
-		}
-	}
 	text := wire.Visible(a.Text())
-	s.remember(text, journal.Quote{Of: seq})
-	if !copied && len(text) >= minPhraseLen && len(text) <= maxSubstringLen {
-		s.answers = append(s.answers, answer{seq, text})
-		s.answers = s.answers[max(0, len(s.answers)-maxSubstrings):]
-	}
-}
-
-// remember indexes a text for exact matching, if it is long enough.
-func (s *outputIndex) remember(text string, q journal.Quote) {
-	if text = strings.TrimSpace(text); len(text) < minExactLen {
+	if len(text) < minExactLen {
 		return
 	}
 	digest := xxh3.HashString(text)
 	if _, known := s.exact[digest]; !known {
 		s.order = append(s.order, digest)
 	}
-	s.exact[digest] = q
+	s.exact[digest] = seq
 	if len(s.order) > maxExact {
 		delete(s.exact, s.order[0])
 		s.order = s.order[1:]
 	}
+	if copied || len(text) > maxSubstringLen {
+		return
+	}
+	text = strings.TrimSpace(plain(text))
+	if len(text) >= minPhraseLen {
+		s.answers = slices.DeleteFunc(s.answers, func(old answer) bool { return old.text == text })
+		s.answers = append(s.answers[max(0, len(s.answers)+1-maxSubstrings):], answer{seq, text})
+	}
 }
 
-// quotes finds earlier output in new messages: a tool argument that starts the conversation, a
-// response as a tool result, or a response inside other text.
-func (s *outputIndex) quotes(messages []wire.Message, begins bool) (all []journal.Quote) {
-	for i := range messages {
-		for _, heard := range messages[i].Heard() {
-			text := heard.Text
-			q, known := s.exact[xxh3.HashString(wire.Visible(text))]
-			switch {
-			case known && q.Arg == "":
-				all = append(all, journal.Quote{Of: q.Of, Result: heard.Result})
-			case known && begins && heard.Result == "":
-				all = append(all, q)
-			case heard.Result == "":
-				all = append(all, s.inside(text)...)
-			}
-		}
+// quoted returns the call whose response is text, or else those whose responses it contains.
+func (s *outputIndex) quoted(text string) []int64 {
+	if seq, known := s.exact[xxh3.HashString(wire.Visible(text))]; known {
+		return []int64{seq}
 	}
-	return all
+	return s.inside(text)
 }
 
 // summaries finds earlier responses in a new system prompt, or in the first assistant message if no
 // model wrote it. Agents put their summary there after a compaction.
 func (s *outputIndex) summaries(q *wire.Request, newSystem bool) (all []journal.Quote) {
-	if newSystem {
-		all = s.quotes(q.System, false)
+	var calls []int64
+	for i := 0; newSystem && i < len(q.System); i++ {
+		for _, heard := range q.System[i].Heard() {
+			calls = append(calls, s.quoted(heard.Text)...)
+		}
 	}
 	if i := strings.IndexByte(q.Roles(), wire.Assistant); i >= 0 {
 		text := wire.Visible(q.Messages[i].Text())
 		if _, known := s.exact[xxh3.HashString(text)]; !known {
-			all = append(all, s.inside(text)...)
+			calls = append(calls, s.inside(text)...)
 		}
+	}
+	for _, seq := range calls {
+		all = append(all, journal.Quote{Of: seq})
 	}
 	return all
 }
@@ -112,29 +102,52 @@ func copied(q *wire.Request, a *wire.Reply) bool {
 	})
 }
 
-// inside returns the responses that text contains.
-func (s *outputIndex) inside(text string) (all []journal.Quote) {
+// inside returns a call for each place at which text contains its response. It reads text once: a
+// bitmap of the responses' first bytes rules out nearly every position.
+func (s *outputIndex) inside(text string) (calls []int64) {
+	if len(s.answers) == 0 || len(text) < minPhraseLen {
+		return nil
+	}
+	var starts [1 << 10]uint64
 	for _, a := range s.answers {
-		if quoted(text, a.text) {
-			all = append(all, journal.Quote{Of: a.seq})
+		h := headHash(a.text)
+		starts[h/64] |= 1 << (h % 64)
+	}
+	text = plain(text)
+	for at := 0; at+minPhraseLen <= len(text) && len(calls) < maxSubstrings; at++ {
+		h := headHash(text[at:])
+		if starts[h/64]&(1<<(h%64)) == 0 {
+			continue
+		}
+		longest := answer{}
+		for _, a := range s.answers {
+			if len(a.text) > len(longest.text) && standsAt(text, at, a.text) {
+				longest = a
+			}
+		}
+		if longest.text != "" {
+			calls = append(calls, longest.seq)
+			at += len(longest.text) - 1
 		}
 	}
-	return all
+	return calls
 }
 
-// quoted reports whether text contains answer. A short answer must match at word boundaries.
-func quoted(text, answer string) bool {
+// headHash hashes the first 16 bytes of a text.
+func headHash(text string) uint16 {
+	const golden = 0x9e3779b97f4a7c15 // Fibonacci hashing
+	head := []byte(text[:16])
+	return uint16((binary.LittleEndian.Uint64(head)*golden + binary.LittleEndian.Uint64(head[8:])) * golden >> 48)
+}
+
+// standsAt reports whether text has answer at a position. A short answer must match at word boundaries.
+func standsAt(text string, at int, answer string) bool {
 	inWord := func(r rune, _ int) bool { // some scripts have no spaces between words
 		return unicode.In(r, unicode.Letter, unicode.Digit) && !unicode.In(r, unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai)
 	}
-	for at := 0; ; at++ {
-		i := strings.Index(text[at:], answer)
-		if i < 0 {
-			return false
-		}
-		at += i
-		if len(answer) >= minSubstringLen || !inWord(utf8.DecodeLastRuneInString(text[:at])) && !inWord(utf8.DecodeRuneInString(text[at+len(answer):])) {
-			return true
-		}
+	rest, found := strings.CutPrefix(text[at:], answer)
+	if !found || len(answer) >= minSubstringLen {
+		return found
 	}
+	return !inWord(utf8.DecodeLastRuneInString(text[:at])) && !inWord(utf8.DecodeRuneInString(rest))
 }

@@ -98,12 +98,14 @@ func (a *Reply) block(index int64, b gjson.Result) {
 		a.addText(b.Get("text"))
 	case "thinking":
 		a.addReasoning(b.Get("thinking"))
+		a.thought = true
 	case "tool_use", "server_tool_use", "mcp_tool_use":
 		a.tool(index, b.Get("id"), b.Get("name"), b.Get("input")).Server = kind != "tool_use"
 	case "compaction":
 		a.addReasoning(b.Get("content"))
 	case "redacted_thinking":
 		a.content = true
+		a.thought = true
 	}
 }
 

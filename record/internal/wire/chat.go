@@ -81,14 +81,13 @@ func chatChunk(body object, member string, a *Reply) {
 	}
 	a.addReasoning(reasoning(content))
 	next := int64(0)
-	content.Get("tool_calls").ForEach(func(_, c gjson.Result) bool {
+	for _, c := range content.Get("tool_calls").Array() { // SGLang sends null
 		if i := c.Get("index"); i.Exists() {
 			next = i.Int()
 		}
 		a.tool(next, c.Get("id"), firstOf(c, "function.name", "custom.name"), firstOf(c, "function.arguments", "custom.input"))
 		next++
-		return true
-	})
+	}
 	setString(&a.Finish, choice.get("finish_reason"))
 	a.ownMembers(body, choice)
 }

@@ -15,21 +15,28 @@ func link(chain, message, salt uint64) uint64 {
 	return xxh3.HashSeed(b[:], salt)
 }
 
-// inputDigest hashes a non-assistant message. It ignores null members and cache_control, which
-// moves as a conversation grows. A string equals a list of one text part.
+// inputDigest hashes a non-assistant message. It ignores null members; cache_control, which moves as
+// a conversation grows; and the message's id, which clients make up and models do not see. A string
+// equals a list of one text part.
 func inputDigest(role byte, v gjson.Result, salt uint64) uint64 {
 	h := xxh3.NewSeed(salt)
 	_, _ = h.Write([]byte{role})
 	content := v
 	if v.IsObject() {
+		content = gjson.Result{}
 		v.ForEach(func(key, value gjson.Result) bool {
-			if key.Str == "content" || key.Str == "output" {
+			switch key.Str {
+			case "content", "output":
 				content = value
-			} else if key.Str != "role" && key.Str != "type" {
+			case "role", "type", "id":
+			default:
 				member(h, key, value)
 			}
 			return true
 		})
+		if !content.Exists() {
+			content = v.Get("type")
+		}
 	}
 	if !content.IsArray() {
 		part(h, content)

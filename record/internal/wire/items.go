@@ -131,6 +131,7 @@ func (a *Reply) item(index int64, item gjson.Result) {
 		a.addText(asText(textOf(item.Get("content"))))
 	case kind == "reasoning":
 		a.addReasoning(asText(textOf(reasoningParts(item))))
+		a.thought = true
 	case by == clientCall || by == serverCall:
 		name := asText(cmp.Or(item.Get("name").Str, strings.TrimSuffix(kind, "_call")))
 		a.tool(index, CallID(item), name, argumentsOf(item)).Server = by == serverCall

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"encoding/json"
 	"strconv"
 	"strings"
@@ -41,25 +42,83 @@ func Canonical(text string) string {
 	return string(marshal(v))
 }
 
-// MessageDigest hashes a [Message]'s Raw text, with the same result in every process. It ignores
-// cache_control and reasoning, as the recorder does.
-func MessageDigest(api API, raw string) (digest uint64) {
-	v := gjson.Parse(Canonical(raw))
-	switch {
-	case api == Responses && v.Type == gjson.JSON:
-		if v.IsObject() {
-			v = gjson.Parse("[" + v.Raw + "]")
-		}
-		var r Request
-		r.items(v)
-		for i := range r.Messages {
-			digest = link(digest, r.Messages[i].digest, 0)
-		}
-		return digest
-	case !v.IsObject():
-		return inputDigest(System, withoutBilling(v), 0)
-	case api == Messages:
-		return anthropicMessage(v, 0).digest
-	}
-	return chatMessage(v, 0).digest
+// Part is a message, or one of the tool results in it.
+type Part struct {
+	Message
+	// Digest is the same in every process. It ignores cache_control, reasoning and all ids.
+	Digest uint64
 }
+
+// Parts splits a [Message]'s Raw text, so that each tool result stands alone. Their Raw texts are canonical.
+func Parts(api API, raw string) (parts []Part) {
+	v := gjson.Parse(Canonical(raw))
+	var r Request
+	switch {
+	case api == Responses && v.IsObject():
+		r.items(gjson.Parse("[" + v.Raw + "]"))
+	case api == Responses && v.IsArray():
+		r.items(v)
+	case !v.IsObject():
+		r.add(Message{Role: System, Raw: withoutBilling(v).Raw, digest: inputDigest(System, withoutBilling(v), 0)})
+	case api == Messages:
+		r.Messages = splitResults(v)
+	default:
+		r.add(chatMessage(v, 0))
+	}
+	for _, m := range r.Messages {
+		part := Part{m, m.digest}
+		switch {
+		case m.Role == Assistant:
+			part.Digest = xxh3.HashString(m.Said())
+		case len(m.Answers) > 0:
+			part.Digest = resultDigest(gjson.Parse(m.Raw))
+		}
+		parts = append(parts, part)
+	}
+	return parts
+}
+
+// splitResults returns an Anthropic message as one message for each tool result, and one for the rest.
+func splitResults(v gjson.Result) (all []Message) {
+	whole := anthropicMessage(v, 0)
+	if whole.Role != Tool {
+		return []Message{whole}
+	}
+	var rest []string
+	for _, block := range v.Get("content").Array() {
+		if block.Get("type").Str != "tool_result" {
+			rest = append(rest, block.Raw)
+			continue
+		}
+		m := Message{Role: Tool, Raw: block.Raw, digest: resultDigest(block)}
+		m.addResult(block.Get("tool_use_id"))
+		all = append(all, m)
+	}
+	if rest != nil {
+		all = append(all, anthropicMessage(gjson.Parse(`{"content":[`+strings.Join(rest, ",")+`],"role":"user"}`), 0))
+	}
+	return all
+}
+
+// resultDigest hashes a tool result without the id of its call.
+func resultDigest(v gjson.Result) uint64 {
+	var kept []string
+	for key, member := range v.ForEach {
+		if !strings.HasSuffix(key.Str, "_id") {
+			kept = append(kept, key.Raw+":"+member.Raw)
+		}
+	}
+	return inputDigest(Tool, gjson.Parse("{"+strings.Join(kept, ",")+"}"), 0)
+}
+
+// Said returns the text of an assistant message, followed by the arguments of its tool calls.
+func (m *Message) Said() string {
+	said := strings.TrimSpace(m.assistant.text)
+	for _, args := range m.assistant.args {
+		said += "\n" + Canonical(cmp.Or(args, "{}"))
+	}
+	return said
+}
+
+// Calls returns the ids of the tool calls in an assistant message.
+func (m *Message) Calls() []string { return m.assistant.ids }

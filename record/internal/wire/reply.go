@@ -38,6 +38,7 @@ type Reply struct {
 	ChunkIDs  []int32
 	text      strings.Builder
 	reasoning strings.Builder
+	thought   bool          // the response has a block of reasoning, perhaps without text
 	open      map[int64]int // stream index → position in Tools
 	nowMs     float64
 	content   bool   // the current chunk has content
@@ -230,6 +231,24 @@ func (a *Reply) tool(index int64, id, name, args gjson.Result) *ToolCall {
 	a.content = true
 	a.size += len(id.Raw) + len(name.Raw) + len(args.Raw)
 	return t
+}
+
+// Hidden returns how many output tokens are reasoning that the response withholds or only summarizes.
+// If the server does not count them, as Anthropic's does not, they are what the text leaves unexplained.
+func (a *Reply) Hidden() int32 {
+	const usualBytes, fewestBytes = 4, 2 // per token
+	tokens := int(a.report.Reasoning())
+	if tokens < 0 && a.thought {
+		visible := a.text.Len()
+		for i := range a.Tools {
+			visible += len(a.Tools[i].Name) + len(a.Tools[i].Args)
+		}
+		tokens = int(a.OutputTokens) - (visible+usualBytes-1)/usualBytes
+	}
+	if a.reasoning.Len() >= fewestBytes*tokens {
+		return 0
+	}
+	return int32(tokens)
 }
 
 // AtLimit reports whether the response was ended by its token limit.

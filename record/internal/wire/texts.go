@@ -1,6 +1,9 @@
 package wire
 
-import "github.com/tidwall/gjson"
+import (
+	"github.com/tidwall/gjson"
+	"github.com/zeebo/xxh3"
+)
 
 // Heard is a text in a non-assistant message.
 type Heard struct {
@@ -38,13 +41,36 @@ func appendTexts(all []Heard, content gjson.Result, result string) []Heard {
 	return all
 }
 
-// Words returns the string arguments of a tool call.
-func (t *ToolCall) Words() (all []string) {
-	gjson.Parse(t.Args).ForEach(func(_, v gjson.Result) bool {
-		if v.Type == gjson.String {
-			all = append(all, v.Str)
+// Words returns the strings in the arguments of a tool call, also in lists and objects.
+func (t *ToolCall) Words() []string {
+	const depth = 4
+	return appendStrings(nil, gjson.Parse(t.Args), depth)
+}
+
+func appendStrings(all []string, v gjson.Result, depth int) []string {
+	if v.Type == gjson.String {
+		return append(all, v.Str)
+	}
+	if v.Type == gjson.JSON && depth > 0 {
+		for _, inner := range v.ForEach {
+			all = appendStrings(all, inner, depth-1)
 		}
-		return true
-	})
+	}
 	return all
+}
+
+// TextDigest hashes a text with the request's salt.
+func (r *Request) TextDigest(text string) uint64 { return xxh3.HashStringSeed(text, r.salt) }
+
+// Sizes returns the bytes of the tool definitions and leading system messages, and of the whole conversation.
+func (r *Request) Sizes() (preamble, all int) {
+	preamble = len(r.Tools)
+	for i := range r.System {
+		preamble += len(r.System[i].Raw)
+	}
+	all = preamble
+	for i := range r.Messages {
+		all += len(r.Messages[i].Raw)
+	}
+	return preamble, all
 }

@@ -1,0 +1,217 @@
+package record_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// codingAgent is a real program from npm.
+type codingAgent struct {
+	pinned  string // package and version
+	program string // pattern of its executable below node_modules
+	logs    string // folder of its own logs below its home
+	// setUp returns the arguments and variables that point it at url, with telemetry and update checks off.
+	setUp func(home, url string) (args, env []string, err error)
+}
+
+var claudeCode = codingAgent{
+	pinned: "@anthropic-ai/claude-code@2.1.358", program: "@anthropic-ai/claude-code-*/claude", logs: ".claude/projects",
+	setUp: func(_, url string) (args, env []string, err error) {
+		return []string{"--allowedTools", "Read,Agent,Bash(sleep:*)", "--permission-mode", "default", "--model", "scripted", "--print"}, []string{
+			"ANTHROPIC_BASE_URL=" + url, "ANTHROPIC_API_KEY=dummy-key", "CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC=1",
+			"DISABLE_TELEMETRY=1", "DISABLE_ERROR_REPORTING=1", "DISABLE_AUTOUPDATER=1",
+		}, nil
+	},
+}
+
+const codexConfig = `model = "scripted"
+model_provider = "scripted"
+check_for_update_on_startup = false
+analytics.enabled = false
+feedback.enabled = false
+features = { plugins = false, apps = false }
+model_providers.scripted = { name = "scripted", base_url = "%s/v1", env_key = "DUMMY_KEY", wire_api = "responses" }
+`
+
+var codex = codingAgent{
+	pinned: "@openai/codex@0.177.3", program: "@openai/codex-*/vendor/*/bin/codex", logs: "sessions",
+	setUp: func(home, url string) (args, env []string, err error) {
+		err = os.WriteFile(filepath.Join(home, "config.toml"), fmt.Appendf(nil, codexConfig, url), 0o600)
+		return []string{"exec", "--skip-git-repo-check"}, []string{"CODEX_HOME=" + home, "DUMMY_KEY=dummy-key"}, err
+	},
+}
+
+// install returns the agent's executable, and installs it on first use.
+func (a *codingAgent) install(t *testing.T) string {
+	clients := os.Getenv("REPRISE_CLIENTS")
+	if clients == "" {
+		t.Skip("set REPRISE_CLIENTS to a folder for the coding agents, or run make clients")
+	}
+	dir := filepath.Join(clients, filepath.Base(a.pinned))
+	pattern := filepath.Join(dir, "node_modules", a.program)
+	if found, _ := filepath.Glob(pattern); found == nil {
+		if text, err := exec.Command("npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", "--prefix", dir, a.pinned).CombinedOutput(); err != nil {
+			t.Skipf("%s cannot be installed: %v: %s", a.pinned, err, text)
+		}
+	}
+	found, _ := filepath.Glob(pattern)
+	if found == nil {
+		t.Fatalf("%s has no %s", a.pinned, a.program)
+	}
+	return found[0]
+}
+
+// run gives the agent a task in a new home, and returns its output and the folder of its logs. It inherits
+// no variable, and its proxy refuses every request to another host.
+func (a *codingAgent) run(t *testing.T, program, url, task string) (output, logs string) {
+	t.Helper()
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		t.Errorf("%s tried to reach %s", a.pinned, req.Host)
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	defer proxy.Close()
+	home, work := t.TempDir(), t.TempDir()
+	args, env, err := a.setUp(home, url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"parser.txt", "printer.txt"} {
+		if err := os.WriteFile(filepath.Join(work, name), []byte("The text of "+name+".\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	var said, errors strings.Builder
+	cmd := exec.CommandContext(ctx, program, append(args, task)...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = work, &said, &errors, 5*time.Second
+	cmd.Env = append(env, "HOME="+home, "TMPDIR="+t.TempDir(), "PATH=/usr/bin:/bin", "DO_NOT_TRACK=1",
+		"HTTP_PROXY="+proxy.URL, "HTTPS_PROXY="+proxy.URL, "ALL_PROXY="+proxy.URL, "NO_PROXY=127.0.0.1")
+	if err := cmd.Run(); err != nil {
+		t.Fatalf("%s: %v\n%s%s", a.pinned, err, &said, &errors)
+	}
+	return said.String(), filepath.Join(home, a.logs)
+}
+
+const (
+	review       = "Review the project."
+	checkParser  = "Check the parser, please."
+	checkPrinter = "Check the printer, please."
+	verdict      = "The review is complete."
+)
+
+// reviewScripts has parallel tools and two sub-agents. One ends while the other runs a tool.
+func reviewScripts(read func(file string) use, slow use, delegate ...step) map[string][]step {
+	const pause = 300 * time.Millisecond
+	return map[string][]step{
+		review:       slices.Concat([]step{{uses: []use{read("parser.txt"), read("printer.txt")}, takes: pause}}, delegate, []step{{says: verdict, takes: pause}}),
+		checkParser:  {{uses: []use{read("parser.txt")}, takes: pause}, {says: "The parser has no faults that I can find.", takes: 5 * pause}},
+		checkPrinter: {{uses: []use{slow}, takes: pause}, {says: "The printer passes both of its tests.", takes: pause}},
+	}
+}
+
+func claudeScripts(background bool, waiting ...step) map[string][]step {
+	agent := func(prompt string) use {
+		return use{"Agent", object{"description": "Check", "prompt": prompt, "subagent_type": "general-purpose", "run_in_background": background}}
+	}
+	return reviewScripts(func(file string) use { return use{"Read", object{"file_path": file}} }, use{"Bash", object{"command": "sleep 1.9; sleep 1.9"}},
+		append([]step{{uses: []use{agent(checkParser), agent(checkPrinter)}}}, waiting...)...)
+}
+
+func codexScripts() map[string][]step {
+	command := func(text string) use { return use{"exec_command", object{"cmd": text}} }
+	spawn := func(prompt string) use { return use{"multi_agent_v1.spawn_agent", object{"message": prompt}} }
+	wait := func(agent string) step {
+		return step{uses: []use{{"multi_agent_v1.wait_agent", object{"targets": []string{agent}}}}, takes: 300 * time.Millisecond}
+	}
+	return reviewScripts(func(file string) use { return command("cat " + file) }, command("sleep 4"),
+		step{uses: []use{spawn(checkParser), spawn(checkPrinter)}}, wait("$AGENT1"), wait("$AGENT2"))
+}
+
+// A real agent's recording has the graph of its own log, and the agent runs to its end against the player.
+func TestCodingAgentsRunUnchanged(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		agent   codingAgent
+		scripts map[string][]step
+	}{
+		{"claude-code", claudeCode, claudeScripts(false)},
+		{"claude-code-background", claudeCode, claudeScripts(true,
+			step{says: "Both helpers are at work now.", takes: 300 * time.Millisecond}, step{says: "One of the helpers has reported.", takes: 300 * time.Millisecond})},
+		{"codex", codex, codexScripts()},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			program := c.agent.install(t)
+			s := start(t, &model{scripts: c.scripts})
+			output, logs := c.agent.run(t, program, s.url, review)
+			recorded, _, path := s.finish()
+			if !strings.Contains(output, verdict) {
+				t.Fatalf("recorded: %s", output)
+			}
+			if got, want := shape(recorded), shape(tasksOf(t, logs)); got != want {
+				t.Errorf("recorded:\n%s\nlogged:\n%s", got, want)
+			}
+			p := player(t, path)
+			p.Tolerant = true
+			p.Log = func(line string) { t.Log(line) }
+			server := httptest.NewServer(p)
+			defer server.Close()
+			output, _ = c.agent.run(t, program, server.URL, review)
+			if answers, played, missed := p.Counts(); !strings.Contains(output, verdict) || played != answers || missed > 0 {
+				t.Errorf("%d of %d answers played, %d requests missed: %s", played, answers, missed, output)
+			}
+		})
+	}
+}
+
+// shape describes tasks without times and ids. A call is named by the length of its agent's first prompt
+// and its own, and each node lists the dependencies that no other one implies.
+func shape(tasks []*trace.Task) string {
+	var lines []string
+	for _, task := range tasks {
+		names := make([]string, len(task.Nodes))
+		for i, n := range task.Nodes {
+			names[i] = fmt.Sprintf("%d+%d", n.InputTokens, n.OutputTokens)
+			if n.Kind != trace.LLM {
+				names[i] = fmt.Sprintf("%s:%s", n.Kind, n.Name)
+			}
+		}
+		lines = append(lines, dependencies(task, names)...)
+	}
+	slices.Sort(lines)
+	return fmt.Sprintf("%d tasks\n%s", len(tasks), strings.Join(lines, "\n"))
+}
+
+// dependencies returns a line for each node, with the dependencies that no other one implies.
+func dependencies(task *trace.Task, names []string) (lines []string) {
+	above := make([]map[int32]bool, len(task.Nodes))
+	for i, n := range task.Nodes {
+		above[i] = map[int32]bool{}
+		for _, e := range n.After {
+			for k := range above[e.From] {
+				above[i][k] = true
+			}
+		}
+		var direct []string
+		for _, e := range n.After {
+			if !above[i][e.From] {
+				direct = append(direct, names[e.From])
+			}
+			above[i][e.From] = true
+		}
+		slices.Sort(direct)
+		lines = append(lines, names[i]+" after "+strings.Join(direct, " "))
+	}
+	return lines
+}

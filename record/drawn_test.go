@@ -1,0 +1,394 @@
+package record_test
+
+import (
+	"crypto/rand"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tidwall/gjson"
+	"pgregory.net/rapid"
+
+	"github.com/reprise-sim/reprise/record"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// program is what an agent does for a prompt: some turns, then an answer.
+type program struct {
+	prompt, answer string
+	turns          [][]action // the tool calls of each turn; none ends the turn until a notice comes
+	takes          []time.Duration
+}
+
+// action is a tool call.
+type action struct {
+	name  string // of the tool; see the constants
+	takes time.Duration
+	sub   *program // the sub-agent that it runs, starts or waits for
+}
+
+// Tools that concern sub-agents.
+const (
+	runs   = "agent"
+	starts = "spawn_agent"
+	awaits = "wait_agent"
+	idles  = "" // no tool: the agent ends its turn, and a notice wakes it
+)
+
+// scripts adds the model's part of a program and of its sub-agents.
+func (p *program) scripts(all map[string][]step) map[string][]step {
+	var script []step
+	for i, turn := range p.turns {
+		s := step{takes: p.takes[i]}
+		for _, a := range turn {
+			switch a.name {
+			case idles:
+				s.says = "I wait."
+			case runs, starts:
+				s.uses = append(s.uses, use{a.name, object{"prompt": a.sub.prompt}})
+				a.sub.scripts(all)
+			default:
+				s.uses = append(s.uses, use{a.name, object{}})
+			}
+		}
+		script = append(script, s)
+	}
+	all[p.prompt] = append(script, step{says: p.answer, takes: p.takes[len(p.turns)]})
+	return all
+}
+
+// style is the way in which a harness talks.
+type style struct {
+	path    string
+	headers bool                       // it names sessions and their parents
+	wrap    func(answer string) string // passes on a sub-agent's answer
+}
+
+var (
+	verbatim = func(answer string) string { return answer }
+	indented = func(answer string) string { // as Claude Code does, with a new id in every run
+		return "The report follows:\n  " + strings.ReplaceAll(answer, "\n", "\n  ") + "\nagentId: 1" + rand.Text()
+	}
+	inJSON = func(answer string) string { return jsonOf(object{"completed": answer}) } // as Codex does
+)
+
+// harness runs programs against a handler, and notes the graph that they make.
+type harness struct {
+	style
+	handler http.Handler
+	mu      sync.Mutex
+	task    trace.Task // of all jobs
+	names   []string
+	failure string
+}
+
+func (h *harness) node(name string, after ...int32) int32 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var n trace.Node
+	for _, from := range slices.Compact(slices.Sorted(slices.Values(after))) {
+		n.After = append(n.After, trace.Edge{From: from})
+	}
+	h.task.Nodes = append(h.task.Nodes, n)
+	h.names = append(h.names, name)
+	return int32(len(h.names) - 1)
+}
+
+// run is a program that is running.
+type run struct {
+	*harness
+	session, parent string
+	messages        []any
+	started         map[*program]func() (answer string, last int32)
+}
+
+// run runs a program after some nodes. It returns its answer and its last call.
+func (h *harness) run(p *program, parent string, after ...int32) (answer string, last int32) {
+	r := &run{harness: h, session: rand.Text(), parent: parent, started: map[*program]func() (string, int32){}}
+	r.user(p.prompt)
+	for i := 0; ; i++ {
+		text, ids, response := r.call()
+		last = h.node(response, after...)
+		if i == len(p.turns) {
+			return text, last
+		}
+		after = r.turn(p.turns[i], ids, last)
+	}
+}
+
+// turn runs the actions of a call side by side, and returns the nodes for which the next call waits.
+func (r *run) turn(actions []action, ids []string, call int32) (after []int32) {
+	results, ends := make([]string, len(actions)), make([]int32, len(actions))
+	var all sync.WaitGroup
+	for k, a := range actions {
+		if a.name == starts {
+			r.start(a, call)
+		}
+		result := r.started[a.sub]
+		all.Go(func() {
+			switch a.name {
+			case runs:
+				time.Sleep(a.takes)
+				results[k], ends[k] = r.harness.run(a.sub, r.session, call)
+				results[k] = r.wrap(results[k])
+			case awaits, idles:
+				results[k], ends[k] = result()
+				results[k] = r.wrap(results[k])
+			default:
+				time.Sleep(a.takes)
+				results[k], ends[k] = "ok", r.node(a.name, call)
+			}
+		})
+	}
+	all.Wait()
+	time.Sleep(time.Millisecond)
+	r.results(ids, results)
+	for k, a := range actions {
+		if a.name == idles || a.name == awaits && r.path == "/v1/responses" {
+			r.user("<notice>" + results[k] + "</notice>")
+		}
+	}
+	return append(ends, call)
+}
+
+// start runs a sub-agent in the background.
+func (r *run) start(a action, call int32) {
+	var answer string
+	var last int32
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		time.Sleep(a.takes)
+		answer, last = r.harness.run(a.sub, r.session, call)
+	}()
+	r.started[a.sub] = func() (string, int32) {
+		<-done
+		return answer, last
+	}
+}
+
+func (r *run) user(text string) {
+	m := object{"role": "user", "content": text}
+	if r.path == "/v1/responses" {
+		m["id"] = rand.Text()
+	}
+	r.messages = append(r.messages, m)
+}
+
+// results adds tool results, in a new order in every run.
+func (r *run) results(ids, texts []string) {
+	var all []any
+	for k, id := range ids {
+		m := map[string]object{
+			chatPath:        {"role": "tool", "tool_call_id": id, "content": texts[k]},
+			"/v1/messages":  {"type": "tool_result", "tool_use_id": id, "content": texts[k]},
+			"/v1/responses": {"type": "function_call_output", "id": rand.Text(), "call_id": id, "output": texts[k]},
+		}[r.path]
+		all = append(all, m)
+	}
+	if _, playing := r.handler.(*record.Player); playing {
+		slices.Reverse(all)
+	}
+	if r.path == "/v1/messages" && all != nil {
+		all = []any{object{"role": "user", "content": all}}
+	}
+	r.messages = append(r.messages, all...)
+}
+
+// call sends the conversation and adds the answer to it. It returns its text, its tool call ids and its own id.
+func (r *run) call() (text string, ids []string, response string) {
+	body := object{"model": "m", "messages": r.messages}
+	if r.path == "/v1/responses" {
+		body = object{"model": "m", "input": r.messages}
+	}
+	req, w := httptest.NewRequest(http.MethodPost, r.path, strings.NewReader(jsonOf(body))), httptest.NewRecorder()
+	if r.headers {
+		req.Header.Set("X-Session-Id", r.session)
+		req.Header.Set("X-Parent-Session-Id", r.parent)
+	}
+	r.handler.ServeHTTP(w, req)
+	a := gjson.Parse(w.Body.String())
+	if w.Code != http.StatusOK {
+		r.mu.Lock()
+		r.failure = a.Raw
+		r.mu.Unlock()
+	}
+	var calls gjson.Result
+	switch r.path {
+	case chatPath:
+		r.messages = append(r.messages, a.Get("choices.0.message").Value())
+		text, calls = a.Get("choices.0.message.content").Str, a.Get("choices.0.message.tool_calls.#.id")
+	case "/v1/messages":
+		r.messages = append(r.messages, object{"role": "assistant", "content": a.Get("content").Value()})
+		text, calls = a.Get("content.0.text").Str, a.Get("content.#.id")
+	default:
+		for _, item := range a.Get("output").Array() {
+			r.messages = append(r.messages, item.Value())
+		}
+		text, calls = a.Get("output.0.content.0.text").Str, a.Get("output.#.call_id")
+	}
+	for _, id := range calls.Array() {
+		ids = append(ids, id.Str)
+	}
+	return text, ids, a.Get("id").Str
+}
+
+// jobs runs programs side by side, in virtual time.
+func (h *harness) jobs(all []*program) {
+	var running sync.WaitGroup
+	for i, p := range all {
+		running.Go(func() {
+			time.Sleep(time.Duration(i) * 7 * time.Millisecond)
+			h.run(p, "")
+		})
+	}
+	running.Wait()
+}
+
+// inMemory is a transport that calls a handler.
+type inMemory struct{ http.Handler }
+
+func (m inMemory) RoundTrip(req *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	m.ServeHTTP(w, req)
+	resp := w.Result()
+	resp.Request = req
+	return resp, nil
+}
+
+// recordJobs runs programs through the recorder. It returns the graph that they made, and the path of the trace.
+func recordJobs(t *testing.T, s style, jobs []*program) (h *harness, path string) {
+	path = filepath.Join(t.TempDir(), "t.jsonl")
+	m := &model{scripts: map[string][]step{}}
+	for _, p := range jobs {
+		p.scripts(m.scripts)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		r, err := record.New(record.Options{
+			Upstream: &url.URL{Scheme: "http", Host: "model.invalid"}, Transport: inMemory{m},
+			Journal: path + ".journal", Ask: record.AskNever, IDs: record.IDsAnswer,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		h = &harness{style: s, handler: r}
+		h.jobs(jobs)
+		if err := r.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	})
+	if _, err := record.Finish(path+".journal", path, ""); err != nil {
+		t.Fatal(err)
+	}
+	return h, path
+}
+
+// mismatch says how the recording of programs differs from what they did, or how playing it fails.
+func mismatch(t *testing.T, s style, jobs []*program) string {
+	h, path := recordJobs(t, s, jobs)
+	responses := map[string]string{}
+	for _, row := range callRows(t, path) {
+		responses[row.Get("node").Str] = row.Get("response").Str
+	}
+	var got []string
+	tasks := tasksOf(t, path)
+	for _, task := range tasks {
+		var names []string
+		for _, n := range task.Nodes {
+			names = append(names, n.Name+responses[n.ID])
+		}
+		got = append(got, dependencies(task, names)...)
+	}
+	want := dependencies(&h.task, h.names)
+	slices.Sort(got)
+	slices.Sort(want)
+	if len(tasks) != len(jobs) || !slices.Equal(got, want) {
+		return fmt.Sprintf("%d tasks:\n%s\nwant %d:\n%s", len(tasks), strings.Join(got, "\n"), len(jobs), strings.Join(want, "\n"))
+	}
+	synctest.Test(t, func(t *testing.T) {
+		p := player(t, path)
+		p.Tolerant = true
+		h = &harness{style: s, handler: p}
+		h.jobs(jobs)
+		if answers, played, _ := p.Counts(); played != answers {
+			h.failure += fmt.Sprintf(" %d of %d answers played", played, answers)
+		}
+	})
+	return h.failure
+}
+
+// drawer draws programs with distinct prompts and answers.
+type drawer struct {
+	*rapid.T
+	count int
+}
+
+func (d *drawer) duration() time.Duration {
+	return time.Duration(rapid.IntRange(1, 2000).Draw(d.T, "ms")) * time.Millisecond
+}
+
+func (d *drawer) program(depth int) *program {
+	d.count++
+	name := strings.Repeat("x", d.count)
+	p := &program{prompt: "Look into the part " + name + ".", answer: "The part " + name + " is \"sound\":\nit has no <faults> — none."}
+	var started []*program
+	collect := func() {
+		p.turns = append(p.turns, []action{{name: rapid.SampledFrom([]string{awaits, idles}).Draw(d.T, "collects"), sub: started[0]}})
+		started = started[1:]
+	}
+	for range rapid.IntRange(0, 3-depth).Draw(d.T, "turns") {
+		var turn []action
+		for range rapid.IntRange(1, 3-depth/2).Draw(d.T, "calls") {
+			a := action{name: rapid.SampledFrom([]string{"read", "test", runs, starts}[:4-depth/2*2]).Draw(d.T, "tool"), takes: d.duration()}
+			if a.name == runs || a.name == starts {
+				a.sub = d.program(depth + 1)
+			}
+			if a.name == starts {
+				started = append(started, a.sub)
+			}
+			turn = append(turn, a)
+		}
+		p.turns = append(p.turns, turn)
+		if len(started) > 0 && rapid.Bool().Draw(d.T, "waits") {
+			collect()
+		}
+	}
+	for len(started) > 0 {
+		collect()
+	}
+	for range len(p.turns) + 1 {
+		p.takes = append(p.takes, d.duration())
+	}
+	return p
+}
+
+// Whatever agents do, in whichever API and with or without headers, the recording has their calls, tool runs
+// and dependencies, and they run to their end against it.
+func TestDrawnAgentsKeepTheirGraph(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs thousands of calls")
+	}
+	rapid.Check(t, func(rt *rapid.T) {
+		s := style{
+			path:    rapid.SampledFrom([]string{chatPath, "/v1/messages", "/v1/responses"}).Draw(rt, "api"),
+			headers: rapid.Bool().Draw(rt, "headers"),
+			wrap:    []func(string) string{verbatim, indented, inJSON}[rapid.IntRange(0, 2).Draw(rt, "wrap")],
+		}
+		d := &drawer{T: rt}
+		jobs := []*program{d.program(0)}
+		if rapid.Bool().Draw(rt, "two jobs") {
+			jobs = append(jobs, d.program(1))
+		}
+		if problem := mismatch(t, s, jobs); problem != "" {
+			rt.Fatal(problem)
+		}
+	})
+}

@@ -1,0 +1,176 @@
+package cassette
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+	"github.com/zeebo/xxh3"
+
+	"github.com/reprise-sim/reprise/record/internal/journal"
+)
+
+// word matches a word, an id, a date or a path. None of its bytes needs an escape in JSON.
+var word = regexp.MustCompile(`[\w./-]*\w`)
+
+// volatile reports whether a word may change from run to run.
+func volatile(word string) bool { return strings.ContainsAny(word, "0123456789/") }
+
+// gist hashes a text without its volatile words.
+func gist(text string) uint64 {
+	return xxh3.HashString(word.ReplaceAllStringFunc(text, func(w string) string {
+		if volatile(w) {
+			return "0"
+		}
+		return w
+	}))
+}
+
+// alias is an id or a path that has changed since the recording.
+type alias struct{ recorded, now string }
+
+// names returns the ids and paths in a text, by the word before them.
+func names(text string) (after map[string][]string, order []string) {
+	const shortest, shortestID = 8, 4
+	after = map[string][]string{}
+	before := ""
+	for _, w := range word.FindAllString(text, -1) {
+		if !volatile(w) {
+			before = w
+			continue
+		}
+		number := strings.Trim(w, "0123456789.-") == ""
+		labelled := strings.HasSuffix(strings.ToLower(before), "id") && len(after[before]) == 0
+		if len(w) >= shortest && !number || len(w) >= shortestID && labelled {
+			if after[before] == nil {
+				order = append(order, before)
+			}
+			after[before] = append(after[before], w)
+		}
+	}
+	return after, order
+}
+
+// aliases pairs the ids and paths that stand at the same places of differing messages, the longest first.
+// A name that the request still has is no alias: its place in a list may have changed.
+func aliases(differences []difference) (all []alias) {
+	known := map[string]bool{}
+	for _, d := range differences {
+		got, recorded := d.texts()
+		now, _ := names(got)
+		then, order := names(recorded)
+		for _, list := range now {
+			for _, name := range list {
+				known[name] = true
+			}
+		}
+		for _, before := range order {
+			for i, name := range then[before] {
+				if !known[name] && len(now[before]) == len(then[before]) {
+					known[name] = true
+					all = append(all, alias{name, now[before][i]})
+				}
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b alias) int { return len(b.recorded) - len(a.recorded) })
+	return all
+}
+
+// deltaPaths are the places at which the APIs stream a text or a tool call's arguments in pieces.
+var deltaPaths = []string{
+	"delta.partial_json", "delta.text", "delta", "choices.0.delta.tool_calls.0.function.arguments", "choices.0.delta.content", "choices.0.text",
+}
+
+// piece is a part of a response. If it is a delta, text holds that, still escaped, between head and tail.
+type piece struct {
+	ms               float64
+	head, text, tail string
+	delta            bool
+}
+
+func newPiece(ms float64, data []byte) piece {
+	text := string(data)
+	at := bytes.Index(data, []byte("data: ")) + len("data: ")
+	if isEvent := bytes.HasPrefix(data, []byte("data: ")) || bytes.HasPrefix(data, []byte("event: ")); isEvent {
+		for _, path := range deltaPaths {
+			if v := gjson.Get(text[at:], path); v.Str != "" && v.Index > 0 && len(v.Raw) > 2 {
+				from, to := at+v.Index+1, at+v.Index+len(v.Raw)-1
+				return piece{ms, text[:from], text[from:to], text[to:], true}
+			}
+		}
+	}
+	return piece{ms: ms, text: text}
+}
+
+// substitute returns a response with aliases replaced, and those that it had. The model's recorded answer
+// may name a sub-agent or a folder that the agent now knows by another name.
+func substitute(tape *journal.Tape, all []alias) (*journal.Tape, []alias) {
+	if len(all) == 0 {
+		return tape, nil
+	}
+	var pieces []piece
+	for ms, data := range tape.All {
+		pieces = append(pieces, newPiece(ms, data))
+	}
+	var deltas []*string
+	r := replacer{all: all}
+	for i := range pieces {
+		if p := &pieces[i]; p.delta {
+			deltas = append(deltas, &p.text)
+		} else {
+			r.replace([]*string{&p.text})
+		}
+	}
+	r.replace(deltas)
+	changed := &journal.Tape{Type: tape.Type}
+	for _, p := range pieces {
+		changed.Add(p.ms, []byte(p.head+p.text+p.tail))
+	}
+	return changed, r.used
+}
+
+type replacer struct{ all, used []alias }
+
+// replace replaces the aliases in the text that fragments make up. An alias that spans several goes into the
+// first of them.
+func (r *replacer) replace(fragments []*string) {
+	var joined strings.Builder
+	for _, f := range fragments {
+		joined.WriteString(*f)
+	}
+	text := joined.String()
+	present := slices.DeleteFunc(slices.Clone(r.all), func(a alias) bool { return !strings.Contains(text, a.recorded) })
+	if len(present) == 0 {
+		return
+	}
+	at, end := 0, 0
+	for _, f := range fragments {
+		var out strings.Builder
+		for end += len(*f); at < end; {
+			i := slices.IndexFunc(present, func(a alias) bool { return standsAt(text, at, a.recorded) })
+			if i < 0 {
+				out.WriteByte(text[at])
+				at++
+				continue
+			}
+			out.WriteString(present[i].now)
+			at += len(present[i].recorded)
+			if !slices.Contains(r.used, present[i]) {
+				r.used = append(r.used, present[i])
+			}
+		}
+		*f = out.String()
+	}
+}
+
+// standsAt reports whether JSON text has a name at a position, not as part of a longer word.
+func standsAt(text string, at int, name string) bool {
+	inWord := func(i int) bool {
+		return i >= 0 && i < len(text) && ('0' <= text[i] && text[i] <= '9' || 'a' <= text[i]|0x20 && text[i]|0x20 <= 'z')
+	}
+	afterEscape := at >= 2 && text[at-2] == '\\'
+	return strings.HasPrefix(text[at:], name) && (afterEscape || !inWord(at-1)) && !inWord(at+len(name))
+}

@@ -1,0 +1,138 @@
+package graph
+
+import (
+	"slices"
+	"sort"
+	"strings"
+)
+
+// future knows what later calls bring, while earlier ones are being placed.
+type future struct {
+	results map[string][]*item   // the calls that bring the result of a tool call id, by start time
+	hearers map[response][]*item // the calls that quote a response in an ongoing conversation, by start time
+	prompts map[uint64]bool      // digests of all prompts
+	resumed map[uint64]bool      // digests of the conversations in which a user message follows an answer
+}
+
+// response identifies what a call said. Calls that said the same have the same value.
+type response struct {
+	digest uint64
+	seq    int64 // only without a digest
+}
+
+// said returns a call's response. The call may be nil.
+func (it *item) said() response {
+	switch {
+	case it == nil:
+		return response{}
+	case it.call.Talk != nil && it.call.Talk.Answer != 0:
+		return response{digest: it.call.Talk.Answer}
+	}
+	return response{seq: it.call.Seq}
+}
+
+// newFuture indexes calls, which are sorted by start time.
+func newFuture(calls []*item, bySeq map[int64]*item) future {
+	f := future{results: map[string][]*item{}, hearers: map[response][]*item{}, prompts: map[uint64]bool{}, resumed: map[uint64]bool{}}
+	for _, it := range calls {
+		t := it.call.Talk
+		if t == nil {
+			continue
+		}
+		for _, id := range t.NewAnswers() {
+			f.results[id] = append(f.results[id], it)
+		}
+		for _, word := range t.Prompts {
+			f.prompts[word] = true
+		}
+		if i := strings.LastIndex(t.Roles, "au"); i >= 0 && i < len(t.Chain) {
+			f.resumed[t.Chain[i]] = true
+		}
+		ongoing := strings.ContainsAny(t.Roles, "at") || it.call.Who.Previous != ""
+		for _, q := range t.Quotes {
+			if said := bySeq[q.Of].said(); ongoing && q.Arg == "" {
+				f.hearers[said] = append(f.hearers[said], it)
+			}
+		}
+	}
+	return f
+}
+
+// startingAfter returns the calls that start after o.
+func startingAfter(calls []*item, o *item) []*item {
+	return calls[sort.Search(len(calls), func(i int) bool { return calls[i].order > o.order }):]
+}
+
+// result returns the first call that brings the result of one of o's tool calls, or nil.
+func (f *future) result(o *item, id string) *item {
+	for _, user := range startingAfter(f.results[id], o) {
+		if o.answeredBy(user.start) {
+			return user
+		}
+	}
+	return nil
+}
+
+// isLast reports whether o is its agent's final call: none of its tool calls got a result.
+func (f *future) isLast(o *item) bool {
+	if o.call.Talk == nil {
+		return true
+	}
+	for _, tool := range o.call.Talk.Tools {
+		if len(f.results[tool.ID]) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// idles reports whether o only ends its agent's turn until a sub-agent of its own wakes it.
+func (f *future) idles(o *item) bool {
+	return o.agent.delegates && o.call.Talk != nil && f.resumed[o.call.Talk.Next]
+}
+
+// heardAfter reports whether a call that starts after it quotes o's response.
+func (f *future) heardAfter(o, it *item) bool { return len(startingAfter(f.hearers[o.said()], it)) > 0 }
+
+// final follows the tool results from a call to the last one of its loop.
+func (f *future) final(it *item) *item {
+	for it.call.Talk != nil && len(it.call.Talk.Tools) > 0 {
+		next := f.result(it, it.call.Talk.Tools[0].ID)
+		if next == nil {
+			break
+		}
+		it = next
+	}
+	return it
+}
+
+// likeliest chooses among tool calls with equal arguments the one that a sub-agent runs: that whose agent
+// is the first to quote its answer, or else the first to go on after it, or else the oldest.
+func (f *future) likeliest(first *item, all []*delegation) *delegation {
+	if len(all) == 1 {
+		return all[0]
+	}
+	last := f.final(first)
+	byTool := map[string]*delegation{}
+	for _, d := range slices.Backward(all) {
+		byTool[d.tool] = d
+	}
+	hearers := startingAfter(f.hearers[last.said()], last)
+	for _, h := range hearers[:min(len(hearers), maxAlike)] {
+		if h.start < last.end || len(byTool) < len(all) { // some servers number tool calls from 0 in every response
+			continue
+		}
+		for _, id := range slices.Backward(h.call.Talk.Joined().Answers) {
+			if d := byTool[id]; d != nil {
+				return d
+			}
+		}
+	}
+	best := all[0]
+	for _, d := range all {
+		if d.dueMs >= last.end && (best.dueMs < last.end || d.dueMs < best.dueMs) {
+			best = d
+		}
+	}
+	return best
+}

@@ -1,0 +1,258 @@
+package graph
+
+import (
+	"slices"
+	"strings"
+)
+
+// gap is the time between a call and the one before it, and what the agent waited for in it.
+type gap struct {
+	it, before *item
+	prompted   bool    // the request has a new user message
+	results    []int   // before's tool calls whose results it brings, and for which no sub-agent stands
+	ends       []*item // calls of other agents that it waits for
+	waitedMs   float64 // the end of the last sub-agent that stands for a tool call; 0 if there is none
+	// heard lists the tool results that quote a response; "" is any other message.
+	heard map[response][]string
+}
+
+const (
+	// noticeMs is the longest time from the end of a sub-agent to a message that is taken for its notice
+	// although it does not quote the answer.
+	noticeMs = 5000
+	// reactionMs is the longest time that an agent needs to go on after a sub-agent.
+	reactionMs = 250
+)
+
+// awaited finds the calls of other agents that a call waits for. Only its agent's own descendants can
+// stand for its tool calls.
+func (b *builder) awaited(it, before *item) *gap {
+	g := b.newGap(it, before)
+	brought := len(g.results) > 0
+	for _, i := range slices.Clone(g.results) { // another branch of the conversation has had these results
+		for _, o := range b.waits[toolCall{before, g.toolID(i)}] {
+			b.replace(g, g.toolID(i), o)
+		}
+	}
+	var unnamed []*item // sub-agents of before whose tool call is unknown
+	it.agent.reports = slices.DeleteFunc(it.agent.reports, func(r report) bool {
+		if r.call.end > it.start {
+			return false
+		}
+		if b.hear(g, r) {
+			return true
+		}
+		switch {
+		case r.call.agent.last != r.call || b.future.idles(r.call):
+			return true
+		case b.future.heardAfter(r.call, it):
+			return false
+		case r.child.starter == before && r.child.via == "":
+			if r.call.open {
+				unnamed = append(unnamed, r.call)
+			}
+			return true
+		}
+		return b.guess(g, r) || r.call.agent != r.child
+	})
+	b.replaceUnnamed(g, unnamed)
+	b.others(g, brought)
+	return g
+}
+
+func (b *builder) newGap(it, before *item) *gap {
+	g := &gap{it: it, before: before}
+	t := it.call.Talk
+	if t == nil {
+		return g
+	}
+	g.prompted = newUser(before.call.Talk, t, it.matchedBy)
+	for _, id := range t.Answers {
+		if i := issued(before, id); i >= 0 && it.matchedBy != Dropped && !slices.Contains(g.results, i) {
+			g.results = append(g.results, i)
+		}
+	}
+	for _, q := range t.Quotes {
+		if g.heard == nil {
+			g.heard = map[response][]string{}
+		}
+		if said := b.bySeq[q.Of].said(); q.Arg == "" {
+			g.heard[said] = append(g.heard[said], q.Result)
+		}
+	}
+	return g
+}
+
+func (g *gap) toolID(i int) string { return g.before.call.Talk.Tools[i].ID }
+
+// named returns the ids of the remaining tool calls whose names contain one of the words.
+func (g *gap) named(words ...string) (ids []string) {
+	for _, i := range g.results {
+		name := strings.ToLower(g.before.call.Talk.Tools[i].Name)
+		if slices.ContainsFunc(words, func(word string) bool { return strings.Contains(name, word) }) {
+			ids = append(ids, g.toolID(i))
+		}
+	}
+	return ids
+}
+
+// waiting returns the ids of the remaining tool calls that wait for a sub-agent in the background, as
+// Codex's wait_agent and Claude Code's TaskOutput do.
+func (g *gap) waiting() []string { return g.named("wait", "join", "taskoutput") }
+
+// join makes the call wait for o.
+func (g *gap) join(o *item) {
+	if !slices.Contains(g.ends, o) {
+		g.ends = append(g.ends, o)
+	}
+}
+
+// replace lets the final call of a sub-agent stand for a tool call, if the request brings its result.
+func (b *builder) replace(g *gap, id string, o *item) {
+	g.join(o)
+	i := issued(g.before, id)
+	if i < 0 || !slices.Contains(g.it.call.Talk.Answers, id) {
+		return
+	}
+	g.results = slices.DeleteFunc(g.results, func(k int) bool { return k == i })
+	g.waitedMs = max(g.waitedMs, o.end)
+	if key := (toolCall{g.before, id}); !slices.Contains(b.waits[key], o) {
+		b.waits[key] = append(b.waits[key], o)
+	}
+}
+
+// hear joins a descendant whose answer the request quotes, and reports whether it does.
+func (b *builder) hear(g *gap, r report) bool {
+	places := g.heard[r.call.said()]
+	if len(places) == 0 {
+		return false
+	}
+	g.join(r.call)
+	if !slices.ContainsFunc(places, func(id string) bool { return id != "" }) && r.call.end > g.before.end {
+		places = g.waiting() // the answer comes in a notice, after a result without it
+	}
+	for _, id := range places {
+		b.replace(g, id, r.call)
+	}
+	return true
+}
+
+// guess joins a descendant whose answer no call quotes, because it is short or was rewritten. It reports
+// whether it did.
+func (b *builder) guess(g *gap, r report) bool {
+	o, child := r.call, r.child
+	if child.starter == g.before && g.it.call.Talk != nil && slices.Contains(g.it.call.Talk.Answers, child.via) {
+		done := child.last.end <= g.it.start && b.future.isLast(child.last) && !b.future.idles(child.last)
+		if done && (o.open || o == child.last) {
+			b.replace(g, child.via, o)
+		}
+		return done
+	}
+	if o.agent != child {
+		return false
+	}
+	waiting := g.waiting()
+	for _, id := range waiting {
+		b.replace(g, id, o)
+	}
+	noticed := g.prompted && (len(g.results) > 0 || g.it.start-max(o.end, g.before.end) <= noticeMs)
+	if noticed || g.it.call.Talk == nil || g.waitedMs > 0 && o.end > g.before.end {
+		g.join(o)
+	}
+	return slices.Contains(g.ends, o)
+}
+
+// replaceUnnamed joins sub-agents whose prompts were no argument. They stand for the remaining tool calls if
+// there are enough of them, or else for those that are named like a sub-agent.
+func (b *builder) replaceUnnamed(g *gap, ends []*item) {
+	ids := g.named("")
+	if len(ids) > len(ends) {
+		ids = g.named("agent", "task")
+	}
+	for i, o := range ends {
+		g.join(o)
+		if len(ids) > 0 {
+			b.replace(g, ids[min(i, len(ids)-1)], o)
+		}
+	}
+}
+
+// others joins the calls that are not known to descend from the agent: one that sent it a prompt, those that
+// a message quotes, and conversations that ran inside a tool. brought is set if the request has tool results.
+func (b *builder) others(g *gap, brought bool) {
+	it := g.it
+	if t := it.call.Talk; t != nil {
+		b.message(g)
+		for _, q := range t.Quotes {
+			said := b.bySeq[q.Of].said()
+			if q.Arg != "" || slices.ContainsFunc(g.ends, func(o *item) bool { return o.said() == said }) {
+				continue
+			}
+			ready := func(o *item) bool { return o.open && o != g.before && o.end <= it.start }
+			if q.Result != "" {
+				b.adopt(g, q.Result, b.quoted(q, func(o *item) bool { return ready(o) && g.encloses(o.agent) }))
+			} else if o := b.quoted(q, func(o *item) bool { return ready(o) && o.family == it.family }); o != nil {
+				g.join(o)
+			}
+		}
+	}
+	if brought || len(g.ends) > 0 {
+		return
+	}
+	for _, o := range it.family.since(g.before.end) { // agents that take turns
+		ready := o != g.before && o.open && o.end <= it.start && b.future.isLast(o)
+		if ready && (o.agent.parent == nil || o.agent.above(it.agent) || it.agent.starter == g.before && g.before.agent.above(o.agent)) {
+			g.join(o)
+		}
+	}
+}
+
+// message joins the call of another agent whose tool call sent the new prompt.
+func (b *builder) message(g *gap) {
+	a := g.it.agent
+	if !g.prompted || g.it.origin != nil || g.it.matchedBy == Dropped {
+		return
+	}
+	d := b.delegation(g.it, func(by *item) bool { return by.family == g.it.family && by.agent != a })
+	if d == nil {
+		return
+	}
+	g.join(d.by)
+	if d.by.agent == a.parent {
+		a.starter = d.by
+		a.via = d.tool
+	}
+}
+
+// encloses reports whether a is a main agent that began in the gap, and that no header assigns to another task.
+func (g *gap) encloses(a *agent) bool {
+	first := a.first
+	unassigned := first.family == g.it.family || first.family.unnamed
+	return a.parent == nil && len(first.after) == 0 && first.start >= g.before.end && first.placed > g.before.placed && unassigned
+}
+
+// adopt makes a conversation whose answer is a tool's result a sub-agent of that tool call. Frameworks that
+// wrap the argument in a prompt of their own leave no other trace. o is its final call, or nil.
+func (b *builder) adopt(g *gap, id string, o *item) {
+	if o == nil || o.agent == g.it.agent || o.agent.above(g.it.agent) || !slices.Contains(g.results, issued(g.before, id)) {
+		return
+	}
+	if o.family != g.it.family {
+		b.families.merge(g.it.family, o.family)
+	}
+	a := o.agent
+	a.parent, a.starter, a.via = g.it.agent, g.before, id
+	a.first.evidence = Quoted
+	a.first.wait(true, g.before)
+	b.replace(g, id, o)
+}
+
+// hiddenUntil returns the end of a sub-agent if the call followed it at once, or else 0. The other tools of
+// the gap then ended at some unknown time before.
+func (g *gap) hiddenUntil() float64 {
+	reaction, all := g.it.start-g.waitedMs, g.it.start-g.before.end
+	if g.waitedMs > 0 && reaction <= reactionMs && 4*reaction < all {
+		return g.waitedMs
+	}
+	return 0
+}

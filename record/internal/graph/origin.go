@@ -1,0 +1,162 @@
+package graph
+
+import (
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/record/internal/journal"
+)
+
+// toolCall identifies a tool call in a response.
+type toolCall struct {
+	of *item
+	id string
+}
+
+// delegation is an argument of a tool call that some conversation has as a prompt.
+type delegation struct {
+	by    *item
+	tool  string  // id of the tool call
+	ms    float64 // when the call was complete
+	dueMs float64 // when its result was sent to the model; +Inf if never
+	taken bool    // a sub-agent runs it
+}
+
+// origin holds the calls whose output starts a conversation.
+type origin struct {
+	calls []*item
+	asked *delegation // set if it is a sub-agent, which may start while its parent's response is still streaming
+}
+
+const (
+	// launchMs is how long after the result of a tool call its sub-agent may still start in the background,
+	// unless a header names the parent. An equal prompt that comes later is a job of its own.
+	launchMs = 10_000
+	// maxAlike limits the search among calls that said the same.
+	maxAlike = 1 << 10
+)
+
+// origin returns what a conversation's first call starts from. It decides once, because a tool call
+// starts only one sub-agent.
+func (b *builder) origin(it *item) *origin {
+	if it.origin != nil {
+		return it.origin
+	}
+	from := &origin{}
+	it.origin = from
+	if it.call.Talk == nil {
+		return from
+	}
+	who := b.who(it)
+	home := b.families.named(who)
+	from.asked = b.delegation(it, func(by *item) bool { return home == nil || by.family == home })
+	if from.asked != nil {
+		from.calls = append(from.calls, from.asked.by)
+	}
+	for _, q := range it.call.Talk.Quotes {
+		if q.Result != "" || q.Arg != "" {
+			continue
+		}
+		fits := func(o *item) bool {
+			return o.end <= it.start && (home == nil || o.family == home) && !slices.Contains(from.calls, o)
+		}
+		o := b.quoted(q, func(o *item) bool { return o.open && fits(o) })
+		if o == nil && !q.Again && !slices.ContainsFunc(from.calls, func(c *item) bool { return c.said() == b.bySeq[q.Of].said() }) {
+			o = b.quoted(q, fits)
+		}
+		if o != nil {
+			from.calls = append(from.calls, o)
+		}
+	}
+	return from
+}
+
+// named returns the family to which a call's headers assign it, or nil if they leave that open.
+func (f *families) named(who journal.Who) *family {
+	switch {
+	case f.bySession[who.Session] != nil:
+		return f.bySession[who.Session]
+	case who.Task != "":
+		return f.task(who.Task)
+	}
+	return f.bySession[who.Parent]
+}
+
+// quoted returns the latest placed call that gave a quoted response and fits, or nil.
+func (b *builder) quoted(q journal.Quote, fits func(*item) bool) *item {
+	o := b.bySeq[q.Of]
+	if o == nil {
+		return nil
+	}
+	alike := b.index.byAnswer[o.said().digest]
+	for _, same := range slices.Backward(alike[max(0, len(alike)-maxAlike):]) {
+		if fits(same) {
+			return same
+		}
+	}
+	if o.placed > 0 && fits(o) {
+		return o
+	}
+	return nil
+}
+
+// offer indexes the tool calls of a response whose arguments are the prompts of other calls.
+func (b *builder) offer(it *item) {
+	for _, tool := range it.call.Talk.Tools {
+		for _, word := range tool.Words {
+			if !b.future.prompts[word] {
+				continue
+			}
+			d := &delegation{by: it, tool: tool.ID, ms: min(tool.Ms, it.end), dueMs: math.Inf(1)}
+			if user := b.future.result(it, tool.ID); user != nil {
+				d.dueMs = user.start
+			}
+			b.offers[word] = append(b.offers[word], d)
+			it.agent.delegates = true
+		}
+	}
+}
+
+// delegation finds the tool call that has a call's prompt as an argument, and takes it. Each open tool
+// call takes one sub-agent. Only if none is left does one that still runs take another.
+func (b *builder) delegation(it *item, fits func(by *item) bool) *delegation {
+	var free, running []*delegation
+	parent := b.who(it).Parent
+	for _, word := range it.call.Talk.Prompts {
+		b.offers[word] = slices.DeleteFunc(b.offers[word], func(d *delegation) bool { return d.taken && d.dueMs <= it.start })
+		all := b.offers[word]
+		for _, d := range all[max(0, len(all)-maxAlike):] {
+			expired := d.dueMs+launchMs < it.start && d.by.session != parent
+			switch {
+			case d.ms > it.start || expired || !fits(d.by):
+			case !d.taken:
+				free = append(free, d)
+			case !math.IsInf(d.dueMs, 1):
+				running = append(running, d)
+			}
+		}
+	}
+	if len(free) == 0 {
+		free = running
+	}
+	ofOthers := func(d *delegation) bool { return d.by.session != parent }
+	if own := slices.DeleteFunc(slices.Clone(free), ofOthers); len(own) > 0 {
+		free = own
+	}
+	if len(free) == 0 {
+		return b.quotedArgument(it, fits)
+	}
+	d := b.future.likeliest(it, free)
+	d.taken = true
+	return d
+}
+
+// quotedArgument returns the tool call that an older journal names for a prompt, or nil.
+func (b *builder) quotedArgument(it *item, fits func(by *item) bool) *delegation {
+	for _, q := range it.call.Talk.Quotes {
+		if o := b.bySeq[q.Of]; q.Arg != "" && o != nil && o.placed > 0 && o.start < it.start && fits(o) {
+			return &delegation{by: o, tool: q.Arg}
+		}
+	}
+	return nil
+}

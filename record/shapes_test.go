@@ -1,0 +1,222 @@
+package record_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/record"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+func callRows(t *testing.T, path string) (rows []gjson.Result) {
+	text, err := os.ReadFile(path + record.CallsSuffix)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(text)) {
+		rows = append(rows, gjson.Parse(line))
+	}
+	return rows[1:]
+}
+
+// programOf returns a program whose calls take 100 ms, except the last.
+func programOf(prompt, answer string, last time.Duration, turns ...[]action) *program {
+	return &program{prompt, answer, turns, append(slices.Repeat([]time.Duration{100 * time.Millisecond}, len(turns)), last)}
+}
+
+// These are the shapes of Claude Code and Codex, which TestCodingAgentsRunUnchanged gets from the real programs.
+func TestTheShapesOfCodingAgents(t *testing.T) {
+	const ms = time.Millisecond
+	reads := []action{{name: "read", takes: 20 * ms}, {name: "read", takes: 30 * ms}}
+	for _, answers := range [][2]string{{"The parser has no faults that I can find.", "The printer passes both\nof its tests."}, {"Fine.", "Done."}} {
+		parser := programOf(checkParser, answers[0], 1500*ms, reads[:1])
+		printer := programOf(checkPrinter, answers[1], 100*ms, []action{{name: "test", takes: 4000 * ms}})
+		both := func(name string) []action { return []action{{name, 5 * ms, parser}, {name, 9 * ms, printer}} }
+		job := func(number int, turns ...[]action) *program {
+			return programOf(fmt.Sprint("Do job ", strings.Repeat("I", number)), verdict, 100*ms, turns...)
+		}
+		for name, jobs := range map[string][]*program{
+			"siblings":       {job(1, reads, both(runs))},
+			"notices":        {job(1, reads, both(starts), both(idles)[:1], both(idles)[1:])},
+			"waits":          {job(1, reads, both(starts), both(awaits)[:1], both(awaits)[1:])},
+			"twin jobs":      {job(1, both(runs)[:1]), job(2, both(runs)[:1])},
+			"twin siblings":  {job(1, []action{{runs, 5 * ms, parser}, {runs, 50 * ms, parser}})},
+			"a twin is late": {job(1, []action{{runs, 500 * ms, parser}}), job(2, both(runs)[:1])},
+		} {
+			for _, s := range []style{{chatPath, false, verbatim}, {"/v1/messages", true, indented}, {"/v1/responses", true, inJSON}} {
+				if problem := mismatch(t, s, jobs); problem != "" {
+					t.Errorf("%s, %s, %q: %s", name, s.path, answers[0], problem)
+				}
+			}
+		}
+	}
+}
+
+func TestAToolBesideASubAgentDoesNotTakeItsTime(t *testing.T) {
+	read := action{name: "read", takes: 20 * time.Millisecond}
+	helper := action{name: runs, sub: programOf(checkParser, "Fine.", 5*time.Second)}
+	_, path := recordJobs(t, style{chatPath, false, verbatim}, []*program{programOf(review, verdict, time.Second, []action{read}, []action{read, helper})})
+	for _, n := range tasksOf(t, path)[0].Nodes {
+		if n.Kind == trace.Tool && n.DurationMs != 21 {
+			t.Errorf("%s takes %v ms", n.ID, n.DurationMs)
+		}
+	}
+}
+
+func TestAnAnswerInAResultRevealsASubAgentWithAnotherPrompt(t *testing.T) {
+	const found = "It is made in the file server.go."
+	const call = `{"role":"assistant","tool_calls":[{"id":"c","function":{"name":"research","arguments":"{}"}}]}`
+	s := start(t, script(`{"choices":[{"message":`+call+`}],`+counted+`}`, says(found), says("done")))
+	s.post(chatPath, chatOf("a"))
+	s.post(chatPath, chatOf("Find the queue."))
+	s.post(chatPath, `{"model":"m","messages":[{"role":"user","content":"a"},`+call+`,{"role":"tool","tool_call_id":"c","content":"Result: `+found+`"}]}`)
+	if tasks, result, _ := s.finish(); len(tasks) != 1 || result.Tools != 0 || len(tasks[0].Nodes[1].After) != 1 {
+		t.Error(outline(tasks))
+	}
+}
+
+func TestJobsWithEqualAnswersStayApart(t *testing.T) {
+	const draft = "This draft is the same for both jobs."
+	s := start(t, script(says(draft), says(draft), says("a"), says("b")))
+	for _, prompt := range []string{"Write.", "Write.", "Improve: " + draft, "Improve: " + draft} {
+		s.post(chatPath, chatOf(prompt))
+	}
+	if tasks, _, _ := s.finish(); len(tasks) != 2 || tasks[0].Calls() != 2 {
+		t.Error(outline(tasks))
+	}
+}
+
+// hosted answers like a hosted API: without token ids, and with these numbers of cached tokens.
+func hosted(cached ...int) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		if req.URL.Path != chatPath {
+			http.NotFound(w, req)
+			return
+		}
+		fmt.Fprintf(w, `{"choices":[{"message":{"content":"b"}}],"usage":{"prompt_tokens":%d,"completion_tokens":1,"prompt_tokens_details":{"cached_tokens":%d}}}`,
+			req.ContentLength/4, cached[0])
+		cached = cached[1:]
+	})
+}
+
+func blockIDs(n trace.Node) (ids []uint64) {
+	for _, l := range tasks.Pieces(nil, n.Input, 0) {
+		ids = append(ids, l.BlockIDs...)
+	}
+	return ids
+}
+
+func TestPromptsWithoutIDsShareWhatTheAgentRepeats(t *testing.T) {
+	with := func(system, tool string, messages ...string) string {
+		return strings.Replace(chatOf(messages...), `"messages":[`,
+			fmt.Sprintf(`"tools":[{"function":{"name":%q}}],"messages":[{"role":"system","content":%q},`, tool, strings.Repeat(system, 4000)), 1)
+	}
+	for _, c := range []struct {
+		name, second        string
+		cached, least, most int
+	}{
+		{"another session", with("s", "f", "c"), 0, 980, 1040},
+		{"another system prompt", with("t", "f", "c"), 0, 0, 0},
+		{"other tools", with("s", "g", "c"), 0, 0, 0},
+		{"a partial hit", with("t", "f", "c"), 320, 320, 320},
+		{"a hit from before the recording", with("t", "f", "c"), 1024, 0, 0},
+		{"the next turn", with("s", "f", "a", "b", "c"), 0, 1020, 1040},
+		{"a handoff", with("t", "f", "a", "b", "c"), 14, 0, 14},
+		{"a handoff with a partial hit", with("s", "g", "a", "b", "c"), 500, 496, 500},
+	} {
+		for _, redact := range []bool{false, true} {
+			s := start(t, hosted(0, c.cached), func(o *record.Options) { o.Redact = redact })
+			s.post(chatPath, with("s", "f", "a"))
+			s.post(chatPath, c.second)
+			all, _, _ := s.finish()
+			last := all[len(all)-1]
+			n := last.Nodes[len(last.Nodes)-1]
+			shared := int(n.Keep)
+			if n.Extends < 0 {
+				shared = 16 * tasks.Common(blockIDs(all[0].Nodes[0]), blockIDs(n))
+			}
+			if shared < c.least || shared > c.most {
+				t.Errorf("%s: %d tokens shared, want %d to %d", c.name, shared, c.least, c.most)
+			}
+		}
+	}
+}
+
+func TestHiddenReasoningIsCounted(t *testing.T) {
+	for _, c := range []struct {
+		path, answer string
+		want         int64
+	}{
+		{"/v1/responses", `{"output":[{"type":"reasoning","encrypted_content":"x"}],"usage":{"input_tokens":9,"output_tokens":1003,"output_tokens_details":{"reasoning_tokens":1000}}}`, 1000},
+		{"/v1/messages", `{"content":[{"type":"thinking","thinking":"In short."},{"type":"text","text":"All done"}],"usage":{"input_tokens":9,"output_tokens":1002}}`, 1000},
+		{"/v1/messages", `{"content":[{"type":"thinking","thinking":"All of the reasoning."},{"type":"text","text":"All done"}],"usage":{"input_tokens":9,"output_tokens":8}}`, 0},
+	} {
+		s := start(t, script(c.answer))
+		s.post(c.path, fmt.Sprintf(hello, `,"input":"a"`))
+		tasks, _, _ := s.finish()
+		if text := tasks[0].Nodes[0].Details.Messages; gjson.GetBytes(text, "hidden_reasoning").Int() != c.want {
+			t.Errorf("%s, want %d", text, c.want)
+		}
+	}
+}
+
+func TestAPlayerIgnoresIDsAndOrderButNotContent(t *testing.T) {
+	request := func(task, first, second, result string) string {
+		return fmt.Sprintf(`{"model":"m","input":[{"id":"msg_%[2]s","role":"user","content":%[1]q},
+			{"type":"function_call","call_id":"%[2]s","name":"f","arguments":"{}"},{"type":"function_call","call_id":"%[3]s","name":"g","arguments":"{}"},`, task, first, second) + result + "]}"
+	}
+	result := func(id, text string) string {
+		return fmt.Sprintf(`{"type":"function_call_output","call_id":%q,"output":%q}`, id, text)
+	}
+	s := start(t, &model{})
+	s.post("/v1/responses", request("Go.", "a", "b", result("a", "one")+","+result("b", "two")))
+	_, _, path := s.finish()
+	for body, want := range map[string][2]bool{ // whether a strict and a tolerant player answer
+		request("Go.", "a", "b", result("b", "two")+","+result("a", "one")):   {true, true},
+		request("Go.", "y", "x", result("x", "two")+","+result("y", "one")):   {true, true},
+		request("Go.", "a", "b", result("a", "two")+","+result("b", "one")):   {false, true},
+		request("Go.", "a", "b", result("a", "one")+","+result("c", "two")):   {false, false},
+		request("Go.", "a", "b", result("a", "one")):                          {false, false},
+		request("Stop.", "a", "b", result("a", "one")+","+result("b", "two")): {false, false},
+	} {
+		for i, answered := range want {
+			p, w, told := player(t, path), httptest.NewRecorder(), 0
+			p.Tolerant = i == 1
+			p.Log = func(string) { told++ }
+			p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/responses", strings.NewReader(body)))
+			if w.Code == http.StatusOK != answered || (told == 0) != want[0] {
+				t.Errorf("tolerant %t, %d lines: %s\n%s", p.Tolerant, told, body, w.Body)
+			}
+		}
+	}
+}
+
+// An answer that names a sub-agent is of use only with the id that the sub-agent has now.
+func TestATolerantPlayerAnswersWithTheNewIDs(t *testing.T) {
+	request := func(id string) string {
+		return `{"model":"m","stream":true,"messages":[{"role":"user","content":"Go."},{"role":"assistant","content":[{"type":"tool_use","id":"c","name":"spawn","input":{}}]},
+			{"role":"user","content":[{"type":"tool_result","tool_use_id":"c","content":"{\"agent_id\":\"` + id + `\"}"}]}]}`
+	}
+	s := start(t, &model{scripts: map[string][]step{"Go.": {{}, {uses: []use{{"wait", object{"for": "$AGENT1"}}}}}}})
+	s.post("/v1/messages", request("01a2b112-d5a4-7a93"))
+	_, _, path := s.finish()
+	p, w := player(t, path), httptest.NewRecorder()
+	p.Tolerant = true
+	p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/messages", strings.NewReader(request("7f3e-9c1d-longer-than-before"))))
+	var args string
+	for line := range strings.Lines(w.Body.String()) {
+		args += gjson.Get(strings.TrimPrefix(line, "data: "), "delta.partial_json").Str
+	}
+	if args != `{"for":"7f3e-9c1d-longer-than-before"}` || p.Tolerated() != 1 {
+		t.Errorf("%d tolerated: %s", p.Tolerated(), args)
+	}
+}
