@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/internal/traces/retokenize"
@@ -107,5 +108,8 @@ func noteEstimatedSharing(source trace.Trace) {
 	if h.Depth == trace.Blocks {
 		sharing = "what its tasks share is estimated from equal system prompts and cached tokens"
 	}
-	r.Notes = append(r.Notes, "the recording has no token ids, so "+sharing+"; --tokenizer finds what their texts share")
+	note := "the recording has no token ids, so " + sharing + "; --tokenizer finds what their texts share"
+	if !slices.Contains(r.Notes, note) {
+		r.Notes = append(r.Notes, note)
+	}
 }
