@@ -123,7 +123,7 @@ func (f *recommendFlags) run(cmd *cobra.Command, args []string) (err error) {
 		err = f.begin(cmd, folder, &abort)
 	}
 	if err != nil {
-		return err
+		return notBegun(err)
 	}
 	answer, err := s.Run(ctx)
 	bar.stop()

@@ -207,6 +207,14 @@ func (f *studyFlags) begin(cmd *cobra.Command, folder *sweep.Folder, abort *abor
 	return err
 }
 
+// notBegun returns the error of a study that could not begin. A file that has changed is no bad input.
+func notBegun(err error) error {
+	if errors.As(err, new(*input.ChangedError)) {
+		return fail(err)
+	}
+	return err
+}
+
 // tellReuse says how many trials came from the folder, if any did.
 func (f *studyFlags) tellReuse(stderr io.Writer, r *trial.Runner) {
 	if reused, all := r.Reused(); reused > 0 && !f.quiet {

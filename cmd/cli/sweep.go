@@ -116,7 +116,7 @@ func (f *sweepFlags) run(cmd *cobra.Command, args []string) error {
 		err = f.begin(cmd, folder, &abort)
 	}
 	if err != nil {
-		return err
+		return notBegun(err)
 	}
 	bar := newProgress(cmd.ErrOrStderr(), f.quiet)
 	defer bar.stop()

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -11,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/draft"
@@ -114,11 +117,20 @@ func resultsIn(dir string) *study.Sweep {
 }
 
 // Absent refuses a folder with the results of a live sweep, which a simulation must not replace unasked.
+// It reads only the start of sweep.json, which may be that of a large grid.
 func Absent(dir string) error {
-	if dir == "" || loadsIn(dir) == nil {
+	if dir == "" {
 		return nil
 	}
-	return fmt.Errorf("--out: %s: holds the measurements of a live sweep: want another folder, or --overwrite", dir)
+	head := make([]byte, 256)
+	if f, err := os.Open(filepath.Join(dir, study.SweepFile)); err == nil {
+		_, _ = io.ReadFull(f, head) // a short file leaves zeros
+		f.Close()
+	}
+	if !gjson.GetBytes(head, "live").Bool() {
+		return nil
+	}
+	return fmt.Errorf("--out: %s: holds the results of a live sweep: want another folder, or --overwrite", dir)
 }
 
 // recordFile is the name of a [record].
