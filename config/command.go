@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -17,14 +18,32 @@ const (
 	deploymentFlag = "--deployment"
 )
 
-// ServedName returns the name under which the server of [Sources].ServerCommand offers its model, or "".
+// ServedName returns the name under which the server of [Sources].ServerCommand or Deployments offers its model, or "".
 func (c *Config) ServedName() string { return c.servedName }
 
 // Fleet returns the servers of [Sources].ServerCommand or Deployments as the user wrote them, or nil.
 func (b *Base) Fleet() *servercmd.Fleet { return b.c.fleet }
 
-// applyCommand sets the keys that the server's command line stands for. It runs before the other
-// arguments, which override it.
+// applyServers sets the keys that a server's command line or a deployment stands for. It runs before
+// the other arguments, which override it.
+func (c *Config) applyServers(s *Sources) error {
+	flag, apply := commandFlag, c.applyCommand
+	switch deployed := len(s.Deployments) > 0; {
+	case deployed && s.ServerCommand != "":
+		return fmt.Errorf("%s and %s: want one of the two", deploymentFlag, commandFlag)
+	case deployed:
+		flag, apply = deploymentFlag, c.applyDeployment
+	case s.Workload != "":
+		return fmt.Errorf("--workload: want %s as well", deploymentFlag)
+	case s.ServerCommand == "":
+		return nil
+	}
+	if err := apply(s); err != nil {
+		return fmt.Errorf("%s: %w", flag, err)
+	}
+	return nil
+}
+
 func (c *Config) applyCommand(s *Sources) error {
 	fleet, err := servercmd.ParseFleet(s.ServerCommand, readFile)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/invalid"
+	"github.com/reprise-sim/reprise/internal/manifest"
 	"github.com/reprise-sim/reprise/internal/policy"
 	"github.com/reprise-sim/reprise/internal/servercmd"
 	"github.com/reprise-sim/reprise/latency"
@@ -45,9 +46,10 @@ type Config struct {
 
 	command    *rundir.ServerCommand // nil unless keys came from a server's command line
 	servedName string
-	fleet      *servercmd.Fleet // what set those keys, unless a run.json did
-	program    *policy.Program  // nil unless [Sources].Policy named one
-	loader     *predict.Loader  // holds the GPUs and models of all copies; nil before a built one is resolved
+	fleet      *servercmd.Fleet     // what set those keys, unless a run.json did
+	deployment *manifest.Deployment // the files of that fleet, or nil
+	program    *policy.Program      // nil unless [Sources].Policy named one
+	loader     *predict.Loader      // holds the GPUs and models of all copies; nil before a built one is resolved
 
 	// The outcome of the last Resolve.
 	resolved    *Config                // a copy, to tell which fields code has changed since

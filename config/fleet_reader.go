@@ -143,7 +143,11 @@ func (r *fleetReader) readPool(i int) error {
 	for _, s := range t.Settings {
 		switch {
 		case r.final.takes(s.Key, command.Engine()):
-			r.add(i, command.Argument(strings.TrimPrefix(s.Flag, "--")).Value, s)
+			at := command.Start()
+			if words := command.Argument(strings.TrimPrefix(s.Flag, "--")).Words; words != nil {
+				at = words[0]
+			}
+			r.add(i, at, s)
 		case s.Key != "latency.model_name": // without a GPU, the run says that it stands for none
 			r.record.Unmodelled = append(r.record.Unmodelled, s.Flag)
 		}
@@ -163,7 +167,7 @@ func (r *fleetReader) readCount(i, engines int) {
 		r.record.Replicas = engines
 	case ownPools:
 	case p.Uncounted:
-		r.miss(p.Role, servercmd.Gap{Key: poolKey(p.Role, countKey), Subject: "the number of servers", Word: p.Command().Start()})
+		r.miss(p.Role, servercmd.Gap{Key: poolKey(p.Role, countKey), Subject: "the number of servers", Cause: "not stated, or 0", Word: p.Command().Start()})
 		r.add(i, script.Word{}, servercmd.Setting{Key: countKey, Value: "1"})
 	case p.Servers > 0 || p.Role != "":
 		r.add(i, script.Word{}, servercmd.Setting{Key: countKey, Value: fmt.Sprint(p.Servers * engines)})
@@ -223,7 +227,8 @@ func (r *fleetReader) set(pool int, s servercmd.Setting) {
 
 // gapFlags are the shorthand flags for the keys that may have gaps.
 var gapFlags = map[string]string{
-	"engine.tensor_parallel_size": "--tp", servercmd.RouterKey: "--router", countKey: "--instances", "latency.gpu": "--gpu",
+	"engine.tensor_parallel_size": "--tp", servercmd.RouterKey: "--router", countKey: "--instances",
+	"latency.gpu": "--gpu", "latency.model_name": "--model",
 }
 
 // gapError refuses the settings that cannot be read, and says how to give each.
@@ -235,7 +240,7 @@ func (r *fleetReader) gapError() error {
 		if g.Key == "cluster.cache" || g.Key == "engine.speculative" {
 			way = "--set with the keys under " + g.Key
 		}
-		cause := "Reprise cannot tell what it stands for: want"
+		cause := g.Cause + ": want"
 		if g.Variables != nil {
 			variables = true
 			cause = servercmd.NameVariables(g.Variables) + " has no value here: want the value, or"
@@ -250,5 +255,5 @@ func (r *fleetReader) gapError() error {
 	if lines == nil {
 		return nil
 	}
-	return errors.New(strings.Join(lines, "\n"))
+	return errors.New(strings.Join(lines, "\n  "))
 }

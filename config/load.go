@@ -25,6 +25,10 @@ type Sources struct {
 	Traceless bool
 	// ServerCommand is the command line of a vLLM or SGLang server. Its flags apply before Short.
 	ServerCommand string
+	// Deployments are Kubernetes manifests or compose files in place of ServerCommand; "-" is standard
+	// input. Workload names the server to take if they hold several.
+	Deployments []string
+	Workload    string
 	// Policy is run once to learn its roles and keys, and again in each run. Take it only from a command line.
 	Policy PolicyCommand
 	// Short lists shorthand flags. They apply before Set.
@@ -70,10 +74,8 @@ func read(s Sources) (*Config, error) {
 	if s.OnUnroutable != "" {
 		c.reading.Give("--on-unroutable", "cluster.on_unroutable", s.OnUnroutable)
 	}
-	if s.ServerCommand != "" {
-		if err := c.applyCommand(&s); err != nil {
-			return nil, fmt.Errorf("%s: %w", commandFlag, err)
-		}
+	if err := c.applyServers(&s); err != nil {
+		return nil, err
 	}
 	c.assignRoles()
 	c.applyArguments(&s)

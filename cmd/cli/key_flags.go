@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -21,11 +22,13 @@ import (
 // keyFlags are the flags that are short for configuration keys. Flags shared with replay have the
 // same meaning there.
 type keyFlags struct {
-	all     []keyFlag
-	sla     *metrics.SLA
-	command string // --server-command
-	fitted  string
-	policy  config.PolicyCommand
+	all         []keyFlag
+	sla         *metrics.SLA
+	command     string // --server-command
+	deployments []string
+	workload    string
+	fitted      string
+	policy      config.PolicyCommand
 }
 
 // keyFlag is the short form of one key.
@@ -66,6 +69,8 @@ func (f *keyFlags) addSystem(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	f.define(flags, systemFlags)
 	flags.StringVar(&f.command, "server-command", "", "take the model and settings from a `COMMAND` such as 'vllm serve MODEL -tp 4'; other flags override it")
+	flags.StringArrayVar(&f.deployments, "deployment", nil, "take the servers, their number and their router from a Kubernetes or compose `FILE`; - is standard input; repeatable; other flags override it")
+	flags.StringVar(&f.workload, "workload", "", "the `NAME` of the server to take, if --deployment holds several")
 	flags.StringVar(&f.fitted, "fitted", "", "take pass times from the `FILE` that reprise fit wrote (latency.model=fitted, latency.path)")
 	flags.StringVar(&f.policy.Command, "policy", "", "let the program that `COMMAND` starts route or scale, such as 'python3 my_router.py'; its keys are policy.NAME")
 	flags.DurationVar(&f.policy.Timeout, "policy-timeout", policy.DefaultTimeout, "how long that program may take to start or to answer")
@@ -133,6 +138,12 @@ func (f *keyFlags) apply(flags *pflag.FlagSet, s *config.Sources) error {
 	if flags.Changed("server-command") && strings.TrimSpace(f.command) == "" {
 		return fmt.Errorf("--server-command: %q: want a command", f.command)
 	}
+	if slices.Contains(f.deployments, "") {
+		return errors.New(`--deployment: "": want a file, or - for standard input`)
+	}
+	if flags.Changed("workload") && strings.TrimSpace(f.workload) == "" {
+		return fmt.Errorf("--workload: %q: want a name", f.workload)
+	}
 	if flags.Changed("policy") && strings.TrimSpace(f.policy.Command) == "" {
 		return fmt.Errorf("--policy: %q: want a command", f.policy.Command)
 	}
@@ -146,6 +157,8 @@ func (f *keyFlags) apply(flags *pflag.FlagSet, s *config.Sources) error {
 		s.Short = append(s.Short, config.Short{Flag: "--fitted", Set: "latency.model=fitted"}, config.Short{Flag: "--fitted", Set: "latency.path=" + strconv.Quote(f.fitted)})
 	}
 	s.Policy = f.policy
+	s.Deployments = f.deployments
+	s.Workload = f.workload
 	s.ServerCommand, s.Short = f.command, append(s.Short, loadResets(flags)...)
 	for _, k := range f.all {
 		value := flags.Lookup(k.name).Value.String()

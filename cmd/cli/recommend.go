@@ -25,6 +25,7 @@ type recommendFlags struct {
 	question   recommend.Question
 	borders    []string
 	modelError string
+	edited     editedFile
 }
 
 func newRecommend() *cobra.Command {
@@ -37,7 +38,9 @@ space does. By default the space holds routers, layouts, token budgets, and sepa
 and decode pools. A flag such as --tp fixes its axis; --vary and --space replace the default axes.
 
 The answer says how much error of the latency model and how much more traffic it survives.
-With --instances, it also shows today's deployment. --out writes the fleet as config.yaml and
+With --instances or --deployment, it also shows today's fleet. The search then keeps a file's
+router and pools, and --deployment-out returns the file with the new values.
+--out writes the fleet as config.yaml and
 its servers' commands as launch.sh, and lets the same command go on after Ctrl-C.
 See docs/recommend.md.
 
@@ -53,6 +56,7 @@ Exit codes: 0 success, 1 a trial failed, 2 bad command line, configuration or tr
 	flags.IntVar(&q.MaxTrials, "max-trials", 5000, "skip the proof if it would need more trials")
 	flags.StringVar(&f.modelError, "model-error", "25%", "also size the fleet for passes that are faster and slower by this `share`")
 	f.add(cmd)
+	f.edited.add(cmd)
 	flags.Lookup("instances").Usage = "compare with today's deployment of `N` instances (cluster.num_instances)"
 	return cmd
 }
@@ -101,6 +105,9 @@ func (f *recommendFlags) run(cmd *cobra.Command, args []string) (err error) {
 	if err := f.parse(cmd); err != nil {
 		return err
 	}
+	if err := f.edited.check(cmd, &f.runFlags); err != nil {
+		return err
+	}
 	first := firstGPU(f.question.Axes)
 	if gpus := f.question.GPUs; gpus != nil {
 		first = []config.Short{{Flag: "--gpu", Set: "latency.gpu=" + strconv.Quote(gpus[0])}}
@@ -136,6 +143,7 @@ func (f *recommendFlags) run(cmd *cobra.Command, args []string) (err error) {
 
 // conclude stores and prints an answer, and returns the error that sets the exit status.
 func (f *recommendFlags) conclude(cmd *cobra.Command, a *recommend.Answer, folder *sweep.Folder) error {
+	unedited := f.edited.write(a)
 	text, err := jsonOf(&a.Recommendation)
 	if err != nil {
 		return fail(err)
@@ -160,6 +168,9 @@ func (f *recommendFlags) conclude(cmd *cobra.Command, a *recommend.Answer, folde
 	}
 	if a.Best == nil {
 		return &failure{regressed, errors.New("no fleet meets the target")}
+	}
+	if unedited != nil {
+		return fail(unedited)
 	}
 	return f.failOn.checkJSON(a.Summary())
 }

@@ -38,7 +38,9 @@ func (s *Study) alternatives(ctx context.Context, best *outcome, a *Answer) (*ou
 	a.Alternatives = []study.Alternative{}
 	winner := best
 	for i, c := range changes {
-		winner = better(winner, found[i])
+		if found[i] != nil && !found[i].advisory {
+			winner = better(winner, found[i])
+		}
 		a.Alternatives = append(a.Alternatives, study.Alternative{
 			Axis: s.grid[c.axis].Name, Value: study.Literal(s.grid[c.axis].Values[c.value].Label),
 			Fleet: s.fleet(found[i]), Excluded: found[i] == nil && s.shapeLike(best, c.axis, c.value) == nil,
@@ -136,7 +138,7 @@ func (s *Study) baseline(ctx context.Context, _ *outcome, a *Answer) (found metr
 		return nil, nil
 	}
 	o := &outcome{}
-	if o.point, err = s.lab.Point(s.Base); err != nil {
+	if o.point, err = s.lab.Point(s.asDeployed()); err != nil {
 		o.Trial = sweep.Refusal(err)
 	} else if o.Trial, err = s.lab.Run(ctx, o.point, false); err != nil {
 		return nil, err
@@ -147,7 +149,7 @@ func (s *Study) baseline(ctx context.Context, _ *outcome, a *Answer) (found metr
 	}
 	o.meets = o.Meets(&s.lab.Target)
 	a.Baseline = s.fleet(o)
-	for _, l := range s.Base.Leaves() {
+	for _, l := range s.asDeployed().Leaves() {
 		if isCount(l.Path) || s.grid.Sets(s.fixed, l.Path) {
 			a.Baseline.Settings = append(a.Baseline.Settings, study.Member{Key: l.Path, Value: l.Value})
 		}

@@ -80,6 +80,11 @@ type Answer struct {
 	study.Recommendation
 	Results study.Results
 
+	// Edited is the text of the question's deployment for the best fleet. It holds the user's secrets.
+	// If there is a best fleet but no text, NotEdited says why.
+	Edited    []byte
+	NotEdited error
+
 	trial *study.Trial // of the best fleet; nil if there is none
 	best  *sweep.Point
 }
@@ -119,7 +124,7 @@ func (s *Study) Run(ctx context.Context) (*Answer, error) {
 		a.Best, a.trial, a.best = s.fleet(best), best.Trial, best.point
 		a.Trace = best.Trace()
 		a.Findings = s.cautions(best)
-		steps = append(steps[1:], s.headroom, s.sensitivity, s.measured, s.oneFewer, s.closedLoop, s.commonStart)
+		steps = append(steps[1:], s.headroom, s.sensitivity, s.measured, s.oneFewer, s.closedLoop, s.commonStart, s.edit)
 	}
 	found := make([]metrics.Findings, len(steps))
 	err = s.lab.Runner.Each(ctx, len(steps), func(ctx context.Context, i int) (err error) {

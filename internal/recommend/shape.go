@@ -31,6 +31,8 @@ type shape struct {
 	excluded error
 	// aside: it was changed to check the winner, and is no candidate.
 	aside bool
+	// advisory: it is shown among the alternatives, but cannot win.
+	advisory bool
 }
 
 // tooSmall is the reason for excluding a valid shape: its GPUs cannot serve the trace.
@@ -48,7 +50,7 @@ func (e *tooSmall) Error() string { return e.text }
 func (s *Study) findShapes(ctx context.Context) error {
 	for i := range s.grid.Size() {
 		if choice := s.grid.Choice(i); slices.Equal(choice, s.usual(choice)) {
-			s.all = append(s.all, &shape{index: i, choice: choice})
+			s.all = append(s.all, &shape{index: i, choice: choice, advisory: s.isAdvisory(choice)})
 		}
 	}
 	err := s.lab.Runner.Each(ctx, len(s.all), func(_ context.Context, i int) error {
@@ -61,8 +63,11 @@ func (s *Study) findShapes(ctx context.Context) error {
 	first := map[string]*shape{}
 	s.byChoice = map[int]*shape{}
 	s.all = slices.DeleteFunc(s.all, func(h *shape) bool { // the default budget may be one of the others
-		if h.excluded != nil {
-			return false
+		if h.advisory && h.excluded == nil {
+			s.byChoice[h.index] = h
+		}
+		if h.excluded != nil || h.advisory {
+			return h.advisory
 		}
 		first[h.digest] = cmp.Or(first[h.digest], h)
 		s.byChoice[h.index] = first[h.digest]
@@ -107,7 +112,7 @@ func (s *Study) resolve(h *shape) error {
 	if h.point, err = s.vary(p.Base, assignments...); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.guard(h.point.Plan), h.point.Check()); err != nil {
+	if err := cmp.Or(s.keepsPods(h.point.Plan), s.guard(h.point.Plan), h.point.Check()); err != nil {
 		return err
 	}
 	h.digest, err = s.lab.Digest(h.point, false)

@@ -66,8 +66,10 @@ func (s *Study) space() (g sweep.Grid, err error) {
 	ownPools := c.Cluster.Buckets != nil || c.Cluster.Prefill != nil || c.Cluster.Decode != nil
 	if s.Axes != nil {
 		g = append(g, s.Axes...)
+	} else if s.Base.Deployment() != nil {
+		g = append(g, s.editableAxes()...)
 	} else {
-		g = slices.Concat(g, s.routers(), s.layouts(), s.budgets())
+		g = slices.Concat(g, s.routers(), s.layouts(""), s.budgets())
 		if !ownPools && !s.fixed.Fixes("cluster.topology") && predict.Hardware(c.Latency) {
 			pools.Values = append(pools.Values, keys.Value{Label: splitPools, Set: []keys.Assignment{
 				set("cluster.prefill.num_instances", 1), set("cluster.decode.num_instances", 1), set("cluster.decode.router.mode", "least_loaded"),
@@ -100,7 +102,8 @@ func (s *Study) routers() sweep.Grid {
 }
 
 // layouts returns the axis of the ways to spread a model over GPUs. Only the roofline prices them.
-func (s *Study) layouts() sweep.Grid {
+// Its keys start with prefix, which is "" or that of a pool's section.
+func (s *Study) layouts(prefix string) sweep.Grid {
 	b, c := s.fixed, s.fixed.Written()
 	model, err := b.Loader().Model(c.Latency.ModelName)
 	if err != nil || !isRoofline(b) {
@@ -112,18 +115,12 @@ func (s *Study) layouts() sweep.Grid {
 		if b.Fixes(tpKey) {
 			return nil
 		}
-		return sweep.Grid{axisOf(tpKey, sizes...)}
+		return sweep.Grid{axisOf(prefix+tpKey, sizes...)}
 	}
-	axis := keys.Axis{Name: layoutAxis, At: "the default space"}
+	axis := keys.Axis{Name: prefix + layoutAxis, At: "the default space"}
 	add := func(tp, dp, ep int) {
-		label := fmt.Sprint("TP", tp)
-		if dp > 1 {
-			label = strings.TrimPrefix(fmt.Sprintf("%s DP%d", label, dp), "TP1 ")
-		}
-		if ep > 1 {
-			label += fmt.Sprint(" EP", ep)
-		}
-		axis.Values = append(axis.Values, keys.Value{Label: label, Set: []keys.Assignment{set(tpKey, tp), set(dpKey, dp), set(epKey, ep)}})
+		layout := []keys.Assignment{set(prefix+tpKey, tp), set(prefix+dpKey, dp), set(prefix+epKey, ep)}
+		axis.Values = append(axis.Values, keys.Value{Label: layoutLabel(tp, dp, ep), Set: layout})
 	}
 	tps, dp := sizes, 1
 	if b.Fixes(tpKey) {
@@ -142,6 +139,17 @@ func (s *Study) layouts() sweep.Grid {
 		}
 	}
 	return sweep.Grid{axis}
+}
+
+func layoutLabel(tp, dp, ep int) string {
+	label := fmt.Sprint("TP", tp)
+	if dp > 1 {
+		label = strings.TrimPrefix(fmt.Sprintf("%s DP%d", label, dp), "TP1 ")
+	}
+	if ep > 1 {
+		label += fmt.Sprint(" EP", ep)
+	}
+	return label
 }
 
 // budgetKey returns the key of the tokens that a pass may have.

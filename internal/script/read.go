@@ -196,7 +196,17 @@ func (r *reader) isolated(read func()) {
 	r.variables = outer
 }
 
+var comment = regexp.MustCompile(`\s#`)
+
 func (r *reader) simple(c *syntax.CallExpr) {
+	// A comment ends a command even if it ends with a backslash, where the parser goes on.
+	for i := 1; i < len(c.Args); i++ {
+		if comment.MatchString(r.text.Slice(int(c.Args[i-1].End().Offset()), int(c.Args[i].Pos().Offset())).text) {
+			r.simple(&syntax.CallExpr{Assigns: c.Assigns, Args: c.Args[:i]})
+			r.simple(&syntax.CallExpr{Args: c.Args[i:]})
+			return
+		}
+	}
 	words := r.words(c.Args)
 	run := func() {
 		for _, a := range c.Assigns {
@@ -221,7 +231,7 @@ func (r *reader) call(words []Word) {
 		r.within(f.text, words[1:], func() { r.statement(f.body) })
 		return
 	}
-	i := scriptIndex(words)
+	i := Index(words)
 	if i < 0 {
 		r.calls = append(r.calls, Call{Words: words, Variables: r.snapshot(), Repeated: r.repeated, arms: slices.Clone(r.arms)})
 		return
@@ -280,8 +290,8 @@ var (
 	shortOptions = regexp.MustCompile(`^[-+][A-Za-z]+$`)
 )
 
-// scriptIndex returns the index of the script in "… sh -c SCRIPT …", or -1.
-func scriptIndex(words []Word) int {
+// Index returns the index of the script in "… sh -c SCRIPT …", or -1.
+func Index(words []Word) int {
 	shell := slices.IndexFunc(words, func(w Word) bool { return slices.Contains(shells, path.Base(w.text)) })
 	inline := false
 	for i := shell + 1; shell >= 0 && i < len(words); i++ {

@@ -109,6 +109,9 @@ func (c *Command) Model() string {
 	return cmp.Or(strings.TrimRight(name, "/"), name)
 }
 
+// ModelWord returns the word that names the model. It is empty if the file of --config does.
+func (c *Command) ModelWord() script.Word { return c.Argument(c.server.model).Value }
+
 // ServedName returns the name under which the server offers its model.
 func (c *Command) ServedName() string {
 	return credentials.ReplaceAllString(cmp.Or(c.known("served-model-name"), c.known(c.server.model)), "$1$2")
@@ -155,6 +158,15 @@ func (c *Command) GPUs() int {
 // Ranks returns the number of the server's data-parallel ranks, independent or not.
 func (c *Command) Ranks() int { return c.count(c.server.replicas) * c.count("attn-dp-size") }
 
+// Nodes returns the number of nodes that the flags spread the server over.
+func (c *Command) Nodes() int { return c.count("nnodes") }
+
+// SameFlags reports whether two commands give their flags the same values, in any order.
+func (c *Command) SameFlags(other *Command) bool {
+	return maps.Equal(c.values, other.values) && len(c.arguments) == len(other.arguments) &&
+		slices.Equal(slices.Sorted(slices.Values(c.unknown)), slices.Sorted(slices.Values(other.unknown)))
+}
+
 // The roles of servers that hand KV caches over.
 const (
 	Prefill = "prefill"
@@ -190,8 +202,10 @@ func (c *Command) Follows() bool {
 // Hidden names the variables without a value that may hold further flags.
 func (c *Command) Hidden() (names []string) {
 	for _, a := range c.arguments {
-		if a.Name == "" {
-			names = append(names, script.Variables(a.Words[0].Text())...)
+		text := a.Words[0].Text()
+		inModelsPlace := a.Name == c.server.model && script.IsUnknown(text) && !strings.Contains(strings.ToUpper(text), "MODEL")
+		if a.Name == "" || inModelsPlace {
+			names = append(names, script.Variables(text)...)
 		}
 	}
 	return names
@@ -208,6 +222,7 @@ type Gap struct {
 	Key       string
 	Subject   string   // what would have set it, such as a flag
 	Variables []string // those without a value, if they are the cause
+	Cause     string   // any other
 	Word      script.Word
 }
 
@@ -249,7 +264,7 @@ func (c *Command) Gaps() (gaps []Gap) {
 			if at.Name == "" {
 				at = c.Argument(option)
 			}
-			gaps = append(gaps, Gap{key, "--" + option, script.Variables(c.values[name]), at.Value})
+			gaps = append(gaps, Gap{Key: key, Subject: "--" + option, Variables: script.Variables(c.values[name]), Word: at.Value})
 		}
 	}
 	return gaps

@@ -21,18 +21,18 @@ type Pool struct {
 	Commands []*Command
 	// Servers counts the commands that lead a server. It is 0 for one command that says nothing of a fleet.
 	Servers int
-	// Uncounted reports that a loop of unknown length starts them.
+	// Uncounted reports that their number is not known, as in a loop of unknown length, or is 0.
 	Uncounted bool
 }
 
 // Command returns the command that stands for the pool's servers.
-func (p *Pool) Command() *Command { return p.Commands[0] }
+func (p Pool) Command() *Command { return p.Commands[0] }
 
 // roleFlags are the flags that a pool's role accounts for.
 var roleFlags = []string{"--disaggregation-mode", "--disaggregation-transfer-backend", "--is-prefill-worker", "--is-decode-worker"}
 
 // Translate is [Command.Translate], with the unmodelled flags of all commands and without those of the role.
-func (p *Pool) Translate(m *arch.Model) (*Translation, error) {
+func (p Pool) Translate(m *arch.Model) (*Translation, error) {
 	t, err := p.Command().Translate(m)
 	if err != nil {
 		return nil, err

@@ -203,7 +203,7 @@ func (r *Router) Translate(role string) (t Translation, gap *Gap) {
 		if !r.has(flag) {
 			at = r.start
 		}
-		return t, &Gap{RouterKey, "--" + flag + " of " + p.name, script.Variables(policy.Text()), at}
+		return t, &Gap{Key: RouterKey, Subject: "--" + flag + " of " + p.name, Variables: script.Variables(policy.Text()), Cause: "a policy that Reprise does not model", Word: at}
 	}
 	if threshold, _ := strconv.ParseFloat(r.value("cache-threshold").Text(), 64); mode == "cache_aware" && threshold >= 1 {
 		mode = "least_loaded" // no match exceeds it

@@ -143,6 +143,7 @@ func RecommendationTables(r *study.Recommendation, dir string) []Table {
 		t.addText("buckets", bucketsPay(r.Alternatives))
 		t.addAlternatives(r.Alternatives, r.Findings.Has("fit_not_applied"))
 	}
+	t.addEdit(r.Deployment)
 	t.addSearch(r)
 	t.addText("trace", r.Trace)
 	tables := []Table{t, {Findings: r.Findings}}
@@ -195,7 +196,35 @@ func margin(r *study.Recommendation) string {
 // shortAxis returns the name by which a person calls an axis.
 func shortAxis(name string) string {
 	known := map[string]string{"latency.gpu": "GPU", "engine.tensor_parallel_size": "TP", "cluster.router.mode": "router", "cluster.num_instances": "instances"}
+	for _, pool := range []string{"prefill", "decode"} {
+		if rest, ok := strings.CutPrefix(name, "cluster."+pool+"."); ok && (known[rest] != "" || rest == "layout") {
+			return pool + " " + shortAxis(rest)
+		}
+	}
 	return cmp.Or(known[name], strings.TrimPrefix(plainSection.ReplaceAllString(name, ""), "arrival."))
+}
+
+// addEdit lists the changes to the user's deployment, which may be nil.
+func (t *Table) addEdit(e *study.Edit) {
+	if e == nil {
+		return
+	}
+	switch files := strings.Join(e.Files, " and "); {
+	case len(e.Changes) == 0:
+		t.addText("deployment", "no value of "+files+" changes")
+	case e.Written != "":
+		t.addText("deployment", fmt.Sprintf("%s differs from %s in %s", e.Written, files, human.Plural(e.Lines, "line")))
+	default:
+		t.addText("deployment", "change these values of "+files)
+	}
+	for _, change := range e.Changes {
+		t.addText("", change)
+	}
+	label := "by hand"
+	for _, step := range e.ByHand {
+		t.addText(label, step)
+		label = ""
+	}
 }
 
 func (t *Table) addSearch(r *study.Recommendation) {

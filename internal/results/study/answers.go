@@ -90,6 +90,7 @@ type Recommendation struct {
 	Headroom     *float64         `json:"headroom"`
 	Loads        []Load           `json:"loads"` // the trials that found the headroom
 	Alternatives []Alternative    `json:"alternatives"`
+	Deployment   *Edit            `json:"deployment,omitempty"` // nil without --deployment or Best
 	Search       Search           `json:"search"`
 	Findings     metrics.Findings `json:"findings"`
 }
@@ -185,3 +186,12 @@ func Unfinished(dir string) error {
 
 // BucketsAt begins the value of an [Alternative] that --borders has added.
 const BucketsAt = "buckets at "
+
+// Edit says how the user's deployment files become the best fleet. It holds nothing of their text.
+type Edit struct {
+	Files   []string `json:"files"`
+	Written string   `json:"written,omitempty"` // the edited file
+	Lines   int      `json:"lines"`             // in which that differs
+	Changes []string `json:"changes"`
+	ByHand  []string `json:"by_hand"`
+}

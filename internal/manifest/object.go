@@ -1,0 +1,216 @@
+package manifest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// object is a Kubernetes object, or a service of a compose file.
+type object struct {
+	node
+	identity
+	compose bool
+	all     *objects
+}
+
+// identity tells objects apart.
+type identity struct{ kind, namespace, name string }
+
+// objects holds those of all files.
+type objects struct {
+	list       []*object
+	byName     map[identity]*object
+	configMaps map[string][]*object // by name
+}
+
+const composeKind = "compose service"
+
+// readObjects parses the files.
+func readObjects(s *source) (*objects, error) {
+	all := &objects{byName: map[identity]*object{}, configMaps: map[string][]*object{}}
+	for _, f := range s.files {
+		roots, err := s.roots(f)
+		if err != nil {
+			return nil, err
+		}
+		before := len(all.list)
+		for _, root := range roots {
+			if err := all.add(root); err != nil {
+				return nil, err
+			}
+		}
+		if len(all.list) == before {
+			return nil, s.errorf(f.from, "%w", errNoObjects)
+		}
+	}
+	return all, nil
+}
+
+var errNoObjects = errors.New(`no object with a "kind", and no "services": want a Kubernetes manifest or a compose file; ` +
+	`for the values of a chart, give the output of "helm template", because charts add flags`)
+
+// add adds the objects of a document.
+func (all *objects) add(root node) error {
+	kind := root.get("kind").text()
+	switch {
+	case strings.HasSuffix(kind, "List") && root.get("items").exists():
+		for _, item := range root.get("items").items() {
+			if err := all.add(item); err != nil {
+				return err
+			}
+		}
+	case kind != "":
+		metadata := root.get("metadata")
+		all.insert(&object{node: root, identity: identity{kind, metadata.get("namespace").text(), metadata.get("name").text()}})
+	case root.get("services").isMapping():
+		for name, service := range root.get("services").entries() {
+			if service.isMapping() && !strings.HasPrefix(name, "x-") {
+				all.insert(&object{node: service, identity: identity{kind: composeKind, name: name}, compose: true})
+			}
+		}
+	case root.matches(serverMention):
+		return root.doc.errorf(root.offset(), "%w", errNoObjects)
+	}
+	return nil
+}
+
+func (all *objects) insert(o *object) {
+	o.all = all
+	all.list = append(all.list, o)
+	all.byName[o.identity] = o
+	if o.kind == "ConfigMap" && o.name != "" {
+		all.configMaps[o.name] = append(all.configMaps[o.name], o)
+	}
+}
+
+// configMap returns the data of a ConfigMap that the object can refer to.
+func (o *object) configMap(name string) node {
+	for _, other := range o.all.configMaps[name] {
+		// An object without a namespace goes into that of the kubectl context, which may be any.
+		if other.namespace == o.namespace || other.namespace == "" || o.namespace == "" {
+			return other.get("data")
+		}
+	}
+	return node{}
+}
+
+// owner returns the first of the object's ownerReferences, and whether the files hold it.
+func (o *object) owner() (kind string, given bool) {
+	for _, ref := range o.get("metadata", "ownerReferences").items() {
+		kind = ref.get("kind").text()
+		return kind, o.all.byName[identity{kind, o.namespace, ref.get("name").text()}] != nil
+	}
+	return "", false
+}
+
+// checkWhole refuses an object that other files complete or change.
+func (o *object) checkWhole() error {
+	twice := o.name != "" && slices.ContainsFunc(o.all.list, func(other *object) bool { return other != o && other.identity == o.identity })
+	switch {
+	case o.compose && (twice || o.get("extends").exists()):
+		return o.doc.errorf(o.offset(), `the service is put together from several: want the output of "docker compose config"`)
+	case twice:
+		return o.doc.errorf(o.offset(), `another object has the same kind and name: want each once; for patches, give the output of "kustomize build"`)
+	}
+	return nil
+}
+
+// chartKinds are objects that hold a chart's values or patches, and no final command.
+var chartKinds = []string{"HelmRelease", "HelmChart", "Application", "ApplicationSet", "Kustomization"}
+
+// noServer says why the files hold no server, and how to get some that do.
+func (all *objects) noServer() error {
+	first := all.list[0]
+	way := `if an operator builds the command, give the output of "kubectl get deployments,leaderworkersets -o yaml"`
+	switch {
+	case slices.ContainsFunc(all.list, func(o *object) bool { return slices.Contains(chartKinds, o.kind) }):
+		way = `give the output of "helm template" or "kustomize build"`
+	case first.compose:
+		way = `give the output of "docker compose config", or the command that the image runs with --server-command`
+	}
+	return first.doc.errorf(first.offset(), "no command starts vLLM or SGLang with a model: %s", way)
+}
+
+// place is a mapping with the way to it.
+type place struct {
+	node
+	key    string // under which it, or its list, stands
+	parent *place
+	object *object
+}
+
+// outwards yields the place and those around it.
+func (p *place) outwards(yield func(*place) bool) {
+	for ; p != nil && yield(p); p = p.parent {
+	}
+}
+
+// nearest returns the innermost value of a path at the place or around it.
+func (p *place) nearest(path ...string) node {
+	for around := range p.outwards {
+		if n := around.get(path...); n.exists() {
+			return n
+		}
+	}
+	return node{}
+}
+
+// names lists what the place and those around it are called, from the innermost.
+func (p *place) names() (names []string) {
+	for around := range p.outwards {
+		switch name := around.get("name").text(); {
+		case around.parent == nil:
+			names = append(names, p.object.name)
+		case around.key != "":
+			names = append(names, cmp.Or(name, around.key))
+		}
+	}
+	return names
+}
+
+// aside matches the keys whose commands are not a container's own.
+var aside = regexp.MustCompile(`^(metadata|status|lifecycle|healthcheck|\w*Probe|x-.*)$`)
+
+// walk visits the place and the mappings in it.
+func (p *place) walk(visit func(*place)) {
+	visit(p)
+	if p.object.compose {
+		return
+	}
+	for key, value := range p.entries() {
+		if value.isScalar() || aside.MatchString(key) {
+			continue
+		}
+		for _, n := range append(value.items(), value) {
+			if n.isMapping() {
+				(&place{n, key, p, p.object}).walk(visit)
+			}
+		}
+	}
+}
+
+// autoscaled reports whether an autoscaler owns the count of the pods at a place.
+func (p *place) autoscaled() bool {
+	targets := func(o *object) bool {
+		target := o.get("spec", "scaleTargetRef")
+		kind := target.get("kind").text()
+		return target.exists() && target.get("name").text() == p.object.name && (kind == "" || kind == p.object.kind)
+	}
+	most := p.nearest("maxReplicas")
+	varies := most.exists() && most.text() != p.nearest("replicas").text()
+	return varies || p.nearest("autoscaling", "enabled").text() == "true" || slices.ContainsFunc(p.object.all.list, targets)
+}
+
+// label returns a name from the files for a message.
+func label(name string) string {
+	if !plainName.MatchString(name) {
+		return fmt.Sprintf("%.63q", name)
+	}
+	return name
+}
+
+var plainName = regexp.MustCompile(`^[\w./-]{1,253}$`)

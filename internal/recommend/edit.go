@@ -1,0 +1,152 @@
+package recommend
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/manifest"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servercmd"
+	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// editor turns the best fleet into targets for the pools of a deployment.
+type editor struct {
+	*Study
+	files  *manifest.Deployment
+	best   *sweep.Point
+	byHand []string
+}
+
+// edit changes the question's deployment, if there is one, into the best fleet.
+func (s *Study) edit(_ context.Context, best *outcome, a *Answer) (found metrics.Findings, err error) {
+	e := &editor{Study: s, files: s.Base.Deployment(), best: best.point}
+	if e.files == nil {
+		return nil, nil
+	}
+	var targets []manifest.Target
+	if e.sameKind() {
+		for i := range e.files.Pools {
+			t, err := e.target(i)
+			targets = append(targets, t)
+			a.NotEdited = cmp.Or(a.NotEdited, err)
+		}
+	} else {
+		for i := range e.best.Plan.Pools {
+			p := &e.best.Plan.Pools[i]
+			e.step("start %s of %s as the pool %q, with the command in %s", human.Plural(p.Instances, "server"), p.Engine.Backend, cmp.Or(p.Name, "all"), study.LaunchFile)
+		}
+	}
+	edit, err := e.files.Edit(targets, e.byHand...)
+	a.NotEdited = cmp.Or(a.NotEdited, err)
+	if a.NotEdited == nil {
+		a.Edited = edit.Text
+	}
+	a.Deployment = &study.Edit{Files: e.files.Files(), Lines: edit.Lines, Changes: append([]string{}, edit.Changes...), ByHand: append([]string{}, edit.ByHand...)}
+	if n := len(edit.ByHand); n > 0 {
+		found.Add("edit_by_hand", "Other values alone do not make your deployment the best fleet: take the %s by hand too.", human.Plural(n, "step"))
+	}
+	return found, nil
+}
+
+func (e *editor) step(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(e.byHand, text) {
+		e.byHand = append(e.byHand, text)
+	}
+}
+
+// sameKind reports whether the best fleet has the pools and the engine of the files.
+func (e *editor) sameKind() bool {
+	plan := e.best.Plan
+	return len(plan.Buckets) == 1 && slices.EqualFunc(plan.Pools, e.files.Pools, func(p run.Pool, own servercmd.Pool) bool {
+		return p.Engine.Backend == own.Command().Engine()
+	})
+}
+
+// target returns what the i-th pool of the files must become.
+func (e *editor) target(i int) (manifest.Target, error) {
+	p, own, site := &e.best.Plan.Pools[i], e.files.Pools[i], e.files.Sites[i]
+	var model *arch.Model
+	t := manifest.Target{Servers: p.Instances}
+	if p.Sharded != nil {
+		model = p.Sharded.Model
+		if site.GPU != "" || len(e.GPUs) > 1 || e.Axes.Sets(e.fixed, gpuKey) { // otherwise the user only described the nodes
+			t.GPU = p.GPUName()
+		}
+	}
+	if served, err := e.Base.Loader().Model(own.Command().Model()); err == nil && model != nil && served.Name != model.Name {
+		e.step("serve the model %s", model.Name)
+	}
+	has, err := own.Translate(model)
+	if err != nil {
+		return t, err
+	}
+	engines := e.engines(i, has.Replicas)
+	t.Servers = (p.Instances + engines - 1) / engines
+	settings := poolSettings(e.best.Base, e.best.Sections[i])
+	e.router(i, settings)
+	maps.DeleteFunc(settings, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, "cluster.router.") })
+	if key := e.budgetKey(); !slices.ContainsFunc(has.Settings, func(s servercmd.Setting) bool { return s.Key == key }) {
+		if without, err := e.lab.Point(e.best.Base.Without(key)); err == nil && without.Plan.Pools[i].TokenBudget() == p.TokenBudget() {
+			delete(settings, key) // it is the engine's default
+		}
+	}
+	revision, err := own.Command().Changes(model, settings, engines)
+	t.Changes = revision.Changes
+	for _, key := range revision.Flagless {
+		describesRun := strings.HasPrefix(key, "latency.") && !e.Axes.Sets(e.fixed, key) || key == gpuKey || strings.HasPrefix(key, "engine.speculative.acceptance")
+		if !describesRun && string(settings[key]) != "0" {
+			e.step("give the servers what %s=%s stands for, since no flag sets it", key, unquoted(settings[key]))
+		}
+	}
+	return t, err
+}
+
+// engines returns how many independent engines each server of a pool starts from now on. A server keeps
+// those that it has if the instances and the GPUs still divide so.
+func (e *editor) engines(i, today int) int {
+	p, site := &e.best.Plan.Pools[i], e.files.Sites[i]
+	switch divides := p.Instances%today == 0; {
+	case site.Pods > 1 && !divides:
+		e.step("%s suffice, but each server starts %d across its pods, so the file has more", human.Plural(p.Instances, "instance"), today)
+	case site.Pods == 1 && (!divides || !site.Holds(p.GPUName(), today*int(p.GPUs()))):
+		return 1
+	}
+	return today
+}
+
+// router adds the steps that give a pool the best fleet's router, whose keys are among settings.
+func (e *editor) router(i int, settings map[string]json.RawMessage) {
+	p, role := &e.best.Plan.Pools[i], e.files.Pools[i].Role
+	has := map[string]string{routerKey: "random"}
+	if r := e.files.Router; r != nil {
+		t, gap := r.Translate(role)
+		if gap != nil { // the user has said what stands for it
+			return
+		}
+		for _, s := range t.Settings {
+			has[s.Key] = s.Value
+		}
+	}
+	if p.Instances*p.Engine.DPSize == 1 {
+		return
+	}
+	pool := strings.TrimSpace(role + " servers")
+	if p.Router.Mode != has[routerKey] {
+		e.step("put the router %s in front of the %s", p.Router.Mode, pool)
+	}
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		if value := unquoted(settings[key]); strings.HasPrefix(key, "cluster.router.") && key != routerKey && value != has[key] {
+			e.step("give the router of the %s %s=%s", pool, strings.TrimPrefix(key, "cluster.router."), value)
+		}
+	}
+}
