@@ -38,20 +38,22 @@ type Load struct {
 
 // facts returns the lines of the printed summary; a nil load has none.
 func (l *Load) facts() (facts [][2]string) {
-	if l == nil {
+	if l == nil || l.String() == "" {
 		return nil
 	}
+	return [][2]string{{"load", l.String()}}
+}
+
+// String describes the load. It is "" for a trace that ran as it was recorded.
+func (l *Load) String() string {
 	parts := l.given()
-	if parts == nil {
-		return nil
-	}
 	if l.Users != nil && l.IdleCapS != nil {
 		parts = append(parts, "pauses above "+human.Short(*l.IdleCapS)+" s are cut")
 	}
 	if l.Users != nil && l.WindowS != nil && l.WarmUpS != nil {
 		parts = append(parts, fmt.Sprintf("measured for %s after %s", minutes(*l.WindowS), minutes(*l.WarmUpS)))
 	}
-	return [][2]string{{"load", strings.Join(parts, "; ")}}
+	return strings.Join(parts, "; ")
 }
 
 // given describes the load that was asked for, and what ran of it. It is nil for a trace as recorded.

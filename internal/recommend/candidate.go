@@ -140,6 +140,7 @@ func (s *Study) fleet(o *outcome) *study.Fleet {
 	f := &study.Fleet{
 		System: o.System(), Deployments: o.Deployments(), GPUs: *cmp.Or(o.GPUs, new(0.0)), USDPerHour: o.USDPerHour, USDPerMillion: study.Known(o.Figure("scaling.per_million_output_tokens.usd")),
 		Attainment: o.Attainment, Meets: o.meets, Saturated: o.Saturated, WorstWindow: o.WorstWindow, LongPrompts: o.LongPrompts, Misses: o.Misses, Digest: o.Digest,
+		Load: o.Load,
 	}
 	f.Settings = slices.DeleteFunc(sweep.Settings(o.point.Base, s.fixed), func(m study.Member) bool {
 		return strings.HasSuffix(m.Key, ".usd_per_gpu_hour") && !s.grid.Sets(s.fixed, m.Key)

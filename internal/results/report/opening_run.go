@@ -158,7 +158,16 @@ func (r *run) saturated() bool { return r.Summary.Get("saturated.state").Bool() 
 func (r *run) required() string { return fmt.Sprintf("%.6g %%", 100*r.target.Attain) }
 
 // meets judges a run as a sweep judges a trial.
-func (r *run) meets() bool {
+func (r *run) meets() bool { return r.attains() && !r.fellShort() }
+
+// fellShort reports whether the run did not have the load that it was given.
+func (r *run) fellShort() bool {
+	found := r.Findings()
+	return found.Has("load_not_reached") || found.Has("not_steady")
+}
+
+// attains reports whether the load that ran met the target.
+func (r *run) attains() bool {
 	_, lowest := r.weakestClass()
 	return r.target.Reaches(lowest) && !r.saturated()
 }
@@ -168,6 +177,8 @@ func (r *run) answer() (a answer) {
 	switch {
 	case r.meets():
 		a = answer{headline: "Target met", style: good}
+	case r.attains():
+		a = answer{headline: "Target met, but the load was not reached", style: bad}
 	case !math.IsNaN(share):
 		a = answer{headline: "Target missed", style: bad}
 	case targets != "":

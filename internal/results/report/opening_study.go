@@ -38,6 +38,10 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *ope
 	if r.Best != nil {
 		o.lead = "The recommended fleet: " + f.System + "."
 		o.answer.headline, o.answer.style = "Target met by the cheapest fleet found", good
+		if text := shortLoad(f); text != "" {
+			o.answer.headline, o.answer.style = "Target met, but the load was not reached", bad
+			o.answer.reasons = append(o.answer.reasons, "Load: "+text+".")
+		}
 		if rate := trial.Number("request_throughput_rps"); rate > 0 {
 			o.title += " " + atRate(rate)
 		}

@@ -118,6 +118,7 @@ func RecommendationTables(r *study.Recommendation, dir string) []Table {
 	t, best := Table{Title: "No fleet meets the target."}, r.Best
 	if best != nil {
 		t.Title = best.System
+		t.addText("load", shortLoad(best))
 		if best.USDPerHour != nil && best.USDPerMillion != nil {
 			t.addText("cost", fmt.Sprintf("%s an hour, %s per million output tokens", dollars(*best.USDPerHour), dollars(*best.USDPerMillion)))
 		}
@@ -166,6 +167,14 @@ func sensitivity(r *study.Recommendation) string {
 		return fmt.Sprintf("%s even if real GPUs are %.4g times slower or faster than predicted", size(s.Slower), s.Factor)
 	}
 	return fmt.Sprintf("%s if real GPUs are %.4g times slower than predicted, %s if that much faster", size(s.Slower), s.Factor, size(s.Faster))
+}
+
+// shortLoad warns of a fleet that was sized on a load that its run did not reach. It is "" for any other.
+func shortLoad(f *study.Fleet) string {
+	if f.Load == nil || f.Load.Reached {
+		return ""
+	}
+	return cmp.Or(f.Load.String(), "the trace's own, which is not steady") + ", so this fleet may be far too small"
 }
 
 func margin(r *study.Recommendation) string {

@@ -111,6 +111,8 @@ type Fleet struct {
 	Misses        Misses   `json:"misses"`
 	Digest        string   `json:"digest"`
 
+	Load *metrics.Load `json:"load,omitempty"`
+
 	Deployments []metrics.Deployment `json:"deployments,omitempty"` // the pools of System
 }
 
