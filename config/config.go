@@ -77,6 +77,8 @@ type Trace struct {
 	SharedPrefix int    `yaml:"shared_prefix,omitempty" json:"shared_prefix,omitempty" doc:"tokens with which all prompts of a request log start"`
 	OnlyModel    string `yaml:"only_model,omitempty" json:"only_model,omitempty" doc:"read only the rows of a request log that name this model"`
 	ClassColumn  string `yaml:"class_column,omitempty" json:"class_column,omitempty" doc:"column of a request log that holds each request's class, such as its tenant or tier"`
+
+	Column sheet.Columns `yaml:"column,omitempty" json:"column,omitzero" doc:"the column or nested field of a request log that holds each of these, or none; empty: found by its name"`
 }
 
 // Output holds the keys of `output:`.

@@ -38,7 +38,7 @@ func (t *Trace) tokenized(source trace.Trace, err error) (trace.Trace, error) {
 // Open opens and validates the configured trace.
 func (t *Trace) Open() (trace.Trace, error) {
 	o := formats.Options{Format: t.Format, IDs: t.IDs, IDsCover: t.IDsCover, Prompts: t.Prompts, Sessions: t.Sessions, OutputTokens: t.OutputTokens,
-		Rows: t.Rows, TimeUnit: t.TimeUnit, Sharing: t.Sharing, SharedPrefix: t.SharedPrefix, OnlyModel: t.OnlyModel, ClassColumn: t.ClassColumn}
+		Rows: t.Rows, TimeUnit: t.TimeUnit, Sharing: t.Sharing, SharedPrefix: t.SharedPrefix, OnlyModel: t.OnlyModel, ClassColumn: t.ClassColumn, Columns: t.Column}
 	if t.BlockSize != nil {
 		o.BlockSize = *t.BlockSize
 	}

@@ -75,14 +75,14 @@ func ClassesOf(t trace.Trace, sla *metrics.SLA) (map[string]int, error) {
 }
 
 // notRequests are the reasons for leaving out a row that loses no request.
-var notRequests = []string{"a row of totals", "child", "no requests", trace.OtherModel}
+var notRequests = []string{"a row of totals", "child", "no requests", trace.OtherModel, trace.NoCall}
 
 // TraceFindings returns the rows that a trace's reader left out, and what it had to assume. timed says
 // whether the run starts tasks at their recorded times.
 func TraceFindings(t trace.Trace, timed bool) (found metrics.Findings) {
 	r := t.Report()
 	for _, l := range r.LeftOut {
-		if l.Reason == trace.Duplicate || l.Reason == trace.ResponseCache || l.Reason == trace.WarmUp {
+		if l.Reason == trace.Duplicate || l.Reason == trace.ResponseCache || l.Reason == trace.WarmUp || l.Reason == trace.SumOfRows {
 			found.Add("not_requests", "%d of the trace's %s are no load on the servers (%s) and are left out: --rows plain keeps them.", l.Rows, human.Plural(r.Rows, "row"), l.Reason)
 		} else if !slices.Contains(notRequests, l.Reason) {
 			found.Add("rows_left_out", "%d of the trace's %s are left out (%s), so the load is lower than the file's: mend or remove them.", l.Rows, human.Plural(r.Rows, "row"), l.Reason)

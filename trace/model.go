@@ -328,6 +328,8 @@ const (
 	ResponseCache = "answered from a response cache"
 	WarmUp        = "warm-up"
 	OtherModel    = "another model"
+	SumOfRows     = "a sum of other rows"
+	NoCall        = "no call of a model"
 )
 
 // LeftOut counts rows that were not used for one reason.

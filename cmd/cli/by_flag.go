@@ -27,6 +27,8 @@ func byFlag(flags *pflag.FlagSet, err error) error {
 	for i, e := range wrong {
 		if e.Field == "arrival.mode" { // recorded times have no flag
 			e.Field, e.Value = "--concurrency or --arrival", "not given"
+		} else if thing, ok := strings.CutPrefix(e.Field, "column."); ok {
+			e.Field = "--column " + thing
 		} else {
 			name := flagOf(flags, e.Field)
 			e.Field = "--" + name

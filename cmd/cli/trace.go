@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -48,6 +49,7 @@ func (f *traceFlags) add(cmd *cobra.Command) {
 	flags.IntVar(&f.settings.SharedPrefix, "shared-prefix", 0, "all prompts of a request log start with the same `N` tokens")
 	flags.StringVar(&f.settings.OnlyModel, "only-model", "", "read only the rows of a request log whose model is `NAME`")
 	flags.StringVar(&f.settings.ClassColumn, "class-column", "", "the column `NAME` of a request log holds each request's class, such as its tenant or tier")
+	flags.Var(columnFlag{&f.settings.Column}, "column", "name a column or nested field of a request log: `THING=FIELD`, such as input=usage.in; THING is "+strings.Join(f.settings.Column.Keys(), ", "))
 	complete(cmd, "rows", oneOf(formats.Auto, formats.RowsPlain))
 	complete(cmd, "time-unit", oneOf(formats.TimeUnits()...))
 	complete(cmd, "sharing", oneOf(sheet.SharingLogged, sheet.SharingSessions, sheet.SharingNone))

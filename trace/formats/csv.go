@@ -17,7 +17,7 @@ func init() {
 			if err := sheet.Idle(o.BlockSize, o.IDs, o.IDsCover); err != nil {
 				return nil, err
 			}
-			return sheet.OpenWith(inputs, forLog(o.forReader()))
+			return sheet.OpenWith(inputs, o.forLog())
 		},
 	})
 }

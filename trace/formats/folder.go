@@ -2,33 +2,92 @@ package formats
 
 import (
 	"fmt"
+	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
 
 var traceName = regexp.MustCompile(`(?i)^[^.].*\.(jsonl?|ndjson|traj|csv|tsv|parquet)(\.gz|\.zst)?$`)
 
-// expand replaces each directory by the trace files in and below it, sorted by name.
-func expand(paths []string) (files []string, err error) {
+// versionedTables names the kinds of table by the folder of their log. Only that log says which of a
+// table's files are current.
+var versionedTables = map[string]string{"_delta_log": "a Delta table", ".hoodie": "a Hudi table"}
+
+// isHidden reports whether a folder is hidden or temporary, by the rule of Hadoop, Spark and Arrow.
+// Jupyter keeps copies in .ipynb_checkpoints, and Spark unfinished parts in _temporary.
+func isHidden(folder string) bool {
+	return folder[0] == '.' || folder[0] == '_' && !strings.Contains(folder, "=")
+}
+
+// expand replaces each directory by the trace files in and below it, sorted by name. It also returns the
+// hidden folders, which it skips.
+func expand(paths []string) (files, skipped []string, err error) {
 	for _, path := range paths {
 		if info, err := os.Stat(path); err != nil || !info.IsDir() || path == "-" {
 			files = append(files, path)
 			continue
 		}
-		before := len(files)
-		err := filepath.WalkDir(path+string(filepath.Separator), func(file string, e os.DirEntry, err error) error {
-			if err == nil && !e.IsDir() && traceName.MatchString(e.Name()) {
+		before, root := len(files), path+string(filepath.Separator)
+		err := filepath.WalkDir(root, func(file string, e os.DirEntry, err error) error {
+			switch {
+			case err != nil || file == root:
+			case !e.IsDir() && traceName.MatchString(e.Name()):
 				files = append(files, file)
+			case e.IsDir() && versionedTables[e.Name()] != "":
+				return fmt.Errorf("%s: is %s, which may hold superseded files, expected plain files: export its rows as Parquet or CSV", filepath.Dir(file), versionedTables[e.Name()])
+			case e.IsDir() && isHidden(e.Name()):
+				skipped = append(skipped, file)
+				return fs.SkipDir
 			}
 			return err
 		})
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if len(files) == before {
-			return nil, fmt.Errorf("%s: is a directory without .json, .jsonl, .traj, .csv or .parquet files, expected a trace", path)
+			return nil, nil, fmt.Errorf("%s: is a directory without .json, .jsonl, .traj, .csv or .parquet files%s, expected a trace", path, outside(skipped))
 		}
 	}
-	return files, nil
+	return files, skipped, nil
+}
+
+func outside(skipped []string) string {
+	if skipped == nil {
+		return ""
+	}
+	return " outside hidden folders such as " + textfile.Printable(filepath.Base(skipped[0]))
+}
+
+// noteFolders notes the folders that were skipped, and the models in the names of folders. A request
+// log reads those as a column.
+func noteFolders(t trace.Trace, skipped []string) {
+	r := t.Report()
+	if skipped != nil {
+		note := fmt.Sprintf("%s skipped, such as %s", human.Plural(len(skipped), "hidden or temporary folder"), textfile.Printable(filepath.Base(skipped[0])))
+		r.Notes = append(r.Notes, note)
+		r.Minor = append(r.Minor, note)
+	}
+	if r.Summary != "" {
+		return
+	}
+	models := map[string]bool{}
+	for _, f := range r.Files {
+		for _, p := range reading.PartitionsOf(f.Path) {
+			if reading.LookOf(p.Name) == reading.LikeModel {
+				models[p.Name+"="+p.Value] = true
+			}
+		}
+	}
+	if len(r.Files) > 1 && len(models) > 1 {
+		r.Notes = append(r.Notes, reading.SeveralModels+reading.Brief(slices.Sorted(maps.Keys(models)), ", ")+"; give the folder of one")
+	}
 }

@@ -37,6 +37,8 @@ type Options struct {
 	OnlyModel    string // for request logs, the model whose rows are read
 	ClassColumn  string // for request logs, the column that holds each request's class
 
+	Columns sheet.Columns // for request logs, the columns that the user named
+
 	milliseconds bool // the log has Mooncake's field names, and so its unit
 }
 
@@ -94,7 +96,7 @@ func Open(paths []string, o Options) (trace.Trace, error) {
 	if len(paths) == 0 {
 		return nil, errors.New("path: found nothing, expected a file")
 	}
-	files, err := expand(paths)
+	files, skipped, err := expand(paths)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +104,19 @@ func Open(paths []string, o Options) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
+	t, err := open(inputs, paths, o)
+	if err == nil {
+		noteFolders(t, skipped)
+	}
+	return t, err
+}
+
+// open reads the inputs. paths are those that the user gave.
+func open(inputs []*trace.Input, paths []string, o Options) (trace.Trace, error) {
 	f, err := choose(inputs, o.Format)
+	if o.namesLog(f, err) {
+		f, err = named(sheet.Name)
+	}
 	if err != nil || o.Format == agentlog.Claude || o.Format == agentlog.Codex {
 		if t, err := openAgentFolders(inputs, paths, o); t != nil || err != nil {
 			return t, err
@@ -118,7 +132,7 @@ func Open(paths []string, o Options) (trace.Trace, error) {
 		f, _ = named(sheet.JSONName)
 		o.milliseconds = true
 	}
-	if err := (f.takes | blockSize | idRules).check(f.Name, o.forReader()); err != nil { // f.Open checks these two
+	if err := (f.takes | blockSize | idRules).check(f.Name, o); err != nil { // f.Open checks these two
 		return nil, err
 	}
 	if f.Name == delta.Name && o.guessesPrompts() && !slices.ContainsFunc(inputs, declaresMode) {

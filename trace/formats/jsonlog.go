@@ -38,7 +38,7 @@ func (o Options) readsAsLog(inputs []*trace.Input) bool {
 	if o.Format != "" && o.Format != Auto {
 		return false
 	}
-	needed := o.forReader().Sharing != "" || o.SharedPrefix > 0 || o.OnlyModel != "" || o.ClassColumn != ""
+	needed := chosen(o.Sharing) != "" || o.Columns != sheet.Columns{} || o.SharedPrefix > 0 || o.OnlyModel != "" || o.ClassColumn != ""
 	for _, in := range inputs {
 		head, _ := in.Head() // format detection has reported any error
 		isLog, saysMore := sheet.SniffLog(head)
@@ -48,4 +48,14 @@ func (o Options) readsAsLog(inputs []*trace.Input) bool {
 		needed = needed || saysMore && o.Rows != RowsPlain
 	}
 	return needed
+}
+
+// namesLog reports whether the user's names of columns make the files a request log, although detection
+// found another format or failed with err. Rows with Mooncake's names are left to [Options.readsAsLog].
+func (o Options) namesLog(found *Format, err error) bool {
+	if chosen(o.Format) != "" || o.Columns == (sheet.Columns{}) {
+		return false
+	}
+	namesCounts := o.Columns.Input != "" || o.Columns.Output != ""
+	return err != nil || namesCounts && found.Name != mooncake.Name && found.Name != trace.Native
 }

@@ -2,9 +2,13 @@ package formats
 
 import (
 	"io"
+	"regexp"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
 
 func init() {
@@ -29,5 +33,33 @@ func openNative(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	if err := p.Err(); err != nil {
 		return nil, err
 	}
-	return trace.OpenNative(inputs)
+	t, err := trace.OpenNative(inputs)
+	if err != nil {
+		return nil, err
+	}
+	r := t.Report()
+	r.Notes = append(r.Notes, unreadInNative(inputs)...)
+	return t, nil
+}
+
+// nativeFields matches the fields of the format that are, or may hold, counts of tokens, models or sessions.
+var nativeFields = regexp.MustCompile(`^(session|model|tokenizer|source|server|input|output|sampling|args|result|messages|recorded|experts)$`)
+
+// unreadInNative returns the doubts about fields that another program added to the first rows.
+func unreadInNative(inputs []*trace.Input) []string {
+	unread := reading.Unread{Known: nativeFields, Sampled: true}
+	rows := 0
+	for _, in := range inputs {
+		head, _ := in.Head() // validation has reported any error
+		for row := range trace.HeadRows(head) {
+			if !reading.InSample(rows) {
+				return unread.Notes(trace.Native, reading.SplitByModel)
+			}
+			rows++
+			for key, value := range gjson.ParseBytes(row).ForEach {
+				unread.See(key.Str, []byte(value.Raw))
+			}
+		}
+	}
+	return unread.Notes(trace.Native, reading.SplitByModel)
 }

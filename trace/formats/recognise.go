@@ -2,6 +2,7 @@ package formats
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -47,6 +48,10 @@ func recognise(in *trace.Input, likely *Format) (*Format, error) {
 func candidates(head []byte, s *signs) (alike []*Format) {
 	if s.has("schema") && trace.SniffNative(head) {
 		f, _ := named(trace.Native)
+		return []*Format{f}
+	}
+	if sheet.SniffExport(head, maps.Keys(s.top)) {
+		f, _ := named(sheet.JSONName)
 		return []*Format{f}
 	}
 	if s.has("aiperf_version", ".avg") { // a summary, whose averages have the names of token counts
@@ -104,7 +109,7 @@ func diagnose(head []byte, s *signs) string {
 	var looks strings.Builder
 	for _, f := range all {
 		if lacks := s.lacks(f.Needs); len(lacks) == 1 && len(f.Needs) > 1 && lacks[0] != f.Needs[0] {
-			return fmt.Sprintf("no known format; it resembles %s but has no %s", f.Name, strings.NewReplacer("|", " or ", ".", "").Replace(lacks[0]))
+			return fmt.Sprintf("no known format; it resembles %s but has no %s", f.Name, strings.NewReplacer("|", " or ", ".", "").Replace(lacks[0])) + sheet.Found(head)
 		}
 		fmt.Fprintf(&looks, "\n  %s: %s", f.Name, f.Looks)
 	}

@@ -19,26 +19,26 @@ import (
 // Formats of published tables.
 func init() {
 	overCSV := []string{sheet.Name, mooncake.Name}
-	registerReader(Format{
+	registerOpener(Format{
 		Name: "azure", Over: overCSV, dialectOf: sheet.Name, table: true, takes: ofLogs,
 		About: "Azure's LLM inference traces of 2023 and 2024",
 		Looks: "the columns TIMESTAMP, ContextTokens and GeneratedTokens",
 		Sniff: func(head []byte) bool {
 			return reading.HasColumns(head, "TIMESTAMP", "ContextTokens", "GeneratedTokens")
 		},
-	}, func(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
+	}, func(inputs []*trace.Input, o Options) (trace.Trace, error) {
 		return sheetAs("azure", "first row", inputs, o)
 	})
-	registerReader(Format{
+	registerOpener(Format{
 		Name: burstgpt.Name, Over: overCSV, dialectOf: sheet.Name, table: true, takes: ofLogs, Sniff: burstgpt.Sniff,
 		About: "BurstGPT's tables, with or without sessions",
 		Looks: "the columns Timestamp, Request tokens and Response tokens",
-	}, func(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
+	}, func(inputs []*trace.Input, o Options) (trace.Trace, error) {
 		if slices.ContainsFunc(inputs, burstgpt.HasSessions) {
 			if err := option(0).check(burstgpt.Name+" with sessions (--format csv takes it)", o); err != nil {
 				return nil, err
 			}
-			return burstgpt.Open(inputs, o)
+			return burstgpt.Open(inputs, o.forReader())
 		}
 		return sheetAs(burstgpt.Name, burstgpt.Origin, inputs, o)
 	})
@@ -64,8 +64,8 @@ func init() {
 }
 
 // sheetAs opens a plain table under its publisher's format name. origin describes time 0.
-func sheetAs(name, origin string, inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
-	t, err := sheet.OpenWith(inputs, forLog(o))
+func sheetAs(name, origin string, inputs []*trace.Input, o Options) (trace.Trace, error) {
+	t, err := sheet.OpenWith(inputs, o.forLog())
 	if err != nil {
 		return nil, err
 	}

@@ -226,6 +226,11 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 	case 2*d.unrelated > c.pauses:
 		note("%d of %d later turns share no prefix with the previous turn: if rows hold only the new tokens, use --prompts added", d.unrelated, c.pauses)
 	}
+	pick := reading.PickModel // which reads the rows as a request log
+	if c.withIDs > 0 || c.pauses > 0 {
+		pick = reading.SplitByModel
+	}
+	report.Notes = append(report.Notes, r.unread.Notes(Name, pick)...)
 	if c.inferred > 0 {
 		note("%d of %d pauses come from start times and include the service time of the turn before", c.inferred, c.pauses)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
+	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
 
 // row is one parsed request.
@@ -199,6 +200,8 @@ func (r *reader) skipUnknown(name string, w *row) {
 		if !bytes.HasPrefix(value, []byte(`"message_array`)) && string(value) != `"history"` {
 			s.Fail("", jsonrow.Excerpt(value), "a mode with whole prompts (for turns that add to a prompt: --format mooncake-delta)")
 		}
+	default:
+		r.unread.See(name, value)
 	}
 }
 
@@ -265,6 +268,7 @@ type reader struct {
 	order  []int
 	times  []float64
 	counts counts
+	unread reading.Unread
 	deltas deltaEvidence
 	sizes  sizeSearch
 }

@@ -1,45 +1,31 @@
 package sheet
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
+	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/usage"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
 
-// maxModels limits the distinct names of models that are counted.
-const maxModels = 100
-
-// models counts rows by the name of their model.
-type models map[string]int
-
-func (m models) add(name string) {
-	if name != "" && (len(m) < maxModels || m[name] > 0) {
-		m[name]++
+// isChosen leaves out the rows and the runs of other models than the one that the user named.
+func (f *format) isChosen(w *row) error {
+	only := f.options.OnlyModel
+	if only == "" {
+		return nil
 	}
-}
-
-// String lists the models, the most frequent first.
-func (m models) String() string {
-	names := slices.SortedFunc(maps.Keys(m), func(a, b string) int { return cmp.Or(m[b]-m[a], strings.Compare(a, b)) })
-	for i, name := range names {
-		names[i] = fmt.Sprintf("%s (%d)", name, m[name])
-	}
-	return brief(names, ", ")
-}
-
-// isChosen leaves out the rows of other models than the one that the user named.
-func (f *format) isChosen(name string) error {
-	if f.options.OnlyModel == "" || name == f.options.OnlyModel {
+	hadRuns := w.runs != nil
+	w.runs = slices.DeleteFunc(w.runs, func(run usage.Run) bool { return run.Model != only })
+	if len(w.runs) > 0 || !hadRuns && w.model == only {
 		return nil
 	}
 	if !f.checked {
-		f.otherModels.add(name)
+		f.otherModels.Add(w.model)
 	}
 	return trace.LeaveOut(trace.OtherModel)
 }
@@ -61,11 +47,22 @@ func (f *format) isFirst(w *row) error {
 // census counts what the optional columns say of the requests, during validation.
 type census struct {
 	identities, sessions []uint64 // a hash for each row that has one
-	models               models
+	models               reading.Models
+	evidence             map[string]*usage.Evidence // by model
+	traces               []uint64                   // the first different ones, up to manyTraces
+	calls                int
 
-	moreInput, moreOutput, corrected, fromTotal int // rows, as in [row]
-	logged                                      int // rows that state their cached tokens
-	cachedTokens                                int64
+	moreInput, moreOutput, fromTotal int // rows, as in [row]
+	split                            int // rows with several runs of a model
+	logged                           int // rows that state their cached tokens
+	cachedTokens                     int64
+}
+
+// manyTraces is the number of traces from which one session for all of them is no conversation.
+const manyTraces = 3
+
+func newCensus() census {
+	return census{models: reading.Models{}, evidence: map[string]*usage.Evidence{}}
 }
 
 func (c *census) add(w *row) {
@@ -75,13 +72,21 @@ func (c *census) add(w *row) {
 	if w.session != "" {
 		c.sessions = append(c.sessions, token.Identity(w.session))
 	}
-	c.models.add(w.model)
+	c.calls++
+	c.models.Add(w.model)
+	if w.traceID != 0 && len(c.traces) < manyTraces && !slices.Contains(c.traces, w.traceID) {
+		c.traces = append(c.traces, w.traceID)
+	}
+	if w.evidence.Cached > 0 {
+		if c.evidence[w.model] == nil {
+			c.evidence[w.model] = &usage.Evidence{}
+		}
+		c.evidence[w.model].Add(w.evidence)
+	}
 	if w.cached >= 0 {
 		c.logged, c.cachedTokens = c.logged+1, c.cachedTokens+int64(min(w.cached, w.input))
 	}
-	if w.corrected {
-		c.corrected++
-	} else if w.moreInput {
+	if w.moreInput {
 		c.moreInput++
 	}
 	if w.fromTotal {
@@ -103,19 +108,63 @@ func repeats(hashes []uint64) map[uint64]int32 {
 	return counts
 }
 
+// learn applies what only all rows together show, and asks for another pass if that changes any.
+func (f *format) learn(c *census) {
+	for name, e := range c.evidence {
+		if e.CacheApart() && e.Corrected < e.Cached && !f.cacheApart[name] {
+			f.cacheApart[name] = true
+			f.repeated = nil // identities hold the counts
+			f.reread = true
+		}
+	}
+	oneSession := len(c.sessions) == c.calls && slices.Min(c.sessions) == slices.Max(c.sessions)
+	if oneSession && len(c.traces) == manyTraces && f.options.Sharing != SharingSessions {
+		for _, one := range f.files {
+			one.oneSession = true
+			one.resolve()
+		}
+		f.reread = true
+	}
+}
+
+// describeEvidence notes the cached tokens that were added although no name asked for it.
+func (c *census) describeEvidence(report *trace.Report) {
+	corrected := 0
+	for _, name := range slices.Sorted(maps.Keys(c.evidence)) {
+		e, lesser := c.evidence[name], &report.Minor
+		if !e.CacheApart() {
+			corrected += int(e.Corrected)
+			continue
+		}
+		whose := "the log"
+		if name != "" {
+			whose = "the model " + textfile.Printable(name)
+		}
+		if !e.Sure() {
+			lesser = nil
+		}
+		addNote(report, lesser, fmt.Sprintf("cached tokens are added to the prompt in %s of %s, since the counts in %s show that the input lacks them",
+			human.Plural(e.Cached, "row"), whose, human.Plural(e.Corrected, "row")))
+	}
+	if corrected > 0 {
+		addNote(report, nil, fmt.Sprintf("cached tokens are added to the prompt in %s whose counts show that it lacks them, but not in other rows", human.Plural(corrected, "row")))
+	}
+}
+
 // describe notes the models, and the counts that differ from the file's.
 func (c *census) describe(report *trace.Report) {
 	switch {
 	case len(c.models) > 1:
-		addNote(report, nil, fmt.Sprintf("the rows of several models are taken as one workload: %v; --only-model picks one", c.models))
+		addNote(report, nil, reading.SeveralModels+c.models.String()+"; "+reading.PickModel)
 	case len(c.models) == 1:
 		addNote(report, &report.Minor, fmt.Sprintf("model: %v", c.models))
 	}
 	if c.moreInput > 0 {
 		addNote(report, &report.Minor, fmt.Sprintf("cached tokens are added to the prompt in %s, as the provider counts them apart", human.Plural(c.moreInput, "row")))
 	}
-	if c.corrected > 0 {
-		addNote(report, nil, fmt.Sprintf("cached tokens are added to the prompt in %s whose counts show that it lacks them, but not in other rows", human.Plural(c.corrected, "row")))
+	c.describeEvidence(report)
+	if c.split > 0 {
+		addNote(report, &report.Minor, human.Plural(c.split, "response")+" with several runs of a model: each run is a call")
 	}
 	if c.fromTotal > 0 {
 		addNote(report, nil, fmt.Sprintf("the total exceeds prompt and output in %s: the rest is added to the output as reasoning (--rows plain keeps the counts)", human.Plural(c.fromTotal, "row")))

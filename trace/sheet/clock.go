@@ -115,7 +115,7 @@ func (c *columns) number(text string) (ms float64, k clock, ok bool) {
 	if strings.Contains(text, ":") {
 		return 0, k, false
 	}
-	text, k.unit = c.Plain(text), cmp.Or(c.stated, seconds)
+	text, k.unit = c.syntax(c.at(arrival)).Plain(text), cmp.Or(c.stated, seconds)
 	if ms = k.unit.inMs(text); c.stated == nil && ms > maxOffsetMs {
 		i := slices.IndexFunc(unixUnits, func(u *unit) bool { return trace.IsUnixMs(ms / seconds.ms * u.ms) })
 		if i < 0 {
@@ -149,7 +149,7 @@ const maxSample = 1000
 func (c *columns) detectClock(head []byte) (t times) {
 	votes, firsts, rows := map[clock]int{}, map[clock]string{}, 0
 	low, high, fine := math.Inf(1), 0.0, false
-	for _, cells := range c.sample(head) {
+	for cells := range c.sample(head) {
 		text := c.timeText(cells)
 		ms, k, ok := c.number(text)
 		if ok {
@@ -161,7 +161,7 @@ func (c *columns) detectClock(head []byte) (t times) {
 			}
 			k, t.order, t.needsOrder = clock{date: true}, cmp.Or(t.order, order), t.needsOrder || needed
 		}
-		if c.Ambiguous(text, c.at(arrival)) {
+		if c.syntax(c.at(arrival)).Ambiguous(text, c.at(arrival)) {
 			t.ambiguous = text
 		}
 		firsts[k] = cmp.Or(firsts[k], text)

@@ -1,8 +1,9 @@
 package sheet
 
 import (
+	"cmp"
 	"fmt"
-	"regexp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,154 +12,247 @@ import (
 	"github.com/reprise-sim/reprise/internal/usage"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/mooncaketable"
+	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
 
-// role is the meaning of a column.
-type role int
+// origin says where a column's cells come from. Of two columns for one thing, the earlier origin wins.
+type origin uint8
 
 const (
-	arrival role = iota
-	input
-	output
-	roles // number of roles
+	inRow      origin = iota // a table's own column, or a field of the first JSON rows
+	inLaterRow               // a field that validation came upon
+	inCell                   // a field of the JSON in a cell or a string
+	inPath                   // the name of a folder
+	awaited                  // a field that no row has shown yet
 )
 
-// sentNames are the columns that hold real send times; they win over planned times.
-const sentNames = "actual_send_time actual_start_time actual_time send_time sent_time sent_at send_timestamp sent send"
-
-// names lists the known column names of each role, best first. They come from public
-// traces (Azure, BurstGPT, Vidur), model APIs, gateways and OpenTelemetry exporters.
-var names = [roles][]string{
-	arrival: keys(sentNames + ` timestamp arrived_at arrival_time arrival arrival_timestamp start_time started_at start_timestamp
-		request_start_time request_start request_timestamp request_created_at requested_at received_at created_time created_at created
-		time_generated event_time datetime ts start time request_time date unix_time epoch create_time
-		scheduled_send_time scheduled_time scheduled_at scheduled planned_send_time planned_time planned_at planned`),
-	input: keys(`context_tokens request_tokens prefill_tokens input_tokens input_length prompt_tokens prompt_length input_len prompt_len
-		input_token_count prompt_token_count token_count_prompt native_tokens_prompt tokens_prompt tokens_in tokens_input in_tokens
-		input_usage usage_input req_units prompt_eval_count input_sequence_length isl`),
-	output: keys(`generated_tokens response_tokens decode_tokens output_tokens output_length completion_tokens completion_length output_len
-		generation_tokens output_token_count completion_token_count candidates_token_count token_count_completion native_tokens_completion
-		tokens_completion tokens_out tokens_output out_tokens output_usage usage_output res_units eval_count output_sequence_length osl`),
-}
-
-// wanted is the short form of names for messages.
-var wanted = [roles]string{
-	arrival: "timestamp, arrival_time, start_time, created_at or timestamp_ms",
-	input:   "ContextTokens, Request tokens, num_prefill_tokens, input_tokens, input_length or prompt_tokens",
-	output:  "GeneratedTokens, Response tokens, num_decode_tokens, output_tokens, output_length or completion_tokens",
-}
-
-func keys(list string) []string {
-	all := strings.Fields(list)
-	for i, name := range all {
-		all[i] = table.Key(name)
-	}
-	return all
-}
-
-var (
-	// namespace matches exporters' prefixes, as in gen_ai.usage.input_tokens.
-	namespace = regexp.MustCompile(`^(span|attributes|response|body|genai|llm|usage|metadata|metrics|input|output|num|n)*$`)
-	// timeSuffix matches the suffix of a time column's name and captures its unit.
-	timeSuffix = regexp.MustCompile(`^(?:in|unix|epoch|utc|iso(?:8601)?)*(.*)$`)
-)
-
-// match returns the rank of a column's key among the names of a role, or -1. For a
-// time it also returns the unit that the key states.
-func match(r role, key string) (rank int, stated *unit) {
-	for rank, name := range names[r] {
-		before, after, found := strings.Cut(key, name)
-		switch {
-		case !found:
-		case r != arrival:
-			if namespace.MatchString(before) && (after == "" || after == "tokens" || after == "count") {
-				return rank, nil
-			}
-		case before == "" || before == "unix":
-			suffix := timeSuffix.FindStringSubmatch(after)[1]
-			if stated = unitNamed(suffix); suffix == "" || stated != nil {
-				return rank, stated
-			}
-		}
-	}
-	return -1, nil
-}
-
-func known(key string) bool {
-	for r := range roles {
-		if rank, _ := match(r, key); rank >= 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// columns maps roles to a file's columns.
+// columns holds a file's columns and what they mean. A table's own come first, then those of its
+// path, then the fields of its JSON.
 type columns struct {
-	*table.Header
-	paths   []string     // JSON path of each column; nil for a table
-	fits    [roles][]int // candidate columns for each role, best first
-	day     int          // separate date column, or -1
-	id      int          // request_id column of a per_request.csv, or -1
-	class   int          // column of the requests' classes, or -1
-	stated  *unit        // arrival unit from the header or the user, or nil
-	guessed *unit        // unit of times from the start, unless one is stated
+	*table.Header // of a table's own columns
+	options       *Options
 
-	means      [meanings][]int // columns of each meaning, best first
-	counts     []count
-	inputField usage.Field
-	measuring  *measuring // nil without measured times
+	Names, Keys []string // of all columns
+	origins     []origin
+	constants   []string     // the cells of the columns in the path
+	root        *field       // of a JSON row; nil for a table
+	ownFields   []*field     // of a table's own columns
+	fields      []*field     // all others
+	objects     map[int]bool // the columns of fields that hold objects, and so no cells
+	resolved    bool         // the meanings have been found
+	grown       bool         // and columns have turned up since
+
+	exporter *exporter
+	named    map[string]int // by the keys of [Columns] that are set; -1 for none
+	fits     [roles][]int   // candidate columns for each role, best first
+	day      int            // separate date column, or -1
+	id       int            // request_id column of a per_request.csv, or -1
+	class    int            // column of the requests' classes, or -1
+	ownID    int            // column of the ids that parents are named by, or -1
+	stated   *unit          // arrival unit from the header or the user, or nil
+	guessed  *unit          // unit of times from the start, unless one is stated
+
+	means       [meanings][]int // columns of each meaning, best first
+	oneSession  bool            // the column of sessions names the whole log, and is not read
+	counts      []count
+	parts       [roles][]int // the columns that add up to a role; nil if its own is the whole
+	cachedParts []int        // those of them that are cached tokens
+	inputField  usage.Field
+	measuring   *measuring // nil without measured times
+
+	suspicions []suspicion
+	borneOut   map[int]bool // by column: a value fits the suspicion
+	disputed   [roles]bool  // the best two columns differ in some row
 }
 
-// findColumns reads the header at the start of a file. It returns nil if there is none.
-func findColumns(head []byte) *columns { return findColumnsWith(head, "") }
+// jsonSyntax is how the cells are written that are no table's own.
+var jsonSyntax = &table.Header{Separator: ',', Decimal: '.'}
 
-// findColumnsWith also finds the column of classes, if it is named.
-func findColumnsWith(head []byte, class string) *columns {
-	c := &columns{day: -1, id: -1, class: -1, guessed: seconds}
+// findColumns reads the columns at the start of a file. It returns nil if there are none.
+func findColumns(head []byte, o *Options, partitions []reading.Partition) *columns {
+	c := &columns{options: o, exporter: general, guessed: seconds, objects: map[int]bool{}, borneOut: map[int]bool{}}
 	if isJSON(head) {
-		c.Header, c.paths = jsonHeader(head, class)
-	} else if c.Header = table.FindHeader(head, known); c.Header == nil {
-		if c.Header = table.FindHeader(head, nil); c.Header == nil {
-			return nil
-		}
+		c.Header = jsonSyntax
+		c.root = &field{column: -1}
+	} else if c.Header = findHeader(head, o); c.Header == nil {
+		return nil
 	}
-	if class != "" {
-		c.class = slices.Index(c.Names, class)
+	for _, name := range c.Header.Names {
+		c.ownFields = append(c.ownFields, &field{name: name, column: c.addColumn(name, inRow), depth: 1})
 	}
-	if c.class < 0 {
-		c.class = slices.IndexFunc(c.Names, func(name string) bool { return sameName(name, class) })
+	for _, p := range withDate(partitions) {
+		c.addColumn(p.Name, inPath)
+		c.constants = append(c.constants, p.Value)
 	}
-	for r := range roles {
-		for i := range c.Keys {
-			if c.rank(r, i) >= 0 {
-				c.fits[r] = append(c.fits[r], i)
-			}
-		}
-		slices.SortStableFunc(c.fits[r], func(a, b int) int { return c.rank(r, a) - c.rank(r, b) })
-	}
-	if c.paths == nil && c.Column("task_id") >= 0 && c.Column("arrival_ms") >= 0 {
-		c.id = c.Column("request_id")
-	}
-	if sent := c.Column("submit_ms"); sent >= 0 && c.Column("lag_ms") >= 0 { // per_request.csv of a live run
-		c.fits[arrival] = slices.Insert(c.fits[arrival], 0, sent)
-		c.stated = milliseconds
-	} else if c.has(arrival) {
-		i := c.at(arrival)
-		if _, c.stated = match(arrival, c.Keys[i]); c.stated == nil && c.Units != nil {
-			c.stated = unitNamed(c.Units[i])
-		}
-		if day := c.Column("date"); day != i {
-			c.day = day
-			c.fits[arrival] = slices.DeleteFunc(c.fits[arrival], func(i int) bool { return i == day })
-		}
-	}
+	c.explore(head)
+	c.resolve()
 	return c
 }
 
-// sameName reports whether a column has the name that the user gave, apart from case and punctuation.
-func sameName(name, given string) bool {
-	return given != "" && (name == given || table.Key(given) != "" && table.Key(name) == table.Key(given))
+func findHeader(head []byte, o *Options) *table.Header {
+	isKnown := known
+	if o.Columns != (Columns{}) {
+		isKnown = func(key string) bool { return known(key) || o.names(key) }
+	}
+	if h := table.FindHeader(head, isKnown); h != nil {
+		return h
+	}
+	return table.FindHeader(head, nil)
+}
+
+// withDate adds the column date to a path that has the day under dt, or in three folders.
+func withDate(partitions []reading.Partition) []reading.Partition {
+	values := map[string]string{}
+	for _, p := range partitions {
+		values[table.Key(p.Name)] = p.Value
+	}
+	day := values["dt"]
+	if values["year"] != "" && values["month"] != "" && values["day"] != "" {
+		day = fmt.Sprintf("%s-%02s-%02s", values["year"], values["month"], values["day"])
+	}
+	if day == "" || values["date"] != "" {
+		return partitions
+	}
+	return append(partitions, reading.Partition{Name: "date", Value: day})
+}
+
+func (c *columns) addColumn(name string, from origin) int {
+	c.Names = append(c.Names, name)
+	c.Keys = append(c.Keys, table.Key(name))
+	c.origins = append(c.origins, from)
+	return len(c.Names) - 1
+}
+
+// resolve decides what the columns mean. It runs again when more of them have turned up.
+func (c *columns) resolve() {
+	c.exporter = exporterOf(c.Keys)
+	c.findNamed()
+	c.class = c.lookUp(c.options.ClassColumn)
+	c.id = -1
+	if c.root == nil && c.Column("task_id") >= 0 && c.Column("arrival_ms") >= 0 {
+		c.id = c.Column("request_id")
+	}
+	c.fits[input] = c.findRole(input)
+	c.fits[output] = c.findRole(output)
+	if !c.resolved { // the clock is found once
+		c.findArrival()
+	}
+	c.findMeanings()
+	c.suspicions = nil
+	wanted := c.read()
+	for i, key := range c.Keys {
+		if !slices.Contains(wanted, i) {
+			c.suspect(i)
+		}
+		if len(c.fields) > 0 && isMeasure(key) {
+			wanted = append(wanted, i)
+		}
+	}
+	for _, s := range c.suspicions {
+		wanted = append(wanted, s.column)
+	}
+	c.markWanted(slices.AppendSeq(wanted, maps.Values(c.named)))
+	c.resolved = true
+	c.grown = false
+}
+
+// ranked returns the columns that have a rank, best first.
+func (c *columns) ranked(rankOf func(column int) int) (found []int) {
+	ranks := make([]int, len(c.Keys))
+	for i, key := range c.Keys {
+		ranks[i] = rankOf(i)
+		if ranks[i] >= 0 && c.hasCells(i) && !matches(c.exporter.misleads, key) {
+			found = append(found, i)
+		}
+	}
+	slices.SortStableFunc(found, func(a, b int) int { return cmp.Or(cmp.Compare(c.origins[a], c.origins[b]), ranks[a]-ranks[b]) })
+	return found
+}
+
+// findRole returns the columns of a role, best first.
+func (c *columns) findRole(r role) []int {
+	found := c.exported(roleWords[r])
+	if found == nil {
+		found = c.ranked(func(i int) int { return c.rank(r, i) })
+	}
+	if len(found) > 0 && (r == arrival || c.origins[found[0]] != inPath) { // a folder's name holds at most the day
+		found = slices.DeleteFunc(found, func(i int) bool { return c.origins[i] == inPath })
+	}
+	if name := c.exporter.awaits[r]; len(found) == 0 && name != "" {
+		if c.lookUp(name) < 0 {
+			c.addColumn(name, awaited)
+		}
+		found = []int{c.lookUp(name)}
+	}
+	return c.choose(roleWords[r], found)
+}
+
+// findArrival finds the columns of the arrival, and the unit that they state.
+func (c *columns) findArrival() {
+	c.fits[arrival] = c.findRole(arrival)
+	c.day = -1
+	if sent := c.Column("submit_ms"); sent >= 0 && c.Column("lag_ms") >= 0 && !c.isNamed("time") { // per_request.csv of a live run
+		c.fits[arrival] = slices.Insert(c.fits[arrival], 0, sent)
+		c.stated = milliseconds
+		return
+	}
+	if !c.has(arrival) {
+		return
+	}
+	i := c.at(arrival)
+	_, c.stated = match(arrival, c.Keys[i])
+	if c.isNamed("time") {
+		c.stated = cmp.Or(c.stated, unitOfName(c.Names[i]))
+	}
+	c.stated = cmp.Or(c.stated, c.unitBelow(i))
+	if days := c.choose("date", []int{c.Column("date")}); len(days) > 0 && days[0] != i {
+		c.day = days[0]
+		c.fits[arrival] = slices.DeleteFunc(c.fits[arrival], func(i int) bool { return i == c.day })
+	}
+}
+
+// unitBelow returns the unit of a column in a table's row of units, or nil.
+func (c *columns) unitBelow(column int) *unit {
+	if column < len(c.Units) {
+		return unitNamed(c.Units[column])
+	}
+	return nil
+}
+
+// Column returns the index of the first of these names that the file has, or -1.
+func (c *columns) Column(names ...string) int {
+	for _, name := range names {
+		if i := slices.Index(c.Keys, table.Key(name)); i >= 0 && c.hasCells(i) {
+			return i
+		}
+	}
+	return -1
+}
+
+// hasCells reports whether some row may have a value in a column.
+func (c *columns) hasCells(column int) bool {
+	return c.origins[column] != awaited && !c.objects[column]
+}
+
+// syntax returns how the numbers of a column are written.
+func (c *columns) syntax(column int) *table.Header {
+	if column < len(c.ownFields) {
+		return c.Header
+	}
+	return jsonSyntax
+}
+
+// Whole parses a cell as an integer.
+func (c *columns) Whole(cell string, column int) (int64, bool) {
+	return c.syntax(column).Whole(cell, column)
+}
+
+// written returns the cells that a row holds itself.
+func (c *columns) written(cells []string) []string {
+	if c.root != nil {
+		return cells[len(c.constants):]
+	}
+	return cells[:len(c.ownFields)]
 }
 
 func (c *columns) rank(r role, column int) int {
@@ -171,16 +265,14 @@ func (c *columns) at(r role) int      { return c.fits[r][0] }
 func (c *columns) name(r role) string { return textfile.Printable(c.Names[c.at(r)]) }
 
 // list formats the column names for a message.
-func (c *columns) list() string { return brief(c.Names, string(c.Separator)) }
-
-// brief joins names for a message, and cuts the result if it is long.
-func brief(names []string, separator string) string {
-	const most = 300
-	text := []rune(strings.Join(names, separator))
-	if len(text) > most {
-		text = append(text[:most], '…')
+func (c *columns) list() string {
+	var names []string
+	for i, name := range c.Names {
+		if c.hasCells(i) {
+			names = append(names, name)
+		}
 	}
-	return textfile.Printable(string(text))
+	return reading.Brief(names, string(c.Separator))
 }
 
 // Sniff reports whether head, the start of a file, is a table that names two of
@@ -189,7 +281,7 @@ func Sniff(head []byte) bool {
 	if isJSON(head) {
 		return false
 	}
-	c, found := findColumns(head), 0
+	c, found := findColumns(head, &Options{}, nil), 0
 	if c == nil || mooncaketable.Matches(c.Header) {
 		return false
 	}
@@ -201,43 +293,43 @@ func Sniff(head []byte) bool {
 	return found >= 2
 }
 
-// Found lists a file's columns as the last line of an error. It returns "" for fewer than two.
-func Found(head []byte) string {
-	c := findColumns(head)
-	if c == nil || len(c.Names) < 2 {
-		return ""
-	}
-	return "\nfound the columns " + c.list() + "; in a request log, name them timestamp, input_tokens and output_tokens"
-}
-
 // check refuses a header that lacks token counts or is ambiguous.
-func (c *columns) check(at trace.Place) error {
+func (c *columns) check(at trace.Place, head []byte) error {
 	if c.Column("hash_ids") >= 0 {
 		return at.Fault("hash_ids", "block ids", "none: this is a Mooncake trace (--format mooncake)")
 	}
 	for r := range roles {
 		switch fits := c.fits[r]; {
 		case len(fits) == 0 && r != arrival:
-			return at.Fault("", c.list(), "a column "+wanted[r])
-		case len(fits) > 1 && c.rank(r, fits[0]) == c.rank(r, fits[1]) && (r == arrival || c.Keys[fits[0]] == c.Keys[fits[1]]):
-			return at.Fault("", c.list(), "one column "+wanted[r])
+			return at.Fault("", c.list(), "a column "+wanted[r]+", or its name: "+c.propose(head))
+		case len(fits) < 2 || c.exporter != general || c.origins[fits[0]] != c.origins[fits[1]]:
+		case c.rank(r, fits[0]) == c.rank(r, fits[1]) && (r == arrival || c.Keys[fits[0]] == c.Keys[fits[1]]):
+			return at.Fault("", c.list(), "one column "+wanted[r]+", or a choice: "+flagFor(roleWords[r], c.Names[fits[0]]))
 		}
 	}
 	return nil
 }
 
-// notes reports missing times and the choices between candidate columns.
-func (c *columns) notes() (notes []string) {
+// noteChoices reports missing times and the choices between candidate columns. A choice is a doubt
+// unless the exporter defines it or the columns agree.
+func (f *file) noteChoices(report *trace.Report) {
 	what := [roles]string{"arrival times", "input tokens", "output tokens"}
-	if !c.has(arrival) {
-		notes = append(notes, fmt.Sprintf("no arrival times: the columns are %s; known names include %s", c.list(), wanted[arrival]))
-	} else if c.rank(arrival, c.at(arrival)) < len(strings.Fields(sentNames)) {
-		what[arrival] = "arrival times are the real send times: they"
-	}
-	for r, fits := range c.fits {
-		if len(fits) > 1 {
-			notes = append(notes, fmt.Sprintf("%s come from column %s, not from %s", what[r], c.name(role(r)), textfile.Printable(c.Names[fits[1]])))
+	switch {
+	case f.has(arrival):
+		if rank := f.rank(arrival, f.at(arrival)); rank < len(strings.Fields(sentNames)) && !f.isNamed("time") {
+			what[arrival] = "arrival times are the real send times: they"
 		}
+	case !f.isNamed("time"):
+		addNote(report, &report.OnArrivals, fmt.Sprintf("no arrival times: the columns are %s; known names include %s, and %s names another", f.list(), wanted[arrival], f.timeFlag))
 	}
-	return notes
+	for r, fits := range f.fits {
+		if len(fits) < 2 {
+			continue
+		}
+		lesser := &report.Minor
+		if rivals := role(r) == arrival && f.origins[fits[0]] == f.origins[fits[1]]; f.exporter == general && (rivals || f.disputed[r]) {
+			lesser = nil
+		}
+		addNote(report, lesser, fmt.Sprintf("%s come from column %s, not from %s", what[r], f.name(role(r)), textfile.Printable(f.Names[fits[1]])))
+	}
 }

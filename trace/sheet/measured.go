@@ -88,13 +88,14 @@ func (c *columns) measureColumns() *measuring {
 	m, ranks := &measuring{}, make([]int, len(c.Keys))
 	for i, key := range c.Keys {
 		what, rank, _ := measureOf(key)
-		if rank >= 0 && i != c.at(arrival) {
+		if rank >= 0 && i != c.at(arrival) && c.hasCells(i) {
 			m.columns[what] = append(m.columns[what], i)
 			ranks[i] = rank
 		}
 	}
 	for what := range measures {
-		slices.SortStableFunc(m.columns[what], func(a, b int) int { return ranks[a] - ranks[b] })
+		slices.SortStableFunc(m.columns[what], func(a, b int) int { return cmp.Or(cmp.Compare(c.origins[a], c.origins[b]), ranks[a]-ranks[b]) })
+		m.columns[what] = c.choose(measureWords[what], m.columns[what])
 	}
 	return m
 }
@@ -119,7 +120,7 @@ func (f *file) findMeasures(head []byte) *measuring {
 		return nil
 	}
 	var rows [][]string
-	for _, cells := range f.sample(head) {
+	for cells := range f.sample(head) {
 		rows = append(rows, slices.Clone(cells))
 		if len(rows) == maxSample {
 			break
@@ -192,9 +193,7 @@ func (f *file) findUnits(m *measuring, rows [][]string) {
 		}
 		column := m.columns[what][0]
 		_, _, m.units[what] = measureOf(f.Keys[column])
-		if m.units[what] == nil && f.Units != nil {
-			m.units[what] = unitNamed(f.Units[column])
-		}
+		m.units[what] = cmp.Or(m.units[what], unitOfName(f.Names[column]), f.unitBelow(column))
 		if m.units[what] != nil {
 			continue
 		}

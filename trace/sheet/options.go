@@ -11,11 +11,12 @@ const (
 
 // Options are the user's settings for a log. The zero value detects everything.
 type Options struct {
-	Sharing      string // one of the Sharing constants; "" uses what the log has, or nothing if Plain
-	SharedPrefix int    // tokens with which all prompts start
-	OnlyModel    string // read only the rows of this model
-	ClassColumn  string // the column that holds each request's class
-	TimeUnit     string // of numeric times, such as "ms"; it overrides the column's name
+	Sharing      string  // one of the Sharing constants; "" uses what the log has, or nothing if Plain
+	SharedPrefix int     // tokens with which all prompts start
+	OnlyModel    string  // read only the rows of this model
+	ClassColumn  string  // the column that holds each request's class
+	Columns      Columns // the columns that the user named
+	TimeUnit     string  // of numeric times, such as "ms"; it overrides the column's name
 	// Plain takes every row as a request, with its input and output counts as written.
 	Plain bool
 	// Milliseconds is the unit to guess for times that count from the start, in place of seconds.
@@ -37,10 +38,13 @@ func (o *Options) check(f *file) error {
 	lacks := func(column string) string {
 		return "a log with a column " + column + ", unlike " + f.header.File.Name()
 	}
+	lacksMeaning := func(column string, m meaning) string {
+		return lacks(column) + ", or its name: " + flagFor(meaningWords[m], "FIELD")
+	}
 	var p setting.Problems
-	p.Check(o.Sharing != SharingLogged || f.says(cacheRead), "sharing", o.Sharing, lacks("cached_tokens"))
-	p.Check(o.Sharing != SharingSessions || f.says(session), "sharing", o.Sharing, lacks("session_id"))
-	p.Check(o.OnlyModel == "" || f.says(model), "only_model", o.OnlyModel, lacks("model"))
+	p.Check(o.Sharing != SharingLogged || f.says(cacheRead), "sharing", o.Sharing, lacksMeaning("cached_tokens", cacheRead))
+	p.Check(o.Sharing != SharingSessions || f.says(session), "sharing", o.Sharing, lacksMeaning("session_id", session))
+	p.Check(o.OnlyModel == "" || f.says(model), "only_model", o.OnlyModel, lacksMeaning("model", model))
 	p.Check(o.ClassColumn == "" || f.class >= 0, "class_column", o.ClassColumn, "one of the columns of "+f.header.File.Name()+": "+f.list())
 	p.Check(o.TimeUnit == "" || f.has(arrival) && !f.clock.date, "time_unit", o.TimeUnit, lacks("of times that are numbers"))
 	return p.Err()

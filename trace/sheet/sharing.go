@@ -87,6 +87,11 @@ func (s sharing) apply(t trace.Trace) trace.Trace {
 			return nil, err
 		}
 		r := newRebuilder(s)
-		return tasks.Map(src, func(task *trace.Task) bool { r.call(&task.Nodes[0]); return true }), nil
+		return tasks.Map(src, func(task *trace.Task) bool {
+			for i := range task.Nodes {
+				r.call(&task.Nodes[i])
+			}
+			return true
+		}), nil
 	}}
 }

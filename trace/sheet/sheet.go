@@ -1,16 +1,19 @@
 package sheet
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
 
 // The names of the format, for tables and for JSON rows.
@@ -51,6 +54,8 @@ type file struct {
 	times
 	header trace.Place
 	above  int32 // the last line that is not data
+
+	timeFlag string // proposes a column of times, if it has none
 }
 
 // timeFault refuses the file's arrival column as a whole.
@@ -77,7 +82,9 @@ type format struct {
 	reread    bool                 // validation disproved an assumption
 
 	repeated    map[uint64]trace.Place // the first row of each identity that several rows have
-	otherModels models
+	otherModels reading.Models
+	spans       spans
+	cacheApart  map[string]bool // the models whose input counts lack the cached tokens
 	sharing     sharing
 }
 
@@ -87,19 +94,21 @@ func (f *format) add(in *trace.Input) error {
 	if err != nil || len(head) == 0 {
 		return err
 	}
-	c := findColumnsWith(head, f.options.ClassColumn)
+	c := findColumns(head, &f.options, reading.PartitionsOf(in.Path()))
 	if c == nil {
 		return trace.Place{File: in, Line: skipped + 1}.Fault("", "no column names", "a header like timestamp,input_tokens,output_tokens")
 	}
 	one := &file{columns: c, header: trace.Place{File: in, Line: skipped + int32(max(c.Line, 1))}, above: skipped + int32(c.LastLine)}
 	f.keepIDs = f.keepIDs || c.id >= 0
-	if f.files[in] = one; c.paths != nil {
+	if f.files[in] = one; c.root != nil {
 		f.name, one.above = JSONName, 0
 	}
-	if err := c.check(one.header); err != nil {
+	if err := one.checkNamed(func(string) bool { return true }); err != nil {
 		return err
 	}
-	c.findMeanings(&f.options)
+	if err := c.check(one.header, head); err != nil {
+		return err
+	}
 	c.stated = cmp.Or(unitNamed(f.options.TimeUnit), c.stated)
 	if f.options.Milliseconds {
 		c.guessed = milliseconds
@@ -107,9 +116,16 @@ func (f *format) add(in *trace.Input) error {
 	if c.has(arrival) {
 		one.times = c.detectClock(head)
 		c.measuring = one.findMeasures(head)
+	} else {
+		one.timeFlag = c.propose(head)
 	}
-	if err := f.options.check(one); err != nil || one.first == "" {
-		return err
+	if len(c.fields) == 0 && !bytes.Contains(head, []byte("{")) { // otherwise a later row may have what an option needs
+		if err := f.options.check(one); err != nil {
+			return err
+		}
+	}
+	if one.first == "" {
+		return nil
 	}
 	f.timed, f.order = cmp.Or(f.timed, one), cmp.Or(f.order, one.order)
 	if one.needsOrder {
@@ -129,26 +145,85 @@ func (f *format) add(in *trace.Input) error {
 	return nil
 }
 
-// open checks all rows on a copy of f. It assumes that the first date is the
-// earliest and that no row is a total or a duplicate; [reader.Describe] corrects that.
+// open checks all rows on a copy of f. It assumes that the first date is the earliest, that the first
+// rows show all columns, and that no row is a sum or a duplicate. It reads again until that is corrected.
 func (f format) open(order table.DateOrder) (trace.Trace, error) {
 	f.order, f.totals = order, map[trace.Place]bool{}
+	f.spans = spans{byID: map[uint64]*node{}}
+	f.cacheApart = map[string]bool{}
 	if f.timed != nil {
 		f.firstDate, _ = table.Date(f.timed.first, order)
 	}
 	for {
-		f.reread, f.otherModels, f.sharing = false, models{}, sharing{}
+		f.reread, f.otherModels, f.sharing = false, reading.Models{}, sharing{}
 		t, err := trace.OpenRows(f.inputs, &f)
-		switch {
-		case errors.Is(err, trace.ErrNoRequests) && len(f.otherModels) > 0:
-			return nil, &setting.Error{Field: "only_model", Value: f.options.OnlyModel, Want: "a model of the log: " + f.otherModels.String()}
-		case err != nil:
+		if f.adoptColumns() {
+			f.forget()
+			continue
+		}
+		if f.spans.findSums() || f.reread {
+			continue
+		}
+		if err := cmp.Or(f.checkOptions(), f.explain(err)); err != nil {
 			return nil, err
-		case !f.reread:
-			f.checked = true
-			return f.sharing.apply(t), nil
+		}
+		for _, note := range f.spans.doubts() {
+			addNote(t.Report(), nil, note)
+		}
+		f.checked = true
+		return f.sharing.apply(t), nil
+	}
+}
+
+// adoptColumns gives a meaning to the columns that validation came upon. It reports whether any is read.
+func (f *format) adoptColumns() (changed bool) {
+	for _, one := range f.files {
+		if one.grown {
+			before := one.read()
+			one.resolve()
+			changed = changed || !slices.Equal(before, one.read())
 		}
 	}
+	return changed
+}
+
+// forget drops what was learned from rows that were read with too few columns.
+func (f *format) forget() {
+	f.spans = spans{byID: map[uint64]*node{}}
+	f.repeated = nil
+	clear(f.cacheApart)
+}
+
+// checkOptions refuses the options that have nothing to act on, once all columns are known.
+func (f *format) checkOptions() error {
+	found := func(name string) bool {
+		for _, one := range f.files {
+			if i := one.lookUp(name); i >= 0 && one.origins[i] != awaited {
+				return true
+			}
+		}
+		return false
+	}
+	for _, in := range f.inputs {
+		if one := f.files[in]; one != nil {
+			if err := cmp.Or(one.checkNamed(found), f.options.check(one)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// explain adds to an error of validation why no row was left.
+func (f *format) explain(err error) error {
+	switch {
+	case !errors.Is(err, trace.ErrNoRequests):
+	case len(f.otherModels) > 0:
+		return &setting.Error{Field: "only_model", Value: f.options.OnlyModel, Want: "a model of the log: " + f.otherModels.String()}
+	case f.spans.childless > 0:
+		return fmt.Errorf("%w: %s", err, f.spans.doubts()[0])
+	}
+	return err
 }
 
 func (f *format) Name() string { return f.name }
@@ -165,5 +240,6 @@ func (f *format) Cut(head []byte) trace.Cut {
 func (f *format) Begin([]byte, trace.Place) (bool, error) { return false, nil }
 
 func (f *format) NewReader() trace.RowReader[row] {
-	return &reader{format: f, latest: math.MinInt64, sums: map[*trace.Input]*sums{}, ids: map[uint64]bool{}, census: census{models: models{}}}
+	return &reader{format: f, latest: math.MinInt64, sums: map[*trace.Input]*sums{}, ids: map[uint64]bool{}, census: newCensus(),
+		splitter: splitter{explore: !f.checked}}
 }

@@ -1,8 +1,10 @@
 package parquetcsv
 
 import (
+	"encoding/json"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/parquet-go/parquet-go"
 )
@@ -13,6 +15,7 @@ type column struct {
 	pages  parquet.Pages // nil if the cells stay empty
 	list   bool
 	format formatter
+	mapped *column // for the keys of a map, its values
 
 	page   parquet.Page
 	values parquet.ValueReader // of page; nil at its end
@@ -35,6 +38,10 @@ func columnsOf(record *parquet.Column, prefix string) (all []*column) {
 		switch depth := leaf.MaxRepetitionLevel(); {
 		case leaf.Leaf() && depth <= 1:
 			all = append(all, &column{name: name, pages: leaf.Pages(), list: depth == 1, format: formatterOf(leaf.Type())})
+		case depth == 1 && isEntry(leaf):
+			keys, values := leaf.Columns()[0], leaf.Columns()[1]
+			all = append(all, &column{name: name, pages: keys.Pages(), format: formatterOf(keys.Type()),
+				mapped: &column{pages: values.Pages(), format: formatterOf(values.Type())}})
 		case leaf == field && !field.Repeated():
 			all = append(all, columnsOf(field, name+".")...)
 		default:
@@ -42,6 +49,13 @@ func columnsOf(record *parquet.Column, prefix string) (all []*column) {
 		}
 	}
 	return all
+}
+
+// isEntry reports whether a repeated group is the entry of a map whose keys and values are plain.
+func isEntry(group *parquet.Column) bool {
+	pair := group.Columns()
+	return len(pair) == 2 && pair[0].Name() == "key" && pair[1].Name() == "value" &&
+		!slices.ContainsFunc(pair, func(c *parquet.Column) bool { return !c.Leaf() || c.Repeated() })
 }
 
 // load makes the next values available. It returns io.EOF after the last one.
@@ -79,6 +93,9 @@ func (c *column) appendCell(text []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
+	if c.mapped != nil {
+		return c.appendMap(text)
+	}
 	if c.list {
 		return c.appendList(text)
 	}
@@ -111,4 +128,47 @@ func (c *column) appendList(text []byte) ([]byte, error) {
 	}
 	c.cell[len(c.cell)-1] = ']'
 	return appendText(text, c.cell), nil
+}
+
+// appendMap appends the entries up to the start of the next row.
+func (c *column) appendMap(text []byte) ([]byte, error) {
+	c.cell = append(c.cell[:0], '{')
+	for more := true; more; {
+		if err := c.mapped.load(); err == io.EOF {
+			return nil, errors.New("fewer values than keys")
+		} else if err != nil {
+			return nil, err
+		}
+		if key := &c.unread[0]; !key.IsNull() { // as that of an absent or empty map is
+			c.cell = append(c.appendJSON(c.cell, key, true), ':')
+			c.cell = append(c.mapped.appendJSON(c.cell, &c.mapped.unread[0], false), ',')
+		}
+		c.unread = c.unread[1:]
+		c.mapped.unread = c.mapped.unread[1:]
+		err := c.load()
+		if err != nil && err != io.EOF {
+			return nil, err
+		}
+		more = err == nil && c.unread[0].RepetitionLevel() > 0
+	}
+	if len(c.cell) == 1 {
+		return text, nil
+	}
+	c.cell[len(c.cell)-1] = '}'
+	return appendText(text, c.cell), nil
+}
+
+// appendJSON appends a value as JSON. asText quotes a number too.
+func (c *column) appendJSON(text []byte, v *parquet.Value, asText bool) []byte {
+	if v.IsNull() {
+		return append(text, "null"...)
+	}
+	var plain []byte
+	if v.Kind() == parquet.ByteArray {
+		plain = v.ByteArray()
+	} else if plain = c.format(nil, v); json.Valid(plain) && !asText {
+		return append(text, plain...)
+	}
+	quoted, _ := json.Marshal(string(plain)) // a string always marshals
+	return append(text, quoted...)
 }

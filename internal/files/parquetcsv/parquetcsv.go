@@ -1,8 +1,9 @@
 // Package parquetcsv streams a Parquet file as CSV text, so that every reader of tables reads Parquet.
 //
 // Line 1 has the column names and line n+1 has row n. A field of a record is named like
-// usage.prompt_tokens, a list of values is written like [1,2], and a timestamp in RFC 3339. The cells
-// of nulls, maps and lists of records are empty. Memory holds one page of each column.
+// usage.prompt_tokens, a list of values is written like [1,2], a map of values as a JSON object, and a
+// timestamp in RFC 3339. The name of a duration ends with its unit, as in "wait (ms)". The cells of
+// nulls and of other nested types are empty. Memory holds one page of each column.
 package parquetcsv
 
 import (
@@ -42,9 +43,9 @@ func NewReader(stored io.ReaderAt, size int64) (_ io.Reader, err error) {
 		}
 		r.rows += group.NumRows()
 	}
-	readable := false
+	readable, units := false, durationUnits(f)
 	for _, c := range r.columns {
-		r.text = append(appendText(r.text, []byte(c.name)), ',')
+		r.text = append(appendText(r.text, []byte(withUnit(c.name, units[c.name]))), ',')
 		readable = readable || c.pages != nil
 	}
 	if !readable {

@@ -97,3 +97,35 @@ func FuzzText(f *testing.F) {
 		}
 	})
 }
+
+func TestAMapIsAnObjectInOneCell(t *testing.T) {
+	type row struct {
+		Usage map[string]int64  `parquet:"usage"`
+		Tags  map[string]string `parquet:"tags"`
+	}
+	const want = `usage,tags
+"{""input"":7}","{""a"":""say \""b\""""}"
+,
+"{""output"":1}",
+`
+	got, err := text(stored(t, []row{{map[string]int64{"input": 7}, map[string]string{"a": `say "b"`}}, {}, {Usage: map[string]int64{"output": 1}}}))
+	if got != want || err != nil {
+		t.Errorf("%v\n%s\nwant\n%s", err, got, want)
+	}
+}
+
+func TestADurationIsNamedWithItsUnit(t *testing.T) {
+	type row struct {
+		At   int64 `parquet:"at"`
+		Wait int64 `parquet:"wait"`
+		N    int64 `parquet:"n"`
+	}
+	// What pyarrow stores for the types duration[ms], duration[ns] and int64.
+	const schema = "/////9gAAAAQAAAAAAAKAAwABgAFAAgACgAAAAABBAAMAAAACAAIAAAABAAIAAAABAAAAAMAAACAAAAAPAAAAAQAAACc////AAABAhAAAAAcAAAABAAAAAAAAAABAAAAbgAAAAgADAAIAAcACAAAAAAAAAFAAAAA0P///wAAARIQAAAAHAAAAAQAAAAAAAAABAAAAHdhaXQAAAYACAAGAAYAAAAAAAMAEAAUAAgABgAHAAwAAAAQABAAAAAAAAESEAAAABgAAAAEAAAAAAAAAAIAAABhdAAABAAEAAQAAAA="
+	for stated, want := range map[string]string{schema: `"at (ms)","wait (ns)",n`, schema[:40]: "at,wait,n"} {
+		got, err := text(stored(t, []row{{1, 2, 3}}, parquet.KeyValueMetadata("ARROW:schema", stated)))
+		if got != want+"\n1,2,3\n" || err != nil {
+			t.Errorf("%q, %v, want %s", got, err, want)
+		}
+	}
+}

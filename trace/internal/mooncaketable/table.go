@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
 
 // Foreign lists fields that identify similar formats with a different time unit, block size, prompt
@@ -89,6 +90,7 @@ func Cut(head []byte) trace.Cut {
 type sheet struct {
 	*table.Header
 	fields []string // by column; "" for a column that is not read
+	others []string // by column: its name in JSON, if it is not read and its name deserves a doubt
 	above  int32    // the last line that is not data
 }
 
@@ -106,8 +108,12 @@ func findSheet(head []byte, skipped int32) *sheet {
 		return nil
 	}
 	s := &sheet{Header: h, above: skipped + int32(h.LastLine)}
-	for _, key := range h.Keys {
+	s.others = make([]string, len(h.Keys))
+	for i, key := range h.Keys {
 		s.fields = append(s.fields, fieldOf[key])
+		if fieldOf[key] == "" && reading.LookOf(h.Names[i]) != reading.LikeNothing {
+			s.others[i] = s.value(h.Names[i], i)
+		}
 	}
 	return s
 }
@@ -146,6 +152,8 @@ func (s *sheet) object(cells []string) []byte {
 	for i, cell := range cells {
 		if name := s.fields[i]; name != "" && cell != "" {
 			members = append(members, `"`+name+`":`+s.value(cell, i))
+		} else if s.others[i] != "" && cell != "" {
+			members = append(members, s.others[i]+":"+s.value(cell, i))
 		}
 	}
 	return []byte("{" + strings.Join(members, ",") + "}")

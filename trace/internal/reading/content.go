@@ -109,12 +109,12 @@ func (p *Pass) Tokens(v jsonrow.Value, n int32) *token.Seq {
 
 // MooncakeCall reads the fields that the formats derived from Mooncake's have in common.
 func (p *Pass) MooncakeCall(id string, v jsonrow.Value) trace.Node {
-	n := p.Call(id, 0, v.Get("output_length", "output_tokens").Count())
+	n := p.Call(id, 0, v.Get("output_length", "output_tokens").Tokens())
 	input, ids := v.Get("input_length", "input_tokens"), v.Opt("hash_ids")
 	if covered := len(ids.IDs()) * p.Header.BlockSize; !input.Exists() && covered > 0 && covered <= math.MaxInt32 {
 		n.InputTokens = int32(covered)
 	} else {
-		n.InputTokens = input.Count()
+		n.InputTokens = input.Tokens()
 	}
 	n.Session, n.Priority = v.Opt("session_id").Text(), int32(v.Opt("priority").Int(math.MinInt32, math.MaxInt32))
 	p.Prompt(&n, ids)

@@ -19,12 +19,6 @@ type Options struct {
 	OutputTokens  int
 	Plain         bool // every row is a request
 	TimeUnit      string
-
-	// These apply to request logs; see sheet.Options.
-	Sharing, OnlyModel string
-	ClassColumn        string
-	SharedPrefix       int
-	Milliseconds       bool
 }
 
 // Format describes a format of JSON rows. R is a parsed row.
@@ -118,6 +112,11 @@ func (r *reader[R]) Parse(line []byte, at trace.Place, row *R, slab *trace.Slab)
 		size := r.Header.BlockSize
 		err = r.format.Parse(r.Pass, v, row)
 		r.noteBlockSize(size, r.Header.BlockSize)
+		if err == nil && r.samplesRow() {
+			for name, value := range r.tree.Unasked {
+				r.unread.See(name, value)
+			}
+		}
 	}
 	return cmp.Or(r.refusal(), err)
 }

@@ -19,6 +19,8 @@ type Pass struct {
 
 	tree           jsonrow.Tree
 	notes, leftOut map[string]int
+	unread         Unread
+	rows           int // that were used
 	extraRows      int
 	originMs       float64
 	tokens         []uint32
@@ -26,7 +28,8 @@ type Pass struct {
 }
 
 func newPass(h trace.Header) *Pass {
-	return &Pass{Header: h, notes: map[string]int{}, leftOut: map[string]int{}, originMs: math.Inf(1)}
+	return &Pass{Header: h, notes: map[string]int{}, leftOut: map[string]int{}, originMs: math.Inf(1),
+		unread: Unread{Known: knownFields[h.Format]}}
 }
 
 // Failed reports whether the current row has a fault.
@@ -45,6 +48,14 @@ func (p *Pass) refusal() error {
 		r.Faults = append(r.Faults, p.At.Fault(f.Field, f.Value, want))
 	}
 	return r
+}
+
+// samplesRow counts a row that was used, and reports whether to search it for unread fields.
+func (p *Pass) samplesRow() bool {
+	sampled := InSample(p.rows)
+	p.unread.Sampled = p.unread.Sampled || !sampled
+	p.rows++
+	return sampled
 }
 
 // Note counts one occurrence of a condition to report to the user.
@@ -86,6 +97,7 @@ func (p *Pass) describe(h *trace.Header, r *trace.Report) error {
 	for _, what := range slices.Sorted(maps.Keys(p.notes)) {
 		r.Notes = append(r.Notes, fmt.Sprintf("%s: %d", what, p.notes[what]))
 	}
+	r.Notes = append(r.Notes, p.unread.Notes(h.Format, SplitByModel)...)
 	return nil
 }
 

@@ -3,6 +3,7 @@ package reading
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -88,7 +89,20 @@ func (r *tableReader[R]) Parse(line []byte, at trace.Place, row *R, slab *trace.
 		return trace.LeaveOut("a row of totals")
 	}
 	err := r.rows.parse(r.Pass, c, row)
+	if err == nil && r.samplesRow() {
+		c.see(&r.unread)
+	}
 	return cmp.Or(c.fault, err)
+}
+
+// see shows the cells of the columns that the reader has not asked for.
+func (c *Cells) see(u *Unread) {
+	asked := slices.Collect(maps.Values(c.index))
+	for i, name := range c.header.Names {
+		if !slices.Contains(asked, i) {
+			u.See(name, []byte(c.cells[i]))
+		}
+	}
 }
 
 // Cells is a row of a table. Reading a bad cell records the row's fault.

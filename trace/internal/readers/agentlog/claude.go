@@ -206,7 +206,7 @@ func (c *claude) response(v jsonrow.Value, h *history, row uint64) {
 		h.agent.calls = append(h.agent.calls, &one.call)
 	}
 	// A fork's copy of a row adds nothing, and may have another time or no counts.
-	t, runs := claudeUsage(object(m.Opt("usage")))
+	t, runs := c.usage(object(m.Opt("usage")))
 	own := one.file == c.at.File && ms >= one.endMs || t.Output > one.tokens.Output
 	if own && t.Prompt > 0 {
 		one.tokens, one.finished, one.endMs = t, m.Opt("stop_reason").Exists(), max(one.endMs, ms)
@@ -223,9 +223,9 @@ func (c *claude) response(v jsonrow.Value, h *history, row uint64) {
 	*h = history{agent: h.agent, last: &one.call, ms: one.endMs}
 }
 
-// claudeUsage reads the usage of a response, and its runs if it has several.
-func claudeUsage(v jsonrow.Value) (usage.Tokens, []usage.Run) {
-	t, runs := tokens(v, claudeCounts), usage.Runs(gjson.ParseBytes(v.Opt("iterations").Raw()))
+// usage reads the usage of a response, and its runs if it has several.
+func (c *claude) usage(v jsonrow.Value) (usage.Tokens, []usage.Run) {
+	t, runs := c.tokens(v, claudeCounts), usage.Runs(gjson.ParseBytes(v.Opt("iterations").Raw()))
 	if runs == nil {
 		checkLengths(v, t)
 	}

@@ -99,7 +99,7 @@ func (c *codex) row(kind string, v jsonrow.Value) bool {
 			c.compactions++
 		}
 	case "token_usage_record":
-		if t := tokens(object(p.Opt("usage")), codexCounts); t.Prompt > 0 {
+		if t := c.tokens(object(p.Opt("usage")), codexCounts); t.Prompt > 0 {
 			checkLengths(p.Opt("usage"), t)
 			c.close(t, ms, inherited, func(r *report) bool { return r.recorded }).recorded = true
 		}
@@ -162,7 +162,7 @@ func (c *codex) event(p jsonrow.Value, ms float64, inherited bool) {
 // compaction or a rollback.
 func (c *codex) tokenCount(info jsonrow.Value, ms float64, inherited bool) {
 	sum, last := object(info.Opt("total_token_usage")), object(info.Opt("last_token_usage"))
-	total, t := tokens(sum, codexCounts), tokens(last, codexCounts)
+	total, t := c.tokens(sum, codexCounts), c.tokens(last, codexCounts)
 	if !last.Exists() {
 		t = usage.Tokens{Prompt: total.Prompt - c.total.Prompt, Output: total.Output - c.total.Output, Cached: max(0, total.Cached-c.total.Cached)}
 	}

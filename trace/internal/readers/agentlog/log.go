@@ -12,14 +12,18 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/usage"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
+	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
 
 // agent is a session, a sub-agent or a fork. Its calls follow each other.
@@ -93,12 +97,18 @@ type log struct {
 
 	unknown      map[string]int // rows by type
 	unknownUsage int            // such rows with token counts
+	unread       reading.Unread // counts in usage objects
+	usages       int
 	compactions  int
 	report       trace.Report // takes notes and rows left out
 }
 
+// includedCounts matches the fields of a usage that other counts include.
+var includedCounts = regexp.MustCompile(`^(cache_write_input_tokens|claude_cache_creation_\w+)$`)
+
 func newLog(format string) *log {
-	return &log{format: format, byName: map[string]*agent{}, words: map[string]string{}, running: map[uint64]*tool{}, unknown: map[string]int{}}
+	return &log{format: format, unread: reading.Unread{Known: includedCounts},
+		byName: map[string]*agent{}, words: map[string]string{}, running: map[uint64]*tool{}, unknown: map[string]int{}}
 }
 
 // read reads all rows and returns their trace.
@@ -254,7 +264,15 @@ type count struct {
 }
 
 // tokens applies the usage rules to the counts in v. An absent count is 0.
-func tokens(v jsonrow.Value, counts []count) usage.Tokens {
+func (l *log) tokens(v jsonrow.Value, counts []count) usage.Tokens {
+	if reading.InSample(l.usages) {
+		for key, value := range gjson.ParseBytes(v.Raw()).ForEach {
+			if value.Type == gjson.Number && !slices.ContainsFunc(counts, func(c count) bool { return c.name == key.Str }) {
+				l.unread.See(key.Str, []byte(value.Raw))
+			}
+		}
+	}
+	l.usages++
 	var r usage.Report
 	for _, c := range counts {
 		r.Set(c.field, v.Opt(c.name).Count())
@@ -309,6 +327,7 @@ func (l *log) remarks() {
 	}
 	l.remark(rows, "row", " of an unknown type skipped: "+strings.Join(names, ", "))
 	l.warn(l.unknownUsage, "row", " of an unknown type with token counts: calls may be missing")
+	l.report.Notes = append(l.report.Notes, l.unread.Notes(l.format, reading.SplitByModel)...)
 	l.remark(l.torn.last, "half-written last line", " skipped")
 	l.remark(l.compactions, "compaction", ": a call that wrote a summary counts only if the log has its usage")
 }

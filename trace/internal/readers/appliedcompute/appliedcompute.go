@@ -31,7 +31,7 @@ func parse(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
 	}
 	o := weave.Start(p, t, strings.Replace(p.RowName(), "request", "applied_compute_agentic_session", 1), trace.Untimed())
 	for i, input := range inputs {
-		n := p.Call("", input.Count(), outputs[i].Count())
+		n := p.Call("", input.Tokens(), outputs[i].Tokens())
 		if !o.Keep(&n, o.Context()) {
 			input.Fail(weave.WantShorter)
 		}

@@ -44,7 +44,7 @@ type chats struct {
 }
 
 func (c chats) parse(p *reading.Pass, v jsonrow.Value, r *weave.Row) error {
-	n := p.Call(v.Get("chat_id").Name(), v.Get("input_length").Count(), v.Get("output_length").Count())
+	n := p.Call(v.Get("chat_id").Name(), v.Get("input_length").Tokens(), v.Get("output_length").Tokens())
 	n.Session = c.links.Group(n.ID)
 	r.At, r.Task, r.StartMs = p.At, n.Session, v.Get("timestamp").Seconds()
 	p.Prompt(&n, v.Opt("hash_ids"))

@@ -98,7 +98,7 @@ func (e *event) readRequest(p *reading.Pass, v jsonrow.Value) {
 	e.endMs = max(e.startMs, reading.Known(receivedMs+totalMs, e.endMs))
 	replay := v.Get("replay")
 	reading.BlockSize(&p.Header, replay.Get("trace_block_size"))
-	e.call = p.Call(v.Get("request_id").Name(), replay.Get("input_length").Count(), v.Get("output_tokens").Count())
+	e.call = p.Call(v.Get("request_id").Name(), replay.Get("input_length").Tokens(), v.Get("output_tokens").Tokens())
 	e.call.Session = e.session
 	p.Prompt(&e.call, replay.Get("input_sequence_hashes"))
 	p.Details(&e.call).Model = v.Opt("model").Text()

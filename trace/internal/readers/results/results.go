@@ -31,7 +31,7 @@ func header(name, unit, origin string) trace.Header {
 func OpenLLMServingSim(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 	h, names := header(LLMServingSim, "s since 1970; s of another clock", "first row"), reading.Names{}
 	return reading.Tasks(h, func(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
-		n := p.Call(names.Unique(p, v.Opt("request_id").Text()), v.Get("input_toks").Count(), v.Get("output_toks").Count())
+		n := p.Call(names.Unique(p, v.Opt("request_id").Text()), v.Get("input_toks").Tokens(), v.Get("output_toks").Tokens())
 		startMs := p.Origin(v.Get("arrival_time").Seconds())
 		offset := startMs - v.Opt("queued_ts").Seconds()
 		p.Record(&n, startMs, v.Opt("first_token_ts").Seconds()+offset, v.Opt("last_token_ts").Seconds()+offset)
@@ -51,7 +51,7 @@ func OpenAIPerf(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 			return trace.LeaveOut(trace.WarmUp)
 		}
 		n := p.Call(cmp.Or(meta.Opt("x_request_id").Text(), p.RowName()),
-			metrics.Get("input_sequence_length").Get("value").Count(), metrics.Get("output_sequence_length").Get("value").Count())
+			metrics.Get("input_sequence_length").Get("value").Tokens(), metrics.Get("output_sequence_length").Get("value").Tokens())
 		agent := meta.Opt("x_correlation_id").Text()
 		n.Session = sessionOf(cmp.Or(meta.Opt("root_correlation_id").Text(), agent), agent)
 		startMs, ttft := p.Origin(meta.Get("request_start_ns").Nanos()), metrics.Opt("time_to_first_token", "ttft")
@@ -77,7 +77,7 @@ func OpenGuideLLM(inputs []*trace.Input, _ reading.Options) (trace.Trace, error)
 				rows++
 			}
 			for _, r := range requests.Get("successful").List() {
-				n := p.Call(entryName(p, len(calls)), r.Get("prompt_tokens").Count(), r.Get("output_tokens").Count())
+				n := p.Call(entryName(p, len(calls)), r.Get("prompt_tokens").Tokens(), r.Get("output_tokens").Tokens())
 				n.Session = r.Opt("info").Opt("conversation_id").Text()
 				if agent := r.Opt("info").Opt("agent_id").Text(); agent != "default" {
 					n.Session = sessionOf(n.Session, agent)
@@ -110,7 +110,7 @@ func OpenVLLMBench(inputs []*trace.Input, _ reading.Options) (trace.Trace, error
 		outputs, starts, ttfts := column(v.Get("output_lens")), column(v.Opt("start_times")), column(v.Opt("ttfts"))
 		gaps, faults := column(v.Opt("itls")), column(v.Opt("errors"))
 		for i := 0; i < len(lengths) && !p.Failed(); i++ {
-			n := p.Call(entryName(p, i), lengths[i].Count(), outputs[i].Count())
+			n := p.Call(entryName(p, i), lengths[i].Tokens(), outputs[i].Tokens())
 			if faults[i].Exists() && faults[i].Text() != "" || n.OutputTokens == 0 {
 				p.LeaveOut(failed)
 				continue

@@ -70,8 +70,8 @@ func parseCells(p *reading.Pass, c *reading.Cells, r *round) error {
 
 // parse reads a round. It starts with the last input event and ends with the last other one.
 func parse(p *reading.Pass, v jsonrow.Value, r *round) error {
-	r.at, r.session, r.index, r.prefix = p.At, v.Get("session_id").Name(), v.Get("round_index").Count(), v.Get("prefix_tokens").Count()
-	r.call = p.Call("", v.Get("newly_append_tokens").Count(), v.Get("output_tokens").Count())
+	r.at, r.session, r.index, r.prefix = p.At, v.Get("session_id").Name(), v.Get("round_index").Count(), v.Get("prefix_tokens").Tokens()
+	r.call = p.Call("", v.Get("newly_append_tokens").Tokens(), v.Get("output_tokens").Tokens())
 	p.Details(&r.call).Model = v.Opt("model").Text()
 	inputMs, firstMs, endMs := math.NaN(), math.NaN(), math.NaN()
 	for _, e := range v.Get("timing_events").List() {

@@ -35,7 +35,7 @@ func Open(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 }
 
 func parse(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
-	n := p.Call(p.RowName(), v.Get("prompt_tokens").Count(), v.Get("output_tokens").Count())
+	n := p.Call(p.RowName(), v.Get("prompt_tokens").Tokens(), v.Get("output_tokens").Tokens())
 	n.Input = p.Blocks(blockIDs(p, v, n.InputTokens), n.InputTokens, 0)
 	reading.Complete(&n)
 	n.Output = p.Tokens(v.Opt("output_token_ids"), n.OutputTokens)

@@ -65,7 +65,7 @@ func (c conversation) entries(o *weave.Owner, entries []jsonrow.Value, zeroMs fl
 			c.subAgent(o, e, atMs)
 			continue
 		}
-		n := c.Call("", e.Get("in").Count(), e.Get("out").Count())
+		n := c.Call("", e.Get("in").Tokens(), e.Get("out").Tokens())
 		ids := c.blockIDs(e.Opt("hash_ids"), n.InputTokens)
 		kept := tasks.Common(previous, ids)
 		n.InputTokens -= int32(kept * c.Header.BlockSize)

@@ -1,0 +1,129 @@
+package sheet
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/reading"
+)
+
+// Describe reports how the files were read, and corrects the assumptions of [format.open].
+func (r *reader) Describe(h *trace.Header, report *trace.Report) (err error) {
+	f := r.format
+	if n := len(report.Classes); f.options.ClassColumn != "" && report.Calls > 0 && (n == 0 || n > trace.MaxClasses) {
+		return &setting.Error{Field: "class_column", Value: f.options.ClassColumn, Want: fmt.Sprintf("a column with 1 to %d different values", trace.MaxClasses)}
+	}
+	if r.earliest < f.origin { // shifting all dates keeps their order
+		f.origin = r.earliest
+		f.reread = f.mixed // but not their place among times from 0
+		report.FirstMs, report.LastMs = 0, float64(r.latest-r.earliest)/1e6
+	}
+	if f.keepIDs && len(r.ids) < report.Calls { // several runs were joined
+		f.keepIDs, f.reread = false, true
+	}
+	if f.mixed {
+		report.Notes = append(report.Notes, "some files have dates and others times from 0: the earliest date is taken as 0")
+	}
+	if f.repeated == nil {
+		f.repeated = map[uint64]trace.Place{}
+		for identity := range repeats(r.census.identities) {
+			f.repeated[identity], f.reread = trace.Place{}, true
+		}
+	}
+	for _, in := range f.inputs {
+		if s := r.sums[in]; s != nil && s.rows > 0 {
+			f.describeFile(f.files[in], s, report)
+		}
+	}
+	f.learn(&r.census)
+	r.census.describe(report)
+	h.Reading = f.reading()
+	f.sharing, err = r.census.chooseSharing(&f.options, report)
+	if one := f.files[r.input]; one != nil && one.exporter != general {
+		report.Summary = one.exporter.name + " export; " + report.Summary
+	}
+	return err
+}
+
+// describeFile adds the notes on one file, and finds its row of totals.
+func (f *format) describeFile(one *file, s *sums, report *trace.Report) {
+	if one.exporter != general {
+		addNote(report, &report.Minor, "read as an export of "+one.exporter.name)
+	}
+	if one.oneSession {
+		addNote(report, nil, "all rows have one session but many traces, so it is taken for no conversation (--sharing sessions reads it as one)")
+	}
+	one.noteChoices(report)
+	one.noteGuesses(report, f.options.TimeUnit != "")
+	if one.id >= 0 && !f.keepIDs {
+		addNote(report, &report.Minor, "request_id has duplicates: requests are named after their lines")
+	}
+	switch top := &s.largest; {
+	case top.labelled && s.labelled == 1 && 2*int64(top.input) >= s.input:
+		f.totals[top.at], f.reread = true, true
+	case s.rows > 3 && 2*int64(top.input) == s.input && 2*int64(top.output) == s.output:
+		addNote(report, nil, fmt.Sprintf("%v is the sum of all other rows: delete it if it is a row of totals", top.at))
+	}
+	one.noteMeasures(report)
+	one.noteIgnored(report)
+	report.Files[slices.Index(f.inputs, one.header.File)].Partition = one.partition()
+}
+
+// partition returns the value of [trace.File].Partition.
+func (f *file) partition() string {
+	var folders []string
+	for i, value := range f.constants {
+		if column := len(f.ownFields) + i; slices.Contains(f.read(), column) {
+			folders = append(folders, f.Names[column]+"="+value)
+		}
+	}
+	return strings.Join(folders, "/")
+}
+
+// noteGuesses adds a note for each assumption about the file's times. chosen says that the user
+// stated their unit.
+func (f *file) noteGuesses(r *trace.Report, chosen bool) {
+	if f.clock.unit != nil && !chosen && r.LastMs > r.FirstMs {
+		spans := fmt.Sprintf("read as %v, which spans %s", f.clock, span(r.LastMs-r.FirstMs))
+		switch {
+		case f.stated != nil && reading.Crowded(r, reading.TooFast):
+			addNote(r, &r.OnArrivals, fmt.Sprintf("%s is %s for %d requests (--time-unit states its unit)", f.name(arrival), spans, r.Tasks))
+		case f.stated != nil:
+		case f.clock.unix || f.clock.unit == seconds && plausibleSeconds(r): // the size of Unix times leaves one unit
+			addNote(r, &r.Minor, f.name(arrival)+" has no unit: "+spans)
+		default:
+			addNote(r, &r.OnArrivals, f.name(arrival)+" has no unit: "+spans+" (--time-unit states it)")
+		}
+	}
+	if f.ambiguous != "" {
+		addNote(r, nil, fmt.Sprintf("%s: %s is read as a decimal fraction, not as thousands", f.name(arrival), f.ambiguous))
+	}
+}
+
+// plausibleSeconds reports whether times that were read as seconds can hardly be anything else: as
+// milliseconds they would be 500 requests per second, or 100 with fractions of a millisecond.
+func plausibleSeconds(r *trace.Report) bool {
+	gapMs, mostMs := (r.LastMs-r.FirstMs)/float64(r.Tasks-r.Untimed-1), 2e3
+	if math.Mod(r.LastMs, 1000) != 0 {
+		mostMs = 10e3
+	}
+	return gapMs <= mostMs && !reading.Crowded(r, reading.TooFast)
+}
+
+func (f *format) reading() trace.Reading {
+	r := trace.Reading{Prompts: trace.PromptsWhole}
+	switch {
+	case f.timed == nil:
+	case f.timed.clock.date:
+		r.Unit, r.Origin = "dates", "earliest row"
+	case f.timed.clock.unix:
+		r.Unit, r.Origin = f.timed.clock.unit.words[1], "1970"
+	default:
+		r.Unit, r.Origin = f.timed.clock.unit.words[1], "0"
+	}
+	return r
+}

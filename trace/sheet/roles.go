@@ -1,0 +1,88 @@
+package sheet
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/files/table"
+)
+
+// role is the meaning of a column.
+type role int
+
+const (
+	arrival role = iota
+	input
+	output
+	roles // number of roles
+)
+
+// sentNames are the columns that hold real send times; they win over planned times.
+const sentNames = "actual_send_time actual_start_time actual_time send_time sent_time sent_at send_timestamp sent send"
+
+// names lists the known column names of each role, best first. They come from public
+// traces (Azure, BurstGPT, Vidur), model APIs, gateways and OpenTelemetry exporters.
+var names = [roles][]string{
+	arrival: keys(sentNames + ` timestamp arrived_at arrival_time arrival arrival_timestamp start_time started_at start_timestamp
+		request_start_time request_start request_timestamp request_created_at requested_at received_at created_time created_at created
+		time_generated event_time datetime ts start time request_time date unix_time epoch create_time
+		scheduled_send_time scheduled_time scheduled_at scheduled planned_send_time planned_time planned_at planned`),
+	input: keys(`context_tokens request_tokens prefill_tokens input_tokens input_length prompt_tokens prompt_length input_len prompt_len
+		input_token_count prompt_token_count token_count_prompt native_tokens_prompt tokens_prompt tokens_in tokens_input in_tokens
+		input_usage usage_input req_units prompt_eval_count input_sequence_length isl`),
+	output: keys(`generated_tokens response_tokens decode_tokens output_tokens output_length completion_tokens completion_length output_len
+		generation_tokens output_token_count completion_token_count candidates_token_count token_count_completion native_tokens_completion
+		tokens_completion tokens_out tokens_output out_tokens output_usage usage_output res_units eval_count output_sequence_length osl`),
+}
+
+// wanted is the short form of names for messages.
+var wanted = [roles]string{
+	arrival: "timestamp, arrival_time, start_time, created_at or timestamp_ms",
+	input:   "ContextTokens, Request tokens, num_prefill_tokens, input_tokens, input_length or prompt_tokens",
+	output:  "GeneratedTokens, Response tokens, num_decode_tokens, output_tokens, output_length or completion_tokens",
+}
+
+func keys(list string) []string {
+	all := strings.Fields(list)
+	for i, name := range all {
+		all[i] = table.Key(name)
+	}
+	return all
+}
+
+var (
+	// namespace matches exporters' prefixes, as in gen_ai.usage.input_tokens.
+	namespace = regexp.MustCompile(`^(span|attributes|response|body|genai|llm|usage|metadata|metrics|input|output|num|n)*$`)
+	// timeSuffix matches the suffix of a time column's name and captures its unit.
+	timeSuffix = regexp.MustCompile(`^(?:in|unix|epoch|utc|iso(?:8601)?)*(.*)$`)
+)
+
+// match returns the rank of a column's key among the names of a role, or -1. For a
+// time it also returns the unit that the key states.
+func match(r role, key string) (rank int, stated *unit) {
+	for rank, name := range names[r] {
+		before, after, found := strings.Cut(key, name)
+		switch {
+		case !found:
+		case r != arrival:
+			if namespace.MatchString(before) && (after == "" || after == "tokens" || after == "count") {
+				return rank, nil
+			}
+		case before == "" || before == "unix":
+			suffix := timeSuffix.FindStringSubmatch(after)[1]
+			if stated = unitNamed(suffix); suffix == "" || stated != nil {
+				return rank, stated
+			}
+		}
+	}
+	return -1, nil
+}
+
+func known(key string) bool {
+	for r := range roles {
+		if rank, _ := match(r, key); rank >= 0 {
+			return true
+		}
+	}
+	return false
+}

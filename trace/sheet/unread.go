@@ -1,0 +1,113 @@
+package sheet
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/reading"
+)
+
+// suspicion is an unread column whose name suggests that it would change a result.
+type suspicion struct {
+	column int
+	look   reading.Look
+}
+
+// answers holds the meaning that a column of each look would have.
+var answers = map[reading.Look]meaning{reading.LikeCached: cacheRead, reading.LikeReasoning: reasoning, reading.LikeModel: model, reading.LikeSession: session}
+
+// isPromising reports whether the reader may have a use for a field, or a doubt about it.
+func (c *columns) isPromising(name string) bool {
+	key := table.Key(name)
+	_, rank := meaningOf(key)
+	return rank >= 0 || known(key) || c.exporter.knows(key) || c.options.names(name) || reading.LookOf(name) != reading.LikeNothing
+}
+
+// suspect makes validation watch the values of an unread column, if its name gives a reason.
+func (c *columns) suspect(column int) {
+	look, key := reading.LookOf(c.Names[column]), c.Keys[column]
+	m, hasMeaning := answers[look]
+	sharingChosen := c.options.Sharing != "" && (m == session || m == cacheRead)
+	_, rank := meaningOf(key)
+	switch {
+	case look == reading.LikeNothing || c.options.Plain || c.id >= 0: // a per_request.csv has counts of its run
+	case look == reading.LikeParts && (c.says(cacheRead) || c.options.Sharing != ""):
+	case hasMeaning && (c.says(m) || c.isNamed(meaningWords[m]) || sharingChosen):
+	case c.origins[column] == inPath && !hasMeaning:
+	case matches(c.exporter.misleads, key) || matches(c.exporter.repeats, key):
+	case rank >= 0 || known(key) || look == reading.LikeTokens && c.isCopy(column): // it is read, or another column is in its place
+	default:
+		c.suspicions = append(c.suspicions, suspicion{column, look})
+	}
+}
+
+// isCopy reports whether a nested count has the name of one that is read, as in a logged response.
+func (c *columns) isCopy(column int) bool {
+	name := c.Names[column]
+	key := table.Key(name[strings.LastIndexByte(name, '.')+1:])
+	m, rank := meaningOf(key)
+	return key != c.Keys[column] && (known(key) && c.origins[column] == inCell || rank >= 0 && m == total)
+}
+
+// watch looks at the unread cells of a row, during validation.
+func (c *columns) watch(cells []string) {
+	for _, s := range c.suspicions {
+		if !c.borneOut[s.column] && s.look.Fits(cells[s.column]) {
+			c.borneOut[s.column] = true
+		}
+	}
+	for _, r := range []role{input, output} {
+		if fits := c.fits[r]; len(fits) > 1 && !c.disputed[r] && !slices.Contains(missing, cells[fits[1]]) {
+			c.disputed[r] = cells[fits[0]] != cells[fits[1]]
+		}
+	}
+}
+
+// read lists the columns that the reader uses or has weighed.
+func (c *columns) read() []int {
+	return slices.Concat(slices.Concat(c.fits[:]...), slices.Concat(c.means[:]...), slices.Concat(c.parts[:]...),
+		[]int{c.day, c.id, c.class, c.ownID}, c.measuring.read())
+}
+
+// noteIgnored lists the columns that were not read, and the doubts about them.
+func (f *file) noteIgnored(report *trace.Report) {
+	read := f.read()
+	var ignored, doubts, flags []string
+	for i, name := range f.Names {
+		isParent := slices.ContainsFunc(f.Names, func(other string) bool { return strings.HasPrefix(other, name+".") })
+		if !slices.Contains(read, i) && f.Keys[i] != "" && f.hasCells(i) && !isParent {
+			ignored = append(ignored, name)
+		}
+	}
+	if ignored != nil {
+		addNote(report, &report.Minor, "ignored columns: "+reading.Brief(ignored, ", "))
+	}
+	proposed := map[reading.Look]bool{}
+	for _, s := range f.suspicions {
+		if !f.borneOut[s.column] {
+			continue
+		}
+		doubts = append(doubts, fmt.Sprintf("%s looks like %v", f.Names[s.column], s.look))
+		if m, ok := answers[s.look]; ok && !proposed[s.look] {
+			flags = append(flags, flagFor(meaningWords[m], f.Names[s.column]))
+		}
+		proposed[s.look] = true
+	}
+	advice := "--column names the columns to read, such as input=FIELD"
+	if flags != nil {
+		advice = "use " + strings.Join(flags, " ") + ", or none in place of a name"
+	}
+	if doubts != nil {
+		addNote(report, nil, fmt.Sprintf("some columns are not read: %s (%s)", reading.Brief(doubts, ", "), advice))
+	}
+	for _, one := range slices.Concat(f.ownFields, f.fields) {
+		if one.broken > 0 && (one.hasWanted || one.brokenCounts) && !f.options.Plain {
+			at := trace.Place{File: f.header.File, Line: one.broken}
+			addNote(report, nil, fmt.Sprintf("%v: %s is no whole JSON object, so what it says of such rows may be lost", at, textfile.Printable(one.name)))
+		}
+	}
+}
