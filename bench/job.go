@@ -113,6 +113,10 @@ func (w *workload) check(dir string) error {
 		DurationMs float64 `json:"duration_ms"`
 		TTFTMs     float64 `json:"mean_ttft_ms"`
 		Reuse      float64 `json:"prefix_cache_reused_ratio"`
+		Load       struct {
+			Users   int
+			Reached bool
+		}
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "summary.json"))
 	if err == nil {
@@ -121,6 +125,10 @@ func (w *workload) check(dir string) error {
 	switch got := (figures{s.DurationMs, s.TTFTMs, s.Reuse}); {
 	case err != nil:
 		return err
+	case w.users > 0:
+		if s.Load.Users != w.users || !s.Load.Reached {
+			return fmt.Errorf("the load is %+v, want %d steady users", s.Load, w.users)
+		}
 	case s.Completed != w.trace.requests:
 		return fmt.Errorf("%d requests completed, want %d", s.Completed, w.trace.requests)
 	case !w.want.agree(got):

@@ -99,3 +99,25 @@ func sessions(turns int) source {
 		return nil
 	}}
 }
+
+// agents returns 10 tasks of 10 to 100 turns, whose contexts grow from 4,000 tokens. A turn follows after 10 to
+// 40 s, and every twentieth after an hour, which an idle cap shortens.
+func agents() source {
+	const tasks, first, added, output = 10, 4000, 100, 100
+	return source{"agents.jsonl", 550, func(w io.Writer, _ string) error {
+		fmt.Fprintln(w, `{"schema":"reprise.trace","version":1}`)
+		for task := range tasks {
+			fmt.Fprintf(w, `{"id":"a%d/0","task":"a%[1]d","kind":"llm","not_before_ms":0,"input":{"length":%d},"output":{"length":%d}}`+"\n", task, first, output)
+			for turn := 1; turn < 10*(task+1); turn++ {
+				pauseMs := 10_000 + 7919*(task+turn)%30_000
+				if turn%20 == 0 {
+					pauseMs = 3_600_000
+				}
+				before := fmt.Sprintf("a%d/%d", task, turn-1)
+				fmt.Fprintf(w, `{"id":"a%d/%d","task":"a%[1]d","kind":"llm","after":[{"id":%[3]q,"delay_ms":%d}],"input":{"extends":%[3]q,"keep":%[5]d,"length":%d},"output":{"length":%d}}`+"\n",
+					task, turn, before, pauseMs, first+turn*(added+output)-added, added, output)
+			}
+		}
+		return nil
+	}}
+}

@@ -17,6 +17,7 @@ type workload struct {
 	against  string // another workload or a peer; CPU time is also given as a ratio to it
 	peers    bool   // other programs run it too; it must be of pool(reference, 8)
 	sizes    int    // if above 0, `reprise fleet` tries 1 to sizes instances
+	users    int    // if above 0, so many users repeat the trace
 	oneByOne bool   // the sizes are separate runs of `reprise simulate` instead
 }
 
@@ -73,7 +74,7 @@ func allWorkloads() []workload {
 	return slices.Concat([]workload{
 		{name: "chat", trace: chat, settings: pool(reference, 8), want: chatFigures, peers: true},
 		{name: "uniform-10k", trace: uniform(10_000, 512, 512, 5), settings: pool(reference, 8), want: figures{70660.53450800032, 6561.707295156094, 0}, peers: true},
-	}, deployments(chat), hybrids(chat), growth(), depth(), scales(chat))
+	}, deployments(chat), hybrids(chat), growth(), depth(), scales(chat), populations())
 }
 
 // deployments are what users simulate: named GPUs and models behind real routers.
@@ -171,6 +172,20 @@ func scales(chat source) []workload {
 	return []workload{
 		{name: "scale-2", trace: chat, settings: times(2), against: "llama"},
 		{name: "scale-20", trace: chat, settings: times(20), against: "scale-2"},
+	}
+}
+
+// populations show how cost follows the users and the time. Each instance has 25 users.
+func populations() []workload {
+	of := func(name string, users, windowS int, against string) workload {
+		return workload{name: name, trace: agents(), users: users, against: against, settings: llama(
+			"arrival.users="+strconv.Itoa(users), "cluster.num_instances="+strconv.Itoa(users/25), "metrics.window_s="+strconv.Itoa(windowS),
+			"cluster.router.mode=session_affinity", noLog)}
+	}
+	return []workload{
+		of("users-200", 200, 1800, ""),
+		of("users-2000", 2000, 1800, "users-200"),
+		of("users-200-for-5-hours", 200, 18_000, "users-200"),
 	}
 }
 

@@ -60,7 +60,6 @@ func (r *Replay) endProfile(ctx context.Context, l *loop) {
 	priming := v.PlannedCalls - int64(p.Rounds*report.Calls) // one token each
 	v.PlannedTokens = int64(p.Rounds)*report.OutputTokens + priming
 	if p.Users > 0 { // their first tasks are partly skipped, and no round is meant to be whole
-		v.PlannedCalls = int64(l.driver.Counts().Offered)
 		v.PlannedTokens = l.collector.released.outputs
 	}
 	if p.Cancelled == 0 {

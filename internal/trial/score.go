@@ -95,6 +95,9 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 	t.Load = summary.Load
 	t.Saturated = summary.Saturation.State != nil && *summary.Saturation.State
 	t.Misses.NotCompleted = measured.Lost + measured.Clipped
+	if tasks := summary.Tasks; tasks != nil && tasks.Targets != nil {
+		t.Misses.Tasks = tasks.Targets.Tasks - tasks.Targets.Good
+	}
 	calls := slices.DeleteFunc(s.calls, func(c call) bool { return !measured.Contains(c.endMs) })
 	firstMs, lastMs := math.Inf(1), math.Inf(-1)
 	for _, c := range calls {

@@ -213,7 +213,7 @@ func (o Options) named() []string {
 
 func (c *comparison) defaultPrimary() []string {
 	keys := []string{"p90_e2e", "p90_tpot", "p90_ttft"}
-	if c.hasTasks {
+	if c.hasTasks && !slices.ContainsFunc(c.all, func(r *run) bool { return r.OutlastedByTasks() }) {
 		keys[0] = "p90_makespan"
 	}
 	// In an open loop below saturation the arrivals decide the throughput.

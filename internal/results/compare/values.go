@@ -36,7 +36,7 @@ func (c *comparison) measure(r *run) error {
 
 // value returns a figure from the summary, or NaN.
 func (r *run) value(m *Measure) float64 {
-	if m.Key == attainment { // older summaries lack the key
+	if m.Key == attainment && !r.Targets().BoundsTasks() { // older summaries lack the key
 		return r.Attainment()
 	}
 	return r.Figure(m.Summary)

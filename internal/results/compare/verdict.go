@@ -93,6 +93,8 @@ func (r *run) whyMissing(f *Figure, infinite bool) string {
 		return "no request completed in the window of " + r.Name
 	case r.Good < 0 && (f.Key == attainment || f.Key == goodput):
 		return r.Name + " has no latency targets"
+	case f.latency == Makespan && r.OutlastedByTasks():
+		return "the long tasks outlast " + r.Name + "; a bound on makespan in --slo runs them to their end"
 	case f.latency == Makespan && r.tasks != nil:
 		return "no task completed in " + r.Name
 	case infinite:
@@ -113,6 +115,8 @@ func (c *comparison) change(f *Figure, e *Estimate, drawn [2][]stats.Drawn) (_ s
 		return stats.Welch(base, new), ""
 	case c.draws == nil, f.isCost():
 		return untested, ""
+	case f.Key == attainment && slices.ContainsFunc(c.all, func(r *run) bool { return r.Targets().BoundsTasks() }):
+		return untested, "with bounds for tasks, an interval needs several runs a side"
 	case f.latency == ITL:
 		return untested, "runs do not store individual gaps"
 	case f.latency == Makespan && len(c.all[0].tasks) < minTasks:

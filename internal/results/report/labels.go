@@ -28,6 +28,7 @@ var wordings = map[string]struct{ topic, phrase string }{
 	"arrival.speedup":             {"load", "* × the recorded load"},
 	"arrival.scale":               {"load", "* × the users"},
 	"arrival.rate":                {"load", "* arrivals/s"},
+	"arrival.users":               {"load", "* users"},
 	"arrival.concurrency":         {"load", "* concurrent tasks"},
 	"usd_per_gpu_hour":            {"price", "$* per GPU-hour"},
 	"targets":                     {"their servers", "*"},

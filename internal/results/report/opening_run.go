@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 func (rep *Report) opening() *opening {
@@ -65,6 +66,9 @@ func (r *run) resized() bool {
 
 // load words the traffic that the run was offered.
 func (r *run) load() string {
+	if n := r.Users(); n > 0 {
+		return "with " + human.Plural(n, "active user")
+	}
 	if n := r.Setting("arrival.concurrency").Int(); n > 0 && r.Setting("arrival.mode").Str == "concurrency" {
 		return "with " + human.Plural(n, "concurrent task")
 	}
@@ -154,6 +158,22 @@ func (r *run) weakestClass() (name string, share float64) {
 
 func (r *run) saturated() bool { return r.Summary.Get("saturated.state").Bool() }
 
+// judged names those whose share is the run's attainment: the requests, or the tasks if theirs is lower.
+func (r *run) judged() string {
+	if r.Figure("tasks.targets.attainment") <= r.attainment() {
+		return "tasks"
+	}
+	return "requests"
+}
+
+// judgedBy names those that must meet an SLA, given the word for calls.
+func judgedBy(sla *metrics.SLA, calls string) string {
+	if sla.BoundsTasks() {
+		return calls + " and of the tasks"
+	}
+	return calls
+}
+
 // required words the share of the requests that must meet the bounds.
 func (r *run) required() string { return fmt.Sprintf("%.6g %%", 100*r.target.Attain) }
 
@@ -192,7 +212,7 @@ func (r *run) answer() (a answer) {
 	}
 	var text []string
 	if !math.IsNaN(share) {
-		text = append(text, fmt.Sprintf("%s of the requests stayed within %s.", attained(&share), targets))
+		text = append(text, fmt.Sprintf("%s of the %s stayed within %s.", attained(&share), r.judged(), targets))
 		if class, lowest := r.weakestClass(); class != "" {
 			text = append(text, fmt.Sprintf("The class %s reached %s.", class, attained(&lowest)))
 		}

@@ -132,7 +132,7 @@ func (rep *Report) targetAnswer(systems []system) (a answer) {
 	var judged, meeting []system
 	for _, s := range systems {
 		if !math.IsNaN(s.runs[0].attainment()) {
-			judged, targets = append(judged, s), appendNew(targets, s.runs[0].required()+" of the requests within "+s.runs[0].Targets().String())
+			judged, targets = append(judged, s), appendNew(targets, s.runs[0].required()+" of the "+judgedBy(s.runs[0].Targets(), "requests")+" within "+s.runs[0].Targets().String())
 		}
 		if all(s.runs, (*run).meets) {
 			meeting, names = append(meeting, s), append(names, s.name)

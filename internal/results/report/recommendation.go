@@ -51,7 +51,7 @@ func describeTarget(t *study.Target) string {
 	if t.SLA == nil {
 		return "no latency targets: a trial passes if it serves every call and is not saturated"
 	}
-	text := fmt.Sprintf("%.6g %% of the calls within %v", 100*t.Attain, t.SLA)
+	text := fmt.Sprintf("%.6g %% of the %s within %v", 100*t.Attain, judgedBy(t.SLA, "calls"), t.SLA)
 	if t.SLA.OwnTargets() != nil {
 		text += ", in each class"
 	}
@@ -94,6 +94,9 @@ func describeMisses(f *study.Fleet) string {
 		if n > 0 {
 			parts = append(parts, human.Count(float64(n))+plural(float64(n), " call")+" "+[...]string{"missed TTFT", "missed TPOT", "missed E2E", "did not complete"}[i])
 		}
+	}
+	if n := f.Misses.Tasks; n > 0 {
+		parts = append(parts, human.Count(float64(n))+plural(float64(n), " task")+" missed the bounds for tasks")
 	}
 	if f.Saturated {
 		parts = append(parts, "its queue keeps growing")

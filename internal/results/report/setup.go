@@ -55,7 +55,9 @@ func (r *run) setup() [][2]string {
 	} else if r.Setting("arrival.mode").Str == "concurrency" {
 		arrivals = fmt.Sprintf("%s concurrent tasks", r.Setting("arrival.concurrency"))
 	}
-	if scale := r.Setting("arrival.scale").Num; scale > 0 && scale != 1 {
+	if n := r.Users(); n > 0 { // with any scale
+		arrivals = human.Plural(n, "active user")
+	} else if scale := r.Setting("arrival.scale").Num; scale > 0 && scale != 1 {
 		arrivals += ", times " + human.Short(scale)
 	}
 	if load := r.Summary.Get("load"); load.Get("peak_tasks").Int() < load.Get("concurrency").Int() && load.Get("peak_tasks").Exists() {

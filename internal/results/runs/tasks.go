@@ -24,6 +24,15 @@ func (r *Run) HasTasks() bool {
 	return len(tasks) < r.Requests.Len
 }
 
+// Users returns the size of the run's steady population, or 0.
+func (r *Run) Users() int64 { return r.Summary.Get("tasks.profile.users").Int() }
+
+// OutlastedByTasks reports whether a population's run has no makespans, because only its short tasks
+// began and ended in it.
+func (r *Run) OutlastedByTasks() bool {
+	return r.Users() > 0 && r.Figure("tasks.measured_tasks") > 0 && math.IsNaN(r.Figure("tasks.mean_makespan_ms"))
+}
+
 // tasksOfRequests spans each task from its first arrival to its last end.
 func (r *Run) tasksOfRequests() (tasks []Task, index map[string]int) {
 	ids, arrival, end := r.Requests.Texts("task_id"), r.Requests.Numbers("arrival_ms"), r.Requests.Numbers("end_ms")
@@ -44,11 +53,12 @@ func (r *Run) tasksOfRequests() (tasks []Task, index map[string]int) {
 // follow from the requests if the run has no such file.
 func (r *Run) Tasks() ([]Task, error) {
 	tasks, index := r.tasksOfRequests()
-	file, err := r.Table(rundir.TasksFile, Columns{Texts: []string{"task_id", "complete", "measured"}, Numbers: []string{"makespan_ms"}})
+	file, err := r.Table(rundir.TasksFile, Columns{Texts: []string{"task_id", "complete", "measured", "resumed"}, Numbers: []string{"makespan_ms"}})
 	if err != nil {
 		return nil, err
 	}
 	ids, complete, measured := file.Texts("task_id"), file.Texts("complete"), file.Texts("measured")
+	users, outlasted := r.Users() > 0, r.OutlastedByTasks()
 	for i, ms := range file.Numbers("makespan_ms") {
 		k, ok := index[ids.At(i)]
 		if !ok {
@@ -56,7 +66,8 @@ func (r *Run) Tasks() ([]Task, error) {
 		}
 		t := &tasks[k]
 		t.MakespanMs, t.Completed = ms, table.Truth(complete.At(i)) == "true"
-		if t.Completed && table.Truth(measured.At(i)) == "false" {
+		partial := users && table.Truth(file.Texts("resumed").At(i)) == "true"
+		if t.Completed && (outlasted || partial || table.Truth(measured.At(i)) == "false") {
 			t.FirstRow = -1
 		}
 	}

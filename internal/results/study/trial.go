@@ -83,6 +83,7 @@ type Misses struct {
 	TPOT         int64 `json:"tpot"`
 	E2E          int64 `json:"e2e"`
 	NotCompleted int64 `json:"not_completed"`
+	Tasks        int64 `json:"tasks,omitempty"` // no calls, but the tasks that missed their bounds
 }
 
 // Meets reports whether the trial ran whole, reached the target and was not saturated. Without an

@@ -1,0 +1,60 @@
+package transform
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/token"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// agentRun returns a task of two calls. The first has 1,600 tokens, and the second extends it.
+func agentRun(prompt *token.Seq, messages string) *trace.Task {
+	t := &trace.Task{ID: "t", Nodes: []trace.Node{
+		{ID: "a", Input: prompt, InputTokens: 1600, OutputTokens: 16, Extends: -1, Details: &trace.Details{Messages: []byte(messages)}},
+		{ID: "b", Keep: 1600, OutputTokens: 16, Details: &trace.Details{Messages: []byte(`{"extends":"a","keep":1,"messages":[]}`)}},
+	}}
+	tasks.SetPrompt(t, &t.Nodes[1], []token.Leaf{trace.PrivatePrompt("b", 160).Leaf()})
+	return t
+}
+
+func TestCopiesShareTheirPreambleAndNothingElse(t *testing.T) {
+	ids, blocks := make([]uint32, 1600), make([]uint64, 100)
+	for i := range ids {
+		ids[i] = uint32(i)
+		blocks[i/16] = uint64(i / 16)
+	}
+	message := func(role string, bytes int) string {
+		return fmt.Sprintf(`{"role":%q,"content":%q}`, role, strings.Repeat("x", bytes))
+	}
+	system, user := message("system", 30_000), message("user", 10_000)
+	for text, want := range map[string]int{ // three quarters of the bytes
+		`{"system":[` + system + `],"messages":[` + user + `]}`: 1200,
+		`{"tools":[` + system + `],"messages":[` + user + `]}`:  1200,
+		`[` + system + `,` + user + `]`:                         1200,
+		`{"system":[],"messages":[` + user + `]}`:               0,
+	} {
+		for depth, prompt := range map[trace.Depth]*token.Seq{trace.Lengths: nil, trace.Blocks: token.Blocks(blocks, 16, 1600, 0), trace.Tokens: token.IDs(ids)} {
+			one := trace.Of(trace.Header{Depth: depth, BlockSize: 16, Extended: true}, agentRun(prompt, text))
+			if hides, err := HidesPreambles(one); err != nil || hides != (want == 0) {
+				t.Errorf("%v, %.12s: hides its preamble: %v, %v", depth, text, hides, err)
+			}
+			p, err := Load(one)
+			if err != nil {
+				t.Fatal(err)
+			}
+			p.GivePreamblesContent()
+			words := func(copy, node int) []uint64 { return p.Repeated(copy).Nodes[node].Input.Words(nil, 16) }
+			for _, pair := range [][2]int{{0, 1}, {1, 2}} {
+				if got := 16 * tasks.Common(words(pair[0], 1), words(pair[1], 1)); got > want || got < want-16 {
+					t.Errorf("%v, %.12s: copies %v share %d tokens, want %d", depth, text, pair, got, want)
+				}
+			}
+			if got := 16 * tasks.Common(words(2, 0), words(2, 1)); got != 1600 {
+				t.Errorf("%v, %.12s: the turns of a copy share %d tokens", depth, text, got)
+			}
+		}
+	}
+}

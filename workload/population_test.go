@@ -1,0 +1,165 @@
+package workload_test
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+func ofUsers(n int) workload.Settings {
+	s := workload.Defaults()
+	s.Users = &n
+	return s
+}
+
+func mustParse(t *testing.T, text string) memory {
+	tasks, err := parseTasks(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return tasks
+}
+
+// shortAndLong has a task of 100 s, and one of 900 s once its two nights are capped.
+const shortAndLong = `
+	task short
+		s1
+		s2 after=s1+100000
+	task long
+		l1
+		l2 after=l1+30000000
+		l3 after=l2+300000
+		l4 after=l3+30000000`
+
+func TestUsersStartInTasksByTheirCappedLength(t *testing.T) {
+	const users = 200
+	m := measure(t, mustParse(t, shortAndLong), profiled(ofUsers(users), 400), metrics.Window{}, steady)
+	resumed := map[string]int{}
+	for _, task := range m.tasks {
+		if task.Resumed {
+			resumed[task.ID[:4]]++
+		}
+	}
+	if resumed["shor"]+resumed["long"] != users || resumed["long"] < 179 || resumed["long"] > 181 {
+		t.Errorf("the users start in %v, want 9 of 10 in the long task", resumed)
+	}
+}
+
+// A user who starts inside a call still has that call and a whole capped pause ahead.
+func TestThePausesOfUsersDoNotEndTogether(t *testing.T) {
+	tasks := mustParse(t, "task A\n a\n b after=a+30000000")
+	tasks[0].Nodes[0].OutputTokens = 4000 // 100 s
+	c := play(mustNew(t, tasks, profiled(ofUsers(100), 450), workload.Limits{}), steady)
+	var dueMs []float64
+	for _, call := range c.calls {
+		if strings.HasPrefix(name(call), "b") {
+			dueMs = append(dueMs, call.DueMs)
+		}
+	}
+	if n := len(dueMs); n < 99 || len(slices.Compact(dueMs)) != n {
+		t.Errorf("%d calls follow the pause, at %v ms", n, dueMs)
+	}
+}
+
+func TestEveryUserHasOneTaskAtAllTimes(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		tasks, users := drawTrace(t, metrics.Completed), rapid.IntRange(1, 12).Draw(t, "users")
+		for _, task := range tasks { // so that each takes time
+			task.Nodes = append(task.Nodes, trace.Node{ID: task.ID + ".last", OutputTokens: 4})
+		}
+		s := profiled(ofUsers(users), 1)
+		s.IdleCaps = &workload.IdleCaps{TaskS: new(rapid.SampledFrom([]float64{0.004, 0.05, 300}).Draw(t, "cap"))}
+		m := measure(t, tasks, s, metrics.Window{}, steady)
+		atMs, open := rapid.Float64Range(1, 999).Draw(t, "time"), 0
+		ids := map[string]bool{}
+		for _, task := range m.tasks {
+			ids[task.ID] = true
+			if task.StartMs <= atMs && (task.EndMs > atMs || task.Status == metrics.Unfinished) {
+				open++
+			}
+		}
+		if open != users || len(ids) != len(m.tasks) {
+			t.Fatalf("%d tasks are open at %v ms, and %d have %d names", open, atMs, len(m.tasks), len(ids))
+		}
+		counts, left := m.driver.Counts(), m.driver.NotReleased()
+		if int64(counts.InTrace-counts.Offered) != left[metrics.BeforeSnapshot]+left[metrics.TimeCap] {
+			t.Fatalf("counts %+v, not released %v", counts, left)
+		}
+	})
+}
+
+func TestSteadyChoosesWhatTheUserLeftOpen(t *testing.T) {
+	seconds := func(s float64) *metrics.WarmUp { return &metrics.WarmUp{Seconds: &s} }
+	for name, c := range map[string]struct {
+		users          int
+		capS, duration *float64
+		given          metrics.Window
+		want           [3]float64 // warm-up, window, duration
+	}{
+		"many users":      {users: 1000, want: [3]float64{300, 1800, 2100}},
+		"5,000 calls":     {users: 200, want: [3]float64{300, 4168, 4468}},
+		"few users":       {users: 2, want: [3]float64{300, 7200, 7500}},
+		"another cap":     {users: 1000, capS: new(60.0), want: [3]float64{60, 1800, 1860}},
+		"long duration":   {users: 2, duration: new(3600.0), want: [3]float64{300, 3300, 3600}},
+		"short duration":  {users: 2, duration: new(60.0), want: [3]float64{15, 45, 60}},
+		"warm-up":         {users: 1000, given: metrics.Window{WarmUp: seconds(10)}, want: [3]float64{10, 1800, 1810}},
+		"window":          {users: 2, given: metrics.Window{Seconds: new(600.0)}, want: [3]float64{300, 600, 900}},
+		"window and time": {users: 2, duration: new(700.0), given: metrics.Window{Seconds: new(600.0)}, want: [3]float64{100, 600, 700}},
+	} {
+		s, w := ofUsers(c.users), c.given
+		s.Profile = &workload.Profile{DurationS: c.duration}
+		s.IdleCaps = &workload.IdleCaps{TaskS: c.capS}
+		if _, err := workload.Steady(mustParse(t, shortAndLong), &s, &w, 1); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if got := [3]float64{*w.WarmUp.Seconds, *w.Seconds, *s.Profile.DurationS}; got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestAProfileGoesOnUntilItsTasksHaveEnded(t *testing.T) {
+	tasks := mustParse(t, "task long\n a\n b after=a+2000\n task short\n c")
+	d, err := workload.New(tasks, profiled(inSlots(2), 0.05), workload.Limits{}, workload.FinishTasks())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !math.IsInf(d.DeadlineMs(), 1) {
+		t.Errorf("the deadline is %v ms before the end is known", d.DeadlineMs())
+	}
+	c := play(d, steady)
+	keptBusy := slices.ContainsFunc(c.calls, func(call workload.Call) bool { return name(call) == "a~round2" })
+	if p := d.Profile(); p.CutOffMs != 2200 || p.OvertimeMs != 2150 || d.DeadlineMs() != 32_200 || !keptBusy {
+		t.Errorf("profile %+v after %d calls", p, len(c.calls))
+	}
+}
+
+// On the wall clock a lone task skips its long pauses, but they count up to the cap.
+func TestAloneGivesEachTaskItsOwnTime(t *testing.T) {
+	for _, live := range []bool{false, true} {
+		got := workload.Makespans{}
+		s, alone := workload.Alone(ofUsers(50), got)
+		options := []workload.Option{alone}
+		if live {
+			options = []workload.Option{workload.LateFeedback(), alone}
+		}
+		d, err := workload.New(mustParse(t, shortAndLong+"\ntask single"), s, workload.Limits{}, options...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := play(d, steady)
+		if got.Of("short") != 100_200 || got.Of("long~round7") != 900_400 || got.Of("single") != 100 || !math.IsNaN(got.Of("other")) {
+			t.Errorf("live %v: makespans %v", live, got)
+		}
+		if want := map[bool]float64{false: 1_000_700, true: 4700}[live]; c.nowMs != want {
+			t.Errorf("live %v: the run took %v ms, want %v", live, c.nowMs, want)
+		}
+	}
+}
