@@ -35,6 +35,9 @@ func programOf(prompt, answer string, last time.Duration, turns ...[]action) *pr
 
 // These are the shapes of Claude Code and Codex, which TestCodingAgentsRunUnchanged gets from the real programs.
 func TestTheShapesOfCodingAgents(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it makes 36 recordings")
+	}
 	const ms = time.Millisecond
 	reads := []action{{name: "read", takes: 20 * ms}, {name: "read", takes: 30 * ms}}
 	for _, answers := range [][2]string{{"The parser has no faults that I can find.", "The printer passes both\nof its tests."}, {"Fine.", "Done."}} {
@@ -58,6 +61,15 @@ func TestTheShapesOfCodingAgents(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestAJobWithTheSamePromptAsASubAgentIsItsOwnTask(t *testing.T) {
+	parser := programOf(checkParser, "The parser has no faults that I can find.", time.Second)
+	job := programOf(review, verdict, time.Second, []action{{name: runs, sub: parser}})
+	job.takes[0] = time.Millisecond // so the second job starts while the sub-agent runs
+	if problem := mismatch(t, style{chatPath, false, verbatim}, []*program{job, parser}); problem != "" {
+		t.Error(problem)
 	}
 }
 

@@ -234,7 +234,7 @@ func (g *gap) encloses(a *agent) bool {
 // adopt makes a conversation whose answer is a tool's result a sub-agent of that tool call. Frameworks that
 // wrap the argument in a prompt of their own leave no other trace. o is its final call, or nil.
 func (b *builder) adopt(g *gap, id string, o *item) {
-	if o == nil || o.agent == g.it.agent || o.agent.above(g.it.agent) || !slices.Contains(g.results, issued(g.before, id)) {
+	if o == nil || o.agent == g.it.agent || o.agent.above(g.it.agent) || issued(g.before, id) < 0 {
 		return
 	}
 	if o.family != g.it.family {

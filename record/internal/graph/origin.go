@@ -118,7 +118,7 @@ func (b *builder) offer(it *item) {
 }
 
 // delegation finds the tool call that has a call's prompt as an argument, and takes it. Each open tool
-// call takes one sub-agent. Only if none is left does one that still runs take another.
+// call takes one sub-agent. One that still runs takes another only if a header names its session as the parent.
 func (b *builder) delegation(it *item, fits func(by *item) bool) *delegation {
 	var free, running []*delegation
 	parent := b.who(it).Parent
@@ -131,7 +131,7 @@ func (b *builder) delegation(it *item, fits func(by *item) bool) *delegation {
 			case d.ms > it.start || expired || !fits(d.by):
 			case !d.taken:
 				free = append(free, d)
-			case !math.IsInf(d.dueMs, 1):
+			case d.by.session == parent:
 				running = append(running, d)
 			}
 		}
