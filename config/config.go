@@ -71,10 +71,16 @@ type Trace struct {
 	Sessions     bool   `yaml:"sessions,omitempty" json:"sessions,omitempty" doc:"infer conversations from vllm-vcr block hashes"`
 	OutputTokens int    `yaml:"output_tokens,omitempty" json:"output_tokens,omitempty" doc:"output length of requests without an answer or token limit"`
 
+	Input  *float64 `yaml:"input,omitempty" json:"input,omitempty" doc:"without a trace: mean tokens of a whole prompt"`
+	Output *float64 `yaml:"output,omitempty" json:"output,omitempty" doc:"without a trace: mean tokens of an answer"`
+	Cached *float64 `yaml:"cached,omitempty" json:"cached,omitempty" doc:"without a trace: share of the prompts' tokens that a cache could reuse; empty: only the shared prefix"`
+	Spread *float64 `yaml:"spread,omitempty" json:"spread,omitempty" doc:"without a trace: coefficient of variation of the lengths; 0 fixes them; empty: 1"`
+	PauseS *float64 `yaml:"pause_s,omitempty" json:"pause_s,omitempty" doc:"without a trace: mean seconds between the calls of a conversation; empty: 30"`
+
 	Rows         string `yaml:"rows,omitempty" json:"rows,omitempty" doc:"plain: every row is a request with its counts as written, even a duplicate or a warm-up; empty or auto: read what it means"`
 	TimeUnit     string `yaml:"time_unit,omitempty" json:"time_unit,omitempty" doc:"unit of the times in a request log or Mooncake trace (s, ms, us, ns); empty: from the file"`
 	Sharing      string `yaml:"sharing,omitempty" json:"sharing,omitempty" doc:"source of a request log's shared prefixes (logged, sessions, none); empty: the columns that it has"`
-	SharedPrefix int    `yaml:"shared_prefix,omitempty" json:"shared_prefix,omitempty" doc:"tokens with which all prompts of a request log start"`
+	SharedPrefix int    `yaml:"shared_prefix,omitempty" json:"shared_prefix,omitempty" doc:"tokens with which all prompts of a request log, or of assumed traffic, start"`
 	OnlyModel    string `yaml:"only_model,omitempty" json:"only_model,omitempty" doc:"read only the rows of a request log that name this model"`
 	ClassColumn  string `yaml:"class_column,omitempty" json:"class_column,omitempty" doc:"column of a request log that holds each request's class, such as its tenant or tier"`
 
@@ -116,7 +122,7 @@ func (c *Config) Resolve() error {
 	switch {
 	case c.served:
 		p.Check(!c.Output.Trace, "output.trace", true, "false: a server has no input trace to rewrite")
-	case !c.traceless || len(c.Trace.Path) > 0:
+	case !c.traceless || len(c.Trace.Path) > 0 || c.Trace.assumed():
 		p.Add(invalid.In("trace", c.Trace.Validate()))
 	}
 	c.Arrival.ImplyMode()
@@ -134,13 +140,17 @@ func (c *Config) Resolve() error {
 	if err := p.Err(); err != nil {
 		return err
 	}
-	return c.checkSizes()
+	return cmp.Or(c.checkTraffic(), c.checkSizes())
 }
 
 // Validate reports every invalid setting as a [setting.Error].
 func (t *Trace) Validate() error {
 	var p setting.Problems
-	p.Check(len(t.Path) > 0 && !slices.Contains(t.Path, ""), "path", "not set", "the file of a trace, here or by --trace FILE")
+	if t.assumed() {
+		p.Add(t.checkAssumed())
+	} else {
+		p.Check(len(t.Path) > 0 && !slices.Contains(t.Path, ""), "path", "not set", "the file of a trace, here or by --trace FILE; without a log, --input, --output and --cached describe the traffic")
+	}
 	known := append([]string{"auto"}, formats.Names()...)
 	p.Check(slices.Contains(known, t.Format), "format", t.Format, oneOf(known))
 	if t.BlockSize != nil {

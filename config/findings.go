@@ -16,6 +16,7 @@ func (c *Config) findings() (found metrics.Findings) {
 		found.Join(metrics.NoEffect(policyFlag, "the run gives the program none of its roles"))
 	}
 	found.Join(c.commandFindings(pools)...)
+	found.Join(c.trafficFindings()...)
 	found.Join(c.withoutEffect(pools)...)
 	return found
 }

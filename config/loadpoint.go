@@ -56,6 +56,9 @@ func OpenLoadPoint(dir string, c *Config) (*LoadPoint, error) {
 	if err := c.Resolve(); err != nil {
 		return nil, c.located(err)
 	}
+	if c.Trace.assumed() {
+		return nil, fmt.Errorf("%s: %w", dir, errNoTrace)
+	}
 	input, err := c.openTrace()
 	if err != nil {
 		return nil, c.located(err)

@@ -16,7 +16,7 @@ func (c *Config) Plan() *run.Plan {
 	plan := &run.Plan{
 		GlobalRouter: k.GlobalRouter, LocalRouter: k.Router, RejectUnroutable: k.OnUnroutable == unroutableReject,
 		Cache: k.Cache, MetaStore: k.MetaStore, Transfer: k.Transfer, Faults: k.Faults,
-		Arrival: c.Arrival, Limits: c.Limits, SLA: c.SLA, Window: c.Metrics, Seed: c.Seed,
+		Assumed: c.traffic(), Arrival: c.Arrival, Limits: c.Limits, SLA: c.SLA, Window: c.Metrics, Seed: c.Seed,
 		Tasks: c.Output.Tasks, Output: output.Settings{Settings: c.Output.Settings, Passes: c.Output.Passes, Trace: c.Output.Trace},
 		Findings: c.findings(), Program: c.program, ProgramKeys: c.Policy,
 	}

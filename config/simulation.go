@@ -88,6 +88,9 @@ func (f *folder) begin(c *Config, o *Options) (*run.Plan, run.Options, error) {
 
 // resolveFor resolves c for a run on t, or on c's own trace if t is nil.
 func (c *Config) resolveFor(t trace.Trace) error {
+	if t != nil && c.Trace.assumed() {
+		return errors.New("trace.input: set: want nothing, because the run is given a trace")
+	}
 	if t != nil {
 		c.Trace.Path = nil
 		for _, f := range t.Report().Files {

@@ -84,6 +84,7 @@ func (c *Config) checkStudy() error {
 		p.Check(false, "arrival.users", *n, "nothing: a steady population needs the same fleet at all times, which reprise recommend finds")
 		return p.Err()
 	}
+	p.Check(!c.Trace.assumed(), "trace.input", "set", "a trace: assumed traffic needs the same fleet at all times, which reprise recommend finds")
 	p.Check(c.Arrival.Mode != workload.ModeConcurrency, "arrival.mode", c.Arrival.Mode, "trace: in a closed loop the arrivals of a window depend on the fleet")
 	for _, path := range c.Trace.Path {
 		info, err := os.Stat(path)

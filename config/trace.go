@@ -37,6 +37,9 @@ func (t *Trace) tokenized(source trace.Trace, err error) (trace.Trace, error) {
 
 // Open opens and validates the configured trace.
 func (t *Trace) Open() (trace.Trace, error) {
+	if t.assumed() {
+		return nil, errNoTrace
+	}
 	o := formats.Options{Format: t.Format, IDs: t.IDs, IDsCover: t.IDsCover, Prompts: t.Prompts, Sessions: t.Sessions, OutputTokens: t.OutputTokens,
 		Rows: t.Rows, TimeUnit: t.TimeUnit, Sharing: t.Sharing, SharedPrefix: t.SharedPrefix, OnlyModel: t.OnlyModel, ClassColumn: t.ClassColumn, Columns: t.Column}
 	if t.BlockSize != nil {
@@ -47,6 +50,9 @@ func (t *Trace) Open() (trace.Trace, error) {
 
 // openTrace opens the configured trace, and refuses to repeat a run whose trace has changed.
 func (c *Config) openTrace() (trace.Trace, error) {
+	if t := c.traffic(); t != nil {
+		return c.sampleTraffic(t)
+	}
 	was := c.repeats()
 	// Older versions took every row as a request. A run that starts from one of theirs looks as old,
 	// so it states how it reads rows.

@@ -12,9 +12,10 @@ type Load struct {
 	Scale   float64 `json:"scale"` // multiple of the trace's conversations, or of the slots
 	Speedup float64 `json:"speedup"`
 	// These include the scale.
-	Users       *int     `json:"users"`       // size of a steady population
-	Concurrency *int     `json:"concurrency"` // slots; with a rate, the most tasks at once
-	Rate        *float64 `json:"rate"`        // drawn arrivals per second
+	Users       *int     `json:"users"`             // size of a steady population
+	Concurrency *int     `json:"concurrency"`       // slots; with a rate, the most tasks at once
+	Rate        *float64 `json:"rate"`              // drawn arrivals per second
+	Assumed     *Assumed `json:"assumed,omitempty"` // with it, Rate counts calls
 
 	Tasks     int     `json:"tasks"`                // that started
 	SpanS     float64 `json:"span_s"`               // from the first of these starts to the last
@@ -36,6 +37,13 @@ type Load struct {
 	TaskS   *float64 `json:"task_s"`    // Users ÷ the rate at which tasks end
 }
 
+// Assumed holds the means of traffic that was made from them instead of a trace.
+type Assumed struct {
+	Input  float64 `json:"input"`
+	Output float64 `json:"output"`
+	Cached float64 `json:"cached"`
+}
+
 // facts returns the lines of the printed summary; a nil load has none.
 func (l *Load) facts() (facts [][2]string) {
 	if l == nil || l.String() == "" {
@@ -47,10 +55,10 @@ func (l *Load) facts() (facts [][2]string) {
 // String describes the load. It is "" for a trace that ran as it was recorded.
 func (l *Load) String() string {
 	parts := l.given()
-	if l.Users != nil && l.IdleCapS != nil {
+	if l.Users != nil && l.IdleCapS != nil && l.Assumed == nil {
 		parts = append(parts, "pauses above "+human.Short(*l.IdleCapS)+" s are cut")
 	}
-	if l.Users != nil && l.WindowS != nil && l.WarmUpS != nil {
+	if steady := l.Users != nil || l.Assumed != nil; steady && l.WindowS != nil && l.WarmUpS != nil {
 		parts = append(parts, fmt.Sprintf("measured for %s after %s", minutes(*l.WindowS), minutes(*l.WarmUpS)))
 	}
 	return strings.Join(parts, "; ")
@@ -62,7 +70,9 @@ func (l *Load) given() (parts []string) {
 		return nil
 	}
 	text := l.asked()
-	switch {
+	switch a := l.Assumed; {
+	case a != nil:
+		text += fmt.Sprintf(", assumed: %.6g tokens in, %.6g out, %.6g %% cached", a.Input, a.Output, 100*a.Cached)
 	case l.Repeats != nil:
 		text += ", repeating " + human.Plural(*l.Repeats, "task")
 	case l.PeakTasks != nil && l.Concurrency != nil && *l.PeakTasks < *l.Concurrency:
@@ -84,13 +94,17 @@ func (l *Load) given() (parts []string) {
 // asked describes the load that was asked for.
 func (l *Load) asked() string {
 	var parts []string
+	unit := "arrivals/s"
+	if l.Assumed != nil {
+		unit = "calls/s"
+	}
 	switch {
 	case l.Users != nil:
 		parts = append(parts, human.Plural(*l.Users, "active user"))
 	case l.Rate != nil && l.Concurrency != nil:
-		parts = append(parts, fmt.Sprintf("%.6g arrivals/s, at most %d at a time", *l.Rate, *l.Concurrency))
+		parts = append(parts, fmt.Sprintf("%.6g %s, at most %d at a time", *l.Rate, unit, *l.Concurrency))
 	case l.Rate != nil:
-		parts = append(parts, fmt.Sprintf("%.6g arrivals/s", *l.Rate))
+		parts = append(parts, fmt.Sprintf("%.6g %s", *l.Rate, unit))
 	case l.Concurrency != nil:
 		parts = append(parts, human.Plural(*l.Concurrency, "task")+" at a time")
 	}

@@ -1,6 +1,7 @@
 package rundir
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -23,7 +24,7 @@ func TraceOf(t trace.Trace) Trace {
 	for _, f := range r.Files {
 		names = append(names, filepath.Base(f.Path))
 	}
-	info.Path = strings.Join(names, ", ")
+	info.Path = cmp.Or(strings.Join(names, ", "), strings.TrimSpace(info.Format+" traffic"))
 	for _, l := range r.LeftOut {
 		if info.LeftOut == nil {
 			info.LeftOut = map[string]int64{}
@@ -38,6 +39,9 @@ func TraceOf(t trace.Trace) Trace {
 // line.
 func Digest(t trace.Trace) string {
 	files := t.Report().Files
+	if source := t.Header().Source; len(files) == 0 && source.Digest != "" { // it was generated
+		return source.Digest
+	}
 	if len(files) == 1 {
 		return files[0].Digest
 	}

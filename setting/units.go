@@ -24,7 +24,8 @@ var units = map[string]*Unit{
 		Want: "gigabytes per second, or a bandwidth such as 25GB/s or 200Gbit/s", bytes: 1e9,
 		Pattern: regexp.MustCompile(amount + `(B|[bB]ytes?|b|bits?)(?:/s|ps)$`),
 	},
-	"gib": {Want: "gibibytes, or a size such as 512GiB or 2TB", bytes: 1 << 30, Pattern: regexp.MustCompile(amount + `(B?)$`)},
+	"cached": {Want: "a share such as 60% or 0.6", Pattern: regexp.MustCompile(`^([0-9]+\.?[0-9]*|\.[0-9]+) ?()(%)$`)},
+	"gib":    {Want: "gibibytes, or a size such as 512GiB or 2TB", bytes: 1 << 30, Pattern: regexp.MustCompile(amount + `(B?)$`)},
 }
 
 var prefixes = map[string]float64{"K": 1e3, "M": 1e6, "G": 1e9, "T": 1e12, "KI": 1 << 10, "MI": 1 << 20, "GI": 1 << 30, "TI": 1 << 40}
@@ -41,6 +42,9 @@ func (u *Unit) Parse(text string) (v float64, ok bool) {
 	v, err := strconv.ParseFloat(m[1], 64)
 	if m[3] == "b" || strings.HasPrefix(m[3], "bit") {
 		v /= 8
+	}
+	if m[3] == "%" {
+		return v / 100, err == nil
 	}
 	return v * (prefixes[strings.ToUpper(m[2])] / u.bytes), err == nil
 }

@@ -62,6 +62,19 @@ var loadFlags = []keyFlag{
 	{"limit", "limits.requests", false, "release at most `N` calls"},
 }
 
+// trafficFlags describe traffic by its means, in place of a trace.
+var trafficFlags = []keyFlag{
+	{"input", "trace.input", false, "without a trace: a prompt has `N` tokens on average; --rate then counts calls"},
+	{"output", "trace.output", false, "without a trace: an answer has `N` tokens on average"},
+	{"cached", "trace.cached", false, "without a trace: a cache could reuse this `SHARE` of the prompts' tokens, such as 60%"},
+}
+
+// addTraffic adds the flags that stand in for a trace.
+func (f *keyFlags) addTraffic(cmd *cobra.Command) {
+	defer beginGroup(cmd, loadGroup)()
+	f.define(cmd.Flags(), trafficFlags)
+}
+
 // addSystem adds the flags for hardware, engine, cluster and targets. If the command already has a
 // flag of one of these names, it keeps its own meaning.
 func (f *keyFlags) addSystem(cmd *cobra.Command) {

@@ -40,6 +40,7 @@ func (f *runFlags) add(cmd *cobra.Command) {
 	flags.BoolVar(&f.likeServer, "like-server", false, "start from the recorded server's settings")
 	f.keys.addSystem(cmd)
 	f.keys.addLoad(cmd)
+	f.keys.addTraffic(cmd)
 	f.failOn.add(cmd)
 }
 
@@ -67,6 +68,9 @@ func (f *runFlags) sources(cmd *cobra.Command, args []string) (sources config.So
 	}
 	if f.unroutable == "" && cmd.Flags().Changed("on-unroutable") {
 		return sources, errors.New("--on-unroutable: \"\": want refuse or reject")
+	}
+	if cmd.Flags().Changed("input") && len(sources.Trace) == 0 { // it replaces the trace of a configuration
+		sources.Short = append(sources.Short, config.Short{Flag: "--input", Set: "trace.path=[]"})
 	}
 	if f.likeServer {
 		sources.LikeServer = func(line string) {

@@ -45,6 +45,7 @@ Exit codes: 0 success, 1 the run failed, 2 bad command line, configuration or tr
 3 a condition of --fail-on holds, 130 interrupted.`,
 		Example: `  reprise simulate examples/mooncake.jsonl.gz --gpu h100-sxm --model llama-3.1-8b --instances 4
   reprise simulate examples/mooncake.yaml --speedup 2 --out run
+  reprise simulate --input 3000 --output 400 --cached 60% --rate 2 --gpu h200-sxm --model qwen3-32b
   reprise simulate run/run.json --out again
   reprise simulate examples/mooncake.yaml --rate 2 --limit 100 --slo 'ttft<=800ms' --fail-on 'p99_ttft>10s'`,
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args) },

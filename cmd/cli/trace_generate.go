@@ -3,13 +3,20 @@ package cli
 import (
 	"context"
 	"fmt"
+	"math"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/internal/traces/servegen"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/synth"
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
 )
 
 // generateFlags are the flags of `reprise trace generate`. Short forms override --spec, and --set
@@ -19,6 +26,7 @@ type generateFlags struct {
 	spec     string
 	set      []string
 	serveGen bool
+	cached   string
 	short    []config.Short // the short flags that were given
 }
 
@@ -56,6 +64,7 @@ A description is a YAML file; --set sets any of its keys:
 	flags.StringVar(&f.spec, "spec", "", "YAML `FILE` that describes the trace")
 	flags.StringArrayVar(&f.set, "set", nil, "set a configuration `key=value`; repeatable")
 	flags.BoolVar(&f.serveGen, "servegen", false, "draw from the given ServeGen files; takes --seed and --tasks")
+	flags.StringVar(&f.cached, "cached", "", "write the traffic that simulate assumes: --input and --output are means, --rate counts calls, and this `SHARE` of the prompts is reusable")
 	complete(cmd, "set", settings(synth.Defaults()))
 	for _, short := range []struct{ flag, key, doc string }{
 		{"tasks", "tasks=%s", "`number` of tasks"},
@@ -84,7 +93,7 @@ func (f *generateFlags) run(cmd *cobra.Command, clients []string) error {
 	if f.serveGen {
 		return f.runServeGen(writing(), cmd, clients, spec)
 	}
-	t, err := synth.New(spec)
+	t, err := f.generate(cmd, spec)
 	if err != nil {
 		return err
 	}
@@ -92,11 +101,70 @@ func (f *generateFlags) run(cmd *cobra.Command, clients []string) error {
 	if err != nil {
 		return fail(err)
 	}
+	if cmd.Flags().Changed("cached") && cmd.Flags().Changed("tasks") {
+		src = trace.Slice(src, 0, spec.Tasks)
+	}
 	return f.out.write(writing(), cmd, t, src)
 }
 
+// generate returns the trace of a spec, or with --cached the assumed traffic of its lengths and rate.
+func (f *generateFlags) generate(cmd *cobra.Command, spec synth.Spec) (trace.Trace, error) {
+	if cmd.Flags().Changed("cached") {
+		return f.assume(cmd, spec)
+	}
+	t, err := synth.New(spec)
+	if err != nil {
+		return nil, err
+	}
+	r := t.Report()
+	mean := float64(r.InputTokens) / float64(r.Calls)
+	if cmd.Flags().Changed("input") && spec.Input.Value != nil && math.Abs(mean-*spec.Input.Value) >= 1 {
+		remark(cmd.ErrOrStderr(), fmt.Sprintf("prompts have %s tokens on average, because --input counts only what a call adds; with --cached it is the mean of the whole prompt", human.Count(math.Round(mean))))
+	}
+	return t, nil
+}
+
+// assume returns the traffic that a simulation assumes for the same flags.
+func (f *generateFlags) assume(cmd *cobra.Command, spec synth.Spec) (trace.Trace, error) {
+	flags := cmd.Flags()
+	for _, name := range []string{"spec", "set", "turns"} {
+		if flags.Changed(name) {
+			return nil, fmt.Errorf("--%s: does not apply with --cached, from which the conversations follow", name)
+		}
+	}
+	for _, name := range []string{"input", "output", "rate"} {
+		if !flags.Changed(name) {
+			return nil, fmt.Errorf("--%s: not set: want it with --cached", name)
+		}
+	}
+	share, percent := setting.UnitOf("cached").Parse(f.cached)
+	if number, err := strconv.ParseFloat(f.cached, 64); err == nil {
+		share = number
+	} else if !percent {
+		return nil, fmt.Errorf("--cached: %q: want a share such as 60%% or 0.6", f.cached)
+	}
+	traffic := assumed.Traffic{Input: *spec.Input.Value, Output: *spec.Output.Value, Cached: share, Spread: assumed.DefaultSpread, PauseS: assumed.DefaultPauseS}
+	if spec.Think != nil {
+		traffic.PauseS = *spec.Think.Value / 1000
+	}
+	if err := traffic.Validate(); err != nil {
+		return nil, byFlag(flags, err)
+	}
+	load := workload.Defaults()
+	load.Rate = spec.Arrival.Rate
+	var window metrics.Window
+	if flags.Changed("tasks") { // long enough for them, since a conversation has 1 ÷ (1 − share) calls
+		window.Seconds = new(1.5 * float64(spec.Tasks) / (1 - share) / *load.Rate)
+	}
+	t, err := traffic.Load(&load, &window, spec.Seed, flags.Changed("tasks"))
+	if err == nil && !flags.Changed("tasks") {
+		remark(cmd.ErrOrStderr(), fmt.Sprintf("to measure the steady part of this trace: --set metrics.warm_up.seconds=%v --set metrics.window_s=%v", *window.WarmUp.Seconds, *window.Seconds))
+	}
+	return t, byFlag(flags, err)
+}
+
 func (f *generateFlags) runServeGen(ctx context.Context, cmd *cobra.Command, clients []string, spec synth.Spec) error {
-	for _, name := range []string{"spec", "set", "rate", "input", "output", "turns", "think-ms"} {
+	for _, name := range []string{"spec", "set", "rate", "input", "output", "turns", "think-ms", "cached"} {
 		if cmd.Flags().Changed(name) {
 			return fmt.Errorf("--%s: does not apply with --servegen, whose files set arrivals and lengths", name)
 		}

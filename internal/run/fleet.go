@@ -153,6 +153,26 @@ func (r role) fleet(clockMs float64) metrics.Fleet {
 	return metrics.Fleet{WorkerSeconds: (float64(float64(r.workers)*clockMs) - r.absentGPUMs/float64(each)) / 1000, GPUs: each}
 }
 
+// priceSteadyLoad takes the cost of tokens from the measured rates, if Reprise added a start and an end
+// to the load. The fleet is mostly idle in those, and a real one has neither.
+func priceSteadyLoad(s *metrics.Summary, clockMs float64) {
+	if s.Load.Users == nil && s.Load.Assumed == nil {
+		return
+	}
+	rescale := func(c *metrics.Cost, tokens int64, perSecond float64) {
+		if c == nil || !(perSecond > 0) {
+			return
+		}
+		share := float64(tokens) / (perSecond * clockMs / 1000)
+		c.GPUHours *= share
+		if c.USD != nil {
+			*c.USD *= share
+		}
+	}
+	rescale(s.Scaling.PerMillionOutputTokens, s.OutputTokens, s.OutputRate)
+	rescale(s.Scaling.PerMillionTokens, s.InputTokens+s.OutputTokens, s.TotalRate)
+}
+
 // summarize adds size, cost and faults to a summary.
 func (f *fleetRun) summarize(summary *metrics.Summary, uses []metrics.Use, tasks int64, clockMs float64) {
 	busyMs := make([]float64, len(f.pools))

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/policy"
 	"github.com/reprise-sim/reprise/internal/run/output"
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
@@ -40,6 +41,8 @@ type Plan struct {
 	Program     *policy.Program
 	ProgramKeys any // of the type of [policy.Program.DefaultKeys]
 
+	// Assumed, if set, stands in for the trace: a run draws its calls for the load of Arrival.
+	Assumed *assumed.Traffic
 	Arrival workload.Settings
 	Limits  workload.Limits
 	Seed    int64

@@ -18,7 +18,8 @@ import (
 // Simulation is a plan, ready to run on a trace. The caller must call Run once, or Close.
 type Simulation struct {
 	*service
-	trace  trace.Trace // with drawn arrivals and copies, if the plan has some
+	trace  trace.Trace       // with drawn arrivals and copies, if the plan has some
+	asked  workload.Settings // the load, before assumed traffic was drawn for it
 	driver *workload.Driver
 	alone  workload.Makespans // of each task; filled before the run if the slowdown has a bound
 }
@@ -61,6 +62,12 @@ func Rows(ctx context.Context, p *Plan, t trace.Trace, o Options) (simulate.End,
 // prepare builds all components, running cheap checks first.
 func (s *Simulation) prepare(t trace.Trace) (err error) {
 	p := s.plan
+	s.asked = p.Arrival
+	if p.Assumed != nil {
+		if t, err = p.Assumed.Load(&p.Arrival, &p.Window, uint64(p.Seed), p.SLA.BoundsTasks()); err != nil {
+			return err
+		}
+	}
 	if err := s.countExperts(t); err != nil {
 		return err
 	}
@@ -172,6 +179,10 @@ func (s *Simulation) Run(ctx context.Context) (r *Result, err error) {
 	if r != nil {
 		s.driver.Describe(r.Summary)
 		s.observer.tally.DescribeStart(r.Summary)
+		if t := s.plan.Assumed; t != nil {
+			t.Describe(&s.asked, r.Summary)
+		}
+		priceSteadyLoad(r.Summary, r.ClockMs)
 	}
 	return r, err
 }

@@ -18,7 +18,7 @@ type budget struct {
 // newBudget returns nil if the trial must run whole, or if misses may fall outside its measurement.
 func newBudget(s *Spec, scorer *Scorer, abort func()) *budget {
 	p := s.Plan
-	if !s.Abort || p.SLA == nil || p.Window != (metrics.Window{}) || p.Arrival.Profile != nil || p.Arrival.SnapshotSeed != nil || p.Arrival.Users != nil {
+	if !s.Abort || p.SLA == nil || p.Assumed != nil || p.Window != (metrics.Window{}) || p.Arrival.Profile != nil || p.Arrival.SnapshotSeed != nil || p.Arrival.Users != nil {
 		return nil
 	}
 	copies := min(math.Ceil(*cmp.Or(p.Arrival.Scale, new(1.0))), math.MaxInt32) // of a call, at most

@@ -1,0 +1,101 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/invalid"
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// assumed reports whether any key describes traffic by its means.
+func (t *Trace) assumed() bool {
+	return cmp.Or(t.Input, t.Output, t.Cached, t.Spread, t.PauseS) != nil
+}
+
+// checkAssumed validates the keys of assumed traffic.
+func (t *Trace) checkAssumed() error {
+	var p setting.Problems
+	if len(t.Path) > 0 {
+		p.Check(false, "path", t.Path[0], "either a trace, or the means of assumed traffic (--input, --output and --cached)")
+		return p.Err()
+	}
+	p.Check(t.Input != nil, "input", "not set", "the mean tokens of a whole prompt (--input)")
+	p.Check(t.Output != nil, "output", "not set", "the mean tokens of an answer (--output)")
+	if p.Err() != nil {
+		return p.Err()
+	}
+	return t.traffic(0).Validate()
+}
+
+// traffic returns the assumed traffic of calls that fit a context, which is 0 if there is no limit.
+func (t *Trace) traffic(context int) *assumed.Traffic {
+	return &assumed.Traffic{
+		Input: *t.Input, Output: *t.Output, Cached: *cmp.Or(t.Cached, new(float64(t.SharedPrefix) / *t.Input)),
+		Spread: *cmp.Or(t.Spread, new(assumed.DefaultSpread)), PauseS: *cmp.Or(t.PauseS, new(assumed.DefaultPauseS)),
+		SystemPrompt: t.SharedPrefix, Context: context,
+	}
+}
+
+// traffic returns the assumed traffic of a configuration whose section trace is valid, or nil if it has
+// a trace. The longest call fits the pool with the longest context.
+func (c *Config) traffic() *assumed.Traffic {
+	if c.served || !c.Trace.assumed() {
+		return nil
+	}
+	longest := 0
+	for _, p := range c.pools() {
+		context := 0
+		if p.Engine.MaxModelLen != nil {
+			context = *p.Engine.MaxModelLen
+		} else if p.Latency.ModelName != "" {
+			if m, err := c.loader.Model(p.Latency.ModelName); err == nil { // resolving the pool reports an unknown one
+				context = m.Positions
+			}
+		}
+		if context <= 0 {
+			return c.Trace.traffic(0)
+		}
+		longest = max(longest, context)
+	}
+	return c.Trace.traffic(longest)
+}
+
+// checkTraffic refuses assumed traffic that does not fit the context, or that has no load.
+func (c *Config) checkTraffic() error {
+	t := c.traffic()
+	if t == nil {
+		return nil
+	}
+	return errors.Join(invalid.In("trace", t.Validate()), invalid.In("arrival", assumed.CheckLoad(&c.Arrival)))
+}
+
+// sampleTraffic returns calls of assumed traffic. Each run draws its own, as many as its load needs.
+func (c *Config) sampleTraffic(t *assumed.Traffic) (sample trace.Trace, err error) {
+	if err = t.Validate(); err == nil {
+		sample, err = t.Sample(uint64(c.Seed))
+	}
+	return sample, invalid.In("trace", err)
+}
+
+// trafficFindings names the keys for reading a trace that assumed traffic leaves without effect.
+func (c *Config) trafficFindings() (found metrics.Findings) {
+	if c.traffic() == nil {
+		return nil
+	}
+	own := []string{"path", "input", "output", "cached", "spread", "pause_s", "shared_prefix"}
+	for _, key := range keys.Diff(Defaults().Trace, c.Trace) {
+		if !slices.Contains(own, key) {
+			found.Join(metrics.NoEffect("trace."+key, "the traffic is assumed, so no trace is read"))
+		}
+	}
+	return found
+}
+
+// errNoTrace refuses assumed traffic where the calls have to exist apart from a simulation.
+var errNoTrace = errors.New("the traffic is assumed from its means, and only simulations draw its calls: want a trace, which reprise trace generate --cached writes")

@@ -1,0 +1,194 @@
+package assumed
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/invalid"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// A run warms up for some mean conversations, and then measures the longer of a time and some calls.
+const (
+	warmUpConversations = 3
+	leastWindowS        = 300
+	leastCalls          = 3000
+)
+
+// mostCalls limits a run, whose calls are all drawn before it starts.
+const mostCalls = 5_000_000
+
+// CheckLoad refuses arrival settings that do not say how much of the traffic there is.
+func CheckLoad(a *workload.Settings) error {
+	var p setting.Problems
+	process := a.DrawnArrivals()
+	switch {
+	case process != nil && a.Rate == nil:
+		p.Check(false, "rate", "not set", "the calls per second of the assumed traffic")
+	case process == nil && a.Mode != workload.ModeConcurrency:
+		p.Check(false, "rate", "not set", "a load for the assumed traffic: --rate in calls per second, --users or --concurrency")
+	}
+	return p.Err()
+}
+
+// withoutPauses reports whether slots send their calls back to back, as a benchmark does.
+func withoutPauses(a *workload.Settings) bool {
+	return a.Mode == workload.ModeConcurrency && a.Users == nil
+}
+
+// Sample returns calls without times. It stands for the traffic where the load is not known yet.
+func (t *Traffic) Sample(seed uint64) (trace.Trace, error) {
+	s, err := t.draw(t.enough(leastCalls), seed)
+	if err != nil {
+		return nil, err
+	}
+	return s.trace(timing{pauses: true}), nil
+}
+
+// enough returns at least so many calls, and as many as a fit needs.
+func (t *Traffic) enough(calls float64) int {
+	const leastConversations = 300
+	return int(math.Ceil(max(calls, leastCalls, leastConversations*t.meanTurns())))
+}
+
+// Load returns the trace of a run with the valid arrival settings a. It changes a and w into those that
+// play and measure this trace; what the user has set of the window stays. With whole, no conversation
+// is cut short at the end.
+func (t *Traffic) Load(a *workload.Settings, w *metrics.Window, seed uint64, whole bool) (trace.Trace, error) {
+	scale := *cmp.Or(a.Scale, new(1.0))
+	if a.Rate != nil {
+		return t.atRate(*a.Rate*scale, a, w, seed, whole)
+	}
+	slots := scale * float64(*cmp.Or(a.Users, a.Concurrency, a.MaxInFlight))
+	turnS := t.callS()
+	if a.Users != nil {
+		turnS += t.PauseS
+	}
+	windowS := math.Ceil(max(leastWindowS, leastCalls*turnS/slots))
+	profile := *cmp.Or(a.Profile, &workload.Profile{})
+	switch {
+	case profile.DurationS != nil:
+	case a.Users != nil: // a population chooses its own warm-up
+		w.Seconds = cmp.Or(w.Seconds, &windowS)
+	default:
+		// Slots send more than their fleet can serve in a usual time, so their calls take longer.
+		const slower = 4
+		profile.DurationS = new(fill(w, slower*t.meanTurns()*turnS, windowS))
+	}
+	a.Profile = &profile
+	const mostRepeated = 50_000 // they stay in memory
+	s, err := t.draw(t.enough(min(2*slots*t.meanTurns(), mostRepeated)), seed)
+	if err != nil {
+		return nil, invalid.In("trace", err)
+	}
+	return s.trace(timing{pauses: a.Users != nil, rests: a.Users != nil}), nil
+}
+
+// fill gives a window what it lacks of a warm-up and a length, and returns when it ends.
+func fill(w *metrics.Window, conversationS, windowS float64) (endS float64) {
+	warmUpS := math.Ceil(warmUpConversations * conversationS)
+	w.WarmUp = cmp.Or(w.WarmUp, &metrics.WarmUp{Seconds: &warmUpS})
+	w.Seconds = cmp.Or(w.Seconds, &windowS)
+	return *cmp.Or(w.WarmUp.Seconds, &warmUpS) + *w.Seconds
+}
+
+// atRate is [Traffic.Load] for so many calls per second.
+func (t *Traffic) atRate(rate float64, a *workload.Settings, w *metrics.Window, seed uint64, whole bool) (trace.Trace, error) {
+	when := timing{pauses: !withoutPauses(a), untilMs: math.Inf(1)}
+	turnS := t.callS()
+	if when.pauses && t.repeated() > 0 {
+		turnS += t.PauseS
+	}
+	endS := fill(w, max(leastWarmUpS/warmUpConversations, t.meanTurns()*turnS), math.Ceil(max(leastWindowS, leastCalls/rate)))
+	if calls := rate * endS; calls > mostCalls || endS*1000 > trace.MaxMs {
+		return nil, &setting.Error{Field: "arrival.rate", Value: *a.Rate, Want: fmt.Sprintf(
+			"a load of at most %d calls: %.6g a second for %s are %.0f; a part of the traffic on a part of the fleet gives the same answer",
+			mostCalls, rate, human.Duration(1000*endS), calls)}
+	}
+	s, err := t.draw(t.enough(rate*endS), seed)
+	if err != nil {
+		return nil, invalid.In("trace", err)
+	}
+	s.cut(int(math.Ceil(rate * endS)))
+	process := a.DrawnArrivals()
+	process.Rate = new(float64(s.tasks) / endS)
+	a.Scale = new(1.0)
+	if a.Capped() { // the driver's own arrivals wait for the slots
+		a.Rate = process.Rate
+		return s.trace(when), nil
+	}
+	if when.startsMs, err = s.starts(process, endS-*w.Seconds, endS, seed); err != nil {
+		return nil, invalid.In("arrival", err)
+	}
+	if !whole {
+		when.untilMs = 1000 * endS
+	}
+	a.Process = ""
+	a.Rate = nil
+	a.CV = nil
+	a.Smoothness = nil
+	return s.trace(when), nil
+}
+
+// leastWarmUpS lets the batches of short calls fill.
+const leastWarmUpS = 60
+
+// cut keeps the first calls of a sample.
+func (s *sample) cut(calls int) {
+	for _, c := range s.calls[calls:] {
+		if c.kept < 0 {
+			s.tasks--
+		}
+	}
+	s.calls = s.calls[:calls]
+}
+
+// starts draws the arrivals of the conversations. It stretches those of the warm-up and those of the
+// window, so that each has the stated mean rate of calls even with bursts.
+func (s *sample) starts(settings *arrival.ProcessSettings, warmUpS, endS float64, seed uint64) ([]float64, error) {
+	process, err := arrival.NewProcess(*settings)
+	if err != nil {
+		return nil, err
+	}
+	times := arrival.NewTimes(process, arrival.NewRand(seed, "assumed.arrival"))
+	ms := make([]float64, s.tasks+1) // the last one ends the window
+	for i := range ms {
+		ms[i] = times.Next()
+	}
+	early := 0
+	for _, c := range s.calls[:int(float64(len(s.calls))*warmUpS/endS)] {
+		if c.kept < 0 {
+			early++
+		}
+	}
+	drawn := slices.Clone(ms)
+	stretch := func(from, to int, fromS, toS float64) {
+		for i := from; i < to; i++ {
+			share := (drawn[i] - drawn[from]) / max(drawn[to]-drawn[from], 1e-3)
+			ms[i] = arrival.Micros(1000 * (fromS + float64(share*(toS-fromS))))
+		}
+	}
+	stretch(0, early, 0, warmUpS)
+	stretch(early, s.tasks, warmUpS, endS)
+	return ms[:s.tasks], nil
+}
+
+// Describe restates the load of a run in the terms of the arrival settings that were asked for, and
+// adds the finding that states the assumptions.
+func (t *Traffic) Describe(asked *workload.Settings, s *metrics.Summary) {
+	l := s.Load
+	l.Assumed = &metrics.Assumed{Input: t.Input, Output: t.Output, Cached: t.Cached}
+	l.Repeats = nil
+	if asked.Rate != nil {
+		l.Scale = *cmp.Or(asked.Scale, new(1.0))
+		l.Rate = new(*asked.Rate * l.Scale)
+	}
+	s.Findings.Join(t.Finding(asked, s.FirstReuse))
+}

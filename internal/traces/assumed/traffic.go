@@ -1,0 +1,153 @@
+// Package assumed makes traffic from the means that a server's metrics give, for people without a log.
+//
+// Lengths are lognormal. Prompts share tokens as conversations do: a call may have a successor, which
+// repeats its prompt and adds to it. The probability of that and the scales of the lengths are fitted
+// to the drawn calls, so that these have the stated means although they are cut at a limit.
+package assumed
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// Format is the format in the header of assumed traffic.
+const Format = "assumed"
+
+// The defaults. On seven public traces, the median coefficient of variation is 0.92 for prompts and
+// 1.19 for answers, and the agents of WEKA's kv-cache-tester call every 33 s.
+const (
+	DefaultSpread = 1.0
+	DefaultPauseS = 30.0
+)
+
+// Limits of the settings.
+const (
+	mostCached = 0.99
+	mostSpread = 10
+	mostTokens = 1 << 21
+	mostPauseS = 3600
+	// longest is the multiple of its mean at which a length is cut.
+	longest = 8
+)
+
+// Traffic describes calls by their means.
+type Traffic struct {
+	Input  float64 // tokens of a whole prompt
+	Output float64 // tokens of an answer
+	Cached float64 // share of the prompts' tokens that an earlier prompt had
+	Spread float64 // coefficient of variation of the lengths
+	PauseS float64 // between the calls of a conversation
+
+	SystemPrompt int // tokens with which all prompts start; they count towards Cached
+	Context      int // most tokens of a prompt and its answer; 0: no limit
+}
+
+// Validate reports every invalid setting, by its key in the section trace.
+func (t *Traffic) Validate() error {
+	var p setting.Problems
+	tokens := fmt.Sprintf("a mean from 1 to %d tokens", mostTokens)
+	p.Check(t.Input >= 1 && t.Input <= mostTokens, "input", t.Input, tokens)
+	p.Check(t.Output >= 1 && t.Output <= mostTokens, "output", t.Output, tokens)
+	p.Check(t.Cached >= 0 && t.Cached <= mostCached, "cached", t.Cached, "a share from 0 to 99%, such as 60% or 0.6")
+	p.Check(t.Spread >= 0 && t.Spread <= mostSpread, "spread", t.Spread, fmt.Sprintf("a coefficient of variation from 0 to %d", mostSpread))
+	p.Check(t.PauseS >= 0 && t.PauseS <= mostPauseS, "pause_s", t.PauseS, fmt.Sprintf("from 0 to %d seconds", mostPauseS))
+	if p.Err() != nil {
+		return p.Err()
+	}
+	system := float64(t.SystemPrompt)
+	switch {
+	case system >= t.Input:
+		p.Check(false, "shared_prefix", t.SystemPrompt, fmt.Sprintf("fewer tokens than the mean prompt, %v, which includes them", t.Input))
+	case system/t.Input > t.Cached+shareTolerance:
+		p.Check(false, "cached", t.Cached, fmt.Sprintf("at least %.0f%%, the share of the shared prefix", math.Ceil(100*system/t.Input)))
+	case t.Context > 0 && t.Input+t.Output > float64(t.Context):
+		p.Check(false, "input", t.Input, fmt.Sprintf("a mean that leaves room for the answer in the context of %d tokens (engine.max_model_len, or else the model's)", t.Context))
+	}
+	return p.Err()
+}
+
+// blockSize returns the tokens for which one id stands: few enough for the caches of short prompts.
+func (t *Traffic) blockSize() int {
+	if t.Input < 4000 {
+		return 16
+	}
+	return 64
+}
+
+// limits returns the tokens of the longest prompt and the longest answer, which together fit the context.
+func (t *Traffic) limits() (prompt, answer int) {
+	if t.Spread == 0 {
+		return int(math.Round(t.Input)), int(math.Round(t.Output))
+	}
+	times := float64(longest)
+	if t.Context > 0 {
+		times = min(times, float64(t.Context)/(t.Input+t.Output))
+	}
+	return int(times * t.Input), int(times * t.Output)
+}
+
+// repeated returns the share of the tokens behind the system prompt that conversations repeat.
+func (t *Traffic) repeated() float64 {
+	system := float64(t.SystemPrompt)
+	return max(0, (float64(t.Cached*t.Input)-system)/(t.Input-system))
+}
+
+// meanTurns returns about how many calls a conversation has.
+func (t *Traffic) meanTurns() float64 { return 1 / (1 - t.repeated()) }
+
+// callS returns a usual time of a call, from which only the lengths of a run follow: 40 tokens of an
+// answer and 10,000 of a prompt in a second.
+func (t *Traffic) callS() float64 { return t.Output/40 + t.Input/10_000 }
+
+// Finding states the assumptions of a run in which the fleet reused a share of the prompts' tokens.
+func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding {
+	lengths := "Lengths vary as much as their mean"
+	if t.Spread == 0 {
+		lengths = "Lengths are fixed"
+	} else if t.Spread != 1 {
+		lengths = fmt.Sprintf("Lengths vary by %.6g times their mean", t.Spread)
+	}
+	pause := fmt.Sprintf(" of %s s before", human.Short(t.PauseS))
+	process := a.DrawnArrivals()
+	advice := ""
+	switch {
+	case a.Users != nil:
+		lengths += fmt.Sprintf(", and each user pauses for %s s on average after an answer", human.Short(t.PauseS))
+	case process == nil:
+		lengths += ", and each slot sends its next call at once"
+	case process.Process == "poisson":
+		lengths += ", and arrivals are random, without bursts"
+		advice = " Give your peak rate; --arrival gamma --cv 6 adds bursts."
+	default:
+		lengths += ", and arrivals follow the process " + process.Process
+		advice = " Give your peak rate."
+	}
+	if withoutPauses(a) {
+		pause = ""
+	}
+	var sources []string
+	system := float64(t.SystemPrompt) / t.Input
+	if system > 0 {
+		sources = append(sources, fmt.Sprintf("%.0f %% of the tokens are a system prompt", 100*system))
+	}
+	if t.repeated() > 0 {
+		sources = append(sources, fmt.Sprintf("%.0f %% of the tokens repeat a conversation's turn%s", 100*(t.Cached-system), pause))
+	}
+	sharing := "No prompts share tokens."
+	if sources != nil {
+		sharing = strings.Join(sources, ", and ")
+		if !math.IsNaN(reused) {
+			sharing += fmt.Sprintf("; this fleet reused %.0f %%", 100*reused)
+		}
+		sharing += "."
+	}
+	return metrics.Finding{Code: "assumed_traffic", Text: fmt.Sprintf(
+		"The traffic is assumed. %s. %s On public traces such fleets were up to a third too small or too large, and with bursts four times too small.%s",
+		lengths, sharing, advice)}
+}
