@@ -143,6 +143,9 @@ func (s *Simulation) newTasks() (*metrics.Tasks, error) {
 // Plan returns the plan as it runs, in which independent ranks are instances. It must not be changed.
 func (s *Simulation) Plan() *Plan { return s.plan }
 
+// Calls returns the calls of the trace as it runs.
+func (s *Simulation) Calls() int { return s.trace.Report().Calls }
+
 // ArrivalSpanMs returns the time over which the tasks of an open loop arrive.
 func (s *Simulation) ArrivalSpanMs() float64 {
 	r := s.trace.Report()

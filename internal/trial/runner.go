@@ -147,6 +147,14 @@ func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
 	if budget := newBudget(s, scorer, abort); budget != nil {
 		options.Review = budget.review
 	}
+	window := newWindowBudget(s, abort)
+	if window != nil {
+		options.Review = window.review
+		options.Row = func(r *metrics.Row) {
+			scorer.Add(r)
+			window.add(&window.seen, r)
+		}
+	}
 	t := &study.Trial{Digest: s.Digest, Status: study.Refused}
 	simulation, err := run.New(s.Plan, s.Trace, options)
 	if errors.As(err, new(*input.ChangedError)) {
@@ -155,6 +163,9 @@ func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
 	if err != nil {
 		t.Reason = s.Explain(err)
 		return t, nil
+	}
+	if window != nil {
+		window.begin(simulation)
 	}
 	simulation.AbandonWith(ctx)
 	result, err := simulation.Run(running)
