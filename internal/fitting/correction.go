@@ -35,7 +35,7 @@ func PrepareCorrection(base *config.Base, paths []string, pace measured.Pace) (*
 	if err != nil {
 		return nil, err
 	}
-	o := measured.Options{Pace: pace, Fleet: s.stated, Pooled: s.pooled, Open: func(path string, asLog bool) (trace.Trace, error) {
+	o := measured.Options{Pace: pace, Fleet: (s.stated + s.each - 1) / s.each, Pooled: s.pooled, Open: func(path string, asLog bool) (trace.Trace, error) {
 		settings := base.Written().Trace
 		settings.Path = []string{path}
 		if asLog && settings.Format == formats.Auto {

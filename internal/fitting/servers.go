@@ -56,10 +56,27 @@ func describedBy(base *config.Base) (*servers, error) {
 		s.stated += p.Instances
 	}
 	s.pooled = len(s.plan.Pools) > 1 || s.plan.Cache.Remote()
-	if len(s.plan.Pools) == 1 && !base.Fixes("cluster.num_instances") {
-		s.each, s.stated = s.stated, 0
+	if len(s.plan.Pools) == 1 {
+		s.countServers()
 	}
 	return s, point.Explain(s.plan.BuildModels())
+}
+
+// countServers finds out whether the size of a single pool was stated or is a default, and how many
+// instances each server has. A script or a manifest states the size, but a single command does not.
+func (s *servers) countServers() {
+	cluster := &s.base.Written().Cluster
+	stated := cluster.NumInstances != nil || cluster.Buckets != nil
+	if written := s.base.Fleet(); written != nil {
+		pool := &written.Pools[0]
+		stated = s.base.Fixes("cluster.num_instances") || cluster.Buckets != nil || pool.Servers > 0 && !pool.Uncounted
+		if t, err := pool.Translate(s.plan.Pools[0].Sharded.Model); err == nil {
+			s.each = max(1, t.Replicas)
+		}
+	}
+	if !stated {
+		s.stated = 0
+	}
 }
 
 // with returns the servers with some keys changed.

@@ -15,7 +15,8 @@ import (
 // simulation of the log gives them.
 func WriteRun(dir string, t trace.Trace, tool rundir.Tool) error {
 	if t.Report().Measured == 0 {
-		return errors.New("no measured times: want the folder of a run, or a log with the time of each request's arrival and a column such as ttft_ms or latency_ms")
+		return errors.New("no measured times: want the folder of a run, or a log with the time of each request's arrival and a column such as ttft_ms or latency_ms. " +
+			"For a benchmark's result without the start of each request, reprise fit --requests shows the error of the prediction")
 	}
 	draft, err := rundir.Create(dir, false)
 	if err != nil {

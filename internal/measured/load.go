@@ -79,7 +79,7 @@ type Options struct {
 	Open func(path string, asLog bool) (trace.Trace, error)
 	// Pace replaces what a result without start times says of its load, where its fields are not zero.
 	Pace Pace
-	// Fleet is the number of instances that the user stated, or 0. With Pooled, the fleet has several
+	// Fleet is the number of servers that the user stated, or 0. With Pooled, the fleet has several
 	// pools or shared caches, so its instances cannot be simulated one by one.
 	Fleet  int
 	Pooled bool
@@ -129,7 +129,7 @@ func Read(path string, o Options) ([]*Load, error) {
 	return []*Load{l}, nil
 }
 
-var errNoTimes = errors.New("no measured times: want a log with the time of each request's arrival and a column such as ttft_ms or latency_ms, " +
+var errNoTimes = errors.New("no measured times: want a log with the time of each request's arrival and a column such as ttft_ms or latency_ms (--column ttft=NAME names another), " +
 	"or the result of a benchmark (see docs/calibrate.md)")
 
 // ofTrace returns the load of a trace whose calls have recorded times.

@@ -57,7 +57,8 @@ func timesOf(n *trace.Node) (t Times, lacks string) {
 	case n.Details.Finish == trace.FinishCancelled:
 		return unknown(), reasonCancelled
 	}
-	return derive(r.FirstTokenMs-r.StartMs, r.EndMs-r.StartMs, n.OutputTokens)
+	since := func(ms float64) float64 { return math.Round((ms-r.StartMs)*1e3) / 1e3 } // Unix times are not exact below that
+	return derive(since(r.FirstTokenMs), since(r.EndMs), n.OutputTokens)
 }
 
 // derive returns the times of a request with so many output tokens. An answer that was not streamed
