@@ -32,7 +32,7 @@ func (f *correctionFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	end := beginGroup(cmd, systemGroup)
 	f.keys.define(flags, slices.DeleteFunc(slices.Clone(systemFlags), func(k keyFlag) bool { return k.name != "instances" && k.name != "router" }))
-	flags.StringVar(&f.keys.command, "server-command", "", "take the model and settings from the `COMMAND` that started the servers; other flags override it")
+	f.keys.addServers(flags)
 	flags.StringArrayVar(&f.set, "set", nil, "set a configuration `key=value`; repeatable")
 	complete(cmd, "router", oneOf(routerNames()...))
 	complete(cmd, "set", settings(config.Defaults()))
@@ -44,7 +44,7 @@ func (f *correctionFlags) add(cmd *cobra.Command) {
 	})
 	end()
 	f.keys.addReading(cmd)
-	f.own = []string{"server-command", "set"}
+	f.own = []string{"server-command", "deployment", "workload", "set"}
 	for _, k := range f.keys.all {
 		f.own = append(f.own, k.name)
 	}

@@ -81,9 +81,7 @@ func (f *keyFlags) addSystem(cmd *cobra.Command) {
 	defer beginGroup(cmd, systemGroup)()
 	flags := cmd.Flags()
 	f.define(flags, systemFlags)
-	flags.StringVar(&f.command, "server-command", "", "take the model and settings from a `COMMAND` such as 'vllm serve MODEL -tp 4'; other flags override it")
-	flags.StringArrayVar(&f.deployments, "deployment", nil, "take the servers, their number and their router from a Kubernetes or compose `FILE`; - is standard input; repeatable; other flags override it")
-	flags.StringVar(&f.workload, "workload", "", "the `NAME` of the server to take, if --deployment holds several")
+	f.addServers(flags)
 	flags.StringVar(&f.fitted, "fitted", "", "take pass times from the `FILE` that reprise fit wrote (latency.model=fitted, latency.path)")
 	flags.StringVar(&f.policy.Command, "policy", "", "let the program that `COMMAND` starts route or scale, such as 'python3 my_router.py'; its keys are policy.NAME")
 	flags.DurationVar(&f.policy.Timeout, "policy-timeout", policy.DefaultTimeout, "how long that program may take to start or to answer")
@@ -99,6 +97,13 @@ func (f *keyFlags) addSystem(cmd *cobra.Command) {
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return cmd.Root().FlagErrorFunc()(cmd, suggestKey(err))
 	})
+}
+
+// addServers adds the flags that describe servers in their own words.
+func (f *keyFlags) addServers(flags *pflag.FlagSet) {
+	flags.StringVar(&f.command, "server-command", "", "take the model and settings from a `COMMAND` such as 'vllm serve MODEL -tp 4'; other flags override it")
+	flags.StringArrayVar(&f.deployments, "deployment", nil, "take the servers, their number and their router from a Kubernetes or compose `FILE`; - is standard input; repeatable; other flags override it")
+	flags.StringVar(&f.workload, "workload", "", "the `NAME` of the server to take, if --deployment holds several")
 }
 
 // addLoad adds the flags for the load and for reading the trace.
