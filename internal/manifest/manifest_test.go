@@ -174,6 +174,9 @@ func TestAFileMeansTheSameHoweverItWasSaved(t *testing.T) {
 }
 
 func TestLargeFilesAndExpansionsAreRefused(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it expands megabytes")
+	}
 	anchors := "kind: A\na0: &a0 [vllm, serve]\n"
 	variables := "kind: A\ncommand: [vllm, serve, M]\nenv:\n- {name: V0, value: x}\n"
 	for i := range 40 {

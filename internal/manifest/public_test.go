@@ -123,8 +123,8 @@ func untouched(before, after string, words ...string) (lost []string) {
 }
 
 func TestPublicFilesSurviveAnEdit(t *testing.T) {
-	for _, f := range publicFiles(t) {
-		if f.facts[0]["outcome"] != "read" {
+	for n, f := range publicFiles(t) {
+		if f.facts[0]["outcome"] != "read" || testing.Short() && n%8 != 0 {
 			continue
 		}
 		d, err := Read([]File{f.File}, "")
@@ -181,9 +181,6 @@ func checkRemovals(t *testing.T, name string, original, edited *Deployment, budg
 	}
 	c := original.Pools[0].Command()
 	arguments := c.Arguments()
-	if testing.Short() {
-		return
-	}
 	for _, a := range []servercmd.Argument{arguments[0], arguments[len(arguments)-1]} {
 		defining := slices.Contains([]string{"", "model", "model-path", "kv-transfer-config", "disaggregation-mode", "node-rank", "data-parallel-rank"}, a.Name)
 		if defining || strings.HasSuffix(a.Name, "-size") {

@@ -50,6 +50,7 @@ func TestTheCommandsOfAScriptAreOneFleet(t *testing.T) {
 		{"case $1 in 0) vllm serve M -tp 16 --node-rank 0;; 1) vllm serve M -tp 16 --node-rank 1 --headless;; esac", "0×16"},
 		{"vllm serve M & vllm-router --worker-urls http://$A:1 http://b:2", "2×1 cache_aware vllm_router"},
 		{"vllm serve M & vllm-router --policy cache_aware --cache-threshold 1.0", "1×1 least_loaded"},
+		{"command -v vllm-router || exit; vllm serve M & vllm-router --policy random", "1×1 random"},
 		{"vllm serve M & vllm-router --policy=consistent_hash", "1×1 session_affinity"},
 		{"vllm serve M & vllm-router --policy kv_aware", "1×1 ?--policy of vllm-router"},
 		{"vllm serve M & vllm-router --routing-logic roundrobin --static-backends http://a,http://b", "2×1 round_robin"},

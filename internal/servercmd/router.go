@@ -208,7 +208,7 @@ func (r *Router) Translate(role string) (t Translation, gap *Gap) {
 	if threshold, _ := strconv.ParseFloat(r.value("cache-threshold").Text(), 64); mode == "cache_aware" && threshold >= 1 {
 		mode = "least_loaded" // no match exceeds it
 	}
-	t.Settings = []Setting{{"--" + flag, RouterKey, mode}}
+	t.Settings = []Setting{{p.name, RouterKey, mode}}
 	if mode == "cache_aware" {
 		t.Settings = append(t.Settings, Setting{p.name, "cluster.router.gateway", p.gateway})
 	}

@@ -62,7 +62,7 @@ func pastedCalls(text string) (calls []script.Call, err error) {
 }
 
 // searchers are programs whose arguments may name a server without starting it.
-var searchers = []string{"pgrep", "pkill", "killall", "grep", "which", "pip", "pip3"}
+var searchers = []string{"pgrep", "pkill", "killall", "grep", "which", "type", "hash", "pip", "pip3"}
 
 // start returns the server that a command starts and the index of its first argument, or nil.
 // Whatever comes before, such as python, nohup or docker run, is skipped.
@@ -121,7 +121,8 @@ func find(calls []script.Call, like Command) (*Script, error) {
 	var commands []*Command
 	var starting []script.Call
 	for _, call := range calls {
-		if slices.Contains(searchers, path.Base(call.Words[0].Text())) {
+		looksUp := len(call.Words) > 1 && call.Words[0].Text() == "command" && strings.EqualFold(call.Words[1].Text(), "-v")
+		if looksUp || slices.Contains(searchers, path.Base(call.Words[0].Text())) {
 			continue
 		}
 		if r := readRouter(call); r != nil {

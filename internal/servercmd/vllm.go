@@ -10,7 +10,7 @@ import (
 // vllm follows EngineArgs and FrontendArgs of vLLM 0.32 and 0.35, and its FlexibleArgumentParser.
 var vllm = &server{
 	name:      "vllm",
-	modules:   []string{"vllm.entrypoints.openai.api_server", "vllm.entrypoints.launchers.api_server.entry", "vllm.entrypoints.grpc_server", "dynamo.vllm"},
+	modules:   []string{"vllm.entrypoints.openai.api_server", "vllm.entrypoints.launchers.api_server.entry", "vllm.entrypoints.api_server", "vllm.entrypoints.grpc_server", "dynamo.vllm"},
 	model:     "model",
 	negates:   true,
 	suffixes:  map[string]float64{"k": 1e3, "m": 1e6, "g": 1e9, "t": 1e12, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40},
