@@ -117,7 +117,7 @@ func (e *editor) engines(i, today int) int {
 	p, site := &e.best.Plan.Pools[i], e.files.Sites[i]
 	switch divides := p.Instances%today == 0; {
 	case site.Pods > 1 && !divides:
-		e.step("%s suffice, but each server starts %d across its pods, so the file has more", human.Plural(p.Instances, "instance"), today)
+		e.step("the answer has %s, but each server starts %d across its pods, so the file has more", human.Plural(p.Instances, "instance"), today)
 	case site.Pods == 1 && (!divides || !site.Holds(p.GPUName(), today*int(p.GPUs()))):
 		return 1
 	}
