@@ -177,7 +177,11 @@ func (l *Loop) gather(relaxed bool) error {
 // instant runs one round of the instant t.
 func (l *Loop) instant(t float64) error {
 	err := l.Service.Settle(t, func(e cluster.Ended) {
-		l.Driver.Done(e.Row, workload.Outcome{Status: e.Status, OutputTokens: e.OutputTokens}, t)
+		endMs := t
+		if l.Driver.Independent() { // its instances may lag, and report an end later
+			endMs = e.AtMs
+		}
+		l.Driver.Done(e.Row, workload.Outcome{Status: e.Status, OutputTokens: e.OutputTokens}, endMs)
 		l.progress.forget(e.Row)
 	})
 	if err == nil {

@@ -220,7 +220,7 @@ func (d *Driver) Done(row int32, o Outcome, nowMs float64) {
 	d.meterTime(nowMs)
 	d.running--
 	if !f.isTool() {
-		d.meterEnd(&f, nowMs)
+		d.meterEnd(&f, o.Status, nowMs)
 		d.counts.InFlight--
 		if d.profiling() {
 			d.profile.End(o.Status, nowMs)

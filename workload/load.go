@@ -68,9 +68,10 @@ func (d *Driver) meterSend(dueMs float64) {
 // wakeMs returns when the tasks go on that began a profile with a pause above the idle cap.
 func (d *Driver) wakeMs() float64 { return d.profile.StartMs + capMs(d.caps.TaskS) }
 
-// meterEnd records the end of a call.
-func (d *Driver) meterEnd(f *flight, endMs float64) {
-	if d.closedSlots() == nil {
+// meterEnd records the end of a call. Only completed ones count, since a loop need not report those
+// that the end of the run cuts off.
+func (d *Driver) meterEnd(f *flight, status metrics.Status, endMs float64) {
+	if d.closedSlots() == nil && status == metrics.Completed {
 		d.meter.ages.add(f.sentMs-f.taskMs, endMs-f.taskMs)
 	}
 }
