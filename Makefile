@@ -78,7 +78,7 @@ race:
 	$(GO) test -race -vet=off -short -skip '$(NOT_RACED)' $(CONCURRENT)
 
 clients:
-	REPRISE_CLIENTS=$${REPRISE_CLIENTS:-$${XDG_CACHE_HOME:-$$HOME/.cache}/reprise/clients} $(GO) test -count=1 -v -timeout 30m -run 'Unchanged|Gateway|LlamaCpp' ./serve
+	REPRISE_CLIENTS=$${REPRISE_CLIENTS:-$${XDG_CACHE_HOME:-$$HOME/.cache}/reprise/clients} $(GO) test -count=1 -v -timeout 30m -run 'Unchanged|Gateway|LlamaCpp|LaunchScript' ./serve
 	REPRISE_CLIENTS=$${REPRISE_CLIENTS:-$${XDG_CACHE_HOME:-$$HOME/.cache}/reprise/clients} $(GO) test -count=1 -v -timeout 30m -run CodingAgentsRunUnchanged ./record
 
 report:

@@ -8,6 +8,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -21,6 +22,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/record"
 )
@@ -63,9 +66,14 @@ func (s *stage) start(page, name string, args ...string) (url string) {
 	for _, arg := range args {
 		server.Args = append(server.Args, strings.ReplaceAll(arg, "PORT", port))
 	}
+	return s.await(server, port, page)
+}
+
+// await runs a server until a page is there on its port.
+func (s *stage) await(server *exec.Cmd, port, page string) (url string) {
 	var log bytes.Buffer
 	server.Stdout, server.Stderr, server.SysProcAttr = &log, &log, &syscall.SysProcAttr{Setpgid: true}
-	server.Env = append(os.Environ(), "HF_HUB_OFFLINE=1", "DO_NOT_TRACK=1", "LITELLM_LOCAL_MODEL_COST_MAP=True", "LITELLM_MASTER_KEY="+s.key)
+	server.Env = append(server.Environ(), "HF_HUB_OFFLINE=1", "DO_NOT_TRACK=1", "LITELLM_LOCAL_MODEL_COST_MAP=True", "LITELLM_MASTER_KEY="+s.key)
 	if err := server.Start(); err != nil {
 		s.Fatal(err)
 	}
@@ -244,5 +252,110 @@ func TestLlamaCppReplaysByLength(t *testing.T) {
 	s.replay(url, "--tokens length -n 2", `llama\.cpp, version .*, context 2048, vocabulary 258`, "salt_unsupported", `restart\s+the\s+server\s+before`, "!integrations/vllm", "!metrics_partial")
 	if r := s.record(url, "tiny", true); r.Calls != 1 {
 		t.Errorf("%+v", r)
+	}
+}
+
+// standIns returns a PATH with the real routers, and before them a shell script for each of some programs.
+func (s *stage) standIns(scripts map[string]string) string {
+	venv := tools(s.T, "routers", "--no-compile", "sglang-router==0.3.2", "vllm-router==0.1.17")
+	dir := s.TempDir()
+	for name, text := range scripts {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+text+"\n"), 0o777); err != nil {
+			s.Fatal(err)
+		}
+	}
+	return "PATH=" + dir + ":" + filepath.Join(venv, "bin") + ":" + os.Getenv("PATH")
+}
+
+// figures runs the program, and returns the numbers of the summary that it prints.
+func (s *stage) figures(program string, args ...string) gjson.Result {
+	s.Helper()
+	var remarks bytes.Buffer
+	run := exec.Command(program, append(args, "--json")...)
+	run.Stderr = &remarks
+	text, err := run.Output()
+	if err != nil {
+		s.Fatalf("%s: %v\n%s%s", run, err, &remarks, text)
+	}
+	return gjson.ParseBytes(text)
+}
+
+// simulatedVLLM stands in for vllm. It refuses to start without the key, and simulates the server of its arguments.
+const simulatedVLLM = `command=vllm
+for word; do
+	command="$command '$word'"
+	case $last in --port) port=$word ;; --api-key) key=$word ;; esac
+	last=$word
+done
+[ "$key" = "$LITELLM_MASTER_KEY" ] || exit 9
+exec "$REPRISE" serve --listen "127.0.0.1:$port" --vocabulary 50000 --server-command "$command" $TIMES`
+
+func TestALaunchScriptStartsTheSimulatedFleet(t *testing.T) {
+	whole := newStage(t)
+	program, path := whole.program(), whole.standIns(map[string]string{"vllm": simulatedVLLM})
+	const times = "--set latency.model=fixed --set latency.prefill_ms=20 --set latency.decode_ms=10"
+	trace := filepath.Join(whole.dir, "turns.jsonl")
+	command(t, program, append(strings.Fields(`trace generate --tasks 12 --turns 3 --rate 6 --input 256 --output 30 --set think.distribution=fixed
+		--set think.value=100 --set turn_input.distribution=fixed --set turn_input.value=16 --out`), trace)...)
+	for name, flags := range map[string]string{"one pool": "", "two pools": "--set cluster.prefill={} --set cluster.decode.router.mode=round_robin"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newStage(t)
+			answer := s.figures(program, append(strings.Fields("recommend --router cache_aware --slo ttft<=150ms --attain 90% --vary seed=1 --max-gpus 8 "+times+" "+flags),
+				trace, "--out", s.dir, "--server-command", "vllm serve tiny --api-key PLANTED --max-num-seqs 4 --block-size 16 --max-model-len 4096")...)
+			instances := int(answer.Get("best.instances").Int())
+			if instances < 2 {
+				t.Fatalf("the fleet needs no router: %s", answer.Get("best"))
+			}
+			var ports []string
+			for range instances {
+				ports = append(ports, s.port())
+			}
+			port := s.port()
+			script := exec.Command(filepath.Join(s.dir, "launch.sh"))
+			script.Env = append(os.Environ(), path, "REPRISE="+program, "TIMES="+times, "API_KEY="+s.key,
+				"HOST=127.0.0.1", "PORT="+port, "PORTS="+strings.Join(ports, " "), "METRICS_PORT="+s.port())
+			replay := []string{"replay", trace, "--target", s.await(script, port, "/readiness"), "--cache-salt", "none"}
+			real := s.figures(program, replay...).Get("repetitions.0.summary")
+			simulated := s.figures(program, "simulate", s.dir)
+			const completed, reuse = "completed_requests", "prefix_cache_reused_ratio"
+			t.Logf("%d instances reuse %v, and %v when simulated", instances, real.Get(reuse), simulated.Get(reuse))
+			if real.Get(completed).Int() != 36 || flags == "" && math.Abs(real.Get(reuse).Float()-simulated.Get(reuse).Float()) > 0.02 {
+				t.Errorf("%s of 36 calls completed; findings: %s", real.Get(completed), real.Get("findings"))
+			}
+			for _, port := range ports {
+				if page := s.get("http://127.0.0.1:" + port + "/metrics"); !regexp.MustCompile(`(?m)^vllm:prompt_tokens_total.* [1-9]`).MatchString(page) {
+					t.Errorf("the instance on port %s got no request", port)
+				}
+			}
+		})
+	}
+}
+
+func (s *stage) get(url string) string {
+	answer, err := http.Get(url)
+	if err != nil {
+		s.Fatal(err)
+	}
+	defer answer.Body.Close()
+	text, _ := io.ReadAll(answer.Body)
+	return string(text)
+}
+
+func TestTheRoutersParseTheirLinesInLaunchScripts(t *testing.T) {
+	s := newStage(t)
+	const parse = `exec python -c 'import sys, %s.launch_router as r; r.parse_router_args(sys.argv[1:])._validate_router_args()' "$@"`
+	path := s.standIns(map[string]string{
+		"vllm": "exec sleep 600", "sglang": "exec sleep 600", "vllm-router": fmt.Sprintf(parse, "vllm_router"), "python3": "shift 2\n" + fmt.Sprintf(parse, "sglang_router"),
+	})
+	for name, nodes := range map[string]string{"vllm": "a b", "vllm-pools": "a b c d", "sglang": "a,b", "sglang-pools": ""} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			script := exec.Command("sh", "../internal/recommend/testdata/"+name+".sh")
+			script.Env = append(os.Environ(), path, "NODES="+nodes, "API_KEY=k", "MODEL_LOADER_EXTRA_CONFIG_SECRET_ACCESS_KEY=k")
+			if text, err := script.CombinedOutput(); err != nil {
+				t.Errorf("%v\n%s", err, text)
+			}
+		})
 	}
 }

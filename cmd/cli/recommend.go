@@ -41,7 +41,7 @@ The answer says how much error of the latency model and how much more traffic it
 With --instances or --deployment, it also shows today's fleet. The search then keeps a file's
 router and pools, and --deployment-out returns the file with the new values.
 --out writes the fleet as config.yaml and
-its servers' commands as launch.sh, and lets the same command go on after Ctrl-C.
+the script that starts it as launch.sh, and lets the same command go on after Ctrl-C.
 See docs/recommend.md.
 
 Exit codes: 0 success, 1 a trial failed, 2 bad command line, configuration or trace,
@@ -162,6 +162,9 @@ func (f *recommendFlags) conclude(cmd *cobra.Command, a *recommend.Answer, folde
 	}
 	if err := cmp.Or(unsaved, err); err != nil {
 		return f.ended(cmd.ErrOrStderr(), err)
+	}
+	if folder != nil && folder.Kept != nil {
+		remark(cmd.ErrOrStderr(), "an earlier version wrote this folder; in case you edited its files, they are now "+strings.Join(folder.Kept, " and "))
 	}
 	if f.out != "" && !f.quiet {
 		remark(cmd.ErrOrStderr(), "results: "+f.out+" (draw them: reprise report "+f.out+" --html fleet.html)")

@@ -3,13 +3,14 @@
     python server_flags.py vllm|sglang FILE
 
 The tests of internal/servercmd read the same arguments and compare. The parser must also accept the
-commands that those tests compose, as they stand in launch.sh.
+commands that those tests compose, and every server's line in the scripts that recommend's tests write.
 """
 
 import argparse
 import json
 import os
-import shlex
+import re
+import subprocess
 import sys
 from collections.abc import Iterator
 from importlib import import_module
@@ -20,7 +21,8 @@ from typing import Any, NoReturn
 os.environ.update(VLLM_TARGET_DEVICE="cpu", VLLM_PLUGINS="", VLLM_NO_USAGE_STATS="1", VLLM_LOGGING_LEVEL="ERROR")
 os.environ.update(SGLANG_HOST_IP="127.0.0.1", HF_HUB_OFFLINE="1")
 
-COMPOSED = Path(__file__).resolve().parents[2] / "internal/servercmd/testdata/composed.sh"
+ROOT = Path(__file__).resolve().parents[2]
+SCRIPTS = [ROOT / "internal/servercmd/testdata/composed.sh", *sorted((ROOT / "internal/recommend/testdata").glob("*.sh"))]
 
 # Each flag is tried with all of these; its parser keeps those of its type.
 VALUES = ["3", "-1", "0.25", "32k", "32K", "1.5k", "2Ki", "1M", "auto", '{"method": "ngram"}']
@@ -80,12 +82,21 @@ def describe(parser: argparse.ArgumentParser, action: argparse.Action) -> dict[s
     return {"options": own, "nargs": str(action.nargs), "default": action.default, "read": read}
 
 
+def launched(engine: str) -> Iterator[list[str]]:
+    """The arguments of each of an engine's lines, as a shell passes them."""
+    for script in SCRIPTS:
+        text = script.read_text()
+        variables = {"HOST": "127.0.0.1", "PORT": "8000"} | dict.fromkeys(re.findall(r"\$\{(\w+):\?", text), "secret")
+        for arguments in re.findall(rf"^{engine} serve (.*?)(?: &)?$", text, re.MULTILINE):
+            command = f"host() {{ echo node$1; }}; port() {{ echo 8100; }}; printf '%s\\0' {arguments}"
+            yield subprocess.check_output(["/bin/sh", "-c", command], env=variables, text=True).split("\0")[:-1]
+
+
 def main(engine: str, file: str) -> None:
     parser = {"vllm": vllm_parser, "sglang": sglang_parser}[engine]()
     vars(parser)["error"] = refuse
-    for line in COMPOSED.read_text().splitlines():
-        if line.startswith(engine + " serve "):
-            parser.parse_args(shlex.split(line)[2:])
+    for arguments in launched(engine):
+        parser.parse_args(arguments)
     flags = [describe(parser, action) for action in parser._actions if action.option_strings and action.dest not in ("help", "config")]
     release = import_module("vllm").__version__ if engine == "vllm" else version(engine)
     Path(file).write_text(json.dumps({"version": release, "flags": flags}, default=str))

@@ -59,15 +59,21 @@ type outcome struct {
 func (o *outcome) attainment() float64 { return *cmp.Or(o.Attainment, new(-1.0)) }
 
 // better returns the better of two outcomes that meet the target, or nil if neither does: the one with
-// the lower cost, then the higher attainment, then the earlier place in the grid. Either may be nil.
+// the lower cost, then without buckets, for which no router exists, then with the higher attainment,
+// then with the earlier place in the grid. Either may be nil.
 func better(a, b *outcome) *outcome {
 	if a != nil && !a.meets {
 		a = nil
 	}
-	if b == nil || !b.meets || a != nil && cmp.Or(cmp.Compare(a.cost(), b.cost()), cmp.Compare(b.attainment(), a.attainment()), inGridOrder(a.candidate, b.candidate)) <= 0 {
+	if b == nil || !b.meets || a != nil && inOrderOfMerit(a, b) <= 0 {
 		return a
 	}
 	return b
+}
+
+func inOrderOfMerit(a, b *outcome) int {
+	buckets := func(o *outcome) int { return min(len(o.shape.point.Plan.Buckets), 2) }
+	return cmp.Or(cmp.Compare(a.cost(), b.cost()), cmp.Compare(buckets(a), buckets(b)), cmp.Compare(b.attainment(), a.attainment()), inGridOrder(a.candidate, b.candidate))
 }
 
 // record holds the candidates of the space that were tried.

@@ -44,6 +44,7 @@ func (s *Study) alternatives(ctx context.Context, best *outcome, a *Answer) (*ou
 		a.Alternatives = append(a.Alternatives, study.Alternative{
 			Axis: s.grid[c.axis].Name, Value: study.Literal(s.grid[c.axis].Values[c.value].Label),
 			Fleet: s.fleet(found[i]), Excluded: found[i] == nil && s.shapeLike(best, c.axis, c.value) == nil,
+			Advisory: found[i] != nil && found[i].advisory,
 		})
 	}
 	return winner, err

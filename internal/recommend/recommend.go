@@ -85,8 +85,9 @@ type Answer struct {
 	Edited    []byte
 	NotEdited error
 
-	trial *study.Trial // of the best fleet; nil if there is none
-	best  *sweep.Point
+	trial  *study.Trial // of the best fleet; nil if there is none
+	best   *sweep.Point
+	script []byte
 }
 
 // Summary returns the summary of the best fleet's run, with the findings of the whole answer.
@@ -124,7 +125,7 @@ func (s *Study) Run(ctx context.Context) (*Answer, error) {
 		a.Best, a.trial, a.best = s.fleet(best), best.Trial, best.point
 		a.Trace = best.Trace()
 		a.Findings = s.cautions(best)
-		steps = append(steps[1:], s.headroom, s.sensitivity, s.measured, s.oneFewer, s.closedLoop, s.commonStart, s.edit)
+		steps = append(steps[1:], s.headroom, s.sensitivity, s.measured, s.oneFewer, s.closedLoop, s.commonStart, s.edit, s.launch)
 	}
 	found := make([]metrics.Findings, len(steps))
 	err = s.lab.Runner.Each(ctx, len(steps), func(ctx context.Context, i int) (err error) {

@@ -2,6 +2,7 @@ package recommend
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -131,7 +132,7 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 		}
 		s, got := a.answer(t)
 		var best *metrics.Summary
-		bestGPUs := 0
+		bestGPUs, bestBuckets := 0, 0
 		for _, h := range s.shapes {
 			for top := range below(nil, s.MaxGPUs).largest(h) {
 				last := len(top.counts) - 1
@@ -145,8 +146,10 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 					} else if o != nil && o.Status == study.Aborted {
 						aborted++
 					}
-					if gpus, _ := c.size(); ok && (best == nil || gpus < bestGPUs || gpus == bestGPUs && summary.Attainment() > best.Attainment()) {
-						best, bestGPUs = summary, gpus
+					gpus, _ := c.size()
+					buckets := len(h.point.Plan.Buckets)
+					if ok && (best == nil || cmp.Or(gpus-bestGPUs, buckets-bestBuckets, cmp.Compare(best.Attainment(), summary.Attainment())) < 0) {
+						best, bestGPUs, bestBuckets = summary, gpus, buckets
 					}
 				}
 			}
@@ -265,11 +268,11 @@ func TestTheDefaultSpaceLeavesOutWhatTheUserFixed(t *testing.T) {
 	const dense, moe = "latency={gpu: h200-sxm, model_name: llama-3.1-8b}", "latency={gpu: h200-sxm, model_name: qwen3-30b-a3b}"
 	plain, chat := steady(t).trace, "../../examples/mooncake.jsonl.gz"
 	for want, a := range map[string]ask{
-		"gpu 1, mode 2, tensor_parallel_size 4, max_num_batched_tokens 3, pools 2": {trace: plain, set: []string{dense}, command: "vllm serve M -tp 2 --max-num-batched-tokens 4096"},
-		"gpu 1, mode 5, chunked_prefill_size 3, pools 2":                           {trace: chat, set: []string{dense, tpKey + "=2", "engine.backend=sglang", "limits.requests=5"}},
+		"gpu 1, mode 4, tensor_parallel_size 4, max_num_batched_tokens 3, pools 2": {trace: plain, set: []string{dense}, command: "vllm serve M -tp 2 --max-num-batched-tokens 4096"},
+		"gpu 1, mode 7, chunked_prefill_size 3, pools 2":                           {trace: chat, set: []string{dense, tpKey + "=2", "engine.backend=sglang", "limits.requests=5"}},
 		"gpu 1, layout 10, pools 2":                                                {trace: plain, set: []string{moe, routerKey + "=round_robin", "engine.max_num_batched_tokens=8192"}},
-		"gpu 1, mode 2, layout 2, max_num_batched_tokens 3":                        {trace: plain, set: []string{moe, tpKey + "=2", "cluster={prefill: {}, decode: {}}"}},
-		"mode 2, max_num_batched_tokens 3":                                         {trace: plain},
+		"gpu 1, mode 4, layout 2, max_num_batched_tokens 3":                        {trace: plain, set: []string{moe, tpKey + "=2", "cluster={prefill: {}, decode: {}}"}},
+		"mode 4, max_num_batched_tokens 3":                                         {trace: plain},
 	} {
 		a.set = append(a.set, "sla.ttft_ms=1000")
 		s, err := a.prepare(t)
@@ -334,7 +337,7 @@ func TestAnUnreachableTargetShowsTheClosestFleet(t *testing.T) {
 	}
 }
 
-// config.yaml, and the command of launch.sh with the fleet's size and router, repeat the best fleet's run.
+// config.yaml and launch.sh repeat the best fleet's run.
 func TestTheFilesGiveTheSameRun(t *testing.T) {
 	trace, dir := varied(t, 2, 40, 100, 3000), t.TempDir()
 	for _, set := range [][]string{
@@ -350,7 +353,7 @@ func TestTheFilesGiveTheSameRun(t *testing.T) {
 		}
 		for name, sources := range map[string]config.Sources{
 			"config.yaml": {File: file},
-			"launch.sh":   {Trace: []string{trace}, ServerCommand: string(got.Launch()), Set: append(common, fmt.Sprint("cluster.num_instances=", got.Best.Instances))},
+			"launch.sh":   {Trace: []string{trace}, ServerCommand: string(got.Launch()), Set: common},
 		} {
 			if s := simulate(t, sources); s.Latencies.E2E.Mean != got.trial.Figure("mean_e2e_latency_ms") || s.System != got.Best.System {
 				t.Errorf("%s gives %s:\n%s%s", name, s.System, got.Config(dir), got.Launch())

@@ -50,7 +50,7 @@ func (e *tooSmall) Error() string { return e.text }
 func (s *Study) findShapes(ctx context.Context) error {
 	for i := range s.grid.Size() {
 		if choice := s.grid.Choice(i); slices.Equal(choice, s.usual(choice)) {
-			s.all = append(s.all, &shape{index: i, choice: choice, advisory: s.isAdvisory(choice)})
+			s.all = append(s.all, &shape{index: i, choice: choice, advisory: s.isAdvisory(choice) || s.lacksRouter(choice)})
 		}
 	}
 	err := s.lab.Runner.Each(ctx, len(s.all), func(_ context.Context, i int) error {
@@ -109,9 +109,10 @@ func (s *Study) resolve(h *shape) error {
 		!slices.ContainsFunc(p.Plan.Pools, func(other run.Pool) bool { return other.TokenBudget() != budget }) {
 		assignments = append(assignments, set(s.budgetKey(), budget)) // so that the answer names it
 	}
-	if h.point, err = s.vary(p.Base, assignments...); err != nil {
+	if h.point, err = s.vary(p.Base, append(assignments, s.asLaunched(h, p)...)...); err != nil {
 		return err
 	}
+	h.advisory = h.advisory || s.lacksThreshold(h)
 	if err := cmp.Or(s.keepsPods(h.point.Plan), s.guard(h.point.Plan), h.point.Check()); err != nil {
 		return err
 	}

@@ -29,6 +29,7 @@ const (
 
 	defaultBudget = "default"
 	splitPools    = "prefill + decode"
+	scoredBuckets = ", scored"
 )
 
 var ownScaling = regexp.MustCompile(`^cluster\..*\.scaling\b`)
@@ -87,16 +88,21 @@ func (s *Study) space() (g sweep.Grid, err error) {
 	return g, err
 }
 
+// routers returns the axis of the policies that the engines' routers have, and then those of Dynamo and llm-d.
 func (s *Study) routers() sweep.Grid {
 	if s.fixed.Fixes(routerKey) {
 		return nil
 	}
-	modes := []string{"least_tokens", "round_robin"}
+	modes := []string{"least_loaded", "round_robin"}
 	if s.traffic.content {
-		modes = append(modes, "kv_router", "cache_aware", "llm_d")
+		modes = append(modes, "cache_aware")
 	}
 	if s.traffic.sessions {
 		modes = append(modes, "session_affinity")
+	}
+	modes = append(modes, "power_of_two", "random")
+	if s.traffic.content {
+		modes = append(modes, "kv_router", "llm_d")
 	}
 	return sweep.Grid{axisOf(routerKey, modes...)}
 }
@@ -198,7 +204,7 @@ func (s *Study) buckets() (values []keys.Value, err error) {
 		}
 		values = append(values,
 			keys.Value{Label: label + ", strict", Set: append(two, set(bucketRouterKey, "strict_input_length"))},
-			keys.Value{Label: label + ", scored", Set: scored})
+			keys.Value{Label: label + scoredBuckets, Set: scored})
 	}
 	return values, nil
 }

@@ -132,7 +132,7 @@ func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, en
 	return r, fmt.Errorf("--%s does not give the server the simulated setting", r.Changes[len(r.Changes)-1].Name)
 }
 
-// settings returns the keys that the command sets, as [Compose] takes them, and its independent engines.
+// settings returns the keys that the command sets, as [composed] takes them, and its independent engines.
 func (c *Command) settings(m *arch.Model) (map[string]json.RawMessage, int, error) {
 	t, err := c.Translate(m)
 	if err != nil {

@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"mvdan.cc/sh/v3/syntax"
-
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
@@ -21,27 +19,13 @@ type composition struct {
 	words  []string
 	left   map[string]json.RawMessage // the settings that have no flag yet, by key
 	notes  []string
+
+	model      string
+	modelNotes []string // those of the notes that are about it
 }
 
-// Compose is the inverse of [Parse] and [Command.Translate]. It returns the command that starts an
-// engine with settings, as JSON by key, and sentences on what the command leaves out. The command is ""
-// for an engine without a table. Every word of it is quoted for a POSIX shell.
-func Compose(engine string, settings map[string]json.RawMessage) (command string, notes []string) {
-	c := composed(engine, settings)
-	for _, key := range slices.Sorted(maps.Keys(c.left)) {
-		c.note("No flag sets %s: %s.", key, c.left[key])
-	}
-	for i, word := range c.words {
-		quoted, err := syntax.Quote(word, syntax.LangPOSIX)
-		if err != nil { // the shell has no escapes for control characters
-			quoted = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
-		c.words[i] = quoted
-	}
-	return strings.Join(c.words, " "), c.notes
-}
-
-// composed writes the flags for settings. Those without a flag stay in left.
+// composed is the inverse of [Parse] and [Command.Translate]. It writes the flags for settings, which are
+// JSON by key. Those without a flag stay in left. The server is nil for an engine without a table.
 func composed(engine string, settings map[string]json.RawMessage) *composition {
 	c := &composition{left: maps.Clone(settings)}
 	maps.DeleteFunc(c.left, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
@@ -104,6 +88,8 @@ func (c *composition) start() {
 	if strings.HasPrefix(model, "-") {
 		model = "./" + model
 	}
+	c.model = model
+	c.modelNotes = slices.Clone(c.notes)
 	if c.server.name == "vllm" {
 		c.words = append(c.words, model)
 	} else {
@@ -119,7 +105,9 @@ func (c *composition) formats() {
 		if methods[f] != "" {
 			c.add("quantization", methods[f])
 		}
-		if f != precision.FP8 {
+		if f == precision.INT4 {
+			c.note("The checkpoint must hold its weights as %q. Unless it is in AWQ's format, leave --quantization out.", name)
+		} else if f != precision.FP8 {
 			c.note("The checkpoint must hold its weights as %q.", name)
 		}
 	}
@@ -173,6 +161,12 @@ func (c *composition) drafts() (method string, tokens int) {
 	return method, tokens
 }
 
+// The keys of the all-to-all of expert layers.
+const (
+	exchangeKey = "latency.all2all_backend"
+	overlapKey  = "latency.two_batch_overlap"
+)
+
 // composeVLLM is the inverse of [combineVLLM].
 func composeVLLM(c *composition) {
 	ranks := c.count("engine.dp_size")
@@ -186,6 +180,13 @@ func composeVLLM(c *composition) {
 		c.add("enable-expert-parallel")
 	default:
 		c.note("vLLM cannot spread experts over %d of %d GPUs.", n, gpus)
+	}
+	if c.peek(exchangeKey) == "nvlink_one_sided" {
+		c.take(exchangeKey)
+		c.add("all2all-backend", oneSided)
+	}
+	if c.take(overlapKey) == "true" && ranks > 1 && strings.HasPrefix(c.peek(exchangeKey), "deepep") {
+		c.add("enable-dbo")
 	}
 	if c.peek("latency.engine") == "vllm-eager" {
 		c.take("latency.engine")
@@ -220,9 +221,11 @@ func composeSGLang(c *composition) {
 	} else if ranks > 1 {
 		c.add("attn-dp-size", ranks)
 	}
-	if n := c.expertRanks(gpus); n > 1 {
-		c.add("ep-size", n)
+	experts := c.expertRanks(gpus)
+	if experts > 1 {
+		c.add("ep-size", experts)
 	}
+	composeExchangeSGLang(c, experts > 1 && experts == gpus)
 	for _, total := range []struct {
 		key, flag string
 		factor    int
@@ -257,4 +260,22 @@ func composeSGLang(c *composition) {
 		c.add("speculative-eagle-topk", 1)
 	}
 	c.add("speculative-num-draft-tokens", tokens+1)
+}
+
+// composeExchangeSGLang is the inverse of [exchangeSGLang]. An all-to-all needs every GPU to hold experts.
+func composeExchangeSGLang(c *composition, possible bool) {
+	method, overlaps := c.take(exchangeKey), c.take(overlapKey) == "true"
+	switch {
+	case !possible:
+	case method == "nvlink_one_sided":
+		c.add("moe-a2a-backend", oneSided)
+	case strings.HasPrefix(method, "deepep"), overlaps:
+		c.add("moe-a2a-backend", "deepep")
+		if mode := map[string]string{"deepep_high_throughput": "normal", "deepep_low_latency": "low_latency"}[method]; mode != "" {
+			c.add("deepep-mode", mode)
+		}
+		if overlaps {
+			c.add("enable-two-batch-overlap")
+		}
+	}
 }

@@ -39,17 +39,20 @@ func TestComposedCommands(t *testing.T) {
 			`{"latency.weights": "nvfp4", "engine.speculative.method": "eagle", "engine.speculative.num_speculative_tokens": 3, "cluster.cache.l1_ratio": 2}`,
 			`{"latency.weights": "mxfp4", "engine.speculative.method": "mtp", "latency.engine": "vllm-eager", "engine.max_model_len": null}`,
 			`{"latency.weights": "fp8 attention=bf16", "engine.speculative.method": "ngram", "engine.rules": "aisimulate"}`,
+			`{"engine.dp_size": 8, "latency.expert_parallel_size": 8, "latency.all2all_backend": "deepep_low_latency", "latency.two_batch_overlap": true}`,
+			`{"engine.dp_size": 8, "latency.expert_parallel_size": 8, "latency.all2all_backend": "nvlink_one_sided"}`,
 			everyRow(s),
 		} {
 			var values map[string]json.RawMessage
 			if err := json.Unmarshal([]byte(settings), &values); err != nil {
 				t.Fatal(err)
 			}
-			command, notes := Compose(s.name, values)
+			line := new(Variables).Line(Server{Engine: s.name, Settings: values})
+			_, command := line.At(Place{Host: "127.0.0.1", Port: "8000"})
 			if _, err := Parse(command, readFile); err != nil {
 				t.Errorf("%s: %v", command, err)
 			}
-			for _, note := range notes {
+			for _, note := range slices.Concat(line.Notes, line.Missing) {
 				got.WriteString("# " + note + "\n")
 			}
 			got.WriteString(command + "\n\n")

@@ -79,6 +79,7 @@ func poolsOf(commands []*Command, calls []script.Call) (pools []Pool, err error)
 		signature := c.Signature()
 		same := func(p Pool) bool { return p.Command().Signature() == signature }
 		switch i := slices.IndexFunc(pools, func(p Pool) bool { return p.Role == c.Role() }); {
+		case c.Follows() && i < 0 && len(pools) == 2: // it joins a server that the script starts by itself
 		case c.Follows() || i >= 0 && same(pools[i]):
 			poolFor(&pools, c)
 		case len(pools) < 2 || !slices.ContainsFunc(pools, same): // a script may also start a pool's server by itself

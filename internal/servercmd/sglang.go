@@ -46,6 +46,11 @@ var sglang = &server{
 		{names: "enable-hierarchical-cache enable-hicache", kind: toggle, neutral: "false"},
 		{names: "hicache-ratio", kind: number},
 		{names: "hicache-size", kind: integer, neutral: "0"},
+		{names: "swa-full-tokens-ratio", kind: number, key: "engine.sglang.swa_full_tokens_ratio"},
+		{names: "disable-hybrid-swa-memory", kind: toggle, key: "engine.sglang.disable_hybrid_swa_memory"},
+		{names: "mamba-full-memory-ratio", kind: number, key: "engine.sglang.mamba_full_memory_ratio"},
+		{names: "max-mamba-cache-size", kind: integer, key: "engine.sglang.max_mamba_cache_size"},
+		{names: "mamba-track-interval", kind: integer, key: "engine.sglang.mamba_track_interval"},
 
 		{names: "max-running-requests", kind: integer, key: "engine.max_num_seqs"},
 		{names: "max-running-requests-cap", kind: integer, key: "engine.sglang.max_running_requests_cap"},

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -17,6 +18,8 @@ import (
 // Folder is the folder of a sweep or a recommendation. A nil Folder stores nothing.
 type Folder struct {
 	Dir string
+	// Kept lists the copies that [Folder.Write] has made of files that may have been edited.
+	Kept []string
 	// names lists the files of the command, the one that sums the others up last.
 	names []string
 	store *trial.Store
@@ -50,7 +53,7 @@ func NewFolder(dir string, names []string, overwrite bool) (*Folder, error) {
 			return nil, fmt.Errorf("--out: %s: exists, and is not from this command: want another folder, or --overwrite", f.path(name))
 		}
 	}
-	return f, nil
+	return f, f.checkUnedited()
 }
 
 // other returns the file that sums up the other command.
@@ -93,7 +96,10 @@ func (f *Folder) Write(content map[string][]byte) error {
 			writers[name] = draft.Bytes(text)
 		}
 	}
-	return f.write(writers)
+	if f == nil || !slices.Contains(f.names, study.LaunchFile) {
+		return f.write(writers)
+	}
+	return f.writeEditable(content, func() error { return f.write(writers) })
 }
 
 // WriteSweep is [Folder.Write] for the files of a sweep, which may be too large to hold in memory.

@@ -20,7 +20,8 @@ func priceOf(f *study.Fleet) (amount float64, text string) {
 }
 
 // addAlternatives adds a row for each other value of an axis. Values of the same cost share a row.
-func (t *Table) addAlternatives(all []study.Alternative, partlyCorrected bool) {
+func (t *Table) addAlternatives(all []study.Alternative, best *study.Fleet, partlyCorrected bool) {
+	bestPrice, _ := priceOf(best)
 	type row struct {
 		axis, cost string
 		values     []string
@@ -29,7 +30,11 @@ func (t *Table) addAlternatives(all []study.Alternative, partlyCorrected bool) {
 	for _, a := range all {
 		r := row{axis: shortAxis(a.Axis) + " ", cost: "no size meets the target"}
 		if a.Fleet != nil {
-			_, r.cost = priceOf(a.Fleet)
+			price, text := priceOf(a.Fleet)
+			r.cost = text
+			if a.Advisory && price < bestPrice {
+				r.cost += ", if you bring that router and name it"
+			}
 			if partlyCorrected && !isCorrected(a.Fleet) {
 				r.cost += " (not corrected)"
 			}
@@ -67,7 +72,7 @@ func bucketsPay(all []study.Alternative) string {
 		isDivided := strings.HasPrefix(valueOf(&a), study.BucketsAt)
 		searched = searched || isDivided
 		switch {
-		case a.Fleet == nil:
+		case a.Fleet == nil, a.Advisory:
 		case isDivided:
 			divided = append(divided, a.Fleet)
 		case a.Axis == "pools" && valueOf(&a) == "one":

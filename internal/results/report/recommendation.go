@@ -126,6 +126,7 @@ func RecommendationTables(r *study.Recommendation, dir string) []Table {
 			t.addText("cost", fmt.Sprintf("%s an hour, %s per million output tokens", dollars(*best.USDPerHour), dollars(*best.USDPerMillion)))
 		}
 		t.addText("settings", plainSettings(best))
+		t.addText("router", r.Router)
 	}
 	t.addText("target", describeTarget(&r.Target))
 	if f := r.Closest; f != nil {
@@ -145,14 +146,14 @@ func RecommendationTables(r *study.Recommendation, dir string) []Table {
 		t.addText("margin", margin(r))
 		t.addText("model error", sensitivity(r))
 		t.addText("buckets", bucketsPay(r.Alternatives))
-		t.addAlternatives(r.Alternatives, r.Findings.Has("fit_not_applied"))
+		t.addAlternatives(r.Alternatives, best, r.Findings.Has("fit_not_applied"))
 	}
 	t.addEdit(r.Deployment)
 	t.addSearch(r)
 	t.addText("trace", r.Trace)
 	tables := []Table{t, {Findings: r.Findings}}
 	if best != nil && dir != "" {
-		tables = append(tables, Table{Note: "Before you buy, start one instance with " + filepath.Join(dir, study.LaunchFile) + `, replay the trace on it, and run "reprise fit".`})
+		tables = append(tables, Table{Note: `Before you buy, start one instance with "` + filepath.Join(dir, study.LaunchFile) + ` one", replay the trace on it, and run "reprise fit".`})
 	}
 	return tables
 }

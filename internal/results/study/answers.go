@@ -86,6 +86,8 @@ type Recommendation struct {
 	Baseline     *Fleet `json:"baseline"`
 	Closest      *Fleet `json:"closest"` // if there is no Best
 
+	Router string `json:"router,omitempty"` // the real one that launch.sh starts before Best
+
 	Sensitivity  Sensitivity      `json:"sensitivity"`
 	Headroom     *float64         `json:"headroom"`
 	Loads        []Load           `json:"loads"` // the trials that found the headroom
@@ -142,6 +144,8 @@ type Alternative struct {
 	Fleet *Fleet          `json:"fleet"`
 	// Excluded tells a shape that cannot run from one of which no size meets the target.
 	Excluded bool `json:"excluded"`
+	// Advisory reports that it cannot win, because the user would have to bring its router.
+	Advisory bool `json:"advisory,omitempty"`
 }
 
 // Search says what was searched.

@@ -1,0 +1,152 @@
+#!/bin/sh
+# a fleet
+#
+#   launch.sh NODE   starts the part of the fleet on one node, from 0 to 3; run it on each
+#   launch.sh one    starts a single instance, to replay a trace on for "reprise fit"
+#   launch.sh POOL   starts a single instance of a pool: prefill, decode
+#
+# NODES lists the hosts of the 4 nodes in their order. Clients connect to PORT on node 0, and all
+# servers listen on HOST, by default 0.0.0.0.
+# PORTS is the first instance's port, from which the others follow in steps of 10, or a list of them
+# all. METRICS_PORT is the router's.
+# A single instance on several nodes needs NODES too, and each node's number as a second argument.
+# The router is vllm-router --prefill-policy consistent_hash --decode-policy consistent_hash;
+# clients must name their session in the header X-Session-ID.
+
+PORT=${PORT:-8000}
+PORTS=${PORTS:-8100}
+METRICS_PORT=${METRICS_PORT:-29000}
+
+set -f
+pids=
+# nodes N: what follows runs on N nodes.
+nodes() {
+	if [ "$1" = 1 ]; then
+		HOST=${HOST:-127.0.0.1}
+		NODES=$HOST
+	else
+		HOST=${HOST:-0.0.0.0}
+		NODES=$(printf %s "$NODES" | tr , ' ')
+	fi
+	if [ "$(set -- $NODES; echo $#)" != "$1" ]; then
+		echo "$0: NODES: want the hosts of $1 nodes, separated by spaces" >&2
+		exit 2
+	fi
+}
+host() { n=$1; set -- $NODES; shift "$n"; echo "$1"; }
+port() {
+	n=$1; set -- $PORTS
+	if [ $# = 1 ]; then echo $(($1 + 10 * n)); else shift "$n"; echo "$1"; fi
+}
+started() { pids="$pids $!"; }
+stop() {
+	trap '' HUP INT TERM
+	kill $pids 2>/dev/null
+	wait
+	exit "$1"
+}
+trap 'stop 129' HUP
+trap 'stop 130' INT
+trap 'stop 143' TERM
+
+case "${1:-0}" in
+0)
+nodes 4
+# prefill instance 0, on 8 h200-sxm GPUs
+CUDA_VISIBLE_DEVICES=0,1,2,3,4,5,6,7 VLLM_NIXL_SIDE_CHANNEL_HOST="$(host 0)" VLLM_NIXL_SIDE_CHANNEL_PORT=5600 \
+vllm serve deepseek-ai/DeepSeek-V3 --enable-expert-parallel --tensor-parallel-size 1 --data-parallel-size 16 --all2all-backend deepep_high_throughput --kv-transfer-config '{"kv_connector":"NixlConnector","kv_role":"kv_producer"}' --nnodes 2 --node-rank 0 --master-addr "$(host 0)" --host "$HOST" --port "$(port 0)" &
+started
+vllm-router --prefill-policy consistent_hash --decode-policy consistent_hash --intra-node-data-parallel-size 16 --worker-startup-timeout-secs 3600 --worker-startup-check-interval 1 --vllm-pd-disaggregation --prefill "http://$(host 0):$(port 0)" --decode "http://$(host 2):$(port 1)" --host "$HOST" --port "$PORT" --prometheus-host "$HOST" --prometheus-port "$METRICS_PORT" &
+started
+;;
+1)
+nodes 4
+# prefill instance 0, on 8 h200-sxm GPUs
+CUDA_VISIBLE_DEVICES=0,1,2,3,4,5,6,7 VLLM_NIXL_SIDE_CHANNEL_HOST="$(host 1)" VLLM_NIXL_SIDE_CHANNEL_PORT=5600 \
+vllm serve deepseek-ai/DeepSeek-V3 --enable-expert-parallel --tensor-parallel-size 1 --data-parallel-size 16 --all2all-backend deepep_high_throughput --kv-transfer-config '{"kv_connector":"NixlConnector","kv_role":"kv_producer"}' --nnodes 2 --node-rank 1 --master-addr "$(host 0)" --headless &
+started
+;;
+2)
+nodes 4
+# decode instance 1, on 8 h200-sxm GPUs
+CUDA_VISIBLE_DEVICES=0,1,2,3,4,5,6,7 VLLM_NIXL_SIDE_CHANNEL_HOST="$(host 2)" VLLM_NIXL_SIDE_CHANNEL_PORT=5610 \
+vllm serve deepseek-ai/DeepSeek-V3 --enable-expert-parallel --tensor-parallel-size 1 --data-parallel-size 16 --all2all-backend deepep_low_latency --kv-transfer-config '{"kv_connector":"NixlConnector","kv_role":"kv_consumer"}' --nnodes 2 --node-rank 0 --master-addr "$(host 2)" --host "$HOST" --port "$(port 1)" &
+started
+;;
+3)
+nodes 4
+# decode instance 1, on 8 h200-sxm GPUs
+CUDA_VISIBLE_DEVICES=0,1,2,3,4,5,6,7 VLLM_NIXL_SIDE_CHANNEL_HOST="$(host 3)" VLLM_NIXL_SIDE_CHANNEL_PORT=5610 \
+vllm serve deepseek-ai/DeepSeek-V3 --enable-expert-parallel --tensor-parallel-size 1 --data-parallel-size 16 --all2all-backend deepep_low_latency --kv-transfer-config '{"kv_connector":"NixlConnector","kv_role":"kv_consumer"}' --nnodes 2 --node-rank 1 --master-addr "$(host 2)" --headless &
+started
+;;
+one)
+nodes 2
+case "${2:-0}" in
+0)
+vllm serve deepseek-ai/DeepSeek-V3 --enable-expert-parallel --tensor-parallel-size 1 --data-parallel-size 16 --all2all-backend deepep_high_throughput --nnodes 2 --node-rank 0 --master-addr "$(host 0)" --host "$HOST" --port "$PORT" &
+started
+;;
+1)
+vllm serve deepseek-ai/DeepSeek-V3 --enable-expert-parallel --tensor-parallel-size 1 --data-parallel-size 16 --all2all-backend deepep_high_throughput --nnodes 2 --node-rank 1 --master-addr "$(host 0)" --headless &
+started
+;;
+*)
+echo "usage: $0 $1 [0..1]" >&2
+exit 2
+;;
+esac
+;;
+prefill)
+nodes 2
+case "${2:-0}" in
+0)
+VLLM_NIXL_SIDE_CHANNEL_HOST="$(host 0)" VLLM_NIXL_SIDE_CHANNEL_PORT=5600 \
+vllm serve deepseek-ai/DeepSeek-V3 --enable-expert-parallel --tensor-parallel-size 1 --data-parallel-size 16 --all2all-backend deepep_high_throughput --kv-transfer-config '{"kv_connector":"NixlConnector","kv_role":"kv_producer"}' --nnodes 2 --node-rank 0 --master-addr "$(host 0)" --host "$HOST" --port "$PORT" &
+started
+;;
+1)
+VLLM_NIXL_SIDE_CHANNEL_HOST="$(host 1)" VLLM_NIXL_SIDE_CHANNEL_PORT=5600 \
+vllm serve deepseek-ai/DeepSeek-V3 --enable-expert-parallel --tensor-parallel-size 1 --data-parallel-size 16 --all2all-backend deepep_high_throughput --kv-transfer-config '{"kv_connector":"NixlConnector","kv_role":"kv_producer"}' --nnodes 2 --node-rank 1 --master-addr "$(host 0)" --headless &
+started
+;;
+*)
+echo "usage: $0 $1 [0..1]" >&2
+exit 2
+;;
+esac
+;;
+decode)
+nodes 2
+case "${2:-0}" in
+0)
+VLLM_NIXL_SIDE_CHANNEL_HOST="$(host 0)" VLLM_NIXL_SIDE_CHANNEL_PORT=5610 \
+vllm serve deepseek-ai/DeepSeek-V3 --enable-expert-parallel --tensor-parallel-size 1 --data-parallel-size 16 --all2all-backend deepep_low_latency --kv-transfer-config '{"kv_connector":"NixlConnector","kv_role":"kv_consumer"}' --nnodes 2 --node-rank 0 --master-addr "$(host 0)" --host "$HOST" --port "$PORT" &
+started
+;;
+1)
+VLLM_NIXL_SIDE_CHANNEL_HOST="$(host 1)" VLLM_NIXL_SIDE_CHANNEL_PORT=5610 \
+vllm serve deepseek-ai/DeepSeek-V3 --enable-expert-parallel --tensor-parallel-size 1 --data-parallel-size 16 --all2all-backend deepep_low_latency --kv-transfer-config '{"kv_connector":"NixlConnector","kv_role":"kv_consumer"}' --nnodes 2 --node-rank 1 --master-addr "$(host 0)" --headless &
+started
+;;
+*)
+echo "usage: $0 $1 [0..1]" >&2
+exit 2
+;;
+esac
+;;
+*)
+echo "usage: $0 [0..3|one|prefill|decode]" >&2
+exit 2
+;;
+esac
+
+# When one process ends, end the others.
+while :; do
+	sleep 1
+	for pid in $pids; do
+		kill -0 "$pid" 2>/dev/null && continue
+		wait "$pid"
+		stop $?
+	done
+done

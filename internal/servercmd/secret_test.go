@@ -1,0 +1,79 @@
+package servercmd
+
+import (
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// lineOf returns the line that starts a pasted command unchanged, and its variables.
+func lineOf(text string) (string, *Variables, error) {
+	c, err := Parse(text, readFile)
+	if err != nil {
+		return "", nil, err
+	}
+	v := new(Variables)
+	l := v.Line(Server{Engine: c.Engine(), Own: c})
+	environment, command := l.At(Place{Host: "h", Port: "1"})
+	return strings.Join(slices.Concat(environment, []string{command, "#"}, l.Notes, l.Missing), " "), v, nil
+}
+
+func TestSecretsBecomeVariables(t *testing.T) {
+	for text, want := range map[string]string{
+		"vllm serve M --api-key PLANTED PLANTED2":                                    `--api-key "$API_KEY" "$API_KEY_2"`,
+		"vllm serve M --api_k=PLANTED --hf-token PLANTED":                            `--api_k "$API_KEY" --hf-token "$HF_TOKEN"`,
+		"vllm serve M --api-key=-PLANTED":                                            `--api-key="$API_KEY"`,
+		"vllm serve M --api-key ${K:-PLANTED}":                                       `--api-key "$API_KEY"`,
+		"vllm serve M --api-key $MINE --chat-template $(cat PLANTED)":                `--api-key "$MINE" --chat-template "$CHAT_TEMPLATE"`,
+		"sglang serve --model M --admin-api-key PLANTED --ssl-keyfile k.pem":         `--admin-api-key "$ADMIN_API_KEY" --ssl-keyfile k.pem`,
+		"VLLM_API_KEY=PLANTED HF_TOKEN=PLANTED DB=PLANTED NCCL_DEBUG=1 vllm serve M": `NCCL_DEBUG=1 VLLM_API_KEY="$VLLM_API_KEY" vllm serve M`,
+		"MY_TOKEN=a-PLANTED; vllm serve M --root-path /$MY_TOKEN/v1":                 `--root-path /"$MY_TOKEN"/v1`,
+		"HF_ENDPOINT=https://u:PLANTED@hub vllm serve s3://b/m?sig=PLANTED":          `HF_ENDPOINT="$HF_ENDPOINT" vllm serve "$MODEL"`,
+		`vllm serve M --x '{"url": "redis://:PLANTED@h:1", "n": 1}'`:                 `--x '{"url": "'"$X_URL"'", "n": 1}'`,
+		`vllm serve M --x '{"a": {"apiKey": "\"PLANTED"}, "keys": ["PLANTED"]}'`:     `--x '{"a": {"apiKey": "'"$X_API_KEY"'"}, "keys": '"$X_KEYS"'}'`,
+		`vllm serve M --x '{"inner": "{\"password\": \"PLANTED\"}"}'`:                `'{"inner": "{\"password\": \"'"$X_PASSWORD"'\"}"}'`,
+		`vllm serve M --x.auth_token PLANTED --y 'a=b,Authorization=Bearer PLANTED'`: `--x.auth_token "$X_AUTH_TOKEN" --y a=b,Authorization="$Y_AUTHORIZATION"`,
+		`vllm serve M --hf-overrides '{"num_key_value_heads": 8}' --spec-tokens 2`:   `--hf-overrides '{"num_key_value_heads": 8}' --spec-tokens 2`,
+	} {
+		line, v, err := lineOf(text)
+		if err != nil || !strings.Contains(line, want) || strings.Contains(line, "PLANTED") {
+			t.Errorf("%s\ngives %s, %v\n want %s", text, line, err, want)
+			continue
+		}
+		for _, m := range regexp.MustCompile(`"\$(\w+)"`).FindAllStringSubmatch(line, -1) {
+			if !slices.ContainsFunc(v.Required(), func(r Variable) bool { return r.Name == m[1] }) {
+				t.Errorf("%s does not require %s", line, m[1])
+			}
+		}
+	}
+}
+
+func TestAShellGetsEveryWordAsText(t *testing.T) {
+	if _, err := exec.LookPath("sh"); err != nil {
+		t.Skip("there is no sh")
+	}
+	texts := []string{"", "a b", "it's", `"$(false)"`, "`false`", "$HOME", "~", "*", "a\nb", `\`, "#", "a;b&c|d", "é\x1b", "{a,b}", "!"}
+	command := `printf '%s\0'`
+	for _, text := range texts {
+		command += " " + new(Variables).word(text)
+	}
+	got, err := exec.Command("sh", "-c", command).Output()
+	if want := strings.Join(texts, "\x00") + "\x00"; err != nil || string(got) != want {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
+// Whatever surrounds a key, the line does not hold it.
+func FuzzLine(f *testing.F) {
+	f.Add(`--x '{"token": "a", "b": [1]}' --y.z=$A`)
+	f.Add(`--kv-transfer-config '{"kv_connector": "C", "secret": {' ~/x`)
+	f.Fuzz(func(t *testing.T, more string) {
+		const key = "sk-0f3a9c71"
+		line, _, err := lineOf("vllm serve M --api-key " + key + " " + more)
+		if err == nil && !strings.Contains(more, key) && strings.Contains(line, key) {
+			t.Error(line)
+		}
+	})
+}

@@ -1,0 +1,115 @@
+package sweep
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/results/study"
+)
+
+// editable lists the files that users go on to edit. A folder remembers their checksums, so that it
+// replaces only its own text.
+var editable = []string{study.ConfigFile, study.LaunchFile}
+
+// checksumFile holds them in the format of sha256sum.
+const checksumFile = ".written.sha256"
+
+func checksumLine(name string, text []byte) string {
+	return fmt.Sprintf("%x  %s\n", sha256.Sum256(text), name)
+}
+
+// predatesChecksums reports whether the folder holds an answer from before there were checksums.
+func (f *Folder) predatesChecksums() bool {
+	return !f.has(checksumFile) && f.has(study.RecommendationFile)
+}
+
+// checkUnedited refuses to replace an editable file that the command has not written as it is now.
+func (f *Folder) checkUnedited() error {
+	if f.store.Overwrite || f.predatesChecksums() {
+		return nil
+	}
+	written, _ := os.ReadFile(f.path(checksumFile)) // without it, no file is the command's own
+	for _, name := range editable {
+		if !slices.Contains(f.names, name) || !f.has(name) {
+			continue
+		}
+		text, err := f.read(name)
+		if err != nil || !strings.Contains(string(written), checksumLine(name, text)) {
+			return fmt.Errorf("--out: %s: has been edited, and would be replaced: want it moved away, another folder, or --overwrite", f.path(name))
+		}
+	}
+	return nil
+}
+
+// read returns the content of a regular file.
+func (f *Folder) read(name string) ([]byte, error) {
+	if info, err := os.Stat(f.path(name)); err != nil || !info.Mode().IsRegular() {
+		return nil, fs.ErrNotExist
+	}
+	return os.ReadFile(f.path(name))
+}
+
+// keepEarlier copies the editable files of a folder without checksums, since nothing tells whether
+// they were edited.
+func (f *Folder) keepEarlier(content map[string][]byte) error {
+	if f.store.Overwrite || !f.predatesChecksums() {
+		return nil
+	}
+	for _, name := range editable {
+		text, err := f.read(name)
+		if errors.Is(err, fs.ErrNotExist) || err == nil && bytes.Equal(text, content[name]) {
+			continue
+		}
+		earlier := f.path(name + ".earlier")
+		if err == nil {
+			err = draft.WriteFile(earlier, text)
+		}
+		if err != nil {
+			return err
+		}
+		f.Kept = append(f.Kept, earlier)
+	}
+	return nil
+}
+
+// writeEditable runs write, which stores content. Meanwhile the checksums cover the old and the new
+// texts, so that a command that is killed does not seem to have edited its files.
+func (f *Folder) writeEditable(content map[string][]byte, write func() error) error {
+	if err := f.checkUnedited(); err != nil { // again, since a search may take long
+		return err
+	}
+	if err := f.keepEarlier(content); err != nil {
+		return err
+	}
+	var before, after string
+	for _, name := range editable {
+		if text, err := f.read(name); err == nil && !f.store.Overwrite {
+			before += checksumLine(name, text)
+		}
+		if content[name] != nil {
+			after += checksumLine(name, content[name])
+		}
+	}
+	if f.store.Overwrite { // an edited file stays one until it is replaced
+		written, _ := f.read(checksumFile)
+		before = string(written)
+	}
+	if err := draft.WriteFile(f.path(checksumFile), []byte(before+after)); err != nil {
+		return err
+	}
+	if err := write(); err != nil {
+		return err
+	}
+	if info, err := os.Stat(f.path(study.LaunchFile)); err == nil && info.Mode().IsRegular() {
+		// Whoever may read the script may run it. A file system without modes may refuse that.
+		_ = os.Chmod(f.path(study.LaunchFile), info.Mode()|info.Mode()&0o444>>2)
+	}
+	return draft.WriteFile(f.path(checksumFile), []byte(after))
+}
