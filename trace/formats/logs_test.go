@@ -119,7 +119,7 @@ var logs = []struct {
 	{name: "Langfuse", rows: at("start_time", `
 		"id":"1","type":"SPAN","usage_details":{},"session_id":"a"
 		"id":"2","type":"GENERATION","parent_observation_id":"1","provided_model_name":"m","model_id":"p","session_id":"a","usage_details":{"input":60,"cache_creation_input_tokens":40,"output":3,"output_reasoning_tokens":2,"total":105}
-		"id":"3","type":"GENERATION","parent_observation_id":"2","provided_model_name":"m","model_id":"q","session_id":"a","usage_details":{"input":204,"input_cache_read":96,"output":5},"cost_details":{"input":1}
+		"id":"3","type":"Generation ","parent_observation_id":"2","provided_model_name":"m","model_id":"q","session_id":"a","usage_details":{"input":204,"input_cache_read":96,"output":5},"cost_details":{"input":1}
 		"id":"4","type":"EMBEDDING","usage_details":{"input":9}`),
 		want: "100/5@a 300/5@a (2 no call of a model) [Langfuse export; …(24 %)]"},
 	{name: "LangSmith", rows: at("start_time", `

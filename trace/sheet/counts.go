@@ -84,7 +84,7 @@ func usageField(m meaning, key string) usage.Field {
 func (r *reader) lengths(f *file, w *row) (hasCounts bool, err error) {
 	w.cached = -1
 	in, out := f.filled(input, r.cells), f.filled(output, r.cells)
-	if slices.Contains(missing, r.cells[in]) && slices.Contains(missing, r.cells[out]) {
+	if isMissing(r.cells[in]) && isMissing(r.cells[out]) {
 		return false, nil
 	}
 	lenient := !f.isCallKind(r.cells) // such as an embedding, which has no output
@@ -110,9 +110,9 @@ func (r *reader) lengths(f *file, w *row) (hasCounts bool, err error) {
 // filled returns the column of a role in one row. An exporter may leave its best column empty.
 func (c *columns) filled(r role, cells []string) int {
 	if c.exporter != general {
-		for _, i := range slices.Concat(c.fits[r], c.parts[r]) {
-			if !slices.Contains(missing, cells[i]) {
-				return i
+		for _, columns := range [...][]int{c.fits[r], c.parts[r]} {
+			if at := slices.IndexFunc(columns, func(i int) bool { return !isMissing(cells[i]) }); at >= 0 {
+				return columns[at]
 			}
 		}
 	}
@@ -143,7 +143,7 @@ func (r *reader) sum(f *file, columns []int, at trace.Place) (int32, error) {
 	return int32(min(sum, math.MaxInt32)), nil
 }
 
-func isUnknown(count string) bool { return count == "-1" || slices.Contains(missing, count) }
+func isUnknown(count string) bool { return count == "-1" || isMissing(count) }
 
 // applyUsage reads a row's cached and reasoning tokens, and adds them where the provider counts them
 // apart.

@@ -135,7 +135,7 @@ func (c *columns) nameOf(m meaning) string { return textfile.Printable(c.Names[c
 // textOf returns the first cell of a meaning that is not empty.
 func (c *columns) textOf(m meaning, cells []string) string {
 	for _, i := range c.means[m] {
-		if !slices.Contains(missing, cells[i]) {
+		if !isMissing(cells[i]) {
 			return cells[i]
 		}
 	}

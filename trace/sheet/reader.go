@@ -62,6 +62,11 @@ type sums struct {
 // missing lists the spellings of a null value.
 var missing = []string{"", "null", "NULL", "None", "NaN", "nan", "NA", "N/A", "n/a", `\N`, "-"}
 
+// isMissing reports whether a cell is null. Most start with a digit.
+func isMissing(cell string) bool {
+	return (cell == "" || cell[0]-'0' > 9) && slices.Contains(missing, cell)
+}
+
 // noClass lists those of them that cannot be the name of a region or a tier.
 var noClass = []string{"", "null", "NULL", `\N`}
 

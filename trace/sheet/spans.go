@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
@@ -44,7 +45,7 @@ func (f *file) spanID(id string, cells []string) uint64 {
 // isCallKind reports whether a row's kind is that of a model's call.
 func (f *file) isCallKind(cells []string) bool {
 	text := f.textOf(kind, cells)
-	return text == "" || strings.EqualFold(text, f.exporter.callKind)
+	return text == "" || strings.EqualFold(text, f.exporter.callKind) || table.Key(text) == f.exporter.callKind
 }
 
 // isSpanCall leaves out a row of a tree that is no call. Its counts must have been read.

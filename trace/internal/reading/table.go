@@ -14,9 +14,11 @@ import (
 )
 
 func findHeader(head []byte, columns []string) *table.Header {
-	return table.FindHeader(head, func(key string) bool {
-		return slices.ContainsFunc(columns, func(name string) bool { return table.Key(name) == key })
-	})
+	keys := make([]string, len(columns))
+	for i, name := range columns {
+		keys[i] = table.Key(name)
+	}
+	return table.FindHeader(head, func(key string) bool { return slices.Contains(keys, key) })
 }
 
 // HasColumns reports whether head starts a table with all the columns.

@@ -144,7 +144,8 @@ var (
 
 // notify reports whether a text is a notification, and notes the tasks that it names.
 func (h *history) notify(text jsonrow.Value) bool {
-	if !notification.Match(text.Raw()) {
+	const tagWithin = 64 // bytes
+	if start := text.Raw(); !text.IsText() || !notification.Match(start[:min(len(start), tagWithin)]) {
 		return false
 	}
 	h.noteTasks(text)
