@@ -85,7 +85,7 @@ func (b *Book) listen(q *wire.Request, t *journal.Talk) {
 	unanswered := strings.LastIndexByte(t.Roles, wire.Assistant) + 1
 	for i := min(t.Keep, unanswered); i < len(q.Messages); i++ {
 		for _, heard := range q.Messages[i].Heard() {
-			for _, of := range b.outputs.quoted(heard.Text) {
+			for _, of := range b.outputs.quoted(heard) {
 				t.Quotes = append(t.Quotes, journal.Quote{Of: of, Result: heard.Result, Again: i < t.Keep})
 			}
 			if i >= unanswered && q.Messages[i].Role != wire.System && heard.Result == "" {

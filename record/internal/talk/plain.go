@@ -15,10 +15,7 @@ func plain(text string) string {
 	out.Grow(len(text))
 	spaced := false
 	for text = html.UnescapeString(text); text != ""; {
-		n := 0
-		for n < len(text) && text[n] > ' ' && text[n] != '\\' {
-			n++
-		}
+		n := unchanged(text)
 		piece := text[:n]
 		switch {
 		case n > 0:
@@ -35,6 +32,18 @@ func plain(text string) string {
 		}
 	}
 	return out.String()
+}
+
+// unchanged returns the length of the words at the start of text that have no escapes and single spaces between them.
+func unchanged(text string) (n int) {
+	for i := 0; i < len(text) && text[i] >= ' ' && text[i] != '\\'; i++ {
+		if text[i] != ' ' {
+			n = i + 1
+		} else if i == 0 || i > n {
+			break
+		}
+	}
+	return n
 }
 
 // unescape resolves the JSON escape whose backslash came before text.

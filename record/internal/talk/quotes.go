@@ -31,8 +31,9 @@ type outputIndex struct {
 
 // answer is a response in its [plain] form.
 type answer struct {
-	seq  int64
-	text string
+	seq   int64
+	text  string
+	final bool // it calls no tool, so it may be a sub-agent's report
 }
 
 func newOutputIndex() outputIndex { return outputIndex{exact: map[uint64]int64{}} }
@@ -58,16 +59,19 @@ func (s *outputIndex) add(seq int64, a *wire.Reply, copied bool) {
 	text = strings.TrimSpace(plain(text))
 	if len(text) >= minPhraseLen {
 		s.answers = slices.DeleteFunc(s.answers, func(old answer) bool { return old.text == text })
-		s.answers = append(s.answers[max(0, len(s.answers)+1-maxSubstrings):], answer{seq, text})
+		s.answers = append(s.answers[max(0, len(s.answers)+1-maxSubstrings):], answer{seq, text, len(a.Tools) == 0})
 	}
 }
 
-// quoted returns the call whose response is text, or else those whose responses it contains.
-func (s *outputIndex) quoted(text string) []int64 {
-	if seq, known := s.exact[xxh3.HashString(wire.Visible(text))]; known {
+// quoted returns the call whose response a text is, or else those whose responses it contains.
+func (s *outputIndex) quoted(heard wire.Heard) []int64 {
+	if seq, known := s.exact[xxh3.HashString(wire.Visible(heard.Text))]; known {
 		return []int64{seq}
 	}
-	return s.inside(text)
+	if heard.Result != "" && !slices.ContainsFunc(s.answers, func(a answer) bool { return a.final }) {
+		return nil
+	}
+	return s.inside(heard.Text)
 }
 
 // summaries finds earlier responses in a new system prompt, or in the first assistant message if no
@@ -76,7 +80,7 @@ func (s *outputIndex) summaries(q *wire.Request, newSystem bool) (all []journal.
 	var calls []int64
 	for i := 0; newSystem && i < len(q.System); i++ {
 		for _, heard := range q.System[i].Heard() {
-			calls = append(calls, s.quoted(heard.Text)...)
+			calls = append(calls, s.quoted(heard)...)
 		}
 	}
 	if i := strings.IndexByte(q.Roles(), wire.Assistant); i >= 0 {
