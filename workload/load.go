@@ -92,6 +92,8 @@ func (d *Driver) Describe(s *metrics.Summary) {
 	switch {
 	case a.Users != nil:
 		short = d.judgeUsers(l, s)
+	case l.WindowS != nil && *l.WindowS == 0:
+		short = d.judgeEmptyWindow(l)
 	case d.closedSlots() != nil:
 		short = d.judgeSlots(l, s)
 	default:
@@ -101,7 +103,22 @@ func (d *Driver) Describe(s *metrics.Summary) {
 	if asRecorded := a.Mode == ModeTrace && a.Scale == nil && a.Speedup == 1 && a.DrawnArrivals() == nil; !asRecorded {
 		s.Findings.Join(short...)
 	}
+	if copies := a.Mode == ModeTrace && a.DrawnArrivals() == nil && l.Scale != 1; copies && d.stopped == Limit {
+		s.Findings.Add("limit_counts_copies", "--limit counts the copies too, so each factor runs another part of the trace, here its first %s, and may leave out a peak: cut the trace first, with reprise trace slice.",
+			human.Duration(1000*l.SpanS*l.Speedup))
+	}
 	s.Load = l
+}
+
+// judgeEmptyWindow sets the level of a run that ended during its warm-up, and says so.
+func (d *Driver) judgeEmptyWindow(l *metrics.Load) (found metrics.Findings) {
+	l.Level = 0
+	advice := "shorten the warm-up, or let the run last longer"
+	if d.stopped == Limit {
+		advice = "raise --limit, which ended the run"
+	}
+	found.Add("load_not_reached", "No call was measured under this load: %s.", advice)
+	return found
 }
 
 // describeWindow says what a run repeated, and when it was measured.

@@ -166,6 +166,9 @@ func (f *recommendFlags) conclude(cmd *cobra.Command, a *recommend.Answer, folde
 	if folder != nil && folder.Kept != nil {
 		remark(cmd.ErrOrStderr(), "an earlier version wrote this folder; in case you edited its files, they are now "+strings.Join(folder.Kept, " and "))
 	}
+	if f.out != "" && a.Best != nil {
+		remarkOnPipes(cmd, f.out)
+	}
 	if f.out != "" && !f.quiet {
 		remark(cmd.ErrOrStderr(), "results: "+f.out+" (draw them: reprise report "+f.out+" --html fleet.html)")
 	}

@@ -113,6 +113,9 @@ func (f *simulateFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return fail(err)
 	}
+	if result.Dir != "" {
+		remarkOnPipes(cmd, result.Dir)
+	}
 	return also(f.conclude(ctx, cmd.ErrOrStderr(), result), runDisplaced(c, result))
 }
 

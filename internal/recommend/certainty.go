@@ -104,7 +104,14 @@ func (s *Study) closedLoop(ctx context.Context, best *outcome, _ *Answer) (found
 func (s *Study) cautions(best *outcome) metrics.Findings {
 	found := slices.DeleteFunc(best.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" || f.Code == "common_start" })
 	const leastMs, calls = 600e3, 20
-	if needMs := max(leastMs, calls*best.Figure("p90_e2e_latency_ms")); best.SpanMs < needMs {
+	settledMs := calls * best.Figure("p90_e2e_latency_ms")
+	switch needMs := max(leastMs, settledMs); {
+	case best.point.Plan.Assumed != nil: // it has a warm-up, and no trace that could be longer
+		if best.SpanMs < settledMs {
+			found.Add("short_trace", "The measured arrivals span only %s, so the fleet may pass because the run ends before its queues have grown: set metrics.window_s to at least %.0f.",
+				human.Duration(best.SpanMs), math.Ceil(settledMs/1000))
+		}
+	case best.SpanMs < needMs:
 		found.Add("short_trace", "The arrivals span only %s, so the fleet may pass because the trace ends before its queues have grown: use at least %s of traffic.",
 			human.Duration(best.SpanMs), human.Duration(needMs))
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"math"
 
+	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/sweep"
@@ -45,11 +46,16 @@ func (s *Study) headroom(ctx context.Context, best *outcome, a *Answer) (found m
 	return found, nil
 }
 
-// scaled runs a point with a multiple of its conversations.
+// scaled runs a point with a multiple of its conversations. A limit on calls grows with them, so that
+// the run covers the same part of the trace.
 func (s *Study) scaled(ctx context.Context, p *sweep.Point, factor float64) (*study.Trial, error) {
 	const digits = 1e12 // 1.1 × 3 is not 3.3
 	scale := math.Round(*cmp.Or(p.Plan.Arrival.Scale, new(1.0))*factor*digits) / digits
-	more, err := s.vary(p.Base, set(sweep.Scale, scale))
+	assignments := []keys.Assignment{set(sweep.Scale, scale)}
+	if calls := p.Plan.Limits.Requests; calls != nil {
+		assignments = append(assignments, set("limits.requests", int(min(math.Round(float64(*calls)*factor), math.MaxInt32))))
+	}
+	more, err := s.vary(p.Base, assignments...)
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ func (s *Simulation) measureAlone(ctx context.Context) error {
 	p := *s.plan
 	options := Options{Workers: 1, PolicyLog: s.options.PolicyLog}
 	p.Arrival, options.alone = workload.Alone(p.Arrival, s.alone)
+	p.Assumed = nil // its calls have been drawn, with the pauses of this run
 	p.SLA = nil
 	p.Window = metrics.Window{}
 	p.Faults = nil

@@ -84,7 +84,7 @@ func rowFindings(r *study.Row, target *study.Target) metrics.Findings {
 // Shortfall returns why a trial did not reach its load: its own findings, or else a new one.
 func Shortfall(t *study.Trial) metrics.Findings {
 	found := slices.DeleteFunc(t.Findings(), func(f metrics.Finding) bool {
-		return !slices.Contains([]string{"load_not_reached", "not_steady", "concurrency_cap"}, f.Code)
+		return !slices.Contains([]string{"load_not_reached", "not_steady", "concurrency_cap", "empty_window"}, f.Code)
 	})
 	switch l := t.Load; {
 	case len(found) > 0:

@@ -154,7 +154,7 @@ func climb(axes []string, load float64, target *study.Target, try func(load floa
 		var row study.Row
 		row, err = try(load)
 		rows = append(rows, row)
-		if err != nil || row.Status != study.OK {
+		if err != nil || row.Status != study.OK || row.Undecided() {
 			break
 		}
 		if !row.Meets(target) {

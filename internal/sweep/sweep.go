@@ -135,6 +135,9 @@ func Conclude(axes []string, rows []study.Row, target study.Target) *study.Sweep
 			s.System = rows[i].System()
 			s.Trace = rows[i].Trace()
 			s.Deployments = rows[i].Deployments()
+			if l := rows[i].Load; l != nil && l.String() != "" && !slices.ContainsFunc(axes, IsLoad) {
+				s.Load = l
+			}
 		}
 	}
 	for i := range rows {

@@ -121,7 +121,9 @@ func RecommendationTables(r *study.Recommendation, dir string) []Table {
 	t, best := Table{Title: "No fleet meets the target."}, r.Best
 	if best != nil {
 		t.Title = best.System
-		t.addText("load", shortLoad(best))
+		if best.Load != nil {
+			t.addText("load", cmp.Or(shortLoad(best), best.Load.String()))
+		}
 		if best.USDPerHour != nil && best.USDPerMillion != nil {
 			t.addText("cost", fmt.Sprintf("%s an hour, %s per million output tokens", dollars(*best.USDPerHour), dollars(*best.USDPerMillion)))
 		}

@@ -46,6 +46,9 @@ func (r *run) setup() [][2]string {
 	for _, t := range r.Info.Traces {
 		traces = append(traces, fmt.Sprintf("%s, %s of %s rows", t.Path, human.Count(float64(t.Used)), human.Count(float64(t.Rows))))
 	}
+	if means := r.Summary.Get("load.assumed"); means.Exists() { // the rows are only those of a sample
+		traces = []string{fmt.Sprintf("assumed traffic: %.6g tokens in, %.6g out, %.6g %% cached", means.Get("input").Num, means.Get("output").Num, 100*means.Get("cached").Num)}
+	}
 	arrivals := fmt.Sprintf("as in the trace, speed-up %s", r.Setting("arrival.speedup"))
 	if rate := cmp.Or(r.Setting("arrival.rate").Num, r.Setting("process.rate").Num); rate > 0 {
 		arrivals = fmt.Sprintf("drawn, %s per second", human.Short(rate))

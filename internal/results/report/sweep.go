@@ -15,6 +15,9 @@ import (
 func SweepTables(s *study.Sweep, records []study.Record) []Table {
 	var head Table
 	head.addText("first trial", s.System)
+	if s.Load != nil {
+		head.addText("its load", s.Load.String())
+	}
 	head.addText("trace", s.Trace)
 	if variesBounds(s) {
 		head.addText("target", fmt.Sprintf("%.6g %% of the calls within the bounds of their trial", 100*s.Target.Attain))

@@ -26,6 +26,7 @@ type Sweep struct {
 	Findings metrics.Findings `json:"findings"`
 
 	Deployments []metrics.Deployment `json:"deployments,omitempty"` // the pools of System
+	Load        *metrics.Load        `json:"load,omitempty"`        // of that trial, unless the load varies
 	// Unfinished says that a live sweep ended before its last load.
 	Unfinished bool `json:"unfinished,omitempty"`
 }

@@ -96,7 +96,7 @@ func (r *Results) object(row *Row) (o Object) {
 	if row.Status == OK || row.Status == Aborted {
 		meets = new(row.Meets(r.Target))
 	}
-	if row.Unreached && row.Meets(r.Target) {
+	if row.Unreached && (row.Meets(r.Target) || row.Undecided()) {
 		meets = nil
 	}
 	for i, value := range []any{row.Status, row.Reason, row.GPUs, row.USDPerHour, row.Attainment, meets, row.Digest} {

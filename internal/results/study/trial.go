@@ -101,12 +101,18 @@ func (t *Trial) Meets(target *Target) bool {
 // Reached reports whether a trial that ran had the load that was asked for.
 func (t *Trial) Reached() bool { return t.Load == nil || t.Load.Reached }
 
+// Undecided reports whether a trial that ran ended during its warm-up, and without a growing queue. It then
+// neither meets nor misses a target.
+func (t *Trial) Undecided() bool {
+	return t.Load != nil && t.Load.WindowS != nil && *t.Load.WindowS == 0 && !t.Saturated
+}
+
 // MissesAnyway reports whether a trial that did not reach its load shows that it would miss the target
 // there too: the rest of the load would only add to it. Slots without a task are simply another load.
 func (t *Trial) MissesAnyway(target *Target) bool {
 	l := t.Load
 	emptySlots := l.PeakTasks != nil && *l.PeakTasks < *l.Concurrency
-	return !t.Meets(target) && !emptySlots
+	return !t.Meets(target) && !emptySlots && !t.Undecided()
 }
 
 // FailsByStart reports whether the trial misses the target only in the common start of its closed loop.
