@@ -132,7 +132,11 @@ func open(inputs []*trace.Input, paths []string, o Options) (trace.Trace, error)
 		f, _ = named(sheet.JSONName)
 		o.milliseconds = true
 	}
-	if err := (f.takes | blockSize | idRules).check(f.Name, o); err != nil { // f.Open checks these two
+	checked := o
+	if f.Name == mooncake.Name { // [sheet.WithTimes] reads these columns
+		checked.Columns.TTFT, checked.Columns.Latency, checked.Columns.Instance = "", "", ""
+	}
+	if err := (f.takes | blockSize | idRules).check(f.Name, checked); err != nil { // f.Open checks these two
 		return nil, err
 	}
 	if f.Name == delta.Name && o.guessesPrompts() && !slices.ContainsFunc(inputs, declaresMode) {

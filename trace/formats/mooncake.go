@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/readers/delta"
 	"github.com/reprise-sim/reprise/trace/mooncake"
+	"github.com/reprise-sim/reprise/trace/sheet"
 )
 
 func init() {
@@ -41,7 +42,10 @@ func openMooncake(inputs []*trace.Input, o Options) (trace.Trace, error) {
 	if errors.Is(err, mooncake.ErrDeltas) {
 		return openGuessedDeltas(inputs, o)
 	}
-	return t, err
+	if err != nil {
+		return nil, err
+	}
+	return sheet.WithTimes(t, inputs, o.forLog())
 }
 
 func openGuessedDeltas(inputs []*trace.Input, o Options) (trace.Trace, error) {

@@ -46,6 +46,5 @@ func SniffLog(head []byte) (isLog, saysMore bool) {
 	if !c.has(input) || !c.has(output) || c.Column("delay", "delay_ms", "output_token_ids", "context_mode", "message_mode", "priority", "strict_priority", "policy_class", "dp_rank") >= 0 {
 		return false, false
 	}
-	measured := c.namesMeasuredTimes() && !c.says(session) // the turns of a Mooncake session wait for each other
-	return true, measured || slices.ContainsFunc([]meaning{cacheRead, cacheWrite, reasoning, responseCache, warmUp, requestCount, parentID, runs}, c.says)
+	return true, slices.ContainsFunc([]meaning{cacheRead, cacheWrite, reasoning, responseCache, warmUp, requestCount, parentID, runs}, c.says)
 }

@@ -21,6 +21,8 @@ type Options struct {
 	Plain bool
 	// Milliseconds is the unit to guess for times that count from the start, in place of seconds.
 	Milliseconds bool
+
+	besideBlockIDs bool // another reader takes the rows' hash_ids
 }
 
 // Idle returns a setting error for each block id option that is set: tables have no ids.

@@ -27,11 +27,9 @@ func Open(inputs []*trace.Input) (trace.Trace, error) { return OpenWith(inputs, 
 
 // OpenWith is [Open] with options.
 func OpenWith(inputs []*trace.Input, o Options) (trace.Trace, error) {
-	f := format{options: o, inputs: inputs, files: map[*trace.Input]*file{}, name: Name}
-	for _, in := range inputs {
-		if err := f.add(in); err != nil {
-			return nil, err
-		}
+	f, err := newFormat(inputs, o)
+	if err != nil {
+		return nil, err
 	}
 	if f.unordered == nil || f.order != table.UnknownOrder {
 		return f.open(f.order)
@@ -86,6 +84,17 @@ type format struct {
 	spans       spans
 	cacheApart  map[string]bool // the models whose input counts lack the cached tokens
 	sharing     sharing
+}
+
+// newFormat reads the start of each file.
+func newFormat(inputs []*trace.Input, o Options) (*format, error) {
+	f := &format{options: o, inputs: inputs, files: map[*trace.Input]*file{}, name: Name}
+	for _, in := range inputs {
+		if err := f.add(in); err != nil {
+			return nil, err
+		}
+	}
+	return f, nil
 }
 
 // add reads the start of a file.
