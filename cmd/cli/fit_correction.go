@@ -203,9 +203,13 @@ func (f *fitFlags) correctionNotes(o *fitting.Outcome) []string {
 	} else {
 		notes = append(notes, fmt.Sprintf("The time outside the engine is not fitted, and stays %s for each request.", human.Duration(r.RequestUs/1000)))
 	}
+	allRebuilt := len(o.Loads) > 1 && !slices.ContainsFunc(o.Loads, func(l *measured.Load) bool { return !l.Rebuilt })
+	if allRebuilt {
+		notes = append(notes, "The loads are rebuilt from the benchmarks' settings.")
+	}
 	for i, l := range o.Loads {
 		name := filepath.Base(l.Name)
-		if l.Rebuilt {
+		if l.Rebuilt && !allRebuilt {
 			notes = append(notes, fmt.Sprintf("The load of %s is rebuilt from the benchmark's settings.", name))
 		}
 		if l.Compared < l.Measured {
@@ -240,6 +244,9 @@ func spellOutFit(c *config.Config, r *config.Result) {
 	fleet := "with this fleet's flags"
 	if r.Dir != "" {
 		fleet = "--config " + r.Dir
+	}
+	if n := c.Cluster.NumInstances; n != nil && *n == 1 { // that may be the default, which fit does not take
+		fleet += " --instances N"
 	}
 	l.Advice = fmt.Sprintf("reprise fit --requests %s %s corrects the prediction, if this fleet wrote the log", c.Trace.Path[0], fleet)
 }

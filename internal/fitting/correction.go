@@ -241,7 +241,7 @@ func (f *fitter) guessRequestTime(ctx context.Context) (mostMs float64, err erro
 		f.withTTFT[i] = l.Medians.TTFTMs > 0 && leading(l).name != e2e.name && !(queued && l.Rebuilt)
 		if f.withTTFT[i] && !queued {
 			telling = append(telling, i)
-			mostMs = min(mostMs, quantileOf(l, 0.1).TTFTMs)
+			mostMs = min(mostMs, f.longestRequestTime(i))
 		}
 	}
 	if f.statesRequestTime() {
@@ -273,6 +273,20 @@ func (f *fitter) guessRequestTime(ctx context.Context) (mostMs float64, err erro
 		return 0, f.moveTo(ctx, knobs{f.at.factor, math.NaN()})
 	}
 	return 0, nil
+}
+
+// longestRequestTime returns the most that a load's requests can all have spent outside the engine. The
+// fastest of them tell that: on busy servers the others vary by more than this time. Half of their
+// simulated time in the engine is taken as certain.
+func (f *fitter) longestRequestTime(i int) float64 {
+	const fastest = 0.01
+	l, now := f.loads[i], &f.current[i]
+	ttftMs := quantileOf(l, fastest).TTFTMs
+	if l.Times == nil {
+		return ttftMs
+	}
+	engineMs := measured.Quantiles(now.times, fastest).TTFTMs - now.frontMs
+	return ttftMs - min(max(engineMs, 0), ttftMs)/2
 }
 
 // quantileOf returns a quantile of a load's times, or the medians of a summary.

@@ -215,3 +215,17 @@ func TestAWrongDescriptionIsTold(t *testing.T) {
 		}
 	}
 }
+
+func TestNoRequestIsFasterThanTheTimeOutsideTheEngine(t *testing.T) {
+	requests := served(t, 100, 4, small("latency.speedup=0.8", "latency.request_us=40000"))
+	for i := range requests {
+		if r := &requests[i]; i%20 != 0 { // all but a few wait for something that the description lacks
+			r.ttftMs += 200
+			r.e2eMs += 200
+		}
+	}
+	o := mustCorrect(t, logOf(t, requests, "ttft_ms", "latency_ms"), small())
+	if ms := o.Card.Requests.RequestUs / 1000; ms > 80 || !near(o.Card.Weights[0], 1.25, 0.03) {
+		t.Errorf("%v ms for each request, and a factor of %v", ms, o.Card.Weights[0])
+	}
+}

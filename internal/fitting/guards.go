@@ -65,17 +65,25 @@ func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal err
 		return found, fmt.Errorf("your passes take %s times as long as predicted, so the description is probably wrong. %s%s. If you are sure of it, state --set latency.speedup=%.2g",
 			size, checkDescription, f.neighbours(ctx), speedup)
 	}
-	for i, l := range f.loads {
-		if off := 1/f.ratio(i, leading(l)) - 1; math.Abs(off) > mostLeft {
-			return found, fmt.Errorf("%s: with the best factor, %s, the median %s is still off by %s, so the description is probably wrong. %s, and that all files are from the same servers",
-				l.Name, Factor(factor), leading(l).name, human.Percent(math.Abs(off)), checkDescription)
-		}
+	if l, off := f.worstLoad(); off > mostLeft {
+		return found, fmt.Errorf("%s: with the best factor, %s, the median %s is still off by %s, so the description is probably wrong. %s, and that all files are from the same servers",
+			l.Name, Factor(factor), leading(l).name, human.Percent(off), checkDescription)
 	}
 	if beyond(factor, doubtedFactor) {
 		doubt := metrics.Findings{{Code: "description_in_doubt", Text: "Few servers are this far off. " + checkDescription + f.neighbours(ctx) + "."}}
 		found = append(doubt, found...)
 	}
 	return found, nil
+}
+
+// worstLoad returns the load whose leading figure is furthest off, and that error.
+func (f *fitter) worstLoad() (worst *measured.Load, most float64) {
+	for i, l := range f.loads {
+		if off := math.Abs(1/f.ratio(i, leading(l)) - 1); off > most {
+			worst, most = l, off
+		}
+	}
+	return worst, most
 }
 
 // judgeLoad adds what limits the evidence of one load.
@@ -108,6 +116,12 @@ func (f *fitter) compareServer(l *measured.Load, found *metrics.Findings) {
 	}
 	if tp := l.Server.TensorParallel; tp > 0 && tp != pool.Engine.TensorParallelSize && tp != pool.Engine.TensorParallelSize*pool.Engine.DPSize {
 		differs("--tp", tp, pool.Engine.TensorParallelSize)
+	}
+	if described := max(1, f.stated); l.Server.Replicas > described*max(1, pool.Engine.DPSize) {
+		differs("--instances", l.Server.Replicas, described)
+	}
+	if l.Server.Disaggregated && pool.Role == metrics.Aggregated {
+		found.Add("description_in_doubt", "%s was measured on prefill and decode workers, but the description has none: describe both pools with --config or --server-command.", l.Name)
 	}
 	// The name is looked up in the catalogue only: a result does not choose files to read.
 	if named, err := arch.Find(l.Server.Model); err == nil && !named.SameShape(pool.Sharded.Model) {

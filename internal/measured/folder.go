@@ -45,6 +45,7 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 	defer tally.Close()
 	var units census
 	calls, untimed := int64(0), int64(0)
+	cached := false
 	err = eachCall(t, func(c call) error {
 		times, lacks := timesOf(c.Node)
 		if calls < sampleSize {
@@ -55,6 +56,7 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 			untimed++
 		}
 		row := rowOf(c, c.startMs-t.Report().FirstMs, times, lacks)
+		cached = cached || row.CachedTokens > 0
 		return cmp.Or(tally.Add(&row), file.Add(&row))
 	})
 	doubt := units.doubt()
@@ -67,6 +69,10 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 	summary, err := tally.Summary(metrics.Run{LatencyModel: metrics.Measured, InTrace: calls, Uses: []metrics.Use{{BusyMs: math.NaN()}}})
 	if err != nil {
 		return nil, err
+	}
+	summary.Outside([]int64{-1})
+	if !cached { // logs write 0 for a count that their servers do not report
+		summary.ReuseRatio, summary.FirstReuse = math.NaN(), math.NaN()
 	}
 	summary.Findings.Join(rundir.TraceFindings(t, false)...)
 	if doubt.Text != "" {

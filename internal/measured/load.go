@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/metrics"
@@ -48,6 +49,8 @@ type Load struct {
 type Server struct {
 	Engine, Model  string
 	TensorParallel int
+	Replicas       int  // whole copies of the model behind its address
+	Disaggregated  bool // it has prefill and decode workers
 }
 
 // Part is a trace that reproduces a load, or a share of it.
@@ -95,20 +98,23 @@ var (
 const aiperfRequests = "profile_export.jsonl"
 
 // Read returns the loads of a file: a log or a result is one, and a file to which a tool has appended
-// summaries has several.
+// summaries has several, as has a folder of results.
 func Read(path string, o Options) ([]*Load, error) {
 	if _, err := os.Stat(filepath.Join(path, aiperfRequests)); err == nil {
 		path = filepath.Join(path, aiperfRequests)
 	}
 	t, unreadable := o.Open(path, false)
 	if unreadable == nil && t.Header().Format == "mooncake" && t.Report().Measured == 0 {
-		if log, err := o.Open(path, true); err == nil { // its rows may have measured times, which that format ignores
+		if log, err := o.Open(path, true); err == nil { // that format ignores the measured times of sessions
 			t = log
 		}
 	}
 	var results []result
 	var text []byte
 	if unreadable != nil || slices.Contains(resultFormats, t.Header().Format) {
+		if loads, err := readFolder(path, o); loads != nil || err != nil {
+			return loads, err
+		}
 		text, _ = textfile.ReadFile(path) // what is no result has the error of the trace readers
 		results = readResults(text)
 	}
@@ -127,6 +133,26 @@ func Read(path string, o Options) ([]*Load, error) {
 		l.Server = results[0].server
 	}
 	return []*Load{l}, nil
+}
+
+// readFolder returns the loads of the benchmarks' results in a folder, or nil if path is no such folder.
+func readFolder(path string, o Options) (all []*Load, err error) {
+	entries, _ := os.ReadDir(path)
+	for _, entry := range entries {
+		file := filepath.Join(path, entry.Name())
+		if !strings.Contains(entry.Name(), ".json") {
+			continue
+		}
+		if text, _ := textfile.ReadFile(file); readResults(text) == nil {
+			continue
+		}
+		loads, err := Read(file, o)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, loads...)
+	}
+	return all, nil
 }
 
 var errNoTimes = errors.New("no measured times: want a log with the time of each request's arrival and a column such as ttft_ms or latency_ms (--column ttft=NAME names another), " +

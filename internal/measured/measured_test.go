@@ -2,12 +2,14 @@ package measured
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
 )
@@ -62,6 +64,7 @@ var results = [][2]string{
 	{`{"benchmarks":[{"config":{"strategy":{"type_":"synchronous"}},` + guideLLM + `},{"config":{"strategy":{"type_":"constant","rate":2}},` + guideLLM + `}]}`, "80 20 2080 of 10; 500/101; clients 1  failed: 1 | 80 20 2080 of 10; 500/101; rate 2 constant failed: 1"},
 	{`{"input_config":{"phases":[{"name":"warmup","concurrency":1},{"name":"profiling","type":"poisson","rate":5,"concurrency":4}]},` + aiperfRun + `}`, "80 20 2080 of 10; 500/101; clients 4; rate 5"},
 	{`{"input_config":{"loadgen":{"concurrency":4}},` + aiperfRun + `}`, "80 20 2080 of 10; 500/101; clients 4"},
+	{`{"input_config":{"loadgen":{"concurrency":4}},"records":{` + aiperfRun + `}}`, "80 20 2080 of 10; 500/101; clients 4"},
 }
 
 func TestResultsGiveTheirTimesAndTheirLoad(t *testing.T) {
@@ -69,6 +72,52 @@ func TestResultsGiveTheirTimesAndTheirLoad(t *testing.T) {
 		if got := told(read(t, c[0], Options{})); got != c[1] {
 			t.Errorf("%s\ngot  %s\nwant %s", c[0], got, c[1])
 		}
+	}
+}
+
+func TestRebuiltAnswersKeepTheirMeanAndMedianLength(t *testing.T) {
+	aiperf := `{"input_config":{"loadgen":{"concurrency":4}},"request_count":{"avg":1000},"input_sequence_length":{"avg":500},"request_latency":{"avg":1,"p50":2000},"output_sequence_length":`
+	for text, want := range map[string][2]float64{
+		aiperf + `{"avg":440,"p50":270,"std":455}}`: {440, 270},
+		aiperf + `{"avg":200,"p50":256,"std":70}}`:  {200, 256},
+		`{"request_rate":1,"completed":1000,"total_input_tokens":500000,"total_output_tokens":200000,"median_ttft_ms":100,"median_e2e_latency_ms":2100,"mean_e2e_latency_ms":4100}`: {200, 100},
+	} {
+		loads, err := read(t, text, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		all, _ := tasks.All(loads[0].Parts[0].Trace)
+		mean := float64(loads[0].Parts[0].Trace.Report().OutputTokens) / 1000
+		median := quantile(all, 0.5, func(t *trace.Task) float64 { return float64(t.Nodes[0].OutputTokens) })
+		if math.Abs(mean/want[0]-1) > 0.015 || math.Abs(median/want[1]-1) > 0.015 {
+			t.Errorf("%s: mean %v, median %v", text, mean, median)
+		}
+	}
+}
+
+func TestRequestsThatWereCutOffAreOnlyLoad(t *testing.T) {
+	loads, err := read(t, `{"benchmarks":[{"config":{"strategy":{"type_":"throughput"}},`+strings.Replace(guideLLM, `"errored":1`, `"incomplete":30`, 1)+`}]}`, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, last := loads[0].Compares("request_10")
+	_, next := loads[0].Compares("request_11")
+	if calls := loads[0].Parts[0].Trace.Report().Calls; calls != 40 || !last || next {
+		t.Error(calls, last, next)
+	}
+}
+
+func TestAFolderOfResultsHasALoadForEach(t *testing.T) {
+	dir := t.TempDir()
+	disaggregated := `{"request_rate":2,"server_info":{"prefill":[{"tp_size":1}],"decode":[{"tp_size":2,"model_path":"m"}]},` + totals + `}`
+	for name, text := range map[string]string{"a.json": results[1][0], "b.jsonl": disaggregated, "notes.json": `{"gpu":"h100"}`} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o666); err != nil {
+			t.Fatal(err)
+		}
+	}
+	loads, err := Read(dir, Options{Open: func(path string, _ bool) (trace.Trace, error) { return formats.Open([]string{path}, formats.Options{}) }})
+	if err != nil || len(loads) != 2 || loads[1].Server != (Server{Engine: "sglang", Model: "m", Disaggregated: true}) {
+		t.Error(told(loads, err))
 	}
 }
 

@@ -95,12 +95,19 @@ func (r result) rebuild(name string, given Pace) (*Load, error) {
 	if err := pace.arrival().Validate(); err != nil {
 		return nil, fmt.Errorf("its load cannot be rebuilt: %w", err)
 	}
-	n := min(r.completed, budgetCalls)
-	random := arrival.NewRand(0, "measured.lengths")
+	n := min(r.completed+r.unfinished, budgetCalls)
+	if r.unfinished > 0 { // they were load to the end, and are mostly the last that were sent
+		l.LeftOut[reasonCancelled] = r.unfinished
+		l.byID = map[string]Times{}
+		for i := range min(r.completed, n) {
+			l.byID[requestID(i)] = l.Medians
+		}
+	}
 	for draw := range min(mostDraws, (rebuiltRequests+n-1)/n) {
 		requests := slices.Clone(r.requests)
 		for len(requests) < n {
-			requests = append(requests, request{input: r.input.draw(random), output: r.output.draw(random)})
+			input, output := evenQuantiles(draw*n + len(requests))
+			requests = append(requests, request{input: r.input.at(input), output: r.output.at(output)})
 		}
 		part, err := pace.partOf(requests, int64(draw))
 		if err != nil {
@@ -169,11 +176,29 @@ func (l *Load) takeMedians(r *result) error {
 	return nil
 }
 
-// draw returns a length from the uniform distribution that has this mean and, if it fits above 0, this
-// deviation. Without a deviation it rounds the mean up or down.
-func (l lengths) draw(random *arrival.Rand) int32 {
-	reach := max(0.5, min(float64(l.deviation*math.Sqrt(3)), l.mean-1))
-	return int32(max(1, math.Round(l.mean+float64(reach*(float64(2*random.Float64())-1)))))
+// at returns the length at a quantile. Half of the lengths lie evenly below the median and half evenly
+// above it, as far as the mean and the deviation ask. Without those it rounds the mean up or down.
+func (l lengths) at(quantile float64) int32 {
+	median := l.mean
+	if l.median >= 1 {
+		median = min(l.median, 2*l.mean)
+	}
+	skew := float64(4 * (l.mean - median)) // how much further the upper half reaches
+	below := max(float64(l.deviation*math.Sqrt(3)), math.Abs(skew)/2, -skew)
+	reach := max(0.5, min(below, median-1))
+	if quantile > 0.5 {
+		reach = max(0, reach+skew)
+	}
+	return int32(min(max(1, math.Round(median+float64(reach*(float64(2*quantile)-1)))), longestCall))
+}
+
+// evenQuantiles returns point i of the R2 sequence (Roberts, 2018), which covers the unit square more
+// evenly than random draws. Those would miss the median length by several percent, and the factor with it.
+func evenQuantiles(i int) (first, second float64) {
+	const plastic = 1.324717957244746
+	_, first = math.Modf(0.5 + float64(i)/plastic)
+	_, second = math.Modf(0.5 + float64(i)/(plastic*plastic))
+	return first, second
 }
 
 func requestID(i int) string { return "request_" + strconv.Itoa(i+1) }

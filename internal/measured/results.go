@@ -20,13 +20,14 @@ type result struct {
 	sampled bool
 
 	completed, failed int
+	unfinished        int // still running when the benchmark's time was up
 	input, output     lengths
 	medians           Times
 	requests          []request // in the order in which they were sent; nil without details
 }
 
-// lengths describes the token counts of a result's requests.
-type lengths struct{ mean, deviation float64 }
+// lengths describes the token counts of a result's requests. Unknown figures are 0.
+type lengths struct{ mean, median, deviation float64 }
 
 // request is an entry of a detailed result.
 type request struct {
@@ -49,6 +50,8 @@ func readResults(text []byte) (all []result) {
 					all = append(all, ofGuideLLM(b))
 				}
 			case v.Get("request_latency.avg").Exists() || v.Get("aiperf_version").Exists():
+				all = append(all, ofAIPerf(v))
+			case v.Get("records.request_count.avg").Exists():
 				all = append(all, ofAIPerf(v))
 			case v.Get("total_input_tokens").Exists() && v.Get("completed").Exists() || v.Get("input_lens").IsArray():
 				all = append(all, ofServingBenchmark(v))
@@ -90,10 +93,7 @@ func duration(v gjson.Result, paths ...string) float64 {
 func ofServingBenchmark(v gjson.Result) result {
 	r := result{completed: count(v, "completed"), failed: count(v, "failed")}
 	r.failed = max(r.failed, count(v, "num_prompts")-r.completed)
-	r.server = Server{Model: cmp.Or(v.Get("server_info.model_path").Str, v.Get("model_id").Str), TensorParallel: count(v, "server_info.tp_size")}
-	if strings.HasPrefix(v.Get("backend").Str, "sglang") || r.server.TensorParallel > 0 {
-		r.server.Engine = "sglang"
-	}
+	r.server = serverOf(v)
 	r.pace = Pace{Rate: number(v, "request_rate"), Concurrency: count(v, "max_concurrency"), Smoothness: number(v, "burstiness")}
 	if v.Get("ramp_up_strategy").Str != "" || v.Get("request_rate").Str == "trace" {
 		r.pace = Pace{}
@@ -107,8 +107,36 @@ func ofServingBenchmark(v gjson.Result) result {
 		r.output.deviation = spread * r.output.mean
 	}
 	r.medians = Times{duration(v, "median_ttft_ms"), duration(v, "median_tpot_ms"), duration(v, "median_e2el_ms", "median_e2e_latency_ms")}
+	if r.output.deviation == 0 && math.IsNaN(r.medians.TPOTMs) && !strings.HasPrefix(v.Get("dataset_name").Str, "random") {
+		// The median latency is that of an answer of median length, which the file lacks. Lengths are
+		// about as skewed as the times of decoding them.
+		medianMs := r.medians.E2EMs - number(v, "median_ttft_ms")
+		meanMs := duration(v, "mean_e2el_ms", "mean_e2e_latency_ms") - number(v, "mean_ttft_ms", "median_ttft_ms")
+		if medianMs > 0 && meanMs > 0 {
+			r.output.median = r.output.mean * medianMs / meanMs
+		}
+	}
 	r.readRequests(v)
 	return r
+}
+
+// serverOf reads what a serving benchmark says of its server. SGLang's stores the answer to
+// /get_server_info, which a router of prefill and decode workers gives for each of them.
+func serverOf(v gjson.Result) (s Server) {
+	info := v.Get("server_info")
+	if s.Disaggregated = info.Get("prefill.0").Exists(); s.Disaggregated {
+		info = info.Get("decode.0")
+	} else {
+		s.TensorParallel = count(info, "tp_size")
+		if !info.Get("enable_dp_attention").Bool() {
+			s.Replicas = count(info, "dp_size")
+		}
+	}
+	s.Model = cmp.Or(info.Get("model_path").Str, v.Get("model_id").Str)
+	if strings.HasPrefix(v.Get("backend").Str, "sglang") || info.Get("tp_size").Exists() {
+		s.Engine = "sglang"
+	}
+	return s
 }
 
 // readRequests reads the lists of --save-detailed and --output-details, whose times are in seconds.
@@ -151,11 +179,11 @@ func ofGuideLLM(b gjson.Result) result {
 		totals = b.Get("request_totals")
 	}
 	of := func(name string) lengths {
-		return lengths{number(m, name+".successful.mean"), number(m, name+".successful.std_dev")}
+		return lengths{number(m, name+".successful.mean"), number(m, name+".successful.median"), number(m, name+".successful.std_dev")}
 	}
 	median := func(name string) float64 { return duration(m, name+".successful.median") }
 	r := result{
-		completed: count(totals, "successful"), failed: count(totals, "errored") + count(totals, "incomplete"),
+		completed: count(totals, "successful"), failed: count(totals, "errored"), unfinished: count(totals, "incomplete"),
 		input: of("prompt_token_count"), output: of("output_token_count"),
 		medians: Times{median("time_to_first_token_ms"), median("inter_token_latency_ms"), 1000 * median("request_latency")},
 	}
@@ -185,7 +213,13 @@ var msPer = map[string]float64{"": 1, "ms": 1, "s": 1e3, "sec": 1e3, "us": 1e-3,
 // ofAIPerf reads profile_export_aiperf.json (JsonExportData of AIPerf 0.13). Its load is the last phase
 // of input_config, or in older versions the section loadgen.
 func ofAIPerf(v gjson.Result) result {
-	of := func(name string) lengths { return lengths{number(v, name+".avg"), number(v, name+".std")} }
+	config := v.Get("input_config")
+	if records := v.Get("records"); records.IsObject() { // AIPerf 0.1
+		v = records
+	}
+	of := func(name string) lengths {
+		return lengths{number(v, name+".avg"), number(v, name+".p50"), number(v, name+".std")}
+	}
 	median := func(name string) float64 {
 		return duration(v, name+".p50") * cmp.Or(msPer[v.Get(name+".unit").Str], math.NaN())
 	}
@@ -194,7 +228,6 @@ func ofAIPerf(v gjson.Result) result {
 		input: of("input_sequence_length"), output: of("output_sequence_length"),
 		medians: Times{median("time_to_first_token"), median("inter_token_latency"), median("request_latency")},
 	}
-	config := v.Get("input_config")
 	r.server.Model = cmp.Or(config.Get("models.items.0.name").Str, config.Get("endpoint.model_names.0").Str)
 	load := config.Get("loadgen")
 	for _, phase := range config.Get("phases").ForEach {
