@@ -42,7 +42,12 @@ func (r *Replay) populate() error {
 	}
 	r.trace = played
 	r.notes = append(r.notes, "the users run for "+human.Duration(*s.Arrival.Profile.DurationS*1000)+" after their priming calls; --duration changes that")
-	return nil
+	neededS, durationS, err := workload.Settling(played, s.Arrival, uint64(s.Seed))
+	if warmUpS := s.Metrics.WarmUp.Seconds; err == nil && warmUpS != nil && *warmUpS < neededS {
+		r.notes = append(r.notes, "no load can pass a sweep, because the warm-up of "+human.Duration(*warmUpS*1000)+" is shorter than the "+
+			human.Duration(neededS*1000)+" that these tasks need; a --duration of "+human.Duration(durationS*1000)+" allows that")
+	}
+	return err
 }
 
 // drainPoll is the polling interval while servers still work on cancelled calls.

@@ -60,17 +60,26 @@ func Steady(t trace.Trace, s *Settings, w *metrics.Window, seed uint64) (trace.T
 	if err := checkRepeatable(t, *s.Users); err != nil {
 		return nil, err
 	}
-	paced, err := Paced(t, *s, seed)
+	all, err := s.coursesOf(t, seed)
 	if err != nil {
 		return nil, err
 	}
 	profile := *cmp.Or(s.Profile, &Profile{})
 	s.Profile = &profile
+	return t, s.schedule(all, w)
+}
+
+// coursesOf returns the courses of the tasks that the users repeat.
+func (s Settings) coursesOf(t trace.Trace, seed uint64) (*courses, error) {
+	paced, err := Paced(t, s, seed)
+	if err != nil {
+		return nil, err
+	}
 	all, err := newCourses(paced, capMs(s.idleCaps().TaskS))
 	if err != nil {
 		return nil, fmt.Errorf("trace: %w", err)
 	}
-	return t, s.schedule(all, w)
+	return all, nil
 }
 
 // checkRepeatable refuses a log of unrelated calls, which does not show what one user does. In a
@@ -123,9 +132,25 @@ func (s *Settings) warmUpS(all *courses, windowS *float64) float64 {
 	}
 }
 
+// settlingMs returns the warm-up that users need to fill queues and caches.
+func (c *courses) settlingMs(caps *IdleCaps) float64 {
+	const settlingCalls = 3 // of each user
+	return min(capMs(caps.TaskS), defaultTaskIdleS*1000, max(c.pauseMs, settlingCalls*c.callEveryMs()))
+}
+
+// Settling returns the warm-up below which a run of [Settings].Users is not steady, and the duration
+// that allows it, in seconds. t and s are those that [Steady] has prepared.
+func Settling(t trace.Trace, s Settings, seed uint64) (warmUpS, durationS float64, err error) {
+	all, err := s.coursesOf(t, seed)
+	if err != nil {
+		return 0, 0, err
+	}
+	warmUpS = seconds(all.settlingMs(s.idleCaps()))
+	return warmUpS, math.Ceil(warmUpS / warmUpShare), nil
+}
+
 // judgeUsers completes the load of a population, and returns what kept it from its steady state.
 func (d *Driver) judgeUsers(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
-	const settlingCalls = 3 // of each user
 	p, all := d.profile, d.profile.users.courses
 	l.Users = new(p.Users)
 	l.Concurrency = nil
@@ -138,13 +163,13 @@ func (d *Driver) judgeUsers(l *metrics.Load, s *metrics.Summary) (found metrics.
 	if d.priming > 0 || l.WindowS == nil || *l.WindowS == 0 {
 		l.Level = 0
 	}
-	neededMs := min(capMs(d.caps.TaskS), defaultTaskIdleS*1000, max(all.pauseMs, settlingCalls*all.callEveryMs()))
+	neededMs := all.settlingMs(d.caps)
 	endedEarly := d.nowMs < p.CutOffMs-p.OvertimeMs
 	switch {
 	case l.Level == 0, endedEarly && *l.WindowS*1000 < neededMs/warmUpShare:
 		found.Add("load_not_reached", "The run ended before the %s had been measured in their steady state: %s.", human.Plural(p.Users, "user"), d.fillAdvice(p.Users))
 	case *l.WarmUpS < seconds(neededMs):
-		found.Add("not_steady", "The warm-up of %s is shorter than the %s that these tasks need to fill queues and caches, so an overloaded fleet may pass: allow that warm-up, as a --duration of %s does.",
+		found.Add("not_steady", "The warm-up of %s is shorter than the %s that these tasks need to fill queues and caches, so an overloaded fleet may pass: allow that warm-up, as a run of %s does (arrival.profile.duration_s, or --duration in a replay).",
 			human.Duration(*l.WarmUpS*1000), human.Duration(neededMs), human.Duration(neededMs/warmUpShare))
 	}
 	return found

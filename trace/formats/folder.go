@@ -28,8 +28,21 @@ func isHidden(folder string) bool {
 	return folder[0] == '.' || folder[0] == '_' && !strings.Contains(folder, "=")
 }
 
+var trialName = regexp.MustCompile(`^[0-9a-f]{32}\.json$`)
+
+// holdsResults reports whether a folder is the --out of a run or of a study, which may be unfinished.
+func holdsResults(folder string) bool {
+	has := func(name string) bool {
+		_, err := os.Stat(filepath.Join(folder, name))
+		return err == nil
+	}
+	trials, _ := os.ReadDir(filepath.Join(folder, "trials")) // most have none
+	isStudy := slices.ContainsFunc(trials, func(e os.DirEntry) bool { return trialName.MatchString(e.Name()) })
+	return isStudy || has("run.json") && has("instances.csv")
+}
+
 // expand replaces each directory by the trace files in and below it, sorted by name. It also returns the
-// hidden folders, which it skips.
+// hidden folders, which it skips. Results are skipped in silence, so that they do not change the next run.
 func expand(paths []string) (files, skipped []string, err error) {
 	for _, path := range paths {
 		if info, err := os.Stat(path); err != nil || !info.IsDir() || path == "-" {
@@ -46,6 +59,8 @@ func expand(paths []string) (files, skipped []string, err error) {
 				return fmt.Errorf("%s: is %s, which may hold superseded files, expected plain files: export its rows as Parquet or CSV", filepath.Dir(file), versionedTables[e.Name()])
 			case e.IsDir() && isHidden(e.Name()):
 				skipped = append(skipped, file)
+				return fs.SkipDir
+			case e.IsDir() && holdsResults(file):
 				return fs.SkipDir
 			}
 			return err

@@ -125,6 +125,19 @@ func open(inputs []*trace.Input, paths []string, o Options) (trace.Trace, error)
 	if err != nil {
 		return nil, err
 	}
+	var copies string
+	if f.Name != agentlog.Claude && f.Name != agentlog.Codex { // these count a repeated call once
+		inputs, copies = withoutCopies(inputs, paths)
+	}
+	t, err := openAs(f, inputs, o)
+	if err == nil && copies != "" {
+		t.Report().Notes = append(t.Report().Notes, copies)
+	}
+	return t, err
+}
+
+// openAs reads the inputs in a format, or in the variant of it that the options ask for.
+func openAs(f *Format, inputs []*trace.Input, o Options) (trace.Trace, error) {
 	if f.Name == mooncake.Name && o.Prompts == trace.PromptsAdded || f.Name == aiperf.Name && hasLengths(inputs[0]) {
 		f, _ = named(delta.Name)
 	}

@@ -122,6 +122,19 @@ var logs = []struct {
 		"id":"3","type":"Generation ","parent_observation_id":"2","provided_model_name":"m","model_id":"q","session_id":"a","usage_details":{"input":204,"input_cache_read":96,"output":5},"cost_details":{"input":1}
 		"id":"4","type":"EMBEDDING","usage_details":{"input":9}`),
 		want: "100/5@a 300/5@a (2 no call of a model) [Langfuse export; …(24 %)]"},
+	{name: "LiteLLM's payloads", rows: at("startTime", `
+		"call_type":"acompletion","trace_id":"a","prompt_tokens":100,"completion_tokens":5
+		"call_type":"acompletion","trace_id":"a","prompt_tokens":300,"completion_tokens":5,"metadata":{"usage_object":{"prompt_tokens_details":{"cached_tokens":96}}}`),
+		want: "100/5@a 300/5@a [LiteLLM export; …(24 %)]"},
+	{name: "Langfuse with parts that overlap", rows: at("start_time", `
+		"usage_details":{"input":300,"cache_read_input_tokens":96,"output":5,"total":305}
+		"usage_details":{"input":204,"cache_read_input_tokens":96,"cache_creation_input_tokens":200,"output":5,"total":305}
+		"usage_details":{"input":300,"cache_read_input_tokens":96,"output":5,"output_reasoning_tokens":2,"total":305}`),
+		want: "300/5 300/5 300/5 [Langfuse export; …(32 %)…]"},
+	{name: "Langfuse with totals that lack the cache", rows: at("start_time", `
+		"usage_details":{"input":204,"cache_read_input_tokens":96,"output":5,"total":209}
+		"usage_details":{"input":4,"cache_read_input_tokens":296,"output":5,"total":9}`),
+		want: "300/5 300/5 […] ! …more than the total in 2 rows…"},
 	{name: "LangSmith", rows: at("start_time", `
 		"id":"1","run_type":"chain","session_id":"project","prompt_tokens":90000000,"completion_tokens":10
 		"id":"2","run_type":"llm","parent_run_id":"1","session_id":"project","prompt_tokens":100,"completion_tokens":5,"extra":{"metadata":{"thread_id":"a","ls_model_name":"m"}}
@@ -199,6 +212,7 @@ func TestJSONInATextIsRead(t *testing.T) {
 
 func TestFoldersReadLikeOneTable(t *testing.T) {
 	const a, b = "time,isl,osl\n2026-03-14 10:00:00,1,1", "time,isl,osl\n2026-03-14 10:00:01,2,1"
+	const three = "ts_s,isl,osl\n0,1,1\n1,2,1\n2,3,1\n"
 	const lengths = `{"timestamp":0,"input_length":1,"output_length":1}`
 	for _, c := range []struct {
 		o     Options
@@ -206,6 +220,9 @@ func TestFoldersReadLikeOneTable(t *testing.T) {
 		want  string
 	}{
 		{Options{}, []string{"a.csv", a, ".ipynb_checkpoints/a-checkpoint.csv", a, "x/_temporary/0/a.csv", a, "_shard=1/b.csv", b}, "1/1 2/1 […]"},
+		{Options{}, []string{"a.csv", three, "tmp/a (1).csv", three}, "1/1 2/1 3/1 […] ! 1 file left out as a copy: tmp/a (1).csv repeats a.csv…"},
+		{Options{}, []string{"pod=1/a.csv", three, "pod=2/a.csv", three}, "1/1 1/1 2/1 2/1 3/1 3/1 […]"},
+		{Options{}, []string{"a.csv", a, "run/run.json", "{}", "run/instances.csv", "x", "sweep/trials/" + strings.Repeat("0", 32) + ".json", "{}", "b/trials/b.csv", b}, "1/1 2/1 […]"},
 		{Options{}, []string{"a.csv", a, "_delta_log/0.json", "{}"}, "…is a Delta table…"},
 		{Options{}, []string{"_old/a.csv", a}, "…outside hidden folders such as _old…"},
 		{Options{}, []string{"model=big/a.csv", a, "model=org%2Fsmall/a.csv", b}, "1/1 2/1 […] ! …big (1), org/small (1); --only-model picks one"},

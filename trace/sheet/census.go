@@ -50,6 +50,7 @@ type census struct {
 	models               reading.Models
 	evidence             map[string]*usage.Evidence // by model
 	traces               []uint64                   // the first different ones, up to manyTraces
+	overlaps             overlaps
 	calls                int
 
 	moreInput, moreOutput, fromTotal int // rows, as in [row]
@@ -62,7 +63,8 @@ type census struct {
 const manyTraces = 3
 
 func newCensus() census {
-	return census{models: reading.Models{}, evidence: map[string]*usage.Evidence{}}
+	return census{models: reading.Models{}, evidence: map[string]*usage.Evidence{},
+		overlaps: overlaps{countedTwice: map[string]int{}, totalTooLow: map[string]int{}}}
 }
 
 func (c *census) add(w *row) {
@@ -74,6 +76,7 @@ func (c *census) add(w *row) {
 	}
 	c.calls++
 	c.models.Add(w.model)
+	c.overlaps.add(w)
 	if w.traceID != 0 && len(c.traces) < manyTraces && !slices.Contains(c.traces, w.traceID) {
 		c.traces = append(c.traces, w.traceID)
 	}
@@ -117,6 +120,7 @@ func (f *format) learn(c *census) {
 			f.reread = true
 		}
 	}
+	f.distrustTotals(&c.overlaps)
 	oneSession := len(c.sessions) == c.calls && slices.Min(c.sessions) == slices.Max(c.sessions)
 	if oneSession && len(c.traces) == manyTraces && f.options.Sharing != SharingSessions {
 		for _, one := range f.files {
@@ -163,6 +167,7 @@ func (c *census) describe(report *trace.Report) {
 		addNote(report, &report.Minor, fmt.Sprintf("cached tokens are added to the prompt in %s, as the provider counts them apart", human.Plural(c.moreInput, "row")))
 	}
 	c.describeEvidence(report)
+	c.overlaps.describe(report)
 	if c.split > 0 {
 		addNote(report, &report.Minor, human.Plural(c.split, "response")+" with several runs of a model: each run is a call")
 	}

@@ -144,7 +144,7 @@ func (c *columns) resolve() {
 		if !slices.Contains(wanted, i) {
 			c.suspect(i)
 		}
-		if len(c.fields) > 0 && isMeasure(key) {
+		if len(c.fields) > 0 && (isMeasure(key) || c.exporter.knows(key)) {
 			wanted = append(wanted, i)
 		}
 	}

@@ -94,6 +94,7 @@ func (r *reader) lengths(f *file, w *row) (hasCounts bool, err error) {
 	if w.output, err = r.length(f, output, out, w.at); err != nil && !lenient {
 		return true, err
 	}
+	r.dropOverlap(f, w)
 	if f.counts != nil {
 		if err := r.applyUsage(f, w); err != nil {
 			return true, err

@@ -40,12 +40,16 @@ var general = &exporter{}
 var exporterList = []*exporter{
 	// LiteLLM 1.114: the table LiteLLM_SpendLogs in proxy/schema.prisma, and StandardLoggingPayload in
 	// types/utils.py. prompt_tokens includes the cached tokens, which only metadata has. model_id
-	// names a deployment.
+	// names a deployment. A payload has its session in trace_id, and the response_time of a stream ends
+	// with the first token (litellm_core_utils/litellm_logging.py).
 	{
-		name:     "LiteLLM",
-		signs:    [][]string{keys(`call_type startTime prompt_tokens`), keys(`startTime prompt_tokens metadata.usage_object`), keys(`startTime prompt_tokens model_group`)},
-		columns:  map[string][]string{"time": keys(`startTime`), "input": keys(`prompt_tokens`), "output": keys(`completion_tokens`), "cache_hit": keys(`cache_hit`)},
-		misleads: regexp.MustCompile(`modelid$`),
+		name:  "LiteLLM",
+		signs: [][]string{keys(`call_type startTime prompt_tokens`), keys(`startTime prompt_tokens metadata.usage_object`), keys(`startTime prompt_tokens model_group`)},
+		columns: map[string][]string{
+			"time": keys(`startTime`), "input": keys(`prompt_tokens`), "output": keys(`completion_tokens`), "cache_hit": keys(`cache_hit`),
+			"session": keys(`session_id trace_id`),
+		},
+		misleads: regexp.MustCompile(`modelid$|^responsetime$`),
 		repeats:  regexp.MustCompile(`^(metadata(usageobject|additionalusagevalues)|modelmapinformation|hiddenparams|costbreakdown|response|proxyserverrequest|messages|modelparameters)`),
 		isHit:    isTrue,
 	},
@@ -60,6 +64,7 @@ var exporterList = []*exporter{
 			"time": keys(`request_created_at`), "input": keys(`prompt_tokens`), "output": keys(`completion_tokens`), "cached": keys(`prompt_cache_read_tokens`),
 			"session": keys(`properties.Helicone-Session-Id request_properties.Helicone-Session-Id Helicone-Session-Id`),
 			"model":   keys(`model_override response_model request_model model`), "cache_hit": keys(`cache_reference_id`),
+			"latency": keys(`delay_ms`),
 		},
 		misleads: regexp.MustCompile(`^totaltokens$`),
 		parts: [roles]*regexp.Regexp{

@@ -88,14 +88,14 @@ func (c *columns) measureColumns() *measuring {
 	m, ranks := &measuring{}, make([]int, len(c.Keys))
 	for i, key := range c.Keys {
 		what, rank, _ := measureOf(key)
-		if rank >= 0 && i != c.at(arrival) && c.hasCells(i) {
+		if rank >= 0 && i != c.at(arrival) && c.hasCells(i) && !matches(c.exporter.misleads, key) {
 			m.columns[what] = append(m.columns[what], i)
 			ranks[i] = rank
 		}
 	}
 	for what := range measures {
 		slices.SortStableFunc(m.columns[what], func(a, b int) int { return cmp.Or(cmp.Compare(c.origins[a], c.origins[b]), ranks[a]-ranks[b]) })
-		m.columns[what] = c.choose(measureWords[what], m.columns[what])
+		m.columns[what] = c.choose(measureWords[what], append(c.exported(measureWords[what]), m.columns[what]...))
 	}
 	return m
 }

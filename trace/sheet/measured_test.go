@@ -51,6 +51,8 @@ func TestEverySpellingGivesTheSameMeasuredTimes(t *testing.T) {
 	for _, text := range []string{
 		"timestamp;prompt_tokens;completion_tokens;ttft_s;latency_s\n1,5;500;101;0,08;2,08\n",
 		"start_time,prompt_tokens,completion_tokens,first_token_at,end_time\n1772460000,500,101,1772460000.08,1772460002.08\n",
+		`{"call_type":"acompletion","startTime":1772460000,"completionStartTime":1772460000.08,"endTime":1772460002.08,"response_time":0.08,"prompt_tokens":500,"completion_tokens":101}`,
+		`{"request_created_at":"2026-03-02T14:00:00Z","request_model":"m","prompt_tokens":500,"completion_tokens":101,"time_to_first_token":80,"delay_ms":2080}`,
 		`{"timestamp":"2026-03-02T14:00:00Z","usage":{"prompt_tokens":500,"completion_tokens":101},"metrics":{"ttft_ms":80,"latency_ms":2080}}`,
 	} {
 		if got := servedIn(t, text); got != "80 2080" {

@@ -31,6 +31,7 @@ type row struct {
 	traceID        uint64      // hashed; 0 without one
 	runs           []usage.Run // the calls of a response that has several
 	evidence       usage.Evidence
+	overlap        overlap
 	// Cached and reasoning tokens were added to the counts, since the provider counts them apart.
 	// With fromTotal, only the row's total showed that.
 	moreInput, moreOutput, fromTotal bool

@@ -83,6 +83,7 @@ type format struct {
 	otherModels reading.Models
 	spans       spans
 	cacheApart  map[string]bool // the models whose input counts lack the cached tokens
+	lowTotals   map[string]bool // the models whose totals lack some parts of the usage
 	sharing     sharing
 }
 
@@ -160,6 +161,7 @@ func (f format) open(order table.DateOrder) (trace.Trace, error) {
 	f.order, f.totals = order, map[trace.Place]bool{}
 	f.spans = spans{byID: map[uint64]*node{}}
 	f.cacheApart = map[string]bool{}
+	f.lowTotals = map[string]bool{}
 	if f.timed != nil {
 		f.firstDate, _ = table.Date(f.timed.first, order)
 	}
@@ -201,6 +203,7 @@ func (f *format) forget() {
 	f.spans = spans{byID: map[uint64]*node{}}
 	f.repeated = nil
 	clear(f.cacheApart)
+	clear(f.lowTotals)
 }
 
 // checkOptions refuses the options that have nothing to act on, once all columns are known.

@@ -1,0 +1,81 @@
+package formats
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"hash/maphash"
+	"io"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/internal/linefile"
+	"github.com/reprise-sim/reprise/trace/internal/reading"
+)
+
+// Files with fewer lines and bytes than these may be equal by chance, as two that hold only a header are.
+const (
+	telltaleLines = 3
+	telltaleBytes = 4096
+)
+
+// withoutCopies leaves out each file of a folder that has the text of an earlier one, as a.csv.gz beside
+// a.csv may. It keeps those in paths, which the user named. The note is "" if there are no copies.
+func withoutCopies(inputs []*trace.Input, paths []string) (kept []*trace.Input, note string) {
+	if len(inputs) == len(paths) { // no folder with several files
+		return inputs, ""
+	}
+	type start struct {
+		head       uint64
+		partitions string // under another NAME=VALUE, the same text means other rows
+	}
+	seed, earlier, example := maphash.MakeSeed(), map[start][]*trace.Input{}, ""
+	for _, in := range inputs {
+		head, err := in.Head()
+		isTiny := len(head) < telltaleBytes && bytes.Count(head, []byte("\n")) < telltaleLines
+		if err != nil || isTiny { // validation reports the error
+			kept = append(kept, in)
+			continue
+		}
+		key := start{maphash.Bytes(seed, head), fmt.Sprint(reading.PartitionsOf(in.Path()))}
+		isOriginal := func(other *trace.Input) bool { return !slices.Contains(paths, in.Path()) && sameText(other, in) }
+		if i := slices.IndexFunc(earlier[key], isOriginal); i >= 0 {
+			example = fmt.Sprintf("%s repeats %s", in.Name(), earlier[key][i].Name())
+			continue
+		}
+		earlier[key] = append(earlier[key], in)
+		kept = append(kept, in)
+	}
+	if example == "" {
+		return kept, ""
+	}
+	return kept, fmt.Sprintf("%s left out as a copy: %s (remove it, or name the files to read both)", human.Plural(len(inputs)-len(kept), "file"), example)
+}
+
+// sameText reports whether two files can be read, and are equal once they are unpacked.
+func sameText(a, b *trace.Input) bool {
+	first := textDigest(a)
+	return first != nil && bytes.Equal(first, textDigest(b))
+}
+
+// textDigest returns nil for a file that cannot be read.
+func textDigest(in *trace.Input) []byte {
+	if in.Path() == "-" {
+		return nil
+	}
+	f, err := linefile.Open(in.Path())
+	if err != nil {
+		return nil
+	}
+	text, err := f.Read(nil)
+	if err != nil {
+		return nil
+	}
+	defer text.Close()
+	h := sha256.New()
+	if _, err := io.Copy(h, text); err != nil {
+		return nil
+	}
+	return h.Sum(nil)
+}
