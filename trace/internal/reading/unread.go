@@ -52,7 +52,7 @@ var (
 	likeCached    = regexp.MustCompile(`(cached|cache ?hit|cache ?read|prefix) ?(input |prompt )?(toks?|tokens?|len|length|blocks)( ?count)?$|^cached$`)
 	likeReasoning = regexp.MustCompile(`reasoning|thinking|thought`)
 	likeModel     = regexp.MustCompile(`(model|\bllm|\bdeployment) ?(name|id|slug|permaslug|alias|version|used|key)?$`)
-	likeSession   = regexp.MustCompile(`(session|conversation|\bconv|dialog|dialogue|thread|\bchat) ?(id|key|uuid|hash)$|(session|conversation)( ?name)?$`)
+	likeSession   = regexp.MustCompile(`(session|conversation|\bconv|dialog|dialogue|thread|\bchat) ?(id|key|uuid|hash)$|(session|conversation)( ?name)?$|^(thread|dialog|dialogue)$`)
 	// A number of tokens that is a limit, a rate, a price, a time or an id is no count of a call's.
 	noCount = regexp.MustCompile(`\b(max|maximum|min|limit|budget|remaining|quota|requested|per|rate|ratio|avg|mean|median|throughput|` +
 		`cost|costs|price|usd|ms|us|ns|s|sec|secs|seconds|time|timestamp|at|latency|duration|first|inter|id|ids|type|index|requests|percent)\b|^max`)
@@ -194,7 +194,7 @@ var plainTotal = regexp.MustCompile(`(?i)total[_ ]?tok(s|ens)$`)
 
 func (u *Unread) add(name string) *unreadField {
 	f := &unreadField{look: LookOf(name), models: Models{}}
-	if u.Known != nil && u.Known.MatchString(name) || plainTotal.MatchString(name) {
+	if u.Known != nil && u.Known.MatchString(strings.ToLower(name)) || plainTotal.MatchString(name) {
 		f = &unreadField{objects: -1}
 	}
 	if u.fields == nil {
