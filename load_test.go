@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -85,7 +86,11 @@ func TestTheLoadOfTheSummaryIsThatOfTheRequests(t *testing.T) {
 		input, dir := drawTasks(t), filepath.Join(root, strconv.Itoa(runs))
 		scale, n := rapid.SampledFrom([]float64{1, 1.5, 2, 3.3}).Draw(t, "scale"), rapid.IntRange(1, 8).Draw(t, "n")
 		load := rapid.SampledFrom([]string{"speedup: %d", "rate: %d", "mode: concurrency, concurrency: %d",
-			"mode: concurrency, concurrency: %d, profile: {duration_s: 9}", "mode: concurrency, concurrency: 2, rate: %d"}).Draw(t, "load")
+			"mode: concurrency, concurrency: %d, profile: {duration_s: 9}", "mode: concurrency, concurrency: 2, rate: %d",
+			"users: %d, profile: {duration_s: 9}"}).Draw(t, "load")
+		if strings.HasPrefix(load, "users") && input.Report().Independent {
+			t.Skip("single calls do not say what a user does")
+		}
 		c, err := reprise.Load("", "latency={model: fixed, prefill_ms: 10, decode_ms: 10}", "output.dir="+dir, fmt.Sprintf("arrival={scale: %v, "+load+"}", scale, n))
 		if err != nil {
 			t.Fatal(err)
@@ -95,7 +100,12 @@ func TestTheLoadOfTheSummaryIsThatOfTheRequests(t *testing.T) {
 			t.Fatal(err)
 		}
 		l, lives := r.Summary.Load, livesOf(t, dir)
-		if spanS := (lives[len(lives)-1].fromMs - lives[0].fromMs) / 1000; l.Scale != scale || l.Tasks != len(lives) || math.Abs(l.SpanS-spanS) > 1e-6 && l.HeldTasks == nil {
+		spanS := (lives[len(lives)-1].fromMs - lives[0].fromMs) / 1000
+		sameStarts := l.Tasks == len(lives) && (math.Abs(l.SpanS-spanS) <= 1e-6 || l.HeldTasks != nil)
+		if l.Users != nil { // users start within their tasks, and the last task of each may have sent nothing
+			sameStarts = l.Tasks >= len(lives) && l.Tasks <= len(lives)+*l.Users
+		}
+		if l.Scale != scale || !sameStarts {
 			t.Fatalf("the summary has %+v, and the requests %d tasks in %v s", l, len(lives), spanS)
 		}
 		peak := 0
@@ -104,6 +114,12 @@ func TestTheLoadOfTheSummaryIsThatOfTheRequests(t *testing.T) {
 		}
 		tasks := float64(input.Report().Tasks)
 		switch slots := int(math.Ceil(float64(n) * scale)); {
+		case strings.HasPrefix(load, "users"):
+			// The requests show every user only away from the ends of the run, which may cut a pause.
+			midway := openAt(lives, slices.MaxFunc(lives, func(a, b life) int { return cmp.Compare(a.toMs, b.toMs) }).toMs-4000)
+			if l.Users == nil || *l.Users != slots || peak != slots || midway != slots {
+				t.Fatalf("the summary has %q; the requests have %d tasks midway and %d at most, want %d", l, midway, peak, slots)
+			}
 		case l.PeakTasks != nil:
 			if *l.Concurrency != slots || *l.PeakTasks != peak || l.Reached && peak < slots {
 				t.Fatalf("the summary has %d of %d slots, reached %t; the requests have %d of %d", *l.PeakTasks, *l.Concurrency, l.Reached, peak, slots)

@@ -16,8 +16,10 @@ import (
 func (s *Sources) AddFiles(paths ...string) error {
 	for _, path := range paths {
 		switch {
-		case !isConfiguration(path):
+		case !isConfiguration(path), isPipe(path) && slices.ContainsFunc(paths, isStoredConfiguration):
 			s.Trace = append(s.Trace, path)
+		case s.File != "" && isPipe(path):
+			return fmt.Errorf("%s: a second configuration after %s: want one; %s", path, s.File, pipeAdvice)
 		case s.File != "":
 			return fmt.Errorf("%s: a second configuration after %s: want one", path, s.File)
 		default:
@@ -26,6 +28,17 @@ func (s *Sources) AddFiles(paths ...string) error {
 	}
 	return nil
 }
+
+// pipeAdvice follows the refusal of a pipe that may hold a trace.
+const pipeAdvice = "a pipe is read as a configuration, so put --trace before one that holds a trace"
+
+// isPipe reports whether path names something that can be read only once.
+func isPipe(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.IsDir() && !info.Mode().IsRegular()
+}
+
+func isStoredConfiguration(path string) bool { return !isPipe(path) && isConfiguration(path) }
 
 var (
 	// traceV2 matches the YAML header of a BLIS trace.
@@ -54,6 +67,10 @@ func isConfiguration(path string) bool {
 	if err != nil || isYAML {
 		return isYAML && !traceV2.Match(text) || filepath.Base(path) == rundir.InfoFile
 	}
+	return startsLikeConfiguration(text)
+}
+
+func startsLikeConfiguration(text []byte) bool {
 	m := firstKey.FindSubmatch(text)
 	return m != nil && (len(m[1]) == 0 || strings.Contains(string(text), `"`+rundir.InfoSchema+`"`) ||
 		slices.ContainsFunc(keys.Walk(Defaults()), func(k keys.Key) bool { return k.Path == string(m[1]) }))

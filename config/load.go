@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -115,14 +116,16 @@ func (c *Config) load(s *Sources) error {
 		return err
 	}
 	d, err := keys.Parse(s.File, text)
-	if err != nil {
-		return err
+	if err == nil && d.Text("schema") == rundir.InfoSchema {
+		return c.readRun(s, text, d)
 	}
-	if d.Text("schema") != rundir.InfoSchema {
+	if err == nil {
 		c.reading.Document(d)
-		return nil
 	}
-	return c.readRun(s, text, d)
+	if refused := cmp.Or(err, c.reading.Err()); refused != nil && isPipe(s.File) && !startsLikeConfiguration(text) {
+		return fmt.Errorf("%s: %s: %w", s.File, pipeAdvice, refused)
+	}
+	return err
 }
 
 // readFile returns the text of a configuration file as UTF-8.

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 
+	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/internal/traces/retokenize"
 	"github.com/reprise-sim/reprise/rundir"
@@ -75,8 +77,17 @@ func (c *Config) openTrace() (trace.Trace, error) {
 	case was != nil && was.Digest != rundir.Digest(t):
 		return nil, fmt.Errorf("%s: the trace is not what it was when %s was written: its digest is %s, that of the run is %s; pass the trace with --trace to use it anyway",
 			c.Trace.Path[0], c.earlier.file, rundir.Digest(t), was.Digest)
+	case was != nil && c.foldersDiffer(was, t):
+		return nil, fmt.Errorf("%s: the trace is not what it was when %s was written: its folders say %.200q, those of the run %.200q; pass the trace with --trace to use it anyway",
+			c.Trace.Path[0], c.earlier.file, strings.Join(rundir.TraceOf(t).Partitions, ", "), strings.Join(was.Partitions, ", "))
 	}
 	return t, nil
+}
+
+// foldersDiffer reports whether t has other columns in the names of its folders than a run that read it alike.
+func (c *Config) foldersDiffer(was *rundir.Trace, t trace.Trace) bool {
+	readAnew := slices.ContainsFunc(c.reading.Overrides(), func(key string) bool { return keys.Within(key, "trace") })
+	return was.Partitions != nil && !readAnew && !slices.Equal(was.Partitions, rundir.TraceOf(t).Partitions)
 }
 
 // TraceOfRun returns the trace settings of a run.json, whatever else that run needs. Paths, if there are

@@ -117,6 +117,7 @@ type Study struct {
 // Ideal compares a run's fleet with the smallest sufficient fleet in each window.
 type Ideal struct {
 	System   string           `json:"system,omitempty"` // as configured
+	Load     *metrics.Load    `json:"load,omitempty"`   // of the run as configured
 	Findings metrics.Findings `json:"findings"`
 	WindowMs float64          `json:"window_ms"`
 	Attain   float64          `json:"attain"`
@@ -202,6 +203,7 @@ func (s *Study) Ideal() *Ideal {
 	}
 	if c := s.Configured; c != nil {
 		d.System = c.System
+		d.Load = c.Load
 		// The windows say where the configured fleet was too small.
 		d.Findings.Join(slices.DeleteFunc(slices.Clone(c.Findings), func(f metrics.Finding) bool { return f.Code == "overload" })...)
 		d.Configured = new(*c)

@@ -48,6 +48,9 @@ func (d *Ideal) text(width int) string {
 	if d.System != "" {
 		paragraph(human.Wrap("As configured: "+d.System, width))
 	}
+	if d.Load != nil && d.Load.String() != "" {
+		paragraph(human.Hang("load  ", d.Load.String(), width))
+	}
 	paragraph(human.Wrap(d.balance(), width))
 	t := screen.NewTable("window", "needed", "had", "requests within the SLA", "<")
 	for _, w := range d.Windows {

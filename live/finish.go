@@ -192,8 +192,31 @@ func (h *history) rebuild(f *files) (*Repetition, error) {
 	if i := slices.IndexFunc(h.events, func(e entry) bool { return e.Load != nil }); i >= 0 {
 		one.Summary.Load = h.events[i].Load.Load
 		one.Summary.Findings.Join(h.events[i].Load.Findings...)
+	} else {
+		h.describeCutLoad(one.Summary)
 	}
 	return one, b.err
+}
+
+// describeCutLoad says which load a run had that was killed before its driver could judge it. Such a
+// load does not count as reached.
+func (h *history) describeCutLoad(s *metrics.Summary) {
+	l := h.plan.Load
+	if l == nil || l.String() == "" { // the journal of an older version, or a trace as recorded
+		return
+	}
+	startsMs := map[string]float64{}
+	for _, c := range h.releases {
+		if c.Of != nil {
+			startsMs[c.Of.ID] = c.Of.StartMs
+		}
+	}
+	if all := slices.Sorted(maps.Values(startsMs)); len(all) > 0 {
+		l.Tasks = len(all)
+		l.SpanS = (all[len(all)-1] - all[0]) / 1000
+	}
+	s.Load = l
+	s.Findings.Add("load_not_reached", "The replay was killed before it could show that its load was reached and steady: run it again with --resume.")
 }
 
 // valid reports whether the outcome is possible in a run with this number of servers.

@@ -3,6 +3,7 @@ package live_test
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -16,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
 )
 
 // journalKeeper hard-links a repetition's journal, which the run removes when it ends.
@@ -77,6 +79,31 @@ func TestResultsAreRecoveredFromAJournal(t *testing.T) {
 		if a := finish(text).Summary.Accounting; a.Completed != intact || a.InTrace != again.Summary.Accounting.InTrace {
 			t.Fatalf("%+v, want %d completed\n%s", a, intact, text)
 		}
+	}
+}
+
+func TestAKilledReplaySaysWhichLoadRan(t *testing.T) {
+	w, p := journalKeeper{t.TempDir(), filepath.Join(t.TempDir(), "kept")}, live.Defaults()
+	p.Arrival.Mode = workload.ModeConcurrency
+	p.Arrival.Concurrency = new(2)
+	whole, err := run(t, timed, p, open(t, "agents.jsonl"), live.Options{Out: w.dir, Observers: []live.Observer{w}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	cut, _, _ := bytes.Cut(contents(t, w.link), []byte(`{"load"`))
+	os.WriteFile(filepath.Join(dir, rundir.JournalFile), cut, 0o600)
+	r, err := live.Finish(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, want := r.Repetitions[0].Summary, whole.Repetitions[0].Summary.Load
+	if l := s.Load; l.Tasks != want.Tasks || math.Abs(l.SpanS-want.SpanS) > 1e-6 || l.Reached || !s.Findings.Has("load_not_reached") {
+		t.Errorf("%+v with the findings %v, want the tasks of %+v", l, s.Findings, want)
+	}
+	var text strings.Builder
+	if err := r.WriteText(&text); err != nil || !strings.Contains(text.String(), " 2 tasks at a time: ") {
+		t.Error(err, text.String())
 	}
 }
 

@@ -23,6 +23,7 @@ type plan struct {
 	Servers  []liveView
 	Astray   []string
 	Trace    string           `json:",omitempty"` // how a request log was read
+	Load     *metrics.Load    `json:",omitempty"` // that was asked for
 	Findings metrics.Findings `json:",omitempty"`
 	Notes    []string         `json:",omitempty"` // of a version without findings
 	// Replaces was set by earlier versions while the folder still had the files of an overwritten run.
@@ -41,6 +42,7 @@ func (r *Replay) plan(l *loop) (plan, error) {
 	p := plan{Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.exact().String(), Findings: r.findings, Classes: r.classes, Alone: r.alone,
 		Planned: Fidelity{PlannedCalls: int64(report.Calls) + priming, PlannedTokens: report.OutputTokens + priming}}
 	p.Trace = report.Summary
+	p.Load = l.driver.Asked()
 	if r.routes != nil {
 		positions := report.InputTokens + report.OutputTokens - int64(report.Calls)
 		p.Layers = int64(r.servers[0].Package.MoE.HiddenLayers)

@@ -22,7 +22,7 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// Options holds a replay's callbacks and secrets. None of them is written to a file.
+// Options holds a replay's callbacks and secrets. Only Tool and Reading are written to a file.
 type Options struct {
 	Tool      rundir.Tool // the program, for run.json
 	Out       string      // output folder; "" writes no files
@@ -42,6 +42,8 @@ type Options struct {
 	Tokenizer string
 	// Resume keeps the complete repetitions in Out and runs only the others.
 	Resume bool
+	// Reading is [rundir.Live].Reading. Resume refuses repetitions that have another.
+	Reading map[string]string
 }
 
 // Replay is a prepared live run. The caller must either run it once or abort it.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/tidwall/gjson"
@@ -70,6 +71,7 @@ func (r *Replay) sameWork(earlier *Repetition) error {
 	if err != nil {
 		return err
 	}
+	readingKnown := earlier.Info.Live.Reading != nil && now.Live.Reading != nil
 	facts := func(info *rundir.Info) map[string]string {
 		all := map[string]string{"forcing": info.Live.Force}
 		for name, v := range gjson.GetBytes(info.Config, "@ugly").ForEach {
@@ -78,6 +80,13 @@ func (r *Replay) sameWork(earlier *Repetition) error {
 		all["run"], all["repetitions"], all["targets"], all["workers"] = "", "", "", ""
 		for _, t := range info.Traces {
 			all["trace"] += t.Digest
+			all["used rows of the trace"] += strconv.FormatInt(t.Used, 10)
+			if readingKnown {
+				all["values in the trace's folders"] += strings.Join(t.Partitions, ", ")
+			}
+		}
+		if readingKnown {
+			maps.Copy(all, info.Live.Reading)
 		}
 		for _, t := range info.Live.Targets {
 			all["targets"] += fmt.Sprintf("[model %s, version %s]", t.Model, t.Server)
@@ -85,7 +94,7 @@ func (r *Replay) sameWork(earlier *Repetition) error {
 		return all
 	}
 	was, is := facts(earlier.Info), facts(now)
-	for _, name := range slices.Concat(slices.Sorted(maps.Keys(was)), slices.Sorted(maps.Keys(is))) {
+	for _, name := range slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(was)), maps.Keys(is)))) {
 		if was[name] != is[name] {
 			return fmt.Errorf("%s: %s: want %s as in %s", name, cmp.Or(is[name], "not set"), cmp.Or(was[name], "none"), earlier.Dir)
 		}

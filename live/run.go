@@ -204,7 +204,7 @@ func (r *Replay) info(i int) (*rundir.Info, error) {
 		return nil, err
 	}
 	about := &rundir.Live{Run: s.Run, Force: r.forcing(), Level: int(r.exact()), Experts: s.Experts,
-		Repetition: i, Repetitions: s.Repetitions, WarmupTasks: s.WarmupTasks}
+		Repetition: i, Repetitions: s.Repetitions, WarmupTasks: s.WarmupTasks, Reading: r.options.Reading}
 	for _, c := range r.servers {
 		about.Targets = append(about.Targets, rundir.Target{URL: c.URL, Server: c.Server, Model: c.Model, MaxModelLen: c.MaxModelLen})
 	}

@@ -62,6 +62,9 @@ type Trace struct {
 	Rows    int64            `json:"rows"`
 	Used    int64            `json:"used"`
 	LeftOut map[string]int64 `json:"left_out,omitempty"` // by reason
+	// Partitions holds [trace.File].Partition of each file, which Digest does not cover. It is nil if no
+	// file has one.
+	Partitions []string `json:"partitions,omitempty"`
 }
 
 // Wall holds the wall-clock times of a run.

@@ -22,6 +22,9 @@ type Live struct {
 	Repetition  int      `json:"repetition"` // from 1
 	Repetitions int      `json:"repetitions"`
 	WarmupTasks int      `json:"warmup_tasks"` // replayed before the measurement
+	// Reading holds the settings by which the trace was read, such as trace.sharing. It is nil if they
+	// are unknown, as in the runs of older versions.
+	Reading map[string]string `json:"reading,omitzero"`
 }
 
 // Target holds a server's probe results.

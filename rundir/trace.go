@@ -20,9 +20,13 @@ import (
 func TraceOf(t trace.Trace) Trace {
 	r := t.Report()
 	info := Trace{Format: t.Header().Format, Digest: Digest(t), Rows: int64(r.Rows), Used: int64(r.Rows)}
-	var names []string
+	var names, partitions []string
 	for _, f := range r.Files {
 		names = append(names, filepath.Base(f.Path))
+		partitions = append(partitions, f.Partition)
+	}
+	if cmp.Or(partitions...) != "" {
+		info.Partitions = partitions
 	}
 	info.Path = cmp.Or(strings.Join(names, ", "), strings.TrimSpace(info.Format+" traffic"))
 	for _, l := range r.LeftOut {

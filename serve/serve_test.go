@@ -325,3 +325,16 @@ func TestAServerClosesInTwoSteps(t *testing.T) {
 		}
 	}
 }
+
+func TestTheContextIsThatOfTheModelUnlessItIsSet(t *testing.T) {
+	for length, want := range map[string]int{"null": 131072, "200000": 200000} {
+		set := []string{"latency.gpu=h100-sxm", "latency.model_name=llama-3.1-8b", "engine.max_model_len=" + length}
+		c, err := config.Load(config.Sources{Set: set, Served: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := prepare(t, c).ContextTokens(); got != want {
+			t.Errorf("max_model_len %s: %d tokens, want %d", length, got, want)
+		}
+	}
+}

@@ -76,17 +76,29 @@ func (d *Driver) meterEnd(f *flight, status metrics.Status, endMs float64) {
 	}
 }
 
+// Asked returns the load that the run is to offer, without anything that only the run can show.
+func (d *Driver) Asked() *metrics.Load {
+	a := &d.meter.asked
+	l := &metrics.Load{Scale: a.scale(), Speedup: d.speedup}
+	if a.Rate != nil {
+		l.Rate = new(*a.Rate * a.scale())
+	}
+	if a.Users != nil {
+		l.Users = new(a.slots())
+	} else if free := d.slots(); free != nil {
+		l.Concurrency = new(free.used + free.unused)
+	}
+	return l
+}
+
 // Describe gives the summary of a run that has ended its Load, and the findings that say why that is
 // not the load that was asked for. The summary must have its task figures.
 func (d *Driver) Describe(s *metrics.Summary) {
 	m, a := &d.meter, &d.meter.asked
-	l := &metrics.Load{Scale: a.scale(), Speedup: d.speedup, Tasks: d.counts.Tasks, SpanS: (m.lastMs - m.firstMs) / 1000, Level: 1}
-	if a.Rate != nil {
-		l.Rate = new(*a.Rate * a.scale())
-	}
-	if free := d.slots(); free != nil {
-		l.Concurrency = new(free.used + free.unused)
-	}
+	l := d.Asked()
+	l.Tasks = d.counts.Tasks
+	l.SpanS = (m.lastMs - m.firstMs) / 1000
+	l.Level = 1
 	d.describeWindow(l, &s.Measured)
 	var short metrics.Findings
 	switch {

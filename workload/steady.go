@@ -152,8 +152,6 @@ func Settling(t trace.Trace, s Settings, seed uint64) (warmUpS, durationS float6
 // judgeUsers completes the load of a population, and returns what kept it from its steady state.
 func (d *Driver) judgeUsers(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
 	p, all := d.profile, d.profile.users.courses
-	l.Users = new(p.Users)
-	l.Concurrency = nil
 	if ms := s.Tasks.TaskTimeMs(); ms > 0 {
 		l.TaskS = new(seconds(ms))
 	}

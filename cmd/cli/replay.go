@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/net/http/httpguts"
 
+	"github.com/reprise-sim/reprise/internal/loadtest"
 	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/rundir"
@@ -75,6 +76,8 @@ func (f *replayFlags) run(cmd *cobra.Command, args []string) (err error) {
 	if err != nil {
 		return err
 	}
+	reading, _ := f.trace.settingsFor(cmd, args) // open has checked them
+	o.Reading = loadtest.Reading(reading, t)
 	if f.against != nil {
 		return f.runAgainst(ctx, cmd, t, o, &abort, bar.stop)
 	}

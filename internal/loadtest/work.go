@@ -48,6 +48,18 @@ func NewWork(axis string, s live.Settings, reading config.Trace, t trace.Trace) 
 	return w, err
 }
 
+// Reading returns the settings by which t was read, for [live.Options]. It has no paths.
+func Reading(s config.Trace, t trace.Trace) map[string]string {
+	s.Path = nil
+	if h := t.Header(); s.Tokenizer != "" {
+		s.Tokenizer = strings.TrimSpace(h.Tokenizer + " " + h.Template)
+	}
+	f := facts{}
+	f.add("trace", s)
+	maps.DeleteFunc(f, func(_, value string) bool { return value == "" })
+	return f
+}
+
 // Flag returns the name of the flag that sets a load's key.
 func Flag(axis string) string { return strings.TrimPrefix(axis, "arrival.") }
 

@@ -1,7 +1,6 @@
 package run
 
 import (
-	"cmp"
 	"errors"
 	"math"
 	"time"
@@ -59,10 +58,21 @@ func (s *Server) Stepper(notify func(simulate.News)) *simulate.Stepper {
 func (s *Server) ContextTokens() (most int) {
 	for i := range s.plan.Pools {
 		if p := &s.plan.Pools[i]; !p.prefills() {
-			most = max(most, min(heldTokens(&p.Engine), *cmp.Or(p.Engine.MaxModelLen, new(math.MaxInt))))
+			most = max(most, min(heldTokens(&p.Engine), p.contextTokens()))
 		}
 	}
 	return most
+}
+
+// contextTokens returns the context of a pool's servers, which take the model's unless it is set.
+func (p *Pool) contextTokens() int {
+	switch {
+	case p.Engine.MaxModelLen != nil:
+		return *p.Engine.MaxModelLen
+	case p.Sharded != nil && p.Sharded.Model.Positions > 0:
+		return p.Sharded.Model.Positions
+	}
+	return math.MaxInt
 }
 
 // Instances returns the instances of all pools.

@@ -32,7 +32,7 @@ type reader struct {
 // NewReader returns the text of a Parquet file of the given size.
 func NewReader(stored io.ReaderAt, size int64) (_ io.Reader, err error) {
 	defer explain(&err)
-	f, err := parquet.OpenFile(stored, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true))
+	f, err := parquet.OpenFile(stored, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), codecs())
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/compress"
 	"github.com/parquet-go/parquet-go/deprecated"
 
 	"github.com/reprise-sim/reprise/internal/files/parquetcsv"
@@ -76,6 +77,25 @@ func TestRowsContinueAcrossPagesAndRowGroups(t *testing.T) {
 	got, err := text(stored(t, rows, parquet.PageBufferSize(500), parquet.MaxRowsPerRowGroup(700), parquet.Compression(&parquet.Snappy)))
 	if got != string(want) || err != nil {
 		t.Errorf("%d bytes, want %d: %v", len(got), len(want), err)
+	}
+}
+
+// sparing stores no bytes for a page without values.
+type sparing struct{ compress.Codec }
+
+func (c sparing) Encode(dst, src []byte) ([]byte, error) {
+	if len(src) == 0 {
+		return dst[:0], nil
+	}
+	return c.Codec.Encode(dst, src)
+}
+
+func TestAPageOfNullsMayHaveNoBytes(t *testing.T) {
+	for _, codec := range []compress.Codec{&parquet.Snappy, &parquet.Gzip, &parquet.Brotli, &parquet.Zstd, &parquet.Lz4Raw} {
+		got, err := text(stored(t, []counts{{In: 1}, {In: 2}}, parquet.DataPageVersion(2), parquet.Compression(sparing{codec})))
+		if got != "in,out\n1,\n2,\n" || err != nil {
+			t.Errorf("%v: %q, %v", codec, got, err)
+		}
 	}
 }
 

@@ -147,9 +147,9 @@ type Unread struct {
 
 type unreadField struct {
 	look    Look
-	fits    bool   // some value did
-	models  Models // if it looks like a model
-	objects int    // values that were objects
+	fits    bool            // some value did
+	rows    map[string]*int // by each value as it is written, if it looks like a model
+	objects int             // values that were objects
 }
 
 // Limits of the search for unread fields.
@@ -168,7 +168,7 @@ func (u *Unread) See(name string, value []byte) {
 		if len(u.fields) == maxUnreadFields {
 			return
 		}
-		f = u.add(name)
+		f = u.add(strings.Clone(name)) // so that the caller's name need not be on the heap
 	}
 	switch {
 	case f.objects < 0 || len(value) == 0:
@@ -181,26 +181,42 @@ func (u *Unread) See(name string, value []byte) {
 			}
 		}
 	case f.look == LikeNothing || f.fits:
-	case !f.look.Fits(strings.Trim(string(value), `"`)):
 	case f.look == LikeModel:
-		f.models.Add(strings.Trim(string(value), `"`))
+		f.countModel(value)
 	default:
-		f.fits = true
+		f.fits = f.look.Fits(strings.Trim(string(value), `"`))
 	}
+}
+
+// countModel counts a row. A value that was seen before costs one lookup and no memory.
+func (f *unreadField) countModel(value []byte) {
+	if n := f.rows[string(value)]; n != nil {
+		*n++
+	} else if len(f.rows) < maxModels && f.look.Fits(strings.Trim(string(value), `"`)) {
+		f.rows[string(value)] = new(1)
+	}
+}
+
+func (f *unreadField) models() Models {
+	m := Models{}
+	for value, n := range f.rows {
+		m[strings.Trim(value, `"`)] += *n
+	}
+	return m
 }
 
 // plainTotal matches the sum of prompt and output.
 var plainTotal = regexp.MustCompile(`(?i)total[_ ]?tok(s|ens)$`)
 
 func (u *Unread) add(name string) *unreadField {
-	f := &unreadField{look: LookOf(name), models: Models{}}
+	f := &unreadField{look: LookOf(name), rows: map[string]*int{}}
 	if u.Known != nil && u.Known.MatchString(strings.ToLower(name)) || plainTotal.MatchString(name) {
 		f = &unreadField{objects: -1}
 	}
 	if u.fields == nil {
 		u.fields = map[string]*unreadField{}
 	}
-	u.fields[strings.Clone(name)] = f
+	u.fields[name] = f
 	return f
 }
 
@@ -209,13 +225,14 @@ func (u *Unread) add(name string) *unreadField {
 func (u *Unread) Notes(format, pick string) (notes []string) {
 	var fields []string
 	for _, name := range slices.Sorted(maps.Keys(u.fields)) {
-		switch f := u.fields[name]; {
+		f := u.fields[name]
+		switch models := f.models(); {
 		case f.fits:
 			fields = append(fields, fmt.Sprintf("%s looks like %v", name, f.look))
-		case len(f.models) > 1 && notes == nil && u.Sampled:
-			notes = []string{SeveralModels + Brief(slices.Sorted(maps.Keys(f.models)), ", ") + "; " + pick}
-		case len(f.models) > 1 && notes == nil:
-			notes = []string{SeveralModels + f.models.String() + "; " + pick}
+		case len(models) > 1 && notes == nil && u.Sampled:
+			notes = []string{SeveralModels + Brief(slices.Sorted(maps.Keys(models)), ", ") + "; " + pick}
+		case len(models) > 1 && notes == nil:
+			notes = []string{SeveralModels + models.String() + "; " + pick}
 		}
 	}
 	if fields != nil {
