@@ -115,3 +115,39 @@ func TestEveryAliasNamesAKeyAndHidesNone(t *testing.T) {
 		}
 	}
 }
+
+func TestWithoutChunksTheDefaultBudgetHoldsTheContext(t *testing.T) {
+	const command, gpu = "vllm serve llama-3.1-8b --no-enable-chunked-prefill ", "latency.gpu=h100-sxm"
+	for _, c := range []struct {
+		flags, set string
+		budget     int
+	}{
+		{"--max-model-len 16384", gpu, 16384},
+		{"--max-model-len 16384", "", 16384},
+		{"--max-model-len 4096", gpu, 8192},
+		{"", gpu, 131072},
+		{"--max-model-len 16384 --max-num-batched-tokens 20000", gpu, 20000},
+	} {
+		made := load(t, config.Sources{Traceless: true, ServerCommand: command + c.flags, Set: strings.Fields(c.set)})
+		if got := made.Engine.MaxNumBatchedTokens; got != c.budget {
+			t.Errorf("%s %s: a budget of %d, want %d", c.flags, c.set, got, c.budget)
+		}
+		if _, err := made.With("engine.max_model_len=16384", "engine.max_num_batched_tokens=8192"); err == nil {
+			t.Errorf("%s %s: the user's own budget was raised", c.flags, c.set)
+		}
+	}
+}
+
+func TestAServersFlagThatASearchSupersedesIsNoMistake(t *testing.T) {
+	const pools = "sglang serve qwen3-8b --tp 2 --disaggregation-mode prefill & sglang serve qwen3-8b --tp 2 --disaggregation-mode decode"
+	trace := write(t, t.TempDir(), "few.csv", fewRequests)
+	for command, set := range map[string]string{
+		pools:                                "cluster.prefill.engine.tensor_parallel_size=1 cluster.decode.engine.tensor_parallel_size=4",
+		"vllm serve qwen3-30b-a3b -tp 4 -ep": "latency.expert_parallel_size=2",
+	} {
+		c := load(t, config.Sources{Trace: []string{trace}, ServerCommand: command, Set: strings.Fields("latency.gpu=h200-sxm " + set)})
+		if found := config.FindingsOf(c); found.Has("no_effect") {
+			t.Errorf("%s: %v", command, found)
+		}
+	}
+}

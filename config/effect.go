@@ -37,7 +37,7 @@ func (c *Config) withoutEffect(pools []*pool) (found metrics.Findings) {
 		}
 	}
 	for _, key := range keys.Diff(defaults, c) {
-		if c.chose(key) && !slices.ContainsFunc(pools, func(p *pool) bool { return p.keyOf(key) == key }) {
+		if c.chose(key) && !c.ofServer(key) && !slices.ContainsFunc(pools, func(p *pool) bool { return p.keyOf(key) == key }) {
 			idle, reasons[key] = append(idle, key), "every pool has its own value"
 		}
 	}
@@ -58,6 +58,12 @@ func (c *Config) chose(key string) bool {
 		return slices.Contains(c.reading.Overrides(), key)
 	}
 	return c.reading.Mentions(key) && !slices.ContainsFunc(c.derived, func(d string) bool { return keys.Within(key, d) })
+}
+
+// ofServer reports whether a key stands for a flag of the user's servers. A search may supersede it.
+func (c *Config) ofServer(key string) bool {
+	command := c.commandRecord()
+	return command != nil && slices.Contains(command.Keys, key)
 }
 
 // unread says why the pool does not read a key of the common sections, or returns "" if it does.
@@ -156,7 +162,7 @@ func (p *pool) unreadOfLatency(name string) string {
 	switch name {
 	case "expert_parallel_size", "enable_expert_parallel", "routing", "experts":
 		if name == "enable_expert_parallel" && p.Latency.ExpertGPUs > 0 {
-			return "latency.expert_parallel_size is set"
+			return when(!p.ofServer(p.keyOf("latency."+name)), "latency.expert_parallel_size is set")
 		}
 		w := p.deployment().Sharded
 		return when(w != nil && !w.Model.MoE(), "the model has no experts")

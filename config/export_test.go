@@ -2,3 +2,6 @@ package config
 
 // Planned lists the keys that nothing reads yet.
 func Planned() []string { return planned }
+
+// FindingsOf returns the findings that need no run.
+var FindingsOf = (*Config).findings

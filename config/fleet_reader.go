@@ -200,6 +200,9 @@ func (r *fleetReader) readRouter(i int) {
 	case p.Servers > 0 && !r.final.reading.Mentions(servercmd.RouterKey):
 		r.add(i, script.Word{}, servercmd.Setting{Key: servercmd.RouterKey, Value: "random"})
 		r.note(servercmd.RouterKey, "No router was found, so the run assumes \"random\", as a Kubernetes Service balances: name yours with --router.")
+		if c := p.Command(); c.Engine() == "vllm" && c.Ranks() > 1 {
+			r.note(servercmd.RouterKey, "The run also picks a server's data-parallel ranks at random, but vLLM picks the least loaded, so fewer GPUs may do: compare with --router least_loaded.")
+		}
 	}
 }
 

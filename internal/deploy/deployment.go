@@ -139,6 +139,18 @@ func (d *Deployment) Layout() work.Layout {
 // GPUs returns the number of GPUs.
 func (d *Deployment) GPUs() int64 { return int64(d.Layout().GPUs()) }
 
+// NodeGPUs returns how many GPUs of a type a usual node has. The type may be nil.
+func NodeGPUs(gpu *hardware.GPU) int {
+	const usual = 8
+	switch {
+	case gpu == nil:
+		return usual
+	case strings.HasPrefix(gpu.Name, "gb"): // a compute tray of an NVL72 rack
+		return 4
+	}
+	return min(usual, gpu.Domain)
+}
+
 // TokenBudget returns the setting that limits the tokens of a pass. It is negative for SGLang without
 // chunks.
 func (d *Deployment) TokenBudget() int { return *tokenBudget(&d.Engine) }

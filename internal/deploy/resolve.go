@@ -93,10 +93,18 @@ func (r *resolver) deriveCache() error {
 // fitMemory derives the number of KV blocks and the bytes per token from the GPU and the model,
 // unless the user set them.
 func (r *resolver) fitMemory() error {
-	if probe := r.Deployment; probe.validate() != nil {
+	e, probe := &r.Engine, r.Deployment
+	if r.budget().set == 0 {
+		probe.Engine.MaxNumBatchedTokens = max(e.MaxNumBatchedTokens, r.unchunkedBudget())
+	}
+	if probe.validate() != nil {
+		e.MaxNumBatchedTokens = probe.Engine.MaxNumBatchedTokens
 		return nil // Resolve reports it
 	}
-	e := &r.Engine
+	if raised := probe.Engine.MaxNumBatchedTokens; raised > e.MaxNumBatchedTokens && !predict.Hardware(r.Latency) {
+		e.MaxNumBatchedTokens = raised
+		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("engine.max_num_batched_tokens: %d, so that a pass holds a whole prompt", raised))
+	}
 	if u := e.GPUMemoryUtilization; predict.Hardware(r.Latency) && !(u > 0 && u <= 1) {
 		return &setting.Error{Field: "engine.gpu_memory_utilization", Value: u, Want: "a fraction above 0, at most 1"}
 	}
@@ -185,7 +193,7 @@ func (r *resolver) applyGPUDefaults() error {
 		return err
 	}
 	if !e.EnableChunkedPrefill && e.Backend == "vllm" && chosen.MaxTokens > 0 { // a whole prompt must fit into a pass
-		chosen.MaxTokens = max(chosen.MaxTokens, *cmp.Or(e.MaxModelLen, &defaults.MaxNumBatchedTokens))
+		chosen.MaxTokens = max(chosen.MaxTokens, cmp.Or(r.unchunkedBudget(), *cmp.Or(e.MaxModelLen, &defaults.MaxNumBatchedTokens)))
 	}
 	taken := block.take(chosen.BlockSize, nil)
 	taken = share.take(chosen.Utilization, taken)
@@ -195,6 +203,9 @@ func (r *resolver) applyGPUDefaults() error {
 	if n := chosen.RankGraphs; n > 0 {
 		taken[len(taken)-1] += fmt.Sprintf(" (beside CUDA graphs for %d requests on each rank)", n)
 		r.advice = r.explainGraphs(&chosen)
+	}
+	if tokens.set == 0 && chosen.MaxTokens == r.unchunkedBudget() && chosen.MaxTokens > 0 {
+		r.advice = fmt.Sprintf("; without chunked prefill a pass holds the whole context, %d tokens, so a lower engine.max_model_len frees memory", chosen.MaxTokens)
 	}
 	taken = tokens.take(chosen.MaxTokens, taken)
 	taken = seqs.take(chosen.MaxSeqs, taken)

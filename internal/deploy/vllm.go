@@ -23,18 +23,34 @@ func independentRanks(e *engine.Settings, w *work.Deployment) bool {
 	return e.DPSize > 1 && dense && strings.HasPrefix(set.Name, "vllm")
 }
 
+// context returns the tokens that a request may have, or 0 if that is unknown, and what sets the limit.
+func (d *Deployment) context() (tokens int, limit string) {
+	switch {
+	case d.Engine.MaxModelLen != nil:
+		return *d.Engine.MaxModelLen, "engine.max_model_len"
+	case d.Sharded != nil:
+		return d.Sharded.Model.Positions, "the model's context"
+	}
+	return 0, "engine.max_model_len"
+}
+
+// unchunkedBudget returns the least default of vLLM's token budget without chunked prefill, which is
+// the context (EngineArgs._set_default_max_num_seqs_and_batched_tokens_args). It is 0 for other engines.
+func (d *Deployment) unchunkedBudget() int {
+	if set, _ := d.Engine.RuleSet(); d.Engine.EnableChunkedPrefill || !strings.HasPrefix(set.Name, "vllm") {
+		return 0
+	}
+	tokens, _ := d.context()
+	return tokens
+}
+
 // checkVLLM applies vLLM's check_enough_kv_cache_memory and SchedulerConfig.verify_max_model_len.
 func (d *Deployment) checkVLLM(refuse func(string, ...any)) {
 	e := &d.Engine
 	if e.MaxNumBatchedTokens < e.MaxNumSeqs && d.Sharded != nil {
 		refuse("vLLM needs a token for each sequence in a pass; raise engine.max_num_batched_tokens from %d to engine.max_num_seqs, %d", e.MaxNumBatchedTokens, e.MaxNumSeqs)
 	}
-	context, limit := 0, "engine.max_model_len"
-	if e.MaxModelLen != nil {
-		context = *e.MaxModelLen
-	} else if d.Sharded != nil {
-		context, limit = d.Sharded.Model.Positions, "the model's context"
-	}
+	context, limit := d.context()
 	if !e.EnableChunkedPrefill && e.MaxNumBatchedTokens < context {
 		refuse("without chunked prefill vLLM needs a pass for %s, %d tokens; set engine.max_model_len to at most %d", limit, context, e.MaxNumBatchedTokens)
 	}

@@ -77,6 +77,9 @@ func Write(f Fleet) Script {
 	w.ports = choosePorts(&f, len(w.instances))
 	for i := range f.Plan.Pools {
 		line := w.variables.Line(w.server(i))
+		if slices.ContainsFunc(w.instances, func(in instance) bool { return in.pool == i && in.nodes > 1 }) {
+			line.Spread()
+		}
 		w.lines = append(w.lines, line)
 		w.miss(line.Missing...)
 	}

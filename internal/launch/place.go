@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/run"
 )
 
@@ -27,13 +28,7 @@ func (in instance) devices() string {
 
 // nodeGPUs returns the GPUs of a usual node for a pool. A user's command for several nodes may show fewer.
 func nodeGPUs(p *run.Pool, own Own) int {
-	gpus := 8
-	switch {
-	case strings.HasPrefix(p.GPUName(), "gb"): // a compute tray of an NVL72 rack
-		gpus = 4
-	case p.GPU != nil && p.GPU.Domain > 0:
-		gpus = min(gpus, p.GPU.Domain)
-	}
+	gpus := deploy.NodeGPUs(p.GPU)
 	if c := own.Command; c != nil && c.Nodes() > 1 {
 		gpus = max(1, min(gpus, c.GPUs()/c.Nodes()))
 	}

@@ -99,6 +99,9 @@ func readContainer(p *place) *container {
 	}
 	c.Pools = slices.DeleteFunc(c.Pools, func(p servercmd.Pool) bool { return p.Command().Value("model") == "" && p.Servers > 0 })
 	for _, p := range c.Pools {
+		for _, command := range p.Commands {
+			command.UnreadVariables = c.variables.Open || c.variables.secrets
+		}
 		if templateAction.MatchString(p.Command().Value("model")) {
 			c.err = c.doc.errorf(c.offset(), "%w", errTemplate)
 		}

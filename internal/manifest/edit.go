@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/script"
 	"github.com/reprise-sim/reprise/internal/servercmd"
+	"github.com/reprise-sim/reprise/latency/hardware"
 )
 
 // Target is what a pool shall become.
@@ -20,6 +21,8 @@ type Target struct {
 	Changes []servercmd.Change
 	Servers int
 	GPU     string // its name in the catalogue; "": whichever it has
+	// Simulated is the type of GPU that the servers were sized for, or nil.
+	Simulated *hardware.GPU
 }
 
 // Edit is the text of the files after some changes. Lines are those of the files as they were read.
@@ -144,7 +147,7 @@ func (e *editor) pool(i int, t Target) {
 		}
 	}
 	after := cmp.Or(e.expected[pool.Command()], pool.Command())
-	e.pools = append(e.pools, outcome{e.count(pool, site, t.Servers), e.gpus(pool, site, cmp.Or(t.GPU, site.GPU), after.GPUs())})
+	e.pools = append(e.pools, outcome{e.count(pool, site, t.Servers), e.gpus(pool, site, t.Simulated, after.GPUs())})
 	if t.GPU != "" && t.GPU != site.GPU {
 		where := leader.node
 		if site.selection.at.exists() {
@@ -257,7 +260,7 @@ func (e *editor) count(pool *servercmd.Pool, site *Site, want int) int {
 }
 
 // gpus gives each server so many GPUs, and returns those of each pod in the result.
-func (e *editor) gpus(pool *servercmd.Pool, site *Site, gpu string, want int) int {
+func (e *editor) gpus(pool *servercmd.Pool, site *Site, gpu *hardware.GPU, want int) int {
 	first := site.workloads[0]
 	leader := first.leader()
 	changed := want != pool.Command().GPUs() || pool.Command().Gaps() != nil
@@ -358,7 +361,8 @@ func differingLines(before, after string) int {
 
 const stepComment = "# reprise: by hand, "
 
-// finish heads a text with the steps by hand, in place of those of an earlier edit, and restores its line ends.
+// finish heads a text with the steps by hand, in place of those of an earlier edit, and restores its
+// line ends and its byte order mark.
 func (s *source) finish(text string, byHand []string) []byte {
 	for strings.HasPrefix(text, stepComment) {
 		_, text, _ = strings.Cut(text, "\n")
@@ -373,6 +377,9 @@ func (s *source) finish(text string, byHand []string) []byte {
 	text = head.String() + text
 	if s.crlf {
 		text = strings.ReplaceAll(text, "\n", "\r\n")
+	}
+	if s.marked {
+		text = byteOrderMark + text
 	}
 	return []byte(text)
 }

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/script"
 	"github.com/reprise-sim/reprise/latency/hardware"
 )
@@ -145,13 +146,9 @@ func (c *container) selection() (s selection) {
 }
 
 // Holds reports whether the pods of one server can hold so many GPUs of a type. A pod is on one node,
-// which has 4 GPUs of the Grace Blackwell types, and at most 8 of others.
-func (s *Site) Holds(gpu string, gpus int) bool {
-	perNode := 8
-	if strings.HasPrefix(gpu, "gb") {
-		perNode = 4
-	}
-	return gpus%s.Pods == 0 && gpus/s.Pods <= max(perNode, s.GPUsPerPod)
+// which has the usual number of GPUs, or those that the pod has today.
+func (s *Site) Holds(gpu *hardware.GPU, gpus int) bool {
+	return gpus%s.Pods == 0 && gpus/s.Pods <= max(deploy.NodeGPUs(gpu), s.GPUsPerPod)
 }
 
 // releaseImages match the engines' own images. The tags of others need not be an engine's version.

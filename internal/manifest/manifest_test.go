@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/reprise-sim/reprise/internal/servercmd"
+	"github.com/reprise-sim/reprise/latency/predict"
 )
 
 // describe writes a line for each pool, and its notes.
@@ -162,13 +163,44 @@ func TestAFileMeansTheSameHoweverItWasSaved(t *testing.T) {
 				t.Fatalf("%s, form %d: %v", name, i, err)
 			}
 			edit, err := d.Edit(twoByFour)
-			got := describe(d) + strings.TrimSpace(strings.ReplaceAll(string(edit.Text), "\r", ""))
+			text, marked := strings.CutPrefix(string(edit.Text), byteOrderMark)
+			if marked != strings.HasPrefix(saved, byteOrderMark) {
+				t.Errorf("%s, form %d: the result begins with %.8q", name, i, edit.Text)
+			}
+			got := describe(d) + strings.TrimSpace(strings.ReplaceAll(text, "\r", ""))
 			if i == 0 {
 				want = got
 			}
 			if keepsEnds := bytes.Contains(edit.Text, []byte("\r\n")) == strings.Contains(saved, "\r"); err != nil || got != want || !keepsEnds {
 				t.Errorf("%s, form %d: %v\n%q", name, i, err, edit.Text)
 			}
+		}
+	}
+}
+
+func TestAPodHoldsTheGPUsOfOneNode(t *testing.T) {
+	for name, most := range map[string]int{"h100-sxm": 8, "gb200": 4, "mi210": 4, "gh200-96": 1} {
+		gpu, err := predict.GPU(name)
+		if s := (&Site{Pods: 1, GPUsPerPod: 1}); err != nil || !s.Holds(&gpu, most) || s.Holds(&gpu, most+1) {
+			t.Errorf("%s: %v; want at most %d GPUs", name, err, most)
+		}
+	}
+}
+
+func TestTheScriptNamesVariablesThatWereNotRead(t *testing.T) {
+	const pod = "kind: Pod\ncommand: [vllm, serve, M]\n"
+	for text, want := range map[string]bool{
+		pod: false,
+		pod + "envFrom: [{secretRef: {name: keys}}]":                       true,
+		"services:\n  a: {command: vllm serve M, env_file: servers.env}\n": true,
+	} {
+		d, err := Read([]File{{"a.yaml", []byte(text)}}, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		line := new(servercmd.Variables).Line(servercmd.Server{Engine: "vllm", Own: d.Pools[0].Command()})
+		if strings.Contains(fmt.Sprint(line.Notes), "env_file") != want {
+			t.Errorf("%s: %q", text, line.Notes)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -23,12 +24,14 @@ const (
 	MaxSize = 4 << 20
 	// maxExpansion limits what their anchors expand to, and what their variables do.
 	maxExpansion = 8 << 20
+
+	byteOrderMark = "\ufeff"
 )
 
 // File is the text of a manifest or a compose file.
 type File struct {
 	Name string
-	Text []byte // UTF-8 with LF or CRLF
+	Text []byte // UTF-8 with LF or CRLF, and with the byte order mark if it was stored so
 }
 
 // Open reads a file, or standard input for "-".
@@ -46,21 +49,28 @@ func Open(path string) (File, error) {
 	if info, err := stored.Stat(); err == nil && info.IsDir() {
 		return f, fmt.Errorf(`%s: is a folder: want a file, such as the output of "helm template" or "kustomize build"`, f.Name)
 	}
-	r, err := textfile.NewReader(stored)
+	buffered := bufio.NewReader(stored)
+	head, _ := buffered.Peek(len(byteOrderMark)) // a read error comes back with the next Read
+	marked := string(head) == byteOrderMark
+	r, err := textfile.NewReader(buffered)
 	if err == nil {
 		f.Text, err = io.ReadAll(io.LimitReader(r, MaxSize+1))
 	}
 	if err != nil {
 		return f, fmt.Errorf("%s: %w", f.Name, err)
 	}
+	if marked {
+		f.Text = append([]byte(byteOrderMark), f.Text...)
+	}
 	return f, nil
 }
 
 // source is the text of all files as one stream of YAML documents. A [script.Span] is a range of it.
 type source struct {
-	text  string
-	files []extent
-	crlf  bool // the first file ends its lines so
+	text   string
+	files  []extent
+	crlf   bool // the first file ends its lines so
+	marked bool // it begins with a byte order mark
 
 	// strings holds the scalars that are strings without quotes, and would cease to be if a number replaced them.
 	strings map[script.Span]bool
@@ -83,7 +93,9 @@ func newSource(files []File) (*source, error) {
 		if size > MaxSize {
 			return nil, fmt.Errorf("%s: more than %d MiB of text: want only the objects of the servers and their router", f.Name, MaxSize>>20)
 		}
+		text, marked := bytes.CutPrefix(f.Text, []byte(byteOrderMark))
 		if i == 0 {
+			s.marked = marked
 			s.crlf = 2*bytes.Count(f.Text, []byte("\r\n")) > bytes.Count(f.Text, []byte("\n"))
 		} else if strings.HasSuffix(all.String(), "\n") {
 			all.WriteString("---\n")
@@ -91,7 +103,7 @@ func newSource(files []File) (*source, error) {
 			all.WriteString("\n---\n")
 		}
 		from := all.Len()
-		all.Write(textfile.YAML(textfile.Clean(f.Text)))
+		all.Write(textfile.YAML(textfile.Clean(text)))
 		s.files = append(s.files, extent{f.Name, from, all.Len()})
 	}
 	s.text = all.String()

@@ -13,6 +13,7 @@ type expander struct {
 	*source
 	script.Environment
 	compose bool
+	secrets bool // all entries of a Secret are variables too
 	// defaults lists the variables of a compose file whose defaults were taken.
 	defaults []reference
 }
@@ -167,6 +168,7 @@ func newExpander(c *place) *expander {
 		name := from.get("configMapRef", "name")
 		data := c.object.configMap(name.text())
 		e.Open = e.Open || name.exists() && !data.exists()
+		e.secrets = e.secrets || from.get("secretRef").exists()
 		for key, value := range data.entries() {
 			e.Values[from.get("prefix").text()+key] = value.word()
 		}

@@ -111,7 +111,7 @@ func (s *Study) keepsPods(plan *run.Plan) error {
 	}
 	for i, site := range d.Sites {
 		p := &plan.Pools[i]
-		if gpus := int(p.GPUs()); site.Pods == 1 && gpus > d.Pools[i].Command().GPUs() && !site.Holds(p.GPUName(), gpus) {
+		if gpus := int(p.GPUs()); site.Pods == 1 && gpus > d.Pools[i].Command().GPUs() && !site.Holds(p.GPU, gpus) {
 			return &tooSmall{kind: "pods", text: fmt.Sprintf("One pod cannot hold %s; --vary tp tries it anyway.", human.Plural(gpus, "GPU"))}
 		}
 	}

@@ -76,7 +76,7 @@ func (e *editor) sameKind() bool {
 func (e *editor) target(i int) (manifest.Target, error) {
 	p, own, site := &e.best.Plan.Pools[i], e.files.Pools[i], e.files.Sites[i]
 	var model *arch.Model
-	t := manifest.Target{Servers: p.Instances}
+	t := manifest.Target{Servers: p.Instances, Simulated: p.GPU}
 	if p.Sharded != nil {
 		model = p.Sharded.Model
 		if site.GPU != "" || len(e.GPUs) > 1 || e.Axes.Sets(e.fixed, gpuKey) { // otherwise the user only described the nodes
@@ -118,7 +118,7 @@ func (e *editor) engines(i, today int) int {
 	switch divides := p.Instances%today == 0; {
 	case site.Pods > 1 && !divides:
 		e.step("the answer has %s, but each server starts %d across its pods, so the file has more", human.Plural(p.Instances, "instance"), today)
-	case site.Pods == 1 && (!divides || !site.Holds(p.GPUName(), today*int(p.GPUs()))):
+	case site.Pods == 1 && (!divides || !site.Holds(p.GPU, today*int(p.GPUs()))):
 		return 1
 	}
 	return today

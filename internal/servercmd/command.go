@@ -14,6 +14,9 @@ import (
 
 // Command is the parsed command line of a server.
 type Command struct {
+	// UnreadVariables reports that the server gets further variables, whose names are unknown.
+	UnreadVariables bool
+
 	server    *server
 	start     script.Word // the last word before the arguments
 	arguments []Argument

@@ -297,6 +297,9 @@ func (l *Line) takeEnvironment(c *Command) {
 	if inherited != nil {
 		l.note("Of your variables, the servers get these only if you export them: %s.", strings.Join(inherited, ", "))
 	}
+	if c.UnreadVariables {
+		l.note("Your servers also have the variables of envFrom or env_file, which were not read: export those too, above all an API key.")
+	}
 }
 
 // Place says where a server, or its part on one node, runs. Its texts are words of the script.
@@ -313,6 +316,15 @@ type Place struct {
 // distributedPort is where the parts of an SGLang server meet.
 const distributedPort = 5000
 
+const executorFlag = "distributed-executor-backend"
+
+// Spread notes what the command loses on several nodes.
+func (l *Line) Spread() {
+	if l.has(executorFlag) {
+		l.note("The script joins a server's nodes with --nnodes, so it leaves out your --%s.", executorFlag)
+	}
+}
+
 // At returns the assignments of variables that precede the command at a place, and the command.
 func (l *Line) At(p Place) (environment []string, command string) {
 	if p.Devices != "" {
@@ -327,7 +339,7 @@ func (l *Line) At(p Place) (environment []string, command string) {
 	headless := l.server == vllm && p.Rank > 0
 	words := []string{l.server.name, "serve"}
 	for _, a := range l.arguments {
-		if !(p.Nodes > 1 && a.is("distributed-executor-backend") || headless && a.is("api-server-count")) { // vLLM refuses these
+		if !(p.Nodes > 1 && a.is(executorFlag) || headless && a.is("api-server-count")) { // vLLM refuses these
 			words = append(words, l.quoted(a)...)
 		}
 	}

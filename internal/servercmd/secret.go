@@ -41,7 +41,7 @@ func (v *Variables) Required() (list []Variable) {
 var (
 	camelCase  = regexp.MustCompile(`([a-z0-9])([A-Z])`)
 	separators = regexp.MustCompile(`[^A-Za-z0-9]+`)
-	secretPart = regexp.MustCompile(`(?:^|_)(?:(?:API|ACCESS|SECRET)?KEYS?|SECRETS?|PASSW(?:OR)?D|PASSPHRASE|CREDENTIALS?|AUTHORIZATION)(?:_|$)|TOKEN$`)
+	secretPart = regexp.MustCompile(`(?:^|_)(?:(?:API|ACCESS|SECRET)?KEYS?|SECRETS?|PASSW(?:OR)?D|PASSPHRASE|CREDENTIALS?|AUTHORIZATION)(?:_|$)|(?:TOKEN|(?:^|_)(?:AUTH|PAT)|_PWD)$`)
 	shellName  = regexp.MustCompile(`^[A-Za-z_]\w*$`)
 )
 
@@ -95,7 +95,30 @@ func (v *Variables) hide(meaning, value string) string {
 		}
 		return v.standIn(meaning+"_url", "a URL in "+meaning, url)
 	})
-	return v.hideFields(meaning, value)
+	return v.hideTokens(meaning, v.hideFields(meaning, value))
+}
+
+// secretToken matches what is a secret under any name, and captures what precedes it: a bearer token, a
+// JSON Web Token, or a key with the prefix of Hugging Face, OpenAI, GitHub, GitLab or NVIDIA.
+var secretToken = regexp.MustCompile(`(\bBearer +)[\w.~+/=-]+|` +
+	`(^|[^\w./-])(?:hf_[A-Za-z0-9]{20,}|(?:sk-|gh[opsu]_|github_pat_|glpat-|nvapi-)[\w-]{20,}|eyJ[\w-]+\.[\w-]+\.[\w-]+)`)
+
+// hideTokens hides the secrets in a text that their form gives away.
+func (v *Variables) hideTokens(meaning, text string) string {
+	var done strings.Builder
+	last := 0
+	for _, m := range secretToken.FindAllStringSubmatchIndex(text, -1) {
+		from, to := max(m[3], m[5]), m[1]
+		switch {
+		case strings.HasPrefix(text[to:], "/"): // the owner of a model, or a folder
+			continue
+		case to-from == len(text):
+			return v.standIn(meaning, meaning, text)
+		}
+		done.WriteString(text[last:from] + v.standIn(meaning+"_token", "a token in "+meaning, text[from:to]))
+		last = to
+	}
+	return done.String() + text[last:]
 }
 
 var (

@@ -35,6 +35,9 @@ func TestSecretsBecomeVariables(t *testing.T) {
 		`vllm serve M --x '{"a": {"apiKey": "\"PLANTED"}, "keys": ["PLANTED"]}'`:     `--x '{"a": {"apiKey": "'"$X_API_KEY"'"}, "keys": '"$X_KEYS"'}'`,
 		`vllm serve M --x '{"inner": "{\"password\": \"PLANTED\"}"}'`:                `'{"inner": "{\"password\": \"'"$X_PASSWORD"'\"}"}'`,
 		`vllm serve M --x.auth_token PLANTED --y 'a=b,Authorization=Bearer PLANTED'`: `--x.auth_token "$X_AUTH_TOKEN" --y a=b,Authorization="$Y_AUTHORIZATION"`,
+		`HF_PAT=PLANTED vllm serve M --x '{"X-Auth": "PLANTED"}'`:                    `HF_PAT="$HF_PAT" vllm serve M --x '{"X-Auth": "'"$X_X_AUTH"'"}'`,
+		`HF_LOGIN=hf_PLANTEDPLANTEDPLANTED vllm serve M --x 'h: Bearer PLANTED'`:     `HF_LOGIN="$HF_LOGIN" vllm serve M --x 'h: Bearer '"$X_TOKEN"`,
+		`vllm serve sk-a-company-with-a-long-name/M --x a=sk-PLANTEDPLANTEDPLANTED`:  `serve sk-a-company-with-a-long-name/M --x a="$X_TOKEN"`,
 		`vllm serve M --hf-overrides '{"num_key_value_heads": 8}' --spec-tokens 2`:   `--hf-overrides '{"num_key_value_heads": 8}' --spec-tokens 2`,
 	} {
 		line, v, err := lineOf(text)
