@@ -117,16 +117,8 @@ func TraceOfRun(path string, paths []string) (*Trace, error) {
 
 // noteEstimatedSharing tells a run what the tasks of a recording without token ids share.
 func noteEstimatedSharing(source trace.Trace) {
-	h, r := source.Header(), source.Report()
-	if h.Source.Format != "record" || h.Depth == trace.Tokens || r.Tasks < 2 {
-		return
-	}
-	sharing := "its tasks share no prefix"
-	if h.Depth == trace.Blocks {
-		sharing = "what its tasks share is estimated from equal system prompts and cached tokens"
-	}
-	note := "the recording has no token ids, so " + sharing + "; --tokenizer finds what their texts share"
-	if !slices.Contains(r.Notes, note) {
+	r, note := source.Report(), retokenize.SharingNote(source)
+	if note != "" && !slices.Contains(r.Notes, note) {
 		r.Notes = append(r.Notes, note)
 	}
 }

@@ -176,6 +176,24 @@ func TestIDsComeFromTheLocalTokenizerWhereTheServerHasNone(t *testing.T) {
 	}
 }
 
+func TestAnAnswerKeepsItsLeadingSpaceInItsIDs(t *testing.T) {
+	model, err := tokenize.Open("../tokenize/testdata")
+	if err != nil {
+		t.Fatal(err)
+	}
+	spaced, _ := model.Encode(" the", false)
+	if bare, _ := model.Encode("the", false); len(spaced) != 1 || len(bare) != 1 {
+		t.Fatalf("%v and %v: want one token each, so that the count cannot tell them apart", spaced, bare)
+	}
+	answer := `{"choices":[{"message":{"content":" the"},"finish_reason":"length"}],"usage":{"completion_tokens":1}}`
+	s := start(t, script(answer), func(o *record.Options) { o.Tokenizer = model })
+	s.post(chatPath, chatOf("b"))
+	tasks, _, _ := s.finish()
+	if got := flat(one(t, tasks).Output); !slices.Equal(got, []int{int(spaced[0])}) {
+		t.Errorf("output %v, want %v", got, spaced)
+	}
+}
+
 func TestTheOnlyChangeIsToAskForIDs(t *testing.T) {
 	for _, c := range []struct {
 		ask        string

@@ -3,6 +3,7 @@ package record
 import (
 	"encoding/json"
 	"net/http"
+	"slices"
 
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/record/internal/wire"
@@ -50,6 +51,9 @@ func newLookup(c *call, e *journal.Call, found ids) *lookup {
 		l.Replies = []json.RawMessage{a.TrimmedMessage()}
 		if l.OutputTokens >= 0 { // some servers keep the newline before a tool call in the text
 			l.Replies = append(l.Replies, a.ChatMessage())
+		}
+		if len(a.Tools) == 0 && !a.Reasoned() { // all white space is the model's, and a word may be one token with or without it
+			slices.Reverse(l.Replies)
 		}
 	}
 	if len(a.Tools) == 0 {

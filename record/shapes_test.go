@@ -163,6 +163,61 @@ func TestPromptsWithoutIDsShareWhatTheAgentRepeats(t *testing.T) {
 	}
 }
 
+func TestReasoningThatIsNotSentBackIsNoCacheHit(t *testing.T) {
+	const (
+		chatUsage = `"usage":{"prompt_tokens":100,"completion_tokens":305,"completion_tokens_details":{"reasoning_tokens":300}}`
+		usage     = `"usage":{"input_tokens":100,"output_tokens":305}`
+		thinking  = `{"type":"thinking","thinking":"","signature":"x"},`
+		reasoning = `{"type":"reasoning","encrypted_content":"x"},`
+		hidden    = `{"choices":[{"message":{"content":"b"}}],` + chatUsage + `}`
+		shown     = `{"choices":[{"message":{"content":"b","reasoning_content":"hm"}}],` + usage + `}`
+		blocks    = `{"content":[` + thinking + `{"type":"text","text":"b"}],` + usage + `}`
+		items     = `{"output":[` + reasoning + `{"type":"message","role":"assistant","content":"b"}],` + usage + `}`
+		bare      = `{"role":"assistant","content":"b"}`
+	)
+	for _, c := range []struct {
+		name, path, answer, repeated string
+		cached                       int
+		want                         int32
+	}{
+		{"no reasoning", chatPath, `{"choices":[{"message":{"content":"b"}}],` + usage + `}`, bare, 0, 405},
+		{"hidden", chatPath, hidden, bare, 0, 100},
+		{"hidden, but the server has it", chatPath, hidden, bare, 384, 405},
+		{"shown and dropped", chatPath, shown, bare, 0, 100},
+		{"shown and sent back", chatPath, shown, `{"role":"assistant","content":"b","reasoning_content":"hm"}`, 0, 405},
+		{"a block dropped", "/v1/messages", blocks, bare, 0, 100},
+		{"a block sent back", "/v1/messages", blocks, `{"role":"assistant","content":[` + thinking + `{"type":"text","text":"b"}]}`, 0, 405},
+		{"an item dropped", "/v1/responses", items, bare, 0, 100},
+		{"an item sent back", "/v1/responses", items, reasoning + bare, 0, 405},
+	} {
+		field := "messages"
+		if c.path == "/v1/responses" {
+			field = "input"
+		}
+		second := fmt.Sprintf(`{"usage":{"prompt_tokens":2000,"completion_tokens":1,"prompt_tokens_details":{"cached_tokens":%d}},`+
+			`"choices":[{"message":{"content":"d"}}],"content":[{"type":"text","text":"d"}],"output":[]}`, c.cached)
+		s := start(t, script(c.answer, second))
+		s.post(c.path, fmt.Sprintf(`{"model":"m",%q:[{"role":"user","content":"a"}]}`, field))
+		s.post(c.path, fmt.Sprintf(`{"model":"m",%q:[{"role":"user","content":"a"},%s,{"role":"user","content":"c"}]}`, field, c.repeated))
+		all, _, _ := s.finish()
+		if last := all[0].Nodes[len(all[0].Nodes)-1]; last.Keep != c.want {
+			t.Errorf("%s: the second prompt keeps %d tokens, want %d", c.name, last.Keep, c.want)
+		}
+	}
+}
+
+func TestEachAPIKeepsItsFormOfAnEqualSystemPrompt(t *testing.T) {
+	s := start(t, script(`{"content":[{"type":"text","text":"b"}],`+counted+`}`, says("d")))
+	s.post("/v1/messages", `{"model":"m","system":"Be brief.","messages":[{"role":"user","content":"a"}]}`)
+	s.post(chatPath, `{"model":"m","messages":[{"role":"system","content":"Be brief."},{"role":"user","content":"c"}]}`)
+	all, _, _ := s.finish()
+	for i, path := range []string{"system.0", "system.0.content"} {
+		if text := all[i].Nodes[0].Details.Messages; gjson.GetBytes(text, path).Str != "Be brief." {
+			t.Errorf("%s: want the system prompt at %s", text, path)
+		}
+	}
+}
+
 func TestHiddenReasoningIsCounted(t *testing.T) {
 	for _, c := range []struct {
 		path, answer string

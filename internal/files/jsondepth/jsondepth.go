@@ -12,19 +12,35 @@ func OK(text []byte) bool {
 	if bytes.Count(text, []byte("["))+bytes.Count(text, []byte("{")) <= Max {
 		return true
 	}
-	depth, quoted := 0, false
+	depth := 0
 	for i := 0; i < len(text) && depth <= Max; i++ {
-		switch c := text[i]; {
-		case c == '"':
-			quoted = !quoted
-		case quoted && c == '\\':
-			i++
-		case quoted:
-		case c == '[' || c == '{':
+		switch text[i] {
+		case '"':
+			i = closingQuote(text, i)
+		case '[', '{':
 			depth++
-		case c == ']' || c == '}':
+		case ']', '}':
 			depth = max(0, depth-1)
 		}
 	}
 	return depth <= Max
+}
+
+// closingQuote returns where the string that opens at a position ends, or the length of text. Prompts
+// are mostly strings, so it searches instead of reading each byte.
+func closingQuote(text []byte, at int) int {
+	for {
+		n := bytes.IndexByte(text[at+1:], '"')
+		if n < 0 {
+			return len(text)
+		}
+		at += n + 1
+		backslashes := 0
+		for text[at-1-backslashes] == '\\' {
+			backslashes++
+		}
+		if backslashes%2 == 0 {
+			return at
+		}
+	}
 }

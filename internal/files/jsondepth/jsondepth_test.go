@@ -17,6 +17,9 @@ func TestOnlyOpenBracketsOutsideStringsCount(t *testing.T) {
 		{"siblings", strings.Repeat("{},", 2*Max), true},
 		{"inside a string", `"\"` + deep + `"`, true},
 		{"after an escaped backslash", `"\\"` + deep, false},
+		{"after three backslashes", `"\\\"` + deep + `"`, true},
+		{"after an empty string", `""` + deep, false},
+		{"in a string without an end", `"` + deep + `\"`, true},
 		{"after unmatched closing brackets", "]]" + deep, false},
 	} {
 		if got := OK([]byte(c.text)); got != c.want {

@@ -42,7 +42,7 @@ func (a *Account) notes() (notes []string) {
 	add(a.Rewritten > 0, "%d of %d later calls lose the end of their earlier context (%.1f %% of all prompt tokens): the template or the agent rewrites it",
 		a.Rewritten, a.Later, percent(c.rewritten, a.TargetInput))
 	lostInput, lostOutput := percent(c.lostInput, a.SourceInput), percent(c.lostOutput, a.SourceOutput)
-	add(lostInput >= 100*notableLoss, "prompts lose %.0f %% of their recorded tokens: this tokenizer needs fewer, or the server added text, as for its own tools", lostInput)
-	add(lostOutput >= 100*notableLoss, "outputs lose %.0f %% of their recorded tokens: this tokenizer needs fewer, or the trace lacks their text, as for hidden reasoning without a count", lostOutput)
+	add(lostInput >= 100*notableLoss, "prompts lose %.0f %% of their recorded tokens, not counting those that grow: this tokenizer needs fewer, or the server added text, as for its own tools", lostInput)
+	add(lostOutput >= 100*notableLoss, "outputs lose %.0f %% of their recorded tokens, not counting those that grow: this tokenizer needs fewer, or the trace lacks their text, as for hidden reasoning without a count", lostOutput)
 	return notes
 }

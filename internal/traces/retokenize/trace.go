@@ -46,8 +46,23 @@ func Trace(source trace.Trace, target *Target) (*Result, error) {
 		return nil, r.refusal()
 	}
 	r.report.Calls, r.report.InputTokens, r.report.OutputTokens = r.Total.Calls, r.Total.TargetInput, r.Total.TargetOutput
-	r.report.Notes = slices.Concat(r.report.Notes, r.notes())
+	outdated := SharingNote(source)
+	r.report.Notes = slices.DeleteFunc(slices.Concat(r.report.Notes, r.notes()), func(note string) bool { return note == outdated })
 	return r, nil
+}
+
+// SharingNote says what the tasks of a recording without token ids share until it is converted. It is
+// empty for other traces.
+func SharingNote(source trace.Trace) string {
+	h := source.Header()
+	if h.Source.Format != "record" || h.Depth == trace.Tokens || source.Report().Tasks < 2 {
+		return ""
+	}
+	sharing := "its tasks share no prefix"
+	if h.Depth == trace.Blocks {
+		sharing = "what its tasks share is estimated from equal system prompts and cached tokens"
+	}
+	return "the recording has no token ids, so " + sharing + "; --tokenizer finds what their texts share"
 }
 
 // add counts a converted task, which is nil if it was refused.

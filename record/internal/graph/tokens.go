@@ -149,8 +149,7 @@ func kept(it, o *item) (from *item, tokens int32) {
 	cached := min(max(it.call.Cached, 0), it.inputTokens)
 	if repeats(it, o) {
 		tokens = o.inputTokens + o.outputTokens
-		lacksReasoning := o.call.Hidden > 0 && it.inputTokens < tokens
-		if it.matchedBy == Talked || it.matchedBy == Dropped || lacksReasoning {
+		if it.matchedBy == Talked || it.matchedBy == Dropped || lacksReasoning(it, o) {
 			tokens = o.inputTokens
 		}
 		return o, min(tokens, it.inputTokens)
@@ -170,6 +169,17 @@ func kept(it, o *item) (from *item, tokens int32) {
 		break
 	}
 	return o, min(cached, o.inputTokens+o.outputTokens)
+}
+
+// lacksReasoning reports whether a prompt repeats o's answer without the reasoning before it, so that it
+// shares none of o's output.
+func lacksReasoning(it, o *item) bool {
+	now, then := it.call.Talk, o.call.Talk
+	known := now != nil && then != nil
+	reasoned := o.call.Hidden > 0 || known && then.Reasoned
+	isTooShort := it.inputTokens < o.inputTokens+o.outputTokens
+	isStripped := known && now.Stripped && it.matchedBy != Response && it.call.Cached <= o.inputTokens
+	return reasoned && (isTooShort || isStripped)
 }
 
 // repeats reports whether a request starts with all of o's. Its conversation must be joined.

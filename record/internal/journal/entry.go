@@ -192,6 +192,10 @@ type Talk struct {
 	// same digest of the response, or 0 if that is empty.
 	Said   []uint64 `json:"said,omitempty"`
 	Answer uint64   `json:"answer,omitempty"`
+	// Reasoned is set if the response has reasoning, shown or hidden. Stripped is set if the request's
+	// last assistant message has none.
+	Reasoned bool `json:"reasoned,omitempty"`
+	Stripped bool `json:"stripped,omitempty"`
 	// The first Keep messages come from call Base and include Answered tool results. If Cut is set,
 	// Chain, Roles and Answers omit these messages.
 	Base     int64 `json:"base,omitempty"`

@@ -45,6 +45,8 @@ func (b *Book) Entry(q *wire.Request, a *wire.Reply) *journal.Talk {
 		Base: known.seq, Keep: known.messages, Said: q.Said(comparedAnswers), Answer: q.Answer(a), Copied: copied(q, a),
 	}
 	t.Preamble, t.Bytes = q.Sizes()
+	t.Reasoned = a.Reasoned()
+	t.Stripped = q.Stripped()
 	b.listen(q, t)
 	if !strings.ContainsRune(t.Roles[:known.messages], wire.Assistant) {
 		t.Quotes = append(t.Quotes, b.outputs.summaries(q, !b.shared[t.System.Digest])...)

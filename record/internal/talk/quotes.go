@@ -102,7 +102,7 @@ func copied(q *wire.Request, a *wire.Reply) bool {
 		return false
 	}
 	return slices.ContainsFunc(slices.Concat(q.System, q.Messages[:1], q.Messages[max(1, len(q.Messages)-1):]), func(m wire.Message) bool {
-		return slices.ContainsFunc(m.Heard(), func(h wire.Heard) bool { return h.Result == "" && strings.Contains(h.Text, text) })
+		return m.Role != wire.Tool && slices.ContainsFunc(m.Heard(), func(h wire.Heard) bool { return strings.Contains(h.Text, text) })
 	})
 }
 

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/tidwall/gjson"
@@ -69,3 +70,36 @@ func Visible(text string) string {
 
 // Text returns the text of an assistant message.
 func (m *Message) Text() string { return m.assistant.text }
+
+// Reasoned reports whether the response has reasoning, shown or hidden.
+func (a *Reply) Reasoned() bool { return a.reasoning.Len() > 0 || a.Hidden() > 0 }
+
+var (
+	// reasoningFields hold reasoning in a chat message: vLLM's and DeepSeek's text, OpenRouter's and
+	// LiteLLM's blocks, and Gemini's signature.
+	reasoningFields = []string{"reasoning", "reasoning_content", "reasoning_details.0", "thinking_blocks.0", "tool_calls.0.extra_content"}
+	// reasoningKinds are the types of the blocks and items that hold reasoning, or may refer to it.
+	reasoningKinds = []string{"thinking", "redacted_thinking", "reasoning", "item_reference"}
+)
+
+// Stripped reports whether the request repeats its last answer without any reasoning.
+func (r *Request) Stripped() bool {
+	for _, m := range slices.Backward(r.Messages) {
+		if m.Role == Assistant {
+			return !hasReasoning(gjson.Parse(m.Raw))
+		}
+	}
+	return false
+}
+
+// hasReasoning inspects an assistant message, or the list of a response's items.
+func hasReasoning(message gjson.Result) bool {
+	parts := message
+	if message.IsObject() {
+		if slices.ContainsFunc(reasoningFields, func(name string) bool { return message.Get(name).String() != "" }) {
+			return true
+		}
+		parts = message.Get("content")
+	}
+	return parts.IsArray() && slices.ContainsFunc(parts.Array(), func(p gjson.Result) bool { return slices.Contains(reasoningKinds, p.Get("type").Str) })
+}

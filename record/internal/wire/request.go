@@ -84,8 +84,13 @@ func ParseRequest(api API, body []byte, salt uint64) *Request {
 	return r
 }
 
-// SystemDigest returns the digest of the leading system messages, or 0 if there are none.
-func (r *Request) SystemDigest() (digest uint64) {
+// SystemDigest returns the digest of the leading system messages, or 0 if there are none. It depends on
+// the API, because a journal has the text of a digest only once, and each API writes it in its own form.
+func (r *Request) SystemDigest() uint64 {
+	if len(r.System) == 0 {
+		return 0
+	}
+	digest := xxh3.HashStringSeed(string(r.API), r.salt)
 	for i := range r.System {
 		digest = link(digest, r.System[i].digest, r.salt)
 	}
