@@ -7,6 +7,8 @@ type Scratch struct {
 	words  []uint64
 	packed bool
 	known  map[*Seq][]uint64 // by milestone: words of leading blocks, at least of those that it keeps
+	older  map[*Seq][]uint64 // what was known before the last few turns; the sessions that have ended stay here
+	turns  int               // since known was begun
 }
 
 const (
@@ -14,6 +16,8 @@ const (
 	milestone = 16
 	// maxKnown bounds the sessions that a Scratch remembers.
 	maxKnown = 1024
+	// A session is forgotten after one or two generations of so many turns, in which it had none.
+	generation = 2 * maxKnown
 )
 
 // name appends the words of s to dst, which must be empty if they are packed.
@@ -27,6 +31,12 @@ func (c *Scratch) name(s *Seq, dst []uint64, size int, packed bool) []uint64 {
 	}
 	if size != c.size || packed != c.packed || len(c.known) > maxKnown {
 		c.known = nil
+		c.older = nil
+	}
+	if c.turns == generation {
+		c.older = c.known
+		c.known = nil
+		c.turns = 0
 	}
 	c.packed = packed
 	if !remembers {
@@ -40,6 +50,7 @@ func (c *Scratch) name(s *Seq, dst []uint64, size int, packed bool) []uint64 {
 		c.known = map[*Seq][]uint64{}
 	}
 	c.known[newest] = c.words
+	c.turns++
 	return append(dst, c.words...)
 }
 
@@ -49,10 +60,14 @@ func (c *Scratch) recall(m *Seq, size int) (tokens int) {
 	c.words = nil
 	for ; m.depth > 0; m = m.ancestor(m.depth - milestone) {
 		words, blocks := c.known[m], m.keep/size
+		if words == nil {
+			words = c.older[m]
+		}
 		if words == nil || blocks == 0 {
 			continue
 		}
 		delete(c.known, m)
+		delete(c.older, m)
 		if c.packed {
 			c.words = Packed(words).Runs(0, blocks)
 			c.words[len(c.words)-2] = uint64(blocks)
