@@ -296,15 +296,18 @@ func (r *Report) countMeasured(n *Node) {
 }
 
 // Remarks returns the notes to show the user, one per line.
-func (r *Report) Remarks() (lines []string) {
+func (r *Report) Remarks() []string { return r.RemarksOn("trace") }
+
+// RemarksOn is like [Report.Remarks] for one of several traces, whose name starts each line.
+func (r *Report) RemarksOn(name string) (lines []string) {
 	if r.OutOfOrder > 0 {
-		lines = append(lines, fmt.Sprintf("trace: %s out of order: sorted by time", human.Plural(r.OutOfOrder, "row")))
+		lines = append(lines, fmt.Sprintf("%s: %s out of order: sorted by time", name, human.Plural(r.OutOfOrder, "row")))
 	}
 	for _, l := range r.LeftOut {
-		lines = append(lines, fmt.Sprintf("trace: %s left out: %s", human.Plural(l.Rows, "row"), l.Reason))
+		lines = append(lines, fmt.Sprintf("%s: %s left out: %s", name, human.Plural(l.Rows, "row"), l.Reason))
 	}
 	for _, n := range r.Notes {
-		lines = append(lines, "trace: "+n)
+		lines = append(lines, name+": "+n)
 	}
 	return lines
 }

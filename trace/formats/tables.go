@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
@@ -65,7 +64,9 @@ func init() {
 
 // sheetAs opens a plain table under its publisher's format name. origin describes time 0.
 func sheetAs(name, origin string, inputs []*trace.Input, o Options) (trace.Trace, error) {
-	t, err := sheet.OpenWith(inputs, o.forLog())
+	options := o.forLog()
+	options.Seconds = true
+	t, err := sheet.OpenWith(inputs, options)
 	if err != nil {
 		return nil, err
 	}
@@ -74,8 +75,5 @@ func sheetAs(name, origin string, inputs []*trace.Input, o Options) (trace.Trace
 	if name == "azure" && h.Reading.Unit == "dates" {
 		h.Reading.Unit = "date and time, 100 ns"
 	}
-	r := *t.Report()
-	// The publisher documents the unit, so drop the note about guessing it.
-	r.Notes = slices.DeleteFunc(r.Notes, func(note string) bool { return strings.Contains(note, "has no unit: read as seconds") })
-	return &tasks.Derived{Head: h, Counts: r, Open: t.Tasks}, nil
+	return &tasks.Derived{Head: h, Counts: *t.Report(), Open: t.Tasks}, nil
 }

@@ -58,7 +58,8 @@ func (f *format) describeFile(one *file, s *sums, report *trace.Report) {
 		addNote(report, nil, "all rows have one session but many traces, so it is taken for no conversation (--sharing sessions reads it as one)")
 	}
 	one.noteChoices(report)
-	one.noteGuesses(report, f.options.TimeUnit != "")
+	documented := f.options.Seconds && one.stated == nil && one.clock.unit == seconds
+	one.noteGuesses(report, f.options.TimeUnit != "" || documented)
 	if one.id >= 0 && !f.keepIDs {
 		addNote(report, &report.Minor, "request_id has duplicates: requests are named after their lines")
 	}
@@ -84,8 +85,8 @@ func (f *file) partition() string {
 	return strings.Join(folders, "/")
 }
 
-// noteGuesses adds a note for each assumption about the file's times. chosen says that the user
-// stated their unit.
+// noteGuesses adds a note for each assumption about the file's times. chosen says that the user or
+// the publisher stated their unit.
 func (f *file) noteGuesses(r *trace.Report, chosen bool) {
 	if f.clock.unit != nil && !chosen && r.LastMs > r.FirstMs {
 		spans := fmt.Sprintf("read as %v, which spans %s", f.clock, span(r.LastMs-r.FirstMs))

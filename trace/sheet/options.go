@@ -21,6 +21,8 @@ type Options struct {
 	Plain bool
 	// Milliseconds is the unit to guess for times that count from the start, in place of seconds.
 	Milliseconds bool
+	// Seconds says that the publisher documents seconds, so that reading the times so is no guess.
+	Seconds bool
 
 	besideBlockIDs bool // another reader takes the rows' hash_ids
 }

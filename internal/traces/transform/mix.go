@@ -46,9 +46,7 @@ func Mix(traces []trace.Trace, labels []string, o MixOptions) (trace.Trace, erro
 		if err := trace.Each(t, func(task *trace.Task) error { m.noteNames(i, task); return nil }); err != nil {
 			return nil, err
 		}
-		for _, line := range t.Report().Remarks() {
-			m.Counts.Notes = append(m.Counts.Notes, labels[i]+strings.TrimPrefix(line, "trace"))
-		}
+		m.Counts.Notes = append(m.Counts.Notes, t.Report().RemarksOn(labels[i])...)
 		for _, f := range t.Report().Files {
 			f.Mark = m.prefixes[i] + f.Mark
 			m.Counts.Files = append(m.Counts.Files, f)
