@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"fmt"
 	"os"
 	"strings"
 
@@ -77,12 +78,46 @@ func groupedFlags(cmd *cobra.Command) string {
 	return strings.TrimSpace(strings.Join(sections, "\n"))
 }
 
-func init() { cobra.AddTemplateFunc("groupedFlags", groupedFlags) }
-
-// showGroups makes the help of all commands list flags by group.
+// showGroups makes the help of all commands list flags by group. It uses no template of cobra's, with
+// which the linker would keep every exported method of the program: 6 MB of the binary and of its memory.
 func showGroups(root *cobra.Command) {
-	const plain = "Flags:\n{{.LocalFlags.FlagUsages | trimTrailingWhitespaces}}"
-	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), plain, "{{groupedFlags .}}", 1))
+	root.SetUsageFunc(func(cmd *cobra.Command) error {
+		_, err := fmt.Fprintln(cmd.OutOrStderr(), strings.Join(usageSections(cmd), "\n\n"))
+		return err
+	})
+}
+
+// usageSections returns the parts of a command's help that follow its description.
+func usageSections(cmd *cobra.Command) []string {
+	forms := "Usage:"
+	if cmd.Runnable() {
+		forms += "\n  " + cmd.UseLine()
+	}
+	if cmd.HasAvailableSubCommands() {
+		forms += "\n  " + cmd.CommandPath() + " [command]"
+	}
+	sections := []string{forms}
+	if cmd.HasExample() {
+		sections = append(sections, "Examples:\n"+cmd.Example)
+	}
+	for _, group := range append(cmd.Groups(), &cobra.Group{Title: "Available Commands:"}) {
+		list := ""
+		for _, sub := range cmd.Commands() {
+			if listed := sub.IsAvailableCommand() || sub.Name() == "help"; listed && sub.GroupID == group.ID {
+				list += fmt.Sprintf("\n  %-*s %s", sub.NamePadding(), sub.Name(), sub.Short)
+			}
+		}
+		if list != "" {
+			sections = append(sections, group.Title+list)
+		}
+	}
+	if cmd.HasAvailableLocalFlags() {
+		sections = append(sections, groupedFlags(cmd))
+	}
+	if cmd.HasAvailableSubCommands() {
+		sections = append(sections, fmt.Sprintf("Use \"%s [command] --help\" for more information about a command.", cmd.CommandPath()))
+	}
+	return sections
 }
 
 // addCommands adds commands under a heading of the root's help.
