@@ -286,7 +286,7 @@ func (f *fitter) longestRequestTime(i int) float64 {
 		return ttftMs
 	}
 	engineMs := measured.Quantiles(now.times, fastest).TTFTMs - now.frontMs
-	return ttftMs - min(max(engineMs, 0), ttftMs)/2
+	return ttftMs - float64(min(max(engineMs, 0), ttftMs)/2)
 }
 
 // quantileOf returns a quantile of a load's times, or the medians of a summary.

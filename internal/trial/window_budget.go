@@ -43,7 +43,7 @@ func newWindowBudget(s *Spec, abort func()) *windowBudget {
 // begin takes the window and the calls that a simulation has drawn.
 func (b *windowBudget) begin(s *run.Simulation) {
 	w := &s.Plan().Window
-	b.startMs = 1000 * *w.WarmUp.Seconds
+	b.startMs = float64(1000 * *w.WarmUp.Seconds)
 	b.endMs = b.startMs + float64(1000**w.Seconds)
 	b.calls = s.Calls()
 }

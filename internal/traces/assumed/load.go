@@ -66,7 +66,7 @@ func (t *Traffic) Load(a *workload.Settings, w *metrics.Window, seed uint64, who
 	if a.Rate != nil {
 		return t.atRate(*a.Rate*scale, a, w, seed, whole)
 	}
-	slots := scale * float64(*cmp.Or(a.Users, a.Concurrency, a.MaxInFlight))
+	slots := float64(scale * float64(*cmp.Or(a.Users, a.Concurrency, a.MaxInFlight)))
 	turnS := t.callS()
 	if a.Users != nil {
 		turnS += t.PauseS
