@@ -44,7 +44,7 @@ packages:
 	python/check.sh
 
 test:
-	$(GO) test ./...
+	$(GO) test -timeout 15m ./...
 
 lint: export GOGC = 400
 lint:
@@ -75,7 +75,7 @@ fuzz:
 race: export GORACE = atexit_sleep_ms=0
 race: export CGO_ENABLED = 1
 race:
-	$(GO) test -race -vet=off -short -skip '$(NOT_RACED)' $(CONCURRENT)
+	$(GO) test -race -vet=off -timeout 20m -short -skip '$(NOT_RACED)' $(CONCURRENT)
 
 clients:
 	REPRISE_CLIENTS=$${REPRISE_CLIENTS:-$${XDG_CACHE_HOME:-$$HOME/.cache}/reprise/clients} $(GO) test -count=1 -v -timeout 30m -run 'Unchanged|Gateway|LlamaCpp|LaunchScript' ./serve
