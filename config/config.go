@@ -154,8 +154,9 @@ func (t *Trace) Validate() error {
 	} else {
 		p.Check(len(t.Path) > 0 && !slices.Contains(t.Path, ""), "path", "not set", "the file of a trace, here or by --trace FILE; without a log, --input, --output and --cached describe the traffic")
 	}
-	known := append([]string{"auto"}, formats.Names()...)
-	p.Check(slices.Contains(known, t.Format), "format", t.Format, "one of "+invalid.Among(t.Format, known, "reprise catalog formats"))
+	if known := append([]string{"auto"}, formats.Names()...); !slices.Contains(known, t.Format) { // finding the nearest names is slow
+		p.Check(false, "format", t.Format, "one of "+invalid.Among(t.Format, known, "reprise catalog formats"))
+	}
 	if t.BlockSize != nil {
 		p.Check(*t.BlockSize > 0, "block_size", *t.BlockSize, "a number of tokens above 0, or null")
 	}
