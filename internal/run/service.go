@@ -47,6 +47,7 @@ type Options struct {
 	Task func(startMs float64, good bool)
 
 	Variation Variation // of the traffic
+	Scalings  *Scalings // shared with other runs; it may be nil
 
 	alone    workload.Option // set in the run that measures each task alone
 	rowsOnly bool            // see [Rows]

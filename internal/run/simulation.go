@@ -79,10 +79,11 @@ func (s *Simulation) prepare(t trace.Trace) (err error) {
 	if err := s.countExperts(t); err != nil {
 		return err
 	}
+	given := t
 	if t, err = workload.Drawn(t, p.Arrival.DrawnArrivals(), p.Seed); err != nil {
 		return err
 	}
-	if s.trace, err = workload.Scaled(t, p.Arrival, p.Limits, p.Seed); err != nil {
+	if s.trace, err = s.options.Scalings.scaled(given, t, p); err != nil {
 		return err
 	}
 	if s.trace, err = s.options.Variation.apply(s.trace, p.Arrival.Speedup); err != nil {

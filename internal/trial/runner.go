@@ -32,6 +32,8 @@ type Runner struct {
 	ranks *semaphore.Weighted // limits both the running trials and their memory
 	store *Store
 
+	scalings run.Scalings
+
 	mu    sync.Mutex
 	done  int
 	known map[string]func() (*study.Trial, error) // by digest
@@ -81,7 +83,7 @@ func (r *Runner) Rows(ctx context.Context, p *run.Plan, t trace.Trace, row func(
 	}
 	defer release()
 	defer r.Count()
-	end, err := run.Rows(ctx, p, t, run.Options{Workers: 1, Row: row, Task: task})
+	end, err := run.Rows(ctx, p, t, run.Options{Workers: 1, Row: row, Task: task, Scalings: &r.scalings})
 	return end.ClockMs, cmp.Or(ctx.Err(), input.Unchanged(), err)
 }
 
@@ -145,7 +147,7 @@ func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
 	running, abort := context.WithCancel(ctx)
 	defer abort()
 	scorer := NewScorer(s.Plan.SLA, s.Target)
-	options := run.Options{Workers: 1, Row: scorer.Add, Task: scorer.Task, NoSources: true}
+	options := run.Options{Workers: 1, Row: scorer.Add, Task: scorer.Task, NoSources: true, Scalings: &r.scalings}
 	options.Variation = s.Variation
 	budget := newBudget(s, abort)
 	if budget != nil {

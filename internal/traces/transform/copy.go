@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
@@ -22,6 +23,7 @@ type Pool struct {
 
 	preambles map[*trace.Task][]*preamble // by node, for the tasks that have some
 	ownIDs    map[*trace.Task][]uint32    // the vocabularies of the other tasks, once they were copied
+	mu        sync.Mutex                  // guards ownIDs, so that several passes may make copies at once
 
 	blocks       *tasks.Blocks    // nil if the trace has only lengths
 	group        []int            // by task: its conversation
@@ -138,6 +140,8 @@ func stamp(tokens []uint32, at, number int, vocabulary []uint32) []uint32 {
 
 // ownVocabulary returns the vocabulary of a task that is a conversation by itself.
 func (p *Pool) ownVocabulary(t *trace.Task) []uint32 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	if p.ownIDs[t] == nil {
 		p.ownIDs[t] = slices.Clone(vocabulary(t))
 	}
