@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servercmd"
 	"github.com/reprise-sim/reprise/internal/sweep"
 )
 
@@ -166,6 +167,7 @@ func (b *builder) addWhole(f *family, router choice, start *startUp) {
 	}
 	budgetKey := budgetKeyOf(f.base)
 	h.scout = b.scouts(router) && (b.Axes != nil || h.labels[budgetKey] != strconv.Itoa(middleBudget))
+	h.otherRouter = b.isOtherRouter(router)
 	same := maps.Clone(h.labels)
 	if same[budgetKey] == defaultValue && b.Axes == nil {
 		same[budgetKey] = strconv.Itoa(h.pools[0].TokenBudget())
@@ -186,6 +188,12 @@ func (b *builder) scouts(router choice) bool {
 	return router.set == nil || b.pins != nil || router.labels[routerKey] == b.likeliestRouter()
 }
 
+// isOtherRouter reports whether a choice is one of the default routers that only pick a rank, and not the
+// one with which the scouts run.
+func (b *builder) isOtherRouter(router choice) bool {
+	return b.searchesDefaults() && !b.scouts(router) && servercmd.HasPolicy(router.labels[routerKey])
+}
+
 // addPairs adds a shape for each prefill part with each decode part.
 func (b *builder) addPairs(f *family, routers, prefills, decodes []choice) {
 	own, others := b.parts(f, prefillSection, prefills), b.parts(f, decodeSection, decodes)
@@ -194,10 +202,12 @@ func (b *builder) addPairs(f *family, routers, prefills, decodes []choice) {
 			p := *plain
 			p.choice = router.and(p.choice)
 			p.scout = b.scouts(router)
+			p.otherRouter = b.isOtherRouter(router)
 			for _, d := range others {
 				both := p.and(d.choice)
 				h := &shape{labels: f.and(both).labels, parts: [2]*part{&p, d}, pools: []*run.Pool{p.pool, d.pool}, repairs: slices.Concat(p.repair, d.repair)}
 				h.kind = pairedPools
+				h.otherRouter = p.otherRouter
 				h.scout = p.scout && (!b.searchesDefaults() || p.pool.Layout() == d.pool.Layout())
 				b.add(h, f.base, router, both.set)
 			}
@@ -233,6 +243,7 @@ func (b *builder) parts(f *family, section string, own []choice) (list []*part) 
 func (b *builder) add(h *shape, base *config.Base, router choice, assignments []keys.Assignment) bool {
 	h.gpu = gpuOf(h.pools)
 	h.levers = b.levers
+	h.byChance = h.otherRouter && slices.Contains(drawingRouters, router.labels[routerKey])
 	h.advisory = b.isAdvisory(base, router, h.labels)
 	err := b.keepsPods(h.pools)
 	if gpus, _ := smallest(h).size(); err == nil && gpus > b.MaxGPUs {

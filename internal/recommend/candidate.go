@@ -52,6 +52,17 @@ func (c candidate) with(pool, n int) candidate {
 	return c
 }
 
+// isRedundant reports whether a candidate has a single rank in each pool, and runs as another does whose
+// router is the usual one.
+func (c candidate) isRedundant() bool {
+	for pool, p := range c.pools {
+		if c.counts[pool]*p.Engine.DPSize > 1 {
+			return false
+		}
+	}
+	return c.otherRouter
+}
+
 // candidateKey is equal for equal candidates.
 type candidateKey struct {
 	*shape
@@ -163,6 +174,17 @@ type outcome struct {
 
 func (o *outcome) attainment() float64 { return *cmp.Or(o.Attainment, new(-1.0)) }
 
+// The prices of a million tokens in a summary.
+const (
+	outputPrice = "scaling.per_million_output_tokens.usd"
+	tokenPrice  = "scaling.per_million_tokens.usd"
+)
+
+// billedMs returns the time for which the fleet of a whole run was paid.
+func (o *outcome) billedMs() float64 {
+	return 3600e3 * o.Figure("scaling.gpu_hours") / float64(o.gpus())
+}
+
 // better returns the better of two outcomes that meet the target, or nil if neither does. Either may be nil.
 func better(a, b *outcome) *outcome {
 	if a != nil && !a.meets {
@@ -178,10 +200,15 @@ func better(a, b *outcome) *outcome {
 // can win, without buckets, for which no router exists, with fewer levers, a measured one, and one pool.
 // The higher attainment and the order of the axes decide the rest.
 func inOrderOfMerit(a, b *outcome) int {
+	return cmp.Or(cmp.Compare(a.cost(), b.cost()), simplerFirst(a, b))
+}
+
+// simplerFirst is [inOrderOfMerit] for equal costs.
+func simplerFirst(a, b *outcome) int {
 	ranks := func(o *outcome) []int {
 		return []int{rank(o.advisory), rank(o.kind == severalBuckets), len(o.levers), rank(!o.measured), int(o.kind)}
 	}
-	return cmp.Or(cmp.Compare(a.cost(), b.cost()), slices.Compare(ranks(a), ranks(b)), cmp.Compare(b.attainment(), a.attainment()), inGridOrder(a.candidate, b.candidate))
+	return cmp.Or(slices.Compare(ranks(a), ranks(b)), cmp.Compare(b.attainment(), a.attainment()), inGridOrder(a.candidate, b.candidate))
 }
 
 func rank(worse bool) int {
@@ -198,7 +225,7 @@ func (s *search) fleet(o *outcome) *study.Fleet {
 	}
 	f := &study.Fleet{
 		System: o.System(), Deployments: o.Deployments(), GPUs: *cmp.Or(o.GPUs, new(0.0)), USDPerHour: o.USDPerHour,
-		USDPerMillion: study.Known(o.Figure("scaling.per_million_output_tokens.usd")), USDPerMillionTokens: study.Known(o.Figure("scaling.per_million_tokens.usd")),
+		USDPerMillion: study.Known(o.Figure(outputPrice)), USDPerMillionTokens: study.Known(o.Figure(tokenPrice)),
 		Attainment: o.Attainment, Meets: o.meets, Saturated: o.Saturated, WorstWindow: o.WorstWindow, LongPrompts: o.LongPrompts, Misses: o.Misses, Digest: o.Digest,
 		Load: o.Load,
 	}

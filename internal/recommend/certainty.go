@@ -13,13 +13,14 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/sweep"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/workload"
 )
 
 // beyond is how many times --max-gpus the fleets that check the winner may have.
 const beyond = 4
 
 // sensitivity sizes the best fleet's shape for faster, slower and uncalibrated passes.
-func (s *search) sensitivity(ctx context.Context, best *outcome, a *Answer) (found metrics.Findings, err error) {
+func (c *confirmation) sensitivity(ctx context.Context, best *outcome, a *Answer) (found metrics.Findings, err error) {
 	y, pools := &a.Sensitivity, best.point.Plan.Pools
 	speedup := func(factor float64) func(*run.Pool) any {
 		return func(p *run.Pool) any { return cmp.Or(p.Latency.Speedup, 1) * factor }
@@ -27,29 +28,30 @@ func (s *search) sensitivity(ctx context.Context, best *outcome, a *Answer) (fou
 	type change struct {
 		key   string
 		value func(*run.Pool) any
+		size  float64 // a guess, as a multiple of the best fleet
 		into  **study.Fleet
 	}
-	changes := []change{{"latency.speedup", speedup(y.Factor), &y.Faster}, {"latency.speedup", speedup(1 / y.Factor), &y.Slower}}
+	changes := []change{{"latency.speedup", speedup(y.Factor), 1 / y.Factor, &y.Faster}, {"latency.speedup", speedup(1 / y.Factor), y.Factor, &y.Slower}}
 	calibrated := slices.ContainsFunc(pools, func(p run.Pool) bool { return p.UsesRoofline() && !p.Corrected() && p.Latency.Calibration != "off" })
 	if calibrated {
-		changes = append(changes, change{"latency.calibration", func(*run.Pool) any { return "off" }, &y.Uncalibrated})
+		changes = append(changes, change{"latency.calibration", func(*run.Pool) any { return "off" }, 1, &y.Uncalibrated})
 	}
-	err = s.lab.Runner.Each(ctx, len(changes), func(ctx context.Context, i int) error {
-		c, from := changes[i], best.point
-		assignments := []keys.Assignment{set(c.key, c.value(&pools[0]))}
+	err = c.lab.Runner.Each(ctx, len(changes), func(ctx context.Context, i int) error {
+		own, from := changes[i], best.point
+		assignments := []keys.Assignment{set(own.key, own.value(&pools[0]))}
 		for pool, section := range from.Sections {
 			if from.Base.Mentions(section + ".latency") {
-				assignments = append(assignments, set(section+"."+c.key, c.value(&pools[pool])))
+				assignments = append(assignments, set(section+"."+own.key, own.value(&pools[pool])))
 			}
 		}
-		o, err := s.resize(ctx, best.changed(assignments...), best.candidate, upTo(beyond*s.MaxGPUs))
-		*c.into = s.fleet(o)
+		o, err := c.sized(ctx, c.search, best.changed(assignments...), best.times(own.size), upTo(beyond*c.MaxGPUs))
+		*own.into = c.fleet(o)
 		return err
 	})
 	if err != nil || !calibrated {
 		return nil, err
 	}
-	return s.calibrationFinding(a), nil
+	return c.calibrationFinding(a), nil
 }
 
 // calibrationFinding warns if the corrections from measured runs decide the answer.
@@ -117,4 +119,47 @@ func (s *search) cautions(best *outcome, confirmed *study.Confirmation) metrics.
 		found.Join(sweep.IdleWindow(&s.lab.Target)...)
 	}
 	return found
+}
+
+// fragile warns if the best fleet fails with one more instance in each pool. It then passes by a
+// coincidence, such as a router that keeps in step with the traffic.
+func (s *search) fragile(ctx context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
+	larger := candidate{best.changed(), slices.Clone(best.counts)}
+	for pool := range larger.counts {
+		larger.counts[pool]++
+	}
+	o, err := s.run(ctx, larger, false)
+	if err == nil && o.Status == study.OK && !o.meets {
+		found.Add("fragile", "With one more instance in each pool the fleet misses the target: %s. So it passes by a coincidence: try another router, or more traffic.", failure(o))
+	}
+	return found, err
+}
+
+// laterTraffic warns if the best fleet fails on the calls that --limit leaves out, up to an hour of them.
+func (s *search) laterTraffic(ctx context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
+	const hourMs = 3600e3
+	plan := best.point.Plan
+	cutShort := plan.Limits.Requests != nil && best.Figure("num_requests") >= float64(*plan.Limits.Requests)
+	spanMs := 1000 * best.Load.SpanS
+	if !cutShort || plan.Assumed != nil || plan.Arrival.Users != nil || plan.Arrival.Profile != nil || spanMs >= hourMs {
+		return nil, nil
+	}
+	p, err := s.lab.Point(best.base.Without("limits"))
+	if err != nil {
+		return nil, err
+	}
+	if plan.Arrival.Mode == workload.ModeTrace || plan.Arrival.Capped() {
+		p.Variation.SpanMs = hourMs
+	} else {
+		p.Variation.Tasks = int(min(math.Ceil(float64(best.Load.Tasks)*hourMs/best.Figure("duration_ms")), math.MaxInt32))
+	}
+	o := &outcome{}
+	if o.Trial, err = s.lab.Run(ctx, p, false); err != nil {
+		return nil, err
+	}
+	if o.Status == study.OK && !o.Meets(&s.lab.Target) {
+		found.Add("later_traffic", "Without --limit, on the %s calls of the first %s, this fleet misses the target: %s. Size it on the busiest part of the trace.",
+			human.Count(o.Figure("num_requests")), human.Duration(o.SpanMs), failure(o))
+	}
+	return found, nil
 }

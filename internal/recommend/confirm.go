@@ -3,104 +3,35 @@ package recommend
 import (
 	"cmp"
 	"context"
-	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/sweep"
-	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/workload"
 )
-
-// A confirmation has at least so many copies. It has more until they last so long, unless they would
-// then be too many or have too many calls.
-const (
-	leastCopies = 3
-	confirmMs   = 20 * 60e3
-	mostCopies  = 1000
-	mostCalls   = 1_000_000
-)
-
-// repetition is the given traffic repeated end to end. Its zero value is that traffic itself.
-type repetition struct {
-	copies   int
-	periodMs float64
-	tasks    int     // that the given run starts, if its limits leave out the rest; else 0
-	spanMs   float64 // in which those start that its window measures; else 0
-	// drawn: the traffic is assumed, so its window is made longer instead.
-	drawn bool
-}
-
-// point resolves a configuration for the repeated traffic.
-func (r repetition) point(lab *sweep.Lab, b *config.Base) (*sweep.Point, error) {
-	const windowKey = "metrics.window_s"
-	if r.copies == 0 {
-		return lab.Point(b)
-	}
-	var longer []keys.Assignment
-	if calls := b.Written().Limits.Requests; calls != nil {
-		longer = append(longer, set("limits.requests", min(*calls*r.copies, math.MaxInt32)))
-	}
-	if r.drawn {
-		longer = append(longer, set(windowKey, math.Round(float64(r.copies)*r.periodMs/1000)))
-	}
-	b, _ = b.Without(windowKey, "limits.max_sim_time_ms").With(longer...) // valid assignments
-	p, err := lab.Point(b)
-	if err == nil && !r.drawn {
-		p.Variation.Tasks = r.tasks
-		p.Variation.SpanMs = r.spanMs
-		p.Variation.Copies = r.copies
-	}
-	return p, err
-}
-
-// repetitionOf returns the longest repetition of the traffic that an outcome has met. It reports false for a
-// load that repeats itself, that has no period, or whose slots the tasks do not fill.
-func repetitionOf(o *outcome) (r repetition, ok bool) {
-	plan, l := o.point.Plan, o.Load
-	closed := plan.Arrival.Mode == workload.ModeConcurrency && !plan.Arrival.Capped()
-	emptySlots := closed && l.PeakTasks != nil && l.Concurrency != nil && *l.PeakTasks < *l.Concurrency
-	switch {
-	case plan.Arrival.Users != nil || plan.Arrival.Profile != nil || closed && plan.Assumed != nil || emptySlots:
-		return r, false
-	case plan.Assumed != nil:
-		r.drawn = true
-		r.periodMs = 1000 * *cmp.Or(l.WindowS, new(0.0))
-	case closed:
-		r.periodMs = o.Figure("duration_ms")
-	case l.Tasks > 1:
-		r.periodMs = 1000 * l.SpanS * float64(l.Tasks) / float64(l.Tasks-1)
-	}
-	if plan.Limits != (workload.Limits{}) {
-		r.tasks = l.Tasks
-	}
-	if !closed && !r.drawn && plan.Window.Seconds != nil {
-		r.spanMs = 1000 * (*cmp.Or(l.WarmUpS, new(0.0)) + *plan.Window.Seconds)
-		r.periodMs = min(r.periodMs, r.spanMs)
-	}
-	if !(r.periodMs > 0) {
-		return r, false
-	}
-	r.copies = max(leastCopies, int(min(math.Ceil(confirmMs/r.periodMs), mostCopies, mostCalls/max(1, o.Figure("num_requests")))))
-	return r, true
-}
 
 // confirmation tests fleets on ever more copies of the traffic, so that most failures are cheap.
 type confirmation struct {
 	*search           // on the given traffic
 	stages  []*search // on 3 copies, 9, and all
-	// hardest is the search on the most copies that a fleet has failed on, or else on the given traffic.
-	hardest *search
-	// held has for each cell that was tested its cheapest fleet that holds, or nil.
-	held map[cell]*outcome
+	calls   float64   // of one copy
+	// contenders has the cheapest size of each shape that has passed.
+	contenders []*contender
+	// refuted is the number of stages up to the last one that a fleet has failed on, in the winner's place.
+	refuted int
+}
+
+// contender is a shape at the cheapest size that has not failed yet.
+type contender struct {
+	*outcome     // on the given traffic
+	passed   int // stages
+	// outgrown: it has failed the next stage, and has not been sized again.
+	outgrown bool
 }
 
 // newConfirmation returns one without stages if the traffic cannot be repeated. winner may be nil.
 func (s *search) newConfirmation(winner *outcome) *confirmation {
-	c := &confirmation{search: s, hardest: s, held: map[cell]*outcome{}}
+	c := &confirmation{search: s}
+	c.enlist()
 	if winner == nil {
 		return c
 	}
@@ -108,105 +39,233 @@ func (s *search) newConfirmation(winner *outcome) *confirmation {
 	if !ok {
 		return c
 	}
+	c.calls = winner.Figure("num_requests")
 	for _, copies := range []int{leastCopies, leastCopies * leastCopies, 0} {
 		if 2*copies > all.copies { // it would spare too little
 			continue
 		}
-		stage := s.newSearch(s.space)
-		stage.given = s
-		stage.repetition = all
-		stage.repetition.copies = cmp.Or(copies, all.copies)
-		c.stages = append(c.stages, stage)
+		r := all
+		r.copies = cmp.Or(copies, all.copies)
+		c.stages = append(c.stages, s.repeated(r))
+	}
+	if s.holds != nil {
+		c.contenders = append(c.contenders, &contender{outcome: s.holds, passed: len(c.stages)})
 	}
 	return c
 }
 
-// hold tests a candidate, and sizes its pools again on the copies that it fails on. It returns the run on
-// the given traffic of the size that holds, or nil.
-func (c *confirmation) hold(ctx context.Context, size candidate, l limit) (*outcome, error) {
-	for _, stage := range c.stages {
-		o, err := stage.try(ctx, size)
-		if err == nil && !o.meets {
-			if stage.repetition.copies > c.hardest.repetition.copies {
-				c.hardest = stage
-			}
-			o, err = stage.resize(ctx, size.shape, size, l)
-		}
-		if err != nil || o == nil {
-			return nil, err
-		}
-		size = o.candidate
-	}
-	return c.try(ctx, size)
-}
-
-// mostRunnersUp limits the shapes that are tested in place of a winner, beyond the first of each cell.
-const mostRunnersUp = 3
-
-// confirm returns the cheapest fleet that holds, or nil. It tests the winner, and then the fleets that
-// passed on the given traffic and are cheaper than what holds so far.
-func (c *confirmation) confirm(ctx context.Context) (best *outcome, err error) {
-	passed := slices.DeleteFunc(c.tried.candidates(), func(o *outcome) bool { return !o.meets || o.advisory })
-	slices.SortFunc(passed, inOrderOfMerit)
-	runnersUp := 0
+// enlist makes a contender of each shape that has passed on the given traffic.
+func (c *confirmation) enlist() {
+	c.contenders = nil
+	passed := slices.DeleteFunc(c.tried.candidates(), func(o *outcome) bool { return !o.meets })
 	for _, sizes := range groupBy(passed, func(o *outcome) *shape { return o.shape }) {
-		o, l := sizes[0], upTo(c.MaxGPUs)
-		if best != nil && inOrderOfMerit(best, o) <= 0 {
-			break
+		c.contenders = append(c.contenders, &contender{outcome: slices.MinFunc(sizes, inOrderOfMerit)})
+	}
+}
+
+// repeated returns the search whose candidates must also pass a repetition of the traffic.
+func (s *search) repeated(r repetition) *search {
+	other := s.newSearch(s.space)
+	other.given = s
+	other.repetition = r
+	return other
+}
+
+// after returns the search of the last of so many stages, or for 0 that on the given traffic.
+func (c *confirmation) after(stages int) *search {
+	if stages == 0 {
+		return c.search
+	}
+	return c.stages[stages-1]
+}
+
+// rivalStages returns how many stages the fleets that are shown beside the winner must pass: the first, or
+// all that have refuted a fleet. The last of several is left out if it has very many calls.
+func (c *confirmation) rivalStages() int {
+	const manyCalls = 100_000
+	n := min(max(1, c.refuted), len(c.stages))
+	if n > 1 && n == len(c.stages) && c.calls*float64(c.stages[n-1].repetition.copies) > manyCalls {
+		return n - 1
+	}
+	return n
+}
+
+// leastCost returns what a contender will cost at least.
+func (k *contender) leastCost() float64 {
+	if !k.outgrown {
+		return k.cost()
+	}
+	least := k.with(0, k.counts[0]+1).cost()
+	for pool, n := range k.counts {
+		least = min(least, k.with(pool, n+1).cost())
+	}
+	return least
+}
+
+// front returns the most promising contender with a property, or nil.
+func (c *confirmation) front(holds func(*outcome) bool) (best *contender) {
+	for _, k := range c.contenders {
+		if k.outcome == nil || !holds(k.outcome) {
+			continue
 		}
-		if _, tested := c.held[o.cell]; tested {
-			l = l.below(best)
-			if runnersUp == mostRunnersUp || !l.admits(o.candidate) {
-				continue
+		if best == nil || cmp.Or(cmp.Compare(k.leastCost(), best.leastCost()), simplerFirst(k.outcome, best.outcome)) < 0 {
+			best = k
+		}
+	}
+	return best
+}
+
+// cheapestWith returns the best fleet with a property, as far as the fleets have been tested. It may be nil.
+func (c *confirmation) cheapestWith(holds func(*outcome) bool) *outcome {
+	if k := c.front(func(o *outcome) bool { return holds(o) && !c.isOutgrown(o) }); k != nil {
+		return k.outcome
+	}
+	return nil
+}
+
+func (c *confirmation) isOutgrown(o *outcome) bool {
+	return slices.ContainsFunc(c.contenders, func(k *contender) bool { return k.outcome == o && k.outgrown })
+}
+
+// demand asks for the cheapest fleet with a property that passes so many stages.
+type demand struct {
+	holds  func(*outcome) bool
+	stages int
+}
+
+func canWin(o *outcome) bool { return !o.advisory }
+
+// settle meets some demands. It always takes the most promising contender of each one step further, so
+// that no fleet runs on many copies while a cheaper one may hold.
+func (c *confirmation) settle(ctx context.Context, demands ...demand) error {
+	for {
+		var open []*contender
+		for _, d := range demands {
+			if k := c.front(d.holds); k != nil && (k.outgrown || k.passed < d.stages) && !slices.Contains(open, k) {
+				open = append(open, k)
 			}
-			runnersUp++
 		}
-		held, err := c.hold(ctx, o.candidate, l)
+		if open == nil {
+			return nil
+		}
+		if err := c.lab.Runner.Each(ctx, len(open), func(ctx context.Context, i int) error { return c.advance(ctx, open[i]) }); err != nil {
+			return err
+		}
+	}
+}
+
+// advance tests a contender on its next stage, or sizes it again on the stage that it has failed. Its
+// outcome becomes nil if no size holds.
+func (c *confirmation) advance(ctx context.Context, k *contender) error {
+	stage := c.stages[k.passed]
+	if !k.outgrown {
+		o, err := stage.try(ctx, k.candidate)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		c.held[o.cell] = better(c.held[o.cell], held)
-		best = better(best, held)
+		k.outgrown = !o.meets
+		k.passed += rank(o.meets)
+		return nil
 	}
-	if o := c.holds; o != nil {
-		c.held[o.cell] = better(c.held[o.cell], o)
-		best = better(best, o)
+	o, err := stage.resize(ctx, k.shape, k.candidate, upTo(c.MaxGPUs))
+	if err != nil || o == nil {
+		k.outcome = nil
+		return err
 	}
-	return best, nil
+	k.outgrown = false
+	k.passed++
+	k.outcome, err = c.try(ctx, o.candidate)
+	return err
 }
 
-// stands reports whether the confirmation leaves an outcome of the given traffic standing.
-func (c *confirmation) stands(o *outcome) bool {
-	held, tested := c.held[o.cell]
-	return !o.advisory && (!tested || held != nil && (o.key() == held.key() || o.cost() > held.cost()))
+// confirm returns the cheapest fleet with a property that holds, or nil.
+func (c *confirmation) confirm(ctx context.Context, holds func(*outcome) bool) (*outcome, error) {
+	if err := c.settle(ctx, demand{holds, len(c.stages)}); err != nil {
+		return nil, err
+	}
+	return c.cheapestWith(holds), nil
 }
 
-// conclude confirms the winner on the given traffic, and returns the fleet to recommend.
+// conclude confirms the winner on the given traffic and tests its rivals. It returns the fleet to recommend.
 func (c *confirmation) conclude(ctx context.Context, winner *outcome, a *Answer) (best *outcome, err error) {
 	if c.stages == nil {
 		return winner, nil
 	}
-	if best, err = c.confirm(ctx); err != nil {
+	if best, err = c.confirm(ctx, canWin); err != nil {
 		return nil, err
 	}
 	if best == nil {
-		clear(c.held)
-		c.hardest = c.search
-		return winner, c.refute(ctx, winner, a)
+		err := c.refute(ctx, winner, a)
+		c.stages = nil
+		c.enlist()
+		return winner, err
 	}
-	last := c.stages[len(c.stages)-1]
+	for i, stage := range c.stages {
+		if slices.ContainsFunc(stage.tried.candidates(), func(o *outcome) bool { return !o.meets }) {
+			c.refuted = i + 1
+		}
+	}
+	if best.cost() > muchMore*winner.cost() {
+		if err := c.searchAgain(ctx, best); err != nil {
+			return nil, err
+		}
+	}
+	demands := []demand{{canWin, len(c.stages)}}
+	for _, holds := range c.shownRivals() {
+		demands = append(demands, demand{holds, c.rivalStages()})
+	}
+	if err := c.settle(ctx, demands...); err != nil {
+		return nil, err
+	}
+	best = c.cheapestWith(canWin)
+	last := c.after(len(c.stages))
 	long, err := last.try(ctx, best.candidate)
 	if err != nil {
 		return nil, err
 	}
 	a.Confirmation = &study.Confirmation{Holds: true, SpanMs: last.repetition.lastsMs(), Attainment: long.Attainment}
+	a.Confirmation.USDPerMillion, a.Confirmation.USDPerMillionTokens = steadyPrices(long, last.repetition)
 	if best.key() != winner.key() {
 		a.Confirmation.Replaced = c.fleet(winner)
 	}
 	return best, nil
 }
 
-func (r repetition) lastsMs() float64 { return math.Round(float64(r.copies) * r.periodMs) }
+// searchAgain looks on the copies for a fleet that is cheaper than the best. It is for traffic that has
+// flattered the winner so much that the shapes were compared at the wrong size.
+func (c *confirmation) searchAgain(ctx context.Context, best *outcome) error {
+	k := &contender{passed: c.rivalStages()}
+	o, err := c.after(k.passed).find(ctx, c.likely(), upTo(c.MaxGPUs).below(best), best)
+	if err != nil || o == nil {
+		return err
+	}
+	c.contenders = append(c.contenders, k)
+	k.outcome, err = c.try(ctx, o.candidate)
+	return err
+}
+
+// steadyPrices returns what a million output tokens, and a million of all tokens, cost on repeated traffic.
+// If it arrives by the clock, the time in which its last calls end does not count.
+func steadyPrices(o *outcome, r repetition) (output, all *float64) {
+	share := 1.0
+	if r.clocked {
+		share = r.lastsMs() / o.billedMs()
+	}
+	return study.Known(share * o.Figure(outputPrice)), study.Known(share * o.Figure(tokenPrice))
+}
+
+// sized finds the cheapest size of a shape that also passes the stages of rivals. like is a guess of it.
+// given is the search of its space. It returns the run on the given traffic, or nil.
+func (c *confirmation) sized(ctx context.Context, given *search, h *shape, like candidate, l limit) (*outcome, error) {
+	o, err := given.resize(ctx, h, like, l)
+	if err != nil || o == nil || c.stages == nil {
+		return o, err
+	}
+	if o, err = given.repeated(c.after(c.rivalStages()).repetition).resize(ctx, h, o.candidate, l); err != nil || o == nil {
+		return nil, err
+	}
+	return given.try(ctx, o.candidate)
+}
 
 // refute describes the first copies that the winner fails on.
 func (c *confirmation) refute(ctx context.Context, winner *outcome, a *Answer) error {
@@ -237,47 +296,4 @@ func failure(o *outcome) string {
 		return "its worst window or class attains " + human.Attainment(*o.Lowest)
 	}
 	return "it attains " + human.Attainment(o.attainment())
-}
-
-// fragile warns if the best fleet fails with one more instance in each pool. It then passes by a
-// coincidence, such as a router that keeps in step with the traffic.
-func (s *search) fragile(ctx context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
-	larger := candidate{best.changed(), slices.Clone(best.counts)}
-	for pool := range larger.counts {
-		larger.counts[pool]++
-	}
-	o, err := s.run(ctx, larger, false)
-	if err == nil && o.Status == study.OK && !o.meets {
-		found.Add("fragile", "With one more instance in each pool the fleet misses the target: %s. So it passes by a coincidence: try another router, or more traffic.", failure(o))
-	}
-	return found, err
-}
-
-// laterTraffic warns if the best fleet fails on the calls that --limit leaves out, up to an hour of them.
-func (s *search) laterTraffic(ctx context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
-	const hourMs = 3600e3
-	plan := best.point.Plan
-	cutShort := plan.Limits.Requests != nil && best.Figure("num_requests") >= float64(*plan.Limits.Requests)
-	spanMs := 1000 * best.Load.SpanS
-	if !cutShort || plan.Assumed != nil || plan.Arrival.Users != nil || plan.Arrival.Profile != nil || spanMs >= hourMs {
-		return nil, nil
-	}
-	p, err := s.lab.Point(best.base.Without("limits"))
-	if err != nil {
-		return nil, err
-	}
-	if plan.Arrival.Mode == workload.ModeTrace || plan.Arrival.Capped() {
-		p.Variation.SpanMs = hourMs
-	} else {
-		p.Variation.Tasks = int(min(math.Ceil(float64(best.Load.Tasks)*hourMs/best.Figure("duration_ms")), math.MaxInt32))
-	}
-	o := &outcome{}
-	if o.Trial, err = s.lab.Run(ctx, p, false); err != nil {
-		return nil, err
-	}
-	if o.Status == study.OK && !o.Meets(&s.lab.Target) {
-		found.Add("later_traffic", "Without --limit, on the %s calls of the first %s, this fleet misses the target: %s. Size it on the busiest part of the trace.",
-			human.Count(o.Figure("num_requests")), human.Duration(o.SpanMs), failure(o))
-	}
-	return found, nil
 }

@@ -16,7 +16,7 @@ const splitAllowance = 1.5
 // explore finds the cheapest fleet of each kind on each GPU type. gpus is a guess of their size, or 0.
 // It returns the most GPUs with which each was sought.
 func (s *search) explore(ctx context.Context, gpus int) (map[cell]int, error) {
-	types := groupBy(s.shapes, func(h *shape) string { return h.gpu })
+	types := groupBy(s.likely(), func(h *shape) string { return h.gpu })
 	limits, err := each(ctx, s.Study, types, func(ctx context.Context, shapes []*shape) (limit, error) {
 		return s.exploreGPU(ctx, shapes, gpus)
 	})
@@ -30,6 +30,11 @@ func (s *search) explore(ctx context.Context, gpus int) (map[cell]int, error) {
 		}
 	}
 	return reach, err
+}
+
+// likely returns the shapes that are explored. The proof and the alternatives try the others.
+func (sp *space) likely() []*shape {
+	return where(sp.shapes, func(h *shape) bool { return !h.byChance })
 }
 
 // exploreGPU is [search.explore] for the shapes of one GPU type. It returns the limit of its splits.
@@ -50,7 +55,7 @@ func (s *search) exploreGPU(ctx context.Context, shapes []*shape, gpus int) (spl
 		gpus = one.gpus()
 		splits.cost = math.Ceil(splitAllowance*float64(gpus))*one.cost()/float64(gpus) + rounding
 	}
-	if _, err := s.cheapestPair(ctx, ofKind(shapes, pairedPools), splits, gpus); err != nil {
+	if _, err := s.cheapestPair(ctx, ofKind(shapes, pairedPools), splits, shares(gpus)); err != nil {
 		return l, err
 	}
 	borders := groupBy(ofKind(shapes, severalBuckets), func(h *shape) string { return h.labels[poolsAxis] })
@@ -62,14 +67,24 @@ func ofKind(shapes []*shape, k kind) []*shape {
 	return where(shapes, func(h *shape) bool { return h.kind == k })
 }
 
-// find returns the cheapest fleet that it finds among some shapes, or nil. gpus is a guess of its size.
-func (s *search) find(ctx context.Context, shapes []*shape, l limit, gpus int) (best *outcome, err error) {
-	for _, own := range groupBy(shapes, func(h *shape) cell { return h.cell }) {
-		size := s.cheapest
-		if own[0].kind == pairedPools {
-			size = s.cheapestPair
+// find returns the cheapest fleet that it finds among some shapes, or nil. It starts with the kind and the
+// size of a similar fleet, which may be nil.
+func (s *search) find(ctx context.Context, shapes []*shape, l limit, like *outcome) (best *outcome, err error) {
+	cells, gpus := groupBy(shapes, func(h *shape) cell { return h.cell }), 1
+	if like != nil {
+		gpus = like.gpus()
+		slices.SortStableFunc(cells, func(a, b []*shape) int { return rank(a[0].cell != like.cell) - rank(b[0].cell != like.cell) })
+	}
+	for _, own := range cells {
+		var o *outcome
+		switch {
+		case own[0].kind != pairedPools:
+			o, err = s.cheapest(ctx, own, l.below(best), gpus)
+		case like != nil && like.kind == pairedPools:
+			o, err = s.cheapestPair(ctx, own, l.below(best), like.poolSizes())
+		default:
+			o, err = s.cheapestPair(ctx, own, l.below(best), shares(gpus))
 		}
-		o, err := size(ctx, own, l.below(best), gpus)
 		if err != nil {
 			return nil, err
 		}
@@ -118,7 +133,7 @@ func (s *search) prove(ctx context.Context) (proven bool, err error) {
 	var left []candidate
 	for _, h := range s.shapes {
 		for c := range s.rivals(best, h).all(h) {
-			if s.tried.get(c) != nil {
+			if s.tried.get(c) != nil || c.isRedundant() {
 				continue
 			}
 			if len(left) == s.MaxTrials {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -235,23 +236,26 @@ func (s *search) pins(best *outcome) labels {
 // cheaperIf prices the levers that the question does not admit, each by a short search below the cost of
 // the best fleet, which may be nil. They add to the levers of that fleet.
 func (c *confirmation) cheaperIf(ctx context.Context, best *outcome, pins labels) ([]study.Saving, error) {
-	l, gpus := upTo(c.MaxGPUs).below(best), 1
+	l := upTo(c.MaxGPUs).below(best)
 	var kept []*lever
 	if best != nil {
-		gpus = best.gpus()
 		kept = leversNamed(best.levers)
 	}
-	sets := c.openLevers()
+	sets, anyBudget := c.openLevers(), maps.Clone(pins)
+	delete(anyBudget, c.budgetKey())
 	found, err := each(ctx, c.Study, sets, func(ctx context.Context, open []*lever) (*outcome, error) {
 		replaced := func(l *lever) bool { return slices.ContainsFunc(open, func(o *lever) bool { return o.key == l.key }) }
 		if l.reach(c.shapes) == 0 {
 			return nil, nil
 		}
-		sp, err := c.newSpace(ctx, [][]*lever{append(slices.DeleteFunc(slices.Clone(kept), replaced), open...)}, pins)
+		sp, err := c.newSpace(ctx, [][]*lever{append(slices.DeleteFunc(slices.Clone(kept), replaced), open...)}, anyBudget)
 		if err != nil {
 			return nil, err
 		}
-		return c.priceLevers(ctx, sp, l, gpus)
+		sp.shapes = where(sp.shapes, func(h *shape) bool {
+			return h.kind == pairedPools || c.mayLead(h.cell, best) || h.has(c.budgetKey(), pins[c.budgetKey()])
+		})
+		return c.priceLevers(ctx, sp, l, best)
 	})
 	savings := []study.Saving{}
 	for i, o := range found {
@@ -268,24 +272,25 @@ func (c *confirmation) cheaperIf(ctx context.Context, best *outcome, pins labels
 	return savings, err
 }
 
-// priceLevers returns the cheapest fleet of a space. If the winner had to be replaced, it must pass the
-// same copies of the traffic.
-func (c *confirmation) priceLevers(ctx context.Context, sp *space, l limit, gpus int) (*outcome, error) {
+// mayLead reports whether a lever may well make the fleets of a cell cheaper than the best, which may be
+// nil. That is so unless they are known to cost three times as much.
+func (c *confirmation) mayLead(at cell, best *outcome) bool {
+	const farBehind = 3
+	own := c.cheapestWith(inCell(at))
+	return best == nil || own == nil || own.cost() < farBehind*best.cost()
+}
+
+// priceLevers returns the cheapest fleet of a space that passes the stages of rivals. like may be nil.
+func (c *confirmation) priceLevers(ctx context.Context, sp *space, l limit, like *outcome) (*outcome, error) {
 	if checkPrices(append(slices.Clone(c.shapes), sp.shapes...), len(c.lab.Prices) > 0) != nil { // the lever lets a GPU without a price run
 		sp.shapes = where(sp.shapes, func(h *shape) bool {
 			return slices.ContainsFunc(c.shapes, func(own *shape) bool { return own.gpu == h.gpu })
 		})
 	}
 	given := c.newSearch(sp)
-	o, err := given.find(ctx, sp.shapes, l, gpus)
-	if err != nil || o == nil || c.hardest == c.search {
-		return o, err
-	}
-	repeated := c.newSearch(sp)
-	repeated.given = given
-	repeated.repetition = c.hardest.repetition
-	if o, err = repeated.resize(ctx, o.shape, o.candidate, l); err != nil || o == nil {
+	o, err := given.find(ctx, sp.shapes, l, like)
+	if err != nil || o == nil {
 		return nil, err
 	}
-	return given.try(ctx, o.candidate)
+	return c.sized(ctx, given, o.shape, o.candidate, l)
 }

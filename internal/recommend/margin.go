@@ -3,6 +3,7 @@ package recommend
 import (
 	"context"
 	"math"
+	"slices"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/human"
@@ -11,9 +12,50 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// headroom gives the best fleet more users in steps of 5 %, until it fails or they have doubled. Only
+// headroom finds how much more traffic the best fleet takes: on the given traffic, and then on its copies.
+// A search for the highest load has answered that already.
+func (c *confirmation) headroom(ctx context.Context, best *outcome, a *Answer) (metrics.Findings, error) {
+	if c.Maximize != "" {
+		return nil, nil
+	}
+	found, err := c.raiseLoad(ctx, best, a)
+	if err != nil || c.stages == nil || a.Headroom == nil {
+		return found, err
+	}
+	return found, c.after(max(1, c.refuted)).lowerLoad(ctx, best, a)
+}
+
+// lowerLoad takes back the steps of the load that pass only because the given traffic ends. It tries the
+// highest, or the lowest if that costs many copies, and then bisects.
+func (s *search) lowerLoad(ctx context.Context, best *outcome, a *Answer) error {
+	holds := 0
+	fails := slices.IndexFunc(a.Loads, func(l study.Load) bool { return l.Factor == *a.Headroom }) + 1
+	next := fails - 1
+	if s.repetition.copies >= leastCopies*leastCopies {
+		next = 1
+	}
+	for ; fails-holds > 1; next = (holds + fails) / 2 {
+		factor := a.Loads[next].Factor
+		t, err := s.scaled(ctx, best.base, factor)
+		if err != nil {
+			return err
+		}
+		if t.Meets(&s.lab.Target) || untried(t, &s.lab.Target) != nil {
+			holds = next
+			continue
+		}
+		fails = next
+		a.Loads = a.Loads[:fails]
+		a.addLoad(factor, t, &s.lab.Target)
+		a.Loads[fails].Repeated = true
+		a.Headroom = new(a.Loads[fails-1].Factor)
+	}
+	return nil
+}
+
+// raiseLoad gives the best fleet more users in steps of 5 %, until it fails or they have doubled. Only
 // loads that were reached count.
-func (s *search) headroom(ctx context.Context, best *outcome, a *Answer) (found metrics.Findings, err error) {
+func (s *search) raiseLoad(ctx context.Context, best *outcome, a *Answer) (found metrics.Findings, err error) {
 	arrival, target := &best.point.Plan.Arrival, &s.lab.Target
 	if burst := arrival.DrawnArrivals() != nil && arrival.Rate == nil; burst {
 		return nil, nil

@@ -154,10 +154,7 @@ func (s *Study) attempt(ctx context.Context, load float64, lower *attempt) (t *a
 	if t.reach, err = t.explore(ctx, gpus); err != nil {
 		return nil, err
 	}
-	t.held = t.leader()
-	if c := t.newConfirmation(t.held); c.stages != nil {
-		t.held, err = c.confirm(ctx)
-	}
+	t.held, err = t.newConfirmation(t.leader()).confirm(ctx, canWin)
 	t.holds = t.held
 	return t, err
 }
@@ -168,10 +165,9 @@ func (s *search) holdLike(ctx context.Context, other *outcome) (*outcome, error)
 	if i < 0 {
 		return nil, nil
 	}
-	l := upTo(s.MaxGPUs)
-	o, err := s.resize(ctx, s.shapes[i], other.candidate, l)
+	o, err := s.resize(ctx, s.shapes[i], other.candidate, upTo(s.MaxGPUs))
 	if err != nil || o == nil {
 		return nil, err
 	}
-	return s.newConfirmation(o).hold(ctx, o.candidate, l)
+	return s.newConfirmation(o).confirm(ctx, canWin)
 }

@@ -42,63 +42,92 @@ func (s *search) shapesWith(v value) []*shape {
 func (s *search) widen(ctx context.Context) (best *outcome, err error) {
 	for leader := s.leader(); leader != nil && (best == nil || leader.key() != best.key()); leader = s.leader() {
 		best = leader
-		var sought [][]*shape
-		var broad []bool
+		w := widening{search: s, best: best, pins: s.pins(best)}
+		w.single = s.tried.best(func(o *outcome) bool { return o.kind == onePool && !o.advisory })
+		var all []sought
 		for _, v := range s.otherValues(best) {
-			explored := v.axis == gpuKey || v.axis == poolsAxis && s.tried.best(func(o *outcome) bool { return o.has(v.axis, v.label) }) != nil
+			has := s.tried.best(func(o *outcome) bool { return o.has(v.axis, v.label) }) != nil
+			explored := v.axis == gpuKey || has && (v.axis == poolsAxis || !s.isShown(v.axis))
 			if !explored {
-				sought = append(sought, s.shapesWith(v))
-				broad = append(broad, s.isOwnAxis(v.axis))
+				all = append(all, sought{s.shapesWith(v), v.axis, s.isShown(v.axis), s.isOwnAxis(v.axis)})
 			}
 		}
 		if !best.measured {
-			sought = append(sought, where(s.shapes, func(h *shape) bool { return h.measured }))
-			broad = append(broad, slices.ContainsFunc(s.shapes, func(h *shape) bool { return h.kind == onePool && !h.measured }))
+			unmeasuredPool := slices.ContainsFunc(s.shapes, func(h *shape) bool { return h.kind == onePool && !h.measured })
+			all = append(all, sought{where(s.shapes, func(h *shape) bool { return h.measured }), "", true, unmeasuredPool})
 		}
-		pins := s.pins(best)
-		err := s.lab.Runner.Each(ctx, len(sought), func(ctx context.Context, i int) error {
-			return s.seek(ctx, sought[i], best, broad[i], pins)
-		})
-		if err != nil {
+		if err := s.lab.Runner.Each(ctx, len(all), func(ctx context.Context, i int) error { return w.seek(ctx, all[i]) }); err != nil {
 			return nil, err
 		}
 	}
 	return best, nil
 }
 
+// isShown reports whether the first screen has a row for the other values of an axis.
+func (s *search) isShown(axis string) bool { return axis == routerKey || s.isOwnAxis(axis) }
+
 // isOwnAxis reports whether the user has named an axis.
 func (s *search) isOwnAxis(name string) bool {
 	return slices.Contains(s.userAxes().Names(), name) || slices.ContainsFunc(s.admitted, func(l *lever) bool { return l.key == name })
 }
 
-// seek sizes the one of some shapes that is most like the best fleet. If that never passes, it sizes the
-// most like single pool. With broad it then searches the others too, in the default space with one router and budget.
-func (s *search) seek(ctx context.Context, shapes []*shape, best *outcome, broad bool, pins labels) (err error) {
+// muchMore is the factor on the cost of a fleet beyond which another is no longer close to it.
+const muchMore = 1.25
+
+// widening looks for the fleets that are shown beside the best one.
+type widening struct {
+	*search
+	best, single *outcome // the cheapest single pool may be nil
+	pins         labels
+}
+
+// sought holds shapes of which the cheapest fleet is wanted.
+type sought struct {
+	shapes []*shape
+	axis   string // whose value they share, or ""
+	shown  bool   // else a rough size of one of them is enough
+	asked  bool   // the user has asked for them, so all are searched
+}
+
+// seek sizes the shape that is most like the best fleet, and if that never passes, the one most like the
+// best single pool. It also searches the other shapes if they were asked for, or if those two cost much more.
+func (w *widening) seek(ctx context.Context, want sought) (err error) {
 	var o *outcome
-	l := upTo(s.MaxGPUs)
-	for _, some := range [][]*shape{shapes, ofKind(shapes, onePool)} {
-		if o == nil && some != nil {
-			nearest := slices.MinFunc(some, func(a, b *shape) int { return cmp.Compare(differences(a, best), differences(b, best)) })
-			if o, err = s.resize(ctx, nearest, best.candidate, l); err != nil {
-				return err
-			}
+	l := upTo(w.MaxGPUs)
+	for _, some := range [][]*shape{want.shapes, ofKind(want.shapes, onePool)} {
+		if o != nil || some == nil {
+			continue
+		}
+		like := w.best
+		if w.single != nil && len(ofKind(some, onePool)) == len(some) && like.kind != onePool {
+			like = w.single
+		}
+		z := w.newSizer(l)
+		if !want.shown {
+			z.roughAbove = muchMore * w.best.cost()
+		}
+		nearest := slices.MinFunc(some, func(a, b *shape) int { return cmp.Compare(differences(a, like), differences(b, like)) })
+		if o, err = z.from(ctx, nearest, like.candidate); err != nil {
+			return err
 		}
 	}
-	if !broad {
+	poor := o == nil || want.axis != "" && o.cost() > muchMore*w.best.cost()
+	if !want.asked && !(want.shown && poor) {
 		return nil
 	}
-	pinned := where(shapes, func(h *shape) bool {
-		return h.labels[routerKey] == pins[routerKey] && (h.kind == pairedPools || h.has(s.budgetKey(), pins[s.budgetKey()]))
-	})
-	if s.Axes == nil && pinned != nil {
+	shapes := want.shapes
+	if pinned := where(shapes, func(h *shape) bool { return w.hasPins(h, want.axis) }); w.Axes == nil && pinned != nil && o != nil {
 		shapes = pinned
 	}
-	gpus := best.gpus()
-	if o != nil {
-		gpus = o.gpus()
-	}
-	_, err = s.find(ctx, shapes, l.below(o), gpus)
+	_, err = w.find(ctx, shapes, l.below(o), cmp.Or(o, w.best))
 	return err
+}
+
+// hasPins reports whether a shape has the pinned router and budget, except on an axis.
+func (w *widening) hasPins(h *shape, except string) bool {
+	budget := w.budgetKey()
+	hasRouter := except == routerKey || h.labels[routerKey] == w.pins[routerKey]
+	return hasRouter && (except == budget || h.kind == pairedPools || h.has(budget, w.pins[budget]))
 }
 
 // differences counts the axes in which a shape differs from an outcome.
@@ -111,18 +140,42 @@ func differences(h *shape, o *outcome) (n int) {
 	return n
 }
 
+// withValue returns the property of the fleets that stand for a value.
+func (s *search) withValue(v value) func(*outcome) bool {
+	shapes := s.shapesWith(v)
+	advisory := shapes != nil && shapes[0].advisory
+	return func(o *outcome) bool { return o.has(v.axis, v.label) && o.advisory == advisory }
+}
+
+func inCell(at cell) func(*outcome) bool {
+	return func(o *outcome) bool { return o.cell == at && canWin(o) }
+}
+
+func isMeasured(o *outcome) bool { return o.measured && canWin(o) }
+
+// shownRivals returns the properties of which the first screen may show the cheapest fleet.
+func (s *search) shownRivals() []func(*outcome) bool {
+	list := []func(*outcome) bool{isMeasured}
+	for _, own := range groupBy(s.shapes, func(h *shape) cell { return h.cell }) {
+		list = append(list, inCell(own[0].cell))
+	}
+	for _, axis := range s.axes {
+		for _, v := range axis.Values {
+			if s.isShown(axis.Name) || axis.Name == poolsAxis {
+				list = append(list, s.withValue(value{axis.Name, v.Label}))
+			}
+		}
+	}
+	return list
+}
+
 // alternatives lists the cheapest fleet that was found with each value that the best one lacks.
 func (c *confirmation) alternatives(best *outcome) []study.Alternative {
 	list := []study.Alternative{}
 	for _, v := range c.otherValues(best) {
-		shapes := c.shapesWith(v)
-		advisory := shapes != nil && shapes[0].advisory
-		compared := v.axis == gpuKey || v.axis == poolsAxis
-		o := c.tried.best(func(o *outcome) bool {
-			return o.has(v.axis, v.label) && o.advisory == advisory && (advisory || !compared || c.stands(o))
-		})
+		o := c.cheapestWith(c.withValue(v))
 		list = append(list, study.Alternative{Axis: v.axis, Value: study.Literal(v.label), Fleet: c.fleet(o),
-			Excluded: shapes == nil, Advisory: o != nil && advisory, Asked: c.isOwnAxis(v.axis)})
+			Excluded: c.shapesWith(v) == nil, Advisory: o != nil && o.advisory, Asked: c.isOwnAxis(v.axis)})
 	}
 	return list
 }
@@ -140,8 +193,11 @@ func (c *confirmation) comparisons(reach map[cell]int) []study.Comparison {
 		for k, pools := range []string{onePool: study.OnePool, pairedPools: study.SplitPools} {
 			at := cell{own[0].gpu, kind(k)}
 			if slices.ContainsFunc(own, func(e *exclusion) bool { return e.cell == at }) {
-				o := c.tried.best(func(o *outcome) bool { return o.cell == at && c.stands(o) })
-				list = append(list, study.Comparison{GPU: at.gpu, Pools: pools, Fleet: c.fleet(o), MaxGPUs: reach[at]})
+				one := study.Comparison{GPU: at.gpu, Pools: pools, Fleet: c.fleet(c.cheapestWith(inCell(at))), MaxGPUs: reach[at]}
+				if one.Fleet != nil { // an alternative or a confirmation may have gone further
+					one.MaxGPUs = max(one.MaxGPUs, int(one.Fleet.GPUs))
+				}
+				list = append(list, one)
 			}
 		}
 	}
@@ -160,7 +216,7 @@ func (s *Study) unmeasured(plan *run.Plan) metrics.Findings {
 // measured names the best fleet inside the measured region, if the best of all lies outside.
 func (c *confirmation) measured(best *outcome, a *Answer) (found metrics.Findings) {
 	if !best.measured {
-		a.BestMeasured = c.fleet(c.tried.best(func(o *outcome) bool { return o.measured && o.cost() >= best.cost() && c.stands(o) }))
+		a.BestMeasured = c.fleet(c.cheapestWith(isMeasured))
 	}
 	if best.Findings().Has("unmeasured") {
 		return nil
@@ -203,7 +259,7 @@ func (s *search) closest(ctx context.Context) (*outcome, error) {
 	if err != nil || o == nil || !o.meets {
 		return o, err
 	}
-	return s.descend(ctx, o, 0)
+	return s.newSizer(upTo(s.MaxGPUs)).descend(ctx, o)
 }
 
 // scouts returns the few shapes that stand for all.

@@ -39,13 +39,19 @@ type pairing struct {
 	floors [2]*outcome
 }
 
-// cheapestPair returns the cheapest pair that it finds, or nil. gpus is a guess of its size.
-func (s *search) cheapestPair(ctx context.Context, pairs []*shape, l limit, gpus int) (best *outcome, err error) {
+// shares guesses the GPUs of each pool of a pair from those of a single pool.
+func shares(gpus int) [2]int { return [2]int{prefill: gpus / 2, decode: gpus / 4} }
+
+// poolSizes returns the GPUs of each pool of a pair.
+func (c candidate) poolSizes() [2]int { return [2]int{c.poolGPUs(prefill), c.poolGPUs(decode)} }
+
+// cheapestPair returns the cheapest pair that it finds, or nil. gpus is a guess of the size of each pool.
+func (s *search) cheapestPair(ctx context.Context, pairs []*shape, l limit, gpus [2]int) (best *outcome, err error) {
 	for _, own := range groupBy(pairs, func(h *shape) *family { return h.parts[prefill].family }) {
 		p := &pairing{search: s, limit: l.below(best), partOf: map[*shape]*part{}}
 		p.pairs = where(own, func(h *shape) bool { return p.limit.admits(smallest(h)) })
 		if best != nil {
-			gpus = best.gpus()
+			gpus = best.poolSizes()
 		}
 		o, err := p.find(ctx, gpus)
 		if err != nil {
@@ -56,9 +62,9 @@ func (s *search) cheapestPair(ctx context.Context, pairs []*shape, l limit, gpus
 	return best, nil
 }
 
-func (p *pairing) find(ctx context.Context, gpus int) (_ *outcome, err error) {
+func (p *pairing) find(ctx context.Context, gpus [2]int) (_ *outcome, err error) {
 	p.isolate(decode)
-	if p.floors[decode], err = p.cheapest(ctx, p.alone[decode], p.limit, gpus/4); p.floors[decode] == nil || err != nil {
+	if p.floors[decode], err = p.cheapest(ctx, p.alone[decode], p.limit, gpus[decode]); p.floors[decode] == nil || err != nil {
 		return nil, err
 	}
 	p.isolate(prefill)
@@ -66,7 +72,7 @@ func (p *pairing) find(ctx context.Context, gpus int) (_ *outcome, err error) {
 	if !p.traffic.closedLoop { // else the stand-in has raised the load, and the decode pool may shrink again
 		room = room.less(p.floors[decode].candidate)
 	}
-	if p.floors[prefill], err = p.cheapest(ctx, p.alone[prefill], room, gpus/2); p.floors[prefill] == nil || err != nil {
+	if p.floors[prefill], err = p.cheapest(ctx, p.alone[prefill], room, gpus[prefill]); p.floors[prefill] == nil || err != nil {
 		return nil, err
 	}
 	return p.walk(ctx)
@@ -76,7 +82,7 @@ func (p *pairing) find(ctx context.Context, gpus int) (_ *outcome, err error) {
 func (p *pairing) isolate(pool int) {
 	for _, pairs := range groupBy(p.pairs, func(h *shape) *part { return h.parts[pool] }) {
 		own := pairs[0].parts[pool]
-		h := &shape{index: len(p.alone[pool]), pools: []*run.Pool{own.pool}, scout: own.scout, aside: true}
+		h := &shape{index: len(p.alone[pool]), pools: []*run.Pool{own.pool}, scout: own.scout, otherRouter: own.otherRouter, aside: true}
 		h.setup = sync.OnceValues(func() (*setup, error) { return p.beside(pairs, pool) })
 		p.alone[pool] = append(p.alone[pool], h)
 		p.partOf[h] = own
@@ -161,7 +167,7 @@ func (p *pairing) walk(ctx context.Context) (*outcome, error) {
 			best = better(best, o)
 		}
 		if best != nil {
-			return p.descend(ctx, best, 0)
+			return p.resize(ctx, best.shape, best.candidate, p.limit)
 		}
 		if list != nil {
 			last = list
@@ -250,7 +256,7 @@ func (p *pairing) likeliest(ctx context.Context, divisions []division) (list []c
 func (p *pairing) passingAt(ctx context.Context, pool int, cost float64) ([]*outcome, error) {
 	var list []candidate
 	for _, h := range p.alone[pool] {
-		if c := (candidate{h, []int{int(math.Round(cost / smallest(h).cost()))}}); c.cost() == cost {
+		if c := (candidate{h, []int{int(math.Round(cost / smallest(h).cost()))}}); c.cost() == cost && !c.isRedundant() {
 			list = append(list, c)
 		}
 	}

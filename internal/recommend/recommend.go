@@ -205,8 +205,7 @@ func (s *search) answer(ctx context.Context, reach map[cell]int) (a *Answer, err
 		a.Trace = best.Trace()
 		a.Alternatives = c.alternatives(best)
 		a.Findings.Join(slices.Concat(s.cautions(best, a.Confirmation), c.measured(best, a))...)
-		judge := c.hardest // a fleet that had to be replaced shows that the given traffic flatters
-		steps = append(steps, judge.headroom, judge.sensitivity, judge.oneFewer, s.fragile, s.laterTraffic, s.closedLoop, s.commonStart, s.edit, s.launch, s.purchase, s.longPrompts)
+		steps = append(steps, c.headroom, c.sensitivity, c.after(c.refuted).oneFewer, s.fragile, s.laterTraffic, s.closedLoop, s.commonStart, s.edit, s.launch, s.purchase, s.longPrompts)
 	}
 	found, err := each(ctx, s.Study, steps, func(ctx context.Context, do step) (metrics.Findings, error) { return do(ctx, best, a) })
 	if err != nil {

@@ -115,39 +115,6 @@ func TestPoolsThatAreSizedApartGiveTheCheapestPair(t *testing.T) {
 	}
 }
 
-// A call every 10 s holds an instance for a little longer, so that one instance falls behind slowly.
-func overloaded(t *testing.T) ask {
-	return ask{attain: 0.99, vary: []string{routerKey + "=round_robin"},
-		set:   []string{"sla.ttft_ms=12000", "latency={model: fixed, prefill_ms: 200, decode_ms: 10000}", "engine.max_num_seqs=1"},
-		trace: requests(t, 40, func(i int) (int, int, int) { return 10000 * i, 8, 2 })}
-}
-
-func TestAFleetThatPassesOnlyBecauseTheTraceEndsIsReplaced(t *testing.T) {
-	a := overloaded(t)
-	_, got := a.answer(t)
-	c := got.Confirmation
-	if got.Best.GPUs != 2 || !c.Holds || c.SpanMs != 1200e3 || c.Replaced == nil || c.Replaced.GPUs != 1 || !c.Replaced.Meets || got.Search.Proven {
-		t.Fatalf("best %+v, confirmation %+v", got.Best, c)
-	}
-	if got.OneFewer.Meets || got.Comparisons[0].Fleet.GPUs != 2 {
-		t.Errorf("the replaced fleet still counts: %+v, %+v", got.OneFewer, got.Comparisons[0].Fleet)
-	}
-	a.change = func(q *Question) { q.MaxGPUs = 1 }
-	if _, got = a.answer(t); got.Best.GPUs != 1 || got.Confirmation.Holds || *got.Confirmation.Attainment > 0.6 || !got.Findings.Has("not_confirmed") {
-		t.Errorf("confirmation %+v, findings %v", got.Confirmation, got.Findings)
-	}
-}
-
-// One instance serves the first half of the trace, but not the second.
-func TestALimitThatHidesBusierTrafficGetsAFinding(t *testing.T) {
-	a := overloaded(t)
-	a.set = append(a.set, "limits.requests=20")
-	a.trace = requests(t, 40, func(i int) (int, int, int) { return 30000*min(i, 20) + 1000*max(0, i-20), 8, 2 })
-	if _, got := a.answer(t); got.Best.GPUs != 1 || !got.Confirmation.Holds || !got.Findings.Has("later_traffic") {
-		t.Errorf("confirmation %+v, findings %v", got.Confirmation, got.Findings)
-	}
-}
-
 func TestTheMostTrafficFitsAndALittleMoreDoesNot(t *testing.T) {
 	a := overloaded(t)
 	a.trace = varied(t, 5, 60, 60000, 8)

@@ -44,6 +44,10 @@ type shape struct {
 
 	// scout: it is among the few that are tried while no fleet is known to pass.
 	scout bool
+	// otherRouter: another shape differs only in its router, and stands for this one where nothing is routed.
+	otherRouter bool
+	// byChance: its router draws at random, so it rarely beats the one that knows the loads.
+	byChance bool
 	// measured: real servers like its own have been compared with the latency model.
 	measured bool
 	// advisory: it is shown among the alternatives, but cannot win.
@@ -67,7 +71,8 @@ type part struct {
 	family *family
 	pool   *run.Pool
 	repair []study.Repair
-	scout  bool
+	// These are as for a shape.
+	scout, otherRouter bool
 }
 
 // family holds what the pairs have in common whose parts can be combined freely.

@@ -224,6 +224,9 @@ func (s *Study) notSearched() []string {
 	return names
 }
 
+// drawingRouters are the default routers that draw at random.
+var drawingRouters = []string{"power_of_two", "random"}
+
 // routers returns the axis of the policies that the engines' routers have, and then those of Dynamo and llm-d.
 func (s *Study) routers(b *config.Base) sweep.Grid {
 	if b.Fixes(routerKey) {
@@ -236,7 +239,7 @@ func (s *Study) routers(b *config.Base) sweep.Grid {
 	if s.traffic.sessions {
 		modes = append(modes, "session_affinity")
 	}
-	modes = append(modes, "power_of_two", "random")
+	modes = append(modes, drawingRouters...)
 	if s.traffic.content {
 		modes = append(modes, "kv_router", "llm_d")
 	}

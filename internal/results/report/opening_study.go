@@ -65,7 +65,7 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *ope
 	} else if n := trial.Number("num_requests"); n > 0 {
 		o.title = cmp.Or(w.title(math.NaN()), "A fleet") + " with " + requests(n)
 	}
-	cost := costTile(orNaN(f.USDPerHour), orNaN(f.USDPerMillion), f.GPUs)
+	cost := costTile(orNaN(f.USDPerHour), orNaN(cmp.Or(steadyPrice(r), f.USDPerMillion)), f.GPUs)
 	o.tiles = append([]tile{attainmentTile(f.Attainment, f.Meets), cost}, trialLatencies(trial, &r.Target)...)
 	if today := r.Baseline; today != nil {
 		t := costTile(orNaN(today.USDPerHour), math.NaN(), today.GPUs)

@@ -161,6 +161,7 @@ func answerTable(r *study.Recommendation) Table {
 			t.addText("load", cmp.Or(shortLoad(best), best.Load.String()))
 		}
 		t.addText("cost", tokenCost(best))
+		t.addText("", steadyCost(r))
 		t.addText("settings", describeSettings(best))
 		t.addText("router", r.Router)
 	}
@@ -211,6 +212,25 @@ func tokenCost(f *study.Fleet) string {
 		text += ", " + dollars(*f.USDPerMillionTokens) + " per million of all tokens"
 	}
 	return text
+}
+
+// steadyPrice returns what a million output tokens cost on the best fleet while the traffic goes on. It is
+// nil unless that is clearly less than on the given traffic, whose last calls leave the fleet idle.
+func steadyPrice(r *study.Recommendation) *float64 {
+	const clearly = 0.97
+	if c := r.Confirmation; c != nil && orNaN(c.USDPerMillion) < clearly*orNaN(r.Best.USDPerMillion) {
+		return c.USDPerMillion
+	}
+	return nil
+}
+
+// steadyCost continues [tokenCost], or is "".
+func steadyCost(r *study.Recommendation) string {
+	output := steadyPrice(r)
+	if output == nil {
+		return ""
+	}
+	return fmt.Sprintf("%s and %s without the idle time at the end of the trace", dollars(*output), dollars(orNaN(r.Confirmation.USDPerMillionTokens)))
 }
 
 // addAttainment says how the best fleet did on the given traffic and on its repetition.

@@ -94,6 +94,9 @@ type Confirmation struct {
 	Holds      bool     `json:"holds"`
 	SpanMs     float64  `json:"span_ms"`
 	Attainment *float64 `json:"attainment"`
+	// These are the prices while the traffic goes on. Those of a [Fleet] include the time in which its last calls end.
+	USDPerMillion       *float64 `json:"usd_per_million_output_tokens"`
+	USDPerMillionTokens *float64 `json:"usd_per_million_tokens"`
 	// Replaced is the fleet that won on the given traffic, but did not hold. Its figures are of that traffic.
 	Replaced *Fleet `json:"replaced"`
 }
@@ -136,6 +139,8 @@ type Load struct {
 	TTFTMs     *float64 `json:"ttft_ms"`
 	TPOTMs     *float64 `json:"tpot_ms"`
 	E2EMs      *float64 `json:"e2e_ms"`
+	// Repeated reports that the figures are of the traffic repeated, because the load fails only there.
+	Repeated bool `json:"repeated,omitempty"`
 }
 
 // Alternative is the cheapest fleet that was found with another value of an axis.

@@ -1,0 +1,112 @@
+package recommend
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/results/study"
+)
+
+// A call every 10 s holds an instance for a little longer, so that one instance falls behind slowly.
+func overloaded(t *testing.T) ask {
+	return ask{attain: 0.99, vary: []string{routerKey + "=round_robin"},
+		set:   []string{"sla.ttft_ms=12000", "latency={model: fixed, prefill_ms: 200, decode_ms: 10000}", "engine.max_num_seqs=1"},
+		trace: requests(t, 40, func(i int) (int, int, int) { return 10000 * i, 8, 2 })}
+}
+
+func TestAFleetThatPassesOnlyBecauseTheTraceEndsIsReplaced(t *testing.T) {
+	a := overloaded(t)
+	_, got := a.answer(t)
+	c := got.Confirmation
+	if got.Best.GPUs != 2 || !c.Holds || c.SpanMs != 1200e3 || c.Replaced == nil || c.Replaced.GPUs != 1 || !c.Replaced.Meets || got.Search.Proven {
+		t.Fatalf("best %+v, confirmation %+v", got.Best, c)
+	}
+	if got.OneFewer.Meets || got.Comparisons[0].Fleet.GPUs != 2 {
+		t.Errorf("the replaced fleet still counts: %+v, %+v", got.OneFewer, got.Comparisons[0].Fleet)
+	}
+	a.change = func(q *Question) { q.MaxGPUs = 1 }
+	if _, got = a.answer(t); got.Best.GPUs != 1 || got.Confirmation.Holds || *got.Confirmation.Attainment > 0.6 || !got.Findings.Has("not_confirmed") {
+		t.Errorf("confirmation %+v, findings %v", got.Confirmation, got.Findings)
+	}
+}
+
+// One instance serves the first half of the trace, but not the second.
+func TestALimitThatHidesBusierTrafficGetsAFinding(t *testing.T) {
+	a := overloaded(t)
+	a.set = append(a.set, "limits.requests=20")
+	a.trace = requests(t, 40, func(i int) (int, int, int) { return 30000*min(i, 20) + 1000*max(0, i-20), 8, 2 })
+	if _, got := a.answer(t); got.Best.GPUs != 1 || !got.Confirmation.Holds || !got.Findings.Has("later_traffic") {
+		t.Errorf("confirmation %+v, findings %v", got.Confirmation, got.Findings)
+	}
+}
+
+// Several sequences on one instance cost as much as the fleet that failed, and hold.
+func TestARunnerUpThatHoldsBeatsALargerWinner(t *testing.T) {
+	a := overloaded(t)
+	a.set = a.set[:2]
+	a.vary = append(a.vary, "engine.max_num_seqs=1,8")
+	a.set[0] = "sla.ttft_ms=20000"
+	_, got := a.answer(t)
+	if got.Best.GPUs != 1 || !slices.Contains(assignments(got.Best.Settings), "engine.max_num_seqs=8") || !got.Confirmation.Holds {
+		t.Fatalf("best %+v, confirmation %+v", got.Best, got.Confirmation)
+	}
+	if other := got.Alternatives[0]; other.Fleet.GPUs != 2 {
+		t.Errorf("%s %s needs %v GPUs, want 2", other.Axis, other.Value, other.Fleet.GPUs)
+	}
+}
+
+// The slower variant never leads, but falls behind on the copies.
+func TestARivalOnTheScreenHoldsOnTheCopies(t *testing.T) {
+	a := overloaded(t)
+	a.set[1] = "latency={model: fixed, prefill_ms: 200}"
+	a.vary = append(a.vary, "latency.decode_ms=5000,10000")
+	_, got := a.answer(t)
+	if got.Best.GPUs != 1 || got.Confirmation.Replaced != nil || got.Alternatives[0].Fleet.GPUs != 2 {
+		t.Errorf("best %+v, rival %+v", got.Best, got.Alternatives[0].Fleet)
+	}
+}
+
+// An instance serves a call in 8 s, and one arrives every 10 s. So a quarter more fills it.
+func TestTheMarginHoldsOnTheCopies(t *testing.T) {
+	a := overloaded(t)
+	a.set[0] = "sla.ttft_ms=100000"
+	a.set[1] = "latency={model: fixed, prefill_ms: 200, decode_ms: 7800}"
+	a.trace = requests(t, 20, func(i int) (int, int, int) { return 10000 * i, 8, 2 })
+	s, got := a.answer(t)
+	once := &Answer{}
+	given := s.newSearch(s.space)
+	best, _ := given.try(t.Context(), smallest(s.space.shapes[0]))
+	if _, err := given.raiseLoad(t.Context(), best, once); err != nil {
+		t.Fatal(err)
+	}
+	last := got.Loads[len(got.Loads)-1]
+	if *got.Headroom >= *once.Headroom || *got.Headroom < 1.2 || last.Meets || !last.Repeated || math.Abs(last.Factor-*got.Headroom-0.05) > 1e-9 {
+		t.Errorf("a margin of %v, and %v on the trace once; last load %+v", *got.Headroom, *once.Headroom, last)
+	}
+}
+
+// Each second brings 100 output tokens and 200 in all, and the last call ends half the trace's span late.
+func TestTheSteadyPriceIsThatOfAnHourOverItsTokens(t *testing.T) {
+	a := ask{vary: []string{"seed=1"}, set: []string{"sla.ttft_ms=1000", "latency={model: fixed, prefill_ms: 100, decode_ms: 100}", "cluster.usd_per_gpu_hour=3.6"},
+		trace: requests(t, 20, func(i int) (int, int, int) { return 1000 * i, 100, 100 })}
+	_, got := a.answer(t)
+	c := got.Confirmation
+	if math.Abs(*c.USDPerMillion-10) > 1e-6 || math.Abs(*c.USDPerMillionTokens-5) > 1e-6 || *got.Best.USDPerMillion < 14 {
+		t.Errorf("$%v and $%v, want 10 and 5; $%v on the trace", *c.USDPerMillion, *c.USDPerMillionTokens, *got.Best.USDPerMillion)
+	}
+}
+
+// Long prompts stall the answers of others, unless the budget cuts them.
+func TestALeverIsPricedWithTheBudgetThatItNeeds(t *testing.T) {
+	a := ask{attain: 0.99, change: func(q *Question) { q.MaxGPUs = 1 },
+		set:   []string{hardwareOf("h200-sxm", "llama-3.1-70b"), "sla={ttft_ms: 20000, tpot_ms: 100}", routerKey + "=round_robin"},
+		trace: requests(t, 6, func(i int) (int, int, int) { return 300000*(i/2) + 20*(i%2), 100 + 30000*(i%2), 20 })}
+	_, got := a.answer(t)
+	i := slices.IndexFunc(got.CheaperIf, func(s study.Saving) bool { return slices.Equal(s.Levers, []string{"fp8"}) })
+	if got.Best != nil || i < 0 || !strings.Contains(fmt.Sprint(assignments(got.CheaperIf[i].Fleet.Settings)), "max_num_batched_tokens=512") {
+		t.Errorf("best %+v, cheaper if %+v", got.Best, got.CheaperIf)
+	}
+}

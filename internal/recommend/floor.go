@@ -1,0 +1,106 @@
+package recommend
+
+import (
+	"context"
+	"slices"
+)
+
+const (
+	// widest is the most shapes that are tried against the same bound. It must not depend on the cores.
+	widest = 16
+	// scoutsAtASize is about the most that are tried before the GPUs double. A size that is too large costs
+	// only a few trials.
+	scoutsAtASize = 6
+)
+
+// floor is a search for the cheapest candidate of some shapes. It takes fewer instances to be no better,
+// which is nearly always so.
+type floor struct {
+	*search
+	best   *outcome
+	failed map[*shape]int // the most instances with which a shape of one pool has failed
+}
+
+// cheapest doubles the GPUs, from a first guess, until a scout passes, and makes that as small as it can
+// be. Every other shape then gets one trial just below the best cost. It returns nil if nothing passes.
+func (s *search) cheapest(ctx context.Context, shapes []*shape, l limit, fromGPUs int) (*outcome, error) {
+	f := &floor{search: s, failed: map[*shape]int{}}
+	scouts := where(shapes, func(h *shape) bool { return h.scout })
+	most := l.reach(shapes)
+	for turn, gpus := 0, max(1, fromGPUs); f.best == nil && gpus < most; turn++ {
+		size := limit{gpus, l.cost}
+		fitting := where(scouts, func(h *shape) bool { return size.admits(smallest(h)) })
+		if err := f.improve(ctx, inTurn(fitting, turn), size); err != nil {
+			return nil, err
+		}
+		gpus *= 2
+	}
+	err := f.improve(ctx, slices.Concat(scouts, where(shapes, func(h *shape) bool { return !h.scout })), l)
+	return f.best, err
+}
+
+// inTurn returns a few of some scouts, evenly spread, and others at the next turn.
+func inTurn(scouts []*shape, turn int) (some []*shape) {
+	stride := (len(scouts) + scoutsAtASize - 1) / scoutsAtASize
+	for i, h := range scouts {
+		if i%stride == turn%stride {
+			some = append(some, h)
+		}
+	}
+	return some
+}
+
+// improve tries each shape at the largest size that would be cheaper, in rounds of 1, 2, 4, … shapes.
+func (f *floor) improve(ctx context.Context, shapes []*shape, l limit) error {
+	for width := 1; len(shapes) > 0; {
+		var round []candidate
+		for ; len(round) < width && len(shapes) > 0; shapes = shapes[1:] {
+			round = append(round, f.tops(shapes[0], l)...)
+		}
+		outcomes, err := each(ctx, f.Study, round, f.try)
+		if err != nil {
+			return err
+		}
+		before := f.best
+		for _, o := range outcomes {
+			if err := f.take(ctx, o, l); err != nil {
+				return err
+			}
+		}
+		width = min(2*width, widest)
+		if f.best != before { // the next shapes may pass too, and a pass costs far more than a miss
+			width = 1
+		}
+	}
+	return nil
+}
+
+// tops returns the largest candidates of a shape that would be cheaper, and that may pass.
+func (f *floor) tops(h *shape, l limit) []candidate {
+	return slices.DeleteFunc(l.below(f.best).largest(h, f.best), func(c candidate) bool { return c.counts[0] <= f.failed[h] || c.isRedundant() })
+}
+
+// take learns from an outcome, which an earlier one of its round may have overtaken.
+func (f *floor) take(ctx context.Context, o *outcome, l limit) (err error) {
+	if o.meets && !l.below(f.best).admits(o.candidate) {
+		f.best = better(f.best, o)
+		tops := f.tops(o.shape, l)
+		if len(tops) == 0 {
+			return nil
+		}
+		if o, err = f.try(ctx, tops[0]); err != nil {
+			return err
+		}
+	}
+	switch {
+	case o.meets:
+		z := f.newSizer(l)
+		if len(o.counts) == 1 {
+			z.failed = []candidate{o.with(0, f.failed[o.shape])}
+		}
+		f.best, err = z.descend(ctx, o)
+	case len(o.counts) == 1:
+		f.failed[o.shape] = o.counts[0]
+	}
+	return err
+}
