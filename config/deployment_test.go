@@ -114,3 +114,39 @@ func TestTheTransferModeFollowsTheEngine(t *testing.T) {
 		}
 	}
 }
+
+func TestAQuantizationThatContradictsItsCheckpointIsNamed(t *testing.T) {
+	for command, want := range map[string]bool{
+		"vllm serve Qwen/Qwen3-32B-FP8 -q awq_marlin":                              true,
+		"vllm serve Qwen/Qwen3-32B-AWQ -q gptq":                                    true,
+		"vllm serve Qwen/Qwen3-32B-AWQ -q fp8":                                     true,
+		"vllm serve Qwen/Qwen3-32B-NVFP4 -q awq_marlin":                            true,
+		"vllm serve Qwen/Qwen3-32B -q awq_marlin":                                  true,
+		"vllm serve Qwen/Qwen3-32B-FP8 -q modelopt_fp4":                            true,
+		"sglang serve --model-path Qwen/Qwen3-32B-FP8 --quantization modelopt_fp4": false,
+		"vllm serve Qwen/Qwen3-32B -q fp8":                                         false,
+		"vllm serve Qwen/Qwen3-32B-FP8 -q fp8":                                     false,
+		"vllm serve Qwen/Qwen3-32B-AWQ -q awq_marlin":                              false,
+		"vllm serve Qwen/Qwen3-32B-GPTQ-Int8 -q gptq_marlin":                       false,
+		"vllm serve deepseek-v4-flash -tp 4 -q fp8":                                false,
+	} {
+		loaded, err := config.Load(config.Sources{Traceless: true, ServerCommand: command, Set: []string{"latency.gpu=b200-sxm"}})
+		if err != nil {
+			t.Errorf("%s: %v", command, err)
+		} else if got := fmt.Sprint(loaded.Plan().Findings); strings.Contains(got, "does not convert") != want {
+			t.Errorf("%s: %s", command, got)
+		}
+	}
+}
+
+func TestALayoutThatCannotShardBlamesItsOwnFlag(t *testing.T) {
+	for flags, want := range map[string]string{
+		"-tp 8":  "--tensor-parallel-size: engine.tensor_parallel_size: qwen2.5-7b: 28 heads",
+		"-pp 32": "--pipeline-parallel-size: latency.pipeline_parallel_size: qwen2.5-7b: 28 layers",
+	} {
+		_, err := config.Load(config.Sources{Traceless: true, ServerCommand: "vllm serve qwen2.5-7b " + flags, Set: []string{"latency.gpu=h100-sxm"}})
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v, want %q", flags, err, want)
+		}
+	}
+}

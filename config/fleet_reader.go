@@ -151,6 +151,7 @@ func (r *fleetReader) readPool(i int) error {
 		r.note("", "The run prices the %d GPUs of a server as those of one node, but --nnodes spreads a tensor-parallel group over the network: expect slower passes.", command.GPUs())
 	}
 	r.checkDtype(command, model)
+	r.checkQuantization(command, model)
 	for _, s := range t.Settings {
 		switch {
 		case r.final.takes(s.Key, command.Engine()):
@@ -193,6 +194,19 @@ func (r *fleetReader) checkDtype(command *servercmd.Command, model *arch.Model) 
 		if model != nil && half.Overflows(model) {
 			r.note("", "vLLM does not start %s with --dtype %s, in which it overflows, so the run assumes --dtype auto: leave the flag out.", model.Name, dtype)
 		}
+	}
+}
+
+// checkQuantization notes a --quantization that the checkpoint, which may be nil, contradicts. A model that
+// the user names in place of the command's may stand for a quantized copy of itself.
+func (r *fleetReader) checkQuantization(command *servercmd.Command, model *arch.Model) {
+	if model == nil || r.overridden("latency.weights") || !command.Contradicts(model) {
+		return
+	}
+	stored := model.Weights[arch.Experts]
+	if stored.Bytes < 2 || !r.overridden("latency.model_name") {
+		r.note("", "The weights of %s are in %s, and the server does not convert them for --quantization %s: it refuses to start, or ignores the flag. "+
+			"So this run may have another format than your server: leave the flag out, or name the checkpoint that has its format.", model.Name, stored.Name, command.Value("quantization"))
 	}
 }
 

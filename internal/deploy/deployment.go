@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/roofline"
 	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/setting"
 )
 
 // Deployment is one instance as its real server would start. Copies share what its fields point to,
@@ -66,6 +68,9 @@ func (d *Deployment) load() (err error) {
 	}
 	if !predict.Hardware(d.Latency) {
 		return nil
+	}
+	if size, ok := errors.AsType[*invalid.Layout](err); ok {
+		return &setting.Error{Field: size.Key, Cause: fmt.Errorf("%s: %w", path.Base(d.Latency.ModelName), size)}
 	}
 	if err == nil && d.GPU == nil {
 		_, err = d.loader.Memory(d.Latency, d.Server(), capacity.Settings{}) // it names the key at fault

@@ -17,6 +17,14 @@ type Name struct {
 
 func (e *Name) Error() string { return fmt.Sprintf("%s %q: want %s", e.Kind, e.Name, e.Want) }
 
+// Layout is the error for a parallel size by which a model cannot be sharded.
+type Layout struct {
+	Key  string // of that size, with its section
+	Text string
+}
+
+func (e *Layout) Error() string { return e.Text }
+
 // In prefixes the keys in err with the path of their section, unless a key is the section itself.
 // Other errors are unchanged.
 func In(section string, err error) error {

@@ -130,20 +130,6 @@ func (t *translation) ownExchange(name string, gpus, ranks int) {
 	}
 }
 
-// quantizations maps the methods of both engines that imply a number format to it.
-var quantizations = map[string]precision.Format{
-	"fp8": precision.FP8, "fp8_per_tensor": precision.FP8, "fp8_per_channel": precision.FP8, "fbgemm_fp8": precision.FP8,
-	"modelopt_fp8": precision.FP8, "w8a8_fp8": precision.FP8,
-	"fp8_per_block": precision.FP8Block, "mxfp8": precision.FP8Block, "modelopt_mxfp8": precision.FP8Block,
-	"awq": precision.INT4, "auto_awq": precision.INT4, "awq_marlin": precision.INT4,
-	"gptq": precision.INT4, "auto_gptq": precision.INT4, "gptq_marlin": precision.INT4,
-	"modelopt_fp4": precision.NVFP4, "nvfp4_online": precision.NVFP4, "petit_nvfp4": precision.NVFP4, "mxfp4": precision.MXFP4,
-}
-
-// loaders are the methods that read the format from a quantized checkpoint. moe_wna16 does too, but it
-// forces a slow kernel of which there is no table, so it counts as unmodelled.
-var loaders = []string{"compressed-tensors", "modelopt", "modelopt_mixed", "quark", "gpt_oss_mxfp4", "deepseek_v4_fp8"}
-
 // formats translates the number formats, which both engines name alike.
 func (t *translation) formats() {
 	if name := t.take("kv-cache-dtype"); name != "" {
@@ -160,7 +146,7 @@ func (t *translation) formats() {
 	method := t.take("quantization")
 	switch f, known := quantizations[method]; {
 	case method == "":
-	case known && math.Abs(f.Bytes-stored.Bytes) < 0.25, slices.Contains(loaders, method) && stored.Bytes < 2: // the checkpoint's own
+	case known && math.Abs(f.Bytes-stored.Bytes) < 0.25, t.model != nil && hasFP4Experts(t.model, method), slices.Contains(loaders, method) && stored.Bytes < 2: // the checkpoint's own
 	case known:
 		t.set("quantization", "latency.weights", f.Name)
 	default:

@@ -18,6 +18,10 @@ func settingError(field string, value any, err error) error {
 	if unknown, ok := errors.AsType[*invalid.Name](err); ok && unknown.Name == value {
 		return &setting.Error{Field: field, Value: value, Want: unknown.Want, Cause: err}
 	}
+	if size, ok := errors.AsType[*invalid.Layout](err); ok { // its key may lie in another section, so the caller needs the type
+		_, name, _ := strings.Cut(size.Key, ".")
+		return &setting.Error{Field: name, Cause: err}
+	}
 	var p setting.Problems
 	for line := range strings.SplitSeq(err.Error(), "\n") {
 		p.Add(&setting.Error{Field: field, Value: value, Cause: errors.New(line)})

@@ -3,6 +3,7 @@ package work
 import (
 	"fmt"
 
+	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
@@ -112,6 +113,10 @@ func New(d Deployment) (*Deployment, error) {
 	return &d, nil
 }
 
+func badSize(key, format string, args ...any) error {
+	return &invalid.Layout{Key: key, Text: fmt.Sprintf(format, args...)}
+}
+
 // check returns an error if the layout cannot shard the model.
 func (d *Deployment) check() error {
 	l := d.Layout
@@ -121,22 +126,22 @@ func (d *Deployment) check() error {
 		}
 	}
 	if l.DCP < 0 || l.TP%l.BlockSpan() != 0 {
-		return fmt.Errorf("the context over %d of %d GPUs: want a number that divides them", l.DCP, l.TP)
+		return badSize("engine.decode_context_parallel_size", "the context over %d of %d GPUs: want a number that divides them", l.DCP, l.TP)
 	}
 	moe := d.Model.MoE()
 	if moe && l.ExpertTP*l.ExpertEP != l.StageGPUs() {
-		return fmt.Errorf("experts over %d × %d GPUs, attention over %d × %d: want the same GPUs", l.ExpertTP, l.ExpertEP, l.TP, l.DP)
+		return badSize("latency.expert_parallel_size", "experts over %d × %d GPUs, attention over %d × %d: want the same GPUs", l.ExpertTP, l.ExpertEP, l.TP, l.DP)
 	}
 	if depth := d.Model.Depth(); depth < l.PP {
-		return fmt.Errorf("%d layers over %d pipeline stages: want a layer for each", depth, l.PP)
+		return badSize("latency.pipeline_parallel_size", "%d layers over %d pipeline stages: want a layer for each", depth, l.PP)
 	}
 	for i := range d.Model.Layers {
 		a, f := &d.Model.Layers[i].Attention, &d.Model.Layers[i].FFN
 		if h := a.QueryHeads(); h%l.TP != 0 {
-			return fmt.Errorf("%d heads over %d GPUs: want a number that divides them", h, l.TP)
+			return badSize("engine.tensor_parallel_size", "%d heads over %d GPUs: want a number that divides them", h, l.TP)
 		}
 		if f.Experts > 0 && f.Experts < l.ExpertEP {
-			return fmt.Errorf("%d experts over %d groups of GPUs: want an expert for each", f.Experts, l.ExpertEP)
+			return badSize("latency.expert_parallel_size", "%d experts over %d groups of GPUs: want an expert for each", f.Experts, l.ExpertEP)
 		}
 	}
 	return nil

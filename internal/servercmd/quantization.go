@@ -1,0 +1,68 @@
+package servercmd
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/precision"
+)
+
+// quantizations maps the methods of both engines that imply a number format to it.
+var quantizations = map[string]precision.Format{
+	"fp8": precision.FP8, "fp8_per_tensor": precision.FP8, "fp8_per_channel": precision.FP8, "fbgemm_fp8": precision.FP8,
+	"modelopt_fp8": precision.FP8, "w8a8_fp8": precision.FP8,
+	"fp8_per_block": precision.FP8Block, "mxfp8": precision.FP8Block, "modelopt_mxfp8": precision.FP8Block,
+	"awq": precision.INT4, "auto_awq": precision.INT4, "awq_marlin": precision.INT4,
+	"gptq": precision.INT4, "auto_gptq": precision.INT4, "gptq_marlin": precision.INT4,
+	"modelopt_fp4": precision.NVFP4, "nvfp4_online": precision.NVFP4, "petit_nvfp4": precision.NVFP4, "mxfp4": precision.MXFP4,
+}
+
+// loaders are the methods that read the format from a quantized checkpoint. moe_wna16 does too, but it
+// forces a slow kernel of which there is no table, so it counts as unmodelled.
+var loaders = []string{"compressed-tensors", "modelopt", "modelopt_mixed", "quark", "gpt_oss_mxfp4", "deepseek_v4_fp8"}
+
+// family returns the name that the variants of a format share, such as fp8 for fp8-block.
+func family(f precision.Format) string {
+	name, _, _ := strings.Cut(f.Name, "-")
+	return name
+}
+
+// hasFP4Experts reports whether a method is that of an fp8 checkpoint whose experts are in mxfp4, as DeepSeek V4's are.
+func hasFP4Experts(m *arch.Model, method string) bool {
+	return method == "fp8" && family(m.Weights[arch.Experts]) == "mxfp4" && family(m.Weights[arch.AttentionProj]) == "fp8"
+}
+
+// int4Tool returns awq or gptq if a method or a checkpoint is named after one of them, or else "".
+func int4Tool(name string) string {
+	for _, tool := range []string{"awq", "gptq"} {
+		if strings.Contains(strings.ToLower(name), tool) {
+			return tool
+		}
+	}
+	return ""
+}
+
+// Contradicts reports whether the server cannot bring a checkpoint into the format of its --quantization.
+//
+// Both engines refuse a method that differs from that of a quantized checkpoint, unless the checkpoint's
+// overrides it (ModelConfig._verify_quantization). Only SGLang converts fp8 to nvfp4. On an unquantized
+// checkpoint, a method that reads its scales from there finds no config (get_quant_config).
+func (c *Command) Contradicts(m *arch.Model) bool {
+	method, stored := c.Value("quantization"), m.Weights[arch.Experts]
+	asked, known := quantizations[method]
+	sglang := c.Engine() == "sglang"
+	switch {
+	case !known, hasFP4Experts(m, method):
+		return false
+	case stored.Bytes >= 2:
+		return int4Tool(method) != "" || !sglang && strings.HasPrefix(method, "modelopt")
+	case sglang && family(stored) == "fp8" && slices.Contains([]string{"modelopt_fp4", "nvfp4_online"}, method):
+		return false
+	case int4Tool(method) != "" && int4Tool(m.Name) != "":
+		return int4Tool(method) != int4Tool(m.Name)
+	case int4Tool(method) == "gptq" && family(stored) == "int8":
+		return false
+	}
+	return family(asked) != family(stored)
+}
