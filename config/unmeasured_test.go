@@ -53,3 +53,16 @@ func TestRunsOutsideTheMeasuredRegionGetAFinding(t *testing.T) {
 		}
 	}
 }
+
+func TestPoolsShareOneFindingThatNamesEachGapOnce(t *testing.T) {
+	config, err := Load(Sources{Traceless: true, Set: []string{
+		"latency={gpu: h100, model_name: llama-3.1-8b}", "cluster={prefill: {latency: {pipeline_parallel_size: 2}}, decode: {}}",
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	found := run.Unmeasured(config.Plan(), 1_000_000)
+	if len(found) != 1 || strings.Count(found[0].Text, "prompts of") != 1 || !strings.Contains(found[0].Text, "pipeline parallelism") {
+		t.Error(found)
+	}
+}

@@ -117,19 +117,28 @@ func (all Region) measured(s Scope, traits Traits) bool {
 // Unmeasured names what sets d apart from all runs of the built-in fit, or returns "".
 func (d Deployment) Unmeasured() string { return Region(region()).Lacks(d) }
 
-// Lacks names what sets d apart from all runs of the region, or returns "". Layouts and lengths must
+// Gaps lists the ways of [Deployment.Unmeasured] one by one.
+func (d Deployment) Gaps() []string { return Region(region()).gaps(d) }
+
+// JoinGaps words gaps so that they can follow "runs of".
+func JoinGaps(gaps []string) string { return strings.Join(gaps, " or of ") }
+
+// Lacks names what sets d apart from all runs of the region, or returns "".
+func (all Region) Lacks(d Deployment) string { return JoinGaps(all.gaps(d)) }
+
+// gaps lists the ways in which d lies outside the region. Layouts and lengths must
 // have been measured for its kind of model on its GPU generation, and features on its vendor's GPUs.
 // A prompt may exceed the longest measured one by 25 %.
-func (all Region) Lacks(d Deployment) string {
+func (all Region) gaps(d Deployment) []string {
 	models, generation := words[d.Kind], Scope{Generation: d.Generation, Kind: d.Kind}
 	on := fmt.Sprintf("%s on %s GPUs", models, d.Generation)
 	switch {
 	case !all.measured(Scope{GPU: d.GPU, Generation: d.Generation}, 0):
-		return "the GPU " + d.GPU
+		return []string{"the GPU " + d.GPU}
 	case !all.measured(Scope{Engine: d.Family(), Vendor: d.Vendor}, 0):
-		return d.Family() + " on " + words[d.Vendor]
+		return []string{d.Family() + " on " + words[d.Vendor]}
 	case !all.measured(generation, 0):
-		return on
+		return []string{on}
 	}
 	var missing []string
 	if most, _ := all.extent(Scope{Generation: d.Generation, Kind: d.Kind, Layout: d.Layout}, 0); most == 0 {
@@ -148,5 +157,5 @@ func (all Region) Lacks(d Deployment) string {
 	if _, longest := all.extent(generation, 0); d.Prompt > longest+longest/4 {
 		missing = append(missing, fmt.Sprintf("prompts of %d tokens (at most %d for %s)", d.Prompt, longest, on))
 	}
-	return strings.Join(missing, " or of ")
+	return missing
 }

@@ -60,6 +60,15 @@ func describeSystem(plan *Plan) string {
 	if scaled || plan.any(func(p *Pool) bool { return p.Instances*p.Engine.DPSize > 1 }) {
 		text += ", router " + strings.Join(slices.Compact(plan.localPolicies()), " and ")
 	}
+	if drafts := describePools(plan, (*Pool).describeDrafts); drafts != "" {
+		text += "; " + drafts
+	}
+	if plan.Cache.Host() {
+		text += "; host cache"
+	}
+	if plan.Cache.Store.On() {
+		text += "; shared KV store"
+	}
 	if links := describePools(plan, func(p *Pool) string { return p.describeLink(&plan.Transfer) }); links != "" {
 		text += "; KV transfers: " + links
 	}
@@ -67,6 +76,15 @@ func describeSystem(plan *Plan) string {
 		text += "; " + corrections
 	}
 	return text
+}
+
+// describeDrafts names the pool's speculative decoding, or returns "".
+func (p *Pool) describeDrafts() string {
+	s := p.Engine.Speculative
+	if s == nil {
+		return ""
+	}
+	return human.Plural(s.NumTokens, s.Method+" draft")
 }
 
 // times counts instances of a kind, which is "" if they stand for no GPU.

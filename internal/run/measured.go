@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Unmeasured returns a finding for each way in which a plan lies outside the published runs that the
+// Unmeasured returns a finding with each way in which a plan lies outside the published runs that the
 // roofline was checked against. p90Prompt is the 90th percentile of the prompts' lengths. The plan
 // needs no models. Pools that do not use the calibrated roofline get no such finding.
 func Unmeasured(plan *Plan, p90Prompt int64) metrics.Findings {
@@ -37,10 +37,16 @@ func (c *checked) rangeOf(figure string) calibration.Range {
 }
 
 func unmeasured(list []checked) (found metrics.Findings) {
+	var gaps []string
 	for i := range list {
-		if missing := list[i].Unmeasured(); missing != "" && !list[i].measuredByUser() {
-			found.Add("unmeasured", "Reprise was not checked against real runs of %s, so these times are less certain: measure one run, and give it to reprise fit.", missing)
+		for _, gap := range list[i].Gaps() {
+			if !list[i].measuredByUser() && !slices.Contains(gaps, gap) {
+				gaps = append(gaps, gap)
+			}
 		}
+	}
+	if gaps != nil {
+		found.Add("unmeasured", "Reprise was not checked against real runs of %s, so these times are less certain: measure one run, and give it to reprise fit.", calibration.JoinGaps(gaps))
 	}
 	return found
 }
