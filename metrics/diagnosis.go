@@ -54,7 +54,7 @@ func (a *Accounting) findings(timed bool, found *Findings) {
 	}
 	if reasons := a.Reasons[Rejected.String()]; a.Rejected > 0 && len(reasons) > 0 {
 		found.Add("rejected", "%d of %s were rejected%s, and the latencies cover only the others: %s.",
-			a.Rejected, human.Plural(a.Offered, "request"), reasonList(reasons), remedy(reasons))
+			a.Rejected, human.Plural(a.Offered, "request"), reasonList(reasons, a.Rejected), remedy(reasons))
 	}
 	lost, reasons := int64(0), map[Reason]int64{}
 	for _, outcome := range []string{Failed.String(), Unfinished.String(), notReleased} {
@@ -68,7 +68,7 @@ func (a *Accounting) findings(timed bool, found *Findings) {
 	}
 	if lost > 0 {
 		found.Add("not_completed", "%d of %s failed or did not finish%s, and the latencies cover only the others: %s.",
-			lost, human.Plural(a.InTrace, "request"), reasonList(reasons), remedy(reasons))
+			lost, human.Plural(a.InTrace, "request"), reasonList(reasons, lost), remedy(reasons))
 	}
 	if n := a.Reasons[Completed.String()][ContextClipped]; n > 0 {
 		found.Add("clipped", "%d of %s were cut short at the context length, which makes them faster: raise engine.max_model_len.", n, human.Plural(a.Completed, "answer"))

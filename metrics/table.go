@@ -140,7 +140,7 @@ func accountLine(a *Accounting) string {
 		{Cancelled.String(), a.Cancelled}, {Unfinished.String(), a.Unfinished},
 	} {
 		if end.n > 0 || end.kind == Completed.String() {
-			ends = append(ends, fmt.Sprintf("%d %s%s", end.n, end.kind, reasonList(a.Reasons[end.kind])))
+			ends = append(ends, fmt.Sprintf("%d %s%s", end.n, end.kind, reasonList(a.Reasons[end.kind], end.n)))
 		}
 	}
 	line += strings.Join(ends, ", ")
@@ -149,19 +149,22 @@ func accountLine(a *Accounting) string {
 	case a.Reasons[notReleased][Limit]:
 		line += fmt.Sprintf("; %d left out by the limit", a.NotReleased)
 	default:
-		line += fmt.Sprintf("; %d not released%s", a.NotReleased, reasonList(a.Reasons[notReleased]))
+		line += fmt.Sprintf("; %d not released%s", a.NotReleased, reasonList(a.Reasons[notReleased], a.NotReleased))
 	}
 	return line
 }
 
-// reasonList formats reasons in parentheses, the most frequent first.
-func reasonList(reasons map[Reason]int64) string {
+// reasonList formats the reasons of so many requests in parentheses, the most frequent first. The count
+// precedes its reason, since after a name such as max_model_len it would read as the value.
+func reasonList(reasons map[Reason]int64, requests int64) string {
 	if len(reasons) == 0 {
 		return ""
 	}
 	names := byFrequency(reasons)
 	for i, name := range names {
-		names[i] = fmt.Sprintf("%s %d", name, reasons[name])
+		if reasons[name] != requests {
+			names[i] = fmt.Sprintf("%d for %s", reasons[name], name)
+		}
 	}
 	return " (" + strings.Join(names, ", ") + ")"
 }
