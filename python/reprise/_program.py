@@ -12,7 +12,7 @@ from typing import Any, TypeAlias
 
 PathLike: TypeAlias = str | os.PathLike[str]
 Scalar: TypeAlias = PathLike | float | bool | None
-Option: TypeAlias = Scalar | Iterable[Scalar] | Mapping[str, Any]
+Option: TypeAlias = Scalar | Iterable[Scalar | Mapping[str, Any]] | Mapping[str, Any]
 
 
 class Error(Exception):
@@ -102,11 +102,12 @@ def _values(name: str, option: Option) -> Iterator[str]:
     """The values with which a flag is repeated."""
     if isinstance(option, Mapping):
         for key, value in option.items():
-            several = name == "vary" and isinstance(value, Iterable) and not isinstance(value, str)
+            several = name in ("vary", "also") and isinstance(value, Iterable) and not isinstance(value, str)
             text = ",".join(map(_yaml, value)) if several else _yaml(value) if name == "set" else str(value)
             yield f"{key}={text}"
     elif isinstance(option, Iterable) and not isinstance(option, str):
-        yield from map(str, option)
+        for one in option:
+            yield from _values(name, one) if isinstance(one, Mapping) else [str(one)]
     else:
         yield os.fspath(option) if isinstance(option, os.PathLike) else str(option)
 

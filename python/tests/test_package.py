@@ -104,6 +104,13 @@ def test_a_recommendation_or_the_closest_fleet(log):
     assert failed.value.result.summary["closest"]["gpus"] == 2
 
 
+def test_also_takes_axes_as_vary_does(log):
+    question = {"set": FIXED, "slo": "ttft<=50ms", "vary": {"seed": [1]}, "max_gpus": 4}
+    for also in ({"engine.block_size": [16, 32]}, ["fp8", {"engine.block_size": (16, 32)}]):
+        answer = reprise.recommend(log, also=also, **question)
+        assert "engine.block_size" in [other["axis"] for other in answer.summary["alternatives"]]
+
+
 def test_the_tables_of_a_recommendation(log):
     system = {"model": "llama-3.1-8b", "gpu": "h100-sxm", "price": 2, "tp": 1, "router": "round_robin", "max_gpus": 2}
     answer = reprise.recommend(log, slo="ttft<=10s", **system)
