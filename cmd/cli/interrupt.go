@@ -79,6 +79,7 @@ func watch(signals <-chan os.Signal, done <-chan struct{}, first, second func())
 // aborter deletes a run's files and exits the process.
 type aborter struct {
 	left    string // message about the files left behind, if any
+	earlier string // message about the files of an earlier command, while the run has not started
 	drop    atomic.Pointer[func() error]
 	running atomic.Bool // the run has started and can stop gracefully
 }
@@ -92,7 +93,7 @@ func (a *aborter) now() {
 			os.Exit(report(fail(err), os.Stderr))
 		}
 	}
-	left := noFile
+	left := cmp.Or(a.earlier, noFile)
 	if a.running.Load() {
 		left = cmp.Or(a.left, noFile)
 	}

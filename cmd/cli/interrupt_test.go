@@ -2,7 +2,9 @@ package cli
 
 import (
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -31,4 +33,18 @@ func TestWatchReturnsWhenDone(t *testing.T) {
 	done := make(chan struct{})
 	close(done)
 	watch(make(chan os.Signal), done, func() { t.Error("first") }, func() { t.Error("again") })
+}
+
+func TestAnEarlyInterruptionNamesTheTrialsOfAnEarlierRun(t *testing.T) {
+	var f studyFlags
+	f.out = t.TempDir()
+	if got := f.untouched(); got != "" {
+		t.Errorf("an empty folder: %q", got)
+	}
+	if err := os.Mkdir(filepath.Join(f.out, "trials"), 0o777); err != nil {
+		t.Fatal(err)
+	}
+	if got := f.untouched(); !strings.Contains(got, f.out+" keeps") {
+		t.Errorf("a folder with trials: %q", got)
+	}
 }

@@ -162,7 +162,7 @@ func (f *recommendFlags) parseMax(cmd *cobra.Command) error {
 
 func (f *recommendFlags) run(cmd *cobra.Command, args []string) (err error) {
 	defer input.Freeze()()
-	var abort aborter
+	abort := aborter{earlier: f.untouched()}
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
 	if err := f.parse(cmd); err != nil {

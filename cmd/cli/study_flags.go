@@ -227,6 +227,14 @@ func (f *studyFlags) tellReuse(stderr io.Writer, r *trial.Runner) {
 	}
 }
 
+// untouched returns the message for an interruption before the first trial, or "" if --out holds nothing.
+func (f *studyFlags) untouched() string {
+	if entries, _ := os.ReadDir(f.out); len(entries) == 0 {
+		return ""
+	}
+	return "interrupted before the first trial: " + f.out + " keeps what it held; repeat the command to go on"
+}
+
 func (f *studyFlags) kept() string {
 	if f.overwrite {
 		return "the finished trials are in " + f.out + "; repeat the command without --overwrite to go on"

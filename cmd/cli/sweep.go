@@ -101,7 +101,7 @@ func (f *sweepFlags) run(cmd *cobra.Command, args []string) error {
 	if grid.Size() > largeGrid {
 		defer debug.SetGCPercent(debug.SetGCPercent(largeGridGCPercent))
 	}
-	var abort aborter
+	abort := aborter{earlier: f.untouched()}
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
 	base, err := f.base(cmd, args, firstGPU(grid)...)

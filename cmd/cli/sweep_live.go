@@ -43,7 +43,7 @@ func (f *sweepFlags) runLive(cmd *cobra.Command, args []string, grid sweep.Grid)
 	if len(grid) > 1 || !sweep.IsLoad(grid[0].Name) {
 		return errors.New("--target: want one axis, and that a load: --vary scale=…, users=…, rate=…, speedup=… or concurrency=…")
 	}
-	l := &liveSweep{sweepFlags: f, cmd: cmd, paths: args, resume: f.live.resume}
+	l := &liveSweep{sweepFlags: f, cmd: cmd, paths: args, resume: f.live.resume, abort: aborter{earlier: f.untouched()}}
 	ctx, stop := onInterrupt(cmd.Context(), &l.abort)
 	defer stop()
 	f.live.set.SetErr(cmd.ErrOrStderr())

@@ -116,21 +116,27 @@ func (sp *space) exclusions() []study.Exclusion {
 		return kind
 	})
 	for _, group := range alike {
-		reason, _ := sp.describe(group[0])
+		reason, kind := sp.describe(group[0])
+		if kind == tooManyGPUs {
+			reason = "each needs more GPUs than --max-gpus allows"
+		}
 		list = append(list, study.Exclusion{Reason: reason, Shapes: len(group)})
 	}
 	return list
 }
 
+// tooManyGPUs is the kind of [tooSmall] whose shapes exceed the limit on GPUs, whatever their layout.
+const tooManyGPUs = "GPUs"
+
 // describe returns the reason for an exclusion, and what it shares with reasons that differ only
-// in their figures. One of size starts with the GPU and the layout.
+// in their figures. One of memory starts with the GPU and the layout.
 func (sp *space) describe(e *exclusion) (reason, kind string) {
 	small, ok := errors.AsType[*tooSmall](e.why)
 	if !ok {
 		reason = sweep.Reason(e.why)
 		return reason, reason
 	}
-	if small.kind == "GPUs" && e.kind == pairedPools {
+	if small.kind == tooManyGPUs {
 		return small.text, small.kind
 	}
 	var names []string

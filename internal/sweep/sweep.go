@@ -189,7 +189,7 @@ func gather(results *study.Results) (found metrics.Findings) {
 		}
 	}
 	for _, k := range kinds {
-		switch where := describe(results.Axes, results.Rows[k.row].Labels); {
+		switch where := study.PointName(results.Axes, func(i int) string { return results.Rows[k.row].Labels[i] }); {
 		case k.Code == "overload":
 		case k.alike && k.trials == ran:
 			found.Join(k.Finding)

@@ -56,3 +56,14 @@ func TestBriefRowsWrittenOneByOneGiveTheSameJSON(t *testing.T) {
 		}
 	}
 }
+
+func TestFindingsNameAxesAsTheTablesDo(t *testing.T) {
+	rows := []study.Row{
+		{Labels: []string{"2", "64"}, Trial: &study.Trial{Status: study.OK, Summary: []byte(`{"findings": [{"code": "c", "text": "So."}]}`)}},
+		{Labels: []string{"4", "64"}, Trial: &study.Trial{Status: study.OK, Summary: []byte(`{}`)}},
+	}
+	found := Conclude([]string{"engine.tensor_parallel_size", "engine.max_num_seqs"}, rows, study.Target{}).Findings
+	if len(found) != 1 || found[0].Text != "With TP 2, max_num_seqs 64: So." {
+		t.Error(found)
+	}
+}

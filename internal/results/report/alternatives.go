@@ -32,21 +32,18 @@ func worthShowing(r *study.Recommendation) []study.Alternative {
 // addAlternatives adds a row for each other value of an axis. Values of the same cost share a row.
 func (t *Table) addAlternatives(answer *study.Recommendation) {
 	all, partlyCorrected := worthShowing(answer), answer.Findings.Has("fit_not_applied")
-	replaced := answer.Confirmation != nil && answer.Confirmation.Replaced != nil
 	bestPrice, _ := priceOf(answer.Best)
 	type row struct {
 		axis, cost string
+		between    string // the values
 		values     []string
 	}
 	var rows []row
 	for _, a := range all {
-		r := row{axis: shortAxis(a.Axis) + " ", cost: "no size meets the target"}
+		r := row{axis: study.ShortAxis(a.Axis) + " ", between: ", ", cost: noneFound(answer.Search.MaxGPUs)}
 		if a.Fleet != nil {
 			price, text := priceOf(a.Fleet)
 			r.cost = text
-			if replaced && price < bestPrice {
-				r.cost += " without a confirmation"
-			}
 			if a.Advisory && price < bestPrice {
 				r.cost += ", if you bring that router and name it"
 			}
@@ -57,7 +54,11 @@ func (t *Table) addAlternatives(answer *study.Recommendation) {
 			r.cost = "cannot run"
 		}
 		value := valueOf(&a)
-		if a.Axis == "pools" && value == "one" {
+		if how, lever := leverChange(&a, answer.Best); how != "" {
+			r.axis = how + " "
+			r.between = " or "
+			value = lever
+		} else if a.Axis == "pools" && value == "one" {
 			r.axis, value = "", "one pool"
 		} else if border, found := strings.CutPrefix(value, study.BucketsAt); found {
 			r.axis, value = study.BucketsAt, border
@@ -73,7 +74,7 @@ func (t *Table) addAlternatives(answer *study.Recommendation) {
 	}
 	label := "instead"
 	for _, r := range rows {
-		t.addText(label, r.axis+strings.Join(r.values, ", ")+": "+r.cost)
+		t.addText(label, r.axis+strings.Join(r.values, r.between)+": "+r.cost)
 		label = ""
 	}
 }
@@ -98,9 +99,9 @@ func bucketsPay(all []study.Alternative) string {
 	case !searched || one == nil && divided == nil:
 		return ""
 	case divided == nil:
-		return "do not pay: no fleet with buckets meets the target"
+		return "do not pay: no fleet with buckets was found"
 	case one == nil:
-		return "pay: no fleet with one pool meets the target"
+		return "pay: no fleet with one pool was found"
 	}
 	with, withText := priceOf(slices.MinFunc(divided, func(a, b *study.Fleet) int {
 		x, _ := priceOf(a)

@@ -24,7 +24,7 @@ func axisPhrase(axis, values string) string {
 			phrase = strings.TrimSuffix(phrase, "s")
 		}
 	case phrase == "":
-		phrase = shortAxis(axis) + " *"
+		phrase = study.ShortAxis(axis) + " *"
 	case m[2] != "":
 		phrase += " for " + m[2]
 	}

@@ -89,6 +89,9 @@ func rivalBars(r *study.Recommendation) (bars []fleetBar) {
 			continue
 		}
 		b := fleetBar{"With " + axisPhrase(a.Axis, valueOf(&a)), besideBest(a.Fleet, r), a.Fleet, dearerColour}
+		if how, lever := leverChange(&a, r.Best); how != "" {
+			b.name = strings.ToUpper(how[:1]) + how[1:] + " " + lever
+		}
 		if a.Advisory && isCheaper(a.Fleet, r.Best) {
 			b.remark = "only if you bring that router"
 			b.colour = conditionalColour
@@ -145,16 +148,8 @@ func (b fleetBar) render(longest float64) g.Node {
 	if b.fleet == nil {
 		return h.Div(h.Class("fleet"), h.Div(h.B(g.Text(b.name))), h.Div(h.Small(g.Text(b.remark))))
 	}
-	what := gpuTypes(b.fleet)
-	if pools := poolsOf(b.fleet); what != "" {
-		what += " as " + pools
-	} else if b.fleet.Deployments == nil {
-		what = b.fleet.System
-	} else {
-		what = human.Plural(b.fleet.Instances, "instance")
-	}
 	length := h.Style(fmt.Sprintf("width:calc((100%% - 6em)*%.4f);%s", b.amount()/longest, background(b.colour)))
-	return h.Div(h.Class("fleet"), h.Div(h.B(g.Text(b.name)), h.Small(g.Text(what))),
+	return h.Div(h.Class("fleet"), h.Div(h.B(g.Text(b.name)), h.Small(g.Text(sketch(b.fleet)))),
 		h.Div(h.P(h.I(length), h.B(g.Text(amountOf(b.fleet)))), h.Small(g.Text(b.remark))))
 }
 

@@ -64,29 +64,81 @@ func poolsOf(f *study.Fleet) string {
 	return strings.Join(parts, " + ")
 }
 
-// addPools adds a row for each pool of a fleet, with what was lowered so that its servers start.
+// namedPools is [poolsOf] where no heading tells a split from buckets.
+func namedPools(f *study.Fleet) string {
+	if len(f.Deployments) == 1 {
+		return human.Plural(f.Deployments[0].Instances, "instance") + " with " + f.Deployments[0].Layout
+	}
+	var parts []string
+	for i := range f.Deployments {
+		parts = append(parts, f.Deployments[i].Name+" "+instancesOf(&f.Deployments[i]))
+	}
+	if len(f.Deployments) == 2 && f.Deployments[0].Name == metrics.PrefillPool.String() {
+		return strings.Join(parts, ", ")
+	}
+	return "buckets " + strings.Join(parts, ", ")
+}
+
+// sketch describes a fleet by its GPUs, its pools and its levers.
+func sketch(f *study.Fleet) string {
+	if f.Deployments == nil {
+		return f.System
+	}
+	text := namedPools(f)
+	if gpus := gpuTypes(f); gpus != "" {
+		text = gpus + ": " + text
+	} else if len(f.Deployments) == 1 { // the layout stands for no GPU
+		text = human.Plural(f.Instances, "instance")
+	}
+	var names []string
+	for _, n := range needsOf(f) {
+		names = append(names, n.lever)
+	}
+	return strings.TrimSuffix(text+"; "+strings.Join(names, ", "), "; ")
+}
+
+// describePool describes a pool of a fleet, with what was lowered so that its servers start.
+func describePool(f *study.Fleet, d *metrics.Deployment) string {
+	text := instancesOf(d)
+	if slices.ContainsFunc(f.Deployments, func(other metrics.Deployment) bool { return other.GPU != d.GPU }) {
+		text += " on " + d.GPU
+	}
+	var lowered []string
+	for _, r := range f.Repairs {
+		switch value := human.Count(float64(r.Value)); {
+		case r.Pool != "" && r.Pool != d.Name:
+		case r.Key == study.ContextKey:
+			lowered = append(lowered, "the context lowered to "+value+" tokens")
+		default:
+			lowered = append(lowered, "the batch lowered to "+value+plural(float64(r.Value), " sequence"))
+		}
+	}
+	if lowered != nil {
+		text += ", with " + strings.Join(lowered, " and ")
+	}
+	return text
+}
+
+// addPools adds a row for each pool of a fleet, and one for its levers.
 func (t *Table) addPools(f *study.Fleet) {
 	for i := range f.Deployments {
 		d := &f.Deployments[i]
-		text := instancesOf(d)
-		if slices.ContainsFunc(f.Deployments, func(other metrics.Deployment) bool { return other.GPU != d.GPU }) {
-			text += " on " + d.GPU
-		}
-		var lowered []string
-		for _, r := range f.Repairs {
-			switch value := human.Count(float64(r.Value)); {
-			case r.Pool != "" && r.Pool != d.Name:
-			case r.Key == study.ContextKey:
-				lowered = append(lowered, "the context lowered to "+value+" tokens")
-			default:
-				lowered = append(lowered, "the batch lowered to "+value+plural(float64(r.Value), " sequence"))
-			}
-		}
-		if lowered != nil {
-			text += ", with " + strings.Join(lowered, " and ")
-		}
-		t.addText(cmp.Or(d.Name, "one pool"), text)
+		t.addText(cmp.Or(d.Name, "one pool"), describePool(f, d))
 	}
+	t.addText("needs", describeNeeds(f))
+}
+
+// inFull describes the pools and the settings of a fleet in one line.
+func inFull(f *study.Fleet) string {
+	if gpuTypes(f) == "" {
+		return f.System
+	}
+	var parts []string
+	for i := range f.Deployments {
+		d := &f.Deployments[i]
+		parts = append(parts, cmp.Or(d.Name, "one pool of")+" "+describePool(f, d))
+	}
+	return strings.Join(append(parts, describeSettings(f)), "; ")
 }
 
 // describeSettings lists the engine, the routers and the other settings of a fleet.
@@ -151,26 +203,11 @@ func describeComparison(c *study.Comparison, partlyCorrected bool) string {
 	case c.MaxGPUs == 0:
 		return "cannot run"
 	}
-	return "none up to " + human.Plural(c.MaxGPUs, "GPU")
+	return noneFound(c.MaxGPUs)
 }
 
-// conditions says what each lever depends on.
-var conditions = map[string]string{
-	"fp8":        "fp8 weights answer well",
-	"fp4":        "fp4 weights answer well",
-	"fp8-cache":  "an fp8 KV cache answers well",
-	"mtp":        "the model accepts its two drafts at 85 and 30 %",
-	"host-cache": "the hosts have memory for twice the KV cache",
-	"store":      "you run a shared KV store of 140 GiB for each GPU",
-}
-
-func conditionsOf(levers []string) string {
-	var list []string
-	for _, lever := range levers {
-		list = append(list, cmp.Or(conditions[lever], lever+" is acceptable"))
-	}
-	return listOf(list)
-}
+// noneFound claims no more than a search without a proof knows.
+func noneFound(gpus int) string { return "none found up to " + human.Plural(gpus, "GPU") }
 
 // usefulSavings returns the few savings that no other matches with some of its levers, fewest levers first.
 func usefulSavings(all []study.Saving) []study.Saving {

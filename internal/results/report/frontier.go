@@ -48,7 +48,7 @@ func (rep *Report) tokenPoint(r *run) [2]float64 {
 }
 
 func (rep *Report) taskPoint(r *run) [2]float64 {
-	meanMs, perHour := r.Figure("tasks.mean_makespan_ms"), r.Figure("tasks.tasks_per_hour")
+	meanMs, perHour := r.taskMs(), r.Figure("tasks.tasks_per_hour")
 	if r.tasks == nil && math.IsNaN(meanMs) { // each request is a task
 		meanMs, perHour = r.Figure("mean_e2e_latency_ms"), 3600*r.Figure("request_throughput_rps")
 	}

@@ -24,7 +24,7 @@ func describeKnee(k *study.Knee, axis string) string {
 		case "arrival.users":
 			return human.Plural(int(load), "user")
 		}
-		return shortAxis(axis) + " " + number(load, round)
+		return study.ShortAxis(axis) + " " + number(load, round)
 	}
 	switch {
 	case k.Unreached != nil && k.Meets != nil:

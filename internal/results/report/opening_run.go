@@ -17,7 +17,7 @@ func (rep *Report) opening() *opening {
 		return rep.openingOfSeveral()
 	}
 	r := rep.runs[0]
-	o := &opening{origin: r.origin(), lead: r.lead(), answer: r.answer(), tiles: rep.tiles(rep.runs), findings: rep.findings()}
+	o := &opening{origin: r.origin(), lead: r.lead(), answer: r.answer(rep.why != nil), tiles: rep.tiles(rep.runs), findings: rep.findings()}
 	o.title = r.hardware().title(rep.namedGPUs(r))
 	switch {
 	case o.title == "" && r.IsLog():
@@ -193,7 +193,8 @@ func (r *run) attains() bool {
 	return r.target.Reaches(lowest) && !r.saturated()
 }
 
-func (r *run) answer() (a answer) {
+// answer judges the run. diagnosed reports that a [Why] follows, which has the state of the queue.
+func (r *run) answer(diagnosed bool) (a answer) {
 	share, lost, targets := r.attainment(), float64(r.Measured().Lost), r.Targets().String()
 	switch {
 	case r.meets():
@@ -219,7 +220,7 @@ func (r *run) answer() (a answer) {
 		}
 		text = append(text, fmt.Sprintf("The target counts as met from %s.", r.required()))
 	}
-	if r.saturated() {
+	if r.saturated() && !diagnosed && !r.Findings().Has("saturated") {
 		text = append(text, "The queue keeps growing.")
 	}
 	if lost > 0 {
@@ -253,14 +254,23 @@ func (rep *Report) tiles(of []*run) (tiles []tile) {
 		}
 		tiles = append(tiles, latencyTile("p99 "+strings.ToUpper(l.Key), stored(statistic(l, "p99").path), bound))
 	}
-	if ms := stored("tasks.mean_makespan_ms"); of[0].tasks != nil && ms > 0 {
+	if ms := meanOf(of, (*run).taskMs); of[0].tasks != nil && ms > 0 {
 		t := tile{value: human.Duration(ms), name: "mean task time"}
 		if tools := stored("tasks.mean_in_tools_ms"); tools > 0 {
-			t.remark = human.Percent(tools/ms) + " in tools"
+			t.remark = human.Percent(tools/stored("tasks.mean_makespan_ms")) + " in tools"
 		}
 		tiles = append(tiles, t)
 	}
 	return tiles
+}
+
+// taskMs returns the task time as the summary shows it. Under a population of users, the mean makespan
+// lacks the long tasks that the run's end cuts off.
+func (r *run) taskMs() float64 {
+	if s := r.Figure("load.task_s"); s > 0 {
+		return 1000 * s
+	}
+	return r.Figure("tasks.mean_makespan_ms")
 }
 
 // judgesShares reports whether attainments get a verdict. Those of compared systems get one only against

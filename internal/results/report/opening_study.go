@@ -22,7 +22,7 @@ func studyOrigin(live bool, system string, w hardware) string {
 }
 
 func recommendationOpening(r *study.Recommendation, records []study.Record) *opening {
-	o := &opening{origin: originOf(false), title: "A recommendation", findings: r.Findings,
+	o := &opening{origin: originOf(false), title: "A recommendation", findings: withoutOverload(r),
 		answer: answer{"No fleet meets the target", bad, []string{"The target is " + describeTarget(&r.Target) + "."}}}
 	f := cmp.Or(r.Best, r.Closest)
 	if f == nil {
@@ -34,23 +34,11 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *ope
 	}
 	w := hardwareOfStudy(f.Deployments, f.System)
 	o.origin = studyOrigin(false, f.System, w)
-	o.title, o.lead = cmp.Or(w.title(f.GPUs), human.Plural(f.Instances, "instance")), "The closest fleet: "+f.System+"."
+	o.title = cmp.Or(w.title(f.GPUs), human.Plural(f.Instances, "instance"))
+	o.lead = "The closest fleet: " + strings.TrimSuffix(inFull(f)+"; "+describeNeeds(f), "; ") + "."
 	if r.Best != nil {
-		o.lead = "The recommended fleet: " + f.System + "."
-		o.answer.headline, o.answer.style = "Target met by the cheapest fleet found", good
-		if r.Baseline != nil {
-			headline, reason := savingAnswer(f, r.Baseline)
-			o.answer.headline = headline
-			o.answer.reasons = []string{reason}
-		}
-		if c := r.Confirmation; c != nil && !c.Holds {
-			o.answer.headline = "Target met, but only because the traffic ends"
-			o.answer.style = bad
-		}
-		if text := shortLoad(f); text != "" {
-			o.answer.headline, o.answer.style = "Target met, but the load was not reached", bad
-			o.answer.reasons = append(o.answer.reasons, "Load: "+text+".")
-		}
+		o.lead = "The recommended fleet: " + inFull(f) + "."
+		o.answer = recommendedAnswer(r)
 		rate := trial.Number("request_throughput_rps")
 		if l := f.Load; l != nil && l.Rate != nil && l.Reached && trial.Number("num_requests") == float64(l.Tasks) { // a short run completes fewer
 			rate = *l.Rate
@@ -58,10 +46,6 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *ope
 		if rate > 0 {
 			o.title += " " + atRate(rate)
 		}
-		if text := margin(r); text != "" {
-			o.answer.reasons = append(o.answer.reasons, "Margin: "+text+".")
-		}
-		o.answer.reasons = append(o.answer.reasons, "This layout needs "+sensitivity(r)+".")
 	} else if n := trial.Number("num_requests"); n > 0 {
 		o.title = cmp.Or(w.title(math.NaN()), "A fleet") + " with " + requests(n)
 	}
@@ -73,6 +57,45 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *ope
 		o.tiles = append(o.tiles, t)
 	}
 	return o
+}
+
+// recommendedAnswer is the verdict on the best fleet.
+func recommendedAnswer(r *study.Recommendation) answer {
+	a, f := answer{headline: "Target met by the cheapest fleet found", style: good}, r.Best
+	say := func(begin, text string) {
+		if text != "" {
+			a.reasons = append(a.reasons, begin+text+".")
+		}
+	}
+	if r.Baseline != nil {
+		headline, reason := savingAnswer(f, r.Baseline)
+		a.headline = headline
+		a.reasons = []string{reason}
+	}
+	if r.MaxLoad != nil {
+		a.headline = "The most traffic: " + mostTraffic(r)
+		if *r.MaxLoad < 1 {
+			a.reasons = append(a.reasons, "So these GPUs do not serve all of your traffic.")
+			a.style = bad
+		}
+	}
+	say("The fleet needs ", describeNeeds(f))
+	say("The target is ", describeTarget(&r.Target))
+	if c := r.Confirmation; c != nil {
+		say("On the traffic repeated for "+repeatedFor(c)+", the fleet attains ", attained(c.Attainment))
+		if !c.Holds {
+			a.headline = "Target met, but only because the traffic ends"
+			a.style = bad
+		}
+	}
+	if text := shortLoad(f); text != "" {
+		a.headline = "Target met, but the load was not reached"
+		a.style = bad
+		say("Load: ", text)
+	}
+	say("Margin: ", margin(r))
+	say("This layout needs ", sensitivity(r))
+	return a
 }
 
 // trialLatencies shows the latencies of a trial at the percentile of the target.

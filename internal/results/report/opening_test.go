@@ -135,7 +135,7 @@ func TestBucketsPayOnlyIfTheyCostLess(t *testing.T) {
 		"": {of("prefill + decode", 8)},
 		"pay: 4 GPUs with buckets, 8 GPUs with one pool":        {of("one", 8), of("buckets at 1, strict", 12), of("buckets at 1, scored", 4)},
 		"do not pay: 8 GPUs with buckets, 8 GPUs with one pool": {of("one", 8), of("buckets at 1, strict", 8)},
-		"do not pay: no fleet with buckets meets the target":    {of("one", 8), of("buckets at 1, strict", 0)},
+		"do not pay: no fleet with buckets was found":           {of("one", 8), of("buckets at 1, strict", 0)},
 	} {
 		if got := bucketsPay(all); got != want {
 			t.Errorf("%q, want %q", got, want)

@@ -39,7 +39,7 @@ func (rep *Report) overviewColumns() []overviewColumn {
 		columns = append(columns, overviewColumn{"p99 " + strings.ToUpper(l.Key), stored(statistic(l, "p99").path), human.Duration})
 	}
 	if rep.anyRun(func(r *run) bool { return r.tasks != nil }) {
-		columns = append(columns, overviewColumn{"task time", stored("tasks.mean_makespan_ms"), human.Duration})
+		columns = append(columns, overviewColumn{"task time", mean((*run).taskMs), human.Duration})
 	}
 	return append(columns, overviewColumn{"output tok/s", stored("output_throughput_tok_s"), human.Count})
 }

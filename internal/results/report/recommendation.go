@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // attained formats a share with one decimal. It rounds down, so that a miss never looks like the target.
@@ -68,11 +69,15 @@ var poolSection = strings.NewReplacer(".latency.", " ", ".engine.", " ")
 func plainSettings(f *study.Fleet) string {
 	shown := []string{"gpu", "tensor_parallel_size", "dp_size", "expert_parallel_size", "num_instances", "mode", "name", "input_length_min", "backend",
 		"pipeline_parallel_size", "decode_context_parallel_size"}
-	var parts []string
+	var parts, ofLevers []string
+	for _, n := range needsOf(f) {
+		ofLevers = append(ofLevers, n.keys...)
+	}
 	for _, m := range f.Settings {
 		name, value := m.Key[strings.LastIndexByte(m.Key, '.')+1:], strings.Trim(string(m.Value), `"`)
 		switch {
 		case slices.ContainsFunc(f.Repairs, func(r study.Repair) bool { return strings.HasSuffix(m.Key, r.Key) }):
+		case slices.Contains(ofLevers, m.Key):
 		case name == "input_length_max":
 			parts = append(parts, "border at "+value+" tokens")
 		case !slices.Contains(shown, name):
@@ -139,7 +144,7 @@ func RecommendationTables(r *study.Recommendation, dir string) []Table {
 	if len(r.Frontier) > 0 {
 		tables = append(tables, frontierTables(r.Frontier)...)
 	}
-	tables = append(tables, Table{Findings: r.Findings})
+	tables = append(tables, Table{Findings: withoutOverload(r)})
 	if r.Best != nil && dir != "" {
 		traffic := "the trace"
 		if l := r.Best.Load; l != nil && l.Assumed != nil {
@@ -150,13 +155,19 @@ func RecommendationTables(r *study.Recommendation, dir string) []Table {
 	return slices.DeleteFunc(tables, Table.isEmpty)
 }
 
+// withoutOverload returns the findings of an answer without the advice to add instances: the closest fleet
+// has all that it may have.
+func withoutOverload(r *study.Recommendation) metrics.Findings {
+	return slices.DeleteFunc(slices.Clone(r.Findings), func(f metrics.Finding) bool { return f.Code == "overload" })
+}
+
 // answerTable describes the best fleet, or else the closest.
 func answerTable(r *study.Recommendation) Table {
 	t, best := Table{Title: "No fleet meets the target."}, r.Best
 	if best != nil {
 		t.Title = headline(best)
-		t.addPools(best)
 		t.addText("most traffic", mostTraffic(r))
+		t.addPools(best)
 		if best.Load != nil {
 			t.addText("load", cmp.Or(shortLoad(best), best.Load.String()))
 		}
@@ -167,9 +178,7 @@ func answerTable(r *study.Recommendation) Table {
 	}
 	t.addText("target", describeTarget(&r.Target))
 	if f := r.Closest; f != nil {
-		t.addText("closest", strings.TrimSuffix(Brief(f)+"; "+plainSettings(f), "; "))
-		t.addText("attainment", describeAttainment(f))
-		t.addText("misses", describeMisses(f))
+		t.addClosest(f)
 	}
 	if best != nil {
 		t.addAttainment(r)
@@ -188,6 +197,23 @@ func answerTable(r *study.Recommendation) Table {
 	return t
 }
 
+// addClosest describes the fleet that missed the target least.
+func (t *Table) addClosest(f *study.Fleet) {
+	if gpus := gpuTypes(f); gpus == "" {
+		t.addText("closest", strings.TrimSuffix(Brief(f)+"; "+plainSettings(f), "; "))
+		t.addText("needs", describeNeeds(f))
+	} else {
+		if f.USDPerHour != nil {
+			gpus += " for " + dollars(*f.USDPerHour) + " an hour"
+		}
+		t.addText("closest", gpus)
+		t.addPools(f)
+		t.addText("settings", describeSettings(f))
+	}
+	t.addText("attainment", describeAttainment(f))
+	t.addText("misses", describeMisses(f))
+}
+
 // mostTraffic names the load that a search for the highest one has found, or is "".
 func mostTraffic(r *study.Recommendation) string {
 	if r.MaxLoad == nil {
@@ -197,7 +223,16 @@ func mostTraffic(r *study.Recommendation) string {
 	if l := r.Best.Load; l != nil && l.Users != nil && float64(*l.Users) == *r.MaxLoad {
 		load = human.Plural(*l.Users, "user")
 	}
-	return load + " on at most " + human.Plural(r.Search.MaxGPUs, "GPU")
+	load += " on at most " + human.Plural(r.Search.MaxGPUs, "GPU")
+	if loadFellShort(r) {
+		load += ", and more could not be tried"
+	}
+	return load
+}
+
+// loadFellShort reports whether some run did not have the load that it was given.
+func loadFellShort(r *study.Recommendation) bool {
+	return r.Findings.Has("load_not_reached") || r.Findings.Has("not_steady") || r.Findings.Has("concurrency_cap")
 }
 
 func tokenCost(f *study.Fleet) string {
@@ -240,19 +275,24 @@ func (t *Table) addAttainment(r *study.Recommendation) {
 		text += fmt.Sprintf("; worst %s: %s", human.Duration(w.LengthMs), attained(&w.Attainment))
 	}
 	if c != nil {
-		span := human.Duration(c.SpanMs)
-		if minutes := c.SpanMs / 60e3; minutes >= 10 && minutes < 120 {
-			span = human.Unit(human.Count(minutes), "min")
-		}
-		text += fmt.Sprintf("; repeated for %s: %s", span, attained(c.Attainment))
+		text += fmt.Sprintf("; repeated for %s: %s", repeatedFor(c), attained(c.Attainment))
 		if !c.Holds {
 			text += ", which does not hold"
 		}
 	}
 	t.addText("attainment", text)
 	if c != nil && c.Replaced != nil {
-		t.addText("replaces", fmt.Sprintf("%s (%s), which passed only because the traffic ended", poolsOf(c.Replaced), costOf(c.Replaced)))
+		_, cost := priceOf(c.Replaced)
+		t.addText("replaces", fmt.Sprintf("%s (%s), which passed only because the traffic ended", sketch(c.Replaced), cost))
 	}
+}
+
+// repeatedFor returns the length of the repeated traffic.
+func repeatedFor(c *study.Confirmation) string {
+	if minutes := c.SpanMs / 60e3; minutes >= 10 && minutes < 120 {
+		return human.Unit(human.Count(minutes), "min")
+	}
+	return human.Duration(c.SpanMs)
 }
 
 // modelError is a short form of [sensitivity].
@@ -290,9 +330,10 @@ func shortLoad(f *study.Fleet) string {
 	return cmp.Or(f.Load.String(), "the trace's own, which is not steady") + ", so this fleet may be far too small"
 }
 
+// margin says how near the best fleet is to failing. It is "" for the most traffic, which has none.
 func margin(r *study.Recommendation) string {
 	var parts []string
-	if f := r.OneFewer; f != nil {
+	if f := r.OneFewer; f != nil && r.MaxLoad == nil {
 		text := "one instance fewer attains " + attained(f.Attainment)
 		if f.Saturated {
 			text += " with a growing queue"
@@ -309,7 +350,9 @@ func margin(r *study.Recommendation) string {
 func headroom(r *study.Recommendation) string {
 	allMeet := len(r.Loads) > 0 && r.Loads[len(r.Loads)-1].Meets
 	switch h := r.Headroom; {
-	case h == nil && r.Findings.Has("load_not_reached"), h == nil && r.Findings.Has("not_steady"), h == nil && r.Findings.Has("concurrency_cap"):
+	case r.MaxLoad != nil:
+		return ""
+	case h == nil && loadFellShort(r):
 		return "none for more traffic, since that load was not reached"
 	case h == nil:
 		return ""
@@ -322,17 +365,6 @@ func headroom(r *study.Recommendation) string {
 	default:
 		return fmt.Sprintf("traffic can grow by %.0f %%", 100*(*h-1))
 	}
-}
-
-// shortAxis returns the name by which a person calls an axis.
-func shortAxis(name string) string {
-	known := map[string]string{"latency.gpu": "GPU", "engine.tensor_parallel_size": "TP", "cluster.router.mode": "router", "cluster.num_instances": "instances"}
-	for _, pool := range []string{"prefill", "decode"} {
-		if rest, ok := strings.CutPrefix(name, "cluster."+pool+"."); ok && (known[rest] != "" || rest == "layout") {
-			return pool + " " + shortAxis(rest)
-		}
-	}
-	return cmp.Or(known[name], strings.TrimPrefix(plainSection.ReplaceAllString(name, ""), "arrival."))
 }
 
 // addEdit lists the changes to the user's deployment, which may be nil.
@@ -385,7 +417,7 @@ func (t *Table) addSearch(r *study.Recommendation) {
 	t.addText("search", describeSearch(r))
 	var names []string
 	for _, axis := range s.NotSearched {
-		names = append(names, shortAxis(axis))
+		names = append(names, study.ShortAxis(axis))
 	}
 	if names != nil {
 		t.addText("not searched", strings.Join(names, ", ")+"; --also adds an axis and keeps these")

@@ -86,7 +86,7 @@ func (rep *Report) partsSection() g.Node {
 // taskBars renders the mean time of tasks, or nothing if no run has split it.
 func (rep *Report) taskBars() g.Node {
 	bars := rep.taskTimes()
-	return g.If(bars != nil, g.Group{paragraph("note", "Mean time of a task from its start to its end."), toolbar(g.Map(taskParts[:], partKey)), g.Map(bars, htmlBar), h.Br()})
+	return g.If(bars != nil, g.Group{paragraph("note", "Mean makespan of the tasks that began and ended in the run."), toolbar(g.Map(taskParts[:], partKey)), g.Map(bars, htmlBar), h.Br()})
 }
 
 func (rep *Report) timeSection(plots []Plot, flat string) g.Node {

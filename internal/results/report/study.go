@@ -76,8 +76,8 @@ func ofRecommendation(r *study.Recommendation, records []study.Record) *Study {
 			series.knee = &l.Factor
 		}
 	}
-	if len(r.Loads) > 0 {
-		s.plots = append(s.plots, loadPlots([]loadSeries{series}, Axis{Label: "multiple of the trace's load", From: 1}, &r.Target)...)
+	if len(r.Loads) > 0 && r.MaxLoad == nil {
+		s.plots = append(s.plots, loadPlots([]loadSeries{series}, Axis{Label: "multiple of the given load", From: 1}, &r.Target)...)
 		showMargin(&s.plots[len(s.plots)-1], r)
 	}
 	return s
@@ -93,7 +93,7 @@ func showMargin(p *Plot, r *study.Recommendation) {
 	}
 	p.X.Label += ": " + headroom(r)
 	marks := p.Series[0].Marks
-	if i := slices.IndexFunc(marks, func(m Mark) bool { return m.At[0] == *r.Headroom }); i >= 0 {
+	if i := slices.IndexFunc(marks, func(m Mark) bool { return m.At[0] == *r.Headroom }); i >= 0 && *r.Headroom > 1 {
 		marks[i].Name = "margin"
 	}
 }
@@ -115,10 +115,36 @@ func recommendedCosts(r *study.Recommendation, records []study.Record) Plot {
 		at[0] = r.Best.GPUs
 	}
 	if p.Series != nil && !math.IsNaN(at[0]+at[1]) {
+		p.Series = setCheaperApart(p.Series, at[0])
 		p.Series = append(p.Series, Series{Name: "the recommended fleet", Colour: 1, Marks: []Mark{{Name: "recommended", At: at}}})
 	}
 	return p
 }
+
+// setCheaperApart moves the fleets that passed for less than the answer's cost to a series of their own.
+func setCheaperApart(all []Series, cost float64) []Series {
+	apart := Series{Name: "cheaper, but does not hold or has a condition", Colour: 2}
+	for i := range all {
+		if all[i].Name != meetsTarget {
+			continue
+		}
+		all[i].Marks = slices.DeleteFunc(all[i].Marks, func(m Mark) bool {
+			const rounding = 1e-6 // of results.csv
+			cheaper := m.At[0] < cost*(1-rounding)
+			if cheaper {
+				apart.Marks = append(apart.Marks, m)
+			}
+			return cheaper
+		})
+	}
+	if apart.Marks == nil {
+		return all
+	}
+	return append(all, apart)
+}
+
+// meetsTarget names the series of the trials that pass.
+const meetsTarget = "meets the target"
 
 // loadAxes labels the axes that set the load.
 var loadAxes = map[string]string{"arrival.rate": "arrivals per second", "arrival.speedup": "multiple of the trace's load", "arrival.concurrency": "concurrent tasks",
@@ -131,7 +157,7 @@ func ofSweep(w *study.Sweep, records []study.Record) *Study {
 	s := &Study{opening: sweepOpening(w, records), tables: SweepTables(w, records), listsTrials: true}
 	if t := sweepTradeoff(w.Axes, records); t != nil {
 		s.frontier = t.plots()
-		s.opening.first = s.frontierSection("Each point is labelled with its " + shortAxis(sweepLoad(w.Axes, records)) + ".")
+		s.opening.first = s.frontierSection("Each point is labelled with its " + study.ShortAxis(sweepLoad(w.Axes, records)) + ".")
 		if headline := t.headline("A token", t.curves); headline != "" {
 			s.opening.leadWith(headline, w.Target.SLA != nil)
 		}
@@ -175,7 +201,7 @@ func costPlot(records []study.Record, target *study.Target, name func(study.Reco
 	if slices.ContainsFunc(records, func(r study.Record) bool { return r["status"] == string(study.OK) && math.IsNaN(r.Number(cost)) }) {
 		cost, p.X = "gpus", Axis{Label: "GPUs", Unit: "count"}
 	}
-	meets, misses := Series{Name: "meets the target", Colour: 3}, Series{Name: "misses the target", Colour: 7}
+	meets, misses := Series{Name: meetsTarget, Colour: 3}, Series{Name: "misses the target", Colour: 7}
 	for _, r := range records {
 		m := Mark{Name: name(r), At: [2]float64{r.Number(cost), r.Number("attainment")}}
 		switch {
@@ -275,7 +301,7 @@ func (s *Study) frontierSection(note string) g.Node {
 // furtherPlots returns the plots that follow the opening, with attainment against load first.
 func (s *Study) furtherPlots() []Plot {
 	plots := slices.Clone(s.plots)
-	if len(plots) > 1 { // a plot over cost says nothing if all trials cost the same
+	if len(plots) > 1 || !s.listsTrials { // a plot over cost says nothing if all trials cost the same
 		plots = slices.DeleteFunc(plots, hasOneX)
 	}
 	if i := slices.IndexFunc(plots, func(p Plot) bool { return p.Key == attainmentPlot }); i > 0 {
@@ -304,8 +330,12 @@ func (s *Study) WriteHTML(w io.Writer) error {
 		rows = nil
 	}
 	plots := s.furtherPlots()
+	title := "Cost and load"
+	if len(plots) == 1 && plots[0].Key == "cost" {
+		title = "Cost"
+	}
 	body := h.Body(s.opening.render(),
-		h.Main(g.If(len(plots) > 0, section("plots", "Cost and load", h.Div(h.Class("plots two"), g.Map(plots, plot)))),
+		h.Main(g.If(len(plots) > 0, section("plots", title, h.Div(h.Class("plots two"), g.Map(plots, plot)))),
 			g.If(len(first) > 0, section("details", "In detail", g.Map(first, table))),
 			g.If(len(rows) > 0, section("trials", "Trials", g.Map(rows, table)))),
 		h.Footer(g.Text("Made by Reprise. This file loads nothing.")))

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/human"
@@ -78,7 +77,7 @@ func trialTable(axes []string, columns []trialColumn, records []study.Record) (t
 		return t
 	}
 	for _, axis := range axes {
-		t.Head = append(t.Head, Cell{Text: shortAxis(axis), Help: axis, Style: words})
+		t.Head = append(t.Head, Cell{Text: study.ShortAxis(axis), Help: axis, Style: words})
 	}
 	for _, c := range columns {
 		t.Head = append(t.Head, Cell{Text: c.name})
@@ -107,22 +106,8 @@ func trialTable(axes []string, columns []trialColumn, records []study.Record) (t
 	return t
 }
 
-// pointName names a point by its axes.
-func pointName(axes []string, label func(axis int) string) string {
-	var parts []string
-	for i, axis := range axes {
-		switch n, err := strconv.Atoi(label(i)); {
-		case axis == "cluster.num_instances" && err == nil:
-			parts = append(parts, human.Plural(n, "instance"))
-		case label(i) != "":
-			parts = append(parts, shortAxis(axis)+" "+label(i))
-		}
-	}
-	return strings.Join(parts, ", ")
-}
-
 func recordName(axes []string, r study.Record) string {
-	return pointName(axes, func(i int) string { return r[axes[i]] })
+	return study.PointName(axes, func(i int) string { return r[axes[i]] })
 }
 
 // notRun gives the reasons for which trials were refused or skipped, each with its first trial.
@@ -154,7 +139,7 @@ func kneeTable(s *study.Sweep) (t Table) {
 			continue
 		}
 		text := describeKnee(&k, s.Axes[len(k.Labels)])
-		name := pointName(s.Axes[:len(k.Labels)], func(i int) string { return k.Labels[i] })
+		name := study.PointName(s.Axes[:len(k.Labels)], func(i int) string { return k.Labels[i] })
 		t.addText(label, strings.TrimPrefix(name+": ", ": ")+text)
 		label = ""
 	}

@@ -1,0 +1,100 @@
+package report
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// fleetOf returns a fleet with some settings and two TP2 instances in each pool.
+func fleetOf(t *testing.T, settings string, pools ...string) *study.Fleet {
+	f := &study.Fleet{GPUs: float64(4 * len(pools)), Attainment: new(0.99), Digest: fmt.Sprint(settings, pools)}
+	check(t, f.Settings.UnmarshalJSON([]byte(settings)))
+	for _, name := range pools {
+		f.Deployments = append(f.Deployments, metrics.Deployment{
+			Name: name, Instances: 2, Model: "m", GPU: "h100", TensorParallel: 2, DataParallel: 1, PipelineParallel: 1, Layout: "TP2", Rules: "vllm", Router: "random",
+		})
+	}
+	return f
+}
+
+// screenAndPage returns the text of an answer on one line, and its HTML.
+func screenAndPage(t *testing.T, r *study.Recommendation) (screen, page string) {
+	var text, html strings.Builder
+	s := ofRecommendation(r, nil)
+	check(t, WriteText(&text, s.Tables(), false))
+	check(t, s.WriteHTML(&html))
+	return strings.Join(strings.Fields(strings.ReplaceAll(text.String(), "\u00a0", " ")), " "), html.String()
+}
+
+func wantNone(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if strings.Contains(text, part) {
+			t.Errorf("want no %q in %.2000s", part, text)
+		}
+	}
+}
+
+func TestTheMostTrafficComesFirstWithItsLevers(t *testing.T) {
+	r := &study.Recommendation{Best: fleetOf(t, `{"cluster.cache.l1_gib": 393, "cluster.cache.l1_ratio": 0}`, ""), MaxLoad: new(85.0), Search: study.Search{MaxGPUs: 4}}
+	r.Best.Load = &metrics.Load{Users: new(85), Scale: 1, Speedup: 1, Reached: true}
+	r.OneFewer = fleetOf(t, `{}`, "")
+	r.Alternatives = []study.Alternative{
+		{Axis: "cluster.cache.l1_ratio", Value: study.Literal("default")},
+		{Axis: "cluster.cache.storage", Value: study.Literal("store"), Fleet: fleetOf(t, `{"cluster.cache.storage.gib_per_gpu": 140}`, "")},
+	}
+	screen, page := screenAndPage(t, r)
+	wantAll(t, screen, "serve m. most traffic 85 users", "needs a host cache of 393 GiB", "without host-cache: none found up to 4 GPUs", "with store: 4 GPUs")
+	wantAll(t, page, "<strong>The most traffic: 85 users on at most 4 GPUs", "The fleet needs a host cache of 393 GiB", "With store")
+	wantNone(t, screen+page, "l1_", "Margin", "one instance fewer attains")
+
+	r.MaxLoad = new(0.9)
+	r.Findings.Add("load_not_reached", "No more.")
+	_, page = screenAndPage(t, r)
+	wantAll(t, page, "0.9 times the given load", "more could not be tried", "do not serve all")
+}
+
+func TestTheClosestFleetHasItsRepairsAndGetsNoMoreInstances(t *testing.T) {
+	r := &study.Recommendation{Closest: fleetOf(t, `{"latency.weights": "fp8"}`, "")}
+	r.Closest.Repairs = []study.Repair{{Key: study.ContextKey, Value: 48128}}
+	r.Findings.Add("overload", "Too slow: add instances.")
+	screen, page := screenAndPage(t, r)
+	opening, _, _ := strings.Cut(page, "<main")
+	for _, text := range []string{screen, opening} {
+		wantAll(t, text, "context lowered to 48,128", "fp8 weights")
+		wantNone(t, text, "add instances")
+	}
+}
+
+func TestABarTellsSplitsFromBuckets(t *testing.T) {
+	for want, f := range map[string]*study.Fleet{
+		"4 × h100: 2 instances with TP2":                           fleetOf(t, `{}`, ""),
+		"8 × h100: prefill 2 × TP2, decode 2 × TP2":                fleetOf(t, `{}`, "prefill", "decode"),
+		"8 × h100: buckets short 2 × TP2, long 2 × TP2; fp8-cache": fleetOf(t, `{"latency.kv_cache_dtype": "fp8"}`, "short", "long"),
+	} {
+		if got := sketch(f); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+func TestThePageHasTheSummarysTaskTime(t *testing.T) {
+	rep := reportOf(t, simulate(t, "users", "mooncake.yaml", "trace.path=../../../examples/sessions.jsonl", "trace.block_size=16", "arrival.users=3",
+		"metrics.warm_up.seconds=0", "metrics.window_s=40"))
+	seconds := rep.runs[0].Figure("load.task_s")
+	if got := rep.runs[0].taskMs(); got != 1000*seconds || got == rep.runs[0].Figure("tasks.mean_makespan_ms") {
+		t.Errorf("%v ms, and the summary has %v s", got, seconds)
+	}
+}
+
+func TestAGrowingQueueIsNamedOnce(t *testing.T) {
+	rep := reportOf(t, simulate(t, "slow", "mooncake.yaml", "limits.requests=300", "engine.max_num_seqs=1", "cluster.num_instances=1", "sla={ttft_ms: 1}"))
+	const growing = "The queue keeps growing"
+	wantAll(t, fmt.Sprint(rep.opening().answer), growing)
+	rep.Explain(&Why{Notes: []string{growing + ", so a longer trace would attain less."}})
+	wantNone(t, fmt.Sprint(rep.opening().answer), growing)
+}
