@@ -64,7 +64,7 @@ func (s *search) calibrationFinding(a *Answer) (found metrics.Findings) {
 	}
 	y := &a.Sensitivity
 	if n := gpus(y.Uncalibrated); n < gpus(y.Faster) || n > gpus(y.Slower) {
-		needs := "no size meets the target"
+		needs := "no size that was tried meets the target"
 		if y.Uncalibrated != nil {
 			needs = fmt.Sprintf("the fleet needs %v GPUs instead of %v", n, a.Best.GPUs)
 		}

@@ -230,7 +230,7 @@ func (s *search) winner(ctx context.Context, a *Answer) (_ *outcome, err error) 
 		if !o.meets {
 			a.Closest = s.fleet(o)
 			a.Trace = o.Trace()
-			a.Findings = o.Findings()
+			a.Findings = slices.DeleteFunc(o.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" }) // its attainment shows that
 		}
 	}
 	return s.widen(ctx)
