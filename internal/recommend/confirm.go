@@ -18,14 +18,8 @@ type confirmation struct {
 	contenders []*contender
 	// refuted is the number of stages up to the last one that a fleet has failed on, in the winner's place.
 	refuted int
-}
-
-// contender is a shape at the cheapest size that has not failed yet.
-type contender struct {
-	*outcome     // on the given traffic
-	passed   int // stages
-	// outgrown: it has failed the next stage, and has not been sized again.
-	outgrown bool
+	// flattered: the fleet that holds costs much more than the first winner, so that shapes must be compared on copies.
+	flattered bool
 }
 
 // newConfirmation returns one without stages if the traffic cannot be repeated. winner may be nil.
@@ -52,15 +46,6 @@ func (s *search) newConfirmation(winner *outcome) *confirmation {
 		c.contenders = append(c.contenders, &contender{outcome: s.holds, passed: len(c.stages)})
 	}
 	return c
-}
-
-// enlist makes a contender of each shape that has passed on the given traffic.
-func (c *confirmation) enlist() {
-	c.contenders = nil
-	passed := slices.DeleteFunc(c.tried.candidates(), func(o *outcome) bool { return !o.meets })
-	for _, sizes := range groupBy(passed, func(o *outcome) *shape { return o.shape }) {
-		c.contenders = append(c.contenders, &contender{outcome: slices.MinFunc(sizes, inOrderOfMerit)})
-	}
 }
 
 // repeated returns the search whose candidates must also pass a repetition of the traffic.
@@ -90,94 +75,6 @@ func (c *confirmation) rivalStages() int {
 	return n
 }
 
-// leastCost returns what a contender will cost at least.
-func (k *contender) leastCost() float64 {
-	if !k.outgrown {
-		return k.cost()
-	}
-	least := k.with(0, k.counts[0]+1).cost()
-	for pool, n := range k.counts {
-		least = min(least, k.with(pool, n+1).cost())
-	}
-	return least
-}
-
-// front returns the most promising contender with a property, or nil.
-func (c *confirmation) front(holds func(*outcome) bool) (best *contender) {
-	for _, k := range c.contenders {
-		if k.outcome == nil || !holds(k.outcome) {
-			continue
-		}
-		if best == nil || cmp.Or(cmp.Compare(k.leastCost(), best.leastCost()), simplerFirst(k.outcome, best.outcome)) < 0 {
-			best = k
-		}
-	}
-	return best
-}
-
-// cheapestWith returns the best fleet with a property, as far as the fleets have been tested. It may be nil.
-func (c *confirmation) cheapestWith(holds func(*outcome) bool) *outcome {
-	if k := c.front(func(o *outcome) bool { return holds(o) && !c.isOutgrown(o) }); k != nil {
-		return k.outcome
-	}
-	return nil
-}
-
-func (c *confirmation) isOutgrown(o *outcome) bool {
-	return slices.ContainsFunc(c.contenders, func(k *contender) bool { return k.outcome == o && k.outgrown })
-}
-
-// demand asks for the cheapest fleet with a property that passes so many stages.
-type demand struct {
-	holds  func(*outcome) bool
-	stages int
-}
-
-func canWin(o *outcome) bool { return !o.advisory }
-
-// settle meets some demands. It always takes the most promising contender of each one step further, so
-// that no fleet runs on many copies while a cheaper one may hold.
-func (c *confirmation) settle(ctx context.Context, demands ...demand) error {
-	for {
-		var open []*contender
-		for _, d := range demands {
-			if k := c.front(d.holds); k != nil && (k.outgrown || k.passed < d.stages) && !slices.Contains(open, k) {
-				open = append(open, k)
-			}
-		}
-		if open == nil {
-			return nil
-		}
-		if err := c.lab.Runner.Each(ctx, len(open), func(ctx context.Context, i int) error { return c.advance(ctx, open[i]) }); err != nil {
-			return err
-		}
-	}
-}
-
-// advance tests a contender on its next stage, or sizes it again on the stage that it has failed. Its
-// outcome becomes nil if no size holds.
-func (c *confirmation) advance(ctx context.Context, k *contender) error {
-	stage := c.stages[k.passed]
-	if !k.outgrown {
-		o, err := stage.try(ctx, k.candidate)
-		if err != nil {
-			return err
-		}
-		k.outgrown = !o.meets
-		k.passed += rank(o.meets)
-		return nil
-	}
-	o, err := stage.resize(ctx, k.shape, k.candidate, upTo(c.MaxGPUs))
-	if err != nil || o == nil {
-		k.outcome = nil
-		return err
-	}
-	k.outgrown = false
-	k.passed++
-	k.outcome, err = c.try(ctx, o.candidate)
-	return err
-}
-
 // confirm returns the cheapest fleet with a property that holds, or nil.
 func (c *confirmation) confirm(ctx context.Context, holds func(*outcome) bool) (*outcome, error) {
 	if err := c.settle(ctx, demand{holds, len(c.stages)}); err != nil {
@@ -205,7 +102,8 @@ func (c *confirmation) conclude(ctx context.Context, winner *outcome, a *Answer)
 			c.refuted = i + 1
 		}
 	}
-	if best.cost() > muchMore*winner.cost() {
+	c.flattered = best.cost() > muchMore*winner.cost()
+	if c.flattered {
 		if err := c.searchAgain(ctx, best); err != nil {
 			return nil, err
 		}
@@ -223,16 +121,15 @@ func (c *confirmation) conclude(ctx context.Context, winner *outcome, a *Answer)
 	if err != nil {
 		return nil, err
 	}
-	a.Confirmation = &study.Confirmation{Holds: true, SpanMs: last.repetition.lastsMs(), Attainment: long.Attainment}
+	a.Confirmation = &study.Confirmation{Holds: true, SpanMs: last.repetition.lastsMs(), Attainment: long.Attainment, LoadReached: long.Reached()}
 	a.Confirmation.USDPerMillion, a.Confirmation.USDPerMillionTokens = steadyPrices(long, last.repetition)
-	if best.key() != winner.key() {
+	if slices.ContainsFunc(c.stages, func(stage *search) bool { return stage.hasFailed(winner.candidate) }) {
 		a.Confirmation.Replaced = c.fleet(winner)
 	}
 	return best, nil
 }
 
-// searchAgain looks on the copies for a fleet that is cheaper than the best. It is for traffic that has
-// flattered the winner so much that the shapes were compared at the wrong size.
+// searchAgain looks on the copies for a fleet that is cheaper than the best.
 func (c *confirmation) searchAgain(ctx context.Context, best *outcome) error {
 	k := &contender{passed: c.rivalStages()}
 	o, err := c.after(k.passed).find(ctx, c.likely(), upTo(c.MaxGPUs).below(best), best)

@@ -3,6 +3,8 @@ package recommend
 import (
 	"fmt"
 	"math"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -108,5 +110,43 @@ func TestALeverIsPricedWithTheBudgetThatItNeeds(t *testing.T) {
 	i := slices.IndexFunc(got.CheaperIf, func(s study.Saving) bool { return slices.Equal(s.Levers, []string{"fp8"}) })
 	if got.Best != nil || i < 0 || !strings.Contains(fmt.Sprint(assignments(got.CheaperIf[i].Fleet.Settings)), "max_num_batched_tokens=512") {
 		t.Errorf("best %+v, cheaper if %+v", got.Best, got.CheaperIf)
+	}
+}
+
+// A task sends a call of 10 s every 110 s, 40 times, and one starts every 100 s. So 44 tasks are under way in
+// the end, and keep 4 instances busy. In the first 20 minutes there are only 12.
+func TestTasksThatOutlastTheTraceAreRepeatedUntilTheirLoadHasBuiltUp(t *testing.T) {
+	var text strings.Builder
+	for task := range 4 {
+		for turn := range 40 {
+			delay := strings.Repeat(`"delay":100000,`, min(turn, 1))
+			fmt.Fprintf(&text, `{"session_id":"s%d",%s"input_length":8,"output_length":2}`+"\n", task, delay)
+		}
+	}
+	a := overloaded(t)
+	a.attain = 0.9
+	a.trace = filepath.Join(t.TempDir(), "sessions.jsonl")
+	a.set = append(a.set, "arrival.rate=0.01")
+	if err := os.WriteFile(a.trace, []byte(text.String()), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	if _, got := a.answer(t); got.Best.GPUs < 4 || got.Best.Load.Reached || !got.Confirmation.LoadReached {
+		t.Errorf("%v GPUs under %+v; confirmation %+v", got.Best.GPUs, *got.Best.Load, got.Confirmation)
+	}
+}
+
+// Whatever ten draws give, a call a second brings 360,000 output tokens an hour.
+func TestTheCopiesHaveTheRateThatWasAskedFor(t *testing.T) {
+	for seed := range 2 {
+		a := ask{vary: []string{fmt.Sprint("seed=", seed)}, trace: requests(t, 10, func(i int) (int, int, int) { return i, 100, 100 }),
+			set: []string{"sla.ttft_ms=1000", "latency={model: fixed, prefill_ms: 100, decode_ms: 100}", "cluster.usd_per_gpu_hour=3.6", "arrival.rate=1"}}
+		s, got := a.answer(t)
+		given := s.newSearch(s.space)
+		once, _ := given.try(t.Context(), smallest(s.space.shapes[0]))
+		r, _ := repetitionOf(once)
+		long, err := given.repeated(r).try(t.Context(), once.candidate)
+		if err != nil || math.Abs(long.Load.SpanS-1199) > 0.01 || math.Abs(*got.Confirmation.USDPerMillion-10) > 1e-6 {
+			t.Errorf("seed %d: 1,200 calls in %v s, at $%v: %v", seed, long.Load.SpanS, *got.Confirmation.USDPerMillion, err)
+		}
 	}
 }

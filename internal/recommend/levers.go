@@ -253,7 +253,8 @@ func (c *confirmation) cheaperIf(ctx context.Context, best *outcome, pins labels
 			return nil, err
 		}
 		sp.shapes = where(sp.shapes, func(h *shape) bool {
-			return h.kind == pairedPools || c.mayLead(h.cell, best) || h.has(c.budgetKey(), pins[c.budgetKey()])
+			hasPinnedBudget := h.kind == pairedPools || h.has(c.budgetKey(), pins[c.budgetKey()])
+			return hasPinnedBudget || c.mayLead(h.cell, best)
 		})
 		return c.priceLevers(ctx, sp, l, best)
 	})
@@ -288,7 +289,11 @@ func (c *confirmation) priceLevers(ctx context.Context, sp *space, l limit, like
 		})
 	}
 	given := c.newSearch(sp)
-	o, err := given.find(ctx, sp.shapes, l, like)
+	judge := given
+	if c.flattered {
+		judge = given.repeated(c.after(c.rivalStages()).repetition)
+	}
+	o, err := judge.find(ctx, sp.shapes, l, like)
 	if err != nil || o == nil {
 		return nil, err
 	}

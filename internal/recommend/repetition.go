@@ -10,11 +10,12 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// A confirmation has at least so many copies. It has more until they last so long, unless they would
-// then be too many or have too many calls.
+// A confirmation has at least so many copies. It has more until they last so long, and so many times as
+// long as their load takes to build up, unless they would then be too many or have too many calls.
 const (
 	leastCopies = 3
 	confirmMs   = 20 * 60e3
+	buildUps    = 4
 	mostCopies  = 1000
 	mostCalls   = 1_000_000
 )
@@ -68,6 +69,9 @@ func repetitionOf(o *outcome) (r repetition, ok bool) {
 		r.periodMs = 1000 * *cmp.Or(l.WindowS, new(0.0))
 	case closed:
 		r.periodMs = o.Figure("duration_ms")
+	case l.Tasks > 1 && l.Rate != nil:
+		r.clocked = true
+		r.periodMs = 1000 * float64(l.Tasks) / *l.Rate
 	case l.Tasks > 1:
 		r.clocked = true
 		r.periodMs = 1000 * l.SpanS * float64(l.Tasks) / float64(l.Tasks-1)
@@ -82,7 +86,11 @@ func repetitionOf(o *outcome) (r repetition, ok bool) {
 	if !(r.periodMs > 0) {
 		return r, false
 	}
-	r.copies = max(leastCopies, int(min(math.Ceil(confirmMs/r.periodMs), mostCopies, mostCalls/max(1, o.Figure("num_requests")))))
+	copies := confirmMs / r.periodMs
+	if r.clocked && !l.Reached { // its tasks outlast their arrivals, whose span ÷ level about builds up their load
+		copies = max(copies, buildUps/l.Level*1000*l.SpanS/r.periodMs)
+	}
+	r.copies = max(leastCopies, int(min(math.Ceil(copies), mostCopies, mostCalls/max(1, o.Figure("num_requests")))))
 	return r, true
 }
 

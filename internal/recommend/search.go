@@ -83,6 +83,12 @@ func (r *record) trials() int {
 	return len(digests)
 }
 
+// hasFailed reports whether a candidate is known to miss the target.
+func (s *search) hasFailed(c candidate) bool {
+	o := s.tried.get(c)
+	return o != nil && !o.meets
+}
+
 // leader returns the best candidate so far, or nil.
 func (s *search) leader() *outcome { return s.tried.best(func(o *outcome) bool { return !o.advisory }) }
 

@@ -1,11 +1,13 @@
 package run
 
 import (
+	"cmp"
 	"math"
 
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
 )
 
 // Variation changes the traffic of a run for a search, after its arrivals have been drawn and its
@@ -15,16 +17,16 @@ type Variation struct {
 	SpanMs float64 // keeps only the tasks that start within this time of the run
 	// Burst keeps one in so many tasks, and starts them all at once.
 	Burst int
-	// Copies repeats the traffic end to end, with fresh identities.
+	// Copies repeats the traffic end to end, with fresh identities. Drawn arrivals then keep their rate exactly.
 	Copies int
 	// AnswerTokens cuts the answers of a trace whose calls are independent.
 	AnswerTokens int32
 }
 
-// apply returns the varied trace. speedup is that of the run's arrivals.
-func (v Variation) apply(t trace.Trace, speedup float64) (_ trace.Trace, err error) {
+// apply returns the varied trace. a holds the run's arrivals.
+func (v Variation) apply(t trace.Trace, a *workload.Settings) (_ trace.Trace, err error) {
 	if v.Tasks > 0 || v.SpanMs > 0 || v.Burst > 0 {
-		if t, err = v.part(t, speedup); err != nil {
+		if t, err = v.part(t, a.Speedup); err != nil {
 			return nil, err
 		}
 	}
@@ -32,11 +34,23 @@ func (v Variation) apply(t trace.Trace, speedup float64) (_ trace.Trace, err err
 		if t, err = transform.EndToEnd(t, v.Copies); err != nil {
 			return nil, err
 		}
+		t = atAskedRate(t, a)
 	}
 	if v.AnswerTokens > 0 && t.Report().Independent {
 		t = cutAnswers(t, v.AnswerTokens)
 	}
 	return t, nil
+}
+
+// atAskedRate gives drawn arrivals the mean rate that was asked for. A short draw misses that by chance, and
+// its copies would not average this out.
+func atAskedRate(t trace.Trace, a *workload.Settings) trace.Trace {
+	r := t.Report()
+	if a.Rate == nil || !(r.LastMs > r.FirstMs) {
+		return t
+	}
+	drawn := 1000 * float64(r.Tasks-1) / (r.LastMs - r.FirstMs)
+	return workload.Hastened(t, *a.Rate**cmp.Or(a.Scale, new(1.0))/drawn)
 }
 
 // part returns the tasks that the variation keeps.

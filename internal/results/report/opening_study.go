@@ -88,7 +88,7 @@ func recommendedAnswer(r *study.Recommendation) answer {
 			a.style = bad
 		}
 	}
-	if text := shortLoad(f); text != "" {
+	if text := shortLoad(r); text != "" {
 		a.headline = "Target met, but the load was not reached"
 		a.style = bad
 		say("Load: ", text)

@@ -169,7 +169,7 @@ func answerTable(r *study.Recommendation) Table {
 		t.addText("most traffic", mostTraffic(r))
 		t.addPools(best)
 		if best.Load != nil {
-			t.addText("load", cmp.Or(shortLoad(best), best.Load.String()))
+			t.addText("load", describeLoad(r))
 		}
 		t.addText("cost", tokenCost(best))
 		t.addText("", steadyCost(r))
@@ -322,9 +322,19 @@ func sensitivity(r *study.Recommendation) string {
 	return fmt.Sprintf("%s if real GPUs are %.4g times slower than predicted, %s if that much faster", size(s.Slower), s.Factor, size(s.Faster))
 }
 
-// shortLoad warns of a fleet that was sized on a load that its run did not reach. It is "" for any other.
-func shortLoad(f *study.Fleet) string {
-	if f.Load == nil || f.Load.Reached {
+// describeLoad says for which load the best fleet was sized.
+func describeLoad(r *study.Recommendation) string {
+	l := r.Best.Load
+	if text := shortLoad(r); text != "" || l.Reached {
+		return cmp.Or(text, l.String())
+	}
+	return cmp.Or(l.String(), "the trace's own, which is not steady") + ", so the fleet was sized on its repetition"
+}
+
+// shortLoad warns of a best fleet that was sized on a load that no run reached. It is "" for any other.
+func shortLoad(r *study.Recommendation) string {
+	f, c := r.Best, r.Confirmation
+	if f.Load == nil || f.Load.Reached || c != nil && c.LoadReached {
 		return ""
 	}
 	return cmp.Or(f.Load.String(), "the trace's own, which is not steady") + ", so this fleet may be far too small"

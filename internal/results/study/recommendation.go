@@ -94,6 +94,8 @@ type Confirmation struct {
 	Holds      bool     `json:"holds"`
 	SpanMs     float64  `json:"span_ms"`
 	Attainment *float64 `json:"attainment"`
+	// LoadReached reports that the fleet holds, and that the copies have built up their load.
+	LoadReached bool `json:"load_reached"`
 	// These are the prices while the traffic goes on. Those of a [Fleet] include the time in which its last calls end.
 	USDPerMillion       *float64 `json:"usd_per_million_output_tokens"`
 	USDPerMillionTokens *float64 `json:"usd_per_million_tokens"`
