@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
@@ -102,6 +103,7 @@ func New(t trace.Trace, s Settings, l Limits, options ...Option) (*Driver, error
 	for _, option := range options {
 		option(d)
 	}
+	_, once := t.(tasks.Once)
 	t, err := Paced(t, s, d.seed)
 	if err != nil {
 		return nil, err
@@ -113,7 +115,7 @@ func New(t trace.Trace, s Settings, l Limits, options ...Option) (*Driver, error
 	d.accumulate = accumulates(t.Header()) && !d.lateFeedback
 	d.trace = t
 	if s.Profile != nil {
-		d.source.Source, err = d.openProfile(s)
+		d.source.Source, err = d.openProfile(s, once)
 	} else {
 		d.source.Source, err = t.Tasks()
 	}

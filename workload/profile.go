@@ -100,13 +100,14 @@ type profile struct {
 	pool     *transform.Pool
 	slots    int
 	users    *population // nil without [Settings].Users
+	once     bool        // see [tasks.Once]
 
 	roundMs float64 // when the latest round began
 	stalled int     // rounds that began at that same instant
 }
 
 // openProfile reads the trace into memory and returns a source that repeats it forever.
-func (d *Driver) openProfile(s Settings) (trace.Source, error) {
+func (d *Driver) openProfile(s Settings, once bool) (trace.Source, error) {
 	pool, err := transform.Load(d.trace)
 	if err != nil {
 		return nil, err
@@ -114,7 +115,7 @@ func (d *Driver) openProfile(s Settings) (trace.Source, error) {
 	pool.GivePreamblesContent()
 	d.caps = s.idleCaps()
 	d.limit = min(d.limit, math.MaxInt32) // rows have 32 bits
-	p := &profile{settings: *s.Profile, pool: pool, slots: s.slots()}
+	p := &profile{settings: *s.Profile, pool: pool, slots: s.slots(), once: once}
 	if s.Users != nil {
 		p.Users = p.slots
 		p.users, err = newPopulation(d.trace, p.slots, capMs(d.caps.TaskS), d.seed)
@@ -236,6 +237,9 @@ func (d *Driver) countProfileStart(t *trace.Task, order int, startMs float64) {
 	p.Cursor = (order - p.Users + 1) % p.pool.Len()
 	if p.Cursor > 0 {
 		return
+	}
+	if p.once {
+		p.cutOffAt(startMs)
 	}
 	if startMs != p.roundMs {
 		p.roundMs = startMs

@@ -41,6 +41,7 @@ func main() {
 	flag.Parse()
 	if *azure != "" {
 		timeQuestions()
+		timeFrontier()
 		return
 	}
 	var search, all usage

@@ -1,6 +1,7 @@
 package recommend
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -9,14 +10,18 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
 )
 
 // frontier finds what a token costs at each speed for a user. Its search has no target and no load.
 type frontier struct {
 	*search
-	tasks   int              // the first of the trace that are used; 0 for all
+	cycle   *transform.Cycle // of the calls; nil if they wait for earlier ones
+	report  *trace.Report
 	ignored metrics.Findings // the settings that it overrides
 }
 
@@ -53,10 +58,12 @@ func (s *Study) newFrontier(ctx context.Context) (_ *frontier, err error) {
 	if own.space, err = own.newSpace(ctx, combinations(own.admitted), pins); err != nil {
 		return nil, err
 	}
-	f := &frontier{search: own.newSearch(own.space)}
-	if calls := s.Base.Written().Limits.Requests; calls != nil && !own.traffic.waits {
-		f.tasks = *calls
-	} else if calls != nil {
+	f := &frontier{search: own.newSearch(own.space), report: s.lab.Trace(s.Base).Report()}
+	if !own.traffic.waits {
+		if f.cycle, err = cycleOf(s.lab.Trace(s.Base), len(own.traffic.prompts)); err != nil {
+			return nil, err
+		}
+	} else if s.Base.Written().Limits.Requests != nil {
 		f.ignored.Join(metrics.NoEffect("--limit", "the users of --frontier repeat whole tasks"))
 	}
 	for _, key := range loadKeys {
@@ -65,6 +72,15 @@ func (s *Study) newFrontier(ctx context.Context) (_ *frontier, err error) {
 		}
 	}
 	return f, own.check(ctx, own.space)
+}
+
+// cycleOf arranges the first calls of a trace.
+func cycleOf(t trace.Trace, calls int) (*transform.Cycle, error) {
+	all, err := tasks.All(t)
+	if err != nil {
+		return nil, err
+	}
+	return transform.NewCycle(trace.Of(t.Header(), all[:calls]...))
 }
 
 // alone returns the answer to a question that has no target.
@@ -81,7 +97,7 @@ func (f *frontier) alone(ctx context.Context) (*Answer, error) {
 	}
 	a.Findings.Join(slices.Concat(f.contextFinding(f.space), f.uncorrected(), f.idleLevers())...)
 	a.Search.Trials = len(all)
-	a.Results = f.rows(all, &a.Target)
+	a.Results = f.rows(all)
 	for _, r := range all {
 		if r.Status == study.OK {
 			a.Trace = r.Trace()
@@ -89,8 +105,9 @@ func (f *frontier) alone(ctx context.Context) (*Answer, error) {
 			break
 		}
 	}
-	if a.trial == nil && all != nil {
-		a.Search.Excluded = append(a.Search.Excluded, study.Exclusion{Reason: all[0].Reason, Shapes: len(f.shapes)})
+	if len(a.Frontier) == 0 && all != nil {
+		reason := cmp.Or(all[0].Reason, "no run completed an answer of several tokens, so none has a speed")
+		a.Search.Excluded = append(a.Search.Excluded, study.Exclusion{Reason: reason, Shapes: len(f.shapes)})
 	}
 	return a, nil
 }
@@ -121,7 +138,7 @@ func (f *frontier) addTo(ctx context.Context, a *Answer) (all []*rung, err error
 
 // onGPU climbs the ladder of each layout of a GPU type, and then runs the splits that may cost less.
 func (f *frontier) onGPU(ctx context.Context, shapes []*shape) ([]*rung, error) {
-	ladders, err := each(ctx, f.Study, where(shapes, func(h *shape) bool { return h.kind != pairedPools }), f.climbAll)
+	ladders, err := f.ladders(ctx, where(shapes, func(h *shape) bool { return h.kind != pairedPools }))
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +154,7 @@ func (f *frontier) onGPU(ctx context.Context, shapes []*shape) ([]*rung, error) 
 // unbeaten returns the runs than which no other is both faster and cheaper.
 func unbeaten(all []*rung) []*rung {
 	steady := slices.DeleteFunc(slices.Clone(all), func(r *rung) bool { return !r.hasSpeed() })
-	return study.Pareto(steady, func(r *rung) (speed, cost float64) { return r.speed(), r.cost() / r.tokensPerS })
+	return study.Pareto(steady, func(r *rung) (speed, cost float64) { return r.speed(), r.tokenCost() })
 }
 
 // ofAnyLadder lists the findings that only say that a closed loop is one, or that its top is crowded.
@@ -191,8 +208,8 @@ func (f *frontier) label(r *rung, withCounts bool) string {
 }
 
 // rows lists the runs, and then the shapes that cannot run.
-func (f *frontier) rows(all []*rung, target *study.Target) study.Results {
-	r := study.Results{Axes: f.axes.Names(), Target: target}
+func (f *frontier) rows(all []*rung) study.Results {
+	r := study.Results{Axes: f.axes.Names()}
 	var rows []labels
 	for _, one := range all {
 		own := choice{labels: one.labels}.and(choice{labels: labels{f.slotsKey(): strconv.Itoa(one.slots)}}).labels

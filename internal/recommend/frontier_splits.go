@@ -60,15 +60,20 @@ func (f *frontier) matches(ctx context.Context, pairs []*shape) (list []match, e
 		return nil, err
 	}
 	highest := map[*part]float64{} // calls a second
-	perGPU := 0.0
+	perGPU, prefillCost := 0.0, math.Inf(1)
 	for i, h := range p.alone[prefill] {
 		for _, r := range ladders[i] {
 			highest[p.partOf[h]] = max(highest[p.partOf[h]], r.callsPerS)
 			perGPU = max(perGPU, r.callsPerS/float64(r.gpus()))
+			prefillCost = min(prefillCost, r.cost()/(prefillLoad*r.callsPerS))
 		}
 	}
 	ladders, err = each(ctx, f.Study, p.alone[decode], func(ctx context.Context, h *shape) ([]*rung, error) {
-		return f.climb(ctx, h, perGPU*float64(f.MaxGPUs-smallest(h).gpus())) // no prefill pool could feed more
+		return f.climb(ctx, h, func(last, r *rung) bool {
+			unfed := r.callsPerS > perGPU*float64(f.MaxGPUs-r.gpus())
+			gain := (prefillCost + last.cost()/last.callsPerS) / (prefillCost + r.cost()/r.callsPerS)
+			return unfed || gain < leastGain && r.callsPerS > leastGain*last.callsPerS
+		})
 	})
 	if err != nil {
 		return nil, err

@@ -2,10 +2,12 @@ package recommend
 
 import (
 	"encoding/json"
+	"fmt"
 	"math"
 	"slices"
 	"testing"
 
+	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
@@ -39,6 +41,8 @@ func TestTheFrontierHoldsOnlyUnbeatenWholeRuns(t *testing.T) {
 		i := slices.IndexFunc(records, func(r study.Record) bool { return r["digest"] == p.Digest })
 		if i < 0 || records[i].Number(study.PriceColumn) != *p.USDPerMillion {
 			t.Errorf("results.csv lacks %+v", p)
+		} else if records[i]["meets"] != "" {
+			t.Errorf("%+v has a verdict without a target", p)
 		}
 	}
 	if testing.Short() {
@@ -49,6 +53,32 @@ func TestTheFrontierHoldsOnlyUnbeatenWholeRuns(t *testing.T) {
 	second, _ := json.Marshal(other.Frontier)
 	if string(first) != string(second) {
 		t.Errorf("on four cores %s, on one %s", second, first)
+	}
+}
+
+func TestTheFrontierPricesTheWholeTraceOrItsLimit(t *testing.T) {
+	lengths := func(i int) (int, int, int) { return 0, 200 + i*7919%(1+2*i), 10 + i*31%(60-i/100) } // prompts grow, answers shrink
+	mixed := func(calls int) string {
+		return requests(t, calls, func(i int) (int, int, int) { return lengths(i * 1237 % calls) })
+	}
+	system := []string{"latency.model_name=llama-3.1-8b", "latency.gpu=h100-sxm"}
+	for _, calls := range []int{4000, 1500} {
+		_, a := ask{
+			trace: requests(t, 4000, lengths), set: append(system, fmt.Sprint("limits.requests=", calls)), vary: []string{"engine.tensor_parallel_size=1"},
+			change: func(q *Question) { q.Frontier = true },
+		}.answer(t)
+		for _, slots := range []int{1, 16} {
+			p := a.Frontier[slices.IndexFunc(a.Frontier, func(p study.FrontierPoint) bool { return p.Concurrency == slots })]
+			text, _ := json.Marshal(simulate(t, config.Sources{Trace: []string{mixed(calls)}, Set: append(system, "arrival.mode=concurrency", fmt.Sprint("arrival.concurrency=", slots))}))
+			whole := study.Trial{Summary: text}
+			speed, tokensPerS := study.PerUser(whole.Figure("mean_tpot_ms")), whole.Figure("output_throughput_tok_s")
+			if math.Abs(p.PerUser/speed-1) > 0.03 || math.Abs(p.PerGPU/tokensPerS-1) > 0.03 {
+				t.Errorf("%d slots get %.1f tokens/s each and %.0f in all; on all %d calls %.1f and %.0f", slots, p.PerUser, p.PerGPU, calls, speed, tokensPerS)
+			}
+		}
+		if testing.Short() {
+			return
+		}
 	}
 }
 

@@ -2,28 +2,10 @@ package recommend
 
 import (
 	"context"
-	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/sweep"
 )
-
-// rung is a candidate's run at one concurrency.
-type rung struct {
-	*outcome
-	slots int
-	// The rates of its steady state. They are 0 if it had none.
-	callsPerS, tokensPerS float64
-}
-
-func (r *rung) speed() float64 { return study.PerUser(r.Figure("mean_tpot_ms")) }
-
-// hasSpeed reports whether a run was steady, and had answers of several tokens that took time.
-func (r *rung) hasSpeed() bool { return r.tokensPerS > 0 && study.Known(r.speed()) != nil }
-
-func (r *rung) callS() float64 { return r.Figure("mean_e2e_latency_ms") / 1000 }
 
 const (
 	// A ladder ends when doubling the concurrency gains less than leastGain in throughput. The calls must
@@ -34,25 +16,16 @@ const (
 	// It also ends below a speed for which nobody pays, in tokens per second, unless it started near that.
 	leastSpeed = 10
 
-	// A run of independent calls warms up for some times a call's duration, and then measures several
-	// more, or at least so many calls.
-	warmUpCalls   = 3
-	measuredCalls = 6
-	leastMeasured = 300
-
-	// Users are measured for about so many calls, within these times.
-	userCalls       = 1500
-	shortestWindowS = 600
-	longestWindowS  = 7200
+	// A split for fewer users cannot pay.
 	leastSplitUsers = 8
 )
 
 // climb runs one instance in each pool of a shape at a concurrency of 1, 2, 4 and so on, for each of its
-// data-parallel ranks. It stops above a rate of calls.
-func (f *frontier) climb(ctx context.Context, h *shape, mostCallsPerS float64) (ladder []*rung, err error) {
+// data-parallel ranks. enough, if set, may end it early. It gets the last two rungs.
+func (f *frontier) climb(ctx context.Context, h *shape, enough func(last, r *rung) bool) (ladder []*rung, err error) {
 	var last *rung
 	first, slowest := h.pools[0].Engine.DPSize, 0.0
-	if h.aside && f.traffic.waits { // a split for fewer users cannot pay
+	if h.aside && f.traffic.waits {
 		first = max(first, leastSplitUsers)
 	}
 	for slots := first; slots <= mostSlots; slots *= 2 {
@@ -71,7 +44,7 @@ func (f *frontier) climb(ctx context.Context, h *shape, mostCallsPerS float64) (
 		if last == nil {
 			slowest = min(leastSpeed, r.speed()/4)
 		}
-		if saturated || r.speed() < slowest && !h.aside || r.callsPerS > mostCallsPerS {
+		if saturated || r.speed() < slowest && !h.aside || last != nil && enough != nil && enough(last, r) {
 			break
 		}
 		last = r
@@ -80,7 +53,31 @@ func (f *frontier) climb(ctx context.Context, h *shape, mostCallsPerS float64) (
 }
 
 func (f *frontier) climbAll(ctx context.Context, h *shape) ([]*rung, error) {
-	return f.climb(ctx, h, math.Inf(1))
+	return f.climb(ctx, h, nil)
+}
+
+// ladders climbs the ladders of some shapes. Those with data-parallel ranks take longest, so they come
+// last, and end once they are outclassed.
+func (f *frontier) ladders(ctx context.Context, shapes []*shape) ([][]*rung, error) {
+	hasRanks := func(h *shape) bool { return h.pools[0].Engine.DPSize > 1 }
+	first, err := each(ctx, f.Study, where(shapes, func(h *shape) bool { return !hasRanks(h) }), f.climbAll)
+	if err != nil {
+		return nil, err
+	}
+	known := unbeaten(slices.Concat(first...))
+	rest, err := each(ctx, f.Study, where(shapes, hasRanks), func(ctx context.Context, h *shape) ([]*rung, error) {
+		return f.climb(ctx, h, func(last, r *rung) bool { return outclassed(last, r, known) })
+	})
+	return append(first, rest...), err
+}
+
+// outclassed reports whether a ladder cannot catch up with some runs. Once doubling the slots costs a
+// quarter of the speed, half of a token's time grows with them, so its cost can fall by about half at most.
+func outclassed(last, r *rung, known []*rung) bool {
+	const slowed, dearer = 0.75, 3
+	return r.speed() < slowed*last.speed() && slices.ContainsFunc(known, func(other *rung) bool {
+		return other.speed() >= r.speed() && dearer*other.tokenCost() < r.tokenCost()
+	})
 }
 
 // bracket holds two runs of a shape: one that is fast enough, and a busier one that is too slow.
@@ -107,7 +104,7 @@ func (f *frontier) atRoundSpeeds(ctx context.Context, ladders [][]*rung) ([]*run
 	}
 	runs, err := each(ctx, f.Study, study.RoundSpeeds(known[len(known)-1].speed()), func(ctx context.Context, speed float64) ([]*rung, error) {
 		cheapest := known[slices.IndexFunc(known, func(r *rung) bool { return r.speed() >= speed })]
-		if b, found := promising(ladders, speed, cheapest.cost()/cheapest.tokensPerS); found {
+		if b, found := promising(ladders, speed, cheapest.tokenCost()); found {
 			return f.narrow(ctx, b, speed)
 		}
 		return nil, nil
@@ -163,62 +160,4 @@ func (f *frontier) narrow(ctx context.Context, b bracket, speed float64) (runs [
 		}
 	}
 	return runs, nil
-}
-
-// slotsKey returns the key of the concurrency. Calls that wait for earlier ones belong to users, whose
-// pauses decide what the caches keep.
-func (f *frontier) slotsKey() string {
-	if f.traffic.waits {
-		return sweep.Users
-	}
-	return "arrival.concurrency"
-}
-
-// steadyLoad returns the assignments that keep some slots busy until they have been measured. like is a
-// similar run of one instance, or nil for the first, whose calls have a rank each and need no warm-up.
-func (f *frontier) steadyLoad(slots int, like *rung) []keys.Assignment {
-	const unlimitedS, firstCalls = 1_000_000, 16
-	list := []keys.Assignment{set(f.slotsKey(), slots), set("arrival.profile.grace_s", 0)}
-	switch {
-	case f.traffic.waits && like == nil: // a population chooses its own warm-up
-		return append(list[:1], set("metrics.window_s", longestWindowS))
-	case f.traffic.waits:
-		windowS := math.Ceil(userCalls * float64(like.slots) / (like.callsPerS * float64(slots)))
-		return append(list[:1], set("metrics.window_s", min(max(shortestWindowS, windowS), longestWindowS)))
-	case like == nil:
-		return append(list, set("arrival.profile.duration_s", unlimitedS), set("limits.requests", max(leastMeasured, firstCalls*slots)))
-	}
-	toMs := func(seconds float64) float64 { return math.Ceil(1000*seconds) / 1000 }
-	warmUpS := toMs(warmUpCalls * like.callS())
-	windowS := toMs(like.callS() * max(measuredCalls, leastMeasured/float64(slots)))
-	return append(list, set("metrics.warm_up.seconds", warmUpS), set("metrics.window_s", windowS), set("arrival.profile.duration_s", warmUpS+windowS))
-}
-
-// step runs a candidate at a concurrency. like is as in [frontier.steadyLoad].
-func (f *frontier) step(ctx context.Context, c candidate, slots int, like *rung) (*rung, error) {
-	r := &rung{outcome: &outcome{candidate: c}, slots: slots}
-	u, err := c.setup()
-	if err == nil {
-		r.base = u.with(c.counts)
-		r.point, err = f.vary(r.base.Without("arrival.concurrency"), f.steadyLoad(slots, like)...)
-	}
-	if err != nil {
-		r.Trial = sweep.Refusal(err)
-		return r, nil
-	}
-	r.point.Variation.Tasks = f.tasks
-	r.point.Variation.AnswerTokens = u.answerTokens
-	if r.Trial, err = f.lab.Run(ctx, r.point, false); err != nil {
-		return nil, err
-	}
-	calls, tokens := r.Figure("request_throughput_rps"), r.Figure("output_throughput_tok_s")
-	if !(calls > 0 && tokens > 0 && r.callS() > 0) {
-		return r, nil
-	}
-	r.callsPerS = calls
-	if !f.traffic.waits { // Little's law, because calls of equal length end in waves, which a window cuts
-		r.callsPerS = float64(slots) / r.callS()
-	}
-	r.tokensPerS = r.callsPerS * tokens / calls
-	return r, nil
 }

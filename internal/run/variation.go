@@ -13,6 +13,11 @@ import (
 // Variation changes the traffic of a run for a search, after its arrivals have been drawn and its
 // conversations copied. The fields apply in their order, and those that are 0 change nothing.
 type Variation struct {
+	// Stretch replaces the trace. The run needs a profile, which ends with the stretch.
+	Stretch *Stretch `json:",omitempty"`
+	// Sample, for users, keeps so many tasks that stand for all. See [transform.Sample].
+	Sample int `json:",omitempty"`
+
 	Tasks  int     // keeps only the first tasks
 	SpanMs float64 // keeps only the tasks that start within this time of the run
 	// Burst keeps one in so many tasks, and starts them all at once.
@@ -23,8 +28,23 @@ type Variation struct {
 	AnswerTokens int32
 }
 
+// Stretch holds the arguments of [transform.Cycle.Stretch].
+type Stretch struct {
+	Cycle                   *transform.Cycle `json:"-"`
+	Of                      int              // the first calls of the trace that the cycle has
+	Slots, WarmUp, Measured int
+}
+
 // apply returns the varied trace. a holds the run's arrivals.
 func (v Variation) apply(t trace.Trace, a *workload.Settings) (_ trace.Trace, err error) {
+	if s := v.Stretch; s != nil {
+		t = s.Cycle.Stretch(s.Slots, s.WarmUp, s.Measured)
+	}
+	if v.Sample > 0 {
+		if t, err = transform.Sample(t, v.Sample); err != nil {
+			return nil, err
+		}
+	}
 	if v.Tasks > 0 || v.SpanMs > 0 || v.Burst > 0 {
 		if t, err = v.part(t, a.Speedup); err != nil {
 			return nil, err
@@ -38,6 +58,9 @@ func (v Variation) apply(t trace.Trace, a *workload.Settings) (_ trace.Trace, er
 	}
 	if v.AnswerTokens > 0 && t.Report().Independent {
 		t = cutAnswers(t, v.AnswerTokens)
+	}
+	if v.Stretch != nil {
+		t = tasks.Once{Trace: t}
 	}
 	return t, nil
 }

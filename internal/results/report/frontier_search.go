@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/screen"
 )
 
 // frontierTradeoff returns a curve for each GPU type and kind of pools.
@@ -78,41 +79,49 @@ func frontierTables(points []study.FrontierPoint) []Table {
 	}
 	t := frontierTradeoff(points)
 	deciding, splits := t.byPools()
-	tables = append(tables, t.table(frontierUnit(points)+":", deciding, nil))
-	if paying := t.table("Separate prefill and decode pools, where they cost less:", splits, deciding); paying.Rows != nil {
-		tables = append(tables, paying)
-	}
-	return tables
+	return slices.Concat(tables, t.tables(frontierUnit(points)+":", deciding, nil),
+		t.tables("Separate prefill and decode pools, where they cost less:", splits, deciding))
 }
 
-// table has a row for each speed and a column for each curve. It leaves out the points that cost no less
-// than those of the rival with the same name.
-func (t *tradeoff) table(title string, curves, rivals []curve) Table {
-	table := Table{Title: title, Head: cells("tokens/s per user")}
-	for range t.speeds() {
-		table.add()
-	}
+// tables have a row for each speed and a column for each curve. They leave out the points that cost no less
+// than those of the rival with the same name. A column that would not fit a small screen begins a new table,
+// because a screen wraps the words of a last column.
+func (t *tradeoff) tables(title string, curves, rivals []curve) (list []Table) {
+	const head, gap, screenWidth = "tokens/s per user", 2, 80
+	used := 0
 	for _, c := range curves {
 		column := t.column(&c, rivals)
-		if !slices.ContainsFunc(column, func(cell Cell) bool { return cell.Text != human.Missing }) {
+		if !slices.ContainsFunc(column, hasFigure) {
 			continue
 		}
+		width := screen.Columns(c.name)
+		for _, cell := range column {
+			width = max(width, screen.Columns(cell.Text))
+		}
+		if list == nil || used+gap+width > screenWidth {
+			list = append(list, Table{Title: title, Head: cells(head)})
+			for _, speed := range t.speeds() {
+				list[len(list)-1].add(cells(human.Short(speed))...)
+			}
+			title = ""
+			used = len(head)
+		}
+		used += gap + width
+		table := &list[len(list)-1]
 		table.Head = append(table.Head, Cell{Text: c.name, Style: words})
 		for i, cell := range column {
 			table.Rows[i] = append(table.Rows[i], cell)
 		}
 	}
-	var rows [][]Cell
-	for i, speed := range t.speeds() {
-		if slices.ContainsFunc(table.Rows[i], func(cell Cell) bool { return cell.Text != human.Missing }) {
-			rows = append(rows, append(cells(human.Short(speed)), table.Rows[i]...))
-		}
+	for i := range list {
+		list[i].Rows = slices.DeleteFunc(list[i].Rows, func(row []Cell) bool { return !slices.ContainsFunc(row[1:], hasFigure) })
 	}
-	table.Rows = rows
-	return table
+	return list
 }
 
-// column returns a curve's cells in [tradeoff.table], with their amounts aligned.
+func hasFigure(c Cell) bool { return c.Text != human.Missing }
+
+// column returns a curve's cells in [tradeoff.tables], with their amounts aligned.
 func (t *tradeoff) column(c *curve, rivals []curve) (column []Cell) {
 	rivals = slices.DeleteFunc(slices.Clone(rivals), func(other curve) bool { return other.name != c.name })
 	var points []*operatingPoint

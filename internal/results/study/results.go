@@ -71,7 +71,7 @@ func Literal(label string) json.RawMessage {
 type Results struct {
 	Axes   []string
 	Rows   []Row
-	Target *Target
+	Target *Target // nil if the trials were not judged
 }
 
 // Row is a trial and its place in the grid.
@@ -95,7 +95,7 @@ func (r *Results) object(row *Row) (o Object) {
 		o = append(o, Member{r.Axes[i], Literal(label)})
 	}
 	var meets *bool
-	if row.Status == OK || row.Status == Aborted {
+	if r.Target != nil && (row.Status == OK || row.Status == Aborted) {
 		meets = new(row.Meets(r.Target))
 	}
 	if row.Unreached && (row.Meets(r.Target) || row.Undecided()) {

@@ -19,6 +19,10 @@ func (d *Derived) Header() trace.Header         { return d.Head }
 func (d *Derived) Report() *trace.Report        { return &d.Counts }
 func (d *Derived) Tasks() (trace.Source, error) { return d.Open() }
 
+// Once is a trace that a profile does not repeat. The profile ends when the last task starts, so its
+// slots are busy to the end.
+type Once struct{ trace.Trace }
+
 // Map applies change to each task of src and drops those for which it returns false.
 // Closing the result closes src.
 func Map(src trace.Source, change func(*trace.Task) bool) trace.Source { return &mapped{src, change} }

@@ -1,0 +1,134 @@
+package transform_test
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+func lengthsOf(all []*trace.Task) (list [][2]int32, input, output float64) {
+	for _, task := range all {
+		n := &task.Nodes[0]
+		list = append(list, [2]int32{n.InputTokens, n.OutputTokens})
+		input += float64(n.InputTokens) / float64(len(all))
+		output += float64(n.OutputTokens) / float64(len(all))
+	}
+	return list, input, output
+}
+
+func TestAStretchStandsForTheWholeTraceInAnyOrder(t *testing.T) {
+	r, length := arrival.NewRand(1, "lengths"), arrival.NewLogNormal(1, 1.5)
+	var rows []string
+	for i := range 4000 { // prompts grow and answers shrink
+		rows = append(rows, fmt.Sprintf(`{"timestamp":0,"input_length":%d,"output_length":%d}`,
+			1+int(length.Draw(r)*float64(200+i)), 1+int(length.Draw(r)*float64(450-i/10))))
+	}
+	given := open(t, strings.Join(rows, "\n"))
+	slices.Reverse(rows)
+	cycle, reversed := must(transform.NewCycle(given)), must(transform.NewCycle(open(t, strings.Join(rows, "\n"))))
+	_, input, output := lengthsOf(must(tasks.All(given)))
+	for _, measured := range []int{250, 1000, 4000, 9000} {
+		stretch := cycle.Stretch(8, 16, measured)
+		all := must(tasks.All(stretch))
+		own, ownInput, ownOutput := lengthsOf(all[24:])
+		if len(own) != measured || math.Abs(ownInput/input-1) > 0.01 || math.Abs(ownOutput/output-1) > 0.01 {
+			t.Errorf("%d of %d calls have %.0f and %.1f tokens, and the trace %.0f and %.1f", len(own), measured, ownInput, ownOutput, input, output)
+		}
+		if other, _, _ := lengthsOf(must(tasks.All(reversed.Stretch(8, 16, measured)))[24:]); !slices.Equal(own, other) {
+			t.Errorf("%d calls depend on the order of the trace", measured)
+		}
+		if got, want := stretch.Report(), trace.Of(given.Header(), all...).Report(); got.Calls != want.Calls || got.OutputTokens != want.OutputTokens {
+			t.Errorf("the report is %+v, want %+v", got, want)
+		}
+	}
+}
+
+func TestSlotsStartInTheMiddleOfTheirCalls(t *testing.T) {
+	cycle := must(transform.NewCycle(open(t, `{"timestamp":0,"input_length":1,"output_length":100}
+{"timestamp":0,"input_length":2,"output_length":900}`)))
+	_, input, left := lengthsOf(must(tasks.All(cycle.Stretch(200, 0, 400)))[:200])
+	if want := 0.1*50 + 0.9*450; math.Abs(input-1.9) > 0.02 || math.Abs(left/want-1) > 0.05 {
+		t.Errorf("%.2f of the slots have the long call, with %.0f tokens left on average; want 0.9 and %.0f", input-1, left, want)
+	}
+}
+
+func TestASampleOfTasksHasTheMeansAndTheSharedPromptsOfAll(t *testing.T) {
+	r, size := arrival.NewRand(1, "sessions"), arrival.NewLogNormal(1, 1)
+	var rows []string
+	for session := range 300 { // each system prompt has two sessions
+		output, pause := size.Draw(r)*float64(50+session), size.Draw(r)*9000
+		for turn := range 2 + r.Below(9) {
+			when := fmt.Sprintf(`"delay":%.0f`, pause)
+			if turn == 0 {
+				when = `"timestamp":0`
+			}
+			rows = append(rows, fmt.Sprintf(`{"session_id":"s%d",%s,"output_length":%d,"block_size":16,"hash_ids":[%d,%d]}`, session, when, 1+int(output), session/2, 1000+len(rows)))
+		}
+	}
+	means := func(t trace.Trace) (output, pauseMs float64) {
+		calls := float64(t.Report().Calls)
+		for _, task := range must(tasks.All(t)) {
+			pauseMs += task.Nodes[1].After[0].DelayMs * float64(len(task.Nodes)-1) / calls
+		}
+		return float64(t.Report().OutputTokens) / calls, pauseMs
+	}
+	given := open(t, strings.Join(rows, "\n"))
+	sample := must(transform.Sample(given, 16))
+	output, pauseMs := means(given)
+	if own, ownMs := means(sample); sample.Report().Tasks != 32 || math.Abs(own/output-1) > 0.02 || math.Abs(ownMs/pauseMs-1) > 0.02 {
+		t.Errorf("%d tasks have %.1f tokens and %.0f ms for a call, and the trace %.1f and %.0f", sample.Report().Tasks, own, ownMs, output, pauseMs)
+	}
+	if got, want := reusable(sample), reusable(given); math.Abs(got-want) > 0.02 {
+		t.Errorf("%.3f of the sample can be reused, and %.3f of the trace", got, want)
+	}
+}
+
+// hitsWithin returns the share of the blocks of the last calls that one of so many calls before had.
+func hitsWithin(all []*trace.Task, last, distance int) float64 {
+	var lastUsers tasks.Trie[int]
+	blocks := tasks.Blocks{Size: 16}
+	hits, total := 0, 0
+	for i, task := range all {
+		if i == len(all)-last {
+			hits, total = 0, 0
+		}
+		words := blocks.OfPrompt(task.Nodes[0].Input)
+		total += len(words)
+		lastUsers.Add(words, i, func(n int, user *int) {
+			if i-*user <= distance {
+				hits += n
+			}
+			*user = i
+		})
+	}
+	return float64(hits) / float64(total)
+}
+
+func TestAStretchKeepsTheHitsOfSmallAndLargeCaches(t *testing.T) {
+	const row = `{"timestamp":%d,"output_length":%d,"block_size":16,"hash_ids":[%s]}`
+	var questions []string
+	for i := range 1000 { // ten in a row about each document
+		questions = append(questions, fmt.Sprintf(row, i, 1+i%37, fmt.Sprintf("%d,1,2,3,%d", i/10, 100+i)))
+	}
+	for name, given := range map[string]trace.Trace{
+		"chats": chats(t, func(ms, chat int, ids []string, _ int) string {
+			return fmt.Sprintf(row, ms, chat, strings.Join(ids, ","))
+		}),
+		"documents": open(t, strings.Join(questions, "\n")),
+	} {
+		cycle := must(transform.NewCycle(given))
+		all, stretch := must(tasks.All(given)), must(tasks.All(cycle.Stretch(4, cycle.Warming(math.Inf(1)), 500)))
+		for _, distance := range []int{5, 40, 1000} {
+			if got, want := hitsWithin(stretch, 500, distance), hitsWithin(all, len(all), distance); math.Abs(got-want) > 0.04 {
+				t.Errorf("%s: %.3f of the blocks hit within %d calls, and %.3f in the trace", name, got, distance, want)
+			}
+		}
+	}
+}
