@@ -142,7 +142,7 @@ func stamp(tokens []uint32, at, number int, vocabulary []uint32) []uint32 {
 func (p *Pool) ownVocabulary(t *trace.Task) []uint32 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.ownIDs[t] == nil {
+	if _, known := p.ownIDs[t]; !known {
 		p.ownIDs[t] = slices.Clone(vocabulary(t))
 	}
 	return p.ownIDs[t]

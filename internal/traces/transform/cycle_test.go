@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/reprise-sim/reprise/arrival"
@@ -57,6 +58,19 @@ func TestSlotsStartInTheMiddleOfTheirCalls(t *testing.T) {
 	if want := 0.1*50 + 0.9*450; math.Abs(input-1.9) > 0.02 || math.Abs(left/want-1) > 0.05 {
 		t.Errorf("%.2f of the slots have the long call, with %.0f tokens left on average; want 0.9 and %.0f", input-1, left, want)
 	}
+}
+
+func TestGoroutinesShareACycle(t *testing.T) {
+	cycle := must(transform.NewCycle(open(t, `{"timestamp":0,"input_length":1,"output_length":2}`)))
+	var all sync.WaitGroup
+	for range 4 {
+		all.Go(func() {
+			if n := len(must(tasks.All(cycle.Stretch(1, 0, 999)))); n != 1000 {
+				t.Errorf("%d calls, want 1000", n)
+			}
+		})
+	}
+	all.Wait()
 }
 
 func TestASampleOfTasksHasTheMeansAndTheSharedPromptsOfAll(t *testing.T) {
