@@ -316,6 +316,9 @@ func sensitivity(r *study.Recommendation) string {
 		return gpusOf(f)
 	}
 	s := &r.Sensitivity
+	if s.Slower == nil && s.Faster != nil { // more instances do not shorten a pass
+		return fmt.Sprintf("%s if real GPUs are %.4g times faster than predicted; if that much slower, this layout fails at every size that was tried", size(s.Faster), s.Factor)
+	}
 	if size(s.Slower) == size(s.Faster) {
 		return fmt.Sprintf("%s even if real GPUs are %.4g times slower or faster than predicted", size(s.Slower), s.Factor)
 	}
