@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/setting"
+	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -33,8 +35,9 @@ const (
 )
 
 // Scaled returns t with [Settings].Scale times its conversations, and makes each copy when a pass
-// reaches it. It applies to the result of [Drawn]. A closed loop gets t itself, because the driver
-// multiplies its slots instead.
+// reaches it. It applies to the result of [Drawn], whose process then gives each copy an arrival of its
+// own, at that multiple of the rate. A closed loop gets t itself, because the driver multiplies its slots
+// instead.
 func Scaled(t trace.Trace, s Settings, l Limits, seed int64) (trace.Trace, error) {
 	closedLoop := s.Users != nil || s.Mode == ModeConcurrency && !s.Capped()
 	if s.scale() == 1 || closedLoop {
@@ -43,22 +46,92 @@ func Scaled(t trace.Trace, s Settings, l Limits, seed int64) (trace.Trace, error
 	if err := Check(t, s); err != nil {
 		return nil, err
 	}
+	if d, ok := t.(*drawn); ok && !math.IsInf(d.process.Rate(), 1) {
+		return d.scaled(s.scale(), l)
+	}
+	pool, err := loadForCopies(t, s.scale(), l)
+	if err != nil {
+		return nil, err
+	}
+	scaled, err := pool.Scale(s.scale(), uint64(seed), 0)
+	if err != nil {
+		return nil, blameScale(err)
+	}
+	return &tasks.Derived{Head: t.Header(), Counts: scaled.Report(t.Report()), Open: func() (trace.Source, error) { return scaled.Source(), nil }}, nil
+}
+
+// loadForCopies reads a trace of which a multiple is to be made.
+func loadForCopies(t trace.Trace, factor float64, l Limits) (*transform.Pool, error) {
 	pool, err := transform.Load(t)
 	if err != nil {
 		return nil, err
 	}
 	pool.GivePreamblesContent()
-	if err := checkScale(pool, t.Report(), s.scale(), l); err != nil {
-		return nil, err
-	}
-	scaled, err := pool.Scale(s.scale(), uint64(seed), 0)
+	return pool, checkScale(pool, t.Report(), factor, l)
+}
+
+// blameScale names the key of a wrong factor.
+func blameScale(err error) error {
 	if wrong, ok := errors.AsType[*transform.FactorError](err); ok {
-		return nil, &setting.Error{Field: "arrival.scale", Value: s.scale(), Want: wrong.Want}
+		return &setting.Error{Field: "arrival.scale", Value: wrong.Factor, Want: wrong.Want}
 	}
+	return err
+}
+
+// scaled copies the tasks first, and then draws the arrivals of them all at a multiple of the rate.
+func (d *drawn) scaled(factor float64, l Limits) (trace.Trace, error) {
+	evenly := &drawn{Trace: d.Trace, report: d.report, process: arrival.Constant{PerSecond: 1}}
+	pool, err := loadForCopies(evenly, factor, l)
 	if err != nil {
 		return nil, err
 	}
-	return &tasks.Derived{Head: t.Header(), Counts: scaled.Report(t.Report()), Open: func() (trace.Source, error) { return scaled.Source(), nil }}, nil
+	recorded := d.Trace.Report()
+	copies, err := pool.Interleave(factor, d.seed, recorded.LastMs > recorded.FirstMs)
+	if err != nil {
+		return nil, blameScale(err)
+	}
+	gapMs := d.gaps()
+	times := func() *arrival.Times {
+		if cycle, ok := d.process.(arrival.Diurnal); ok { // its gaps depend on the time of day
+			cycle.PerSecond *= factor
+			return (&drawn{process: cycle, seed: d.seed}).times()
+		}
+		origin := copies.Origins()
+		origin() // the first task has no gap before it
+		return arrival.NewTimes(arrival.ProcessFunc(func(_ int64, previousMs float64, _ *arrival.Rand) float64 {
+			return previousMs + float64(gapMs(origin())/factor)
+		}), nil)
+	}
+	report := copies.Report(&d.report)
+	report.FirstMs = 0
+	all := times()
+	for range report.Tasks {
+		report.LastMs = all.Next()
+	}
+	return &tasks.Derived{Head: d.Header(), Counts: report, Open: func() (trace.Source, error) {
+		own := times()
+		return movedSource{copies.Source(), func(float64) float64 { return own.Next() }}, nil
+	}}, nil
+}
+
+// gaps returns the gap that precedes a copy of a task at the given rate. It belongs to that copy at any
+// factor, and the originals keep theirs, so a slightly larger factor has the same bursts.
+func (d *drawn) gaps() func(task, number int) float64 {
+	originalMs := make([]float64, d.report.Tasks)
+	times := d.times()
+	previousMs := 0.0
+	for i := range originalMs {
+		ms := times.Next()
+		originalMs[i] = ms - previousMs
+		previousMs = ms
+	}
+	return func(task, number int) float64 {
+		if number == 0 && task > 0 {
+			return originalMs[task]
+		}
+		seed := token.Chain(token.Chain(token.Key(d.seed), uint64(number)), uint64(task))
+		return d.process.Next(1, 0, arrival.NewRand(uint64(seed), "scale.gap"))
+	}
 }
 
 // checkScale refuses a factor whose copies may not fit in memory.

@@ -29,6 +29,7 @@ type Scaled struct {
 	loose     int   // see [timeline]
 	stretches []stretch
 	endMs     float64 // of the span
+	even      bool    // the offsets are spread evenly, and not at random
 }
 
 // FactorError says that a factor gives too few or too many tasks.
@@ -42,10 +43,20 @@ func (e *FactorError) Error() string { return fmt.Sprintf("factor: %g: want %s",
 // Scale repeats each conversation factor times. A fraction repeats that share of the conversations,
 // and of their tokens. blockMs is the longest stretch; 0 chooses one.
 func (p *Pool) Scale(factor float64, seed uint64, blockMs float64) (*Scaled, error) {
-	if most := maxTasks / float64(max(1, len(p.tasks))); !(factor > 0 && factor <= most) {
-		return nil, &FactorError{factor, fmt.Sprintf("a number above 0, at most %.6g: the limit is %d tasks", most, maxTasks)}
+	if err := p.checkFactor(factor); err != nil {
+		return nil, err
 	}
-	all := p.conversations()
+	return p.scale(p.conversations(), factor, seed, blockMs)
+}
+
+func (p *Pool) checkFactor(factor float64) error {
+	if most := maxTasks / float64(max(1, len(p.tasks))); !(factor > 0 && factor <= most) {
+		return &FactorError{factor, fmt.Sprintf("a number above 0, at most %.6g: the limit is %d tasks", most, maxTasks)}
+	}
+	return nil
+}
+
+func (p *Pool) scale(all []conversation, factor float64, seed uint64, blockMs float64) (*Scaled, error) {
 	l := p.timeline(all, blockMs)
 	s := &Scaled{pool: p, factor: factor, seed: seed, all: all, rank: p.ranks(all), loose: l.loose, stretches: l.stretches(p, all), endMs: l.edgeMs(len(l.blocks))}
 	phase := s.phase(0)
@@ -81,15 +92,21 @@ func (s *Scaled) phase(k int) float64 {
 	return arrival.NewRand(s.seed, "scale.phase\x00"+strconv.Itoa(k)).Float64()
 }
 
+// golden is the golden ratio less 1. The fractions of any run of its multiples are spread evenly.
+const golden = 0.6180339887498949
+
 // turn returns the share of a stretch by which copy k is rotated in it.
 func (s *Scaled) turn(k, stretch int) float64 {
+	if s.even {
+		_, share := math.Modf(float64(golden * float64(k)))
+		return share
+	}
 	return arrival.NewRand(uint64(token.Chain(token.Key(s.seed), uint64(k)))+uint64(stretch), "scale.turn").Float64()
 }
 
 // has reports whether copy k of a conversation exists; the original is 0. The multiples of the golden
 // ratio are spread evenly over any run of ranks, so a fraction takes long and short ones alike.
 func (s *Scaled) has(c, k int, phase float64) bool {
-	const golden = 0.6180339887498949
 	_, place := math.Modf(phase + float64(golden*float64(s.rank[c])))
 	return place < s.factor-float64(k)
 }
@@ -146,18 +163,33 @@ func (s *Scaled) at(one placed, turn int) placed {
 
 // Source starts a pass over the tasks, in order of their release.
 func (s *Scaled) Source() trace.Source {
+	next := s.order()
+	return tasks.Func(func() (*trace.Task, error) {
+		one, ok := next()
+		if !ok {
+			return nil, io.EOF
+		}
+		t := s.pool.fresh(int(one.task), s.pool.mark, int(one.copy)+1)
+		tasks.Move(t, one.byMs)
+		tasks.Unmeasure(t)
+		return t, nil
+	})
+}
+
+// order starts a pass over the places of the tasks. It reports false after the last.
+func (s *Scaled) order() func() (placed, bool) {
 	var queue placements
 	push := func(one placed) { heap.Push(&queue, one) }
 	s.place(-1, push)
 	next := 0 // stretch
-	return tasks.Func(func() (*trace.Task, error) {
+	return func() (placed, bool) {
 		const roundingMs = 0.01
 		for next < len(s.stretches) && (len(queue) == 0 || queue[0].releaseMs >= s.stretches[next].fromMs-roundingMs) {
 			s.place(next, push)
 			next++
 		}
 		if len(queue) == 0 {
-			return nil, io.EOF
+			return placed{}, false
 		}
 		one := queue[0]
 		if turn := int(one.turn) + 1; turn < len(s.all[one.conversation]) {
@@ -166,11 +198,8 @@ func (s *Scaled) Source() trace.Source {
 		} else {
 			heap.Pop(&queue)
 		}
-		t := s.pool.fresh(int(one.task), s.pool.mark, int(one.copy)+1)
-		tasks.Move(t, one.byMs)
-		tasks.Unmeasure(t)
-		return t, nil
-	})
+		return one, true
+	}
 }
 
 // placements is a heap by release. Untimed tasks come first.

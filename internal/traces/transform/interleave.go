@@ -1,0 +1,33 @@
+package transform
+
+import "math"
+
+// Interleave is [Pool.Scale] for tasks whose times will be drawn, so that only their order counts. The
+// pool's tasks must be evenly spaced. The copies of a conversation are spread evenly through the order: through
+// all of it, or if keepsDrift, through a part with so many conversations that it has the mix of its time.
+func (p *Pool) Interleave(factor float64, seed uint64, keepsDrift bool) (*Scaled, error) {
+	const leastConversations, mostBlocks = 200, 20
+	if err := p.checkFactor(factor); err != nil {
+		return nil, err
+	}
+	all := p.conversations()
+	blockMs := math.Inf(1)
+	if blocks := min(mostBlocks, len(all)/leastConversations); keepsDrift && blocks > 1 {
+		blockMs = (p.tasks[len(p.tasks)-1].ReleaseMs - p.tasks[0].ReleaseMs) / float64(blocks)
+	}
+	s, err := p.scale(all, factor, seed, blockMs)
+	if err == nil {
+		s.even = true
+	}
+	return s, err
+}
+
+// Origins starts a pass like that of [Scaled.Source]. Each call returns the index of the next task's
+// original, and the number of the copy; the original is 0. It must not be called after the last task.
+func (s *Scaled) Origins() func() (task, number int) {
+	next := s.order()
+	return func() (int, int) {
+		one, _ := next()
+		return int(one.task), int(one.copy)
+	}
+}
