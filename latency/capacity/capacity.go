@@ -134,7 +134,7 @@ func allocate(d *work.Deployment, g *hardware.GPU, s Settings, aside func(*arch.
 	case Measured: // vLLM 0.35 KV_CACHE_MARGIN_FLOOR_BYTES and KV_CACHE_MARGIN_FRACTION
 		b.Usable = min(b.Usable, b.Total-max(1<<30, 0.75*b.Activations))
 	case OfFree:
-		b.Usable = others + float64(s.Utilization*max(0, b.Total-others))
+		b.Usable = min(others, b.Total) + float64(s.Utilization*max(0, b.Total-others))
 	}
 	b.Cache = max(0, b.Usable-others)
 	b.BlockBytes = b.TokenBytes * float64(s.BlockSize*d.Layout.BlockSpan())
@@ -171,10 +171,23 @@ func tooLarge(d *work.Deployment, g *hardware.GPU, s Settings, b Breakdown) stri
 			larger.Layout.ExpertTP = larger.Layout.StageGPUs() / d.Layout.ExpertEP
 		}
 		if more, err := work.New(larger); err == nil && plan(more, g, s).Blocks >= minBlocks {
-			return fmt.Sprintf("%s; it fits with tensor parallelism over %d GPUs (--tp, engine.tensor_parallel_size)", text, n)
+			return fmt.Sprintf("%s; it fits %s (--tp, engine.tensor_parallel_size)", text, sharding(more.Layout))
 		}
 	}
 	return text
+}
+
+// sharding describes the tensor parallelism of a layout, and all its GPUs if it has more.
+func sharding(l work.Layout) string {
+	all := l.StageGPUs() * l.PP
+	if all == l.TP {
+		return fmt.Sprintf("with tensor parallelism over %d GPUs", l.TP)
+	}
+	part := "stage"
+	if l.StageGPUs() > l.TP {
+		part = "rank"
+	}
+	return fmt.Sprintf("on %d GPUs in all, with tensor parallelism over %d in each %s", all, l.TP, part)
 }
 
 // rotaryTable returns the bytes of the bf16 RoPE table, which every GPU holds.

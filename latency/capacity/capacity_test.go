@@ -113,6 +113,14 @@ func TestOutOfMemorySuggestsMoreGPUs(t *testing.T) {
 	}
 }
 
+func TestAShortageStatesTheGPUsMemoryAndAllGPUsOfItsAdvice(t *testing.T) {
+	s, g := Settings{Rule: OfFree, Utilization: 0.9, BlockSize: 16, MaxTokens: 8192, MaxSeqs: 256}, gpu(t, "gb200")
+	b, err := Plan(deploy(t, "kimi-k2.5", "", work.Layout{TP: 1, DP: 2, PP: 1, ExpertTP: 1, ExpertEP: 2}), g, s)
+	if b.Usable != g.Memory || err == nil || !strings.Contains(err.Error(), "it fits on 4 GPUs in all, with tensor parallelism over 2 in each rank") {
+		t.Errorf("may use %g of %g: %v", b.Usable, g.Memory, err)
+	}
+}
+
 // The parts sum to the usable memory.
 func TestBreakdownAddsUp(t *testing.T) {
 	for _, m := range arch.All() {
