@@ -30,6 +30,11 @@ func (c *Config) applyDeployment(s *Sources) error {
 	if err != nil {
 		return err
 	}
+	return c.readDeployment(s, d)
+}
+
+// readDeployment is [Config.applyDeployment] for files that have been parsed.
+func (c *Config) readDeployment(s *Sources, d *manifest.Deployment) error {
 	r := c.newFleetReader(s, deploymentFlag, &d.Fleet)
 	r.where = d.Where
 	if !r.final.wrote("latency.model") { // one that the user chose may need neither

@@ -37,6 +37,8 @@ type Fleet struct {
 type Pool struct {
 	Settings map[string]json.RawMessage // the keys that are set for it, by their common names
 	Own      Own
+	// Checkpoint says which checkpoint must replace the one in its command, or is "".
+	Checkpoint string
 }
 
 // Own is the user's server that a pool's servers start from.
@@ -82,6 +84,9 @@ func Write(f Fleet) Script {
 		}
 		w.lines = append(w.lines, line)
 		w.miss(line.Missing...)
+		if other := f.Pools[i].Checkpoint; other != "" {
+			w.miss("Before you run it, " + other + ".")
+		}
 	}
 	if w.starts() {
 		first := w.server(0)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,7 +12,9 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/manifest"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/sweep"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -117,13 +120,36 @@ func (s *Study) keepsPods(pools []*run.Pool) error {
 	return nil
 }
 
-// asDeployed returns today's configuration. If a deployment's files name a GPU, it has that one, and not
-// the first of those to choose from.
-func (s *Study) asDeployed() *config.Base {
-	b, d := s.Base, s.Base.Deployment()
-	if d == nil || !isRoofline(b) {
-		return b
+// asDeployed returns today's configuration: the user's servers as their text starts them, whatever the flags
+// fix for the search. If a deployment's files name a GPU, it has that one, and not the first of those to choose from.
+func (s *Study) asDeployed() (*config.Base, error) {
+	b, err := s.Base.AsDeployed()
+	if err != nil {
+		return nil, err
 	}
+	if !isRoofline(b) {
+		return b, s.checkMeasuredLayout(b)
+	}
+	if d := b.Deployment(); d != nil {
+		b = onOwnGPUs(b, d)
+	}
+	return b, nil
+}
+
+// checkMeasuredLayout refuses today's configuration if its times were measured on another layout.
+func (s *Study) checkMeasuredLayout(today *config.Base) error {
+	path := today.Written().Latency.Path
+	own, searched := poolSettings(today, sectionOf("")), poolSettings(s.Base, sectionOf(""))
+	for _, key := range []string{tpKey, dpKey, epKey, ppKey} {
+		if path != "" && cmp.Or(string(own[key]), "1") != cmp.Or(string(searched[key]), "1") {
+			return fmt.Errorf("the times of %s are for another %s", path, key)
+		}
+	}
+	return nil
+}
+
+// onOwnGPUs gives the pools of a configuration the GPUs that its files name.
+func onOwnGPUs(b *config.Base, d *manifest.Deployment) *config.Base {
 	for i, site := range d.Sites {
 		section := sectionOf(d.Pools[i].Role)
 		chosen, _ := b.Loader().GPU(unquoted(poolSettings(b, section)[gpuKey])) // an unknown one has no name
@@ -137,4 +163,35 @@ func (s *Study) asDeployed() *config.Base {
 		b, _ = b.Without("cluster.usd_per_gpu_hour").With(set(key, site.GPU)) // a valid assignment; the price is another GPU's
 	}
 	return b
+}
+
+// baselineFindings says what today's fleet lacks for a comparison with the answer.
+func (s *Study) baselineFindings(today *sweep.Point) (found metrics.Findings) {
+	priced := len(s.lab.Prices) > 0 || s.Base.Mentions("cluster.usd_per_gpu_hour")
+	own := s.Base.Fleet()
+	for i := range today.Plan.Pools {
+		p := &today.Plan.Pools[i]
+		if priced && p.USDPerGPUHour == nil && p.GPUName() != "" {
+			found.Add("unpriced_baseline", "Today's deployment runs on %s, which has no price: name each GPU in --price, as in --price %s.", p.GPUName(), s.pricesWith(p.GPUName()))
+		}
+		asked := unquoted(poolSettings(s.Base, today.Sections[i])[routerKey])
+		assumed := own != nil && own.Router == nil && p.Instances*p.Engine.DPSize > 1
+		if assumed && asked != "" && asked != p.Router.Mode {
+			found.Add("deployment_reading", "Your deployment shows no router, so today's fleet has %s. If it has %s already, set %s in a configuration file instead of a flag.",
+				p.Router.Mode, asked, routerKey)
+		}
+	}
+	return found
+}
+
+// pricesWith returns a value of --price that has the given prices, and room for that of another GPU.
+func (s *Study) pricesWith(gpu string) string {
+	var items []string
+	for _, name := range slices.Sorted(maps.Keys(s.lab.Prices)) {
+		items = append(items, fmt.Sprint(name, "=", s.lab.Prices[name]))
+	}
+	if c := s.Base.Written(); items == nil && c.Cluster.USDPerGPUHour != nil {
+		items = append(items, fmt.Sprint(c.Latency.GPU, "=", *c.Cluster.USDPerGPUHour))
+	}
+	return strings.Join(append(items, gpu+"=PRICE"), ",")
 }

@@ -47,6 +47,11 @@ func (s *Study) edit(_ context.Context, best *outcome, a *Answer) (found metrics
 			e.step("start %s of %s as the pool %q, with the command in %s", human.Plural(p.Instances, "server"), p.Engine.Backend, cmp.Or(p.Name, "all"), study.LaunchFile)
 		}
 	}
+	for i := range e.best.Plan.Pools {
+		if other := s.otherCheckpoint(e.best, i); other != "" {
+			e.step("%s", other)
+		}
+	}
 	edit, err := e.files.Edit(targets, e.byHand...)
 	a.NotEdited = cmp.Or(a.NotEdited, err)
 	if a.NotEdited == nil {

@@ -11,6 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servercmd"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/precision"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -62,12 +64,34 @@ func (s *Study) launch(_ context.Context, best *outcome, a *Answer) (found metri
 func (s *Study) scriptOf(p *sweep.Point, title string) launch.Script {
 	f := launch.Fleet{Title: title, Plan: p.Plan}
 	for i, section := range p.Sections {
-		f.Pools = append(f.Pools, launch.Pool{Settings: poolSettings(p.Base, section), Own: s.ownServer(&p.Plan.Pools[i])})
+		f.Pools = append(f.Pools, launch.Pool{Settings: poolSettings(p.Base, section), Own: s.ownServer(&p.Plan.Pools[i]), Checkpoint: s.otherCheckpoint(p, i)})
 	}
 	if own := s.Base.Fleet(); own != nil {
 		f.Router = own.Router
 	}
 	return launch.Write(f)
+}
+
+// otherCheckpoint returns the step that gives the i-th pool of a point the format of its weights, or "" if
+// today's checkpoint does.
+func (s *Study) otherCheckpoint(p *sweep.Point, i int) string {
+	pool := &p.Plan.Pools[i]
+	model, weights := pool.Checkpoint(), pool.Latency.Weights
+	if model == nil || weights == "" {
+		return ""
+	}
+	stored, stated := model.Weights[arch.Experts], ""
+	if today, err := s.Base.AsDeployed(); err == nil {
+		stated = unquoted(poolSettings(today, p.Sections[i])[weightsKey])
+	}
+	if f, err := precision.Find(stated); err == nil && servercmd.NeedsCheckpoint(stored, stated) { // so the user has that one
+		stored = f
+	}
+	if weights == stated || !servercmd.NeedsCheckpoint(stored, weights) {
+		return ""
+	}
+	return fmt.Sprintf("replace the model by a checkpoint of it with weights in %s, since yours has them in %s; that checkpoint names its own method, so leave out --quantization if they differ",
+		weights, stored.Name)
 }
 
 // ownServer returns the user's server of a pool's role, or else the one that decodes.

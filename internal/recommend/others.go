@@ -276,7 +276,11 @@ func (s *search) baseline(ctx context.Context, _ *outcome, a *Answer) (found met
 		return nil, nil
 	}
 	o := &outcome{}
-	if o.point, err = s.lab.Point(s.asDeployed()); err != nil {
+	today, err := s.asDeployed()
+	if err == nil {
+		o.point, err = s.lab.Point(today)
+	}
+	if err != nil {
 		o.Trial = sweep.Refusal(err)
 	} else if o.Trial, err = s.lab.Run(ctx, o.point, false); err != nil {
 		return nil, err
@@ -288,7 +292,7 @@ func (s *search) baseline(ctx context.Context, _ *outcome, a *Answer) (found met
 	o.base = o.point.Base
 	o.meets = o.Meets(&s.lab.Target)
 	a.Baseline = s.fleet(o)
-	for _, l := range s.asDeployed().Leaves() {
+	for _, l := range today.Leaves() {
 		common := strings.TrimPrefix(strings.TrimPrefix(l.Path, prefillSection+"."), decodeSection+".")
 		if isCount(l.Path) || s.varies(l.Path) || s.varies(common) {
 			a.Baseline.Settings = append(a.Baseline.Settings, study.Member{Key: l.Path, Value: l.Value})
@@ -299,5 +303,6 @@ func (s *search) baseline(ctx context.Context, _ *outcome, a *Answer) (found met
 			found.Add(f.Code, "Today's deployment: %s", f.Text)
 		}
 	}
+	found.Join(s.baselineFindings(o.point)...)
 	return found, nil
 }

@@ -208,6 +208,12 @@ func (c *Command) flagsFor(settings map[string]json.RawMessage, engines int) (fl
 	return flags, made.left
 }
 
+// HasFlagFor reports whether a flag of the command's engine stands for a key of some settings.
+func (c *Command) HasFlagFor(key string, settings map[string]json.RawMessage) bool {
+	_, flagless := composed(c.server.name, settings).left[key]
+	return !flagless
+}
+
 // differences returns the changes from the given flags of the command to the wanted ones.
 func (c *Command) differences(given, wanted map[string]Change) (changes []Change) {
 	for name, h := range wanted {

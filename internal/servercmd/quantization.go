@@ -66,3 +66,17 @@ func (c *Command) Contradicts(m *arch.Model) bool {
 	}
 	return family(asked) != family(stored)
 }
+
+// NeedsCheckpoint reports whether weights in a format take another checkpoint than one that is stored so.
+// The only conversion at load time on which all versions of the engines agree is from 16 bits to fp8
+// (vLLM's "Online Quantization", SGLang's "Quantization"). A list of formats always takes one.
+func NeedsCheckpoint(stored precision.Format, weights string) bool {
+	wanted, err := precision.Find(weights)
+	switch {
+	case err != nil:
+		return true
+	case stored.Bytes >= 2:
+		return wanted.Bytes < 2 && wanted != precision.FP8
+	}
+	return family(wanted) != family(stored)
+}

@@ -1,0 +1,128 @@
+package config
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/servercmd"
+	"github.com/reprise-sim/reprise/routing"
+)
+
+// AsDeployed returns b without the arguments that change the servers or the router of [Base.Fleet]. Those
+// that say what its text leaves open stay, and so do the GPU and the number of instances.
+func (b *Base) AsDeployed() (*Base, error) {
+	if b.c.fleet == nil {
+		return b, nil
+	}
+	var given []string
+	var kept Sources
+	for _, l := range b.c.reading.Leaves() {
+		o, _ := b.c.reading.Written(l.Path)
+		isArgument := o.Dir == "" && strings.HasPrefix(o.At, "--") && !fromFleet(o)
+		if !isArgument || !withinAny(l.Path, "engine", "latency", "cluster") {
+			continue
+		}
+		given = append(given, l.Path)
+		if !b.c.changesFleet(l.Path) {
+			kept.Set = append(kept.Set, l.Path+"="+string(l.Value))
+		} else if section := optionalSection(l.Path); section != "" {
+			given = append(given, section)
+		}
+	}
+	if len(given) == len(kept.Set) {
+		return b, nil
+	}
+	next := b.Without(given...)
+	c := next.c
+	var err error
+	if c.deployment != nil {
+		err = c.readDeployment(&kept, c.deployment)
+	} else {
+		err = c.newFleetReader(&kept, commandFlag, c.fleet).apply()
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.applyArguments(&kept)
+	return next, c.reading.Err()
+}
+
+func withinAny(key string, sections ...string) bool {
+	return slices.ContainsFunc(sections, func(section string) bool { return keys.Within(key, section) })
+}
+
+// optionalSection returns the section around a key whose mere presence turns something on, or "".
+func optionalSection(key string) string {
+	for _, section := range []string{"engine.speculative", servercmd.StoreKey} {
+		if keys.Within(key, section) {
+			return section
+		}
+	}
+	return ""
+}
+
+// commonKey is the inverse of [poolKey].
+func commonKey(role, key string) string {
+	for _, s := range sections {
+		if rest, ok := strings.CutPrefix(key, "cluster."+role+"."+s[0]+"."); ok {
+			return s[1] + "." + rest
+		}
+	}
+	return key
+}
+
+// changesFleet reports whether the servers or the router would have to be started otherwise for a key.
+func (c *Config) changesFleet(path string) bool {
+	return slices.ContainsFunc(c.fleet.Pools, func(p servercmd.Pool) bool {
+		key, command := commonKey(p.Role, path), p.Command()
+		section := optionalSection(key)
+		if section == "" && keys.Within(key, "cluster.cache") { // they describe tiers, if the servers have any
+			section = "cluster.cache"
+		}
+		switch {
+		case keys.Within(key, "cluster.router"):
+			return c.showsRouter(p)
+		case !withinAny(key, "engine", "latency", "cluster.cache"), c.leavesOpen(command, key):
+			return false
+		case section != "" && !slices.ContainsFunc(c.command.Keys, func(own string) bool { return keys.Within(commonKey(p.Role, own), section) }):
+			return true
+		case keys.Within(key, "engine") && c.Engine.Backend != command.Engine():
+			return true
+		}
+		settings := map[string]json.RawMessage{}
+		for _, l := range c.reading.Leaves() {
+			settings[commonKey(p.Role, l.Path)] = l.Value
+		}
+		return command.HasFlagFor(key, settings)
+	})
+}
+
+// showsRouter reports whether the fleet's text says how requests reach the servers of a pool. A single
+// command does not, unless it balances its own ranks.
+func (c *Config) showsRouter(p servercmd.Pool) bool {
+	if c.Cluster.Router.Mode == routing.Program {
+		return false
+	}
+	if router := c.fleet.Router; router != nil {
+		_, gap := router.Translate(p.Role)
+		return gap == nil
+	}
+	return p.Servers > 0 || p.Command().BalancesRanks()
+}
+
+// leavesOpen reports whether a command has something for a key that could not be read.
+func (c *Config) leavesOpen(command *servercmd.Command, key string) bool {
+	var open []string
+	for _, g := range command.Gaps() {
+		open = append(open, g.Key)
+	}
+	for _, flag := range c.command.Unmodelled {
+		open = append(open, servercmd.Key(command.Engine(), strings.TrimPrefix(flag, "--")))
+	}
+	if _, err := c.loader.Model(command.Model()); err != nil {
+		open = append(open, "latency.model_name", "latency.weights")
+	}
+	return withinAny(key, slices.DeleteFunc(open, func(section string) bool { return section == "" })...)
+}

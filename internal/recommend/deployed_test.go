@@ -1,0 +1,64 @@
+package recommend
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestTodayIsWhatTheCommandStarts(t *testing.T) {
+	const one = "vllm serve Qwen/Qwen3-8B --tensor-parallel-size 2"
+	const two = one + " --port 1 &\n" + one + " --port 2 &\n"
+	today := func(command, set string) string {
+		s, err := ask{trace: chats, command: command, vary: []string{"seed=42"}, set: strings.Fields("sla.ttft_ms=5000 latency.gpu=h100-sxm " + set)}.prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, err := s.asDeployed()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(b.YAML("."))
+	}
+	for _, command := range []string{two, two + "vllm-router --policy round_robin --worker-urls http://a:1 http://a:2"} {
+		want := today(command, "")
+		for _, set := range []string{
+			tpKey + "=4", routerKey + "=least_loaded", "engine.backend=sglang engine.sglang.chunked_prefill_size=2048", "latency.model_name=qwen3-14b",
+			"latency.weights=fp8 latency.kv_cache_dtype=fp8 engine.max_num_batched_tokens=2048 cluster.cache.l1_ratio=2",
+			"engine.speculative.method=ngram engine.speculative.num_speculative_tokens=2",
+		} {
+			if got := today(command, set); got != want {
+				t.Errorf("with %s:\n%s\nwant\n%s", set, got, want)
+			}
+		}
+	}
+	for _, c := range []struct{ command, set, want string }{
+		{one, "cluster.num_instances=3 " + routerKey + "=least_loaded", "least_loaded"},
+		{two, "cluster.num_instances=3", "num_instances: 3"},
+		{two, "latency.speedup=1.5", "speedup: 1.5"},
+		{"vllm serve /models/ours", "latency.model_name=qwen3-8b latency.weights=fp8", "weights: fp8"},
+		{"vllm serve Qwen/Qwen3-8B --tensor-parallel-size $TP", tpKey + "=4", "tensor_parallel_size: 4"},
+	} {
+		if got := today(c.command, c.set+" engine.max_num_seqs=77"); !strings.Contains(got, c.want) || strings.Contains(got, "77") {
+			t.Errorf("%s with %s:\n%s\nwant %s", c.command, c.set, got, c.want)
+		}
+	}
+}
+
+func TestWeightsThatNoServerMakesNeedAnotherCheckpoint(t *testing.T) {
+	for _, c := range []struct {
+		command, set string
+		needs        bool
+	}{
+		{"vllm serve Qwen/Qwen3-8B", "latency.weights=fp8", false},
+		{"vllm serve Qwen/Qwen3-8B", "latency.weights=nvfp4", true},
+		{"sglang serve --model-path Qwen/Qwen3-8B --quantization fp8", "latency.weights=nvfp4", true},
+		{"vllm serve Qwen/Qwen3-30B-A3B-FP8", "latency.weights=bf16", true},
+		{"vllm serve /models/ours --quantization awq", "latency.model_name=qwen3-8b", false},
+		{"vllm serve /models/ours", "latency.model_name=qwen3-8b latency.weights=nvfp4", false},
+	} {
+		_, script := launched(t, ask{command: c.command, set: strings.Fields("latency.gpu=b200-sxm " + c.set)}, 1)
+		if says := strings.Contains(strings.Join(script.Missing, " "), "by a checkpoint"); says != c.needs {
+			t.Errorf("%s with %s: %q", c.command, c.set, script.Missing)
+		}
+	}
+}
