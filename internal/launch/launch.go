@@ -143,9 +143,7 @@ func (w *writer) server(pool int) servercmd.Server {
 	})
 	set := func(key string, value any) { s.Settings[key], _ = json.Marshal(value) } // numbers and texts
 	set("engine.tensor_parallel_size", p.Engine.TensorParallelSize)
-	if p.Engine.Backend == "sglang" && p.Engine.Speculative != nil { // the server's default falls to 48
-		set("engine.max_num_seqs", p.Engine.MaxNumSeqs)
-	}
+	SpellOut(w.Plan, p, s.Settings)
 	if math.IsInf(float64(w.Plan.Cache.L1StoreGBps), 1) { // the engines store in the background
 		delete(s.Settings, "cluster.cache.l1_store_gbps")
 	}
@@ -169,6 +167,22 @@ func (w *writer) server(pool int) servercmd.Server {
 		}
 	}
 	return s
+}
+
+// SpellOut changes the settings of a pool into those that the flags of its engine can state.
+func SpellOut(plan *run.Plan, p *run.Pool, settings map[string]json.RawMessage) {
+	set := func(key string, value any) { settings[key], _ = json.Marshal(value) } // numbers
+	if p.Engine.Backend == "sglang" && p.Engine.Speculative != nil {              // the server's default falls to 48
+		set("engine.max_num_seqs", p.Engine.MaxNumSeqs)
+	}
+	if p.Engine.Backend != "vllm" || plan.Cache.L1Ratio == 0 {
+		return
+	}
+	if gib := p.HostGiB(&plan.Cache); gib > 0 { // vLLM takes only a size, for each rank
+		ranks := float64(p.Engine.DPSize)
+		delete(settings, "cluster.cache.l1_ratio")
+		set("cluster.cache.l1_gib", math.Ceil(gib/ranks)*ranks)
+	}
 }
 
 // direct reports whether the fleet is one server with one rank, which needs no router.

@@ -1,8 +1,12 @@
 package recommend
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/reprise-sim/reprise/config"
 )
 
 func TestTodayIsWhatTheCommandStarts(t *testing.T) {
@@ -59,6 +63,36 @@ func TestWeightsThatNoServerMakesNeedAnotherCheckpoint(t *testing.T) {
 		_, script := launched(t, ask{command: c.command, set: strings.Fields("latency.gpu=b200-sxm " + c.set)}, 1)
 		if says := strings.Contains(strings.Join(script.Missing, " "), "by a checkpoint"); says != c.needs {
 			t.Errorf("%s with %s: %q", c.command, c.set, script.Missing)
+		}
+	}
+}
+
+func TestLeversReachTheEditedFileAndTheScript(t *testing.T) {
+	for _, c := range []struct{ command, set, want string }{
+		{"vllm, serve, Qwen/Qwen3-8B", "cluster.cache.l1_ratio=2", "--kv-offloading-size="},
+		{"vllm, serve, Qwen/Qwen3-8B", "latency.weights=nvfp4", "replace the model by a checkpoint"},
+		{"sglang, serve, --model-path=Qwen/Qwen3-8B", "engine.speculative.method=mtp engine.speculative.num_speculative_tokens=2", "--speculative-algorithm="},
+	} {
+		file := filepath.Join(t.TempDir(), "chat.yaml")
+		text := "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: chat}\nspec:\n  replicas: 1\n  template:\n    spec:\n      containers:\n" +
+			"      - name: chat\n        command: [" + c.command + ", --port=8000]\n        resources: {limits: {nvidia.com/gpu: 1}}\n"
+		if err := os.WriteFile(file, []byte(text), 0o666); err != nil {
+			t.Fatal(err)
+		}
+		base, err := config.LoadBase(config.Sources{Trace: []string{chats}, Deployments: []string{file}, Set: strings.Fields("sla.ttft_ms=5000 latency.gpu=b200-sxm " + c.set)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := ask{trace: chats, vary: []string{"seed=42"}, change: func(q *Question) { q.Base = base }}.prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		a, best := &Answer{}, &outcome{point: pointOf(t, s, candidate{s.space.shapes[0], []int{1}})}
+		_, _ = s.edit(t.Context(), best, a)
+		for _, got := range []string{string(a.Edited), string(s.scriptOf(best.point, "a fleet").Text)} {
+			if !strings.Contains(got, c.want) {
+				t.Errorf("%s: %v\n%s\nwant %s", c.set, a.NotEdited, got, c.want)
+			}
 		}
 	}
 }

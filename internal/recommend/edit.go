@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/launch"
 	"github.com/reprise-sim/reprise/internal/manifest"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
@@ -99,6 +100,7 @@ func (e *editor) target(i int) (manifest.Target, error) {
 	engines := e.engines(i, has.Replicas)
 	t.Servers = (p.Instances + engines - 1) / engines
 	settings := poolSettings(e.best.Base, e.best.Sections[i])
+	launch.SpellOut(e.best.Plan, p, settings)
 	e.router(i, engines, settings)
 	maps.DeleteFunc(settings, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, "cluster.router.") })
 	if key := e.budgetKey(); !slices.ContainsFunc(has.Settings, func(s servercmd.Setting) bool { return s.Key == key }) {

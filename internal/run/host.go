@@ -28,6 +28,14 @@ func HostBlocks(d *deploy.Deployment, cache *cluster.CacheSettings, ranks int) i
 	return int(min(blocks, math.MaxInt32))
 }
 
+// HostGiB returns the host memory of an instance that holds a multiple of the KV cache on its GPUs. It is 0
+// if the size of a token is not known.
+func (p *Pool) HostGiB(cache *cluster.CacheSettings) float64 {
+	token, _ := p.StoredBytes()
+	tokens := cache.L1Ratio * float64(deviceBlocks(&p.Engine)*p.Engine.BlockSize*p.Engine.DPSize)
+	return tokens * token * p.HostCopies(cache.L1PerGPU) / (1 << 30)
+}
+
 // deviceBlocks returns how many blocks of the lower tiers would fill the KV cache of a rank.
 func deviceBlocks(e *engine.Settings) int {
 	return e.Layout.Tokens(e.NumGPUBlocks, e.BlockSize) / e.BlockSize
