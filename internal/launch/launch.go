@@ -57,6 +57,8 @@ type Script struct {
 	Router string
 	// Missing holds a sentence for each part of the simulated fleet that it does not start.
 	Missing []string
+	// Starts reports whether it has a command for each pool. Otherwise it starts nothing.
+	Starts bool
 }
 
 // writer is a script in the making.
@@ -88,7 +90,8 @@ func Write(f Fleet) Script {
 			w.miss("Before you run it, " + other + ".")
 		}
 	}
-	if w.starts() {
+	w.Starts = !slices.ContainsFunc(w.lines, func(l *servercmd.Line) bool { return !l.Starts() })
+	if w.Starts {
 		first := w.server(0)
 		first.Role = ""
 		w.alone = w.variables.Line(first)
@@ -96,10 +99,6 @@ func Write(f Fleet) Script {
 	}
 	w.Text = w.text()
 	return w.Script
-}
-
-func (w *writer) starts() bool {
-	return !slices.ContainsFunc(w.lines, func(l *servercmd.Line) bool { return !l.Starts() })
 }
 
 func (w *writer) miss(sentences ...string) {

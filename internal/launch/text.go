@@ -93,7 +93,7 @@ func (w *writer) text() []byte {
 	var p page
 	p.line("#!/bin/sh")
 	p.comment("%s", w.Title)
-	if !w.starts() {
+	if !w.Starts {
 		w.writeNotes(&p)
 		p.line("exit 1")
 		return []byte(p.String())

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
 func TestTodayIsWhatTheCommandStarts(t *testing.T) {
@@ -93,6 +94,21 @@ func TestLeversReachTheEditedFileAndTheScript(t *testing.T) {
 			if !strings.Contains(got, c.want) {
 				t.Errorf("%s: %v\n%s\nwant %s", c.set, a.NotEdited, got, c.want)
 			}
+		}
+	}
+}
+
+func TestAnAnswerKnowsWhenItsScriptStartsNothing(t *testing.T) {
+	for engine, want := range map[string]bool{"vllm": false, "trtllm": true} {
+		set := []string{"sla.ttft_ms=5000", "latency.gpu=h100-sxm", "latency.model_name=qwen3-8b", "engine.backend=" + engine}
+		s, err := ask{trace: chats, vary: []string{"seed=42"}, set: set}.prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		a := &Answer{}
+		p := pointOf(t, s, candidate{s.space.shapes[0], []int{1}})
+		if _, _ = s.launch(t.Context(), &outcome{point: p, Trial: &study.Trial{}}, a); a.NoCommand != want {
+			t.Errorf("%s: no command: %v", engine, a.NoCommand)
 		}
 	}
 }

@@ -55,6 +55,7 @@ func (s *Study) launch(_ context.Context, best *outcome, a *Answer) (found metri
 	script := s.scriptOf(best.point, best.System())
 	a.script = script.Text
 	a.Router = script.Router
+	a.NoCommand = !script.Starts
 	for _, sentence := range script.Missing {
 		found.Add("not_launched", "%s is not the whole fleet. %s", study.LaunchFile, sentence)
 	}

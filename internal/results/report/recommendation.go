@@ -150,14 +150,14 @@ func RecommendationTables(r *study.Recommendation, dir string) []Table {
 		if l := r.Best.Load; l != nil && l.Assumed != nil {
 			traffic = `calls from "reprise trace generate"`
 		}
-		tables = append(tables, Table{Note: "Before you buy, " + startOne(r.Best, dir) + ", replay " + traffic + `, and fit the model.`})
+		tables = append(tables, Table{Note: "Before you buy, " + startOne(r, dir) + ", replay " + traffic + `, and fit the model.`})
 	}
 	return slices.DeleteFunc(tables, Table.isEmpty)
 }
 
-// startOne says how to start one instance of a fleet. The script has no command for TensorRT-LLM.
-func startOne(f *study.Fleet, dir string) string {
-	if slices.ContainsFunc(f.Deployments, func(d metrics.Deployment) bool { return strings.HasPrefix(d.Rules, "trtllm") }) {
+// startOne says how to start one instance of the best fleet.
+func startOne(r *study.Recommendation, dir string) string {
+	if r.NoCommand {
 		return `start one instance with the settings of "` + filepath.Join(dir, study.ConfigFile) + `"`
 	}
 	return `run "` + filepath.Join(dir, study.LaunchFile) + ` one"`

@@ -20,6 +20,8 @@ type Recommendation struct {
 	Closest      *Fleet `json:"closest"` // if there is no Best
 
 	Router string `json:"router,omitempty"` // the real one that launch.sh starts before Best
+	// NoCommand reports that launch.sh has no command for the engine of Best.
+	NoCommand bool `json:"-"`
 
 	Confirmation *Confirmation `json:"confirmation"` // nil without Best, and under a load that repeats itself
 	Comparisons  []Comparison  `json:"comparisons"`
