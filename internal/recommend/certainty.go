@@ -44,7 +44,7 @@ func (c *confirmation) sensitivity(ctx context.Context, best *outcome, a *Answer
 				assignments = append(assignments, set(section+"."+own.key, own.value(&pools[pool])))
 			}
 		}
-		o, err := c.sized(ctx, c.search, best.changed(assignments...), best.times(own.size), upTo(beyond*c.MaxGPUs))
+		o, err := c.sized(ctx, best.changed(assignments...), best.times(own.size), upTo(beyond*c.MaxGPUs))
 		*own.into = c.fleet(o)
 		return err
 	})

@@ -18,8 +18,6 @@ type confirmation struct {
 	contenders []*contender
 	// refuted is the number of stages up to the last one that a fleet has failed on, in the winner's place.
 	refuted int
-	// flattered: the fleet that holds costs much more than the first winner, so that shapes must be compared on copies.
-	flattered bool
 }
 
 // newConfirmation returns one without stages if the traffic cannot be repeated. winner may be nil.
@@ -83,39 +81,21 @@ func (c *confirmation) confirm(ctx context.Context, holds func(*outcome) bool) (
 	return c.cheapestWith(holds), nil
 }
 
-// conclude confirms the winner on the given traffic and tests its rivals. It returns the fleet to recommend.
+// conclude confirms the winner on the given traffic, and returns the fleet to recommend.
 func (c *confirmation) conclude(ctx context.Context, winner *outcome, a *Answer) (best *outcome, err error) {
 	if c.stages == nil {
 		return winner, nil
 	}
-	if best, err = c.confirm(ctx, canWin); err != nil {
+	if best, err = c.testAll(ctx, winner); err != nil {
 		return nil, err
 	}
 	if best == nil {
 		err := c.refute(ctx, winner, a)
 		c.stages = nil
+		c.refuted = 0
 		c.enlist()
 		return winner, err
 	}
-	for i, stage := range c.stages {
-		if slices.ContainsFunc(stage.tried.candidates(), func(o *outcome) bool { return !o.meets }) {
-			c.refuted = i + 1
-		}
-	}
-	c.flattered = best.cost() > muchMore*winner.cost()
-	if c.flattered {
-		if err := c.searchAgain(ctx, best); err != nil {
-			return nil, err
-		}
-	}
-	demands := []demand{{canWin, len(c.stages)}}
-	for _, holds := range c.shownRivals() {
-		demands = append(demands, demand{holds, c.rivalStages()})
-	}
-	if err := c.settle(ctx, demands...); err != nil {
-		return nil, err
-	}
-	best = c.cheapestWith(canWin)
 	last := c.after(len(c.stages))
 	long, err := last.try(ctx, best.candidate)
 	if err != nil {
@@ -123,22 +103,15 @@ func (c *confirmation) conclude(ctx context.Context, winner *outcome, a *Answer)
 	}
 	a.Confirmation = &study.Confirmation{Holds: true, SpanMs: last.repetition.lastsMs(), Attainment: long.Attainment, LoadReached: long.Reached()}
 	a.Confirmation.USDPerMillion, a.Confirmation.USDPerMillionTokens = steadyPrices(long, last.repetition)
-	if slices.ContainsFunc(c.stages, func(stage *search) bool { return stage.hasFailed(winner.candidate) }) {
+	if c.isRefuted(winner) {
 		a.Confirmation.Replaced = c.fleet(winner)
 	}
 	return best, nil
 }
 
-// searchAgain looks on the copies for a fleet that is cheaper than the best.
-func (c *confirmation) searchAgain(ctx context.Context, best *outcome) error {
-	k := &contender{passed: c.rivalStages()}
-	o, err := c.after(k.passed).find(ctx, c.likely(), upTo(c.MaxGPUs).below(best), best)
-	if err != nil || o == nil {
-		return err
-	}
-	c.contenders = append(c.contenders, k)
-	k.outcome, err = c.try(ctx, o.candidate)
-	return err
+// isRefuted reports whether a fleet has failed on some copies.
+func (c *confirmation) isRefuted(o *outcome) bool {
+	return slices.ContainsFunc(c.stages, func(stage *search) bool { return stage.hasFailed(o.candidate) })
 }
 
 // steadyPrices returns what a million output tokens, and a million of all tokens, cost on repeated traffic.
@@ -152,16 +125,16 @@ func steadyPrices(o *outcome, r repetition) (output, all *float64) {
 }
 
 // sized finds the cheapest size of a shape that also passes the stages of rivals. like is a guess of it.
-// given is the search of its space. It returns the run on the given traffic, or nil.
-func (c *confirmation) sized(ctx context.Context, given *search, h *shape, like candidate, l limit) (*outcome, error) {
-	o, err := given.resize(ctx, h, like, l)
+// It returns the run on the given traffic, or nil.
+func (c *confirmation) sized(ctx context.Context, h *shape, like candidate, l limit) (*outcome, error) {
+	o, err := c.resize(ctx, h, like, l)
 	if err != nil || o == nil || c.stages == nil {
 		return o, err
 	}
-	if o, err = given.repeated(c.after(c.rivalStages()).repetition).resize(ctx, h, o.candidate, l); err != nil || o == nil {
+	if o, err = c.after(c.rivalStages()).resize(ctx, h, o.candidate, l); err != nil || o == nil {
 		return nil, err
 	}
-	return given.try(ctx, o.candidate)
+	return c.try(ctx, o.candidate)
 }
 
 // refute describes the first copies that the winner fails on.

@@ -150,3 +150,17 @@ func TestTheCopiesHaveTheRateThatWasAskedFor(t *testing.T) {
 		}
 	}
 }
+
+// One sequence at a time passes only the given traffic, with any router. Eight hold on one instance.
+func TestAfterAReplacementTheOtherValuesAreSoughtBesideTheNewFleet(t *testing.T) {
+	a := overloaded(t)
+	a.set = []string{"sla.ttft_ms=20000", a.set[1]}
+	a.vary = []string{"seed=1,2,3", "engine.max_num_seqs=1,8"}
+	a.change = func(q *Question) { q.MaxTrials = 0 }
+	_, got := a.answer(t)
+	for _, other := range got.Alternatives {
+		if other.Axis == "seed" && other.Fleet.GPUs != 1 || got.Best.GPUs != 1 || got.Confirmation.Replaced == nil {
+			t.Errorf("%s %s needs %v GPUs, and the best fleet %v", other.Axis, other.Value, other.Fleet.GPUs, got.Best.GPUs)
+		}
+	}
+}

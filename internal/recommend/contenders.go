@@ -17,9 +17,8 @@ type contender struct {
 // enlist makes a contender of each shape that has passed on the given traffic.
 func (c *confirmation) enlist() {
 	c.contenders = nil
-	passed := slices.DeleteFunc(c.tried.candidates(), func(o *outcome) bool { return !o.meets })
-	for _, sizes := range groupBy(passed, func(o *outcome) *shape { return o.shape }) {
-		c.contenders = append(c.contenders, &contender{outcome: slices.MinFunc(sizes, inOrderOfMerit)})
+	for _, o := range c.tried.cheapestSizes() {
+		c.contenders = append(c.contenders, &contender{outcome: o})
 	}
 }
 

@@ -49,18 +49,30 @@ func (s *search) exploreGPU(ctx context.Context, shapes []*shape, gpus int) (spl
 	if err != nil {
 		return l, err
 	}
-	splits = l
+	pairs := ofKind(shapes, pairedPools)
+	splits = l.forSplits(one, pairs)
 	if one != nil {
-		const rounding = 1e-9
 		gpus = one.gpus()
-		splits.cost = math.Ceil(splitAllowance*float64(gpus))*one.cost()/float64(gpus) + rounding
 	}
-	if _, err := s.cheapestPair(ctx, ofKind(shapes, pairedPools), splits, shares(gpus)); err != nil {
+	if _, err := s.cheapestPair(ctx, pairs, splits, shares(gpus)); err != nil {
 		return l, err
 	}
 	borders := groupBy(ofKind(shapes, severalBuckets), func(h *shape) string { return h.labels[poolsAxis] })
 	_, err = each(ctx, s.Study, borders, func(ctx context.Context, own []*shape) (*outcome, error) { return s.cheapest(ctx, own, l, gpus) })
 	return splits, err
+}
+
+// forSplits narrows a limit for the pairs that compete with a single pool, which may be nil. It admits
+// at least the smallest of them.
+func (l limit) forSplits(one *outcome, pairs []*shape) limit {
+	const rounding = 1e-9
+	if one == nil || pairs == nil {
+		return l
+	}
+	gpus := float64(one.gpus())
+	least := smallest(slices.MinFunc(pairs, func(a, b *shape) int { return cmp.Compare(smallest(a).cost(), smallest(b).cost()) }))
+	l.cost = max(math.Ceil(splitAllowance*gpus)*one.cost()/gpus+rounding, least.cost())
+	return l
 }
 
 func ofKind(shapes []*shape, k kind) []*shape {

@@ -17,14 +17,16 @@ const (
 // which is nearly always so.
 type floor struct {
 	*search
-	best   *outcome
-	failed map[*shape]int // the most instances with which a shape of one pool has failed
+	best *outcome
+	// hasUsual: the shapes include those of the usual router, which stand for redundant candidates.
+	hasUsual bool
+	failed   map[*shape]int // the most instances with which a shape of one pool has failed
 }
 
 // cheapest doubles the GPUs, from a first guess, until a scout passes, and makes that as small as it can
 // be. Every other shape then gets one trial just below the best cost. It returns nil if nothing passes.
 func (s *search) cheapest(ctx context.Context, shapes []*shape, l limit, fromGPUs int) (*outcome, error) {
-	f := &floor{search: s, failed: map[*shape]int{}}
+	f := &floor{search: s, hasUsual: hasUsualRouter(shapes), failed: map[*shape]int{}}
 	scouts := where(shapes, func(h *shape) bool { return h.scout })
 	most := l.reach(shapes)
 	for turn, gpus := 0, max(1, fromGPUs); f.best == nil && gpus < most; turn++ {
@@ -77,7 +79,7 @@ func (f *floor) improve(ctx context.Context, shapes []*shape, l limit) error {
 
 // tops returns the largest candidates of a shape that would be cheaper, and that may pass.
 func (f *floor) tops(h *shape, l limit) []candidate {
-	return slices.DeleteFunc(l.below(f.best).largest(h, f.best), func(c candidate) bool { return c.counts[0] <= f.failed[h] || c.isRedundant() })
+	return slices.DeleteFunc(l.below(f.best).largest(h, f.best), func(c candidate) bool { return c.counts[0] <= f.failed[h] || f.hasUsual && c.isRedundant() })
 }
 
 // take learns from an outcome, which an earlier one of its round may have overtaken.

@@ -33,6 +33,8 @@ type subject struct {
 	gpu     hardware.GPU
 	model   *work.Deployment
 	traffic *traffic
+	// setsSequences: the user has limited the sequences of a pass.
+	setsSequences bool
 }
 
 const (
@@ -47,6 +49,8 @@ const (
 	hostRatio = 2
 	// storeGiB is what each GPU adds to a store. Eight of them take a little over half of a usual node's 2 TB.
 	storeGiB = 140
+	// draftingSequences replaces the 48 requests at which SGLang stops if it has drafts and is told nothing else.
+	draftingSequences = 256
 )
 
 var levers = []*lever{
@@ -117,7 +121,12 @@ func (s *subject) ownDrafts() ([]keys.Assignment, string) {
 	case !slices.Contains(drafting, strings.TrimSuffix(m.Type, "_text")) || borrowsType:
 		return nil, m.Name + " is not known to have drafts of its own"
 	}
-	return []keys.Assignment{set(draftsKey+".method", "mtp"), set(draftsKey+".num_speculative_tokens", 2)}, ""
+	assignments := []keys.Assignment{set(draftsKey+".method", "mtp"), set(draftsKey+".num_speculative_tokens", 2)}
+	hasStates := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
+	if s.Engine.Backend == "sglang" && !s.setsSequences && !hasStates { // those of so many sequences may not fit
+		assignments = append(assignments, set(study.SequencesKey, draftingSequences))
+	}
+	return assignments, ""
 }
 
 // keepsPrefixes returns why no tier below the GPUs would be used, or "".
@@ -163,7 +172,7 @@ func (s *Study) pull(l *lever, b *config.Base) (_ []keys.Assignment, whyNot stri
 	if noGPU != nil || noModel != nil || !isRoofline(b) {
 		return nil, "the times do not follow from a named GPU and model"
 	}
-	return l.pull(&subject{c, gpu, model, s.traffic})
+	return l.pull(&subject{c, gpu, model, s.traffic, setsAnywhere(b, study.SequencesKey)})
 }
 
 // combinations returns every set of some levers that can be pulled together, the empty one first.
@@ -289,13 +298,19 @@ func (c *confirmation) priceLevers(ctx context.Context, sp *space, l limit, like
 		})
 	}
 	given := c.newSearch(sp)
-	judge := given
-	if c.flattered {
-		judge = given.repeated(c.after(c.rivalStages()).repetition)
+	first, err := given.find(ctx, sp.shapes, l, like)
+	if err != nil || first == nil || c.stages == nil {
+		return first, err
 	}
-	o, err := judge.find(ctx, sp.shapes, l, like)
+	judge := given.repeated(c.after(c.rivalStages()).repetition)
+	o, err := judge.resize(ctx, first.shape, first.candidate, l)
+	if err == nil && costsMore(o, first) { // other shapes may do better at the size that the copies need
+		var other *outcome
+		other, err = judge.find(ctx, sp.shapes, l.below(o), cmp.Or(o, like, first))
+		o = better(o, other)
+	}
 	if err != nil || o == nil {
 		return nil, err
 	}
-	return c.sized(ctx, given, o.shape, o.candidate, l)
+	return given.try(ctx, o.candidate)
 }

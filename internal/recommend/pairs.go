@@ -255,8 +255,9 @@ func (p *pairing) likeliest(ctx context.Context, divisions []division) (list []c
 // passingAt runs the parts of a pool that can have a cost exactly, and returns the two that miss least.
 func (p *pairing) passingAt(ctx context.Context, pool int, cost float64) ([]*outcome, error) {
 	var list []candidate
+	hasUsual := hasUsualRouter(p.alone[pool])
 	for _, h := range p.alone[pool] {
-		if c := (candidate{h, []int{int(math.Round(cost / smallest(h).cost()))}}); c.cost() == cost && !c.isRedundant() {
+		if c := (candidate{h, []int{int(math.Round(cost / smallest(h).cost()))}}); c.cost() == cost && !(hasUsual && c.isRedundant()) {
 			list = append(list, c)
 		}
 	}

@@ -71,6 +71,15 @@ func (r *record) best(holds func(*outcome) bool) (best *outcome) {
 	return best
 }
 
+// cheapestSizes returns the best outcome of each shape that has met the target.
+func (r *record) cheapestSizes() (list []*outcome) {
+	passed := slices.DeleteFunc(r.candidates(), func(o *outcome) bool { return !o.meets })
+	for _, sizes := range groupBy(passed, func(o *outcome) *shape { return o.shape }) {
+		list = append(list, slices.MinFunc(sizes, inOrderOfMerit))
+	}
+	return list
+}
+
 // trials counts the runs, with those of single pools of pairs.
 func (r *record) trials() int {
 	r.mu.Lock()

@@ -266,3 +266,23 @@ func TestUsersAbortOnlyTrialsThatWouldFail(t *testing.T) {
 		t.Errorf("%v, want trials of both kinds", statuses)
 	}
 }
+
+func TestASplitIsSoughtAtLeastAtItsSmallestSize(t *testing.T) {
+	_, got := ask{trace: sparse(t), set: []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla.ttft_ms=1000", tpKey + "=4", routerKey + "=round_robin"}}.answer(t)
+	if split := got.Comparisons[1].Fleet; got.Best.GPUs != 4 || split == nil || split.GPUs != 8 {
+		t.Errorf("best %+v, split %+v", got.Best, split)
+	}
+}
+
+func TestDraftsOnSGLangLiftItsCapOnRequests(t *testing.T) {
+	for own, want := range map[string]int{"seed=1": draftingSequences, study.SequencesKey + "=32": 32} {
+		s, err := ask{trace: sparse(t), vary: []string{"seed=1"}, change: func(q *Question) { q.Levers = []string{"mtp"} },
+			set: []string{hardwareOf("b200-sxm", "deepseek-v3"), "sla.ttft_ms=1000", tpKey + "=8", "engine.backend=sglang", own}}.prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := s.space.shapes[1].pools[0].Engine; got.Speculative == nil || got.MaxNumSeqs != want {
+			t.Errorf("with %s: %d sequences, want %d", own, got.MaxNumSeqs, want)
+		}
+	}
+}

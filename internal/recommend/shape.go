@@ -154,6 +154,10 @@ func gpuOf(pools []*run.Pool) string {
 	return strings.Join(names, " + ")
 }
 
+func hasUsualRouter(shapes []*shape) bool {
+	return slices.ContainsFunc(shapes, func(h *shape) bool { return !h.otherRouter })
+}
+
 // where returns the shapes that have a property.
 func where(shapes []*shape, holds func(*shape) bool) (list []*shape) {
 	for _, h := range shapes {

@@ -57,6 +57,7 @@ func (t *Table) addAlternatives(answer *study.Recommendation) {
 		if how, lever := leverChange(&a, answer.Best); how != "" {
 			r.axis = how + " "
 			r.between = " or "
+			r.cost += otherLevers(a.Fleet, lever)
 			value = lever
 		} else if a.Axis == "pools" && value == "one" {
 			r.axis, value = "", "one pool"

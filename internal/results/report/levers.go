@@ -86,6 +86,20 @@ func describeNeeds(f *study.Fleet) string {
 	return strings.Join(texts, "")
 }
 
+// otherLevers continues the price of a fleet, which may be nil, with its levers but one.
+func otherLevers(f *study.Fleet, except string) string {
+	var names []string
+	if f != nil {
+		for _, n := range needsOf(f) {
+			names = append(names, n.lever)
+		}
+	}
+	if names = slices.DeleteFunc(names, func(name string) bool { return name == except }); len(names) == 0 {
+		return ""
+	}
+	return " (with " + strings.Join(names, ", ") + ")"
+}
+
 // leverChange says whether an alternative is "with" a lever or "without" one of the best fleet's, and names
 // that. Both are "" for any other alternative.
 func leverChange(a *study.Alternative, best *study.Fleet) (how, name string) {

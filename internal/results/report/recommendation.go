@@ -291,7 +291,11 @@ func (t *Table) addAttainment(r *study.Recommendation) {
 	t.addText("attainment", text)
 	if c != nil && c.Replaced != nil {
 		_, cost := priceOf(c.Replaced)
-		t.addText("replaces", fmt.Sprintf("%s (%s), which passed only because the traffic ended", sketch(c.Replaced), cost))
+		replaced := sketch(c.Replaced)
+		if replaced == sketch(r.Best) {
+			replaced += "; " + describeSettings(c.Replaced)
+		}
+		t.addText("replaces", fmt.Sprintf("%s (%s), which passed only because the traffic ended", replaced, cost))
 	}
 }
 
