@@ -18,6 +18,8 @@ type confirmation struct {
 	contenders []*contender
 	// refuted is the number of stages up to the last one that a fleet has failed on, in the winner's place.
 	refuted int
+	// nothingHolds: the winner stays, although it has been refuted.
+	nothingHolds bool
 }
 
 // newConfirmation returns one without stages if the traffic cannot be repeated. winner may be nil.
@@ -90,11 +92,8 @@ func (c *confirmation) conclude(ctx context.Context, winner *outcome, a *Answer)
 		return nil, err
 	}
 	if best == nil {
-		err := c.refute(ctx, winner, a)
-		c.stages = nil
-		c.refuted = 0
-		c.enlist()
-		return winner, err
+		c.nothingHolds = true
+		return winner, c.refute(ctx, winner, a)
 	}
 	last := c.after(len(c.stages))
 	long, err := last.try(ctx, best.candidate)

@@ -33,6 +33,9 @@ func TestAFleetThatPassesOnlyBecauseTheTraceEndsIsReplaced(t *testing.T) {
 	if _, got = a.answer(t); got.Best.GPUs != 1 || got.Confirmation.Holds || *got.Confirmation.Attainment > 0.6 || !got.Findings.Has("not_confirmed") {
 		t.Errorf("confirmation %+v, findings %v", got.Confirmation, got.Findings)
 	}
+	if got.Headroom != nil || got.Comparisons[0].Fleet != nil {
+		t.Errorf("a fleet that does not hold has the margin %v, and is compared as %+v", got.Headroom, got.Comparisons[0].Fleet)
+	}
 }
 
 // One instance serves the first half of the trace, but not the second.

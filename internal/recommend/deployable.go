@@ -1,6 +1,7 @@
 package recommend
 
 import (
+	"context"
 	"math"
 	"slices"
 	"strings"
@@ -12,8 +13,11 @@ import (
 	"github.com/reprise-sim/reprise/internal/servercmd"
 	"github.com/reprise-sim/reprise/internal/sweep"
 	"github.com/reprise-sim/reprise/latency/work"
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
 )
+
+const positionsKey = "latency.max_position_embeddings"
 
 // isAdvisory reports whether a shape may only be shown. That is so if the search has given it a router that
 // launch.sh cannot start, or another one than that of the deployment's files. b lacks that router.
@@ -61,7 +65,7 @@ func (s *Study) asLaunched(h *shape, p *sweep.Point) (assignments []keys.Assignm
 			assignments = append(assignments, set(section+".router.gateway", gateway))
 		}
 		if slices.ContainsFunc(pool.Refusals(), func(r deploy.Refusal) bool { return r.Kind == deploy.BeyondContext }) { // the user extends it
-			key := "latency.max_position_embeddings"
+			key := positionsKey
 			if section != "cluster" {
 				key = section + "." + key
 			}
@@ -81,4 +85,19 @@ func (s *Study) asLaunched(h *shape, p *sweep.Point) (assignments []keys.Assignm
 		assignments = append(assignments, set(hostKey, 0), set("cluster.cache.l1_gib", math.Ceil(gib)))
 	}
 	return assignments
+}
+
+// extendedContext warns if the best fleet serves calls beyond the model's context only because the search
+// has taken the user's limit for an extension.
+func (s *Study) extendedContext(_ context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
+	for i := range best.point.Plan.Pools {
+		p := &best.point.Plan.Pools[i]
+		model, unknown := best.base.Loader().Model(p.Latency.ModelName)
+		isAssumed := unknown == nil && p.Latency.Positions > 0 && !setsAnywhere(s.fixed, positionsKey)
+		if isAssumed && s.traffic.longestCall > model.Positions {
+			found.Add("beyond_context", "The longest call has %d tokens, and the context of %s is %d. launch.sh only lifts the server's check: add the RoPE scaling that the model's card gives, or such calls get poor answers.",
+				s.traffic.longestCall, p.ModelName(), model.Positions)
+		}
+	}
+	return found, nil
 }

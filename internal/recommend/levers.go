@@ -243,9 +243,12 @@ func (s *search) pins(best *outcome) labels {
 }
 
 // cheaperIf prices the levers that the question does not admit, each by a short search below the cost of
-// the best fleet, which may be nil. They add to the levers of that fleet.
+// the best fleet if there is one that holds. They add to the levers of that fleet.
 func (c *confirmation) cheaperIf(ctx context.Context, best *outcome, pins labels) ([]study.Saving, error) {
-	l := upTo(c.MaxGPUs).below(best)
+	l := upTo(c.MaxGPUs)
+	if !c.nothingHolds {
+		l = l.below(best)
+	}
 	var kept []*lever
 	if best != nil {
 		kept = leversNamed(best.levers)

@@ -13,9 +13,9 @@ import (
 )
 
 // headroom finds how much more traffic the best fleet takes: on the given traffic, and then on its copies.
-// A search for the highest load has answered that already.
+// A search for the highest load has answered that already, and a fleet that does not hold takes none.
 func (c *confirmation) headroom(ctx context.Context, best *outcome, a *Answer) (metrics.Findings, error) {
-	if c.Maximize != "" {
+	if c.Maximize != "" || c.nothingHolds {
 		return nil, nil
 	}
 	found, err := c.raiseLoad(ctx, best, a)

@@ -205,7 +205,7 @@ func (s *search) answer(ctx context.Context, reach map[cell]int) (a *Answer, err
 		a.Trace = best.Trace()
 		a.Alternatives = c.alternatives(best)
 		a.Findings.Join(slices.Concat(s.cautions(best, a.Confirmation), c.measured(best, a))...)
-		steps = append(steps, c.headroom, c.sensitivity, c.after(c.refuted).oneFewer, s.fragile, s.laterTraffic, s.closedLoop, s.commonStart, s.edit, s.launch, s.purchase, s.longPrompts)
+		steps = append(steps, c.headroom, c.sensitivity, c.after(c.refuted).oneFewer, s.fragile, s.laterTraffic, s.closedLoop, s.commonStart, s.edit, s.launch, s.purchase, s.longPrompts, s.extendedContext)
 	}
 	found, err := each(ctx, s.Study, steps, func(ctx context.Context, do step) (metrics.Findings, error) { return do(ctx, best, a) })
 	if err != nil {

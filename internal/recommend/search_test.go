@@ -286,3 +286,13 @@ func TestDraftsOnSGLangLiftItsCapOnRequests(t *testing.T) {
 		}
 	}
 }
+
+func TestAContextThatTheSearchExtendsGetsAFinding(t *testing.T) {
+	for own, want := range map[string]bool{"seed=1": true, positionsKey + "=131072": false} {
+		_, got := ask{trace: requests(t, 3, func(i int) (int, int, int) { return 200000 * i, 50000, 2 }), vary: []string{"seed=1"},
+			set: []string{hardwareOf("h200-sxm", "qwen3-32b"), "sla.ttft_ms=60000", study.ContextKey + "=131072", own}}.answer(t)
+		if got.Findings.Has("beyond_context") != want {
+			t.Errorf("with %s: %v", own, got.Findings)
+		}
+	}
+}

@@ -44,7 +44,7 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 		bars = append(bars, fleetBar{"Today", "attains " + verdict(f), f, todayColour})
 	}
 	if c := r.Confirmation; c != nil && c.Replaced != nil {
-		bars = append(bars, fleetBar{"Does not hold", "passes only because the traffic ends", c.Replaced, failingColour})
+		bars = append(bars, fleetBar{"Does not hold", "misses the target on the traffic repeated", c.Replaced, failingColour})
 	}
 	if f := r.OneFewer; f != nil && !f.Meets {
 		bars = append(bars, fleetBar{"One instance fewer", whyItFails(f), f, failingColour})

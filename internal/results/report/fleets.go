@@ -229,7 +229,7 @@ func usefulSavings(all []study.Saving) []study.Saving {
 // addSavings adds a row for each of the most useful levers.
 func (t *Table) addSavings(r *study.Recommendation) {
 	label := "cheaper if"
-	if r.Best == nil {
+	if r.Best == nil || isRefuted(r) {
 		label = "possible if"
 	}
 	for _, s := range usefulSavings(r.CheaperIf) {

@@ -145,7 +145,7 @@ func RecommendationTables(r *study.Recommendation, dir string) []Table {
 		tables = append(tables, frontierTables(r.Frontier)...)
 	}
 	tables = append(tables, Table{Findings: withoutOverload(r)})
-	if r.Best != nil && dir != "" {
+	if r.Best != nil && dir != "" && !isRefuted(r) {
 		traffic := "the trace"
 		if l := r.Best.Load; l != nil && l.Assumed != nil {
 			traffic = `calls from "reprise trace generate"`
@@ -174,6 +174,11 @@ func answerTable(r *study.Recommendation) Table {
 	t, best := Table{Title: "No fleet meets the target."}, r.Best
 	if best != nil {
 		t.Title = headline(best)
+		if isRefuted(r) {
+			t.Title = "No fleet holds when the traffic goes on."
+			_, price := priceOf(best)
+			t.addText("passes once", sketch(best)+" ("+price+")")
+		}
 		t.addText("most traffic", mostTraffic(r))
 		t.addPools(best)
 		if best.Load != nil {
@@ -295,7 +300,7 @@ func (t *Table) addAttainment(r *study.Recommendation) {
 		if replaced == sketch(r.Best) {
 			replaced += "; " + describeSettings(c.Replaced)
 		}
-		t.addText("replaces", fmt.Sprintf("%s (%s), which passed only because the traffic ended", replaced, cost))
+		t.addText("replaces", fmt.Sprintf("%s (%s), which missed the target on the traffic repeated", replaced, cost))
 	}
 }
 
@@ -356,7 +361,13 @@ func shortLoad(r *study.Recommendation) string {
 }
 
 // margin says how near the best fleet is to failing. It is "" for the most traffic, which has none.
+// isRefuted reports whether the best fleet has stayed although it fails on the traffic repeated.
+func isRefuted(r *study.Recommendation) bool { return r.Confirmation != nil && !r.Confirmation.Holds }
+
 func margin(r *study.Recommendation) string {
+	if isRefuted(r) {
+		return ""
+	}
 	var parts []string
 	if f := r.OneFewer; f != nil && r.MaxLoad == nil {
 		text := "one instance fewer attains " + attained(f.Attainment)
@@ -375,6 +386,8 @@ func margin(r *study.Recommendation) string {
 func headroom(r *study.Recommendation) string {
 	allMeet := len(r.Loads) > 0 && r.Loads[len(r.Loads)-1].Meets
 	switch h := r.Headroom; {
+	case isRefuted(r):
+		return ""
 	case r.MaxLoad != nil:
 		return ""
 	case h == nil && loadFellShort(r):

@@ -70,6 +70,14 @@ func TestTheClosestFleetHasItsRepairsAndGetsNoMoreInstances(t *testing.T) {
 	}
 }
 
+func TestAFleetThatDoesNotHoldNeitherServesNorHasAMargin(t *testing.T) {
+	r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), Headroom: new(1.1), Confirmation: &study.Confirmation{SpanMs: 1e5, Attainment: new(0.75)},
+		CheaperIf: []study.Saving{{Levers: []string{"fp8"}, Fleet: fleetOf(t, `{}`, "")}}}
+	screen, page := screenAndPage(t, r)
+	wantAll(t, screen, "No fleet holds", "passes once", "possible if")
+	wantNone(t, screen+page, "can grow", "cheaper if")
+}
+
 func TestABarTellsSplitsFromBuckets(t *testing.T) {
 	for want, f := range map[string]*study.Fleet{
 		"4 × h100: 2 instances with TP2":                           fleetOf(t, `{}`, ""),
