@@ -14,6 +14,7 @@ type confirmation struct {
 	*search           // on the given traffic
 	stages  []*search // on 3 copies, 9, and all
 	calls   float64   // of one copy
+	isLong  bool      // one copy lasts as long as a confirmation must, and reaches its load
 	// contenders has the cheapest size of each shape that has passed.
 	contenders []*contender
 	// refuted is the number of stages up to the last one that a fleet has failed on, in the winner's place.
@@ -34,6 +35,7 @@ func (s *search) newConfirmation(winner *outcome) *confirmation {
 		return c
 	}
 	c.calls = winner.Figure("num_requests")
+	c.isLong = all.periodMs >= confirmMs && winner.Reached()
 	for _, copies := range []int{leastCopies, leastCopies * leastCopies, 0} {
 		if 2*copies > all.copies { // it would spare too little
 			continue
@@ -65,9 +67,13 @@ func (c *confirmation) after(stages int) *search {
 }
 
 // rivalStages returns how many stages the fleets that are shown beside the winner must pass: the first, or
-// all that have refuted a fleet. The last of several is left out if it has very many calls.
+// all that have refuted a fleet. The last of several is left out if it has very many calls. Traffic that is
+// long and steady by itself needs none, unless a fleet was refuted.
 func (c *confirmation) rivalStages() int {
 	const manyCalls = 100_000
+	if c.refuted == 0 && c.isLong {
+		return 0
+	}
 	n := min(max(1, c.refuted), len(c.stages))
 	if n > 1 && n == len(c.stages) && c.calls*float64(c.stages[n-1].repetition.copies) > manyCalls {
 		return n - 1
@@ -127,7 +133,7 @@ func steadyPrices(o *outcome, r repetition) (output, all *float64) {
 // It returns the run on the given traffic, or nil.
 func (c *confirmation) sized(ctx context.Context, h *shape, like candidate, l limit) (*outcome, error) {
 	o, err := c.resize(ctx, h, like, l)
-	if err != nil || o == nil || c.stages == nil {
+	if err != nil || o == nil || c.rivalStages() == 0 {
 		return o, err
 	}
 	if o, err = c.after(c.rivalStages()).resize(ctx, h, o.candidate, l); err != nil || o == nil {

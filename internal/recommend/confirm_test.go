@@ -167,3 +167,20 @@ func TestAfterAReplacementTheOtherValuesAreSoughtBesideTheNewFleet(t *testing.T)
 		}
 	}
 }
+
+func TestOnALongTraceOnlyTheWinnerRunsOnCopies(t *testing.T) {
+	for calls, want := range map[int]int{100: 1, 120: 0} {
+		a := overloaded(t)
+		a.set[1] = "latency={model: fixed, prefill_ms: 200, decode_ms: 100}"
+		a.trace = requests(t, calls, func(i int) (int, int, int) { return 10001 * i, 8, 2 })
+		s, err := a.prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		given := s.newSearch(s.space)
+		winner, _ := given.try(t.Context(), smallest(s.space.shapes[0]))
+		if c := given.newConfirmation(winner); len(c.stages) != 1 || c.rivalStages() != want {
+			t.Errorf("%d calls: rivals pass %d of %d stages, want %d of 1", calls, c.rivalStages(), len(c.stages), want)
+		}
+	}
+}

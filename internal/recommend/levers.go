@@ -302,7 +302,7 @@ func (c *confirmation) priceLevers(ctx context.Context, sp *space, l limit, like
 	}
 	given := c.newSearch(sp)
 	first, err := given.find(ctx, sp.shapes, l, like)
-	if err != nil || first == nil || c.stages == nil {
+	if err != nil || first == nil || c.rivalStages() == 0 {
 		return first, err
 	}
 	judge := given.repeated(c.after(c.rivalStages()).repetition)

@@ -19,7 +19,7 @@ func (c *confirmation) headroom(ctx context.Context, best *outcome, a *Answer) (
 		return nil, nil
 	}
 	found, err := c.raiseLoad(ctx, best, a)
-	if err != nil || c.stages == nil || a.Headroom == nil {
+	if err != nil || c.rivalStages() == 0 || a.Headroom == nil {
 		return found, err
 	}
 	return found, c.after(max(1, c.refuted)).lowerLoad(ctx, best, a)
