@@ -81,12 +81,12 @@ func (c *confirmation) rivalStages() int {
 	return n
 }
 
-// confirm returns the cheapest fleet with a property that holds, or nil.
-func (c *confirmation) confirm(ctx context.Context, holds func(*outcome) bool) (*outcome, error) {
-	if err := c.settle(ctx, demand{holds, len(c.stages)}); err != nil {
+// confirm returns the cheapest fleet that can win and holds, or nil.
+func (c *confirmation) confirm(ctx context.Context) (*outcome, error) {
+	if err := c.settle(ctx, demand{canWin, len(c.stages)}); err != nil {
 		return nil, err
 	}
-	return c.cheapestWith(holds), nil
+	return c.cheapestWith(canWin), nil
 }
 
 // conclude confirms the winner on the given traffic, and returns the fleet to recommend.

@@ -16,7 +16,6 @@ type contender struct {
 
 // enlist makes a contender of each shape that has passed on the given traffic.
 func (c *confirmation) enlist() {
-	c.contenders = nil
 	for _, o := range c.tried.cheapestSizes() {
 		c.contenders = append(c.contenders, &contender{outcome: o})
 	}

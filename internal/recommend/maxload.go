@@ -154,7 +154,7 @@ func (s *Study) attempt(ctx context.Context, load float64, lower *attempt) (t *a
 	if t.reach, err = t.explore(ctx, gpus); err != nil {
 		return nil, err
 	}
-	t.held, err = t.newConfirmation(t.leader()).confirm(ctx, canWin)
+	t.held, err = t.newConfirmation(t.leader()).confirm(ctx)
 	t.holds = t.held
 	return t, err
 }
@@ -169,5 +169,5 @@ func (s *search) holdLike(ctx context.Context, other *outcome) (*outcome, error)
 	if err != nil || o == nil {
 		return nil, err
 	}
-	return s.newConfirmation(o).confirm(ctx, canWin)
+	return s.newConfirmation(o).confirm(ctx)
 }

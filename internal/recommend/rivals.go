@@ -10,7 +10,7 @@ import (
 // more than the given traffic, the shapes were compared at the wrong size, so it searches them again.
 // It returns the cheapest fleet that holds, or nil.
 func (c *confirmation) testAll(ctx context.Context, winner *outcome) (*outcome, error) {
-	if _, err := c.confirm(ctx, canWin); err != nil {
+	if _, err := c.confirm(ctx); err != nil {
 		return nil, err
 	}
 	for i, stage := range c.stages {

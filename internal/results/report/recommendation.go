@@ -312,36 +312,6 @@ func repeatedFor(c *study.Confirmation) string {
 	return human.Duration(c.SpanMs)
 }
 
-// modelError is a short form of [sensitivity].
-func modelError(r *study.Recommendation) string {
-	s := &r.Sensitivity
-	if s.Faster == nil || s.Slower == nil {
-		return sensitivity(r)
-	}
-	if s.Faster.GPUs == s.Slower.GPUs {
-		return fmt.Sprintf("%s even if real GPUs differ by a factor of %.4g", gpusOf(s.Slower), s.Factor)
-	}
-	return fmt.Sprintf("%s to %s if real GPUs differ by a factor of %.4g", human.Short(s.Faster.GPUs), gpusOf(s.Slower), s.Factor)
-}
-
-// sensitivity says which size the best fleet needs if the latency model errs.
-func sensitivity(r *study.Recommendation) string {
-	size := func(f *study.Fleet) string {
-		if f == nil {
-			return "more GPUs than were tried"
-		}
-		return gpusOf(f)
-	}
-	s := &r.Sensitivity
-	if s.Slower == nil && s.Faster != nil { // more instances do not shorten a pass
-		return fmt.Sprintf("%s if real GPUs are %.4g times faster than predicted; if that much slower, this layout fails at every size that was tried", size(s.Faster), s.Factor)
-	}
-	if size(s.Slower) == size(s.Faster) {
-		return fmt.Sprintf("%s even if real GPUs are %.4g times slower or faster than predicted", size(s.Slower), s.Factor)
-	}
-	return fmt.Sprintf("%s if real GPUs are %.4g times slower than predicted, %s if that much faster", size(s.Slower), s.Factor, size(s.Faster))
-}
-
 // describeLoad says for which load the best fleet was sized.
 func describeLoad(r *study.Recommendation) string {
 	l := r.Best.Load
@@ -364,47 +334,6 @@ func shortLoad(r *study.Recommendation) string {
 // isRefuted reports whether the best fleet has stayed although it fails on the traffic repeated.
 func isRefuted(r *study.Recommendation) bool { return r.Confirmation != nil && !r.Confirmation.Holds }
 
-func margin(r *study.Recommendation) string {
-	if isRefuted(r) {
-		return ""
-	}
-	var parts []string
-	if f := r.OneFewer; f != nil && r.MaxLoad == nil {
-		text := "one instance fewer attains " + attained(f.Attainment)
-		if f.Saturated {
-			text += " with a growing queue"
-		}
-		parts = append(parts, text)
-	}
-	if text := headroom(r); text != "" {
-		parts = append(parts, text)
-	}
-	return strings.Join(parts, "; ")
-}
-
-// headroom says how much more traffic the best fleet takes, or is "".
-func headroom(r *study.Recommendation) string {
-	allMeet := len(r.Loads) > 0 && r.Loads[len(r.Loads)-1].Meets
-	switch h := r.Headroom; {
-	case isRefuted(r):
-		return ""
-	case r.MaxLoad != nil:
-		return ""
-	case h == nil && loadFellShort(r):
-		return "none for more traffic, since that load was not reached"
-	case h == nil:
-		return ""
-	case *h == 1:
-		return "5 % more traffic is too much"
-	case *h < 2 && allMeet:
-		return fmt.Sprintf("traffic can grow by at least %.0f %%, and more could not be tried", 100*(*h-1))
-	case allMeet:
-		return "traffic can at least double"
-	default:
-		return fmt.Sprintf("traffic can grow by %.0f %%", 100*(*h-1))
-	}
-}
-
 // addEdit lists the changes to the user's deployment, which may be nil.
 func (t *Table) addEdit(e *study.Edit) {
 	if e == nil {
@@ -425,58 +354,5 @@ func (t *Table) addEdit(e *study.Edit) {
 	for _, step := range e.ByHand {
 		t.addText(label, step)
 		label = ""
-	}
-}
-
-// describeSearch says whether the answer is proven.
-func describeSearch(r *study.Recommendation) string {
-	s := &r.Search
-	effort := fmt.Sprintf("%s of %s", human.Plural(s.Trials, "trial"), human.Plural(s.Shapes, "shape"))
-	switch c := r.Confirmation; {
-	case s.Shapes == 0:
-		return "no shape can run; name other GPUs, or other layouts with --also"
-	case s.Proven && r.Best == nil:
-		return fmt.Sprintf("proven: no fleet of up to %s passes", human.Plural(s.MaxGPUs, "GPU"))
-	case s.Proven && r.Best.Load != nil && r.Best.Load.Assumed != nil:
-		return "proven: nothing is cheaper on this traffic"
-	case s.Proven:
-		return "proven: nothing is cheaper on this trace"
-	case r.Best == nil:
-		return fmt.Sprintf("none found up to %s in %s; a higher --max-trials tries all", human.Plural(s.MaxGPUs, "GPU"), effort)
-	case c != nil && c.Replaced != nil:
-		return "the cheapest found that holds"
-	}
-	return "the cheapest found in " + effort + "; a higher --max-trials asks for the proof"
-}
-
-// addSearch says what was searched, and why shapes were excluded if no fleet passes.
-func (t *Table) addSearch(r *study.Recommendation) {
-	s := &r.Search
-	t.addText("search", describeSearch(r))
-	var names []string
-	for _, axis := range s.NotSearched {
-		names = append(names, study.ShortAxis(axis))
-	}
-	if names != nil {
-		t.addText("not searched", strings.Join(names, ", ")+"; --also adds an axis and keeps these")
-	}
-	if r.Best == nil {
-		t.addExclusions(s)
-	}
-}
-
-// addExclusions says why shapes cannot run.
-func (t *Table) addExclusions(s *study.Search) {
-	shown, label := 4, "excluded"
-	for _, e := range s.Excluded[:min(shown, len(s.Excluded))] {
-		t.addText(label, fmt.Sprintf("%s: %s", human.Plural(e.Shapes, "shape"), e.Reason))
-		label = ""
-	}
-	rest := 0
-	for _, e := range s.Excluded[min(shown, len(s.Excluded)):] {
-		rest += e.Shapes
-	}
-	if rest > 0 {
-		t.addText("", fmt.Sprintf("%d more for other reasons, which --json lists", rest))
 	}
 }
