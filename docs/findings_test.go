@@ -9,11 +9,13 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 var (
 	findingCode = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
-	codeCell    = regexp.MustCompile("(?m)^\\| (`[^|]+`) \\|")
+	codeCell    = regexp.MustCompile("(?m)^\\| (`[^|]+`) \\| (\\w*)")
 )
 
 // codeArgument returns the expression that gives a finding its code, if the node makes one: a
@@ -23,6 +25,8 @@ func codeArgument(node ast.Node) ast.Expr {
 	case *ast.CallExpr:
 		if name := lastName(n.Fun); (name == "Add" || name == "find") && len(n.Args) > 1 && isSentence(n.Args[1]) {
 			return n.Args[0]
+		} else if name == "AddAtMost" && len(n.Args) > 2 {
+			return n.Args[1]
 		}
 	case *ast.CompositeLit:
 		if lastName(n.Type) != "Finding" || len(n.Elts) == 0 {
@@ -111,6 +115,9 @@ func TestThePageOfFindingsHasTheCodesOfTheSource(t *testing.T) {
 	for _, row := range codeCell.FindAllStringSubmatch(page(t, "findings.md"), -1) {
 		for code := range strings.SplitSeq(strings.ReplaceAll(row[1], "`", ""), ", ") {
 			listed[code] = true
+			if weight, known := metrics.WeightOf(code); !known || string(weight) != row[2] {
+				t.Errorf("findings.md gives %s the weight %q, and metrics/finding.go %q (listed: %t)", code, row[2], weight, known)
+			}
 			if codes[code] == "" {
 				t.Errorf("findings.md lists %s, but no Add, find or Finding in the source has that code as a constant", code)
 			}
@@ -119,6 +126,19 @@ func TestThePageOfFindingsHasTheCodesOfTheSource(t *testing.T) {
 	for code, file := range codes {
 		if !listed[code] {
 			t.Errorf("%s: findings.md has no row for %s", file, code)
+		}
+	}
+}
+
+func TestEveryWeightIsThatOfACodeInTheSource(t *testing.T) {
+	codes := codesInSource(t)
+	rows := regexp.MustCompile(`(?m)^\t"(\w+)": +(?:Void|Caution|Note),$`).FindAllStringSubmatch(page(t, "../metrics/finding.go"), -1)
+	if len(rows) != len(codes) {
+		t.Errorf("%d weights for %d codes", len(rows), len(codes))
+	}
+	for _, row := range rows {
+		if codes[row[1]] == "" {
+			t.Errorf("metrics/finding.go weighs %s, which no finding has", row[1])
 		}
 	}
 }

@@ -45,6 +45,7 @@ func (d *Ideal) text(width int) string {
 			b.WriteString(strings.Join(lines, "\n") + "\n\n")
 		}
 	}
+	paragraph(d.Findings.Opening(width))
 	if d.System != "" {
 		paragraph(human.Wrap("As configured: "+d.System, width))
 	}
@@ -69,7 +70,7 @@ func (d *Ideal) text(width int) string {
 	paragraph(t.Lines(width))
 	paragraph(d.classLines(width))
 	paragraph(human.Wrap(d.Note, width))
-	paragraph(d.Findings.Wrap(width))
+	paragraph(d.Findings.Closing(width, "--json"))
 	return strings.TrimSuffix(b.String(), "\n")
 }
 

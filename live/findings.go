@@ -22,7 +22,8 @@ const fromJournal = "made from the journal: server metrics and routing decisions
 func (r *Replay) find(code, format string, args ...any) {
 	f := metrics.Finding{Code: code, Text: fmt.Sprintf(format, args...)}
 	if !r.findings.Has(code) {
-		r.findings, r.notes = append(r.findings, f), append(r.notes, f.Text)
+		r.findings.Join(f)
+		r.notes = append(r.notes, f.Text)
 	}
 }
 

@@ -50,12 +50,15 @@ func (r *Result) WriteText(w io.Writer) error {
 			}
 		}
 	}
+	width := screen.Within(w, metrics.TableWidth)
+	for _, line := range r.findings().Opening(width) {
+		fmt.Fprintln(&b, line)
+	}
 	if n > 1 {
 		fmt.Fprintf(&b, "repetition %d\n", n)
 	}
 	last := *r.Repetitions[n-1].Summary
 	last.Findings = nil // they follow with those of the other repetitions
-	width := screen.Within(w, metrics.TableWidth)
 	if err := metrics.WriteTable(screen.Writer{Out: &b, Width: width}, &last); err != nil {
 		return err
 	}
@@ -64,7 +67,7 @@ func (r *Result) WriteText(w io.Writer) error {
 	if v := r.Variation(); v != nil {
 		fmt.Fprintln(&b, v)
 	}
-	if lines := r.findings().Wrap(width); lines != nil {
+	if lines := r.findings().Closing(width, "--json"); lines != nil {
 		fmt.Fprintf(&b, "\n%s\n", strings.Join(lines, "\n"))
 	}
 	_, err := io.WriteString(w, b.String())

@@ -9,7 +9,7 @@ import (
 
 // findings adds the findings that follow from the rows alone, in simulations and on real servers.
 func (t *Tally) findings(s *Summary, uses []Use) {
-	s.Accounting.findings(t.measured.timed != nil, &s.Findings)
+	s.Accounting.findings(t.measured.timed != nil, t.setup.SLA != nil, &s.Findings)
 	for i, g := range t.groups {
 		if !t.setup.ClosedLoop {
 			g.overload.finding(&s.PerBucket[i], s.within(s.PerBucket[i].Name, ""), &s.Findings)
@@ -47,13 +47,19 @@ var remedies = map[Reason]string{
 }
 
 // findings adds the requests that the latencies leave out or that were cut short. A timed run has
-// a [Profile], which ends it on purpose.
-func (a *Accounting) findings(timed bool, found *Findings) {
+// a [Profile], which ends it on purpose. A run with a target counts lost requests as misses.
+func (a *Accounting) findings(timed, hasTarget bool, found *Findings) {
+	weightOfLost := func(lost int64) Weight {
+		if !hasTarget {
+			return Caution
+		}
+		return WeightOfShare(lost, a.Offered)
+	}
 	remedy := func(reasons map[Reason]int64) string {
 		return cmp.Or(remedies[byFrequency(reasons)[0]], "see the column reason in per_request.csv (--out)")
 	}
 	if reasons := a.Reasons[Rejected.String()]; a.Rejected > 0 && len(reasons) > 0 {
-		found.Add("rejected", "%d of %s were rejected%s, and the latencies cover only the others: %s.",
+		found.AddAtMost(weightOfLost(a.Rejected), "rejected", "%d of %s were rejected%s, and the latencies cover only the others: %s.",
 			a.Rejected, human.Plural(a.Offered, "request"), reasonList(reasons, a.Rejected), remedy(reasons))
 	}
 	lost, reasons := int64(0), map[Reason]int64{}
@@ -67,11 +73,11 @@ func (a *Accounting) findings(timed bool, found *Findings) {
 		}
 	}
 	if lost > 0 {
-		found.Add("not_completed", "%d of %s failed or did not finish%s, and the latencies cover only the others: %s.",
+		found.AddAtMost(weightOfLost(lost), "not_completed", "%d of %s failed or did not finish%s, and the latencies cover only the others: %s.",
 			lost, human.Plural(a.InTrace, "request"), reasonList(reasons, lost), remedy(reasons))
 	}
 	if n := a.Reasons[Completed.String()][ContextClipped]; n > 0 {
-		found.Add("clipped", "%d of %s were cut short at the context length, which makes them faster: raise engine.max_model_len.", n, human.Plural(a.Completed, "answer"))
+		found.AddAtMost(WeightOfShare(n, a.Completed), "clipped", "%d of %s were cut short at the context length, which makes them faster: raise engine.max_model_len.", n, human.Plural(a.Completed, "answer"))
 	}
 }
 

@@ -46,7 +46,7 @@ var reasons = []Reason{NoBucket, NeedsBlocks, NeedsBudget, EmptyPrompt, EmptyOut
 	UnknownTokens, OutsideVocabulary, Unsupported, ServerRefused, ServerError, Unreachable, BrokenStream, Stalled, TimedOut, ClientLimit}
 
 // InterruptedRun is the finding of a run that the user stopped.
-var InterruptedRun = Finding{Interrupted, "The run was interrupted, so its figures cover only a part of the trace; run it again."}
+var InterruptedRun = Finding{Code: Interrupted, Text: "The run was interrupted, so its figures cover only a part of the trace; run it again."}.weighed()
 
 // Reasons lists all reasons.
 func Reasons() []Reason { return slices.Clone(reasons) }

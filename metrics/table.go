@@ -19,20 +19,28 @@ const TableWidth = 80
 
 // WriteTable prints a summary within [TableWidth]: what ran, attainment and cost, then the latencies,
 // the other results, and last the findings.
-func WriteTable(w io.Writer, s *Summary) error { return WriteTableWith(w, s, nil, false) }
+func WriteTable(w io.Writer, s *Summary) error { return writeTable(w, s, nil, false, "--json") }
 
 // WriteTableWith is [WriteTable] with more labelled lines before the findings. verbose adds how the
 // figures came about.
 func WriteTableWith(w io.Writer, s *Summary, more [][2]string, verbose bool) error {
+	if verbose {
+		return writeTable(w, s, more, true, "")
+	}
+	return writeTable(w, s, more, false, "-v")
+}
+
+// writeTable prints a summary. notesIn is the source of [Findings.Closing].
+func writeTable(w io.Writer, s *Summary, more [][2]string, verbose bool, notesIn string) error {
 	below := slices.Concat(facts(s), s.Tasks.facts(), s.Logged.facts())
 	if verbose {
 		below = append(below, background(s)...)
 	}
 	width := screen.Within(w, TableWidth)
 	blocks := [][]string{
-		append(human.Wrap(textfile.EscapeControls(s.System), width), labelled(answer(s), width)...),
+		slices.Concat(s.Findings.Opening(width), human.Wrap(textfile.EscapeControls(s.System), width), labelled(answer(s), width)),
 		latencyTable(&s.Latencies, width), classTable(s, width), bucketLatencies(s, width), bucketShares(s.PerBucket, width), poolTable(s, width),
-		labelled(append(below, more...), width), s.Findings.Wrap(width),
+		labelled(append(below, more...), width), s.Findings.Closing(width, notesIn),
 	}
 	var texts []string
 	for _, lines := range blocks {

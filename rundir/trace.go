@@ -89,11 +89,18 @@ var notRequests = []string{"a row of totals", "child", "no requests", trace.Othe
 // whether the run starts tasks at their recorded times.
 func TraceFindings(t trace.Trace, timed bool) (found metrics.Findings) {
 	r := t.Report()
+	leftOut := 0
+	for _, l := range r.LeftOut {
+		if !slices.Contains(notRequests, l.Reason) {
+			leftOut += l.Rows
+		}
+	}
+	weight := metrics.WeightOfShare(leftOut, r.Rows) // many small reasons add up
 	for _, l := range r.LeftOut {
 		if l.Reason == trace.Duplicate || l.Reason == trace.ResponseCache || l.Reason == trace.WarmUp || l.Reason == trace.SumOfRows {
-			found.Add("not_requests", "%d of the trace's %s are no load on the servers (%s) and are left out: --rows plain keeps them.", l.Rows, human.Plural(r.Rows, "row"), l.Reason)
+			found.AddAtMost(weight, "not_requests", "%d of the trace's %s are no load on the servers (%s) and are left out: --rows plain keeps them.", l.Rows, human.Plural(r.Rows, "row"), l.Reason)
 		} else if !slices.Contains(notRequests, l.Reason) {
-			found.Add("rows_left_out", "%d of the trace's %s are left out (%s), so the load is lower than the file's: mend or remove them.", l.Rows, human.Plural(r.Rows, "row"), l.Reason)
+			found.AddAtMost(weight, "rows_left_out", "%d of the trace's %s are left out (%s), so the load is lower than the file's: mend or remove them.", l.Rows, human.Plural(r.Rows, "row"), l.Reason)
 		}
 	}
 	for _, note := range r.Notes {

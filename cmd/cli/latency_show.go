@@ -266,11 +266,12 @@ func parseCounts(flag, text string) (n, m int64, err error) {
 
 func (f *showFlags) print(out io.Writer, s *shown) error {
 	w := screen.Fit(out)
-	fmt.Fprintln(w, strings.Join(append([]string{s.Model, s.Predicts}, s.Expected...), "\n"))
+	width := screen.Within(w, screen.Standard)
+	fmt.Fprintln(w, strings.Join(slices.Concat(s.Findings.Opening(width), []string{s.Model, s.Predicts}, s.Expected), "\n"))
 	if s.Problem == "" {
 		fmt.Fprintf(w, "memory: %s\n", predict.Explain(s.Memory, s.blockSize))
 	}
-	for _, line := range s.Findings.Wrap(screen.Within(w, screen.Standard)) {
+	for _, line := range s.Findings.Closing(width, "--json") {
 		fmt.Fprintln(w, line)
 	}
 	if len(s.Passes) == 1 {

@@ -110,7 +110,7 @@ func (f *reportFlags) run(cmd *cobra.Command, args []string) error {
 	f.explainMiss(cmd, rep)
 	printed := func(w io.Writer) error {
 		printer := compareFlags{json: f.format == benchmarkReport, md: f.format == "md"}
-		return printer.print(w, benchmark, rep.Tables()...)
+		return printer.print(w, benchmark, append(rep.Tables(), reports.Table{NotesIn: "--html"})...)
 	}
 	if err := cmp.Or(files.Add(f.html, rep.WriteHTML), files.Add(f.out, printed)); err != nil {
 		return err

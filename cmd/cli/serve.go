@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/serve"
 	"github.com/reprise-sim/reprise/simulate"
 	"github.com/reprise-sim/reprise/tokenize"
@@ -186,7 +187,8 @@ func (f *serveFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	if !f.quiet {
 		remark(cmd.ErrOrStderr(), c.Rederived()...)
-		for _, line := range v.Findings().Lines() {
+		found := v.Findings()
+		for _, line := range append(found.Opening(metrics.TableWidth), found.Closing(metrics.TableWidth, "")...) {
 			fmt.Fprintln(cmd.ErrOrStderr(), line)
 		}
 		remark(cmd.ErrOrStderr(), fmt.Sprintf("serving %s on http://%s (Ctrl-C to end)", f.model, listener.Addr()))

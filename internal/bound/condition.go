@@ -75,16 +75,27 @@ type Condition struct {
 	term
 	figure
 	limit float64
+	code  string // of a finding whose presence is the condition
 }
 
-// ParseConditions parses conditions like "p99_ttft>800ms,attainment<99%".
+var findingCode = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
+
+// ParseConditions parses conditions like "p99_ttft>800ms,attainment<99%,overload". A single word that
+// names no figure is taken for the code of a finding.
 func ParseConditions(list string) ([]Condition, error) {
-	all, err := terms(list, "p99_ttft>800ms")
-	if err != nil {
-		return nil, err
-	}
 	var conditions []Condition
-	for _, t := range all {
+	for text := range strings.SplitSeq(list, ",") {
+		word := strings.ToLower(strings.TrimSpace(text))
+		_, isFigure := figureNamed(word)
+		if findingCode.MatchString(word) && (!isFigure || word == "rejected") { // rejected is both
+			conditions = append(conditions, Condition{term: term{text: word}, code: word})
+			continue
+		}
+		parsed, err := terms(text, "p99_ttft>800ms")
+		if err != nil {
+			return nil, err
+		}
+		t := parsed[0]
 		f, known := figureNamed(t.name)
 		if !known {
 			return nil, fmt.Errorf("%q: want mean, max, p50, p75, p90, p95 or p99 of ttft, tpot, itl, e2e or makespan, such as p99_ttft, or one of %s",
@@ -100,12 +111,15 @@ func ParseConditions(list string) ([]Condition, error) {
 		if err != nil {
 			return nil, err
 		}
-		conditions = append(conditions, Condition{t, f, limit})
+		conditions = append(conditions, Condition{term: t, figure: f, limit: limit})
 	}
 	return conditions, nil
 }
 
 func (c Condition) String() string { return c.text }
+
+// Code returns the code of the finding that the condition asks for, or "" for a comparison.
+func (c Condition) Code() string { return c.code }
 
 // NeedsSLO reports whether the figure exists only in a run with latency targets.
 func (c Condition) NeedsSLO() bool {
@@ -140,6 +154,9 @@ type run struct {
 
 // check says why the condition holds, or returns "".
 func (c Condition) check(r *run) string {
+	if c.code != "" {
+		return r.Get(`findings.#(code=="` + c.code + `").text`).Str
+	}
 	if why := c.checkClasses(r); why != "" {
 		return why
 	}

@@ -79,7 +79,7 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 		summary.Findings.Add("times_in_doubt", "In the log, %s.", doubt.Text)
 	}
 	if untimed > 0 {
-		summary.Findings.Add("untimed_requests", "%d of the log's %d requests have no measured time, so its latencies cover only the others.", untimed, calls)
+		summary.Findings.AddAtMost(metrics.WeightOfShare(untimed, calls), "untimed_requests", "%d of the log's %d requests have no measured time, so its latencies cover only the others.", untimed, calls)
 	}
 	return summary, nil
 }

@@ -76,7 +76,7 @@ func (s *search) raiseLoad(ctx context.Context, best *outcome, a *Answer) (found
 		}
 		if why := untried(t, target); why != nil {
 			for _, f := range why {
-				found.Add(f.Code, "With %d %% more traffic: %s", percent-100, f.Text)
+				found.Join(f.Reworded("With %d %% more traffic: %s", percent-100, f.Text).AtMost(metrics.Caution))
 			}
 			if len(a.Loads) == 1 {
 				a.Headroom, a.Loads = nil, []study.Load{}

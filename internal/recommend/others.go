@@ -205,7 +205,7 @@ func (s *search) baseline(ctx context.Context, _ *outcome, a *Answer) (found met
 	}
 	for _, f := range o.Findings() {
 		if f.Code == "would_not_start" {
-			found.Add(f.Code, "Today's deployment: %s", f.Text)
+			found.Join(f.Reworded("Today's deployment: %s", f.Text).AtMost(metrics.Caution))
 		}
 	}
 	found.Join(s.baselineFindings(o.point)...)

@@ -127,7 +127,11 @@ func (s *service) runFindings(summary *metrics.Summary, t trace.Trace) {
 			found.Add("instant_startup", "Scaling started %s in no time, while real ones load for a minute or more: set cluster.scaling.startup_ms.", human.Plural(started, "instance"))
 		}
 		if clamped := sharesOf(p.Model, s.sources)[latency.Clamped.String()]; clamped >= 0.05 {
-			found.Add("outside_measurements", "About %.0f %% of the pass time lies outside what the latency model has measured: measure such passes too, or name the GPU and the model.", 10*math.Ceil(10*clamped))
+			weight := metrics.Caution
+			if clamped < 0.2 {
+				weight = metrics.Note
+			}
+			found.AddAtMost(weight, "outside_measurements", "About %.0f %% of the pass time lies outside what the latency model has measured: measure such passes too, or name the GPU and the model.", 10*math.Ceil(10*clamped))
 		}
 		if names := withoutTable(p.Model, s.sources); names != nil {
 			found.Add("without_table", "The operator tables do not cover %s in some passes, so an uncalibrated formula priced that: measure it too, or set latency.outside=error to stop at such a pass.", strings.Join(names, ", "))

@@ -179,7 +179,7 @@ func gather(results *study.Results) (found metrics.Findings) {
 		var seen []*kind
 		for _, f := range rowFindings(&results.Rows[i], results.Target) {
 			at := slices.IndexFunc(kinds, func(k *kind) bool {
-				return k.Finding == f || k.Code == f.Code && k.row != i && f.Code != "no_effect" && !slices.Contains(seen, k)
+				return k.Finding == f || k.Code == f.Code && k.Weight == f.Weight && k.row != i && f.Code != "no_effect" && !slices.Contains(seen, k)
 			})
 			if at < 0 {
 				at, kinds = len(kinds), append(kinds, &kind{Finding: f, row: i, alike: true})
@@ -189,14 +189,17 @@ func gather(results *study.Results) (found metrics.Findings) {
 		}
 	}
 	for _, k := range kinds {
+		if k.trials < ran {
+			k.Finding = k.AtMost(metrics.Caution) // the other rows are answers
+		}
 		switch where := study.PointName(results.Axes, func(i int) string { return results.Rows[k.row].Labels[i] }); {
 		case k.Code == "overload":
 		case k.alike && k.trials == ran:
 			found.Join(k.Finding)
 		case k.trials == 1:
-			found.Add(k.Code, "With %s: %s", where, k.Text)
+			found.Join(k.Reworded("With %s: %s", where, k.Text))
 		default:
-			found.Add(k.Code, "With %s, and in %s: %s", where, human.Plural(k.trials-1, "other trial"), k.Text)
+			found.Join(k.Reworded("With %s, and in %s: %s", where, human.Plural(k.trials-1, "other trial"), k.Text))
 		}
 	}
 	return found

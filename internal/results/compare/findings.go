@@ -20,7 +20,7 @@ func FindingsOf(side []*runs.Run) (all metrics.Findings) {
 	for _, r := range side {
 		earlier := all
 		for _, f := range r.Findings() {
-			if earlier.Has(f.Code) {
+			if earlier.Of(f.Weight).Has(f.Code) {
 				continue
 			}
 			if !slices.ContainsFunc(side, func(other *runs.Run) bool { return !slices.Contains(other.Findings(), f) }) {
@@ -28,7 +28,7 @@ func FindingsOf(side []*runs.Run) (all metrics.Findings) {
 				continue
 			}
 			with := slices.DeleteFunc(slices.Clone(side), func(other *runs.Run) bool { return !other.Findings().Has(f.Code) })
-			all.Add(f.Code, "%s Found in %d of %d runs, first in %s.", f.Text, len(with), len(side), r.Name)
+			all.Join(f.Reworded("%s Found in %d of %d runs, first in %s.", f.Text, len(with), len(side), r.Name))
 		}
 	}
 	return all

@@ -38,14 +38,14 @@ func Comparison(r *compare.Result, all bool) []Table {
 func findingsOf(r *compare.Result) (all metrics.Findings) {
 	for _, f := range r.Base.Findings {
 		if slices.Contains(r.New.Findings, f) {
-			all.Add(f.Code, "both: %s", f.Text)
+			all.Join(f.Reworded("both: %s", f.Text))
 		} else {
-			all.Add(f.Code, "base: %s", f.Text)
+			all.Join(f.Reworded("base: %s", f.Text))
 		}
 	}
 	for _, f := range r.New.Findings {
 		if !slices.Contains(r.Base.Findings, f) {
-			all.Add(f.Code, "new: %s", f.Text)
+			all.Join(f.Reworded("new: %s", f.Text))
 		}
 	}
 	all.Join(r.Findings...)

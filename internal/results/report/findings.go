@@ -51,7 +51,7 @@ func attribute(sources []findingSource) (all metrics.Findings) {
 				names[i] = appendNew(names[i], s.name)
 				continue
 			}
-			i := slices.IndexFunc(all, func(other metrics.Finding) bool { return other.Code == f.Code })
+			i := slices.IndexFunc(all, func(other metrics.Finding) bool { return other.Code == f.Code && other.Weight == f.Weight })
 			if len(sources) > mostInFull && i >= 0 && !slices.Contains(names[i], s.name) {
 				alike[i] = appendNew(alike[i], s.name)
 				continue
@@ -62,6 +62,9 @@ func attribute(sources []findingSource) (all metrics.Findings) {
 		}
 	}
 	for i, f := range all {
+		if ofFew := len(sources) > 2 && len(names[i])+len(alike[i]) < len(sources); ofFew {
+			all[i] = f.AtMost(metrics.Caution) // the other systems can still be compared
+		}
 		switch {
 		case len(sources) == 1:
 		case len(names[i]) == len(sources):

@@ -2,6 +2,7 @@ package report
 
 import (
 	"strconv"
+	"strings"
 
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
@@ -62,6 +63,11 @@ func legendKey(colour string, label ...g.Node) g.Node {
 
 func htmlFinding(f metrics.Finding) g.Node {
 	return h.P(h.Class("warning"), g.Text(f.Text+" "), h.Code(g.Text(f.Code)))
+}
+
+// htmlNotes folds routine findings into one block under their codes.
+func htmlNotes(notes metrics.Findings) g.Node {
+	return g.If(notes != nil, h.Details(h.ID("notes"), h.Summary(g.Text("Notes: "+strings.Join(notes.Codes(), ", "))), g.Map(notes, htmlFinding)))
 }
 
 func htmlTable(t Table) g.Node {

@@ -23,7 +23,7 @@ type opening struct {
 	tiles       []tile
 	cards       []card
 	table       *Table // in place of many cards
-	first       g.Node // a section that says more than the findings, and so comes before them
+	first       g.Node // a section that says more than the notes, and so comes before them
 	findings    metrics.Findings
 }
 
@@ -45,17 +45,55 @@ type card struct {
 
 // render lays the opening out. controls go beside the title.
 func (o *opening) render(controls ...g.Node) g.Node {
+	o = o.weighed()
 	return g.Group{
 		h.Header(h.Div(paragraph("origin", o.origin), h.H1(g.Text(o.title)), paragraph("lead", o.lead)), g.Group(controls)),
 		h.Div(h.ID("answer"), h.Class(o.answer.style), h.Strong(g.Text(o.answer.headline)),
 			g.Map(o.answer.reasons, func(text string) g.Node { return paragraph("reason", text) })),
+		g.Map(o.findings.Of(metrics.Caution), htmlFinding),
 		o.remedies,
 		g.If(o.tiles != nil, h.Div(h.Class("tiles"), g.Map(o.tiles, tile.render))),
 		g.If(o.cards != nil, h.Div(h.Class("cards"), g.Map(o.cards, card.render))),
 		g.Iff(o.table != nil, func() g.Node { return htmlTable(*o.table) }),
 		o.first,
-		g.Map(o.findings, htmlFinding),
+		htmlNotes(o.findings.Of(metrics.Note)),
 	}
+}
+
+// weighed returns the opening as its findings allow it. A caution takes the green from the headline.
+// A void takes the place of the answer, and the green from every tile.
+func (o opening) weighed() *opening {
+	if o.answer.style == good && o.findings.Of(metrics.Caution) != nil {
+		o.answer.style = ""
+	}
+	voids := o.findings.Of(metrics.Void)
+	if voids == nil {
+		return &o
+	}
+	var texts []string
+	for _, f := range voids {
+		texts = append(texts, f.Text+" ["+f.Code+"]")
+	}
+	o.answer = answer{headline: texts[0], style: bad, reasons: texts[1:]}
+	o.tiles = withoutPraise(o.tiles)
+	o.cards = slices.Clone(o.cards)
+	for i := range o.cards {
+		o.cards[i].tiles = withoutPraise(o.cards[i].tiles)
+	}
+	return &o
+}
+
+// passMark follows a figure that meets its target.
+const passMark = " ✓"
+
+func withoutPraise(tiles []tile) []tile {
+	tiles = slices.Clone(tiles)
+	for i, t := range tiles {
+		if t.style == good {
+			tiles[i] = tile{value: strings.TrimSuffix(t.value, passMark), name: t.name, remark: t.remark}
+		}
+	}
+	return tiles
 }
 
 func (t tile) render() g.Node {
@@ -170,7 +208,7 @@ func costTile(usdPerHour, usdPerMillion, gpus float64) tile {
 
 func attainmentTile(share *float64, met bool) tile {
 	if met {
-		return tile{value: attained(share) + " ✓", name: "within the target", style: good}
+		return tile{value: attained(share) + passMark, name: "within the target", style: good}
 	}
 	return tile{value: attained(share) + " ✗", name: "within the target", style: bad}
 }

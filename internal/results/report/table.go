@@ -23,7 +23,17 @@ type Table struct {
 	Note  string
 	Run   int // 1-based run that it describes; 0 for all
 
-	Findings metrics.Findings // shown before everything else
+	Findings metrics.Findings // each format places them by their weights
+	NotesIn  string           // where the texts of the notes are, if not in --json
+}
+
+// findingsIn returns the findings of all tables, and where the texts of their notes are.
+func findingsIn(tables []Table) (all metrics.Findings, notesIn string) {
+	for _, t := range tables {
+		all.Join(t.Findings...)
+		notesIn = cmp.Or(notesIn, t.NotesIn)
+	}
+	return all, cmp.Or(notesIn, "--json")
 }
 
 // Cell is a cell of a table.
@@ -73,9 +83,17 @@ func escapeMarkdown(s string) string {
 // WriteMarkdown prints tables for a pull request.
 func WriteMarkdown(w io.Writer, tables []Table) error {
 	var blocks []string
+	found, _ := findingsIn(tables)
+	for _, f := range found.Of(metrics.Void) {
+		blocks = append(blocks, "**"+markdownFinding(f)+"**\n")
+	}
 	for _, t := range tables {
-		for _, f := range t.Findings {
-			blocks = append(blocks, "> **Finding:** "+escapeMarkdown(f.Text+" ["+f.Code+"]")+"\n")
+		cautions := ""
+		for _, f := range t.Findings.Of(metrics.Caution) {
+			cautions += "- **Caution:** " + markdownFinding(f) + "\n"
+		}
+		if cautions != "" {
+			blocks = append(blocks, cautions)
 		}
 		if t.Title != "" {
 			blocks = append(blocks, "**"+escapeMarkdown(t.Title)+"**\n")
@@ -87,9 +105,14 @@ func WriteMarkdown(w io.Writer, tables []Table) error {
 			blocks = append(blocks, escapeMarkdown(t.Note)+"\n")
 		}
 	}
+	if notes := found.Of(metrics.Note); notes != nil {
+		blocks = append(blocks, "Notes: "+escapeMarkdown(strings.Join(notes.Codes(), ", "))+"\n")
+	}
 	_, err := io.WriteString(w, strings.Join(blocks, "\n"))
 	return err
 }
+
+func markdownFinding(f metrics.Finding) string { return escapeMarkdown(f.Text + " [" + f.Code + "]") }
 
 func (t *Table) markdown() string {
 	var b strings.Builder

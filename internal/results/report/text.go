@@ -12,7 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/screen"
 )
 
-// WriteText prints tables within the width of the screen. Colour marks verdicts only.
+// WriteText prints tables within the width of the screen, between the voids and the other findings
+// of all tables. Colour marks verdicts only.
 func WriteText(w io.Writer, tables []Table, colour bool) error {
 	var blocks []string
 	width := cmp.Or(screen.Width(w), screen.Standard)
@@ -21,7 +22,11 @@ func WriteText(w io.Writer, tables []Table, colour bool) error {
 			blocks = append(blocks, strings.Join(lines, "\n")+"\n")
 		}
 	}
-	_, err := io.WriteString(w, strings.Join(blocks, "\n"))
+	found, notesIn := findingsIn(tables)
+	if lines := found.Closing(width, notesIn); lines != nil {
+		blocks = append(blocks, strings.Join(lines, "\n")+"\n")
+	}
+	_, err := io.WriteString(w, strings.Join(append(found.Opening(width), strings.Join(blocks, "\n")), "\n"))
 	return err
 }
 
@@ -33,7 +38,7 @@ func (t *Table) lines(width int, colour bool) []string {
 		grid.Rows = append(grid.Rows, onScreen(row))
 	}
 	wrap := func(text string) []string { return human.Wrap(textfile.Printable(text), width) }
-	return slices.Concat(t.Findings.Wrap(width), wrap(t.Title), grid.Lines(width), wrap(t.Note))
+	return slices.Concat(wrap(t.Title), grid.Lines(width), wrap(t.Note))
 }
 
 func onScreen(row []Cell) (shown []screen.Cell) {
