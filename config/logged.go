@@ -43,7 +43,7 @@ func (s *Simulation) describeLog(summary *metrics.Summary) {
 		return
 	}
 	open := *summary.Logged
-	if !slices.ContainsFunc(summary.Deployments, func(d metrics.Deployment) bool { return d.Correction == 0 }) {
+	if !slices.ContainsFunc(summary.Deployments, func(d metrics.Deployment) bool { return d.Correction == 0 || d.CorrectionAssumed }) {
 		open.TTFT = nil // another fit would not change it
 	}
 	if open.Differs() {

@@ -20,4 +20,6 @@ type Deployment struct {
 	Router    string `json:"router"`
 
 	Correction float64 `json:"correction,omitempty"` // the factor on its passes from reprise fit; 0 if none applies
+	// CorrectionAssumed is set if that factor was measured on another GPU or engine.
+	CorrectionAssumed bool `json:"correction_assumed,omitempty"`
 }

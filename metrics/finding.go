@@ -203,6 +203,7 @@ var weights = map[string]Weight{
 	"empty_window":            Void,
 	"expert_ids":              Note,
 	"few_tasks":               Caution,
+	"fit_assumed":             Caution,
 	"fit_not_applied":         Caution,
 	"forcing_changes_routing": Caution,
 	"fragile":                 Caution,

@@ -44,7 +44,7 @@ func newFit() *cobra.Command {
 		Long: `With --requests and a request log that has TTFT or total latency, or a result of vllm bench serve, SGLang,
 guidellm or AIPerf, fit one factor on all passes and one time per request. Describe the measured servers as
 for simulate; a log also needs --instances. Without --out this is only a check. The correction applies to the
-same GPU, model and engine at any load, size, router, layout and format.
+same model at any load, size, router, layout and format. Other GPUs and engines are assumed to be as far off.
 
 With --requests and folders of runs, each RUN is a load point, and Reprise simulates it again until the median
 TTFT and TPOT match. A replay needs --config, which describes its servers and its trace.

@@ -161,10 +161,11 @@ func TestACorrectionCarriesAsFarAsItsEvidence(t *testing.T) {
 	o := mustCorrect(t, logOf(t, requests, "ttft_ms", "latency_ms"), small())
 	log, fitted := logOf(t, requests), fittedBy(t, o)
 	same := []string{fmt.Sprint("latency.speedup=", 1/o.Card.Weights[0]), fmt.Sprint("latency.request_us=", o.Card.Requests.RequestUs)}
+	const assumed = "that of the roofline"
 	for change, wantRange := range map[string]string{
 		"cluster.num_instances=2": "another load", "latency.model_name=meta-llama/Llama-3.1-8B-Instruct": "another load",
 		"engine.tensor_parallel_size=2": "another layout", "latency.weights=fp8": "another layout",
-		"latency.gpu=h200-sxm": "", "latency.model_name=qwen3-8b": "", "engine.backend=sglang": "", "latency.engine=vllm-0.12": "",
+		"latency.gpu=h200-sxm": assumed, "engine.backend=sglang": assumed, "latency.engine=vllm-0.12": assumed, "latency.model_name=qwen3-8b": "",
 	} {
 		applies, equivalent := wantRange != "", small(change)
 		if applies {
@@ -175,8 +176,9 @@ func TestACorrectionCarriesAsFarAsItsEvidence(t *testing.T) {
 		if !near(g.TPOT.Mean, w.TPOT.Mean, 1e-3) || !near(g.TTFT.Mean, w.TTFT.Mean, 1e-3) || got.Findings.Has("fit_not_applied") == applies {
 			t.Errorf("%s: TPOT %v and TTFT %v, want %v and %v; %v", change, g.TPOT.Mean, g.TTFT.Mean, w.TPOT.Mean, w.TTFT.Mean, got.Findings)
 		}
-		if e := got.Info.Expected; applies && !strings.Contains(e[0], wantRange) || !applies && !slices.Equal(e, want.Info.Expected) {
-			t.Errorf("%s: expect %q", change, e)
+		e, narrowed := got.Info.Expected, applies && wantRange != assumed
+		if narrowed != strings.Contains(e[0], "corrected by") || narrowed && !strings.Contains(e[0], wantRange) || got.Findings.Has("fit_assumed") != (wantRange == assumed) {
+			t.Errorf("%s: expect %q; %v", change, e, got.Findings)
 		}
 	}
 }
@@ -193,7 +195,7 @@ func TestAWrongDescriptionIsTold(t *testing.T) {
 		t.Errorf("a factor of 3: %v", err)
 	}
 	o = mustCorrect(t, slow, small("latency.speedup=0.35"))
-	for _, restated := range [][]string{nil, {"latency.speedup=0.35"}} {
+	for _, restated := range [][]string{nil, {"latency.speedup=0.35"}, {"latency.gpu=h800"}} {
 		l := simulate(t, slow, nil, append(small(restated...), fittedBy(t, o)...)...).Summary.Logged
 		if !near(l.TPOT.SimulatedMs, l.TPOT.MeasuredMs, 0.02) {
 			t.Errorf("a stated speed-up, with %v: %+v", restated, l.TPOT)

@@ -83,13 +83,13 @@ func supply(b *config.Base, values []keyValue) (*config.Base, error) {
 	return b.With(supplied...)
 }
 
-// uncorrected names the shapes of the search to which the correction does not apply. They compete with
-// the others although their times are less certain.
+// uncorrected names the shapes of the search for which the correction is only assumed, or to which it
+// does not apply, and repeats the doubts of its fit.
 func (sp *space) uncorrected() (found metrics.Findings) {
 	seen := map[*run.Pool]bool{}
 	for _, h := range sp.shapes {
 		for _, p := range h.pools {
-			if !seen[p] && !p.Corrected() {
+			if !seen[p] {
 				found.Join(p.CorrectionFindings()...)
 			}
 			seen[p] = true
@@ -98,7 +98,8 @@ func (sp *space) uncorrected() (found metrics.Findings) {
 	return found
 }
 
-// Uncorrected reports whether a correction was given, but does not apply to the best fleet.
+// Uncorrected reports whether a correction was given, but was not measured on the GPU, model and engine
+// of the best fleet.
 func (a *Answer) Uncorrected() bool {
-	return a.trial != nil && a.trial.Findings().Has("fit_not_applied")
+	return a.trial != nil && (a.trial.Findings().Has("fit_not_applied") || a.trial.Findings().Has("fit_assumed"))
 }

@@ -20,7 +20,7 @@ func (p *Plan) Deployments() (list []metrics.Deployment) {
 			Name: pool.Name, Instances: pool.Instances, Model: pool.ModelName(), GPU: pool.GPUName(),
 			TensorParallel: l.TP, DataParallel: l.DP, PipelineParallel: l.PP, ExpertParallel: l.ExpertEP, DecodeContextParallel: pool.Server().DecodeContextParallel, Layout: l.String(),
 			Rules: pool.Engine.Rules, Blocks: pool.Engine.NumGPUBlocks, BlockSize: pool.Engine.BlockSize, Router: pool.Router.Mode,
-			Correction: pool.correctionFactor(),
+			Correction: pool.correctionFactor(), CorrectionAssumed: pool.Corrected() && pool.Correction().Assumed,
 		})
 	}
 	if len(list) == 1 { // as with a single bucket

@@ -1,11 +1,9 @@
 package run
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/calibration"
-	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -64,7 +62,7 @@ func deployments(plan *Plan, prompt int64) (list []checked) {
 		}
 		d := checked{Deployment: s.Describe(min(prompt, int64(plan.Buckets[p.Bucket].Max)))}
 		d.Traits |= plan.Traits(p)
-		if c := p.Correction(); c != nil && c.Applies && c.MeasuresDecodes() {
+		if c := p.Correction(); c != nil && c.Applies && !c.Assumed && c.MeasuresDecodes() {
 			d.corrected = true
 			d.carried = c.Carried || p.Role != metrics.Aggregated
 		}
@@ -92,39 +90,4 @@ func widest(list []checked, figure string) (widest calibration.Range) {
 		}
 	}
 	return widest
-}
-
-// CorrectionFindings says where a pool's correction does not apply, and repeats the doubts of its fit
-// where it does.
-func (p *Pool) CorrectionFindings() (found metrics.Findings) {
-	c := p.Correction()
-	switch {
-	case c == nil:
-	case !c.Applies:
-		found.Add("fit_not_applied", "%s corrects only %s, so the times of %s on %s under %s are not corrected: measure that too, or allow for the wider error.",
-			c.File, c.For, p.ModelName(), p.GPUName(), cmp.Or(p.Latency.Engine, p.Engine.Backend))
-	case slices.ContainsFunc(c.Card.Findings, func(f fit.Finding) bool { return f.Code == "description_in_doubt" }):
-		found.Add("description_in_doubt", "The fit of %s doubted the description of the measured servers, and its factor of %.2f may hide that mistake: see the findings in that file.", c.File, c.Card.Weights[0])
-	}
-	return found
-}
-
-// describeCorrection says whether the pool's times are corrected. It is "" without a correction.
-func (p *Pool) describeCorrection() string {
-	c := p.Correction()
-	switch {
-	case c == nil:
-		return ""
-	case !c.Applies:
-		return "not corrected"
-	}
-	return "corrected by " + c.File
-}
-
-// correctionFactor returns the factor on the pool's passes, or 0 if it has none.
-func (p *Pool) correctionFactor() float64 {
-	if !p.Corrected() {
-		return 0
-	}
-	return p.Correction().Card.Weights[0]
 }

@@ -62,8 +62,9 @@ func (l *Loader) CorrectionOf(s latency.Settings) *fit.Card {
 }
 
 // Correction is a fit of one factor to a user's measurements, as it bears on one deployment. The factor
-// carries to other loads, layouts and number formats, but not to another GPU, model or engine: on 1,810
-// published runs it made those no better (docs/calibrate.md).
+// carries to other loads, layouts and number formats, but not to another model. It makes the times of
+// another GPU or engine no better and no worse (docs/calibrate.md), and applies to them so that the fleets
+// of a comparison are treated alike.
 type Correction struct {
 	Card *fit.Card
 	File string // its name, without the folder
@@ -71,6 +72,7 @@ type Correction struct {
 
 	Applies bool
 	Carried bool // it was measured with another layout, number format or way of drafting
+	Assumed bool // it applies, but was measured on another GPU or engine
 }
 
 // Correction returns how the correction that s names bears on a deployment. It is nil if s names none,
@@ -96,11 +98,15 @@ func (l *Loader) Correction(s latency.Settings, d latency.Deployment) *Correctio
 	c.For = fmt.Sprintf("%s on %s under %s", was.ModelName, was.GPU, presetOf(was, server))
 	measuredGPU, measured, err := l.place(was, server)
 	if err != nil {
+		model, err := l.Model(was.ModelName)
+		c.Applies = err == nil && model.SameShape(spread.Model)
+		c.Assumed = c.Applies
 		return c
 	}
 	c.For = fmt.Sprintf("%s on %s under %s", measured.Model.Name, measuredGPU.Name, presetOf(was, server))
 	sameEngine := server.Backend == d.Backend && presetOf(was, server) == presetOf(s, d)
-	c.Applies = sameEngine && measuredGPU.Name == gpu.Name && measured.Model.SameShape(spread.Model)
+	c.Applies = measured.Model.SameShape(spread.Model)
+	c.Assumed = c.Applies && !(sameEngine && measuredGPU.Name == gpu.Name)
 	c.Carried = measured.Layout != spread.Layout || measured.Weights != spread.Weights || measured.Cache != spread.Cache || server.Draft != d.Draft
 	return c
 }
@@ -173,10 +179,11 @@ func (m corrected) Predicts() string {
 	return fmt.Sprintf("%s; all passes take %.3g times as long, as fitted to %s", m.Model.Predicts(), m.factor, m.by.Card.Data)
 }
 
-// Expect implements [latency.Ranged]. TTFT keeps the range of the roofline.
+// Expect implements [latency.Ranged]. TTFT keeps the range of the roofline, and so does the TPOT of a GPU
+// or engine that was not measured.
 func (m corrected) Expect(prompt int64, tpotMs, ttftMs float64) []string {
 	lines := m.Model.Expect(prompt, tpotMs, ttftMs)
-	if !m.by.MeasuresDecodes() {
+	if m.by.Assumed || !m.by.MeasuresDecodes() {
 		return lines
 	}
 	return append([]string{calibration.Corrected(m.by.Carried).Expect(tpotMs)}, lines[min(1, len(lines)):]...)

@@ -157,7 +157,9 @@ func describeSettings(f *study.Fleet) string {
 	if text := plainSettings(f); text != "" {
 		parts = append(parts, text)
 	}
-	if isCorrected(f) {
+	if slices.ContainsFunc(f.Deployments, func(d metrics.Deployment) bool { return d.CorrectionAssumed }) {
+		parts = append(parts, "times assumed to be off as much as those that you measured")
+	} else if isCorrected(f) {
 		parts = append(parts, "times corrected by your measurements")
 	}
 	return strings.Join(parts, ", ")

@@ -1,0 +1,66 @@
+package run
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// fitDoubts are the findings of a fit that bear on every run with its correction.
+var fitDoubts = []string{"description_in_doubt", "times_in_doubt", "reuse_differs", "ttft_unexplained", "thin_evidence"}
+
+// CorrectionFindings says where a pool's correction does not apply or is only assumed, and repeats the
+// first doubt of each kind that its fit had.
+func (p *Pool) CorrectionFindings() (found metrics.Findings) {
+	c := p.Correction()
+	if c == nil {
+		return nil
+	}
+	if !c.Applies {
+		found.Add("fit_not_applied", "%s corrects only %s, so the times of %s on %s under %s are not corrected: measure that too, or allow for the wider error.",
+			c.File, c.For, p.ModelName(), p.GPUName(), cmp.Or(p.Latency.Engine, p.Engine.Backend))
+		return found
+	}
+	if c.Assumed {
+		found.Add("fit_assumed", "%s measured %s. Other GPUs and engines are assumed to be as much %s than predicted, and keep their wider range: measure the one that you choose.",
+			c.File, c.For, direction(c))
+	}
+	for _, f := range c.Card.Findings {
+		if slices.Contains(fitDoubts, f.Code) && !found.Has(f.Code) {
+			found.Add(f.Code, "The fit of %s, with its factor of %.2f, is in doubt. %s", c.File, c.Card.Weights[0], f.Text)
+		}
+	}
+	return found
+}
+
+// direction says how the measured servers differ from the prediction, with the speed-up that their fit stated.
+func direction(c *predict.Correction) string {
+	if c.Card.Weights[0] < cmp.Or(c.Card.Settings.Speedup, 1) {
+		return "faster"
+	}
+	return "slower"
+}
+
+// describeCorrection says whether the pool's times are corrected. It is "" without a correction.
+func (p *Pool) describeCorrection() string {
+	c := p.Correction()
+	switch {
+	case c == nil:
+		return ""
+	case !c.Applies:
+		return "not corrected"
+	case c.Assumed:
+		return "assumed to be as much " + direction(c) + " as in " + c.File
+	}
+	return "corrected by " + c.File
+}
+
+// correctionFactor returns the factor on the pool's passes, or 0 if it has none.
+func (p *Pool) correctionFactor() float64 {
+	if !p.Corrected() {
+		return 0
+	}
+	return p.Correction().Card.Weights[0]
+}
