@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/run/output"
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -20,10 +21,14 @@ func (c *Config) Plan() *run.Plan {
 		Tasks: c.Output.Tasks, Output: output.Settings{Settings: c.Output.Settings, Passes: c.Output.Passes, Trace: c.Output.Trace},
 		Findings: c.findings(), Program: c.program, ProgramKeys: c.Policy,
 	}
-	for _, p := range pools {
+	for i, p := range pools {
+		d := p.deployment().For(run.Use(p.job, &k.Cache))
+		if p.job == metrics.DecodePool {
+			d = d.After(plan.Pools[i-1].Deployment)
+		}
 		plan.Pools = append(plan.Pools, run.Pool{
 			Name: p.name, Bucket: p.bucket, Role: p.job, Instances: p.size,
-			Deployment: *p.deployment(),
+			Deployment: d,
 			Router:     p.Cluster.Router, Scaling: fleet.Scaling(p.Cluster.Scaling), USDPerGPUHour: p.Cluster.USDPerGPUHour,
 		})
 	}

@@ -16,12 +16,6 @@ import (
 // cached tokens among them.
 const DCPKey = "engine.decode_context_parallel_size"
 
-// Use is what a pool's servers do besides serving. It narrows the DCP sizes with which they start.
-type Use struct {
-	HandOff bool // it is a prefill or a decode pool
-	Host    bool // it keeps KV in host memory or a store
-}
-
 // Stated returns the engine settings with the block size as the user and the server's flags state it:
 // the tokens of a block on one GPU. In the field Engine a block spans the tokens of all DCP shards.
 func (d *Deployment) Stated() engine.Settings {
@@ -187,15 +181,23 @@ func (d *Deployment) CheckHandOff(decode *Deployment) error {
 	return &setting.Error{Field: DCPKey, Value: to, Want: fmt.Sprintf("the same size in both pools, and the prefill pool has %d: %s", from, obstacle)}
 }
 
+// checkDividedContext adds the refusal of [Deployment.dcpDoubt].
+func (d *Deployment) checkDividedContext(list *refusals) {
+	if d.Engine.DCP() == 1 {
+		return
+	}
+	k := d.attentionKinds()
+	if doubt := d.dcpDoubt(&k, d.use); doubt != "" {
+		list.add(BadCombination, "under %s it does not combine decode context parallelism with %s; set %s=1", d.Engine.Rules, doubt, DCPKey)
+	}
+}
+
 // DCPFindings says where a run with DCP differs from the real server.
-func (d *Deployment) DCPFindings(use Use) (found metrics.Findings) {
+func (d *Deployment) DCPFindings() (found metrics.Findings) {
 	if d.Engine.DCP() == 1 {
 		return nil
 	}
 	k := d.attentionKinds()
-	if doubt := d.dcpDoubt(&k, use); doubt != "" {
-		found.Add("would_not_start", "The real server would not start: under %s it does not combine decode context parallelism with %s; set %s=1.", d.Engine.Rules, doubt, DCPKey)
-	}
 	if d.UnderVLLM() && d.Engine.EnablePrefixCaching && d.Engine.Layout.Has(capacity.State) {
 		found.Add("approximate_cache", "With decode context parallelism, hits on the states of %s are multiples of %d tokens here, while vLLM also hits inside such a block: reuse may be too low.",
 			k.name, d.Engine.Layout.Groups[0].BlockSize)

@@ -35,7 +35,37 @@ type Deployment struct {
 	Shortage error
 
 	loader *predict.Loader
-	job    metrics.Pool
+	job    metrics.Pool // for which its defaults were derived
+
+	statesSequences bool // engine.max_num_seqs is not a default
+	use             Use
+	prefill         *Deployment // the partner of a decode pool, or nil
+}
+
+// Use is what a pool's servers do besides serving. It narrows the settings with which they start.
+type Use struct {
+	HandOff bool // it is a prefill or a decode pool
+	Decode  bool // it is a decode pool
+	Host    bool // it keeps KV in host memory or a store
+	Store   bool // it keeps KV in a store
+}
+
+func (u Use) onlyPrefills() bool { return u.HandOff && !u.Decode }
+
+// For returns the deployment of a pool with a use.
+func (d Deployment) For(use Use) Deployment {
+	d.use = use
+	return d
+}
+
+// After returns the deployment of a decode pool that gets its KV from a prefill pool. Its refusals include
+// those of the pair.
+func (d Deployment) After(prefill Deployment) Deployment {
+	d.prefill = nil
+	if prefill.Sharded != nil {
+		d.prefill = &prefill
+	}
+	return d
 }
 
 // With returns the deployment with changed settings. It derives none of them again. change must assign
@@ -92,6 +122,10 @@ func (d *Deployment) planMemory() {
 func (d *Deployment) MemoryUnder(e engine.Settings) (capacity.Breakdown, error) {
 	if independentRanks(&e, d.Sharded) {
 		e.DPSize = 1
+	}
+	if more := d.dispatchBuffer(e.MaxNumBatchedTokens - usualDispatchBudget); more > 0 && d.GPU != nil { // vLLM measures it as it starts
+		const least = 0.01 // 0 would stand for the default
+		e.GPUMemoryUtilization = max(least, e.GPUMemoryUtilization-min(more, largestDispatchBuffer)/d.GPU.Memory)
 	}
 	return d.loader.Memory(d.Latency, Server(e), capacity.Settings{
 		Utilization: e.GPUMemoryUtilization, BlockSize: e.BlockSize, MaxTokens: *tokenBudget(&e), MaxSeqs: e.MaxNumSeqs,
@@ -161,10 +195,14 @@ func NodeGPUs(gpu *hardware.GPU) int {
 	switch {
 	case gpu == nil:
 		return usual
-	case strings.HasPrefix(gpu.Name, "gb"): // a compute tray of an NVL72 rack
+	case gpu.Domain <= usual:
+		return gpu.Domain
+	case gpu.Generation == "blackwell": // a compute tray of an NVL72 rack
+		return 4
+	case gpu.Generation == "tpu" && gpu.Domain > 256: // a host of TPU v5p or v7; those of the smaller pods have up to 8 chips
 		return 4
 	}
-	return min(usual, gpu.Domain)
+	return usual
 }
 
 // TokenBudget returns the setting that limits the tokens of a pass. It is negative for SGLang without

@@ -39,6 +39,7 @@ type resolver struct {
 // the model does not fit, but the user has given the number of blocks.
 func Resolve(loader *predict.Loader, e engine.Settings, l latency.Settings, job metrics.Pool, set func(key string) bool) (Deployment, Notes, error) {
 	r := resolver{Deployment: Deployment{Engine: e, Latency: l, loader: loader, job: job}, set: set}
+	r.statesSequences = set("engine.max_num_seqs") || e.MaxNumSeqs != engine.Defaults().MaxNumSeqs
 	var p setting.Problems
 	p.Add(r.deriveCache())
 	p.Add(r.validate())

@@ -12,11 +12,13 @@ import (
 type Kind uint8
 
 const (
-	NoKernel      Kind = iota // the GPU, the engine or a number format
-	BadShard                  // the parallel sizes
-	NoMemory                  // the memory, or what needs it
-	SmallBudget               // the token budget of a pass
-	BeyondContext             // latency.max_position_embeddings, or a lower engine.max_model_len
+	NoKernel       Kind = iota // the GPU, the engine or a number format
+	BadShard                   // the parallel sizes
+	NoMemory                   // the memory, or what needs it
+	SmallBudget                // the token budget of a pass
+	BeyondContext              // latency.max_position_embeddings, or a lower engine.max_model_len
+	BadCombination             // one of the features that the server combines
+	BadPair                    // the settings of one of two pools, between which no KV would move
 )
 
 // Refusal is a reason for which a real server would not start.
@@ -40,7 +42,9 @@ func (d *Deployment) Refusals() []Refusal {
 		d.checkKernels(&list)
 		d.checkShards(&list)
 		d.checkContext(&list)
+		d.checkCombinations(&list)
 	}
+	d.checkDividedContext(&list)
 	if d.checkMemory(&list) && d.UnderVLLM() {
 		d.checkVLLM(&list)
 	}
@@ -55,7 +59,11 @@ func (d *Deployment) StartUp(pool string) (found metrics.Findings) {
 		server += " of " + pool
 	}
 	for _, r := range d.Refusals() {
-		found.Add("would_not_start", "%s would not start: %s.", server, r.Text)
+		failure := "would not start"
+		if r.Kind == BadPair {
+			failure = "would get no KV from its prefill pool"
+		}
+		found.Add("would_not_start", "%s %s: %s.", server, failure, r.Text)
 	}
 	d.doubtMemory(&found)
 	if d.inFloat32() {

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servercmd"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // space holds the shapes of a search, in the order of the axes.
@@ -132,7 +133,7 @@ func (b *builder) addForm(base *config.Base, outer choice, f *form) error {
 		families[i] = &family{choice: outer.and(common[i])}
 		families[i].base, err = base.With(common[i].set...)
 		if err == nil && !isPair(families[i].base) {
-			starts[i] = b.startUp(families[i].base)
+			starts[i] = b.startUp(families[i].base, metrics.Aggregated)
 		}
 		return err
 	})
@@ -219,7 +220,7 @@ func (b *builder) addPairs(f *family, routers, prefills, decodes []choice) {
 func (b *builder) parts(f *family, section string, own []choice) (list []*part) {
 	for _, c := range own {
 		base, _ := f.base.With(c.set...) // the axes have been checked
-		start := b.startUp(mirrored(base, section))
+		start := b.startUp(mirrored(base, section), roleOf[section])
 		if start.err != nil {
 			err := start.err
 			if !errors.As(err, new(*tooSmall)) {
@@ -245,7 +246,7 @@ func (b *builder) add(h *shape, base *config.Base, router choice, assignments []
 	h.levers = b.levers
 	h.byChance = h.otherRouter && slices.Contains(drawingRouters, router.labels[routerKey])
 	h.advisory = b.isAdvisory(base, router, h.labels)
-	err := b.keepsPods(h.pools)
+	err := cmp.Or(b.keepsPods(h.pools), checkHandOff(h))
 	if gpus, _ := smallest(h).size(); err == nil && gpus > b.MaxGPUs {
 		err = &tooSmall{kind: "GPUs", text: fmt.Sprintf("Its smallest fleet has more GPUs than --max-gpus, %d.", b.MaxGPUs)}
 	}

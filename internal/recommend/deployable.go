@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/launch"
+	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/servercmd"
 	"github.com/reprise-sim/reprise/internal/sweep"
 	"github.com/reprise-sim/reprise/latency/work"
@@ -65,19 +66,7 @@ func (s *Study) asLaunched(h *shape, p *sweep.Point) (assignments []keys.Assignm
 			assignments = append(assignments, set(section+".router.gateway", gateway))
 		}
 		if slices.ContainsFunc(pool.Refusals(), func(r deploy.Refusal) bool { return r.Kind == deploy.BeyondContext }) { // the user extends it
-			key := positionsKey
-			if section != "cluster" {
-				key = section + "." + key
-			}
-			assignments = append(assignments, set(key, *pool.Engine.MaxModelLen))
-		}
-		assumesDeepEP := pool.Sharded != nil && pool.Sharded.Exchange == work.DeepEP && pool.Latency.AllToAll == ""
-		if assumesDeepEP && pool.Engine.Backend != "trtllm" {
-			key := launch.ExchangeKey
-			if section != "cluster" {
-				key = section + "." + key
-			}
-			assignments = append(assignments, set(key, launch.DeepEP(pool)))
+			assignments = append(assignments, set(keyIn(section, positionsKey), *pool.Engine.MaxModelLen))
 		}
 	}
 	if first := &pools[0]; slices.Contains(h.levers, hostLever) && first.Engine.Backend != "sglang" { // vLLM takes a size
@@ -85,6 +74,47 @@ func (s *Study) asLaunched(h *shape, p *sweep.Point) (assignments []keys.Assignm
 		assignments = append(assignments, set(hostKey, 0), set("cluster.cache.l1_gib", math.Ceil(gib)))
 	}
 	return assignments
+}
+
+// keyIn returns the key by which the pool of a section has its own value of a common key.
+func keyIn(section, key string) string {
+	if section == "cluster" {
+		return key
+	}
+	return section + "." + key
+}
+
+// withDeepEP returns a point with the kernels and the limits under which launch.sh starts DeepEP. They change
+// the engine's defaults. A user's server that has DeepEP keeps its limits.
+func (s *Study) withDeepEP(p *sweep.Point) (*sweep.Point, error) {
+	var assignments []keys.Assignment
+	for i, section := range p.Sections {
+		pool := &p.Plan.Pools[i]
+		assumed := pool.Sharded != nil && pool.Sharded.Exchange == work.DeepEP && pool.Latency.AllToAll == "" && pool.Engine.Backend != "trtllm"
+		if assumed {
+			assignments = append(assignments, set(keyIn(section, launch.ExchangeKey), launch.DeepEP(pool)))
+		}
+		if n := pool.SequenceLimit(); n > 0 && (assumed || s.Base.Fleet() == nil) {
+			assignments = append(assignments, set(keyIn(section, study.SequencesKey), n))
+		}
+	}
+	if assignments == nil {
+		return p, nil
+	}
+	return s.vary(p.Base, assignments...)
+}
+
+// checkHandOff returns why no KV would move between the pools of a shape.
+func checkHandOff(h *shape) error {
+	if h.kind != pairedPools {
+		return nil
+	}
+	decode := h.pools[1].After(h.pools[0].Deployment)
+	refusals := decode.PairRefusals()
+	if refusals == nil {
+		return nil
+	}
+	return &tooSmall{kind: refusals[0].Rule, text: "No KV would move between the pools: " + refusals[0].Text + "."}
 }
 
 // extendedContext warns if the best fleet serves calls beyond the model's context only because the search

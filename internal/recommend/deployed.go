@@ -29,11 +29,8 @@ func (s *Study) editableForm(b *config.Base) (f form) {
 		if d.Sites[i].Pods > 1 { // another layout would need other pods, and other flags to join them
 			continue
 		}
-		role, section := metrics.Aggregated, sectionOf(p.Role)
-		if p.Role != "" {
-			role = map[string]metrics.Pool{prefillSection: metrics.PrefillPool, decodeSection: metrics.DecodePool}[section]
-		}
-		for _, axis := range s.layouts(b, role) {
+		section := sectionOf(p.Role)
+		for _, axis := range s.layouts(b, roleOf[section]) {
 			axis = withOwnValue(axis, s.ownLayout(section).label(axis.Name))
 			if p.Role != "" {
 				axis.Name = section + "." + axis.Name
@@ -78,6 +75,9 @@ func (s *Study) ownLayout(section string) layout {
 	}
 	return layout{tp: size(tpKey), dp: size(dpKey), ep: ep, dcp: size(deploy.DCPKey)}
 }
+
+// roleOf holds the role of the pool in each section.
+var roleOf = map[string]metrics.Pool{"cluster": metrics.Aggregated, prefillSection: metrics.PrefillPool, decodeSection: metrics.DecodePool}
 
 // sectionOf returns the section of the pool with a role.
 func sectionOf(role string) string { return strings.TrimSuffix("cluster."+role, ".") }

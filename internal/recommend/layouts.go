@@ -92,7 +92,7 @@ func (s *Study) layouts(b *config.Base, role metrics.Pool) sweep.Grid {
 
 func (y *layoutSearch) startUpOf(l layout) *startUp {
 	b, _ := y.base.With(l.assignments("")...) // valid assignments
-	return y.startUp(b)
+	return y.startUp(b, y.role)
 }
 
 // withinNode returns the layouts of up to 8 GPUs.

@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // startUp says whether the servers of a configuration start and hold the longest call.
@@ -43,14 +44,16 @@ type beyondContext string
 func (e beyondContext) Error() string { return string(e) }
 
 // startUp returns how the servers of a configuration start, with repairs. It works each one out once, whatever its load.
-func (s *Study) startUp(b *config.Base) *startUp {
+// With the role of a pool, only that one must start.
+func (s *Study) startUp(b *config.Base, role metrics.Pool) *startUp {
 	var key strings.Builder
+	fmt.Fprintln(&key, role)
 	for _, l := range b.Leaves() {
 		if !keys.Within(l.Path, "arrival") && !keys.Within(l.Path, "limits") && l.Path != "cluster.num_instances" {
 			fmt.Fprintf(&key, "%s=%s\n", l.Path, l.Value)
 		}
 	}
-	first, _ := s.startUps.LoadOrStore(key.String(), sync.OnceValue(func() *startUp { return s.repair(b) }))
+	first, _ := s.startUps.LoadOrStore(key.String(), sync.OnceValue(func() *startUp { return s.repair(b, role) }))
 	return first.(func() *startUp)()
 }
 
@@ -59,8 +62,8 @@ const contextStep = 1024
 
 // repair lowers the sequences of a pass and then the context, as far as that is needed to start, and
 // unless the user has set them. The context still holds the longest call.
-func (s *Study) repair(b *config.Base) *startUp {
-	plain := s.start(b, 0, 0)
+func (s *Study) repair(b *config.Base, role metrics.Pool) *startUp {
+	plain := s.start(b, role, 0, 0)
 	if !errors.As(plain.err, new(*tooSmall)) {
 		return plain
 	}
@@ -74,24 +77,24 @@ func (s *Study) repair(b *config.Base) *startUp {
 	if enough := (s.traffic.longestCall + contextStep - 1) / contextStep * contextStep; enough < positions && !setsAnywhere(b, study.ContextKey) {
 		shortest = enough
 	}
-	if fewest+shortest == 0 || s.start(b, fewest, shortest).err != nil {
+	if fewest+shortest == 0 || s.start(b, role, fewest, shortest).err != nil {
 		return plain
 	}
 	sequences := 0
-	least := s.start(b, sequences, shortest)
+	least := s.start(b, role, sequences, shortest)
 	for next := 1024; least.err != nil; next /= 2 {
 		sequences = next
-		least = s.start(b, sequences, shortest)
+		least = s.start(b, role, sequences, shortest)
 	}
-	if whole := s.start(b, sequences, 0); whole.err == nil {
+	if whole := s.start(b, role, sequences, 0); whole.err == nil {
 		return whole
 	}
 	most := min(least.plan.Pools[0].Longest(), positions) / contextStep
-	if f := s.start(b, sequences, max(shortest, most*contextStep)); f.err == nil {
+	if f := s.start(b, role, sequences, max(shortest, most*contextStep)); f.err == nil {
 		return f
 	}
-	steps := sort.Search(most-shortest/contextStep, func(i int) bool { return s.start(b, sequences, shortest+(i+1)*contextStep).err != nil })
-	return s.start(b, sequences, shortest+steps*contextStep)
+	steps := sort.Search(most-shortest/contextStep, func(i int) bool { return s.start(b, role, sequences, shortest+(i+1)*contextStep).err != nil })
+	return s.start(b, role, sequences, shortest+steps*contextStep)
 }
 
 // setsAnywhere reports whether a key has a value, for all pools or for one.
@@ -100,7 +103,7 @@ func setsAnywhere(b *config.Base, key string) bool {
 }
 
 // start resolves a configuration with limits on the sequences and the context. A limit of 0 stays as it is.
-func (s *Study) start(b *config.Base, sequences, context int) *startUp {
+func (s *Study) start(b *config.Base, role metrics.Pool, sequences, context int) *startUp {
 	f := &startUp{}
 	if sequences > 0 {
 		f.repairs = append(f.repairs, study.Repair{Key: study.SequencesKey, Value: sequences})
@@ -109,12 +112,15 @@ func (s *Study) start(b *config.Base, sequences, context int) *startUp {
 		f.repairs = append(f.repairs, study.Repair{Key: study.ContextKey, Value: context})
 	}
 	p, err := s.vary(withoutTotal(b), repairing("", f.repairs)...)
+	if err == nil {
+		p, err = s.withDeepEP(p)
+	}
 	if short, ok := errors.AsType[*capacity.Shortage](err); ok {
 		err = &tooSmall{kind: "memory", text: short.Text}
 	}
 	if err == nil {
 		f.plan = p.Plan
-		err = s.guard(p.Plan)
+		err = s.guard(p.Plan, role)
 	}
 	f.err = err
 	return f
@@ -155,10 +161,14 @@ func mirrored(b *config.Base, section string) *config.Base {
 // stops reports whether a refusal stands. A context beyond the model's is extended when the shape is resolved.
 func stops(r deploy.Refusal) bool { return r.Kind != deploy.BeyondContext }
 
-// guard returns why a real fleet of a plan's pools could not serve the trace.
-func (s *Study) guard(plan *run.Plan) error {
+// guard returns why a real fleet of a plan's pools could not serve the trace. With the role of a pool, it
+// looks only at that one.
+func (s *Study) guard(plan *run.Plan, role metrics.Pool) error {
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
+		if role != metrics.Aggregated && role != p.Role {
+			continue
+		}
 		longest := min(s.traffic.longestCall, int(plan.Buckets[p.Bucket].Max)+s.traffic.longestOutput)
 		if w := p.Sharded; w != nil && p.Engine.MaxModelLen == nil && w.Model.Positions > 0 && longest > w.Model.Positions {
 			if plan.Assumed == nil {

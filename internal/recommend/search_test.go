@@ -66,7 +66,7 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		start := s.startUp(s.fixed)
+		start := s.startUp(s.fixed, metrics.Aggregated)
 		if start.err != nil {
 			if c.want == "" || !strings.Contains(start.err.Error(), c.want) {
 				t.Errorf("%s: %v", name, start.err)
@@ -83,7 +83,7 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 		if c.want == study.ContextKey {
 			sequences, context = 0, start.repairs[0].Value+contextStep
 		}
-		if s.start(s.fixed, sequences, context).err == nil {
+		if s.start(s.fixed, metrics.Aggregated, sequences, context).err == nil {
 			t.Errorf("%s: %v is lower than needed", name, start.repairs)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // kind says which pools a shape has. At equal cost the simpler one wins.
@@ -106,7 +107,10 @@ func (h *shape) changed(assignments ...keys.Assignment) *shape {
 func (s *Study) resolve(h *shape, b *config.Base) (*setup, error) {
 	p, err := s.lab.Point(withoutTotal(b))
 	if err == nil {
-		err = s.guard(p.Plan)
+		p, err = s.withDeepEP(p)
+	}
+	if err == nil {
+		err = s.guard(p.Plan, metrics.Aggregated)
 	}
 	if err != nil {
 		return nil, err

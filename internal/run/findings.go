@@ -28,7 +28,7 @@ func planFindings(plan *Plan) (found metrics.Findings) {
 		}
 		found.Join(p.CorrectionFindings()...)
 		found.Join(p.StartUp(p.Name)...)
-		found.Join(p.DCPFindings(Use(p.Role, &plan.Cache))...)
+		found.Join(p.DCPFindings()...)
 		d := p.Sharded
 		if d == nil {
 			continue

@@ -106,7 +106,10 @@ func Sized(buckets []routing.Bucket, pools []Pool) []routing.Bucket {
 
 // Use says what the servers of a pool do besides serving.
 func Use(role metrics.Pool, cache *cluster.CacheSettings) deploy.Use {
-	return deploy.Use{HandOff: role != metrics.Aggregated, Host: (cache.Host() || cache.Store.On()) && role != metrics.DecodePool}
+	if role == metrics.DecodePool {
+		return deploy.Use{HandOff: true, Decode: true}
+	}
+	return deploy.Use{HandOff: role == metrics.PrefillPool, Host: cache.Host() || cache.Store.On(), Store: cache.Store.On()}
 }
 
 // BuildModels gives each pool that lacks one its latency model. Equal pools share a model.

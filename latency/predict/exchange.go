@@ -66,7 +66,10 @@ func chooseExchange(w *work.Deployment, s latency.Settings, d latency.Deployment
 		w.Exchange = work.DeepEP
 	case w.Layout.DP > 1:
 		// The engines' guides to expert parallelism use DeepEP beyond one node, where gathering all tokens is ruinous.
-		if w.Exchange = serverExchange(w, d, g); w.Exchange == work.Gather && n > nodeGPUs {
+		// Before Hopper it works only within a node, as its README says.
+		beforeHopper := slices.Contains([]string{"volta", "turing", "ampere", "ada"}, g.Generation)
+		w.Exchange = serverExchange(w, d, g)
+		if w.Exchange == work.Gather && n > nodeGPUs && !beforeHopper {
 			w.Exchange = work.DeepEP
 		}
 	}
