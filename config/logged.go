@@ -1,28 +1,19 @@
 package config
 
 import (
-	"reflect"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/measured"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/workload"
 )
-
-// atRecordedLoad reports whether single requests start when the trace says that they did.
-func (s *Simulation) atRecordedLoad() bool {
-	a, recorded := s.config.Arrival, workload.Defaults()
-	recorded.Origin, recorded.Turns = a.Origin, a.Turns
-	return reflect.DeepEqual(a, recorded) && (s.trace.Report().Independent || a.Turns == workload.TurnsRecorded)
-}
 
 // sampleLog lets the run compare its times with those of the trace, if that has some for this load.
 func (s *Simulation) sampleLog(o *run.Options) (err error) {
-	if s.trace.Report().Measured == 0 || !s.atRecordedLoad() {
+	if !measured.Comparable(s.trace, s.config.Arrival) {
 		return nil
 	}
-	s.logged, err = measured.NewSample(s.trace)
+	s.logged, err = measured.NewSample(s.trace, s.config.SLA)
 	observe := o.Row
 	o.Row = func(r *metrics.Row) {
 		s.logged.Add(r)
@@ -38,7 +29,7 @@ func (s *Simulation) describeLog(summary *metrics.Summary) {
 	if s.logged == nil {
 		return
 	}
-	s.logged.Describe(summary)
+	s.logged.Describe(summary, false)
 	if summary.Logged == nil {
 		return
 	}

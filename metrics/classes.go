@@ -107,15 +107,17 @@ func (t *Tally) perClass(s *Summary) error {
 	return nil
 }
 
-// lowestClass returns the line on the class with the lowest attainment, if there are several.
-func lowestClass(classes []ClassSummary) [][2]string {
-	classes = slices.DeleteFunc(slices.Clone(classes), func(c ClassSummary) bool { return c.Measured.Calls == 0 })
+// lowestClass returns the class with the lowest attainment, or nil unless several were measured.
+func (s *Summary) lowestClass() *ClassSummary {
+	classes := slices.DeleteFunc(slices.Clone(s.PerClass), func(c ClassSummary) bool { return c.Measured.Calls == 0 })
 	if len(classes) < 2 {
 		return nil
 	}
-	c := slices.MinFunc(classes, func(a, b ClassSummary) int { return cmp.Compare(a.Measured.Attainment(), b.Measured.Attainment()) })
-	return [][2]string{{"lowest class", fmt.Sprintf("%s, with %v %% of %s", ClassName(c.Name), c.Measured.percent(), human.Plural(c.Measured.Calls, "request"))}}
+	return new(slices.MinFunc(classes, func(a, b ClassSummary) int { return cmp.Compare(a.Measured.Attainment(), b.Measured.Attainment()) }))
 }
+
+// judgesClasses reports whether each class must reach the target by itself.
+func (s *Summary) judgesClasses() bool { return s.Goodput != nil && s.Goodput.SLA.OwnTargets() != nil }
 
 // classTable renders a row for each class.
 func classTable(s *Summary, width int) []string {
@@ -130,7 +132,7 @@ func classTable(s *Summary, width int) []string {
 	for i := range s.PerClass {
 		c, met := &s.PerClass[i], "–"
 		if c.Measured.Calls > 0 {
-			met = fmt.Sprint(c.Measured.percent())
+			met = fmt.Sprint(human.Attained(c.Measured.Attainment()))
 		}
 		row := []any{ClassName(c.Name), c.Measured.Calls, c.Measured.Lost, figure(c.TTFT.Median), figure(c.TTFT.P99), figure(c.TPOT.P99), figure(c.E2E.P99), met}
 		t.Add(row[:len(header)]...)

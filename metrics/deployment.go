@@ -19,6 +19,10 @@ type Deployment struct {
 	BlockSize int    `json:"block_size"`
 	Router    string `json:"router"`
 
+	// CacheTokens is what the KV cache of one rank holds. It is 0 for a model with sliding windows or
+	// states, and in a summary that was read.
+	CacheTokens int64 `json:"-"`
+
 	Correction float64 `json:"correction,omitempty"` // the factor on its passes from reprise fit; 0 if none applies
 	// CorrectionAssumed is set if that factor was measured on another GPU or engine.
 	CorrectionAssumed bool `json:"correction_assumed,omitempty"`

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/metrics/column"
 )
 
@@ -96,17 +97,21 @@ func (p *Percentiles) line() string {
 
 // rateFacts returns the table's lines on throughput. If requests failed or were cut off, the rates
 // are over the elapsed time.
-func rateFacts(s *Summary) [][2]string {
+func (v view) rateFacts() [][2]string {
+	s := v.Summary
 	e := &Elapsed{Ms: s.DurationMs, RequestRate: s.RequestRate, InputRate: s.InputRate, OutputRate: s.OutputRate}
 	if s.Elapsed != nil && s.Accounting.Failed+s.Accounting.Unfinished > 0 {
 		e = s.Elapsed
 	}
 	line := fmt.Sprintf("%s requests/s, %s input and %s output tok/s", figure(e.RequestRate), figure(e.InputRate), figure(e.OutputRate))
-	if !s.Measured.Windowed {
+	if !s.Measured.Windowed && !v.brief {
 		line += ", over " + figure(e.Ms/1000) + " s"
 	}
 	facts := [][2]string{{"throughput", line}}
-	if g := s.Goodput; g != nil {
+	if v.brief && s.Load.isJob() && e.Ms > 0 {
+		facts = append(facts, [2]string{"job", "ends after " + human.Duration(e.Ms)})
+	}
+	if g := s.Goodput; g != nil && !v.brief {
 		share := ratio(e.RequestRate, s.RequestRate)
 		facts = append(facts, [2]string{"goodput", fmt.Sprintf("%s requests/s, %s output tok/s", figure(g.RequestRate*share), figure(g.OutputRate*share))})
 	}

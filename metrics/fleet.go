@@ -79,7 +79,7 @@ type Faults struct {
 func fleetFacts(run *Summary) (facts [][2]string) {
 	s, f := run.Scaling, run.Faults
 	if s != nil && s.Min < s.Max {
-		facts = append(facts, [2]string{"fleet", fmt.Sprintf("%d to %d instances, %.1f on average", s.Min, s.Max, s.Mean)})
+		facts = append(facts, [2]string{"scaling", fmt.Sprintf("%d to %d instances, %.1f on average", s.Min, s.Max, s.Mean)})
 	}
 	if f != nil {
 		facts = append(facts, [2]string{"faults", f.line()})
@@ -99,7 +99,7 @@ func (s *Scaling) cost() string {
 	case c.USD != nil:
 		return fmt.Sprintf("%s; $%s per million output tokens", line, figure(*c.USD))
 	default:
-		return fmt.Sprintf("%s; %s GPU-hours per million output tokens", line, figure(c.GPUHours))
+		return fmt.Sprintf("%s; %s per million output tokens", line, figure(c.GPUHours))
 	}
 }
 

@@ -111,6 +111,7 @@ func (s *Summary) fields() []field {
 		field{"tasks", ifSet{&s.Tasks}},
 		field{"scaling", ifSet{&s.Scaling}},
 		field{"faults", ifSet{&s.Faults}},
+		field{"worst_quarter", ifSet{&s.WorstQuarter}},
 		field{"logged", ifSet{&s.Logged}},
 		field{"per_class", ifSet{&s.PerClass}},
 		field{"per_pool", ifSet{&s.PerPool}},

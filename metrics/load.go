@@ -17,6 +17,8 @@ type Load struct {
 	Rate        *float64 `json:"rate"`              // drawn arrivals per second
 	Assumed     *Assumed `json:"assumed,omitempty"` // with it, Rate counts calls
 
+	SingleCalls bool `json:"single_calls,omitempty"` // each task is one call
+
 	Tasks     int     `json:"tasks"`                // that started
 	SpanS     float64 `json:"span_s"`               // from the first of these starts to the last
 	PeakTasks *int    `json:"peak_tasks,omitempty"` // the most slots of a closed loop that had a task
@@ -42,6 +44,35 @@ type Assumed struct {
 	Input  float64 `json:"input"`
 	Output float64 `json:"output"`
 	Cached float64 `json:"cached"`
+
+	PauseS float64 `json:"pause_s,omitempty"` // of a user after an answer
+	Bursts bool    `json:"bursts,omitempty"`  // the arrivals vary more than random ones
+}
+
+// String formats the assumptions.
+func (a *Assumed) String() string {
+	text := "assumed, no bursts"
+	if a.Bursts {
+		text = "assumed, with bursts"
+	}
+	text += fmt.Sprintf(": %s tokens in, %s out", human.Short(a.Input), human.Short(a.Output))
+	if a.Cached > 0 {
+		text += ", " + human.Percent(a.Cached) + " cached"
+	}
+	if a.PauseS > 0 {
+		text += ", pauses of " + human.Bound(1000*a.PauseS)
+	}
+	return text
+}
+
+// plain reports whether the user thinks of the load as requests, and not as tasks.
+func (l *Load) plain() bool { return l.SingleCalls || l.Assumed != nil }
+
+// isJob reports whether a fixed amount of work was there from the start, so that the time of its end is a result.
+func (l *Load) isJob() bool {
+	allAtOnce := l.Tasks > 1 && l.SpanS == 0
+	slotsOnly := l.Concurrency != nil && l.Rate == nil
+	return l.WindowS == nil && l.Repeats == nil && (allAtOnce || slotsOnly)
 }
 
 // facts returns the lines of the printed summary; a nil load has none.
@@ -58,7 +89,7 @@ func (l *Load) String() string {
 	if l.Users != nil && l.IdleCapS != nil && l.Assumed == nil {
 		parts = append(parts, "pauses above "+human.Short(*l.IdleCapS)+" s are cut")
 	}
-	if steady := l.Users != nil || l.Assumed != nil; steady && l.WindowS != nil && l.WarmUpS != nil {
+	if l.Users != nil && l.Assumed == nil && l.WindowS != nil && l.WarmUpS != nil {
 		parts = append(parts, fmt.Sprintf("measured for %s after %s", minutes(*l.WindowS), minutes(*l.WarmUpS)))
 	}
 	return strings.Join(parts, "; ")
@@ -70,17 +101,18 @@ func (l *Load) given() (parts []string) {
 		return nil
 	}
 	text := l.asked()
+	task := human.Task(l.plain())
 	switch a := l.Assumed; {
 	case a != nil:
-		text += fmt.Sprintf(", assumed: %.6g tokens in, %.6g out, %.6g %% cached", a.Input, a.Output, 100*a.Cached)
+		text += ", " + a.String()
 	case l.Repeats != nil:
-		text += ", repeating " + human.Plural(*l.Repeats, "task")
+		text += ", repeating " + human.Plural(*l.Repeats, task)
 	case l.PeakTasks != nil && l.Concurrency != nil && *l.PeakTasks < *l.Concurrency:
-		text += ", but only " + human.Plural(*l.PeakTasks, "task") + " ran"
+		text += ", but only " + human.Plural(*l.PeakTasks, task) + " ran"
 	case l.PeakTasks != nil:
 		text += fmt.Sprintf(", %d in all", l.Tasks)
 	default:
-		text += ": " + human.Plural(l.Tasks, "task") + " started in " + human.Duration(1000*l.SpanS)
+		text += ": " + human.Plural(l.Tasks, task) + " started " + l.span()
 	}
 	switch {
 	case l.Reached:
@@ -91,27 +123,35 @@ func (l *Load) given() (parts []string) {
 	return []string{text, "not reached"}
 }
 
+// span says over which time the tasks started.
+func (l *Load) span() string {
+	if l.SpanS == 0 {
+		return "at once"
+	}
+	return "in " + human.Duration(1000*l.SpanS)
+}
+
 // asked describes the load that was asked for.
 func (l *Load) asked() string {
 	var parts []string
 	unit := "arrivals/s"
 	if l.Assumed != nil {
-		unit = "calls/s"
+		unit = "requests/s"
 	}
 	switch {
 	case l.Users != nil:
-		parts = append(parts, human.Plural(*l.Users, "active user"))
+		parts = append(parts, human.Plural(*l.Users, "user"))
 	case l.Rate != nil && l.Concurrency != nil:
 		parts = append(parts, fmt.Sprintf("%.6g %s, at most %d at a time", *l.Rate, unit, *l.Concurrency))
 	case l.Rate != nil:
 		parts = append(parts, fmt.Sprintf("%.6g %s", *l.Rate, unit))
 	case l.Concurrency != nil:
-		parts = append(parts, human.Plural(*l.Concurrency, "task")+" at a time")
+		parts = append(parts, human.Plural(*l.Concurrency, human.Task(l.plain()))+" at a time")
 	}
 	if l.Scale != 1 && parts != nil {
 		parts[0] += fmt.Sprintf(" (scaled by %.6g)", l.Scale)
 	} else if l.Scale != 1 {
-		parts = append(parts, fmt.Sprintf("%.6g times the conversations", l.Scale))
+		parts = append(parts, fmt.Sprintf("%.6g times the traffic", l.Scale))
 	}
 	if l.Speedup != 1 {
 		parts = append(parts, fmt.Sprintf("%.6g times the recorded speed", l.Speedup))

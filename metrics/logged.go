@@ -1,7 +1,6 @@
 package metrics
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -16,6 +15,8 @@ type Logged struct {
 	TTFT     *MedianPair `json:"median_ttft,omitempty"`
 	TPOT     *MedianPair `json:"median_tpot,omitempty"`
 	E2E      *MedianPair `json:"median_e2e_latency,omitempty"`
+	// Attainment is nil without a target, or if the log can judge none of its bounds.
+	Attainment *AttainmentPair `json:"attainment,omitempty"`
 	// Advice says how to correct the prediction. It is "" if the medians agree.
 	Advice string `json:"advice,omitempty"`
 }
@@ -26,6 +27,18 @@ type MedianPair struct {
 	SimulatedMs float64 `json:"simulated_ms"`
 }
 
+// AttainmentPair is an attainment as it was measured and simulated, over the same requests and the bounds
+// that the log can judge.
+type AttainmentPair struct {
+	Measured  float64 `json:"measured"`
+	Simulated float64 `json:"simulated"`
+	Requests  int     `json:"requests"`
+	// Partial reports that the log lacks the times for a bound in most of these requests.
+	Partial bool `json:"partial,omitempty"`
+	// Differs reports that the log contradicts the simulation, as the finding log_differs says.
+	Differs bool `json:"differs"`
+}
+
 // Differs reports whether a simulated median is off by more than a tenth.
 func (l *Logged) Differs() bool {
 	return slices.ContainsFunc([]*MedianPair{l.TTFT, l.TPOT, l.E2E}, func(p *MedianPair) bool {
@@ -33,16 +46,16 @@ func (l *Logged) Differs() bool {
 	})
 }
 
-// facts returns the row of a summary. It names E2E only in place of TPOT.
-func (l *Logged) facts() [][2]string {
+// facts returns the rows of the summary s. They name E2E only in place of TPOT.
+func (l *Logged) facts(s *Summary, verbose bool) [][2]string {
 	if l == nil {
 		return nil
 	}
 	var measured, simulated []string
 	add := func(name string, p *MedianPair) {
 		if p != nil {
-			measured = append(measured, name+" "+human.Duration(p.MeasuredMs))
-			simulated = append(simulated, human.Duration(p.SimulatedMs))
+			measured = append(measured, name+" of "+human.Duration(p.MeasuredMs))
+			simulated = append(simulated, name+" of "+human.Duration(p.SimulatedMs))
 		}
 	}
 	add("TTFT", l.TTFT)
@@ -50,9 +63,32 @@ func (l *Logged) facts() [][2]string {
 	if l.TPOT == nil {
 		add("E2E", l.E2E)
 	}
-	facts := [][2]string{{"log medians", fmt.Sprintf("measured %s; simulated %s", strings.Join(measured, ", "), strings.Join(simulated, ", "))}}
-	if l.Advice != "" {
+	opening := "has"
+	if l.Attainment != nil {
+		opening = l.Attainment.text(s.Measured.Attainment()) + ", with"
+	}
+	facts := [][2]string{{"your log", opening + " a median " + strings.Join(measured, " and ")}}
+	if verbose {
+		facts = append(facts, [2]string{"", "Simulated, they have a median " + strings.Join(simulated, " and ") + "."})
+	}
+	switch {
+	case l.Advice == "":
+	case verbose:
 		facts = append(facts, [2]string{"", l.Advice})
+	default:
+		facts = append(facts, [2]string{"", `If this fleet wrote it, "reprise fit" corrects the prediction.`})
 	}
 	return facts
+}
+
+// text formats the measured attainment, and the simulated one unless it is that of the whole run.
+func (p *AttainmentPair) text(whole float64) string {
+	text := "attains " + human.Attainment(p.Measured)
+	if p.Partial {
+		text += " of the bounds that it can judge"
+	}
+	if human.Attained(p.Simulated) != human.Attained(whole) {
+		text += " (simulated: " + human.Attainment(p.Simulated) + ")"
+	}
+	return text
 }

@@ -157,7 +157,11 @@ func (t *Tally) sample(r *Row) error {
 	c := t.classOf(r)
 	t.opening.see(r)
 	if r.Status != Completed {
+		lost := m.Lost
 		m.lose(r)
+		if m.Lost > lost {
+			t.quarters.add(r.ArrivalMs, false)
+		}
 		if c != nil {
 			c.timed = m.timed
 			c.lose(r)
@@ -178,6 +182,7 @@ func (t *Tally) sample(r *Row) error {
 		good := m.Good
 		m.complete(r, t.setup.SLA)
 		t.opening.count(r, m.Good > good)
+		t.quarters.add(r.ArrivalMs, m.Good > good)
 		if c != nil {
 			c.complete(r, t.setup.SLA)
 		}

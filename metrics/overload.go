@@ -3,6 +3,7 @@ package metrics
 import (
 	"fmt"
 	"math"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/human"
 )
@@ -30,6 +31,20 @@ func (p *period) extend(by period) {
 		p.fromMs = by.fromMs
 	}
 	p.toMs, p.requests, p.delayed, p.longestMs = by.toMs, p.requests+by.requests, p.delayed+by.delayed, max(p.longestMs, by.longestMs)
+}
+
+// when formats the period: in seconds, or in hours and minutes after the first hour.
+func (p *period) when() string {
+	const hourMs = 3_600_000
+	from, to := human.Short(p.fromMs/1000)+" s", human.Short(p.toMs/1000)+" s"
+	if p.fromMs >= hourMs {
+		from = human.Clock(p.fromMs)
+		to = human.Clock(p.toMs)
+	}
+	if from == to {
+		return "at " + to
+	}
+	return "from " + strings.Fields(from)[0] + " to " + to
 }
 
 // overload finds the periods of overload among requests that come in order of arrival.
@@ -105,14 +120,25 @@ func (o *overload) finding(b *BucketSummary, where string, found *Findings) {
 		if o.periods > 1 {
 			others = fmt.Sprintf(", the worst of %d such periods", o.periods)
 		}
-		from, to := human.Short(w.fromMs/1000), human.Short(w.toMs/1000)
-		when := "from " + from + " to " + to
-		if from == to {
-			when = "at " + to
-		}
-		found.Add("overload", "The load%s exceeded the capacity %s s%s, when %d requests arrived and waited up to %s: %s.",
-			where, when, others, w.requests, human.Duration(w.longestMs), advice)
+		found.Add("overload", "The load%s exceeded the capacity %s%s, when %d requests arrived and waited up to %s: %s.",
+			where, w.when(), others, w.requests, human.Duration(w.longestMs), advice)
 	case saturated != nil && *saturated:
 		found.Add("overload", "The load%s exceeds the capacity, and a longer run would be slower still (%s): %s.", where, b.Saturation.Reason, advice)
+	}
+}
+
+// weighOverload makes a note of the periods of overload that the target allows: the run reaches it, its
+// queue does not keep growing, and no quarter of an hour is far worse.
+func (s *Summary) weighOverload() {
+	const rounding = 1e-12
+	reached := s.Goodput != nil && s.LowestAttainment() >= s.Goodput.SLA.Share()-rounding
+	saturated := s.Saturation.State != nil && *s.Saturation.State
+	if !reached || saturated || s.Findings.Has("peak_missed") {
+		return
+	}
+	for i, f := range s.Findings {
+		if f.Code == "overload" {
+			s.Findings[i] = f.AtMost(Note)
+		}
 	}
 }

@@ -68,6 +68,9 @@ func (t *Tally) Summary(run Run) (*Summary, error) {
 	}
 	t.findings(s, run.Uses)
 	err := cmp.Or(t.perClass(s), t.latencies(s, run.Uses))
+	if !t.setup.SLA.BoundsTasks() { // else the tasks decide too
+		s.weighOverload()
+	}
 	if err == nil {
 		s.Elapsed, err = t.elapsed(s)
 	}

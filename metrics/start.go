@@ -75,12 +75,12 @@ func (t *Tally) DescribeStart(s *Summary) {
 
 // Finding says that the start decides the result, and how to leave it out.
 func (s *Start) Finding() Finding {
-	later := "no call came later"
+	later := "no request came later"
 	if s.Attainment != nil {
-		later = "the later calls attain " + human.Percent(math.Floor(1000**s.Attainment)/1000)
+		later = "the later requests attain " + human.Percent(math.Floor(1000**s.Attainment)/1000)
 	}
 	var found Findings
 	found.Add("common_start", "All slots started at once on empty caches, and %d of the %s of that start missed the target, while %s: --users N has no common start, and --set metrics.warm_up.seconds=%.0f leaves it out.",
-		s.Missed, human.Plural(s.Calls, "call"), later, math.Ceil(s.UntilS))
+		s.Missed, human.Plural(s.Calls, "request"), later, math.Ceil(s.UntilS))
 	return found[0]
 }

@@ -49,6 +49,7 @@ type Summary struct {
 	Scaling          *Scaling // of a simulation
 	Faults           *Faults
 	PerClass         []ClassSummary // by name
+	WorstQuarter     *Quarter       // of a run with a target whose arrivals span more than a quarter of an hour
 	Logged           *Logged        // of a log with measured times, simulated at its own load
 }
 
@@ -133,6 +134,7 @@ type InstanceSummary struct {
 func (s *Summary) SetTasks(tasks *TaskSummary) {
 	s.Tasks = tasks
 	s.Findings.Join(tasks.findings...)
+	s.weighOverload()
 }
 
 // GPUHours returns the fleet's total allocated GPU time.

@@ -17,12 +17,12 @@ import (
 // TableWidth is the maximum line width of a report, in columns.
 const TableWidth = 80
 
-// WriteTable prints a summary within [TableWidth]: what ran, attainment and cost, then the latencies,
-// the other results, and last the findings.
+// WriteTable prints a summary within [TableWidth]: the attainment, what ran and its cost, then the
+// latencies, the other results, and last the findings.
 func WriteTable(w io.Writer, s *Summary) error { return writeTable(w, s, nil, false, "--json") }
 
-// WriteTableWith is [WriteTable] with more labelled lines before the findings. verbose adds how the
-// figures came about.
+// WriteTableWith is [WriteTable] with more labelled lines before the findings. verbose adds the rows that
+// seldom decide a simulation, and how the figures came about.
 func WriteTableWith(w io.Writer, s *Summary, more [][2]string, verbose bool) error {
 	if verbose {
 		return writeTable(w, s, more, true, "")
@@ -32,15 +32,24 @@ func WriteTableWith(w io.Writer, s *Summary, more [][2]string, verbose bool) err
 
 // writeTable prints a summary. notesIn is the source of [Findings.Closing].
 func writeTable(w io.Writer, s *Summary, more [][2]string, verbose bool, notesIn string) error {
-	below := slices.Concat(facts(s), s.Tasks.facts(), s.Logged.facts())
+	simulated := s.Scaling != nil && s.Load != nil // replay and serve have no --verbose, so they show all rows
+	v := view{Summary: s, brief: simulated && !verbose}
+	below := slices.Concat(v.facts(), v.taskFacts(), s.Logged.facts(s, verbose))
 	if verbose {
 		below = append(below, background(s)...)
 	}
 	width := screen.Within(w, TableWidth)
+	sentence, attainments := headline(s)
+	countIsShown := v.brief && sentence != ""
+	rows, closing := labelled(append(below, more...), width), s.Findings.Closing(width, notesIn)
+	if onlyCodes := s.Findings.Of(Caution) == nil && !verbose; onlyCodes { // they are one more row
+		rows = append(rows, closing...)
+		closing = nil
+	}
 	blocks := [][]string{
-		slices.Concat(s.Findings.Opening(width), human.Wrap(textfile.EscapeControls(s.System), width), labelled(answer(s), width)),
-		latencyTable(&s.Latencies, width), classTable(s, width), bucketLatencies(s, width), bucketShares(s.PerBucket, width), poolTable(s, width),
-		labelled(append(below, more...), width), s.Findings.Closing(width, notesIn),
+		slices.Concat(s.Findings.Opening(width), human.Wrap(textfile.EscapeControls(sentence), width), labelled(append(attainments, v.setup()...), width)),
+		latencyTable(&s.Latencies, !countIsShown, width), classTable(s, width), bucketLatencies(s, width), bucketShares(s.PerBucket, width), poolTable(s, width),
+		rows, closing,
 	}
 	var texts []string
 	for _, lines := range blocks {
@@ -52,35 +61,47 @@ func writeTable(w io.Writer, s *Summary, more [][2]string, verbose bool, notesIn
 	return err
 }
 
-// answer returns the lines on the load, attainment and cost.
-func answer(s *Summary) [][2]string {
-	m := &s.Measured
-	facts := s.Load.facts()
-	if g := s.Goodput; g != nil && m.Calls > 0 && (g.SLA.callBounds() != "" || m.Good < m.Calls) {
-		within := "served in full"
-		if bounds := g.SLA.callBounds(); bounds != "" {
-			within = "within " + bounds
-		}
-		facts = append(facts, [2]string{"attainment", fmt.Sprintf("%v %% of %s %s", m.percent(), human.Plural(m.Calls, "request"), within)})
-		facts = append(facts, lowestClass(s.PerClass)...)
+// view chooses the rows of a summary.
+type view struct {
+	*Summary
+	brief bool // the rows that seldom decide are left out
+}
+
+// hidesTasks reports whether the rows on tasks would only repeat those on requests.
+func (v view) hidesTasks() bool { return v.brief && v.Load.plain() && v.taskTargets() == nil }
+
+func (v view) taskFacts() [][2]string {
+	if v.hidesTasks() {
+		return nil
 	}
-	facts = append(facts, s.taskAttainment()...)
-	facts = append(facts, s.Load.taskTime()...)
-	if s.Scaling != nil {
-		facts = append(facts, [2]string{"cost", s.Scaling.cost()})
+	return v.Tasks.facts()
+}
+
+// setup returns the rows on the fleet, the load and the cost.
+func (v view) setup() (facts [][2]string) {
+	if v.System != "" {
+		facts = append(facts, [2]string{"fleet", v.System})
 	}
-	if m.Windowed {
+	facts = append(facts, v.Load.facts()...)
+	if !v.hidesTasks() {
+		facts = append(facts, v.Load.taskTime()...)
+	}
+	if v.Scaling != nil {
+		facts = append(facts, [2]string{"cost", v.Scaling.cost()})
+	}
+	if m := &v.Measured; m.Windowed && !v.brief {
 		facts = append(facts, [2]string{"measured", fmt.Sprintf("from %s to %s s; counts and cost cover the whole run", figure(m.StartMs/1000), figure(m.EndMs/1000))})
 	}
 	return facts
 }
 
-// percent returns the attainment with one decimal. It is 100 only if no call misses.
-func (m *Measurement) percent() float64 { return human.Attained(float64(m.Good) / float64(m.Calls)) }
-
 // latencyTable renders a row for each latency. Its names are spelled out if there is room.
-func latencyTable(l *Latencies, width int) []string {
-	t := screen.NewTable("ms", "mean", "p50", "p90", "p95", "p99", "max", "samples")
+func latencyTable(l *Latencies, withSamples bool, width int) []string {
+	heads := []string{"ms", "mean", "p50", "p90", "p95", "p99", "max"}
+	if withSamples {
+		heads = append(heads, "samples")
+	}
+	t := screen.NewTable(heads...)
 	var short []string
 	for _, row := range []struct {
 		name, meaning string
@@ -94,7 +115,8 @@ func latencyTable(l *Latencies, width int) []string {
 		d := row.d
 		spelled := fmt.Sprintf("%-4s %s", row.name, row.meaning)
 		short = append(short, spelled, row.name)
-		t.Add(spelled, figure(d.Mean), figure(d.Median), figure(d.P90), figure(d.P95), figure(d.P99), figure(d.Max), d.N)
+		cells := []any{spelled, figure(d.Mean), figure(d.Median), figure(d.P90), figure(d.P95), figure(d.P99), figure(d.Max), d.N}
+		t.Add(cells[:len(heads)]...)
 	}
 	t.Short = strings.NewReplacer(short...)
 	return t.Lines(width)
@@ -109,14 +131,21 @@ func labelled(facts [][2]string, width int) (lines []string) {
 }
 
 // facts returns the label and text of each line below the tables.
-func facts(s *Summary) [][2]string {
-	facts := append([][2]string{{"requests", accountLine(&s.Accounting)}}, rateFacts(s)...)
+func (v view) facts() (facts [][2]string) {
+	s := v.Summary
+	allServed := s.Measured.Calls > 0 && s.Measured.Lost+s.Measured.Clipped+s.Accounting.Rejected+s.Accounting.Failed == 0
+	if !v.brief || !allServed {
+		facts = append(facts, [2]string{"requests", accountLine(&s.Accounting)})
+	}
+	facts = append(facts, v.rateFacts()...)
 	reuse := figure(100*s.FirstReuse) + " % of input tokens"
 	if again := figure(100 * s.ReuseRatio); again != figure(100*s.FirstReuse) {
 		reuse += ", " + again + " % with admissions after preemption"
 	}
-	facts = append(facts, [2]string{"prefix reuse", reuse})
-	if s.Trace != "" {
+	if !v.brief || s.FirstReuse > 0 {
+		facts = append(facts, [2]string{"prefix reuse", reuse})
+	}
+	if s.Trace != "" && !v.brief {
 		facts = append(facts, [2]string{"trace", s.Trace})
 	}
 	if tiers := tierLine(s.PerBucket); tiers != "" {
@@ -126,9 +155,24 @@ func facts(s *Summary) [][2]string {
 		facts = append(facts, [2]string{"shared store", stores})
 	}
 	if s.Preemptions > 0 {
-		facts = append(facts, [2]string{"preemptions", fmt.Sprint(s.Preemptions)})
+		facts = append(facts, [2]string{"preemptions", preemptionLine(s)})
 	}
 	return slices.Concat(facts, fleetFacts(s), engineFacts(s))
+}
+
+// preemptionLine counts the preemptions, and says how little the KV cache of a single pool holds.
+func preemptionLine(s *Summary) string {
+	line := human.Count(float64(s.Preemptions))
+	if len(s.Deployments) != 1 || s.Deployments[0].CacheTokens == 0 || s.Accounting.Completed == 0 {
+		return line
+	}
+	d := &s.Deployments[0]
+	which := "the"
+	if d.Instances*d.DataParallel > 1 {
+		which = "each"
+	}
+	requests := math.Round(float64(d.CacheTokens) / ratio(float64(s.InputTokens+s.OutputTokens), float64(s.Accounting.Completed)))
+	return fmt.Sprintf("%s: %s KV cache holds %s, about %s", line, which, human.Counted(d.CacheTokens, "token"), human.Counted(int64(requests), "request"))
 }
 
 // background returns the lines on how the figures came about.
@@ -212,7 +256,7 @@ func (s *SLA) callBounds() string {
 		bound *float64
 	}{{"TTFT", s.TTFTMs}, {"TPOT", s.ITLMs}, {"E2E", s.E2EMs}} {
 		if b.bound != nil {
-			bounds = append(bounds, fmt.Sprintf("%s ≤ %v ms", b.name, *b.bound))
+			bounds = append(bounds, b.name+" ≤ "+human.Bound(*b.bound))
 		}
 	}
 	var parts []string

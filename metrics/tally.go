@@ -31,6 +31,7 @@ type Tally struct {
 
 	measured measuring
 	opening  opening
+	quarters quarters
 	classes  map[string]*class // nil without classes
 
 	placed      int64 // rows with an instance

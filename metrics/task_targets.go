@@ -2,7 +2,6 @@ package metrics
 
 import (
 	"fmt"
-	"math"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/human"
@@ -39,7 +38,7 @@ func (s *SLA) BoundsTasks() bool { return s != nil && (s.MakespanMs != nil || s.
 func (s *SLA) taskBounds() string {
 	var bounds []string
 	if s.MakespanMs != nil {
-		bounds = append(bounds, fmt.Sprintf("makespan ≤ %v s", *s.MakespanMs/1000))
+		bounds = append(bounds, "makespan ≤ "+human.Bound(*s.MakespanMs))
 	}
 	if s.Slowdown != nil {
 		bounds = append(bounds, fmt.Sprintf("slowdown ≤ %v", *s.Slowdown))
@@ -120,18 +119,4 @@ func (s *Summary) taskTargets() *TaskTargets {
 		return nil
 	}
 	return s.Tasks.Targets
-}
-
-// taskAttainment returns the line on the bounds for tasks.
-func (s *Summary) taskAttainment() [][2]string {
-	t := s.taskTargets()
-	if t == nil || t.Tasks == 0 || s.Goodput == nil {
-		return nil
-	}
-	percent := math.Floor(1000*float64(t.Good)/float64(t.Tasks)) / 10
-	text := fmt.Sprintf("%v %% of %s within %s", percent, human.Plural(t.Tasks, "task"), s.Goodput.SLA.taskBounds())
-	if d := &t.Slowdown; d.N > 0 {
-		text += fmt.Sprintf("; slowdown p50 %.2f, p90 %.2f, max %.2f", d.Median, d.P90, d.Max)
-	}
-	return [][2]string{{"attainment", text}}
 }

@@ -46,6 +46,8 @@ type Info struct {
 	Wall   Wall    `json:"wall"`
 	// Expected gives the ranges of TPOT and TTFT to expect on a real server, one line each.
 	Expected []string `json:"expected,omitempty"`
+	// ExpectedInBrief has the ranges in one line, without their evidence. It is not stored.
+	ExpectedInBrief string `json:"-"`
 }
 
 // Tool identifies the program that wrote the run.

@@ -15,6 +15,7 @@ const leastLevel = 0.75
 func (d *Driver) Asked() *metrics.Load {
 	a := &d.meter.asked
 	l := &metrics.Load{Scale: a.scale(), Speedup: d.speedup}
+	l.SingleCalls = d.singleCalls()
 	if a.Rate != nil {
 		l.Rate = new(*a.Rate * a.scale())
 	}
@@ -25,6 +26,12 @@ func (d *Driver) Asked() *metrics.Load {
 	}
 	return l
 }
+
+// singleCalls reports whether each task of the trace is one call.
+func (d *Driver) singleCalls() bool { return d.trace.Report().Calls == d.trace.Report().Tasks }
+
+// task returns the noun for a task of the trace.
+func (d *Driver) task() string { return human.Task(d.singleCalls()) }
 
 // Describe gives the summary of a run that has ended its Load, and the findings that say why that is
 // not the load that was asked for. The summary must have its task figures.
@@ -65,7 +72,7 @@ func (d *Driver) judgeEmptyWindow(l *metrics.Load) (found metrics.Findings) {
 	if d.stopped == Limit {
 		advice = "raise --limit, which ended the run"
 	}
-	found.Add("load_not_reached", "No call was measured under this load: %s.", advice)
+	found.Add("load_not_reached", "No request was measured under this load: %s.", advice)
 	return found
 }
 
@@ -100,9 +107,9 @@ func (d *Driver) judgeSlots(l *metrics.Load, s *metrics.Summary) (found metrics.
 	l.Level = min(d.meter.occupancy.level(slots, s.Measured.StartMs, toMs), float64(used)/float64(slots))
 	switch {
 	case used < slots:
-		found.Add("load_not_reached", "Only %s ran at once, so %d of the %d slots stayed empty: %s.", human.Plural(used, "task"), slots-used, slots, d.fillAdvice(slots))
+		found.Add("load_not_reached", "Only %s ran at once, so %d of the %d slots stayed empty: %s.", human.Plural(used, d.task()), slots-used, slots, d.fillAdvice(slots))
 	case l.Level < leastLevel:
-		found.Add("load_not_reached", "Only %s of the %d slots had a task on average while calls ran: %s.", human.Short(l.Level*float64(slots)), slots, d.fillAdvice(slots))
+		found.Add("load_not_reached", "Only %s of the %d slots were busy on average while requests ran: %s.", human.Short(l.Level*float64(slots)), slots, d.fillAdvice(slots))
 	case d.profile != nil:
 		return d.judgeProfile(slots, s)
 	}
@@ -130,7 +137,7 @@ func (d *Driver) judgeProfile(slots int, s *metrics.Summary) (found metrics.Find
 	woken := d.meter.burstCalls
 	isBurst := woken >= leastWoken && 20*woken >= slots
 	if isBurst && s.Measured.Contains(d.wakeMs()) {
-		found.Add("not_steady", "%d calls of the %d slots arrived in one burst, %s after the start, because the idle cap ended their pauses together: --users %d has no such burst.",
+		found.Add("not_steady", "%d requests of the %d slots arrived in one burst, %s after the start, because the idle cap ended their pauses together: --users %d has no such burst.",
 			woken, slots, human.Duration(capMs(d.caps.TaskS)), slots)
 	}
 	t := s.Tasks
@@ -145,7 +152,7 @@ func (d *Driver) judgeProfile(slots int, s *metrics.Summary) (found metrics.Find
 		return fmt.Sprintf("run for at least %s, or use --users %d", human.Duration(4*taskMs), slots)
 	}
 	if t.Makespan.N == 0 {
-		found.Add("not_steady", "No whole task ended in the measured part of %s, so the run shows only some stages of the tasks: %s.", human.Duration(durationMs), advice(durationMs))
+		found.Add("not_steady", "No whole %s ended in the measured part of %s, so the run shows only some of their stages: %s.", d.task(), human.Duration(durationMs), advice(durationMs))
 		return found
 	}
 	// By Little's law, a task of a steady state takes the slots ÷ the rate at which tasks end.
@@ -153,11 +160,11 @@ func (d *Driver) judgeProfile(slots int, s *metrics.Summary) (found metrics.Find
 	taskMs := float64(slots) * (min(t.EndMs, d.profile.CutOffMs) - t.StartMs) / ended
 	switch startsTogether := d.resumePoints == nil; {
 	case taskMs > 1.5*t.Makespan.Mean:
-		found.Add("not_steady", "The makespan of %s counts only the short tasks, since the %d slots end one task each in %s: %s.",
-			human.Duration(t.Makespan.Mean), slots, human.Duration(taskMs), advice(taskMs))
+		found.Add("not_steady", "The mean time of %s counts only the short %ss, since the %d slots end one each in %s: %s.",
+			human.Duration(t.Makespan.Mean), d.task(), slots, human.Duration(taskMs), advice(taskMs))
 	case startsTogether && slots > 1 && durationMs < 2*t.Makespan.Mean:
-		found.Add("not_steady", "The run lasted %s and a task %s, so the tasks that started together were still in step: %s.",
-			human.Duration(durationMs), human.Duration(t.Makespan.Mean), advice(t.Makespan.Mean))
+		found.Add("not_steady", "The run lasted %s and a %s %s, so those that started together were still in step: %s.",
+			human.Duration(durationMs), d.task(), human.Duration(t.Makespan.Mean), advice(t.Makespan.Mean))
 	}
 	return found
 }
@@ -186,17 +193,17 @@ func (d *Driver) judgeArrivals(l *metrics.Load, s *metrics.Summary) (found metri
 		drawn := float64(l.Tasks-1) / l.SpanS
 		if len(found) == 0 && l.Rate != nil && drawn < leastLevel**l.Rate {
 			found.Add("load_not_reached", "The %s are too few to average out, and arrived at only %s per second: %s.",
-				human.Plural(l.Tasks, "task"), human.Short(drawn), d.sustainAdvice(spanMs, 2*spanMs))
+				human.Plural(l.Tasks, d.task()), human.Short(drawn), d.sustainAdvice(spanMs, 2*spanMs))
 		}
 		return found
 	}
 	buildUpMs := m.ages.buildUpMs()
 	if spanMs == 0 {
-		found.Add("load_not_reached", "No task started later than the first, so the run is one batch and not a steady load: %s.", d.sustainAdvice(spanMs, buildUpMs))
+		found.Add("load_not_reached", "No %s started later than the first, so the run is one batch and not a steady load: %s.", d.task(), d.sustainAdvice(spanMs, buildUpMs))
 		return found
 	}
-	found.Add("load_not_reached", "The %s started within %s, but a task's calls go on for %s, so the measured calls met only %.0f %% of the load that these arrivals build up: %s.",
-		human.Plural(l.Tasks, "task"), human.Duration(spanMs), human.Duration(buildUpMs), 100*l.Level, d.sustainAdvice(spanMs, buildUpMs))
+	found.Add("load_not_reached", "The %s started within %s, but one goes on for up to %s, so the measured requests met only %.0f %% of the load that these arrivals build up: %s.",
+		human.Plural(l.Tasks, d.task()), human.Duration(spanMs), human.Duration(buildUpMs), 100*l.Level, d.sustainAdvice(spanMs, buildUpMs))
 	return found
 }
 
@@ -219,7 +226,7 @@ func (d *Driver) sustainAdvice(spanMs, buildUpMs float64) string {
 		}
 		advice = fmt.Sprintf("--rate %.6g --scale %.6g keeps that rate up for longer", *a.Rate/times, a.scale()*times)
 	default:
-		advice = "use a trace whose tasks start over at least " + human.Duration(needMs)
+		advice = "use a trace whose " + d.task() + "s start over at least " + human.Duration(needMs)
 	}
 	if d.trace.Report().Independent {
 		return advice

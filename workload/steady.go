@@ -157,7 +157,7 @@ func (d *Driver) judgeUsers(l *metrics.Load, s *metrics.Summary) (found metrics.
 		l.TaskS = new(seconds(ms))
 	}
 	if all.pauseMs == 0 && all.calls > 0 {
-		s.Findings.Add("no_pauses", "The tasks have no pauses, so each user sends the next call as soon as one ends, as with --concurrency: for people, use a trace with their waits.")
+		s.Findings.Add("no_pauses", "The trace has no pauses, so each user sends the next request as soon as one ends, as with --concurrency: for people, use a trace with their waits.")
 	}
 	if d.primingSlots > 0 || l.WindowS == nil || *l.WindowS == 0 {
 		l.Level = 0
@@ -168,7 +168,7 @@ func (d *Driver) judgeUsers(l *metrics.Load, s *metrics.Summary) (found metrics.
 	case l.Level == 0, endedEarly && *l.WindowS*1000 < neededMs/warmUpShare:
 		found.Add("load_not_reached", "The run ended before the %s had been measured in their steady state: %s.", human.Plural(p.Users, "user"), d.fillAdvice(p.Users))
 	case *l.WarmUpS < seconds(neededMs):
-		found.Add("not_steady", "The warm-up of %s is shorter than the %s that these tasks need to fill queues and caches, so an overloaded fleet may pass: allow that warm-up, as a run of %s does (arrival.profile.duration_s, or --duration in a replay).",
+		found.Add("not_steady", "The warm-up of %s is shorter than the %s that this traffic needs to fill queues and caches, so an overloaded fleet may pass: allow that warm-up, as a run of %s does (arrival.profile.duration_s, or --duration in a replay).",
 			human.Duration(*l.WarmUpS*1000), human.Duration(neededMs), human.Duration(neededMs/warmUpShare))
 	}
 	return found

@@ -147,12 +147,7 @@ func whyMissed(s *metrics.Summary, dir string) string {
 	if s.Goodput == nil {
 		return ""
 	}
-	lowest := s.Attainment()
-	for i := range s.PerClass {
-		if m := &s.PerClass[i].Measured; m.Calls > 0 && s.Goodput.SLA.OwnTargets() != nil {
-			lowest = min(lowest, m.Attainment())
-		}
-	}
+	lowest := s.LowestAttainment()
 	target := study.Target{Attain: s.Goodput.SLA.Share()}
 	switch {
 	case math.IsNaN(lowest) || target.Reaches(lowest):

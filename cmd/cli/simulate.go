@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -24,6 +23,7 @@ type simulateFlags struct {
 	runFlags
 	verbose bool
 	window  string
+	attain  float64 // 0 without --attain
 }
 
 func newSimulate() *cobra.Command {
@@ -52,8 +52,9 @@ Exit codes: 0 success, 1 the run failed, 2 bad command line, configuration or tr
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.out, "out", "", "write the run's files to `DIR` (output.dir)")
-	flags.BoolVarP(&f.verbose, "verbose", "v", false, "also show how settings were derived and passes priced")
+	flags.BoolVarP(&f.verbose, "verbose", "v", false, "show all rows, the notes in full, and how settings and times were derived")
 	flags.StringVar(&f.window, "timeline-window", "", "write a timeline of this part of the run: `FROM..TO`, such as 60s..90s (output.timeline_window)")
+	addAttain(cmd, &f.attain, "the requests that must meet --slo")
 	f.add(cmd)
 	return cmd
 }
@@ -68,6 +69,9 @@ func (f *simulateFlags) load(cmd *cobra.Command, args []string) (c *config.Confi
 	if flag := "--timeline-window"; f.window != "" {
 		sources.Short = append(sources.Short, config.Short{Flag: flag, Set: "output.timeline=true"},
 			config.Short{Flag: flag, Set: fmt.Sprintf("output.timeline_window=%q", f.window)})
+	}
+	if f.attain > 0 {
+		sources.Short = append(sources.Short, config.Short{Flag: "--attain", Set: fmt.Sprint("sla.attain=", f.attain)})
 	}
 	if c, err = config.Load(sources); err != nil {
 		return nil, err
@@ -167,12 +171,13 @@ func printSummary(w io.Writer, r *config.Result, derivations []string) error {
 	for _, line := range derivations {
 		more = append(more, [2]string{"derived", line})
 	}
-	label := "real servers"
-	for _, line := range r.Info.Expected {
-		if i := strings.IndexAny(line, "(;"); i > 0 && !verbose { // the evidence follows
-			line = line[:i]
-		}
-		more, label = append(more, [2]string{label, line}), ""
+	expected, label := r.Info.Expected, "real servers"
+	if expected != nil && !verbose {
+		expected = []string{r.Info.ExpectedInBrief}
+	}
+	for _, line := range expected {
+		more = append(more, [2]string{label, line})
+		label = ""
 	}
 	if command := whyMissed(r.Summary, r.Dir); command != "" {
 		more = append(more, [2]string{"why missed", command})

@@ -77,15 +77,39 @@ func Unit(text, unit string) string {
 	return text + " " + unit
 }
 
-// Duration formats milliseconds: 36.3 ms, 18.2 s, 12.0 min.
+// Duration formats milliseconds: 36.3 ms, 18.2 s, 12.0 min, 72.0 h.
 func Duration(ms float64) string {
 	switch size := math.Abs(ms); {
+	case size >= 7_200_000:
+		return Unit(Number(ms/3_600_000), "h")
 	case size >= 600_000:
 		return Unit(Number(ms/60_000), "min")
 	case size >= 999.5:
 		return Unit(Number(ms/1000), "s")
 	}
 	return Unit(Number(ms), "ms")
+}
+
+// Bound formats a limit in milliseconds without rounding it, in the unit that needs the fewest digits:
+// 800 ms, 1.5 s, 90 s, 1 h.
+func Bound(ms float64) string {
+	number, unit := strconv.FormatFloat(ms, 'f', -1, 64), "ms"
+	for _, u := range []struct {
+		name string
+		ms   float64
+	}{{"s", 1000}, {"min", 60_000}, {"h", 3_600_000}} {
+		if text := strconv.FormatFloat(ms/u.ms, 'f', -1, 64); ms >= u.ms && len(text) < len(number) {
+			number = text
+			unit = u.name
+		}
+	}
+	return number + " " + unit
+}
+
+// Clock formats milliseconds since the start of a run in hours and minutes: 19:30 h.
+func Clock(ms float64) string {
+	minutes := int64(ms / 60_000)
+	return fmt.Sprintf("%d:%02d h", minutes/60, minutes%60)
 }
 
 // Percent formats a fraction: 0.03 is 3 %.
@@ -107,4 +131,20 @@ func Plural[N int | int32 | int64](n N, thing string) string {
 		return "1 " + thing
 	}
 	return fmt.Sprintf("%d %ss", n, thing)
+}
+
+// Counted is [Plural] with thousands separators: "2,223 requests".
+func Counted[N int | int32 | int64](n N, thing string) string {
+	if n != 1 {
+		thing += "s"
+	}
+	return Count(float64(n)) + " " + thing
+}
+
+// Task returns the noun for a task, which is "request" if each task is a single call.
+func Task(singleCalls bool) string {
+	if singleCalls {
+		return "request"
+	}
+	return "task"
 }

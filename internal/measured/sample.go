@@ -2,10 +2,12 @@ package measured
 
 import (
 	"math"
+	"reflect"
 
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
 )
 
 // sampleSize is about the most requests that a [Sample] holds.
@@ -18,6 +20,7 @@ type Sample struct {
 	waiting   map[uint64]sampled
 	census    census
 	simulated []Times
+	verdicts  verdicts
 }
 
 type sampled struct {
@@ -25,9 +28,19 @@ type sampled struct {
 	lacks string
 }
 
-// NewSample reads the measured times of a trace.
-func NewSample(t trace.Trace) (*Sample, error) {
-	s := &Sample{step: uint64(t.Report().Measured/sampleSize + 1), waiting: map[uint64]sampled{}}
+// Comparable reports whether a trace has measured times, and the arrival settings start its single requests
+// when it says that they did.
+func Comparable(t trace.Trace, a workload.Settings) bool {
+	recorded := workload.Defaults()
+	recorded.Origin = a.Origin
+	recorded.Turns = a.Turns
+	r := t.Report()
+	return r.Measured > 0 && reflect.DeepEqual(a, recorded) && (r.Independent || a.Turns == workload.TurnsRecorded)
+}
+
+// NewSample reads the measured times of a trace. sla may be nil.
+func NewSample(t trace.Trace, sla *metrics.SLA) (*Sample, error) {
+	s := &Sample{step: uint64(t.Report().Measured/sampleSize + 1), waiting: map[uint64]sampled{}, verdicts: verdicts{sla: sla}}
 	return s, eachCall(t, func(c call) error {
 		if id := token.Identity(c.ID); id%s.step == 0 {
 			times, lacks := timesOf(c.Node)
@@ -40,13 +53,17 @@ func NewSample(t trace.Trace) (*Sample, error) {
 // Add takes a simulated request that has ended.
 func (s *Sample) Add(r *metrics.Row) {
 	one, ok := s.waiting[token.Identity(r.Request)]
+	if ok && one.lacks == "" {
+		s.verdicts.add(one.times, r)
+	}
 	if ok && r.Status == metrics.Completed && s.census.add(one.times, one.lacks, r.RequestedTokens) {
 		s.simulated = append(s.simulated, one.times.Of(r))
 	}
 }
 
-// Describe adds the medians of both sides to the simulation's summary, or else questions their unit.
-func (s *Sample) Describe(summary *metrics.Summary) {
+// Describe adds the medians and the attainment of both sides to the simulation's summary, or else questions
+// their unit. today says that the simulated fleet is the one that wrote the log.
+func (s *Sample) Describe(summary *metrics.Summary, today bool) {
 	if d := s.census.doubt(); d.Text != "" {
 		summary.Findings.Add("times_in_doubt", "In the log, %s.", d.Text)
 		return
@@ -67,4 +84,5 @@ func (s *Sample) Describe(summary *metrics.Summary) {
 		TPOT:     pair(measured.TPOTMs, simulated.TPOTMs),
 		E2E:      pair(measured.E2EMs, simulated.E2EMs),
 	}
+	s.verdicts.describe(summary, today || !summary.Logged.Differs())
 }

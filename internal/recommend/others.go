@@ -187,7 +187,7 @@ func (s *search) baseline(ctx context.Context, _ *outcome, a *Answer) (found met
 	}
 	if err != nil {
 		o.Trial = sweep.Refusal(err)
-	} else if o.Trial, err = s.lab.Run(ctx, o.point, false); err != nil {
+	} else if o.Trial, err = s.lab.RunToday(ctx, o.point); err != nil {
 		return nil, err
 	}
 	if o.Status != study.OK {
@@ -204,7 +204,7 @@ func (s *search) baseline(ctx context.Context, _ *outcome, a *Answer) (found met
 		}
 	}
 	for _, f := range o.Findings() {
-		if f.Code == "would_not_start" {
+		if f.Code == "would_not_start" || f.Code == "log_differs" || f.Code == "times_in_doubt" {
 			found.Join(f.Reworded("Today's deployment: %s", f.Text).AtMost(metrics.Caution))
 		}
 	}

@@ -87,7 +87,7 @@ func checkAcceptance(p *Plan, t trace.Trace, found *metrics.Findings) error {
 	case recorded == 0:
 		return refuse("no call of the trace has the field accepted")
 	case recorded < calls:
-		found.AddAtMost(metrics.WeightOfShare(calls-recorded, calls), "acceptance_missing", "%d of %d calls have no record of accepted drafts and use assumed rates: set engine.speculative.fallback_acceptance to yours.", calls-recorded, calls)
+		found.AddAtMost(metrics.WeightOfShare(calls-recorded, calls), "acceptance_missing", "%d of %d requests have no record of accepted drafts and use assumed rates: set engine.speculative.fallback_acceptance to yours.", calls-recorded, calls)
 	}
 	return nil
 }

@@ -21,12 +21,21 @@ func (p *Plan) Deployments() (list []metrics.Deployment) {
 			TensorParallel: l.TP, DataParallel: l.DP, PipelineParallel: l.PP, ExpertParallel: l.ExpertEP, DecodeContextParallel: pool.Server().DecodeContextParallel, Layout: l.String(),
 			Rules: pool.Engine.Rules, Blocks: pool.Engine.NumGPUBlocks, BlockSize: pool.Engine.BlockSize, Router: pool.Router.Mode,
 			Correction: pool.correctionFactor(), CorrectionAssumed: pool.Corrected() && pool.Correction().Assumed,
+			CacheTokens: pool.cacheTokens(),
 		})
 	}
 	if len(list) == 1 { // as with a single bucket
 		list[0].Name = ""
 	}
 	return list
+}
+
+// cacheTokens returns the tokens that the KV cache of a rank holds, or 0 if its layers keep different numbers of them.
+func (p *Pool) cacheTokens() int64 {
+	if p.Engine.Layout != nil {
+		return 0
+	}
+	return int64(p.Engine.NumGPUBlocks) * int64(p.Engine.BlockSize) * int64(p.Engine.DCP())
 }
 
 // describeSystem says what runs: the instances with their model, GPUs and layout, then the engine

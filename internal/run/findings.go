@@ -106,7 +106,7 @@ func arrivalFindings(a *workload.Settings, t trace.Trace, found *metrics.Finding
 	}{
 		{a.Tools != "" && !tools, "tools", "this trace has no tools"},
 		{a.Think != "" && !waits, "think", "this trace has no waits"},
-		{a.Turns != workload.TurnsAfterPrevious && t.Report().Independent, "turns", "each task of this trace is a single call"},
+		{a.Turns != workload.TurnsAfterPrevious && t.Report().Independent, "turns", "no request of this trace waits for another"},
 	} {
 		if k.idle {
 			found.Join(metrics.NoEffect("arrival."+k.key, k.why))
@@ -138,7 +138,7 @@ func (s *service) runFindings(summary *metrics.Summary, t trace.Trace) {
 		}
 		s.separateFindings(p, summary)
 		if p.Router.Mode == "session_affinity" && calls.all > 0 && !calls.session {
-			found.Join(metrics.NoEffect("The router session_affinity", "no call belongs to a session"))
+			found.Join(metrics.NoEffect("The router session_affinity", "no request belongs to a session"))
 		}
 	}
 	if t != nil && LengthsOnly(t) && plan.Cache.Host() && summary.Preemptions == 0 {
@@ -163,6 +163,6 @@ func contextFindings(c *calls, found *metrics.Findings) {
 			advice = fmt.Sprintf("a real server takes engine.max_model_len=%d only with RoPE scaling, so give --model that config.json, or set latency.max_position_embeddings", *n)
 		}
 		found.Add("beyond_context", "The run served %d of %s (up to %d tokens) beyond the context of %s, %d tokens: %s.",
-			b.beyond, human.Plural(c.all, "call"), b.longest, b.model, b.context, advice)
+			b.beyond, human.Plural(c.all, "request"), b.longest, b.model, b.context, advice)
 	}
 }

@@ -1,10 +1,12 @@
 package run
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/internal/calibration"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/simulate"
@@ -38,6 +40,20 @@ func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 
 
 // Findings returns the findings that are known before the run.
 func (s *service) Findings() metrics.Findings { return s.findings }
+
+// inBrief formats the range around a predicted time, which may be unknown.
+func inBrief(r calibration.Range, ms float64) string {
+	if !(ms > 0) {
+		return fmt.Sprintf("%.2f to %.2f times the prediction", r.Low, r.High)
+	}
+	unit := "ms"
+	if r.High*ms >= 1000 {
+		ms /= 1000
+		unit = "s"
+	}
+	rounded := func(v float64) string { return human.Fixed(v, max(0, human.Decimals(v)-1)) }
+	return rounded(r.Low*ms) + " to " + rounded(r.High*ms) + " " + unit
+}
 
 // result summarizes a run that has released so many tasks of t, which is nil for a server.
 func (s *service) result(end simulate.End, t trace.Trace, tasks int, facts metrics.Run, wall rundir.Wall) (*Result, error) {
@@ -80,7 +96,10 @@ func (s *service) result(end simulate.End, t trace.Trace, tasks int, facts metri
 	var passError calibration.Range
 	if t != nil && len(deployments) == len(p.Pools) {
 		passError = widest(deployments, calibration.TPOT)
-		info.Expected = []string{passError.Expect(summary.Latencies.TPOT.Mean), widest(deployments, calibration.TTFT).Expect(summary.Latencies.TTFT.Mean)}
+		ttftError := widest(deployments, calibration.TTFT)
+		ttftMs, tpotMs := summary.Latencies.TTFT.Mean, summary.Latencies.TPOT.Mean
+		info.Expected = []string{passError.Expect(tpotMs), ttftError.Expect(ttftMs)}
+		info.ExpectedInBrief = "expect a mean TTFT of " + inBrief(ttftError, ttftMs) + ", and TPOT of " + inBrief(passError, tpotMs)
 	}
 	wall.Started = s.options.Started
 	return &Result{Summary: summary, Info: &info, ClockMs: end.ClockMs, passError: passError, draft: s.options.Draft, wall: wall}, o.files.Finish()

@@ -204,6 +204,7 @@ func (s *Simulation) Run(ctx context.Context) (r *Result, err error) {
 		if s.observer.pressure != nil && r.Info.Expected != nil && !r.Info.Interrupted {
 			if line := s.openVerdict(ctx, r.Summary, r.passError); line != "" {
 				r.Info.Expected = []string{line}
+				r.Info.ExpectedInBrief = "no range, because the load is near the capacity (-v explains)"
 			}
 		}
 	}

@@ -91,10 +91,10 @@ func Shortfall(t *study.Trial) metrics.Findings {
 	case l.HeldTasks != nil:
 		found.Add("load_not_reached", "No arrival waited for one of the %d slots, so they were not the load: leave out --rate to keep them busy.", *l.Concurrency)
 	case l.SpanS == 0:
-		found.Add("load_not_reached", "No task of the trace starts later than the first, so it is one batch and not a steady load: ask for a steady population with --users N.")
+		found.Add("load_not_reached", "No %s of the trace starts later than the first, so it is one batch and not a steady load: ask for a steady population with --users N.", human.Task(l.SingleCalls))
 	default:
-		found.Add("load_not_reached", "The tasks of the trace start within %s, so their calls met only %.0f %% of the load that such arrivals build up: use a longer trace, or ask for a steady population with --users N.",
-			human.Duration(1000*l.SpanS), 100*l.Level)
+		found.Add("load_not_reached", "The %ss of the trace start within %s, so the run met only %.0f %% of the load that such arrivals build up: use a longer trace, or ask for a steady population with --users N.",
+			human.Task(l.SingleCalls), human.Duration(1000*l.SpanS), 100*l.Level)
 	}
 	return found
 }

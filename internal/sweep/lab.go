@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/measured"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/trial"
@@ -38,6 +39,8 @@ type Point struct {
 	Sections []string
 	// Variation changes the traffic. Set it before the point runs.
 	Variation run.Variation `json:",omitzero"`
+	// Today is set if the trial compares its times with those that the trace has measured.
+	Today bool `json:",omitzero"`
 
 	resolved    config.Point
 	trace       trace.Trace
@@ -87,13 +90,19 @@ func (l *Lab) Run(ctx context.Context, p *Point, abort bool) (*study.Trial, erro
 	return l.runBy(ctx, l.Runner.Run, p, abort)
 }
 
+// RunToday returns the trial of the fleet that wrote the trace, with the log's own attainment if that is known.
+func (l *Lab) RunToday(ctx context.Context, p *Point) (*study.Trial, error) {
+	p.Today = p.Plan.Assumed == nil && measured.Comparable(p.trace, p.Plan.Arrival)
+	return l.Run(ctx, p, false)
+}
+
 func (l *Lab) runBy(ctx context.Context, outcome func(context.Context, trial.Spec) (*study.Trial, error), p *Point, abort bool) (*study.Trial, error) {
 	digest, err := l.Digest(p, abort)
 	if err != nil {
 		return Refusal(err), input.Unchanged()
 	}
 	target := l.Target
-	spec := trial.Spec{Plan: p.Plan, Trace: p.trace, Target: &target, Abort: abort, Variation: p.Variation, Digest: digest,
+	spec := trial.Spec{Plan: p.Plan, Trace: p.trace, Target: &target, Abort: abort, Today: p.Today, Variation: p.Variation, Digest: digest,
 		Explain: func(err error) string { return Reason(p.resolved.Explain(err)) }}
 	return outcome(ctx, spec)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/measured"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/metrics"
@@ -93,6 +94,7 @@ type Spec struct {
 	Trace  trace.Trace
 	Target *study.Target // its SLA is not read: that of the plan counts
 	Abort  bool          // stop as soon as the target is out of reach
+	Today  bool          // the plan is the fleet that wrote the trace, whose measured times are set beside its own
 
 	Variation run.Variation // of the traffic
 	// Digest is equal for trials with equal outcomes.
@@ -157,6 +159,11 @@ func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
 			budget.row(r)
 		}
 	}
+	if s.Today {
+		if scorer.log, err = measured.NewSample(s.Trace, s.Plan.SLA); err != nil {
+			return nil, err
+		}
+	}
 	t := &study.Trial{Digest: s.Digest, Status: study.Refused}
 	simulation, err := run.New(s.Plan, s.Trace, options)
 	if errors.As(err, new(*input.ChangedError)) {
@@ -180,7 +187,7 @@ func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
 	case err != nil:
 		return nil, err
 	case result.Info.Interrupted:
-		t.Status, t.Reason = study.Aborted, fmt.Sprintf("more than %.4g %% of the calls missed the target", 100*(1-s.Target.Attain))
+		t.Status, t.Reason = study.Aborted, fmt.Sprintf("more than %.4g %% of the requests missed the target", 100*(1-s.Target.Attain))
 	default:
 		t, err = scorer.Trial(s.Digest, result.Summary)
 	}

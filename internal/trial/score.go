@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/measured"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/metrics"
@@ -55,6 +56,8 @@ type Scorer struct {
 	target *study.Target
 	calls  []call
 	tasks  []call // those with a bound, by their start; kept only for a target with windows
+
+	log *measured.Sample // nil unless the run is set beside the measured times of its trace
 }
 
 // NewScorer returns the scorer of a run with an SLA, which may be nil.
@@ -65,6 +68,9 @@ func NewScorer(sla *metrics.SLA, target *study.Target) *Scorer {
 // Add counts a request that has ended.
 func (s *Scorer) Add(r *metrics.Row) {
 	s.calls = append(s.calls, call{r.ArrivalMs, r.EndMs, r.InputTokens, missOf(s.sla, r)})
+	if s.log != nil {
+		s.log.Add(r)
+	}
 }
 
 // Task counts a task that was held against the bounds for tasks.
@@ -82,6 +88,10 @@ func (s *Scorer) Task(startMs float64, good bool) {
 // Trial returns the trial of a run that has ended with a summary.
 func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial, err error) {
 	t = &study.Trial{Digest: digest, Status: study.OK}
+	if s.log != nil {
+		s.log.Describe(summary, true)
+		t.Logged = summary.Logged
+	}
 	brief, measured := *summary, &summary.Measured
 	brief.PerInstance = nil
 	if t.Summary, err = json.Marshal(&brief); err != nil {
@@ -105,20 +115,22 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 	if t.Attainment == nil || len(calls) == 0 {
 		return t, nil
 	}
-	lowest := *t.Attainment
-	if ms := s.target.WindowMs; ms == nil {
+	lowest := summary.LowestAttainment()
+	if summary.Findings.Has("peak_missed") {
+		t.MissedPeak = summary.WorstQuarter
+	}
+	const hourMs = 3_600_000
+	switch ms, q := s.target.WindowMs, summary.WorstQuarter; {
+	case ms == nil && q != nil && t.SpanMs > hourMs:
+		t.WorstWindow = &study.Window{StartMs: q.StartMs, LengthMs: q.LengthMs, Attainment: q.Attainment}
+	case ms == nil:
 		t.WorstWindow = worstWindow(calls, firstMs, t.SpanMs/4, 3, 1)
-	} else {
+	default:
 		for _, arrivals := range [][]call{calls, s.tasks} {
 			worst := worstWindow(arrivals, 0, *ms, math.Inf(1), WindowCalls)
 			if worst != nil && (t.WorstWindow == nil || worst.Attainment < t.WorstWindow.Attainment) {
 				t.WorstWindow, lowest = worst, min(lowest, worst.Attainment)
 			}
-		}
-	}
-	for _, class := range summary.PerClass {
-		if class.Measured.Calls > 0 && s.sla.OwnTargets() != nil {
-			lowest = min(lowest, class.Measured.Attainment())
 		}
 	}
 	slices.SortStableFunc(calls, func(a, b call) int { return cmp.Compare(b.prompt, a.prompt) })

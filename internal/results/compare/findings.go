@@ -68,7 +68,7 @@ func (c *comparison) warnOfLessWork() {
 	for i, side := range []*Side{&c.Base, &c.New} {
 		switch {
 		case c.barred(side):
-			c.Findings.Add("less_work", "The %s side %s, so no verdict favours it; let both sides serve the same calls.", sideNames[i], side.LessWork)
+			c.Findings.Add("less_work", "The %s side %s, so no verdict favours it; let both sides serve the same requests.", sideNames[i], side.LessWork)
 		case side.LessWork != "":
 			c.Findings.Add("less_work", "The %s side %s, which can make it look faster; leave out --failures ignore.", sideNames[i], side.LessWork)
 		}

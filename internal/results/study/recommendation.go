@@ -61,8 +61,30 @@ type Fleet struct {
 
 	Load *metrics.Load `json:"load,omitempty"`
 
+	// These are as in [Score].
+	Lowest     *float64         `json:"lowest_attainment"`
+	MissedPeak *metrics.Quarter `json:"missed_peak,omitempty"`
+	Logged     *metrics.Logged  `json:"logged,omitempty"`
+
 	Deployments []metrics.Deployment `json:"deployments,omitempty"` // the pools of System
 	Repairs     []Repair             `json:"repairs,omitempty"`
+}
+
+// Deciding returns the attainment that the target is held against, which is nil without one. If that is below
+// the mean, of is "lowest class" or "worst window".
+func (f *Fleet) Deciding(t *Target) (attainment *float64, of string) {
+	switch {
+	case f.Lowest == nil || f.Attainment == nil || *f.Lowest >= *f.Attainment:
+		return f.Attainment, ""
+	case t.WindowMs != nil && f.WorstWindow != nil && f.WorstWindow.Attainment == *f.Lowest:
+		return f.Lowest, "worst window"
+	}
+	return f.Lowest, "lowest class"
+}
+
+// LogDiffers reports whether the fleet's own log contradicts its simulated attainment, so that it gets no verdict.
+func (f *Fleet) LogDiffers() bool {
+	return f.Logged != nil && f.Logged.Attainment != nil && f.Logged.Attainment.Differs
 }
 
 // Purchase is the best fleet in whole nodes.

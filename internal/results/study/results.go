@@ -89,6 +89,9 @@ type Row struct {
 // OwnColumns are the columns of results.csv between the axes and the figures of the summary.
 var OwnColumns = []string{"status", "reason", "gpus", "usd_per_hour", "attainment", "meets", "digest"}
 
+// LowestColumn is the last column of results.csv. It holds [Score].Lowest.
+const LowestColumn = "lowest_attainment"
+
 // object returns the columns that a row has values for.
 func (r *Results) object(row *Row) (o Object) {
 	for i, label := range row.Labels {
@@ -122,6 +125,7 @@ func (r *Results) object(row *Row) (o Object) {
 			o[i] = m
 		}
 	}
+	o.Add(LowestColumn, row.Lowest)
 	return o
 }
 

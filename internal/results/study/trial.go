@@ -25,6 +25,19 @@ func (t *Target) Reaches(attainment float64) bool {
 	return attainment >= t.Attain-rounding
 }
 
+// LowestOf says what an attainment below the mean can be that of, or returns "" if the mean decides.
+func (t *Target) LowestOf() string {
+	switch byClass := t.SLA.OwnTargets() != nil; {
+	case byClass && t.WindowMs != nil:
+		return "lowest class or window"
+	case byClass:
+		return "lowest class"
+	case t.WindowMs != nil:
+		return "worst window"
+	}
+	return ""
+}
+
 // Percentile names the highest percentile of a summary that the target bounds, such as p95.
 func (t *Target) Percentile() string {
 	for _, percent := range []int{99, 95, 90} {
@@ -68,6 +81,9 @@ type Score struct {
 	Saturated bool          `json:"saturated"`
 	SpanMs    float64       `json:"arrival_span_ms"`
 	Load      *metrics.Load `json:"load,omitempty"` // nil in trials of older versions
+
+	MissedPeak *metrics.Quarter `json:"missed_peak,omitempty"` // the window of the finding peak_missed
+	Logged     *metrics.Logged  `json:"logged,omitempty"`      // of today's fleet, if its log has measured times
 }
 
 // Window is a period of arrivals.

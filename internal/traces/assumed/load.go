@@ -31,9 +31,9 @@ func CheckLoad(a *workload.Settings) error {
 	process := a.DrawnArrivals()
 	switch {
 	case process != nil && a.Rate == nil:
-		p.Check(false, "rate", "not set", "the calls per second of the assumed traffic")
+		p.Check(false, "rate", "not set", "the requests per second of the assumed traffic")
 	case process == nil && a.Mode != workload.ModeConcurrency:
-		p.Check(false, "rate", "not set", "a load for the assumed traffic: --rate in calls per second, --users or --concurrency")
+		p.Check(false, "rate", "not set", "a load for the assumed traffic: --rate in requests per second, --users or --concurrency")
 	}
 	return p.Err()
 }
@@ -109,7 +109,7 @@ func (t *Traffic) atRate(rate float64, a *workload.Settings, w *metrics.Window, 
 	endS := fill(w, max(leastWarmUpS/warmUpConversations, t.meanTurns()*turnS), math.Ceil(max(leastWindowS, leastCalls/rate)))
 	if calls := rate * endS; calls > mostCalls || endS*1000 > trace.MaxMs {
 		return nil, &setting.Error{Field: "arrival.rate", Value: *a.Rate, Want: fmt.Sprintf(
-			"a load of at most %d calls: %.6g a second for %s are %.0f; a part of the traffic on a part of the fleet gives the same answer",
+			"a load of at most %d requests: %.6g a second for %s are %.0f; a part of the traffic on a part of the fleet gives the same answer",
 			mostCalls, rate, human.Duration(1000*endS), calls)}
 	}
 	s, err := t.draw(t.enough(rate*endS), seed)
@@ -186,9 +186,20 @@ func (t *Traffic) Describe(asked *workload.Settings, s *metrics.Summary) {
 	l := s.Load
 	l.Assumed = &metrics.Assumed{Input: t.Input, Output: t.Output, Cached: t.Cached}
 	l.Repeats = nil
+	if asked.Users != nil {
+		l.Assumed.PauseS = t.PauseS
+	}
+	if p := asked.DrawnArrivals(); p != nil {
+		l.Assumed.Bursts = hasBursts(p)
+	}
 	if asked.Rate != nil {
 		l.Scale = *cmp.Or(asked.Scale, new(1.0))
 		l.Rate = new(*asked.Rate * l.Scale)
 	}
 	s.Findings.Join(t.Finding(asked, s.FirstReuse))
+}
+
+// hasBursts reports whether the gaps of a process vary more than those of a Poisson process.
+func hasBursts(p *arrival.ProcessSettings) bool {
+	return *cmp.Or(p.CV, new(1.0)) > 1 || *cmp.Or(p.Smoothness, new(1.0)) < 1
 }

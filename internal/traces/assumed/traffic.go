@@ -120,7 +120,7 @@ func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding 
 	case a.Users != nil:
 		lengths += fmt.Sprintf(", and each user pauses for %s s on average after an answer", human.Short(t.PauseS))
 	case process == nil:
-		lengths += ", and each slot sends its next call at once"
+		lengths += ", and each slot sends its next request at once"
 	case process.Process == "poisson":
 		lengths += ", and arrivals are random, without bursts"
 		advice = " Give your peak rate; --arrival gamma --cv 6 adds bursts."

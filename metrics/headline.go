@@ -1,0 +1,69 @@
+package metrics
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/human"
+)
+
+// claim is an attainment, and what it is a share of.
+type claim struct {
+	share   float64
+	of      string // such as "824 requests"
+	within  string // such as "within TTFT ≤ 3 s"
+	decides bool   // the target is held against it
+}
+
+// claims lists the attainments of a run: of all requests, of the lowest class and of the tasks.
+func (s *Summary) claims() (list []claim) {
+	if s.Goodput == nil {
+		return nil
+	}
+	requests := func(m *Measurement, sla *SLA) claim {
+		c := claim{share: m.Attainment(), of: human.Counted(m.Calls, "request"), within: "served in full", decides: true}
+		if bounds := sla.callBounds(); bounds != "" {
+			c.within = "within " + bounds
+		}
+		return c
+	}
+	sla := &s.Goodput.SLA
+	if m := &s.Measured; m.Calls > 0 && (sla.callBounds() != "" || m.Good < m.Calls) {
+		list = append(list, requests(m, sla))
+		if c := s.lowestClass(); c != nil {
+			lowest := requests(&c.Measured, new(sla.For(c.Name)))
+			lowest.of += " of the lowest class, " + ClassName(c.Name) + ","
+			lowest.decides = s.judgesClasses()
+			list = append(list, lowest)
+		}
+	}
+	if t := s.taskTargets(); t != nil && t.Tasks > 0 {
+		c := claim{share: t.Attainment(), of: human.Counted(t.Tasks, "task"), within: "within " + sla.taskBounds(), decides: true}
+		if d := &t.Slowdown; d.N > 0 {
+			c.within += fmt.Sprintf("; slowdown p50 %.2f, p90 %.2f, max %.2f", d.Median, d.P90, d.Max)
+		}
+		list = append(list, c)
+	}
+	return list
+}
+
+// headline returns the sentence with the attainment that decides, or "" without a target, and the rows
+// with the other attainments.
+func headline(s *Summary) (sentence string, rows [][2]string) {
+	claims := s.claims()
+	if claims == nil {
+		return "", nil
+	}
+	deciding := slices.DeleteFunc(slices.Clone(claims), func(c claim) bool { return !c.decides })
+	lowest := slices.MinFunc(deciding, func(a, b claim) int { return cmp.Compare(a.share, b.share) })
+	for _, c := range claims {
+		if c != lowest {
+			rows = append(rows, [2]string{"attainment", fmt.Sprintf("%s of %s %s", human.Attainment(c.share), c.of, c.within)})
+		}
+	}
+	if q := s.WorstQuarter; q != nil && s.Findings.Has("peak_missed") {
+		rows = append(rows, [2]string{"attainment", human.Attainment(q.Attainment) + " in the worst quarter of an hour, from " + human.Clock(q.StartMs)})
+	}
+	return fmt.Sprintf("%s of %s are %s.", human.Attainment(lowest.share), lowest.of, lowest.within), rows
+}

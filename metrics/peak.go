@@ -1,0 +1,82 @@
+package metrics
+
+import (
+	"math"
+
+	"github.com/reprise-sim/reprise/internal/human"
+)
+
+// The judged requests are counted in quarters of an hour from the first arrival. Shorter windows would
+// warn of sound fleets on the public traces.
+const (
+	quarterMs       = 15 * 60_000
+	quarterRequests = 100 // a window with fewer does not count
+)
+
+// Quarter is a quarter of an hour of arrivals: `worst_quarter` in summary.json.
+type Quarter struct {
+	StartMs    float64 `json:"start_ms"`
+	LengthMs   float64 `json:"length_ms"`
+	Requests   int64   `json:"requests"`
+	Attainment float64 `json:"attainment"`
+}
+
+// quarters finds the worst quarter of an hour among requests that come in order of arrival.
+type quarters struct {
+	firstMs        float64
+	begun          int     // windows with a request
+	number         float64 // of the open window
+	requests, good int64   // in the open window
+	worst          *Quarter
+}
+
+// add counts a request that was judged.
+func (q *quarters) add(arrivalMs float64, good bool) {
+	if q.begun == 0 {
+		q.firstMs = arrivalMs
+		q.begun = 1
+	}
+	if number := math.Floor((arrivalMs - q.firstMs) / quarterMs); number > q.number {
+		q.endWindow()
+		q.number = number
+		q.begun++
+	}
+	q.requests++
+	if good {
+		q.good++
+	}
+}
+
+func (q *quarters) endWindow() {
+	share := ratio(float64(q.good), float64(q.requests))
+	if q.requests >= quarterRequests && (q.worst == nil || share < q.worst.Attainment) {
+		q.worst = &Quarter{StartMs: q.firstMs + float64(q.number*quarterMs), LengthMs: quarterMs, Requests: q.requests, Attainment: share}
+	}
+	q.requests = 0
+	q.good = 0
+}
+
+// describe gives a summary with a target its worst quarter of an hour, if it has several, and a finding if the
+// mean hides it. Nobody takes a run below leastMean for a sound one.
+func (q *quarters) describe(s *Summary) {
+	const leastMean, leastDip, rounding = 0.8, 0.1, 1e-12
+	q.endWindow()
+	if s.Goodput == nil || q.begun < 2 || q.worst == nil {
+		return
+	}
+	s.WorstQuarter = q.worst
+	mean := s.Measured.Attainment()
+	if mean >= leastMean && mean-q.worst.Attainment >= leastDip-rounding {
+		s.Findings.Add("peak_missed", "The quarter of an hour from %s attains only %s of its %s requests, although the whole run attains %s: to size for that peak, give sweep or recommend --window 15m.",
+			human.Clock(q.worst.StartMs), human.Attainment(q.worst.Attainment), human.Count(float64(q.worst.Requests)), human.Attainment(mean))
+	}
+}
+
+// LowestAttainment returns the attainment that the target is held against: that of the run, or of its
+// lowest class if classes have their own bounds. It is NaN without a target.
+func (s *Summary) LowestAttainment() float64 {
+	if c := s.lowestClass(); c != nil && s.judgesClasses() {
+		return min(s.Attainment(), c.Measured.Attainment())
+	}
+	return s.Attainment()
+}
