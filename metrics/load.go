@@ -112,7 +112,7 @@ func (l *Load) given() (parts []string) {
 	case l.PeakTasks != nil:
 		text += fmt.Sprintf(", %d in all", l.Tasks)
 	default:
-		text += ": " + human.Plural(l.Tasks, task) + " started " + l.span()
+		text += ": " + human.Counted(l.Tasks, task) + " started " + l.span()
 	}
 	switch {
 	case l.Reached:
