@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/policy"
 	"github.com/reprise-sim/reprise/internal/script"
 	"github.com/reprise-sim/reprise/internal/servercmd"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -311,18 +312,15 @@ func (r *fleetReader) setsCache(pool int) bool {
 	return slices.ContainsFunc(r.settings[pool], func(s servercmd.Setting) bool { return keys.Within(s.Key, "cluster.cache") })
 }
 
-// gapFlags are the shorthand flags for the keys that may have gaps.
-var gapFlags = map[string]string{
-	"engine.tensor_parallel_size": "--tp", servercmd.RouterKey: "--router", countKey: "--instances",
-	"latency.gpu": "--gpu", "latency.model_name": "--model",
-}
-
 // gapError refuses the settings that cannot be read, and says how to give each.
 func (r *fleetReader) gapError() error {
 	var lines []string
 	variables := false
 	for _, g := range r.gaps {
-		way := cmp.Or(gapFlags[g.Key], "--set "+g.Key+"=VALUE")
+		way := "--set " + g.Key + "=VALUE"
+		if flag := tunable.Of(g.Key).Flag; flag != "" {
+			way = "--" + flag
+		}
 		if g.Key == "cluster.cache" || g.Key == "engine.speculative" {
 			way = "--set with the keys under " + g.Key
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/policy"
 	"github.com/reprise-sim/reprise/internal/servercmd"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -38,16 +39,20 @@ type keyFlag struct {
 	usage     string
 }
 
+func flagOf(key string, text bool, usage string) keyFlag {
+	return keyFlag{tunable.Of(key).Flag, key, text, usage}
+}
+
 // systemFlags describe what is simulated.
 var systemFlags = []keyFlag{
-	{"gpu", "latency.gpu", true, "`GPU` from the catalogue, or a .csv file that describes one"},
-	{"model", "latency.model_name", true, "`MODEL` from the catalogue, or the path of its config.json"},
-	{"tp", "engine.tensor_parallel_size", false, "split the model over `N` GPUs"},
-	{"engine", "engine.backend", true, "`ENGINE` to simulate: vllm, sglang or trtllm"},
-	{"instances", "cluster.num_instances", false, "simulate `N` instances"},
-	{"router", "cluster.router.mode", true, "`ROUTER` that picks an instance"},
-	{"price", "cluster.usd_per_gpu_hour", false, "a GPU-hour costs `USD` US dollars"},
-	{"seed", "seed", false, "seed every random choice with `N`"},
+	flagOf(tunable.GPU, true, "`GPU` from the catalogue, or a .csv file that describes one"),
+	flagOf(tunable.Model, true, "`MODEL` from the catalogue, or the path of its config.json"),
+	flagOf(tunable.TensorParallel, false, "split the model over `N` GPUs"),
+	flagOf(tunable.Engine, true, "`ENGINE` to simulate: vllm, sglang or trtllm"),
+	flagOf(tunable.Instances, false, "simulate `N` instances"),
+	flagOf(tunable.Router, true, "`ROUTER` that picks an instance"),
+	flagOf(tunable.Price, false, "a GPU-hour costs `USD` US dollars"),
+	flagOf(tunable.Seed, false, "seed every random choice with `N`"),
 }
 
 // loadFlags describe when calls arrive.

@@ -16,6 +16,7 @@ import (
 	reports "github.com/reprise-sim/reprise/internal/results/report"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/predict"
 )
 
@@ -59,12 +60,12 @@ Exit codes: 0 success, 1 a trial failed, 2 bad command line, configuration or tr
 	flags.StringSliceVar(&f.borders, "borders", nil, "also try two buckets at each of these prompt `LENGTHS`, or at quantiles: auto")
 	flags.BoolVar(&q.Frontier, "frontier", false, "show the cost of a token against tokens per second for each user; needs no --slo")
 	flags.IntVar(&q.MaxGPUs, "max-gpus", 128, "try no fleet with more GPUs")
-	flags.StringArrayVar(&f.also, "also", nil, "add an axis, `KEY=A,B`, or let levers win: "+strings.Join(recommend.Levers(), ", ")+"; repeatable")
+	flags.StringArrayVar(&f.also, "also", nil, "add an axis, `KEY=A,B`, or let levers win: "+strings.Join(tunable.LeverNames(), ", ")+"; repeatable")
 	flags.IntVar(&q.MaxTrials, "max-trials", defaultTrials, fmt.Sprintf("skip the proof if it would need more trials; %d with --vary or --space", ownSpaceTrials))
 	flags.StringVar(&f.modelError, "model-error", "25%", "also size the fleet for passes that are faster and slower by this `share`")
 	f.add(cmd)
 	f.edited.add(cmd)
-	complete(cmd, "also", oneOf(recommend.Levers()...))
+	complete(cmd, "also", oneOf(tunable.LeverNames()...))
 	for _, load := range []string{"scale", "users"} {
 		flags.Lookup(load).Usage += "; max: the most that --max-gpus serve"
 	}
@@ -133,8 +134,8 @@ func (f *recommendFlags) parseAlso() error {
 		}
 		for name := range strings.SplitSeq(strings.ToLower(argument), ",") {
 			name = strings.TrimSpace(name)
-			if !slices.Contains(recommend.Levers(), name) {
-				return fmt.Errorf("--also: %q: want an axis such as engine.max_num_seqs=64,128, or levers: %s", name, strings.Join(recommend.Levers(), ", "))
+			if !slices.Contains(tunable.LeverNames(), name) {
+				return fmt.Errorf("--also: %q: want an axis such as engine.max_num_seqs=64,128, or levers: %s", name, strings.Join(tunable.LeverNames(), ", "))
 			}
 			q.Levers = append(q.Levers, name)
 		}

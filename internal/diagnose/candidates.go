@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/results/misses"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -43,12 +43,15 @@ type pool struct {
 	tooSlow bool    // calls miss even alone
 }
 
-// key returns the key that gives the pool alone a value of engine, latency, router or scaling.
-func (p *pool) key(name string) string {
-	if p.section == "cluster" && (strings.HasPrefix(name, "engine.") || strings.HasPrefix(name, "latency.")) {
-		return name
+// key returns the key that gives the pool alone a value of a key for all pools.
+func (p *pool) key(name string) string { return tunable.In(p.section, name) }
+
+// positions returns the context of the pool's model.
+func (p *pool) positions() int {
+	if p.Sharded == nil || p.Sharded.Model.Positions == 0 {
+		return math.MaxInt
 	}
-	return p.section + "." + name
+	return p.Sharded.Model.Positions
 }
 
 func (p *pool) scales() bool { return p.Scaling.Policy != fleet.None }
@@ -105,7 +108,7 @@ func (p *pool) routers() (list []candidate) {
 	}
 	for _, mode := range []string{"least_loaded", "cache_aware"} {
 		if mode != p.Router.Mode && (mode != "cache_aware" || p.Role != metrics.DecodePool) {
-			list = append(list, change(set(p.key("router.mode"), mode)))
+			list = append(list, change(set(p.key(tunable.Router), mode)))
 		}
 	}
 	return list
@@ -116,9 +119,9 @@ func (p *pool) scheduling() (list []candidate) {
 	const usualSeqs, leastChunk = 256, 256
 	e := &p.Engine
 	if e.MaxNumSeqs < usualSeqs {
-		list = append(list, change(set(p.key("engine.max_num_seqs"), usualSeqs)))
+		list = append(list, change(set(p.key(tunable.Sequences), usualSeqs)))
 	} else if p.full {
-		list = append(list, change(set(p.key("engine.max_num_seqs"), 2*e.MaxNumSeqs)))
+		list = append(list, change(set(p.key(tunable.Sequences), 2*e.MaxNumSeqs)))
 	}
 	if p.Role == metrics.DecodePool {
 		return list
@@ -126,12 +129,12 @@ func (p *pool) scheduling() (list []candidate) {
 	if !e.EnableChunkedPrefill && e.Backend != "sglang" {
 		return append(list, change(set(p.key("engine.enable_chunked_prefill"), true)))
 	}
-	key, ranks := "engine.max_num_batched_tokens", 1
-	if e.Backend == "sglang" { // its budget is over all ranks
-		key = "engine.sglang.chunked_prefill_size"
+	key, shared := tunable.TokenBudget(e.Backend)
+	ranks := 1
+	if shared {
 		ranks = e.DPSize
 	}
-	for _, budget := range []int{512, 2048, 8192} {
+	for _, budget := range tunable.TokenBudgets() {
 		if budget*ranks != p.TokenBudget() {
 			list = append(list, change(set(p.key(key), budget*ranks)))
 		}
@@ -162,7 +165,7 @@ func (p *pool) memory() (list []candidate) {
 		list = append(list, change(set(p.key("engine.num_gpu_blocks"), fit)))
 	}
 	if p.halvesCache() && p.Role == metrics.Aggregated {
-		list = append(list, change(set(p.key("latency.kv_cache_dtype"), "fp8")).at(fp8Price))
+		list = append(list, change(set(p.key(tunable.KVCache), "fp8")).at(fp8Price))
 	}
 	return list
 }
@@ -180,9 +183,9 @@ func (p *pool) layouts() (list []candidate) {
 		return nil
 	}
 	layout := func(tp, instances int) {
-		c := change(set(p.key("engine.tensor_parallel_size"), tp))
+		c := change(set(p.key(tunable.TensorParallel), tp))
 		if instances != p.Instances {
-			c.settings = append(c.settings, set(p.section+".num_instances", instances))
+			c.settings = append(c.settings, set(p.key(tunable.Instances), instances))
 		}
 		list = append(list, c)
 	}
@@ -208,12 +211,12 @@ func (p *pool) sizes() (list []candidate) {
 		counts = append(counts, p.peak)
 	}
 	for _, n := range counts {
-		c := change(set(p.section+".num_instances", n))
+		c := change(set(p.key(tunable.Instances), n))
 		if p.scales() {
-			c.settings = append(c.settings, set(p.key("scaling.min"), n))
+			c.settings = append(c.settings, set(p.key("cluster.scaling.min"), n))
 		}
 		if most := p.Scaling.Max; p.scales() && most != nil && *most < n {
-			c.settings = append(c.settings, set(p.key("scaling.max"), n))
+			c.settings = append(c.settings, set(p.key("cluster.scaling.max"), n))
 		}
 		list = append(list, c)
 	}
@@ -234,7 +237,7 @@ func (p *pool) takes(all []*pool) (list []candidate) {
 	most := int(gpus(giver) / p.GPUs())
 	for _, n := range slices.Compact([]int{min(quarterMore(p.Instances)-p.Instances, (most+1)/2), min(p.Instances, most)}) {
 		given := int((int64(n)*p.GPUs() + giver.GPUs() - 1) / giver.GPUs())
-		list = append(list, change(set(p.section+".num_instances", p.Instances+n), set(giver.section+".num_instances", giver.Instances-given)))
+		list = append(list, change(set(p.key(tunable.Instances), p.Instances+n), set(giver.key(tunable.Instances), giver.Instances-given)))
 	}
 	return list
 }
@@ -243,12 +246,8 @@ func (p *pool) takes(all []*pool) (list []candidate) {
 func (q *inquiry) contexts(all []*pool) []candidate {
 	var c candidate
 	for _, p := range all {
-		limit, longest := p.Engine.MaxModelLen, q.longest[p.Bucket]
-		positions := math.MaxInt
-		if p.Sharded != nil && p.Sharded.Model.Positions > 0 {
-			positions = p.Sharded.Model.Positions
-		}
-		switch key := p.key("engine.max_model_len"); {
+		limit, longest, positions := p.Engine.MaxModelLen, q.longest[p.Bucket], p.positions()
+		switch key := p.key(tunable.Context); {
 		case limit == nil || *limit >= min(longest, positions):
 		case longest > positions:
 			c.settings = append(c.settings, set(key, positions))
@@ -267,7 +266,7 @@ func (q *inquiry) links() (list []candidate) {
 	var fp8 candidate
 	for _, p := range q.pools() {
 		if p.Role != metrics.Aggregated && p.halvesCache() {
-			fp8.settings = append(fp8.settings, set(p.key("latency.kv_cache_dtype"), "fp8"))
+			fp8.settings = append(fp8.settings, set(p.key(tunable.KVCache), "fp8"))
 		}
 	}
 	if fp8.settings != nil {

@@ -11,7 +11,9 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -29,9 +31,6 @@ type Change struct {
 	point     *sweep.Point
 	tried     bool
 }
-
-// shortFlags holds the keys that have a flag of their own.
-var shortFlags = map[string]string{"engine.tensor_parallel_size": "--tp", "cluster.num_instances": "--instances", "cluster.router.mode": "--router"}
 
 // tryChanges tries each single change. If none meets the target, it tries pairs of the best.
 func (q *inquiry) tryChanges(ctx context.Context) (err error) {
@@ -118,8 +117,8 @@ func (q *inquiry) deployable(candidates []candidate) (list []*Change) {
 		var flags []string
 		for _, s := range settings {
 			made.Settings = append(made.Settings, s.key+"="+s.value)
-			if flag := shortFlags[s.key]; flag != "" {
-				flags = append(flags, flag+" "+s.value)
+			if flag := tunable.Of(s.key).Flag; flag != "" {
+				flags = append(flags, "--"+flag+" "+s.value)
 			} else {
 				flags = append(flags, "--set "+s.key+"="+s.value)
 			}
@@ -153,23 +152,33 @@ func (q *inquiry) resolve(settings []setting) *sweep.Point {
 // would not start even so, or if its times could not be compared with the run's.
 func (q *inquiry) start(settings []setting) (*sweep.Point, []setting) {
 	point := q.resolve(settings)
-	for i := 0; point != nil && i < len(point.Plan.Pools); i++ {
-		for _, remedy := range []func(now, before *pool) []setting{q.refitBlocks, fewerSeqs, q.shorterContext} {
-			now := &pool{Pool: &point.Plan.Pools[i], section: point.Sections[i]}
-			more := merged(settings, remedy(now, &pool{Pool: &q.point.Plan.Pools[i]}))
-			if slices.Equal(more, settings) {
-				continue
-			}
-			if mended := q.resolve(more); mended != nil {
-				point = mended
-				settings = more
-			}
+	mend := func(more []setting) {
+		if more != nil {
+			settings = merged(settings, more)
+			point = q.resolve(settings)
 		}
-		if p := &point.Plan.Pools[i]; p.Refusals() != nil || p.Corrected() != q.point.Plan.Pools[i].Corrected() {
+	}
+	for i, before := range q.pools() {
+		if point != nil {
+			mend(q.refitBlocks(&pool{Pool: &point.Plan.Pools[i], section: before.section}, before))
+		}
+		if started(point, i) == nil {
+			mend(q.repair(settings, i, before))
+		}
+		now := started(point, i)
+		if now == nil || now.Corrected() != before.Corrected() {
 			return nil, nil
 		}
 	}
 	return point, settings
+}
+
+// started returns the i-th pool of a point, which may be nil, if its servers start.
+func started(point *sweep.Point, i int) *run.Pool {
+	if point == nil || point.Plan.Pools[i].Refusals() != nil {
+		return nil
+	}
+	return &point.Plan.Pools[i]
 }
 
 // refitBlocks gives a pool the KV blocks that fit, if the run.json of an older version would keep the earlier number.
@@ -180,26 +189,29 @@ func (q *inquiry) refitBlocks(now, before *pool) []setting {
 	return []setting{set(now.key("engine.num_gpu_blocks"), now.Memory.Blocks)}
 }
 
-// fewerSeqs lowers max_num_seqs to the token budget, as vLLM demands.
-func fewerSeqs(now, _ *pool) []setting {
-	if e := &now.Engine; now.UnderVLLM() && e.MaxNumSeqs > e.MaxNumBatchedTokens && now.Refusals() != nil {
-		return []setting{set(now.key("engine.max_num_seqs"), e.MaxNumBatchedTokens)}
+// repair returns the limits with which the i-th pool starts after some settings, or nil. p is that pool in the run.
+func (q *inquiry) repair(settings []setting, i int, p *pool) []setting {
+	limits := func(sequences, context int) (list []setting) {
+		if sequences > 0 {
+			list = append(list, set(p.key(tunable.Sequences), sequences))
+		}
+		if context > 0 {
+			list = append(list, set(p.key(tunable.Context), context))
+		}
+		return list
 	}
-	return nil
-}
-
-// shorterContext lowers max_model_len to what the KV cache holds, if that is enough for every call.
-func (q *inquiry) shorterContext(now, _ *pool) []setting {
-	const step = 1024
-	longest := q.longest[now.Bucket]
-	if now.Refusals() == nil || longest > now.Longest() {
-		return nil
+	changes := func(key string) bool {
+		return slices.ContainsFunc(settings, func(s setting) bool { return s.key == p.key(key) })
 	}
-	tokens := min((longest+step)/step*step, now.Longest())
-	if limit := now.Engine.MaxModelLen; limit != nil && *limit <= tokens || now.Sharded != nil && now.Sharded.Model.Positions < tokens {
-		return nil
+	r := sweep.Repair{FixedSequences: changes(tunable.Sequences), Context: p.positions(), LongestCall: q.longest[p.Bucket]}
+	if p.Engine.MaxModelLen != nil && !changes(tunable.Context) {
+		r.Context = *p.Engine.MaxModelLen
 	}
-	return []setting{set(now.key("engine.max_model_len"), tokens)}
+	r.Start = func(sequences, context int) *run.Pool {
+		return started(q.resolve(merged(settings, limits(sequences, context))), i)
+	}
+	sequences, context, _ := r.Limits() // both are 0 if nothing helps
+	return limits(sequences, context)
 }
 
 // merged returns settings with later ones, which replace those of the same key.

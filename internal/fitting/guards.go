@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/measured"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/roofline"
@@ -149,19 +150,19 @@ func (s *servers) nearby() (all []neighbour) {
 	}
 	for _, gpu := range hardware.All() {
 		if gpu.Name != pool.GPU.Name && family(gpu.Name) == family(pool.GPU.Name) {
-			add(gpu.Name, "latency.gpu", gpu.Name)
+			add(gpu.Name, tunable.GPU, gpu.Name)
 		}
 	}
 	tp := pool.Engine.TensorParallelSize
 	if tp%2 == 0 {
-		add(fmt.Sprint("TP", tp/2), "engine.tensor_parallel_size", tp/2)
+		add(fmt.Sprint("TP", tp/2), tunable.TensorParallel, tp/2)
 	}
-	add(fmt.Sprint("TP", 2*tp), "engine.tensor_parallel_size", 2*tp)
+	add(fmt.Sprint("TP", 2*tp), tunable.TensorParallel, 2*tp)
 	switch roofline.MainFormat(pool.Sharded.Model, pool.Sharded.Weights).Name {
 	case "bf16":
-		add("fp8 weights", "latency.weights", "fp8")
+		add("fp8 weights", tunable.Weights, "fp8")
 	default:
-		add("bf16 weights", "latency.weights", "bf16")
+		add("bf16 weights", tunable.Weights, "bf16")
 	}
 	return all
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servercmd"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/latency/work"
@@ -138,10 +139,10 @@ func (w *writer) server(pool int) servercmd.Server {
 		Own: own.Command, OwnRole: own.Role, OtherModel: own.OtherModel,
 	}
 	maps.DeleteFunc(s.Settings, func(key string, _ json.RawMessage) bool {
-		return slices.Contains([]string{"latency.gpu", "latency.model", "latency.path"}, key) || strings.HasPrefix(key, "cluster.router.")
+		return slices.Contains([]string{tunable.GPU, "latency.model", "latency.path"}, key) || strings.HasPrefix(key, "cluster.router.")
 	})
 	set := func(key string, value any) { s.Settings[key], _ = json.Marshal(value) } // numbers and texts
-	set("engine.tensor_parallel_size", p.Engine.TensorParallelSize)
+	set(tunable.TensorParallel, p.Engine.TensorParallelSize)
 	SpellOut(w.Plan, p, s.Settings)
 	if math.IsInf(float64(w.Plan.Cache.L1StoreGBps), 1) { // the engines store in the background
 		delete(s.Settings, "cluster.cache.l1_store_gbps")
@@ -153,7 +154,7 @@ func (w *writer) server(pool int) servercmd.Server {
 	if own.Command == nil && p.Latency.KVCache != "" && p.Sharded.Cache.Name == "bf16" { // vLLM refuses that name for a model in float16
 		unset, err := p.With(func(_ *engine.Settings, l *latency.Settings) { l.KVCache = "" })
 		if err == nil && unset.Sharded.Cache.Name == "bf16" {
-			delete(s.Settings, "latency.kv_cache_dtype")
+			delete(s.Settings, tunable.KVCache)
 		}
 	}
 	if predict.NoAllToAll(p.Sharded, p.Engine.Backend) != "" {
@@ -172,7 +173,7 @@ func (w *writer) server(pool int) servercmd.Server {
 func SpellOut(plan *run.Plan, p *run.Pool, settings map[string]json.RawMessage) {
 	set := func(key string, value any) { settings[key], _ = json.Marshal(value) } // numbers
 	if p.Engine.Backend == "sglang" && p.Engine.Speculative != nil {              // the server's default falls to 48
-		set("engine.max_num_seqs", p.Engine.MaxNumSeqs)
+		set(tunable.Sequences, p.Engine.MaxNumSeqs)
 	}
 	if p.Engine.Backend != "vllm" || plan.Cache.L1Ratio == 0 {
 		return

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servercmd"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -64,16 +65,16 @@ func (b *builder) addLevers(base *config.Base, outer choice, levers []*lever, ow
 	b.levers = nil
 	pulled := choice{labels: labels{}}
 	for _, l := range b.admitted {
-		pulled.labels[l.key] = defaultValue
+		pulled.labels[l.Key] = defaultValue
 	}
 	for _, l := range levers {
 		assignments, whyNot := b.pull(l, base)
 		if whyNot != "" {
 			return nil
 		}
-		b.levers = append(b.levers, l.name)
+		b.levers = append(b.levers, l.Name)
 		pulled.set = append(pulled.set, assignments...)
-		pulled.labels[l.key] = l.name
+		pulled.labels[l.Key] = l.Name
 	}
 	for _, axis := range slices.Sorted(maps.Keys(pulled.labels)) {
 		b.note(keys.Axis{Name: axis, Values: []keys.Value{{Label: pulled.labels[axis], Set: pulled.set}}})
@@ -179,20 +180,20 @@ func (b *builder) addWhole(f *family, router choice, start *startUp) {
 		first.scout = first.scout || h.scout
 		return
 	}
-	if b.add(h, f.base, router, slices.Concat(router.set, repairing("", start.repairs))) {
+	if b.add(h, f.base, router, slices.Concat(router.set, repairing(allPools, start.repairs))) {
 		b.seen[key] = h
 	}
 }
 
 // scouts reports whether the first fleets are sought with a choice of the router.
 func (b *builder) scouts(router choice) bool {
-	return router.set == nil || b.pins != nil || router.labels[routerKey] == b.likeliestRouter()
+	return router.set == nil || b.pins != nil || router.labels[tunable.Router] == b.likeliestRouter()
 }
 
 // isOtherRouter reports whether a choice is one of the default routers that only pick a rank, and not the
 // one with which the scouts run.
 func (b *builder) isOtherRouter(router choice) bool {
-	return b.searchesDefaults() && !b.scouts(router) && servercmd.HasPolicy(router.labels[routerKey])
+	return b.searchesDefaults() && !b.scouts(router) && servercmd.HasPolicy(router.labels[tunable.Router])
 }
 
 // addPairs adds a shape for each prefill part with each decode part.
@@ -231,7 +232,7 @@ func (b *builder) parts(f *family, section string, own []choice) (list []*part) 
 			continue
 		}
 		p := &part{choice: c, family: f, pool: &start.plan.Pools[rank(section == decodeSection)], scout: true}
-		p.set = slices.Concat(c.set, repairing(section+".", start.repairs))
+		p.set = slices.Concat(c.set, repairing(section, start.repairs))
 		for _, r := range start.repairs {
 			p.repair = append(p.repair, study.Repair{Pool: section[len("cluster."):], Key: r.Key, Value: r.Value})
 		}
@@ -244,7 +245,7 @@ func (b *builder) parts(f *family, section string, own []choice) (list []*part) 
 func (b *builder) add(h *shape, base *config.Base, router choice, assignments []keys.Assignment) bool {
 	h.gpu = gpuOf(h.pools)
 	h.levers = b.levers
-	h.byChance = h.otherRouter && slices.Contains(drawingRouters, router.labels[routerKey])
+	h.byChance = h.otherRouter && slices.Contains(drawingRouters, router.labels[tunable.Router])
 	h.advisory = b.isAdvisory(base, router, h.labels)
 	err := cmp.Or(b.keepsPods(h.pools), checkHandOff(h))
 	if gpus, _ := smallest(h).size(); err == nil && gpus > b.MaxGPUs {

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -41,7 +42,7 @@ func (c *confirmation) sensitivity(ctx context.Context, best *outcome, a *Answer
 		assignments := []keys.Assignment{set(own.key, own.value(&pools[0]))}
 		for pool, section := range from.Sections {
 			if from.Base.Mentions(section + ".latency") {
-				assignments = append(assignments, set(section+"."+own.key, own.value(&pools[pool])))
+				assignments = append(assignments, set(tunable.In(section, own.key), own.value(&pools[pool])))
 			}
 		}
 		o, err := c.sized(ctx, best.changed(assignments...), best.times(own.size), upTo(beyond*c.MaxGPUs))

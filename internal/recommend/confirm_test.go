@@ -10,11 +10,12 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // A call every 10 s holds an instance for a little longer, so that one instance falls behind slowly.
 func overloaded(t *testing.T) ask {
-	return ask{attain: 0.99, vary: []string{routerKey + "=round_robin"},
+	return ask{attain: 0.99, vary: []string{tunable.Router + "=round_robin"},
 		set:   []string{"sla.ttft_ms=12000", "latency={model: fixed, prefill_ms: 200, decode_ms: 10000}", "engine.max_num_seqs=1"},
 		trace: requests(t, 40, func(i int) (int, int, int) { return 10000 * i, 8, 2 })}
 }
@@ -107,7 +108,7 @@ func TestTheSteadyPriceIsThatOfAnHourOverItsTokens(t *testing.T) {
 // Long prompts stall the answers of others, unless the budget cuts them.
 func TestALeverIsPricedWithTheBudgetThatItNeeds(t *testing.T) {
 	a := ask{attain: 0.99, change: func(q *Question) { q.MaxGPUs = 1 },
-		set:   []string{hardwareOf("h200-sxm", "llama-3.1-70b"), "sla={ttft_ms: 20000, tpot_ms: 100}", routerKey + "=round_robin"},
+		set:   []string{hardwareOf("h200-sxm", "llama-3.1-70b"), "sla={ttft_ms: 20000, tpot_ms: 100}", tunable.Router + "=round_robin"},
 		trace: requests(t, 6, func(i int) (int, int, int) { return 300000*(i/2) + 20*(i%2), 100 + 30000*(i%2), 20 })}
 	_, got := a.answer(t)
 	i := slices.IndexFunc(got.CheaperIf, func(s study.Saving) bool { return slices.Equal(s.Levers, []string{"fp8"}) })

@@ -10,9 +10,9 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/launch"
-	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/servercmd"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
@@ -26,13 +26,13 @@ func (s *Study) isAdvisory(b *config.Base, router choice, own labels) bool {
 	if s.buckets != nil && strings.HasSuffix(own[poolsAxis], scoredBuckets) {
 		return true
 	}
-	mode := router.labels[routerKey]
+	mode := router.labels[tunable.Router]
 	switch {
 	case router.set == nil:
 		return false
 	case s.Base.Deployment() != nil:
 		return true
-	case b.Mentions(routerKey) && mode == b.Written().Cluster.Router.Mode: // the user has it
+	case b.Mentions(tunable.Router) && mode == b.Written().Cluster.Router.Mode: // the user has it
 		return false
 	}
 	return !servercmd.HasPolicy(mode) || own[poolsAxis] != splitPools && lacksThreshold(b, mode)
@@ -42,7 +42,7 @@ func (s *Study) isAdvisory(b *config.Base, router choice, own labels) bool {
 // combine with that of the other.
 func lacksThreshold(b *config.Base, mode string) bool {
 	k := &b.Written().Cluster
-	ownPrefill, ownDecode := b.Mentions(prefillSection+".router.mode"), b.Mentions(decodeSection+".router.mode")
+	ownPrefill, ownDecode := b.Mentions(tunable.In(prefillSection, tunable.Router)), b.Mentions(tunable.In(decodeSection, tunable.Router))
 	switch {
 	case !isPair(b) || ownPrefill == ownDecode:
 		return false
@@ -56,7 +56,7 @@ func lacksThreshold(b *config.Base, mode string) bool {
 func (s *Study) asLaunched(h *shape, p *sweep.Point) (assignments []keys.Assignment) {
 	pools := p.Plan.Pools
 	if s.Axes == nil && h.labels[poolsAxis] == splitPools && servercmd.ShareThreshold(pools[0].Router.Mode, pools[1].Router.Mode) {
-		assignments = append(assignments, set("cluster.decode.router.mode", servercmd.LoadPolicy))
+		assignments = append(assignments, set(tunable.In(decodeSection, tunable.Router), servercmd.LoadPolicy))
 	}
 	for i, section := range p.Sections {
 		pool := &pools[i]
@@ -66,22 +66,14 @@ func (s *Study) asLaunched(h *shape, p *sweep.Point) (assignments []keys.Assignm
 			assignments = append(assignments, set(section+".router.gateway", gateway))
 		}
 		if slices.ContainsFunc(pool.Refusals(), func(r deploy.Refusal) bool { return r.Kind == deploy.BeyondContext }) { // the user extends it
-			assignments = append(assignments, set(keyIn(section, positionsKey), *pool.Engine.MaxModelLen))
+			assignments = append(assignments, set(tunable.In(section, positionsKey), *pool.Engine.MaxModelLen))
 		}
 	}
-	if first := &pools[0]; slices.Contains(h.levers, hostLever) && first.Engine.Backend != "sglang" { // vLLM takes a size
+	if first := &pools[0]; slices.Contains(h.levers, tunable.HostCache.Name) && first.Engine.Backend != "sglang" { // vLLM takes a size
 		gib := hostRatio * first.Memory.Bytes(first.Engine.NumGPUBlocks) * float64(first.GPUs()) / (1 << 30)
-		assignments = append(assignments, set(hostKey, 0), set("cluster.cache.l1_gib", math.Ceil(gib)))
+		assignments = append(assignments, set(tunable.HostRatio, 0), set(tunable.HostGiB, math.Ceil(gib)))
 	}
 	return assignments
-}
-
-// keyIn returns the key by which the pool of a section has its own value of a common key.
-func keyIn(section, key string) string {
-	if section == "cluster" {
-		return key
-	}
-	return section + "." + key
 }
 
 // withDeepEP returns a point with the kernels and the limits under which launch.sh starts DeepEP. They change
@@ -92,10 +84,10 @@ func (s *Study) withDeepEP(p *sweep.Point) (*sweep.Point, error) {
 		pool := &p.Plan.Pools[i]
 		assumed := pool.Sharded != nil && pool.Sharded.Exchange == work.DeepEP && pool.Latency.AllToAll == "" && pool.Engine.Backend != "trtllm"
 		if assumed {
-			assignments = append(assignments, set(keyIn(section, launch.ExchangeKey), launch.DeepEP(pool)))
+			assignments = append(assignments, set(tunable.In(section, launch.ExchangeKey), launch.DeepEP(pool)))
 		}
 		if n := pool.SequenceLimit(); n > 0 && (assumed || s.Base.Fleet() == nil) {
-			assignments = append(assignments, set(keyIn(section, study.SequencesKey), n))
+			assignments = append(assignments, set(tunable.In(section, tunable.Sequences), n))
 		}
 	}
 	if assignments == nil {

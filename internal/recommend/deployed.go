@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/manifest"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -33,14 +34,14 @@ func (s *Study) editableForm(b *config.Base) (f form) {
 		for _, axis := range s.layouts(b, roleOf[section]) {
 			axis = withOwnValue(axis, s.ownLayout(section).label(axis.Name))
 			if p.Role != "" {
-				axis.Name = section + "." + axis.Name
+				axis.Name = tunable.In(section, axis.Name)
 			}
 			f.add(b, axis)
 		}
 	}
 	if len(d.Pools) == 1 {
 		for _, axis := range s.budgets(b) {
-			f.add(b, withOwnValue(axis, cmp.Or(string(poolSettings(s.fixed, sectionOf(""))[s.budgetKey()]), defaultValue)))
+			f.add(b, withOwnValue(axis, cmp.Or(string(poolSettings(s.fixed, allPools)[s.budgetKey()]), defaultValue)))
 		}
 	}
 	return f
@@ -48,7 +49,7 @@ func (s *Study) editableForm(b *config.Base) (f form) {
 
 // ownRouter returns the router of the deployment's files.
 func (s *Study) ownRouter() string {
-	if own, ok := poolSettings(s.fixed, sectionOf(s.Base.Deployment().Pools[0].Role))[routerKey]; ok {
+	if own, ok := poolSettings(s.fixed, sectionOf(s.Base.Deployment().Pools[0].Role))[tunable.Router]; ok {
 		return unquoted(own)
 	}
 	return s.fixed.Written().Cluster.Router.Mode
@@ -69,11 +70,11 @@ func (s *Study) ownLayout(section string) layout {
 		_ = json.Unmarshal(settings[key], &n) // one that is not set stays 1
 		return max(1, n)
 	}
-	ep := size(epKey)
-	if settings[epKey] == nil && string(settings[allEPKey]) == "true" {
-		ep = size(tpKey) * size(dpKey)
+	ep := size(tunable.ExpertParallel)
+	if settings[tunable.ExpertParallel] == nil && string(settings[tunable.AllExpertParallel]) == "true" {
+		ep = size(tunable.TensorParallel) * size(tunable.DataParallel)
 	}
-	return layout{tp: size(tpKey), dp: size(dpKey), ep: ep, dcp: size(deploy.DCPKey)}
+	return layout{tp: size(tunable.TensorParallel), dp: size(tunable.DataParallel), ep: ep, dcp: size(deploy.DCPKey)}
 }
 
 // roleOf holds the role of the pool in each section.
@@ -108,7 +109,7 @@ func poolSettings(b *config.Base, section string) map[string]json.RawMessage {
 // keepsPods returns why the default search leaves out pools that the deployment's pods cannot hold.
 func (s *Study) keepsPods(pools []*run.Pool) error {
 	d := s.Base.Deployment()
-	if d == nil || s.Axes != nil || s.fixed.Fixes(tpKey) || s.Also.Sets(s.fixed, tpKey) || len(pools) != len(d.Pools) {
+	if d == nil || s.Axes != nil || s.fixed.Fixes(tunable.TensorParallel) || s.Also.Sets(s.fixed, tunable.TensorParallel) || len(pools) != len(d.Pools) {
 		return nil
 	}
 	for i, site := range d.Sites {
@@ -139,8 +140,8 @@ func (s *Study) asDeployed() (*config.Base, error) {
 // checkMeasuredLayout refuses today's configuration if its times were measured on another layout.
 func (s *Study) checkMeasuredLayout(today *config.Base) error {
 	path := today.Written().Latency.Path
-	own, searched := poolSettings(today, sectionOf("")), poolSettings(s.Base, sectionOf(""))
-	for _, key := range []string{tpKey, dpKey, epKey, ppKey} {
+	own, searched := poolSettings(today, allPools), poolSettings(s.Base, allPools)
+	for _, key := range []string{tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel} {
 		if path != "" && cmp.Or(string(own[key]), "1") != cmp.Or(string(searched[key]), "1") {
 			return fmt.Errorf("the times of %s are for another %s", path, key)
 		}
@@ -152,33 +153,33 @@ func (s *Study) checkMeasuredLayout(today *config.Base) error {
 func onOwnGPUs(b *config.Base, d *manifest.Deployment) *config.Base {
 	for i, site := range d.Sites {
 		section := sectionOf(d.Pools[i].Role)
-		chosen, _ := b.Loader().GPU(unquoted(poolSettings(b, section)[gpuKey])) // an unknown one has no name
+		chosen, _ := b.Loader().GPU(unquoted(poolSettings(b, section)[tunable.GPU])) // an unknown one has no name
 		if site.GPU == "" || site.GPU == chosen.Name {
 			continue
 		}
-		key := gpuKey
+		key := tunable.GPU
 		if len(d.Pools) > 1 {
-			key = section + "." + gpuKey
+			key = tunable.In(section, tunable.GPU)
 		}
-		b, _ = b.Without("cluster.usd_per_gpu_hour").With(set(key, site.GPU)) // a valid assignment; the price is another GPU's
+		b, _ = b.Without(tunable.Price).With(set(key, site.GPU)) // a valid assignment; the price is another GPU's
 	}
 	return b
 }
 
 // baselineFindings says what today's fleet lacks for a comparison with the answer.
 func (s *Study) baselineFindings(today *sweep.Point) (found metrics.Findings) {
-	priced := len(s.lab.Prices) > 0 || s.Base.Mentions("cluster.usd_per_gpu_hour")
+	priced := len(s.lab.Prices) > 0 || s.Base.Mentions(tunable.Price)
 	own := s.Base.Fleet()
 	for i := range today.Plan.Pools {
 		p := &today.Plan.Pools[i]
 		if priced && p.USDPerGPUHour == nil && p.GPUName() != "" {
 			found.Add("unpriced_baseline", "Today's deployment runs on %s, which has no price: name each GPU in --price, as in --price %s.", p.GPUName(), s.pricesWith(p.GPUName()))
 		}
-		asked := unquoted(poolSettings(s.Base, today.Sections[i])[routerKey])
+		asked := unquoted(poolSettings(s.Base, today.Sections[i])[tunable.Router])
 		assumed := own != nil && own.Router == nil && p.Instances*p.Engine.DPSize > 1
 		if assumed && asked != "" && asked != p.Router.Mode {
 			found.Add("deployment_reading", "Your deployment shows no router, so today's fleet has %s. If it has %s already, set %s in a configuration file instead of a flag.",
-				p.Router.Mode, asked, routerKey)
+				p.Router.Mode, asked, tunable.Router)
 		}
 	}
 	return found

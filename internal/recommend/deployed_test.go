@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 func TestTodayIsWhatTheCommandStarts(t *testing.T) {
@@ -27,7 +28,7 @@ func TestTodayIsWhatTheCommandStarts(t *testing.T) {
 	for _, command := range []string{two, two + "vllm-router --policy round_robin --worker-urls http://a:1 http://a:2"} {
 		want := today(command, "")
 		for _, set := range []string{
-			tpKey + "=4", routerKey + "=least_loaded", "engine.backend=sglang engine.sglang.chunked_prefill_size=2048", "latency.model_name=qwen3-14b",
+			tunable.TensorParallel + "=4", tunable.Router + "=least_loaded", "engine.backend=sglang engine.sglang.chunked_prefill_size=2048", "latency.model_name=qwen3-14b",
 			"latency.weights=fp8 latency.kv_cache_dtype=fp8 engine.max_num_batched_tokens=2048 cluster.cache.l1_ratio=2",
 			"engine.speculative.method=ngram engine.speculative.num_speculative_tokens=2",
 		} {
@@ -37,11 +38,11 @@ func TestTodayIsWhatTheCommandStarts(t *testing.T) {
 		}
 	}
 	for _, c := range []struct{ command, set, want string }{
-		{one, "cluster.num_instances=3 " + routerKey + "=least_loaded", "least_loaded"},
+		{one, "cluster.num_instances=3 " + tunable.Router + "=least_loaded", "least_loaded"},
 		{two, "cluster.num_instances=3", "num_instances: 3"},
 		{two, "latency.speedup=1.5", "speedup: 1.5"},
 		{"vllm serve /models/ours", "latency.model_name=qwen3-8b latency.weights=fp8", "weights: fp8"},
-		{"vllm serve Qwen/Qwen3-8B --tensor-parallel-size $TP", tpKey + "=4", "tensor_parallel_size: 4"},
+		{"vllm serve Qwen/Qwen3-8B --tensor-parallel-size $TP", tunable.TensorParallel + "=4", "tensor_parallel_size: 4"},
 	} {
 		if got := today(c.command, c.set+" engine.max_num_seqs=77"); !strings.Contains(got, c.want) || strings.Contains(got, "77") {
 			t.Errorf("%s with %s:\n%s\nwant %s", c.command, c.set, got, c.want)

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servercmd"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
@@ -86,7 +87,7 @@ func (e *editor) target(i int) (manifest.Target, error) {
 	t := manifest.Target{Servers: p.Instances, Simulated: p.GPU}
 	if p.Sharded != nil {
 		model = p.Checkpoint()
-		if site.GPU != "" || len(e.GPUs) > 1 || slices.Concat(e.Axes, e.Also).Sets(e.fixed, gpuKey) { // otherwise the user only described the nodes
+		if site.GPU != "" || len(e.GPUs) > 1 || slices.Concat(e.Axes, e.Also).Sets(e.fixed, tunable.GPU) { // otherwise the user only described the nodes
 			t.GPU = p.GPUName()
 		}
 	}
@@ -111,7 +112,7 @@ func (e *editor) target(i int) (manifest.Target, error) {
 	revision, err := own.Command().Changes(model, settings, engines)
 	t.Changes = revision.Changes
 	for _, key := range revision.Flagless {
-		describesRun := strings.HasPrefix(key, "latency.") && !slices.Concat(e.Axes, e.Also).Sets(e.fixed, key) || key == gpuKey || strings.HasPrefix(key, "engine.speculative.acceptance")
+		describesRun := strings.HasPrefix(key, "latency.") && !slices.Concat(e.Axes, e.Also).Sets(e.fixed, key) || key == tunable.GPU || strings.HasPrefix(key, "engine.speculative.acceptance")
 		if !describesRun && string(settings[key]) != "0" {
 			e.step("give the servers what %s=%s stands for, since no flag sets it", key, unquoted(settings[key]))
 		}
@@ -136,7 +137,7 @@ func (e *editor) engines(i, today int) int {
 // starts so many engines.
 func (e *editor) router(i, engines int, settings map[string]json.RawMessage) {
 	p, role := &e.best.Plan.Pools[i], e.files.Pools[i].Role
-	has := map[string]string{routerKey: "random"}
+	has := map[string]string{tunable.Router: "random"}
 	if r := e.files.Router; r != nil {
 		t, gap := r.Translate(role)
 		if gap != nil { // the user has said what stands for it
@@ -156,11 +157,11 @@ func (e *editor) router(i, engines int, settings map[string]json.RawMessage) {
 		}
 		return
 	}
-	if p.Router.Mode != has[routerKey] {
+	if p.Router.Mode != has[tunable.Router] {
 		e.step("put the router %s in front of the %s", p.Router.Mode, pool)
 	}
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		if value := unquoted(settings[key]); strings.HasPrefix(key, "cluster.router.") && key != routerKey && value != has[key] {
+		if value := unquoted(settings[key]); strings.HasPrefix(key, "cluster.router.") && key != tunable.Router && value != has[key] {
 			e.step("give the router of the %s %s=%s", pool, strings.TrimPrefix(key, "cluster.router."), value)
 		}
 	}

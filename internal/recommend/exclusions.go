@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -143,9 +144,9 @@ func (sp *space) describe(e *exclusion) (reason, kind string) {
 	for _, axis := range sp.axes.Names() {
 		switch label := e.labels[axis]; {
 		case label == "":
-		case axis == gpuKey, axis == layoutAxis:
+		case axis == tunable.GPU, axis == layoutAxis:
 			names = append(names, label)
-		case axis == tpKey:
+		case axis == tunable.TensorParallel:
 			names = append(names, "TP"+label)
 		}
 	}

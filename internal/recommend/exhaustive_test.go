@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // drawn returns a small question in the default space, on one or two GPU types.
@@ -65,7 +66,7 @@ func TestAProvenAnswerToADrawnQuestionIsTheCheapestOfAll(t *testing.T) {
 
 func TestARedundantCandidateRunsAsThatOfTheUsualRouter(t *testing.T) {
 	s, err := ask{trace: "../../examples/gateway.csv", change: func(q *Question) { q.MaxGPUs = 2 },
-		set: []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla.ttft_ms=200", "limits.requests=100", tpKey + "=1", "engine.max_num_batched_tokens=8192"}}.prepare(t)
+		set: []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla.ttft_ms=200", "limits.requests=100", tunable.TensorParallel + "=1", "engine.max_num_batched_tokens=8192"}}.prepare(t)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +115,7 @@ func TestASizerFindsTheLeastSizeFromAnyGuess(t *testing.T) {
 
 func TestTheMostUsersFitAndAFewMoreDoNot(t *testing.T) {
 	at := func(users int) *Answer {
-		_, got := ask{trace: "../../examples/agents.jsonl", vary: []string{routerKey + "=least_loaded"},
+		_, got := ask{trace: "../../examples/agents.jsonl", vary: []string{tunable.Router + "=least_loaded"},
 			set: []string{"sla.ttft_ms=3000", fmt.Sprint(sweep.Users, "=", cmp.Or(users, 1)), "metrics={warm_up: {seconds: 60}, window_s: 300}",
 				"latency={model: fixed, prefill_ms: 200, decode_ms: 50}", "engine.max_num_seqs=4"},
 			change: func(q *Question) {

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -33,7 +34,7 @@ func asFitted(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, err
 	if len(gpus) > 1 && !axes.Sets(b, "latency.path") {
 		return nil, fmt.Errorf("--gpu: %s was measured on one GPU type: want one", l.Path)
 	}
-	for _, key := range []string{gpuKey, "latency.model_name", tpKey, dpKey, epKey, ppKey} {
+	for _, key := range []string{tunable.GPU, tunable.Model, tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel} {
 		for _, axis := range axes {
 			if one := (sweep.Grid{axis}); one.Sets(b, key) && !one.Sets(b, "latency.path") {
 				return nil, fmt.Errorf("%s: %s: the times of %s do not follow it: want variants that each set latency.path too", axis.At, key, l.Path)
@@ -47,9 +48,9 @@ func asFitted(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, err
 	}
 	was, d := card.Settings, card.Deployment
 	return supply(b, []keyValue{
-		{gpuKey, was.GPU}, {"latency.model_name", was.ModelName}, {"engine.backend", d.Backend}, {tpKey, d.TensorParallel}, {dpKey, d.DataParallel},
-		{ppKey, was.Pipeline}, {epKey, was.ExpertGPUs}, {allEPKey, was.AllExpertGPUs},
-		{"latency.weights", was.Weights}, {"latency.kv_cache_dtype", was.KVCache},
+		{tunable.GPU, was.GPU}, {tunable.Model, was.ModelName}, {tunable.Engine, d.Backend}, {tunable.TensorParallel, d.TensorParallel}, {tunable.DataParallel, d.DataParallel},
+		{tunable.PipelineParallel, was.Pipeline}, {tunable.ExpertParallel, was.ExpertGPUs}, {tunable.AllExpertParallel, was.AllExpertGPUs},
+		{tunable.Weights, was.Weights}, {tunable.KVCache, was.KVCache},
 	})
 }
 
@@ -57,11 +58,11 @@ func asFitted(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, err
 // carries to any layout, so the search keeps its axes.
 func asCorrected(b *config.Base, card *fit.Card) (*config.Base, error) {
 	was := card.Settings
-	values := []keyValue{{gpuKey, was.GPU}}
-	if !b.Mentions("latency.model_name") {
+	values := []keyValue{{tunable.GPU, was.GPU}}
+	if !b.Mentions(tunable.Model) {
 		values = append(values, []keyValue{
-			{"latency.model_name", was.ModelName}, {"engine.backend", card.Deployment.Backend}, {"latency.engine", was.Engine},
-			{"latency.weights", was.Weights}, {"latency.kv_cache_dtype", was.KVCache},
+			{tunable.Model, was.ModelName}, {tunable.Engine, card.Deployment.Backend}, {"latency.engine", was.Engine},
+			{tunable.Weights, was.Weights}, {tunable.KVCache, was.KVCache},
 		}...)
 	}
 	return supply(b, values)

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/sweep"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
@@ -50,8 +51,8 @@ func (s *Study) newFrontier(ctx context.Context) (_ *frontier, err error) {
 		return nil, err
 	}
 	pins := labels{}
-	for axis, label := range (labels{routerKey: own.likeliestRouter(), own.budgetKey(): defaultValue}) {
-		if !slices.Contains(own.userAxes().Names(), axis) && (axis != routerKey || own.searchesDefaults()) {
+	for axis, label := range (labels{tunable.Router: own.likeliestRouter(), own.budgetKey(): defaultValue}) {
+		if !slices.Contains(own.userAxes().Names(), axis) && (axis != tunable.Router || own.searchesDefaults()) {
 			pins[axis] = label
 		}
 	}
@@ -196,7 +197,7 @@ func (f *frontier) label(r *rung, withCounts bool) string {
 	}
 	parts := append([]string{strings.Join(pools, " + ")}, r.levers...)
 	for _, axis := range f.userAxes().Names() {
-		shown := slices.ContainsFunc([]string{gpuKey, tpKey, dpKey, epKey, ppKey}, func(key string) bool { return strings.HasSuffix(axis, key) })
+		shown := slices.ContainsFunc([]string{tunable.GPU, tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel}, func(key string) bool { return strings.HasSuffix(axis, key) })
 		if label := r.labels[axis]; label != "" && label != defaultValue && !shown {
 			if _, err := strconv.ParseFloat(label, 64); err == nil || label == "true" || label == "false" {
 				label = axis[strings.LastIndexByte(axis, '.')+1:] + " " + label
@@ -215,9 +216,9 @@ func (f *frontier) rows(all []*rung) study.Results {
 		own := choice{labels: one.labels}.and(choice{labels: labels{f.slotsKey(): strconv.Itoa(one.slots)}}).labels
 		if u, err := one.setup(); err == nil {
 			for pool, section := range u.sections {
-				own[section+".num_instances"] = strconv.Itoa(one.counts[pool])
-				if !slices.Contains(r.Axes, section+".num_instances") {
-					r.Axes = append(r.Axes, section+".num_instances")
+				own[tunable.In(section, tunable.Instances)] = strconv.Itoa(one.counts[pool])
+				if !slices.Contains(r.Axes, tunable.In(section, tunable.Instances)) {
+					r.Axes = append(r.Axes, tunable.In(section, tunable.Instances))
 				}
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servercmd"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/precision"
 	"github.com/reprise-sim/reprise/metrics"
@@ -83,7 +84,7 @@ func (s *Study) otherCheckpoint(p *sweep.Point, i int) string {
 	}
 	stored, stated := model.Weights[arch.Experts], ""
 	if today, err := s.Base.AsDeployed(); err == nil {
-		stated = unquoted(poolSettings(today, p.Sections[i])[weightsKey])
+		stated = unquoted(poolSettings(today, p.Sections[i])[tunable.Weights])
 	}
 	if f, err := precision.Find(stated); err == nil && servercmd.NeedsCheckpoint(stored, stated) { // so the user has that one
 		stored = f

@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/launch"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 const chats = "../../examples/gateway.csv"
@@ -59,9 +60,9 @@ func maybe(t *rapid.T, choices ...string) []string {
 // drawLayout returns the keys of a layout, under a prefix.
 func drawLayout(t *rapid.T, prefix, engine string, experts bool, dp int) (set []string) {
 	tp := rapid.SampledFrom([]int{1, 2, 4}).Draw(t, "tp")
-	set = []string{fmt.Sprint(tpKey, "=", tp), fmt.Sprint(dpKey, "=", dp)}
+	set = []string{fmt.Sprint(tunable.TensorParallel, "=", tp), fmt.Sprint(tunable.DataParallel, "=", dp)}
 	if experts && rapid.Bool().Draw(t, "ep") {
-		set = append(set, fmt.Sprint(epKey, "=", tp*dp))
+		set = append(set, fmt.Sprint(tunable.ExpertParallel, "=", tp*dp))
 		if dp > 1 {
 			set = append(set, maybe(t, "latency.all2all_backend=deepep_low_latency", "latency.two_batch_overlap=true", "latency.all2all_backend=auto")...)
 		}
@@ -101,7 +102,7 @@ func drawFleet(t *rapid.T) sized {
 		maybe(t, "latency.kv_cache_dtype=fp8", "latency.weights=fp8"), maybe(t, "engine.speculative.method=ngram engine.speculative.num_speculative_tokens=2"))
 	modes := []string{"round_robin", "random", "power_of_two", "least_loaded", "cache_aware", "session_affinity"}
 	mode := rapid.SampledFrom(modes).Draw(t, "router")
-	a.set = append(a.set, routerKey+"="+mode)
+	a.set = append(a.set, tunable.Router+"="+mode)
 	if mode == "cache_aware" {
 		a.set = append(a.set, maybe(t, "cluster.router.cache_threshold=0.8", "cluster.router.balance_abs_threshold=1 cluster.router.balance_rel_threshold=1.1")...)
 	}
@@ -153,13 +154,13 @@ func TestTheScriptReadsBackAsTheSimulatedRun(t *testing.T) {
 func TestWrittenScripts(t *testing.T) {
 	const experts = "latency={gpu: h200-sxm, model_name: deepseek-ai/DeepSeek-V3, enable_expert_parallel: true}"
 	for name, c := range map[string]sized{
-		"vllm": {ask{set: []string{"latency.gpu=h100-sxm", tpKey + "=4", routerKey + "=least_loaded"},
+		"vllm": {ask{set: []string{"latency.gpu=h100-sxm", tunable.TensorParallel + "=4", tunable.Router + "=least_loaded"},
 			command: `VLLM_ATTENTION_BACKEND=FLASHINFER HF_TOKEN=hf_PLANTED vllm serve Qwen/Qwen3-8B --api-key sk-PLANTED --trust-remote-code --port 9000
 				--enable-auto-tool-choice --tool-call-parser hermes --served-model-name "it's \$(prod)" -dp 2
 				--speculative-config '{"method": "eagle3", "model": "RedHatAI/Qwen3-8B-speculator.eagle3", "num_speculative_tokens": 3}'
 				--model-loader-extra-config '{"concurrency": 8, "aws": {"secretAccessKey": "PLANTED"}}'`}, []int{3}},
-		"vllm-pools": {ask{set: []string{experts, dpKey + "=16", "cluster={prefill: {}, decode: {}}", routerKey + "=session_affinity"}}, []int{1, 1}},
-		"sglang": {ask{set: []string{"latency.gpu=h200-sxm", routerKey + "=cache_aware"},
+		"vllm-pools": {ask{set: []string{experts, tunable.DataParallel + "=16", "cluster={prefill: {}, decode: {}}", tunable.Router + "=session_affinity"}}, []int{1, 1}},
+		"sglang": {ask{set: []string{"latency.gpu=h200-sxm", tunable.Router + "=cache_aware"},
 			command: `python3 -m sglang.launch_server --model-path deepseek-ai/DeepSeek-V3 --tp 16 --attn-dp-size 16 --moe-a2a-backend deepep --api-key=PLANTED
 				--enable-two-batch-overlap --mem-fraction-static 0.8 --nnodes 2 --node-rank 0 --dist-init-addr node0:5000`}, []int{1}},
 		"sglang-pools": {ask{set: []string{"latency={gpu: h100-sxm, model_name: Qwen/Qwen3-8B}", "engine.backend=sglang", "cluster={prefill: {}, decode: {router: {mode: least_loaded}}}"}}, []int{2, 1}},
@@ -183,9 +184,9 @@ func TestWrittenScripts(t *testing.T) {
 func TestTheScriptNamesWhatItCannotStart(t *testing.T) {
 	const pools = "cluster={prefill: {}, decode: {}}"
 	for want, set := range map[string][]string{
-		"no policy kv_router: run .*dynamo.frontend": {routerKey + "=kv_router"},
+		"no policy kv_router: run .*dynamo.frontend": {tunable.Router + "=kv_router"},
 		"no policy least_tokens":                     {pools, "cluster.decode.router.mode=least_tokens"},
-		"decode pool gets power_of_two":              {pools, routerKey + "=cache_aware", "cluster.decode.router.mode=least_loaded"},
+		"decode pool gets power_of_two":              {pools, tunable.Router + "=cache_aware", "cluster.decode.router.mode=least_loaded"},
 		"MultiConnector":                             {pools, "cluster.cache.l1_gib=100"},
 		"one number of ranks":                        {pools, "latency.model_name=qwen3-30b-a3b", "cluster.decode.engine.dp_size=2"},
 		"policy strict_input_length":                 {"cluster.buckets=[{name: a, input_length_max: 999, num_instances: 1}, {name: one, input_length_min: 1000, num_instances: 1}]"},
@@ -203,12 +204,12 @@ func TestARouterWinsOnlyIfItCanBeStartedOrIsTheUsers(t *testing.T) {
 	for want, a := range map[string]ask{
 		"cache_aware least_loaded power_of_two random round_robin session_affinity":           {},
 		"cache_aware kv_router least_loaded power_of_two random round_robin session_affinity": {command: dynamo},
-		"llm_d":        {set: []string{routerKey + "=llm_d"}},
-		"least_tokens": {vary: []string{routerKey + "=least_tokens"}, change: func(q *Question) { q.Borders = []int{8000} }},
+		"llm_d":        {set: []string{tunable.Router + "=llm_d"}},
+		"least_tokens": {vary: []string{tunable.Router + "=least_tokens"}, change: func(q *Question) { q.Borders = []int{8000} }},
 		"least_loaded power_of_two random round_robin session_affinity": {set: []string{"cluster={prefill: {}, decode: {router: {mode: least_loaded}}}"}},
 	} {
 		a.trace = chats
-		a.set = append(a.set, "sla.ttft_ms=1000", "latency={gpu: h100-sxm, model_name: qwen3-8b}", tpKey+"=1", "engine.max_num_batched_tokens=2048")
+		a.set = append(a.set, "sla.ttft_ms=1000", "latency={gpu: h100-sxm, model_name: qwen3-8b}", tunable.TensorParallel+"=1", "engine.max_num_batched_tokens=2048")
 		s, err := a.prepare(t)
 		if err != nil {
 			t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -19,7 +20,7 @@ type layout struct{ tp, dp, ep, pp, dcp int }
 
 // label names a layout. On the axis of tensor parallelism, that size is a bare number.
 func (l layout) label(axis string) string {
-	if axis == tpKey { // the other sizes of experts and attention are the user's
+	if axis == tunable.TensorParallel { // the other sizes of experts and attention are the user's
 		l.dp = 0
 		l.ep = 0
 	}
@@ -32,17 +33,17 @@ func (l layout) label(axis string) string {
 			label += fmt.Sprint([]string{" EP", " PP", " DCP"}[i], size)
 		}
 	}
-	if axis == tpKey {
+	if axis == tunable.TensorParallel {
 		return strings.TrimPrefix(label, "TP")
 	}
 	return label
 }
 
-// assignments returns the layout's keys, which start with a prefix.
-func (l layout) assignments(prefix string) (list []keys.Assignment) {
+// assignments returns the layout's keys for the pool of a section.
+func (l layout) assignments(section string) (list []keys.Assignment) {
 	for i, size := range []int{l.tp, l.dp, l.ep, l.pp, l.dcp} {
 		if size > 0 {
-			list = append(list, set(prefix+[]string{tpKey, dpKey, epKey, ppKey, deploy.DCPKey}[i], size))
+			list = append(list, set(tunable.In(section, []string{tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel, deploy.DCPKey}[i]), size))
 		}
 	}
 	return list
@@ -53,7 +54,7 @@ type layoutSearch struct {
 	*Study
 	base    *config.Base // in which the common keys describe that pool
 	role    metrics.Pool
-	prefix  string // of the pool's own keys
+	section string // with the pool's own keys
 	fixes   func(key string) bool
 	experts bool // the model has them, and the user has left their layout open
 }
@@ -65,24 +66,23 @@ func (s *Study) layouts(b *config.Base, role metrics.Pool) sweep.Grid {
 	if err != nil || !isRoofline(b) {
 		return nil
 	}
-	y := &layoutSearch{Study: s, base: b, role: role}
+	y := &layoutSearch{Study: s, base: b, role: role, section: allPools}
 	if role != metrics.Aggregated {
-		section := sectionOf(role.String())
-		y.prefix = section + "."
-		y.base = mirrored(b, section)
+		y.section = sectionOf(role.String())
+		y.base = mirrored(b, y.section)
 	}
-	y.fixes = func(key string) bool { return b.Fixes(key) || b.Fixes(y.prefix+key) }
-	y.experts = model.MoE() && !y.fixes(epKey) && !y.fixes(allEPKey)
+	y.fixes = func(key string) bool { return b.Fixes(key) || b.Fixes(tunable.In(y.section, key)) }
+	y.experts = model.MoE() && !y.fixes(tunable.ExpertParallel) && !y.fixes(tunable.AllExpertParallel)
 	list := y.withinNode()
 	if s.Base.Deployment() == nil { // its pods could not hold them
 		list = append(list, y.large(list)...)
 	}
-	axis := keys.Axis{Name: tpKey, At: "the default space"}
+	axis := keys.Axis{Name: tunable.TensorParallel, At: "the default space"}
 	if y.experts {
 		axis.Name = layoutAxis
 	}
 	for _, l := range y.withContextParallelism(list) {
-		axis.Values = append(axis.Values, keys.Value{Label: l.label(axis.Name), Set: l.assignments(y.prefix)})
+		axis.Values = append(axis.Values, keys.Value{Label: l.label(axis.Name), Set: l.assignments(y.section)})
 	}
 	if len(axis.Values) == 1 && !y.experts {
 		return nil
@@ -91,7 +91,7 @@ func (s *Study) layouts(b *config.Base, role metrics.Pool) sweep.Grid {
 }
 
 func (y *layoutSearch) startUpOf(l layout) *startUp {
-	b, _ := y.base.With(l.assignments("")...) // valid assignments
+	b, _ := y.base.With(l.assignments(allPools)...) // valid assignments
 	return y.startUp(b, y.role)
 }
 
@@ -99,10 +99,10 @@ func (y *layoutSearch) startUpOf(l layout) *startUp {
 func (y *layoutSearch) withinNode() (list []layout) {
 	e := &y.base.Written().Engine
 	sizes, dp := []int{1, 2, 4, 8}, 1
-	if y.fixes(tpKey) {
+	if y.fixes(tunable.TensorParallel) {
 		sizes = []int{e.TensorParallelSize}
 	}
-	ownSize := y.fixes(tpKey) || y.fixes(dpKey)
+	ownSize := y.fixes(tunable.TensorParallel) || y.fixes(tunable.DataParallel)
 	if ownSize {
 		dp = e.DPSize
 	}
@@ -125,7 +125,7 @@ func (y *layoutSearch) withinNode() (list []layout) {
 // large returns the layouts of several nodes: for a model that leaves no choice of sizes within one, and
 // for experts that the GPUs' link can reach.
 func (y *layoutSearch) large(small []layout) (list []layout) {
-	if y.fixes(tpKey) || y.fixes(dpKey) {
+	if y.fixes(tunable.TensorParallel) || y.fixes(tunable.DataParallel) {
 		return nil
 	}
 	var sizes []int64
@@ -140,7 +140,7 @@ func (y *layoutSearch) large(small []layout) (list []layout) {
 	needed := len(sizes) < 2
 	if needed {
 		list = []layout{{tp: 16}}
-		if !y.base.Mentions(ppKey) {
+		if !y.base.Mentions(tunable.PipelineParallel) {
 			list = append(list, layout{tp: 8, pp: 2}, layout{tp: 8, pp: 4})
 		}
 	}

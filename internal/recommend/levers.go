@@ -12,17 +12,16 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// lever is a setting that saves GPUs on a condition that Reprise cannot check, such as the quality of the
-// answers. It wins only if the question admits it.
+// lever knows where a [tunable.Lever] applies. It wins only if the question admits it.
 type lever struct {
-	name string
-	key  string // that it sets; levers with the same key exclude each other, and the later one saves more
+	tunable.Lever
 	// pull returns the lever's assignments, or else why it does not apply.
 	pull func(*subject) (_ []keys.Assignment, whyNot string)
 }
@@ -38,13 +37,6 @@ type subject struct {
 }
 
 const (
-	weightsKey = "latency.weights"
-	cacheKey   = "latency.kv_cache_dtype"
-	draftsKey  = "engine.speculative"
-	hostKey    = "cluster.cache.l1_ratio"
-	storeKey   = "cluster.cache.storage"
-
-	hostLever = "host-cache"
 	// hostRatio is the host cache as a multiple of that on the GPUs: the default of SGLang's --hicache-ratio.
 	hostRatio = 2
 	// storeGiB is what each GPU adds to a store. Eight of them take a little over half of a usual node's 2 TB.
@@ -54,29 +46,21 @@ const (
 )
 
 var levers = []*lever{
-	{"fp8", weightsKey, func(s *subject) ([]keys.Assignment, string) { return s.weights("fp8", 2, s.gpu.FP8) }},
-	{"fp4", weightsKey, func(s *subject) ([]keys.Assignment, string) {
+	{tunable.FP8, func(s *subject) ([]keys.Assignment, string) { return s.weights("fp8", 2, s.gpu.FP8) }},
+	{tunable.FP4, func(s *subject) ([]keys.Assignment, string) {
 		if strings.HasPrefix(s.gpu.Generation, "cdna") {
 			return s.weights("mxfp4", 1, s.gpu.FP4)
 		}
 		return s.weights("nvfp4", 1, s.gpu.FP4)
 	}},
-	{"fp8-cache", cacheKey, (*subject).smallerCache},
-	{"mtp", draftsKey, (*subject).ownDrafts},
-	{hostLever, hostKey, (*subject).hostCache},
-	{"store", storeKey, (*subject).store},
-}
-
-// Levers lists the names of the levers.
-func Levers() (names []string) {
-	for _, l := range levers {
-		names = append(names, l.name)
-	}
-	return names
+	{tunable.FP8Cache, (*subject).smallerCache},
+	{tunable.MTP, (*subject).ownDrafts},
+	{tunable.HostCache, (*subject).hostCache},
+	{tunable.SharedStore, (*subject).store},
 }
 
 func leversNamed(names []string) []*lever {
-	return slices.DeleteFunc(slices.Clone(levers), func(l *lever) bool { return !slices.Contains(names, l.name) })
+	return slices.DeleteFunc(slices.Clone(levers), func(l *lever) bool { return !slices.Contains(names, l.Name) })
 }
 
 // weights applies to weights of at least so many bytes, on a GPU with a peak for the format.
@@ -91,7 +75,7 @@ func (s *subject) weights(format string, bytes, peak float64) ([]keys.Assignment
 	case peak == 0:
 		return nil, s.gpu.Name + " does not compute in " + format
 	}
-	return []keys.Assignment{set(weightsKey, format)}, ""
+	return []keys.Assignment{set(tunable.Weights, format)}, ""
 }
 
 func (s *subject) smallerCache() ([]keys.Assignment, string) {
@@ -101,7 +85,7 @@ func (s *subject) smallerCache() ([]keys.Assignment, string) {
 	case s.gpu.FP8 == 0:
 		return nil, s.gpu.Name + " does not compute in fp8"
 	}
-	return []keys.Assignment{set(cacheKey, "fp8")}, ""
+	return []keys.Assignment{set(tunable.KVCache, "fp8")}, ""
 }
 
 // drafting lists the model types whose checkpoints all have layers for multi-token prediction, which vLLM
@@ -121,10 +105,10 @@ func (s *subject) ownDrafts() ([]keys.Assignment, string) {
 	case !slices.Contains(drafting, strings.TrimSuffix(m.Type, "_text")) || borrowsType:
 		return nil, m.Name + " is not known to have drafts of its own"
 	}
-	assignments := []keys.Assignment{set(draftsKey+".method", "mtp"), set(draftsKey+".num_speculative_tokens", 2)}
+	assignments := []keys.Assignment{set(tunable.Drafts+".method", "mtp"), set(tunable.Drafts+".num_speculative_tokens", 2)}
 	hasStates := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
 	if s.Engine.Backend == "sglang" && !s.setsSequences && !hasStates { // those of so many sequences may not fit
-		assignments = append(assignments, set(study.SequencesKey, draftingSequences))
+		assignments = append(assignments, set(tunable.Sequences, draftingSequences))
 	}
 	return assignments, ""
 }
@@ -146,16 +130,16 @@ func (s *subject) hostCache() ([]keys.Assignment, string) {
 	if s.Cluster.Cache.Host() {
 		return nil, "there is a host cache already"
 	}
-	return []keys.Assignment{set(hostKey, hostRatio)}, s.keepsPrefixes()
+	return []keys.Assignment{set(tunable.HostRatio, hostRatio)}, s.keepsPrefixes()
 }
 
 func (s *subject) store() ([]keys.Assignment, string) {
-	assignments := []keys.Assignment{set(storeKey+".gib_per_gpu", storeGiB)}
+	assignments := []keys.Assignment{set(tunable.Store+".gib_per_gpu", storeGiB)}
 	switch cache := &s.Cluster.Cache; {
 	case cache.Store != nil:
 		return nil, "there is a store already"
 	case s.Engine.Backend == "sglang" && !cache.Host(): // HiCache reaches a store only through the host
-		assignments = append(assignments, set(hostKey, hostRatio))
+		assignments = append(assignments, set(tunable.HostRatio, hostRatio))
 	}
 	return assignments, s.keepsPrefixes()
 }
@@ -163,16 +147,16 @@ func (s *subject) store() ([]keys.Assignment, string) {
 // pull returns the assignments of a lever for a configuration, or else why it does not apply.
 func (s *Study) pull(l *lever, b *config.Base) (_ []keys.Assignment, whyNot string) {
 	c := b.Written()
-	inPool := slices.ContainsFunc(b.Leaves(), func(leaf keys.Leaf) bool { return strings.Contains(leaf.Path, "."+l.key) })
-	if b.Fixes(l.key) || inPool {
-		return nil, l.key + " is set"
+	inPool := slices.ContainsFunc(b.Leaves(), func(leaf keys.Leaf) bool { return strings.Contains(leaf.Path, "."+l.Key) })
+	if b.Fixes(l.Key) || inPool {
+		return nil, l.Key + " is set"
 	}
 	gpu, noGPU := b.Loader().GPU(c.Latency.GPU)
 	model, noModel := b.Loader().Deployment(c.Latency, deploy.Server(c.Engine))
 	if noGPU != nil || noModel != nil || !isRoofline(b) {
 		return nil, "the times do not follow from a named GPU and model"
 	}
-	return l.pull(&subject{c, gpu, model, s.traffic, setsAnywhere(b, study.SequencesKey)})
+	return l.pull(&subject{c, gpu, model, s.traffic, setsAnywhere(b, tunable.Sequences)})
 }
 
 // combinations returns every set of some levers that can be pulled together, the empty one first.
@@ -180,7 +164,7 @@ func combinations(some []*lever) [][]*lever {
 	sets := [][]*lever{nil}
 	for _, l := range some {
 		for _, others := range sets {
-			if !slices.ContainsFunc(others, func(other *lever) bool { return other.key == l.key }) {
+			if !slices.ContainsFunc(others, func(other *lever) bool { return other.Key == l.Key }) {
 				sets = append(sets, append(slices.Clone(others), l))
 			}
 		}
@@ -191,9 +175,9 @@ func combinations(some []*lever) [][]*lever {
 // idleLevers names the admitted levers that apply to no shape.
 func (s *search) idleLevers() (found metrics.Findings) {
 	for _, l := range s.admitted {
-		if !slices.ContainsFunc(s.shapes, func(h *shape) bool { return slices.Contains(h.levers, l.name) }) {
+		if !slices.ContainsFunc(s.shapes, func(h *shape) bool { return slices.Contains(h.levers, l.Name) }) {
 			_, whyNot := s.pull(l, s.fixed)
-			found.Join(metrics.NoEffect("--also "+l.name, cmp.Or(whyNot, "no shape can run with it")))
+			found.Join(metrics.NoEffect("--also "+l.Name, cmp.Or(whyNot, "no shape can run with it")))
 		}
 	}
 	return found
@@ -203,13 +187,13 @@ func (s *search) idleLevers() (found metrics.Findings) {
 // each GPU type all that apply together.
 func (s *search) openLevers() (sets [][]*lever) {
 	var together [][]*lever
-	for _, gpu := range choices(slices.DeleteFunc(s.userAxes(), func(a keys.Axis) bool { return a.Name != gpuKey })) {
+	for _, gpu := range choices(slices.DeleteFunc(s.userAxes(), func(a keys.Axis) bool { return a.Name != tunable.GPU })) {
 		b, _ := s.fixed.With(gpu.set...) // the axes have been checked
 		var all []*lever
 		for _, l := range levers {
 			if _, whyNot := s.pull(l, b); whyNot == "" && !slices.Contains(s.admitted, l) {
 				sets = append(sets, []*lever{l})
-				all = append(slices.DeleteFunc(all, func(other *lever) bool { return other.key == l.key }), l)
+				all = append(slices.DeleteFunc(all, func(other *lever) bool { return other.Key == l.Key }), l)
 			}
 		}
 		if len(all) > 1 {
@@ -226,15 +210,15 @@ func (s *search) openLevers() (sets [][]*lever) {
 // pins returns the values that a short search keeps of the best fleet, which may be nil: its router, its
 // border, and the budget of the best single pool.
 func (s *search) pins(best *outcome) labels {
-	pins := labels{routerKey: s.likeliestRouter(), s.budgetKey(): defaultValue, poolsAxis: study.OnePool}
+	pins := labels{tunable.Router: s.likeliestRouter(), s.budgetKey(): defaultValue, poolsAxis: study.OnePool}
 	if s.Base.Deployment() != nil {
-		pins[routerKey] = s.ownRouter()
+		pins[tunable.Router] = s.ownRouter()
 	}
 	if one := s.tried.best(func(o *outcome) bool { return o.kind == onePool && !o.advisory }); one != nil {
 		pins[s.budgetKey()] = one.labels[s.budgetKey()]
 	}
 	if best != nil {
-		pins[routerKey] = best.labels[routerKey]
+		pins[tunable.Router] = best.labels[tunable.Router]
 		if best.kind == severalBuckets {
 			pins[poolsAxis] = best.labels[poolsAxis]
 		}
@@ -256,7 +240,7 @@ func (c *confirmation) cheaperIf(ctx context.Context, best *outcome, pins labels
 	sets, anyBudget := c.openLevers(), maps.Clone(pins)
 	delete(anyBudget, c.budgetKey())
 	found, err := each(ctx, c.Study, sets, func(ctx context.Context, open []*lever) (*outcome, error) {
-		replaced := func(l *lever) bool { return slices.ContainsFunc(open, func(o *lever) bool { return o.key == l.key }) }
+		replaced := func(l *lever) bool { return slices.ContainsFunc(open, func(o *lever) bool { return o.Key == l.Key }) }
 		if l.reach(c.shapes) == 0 {
 			return nil, nil
 		}
@@ -275,7 +259,7 @@ func (c *confirmation) cheaperIf(ctx context.Context, best *outcome, pins labels
 		if o != nil {
 			saving := study.Saving{Fleet: c.fleet(o)}
 			for _, l := range sets[i] {
-				saving.Levers = append(saving.Levers, l.name)
+				saving.Levers = append(saving.Levers, l.Name)
 			}
 			savings = append(savings, saving)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -38,11 +39,11 @@ func (s *search) shapesWith(v value) []*shape {
 }
 
 // isShown reports whether the first screen has a row for the other values of an axis.
-func (s *search) isShown(axis string) bool { return axis == routerKey || s.isOwnAxis(axis) }
+func (s *search) isShown(axis string) bool { return axis == tunable.Router || s.isOwnAxis(axis) }
 
 // isOwnAxis reports whether the user has named an axis.
 func (s *search) isOwnAxis(name string) bool {
-	return slices.Contains(s.userAxes().Names(), name) || slices.ContainsFunc(s.admitted, func(l *lever) bool { return l.key == name })
+	return slices.Contains(s.userAxes().Names(), name) || slices.ContainsFunc(s.admitted, func(l *lever) bool { return l.Key == name })
 }
 
 // withValue returns the property of the fleets that stand for a value.

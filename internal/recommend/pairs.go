@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/trial"
+	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // The pools of a pair, by their place in a shape.
@@ -122,7 +123,7 @@ func (p *pairing) beside(pairs []*shape, pool int) (u *setup, err error) {
 	}}
 	var assignments []keys.Assignment
 	if !answers {
-		assignments = append(assignments, set(u.sections[other]+".latency.speedup", standInSpeedup))
+		assignments = append(assignments, set(tunable.In(u.sections[other], "latency.speedup"), standInSpeedup))
 	}
 	if pool == prefill && u.base.Written().SLA != nil {
 		assignments = append(assignments, withoutTPOT(u.base)...)

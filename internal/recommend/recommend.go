@@ -28,7 +28,7 @@ type Question struct {
 	GPUs   []string   // the values of the first axis; nil: the GPU of Base
 	Axes   sweep.Grid // the further axes; nil: the default ones
 	Also   sweep.Grid // axes beside those
-	Levers []string   // those of [Levers] that may win
+	Levers []string   // the names of those that may win
 	// Borders are prompt lengths at which to try two buckets. AutoBorders takes them from the trace.
 	Borders     []int
 	AutoBorders bool

@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/sweep"
 	"github.com/reprise-sim/reprise/internal/trial"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -234,7 +235,7 @@ func TestQuestionsThatMeanNothingAreRefused(t *testing.T) {
 		"unknown key":                         {trace: trace, set: []string{slo}, vary: []string{"engine.max_seqs=1,2"}},
 		"--price: none for h200-sxm":          {trace: trace, set: []string{slo, llama}, vary: []string{"latency.gpu=h100-sxm,h200-sxm"}, prices: map[string]float64{"h100-sxm": 2}},
 		"want a length that divides":          {trace: trace, set: []string{slo}, change: func(q *Question) { q.Borders = []int{8} }},
-		"the times of fit.json do not follow": {trace: trace, set: []string{slo, "latency={model: fitted, path: fit.json}"}, vary: []string{tpKey + "=1,2"}},
+		"the times of fit.json do not follow": {trace: trace, set: []string{slo, "latency={model: fitted, path: fit.json}"}, vary: []string{tunable.TensorParallel + "=1,2"}},
 	} {
 		if _, err := a.prepare(t); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
@@ -267,9 +268,9 @@ func TestTheDefaultSpaceLeavesOutWhatTheUserFixed(t *testing.T) {
 	plain, chat := steady(t).trace, "../../examples/mooncake.jsonl.gz"
 	for want, a := range map[string]ask{
 		"gpu 1, mode 4, tensor_parallel_size 4, max_num_batched_tokens 3, pools 2": {trace: plain, set: []string{dense}, command: "vllm serve M -tp 2 --max-num-batched-tokens 4096"},
-		"gpu 1, mode 7, chunked_prefill_size 3, pools 2":                           {trace: chat, set: []string{dense, tpKey + "=2", "engine.backend=sglang", "limits.requests=5"}},
-		"gpu 1, layout 12, pools 2":                                                {trace: plain, set: []string{moe, routerKey + "=round_robin", "engine.max_num_batched_tokens=8192"}},
-		"gpu 1, mode 4, max_num_batched_tokens 3, layout 2":                        {trace: plain, set: []string{moe, tpKey + "=2", "cluster={prefill: {}, decode: {}}"}},
+		"gpu 1, mode 7, chunked_prefill_size 3, pools 2":                           {trace: chat, set: []string{dense, tunable.TensorParallel + "=2", "engine.backend=sglang", "limits.requests=5"}},
+		"gpu 1, layout 12, pools 2":                                                {trace: plain, set: []string{moe, tunable.Router + "=round_robin", "engine.max_num_batched_tokens=8192"}},
+		"gpu 1, mode 4, max_num_batched_tokens 3, layout 2":                        {trace: plain, set: []string{moe, tunable.TensorParallel + "=2", "cluster={prefill: {}, decode: {}}"}},
 		"mode 4, max_num_batched_tokens 3":                                         {trace: plain},
 	} {
 		a.set = append(a.set, "sla.ttft_ms=1000")

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sort"
 	"strings"
 	"sync"
 
@@ -16,6 +15,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/metrics"
@@ -49,7 +50,7 @@ func (s *Study) startUp(b *config.Base, role metrics.Pool) *startUp {
 	var key strings.Builder
 	fmt.Fprintln(&key, role)
 	for _, l := range b.Leaves() {
-		if !keys.Within(l.Path, "arrival") && !keys.Within(l.Path, "limits") && l.Path != "cluster.num_instances" {
+		if !keys.Within(l.Path, "arrival") && !keys.Within(l.Path, "limits") && l.Path != tunable.Instances {
 			fmt.Fprintf(&key, "%s=%s\n", l.Path, l.Value)
 		}
 	}
@@ -57,44 +58,27 @@ func (s *Study) startUp(b *config.Base, role metrics.Pool) *startUp {
 	return first.(func() *startUp)()
 }
 
-// contextStep is the unit in which the context is lowered.
-const contextStep = 1024
-
-// repair lowers the sequences of a pass and then the context, as far as that is needed to start, and
-// unless the user has set them. The context still holds the longest call.
+// repair lowers the limits that the user has not set, as far as that is needed to start.
 func (s *Study) repair(b *config.Base, role metrics.Pool) *startUp {
 	plain := s.start(b, role, 0, 0)
 	if !errors.As(plain.err, new(*tooSmall)) {
 		return plain
 	}
-	fewest, shortest, positions := 0, 0, 0 // 0: not lowered
-	if !setsAnywhere(b, study.SequencesKey) {
-		fewest = 1
+	r := sweep.Repair{FixedSequences: setsAnywhere(b, tunable.Sequences), LongestCall: s.traffic.longestCall, Longest: true}
+	model, err := b.Loader().Model(b.Written().Latency.ModelName)
+	if err == nil && !setsAnywhere(b, tunable.Context) {
+		r.Context = model.Positions
 	}
-	if model, err := b.Loader().Model(b.Written().Latency.ModelName); err == nil {
-		positions = model.Positions
+	r.Start = func(sequences, context int) *run.Pool {
+		if f := s.start(b, role, sequences, context); f.err == nil {
+			return &f.plan.Pools[rank(role == metrics.DecodePool)]
+		}
+		return nil
 	}
-	if enough := (s.traffic.longestCall + contextStep - 1) / contextStep * contextStep; enough < positions && !setsAnywhere(b, study.ContextKey) {
-		shortest = enough
+	if sequences, context, ok := r.Limits(); ok {
+		return s.start(b, role, sequences, context)
 	}
-	if fewest+shortest == 0 || s.start(b, role, fewest, shortest).err != nil {
-		return plain
-	}
-	sequences := 0
-	least := s.start(b, role, sequences, shortest)
-	for next := 1024; least.err != nil; next /= 2 {
-		sequences = next
-		least = s.start(b, role, sequences, shortest)
-	}
-	if whole := s.start(b, role, sequences, 0); whole.err == nil {
-		return whole
-	}
-	most := min(least.plan.Pools[0].Longest(), positions) / contextStep
-	if f := s.start(b, role, sequences, max(shortest, most*contextStep)); f.err == nil {
-		return f
-	}
-	steps := sort.Search(most-shortest/contextStep, func(i int) bool { return s.start(b, role, sequences, shortest+(i+1)*contextStep).err != nil })
-	return s.start(b, role, sequences, shortest+steps*contextStep)
+	return plain
 }
 
 // setsAnywhere reports whether a key has a value, for all pools or for one.
@@ -106,15 +90,12 @@ func setsAnywhere(b *config.Base, key string) bool {
 func (s *Study) start(b *config.Base, role metrics.Pool, sequences, context int) *startUp {
 	f := &startUp{}
 	if sequences > 0 {
-		f.repairs = append(f.repairs, study.Repair{Key: study.SequencesKey, Value: sequences})
+		f.repairs = append(f.repairs, study.Repair{Key: tunable.Sequences, Value: sequences})
 	}
 	if context > 0 {
-		f.repairs = append(f.repairs, study.Repair{Key: study.ContextKey, Value: context})
+		f.repairs = append(f.repairs, study.Repair{Key: tunable.Context, Value: context})
 	}
-	p, err := s.vary(withoutTotal(b), repairing("", f.repairs)...)
-	if err == nil {
-		p, err = s.withDeepEP(p)
-	}
+	p, err := s.vary(withoutTotal(b), repairing(allPools, f.repairs)...)
 	if short, ok := errors.AsType[*capacity.Shortage](err); ok {
 		err = &tooSmall{kind: "memory", text: short.Text}
 	}
@@ -126,10 +107,10 @@ func (s *Study) start(b *config.Base, role metrics.Pool, sequences, context int)
 	return f
 }
 
-// repairing returns the assignments of repairs, whose keys start with a prefix.
-func repairing(prefix string, repairs []study.Repair) (list []keys.Assignment) {
+// repairing returns the assignments of repairs for the pool of a section.
+func repairing(section string, repairs []study.Repair) (list []keys.Assignment) {
 	for _, r := range repairs {
-		list = append(list, set(prefix+r.Key, r.Value))
+		list = append(list, set(tunable.In(section, r.Key), r.Value))
 	}
 	return list
 }
@@ -137,7 +118,7 @@ func repairing(prefix string, repairs []study.Repair) (list []keys.Assignment) {
 // withoutTotal drops today's number of instances from a configuration whose pools have their own.
 func withoutTotal(b *config.Base) *config.Base {
 	if b.Written().Cluster.NumInstances != nil && hasOwnPools(b) {
-		b, _ = b.With(keys.Assign("the search", "cluster.num_instances", "null")) // a valid assignment
+		b, _ = b.With(keys.Assign("the search", tunable.Instances, "null")) // a valid assignment
 	}
 	return b
 }
@@ -145,7 +126,7 @@ func withoutTotal(b *config.Base) *config.Base {
 // mirrored returns a pair whose pools both have the servers of one pool of b, by the common keys. So that
 // pool can be resolved without a partner, and still has the buffers of its connector.
 func mirrored(b *config.Base, section string) *config.Base {
-	own := []keys.Assignment{set(prefillSection+".num_instances", 1), set(decodeSection+".num_instances", 1)}
+	own := []keys.Assignment{set(tunable.In(prefillSection, tunable.Instances), 1), set(tunable.In(decodeSection, tunable.Instances), 1)}
 	for _, l := range b.Leaves() {
 		switch key, within := strings.CutPrefix(l.Path, section+"."); {
 		case within && (strings.HasPrefix(key, "engine.") || strings.HasPrefix(key, "latency.")):
@@ -154,7 +135,7 @@ func mirrored(b *config.Base, section string) *config.Base {
 			own = append(own, keys.Assign("the search", "cluster."+key, string(l.Value)))
 		}
 	}
-	b, _ = b.Without(prefillSection, decodeSection, "cluster.num_instances").With(own...) // they were valid in the section
+	b, _ = b.Without(prefillSection, decodeSection, tunable.Instances).With(own...) // they were valid in the section
 	return b
 }
 

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"slices"
+
+	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // testAll confirms the cheapest fleet, and tests those that are shown beside it. Where the copies need
@@ -80,7 +82,7 @@ func (c *confirmation) searchValues(ctx context.Context, judge *search, winner *
 	var all []sought
 	for _, v := range c.otherValues(best) {
 		known := c.cheapestWith(c.withValue(v))
-		if v.axis != gpuKey && c.isShown(v.axis) && costsMore(known, best) {
+		if v.axis != tunable.GPU && c.isShown(v.axis) && costsMore(known, best) {
 			all = append(all, sought{shapes: c.shapesWith(v), axis: v.axis, known: known, shown: true})
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // search tries the candidates of a space, on the given traffic or on its repetition.
@@ -176,7 +177,7 @@ func (s *search) results(target *study.Target) study.Results {
 		}
 		u, _ := o.setup() // it has given the base
 		for pool, section := range u.sections {
-			column := section + ".num_instances"
+			column := tunable.In(section, tunable.Instances)
 			rows[i][column] = strconv.Itoa(o.counts[pool])
 			if !slices.Contains(r.Axes, column) {
 				r.Axes = append(r.Axes, column)

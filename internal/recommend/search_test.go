@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/sweep"
 	"github.com/reprise-sim/reprise/internal/trial"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -34,7 +35,7 @@ func TestLayoutsFollowTheModelAndTheLink(t *testing.T) {
 		hardwareOf("gb200", "qwen3-30b-a3b"):     {"DP16 EP16,DP32 EP32,DP64 EP64", "TP16"},
 		hardwareOf("b200-sxm", "qwen3-30b-a3b"):  {"TP8,TP8 DCP2", "DP16"},
 	} {
-		s, err := ask{trace: sparse(t), set: []string{hardware, "sla.ttft_ms=1000", routerKey + "=round_robin", "cluster.topology=aggregated", "engine.max_num_batched_tokens=8192"}, change: roomy}.prepare(t)
+		s, err := ask{trace: sparse(t), set: []string{hardware, "sla.ttft_ms=1000", tunable.Router + "=round_robin", "cluster.topology=aggregated", "engine.max_num_batched_tokens=8192"}, change: roomy}.prepare(t)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,10 +58,10 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 		want string // the keys that are lowered, or the error
 	}{
 		"fits":              {[]string{hardwareOf("h100-sxm", "llama-3.1-8b")}, ""},
-		"context":           {[]string{hardwareOf("l4", "llama-3.1-8b")}, study.ContextKey},
-		"states":            {[]string{hardwareOf("h100-sxm", "qwen3.5-27b")}, study.SequencesKey},
-		"the user's length": {[]string{hardwareOf("l4", "llama-3.1-8b"), study.ContextKey + "=131072"}, "would not start"},
-		"the user's batch":  {[]string{hardwareOf("h100-sxm", "qwen3.5-27b"), study.SequencesKey + "=1024"}, "would not start"},
+		"context":           {[]string{hardwareOf("l4", "llama-3.1-8b")}, tunable.Context},
+		"states":            {[]string{hardwareOf("h100-sxm", "qwen3.5-27b")}, tunable.Sequences},
+		"the user's length": {[]string{hardwareOf("l4", "llama-3.1-8b"), tunable.Context + "=131072"}, "would not start"},
+		"the user's batch":  {[]string{hardwareOf("h100-sxm", "qwen3.5-27b"), tunable.Sequences + "=1024"}, "would not start"},
 	} {
 		s, err := ask{trace: sparse(t), set: append(c.set, "sla.ttft_ms=1000"), vary: []string{"seed=1"}}.prepare(t)
 		if err != nil {
@@ -80,8 +81,8 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 			t.Fatalf("%s: %v, want %s", name, start.repairs, c.want)
 		}
 		sequences, context := 2*start.repairs[0].Value, 0
-		if c.want == study.ContextKey {
-			sequences, context = 0, start.repairs[0].Value+contextStep
+		if c.want == tunable.Context {
+			sequences, context = 0, start.repairs[0].Value+sweep.ContextStep
 		}
 		if s.start(s.fixed, metrics.Aggregated, sequences, context).err == nil {
 			t.Errorf("%s: %v is lower than needed", name, start.repairs)
@@ -98,7 +99,7 @@ func TestPoolsThatAreSizedApartGiveTheCheapestPair(t *testing.T) {
 		"calls":  {trace: varied(t, 3, 150, 60, 4000), set: []string{"sla={ttft_ms: 500, tpot_ms: 6}"}},
 		"agents": {trace: "../../examples/agents.jsonl", set: []string{"sla={ttft_ms: 60, tpot_ms: 5}", "arrival={rate: 20, scale: 3}"}},
 	} {
-		a.set = append(a.set, hardwareOf("h100-sxm", "llama-3.1-8b"), routerKey+"=least_loaded", "engine.max_num_batched_tokens=8192", "cluster={prefill: {}, decode: {}}")
+		a.set = append(a.set, hardwareOf("h100-sxm", "llama-3.1-8b"), tunable.Router+"=least_loaded", "engine.max_num_batched_tokens=8192", "cluster={prefill: {}, decode: {}}")
 		a.change = func(q *Question) { q.MaxGPUs = 16 }
 		s, err := a.prepare(t)
 		if err != nil {
@@ -143,7 +144,7 @@ func TestTheMostTrafficFitsAndALittleMoreDoesNot(t *testing.T) {
 
 func TestTheConfigurationDropsWhatEveryPoolReplaces(t *testing.T) {
 	for own, want := range map[string]bool{"cluster.decode.engine.tensor_parallel_size=2": false, "cluster.decode.engine.max_num_seqs=64": true} {
-		s, err := ask{trace: sparse(t), vary: []string{"seed=1"}, change: roomy, set: []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla.ttft_ms=1000", tpKey + "=8",
+		s, err := ask{trace: sparse(t), vary: []string{"seed=1"}, change: roomy, set: []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla.ttft_ms=1000", tunable.TensorParallel + "=8",
 			"cluster.prefill={num_instances: 1, engine: {tensor_parallel_size: 1}}", "cluster.decode.num_instances=1", own}}.prepare(t)
 		if err != nil {
 			t.Fatal(err)
@@ -163,7 +164,7 @@ func TestALeverWinsOnlyIfItIsAdmitted(t *testing.T) {
 		t.Skip("it runs two whole searches")
 	}
 	a := ask{trace: sparse(t), prices: map[string]float64{"h100-sxm": 2, "h200-sxm": 3},
-		set:    []string{hardwareOf("h200-sxm", "llama-3.1-70b"), "sla={ttft_ms: 3000, tpot_ms: 100}", "engine.max_model_len=32768", routerKey + "=round_robin", "engine.max_num_batched_tokens=8192"},
+		set:    []string{hardwareOf("h200-sxm", "llama-3.1-70b"), "sla={ttft_ms: 3000, tpot_ms: 100}", "engine.max_model_len=32768", tunable.Router + "=round_robin", "engine.max_num_batched_tokens=8192"},
 		change: func(q *Question) { q.GPUs = []string{"h100-sxm", "h200-sxm"} }}
 	_, plain := a.answer(t)
 	i := slices.IndexFunc(plain.CheaperIf, func(s study.Saving) bool { return slices.Equal(s.Levers, []string{"fp8"}) })
@@ -202,7 +203,7 @@ func TestAStoppedSearchGoesOnToTheSameAnswer(t *testing.T) {
 		t.Skip("it repeats a whole search")
 	}
 	a := ask{trace: sparse(t), change: func(q *Question) { q.MaxGPUs = 4 },
-		set: []string{hardwareOf("a100-sxm-80", "qwen3-32b"), "sla={ttft_ms: 3000, tpot_ms: 30}", routerKey + "=round_robin", "engine.max_num_batched_tokens=8192"}}
+		set: []string{hardwareOf("a100-sxm-80", "qwen3-32b"), "sla={ttft_ms: 3000, tpot_ms: 30}", tunable.Router + "=round_robin", "engine.max_num_batched_tokens=8192"}}
 	_, whole := a.answer(t)
 	want, _ := json.Marshal(whole.Recommendation)
 	dir, r := t.TempDir(), rand.New(rand.NewPCG(1, 2))
@@ -244,7 +245,7 @@ func TestUsersNeedNoTimesInTheTrace(t *testing.T) {
 }
 
 func TestUsersAbortOnlyTrialsThatWouldFail(t *testing.T) {
-	a := ask{trace: "../../examples/agents.jsonl", vary: []string{routerKey + "=least_loaded"},
+	a := ask{trace: "../../examples/agents.jsonl", vary: []string{tunable.Router + "=least_loaded"},
 		set: []string{"sla.ttft_ms=3000", "arrival.users=12", "metrics={warm_up: {seconds: 60}, window_s: 300}", "latency={model: fixed, prefill_ms: 200, decode_ms: 50}", "engine.max_num_seqs=1"}}
 	s, err := a.prepare(t)
 	if err != nil {
@@ -268,16 +269,16 @@ func TestUsersAbortOnlyTrialsThatWouldFail(t *testing.T) {
 }
 
 func TestASplitIsSoughtAtLeastAtItsSmallestSize(t *testing.T) {
-	_, got := ask{trace: sparse(t), set: []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla.ttft_ms=1000", tpKey + "=4", routerKey + "=round_robin"}}.answer(t)
+	_, got := ask{trace: sparse(t), set: []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla.ttft_ms=1000", tunable.TensorParallel + "=4", tunable.Router + "=round_robin"}}.answer(t)
 	if split := got.Comparisons[1].Fleet; got.Best.GPUs != 4 || split == nil || split.GPUs != 8 {
 		t.Errorf("best %+v, split %+v", got.Best, split)
 	}
 }
 
 func TestDraftsOnSGLangLiftItsCapOnRequests(t *testing.T) {
-	for own, want := range map[string]int{"seed=1": draftingSequences, study.SequencesKey + "=32": 32} {
+	for own, want := range map[string]int{"seed=1": draftingSequences, tunable.Sequences + "=32": 32} {
 		s, err := ask{trace: sparse(t), vary: []string{"seed=1"}, change: func(q *Question) { q.Levers = []string{"mtp"} },
-			set: []string{hardwareOf("b200-sxm", "deepseek-v3"), "sla.ttft_ms=1000", tpKey + "=8", "engine.backend=sglang", own}}.prepare(t)
+			set: []string{hardwareOf("b200-sxm", "deepseek-v3"), "sla.ttft_ms=1000", tunable.TensorParallel + "=8", "engine.backend=sglang", own}}.prepare(t)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -290,7 +291,7 @@ func TestDraftsOnSGLangLiftItsCapOnRequests(t *testing.T) {
 func TestAContextThatTheSearchExtendsGetsAFinding(t *testing.T) {
 	for own, want := range map[string]bool{"seed=1": true, positionsKey + "=131072": false} {
 		_, got := ask{trace: requests(t, 3, func(i int) (int, int, int) { return 200000 * i, 50000, 2 }), vary: []string{"seed=1"},
-			set: []string{hardwareOf("h200-sxm", "qwen3-32b"), "sla.ttft_ms=60000", study.ContextKey + "=131072", own}}.answer(t)
+			set: []string{hardwareOf("h200-sxm", "qwen3-32b"), "sla.ttft_ms=60000", tunable.Context + "=131072", own}}.answer(t)
 		if got.Findings.Has("beyond_context") != want {
 			t.Errorf("with %s: %v", own, got.Findings)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -141,7 +142,7 @@ func (u *setup) with(instances []int) *config.Base {
 	}
 	var assignments []keys.Assignment
 	for i, section := range u.sections {
-		assignments = append(assignments, set(section+".num_instances", instances[i]))
+		assignments = append(assignments, set(tunable.In(section, tunable.Instances), instances[i]))
 	}
 	b, _ := u.base.With(assignments...) // valid assignments
 	return b

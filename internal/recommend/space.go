@@ -13,23 +13,18 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// The keys and names of the default axes.
+// The names, sections and labels of the default axes.
 const (
-	gpuKey     = "latency.gpu"
-	routerKey  = "cluster.router.mode"
-	tpKey      = "engine.tensor_parallel_size"
-	dpKey      = "engine.dp_size"
-	epKey      = "latency.expert_parallel_size"
-	ppKey      = "latency.pipeline_parallel_size"
-	allEPKey   = "latency.enable_expert_parallel"
 	layoutAxis = "layout"
 	poolsAxis  = "pools"
 
 	bucketRouterKey = "cluster.global_router.mode"
+	allPools        = "cluster"
 	prefillSection  = "cluster.prefill"
 	decodeSection   = "cluster.decode"
 
@@ -144,16 +139,16 @@ func (s *Study) searchesDefaults() bool { return s.Axes == nil && s.Base.Deploym
 // userAxes returns the GPUs and the axes that the user has named.
 func (s *Study) userAxes() (g sweep.Grid) {
 	own, gpus := slices.Concat(s.Axes, s.Also), s.GPUs
-	if gpu := s.fixed.Written().Latency.GPU; gpus == nil && gpu != "" && !own.Sets(s.fixed, gpuKey) {
+	if gpu := s.fixed.Written().Latency.GPU; gpus == nil && gpu != "" && !own.Sets(s.fixed, tunable.GPU) {
 		gpus = []string{gpu}
 	}
 	if gpus != nil {
-		g = append(g, axisOf(gpuKey, gpus...))
+		g = append(g, axisOf(tunable.GPU, gpus...))
 		g[0].At = "--gpu"
 	}
 	g = append(g, s.Axes...)
 	for _, axis := range s.Also {
-		if s.Axes == nil && slices.Contains([]string{routerKey, tpKey, s.budgetKey()}, axis.Name) { // its default values stay
+		if s.Axes == nil && slices.Contains([]string{tunable.Router, tunable.TensorParallel, s.budgetKey()}, axis.Name) { // its default values stay
 			axis.Values = slices.Insert(slices.Clone(axis.Values), 0, keys.Value{})
 		}
 		g = append(g, axis)
@@ -183,7 +178,7 @@ func (s *Study) forms(b *config.Base) []form {
 	}
 	split := s.pairForm(b)
 	split.common = sweep.Grid{{Name: poolsAxis, Values: []keys.Value{{Label: splitPools, Set: []keys.Assignment{
-		set(prefillSection+".num_instances", 1), set(decodeSection+".num_instances", 1), set(decodeSection+".router.mode", "least_loaded"),
+		set(tunable.In(prefillSection, tunable.Instances), 1), set(tunable.In(decodeSection, tunable.Instances), 1), set(tunable.In(decodeSection, tunable.Router), "least_loaded"),
 	}}}}}
 	if s.budgets(b) != nil {
 		split.common = append(split.common, keys.Axis{Name: s.budgetKey(), Values: []keys.Value{{Label: defaultValue}}})
@@ -209,10 +204,10 @@ func (s *Study) notSearched() []string {
 	varies := func(keys ...string) bool {
 		return slices.ContainsFunc(keys, func(key string) bool { return own.Sets(s.fixed, key) })
 	}
-	if !varies(routerKey) {
+	if !varies(tunable.Router) {
 		names = append(names, s.routers(s.fixed).Names()...)
 	}
-	if !varies(tpKey, dpKey) && !s.fixed.Fixes(tpKey) {
+	if !varies(tunable.TensorParallel, tunable.DataParallel) && !s.fixed.Fixes(tunable.TensorParallel) {
 		names = append(names, s.layouts(s.fixed, metrics.Aggregated).Names()...)
 	}
 	if !varies(s.budgetKey()) {
@@ -229,7 +224,7 @@ var drawingRouters = []string{"power_of_two", "random"}
 
 // routers returns the axis of the policies that the engines' routers have, and then those of Dynamo and llm-d.
 func (s *Study) routers(b *config.Base) sweep.Grid {
-	if b.Fixes(routerKey) {
+	if b.Fixes(tunable.Router) {
 		return nil
 	}
 	modes := []string{"least_loaded", "round_robin"}
@@ -243,7 +238,7 @@ func (s *Study) routers(b *config.Base) sweep.Grid {
 	if s.traffic.content {
 		modes = append(modes, "kv_router", "llm_d")
 	}
-	return sweep.Grid{axisOf(routerKey, modes...)}
+	return sweep.Grid{axisOf(tunable.Router, modes...)}
 }
 
 // likeliestRouter returns the one of [Study.routers] that usually needs the fewest GPUs.
@@ -261,10 +256,8 @@ func (s *Study) likeliestRouter() string {
 func (s *Study) budgetKey() string { return budgetKeyOf(s.fixed) }
 
 func budgetKeyOf(b *config.Base) string {
-	if b.Written().Engine.Backend == "sglang" {
-		return "engine.sglang.chunked_prefill_size"
-	}
-	return "engine.max_num_batched_tokens"
+	key, _ := tunable.TokenBudget(b.Written().Engine.Backend)
+	return key
 }
 
 // middleBudget lies between the other default values, so that it rarely passes where they both fail.

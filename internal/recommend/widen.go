@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"slices"
+
+	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // widen sizes fleets with each value that the leader lacks, and measured ones if it is not measured.
@@ -16,7 +18,7 @@ func (s *search) widen(ctx context.Context) (best *outcome, err error) {
 		var all []sought
 		for _, v := range s.otherValues(best) {
 			has := s.tried.best(func(o *outcome) bool { return o.has(v.axis, v.label) }) != nil
-			explored := v.axis == gpuKey || has && (v.axis == poolsAxis || !s.isShown(v.axis))
+			explored := v.axis == tunable.GPU || has && (v.axis == poolsAxis || !s.isShown(v.axis))
 			if !explored {
 				all = append(all, sought{shapes: s.shapesWith(v), axis: v.axis, shown: s.isShown(v.axis), asked: s.isOwnAxis(v.axis)})
 			}
@@ -93,7 +95,7 @@ func (w *widening) seek(ctx context.Context, want sought) (err error) {
 // hasPins reports whether a shape has the pinned router and budget, except on an axis.
 func (w *widening) hasPins(h *shape, except string) bool {
 	budget := w.budgetKey()
-	hasRouter := except == routerKey || h.labels[routerKey] == w.pins[routerKey]
+	hasRouter := except == tunable.Router || h.labels[tunable.Router] == w.pins[tunable.Router]
 	return hasRouter && (except == budget || h.kind == pairedPools || h.has(budget, w.pins[budget]))
 }
 

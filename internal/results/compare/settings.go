@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // Settings flattens a run's configuration to dotted keys. It omits null values and keys that cannot
@@ -134,7 +135,7 @@ func (r *run) derived(key string) bool {
 	key = r.source(key)
 	if r.Info.Derived == nil {
 		m := memoryKey.FindStringSubmatch(key)
-		return m != nil && !r.Info.KeptDerived && r.Setting(r.SettingKey(m[1]+"latency.gpu")).Str != ""
+		return m != nil && !r.Info.KeptDerived && r.Setting(r.SettingKey(m[1]+tunable.GPU)).Str != ""
 	}
 	return r.listsAsDerived(key)
 }

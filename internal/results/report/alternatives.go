@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -23,8 +24,8 @@ func priceOf(f *study.Fleet) (amount float64, text string) {
 // stand for the rest, unless the answer is from a version without them.
 func worthShowing(r *study.Recommendation) []study.Alternative {
 	return slices.DeleteFunc(slices.Clone(r.Alternatives), func(a study.Alternative) bool {
-		compared := a.Axis == "latency.gpu" && len(r.Comparisons) > 1
-		shown := a.Asked && !compared || a.Axis == "cluster.router.mode" || strings.HasPrefix(valueOf(&a), study.BucketsAt)
+		compared := a.Axis == tunable.GPU && len(r.Comparisons) > 1
+		shown := a.Asked && !compared || a.Axis == tunable.Router || strings.HasPrefix(valueOf(&a), study.BucketsAt)
 		return r.Comparisons != nil && !shown
 	})
 }

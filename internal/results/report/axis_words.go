@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // namesVariants reports whether an axis holds the user's named variants, and not the values of a key.
@@ -13,20 +14,20 @@ func namesVariants(axis string) bool { return !strings.Contains(axis, ".") && ax
 
 // axisPhrase words one or more values of an axis.
 func axisPhrase(axis, values string) string {
-	m := poolKey.FindStringSubmatch(axis)
-	phrase := wordings[m[3]].phrase
+	_, pool, rest := tunable.Split(axis)
+	phrase := tunable.Of(rest).Phrase
 	switch {
 	case namesVariants(axis):
 		return values
-	case m[3] == "num_instances":
-		phrase = "* " + strings.TrimSpace(m[2]+" instances")
+	case rest == "num_instances":
+		phrase = "* " + strings.TrimSpace(pool+" instances")
 		if values == "1" {
 			phrase = strings.TrimSuffix(phrase, "s")
 		}
 	case phrase == "":
 		phrase = study.ShortAxis(axis) + " *"
-	case m[2] != "":
-		phrase += " for " + m[2]
+	case pool != "":
+		phrase += " for " + pool
 	}
 	return strings.Replace(phrase, "*", values, 1)
 }

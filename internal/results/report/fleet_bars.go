@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // fleetBar is the cost of a fleet, with the reason why it is or is not the answer.
@@ -165,7 +166,7 @@ func cheaperFailures(best *study.Fleet, records []study.Record) []study.Record {
 func fleetOfRecord(t study.Record) *study.Fleet {
 	f := &study.Fleet{GPUs: t.Number("gpus"), USDPerHour: study.Known(t.Number("usd_per_hour")), Attainment: study.Known(t.Number("attainment"))}
 	f.System = gpusOf(f)
-	if gpu := t["latency.gpu"]; gpu != "" {
+	if gpu := t[tunable.GPU]; gpu != "" {
 		f.System = human.Short(f.GPUs) + " × " + gpu
 	}
 	return f

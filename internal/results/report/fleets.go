@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -107,7 +108,7 @@ func describePool(f *study.Fleet, d *metrics.Deployment) string {
 	for _, r := range f.Repairs {
 		switch value := human.Count(float64(r.Value)); {
 		case r.Pool != "" && r.Pool != d.Name:
-		case r.Key == study.ContextKey:
+		case r.Key == tunable.Context:
 			lowered = append(lowered, "the context lowered to "+value+" tokens")
 		default:
 			lowered = append(lowered, "the batch lowered to "+value+plural(float64(r.Value), " sequence"))
@@ -218,7 +219,7 @@ func usefulSavings(all []study.Saving) []study.Saving {
 		own, _ := priceOf(s.Fleet)
 		return slices.ContainsFunc(all, func(other study.Saving) bool {
 			price, _ := priceOf(other.Fleet)
-			milder := slices.Equal(other.Levers, []string{"fp8"}) && slices.Equal(s.Levers, []string{"fp4"})
+			milder := slices.Equal(other.Levers, []string{tunable.FP8.Name}) && slices.Equal(s.Levers, []string{tunable.FP4.Name})
 			fewer := len(other.Levers) < len(s.Levers)
 			return price <= own && (fewer || milder)
 		})

@@ -5,35 +5,13 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
 )
-
-// lever is a setting that saves GPUs on a condition.
-type lever struct {
-	name      string // as in --also
-	axis      string // of its alternatives
-	condition string
-}
-
-var levers = []lever{
-	{"fp8", "latency.weights", "fp8 weights answer well"},
-	{"fp4", "latency.weights", "fp4 weights answer well"},
-	{"fp8-cache", "latency.kv_cache_dtype", "an fp8 KV cache answers well"},
-	{"mtp", "engine.speculative", "the model accepts its two drafts at 85 and 30 %"},
-	{"host-cache", "cluster.cache.l1_ratio", "the hosts have memory for twice the KV cache"},
-	{"store", "cluster.cache.storage", "you run a shared KV store of 140 GiB for each GPU"},
-}
-
-func leverNamed(name string) lever {
-	if i := slices.IndexFunc(levers, func(l lever) bool { return l.name == name }); i >= 0 {
-		return levers[i]
-	}
-	return lever{name: name, condition: name + " is acceptable"}
-}
 
 func conditionsOf(names []string) string {
 	var list []string
 	for _, name := range names {
-		list = append(list, leverNamed(name).condition)
+		list = append(list, tunable.LeverNamed(name).Condition)
 	}
 	return listOf(list)
 }
@@ -48,10 +26,10 @@ type need struct {
 // needsOf finds the levers among the settings that the search gave a fleet.
 func needsOf(f *study.Fleet) (needs []need) {
 	const (
-		weights, cache = "latency.weights", "latency.kv_cache_dtype"
-		method, drafts = "engine.speculative.method", "engine.speculative.num_speculative_tokens"
-		gib, ratio     = "cluster.cache.l1_gib", "cluster.cache.l1_ratio"
-		store          = "cluster.cache.storage.gib_per_gpu"
+		weights, cache = tunable.Weights, tunable.KVCache
+		method, drafts = tunable.Drafts + ".method", tunable.Drafts + ".num_speculative_tokens"
+		gib, ratio     = tunable.HostGiB, tunable.HostRatio
+		store          = tunable.Store + ".gib_per_gpu"
 	)
 	set := map[string]string{}
 	for _, m := range f.Settings {
@@ -59,18 +37,18 @@ func needsOf(f *study.Fleet) (needs []need) {
 			set[m.Key] = value
 		}
 	}
-	add := func(has bool, lever, text string, keys ...string) {
+	add := func(has bool, lever tunable.Lever, text string, keys ...string) {
 		if has {
-			needs = append(needs, need{lever, text, keys})
+			needs = append(needs, need{lever.Name, text, keys})
 		}
 	}
-	add(set[weights] == "fp8", "fp8", "fp8 weights", weights)
-	add(set[weights] == "nvfp4" || set[weights] == "mxfp4", "fp4", set[weights]+" weights", weights)
-	add(set[cache] == "fp8", "fp8-cache", "an fp8 KV cache", cache)
-	add(set[method] == "mtp" && set[drafts] == "2", "mtp", "two mtp drafts", method, drafts)
-	add(set[gib] != "" && set[ratio] == "", "host-cache", "a host cache of "+set[gib]+" GiB for each instance", gib, ratio)
-	add(set[ratio] != "" && set[gib] == "", "host-cache", "a host cache of "+set[ratio]+" times the KV cache", gib, ratio)
-	add(set[store] != "", "store", "a shared KV store of "+set[store]+" GiB for each GPU", store)
+	add(set[weights] == "fp8", tunable.FP8, "fp8 weights", weights)
+	add(set[weights] == "nvfp4" || set[weights] == "mxfp4", tunable.FP4, set[weights]+" weights", weights)
+	add(set[cache] == "fp8", tunable.FP8Cache, "an fp8 KV cache", cache)
+	add(set[method] == "mtp" && set[drafts] == "2", tunable.MTP, "two mtp drafts", method, drafts)
+	add(set[gib] != "" && set[ratio] == "", tunable.HostCache, "a host cache of "+set[gib]+" GiB for each instance", gib, ratio)
+	add(set[ratio] != "" && set[gib] == "", tunable.HostCache, "a host cache of "+set[ratio]+" times the KV cache", gib, ratio)
+	add(set[store] != "", tunable.SharedStore, "a shared KV store of "+set[store]+" GiB for each GPU", store)
 	return needs
 }
 
@@ -104,11 +82,11 @@ func otherLevers(f *study.Fleet, except string) string {
 // that. Both are "" for any other alternative.
 func leverChange(a *study.Alternative, best *study.Fleet) (how, name string) {
 	value := valueOf(a)
-	if leverNamed(value).axis == a.Axis {
+	if tunable.LeverNamed(value).Key == a.Axis {
 		return "with", value
 	}
 	for _, n := range needsOf(best) {
-		if value == "default" && leverNamed(n.lever).axis == a.Axis {
+		if value == "default" && tunable.LeverNamed(n.lever).Key == a.Axis {
 			return "without", n.lever
 		}
 	}

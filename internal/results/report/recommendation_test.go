@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -60,7 +61,7 @@ func TestTheMostTrafficComesFirstWithItsLevers(t *testing.T) {
 
 func TestTheClosestFleetHasItsRepairsAndGetsNoMoreInstances(t *testing.T) {
 	r := &study.Recommendation{Closest: fleetOf(t, `{"latency.weights": "fp8"}`, "")}
-	r.Closest.Repairs = []study.Repair{{Key: study.ContextKey, Value: 48128}}
+	r.Closest.Repairs = []study.Repair{{Key: tunable.Context, Value: 48128}}
 	r.Findings.Add("overload", "Too slow: add instances.")
 	screen, page := screenAndPage(t, r)
 	opening, _, _ := strings.Cut(page, "<main")

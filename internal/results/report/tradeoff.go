@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // tradeoff compares what tokens cost on some systems with how fast a user gets them.
@@ -239,7 +240,7 @@ func sweepTradeoff(axes []string, records []study.Record) *tradeoff {
 		}
 		p.mark = r[load]
 		name := trialLabel(others, r)
-		if len(others) == 1 && (namesVariants(others[0]) || others[0] == "latency.gpu") {
+		if len(others) == 1 && (namesVariants(others[0]) || others[0] == tunable.GPU) {
 			name = r[others[0]]
 		}
 		i := slices.IndexFunc(t.curves, func(c curve) bool { return c.name == name })

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/metrics"
@@ -65,13 +66,13 @@ func (r *Run) configuredPool(name, section string) metrics.Deployment {
 	}
 	size := func(key string) int { return max(1, int(setting(key).Int())) }
 	l := work.Layout{
-		TP: size("engine.tensor_parallel_size"), DP: size("engine.dp_size"),
+		TP: size(tunable.TensorParallel), DP: size("engine.dp_size"),
 		PP: size("latency.pipeline_parallel_size"), ExpertEP: size("latency.expert_parallel_size"), DCP: size("engine.decode_context_parallel_size"),
 	}
 	if setting("latency.enable_expert_parallel").Bool() && setting("latency.expert_parallel_size").Int() == 0 {
 		l.ExpertEP = l.StageGPUs()
 	}
-	gpu := nameOf(setting("latency.gpu").Str)
+	gpu := nameOf(setting(tunable.GPU).Str)
 	if known, err := hardware.Find(gpu); err == nil {
 		gpu = known.Name
 	}
@@ -79,7 +80,7 @@ func (r *Run) configuredPool(name, section string) metrics.Deployment {
 		Name: name, Instances: max(1, int(r.Setting(section+".num_instances").Int())), Model: nameOf(setting("latency.model_name").Str), GPU: gpu,
 		TensorParallel: l.TP, DataParallel: l.DP, PipelineParallel: l.PP, ExpertParallel: l.ExpertEP, Layout: l.String(),
 		Rules: setting("engine.rules").Str, Blocks: size("engine.num_gpu_blocks"), BlockSize: size("engine.block_size") * l.DCP,
-		Router: setting("cluster.router.mode").Str,
+		Router: setting(tunable.Router).Str,
 	}
 }
 

@@ -6,19 +6,21 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // ShortAxis returns the name by which a person calls an axis.
 func ShortAxis(name string) string {
-	known := map[string]string{"latency.gpu": "GPU", "engine.tensor_parallel_size": "TP", "cluster.router.mode": "router", "cluster.num_instances": "instances"}
 	for _, pool := range []string{"prefill", "decode"} {
-		if rest, ok := strings.CutPrefix(name, "cluster."+pool+"."); ok && (known[rest] != "" || rest == "layout") {
+		rest, ok := strings.CutPrefix(name, "cluster."+pool+".")
+		named := tunable.Of(rest).Key == rest && tunable.Of(rest).Short != ""
+		if ok && (named || rest == "layout") {
 			return pool + " " + ShortAxis(rest)
 		}
 	}
 	switch section, rest, _ := strings.Cut(name, "."); section {
 	case "cluster", "engine", "latency", "arrival":
-		return cmp.Or(known[name], rest, name)
+		return cmp.Or(tunable.Of(name).Short, rest, name)
 	}
 	return name
 }
@@ -28,7 +30,7 @@ func PointName(axes []string, label func(axis int) string) string {
 	var parts []string
 	for i, axis := range axes {
 		switch n, err := strconv.Atoi(label(i)); {
-		case axis == "cluster.num_instances" && err == nil:
+		case axis == tunable.Instances && err == nil:
 			parts = append(parts, human.Plural(n, "instance"))
 		case label(i) != "":
 			parts = append(parts, ShortAxis(axis)+" "+label(i))

@@ -103,15 +103,9 @@ type Nodes struct {
 // Repair is a default that the search has lowered, because a server would not start with it.
 type Repair struct {
 	Pool  string `json:"pool"` // as in [metrics.Deployment]; "" for all pools
-	Key   string `json:"key"`  // [ContextKey] or [SequencesKey]
+	Key   string `json:"key"`  // that of the context, or of the sequences of a pass
 	Value int    `json:"value"`
 }
-
-// The keys that a [Repair] lowers.
-const (
-	ContextKey   = "engine.max_model_len"
-	SequencesKey = "engine.max_num_seqs"
-)
 
 // Confirmation is the best fleet's run on the traffic repeated end to end.
 type Confirmation struct {

@@ -1,0 +1,55 @@
+package sweep
+
+import (
+	"sort"
+
+	"github.com/reprise-sim/reprise/internal/run"
+)
+
+// ContextStep is the unit in which a [Repair] lowers the context.
+const ContextStep = 1024
+
+// Repair describes the servers of a pool that do not start, and what may be lowered so that they do.
+type Repair struct {
+	// Start returns the pool with limits on the sequences of a pass and on the context, or nil if its
+	// servers would not start. A limit of 0 stays as it is.
+	Start func(sequences, context int) *run.Pool
+
+	FixedSequences bool
+	Context        int // the tokens that it has now; 0 if it must stay
+	LongestCall    int // which the context must still hold
+	// Longest asks for the longest context that fits, and not for the shortest that holds every call.
+	Longest bool
+}
+
+// Limits lowers the sequences to a power of two and then the context, as far as the servers need it.
+// A limit that stays is 0. It reports false if they start with no limits.
+func (r Repair) Limits() (sequences, context int, ok bool) {
+	fewest, shortest := 1, (r.LongestCall+ContextStep-1)/ContextStep*ContextStep
+	if r.FixedSequences {
+		fewest = 0
+	}
+	if shortest >= r.Context {
+		shortest = 0
+	}
+	if fewest+shortest == 0 || r.Start(fewest, shortest) == nil {
+		return 0, 0, false
+	}
+	least := r.Start(0, shortest)
+	for next := 1024; least == nil; next /= 2 {
+		sequences = next
+		least = r.Start(sequences, shortest)
+	}
+	if r.Start(sequences, 0) != nil {
+		return sequences, 0, true
+	}
+	if !r.Longest {
+		return sequences, shortest, true
+	}
+	most := max(shortest, min(least.Longest(), r.Context)/ContextStep*ContextStep)
+	if r.Start(sequences, most) != nil {
+		return sequences, most, true
+	}
+	steps := sort.Search((most-shortest)/ContextStep, func(i int) bool { return r.Start(sequences, shortest+(i+1)*ContextStep) == nil })
+	return sequences, shortest + steps*ContextStep, true
+}

@@ -1,0 +1,114 @@
+// Package tunable is the one home of the settings that people vary: their keys, flags and names, the
+// keys that a pool has for them, and the levers.
+//
+// It holds only text, so that commands, searches and reports can all import it.
+package tunable
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// The keys that apply to all pools. [In] gives those of one pool.
+const (
+	GPU               = "latency.gpu"
+	Model             = "latency.model_name"
+	Engine            = "engine.backend"
+	Instances         = "cluster.num_instances"
+	Price             = "cluster.usd_per_gpu_hour"
+	Router            = "cluster.router.mode"
+	TensorParallel    = "engine.tensor_parallel_size"
+	DataParallel      = "engine.dp_size"
+	ExpertParallel    = "latency.expert_parallel_size"
+	AllExpertParallel = "latency.enable_expert_parallel"
+	PipelineParallel  = "latency.pipeline_parallel_size"
+	Sequences         = "engine.max_num_seqs"
+	Context           = "engine.max_model_len"
+	Weights           = "latency.weights"
+	KVCache           = "latency.kv_cache_dtype"
+	Drafts            = "engine.speculative"
+	HostRatio         = "cluster.cache.l1_ratio"
+	HostGiB           = "cluster.cache.l1_gib"
+	Store             = "cluster.cache.storage"
+	Seed              = "seed"
+)
+
+// Setting says what people call a key. Any name may be "".
+type Setting struct {
+	Key    string
+	Flag   string // without its dashes
+	Short  string // as the head of a column
+	Topic  string
+	Phrase string // in which the value takes the place of the asterisk
+}
+
+var settings = []Setting{
+	{GPU, "gpu", "GPU", "GPU", "*"},
+	{Model, "model", "", "model", "*"},
+	{Engine, "engine", "", "engine", "*"},
+	{Instances, "instances", "instances", "instances", "* instances"},
+	{Price, "price", "", "price", "$* per GPU-hour"},
+	{Router, "router", "router", "router", "* router"},
+	{TensorParallel, "tp", "TP", "tensor parallelism", "TP*"},
+	{Seed, "seed", "", "", ""},
+	{DataParallel, "", "", "data parallelism", "DP*"},
+	{KVCache, "", "", "the KV cache's format", "* KV cache"},
+	{HostRatio, "", "", "host memory", "host memory of * × the KV cache"},
+	{HostGiB, "", "", "host memory", "* GiB of host memory"},
+	{Store + ".gib", "", "", "the shared store", "a shared store of * GiB"},
+	{Store + ".gib_per_gpu", "", "", "the shared store", "a shared store of * GiB per GPU"},
+	{Store + ".gbps", "", "", "the store's speed", "store reads at * GB/s"},
+	{Store + ".total_gbps", "", "", "the store's speed", "store reads at * GB/s in all"},
+	{"cluster.global_router.mode", "", "", "bucket router", "buckets by *"},
+	{"cluster.scaling.policy", "", "", "scaling", "scaled by the * policy"},
+	{"arrival.speedup", "", "", "load", "* × the recorded load"},
+	{"arrival.scale", "", "", "load", "* × the users"},
+	{"arrival.rate", "", "", "load", "* arrivals/s"},
+	{"arrival.users", "", "", "load", "* users"},
+	{"arrival.concurrency", "", "", "load", "* concurrent tasks"},
+	{"sla.ttft_ms", "", "", "target", "a TTFT target of * ms"},
+	{"sla.itl_ms", "", "", "target", "a TPOT target of * ms"},
+	{"sla.e2e_ms", "", "", "target", "an E2E target of * ms"},
+	{"limits.requests", "", "", "the number of requests", "at most * requests"},
+	{"targets", "", "", "their servers", "*"},
+	{"reprise", "", "", "the version of Reprise", ""},
+}
+
+// Of returns the names of a key for all pools, or of the rest that [Split] returns. Most keys have none.
+func Of(key string) Setting {
+	i := slices.IndexFunc(settings, func(s Setting) bool { return s.Key == key || s.Key == "cluster."+key })
+	if i < 0 {
+		return Setting{Key: key}
+	}
+	return settings[i]
+}
+
+var poolKey = regexp.MustCompile(`(?s)^(?:cluster\.)?(?:buckets\.(\d+)\.)?(?:(prefill|decode)\.)?(.*)$`)
+
+// Split divides a key into the index of its bucket, the role of its pool, and the rest. The first two may be "".
+func Split(key string) (bucket, role, rest string) {
+	m := poolKey.FindStringSubmatch(key)
+	return m[1], m[2], m[3]
+}
+
+// In returns the key by which the pool of a section, such as cluster.prefill, has its own value of a key
+// for all pools. The only pool of a cluster has the section "cluster", and no keys of its own.
+func In(section, key string) string {
+	if section == "cluster" {
+		return key
+	}
+	return section + "." + strings.TrimPrefix(key, "cluster.")
+}
+
+// TokenBudget returns the key that limits the tokens of a pass in an engine. shared reports that its value
+// covers all data-parallel ranks: SGLang's ServerArgs divides chunked_prefill_size by dp_size.
+func TokenBudget(backend string) (key string, shared bool) {
+	if backend == "sglang" {
+		return "engine.sglang.chunked_prefill_size", true
+	}
+	return "engine.max_num_batched_tokens", false
+}
+
+// TokenBudgets returns the budgets for one rank that are worth a trial, in ascending order.
+func TokenBudgets() []int { return []int{512, 2048, 8192} }
