@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"sync"
 
 	"github.com/reprise-sim/reprise/config"
@@ -37,7 +36,7 @@ type builder struct {
 	pins   labels // an axis that has such a value keeps only that
 	next   int    // the index of the next shape or exclusion
 	levers []string
-	seen   map[string]*shape // by their labels, with the budget that they have
+	seen   map[string]*shape // by their labels, with the values that the defaults stand for
 }
 
 // newSpace lists the shapes with each of some sets of levers. pins may be nil.
@@ -115,7 +114,8 @@ func (b *builder) note(axis keys.Axis) {
 	}
 	known := &b.axes[at]
 	for _, v := range axis.Values {
-		if v.Label != "" && !slices.ContainsFunc(known.Values, func(other keys.Value) bool { return other.Label == v.Label }) {
+		isFinal := v.Label != "" && axis.At != engineDefaults // see [builder.noteEngine]
+		if isFinal && !slices.ContainsFunc(known.Values, func(other keys.Value) bool { return other.Label == v.Label }) {
 			known.Values = append(known.Values, keys.Value{Label: v.Label})
 		}
 		for _, a := range v.Set {
@@ -126,13 +126,34 @@ func (b *builder) note(axis keys.Axis) {
 	}
 }
 
+// noteEngine adds the values that a shape really has on the engine axes, which may depend on its ranks.
+func (b *builder) noteEngine(base *config.Base, own labels) {
+	for _, key := range engineKeys(base) {
+		if own[key] != "" {
+			b.note(keys.Axis{Name: key, Values: []keys.Value{{Label: own[key]}}})
+		}
+	}
+}
+
+// newFamily applies a choice of a form's common axes. The pools of a pair get their engine values as parts.
+func newFamily(base *config.Base, outer, common choice) (f *family, err error) {
+	f = &family{choice: outer.and(common), perRank: perRank(base, common)}
+	maps.DeleteFunc(f.labels, func(axis, _ string) bool { return f.perRank[axis] != "" })
+	if f.base, err = base.With(common.set...); err != nil || isPair(f.base) {
+		return f, err
+	}
+	own := forRanks(f.perRank, f.base, allPools)
+	f.choice = f.and(own)
+	f.base, err = f.base.With(own.set...)
+	return f, err
+}
+
 // addForm adds the shapes of a form. outer is the choice that base has already.
 func (b *builder) addForm(base *config.Base, outer choice, f *form) error {
 	routers, common := b.choices(f.routers), b.choices(f.common)
 	families, starts := make([]*family, len(common)), make([]*startUp, len(common))
 	err := b.lab.Runner.Each(b.ctx, len(common), func(_ context.Context, i int) (err error) {
-		families[i] = &family{choice: outer.and(common[i])}
-		families[i].base, err = base.With(common[i].set...)
+		families[i], err = newFamily(base, outer, common[i])
 		if err == nil && !isPair(families[i].base) {
 			starts[i] = b.startUp(families[i].base, metrics.Aggregated)
 		}
@@ -160,29 +181,13 @@ func (b *builder) addForm(base *config.Base, outer choice, f *form) error {
 
 // addWhole adds a shape that is sized as a whole: one pool, or buckets.
 func (b *builder) addWhole(f *family, router choice, start *startUp) {
-	h := &shape{labels: f.and(router).labels, repairs: start.repairs, measured: b.unmeasured(start.plan) == nil}
-	for i := range start.plan.Pools {
-		h.pools = append(h.pools, &start.plan.Pools[i])
-	}
+	h := &shape{labels: f.and(router).labels, perRank: f.perRank, pools: poolsOf(start.plan), repairs: start.repairs, measured: b.unmeasured(start.plan) == nil}
 	if len(h.pools) > 1 {
 		h.kind = severalBuckets
 	}
-	budgetKey := budgetKeyOf(f.base)
-	h.scout = b.scouts(router) && (b.Axes != nil || h.labels[budgetKey] != strconv.Itoa(middleBudget))
+	h.scout = b.scouts(router) && !f.isLate()
 	h.otherRouter = b.isOtherRouter(router)
-	same := maps.Clone(h.labels)
-	if same[budgetKey] == defaultValue && b.Axes == nil {
-		same[budgetKey] = strconv.Itoa(h.pools[0].TokenBudget())
-	}
-	key := fmt.Sprint(same)
-	if first := b.seen[key]; first != nil && (!first.advisory || b.isAdvisory(f.base, router, h.labels)) {
-		first.aliases = append(first.aliases, h.labels)
-		first.scout = first.scout || h.scout
-		return
-	}
-	if b.add(h, f.base, router, slices.Concat(router.set, repairing(allPools, start.repairs))) {
-		b.seen[key] = h
-	}
+	b.add(h, f.base, router, slices.Concat(router.set, repairing(allPools, start.repairs)))
 }
 
 // scouts reports whether the first fleets are sought with a choice of the router.
@@ -221,6 +226,9 @@ func (b *builder) addPairs(f *family, routers, prefills, decodes []choice) {
 func (b *builder) parts(f *family, section string, own []choice) (list []*part) {
 	for _, c := range own {
 		base, _ := f.base.With(c.set...) // the axes have been checked
+		ranks := forRanks(f.perRank, mirrored(base, section), section)
+		c = c.and(ranks)
+		base, _ = base.With(ranks.set...) // valid assignments
 		start := b.startUp(mirrored(base, section), roleOf[section])
 		if start.err != nil {
 			err := start.err
@@ -241,20 +249,30 @@ func (b *builder) parts(f *family, section string, own []choice) (list []*part) 
 	return list
 }
 
-// add completes a shape whose configuration is base with some assignments, and reports whether it can run.
-func (b *builder) add(h *shape, base *config.Base, router choice, assignments []keys.Assignment) bool {
+// add completes a shape whose configuration is base with some assignments. It leaves out one that
+// cannot run, or that an earlier one equals.
+func (b *builder) add(h *shape, base *config.Base, router choice, assignments []keys.Assignment) {
 	h.gpu = gpuOf(h.pools)
 	h.levers = b.levers
 	h.byChance = h.otherRouter && slices.Contains(drawingRouters, router.labels[tunable.Router])
 	h.advisory = b.isAdvisory(base, router, h.labels)
+	same := maps.Clone(h.labels)
+	maps.Copy(same, b.defaultsInUse(h.labels, base, h.pools).labels)
+	key := fmt.Sprint(same)
+	if first := b.seen[key]; first != nil && (!first.advisory || h.advisory) {
+		first.aliases = append(first.aliases, h.labels)
+		first.scout = first.scout || h.scout
+		return
+	}
 	err := cmp.Or(b.keepsPods(h.pools), checkHandOff(h))
 	if gpus, _ := smallest(h).size(); err == nil && gpus > b.MaxGPUs {
 		err = &tooSmall{kind: "GPUs", text: fmt.Sprintf("Its smallest fleet has more GPUs than --max-gpus, %d.", b.MaxGPUs)}
 	}
 	if err != nil {
 		b.exclude(base, h.labels, err)
-		return false
+		return
 	}
+	b.seen[key] = h
 	s := b.Study
 	h.setup = sync.OnceValues(func() (*setup, error) {
 		own, err := base.With(assignments...)
@@ -263,6 +281,7 @@ func (b *builder) add(h *shape, base *config.Base, router choice, assignments []
 		}
 		return s.resolve(h, own)
 	})
+	b.noteEngine(base, h.labels)
 	h.index = b.next
 	b.next++
 	if h.advisory {
@@ -270,7 +289,6 @@ func (b *builder) add(h *shape, base *config.Base, router choice, assignments []
 	} else {
 		b.shapes = append(b.shapes, h)
 	}
-	return true
 }
 
 // exclude records why a shape, or a part of pairs, cannot run.

@@ -40,8 +40,11 @@ func (s *Study) editableForm(b *config.Base) (f form) {
 		}
 	}
 	if len(d.Pools) == 1 {
-		for _, axis := range s.budgets(b) {
-			f.add(b, withOwnValue(axis, cmp.Or(string(poolSettings(s.fixed, allPools)[s.budgetKey()]), defaultValue)))
+		for _, axis := range engineGrid(b) {
+			own := keys.Value{Label: cmp.Or(string(poolSettings(s.fixed, allPools)[axis.Name]), defaultValue)}
+			others := slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return v.Set == nil })
+			axis.Values = append([]keys.Value{own}, others...) // one with the same label may be for each rank
+			f.add(b, axis)
 		}
 	}
 	return f
@@ -57,7 +60,7 @@ func (s *Study) ownRouter() string {
 
 // withOwnValue begins an axis with the value that sets nothing, in place of that with the same label.
 func withOwnValue(axis keys.Axis, label string) keys.Axis {
-	others := slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return v.Label == label || v.Set == nil })
+	others := slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return v.Label == label })
 	axis.Values = append([]keys.Value{{Label: label}}, others...)
 	return axis
 }

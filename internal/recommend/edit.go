@@ -104,8 +104,13 @@ func (e *editor) target(i int) (manifest.Target, error) {
 	launch.SpellOut(e.best.Plan, p, settings)
 	e.router(i, engines, settings)
 	maps.DeleteFunc(settings, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, "cluster.router.") })
-	if key := e.budgetKey(); !slices.ContainsFunc(has.Settings, func(s servercmd.Setting) bool { return s.Key == key }) {
-		if without, err := e.lab.Point(e.best.Base.Without(key)); err == nil && without.Plan.Pools[i].TokenBudget() == p.TokenBudget() {
+	for _, a := range engineAxes {
+		key := a.keyIn(e.fixed)
+		if slices.ContainsFunc(has.Settings, func(s servercmd.Setting) bool { return s.Key == key }) {
+			continue
+		}
+		without, err := e.lab.Point(e.best.Base.Without(key))
+		if err == nil && a.inUse(&without.Plan.Pools[i]) == a.inUse(p) {
 			delete(settings, key) // it is the engine's default
 		}
 	}

@@ -3,6 +3,7 @@ package recommend
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,7 +38,7 @@ func closedLoopOf(b *config.Base) *config.Base {
 	return b
 }
 
-// newFrontier finds the shapes of a frontier: those of the study, with one router and the default budget.
+// newFrontier finds the shapes of a frontier: those of the study, with one router and the engine's defaults.
 // The lab must have opened the trace.
 func (s *Study) newFrontier(ctx context.Context) (_ *frontier, err error) {
 	own := *s
@@ -50,12 +51,10 @@ func (s *Study) newFrontier(ctx context.Context) (_ *frontier, err error) {
 	if err := own.userAxes().Check(own.fixed); err != nil {
 		return nil, err
 	}
-	pins := labels{}
-	for axis, label := range (labels{tunable.Router: own.likeliestRouter(), own.budgetKey(): defaultValue}) {
-		if !slices.Contains(own.userAxes().Names(), axis) && (axis != tunable.Router || own.searchesDefaults()) {
-			pins[axis] = label
-		}
-	}
+	pins := own.usualPins()
+	maps.DeleteFunc(pins, func(axis, _ string) bool {
+		return slices.Contains(own.userAxes().Names(), axis) || axis == tunable.Router && !own.searchesDefaults()
+	})
 	if own.space, err = own.newSpace(ctx, combinations(own.admitted), pins); err != nil {
 		return nil, err
 	}

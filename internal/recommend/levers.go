@@ -207,15 +207,27 @@ func (s *search) openLevers() (sets [][]*lever) {
 	return distinct
 }
 
+// usualPins returns the router that usually needs the fewest GPUs, and the engine's defaults.
+func (s *Study) usualPins() labels {
+	pins := labels{tunable.Router: s.likeliestRouter()}
+	for _, key := range engineKeys(s.fixed) {
+		pins[key] = defaultValue
+	}
+	return pins
+}
+
 // pins returns the values that a short search keeps of the best fleet, which may be nil: its router, its
-// border, and the budget of the best single pool.
+// border, and the engine's settings of the best single pool.
 func (s *search) pins(best *outcome) labels {
-	pins := labels{tunable.Router: s.likeliestRouter(), s.budgetKey(): defaultValue, poolsAxis: study.OnePool}
+	pins := s.usualPins()
+	pins[poolsAxis] = study.OnePool
 	if s.Base.Deployment() != nil {
 		pins[tunable.Router] = s.ownRouter()
 	}
 	if one := s.tried.best(func(o *outcome) bool { return o.kind == onePool && !o.advisory }); one != nil {
-		pins[s.budgetKey()] = one.labels[s.budgetKey()]
+		for _, key := range engineKeys(s.fixed) {
+			pins[key] = cmp.Or(one.perRank[key], one.labels[key])
+		}
 	}
 	if best != nil {
 		pins[tunable.Router] = best.labels[tunable.Router]
@@ -237,21 +249,18 @@ func (c *confirmation) cheaperIf(ctx context.Context, best *outcome, pins labels
 	if best != nil {
 		kept = leversNamed(best.levers)
 	}
-	sets, anyBudget := c.openLevers(), maps.Clone(pins)
-	delete(anyBudget, c.budgetKey())
+	sets, anyEngine := c.openLevers(), maps.Clone(pins)
+	maps.DeleteFunc(anyEngine, func(axis, _ string) bool { return slices.Contains(engineKeys(c.fixed), axis) })
 	found, err := each(ctx, c.Study, sets, func(ctx context.Context, open []*lever) (*outcome, error) {
 		replaced := func(l *lever) bool { return slices.ContainsFunc(open, func(o *lever) bool { return o.Key == l.Key }) }
 		if l.reach(c.shapes) == 0 {
 			return nil, nil
 		}
-		sp, err := c.newSpace(ctx, [][]*lever{append(slices.DeleteFunc(slices.Clone(kept), replaced), open...)}, anyBudget)
+		sp, err := c.newSpace(ctx, [][]*lever{append(slices.DeleteFunc(slices.Clone(kept), replaced), open...)}, anyEngine)
 		if err != nil {
 			return nil, err
 		}
-		sp.shapes = where(sp.shapes, func(h *shape) bool {
-			hasPinnedBudget := h.kind == pairedPools || h.has(c.budgetKey(), pins[c.budgetKey()])
-			return hasPinnedBudget || c.mayLead(h.cell, best)
-		})
+		sp.shapes = where(sp.shapes, func(h *shape) bool { return c.hasPinnedEngine(h, pins, "") || c.mayLead(h.cell, best) })
 		return c.priceLevers(ctx, sp, l, best)
 	})
 	savings := []study.Saving{}

@@ -267,7 +267,7 @@ func TestTheDefaultSpaceLeavesOutWhatTheUserFixed(t *testing.T) {
 	const dense, moe = "latency={gpu: h200-sxm, model_name: llama-3.1-8b}", "latency={gpu: h200-sxm, model_name: qwen3-30b-a3b}"
 	plain, chat := steady(t).trace, "../../examples/mooncake.jsonl.gz"
 	for want, a := range map[string]ask{
-		"gpu 1, mode 4, tensor_parallel_size 4, max_num_batched_tokens 3, pools 2": {trace: plain, set: []string{dense}, command: "vllm serve M -tp 2 --max-num-batched-tokens 4096"},
+		"gpu 1, mode 4, tensor_parallel_size 4, max_num_batched_tokens 4, pools 2": {trace: plain, set: []string{dense}, command: "vllm serve M -tp 2 --max-num-batched-tokens 4096"},
 		"gpu 1, mode 7, chunked_prefill_size 3, pools 2":                           {trace: chat, set: []string{dense, tunable.TensorParallel + "=2", "engine.backend=sglang", "limits.requests=5"}},
 		"gpu 1, layout 12, pools 2":                                                {trace: plain, set: []string{moe, tunable.Router + "=round_robin", "engine.max_num_batched_tokens=8192"}},
 		"gpu 1, mode 4, max_num_batched_tokens 3, layout 2":                        {trace: plain, set: []string{moe, tunable.TensorParallel + "=2", "cluster={prefill: {}, decode: {}}"}},

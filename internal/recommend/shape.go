@@ -36,6 +36,7 @@ type shape struct {
 	index   int // in the order of the axes
 	labels  labels
 	aliases []labels // of the equal shapes that were left out
+	perRank labels   // as for its family
 	levers  []string
 	pools   []*run.Pool // they say what an instance runs and costs
 	repairs []study.Repair
@@ -80,7 +81,8 @@ type part struct {
 // family holds what the pairs have in common whose parts can be combined freely.
 type family struct {
 	choice
-	base *config.Base
+	base    *config.Base
+	perRank labels // its values from [engineGrid]
 }
 
 // has reports whether a shape has a value of an axis.
@@ -116,13 +118,8 @@ func (s *Study) resolve(h *shape, b *config.Base) (*setup, error) {
 	if err != nil {
 		return nil, err
 	}
-	assignments := s.asLaunched(h, p)
-	key, budget := budgetKeyOf(b), p.Plan.Pools[0].TokenBudget()
-	differs := func(other run.Pool) bool { return other.TokenBudget() != budget }
-	if s.Axes == nil && h.labels[key] == defaultValue && !slices.ContainsFunc(p.Plan.Pools, differs) {
-		assignments = append(assignments, set(key, budget)) // so that the answer names it
-	}
-	b, err = p.Base.With(assignments...)
+	defaults := s.defaultsInUse(h.labels, b, poolsOf(p.Plan)) // so that the answer names them
+	b, err = p.Base.With(append(s.asLaunched(h, p), defaults.set...)...)
 	return &setup{base: b, sections: p.Sections}, err
 }
 
@@ -146,6 +143,13 @@ func (u *setup) with(instances []int) *config.Base {
 	}
 	b, _ := u.base.With(assignments...) // valid assignments
 	return b
+}
+
+func poolsOf(plan *run.Plan) (pools []*run.Pool) {
+	for i := range plan.Pools {
+		pools = append(pools, &plan.Pools[i])
+	}
+	return pools
 }
 
 // gpuOf names the GPU types of pools.

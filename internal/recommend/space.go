@@ -148,7 +148,7 @@ func (s *Study) userAxes() (g sweep.Grid) {
 	}
 	g = append(g, s.Axes...)
 	for _, axis := range s.Also {
-		if s.Axes == nil && slices.Contains([]string{tunable.Router, tunable.TensorParallel, s.budgetKey()}, axis.Name) { // its default values stay
+		if s.Axes == nil && slices.Contains(append(engineKeys(s.fixed), tunable.Router, tunable.TensorParallel), axis.Name) { // its default values stay
 			axis.Values = slices.Insert(slices.Clone(axis.Values), 0, keys.Value{})
 		}
 		g = append(g, axis)
@@ -165,9 +165,9 @@ func (s *Study) forms(b *config.Base) []form {
 		f = s.editableForm(b)
 	case isPair(b):
 		f = s.pairForm(b)
-		f.common = s.budgets(b)
+		f.common = engineGrid(b)
 	default:
-		f = form{routers: s.routers(b), common: slices.Concat(s.layouts(b, metrics.Aggregated), s.budgets(b))}
+		f = form{routers: s.routers(b), common: slices.Concat(s.layouts(b, metrics.Aggregated), engineGrid(b))}
 	}
 	splits := s.searchesDefaults() && maySplit(b)
 	if splits || s.buckets != nil {
@@ -180,8 +180,8 @@ func (s *Study) forms(b *config.Base) []form {
 	split.common = sweep.Grid{{Name: poolsAxis, Values: []keys.Value{{Label: splitPools, Set: []keys.Assignment{
 		set(tunable.In(prefillSection, tunable.Instances), 1), set(tunable.In(decodeSection, tunable.Instances), 1), set(tunable.In(decodeSection, tunable.Router), "least_loaded"),
 	}}}}}
-	if s.budgets(b) != nil {
-		split.common = append(split.common, keys.Axis{Name: s.budgetKey(), Values: []keys.Value{{Label: defaultValue}}})
+	for _, key := range engineGrid(b).Names() {
+		split.common = append(split.common, keys.Axis{Name: key, Values: []keys.Value{{Label: defaultValue}}})
 	}
 	return []form{f, split}
 }
@@ -210,9 +210,7 @@ func (s *Study) notSearched() []string {
 	if !varies(tunable.TensorParallel, tunable.DataParallel) && !s.fixed.Fixes(tunable.TensorParallel) {
 		names = append(names, s.layouts(s.fixed, metrics.Aggregated).Names()...)
 	}
-	if !varies(s.budgetKey()) {
-		names = append(names, s.budgets(s.fixed).Names()...)
-	}
+	names = append(names, slices.DeleteFunc(engineGrid(s.fixed).Names(), func(key string) bool { return varies(key) })...)
 	if !varies(prefillSection) && maySplit(s.fixed) {
 		names = append(names, poolsAxis)
 	}
@@ -250,27 +248,6 @@ func (s *Study) likeliestRouter() string {
 		return "cache_aware"
 	}
 	return "least_loaded"
-}
-
-// budgetKey returns the key of the tokens that a pass may have.
-func (s *Study) budgetKey() string { return budgetKeyOf(s.fixed) }
-
-func budgetKeyOf(b *config.Base) string {
-	key, _ := tunable.TokenBudget(b.Written().Engine.Backend)
-	return key
-}
-
-// middleBudget lies between the other default values, so that it rarely passes where they both fail.
-const middleBudget = 2048
-
-func (s *Study) budgets(b *config.Base) sweep.Grid {
-	key := budgetKeyOf(b)
-	if b.Fixes(key) {
-		return nil
-	}
-	axis := axisOf(key, 512, middleBudget)
-	axis.Values = append(axis.Values, keys.Value{Label: defaultValue})
-	return sweep.Grid{axis}
 }
 
 // bucketValues returns two values of the pools for each border: strict and scored routing, unless the

@@ -92,11 +92,10 @@ func (w *widening) seek(ctx context.Context, want sought) (err error) {
 	return err
 }
 
-// hasPins reports whether a shape has the pinned router and budget, except on an axis.
+// hasPins reports whether a shape has the pinned router and engine's settings, except on an axis.
 func (w *widening) hasPins(h *shape, except string) bool {
-	budget := w.budgetKey()
 	hasRouter := except == tunable.Router || h.labels[tunable.Router] == w.pins[tunable.Router]
-	return hasRouter && (except == budget || h.kind == pairedPools || h.has(budget, w.pins[budget]))
+	return hasRouter && w.hasPinnedEngine(h, w.pins, except)
 }
 
 // differences counts the axes in which a shape differs from an outcome.
