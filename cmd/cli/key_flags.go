@@ -39,20 +39,20 @@ type keyFlag struct {
 	usage     string
 }
 
-func flagOf(key string, text bool, usage string) keyFlag {
+func systemFlag(key string, text bool, usage string) keyFlag {
 	return keyFlag{tunable.Of(key).Flag, key, text, usage}
 }
 
 // systemFlags describe what is simulated.
 var systemFlags = []keyFlag{
-	flagOf(tunable.GPU, true, "`GPU` from the catalogue, or a .csv file that describes one"),
-	flagOf(tunable.Model, true, "`MODEL` from the catalogue, or the path of its config.json"),
-	flagOf(tunable.TensorParallel, false, "split the model over `N` GPUs"),
-	flagOf(tunable.Engine, true, "`ENGINE` to simulate: vllm, sglang or trtllm"),
-	flagOf(tunable.Instances, false, "simulate `N` instances"),
-	flagOf(tunable.Router, true, "`ROUTER` that picks an instance"),
-	flagOf(tunable.Price, false, "a GPU-hour costs `USD` US dollars"),
-	flagOf(tunable.Seed, false, "seed every random choice with `N`"),
+	systemFlag(tunable.GPU, true, "`GPU` from the catalogue, or a .csv file that describes one"),
+	systemFlag(tunable.Model, true, "`MODEL` from the catalogue, or the path of its config.json"),
+	systemFlag(tunable.TensorParallel, false, "split the model over `N` GPUs"),
+	systemFlag(tunable.Engine, true, "`ENGINE` to simulate: vllm, sglang or trtllm"),
+	systemFlag(tunable.Instances, false, "simulate `N` instances"),
+	systemFlag(tunable.Router, true, "`ROUTER` that picks an instance"),
+	systemFlag(tunable.Price, false, "a GPU-hour costs `USD` US dollars"),
+	systemFlag(tunable.Seed, false, "seed every random choice with `N`"),
 }
 
 // loadFlags describe when calls arrive.
