@@ -52,6 +52,7 @@ func (b *Base) With(set ...keys.Assignment) (*Base, error) {
 	for _, a := range set {
 		path := c.reading.Apply(a)
 		c.yieldPools(path)
+		c.yieldAutoscaler(path)
 		if a.File() == "" {
 			continue
 		}
@@ -71,6 +72,7 @@ func (b *Base) Without(paths ...string) *Base {
 	for _, path := range paths {
 		next.c.reading.Forget(path)
 		next.c.reset(path)
+		next.c.forgetAutoscaler(path)
 	}
 	return next
 }

@@ -115,7 +115,9 @@ func (c *Config) commandRecord() *rundir.ServerCommand {
 		return !exists || written && o.Dir == "" && !fromFleet(o)
 	})
 	record.Notes = maps.Clone(record.Notes)
-	maps.DeleteFunc(record.Notes, func(key string, _ []string) bool { return key != "" && !slices.Contains(record.Keys, key) })
+	maps.DeleteFunc(record.Notes, func(key string, _ []string) bool {
+		return key != "" && !isAutoscalerNote(key) && !slices.Contains(record.Keys, key)
+	})
 	return &record
 }
 
@@ -195,9 +197,14 @@ func (c *Config) commandFindings(pools []*pool) (found metrics.Findings) {
 	if targets < 2 { // no router has a choice
 		delete(notes, servercmd.RouterKey)
 	}
+	maps.DeleteFunc(notes, func(key string, _ []string) bool { return isAutoscalerNote(key) && scales(pools, key) })
 	for _, key := range slices.Sorted(maps.Keys(notes)) {
 		for _, note := range notes[key] {
-			found.Add("deployment_reading", "%s", note)
+			weight := metrics.Caution
+			if slices.Contains(c.command.Routine, note) {
+				weight = metrics.Note
+			}
+			found.AddAtMost(weight, "deployment_reading", "%s", note)
 		}
 	}
 	if n := c.command.Replicas; n > 1 && n != instances {

@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/manifest"
 	"github.com/reprise-sim/reprise/internal/script"
 	"github.com/reprise-sim/reprise/internal/servercmd"
+	gpus "github.com/reprise-sim/reprise/latency/hardware"
 )
 
 // Deployment returns the files of [Sources].Deployments as they were read, or nil.
@@ -38,14 +40,45 @@ func (c *Config) readDeployment(s *Sources, d *manifest.Deployment) error {
 	r := c.newFleetReader(s, deploymentFlag, &d.Fleet)
 	r.where = d.Where
 	if !r.final.wrote("latency.model") { // one that the user chose may need neither
+		if err := r.requireWholeGPUs(d); err != nil {
+			return err
+		}
 		r.requireHardware(d)
 	}
 	for i, site := range d.Sites {
 		r.final.Latency.GPU = cmp.Or(r.final.Latency.GPU, site.GPU)
 		r.readSite(i, site)
 	}
+	r.noteUnread(&d.Unread)
 	c.deployment = d
 	return r.apply()
+}
+
+// requireWholeGPUs refuses servers on parts of GPUs, unless a file of the user's describes such a part.
+func (r *fleetReader) requireWholeGPUs(d *manifest.Deployment) error {
+	gpu := r.final.Latency.GPU
+	_, notInCatalogue := gpus.Find(gpu)
+	described := gpu != "" && notInCatalogue != nil
+	for i, site := range d.Sites {
+		if site.Fraction != "" && !described {
+			return r.located(d.Pools[i].Command().Start(), fmt.Errorf("a server gets only a part of a GPU (%s), and parts are not modelled: "+
+				"want whole GPUs, or --gpu with a .csv file that gives the memory, bandwidth and arithmetic of that part", site.Fraction))
+		}
+	}
+	return nil
+}
+
+// noteUnread names what the files hold beside the fleet.
+func (r *fleetReader) noteUnread(u *manifest.Unread) {
+	if u.Limits != nil {
+		r.note("", "The run does not model what may limit or steer the servers' requests: %s. Check the figures against a replay.", manifest.Brief(u.Limits))
+	}
+	if u.Others != nil {
+		r.remark("", "These parts of the deployment are not read: %s.", manifest.Brief(u.Others))
+	}
+	if u.Picker != "" {
+		r.note(servercmd.RouterKey, "The EndpointPickerConfig at %s is not read, so the run does not have its scorers and weights: set them under cluster.router, or name the nearest --router.", filepath.Base(u.Picker))
+	}
 }
 
 // requireHardware records a gap for each GPU and model that neither the files nor the user name.
@@ -76,12 +109,14 @@ func (r *fleetReader) readSite(i int, site *manifest.Site) {
 		rules, exact := rulesFor(backend, site.Version)
 		r.add(i, at, servercmd.Setting{Key: "engine.rules", Value: rules})
 		if !exact && !r.overridden("engine.rules") {
-			r.note("", "The image has %s %s, and the run follows the rules and defaults of %s: write out the flags whose defaults differ.", backend, site.Version, rules)
+			r.remark("", "The image has %s %s, and the run follows the rules and defaults of %s: write out the flags whose defaults differ.", backend, site.Version, rules)
 		}
 	}
-	if site.Autoscaled {
-		r.note(poolKey(p.Role, countKey), "An autoscaler owns the number of servers, and the run keeps the %d of the file: give another with --instances, or set cluster.scaling.", p.Servers)
+	if site.Version == "" && r.final.takes("engine.rules", backend) && !r.final.wrote("engine.rules") {
+		newest, _ := rulesFor(backend, "9999.0")
+		r.remark("", "The image does not give the version of %s, so the run assumes the rules and defaults of %s: for an older one, set engine.rules.", backend, newest)
 	}
+	r.readAutoscaler(i, site.Autoscaler)
 	for _, note := range site.Notes {
 		r.note("", "%s", note)
 	}

@@ -91,6 +91,12 @@ func (r *fleetReader) note(key, format string, args ...any) {
 	}
 }
 
+// remark is [fleetReader.note] for what is routine.
+func (r *fleetReader) remark(key, format string, args ...any) {
+	r.note(key, format, args...)
+	r.record.Routine = sortedSet(append(r.record.Routine, fmt.Sprintf(format, args...)))
+}
+
 // add gives a pool a setting that was read at a word.
 func (r *fleetReader) add(pool int, at script.Word, s servercmd.Setting) {
 	s.Flag = strings.Join(strings.Fields(r.where(at)+" "+s.Flag), " ")
@@ -289,7 +295,7 @@ func (r *fleetReader) set(pool int, s servercmd.Setting) {
 	})
 	key := s.Key
 	switch own := poolKey(r.fleet.Pools[pool].Role, key); {
-	case key == countKey:
+	case key == countKey, keys.Within(key, "cluster.scaling"): // each pool has its own autoscaler
 		key = own
 	case !differs, r.overridden(key):
 	case own != key:

@@ -105,6 +105,11 @@ func (c *Config) applyArguments(s *Sources) {
 	for _, argument := range s.Set {
 		c.reading.Set(argument)
 	}
+	for _, key := range c.reading.Overrides() {
+		if o, _ := c.reading.Written(key); !fromFleet(o) {
+			c.yieldAutoscaler(key)
+		}
+	}
 }
 
 // maxFile limits a configuration's size in bytes. A larger file is probably not a configuration,

@@ -85,6 +85,8 @@ type ServerCommand struct {
 	Replicas   int      `json:"replicas,omitempty"`   // independent engines that it starts, if several
 	// Notes holds what was assumed in reading it, by the key that each sentence is about, or "".
 	Notes map[string][]string `json:"notes,omitempty"`
+	// Routine holds the Notes that are no reason for caution.
+	Routine []string `json:"routine,omitempty"`
 }
 
 // Policy is what a run keeps of a policy program. The command is left out: it may hold secrets, and

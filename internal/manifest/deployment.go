@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,7 +16,8 @@ import (
 type Deployment struct {
 	servercmd.Fleet
 	// Sites says where each pool of the fleet runs.
-	Sites []*Site
+	Sites  []*Site
+	Unread Unread
 
 	source     *source
 	workload   string       // as it was given to Read
@@ -30,6 +32,9 @@ type Site struct {
 	Pods       int    // that one server spans
 	// Autoscaled reports that something else than the files decides the number of servers.
 	Autoscaled bool
+	Autoscaler *Autoscaler // nil unless it is autoscaled
+	// Fraction says how its servers get less than a GPU each, or is "".
+	Fraction string
 	// Notes holds sentences on what was assumed.
 	Notes []string
 
@@ -76,6 +81,12 @@ func read(s *source, name string) (*Deployment, error) {
 	if err := d.findPools(workloadsOf(chosen)); err != nil {
 		return nil, err
 	}
+	for _, c := range chosen {
+		if err := c.object.checkWhole(); err != nil { // its autoscalers are known only now
+			return nil, err
+		}
+	}
+	d.findUnread(all, chosen)
 	return d, nil
 }
 
@@ -174,12 +185,21 @@ func (d *Deployment) newPool(workloads []*workload) (servercmd.Pool, *Site) {
 	pool := servercmd.Pool{Role: first.role}
 	for _, w := range workloads {
 		servers, known := w.servers()
+		if a := w.autoscaler(); a != nil {
+			site.Autoscaled = true
+			site.Autoscaler = a
+			servers = a.start(servers)
+			known = known || servers > 0 && len(w.replicas) == 1 && w.replicas[0].n == 0
+		}
 		pool.Servers += servers
 		pool.Uncounted = pool.Uncounted || !known
-		site.Autoscaled = site.Autoscaled || w.leader().autoscaled()
 		for _, m := range w.members {
 			pool.Commands = append(pool.Commands, m.pool.Commands...)
+			site.Fraction = cmp.Or(site.Fraction, m.fraction(d.containers))
 		}
+	}
+	if site.Autoscaled && len(workloads) > 1 {
+		site.Autoscaler = &Autoscaler{At: site.Autoscaler.At, NotModelled: errors.New("the servers are in several objects")}
 	}
 	site.Notes = d.notes(first, site, pool)
 	return pool, site

@@ -244,6 +244,9 @@ func (e *editor) count(pool *servercmd.Pool, site *Site, want int) int {
 	}
 	uncountable := w.leader().pool.Uncounted || w.owner.object.kind == "DaemonSet"
 	switch {
+	case site.Autoscaler.Varies(): // a minimum of that size could make a sound fleet dearer
+		e.step(at, "let the autoscaler have %s ready at the peak", servers(want, pool.Role))
+	case site.Autoscaled && want == pool.Servers:
 	case site.Autoscaled:
 		e.step(at, "let the autoscaler keep at least %s", servers(want, pool.Role))
 	case want == pool.Servers && !pool.Uncounted:

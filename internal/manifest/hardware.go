@@ -28,11 +28,15 @@ func (e *expander) count(key string, n node) count {
 // maxCount is far above any real number of replicas or GPUs, and keeps their products in range.
 const maxCount = 1 << 20
 
+func isGPUCount(resource string) bool {
+	return resource == "gpu" || strings.HasSuffix(resource, "/gpu")
+}
+
 // gpuCounts returns the GPU limit and request of a mapping with "resources", or the count of a compose service.
 func (e *expander) gpuCounts(p *place) (counts []count) {
 	for _, section := range []string{"limits", "requests"} {
 		for key, value := range p.get("resources", section).entries() {
-			if key == "gpu" || strings.HasSuffix(key, "/gpu") {
+			if isGPUCount(key) {
 				counts = append(counts, e.count(key, value))
 			}
 		}
@@ -73,7 +77,7 @@ func (c *container) pinned() (at script.Span, ok bool) {
 	return at, false
 }
 
-var deviceList = regexp.MustCompile(`^(\d|GPU-)`)
+var deviceList = regexp.MustCompile(`^(\d|GPU-|MIG-)`)
 
 // selection is what a pod's node selector says about its GPU.
 type selection struct {
@@ -121,28 +125,34 @@ func selectionOf(key string, value node) selection {
 	return s
 }
 
-// selection reads the node selector and the required affinity of the container's pod.
+// selection reads what the labels of the container's node say about its GPU.
 func (c *container) selection() (s selection) {
-	consider := func(other selection) {
+	for _, l := range c.nodeLabels() {
+		other := selectionOf(l.key, l.value)
 		machine := s.machine || other.machine
 		if s.gpu == "" && other.at.exists() {
 			s = other
 		}
 		s.machine = machine
 	}
+	return s
+}
+
+// nodeLabels returns those that the node selector and the required affinity of the container's pod ask for.
+func (c *container) nodeLabels() (labels []entry) {
 	for key, value := range c.nearest("nodeSelector").entries() {
-		consider(selectionOf(key, value))
+		labels = append(labels, entry{key, value})
 	}
 	terms := c.nearest("affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution", "nodeSelectorTerms").items()
 	if len(terms) != 1 { // any of several may hold
-		return s
+		return labels
 	}
 	for _, expression := range terms[0].get("matchExpressions").items() {
 		if values := expression.get("values").items(); len(values) == 1 && expression.get("operator").text() == "In" {
-			consider(selectionOf(expression.get("key").text(), values[0]))
+			labels = append(labels, entry{expression.get("key").text(), values[0]})
 		}
 	}
-	return s
+	return labels
 }
 
 // Holds reports whether the pods of one server can hold so many GPUs of a type. A pod is on one node,

@@ -88,7 +88,13 @@ func (n node) entries() iter.Seq2[string, node] {
 	}
 }
 
-// get follows keys through mappings.
+// entry is a key of a mapping with its value.
+type entry struct {
+	key   string
+	value node
+}
+
+// get follows keys through mappings, and marks the value as visited.
 func (n node) get(path ...string) node {
 	for _, want := range path {
 		var found node
@@ -99,6 +105,9 @@ func (n node) get(path ...string) node {
 			return key != want
 		})
 		n = found
+	}
+	if n.isScalar() && n.doc.visited != nil {
+		n.doc.visited[n.yaml] = true
 	}
 	return n
 }

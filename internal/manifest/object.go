@@ -15,6 +15,7 @@ type object struct {
 	identity
 	compose bool
 	all     *objects
+	refers  []*object // the ConfigMaps and autoscalers that were read for it
 }
 
 // identity tells objects apart.
@@ -90,12 +91,20 @@ func (all *objects) insert(o *object) {
 // configMap returns the data of a ConfigMap that the object can refer to.
 func (o *object) configMap(name string) node {
 	for _, other := range o.all.configMaps[name] {
-		// An object without a namespace goes into that of the kubectl context, which may be any.
-		if other.namespace == o.namespace || other.namespace == "" || o.namespace == "" {
+		if o.reaches(other) {
+			if !slices.Contains(o.refers, other) {
+				o.refers = append(o.refers, other)
+			}
 			return other.get("data")
 		}
 	}
 	return node{}
+}
+
+// reaches reports whether two objects may be in one namespace. An object without a namespace goes into
+// that of the kubectl context, which may be any.
+func (o *object) reaches(other *object) bool {
+	return other.namespace == o.namespace || other.namespace == "" || o.namespace == ""
 }
 
 // owner returns the first of the object's ownerReferences, and whether the files hold it.
@@ -107,17 +116,25 @@ func (o *object) owner() (kind string, given bool) {
 	return "", false
 }
 
-// checkWhole refuses an object that other files complete or change.
+// checkWhole refuses an object that other files complete or change, or that refers to such a one.
 func (o *object) checkWhole() error {
+	for _, other := range o.refers {
+		namesakes := filter(o.all.list, func(one *object) bool { return one.kind == other.kind && one.name == other.name && o.reaches(one) })
+		if len(namesakes) > 1 && other.name != "" {
+			return o.doc.errorf(namesakes[1].offset(), "%w", errTwice)
+		}
+	}
 	twice := o.name != "" && slices.ContainsFunc(o.all.list, func(other *object) bool { return other != o && other.identity == o.identity })
 	switch {
 	case o.compose && (twice || o.get("extends").exists()):
 		return o.doc.errorf(o.offset(), `the service is put together from several: want the output of "docker compose config"`)
 	case twice:
-		return o.doc.errorf(o.offset(), `another object has the same kind and name: want each once; for patches, give the output of "kustomize build"`)
+		return o.doc.errorf(o.offset(), "%w", errTwice)
 	}
 	return nil
 }
+
+var errTwice = errors.New(`another object has the same kind and name: want each once; for patches, give the output of "kustomize build"`)
 
 // chartKinds are objects that hold a chart's values or patches, and no final command.
 var chartKinds = []string{"HelmRelease", "HelmChart", "Application", "ApplicationSet", "Kustomization"}
@@ -191,18 +208,6 @@ func (p *place) walk(visit func(*place)) {
 			}
 		}
 	}
-}
-
-// autoscaled reports whether an autoscaler owns the count of the pods at a place.
-func (p *place) autoscaled() bool {
-	targets := func(o *object) bool {
-		target := o.get("spec", "scaleTargetRef")
-		kind := target.get("kind").text()
-		return target.exists() && target.get("name").text() == p.object.name && (kind == "" || kind == p.object.kind)
-	}
-	most := p.nearest("maxReplicas")
-	varies := most.exists() && most.text() != p.nearest("replicas").text()
-	return varies || p.nearest("autoscaling", "enabled").text() == "true" || slices.ContainsFunc(p.object.all.list, targets)
 }
 
 // label returns a name from the files for a message.

@@ -74,6 +74,8 @@ type source struct {
 
 	// strings holds the scalars that are strings without quotes, and would cease to be if a number replaced them.
 	strings map[script.Span]bool
+	// visited holds the values that have been looked up by their keys.
+	visited map[*yaml.Node]bool
 	// The bytes that anchors and variables have yielded so far.
 	anchors, variables int
 }
@@ -85,7 +87,7 @@ type extent struct {
 }
 
 func newSource(files []File) (*source, error) {
-	s := &source{strings: map[script.Span]bool{}}
+	s := &source{strings: map[script.Span]bool{}, visited: map[*yaml.Node]bool{}}
 	var all strings.Builder
 	size := 0
 	for i, f := range files {

@@ -164,6 +164,9 @@ func newExpander(c *place) *expander {
 		e.define(c.object, c.get("environment"))
 		return e
 	}
+	if size := c.nearest("leaderWorkerTemplate", "size"); size.isScalar() { // the controller of a LeaderWorkerSet sets it
+		e.Values["LWS_GROUP_SIZE"] = script.Plain(size.text())
+	}
 	for _, from := range c.get("envFrom").items() {
 		name := from.get("configMapRef", "name")
 		data := c.object.configMap(name.text())

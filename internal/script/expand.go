@@ -154,6 +154,8 @@ func (r *reader) part(part syntax.WordPart, quoted bool) (value Word) {
 		value = r.parts(p.Parts, true)
 	case *syntax.ParamExp:
 		value = r.parameter(p, quoted).Through(text)
+	case *syntax.ArithmExp:
+		value = r.arithmetic(p.X).Through(text)
 	default: // $(NAME) is how Kubernetes refers to a variable
 		name := strings.TrimSuffix(strings.TrimPrefix(text.text, "$("), ")")
 		if name != strings.ToUpper(name) {

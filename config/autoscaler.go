@@ -1,0 +1,84 @@
+package config
+
+import (
+	"errors"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/manifest"
+	"github.com/reprise-sim/reprise/internal/servercmd"
+)
+
+const scalingKey = "cluster.scaling.policy"
+
+// poolRoles lists the roles that the pools of a fleet's text can have.
+var poolRoles = []string{"", servercmd.Prefill, servercmd.Decode}
+
+// readAutoscaler gives a pool the autoscaler of its files, unless the configuration has its own. The
+// note is for the runs that end up without one.
+func (r *fleetReader) readAutoscaler(i int, a *manifest.Autoscaler) {
+	if !a.Varies() {
+		return
+	}
+	p, why := &r.fleet.Pools[i], a.NotModelled
+	if t, err := p.Translate(nil); why == nil && err == nil && t.Replicas > 1 {
+		why = errors.New("each of its servers starts several engines")
+	}
+	key, where := poolKey(p.Role, scalingKey), filepath.Base(r.where(a.At)) // results do not depend on the folder
+	if why != nil {
+		r.note(key, "An autoscaler owns the number of servers (%s), but this run has a fixed number, because %v: describe it with cluster.scaling.", where, why)
+		return
+	}
+	r.note(key, "An autoscaler owns the number of servers (%s), but this run has a fixed number: without --instances and cluster.scaling it follows the autoscaler.", where)
+	k := &r.c.Cluster
+	ownPools := p.Role == "" && (k.Buckets != nil || k.paired())
+	if k.Scaling.Policy != fleet.None || ownPools {
+		return
+	}
+	for _, s := range a.Settings {
+		r.add(i, a.At, s)
+	}
+}
+
+// isAutoscalerNote reports whether the notes under a key are those of [fleetReader.readAutoscaler].
+func isAutoscalerNote(key string) bool { return strings.HasSuffix(key, ".scaling.policy") }
+
+// scales reports whether a pool for which a key stands has an autoscaler.
+func scales(pools []*pool, key string) bool {
+	return slices.ContainsFunc(pools, func(p *pool) bool {
+		concerned := key == scalingKey || key == p.section()+".scaling.policy"
+		return concerned && p.Cluster.Scaling.Policy != fleet.None
+	})
+}
+
+// yieldAutoscaler takes back the autoscaler of a deployment's files, if a key that the user has assigned
+// fixes the size of its pool or names another policy.
+func (c *Config) yieldAutoscaler(assigned string) {
+	i := slices.IndexFunc(poolRoles, func(role string) bool {
+		return assigned == poolKey(role, countKey) || assigned == poolKey(role, scalingKey)
+	})
+	if i < 0 || c.command == nil {
+		return
+	}
+	for _, key := range c.commandRecord().Keys {
+		ofOtherPool := i > 0 && !keys.Within(key, "cluster."+poolRoles[i])
+		if strings.Contains(key, ".scaling.") && key != assigned && !ofOtherPool {
+			c.reading.Forget(key)
+			c.reset(key)
+		}
+	}
+}
+
+// forgetAutoscaler drops the notes on an autoscaler in a section that a search has cleared.
+func (c *Config) forgetAutoscaler(section string) {
+	if c.command == nil || section != "cluster.scaling" {
+		return
+	}
+	c.command = new(*c.command)
+	c.command.Notes = maps.Clone(c.command.Notes)
+	maps.DeleteFunc(c.command.Notes, func(key string, _ []string) bool { return isAutoscalerNote(key) })
+}

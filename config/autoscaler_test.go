@@ -1,0 +1,196 @@
+package config
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+const chatServer = `kind: Deployment
+metadata: {name: chat}
+spec:
+  replicas: 1
+  template:
+    spec:
+      nodeSelector: {nvidia.com/gpu.product: NVIDIA-H100-80GB-HBM3}
+      containers:
+      - image: vllm/vllm-openai:v0.35.0
+        args: [Qwen/Qwen3-8B]
+        resources: {limits: {nvidia.com/gpu: 1}}
+`
+
+func scaler(kind, spec string) string {
+	return "---\nkind: " + kind + "\nmetadata: {name: chat}\nspec: {scaleTargetRef: {name: chat}, " + spec + "}\n"
+}
+
+func keda(query, more string) string {
+	return scaler("ScaledObject", `minReplicaCount: 2, maxReplicaCount: 4, triggers: [{type: prometheus, metadata: {query: '`+query+`', threshold: "0.5"}`+more+`}]`)
+}
+
+// deployedBase reads the text of a deployment, with some arguments.
+func deployedBase(t *testing.T, text string, set ...string) (*Base, error) {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "chat.yaml")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return LoadBase(Sources{Deployments: []string{path}, Traceless: true, Set: set})
+}
+
+// readingOf resolves a configuration, and returns its findings deployment_reading of one weight.
+func readingOf(t *testing.T, b *Base, err error, weight metrics.Weight) (Point, string) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := b.Resolve()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var texts []string
+	for _, f := range p.findings() {
+		if f.Code == "no_effect" {
+			t.Errorf("%v", f)
+		}
+		if f.Code == "deployment_reading" && f.Weight == weight && !strings.HasPrefix(f.Text, "No router") {
+			texts = append(texts, f.Text)
+		}
+	}
+	return p, strings.Join(texts, "\n")
+}
+
+func TestAFleetRunsWithItsAutoscalerOrSaysThatItDoesNot(t *testing.T) {
+	const running = "sum(vllm:num_requests_running)"
+	for _, c := range []struct {
+		name, file string
+		set        []string
+		want       string // in the scaling as JSON; "" if the size is fixed
+		caution    string
+	}{
+		{"sum", keda(running, ""), nil, `"min":2,"max":4`, ""},
+		{"labels", keda(`sum by (model) (sglang:num_queue_reqs{model="a b"}) or vector(0)`, ""), nil, `"metric":"waiting","threshold":0.5`, ""},
+		{"mean", keda("avg(vllm:kv_cache_usage_perc)", ", metricType: Value"), nil, `"metric":"kv_usage","threshold":0.5,"metric_type":"Value"`, ""},
+		{"HPA", scaler("HorizontalPodAutoscaler", `maxReplicas: 8, behavior: {scaleDown: {stabilizationWindowSeconds: 0, policies: [{type: Pods, value: 1, periodSeconds: 60}]}}, `+
+			`metrics: [{type: Pods, pods: {metric: {name: "prometheus.googleapis.com|vllm:gpu_cache_usage_perc|gauge"}, target: {averageValue: 700m}}}]`),
+			nil, `"stabilization_window_seconds":0,"policies":[{"type":"Pods","value":1,"period_seconds":60}]`, ""},
+		{"own key", keda(running, ""), []string{"cluster.scaling.max=9"}, `"min":2,"max":9`, ""},
+		{"own policy", keda(running, ""), []string{"cluster.scaling.policy=queue"}, `"policy":"queue","min":1,"max":null`, ""},
+		{"fixed size", keda(running, ""), []string{"cluster.num_instances=3"}, "", "without --instances"},
+		{"mean divided again", keda("avg(vllm:num_requests_running)", ""), nil, "", "its trigger"},
+		{"formula", keda(running+" / 2", ""), nil, "", "its trigger"},
+		{"rate", keda("sum(rate(vllm:request_success_total[1m]))", ""), nil, "", "its trigger"},
+		{"CPUs", scaler("HorizontalPodAutoscaler", "maxReplicas: 8"), nil, "", "CPUs"},
+		{"other kind", scaler("PodAutoscaler", "maxReplicas: 8"), nil, "", "only a HorizontalPodAutoscaler"},
+		{"one size", scaler("HorizontalPodAutoscaler", "minReplicas: 2, maxReplicas: 2"), nil, "", ""},
+	} {
+		b, err := deployedBase(t, chatServer+c.file, c.set...)
+		p, cautions := readingOf(t, b, err, metrics.Caution)
+		scaling, _ := json.Marshal(p.Cluster.Scaling)
+		if !strings.Contains(string(scaling), c.want) || (c.want == "") != (p.Cluster.Scaling.Policy == fleet.None) {
+			t.Errorf("%s: %s: want %q", c.name, scaling, c.want)
+		}
+		if !strings.Contains(cautions, c.caution) || (cautions == "") != (c.caution == "") {
+			t.Errorf("%s: %q: want the caution %q", c.name, cautions, c.caution)
+		}
+	}
+}
+
+func TestAnAxisOfSizesTakesThePlaceOfTheAutoscaler(t *testing.T) {
+	b, err := deployedBase(t, chatServer+keda("sum(vllm:num_requests_running)", ""))
+	if p, _ := readingOf(t, b, err, metrics.Caution); *p.Cluster.NumInstances != 2 {
+		t.Errorf("it starts with %d instances: want the autoscaler's minimum", *p.Cluster.NumInstances)
+	}
+	sized, err := b.With(keys.Assign("--vary", countKey, "3"))
+	if p, cautions := readingOf(t, sized, err, metrics.Caution); p.Cluster.Scaling.Policy != fleet.None || cautions == "" {
+		t.Errorf("policy %s, cautions %q", p.Cluster.Scaling.Policy, cautions)
+	}
+	if _, cautions := readingOf(t, b.Without("cluster.scaling"), nil, metrics.Caution); cautions != "" {
+		t.Errorf("the candidate of a search has the caution %q", cautions)
+	}
+}
+
+func TestWhatADeploymentHoldsIsReadRefusedOrNamed(t *testing.T) {
+	const (
+		gpu     = "nvidia.com/gpu: 1"
+		args    = "args: [Qwen/Qwen3-8B]"
+		label   = "NVIDIA-H100-80GB-HBM3"
+		refusal = metrics.Weight("refusal")
+	)
+	with := func(old, new string) string { return strings.Replace(chatServer, old, new, 1) }
+	service := func(name, ids string) string {
+		return "  " + name + ": {image: 'vllm/vllm-openai:v0.35.0', command: [Qwen/Qwen3-8B], deploy: {resources: {reservations: {devices: [{device_ids: [" + ids + "]}]}}}}\n"
+	}
+	configMap := "---\nkind: ConfigMap\nmetadata: {name: settings}\ndata: {A: b}\n"
+	for _, c := range []struct {
+		file   string
+		weight metrics.Weight
+		want   string
+	}{
+		{chatServer + "---\nkind: Service\nmetadata: {name: chat}\n" + configMap, metrics.Note, ""},
+		{with(gpu, gpu+", nvidia.com/gpumem-percentage: 100, cpu: 8"), metrics.Caution, ""},
+		{with(gpu, "nvidia.com/mig-1g.10gb: 1"), refusal, "mig-1g.10gb"},
+		{with(gpu, "nvidia.com/gpu.shared: 1"), refusal, "part of a GPU"},
+		{with(gpu, gpu+", nvidia.com/gpumem: 24000"), refusal, "gpumem"},
+		{with(gpu, "nvidia.com/gpu: 0.5"), refusal, "part of a GPU"},
+		{with(label, label+"-SHARED"), refusal, "gpu.product"},
+		{with(label, label+", cloud.google.com/gke-gpu-partition-size: 1g.10gb"), refusal, "partition-size"},
+		{with(args, args+"\n        env: [{name: CUDA_MPS_ACTIVE_THREAD_PERCENTAGE, value: '30'}]"), refusal, "CUDA_MPS"},
+		{with(args, "command: [sh, -c, 'vllm serve Qwen/Qwen3-8B --port 1 & vllm serve Qwen/Qwen3-8B --port 2']"), refusal, "one device for several"},
+		{"services:\n" + service("a", "MIG-0a1b"), refusal, "MIG"},
+		{"services:\n" + strings.Replace(service("a", "'0'"), "deploy: {", "deploy: {replicas: 2, ", 1), refusal, "one device for several"},
+		{with(args, args+"\n        envFrom: [{configMapRef: {name: settings}}]") + configMap + configMap, refusal, "same kind and name"},
+		{chatServer + keda("a", "") + keda("b", ""), refusal, "same kind and name"},
+		{with("containers:", "containerConcurrency: 1\n      containers:"), metrics.Caution, "containerConcurrency"},
+		{with(gpu, gpu+", cpu: 250m"), metrics.Caution, "0.25 CPUs"},
+		{chatServer + "---\nkind: BackendTrafficPolicy\n", metrics.Caution, "BackendTrafficPolicy"},
+		{with("replicas: 1", "replicas: 2") + "---\nkind: InferencePool\n---\nkind: EndpointPickerConfig\n", metrics.Caution, "EndpointPickerConfig"},
+		{with("containers:", "shards: 3\n      terminationGracePeriodSeconds: 9\n      containers:"), metrics.Note, "not read: shards."},
+		{with(gpu, gpu+", memory: 32Gi") + "---\nkind: Widget\n", metrics.Note, "limits.memory, kind Widget"},
+		{with("vllm/vllm-openai:", "team/vllm:"), metrics.Note, "engine.rules"},
+	} {
+		b, err := deployedBase(t, c.file)
+		var got string
+		if c.weight != refusal {
+			_, got = readingOf(t, b, err, c.weight)
+		} else if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%s\n%q: want a %s with %q", c.file, got, c.weight, c.want)
+		}
+	}
+}
+
+func TestAFileThatDescribesAPartOfAGPUIsAccepted(t *testing.T) {
+	slice := strings.Replace(chatServer, "nvidia.com/gpu: 1", "nvidia.com/mig-3g.40gb: 1", 1)
+	for gpu, accepted := range map[string]bool{"h100-sxm": false, "slice.csv": true} {
+		if _, err := deployedBase(t, slice, "latency.gpu="+gpu); (err == nil) != accepted {
+			t.Errorf("%s: %v", gpu, err)
+		}
+	}
+}
+
+func TestAShellsArithmeticIsRead(t *testing.T) {
+	for expression, want := range map[string]string{
+		"LWS_GROUP_SIZE * LOCAL": "8", "(${LOCAL} + 3) / 2 - -1": "4", "${MISSING:-6} % 4": "2", "HALF": "2",
+		"MISSING * 2": "$MISSING", "4 / 0": "no value", "LOCAL++": "no value",
+	} {
+		b, err := deployedBase(t, `kind: LeaderWorkerSet
+spec: {leaderWorkerTemplate: {size: 2, workerTemplate: {spec: {containers: [{env: [{name: LOCAL, value: "4"}],
+  command: [sh, -c, 'HALF=$((LOCAL / 2)); vllm serve Qwen/Qwen3-8B --max-num-seqs $((`+expression+`))']}]}}}}`, "latency.gpu=h100-sxm")
+		if err != nil {
+			if len(want) == 1 || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: %v: want %s", expression, err, want)
+			}
+		} else if !slices.ContainsFunc(b.Leaves(), func(l keys.Leaf) bool { return l.Path == "engine.max_num_seqs" && string(l.Value) == want }) {
+			t.Errorf("%s: %d: want %s", expression, b.Written().Engine.MaxNumSeqs, want)
+		}
+	}
+}

@@ -1,0 +1,113 @@
+package manifest
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Unread names what the files hold beside the fleet, although the reader has not looked at it.
+type Unread struct {
+	// Limits are known to hold servers back, or to steer their requests. Nothing is known of Others.
+	Limits, Others []string
+	// Picker is the place of an endpoint picker's configuration, or "".
+	Picker string
+}
+
+var (
+	// inertKind matches the objects that cannot change what running servers do with their requests.
+	inertKind = regexp.MustCompile(`^(Namespace|Secret|ConfigMap|Service|ServiceAccount|(Cluster)?Role(Binding)?|PersistentVolume(Claim)?|StorageClass|` +
+		`NetworkPolicy|PodDisruptionBudget|PriorityClass|GatewayClass|CustomResourceDefinition|PrometheusRule|\w*Monitor(ing)?|(Cluster)?TriggerAuthentication)$`)
+	limitingKind = regexp.MustCompile(`RateLimit|TrafficPolicy|^(DestinationRule|ResourceQuota|ResourceClaim(Template)?|InferenceObjective)$`)
+	// inertField matches the numbers that concern rollouts, addresses and accounts.
+	inertField = regexp.MustCompile(`(?i)(seconds|port|timeout|period)$|^(revisionHistoryLimit|priority|backoffLimit|shm_size|user|version|completions|parallelism|size)$`)
+	// limitingField matches the names of limits on requests, and of ways to route them.
+	limitingField = regexp.MustCompile(`(?i)concurren|in.?flight|max.*(request|conn|queue|pending|ongoing)|rate.?limit|limit-(rps|rpm|conn)|hash-by|/affinity$`)
+	pickerConfig  = regexp.MustCompile(`\bEndpointPickerConfig\b`)
+)
+
+// findUnread lists what may bear on the capacity of the chosen servers, and was not visited in reading them.
+func (d *Deployment) findUnread(all *objects, chosen []*container) {
+	u := &d.Unread
+	for _, c := range chosen {
+		u.addResources(c)
+		u.addNumbers(c)
+	}
+	for _, o := range all.list {
+		_, owned := o.owner()
+		isRead := func(c *container) bool { return c.object == o || slices.Contains(c.object.refers, o) }
+		switch {
+		case o.kind != "CustomResourceDefinition" && o.matches(pickerConfig):
+			u.Picker = o.doc.where(o.offset())
+		case o.get("spec", "sessionAffinity").text() == "ClientIP":
+			u.add(true, "sessionAffinity of a Service")
+		case owned, o.kind == "InferencePool", inertKind.MatchString(o.kind), slices.ContainsFunc(d.containers, isRead):
+		case o.compose:
+			u.add(false, "services."+label(o.name))
+		default:
+			u.add(limitingKind.MatchString(o.kind), "kind "+label(o.kind))
+		}
+		for key := range o.get("metadata", "annotations").entries() {
+			if limitingField.MatchString(key) {
+				u.add(true, label(key))
+			}
+		}
+	}
+}
+
+func (u *Unread) add(limits bool, name string) {
+	list := &u.Others
+	if limits {
+		list = &u.Limits
+	}
+	if !slices.Contains(*list, name) {
+		*list = append(*list, name)
+	}
+}
+
+// addResources adds a server's limits other than GPUs. An engine keeps one core busy for each of its
+// GPUs, so fewer cores slow its passes.
+func (u *Unread) addResources(c *container) {
+	limits := []entry{{"cpus", c.get("cpus")}, {"mem_limit", c.get("mem_limit")}}
+	for _, section := range []node{c.nearest("resources", "limits"), c.get("deploy", "resources", "limits")} {
+		for key, value := range section.entries() {
+			limits = append(limits, entry{key, value})
+		}
+	}
+	_, gpus := c.demand()
+	if counts := c.gpus(); counts != nil {
+		gpus = min(gpus, counts[0].n)
+	}
+	for _, l := range limits {
+		isCPU, cores := l.key == "cpu" || l.key == "cpus", l.value.quantity()
+		switch {
+		case !l.value.exists(), isGPUCount(l.key), fractionResource.MatchString(l.key + "="), l.key == "ephemeral-storage":
+		case isCPU && cores > 0 && cores < float64(gpus):
+			u.add(true, fmt.Sprintf("the limit of %g CPUs, less than one for each GPU", cores))
+		default:
+			u.add(false, "limits."+label(l.key))
+		}
+	}
+}
+
+// addNumbers adds the numbers in a container and in the mappings around it that no lookup has visited.
+func (u *Unread) addNumbers(c *container) {
+	for p := range c.outwards {
+		for key, value := range p.entries() {
+			isLimit := key == "cpus" || key == "mem_limit"
+			if value.quantity() > 0 && !p.doc.visited[value.yaml] && !inertField.MatchString(key) && !isLimit {
+				u.add(limitingField.MatchString(key), label(key))
+			}
+		}
+	}
+}
+
+// Brief joins names for a message, and counts those beyond the first few.
+func Brief(names []string) string {
+	const most = 8
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return strings.Join(names, ", ")
+}

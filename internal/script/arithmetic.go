@@ -1,0 +1,73 @@
+package script
+
+import (
+	"strconv"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+// arithmetic expands $((…)) for sums, products and quotients of known whole numbers. Anything else is
+// unknown, under the name of the first variable that has no value.
+func (r *reader) arithmetic(x syntax.ArithmExpr) Word {
+	switch e := x.(type) {
+	case *syntax.ParenArithm:
+		return r.arithmetic(e.X)
+	case *syntax.Word:
+		return r.operand(e)
+	case *syntax.UnaryArithm:
+		if e.Op == syntax.Minus {
+			return calculate(syntax.Sub, Plain("0"), r.arithmetic(e.X))
+		}
+	case *syntax.BinaryArithm:
+		return calculate(e.Op, r.arithmetic(e.X), r.arithmetic(e.Y))
+	}
+	return Unknown("")
+}
+
+// operand returns a number, or the value of a variable, which needs no "$" here.
+func (r *reader) operand(w *syntax.Word) Word {
+	value := r.value(w, true)
+	if name := value.text; syntax.ValidName(name) {
+		items, set := r.variables[name]
+		if !set {
+			return Unknown(name)
+		}
+		value = joinSpaced(items)
+	}
+	if names := Variables(value.text); names != nil {
+		return Unknown(names[0])
+	}
+	n, err := strconv.ParseInt(strings.TrimSpace(value.text), 0, 64) // a shell reads 0x10 and 010 so too
+	if err != nil {
+		return Unknown("")
+	}
+	return Plain(strconv.FormatInt(n, 10))
+}
+
+// calculate applies an operator to two results of [reader.arithmetic]. Like a shell, it counts in 64 bits.
+func calculate(op syntax.BinAritOperator, left, right Word) Word {
+	x, err := strconv.ParseInt(left.text, 10, 64)
+	if err != nil {
+		return left
+	}
+	y, err := strconv.ParseInt(right.text, 10, 64)
+	if err != nil {
+		return right
+	}
+	switch {
+	case op == syntax.Add:
+		x += y
+	case op == syntax.Sub:
+		x -= y
+	case op == syntax.Mul:
+		x *= y
+	case op == syntax.Quo && y != 0:
+		x /= y
+	case op == syntax.Rem && y != 0:
+		x %= y
+	default:
+		return Unknown("")
+	}
+	return Plain(strconv.FormatInt(x, 10))
+}
