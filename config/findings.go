@@ -1,6 +1,9 @@
 package config
 
-import "github.com/reprise-sim/reprise/metrics"
+import (
+	"github.com/reprise-sim/reprise/internal/policy"
+	"github.com/reprise-sim/reprise/metrics"
+)
 
 // findings returns what can be said of the resolved configuration from the keys that the user set.
 func (c *Config) findings() (found metrics.Findings) {
@@ -13,7 +16,7 @@ func (c *Config) findings() (found metrics.Findings) {
 		}
 	}
 	if c.program != nil && len(c.programUses()) == 0 {
-		found.Join(metrics.NoEffect(policyFlag, "the run gives the program none of its roles"))
+		found.Join(policy.Unused)
 	}
 	found.Join(c.commandFindings(pools)...)
 	found.Join(c.trafficFindings()...)

@@ -105,7 +105,11 @@ func TraceFindings(t trace.Trace, timed bool) (found metrics.Findings) {
 	}
 	for _, note := range r.Notes {
 		if !slices.Contains(r.Minor, note) && (timed || !slices.Contains(r.OnArrivals, note)) {
-			found.Add("trace_reading", "Check how the trace was read: %s.", note)
+			weight := metrics.Caution
+			if n, isCounted := r.Concerned[note]; isCounted {
+				weight = metrics.WeightOfShare(n, max(r.Rows, r.Calls))
+			}
+			found.AddAtMost(weight, "trace_reading", "Check how the trace was read: %s.", note)
 		}
 	}
 	return found

@@ -254,6 +254,8 @@ type Report struct {
 	// Minor holds the Notes that decide no result, and OnArrivals those that matter only if tasks
 	// start at their recorded times.
 	Minor, OnArrivals []string
+	// Concerned holds, for the Notes that count them, the rows or calls that each is about.
+	Concerned map[string]int
 	// Summary says in a few words how a request log was read. It is "" for other traces.
 	Summary string
 	// MaxDPRank is the largest rank that a call prefers, and MaxDPRankAt the "file:line"
@@ -265,6 +267,17 @@ type Report struct {
 	Classes map[string]int
 	// Measured counts the calls whose first token or end was recorded.
 	Measured int
+}
+
+// NoteOnRows adds a note that is about n of the rows or calls.
+func (r *Report) NoteOnRows(n int, note string) {
+	if r.Concerned == nil {
+		r.Concerned = map[string]int{}
+	}
+	if _, has := r.Concerned[note]; !has {
+		r.Notes = append(r.Notes, note)
+	}
+	r.Concerned[note] += n
 }
 
 // MaxClasses limits the classes of a run.

@@ -86,6 +86,9 @@ Exit codes: 0 success, 1 the fit failed, 2 bad input, or a description that the 
 
 // choose runs the kind of fit that the arguments call for.
 func (f *fitFlags) choose(cmd *cobra.Command, args []string) error {
+	if err := checkFitOutput(f.out); err != nil {
+		return err
+	}
 	switch {
 	case f.requests && len(f.logs) > 0:
 		return errors.New("--pass-log: want no pass log with --requests")

@@ -103,15 +103,12 @@ func (f *fitFlags) describe(cmd *cobra.Command) (base *config.Base, pace measure
 // runCorrection implements fit --requests for logs and benchmark results.
 func (f *fitFlags) runCorrection(cmd *cobra.Command, paths []string) error {
 	for _, path := range paths {
-		measurement, err := os.Stat(path)
+		_, err := os.Stat(path)
 		if err != nil && path != "-" {
 			return fmt.Errorf("%w: want the folder of a run, a log or a benchmark's result", err)
 		}
 		if !isMeasurement(path) {
 			return fmt.Errorf("%s: a run among logs or results: want one kind, since they are fitted in different ways", path)
-		}
-		if out, problem := os.Stat(f.out); err == nil && problem == nil && os.SameFile(measurement, out) {
-			return fmt.Errorf("--out: %s: want another file than the measurements", f.out)
 		}
 	}
 	base, pace, err := f.describe(cmd)

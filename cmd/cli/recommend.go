@@ -42,7 +42,7 @@ win; --vary and --space replace the default axes.
 --scale max or --users max finds the most traffic that --max-gpus serve.
 --frontier needs no target: it shows what a token costs on each GPU at each speed for a user.
 
-The answer compares the GPU types, prices the levers, and says whether it is proven, and how much
+The answer compares the GPU types, prices the levers, and says how far the search reached, and how much
 error of the latency model and how much more traffic it survives.
 With --instances or --deployment, it also shows today's fleet. The search then keeps a file's
 router and pools, and --deployment-out returns the file with the new values.
@@ -51,7 +51,7 @@ the script that starts it as launch.sh, and lets the same command go on after Ct
 See docs/recommend.md.
 
 Exit codes: 0 success, 1 a trial failed, 2 bad command line, configuration or trace,
-3 no fleet meets the target or a condition of --fail-on holds, 130 interrupted.`,
+3 no fleet holds under the load that was asked for, or a condition of --fail-on holds, 130 interrupted.`,
 		Example: `  reprise recommend examples/mooncake.jsonl.gz --model llama-3.1-8b --gpu h100-sxm --price 2.50 --slo 'ttft<=10s,tpot<=100ms' --attain 95% --limit 100 --vary tp=1,2`,
 		RunE:    f.run,
 	}
@@ -197,6 +197,9 @@ func (f *recommendFlags) run(cmd *cobra.Command, args []string) (err error) {
 	}
 	s, err := recommend.Prepare(ctx, lab, f.question)
 	if err == nil {
+		err = f.edited.claim(cmd)
+	}
+	if err == nil {
 		err = f.begin(cmd, folder, &abort)
 	}
 	if err != nil {
@@ -228,7 +231,12 @@ func (f *recommendFlags) checkFrontier(cmd *cobra.Command) error {
 
 // conclude stores and prints an answer, and returns the error that sets the exit status.
 func (f *recommendFlags) conclude(cmd *cobra.Command, a *recommend.Answer, folder *sweep.Folder) error {
-	unedited := f.edited.write(a)
+	verdict := f.verdict(a)
+	var unedited error
+	if verdict == nil {
+		unedited = f.edited.write(a)
+	}
+	a.NotWritten = f.withheld(a, verdict)
 	text, err := jsonOf(&a.Recommendation)
 	if err != nil {
 		return fail(err)
@@ -257,6 +265,11 @@ func (f *recommendFlags) conclude(cmd *cobra.Command, a *recommend.Answer, folde
 	if f.out != "" && !f.quiet {
 		remark(cmd.ErrOrStderr(), "results: "+f.out+" (draw them: reprise report "+f.out+" --html fleet.html)")
 	}
+	return cmp.Or(verdict, fail(unedited))
+}
+
+// verdict returns the error that gives an answer the exit status 3, or nil.
+func (f *recommendFlags) verdict(a *recommend.Answer) error {
 	switch {
 	case f.onlyFrontier() && len(a.Frontier) == 0:
 		return &failure{regressed, errors.New("no layout can run")}
@@ -265,10 +278,18 @@ func (f *recommendFlags) conclude(cmd *cobra.Command, a *recommend.Answer, folde
 	case a.Best == nil:
 		return &failure{regressed, errors.New("no fleet meets the target")}
 	}
-	if unedited != nil {
-		return fail(unedited)
-	}
 	return f.failOn.checkJSON(a.Summary())
+}
+
+// withheld lists the files that were asked for, and that the verdict keeps from being written.
+func (f *recommendFlags) withheld(a *recommend.Answer, verdict error) (names []string) {
+	if verdict != nil && f.edited.path != "" {
+		names = append(names, f.edited.path)
+	}
+	if a.Best == nil && f.out != "" && !f.onlyFrontier() {
+		names = append(names, study.ConfigFile, study.LaunchFile)
+	}
+	return names
 }
 
 // attempted says whether a value of the key that is maximized fits. holds is a fleet for it, or nil.

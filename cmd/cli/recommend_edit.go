@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -9,11 +11,33 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/recommend"
 )
 
-// editedFile is the file of --deployment-out.
-type editedFile struct{ path string }
+// editedFile is the file of --deployment-out. A hidden file beside it holds the checksum of the text that
+// a search may replace unasked: its own earlier output, or the text that --overwrite has given to a search
+// that was then stopped.
+type editedFile struct {
+	path    string
+	inPlace bool        // it is the one file of --deployment
+	before  input.Stamp // its state before the deployment was read
+}
+
+func (e *editedFile) checksumPath() string {
+	return filepath.Join(filepath.Dir(e.path), "."+filepath.Base(e.path)+".sha256")
+}
+
+// checksum returns the line that sha256sum prints for the file as it is now.
+func (e *editedFile) checksum() []byte {
+	text, _ := os.ReadFile(e.path) // a file that cannot be read has the checksum of no output
+	return fmt.Appendf(nil, "%x  %s\n", sha256.Sum256(text), filepath.Base(e.path))
+}
+
+func (e *editedFile) isOwn() bool {
+	stored, _ := os.ReadFile(e.checksumPath()) // without it, the file is the user's
+	return bytes.Equal(stored, e.checksum())
+}
 
 func (e *editedFile) add(cmd *cobra.Command) {
 	defer beginGroup(cmd, resultGroup)()
@@ -40,12 +64,31 @@ func (e *editedFile) check(cmd *cobra.Command, f *runFlags) error {
 		want = "its folder does not exist: want one that does"
 	case exists && !info.Mode().IsRegular():
 		want = "is not a regular file: want another name"
-	case exists && !f.overwrite:
-		want = "exists: want another name, or --overwrite"
+	case exists && !f.overwrite && !e.isOwn():
+		want = "exists, and is not as a search has left it: want another name, or --overwrite"
 	default:
+		e.before = input.StampOf(e.path)
+		e.inPlace = len(f.keys.deployments) == 1 && resolved(f.keys.deployments[0]) == resolved(e.path)
 		return nil
 	}
 	return fmt.Errorf("--deployment-out: %q: %s", e.path, want)
+}
+
+// claim refuses a file that the search has read, unless it is edited in place. Otherwise it notes that an
+// existing file may be replaced, so that a stopped search can go on without --overwrite.
+func (e *editedFile) claim(cmd *cobra.Command) error {
+	if e.path == "" || !exists(e.path) {
+		return nil
+	}
+	if !e.inPlace {
+		if err := checkNoInput(cmd, "deployment-out", e.path); err != nil {
+			return err
+		}
+	}
+	if !cmd.Flags().Changed("out") { // no trials are kept
+		return nil
+	}
+	return draft.WriteFile(e.checksumPath(), e.checksum())
 }
 
 // isWithin reports whether a path is a folder or lies below it. Neither need exist.
@@ -74,6 +117,9 @@ func (e *editedFile) write(a *recommend.Answer) error {
 	if a.NotEdited != nil {
 		return fmt.Errorf("--deployment-out: %s was not written: %w; make the listed changes by hand", e.path, a.NotEdited)
 	}
+	if e.before.Changed() {
+		return fmt.Errorf("--deployment-out: %s was not written, because it has changed during the search; make the listed changes by hand, or search again", e.path)
+	}
 	set, err := draft.New(e.path)
 	if err != nil {
 		return err
@@ -86,5 +132,9 @@ func (e *editedFile) write(a *recommend.Answer) error {
 		return err
 	}
 	a.Deployment.Written = e.path
-	return nil
+	if e.inPlace { // the file is the user's again
+		_ = os.Remove(e.checksumPath()) // it need not exist
+		return nil
+	}
+	return draft.WriteFile(e.checksumPath(), e.checksum())
 }

@@ -22,7 +22,10 @@ real servers. The same trace, configuration and seed always give the same simula
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.PersistentPreRun = inheritFromArguments
+	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
+		inheritFromArguments(cmd, args)
+		return checkOutputs(cmd)
+	}
 	addVersionFlag(root)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("%w\nSee: %s --help", err, cmd.CommandPath())

@@ -9,11 +9,13 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/policy"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/sweep"
 	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/workload"
 )
 
@@ -71,10 +73,6 @@ func (s *search) calibrationFinding(a *Answer) (found metrics.Findings) {
 		}
 		found.Add("calibration", "The corrections from other people's measurements decide this answer, because without them %s: fit the latency model to one of your own servers.", needs)
 	}
-	backend := s.shapes[0].pools[0].Engine.Backend
-	if slices.ContainsFunc(s.shapes, func(h *shape) bool { return h.pools[0].Engine.Backend != backend }) {
-		found.Add("calibration", "Each engine's times are calibrated on other measurements, which may decide between them: compare the engines with reprise replay --against.")
-	}
 	return found
 }
 
@@ -102,6 +100,12 @@ func (s *search) closedLoop(ctx context.Context, best *outcome, _ *Answer) (foun
 // that the fleet survives decides nothing.
 func (s *search) cautions(best *outcome, confirmed *study.Confirmation) metrics.Findings {
 	found := slices.DeleteFunc(best.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" || f.Code == "common_start" })
+	if slices.ContainsFunc(s.shapes, routesByProgram) {
+		found = slices.DeleteFunc(found, func(f metrics.Finding) bool { return f == policy.Unused })
+	}
+	if !best.Reached() {
+		found.Join(sweep.Shortfall(best.Trial)...)
+	}
 	const leastMs, calls = 600e3, 20
 	settledMs := calls * best.Figure("p90_e2e_latency_ms")
 	switch needMs := max(leastMs, settledMs); {
@@ -111,7 +115,7 @@ func (s *search) cautions(best *outcome, confirmed *study.Confirmation) metrics.
 				human.Duration(best.SpanMs), math.Ceil(settledMs/1000))
 		}
 	case best.SpanMs < leastMs && confirmed != nil && confirmed.Holds && confirmed.SpanMs >= settledMs:
-		found.Add("short_trace", "The trace spans only %s: use your busiest 10 minutes.", human.Duration(best.SpanMs))
+		found.AddAtMost(metrics.Note, "short_trace", "The trace spans only %s: use your busiest 10 minutes.", human.Duration(best.SpanMs))
 	case best.SpanMs < needMs:
 		found.Add("short_trace", "The arrivals span only %s, so the fleet may pass because the trace ends before its queues have grown: use at least %s of traffic.",
 			human.Duration(best.SpanMs), human.Duration(needMs))
@@ -120,6 +124,10 @@ func (s *search) cautions(best *outcome, confirmed *study.Confirmation) metrics.
 		found.Join(sweep.IdleWindow(&s.lab.Target)...)
 	}
 	return found
+}
+
+func routesByProgram(h *shape) bool {
+	return slices.ContainsFunc(h.pools, func(p *run.Pool) bool { return p.Router.Mode == routing.Program })
 }
 
 // fragile warns if the best fleet fails with one more instance in each pool. It then passes by a

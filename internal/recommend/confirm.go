@@ -106,7 +106,7 @@ func (c *confirmation) conclude(ctx context.Context, winner *outcome, a *Answer)
 	if err != nil {
 		return nil, err
 	}
-	a.Confirmation = &study.Confirmation{Holds: true, SpanMs: last.repetition.lastsMs(), Attainment: long.Attainment, LoadReached: long.Reached()}
+	a.Confirmation = &study.Confirmation{Holds: true, SpanMs: last.repetition.lastsMs(), Attainment: long.Attainment, Lowest: long.Lowest, LoadReached: long.Reached()}
 	a.Confirmation.USDPerMillion, a.Confirmation.USDPerMillionTokens = steadyPrices(long, last.repetition)
 	if c.isRefuted(winner) {
 		a.Confirmation.Replaced = c.fleet(winner)
@@ -152,9 +152,8 @@ func (c *confirmation) refute(ctx context.Context, winner *outcome, a *Answer) e
 		if o.meets {
 			continue
 		}
-		a.Confirmation = &study.Confirmation{SpanMs: stage.repetition.lastsMs(), Attainment: o.Attainment}
-		a.Findings.Add("not_confirmed", "This fleet passes only because the traffic ends: repeated for %s, %s. No fleet that was tried holds within %s: raise --max-gpus, or relax the target.",
-			human.Duration(a.Confirmation.SpanMs), failure(o), human.Plural(c.MaxGPUs, "GPU"))
+		a.Confirmation = &study.Confirmation{SpanMs: stage.repetition.lastsMs(), Attainment: o.Attainment, Lowest: o.Lowest, Saturated: o.Saturated}
+		a.Findings.Add("not_confirmed", "No fleet of up to %s holds when the traffic goes on: raise --max-gpus, or relax the target.", human.Plural(c.MaxGPUs, "GPU"))
 		break
 	}
 	return nil

@@ -31,11 +31,11 @@ func TestAFleetThatPassesOnlyBecauseTheTraceEndsIsReplaced(t *testing.T) {
 		t.Errorf("the replaced fleet still counts: %+v, %+v", got.OneFewer, got.Comparisons[0].Fleet)
 	}
 	a.change = func(q *Question) { q.MaxGPUs = 1 }
-	if _, got = a.answer(t); got.Best.GPUs != 1 || got.Confirmation.Holds || *got.Confirmation.Attainment > 0.6 || !got.Findings.Has("not_confirmed") {
+	if _, got = a.answer(t); got.Best != nil || got.Closest.GPUs != 1 || got.Closest.Meets || got.Confirmation.Holds || *got.Confirmation.Attainment > 0.6 || !got.Findings.Has("not_confirmed") {
 		t.Errorf("confirmation %+v, findings %v", got.Confirmation, got.Findings)
 	}
-	if got.Headroom != nil || got.Comparisons[0].Fleet != nil {
-		t.Errorf("a fleet that does not hold has the margin %v, and is compared as %+v", got.Headroom, got.Comparisons[0].Fleet)
+	if got.Headroom != nil || got.ToBuy != nil || len(got.Comparisons) > 0 {
+		t.Errorf("a fleet that does not hold has the margin %v, the purchase %v, and is compared as %+v", got.Headroom, got.ToBuy, got.Comparisons)
 	}
 }
 

@@ -129,7 +129,7 @@ func (f *frontier) addTo(ctx context.Context, a *Answer) (all []*rung, err error
 	}
 	for _, one := range found {
 		if !a.Findings.Has(one.Code) {
-			a.Findings.Join(one)
+			a.Findings.Join(one.AtMost(metrics.Caution)) // it is about one run of many
 		}
 	}
 	a.Findings.Join(f.ignored...)
@@ -166,7 +166,7 @@ func (f *frontier) findingsOf(r *rung) metrics.Findings {
 	found := slices.DeleteFunc(r.Findings(), func(one metrics.Finding) bool {
 		return slices.Contains(ofAnyLadder, one.Code) || ownSplit && one.Code == "no_effect"
 	})
-	return append(found, f.unmeasured(r.point.Plan)...)
+	return found
 }
 
 func (f *frontier) describe(r *rung) study.FrontierPoint {
@@ -175,6 +175,8 @@ func (f *frontier) describe(r *rung) study.FrontierPoint {
 		GPU: r.gpu, Pools: study.OnePool, Model: fleet.Deployments[0].Model, Layout: f.label(r, false), Label: f.label(r, r.kind != onePool), Settings: fleet.Settings, GPUs: fleet.GPUs,
 		Concurrency: r.slots, Pauses: f.traffic.waits, PerUser: r.speed(), PerGPU: r.tokensPerS / fleet.GPUs,
 		MeanTTFTMs: study.Known(r.Figure("mean_ttft_ms")), Digest: r.Digest,
+		InputPerOutput: study.Known(r.Figure("total_input_tokens") / r.Figure("total_output_tokens")),
+		CachedShare:    study.Known(r.Figure("first_admission_prefix_cache_reused_ratio")),
 	}
 	if r.kind == pairedPools {
 		p.Pools = study.SplitPools

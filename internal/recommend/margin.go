@@ -13,9 +13,9 @@ import (
 )
 
 // headroom finds how much more traffic the best fleet takes: on the given traffic, and then on its copies.
-// A search for the highest load has answered that already, and a fleet that does not hold takes none.
+// A search for the highest load has answered that already.
 func (c *confirmation) headroom(ctx context.Context, best *outcome, a *Answer) (metrics.Findings, error) {
-	if c.Maximize != "" || c.nothingHolds {
+	if c.Maximize != "" {
 		return nil, nil
 	}
 	found, err := c.raiseLoad(ctx, best, a)
@@ -60,8 +60,8 @@ func (s *search) raiseLoad(ctx context.Context, best *outcome, a *Answer) (found
 	if burst := arrival.DrawnArrivals() != nil && arrival.Rate == nil; burst {
 		return nil, nil
 	}
-	if !best.Reached() {
-		return sweep.Shortfall(best.Trial), nil
+	if !best.Reached() { // the findings of the best fleet say why
+		return nil, nil
 	}
 	own, err := s.whole(ctx, best.candidate)
 	if err != nil {

@@ -29,7 +29,7 @@ func (s *Study) mostTraffic(ctx context.Context) (*Answer, error) {
 	for load, more := s.firstLoad(), true; more; {
 		own, err := s.at(ctx, load)
 		if err != nil && ctx.Err() == nil && first != nil {
-			found.Add("load_not_reached", "A load of %v could not be tried: %s.", load, sweep.Reason(err))
+			found.AddAtMost(metrics.Caution, "load_not_reached", "A load of %v could not be tried: %s.", load, sweep.Reason(err))
 			break
 		}
 		if err != nil {
@@ -43,7 +43,11 @@ func (s *Study) mostTraffic(ctx context.Context) (*Answer, error) {
 			first = next
 		}
 		if next.held != nil && !next.held.Reached() {
-			found = sweep.Shortfall(next.held.Trial)
+			if fits != nil { // otherwise the answer is at this load, and has these findings itself
+				for _, f := range sweep.Shortfall(next.held.Trial) {
+					found.Join(f.AtMost(metrics.Caution))
+				}
+			}
 			break
 		}
 		if s.Attempted != nil {
@@ -72,7 +76,7 @@ func (s *Study) mostTraffic(ctx context.Context) (*Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if fits != nil {
+	if fits != nil && a.Best != nil {
 		a.MaxLoad = &fits.load
 	}
 	a.Findings.Join(found...)

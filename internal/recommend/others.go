@@ -112,22 +112,22 @@ func (c *confirmation) comparisons(reach map[cell]int) []study.Comparison {
 
 // unmeasured returns why nobody has compared the times of a plan with those of real servers.
 func (s *Study) unmeasured(plan *run.Plan) metrics.Findings {
-	found := run.Unmeasured(plan, int64(s.traffic.prompt(0.9)))
-	if found == nil && slices.ContainsFunc(plan.Pools, func(p run.Pool) bool { return p.Role == metrics.PrefillPool }) {
-		found.Add("unmeasured", "Few real deployments with prefill and decode pools have been measured: replay the trace on one pair before you rely on the split.")
-	}
-	return found
+	return run.Unmeasured(plan, int64(s.traffic.prompt(0.9)))
 }
 
-// measured names the best fleet inside the measured region, if the best of all lies outside.
-func (c *confirmation) measured(best *outcome, a *Answer) (found metrics.Findings) {
+// measured names the best fleet inside the measured region, if the best of all lies outside. It warns if
+// the fleets that were compared have several engines.
+func (c *confirmation) measured(best *outcome, a *Answer) metrics.Findings {
 	if !best.measured {
 		a.BestMeasured = c.fleet(c.cheapestWith(isMeasured))
 	}
-	if best.Findings().Has("unmeasured") {
-		return nil
+	compared := slices.Clone(a.Best.Deployments)
+	for _, other := range a.Alternatives {
+		if other.Fleet != nil {
+			compared = append(compared, other.Fleet.Deployments...)
+		}
 	}
-	return c.unmeasured(best.point.Plan)
+	return study.AcrossEngines(compared)
 }
 
 // mostAttaining runs candidates whole, and returns the one with the highest attainment.

@@ -192,26 +192,33 @@ func (s *search) answer(ctx context.Context, reach map[cell]int) (a *Answer, err
 		return nil, err
 	}
 	a.Comparisons = c.comparisons(reach)
-	pins := s.pins(best)
-	steps := []step{s.baseline, func(ctx context.Context, best *outcome, a *Answer) (_ metrics.Findings, err error) {
-		a.CheaperIf, err = c.cheaperIf(ctx, best, pins)
-		return nil, err
-	}}
 	if best != nil {
 		a.Search.Proven = a.Search.Proven && best.cost() <= winner.cost()
 		a.Best = s.fleet(best)
+		a.Trace = best.Trace()
+		a.Findings.Join(s.cautions(best, a.Confirmation)...)
+		a.ApplyVerdict()
+	}
+	pins := s.pins(best)
+	steps := []step{s.baseline}
+	if leversMayHelp := a.Best != nil || best == nil || a.Refuted(); leversMayHelp {
+		steps = append(steps, func(ctx context.Context, best *outcome, a *Answer) (_ metrics.Findings, err error) {
+			a.CheaperIf, err = c.cheaperIf(ctx, best, pins)
+			return nil, err
+		})
+	}
+	if a.Best != nil {
 		a.trial = best.Trial
 		a.best = best.point
-		a.Trace = best.Trace()
 		a.Alternatives = c.alternatives(best)
-		a.Findings.Join(slices.Concat(s.cautions(best, a.Confirmation), c.measured(best, a))...)
+		a.Findings.Join(c.measured(best, a)...)
 		steps = append(steps, c.headroom, c.sensitivity, c.after(c.refuted).oneFewer, s.fragile, s.laterTraffic, s.closedLoop, s.commonStart, s.edit, s.launch, s.purchase, s.longPrompts, s.extendedContext)
 	}
 	found, err := each(ctx, s.Study, steps, func(ctx context.Context, do step) (metrics.Findings, error) { return do(ctx, best, a) })
 	if err != nil {
 		return nil, err
 	}
-	a.Findings.Join(slices.Concat(append(found, s.contextFinding(s.space), s.uncorrected(), s.idleLevers())...)...)
+	a.Findings.Join(slices.Concat(append(found, s.contextFinding(s.space), s.uncorrected(), s.idleLevers(), s.removedChanges())...)...)
 	a.Results = s.results(&a.Target)
 	return a, nil
 }
@@ -273,11 +280,29 @@ func checkQuestion(q *Question) error {
 
 // withoutChanges returns a configuration without scaling and faults.
 func withoutChanges(b *config.Base) *config.Base {
-	paths := []string{"cluster.scaling", "cluster.faults"}
+	return b.Without(append(changesOf(b), "cluster.scaling", "cluster.faults")...)
+}
+
+// changesOf returns the sections in which a configuration scales its fleet or gives it faults.
+func changesOf(b *config.Base) (paths []string) {
 	for _, leaf := range b.Leaves() {
-		if m := ownScaling.FindString(leaf.Path); m != "" {
-			paths = append(paths, m)
+		path := changingSection.FindString(leaf.Path)
+		isEmpty := slices.Contains([]string{"null", "[]", `"none"`}, string(leaf.Value))
+		if path != "" && !isEmpty && !slices.Contains(paths, path) {
+			paths = append(paths, path)
 		}
 	}
-	return b.Without(paths...)
+	return paths
+}
+
+// removedChanges names the scaling and the faults that the user gave, since no candidate has them.
+func (s *Study) removedChanges() (found metrics.Findings) {
+	for _, path := range changesOf(s.Base) {
+		advice := "to size an autoscaled fleet, give reprise sweep the key " + path + ".max as an axis"
+		if path == "cluster.faults" {
+			advice = "to size a fleet that survives them, use reprise sweep --vary instances"
+		}
+		found.Add("no_effect", "%s has no effect on the answer, because the search tries only fixed fleets without faults: %s.", path, advice)
+	}
+	return found
 }

@@ -33,7 +33,7 @@ const (
 	scoredBuckets = ", scored"
 )
 
-var ownScaling = regexp.MustCompile(`^cluster\..*\.scaling\b`)
+var changingSection = regexp.MustCompile(`^cluster\.(faults|(.*\.)?scaling)\b`)
 
 func isCount(key string) bool { return strings.HasSuffix(key, ".num_instances") }
 

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/calibration"
@@ -45,6 +46,8 @@ func unmeasured(list []checked) (found metrics.Findings) {
 	}
 	if gaps != nil {
 		found.Add("unmeasured", "Reprise was not checked against real runs of %s, so these times are less certain: measure one run, and give it to reprise fit.", calibration.JoinGaps(gaps))
+	} else if slices.ContainsFunc(list, func(c checked) bool { return c.Traits&calibration.Disaggregated != 0 }) {
+		found.Add("unmeasured", "Few real deployments with prefill and decode pools have been measured: replay the trace on one pair before you rely on the split.")
 	}
 	return found
 }
@@ -90,4 +93,12 @@ func widest(list []checked, figure string) (widest calibration.Range) {
 		}
 	}
 	return widest
+}
+
+// calibratedAs returns the engine whose published measurements correct the pool's passes, or "".
+func (p *Pool) calibratedAs() string {
+	if !p.UsesRoofline() || p.Latency.Calibration == "off" {
+		return ""
+	}
+	return cmp.Or(p.Latency.Engine, p.Engine.Backend)
 }

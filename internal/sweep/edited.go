@@ -35,17 +35,22 @@ func (f *Folder) checkUnedited() error {
 	if f.store.Overwrite || f.predatesChecksums() {
 		return nil
 	}
-	written, _ := os.ReadFile(f.path(checksumFile)) // without it, no file is the command's own
 	for _, name := range editable {
-		if !slices.Contains(f.names, name) || !f.has(name) {
-			continue
-		}
-		text, err := f.read(name)
-		if err != nil || !strings.Contains(string(written), checksumLine(name, text)) {
+		if f.isEdited(name) {
 			return fmt.Errorf("--out: %s: has been edited, and would be replaced: want it moved away, another folder, or --overwrite", f.path(name))
 		}
 	}
 	return nil
+}
+
+// isEdited reports whether one of the command's editable files exists, and is not as it was written.
+func (f *Folder) isEdited(name string) bool {
+	if !slices.Contains(editable, name) || !slices.Contains(f.names, name) || !f.has(name) {
+		return false
+	}
+	written, _ := os.ReadFile(f.path(checksumFile)) // without it, no file is the command's own
+	text, err := f.read(name)
+	return err != nil || !strings.Contains(string(written), checksumLine(name, text))
 }
 
 // read returns the content of a regular file.

@@ -87,8 +87,8 @@ func (f *Folder) Create() error {
 	return os.MkdirAll(f.path(study.TrialsDir), 0o777)
 }
 
-// Write replaces the command's files. Those without content are removed. Until all are written, the
-// folder lacks the last one, so that no mix of two results can be taken for one.
+// Write replaces the command's files. Those without content are removed, unless the user has edited them.
+// Until all are written, the folder lacks the last one, so that no mix of two results can be taken for one.
 func (f *Folder) Write(content map[string][]byte) error {
 	writers := map[string]func(io.Writer) error{}
 	for name, text := range content {
@@ -121,6 +121,7 @@ func (f *Folder) write(content map[string]func(io.Writer) error) error {
 	for _, name := range f.names {
 		switch {
 		case err != nil:
+		case content[name] == nil && f.isEdited(name):
 		case content[name] == nil:
 			err = remove(name)
 		default:

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/policy"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/metrics"
@@ -147,6 +148,11 @@ func Conclude(axes []string, rows []study.Row, target study.Target) *study.Sweep
 		s.Knees = knees(&s.Rows)
 	}
 	s.Findings = gather(&s.Rows)
+	var pools []metrics.Deployment
+	for i := range rows {
+		pools = append(pools, rows[i].Deployments()...)
+	}
+	s.Findings.Join(study.AcrossEngines(pools)...)
 	ran := func(r study.Row) bool { return r.Status == study.OK }
 	if slices.ContainsFunc(rows, ran) && !slices.ContainsFunc(rows, func(r study.Row) bool { return r.WorstWindow != nil }) {
 		s.Findings.Join(IdleWindow(&target)...)
@@ -194,6 +200,7 @@ func gather(results *study.Results) (found metrics.Findings) {
 		}
 		switch where := study.PointName(results.Axes, func(i int) string { return results.Rows[k.row].Labels[i] }); {
 		case k.Code == "overload":
+		case k.Finding == policy.Unused && k.trials < ran: // the other trials use the program
 		case k.alike && k.trials == ran:
 			found.Join(k.Finding)
 		case k.trials == 1:

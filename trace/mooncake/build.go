@@ -200,7 +200,7 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 	case c.withIDs > 0:
 		h.Depth, h.BlockSize, h.IDs, h.IDsCover = trace.Blocks, f.blockSize, f.ids, f.cover
 		if c.withoutIDs > 0 {
-			note("%d of %d requests have no hash_ids: they share nothing", c.withoutIDs, c.withIDs+c.withoutIDs)
+			report.NoteOnRows(c.withoutIDs, fmt.Sprintf("%d of %d requests have no hash_ids: they share nothing", c.withoutIDs, c.withIDs+c.withoutIDs))
 		}
 	default:
 		if err := f.asked.checkUnused(); err != nil {

@@ -151,7 +151,7 @@ func (c *census) describeEvidence(report *trace.Report) {
 			human.Plural(e.Cached, "row"), whose, human.Plural(e.Corrected, "row")))
 	}
 	if corrected > 0 {
-		addNote(report, nil, fmt.Sprintf("cached tokens are added to the prompt in %s whose counts show that it lacks them, but not in other rows", human.Plural(corrected, "row")))
+		report.NoteOnRows(corrected, fmt.Sprintf("cached tokens are added to the prompt in %s whose counts show that it lacks them, but not in other rows", human.Plural(corrected, "row")))
 	}
 }
 
@@ -172,7 +172,7 @@ func (c *census) describe(report *trace.Report) {
 		addNote(report, &report.Minor, human.Plural(c.split, "response")+" with several runs of a model: each run is a call")
 	}
 	if c.fromTotal > 0 {
-		addNote(report, nil, fmt.Sprintf("the total exceeds prompt and output in %s: the rest is added to the output as reasoning (--rows plain keeps the counts)", human.Plural(c.fromTotal, "row")))
+		report.NoteOnRows(c.fromTotal, fmt.Sprintf("the total exceeds prompt and output in %s: the rest is added to the output as reasoning (--rows plain keeps the counts)", human.Plural(c.fromTotal, "row")))
 	}
 	if c.moreOutput > 0 {
 		addNote(report, &report.Minor, fmt.Sprintf("reasoning tokens are added to the output in %s, as the provider counts them apart", human.Plural(c.moreOutput, "row")))

@@ -57,3 +57,16 @@ func Unchanged() (err error) {
 	}
 	return err
 }
+
+// Seen returns the paths of the files that have been read or watched since [Freeze], in no order.
+func Seen() (paths []string) {
+	collect := func(path, _ any) bool {
+		paths = append(paths, path.(string))
+		return true
+	}
+	if s := current(); s != nil {
+		s.contents.Range(collect)
+		s.stamps.Range(collect)
+	}
+	return paths
+}

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/results/stats"
+	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -38,6 +39,7 @@ func FindingsOf(side []*runs.Run) (all metrics.Findings) {
 func (c *comparison) examine() {
 	c.warnOfLessWork()
 	c.warnOfSalt()
+	c.Findings.Join(study.AcrossEngines(append(c.sides[0][0].Deployments(), c.sides[1][0].Deployments()...))...)
 	if c.changed("sla.") {
 		c.Findings.Add("targets_differ", "The sides have different latency targets, so attainment and goodput are not comparable; give both the same --slo.")
 	}

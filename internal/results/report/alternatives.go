@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
@@ -26,8 +27,45 @@ func worthShowing(r *study.Recommendation) []study.Alternative {
 	return slices.DeleteFunc(slices.Clone(r.Alternatives), func(a study.Alternative) bool {
 		compared := a.Axis == tunable.GPU && len(r.Comparisons) > 1
 		shown := a.Asked && !compared || a.Axis == tunable.Router || strings.HasPrefix(valueOf(&a), study.BucketsAt)
-		return r.Comparisons != nil && !shown
+		return r.Comparisons != nil && !shown || isDearerRouter(&a, r.Best)
 	})
+}
+
+// isDearerRouter reports whether an alternative is a router that the user did not name, and that saves nothing.
+func isDearerRouter(a *study.Alternative, best *study.Fleet) bool {
+	saves := a.Fleet != nil && isCheaper(a.Fleet, best)
+	return a.Axis == tunable.Router && !a.Asked && !saves
+}
+
+// noCheaper lists what was tried in vain: the other kind of pools, unless a table compares GPU types, and
+// the number of other routers. A single GPU has nothing to route.
+func noCheaper(r *study.Recommendation) string {
+	var parts []string
+	for _, c := range r.Comparisons {
+		saves := c.Fleet != nil && isCheaper(c.Fleet, r.Best)
+		isBest := c.Fleet != nil && c.Fleet.Digest == r.Best.Digest
+		if len(comparedGPUs(r)) > 1 || len(r.Comparisons) < 2 || isBest || saves {
+			continue
+		}
+		name, cost := "one pool", describeComparison(&c, false)
+		if c.Pools == study.SplitPools {
+			name = "separate prefill and decode pools"
+		}
+		if c.Fleet != nil {
+			cost = amountOf(c.Fleet)
+		}
+		parts = append(parts, name+" ("+cost+")")
+	}
+	routers := 0
+	for _, a := range r.Alternatives {
+		if isDearerRouter(&a, r.Best) && !a.Excluded {
+			routers++
+		}
+	}
+	if routers > 0 && r.Best.GPUs > 1 {
+		parts = append(parts, human.Plural(routers, "other router"))
+	}
+	return strings.Join(parts, "; ")
 }
 
 // addAlternatives adds a row for each other value of an axis. Values of the same cost share a row.
@@ -79,6 +117,7 @@ func (t *Table) addAlternatives(answer *study.Recommendation) {
 		t.addText(label, r.axis+strings.Join(r.values, r.between)+": "+r.cost)
 		label = ""
 	}
+	t.addText("no cheaper", noCheaper(answer))
 }
 
 // bucketsPay compares the cheapest fleet with buckets to that with one pool. It returns "" unless both

@@ -5,16 +5,21 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
 // findings lists the findings of all runs. Among several systems, it names those that have each.
 func (rep *Report) findings() metrics.Findings {
 	var sources []findingSource
+	var pools []metrics.Deployment
 	for _, s := range rep.fleets {
+		pools = append(pools, s.runs[0].Deployments()...)
 		sources = append(sources, findingSource{s.name, compare.FindingsOf(plainRuns(s.runs))})
 	}
-	return attribute(sources)
+	all := attribute(sources)
+	all.Join(study.AcrossEngines(pools)...)
+	return all
 }
 
 // findingsOfMany lists the findings of the sides of many comparisons. Those of a comparison count as its new side's.

@@ -36,19 +36,25 @@ const (
 func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 	var bars []fleetBar
 	if r.Best != nil {
-		bars = append(bars, fleetBar{"Recommended", "attains " + attained(r.Best.Attainment), r.Best, chosenColour})
+		bars = append(bars, fleetBar{"Recommended", "attains " + verdict(r.Best, &r.Target), r.Best, chosenColour})
 	}
 	if f := r.Closest; f != nil {
-		bars = append(bars, fleetBar{"Closest", whyItFails(f), f, failingColour})
+		why := whyItFails(f, &r.Target)
+		if r.Refuted() {
+			why = "attains " + onRepetition(r.Confirmation)
+		} else if isVoid(r) {
+			why = "did not run under the load that was asked for"
+		}
+		bars = append(bars, fleetBar{"Closest", why, f, failingColour})
 	}
 	if f := r.Baseline; f != nil {
-		bars = append(bars, fleetBar{"Today", "attains " + verdict(f), f, todayColour})
+		bars = append(bars, fleetBar{"Today", "attains " + verdict(f, &r.Target), f, todayColour})
 	}
 	if c := r.Confirmation; c != nil && c.Replaced != nil {
 		bars = append(bars, fleetBar{"Does not hold", "misses the target on the traffic repeated", c.Replaced, failingColour})
 	}
 	if f := r.OneFewer; f != nil && !f.Meets {
-		bars = append(bars, fleetBar{"One instance fewer", whyItFails(f), f, failingColour})
+		bars = append(bars, fleetBar{"One instance fewer", whyItFails(f, &r.Target), f, failingColour})
 	} else if len(failed) > 0 {
 		bars = append(bars, dearestFailure(failed))
 	}
@@ -111,7 +117,7 @@ func isCheaper(a, b *study.Fleet) bool {
 // besideBest says how a fleet that meets the target compares with the recommended one.
 func besideBest(f *study.Fleet, r *study.Recommendation) string {
 	if r.Best == nil {
-		return "attains " + verdict(f)
+		return "attains " + verdict(f, &r.Target)
 	}
 	own, _ := priceOf(f)
 	best, _ := priceOf(r.Best)
@@ -132,8 +138,8 @@ func wholePercent(share float64) string {
 	return human.Unit(human.Count(100*share), "%")
 }
 
-func whyItFails(f *study.Fleet) string {
-	return strings.TrimSuffix("attains only "+attained(f.Attainment)+": "+describeMisses(f), ": ")
+func whyItFails(f *study.Fleet, t *study.Target) string {
+	return strings.TrimSuffix("attains only "+deciding(f, t)+": "+describeMisses(f), ": ")
 }
 
 // amount returns the length of a bar. One without a fleet is endless.
@@ -186,7 +192,7 @@ func dearestFailure(failed []study.Record) fleetBar {
 	return b
 }
 
-// fleetsSection shows why nothing cheaper will do. It is nil if there is nothing to compare.
+// fleetsSection shows why no cheaper fleet was chosen. It is nil if there is nothing to compare.
 func fleetsSection(r *study.Recommendation, records []study.Record) g.Node {
 	failed := cheaperFailures(r.Best, records)
 	bars := fleetBars(r, failed)
@@ -210,17 +216,17 @@ func fleetsSection(r *study.Recommendation, records []study.Record) g.Node {
 	switch {
 	case r.Best == nil:
 	case r.Search.Proven:
-		title = "Why nothing cheaper will do"
-		note += " Nothing cheaper is left to try."
+		title = "Why no cheaper fleet was chosen"
+		note += " There is " + describeSearch(r) + ". The search left out " + leftOut(r) + "."
 	default:
-		title = "Why nothing cheaper was chosen"
+		title = "Why no cheaper fleet was chosen"
 		note += " This is the cheapest fleet found, without a proof."
 	}
 	return section("fleets", title, paragraph("note", note), g.Map(bars, func(b fleetBar) g.Node { return b.render(longest) }))
 }
 
 // savingAnswer compares the recommended fleet with today's, in a headline and its reason.
-func savingAnswer(best, today *study.Fleet) (headline, reason string) {
+func savingAnswer(best, today *study.Fleet, t *study.Target) (headline, reason string) {
 	amount := func(v float64) string { return dollars(v) + " an hour" }
 	before, after := orNaN(today.USDPerHour), orNaN(best.USDPerHour)
 	priced := before > 0 && after > 0
@@ -229,8 +235,10 @@ func savingAnswer(best, today *study.Fleet) (headline, reason string) {
 		before = today.GPUs
 		after = best.GPUs
 	}
-	reason = fmt.Sprintf("Today's fleet takes %s and attains %s. The recommended one takes %s and attains %s.", amount(before), verdict(today), amount(after), attained(best.Attainment))
+	reason = fmt.Sprintf("Today's fleet takes %s and attains %s. The recommended one takes %s and attains %s.", amount(before), verdict(today, t), amount(after), verdict(best, t))
 	switch {
+	case today.LogDiffers(): // a saving would rest on the simulation that the log contradicts
+		headline = "Your log contradicts the simulation of today's fleet"
 	case after < before:
 		headline = fmt.Sprintf("Saves %s (%s) against today's fleet", amount(before-after), wholePercent(1-after/before))
 		if priced {
@@ -238,7 +246,7 @@ func savingAnswer(best, today *study.Fleet) (headline, reason string) {
 			reason += " That saves $" + human.Count(hoursAYear*(before-after)) + " a year."
 		}
 	case today.Meets && after == before:
-		headline = "No saving: nothing cheaper than today's fleet was found"
+		headline = "No saving: the search found no cheaper fleet than today's"
 	case today.Meets:
 		headline = "Today's fleet passes on this traffic, but the recommended one takes " + amount(after-before) + " more"
 	case after == before:
@@ -249,9 +257,11 @@ func savingAnswer(best, today *study.Fleet) (headline, reason string) {
 	return headline, reason
 }
 
-// describePurchase says what the best fleet takes in whole nodes, and with spares. p may be nil.
-func describePurchase(p *study.Purchase, best *study.Fleet) string {
-	if p == nil {
+// describePurchase says what the best fleet takes in whole nodes, and with spares. It is "" if a
+// node has more GPUs than the user may have.
+func describePurchase(r *study.Recommendation) string {
+	p, best := r.ToBuy, r.Best
+	if p == nil || p.Whole.GPUs > p.Whole.Nodes*r.Search.MaxGPUs {
 		return ""
 	}
 	amount := func(n *study.Nodes) string {
@@ -260,7 +270,7 @@ func describePurchase(p *study.Purchase, best *study.Fleet) string {
 		}
 		return dollars(*n.USDPerHour)
 	}
-	spare := "a spare"
+	spare := "a spare instance"
 	if len(best.Deployments) > 1 {
 		spare += " in each pool"
 	}

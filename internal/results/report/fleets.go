@@ -46,11 +46,7 @@ func headline(f *study.Fleet) string {
 	if one {
 		verb = " serves "
 	}
-	text := subject + verb + cmp.Or(f.Deployments[0].Model, "the traffic")
-	if f.USDPerHour != nil {
-		text += " for " + dollars(*f.USDPerHour) + " an hour"
-	}
-	return text + "."
+	return subject + verb + cmp.Or(f.Deployments[0].Model, "the traffic") + forAnHour(f) + "."
 }
 
 // instancesOf describes a pool, such as "3 × TP2".
@@ -120,11 +116,15 @@ func describePool(f *study.Fleet, d *metrics.Deployment) string {
 	return text
 }
 
-// addPools adds a row for each pool of a fleet, and one for its levers.
-func (t *Table) addPools(f *study.Fleet) {
-	for i := range f.Deployments {
-		d := &f.Deployments[i]
-		t.addText(cmp.Or(d.Name, "one pool"), describePool(f, d))
+// addSetup adds the pools and the settings of a fleet, and its levers. Each of several pools has a row.
+func (t *Table) addSetup(f *study.Fleet) {
+	if len(f.Deployments) == 1 {
+		t.addText("run as", strings.TrimSuffix(describePool(f, &f.Deployments[0])+"; "+describeSettings(f), "; "))
+	} else {
+		for i := range f.Deployments {
+			t.addText(f.Deployments[i].Name, describePool(f, &f.Deployments[i]))
+		}
+		t.addText("settings", describeSettings(f))
 	}
 	t.addText("needs", describeNeeds(f))
 }
@@ -174,11 +174,19 @@ func amountOf(f *study.Fleet) string {
 	return dollars(*f.USDPerHour)
 }
 
-// comparisonTable has a row for each GPU type, and a column for each kind of pools. It is empty if there is
-// nothing to compare.
+// comparedGPUs returns the GPU types that were searched.
+func comparedGPUs(r *study.Recommendation) (gpus []string) {
+	for _, c := range r.Comparisons {
+		gpus = appendNew(gpus, c.GPU)
+	}
+	return gpus
+}
+
+// comparisonTable has a row for each GPU type, and a column for each kind of pools. It is empty unless there
+// are several GPU types.
 func comparisonTable(r *study.Recommendation) (t Table) {
 	all := r.Comparisons
-	if len(all) < 2 || !slices.ContainsFunc(all, func(c study.Comparison) bool { return c.Fleet != nil }) {
+	if len(comparedGPUs(r)) < 2 || !slices.ContainsFunc(all, func(c study.Comparison) bool { return c.Fleet != nil }) {
 		return t
 	}
 	kinds := slices.DeleteFunc([]string{study.OnePool, study.SplitPools}, func(kind string) bool {
@@ -232,7 +240,7 @@ func usefulSavings(all []study.Saving) []study.Saving {
 // addSavings adds a row for each of the most useful levers.
 func (t *Table) addSavings(r *study.Recommendation) {
 	label := "cheaper if"
-	if r.Best == nil || isRefuted(r) {
+	if r.Best == nil {
 		label = "possible if"
 	}
 	for _, s := range usefulSavings(r.CheaperIf) {

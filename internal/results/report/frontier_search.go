@@ -56,7 +56,7 @@ func frontierHeadline(points []study.FrontierPoint) string {
 	}
 	t := frontierTradeoff(points)
 	deciding, _ := t.byPools()
-	return t.headline(cmp.Or(points[0].Model, "The model"), deciding)
+	return t.headline("Of the loads that ran, "+cmp.Or(points[0].Model, "the model"), deciding)
 }
 
 // frontierUnit says what the figures of a frontier are, and under which load.
@@ -66,9 +66,28 @@ func frontierUnit(points []study.FrontierPoint) string {
 		unit = "US$ per million output tokens"
 	}
 	if points[0].Pauses {
-		return unit + ", with a steady number of users"
+		return unit + ", with a steady number of users" + promptsOf(points)
 	}
-	return unit + ", with every instance always busy"
+	return unit + ", with every instance always busy" + promptsOf(points)
+}
+
+// promptsOf continues [frontierUnit] with the prompt tokens that an output token pays for, as the medians
+// of the points. It is "" for the points of an earlier version.
+func promptsOf(points []study.FrontierPoint) string {
+	var ratios, cached []float64
+	for _, p := range points {
+		if p.InputPerOutput != nil && p.CachedShare != nil {
+			ratios = append(ratios, *p.InputPerOutput)
+			cached = append(cached, *p.CachedShare)
+		}
+	}
+	if ratios == nil {
+		return ""
+	}
+	slices.Sort(ratios)
+	slices.Sort(cached)
+	middle := len(ratios) / 2
+	return fmt.Sprintf(". Each output token comes with %s prompt tokens, of which %.0f %% are cached", human.Short(ratios[middle]), 100*cached[middle])
 }
 
 // frontierTables returns the cheapest run of each GPU type at some speeds.

@@ -23,7 +23,7 @@ func studyOrigin(live bool, system string, w hardware) string {
 
 func recommendationOpening(r *study.Recommendation, records []study.Record) *opening {
 	o := &opening{origin: originOf(false), title: "A recommendation", findings: withoutOverload(r),
-		answer: answer{"No fleet meets the target", bad, []string{"The target is " + describeTarget(&r.Target) + "."}}}
+		answer: answer{"No fleet meets the target", bad, []string{"The target is " + describeTarget(&r.Target, shownLoad(r)) + "."}}}
 	f := cmp.Or(r.Best, r.Closest)
 	if f == nil {
 		return o
@@ -49,11 +49,20 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *ope
 	} else if n := trial.Number("num_requests"); n > 0 {
 		o.title = cmp.Or(w.title(math.NaN()), "A fleet") + " with " + requests(n)
 	}
-	cost := costTile(orNaN(f.USDPerHour), orNaN(cmp.Or(steadyPrice(r), f.USDPerMillion)), f.GPUs)
-	o.tiles = append([]tile{attainmentTile(f.Attainment, f.Meets), cost}, trialLatencies(trial, &r.Target)...)
+	cost := costTile(orNaN(f.USDPerHour), orNaN(f.USDPerMillion), f.GPUs)
+	share, of := f.Deciding(&r.Target)
+	o.tiles = append([]tile{attainmentTile(share, f.Meets), cost}, trialLatencies(trial, &r.Target)...)
+	o.tiles[0].remark = cmp.Or(of, strings.TrimPrefix(missedPeak(f), ", "))
+	if c := r.Confirmation; r.Refuted() { // the figures of the given traffic would flatter the fleet
+		o.tiles = []tile{attainmentTile(cmp.Or(c.Lowest, c.Attainment), false), costTile(orNaN(f.USDPerHour), math.NaN(), f.GPUs)}
+		o.tiles[0].remark = "on the traffic repeated for " + repeatedFor(c)
+	}
 	if today := r.Baseline; today != nil {
 		t := costTile(orNaN(today.USDPerHour), math.NaN(), today.GPUs)
-		t.name, t.remark = strings.TrimPrefix(t.name+" today", "cost "), attained(today.Attainment)+" within the target"
+		t.name, t.remark = strings.TrimPrefix(t.name+" today", "cost "), deciding(today, &r.Target)+" within the target"
+		if today.LogDiffers() {
+			t.remark = verdict(today, &r.Target)
+		}
 		o.tiles = append(o.tiles, t)
 	}
 	return o
@@ -68,7 +77,7 @@ func recommendedAnswer(r *study.Recommendation) answer {
 		}
 	}
 	if r.Baseline != nil {
-		headline, reason := savingAnswer(f, r.Baseline)
+		headline, reason := savingAnswer(f, r.Baseline, &r.Target)
 		a.headline = headline
 		a.reasons = []string{reason}
 	}
@@ -80,18 +89,9 @@ func recommendedAnswer(r *study.Recommendation) answer {
 		}
 	}
 	say("The fleet needs ", describeNeeds(f))
-	say("The target is ", describeTarget(&r.Target))
+	say("The target is ", describeTarget(&r.Target, shownLoad(r)))
 	if c := r.Confirmation; c != nil {
-		say("On the traffic repeated for "+repeatedFor(c)+", the fleet attains ", attained(c.Attainment))
-		if !c.Holds {
-			a.headline = "Target met, but only because the traffic ends"
-			a.style = bad
-		}
-	}
-	if text := shortLoad(r); text != "" {
-		a.headline = "Target met, but the load was not reached"
-		a.style = bad
-		say("Load: ", text)
+		say("On the traffic repeated for "+repeatedFor(c)+", the fleet attains ", attained(cmp.Or(c.Lowest, c.Attainment)))
 	}
 	say("Margin: ", margin(r))
 	say("This layout needs ", sensitivity(r))
@@ -119,7 +119,7 @@ func sweepOpening(s *study.Sweep, records []study.Record) *opening {
 		o.lead = human.Plural(len(records), "trial") + " of " + requests(records[0].Number("num_requests")) + " each."
 	}
 	if s.Target.SLA != nil && !variesBounds(s) {
-		o.lead += " The target is " + describeTarget(&s.Target) + "."
+		o.lead += " The target is " + describeTarget(&s.Target, s.Load) + "."
 	}
 	if len(meeting) == 0 {
 		o.answer = answer{headline: "No trial meets the target", style: bad}

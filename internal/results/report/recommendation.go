@@ -48,11 +48,24 @@ func Brief(f *study.Fleet) string {
 	return fmt.Sprintf("%s; %s/h", f.System, dollars(*f.USDPerHour))
 }
 
-func describeTarget(t *study.Target) string {
-	if t.SLA == nil {
-		return "no latency targets: a trial passes if it serves every call and is not saturated"
+// requestWord is "request", or "call" under a load whose tasks have several. The load may be nil.
+func requestWord(l *metrics.Load) string {
+	if l != nil && !l.SingleCalls {
+		return "call"
 	}
-	text := fmt.Sprintf("%.6g %% of the %s within %v", 100*t.Attain, judgedBy(t.SLA, "calls"), t.SLA)
+	return "request"
+}
+
+// shownLoad returns the load of the best or the closest fleet, or nil.
+func shownLoad(r *study.Recommendation) *metrics.Load {
+	return cmp.Or(r.Best, r.Closest, &study.Fleet{}).Load
+}
+
+func describeTarget(t *study.Target, l *metrics.Load) string {
+	if t.SLA == nil {
+		return "no latency targets: a trial passes if it serves every request and is not saturated"
+	}
+	text := fmt.Sprintf("%.6g %% of the %s within %v", 100*t.Attain, judgedBy(t.SLA, requestWord(l)+"s"), t.SLA)
 	if t.SLA.OwnTargets() != nil {
 		text += ", in each class"
 	}
@@ -87,11 +100,25 @@ func plainSettings(f *study.Fleet) string {
 	return strings.Join(parts, ", ")
 }
 
-func describeAttainment(f *study.Fleet) string {
-	text := attained(f.Attainment)
-	if w := f.WorstWindow; w != nil && w.LengthMs > 0 {
-		text += fmt.Sprintf("; worst %s: %s", human.Duration(w.LengthMs), attained(&w.Attainment))
+// deciding formats the attainment that the target is held against, and says so if that is not the mean.
+func deciding(f *study.Fleet, t *study.Target) string {
+	share, of := f.Deciding(t)
+	if of == "" {
+		return attained(share)
 	}
+	return attained(share) + " (" + of + ")"
+}
+
+// missedPeak continues an attainment with the quarter of an hour that is far worse, or is "".
+func missedPeak(f *study.Fleet) string {
+	if f.MissedPeak == nil {
+		return ""
+	}
+	return fmt.Sprintf(", but %s in the quarter of an hour from %s", attained(&f.MissedPeak.Attainment), human.Clock(f.MissedPeak.StartMs))
+}
+
+func describeAttainment(f *study.Fleet, t *study.Target) string {
+	text := deciding(f, t) + missedPeak(f)
 	if f.LongPrompts != nil {
 		text += "; longest 5 % of prompts: " + attained(f.LongPrompts)
 	}
@@ -102,7 +129,7 @@ func describeMisses(f *study.Fleet) string {
 	var parts []string
 	for i, n := range []int64{f.Misses.TTFT, f.Misses.TPOT, f.Misses.E2E, f.Misses.NotCompleted} {
 		if n > 0 {
-			parts = append(parts, human.Count(float64(n))+plural(float64(n), " call")+" "+[...]string{"missed TTFT", "missed TPOT", "missed E2E", "did not complete"}[i])
+			parts = append(parts, human.Count(float64(n))+plural(float64(n), " "+requestWord(f.Load))+" "+[...]string{"missed TTFT", "missed TPOT", "missed E2E", "did not complete"}[i])
 		}
 	}
 	if n := f.Misses.Tasks; n > 0 {
@@ -115,14 +142,17 @@ func describeMisses(f *study.Fleet) string {
 }
 
 // verdict says how a fleet did beside the best one.
-func verdict(f *study.Fleet) string {
+func verdict(f *study.Fleet, t *study.Target) string {
+	text := deciding(f, t) + missedPeak(f)
 	switch {
+	case f.LogDiffers():
+		return fmt.Sprintf("%s in the simulation, but %s in your log", attained(&f.Logged.Attainment.Simulated), attained(&f.Logged.Attainment.Measured))
 	case f.Meets:
-		return attained(f.Attainment)
+		return text
 	case f.Saturated:
-		return attained(f.Attainment) + " with a growing queue"
+		return text + " with a growing queue"
 	}
-	return attained(f.Attainment) + ", which misses the target"
+	return text + ", which misses the target"
 }
 
 // RecommendationTables returns the answer, what else was found, and the findings. dir is the folder with
@@ -131,7 +161,11 @@ func RecommendationTables(r *study.Recommendation, dir string) []Table {
 	if onlyFrontier(r) {
 		return slices.DeleteFunc(frontierAnswer(r), Table.isEmpty)
 	}
-	var others Table
+	answer, compared := answerTable(r), comparisonTable(r)
+	others := &answer
+	if !compared.isEmpty() {
+		others = &Table{}
+	}
 	others.addSavings(r)
 	if r.Best != nil {
 		others.addText("buckets", bucketsPay(r.Alternatives))
@@ -139,16 +173,22 @@ func RecommendationTables(r *study.Recommendation, dir string) []Table {
 	}
 	others.addEdit(r.Deployment)
 	others.addSearch(r)
-	others.addText("trace", r.Trace)
-	tables := []Table{answerTable(r), comparisonTable(r), others}
+	if !isVoid(r) {
+		others.addText("trace", r.Trace)
+	}
+	others.addText("not written", listOf(r.NotWritten))
+	tables := []Table{answer}
+	if !compared.isEmpty() {
+		tables = append(tables, compared, *others)
+	}
 	if len(r.Frontier) > 0 {
 		tables = append(tables, frontierTables(r.Frontier)...)
 	}
 	tables = append(tables, Table{Findings: withoutOverload(r)})
-	if r.Best != nil && dir != "" && !isRefuted(r) {
+	if r.Best != nil && dir != "" {
 		traffic := "the trace"
 		if l := r.Best.Load; l != nil && l.Assumed != nil {
-			traffic = `calls from "reprise trace generate"`
+			traffic = `requests from "reprise trace generate"`
 		}
 		tables = append(tables, Table{Note: "Before you buy, " + startOne(r, dir) + ", replay " + traffic + `, and fit the model.`})
 	}
@@ -169,62 +209,75 @@ func withoutOverload(r *study.Recommendation) metrics.Findings {
 	return slices.DeleteFunc(slices.Clone(r.Findings), func(f metrics.Finding) bool { return f.Code == "overload" })
 }
 
+// isVoid reports whether a finding has taken the place of the answer.
+func isVoid(r *study.Recommendation) bool { return r.Findings.Of(metrics.Void) != nil }
+
 // answerTable describes the best fleet, or else the closest.
-func answerTable(r *study.Recommendation) Table {
-	t, best := Table{Title: "No fleet meets the target."}, r.Best
-	if best != nil {
+func answerTable(r *study.Recommendation) (t Table) {
+	best := r.Best
+	switch {
+	case best != nil:
 		t.Title = headline(best)
-		if isRefuted(r) {
-			t.Title = "No fleet holds when the traffic goes on."
-			_, price := priceOf(best)
-			t.addText("passes once", sketch(best)+" ("+price+")")
-		}
 		t.addText("most traffic", mostTraffic(r))
-		t.addPools(best)
-		if best.Load != nil {
-			t.addText("load", describeLoad(r))
-		}
-		t.addText("cost", tokenCost(best))
-		t.addText("", steadyCost(r))
-		t.addText("settings", describeSettings(best))
+		t.addSetup(best)
 		t.addText("router", r.Router)
+	case r.Closest != nil:
+		t.addClosest(r)
 	}
-	t.addText("target", describeTarget(&r.Target))
-	if f := r.Closest; f != nil {
-		t.addClosest(f)
+	if best == nil && !isVoid(r) {
+		t.Title = "No fleet meets the target."
 	}
-	if best != nil {
-		t.addAttainment(r)
+	t.addText("load", describeLoad(r))
+	t.addText("target", describeTarget(&r.Target, shownLoad(r)))
+	t.addAttainment(r)
+	t.addText("today", describeToday(r))
+	if best == nil {
+		return t
 	}
-	if f := r.Baseline; f != nil {
-		t.addText("today", costOf(f)+"; attainment "+verdict(f))
-	}
+	t.addText("cost", tokenCost(r))
+	t.addText("to buy", describePurchase(r))
+	t.addText("margin", cmp.Or(headroom(r), margin(r)))
+	t.addText("if slower", ifSlower(r))
 	if f := r.BestMeasured; f != nil && !slices.ContainsFunc(r.Comparisons, func(c study.Comparison) bool { return c.Fleet != nil && c.Fleet.Digest == f.Digest }) {
 		t.addText("best measured", Brief(f))
-	}
-	if best != nil {
-		t.addText("margin", cmp.Or(headroom(r), margin(r)))
-		t.addText("model error", modelError(r))
-		t.addText("to buy", describePurchase(r.ToBuy, best))
 	}
 	return t
 }
 
-// addClosest describes the fleet that missed the target least.
-func (t *Table) addClosest(f *study.Fleet) {
-	if gpus := gpuTypes(f); gpus == "" {
+// addClosest describes the fleet that missed the target least. A void makes its settings pointless.
+func (t *Table) addClosest(r *study.Recommendation) {
+	f := r.Closest
+	gpus := gpuTypes(f)
+	if gpus == "" {
 		t.addText("closest", strings.TrimSuffix(Brief(f)+"; "+plainSettings(f), "; "))
 		t.addText("needs", describeNeeds(f))
-	} else {
-		if f.USDPerHour != nil {
-			gpus += " for " + dollars(*f.USDPerHour) + " an hour"
-		}
-		t.addText("closest", gpus)
-		t.addPools(f)
-		t.addText("settings", describeSettings(f))
+		return
 	}
-	t.addText("attainment", describeAttainment(f))
-	t.addText("misses", describeMisses(f))
+	t.addText("closest", gpus+forAnHour(f))
+	if !isVoid(r) {
+		t.addSetup(f)
+	}
+}
+
+// forAnHour continues a sentence with the price of a fleet, or is "".
+func forAnHour(f *study.Fleet) string {
+	if f.USDPerHour == nil {
+		return ""
+	}
+	return " for " + dollars(*f.USDPerHour) + " an hour"
+}
+
+// describeToday says what today's fleet costs and attains, or is "".
+func describeToday(r *study.Recommendation) string {
+	f := r.Baseline
+	if f == nil {
+		return ""
+	}
+	verb := " attain "
+	if f.GPUs == 1 {
+		verb = " attains "
+	}
+	return gpusOf(f) + forAnHour(f) + verb + verdict(f, &r.Target)
 }
 
 // mostTraffic names the load that a search for the highest one has found, or is "".
@@ -248,7 +301,9 @@ func loadFellShort(r *study.Recommendation) bool {
 	return r.Findings.Has("load_not_reached") || r.Findings.Has("not_steady") || r.Findings.Has("concurrency_cap")
 }
 
-func tokenCost(f *study.Fleet) string {
+// tokenCost gives the prices of a million tokens on the best fleet, or is "".
+func tokenCost(r *study.Recommendation) string {
+	f := r.Best
 	if f.USDPerHour == nil || f.USDPerMillion == nil {
 		return ""
 	}
@@ -259,39 +314,41 @@ func tokenCost(f *study.Fleet) string {
 	if f.USDPerMillionTokens != nil {
 		text += ", " + dollars(*f.USDPerMillionTokens) + " per million of all tokens"
 	}
+	if c := r.Confirmation; c != nil && orNaN(c.USDPerMillion) == *f.USDPerMillion {
+		text += ", while the traffic goes on"
+	}
 	return text
 }
 
-// steadyPrice returns what a million output tokens cost on the best fleet while the traffic goes on. It is
-// nil unless that is clearly less than on the given traffic, whose last calls leave the fleet idle.
-func steadyPrice(r *study.Recommendation) *float64 {
-	const clearly = 0.97
-	if c := r.Confirmation; c != nil && orNaN(c.USDPerMillion) < clearly*orNaN(r.Best.USDPerMillion) {
-		return c.USDPerMillion
+// onRepetition says how a refuted fleet did on the traffic repeated.
+func onRepetition(c *study.Confirmation) string {
+	text := attained(cmp.Or(c.Lowest, c.Attainment)) + " on the traffic repeated for " + repeatedFor(c)
+	if c.Saturated {
+		text += ", with a growing queue"
 	}
-	return nil
+	return text
 }
 
-// steadyCost continues [tokenCost], or is "".
-func steadyCost(r *study.Recommendation) string {
-	output := steadyPrice(r)
-	if output == nil {
-		return ""
-	}
-	return fmt.Sprintf("%s and %s without the idle time at the end of the trace", dollars(*output), dollars(orNaN(r.Confirmation.USDPerMillionTokens)))
-}
-
-// addAttainment says how the best fleet did on the given traffic and on its repetition.
+// addAttainment says how the best or the closest fleet did on the given traffic and on its repetition.
 func (t *Table) addAttainment(r *study.Recommendation) {
-	text, c := attained(r.Best.Attainment), r.Confirmation
-	if w := r.Best.WorstWindow; w != nil && r.Target.WindowMs != nil {
-		text += fmt.Sprintf("; worst %s: %s", human.Duration(w.LengthMs), attained(&w.Attainment))
+	c := r.Confirmation
+	switch {
+	case r.Refuted():
+		t.addText("attainment", onRepetition(c))
+		return
+	case r.Closest != nil && isVoid(r):
+		t.addText("attainment", attained(r.Closest.Attainment)+", but not under the load that was asked for")
+		return
+	case r.Closest != nil:
+		t.addText("attainment", describeAttainment(r.Closest, &r.Target))
+		t.addText("misses", describeMisses(r.Closest))
+		return
+	case r.Best == nil:
+		return
 	}
+	text := deciding(r.Best, &r.Target) + missedPeak(r.Best)
 	if c != nil {
-		text += fmt.Sprintf("; repeated for %s: %s", repeatedFor(c), attained(c.Attainment))
-		if !c.Holds {
-			text += ", which does not hold"
-		}
+		text += fmt.Sprintf("; on the traffic repeated for %s, %s", repeatedFor(c), attained(cmp.Or(c.Lowest, c.Attainment)))
 	}
 	t.addText("attainment", text)
 	if c != nil && c.Replaced != nil {
@@ -309,30 +366,24 @@ func repeatedFor(c *study.Confirmation) string {
 	if minutes := c.SpanMs / 60e3; minutes >= 10 && minutes < 120 {
 		return human.Unit(human.Count(minutes), "min")
 	}
+	if seconds := c.SpanMs / 1e3; seconds >= 10 && seconds < 600 {
+		return human.Unit(human.Count(seconds), "s")
+	}
 	return human.Duration(c.SpanMs)
 }
 
-// describeLoad says for which load the best fleet was sized.
+// describeLoad says for which load the best or the closest fleet was sized, or is "".
 func describeLoad(r *study.Recommendation) string {
-	l := r.Best.Load
-	if text := shortLoad(r); text != "" || l.Reached {
-		return cmp.Or(text, l.String())
-	}
-	return cmp.Or(l.String(), "the trace's own, which is not steady") + ", so the fleet was sized on its repetition"
-}
-
-// shortLoad warns of a best fleet that was sized on a load that no run reached. It is "" for any other.
-func shortLoad(r *study.Recommendation) string {
-	f, c := r.Best, r.Confirmation
-	if f.Load == nil || f.Load.Reached || c != nil && c.LoadReached {
+	f := cmp.Or(r.Best, r.Closest)
+	if f == nil || f.Load == nil {
 		return ""
 	}
-	return cmp.Or(f.Load.String(), "the trace's own, which is not steady") + ", so this fleet may be far too small"
+	sizedOnRepetition := r.Confirmation != nil && r.Confirmation.LoadReached && !f.Load.Reached
+	if sizedOnRepetition {
+		return cmp.Or(f.Load.String(), "the trace's own, which is not steady") + ", so the fleet was sized on its repetition"
+	}
+	return f.Load.String()
 }
-
-// margin says how near the best fleet is to failing. It is "" for the most traffic, which has none.
-// isRefuted reports whether the best fleet has stayed although it fails on the traffic repeated.
-func isRefuted(r *study.Recommendation) bool { return r.Confirmation != nil && !r.Confirmation.Holds }
 
 // addEdit lists the changes to the user's deployment, which may be nil.
 func (t *Table) addEdit(e *study.Edit) {

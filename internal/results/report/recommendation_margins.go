@@ -4,20 +4,23 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// modelError is a short form of [sensitivity].
-func modelError(r *study.Recommendation) string {
+// ifSlower says what the best fleet's layout needs if real servers are slower than predicted, or is "".
+func ifSlower(r *study.Recommendation) string {
 	s := &r.Sensitivity
-	if s.Faster == nil || s.Slower == nil {
-		return sensitivity(r)
+	if s.Slower == nil && s.Faster == nil {
+		return ""
 	}
-	if s.Faster.GPUs == s.Slower.GPUs {
-		return fmt.Sprintf("%s even if real GPUs differ by a factor of %.4g", gpusOf(s.Slower), s.Factor)
+	condition := fmt.Sprintf(" if real servers are %s slower than predicted", wholePercent(s.Factor-1))
+	switch {
+	case s.Slower == nil: // more instances do not shorten a pass
+		return "this layout fails at every size that was tried" + condition
+	case s.Slower.GPUs == r.Best.GPUs:
+		return "still " + gpusOf(s.Slower) + condition
 	}
-	return fmt.Sprintf("%s to %s if real GPUs differ by a factor of %.4g", human.Short(s.Faster.GPUs), gpusOf(s.Slower), s.Factor)
+	return gpusOf(s.Slower) + condition
 }
 
 // sensitivity says which size the best fleet needs if the latency model errs.
@@ -38,13 +41,11 @@ func sensitivity(r *study.Recommendation) string {
 	return fmt.Sprintf("%s if real GPUs are %.4g times slower than predicted, %s if that much faster", size(s.Slower), s.Factor, size(s.Faster))
 }
 
+// margin says how near the best fleet is to failing. It is "" for the most traffic, which has none.
 func margin(r *study.Recommendation) string {
-	if isRefuted(r) {
-		return ""
-	}
 	var parts []string
 	if f := r.OneFewer; f != nil && r.MaxLoad == nil {
-		text := "one instance fewer attains " + attained(f.Attainment)
+		text := "one instance fewer attains " + deciding(f, &r.Target)
 		if f.Saturated {
 			text += " with a growing queue"
 		}
@@ -60,8 +61,6 @@ func margin(r *study.Recommendation) string {
 func headroom(r *study.Recommendation) string {
 	allMeet := len(r.Loads) > 0 && r.Loads[len(r.Loads)-1].Meets
 	switch h := r.Headroom; {
-	case isRefuted(r):
-		return ""
 	case r.MaxLoad != nil:
 		return ""
 	case h == nil && loadFellShort(r):

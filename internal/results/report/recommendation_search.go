@@ -6,39 +6,55 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
-// describeSearch says whether the answer is proven.
+// describeSearch says how far the search reaches.
 func describeSearch(r *study.Recommendation) string {
 	s := &r.Search
-	effort := fmt.Sprintf("%s of %s", human.Plural(s.Trials, "trial"), human.Plural(s.Shapes, "shape"))
+	combinations := human.Plural(s.Shapes, "combination") + " of settings"
+	effort := human.Plural(s.Trials, "trial") + " of " + combinations
 	switch c := r.Confirmation; {
 	case s.Shapes == 0:
-		return "no shape can run; name other GPUs, or other layouts with --also"
+		return "no combination of settings can run; name other GPUs, or other layouts with --also"
 	case s.Proven && r.Best == nil:
-		return fmt.Sprintf("proven: no fleet of up to %s passes", human.Plural(s.MaxGPUs, "GPU"))
-	case s.Proven && r.Best.Load != nil && r.Best.Load.Assumed != nil:
-		return "proven: nothing is cheaper on this traffic"
+		return fmt.Sprintf("no fleet of up to %s passes, among %s", human.Plural(s.MaxGPUs, "GPU"), combinations)
 	case s.Proven:
-		return "proven: nothing is cheaper on this trace"
+		return "no cheaper fleet among " + combinations
 	case r.Best == nil:
 		return fmt.Sprintf("none found up to %s in %s; a higher --max-trials tries all", human.Plural(s.MaxGPUs, "GPU"), effort)
 	case c != nil && c.Replaced != nil:
 		return "the cheapest found that holds"
 	}
-	return "the cheapest found in " + effort + "; a higher --max-trials asks for the proof"
+	return "the cheapest found in " + effort + "; a higher --max-trials tries every cheaper fleet"
 }
 
-// addSearch says what was searched, and why shapes were excluded if no fleet passes.
+// leftOut names what the search did not try, and what may therefore be cheaper.
+func leftOut(r *study.Recommendation) string {
+	names := []string{"other token budgets"}
+	ofVLLM, _ := tunable.TokenBudget("vllm")
+	ofSGLang, _ := tunable.TokenBudget("sglang")
+	for _, axis := range r.Search.NotSearched {
+		if axis != ofVLLM && axis != ofSGLang {
+			names = append(names, study.ShortAxis(axis))
+		}
+	}
+	text := strings.Join(names, ", ") + ", which --also adds"
+	if len(comparedGPUs(r)) > 1 {
+		text += "; pools on different GPU types"
+	}
+	return text
+}
+
+// addSearch says what was searched, and why shapes were excluded if no fleet passes. It adds nothing to a void.
 func (t *Table) addSearch(r *study.Recommendation) {
+	if isVoid(r) {
+		return
+	}
 	s := &r.Search
 	t.addText("search", describeSearch(r))
-	var names []string
-	for _, axis := range s.NotSearched {
-		names = append(names, study.ShortAxis(axis))
-	}
-	if names != nil {
-		t.addText("not searched", strings.Join(names, ", ")+"; --also adds an axis and keeps these")
+	if s.Shapes > 0 {
+		t.addText("left out", leftOut(r))
 	}
 	if r.Best == nil {
 		t.addExclusions(s)

@@ -25,6 +25,7 @@ func fleetOf(t *testing.T, settings string, pools ...string) *study.Fleet {
 // screenAndPage returns the text of an answer on one line, and its HTML.
 func screenAndPage(t *testing.T, r *study.Recommendation) (screen, page string) {
 	var text, html strings.Builder
+	r.ApplyVerdict()
 	s := ofRecommendation(r, nil)
 	check(t, WriteText(&text, s.Tables(), false))
 	check(t, s.WriteHTML(&html))
@@ -74,8 +75,9 @@ func TestTheClosestFleetHasItsRepairsAndGetsNoMoreInstances(t *testing.T) {
 func TestAFleetThatDoesNotHoldNeitherServesNorHasAMargin(t *testing.T) {
 	r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), Headroom: new(1.1), Confirmation: &study.Confirmation{SpanMs: 1e5, Attainment: new(0.75)},
 		CheaperIf: []study.Saving{{Levers: []string{"fp8"}, Fleet: fleetOf(t, `{}`, "")}}}
+	r.Findings.Add("not_confirmed", "No fleet holds.")
 	screen, page := screenAndPage(t, r)
-	wantAll(t, screen, "No fleet holds", "passes once", "possible if")
+	wantAll(t, screen, "No fleet holds. [not_confirmed] closest", "75.0 % on the traffic repeated for 100 s", "possible if")
 	wantNone(t, screen+page, "can grow", "cheaper if")
 }
 

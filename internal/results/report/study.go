@@ -49,6 +49,7 @@ func OpenStudy(path string) (*Study, error) {
 	if recommends {
 		var r study.Recommendation
 		err = study.Read(filepath.Join(dir, study.RecommendationFile), study.RecommendationSchema, &r)
+		r.ApplyVerdict()
 		return ofRecommendation(&r, records), err
 	}
 	var s study.Sweep

@@ -21,7 +21,7 @@ func SweepTables(s *study.Sweep, records []study.Record) []Table {
 	if variesBounds(s) {
 		head.addText("target", fmt.Sprintf("%.6g %% of the calls within the bounds of their trial", 100*s.Target.Attain))
 	} else {
-		head.addText("target", describeTarget(&s.Target))
+		head.addText("target", describeTarget(&s.Target, s.Load))
 	}
 	tables := []Table{head, trialTable(s.Axes, trialColumns(s.Target.Percentile()), records), notRun(s.Axes, records), kneeTable(s), {Findings: s.Findings}}
 	t := sweepTradeoff(s.Axes, records)

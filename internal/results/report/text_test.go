@@ -58,7 +58,7 @@ func TestATableIsNarrowedOnlyAsFarAsNeeded(t *testing.T) {
 	}
 }
 
-func TestEveryFormatShowsFindingsBeforeTheFigures(t *testing.T) {
+func TestEveryFormatShowsACautionOnceAndAPageBeforeTheFigures(t *testing.T) {
 	dir := simulate(t, "run", "mooncake.yaml", "limits.requests=5")
 	rep := reportOf(t, dir, simulate(t, "other", "mooncake.yaml", "limits.requests=5"))
 	for i, list := range []string{`{"code":"shared","text":"Both."},{"code":"own","text":"One <img>."}`, `{"code":"shared","text":"Both."}`} {
@@ -68,6 +68,9 @@ func TestEveryFormatShowsFindingsBeforeTheFigures(t *testing.T) {
 	check(t, cmp.Or(WriteText(&text, rep.Tables(), false), WriteMarkdown(&md, rep.Tables()), rep.WriteHTML(&page)))
 	for format, own := range map[*bytes.Buffer]string{&text: "run: One <img>. [own]", &md: "run: One &lt;img>.", &page: "run: One &lt;img&gt;."} {
 		top, _, _ := strings.Cut(format.String(), "output throughput")
+		if format == &text { // a terminal shows its last lines
+			_, top, _ = strings.Cut(format.String(), "output throughput")
+		}
 		if !strings.Contains(top, own) || !strings.Contains(top, "all runs: Both.") || strings.Count(format.String(), "Both.") != 1 {
 			t.Errorf("want each finding once, with its runs:\n%s", top)
 		}

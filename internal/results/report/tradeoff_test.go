@@ -78,9 +78,9 @@ func TestBarsPutTheAnswerBetweenWhatFailsAndWhatCostsMore(t *testing.T) {
 	for want, today := range map[string]*study.Fleet{
 		"Saves $30.00 an hour (60 %) against today's fleet":                    r.Baseline,
 		"Today's fleet misses the target; meeting it takes $5.00 an hour more": fleet("", 15, false),
-		"No saving: nothing cheaper than today's fleet was found":              fleet("", 20, true),
+		"No saving: the search found no cheaper fleet than today's":            fleet("", 20, true),
 	} {
-		if got, _ := savingAnswer(r.Best, today); got != want {
+		if got, _ := savingAnswer(r.Best, today, &study.Target{}); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

@@ -76,11 +76,15 @@ func (r *Run) configuredPool(name, section string) metrics.Deployment {
 	if known, err := hardware.Find(gpu); err == nil {
 		gpu = known.Name
 	}
+	calibratedAs := ""
+	if setting("latency.model").Str == "roofline" && setting("latency.calibration").Str != "off" {
+		calibratedAs = cmp.Or(setting("latency.engine").Str, setting("engine.backend").Str)
+	}
 	return metrics.Deployment{
 		Name: name, Instances: max(1, int(r.Setting(section+".num_instances").Int())), Model: nameOf(setting("latency.model_name").Str), GPU: gpu,
 		TensorParallel: l.TP, DataParallel: l.DP, PipelineParallel: l.PP, ExpertParallel: l.ExpertEP, Layout: l.String(),
 		Rules: setting("engine.rules").Str, Blocks: size("engine.num_gpu_blocks"), BlockSize: size("engine.block_size") * l.DCP,
-		Router: setting(tunable.Router).Str,
+		Router: setting(tunable.Router).Str, CalibratedAs: calibratedAs,
 	}
 }
 

@@ -27,6 +27,10 @@ type FrontierPoint struct {
 	USDPerMillion *float64 `json:"usd_per_million_output_tokens"`
 	MeanTTFTMs    *float64 `json:"mean_ttft_ms"`
 	Digest        string   `json:"digest"`
+
+	// The price of an output token includes so many prompt tokens, of which a share came from the cache.
+	InputPerOutput *float64 `json:"input_tokens_per_output_token"`
+	CachedShare    *float64 `json:"cached_share"`
 }
 
 // The columns of results.csv by which systems compare across loads.

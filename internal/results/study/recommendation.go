@@ -22,8 +22,10 @@ type Recommendation struct {
 	Router string `json:"router,omitempty"` // the real one that launch.sh starts before Best
 	// NoCommand reports that launch.sh has no command for the engine of Best.
 	NoCommand bool `json:"-"`
+	// NotWritten names the files that were asked for, and that the verdict withholds.
+	NotWritten []string `json:"-"`
 
-	Confirmation *Confirmation `json:"confirmation"` // nil without Best, and under a load that repeats itself
+	Confirmation *Confirmation `json:"confirmation"` // nil without a winner, and under a load that repeats itself
 	Comparisons  []Comparison  `json:"comparisons"`
 	CheaperIf    []Saving      `json:"cheaper_if"` // the cheapest first
 	// MaxLoad is the highest scale, or the most users, that --max-gpus serve. It is nil unless that was
@@ -112,9 +114,12 @@ type Confirmation struct {
 	Holds      bool     `json:"holds"`
 	SpanMs     float64  `json:"span_ms"`
 	Attainment *float64 `json:"attainment"`
+	Lowest     *float64 `json:"lowest_attainment"` // of the classes and the windows that the target names
+	Saturated  bool     `json:"saturated"`
 	// LoadReached reports that the fleet holds, and that the copies have built up their load.
 	LoadReached bool `json:"load_reached"`
-	// These are the prices while the traffic goes on. Those of a [Fleet] include the time in which its last calls end.
+	// These are the prices while the traffic goes on. Those of a [Fleet] include the time in which
+	// its last calls end, but the best fleet takes these if they are clearly lower.
 	USDPerMillion       *float64 `json:"usd_per_million_output_tokens"`
 	USDPerMillionTokens *float64 `json:"usd_per_million_tokens"`
 	// Replaced is the fleet that won on the given traffic, but did not hold. Its figures are of that traffic.

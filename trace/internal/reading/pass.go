@@ -90,12 +90,13 @@ func (p *Pass) describe(h *trace.Header, r *trace.Report) error {
 	if h.Depth != trace.Blocks {
 		h.BlockSize, h.IDs, h.IDsCover = 0, "", ""
 	}
+	callsPerRow := 1 + p.extraRows/max(1, r.Rows) // a note on a row concerns all its entries
 	r.Rows += p.extraRows
 	for _, reason := range slices.Sorted(maps.Keys(p.leftOut)) {
 		r.LeftOut = append(r.LeftOut, trace.LeftOut{Reason: reason, Rows: p.leftOut[reason]})
 	}
 	for _, what := range slices.Sorted(maps.Keys(p.notes)) {
-		r.Notes = append(r.Notes, fmt.Sprintf("%s: %d", what, p.notes[what]))
+		r.NoteOnRows(p.notes[what]*callsPerRow, fmt.Sprintf("%s: %d", what, p.notes[what]))
 	}
 	r.Notes = append(r.Notes, p.unread.Notes(h.Format, SplitByModel)...)
 	return nil

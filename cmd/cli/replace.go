@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/latency/fit"
+)
+
+// The rule for replacing files is the same in every command. Unasked, a command replaces only an earlier
+// output of its own kind. --overwrite lets it replace other files, but never one that the command reads.
+// Only a trace and a deployment's single file may be edited in place.
+
+// checkNoInput refuses the value of an output flag if it is a file that the command reads.
+func checkNoInput(cmd *cobra.Command, flag, path string) error {
+	out, err := os.Stat(path)
+	if err != nil || !out.Mode().IsRegular() {
+		return nil
+	}
+	isOutput := func(other string) bool {
+		info, err := os.Stat(other)
+		return err == nil && os.SameFile(info, out)
+	}
+	if slices.ContainsFunc(append(namedInputs(cmd, flag), input.Seen()...), isOutput) {
+		return fmt.Errorf("--%s: %s: is an input of this command: want another file", flag, path)
+	}
+	return nil
+}
+
+// namedInputs returns the words of a command line that may name files, apart from the values of one flag.
+func namedInputs(cmd *cobra.Command, except string) []string {
+	words := slices.Clone(cmd.Flags().Args())
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		list, isList := f.Value.(pflag.SliceValue)
+		switch {
+		case f.Name == except:
+		case isList:
+			words = append(words, list.GetSlice()...)
+		default:
+			words = append(words, f.Value.String())
+		}
+	})
+	for _, word := range words {
+		if _, value, isAssignment := strings.Cut(word, "="); isAssignment {
+			words = append(words, value)
+		}
+	}
+	return words
+}
+
+// checkOutputs applies [checkNoInput] to the flags that name a file to write.
+func checkOutputs(cmd *cobra.Command) error {
+	for _, name := range []string{"out", "html", "svg", "timeline", "profile", "cache-curve"} {
+		flag := cmd.Flags().Lookup(name)
+		editsTrace := name == "out" && cmd.HasParent() && cmd.Parent().Name() == "trace"
+		if flag == nil || editsTrace {
+			continue
+		}
+		if err := checkNoInput(cmd, name, flag.Value.String()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkFitOutput refuses an existing file that is not a model from an earlier fit.
+func checkFitOutput(path string) error {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
+		return nil
+	}
+	text, err := os.ReadFile(path)
+	if err == nil {
+		_, err = fit.ReadCard(path, text)
+	}
+	if err != nil {
+		return fmt.Errorf("--out: %s: exists, and is not from reprise fit: want another name", path)
+	}
+	return nil
+}

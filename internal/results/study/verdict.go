@@ -1,0 +1,84 @@
+package study
+
+import (
+	"cmp"
+
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// ApplyVerdict weighs the findings of a recommendation, and makes the best fleet the closest one if a
+// void says that it is no answer. Such a fleet gets no margin, purchase or edit.
+//
+// A search calls it once its winner is confirmed, and a reader calls it on a stored result, which an
+// older version may have written. A second call changes nothing.
+func (r *Recommendation) ApplyVerdict() {
+	var weighed metrics.Findings
+	for _, f := range r.Findings {
+		weighed.Join(f.AtMost(r.heaviest(f.Code)))
+	}
+	r.Findings = weighed
+	if r.Best == nil {
+		return
+	}
+	if r.Findings.Of(metrics.Void) == nil {
+		r.useSteadyPrices()
+		return
+	}
+	closest := *r.Best
+	closest.Meets = false
+	void := Recommendation{
+		Schema: r.Schema, Version: r.Version, Target: r.Target, Trace: r.Trace,
+		Closest: &closest, Baseline: r.Baseline, Confirmation: r.Confirmation,
+		Comparisons: []Comparison{}, CheaperIf: []Saving{}, Loads: []Load{}, Alternatives: []Alternative{},
+		Sensitivity: Sensitivity{Factor: r.Sensitivity.Factor}, Frontier: r.Frontier, Search: r.Search, Findings: r.Findings,
+	}
+	void.Search.Proven = false
+	if r.Refuted() && r.CheaperIf != nil { // a lever can make a fleet hold, but cannot build up a load
+		void.CheaperIf = r.CheaperIf
+	}
+	*r = void
+}
+
+// Refuted reports whether the winner has failed on the traffic repeated, and no other fleet holds.
+func (r *Recommendation) Refuted() bool { return r.Confirmation != nil && !r.Confirmation.Holds }
+
+// heaviest returns the most that a finding can weigh in this recommendation.
+func (r *Recommendation) heaviest(code string) metrics.Weight {
+	isAboutLoad := code == "load_not_reached" || code == "not_steady"
+	switch {
+	case code == "would_not_start" && r.Baseline != nil: // the search itself tries no such fleet
+		return metrics.Caution
+	case !isAboutLoad || r.Best == nil:
+		return metrics.Void
+	case r.Best.Load == nil || r.Best.Load.Reached: // so it concerns a higher load, such as the margin's
+		return metrics.Caution
+	case r.Confirmation != nil && r.Confirmation.LoadReached:
+		return metrics.Note
+	}
+	return metrics.Void
+}
+
+// useSteadyPrices gives the best fleet the prices of a token while the traffic goes on, if those are
+// clearly lower. On a short trace the fleet is nearly idle while its last calls end.
+func (r *Recommendation) useSteadyPrices() {
+	const clearly = 0.97
+	c := r.Confirmation
+	priced := c != nil && c.USDPerMillion != nil && r.Best.USDPerMillion != nil
+	if priced && *c.USDPerMillion < clearly**r.Best.USDPerMillion {
+		r.Best.USDPerMillion = c.USDPerMillion
+		r.Best.USDPerMillionTokens = c.USDPerMillionTokens
+	}
+}
+
+// AcrossEngines warns if some pools that are shown together have the calibrations of several engines.
+func AcrossEngines(pools []metrics.Deployment) (found metrics.Findings) {
+	first := ""
+	for _, d := range pools {
+		first = cmp.Or(first, d.CalibratedAs)
+		if d.CalibratedAs != "" && d.CalibratedAs != first {
+			found.Add("calibration", "Each engine's times are calibrated on other measurements, which may decide between them: "+
+				"compare their schedulers alone with --set latency.calibration=off, and the real engines with reprise replay --against.")
+		}
+	}
+	return found
+}
