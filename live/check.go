@@ -66,7 +66,7 @@ func (r *Replay) refuse() error {
 	if err != nil {
 		return err
 	}
-	sent := findings{refused: map[string]*force.Refusal{}}
+	sent := findings{refused: map[string]*force.Refusal{}, grammars: r.found.grammars, calls: r.found.calls}
 	for _, id := range r.found.order {
 		if certain(id) {
 			sent.refuse(id, r.found.refused[id])
@@ -112,6 +112,7 @@ func (r *Replay) vocabulary(ctx context.Context, servers []*probe.Capabilities) 
 // findings are the results of checking a trace before anything is sent.
 type findings struct {
 	refused    map[string]*force.Refusal // by invocation
+	grammars   map[string]bool           // those that only their output constraint keeps from being sent
 	order      []string                  // keys of refused, in trace order
 	first      []error
 	unknown    map[string]bool // sampling parameters that Reprise does not know
@@ -132,7 +133,7 @@ type findings struct {
 
 // check validates every call that can be sent within the limits.
 func check(ctx context.Context, t trace.Trace, s *Settings, m force.Mix, l force.Limits) (*findings, error) {
-	f := &findings{refused: map[string]*force.Refusal{}, unknown: map[string]bool{}, models: map[string]bool{}, tools: map[string]bool{},
+	f := &findings{refused: map[string]*force.Refusal{}, grammars: map[string]bool{}, unknown: map[string]bool{}, models: map[string]bool{}, tools: map[string]bool{},
 		largest: -1, firstBlocks: map[token.Key]string{}}
 	err := workload.EachInReach(t, s.Arrival, s.Limits, func(task *trace.Task, reached []bool) error {
 		if err := workload.CheckTask(task, s.Arrival); err != nil {
@@ -197,6 +198,8 @@ func (f *findings) call(m force.Mix, n *trace.Node, l force.Limits) {
 	var r *force.Refusal
 	if errors.As(force.Refuse(m.Of(n), n, l), &r) {
 		f.refuse(n.ID, r)
+		l.IgnoreGrammar = true
+		f.grammars[n.ID] = force.Refuse(m.Of(n), n, l) == nil
 		return
 	}
 	f.calls++
@@ -219,14 +222,26 @@ func otherModelNote(recorded, served string) string {
 
 // err returns the error that refuses the whole trace.
 func (f *findings) err() error {
-	more := ""
+	constrained := slices.DeleteFunc(slices.Clone(f.order), func(id string) bool { return !f.grammars[id] })
+	if len(constrained) == len(f.order) {
+		first := f.refused[constrained[0]]
+		return fmt.Errorf("%s cannot be forced under an output constraint: --ignore-grammar drops it (first: line %d: %s)",
+			calls(len(constrained)), first.Line, first.Detail)
+	}
+	advice, more := "", ""
+	if f.calls > 0 {
+		advice = " (--on-refused reject sends the others)"
+	}
 	if n := len(f.refused) - len(f.first); n > 0 {
 		more = fmt.Sprintf("\n… and %d more", n)
 	}
 	if r, _ := errors.AsType[*force.Refusal](f.first[0]); r.Reason == metrics.OutsideVocabulary {
 		more += "\nthe trace may come from another tokenizer: --tokens length works on any model"
 	}
-	return fmt.Errorf("%s cannot be sent as recorded (--on-refused reject sends the others):\n%w%s", calls(len(f.refused)), errors.Join(f.first...), more)
+	if len(constrained) > 0 {
+		more += fmt.Sprintf("\n--ignore-grammar sends %d of them", len(constrained))
+	}
+	return fmt.Errorf("%s cannot be sent as recorded%s:\n%w%s", calls(len(f.refused)), advice, errors.Join(f.first...), more)
 }
 
 // calls formats a number of calls.

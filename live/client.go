@@ -101,6 +101,9 @@ func (r *Repetition) whyInvalid() string {
 	if lag := &r.Lag; lag.Late > 0 {
 		return fmt.Sprintf("the client sent %d of %s later than --max-lag %v, one by %.2f ms", lag.Late, offered, duration(lag.LimitMs), float64(lag.Max))
 	}
+	if lag := &r.Lag; lag.LimitMs > 0 && lag.Stalled > 0 {
+		return fmt.Sprintf("the client stood still for longer than --max-lag %v during %d of %s, once for %.0f ms", duration(lag.LimitMs), lag.Stalled, offered, lag.StallMs)
+	}
 	return ""
 }
 

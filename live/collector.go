@@ -31,6 +31,7 @@ type collector struct {
 	failures Failures
 	tools    ToolRuns
 	lags     []float64
+	stalls   []float64 // of the calls that had one
 	rates    []callRate
 	warm     WarmCache
 	cached   bool // some response reported cached tokens
@@ -182,6 +183,9 @@ func (b *collector) describe(live *rundir.LiveCall, e *outcome, a *wire.Answer) 
 		live.LagMs = max(0, sentMs-e.Release.DueMs)
 		b.lags = append(b.lags, live.LagMs)
 		b.tickLagMs = max(b.tickLagMs, live.LagMs)
+	}
+	if e.StallMs > 0 {
+		b.stalls = append(b.stalls, e.StallMs)
 	}
 	if t := a.Times; t != nil {
 		live.ServerQueueMs, live.ServerPrefillMs, live.ServerDecodeMs = orNaN(t.QueueMs), orNaN(t.PrefillMs), orNaN(t.DecodeMs)

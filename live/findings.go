@@ -35,7 +35,10 @@ func (r *Repetition) examine() {
 	}
 	if why := r.whyInvalid(); why != "" {
 		f.Add("invalid_run", "The run is invalid: %s; lower the load or give the client more resources.", why)
-	} else if r.Lag.Degraded {
+	}
+	if lag := &r.Lag; lag.stalledOften() {
+		f.Add("client_lag", "The client stood still for up to %s while it read %s, and their latencies include that; replay from a less busy machine.", human.Duration(lag.StallMs), calls(lag.Stalled))
+	} else if lag.Degraded && !f.Has("invalid_run") {
 		f.Add("client_lag", "The client sent calls late, by %s at p99, and the latencies include that; replay from a less busy machine.", human.Duration(float64(r.Lag.P99)))
 	}
 	if c := &r.Client; c.CPUShare >= busyShare {

@@ -36,6 +36,7 @@ type loop struct {
 	encoder   *encoder
 	targets   *targets
 	collector *collector
+	stalls    *stallWatch
 	tick      func(Progress)
 
 	sending context.Context // shared by all calls; cancelled when the run is stopped
@@ -60,6 +61,9 @@ const tickEvery = 200 * time.Millisecond
 func (l *loop) run(ctx context.Context) error {
 	l.sending, l.stop = context.WithCancel(context.Background())
 	defer l.stop()
+	watching, stopWatching := context.WithCancel(context.Background())
+	defer stopWatching()
+	l.stalls = watchStalls(watching, l.clock)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	ticker := time.NewTicker(tickEvery)

@@ -83,5 +83,5 @@ func (p plan) summarize(b *collector, s *Settings, notReleased map[metrics.Reaso
 		summary.ReuseRatio, summary.FirstReuse = math.NaN(), math.NaN()
 	}
 	return &Repetition{Summary: summary, Info: &p.Info, Fidelity: b.fidelity, Failures: b.failures, Tools: b.tools,
-		Lag: lagOf(b.lags, s.MaxLagMs), Tasks: b.results, Astray: p.Astray, Warm: b.warm}, nil
+		Lag: lagOf(b.lags, b.stalls, s.MaxLagMs), Tasks: b.results, Astray: p.Astray, Warm: b.warm}, nil
 }

@@ -129,17 +129,21 @@ type Lag struct {
 	P90      number `json:"p90_ms"`
 	P99      number `json:"p99_ms"`
 	Max      number `json:"max_ms"`
-	Degraded bool   `json:"degraded"` // p99 above DegradedMs
+	Degraded bool   `json:"degraded"` // p99 above DegradedMs, or 1 % of the calls stalled
 	// LimitMs is Settings.MaxLagMs; Late counts the calls that were sent later than that.
 	LimitMs float64 `json:"limit_ms,omitempty"`
 	Late    int     `json:"late,omitempty"`
+	// StallMs is the longest time in which the client did not run while a call was open. Stalled counts the
+	// calls in which that exceeded LimitMs, or 100 ms without a limit.
+	StallMs float64 `json:"stall_ms,omitempty"`
+	Stalled int     `json:"stalled,omitempty"`
 }
 
 // DegradedMs is the p99 of the lag above which a run counts as degraded.
 const DegradedMs = 10
 
 // lagOf summarizes lags, sorting them in place.
-func lagOf(lags []float64, limitMs float64) Lag {
+func lagOf(lags, stalls []float64, limitMs float64) Lag {
 	slices.SortFunc(lags, cmp.Compare[float64])
 	n := int64(len(lags))
 	if n == 0 {
@@ -150,6 +154,14 @@ func lagOf(lags []float64, limitMs float64) Lag {
 	if l.LimitMs = limitMs; limitMs > 0 {
 		l.Late = len(lags) - sort.Search(len(lags), func(i int) bool { return lags[i] > limitMs })
 	}
-	l.Degraded = l.P99 > DegradedMs
+	for _, ms := range stalls {
+		l.StallMs = max(l.StallMs, ms)
+		if ms > cmp.Or(limitMs, stalledMs) {
+			l.Stalled++
+		}
+	}
+	l.Degraded = l.P99 > DegradedMs || l.stalledOften()
 	return l
 }
+
+func (l *Lag) stalledOften() bool { return l.Stalled > 0 && 100*int64(l.Stalled) >= l.N }

@@ -1,0 +1,72 @@
+package live
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// beatMs is the interval at which the client checks that it runs.
+	beatMs = 20
+	// stalledMs is the shortest stall that spoils the times of a call.
+	stalledMs = 100
+)
+
+// stallWatch notices when the client gets no CPU. It then reads no answers, whose times include that.
+type stallWatch struct {
+	mu     sync.Mutex
+	dueMs  float64 // of the next beat
+	stalls []stall // by time
+}
+
+type stall struct{ fromMs, toMs float64 }
+
+// watchStalls watches until ctx ends.
+func watchStalls(ctx context.Context, c *clock) *stallWatch {
+	w := &stallWatch{dueMs: c.now() + beatMs}
+	go func() {
+		ticker := time.NewTicker(duration(beatMs))
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ticker.C:
+				w.beat(c.now())
+			}
+		}
+	}()
+	return w
+}
+
+func (w *stallWatch) beat(nowMs float64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if nowMs-w.dueMs > DegradedMs {
+		w.stalls = append(w.stalls, stall{w.dueMs, nowMs})
+	}
+	w.dueMs = nowMs + beatMs
+}
+
+// longest returns the longest part of a stall within the time of a call that has just ended. The beat that
+// ends the stall may still be due.
+func (w *stallWatch) longest(fromMs, toMs float64) (ms float64) {
+	if !(fromMs <= toMs) { // it was never sent
+		return 0
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	ms = max(0, toMs-max(fromMs, w.dueMs))
+	for _, s := range slices.Backward(w.stalls) {
+		if s.toMs < fromMs {
+			break
+		}
+		ms = max(ms, min(toMs, s.toMs)-max(fromMs, s.fromMs))
+	}
+	if ms <= DegradedMs {
+		return 0
+	}
+	return ms
+}
