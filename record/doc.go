@@ -25,7 +25,7 @@
 //
 // A request depends on an earlier call by this evidence, strongest first:
 //
-//   - response: it names that response.
+//   - response: it names that response, or the conversation that the server holds.
 //   - dropped: it repeats that call's messages and adds user messages, but not the answer.
 //   - tool_ids: it has results of that call's tool calls.
 //   - messages, answers: it repeats that call's answer. The second survives sliding windows, edits
@@ -33,7 +33,8 @@
 //   - prompt, tokens: it starts with that call's messages or tokens.
 //   - quotes: it starts with a tool argument (a sub-agent), or contains an answer: 24 bytes as
 //     whole words, or 64 anywhere.
-//   - order: it is next in its session.
+//   - enclosed: it ran inside the wait that followed that call, which ended just after it.
+//   - order: it is next in its session. It also waits for the other branches that had ended.
 //
 // # Sub-agents
 //
@@ -43,8 +44,8 @@
 //
 // A call waits for those of its agent's descendants whose answers it quotes, also in JSON, XML or
 // indented. If nobody quotes an answer, the call that has the result of the starting tool call waits
-// for it, or else the next one after a user message or a tool named wait, join or TaskOutput. The
-// sub-agent then replaces that tool's run. A tool that only starts a sub-agent stays a run.
+// for it, or else the next one after a user message or after a tool that ended just after it, or else the
+// agent's last call. The sub-agent replaces that tool's run. A tool that only starts one stays a run.
 //
 // A pause before a user message is a wait, unless [Options.PauseTool] is set. A tool that starts during
 // a response waits for the tokens received by then. Server-side tools are part of the call.

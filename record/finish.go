@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/record/internal/graph"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/trace/experts"
@@ -113,6 +114,9 @@ func summarize(g *graph.Recording) *Result {
 		} else if c.Choices > 1 {
 			several++
 		}
+	}
+	if g.Doubt != "" {
+		r.Notes = append(r.Notes, "the tasks are in doubt: "+tasks.Doubt(g.Doubt))
 	}
 	if several > 0 {
 		r.Notes = append(r.Notes, severalAnswers(several))

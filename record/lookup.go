@@ -39,7 +39,7 @@ func newLookup(c *call, e *journal.Call, found ids) *lookup {
 	l := &lookup{
 		Seq: c.seq, API: c.api, Path: c.path, Model: c.request.Model, Body: c.body, AtLimit: a.AtLimit(),
 		PromptTokens: a.PromptTokens, OutputTokens: a.OutputTokens, Prompt: found.input, header: credentials(c.header),
-		Vital: found.inputFrom == "" && e.Input < 0 || found.outputFrom == "" && e.Output < 0,
+		Vital: found.lacksLength(e.Input, e.Output),
 	}
 	if e.IDs != nil {
 		l.Known = *e.IDs

@@ -44,6 +44,7 @@ type Recorder struct {
 	hangUp     context.CancelFunc
 	large      sync.Mutex // held while a large call is written
 	lossLogged sync.Once
+	told       sync.Map  // the reasons for which a lost call has been logged
 	dropLogged sync.Once // that a gateway drops ids
 }
 
@@ -164,6 +165,13 @@ func (r *Recorder) append(e *journal.Entry) bool {
 		r.lossLogged.Do(func() { r.opts.Log("the recording is incomplete from now on; traffic passes as before: " + lost.Why) })
 	}
 	return false
+}
+
+// lose logs the first call that is lost for a reason, while the user can still start again.
+func (r *Recorder) lose(why string) {
+	if _, told := r.told.LoadOrStore(why, true); !told {
+		r.opts.Log("the trace will lack a call, and every later one like it: " + why)
+	}
 }
 
 // guard reports whether work ran without a panic, so that a recorder bug cannot affect the traffic.

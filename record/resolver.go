@@ -61,6 +61,9 @@ func (s *resolver) resolve(l *lookup) {
 	if !possible && !l.Vital {
 		return
 	}
+	if !possible {
+		s.r.lose(uncounted)
+	}
 	if !possible || !s.reserve(l) {
 		t.lookup, t.parked = nil, s.backlog.put(l)
 	}
@@ -153,8 +156,11 @@ func (s *resolver) take(t turn) (settled bool) {
 		l.header = t.header
 	}
 	found, fresh := s.find(l)
-	lacking := found.inputFrom == "" && l.PromptTokens < 0 || found.outputFrom == "" && l.OutputTokens < 0
-	if !found.whole() && (s.r.ctx.Err() != nil || l.Vital && lacking) {
+	if !found.whole() && s.r.ctx.Err() != nil {
+		return false
+	}
+	if l.Vital && found.lacksLength(l.PromptTokens, l.OutputTokens) {
+		s.tellLoss()
 		return false
 	}
 	if !fresh && t.parked == nil {
@@ -169,6 +175,13 @@ func (s *resolver) take(t turn) (settled bool) {
 		k.learnIDs(l.Seq, found.input, found.output)
 	}
 	return true
+}
+
+// tellLoss logs that a lookup left a call without its lengths. After the recording, its result says so.
+func (s *resolver) tellLoss() {
+	if s.r.traffic.Err() == nil && s.r.proxy != nil {
+		s.r.lose(uncounted)
+	}
 }
 
 // find returns a call's ids, and whether any of them are new.

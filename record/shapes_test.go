@@ -287,3 +287,17 @@ func TestATolerantPlayerAnswersWithTheNewIDs(t *testing.T) {
 		t.Errorf("%d tolerated: %s", p.Tolerated(), args)
 	}
 }
+
+func TestAHitOfABranchComesFromItsOwnJob(t *testing.T) {
+	s := start(t, hosted(0, 992, 0, 992))
+	for _, job := range []string{"a", "b"} {
+		for _, question := range []string{"Who?", "When?"} {
+			s.post(chatPath, chatOf(strings.Repeat(job, 4000)+question), "X-Reprise-Task", job)
+		}
+	}
+	all, _, _ := s.finish()
+	shared := func(a, b trace.Node) int { return 16 * tasks.Common(blockIDs(a), blockIDs(b)) }
+	if own, other := shared(all[1].Nodes[0], all[1].Nodes[1]), shared(all[0].Nodes[0], all[1].Nodes[1]); own != 992 || other != 0 {
+		t.Errorf("a branch shares %d tokens with its job, and %d with another", own, other)
+	}
+}

@@ -56,7 +56,11 @@ func TestNoByteIsChanged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := record.New(record.Options{Upstream: root, Journal: filepath.Join(dir, "j"), Ask: record.AskNever, IDs: record.IDsAnswer, Log: func(line string) { t.Error(line) }})
+	r, err := record.New(record.Options{Upstream: root, Journal: filepath.Join(dir, "j"), Ask: record.AskNever, IDs: record.IDsAnswer, Log: func(line string) {
+		if !strings.Contains(line, "the trace will lack a call") { // the bodies are random
+			t.Error(line)
+		}
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}

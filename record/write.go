@@ -57,7 +57,36 @@ func (c *call) write() {
 	answered := e.Outcome == journal.Done || e.Outcome == journal.Cancelled && e.FirstMs != nil
 	if q := c.request; written && answered && !found.whole() && c.r.opts.IDs != IDsAnswer && q != nil && !q.Broken && !q.Batched {
 		c.r.ids.resolve(newLookup(c, e, found))
+	} else if why := c.whyLost(e, found); why != "" {
+		c.r.lose(why)
 	}
+}
+
+// uncounted is why a call without usage and without token ids is lost.
+const uncounted = "its answer has no token counts; turn off the client's streaming or let it send stream_options.include_usage, or name a --tokenizer"
+
+// whyLost says why the trace cannot have an answered call that gets no lookup, or returns "".
+func (c *call) whyLost(e *journal.Call, found ids) string {
+	switch {
+	case e.Status == 0 || e.Status >= http.StatusBadRequest:
+		return ""
+	case e.Reason == journal.TooLarge:
+		return "it is too large; --max-call-mib raises the limit"
+	case e.Reason == journal.Unreadable:
+		return "its answer cannot be decoded"
+	case e.Outcome != journal.Done:
+		return ""
+	case e.Batched:
+		return "it has several prompts, which a trace cannot hold; send one in each request"
+	case found.lacksLength(e.Input, e.Output):
+		return uncounted
+	}
+	return ""
+}
+
+// lacksLength reports whether neither the ids nor the server's counts give one of a call's lengths.
+func (found *ids) lacksLength(input, output int32) bool {
+	return found.inputFrom == "" && input < 0 || found.outputFrom == "" && output < 0
 }
 
 // entry returns the call's journal entry, without ids or text.
@@ -93,6 +122,7 @@ func (c *call) addRequest(e *journal.Call, q *wire.Request) {
 		e.Choices = q.Choices
 	}
 	e.Who.Previous = q.Previous
+	e.Who.Conversation = q.Conversation
 	if e.Who.Session == "" && q.Session != "" {
 		e.Who.Session, e.Who.From = q.Session, q.Field
 	}

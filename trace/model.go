@@ -185,6 +185,8 @@ type Header struct {
 	Source    Origin
 	// Incomplete describes the known gaps of a recording, if any.
 	Incomplete string
+	// Doubt says why the tasks that a recorder inferred may not be the jobs that ran, if it has a reason.
+	Doubt string
 	// TextOnly means that calls have messages but no token counts: a run needs a tokenizer.
 	TextOnly bool
 	Reading  Reading

@@ -71,7 +71,7 @@ func (f *nativeFormat) Begin(first []byte, at Place) (bool, error) {
 	return true, f.add(at, &h)
 }
 
-var headerFields = []string{"schema", "version", "block_size", "ids", "ids_cover", "model", "tokenizer", "template", "source", "server", "date", "incomplete", "text_only", "rows"}
+var headerFields = []string{"schema", "version", "block_size", "ids", "ids_cover", "model", "tokenizer", "template", "source", "server", "date", "incomplete", "doubt", "text_only", "rows"}
 
 // readHeader returns a header and the number of rows that it states, or 0.
 func readHeader(s *jsonrow.Scanner) (h Header, rows int) {
@@ -109,6 +109,8 @@ func readHeader(s *jsonrow.Scanner) (h Header, rows int) {
 			h.Date = string(s.Text(wantText))
 		case "incomplete":
 			h.Incomplete = string(s.Text(wantText))
+		case "doubt":
+			h.Doubt = string(s.Text(wantText))
 		case "rows":
 			rows = int(s.Count(wantCount))
 		}

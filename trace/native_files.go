@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -49,6 +50,7 @@ func (f *nativeFiles) add(at Place, h *Header) error {
 	if h.Incomplete != "" && !slices.Contains(f.missing, h.Incomplete) {
 		f.missing = append(f.missing, h.Incomplete)
 	}
+	f.shared.Doubt = cmp.Or(f.shared.Doubt, h.Doubt)
 	f.shared.Incomplete = strings.Join(f.missing, "; ")
 	return nil
 }

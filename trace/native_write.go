@@ -89,6 +89,7 @@ func (w *Writer) begin() error {
 	w.line.Optional("date", h.Date)
 	w.line.Raw("server", h.Server.encoded())
 	w.line.Optional("incomplete", h.Incomplete)
+	w.line.Optional("doubt", h.Doubt)
 	if h.TextOnly {
 		w.line.True("text_only")
 	}

@@ -58,13 +58,21 @@ func readConversation(n *trace.Node, earlier map[string]*conversation, systemFir
 	if from == nil || from.Reply == nil {
 		return nil, fmt.Errorf("messages.previous: %s: want an earlier call of the task with text", c.Previous)
 	}
-	own := instructions(c.chat)
-	c.chat = slices.Concat(c.chat[:own], from.chat[instructions(from.chat):], []json.RawMessage{from.Reply}, c.chat[own:])
+	own, held := instructions(c.chat), instructions(from.chat)
+	system := c.chat[:own]
+	if c.API == "messages" { // unlike a stored response, Anthropic's thread keeps its system prompt and tools
+		if own == 0 {
+			system = from.chat[:held]
+		}
+		if c.functions == nil {
+			c.functions = from.functions
+		}
+	}
+	c.chat = slices.Concat(system, from.chat[held:], []json.RawMessage{from.Reply}, c.chat[own:])
 	return c, nil
 }
 
-// instructions returns 1 if a chat starts with a system message, which previous_response_id does not
-// carry over, else 0.
+// instructions returns 1 if a chat starts with a system message, else 0.
 func instructions(chat []json.RawMessage) int {
 	if len(chat) > 0 && gjson.GetBytes(chat[0], "role").Str == "system" {
 		return 1

@@ -21,3 +21,8 @@ func Original(name string) string {
 	original, _, _ := strings.Cut(name, RoundMark)
 	return original
 }
+
+// Doubt completes the reason for which the tasks of a recording are in doubt with its remedy.
+func Doubt(why string) string {
+	return why + ", and each counts as a user of its own; if some are parts of one job, record each job through the base URL /s/JOB/v1, or with the header X-Reprise-Task: JOB"
+}

@@ -84,6 +84,7 @@ func (m *mixture) header(labels []string) error {
 		fmt.Fprintln(sum, o.Source.Digest)
 		h.Model, h.Tokenizer, h.Template = ifSame(h.Model, o.Model), ifSame(h.Tokenizer, o.Tokenizer), ifSame(h.Template, o.Template)
 		h.Depth, h.Extended, h.Incomplete = max(h.Depth, o.Depth), h.Extended || o.Extended, cmp.Or(h.Incomplete, o.Incomplete)
+		h.Doubt = cmp.Or(h.Doubt, o.Doubt)
 		if o.Depth != trace.Blocks {
 			continue
 		}

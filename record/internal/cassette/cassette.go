@@ -31,6 +31,7 @@ type Cassette struct {
 	// The calls by their [keys], in recorded order.
 	byContent, byPosition map[uint64][]*call
 	told                  map[[2]uint64]bool // differences that a match has reported
+	fields                map[string]bool    // the names of those that some call has
 	// FromTrace is set if the answers are rebuilt from a trace's text.
 	FromTrace bool
 	// Altered says how a call log differs from what the recorder wrote, if it does.
@@ -49,6 +50,10 @@ type call struct {
 func (c *Cassette) add(one *call) {
 	if c.calls == nil {
 		c.byContent, c.byPosition, c.told = map[uint64][]*call{}, map[uint64][]*call{}, map[[2]uint64]bool{}
+		c.fields = map[string]bool{}
+	}
+	for name := range one.fields {
+		c.fields[name] = true
 	}
 	k := one.keys()
 	one.ids = k.ids
@@ -97,10 +102,14 @@ func (c *Cassette) Take(q *wire.Request, session string, tolerant bool) (*Match,
 	if q.Model == "" { // the recording took the model from the response
 		asked.fields["model"] = c.calls[0].fields["model"]
 	}
+	isBlind := c.dropUnrecordedState(&asked) && (q.Previous != "" || q.Conversation != "")
 	k := asked.keys()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	same := c.byContent[k.content]
+	if alike := max(len(same), len(c.byPosition[k.position])); isBlind && alike > 1 {
+		return nil, fmt.Errorf("the recording does not say which of %d conversations on the server such a request continues: record it again", alike)
+	}
 	one, differences := closest(same, &asked, k.ids, session)
 	if one == nil {
 		one, differences = closest(c.byPosition[k.position], &asked, k.ids, session)
@@ -122,6 +131,18 @@ func (c *Cassette) Take(q *wire.Request, session string, tolerant bool) (*Match,
 		c.tolerate(m, one, differences)
 	}
 	return m, nil
+}
+
+// dropUnrecordedState removes the fields for state on the server that older recordings lack, and reports
+// whether the request had any.
+func (c *Cassette) dropUnrecordedState(asked *request) (dropped bool) {
+	for _, name := range []string{"thread", previousField} {
+		if _, has := asked.fields[name]; has && !c.fields[name] {
+			delete(asked.fields, name)
+			dropped = true
+		}
+	}
+	return dropped
 }
 
 // closest returns the unplayed call that is most like a request: one with its tool call ids, then one with

@@ -170,6 +170,7 @@ func callOf(n *trace.Node, model string, earlier map[string]request) *call {
 	d, text := n.Details, gjson.ParseBytes(n.Details.Messages)
 	api, base := cmp.Or(text.Get("api").Str, string(wire.Chat)), earlier[text.Get("extends").Str]
 	q := newRequest(api, model, text.Get("prompt").Str, d.Sampling, nil)
+	q.continueFrom(cmp.Or(text.Get("conversation").Str, text.Get("previous").Str))
 	q.system, q.fields["tools"] = base.system, base.fields["tools"]
 	if list := text.Get("system"); list.Exists() {
 		q.system = messages(api, list)

@@ -58,6 +58,9 @@ func requestOf(q *wire.Request, forTrace bool) request {
 	}
 	r := newRequest(string(q.API), q.Model, q.Prompt, q.Sampling, other)
 	r.fields["tools"] = tools(string(q.Offered()))
+	if forTrace {
+		r.continueFrom(cmp.Or(q.Conversation, q.Previous))
+	}
 	for _, m := range q.System {
 		r.system = append(r.system, newMessage(string(q.API), m.Raw))
 	}
@@ -65,6 +68,17 @@ func requestOf(q *wire.Request, forTrace bool) request {
 		r.messages = append(r.messages, newMessage(string(q.API), m.Raw))
 	}
 	return r
+}
+
+// previousField stands for all fields that name state on the server, where a trace is played. Its responses
+// have the ids of their calls.
+const previousField = "the conversation that it continues"
+
+// continueFrom notes the response or the conversation that a request continues, if any.
+func (r *request) continueFrom(id string) {
+	if id != "" {
+		r.fields[previousField] = plain(id)
+	}
 }
 
 func tools(list string) value {
@@ -144,7 +158,7 @@ type keys struct {
 }
 
 // positionFields are the fields that even a tolerant match compares.
-var positionFields = []string{"api", "model", "stream", "prompt", "token_ids", "previous_response_id"}
+var positionFields = []string{"api", "model", "stream", "prompt", "token_ids", "previous_response_id", "conversation", "thread", previousField}
 
 func (r *request) keys() keys {
 	var content, position, ids []byte

@@ -65,6 +65,9 @@ func (b *builder) announce(it *item) {
 	if !b.future.isLast(it) {
 		return
 	}
+	if b.future.ends(it) {
+		it.family.branches = append(it.family.branches, it)
+	}
 	child := it.agent
 	for depth := 0; child.parent != nil && depth < maxDepth; depth++ {
 		child.parent.reports = append(child.parent.reports, report{it, child})

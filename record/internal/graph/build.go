@@ -27,6 +27,8 @@ type Recording struct {
 	Ended                     bool
 	Unrecorded                int      // requests to other endpoints
 	Notes                     []string // one-line warnings for the user
+	// Doubt says why the tasks may not be the jobs that ran; "" if nothing suggests that.
+	Doubt string
 	// Dropped counts the answered calls that are left out, by reason.
 	Dropped map[string]int
 	// Unsettled counts the calls in the trace whose ids were never looked up. Waiting lists the calls
@@ -78,12 +80,14 @@ func Build(j *journal.Journal) *Recording {
 		b.place(it)
 	}
 	b.finishTools()
+	b.adoptEnclosed()
 	b.estimateUnseen()
 	b.shareOpenings()
 	r := b.recording
 	r.Damage, r.Running, r.content = j.Damage, j.Running, b.content
 	b.group()
 	b.noteUncertain()
+	r.Doubt = r.doubt()
 	r.Notes = slices.Concat(j.Notes, r.Notes)
 	r.Calls = make([]Call, len(b.all))
 	for i, it := range b.all {
@@ -103,6 +107,7 @@ type builder struct {
 	tools     []*item          // marked tool runs, in the order of their marks
 	items     []*item          // all that become nodes
 	waiting   []*item          // tool runs not yet placed, by start time
+	gaps      []*gap           // those with inferred waits
 	out       map[*item]string // why calls are left out
 	parked    map[int64]*journal.Waiting
 	unsettled map[int64]bool // parked calls without a later line of ids
@@ -195,6 +200,8 @@ func byStart(a, b *item) int {
 	return cmp.Or(cmp.Compare(a.start, b.start), cmp.Compare(a.order, b.order))
 }
 
+func byEnd(a, b *item) int { return cmp.Compare(a.end, b.end) }
+
 // choose picks the calls that become nodes.
 func (b *builder) choose() {
 	again := map[uint64]*item{} // the next call with the same request
@@ -256,6 +263,7 @@ func (b *builder) place(it *item) {
 	if it.continues != nil {
 		it.continues.continued = true
 		it.continues.end = min(it.continues.end, it.start) // its client had already moved on
+		it.inherit()
 	}
 	if b.stated(it) {
 		b.enlist(it, it.dependency())

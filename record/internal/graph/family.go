@@ -15,6 +15,8 @@ type family struct {
 	calls   []*item // by start time
 	tools   []*item // tool runs marked by the agent
 	nodes   []*item // all that become nodes
+	// branches holds the calls that end a conversation, while nothing waits for them.
+	branches []*item
 	// openTools holds the tool runs for which nothing may wait yet, and longestMs bounds the duration
 	// of the calls. They keep searches short in a long session.
 	openTools []*item
@@ -134,6 +136,7 @@ func (f *families) merge(into, other *family) {
 	into.nodes = append(into.nodes, other.nodes...)
 	into.tools = append(into.tools, other.tools...)
 	into.openTools, into.longestMs = append(into.openTools, other.openTools...), max(into.longestMs, other.longestMs)
+	into.branches = append(into.branches, other.branches...)
 	into.calls = append(into.calls, other.calls...)
 	slices.SortFunc(into.calls, byStart)
 }

@@ -10,6 +10,7 @@ import (
 // index finds the call that a request continues.
 type index struct {
 	byResponse map[string]*item
+	byStored   map[string]*item // the latest call of each conversation that the server holds
 	byTool     map[string]*item
 	byNext     map[uint64][]*item // by conversation digest, including the response
 	byTalk     map[uint64][]*item // by conversation digest, excluding the response
@@ -20,7 +21,7 @@ type index struct {
 func newIndex() index {
 	return index{
 		byResponse: map[string]*item{}, byTool: map[string]*item{}, byNext: map[uint64][]*item{},
-		byTalk:   map[uint64][]*item{},
+		byTalk: map[uint64][]*item{}, byStored: map[string]*item{},
 		byAnswer: map[uint64][]*item{}, reused: map[string]bool{},
 	}
 }
@@ -30,6 +31,9 @@ func (x *index) add(it *item) {
 	c := it.call
 	if c.Response != "" {
 		x.byResponse[c.Response] = it
+	}
+	if id := c.Who.Conversation; id != "" {
+		x.byStored[id] = it
 	}
 	t := c.Talk
 	if t == nil {
@@ -56,6 +60,9 @@ func (x *index) predecessor(it *item, within func(*item) bool) (*item, string) {
 		return o != nil && o != it && o.answeredBy(it.start) && (within == nil || within(o))
 	}
 	if o := x.byResponse[it.call.Who.Previous]; it.call.Who.Previous != "" && fits(o) {
+		return o, Response
+	}
+	if o := x.byStored[it.call.Who.Conversation]; fits(o) {
 		return o, Response
 	}
 	if t := it.call.Talk; t != nil {

@@ -12,6 +12,9 @@ type future struct {
 	hearers map[response][]*item // the calls that quote a response in an ongoing conversation, by start time
 	prompts map[uint64]bool      // digests of all prompts
 	resumed map[uint64]bool      // digests of the conversations in which a user message follows an answer
+	named   map[string]bool      // ids of the responses that a request continues
+	// lastQuoted holds the order of the last call that quotes a response anywhere.
+	lastQuoted map[response]int
 }
 
 // response identifies what a call said. Calls that said the same have the same value.
@@ -33,8 +36,14 @@ func (it *item) said() response {
 
 // newFuture indexes calls, which are sorted by start time.
 func newFuture(calls []*item, bySeq map[int64]*item) future {
-	f := future{results: map[string][]*item{}, hearers: map[response][]*item{}, prompts: map[uint64]bool{}, resumed: map[uint64]bool{}}
+	f := future{
+		results: map[string][]*item{}, hearers: map[response][]*item{}, prompts: map[uint64]bool{}, resumed: map[uint64]bool{},
+		named: map[string]bool{}, lastQuoted: map[response]int{},
+	}
 	for _, it := range calls {
+		if id := it.call.Who.Previous; id != "" {
+			f.named[id] = true
+		}
 		t := it.call.Talk
 		if t == nil {
 			continue
@@ -48,9 +57,11 @@ func newFuture(calls []*item, bySeq map[int64]*item) future {
 		if i := strings.LastIndex(t.Roles, "au"); i >= 0 && i < len(t.Chain) {
 			f.resumed[t.Chain[i]] = true
 		}
-		ongoing := strings.ContainsAny(t.Roles, "at") || it.call.Who.Previous != ""
+		ongoing := strings.ContainsAny(t.Roles, "at") || it.call.Who.Previous != "" || it.call.Who.Conversation != ""
 		for _, q := range t.Quotes {
-			if said := bySeq[q.Of].said(); ongoing && q.Arg == "" {
+			said := bySeq[q.Of].said()
+			f.lastQuoted[said] = it.order
+			if ongoing && q.Arg == "" {
 				f.hearers[said] = append(f.hearers[said], it)
 			}
 		}
@@ -84,6 +95,12 @@ func (f *future) isLast(o *item) bool {
 		}
 	}
 	return true
+}
+
+// ends reports whether no later call continues o's conversation.
+func (f *future) ends(o *item) bool {
+	isResumed := f.named[o.call.Response] || o.call.Talk != nil && f.resumed[o.call.Talk.Next]
+	return f.isLast(o) && !isResumed
 }
 
 // idles reports whether o only ends its agent's turn until a sub-agent of its own wakes it.

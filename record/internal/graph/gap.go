@@ -1,9 +1,6 @@
 package graph
 
-import (
-	"slices"
-	"strings"
-)
+import "slices"
 
 // gap is the time between a call and the one before it, and what the agent waited for in it.
 type gap struct {
@@ -12,6 +9,8 @@ type gap struct {
 	results    []int   // before's tool calls whose results it brings, and for which no sub-agent stands
 	ends       []*item // calls of other agents that it waits for
 	waitedMs   float64 // the end of the last sub-agent that stands for a tool call; 0 if there is none
+	waits      []*item // the tool runs or the pause that were inferred for it
+	unassigned bool    // a sub-agent ran for one of several tool calls
 	// heard lists the tool results that quote a response; "" is any other message.
 	heard map[response][]string
 }
@@ -20,8 +19,8 @@ const (
 	// noticeMs is the longest time from the end of a sub-agent to a message that is taken for its notice
 	// although it does not quote the answer.
 	noticeMs = 5000
-	// reactionMs is the longest time that an agent needs to go on after a sub-agent.
-	reactionMs = 250
+	// An agent needs at most quickMs to go on after a sub-agent, and up to slowMs after a long one.
+	quickMs, slowMs = 250, 1000
 )
 
 // awaited finds the calls of other agents that a call waits for. Only its agent's own descendants can
@@ -55,7 +54,8 @@ func (b *builder) awaited(it, before *item) *gap {
 		}
 		return b.guess(g, r) || r.call.agent != r.child
 	})
-	b.replaceUnnamed(g, unnamed)
+	b.standIn(g, unnamed...)
+	b.joinSideCalls(g)
 	b.others(g, brought)
 	return g
 }
@@ -85,20 +85,14 @@ func (b *builder) newGap(it, before *item) *gap {
 
 func (g *gap) toolID(i int) string { return g.before.call.Talk.Tools[i].ID }
 
-// named returns the ids of the remaining tool calls whose names contain one of the words.
-func (g *gap) named(words ...string) (ids []string) {
-	for _, i := range g.results {
-		name := strings.ToLower(g.before.call.Talk.Tools[i].Name)
-		if slices.ContainsFunc(words, func(word string) bool { return strings.Contains(name, word) }) {
-			ids = append(ids, g.toolID(i))
-		}
-	}
-	return ids
+// reactionMs returns the time before its end in which the gap counts as ending just after one of so many
+// conversations.
+func (g *gap) reactionMs(conversations int) float64 {
+	all := g.it.start - g.before.end
+	return min(max(quickMs, all/10), slowMs, all/float64(4*max(1, conversations)))
 }
 
-// waiting returns the ids of the remaining tool calls that wait for a sub-agent in the background, as
-// Codex's wait_agent and Claude Code's TaskOutput do.
-func (g *gap) waiting() []string { return g.named("wait", "join", "taskoutput") }
+func (g *gap) endsJustAfter(ms float64) bool { return g.it.start-ms < g.reactionMs(1) }
 
 // join makes the call wait for o.
 func (g *gap) join(o *item) {
@@ -128,8 +122,9 @@ func (b *builder) hear(g *gap, r report) bool {
 		return false
 	}
 	g.join(r.call)
-	if !slices.ContainsFunc(places, func(id string) bool { return id != "" }) && r.call.end > g.before.end {
-		places = g.waiting() // the answer comes in a notice, after a result without it
+	inResult := slices.ContainsFunc(places, func(id string) bool { return id != "" })
+	if !inResult && g.endsJustAfter(r.call.end) { // the answer comes in a notice, after a result without it
+		b.standIn(g, r.call)
 	}
 	for _, id := range places {
 		b.replace(g, id, r.call)
@@ -151,27 +146,30 @@ func (b *builder) guess(g *gap, r report) bool {
 	if o.agent != child {
 		return false
 	}
-	waiting := g.waiting()
-	for _, id := range waiting {
-		b.replace(g, id, o)
+	if g.endsJustAfter(o.end) {
+		b.standIn(g, o)
 	}
+	isLastChance := b.future.ends(g.it)
 	noticed := g.prompted && (len(g.results) > 0 || g.it.start-max(o.end, g.before.end) <= noticeMs)
-	if noticed || g.it.call.Talk == nil || g.waitedMs > 0 && o.end > g.before.end {
+	if noticed || isLastChance || g.it.call.Talk == nil || g.waitedMs > 0 && o.end > g.before.end {
 		g.join(o)
 	}
 	return slices.Contains(g.ends, o)
 }
 
-// replaceUnnamed joins sub-agents whose prompts were no argument. They stand for the remaining tool calls if
-// there are enough of them, or else for those that are named like a sub-agent.
-func (b *builder) replaceUnnamed(g *gap, ends []*item) {
-	ids := g.named("")
-	if len(ids) > len(ends) {
-		ids = g.named("agent", "task")
+// standIn joins sub-agents whose tool calls are unknown. They stand for the remaining ones if there are enough
+// of them. Otherwise any of these may have waited for them.
+func (b *builder) standIn(g *gap, ends ...*item) {
+	var ids []string
+	for _, i := range g.results {
+		ids = append(ids, g.toolID(i))
 	}
 	for i, o := range ends {
 		g.join(o)
-		if len(ids) > 0 {
+		if len(ids) > len(ends) {
+			g.waitedMs = max(g.waitedMs, o.end)
+			g.unassigned = true
+		} else if len(ids) > 0 {
 			b.replace(g, ids[min(i, len(ids)-1)], o)
 		}
 	}
@@ -250,8 +248,7 @@ func (b *builder) adopt(g *gap, id string, o *item) {
 // hiddenUntil returns the end of a sub-agent if the call followed it at once, or else 0. The other tools of
 // the gap then ended at some unknown time before.
 func (g *gap) hiddenUntil() float64 {
-	reaction, all := g.it.start-g.waitedMs, g.it.start-g.before.end
-	if g.waitedMs > 0 && reaction <= reactionMs && 4*reaction < all {
+	if g.waitedMs > 0 && g.endsJustAfter(g.waitedMs) {
 		return g.waitedMs
 	}
 	return 0

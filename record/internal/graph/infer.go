@@ -27,9 +27,19 @@ func (b *builder) infer(it *item) {
 		return
 	}
 	w := b.awaited(it, before)
+	if it.evidence == Order {
+		for _, o := range b.joinedWith(it, before) {
+			w.join(o)
+		}
+	}
 	runs := markedRuns(it, before)
 	if len(runs) == 0 {
 		runs = b.between(w)
+		w.waits = runs
+	}
+	if len(w.waits) > 0 {
+		w.heard = nil
+		b.gaps = append(b.gaps, w)
 	}
 	others := slices.Concat(w.ends, runs)
 	if !slices.ContainsFunc(others, func(o *item) bool { return o.dependsOn(before, map[*item]bool{}) }) {
@@ -49,6 +59,9 @@ func (b *builder) linkOrigin(it *item) bool {
 	calls := slices.DeleteFunc(slices.Clone(b.origin(it).calls), func(o *item) bool { return o.family != it.family })
 	if len(calls) == 0 {
 		return false
+	}
+	if it.origin.asked == nil {
+		calls = append(calls, b.joinedWith(it, slices.MaxFunc(calls, byEnd))...)
 	}
 	it.evidence = Quoted
 	it.wait(true, calls...)
@@ -129,11 +142,12 @@ func (b *builder) run(g *gap, i int) *item {
 	it, before := g.it, g.before
 	key := toolCall{before, before.call.Talk.Tools[i].ID}
 	if r := b.runs[key]; r != nil {
+		r.shared = true
 		return r
 	}
 	r := &item{
 		kind: trace.Tool, id: fmt.Sprintf("%s/t%d", before.id, i), name: before.call.Talk.Tools[i].Name, session: it.session, family: it.family,
-		start: before.end, end: it.start, inferred: &toolUse{asker: before, user: it, index: i, unseenMs: g.hiddenUntil()},
+		start: before.end, end: it.start, inferred: &toolUse{asker: before, user: it, index: i, unseenMs: g.hiddenUntil(), mayDelegate: g.unassigned},
 	}
 	if r.inferred.unseenMs > 0 {
 		r.end = r.start
@@ -147,12 +161,15 @@ func (b *builder) run(g *gap, i int) *item {
 // estimateUnseen gives a tool run whose end was hidden the median duration of that tool's other runs. To
 // last until its result was sent, it would include the sub-agent's model time, which no server could shorten.
 func (b *builder) estimateUnseen() {
-	var unseen []*item
+	var unseen, unsure []*item
 	seen := map[string][]float64{}
 	for _, it := range b.items {
-		if it.inferred != nil && it.inferred.unseenMs > 0 {
+		switch {
+		case it.inferred != nil && it.inferred.unseenMs > 0:
 			unseen = append(unseen, it)
-		} else if it.kind == trace.Tool {
+		case it.inferred != nil && it.inferred.mayDelegate:
+			unsure = append(unsure, it)
+		case it.kind == trace.Tool:
 			seen[it.name] = append(seen[it.name], it.end-it.start)
 		}
 	}
@@ -168,6 +185,10 @@ func (b *builder) estimateUnseen() {
 		b.note("the end of %s is unknown, because the agent also waited for a sub-agent (first: %s): each takes the median time of that tool's other runs, or none",
 			human.Plural(len(unseen), "tool run"), unseen[0].id)
 	}
+	if len(unsure) > 0 {
+		b.note("the time of %s may include that of a sub-agent, which no server can then shorten (first: %s): marks give the true times",
+			human.Plural(len(unsure), "tool run"), unsure[0].id)
+	}
 }
 
 // addInferred adds an inferred item as a node.
@@ -176,8 +197,8 @@ func (b *builder) addInferred(it *item) {
 	b.put(it)
 }
 
-// newUser reports whether there is a user message after before's response. A request with
-// previous_response_id contains only new messages.
+// newUser reports whether there is a user message after before's response. A request whose
+// conversation the server holds contains only new messages.
 func newUser(before, now *journal.Talk, evidence string) bool {
 	known := 0
 	if evidence == Repeated {

@@ -21,16 +21,20 @@ type item struct {
 	endMark    *journal.Mark // the mark of that run's end, if there is one
 	inferred   *toolUse      // set for a tool run that the agent did not mark
 	attempt    int32
-	evidence   string  // how its dependencies were found
-	continues  *item   // call whose conversation it continues, or nil
-	matchedBy  string  // evidence for continues
-	agent      *agent  // whose call it is
-	origin     *origin // what its conversation starts from; nil until that is asked
-	open       bool    // nothing waits for it yet
-	ambiguous  bool    // several calls produced the responses that it repeats
-	continued  bool    // a later call continues its conversation
-	order      int     // index among all calls, or among all marked tool runs
-	placed     int     // placement order among all nodes, from 1; 0 until placed
+	evidence   string    // how its dependencies were found
+	continues  *item     // call whose conversation it continues, or nil
+	matchedBy  string    // evidence for continues
+	agent      *agent    // whose call it is
+	origin     *origin   // what its conversation starts from; nil until that is asked
+	open       bool      // nothing waits for it yet
+	ambiguous  bool      // several calls produced the responses that it repeats
+	continued  bool      // a later call continues its conversation
+	beside     []*item   // the branches for which the conversations that follow it wait too
+	shared     bool      // several calls have the result of this tool run
+	replaced   bool      // a sub-agent has taken the place of this wait
+	held       *preamble // set if the server supplies the system prompt or the tools
+	order      int       // index among all calls, or among all marked tool runs
+	placed     int       // placement order among all nodes, from 1; 0 until placed
 	// Calls only: tokens and the inherited prefix.
 	loader       *journal.Loader
 	ids          *journal.IDs
@@ -50,6 +54,8 @@ type toolUse struct {
 	index       int // among asker's tool calls
 	// unseenMs is set if user waited for a sub-agent, which hid the end of the run. It ended by then.
 	unseenMs float64
+	// mayDelegate is set if a sub-agent ran for this tool call or for one beside it.
+	mayDelegate bool
 }
 
 // link is an edge from an earlier item.
@@ -64,7 +70,7 @@ type link struct {
 // Kinds of evidence for a call's predecessor, strongest first. The call log records the one used.
 const (
 	Stated   = "stated"   // a header or mark names it
-	Response = "response" // the request names its response id
+	Response = "response" // the request names its response, or the conversation that the server holds
 	Dropped  = "dropped"  // the request repeats its request and adds user messages, but not its response
 	ToolIDs  = "tool_ids" // the request has results of its tool calls
 	Said     = "messages" // the request repeats its conversation and response
@@ -72,6 +78,7 @@ const (
 	Talked   = "prompt"   // the request repeats its conversation with a different response
 	Prefix   = "tokens"   // the prompt starts with its prompt
 	Quoted   = "quotes"   // the conversation starts with its tool argument or response
+	Enclosed = "enclosed" // the conversation ran inside the wait that followed it
 	Order    = "order"    // it was the session's latest call
 	First    = "first"    // there is no predecessor
 )

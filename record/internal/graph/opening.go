@@ -25,10 +25,23 @@ type preamble struct {
 
 func preambleOf(it *item) preamble {
 	t := it.call.Talk
+	if it.held != nil {
+		return *it.held
+	}
 	if t == nil {
 		return preamble{model: it.call.Model}
 	}
 	return preamble{it.call.Model, t.System.Digest, t.Offered.Digest}
+}
+
+// inherit gives a call the system prompt and the tools that it leaves to the server. Anthropic's threads keep
+// them, whereas OpenAI's stored responses do not.
+func (it *item) inherit() {
+	if it.matchedBy != Response || wire.API(it.call.API) != wire.Messages {
+		return
+	}
+	own, before := preambleOf(it), preambleOf(it.continues)
+	it.held = &preamble{own.model, cmp.Or(own.system, before.system), cmp.Or(own.tools, before.tools)}
 }
 
 // opening is a prompt that extends no call, described by block ids. These show what it shares with other
@@ -85,14 +98,20 @@ const maxOpening = 1 << 24
 type openings struct {
 	byPreamble map[preamble]sharedPreamble
 	byPrompt   map[prompt]*opening
-	latest     map[preamble]*opening // by model and tools, and by model alone
-	shared     bool                  // some prompt has a preamble or shares a block
+	latest     map[preamble]*opening       // by model and tools, and by model alone
+	inFamily   map[familyPreamble]*opening // the latest
+	shared     bool                        // some prompt has a preamble or shares a block
 }
 
 // sharedPreamble is the first prompt with a preamble, and the tokens of that in it.
 type sharedPreamble struct {
 	*opening
 	length int32
+}
+
+type familyPreamble struct {
+	*family
+	preamble
 }
 
 // prompt identifies a whole conversation.
@@ -106,10 +125,13 @@ func (b *builder) shareOpenings() {
 	if slices.ContainsFunc(b.calls, func(it *item) bool { return it.prompt == hasIDs }) {
 		return
 	}
-	all := openings{byPreamble: map[preamble]sharedPreamble{}, byPrompt: map[prompt]*opening{}, latest: map[preamble]*opening{}}
+	all := openings{
+		byPreamble: map[preamble]sharedPreamble{}, byPrompt: map[prompt]*opening{}, latest: map[preamble]*opening{}, inFamily: map[familyPreamble]*opening{},
+	}
 	var opened []*item
 	for _, it := range b.calls {
-		if it.call.Talk != nil && it.call.Who.Previous == "" && it.inputTokens >= blockSize && it.inputTokens <= maxOpening && all.opens(it) {
+		isWhole := it.call.Talk != nil && it.call.Who.Previous == "" && it.matchedBy != Response
+		if isWhole && it.inputTokens >= blockSize && it.inputTokens <= maxOpening && all.opens(it) {
 			it.opening = all.add(it, b.preambleScope)
 			opened = append(opened, it)
 		}
@@ -155,8 +177,8 @@ func (s *openings) add(it *item, scopeOf func(*item) uint64) *opening {
 		p.runs = s.byPrompt[whole].head(p.tokens)
 	case known && strings.Contains(t.Roles, "a"): // its hits are its own history
 		p.runs = first.head(min(first.length, p.tokens))
-	case known:
-		p.runs = first.head(min(max(first.length, cached), p.tokens))
+	case known: // the branches of a job share its documents, which other jobs do not have
+		p.runs = cmp.Or(s.inFamily[familyPreamble{it.family, key}], first.opening).head(min(max(first.length, cached), p.tokens))
 	default:
 		// A hit on all of a new preamble comes from before the recording.
 		if similar != nil && (t.Bytes == 0 || cached < first.length) {
@@ -167,6 +189,7 @@ func (s *openings) add(it *item, scopeOf func(*item) uint64) *opening {
 	s.shared = s.shared || len(p.runs) > 0
 	p.runs = extendRuns(p.runs, p.tokens, tasks.BlockID(it.call.Body^whole.messages, uint64(it.call.Seq)))
 	s.byPrompt[whole], s.latest[sameTools], s.latest[sameModel] = p, p, p
+	s.inFamily[familyPreamble{it.family, key}] = p
 	return p
 }
 

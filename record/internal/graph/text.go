@@ -26,8 +26,10 @@ type text struct {
 	Reply    json.RawMessage   `json:"reply,omitempty"`
 	// Hidden counts the reply's tokens of reasoning, if it withholds them or has only their summary.
 	Hidden int32 `json:"hidden_reasoning,omitempty"`
-	// Previous is the call that previous_response_id names, or that id if the call is unknown.
-	Previous string `json:"previous,omitempty"`
+	// Previous is the call whose conversation the server holds and continues, or the id of its response if the
+	// call is unknown. Conversation is the server's id for it, if the request names that instead.
+	Previous     string `json:"previous,omitempty"`
+	Conversation string `json:"conversation,omitempty"`
 }
 
 // text returns a call's conversation for the trace, or nil. It is relative to the call's
@@ -37,7 +39,7 @@ func (c *content) text(it *item, call *journal.Call) (json.RawMessage, error) {
 	if t == nil || len(t.Messages) == 0 && t.Prompt == "" && t.Reply == nil {
 		return nil, nil
 	}
-	kept := text{API: call.API, Prompt: t.Prompt, Reply: t.Reply, Hidden: call.Hidden}
+	kept := text{API: call.API, Prompt: t.Prompt, Reply: t.Reply, Hidden: call.Hidden, Conversation: call.Who.Conversation}
 	o := it.followed()
 	if o != nil && o.call.Talk != nil {
 		kept.Keep = commonMessages(it.call.Talk.Joined().Chain, o.call.Talk.Joined().Chain)

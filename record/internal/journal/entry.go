@@ -140,8 +140,9 @@ type Who struct {
 	Call    string   `json:"call,omitempty"`   // the client's name for the call
 	After   []string `json:"after,omitempty"`  // calls and tools that it waits for
 	From    string   `json:"from,omitempty"`   // header or field that named the session
-	// Previous is the request's previous_response_id.
-	Previous string `json:"previous,omitempty"`
+	// Previous and Conversation name the response or the conversation that the server holds and continues.
+	Previous     string `json:"previous,omitempty"`
+	Conversation string `json:"conversation,omitempty"`
 }
 
 // Sources of token ids.

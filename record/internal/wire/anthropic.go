@@ -19,6 +19,7 @@ var anthropic = dialect{
 			r.add(anthropicMessage(m, r.salt))
 			return true
 		})
+		r.Previous = previousMessage(body)
 		if id, ok := sessionOf(body.get("metadata").Get("user_id").Str); ok && r.Session == "" {
 			r.Session, r.Field = id, "metadata.user_id"
 		}
@@ -36,6 +37,10 @@ var anthropic = dialect{
 	},
 	event: anthropicEvent,
 }
+
+// previousMessage returns the response whose thread a request continues, or "" (BetaThreadContinueParams in
+// Anthropic's SDK 2.25). The field of the same name under "diagnostics" holds no state.
+func previousMessage(body object) string { return body.get("thread").Get("previous_message_id").Str }
 
 // anthropicMessage reads a message of a conversation.
 func anthropicMessage(v gjson.Result, salt uint64) Message {

@@ -11,7 +11,7 @@ import (
 )
 
 // otherFields affect the response but are neither messages nor sampling parameters.
-var otherFields = []string{"prompt", "token_ids", "previous_response_id", "conversation", "chat_template", "chat_template_kwargs",
+var otherFields = []string{"prompt", "token_ids", "previous_response_id", "conversation", "thread", "chat_template", "chat_template_kwargs",
 	"documents", "functions", "function_call", "output_config", "verbosity", "stream_options", "return_token_ids"}
 
 // others returns the digests of a request's otherFields, or nil.

@@ -30,6 +30,8 @@ type Request struct {
 	Session  string // session id, taken from the body field named by Field
 	Field    string
 	Previous string // id of the response that this request continues
+	// Conversation is the id of the conversation that the server holds for it.
+	Conversation string
 	// Other holds digests of other fields that affect the response.
 	Other map[string]string
 	// ExpertsFrom is the first position whose expert ids the client asks for; −1 is the prompt's last.

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/tidwall/gjson"
@@ -21,6 +22,7 @@ var responses = dialect{
 		}
 		r.Previous = body.get("previous_response_id").Str
 		conversation := body.get("conversation")
+		r.Conversation = cmp.Or(conversation.Get("id").Str, conversation.Str)
 		r.setSession(conversation.Get("id"), "conversation")
 		r.setSession(conversation, "conversation")
 		if key := body.get("prompt_cache_key"); isUUID(key.Str) {

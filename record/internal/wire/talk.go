@@ -46,7 +46,7 @@ func asChat(api API, root object, body []byte, systemFirst bool) (messages []jso
 		return messages, &translate.Chat{Arguments: arguments}, true
 	case Messages:
 		var q translate.Messages
-		if json.Unmarshal(body, &q) != nil {
+		if json.Unmarshal(body, &q) != nil || previousMessage(root) != "" {
 			return nil, nil, false
 		}
 		converted, err = q.Chat(systemFirst)

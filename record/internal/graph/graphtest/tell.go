@@ -30,6 +30,9 @@ func Tell(r *graph.Recording, messages bool) string {
 	for _, note := range append(r.Notes, r.Incomplete()...) {
 		fmt.Fprintf(&b, "note: %s\n", note)
 	}
+	if r.Doubt != "" {
+		fmt.Fprintf(&b, "doubt: %s\n", r.Doubt)
+	}
 	if r.Unrecorded > 0 {
 		fmt.Fprintf(&b, "others: %d\n", r.Unrecorded)
 	}

@@ -1,0 +1,145 @@
+package record_test
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/traces/retokenize"
+	"github.com/reprise-sim/reprise/record"
+)
+
+// heldStyle is a way to leave a conversation on the server.
+type heldStyle struct {
+	name, path  string
+	first, next string // bodies, with $USER and the $ID of the previous response
+	answer      string // with its id and its prompt tokens
+}
+
+const (
+	messageAnswer  = `{"id":%[1]q,"content":[{"type":"text","text":"Answer %[1]s."}],"usage":{"input_tokens":%[2]d,"output_tokens":5}}`
+	responseAnswer = `{"id":%[1]q,"output":[{"type":"message","role":"assistant","content":[{"type":"output_text","text":"Answer %[1]s."}]}],"usage":{"input_tokens":%[2]d,"output_tokens":5}}`
+)
+
+var heldStyles = []heldStyle{
+	{"thread", "/v1/messages",
+		`{"model":"m","system":"Be a clerk.","tools":[{"name":"find","input_schema":{}}],"thread":{"type":"create"},"messages":[{"role":"user","content":"I am $USER."}]}`,
+		`{"model":"m","thread":{"type":"continue","previous_message_id":"$ID"},"messages":[{"role":"user","content":"Yes."}]}`, messageAnswer},
+	{"previous_response_id", "/v1/responses",
+		`{"model":"m","input":"I am $USER."}`, `{"model":"m","previous_response_id":"$ID","input":"Yes."}`, responseAnswer},
+	{"conversation", "/v1/responses",
+		`{"model":"m","conversation":"conv_$USER","input":"I am $USER."}`, `{"model":"m","conversation":{"id":"conv_$USER"},"input":"Yes."}`, responseAnswer},
+}
+
+// converse holds a conversation of three turns, and returns the answers.
+func (h heldStyle) converse(user string, post func(path, body string) string) (answers []string) {
+	id := ""
+	for _, body := range []string{h.first, h.next, h.next} {
+		answer := gjson.Parse(post(h.path, strings.NewReplacer("$USER", user, "$ID", id).Replace(body)))
+		id = answer.Get("id").Str
+		answers = append(answers, answer.Get("content.0.text").Str+answer.Get("output.0.content.0.text").Str)
+	}
+	return answers
+}
+
+// record records the conversations of two users.
+func (h heldStyle) record(t *testing.T) (path string, said map[string][]string) {
+	var answers []string
+	for i := range 6 {
+		answers = append(answers, fmt.Sprintf(h.answer, fmt.Sprint("r", i), 100+10*(i%3)))
+	}
+	s := start(t, script(answers...))
+	said = map[string][]string{}
+	for _, user := range []string{"Ann", "Bob"} {
+		said[user] = h.converse(user, func(path, body string) string { return s.post(path, body) })
+	}
+	_, _, path = s.finish()
+	return path, said
+}
+
+func TestAConversationOnTheServerIsFollowed(t *testing.T) {
+	target, err := retokenize.Open("../examples/tokenizer", "", retokenize.Day())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, h := range heldStyles {
+		path, _ := h.record(t)
+		tasks := tasksOf(t, path)
+		if got, one := outline(tasks), "call:0 wait call:105 wait call:115"; got != one+" | "+one {
+			t.Fatalf("%s: %s", h.name, got)
+		}
+		task, account := target.Task(tasks[1])
+		if task == nil {
+			t.Fatalf("%s: %+v", h.name, account)
+		}
+		for _, i := range []int{2, 4} {
+			if n, before := task.Nodes[i], task.Nodes[i-2]; n.Keep != before.InputTokens+before.OutputTokens {
+				t.Errorf("%s: %s keeps %d tokens of %d + %d", h.name, n.ID, n.Keep, before.InputTokens, before.OutputTokens)
+			}
+		}
+	}
+}
+
+func TestNoConversationGetsTheAnswerOfAnother(t *testing.T) {
+	for _, h := range heldStyles {
+		path, said := h.record(t)
+		for _, from := range []string{"the call log", "the call log, tolerantly", "the trace"} {
+			if from == "the trace" {
+				if err := os.Remove(path + record.CallsSuffix); err != nil {
+					t.Fatal(err)
+				}
+			}
+			p := player(t, path)
+			p.Tolerant = strings.HasSuffix(from, "tolerantly")
+			for _, user := range []string{"Bob", "Ann"} {
+				got := h.converse(user, func(path, body string) string {
+					w := httptest.NewRecorder()
+					p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, path, strings.NewReader(body)))
+					return w.Body.String()
+				})
+				if !slices.Equal(got, said[user]) {
+					t.Errorf("%s from %s: %s gets %q, want %q", h.name, from, user, got, said[user])
+				}
+			}
+		}
+	}
+}
+
+func TestALossIsToldAtItsFirstCall(t *testing.T) {
+	stream := events(`{"choices":[{"delta":{"content":"b"},"finish_reason":"stop"}]}`, "[DONE]")
+	for _, c := range []struct{ answer, path, body, ids, want string }{
+		{stream, chatPath, fmt.Sprintf(hello, `,"stream":true`), record.IDsAuto, "stream_options.include_usage"},
+		{stream, chatPath, fmt.Sprintf(hello, `,"stream":true`), record.IDsAnswer, "stream_options.include_usage"},
+		{says("b"), "/v1/completions", `{"model":"m","prompt":["a","b"]}`, record.IDsAuto, "several prompts"},
+		{says("b"), chatPath, chatOf(strings.Repeat("a", 1<<17)), record.IDsAuto, "--max-call-mib"},
+	} {
+		var mu sync.Mutex
+		told := 0
+		s := start(t, script(c.answer), func(o *record.Options) {
+			o.IDs = c.ids
+			o.MaxCallBytes = 1 << 16
+			o.Log = func(line string) {
+				mu.Lock()
+				defer mu.Unlock()
+				told += strings.Count(line, c.want)
+			}
+		})
+		s.post(c.path, c.body)
+		eventually(t, "the loss is told", func() bool {
+			mu.Lock()
+			defer mu.Unlock()
+			return told > 0
+		})
+		s.post(c.path, c.body)
+		if _, result, _ := s.finish(); told != 1 || result.Missing != 2 {
+			t.Errorf("%s: told %d times of %d lost calls", c.want, told, result.Missing)
+		}
+	}
+}

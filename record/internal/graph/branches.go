@@ -1,0 +1,45 @@
+package graph
+
+import "slices"
+
+// openBranches returns the final calls of its family that had ended when it started, for which nothing waits,
+// and whose answers no later call quotes. Sub-agents of a known tool call report to their own parent instead.
+func (b *builder) openBranches(it *item) (ended []*item) {
+	f := it.family
+	f.branches = slices.DeleteFunc(f.branches, func(o *item) bool { return !o.open || o.agent.via != "" })
+	for _, o := range f.branches {
+		if o.end <= it.start && b.future.lastQuoted[o.said()] <= it.order && b.areRelated(it, o) {
+			ended = append(ended, o)
+		}
+	}
+	return ended
+}
+
+// areRelated reports whether o is of the session of it, of a child or of a sibling.
+func (b *builder) areRelated(it, o *item) bool {
+	parent := b.families.parents[o.session]
+	return it.family.unnamed || o.session == it.session || parent == it.session || parent == b.families.parents[it.session]
+}
+
+// joinedWith returns the calls that a new conversation waits for besides before. The order in which parallel
+// branches end holds only on one server, so it waits for all of them, and so do the others that follow before.
+func (b *builder) joinedWith(it, before *item) []*item {
+	for _, o := range b.openBranches(it) {
+		if o != before && !slices.Contains(before.beside, o) {
+			before.beside = append(before.beside, o)
+		}
+	}
+	return before.beside
+}
+
+// joinSideCalls joins the calls of other agents that ran beside the previous call, such as a guardrail, if the
+// gap ends just after them.
+func (b *builder) joinSideCalls(g *gap) {
+	for _, o := range b.openBranches(g.it) {
+		isBeside := o.start < g.before.end && o.end > g.before.end && !arePeers(o, g.before)
+		if isBeside && g.endsJustAfter(o.end) {
+			g.join(o)
+			g.waitedMs = max(g.waitedMs, o.end)
+		}
+	}
+}

@@ -1,0 +1,66 @@
+package graph
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/human"
+)
+
+// handoverMs is the longest time after one agent in which another one may be the next step of a workflow.
+const handoverMs = 1000
+
+// doubt says why the tasks may not be the jobs that ran, or returns "". Branches and steps of a workflow
+// that repeat no text of each other look like separate users, and only a name tells them apart.
+func (r *Recording) doubt() string {
+	var unnamed, single, overlapping, handovers int
+	var latest *item // the call that ended last in the earlier tasks
+	for i, items := range r.tasks {
+		f := items[0].family
+		first, last := f.calls[0], slices.MaxFunc(f.calls, byEnd)
+		nextMs := math.Inf(1)
+		if i+1 < len(r.tasks) {
+			nextMs = r.tasks[i+1][0].start
+		}
+		if f.unnamed {
+			unnamed++
+			if len(f.calls) == 1 {
+				single++
+			}
+			if !last.answeredBy(nextMs) || latest != nil && !latest.answeredBy(first.start) {
+				overlapping++
+			}
+			if latest != nil && isHandover(latest, first) {
+				handovers++
+			}
+		}
+		if latest == nil || last.end > latest.end {
+			latest = last
+		}
+	}
+	why := ""
+	switch {
+	case len(r.tasks) < 2:
+	case overlapping > 0:
+		why = fmt.Sprintf("%d ran beside another task", overlapping)
+	case 2*single > len(r.tasks):
+		why = fmt.Sprintf("%d made only one call", single)
+	case handovers > 0:
+		why = fmt.Sprintf("%d followed the task of another agent", handovers)
+	}
+	if why == "" {
+		return ""
+	}
+	return fmt.Sprintf("of %s that no header names, %s", human.Plural(unnamed, "task"), why)
+}
+
+// isHandover reports whether next begins a task of another agent than the one that last belongs to. A
+// system prompt may differ from job to job, so that alone counts only if next follows at once.
+func isHandover(last, next *item) bool {
+	p, q := preambleOf(last.family.calls[0]), preambleOf(next)
+	if p.model != q.model || p.tools != q.tools {
+		return true
+	}
+	return p.system != q.system && next.start-last.end < handoverMs
+}
