@@ -78,21 +78,6 @@ func CheckCopies(r *trace.Report, s Settings, l Limits) error {
 		most, maxProfileSlots, maxProfileCalls)}
 }
 
-// CopyFindings says so if a run copies the tasks of t, and cannot tell what real users would share.
-func CopyFindings(t trace.Trace, s Settings) (found metrics.Findings, err error) {
-	repeats := s.Users != nil || s.Profile != nil
-	scalesUp := s.scale() > 1 && (s.Mode == ModeTrace || s.Capped())
-	if !repeats && !scalesUp {
-		return nil, nil
-	}
-	hidden, err := transform.HidesPreambles(t)
-	if hidden {
-		found.Add("copies_share_nothing", "The copies of a task share no prefix, because Reprise cannot tell from this trace which part is the system prompt and the tool definitions, "+
-			"so real users may need less: use a trace with the text of its messages, or with several sessions whose ids can be compared.")
-	}
-	return found, err
-}
-
 // profile is the state of a run with a [Profile].
 type profile struct {
 	metrics.Profile

@@ -15,7 +15,7 @@ import (
 )
 
 // Pool holds a trace in memory and makes fresh copies of its tasks. A copy keeps only the content that
-// the original shares with other tasks, and its system prompt and tool definitions if the trace has their text.
+// the original shares with other tasks, by its ids or by the text of its [preamble].
 type Pool struct {
 	tasks  []*trace.Task
 	shared map[*trace.Task][]int // by node: length of the context prefix shared with another conversation
@@ -64,7 +64,6 @@ func Load(t trace.Trace) (*Pool, error) {
 // findShared marks the blocks used by several conversations in a first pass, and measures the shared
 // prefixes in a second.
 func (p *Pool) findShared() {
-	const several = -1
 	defer p.keepPreambles()
 	if p.blocks == nil {
 		return

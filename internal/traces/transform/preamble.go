@@ -1,7 +1,10 @@
 package transform
 
 import (
+	"cmp"
 	"errors"
+	"slices"
+	"strings"
 
 	"github.com/tidwall/gjson"
 
@@ -10,24 +13,48 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// A preamble is the system prompt and the tool definitions with which a prompt begins. All users of an
-// agent send the same, so copies keep it. A trace has its text, but not its tokens: their number is
-// estimated from the preamble's share of the call's bytes.
+// A preamble is the system prompt and the tool definitions with which a prompt begins. Copies keep the part
+// of it that the users of a trace have in common, and all of it if there is only one. A trace has its text, but
+// not its tokens: their number is estimated from the preamble's share of the call's bytes.
 type preamble struct {
-	id     uint64  // of its text
-	share  float64 // the largest that it has of a call's bytes; that call gives the best estimate
-	tokens int
-	most   int // what its shortest prompt leaves for it
+	system, tools string
+	share         float64 // the largest that it has of a call's bytes; that call gives the best estimate
+	tokens        int
+	most          int // what its shortest prompt leaves for it
+
+	user   int    // the conversation that has it, or several
+	common int    // its leading bytes that copies keep
+	id     uint64 // of those
 }
+
+// several stands for more than one conversation.
+const several = -1
 
 // ownTokens is the least that a prompt has after its preamble: a message, and the template around it.
 const ownTokens = 8
 
+// whole returns its tokens.
+func (p *preamble) whole() int { return max(0, min(p.tokens, p.most)) }
+
+// length returns the tokens that copies keep.
 func (p *preamble) length() int {
 	if p == nil {
 		return 0
 	}
-	return max(0, min(p.tokens, p.most))
+	return p.whole() * p.common / (len(p.system) + len(p.tools))
+}
+
+// commonBytes returns the length of the text with which two preambles begin. Chat templates differ in
+// where they put the tools, so these count only after the same system prompt.
+func commonBytes(a, b *preamble) int {
+	x, y, n := a.system, b.system, 0
+	if x == y {
+		x, y, n = a.tools, b.tools, len(x)
+	}
+	for i := 0; i < min(len(x), len(y)) && x[i] == y[i]; i++ {
+		n++
+	}
+	return n
 }
 
 // opening is the text with which a call begins.
@@ -109,7 +136,7 @@ func (all preambles) of(t *trace.Task) []*preamble {
 		earlier[n.ID] = o
 		key := [2]string{o.system, o.tools}
 		if all[key] == nil {
-			all[key] = &preamble{id: tasks.BlockID(token.Identity(o.system), token.Identity(o.tools)), most: int(n.InputTokens)}
+			all[key] = &preamble{system: o.system, tools: o.tools, most: int(n.InputTokens)}
 		}
 		found[i] = all[key]
 		found[i].see(n, o)
@@ -140,17 +167,68 @@ func (p *Pool) findPreambles() {
 	}
 }
 
-// keepPreambles counts each preamble as shared. Where another conversation shares about as much, that
-// length is exact and stands.
+// comparePreambles finds the part of each preamble that copies keep.
+func (p *Pool) comparePreambles() {
+	var all []*preamble
+	seen := map[*preamble]bool{}
+	for i, t := range p.tasks {
+		for _, pre := range p.preambles[t] {
+			switch {
+			case pre == nil:
+			case !seen[pre]:
+				seen[pre] = true
+				all = append(all, pre)
+				pre.user = p.group[i]
+			case pre.user != p.group[i]:
+				pre.user = several
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b *preamble) int {
+		return cmp.Or(strings.Compare(a.system, b.system), strings.Compare(a.tools, b.tools))
+	})
+	hasOneUser := p.hasOneUser()
+	for i, pre := range all {
+		pre.common = len(pre.system) + len(pre.tools)
+		if pre.user != several && !hasOneUser {
+			pre.common = max(commonWithOthers(all, i, -1), commonWithOthers(all, i, +1))
+		}
+		system := pre.system[:min(pre.common, len(pre.system))]
+		pre.id = tasks.BlockID(token.Identity(system), token.Identity(pre.tools[:pre.common-len(system)]))
+	}
+}
+
+// commonWithOthers compares one of the sorted preambles with the nearest in a direction that another user has.
+func commonWithOthers(all []*preamble, i, step int) int {
+	for k := i + step; k >= 0 && k < len(all); k += step {
+		if all[k].user != all[i].user {
+			return commonBytes(all[i], all[k])
+		}
+	}
+	return 0
+}
+
+// hasOneUser reports whether all tasks are one conversation, so that nothing shows what users share.
+func (p *Pool) hasOneUser() bool {
+	return !slices.ContainsFunc(p.group, func(g int) bool { return g != p.group[0] })
+}
+
+// keepPreambles counts the common part of each preamble as shared. The token ids of several users need no such
+// estimate. Where another conversation shares about as many blocks, that length is exact and stands.
 func (p *Pool) keepPreambles() {
 	const closeEnough = 0.9
+	p.comparePreambles()
+	isExact := p.blocks != nil && p.blocks.WithOutput && !p.hasOneUser()
 	for t, found := range p.preambles {
 		for node, pre := range found {
+			if isExact && !madeUp(t.Nodes[node].Input) {
+				continue
+			}
 			length := pre.length()
 			if p.blocks != nil {
 				length -= length % p.blocks.Size
 			}
-			if float64(p.shared[t][node]) < closeEnough*float64(length) {
+			if p.blocks == nil || float64(p.shared[t][node]) < closeEnough*float64(length) {
 				p.shared[t][node] = length
 			}
 		}
@@ -163,17 +241,28 @@ func (p *Pool) GivePreamblesContent() {
 	for t, found := range p.preambles {
 		changed := false
 		for node, pre := range found {
-			n, length := &t.Nodes[node], pre.length()
-			if length == 0 || n.Keep > 0 || !madeUp(n.Input) {
+			n := &t.Nodes[node]
+			if pre == nil || pre.whole() == 0 || n.Keep > 0 || !madeUp(n.Input) {
 				continue
 			}
-			n.Input = token.Blocks([]uint64{pre.id}, length, length, 0).Extend(length, trace.PrivatePrompt(n.ID, int(n.InputTokens)-length))
+			n.Input = pre.content().Extend(pre.whole(), trace.PrivatePrompt(n.ID, int(n.InputTokens)-pre.whole()))
 			changed = true
 		}
 		if changed { // later prompts must begin with the new ones
 			rewrite(t, sameName, func(_, _ int, l token.Leaf) token.Leaf { return l })
 		}
 	}
+}
+
+// content returns a block for the part that copies keep, and one for the rest.
+func (p *preamble) content() *token.Seq {
+	block := func(id uint64, tokens int) *token.Seq { return token.Blocks([]uint64{id}, tokens, tokens, 0) }
+	kept, rest := p.length(), p.whole()-p.length()
+	own := tasks.BlockID(token.Identity(p.system), token.Identity(p.tools))
+	if kept == 0 || rest == 0 {
+		return block(own, p.whole())
+	}
+	return block(p.id, kept).Extend(kept, block(own, rest))
 }
 
 // madeUp reports whether a prompt that extends none is known only by its length.

@@ -58,3 +58,38 @@ func TestCopiesShareTheirPreambleAndNothingElse(t *testing.T) {
 		}
 	}
 }
+
+func TestCopiesShareOnlyWhatTheSystemPromptsOfSeveralUsersDo(t *testing.T) {
+	for _, common := range []int{0, 400, 1200} { // tokens of the 1,200 in the system prompt
+		for _, depth := range []trace.Depth{trace.Lengths, trace.Blocks, trace.Tokens} {
+			var users []*trace.Task
+			for user, letter := range []string{"a", "b", "c"} {
+				ids, blocks := make([]uint32, 1600), make([]uint64, 100)
+				for i := range ids {
+					ids[i] = uint32(i)
+					if i >= common {
+						ids[i] += uint32(2000 * (user + 1))
+					}
+					blocks[i/16] = uint64(ids[i])
+				}
+				prompt := map[trace.Depth]*token.Seq{trace.Blocks: token.Blocks(blocks, 16, 1600, 0), trace.Tokens: token.IDs(ids)}[depth]
+				system := strings.Repeat("x", 25*common) + strings.Repeat(letter, 25*(1200-common))
+				task := agentRun(prompt, fmt.Sprintf(`{"system":[%q],"messages":[%q]}`, system, strings.Repeat("x", 10_000)))
+				task.ID += letter
+				task.Nodes[0].ID += letter
+				users = append(users, task)
+			}
+			p, err := Load(trace.Of(trace.Header{Depth: depth, BlockSize: 16, Extended: true}, users...))
+			if err != nil {
+				t.Fatal(err)
+			}
+			p.GivePreamblesContent()
+			words := func(position int) []uint64 { return p.Repeated(position).Nodes[0].Input.Words(nil, 16) }
+			for _, other := range []int{0, 4, 6} { // its original, another user's copy, its next copy
+				if got := 16 * tasks.Common(words(3), words(other)); got > common || got < common-16 {
+					t.Errorf("%v: tasks 3 and %d share %d tokens, want %d", depth, other, got, common)
+				}
+			}
+		}
+	}
+}

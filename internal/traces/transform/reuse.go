@@ -31,3 +31,44 @@ func (r *Reuse) Add(t *trace.Task) {
 
 // Share returns the share so far, and false if no prompt had content.
 func (r *Reuse) Share() (float64, bool) { return float64(r.hits) / float64(r.blocks), r.blocks > 0 }
+
+// CopiedReuse compares the prompt tokens that a cache without a limit would hold for a trace and for its copies.
+type CopiedReuse struct {
+	Recorded, Copied float64 // as shares of all
+	// Explained is the share that copies gain by preambles that several users had. More users would gain it too.
+	Explained  float64
+	HasOneUser bool
+}
+
+// CompareCopies measures the reuse of a trace and of one round of its copies. byConversation says that single
+// calls are copied with their conversations, as [Pool.Scale] does it.
+func CompareCopies(t trace.Trace, byConversation bool) (c CopiedReuse, err error) {
+	p, err := Load(t)
+	if err != nil {
+		return c, err
+	}
+	p.GivePreamblesContent()
+	if byConversation {
+		p.conversations()
+	}
+	r, all := NewReuse(t.Header()), float64(max(1, t.Report().InputTokens))
+	for round, share := range []*float64{&c.Recorded, &c.Copied} {
+		r.hits = 0
+		for i := range p.tasks {
+			r.Add(p.fresh(i, p.mark, round+1))
+		}
+		*share = min(1, float64(r.hits*r.cut.Size)/all)
+	}
+	c.HasOneUser = p.hasOneUser()
+	lengths, explained := map[uint64]int{}, 0
+	for _, found := range p.preambles {
+		for _, pre := range found {
+			if pre != nil && !c.HasOneUser && pre.length() > lengths[pre.id] {
+				explained += pre.length() - lengths[pre.id]
+				lengths[pre.id] = pre.length()
+			}
+		}
+	}
+	c.Explained = float64(explained) / all
+	return c, nil
+}

@@ -1,0 +1,52 @@
+package workload
+
+import (
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// CopyFindings says so if a run copies the tasks of t, and cannot tell what real users would do or share.
+func CopyFindings(t trace.Trace, s Settings) (found metrics.Findings, err error) {
+	repeats := s.Users != nil || s.Profile != nil
+	scalesUp := s.scale() > 1 && (s.Mode == ModeTrace || s.Capped())
+	if !repeats && !scalesUp {
+		return nil, nil
+	}
+	if why := t.Header().Doubt; why != "" {
+		found.Add("tasks_in_doubt", "The recorder had to guess the tasks: %s.", tasks.Doubt(why))
+	}
+	hidden, err := transform.HidesPreambles(t)
+	if hidden {
+		found.Add("copies_share_nothing", "The copies of a task share no prefix, because Reprise cannot tell from this trace which part is the system prompt and the tool definitions, "+
+			"so real users may need less: use a trace with the text of its messages, or with several sessions whose ids can be compared.")
+	}
+	if hidden || err != nil {
+		return found, err
+	}
+	return found, addReuseFinding(t, !repeats, &found)
+}
+
+// maxComparedCalls limits the traces, other than recordings, that are read once more to measure their copies.
+const maxComparedCalls = 2000
+
+// addReuseFinding says so if copies compute less than half of the prompt tokens that their originals did, and
+// that saves a tenth of all.
+func addReuseFinding(t trace.Trace, byConversation bool, found *metrics.Findings) error {
+	if t.Report().Calls > maxComparedCalls && t.Header().Source.Format != "record" {
+		return nil
+	}
+	c, err := transform.CompareCopies(t, byConversation)
+	expected := c.Recorded + c.Explained
+	isFarMore := c.Copied-expected >= 0.1 && 1-c.Copied < (1-expected)/2
+	if err != nil || !isFarMore {
+		return err
+	}
+	why := "all copies get what any two of its tasks share: name the parts of one job as one task, or record more users"
+	if c.HasOneUser {
+		why = "it has one task, whose system prompt and tool definitions are taken to be the same for all users: record a second user"
+	}
+	found.Add("copies_share_more", "Copies can reuse %.0f %% of their prompt tokens and the trace itself %.0f %%, so real users may need much more, because %s.", 100*c.Copied, 100*c.Recorded, why)
+	return nil
+}

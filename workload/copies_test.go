@@ -1,0 +1,61 @@
+package workload_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/token"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// askAbout returns a call with a document of 1,600 tokens, as its system prompt or in its message.
+func askAbout(number, document int, inSystem bool) *trace.Task {
+	ids := make([]uint32, 1632)
+	for i := range ids {
+		ids[i] = uint32(document*2000 + i)
+	}
+	ids[1600] = uint32(number)
+	text := strings.Repeat(fmt.Sprint(document), 6400)
+	messages := fmt.Sprintf(`{"messages":[%q]}`, text)
+	if inSystem {
+		messages = fmt.Sprintf(`{"system":[%q],"messages":[%q]}`, text, strings.Repeat("?", 128))
+	}
+	id := fmt.Sprint(number)
+	return &trace.Task{ID: id, Nodes: []trace.Node{
+		{ID: id, Input: token.IDs(ids), InputTokens: 1632, OutputTokens: 1, Extends: -1, Details: &trace.Details{Messages: []byte(messages)}},
+	}}
+}
+
+func TestCopiesThatRestOnAGuessSaySo(t *testing.T) {
+	for _, c := range []struct {
+		name, doubt string
+		documents   []int
+		inSystem    bool
+		want        string
+	}{
+		{"a document for each user", "", []int{1, 2, 3, 4}, true, ""},
+		{"one system prompt for all", "", []int{1, 1}, true, ""},
+		{"one user", "", []int{1}, true, "copies_share_more"},
+		{"branches that count as users", "", []int{1, 1, 1, 2, 2, 2}, false, "copies_share_more"},
+		{"a doubt of the recorder", "they overlap", []int{1, 2}, false, "tasks_in_doubt"},
+	} {
+		var tasks []*trace.Task
+		for i, document := range c.documents {
+			tasks = append(tasks, askAbout(i, document, c.inSystem))
+		}
+		recording := trace.Of(trace.Header{Depth: trace.Tokens, Doubt: c.doubt}, tasks...)
+		found, err := workload.CopyFindings(recording, workload.Settings{Users: new(20)})
+		var codes []string
+		for _, f := range found {
+			codes = append(codes, f.Code)
+		}
+		if err != nil || strings.Join(codes, " ") != c.want {
+			t.Errorf("%s: %v, %v; want %q", c.name, found, err, c.want)
+		}
+		if found, _ := workload.CopyFindings(recording, workload.Settings{}); len(found) > 0 {
+			t.Errorf("%s: %v without copies", c.name, found)
+		}
+	}
+}
