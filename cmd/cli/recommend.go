@@ -197,7 +197,7 @@ func (f *recommendFlags) run(cmd *cobra.Command, args []string) (err error) {
 	}
 	s, err := recommend.Prepare(ctx, lab, f.question)
 	if err == nil {
-		err = f.edited.claim(cmd)
+		err = f.edited.claim(cmd, f.question.Base.Written().Trace.Path)
 	}
 	if err == nil {
 		err = f.begin(cmd, folder, &abort)

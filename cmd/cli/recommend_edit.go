@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -76,9 +77,12 @@ func (e *editedFile) check(cmd *cobra.Command, f *runFlags) error {
 
 // claim refuses a file that the search has read, unless it is edited in place. Otherwise it notes that an
 // existing file may be replaced, so that a stopped search can go on without --overwrite.
-func (e *editedFile) claim(cmd *cobra.Command) error {
+func (e *editedFile) claim(cmd *cobra.Command, traces []string) error {
 	if e.path == "" || !exists(e.path) {
 		return nil
+	}
+	if slices.ContainsFunc(traces, func(trace string) bool { return isWithin(e.path, trace) }) {
+		return isInput("deployment-out", e.path)
 	}
 	if !e.inPlace {
 		if err := checkNoInput(cmd, "deployment-out", e.path); err != nil {

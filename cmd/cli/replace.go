@@ -28,9 +28,13 @@ func checkNoInput(cmd *cobra.Command, flag, path string) error {
 		return err == nil && os.SameFile(info, out)
 	}
 	if slices.ContainsFunc(append(namedInputs(cmd, flag), input.Seen()...), isOutput) {
-		return fmt.Errorf("--%s: %s: is an input of this command: want another file", flag, path)
+		return isInput(flag, path)
 	}
 	return nil
+}
+
+func isInput(flag, path string) error {
+	return fmt.Errorf("--%s: %s: is an input of this command: want another file", flag, path)
 }
 
 // namedInputs returns the words of a command line that may name files, apart from the values of one flag.
