@@ -167,7 +167,7 @@ func (s *search) laterTraffic(ctx context.Context, best *outcome, _ *Answer) (fo
 		return nil, err
 	}
 	if o.Status == study.OK && !o.Meets(&s.lab.Target) {
-		found.Add("later_traffic", "Without --limit, on the %s calls of the first %s, this fleet misses the target: %s. Size it on the busiest part of the trace.",
+		found.Add("later_traffic", "Without --limit, on the %s requests of the first %s, this fleet misses the target: %s. Size it on the busiest part of the trace.",
 			human.Count(o.Figure("num_requests")), human.Duration(o.SpanMs), failure(o))
 	}
 	return found, nil

@@ -166,7 +166,7 @@ func (s *Study) contextFinding(sp *space) (found metrics.Findings) {
 		}
 	}
 	if n > 0 {
-		found.Add("unused_context", "%d of %d shapes would not start with so long a context, although the longest call has only %d tokens: set engine.max_model_len=%[3]d to search them too.",
+		found.Add("unused_context", "%d of %d shapes would not start with so long a context, although the longest request has only %d tokens: set engine.max_model_len=%[3]d to search them too.",
 			n, len(sp.shapes)+len(sp.excluded), s.traffic.longestCall)
 	}
 	return found

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/sweep"
@@ -176,6 +177,24 @@ func (sp *space) scouts() []*shape {
 	return sp.shapes
 }
 
+// ofToday lists the findings of today's run that bear on the comparison with the answer.
+var ofToday = []string{"would_not_start", "log_differs", "times_in_doubt", "deployment_reading", "instant_startup"}
+
+// lacksAutoscaler reports whether the user's files have an autoscaler for a pool that has none in a plan.
+func (s *Study) lacksAutoscaler(plan *run.Plan) bool {
+	d := s.Base.Deployment()
+	if d == nil {
+		return false
+	}
+	for i, site := range d.Sites {
+		isFixed := i >= len(plan.Pools) || plan.Pools[i].Scaling.Policy == fleet.None
+		if site.Autoscaler.Varies() && isFixed {
+			return true
+		}
+	}
+	return false
+}
+
 // baseline runs the configuration as it was given, if it says how many instances there are.
 func (s *search) baseline(ctx context.Context, _ *outcome, a *Answer) (found metrics.Findings, err error) {
 	if !slices.ContainsFunc(s.Base.Leaves(), func(l keys.Leaf) bool { return isCount(l.Path) && string(l.Value) != "null" }) {
@@ -198,6 +217,7 @@ func (s *search) baseline(ctx context.Context, _ *outcome, a *Answer) (found met
 	o.base = o.point.Base
 	o.meets = o.Meets(&s.lab.Target)
 	a.Baseline = s.fleet(o)
+	a.Baseline.Unscaled = s.lacksAutoscaler(o.point.Plan)
 	for _, l := range today.Leaves() {
 		common := strings.TrimPrefix(strings.TrimPrefix(l.Path, prefillSection+"."), decodeSection+".")
 		if isCount(l.Path) || s.varies(l.Path) || s.varies(common) {
@@ -205,7 +225,7 @@ func (s *search) baseline(ctx context.Context, _ *outcome, a *Answer) (found met
 		}
 	}
 	for _, f := range o.Findings() {
-		if f.Code == "would_not_start" || f.Code == "log_differs" || f.Code == "times_in_doubt" {
+		if slices.Contains(ofToday, f.Code) && !slices.Contains(a.Findings, f) {
 			found.Join(f.Reworded("Today's deployment: %s", f.Text).AtMost(metrics.Caution))
 		}
 	}

@@ -160,7 +160,7 @@ func (s *Study) guard(plan *run.Plan, role metrics.Pool) error {
 		}
 		longest = min(longest, *cmp.Or(p.Engine.MaxModelLen, new(math.MaxInt)))
 		if held := p.Longest(); held < longest && p.Shortage == nil {
-			return &tooSmall{kind: "cache", text: fmt.Sprintf("The KV cache holds %d tokens, and the longest call has %d.", held, longest)}
+			return &tooSmall{kind: "cache", text: fmt.Sprintf("The KV cache holds %d tokens, and the longest request has %d.", held, longest)}
 		}
 		if refusals := p.Refusals(); slices.ContainsFunc(refusals, stops) {
 			first := slices.IndexFunc(refusals, stops)

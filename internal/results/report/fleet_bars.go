@@ -239,6 +239,8 @@ func savingAnswer(best, today *study.Fleet, t *study.Target) (headline, reason s
 	switch {
 	case today.LogDiffers(): // a saving would rest on the simulation that the log contradicts
 		headline = "Your log contradicts the simulation of today's fleet"
+	case today.Unscaled:
+		headline = "Target met; today's fleet ran without its autoscaler, and is not judged"
 	case after < before:
 		headline = fmt.Sprintf("Saves %s (%s) against today's fleet", amount(before-after), wholePercent(1-after/before))
 		if priced {

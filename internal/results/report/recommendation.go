@@ -147,6 +147,8 @@ func verdict(f *study.Fleet, t *study.Target) string {
 	switch {
 	case f.LogDiffers():
 		return fmt.Sprintf("%s in the simulation, but %s in your log", attained(&f.Logged.Attainment.Simulated), attained(&f.Logged.Attainment.Measured))
+	case f.Unscaled:
+		return text + " at that fixed size, without the autoscaler"
 	case f.Meets:
 		return text
 	case f.Saturated:

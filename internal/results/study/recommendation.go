@@ -61,6 +61,9 @@ type Fleet struct {
 
 	USDPerMillionTokens *float64 `json:"usd_per_million_tokens"` // of prompts and outputs together
 
+	// Unscaled reports that today's fleet has an autoscaler, but ran at a fixed size. It then gets no verdict.
+	Unscaled bool `json:"without_autoscaler,omitempty"`
+
 	Load *metrics.Load `json:"load,omitempty"`
 
 	// These are as in [Score].
