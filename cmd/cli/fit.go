@@ -10,7 +10,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -41,13 +40,14 @@ func newFit() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "fit [RUN | LOG | RESULT]…",
 		Short: "Correct the prediction with a log or benchmark, or fit a latency model",
-		Long: `With --requests and a request log that has TTFT or total latency, or a result of vllm bench serve, SGLang,
-guidellm or AIPerf, fit one factor on all passes and one time per request. Describe the measured servers as
-for simulate; a log also needs --instances. Without --out this is only a check. The correction applies to the
-same model at any load, size, router, layout and format. Other GPUs and engines are assumed to be as far off.
+		Long: `With --requests, fit one factor on all passes and one time per request to a request log that has TTFT or total
+latency, to the folder of a replay or a load test, or to a result of vllm bench serve, SGLang, guidellm or
+AIPerf. Describe the measured servers as for simulate; a log also needs --instances. Without --out this is only
+a check. The correction applies to the same model at any load, size, router, layout and format. Other GPUs and
+engines are assumed to be as far off.
 
-With --requests and folders of runs, each RUN is a load point, and Reprise simulates it again until the median
-TTFT and TPOT match. A replay needs --config, which describes its servers and its trace.
+Given the folders of a light and a heavy run, and a --config with their servers and their trace, --requests fits
+several factors instead, as far as the runs can tell them apart.
 
 Without --requests, fit a latency model to a pass log: passes.jsonl of a RUN, or --pass-log of a real server.
 With --gpu and --model the fit adjusts the roofline; without them a pass is linear in its token counts. If a
@@ -92,14 +92,11 @@ func (f *fitFlags) choose(cmd *cobra.Command, args []string) error {
 	switch {
 	case f.requests && len(f.logs) > 0:
 		return errors.New("--pass-log: want no pass log with --requests")
-	case f.requests && slices.ContainsFunc(args, isMeasurement):
-		return f.runCorrection(cmd, args)
+	case f.requests:
+		return f.runRequests(cmd, args)
 	}
 	if err := f.correction.refuseOwn(cmd); err != nil {
 		return err
-	}
-	if f.requests {
-		return f.runRequests(cmd.Context(), cmd.OutOrStdout(), args)
 	}
 	return f.run(cmd.Context(), cmd.OutOrStdout(), args)
 }

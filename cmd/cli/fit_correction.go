@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,7 +16,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/measured"
 	reports "github.com/reprise-sim/reprise/internal/results/report"
 	"github.com/reprise-sim/reprise/latency/fit"
-	"github.com/reprise-sim/reprise/rundir"
 )
 
 // correctionFlags are the flags of fit that describe the servers of logs and benchmark results.
@@ -54,64 +52,21 @@ func (f *correctionFlags) add(cmd *cobra.Command) {
 		keyFlag{name: "tp", key: "engine.tensor_parallel_size"}, keyFlag{name: "dp", key: "engine.dp_size"}, keyFlag{name: "ep", key: "latency.expert_parallel_size"})
 }
 
-// refuseOwn returns an error if a flag is given that only logs and benchmark results take.
+// refuseOwn returns an error if a flag is given that only a correction takes.
 func (f *correctionFlags) refuseOwn(cmd *cobra.Command) error {
 	if i := slices.IndexFunc(f.own, cmd.Flags().Changed); i >= 0 {
-		return fmt.Errorf("--%s: want it only with --requests and a log or a benchmark's result: --config describes the servers of a run", f.own[i])
+		return fmt.Errorf("--%s: want it only with --requests: --config describes the servers of a pass log", f.own[i])
 	}
 	return nil
 }
 
-// isMeasurement reports whether an argument is a log or a benchmark's result, and not a run or its
-// repetitions.
-func isMeasurement(path string) bool {
-	return !exists(filepath.Join(path, rundir.InfoFile)) && !exists(filepath.Join(path, "repetition-1"))
-}
-
-// describe returns the configuration of the measured servers, and the load that the flags state.
-func (f *fitFlags) describe(cmd *cobra.Command) (base *config.Base, pace measured.Pace, err error) {
-	flags := cmd.Flags()
-	sources := config.Sources{Traceless: true, Set: f.correction.set}
-	if f.config != "" {
-		sources.File = setupsOf([]string{f.config})[0]
+// runCorrection fits one factor. gaveWay says why a fit of several has not, or is nil.
+func (f *fitFlags) runCorrection(cmd *cobra.Command, args []string, gaveWay error) error {
+	paths, err := f.measurements(args)
+	if err != nil {
+		return err
 	}
-	if preset := f.settings.Engine; flags.Changed("engine") {
-		backend, _, _ := strings.Cut(preset, "-")
-		if backend != "plain" {
-			sources.Short = append(sources.Short, config.Short{Flag: "--engine", Set: fmt.Sprintf("engine.backend=%q", backend)})
-		}
-		if backend != preset || preset == "plain" {
-			sources.Short = append(sources.Short, config.Short{Flag: "--engine", Set: fmt.Sprintf("latency.engine=%q", preset)})
-		}
-	}
-	if err := f.correction.keys.apply(flags, &sources); err != nil {
-		return nil, pace, err
-	}
-	if base, err = config.LoadBase(sources); err != nil {
-		return nil, pace, err
-	}
-	a := &base.Written().Arrival
-	if flags.Changed("rate") && a.Rate != nil {
-		pace.Rate = *a.Rate
-	}
-	if flags.Changed("concurrency") && a.Concurrency != nil {
-		pace.Concurrency = *a.Concurrency
-	}
-	return base, pace, nil
-}
-
-// runCorrection implements fit --requests for logs and benchmark results.
-func (f *fitFlags) runCorrection(cmd *cobra.Command, paths []string) error {
-	for _, path := range paths {
-		_, err := os.Stat(path)
-		if err != nil && path != "-" {
-			return fmt.Errorf("%w: want the folder of a run, a log or a benchmark's result", err)
-		}
-		if !isMeasurement(path) {
-			return fmt.Errorf("%s: a run among logs or results: want one kind, since they are fitted in different ways", path)
-		}
-	}
-	base, pace, err := f.describe(cmd)
+	base, pace, err := f.describe(cmd, paths)
 	if err != nil {
 		return err
 	}
@@ -119,6 +74,7 @@ func (f *fitFlags) runCorrection(cmd *cobra.Command, paths []string) error {
 	if err != nil {
 		return err
 	}
+	correction.Findings.Join(f.unused(cmd, base, pace)...)
 	o, err := correction.Solve(cmd.Context())
 	if err != nil {
 		return err
@@ -129,7 +85,7 @@ func (f *fitFlags) runCorrection(cmd *cobra.Command, paths []string) error {
 	switch w := cmd.OutOrStdout(); {
 	case err != nil:
 	case !f.json:
-		err = reports.WriteText(w, f.correctionTables(o), false)
+		err = reports.WriteText(w, f.correctionTables(o, gaveWay), false)
 	case o.Refusal == nil:
 		err = printJSON(w, o.Card)
 	}
@@ -140,7 +96,7 @@ func (f *fitFlags) runCorrection(cmd *cobra.Command, paths []string) error {
 }
 
 // correctionTables lays out the medians before and after a correction, what it says, and its findings.
-func (f *fitFlags) correctionTables(o *fitting.Outcome) []reports.Table {
+func (f *fitFlags) correctionTables(o *fitting.Outcome, gaveWay error) []reports.Table {
 	points := o.Card.Requests.Points
 	has := func(of func(fit.Medians) float64) bool {
 		return slices.ContainsFunc(points, func(p fit.PointCard) bool { return of(p.Measured) > 0 })
@@ -188,6 +144,9 @@ func (f *fitFlags) correctionTables(o *fitting.Outcome) []reports.Table {
 	if o.Refusal == nil {
 		table.Note = strings.Join(f.correctionNotes(o), " ")
 	}
+	if gaveWay != nil {
+		table.Note = fmt.Sprintf("One factor is fitted instead of several (%v). %s", gaveWay, table.Note)
+	}
 	return []reports.Table{table, {Findings: o.Findings}}
 }
 
@@ -208,6 +167,12 @@ func (f *fitFlags) correctionNotes(o *fitting.Outcome) []string {
 		name := filepath.Base(l.Name)
 		if l.Rebuilt && !allRebuilt {
 			notes = append(notes, fmt.Sprintf("The load of %s is rebuilt from the benchmark's settings.", name))
+		}
+		if l.Benchmark && l.Shares && r.Points[i].CachedPredicted >= 1 {
+			notes = append(notes, fmt.Sprintf("The simulation of %s finds %s of its prompt tokens cached.", name, human.Percent(r.Points[i].CachedPredicted/100)))
+		}
+		if length := l.Drafts.AcceptanceLength; length > 0 {
+			notes = append(notes, fmt.Sprintf("Each pass gives a request of %s the %.2f tokens that it states.", name, length))
 		}
 		if l.Compared < l.Measured {
 			notes = append(notes, fmt.Sprintf("The fit uses %s of the %s measured requests of %s.", human.Count(float64(l.Compared)), human.Count(float64(l.Measured)), name))

@@ -2,11 +2,12 @@ package cli
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"io"
+	"slices"
 	"strings"
+
+	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/fitting"
 	"github.com/reprise-sim/reprise/internal/human"
@@ -14,22 +15,30 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// runRequests implements fit --requests.
-func (f *fitFlags) runRequests(ctx context.Context, w io.Writer, runs []string) error {
-	if len(runs) == 0 {
+// runRequests implements fit --requests. Only several runs can have the evidence for several factors.
+func (f *fitFlags) runRequests(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
 		return errors.New("--requests: want the folders of runs, a log or a benchmark's result")
 	}
-	requests, err := fitting.PrepareRequests(runs, f.config, f.settings)
-	if err != nil {
-		return err
+	severalRuns := len(args) > 1 && !slices.ContainsFunc(args, func(path string) bool { return !isRun(path) })
+	if !severalRuns || f.correction.refuseOwn(cmd) != nil || f.config == "" && !isSimulation(args[0]) {
+		return f.runCorrection(cmd, args, nil)
 	}
-	card, err := requests.Solve(ctx)
+	requests, err := fitting.PrepareRequests(args, f.config, f.settings)
+	if err != nil {
+		return f.runCorrection(cmd, args, err)
+	}
+	card, err := requests.Solve(cmd.Context())
+	if errors.Is(err, fitting.ErrTooLittleEvidence) {
+		return f.runCorrection(cmd, args, err)
+	}
 	if err == nil {
 		err = f.write(card)
 	}
 	if err != nil {
 		return fail(err)
 	}
+	w := cmd.OutOrStdout()
 	if f.json {
 		return fail(printJSON(w, card))
 	}

@@ -10,58 +10,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/measured"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/trace/formats"
-	"github.com/reprise-sim/reprise/trace/sheet"
 )
-
-// Correction is a fit of one factor on all passes, and of one time per request, to what a user has
-// measured. More parameters predict other loads worse, because one load cannot tell them apart.
-type Correction struct {
-	servers  *servers
-	loads    []*measured.Load
-	findings metrics.Findings
-}
-
-// PrepareCorrection reads logs and results of benchmarks. base describes their servers, and pace the
-// load of a result that does not.
-func PrepareCorrection(base *config.Base, paths []string, pace measured.Pace) (*Correction, error) {
-	s, err := describedBy(base)
-	if err != nil {
-		return nil, err
-	}
-	o := measured.Options{Pace: pace, Fleet: (s.stated + s.each - 1) / s.each, Pooled: s.pooled, Open: func(path string, asLog bool) (trace.Trace, error) {
-		settings := base.Written().Trace
-		settings.Path = []string{path}
-		if asLog && settings.Format == formats.Auto {
-			settings.Format = sheet.JSONName
-		}
-		return settings.Open()
-	}}
-	c := &Correction{servers: s, findings: slices.Clone(s.plan.Findings)}
-	for _, path := range paths {
-		loads, err := measured.Read(path, o)
-		if err != nil {
-			return nil, err
-		}
-		c.loads = append(c.loads, loads...)
-	}
-	for _, l := range c.loads {
-		if l.Doubt.Impossible {
-			return nil, fmt.Errorf("%s: %s", l.Name, l.Doubt.Text)
-		}
-		if !l.Benchmark && l.Instances == 0 && s.stated == 0 {
-			return nil, fmt.Errorf("%s: the number of instances that served it is not known, and cannot be fitted: want --instances, or a column instance, pod or upstream", l.Name)
-		}
-		c.findings.Join(l.Findings...)
-	}
-	return c, nil
-}
 
 // Outcome is a fitted correction.
 type Outcome struct {
@@ -84,7 +37,7 @@ func (c *Correction) Solve(ctx context.Context) (*Outcome, error) {
 	}
 	o := &Outcome{Loads: c.loads}
 	o.Findings, o.Refusal = f.judge(ctx)
-	o.Findings.Join(c.findings...)
+	o.Findings.Join(c.Findings...)
 	o.Card = f.card(before)
 	for _, one := range o.Findings {
 		o.Card.Findings = append(o.Card.Findings, fit.Finding{Code: one.Code, Text: one.Text})
@@ -110,6 +63,8 @@ const (
 	unexplained = 0.3
 	// requestUnitMs is the unit of the knob for the time per request.
 	requestUnitMs = 10
+	// usualScatterMs is how much TTFTs vary about their simulation just by waiting for a running pass.
+	usualScatterMs = 50
 )
 
 // fitter is a running fit.
@@ -230,8 +185,8 @@ func (f *fitter) searchFactor(ctx context.Context, tolerance float64) error {
 }
 
 // guessRequestTime sets the time per request to what the passes leave of the shorter TTFTs, and decides
-// whose TTFT counts. It returns the most that this time can be, or 0 if the loads do not tell it: in a
-// long queue it is lost.
+// whose TTFT counts. It returns the most that this time can be, or 0 if the loads do not tell it: it is lost
+// in a long queue, and where the waits differ from the simulated ones by more than this time.
 func (f *fitter) guessRequestTime(ctx context.Context) (mostMs float64, err error) {
 	var telling []int
 	mostMs = math.Inf(1)
@@ -239,7 +194,8 @@ func (f *fitter) guessRequestTime(ctx context.Context) (mostMs float64, err erro
 		queued := f.current[i].queued()
 		// How long drawn arrivals queue says more about the draw than about the passes.
 		f.withTTFT[i] = l.Medians.TTFTMs > 0 && leading(l).name != e2e.name && !(queued && l.Rebuilt)
-		if f.withTTFT[i] && !queued {
+		outweighed := f.current[i].scatterMs(l) > max(usualScatterMs, f.restMs(i))
+		if f.withTTFT[i] && !queued && !outweighed {
 			telling = append(telling, i)
 			mostMs = min(mostMs, f.longestRequestTime(i))
 		}
@@ -250,12 +206,7 @@ func (f *fitter) guessRequestTime(ctx context.Context) (mostMs float64, err erro
 	if telling != nil {
 		guessMs := 0.0
 		for _, i := range telling {
-			q := 0.25
-			if f.loads[i].Times == nil {
-				q = 0.5
-			}
-			restMs := quantileOf(f.loads[i], q).TTFTMs - measured.Quantiles(f.current[i].times, q).TTFTMs + f.current[i].frontMs
-			guessMs += restMs / float64(len(telling))
+			guessMs += f.restMs(i) / float64(len(telling))
 		}
 		if err := f.moveTo(ctx, knobs{f.at.factor, min(max(guessMs, 0), mostMs)}); err != nil {
 			return 0, err
@@ -273,6 +224,15 @@ func (f *fitter) guessRequestTime(ctx context.Context) (mostMs float64, err erro
 		return 0, f.moveTo(ctx, knobs{f.at.factor, math.NaN()})
 	}
 	return 0, nil
+}
+
+// restMs returns what the simulated engine leaves of a load's shorter TTFTs.
+func (f *fitter) restMs(i int) float64 {
+	q := 0.25
+	if f.loads[i].Times == nil {
+		q = 0.5
+	}
+	return quantileOf(f.loads[i], q).TTFTMs - measured.Quantiles(f.current[i].times, q).TTFTMs + f.current[i].frontMs
 }
 
 // longestRequestTime returns the most that a load's requests can all have spent outside the engine. The

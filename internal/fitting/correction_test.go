@@ -21,7 +21,7 @@ type logged struct {
 	atMs          float64
 	input, output int
 	ttftMs, e2eMs float64
-	pod           int
+	pod, cached   int
 }
 
 func file(t *testing.T, name, text string) string {

@@ -29,6 +29,10 @@ const (
 	// reuseApart is the difference in the cached share of the prompts that shows another cache or router.
 	reuseApart  = 0.1
 	fewRequests = 20
+	// promptsApart is the factor by which the TTFT may grow faster or slower with the prompt than simulated.
+	promptsApart = 1.35
+	// A load's speed has changed if its periods are periodsApart, and the fit is that far from the fastest.
+	periodsApart, fastestApart = 1.12, 1.05
 )
 
 // distance returns how far a factor is from 1, up or down, as a factor.
@@ -43,16 +47,26 @@ const checkDescription = "Check the GPU, the layout and the number of instances"
 
 // judge returns the findings of a finished fit, and why it must not be used.
 func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal error) {
-	factor := f.at.factor
+	factor, requests := f.at.factor, 0
 	for i, l := range f.loads {
-		if l.Doubt.Text != "" && beyond(factor, refusedFactor) {
+		if l.Doubt.Text != "" && !l.Doubt.Coarse && beyond(factor, refusedFactor) {
 			return nil, fmt.Errorf("%s: %s", l.Name, l.Doubt.Text)
 		}
 		if l.Doubt.Text != "" {
 			found.Add("times_in_doubt", "In %s, %s.", l.Name, l.Doubt.Text)
 		}
 		f.compareServer(l, &found)
+		f.judgeDrafts(l, &found)
+		f.judgeReuse(i, &found)
 		f.judgeLoad(i, &found)
+		requests += l.Compared
+	}
+	if requests < fewRequests {
+		found.Add("thin_evidence", "The fit has times for only %s, so the correction is uncertain: measure a hundred or more.", human.Plural(requests, "request"))
+	}
+	spared := factor < 1 && found.Has("reuse_differs") // cache hits explain it better than another GPU
+	if spared && beyond(factor, refusedFactor) {
+		return found, fmt.Errorf("your passes would take only %s times as long as predicted, probably because of cache hits that the simulation lacks: see reuse_differs", Factor(factor))
 	}
 	if beyond(factor, refusedFactor) {
 		size := Factor(factor)
@@ -70,7 +84,7 @@ func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal err
 		return found, fmt.Errorf("%s: with the best factor, %s, the median %s is still off by %s, so the description is probably wrong. %s, and that all files are from the same servers",
 			l.Name, Factor(factor), leading(l).name, human.Percent(off), checkDescription)
 	}
-	if beyond(factor, doubtedFactor) {
+	if beyond(factor, doubtedFactor) && !spared {
 		doubt := metrics.Findings{{Code: "description_in_doubt", Text: "Few servers are this far off. " + checkDescription + f.neighbours(ctx) + "."}}
 		found = append(doubt, found...)
 	}
@@ -87,21 +101,47 @@ func (f *fitter) worstLoad() (worst *measured.Load, most float64) {
 	return worst, most
 }
 
-// judgeLoad adds what limits the evidence of one load.
-func (f *fitter) judgeLoad(i int, found *metrics.Findings) {
+// judgeReuse adds a finding where the factor may hold the effect of cache hits. Of a file that states none,
+// they show in a TTFT that is too short for its TPOT.
+func (f *fitter) judgeReuse(i int, found *metrics.Findings) {
+	const short, muchTooShort = 0.9, 0.8
 	l, now := f.loads[i], &f.current[i]
-	if l.Compared < fewRequests {
-		found.Add("thin_evidence", "%s has times for only %s, so the correction is uncertain: measure a hundred or more.", l.Name, human.Plural(l.Compared, "request"))
-	}
-	if leading(l).name == ttft.name {
-		found.Add("thin_evidence", "%s has only the TTFT, so the factor comes from the prompts alone, and TPOT may be as far off as before: add the total latency to the log.", l.Name)
-	}
 	if math.Abs(l.Cached-now.cached) > reuseApart {
 		found.Add("reuse_differs", "Your servers had %s of the prompt tokens of %s cached, but the simulated ones %s, and the factor makes up for that: check the router and the size of the KV cache.",
 			human.Percent(l.Cached), l.Name, human.Percent(now.cached))
 	}
-	if leading(l).name == tpot.name && math.Abs(1/f.ratio(i, ttft)-1) > unexplained {
-		found.Add("ttft_unexplained", "The median TTFT of %s is %s, but %s in the corrected simulation, so do not rely on simulated TTFTs: check whether prompts share prefixes, and the server's limits on a batch.",
+	if l.Shares || l.Cached > 0 || leading(l).name != tpot.name || !f.plan.Pools[0].Engine.EnablePrefixCaching {
+		return
+	}
+	ratio := f.ratio(i, ttft)
+	if ratio < short && f.at.factor < 1 || ratio < muchTooShort || now.promptRatio(l) < 1/promptsApart {
+		found.Add("reuse_differs", "The prompts of %s were served faster than its TPOT suggests, with a median TTFT of %s against a simulated %s. They probably hit the prefix cache, "+
+			"which the factor takes for speed: state --shared-prefix, or measure with cached tokens reported or with new prompts.", l.Name, human.Duration(l.Medians.TTFTMs), human.Duration(now.medians.TTFTMs))
+	}
+}
+
+// judgeLoad adds what else limits the evidence of one load.
+func (f *fitter) judgeLoad(i int, found *metrics.Findings) {
+	l, now := f.loads[i], &f.current[i]
+	if leading(l).name == ttft.name {
+		found.Add("thin_evidence", "%s has only the TTFT, so the factor comes from the prompts alone, and TPOT may be as far off as before: add the total latency to the log.", l.Name)
+	}
+	if 10*l.Twins > l.Compared && !l.Doubt.Coarse {
+		found.Add("times_in_doubt", "%d of the %s of %s have the start, the lengths and the times of another. If they were exported twice, the load is too high and the factor too low: remove the duplicates.",
+			l.Twins, human.Plural(l.Compared, "request"), l.Name)
+	}
+	ratios := now.periodRatios(l)
+	if fastest, slowest := slices.Min(ratios), slices.Max(ratios); slowest > periodsApart*fastest && fastest*fastestApart < 1 {
+		found.Add("times_in_doubt", "The speed of the servers changes within %s, as in a warm-up or a stall: its five periods would need factors from %s to %s, the first %s. Choose a steady part with --set metrics.warm_up.seconds and metrics.window_s.",
+			l.Name, Factor(fastest*f.at.factor), Factor(slowest*f.at.factor), Factor(ratios[0]*f.at.factor))
+	}
+	if leading(l).name != tpot.name {
+		return
+	}
+	if ratio := now.promptRatio(l); ratio > promptsApart {
+		found.Add("ttft_unexplained", "The TTFT of %s grows %.1f times as fast with the prompt as in the corrected simulation, so the factor holds only for output tokens: check whether the servers use speculative decoding.", l.Name, ratio)
+	} else if math.Abs(1/f.ratio(i, ttft)-1) > unexplained {
+		found.Add("ttft_unexplained", "The median TTFT of %s is %s, but %s in the corrected simulation, so do not rely on simulated TTFTs: check for shared prefixes, speculative decoding, and the server's limits on a batch.",
 			l.Name, human.Duration(l.Medians.TTFTMs), human.Duration(now.medians.TTFTMs))
 	}
 }
@@ -120,6 +160,9 @@ func (f *fitter) compareServer(l *measured.Load, found *metrics.Findings) {
 	}
 	if described := max(1, f.stated); l.Server.Replicas > described*max(1, pool.Engine.DPSize) {
 		differs("--instances", l.Server.Replicas, described)
+	}
+	if s := f.speculation(); s != nil && l.Drafts.Tokens > 0 && l.Drafts.Tokens != s.NumTokens {
+		differs("engine.speculative.num_speculative_tokens", l.Drafts.Tokens, s.NumTokens)
 	}
 	if l.Server.Disaggregated && pool.Role == metrics.Aggregated {
 		found.Add("description_in_doubt", "%s was measured on prefill and decode workers, but the description has none: describe both pools with --config or --server-command.", l.Name)

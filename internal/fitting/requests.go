@@ -6,10 +6,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/config"
@@ -40,9 +42,16 @@ func PrepareRequests(runs []string, configFile string, s latency.Settings) (r *R
 	return r, err
 }
 
-// Solve returns the fitted model.
+// ErrTooLittleEvidence means that some runs cannot tell several factors apart, so that a [Correction]
+// predicts other loads better.
+var ErrTooLittleEvidence = errors.New("the runs cannot tell them apart")
+
+// Solve returns the fitted model, or [ErrTooLittleEvidence].
 func (r *Requests) Solve(ctx context.Context) (*fit.Card, error) {
 	points, model := r.points, r.model
+	if err := checkLoads(points); err != nil {
+		return nil, err
+	}
 	loop := fit.Loop{Knobs: model.Knobs()}
 	for _, p := range points {
 		loop.Measured = append(loop.Measured, fit.MediansOf(p.Requests))
@@ -68,6 +77,25 @@ func (r *Requests) Solve(ctx context.Context) (*fit.Card, error) {
 	}
 	card.Data, card.Digest = r.data, r.digest
 	return card, nil
+}
+
+// checkLoads asks for a light and a heavy run, each with enough requests. Light ones alone put the whole
+// difference into the fixed time of a pass, and heavy ones cannot find it.
+func checkLoads(points []*config.LoadPoint) error {
+	const apart = 1.25 // the median TPOTs
+	var tpotsMs []float64
+	for _, p := range points {
+		if len(p.Requests) >= fewRequests {
+			tpotsMs = append(tpotsMs, fit.MediansOf(p.Requests).TPOTMs)
+		}
+	}
+	if len(tpotsMs) < 2 {
+		return fmt.Errorf("%w: fewer than two have %d requests", ErrTooLittleEvidence, fewRequests)
+	}
+	if slices.Max(tpotsMs) < apart*slices.Min(tpotsMs) {
+		return fmt.Errorf("%w: their loads are too alike", ErrTooLittleEvidence)
+	}
+	return nil
 }
 
 // loadPoints opens the runs.

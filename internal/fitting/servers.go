@@ -110,10 +110,18 @@ func (s *servers) corrected(k knobs) (*run.Plan, error) {
 // simulated is what a simulation gives for the compared requests of a load.
 type simulated struct {
 	times   []measured.Times
+	pairs   []pair
 	medians measured.Times
 	cached  float64 // share of the prompt tokens
 	// The medians of the time in the engine's queue, and in front of the engine.
 	queueMs, frontMs float64
+}
+
+// pair holds the measured and the simulated times of a request.
+type pair struct {
+	measured, simulated measured.Times
+	arrivalMs           float64
+	inputTokens         int32
 }
 
 // queued reports whether most of the TTFT is spent in a queue, and not just waiting for a running pass.
@@ -135,6 +143,7 @@ func (s *servers) run(ctx context.Context, loads []*measured.Load, k knobs) ([]s
 }
 
 func (s *servers) runLoad(ctx context.Context, plan run.Plan, l *measured.Load) (result simulated, err error) {
+	plan.Pools = withAcceptance(plan.Pools, l.Drafts)
 	if l.Instances > 0 {
 		one := plan.Pools[0]
 		one.Instances, one.Scaling = s.each, fleet.Scaling{Policy: fleet.None}
@@ -151,6 +160,7 @@ func (s *servers) runLoad(ctx context.Context, plan run.Plan, l *measured.Load) 
 			lost = cmp.Or(lost, fmt.Errorf("%s completed on your servers, but not on the described ones (%s): want their real memory and limits", r.Request, r.Reason))
 		default:
 			result.times = append(result.times, times.Of(r))
+			result.pairs = append(result.pairs, pair{times, times.Of(r), r.ArrivalMs, r.InputTokens})
 			queuesMs = append(queuesMs, r.QueueMs())
 			frontsMs = append(frontsMs, frontOf(&plan.Pools[0].Latency, plan.Pools[0].Model, r.InputTokens))
 			cached += float64(r.CachedTokens)

@@ -1,6 +1,7 @@
 package loadtest
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -165,4 +167,16 @@ func (r *record) write(dir string) error {
 		return err
 	}
 	return draft.WriteFile(filepath.Join(dir, recordFile), append(text, '\n'))
+}
+
+// RunsIn returns the folders of the finished replays in that of a live sweep, by rising load, or nil.
+func RunsIn(dir string) (runs []string) {
+	loads := loadsIn(dir)
+	slices.SortFunc(loads, func(a, b *stored) int { return cmp.Compare(a.load, b.load) })
+	for _, s := range loads {
+		if exists(filepath.Join(s.dir, rundir.InfoFile)) {
+			runs = append(runs, s.dir)
+		}
+	}
+	return runs
 }

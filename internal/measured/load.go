@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
@@ -21,8 +22,9 @@ import (
 // Load is one load under which servers were measured.
 type Load struct {
 	Name, Digest string
-	Benchmark    bool   // a benchmark tool wrote it, not a gateway
+	Benchmark    bool   // a benchmark tool or a run of Reprise wrote it, not a gateway
 	Server       Server // what its file says of the server
+	Drafts       Drafts
 
 	// Parts are simulated one by one. Each starts on idle servers.
 	Parts []Part
@@ -38,6 +40,10 @@ type Load struct {
 	Compared, Measured int
 	LeftOut            map[string]int // requests without usable times, by reason
 	Cached             float64        // share of the prompt tokens that the servers had cached, or NaN
+	// Shares is set if the simulated prompts can share prefixes, because the file says how they do.
+	Shares bool
+	// Twins counts the compared requests that have the start, the lengths and the times of one other.
+	Twins int
 
 	Doubt    Doubt
 	Findings metrics.Findings
@@ -68,24 +74,36 @@ func (l *Load) Compares(id string) (Times, bool) {
 	return t, ok
 }
 
-// take keeps the requests of a census as those to compare.
+// take keeps the requests of a census as those to compare, as far as their clock allows.
 func (l *Load) take(c *census) {
-	l.Times = c.times
-	l.Medians = Quantiles(c.times, 0.5)
-	l.Compared = len(c.times)
 	l.Doubt = c.doubt()
+	coarse := coarsenessOf(c.times)
+	for _, t := range c.times {
+		l.Times = append(l.Times, coarse.usable(t))
+	}
+	for id, t := range l.byID {
+		l.byID[id] = coarse.usable(t)
+	}
+	l.Medians = Quantiles(l.Times, 0.5)
+	l.Compared = len(l.Times)
 }
 
 // Options say how to read a file.
 type Options struct {
 	// Open opens a trace. asLog asks for the reader of JSON logs, where the format is not stated.
 	Open func(path string, asLog bool) (trace.Trace, error)
+	// SharedPrefix is the number of tokens with which all prompts of a benchmark start, if the user says so.
+	SharedPrefix int
+	// Window is the part of a log whose requests are compared. The others are only load.
+	Window metrics.Window
 	// Pace replaces what a result without start times says of its load, where its fields are not zero.
 	Pace Pace
 	// Fleet is the number of servers that the user stated, or 0. With Pooled, the fleet has several
 	// pools or shared caches, so its instances cannot be simulated one by one.
 	Fleet  int
 	Pooled bool
+
+	ofRun bool // the log is that of a run
 }
 
 // Formats of the trace readers for the results of benchmark tools.
@@ -94,12 +112,18 @@ var (
 	benchmarkFormats = append([]string{"aiperf-profile", "llmservingsim-run", "vllm-vcr"}, resultFormats...)
 )
 
+// IsBenchmark reports whether a benchmark tool wrote a trace.
+func IsBenchmark(t trace.Trace) bool { return slices.Contains(benchmarkFormats, t.Header().Format) }
+
 // aiperfRequests is the file with the requests in a folder that AIPerf wrote.
 const aiperfRequests = "profile_export.jsonl"
 
 // Read returns the loads of a file: a log or a result is one, and a file to which a tool has appended
-// summaries has several, as has a folder of results.
+// summaries has several, as has a folder of results. The folder of a run is the log that it holds.
 func Read(path string, o Options) ([]*Load, error) {
+	if _, err := os.Stat(filepath.Join(path, rundir.InfoFile)); err == nil {
+		return readRun(path, o)
+	}
 	if _, err := os.Stat(filepath.Join(path, aiperfRequests)); err == nil {
 		path = filepath.Join(path, aiperfRequests)
 	}
@@ -120,18 +144,46 @@ func Read(path string, o Options) ([]*Load, error) {
 	}
 	timed := unreadable == nil && t.Report().Untimed == 0 && !slices.ContainsFunc(results, func(r result) bool { return r.sampled })
 	if results != nil && !timed {
-		return rebuildAll(path, fmt.Sprintf("sha256:%x", sha256.Sum256(text)), results, o.Pace)
+		return rebuildAll(path, fmt.Sprintf("sha256:%x", sha256.Sum256(text)), results, o)
 	}
 	if unreadable != nil {
 		return nil, unreadable
 	}
-	l, err := ofTrace(path, t, o)
+	var summary result
+	if results != nil {
+		summary = results[0]
+	} else if t.Header().Format == "aiperf-profile" {
+		summary = aiperfSummary(path)
+	}
+	l, err := ofTrace(path, t, summary, o)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	if results != nil {
-		l.Server = results[0].server
+	return []*Load{l}, nil
+}
+
+// aiperfSummary returns the summary that AIPerf wrote beside its requests, or else what those say of drafts.
+func aiperfSummary(requests string) result {
+	text, _ := textfile.ReadFile(strings.TrimSuffix(requests, ".jsonl") + "_aiperf.json") // it may be missing
+	if results := readResults(text); results != nil {
+		return results[0]
 	}
+	text, _ = textfile.ReadFile(requests) // it has just been read as a trace
+	return result{drafts: draftsOfAIPerfRecords(text)}
+}
+
+// readRun returns the load of a replay or a simulation.
+func readRun(dir string, o Options) ([]*Load, error) {
+	t, err := o.Open(filepath.Join(dir, rundir.RequestsFile), false)
+	if err != nil {
+		return nil, err
+	}
+	o.ofRun = true
+	l, err := ofTrace(dir, t, result{}, o)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", dir, err)
+	}
+	l.Benchmark = true
 	return []*Load{l}, nil
 }
 
@@ -158,17 +210,20 @@ func readFolder(path string, o Options) (all []*Load, err error) {
 var errNoTimes = errors.New("no measured times: want a log with the time of each request's arrival and a column such as ttft_ms or latency_ms (--column ttft=NAME names another), " +
 	"or the result of a benchmark (see docs/calibrate.md)")
 
-// ofTrace returns the load of a trace whose calls have recorded times.
-func ofTrace(path string, t trace.Trace, o Options) (*Load, error) {
+// ofTrace returns the load of a trace whose calls have recorded times. summary is zero for a log.
+func ofTrace(path string, t trace.Trace, summary result, o Options) (*Load, error) {
 	if t.Report().Measured == 0 {
 		return nil, errNoTimes
 	}
-	l := &Load{Name: path, Digest: rundir.Digest(t), Benchmark: slices.Contains(benchmarkFormats, t.Header().Format), LeftOut: map[string]int{}, byID: map[string]Times{}}
+	l := &Load{Name: path, Digest: rundir.Digest(t), Benchmark: IsBenchmark(t), LeftOut: map[string]int{}, byID: map[string]Times{}}
+	l.Server = summary.server
+	l.Drafts = summary.drafts
 	for _, left := range t.Report().LeftOut {
 		l.LeftOut[left.Reason] += left.Rows
 	}
 	for _, f := range rundir.TraceFindings(t, !l.Benchmark) {
-		if f.Code != "not_requests" && f.Code != "rows_left_out" { // LeftOut has those
+		counted := f.Code == "not_requests" || f.Code == "rows_left_out" // LeftOut has those
+		if !counted && !o.ofRun {
 			l.Findings.Join(f)
 		}
 	}
@@ -177,6 +232,9 @@ func ofTrace(path string, t trace.Trace, o Options) (*Load, error) {
 	}
 	all, err := survey(t, l.LeftOut)
 	if err != nil {
+		return nil, err
+	}
+	if err := all.confine(o.Window); err != nil {
 		return nil, err
 	}
 	l.Measured = all.measured
@@ -190,14 +248,50 @@ func ofTrace(path string, t trace.Trace, o Options) (*Load, error) {
 	if spreadSeconds(calls) {
 		l.Findings.Add("trace_reading", "Check how the trace was read: the arrivals of %s are whole seconds, so those of one second are spread over it at random.", path)
 	}
-	l.divide(t.Header(), calls, l.separable(all, o))
+	h := t.Header()
+	l.Shares = h.Depth != trace.Lengths || h.Extended
+	if l.Benchmark && !l.Shares {
+		if err := l.share(calls, summary.reuse, o.SharedPrefix); err != nil {
+			return nil, err
+		}
+		h.Extended = l.Shares
+	}
+	l.divide(h, calls, l.separable(all, o))
 	return l, nil
+}
+
+// share gives the calls of a benchmark the prefixes that they or their summary state.
+func (l *Load) share(calls []*trace.Task, r reuse, sharedPrefix int) error {
+	if r.dataSet == conversations { // each call names its own
+		r.dataSet = ""
+	}
+	if l.Cached > 0 {
+		r.cached = l.Cached
+	}
+	r, err := r.with(sharedPrefix)
+	if err != nil {
+		return err
+	}
+	cached := make([]int32, len(calls))
+	for i, c := range calls {
+		if recorded := tasks.Recorded(&c.Nodes[0]); recorded != nil {
+			cached[i] = recorded.CachedTokens
+		}
+	}
+	l.Cached = cmp.Or(min(r.cached, 1), math.NaN())
+	l.Shares = r.share(calls, cached)
+	return nil
 }
 
 // collect reads the chosen calls, each as a task of its own, and keeps the times of those to compare.
 func (l *Load) collect(t trace.Trace, roles []role) (calls []*trace.Task, err error) {
 	var c census
 	var cached, prompt int64
+	type identity struct {
+		recorded      string
+		input, output int32
+	}
+	alike := map[identity]int{}
 	next := 0
 	err = eachCall(t, func(one call) error {
 		if next == len(roles) {
@@ -217,10 +311,16 @@ func (l *Load) collect(t trace.Trace, roles []role) (calls []*trace.Task, err er
 			l.byID[n.ID] = times
 			cached += int64(n.Details.Recorded.CachedTokens)
 			prompt += int64(n.InputTokens)
+			alike[identity{fmt.Sprint(*n.Details.Recorded), n.InputTokens, n.OutputTokens}]++
 		}
 		return nil
 	})
 	l.take(&c)
+	for _, n := range alike {
+		if n == 2 { // more are a burst of equal requests
+			l.Twins += n
+		}
+	}
 	l.Cached = math.NaN()
 	if cached > 0 {
 		l.Cached = float64(cached) / float64(prompt)
@@ -239,6 +339,8 @@ func (l *Load) separable(all *overview, o Options) bool {
 	}
 	switch {
 	case named == 0, named == 1 && o.Pooled:
+		return false
+	case o.ofRun && (o.Pooled || named == 1): // every run has the column, and a router is one target
 		return false
 	case o.Pooled:
 		return ignored("the fleet has several pools or shares its caches, so it is simulated as a whole")

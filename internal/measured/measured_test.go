@@ -185,7 +185,7 @@ func FuzzResults(f *testing.F) {
 		f.Add(c[0])
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		loads, _ := rebuildAll("file", "", readResults([]byte(text)), Pace{})
+		loads, _ := rebuildAll("file", "", readResults([]byte(text)), Options{})
 		for _, l := range loads {
 			if r := l.Parts[0].Trace.Report(); r.Calls == 0 || r.InputTokens < int64(r.Calls) || r.OutputTokens < int64(r.Calls) {
 				t.Errorf("%+v", r)

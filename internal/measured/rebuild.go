@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -54,13 +55,13 @@ const (
 // longestCall limits the lengths that a summary may state.
 const longestCall = 1 << 24
 
-func rebuildAll(path, digest string, results []result, given Pace) (loads []*Load, err error) {
+func rebuildAll(path, digest string, results []result, o Options) (loads []*Load, err error) {
 	for i, r := range results {
 		name := path
 		if len(results) > 1 {
 			name += " #" + strconv.Itoa(i+1)
 		}
-		l, err := r.rebuild(name, given)
+		l, err := r.rebuild(name, o)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
@@ -71,8 +72,8 @@ func rebuildAll(path, digest string, results []result, given Pace) (loads []*Loa
 }
 
 // rebuild returns the load of a result that lacks the starts of its requests.
-func (r result) rebuild(name string, given Pace) (*Load, error) {
-	pace := Pace{cmp.Or(given.Rate, r.pace.Rate), cmp.Or(given.Concurrency, r.pace.Concurrency), r.pace.Smoothness}
+func (r result) rebuild(name string, o Options) (*Load, error) {
+	pace := Pace{cmp.Or(o.Pace.Rate, r.pace.Rate), cmp.Or(o.Pace.Concurrency, r.pace.Concurrency), r.pace.Smoothness}
 	usable := func(l lengths) bool { return l.mean >= 1 && l.mean <= longestCall/2 }
 	switch {
 	case r.completed == 0:
@@ -82,7 +83,15 @@ func (r result) rebuild(name string, given Pace) (*Load, error) {
 	case r.requests == nil && !(usable(r.input) && usable(r.output)):
 		return nil, errors.New("the file lacks the lengths of its prompts or outputs: want a result with its token counts, or with each request")
 	}
-	l := &Load{Name: name, Benchmark: true, Server: r.server, Rebuilt: true, Measured: r.completed, LeftOut: map[string]int{}, Cached: math.NaN()}
+	reuse, err := r.reuse.with(o.SharedPrefix)
+	if err != nil {
+		return nil, err
+	}
+	l := &Load{Name: name, Benchmark: true, Server: r.server, Drafts: r.drafts, Rebuilt: true, Measured: r.completed, LeftOut: map[string]int{}}
+	l.Cached = cmp.Or(min(reuse.cached, 1), math.NaN())
+	if o.Window != (metrics.Window{}) {
+		l.Findings.Join(metrics.NoEffect("metrics.warm_up or metrics.window_s", name+" does not say when its requests started"))
+	}
 	if r.failed > 0 {
 		l.LeftOut[reasonFailed] = r.failed
 	}
@@ -109,11 +118,12 @@ func (r result) rebuild(name string, given Pace) (*Load, error) {
 			input, output := evenQuantiles(draw*n + len(requests))
 			requests = append(requests, request{input: r.input.at(input), output: r.output.at(output)})
 		}
-		part, err := pace.partOf(requests, int64(draw))
+		part, err := pace.partOf(requests, reuse, int64(draw))
 		if err != nil {
 			return nil, err
 		}
 		l.Parts = append(l.Parts, part)
+		l.Shares = part.Trace.Header().Extended
 	}
 	if 10*r.failed > r.completed {
 		l.Findings.Add("rows_left_out", "%s of %s did not complete, so the rebuilt load may be lower than the benchmark's: measure a load that the server can serve.", human.Plural(r.failed, "request"), name)
@@ -123,8 +133,8 @@ func (r result) rebuild(name string, given Pace) (*Load, error) {
 
 // partOf returns requests that are sent at this pace. Under a limit of clients a request starts when an
 // earlier one has ended, so their measured durations give its start. Without those, simulated ones must.
-func (p Pace) partOf(requests []request, seed int64) (Part, error) {
-	part := Part{traceOf(requests), p.arrival()}
+func (p Pace) partOf(requests []request, reuse reuse, seed int64) (Part, error) {
+	part := Part{traceOf(requests, reuse), p.arrival()}
 	if p.Concurrency == 0 || slices.ContainsFunc(requests, func(r request) bool { return !(r.e2eMs > r.ttftMs || r.e2eMs > 0 && r.output == 1) }) {
 		return part, nil
 	}
@@ -139,7 +149,7 @@ func (p Pace) partOf(requests []request, seed int64) (Part, error) {
 		c.ReleaseMs = max(c.ReleaseMs, freeMs[client])
 		freeMs[client] = c.ReleaseMs + requests[i].e2eMs
 	}
-	return Part{trace.Of(trace.Header{}, calls...), workload.Defaults()}, err
+	return Part{trace.Of(part.Trace.Header(), calls...), workload.Defaults()}, err
 }
 
 // takeRequests keeps the times of a detailed result, and reports whether it has some.
@@ -204,11 +214,13 @@ func evenQuantiles(i int) (first, second float64) {
 func requestID(i int) string { return "request_" + strconv.Itoa(i+1) }
 
 // traceOf returns requests as a trace without times.
-func traceOf(requests []request) trace.Trace {
+func traceOf(requests []request, reuse reuse) trace.Trace {
 	calls := make([]*trace.Task, len(requests))
+	cached := make([]int32, len(requests))
 	for i, r := range requests {
 		n := trace.Node{ID: requestID(i), Line: int32(i + 1), InputTokens: r.input, OutputTokens: r.output, Extends: -1}
 		calls[i] = &trace.Task{ID: n.ID, ReleaseMs: trace.Untimed(), Nodes: []trace.Node{n}}
+		cached[i] = r.cached
 	}
-	return trace.Of(trace.Header{}, calls...)
+	return trace.Of(trace.Header{Extended: reuse.share(calls, cached)}, calls...)
 }

@@ -18,6 +18,8 @@ type result struct {
 	pace   Pace // zero if the file does not say
 	// sampled is set if the file lists only some of the requests.
 	sampled bool
+	reuse   reuse
+	drafts  Drafts
 
 	completed, failed int
 	unfinished        int // still running when the benchmark's time was up
@@ -32,6 +34,7 @@ type lengths struct{ mean, median, deviation float64 }
 // request is an entry of a detailed result.
 type request struct {
 	input, output int32
+	cached        int32
 	ttftMs, e2eMs float64
 }
 
@@ -47,7 +50,7 @@ func readResults(text []byte) (all []result) {
 			switch {
 			case v.Get("benchmarks").IsArray():
 				for _, b := range v.Get("benchmarks").Array() {
-					all = append(all, ofGuideLLM(b))
+					all = append(all, ofGuideLLM(b, v))
 				}
 			case v.Get("request_latency.avg").Exists() || v.Get("aiperf_version").Exists():
 				all = append(all, ofAIPerf(v))
@@ -94,6 +97,8 @@ func ofServingBenchmark(v gjson.Result) result {
 	r := result{completed: count(v, "completed"), failed: count(v, "failed")}
 	r.failed = max(r.failed, count(v, "num_prompts")-r.completed)
 	r.server = serverOf(v)
+	r.reuse = reuseOfServingBenchmark(v)
+	r.drafts = draftsOfServingBenchmark(v)
 	r.pace = Pace{Rate: number(v, "request_rate"), Concurrency: count(v, "max_concurrency"), Smoothness: number(v, "burstiness")}
 	if v.Get("ramp_up_strategy").Str != "" || v.Get("request_rate").Str == "trace" {
 		r.pace = Pace{}
@@ -152,9 +157,11 @@ func (r *result) readRequests(v gjson.Result) {
 		return make([]gjson.Result, len(inputs))
 	}
 	ttfts, gaps, latencies, errors := list("ttfts"), list("itls"), list("latencies"), list("errors")
+	cached := list("cached_tokens")
 	r.failed = 0
 	for i := range inputs {
 		one := request{input: int32(count(inputs[i], "@this")), output: int32(count(outputs[i], "@this")), ttftMs: 1000 * ttfts[i].Num, e2eMs: 1000 * latencies[i].Num}
+		one.cached = int32(count(cached[i], "@this"))
 		if errors[i].Str != "" || one.input == 0 || one.output == 0 {
 			r.failed++
 			continue
@@ -172,7 +179,7 @@ func (r *result) readRequests(v gjson.Result) {
 
 // ofGuideLLM reads a benchmark of guidellm 0.8 (GenerativeMetrics, and the classes of its scheduling
 // strategies). Its TPOT includes the first token, and its inter-token latency is our TPOT.
-func ofGuideLLM(b gjson.Result) result {
+func ofGuideLLM(b, report gjson.Result) result {
 	m := b.Get("metrics")
 	totals := m.Get("request_totals")
 	if !totals.Exists() { // older versions
@@ -186,6 +193,7 @@ func ofGuideLLM(b gjson.Result) result {
 		completed: count(totals, "successful"), failed: count(totals, "errored"), unfinished: count(totals, "incomplete"),
 		input: of("prompt_token_count"), output: of("output_token_count"),
 		medians: Times{median("time_to_first_token_ms"), median("inter_token_latency_ms"), 1000 * median("request_latency")},
+		reuse:   reuseOfGuideLLM(b, report), drafts: newDrafts(0, of("iter_tokens_per_iteration").mean),
 	}
 	r.sampled = count(b, "requests.successful.#") < r.completed
 	strategy := b.Get("config.strategy")
@@ -227,6 +235,7 @@ func ofAIPerf(v gjson.Result) result {
 		completed: count(v, "request_count.avg"), failed: count(v, "error_request_count.avg"),
 		input: of("input_sequence_length"), output: of("output_sequence_length"),
 		medians: Times{median("time_to_first_token"), median("inter_token_latency"), median("request_latency")},
+		reuse:   reuseOfAIPerf(v, config), drafts: draftsOfAIPerf(v),
 	}
 	r.server.Model = cmp.Or(config.Get("models.items.0.name").Str, config.Get("endpoint.model_names.0").Str)
 	load := config.Get("loadgen")

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -25,6 +26,31 @@ type overview struct {
 	measured  int             // calls with times
 	placed    int             // those of them that name their instance
 	instances map[string]bool // their names
+
+	early, late int // calls before and after the window
+}
+
+// confine leaves the calls that start outside a window out of the comparison.
+func (o *overview) confine(w metrics.Window) error {
+	n := len(o.startsMs)
+	if n == 0 {
+		return nil
+	}
+	fromMs := o.startsMs[0]
+	if w.WarmUp != nil && w.WarmUp.Seconds != nil {
+		fromMs += float64(1000 * *w.WarmUp.Seconds)
+		o.early = sort.SearchFloat64s(o.startsMs, fromMs)
+	} else if w.WarmUp != nil && w.WarmUp.Tasks != nil {
+		o.early = *w.WarmUp.Tasks
+		fromMs = o.startsMs[min(o.early, n-1)]
+	}
+	if w.Seconds != nil {
+		o.late = n - sort.SearchFloat64s(o.startsMs, fromMs+float64(1000**w.Seconds))
+	}
+	if o.early >= n-o.late {
+		return fmt.Errorf("metrics.warm_up, metrics.window_s: none of its %s starts in the window: want one within their %s", human.Plural(n, "request"), human.Duration(o.startsMs[n-1]-o.startsMs[0]))
+	}
+	return nil
 }
 
 func instanceOf(n *trace.Node) string {
@@ -93,15 +119,18 @@ func (o *overview) choose(t trace.Trace) []role {
 	if r := t.Report(); hasContent {
 		budget = int(max(stretchCalls, min(budgetCalls, budgetTokens*float64(r.Calls)/float64(r.InputTokens+1))))
 	}
+	inWindow := n - o.early - o.late
 	if n <= budget {
-		return slices.Repeat([]role{compared}, n)
+		roles := slices.Repeat([]role{loadOnly}, n)
+		copy(roles[o.early:], slices.Repeat([]role{compared}, inWindow))
+		return roles
 	}
 	lastingMs := assumedLastingMs
 	if len(o.lastingMs) > 0 {
 		slices.Sort(o.lastingMs)
 		lastingMs = float64(o.lastingMs[len(o.lastingMs)*9/10])
 	}
-	size := min(stretchCalls, budget/4)
+	size := min(stretchCalls, budget/4, inWindow)
 	around := func(first int) (from, to int) {
 		from = sort.SearchFloat64s(o.startsMs, o.startsMs[first]-float64(3*lastingMs))
 		to = sort.SearchFloat64s(o.startsMs, o.startsMs[first+size-1]+lastingMs)
@@ -112,7 +141,7 @@ func (o *overview) choose(t trace.Trace) []role {
 		roles = make([]role, n)
 		simulated := 0
 		for k := range count {
-			first := (n - size) * (2*k + 1) / (2 * count)
+			first := o.early + (inWindow-size)*(2*k+1)/(2*count)
 			from, to := around(first)
 			simulated += to - from
 			for i := from; i < to; i++ {

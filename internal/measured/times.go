@@ -132,10 +132,11 @@ func (c *census) add(t Times, lacks string, tokens int32) bool {
 	return true
 }
 
-// Doubt questions the unit of measured times.
+// Doubt questions the unit or the clock of measured times.
 type Doubt struct {
 	Text       string // "" if the times are plausible
-	Impossible bool   // no server has such times
+	Impossible bool   // no server has such times, or they are too coarse to tell anything
+	Coarse     bool   // it is about the clock
 }
 
 func (c *census) doubt() Doubt {
@@ -143,13 +144,13 @@ func (c *census) doubt() Doubt {
 	ttftMs, tokenMs := Quantiles(c.times, 0.5).TTFTMs, quantile(c.tokensMs, 0.5, func(ms float64) float64 { return ms })
 	switch {
 	case c.reversed > len(c.times):
-		return Doubt{"most requests have their first token after their last" + advice, true}
+		return Doubt{Text: "most requests have their first token after their last" + advice, Impossible: true}
 	case tokenMs < shortestTokenMs || tokenMs > longestTokenMs:
 		return Doubt{Text: fmt.Sprintf("a token takes %s%s", human.Duration(tokenMs), advice)}
 	case ttftMs < shortestTokenMs:
-		return Doubt{fmt.Sprintf("the first token takes %s%s", human.Duration(ttftMs), advice), true}
+		return Doubt{Text: fmt.Sprintf("the first token takes %s%s", human.Duration(ttftMs), advice), Impossible: true}
 	}
-	return Doubt{}
+	return coarsenessOf(c.times).doubt(Quantiles(c.times, 0.5))
 }
 
 // call is a call of a trace, with its recorded start.

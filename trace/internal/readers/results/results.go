@@ -57,6 +57,7 @@ func OpenAIPerf(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 		startMs, ttft := p.Origin(meta.Get("request_start_ns").Nanos()), metrics.Opt("time_to_first_token", "ttft")
 		ttft.Opt("unit").Word("ms")
 		p.Record(&n, startMs, startMs+ttft.Opt("value").Millis(), meta.Opt("request_end_ns").Nanos())
+		recordCached(&n, metrics.Opt("usage_prompt_cache_read_tokens").Opt("value"))
 		p.Single(t, startMs, n)
 		return nil
 	})
@@ -84,6 +85,7 @@ func OpenGuideLLM(inputs []*trace.Input, _ reading.Options) (trace.Trace, error)
 				}
 				startMs := p.Origin(r.Get("request_start_time", "start_time").Seconds())
 				p.Record(&n, startMs, startMs+r.Opt("time_to_first_token_ms").Millis(), r.Opt("request_end_time", "end_time").Seconds())
+				recordCached(&n, r.Opt("cached_tokens"))
 				calls = append(calls, n)
 			}
 			if int(b.Opt("metrics").Opt("request_totals").Opt("successful").Count()) > len(requests.Get("successful").List()) {
@@ -123,6 +125,13 @@ func OpenVLLMBench(inputs []*trace.Input, _ reading.Options) (trace.Trace, error
 		p.Entries(len(lengths))
 		return calls
 	}))
+}
+
+// recordCached keeps the hit in the prefix cache that a server reported for a call.
+func recordCached(n *trace.Node, tokens jsonrow.Value) {
+	if n.Details != nil && n.Details.Recorded != nil {
+		n.Details.Recorded.CachedTokens = min(tokens.Count(), n.InputTokens)
+	}
 }
 
 // entryName returns the id of request i in the current document, such as request_7 in a file's first

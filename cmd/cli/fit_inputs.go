@@ -1,0 +1,151 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/loadtest"
+	"github.com/reprise-sim/reprise/internal/measured"
+	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+func isRun(path string) bool { return exists(filepath.Join(path, rundir.InfoFile)) }
+
+func isSimulation(path string) bool {
+	r, err := rundir.Open(path)
+	return err == nil && r.Info.Kind != rundir.KindLive
+}
+
+// measurements returns the files and runs that the arguments of fit --requests stand for. A folder of
+// repetitions or of a live sweep stands for its runs.
+func (f *fitFlags) measurements(args []string) (paths []string, err error) {
+	for _, path := range args {
+		if _, err := os.Stat(path); err != nil && path != "-" {
+			return nil, fmt.Errorf("%w: want the folder of a run, a log or a benchmark's result", err)
+		}
+		found, err := runs.Find(path)
+		if err != nil && runs.Sides(path) != nil {
+			return nil, fmt.Errorf("%s: holds two sides, whose servers differ: want one of %s", path, strings.Join(runs.Sides(path), " and "))
+		}
+		if err != nil {
+			found = loadtest.RunsIn(path)
+		}
+		if found == nil {
+			found = []string{path}
+		}
+		paths = append(paths, found...)
+	}
+	out, err := os.Stat(f.out)
+	isOut := func(path string) bool {
+		if isRun(path) {
+			path = filepath.Join(path, rundir.RequestsFile)
+		}
+		measurement, err := os.Stat(path)
+		return err == nil && os.SameFile(measurement, out)
+	}
+	if err == nil && slices.ContainsFunc(paths, isOut) {
+		return nil, fmt.Errorf("--out: %s: want another file than the measurements", f.out)
+	}
+	return paths, nil
+}
+
+// typed reports whether a flag or --set gave a key, and not a configuration file.
+func (f *correctionFlags) typed(cmd *cobra.Command, key string) bool {
+	byFlag := func(k keyFlag) bool { return keys.Within(key, k.key) && cmd.Flags().Changed(k.name) }
+	bySet := func(assignment string) bool {
+		name, _, _ := strings.Cut(assignment, "=")
+		return keys.Within(key, strings.TrimSpace(name))
+	}
+	return slices.ContainsFunc(f.keys.all, byFlag) || slices.ContainsFunc(f.set, bySet)
+}
+
+// onlyTyped returns base without what a configuration file says in a section.
+func (f *correctionFlags) onlyTyped(cmd *cobra.Command, base *config.Base, section string) *config.Base {
+	for _, leaf := range base.Leaves() {
+		if keys.Within(leaf.Path, section) && !f.typed(cmd, leaf.Path) {
+			base = base.Without(leaf.Path)
+		}
+	}
+	return base
+}
+
+// describe returns the configuration of the measured servers, and the load that the flags state.
+// Without --config, simulations describe their own servers.
+func (f *fitFlags) describe(cmd *cobra.Command, paths []string) (base *config.Base, pace measured.Pace, err error) {
+	flags := cmd.Flags()
+	sources := config.Sources{Traceless: true, Set: f.correction.set}
+	onlyRuns := !slices.ContainsFunc(paths, func(path string) bool { return !isRun(path) })
+	ownConfig := f.config == "" && onlyRuns && isSimulation(paths[0]) && !flags.Changed("server-command") && !flags.Changed("deployment")
+	if f.config != "" {
+		sources.File = setupsOf([]string{f.config})[0]
+	} else if ownConfig {
+		sources.File = filepath.Join(paths[0], rundir.InfoFile)
+	}
+	if preset := f.settings.Engine; flags.Changed("engine") {
+		backend, _, _ := strings.Cut(preset, "-")
+		if backend != "plain" {
+			sources.Short = append(sources.Short, config.Short{Flag: "--engine", Set: fmt.Sprintf("engine.backend=%q", backend)})
+		}
+		if backend != preset || preset == "plain" {
+			sources.Short = append(sources.Short, config.Short{Flag: "--engine", Set: fmt.Sprintf("latency.engine=%q", preset)})
+		}
+	}
+	if err := f.correction.keys.apply(flags, &sources); err != nil {
+		return nil, pace, err
+	}
+	if base, err = config.LoadBase(sources); err != nil {
+		return nil, pace, err
+	}
+	if onlyRuns { // a file's settings are for the trace that was replayed, not for the runs' logs
+		base = f.correction.onlyTyped(cmd, base, "trace")
+	}
+	if ownConfig && flags.Changed("gpu") && flags.Changed("model") { // they replace the simulation's times
+		for _, key := range []string{"model", "path", "speedup", "decode_speedup", "request_us", "prompt_token_us", "prefill_ms", "decode_ms"} {
+			base = f.correction.onlyTyped(cmd, base, "latency."+key)
+		}
+	}
+	a := &base.Written().Arrival
+	if f.correction.typed(cmd, "arrival.rate") && a.Rate != nil {
+		pace.Rate = *a.Rate
+	}
+	if f.correction.typed(cmd, "arrival.concurrency") && a.Concurrency != nil {
+		pace.Concurrency = *a.Concurrency
+	}
+	return base, pace, nil
+}
+
+// unusedByFit are the keys and sections that say nothing of the measured servers or of their files.
+var unusedByFit = []string{"arrival", "limits", "sla", "output", "cluster.faults", "cluster.usd_per_gpu_hour",
+	"trace.path", "trace.input", "trace.output", "trace.cached", "trace.spread", "trace.pause_s"}
+
+// unused names the keys that a correction does not read. Those of a configuration are expected there.
+func (f *fitFlags) unused(cmd *cobra.Command, base *config.Base, pace measured.Pace) (found metrics.Findings) {
+	const why = "a fit takes its load from the measurements and runs only the servers"
+	var typed, configured []string
+	for _, key := range keys.Diff(new(config.Defaults()), base.Written()) {
+		ofPace := pace != (measured.Pace{}) && slices.Contains([]string{"arrival.rate", "arrival.concurrency", "arrival.mode"}, key)
+		switch {
+		case ofPace, !slices.ContainsFunc(unusedByFit, func(section string) bool { return keys.Within(key, section) }):
+		case f.correction.typed(cmd, key):
+			typed = append(typed, key)
+		case f.config != "" && key != "trace.path" && base.Mentions(key):
+			configured = append(configured, key)
+		}
+	}
+	if typed != nil {
+		found.Join(metrics.NoEffect(strings.Join(typed, " or "), why))
+	}
+	if configured != nil {
+		found.Join(metrics.NoEffect(strings.Join(configured, " or "), why).AtMost(metrics.Note))
+	}
+	return found
+}
