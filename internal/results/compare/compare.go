@@ -41,7 +41,8 @@ type run struct {
 	*runs.Run
 	coverage
 	side    int
-	inFirst []int32 // for each request, its row in the first base run, or −1
+	partner *run    // the other side's run with the same trace and seed; nil unless all runs have one
+	inFirst []int32 // for each request, its row in [comparison.reference], or −1
 	paired  int     // requests that have such a row
 	tasks   []runs.Task
 	facts   []fact
@@ -63,6 +64,7 @@ type comparison struct {
 	hasTasks bool
 	infinite bool         // lost requests count as infinitely slow
 	draws    *stats.Draws // nil unless stretches give intervals
+	samples  [][]int      // the pairs of each sample, as indexes of a side; nil unless the runs pair up
 }
 
 // Runs compares two sides. The runs must have been read with [Columns].
@@ -79,7 +81,12 @@ func Runs(base, new []*runs.Run, o Options) (*Result, error) {
 			c.sides[side] = append(c.sides[side], one)
 		}
 	}
+	obstacle := c.pairRuns()
 	c.all, c.Base, c.New = slices.Concat(c.sides[:]...), describe(base, new), describe(new, base)
+	if c.Pairing != nil {
+		c.Base.count(base...)
+		c.New.count(new...)
+	}
 	c.hasTasks = base[0].HasTasks()
 	c.infinite = o.Failures == FailuresInfinite || o.Failures != FailuresIgnore && slices.ContainsFunc(c.all, (*run).hasFailures)
 	c.chooseFigures()
@@ -89,7 +96,7 @@ func Runs(base, new []*runs.Run, o Options) (*Result, error) {
 	c.Changed = c.changedSettings()
 	c.compareWork()
 	c.weighWork()
-	c.chooseMethod()
+	c.chooseMethod(obstacle)
 	if err := c.each(c.measure); err != nil {
 		return nil, err
 	}
@@ -128,8 +135,8 @@ func checkSide(side []*runs.Run) error {
 
 func describe(side, other []*runs.Run) Side {
 	r := side[0]
-	s := Side{Live: r.IsLive(), Offered: Number(r.Figure("accounting.offered")), Completed: Number(r.Figure("accounting.completed")),
-		InputTokens: Number(r.Figure("total_input_tokens")), OutputTokens: Number(r.Figure("total_output_tokens"))}
+	s := Side{Live: r.IsLive()}
+	s.count(r)
 	s.Name, s.Measured, s.Findings = r.Name, new(r.Measured()), FindingsOf(side)
 	for _, r := range side {
 		s.Runs = append(s.Runs, r.Name)
@@ -145,15 +152,29 @@ func describe(side, other []*runs.Run) Side {
 	return s
 }
 
+// count sets the counts of a side to the sums over some runs.
+func (s *Side) count(list ...*runs.Run) {
+	sum := func(path string) (total Number) {
+		for _, r := range list {
+			total += Number(r.Figure(path))
+		}
+		return total
+	}
+	s.Offered = sum("accounting.offered")
+	s.Completed = sum("accounting.completed")
+	s.InputTokens = sum("total_input_tokens")
+	s.OutputTokens = sum("total_output_tokens")
+}
+
 func (c *comparison) each(work func(*run) error) error {
 	return runs.Parallel(len(c.all), func(i int) error { return work(c.all[i]) })
 }
 
 func (r *run) hasFailures() bool { return r.Lost > 0 }
 
-// read pairs a run's requests with the first run's and collects its workload facts.
+// read pairs a run's requests with those of its reference and collects its workload facts.
 func (c *comparison) read(r *run) (err error) {
-	r.inFirst = runs.Pair(c.all[0].Run, r.Run)
+	r.inFirst = runs.Pair(c.reference(r).Run, r.Run)
 	for _, row := range r.inFirst {
 		if row >= 0 {
 			r.paired++

@@ -33,7 +33,7 @@ func TestMethodAndVerdictDependOnTheRuns(t *testing.T) {
 		"gate without a verdict":            {one(fixture{requests: 1}), one(fixture{requests: 1, scale: 2}), gate(0.05), want{"regressions": "+100.0 %"}},
 		"gate on other traces":              {one(plain), one(fixture{digest: "b", scale: 1.1}), gate(0.05), want{"regressions": "+10.0 %"}},
 		"gate on a missing figure":          {one(plain), one(plain), Options{Gates: []Gate{{"attainment", 0}}}, want{"unchecked_gates": "has no latency targets"}},
-		"long queues":                       {one(plain), one(fixture{scale: 500}), Options{}, want{"no_verdict": "a busy moment", "ttft.[ratio_low,verdict]": "[null]"}},
+		"long queues":                       {one(plain), one(fixture{scale: 500}), Options{}, want{"no_verdict": "change slowly", "ttft.[ratio_low,verdict]": "[null]"}},
 		"other trace":                       {one(plain), one(fixture{digest: "b"}), Options{}, want{"method": "side_by_side", "work.0.what": "trace", "pairs": "null"}},
 		"none completed":                    {one(plain), one(fixture{failed: 400}), Options{Failures: FailuresIgnore}, want{"ttft.[new,ratio,verdict,reason]": `[null,null,"not measured","no request completed`, "parts": "null"}},
 		"null in the summary":               {one(plain), one(fixture{without: "p90_ttft_ms"}), Options{}, want{"ttft.reason": "has no p90_ttft_ms"}},

@@ -24,6 +24,7 @@ type fixture struct {
 	requests int
 	failed   int // number of leading requests that fail
 	digest   string
+	seed     int
 	minute   int    // start time
 	reversed bool   // reverse the row order
 	without  string // summary key to set to null
@@ -50,8 +51,9 @@ func (f fixture) open(t *testing.T) *runs.Run {
 	if p90 := stats.Quantile(stats.Sorted(ttfts), 0.9); !math.IsNaN(p90) {
 		summary["p90_ttft_ms"], summary["p90_tpot_ms"], summary["p90_e2e_latency_ms"] = p90, p90/5, 3*p90
 	}
+	summary["gpu_hours"] = cmp.Or(f.scale, 1)
 	summary[f.without] = nil
-	info := object{"schema": "reprise.run", "version": 1, "traces": []object{{"digest": f.digest}}, "config": object{},
+	info := object{"schema": "reprise.run", "version": 1, "traces": []object{{"digest": f.digest}}, "config": object{"seed": f.seed},
 		"wall": object{"started": time.Unix(60*int64(f.minute), 0)}}
 	if f.live {
 		info["kind"] = "live"

@@ -187,24 +187,34 @@ func (c *comparison) lengthGroups() (names []string, groupOf func(*run) []int) {
 }
 
 // bucketGroups gives each request the bucket that it had in the first run with buckets, so that a
-// group holds the same requests on both sides.
+// group holds the same requests on both sides. If the runs pair up, that run's side guides each pair.
 func (c *comparison) bucketGroups() (names []string, groupOf func(*run) []int, err error) {
 	i := slices.IndexFunc(c.all, func(r *run) bool { return r.Summary.Get("per_bucket.#").Int() > 1 })
 	if i < 0 {
 		return nil, nil, errors.New("no run has several buckets: want prompt-length")
 	}
 	guide := c.all[i]
-	if slices.ContainsFunc(c.all, func(r *run) bool { return r.Digest() != guide.Digest() }) {
+	guideOf := func(r *run) *run {
+		switch {
+		case r.partner == nil:
+			return guide
+		case r.side == guide.side:
+			return r
+		}
+		return r.partner
+	}
+	if slices.ContainsFunc(c.all, func(r *run) bool { return r.Digest() != guideOf(r).Digest() }) {
 		return nil, nil, errors.New("the runs replay different traces, so their buckets hold different requests: want prompt-length")
 	}
 	index := map[string]int{}
 	for k, name := range guide.Summary.Get("per_bucket.#.name").Array() {
 		index[name.Str], names = k, append(names, fmt.Sprintf("bucket %s of %s", name.Str, sideNames[guide.side]))
 	}
-	buckets, none := guide.Requests.Texts("bucket"), len(names)
+	none := len(names)
 	return append(names, "no bucket of "+sideNames[guide.side]), func(r *run) []int {
 		groups := slices.Repeat([]int{none}, r.Requests.Len)
-		for i, row := range runs.Pair(guide.Run, r.Run) {
+		buckets := guideOf(r).Requests.Texts("bucket")
+		for i, row := range runs.Pair(guideOf(r).Run, r.Run) {
 			if row < 0 {
 				continue
 			}

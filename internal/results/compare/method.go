@@ -3,7 +3,6 @@ package compare
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"sort"
 
@@ -19,8 +18,9 @@ const (
 	minRepeats   = 4   // live runs per side for a verdict
 )
 
-// chooseMethod decides how to compare, and whether the runs can give a verdict.
-func (c *comparison) chooseMethod() {
+// chooseMethod decides how to compare, and whether the runs can give a verdict. obstacle is what
+// keeps the runs from pairing up.
+func (c *comparison) chooseMethod(obstacle string) {
 	fewest := min(len(c.sides[0]), len(c.sides[1]))
 	switch {
 	case c.Base.Live != c.New.Live:
@@ -34,11 +34,15 @@ func (c *comparison) chooseMethod() {
 		if fewest < minRepeats {
 			c.NoVerdict = fmt.Sprintf("%d runs on a side are too few: run each side at least five times", fewest)
 		}
-	case slices.ContainsFunc(c.all, c.otherRequests):
-		c.Method, c.NoVerdict = SideBySide, "the runs replay different requests"
+	case slices.ContainsFunc(c.all, c.otherRequests), obstacle != "" && !c.SameWork:
+		c.Method, c.NoVerdict = SideBySide, cmp.Or(obstacle, "the runs replay different requests")
+	case c.Pairing != nil:
+		c.judgePairs()
 	default:
 		c.Method, c.Assumption = Stretches, "each tenth of the trace is an independent sample of its traffic"
-		c.NoVerdict = cmp.Or(c.tooFewRequests(), c.longMemory())
+		if reason := cmp.Or(c.tooFewRequests(), c.longMemory()); reason != "" {
+			c.NoVerdict = reason + "; " + cmp.Or(obstacle, c.adviseSeeds())
+		}
 	}
 	if c.changed("metrics.") {
 		c.NoVerdict = "the sides have different warm-ups or windows"
@@ -49,7 +53,10 @@ func (c *comparison) chooseMethod() {
 }
 
 func (c *comparison) otherRequests(r *run) bool {
-	first := c.all[0]
+	if r.partner != nil && r.Timed() { // in a fixed time, a faster system is given more requests
+		return false
+	}
+	first := c.reference(r)
 	a, b := first.Requests.Len, r.Requests.Len
 	return r.Digest() != first.Digest() || min(a, b) > 0 && float64(r.paired) < minPaired*float64(max(a, b))
 }
@@ -71,25 +78,21 @@ func (c *comparison) tooFewRequests() string {
 	return ""
 }
 
-// longMemory returns a reason to withhold verdicts if queue lengths stay correlated across
-// stretches, as they do near saturation.
+// longMemory returns a reason to withhold verdicts if the number of requests in the system stays
+// correlated across stretches. It does so near saturation, and also if it follows a load curve.
 func (c *comparison) longMemory() string {
-	var memory, ms float64
-	for _, r := range c.all {
+	remembers := func(r *run) bool {
 		n := r.arrived()
-		arrival := r.sinceStart("arrival_ms")[:n]
-		if m := stats.Memory(arrival, r.sinceStart("end_ms")[:n]); m > memory {
-			memory, ms = m, m*slices.Max(arrival)/stats.Stretches
-		}
+		return stats.Memory(r.sinceStart("arrival_ms")[:n], r.sinceStart("end_ms")[:n]) >= stats.MemoryLimit
 	}
-	if memory < stats.MemoryLimit {
+	if !slices.ContainsFunc(c.all, remembers) {
 		return ""
 	}
-	advice := fmt.Sprintf("a trace %.0f times as long could be compared", max(2, math.Ceil(memory/stats.MemoryLimit)))
+	cause := "the load or the queues change slowly"
 	if i := slices.IndexFunc(c.all, func(r *run) bool { return r.Summary.Get("saturated.state").Bool() }); i >= 0 {
-		advice += fmt.Sprintf(", at a load that does not saturate %s", c.all[i].Name)
+		cause = c.all[i].Name + " is saturated"
 	}
-	return fmt.Sprintf("a busy moment slows other requests for %s, so the parts of this trace are not independent samples; %s", human.Duration(ms), advice)
+	return cause + ", so the tenths of this trace are not independent samples"
 }
 
 // arrived counts the requests that arrive before the window ends.
@@ -111,11 +114,11 @@ func (r *run) sinceStart(column string) []float64 {
 	return times
 }
 
-// stretches assigns each request to a stretch by its arrival in the first base run. An unpaired
+// stretches assigns each request to a stretch by its arrival in the reference run. An unpaired
 // request uses its own arrival.
 func (c *comparison) stretches(r *run) []uint8 {
-	first, stretch := c.all[0].sinceStart("arrival_ms"), make([]uint8, r.Requests.Len)
-	n := c.all[0].arrived()
+	first, stretch := c.reference(r).sinceStart("arrival_ms"), make([]uint8, r.Requests.Len)
+	n := c.reference(r).arrived()
 	if n == 0 {
 		return stretch
 	}

@@ -243,25 +243,33 @@ func (c *comparison) breakdown() *Breakdown {
 	return b
 }
 
-// commonRows lists for each run the requests that all runs completed and measured. Runs of different traces have
-// none in common, so each contributes all its completed requests.
+// commonRows lists for each run the requests that all runs with its reference completed and measured. Unpaired
+// runs of different traces have none in common, so each contributes all its completed requests.
 func (c *comparison) commonRows() [][]int32 {
-	rows, completed := make([][]int32, len(c.all)), make([]int, c.all[0].Requests.Len)
+	rows := make([][]int32, len(c.all))
+	completed := map[*run][]int{} // by reference and its row
+	users := map[*run]int{}       // of each reference
 	for k, r := range c.all {
+		first := c.reference(r)
+		if users[first] == 0 {
+			completed[first] = make([]int, first.Requests.Len)
+		}
+		users[first]++
 		for i, ms := range r.Requests.Numbers(E2E.Column) {
 			if !r.served[i] || math.IsNaN(ms) {
 				continue
 			}
 			if rows[k] = append(rows[k], int32(i)); r.inFirst[i] >= 0 {
-				completed[r.inFirst[i]]++
+				completed[first][r.inFirst[i]]++
 			}
 		}
 	}
-	if slices.ContainsFunc(c.all, func(r *run) bool { return r.Digest() != c.all[0].Digest() }) {
+	if slices.ContainsFunc(c.all, func(r *run) bool { return r.Digest() != c.reference(r).Digest() }) {
 		return rows
 	}
 	for k, r := range c.all {
-		rows[k] = slices.DeleteFunc(rows[k], func(i int32) bool { return r.inFirst[i] < 0 || completed[r.inFirst[i]] < len(c.all) })
+		first := c.reference(r)
+		rows[k] = slices.DeleteFunc(rows[k], func(i int32) bool { return r.inFirst[i] < 0 || completed[first][r.inFirst[i]] < users[first] })
 	}
 	return rows
 }

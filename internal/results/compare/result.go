@@ -40,6 +40,7 @@ type Method string
 
 const (
 	Stretches  Method = "stretches"    // simulations of one trace; intervals cover other traffic
+	Paired     Method = "paired"       // simulations that pair up by trace and seed; intervals cover more such pairs
 	Repeats    Method = "repeats"      // live runs, two or more per side; intervals cover more runs
 	Single     Method = "single"       // live runs, only one on a side; no intervals
 	Crossed    Method = "crossed"      // simulated against live; intervals cover more live runs
@@ -56,15 +57,17 @@ const (
 	Slower      Verdict = "slower"
 	Higher      Verdict = "higher"
 	Lower       Verdict = "lower"
+	Cheaper     Verdict = "cheaper"
+	Costlier    Verdict = "costlier"
 	NotShown    Verdict = "no difference shown"
 	Withheld    Verdict = "no verdict" // it would favour a side that did less work
 )
 
 // Worse reports whether the new side is worse.
-func (v Verdict) Worse() bool { return v == Slower || v == Lower }
+func (v Verdict) Worse() bool { return v == Slower || v == Lower || v == Costlier }
 
 // Better reports whether the new side is better.
-func (v Verdict) Better() bool { return v == Faster || v == Higher }
+func (v Verdict) Better() bool { return v == Faster || v == Higher || v == Cheaper }
 
 // Result is a comparison of two sides.
 type Result struct {
@@ -82,6 +85,7 @@ type Result struct {
 	Level      float64 `json:"level"`                // significance level for adjusted p-values
 	Show       float64 `json:"show"`                 // relative change for which more runs are advised
 
+	Pairing *Pairing   `json:"pairing,omitempty"` // if the runs pair up by trace and seed
 	Figures []Figure   `json:"figures"`           // the primary ones first
 	Parts   *Breakdown `json:"parts"`             // nil if no request completed in all runs
 	Pairs   *Pairs     `json:"pairs"`             // nil unless each side has one run
@@ -94,7 +98,7 @@ type Result struct {
 	Unchecked   []string         `json:"unchecked_gates,omitempty"` // gates that these runs can neither pass nor fail
 }
 
-// Side names the runs of a side. The counts come from its first run.
+// Side names the runs of a side. The counts come from its first run, or are sums if the runs pair up.
 type Side struct {
 	Name         string   `json:"name"`
 	Runs         []string `json:"runs"`

@@ -13,6 +13,8 @@ import (
 // so its last digits depend on when it happened.
 const rounding = 1e-9
 
+func equal(a, b float64) bool { return max(a, b) <= min(a, b)*(1+rounding) }
+
 // estimateAll compares every figure and judges the primary ones.
 func (c *comparison) estimateAll() {
 	var primary []*Figure
@@ -62,6 +64,8 @@ func (c *comparison) estimate(f *Figure, infinite bool) *Estimate {
 	}
 	all := slices.Concat(e.values[:]...)
 	switch {
+	case c.Method == Paired:
+		e.change, e.Reason = c.estimatePairs(f, e)
 	case math.IsInf(slices.Max(all), 1):
 		e.change = c.extremeChange(e, f.Primary)
 	case slices.Min(all) <= 0:
@@ -72,10 +76,10 @@ func (c *comparison) estimate(f *Figure, infinite bool) *Estimate {
 	default:
 		e.Ratio = e.New / e.Base
 		e.change, e.Reason = c.change(f, e, drawn)
-		low, high := e.change.Interval(stats.Confidence)
-		e.Low, e.High = Number(math.Exp(low)), Number(math.Exp(high))
 	}
-	if slices.Max(all) <= slices.Min(all)*(1+rounding) {
+	low, high := e.change.Interval(stats.Confidence)
+	e.Low, e.High = Number(math.Exp(low)), Number(math.Exp(high))
+	if equal(slices.Min(all), slices.Max(all)) || c.Method == Paired && slices.EqualFunc(e.values[0], e.values[1], equal) {
 		e.change.P = max(e.change.P, 1) // NaN stays NaN
 		e.Verdict, e.Ratio, e.Reason = Same, 1, ""
 	}
@@ -103,6 +107,12 @@ func (r *run) whyMissing(f *Figure, infinite bool) string {
 	return r.Name + " has no " + f.Summary
 }
 
+// needsSeeds ends a reason for which one simulation a side gives no interval.
+const needsSeeds = "; run several seeds"
+
+// scales reports whether the size of the fleet changed in the run.
+func (r *run) scales() bool { return r.Figure("scaling.started")+r.Figure("scaling.stopped") > 0 }
+
 // change applies the method to positive, finite values. reason explains a missing interval if the
 // method normally has one.
 func (c *comparison) change(f *Figure, e *Estimate, drawn [2][]stats.Drawn) (_ stats.Change, reason string) {
@@ -113,14 +123,16 @@ func (c *comparison) change(f *Figure, e *Estimate, drawn [2][]stats.Drawn) (_ s
 		return stats.Repeats(base, new, seed), ""
 	case c.Method == Repeats, c.Method == Crossed && (c.Base.Live && len(base) > 1 || c.New.Live && len(new) > 1):
 		return stats.Welch(base, new), ""
-	case c.draws == nil, f.isCost():
+	case c.draws == nil, f.isCost() && !f.Primary && !slices.ContainsFunc(c.all, (*run).scales):
 		return untested, ""
+	case f.isCost():
+		return untested, "a run has only one total" + needsSeeds
 	case f.Key == attainment && slices.ContainsFunc(c.all, func(r *run) bool { return r.Targets().BoundsTasks() }):
-		return untested, "with bounds for tasks, an interval needs several runs a side"
+		return untested, "the target has bounds for tasks" + needsSeeds
 	case f.latency == ITL:
-		return untested, "runs do not store individual gaps"
+		return untested, "runs do not store individual gaps" + needsSeeds
 	case f.latency == Makespan && len(c.all[0].tasks) < minTasks:
-		return untested, fmt.Sprintf("fewer than %d tasks", minTasks)
+		return untested, fmt.Sprintf("fewer than %d tasks", minTasks) + needsSeeds
 	}
 	change := c.draws.Compare(drawn[0], drawn[1])
 	if math.IsNaN(change.Error) && slices.ContainsFunc(c.all, (*run).hasFailures) {
@@ -180,6 +192,8 @@ func (c *comparison) judge(figures []*Figure) {
 		}
 		switch {
 		case f.Verdict != "" && f.Verdict != NotShown, !f.Low.Known():
+		case c.Method == Paired:
+			f.RunsNeeded = stats.PairsNeeded(f.change, tested, c.Show, stats.Level) * len(c.sides[0]) / len(c.samples)
 		case c.Method == Repeats:
 			f.RunsNeeded = stats.RunsNeeded(f.values[0], f.values[1], tested, c.Show, stats.Level)
 		default:
@@ -196,6 +210,10 @@ func (f *Figure) verdict() Verdict {
 		return Higher
 	case f.higherIsBetter():
 		return Lower
+	case f.isCost() && up:
+		return Costlier
+	case f.isCost():
+		return Cheaper
 	case up:
 		return Slower
 	}

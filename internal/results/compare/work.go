@@ -15,12 +15,20 @@ import (
 // fact is one property of a run. Runs omit the facts that they did not record.
 type fact struct{ what, value string }
 
-// differences lists the facts that both sides record and that vary between runs.
+// differences lists the facts that both sides record and that vary between runs. If the runs pair up,
+// a fact counts only where it differs within a pair.
 func (c *comparison) differences(factsOf func(*run) []fact) []Difference {
 	var order []string
 	values := map[string]*[2][]string{}
 	for _, r := range c.all {
+		var ofPartner []fact
+		if r.partner != nil {
+			ofPartner = factsOf(r.partner)
+		}
 		for _, f := range factsOf(r) {
+			if slices.Contains(ofPartner, f) {
+				continue
+			}
 			if values[f.what] == nil {
 				values[f.what], order = &[2][]string{}, append(order, f.what)
 			}
@@ -64,7 +72,7 @@ func (c *comparison) work(r *run) ([]fact, error) {
 	count("offered requests", r.Figure("accounting.offered"))
 	count("input tokens", r.Figure("total_input_tokens"))
 	count("output tokens", r.Figure("total_output_tokens"))
-	if first := c.all[0]; first.Requests.Len > 0 && r.Requests.Len > 0 && first.Digest() == r.Digest() {
+	if first := c.reference(r); first.Requests.Len > 0 && r.Requests.Len > 0 && first.Digest() == r.Digest() {
 		count("requests not in "+first.Name, float64(r.Requests.Len-r.paired))
 		count("requests with other token counts", r.otherLengths(first))
 	}
@@ -118,6 +126,9 @@ func (c *comparison) changedSettings() []Difference {
 			}
 		}
 		facts = append(facts, r.serverSettings()...)
+		if r.Info.Tool.Version == "" { // a program that uses the library wrote the run
+			return facts
+		}
 		return append(facts, fact{"reprise", fmt.Sprintf("%s (%.7s)", r.Info.Tool.Version, r.Info.Tool.Commit)})
 	})
 }

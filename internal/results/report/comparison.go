@@ -89,9 +89,12 @@ func heading(r *compare.Result) (t Table) {
 	} else if len(r.Changed) == 0 {
 		t.addText(name, "nothing in the configuration")
 	}
-	if r.SameWork {
+	switch {
+	case r.SameWork && r.Pairing != nil:
+		t.addText("same work", "in each pair; together "+workOf(r.Base))
+	case r.SameWork:
 		t.addText("same work", workOf(r.Base))
-	} else {
+	default:
 		t.addText("work differs", Differences(r.Work...))
 	}
 	t.addText("measured", windowsOf(r))
@@ -166,6 +169,8 @@ func methodOf(r *compare.Result) string {
 		return sides
 	case r.Method == compare.Stretches:
 		return sides + "; intervals cover other traffic of this kind"
+	case r.Method == compare.Paired:
+		return sides + ", paired by trace and seed; intervals cover other " + r.Pairing.Of
 	case r.Method == compare.Repeats:
 		return sides + "; intervals cover more runs of the same work; permutation test with Holm's correction"
 	}

@@ -1,0 +1,94 @@
+package compare
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tidwall/gjson"
+)
+
+// days returns a run for each factor, on a trace of its own. The traces differ by more than any factor.
+func days(factors ...float64) (side []fixture) {
+	for i, factor := range factors {
+		side = append(side, fixture{digest: fmt.Sprint("day", i), requests: 20 + i, scale: factor * float64(1+i)})
+	}
+	return side
+}
+
+// seeds returns a run for each factor, on one trace with a seed of its own.
+func seeds(factors ...float64) (side []fixture) {
+	for i, factor := range factors {
+		side = append(side, fixture{seed: 1 + i, scale: factor})
+	}
+	return side
+}
+
+func reversed(side []fixture) []fixture {
+	side = slices.Clone(side)
+	slices.Reverse(side)
+	return side
+}
+
+func TestRunsThatPairUpAreSamples(t *testing.T) {
+	type want = map[string]string
+	base := days(1, 1, 1, 1, 1)
+	slower := days(1.1, 1.2, 1.15, 1.05, 1.12)
+	// The logarithms of the factors have a mean of 0.11590 and a standard error of 0.02227, and t(4) is 2.776.
+	interval := want{"method": "paired", "same_work": "true", "changed": "[]", "pairing": `{"samples":5,"of":"traces"}`, "base.offered": "110",
+		"ttft.ratio_low": "1.0555", "ttft.ratio_high": "1.1944", "ttft.verdict": "slower", "gpu_hours.ratio_high": "1.1944"}
+	twice := func(side []fixture) (all []fixture) {
+		for _, f := range side {
+			again := f
+			again.seed = 7
+			all = append(all, f, again)
+		}
+		return all
+	}
+	failing := func(side []fixture, runs int) []fixture {
+		side = slices.Clone(side)
+		for i := range runs {
+			side[i].failed = 10
+		}
+		return side
+	}
+	for name, c := range map[string]struct {
+		base, new []fixture
+		options   Options
+		want      want
+	}{
+		"five traces":            {base, slower, Options{}, interval},
+		"in another order":       {base, reversed(slower), Options{}, interval},
+		"cost as primary":        {slower, base, Options{Primary: []string{gpuHours}}, want{"gpu_hours.verdict": "cheaper"}},
+		"equal in each pair":     {base, reversed(base), Options{}, want{"ttft.[ratio_low,ratio_high,verdict]": `[1,1,"the same"]`}},
+		"mixed":                  {base, days(1.1, 0.9, 1, 1.05, 0.97), Options{}, want{"ttft.verdict": "no difference shown", "ttft.[runs_needed]": "[191]"}},
+		"seeds of one trace":     {seeds(1, 2, 3), seeds(1.1, 2.21, 3.3), Options{}, want{"pairing.of": "seeds", "changed": "[]", "ttft.verdict": "slower"}},
+		"seeds without effect":   {seeds(1, 1, 1), seeds(1.1, 1.1, 1.1), Options{}, want{"method": "stretches"}},
+		"seeds add no traces":    {twice(base), twice(slower), Options{}, want{"pairing.samples": "5", "ttft.ratio_low": "1.0555"}},
+		"two pairs":              {base[:2], slower[:2], Options{}, want{"no_verdict": "2 traces are too few", "ttft.ratio_low": "0.66", "ttft.[verdict]": "[]"}},
+		"a run without partner":  {base, slower[:4], Options{}, want{"method": "side_by_side", "no_verdict": "no new run has the trace and seed of 005"}},
+		"a run twice":            {append(days(1), base...), slower, Options{}, want{"no_verdict": "001 and 002 have the same trace and seed"}},
+		"one pair loses calls":   {base, failing(base, 1), Options{}, want{"same_work": "false", "ttft.[ratio_low,verdict,reason]": `[null,"lost calls make it infinite`}},
+		"every pair loses calls": {base, failing(base, 5), Options{}, want{"ttft.verdict": "slower"}},
+		"one run":                {base[:1], slower[:1], Options{}, want{"no_verdict": "intervals need 200; run both sides with five seeds"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, err := compareFixtures(t, c.base, c.new, c.options)
+			if err != nil {
+				t.Fatal(err)
+			}
+			text, err := json.Marshal(r)
+			if err != nil {
+				t.Fatal(err)
+			}
+			figures := strings.NewReplacer("ttft.", `figures.#(key=="p90_ttft").`, "gpu_hours.", `figures.#(key=="gpu_hours").`)
+			for path, want := range c.want {
+				if got := gjson.GetBytes(text, figures.Replace(path)).Raw; !strings.Contains(got, want) {
+					t.Errorf("%s is %s, want %s", path, got, want)
+				}
+			}
+		})
+	}
+}
