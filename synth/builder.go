@@ -52,7 +52,7 @@ func (a *taskBuilder) firstPrompt(input int32, group uint64) *token.Seq {
 	size := int32(a.spec.BlockSize)
 	system := int32(a.spec.SystemPrefixTokens)
 	own := blocks(input, size)
-	shared := min(int32(math.Round(float64(own)*a.spec.SharedPrefixRatio)), input/size)
+	shared := a.spec.groupBlocks(input)
 
 	ids := make([]uint64, 0, system/size+own)
 	for b := range system / size {
@@ -63,6 +63,12 @@ func (a *taskBuilder) firstPrompt(input int32, group uint64) *token.Seq {
 	}
 	ids = a.fresh(ids, own-shared)
 	return token.Blocks(ids, int(size), int(system+input), 0)
+}
+
+// groupBlocks returns how many leading blocks of a first input its group shares.
+func (s *Spec) groupBlocks(input int32) int32 {
+	size := int32(s.BlockSize)
+	return min(int32(math.Round(float64(blocks(input, size))*s.SharedPrefixRatio)), input/size)
 }
 
 // nextPrompt builds the prompt of a later turn by adding input tokens to the previous context. It

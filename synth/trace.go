@@ -48,8 +48,11 @@ func New(s Spec) (*Trace, error) {
 
 // count fills the report.
 func (t *Trace) count() error {
-	d, r := newPlanner(t.spec, t.policies), &t.report
+	policies := t.policies
+	draws := policies.watchAll(&t.spec)
+	d, r := newPlanner(t.spec, policies), &t.report
 	var p plan
+	var firstTokens, sharedTokens int64
 	for i := range t.spec.Tasks {
 		d.next(&p)
 		if err := p.check(&t.spec); err != nil {
@@ -57,12 +60,15 @@ func (t *Trace) count() error {
 		}
 		r.Calls += len(p.turns)
 		r.LastMs = p.releaseMs
+		firstTokens += int64(p.turns[0].input)
+		sharedTokens += int64(t.spec.groupBlocks(p.turns[0].input)) * int64(t.spec.BlockSize)
 		for _, turn := range p.turns {
 			r.InputTokens += turn.prompt
 			r.OutputTokens += int64(turn.output)
 		}
 	}
 	r.Tasks, r.Rows = t.spec.Tasks, r.Calls
+	r.Notes = remarks(&t.spec, draws, float64(sharedTokens)/float64(firstTokens))
 	r.Independent = r.Calls == r.Tasks
 	t.header.Extended = t.report.Calls > t.report.Tasks
 	return nil
@@ -71,7 +77,7 @@ func (t *Trace) count() error {
 // Header implements [trace.Trace]. The source digest is a hash of the spec.
 func (t *Trace) Header() trace.Header { return t.header }
 
-// Report implements [trace.Trace].
+// Report implements [trace.Trace]. Its notes say where the trace differs from the spec.
 func (t *Trace) Report() *trace.Report { return &t.report }
 
 // Tasks implements [trace.Trace].

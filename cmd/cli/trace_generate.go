@@ -117,6 +117,7 @@ func (f *generateFlags) generate(cmd *cobra.Command, spec synth.Spec) (trace.Tra
 		return nil, err
 	}
 	r := t.Report()
+	remark(cmd.ErrOrStderr(), r.Notes...)
 	mean := float64(r.InputTokens) / float64(r.Calls)
 	if cmd.Flags().Changed("input") && spec.Input.Value != nil && math.Abs(mean-*spec.Input.Value) >= 1 {
 		remark(cmd.ErrOrStderr(), fmt.Sprintf("prompts have %s tokens on average, because --input counts only what a call adds; with --cached it is the mean of the whole prompt", human.Count(math.Round(mean))))

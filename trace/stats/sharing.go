@@ -48,25 +48,30 @@ type sharingCount struct {
 type use struct {
 	prompt  int    // the latest
 	task    uint64 // of that prompt
+	tokens  int    // of that task's longest prompt through the run
 	session uint64 // 0 if there were several
 }
 
 type stretch struct{ prompt, blocks int }
 
-// prompt counts a prompt and returns the number of its blocks reused from the same task.
-func (c *sharingCount) prompt(words []uint64, task, session uint64) (reused int) {
+// prompt counts a prompt and returns the number of its tokens reused from the same task. A block that an
+// earlier prompt only started counts with the tokens that it had then.
+func (c *sharingCount) prompt(words []uint64, tokens int, task, session uint64) (reused int) {
 	if len(words) == 0 {
 		return 0
 	}
 	me, depth := len(c.lastUsed), 0
 	c.found = c.found[:0]
-	hits := c.trie.Add(words, use{me, task, session}, func(blocks int, u *use) {
+	hits := c.trie.Add(words, use{me, task, tokens, session}, func(blocks int, u *use) {
 		if n := len(c.found); n == 0 || c.found[n-1].prompt != u.prompt {
 			c.found = append(c.found, stretch{prompt: u.prompt})
 		}
 		c.found[len(c.found)-1].blocks += blocks
 		if depth += blocks; u.task == task {
-			reused = depth
+			reused = min(depth*c.BlockSize, u.tokens, tokens)
+			u.tokens = max(u.tokens, tokens)
+		} else {
+			u.tokens = tokens
 		}
 		if u.prompt, u.task = me, task; u.session != session && u.session != 0 {
 			u.session, c.Shared = 0, c.Shared+blocks
