@@ -16,10 +16,10 @@ skip() {
 }
 
 python3.11 -c 'import venv, ensurepip' 2>/dev/null || skip "there is no python3.11 with venv"
-if ! "$python" -c 'import pytest, mypy, numpy, ruff, hatchling' 2>/dev/null; then
+if ! "$python" -c 'import importlib.metadata, pytest, mypy, numpy, ruff, hatchling; importlib.metadata.version("pandas-stubs")' 2>/dev/null; then
 	python3.11 -m venv "$folder"
-	"$python" -m pip install -qqq --no-compile --disable-pip-version-check --retries 0 --timeout 30 pytest mypy numpy ruff hatchling ||
-		skip "pytest, mypy, numpy, ruff and hatchling cannot be installed"
+	"$python" -m pip install -qqq --no-compile --disable-pip-version-check --retries 0 --timeout 30 pytest mypy numpy ruff hatchling pandas-stubs ||
+		skip "pytest, mypy, numpy, ruff, hatchling and pandas-stubs cannot be installed"
 fi
 export PYTHONDONTWRITEBYTECODE= PYTHONPYCACHEPREFIX=$folder/bytecode
 "$python" -m ruff check --no-cache ..

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # check.sh: builds the packages for this machine, and runs the program outside the checkout as the
-# wheel, the archive and pip install of the checkout provide it. The tests of the Python package run on the wheel.
+# wheel, the archive and pip install of the checkout provide it. The tests of the Python package and the example of a study run on the wheel.
 #
 # Prints one line and passes where there is no python3 with venv, or no package index.
 set -euo pipefail
@@ -38,8 +38,11 @@ installs() {
 tools/bin/python "$root/python/dist.py" dist "$(go env GOHOSTOS)/$(go env GOHOSTARCH)"
 installs from-wheel dist/*.whl /nowhere
 installs from-source "$root"
-"$pip" --python from-wheel/bin/python install --no-compile pytest pandas
-from-wheel/bin/python -B -m pytest -q -p no:cacheprovider "$root/python/tests"
+"$pip" --python from-wheel/bin/python install --no-compile pytest pandas mypy matplotlib
+from-wheel/bin/python -B -m pytest -q -p no:cacheprovider -W ignore::reprise.FindingWarning "$root/python/tests"
+MPLCONFIGDIR=$scratch from-wheel/bin/python demo/examples/policies/study.py study.svg >log
+grep -Eq '^gpu_hours( +[0-9.]+){4}$' log && grep -q '<svg' study.svg || { cat log && false; }
+echo "packages: the study of five seeds has its intervals and its figure"
 tar -xzf dist/*.tar.gz
 simulates ./reprise-*/reprise
 

@@ -1,18 +1,25 @@
 """A function for each command. Keyword arguments are the command's flags, with underscores for dashes."""
 
+from __future__ import annotations
+
 import csv
 import hashlib
 import io
 import json
 import os
 import shutil
-import tempfile
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import Any, Protocol, TypeAlias, TypeVar, runtime_checkable
+from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, TypeVar, runtime_checkable
 
-from reprise._program import CheckFailed, Document, InputError, Option, PathLike, call, flags, path_argument
+from reprise import _session
+from reprise._arguments import Document, PathLike, flags, path_argument
+from reprise._options import CompareOptions, RecommendOptions, SimulateOptions, SweepOptions
+from reprise._program import CheckFailed, InputError, Shown, call
 from reprise._results import Comparison, Recommendation, Result, Run, Stored, Sweep
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
 
 _Result = TypeVar("_Result", bound=Result)
 _Stored = TypeVar("_Stored", bound=Stored)
@@ -29,6 +36,8 @@ class Frame(Protocol):
 
 
 Input: TypeAlias = PathLike | Frame | Mapping[str, Any]
+
+_INPUT = 'a path, a DataFrame, a dictionary or an earlier result, each as an argument of its own, as in simulate("a.csv", "b.csv")'
 
 
 def _labels(frame: Frame, text: str) -> dict[int, Any]:
@@ -49,85 +58,101 @@ def _save(frame: Frame, folder: Path, made: list[Path], labels: dict[str, dict[i
     path = folder.parent / f"trace-{hashlib.sha256(text.encode()).hexdigest()[:12]}.csv"
     labels[path.name] = _labels(frame, text)
     if not path.exists():
-        path.parent.mkdir(parents=True, exist_ok=True)
         made.append(path)
-        path.write_bytes(text.encode())
+        _session.write(path, text.encode())
     return path
 
 
 def _checked(result: _Result, failed: CheckFailed | None) -> _Result:
+    result._warn()
     if failed is not None:
         failed.result = result
         raise failed
     return result
 
 
-def _store(command: str, kind: type[_Stored], inputs: Sequence[Input], out: PathLike | None, options: Mapping[str, Option]) -> _Stored:
+def _shown(command: str, options: Mapping[str, object]) -> Shown:
+    """The program runs with --quiet, unless the user says quiet=False, or a policy may print something."""
+    quiet = options.get("quiet")
+    if quiet is None:
+        return "policy" if command == "simulate" and options.get("policy") is not None else "at the end"
+    return "at the end" if quiet else "all"
+
+
+def _store(command: str, kind: type[_Stored], declared: type, inputs: Sequence[Input], out: PathLike | None, options: Mapping[str, object]) -> _Stored:
     if "shard" in options:
         raise InputError("shard: a shard has no results: want the command line for it", 2)
-    folder = Path(tempfile.mkdtemp(prefix="reprise-"), "result") if out is None else Path(out)
+    shown = _shown(command, options)
+    given = flags({**options, "quiet": shown == "at the end"}, declared)
+    folder = _session.new_folder(command) if out is None else Path(path_argument(out, 'the path of a folder, as in out="runs/base"'))
     made: list[Path] = []
-    sources = [one for one in inputs if isinstance(one, Stored)]
-    labels = {name: lines for source in sources for name, lines in source._labels.items()}
+    labels = {name: lines for source in inputs if isinstance(source, Stored) for name, lines in source._labels.items()}
 
     def argument(one: Input) -> str | Document:
         if isinstance(one, Mapping):
             return Document(one)
-        return path_argument(_save(one, folder, made, labels) if isinstance(one, Frame) else one)
+        return path_argument(_save(one, folder, made, labels) if isinstance(one, Frame) else one, _INPUT)
 
     try:
-        _, failed = call([command, *map(argument, inputs), *flags({**options, "out": folder if out is None else out, "quiet": True})])
+        _, failed = call([command, *map(argument, inputs), *given, f"--out={os.fspath(folder if out is None else out)}"], shown)
         result = kind(folder)
     except BaseException as error:
         if out is None:
-            shutil.rmtree(folder.parent, ignore_errors=True)
+            shutil.rmtree(folder, ignore_errors=True)
         elif isinstance(error, InputError):
             for path in made:
                 path.unlink(missing_ok=True)
         raise
-    result._sources = sources
     result._labels = labels
-    if out is None:
-        result._own()
+    result._temporary = out is None
     return _checked(result, failed)
 
 
-def simulate(*inputs: Input, out: PathLike | None = None, **options: Option) -> Run:
+def simulate(*inputs: Input, out: PathLike | None = None, **options: Unpack[SimulateOptions]) -> Run:
     """Replays a trace on simulated instances, as `reprise simulate` does.
 
     The inputs are traces, DataFrames, a configuration as a file or a dictionary, or an earlier run or recommendation.
-    `set={"engine.max_num_seqs": 64}` sets any key. Without `out`, the run's files last as long as the result.
+    `set={"engine.max_num_seqs": 64}` sets any key. Without `out`, the run's files last until Python exits.
     """
-    return _store("simulate", Run, inputs, out, options)
+    return _store("simulate", Run, SimulateOptions, inputs, out, options)
 
 
-def sweep(*inputs: Input, out: PathLike | None = None, **options: Option) -> Sweep:
+def sweep(*inputs: Input, out: PathLike | None = None, **options: Unpack[SweepOptions]) -> Sweep:
     """Runs every combination of `vary={"tp": [1, 2], "rate": range(1, 9)}`, as `reprise sweep` does."""
-    return _store("sweep", Sweep, inputs, out, options)
+    return _store("sweep", Sweep, SweepOptions, inputs, out, options)
 
 
-def recommend(*inputs: Input, out: PathLike | None = None, **options: Option) -> Recommendation:
-    """Finds the cheapest fleet that meets `slo`, as `reprise recommend` does. It raises CheckFailed if none does.
+def recommend(*inputs: Input, out: PathLike | None = None, **options: Unpack[RecommendOptions]) -> Recommendation:
+    """Finds the cheapest fleet that meets `slo`, as `reprise recommend` does. It raises CheckFailed if none does, or if a finding voids the answer.
 
     With frontier=True it needs no `slo`, and finds what a token costs at each speed.
     """
-    return _store("recommend", Recommendation, inputs, out, options)
+    return _store("recommend", Recommendation, RecommendOptions, inputs, out, options)
 
 
-def compare(base: PathLike | Iterable[PathLike], new: PathLike | Iterable[PathLike], **options: Option) -> Comparison:
-    """Compares two sides, as `reprise compare` does. A side is a run or a folder, or a list of them."""
-    first, second = ([side] if isinstance(side, str | os.PathLike) else list(side) for side in (base, new))
-    printed, failed = call(["compare", *flags({**options, "json": True}), *map(path_argument, first), "--", *map(path_argument, second)])
+def _side(side: object) -> list[str]:
+    is_table = isinstance(side, Mapping) or hasattr(side, "columns")
+    runs = side if isinstance(side, Iterable) and not is_table and not isinstance(side, str | bytes) else [side]
+    return [path_argument(run, "a run, the path of its folder or a list of them, as in compare([a1, a2], [b1, b2])") for run in runs]
+
+
+def compare(base: PathLike | Iterable[PathLike], new: PathLike | Iterable[PathLike], **options: Unpack[CompareOptions]) -> Comparison:
+    """Compares two sides, as `reprise compare` does. A side is a run or a folder, or a list of them.
+
+    Runs that pair up by trace and seed are samples, from which each figure gets an interval.
+    """
+    printed, failed = call(["compare", *flags({**options, "json": True}, CompareOptions), *_side(base), "--", *_side(new)])
     return _checked(Comparison(json.loads(printed)), failed)
 
 
 def load(folder: PathLike) -> Run | Sweep | Recommendation:
     """Opens the folder of a run, a sweep or a recommendation."""
+    path = path_argument(folder)
     for kind in (Recommendation, Sweep, Run):
-        if (Path(folder) / kind.file).is_file():
+        if Path(path, kind.file).is_file():
             try:
-                return kind(folder)
+                return _checked(kind(folder), None)
             except ValueError:  # the program names the damage
                 break
-    call(["report", path_argument(folder)])
+    call(["report", path])
     raise InputError(f"{os.fspath(folder)}: want the folder of one run, sweep or recommendation", 2)

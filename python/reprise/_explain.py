@@ -1,9 +1,17 @@
 """Why a run missed its target."""
 
-import json
+from __future__ import annotations
 
-from reprise._program import Option, PathLike, call, flags, path_argument
+import json
+from typing import TYPE_CHECKING
+
+from reprise._arguments import PathLike, flags, path_argument
+from reprise._options import ExplainOptions
+from reprise._program import call
 from reprise._results import Result, Table
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
 
 
 class Explanation(Result):
@@ -35,7 +43,9 @@ class Explanation(Result):
         return " ".join([self.text, *self.summary["notes"]])
 
 
-def explain(run: PathLike, **options: Option) -> Explanation:
+def explain(run: PathLike, **options: Unpack[ExplainOptions]) -> Explanation:
     """Says why a run missed its target and which single changes help most, as `reprise explain RUN` does."""
-    printed, _ = call(["explain", path_argument(run), *flags({**options, "json": True, "quiet": True})])
-    return Explanation(json.loads(printed))
+    printed, _ = call(["explain", path_argument(run), *flags({**options, "json": True, "quiet": True}, ExplainOptions)])
+    explanation = Explanation(json.loads(printed))
+    explanation._warn()
+    return explanation

@@ -1,18 +1,23 @@
-"""Runs the program, and turns keyword arguments into its flags."""
+"""Runs the program."""
 
-import json
 import os
 import shutil
 import subprocess
-import threading
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import ExitStack, suppress
+import sys
+import tempfile
+from collections import deque
+from collections.abc import Iterable
+from contextlib import ExitStack
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any, Literal, TypeAlias
 
-PathLike: TypeAlias = str | os.PathLike[str]
-Scalar: TypeAlias = PathLike | float | bool | None
-Option: TypeAlias = Scalar | Iterable[Scalar | Mapping[str, Any]] | Mapping[str, Any]
+from reprise._arguments import Document
+
+Shown: TypeAlias = Literal["all", "policy", "at the end"]
+"""What the user sees of the program's error output: all of it at once, a policy's part at once, or all after a success."""
+
+_PREFIX = "reprise: "
+"""It begins each of the program's own messages."""
 
 
 class Error(Exception):
@@ -32,6 +37,10 @@ class CheckFailed(Error):
 
     result: Any = None
     """What the function would have returned."""
+
+
+class FindingWarning(UserWarning):
+    """A result has a finding. The message ends with its code in brackets; one warning lists the codes of all notes."""
 
 
 def executable() -> Path:
@@ -57,79 +66,19 @@ def executable() -> Path:
     raise FileNotFoundError("the program reprise is missing from this installation: install the package again")
 
 
-def _plain(value: Any) -> Any:
-    """Turns what json cannot write into what it can: paths, NumPy's values and ranges."""
-    if isinstance(value, os.PathLike):
-        return os.fspath(value)
-    return value.tolist() if hasattr(value, "tolist") else list(value)
+def _listen(lines: Iterable[str], shown: Shown) -> tuple[Iterable[str], list[str]]:
+    """Passes on what is shown at once. Returns the last lines before the program's first message, and all from there on."""
+    before: deque[str] = deque(maxlen=50)
+    after: list[str] = []
+    for line in lines:
+        held = bool(after) or line.startswith(_PREFIX) or shown == "at the end"
+        (after if held else before).append(line)
+        if shown == "all" or not held:
+            print(line, end="", file=sys.stderr, flush=True)
+    return before, after
 
 
-def _yaml(value: Any) -> str:
-    """Writes a value on one line."""
-    if isinstance(value, Mapping):
-        return "{" + ", ".join(f"{_yaml(str(key))}: {_yaml(inner)}" for key, inner in value.items()) + "}"
-    if isinstance(value, list | tuple):
-        return "[" + ", ".join(map(_yaml, value)) + "]"
-    if isinstance(value, float) and value == float("inf"):
-        return ".inf"
-    return json.dumps(value, default=_plain, ensure_ascii=False)
-
-
-class Document:
-    """A dictionary that the program reads as a YAML file. It gets a pipe, so the paths in it are relative to the working directory."""
-
-    def __init__(self, content: Mapping[str, Any], prefix: str = "") -> None:
-        self.text = "".join(f"{_yaml(str(key))}: {_yaml(value)}\n" for key, value in content.items())
-        self.prefix = prefix
-        """What precedes the file's name in its argument."""
-
-    def pipe(self, cleanup: ExitStack) -> int:
-        """Returns a descriptor from which the text can be read."""
-        reading, writing = os.pipe()
-
-        def write() -> None:
-            with suppress(BrokenPipeError), open(writing, "w", encoding="utf-8") as file:
-                file.write(self.text)
-
-        writer = threading.Thread(target=write, daemon=True)
-        writer.start()
-        cleanup.callback(writer.join)
-        cleanup.callback(os.close, reading)
-        return reading
-
-
-def _values(name: str, option: Option) -> Iterator[str]:
-    """The values with which a flag is repeated."""
-    if isinstance(option, Mapping):
-        for key, value in option.items():
-            several = name in ("vary", "also") and isinstance(value, Iterable) and not isinstance(value, str)
-            text = ",".join(map(_yaml, value)) if several else _yaml(value) if name == "set" else str(value)
-            yield f"{key}={text}"
-    elif isinstance(option, Iterable) and not isinstance(option, str):
-        for one in option:
-            yield from _values(name, one) if isinstance(one, Mapping) else [str(one)]
-    else:
-        yield os.fspath(option) if isinstance(option, os.PathLike) else str(option)
-
-
-def flags(options: Mapping[str, Option]) -> Iterator[str | Document]:
-    """max_gpus=8 is --max-gpus=8. True stands for a bare flag, and None and False for none."""
-    for name, option in options.items():
-        flag = "--" + name.replace("_", "-")
-        if option is True:
-            yield flag
-        elif name == "space" and isinstance(option, Mapping):
-            yield Document(option, flag + "=")
-        elif option is not None and option is not False:
-            yield from (f"{flag}={value}" for value in _values(name, option))
-
-
-def path_argument(path: PathLike) -> str:
-    text = os.fspath(path)
-    return "./" + text if text.startswith("-") else text
-
-
-def call(arguments: Iterable[str | Document]) -> tuple[str, CheckFailed | None]:
+def call(arguments: Iterable[str | Document], shown: Shown = "at the end") -> tuple[str, CheckFailed | None]:
     """Returns what the program prints, and the check that failed, if one did. It raises any other error."""
     line = [os.fspath(executable())]
     pipes: list[int] = []
@@ -140,11 +89,24 @@ def call(arguments: Iterable[str | Document]) -> tuple[str, CheckFailed | None]:
                 line.append(f"{argument.prefix}/dev/fd/{pipes[-1]}")
             else:
                 line.append(argument)
-        ended = subprocess.run(line, stdin=subprocess.DEVNULL, capture_output=True, encoding="utf-8", errors="replace", pass_fds=pipes)
-    message = "\n".join(said.removeprefix("reprise: ") for said in ended.stderr.splitlines())
-    if ended.returncode == 0:
-        return ended.stdout, None
-    if ended.returncode == 3:
-        return ended.stdout, CheckFailed(message, 3)
-    kind = InputError if ended.returncode == 2 else Error
-    raise kind(message or f"the program ended with status {ended.returncode}", ended.returncode)
+        output = cleanup.enter_context(tempfile.TemporaryFile("w+", encoding="utf-8", errors="replace"))
+        with subprocess.Popen(line, stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.PIPE, encoding="utf-8", errors="replace", pass_fds=pipes) as process:
+            try:
+                before, after = _listen(process.stderr or [], shown)
+            except BaseException:
+                process.kill()
+                raise
+        output.seek(0)
+        printed = output.read()
+    status = process.returncode
+    if status == 0:
+        if shown != "all":
+            sys.stderr.writelines(said for said in after if shown == "at the end" or not said.startswith(_PREFIX))
+        return printed, None
+    message = "".join(said.removeprefix(_PREFIX) for said in after).rstrip("\n")
+    if status == 3:
+        return printed, CheckFailed(message, 3)
+    if before:
+        message += "\nThe output before that:\n" + "".join(before).rstrip("\n")
+    kind = InputError if status == 2 else Error
+    raise kind(message or f"the program ended with status {status}", status)

@@ -1,16 +1,26 @@
 """The results of the commands, as they stand in their folders."""
 
+from __future__ import annotations
+
 import csv
+import inspect
+import io
 import json
 import os
 import re
-import shutil
-import weakref
+import warnings
 from functools import cached_property
 from pathlib import Path
-from typing import Any, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 
-from reprise._program import Option, PathLike, call, flags, path_argument
+from reprise import _session
+from reprise._arguments import PathLike, flags, path_argument
+from reprise._options import ReportOptions
+from reprise._program import FindingWarning, call
+
+if TYPE_CHECKING:
+    import pandas
+    from typing_extensions import Unpack
 
 Table: TypeAlias = list[dict[str, Any]]
 """A row for each record. pandas.DataFrame(table) reads it."""
@@ -33,6 +43,31 @@ def _read_table(path: Path) -> Table:
     return [dict(zip(names, row)) for row in zip(*columns)]
 
 
+def _read_frame(path: Path) -> pandas.DataFrame:
+    """Reads a table with the parser of pandas, by the rules of _read_table."""
+    try:
+        import pandas
+    except ImportError as missing:
+        raise ImportError("frame() needs pandas: install it, or use table()") from missing
+    content = path.read_bytes()
+    head = next(csv.reader(io.TextIOWrapper(io.BytesIO(content), encoding="utf-8", newline="")))
+    texts = {name: str for name in head if _TEXT_COLUMN.search(name)}
+    frame = pandas.read_csv(io.BytesIO(content), dtype=texts, keep_default_na=False, na_values=[""], low_memory=False)
+    if b"'" in content:
+        frame = frame.replace(_ESCAPE, "", regex=True).rename(columns=lambda name: _ESCAPE.sub("", name))
+    return frame
+
+
+def _depth_in_package() -> int:
+    """Returns the stacklevel at which a warning of the caller points to the user's line."""
+    frame = inspect.currentframe()
+    depth = 0
+    while frame is not None and frame.f_globals.get("__package__") == __package__:
+        frame = frame.f_back
+        depth += 1
+    return depth
+
+
 class Finding(NamedTuple):
     """Something that decides a result although you may not know of it."""
 
@@ -49,7 +84,20 @@ class Result:
 
     @property
     def findings(self) -> list[Finding]:
-        return [Finding(one["code"], one["text"]) for one in self.summary.get("findings") or []]
+        return [Finding(one["code"], one["text"]) for one in self._findings()]
+
+    def _findings(self) -> Table:
+        return self.summary.get("findings") or []
+
+    def _warn(self) -> None:
+        """Warns of each void and caution, and once of all notes. A finding of an older version has no weight, and counts as a caution."""
+        findings = self._findings()
+        messages = [f"{one['text']} [{one['code']}]" for one in findings if one.get("weight") != "note"]
+        notes = dict.fromkeys(one["code"] for one in findings if one.get("weight") == "note")
+        if notes:
+            messages.append(f"The result has notes, which its findings explain. [{', '.join(notes)}]")
+        for message in messages:
+            warnings.warn(message, FindingWarning, stacklevel=_depth_in_package())
 
     def _describe(self) -> str:
         return str(self.summary.get("system", ""))
@@ -64,8 +112,9 @@ class Stored(Result):
     file: str
     """The file that holds the summary."""
 
-    _sources: "list[Stored]"
-    """The results whose folders may hold the trace, and so must last as long as this one."""
+    _main_table: str
+    _temporary = False
+    """Whether the folder goes when Python exits."""
 
     def __init__(self, folder: PathLike) -> None:
         self.folder = Path(folder).absolute()
@@ -76,23 +125,34 @@ class Stored(Result):
     def __fspath__(self) -> str:
         return os.fspath(self.folder)
 
-    def _own(self) -> None:
-        """Makes the temporary folder around the result last only as long as this object."""
-        weakref.finalize(self, shutil.rmtree, self.folder.parent, ignore_errors=True)
+    def __getstate__(self) -> dict[str, Any]:
+        """A temporary result takes its files along, and the logs that were DataFrames, because it may be loaded when they are gone."""
+        return {**vars(self), "files": _session.pack(self.folder, self._labels) if self._temporary else None}
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        files = state.pop("files", None)
+        vars(self).update(state)
+        if files is not None:
+            self.folder = _session.unpack(self.folder.name, files)
 
     def table(self, name: str) -> Table:
         """Reads a CSV file of the folder, such as "tasks" or "instances". An empty cell is None."""
         return _read_table(self.folder / f"{name}.csv")
 
-    def report(self, html: PathLike, **options: Option) -> None:
+    def frame(self, name: str | None = None) -> pandas.DataFrame:
+        """Reads a table as a DataFrame, which is much faster for a large one. The default is a run's requests, or a study's trials."""
+        return _read_frame(self.folder / f"{name or self._main_table}.csv")
+
+    def report(self, html: PathLike, **options: Unpack[ReportOptions]) -> None:
         """Writes the page of `reprise report`."""
-        call(["report", path_argument(self), *flags({"html": html, **options})])
+        call(["report", path_argument(self), *flags({"html": html, **options}, ReportOptions)])
 
 
 class Run(Stored):
     """A simulation or a replay."""
 
     file = "summary.json"
+    _main_table = "per_request"
 
     @cached_property
     def requests(self) -> Table:
@@ -102,6 +162,14 @@ class Run(Stored):
         if labels is None:
             return rows
         return [{"index": labels.get(row["source_line"]), **row} for row in rows]
+
+    def frame(self, name: str | None = None) -> pandas.DataFrame:
+        """Reads `requests`, or another table, as a DataFrame. That is much faster for a large run."""
+        frame = super().frame(name)
+        labels = self._labels_of_trace() if name is None else None
+        if labels is not None:
+            frame.insert(0, "index", [labels.get(line) for line in frame["source_line"].tolist()])
+        return frame
 
     def _labels_of_trace(self) -> dict[int, Any] | None:
         if not self._labels:
@@ -113,6 +181,8 @@ class Run(Stored):
 
 class Trials(Stored):
     """The result of many runs."""
+
+    _main_table = "results"
 
     @cached_property
     def trials(self) -> Table:
@@ -205,9 +275,27 @@ class Comparison(Result):
 
     @property
     def figures(self) -> Table:
-        """Each figure on both sides, with its change and its verdict. "system" names the new side."""
-        sides = [self.summary, *self.summary.get("others", [])]
-        return [{"system": side["new"]["name"], **figure} for side in sides for figure in side["figures"]]
+        """Each figure on both sides, with its change and its verdict. "system" names the new side, and "base_system" the base."""
+        return [{"system": one["new"]["name"], "base_system": one["base"]["name"], **figure} for one in self._comparisons() for figure in one["figures"]]
+
+    def _comparisons(self) -> Table:
+        return [self.summary, *self.summary.get("others", [])]
+
+    def _findings(self) -> Table:
+        """Those of all comparisons, and those of their sides, each once with the names of the sides that have it."""
+        found: dict[str, tuple[dict[str, Any], dict[str, None]]] = {}
+        for one in self._comparisons():
+            for owner in one["base"], one["new"], one:
+                for finding in owner.get("findings") or []:
+                    _, names = found.setdefault(finding["text"], (finding, {}))
+                    if owner is not one:
+                        names[owner["name"]] = None
+        return [{**finding, "text": f"{'; '.join(names)}: {text}" if names else text} for text, (finding, names) in found.items()]
 
     def _describe(self) -> str:
-        return ", ".join(f"{one['key']} {one['verdict']}" for one in self.figures if one["primary"] and one.get("verdict"))
+        parts = []
+        for one in self._comparisons():
+            verdicts = ", ".join(f"{figure['key']} {figure['verdict']}" for figure in one["figures"] if figure["primary"] and figure.get("verdict"))
+            outcome = f"no verdict: {one['no_verdict']}" if one.get("no_verdict") else verdicts
+            parts.append(f"{one['new']['name']} against {one['base']['name']}: {'' if one['same_work'] else 'the work differs; '}{outcome}")
+        return "; ".join(parts)

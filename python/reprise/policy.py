@@ -7,8 +7,8 @@
 
     serve(router=fewest)
 
-Parameters with a default are the policy's keys: `--set policy.weight=3`. The manual's page
-policies.md describes the fields and the protocol.
+Parameters with a default are the policy's keys: `--set policy.weight=3`. Each class below lists
+its fields, and the manual's page policies.md describes the protocol.
 """
 
 import inspect
@@ -51,7 +51,13 @@ def _needs(need: Need) -> Any:
 
 
 class Event(_Record):
-    """The first token or the end of an earlier request."""
+    """The first token or the end of an earlier request.
+
+    kind: "first_token" or "end"
+    row: the `row` of that request
+    instance: the id of the instance that has it
+    time_ms: when it happened
+    """
 
     kind: Literal["first_token", "end"]
     row: int
@@ -60,7 +66,18 @@ class Event(_Record):
 
 
 class Request(_Record):
-    """A request to route. Its output length is not known."""
+    """A request to route. Its output length is not known.
+
+    id, session, traffic_class: as in the trace
+    row: its number in the run
+    input_tokens: the length of its prompt
+    priority, strict_priority: as in the trace
+    time_ms: the simulated time; a bucket router gets neither this field nor the following ones, nor the methods
+    pool: the bucket and the side of a prefill/decode pair; empty if there is one pool
+    block_size: the tokens of a KV block
+    predicted_blocks: leading blocks that the pool could supply; needs "prefixes"
+    events: what has happened in the pool since its last decision; needs "events"
+    """
 
     id: str
     row: int
@@ -69,15 +86,11 @@ class Request(_Record):
     traffic_class: str
     priority: int
     strict_priority: int
-    # A bucket router gets neither the following fields nor the methods.
     time_ms: float
     pool: str
-    """The bucket and the side of a prefill/decode pair; empty if there is one pool."""
     block_size: int
     predicted_blocks: int = _needs("prefixes")
-    """Leading blocks that the pool could supply."""
     events: list[Event] = _needs("events")
-    """What has happened in the pool since its last decision."""
 
     def block_keys(self, most: int = 2**31 - 1) -> list[int]:
         """Returns hashes of the prompt's first full blocks; each covers all blocks before it. Needs "keys"."""
@@ -94,7 +107,16 @@ class Request(_Record):
 
 
 class Instance(_Record):
-    """An instance, or one rank of it, that takes requests."""
+    """An instance, or one rank of it, that takes requests.
+
+    id: its number; with several ranks, instance × ranks + rank
+    waiting, running: its requests
+    blocks_used, blocks_cached, blocks_total: its KV cache
+    prefill_tokens: prompt tokens left to compute
+    prefix_blocks: leading blocks of the prompt that the meta store lists for it; needs "prefixes"
+    overlap_blocks: leading blocks of the prompt on its GPUs, according to KV events; needs "overlap"
+    reported_waiting: the waiting requests that its scheduler has seen, as in a server's metrics; needs "gauges"
+    """
 
     id: int
     waiting: int
@@ -103,13 +125,9 @@ class Instance(_Record):
     blocks_cached: int
     blocks_total: int
     prefill_tokens: int
-    """Prompt tokens left to compute."""
     prefix_blocks: int = _needs("prefixes")
-    """Leading blocks of the prompt that the meta store lists for it."""
     overlap_blocks: int = _needs("overlap")
-    """Leading blocks of the prompt on its GPUs, according to KV events."""
     reported_waiting: int = _needs("gauges")
-    """The waiting requests that its scheduler has seen, as in a server's metrics."""
 
     def load(self, alpha: float = 0.1) -> float:
         """Returns the load by which built-in routers break ties: KV usage + alpha × requests."""
@@ -121,7 +139,20 @@ class Instance(_Record):
 
 
 class Bucket(_Record):
-    """A bucket, with sums over its instances."""
+    """A bucket, with sums over its instances.
+
+    id, name: its number and its name
+    input_length_min, input_length_max: its range of prompt lengths
+    max_seqs: the requests that an instance runs at once
+    block_size: the tokens of a KV block
+    instances: how many take requests
+    waiting, most_waiting: the waiting requests of all instances, and of the one with most
+    active: the requests that wait, run or load their blocks
+    blocks_used, blocks_total: its KV cache
+    age_ms: how old these counts are
+    predicted_blocks: leading blocks of the prompt that it could supply; needs "prefixes"
+    drain_ms: the time to prefill what an instance has left to compute; needs "prices"
+    """
 
     id: int
     name: str
@@ -137,13 +168,20 @@ class Bucket(_Record):
     blocks_total: int
     age_ms: float
     predicted_blocks: int = _needs("prefixes")
-    """Leading blocks of the prompt that it could supply."""
     drain_ms: float = _needs("prices")
-    """The time to prefill what an instance has left to compute."""
 
 
 class Replica(_Record):
-    """An instance as a scaler sees it."""
+    """An instance as a scaler sees it.
+
+    id: its number
+    state: "ready", "starting" or "draining"
+    waiting, running: its requests
+    kv_usage: the share of its KV blocks that requests hold
+    busy: the share of the window that it spent in passes
+    reserved: waiting requests that hold blocks of a decode instance
+    incoming: those of them whose prompt has not arrived yet
+    """
 
     id: int
     state: Literal["ready", "starting", "draining"]
@@ -151,20 +189,31 @@ class Replica(_Record):
     running: int
     kv_usage: float
     busy: float
-    """The share of the window that it spent in passes."""
     reserved: int
-    """Waiting requests that hold blocks of a decode instance."""
     incoming: int
-    """Those of them whose prompt has not arrived yet."""
 
 
 class Pool(_Record):
-    """The pool to scale."""
+    """The pool to scale.
+
+    bucket: the name of its bucket
+    job: "aggregated", "prefill" or "decode"
+    size: its ready and starting instances
+    min, max: the bounds between which it keeps a target
+    initial: its size at the start
+    startup_ms: the time until a new instance takes requests
+    max_seqs: the requests that an instance runs at once
+    gpus: the GPUs of an instance
+    usd_per_gpu_hour: the price, or None
+    sla: the section `sla` of the configuration as a dictionary, or None
+    queued: requests that wait in the router, or for an instance to be ready
+    instances: a `Replica` for each, draining ones included
+    demand: the instances that the recent arrivals would keep busy with full batches, or None
+    """
 
     bucket: str
     job: Literal["aggregated", "prefill", "decode"]
     size: int
-    """Its ready and starting instances."""
     min: int
     max: int
     initial: int
@@ -174,14 +223,21 @@ class Pool(_Record):
     usd_per_gpu_hour: float | None
     sla: dict[str, Any] | None
     queued: int
-    """Requests that wait in the router, or for an instance to be ready."""
     instances: list[Replica]
     demand: float | None
-    """The instances that the recent arrivals would keep busy with full batches."""
 
 
 class Completion(_Record):
-    """A request that has completed."""
+    """A request that has completed.
+
+    input_tokens, cached_tokens, output_tokens: its prompt, the part of it from the cache, and its answer
+    decode_tokens, decode_passes: the tokens that its decode passes gave, and their number
+    ttft_ms, tpot_ms, e2e_ms: its latencies; None if it has no such latency
+    arrival_ms: when it arrived
+    prefill_delay_ms: the time that other requests cost it until its prompt was computed, or None
+    handoff_delay_ms: the same from then until its first token, in a decode pool
+    decode_delay_ms: the same after its first token
+    """
 
     input_tokens: int
     cached_tokens: int
@@ -193,22 +249,24 @@ class Completion(_Record):
     e2e_ms: float
     arrival_ms: float
     prefill_delay_ms: float | None
-    """The time that other requests cost it until its prompt was computed."""
     handoff_delay_ms: float | None
-    """The same from then until its first token, in a decode pool."""
     decode_delay_ms: float | None
-    """The same after its first token."""
 
 
 class Window(_Record):
-    """The traffic of the pool's bucket since the last decision."""
+    """The traffic of the pool's bucket since the last decision.
+
+    at_ms, window_ms: the simulated time, and the time since the last decision
+    offered, offered_tokens: the requests that arrived, and their prompt tokens
+    refused, refused_tokens: those of them that no instance can ever serve
+    completed: a `Completion` for each request that completed
+    """
 
     at_ms: float
     window_ms: float
     offered: int
     offered_tokens: int
     refused: int
-    """Offered requests that no instance can ever serve."""
     refused_tokens: int
     completed: list[Completion]
 
@@ -232,17 +290,28 @@ class Target:
     reason: str = ""
 
 
+def _refuse_breakpoint(*args: Any, **options: Any) -> None:
+    raise RuntimeError(
+        "breakpoint() has no terminal in a policy: print the values, call the function yourself with records such as Instance(id=0, waiting=2), "
+        "or name a remote debugger in PYTHONBREAKPOINT and raise --policy-timeout"
+    )
+
+
 class _Channel:
-    """Standard input and output. From here on, whatever the program prints goes to standard error."""
+    """Standard input and output. From here on, whatever the program prints goes to standard error, and it has no input."""
 
     def __init__(self) -> None:
-        self.messages = sys.stdin.buffer
+        self.messages = os.fdopen(os.dup(0), "rb")
         self.answers = os.fdopen(os.dup(1), "wb")
         self.decode = json.JSONDecoder().raw_decode
         self.encode = json.JSONEncoder(check_circular=False).encode
         os.dup2(2, 1)
         sys.stdout.flush()
         sys.stdout = sys.stderr
+        with open(os.devnull, "rb") as nothing:
+            os.dup2(nothing.fileno(), 0)
+        if "PYTHONBREAKPOINT" not in os.environ:
+            sys.breakpointhook = _refuse_breakpoint
 
     def read(self) -> Any:
         line = self.messages.readline()
@@ -331,6 +400,8 @@ def serve(
     global _channel
     if sys.stdin.isatty():
         sys.exit(f"This is a policy for Reprise. Run it with: reprise simulate TRACE --policy 'python3 {sys.argv[0]}'")
+    if type(sys.stdout).__module__.startswith("ipykernel"):
+        raise RuntimeError('a policy is a program of its own: begin this cell with %%writefile my_policy.py, and pass policy=f"{sys.executable} my_policy.py"')
     offered = [("router", "route", router, _route), ("bucket_router", "route_bucket", bucket_router, _route_bucket), ("scaler", "scale", scaler, _scale)]
     roles = {role: (kind, decide, convert, _defaults(decide)) for role, kind, decide, convert in offered if decide is not None}
     defaults: dict[str, Any] = {}

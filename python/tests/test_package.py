@@ -35,12 +35,12 @@ def test_a_run_has_the_figures_of_the_command_line(log):
     assert reprise.simulate(run).summary == run.summary
 
 
-def test_files_last_as_long_as_the_result_unless_out_is_given(log):
+def test_files_outlast_their_result(log):
     run, kept = reprise.simulate(log), reprise.simulate(log, out="kept")
     folder, summary = run.folder, kept.summary
     del run, kept
     gc.collect()
-    assert not folder.parent.exists() and reprise.load("kept").summary == summary
+    assert (folder / "per_request.csv").exists() and reprise.load("kept").summary == summary
 
 
 def test_a_frame_is_a_log(log):
