@@ -43,14 +43,14 @@ func sameSlice(a, b []uint64) bool {
 	return len(a) == len(b) && &a[0] == &b[0]
 }
 
-// newEventIndex returns nil unless the placement subscribes to KV events.
+// newEventIndex returns nil unless the placement subscribes to KV events, or needs their overlap.
 func newEventIndex(p routing.Placement) *eventIndex {
-	s, ok := p.(routing.Subscriber)
-	if !ok {
-		return nil
+	var lagMs float64
+	var subscribes bool
+	if s, ok := p.(routing.Subscriber); ok {
+		lagMs, subscribes = s.KVEvents()
 	}
-	lagMs, ok := s.KVEvents()
-	if !ok {
+	if !subscribes && p.Needs()&routing.Overlap == 0 {
 		return nil
 	}
 	return &eventIndex{
@@ -123,12 +123,15 @@ func (x *eventIndex) receiveAndPeek(in *Instance, nowMs float64) (nextMs float64
 	return in.blocks.outbox.events[0].dueMs
 }
 
-// Overlap implements [routing.Overlapping]. It is empty unless the placement is a
-// [routing.Subscriber].
+// Overlap implements [routing.Overlapping]. It is empty for a [routing.Subscriber] that has declined.
 func (v *view) Overlap() []int32 {
 	t := v.c.tiers
 	if t == nil || t.events == nil {
-		return nil
+		if _, declined := v.c.placement.(routing.Subscriber); declined {
+			return nil
+		}
+		undeclared(&v.err, "Overlapping.Overlap", "Overlap")
+		return make([]int32, v.Len())
 	}
 	t.syncAllBlocks(v.nowMs, nil)
 	v.err = cmp.Or(v.err, t.err)

@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/invalid"
 	"github.com/reprise-sim/reprise/internal/manifest"
+	"github.com/reprise-sim/reprise/internal/parameter"
 	"github.com/reprise-sim/reprise/internal/policy"
 	"github.com/reprise-sim/reprise/internal/servercmd"
 	"github.com/reprise-sim/reprise/latency"
@@ -35,8 +36,9 @@ type Config struct {
 	Seed    int64             `yaml:"seed" json:"seed" doc:"seed of every random choice"`
 	Output  Output            `yaml:"output" json:"output" doc:"the files of a run"`
 	Metrics metrics.Window    `yaml:"metrics" json:"metrics,omitzero" doc:"the part of a run that task figures cover"`
-	// Policy points to a struct with the keys that the policy program has declared. It is nil without one.
-	Policy any `yaml:"policy" json:"policy,omitempty" doc:"the keys of the program that --policy starts"`
+	// Policy points to a struct with the keys that the policy program and the registered policies declare. It
+	// is nil if there are none.
+	Policy any `yaml:"policy" json:"policy,omitempty" doc:"the keys of the program that --policy starts, and of policies registered in Go"`
 
 	traceless bool          // the trace may be given to the run instead
 	served    bool          // calls come from outside, not from a trace
@@ -105,6 +107,7 @@ func Defaults() Config {
 		Cluster: clusterDefaults(),
 		Seed:    42,
 		Output:  Output{Settings: rundir.Defaults(), Tasks: setting.Auto},
+		Policy:  parameter.Section(registeredKeys()),
 	}
 }
 

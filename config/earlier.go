@@ -42,8 +42,6 @@ func (c *Config) readRun(s *Sources, text []byte, d *keys.Document) error {
 		return fmt.Errorf("%s: a run on real servers: want the run of a simulation, or a configuration (and --trace for what was replayed)", e.file)
 	case len(info.Config) == 0:
 		return fmt.Errorf("%s: config: missing: want the configuration of the run", e.file)
-	case info.Policy != nil && c.program == nil:
-		return fmt.Errorf("%s: a run of the policy program %q: want %s with its command, because a run.json never starts a program", e.file, info.Policy.Name, policyFlag)
 	case s.Served || len(s.Trace) > 0:
 	case len(info.Traces) == 0 && s.Traceless:
 	case len(info.Traces) == 0:
@@ -54,7 +52,11 @@ func (c *Config) readRun(s *Sources, text []byte, d *keys.Document) error {
 		e.trace = &info.Traces[0]
 	}
 	c.earlier, c.command = e, info.ServerCommand
-	c.reading.Document(d.Section("config"))
+	if info.Policy != nil && c.program == nil {
+		c.readWithoutProgram(info.Config, d.Section("config"))
+	} else {
+		c.reading.Document(d.Section("config"))
+	}
 	c.keepHostRates(info.Derived)
 	if !c.Cluster.paired() { // it transferred nothing
 		c.reading.Forget(transferModeKey)

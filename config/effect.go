@@ -9,6 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/parameter"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
@@ -26,7 +27,7 @@ func (c *Config) withoutEffect(pools []*pool) (found metrics.Findings) {
 	used := map[string]bool{}
 	for _, p := range pools {
 		for _, common := range keys.Diff(defaults, p.Config) {
-			key, why := p.keyOf(common), p.unread(common)
+			key, why := p.keyOf(common), cmp.Or(p.unread(common), c.unreadOfPolicy(common))
 			switch {
 			case !c.chose(key) || ofLayer.MatchString(common):
 			case keys.Within(common, "cluster.router") && c.ofServer(key): // another router has replaced the servers' own
@@ -42,12 +43,30 @@ func (c *Config) withoutEffect(pools []*pool) (found metrics.Findings) {
 			idle, reasons[key] = append(idle, key), "every pool has its own value"
 		}
 	}
+	idle = slices.DeleteFunc(idle, func(key string) bool { return used[key] })
 	for _, key := range idle {
-		if !used[key] {
-			found.Join(metrics.NoEffect(key, reasons[key]))
+		// Several keys of an autoscaler's block get one finding.
+		before, _, inBlock := strings.Cut(key, "scaling.hpa.")
+		block := before + "scaling.hpa"
+		alike := func(other string) bool {
+			return other != key && keys.Within(other, block) && reasons[other] == reasons[key]
 		}
+		name := key
+		if inBlock && reasons[key] != minNotZero && slices.ContainsFunc(idle, alike) {
+			name = block
+		}
+		found.Join(noEffect(name, reasons[key]))
 	}
 	return found
+}
+
+const minNotZero = "cluster.scaling.min is not 0"
+
+// noEffect is [metrics.NoEffect] for a key or a flag that holds for a whole command.
+func noEffect(setting, why string) metrics.Finding {
+	f := metrics.NoEffect(setting, why)
+	f.Setting = setting
+	return f
 }
 
 // ofLayer matches the keys of buckets and pools.
@@ -84,7 +103,7 @@ func (p *pool) unread(key string) string {
 	case "global_router", "on_unroutable":
 		return p.unreadOfBuckets(first)
 	case "scaling":
-		return cmp.Or(p.unreadOfScaling(first), when(p.Cluster.Scaling.Min > 0 && (name == "hpa.polling_interval" || name == "hpa.cooldown_period"), "cluster.scaling.min is not 0"))
+		return cmp.Or(p.unreadOfScaling(first), when(p.Cluster.Scaling.Min > 0 && (name == "hpa.polling_interval" || name == "hpa.cooldown_period"), minNotZero))
 	case "cache", "meta_store":
 		return p.unreadOfCache(name)
 	case "transfer":
@@ -217,7 +236,11 @@ func (k *Cluster) watchesBuckets() bool {
 
 func (p *pool) unreadOfScaling(name string) string {
 	policy := p.Cluster.Scaling.Policy
-	reads := slices.ContainsFunc(fleet.Builders(), func(b fleet.Builder) bool { return b.Name == policy && slices.Contains(b.Keys, name) })
+	ofPool := name == "min" || name == "max" || name == "startup_ms"
+	// A policy that does not list its settings may read any.
+	reads := policy != fleet.None && slices.ContainsFunc(fleet.Builders(), func(b fleet.Builder) bool {
+		return b.Name == policy && (ofPool || b.Keys == nil || slices.Contains(b.Keys, name))
+	})
 	switch {
 	case reads || name == "policy" || name == "startup_ms" && len(p.Cluster.Faults) > 0: // restarts take that time
 		return ""
@@ -225,6 +248,13 @@ func (p *pool) unreadOfScaling(name string) string {
 		return "cluster.scaling.policy is none"
 	}
 	return "the policy " + policy + " does not read it"
+}
+
+// unreadOfPolicy says why nothing reads a key of the section policy. A program without a role has a finding
+// of its own.
+func (c *Config) unreadOfPolicy(key string) string {
+	name, ok := strings.CutPrefix(key, "policy.")
+	return when(ok && parameter.Find(slices.Concat(c.programKeys(), c.usedKeys()), name) == nil, "no policy of this run has it")
 }
 
 func (p *pool) unreadOfCache(name string) string {

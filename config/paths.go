@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/parameter"
 	"github.com/reprise-sim/reprise/latency"
 )
 
@@ -99,6 +100,7 @@ func relativeTo(dir, path string) string {
 // output.dir is unset so that repeating the run overwrites nothing.
 func (c *Config) portable() (json.RawMessage, error) {
 	p := keys.Copy(*c)
+	p.Policy = parameter.Fill(parameter.Section(c.usedKeys()), c.Policy)
 	if c.Output.Dir == nil {
 		return json.Marshal(&p)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/parameter"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/run/output"
 	"github.com/reprise-sim/reprise/metrics"
@@ -19,7 +20,11 @@ func (c *Config) Plan() *run.Plan {
 		Cache: k.Cache, DerivesHostGBps: k.Cache.Host() && !c.wrote(hostRateKey), MetaStore: k.MetaStore, Transfer: k.Transfer, Faults: k.Faults,
 		Assumed: c.traffic(), Arrival: c.Arrival, Limits: c.Limits, SLA: c.SLA, Window: c.Metrics, Seed: c.Seed,
 		Tasks: c.Output.Tasks, Output: output.Settings{Settings: c.Output.Settings, Passes: c.Output.Passes, Trace: c.Output.Trace},
-		Findings: c.findings(), Program: c.program, ProgramKeys: c.Policy,
+		Findings: c.findings(), Program: c.program,
+	}
+	plan.GlobalRouter.Parameters = c.Policy
+	if c.program != nil {
+		plan.ProgramKeys = parameter.Fill(c.program.DefaultKeys(), c.Policy)
 	}
 	for i, p := range pools {
 		d := p.deployment().For(run.Use(p.job, &k.Cache))
@@ -31,6 +36,8 @@ func (c *Config) Plan() *run.Plan {
 			Deployment: d,
 			Router:     p.Cluster.Router, Scaling: fleet.Scaling(p.Cluster.Scaling), USDPerGPUHour: p.Cluster.USDPerGPUHour,
 		})
+		plan.Pools[i].Router.Parameters = c.Policy
+		plan.Pools[i].Scaling.Parameters = c.Policy
 	}
 	plan.Buckets = run.Sized(c.ranges(), plan.Pools)
 	return plan

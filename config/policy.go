@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/parameter"
 	"github.com/reprise-sim/reprise/internal/policy"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
@@ -38,7 +40,7 @@ func (c *Config) describePolicy(p PolicyCommand) (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", policyFlag, err)
 	}
-	c.Policy = c.program.DefaultKeys()
+	c.Policy = cmp.Or(parameter.Section(slices.Concat(c.programKeys(), registeredKeys())), c.program.DefaultKeys())
 	return nil
 }
 
@@ -72,9 +74,13 @@ func (c *Config) programUses() (uses []programUse) {
 // checkPolicy refuses roles that no program takes, and values that cannot be sent to it.
 func (c *Config) checkPolicy(p *setting.Problems) {
 	for _, u := range c.programUses() {
-		p.Check(c.program != nil && c.program.Plays(u.role), u.key, routing.Program,
-			policyFlag+" with the command of a "+u.role+"; a configuration never starts a program")
+		want := policyFlag + " with the command of a " + u.role + "; a configuration never starts a program"
+		if c.earlier != nil && c.earlier.policy != nil && c.program == nil {
+			want = fmt.Sprintf("%s with the command of the policy program %q, or another policy; a run.json never starts a program", policyFlag, c.earlier.policy.Name)
+		}
+		p.Check(c.program != nil && c.program.Plays(u.role), u.key, routing.Program, want)
 	}
+	c.checkPolicyKeys(p)
 	for _, key := range keys.Diff(&Config{}, &Config{Policy: c.Policy}) {
 		if v, _ := keys.Lookup(c, key); v.CanFloat() {
 			p.Check(math.Abs(v.Float()) <= math.MaxFloat64, key, v.Float(), "a finite number")
@@ -95,13 +101,13 @@ func (c *Config) PolicyDigest() (string, error) {
 	return digest, nil
 }
 
-// policyRecord returns what run.json keeps of the program, or nil if there is none.
+// policyRecord returns what run.json keeps of the program, or nil if none decides.
 func (c *Config) policyRecord(found *metrics.Findings) (*rundir.Policy, error) {
 	digest, err := c.PolicyDigest()
-	if digest == "" {
+	if digest == "" || len(c.programUses()) == 0 {
 		return nil, err
 	}
-	if e := c.earlier; e != nil && e.policy != nil && e.policy.Digest != digest && len(c.programUses()) > 0 {
+	if e := c.earlier; e != nil && e.policy != nil && e.policy.Digest != digest {
 		found.Add("policy_changed", "The command of %s, or a file that it names, differs from the one that made this run.json, so the results may differ too.", policyFlag)
 	}
 	return &rundir.Policy{Name: c.program.Name, Digest: digest}, nil

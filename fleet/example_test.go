@@ -7,21 +7,29 @@ import (
 	"github.com/reprise-sim/reprise/fleet"
 )
 
-// PerRate keeps one instance for every 5 requests per second.
-type PerRate struct{ fleet.Settings }
+// PerRate keeps one instance for every so many requests per second. The pool keeps it between min and max.
+type PerRate struct {
+	IntervalMs float64
+	Keys
+}
+
+// Keys are the policy's own keys, as in --set policy.rate=8.
+type Keys struct {
+	Rate float64 `yaml:"rate"`
+}
 
 func (p PerRate) FirstMs() float64 { return p.IntervalMs }
 
 func (p PerRate) Tick(s *fleet.Snapshot, targets []int) float64 {
 	rate := float64(s.Traffic.Offered) / (s.WindowMs / 1000)
-	targets[0] = max(p.Min, int(math.Ceil(rate/5)))
+	targets[0] = int(math.Ceil(rate / p.Rate))
 	return s.AtMs + p.IntervalMs
 }
 
 func init() {
 	fleet.Register(fleet.Builder{
-		Name: "per_rate", Doc: "one instance for every 5 requests/s",
-		New: func(s fleet.Setup) (fleet.Policy, error) { return PerRate{s.Settings}, nil },
+		Name: "per_rate", Doc: "one instance for policy.rate requests/s", Keys: []string{"interval_ms"}, Parameters: Keys{Rate: 5},
+		New: func(s fleet.Setup) (fleet.Policy, error) { return PerRate{s.IntervalMs, s.Parameters.(Keys)}, nil },
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/parameter"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -21,7 +22,7 @@ type Policy interface {
 	// Tick sets targets[i] to the number of ready and starting instances that s.Pools[i]
 	// should have; on entry it is the present number. It returns the time of the next
 	// tick. A time not after s.AtMs, such as [Never], ends the ticks; a time that is not
-	// finite fails the run. s must not be kept.
+	// finite fails the run. s must not be kept. A run keeps each target between min and max.
 	Tick(s *Snapshot, targets []int) (nextMs float64)
 }
 
@@ -59,8 +60,12 @@ type Setup struct {
 type Builder struct {
 	Name string
 	Doc  string   // one line for `reprise catalog scaling`
-	Keys []string // settings that it uses
+	Keys []string // settings that it uses; the pool itself reads min, max and startup_ms
 	New  func(Setup) (Policy, error)
+	// Parameters is nil, or a struct with the defaults of the policy's own keys. Each field is a float64, an
+	// int, a bool or a string, and its yaml tag names it: `yaml:"rate"` is the key policy.rate. New finds the
+	// configured struct in the Parameters of its setup.
+	Parameters any
 }
 
 var builders = []Builder{{
@@ -79,6 +84,7 @@ func Register(b Builder) {
 	if twice {
 		panic("fleet: two policies are called " + b.Name)
 	}
+	parameter.Of(b.Parameters) // it panics now rather than in a run
 	builders = slices.Insert(builders, at, b)
 }
 
@@ -91,6 +97,7 @@ func New(name string, s Setup) (Policy, error) {
 		return nil, err
 	}
 	at, _ := find(name)
+	s.Parameters = parameter.Fill(builders[at].Parameters, s.Parameters)
 	return builders[at].New(s)
 }
 

@@ -29,6 +29,9 @@ type Settings struct {
 	Headroom           float64 `yaml:"headroom" json:"headroom" doc:"slo: share kept in reserve of the time between a request's latency on an idle instance and its target"`
 	Path               string  `yaml:"path" json:"path" doc:"schedule: CSV file with the columns time_ms and target, and optionally bucket and pool"`
 	HPA                HPA     `yaml:"hpa" json:"hpa" doc:"hpa: the settings of KEDA and Kubernetes"`
+
+	// Parameters holds the section policy. The New of a [Builder] gets it in the type of its own Parameters.
+	Parameters any `yaml:"-" json:"-"`
 }
 
 // Defaults returns the default settings.
@@ -68,6 +71,7 @@ func (s Settings) Validate(policy string) error {
 	if !known {
 		p.Check(false, "policy", policy, "one of "+strings.Join(setting.Nearest(policy, names), ", "))
 	}
+	s.Parameters = nil
 	if s == (Settings{}) && policy == None {
 		return nil
 	}

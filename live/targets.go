@@ -36,7 +36,7 @@ type targets struct {
 }
 
 // unobservable lists the routing inputs that a client cannot observe.
-const unobservable = routing.Prefixes | routing.Probes | routing.Prices | routing.Gauges
+const unobservable = routing.Prefixes | routing.Probes | routing.Prices | routing.Gauges | routing.Overlap
 
 func newTargets(about []*probe.Capabilities, s routing.Settings, seed uint64) *targets {
 	t := &targets{placement: routing.New(s, seed), mode: s.Mode, loadAlpha: s.LoadAlpha}

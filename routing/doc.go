@@ -14,7 +14,9 @@
 // A router that declares no needs is called ahead of time, which is faster.
 //
 //   - Declare what you read. A simulation ends with an error if a router calls Prefix or Predicted
-//     without [Prefixes], or reads the state of an instance or bucket without declaring any need.
+//     without [Prefixes], or Overlap without [Overlap], or reads the state of an instance or bucket
+//     without declaring any need.
+//   - Declare your own keys as [Policy].Parameters. A configuration sets them in its section policy.
 //   - Use no clock, no map order, and no randomness but the stream passed to New.
 //   - Choose and query only [Candidates]. Prefixes from the meta store may be stale.
 //   - Give one snake_case reason for each cause. Choice.DelayMs delays a request, and

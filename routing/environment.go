@@ -25,7 +25,7 @@ type Subscriber interface {
 	KVEvents() (lagMs float64, ok bool)
 }
 
-// Overlapping is a view that is fed by KV events.
+// Overlapping is a view that is fed by KV events. A placement that reads it needs [Overlap], or is a [Subscriber].
 type Overlapping interface {
 	// Overlap returns the number of leading full blocks of the prompt that each target holds on its
 	// device. Unlike [View.Prefix], it includes the block of the last token.

@@ -52,9 +52,12 @@ const (
 	// Lazily says that notices may wait until the next decision, which is faster. Tell then gets the time
 	// of that decision, and must release nothing.
 	Lazily
+	// Overlap is the cached prefixes according to KV events, which take effect at the end of their pass. The
+	// view is then [Overlapping].
+	Overlap
 
 	// Content groups the needs that a length-only trace cannot meet.
-	Content = Keys | Prefixes | Probes
+	Content = Keys | Prefixes | Probes | Overlap
 )
 
 // describe names the missing needs for a message. A run may have block keys without access to the

@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/internal/invalid"
+	"github.com/reprise-sim/reprise/internal/parameter"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -16,6 +17,10 @@ type Policy[New any] struct {
 	Doc  string   // one line for `reprise catalog routers`
 	Keys []string // settings that it uses
 	New  New
+	// Parameters is nil, or a struct with the defaults of the policy's own keys. Each field is a float64, an
+	// int, a bool or a string, and its yaml tag names it: `yaml:"bias"` is the key policy.bias. New finds the
+	// configured struct in the Parameters of its settings.
+	Parameters any
 }
 
 // LocalPolicy chooses the target inside a bucket. New builds a placement from valid settings. The
@@ -40,11 +45,21 @@ func GlobalPolicies() []GlobalPolicy { return globals.listed() }
 // New builds one bucket's placement from valid settings. Every bucket gets its own copy of the same
 // random stream, derived from seed.
 func New(s Settings, seed uint64) Placement {
-	return locals.mustFind(s.Mode).New(s, Draws(seed))
+	return newLocal(locals.mustFind(s.Mode), s, Draws(seed))
+}
+
+func newLocal(p *LocalPolicy, s Settings, draws *arrival.Rand) Placement {
+	s.Parameters = parameter.Fill(p.Parameters, s.Parameters)
+	return p.New(s, draws)
 }
 
 // NewGlobal builds the global router from valid settings.
-func NewGlobal(s GlobalSettings) GlobalRouter { return globals.mustFind(s.Mode).New(s) }
+func NewGlobal(s GlobalSettings) GlobalRouter { return newGlobal(globals.mustFind(s.Mode), s) }
+
+func newGlobal(p *GlobalPolicy, s GlobalSettings) GlobalRouter {
+	s.Parameters = parameter.Fill(p.Parameters, s.Parameters)
+	return p.New(s)
+}
 
 var (
 	locals  registry[func(Settings, *arrival.Rand) Placement]
@@ -58,6 +73,7 @@ func (g *registry[New]) add(p Policy[New]) {
 	if g.find(p.Mode) != nil {
 		panic("routing: duplicate policy " + p.Mode)
 	}
+	parameter.Of(p.Parameters) // it panics now rather than in a run
 	*g = append(*g, p)
 	slices.SortFunc(*g, func(a, b Policy[New]) int { return cmp.Compare(a.Mode, b.Mode) })
 }

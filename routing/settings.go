@@ -30,6 +30,9 @@ type Settings struct {
 	CacheAwareSettings `yaml:",inline"`
 	LLMDSettings       `yaml:",inline"`
 
+	// Parameters holds the section policy. The New of a [Policy] gets it in the type of its own Parameters.
+	Parameters any `yaml:"-" json:"-"`
+
 	paired bool // the pool belongs to a prefill/decode pair
 }
 
@@ -65,7 +68,7 @@ func (s Settings) Validate() error {
 // Without returns an error if the mode needs something that the run lacks, such as [Content] or
 // [Prices]. The error lists the modes that would work. The settings must be valid.
 func (s Settings) Without(missing Needs) error {
-	needs := func(p *LocalPolicy) Needs { return p.New(s, nil).Needs() }
+	needs := func(p *LocalPolicy) Needs { return newLocal(p, s, nil).Needs() }
 	err := locals.without(s.Mode, missing, needs)
 	if refused, ok := err.(*setting.Error); ok {
 		if s.Profile = OptimizedBaseline; needs(locals.mustFind(s.Mode))&missing == 0 {
@@ -107,6 +110,8 @@ type GlobalSettings struct {
 
 	SpillLoad   float64 `yaml:"spill_load" json:"spill_load" doc:"spill: load above which requests go to the next larger bucket"`
 	ViewDelayMs float64 `yaml:"view_delay_ms" json:"view_delay_ms" doc:"age of the policy's view of the buckets"`
+
+	Parameters any `yaml:"-" json:"-"` // as in [Settings]
 }
 
 // GlobalDefaults returns the default settings.
@@ -134,7 +139,7 @@ func (s GlobalSettings) Validate() error {
 
 // Without is [Settings.Without] for the global router.
 func (s GlobalSettings) Without(missing Needs) error {
-	needs := func(p *GlobalPolicy) Needs { return p.New(s).Needs() }
+	needs := func(p *GlobalPolicy) Needs { return newGlobal(p, s).Needs() }
 	err := globals.without(s.Mode, missing, needs)
 	if refused, ok := err.(*setting.Error); ok {
 		if s.CacheWeight = 0; needs(globals.mustFind(s.Mode))&missing == 0 {

@@ -60,7 +60,7 @@ func (r *Reading) bind(s source, n ast.Node, v reflect.Value, path string) {
 
 // undeclared is the problem of a value in a section whose keys a flag of the same name would declare.
 func undeclared(section string) string {
-	return "want --" + section + ", which declares the keys of this section"
+	return "want --" + section + ", which declares the keys of this section, or a registered " + section + " with Parameters"
 }
 
 // listOrWord sets a [setting.ListOrWord].

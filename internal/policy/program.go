@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/parameter"
 	"github.com/reprise-sim/reprise/routing"
 )
 
@@ -32,7 +33,7 @@ const (
 
 // needs maps what a program may declare to what the run must provide.
 var needs = map[string]routing.Needs{
-	"prefixes": routing.Prefixes, "overlap": routing.Keys, "keys": routing.Keys, "probes": routing.Probes,
+	"prefixes": routing.Prefixes, "overlap": routing.Overlap, "keys": routing.Keys, "probes": routing.Probes,
 	"prices": routing.Prices, "gauges": routing.Gauges, "events": routing.FirstToken | routing.Ends,
 }
 
@@ -50,7 +51,7 @@ type Program struct {
 	timeout time.Duration
 	files   []input.Stamp // those of the command that it does not write
 	declaration
-	keys reflect.Value // a struct with their defaults
+	keys []parameter.Parameter
 }
 
 // hello is the first message. Keys is nil if the program is only asked to describe itself.
@@ -109,7 +110,7 @@ func describe(command string, timeout time.Duration) (*Program, error) {
 	return p, c.close()
 }
 
-// check validates the declaration and builds the struct of the keys.
+// check validates the declaration and reads its keys.
 func (p *Program) check() (err error) {
 	if p.Protocol != protocol {
 		return fmt.Errorf("answered with protocol %d: want %d", p.Protocol, protocol)
@@ -121,7 +122,7 @@ func (p *Program) check() (err error) {
 	if err := cmp.Or(known("role", roles, p.Roles...), known("need", slices.Sorted(maps.Keys(needs)), p.declaration.Needs...)); err != nil {
 		return err
 	}
-	p.keys, err = structOf(p.Keys)
+	p.keys, err = parametersOf(p.Keys)
 	return err
 }
 
@@ -134,35 +135,29 @@ func known(what string, choices []string, values ...string) error {
 	return nil
 }
 
-// structOf returns a settings struct with the declared keys, so that they are read and checked like
-// all others.
-func structOf(keys []key) (v reflect.Value, err error) {
-	var fields []reflect.StructField
-	for i, k := range keys {
-		if !word.MatchString(k.Name) || slices.ContainsFunc(keys[:i], func(o key) bool { return o.Name == k.Name }) {
-			return v, fmt.Errorf("declared the key %q: want a name of its own, of letters, digits and underscores", k.Name)
+// parametersOf checks the declared keys, and returns them with their defaults.
+func parametersOf(keys []key) (list []parameter.Parameter, err error) {
+	for _, k := range keys {
+		if !word.MatchString(k.Name) || parameter.Find(list, k.Name) != nil {
+			return nil, fmt.Errorf("declared the key %q: want a name of its own, of letters, digits and underscores", k.Name)
 		}
 		if err := known("type of "+k.Name+" as", slices.Sorted(maps.Keys(keyTypes)), k.Type); err != nil {
-			return v, err
+			return nil, err
 		}
-		tag := fmt.Sprintf("yaml:%q json:%[1]q", k.Name)
-		fields = append(fields, reflect.StructField{Name: fmt.Sprint("Key", i), Type: keyTypes[k.Type], Tag: reflect.StructTag(tag)})
-	}
-	v = reflect.New(reflect.StructOf(fields)).Elem()
-	for i, k := range keys {
-		if string(k.Default) == "null" || json.Unmarshal(k.Default, v.Field(i).Addr().Interface()) != nil {
-			return v, fmt.Errorf("declared the default of %s as %s: want a value of the type %s", k.Name, excerpt(k.Default), k.Type)
+		value := reflect.New(keyTypes[k.Type])
+		if string(k.Default) == "null" || json.Unmarshal(k.Default, value.Interface()) != nil {
+			return nil, fmt.Errorf("declared the default of %s as %s: want a value of the type %s", k.Name, excerpt(k.Default), k.Type)
 		}
+		list = append(list, parameter.Parameter{Name: k.Name, Value: value.Elem().Interface()})
 	}
-	return v, nil
+	return list, nil
 }
 
+// Parameters lists the program's keys with their defaults.
+func (p *Program) Parameters() []parameter.Parameter { return slices.Clone(p.keys) }
+
 // DefaultKeys returns a pointer to a new struct that has the program's keys with their defaults.
-func (p *Program) DefaultKeys() any {
-	v := reflect.New(p.keys.Type())
-	v.Elem().Set(p.keys)
-	return v.Interface()
-}
+func (p *Program) DefaultKeys() any { return cmp.Or(parameter.Section(p.keys), any(&struct{}{})) }
 
 // Plays reports whether the program has a role.
 func (p *Program) Plays(role string) bool { return slices.Contains(p.Roles, role) }

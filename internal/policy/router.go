@@ -114,11 +114,6 @@ func (p *Process) Placement(pool string) routing.Placement {
 	return l
 }
 
-// KVEvents implements [routing.Subscriber].
-func (l *placement) KVEvents() (lagMs float64, ok bool) {
-	return 0, l.process.program.declares("overlap")
-}
-
 // Tell implements [routing.Placement]. The program learns of the event with its next decision.
 func (l *placement) Tell(n routing.Notice, nowMs float64, released []routing.Choice) []routing.Choice {
 	e := event{Kind: "end", Row: n.Row, Instance: n.Target, TimeMs: nowMs}

@@ -10,24 +10,20 @@ import (
 	"sync"
 
 	"github.com/reprise-sim/reprise/fleet"
-	"github.com/reprise-sim/reprise/metrics"
 )
 
 // scaler is the program as the scaling policy of one pool.
 type scaler struct {
 	process *Process
 	fleet.Setup
-	most int
 
-	reason  string // of the last tick
-	err     error
-	ticks   int
-	bounded int // ticks whose target was outside min and max
+	reason string // of the last tick
+	err    error
 }
 
 // Scaler returns the scaling policy of a pool. It asks the program every interval_ms.
 func (p *Process) Scaler(s fleet.Setup) fleet.Policy {
-	return &scaler{process: p, Setup: s, most: s.Most(s.Pool.Initial)}
+	return &scaler{process: p, Setup: s}
 }
 
 // FirstMs implements [fleet.Policy].
@@ -40,11 +36,7 @@ func (s *scaler) Tick(seen *fleet.Snapshot, targets []int) (nextMs float64) {
 		s.err = fmt.Errorf("at %v ms: %w", seen.AtMs, err)
 		return fleet.Never
 	}
-	s.ticks++
-	targets[0] = min(max(target, s.Min), s.most)
-	if target > s.most {
-		s.bounded++
-	}
+	targets[0] = target
 	return seen.AtMs + s.IntervalMs
 }
 
@@ -55,7 +47,7 @@ func (s *scaler) message(seen *fleet.Snapshot, size int) map[string]any {
 	maps.Copy(window, window["traffic"].(map[string]any))
 	delete(window, "pools")
 	delete(window, "traffic")
-	maps.Copy(pool, map[string]any{"size": size, "min": s.Min, "max": s.most, "startup_ms": s.StartupMs, "sla": s.SLA})
+	maps.Copy(pool, map[string]any{"size": size, "min": s.Min, "max": s.Most(s.Pool.Initial), "startup_ms": s.StartupMs, "sla": s.SLA})
 	return map[string]any{"type": "scale", "pool": pool, "window": window}
 }
 
@@ -81,14 +73,6 @@ func (s *scaler) decide(message any) (target int, err error) {
 
 // Outcome implements [fleet.Fallible].
 func (s *scaler) Outcome() (reason string, err error) { return s.reason, s.err }
-
-// Findings implements [fleet.Reporter].
-func (s *scaler) Findings() (found metrics.Findings) {
-	if s.bounded > 0 {
-		found.Add("policy_bounded", "The policy program wanted more than %d instances in %d of %d decisions and did not get them: raise cluster.scaling.max.", s.most, s.bounded, s.ticks)
-	}
-	return found
-}
 
 // plain converts a value for a message: fields get snake_case names, embedded structs are flattened,
 // states are words, and numbers that are not finite are null.

@@ -34,7 +34,7 @@ func newFleet(p *Plan, build func(string, fleet.Setup) (fleet.Policy, error)) (f
 			return nil, inPool(i, "cluster.scaling", err)
 		}
 		if policy != nil {
-			f.scalers = append(f.scalers, cluster.Scaler{Name: scaling.Policy, Policy: policy, Pools: []int{i}})
+			f.scalers = append(f.scalers, cluster.Scaler{Name: scaling.Policy, Policy: withBounds(policy, &p.Pools[i]), Pools: []int{i}})
 		}
 	}
 	if err := f.checkSchedules(); err != nil {

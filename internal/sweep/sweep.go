@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/policy"
@@ -201,6 +202,7 @@ func gather(results *study.Results) (found metrics.Findings) {
 		switch where := study.PointName(results.Axes, func(i int) string { return results.Rows[k.row].Labels[i] }); {
 		case k.Code == "overload":
 		case k.Finding == policy.Unused && k.trials < ran: // the other trials use the program
+		case k.Setting != "" && hasEffect(results.Rows, k.Setting):
 		case k.alike && k.trials == ran:
 			found.Join(k.Finding)
 		case k.trials == 1:
@@ -210,6 +212,20 @@ func gather(results *study.Results) (found metrics.Findings) {
 		}
 	}
 	return found
+}
+
+// hasEffect reports whether some trial uses a setting that all of them are given.
+func hasEffect(rows []study.Row, setting string) (used bool) {
+	for _, r := range rows {
+		for _, varied := range r.Settings {
+			if keys.Within(setting, varied.Key) || keys.Within(varied.Key, setting) {
+				return false
+			}
+		}
+		idle := func(f metrics.Finding) bool { return f.Setting == setting }
+		used = used || r.Status == study.OK && !slices.ContainsFunc(r.Findings(), idle)
+	}
+	return used
 }
 
 // Rising runs the loads of an axis one by one in rising order, for a server that can bear only one at

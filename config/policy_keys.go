@@ -1,0 +1,97 @@
+package config
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/parameter"
+	"github.com/reprise-sim/reprise/routing"
+	"github.com/reprise-sim/reprise/setting"
+)
+
+// registeredKeys lists the parameters of all registered routers and scalers, with their defaults.
+func registeredKeys() (list []parameter.Parameter) {
+	for _, p := range routing.Policies() {
+		list = append(list, parameter.Of(p.Parameters)...)
+	}
+	for _, p := range routing.GlobalPolicies() {
+		list = append(list, parameter.Of(p.Parameters)...)
+	}
+	for _, b := range fleet.Builders() {
+		list = append(list, parameter.Of(b.Parameters)...)
+	}
+	return list
+}
+
+// programKeys lists the parameters of the policy program, with their defaults.
+func (c *Config) programKeys() []parameter.Parameter {
+	if c.program == nil {
+		return nil
+	}
+	return c.program.Parameters()
+}
+
+// usedKeys lists the parameters of the policies that decide in this run, with their defaults.
+func (c *Config) usedKeys() (list []parameter.Parameter) {
+	if c.Policy == nil && registeredKeys() == nil {
+		return nil
+	}
+	if len(c.programUses()) > 0 {
+		list = c.programKeys()
+	}
+	pools := c.pools()
+	for _, router := range routing.Policies() {
+		if slices.ContainsFunc(pools, func(p *pool) bool { return p.Cluster.Router.Mode == router.Mode }) {
+			list = append(list, parameter.Of(router.Parameters)...)
+		}
+	}
+	for _, router := range routing.GlobalPolicies() {
+		if c.Cluster.GlobalRouter.Mode == router.Mode {
+			list = append(list, parameter.Of(router.Parameters)...)
+		}
+	}
+	for _, scaler := range fleet.Builders() {
+		if slices.ContainsFunc(pools, func(p *pool) bool { return p.Cluster.Scaling.Policy == scaler.Name }) {
+			list = append(list, parameter.Of(scaler.Parameters)...)
+		}
+	}
+	return list
+}
+
+// checkPolicyKeys refuses a policy that would get the default of another one's key.
+func (c *Config) checkPolicyKeys(p *setting.Problems) {
+	for _, own := range c.usedKeys() {
+		first := parameter.Find(slices.Concat(c.programKeys(), registeredKeys()), own.Name)
+		p.Check(first == own.Value, "policy."+own.Name, fmt.Sprintf("declared as %T %[1]v and as %T %[2]v", first, own.Value),
+			"the same type and default in all policies that have it, or another name")
+	}
+}
+
+// readWithoutProgram applies the configuration of a run whose program is not given. It skips that
+// program's keys, so that the run can be repeated with other policies.
+func (c *Config) readWithoutProgram(config json.RawMessage, d *keys.Document) {
+	var stored struct{ Policy map[string]any }
+	_ = json.Unmarshal(config, &stored) // the reading reports a section of another shape
+	known := registeredKeys()
+	var skipped []parameter.Parameter
+	for _, name := range slices.Sorted(maps.Keys(stored.Policy)) {
+		switch value := stored.Policy[name]; value.(type) {
+		case float64, bool, string:
+			skipped = append(skipped, parameter.Parameter{Name: name, Value: value})
+		}
+	}
+	// The section exists even if it has no keys, as older runs stored it.
+	c.Policy = cmp.Or(parameter.Section(slices.Concat(known, skipped)), any(&struct{}{}))
+	c.reading.Document(d)
+	c.Policy = parameter.Fill(parameter.Section(known), c.Policy)
+	for _, p := range skipped {
+		if parameter.Find(known, p.Name) == nil {
+			c.reading.Forget("policy." + p.Name)
+		}
+	}
+}

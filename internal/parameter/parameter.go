@@ -1,0 +1,93 @@
+// Package parameter holds the keys that routers and scalers declare for themselves, and that a
+// configuration sets in its section policy.
+//
+// A policy in Go declares them as a struct of defaults, and a program in its greeting. The section is a
+// struct too, built at run time, so that its keys are read and checked like all others.
+package parameter
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// Parameter is a key with its value.
+type Parameter struct {
+	Name  string
+	Value any
+}
+
+var kinds = []reflect.Kind{reflect.Float64, reflect.Int, reflect.Bool, reflect.String}
+
+// Of lists the fields of a struct, or of the one that v points to. nil has none. It panics unless each field
+// is exported, has a yaml tag, and is a float64, an int, a bool or a string.
+func Of(v any) (list []Parameter) {
+	if v == nil {
+		return nil
+	}
+	s := reflect.Indirect(reflect.ValueOf(v))
+	if s.Kind() != reflect.Struct {
+		panic(fmt.Sprintf("Parameters: %T: want a struct", v))
+	}
+	for i := range s.NumField() {
+		f := s.Type().Field(i)
+		name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
+		if name == "" || !f.IsExported() || !slices.Contains(kinds, f.Type.Kind()) {
+			panic(fmt.Sprintf("Parameters: %T.%s: want an exported float64, int, bool or string with a yaml tag", v, f.Name))
+		}
+		list = append(list, Parameter{name, s.Field(i).Interface()})
+	}
+	return list
+}
+
+// Find returns the value of the first parameter with a name, or nil.
+func Find(list []Parameter, name string) any {
+	for _, p := range list {
+		if p.Name == name {
+			return p.Value
+		}
+	}
+	return nil
+}
+
+// Section returns a pointer to a new struct with the first parameter of each name, or nil if there are none.
+func Section(list []Parameter) any {
+	if len(list) == 0 {
+		return nil
+	}
+	var fields []reflect.StructField
+	for i, p := range list {
+		if Find(list[:i], p.Name) == nil {
+			tag := fmt.Sprintf("yaml:%q json:%[1]q", p.Name)
+			fields = append(fields, reflect.StructField{Name: fmt.Sprint("Key", i), Type: reflect.TypeOf(p.Value), Tag: reflect.StructTag(tag)})
+		}
+	}
+	section := reflect.New(reflect.StructOf(fields))
+	assign(section.Elem(), list)
+	return section.Interface()
+}
+
+// Fill returns a copy of declared in which each field has the value of the same name and type in given, if
+// there is one. Both are arguments of [Of].
+func Fill(declared, given any) any {
+	if declared == nil {
+		return nil
+	}
+	defaults := reflect.ValueOf(declared)
+	filled := reflect.New(reflect.Indirect(defaults).Type())
+	filled.Elem().Set(reflect.Indirect(defaults))
+	assign(filled.Elem(), Of(given))
+	if defaults.Kind() == reflect.Pointer {
+		return filled.Interface()
+	}
+	return filled.Elem().Interface()
+}
+
+func assign(s reflect.Value, values []Parameter) {
+	for i, p := range Of(s.Interface()) {
+		if value := Find(values, p.Name); reflect.TypeOf(value) == s.Field(i).Type() {
+			s.Field(i).Set(reflect.ValueOf(value))
+		}
+	}
+}
