@@ -1,0 +1,525 @@
+"""The keyword arguments of each function. "make docs" generates this file from the program's flags."""
+
+from typing import Annotated, TypedDict
+
+from reprise._arguments import Option, Scalar, Switch
+
+
+class SimulateOptions(TypedDict, total=False):
+    """The flags of `reprise simulate`."""
+
+    arrival: Annotated[Scalar, "PROCESS"]
+    "ignore recorded times and draw arrivals from a PROCESS: burst, constant, diurnal, gamma, poisson (arrival.process)"
+    block_size: Annotated[Scalar, "int"]
+    "tokens per block id (default: the format's)"
+    cached: Annotated[Scalar, "SHARE"]
+    "without a trace: a cache could reuse this SHARE of the prompts' tokens, such as 60% (trace.cached)"
+    class_column: Annotated[Scalar, "NAME"]
+    "the column NAME of a request log holds each request's class, such as its tenant or tier"
+    column: Annotated[Option, "THING=FIELD"]
+    "name a column or nested field of a request log: THING=FIELD, such as input=usage.in; THING is time, date, input, output, cached, cache_write, reasoning, total, session, model, id, parent, cache_hit, warmup, requests, ttft, latency, instance"
+    concurrency: Annotated[Scalar, "N"]
+    "ignore recorded times and run N tasks at a time; with --rate, at most N (arrival.concurrency)"
+    cv: Annotated[Scalar, "NUMBER"]
+    "with --arrival gamma: the gaps' coefficient of variation, a NUMBER (arrival.cv)"
+    deployment: Annotated[Option, "FILE"]
+    "take the servers, their number and their router from a Kubernetes or compose FILE; - is standard input; repeatable; other flags override it"
+    engine: Annotated[Scalar, "ENGINE"]
+    "ENGINE to simulate: vllm, sglang or trtllm (engine.backend)"
+    fail_on: Annotated[Option, "CONDITIONS"]
+    "exit with 3 if one of the CONDITIONS holds, such as \"p99_ttft>800ms,attainment<99%\" or the code of a finding"
+    fitted: Annotated[Scalar, "FILE"]
+    "take pass times from the FILE that reprise fit wrote (latency.model=fitted, latency.path)"
+    format: Annotated[Scalar, "string"]
+    "format of the files (see: reprise catalog formats)"
+    gpu: Annotated[Scalar, "GPU"]
+    "GPU from the catalogue, or a .csv file that describes one (latency.gpu)"
+    ids: Annotated[Scalar, "string"]
+    "scope in which equal block ids mean equal content: global, file, session"
+    ids_cover: Annotated[Scalar, "string"]
+    "which blocks have ids: started, full"
+    input: Annotated[Scalar, "N"]
+    "without a trace: a prompt has N tokens on average; --rate then counts calls (trace.input)"
+    instances: Annotated[Scalar, "N"]
+    "simulate N instances (cluster.num_instances)"
+    like_server: Annotated[Switch, ""]
+    "start from the recorded server's settings"
+    limit: Annotated[Scalar, "N"]
+    "release at most N calls (limits.requests)"
+    model: Annotated[Scalar, "MODEL"]
+    "MODEL from the catalogue, or the path of its config.json (latency.model_name)"
+    on_unroutable: Annotated[Scalar, "refuse|reject"]
+    "if a request fits no bucket, refuse the trace or reject the request: refuse|reject (cluster.on_unroutable)"
+    only_model: Annotated[Scalar, "NAME"]
+    "read only the rows of a request log whose model is NAME"
+    output: Annotated[Scalar, "N"]
+    "without a trace: an answer has N tokens on average (trace.output)"
+    output_tokens: Annotated[Scalar, "int"]
+    "output length of requests that have neither an answer nor a token limit"
+    overwrite: Annotated[Switch, ""]
+    "replace existing output"
+    policy: Annotated[Scalar, "COMMAND"]
+    "let the program that COMMAND starts route or scale, such as 'python3 my_router.py'; its keys are policy.NAME"
+    policy_timeout: Annotated[Scalar, "duration"]
+    "how long that program may take to start or to answer"
+    price: Annotated[Option, "USD"]
+    "a GPU-hour costs USD US dollars (cluster.usd_per_gpu_hour)"
+    prompts: Annotated[Scalar, "whole|added"]
+    "what a turn's row holds: its whole prompt, or the added tokens: whole|added (default: as the file says)"
+    quiet: Annotated[Switch, ""]
+    "hide progress and remarks"
+    rate: Annotated[Scalar, "N"]
+    "draw N arrivals per second, by default as a Poisson process (arrival.rate)"
+    router: Annotated[Scalar, "ROUTER"]
+    "ROUTER that picks an instance (cluster.router.mode)"
+    rows: Annotated[Scalar, "auto|plain"]
+    "plain takes every row as a request, with its counts as written: auto|plain"
+    scale: Annotated[Scalar, "FACTOR"]
+    "run FACTOR times as many conversations, with the trace's peaks; in a closed loop, that many times the slots (arrival.scale)"
+    seed: Annotated[Scalar, "N"]
+    "seed every random choice with N (seed)"
+    server_command: Annotated[Scalar, "COMMAND"]
+    "take the model and settings from a COMMAND such as 'vllm serve MODEL -tp 4'; other flags override it"
+    sessions: Annotated[Switch, ""]
+    "infer conversations from the block hashes of a vllm-vcr capture"
+    set: Annotated[Option, "key=value"]
+    "set a configuration key=value; repeatable"
+    shared_prefix: Annotated[Scalar, "N"]
+    "all prompts of a request log start with the same N tokens"
+    sharing: Annotated[Scalar, "logged|sessions|none"]
+    "source of a request log's shared prefixes: logged|sessions|none (default: the columns that it has)"
+    slo: Annotated[Option, "TARGETS"]
+    "latency TARGETS for goodput, such as \"ttft<=800ms,tpot<=40ms\", \"batch:e2e<=10m\" for one class, or \"makespan<=20m\" and \"slowdown<=1.5\" for tasks"
+    speedup: Annotated[Scalar, "FACTOR"]
+    "divide recorded times and pauses by FACTOR (arrival.speedup)"
+    time_unit: Annotated[Scalar, "s|ms|us|ns"]
+    "unit of the times in a request log or Mooncake trace: s|ms|us|ns"
+    timeline_window: Annotated[Scalar, "FROM..TO"]
+    "write a timeline of this part of the run: FROM..TO, such as 60s..90s (output.timeline_window)"
+    tokenizer: Annotated[Scalar, "DIR"]
+    "DIR with a model's tokenizer.json and chat template, to turn the text of the trace into tokens"
+    tp: Annotated[Scalar, "N"]
+    "split the model over N GPUs (engine.tensor_parallel_size)"
+    tensor_parallel_size: Annotated[Scalar, "N"]
+    "split the model over N GPUs (engine.tensor_parallel_size)"
+    trace: Annotated[Option, "FILE"]
+    "trace FILE; repeatable (trace.path)"
+    users: Annotated[Scalar, "N"]
+    "keep N users busy with the trace's tasks, and measure their steady state (arrival.users)"
+    verbose: Annotated[Switch, ""]
+    "also show how settings were derived and passes priced"
+    workload: Annotated[Scalar, "NAME"]
+    "the NAME of the server to take, if --deployment holds several"
+
+
+class SweepOptions(TypedDict, total=False):
+    """The flags of `reprise sweep`."""
+
+    against_worker: Annotated[Option, "URL"]
+    "URL of a server behind the gateway of --against; repeatable"
+    allow_unfaithful: Annotated[Switch, ""]
+    "exit with 0 even if calls differ or fail"
+    arrival: Annotated[Scalar, "PROCESS"]
+    "ignore recorded times and draw arrivals from a PROCESS: burst, constant, diurnal, gamma, poisson (arrival.process)"
+    attain: Annotated[Scalar, "share"]
+    "share of the calls, and of the tasks, that must meet --slo: 95% or 0.95 (default: sla.attain, or else 99%)"
+    block_size: Annotated[Scalar, "int"]
+    "tokens per block id (default: the format's)"
+    cache_salt: Annotated[Scalar, "auto|task|run|none"]
+    "which calls share the prefix cache: auto|task|run|none"
+    cached: Annotated[Scalar, "SHARE"]
+    "without a trace: a cache could reuse this SHARE of the prompts' tokens, such as 60% (trace.cached)"
+    class_column: Annotated[Scalar, "NAME"]
+    "the column NAME of a request log holds each request's class, such as its tenant or tier"
+    column: Annotated[Option, "THING=FIELD"]
+    "name a column or nested field of a request log: THING=FIELD, such as input=usage.in; THING is time, date, input, output, cached, cache_write, reasoning, total, session, model, id, parent, cache_hit, warmup, requests, ttft, latency, instance"
+    concurrency: Annotated[Scalar, "N"]
+    "ignore recorded times and run N tasks at a time; with --rate, at most N (arrival.concurrency)"
+    cv: Annotated[Scalar, "NUMBER"]
+    "with --arrival gamma: the gaps' coefficient of variation, a NUMBER (arrival.cv)"
+    deployment: Annotated[Option, "FILE"]
+    "take the servers, their number and their router from a Kubernetes or compose FILE; - is standard input; repeatable; other flags override it"
+    dp_ranks: Annotated[Scalar, "N"]
+    "pin each session to one of N ranks (X-data-parallel-rank)"
+    drain: Annotated[Scalar, "TIME"]
+    "with --duration: TIME for the servers to drop the cancelled calls (default 10s)"
+    duration: Annotated[Scalar, "TIME"]
+    "with --users or --concurrency: send calls for this TIME, repeating the trace as needed"
+    engine: Annotated[Scalar, "ENGINE"]
+    "ENGINE to simulate: vllm, sglang or trtllm (engine.backend)"
+    experts: Annotated[Scalar, "exact|native"]
+    "force the recorded experts, or let the model choose: exact|native"
+    fail_on: Annotated[Option, "CONDITIONS"]
+    "exit with 3 if one of the CONDITIONS holds, such as \"p99_ttft>800ms,attainment<99%\" or the code of a finding"
+    fail_on_regression: Annotated[Option, "FIGURE=PERCENT"]
+    "exit with 3 on a regression above FIGURE=PERCENT, such as p90_ttft=5%, or if the new side does less of the work"
+    fitted: Annotated[Scalar, "FILE"]
+    "take pass times from the FILE that reprise fit wrote (latency.model=fitted, latency.path)"
+    force: Annotated[Scalar, "auto|native|plugin|length|text|none"]
+    "forcing mode: auto|native|plugin|length|text|none"
+    format: Annotated[Scalar, "string"]
+    "format of the files (see: reprise catalog formats)"
+    global_idle_cap: Annotated[Scalar, "TIME"]
+    "with --concurrency: longest TIME that no task has a call running"
+    gpu: Annotated[Scalar, "GPU"]
+    "GPU from the catalogue, or a .csv file that describes one (latency.gpu)"
+    gpus: Annotated[Scalar, "int"]
+    "total GPUs of the targets"
+    grace: Annotated[Scalar, "TIME"]
+    "with --duration: further TIME before calls in flight are cancelled (default 30s)"
+    header: Annotated[Option, "HEADER"]
+    "extra request HEADER as 'NAME: VALUE', never saved; repeatable"
+    http2: Annotated[Switch, ""]
+    "let streams share HTTP/2 connections"
+    idle_cap: Annotated[Scalar, "TIME"]
+    "longest TIME that a task has no call running"
+    ids: Annotated[Scalar, "string"]
+    "scope in which equal block ids mean equal content: global, file, session"
+    ids_cover: Annotated[Scalar, "string"]
+    "which blocks have ids: started, full"
+    ignore_grammar: Annotated[Switch, ""]
+    "drop recorded output formats instead of refusing their calls; their cost is not measured"
+    input: Annotated[Scalar, "N"]
+    "without a trace: a prompt has N tokens on average; --rate then counts calls (trace.input)"
+    instances: Annotated[Scalar, "N"]
+    "simulate N instances (cluster.num_instances)"
+    jobs: Annotated[Scalar, "N"]
+    "run N trials at once (default: one for each core)"
+    like_server: Annotated[Switch, ""]
+    "start from the recorded server's settings"
+    limit: Annotated[Scalar, "N"]
+    "release at most N calls (limits.requests)"
+    max_lag: Annotated[Scalar, "duration"]
+    "invalidate the run if a call is sent this late"
+    max_retry_wait: Annotated[Scalar, "duration"]
+    "fail a call whose Retry-After is longer; 0: no limit"
+    max_time: Annotated[Scalar, "duration"]
+    "time limit per repetition"
+    metrics_listen: Annotated[Scalar, "HOST:PORT"]
+    "serve Prometheus metrics at HOST:PORT"
+    model: Annotated[Scalar, "MODEL"]
+    "MODEL from the catalogue, or the path of its config.json (latency.model_name)"
+    no_stream: Annotated[Switch, ""]
+    "do not stream; token times are then unknown"
+    on_failure: Annotated[Scalar, "stop|continue"]
+    "after a failed call, stop its task or continue with the recorded history: stop|continue"
+    on_refused: Annotated[Scalar, "refuse|reject"]
+    "if a call cannot be sent as recorded, refuse the trace or reject the call: refuse|reject"
+    on_unroutable: Annotated[Scalar, "refuse|reject"]
+    "if a request fits no bucket, refuse the trace or reject the request: refuse|reject (cluster.on_unroutable)"
+    only_model: Annotated[Scalar, "NAME"]
+    "read only the rows of a request log whose model is NAME"
+    otlp: Annotated[Scalar, "URL"]
+    "send spans to this OTLP/HTTP collector URL"
+    output: Annotated[Scalar, "N"]
+    "without a trace: an answer has N tokens on average (trace.output)"
+    output_tokens: Annotated[Scalar, "int"]
+    "output length of requests that have neither an answer nor a token limit"
+    overwrite: Annotated[Switch, ""]
+    "run the trials in --out again, and replace other results there"
+    policy: Annotated[Scalar, "COMMAND"]
+    "let the program that COMMAND starts route or scale, such as 'python3 my_router.py'; its keys are policy.NAME"
+    policy_timeout: Annotated[Scalar, "duration"]
+    "how long that program may take to start or to answer"
+    price: Annotated[Option, "GPU=PRICE,..."]
+    "US$ per GPU-hour: GPU=PRICE,..."
+    primary: Annotated[Option, "FIGURES"]
+    "FIGURES that get a verdict in a comparison, such as p90_ttft,p99_e2e"
+    priority: Annotated[Switch, ""]
+    "send recorded priorities; the server needs --scheduling-policy priority"
+    prompts: Annotated[Scalar, "whole|added"]
+    "what a turn's row holds: its whole prompt, or the added tokens: whole|added (default: as the file says)"
+    quiet: Annotated[Switch, ""]
+    "hide progress and remarks"
+    ramp: Annotated[Scalar, "duration"]
+    "time to reach --concurrency"
+    rate: Annotated[Scalar, "N"]
+    "draw N arrivals per second, by default as a Poisson process (arrival.rate)"
+    resume: Annotated[Switch, ""]
+    "with --target: keep the loads that --out holds, and run the others"
+    retries: Annotated[Scalar, "int"]
+    "retries of a call that got no token (no connection, 5xx, 429)"
+    retry_delay: Annotated[Scalar, "duration"]
+    "first retry delay, doubled each time"
+    router: Annotated[Scalar, "ROUTER"]
+    "ROUTER that picks an instance (cluster.router.mode)"
+    router_set: Annotated[Option, "key=value"]
+    "set a key=value of cluster.router, such as gateway=smg; repeatable"
+    routes_dir: Annotated[Scalar, "DIR"]
+    "DIR for --experts exact: the server's REPRISE_ROUTES_DIR"
+    rows: Annotated[Scalar, "auto|plain"]
+    "plain takes every row as a request, with its counts as written: auto|plain"
+    run_id: Annotated[Scalar, "string"]
+    "name in request ids and cache salts (default: random)"
+    scale: Annotated[Scalar, "FACTOR"]
+    "run FACTOR times as many conversations, with the trace's peaks; in a closed loop, that many times the slots (arrival.scale)"
+    scrape: Annotated[Scalar, "duration"]
+    "polling interval for the servers' /metrics; 0: never"
+    seed: Annotated[Scalar, "N"]
+    "seed every random choice with N (seed)"
+    server_command: Annotated[Scalar, "COMMAND"]
+    "take the model and settings from a COMMAND such as 'vllm serve MODEL -tp 4'; other flags override it"
+    session_header: Annotated[Scalar, "string"]
+    "header that carries the session id"
+    sessions: Annotated[Switch, ""]
+    "infer conversations from the block hashes of a vllm-vcr capture"
+    set: Annotated[Option, "key=value"]
+    "set a configuration key=value; repeatable"
+    shared_prefix: Annotated[Scalar, "N"]
+    "all prompts of a request log start with the same N tokens"
+    sharing: Annotated[Scalar, "logged|sessions|none"]
+    "source of a request log's shared prefixes: logged|sessions|none (default: the columns that it has)"
+    sla_e2e: Annotated[Scalar, "float"]
+    "goodput: maximum end-to-end latency, ms"
+    sla_itl: Annotated[Scalar, "float"]
+    "goodput: maximum TPOT, the mean gap between the tokens of a call, ms"
+    sla_ttft: Annotated[Scalar, "float"]
+    "goodput: maximum time to first token, ms"
+    slo: Annotated[Option, "TARGETS"]
+    "latency TARGETS for goodput, such as \"ttft<=800ms,tpot<=40ms\", \"batch:e2e<=10m\" for one class, or \"makespan<=20m\" and \"slowdown<=1.5\" for tasks"
+    snapshot_seed: Annotated[Scalar, "SEED"]
+    "with --concurrency: prime the cache and start each slot in the middle of a task, chosen by SEED"
+    space: Annotated[Option, "FILE"]
+    "YAML FILE that maps axes to lists of values, or to named variants"
+    speedup: Annotated[Scalar, "FACTOR"]
+    "divide recorded times and pauses by FACTOR (arrival.speedup)"
+    stall: Annotated[Scalar, "duration"]
+    "timeout between response bytes; 0: no limit"
+    target: Annotated[Option, "URL"]
+    "replay on the server at URL instead of simulating; repeatable"
+    think: Annotated[Scalar, "TIMING"]
+    "TIMING of human and idle waits: recorded, none, scaled:FACTOR, fixed:MS or drawn"
+    time_unit: Annotated[Scalar, "s|ms|us|ns"]
+    "unit of the times in a request log or Mooncake trace: s|ms|us|ns"
+    timeout: Annotated[Scalar, "duration"]
+    "timeout per call"
+    tokenizer: Annotated[Scalar, "DIR"]
+    "DIR with a model's tokenizer.json and chat template, to turn the text of the trace into tokens"
+    tokens: Annotated[Scalar, "auto|exact|length|none"]
+    "required match with the recorded output: auto|exact|length|none"
+    tool_command: Annotated[Option, "NAME=COMMAND"]
+    "NAME=COMMAND for --tools execute, run by the shell; * matches other tools; repeatable"
+    tools: Annotated[Scalar, "TIMING"]
+    "tool TIMING: recorded, none, scaled:FACTOR, fixed:MS, drawn or execute"
+    tp: Annotated[Scalar, "N"]
+    "split the model over N GPUs (engine.tensor_parallel_size)"
+    tensor_parallel_size: Annotated[Scalar, "N"]
+    "split the model over N GPUs (engine.tensor_parallel_size)"
+    trace: Annotated[Option, "FILE"]
+    "trace FILE; repeatable (trace.path)"
+    turns: Annotated[Scalar, "after_previous|recorded"]
+    "start later calls after their dependencies, or at their recorded times: after_previous|recorded"
+    users: Annotated[Scalar, "N"]
+    "keep N users busy with the trace's tasks, and measure their steady state (arrival.users)"
+    vary: Annotated[Option, "KEY=A,B,1..8"]
+    "an axis: KEY=A,B,1..8; a flag's name, such as tp or rate, stands for its key; repeatable"
+    vocabulary: Annotated[Scalar, "int"]
+    "vocabulary size (default: ask the server)"
+    warmup: Annotated[Scalar, "int"]
+    "unmeasured tasks before the first repetition"
+    window: Annotated[Scalar, "duration"]
+    "also ask for that share in each window of this length that has 100 arrivals"
+    window_after: Annotated[Scalar, "N|TIME"]
+    "start measuring after N finished tasks or a time: N|TIME"
+    worker: Annotated[Option, "URL"]
+    "URL of a server behind a gateway, for its metrics, limits and plug-in; repeatable"
+    workload: Annotated[Scalar, "NAME"]
+    "the NAME of the server to take, if --deployment holds several"
+
+
+class RecommendOptions(TypedDict, total=False):
+    """The flags of `reprise recommend`."""
+
+    also: Annotated[Option, "KEY=A,B"]
+    "add an axis, KEY=A,B, or let levers win: fp8, fp4, fp8-cache, mtp, host-cache, store; repeatable"
+    arrival: Annotated[Scalar, "PROCESS"]
+    "ignore recorded times and draw arrivals from a PROCESS: burst, constant, diurnal, gamma, poisson (arrival.process)"
+    attain: Annotated[Scalar, "share"]
+    "share of the calls, and of the tasks, that must meet --slo: 95% or 0.95 (default: sla.attain, or else 99%)"
+    block_size: Annotated[Scalar, "int"]
+    "tokens per block id (default: the format's)"
+    borders: Annotated[Option, "LENGTHS"]
+    "also try two buckets at each of these prompt LENGTHS, or at quantiles: auto"
+    cached: Annotated[Scalar, "SHARE"]
+    "without a trace: a cache could reuse this SHARE of the prompts' tokens, such as 60% (trace.cached)"
+    class_column: Annotated[Scalar, "NAME"]
+    "the column NAME of a request log holds each request's class, such as its tenant or tier"
+    column: Annotated[Option, "THING=FIELD"]
+    "name a column or nested field of a request log: THING=FIELD, such as input=usage.in; THING is time, date, input, output, cached, cache_write, reasoning, total, session, model, id, parent, cache_hit, warmup, requests, ttft, latency, instance"
+    concurrency: Annotated[Scalar, "N"]
+    "ignore recorded times and run N tasks at a time; with --rate, at most N (arrival.concurrency)"
+    cv: Annotated[Scalar, "NUMBER"]
+    "with --arrival gamma: the gaps' coefficient of variation, a NUMBER (arrival.cv)"
+    deployment: Annotated[Option, "FILE"]
+    "take the servers, their number and their router from a Kubernetes or compose FILE; - is standard input; repeatable; other flags override it"
+    deployment_out: Annotated[Scalar, "FILE"]
+    "write the file of --deployment, with the best fleet's values, to FILE"
+    engine: Annotated[Scalar, "ENGINE"]
+    "ENGINE to simulate: vllm, sglang or trtllm (engine.backend)"
+    fail_on: Annotated[Option, "CONDITIONS"]
+    "exit with 3 if one of the CONDITIONS holds, such as \"p99_ttft>800ms,attainment<99%\" or the code of a finding"
+    fitted: Annotated[Scalar, "FILE"]
+    "take pass times from the FILE that reprise fit wrote (latency.model=fitted, latency.path)"
+    format: Annotated[Scalar, "string"]
+    "format of the files (see: reprise catalog formats)"
+    frontier: Annotated[Switch, ""]
+    "show the cost of a token against tokens per second for each user; needs no --slo"
+    gpu: Annotated[Option, "GPUS"]
+    "GPUS to choose from, separated by commas; several need --price"
+    ids: Annotated[Scalar, "string"]
+    "scope in which equal block ids mean equal content: global, file, session"
+    ids_cover: Annotated[Scalar, "string"]
+    "which blocks have ids: started, full"
+    input: Annotated[Scalar, "N"]
+    "without a trace: a prompt has N tokens on average; --rate then counts calls (trace.input)"
+    instances: Annotated[Scalar, "N"]
+    "compare with today's deployment of N instances (cluster.num_instances)"
+    jobs: Annotated[Scalar, "N"]
+    "run N trials at once (default: one for each core)"
+    like_server: Annotated[Switch, ""]
+    "start from the recorded server's settings"
+    limit: Annotated[Scalar, "N"]
+    "release at most N calls (limits.requests)"
+    max_gpus: Annotated[Scalar, "int"]
+    "try no fleet with more GPUs"
+    max_trials: Annotated[Scalar, "int"]
+    "skip the proof if it would need more trials; 5000 with --vary or --space"
+    model: Annotated[Scalar, "MODEL"]
+    "MODEL from the catalogue, or the path of its config.json (latency.model_name)"
+    model_error: Annotated[Scalar, "share"]
+    "also size the fleet for passes that are faster and slower by this share"
+    on_unroutable: Annotated[Scalar, "refuse|reject"]
+    "if a request fits no bucket, refuse the trace or reject the request: refuse|reject (cluster.on_unroutable)"
+    only_model: Annotated[Scalar, "NAME"]
+    "read only the rows of a request log whose model is NAME"
+    output: Annotated[Scalar, "N"]
+    "without a trace: an answer has N tokens on average (trace.output)"
+    output_tokens: Annotated[Scalar, "int"]
+    "output length of requests that have neither an answer nor a token limit"
+    overwrite: Annotated[Switch, ""]
+    "run the trials in --out again, and replace other results there"
+    policy: Annotated[Scalar, "COMMAND"]
+    "let the program that COMMAND starts route or scale, such as 'python3 my_router.py'; its keys are policy.NAME"
+    policy_timeout: Annotated[Scalar, "duration"]
+    "how long that program may take to start or to answer"
+    price: Annotated[Option, "GPU=PRICE,..."]
+    "US$ per GPU-hour: GPU=PRICE,..."
+    prompts: Annotated[Scalar, "whole|added"]
+    "what a turn's row holds: its whole prompt, or the added tokens: whole|added (default: as the file says)"
+    quiet: Annotated[Switch, ""]
+    "hide progress and remarks"
+    rate: Annotated[Scalar, "N"]
+    "draw N arrivals per second, by default as a Poisson process (arrival.rate)"
+    router: Annotated[Scalar, "ROUTER"]
+    "ROUTER that picks an instance (cluster.router.mode)"
+    rows: Annotated[Scalar, "auto|plain"]
+    "plain takes every row as a request, with its counts as written: auto|plain"
+    scale: Annotated[Scalar, "FACTOR"]
+    "run FACTOR times as many conversations, with the trace's peaks; in a closed loop, that many times the slots (arrival.scale); max: the most that --max-gpus serve"
+    seed: Annotated[Scalar, "N"]
+    "seed every random choice with N (seed)"
+    server_command: Annotated[Scalar, "COMMAND"]
+    "take the model and settings from a COMMAND such as 'vllm serve MODEL -tp 4'; other flags override it"
+    sessions: Annotated[Switch, ""]
+    "infer conversations from the block hashes of a vllm-vcr capture"
+    set: Annotated[Option, "key=value"]
+    "set a configuration key=value; repeatable"
+    shared_prefix: Annotated[Scalar, "N"]
+    "all prompts of a request log start with the same N tokens"
+    sharing: Annotated[Scalar, "logged|sessions|none"]
+    "source of a request log's shared prefixes: logged|sessions|none (default: the columns that it has)"
+    slo: Annotated[Option, "TARGETS"]
+    "latency TARGETS for goodput, such as \"ttft<=800ms,tpot<=40ms\", \"batch:e2e<=10m\" for one class, or \"makespan<=20m\" and \"slowdown<=1.5\" for tasks"
+    space: Annotated[Option, "FILE"]
+    "YAML FILE that maps axes to lists of values, or to named variants"
+    speedup: Annotated[Scalar, "FACTOR"]
+    "divide recorded times and pauses by FACTOR (arrival.speedup)"
+    time_unit: Annotated[Scalar, "s|ms|us|ns"]
+    "unit of the times in a request log or Mooncake trace: s|ms|us|ns"
+    tokenizer: Annotated[Scalar, "DIR"]
+    "DIR with a model's tokenizer.json and chat template, to turn the text of the trace into tokens"
+    tp: Annotated[Scalar, "N"]
+    "split the model over N GPUs (engine.tensor_parallel_size)"
+    tensor_parallel_size: Annotated[Scalar, "N"]
+    "split the model over N GPUs (engine.tensor_parallel_size)"
+    trace: Annotated[Option, "FILE"]
+    "trace FILE; repeatable (trace.path)"
+    users: Annotated[Scalar, "N"]
+    "keep N users busy with the trace's tasks, and measure their steady state (arrival.users); max: the most that --max-gpus serve"
+    vary: Annotated[Option, "KEY=A,B,1..8"]
+    "an axis: KEY=A,B,1..8; a flag's name, such as tp or rate, stands for its key; repeatable"
+    window: Annotated[Scalar, "duration"]
+    "also ask for that share in each window of this length that has 100 arrivals"
+    workload: Annotated[Scalar, "NAME"]
+    "the NAME of the server to take, if --deployment holds several"
+
+
+class CompareOptions(TypedDict, total=False):
+    """The flags of `reprise compare`."""
+
+    all: Annotated[Switch, ""]
+    "print all figures and the requests that slowed most"
+    by: Annotated[Scalar, "bucket|prompt-length[=LIMITS]"]
+    "add figures for groups of requests: bucket|prompt-length[=LIMITS]"
+    fail_on_regression: Annotated[Option, "FIGURE=PERCENT"]
+    "exit with 3 on a regression above FIGURE=PERCENT, such as p90_ttft=5%, or if the new side does less of the work"
+    failures: Annotated[Scalar, "auto|infinite|ignore"]
+    "count lost calls as infinitely slow, or ignore them: auto|infinite|ignore"
+    primary: Annotated[Option, "FIGURES"]
+    "FIGURES that get a verdict in a comparison, such as p90_ttft,p99_e2e"
+    show: Annotated[Scalar, "PERCENT"]
+    "report how many runs would detect a change of this PERCENT"
+    strict: Annotated[Switch, ""]
+    "refuse runs that did not do the same work"
+    variation: Annotated[Switch, ""]
+    "compare run-to-run variation: FREE... -- REPLAYED..."
+
+
+class ExplainOptions(TypedDict, total=False):
+    """The flags of `reprise explain`."""
+
+    attain: Annotated[Scalar, "share"]
+    "share of the calls that must meet the target: 95% or 0.95 (default: sla.attain, or else 99%)"
+    quiet: Annotated[Switch, ""]
+    "hide progress and remarks"
+    slo: Annotated[Option, "TARGETS"]
+    "latency TARGETS for goodput, such as \"ttft<=800ms,tpot<=40ms\", \"batch:e2e<=10m\" for one class, or \"makespan<=20m\" and \"slowdown<=1.5\" for tasks"
+    trace: Annotated[Option, "FILE"]
+    "the run's trace FILE; repeatable (default: from run.json)"
+
+
+class ReportOptions(TypedDict, total=False):
+    """The flags of `reprise report`."""
+
+    attain: Annotated[Scalar, "share"]
+    "share of the requests that must meet a run's bounds: 95% or 0.95 (default: sla.attain, or else 99%)"
+    by: Annotated[Scalar, "bucket|prompt-length[=LIMITS]"]
+    "add figures for groups of requests: bucket|prompt-length[=LIMITS]"
+    failures: Annotated[Scalar, "auto|infinite|ignore"]
+    "count lost calls as infinitely slow, or ignore them: auto|infinite|ignore"
+    format: Annotated[Scalar, "text|md|benchmark-report"]
+    "print tables, or llm-d's benchmark report 0.2: text|md|benchmark-report"
+    gpus: Annotated[Scalar, "float"]
+    "GPUs of live runs, for the title, the cost and the frontier"
+    out: Annotated[Scalar, "FILE"]
+    "write the output of --format to FILE"
+    overwrite: Annotated[Switch, ""]
+    "replace existing files; earlier pages and plots are always replaced"
+    parquet: Annotated[Scalar, "DIR"]
+    "write Parquet files to DIR"
+    plot: Annotated[Scalar, "NAME"]
+    "plot NAME for --svg: ttft (default), tpot, e2e, makespan, ttft-time, tpot-time, e2e-time, offered, completed, waiting, running, kv, instances, frontier, frontier-tasks, frontier-price; of a sweep or a recommendation: cost, load-ttft, load-tpot, load-e2e, load-attainment, frontier, frontier-price"
+    price: Annotated[Option, "USD"]
+    "a GPU-hour costs USD US dollars (default: the price of each run)"
+    primary: Annotated[Option, "FIGURES"]
+    "FIGURES that get a verdict in a comparison, such as p90_ttft,p99_e2e"
+    show: Annotated[Scalar, "PERCENT"]
+    "report how many runs would detect a change of this PERCENT"
+    svg: Annotated[Scalar, "PATH"]
+    "PATH of a .svg file for one plot, or of a folder for all"
+    timeline: Annotated[Scalar, "FILE"]
+    "write a gzipped Perfetto trace to FILE"
+    timeline_window: Annotated[Scalar, "FROM..TO"]
+    "keep only this part of the timeline: FROM..TO, such as 60s..90s"
+    usd_per_gpu_hour: Annotated[Scalar, "float"]
+    "the same as --price"
