@@ -150,7 +150,7 @@ func agree(t *testing.T, settings reflect.Type, modes, used []string) {
 	t.Helper()
 	var known []string
 	for _, field := range reflect.VisibleFields(settings) {
-		if field.Anonymous || !field.IsExported() {
+		if field.Anonymous || !field.IsExported() || field.Tag.Get("yaml") == "-" {
 			continue
 		}
 		tag := field.Tag

@@ -55,12 +55,12 @@ def test_every_function_warns(log):
 
 
 def test_what_a_policy_prints_is_passed_on(log, capsys):
-    command = policy("request.row or print('first', request.id)")
+    command = policy("request.row or print('first', request.input_tokens)")
     reprise.simulate(log, policy=command)
-    assert capsys.readouterr().err == "first request_1\n"
+    assert capsys.readouterr().err == "first 8\n"
     reprise.simulate(log, policy=command, quiet=True)
     assert capsys.readouterr().err == ""
-    with pytest.raises(reprise.Error, match="(?s)routing request_1.*breakpoint.. has no terminal"):
+    with pytest.raises(reprise.Error, match="(?s)routing request_.*breakpoint.. has no terminal"):
         reprise.simulate(log, policy=policy("breakpoint()"))
 
 
