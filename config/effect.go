@@ -55,19 +55,14 @@ func (c *Config) withoutEffect(pools []*pool) (found metrics.Findings) {
 		if inBlock && reasons[key] != minNotZero && slices.ContainsFunc(idle, alike) {
 			name = block
 		}
-		found.Join(noEffect(name, reasons[key]))
+		f := metrics.NoEffect(name, reasons[key])
+		f.Setting = name
+		found.Join(f)
 	}
 	return found
 }
 
 const minNotZero = "cluster.scaling.min is not 0"
-
-// noEffect is [metrics.NoEffect] for a key or a flag that holds for a whole command.
-func noEffect(setting, why string) metrics.Finding {
-	f := metrics.NoEffect(setting, why)
-	f.Setting = setting
-	return f
-}
 
 // ofLayer matches the keys of buckets and pools.
 var ofLayer = regexp.MustCompile(`^cluster\.(buckets|prefill|decode)\b`)

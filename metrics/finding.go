@@ -18,7 +18,7 @@ type Finding struct {
 	Text string `json:"text"` // one sentence with the figure and what to do
 	// Weight is that of the code, or a lighter one. [Findings.Join] fills it in if it is "".
 	Weight Weight `json:"weight"`
-	// Setting is the key or the flag that a finding no_effect is about, if the configuration alone shows it.
+	// Setting is the key that a finding no_effect is about, if the configuration alone shows it.
 	Setting string `json:"setting,omitempty"`
 }
 

@@ -35,7 +35,7 @@ type watched struct {
 	key        string
 	stated     *arrival.DistributionSettings
 	free, kept moments
-	moved      float64
+	atBound    float64 // draws that were moved
 }
 
 // watch wraps a distribution whose draws a trace raises to at least least.
@@ -56,15 +56,22 @@ func (w *watched) Draw(r *arrival.Rand) float64 {
 	w.free.add(free)
 	w.kept.add(kept)
 	if kept != free {
-		w.moved++
+		w.atBound++
 	}
 	return kept
 }
 
+// moved reports whether a moment lies on one side of both its stated value and its value without bounds, by
+// more than a share of the former.
+func moved(kept, free, stated, share float64) bool {
+	margin := float64(share * stated)
+	return kept > max(free, stated)+margin || kept < min(free, stated)-margin
+}
+
 // remark says how the bounds have moved the mean and the standard deviation, or returns "" if they hardly have.
 func (w *watched) remark() string {
-	meanMoved := math.Abs(w.kept.mean()-w.free.mean()) > meanTolerance*math.Abs(w.free.mean())
-	stdMoved := math.Abs(w.kept.std()-w.free.std()) > stdTolerance*w.free.std()
+	meanMoved := moved(w.kept.mean(), w.free.mean(), w.Of.Expected(), meanTolerance)
+	stdMoved := w.stated.StdDev != nil && moved(w.kept.std(), w.free.std(), *w.stated.StdDev, stdTolerance)
 	if !meanMoved && !stdMoved {
 		return ""
 	}
@@ -73,14 +80,12 @@ func (w *watched) remark() string {
 	if w.stated.StdDev != nil {
 		is += " and a standard deviation of " + human.Short(w.kept.std())
 		stated += " and " + human.Short(*w.stated.StdDev)
-	} else if !meanMoved {
-		return ""
 	}
 	bounds := "at least " + human.Short(w.Min)
 	if !math.IsInf(w.Max, 1) {
 		bounds += " and at most " + human.Short(w.Max)
 	}
-	return fmt.Sprintf("%s has %s, not %s, because %s of its draws were moved to be %s", w.key, is, stated, human.Percent(w.moved/w.kept.n), bounds)
+	return fmt.Sprintf("%s has %s, not %s, because %s of its draws were moved to be %s", w.key, is, stated, human.Percent(w.atBound/w.kept.n), bounds)
 }
 
 // watchAll replaces the distributions by watched ones, and returns those.

@@ -216,6 +216,10 @@ func figureTable(r *compare.Result, all bool) Table {
 		if strings.HasSuffix(f.Unit, "/s") { // a long unit would widen two columns
 			f.Label, f.Unit = f.Label+", "+f.Unit, ""
 		}
+		if r.Pairing != nil { // the spread between traces says nothing about a paired change
+			f.BaseSpread = compare.Number(math.NaN())
+			f.NewSpread = f.BaseSpread
+		}
 		row := cells(f.Label, withSpread(f.Base, f.BaseSpread, f.Unit), withSpread(f.New, f.NewSpread, f.Unit), human.Change(float64(f.Ratio)))
 		row[0].Help = f.Definition
 		if intervals {
