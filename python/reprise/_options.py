@@ -10,6 +10,8 @@ class SimulateOptions(TypedDict, total=False):
 
     arrival: Annotated[Scalar, "PROCESS"]
     "ignore recorded times and draw arrivals from a PROCESS: burst, constant, diurnal, gamma, poisson (arrival.process)"
+    attain: Annotated[Scalar, "share"]
+    "share of the requests that must meet --slo: 95% or 0.95 (default: sla.attain, or else 99%)"
     block_size: Annotated[Scalar, "int"]
     "tokens per block id (default: the format's)"
     cached: Annotated[Scalar, "SHARE"]
@@ -107,7 +109,7 @@ class SimulateOptions(TypedDict, total=False):
     users: Annotated[Scalar, "N"]
     "keep N users busy with the trace's tasks, and measure their steady state (arrival.users)"
     verbose: Annotated[Switch, ""]
-    "also show how settings were derived and passes priced"
+    "show all rows, the notes in full, and how settings and times were derived"
     workload: Annotated[Scalar, "NAME"]
     "the NAME of the server to take, if --deployment holds several"
 
