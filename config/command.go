@@ -193,6 +193,7 @@ func (c *Config) commandFindings(pools []*pool) (found metrics.Findings) {
 			found.Add("assumed_acceptance", "The server command does not say how many drafts are accepted, so the run assumes 85 %% of the first, 30 %% of the second and no others: set engine.speculative.acceptance.")
 		}
 	}
+	found.Join(c.fleetRefusals(pools)...)
 	notes := c.commandRecord().Notes
 	if targets < 2 { // no router has a choice
 		delete(notes, servercmd.RouterKey)

@@ -302,7 +302,9 @@ func (r *fleetReader) set(pool int, s servercmd.Setting) {
 		key = own
 	case pool == 0 && keys.Within(key, servercmd.StoreKey): // only the prefill pool uses a store
 	case pool == 0 && keys.Within(key, "cluster.cache") && !r.setsCache(len(r.settings)-1):
-		r.note("", "Only the prefill servers offload KV, but the run gives the decode pool a host memory too, from which it reloads preempted requests.")
+		if r.final.Engine.Backend == "vllm" {
+			r.note("", "Only the prefill servers offload KV, but the run gives the decode pool a host memory too, from which it reloads preempted requests.")
+		}
 	default: // the pools share it, and the prefill pool's cache is the one that saves work
 		r.record.Unmodelled = append(r.record.Unmodelled, s.Flag[strings.LastIndexByte(s.Flag, ' ')+1:])
 		if pool > 0 {

@@ -195,14 +195,17 @@ func NodeGPUs(gpu *hardware.GPU) int {
 	switch {
 	case gpu == nil:
 		return usual
-	case gpu.Domain <= usual:
-		return gpu.Domain
-	case gpu.Generation == "blackwell": // a compute tray of an NVL72 rack
-		return 4
-	case gpu.Generation == "tpu" && gpu.Domain > 256: // a host of TPU v5p or v7; those of the smaller pods have up to 8 chips
+	case gpu.Node > 0:
+		return gpu.Node
+	case gpu.Domain > usual && gpu.Generation == "blackwell": // a compute tray of an NVL72 rack, in a table without that column
 		return 4
 	}
-	return usual
+	return min(usual, gpu.Domain)
+}
+
+// HasCUDAIndices reports whether CUDA_VISIBLE_DEVICES selects GPUs of a type, as it does under CUDA and ROCm.
+func HasCUDAIndices(gpu *hardware.GPU) bool {
+	return capabilities[gpu.Generation] > 0 || strings.HasPrefix(gpu.Generation, "cdna")
 }
 
 // TokenBudget returns the setting that limits the tokens of a pass. It is negative for SGLang without

@@ -10,12 +10,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servercmd"
 	"github.com/reprise-sim/reprise/internal/tunable"
@@ -70,6 +70,8 @@ type writer struct {
 	lines     []*servercmd.Line // of each pool
 	alone     *servercmd.Line   // of the first pool, without its role
 	routers   []string          // the command for each bucket, or ""
+	keepsOwn  bool              // one of them is the user's router
+	notes     []string          // on the whole fleet
 	instances []instance
 	nodes     int
 	ports     ports
@@ -95,8 +97,11 @@ func Write(f Fleet) Script {
 	if w.Starts {
 		first := w.server(0)
 		first.Role = ""
+		first.Needs = new(f.Plan.Pools[0].For(deploy.Use{})).Needs()
 		w.alone = w.variables.Line(first)
 		w.route()
+		w.missRouterFlags()
+		w.missDevices()
 	}
 	w.Text = w.text()
 	return w.Script
@@ -137,16 +142,14 @@ func (w *writer) server(pool int) servercmd.Server {
 	s := servercmd.Server{
 		Engine: p.Engine.Backend, Role: Role(p), Settings: maps.Clone(w.Pools[pool].Settings),
 		Own: own.Command, OwnRole: own.Role, OtherModel: own.OtherModel,
+		Needs: p.Needs(), Router: w.Fleet.Router,
 	}
 	maps.DeleteFunc(s.Settings, func(key string, _ json.RawMessage) bool {
-		return slices.Contains([]string{tunable.GPU, "latency.model", "latency.path"}, key) || strings.HasPrefix(key, "cluster.router.")
+		return slices.Contains([]string{"latency.model", "latency.path"}, key) || strings.HasPrefix(key, "cluster.router.")
 	})
 	set := func(key string, value any) { s.Settings[key], _ = json.Marshal(value) } // numbers and texts
 	set(tunable.TensorParallel, p.Engine.TensorParallelSize)
-	SpellOut(w.Plan, p, s.Settings)
-	if math.IsInf(float64(w.Plan.Cache.L1StoreGBps), 1) { // the engines store in the background
-		delete(s.Settings, "cluster.cache.l1_store_gbps")
-	}
+	SpellOut(w.Plan, p, own.Role, s.Settings)
 	if p.Sharded == nil {
 		return s
 	}
@@ -167,22 +170,6 @@ func (w *writer) server(pool int) servercmd.Server {
 		}
 	}
 	return s
-}
-
-// SpellOut changes the settings of a pool into those that the flags of its engine can state.
-func SpellOut(plan *run.Plan, p *run.Pool, settings map[string]json.RawMessage) {
-	set := func(key string, value any) { settings[key], _ = json.Marshal(value) } // numbers
-	if p.Engine.Backend == "sglang" && p.Engine.Speculative != nil {              // the server's default falls to 48
-		set(tunable.Sequences, p.Engine.MaxNumSeqs)
-	}
-	if p.Engine.Backend != "vllm" || plan.Cache.L1Ratio == 0 {
-		return
-	}
-	if gib := p.HostGiB(&plan.Cache); gib > 0 { // vLLM takes only a size, for each rank
-		ranks := float64(p.Engine.DPSize)
-		delete(settings, "cluster.cache.l1_ratio")
-		set("cluster.cache.l1_gib", math.Ceil(gib/ranks)*ranks)
-	}
 }
 
 // direct reports whether the fleet is one server with one rank, which needs no router.
@@ -214,12 +201,47 @@ func (w *writer) route() {
 		}
 		line := w.variables.RouterLine(routes, w.Fleet.Router)
 		w.routers = append(w.routers, line.Command)
+		w.keepsOwn = w.keepsOwn || line.KeepsOwn
 		w.miss(line.Missing...)
 		if line.Summary != "" && !slices.Contains(summaries, line.Summary) {
 			summaries = append(summaries, line.Summary)
 		}
 	}
 	w.Script.Router = strings.Join(summaries, "; ")
+}
+
+// missRouterFlags names the settings of the user's router that the script does not keep.
+func (w *writer) missRouterFlags() {
+	own := w.Fleet.Router
+	if own == nil {
+		return
+	}
+	guards, others := own.Lost(w.keepsOwn)
+	if guards != nil {
+		w.miss(fmt.Sprintf("It lacks %s of your router, so it may admit clients that yours refuses: guard the fleet before you open it.", strings.Join(guards, ", ")))
+	}
+	if others != nil {
+		w.notes = append(w.notes, fmt.Sprintf("The script does not start %s, and so leaves out its %s.", own.Name(), strings.Join(others, ", ")))
+	}
+}
+
+// missDevices names the devices on which the script's placement or its pairs do not hold.
+func (w *writer) missDevices() {
+	for i := range w.Plan.Pools {
+		p := &w.Plan.Pools[i]
+		if p.GPU == nil {
+			continue
+		}
+		if !deploy.HasCUDAIndices(p.GPU) {
+			w.miss(fmt.Sprintf("It places servers only on the GPUs of NVIDIA and AMD: replace CUDA_VISIBLE_DEVICES by what selects devices of %s.", p.GPU.Name))
+		}
+		if n := p.GPU.Devices; n > 1 {
+			w.miss(fmt.Sprintf("A server sees each %s as %d devices, and the script counts it as one: multiply the tensor-parallel size and the devices by %[2]d.", p.GPU.Name, n))
+		}
+		if from := w.Plan.Pools[max(0, i-1)].GPU; p.Role == metrics.DecodePool && p.UnderVLLM() && from != nil && from.Generation != p.GPU.Generation {
+			w.miss("vLLM chooses its attention kernels by the GPU, and pairs only servers with the same: give both pools one --attention-backend.")
+		}
+	}
 }
 
 // urls returns the addresses of a pool's instances as a router takes them.

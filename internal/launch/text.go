@@ -154,6 +154,9 @@ func (w *writer) writeNotes(p *page) {
 			}
 		}
 	}
+	for _, note := range w.notes {
+		p.comment("%s", note)
+	}
 	if w.Missing != nil {
 		p.line("\n# By hand:")
 	}

@@ -257,7 +257,7 @@ func (d *Deployment) notes(w *workload, site *Site, pool servercmd.Pool) (notes 
 	switch alone := w.copies == 1 && len(w.leader().Pools) == 1 && w.command().Gaps() == nil; {
 	case held > used && alone:
 		note("Each %s asks for %d GPUs and uses %d; the run counts only those.", servers, held, used)
-	case site.Pods > 1 && used <= 8:
+	case site.Pods > 1 && used <= 8 && site.Refusal() == "":
 		note("Each %s spreads %s over %d pods. The run assumes the links within one node, which may be much faster.", servers, human.Plural(used, "GPU"), site.Pods)
 	}
 	return notes

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/script"
@@ -23,6 +24,8 @@ type Target struct {
 	GPU     string // its name in the catalogue; "": whichever it has
 	// Simulated is the type of GPU that the servers were sized for, or nil.
 	Simulated *hardware.GPU
+	HostGiB   float64 // the host cache of each server
+	Needs     []deploy.Need
 }
 
 // Edit is the text of the files after some changes. Lines are those of the files as they were read.
@@ -133,12 +136,7 @@ var needsNoQuotes = regexp.MustCompile(`^[\w.+/-]*$`)
 func (e *editor) pool(i int, t Target) {
 	pool, site := &e.Pools[i], e.Sites[i]
 	leader := site.workloads[0].leader()
-	changes := filter(t.Changes, func(h servercmd.Change) bool { return needsNoQuotes.MatchString(h.Value) })
-	for _, h := range t.Changes {
-		if !slices.Contains(changes, h) {
-			e.step(leader.offset(), "set %s to %s", h.Option, h.Value)
-		}
-	}
+	changes := e.writable(t, pool.Command(), leader.offset())
 	for _, w := range site.workloads {
 		for _, m := range w.members {
 			for _, c := range m.pool.Commands {
@@ -148,6 +146,9 @@ func (e *editor) pool(i int, t Target) {
 	}
 	after := cmp.Or(e.expected[pool.Command()], pool.Command())
 	e.pools = append(e.pools, outcome{e.count(pool, site, t.Servers), e.gpus(pool, site, t.Simulated, after.GPUs())})
+	if t.Changes != nil {
+		e.resources(site, t, pool.Command(), after)
+	}
 	if t.GPU != "" && t.GPU != site.GPU {
 		where := leader.node
 		if site.selection.at.exists() {
@@ -166,6 +167,27 @@ func (e *editor) pool(i int, t Target) {
 	if kind, _ := leader.object.owner(); kind != "" && e.splices != nil {
 		e.step(leader.object.offset(), "carry the changes into the %s that owns this object", label(kind))
 	}
+}
+
+// writable returns the changes of a target that an edit can make, with the flags that they need. The others
+// become steps at an offset.
+func (e *editor) writable(t Target, c *servercmd.Command, at int) (changes []servercmd.Change) {
+	for _, h := range t.Changes {
+		switch instead, displaces := c.Displaces(h); {
+		case displaces:
+			e.step(at, "%s", instead)
+		case !needsNoQuotes.MatchString(h.Value):
+			e.step(at, "set %s to %s", h.Option, h.Value)
+		default:
+			changes = append(changes, h)
+		}
+	}
+	for _, n := range t.Needs {
+		if n.Flag != "" && t.Changes != nil && !c.Meets(n) {
+			changes = append(changes, servercmd.Change{Name: n.Flag, Option: "--" + n.Flag})
+		}
+	}
+	return changes
 }
 
 func servers(n int, role string) string { return human.Plural(n, strings.TrimSpace(role+" server")) }

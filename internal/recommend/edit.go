@@ -84,7 +84,7 @@ func (e *editor) sameKind() bool {
 func (e *editor) target(i int) (manifest.Target, error) {
 	p, own, site := &e.best.Plan.Pools[i], e.files.Pools[i], e.files.Sites[i]
 	var model *arch.Model
-	t := manifest.Target{Servers: p.Instances, Simulated: p.GPU}
+	t := manifest.Target{Servers: p.Instances, Simulated: p.GPU, Needs: p.Needs()}
 	if p.Sharded != nil {
 		model = p.Checkpoint()
 		if site.GPU != "" || len(e.GPUs) > 1 || slices.Concat(e.Axes, e.Also).Sets(e.fixed, tunable.GPU) { // otherwise the user only described the nodes
@@ -101,7 +101,10 @@ func (e *editor) target(i int) (manifest.Target, error) {
 	engines := e.engines(i, has.Replicas)
 	t.Servers = (p.Instances + engines - 1) / engines
 	settings := poolSettings(e.best.Base, e.best.Sections[i])
-	launch.SpellOut(e.best.Plan, p, settings)
+	launch.SpellOut(e.best.Plan, p, own.Role, settings)
+	if cache := &e.best.Plan.Cache; p.Role != metrics.DecodePool {
+		t.HostGiB = float64(engines) * max(cache.L1GiB, p.HostGiB(cache))
+	}
 	e.router(i, engines, settings)
 	maps.DeleteFunc(settings, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, "cluster.router.") })
 	for _, a := range engineAxes {

@@ -28,6 +28,24 @@ func (h Change) Word() string {
 	return h.Option + "=" + h.Value
 }
 
+// SizesHostCache reports whether the change may give the server a larger host cache.
+func (h Change) SizesHostCache() bool {
+	return h.Option != "" && slices.Contains([]string{offloadFlag, transferFlag, "enable-hierarchical-cache", "hicache-ratio", "hicache-size"}, h.Name)
+}
+
+// Displaces reports whether a change would overwrite the command's connector between the pools
+// (VllmConfig._post_init_kv_transfer_config). The result says what to do instead.
+func (c *Command) Displaces(h Change) (instead string, displaces bool) {
+	if h.Name != offloadFlag || h.Option == "" || !c.handsOff() {
+		return "", false
+	}
+	return fmt.Sprintf("join the connector of --%s and %s in a %s", transferFlag, offloadingJSON(positive(h.Value), ""), multi), true
+}
+
+func (c *Command) handsOff() bool {
+	return slices.ContainsFunc(connectorsOf(c.values), func(k connector) bool { return k.handsOff() })
+}
+
 // Describe says what a change does to the command, such as "--tensor-parallel-size 1 → 2".
 func (c *Command) Describe(h Change) string {
 	switch old := c.Value(h.Name); {
@@ -116,6 +134,9 @@ func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, en
 			return r, err
 		}
 		has["engine.rules"] = want["engine.rules"]
+		if gpu, named := want[gpuKey]; named { // no flag sets it, but it decides among flags
+			has[gpuKey] = gpu
+		}
 		given, _ := c.flagsFor(has, replicas)
 		changes := append(c.differences(given, wanted), obsolete...)
 		changes, refused := c.sparingConnectors(changes)
@@ -137,8 +158,7 @@ func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, en
 // pools, and then returns an error too.
 func (c *Command) sparingConnectors(changes []Change) ([]Change, error) {
 	at := slices.IndexFunc(changes, func(h Change) bool { return h.Name == transferFlag })
-	handsOff := slices.ContainsFunc(connectorsOf(c.values), func(k connector) bool { return k.handsOff() })
-	if at < 0 || !handsOff {
+	if at < 0 || !c.handsOff() {
 		return changes, nil
 	}
 	err := fmt.Errorf("--%s also connects the pools, so its %s must be given the cache tiers by hand: %s", transferFlag, multi, cmp.Or(changes[at].Value, "none"))

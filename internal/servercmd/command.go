@@ -165,6 +165,13 @@ func (c *Command) Ranks() int { return c.count(c.server.replicas) * c.count("att
 // Nodes returns the number of nodes that the flags spread the server over.
 func (c *Command) Nodes() int { return c.count("nnodes") }
 
+// JoinsNodes reports whether the server may take GPUs of other machines, or leave ranks to them.
+func (c *Command) JoinsNodes() bool {
+	flags := strings.Fields("nnodes use-ray headless data-parallel-size-local data-parallel-rank data-parallel-address")
+	onRay := c.values[executorFlag] == "ray" || c.values["data-parallel-backend"] == "ray"
+	return onRay || slices.ContainsFunc(flags, func(name string) bool { return c.values[name] != "" })
+}
+
 // SplitsRanks reports whether a tensor-parallel group spans several nodes.
 func (c *Command) SplitsRanks() bool {
 	return c.Nodes() > c.Ranks()*c.count("pipeline-parallel-size", "pp-size")

@@ -12,6 +12,7 @@ import (
 
 const (
 	transferFlag = "kv-transfer-config"
+	offloadFlag  = "kv-offloading-size"
 	extraField   = "kv_connector_extra_config"
 )
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/script"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
@@ -19,6 +20,8 @@ type Server struct {
 	Settings map[string]json.RawMessage // as JSON by key
 	Model    *arch.Model                // nil if unknown
 	Role     string                     // Prefill, Decode or ""
+	Needs    []deploy.Need
+	Router   *Router // the user's, or nil
 
 	// Own is the user's command, or nil. OwnRole is the role of its pool.
 	Own     *Command
@@ -72,7 +75,7 @@ func (v *Variables) Line(s Server) *Line {
 		l.miss("It does not start the shared store: provide one of the size and the speed that cluster.cache.storage states.")
 	}
 	for _, key := range flagless {
-		if value := string(s.Settings[key]); value != "0" && value != "" && !l.hasVariable(key) {
+		if value := string(s.Settings[key]); value != "0" && value != "" && key != gpuKey && !l.hasVariable(key) {
 			l.note("No flag sets %s: %s.", key, value)
 		}
 	}
@@ -80,6 +83,8 @@ func (v *Variables) Line(s Server) *Line {
 		l.takeArguments(c, s)
 		l.takeEnvironment(cmp.Or(s.Own, c))
 		l.setVariables(s.Settings)
+		l.supply(s.Needs, cmp.Or(s.Own, c))
+		l.requireKey(s.Router)
 	}
 	return l
 }
@@ -229,64 +234,17 @@ func (a lineArgument) is(flag string) bool {
 	return a.name == flag || strings.HasPrefix(a.name, flag+".")
 }
 
+// value returns that of a flag with one value.
+func (a lineArgument) value() string {
+	last := a.words[len(a.words)-1]
+	if len(a.words) == 1 {
+		_, last, _ = strings.Cut(last, "=")
+	}
+	return last
+}
+
 func (l *Line) has(flag string) bool {
 	return slices.ContainsFunc(l.arguments, func(a lineArgument) bool { return a.is(flag) })
-}
-
-// keepOffloading deals with a command whose connectors all keep KV outside the GPU, and reports whether it is
-// one. In a pool, they are joined with the connector for hand-offs.
-func (l *Line) keepOffloading(c *Command, handOff, kvRole string) bool {
-	list := connectorsOf(c.values)
-	other := func(k connector) bool {
-		return !slices.Contains([]string{offloading, simple, mooncakeStore, lmCacheServer}, k.name)
-	}
-	at := slices.IndexFunc(l.arguments, func(a lineArgument) bool { return a.name == transferFlag })
-	if at < 0 || list == nil || slices.ContainsFunc(list, other) || l.has("kv-offloading-size") || c.Role() != "" {
-		return false
-	}
-	if kvRole != "" {
-		words := l.arguments[at].words
-		value := strings.TrimPrefix(words[len(words)-1], "--"+transferFlag+"=")
-		l.arguments[at].words = []string{"--" + transferFlag, joinConnectors(kvRole, connectorJSON(handOff, kvRole, ""), value)}
-		l.connector = multi
-	}
-	return true
-}
-
-// connect gives vLLM the KV connector of its role. One that the user's pool of that role has stays.
-func (l *Line) connect(c *Command, s Server) {
-	const nixl = "NixlConnector"
-	kvRole := map[string]string{Prefill: "kv_producer", Decode: "kv_consumer"}[s.Role]
-	if l.keepOffloading(c, nixl, kvRole) {
-		return
-	}
-	own := c.values[transferFlag+".kv_connector"]
-	transfers := s.OwnRole != "" || c.Role() != "" || own == nixl
-	stays := l.has(transferFlag) && s.Role == s.OwnRole && (s.Role != "" || c.Role() == "")
-	if stays || s.Role == "" && !transfers {
-		l.connector = own
-	} else {
-		if l.has(transferFlag) && !transfers {
-			l.miss("%s replaces your KV connector: join the two in a MultiConnector.", nixl)
-		}
-		l.arguments = slices.DeleteFunc(l.arguments, func(a lineArgument) bool { return a.is(transferFlag) })
-	}
-	switch {
-	case s.Role == "":
-		return
-	case !stays:
-		l.connector = nixl
-		l.arguments = append(l.arguments, lineArgument{transferFlag, []string{"--" + transferFlag, fmt.Sprintf(`{"kv_connector":%q,"kv_role":%q}`, nixl, kvRole)}})
-	case own == nixl: // kv_both is deprecated for it, and names no pool
-		for _, a := range l.arguments {
-			if last := len(a.words) - 1; a.is(transferFlag) {
-				a.words[last] = strings.Replace(a.words[last], "kv_both", kvRole, 1)
-			}
-		}
-	}
-	if l.has("kv-offloading-size") { // VllmConfig._post_init_kv_transfer_config
-		l.miss("--kv-offloading-size overwrites the connector between the pools: replace both flags by a MultiConnector with %s and OffloadingConnector.", cmp.Or(l.connector, nixl))
-	}
 }
 
 var (
@@ -311,6 +269,9 @@ func (l *Line) takeEnvironment(c *Command) {
 		switch wanted := isSecret(name) && !passed || serverVariable.MatchString(name) && (known || isSecret(name)); {
 		case placedVariable.MatchString(name):
 		case wanted && shellName.MatchString(name) && !hubToken.MatchString(name):
+			if !isHarmless(name, value) && !script.IsUnknown(hidden) {
+				hidden = l.variables.standIn(name, name, value)
+			}
 			l.environment = append(l.environment, [2]string{name, hidden})
 			if name == "VLLM_API_KEY" {
 				l.key = cmp.Or(l.key, hidden)

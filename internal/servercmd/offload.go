@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"math"
 	"strings"
+
+	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/latency/hardware"
 )
 
 // The keys of the cache tiers that several flags decide.
@@ -82,22 +85,23 @@ func composeOffloadVLLM(c *composition, ranks int) {
 		c.take(hostSizeKey)
 		writesBack, perGPU = c.takeHostModes()
 	}
-	size := `"cpu_bytes_to_use":` + decimal(math.Round(gib*(1<<30)))
 	var list []string
 	switch {
 	case gib == 0:
 	case writesBack || perGPU:
-		list = append(list, connectorJSON(simple, "kv_both", fmt.Sprintf(`%s,"lazy_offload":%t`, size, writesBack)))
+		list = append(list, connectorJSON(simple, "kv_both", fmt.Sprintf(`%s,"lazy_offload":%t`, sizeJSON(gib), writesBack)))
 		if !perGPU {
 			c.note("Only %s writes back, and it holds a latent cache once per GPU: simulate that with %s.", simple, perGPUKey)
 		}
+	case store && c.rankSpansNodes(): // vLLM's _reject_workers_across_nodes rules out a folder
+		list = append(list, offloadingJSON(gib, ""))
 	case store:
 		c.note("Replace KV_STORE_DIR by a folder that the servers of a store share.")
 		tiers := `,"spec_name":"TieringOffloadingSpec","secondary_tiers":[{"type":"fs","root_dir":"KV_STORE_DIR"}]`
-		list = append(list, connectorJSON(offloading, "kv_both", size+tiers))
+		list = append(list, offloadingJSON(gib, tiers))
 		store = false
 	default:
-		c.add("kv-offloading-size", decimal(gib))
+		c.add(offloadFlag, decimal(gib))
 	}
 	if store {
 		c.note("Name your Mooncake Store in the file of MOONCAKE_CONFIG_PATH.")
@@ -106,6 +110,24 @@ func composeOffloadVLLM(c *composition, ranks int) {
 	if list != nil {
 		c.add(transferFlag, joinConnectors("kv_both", list...))
 	}
+}
+
+const gpuKey = "latency.gpu"
+
+// rankSpansNodes reports whether one node is too small for the GPUs of a data-parallel rank.
+func (c *composition) rankSpansNodes() bool {
+	node := deploy.NodeGPUs(nil)
+	if gpu, err := hardware.Find(c.peek(gpuKey)); err == nil {
+		node = deploy.NodeGPUs(&gpu)
+	}
+	return c.count("engine.tensor_parallel_size")*c.count("latency.pipeline_parallel_size") > node
+}
+
+func sizeJSON(gib float64) string { return `"cpu_bytes_to_use":` + decimal(math.Round(gib*(1<<30))) }
+
+// offloadingJSON returns the connector that --kv-offloading-size stands for, with more members if given.
+func offloadingJSON(gib float64, more string) string {
+	return connectorJSON(offloading, "kv_both", sizeJSON(gib)+more)
 }
 
 // connectorJSON returns the value of --kv-transfer-config. extra holds the members of a JSON object.

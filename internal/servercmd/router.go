@@ -87,6 +87,8 @@ type Router struct {
 	start   script.Word
 	flags   map[string][]script.Word // the values of each flag, without dashes
 	workers map[string][]script.Word // the URLs of each role
+
+	guardedByVariable bool // it has [guardVariable]
 }
 
 // EndpointPicker returns the router of an InferencePool, which is declared at a word.
@@ -112,6 +114,7 @@ func readRouter(call script.Call) *Router {
 		if value := call.Variables[r.program.variable]; len(value) == 1 {
 			r.flags[r.program.flag] = value
 		}
+		r.guardedByVariable = call.Variables[guardVariable] != nil
 		r.parse(call.Words[i+1:])
 		if r.has("help") || r.has("version") {
 			return nil

@@ -84,6 +84,8 @@ type RouterLine struct {
 	Command string // without the addresses that it listens on; "" if no router has the policy
 	Summary string // its program and policies, and what clients must send
 	Missing []string
+	// KeepsOwn reports that it is the program of the user's router, with that one's other flags.
+	KeepsOwn bool
 }
 
 func (r *RouterLine) miss(format string, args ...any) {
@@ -115,6 +117,7 @@ func (v *Variables) RouterLine(routes []Route, own *Router) (r RouterLine) {
 	}
 	name := r.choose(routes, own)
 	program := gatewayProgram(name)
+	r.KeepsOwn = own != nil && own.program == program
 	policies := r.policies(program, routes)
 	r.Summary = program.name + " " + strings.Join(policies, " ")
 	if slices.ContainsFunc(routes, func(route Route) bool { return route.Settings.Mode == sessionAffinity }) {
@@ -123,10 +126,11 @@ func (v *Variables) RouterLine(routes []Route, own *Router) (r RouterLine) {
 	ranks := r.ranks(program, routes)
 	words := slices.Concat([]string{gateways[name].command}, policies, ranks)
 	// vllm-router passes a client's key on. Its own serves to ask for ranks, and that of the others to register servers.
-	if key := routes[0].key; key != "" && (ranks != nil || name != routing.VLLMRouter) {
-		words = append(words, "--api-key", v.word(key))
+	key := cmp.Or(v.keyOf(own), routes[0].key)
+	if key != "" && (ranks != nil || name != routing.VLLMRouter || r.KeepsOwn && own.has(keyFlag)) {
+		words = append(words, "--"+keyFlag, v.word(key))
 	}
-	if own != nil && own.program == program {
+	if r.KeepsOwn {
 		words = append(words, v.otherFlags(own)...)
 	}
 	words = append(words, "--worker-startup-timeout-secs 3600 --worker-startup-check-interval 1")
@@ -182,7 +186,16 @@ func (r *RouterLine) policies(program *routerProgram, routes []Route) (words []s
 			r.miss("The %s pool gets %s instead of %s, which needs the --cache-threshold that cache_aware has in the other pool.", route.role, LoadPolicy, mode)
 			mode = LoadPolicy
 		}
-		words = append(words, "--"+strings.TrimPrefix(route.role+"-policy", "-"), program.policyOf(mode))
+		flag := strings.TrimPrefix(route.role+"-policy", "-")
+		if mode == LoadPolicy && len(route.Servers) == 1 {
+			flag, mode = r.withOneServer(route)
+		}
+		if !slices.Contains(words, "--"+flag) {
+			words = append(words, "--"+flag, program.policyOf(mode))
+		}
+		if mode == cacheAware && route.Settings.BalanceRelThreshold < 1 {
+			r.miss("The router refuses a --balance-rel-threshold below 1 (ConfigValidator::validate_policy): raise it.")
+		}
 		switch own := tuningOf(mode, route.Settings); {
 		case mode != cacheAware && mode != leastLoaded:
 		case i > 0 && mode == other && !slices.Equal(own, tuning):
@@ -192,6 +205,19 @@ func (r *RouterLine) policies(program *routerProgram, routes []Route) (words []s
 		}
 	}
 	return append(words, tuning...)
+}
+
+// withOneServer returns the flag and the mode for a pool of one server that shall have power_of_two. The routers
+// refuse that policy for a single URL, whatever its ranks (ConfigValidator::validate_compatibility). They
+// hold --policy against the URLs of both pools, and a pool without a policy of its own follows it.
+func (r *RouterLine) withOneServer(route Route) (flag, mode string) {
+	switch {
+	case route.role != "":
+		return "policy", LoadPolicy
+	case route.Ranks > 1:
+		r.miss("Its router takes the least loaded rank, because it refuses %s for a single server: compare with --router %s.", LoadPolicy, leastLoaded)
+	}
+	return "policy", leastLoaded
 }
 
 // tuningOf returns the flags of cache_aware that differ from their defaults.

@@ -41,7 +41,7 @@ func (v *Variables) Required() (list []Variable) {
 var (
 	camelCase  = regexp.MustCompile(`([a-z0-9])([A-Z])`)
 	separators = regexp.MustCompile(`[^A-Za-z0-9]+`)
-	secretPart = regexp.MustCompile(`(?:^|_)(?:(?:API|ACCESS|SECRET)?KEYS?|SECRETS?|PASSW(?:OR)?D|PASSPHRASE|CREDENTIALS?|AUTHORIZATION)(?:_|$)|(?:TOKEN|(?:^|_)(?:AUTH|PAT)|_PWD)$`)
+	secretPart = regexp.MustCompile(`(?:^|_)(?:(?:API|ACCESS|SECRET)?KEYS?|SECRETS?|PASSW(?:OR)?D|PASSPHRASE|CREDENTIALS?|AUTHORIZATION)(?:_|$)|(?:TOKEN|(?:^|_)(?:AUTH|PAT|PASS|SAS)|_PWD)$`)
 	shellName  = regexp.MustCompile(`^[A-Za-z_]\w*$`)
 )
 
@@ -86,7 +86,7 @@ func (v *Variables) hide(meaning, value string) string {
 		return v.standIn(meaning, meaning, value)
 	case value == "", script.IsUnknown(value):
 		return value
-	case isSecret(meaning):
+	case isSecret(meaning), isFreeField(meaning, value):
 		return v.standIn(meaning, meaning, value)
 	}
 	value = secretURL.ReplaceAllStringFunc(value, func(url string) string {
@@ -143,11 +143,15 @@ func (v *Variables) hideFields(meaning, text string) string {
 		field := text[m[2]:m[3]]
 		done.WriteString(text[:m[1]])
 		text = text[m[1]:]
-		if !isSecret(field) {
+		isFree := freeFields.MatchString(meaning) && (strings.HasPrefix(text, `"`) || strings.HasPrefix(text, `\"`))
+		if !isSecret(field) && !isFree {
 			continue
 		}
 		from, to := valueSpan(text)
 		value := text[from:to]
+		if isFree && !isSecret(field) && (isHarmless(field, value) || strings.HasPrefix(value, "{")) { // an object in a string has fields too
+			continue
+		}
 		if !noSecret.MatchString(strings.TrimSpace(value)) && !script.IsUnknown(value) {
 			value = v.standIn(meaning+"_"+field, field+" in "+meaning, value)
 		}

@@ -148,7 +148,8 @@ func composeDraftsSGLang(c *composition) {
 	if method == "" {
 		return
 	}
-	c.add("speculative-algorithm", strings.Replace(strings.ToUpper(method), "MTP", "NEXTN", 1))
+	// The models' hooks run before SGLang resolves the alias NEXTN, and several know only EAGLE (arg_groups/pipeline.py).
+	c.add("speculative-algorithm", strings.Replace(strings.ToUpper(method), "MTP", "EAGLE", 1))
 	if model != "" {
 		c.add("speculative-draft-model-path", model)
 	}

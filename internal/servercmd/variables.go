@@ -47,8 +47,7 @@ func variablesSGLang(t *translation) {
 func (l *Line) setVariables(settings map[string]json.RawMessage) {
 	for _, v := range keyVariables {
 		if value := string(settings[v.key]); l.hasVariable(v.key) && value != "" && value != "null" {
-			l.environment = slices.DeleteFunc(l.environment, func(e [2]string) bool { return e[0] == v.names })
-			l.environment = append(l.environment, [2]string{v.names, value})
+			l.setVariable(v.names, value)
 		}
 	}
 }

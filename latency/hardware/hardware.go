@@ -31,6 +31,9 @@ type GPU struct {
 	Host   float64 // to the host's memory, bytes/s per direction
 	RDMA   float64 // to GPUs of other domains, bytes/s per direction
 	Domain int     // number of GPUs connected by Link
+	Node   int     // number of GPUs in a usual machine; 0: those of the domain, at most 8
+	// Devices is the number of devices that a server sees for one GPU, whose figures are their sum; 0 means 1.
+	Devices int
 
 	Source string
 }
@@ -94,7 +97,7 @@ func ReadCSV(file string, text []byte) ([]GPU, error) {
 			INT8:      r.Optional("int8_tops") * 1e12,
 			Bandwidth: r.Number("hbm_gbps") * 1e9, Memory: r.Number("memory_bytes"),
 			Link: r.Optional("link_gbps") * 1e9, Host: r.Optional("pcie_gbps") * 1e9, RDMA: r.Optional("rdma_gbps") * 1e9,
-			Domain: domain(r), Source: r.Word("source"),
+			Domain: count(r, "domain", 8), Node: count(r, "node", 0), Devices: count(r, "devices", 0), Source: r.Word("source"),
 		})
 	}
 	if err := t.Err(); err != nil {
@@ -116,22 +119,22 @@ func WriteCSV(w io.Writer, gpus []GPU) error {
 		}
 		return strconv.FormatFloat(v/unit, 'g', 12, 64)
 	}
-	rows := [][]string{strings.Fields("name generation bf16_tflops fp8_tflops fp4_tflops int8_tops hbm_gbps memory_bytes link_gbps pcie_gbps rdma_gbps domain source")}
+	rows := [][]string{strings.Fields("name generation bf16_tflops fp8_tflops fp4_tflops int8_tops hbm_gbps memory_bytes link_gbps pcie_gbps rdma_gbps domain source node devices")}
 	for _, g := range gpus {
 		rows = append(rows, []string{
 			g.Name, g.Generation, in(g.BF16, 1e12), in(g.FP8, 1e12), in(g.FP4, 1e12), in(g.INT8, 1e12), in(g.Bandwidth, 1e9), in(g.Memory, 1e9) + "e9",
-			in(g.Link, 1e9), in(g.Host, 1e9), in(g.RDMA, 1e9), strconv.Itoa(g.Domain), g.Source,
+			in(g.Link, 1e9), in(g.Host, 1e9), in(g.RDMA, 1e9), strconv.Itoa(g.Domain), g.Source, in(float64(g.Node), 1), in(float64(g.Devices), 1),
 		})
 	}
 	return csv.NewWriter(w).WriteAll(rows)
 }
 
-// domain returns the row's domain size, which defaults to an eight-GPU server.
-func domain(r *table.Row) int {
-	if r.Word("domain") == "" {
-		return 8
+// count returns the whole number in a column, or a default if the cell is empty.
+func count(r *table.Row, column string, otherwise int) int {
+	if r.Word(column) == "" {
+		return otherwise
 	}
-	return r.Int("domain")
+	return r.Int(column)
 }
 
 func (g *GPU) check() error {
@@ -140,6 +143,8 @@ func (g *GPU) check() error {
 		return fmt.Errorf("name: empty")
 	case g.BF16 <= 0, g.Bandwidth <= 0, g.Memory <= 0:
 		return fmt.Errorf("bf16_tflops %v, hbm_gbps %v, memory_bytes %v: want numbers above 0", g.BF16/1e12, g.Bandwidth/1e9, g.Memory)
+	case g.Node < 0, g.Devices < 0:
+		return fmt.Errorf("node %d, devices %d: want at least 1, or empty cells", g.Node, g.Devices)
 	case g.Domain < 1:
 		return fmt.Errorf("domain %d: want at least 1", g.Domain)
 	}

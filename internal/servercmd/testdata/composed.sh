@@ -61,7 +61,7 @@ sglang serve --model-path MODEL --quantization modelopt_fp4 --tp-size 1 --enable
 # Replace MODEL by the name or the path of your checkpoint.
 # The checkpoint must hold its weights as "mxfp4".
 # No flag sets latency.engine: "vllm-eager".
-sglang serve --model-path MODEL --quantization mxfp4 --tp-size 1 --speculative-algorithm NEXTN --speculative-num-steps 1 --speculative-eagle-topk 1 --speculative-num-draft-tokens 2 --host 127.0.0.1 --port 8000
+sglang serve --model-path MODEL --quantization mxfp4 --tp-size 1 --speculative-algorithm EAGLE --speculative-num-steps 1 --speculative-eagle-topk 1 --speculative-num-draft-tokens 2 --host 127.0.0.1 --port 8000
 
 # Replace MODEL by the name or the path of your checkpoint.
 # The checkpoint must hold its weights as "fp8 attention=bf16".
