@@ -39,6 +39,10 @@ func TestSecretsBecomeVariables(t *testing.T) {
 		`HF_LOGIN=hf_PLANTEDPLANTEDPLANTED vllm serve M --x 'h: Bearer PLANTED'`:     `HF_LOGIN="$HF_LOGIN" vllm serve M --x 'h: Bearer '"$X_TOKEN"`,
 		`vllm serve sk-a-company-with-a-long-name/M --x a=sk-PLANTEDPLANTEDPLANTED`:  `serve sk-a-company-with-a-long-name/M --x a="$X_TOKEN"`,
 		`vllm serve M --hf-overrides '{"num_key_value_heads": 8}' --spec-tokens 2`:   `--hf-overrides '{"num_key_value_heads": 8}' --spec-tokens 2`,
+		`OTEL_EXPORTER_OTLP_HEADERS=team=PLANTED HF_TOKEN_READ=PLANTED vllm serve M`: `HF_TOKEN_READ="$HF_TOKEN_READ" OTEL_EXPORTER_OTLP_HEADERS="$OTEL_EXPORTER_OTLP_HEADERS"`,
+		`HF_HOME=/hf NCCL_SOCKET_IFNAME=eth0 VLLM_X=0.5 MC_Y=PLANTED vllm serve M`:   `HF_HOME=/hf MC_Y="$MC_Y" NCCL_SOCKET_IFNAME=eth0 VLLM_X=0.5`,
+		`vllm serve M --x-extra-config '{"a": "PLANTED", "b": "h:1", "type": "fs"}'`: `'{"a": "'"$X_EXTRA_CONFIG_A"'", "b": "h:1", "type": "fs"}'`,
+		`vllm serve M --x-extra-config.a PLANTED --y '{"sas": "PLANTED"}'`:           `"$X_EXTRA_CONFIG_A" --y '{"sas": "'"$Y_SAS"'"}'`,
 	} {
 		line, v, err := lineOf(text)
 		if err != nil || !strings.Contains(line, want) || strings.Contains(line, "PLANTED") {
