@@ -27,7 +27,9 @@ func (c *Config) Plan() *run.Plan {
 		plan.ProgramKeys = parameter.Fill(c.program.DefaultKeys(), c.Policy)
 	}
 	for i, p := range pools {
-		d := p.deployment().For(run.Use(p.job, &k.Cache))
+		use := run.Use(p.job, &k.Cache)
+		use.OtherConnector = c.fleet != nil && c.fleet.Pools[0].Role != "" && c.fleet.Pools[0].Command().HasOtherConnector()
+		d := p.deployment().For(use)
 		if p.job == metrics.DecodePool {
 			d = d.After(plan.Pools[i-1].Deployment)
 		}

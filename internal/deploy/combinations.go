@@ -14,29 +14,15 @@ type combination struct {
 func refusedBy(function string, traits ...trait) combination { return combination{function, traits} }
 
 // combinations holds what vLLM 0.35 and SGLang 1.0 refuse, by backend. A row with a trait of a pair applies to
-// the decode pool. vLLM's pools are taken to have NixlConnector, and SGLang's its default backend, Mooncake.
+// the decode pool. SGLang's pools are taken to have its default backend, Mooncake.
 var combinations = map[string][]combination{
 	"vllm": {
-		refusedBy("NixlBaseConnector.__init__", inDecodePool, stages),
-		refusedBy("NixlBaseConnectorWorker.__init__", inPool, stages, states),
-		refusedBy("NixlBaseConnectorWorker.__init__", inPool, stages, latent, windows),
-		refusedBy("NixlBaseConnectorWorker.__init__", inPool, stages, packedCache),
-		refusedBy("NixlBaseConnectorWorker.__init__", inPool, stages, windows, rules("vllm-0.32")),
 		refusedBy("ModelConfig.verify_with_parallel_config", model("inkling2 inkling2_loop mistral_large4"), stages),
 		refusedBy("SpeculativeConfig.__post_init__", model("deepseek_v41"), drafts("mtp")),
 		refusedBy("VllmConfig._resolve_and_verify_engram_config", model("deepseek_v41 hy_v4_flash"), twoBatches),
 		refusedBy("MooncakeStoreConnector._validate_kv_cache_config", store, states, noPrefixCache),
 		refusedBy("deep_ep.Buffer", deepEP, severalNodes, beforeHopper),
 		refusedBy("deep_ep.Buffer", oversizedDispatchBuffer),
-
-		refusedBy("_check_remote_pp_supported", prefillStages, dividedContext),
-		refusedBy("TransferTopology.tp_ratio", indivisibleTP),
-		refusedBy("_validate_remote_agent_handshake", narrowerDecode, replicatedPrefillHeads),
-		refusedBy("_validate_remote_agent_handshake", latent, drafts("dflash"), narrowerDecode),
-		refusedBy("_validate_remote_agent_handshake", latent, drafts("dflash"), dividedContext),
-		refusedBy("_validate_remote_agent_handshake", unequalStateBlocks),
-		refusedBy("compute_nixl_compatibility_hash", unequalCacheFormats),
-		refusedBy("compute_nixl_compatibility_hash", unequalDrafts("eagle mtp dflash dspark")),
 	},
 	"sglang": {
 		refusedBy("check_pipeline_parallel_compat", stages, anyDrafts, outsidePrefillPool),
@@ -79,6 +65,24 @@ var combinations = map[string][]combination{
 	},
 }
 
+// nixlCombinations holds what vLLM refuses in pools that have NixlConnector.
+var nixlCombinations = []combination{
+	refusedBy("NixlBaseConnector.__init__", inDecodePool, stages),
+	refusedBy("NixlBaseConnectorWorker.__init__", inPool, stages, states),
+	refusedBy("NixlBaseConnectorWorker.__init__", inPool, stages, latent, windows),
+	refusedBy("NixlBaseConnectorWorker.__init__", inPool, stages, packedCache),
+	refusedBy("NixlBaseConnectorWorker.__init__", inPool, stages, windows, rules("vllm-0.32")),
+
+	refusedBy("_check_remote_pp_supported", prefillStages, dividedContext),
+	refusedBy("TransferTopology.tp_ratio", indivisibleTP),
+	refusedBy("_validate_remote_agent_handshake", narrowerDecode, replicatedPrefillHeads),
+	refusedBy("_validate_remote_agent_handshake", latent, drafts("dflash"), narrowerDecode),
+	refusedBy("_validate_remote_agent_handshake", latent, drafts("dflash"), dividedContext),
+	refusedBy("_validate_remote_agent_handshake", unequalStateBlocks),
+	refusedBy("compute_nixl_compatibility_hash", unequalCacheFormats),
+	refusedBy("compute_nixl_compatibility_hash", unequalDrafts("eagle mtp dflash dspark")),
+}
+
 // engineName returns the name of the real engine whose rules the deployment follows, or "".
 func (d *Deployment) engineName() string {
 	set, _ := d.Engine.RuleSet()
@@ -106,7 +110,11 @@ func (d *Deployment) checkCombinations(list *refusals) {
 	if name == "" || d.Sharded == nil {
 		return
 	}
-	for _, c := range combinations[d.Engine.Backend] {
+	rows := combinations[d.Engine.Backend]
+	if d.Engine.Backend == "vllm" && d.use.HandOff && !d.use.OtherConnector {
+		rows = slices.Concat(rows, nixlCombinations)
+	}
+	for _, c := range rows {
 		lacks := func(t trait) bool { return t.ofPair && d.prefill == nil || !t.holds(d) }
 		if slices.ContainsFunc(c.traits, lacks) {
 			continue

@@ -48,6 +48,8 @@ type Use struct {
 	Decode  bool // it is a decode pool
 	Host    bool // it keeps KV in host memory or a store
 	Store   bool // it keeps KV in a store
+	// OtherConnector reports that the user's pools of vLLM have another connector than NIXL's usual one.
+	OtherConnector bool
 }
 
 func (u Use) onlyPrefills() bool { return u.HandOff && !u.Decode }

@@ -84,7 +84,7 @@ func (d *Deployment) largestGraph() int {
 // SequenceLimit returns the engine.max_num_seqs that SGLang must be given so that no decode pass overflows
 // DeepEP's buffer. It is 0 if none is needed, or the settings state one.
 func (d *Deployment) SequenceLimit() int {
-	if d.Sharded == nil || d.statesSequences || d.dispatchedTokens(1) == 0 {
+	if d.Sharded == nil || d.statesSequences || d.dispatchedTokens(d.Engine.MaxNumSeqs) <= usualDispatchedTokens {
 		return 0
 	}
 	return max(1, min(d.Engine.MaxNumSeqs, advisedRequests, mostDispatchedTokens/d.dispatchedTokens(1)))

@@ -288,8 +288,11 @@ func (e *editor) count(pool *servercmd.Pool, site *Site, want int) int {
 func (e *editor) gpus(pool *servercmd.Pool, site *Site, gpu *hardware.GPU, want int) int {
 	first := site.workloads[0]
 	leader := first.leader()
-	changed := want != pool.Command().GPUs() || pool.Command().Gaps() != nil
-	if at, ok := leader.pinned(); ok && changed {
+	changed := want != pool.Command().GPUs() || pool.Command().Gaps() != nil || site.Refusal() != ""
+	if !changed { // even if the pod has more GPUs than it uses
+		return site.GPUsPerPod
+	}
+	if at, ok := leader.pinned(); ok {
 		e.step(cmp.Or(int(at.From), leader.offset()), "list %s for each server", human.Plural(want, "device"))
 	}
 	sharesPod := first.copies > 1 || len(leader.Pools) > 1
@@ -298,9 +301,7 @@ func (e *editor) gpus(pool *servercmd.Pool, site *Site, gpu *hardware.GPU, want 
 		if !holds {
 			step += ", in another number of pods"
 		}
-		if changed {
-			e.step(leader.offset(), "%s", step)
-		}
+		e.step(leader.offset(), "%s", step)
 		return site.GPUsPerPod
 	}
 	perPod := want / site.Pods

@@ -121,11 +121,17 @@ func (e *editor) target(i int) (manifest.Target, error) {
 	t.Changes = revision.Changes
 	for _, key := range revision.Flagless {
 		describesRun := strings.HasPrefix(key, "latency.") && !slices.Concat(e.Axes, e.Also).Sets(e.fixed, key) || key == tunable.GPU || strings.HasPrefix(key, "engine.speculative.acceptance")
-		if !describesRun && string(settings[key]) != "0" {
+		if !describesRun && string(settings[key]) != "0" && !e.hasToday(i, key, settings[key]) {
 			e.step("give the servers what %s=%s stands for, since no flag sets it", key, unquoted(settings[key]))
 		}
 	}
 	return t, err
+}
+
+// hasToday reports whether the user has said that the i-th pool has a value already, such as the size of its store.
+func (e *editor) hasToday(i int, key string, value json.RawMessage) bool {
+	today, err := e.Base.AsDeployed()
+	return err == nil && string(poolSettings(today, e.best.Sections[i])[key]) == string(value)
 }
 
 // engines returns how many independent engines each server of a pool starts from now on. A server keeps

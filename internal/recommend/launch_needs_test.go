@@ -10,7 +10,7 @@ func TestTheScriptHasWhatItsFleetNeeds(t *testing.T) {
 	const (
 		pools   = " cluster.prefill.num_instances=1 cluster.decode.num_instances=1"
 		experts = "latency.model_name=deepseek-v3 latency.enable_expert_parallel=true engine.dp_size=16"
-		drafts  = " engine.speculative.method=mtp engine.speculative.num_speculative_tokens=2"
+		drafts  = " engine.speculative.method=mtp engine.speculative.num_speculative_tokens=2 engine.max_num_seqs=256"
 		sglang  = "sglang serve --model-path Qwen/Qwen3-8B --port 1 &\n"
 		router  = sglang + "python -m sglang_router.launch_router --policy random --worker-urls http://a:1 "
 	)
@@ -24,6 +24,7 @@ func TestTheScriptHasWhatItsFleetNeeds(t *testing.T) {
 		{"", "latency.model_name=qwen3-8b cluster.cache.l1_ratio=2 engine.backend=sglang" + pools, 1, `hierarchical.*mode prefill`, `hierarchical.*mode decode`},
 		{"sglang serve --model-path Qwen/Qwen3-8B --enable-hierarchical-cache", pools, 1, `hierarchical.*mode prefill`, `hi(erarchical|cache).*mode decode`},
 		{"", experts + " engine.backend=sglang" + drafts, 1, `PER_RANK=768 \\\n.*--max-running-requests 4096.*--speculative-algorithm EAGLE`, `NEXTN`},
+		{"", experts + " engine.backend=sglang", 1, `PER_RANK=256 \\\n.*--max-running-requests 4096`, `By hand`},
 		{"", experts, 1, `deepep_low_latency`, `max-num-batched-tokens`},
 		{"", experts + " engine.max_num_batched_tokens=1024", 1, `NVSHMEM_QP_DEPTH=2050`, `By hand`},
 		{"", experts + " engine.dp_size=32 latency.gpu=a100", 1, `--data-parallel-size 32`, `deepep`},

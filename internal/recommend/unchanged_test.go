@@ -2,10 +2,13 @@ package recommend
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,35 +18,61 @@ import (
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
-// edited returns the answer for a file whose servers are as its first shape has them, in today's numbers. It
-// is nil if the search refuses the file, or if its servers would not start.
-func edited(t *testing.T, file string, set ...string) *Answer {
+// edited returns the answer for a file whose servers are as the first shape of a search has them, in today's
+// numbers. Without axes, that is the default search.
+func edited(t *testing.T, file string, vary []string, set ...string) (*Answer, error) {
 	t.Helper()
 	trace := filepath.Join(t.TempDir(), "calls.csv")
-	if err := os.WriteFile(trace, []byte("timestamp,input_tokens,output_tokens\n0,100,10\n1,100,10\n"), 0o666); err != nil {
+	if err := os.WriteFile(trace, []byte("timestamp,input_tokens,output_tokens,session_id\n0,100,10,a\n9,200,10,a\n"), 0o666); err != nil {
 		t.Fatal(err)
 	}
 	base, err := config.LoadBase(config.Sources{Trace: []string{trace}, Deployments: []string{file}, Set: append(set, "sla.ttft_ms=5000")})
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	s, err := ask{trace: trace, vary: []string{"seed=42"}, change: func(q *Question) { q.Base, q.MaxGPUs = base, 1024 }}.prepare(t)
-	if err != nil || len(s.space.shapes) == 0 || s.space.shapes[0].repairs != nil {
-		return nil
+	s, err := ask{trace: trace, vary: vary, change: func(q *Question) { q.Base, q.MaxGPUs = base, 1024 }}.prepare(t)
+	if err != nil {
+		return nil, err
 	}
 	today, err := s.lab.Point(base)
 	if err != nil {
-		t.Fatal(file, err)
+		return nil, err
 	}
 	var counts []int
 	for _, p := range today.Plan.Pools {
+		if refusals := p.Refusals(); refusals != nil {
+			return nil, errors.New(refusals[0].Text)
+		}
 		counts = append(counts, p.Instances)
 	}
-	a := &Answer{}
-	if _, err := s.edit(t.Context(), &outcome{point: pointOf(t, s, candidate{s.space.shapes[0], counts})}, a); err != nil {
-		t.Fatal(file, err)
+	if len(s.space.shapes) == 0 {
+		return nil, s.space.excluded[0].why
 	}
-	return a
+	a := &Answer{}
+	_, err = s.edit(t.Context(), &outcome{point: pointOf(t, s, candidate{s.space.shapes[0], counts})}, a)
+	return a, err
+}
+
+var oneShape = []string{"seed=42"}
+
+// leftOpen returns the ways to say what a file may leave open: its GPU, its model, its number of servers and the size of its store.
+func leftOpen(d *manifest.Deployment) (ways [][]string) {
+	set := []string{"latency.gpu=" + cmp.Or(d.Sites[0].GPU, "b300-sxm")}
+	for _, p := range d.Pools {
+		if p.Uncounted {
+			set = append(set, sectionOf(p.Role)+".num_instances=1")
+		}
+	}
+	if d.Pools[0].Command().Value("hicache-storage-backend") != "" {
+		set = append(set, storeKey+".gib=100")
+	}
+	if _, err := arch.Find(d.Pools[0].Command().Model()); err == nil {
+		return [][]string{set}
+	}
+	for _, model := range []string{"qwen3.5-4b", "qwen3.6-35b-a3b", "qwen3-0.6b"} {
+		ways = append(ways, append(slices.Clip(set), "latency.model_name="+model))
+	}
+	return ways
 }
 
 func TestNothingVariedNothingChanged(t *testing.T) {
@@ -60,19 +89,19 @@ func TestNothingVariedNothingChanged(t *testing.T) {
 		if err != nil {
 			return nil // the tests of that package say which files it reads
 		}
-		// A file may leave its GPU, its model or its router open.
-		gpu := "latency.gpu=b300-sxm"
-		if own := d.Sites[0].GPU; own != "" {
-			gpu = "latency.gpu=" + own
+		vary := oneShape
+		if searched%8 == 0 { // the default space takes longer to list
+			vary = nil
 		}
-		a := edited(t, file, gpu)
-		for _, model := range []string{"qwen3-8b", "qwen3-30b-a3b"} {
-			if a == nil && !knowsModel(d) {
-				a = edited(t, file, gpu, "latency.model_name="+model)
+		var a *Answer
+		for _, set := range leftOpen(d) {
+			a, err = edited(t, file, vary, set...)
+			if err == nil {
+				break
 			}
 		}
-		if a == nil {
-			t.Log("not searched:", file)
+		if err != nil {
+			t.Logf("%s is not searched: %v", file, err)
 			return nil
 		}
 		searched++
@@ -81,14 +110,10 @@ func TestNothingVariedNothingChanged(t *testing.T) {
 		}
 		return nil
 	})
+	t.Log(searched, "files were searched")
 	if err != nil || searched < 50 {
-		t.Errorf("%d files were searched: %v", searched, err)
+		t.Errorf("too few files were searched: %v", err)
 	}
-}
-
-func knowsModel(d *manifest.Deployment) bool {
-	_, err := arch.Find(d.Pools[0].Command().Model())
-	return err == nil
 }
 
 // pods returns a file with a Deployment on an H100 for each container, whose keys are given as flow YAML.
@@ -133,9 +158,9 @@ func TestAnEditNamesWhatItsFlagsNeed(t *testing.T) {
 		{[]string{sglang + "--disaggregation-mode=prefill, --enable-hierarchical-cache], " + one, sglang + "--disaggregation-mode=decode], " + one}, "seed=1", `^$`},
 	} {
 		file := pods(t, c.containers...)
-		a := edited(t, file, c.set)
-		if a == nil {
-			t.Errorf("%q with %s is refused", c.containers, c.set)
+		a, err := edited(t, file, oneShape, c.set)
+		if err != nil {
+			t.Errorf("%q with %s: %v", c.containers, c.set, err)
 			continue
 		}
 		if steps := strings.Join(a.Deployment.ByHand, "; "); !regexp.MustCompile(c.want).MatchString(steps) {

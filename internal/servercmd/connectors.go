@@ -85,6 +85,13 @@ func (c *Command) transferRole() string {
 	return role
 }
 
+// HasOtherConnector reports whether the server names KV connectors, and none of them pulls KV with NIXL.
+func (c *Command) HasOtherConnector() bool {
+	list := connectorsOf(c.values)
+	pulls := func(k connector) bool { return k.name == "NixlConnector" || k.name == "NixlPullConnector" }
+	return list != nil && !slices.ContainsFunc(list, pulls)
+}
+
 // take returns a field, and counts it as translated.
 func (k *connector) take(field string) string {
 	defer delete(k.extra, field)

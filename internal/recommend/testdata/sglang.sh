@@ -53,7 +53,7 @@ case "${1:-0}" in
 0)
 nodes 2
 # instance 0, on 8 h200-sxm GPUs
-CUDA_VISIBLE_DEVICES=0,1,2,3,4,5,6,7 \
+CUDA_VISIBLE_DEVICES=0,1,2,3,4,5,6,7 SGLANG_DEEPEP_NUM_MAX_DISPATCH_TOKENS_PER_RANK=512 \
 sglang serve --model-path deepseek-ai/DeepSeek-V3 --tp 16 --attn-dp-size 16 --moe-a2a-backend deepep --api-key "$API_KEY" --enable-two-batch-overlap --mem-fraction-static 0.8 --nnodes 2 --node-rank 0 --dist-init-addr "$(host 0):5000" --host "$HOST" --port "$(port 0)" &
 started
 python3 -m sglang_router.launch_router --policy cache_aware --dp-aware --api-key "$API_KEY" --worker-startup-timeout-secs 3600 --worker-startup-check-interval 1 --worker-urls "http://$(host 0):$(port 0)" --host "$HOST" --port "$PORT" --prometheus-host "$HOST" --prometheus-port "$METRICS_PORT" &
@@ -62,7 +62,7 @@ started
 1)
 nodes 2
 # instance 0, on 8 h200-sxm GPUs
-CUDA_VISIBLE_DEVICES=0,1,2,3,4,5,6,7 \
+CUDA_VISIBLE_DEVICES=0,1,2,3,4,5,6,7 SGLANG_DEEPEP_NUM_MAX_DISPATCH_TOKENS_PER_RANK=512 \
 sglang serve --model-path deepseek-ai/DeepSeek-V3 --tp 16 --attn-dp-size 16 --moe-a2a-backend deepep --api-key "$API_KEY" --enable-two-batch-overlap --mem-fraction-static 0.8 --nnodes 2 --node-rank 1 --dist-init-addr "$(host 0):5000" --host "$HOST" --port "$(port 0)" &
 started
 ;;
@@ -70,10 +70,12 @@ one)
 nodes 2
 case "${2:-0}" in
 0)
+SGLANG_DEEPEP_NUM_MAX_DISPATCH_TOKENS_PER_RANK=512 \
 sglang serve --model-path deepseek-ai/DeepSeek-V3 --tp 16 --attn-dp-size 16 --moe-a2a-backend deepep --api-key "$API_KEY" --enable-two-batch-overlap --mem-fraction-static 0.8 --nnodes 2 --node-rank 0 --dist-init-addr "$(host 0):5000" --host "$HOST" --port "$PORT" &
 started
 ;;
 1)
+SGLANG_DEEPEP_NUM_MAX_DISPATCH_TOKENS_PER_RANK=512 \
 sglang serve --model-path deepseek-ai/DeepSeek-V3 --tp 16 --attn-dp-size 16 --moe-a2a-backend deepep --api-key "$API_KEY" --enable-two-batch-overlap --mem-fraction-static 0.8 --nnodes 2 --node-rank 1 --dist-init-addr "$(host 0):5000" --host "$HOST" --port "$PORT" &
 started
 ;;
