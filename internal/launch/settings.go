@@ -12,11 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-const (
-	cacheSection = "cluster.cache."
-	hostRatioKey = cacheSection + "l1_ratio"
-	hostSizeKey  = cacheSection + "l1_gib"
-)
+const cacheSection = "cluster.cache."
 
 // SpellOut changes the settings of a pool into those that the flags of its engine can state. ownRole is the
 // role of the user's server that gets them.
@@ -30,8 +26,8 @@ func SpellOut(plan *run.Plan, p *run.Pool, ownRole string, settings map[string]j
 	}
 	if gib := p.HostGiB(&plan.Cache); gib > 0 && p.Engine.Backend == "vllm" { // vLLM takes only a size, for each rank
 		ranks := float64(p.Engine.DPSize)
-		delete(settings, hostRatioKey)
-		set(hostSizeKey, math.Ceil(gib/ranks)*ranks)
+		delete(settings, tunable.HostRatio)
+		set(tunable.HostGiB, math.Ceil(gib/ranks)*ranks)
 	}
 	if p.Role == metrics.DecodePool {
 		withoutTiers(p, ownRole, settings)
@@ -44,13 +40,13 @@ func withoutTiers(p *run.Pool, ownRole string, settings map[string]json.RawMessa
 	drop := func(prefix string) {
 		maps.DeleteFunc(settings, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, prefix) })
 	}
-	drop(servercmd.StoreKey)
+	drop(tunable.Store)
 	switch {
 	case ownRole == servercmd.Decode:
 		drop(cacheSection)
 	case p.Engine.Backend == "sglang": // it has no radix cache, which HiCache needs (handle_cache_compatibility)
 		drop(cacheSection)
-		for _, key := range []string{hostRatioKey, hostSizeKey, servercmd.StoreKey} {
+		for _, key := range []string{tunable.HostRatio, tunable.HostGiB, tunable.Store} {
 			settings[key] = json.RawMessage("null")
 		}
 	}

@@ -246,8 +246,8 @@ func TestQuestionsThatMeanNothingAreRefused(t *testing.T) {
 func TestShapesThatCannotServeAreExcluded(t *testing.T) {
 	trace := requests(t, 2, func(i int) (int, int, int) { return i, 30000, 8 })
 	for want, set := range map[string][]string{
-		"TP1: llama-3.1-70b needs":                 {"latency={gpu: h100-sxm, model_name: llama-3.1-70b}", "engine.max_model_len=131072"},
-		"TP8: .*no multiple of the quantization":   {"engine.backend=sglang", "latency={gpu: h200-sxm, model_name: qwen3-235b-a22b-fp8}"},
+		"TP1: llama-3.1-70b needs":                    {"latency={gpu: h100-sxm, model_name: llama-3.1-70b}", "engine.max_model_len=131072"},
+		"TP8: .*no multiple of the quantization":      {"engine.backend=sglang", "latency={gpu: h200-sxm, model_name: qwen3-235b-a22b-fp8}"},
 		"holds 19999 tokens, and the longest request": {"engine={backend: sglang, num_gpu_blocks: 20000}"},
 	} {
 		s, err := ask{trace: trace, set: append(set, "sla.ttft_ms=1000")}.prepare(t)

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/manifest"
 	"github.com/reprise-sim/reprise/internal/outside"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
@@ -64,7 +65,7 @@ func leftOpen(d *manifest.Deployment) (ways [][]string) {
 		}
 	}
 	if d.Pools[0].Command().Value("hicache-storage-backend") != "" {
-		set = append(set, storeKey+".gib=100")
+		set = append(set, tunable.Store+".gib=100")
 	}
 	if _, err := arch.Find(d.Pools[0].Command().Model()); err == nil {
 		return [][]string{set}
@@ -150,11 +151,11 @@ func TestAnEditNamesWhatItsFlagsNeed(t *testing.T) {
 		{[]string{vllm + "resources: {limits: {nvidia.com/gpu: 1, memory: 32Gi}}" + shm}, host, `^add 100 GiB .* memory and to its /dev/shm \(line \d+\)$`},
 		{[]string{vllm + "resources: {limits: {nvidia.com/gpu: 1, memory: 0.2T}}" + shm}, host, `^add 100 GiB .* container's /dev/shm`},
 		{[]string{sglang + "--port=1], resources: {limits: {nvidia.com/gpu: 1, memory: 200Gi}}"}, host, `^$`},
-		{[]string{vllm + one}, tpKey + "=2", `^give the container .* /dev/shm`},
-		{[]string{vllm + one + shm}, tpKey + "=2", `^$`},
-		{[]string{"command: [sh, -c, 'ray start --head --num-gpus=1; vllm serve Qwen/Qwen3-8B -tp 1'], " + one + shm}, tpKey + "=4", `^start Ray with 4 GPUs`},
+		{[]string{vllm + one}, tunable.TensorParallel + "=2", `^give the container .* /dev/shm`},
+		{[]string{vllm + one + shm}, tunable.TensorParallel + "=2", `^$`},
+		{[]string{"command: [sh, -c, 'ray start --head --num-gpus=1; vllm serve Qwen/Qwen3-8B -tp 1'], " + one + shm}, tunable.TensorParallel + "=4", `^start Ray with 4 GPUs`},
 		{[]string{pool("Qwen/Qwen3-8B", "kv_producer", ""), pool("Qwen/Qwen3-8B", "kv_consumer", "")}, host, `^join .* in a MultiConnector`},
-		{[]string{pool("Qwen/Qwen3.5-9B", "kv_producer", ""), pool("Qwen/Qwen3.5-9B", "kv_consumer", "")}, tpKey + "=2", `(set the variable VLLM_SSM_CONV_STATE_LAYOUT to DS.*){2}`},
+		{[]string{pool("Qwen/Qwen3.5-9B", "kv_producer", ""), pool("Qwen/Qwen3.5-9B", "kv_consumer", "")}, tunable.TensorParallel + "=2", `(set the variable VLLM_SSM_CONV_STATE_LAYOUT to DS.*){2}`},
 		{[]string{sglang + "--disaggregation-mode=prefill, --enable-hierarchical-cache], " + one, sglang + "--disaggregation-mode=decode], " + one}, "seed=1", `^$`},
 	} {
 		file := pods(t, c.containers...)
