@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -43,7 +44,8 @@ win; --vary and --space replace the default axes.
 --frontier needs no target: it shows what a token costs on each GPU at each speed for a user.
 
 The answer compares the GPU types, prices the levers, and says how far the search reached, and how much
-error of the latency model and how much more traffic it survives.
+error of the latency model and how much more traffic it survives. A large question gets
+a brief answer, without the levers and the dearer fleets; --thorough adds them.
 With --instances or --deployment, it also shows today's fleet. The search then keeps a file's
 router and pools, and --deployment-out returns the file with the new values.
 --out writes the fleet as config.yaml and
@@ -62,6 +64,7 @@ Exit codes: 0 success, 1 a trial failed, 2 bad command line, configuration or tr
 	flags.IntVar(&q.MaxGPUs, "max-gpus", 128, "try no fleet with more GPUs")
 	flags.StringArrayVar(&f.also, "also", nil, "add an axis, `KEY=A,B`, or let levers win: "+strings.Join(tunable.LeverNames(), ", ")+"; repeatable")
 	flags.IntVar(&q.MaxTrials, "max-trials", defaultTrials, fmt.Sprintf("skip the proof if it would need more trials; %d with --vary or --space", ownSpaceTrials))
+	flags.BoolVar(&q.Thorough, "thorough", false, "try every cheaper fleet, size other routers and dearer splits, and price the levers, however large the question is")
 	flags.StringVar(&f.modelError, "model-error", "25%", "also size the fleet for passes that are faster and slower by this `share`")
 	f.add(cmd)
 	f.edited.add(cmd)
@@ -114,6 +117,7 @@ func (f *recommendFlags) parse(cmd *cobra.Command) (err error) {
 	if q.Axes, err = f.grid(cmd); err != nil {
 		return err
 	}
+	q.Prove = q.Axes != nil || cmd.Flags().Changed("max-trials")
 	if q.Axes != nil && !cmd.Flags().Changed("max-trials") {
 		q.MaxTrials = ownSpaceTrials
 	}
@@ -191,6 +195,7 @@ func (f *recommendFlags) run(cmd *cobra.Command, args []string) (err error) {
 	lab.Runner.Progress = func(done int) { bar.trials(done, 0) }
 	if !f.quiet {
 		f.question.Better = func(best *study.Fleet) { remark(bar.beside(cmd.ErrOrStderr()), "best so far: "+reports.Brief(best)) }
+		f.question.Answered = func(best *study.Fleet) { remark(bar.beside(cmd.ErrOrStderr()), "answer: "+reports.Brief(best)) }
 		f.question.Attempted = func(load float64, holds *study.Fleet) {
 			remark(bar.beside(cmd.ErrOrStderr()), attempted(f.question.Maximize, load, holds))
 		}
@@ -208,10 +213,24 @@ func (f *recommendFlags) run(cmd *cobra.Command, args []string) (err error) {
 	answer, err := s.Run(ctx)
 	bar.stop()
 	if err != nil {
+		if errors.Is(err, context.Canceled) {
+			f.showSoFar(cmd, s, &lab.Target)
+		}
 		return f.ended(cmd.ErrOrStderr(), err)
 	}
 	f.tellReuse(cmd.ErrOrStderr(), lab.Runner)
 	return f.conclude(cmd, answer, folder)
+}
+
+// showSoFar prints the best fleet of a search that has been interrupted. It is no answer in JSON.
+func (f *recommendFlags) showSoFar(cmd *cobra.Command, s *recommend.Study, target *study.Target) {
+	out := cmd.OutOrStdout()
+	if f.json {
+		out = cmd.ErrOrStderr()
+	}
+	if best, confirmed := s.SoFar(); best != nil {
+		_ = reports.WriteText(out, []reports.Table{reports.InterruptedTable(best, target, confirmed)}, false) // the status tells of the interruption
+	}
 }
 
 // onlyFrontier reports whether the command sizes no fleet. The configuration must have been read.
@@ -221,7 +240,7 @@ func (f *recommendFlags) onlyFrontier() bool {
 
 // checkFrontier refuses the flags that need a sized fleet, if there will be none.
 func (f *recommendFlags) checkFrontier(cmd *cobra.Command) error {
-	for _, name := range []string{"deployment-out", "fail-on", "attain", "window", "model-error", "max-trials"} {
+	for _, name := range []string{"deployment-out", "fail-on", "attain", "window", "model-error", "max-trials", "thorough"} {
 		if f.onlyFrontier() && cmd.Flags().Changed(name) {
 			return fmt.Errorf("--%s: want --slo as well: --frontier alone sizes no fleet", name)
 		}

@@ -26,6 +26,8 @@ type space struct {
 	shapes   []*shape   // those that can win
 	advisory []*shape
 	excluded []*exclusion
+	gaps     []gap
+	today    labels // see [Study.todaysLabels]
 }
 
 // builder lists the shapes of a space.
@@ -53,6 +55,13 @@ func (s *Study) newSpace(ctx context.Context, leverSets [][]*lever, pins labels)
 			if err := b.addLevers(base, outer, levers, &own); err != nil {
 				return nil, err
 			}
+		}
+	}
+	b.today = s.todaysLabels()
+	b.fillGaps()
+	for _, h := range slices.Concat(b.shapes, b.advisory, b.between()) {
+		for axis := range h.labels {
+			h.changes += rank(b.changesOn(h, axis))
 		}
 	}
 	return &b.space, nil

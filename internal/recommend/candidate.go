@@ -170,6 +170,7 @@ type outcome struct {
 	base  *config.Base // without the changes of the traffic
 	point *sweep.Point // nil unless it ran whole
 	meets bool
+	share float64 // of the instances and the traffic with which it ran
 }
 
 func (o *outcome) attainment() float64 { return *cmp.Or(o.Attainment, new(-1.0)) }
@@ -185,6 +186,9 @@ func (o *outcome) billedMs() float64 {
 	return 3600e3 * o.Figure("scaling.gpu_hours") / float64(o.gpus())
 }
 
+// costsMore reports whether an outcome costs more than another. nil costs more than any.
+func costsMore(a, b *outcome) bool { return b != nil && (a == nil || a.cost() > b.cost()) }
+
 // better returns the better of two outcomes that meet the target, or nil if neither does. Either may be nil.
 func better(a, b *outcome) *outcome {
 	if a != nil && !a.meets {
@@ -197,8 +201,8 @@ func better(a, b *outcome) *outcome {
 }
 
 // inOrderOfMerit prefers the lower cost, and then the fleet that is easier to run and to trust: one that
-// can win, without buckets, for which no router exists, with fewer levers, a measured one, and one pool.
-// The higher attainment and the order of the axes decide the rest.
+// can win, without buckets, for which no router exists, with fewer levers, with fewer changes to today's
+// servers, a measured one, and one pool. The higher attainment and the order of the axes decide the rest.
 func inOrderOfMerit(a, b *outcome) int {
 	return cmp.Or(cmp.Compare(a.cost(), b.cost()), simplerFirst(a, b))
 }
@@ -206,7 +210,7 @@ func inOrderOfMerit(a, b *outcome) int {
 // simplerFirst is [inOrderOfMerit] for equal costs.
 func simplerFirst(a, b *outcome) int {
 	ranks := func(o *outcome) []int {
-		return []int{rank(o.advisory), rank(o.kind == severalBuckets), len(o.levers), rank(!o.measured), int(o.kind)}
+		return []int{rank(o.advisory), rank(o.kind == severalBuckets), len(o.levers), o.changes, rank(!o.measured), int(o.kind)}
 	}
 	return cmp.Or(slices.Compare(ranks(a), ranks(b)), cmp.Compare(b.attainment(), a.attainment()), inGridOrder(a.candidate, b.candidate))
 }

@@ -15,24 +15,31 @@ type confirmation struct {
 	stages  []*search // on 3 copies, 9, and all
 	calls   float64   // of one copy
 	isLong  bool      // one copy lasts as long as a confirmation must, and reaches its load
-	// contenders has the cheapest size of each shape that has passed.
+	// contenders has the cheapest size of each shape that has passed, and enlisted the sizes with which they began.
 	contenders []*contender
+	enlisted   map[candidateKey]bool
+	// searchedAgain: the shapes have been searched on the copies.
+	searchedAgain bool
 	// refuted is the number of stages up to the last one that a fleet has failed on, in the winner's place.
 	refuted int
 	// nothingHolds: the winner stays, although it has been refuted.
 	nothingHolds bool
+	reach        map[cell]int // the result of [search.explore]
+	answered     *outcome     // the fleet to recommend, once it is known
 }
 
-// newConfirmation returns one without stages if the traffic cannot be repeated. winner may be nil.
-func (s *search) newConfirmation(winner *outcome) *confirmation {
-	c := &confirmation{search: s}
-	c.enlist()
-	if winner == nil {
-		return c
-	}
+// newConfirmation begins the search for the answer of a study.
+func (s *Study) newConfirmation() *confirmation {
+	c := &confirmation{search: s.newSearch(s.space).screened(), enlisted: map[candidateKey]bool{}}
+	c.brief = true
+	return c
+}
+
+// planStages repeats the traffic that a winner has met. There are no stages if it cannot be repeated.
+func (c *confirmation) planStages(winner *outcome) {
 	all, ok := repetitionOf(winner)
 	if !ok {
-		return c
+		return
 	}
 	c.calls = winner.Figure("num_requests")
 	c.isLong = all.periodMs >= confirmMs && winner.Reached()
@@ -42,12 +49,14 @@ func (s *search) newConfirmation(winner *outcome) *confirmation {
 		}
 		r := all
 		r.copies = cmp.Or(copies, all.copies)
-		c.stages = append(c.stages, s.repeated(r))
+		c.stages = append(c.stages, c.repeated(r))
 	}
-	if s.holds != nil {
-		c.contenders = append(c.contenders, &contender{outcome: s.holds, passed: len(c.stages)})
-	}
-	return c
+}
+
+// needsNoCopies reports whether a fleet has shown on a long trace that no queue outlasts its busiest period.
+func (c *confirmation) needsNoCopies(o *outcome) bool {
+	const hourMs = 3600e3
+	return o.Drained && o.SpanMs > hourMs && o.Reached() && c.stages[0].repetition.clocked
 }
 
 // repeated returns the search whose candidates must also pass a repetition of the traffic.
@@ -81,25 +90,66 @@ func (c *confirmation) rivalStages() int {
 	return n
 }
 
-// confirm returns the cheapest fleet that can win and holds, or nil.
+// confirm returns the cheapest fleet that can win and holds, among the shapes that have passed so far, or nil.
 func (c *confirmation) confirm(ctx context.Context) (*outcome, error) {
+	if winner := c.leader(); winner != nil && c.stages == nil {
+		c.planStages(winner)
+	}
+	for _, o := range c.tried.cheapestSizes() {
+		c.enlist(o, 0)
+	}
 	if err := c.settle(ctx, demand{canWin, len(c.stages)}); err != nil {
 		return nil, err
+	}
+	for i, stage := range c.stages {
+		if slices.ContainsFunc(stage.tried.candidates(), func(o *outcome) bool { return !o.meets }) {
+			c.refuted = i + 1
+		}
 	}
 	return c.cheapestWith(canWin), nil
 }
 
-// conclude confirms the winner on the given traffic, and returns the fleet to recommend.
-func (c *confirmation) conclude(ctx context.Context, winner *outcome, a *Answer) (best *outcome, err error) {
-	if c.stages == nil {
-		return winner, nil
+// cheapestHolding is [confirmation.confirm]. If the copies need a much dearer fleet than the given traffic,
+// the shapes were compared at the wrong size, so it searches below that cost once more, on the copies.
+// A smaller rise bounds what that could save.
+func (c *confirmation) cheapestHolding(ctx context.Context) (*outcome, error) {
+	const muchDearer = 1.1
+	best, err := c.confirm(ctx)
+	if err != nil || c.refuted == 0 || c.searchedAgain || best != nil && best.cost() <= muchDearer*c.leader().cost() {
+		return best, err
 	}
-	if best, err = c.testAll(ctx, winner); err != nil {
+	c.searchedAgain = true
+	o, err := c.after(c.rivalStages()).find(ctx, c.likely(), upTo(c.MaxGPUs).below(best), cmp.Or(best, c.leader()))
+	if err != nil {
 		return nil, err
 	}
-	if best == nil {
+	if o != nil {
+		c.enlist(c.tried.get(o.candidate), c.rivalStages())
+	}
+	return c.confirm(ctx)
+}
+
+// testRivals lets the fleets that are shown beside the best one grow until they hold on their stages.
+func (c *confirmation) testRivals(ctx context.Context) error {
+	var demands []demand
+	for _, holds := range c.shownRivals() {
+		demands = append(demands, demand{holds, c.rivalStages()})
+	}
+	return c.settle(ctx, demands...)
+}
+
+// conclude describes the confirmation of the best fleet, and returns that. If it is nil because no fleet
+// holds, the winner on the given traffic takes its place, with its refutation.
+func (c *confirmation) conclude(ctx context.Context, best *outcome, a *Answer) (*outcome, error) {
+	winner := c.leader()
+	switch {
+	case c.stages == nil:
+		return best, nil
+	case best == nil:
 		c.nothingHolds = true
 		return winner, c.refute(ctx, winner, a)
+	case c.needsNoCopies(best) && !c.isRefuted(winner):
+		return best, nil
 	}
 	last := c.after(len(c.stages))
 	long, err := last.try(ctx, best.candidate)
@@ -129,11 +179,15 @@ func steadyPrices(o *outcome, r repetition) (output, all *float64) {
 	return study.Known(share * o.Figure(outputPrice)), study.Known(share * o.Figure(tokenPrice))
 }
 
-// sized finds the cheapest size of a shape that also passes the stages of rivals. like is a guess of it.
-// It returns the run on the given traffic, or nil.
+// sized finds the cheapest size of a shape that also passes the stages of rivals, or for a brief answer a rough
+// size on the given traffic. like is a guess of it. It returns the run on the given traffic, or nil.
 func (c *confirmation) sized(ctx context.Context, h *shape, like candidate, l limit) (*outcome, error) {
-	o, err := c.resize(ctx, h, like, l)
-	if err != nil || o == nil || c.rivalStages() == 0 {
+	z := c.newSizer(l)
+	if c.brief {
+		z.roughAbove = 0
+	}
+	o, err := z.from(ctx, h, like)
+	if err != nil || o == nil || c.rivalStages() == 0 || c.brief {
 		return o, err
 	}
 	if o, err = c.after(c.rivalStages()).resize(ctx, h, o.candidate, l); err != nil || o == nil {

@@ -180,7 +180,9 @@ func TestOnALongTraceOnlyTheWinnerRunsOnCopies(t *testing.T) {
 		}
 		given := s.newSearch(s.space)
 		winner, _ := given.try(t.Context(), smallest(s.space.shapes[0]))
-		if c := given.newConfirmation(winner); len(c.stages) != 1 || c.rivalStages() != want {
+		c := s.newConfirmation()
+		c.planStages(winner)
+		if len(c.stages) != 1 || c.rivalStages() != want {
 			t.Errorf("%d calls: rivals pass %d of %d stages, want %d of 1", calls, c.rivalStages(), len(c.stages), want)
 		}
 	}

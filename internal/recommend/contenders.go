@@ -14,10 +14,11 @@ type contender struct {
 	outgrown bool
 }
 
-// enlist makes a contender of each shape that has passed on the given traffic.
-func (c *confirmation) enlist() {
-	for _, o := range c.tried.cheapestSizes() {
-		c.contenders = append(c.contenders, &contender{outcome: o})
+// enlist makes a contender of a fleet that has passed so many stages, unless it was one before.
+func (c *confirmation) enlist(o *outcome, stages int) {
+	if !c.enlisted[o.key()] {
+		c.enlisted[o.key()] = true
+		c.contenders = append(c.contenders, &contender{outcome: o, passed: stages})
 	}
 }
 
@@ -88,6 +89,10 @@ func (c *confirmation) settle(ctx context.Context, demands ...demand) error {
 // outcome becomes nil if no size holds.
 func (c *confirmation) advance(ctx context.Context, k *contender) error {
 	stage := c.stages[k.passed]
+	if !k.outgrown && c.needsNoCopies(k.outcome) {
+		k.passed = len(c.stages)
+		return nil
+	}
 	if !k.outgrown {
 		o, err := stage.try(ctx, k.candidate)
 		if err != nil {

@@ -41,7 +41,7 @@ func (s *Study) editableForm(b *config.Base) (f form) {
 	}
 	if len(d.Pools) == 1 {
 		for _, axis := range engineGrid(b) {
-			own := keys.Value{Label: cmp.Or(string(poolSettings(s.fixed, allPools)[axis.Name]), defaultValue)}
+			own := keys.Value{Label: s.ownValue(axis.Name)}
 			others := slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return v.Set == nil })
 			axis.Values = append([]keys.Value{own}, others...) // one with the same label may be for each rank
 			f.add(b, axis)
@@ -50,9 +50,18 @@ func (s *Study) editableForm(b *config.Base) (f form) {
 	return f
 }
 
-// ownRouter returns the router of the deployment's files.
+// ownValue returns the label of today's value of an engine axis.
+func (s *Study) ownValue(key string) string {
+	return cmp.Or(string(poolSettings(s.fixed, allPools)[key]), defaultValue)
+}
+
+// ownRouter returns today's router, in front of the first pool.
 func (s *Study) ownRouter() string {
-	if own, ok := poolSettings(s.fixed, sectionOf(s.Base.Deployment().Pools[0].Role))[tunable.Router]; ok {
+	section := allPools
+	if isPair(s.fixed) {
+		section = prefillSection
+	}
+	if own, ok := poolSettings(s.fixed, section)[tunable.Router]; ok {
 		return unquoted(own)
 	}
 	return s.fixed.Written().Cluster.Router.Mode

@@ -1,8 +1,11 @@
 package recommend
 
 import (
+	"fmt"
+	"math"
 	"slices"
 	"strconv"
+	"sync"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
@@ -17,12 +20,13 @@ type engineAxis struct {
 	key    func(backend string) (key string, shared bool)
 	values []int               // for one rank, beside the engine's default
 	late   []int               // those of them that are tried only once a fleet is known to pass
+	unit   int                 // of a value that is tried between two others; 0 if none is
 	inUse  func(*run.Pool) int // the value that a resolved pool has
 }
 
 var engineAxes = []engineAxis{
 	// The smallest budget and the default are far apart, so another rarely passes where they both fail.
-	{key: tunable.TokenBudget, values: tunable.TokenBudgets(), late: tunable.TokenBudgets()[1:], inUse: (*run.Pool).TokenBudget},
+	{key: tunable.TokenBudget, values: tunable.TokenBudgets(), late: tunable.TokenBudgets()[1:], unit: 256, inUse: (*run.Pool).TokenBudget},
 }
 
 // engineDefaults is the origin of the axes that [engineGrid] returns.
@@ -111,4 +115,52 @@ func (s *Study) hasPinnedEngine(h *shape, pins labels, except string) bool {
 	return h.kind == pairedPools || !slices.ContainsFunc(engineKeys(s.fixed), func(key string) bool {
 		return key != except && !h.has(key, pins[key]) && h.perRank[key] != pins[key]
 	})
+}
+
+// gap is a shape between two that differ only in the value of an engine axis. The proof leaves it out.
+type gap struct{ below, shape, above *shape }
+
+// fillGaps gives the space a gap between each two neighbours on a default axis.
+func (b *builder) fillGaps() {
+	for _, a := range engineAxes {
+		key, value := a.keyIn(b.fixed), func(h *shape) int { return a.inUse(h.pools[0]) }
+		varied := where(b.shapes, func(h *shape) bool {
+			return b.Axes == nil && a.unit > 0 && h.kind != pairedPools && h.labels[key] != ""
+		})
+		for _, row := range groupBy(varied, func(h *shape) string { return fmt.Sprint(h.labels.with(key, "")) }) {
+			slices.SortStableFunc(row, func(a, b *shape) int { return value(a) - value(b) })
+			for i, above := range row[1:] {
+				low, high := max(0, value(row[i])), value(above)
+				middle := a.unit * int(math.Round(math.Sqrt(float64(low*high))/float64(a.unit)))
+				if low < middle && middle < high {
+					b.gaps = append(b.gaps, gap{row[i], b.withValue(above, key, middle), above})
+				}
+			}
+		}
+	}
+}
+
+// between returns the shapes in the gaps.
+func (sp *space) between() (list []*shape) {
+	for _, g := range sp.gaps {
+		list = append(list, g.shape)
+	}
+	return list
+}
+
+// withValue returns a new shape that differs from another in the value of a key.
+func (b *builder) withValue(other *shape, key string, value int) *shape {
+	h, s := *other, b.Study
+	h.labels = other.labels.with(key, strconv.Itoa(value))
+	h.aliases = nil
+	h.index = b.next
+	b.next++
+	h.setup = sync.OnceValues(func() (*setup, error) {
+		u, err := other.changed(set(key, value)).setup()
+		if err != nil {
+			return nil, err
+		}
+		return s.resolve(&h, u.base)
+	})
+	return &h
 }

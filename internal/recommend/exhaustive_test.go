@@ -40,11 +40,9 @@ func TestAProvenAnswerToADrawnQuestionIsTheCheapestOfAll(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		given, a := s.newSearch(s.space), &Answer{}
-		if _, err := given.explore(t.Context(), 0); err != nil {
-			t.Fatal(err)
-		}
-		winner, err := given.winner(t.Context(), a)
+		given := s.newConfirmation()
+		a, err := given.answer(t.Context(), 0)
+		winner := given.leader()
 		if err != nil || !a.Search.Proven {
 			t.Fatalf("seed %d: proven %v: %v", seed, a.Search.Proven, err)
 		}

@@ -6,8 +6,6 @@ import (
 	"math"
 	"slices"
 	"sort"
-
-	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
 // splitAllowance is how much dearer than the single pool a split may be and still be sought.
@@ -25,7 +23,7 @@ func (s *search) explore(ctx context.Context, gpus int) (map[cell]int, error) {
 		for _, own := range groupBy(shapes, func(h *shape) kind { return h.kind }) {
 			reach[own[0].cell] = s.MaxGPUs
 			if own[0].kind == pairedPools {
-				reach[own[0].cell] = limits[i].reach(own)
+				reach[own[0].cell] = max(1, limits[i].reach(own))
 			}
 		}
 	}
@@ -40,17 +38,15 @@ func (sp *space) likely() []*shape {
 // exploreGPU is [search.explore] for the shapes of one GPU type. It returns the limit of its splits.
 func (s *search) exploreGPU(ctx context.Context, shapes []*shape, gpus int) (splits limit, err error) {
 	l, singles := upTo(s.MaxGPUs), ofKind(shapes, onePool)
-	if gpus == 0 {
-		if gpus, err = s.estimate(ctx, singles); err != nil {
-			return l, err
-		}
-	}
 	one, err := s.cheapest(ctx, singles, l, gpus)
 	if err != nil {
 		return l, err
 	}
 	pairs := ofKind(shapes, pairedPools)
 	splits = l.forSplits(one, pairs)
+	if s.brief {
+		splits = l.below(one)
+	}
 	if one != nil {
 		gpus = one.gpus()
 	}
@@ -103,39 +99,6 @@ func (s *search) find(ctx context.Context, shapes []*shape, l limit, like *outco
 		best = better(best, o)
 	}
 	return best, nil
-}
-
-// estimate returns the GPUs that the traffic needs at the speed of one instance that gets a part of the
-// calls at once. It is 1 for a closed loop, and for assumed traffic.
-func (s *search) estimate(ctx context.Context, singles []*shape) (gpus int, err error) {
-	const part, usualGPUs = 3, 4
-	if len(singles) == 0 || s.traffic.closedLoop || s.traffic.assumed {
-		return 1, nil
-	}
-	distance := func(h *shape) int { return max(smallest(h).gpus()-usualGPUs, usualGPUs-smallest(h).gpus()) }
-	h := slices.MinFunc(singles, func(a, b *shape) int {
-		return cmp.Or(cmp.Compare(distance(a), distance(b)), cmp.Compare(b.index, a.index))
-	})
-	u, err := h.setup()
-	if err != nil {
-		return 1, nil
-	}
-	p, err := s.lab.Point(u.with([]int{1}).Without("limits", "metrics"))
-	if err != nil {
-		return 1, nil
-	}
-	p.Variation.Tasks = *cmp.Or(s.fixed.Written().Limits.Requests, new(0))
-	p.Variation.Burst = part
-	t, err := s.lab.Run(ctx, p, false)
-	if err != nil || t.Status != study.OK {
-		return 1, err
-	}
-	need := float64(smallest(h).gpus()) * part * t.Figure("duration_ms") / s.traffic.spanMs(s.fixed.Written())
-	gpus = 1
-	for float64(2*gpus) <= min(need, float64(s.MaxGPUs)) {
-		gpus *= 2
-	}
-	return gpus, nil
 }
 
 // prove tries every candidate that is cheaper than the best so far, cheapest first, and those of equal cost

@@ -20,25 +20,46 @@ type floor struct {
 	best *outcome
 	// hasUsual: the shapes include those of the usual router, which stand for redundant candidates.
 	hasUsual bool
-	failed   map[*shape]int // the most instances with which a shape of one pool has failed
+	failed   map[*shape]*outcome // the last miss of each shape
 }
 
-// cheapest doubles the GPUs, from a first guess, until a scout passes, and makes that as small as it can
-// be. Every other shape then gets one trial just below the best cost. It returns nil if nothing passes.
-func (s *search) cheapest(ctx context.Context, shapes []*shape, l limit, fromGPUs int) (*outcome, error) {
-	f := &floor{search: s, hasUsual: hasUsualRouter(shapes), failed: map[*shape]int{}}
+func (s *search) newFloor(shapes []*shape) *floor {
+	return &floor{search: s, hasUsual: hasUsualRouter(shapes), failed: map[*shape]*outcome{}}
+}
+
+// seek doubles the GPUs, from a first guess, until a scout passes, and makes that as small as it can be.
+// Every other shape then gets one trial just below the best cost. So does the shape in a gap, if the two
+// beside it miss different bounds.
+func (f *floor) seek(ctx context.Context, shapes []*shape, l limit, fromGPUs int) error {
 	scouts := where(shapes, func(h *shape) bool { return h.scout })
 	most := l.reach(shapes)
 	for turn, gpus := 0, max(1, fromGPUs); f.best == nil && gpus < most; turn++ {
 		size := limit{gpus, l.cost}
 		fitting := where(scouts, func(h *shape) bool { return size.admits(smallest(h)) })
 		if err := f.improve(ctx, inTurn(fitting, turn), size); err != nil {
-			return nil, err
+			return err
 		}
 		gpus *= 2
 	}
-	err := f.improve(ctx, slices.Concat(scouts, where(shapes, func(h *shape) bool { return !h.scout })), l)
-	return f.best, err
+	if err := f.improve(ctx, slices.Concat(scouts, where(shapes, func(h *shape) bool { return !h.scout })), l); err != nil {
+		return err
+	}
+	var between []*shape
+	for _, g := range f.gaps {
+		below, above := f.failed[g.below], f.failed[g.above]
+		if below != nil && above != nil && below.MostlyTPOT != above.MostlyTPOT {
+			between = append(between, g.shape)
+		}
+	}
+	return f.improve(ctx, between, l)
+}
+
+// mostFailed returns the most instances with which a shape of one pool has failed, or 0.
+func (f *floor) mostFailed(h *shape) int {
+	if o := f.failed[h]; o != nil && len(o.counts) == 1 {
+		return o.counts[0]
+	}
+	return 0
 }
 
 // inTurn returns a few of some scouts, evenly spread, and others at the next turn.
@@ -79,7 +100,7 @@ func (f *floor) improve(ctx context.Context, shapes []*shape, l limit) error {
 
 // tops returns the largest candidates of a shape that would be cheaper, and that may pass.
 func (f *floor) tops(h *shape, l limit) []candidate {
-	return slices.DeleteFunc(l.below(f.best).largest(h, f.best), func(c candidate) bool { return c.counts[0] <= f.failed[h] || f.hasUsual && c.isRedundant() })
+	return slices.DeleteFunc(l.below(f.best).largest(h, f.best), func(c candidate) bool { return c.counts[0] <= f.mostFailed(h) || f.hasUsual && c.isRedundant() })
 }
 
 // take learns from an outcome, which an earlier one of its round may have overtaken.
@@ -94,15 +115,17 @@ func (f *floor) take(ctx context.Context, o *outcome, l limit) (err error) {
 			return err
 		}
 	}
-	switch {
-	case o.meets:
-		z := f.newSizer(l)
-		if len(o.counts) == 1 {
-			z.failed = []candidate{o.with(0, f.failed[o.shape])}
-		}
-		f.best, err = z.descend(ctx, o)
-	case len(o.counts) == 1:
-		f.failed[o.shape] = o.counts[0]
+	if !o.meets {
+		f.failed[o.shape] = o
+		return nil
+	}
+	z := f.newSizer(l)
+	if len(o.counts) == 1 && f.failed[o.shape] != nil {
+		z.failed = []*outcome{f.failed[o.shape]}
+	}
+	f.best, err = z.descend(ctx, o)
+	if z.failed != nil {
+		f.failed[o.shape] = z.failed[len(z.failed)-1]
 	}
 	return err
 }

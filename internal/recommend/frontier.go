@@ -85,12 +85,7 @@ func cycleOf(t trace.Trace, calls int) (*transform.Cycle, error) {
 
 // alone returns the answer to a question that has no target.
 func (f *frontier) alone(ctx context.Context) (*Answer, error) {
-	a := &Answer{Recommendation: study.Recommendation{
-		Schema: study.RecommendationSchema, Version: study.Version, Target: f.lab.Target,
-		Sensitivity: study.Sensitivity{Factor: 1 + f.ModelError}, Loads: []study.Load{}, Alternatives: []study.Alternative{},
-		Comparisons: []study.Comparison{}, CheaperIf: []study.Saving{},
-		Search: study.Search{Shapes: len(f.shapes), MaxGPUs: f.MaxGPUs, Excluded: f.exclusions(), NotSearched: f.notSearched()},
-	}}
+	a := f.newAnswer()
 	all, err := f.addTo(ctx, a)
 	if err != nil {
 		return nil, err

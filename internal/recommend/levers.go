@@ -293,7 +293,7 @@ func (c *confirmation) priceLevers(ctx context.Context, sp *space, l limit, like
 			return slices.ContainsFunc(c.shapes, func(own *shape) bool { return own.gpu == h.gpu })
 		})
 	}
-	given := c.newSearch(sp)
+	given := c.newSearch(sp).screened()
 	first, err := given.find(ctx, sp.shapes, l, like)
 	if err != nil || first == nil || c.rivalStages() == 0 {
 		return first, err

@@ -15,9 +15,9 @@ import (
 // attempt is the search at one load.
 type attempt struct {
 	load float64
-	*search
-	reach map[cell]int // nil until the shapes have been explored
-	held  *outcome     // the cheapest fleet that was confirmed; nil if the load does not fit
+	*confirmation
+	guess int      // of its GPUs, or 0
+	held  *outcome // the cheapest fleet that was confirmed; nil if the load does not fit
 }
 
 // mostTraffic answers the question at the highest load at which some fleet holds, to within 5 %. The
@@ -58,6 +58,7 @@ func (s *Study) mostTraffic(ctx context.Context) (*Answer, error) {
 			fails = load
 		} else {
 			fits = next
+			s.current = next.confirmation
 		}
 		load, more = s.nextLoad(fits, fails, overshot)
 	}
@@ -65,14 +66,7 @@ func (s *Study) mostTraffic(ctx context.Context) (*Answer, error) {
 	if fits != nil {
 		final = fits
 	}
-	if final.reach == nil {
-		reach, err := final.explore(ctx, final.held.gpus())
-		if err != nil {
-			return nil, err
-		}
-		final.reach = reach
-	}
-	a, err := final.answer(ctx, final.reach)
+	a, err := final.answer(ctx, final.guess)
 	if err != nil {
 		return nil, err
 	}
@@ -145,33 +139,33 @@ func scaling(b *config.Base, factor float64) []keys.Assignment {
 // attempt searches and confirms, without a proof. lower is the attempt of a load that fits, or nil. Any fleet
 // that holds shows that a load fits, so the other shapes are explored only if that of lower has none.
 func (s *Study) attempt(ctx context.Context, load float64, lower *attempt) (t *attempt, err error) {
-	t = &attempt{load: load}
-	t.search = s.newSearch(s.space)
-	gpus := 0
+	t = &attempt{load: load, confirmation: s.newConfirmation()}
 	if lower != nil {
-		if t.held, err = t.holdLike(ctx, lower.held); err != nil || t.held != nil {
-			t.holds = t.held
-			return t, err
+		if t.held, err = t.holdLike(ctx, lower.held); err != nil {
+			return nil, err
 		}
-		gpus = min(s.MaxGPUs, int(float64(lower.held.gpus())*load/lower.load))
+		if t.held != nil {
+			t.guess = t.held.gpus()
+			return t, nil
+		}
+		t.guess = min(s.MaxGPUs, int(float64(lower.held.gpus())*load/lower.load))
 	}
-	if t.reach, err = t.explore(ctx, gpus); err != nil {
+	if _, err = t.explore(ctx, t.guess); err != nil {
 		return nil, err
 	}
-	t.held, err = t.newConfirmation(t.leader()).confirm(ctx)
-	t.holds = t.held
+	t.held, err = t.confirm(ctx)
 	return t, err
 }
 
 // holdLike sizes and confirms the shape of a fleet that was found for another load. It returns nil if no size holds.
-func (s *search) holdLike(ctx context.Context, other *outcome) (*outcome, error) {
-	i := slices.IndexFunc(s.shapes, func(h *shape) bool { return h.cell == other.cell && maps.Equal(h.labels, other.labels) })
+func (c *confirmation) holdLike(ctx context.Context, other *outcome) (*outcome, error) {
+	shapes := slices.Concat(c.shapes, c.between())
+	i := slices.IndexFunc(shapes, func(h *shape) bool { return h.cell == other.cell && maps.Equal(h.labels, other.labels) })
 	if i < 0 {
 		return nil, nil
 	}
-	o, err := s.resize(ctx, s.shapes[i], other.candidate, upTo(s.MaxGPUs))
-	if err != nil || o == nil {
+	if _, err := c.resize(ctx, shapes[i], other.candidate, upTo(c.MaxGPUs)); err != nil {
 		return nil, err
 	}
-	return s.newConfirmation(o).confirm(ctx)
+	return c.confirm(ctx)
 }

@@ -22,7 +22,8 @@ type value struct{ axis, label string }
 func (s *search) otherValues(o *outcome) (list []value) {
 	for _, axis := range s.axes {
 		for _, v := range axis.Values {
-			if !o.has(axis.Name, v.Label) || axis.Name == poolsAxis && s.buckets != nil {
+			isWanted := !s.brief || s.isOwnAxis(axis.Name)
+			if isWanted && !o.has(axis.Name, v.Label) || axis.Name == poolsAxis && s.buckets != nil {
 				list = append(list, value{axis.Name, v.Label})
 			}
 		}
@@ -40,7 +41,9 @@ func (s *search) shapesWith(v value) []*shape {
 }
 
 // isShown reports whether the first screen has a row for the other values of an axis.
-func (s *search) isShown(axis string) bool { return axis == tunable.Router || s.isOwnAxis(axis) }
+func (s *search) isShown(axis string) bool {
+	return axis == tunable.Router && !s.brief || s.isOwnAxis(axis)
+}
 
 // isOwnAxis reports whether the user has named an axis.
 func (s *search) isOwnAxis(name string) bool {

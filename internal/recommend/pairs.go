@@ -65,19 +65,23 @@ func (s *search) cheapestPair(ctx context.Context, pairs []*shape, l limit, gpus
 
 func (p *pairing) find(ctx context.Context, gpus [2]int) (_ *outcome, err error) {
 	p.isolate(decode)
-	if p.floors[decode], err = p.cheapest(ctx, p.alone[decode], p.limit, gpus[decode]); p.floors[decode] == nil || err != nil {
+	if p.floors[decode], err = p.apart().cheapest(ctx, p.alone[decode], p.limit, gpus[decode]); p.floors[decode] == nil || err != nil {
 		return nil, err
 	}
 	p.isolate(prefill)
 	room := p.limit
-	if !p.traffic.closedLoop { // else the stand-in has raised the load, and the decode pool may shrink again
+	if !p.traffic.fixedTasks { // else the stand-in has raised the load, and the decode pool may shrink again
 		room = room.less(p.floors[decode].candidate)
+		room.cost *= partRoom
 	}
-	if p.floors[prefill], err = p.cheapest(ctx, p.alone[prefill], room, gpus[prefill]); p.floors[prefill] == nil || err != nil {
+	if p.floors[prefill], err = p.apart().cheapest(ctx, p.alone[prefill], room, gpus[prefill]); p.floors[prefill] == nil || err != nil {
 		return nil, err
 	}
 	return p.walk(ctx)
 }
+
+// apart returns the search in which a pool runs alone. Its size there is only a guess of that in a pair.
+func (p *pairing) apart() *search { return cmp.Or(p.screen, p.search) }
 
 // isolate lists the parts of one pool, each beside a stand-in.
 func (p *pairing) isolate(pool int) {
@@ -94,10 +98,11 @@ func (p *pairing) isolate(pool int) {
 // stand-in is the partner with the most room that goes with it, and takes no time.
 //
 // A prefill pool is judged without the bound on TPOT, and gets two tokens of each answer. If calls wait
-// for earlier ones, they need their real answers, so its partner is twice the decode pool that was found.
+// for earlier ones or for a slot, shorter answers would raise the load. They then stay, and its partner is twice
+// the decode pool that was found.
 func (p *pairing) beside(pairs []*shape, pool int) (u *setup, err error) {
 	other := 1 - pool
-	answers := pool == prefill && p.traffic.waits && p.floors[decode] != nil
+	answers := pool == prefill && (p.traffic.waits || p.traffic.fixedTasks) && p.floors[decode] != nil
 	room := func(h *shape) []int {
 		partner := h.parts[other]
 		isFloor := answers && partner == p.partOf[p.floors[decode].shape]
@@ -262,7 +267,7 @@ func (p *pairing) passingAt(ctx context.Context, pool int, cost float64) ([]*out
 			list = append(list, c)
 		}
 	}
-	outcomes, err := each(ctx, p.Study, list, p.try)
+	outcomes, err := each(ctx, p.Study, list, p.apart().try)
 	if err != nil {
 		return nil, err
 	}

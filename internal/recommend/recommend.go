@@ -2,8 +2,10 @@
 //
 // A shape is a fleet without its size: a GPU, a router, and pools with their layouts. A candidate is a
 // shape with a number of instances in each pool. The search finds the cheapest single pool, sizes the
-// pools of a pair apart and then together, and proves its winner if that is cheap. It confirms the winner
-// on the traffic repeated, and then asks how much it depends on the latency model, the load and the levers.
+// pools of a pair apart and then together, and confirms the winner on the traffic repeated. Large pools are
+// compared on a screen: with a part of their instances, on that part of the traffic. If all that was little
+// work, or on request, it also proves the winner, and sizes dearer fleets and the levers. Last it asks how
+// much the answer depends on the latency model and the load.
 //
 // No step depends on the order in which trials end, so the answer is the same on any number of cores.
 package recommend
@@ -38,12 +40,18 @@ type Question struct {
 	// Frontier asks for the cost of a token at each speed. Base then needs no target.
 	Frontier bool
 
+	// Thorough asks for the proof, the other routers, the dearer splits and the levers, however large the
+	// question is. Prove asks for the proof alone.
+	Thorough, Prove bool
+
 	MaxGPUs    int
 	MaxTrials  int     // the most candidates that the proof may add
 	ModelError float64 // the share by which pass times may be off
 
 	// Better, if set, hears of each fleet that is cheaper than those before.
 	Better func(*study.Fleet)
+	// Answered, if set, hears of the best fleet of a large question, before that is described.
+	Answered func(*study.Fleet)
 	// Attempted, if set, hears of each load that Maximize has tried, with a fleet that holds it or nil.
 	Attempted func(load float64, holds *study.Fleet)
 }
@@ -59,6 +67,7 @@ type Study struct {
 	startUps *sync.Map    // see [Study.startUp]
 	space    *space       // nil without a target
 	frontier *frontier
+	current  *confirmation // see [Study.SoFar]
 }
 
 // Prepare checks a question, reads the trace and finds the shapes that can run.
@@ -146,101 +155,10 @@ func (s *Study) size(ctx context.Context) (*Answer, error) {
 	if s.Maximize != "" {
 		return s.mostTraffic(ctx)
 	}
-	given := s.newSearch(s.space)
-	given.heard = given.announcer()
-	reach, err := given.explore(ctx, 0)
-	if err != nil {
-		return nil, err
-	}
-	return given.answer(ctx, reach)
-}
-
-// announcer returns the function that tells Better of each cheaper fleet, or nil.
-func (s *search) announcer() func(*outcome) {
-	if s.Better == nil {
-		return nil
-	}
-	var mu sync.Mutex
-	var best *outcome
-	return func(o *outcome) {
-		mu.Lock()
-		defer mu.Unlock()
-		if best == nil || o.cost() < best.cost() {
-			best = o
-			s.Better(s.fleet(o))
-		}
-	}
-}
-
-// step adds to an answer what it finds out about the best fleet.
-type step func(context.Context, *outcome, *Answer) (metrics.Findings, error)
-
-// answer proves, confirms and describes what has been explored. reach is the result of that.
-func (s *search) answer(ctx context.Context, reach map[cell]int) (a *Answer, err error) {
-	a = &Answer{Recommendation: study.Recommendation{
-		Schema: study.RecommendationSchema, Version: study.Version, Target: s.lab.Target,
-		Sensitivity: study.Sensitivity{Factor: 1 + s.ModelError}, Loads: []study.Load{}, Alternatives: []study.Alternative{},
-		Search: study.Search{Shapes: len(s.shapes), MaxGPUs: s.MaxGPUs, Excluded: s.exclusions(), NotSearched: s.notSearched()},
-	}}
-	winner, err := s.winner(ctx, a)
-	if err != nil {
-		return nil, err
-	}
-	c := s.newConfirmation(winner)
-	best, err := c.conclude(ctx, winner, a)
-	if err != nil {
-		return nil, err
-	}
-	a.Comparisons = c.comparisons(reach)
-	if best != nil {
-		a.Search.Proven = a.Search.Proven && best.cost() <= winner.cost()
-		a.Best = s.fleet(best)
-		a.Trace = best.Trace()
-		a.Findings.Join(s.cautions(best, a.Confirmation)...)
-		a.ApplyVerdict()
-	}
-	pins := s.pins(best)
-	steps := []step{s.baseline}
-	if leversMayHelp := a.Best != nil || best == nil || a.Refuted(); leversMayHelp {
-		steps = append(steps, func(ctx context.Context, best *outcome, a *Answer) (_ metrics.Findings, err error) {
-			a.CheaperIf, err = c.cheaperIf(ctx, best, pins)
-			return nil, err
-		})
-	}
-	if a.Best != nil {
-		a.trial = best.Trial
-		a.best = best.point
-		a.Alternatives = c.alternatives(best)
-		a.Findings.Join(c.measured(best, a)...)
-		steps = append(steps, c.headroom, c.sensitivity, c.after(c.refuted).oneFewer, s.fragile, s.laterTraffic, s.closedLoop, s.commonStart, s.edit, s.launch, s.purchase, s.longPrompts, s.extendedContext)
-	}
-	found, err := each(ctx, s.Study, steps, func(ctx context.Context, do step) (metrics.Findings, error) { return do(ctx, best, a) })
-	if err != nil {
-		return nil, err
-	}
-	a.Findings.Join(slices.Concat(append(found, s.contextFinding(s.space), s.uncorrected(), s.idleLevers(), s.removedChanges())...)...)
-	a.Results = s.results(&a.Target)
-	return a, nil
-}
-
-// winner returns the best fleet on the given traffic. If there is none, the answer gets the closest.
-func (s *search) winner(ctx context.Context, a *Answer) (_ *outcome, err error) {
-	if a.Search.Proven, err = s.prove(ctx); err != nil {
-		return nil, err
-	}
-	a.Search.Trials = s.tried.trials()
-	if s.leader() == nil {
-		o, err := s.closest(ctx)
-		if err != nil || o == nil || o.Status != study.OK {
-			return nil, err
-		}
-		if !o.meets {
-			a.Closest = s.fleet(o)
-			a.Trace = o.Trace()
-			a.Findings = slices.DeleteFunc(o.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" }) // its attainment shows that
-		}
-	}
-	return s.widen(ctx)
+	c := s.newConfirmation()
+	c.heard = c.announcer()
+	s.current = c
+	return c.answer(ctx, 0)
 }
 
 // checkQuestion refuses targets and axes for which the cheapest fleet would mean nothing.

@@ -17,7 +17,7 @@ const (
 	confirmMs   = 20 * 60e3
 	buildUps    = 4
 	mostCopies  = 1000
-	mostCalls   = 1_000_000
+	mostCalls   = 200_000
 )
 
 // repetition is the given traffic repeated end to end. Its zero value is that traffic itself.

@@ -21,8 +21,10 @@ type search struct {
 	// given is the search on the given traffic, if this one repeats it. A candidate must pass both.
 	given *search
 	tried *record
-	// holds is a fleet that an earlier confirmation has found, or nil.
-	holds *outcome
+	// screen, if set, compares shapes for this search, and screens is the search for which this one does that.
+	screen, screens *search
+	// brief: only the fleets that may win, and those of the user's own axes, are sought.
+	brief bool
 	// heard, if set, gets each fleet that could not be made smaller.
 	heard func(*outcome)
 }
@@ -81,13 +83,15 @@ func (r *record) cheapestSizes() (list []*outcome) {
 	return list
 }
 
-// trials counts the runs, with those of single pools of pairs.
-func (r *record) trials() int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+// trials counts the runs, with those of single pools of pairs and those on the screen.
+func (s *search) trials() int {
 	digests := map[string]bool{}
-	for _, o := range r.outcomes {
-		digests[o.Digest] = true
+	for _, r := range []*record{s.tried, cmp.Or(s.screen, s).tried} {
+		r.mu.Lock()
+		for _, o := range r.outcomes {
+			digests[o.Digest] = true
+		}
+		r.mu.Unlock()
 	}
 	delete(digests, "") // of impossible settings
 	return len(digests)
@@ -104,6 +108,9 @@ func (s *search) leader() *outcome { return s.tried.best(func(o *outcome) bool {
 
 // try runs a candidate until it is known whether it meets the target.
 func (s *search) try(ctx context.Context, c candidate) (*outcome, error) {
+	if _, share := s.part(c); s.screens != nil && share == 1 {
+		return s.screens.try(ctx, c)
+	}
 	if s.given != nil {
 		if o, err := s.given.try(ctx, c); err != nil || !o.meets {
 			return o, err
@@ -128,11 +135,15 @@ func (s *search) whole(ctx context.Context, c candidate) (o *outcome, err error)
 }
 
 func (s *search) run(ctx context.Context, c candidate, abort bool) (*outcome, error) {
-	o := &outcome{candidate: c}
+	counts, share := s.part(c)
+	o := &outcome{candidate: c, share: share}
 	var p *sweep.Point
 	u, err := c.setup()
 	if err == nil {
-		o.base = u.with(c.counts)
+		o.base = u.with(counts)
+		if share < 1 {
+			o.base, _ = o.base.With(scaling(o.base, share)...) // valid assignments
+		}
 		p, err = s.repetition.point(s.lab, o.base)
 	}
 	if err != nil {
@@ -142,6 +153,9 @@ func (s *search) run(ctx context.Context, c candidate, abort bool) (*outcome, er
 		if o.Trial, err = s.lab.Run(ctx, p, abort); err != nil {
 			return nil, err
 		}
+	}
+	if o.Status == study.Refused && share < 1 { // not all traffic can be scaled
+		return s.screens.try(ctx, c)
 	}
 	if o.Status == study.OK {
 		o.point = p

@@ -37,6 +37,7 @@ type shape struct {
 	labels  labels
 	aliases []labels // of the equal shapes that were left out
 	perRank labels   // as for its family
+	changes int      // the axes on which it differs from today's servers
 	levers  []string
 	pools   []*run.Pool // they say what an instance runs and costs
 	repairs []study.Repair

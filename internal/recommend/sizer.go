@@ -14,7 +14,7 @@ type sizer struct {
 	*search
 	limit  limit
 	guess  []int // the instances that each pool is thought to need; nil if nothing is known
-	failed []candidate
+	failed []*outcome
 	// roughAbove is the cost above which the result may have an eighth too many instances, and pools are
 	// not traded for each other.
 	roughAbove float64
@@ -66,7 +66,7 @@ func (z *sizer) from(ctx context.Context, h *shape, like candidate) (*outcome, e
 func (z *sizer) test(ctx context.Context, c candidate) (*outcome, error) {
 	o, err := z.try(ctx, c)
 	if err == nil && !o.meets {
-		z.failed = append(z.failed, c)
+		z.failed = append(z.failed, o)
 	}
 	return o, err
 }

@@ -57,6 +57,12 @@ func axisOf[T any](key string, values ...T) keys.Axis {
 // labels holds the value of each axis that applies, by the axis's name.
 type labels map[string]string
 
+func (l labels) with(axis, label string) labels {
+	l = maps.Clone(l)
+	l[axis] = label
+	return l
+}
+
 // choice is a value of each of some axes.
 type choice struct {
 	labels labels

@@ -24,7 +24,9 @@ type traffic struct {
 	closedLoop bool
 	waits      bool // some tasks have several steps
 	assumed    bool
-	recordedMs float64 // from the first task to the last one that is released
+	// fixedTasks: a number of users or slots limits the tasks that are active.
+	fixedTasks   bool
+	calls, tasks float64 // about as many as a run of a log has
 }
 
 // readTraffic reads the calls that the configuration releases. It refuses a trace without a load.
@@ -33,6 +35,7 @@ func readTraffic(t trace.Trace, c *config.Config) (*traffic, error) {
 	a.ImplyMode()
 	f := &traffic{content: !run.LengthsOnly(t), closedLoop: a.Mode == workload.ModeConcurrency || !r.Independent && a.Turns != workload.TurnsRecorded}
 	f.waits = !r.Independent
+	f.fixedTasks = a.Mode == workload.ModeConcurrency || a.Capped()
 	f.assumed = t.Header().Format == assumed.Format
 	if f.assumed {
 		f.content = c.Trace.SharedPrefix > 0 || *cmp.Or(c.Trace.Cached, new(0.0)) > 0
@@ -41,6 +44,8 @@ func readTraffic(t trace.Trace, c *config.Config) (*traffic, error) {
 		return nil, errors.New("all tasks of the trace start at once, so it does not say how much load to size for: want --rate or --concurrency")
 	}
 	limit := *cmp.Or(c.Limits.Requests, new(math.MaxInt))
+	f.calls = min(float64(limit), float64(r.Calls)**cmp.Or(a.Scale, new(1.0)))
+	f.tasks = f.calls * float64(r.Tasks) / float64(r.Calls)
 	if a.Scale != nil { // it decides which calls come first
 		limit = math.MaxInt
 	}
@@ -49,7 +54,6 @@ func readTraffic(t trace.Trace, c *config.Config) (*traffic, error) {
 			if n := &task.Nodes[i]; n.Kind == trace.LLM {
 				f.prompts = append(f.prompts, n.InputTokens)
 				f.longestCall, f.longestOutput = max(f.longestCall, int(n.InputTokens)+int(n.OutputTokens)), max(f.longestOutput, int(n.OutputTokens))
-				f.recordedMs = task.ReleaseMs - r.FirstMs
 				f.sessions = f.sessions || n.Turn > 0 || task.Calls() > 1
 			}
 		}
@@ -63,19 +67,6 @@ func readTraffic(t trace.Trace, c *config.Config) (*traffic, error) {
 		f.longestCall = f.prompt(1) + f.longestOutput
 	}
 	return f, err
-}
-
-// spanMs estimates the time over which independent calls arrive.
-func (f *traffic) spanMs(c *config.Config) float64 {
-	calls, a := float64(len(f.prompts)), &c.Arrival
-	ms := f.recordedMs / a.Speedup
-	if a.Rate != nil {
-		ms = 1000 * calls / *a.Rate
-	}
-	if a.Scale != nil && c.Limits.Requests != nil {
-		ms *= min(1, float64(*c.Limits.Requests)/(calls**a.Scale))
-	}
-	return ms
 }
 
 // prompt returns a quantile of the prompts' lengths.

@@ -8,30 +8,38 @@ import (
 	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
-// widen sizes fleets with each value that the leader lacks, and measured ones if it is not measured.
-// Without a proof one of them may be better, and then it starts again from that one.
-func (s *search) widen(ctx context.Context) (best *outcome, err error) {
-	for leader := s.leader(); leader != nil && (best == nil || leader.key() != best.key()); leader = s.leader() {
-		best = leader
-		w := widening{search: s, best: best, pins: s.pins(best)}
-		w.single = s.tried.best(func(o *outcome) bool { return o.kind == onePool && !o.advisory })
-		var all []sought
-		for _, v := range s.otherValues(best) {
-			has := s.tried.best(func(o *outcome) bool { return o.has(v.axis, v.label) }) != nil
-			explored := v.axis == tunable.GPU || has && (v.axis == poolsAxis || !s.isShown(v.axis))
-			if !explored {
-				all = append(all, sought{shapes: s.shapesWith(v), axis: v.axis, shown: s.isShown(v.axis), asked: s.isOwnAxis(v.axis)})
-			}
+// widen sizes fleets with each value that the best one lacks, and measured ones if it is not measured. Without
+// a proof one of them may be better, and then it starts again from that one. It returns the best, or nil.
+func (c *confirmation) widen(ctx context.Context) (*outcome, error) {
+	for before := (*outcome)(nil); ; {
+		best, err := c.cheapestHolding(ctx)
+		if err != nil || best == nil || before != nil && best.key() == before.key() {
+			return best, err
 		}
-		if !best.measured {
-			unmeasuredPool := slices.ContainsFunc(s.shapes, func(h *shape) bool { return h.kind == onePool && !h.measured })
-			all = append(all, sought{shapes: where(s.shapes, func(h *shape) bool { return h.measured }), shown: true, asked: unmeasuredPool})
-		}
-		if err := w.seekAll(ctx, all); err != nil {
+		before = best
+		w := widening{search: c.search, best: best, pins: c.pins(best)}
+		w.single = c.cheapestWith(func(o *outcome) bool { return o.kind == onePool && canWin(o) })
+		all := w.wanted()
+		if err := c.lab.Runner.Each(ctx, len(all), func(ctx context.Context, i int) error { return w.seek(ctx, all[i]) }); err != nil {
 			return nil, err
 		}
 	}
-	return best, nil
+}
+
+// wanted lists what has not been explored.
+func (w *widening) wanted() (all []sought) {
+	for _, v := range w.otherValues(w.best) {
+		has := w.tried.best(func(o *outcome) bool { return o.has(v.axis, v.label) }) != nil
+		explored := v.axis == tunable.GPU || has && (v.axis == poolsAxis || !w.isShown(v.axis))
+		if !explored {
+			all = append(all, sought{shapes: w.shapesWith(v), axis: v.axis, shown: w.isShown(v.axis), asked: w.isOwnAxis(v.axis)})
+		}
+	}
+	if !w.best.measured && !w.brief {
+		unmeasuredPool := slices.ContainsFunc(w.shapes, func(h *shape) bool { return h.kind == onePool && !h.measured })
+		all = append(all, sought{shapes: where(w.shapes, func(h *shape) bool { return h.measured }), shown: true, asked: unmeasuredPool})
+	}
+	return all
 }
 
 // muchMore is the factor on the cost of a fleet beyond which another is no longer close to it.
@@ -47,21 +55,16 @@ type widening struct {
 // sought holds shapes of which the cheapest fleet is wanted.
 type sought struct {
 	shapes []*shape
-	axis   string   // whose value they share, or ""
-	known  *outcome // the cheapest so far, or nil
-	shown  bool     // else a rough size of one of them is enough
-	asked  bool     // the user has asked for them, so all are searched
-}
-
-func (w *widening) seekAll(ctx context.Context, all []sought) error {
-	return w.lab.Runner.Each(ctx, len(all), func(ctx context.Context, i int) error { return w.seek(ctx, all[i]) })
+	axis   string // whose value they share, or ""
+	shown  bool   // else a rough size of one of them is enough
+	asked  bool   // the user has asked for them, so all are searched
 }
 
 // seek sizes the shape that is most like the best fleet, and if that never passes, the one most like the
-// best single pool. It also searches the other shapes if they were asked for, or if those two cost much more.
+// best single pool. It also searches the other shapes if they were asked for, or if no measured one has passed.
 func (w *widening) seek(ctx context.Context, want sought) (err error) {
 	var o *outcome
-	l := upTo(w.MaxGPUs).below(want.known)
+	l := upTo(w.MaxGPUs)
 	for _, some := range [][]*shape{want.shapes, ofKind(want.shapes, onePool)} {
 		if o != nil || some == nil {
 			continue
@@ -79,9 +82,8 @@ func (w *widening) seek(ctx context.Context, want sought) (err error) {
 			return err
 		}
 	}
-	o = cmp.Or(o, want.known)
-	poor := o == nil || want.axis != "" && o.cost() > muchMore*w.best.cost()
-	if !want.asked && !(want.shown && poor) {
+	lacksMeasured := want.axis == "" && o == nil
+	if !want.asked && !lacksMeasured {
 		return nil
 	}
 	shapes := want.shapes

@@ -20,8 +20,6 @@ type Variation struct {
 
 	Tasks  int     // keeps only the first tasks
 	SpanMs float64 // keeps only the tasks that start within this time of the run
-	// Burst keeps one in so many tasks, and starts them all at once.
-	Burst int
 	// Copies repeats the traffic end to end, with fresh identities. Drawn arrivals then keep their rate exactly.
 	Copies int
 	// AnswerTokens cuts the answers of a trace whose calls are independent.
@@ -45,7 +43,7 @@ func (v Variation) apply(t trace.Trace, a *workload.Settings) (_ trace.Trace, er
 			return nil, err
 		}
 	}
-	if v.Tasks > 0 || v.SpanMs > 0 || v.Burst > 0 {
+	if v.Tasks > 0 || v.SpanMs > 0 {
 		if t, err = v.part(t, a.Speedup); err != nil {
 			return nil, err
 		}
@@ -82,10 +80,7 @@ func (v Variation) part(t trace.Trace, speedup float64) (trace.Trace, error) {
 	seen, firstMs := 0, t.Report().FirstMs
 	err := trace.Each(t, func(task *trace.Task) error {
 		late := v.Tasks > 0 && seen >= v.Tasks || v.SpanMs > 0 && (task.ReleaseMs-firstMs)/speedup > v.SpanMs
-		if !late && seen%max(1, v.Burst) == 0 {
-			if v.Burst > 0 {
-				tasks.Move(task, firstMs-task.ReleaseMs)
-			}
+		if !late {
 			kept = append(kept, task)
 		}
 		seen++

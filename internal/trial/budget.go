@@ -27,13 +27,15 @@ type budget struct {
 	known          bool // where the window lies
 	startMs, endMs float64
 	seen           counts
+	mostlyTPOT     bool // of the misses that aborted it
 }
 
 // counts holds the calls whose outcome is sure.
 type counts struct {
-	early, earlyMissed int // completed, or were overdue, in the warm-up
-	earlyCompleted     int // these are surely not measured
-	missed             int // arrived and ended in the window
+	earlyMissed    int // ended, or were overdue, in the warm-up
+	earlyCompleted int // these are surely not measured
+	missed         int // arrived and ended in the window
+	late, slow     int // missed the bound on TTFT, and that on TPOT
 }
 
 // newBudget returns nil if the trial must run whole. Call begin before the run.
@@ -85,10 +87,16 @@ func (b *budget) locate() bool {
 
 // add counts a call that has ended.
 func (b *budget) add(c *counts, r *metrics.Row) {
-	missed := missOf(b.sla, r) != 0
+	how := missOf(b.sla, r)
+	missed := how != 0
+	if how&lateFirst != 0 {
+		c.late++
+	}
+	if how&slowTokens != 0 {
+		c.slow++
+	}
 	switch {
 	case r.EndMs < b.startMs:
-		c.early++
 		if missed {
 			c.earlyMissed++
 		}
@@ -103,8 +111,8 @@ func (b *budget) add(c *counts, r *metrics.Row) {
 // review adds the misses that have not been handed out yet: calls that have ended behind an open one, and
 // calls that no scheduler had admitted by their deadline.
 //
-// It also aborts a trial that is swamped while its load still builds up: most calls of the warm-up miss,
-// and they alone are more than the target allows of the whole run.
+// It also aborts a trial that is swamped while its load still builds up: the misses of the warm-up alone
+// are more than the target allows of the window.
 func (b *budget) review(nowMs float64, l *metrics.Ledger) {
 	if b.pace != nil {
 		b.pace.see(nowMs, l.Len())
@@ -122,9 +130,10 @@ func (b *budget) review(nowMs float64, l *metrics.Ledger) {
 				b.add(&c, r)
 			}
 		case overdue && b.whole:
+			c.late++
 			c.missed++
 		case overdue && warming:
-			c.early++
+			c.late++
 			c.earlyMissed++
 		}
 		return warming || waitedMs > b.dueMs
@@ -134,8 +143,9 @@ func (b *budget) review(nowMs float64, l *metrics.Ledger) {
 		calls = float64(l.Len()) + b.pace.most(b.endMs-nowMs)
 	}
 	reaches := func(calls float64, missed int) bool { return b.target.Reaches(1 - float64(missed)/max(1, calls)) }
-	swamped := b.smooth && 2*c.earlyMissed > c.early && !reaches(calls, c.earlyMissed)
+	swamped := b.smooth && !reaches(calls*(1-b.startMs/b.endMs), c.earlyMissed)
 	if swamped || !reaches(calls-float64(c.earlyCompleted), c.missed) {
+		b.mostlyTPOT = c.slow > c.late
 		b.abort()
 	}
 }

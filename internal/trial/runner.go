@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"runtime"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
@@ -34,6 +35,7 @@ type Runner struct {
 	store *Store
 
 	scalings run.Scalings
+	calls    atomic.Int64 // see [Runner.Calls]
 
 	mu    sync.Mutex
 	done  int
@@ -109,12 +111,21 @@ func (r *Runner) Run(ctx context.Context, s Spec) (*study.Trial, error) {
 	r.mu.Lock()
 	outcome := r.known[s.Digest]
 	if outcome == nil {
-		outcome = sync.OnceValues(func() (*study.Trial, error) { return r.Outcome(ctx, s) })
+		outcome = sync.OnceValues(func() (*study.Trial, error) {
+			t, err := r.Outcome(ctx, s)
+			if err == nil {
+				r.calls.Add(int64(t.Calls))
+			}
+			return t, err
+		})
 		r.known[s.Digest] = outcome
 	}
 	r.mu.Unlock()
 	return outcome()
 }
+
+// Calls returns the calls of the distinct trials of [Runner.Run], whether they were stored or not.
+func (r *Runner) Calls() int { return int(r.calls.Load()) }
 
 // Outcome returns a trial from the store, or else runs and stores it. An error means that the trial was
 // interrupted, failed or could not be stored, or that one of the study's files has changed.
@@ -188,6 +199,8 @@ func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
 		return nil, err
 	case result.Info.Interrupted:
 		t.Status, t.Reason = study.Aborted, fmt.Sprintf("more than %.4g %% of the requests missed the target", 100*(1-s.Target.Attain))
+		t.Calls = len(scorer.calls)
+		t.MostlyTPOT = budget != nil && budget.mostlyTPOT
 	default:
 		t, err = scorer.Trial(s.Digest, result.Summary)
 	}

@@ -87,7 +87,7 @@ func (s *Scorer) Task(startMs float64, good bool) {
 
 // Trial returns the trial of a run that has ended with a summary.
 func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial, err error) {
-	t = &study.Trial{Digest: digest, Status: study.OK}
+	t = &study.Trial{Digest: digest, Status: study.OK, Calls: len(s.calls), Drained: drained(s.calls)}
 	if s.log != nil {
 		s.log.Describe(summary, true)
 		t.Logged = summary.Logged
@@ -111,6 +111,7 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 			*count += int64(c.miss >> i & 1)
 		}
 	}
+	t.MostlyTPOT = t.Misses.TPOT > t.Misses.TTFT
 	t.SpanMs, t.Attainment = max(0, lastMs-firstMs), study.Known(summary.Attainment())
 	if t.Attainment == nil || len(calls) == 0 {
 		return t, nil
@@ -140,6 +141,21 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 	}
 	t.Lowest, t.LongPrompts = &lowest, new(long.share())
 	return t, nil
+}
+
+// drained reports whether the busiest period of some calls, in the order of their arrival, is not the last. A
+// period ends when no call is open, and the busiest is that in which calls spent the most time.
+func drained(calls []call) bool {
+	var untilMs, spentMs, mostMs float64
+	for _, c := range calls {
+		if c.arrivalMs > untilMs {
+			mostMs = max(mostMs, spentMs)
+			spentMs = 0
+		}
+		untilMs = max(untilMs, c.endMs) // a call without an end leaves the period open
+		spentMs += c.endMs - c.arrivalMs
+	}
+	return mostMs > spentMs
 }
 
 type tally struct{ calls, good int }

@@ -68,6 +68,8 @@ func noCheaper(r *study.Recommendation) string {
 	return strings.Join(parts, "; ")
 }
 
+func sameLayout(a, b metrics.Deployment) bool { return a.Layout == b.Layout }
+
 // addAlternatives adds a row for each other value of an axis. Values of the same cost share a row.
 func (t *Table) addAlternatives(answer *study.Recommendation) {
 	all, partlyCorrected := worthShowing(answer), answer.Findings.Has("fit_not_applied")
@@ -83,6 +85,9 @@ func (t *Table) addAlternatives(answer *study.Recommendation) {
 		if a.Fleet != nil {
 			price, text := priceOf(a.Fleet)
 			r.cost = text
+			if a.Axis == tunable.Router && !a.Asked && slices.EqualFunc(a.Fleet.Deployments, answer.Best.Deployments, sameLayout) {
+				r.cost += " with this layout"
+			}
 			if a.Advisory && price < bestPrice {
 				r.cost += ", if you bring that router and name it"
 			}

@@ -23,7 +23,7 @@ func describeSearch(r *study.Recommendation) string {
 		return "no cheaper fleet among " + combinations
 	case r.Best == nil:
 		return fmt.Sprintf("none found up to %s in %s; a higher --max-trials tries all", human.Plural(s.MaxGPUs, "GPU"), effort)
-	case c != nil && c.Replaced != nil:
+	case s.Brief, c != nil && c.Replaced != nil:
 		return "the cheapest found that holds"
 	}
 	return "the cheapest found in " + effort + "; a higher --max-trials tries every cheaper fleet"
@@ -46,6 +46,39 @@ func leftOut(r *study.Recommendation) string {
 	return text
 }
 
+// skipped words the axes and the levers that a brief answer lacks.
+func skipped(names []string) string {
+	var parts, levers []string
+	for _, name := range names {
+		switch name {
+		case tunable.Router:
+			parts = append(parts, "other routers")
+		case "pools":
+			parts = append(parts, "dearer splits")
+		default:
+			levers = append(levers, name)
+		}
+	}
+	if levers != nil {
+		parts = append(parts, "levers (--also "+strings.Join(levers, ", ")+")")
+	}
+	return listOf(parts) + "; --thorough adds them"
+}
+
+// InterruptedTable shows the best fleet of a search that did not end.
+func InterruptedTable(f *study.Fleet, target *study.Target, confirmed bool) Table {
+	t := Table{Title: "Interrupted: the best fleet so far is not confirmed, and others may cost less."}
+	if confirmed {
+		t.Title = "Interrupted: this fleet is the answer, but its margin and its warnings are missing."
+	}
+	t.addText("best so far", Brief(f))
+	t.addText("settings", plainSettings(f))
+	t.addText("load", describeLoad(&study.Recommendation{Best: f}))
+	t.addText("target", describeTarget(target, f.Load))
+	t.addText("attainment", deciding(f, target))
+	return t
+}
+
 // addSearch says what was searched, and why shapes were excluded if no fleet passes. It adds nothing to a void.
 func (t *Table) addSearch(r *study.Recommendation) {
 	if isVoid(r) {
@@ -54,7 +87,12 @@ func (t *Table) addSearch(r *study.Recommendation) {
 	s := &r.Search
 	t.addText("search", describeSearch(r))
 	if s.Shapes > 0 {
-		t.addText("left out", leftOut(r))
+		label := "left out"
+		if s.Skipped != nil {
+			t.addText(label, skipped(s.Skipped))
+			label = ""
+		}
+		t.addText(label, leftOut(r))
 	}
 	if r.Best == nil {
 		t.addExclusions(s)

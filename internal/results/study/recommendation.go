@@ -193,6 +193,10 @@ type Search struct {
 	Excluded []Exclusion `json:"excluded"`
 	// NotSearched names the default axes that --vary or --space have replaced.
 	NotSearched []string `json:"not_searched"`
+	// Brief reports that the question was large, so that only fleets that could win were sought. Skipped then
+	// names the axes whose dearer values were not sized, and the levers that apply but were not priced.
+	Brief   bool     `json:"brief"`
+	Skipped []string `json:"skipped,omitempty"`
 }
 
 // Exclusion counts the shapes that cannot run for one reason.

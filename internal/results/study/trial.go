@@ -65,6 +65,12 @@ type Trial struct {
 	Reason     string   `json:"reason"`
 	GPUs       *float64 `json:"gpus"` // the mean, if the fleet scales
 	USDPerHour *float64 `json:"usd_per_hour"`
+	// Calls counts those that ended before the trial did. It measures work, and how far an aborted trial got.
+	Calls int `json:"calls,omitempty"`
+	// MostlyTPOT reports that more calls missed the bound on TPOT than that on TTFT, also in an aborted trial.
+	MostlyTPOT bool `json:"mostly_tpot,omitempty"`
+	// Drained reports that the fleet fell wholly idle between its busiest period and the last arrival.
+	Drained bool `json:"drained,omitempty"`
 	Score
 	Summary json.RawMessage `json:"summary,omitempty"` // summary.json without the instances
 }
