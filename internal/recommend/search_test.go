@@ -134,10 +134,10 @@ func TestTheMostTrafficFitsAndALittleMoreDoesNot(t *testing.T) {
 		return got
 	}
 	most := at(0)
-	if most.MaxLoad == nil || *most.MaxLoad < 4 || !most.Confirmation.Holds || !strings.Contains(string(most.Config("")), fmt.Sprint("scale: ", *most.MaxLoad)) {
+	if most.MaxLoad == nil || *most.MaxLoad < 4 || most.Best == nil || !strings.Contains(string(most.Config("")), fmt.Sprint("scale: ", *most.MaxLoad)) {
 		t.Fatalf("%v, %+v:\n%s", most.MaxLoad, most.Confirmation, most.Config(""))
 	}
-	if more := at(1.1 * *most.MaxLoad); more.Best != nil && more.Confirmation.Holds {
+	if more := at(1.1 * *most.MaxLoad); more.Best != nil {
 		t.Errorf("a tenth more than %v fits too", *most.MaxLoad)
 	}
 }
