@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/outside"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/serve"
 )
@@ -30,24 +31,7 @@ var agentClients = []string{"anthropic==2.25.0", "openai==3.75.0", "openai-agent
 // tools returns the virtualenv of a load tool, installing it on first use.
 func tools(t *testing.T, name string, packages ...string) string {
 	t.Helper()
-	if clients == "" {
-		t.Skip("set REPRISE_CLIENTS to a folder for the load tools, or run make clients")
-	}
-	venv := filepath.Join(clients, name)
-	if _, err := os.Stat(filepath.Join(venv, "bin", "pip")); err == nil {
-		return venv
-	}
-	python, err := exec.LookPath("python3.11")
-	if err != nil {
-		t.Skip("there is no python3.11 to install the load tools with")
-	}
-	command(t, python, "-m", "venv", venv)
-	install := exec.Command(filepath.Join(venv, "bin", "pip"), append([]string{"install", "-q"}, packages...)...)
-	if text, err := install.CombinedOutput(); err != nil {
-		os.RemoveAll(venv)
-		t.Skipf("%s cannot be installed: %v: %s", name, err, text)
-	}
-	return venv
+	return outside.Virtualenv(t, name, packages...)
 }
 
 func command(t *testing.T, name string, args ...string) {

@@ -81,7 +81,7 @@ func (m *Model) roundTripIDs(wanted func(text string) bool) (ids []uint32) {
 		if p.special || !wanted(p.bytes) {
 			continue
 		}
-		if back, err := m.Encode(p.bytes, false); err != nil || !slices.Equal(back, []uint32{uint32(id)}) {
+		if back, err := m.EncodeContinuation(p.bytes); err != nil || !slices.Equal(back, []uint32{uint32(id)}) {
 			continue
 		}
 		if ids = append(ids, uint32(id)); len(ids) == maxWords {

@@ -1,5 +1,5 @@
-// Package tokenize implements Hugging Face's byte-level BPE (tokenizer.json) and chat templates,
-// without a server.
+// Package tokenize implements Hugging Face's BPE (tokenizer.json), byte-level or with byte fallback, and
+// chat templates, without a server.
 //
 // A [Model] is the tokenizer in a model's folder. [Model.Encode] tokenizes text, [Model.Chat]
 // renders and tokenizes a conversation as vLLM does, and [Model.AppendPiece] decodes. Unsupported

@@ -3,6 +3,7 @@ package tokenize
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/dlclark/regexp2/v2"
@@ -14,25 +15,37 @@ const maxWord = 1 << 20
 // Encode tokenizes text. If special is set, it adds the post-processor's tokens, such as BOS. Bytes
 // without a token are dropped, as in Hugging Face's tokenizers.
 func (m *Model) Encode(text string, special bool) (ids []uint32, err error) {
-	e := encoder{Model: m, word: word{merges: m.merges}}
-	if special {
-		e.ids = append(e.ids, m.before...)
+	if !special {
+		return m.appendIDs(nil, text, atStart)
 	}
+	ids, err = m.appendIDs(slices.Clone(m.before), text, atStart)
+	if err != nil {
+		return nil, err
+	}
+	return append(ids, m.after...), nil
+}
+
+// EncodeContinuation tokenizes text that follows other text, as an output does. Unlike [Model.Encode], it
+// never begins with the space that the tokenizers of Llama 2 and Mistral put before a text.
+func (m *Model) EncodeContinuation(text string) ([]uint32, error) {
+	return m.appendIDs(nil, text, afterText)
+}
+
+func (m *Model) appendIDs(ids []uint32, text string, at place) ([]uint32, error) {
+	e := encoder{Model: m, word: word{merges: m.merges}, ids: ids}
 	for _, s := range m.literal.split(text) {
-		if s.token != nil {
-			e.ids = append(e.ids, s.token.ID)
-			continue
+		segments := []segment{s}
+		if s.token == nil {
+			segments = m.normal.split(m.normalized(s.text, at))
 		}
-		for _, s := range m.normal.split(m.normalized(s.text)) {
+		for _, s := range segments {
 			if s.token != nil {
 				e.ids = append(e.ids, s.token.ID)
-			} else if err := e.plain(s.text, m.splits); err != nil {
+			} else if err := e.plain(m.metaspace.mark(s.text, at), m.splits); err != nil {
 				return nil, err
 			}
+			at = afterToken
 		}
-	}
-	if special {
-		e.ids = append(e.ids, m.after...)
 	}
 	return e.ids, nil
 }
@@ -84,10 +97,18 @@ func (e *encoder) add(text string) {
 		e.ids = append(e.ids, id)
 		return
 	}
+	if e.characters != nil {
+		e.addCharacters(text)
+	} else {
+		e.addBytes(text)
+	}
+	e.ids = e.word.flush(e.ids)
+}
+
+func (e *encoder) addBytes(text string) {
 	for i := range len(text) {
 		if id := e.bytes[text[i]]; id >= 0 {
 			e.word.add(uint32(id))
 		}
 	}
-	e.ids = e.word.flush(e.ids)
 }

@@ -3,6 +3,7 @@ package tokenize
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -34,6 +35,12 @@ func (f *file) size() (n int) {
 		n = max(n, int(a.ID)+1)
 	}
 	return n
+}
+
+// mergesCharacters reports whether the tokenizer starts from characters and falls back to bytes.
+func (f *file) mergesCharacters() bool {
+	list, _ := parts(f.PreTokenizer) // the error comes when they are read
+	return f.Model.ByteFallback && !slices.ContainsFunc(list, func(p part) bool { return p.Type == "ByteLevel" })
 }
 
 // added is an entry of added_tokens, which is matched before BPE.
@@ -76,7 +83,12 @@ type part struct {
 	Pattern        map[string]string `json:"pattern"` // Split: {"Regex": …} or {"String": …}
 	Behavior       string            `json:"behavior"`
 	Invert         bool              `json:"invert"`
-	AddPrefixSpace bool              `json:"add_prefix_space"`
+	Content        string            `json:"content"` // Replace
+	Prepend        string            `json:"prepend"`
+	Replacement    string            `json:"replacement"` // Metaspace
+	PrependScheme  string            `json:"prepend_scheme"`
+	Split          *bool             `json:"split"`
+	AddPrefixSpace *bool             `json:"add_prefix_space"`
 	UseRegex       *bool             `json:"use_regex"`
 	Individual     bool              `json:"individual_digits"`
 	Single         []struct {

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -16,16 +17,18 @@ import (
 type Model struct {
 	digest, templateDigest string
 
-	pieces  []piece    // by id
-	bytes   [256]int32 // ids of single bytes, -1: none
-	merges  map[pair]product
-	entire  map[string]uint32 // whole words that bypass BPE (ignore_merges)
-	nfc     bool
-	splits  []split
-	literal finder // added tokens matched before normalization
-	normal  finder // added tokens matched after normalization
-	before  []uint32
-	after   []uint32
+	pieces      []piece    // by id
+	bytes       [256]int32 // ids of single bytes, -1: none
+	merges      map[pair]product
+	entire      map[string]uint32 // whole words that bypass BPE (ignore_merges)
+	characters  map[string]uint32 // ids of single characters; nil in a byte-level BPE
+	normalizers []part
+	metaspace   metaspace
+	splits      []split
+	literal     finder // added tokens matched before normalization
+	normal      finder // added tokens matched after normalization
+	before      []uint32
+	after       []uint32
 
 	template    *template.Template
 	features    templateFeatures
@@ -64,10 +67,17 @@ func digest(text []byte) string {
 	return "sha256:" + hex.EncodeToString(sum[:])
 }
 
-// normalized applies the normalizer.
-func (m *Model) normalized(text string) string {
-	if m.nfc {
-		return norm.NFC.String(text)
+// normalized applies the normalizers.
+func (m *Model) normalized(text string, at place) string {
+	for _, p := range m.normalizers {
+		switch {
+		case p.Type == "NFC":
+			text = norm.NFC.String(text)
+		case p.Type == "Replace":
+			text = strings.ReplaceAll(text, " ", spaceMark)
+		case p.Type == "Prepend" && at != afterText:
+			text = p.Prepend + text
+		}
 	}
 	return text
 }

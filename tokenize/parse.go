@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/dlclark/regexp2/v2"
 )
@@ -31,8 +32,8 @@ func parse(text []byte) (*Model, error) {
 func (m *Model) readVocabulary(f *file) error {
 	b := &f.Model
 	old := b.Type == "" && len(b.Merges) > 0 // GPT-2's file does not name its type
-	if b.Type != "BPE" && !old || b.ByteFallback || b.Prefix != "" || b.Suffix != "" || b.Dropout != 0 {
-		return fmt.Errorf("model: %s, expected byte-level BPE without byte_fallback, prefix, suffix and dropout", b.Type)
+	if b.Type != "BPE" && !old || b.Prefix != "" || b.Suffix != "" || b.Dropout != 0 {
+		return fmt.Errorf("model: %s, expected BPE without prefix, suffix and dropout", b.Type)
 	}
 	n := f.size()
 	if n > maxIDs {
@@ -41,6 +42,9 @@ func (m *Model) readVocabulary(f *file) error {
 	m.pieces = make([]piece, n)
 	if b.IgnoreMerges {
 		m.entire = make(map[string]uint32, len(b.Vocab))
+	}
+	if f.mergesCharacters() {
+		return errors.Join(m.readCharacters(b.Vocab), m.readMerges(b.Merges, b.Vocab))
 	}
 	for word, id := range b.Vocab {
 		text, ok := decodeLetters(word)
@@ -81,11 +85,12 @@ func (m *Model) readMerges(list []mergeRule, vocab map[string]uint32) error {
 func (m *Model) readNormalizer(text json.RawMessage) error {
 	list, err := parts(text)
 	for _, p := range list {
-		if p.Type != "NFC" {
-			return fmt.Errorf("normalizer: %s, expected NFC or none", p.Type)
+		marksSpaces := p.Type == "Prepend" || p.Type == "Replace" && p.Pattern["String"] == " " && p.Content == spaceMark
+		if p.Type != "NFC" && (m.characters == nil || !marksSpaces) {
+			return fmt.Errorf("normalizer: %s, expected NFC or none; with byte_fallback also Prepend, and Replace of a space by %s", p.Type, spaceMark)
 		}
-		m.nfc = true
 	}
+	m.normalizers = list
 	return err
 }
 
@@ -97,8 +102,11 @@ func (m *Model) readAdded(list []added) error {
 			return fmt.Errorf("added_tokens: %d has no content", a.ID)
 		}
 		m.pieces[a.ID] = piece{a.Content, a.Special}
+		if m.characters != nil {
+			m.pieces[a.ID].bytes = strings.ReplaceAll(a.Content, spaceMark, " ")
+		}
 		if a.Normalized {
-			a.Content = m.normalized(a.Content)
+			a.Content = m.normalized(a.Content, atStart)
 			m.normal.add(a)
 		} else {
 			m.literal.add(a)
@@ -124,12 +132,16 @@ func (m *Model) readSplits(text json.RawMessage) error {
 		return err
 	}
 	bytes := false
-	for _, p := range list {
+	keepsSpaces := m.normalized(" ", afterText) == " "
+	for i, p := range list {
 		pattern, only := "", false
 		switch {
 		case bytes:
 			return fmt.Errorf("pre_tokenizer: %s after ByteLevel", p.Type)
-		case p.Type == "ByteLevel" && !p.AddPrefixSpace:
+		case p.Type == "Metaspace" && m.characters != nil && i == 0 && p.Replacement == spaceMark:
+			pattern = m.readMetaspace(p)
+		case p.Type == "Split" && p.Pattern["String"] == " " && !p.Invert && !keepsSpaces: // Gemma 3 splits at spaces that are gone
+		case p.Type == "ByteLevel" && (p.AddPrefixSpace == nil || !*p.AddPrefixSpace):
 			bytes = true
 			if p.UseRegex == nil || *p.UseRegex {
 				pattern = byteLevelSplit
@@ -143,7 +155,7 @@ func (m *Model) readSplits(text json.RawMessage) error {
 		case p.Type == "Digits":
 			pattern = `\p{N}+`
 		default:
-			return fmt.Errorf("pre_tokenizer: %s, expected ByteLevel without a prefix space, Split that isolates or keeps what a Regex finds, or Digits", p.Type)
+			return fmt.Errorf("pre_tokenizer: %s, expected ByteLevel without a prefix space, Split that isolates or keeps what a Regex finds, Digits, or with byte_fallback Metaspace first", p.Type)
 		}
 		if pattern == "" {
 			continue
@@ -155,8 +167,8 @@ func (m *Model) readSplits(text json.RawMessage) error {
 		}
 		m.splits = append(m.splits, split{re, only})
 	}
-	if !bytes {
-		return errors.New("pre_tokenizer: nothing, expected ByteLevel")
+	if !bytes && m.characters == nil {
+		return errors.New("pre_tokenizer: nothing, expected ByteLevel, or a model with byte_fallback")
 	}
 	return nil
 }

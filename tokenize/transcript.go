@@ -178,14 +178,21 @@ type Memo map[string][]uint32
 // EncodeAgain returns a memoised [Model.Encode] with special unset. Across the prompts of one
 // conversation, it tokenizes each message once.
 func (m *Model) EncodeAgain(text string, memo Memo) (ids []uint32, err error) {
-	for _, s := range m.literal.split(text) {
+	for i, s := range m.literal.split(text) {
 		if s.token != nil {
 			ids = append(ids, s.token.ID)
 			continue
 		}
+		if i == 0 && m.metaspace.scheme == "first" { // the same text has other ids after a token
+			ids, err = m.Encode(s.text, false)
+			if err != nil {
+				return nil, err
+			}
+			continue
+		}
 		own, known := memo[s.text]
 		if !known {
-			if own, err = m.Encode(s.text, false); err != nil {
+			if own, err = m.appendIDs(nil, s.text, afterToken); err != nil {
 				return nil, err
 			}
 			if len(s.text) < len(text) { // text without special tokens has no reusable segments

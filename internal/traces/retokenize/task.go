@@ -201,7 +201,7 @@ func (c *conversion) output(n *trace.Node, talk *conversation) (err error) {
 			return err
 		}
 	}
-	ids, err := c.model.Encode(text, false)
+	ids, err := c.model.EncodeContinuation(text)
 	n.Output, n.OutputTokens = token.IDs(ids), int32(len(ids))
 	return err
 }

@@ -1,0 +1,52 @@
+package tokenize_test
+
+import (
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/outside"
+	"github.com/reprise-sim/reprise/tokenize"
+)
+
+// checkFallback compares the tokenizers that testdata/fallback.py wrote to a folder with their references.
+func checkFallback(t *testing.T, folder string, texts int) {
+	for _, style := range []string{"llama2", "mistral", "gemma", "words"} {
+		m, r := openIn(t, filepath.Join(folder, style))
+		if len(r.Texts) != texts || len(m.Words()) < 2 {
+			t.Errorf("%s: %d texts, %d words", style, len(r.Texts), len(m.Words()))
+		}
+		memo := tokenize.Memo{}
+		for _, c := range r.Texts {
+			if got, err := m.Encode(c.Text, true); err != nil || !slices.Equal(got, c.IDs) {
+				t.Errorf("%s: %q: %v %v, want %v", style, c.Text, got, err, c.IDs)
+			}
+			if got, err := m.EncodeAgain(c.Text, memo); err != nil || !slices.Equal(got, c.IDs) {
+				t.Errorf("%s: %q again: %v %v, want %v", style, c.Text, got, err, c.IDs)
+			}
+			if strings.ContainsAny(c.Text, "<▁") { // a space may follow an added token
+				continue
+			}
+			ids, err := m.EncodeContinuation(c.Text)
+			var text []byte
+			for _, id := range ids {
+				text = m.AppendPiece(text, id)
+			}
+			if err != nil || string(text) != c.Text {
+				t.Errorf("%s: %q decodes to %q: %v", style, c.Text, text, err)
+			}
+		}
+	}
+}
+
+func TestByteFallbackMatchesTheReference(t *testing.T) { checkFallback(t, "testdata/fallback", 60) }
+
+func TestByteFallbackMatchesHuggingFace(t *testing.T) {
+	python, folder := filepath.Join(outside.Virtualenv(t, "tokenizers", "tokenizers==0.23.3"), "bin", "python"), t.TempDir()
+	if text, err := exec.Command(python, "testdata/fallback.py", folder, "5000").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, text)
+	}
+	checkFallback(t, folder, 5000)
+}
