@@ -9,7 +9,9 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/tidwall/gjson"
@@ -71,5 +73,21 @@ func TestSimulatedPrefixReuseIsThatOfTheServer(t *testing.T) {
 	t.Logf("reuse: server %.3f %%, simulated %.3f %%, without eviction %.3f %%", served, same, roomy)
 	if math.Abs(served-same) > 0.3 || roomy < served+5 {
 		t.Error("want the first two within 0.3 points, and the third at least 5 points higher")
+	}
+}
+
+// One replay through the recorder saves the experts that the new model chose, and the next one forces them.
+func TestARetokenizedTaskGetsTheExpertsOfItsNewModel(t *testing.T) {
+	s, dir := start(t, MoEV1), t.TempDir()
+	small, routed := filepath.Join(dir, "small.jsonl"), filepath.Join(dir, "routed.jsonl")
+	must(t, "trace", "retokenize", "../examples/conversations.jsonl", "--tokenizer", filepath.Join(folder, "models", "tiny-moe"), "--out", small)
+	r := startRecorder(t, s, "--routes-dir", s.Routes)
+	first := replayOf(t, small, &r.Server, "--concurrency", "2")
+	r.end(t, syscall.SIGINT)
+	must(t, "trace", "convert", small, "--experts-from", r.out, "--out", routed)
+	second := replayOf(t, routed, s, "--concurrency", "2", "--experts", "exact", "--routes-dir", s.Routes)
+	f, want := second.Fidelity, expertsOf(t, small)
+	if !second.Faithful || want == 0 || f.ForcedExperts != want || !slices.Equal(outputs(first), outputs(second)) {
+		t.Errorf("faithful %v, %+v, want %d choices of experts", second.Faithful, f, want)
 	}
 }

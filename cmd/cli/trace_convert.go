@@ -9,17 +9,25 @@ import (
 
 func newTraceConvert() *cobra.Command {
 	var f transformFlags
-	redact := false
+	redact, expertsFrom := false, ""
 	cmd := &cobra.Command{
 		Use:   "convert FILE...",
 		Short: "Write a trace in another format",
 		Long: `Write a trace in another format. Several files become one trace, ordered by time.
-What the format cannot hold is left out and counted; --strict refuses it.`,
+What the format cannot hold is left out and counted; --strict refuses it.
+
+--experts-from adds the experts that a model chose for the trace's tokens. Get that
+recording by replaying the trace through reprise record with every token forced.`,
 		Example: `  reprise trace convert examples/mooncake.jsonl.gz --out native.jsonl.zst
   reprise trace convert native.jsonl.zst --to mooncake --out back.jsonl`,
 		Args: requireFiles,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.run(cmd, args, func(t trace.Trace) (trace.Source, error) {
+				if expertsFrom != "" {
+					if err := f.out.takeExperts(expertsFrom, t); err != nil {
+						return nil, err
+					}
+				}
 				if redact {
 					return transform.Redact(t, "")
 				}
@@ -29,6 +37,7 @@ What the format cannot hold is left out and counted; --strict refuses it.`,
 		},
 	}
 	f.add(cmd)
+	cmd.Flags().StringVar(&expertsFrom, "experts-from", "", "give each call the experts of the call with the same tokens in this `RECORDING`")
 	cmd.Flags().BoolVar(&redact, "redact", false, "omit messages, tool arguments and tool results")
 	return cmd
 }

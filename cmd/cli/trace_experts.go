@@ -2,15 +2,21 @@ package cli
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/internal/traces/moe"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/experts"
+	"github.com/reprise-sim/reprise/trace/formats"
 )
 
 // withExperts wraps dst so that the input's expert ids are copied along with its tasks.
 func (f *outputFlags) withExperts(cmd *cobra.Command, dst trace.Sink, from []trace.File) (trace.Sink, error) {
+	if f.routes != nil {
+		return f.routes.Along(dst, experts.Path(f.out))
+	}
 	file, err := experts.Beside(from)
 	if err != nil {
 		return nil, errors.Join(err, dst.Abort())
@@ -27,4 +33,19 @@ func (f *outputFlags) withExperts(cmd *cobra.Command, dst trace.Sink, from []tra
 		return nil, errors.Join(err, dst.Abort())
 	}
 	return both, nil
+}
+
+// takeExperts opens the recording of --experts-from, and checks that it has the experts of every call of t.
+func (f *outputFlags) takeExperts(path string, t trace.Trace) error {
+	if f.out == "-" || f.to != trace.Native {
+		return errors.New("--experts-from: want --out with a file in the native format, since no other keeps expert ids")
+	}
+	recording, err := formats.Open([]string{path}, formats.Options{})
+	if err == nil {
+		f.routes, err = moe.OpenRoutes(recording, t)
+	}
+	if err != nil {
+		return fmt.Errorf("--experts-from: %s: %w", path, err)
+	}
+	return nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/traces/moe"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
 )
@@ -22,6 +23,7 @@ import (
 type outputFlags struct {
 	out, to           string
 	overwrite, strict bool
+	routes            *moe.Routes // if set, they replace the experts of the input
 }
 
 // writers returns the formats that can be written, by name.

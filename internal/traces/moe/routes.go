@@ -1,0 +1,137 @@
+package moe
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/token"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/experts"
+)
+
+// Routes holds the experts that a model chose during a forced replay of a trace. The recording of that replay
+// lacks the tools and the dependencies of the trace, so its experts go to the calls with the same tokens.
+type Routes struct {
+	file  *experts.File
+	calls map[token.Key]routedCall
+}
+
+type routedCall struct {
+	task *trace.Task
+	node int
+}
+
+// OpenRoutes indexes a recording. It fails unless that has experts for every call of t.
+func OpenRoutes(recording, t trace.Trace) (*Routes, error) {
+	r := &Routes{calls: map[token.Key]routedCall{}}
+	err := trace.Each(recording, func(task *trace.Task) error {
+		for i := range task.Nodes {
+			if n := &task.Nodes[i]; n.Details != nil && n.Details.Experts != nil {
+				r.calls[tokensOf(n)] = routedCall{task, i}
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if r.file, err = experts.Beside(recording.Report().Files); r.file == nil {
+		return nil, cmp.Or(err, errors.New("it has no expert ids: want a recording of a server that reports them"))
+	}
+	if err := r.check(t); err != nil {
+		return nil, errors.Join(err, r.file.Close())
+	}
+	return r, nil
+}
+
+// check returns an error if the recording lacks a call of t.
+func (r *Routes) check(t trace.Trace) error {
+	missing, first := 0, ""
+	err := trace.Each(t, func(task *trace.Task) error {
+		for i := range task.Nodes {
+			if n := &task.Nodes[i]; n.Kind == trace.LLM && r.calls[tokensOf(n)].task == nil {
+				missing++
+				first = cmp.Or(first, n.ID)
+			}
+		}
+		return nil
+	})
+	if err == nil && missing > 0 {
+		return fmt.Errorf("it has no experts for the tokens of %s (first: %s): want a recording of a whole replay of this trace with --tokens exact", human.Plural(missing, "call"), first)
+	}
+	return err
+}
+
+// tokensOf identifies the prompt and the output of a call.
+func tokensOf(n *trace.Node) token.Key {
+	key := token.Key(n.InputTokens)
+	for _, word := range tasks.Context(n, n.InputTokens+n.OutputTokens).Words(nil, 1) {
+		key = token.Chain(key, word)
+	}
+	return key
+}
+
+// Along wraps dst so that writing a task also writes its experts to a new file at path. Closing the result
+// closes r. After an error, dst is aborted.
+func (r *Routes) Along(dst trace.Sink, path string) (trace.Sink, error) {
+	draft := filepath.Join(filepath.Dir(path), ".new."+filepath.Base(path))
+	to, err := experts.Create(draft)
+	if err != nil {
+		return nil, errors.Join(err, r.file.Close(), dst.Abort())
+	}
+	return &routedSink{dst, r, to, draft, path}, nil
+}
+
+type routedSink struct {
+	trace.Sink
+	from        *Routes
+	to          *experts.Writer
+	draft, path string
+}
+
+// Write stores the positions of each call that it does not inherit from the call that it extends.
+func (s *routedSink) Write(t *trace.Task) error {
+	t = t.Clone()
+	for i := range t.Nodes {
+		n := &t.Nodes[i]
+		if n.Kind != trace.LLM {
+			continue
+		}
+		source := s.from.calls[tokensOf(n)]
+		whole, err := s.from.file.Whole(source.task, source.node)
+		if err != nil {
+			return err
+		}
+		from := 0
+		if n.Extends >= 0 {
+			from = min(int(n.Keep), experts.Positions(&t.Nodes[n.Extends]), whole.Rows)
+		}
+		own := whole.Slice(from, whole.Rows)
+		if err := s.to.Add(n.ID, own); err != nil {
+			return err
+		}
+		n.Details = cmp.Or(n.Details, &trace.Details{})
+		n.Details.Experts = &trace.Experts{Key: n.ID, From: int32(from), Holes: own.Holes(int32(from))}
+	}
+	return s.Sink.Write(t)
+}
+
+// Close commits both files or neither.
+func (s *routedSink) Close() error {
+	if err := errors.Join(s.to.Close(), s.from.file.Close()); err != nil {
+		return errors.Join(err, s.Sink.Abort())
+	}
+	if err := s.Sink.Close(); err != nil {
+		return errors.Join(err, os.Remove(s.draft))
+	}
+	return os.Rename(s.draft, s.path)
+}
+
+func (s *routedSink) Abort() error {
+	return errors.Join(s.to.Abort(), s.from.file.Close(), s.Sink.Abort())
+}
