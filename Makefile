@@ -79,7 +79,7 @@ race:
 
 clients:
 	REPRISE_CLIENTS=$${REPRISE_CLIENTS:-$${XDG_CACHE_HOME:-$$HOME/.cache}/reprise/clients} $(GO) test -count=1 -v -timeout 30m -run 'Unchanged|Gateway|LlamaCpp|LaunchScript' ./serve
-	REPRISE_CLIENTS=$${REPRISE_CLIENTS:-$${XDG_CACHE_HOME:-$$HOME/.cache}/reprise/clients} $(GO) test -count=1 -v -timeout 30m -run CodingAgentsRunUnchanged ./record
+	REPRISE_CLIENTS=$${REPRISE_CLIENTS:-$${XDG_CACHE_HOME:-$$HOME/.cache}/reprise/clients} $(GO) test -count=1 -v -timeout 30m -p 1 -run 'CodingAgentsRunUnchanged|FrameworksReplay|MatchesHuggingFace' ./record ./tokenize
 
 report:
 	internal/results/report/check.sh bin/report

@@ -1,6 +1,7 @@
 package record_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -17,9 +18,10 @@ type object = map[string]any
 
 // step is one answer of a scripted model.
 type step struct {
-	says  string
-	uses  []use
-	takes time.Duration
+	says   string
+	uses   []use
+	takes  time.Duration
+	tokens int // of its output; 0: answerTokens
 }
 
 // use is a tool call. In its arguments, $AGENT1 stands for the first agent id among the tool results.
@@ -37,10 +39,12 @@ type model struct {
 
 var agentID = regexp.MustCompile(`agent_id\\":\s*\\"([^\\]+)`)
 
+var scriptedAPIs = map[string]func(*answer) (object, []object){
+	chatPath: (*answer).chat, "/v1/messages": (*answer).messages, "/v1/responses": (*answer).responses,
+}
+
 func (m *model) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	api, known := map[string]func(*answer) (object, []object){
-		chatPath: (*answer).chat, "/v1/messages": (*answer).messages, "/v1/responses": (*answer).responses,
-	}[req.URL.Path]
+	api, known := scriptedAPIs[req.URL.Path]
 	if !known || req.Method != http.MethodPost {
 		http.NotFound(w, req)
 		return
@@ -100,6 +104,8 @@ type answer struct {
 
 const answerTokens = 20
 
+func (a *answer) output() int { return cmp.Or(a.tokens, answerTokens) }
+
 func (a *answer) id(i int) string { return fmt.Sprintf("call_%d_%d", a.number, i) }
 
 func (a *answer) arguments(u use) string {
@@ -112,15 +118,15 @@ func (a *answer) chat() (object, []object) {
 		calls = append(calls, object{"id": a.id(i), "type": "function", "function": object{"name": u.name, "arguments": a.arguments(u)}})
 	}
 	return object{
-		"id":      fmt.Sprint("chat_", a.number),
-		"choices": []object{{"message": object{"role": "assistant", "content": a.says, "tool_calls": calls}, "finish_reason": "stop"}},
-		"usage":   object{"prompt_tokens": a.prompt, "completion_tokens": answerTokens},
+		"id": fmt.Sprint("chat_", a.number), "object": "chat.completion", "created": 1, "model": "scripted",
+		"choices": []object{{"index": 0, "message": object{"role": "assistant", "content": a.says, "tool_calls": calls}, "finish_reason": "stop"}},
+		"usage":   object{"prompt_tokens": a.prompt, "completion_tokens": a.output(), "total_tokens": a.prompt + a.output()},
 	}, nil
 }
 
 // messages streams each tool call's arguments in pieces of 7 bytes, which cut ids apart.
 func (a *answer) messages() (whole object, events []object) {
-	usage, blocks, stop := object{"input_tokens": a.prompt, "output_tokens": answerTokens}, []object{}, "end_turn"
+	usage, blocks, stop := object{"input_tokens": a.prompt, "output_tokens": a.output()}, []object{}, "end_turn"
 	message := func() object {
 		return object{"id": fmt.Sprint("msg_", a.number), "type": "message", "role": "assistant", "model": "scripted", "content": blocks, "usage": usage}
 	}
@@ -167,7 +173,7 @@ func (a *answer) responses() (whole object, events []object) {
 	}
 	whole = object{
 		"id": id, "status": "completed", "output": items,
-		"usage": object{"input_tokens": a.prompt, "output_tokens": answerTokens, "total_tokens": a.prompt + answerTokens},
+		"usage": object{"input_tokens": a.prompt, "output_tokens": a.output(), "total_tokens": a.prompt + a.output()},
 	}
 	return whole, append(events, object{"type": "response.completed", "response": whole})
 }
