@@ -140,6 +140,7 @@ var refusedLines = map[string][][2]string{
 	"vllm": {
 		{`qwen3-8b -pp 2 --kv-transfer-config '{"kv_connector":"NixlConnector","kv_role":"kv_consumer"}'`, "NixlBaseConnector.__init__"},
 		{`deepseek-v4.1-flash -tp 8 --speculative-config '{"method":"mtp","num_speculative_tokens":2}'`, "SpeculativeConfig.__post_init__"},
+		{`qwen3-8b --speculative-config '{"method":"mtp","num_speculative_tokens":2}'`, "SpeculativeConfig.__post_init__"},
 		{`deepseek-v4.1-flash -dp 8 -ep --all2all-backend deepep_low_latency --enable-dbo`, "_resolve_and_verify_engram_config"},
 	},
 	"sglang": {
@@ -148,7 +149,7 @@ var refusedLines = map[string][][2]string{
 		{"qwen3-8b --pp-size 2 --max-running-requests-cap 8", "check_server_args"},
 		{"qwen3-8b --language-model-only", "handle_language_model_only"},
 		{"deepseek-v4-flash --tp-size 8 --speculative-algorithm NGRAM", "apply_deepseek_v4_defaults"},
-		{"deepseek-v4.1-flash --tp-size 8 --speculative-algorithm EAGLE", "validate_deepseek_v41_features"},
+		{"deepseek-v4.1-flash --tp-size 8 --speculative-algorithm EAGLE --speculative-eagle-topk 1", "validate_deepseek_v41_features"},
 		{"deepseek-v4.1-flash --tp-size 4 --pp-size 2", "validate_deepseek_v41_features"},
 		{"deepseek-v4.1-flash --tp-size 8 --attn-dp-size 8 --moe-a2a-backend deepep --enable-two-batch-overlap", "validate_deepseek_v41_features"},
 	},

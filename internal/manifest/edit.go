@@ -159,6 +159,9 @@ func (e *editor) pool(i int, t Target) {
 	if r := e.Router; r != nil {
 		if n := r.Workers(pool.Role); n == pool.Servers && n != t.Servers {
 			e.step(int(r.Start().Used().From), "list %s in the router's command", servers(t.Servers, pool.Role))
+			if t.Servers == 1 && r.NeedsTwoServers(pool.Role) {
+				e.step(int(r.Start().Used().From), "give the router another policy, since it refuses %s for one server", servercmd.LoadPolicy)
+			}
 		}
 		if flag := r.RanksFlag(after.Ranks()); flag != "" {
 			e.step(int(r.Start().Used().From), "give the router %s, so that it chooses among the ranks", flag)

@@ -220,6 +220,12 @@ func (r *RouterLine) withOneServer(route Route) (flag, mode string) {
 	return "policy", leastLoaded
 }
 
+// NeedsTwoServers reports whether the router would refuse a single URL for the pool of a role; see
+// [RouterLine.withOneServer].
+func (r *Router) NeedsTwoServers(role string) bool {
+	return r.value(strings.TrimPrefix(role+"-policy", "-")).Text() == LoadPolicy
+}
+
 // tuningOf returns the flags of cache_aware that differ from their defaults.
 func tuningOf(mode string, s routing.Settings) (words []string) {
 	if mode == leastLoaded {
