@@ -33,7 +33,11 @@ func (f *frontier) climb(ctx context.Context, h *shape, enough func(last, r *run
 		if err != nil {
 			return nil, err
 		}
-		ladder = append(ladder, r)
+		before, err := f.beforeCliff(ctx, bracket{last, r})
+		if err != nil {
+			return nil, err
+		}
+		ladder = append(append(ladder, before...), r)
 		if r.Status != study.OK || r.tokensPerS == 0 && (last != nil || !f.traffic.waits) {
 			break
 		}
@@ -50,6 +54,33 @@ func (f *frontier) climb(ctx context.Context, h *shape, enough func(last, r *run
 		last = r
 	}
 	return ladder, nil
+}
+
+// beforeCliff looks for the highest throughput between two rungs if the busier has less, as when the users'
+// contexts no longer fit the cache. It returns the runs by their slots. The first rung may be nil.
+func (f *frontier) beforeCliff(ctx context.Context, b bracket) (runs []*rung, err error) {
+	const bisections, level = 3, 0.97
+	for range bisections {
+		if b.fast == nil || b.slow.Status != study.OK || b.slow.tokensPerS >= b.fast.tokensPerS || b.slow.slots-b.fast.slots < 2 {
+			break
+		}
+		r, err := f.step(ctx, b.fast.candidate, (b.fast.slots+b.slow.slots)/2, b.fast)
+		if err != nil {
+			return nil, err
+		}
+		runs = append(runs, r)
+		isPlateau := b.slow.tokensPerS > level*max(b.fast.tokensPerS, r.tokensPerS)
+		if isPlateau {
+			break
+		}
+		if r.tokensPerS > b.fast.tokensPerS {
+			b.fast = r
+		} else {
+			b.slow = r
+		}
+	}
+	slices.SortFunc(runs, func(a, b *rung) int { return a.slots - b.slots })
+	return runs, nil
 }
 
 func (f *frontier) climbAll(ctx context.Context, h *shape) ([]*rung, error) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/calibration"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
@@ -37,15 +38,47 @@ func (s *Simulation) openVerdict(ctx context.Context, summary *metrics.Summary, 
 	if overloaded && load.hopeless(factor) || !overloaded && load.light(factor) {
 		return ""
 	}
-	again, err := s.overloadedAt(ctx, factor)
+	if stretch, found := s.busiestStretch(); found && !overloaded {
+		swamped, err := s.overloadedAt(ctx, factor, stretch)
+		if err != nil || !swamped {
+			return ""
+		}
+	}
+	again, err := s.overloadedAt(ctx, factor, Variation{})
 	if err != nil || again == overloaded { // without a second result, the first stands
 		return ""
 	}
 	return fmt.Sprintf("mean TPOT and TTFT: no range, because the load is near the capacity: the fleet %s if passes took %.2f times as long, which is within the model's error", other, factor)
 }
 
-// overloadedAt simulates the run again with passes that take factor times as long.
-func (s *Simulation) overloadedAt(ctx context.Context, factor float64) (bool, error) {
+// busiestStretch returns the part of a long run that would be overloaded first. Alone it is so sooner than in
+// the whole run, because its caches start cold and fewer delayed requests make 1 % of its own. A run has no
+// such part if its calls wait for earlier ones, or if its fleet changes.
+func (s *Simulation) busiestStretch() (_ Variation, found bool) {
+	const parts, leastWindows = 6, 6
+	p, shares := s.plan, s.observer.pressure.shares
+	scales := func(pool Pool) bool { return pool.Scaling.Policy != fleet.None }
+	isFixed := p.Faults == nil && !slices.ContainsFunc(p.Pools, scales)
+	length := len(shares) / parts
+	if length < leastWindows || len(shares) > mostWindows || !isFixed || !s.trace.Report().Independent || p.Arrival.Profile != nil || p.Window != (metrics.Window{}) {
+		return Variation{}, false
+	}
+	first, most := 0, 0.0
+	for from := range len(shares) - length + 1 {
+		sum := 0.0
+		for _, share := range shares[from : from+length] {
+			sum += float64(share * share * share * share) // a high peak outweighs a long plateau
+		}
+		if sum > most {
+			first = from
+			most = sum
+		}
+	}
+	return Variation{FromMs: float64(first) * pressureWindowMs, SpanMs: float64(first+length) * pressureWindowMs}, true
+}
+
+// overloadedAt simulates the run or a part of it again, with passes that take factor times as long.
+func (s *Simulation) overloadedAt(ctx context.Context, factor float64, part Variation) (bool, error) {
 	p := *s.given.plan
 	p.Pools = slices.Clone(p.Pools)
 	for i := range p.Pools {
@@ -53,7 +86,7 @@ func (s *Simulation) overloadedAt(ctx context.Context, factor float64) (bool, er
 		pool.Model = nil
 		pool.Latency.Speedup = cmp.Or(pool.Latency.Speedup, 1) / factor
 	}
-	again, err := New(&p, s.given.trace, Options{Workers: s.options.Workers})
+	again, err := New(&p, s.given.trace, Options{Workers: s.options.Workers, Variation: part, NoSources: true})
 	if err != nil {
 		return false, err
 	}
@@ -70,6 +103,8 @@ type pressure struct {
 	calls   int
 	peak    float64 // see [bucketPressure.share]
 
+	shares []float64 // the like, in even windows from the first arrival and summed over the buckets
+
 	firstMs float64 // the first arrival
 	late    [lateSteps]int
 }
@@ -82,7 +117,7 @@ type bucketPressure struct {
 	busyMs       float64 // the time for which the requests would occupy the whole bucket
 }
 
-const pressureWindowMs = 30_000
+const pressureWindowMs, mostWindows = 30_000, 7 * 24 * 120
 
 // late counts the requests by the time of their admission over that of their arrival, in steps of lateStep.
 // The arrival counts as lateWaitMs later, which is well above the wait that means overload.
@@ -125,7 +160,11 @@ func (p *pressure) add(r *metrics.Row) {
 	}
 	b.toMs = r.ArrivalMs
 	held := 1/b.seqs + float64(r.InputTokens+r.OutputTokens)/b.tokens
-	b.busyMs += (r.FirstMs-r.AdmitMs)/b.prefillRanks + float64(held*(r.EndMs-r.AdmitMs))
+	busyMs := (r.FirstMs-r.AdmitMs)/b.prefillRanks + float64(held*(r.EndMs-r.AdmitMs))
+	b.busyMs += busyMs
+	window := int(min((r.ArrivalMs-p.firstMs)/pressureWindowMs, mostWindows))
+	p.shares = append(p.shares, make([]float64, max(0, window+1-len(p.shares)))...)
+	p.shares[window] += busyMs / pressureWindowMs
 }
 
 // share returns the sum of the shares of its prefill time, sequences and KV cache that the requests of the

@@ -2,6 +2,7 @@ package run
 
 import (
 	"cmp"
+	"errors"
 	"math"
 
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
@@ -20,6 +21,7 @@ type Variation struct {
 
 	Tasks  int     // keeps only the first tasks
 	SpanMs float64 // keeps only the tasks that start within this time of the run
+	FromMs float64 `json:",omitempty"` // drops those that start before this time
 	// Copies repeats the traffic end to end, with fresh identities. Drawn arrivals then keep their rate exactly.
 	Copies int
 	// AnswerTokens cuts the answers of a trace whose calls are independent.
@@ -79,15 +81,24 @@ func (v Variation) part(t trace.Trace, speedup float64) (trace.Trace, error) {
 	var kept []*trace.Task
 	seen, firstMs := 0, t.Report().FirstMs
 	err := trace.Each(t, func(task *trace.Task) error {
-		late := v.Tasks > 0 && seen >= v.Tasks || v.SpanMs > 0 && (task.ReleaseMs-firstMs)/speedup > v.SpanMs
-		if !late {
+		atMs := (task.ReleaseMs - firstMs) / speedup
+		if v.Tasks > 0 && seen >= v.Tasks || v.SpanMs > 0 && atMs > v.SpanMs {
+			return errLate
+		}
+		if atMs >= v.FromMs {
 			kept = append(kept, task)
 		}
 		seen++
 		return nil
 	})
+	if errors.Is(err, errLate) {
+		err = nil
+	}
 	return trace.Of(t.Header(), kept...), err
 }
+
+// errLate ends the reading of a trace, whose tasks come in the order of their release.
+var errLate = errors.New("the remaining tasks start too late")
 
 func cutAnswers(t trace.Trace, tokens int32) trace.Trace {
 	cut := func(task *trace.Task) bool {
