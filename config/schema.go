@@ -18,7 +18,7 @@ func Schema() ([]byte, error) {
 		section, name, _ := strings.Cut(alias, ".")
 		root.Properties[section].Properties[name] = &schema{Ref: reference(key)}
 	}
-	root.Properties["policy"] = &schema{Type: []string{"object", "null"}, Description: "the keys of the program that --policy starts"}
+	root.Properties["policy"] = &schema{Type: []string{"object", "null"}, Description: "the keys of the program that --policy starts, and of policies registered in Go"}
 	root.Dialect = "https://json-schema.org/draft/2020-12/schema"
 	root.Title = "Reprise configuration"
 	text, err := json.MarshalIndent(root, "", "  ")

@@ -1,6 +1,8 @@
 package live
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"net/http"
@@ -28,6 +30,7 @@ type targets struct {
 	placement routing.Placement
 	prompt    *token.Seq // prompt of the call being routed
 	keys      []token.Key
+	misread   error // the router has read what it did not declare
 
 	mode      string // router mode
 	loadAlpha float64
@@ -54,6 +57,7 @@ func (t *targets) place(row int32, task *trace.Task, n *trace.Node, nowMs float6
 	r := &routing.Request{Row: row, ID: n.ID, InputTokens: n.InputTokens, Session: sessionOf(task, n), Prompt: n.Input, Rank: -1}
 	r.Decision = t.record(r, n.ID, nowMs)
 	c, queued, err := t.placement.Place(r, t, nowMs)
+	err = cmp.Or(t.misread, err)
 	if err == nil && queued {
 		err = fmt.Errorf("the router keeps call %s: want one that places calls at once", n.ID)
 	}
@@ -129,6 +133,15 @@ func (t *targets) Keys(most int) []token.Key {
 		t.keys = t.prompt.FirstKeys(nil, t.BlockSize(), most)
 	}
 	return t.keys[:min(most, len(t.keys))]
+}
+
+// Overlap implements [routing.Overlapping]. A router that declares this need is refused before the replay.
+func (t *targets) Overlap() []int32 {
+	if _, subscribes := t.placement.(routing.Subscriber); subscribes {
+		return nil
+	}
+	t.misread = errors.New("the router calls Overlapping.Overlap, which a client cannot observe: want a router that does not need routing.Overlap")
+	return make([]int32, len(t.list))
 }
 
 func (t *targets) Prefix() []int32                 { return make([]int32, len(t.list)) }

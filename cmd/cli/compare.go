@@ -112,6 +112,7 @@ Lost calls count as infinitely slow, and a side that does less of the work never
 Only primary figures get a verdict: p90 of task makespan or E2E, p90 TPOT, p90 TTFT, and
 output throughput in a closed loop or at saturation. A verdict needs five live runs a
 side (four with one primary figure), or simulations of one trace with 200 requests or more.
+Simulations that pair up by trace and seed are samples, which give cost an interval too.
 See docs/compare.md.
 
 Exit codes: 0 success, 2 bad command line or run, 3 regression found.`,

@@ -37,7 +37,7 @@ def draw(figures: pandas.DataFrame, file: str) -> None:
     axes.errorbar(change, figures["label"], xerr=[change - low, high - change], fmt="o", capsize=3)
     axes.axvline(0, color="grey", linewidth=1)
     axes.invert_yaxis()
-    axes.set_xlabel("token_rate against slo: change in %, with its 95 % interval")
+    axes.set_xlabel("change against slo in %, with its 95 % interval")
     picture.savefig(file)
 
 

@@ -6,7 +6,6 @@ import os
 import shutil
 import sys
 import tempfile
-import uuid
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -46,7 +45,7 @@ def new_folder(command: str) -> Path:
 def write(path: Path, content: bytes) -> None:
     """Makes a file appear whole, because another process may be about to read it."""
     path.parent.mkdir(parents=True, exist_ok=True)
-    draft = path.with_name(f".{uuid.uuid4().hex}")
+    draft = path.with_name(f".{os.urandom(8).hex()}")
     draft.write_bytes(content)
     draft.replace(path)
 

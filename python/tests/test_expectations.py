@@ -54,6 +54,12 @@ def test_every_function_warns(log):
         assert any("no_hardware" in str(one.message) and one.filename == __file__ for one in seen)
 
 
+def test_a_void_answer_raises_and_warns(log):
+    with pytest.warns(reprise.FindingWarning, match="load_not_reached"), pytest.raises(reprise.CheckFailed) as failed:
+        reprise.recommend(log, set=FIXED, slo="e2e<=1h", limit=1, vary={"seed": [1]}, max_gpus=1)
+    assert failed.value.result.best is None and failed.value.result.summary["closest"]["gpus"] == 1
+
+
 def test_what_a_policy_prints_is_passed_on(log, capsys):
     command = policy("request.row or print('first', request.input_tokens)")
     reprise.simulate(log, policy=command)

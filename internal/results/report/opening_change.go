@@ -83,8 +83,9 @@ func effectsOf(c *compare.Result) (effects []string) {
 	for _, f := range c.Figures {
 		moved := math.Abs(float64(f.Ratio)-1) >= noticeable
 		shown := happened || f.Verdict.Better() || f.Verdict.Worse()
+		mayBeChance := c.Pairing != nil && f.Low <= 1 && f.High >= 1
 		switch {
-		case !moved:
+		case !moved, mayBeChance:
 		case f.Primary && shown:
 			factor := max(float64(f.Ratio), 1/float64(f.Ratio))
 			at, _ := slices.BinarySearchFunc(ratios, factor, func(a, b float64) int { return cmp.Compare(b, a) })
@@ -159,6 +160,8 @@ func comparisonHeadline(c *compare.Result) (text, style string) {
 	subject := c.New.Name
 	if exact {
 		subject = "On this trace, " + subject
+	} else if c.Pairing != nil && c.Pairing.Of == compare.OfSeeds {
+		subject = "With only the seed varied, " + subject
 	}
 	switch {
 	case c.Method == compare.Crossed:
