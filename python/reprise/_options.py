@@ -436,6 +436,8 @@ class RecommendOptions(TypedDict, total=False):
     "YAML FILE that maps axes to lists of values, or to named variants"
     speedup: Annotated[Scalar, "FACTOR"]
     "divide recorded times and pauses by FACTOR (arrival.speedup)"
+    thorough: Annotated[Switch, ""]
+    "try every cheaper fleet, size other routers and dearer splits, and price the levers, however large the question is"
     time_unit: Annotated[Scalar, "s|ms|us|ns"]
     "unit of the times in a request log or Mooncake trace: s|ms|us|ns"
     tokenizer: Annotated[Scalar, "DIR"]
