@@ -148,6 +148,7 @@ var refusedLines = map[string][][2]string{
 		{"qwen3-8b --pp-size 2 --min-free-slots-delay 2", "check_pipeline_parallel_compat"},
 		{"qwen3-8b --pp-size 2 --max-running-requests-cap 8", "check_server_args"},
 		{"qwen3-8b --language-model-only", "handle_language_model_only"},
+		{"qwen3-30b-a3b --tp-size 2 --attn-dp-size 2 --speculative-algorithm NGRAM", "_handle_ngram"},
 		{"deepseek-v4-flash --tp-size 8 --speculative-algorithm NGRAM", "apply_deepseek_v4_defaults"},
 		{"deepseek-v4.1-flash --tp-size 8 --speculative-algorithm EAGLE --speculative-eagle-topk 1", "validate_deepseek_v41_features"},
 		{"deepseek-v4.1-flash --tp-size 4 --pp-size 2", "validate_deepseek_v41_features"},

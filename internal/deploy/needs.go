@@ -35,7 +35,7 @@ func (d *Deployment) Needs() (list []Need) {
 		if tokens := min(d.dispatchedTokens(requests), mostDispatchedTokens); tokens > usualDispatchedTokens {
 			list = append(list, Need{Variable: "SGLANG_DEEPEP_NUM_MAX_DISPATCH_TOKENS_PER_RANK", Value: strconv.Itoa(tokens)})
 		}
-		if d.draftMethod() == "dspark" && attentionRanks.holds(d) { // _handle_dspark
+		if drafts("dflash dspark").holds(d) && attentionRanks.holds(d) { // _handle_dflash, _handle_dspark
 			list = append(list, Need{Flag: "enable-dp-lm-head"})
 		}
 		if model("step5").holds(d) { // _step5_overrides

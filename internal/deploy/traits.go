@@ -42,7 +42,7 @@ var (
 	textOnly        = own("latency.language_model_only", func(d *Deployment) bool { return d.Latency.TextOnly })
 	delayedPrefills = own("engine.sglang.min_free_slots_delay", func(d *Deployment) bool { return d.Engine.SGLang.MinFreeSlotsDelay != nil })
 	cappedRequests  = own("engine.sglang.max_running_requests_cap", func(d *Deployment) bool { return d.Engine.SGLang.MaxRunningCap != nil })
-	quantizedCache  = own("a quantized KV cache", func(d *Deployment) bool { return d.Sharded.Cache.Bytes < 2 })
+	quantizedCache  = own("a quantized KV cache", func(d *Deployment) bool { return d.Latency.KVCache != "" && d.Sharded.Cache.Bytes < 2 })
 
 	dividedContext = own("decode context parallelism", func(d *Deployment) bool {
 		return d.Engine.DCP() > 1 || d.prefill != nil && d.prefill.Engine.DCP() > 1

@@ -99,7 +99,11 @@ func drawFleet(t *rapid.T) sized {
 		a.command = engine + " serve --model " + model + " --api-key sk-PLANTED --trust-remote-code --tensor-parallel-size 2 --port 9000"
 	}
 	a.set = slices.Concat(a.set, maybe(t, "engine.max_num_seqs=4", "engine.enable_prefix_caching=false", "engine.gpu_memory_utilization=0.8", "engine.block_size=32"),
-		maybe(t, "latency.kv_cache_dtype=fp8", "latency.weights=fp8"), maybe(t, "engine.speculative.method=ngram engine.speculative.num_speculative_tokens=2"))
+		maybe(t, "latency.kv_cache_dtype=fp8", "latency.weights=fp8"))
+	drafts := maybe(t, "engine.speculative.method=ngram engine.speculative.num_speculative_tokens=2")
+	if engine == "vllm" || dp == 1 { // SGLang refuses them otherwise
+		a.set = append(a.set, drafts...)
+	}
 	modes := []string{"round_robin", "random", "power_of_two", "least_loaded", "cache_aware", "session_affinity"}
 	mode := rapid.SampledFrom(modes).Draw(t, "router")
 	a.set = append(a.set, tunable.Router+"="+mode)
