@@ -60,6 +60,9 @@ func TestTheSearchHasOnlyPairsThatStart(t *testing.T) {
 		if decode.PP > 1 || prefill.PP > 1 && decode.DCP > 1 {
 			t.Errorf("%v can win", h.labels)
 		}
+		if h.pools[1].AssumesDeepEP() {
+			t.Errorf("%v is judged with other kernels and limits than its script has", h.labels)
+		}
 	}
 	if !stages || !divided {
 		t.Errorf("prefill pools with stages: %v; decode pools with DCP: %v", stages, divided)

@@ -96,6 +96,9 @@ func (s *Study) start(b *config.Base, role metrics.Pool, sequences, context int)
 		f.repairs = append(f.repairs, study.Repair{Key: tunable.Context, Value: context})
 	}
 	p, err := s.vary(withoutTotal(b), repairing(allPools, f.repairs)...)
+	if err == nil {
+		p, err = s.withDeepEP(p)
+	}
 	if short, ok := errors.AsType[*capacity.Shortage](err); ok {
 		err = &tooSmall{kind: "memory", text: short.Text}
 	}
