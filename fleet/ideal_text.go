@@ -46,28 +46,15 @@ func (d *Ideal) text(width int) string {
 		}
 	}
 	paragraph(d.Findings.Opening(width))
+	head := human.Wrap(d.balance(), width)
 	if d.System != "" {
-		paragraph(human.Wrap("As configured: "+d.System, width))
+		head = append(head, human.Hang("your fleet  ", d.System, width)...)
 	}
-	if d.Load != nil && d.Load.String() != "" {
-		paragraph(human.Hang("load  ", d.Load.String(), width))
+	if d.Load != nil {
+		head = append(head, human.Hang("load        ", d.Load.String(), width)...)
 	}
-	paragraph(human.Wrap(d.balance(), width))
-	t := screen.NewTable("window", "needed", "had", "requests within the SLA", "<")
-	for _, w := range d.Windows {
-		needed, remark := fmt.Sprintf(">%d", d.Largest), ""
-		if w.Needed != nil {
-			needed = fmt.Sprint(*w.Needed)
-		}
-		if w.TooFew && w.Within != nil && *w.Within >= d.Attain {
-			remark = "← fewer, but enough"
-		} else if w.TooFew {
-			remark = "← too few"
-		}
-		t.Add(d.clock(w.StartMs), needed, fmt.Sprint(math.Floor(10*w.Had)/10), percent(w.Within), remark)
-	}
-	t.Add("all", "–", "–", percent(d.Within), "")
-	paragraph(t.Lines(width))
+	paragraph(head)
+	paragraph(d.windowLines(width))
 	paragraph(d.classLines(width))
 	paragraph(human.Wrap(d.Note, width))
 	paragraph(d.Findings.Closing(width, "--json"))
@@ -85,16 +72,69 @@ func (d *Ideal) classLines(width int) []string {
 	return lines
 }
 
+// windowLines has a row for each stretch of equal windows, with the attainment of its worst one.
+func (d *Ideal) windowLines(width int) []string {
+	t := screen.NewTable("from", "to", "needed", "had", "worst window", "<")
+	for rest := d.Windows; len(rest) > 0; {
+		cells, worst, n := d.cells(&rest[0]), rest[0].Within, 1
+		for ; n < len(rest) && d.cells(&rest[n]) == cells; n++ {
+			if within := rest[n].Within; worst == nil || within != nil && *within < *worst {
+				worst = within
+			}
+		}
+		t.Add(d.clock(rest[0].StartMs), d.clock(rest[n-1].StartMs+d.WindowMs), cells.needed, cells.had, percent(worst), cells.remark)
+		rest = rest[n:]
+	}
+	return append(t.Lines(width), human.Wrap("Over all windows, your fleet attains "+percent(d.Within)+".", width)...)
+}
+
+// windowCells are the cells in which the windows of one row agree.
+type windowCells struct{ needed, had, remark string }
+
+func (d *Ideal) cells(w *Window) windowCells {
+	c := windowCells{needed: fmt.Sprintf(">%d", d.Largest), had: fmt.Sprint(math.Floor(10*w.Had) / 10)}
+	if w.Needed != nil {
+		c.needed = fmt.Sprint(*w.Needed)
+	}
+	switch missed := w.Within != nil && *w.Within < d.Attain; {
+	case w.TooFew && missed:
+		c.remark = "← too few"
+	case w.TooFew:
+		c.remark = "← fewer, but enough"
+	case missed:
+		c.remark = "← missed"
+	}
+	return c
+}
+
+// balance sets the GPU time of the fleet beside what the traffic needed.
 func (d *Ideal) balance() string {
 	if d.NeededGPUHours == 0 {
 		return ""
 	}
-	excess, side := 100*(d.HadGPUHours/d.NeededGPUHours-1), "above"
-	if excess < 0 {
-		excess, side = -excess, "below"
+	text := "Your fleet used " + human.Number(d.HadGPUHours) + " GPU-hours, "
+	needed := human.Number(d.NeededGPUHours)
+	switch excess := math.Round(100 * (d.HadGPUHours/d.NeededGPUHours - 1)); {
+	case d.Unmet > 0:
+		text += "and the traffic needed more than " + needed + "."
+	case excess > 0:
+		text += fmt.Sprintf("%.0f %% more than the %s that the traffic needed.", excess, needed)
+	case excess < 0:
+		text += fmt.Sprintf("%.0f %% less than the %s that the traffic needed.", -excess, needed)
+	default:
+		text += "which is what the traffic needed."
 	}
-	return fmt.Sprintf("needed %.4g GPU-hours, had %.4g: %.0f %% %s; %d of %s below",
-		d.NeededGPUHours, d.HadGPUHours, excess, side, d.Below, human.Plural(len(d.Windows), "window"))
+	missed := 0
+	for _, w := range d.Windows {
+		if w.Within != nil && *w.Within < d.Attain {
+			missed++
+		}
+	}
+	windows := human.Counted(len(d.Windows), "window")
+	if missed == 0 {
+		return text + " It met the target in each of " + windows + "."
+	}
+	return fmt.Sprintf("%s It missed the target in %s of %s.", text, human.Count(float64(missed)), windows)
 }
 
 // clock formats the time since the start as hh:mm, with seconds if the window length needs them.

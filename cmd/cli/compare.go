@@ -113,7 +113,6 @@ Only primary figures get a verdict: p90 of task makespan or E2E, p90 TPOT, p90 T
 output throughput in a closed loop or at saturation. A verdict needs five live runs a
 side (four with one primary figure), or simulations of one trace with 200 requests or more.
 Simulations that pair up by trace and seed are samples, which give cost an interval too.
-See docs/compare.md.
 
 Exit codes: 0 success, 2 bad command line or run, 3 regression found.`,
 		Example: `  reprise simulate examples/hardware.yaml --out base

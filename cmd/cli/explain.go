@@ -51,7 +51,6 @@ func newExplain() *cobra.Command {
 TPOT, and the single changes that help most. Each change is simulated, and printed as
 flags for "reprise simulate RUN". A replay gets the cause and the parts. Without any
 target, the bound is the run's p99 of TTFT. Ctrl-C prints the cause and the changes so far.
-See docs/missed-target.md.
 
 With a request, explain that one: the candidates of each routing decision and why one won,
 its waits in the router, in each pool and on the wire, and any instance that it lost.

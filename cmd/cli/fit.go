@@ -53,7 +53,7 @@ Without --requests, fit a latency model to a pass log: passes.jsonl of a RUN, or
 With --gpu and --model the fit adjusts the roofline; without them a pass is linear in its token counts. If a
 RUN has per_request.csv, the fit also finds the front-end time (HTTP and tokenizing).
 
-Use any result with --fitted FILE. See docs/calibrate.md.
+Use any result with --fitted FILE.
 
 Exit codes: 0 success, 1 the fit failed, 2 bad input, or a description that the measurements contradict.`,
 		Example: `  reprise fit --requests examples/gateway.csv --gpu h100-sxm --model llama-3.1-70b --tp 4 --instances 4 --router session_affinity --out mine.json

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,7 @@ import (
 
 // Headings of the groups of flags in a command's help.
 const (
+	mainGroup    = "Main flags"
 	ownGroup     = "Flags"
 	systemGroup  = "Simulated system"
 	serverGroup  = "Servers and requests"
@@ -26,6 +28,17 @@ const (
 
 // groupOrder is the order of the groups in the help.
 var groupOrder = []string{ownGroup, systemGroup, serverGroup, loadGroup, windowGroup, forcingGroup, resultGroup, readingGroup}
+
+// mainFlags lists the flags that a first use of a command needs. They open its help, in this order.
+var mainFlags = map[string][]string{
+	"reprise recommend": {"model", "gpu", "price", "slo", "attain", "out"},
+	"reprise simulate":  {"model", "gpu", "tp", "instances", "slo", "out"},
+	"reprise sweep":     {"vary", "model", "gpu", "slo", "attain", "out"},
+	"reprise fleet":     {"model", "gpu", "slo", "instances", "window"},
+	"reprise fit":       {"requests", "model", "gpu", "tp", "instances", "out"},
+	"reprise serve":     {"model", "gpu", "listen"},
+	"reprise replay":    {"target", "slo", "out"},
+}
 
 // groupAnnotation holds the group of a flag. It stays with a flag that another command takes over.
 const groupAnnotation = "group"
@@ -55,7 +68,7 @@ func groupOf(flag *pflag.Flag) string {
 func groupedFlags(cmd *cobra.Command) string {
 	members := map[string][]*pflag.Flag{}
 	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
-		if !flag.Hidden {
+		if !flag.Hidden && !slices.Contains(mainFlags[cmd.CommandPath()], flag.Name) {
 			members[groupOf(flag)] = append(members[groupOf(flag)], flag)
 		}
 	})
@@ -65,9 +78,13 @@ func groupedFlags(cmd *cobra.Command) string {
 			delete(members, heading)
 		}
 	}
+	for _, name := range mainFlags[cmd.CommandPath()] {
+		members[mainGroup] = append(members[mainGroup], cmd.Flags().Lookup(name))
+	}
 	var sections []string
-	for _, heading := range groupOrder {
+	for _, heading := range append([]string{mainGroup}, groupOrder...) {
 		flags := pflag.NewFlagSet(heading, pflag.ContinueOnError)
+		flags.SortFlags = heading != mainGroup
 		for _, flag := range members[heading] {
 			flags.AddFlag(flag)
 		}

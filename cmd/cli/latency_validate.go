@@ -34,7 +34,7 @@ func newLatencyValidate() *cobra.Command {
 		Short: "Compare the roofline with measurements",
 		Long: `Simulate measured runs as reprise simulate does, and report the roofline's errors in percent: mean, median,
 P90 and bias. Without --data, Reprise uses its bundled measurements. The calibration has seen those, so expect
-larger errors on a new server (docs/accuracy.md). --calibration source adds the host and client time that the
+larger errors on a new server. --calibration source adds the host and client time that the
 fit found for each publisher, which a run of yours does not get.
 
 --tables checks kernel tables of a --gpu: against themselves with a shape or a point left out, and against the

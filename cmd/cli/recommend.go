@@ -50,7 +50,6 @@ With --instances or --deployment, it also shows today's fleet. The search then k
 router and pools, and --deployment-out returns the file with the new values.
 --out writes the fleet as config.yaml and
 the script that starts it as launch.sh, and lets the same command go on after Ctrl-C.
-See docs/recommend.md.
 
 Exit codes: 0 success, 1 a trial failed, 2 bad command line, configuration or trace,
 3 no fleet holds under the load that was asked for, or a condition of --fail-on holds, 130 interrupted.`,

@@ -65,7 +65,7 @@ requests pass through. Its only change is to ask for token ids and experts (--re
 Keys never reach the disk.
 
 Ctrl-C ends the recording and writes the trace. After a second Ctrl-C or a kill,
-"reprise record finish FILE.journal" writes it. See docs/record.md.
+"reprise record finish FILE.journal" writes it.
 
 Exit codes: 0 success, 1 the recording failed or lost calls, 2 bad command line.`,
 		Args: cobra.NoArgs,

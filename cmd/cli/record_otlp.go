@@ -23,7 +23,7 @@ input. Messages are read from spans, span events and log records.
   reprise record otlp spans.json --out agent.jsonl.zst
 
 Spans have no token ids. The trace holds lengths, and shared prefixes are inferred from
-the messages. See docs/record.md.`,
+the messages.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := f.checkOut(); err != nil && f.out != "-" {

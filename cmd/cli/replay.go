@@ -40,7 +40,7 @@ REPRISE_API_KEY is sent as a bearer token and never written to a file.
 For a load test, "reprise sweep --target" replays at rising loads and finds the knee.
 
 Ctrl-C cancels the open calls and writes complete files. After a second Ctrl-C or a kill,
-use "reprise replay finish" or --resume. See docs/replay.md.
+use "reprise replay finish" or --resume.
 
 Exit codes: 0 success, 1 the run failed, is unfaithful or invalid, 2 bad command line or trace,
 3 a condition of --fail-on holds in a repetition or --against finds a regression, 130 interrupted.`,

@@ -45,8 +45,7 @@ Without a flag, print the main tables.
 Each argument is the folder of a run or of repetitions, or a log with measured times,
 and is compared with the first.
 BASE... -- NEW... makes two sides instead. Runs at several loads also get a frontier.
-The folder of a sweep or a recommendation gets its answer, and plots of cost and load.
-See docs/report.md.`,
+The folder of a sweep or a recommendation gets its answer, and plots of cost and load.`,
 		Example: `  reprise simulate examples/hardware.yaml --out run
   reprise report run --html report.html
   reprise report run --svg ttft.svg --plot ttft

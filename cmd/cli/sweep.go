@@ -39,7 +39,7 @@ search for it, and so say how many users fit.
 --out keeps each finished trial, so the same command goes on after Ctrl-C or a kill.
 --overwrite runs them again.
 With --target the trials are replays on a real server. Then only the load may vary, and the
-flags of "reprise replay" apply. See docs/sweep.md.
+flags of "reprise replay" apply.
 
 Exit codes: 0 success, 1 a trial failed or a replay is invalid, 2 bad command line, configuration
 or trace, 3 a condition of --fail-on holds in a trial, 130 interrupted.`,
@@ -151,7 +151,7 @@ func (f *sweepFlags) conclude(cmd *cobra.Command, s *study.Sweep, where string) 
 	if f.json {
 		err = s.WriteJSON(cmd.OutOrStdout())
 	} else {
-		err = reports.WriteText(cmd.OutOrStdout(), reports.SweepTables(s, reports.SweepRecords(s)), false)
+		err = reports.WriteText(cmd.OutOrStdout(), reports.SweepScreen(s), false)
 	}
 	if err != nil {
 		return f.ended(cmd.ErrOrStderr(), err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/stats"
@@ -112,6 +113,12 @@ const besideBar = 42
 func printStats(out screen.Writer, s *stats.Stats, tiers []tierHits) error {
 	var text strings.Builder
 	w := screen.Writer{Out: &text, Width: out.Width}
+	plain := s.Agents == nil
+	task := human.Task(plain)
+	turns := s.Turns
+	if plain {
+		turns = nil
+	}
 	if s.Characters > 0 {
 		fmt.Fprintf(w, "%d characters of text; --tokenizer DIR counts its tokens\n", s.Characters)
 	}
@@ -124,13 +131,13 @@ func printStats(out screen.Writer, s *stats.Stats, tiers []tierHits) error {
 		}
 	}
 	if r := s.Rate; r != nil && len(r.PerS) > 1 {
-		fmt.Fprintf(w, "\ntasks per second over the %d windows of %s s: mean %.4g, peak %.4g at %s s\n",
-			len(r.PerS), seconds(r.WindowMs), r.Mean, r.Peak, seconds(r.PeakAtMs))
+		fmt.Fprintf(w, "\n%ss per second over the %d windows of %s: mean %.4g, peak %.4g at %s\n",
+			task, len(r.PerS), human.Bound(r.WindowMs), r.Mean, r.Peak, moment(r.PeakAtMs))
 		printSpark(w, r.Spark())
 	}
 	fmt.Fprintln(w)
 	printDistributions(w, []distributionRow{
-		{"prompt tokens", s.Input}, {"output tokens", s.Output}, {"calls of a task", s.Turns}, {"ms between tasks", s.Gaps},
+		{"prompt tokens", s.Input}, {"output tokens", s.Output}, {"calls of a task", turns}, {"ms between " + task + "s", s.Gaps},
 		{"ms of a pause", s.Pauses}, {"ms of a tool", s.Tool}, {"ms of a wait", s.Wait},
 	})
 	if s.Agents != nil {
@@ -138,7 +145,7 @@ func printStats(out screen.Writer, s *stats.Stats, tiers []tierHits) error {
 	}
 	if s.Sharing != nil {
 		fmt.Fprintln(w)
-		printSharing(w, s.Sharing, tiers)
+		printSharing(w, s.Sharing, tiers, task)
 	}
 	_, err := io.WriteString(out.Out, text.String())
 	return err
@@ -172,7 +179,7 @@ func printAssumptions(w io.Writer, c *traceCheck) {
 		}
 	}
 	if c.Untimed < c.Tasks {
-		times = append(times, "arrivals span "+seconds(c.LastMs-c.FirstMs)+" s")
+		times = append(times, "arrivals span "+human.Duration(c.LastMs-c.FirstMs))
 	}
 	for _, choice := range [][2]string{{"prompts", c.Prompts}, {"ids", c.IDs}, {"ids-cover", c.IDsCover}} {
 		if text := assumptions[choice]; text != "" {
@@ -207,9 +214,10 @@ func printDistributions(w io.Writer, rows []distributionRow) {
 var tierNames = strings.NewReplacer("L0", "GPU memory", "L1", "host memory")
 
 // printSharing prints the hit rate of each cache size.
-func printSharing(w io.Writer, s *stats.Sharing, tiers []tierHits) {
+func printSharing(w io.Writer, s *stats.Sharing, tiers []tierHits, task string) {
+	order := map[string]string{stats.ByTask: task + " by " + task, stats.ByTime: "in order of time"}[s.Order]
 	fmt.Fprintf(w, "%d blocks of %d tokens in all prompts, %d distinct\n", s.Blocks, s.BlockSize, s.Distinct)
-	fmt.Fprintf(w, "%d distinct blocks are shared between sessions; the cache sees prompts in order of %s (--order)\n", s.Shared, s.Order)
+	fmt.Fprintf(w, "%d distinct blocks are shared between sessions; the cache sees prompts %s (--order)\n", s.Shared, order)
 	t := screen.NewTable("LRU cache of", "hits", "of all blocks")
 	for _, c := range s.Caches {
 		t.Addf("%d blocks\t%d\t%.2f %%", c.Blocks, c.Hits, 100*c.HitRate)
@@ -221,8 +229,13 @@ func printSharing(w io.Writer, s *stats.Sharing, tiers []tierHits) {
 	t.Write(w)
 }
 
-// seconds formats milliseconds as seconds.
-func seconds(ms float64) string { return number(ms / 1000) }
+// moment formats a time of a trace: in seconds, or in hours and minutes after the first hour.
+func moment(ms float64) string {
+	if ms >= 3_600_000 {
+		return human.Clock(ms)
+	}
+	return number(ms/1000) + " s"
+}
 
 func number(v float64) string {
 	if math.Abs(v) >= 1e5 && math.Abs(v) < 1e15 {

@@ -37,8 +37,8 @@ func printAgents(w screen.Writer, s *stats.Stats) {
 		t.Write(w)
 	}
 	if f := a.InFlight; f != nil {
-		fmt.Fprintf(w, "\ntasks in flight over %d windows of %s s: mean %.4g, peak %d at %s s\n",
-			len(f.Windows), seconds(f.WindowMs), f.Mean, f.Peak, seconds(f.PeakAtMs))
+		fmt.Fprintf(w, "\ntasks in flight over %d windows of %s: mean %.4g, peak %d at %s\n",
+			len(f.Windows), human.Bound(f.WindowMs), f.Mean, f.Peak, moment(f.PeakAtMs))
 		printSpark(w, f.Spark())
 	}
 }

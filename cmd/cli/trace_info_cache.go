@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/stats"
 )
@@ -70,6 +71,9 @@ type storeSize struct {
 	Tokens int     `json:"tokens"`
 	GiB    float64 `json:"gib,omitempty"` // 0 without a model
 	Order  string  `json:"order"`
+
+	unlimited float64 // the hit rate without a limit
+	traffic   string  // for which the size holds
 }
 
 // storeTolerance is a share of all prompt blocks.
@@ -90,17 +94,23 @@ func (f *cacheFlags) storeSize(t trace.Trace, s *stats.Stats) (*storeSize, error
 		sharing = timed.Sharing
 	}
 	size := &storeSize{Cache: sharing.Curve.Knee(storeTolerance), Order: sharing.Order}
+	size.unlimited = sharing.HitRate
+	size.traffic = human.Counted(s.Tasks, "conversation")
+	if s.Agents == nil {
+		size.traffic = human.Counted(s.Calls, "request")
+	}
 	size.Tokens = size.Blocks * sharing.BlockSize
 	size.GiB = float64(size.Tokens) * f.bytesPerToken / (1 << 30)
 	return size, nil
 }
 
 func (s *storeSize) String() string {
-	size := fmt.Sprintf("%d tokens", s.Tokens)
+	size := human.Counted(s.Tokens, "token")
 	if s.GiB > 0 {
 		size = fmt.Sprintf("%s GiB (%s)", number(math.Ceil(100*s.GiB)/100), size)
 	}
-	return fmt.Sprintf("a shared store stops paying at %s: in order of %s it then hits %.2f %%, within one point of no limit", size, s.Order, 100*s.HitRate)
+	return fmt.Sprintf("a shared store stops paying at %s for these %s: it then serves %.1f %% of the prompt blocks, and an unlimited one %.1f %%; more users need more",
+		size, s.traffic, 100*s.HitRate, 100*s.unlimited)
 }
 
 // writeCurve writes the curve's breakpoints and a point for each tier. It overwrites an earlier

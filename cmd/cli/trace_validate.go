@@ -113,13 +113,17 @@ func printCheck(w io.Writer, c traceCheck) error {
 		content = fmt.Sprintf("ids for blocks of %d tokens", c.BlockSize)
 	}
 	fmt.Fprintf(w, "format %s, with %s\n", c.Format, content)
-	fmt.Fprintf(w, "%s: %s, %s", human.Plural(c.Rows, "row"), human.Plural(c.Tasks, "task"), human.Plural(c.Calls, "call"))
+	task := human.Task(c.Tasks == c.Calls)
+	fmt.Fprintf(w, "%s: %s", human.Plural(c.Rows, "row"), human.Plural(c.Tasks, task))
+	if c.Tasks != c.Calls {
+		fmt.Fprint(w, ", ", human.Plural(c.Calls, "call"))
+	}
 	if c.Depth != depthText {
 		fmt.Fprintf(w, ", %d input and %d output tokens", c.InputTokens, c.Output)
 	}
 	fmt.Fprintln(w)
 	if c.Untimed > 0 {
-		fmt.Fprintf(w, "%s without a time\n", human.Plural(c.Untimed, "task"))
+		fmt.Fprintf(w, "%s without a time\n", human.Plural(c.Untimed, task))
 	}
 	if c.OutOfOrder > 0 {
 		fmt.Fprintf(w, "%s out of order\n", human.Plural(c.OutOfOrder, "row"))

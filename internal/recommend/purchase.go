@@ -43,18 +43,10 @@ func (s *Study) nodes(plan run.Plan, spares int) (n study.Nodes) {
 
 // longPrompts warns if the best fleet spends the misses that the target allows on its longest prompts.
 func (s *Study) longPrompts(_ context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
-	if best.LongPrompts != nil && sacrifices(*best.LongPrompts, best.attainment(), s.lab.Target.Attain, best.Figure("num_requests")) {
+	if best.SacrificesLongPrompts(&s.lab.Target) {
 		found.Add("long_prompts", "This fleet passes by sacrificing its longest prompts: the longest 5 %%, from about %s tokens, attain only %s. If they matter, raise --attain, or give them a class with its own target.",
 			human.Count(float64(s.traffic.prompt(0.95))), human.Attainment(*best.LongPrompts))
 	}
 	return found, nil
 }
 
-// sacrifices judges the attainment of the longest twentieth of some calls. They are sacrificed if they
-// miss clearly more often than the target allows, and several times as often as all calls do.
-func sacrifices(long, all, target, calls float64) bool {
-	const leastShare, leastCalls, timesAllowed, timesAll, rounding = 0.1, 2, 2, 4, 1e-9
-	missed := 1 - long + rounding
-	often := missed >= max(leastShare, timesAllowed*(1-target)) && missed*math.Ceil(calls/20) >= leastCalls
-	return often && missed >= timesAll*(1-all)
-}

@@ -76,7 +76,7 @@ func (s *service) summarizeStores(pool int, clockMs float64, summary *metrics.Su
 		rateFindings(setup, &busiest, clockMs, found)
 	}
 	if all.RewrittenBlocks > 0 {
-		found.Add("store_evicts", "The shared store evicted at least %s that were requested again, and real stores lose more hits than this LRU once they overflow: raise its size, for which reprise trace info gives a figure.",
+		found.Add("store_evicts", "The shared store evicted at least %s that were requested again, and real stores lose more hits than this LRU once they overflow: to see what a larger one gains under this load, run reprise sweep with --vary cluster.cache.storage.gib=A,B.",
 			human.Plural(all.RewrittenBlocks*int64(p.Engine.BlockSize), "token"))
 	}
 	if n := busiest.SlowPrefetches; n > 0 && p.underSGLang() {

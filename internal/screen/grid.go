@@ -192,7 +192,7 @@ func (g *grid) parts() [][]int {
 }
 
 // names returns the columns that name the rows, and their width: the first, and as many of the
-// columns of words after it as half of the screen holds.
+// columns of words after it as leave room for any other column.
 func (g *grid) names() (columns []int, width int) {
 	columns, width = []int{0}, columnWidth(g.all(), 0)
 	var head []Cell
@@ -201,7 +201,13 @@ func (g *grid) names() (columns []int, width int) {
 	}
 	for i := 1; i < len(head)-1 && head[i].Style != ""; i++ {
 		wider := width + g.gap + columnWidth(g.all(), i)
-		if wider > g.width/2 {
+		widest := 0
+		for k := i + 1; k < len(head); k++ {
+			if !g.isProse(k) {
+				widest = max(widest, columnWidth(g.all(), k))
+			}
+		}
+		if wider+g.gap+widest > g.width {
 			break
 		}
 		columns, width = append(columns, i), wider

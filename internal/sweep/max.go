@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
 
@@ -142,7 +143,30 @@ func concludeSearch(axes []string, rows []study.Row, target study.Target) *study
 	for i := range s.Knees {
 		s.Knees[i].Searched = true
 	}
+	s.Findings = gatherAtKnees(s)
 	return s
+}
+
+// gatherAtKnees returns the findings of a search. Those of the loads that were only tried on the way to a knee are notes.
+func gatherAtKnees(s *study.Sweep) metrics.Findings {
+	shown := s.Rows
+	shown.Rows = slices.DeleteFunc(slices.Clone(shown.Rows), func(r study.Row) bool {
+		isLoad := func(v *float64) bool { return v != nil && *v == load(&r) }
+		return !slices.ContainsFunc(s.Knees, func(k study.Knee) bool {
+			return slices.Equal(k.Labels, r.Labels[:len(k.Labels)]) && (isLoad(k.Meets) || isLoad(k.Fails) || isLoad(k.Unreached))
+		})
+	})
+	found := gather(&shown)
+	if lacksWindows(shown.Rows) {
+		found.Join(IdleWindow(&s.Target)...)
+	}
+	codes := found.Codes()
+	for _, f := range s.Findings {
+		if !slices.Contains(codes, f.Code) {
+			found.Join(f.AtMost(metrics.Note))
+		}
+	}
+	return found
 }
 
 // climb doubles or halves a load until the verdict changes, and then bisects. It returns the rows by

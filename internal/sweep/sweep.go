@@ -139,6 +139,8 @@ func Conclude(axes []string, rows []study.Row, target study.Target) *study.Sweep
 			s.Deployments = rows[i].Deployments()
 			if l := rows[i].Load; l != nil && l.String() != "" && !slices.ContainsFunc(axes, IsLoad) {
 				s.Load = l
+			} else if l != nil {
+				s.Assumed = l.Assumed
 			}
 		}
 	}
@@ -154,11 +156,16 @@ func Conclude(axes []string, rows []study.Row, target study.Target) *study.Sweep
 		pools = append(pools, rows[i].Deployments()...)
 	}
 	s.Findings.Join(study.AcrossEngines(pools)...)
-	ran := func(r study.Row) bool { return r.Status == study.OK }
-	if slices.ContainsFunc(rows, ran) && !slices.ContainsFunc(rows, func(r study.Row) bool { return r.WorstWindow != nil }) {
+	if lacksWindows(rows) {
 		s.Findings.Join(IdleWindow(&target)...)
 	}
 	return s
+}
+
+// lacksWindows reports whether trials ran, and none had a window that counts.
+func lacksWindows(rows []study.Row) bool {
+	ran := func(r study.Row) bool { return r.Status == study.OK }
+	return slices.ContainsFunc(rows, ran) && !slices.ContainsFunc(rows, func(r study.Row) bool { return r.WorstWindow != nil })
 }
 
 // IdleWindow returns the finding for a target with windows of which none counts.

@@ -9,30 +9,37 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
+const scaleAxis = "arrival.scale"
+
+// kneeLoad formats a load of a knee. axis is its key.
+func kneeLoad(k *study.Knee, axis string, load float64, round func(float64) float64) string {
+	if k.Searched && axis == scaleAxis { // copies of a sample tell no more than two digits
+		load = twoDigits(load, round)
+	}
+	return strconv.FormatFloat(load, 'f', -1, 64)
+}
+
+// namedLoad is [kneeLoad] with a unit.
+func namedLoad(k *study.Knee, axis string, load float64, round func(float64) float64) string {
+	switch axis {
+	case scaleAxis:
+		return kneeLoad(k, axis, load, round) + " times the users"
+	case "arrival.users":
+		return human.Plural(int(load), "user")
+	}
+	return study.ShortAxis(axis) + " " + kneeLoad(k, axis, load, round)
+}
+
 // describeKnee says where a series stops meeting the target. axis is the key of its load.
 func describeKnee(k *study.Knee, axis string) string {
-	number := func(load float64, round func(float64) float64) string {
-		if k.Searched && axis == "arrival.scale" { // copies of a sample tell no more than two digits
-			load = twoDigits(load, round)
-		}
-		return strconv.FormatFloat(load, 'f', -1, 64)
-	}
-	named := func(load float64, round func(float64) float64) string {
-		switch axis {
-		case "arrival.scale":
-			return number(load, round) + " times the users"
-		case "arrival.users":
-			return human.Plural(int(load), "user")
-		}
-		return study.ShortAxis(axis) + " " + number(load, round)
-	}
+	named := func(load float64, round func(float64) float64) string { return namedLoad(k, axis, load, round) }
 	switch {
 	case k.Unreached != nil && k.Meets != nil:
 		return fmt.Sprintf("none: meets the target at %s, but the run did not reach the next load", named(*k.Meets, math.Floor))
 	case k.Unreached != nil:
 		return fmt.Sprintf("none: the run did not reach the lowest load, %s", named(*k.Unreached, math.Ceil))
 	case k.Meets != nil && k.Fails != nil:
-		return fmt.Sprintf("meets the target up to %s, and misses it at %s", named(*k.Meets, math.Floor), number(*k.Fails, math.Ceil))
+		return fmt.Sprintf("meets the target up to %s, and misses it at %s", named(*k.Meets, math.Floor), kneeLoad(k, axis, *k.Fails, math.Ceil))
 	case k.Meets != nil:
 		return "meets the target at every load, up to " + named(*k.Meets, math.Floor)
 	case k.Fails != nil:

@@ -135,8 +135,12 @@ func sweepOpening(s *study.Sweep, records []study.Record) *opening {
 	}
 	best, how := bestTrial(s.Axes, meeting)
 	o.answer.reasons = []string{fmt.Sprintf("The figures below are of %s: %s.", how, cmp.Or(trialLabel(s.Axes, best), "the only trial"))}
-	if share := best.Number("attainment"); !math.IsNaN(share) {
+	deciding := attainmentColumn(&s.Target, []study.Record{best})
+	if share := best.Number(deciding.key); !math.IsNaN(share) {
 		o.tiles = []tile{attainmentTile(&share, true)}
+		if deciding.key == study.LowestColumn {
+			o.tiles[0].remark = deciding.name
+		}
 	}
 	perHour := best.Number("usd_per_hour")
 	o.tiles = append(o.tiles, costTile(perHour, best.Number(study.PriceColumn), best.Number("gpus")))

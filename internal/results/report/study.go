@@ -159,10 +159,14 @@ func ofSweep(w *study.Sweep, records []study.Record) *Study {
 	if t := sweepTradeoff(w.Axes, records); t != nil {
 		s.frontier = t.plots()
 		s.opening.first = s.frontierSection("Each point is labelled with its " + study.ShortAxis(sweepLoad(w.Axes, records)) + ".")
-		if headline := t.headline("A token", t.curves); headline != "" {
+		if headline := t.sweepHeadline(w, records); headline != "" {
 			s.opening.leadWith(headline, w.Target.SLA != nil)
 		}
 	}
+	if isSearched(w) && kneeHeadline(w) != "" {
+		s.opening.leadWith(kneeHeadline(w), true)
+	}
+	attainment := attainmentColumn(&w.Target, records).key
 	name := func(r study.Record) string {
 		if len(records) > mostNamed {
 			return ""
@@ -182,7 +186,7 @@ func ofSweep(w *study.Sweep, records []study.Record) *Study {
 		for _, r := range records {
 			if r["status"] == string(study.OK) && trialLabel(others, r) == series.name {
 				series.points = append(series.points, loadPoint{r.Number(load),
-					[...]float64{r.Number(p + "_ttft_ms"), r.Number(p + "_tpot_ms"), r.Number(p + "_e2e_latency_ms"), r.Number("attainment")}})
+					[...]float64{r.Number(p + "_ttft_ms"), r.Number(p + "_tpot_ms"), r.Number(p + "_e2e_latency_ms"), r.Number(attainment)}})
 			}
 		}
 		slices.SortStableFunc(series.points, func(a, b loadPoint) int { return cmp.Compare(a.load, b.load) })
@@ -202,9 +206,10 @@ func costPlot(records []study.Record, target *study.Target, name func(study.Reco
 	if slices.ContainsFunc(records, func(r study.Record) bool { return r["status"] == string(study.OK) && math.IsNaN(r.Number(cost)) }) {
 		cost, p.X = "gpus", Axis{Label: "GPUs", Unit: "count"}
 	}
+	attainment := attainmentColumn(target, records).key
 	meets, misses := Series{Name: meetsTarget, Colour: 3}, Series{Name: "misses the target", Colour: 7}
 	for _, r := range records {
-		m := Mark{Name: name(r), At: [2]float64{r.Number(cost), r.Number("attainment")}}
+		m := Mark{Name: name(r), At: [2]float64{r.Number(cost), r.Number(attainment)}}
 		switch {
 		case math.IsNaN(m.At[0] + m.At[1]):
 			continue

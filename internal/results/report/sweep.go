@@ -1,7 +1,9 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -14,31 +16,68 @@ import (
 func SweepTables(s *study.Sweep, records []study.Record) []Table {
 	var head Table
 	head.addText("first trial", s.System)
-	if s.Load != nil {
-		head.addText("its load", s.Load.String())
-	}
+	head.addText("its load", loadOfSweep(s))
 	head.addText("trace", s.Trace)
-	if variesBounds(s) {
-		head.addText("target", fmt.Sprintf("%.6g %% of the calls within the bounds of their trial", 100*s.Target.Attain))
-	} else {
-		head.addText("target", describeTarget(&s.Target, s.Load))
+	head.addText("target", targetOfSweep(s))
+	trials := trialTable(s.Axes, trialColumns(&s.Target, records), records)
+	if isSearched(s) {
+		return []Table{searchedKnees(s, records), head, trials, notRun(s.Axes, records), {Findings: s.Findings}}
 	}
-	tables := []Table{head, trialTable(s.Axes, trialColumns(s.Target.Percentile()), records), notRun(s.Axes, records), kneeTable(s), {Findings: s.Findings}}
+	tables := []Table{head, trials, notRun(s.Axes, records), kneeTable(s), {Findings: s.Findings}}
 	t := sweepTradeoff(s.Axes, records)
 	if t == nil {
 		return tables
 	}
 	tables = slices.Insert(tables, 1, trialTable(s.Axes, tokenColumns(), records))
-	if headline := t.headline("A token", t.curves); headline != "" {
+	if headline := t.sweepHeadline(s, records); headline != "" {
 		tables = slices.Insert(tables, 0, Table{Note: headline + "."})
 	}
 	return tables
 }
 
+// loadOfSweep describes the load of the first trial, or what the loads of all trials assume.
+func loadOfSweep(s *study.Sweep) string {
+	switch {
+	case s.Load != nil:
+		return s.Load.String()
+	case s.Assumed != nil:
+		return s.Assumed.String()
+	}
+	return ""
+}
+
+func targetOfSweep(s *study.Sweep) string {
+	if variesBounds(s) {
+		return fmt.Sprintf("%.6g %% of the requests within the bounds of their trial", 100*s.Target.Attain)
+	}
+	load := s.Load
+	if rows := s.Rows.Rows; load == nil && len(rows) > 0 {
+		load = rows[0].Load
+	}
+	return describeTarget(&s.Target, load)
+}
+
+// sweepHeadline says where a token costs least. It is "" unless every series ran the same listed loads,
+// because a series could otherwise lose by a load that it was never given.
+func (t *tradeoff) sweepHeadline(s *study.Sweep, records []study.Record) string {
+	load := sweepLoad(s.Axes, records)
+	others := slices.DeleteFunc(slices.Clone(s.Axes), func(axis string) bool { return axis == load })
+	loads := map[string]string{} // of each series that ran
+	for _, r := range records {
+		if r["status"] == string(study.OK) {
+			loads[trialLabel(others, r)] += r[load] + " "
+		}
+	}
+	if isSearched(s) || len(slices.Compact(slices.Sorted(maps.Values(loads)))) > 1 {
+		return ""
+	}
+	return t.headline("Of these trials, a token", t.curves)
+}
+
 // SweepRecords returns the rows of a sweep with the figures that [SweepTables] shows.
 func SweepRecords(s *study.Sweep) []study.Record {
-	var keys []string
-	for _, c := range slices.Concat(trialColumns(s.Target.Percentile()), tokenColumns()) {
+	keys := []string{study.LowestColumn}
+	for _, c := range slices.Concat(trialColumns(&s.Target, nil), tokenColumns()) {
 		keys = append(keys, c.key)
 	}
 	return s.Rows.Records(keys...)
@@ -50,10 +89,30 @@ type trialColumn struct {
 	format    func(float64) string
 }
 
-func trialColumns(percentile string) []trialColumn {
+func (c *trialColumn) knownIn(records []study.Record) bool {
+	return slices.ContainsFunc(records, func(r study.Record) bool { return !math.IsNaN(r.Number(c.key)) })
+}
+
+func (c *trialColumn) cell(r study.Record) Cell {
+	if v := r.Number(c.key); !math.IsNaN(v) {
+		return Cell{Text: c.format(v)}
+	}
+	return Cell{Text: human.Missing}
+}
+
+// attainmentColumn is the attainment that decides: the mean, unless a class or a window is lower in some trial.
+func attainmentColumn(target *study.Target, records []study.Record) trialColumn {
+	if slices.ContainsFunc(records, func(r study.Record) bool { return r.Number(study.LowestColumn) < r.Number("attainment") }) {
+		return trialColumn{study.LowestColumn, cmp.Or(target.LowestOf(), "lowest class"), human.Attainment}
+	}
+	return trialColumn{"attainment", "attainment", human.Attainment}
+}
+
+func trialColumns(target *study.Target, records []study.Record) []trialColumn {
+	percentile := target.Percentile()
 	return []trialColumn{
 		{"gpus", "GPUs", human.Short}, {"usd_per_hour", "$/h", func(v float64) string { return human.Fixed(v, 2) }},
-		{"attainment", "attainment", human.Attainment},
+		attainmentColumn(target, records),
 		{percentile + "_ttft_ms", percentile + " TTFT", human.Duration}, {percentile + "_tpot_ms", percentile + " TPOT", human.Duration},
 		{"output_throughput_tok_s", "output tok/s", human.Count},
 	}
@@ -70,15 +129,11 @@ func tokenColumns() []trialColumn {
 // trialTable has a row for each trial that ran whole. It leaves out the figures that none has.
 func trialTable(axes []string, columns []trialColumn, records []study.Record) (t Table) {
 	records = slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool { return r["status"] != string(study.OK) })
-	columns = slices.DeleteFunc(columns, func(c trialColumn) bool {
-		return !slices.ContainsFunc(records, func(r study.Record) bool { return !math.IsNaN(r.Number(c.key)) })
-	})
+	columns = slices.DeleteFunc(columns, func(c trialColumn) bool { return !c.knownIn(records) })
 	if len(records) == 0 {
 		return t
 	}
-	for _, axis := range axes {
-		t.Head = append(t.Head, Cell{Text: study.ShortAxis(axis), Help: axis, Style: words})
-	}
+	t.Head = axisHeads(axes)
 	for _, c := range columns {
 		t.Head = append(t.Head, Cell{Text: c.name})
 	}
@@ -89,10 +144,7 @@ func trialTable(axes []string, columns []trialColumn, records []study.Record) (t
 			row = append(row, Cell{Text: r[axis], Style: words})
 		}
 		for _, c := range columns {
-			row = append(row, Cell{Text: human.Missing})
-			if v := r.Number(c.key); !math.IsNaN(v) {
-				row[len(row)-1].Text = c.format(v)
-			}
+			row = append(row, c.cell(r))
 		}
 		switch r["meets"] {
 		case "true":
@@ -104,6 +156,13 @@ func trialTable(axes []string, columns []trialColumn, records []study.Record) (t
 		}
 	}
 	return t
+}
+
+func axisHeads(axes []string) (heads []Cell) {
+	for _, axis := range axes {
+		heads = append(heads, Cell{Text: study.ShortAxis(axis), Help: axis, Style: words})
+	}
+	return heads
 }
 
 func recordName(axes []string, r study.Record) string {

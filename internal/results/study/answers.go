@@ -27,6 +27,7 @@ type Sweep struct {
 
 	Deployments []metrics.Deployment `json:"deployments,omitempty"` // the pools of System
 	Load        *metrics.Load        `json:"load,omitempty"`        // of that trial, unless the load varies
+	Assumed     *metrics.Assumed     `json:"assumed,omitempty"`     // of the first trial, if the load varies
 	// Unfinished says that a live sweep ended before its last load.
 	Unfinished bool `json:"unfinished,omitempty"`
 }

@@ -146,6 +146,20 @@ func (t *Trial) FailsByStart(target *Target) bool {
 	return !target.Reaches(*t.Attainment) && (later == nil || target.Reaches(*later))
 }
 
+// SacrificesLongPrompts reports whether the trial spends the misses that the target allows on its longest prompts.
+func (t *Trial) SacrificesLongPrompts(target *Target) bool {
+	return t.LongPrompts != nil && t.Attainment != nil && sacrifices(*t.LongPrompts, *t.Attainment, target.Attain, t.Figure("num_requests"))
+}
+
+// sacrifices judges the attainment of the longest twentieth of some calls. They are sacrificed if they
+// miss clearly more often than the target allows, and several times as often as all calls do.
+func sacrifices(long, all, target, calls float64) bool {
+	const leastShare, leastCalls, timesAllowed, timesAll, rounding = 0.1, 2, 2, 4, 1e-9
+	missed := 1 - long + rounding
+	often := missed >= max(leastShare, timesAllowed*(1-target)) && missed*math.Ceil(calls/20) >= leastCalls
+	return often && missed >= timesAll*(1-all)
+}
+
 // Brief returns a copy with only those parts of the summary that the rows of a sweep need: its single
 // values, its findings and its deployments.
 func (t *Trial) Brief() *Trial {

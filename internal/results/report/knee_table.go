@@ -1,0 +1,120 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/results/study"
+)
+
+// isSearched reports whether a search chose the loads of a sweep.
+func isSearched(s *study.Sweep) bool {
+	return len(s.Knees) > 0 && s.Knees[0].Searched && len(s.Knees[0].Labels) == len(s.Axes)-1
+}
+
+// SweepScreen returns what the command prints. A search of simulated loads shows only its answers, since
+// its trials were chosen to find those.
+func SweepScreen(s *study.Sweep) []Table {
+	records := SweepRecords(s)
+	if !isSearched(s) || s.Live {
+		return SweepTables(s, records)
+	}
+	label := "fleet"
+	for i := range s.Rows.Rows {
+		if own := s.Rows.Rows[i].Deployments(); own != nil && !slices.Equal(own, s.Deployments) {
+			label = "first trial"
+		}
+	}
+	var rows Table
+	rows.addText(label, s.System)
+	rows.addText("load", loadOfSweep(s))
+	rows.addText("target", targetOfSweep(s))
+	rows.addText("trials", fmt.Sprint(len(records), ", listed by --json and --out"))
+	return []Table{searchedKnees(s, records), rows, notRun(s.Axes, records), {Findings: s.Findings}}
+}
+
+// searchedKnees has a row for each series of a search: the highest load that meets the target, the lowest
+// that misses it, and the figures of the former.
+func searchedKnees(s *study.Sweep, records []study.Record) Table {
+	last := len(s.Axes) - 1
+	axis := s.Axes[last]
+	t := Table{Title: "The most users that meet the target:"}
+	heads := []Cell{{Text: "users"}, {Text: "too many"}}
+	if axis == scaleAxis {
+		t.Title = "The highest multiple of the traffic that meets the target:"
+		heads = []Cell{{Text: "scale"}, {Text: "too much"}}
+	}
+	var best []study.Record
+	for _, k := range s.Knees {
+		best = append(best, recordAt(s.Axes, records, k.Labels, k.Meets))
+	}
+	columns := slices.DeleteFunc(trialColumns(&s.Target, best), func(c trialColumn) bool {
+		sameForAll := all(records, func(r study.Record) bool { return r[c.key] == records[0][c.key] })
+		return !c.knownIn(best) || c.key == "gpus" && sameForAll
+	})
+	t.Head = append(axisHeads(s.Axes[:last]), heads...)
+	for _, c := range columns {
+		t.Head = append(t.Head, Cell{Text: c.name})
+	}
+	for i, k := range s.Knees {
+		var row []Cell
+		for _, label := range k.Labels {
+			row = append(row, Cell{Text: label, Style: words})
+		}
+		meets, fails := "none", human.Missing
+		if k.Meets != nil {
+			meets = kneeLoad(&k, axis, *k.Meets, math.Floor)
+		}
+		if k.Fails != nil {
+			fails = kneeLoad(&k, axis, *k.Fails, math.Ceil)
+		}
+		if k.Unreached != nil {
+			fails = "unreached"
+		}
+		if k.Meets == nil && k.Fails == nil {
+			meets = human.Missing
+		}
+		row = append(row, Cell{Text: meets}, Cell{Text: fails})
+		for _, c := range columns {
+			row = append(row, c.cell(best[i]))
+		}
+		t.add(row...)
+	}
+	return t
+}
+
+// recordAt returns the trial of a series at a load, or nil. load may be nil.
+func recordAt(axes []string, records []study.Record, labels []string, load *float64) study.Record {
+	for _, r := range records {
+		ofSeries := slices.EqualFunc(axes[:len(labels)], labels, func(axis, label string) bool { return r[axis] == label })
+		if ofSeries && load != nil && r.Number(axes[len(labels)]) == *load {
+			return r
+		}
+	}
+	return nil
+}
+
+// kneeHeadline says up to which loads the series of a search meet the target, or returns "" if none does.
+func kneeHeadline(s *study.Sweep) string {
+	knees := slices.DeleteFunc(slices.Clone(s.Knees), func(k study.Knee) bool { return k.Meets == nil })
+	if len(knees) == 0 {
+		return ""
+	}
+	last := len(s.Axes) - 1
+	describe := func(k study.Knee) string {
+		text := namedLoad(&k, s.Axes[last], *k.Meets, math.Floor)
+		if last > 0 {
+			text += " with " + pointLabel(s.Axes[:last], func(i int) string { return k.Labels[i] })
+		}
+		return text
+	}
+	slices.SortStableFunc(knees, func(a, b study.Knee) int { return cmp.Compare(*a.Meets, *b.Meets) })
+	text := "The target is met up to " + describe(knees[len(knees)-1])
+	if len(knees) > 1 {
+		text += ", and up to " + describe(knees[0])
+	}
+	return text
+}
