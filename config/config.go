@@ -40,11 +40,12 @@ type Config struct {
 	// is nil if there are none.
 	Policy any `yaml:"policy" json:"policy,omitempty" doc:"the keys of the program that --policy starts, and of policies registered in Go"`
 
-	traceless bool          // the trace may be given to the run instead
-	served    bool          // calls come from outside, not from a trace
-	built     bool          // it was built in code, so its keys have no place in a file
-	reading   *keys.Reading // the keys that the user set; nil before the first Resolve of a built one
-	earlier   *earlier      // nil unless it was read from a run.json
+	traceless bool             // the trace may be given to the run instead
+	ofFlags   metrics.Findings // see [Sources].Findings
+	served    bool             // calls come from outside, not from a trace
+	built     bool             // it was built in code, so its keys have no place in a file
+	reading   *keys.Reading    // the keys that the user set; nil before the first Resolve of a built one
+	earlier   *earlier         // nil unless it was read from a run.json
 
 	command    *rundir.ServerCommand // nil unless keys came from a server's command line
 	servedName string

@@ -56,6 +56,9 @@ func (c *Config) resolveEngine(d *derivation, stored *engine.Settings, repeated 
 	if stored != nil && stored.Backend == e.Backend && !c.wrote("engine.rules") {
 		e.Rules = stored.Rules
 	}
+	if e.Speculative != nil && e.Speculative.NumTokens == 0 && c.wrote("engine.speculative.num_speculative_tokens") {
+		e.Speculative = nil // so that an axis of drafts can hold its baseline
+	}
 	if e.Speculative != nil && e.Speculative.Seed == nil {
 		e.Speculative = clone(e.Speculative)
 		e.Speculative.Seed = new(c.Seed)

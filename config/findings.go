@@ -19,6 +19,7 @@ func (c *Config) findings() (found metrics.Findings) {
 		found.Join(policy.Unused)
 	}
 	found.Join(c.commandFindings(pools)...)
+	found.Join(c.ofFlags...)
 	found.Join(c.trafficFindings()...)
 	found.Join(c.withoutEffect(pools)...)
 	return found

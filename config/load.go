@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
 
@@ -36,6 +37,8 @@ type Sources struct {
 	Policy PolicyCommand
 	// Short lists shorthand flags. They apply before Set.
 	Short []Short
+	// Findings are remarks on the flags behind Short. Each run repeats them.
+	Findings metrics.Findings
 	// LikeServer, if set, makes Load fill unset keys from the server in the trace's header. It
 	// receives messages that name those keys.
 	LikeServer func(line string)
@@ -59,6 +62,7 @@ func read(s Sources) (*Config, error) {
 	c := Defaults()
 	c.loader = new(predict.Loader)
 	c.served, c.traceless = s.Served, s.Traceless
+	c.ofFlags = s.Findings
 	if err := c.describePolicy(s.Policy); err != nil {
 		return nil, err
 	}

@@ -55,6 +55,7 @@ type billed struct {
 	PoolInfo
 	sizes            Sizes
 	started, stopped int
+	kept             bool // see [Bill.Keep]
 }
 
 // NewBill returns a bill with the pools at their initial sizes.
@@ -65,6 +66,17 @@ func NewBill(pools []PoolInfo) *Bill {
 		b.total[0].Ready += p.Initial
 	}
 	return b
+}
+
+// Keep says that a pool has no scaling. Nobody then gives back the GPUs of an instance that is lost to a
+// fault, so they are paid for until the run ends.
+func (b *Bill) Keep(pool int) { b.pools[pool].kept = true }
+
+// FailedMs returns the time until endMs for which the lost instances of a pool are paid.
+func (b *Bill) FailedMs(pool int, endMs float64) float64 { return b.pools[pool].failedMs(endMs) }
+
+func (p *billed) failedMs(endMs float64) float64 {
+	return p.sizes.InstanceMs(func(s metrics.PoolSize) int { return s.Failed }, 0, endMs)
 }
 
 // Order accounts for an order. Times must not decrease.
@@ -78,7 +90,13 @@ func (b *Bill) Order(o *Order) {
 	}
 	was := p.sizes[len(p.sizes)-1]
 	is := metrics.PoolSize{TimeMs: o.AtMs, Ready: o.Sizes[Ready], Starting: o.Sizes[Starting], Draining: o.Sizes[Draining]}
-	if was.TimeMs = o.AtMs; is != was {
+	missing := max(0, p.Initial-is.Paid())
+	is.Failed = min(was.Failed, missing)
+	if byFault := o.Cause == string(Crash) || o.Cause == string(Hang); byFault && p.kept && o.Kind == Leave {
+		is.Failed = min(was.Failed+1, missing)
+	}
+	was.TimeMs = o.AtMs
+	if is != was {
 		p.sizes.set(is)
 		b.total.set(metrics.PoolSize{TimeMs: o.AtMs, Ready: b.total[len(b.total)-1].Ready + is.Paid() - was.Paid()})
 	}
@@ -121,7 +139,7 @@ func (p *billed) use(busyMs, endMs float64) metrics.PoolUse {
 	u.GPUHours = p.gpuHours(p.sizes.InstanceMs(metrics.PoolSize.Paid, 0, endMs))
 	u.StartingGPUHours = p.gpuHours(p.sizes.InstanceMs(func(s metrics.PoolSize) int { return s.Starting }, 0, endMs))
 	u.DrainingGPUHours = p.gpuHours(p.sizes.InstanceMs(func(s metrics.PoolSize) int { return s.Draining }, 0, endMs))
-	u.IdleGPUHours = max(0, u.GPUHours-u.StartingGPUHours-p.gpuHours(busyMs))
+	u.IdleGPUHours = max(0, u.GPUHours-u.StartingGPUHours-p.gpuHours(busyMs+p.failedMs(endMs)))
 	if p.USDPerGPUHour != nil {
 		u.USD = new(float64(u.GPUHours * *p.USDPerGPUHour))
 	}

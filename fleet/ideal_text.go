@@ -116,7 +116,7 @@ func (d *Ideal) balance() string {
 	needed := human.Number(d.NeededGPUHours)
 	switch excess := math.Round(100 * (d.HadGPUHours/d.NeededGPUHours - 1)); {
 	case d.Unmet > 0:
-		text += "and the traffic needed more than " + needed + "."
+		text += "and the traffic needed at least " + needed + "."
 	case excess > 0:
 		text += fmt.Sprintf("%.0f %% more than the %s that the traffic needed.", excess, needed)
 	case excess < 0:
@@ -132,7 +132,7 @@ func (d *Ideal) balance() string {
 	}
 	windows := human.Counted(len(d.Windows), "window")
 	if missed == 0 {
-		return text + " It met the target in each of " + windows + "."
+		return text + " It met the target in every window."
 	}
 	return fmt.Sprintf("%s It missed the target in %s of %s.", text, human.Count(float64(missed)), windows)
 }

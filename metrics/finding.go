@@ -217,6 +217,7 @@ var weights = map[string]Weight{
 	"interrupted":             Void,
 	"invalid_run":             Void,
 	"isolated_prefixes":       Caution,
+	"itl_is_mean":             Caution,
 	"journal_damaged":         Caution,
 	"kept_blocks":             Caution,
 	"later_traffic":           Caution,

@@ -23,7 +23,7 @@ type Cost struct {
 	USD      *float64 `json:"usd"` // nil unless every pool has a price
 }
 
-// FleetUse counts the billed instances: starting, ready and draining ones.
+// FleetUse counts the billed instances: starting, ready, draining and failed ones.
 type FleetUse struct {
 	Min     int     `json:"min_instances"`
 	Max     int     `json:"max_instances"`
@@ -50,10 +50,11 @@ type PoolSize struct {
 	Ready    int     `json:"ready"`
 	Starting int     `json:"starting"`
 	Draining int     `json:"draining"`
+	Failed   int     `json:"failed,omitempty"` // dead for good in a pool that does not scale, and still paid for
 }
 
 // Paid returns the number of instances that cost money.
-func (s PoolSize) Paid() int { return s.Ready + s.Starting + s.Draining }
+func (s PoolSize) Paid() int { return s.Ready + s.Starting + s.Draining + s.Failed }
 
 // Faults summarises the injected faults and their effects: `faults` in summary.json.
 type Faults struct {

@@ -68,8 +68,12 @@ func (a *Assumed) String() string {
 // plain reports whether the user thinks of the load as requests, and not as tasks.
 func (l *Load) plain() bool { return l.SingleCalls || l.Assumed != nil }
 
-// isJob reports whether a fixed amount of work was there from the start, so that the time of its end is a result.
-func (l *Load) isJob() bool {
+// IsJob reports whether a fixed amount of work was there from the start, so that the time of its end is a result.
+// l may be nil.
+func (l *Load) IsJob() bool {
+	if l == nil {
+		return false
+	}
 	allAtOnce := l.Tasks > 1 && l.SpanS == 0
 	slotsOnly := l.Concurrency != nil && l.Rate == nil
 	return l.WindowS == nil && l.Repeats == nil && (allAtOnce || slotsOnly)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/reprise-sim/reprise/internal/bound"
 	"github.com/reprise-sim/reprise/metrics"
@@ -26,10 +27,24 @@ func addSLO(cmd *cobra.Command, sla **metrics.SLA) {
 			named, rest := bound.CutClass(target)
 			class = cmp.Or(named, class)
 			byClass[class] = append(byClass[class], rest)
+			if bound.NamesITL(rest) {
+				_ = cmd.Flags().SetAnnotation("slo", itlAnnotation, []string{strings.TrimSpace(target)}) // the flag exists
+			}
 		}
 		*sla, err = slaOf(byClass)
 		return err
 	})
+}
+
+// itlAnnotation holds a target of --slo that was written with the name itl.
+const itlAnnotation = "itl"
+
+// sloFindings returns the caution that a target on ITL is one on TPOT.
+func sloFindings(flags *pflag.FlagSet) (found metrics.Findings) {
+	for _, target := range flags.Lookup("slo").Annotations[itlAnnotation] {
+		found.Add("itl_is_mean", "The target %s bounds each request's mean gap between tokens, which is its TPOT, so single gaps may be far longer: write tpot for that, and check the gaps with --fail-on 'p99_itl>…'.", target)
+	}
+	return found
 }
 
 // slaOf parses the targets of each class, and under "" the common ones.

@@ -45,12 +45,13 @@ func (v keptValue) Set(text string) error {
 func newExplain() *cobra.Command {
 	var f explainFlags
 	cmd := &cobra.Command{
-		Use:   "explain RUN [REQUEST-ID]",
+		Use:   "explain RUN [REQUEST-ID] | LOG",
 		Short: "Explain why a run missed its target, or what one request waited for",
-		Long: `Explain why a run missed its target: the cause, the parts of the missed calls' TTFT and
+		Long: `Explain why a run missed its target: the cause, the parts of the missed requests' TTFT and
 TPOT, and the single changes that help most. Each change is simulated, and printed as
-flags for "reprise simulate RUN". A replay gets the cause and the parts. Without any
-target, the bound is the run's p99 of TTFT. Ctrl-C prints the cause and the changes so far.
+flags for "reprise simulate RUN". A replay, or a log with measured times, gets the cause
+and the parts. Without any target, the bound is the run's p99 of TTFT. Ctrl-C prints the
+cause and the changes so far.
 
 With a request, explain that one: the candidates of each routing decision and why one won,
 its waits in the router, in each pool and on the wire, and any instance that it lost.
@@ -76,11 +77,21 @@ A request without a name in the trace is named by its line: request_1 is the fir
 	addSLO(cmd, &f.options.Target)
 	slo := flags.Lookup("slo")
 	slo.Value = keptValue{slo.Value, &f.options.SLO}
-	addAttain(cmd, &f.options.Attain, "the calls that must meet the target")
+	addAttain(cmd, &f.options.Attain, "the requests that must meet the target")
 	return cmd
 }
 
 func (f *explainFlags) explainRun(cmd *cobra.Command, path string) error {
+	var logs logsAsRuns
+	defer logs.close()
+	if isLog(path) {
+		dir, err := logs.write(path, nil)
+		if err != nil {
+			return err
+		}
+		f.options.Trace = []string{path}
+		path = dir
+	}
 	dirs, err := runs.Find(path)
 	if err != nil {
 		return err
@@ -97,6 +108,7 @@ func (f *explainFlags) explainRun(cmd *cobra.Command, path string) error {
 	if d == nil {
 		return err
 	}
+	d.Findings.Join(sloFindings(cmd.Flags())...)
 	if f.json {
 		err = errors.Join(err, printJSON(cmd.OutOrStdout(), d))
 	} else {

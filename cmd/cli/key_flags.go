@@ -64,12 +64,12 @@ var loadFlags = []keyFlag{
 	{"cv", "arrival.cv", false, "with --arrival gamma: the gaps' coefficient of variation, a `NUMBER`"},
 	{"scale", "arrival.scale", false, "run `FACTOR` times as many conversations, with the trace's peaks; in a closed loop, that many times the slots"},
 	{"speedup", "arrival.speedup", false, "divide recorded times and pauses by `FACTOR`"},
-	{"limit", "limits.requests", false, "release at most `N` calls"},
+	{"limit", "limits.requests", false, "release at most `N` requests"},
 }
 
 // trafficFlags describe traffic by its means, in place of a trace.
 var trafficFlags = []keyFlag{
-	{"input", "trace.input", false, "without a trace: a prompt has `N` tokens on average; --rate then counts calls"},
+	{"input", "trace.input", false, "without a trace: a prompt has `N` tokens on average; --rate then counts requests"},
 	{"output", "trace.output", false, "without a trace: an answer has `N` tokens on average"},
 	{"cached", "trace.cached", false, "without a trace: a cache could reuse this `SHARE` of the prompts' tokens, such as 60%"},
 }
@@ -198,6 +198,7 @@ func (f *keyFlags) apply(flags *pflag.FlagSet, s *config.Sources) error {
 	if f.sla == nil {
 		return nil
 	}
+	s.Findings = sloFindings(flags)
 	targets, err := json.Marshal(f.sla)
 	s.Short = append(s.Short, config.Short{Flag: "--slo", Set: "sla=null"}, config.Short{Flag: "--slo", Set: "sla=" + string(targets)})
 	return err

@@ -182,6 +182,7 @@ func (f *recommendFlags) run(cmd *cobra.Command, args []string) (err error) {
 	if f.question.Base, err = f.base(cmd, args, first...); err != nil {
 		return err
 	}
+	f.question.NamesShare = f.namesShare
 	if err := f.checkFrontier(cmd); err != nil {
 		return err
 	}

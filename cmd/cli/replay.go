@@ -155,6 +155,9 @@ func (f *replayFlags) checkTokenizers(sides live.Sides) error {
 
 // announce prints the servers and the plan of a replay.
 func (f *replayFlags) announce(cmd *cobra.Command, r *live.Replay) {
+	for _, caution := range sloFindings(cmd.Flags()) {
+		remark(cmd.ErrOrStderr(), caution.Text+" ["+caution.Code+"]")
+	}
 	if !f.quiet {
 		remark(cmd.ErrOrStderr(), slices.Concat(r.Servers(), r.Notes(), r.Plan())...)
 	}

@@ -34,6 +34,7 @@ type studyFlags struct {
 	vary, prices []string
 	space        string
 	attain       float64 // 0 until it is known
+	namesShare   bool    // attain is not the default
 	window       time.Duration
 	jobs         int
 }
@@ -42,7 +43,7 @@ func (f *studyFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.vary, "vary", nil, "an axis: `KEY=A,B,1..8`; a flag's name, such as tp or rate, stands for its key; repeatable")
 	flags.StringVar(&f.space, "space", "", "YAML `FILE` that maps axes to lists of values, or to named variants")
-	addAttain(cmd, &f.attain, "the calls, and of the tasks, that must meet --slo")
+	addAttain(cmd, &f.attain, "the requests, and of the tasks, that must meet --slo")
 	flags.DurationVar(&f.window, "window", 0, "also ask for that share in each window of this length that has 100 arrivals")
 	flags.StringSliceVar(&f.prices, "price", nil, "US$ per GPU-hour: `GPU=PRICE,...`")
 	flags.StringVar(&f.out, "out", "", "write the results to `DIR`, and reuse the trials that it holds")
@@ -145,6 +146,7 @@ func (f *studyFlags) base(cmd *cobra.Command, args []string, first ...config.Sho
 			return nil, err
 		}
 	}
+	f.namesShare = f.attain > 0 || sla != nil && sla.Attain != nil
 	f.attain = cmp.Or(f.attain, sla.Share()) // it leaves the configuration, because whole trials do not depend on it
 	return b.Without("output", sweep.Attain), f.failOn.validate(sla)
 }

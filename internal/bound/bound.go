@@ -101,3 +101,9 @@ func ParseSLO(list string) (map[string]*float64, error) {
 	}
 	return targets, nil
 }
+
+// NamesITL reports whether a single target calls its latency itl.
+func NamesITL(target string) bool {
+	all, err := terms(target, "")
+	return err == nil && strings.TrimSuffix(all[0].name, "_ms") == "itl"
+}

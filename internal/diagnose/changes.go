@@ -101,7 +101,7 @@ func (q *inquiry) noteContext() {
 		positions = max(positions, p.Sharded.Model.Positions)
 	}
 	if longest := slices.Max(q.longest); longest > positions {
-		q.note("The longest call has %s tokens. With any of these changes, a real server refuses calls beyond the model's context of %s.",
+		q.note("The longest request has %s tokens. With any of these changes, a real server refuses requests beyond the model's context of %s.",
 			human.Count(float64(longest)), human.Count(float64(positions)))
 	}
 }

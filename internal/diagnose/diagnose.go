@@ -50,6 +50,8 @@ type Diagnosis struct {
 	Changes []*Change `json:"changes"` // the best first
 	Pairs   []*Change `json:"pairs"`   // of the best changes; tried only if none meets the target by itself
 
+	Findings metrics.Findings `json:"findings"` // of the run
+
 	Notes       []string `json:"notes"` // what could not be examined
 	Simulations int      `json:"simulations"`
 	Interrupted bool     `json:"interrupted"`
@@ -86,6 +88,7 @@ func Run(ctx context.Context, dir string, o Options) (*Diagnosis, error) {
 	q := &inquiry{options: o, run: r, Diagnosis: &Diagnosis{
 		Target: r.Target, Attain: cmp.Or(o.Attain, own.Share()), Changes: []*Change{}, Pairs: []*Change{}, Notes: []string{}, dir: dir,
 	}}
+	q.Findings.Join(r.Summary.Findings...)
 	q.keepFlags()
 	if err := q.findCause(ctx); err != nil {
 		return nil, err
@@ -93,7 +96,7 @@ func Run(ctx context.Context, dir string, o Options) (*Diagnosis, error) {
 	switch offered := r.Summary.Accounting.Offered; {
 	case q.Cause == nil || !q.traced || ctx.Err() != nil:
 	case o.MostCalls > 0 && offered > o.MostCalls:
-		q.note("The run has more than %s calls, so no change was tried: reprise explain %s does that.", human.Count(float64(o.MostCalls)), dir)
+		q.note("The run has more than %s requests, so no change was tried: reprise explain %s does that.", human.Count(float64(o.MostCalls)), dir)
 	default:
 		err = q.tryChanges(ctx)
 	}
@@ -170,8 +173,11 @@ func (q *inquiry) noteState() {
 	if q.Cause != nil && target.Reaches(*q.Attainment) && !q.run.Assumed() && q.Target.OwnTargets() == nil {
 		q.note("The run attains %s, and the target asks for %.6g %%.", human.Attainment(*q.Attainment), 100*q.Attain)
 	}
+	if q.run.Logged() {
+		q.note("A log shows no settings, so no change was tried. For that, run reprise simulate on it with your fleet's flags and --out DIR, and explain DIR.")
+	}
 	if q.run.Info.Interrupted {
-		q.note("The run was interrupted, and the calls that it did not finish count as lost.")
+		q.note("The run was interrupted, and the requests that it did not finish count as lost.")
 	}
 }
 
@@ -239,7 +245,7 @@ func (q *inquiry) findRepeats(played *run.Playing) error {
 	}
 	found, err := q.run.FindRepeats(played.Trace, blockSize)
 	if found < 0.9 && q.run.ReportsCacheHits() {
-		q.note("The trace has the prompts of only %.0f %% of the calls, so causes in the cache may be overlooked.", math.Floor(100*found))
+		q.note("The trace has the prompts of only %.0f %% of the requests, so causes in the cache may be overlooked.", math.Floor(100*found))
 	}
 	return err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/misses"
 	"github.com/reprise-sim/reprise/internal/screen"
 	"github.com/reprise-sim/reprise/internal/servercmd"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // shown is the number of changes in a table.
@@ -117,7 +118,7 @@ func (d *Diagnosis) WriteText(w io.Writer) error {
 		}
 		return lines
 	}
-	blocks := [][]string{wrap(d.Text), nil}
+	blocks := [][]string{append(d.Findings.Opening(width), wrap(d.Text)...), nil}
 	for _, l := range d.Latencies() {
 		lines := l.Lines()
 		blocks[1] = append(blocks[1], wrap(lines[0])...)
@@ -133,7 +134,7 @@ func (d *Diagnosis) WriteText(w io.Writer) error {
 	if len(last) > 1 && command != "" {
 		last = append(wrap(advice), "  "+textfile.EscapeControls(command))
 	}
-	blocks = append(blocks, append(wrap(d.Notes...), last...))
+	blocks = append(blocks, d.Findings.Of(metrics.Caution).Wrap(width), append(wrap(d.Notes...), last...))
 	var texts []string
 	for _, lines := range blocks {
 		if text := strings.TrimRight(strings.Join(lines, "\n"), "\n"); text != "" {

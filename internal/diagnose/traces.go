@@ -17,7 +17,7 @@ import (
 // openTrace gives the lab the trace of a simulation. One that cannot be read is an error only if the caller named it.
 func (q *inquiry) openTrace() error {
 	if len(q.run.Info.Traces) == 0 {
-		q.note("The run's calls came from outside, so causes in the cache were not examined and no change was tried.")
+		q.note("The run's requests came from outside, so causes in the cache were not examined and no change was tried.")
 		return nil
 	}
 	base := q.point.Base

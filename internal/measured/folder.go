@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"math"
+	"slices"
 
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
@@ -46,6 +48,7 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 	var units census
 	calls, untimed := int64(0), int64(0)
 	cached := false
+	servers := map[string]int32{} // their numbers, by the names that the log gives them
 	err = eachCall(t, func(c call) error {
 		times, lacks := timesOf(c.Node)
 		if calls < sampleSize {
@@ -56,6 +59,12 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 			untimed++
 		}
 		row := rowOf(c, c.startMs-t.Report().FirstMs, times, lacks)
+		if r := tasks.Recorded(c.Node); r != nil && r.Instance != "" {
+			if _, known := servers[r.Instance]; !known {
+				servers[r.Instance] = int32(len(servers))
+			}
+			row.Instance = servers[r.Instance]
+		}
 		cached = cached || row.CachedTokens > 0
 		return cmp.Or(tally.Add(&row), file.Add(&row))
 	})
@@ -66,11 +75,17 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 	if err != nil {
 		return nil, err
 	}
-	summary, err := tally.Summary(metrics.Run{LatencyModel: metrics.Measured, InTrace: calls, Uses: []metrics.Use{{BusyMs: math.NaN()}}})
+	uses := make([]metrics.Use, max(1, len(servers)))
+	for i := range uses {
+		uses[i] = metrics.Use{Instance: int32(i), BusyMs: math.NaN()}
+	}
+	summary, err := tally.Summary(metrics.Run{LatencyModel: metrics.Measured, InTrace: calls, Uses: uses})
 	if err != nil {
 		return nil, err
 	}
-	summary.Outside([]int64{-1})
+	summary.Outside(slices.Repeat([]int64{-1}, len(uses)))
+	// A log does not say for how long a server existed.
+	summary.Findings = slices.DeleteFunc(summary.Findings, func(f metrics.Finding) bool { return f.Code == "idle_instances" })
 	if !cached { // logs write 0 for a count that their servers do not report
 		summary.ReuseRatio, summary.FirstReuse = math.NaN(), math.NaN()
 	}

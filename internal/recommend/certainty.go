@@ -109,6 +109,7 @@ func (s *search) cautions(best *outcome, confirmed *study.Confirmation) metrics.
 	const leastMs, calls = 600e3, 20
 	settledMs := calls * best.Figure("p90_e2e_latency_ms")
 	switch needMs := max(leastMs, settledMs); {
+	case best.Load.IsJob() && best.Load.SpanS == 0: // a batch ends with its trace
 	case best.point.Plan.Assumed != nil: // it has a warm-up, and no trace that could be longer
 		if best.SpanMs < settledMs {
 			found.Add("short_trace", "The measured arrivals span only %s, so the fleet may pass because the run ends before its queues have grown: set metrics.window_s to at least %.0f.",

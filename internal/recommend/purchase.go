@@ -49,4 +49,3 @@ func (s *Study) longPrompts(_ context.Context, best *outcome, _ *Answer) (found 
 	}
 	return found, nil
 }
-

@@ -39,6 +39,8 @@ type Question struct {
 	Maximize string
 	// Frontier asks for the cost of a token at each speed. Base then needs no target.
 	Frontier bool
+	// NamesShare reports that the user has chosen the share that must meet the target.
+	NamesShare bool
 
 	// Thorough asks for the proof, the other routers, the dearer splits and the levers, however large the
 	// question is. Prove asks for the proof alone.
@@ -86,6 +88,9 @@ func Prepare(ctx context.Context, lab *sweep.Lab, q Question) (s *Study, err err
 		if s.frontier, err = s.newFrontier(ctx); err != nil || s.Base.Written().SLA == nil {
 			return s, err
 		}
+	}
+	if err := s.admitBatch(); err != nil {
+		return nil, err
 	}
 	if s.traffic, err = readTraffic(lab.Trace(s.Base), s.Base.Written()); err != nil {
 		return nil, err

@@ -3,10 +3,12 @@ package recommend
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/trace"
@@ -40,8 +42,13 @@ func readTraffic(t trace.Trace, c *config.Config) (*traffic, error) {
 	if f.assumed {
 		f.content = c.Trace.SharedPrefix > 0 || *cmp.Or(c.Trace.Cached, new(0.0)) > 0
 	}
-	if a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil && r.FirstMs == r.LastMs && r.Calls > 1 {
-		return nil, errors.New("all tasks of the trace start at once, so it does not say how much load to size for: want --rate or --concurrency")
+	if startsAtOnce(t, c) {
+		deadline := "makespan<=1h"
+		if r.Calls == r.Tasks {
+			deadline = "e2e<=1h"
+		}
+		return nil, fmt.Errorf("all %ss of the trace start at once, so it does not say how much load to size for: want --rate or --concurrency, or the deadline of a batch job, such as --slo '%s'",
+			human.Task(r.Calls == r.Tasks), deadline)
 	}
 	limit := *cmp.Or(c.Limits.Requests, new(math.MaxInt))
 	f.calls = min(float64(limit), float64(r.Calls)**cmp.Or(a.Scale, new(1.0)))

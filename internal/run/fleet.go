@@ -45,6 +45,11 @@ func newFleet(p *Plan, build func(string, fleet.Setup) (fleet.Policy, error)) (f
 	}
 	f.faults = onReplicas(f.faults, p.Pools, f.pools)
 	f.bill, f.impact = fleet.NewBill(f.pools), fleet.NewImpact(f.faults)
+	for i := range p.Pools {
+		if p.Pools[i].Scaling.Policy == fleet.None {
+			f.bill.Keep(i)
+		}
+	}
 	return f, nil
 }
 
@@ -127,7 +132,11 @@ func (f *fleetRun) account(run *metrics.Run, clockMs float64) {
 		if u.Pool == metrics.PrefillPool {
 			r = &prefill
 		}
-		gpus, absentMs := f.plan.Pools[f.poolOf(u)].GPUs(), u.AbsentMs(clockMs)
+		pool := f.poolOf(u)
+		gpus, absentMs := f.plan.Pools[pool].GPUs(), u.AbsentMs(clockMs)
+		if i == 0 || pool != f.poolOf(&run.Uses[i-1]) { // only sums are used, so a pool's first instance bears this time
+			absentMs -= f.bill.FailedMs(pool, clockMs)
+		}
 		u.GPUSeconds = float64(gpus) * (clockMs - absentMs) / 1000
 		*r = role{r.workers + 1, r.gpus + gpus, r.absentGPUMs + float64(float64(gpus)*absentMs)}
 	}

@@ -73,3 +73,12 @@ func TestOnlyAFittedWriterFollowsTheScreen(t *testing.T) {
 		t.Errorf("%q, want %q", b.String(), want)
 	}
 }
+
+func TestEachPartOfADividedTableRepeatsAllNames(t *testing.T) {
+	table := NewTable("<prefill.num_instances", "<decode.num_instances", "first_figure", "second_figure", "third_figure", "<meets")
+	table.Add("3", "1", 1, 2, 3, "yes")
+	text := strings.Join(table.Lines(80), "\n")
+	if parts := strings.Count(text, "prefill."); parts < 2 || strings.Count(text, "decode.") != parts {
+		t.Errorf("got\n%s", text)
+	}
+}

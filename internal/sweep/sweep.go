@@ -200,6 +200,10 @@ func gather(results *study.Results) (found metrics.Findings) {
 			}
 			k := kinds[at]
 			k.trials, k.alike, seen = k.trials+1, k.alike && k.Finding == f, append(seen, k)
+			if f.Code == "peak_missed" && hidesWorsePeak(&results.Rows[i], &results.Rows[k.row], results.Target) {
+				k.Finding = f
+				k.row = i
+			}
 		}
 	}
 	for _, k := range kinds {
@@ -233,6 +237,15 @@ func hasEffect(rows []study.Row, setting string) (used bool) {
 		used = used || r.Status == study.OK && !slices.ContainsFunc(r.Findings(), idle)
 	}
 	return used
+}
+
+// hidesWorsePeak reports whether a row is a better example of a missed peak than another: it passes while the
+// other does not, or its peak is lower.
+func hidesWorsePeak(r, other *study.Row, target *study.Target) bool {
+	if r.Meets(target) != other.Meets(target) {
+		return r.Meets(target)
+	}
+	return r.MissedPeak != nil && other.MissedPeak != nil && r.MissedPeak.Attainment < other.MissedPeak.Attainment
 }
 
 // Rising runs the loads of an axis one by one in rising order, for a server that can bear only one at

@@ -216,9 +216,9 @@ func cost(p *run.Plan, r *run.Result) (gpus, usdPerHour *float64) {
 	if s := r.Summary.Scaling; s.Started+s.Stopped > 0 {
 		hours := r.ClockMs / 3.6e6
 		if s.USD != nil {
-			usdPerHour = study.Known(*s.USD / hours)
+			usdPerHour = study.Known(Round(*s.USD / hours))
 		}
-		return study.Known(s.GPUHours / hours), usdPerHour
+		return study.Known(Round(s.GPUHours / hours)), usdPerHour
 	}
 	return Cost(p.Pools)
 }

@@ -97,6 +97,7 @@ func Runs(base, new []*runs.Run, o Options) (*Result, error) {
 	c.compareWork()
 	c.weighWork()
 	c.chooseMethod(obstacle)
+	c.describeLogs()
 	if err := c.each(c.measure); err != nil {
 		return nil, err
 	}
@@ -135,7 +136,7 @@ func checkSide(side []*runs.Run) error {
 
 func describe(side, other []*runs.Run) Side {
 	r := side[0]
-	s := Side{Live: r.IsLive()}
+	s := Side{Live: r.IsLive(), Log: r.IsLive() && r.Info.Live == nil && !r.Live.Exists()}
 	s.count(r)
 	s.Name, s.Measured, s.Findings = r.Name, new(r.Measured()), FindingsOf(side)
 	for _, r := range side {

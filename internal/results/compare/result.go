@@ -103,6 +103,7 @@ type Side struct {
 	Name         string   `json:"name"`
 	Runs         []string `json:"runs"`
 	Live         bool     `json:"live"`
+	Log          bool     `json:"log,omitempty"` // it is a request log, which records no settings
 	Offered      Number   `json:"offered"`
 	Completed    Number   `json:"completed"`
 	InputTokens  Number   `json:"input_tokens"`

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -58,4 +59,33 @@ func (r *Run) faultsMatter(misses func(*Call) bool) bool {
 		}
 	}
 	return during.missed*outside.all >= 3*outside.missed*during.all
+}
+
+// faultWords names the faults of the run. in says where they delayed calls.
+func (r *Run) faultWords(in string) string {
+	f := r.Summary.Faults
+	switch {
+	case f == nil || f.Slowdowns+f.Restarts > 0 || f.Crashes > 0 && f.Hangs > 0:
+		return "an instance" + in + " had failed, slowed down or was restarting"
+	case f.Hangs > 0:
+		return instances(f.Hangs) + in + " had hung"
+	}
+	return instances(f.Crashes) + in + " had crashed"
+}
+
+func instances(n int) string {
+	if n == 1 {
+		return "an instance"
+	}
+	return human.Plural(n, "instance")
+}
+
+// lostForGood reports whether most of some delays came after a fault from which the fleet never recovered.
+func (r *Run) lostForGood(own delays) bool {
+	if len(r.faults) == 0 {
+		return false
+	}
+	last := r.faults[len(r.faults)-1]
+	after, _ := commonest(own, func(d *delay) bool { return d.endMs >= last.fromMs })
+	return after && math.IsInf(last.toMs, 1)
 }

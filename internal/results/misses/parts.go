@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -182,7 +181,7 @@ type Latency struct {
 	Parts  Parts   `json:"parts"` // their sum is MeanMs
 
 	heading string // such as "TTFT above 2 s"
-	unit    string // call or task
+	unit    string // request or task
 }
 
 // Part is the mean time of one part.
@@ -240,7 +239,7 @@ var boundNames = [bounds]string{"TTFT", "TPOT", "E2E"}
 
 // latency divides a latency of the calls that missed its bound.
 func (r *Run) latency(b bound) *Latency {
-	l := &Latency{unit: "call"}
+	l := &Latency{unit: "request"}
 	var sum times
 	var limits []float64
 	for _, c := range r.calls {
@@ -274,7 +273,7 @@ func (l *Latency) Lines() []string {
 	if l == nil || l.Missed == 0 {
 		return nil
 	}
-	heading := fmt.Sprintf("%s: %s, %s on average", l.heading, plural(l.Missed, l.unit), inUnitOf(l.MeanMs, l.MeanMs))
+	heading := fmt.Sprintf("%s: %s, %s on average", l.heading, human.Counted(l.Missed, l.unit), inUnitOf(l.MeanMs, l.MeanMs))
 	return append([]string{heading}, l.Parts.lines(l.MeanMs)...)
 }
 
@@ -327,10 +326,4 @@ func chosen(ms float64) string {
 		return human.Short(ms/1000) + " s"
 	}
 	return human.Short(ms) + " ms"
-}
-
-// plural formats a count with separators, and its noun.
-func plural(n int64, thing string) string {
-	_, noun, _ := strings.Cut(human.Plural(n, thing), " ")
-	return human.Count(float64(n)) + " " + noun
 }

@@ -107,6 +107,9 @@ func (r *Run) Assumed() bool { return r.assumed }
 // Live reports whether the run was measured on servers.
 func (r *Run) Live() bool { return r.Info.Kind == rundir.KindLive }
 
+// Logged reports whether the run was made from a request log.
+func (r *Run) Logged() bool { return r.Live() && r.Info.Live == nil }
+
 // measurement says which calls count. Older versions stored none, and measured the whole run.
 func (r *Run) measurement() metrics.Measurement {
 	s := &r.Summary
@@ -154,6 +157,10 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 		ID: row.Request, Task: row.Task, Bucket: max(row.Bucket, 0), Input: row.InputTokens, Output: row.OutputTokens, cached: row.CachedTokens,
 		arrivalMs: row.ArrivalMs, firstMs: known(row.FirstMs, row.EndMs), endMs: known(row.LastMs, row.EndMs),
 		admitMs: known(row.AdmitMs, row.ArrivalMs), times: divide(row), interrupted: row.Loss != nil,
+	}
+	if r.Logged() { // it has no times between the arrival and the first token
+		c.times[unreported] += c.times[rest]
+		c.times[rest] = 0
 	}
 	if row.Admissions == 0 {
 		c.cached = -1

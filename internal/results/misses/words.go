@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/tier"
@@ -14,10 +13,10 @@ import (
 
 // sentences words an explanation: how many missed, and a sentence for each cause.
 func (r *Run) sentences(x *Explanation) string {
-	all := plural(x.Measured, strings.TrimSuffix(x.Judged, "s"))
+	all := human.Counted(x.Measured, human.Task(x.Judged == "calls"))
 	switch {
 	case x.Measured == 0:
-		return "The run measured no call."
+		return "The run measured no request."
 	case x.Missed == 0 && r.assumed:
 		return fmt.Sprintf("The run has no target, and none of its %s took longer than its p99 of TTFT.", all)
 	case x.Missed == 0:
@@ -79,7 +78,7 @@ func (v *verdict) because(r *Reason, own delays, p *pool) string {
 	case Alone:
 		return "they are too slow even on an idle instance" + in + ", so that more instances cannot help"
 	case Fault:
-		return "an instance" + in + " had failed, slowed down or was restarting"
+		return v.faultWords(in)
 	case SlowStore:
 		if source, _ := commonest(own, func(d *delay) tier.Tier { return d.tier }); source != tier.Device {
 			return "their cached blocks" + in + " were slow to load from " + source.Place()
@@ -97,14 +96,20 @@ func (v *verdict) because(r *Reason, own delays, p *pool) string {
 	case CacheElsewhere:
 		return "another instance" + in + " had their prefix: " + repeated
 	case Uneven:
-		return "the router" + in + " sent them to an instance that held more than twice the calls of the others"
+		return "the router" + in + " sent them to an instance that held more than twice the requests of the others"
 	case HeldBack:
 		held, _ := commonest(own, limitOf)
 		return limitWords[held] + in + " kept them in the queue, although their instance had time"
 	case Interrupted:
 		return "other prompts" + in + " interrupted their decoding, while their TTFT had time to spare"
 	}
-	if p != nil && p.size == 0 {
+	if v.Logged() {
+		return "of something that the log does not show, such as a queue or a stall"
+	}
+	if v.lostForGood(own) {
+		return cmp.Or(r.where(), "the fleet") + " is too small for the load after " + v.faultWords("")
+	}
+	if p != nil && p.size == 0 && v.Summary.Scaling.Started > 0 {
 		peak := p.peak()
 		if early, _ := commonest(own, func(d *delay) bool { return p.sizeAt(d.arrivalMs) < peak }); early {
 			return cmp.Or(r.where(), "the fleet") + " had not yet grown to the size that the load needed"
@@ -124,7 +129,7 @@ func (v *verdict) whyLost() string {
 		for _, why := range slices.Sorted(maps.Keys(outcomes[status])) {
 			if n := outcomes[status][why]; n > most && why != metrics.Limit && why != metrics.BeforeSnapshot && why != metrics.PredecessorFailed {
 				most = n
-				text = fmt.Sprintf("calls %s (%s)", cmp.Or(outcomeWords[status], "were never sent"), why)
+				text = fmt.Sprintf("requests %s (%s)", cmp.Or(outcomeWords[status], "were never sent"), why)
 			}
 		}
 	}

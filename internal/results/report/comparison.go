@@ -86,8 +86,14 @@ func heading(r *compare.Result) (t Table) {
 	}
 	if more := len(r.Changed) - most; more > 0 {
 		t.addText(name, human.Plural(more, "more key"))
-	} else if len(r.Changed) == 0 {
-		t.addText(name, "nothing in the configuration")
+	}
+	switch hasLog := r.Base.Log || r.New.Log; {
+	case hasLog && len(r.Changed) == 0:
+		t.addText(name, "not known: a log does not record its settings")
+	case hasLog:
+		t.addText("settings", "not known: a log does not record them")
+	case len(r.Changed) == 0:
+		t.addText(name, "no setting")
 	}
 	switch {
 	case r.SameWork && r.Pairing != nil:
@@ -99,7 +105,7 @@ func heading(r *compare.Result) (t Table) {
 	}
 	t.addText("measured", windowsOf(r))
 	if slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Completed != nil }) {
-		t.addText("lost calls", "count as infinitely slow in percentiles")
+		t.addText("lost requests", "count as infinitely slow in percentiles")
 	}
 	t.addText("compared", methodOf(r))
 	if r.NoVerdict == "" {
@@ -155,10 +161,14 @@ func kindOf(live bool) string {
 
 func methodOf(r *compare.Result) string {
 	side := func(s compare.Side) string {
-		if len(s.Runs) == 1 {
-			return "one " + kindOf(s.Live) + " run"
+		kind := kindOf(s.Live) + " run"
+		if s.Log {
+			kind = "log"
 		}
-		return human.Plural(len(s.Runs), kindOf(s.Live)+" run")
+		if len(s.Runs) == 1 {
+			return "one " + kind
+		}
+		return human.Plural(len(s.Runs), kind)
 	}
 	sides := side(r.Base) + " against " + side(r.New)
 	if side(r.Base) == side(r.New) {

@@ -70,7 +70,7 @@ func describeTarget(t *study.Target, l *metrics.Load) string {
 		text += ", in each class"
 	}
 	if t.WindowMs != nil {
-		text += ", in each window of " + human.Duration(*t.WindowMs)
+		text += ", in each window of " + human.Bound(*t.WindowMs)
 	}
 	return text
 }
@@ -236,6 +236,7 @@ func answerTable(r *study.Recommendation) (t Table) {
 	if best == nil {
 		return t
 	}
+	t.addText("job", describeJob(r.Best))
 	t.addText("cost", tokenCost(r))
 	t.addText("to buy", describePurchase(r))
 	t.addText("margin", cmp.Or(headroom(r), margin(r)))

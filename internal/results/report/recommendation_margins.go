@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // ifSlower says what the best fleet's layout needs if real servers are slower than predicted, or is "".
@@ -60,6 +62,7 @@ func margin(r *study.Recommendation) string {
 // headroom says how much more traffic the best fleet takes, or is "".
 func headroom(r *study.Recommendation) string {
 	allMeet := len(r.Loads) > 0 && r.Loads[len(r.Loads)-1].Meets
+	what := growing(shownLoad(r))
 	switch h := r.Headroom; {
 	case r.MaxLoad != nil:
 		return ""
@@ -68,12 +71,32 @@ func headroom(r *study.Recommendation) string {
 	case h == nil:
 		return ""
 	case *h == 1:
-		return "5 % more traffic is too much"
+		return "5 % more " + what + " is too much"
 	case *h < 2 && allMeet:
-		return fmt.Sprintf("traffic can grow by at least %.0f %%, and more could not be tried", 100*(*h-1))
+		return fmt.Sprintf("%s can grow by at least %.0f %%, and more could not be tried", what, 100*(*h-1))
 	case allMeet:
-		return "traffic can at least double"
+		return what + " can at least double"
 	default:
-		return fmt.Sprintf("traffic can grow by %.0f %%", 100*(*h-1))
+		return fmt.Sprintf("%s can grow by %.0f %%", what, 100*(*h-1))
 	}
+}
+
+// describeJob says when a fleet, which may be nil, ends a fixed amount of work and what that costs, or is "".
+func describeJob(f *study.Fleet) string {
+	if f == nil || f.Job == nil {
+		return ""
+	}
+	cost := human.Number(f.Job.GPUHours) + " GPU-hours"
+	if f.Job.USD != nil {
+		cost = dollars(*f.Job.USD)
+	}
+	return "ends after " + human.Duration(f.Job.EndMs) + ", and costs " + cost + " in all"
+}
+
+// growing names what a margin multiplies. More slots in a closed loop need not be more throughput.
+func growing(l *metrics.Load) string {
+	if l != nil && l.Concurrency != nil && l.Rate == nil {
+		return "concurrency"
+	}
+	return "traffic"
 }

@@ -66,6 +66,8 @@ type Fleet struct {
 
 	Load *metrics.Load `json:"load,omitempty"`
 
+	Job *Job `json:"job,omitempty"` // nil unless a fixed amount of work was there from the start
+
 	// These are as in [Score].
 	Lowest     *float64         `json:"lowest_attainment"`
 	MissedPeak *metrics.Quarter `json:"missed_peak,omitempty"`
@@ -73,6 +75,13 @@ type Fleet struct {
 
 	Deployments []metrics.Deployment `json:"deployments,omitempty"` // the pools of System
 	Repairs     []Repair             `json:"repairs,omitempty"`
+}
+
+// Job says when a fleet ends a fixed amount of work, and what that costs in all.
+type Job struct {
+	EndMs    float64  `json:"end_ms"`
+	GPUHours float64  `json:"gpu_hours"`
+	USD      *float64 `json:"usd"`
 }
 
 // Deciding returns the attainment that the target is held against, which is nil without one. If that is below

@@ -187,6 +187,15 @@ func (t *Trial) Figure(path string) float64 {
 	return math.NaN()
 }
 
+// Job returns the end and the cost of a trial's fixed amount of work, or nil for any other load.
+func (t *Trial) Job() *Job {
+	endMs := t.Figure("duration_ms")
+	if !t.Load.IsJob() || math.IsNaN(endMs) {
+		return nil
+	}
+	return &Job{EndMs: endMs, GPUHours: t.Figure("gpu_hours"), USD: Known(t.Figure("usd"))}
+}
+
 // System describes what ran.
 func (t *Trial) System() string { return gjson.GetBytes(t.Summary, "system").Str }
 

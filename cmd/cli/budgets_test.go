@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var (
+	// A caution is a paragraph that begins with "!". The budgets leave it out.
+	cautionLines = regexp.MustCompile(`(?m)^! .*\n(  .*\n)*`)
+	agentsWords  = regexp.MustCompile(`(?i)\b(call|task)`)
+)
+
+func TestScreensKeepTheirBudgets(t *testing.T) {
+	t.Setenv("COLUMNS", "80")
+	const (
+		assumed = "--input 1500 --output 350 --model Qwen/Qwen3-32B-AWQ --gpu rtx-4090 --set engine.max_model_len=8192 --slo ttft<=3s,tpot<=50ms "
+		logged  = "../../examples/gateway.csv --gpu h100-sxm --model llama-3.1-70b --tp 4 --router session_affinity --slo ttft<=3s,tpot<=60ms "
+	)
+	for _, c := range []struct {
+		command string
+		lines   int
+		want    string
+	}{
+		{"simulate " + assumed + "--users 20", 18, "20 users, assumed, no bursts"},
+		{"simulate " + assumed + "--rate 0.1 --cached 60% --arrival gamma --cv 3", 18, "assumed, with bursts"},
+		{"simulate " + logged + "--instances 4", 18, "your log      attains 99.7 %"},
+		{"sweep " + logged + "--attain 95% --vary instances=1,2 --vary scale=max", 10 + 2, "too much"},
+		{"sweep " + assumed + "--set metrics.window_s=600 --attain 90% --vary users=max", 10 + 1, "assumed, no bursts"},
+	} {
+		var out strings.Builder
+		root := newRoot()
+		root.SetOut(&out)
+		root.SetArgs(append(strings.Fields(c.command), "--quiet"))
+		if err := root.Execute(); err != nil {
+			t.Fatalf("%s: %v", c.command, err)
+		}
+		screen := out.String()
+		lines := strings.Count(cautionLines.ReplaceAllString(screen, ""), "\n")
+		if lines > c.lines || !strings.Contains(screen, c.want) || agentsWords.MatchString(screen) {
+			t.Errorf("%s: %d lines: want at most %d, with %q, and neither calls nor tasks:\n%s", c.command, lines, c.lines, c.want, screen)
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package compare
+
+import (
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/results/stats"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// describeLogs says what changed between logs. They record no settings, but they show their traffic and
+// their servers. Nobody can replay them side by side, so they get other advice than replays do.
+func (c *comparison) describeLogs() {
+	if !c.Base.Log || !c.New.Log {
+		return
+	}
+	c.Changed = append(c.Changed, c.differences((*run).traffic)...)
+	for i, d := range c.Work {
+		if d.What == "trace" { // a digest says nothing of a log
+			c.Work[i] = Difference{d.What, c.Base.Name, c.New.Name}
+		}
+	}
+	if c.Method == Single {
+		c.NoVerdict = "One log a side cannot tell a change of the system from one of the traffic. To see what the traffic alone does, simulate both logs on one fleet."
+	}
+}
+
+// traffic returns what a log shows of its requests and its servers.
+func (r *run) traffic() (facts []fact) {
+	add := func(what string, v float64, format func(float64) string) {
+		if !math.IsNaN(v) {
+			facts = append(facts, fact{what, format(v)})
+		}
+	}
+	add("requests/s", r.Figure("request_throughput_rps"), human.Number)
+	prompts := stats.Sorted(r.Requests.Numbers("input_tokens"))
+	add("median prompt tokens", stats.Quantile(prompts, 0.5), human.Count)
+	add("p99 prompt tokens", stats.Quantile(prompts, 0.99), human.Count)
+	add("mean output tokens", r.Figure("total_output_tokens")/r.Figure("accounting.completed"), human.Count)
+	add("cached share", r.Figure("first_admission_prefix_cache_reused_ratio"), human.Percent)
+	servers := "one, or not named"
+	if n := r.Figure("per_instance.#"); n > 1 {
+		servers = strconv.Itoa(int(n))
+	}
+	classes := []string{}
+	for _, class := range r.Summary.Get("per_class").Array() {
+		share := 100 * class.Get("requests").Float() / r.Figure("accounting.offered")
+		classes = append(classes, metrics.ClassName(class.Get("name").Str)+" "+human.Count(share)+" %")
+	}
+	if len(classes) == 0 {
+		classes = append(classes, "none")
+	}
+	return append(facts, fact{"servers", servers}, fact{"classes", strings.Join(classes, ", ")})
+}
