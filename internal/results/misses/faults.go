@@ -82,7 +82,7 @@ func instances(n int) string {
 
 // lostForGood reports whether most of some delays came after a fault from which the fleet never recovered.
 func (r *Run) lostForGood(own delays) bool {
-	if len(r.faults) == 0 {
+	if len(r.faults) == 0 || r.Summary.Scaling == nil || r.Summary.Scaling.Started > 0 {
 		return false
 	}
 	last := r.faults[len(r.faults)-1]
