@@ -161,7 +161,8 @@ func (s *TaskSummary) examine(wantedMs float64) (f Findings) {
 		f.Add("drain_timeout", "The drain timed out with %s still in the service, which can slow a later run; allow a longer drain.", human.Plural(*p.Unsettled, "request"))
 	}
 	if s.Windowed && s.Measured < fewTasks {
-		f.Add("few_tasks", "The window holds %s, fewer than %d, so the task figures are a small sample; measure for longer.", human.Plural(s.Measured, "completed task"), fewTasks)
+		f.Add("few_tasks", "The window holds %s, fewer than %d, so its figures are a small sample; measure for longer.",
+			human.Plural(s.Measured, "completed "+human.Task(s.Calls == s.Measured)), fewTasks)
 	}
 	return f
 }

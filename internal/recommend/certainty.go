@@ -90,7 +90,7 @@ func (s *search) closedLoop(ctx context.Context, best *outcome, _ *Answer) (foun
 		return nil, err
 	}
 	const e2e = "mean_e2e_latency_ms"
-	found.Add("closed_loop", "Calls wait for earlier ones, so a slow fleet gets less load: they take %s on average, and %s on four times the fleet. If that matters, add a bound on e2e, or on the slowdown of tasks.",
+	found.Add("closed_loop", "Requests wait for earlier ones, so a slow fleet gets less load: they take %s on average, and %s on four times the fleet. If that matters, add a bound on e2e or on slowdown.",
 		human.Duration(best.Figure(e2e)), human.Duration(o.Figure(e2e)))
 	return found, nil
 }

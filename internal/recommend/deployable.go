@@ -117,7 +117,7 @@ func (s *Study) extendedContext(_ context.Context, best *outcome, _ *Answer) (fo
 		model, unknown := best.base.Loader().Model(p.Latency.ModelName)
 		isAssumed := unknown == nil && p.Latency.Positions > 0 && !setsAnywhere(s.fixed, positionsKey)
 		if isAssumed && s.traffic.longestCall > model.Positions {
-			found.Add("beyond_context", "The longest request has %d tokens, and the context of %s is %d. launch.sh only lifts the server's check: add the RoPE scaling that the model's card gives, or such calls get poor answers.",
+			found.Add("beyond_context", "The longest request has %d tokens, and the context of %s is %d. launch.sh only lifts the server's check: add the RoPE scaling that the model's card gives, or such requests get poor answers.",
 				s.traffic.longestCall, p.ModelName(), model.Positions)
 		}
 	}

@@ -64,7 +64,7 @@ func (s *Study) newFrontier(ctx context.Context) (_ *frontier, err error) {
 			return nil, err
 		}
 	} else if s.Base.Written().Limits.Requests != nil {
-		f.ignored.Join(metrics.NoEffect("--limit", "the users of --frontier repeat whole tasks"))
+		f.ignored.Join(metrics.NoEffect("--limit", "the users of --frontier repeat the whole trace"))
 	}
 	for _, key := range loadKeys {
 		if s.Base.Written().SLA == nil && s.Base.Fixes(key) {
