@@ -3,15 +3,13 @@ package main
 import (
 	"fmt"
 	"path/filepath"
-	"slices"
-	"strings"
 )
 
 // timeFrontier prints the CPU time of the question "frontier": a large model on a rack, whose instances
 // have up to 64 GPUs and thousands of slots.
 func timeFrontier() {
 	const name = "frontier"
-	if *only != "" && !slices.Contains(strings.Split(*only, ","), name) {
+	if !isChosen(name) {
 		return
 	}
 	var u usage

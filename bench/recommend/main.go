@@ -6,6 +6,10 @@
 // With -azure it times default searches from one GPU to over a hundred instead, beside an earlier program.
 //
 //	go run ./bench/recommend -azure AzureLLMInferenceTrace_conv.csv -against old/reprise
+//
+// With -shares it checks the shares of the release c7de2816's CPU time that three large questions may take.
+//
+//	go run ./bench/recommend -shares -azure FILE -weka FOLDER -against c7de2816/reprise
 package main
 
 import (
@@ -24,11 +28,14 @@ import (
 )
 
 var (
-	program = flag.String("reprise", filepath.Join("bin", "reprise"), "the program")
-	trace   = flag.String("trace", "", "Mooncake's conversation trace")
-	azure   = flag.String("azure", "", "Azure's conversation trace of 2023")
-	against = flag.String("against", "", "with -azure: an earlier program")
-	only    = flag.String("only", "", "with -azure: the names of some questions, separated by commas")
+	program  = flag.String("reprise", filepath.Join("bin", "reprise"), "the program")
+	trace    = flag.String("trace", "", "Mooncake's conversation trace")
+	azure    = flag.String("azure", "", "Azure's conversation trace of 2023")
+	against  = flag.String("against", "", "with -azure: an earlier program")
+	weka     = flag.String("weka", "", "with -shares: the folder of Weka's agent traces")
+	shares   = flag.Bool("shares", false, "with -azure and -against: check the shares of the large questions")
+	thorough = flag.Bool("thorough", false, "with -azure: also check that --thorough finds no cheaper fleet")
+	only     = flag.String("only", "", "with -azure: the names of some questions, separated by commas")
 )
 
 const maxGPUs = 32
@@ -39,6 +46,10 @@ var question = strings.Fields(`--model llama-3.1-70b --set latency.weights=fp8 -
 
 func main() {
 	flag.Parse()
+	if *shares {
+		checkShares()
+		return
+	}
 	if *azure != "" {
 		timeQuestions()
 		timeFrontier()

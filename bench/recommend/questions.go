@@ -79,6 +79,10 @@ func (q *timed) write(dir string) string {
 	return path
 }
 
+func isChosen(name string) bool {
+	return *only == "" || slices.Contains(strings.Split(*only, ","), name)
+}
+
 // timeQuestions prints the answer and the CPU time of each question, and those of the earlier program.
 func timeQuestions() {
 	dir, err := os.MkdirTemp("", "recommend")
@@ -87,19 +91,24 @@ func timeQuestions() {
 	}
 	defer os.RemoveAll(dir)
 	for _, q := range questions {
-		if *only != "" && !slices.Contains(strings.Split(*only, ","), q.name) {
+		if !isChosen(q.name) {
 			continue
 		}
 		args := append([]string{"recommend", q.write(dir), "--json", "--quiet", "--jobs", "1"}, strings.Fields(q.flags)...)
-		ask := func(program string) (u usage) {
-			a := u.run(program, args...)
+		ask := func(program string, more ...string) (u usage, gpus int64) {
+			a := u.run(program, slices.Concat(args, more)...)
 			fmt.Printf("%-10s %s: %d GPUs, replacing %d; %d trials, proven: %v; %v\n", q.name, filepath.Base(program),
 				a.Get("best.gpus").Int(), a.Get("confirmation.replaced.gpus").Int(), a.Get("search.trials").Int(), a.Get("search.proven"), u)
-			return u
+			return u, a.Get("best.gpus").Int()
 		}
-		now := ask(*program)
+		now, gpus := ask(*program)
+		if *thorough {
+			if _, fewest := ask(*program, "--thorough"); fewest < gpus {
+				log.Fatalf("%s: --thorough finds a cheaper fleet", q.name)
+			}
+		}
 		if *against != "" {
-			before := ask(*against)
+			before, _ := ask(*against)
 			fmt.Printf("%-10s ratio of CPU times: %.2f\n", q.name, now.cpu.Seconds()/before.cpu.Seconds())
 		}
 	}

@@ -39,7 +39,7 @@ func leftOut(r *study.Recommendation) string {
 			names = append(names, study.ShortAxis(axis))
 		}
 	}
-	text := strings.Join(names, ", ") + ", which --also adds"
+	text := strings.Join(names, ", ") + ", which --also adds; other scheduler settings"
 	if len(comparedGPUs(r)) > 1 {
 		text += "; pools on different GPU types"
 	}

@@ -1,0 +1,184 @@
+package recommend
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
+)
+
+// Twenty minutes of long prompts that each hold an instance for over two seconds, five in a second.
+func crowded(t *testing.T) ask {
+	return ask{trace: requests(t, 6000, func(i int) (int, int, int) { return 200 * i, 64000, 2 }), change: roomy,
+		set: []string{"sla.ttft_ms=3000", "latency={model: fixed, prefill_ms: 1050, decode_ms: 1050}", "engine={max_num_seqs: 1, block_size: 4096, num_gpu_blocks: 64, max_num_batched_tokens: 65536}"}}
+}
+
+func TestALargeQuestionGetsABriefAnswerUnlessItIsThorough(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it answers a large question")
+	}
+	s, err := crowded(t).prepare(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var named []*study.Fleet
+	s.Answered = func(f *study.Fleet) { named = append(named, f) }
+	brief, err := s.Run(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !brief.Search.Brief || brief.Search.Proven || len(brief.Alternatives) > 0 || !slices.Equal(brief.Search.Skipped, []string{tunable.Router}) || brief.Headroom == nil {
+		t.Errorf("search %+v, alternatives %v, margin %v", brief.Search, brief.Alternatives, brief.Headroom)
+	}
+	if len(named) != 1 || named[0].Digest != brief.Best.Digest || !brief.Confirmation.Holds {
+		t.Errorf("%v were named, and the answer is %+v", named, brief.Best)
+	}
+	for _, o := range s.current.tried.candidates() {
+		if o.share != 1 {
+			t.Errorf("a part of %v counts as a trial of the whole", o.counts)
+		}
+	}
+	if len(s.current.screen.tried.candidates()) == 0 {
+		t.Error("nothing ran on the screen")
+	}
+	s.Thorough = true
+	whole, err := s.Run(t.Context())
+	if err != nil || whole.Search.Brief || !whole.Search.Proven || len(whole.Alternatives) != 3 || whole.Best.GPUs != brief.Best.GPUs {
+		t.Errorf("search %+v, %v GPUs instead of %v: %v", whole.Search, whole.Best.GPUs, brief.Best.GPUs, err)
+	}
+}
+
+func TestAnInterruptedSearchHasItsBestFleetButNoRefutedOne(t *testing.T) {
+	seen := map[string]bool{}
+	for last := 1; ; last++ {
+		a := overloaded(t)
+		a.jobs = 1
+		s, err := a.prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, stop := context.WithCancel(t.Context())
+		s.lab.Runner.Progress = func(done int) {
+			if done == last {
+				stop()
+			}
+		}
+		_, err = s.Run(ctx)
+		stop()
+		best, confirmed := s.SoFar()
+		if best != nil {
+			seen[fmt.Sprint(best.GPUs, confirmed)] = true
+		}
+		if !errors.Is(err, context.Canceled) || confirmed {
+			break
+		}
+	}
+	if !seen["1 false"] || !seen["2 true"] || seen["1 true"] {
+		t.Errorf("GPUs and whether they were confirmed: %v", seen)
+	}
+}
+
+// A call comes every twenty minutes, and one comes with four others. The fleet then drains, unless the trace ends there.
+func TestALongTraceNeedsNoCopiesIfTheFleetDrainsAfterItsPeak(t *testing.T) {
+	for peak, wantCopies := range map[int]bool{1: false, 4: true} {
+		a := overloaded(t)
+		a.set[0] = "sla.ttft_ms=100000"
+		a.trace = requests(t, 9, func(i int) (int, int, int) { return 1200_000 * (min(i, peak) + max(0, i-peak-4)), 8, 2 })
+		if _, got := a.answer(t); got.Best == nil || (got.Confirmation != nil) != wantCopies {
+			t.Errorf("with the peak at call %d: %+v", peak, got.Confirmation)
+		}
+	}
+}
+
+// A long prompt needs few passes for its TTFT, and the answer beside it needs short ones for its TPOT.
+func TestTheBudgetBetweenTwoThatMissDifferentBoundsIsTried(t *testing.T) {
+	a := ask{attain: 0.99, change: func(q *Question) { q.MaxGPUs = 1 },
+		set:   []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla={ttft_ms: 1, tpot_ms: 1}"},
+		trace: requests(t, 4, func(i int) (int, int, int) { return 600000*(i/2) + 15*(i%2), 10 + 16000*(i%2), 12 - 11*(i%2) })}
+	key, _ := tunable.TokenBudget("vllm")
+	at := simulate(t, config.Sources{Trace: []string{a.trace}, Set: append(slices.Clone(a.set), key+"=1024")})
+	a.set[1] = fmt.Sprintf("sla={ttft_ms: %v, tpot_ms: %v}", 1.05*at.Latencies.TTFT.Max, 1.05*at.Latencies.TPOT.Max)
+	if _, got := a.answer(t); got.Best == nil || !slices.Contains(assignments(got.Best.Settings), key+"=1024") {
+		t.Errorf("best %+v, closest %+v", got.Best, got.Closest)
+	}
+}
+
+func TestAStandInKeepsTheAnswersThatHoldASlot(t *testing.T) {
+	for load, want := range map[string]int32{"arrival={mode: concurrency, concurrency: 4}": 0, "arrival.rate=4": 2} {
+		s, err := ask{trace: sparse(t), set: []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla.ttft_ms=5000", tunable.TensorParallel + "=1", load}}.prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := &pairing{search: s.newSearch(s.space), limit: upTo(8), pairs: ofKind(s.space.shapes, pairedPools), partOf: map[*shape]*part{}}
+		if o, err := p.find(t.Context(), shares(2)); err != nil || o == nil {
+			t.Fatalf("%s: no pair: %v", load, err)
+		}
+		if u, _ := p.alone[prefill][0].setup(); u.answerTokens != want {
+			t.Errorf("%s: answers are cut to %d tokens, want %d", load, u.answerTokens, want)
+		}
+	}
+}
+
+// Four replicas are more than is needed, and other budgets attain more than the files' own.
+func TestAtEqualCostOnlyWhatMustChangeIsEdited(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "chat.yaml")
+	text := "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: chat}\nspec:\n  replicas: 4\n  template:\n    spec:\n      containers:\n" +
+		"      - name: chat\n        command: [vllm, serve, Qwen/Qwen3-8B, --max-num-batched-tokens=6144]\n        resources: {limits: {nvidia.com/gpu: 1}}\n"
+	if err := os.WriteFile(file, []byte(text), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	log := requests(t, 20, func(i int) (int, int, int) {
+		return 60000*i - 59985*rank(i == 1), 10 + 16000*rank(i == 1), 12 - 11*rank(i == 1)
+	})
+	set := []string{"sla={ttft_ms: 5000, tpot_ms: 30}", "latency.gpu=h100-sxm"}
+	base, err := config.LoadBase(config.Sources{Trace: []string{log}, Deployments: []string{file}, Set: set})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, got := ask{trace: log, change: func(q *Question) { q.Base = base }}.answer(t)
+	attainsMore := func(a study.Alternative) bool {
+		return a.Fleet != nil && a.Fleet.GPUs == 1 && *a.Fleet.Attainment > *got.Best.Attainment
+	}
+	if !slices.ContainsFunc(got.Alternatives, attainsMore) || string(got.Edited) != strings.Replace(text, "replicas: 4", "replicas: 1", 1) {
+		t.Errorf("%v attains %v:\n%s", got.Best.System, *got.Best.Attainment, got.Edited)
+	}
+}
+
+// The contexts of a few dozen users fill the cache, and beyond that every prompt is computed again.
+func TestTheFrontierLooksBeforeACliff(t *testing.T) {
+	var text strings.Builder
+	for task := range 16 {
+		for turn := range 40 {
+			fmt.Fprintf(&text, `{"session_id":"s%d",%s"input_length":2048,"output_length":8,"hash_ids":[%d,%d,%d,%d]}`+"\n",
+				task, strings.Repeat(`"delay":4000,`, min(turn, 1)), 4*task, 4*task+1, 4*task+2, 4*task+3)
+		}
+	}
+	a := ask{trace: filepath.Join(t.TempDir(), "sessions.jsonl"), vary: []string{"seed=1"}, change: func(q *Question) { q.Frontier = true },
+		set: []string{hardwareOf("l4", "llama-3.1-8b"), "engine={max_model_len: 4096, block_size: 64, num_gpu_blocks: 800}"}}
+	if err := os.WriteFile(a.trace, []byte(text.String()), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	s, err := a.prepare(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ladder, err := s.frontier.climbAll(t.Context(), s.frontier.shapes[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	top := slices.MaxFunc(ladder, func(a, b *rung) int { return cmp.Compare(a.tokensPerS, b.tokensPerS) })
+	if top.slots <= 16 || top.slots >= 32 || !slices.IsSortedFunc(ladder, func(a, b *rung) int { return a.slots - b.slots }) {
+		for _, r := range ladder {
+			t.Errorf("%d users: %v tokens/s", r.slots, r.tokensPerS)
+		}
+	}
+}
