@@ -1,6 +1,7 @@
 package record_test
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"math"
@@ -67,16 +68,18 @@ type heldTurn struct {
 }
 
 func newPacedModel(perToken time.Duration) *pacedModel {
-	return &pacedModel{perToken: perToken, replayed: livetest.New(livetest.Options{PerOutput: perToken, MaxModelLen: 1 << 15}), held: map[string]heldTurn{}}
+	return &pacedModel{perToken: perToken, replayed: livetest.New(livetest.Options{MaxModelLen: 1 << 15}), held: map[string]heldTurn{}}
 }
 
 func (m *pacedModel) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	body, _ := io.ReadAll(req.Body)
 	api := scriptedAPIs[req.URL.Path]
-	if api == nil {
+	if api == nil { // it sleeps once, as for the agent, because a sleep for each token would add up their noise
+		time.Sleep(time.Duration(gjson.GetBytes(body, "max_tokens").Int()) * m.perToken)
+		req.Body = io.NopCloser(bytes.NewReader(body))
 		m.replayed.ServeHTTP(w, req)
 		return
 	}
-	body, _ := io.ReadAll(req.Body)
 	m.mu.Lock()
 	if m.first.IsZero() {
 		m.first = time.Now()

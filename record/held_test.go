@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -99,11 +100,7 @@ func TestNoConversationGetsTheAnswerOfAnother(t *testing.T) {
 			p := player(t, path)
 			p.Tolerant = strings.HasSuffix(from, "tolerantly")
 			for _, user := range []string{"Bob", "Ann"} {
-				got := h.converse(user, func(path, body string) string {
-					w := httptest.NewRecorder()
-					p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, path, strings.NewReader(body)))
-					return w.Body.String()
-				})
+				got := h.converse(user, poster(p))
 				if !slices.Equal(got, said[user]) {
 					t.Errorf("%s from %s: %s gets %q, want %q", h.name, from, user, got, said[user])
 				}
@@ -141,5 +138,29 @@ func TestALossIsToldAtItsFirstCall(t *testing.T) {
 		if _, result, _ := s.finish(); told != 1 || result.Missing != 2 {
 			t.Errorf("%s: told %d times of %d lost calls", c.want, told, result.Missing)
 		}
+	}
+}
+
+// Older call logs do not say which thread a request continues.
+func TestAPlayerDoesNotGuessAThread(t *testing.T) {
+	h := heldStyles[0]
+	path, said := h.record(t)
+	text, err := os.ReadFile(path + record.CallsSuffix)
+	if err == nil {
+		err = os.WriteFile(path+record.CallsSuffix, regexp.MustCompile(`"thread":"\w+"`).ReplaceAll(text, nil), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := h.converse("Bob", poster(player(t, path))); got[0] != said["Bob"][0] || got[1] != "" {
+		t.Errorf("%q, want only the first of %q", got, said["Bob"])
+	}
+}
+
+func poster(p *record.Player) func(path, body string) string {
+	return func(path, body string) string {
+		w := httptest.NewRecorder()
+		p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, path, strings.NewReader(body)))
+		return w.Body.String()
 	}
 }

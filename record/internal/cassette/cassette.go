@@ -107,12 +107,15 @@ func (c *Cassette) Take(q *wire.Request, session string, tolerant bool) (*Match,
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	same := c.byContent[k.content]
-	if alike := max(len(same), len(c.byPosition[k.position])); isBlind && alike > 1 {
-		return nil, fmt.Errorf("the recording does not say which of %d conversations on the server such a request continues: record it again", alike)
-	}
-	one, differences := closest(same, &asked, k.ids, session)
+	alike := same
+	one, differences := closest(alike, &asked, k.ids, session)
 	if one == nil {
-		one, differences = closest(c.byPosition[k.position], &asked, k.ids, session)
+		alike = c.byPosition[k.position]
+		one, differences = closest(alike, &asked, k.ids, session)
+	}
+	isOwn := one != nil && session != "" && one.session == session
+	if isBlind && !isOwn && len(alike) > 1 {
+		return nil, fmt.Errorf("the recording does not say which of %d conversations on the server such a request continues: record it again", len(alike))
 	}
 	switch {
 	case one != nil && (tolerant || len(differences) == 0):

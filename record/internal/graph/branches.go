@@ -32,11 +32,12 @@ func (b *builder) joinedWith(it, before *item) []*item {
 	return before.beside
 }
 
-// joinSideCalls joins the calls of other agents that ran beside the previous call, such as a guardrail, if the
-// gap ends just after them.
+// joinSideCalls joins the calls of other agents that ran beside the previous call and outlasted it, such as a
+// guardrail, if the gap ends just after them. Otherwise its tools may or may not have waited for them.
 func (b *builder) joinSideCalls(g *gap) {
 	for _, o := range b.openBranches(g.it) {
 		isBeside := o.start < g.before.end && o.end > g.before.end && !arePeers(o, g.before)
+		g.unassigned = g.unassigned || isBeside
 		if isBeside && g.endsJustAfter(o.end) {
 			g.join(o)
 			g.waitedMs = max(g.waitedMs, o.end)

@@ -10,7 +10,7 @@ type gap struct {
 	ends       []*item // calls of other agents that it waits for
 	waitedMs   float64 // the end of the last sub-agent that stands for a tool call; 0 if there is none
 	waits      []*item // the tool runs or the pause that were inferred for it
-	unassigned bool    // a sub-agent ran for one of several tool calls
+	unassigned bool    // another agent ran, and it is not known which tool waited for it
 	// heard lists the tool results that quote a response; "" is any other message.
 	heard map[response][]string
 }

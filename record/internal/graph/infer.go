@@ -60,7 +60,11 @@ func (b *builder) linkOrigin(it *item) bool {
 	if len(calls) == 0 {
 		return false
 	}
-	if it.origin.asked == nil {
+	if asked := it.origin.asked; asked != nil {
+		launch := &gap{it: it, before: asked.by}
+		b.joinSideCalls(launch)
+		calls = append(calls, launch.ends...)
+	} else {
 		calls = append(calls, b.joinedWith(it, slices.MaxFunc(calls, byEnd))...)
 	}
 	it.evidence = Quoted
@@ -186,7 +190,7 @@ func (b *builder) estimateUnseen() {
 			human.Plural(len(unseen), "tool run"), unseen[0].id)
 	}
 	if len(unsure) > 0 {
-		b.note("the time of %s may include that of a sub-agent, which no server can then shorten (first: %s): marks give the true times",
+		b.note("the time of %s may include the calls of another agent, which no server can then shorten (first: %s): marks give the true times",
 			human.Plural(len(unsure), "tool run"), unsure[0].id)
 	}
 }

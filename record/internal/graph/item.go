@@ -54,7 +54,7 @@ type toolUse struct {
 	index       int // among asker's tool calls
 	// unseenMs is set if user waited for a sub-agent, which hid the end of the run. It ended by then.
 	unseenMs float64
-	// mayDelegate is set if a sub-agent ran for this tool call or for one beside it.
+	// mayDelegate is set if the run may include the calls of another agent.
 	mayDelegate bool
 }
 
