@@ -56,7 +56,7 @@ func TestFindingsNameWhatDecidesAResult(t *testing.T) {
 		{chat, llama + "limits.max_sim_time_ms=10000", "not_completed", "raise limits.max_sim_time_ms"},
 		{chat, llama + "limits.requests=10", "", ""},
 
-		{long, on("h200-sxm", "qwen3-32b"), "beyond_context unmeasured", "2 of 2 calls (up to 100010 tokens) beyond the context of qwen3-32b, 40960 tokens"},
+		{long, on("h200-sxm", "qwen3-32b"), "beyond_context unmeasured", "2 of 2 requests (up to 100010 tokens) beyond the context of qwen3-32b, 40960 tokens"},
 		{long, on("h200-sxm", "qwen3-32b") + "engine.max_model_len=131072", "would_not_start beyond_context unmeasured", "if the server scales RoPE"},
 		{long, on("h200-sxm", "qwen3-32b") + "engine.max_model_len=131072 latency.max_position_embeddings=131072", "unmeasured", ""},
 		{chat, on("h200-sxm", "qwen3-235b-a22b-fp8") + "engine.tensor_parallel_size=8 engine.backend=sglang", "would_not_start", "1536 ÷ 8"},
