@@ -62,7 +62,7 @@ func (f *correctionFlags) refuseOwn(cmd *cobra.Command) error {
 
 // runCorrection fits one factor. gaveWay says why a fit of several has not, or is nil.
 func (f *fitFlags) runCorrection(cmd *cobra.Command, args []string, gaveWay error) error {
-	paths, err := f.measurements(args)
+	paths, err := measurements(args)
 	if err != nil {
 		return err
 	}
@@ -75,6 +75,7 @@ func (f *fitFlags) runCorrection(cmd *cobra.Command, args []string, gaveWay erro
 		return err
 	}
 	correction.Findings.Join(f.unused(cmd, base, pace)...)
+	correction.Findings.Join(f.doubtInstances(cmd, base, paths[0])...)
 	o, err := correction.Solve(cmd.Context())
 	if err != nil {
 		return err
@@ -168,7 +169,7 @@ func (f *fitFlags) correctionNotes(o *fitting.Outcome) []string {
 		if l.Rebuilt && !allRebuilt {
 			notes = append(notes, fmt.Sprintf("The load of %s is rebuilt from the benchmark's settings.", name))
 		}
-		if l.Benchmark && l.Shares && r.Points[i].CachedPredicted >= 1 {
+		if l.Rebuilt && l.Shares {
 			notes = append(notes, fmt.Sprintf("The simulation of %s finds %s of its prompt tokens cached.", name, human.Percent(r.Points[i].CachedPredicted/100)))
 		}
 		if length := l.Drafts.AcceptanceLength; length > 0 {

@@ -27,7 +27,7 @@ func isSimulation(path string) bool {
 
 // measurements returns the files and runs that the arguments of fit --requests stand for. A folder of
 // repetitions or of a live sweep stands for its runs.
-func (f *fitFlags) measurements(args []string) (paths []string, err error) {
+func measurements(args []string) (paths []string, err error) {
 	for _, path := range args {
 		if _, err := os.Stat(path); err != nil && path != "-" {
 			return nil, fmt.Errorf("%w: want the folder of a run, a log or a benchmark's result", err)
@@ -43,17 +43,6 @@ func (f *fitFlags) measurements(args []string) (paths []string, err error) {
 			found = []string{path}
 		}
 		paths = append(paths, found...)
-	}
-	out, err := os.Stat(f.out)
-	isOut := func(path string) bool {
-		if isRun(path) {
-			path = filepath.Join(path, rundir.RequestsFile)
-		}
-		measurement, err := os.Stat(path)
-		return err == nil && os.SameFile(measurement, out)
-	}
-	if err == nil && slices.ContainsFunc(paths, isOut) {
-		return nil, fmt.Errorf("--out: %s: want another file than the measurements", f.out)
 	}
 	return paths, nil
 }
@@ -146,6 +135,19 @@ func (f *fitFlags) unused(cmd *cobra.Command, base *config.Base, pace measured.P
 	}
 	if configured != nil {
 		found.Join(metrics.NoEffect(strings.Join(configured, " or "), why).AtMost(metrics.Note))
+	}
+	return found
+}
+
+// doubtInstances questions a configuration of a whole fleet for a replay that had one target, which is
+// more often a trial on one server than a router.
+func (f *fitFlags) doubtInstances(cmd *cobra.Command, base *config.Base, path string) (found metrics.Findings) {
+	n := base.Written().Cluster.NumInstances
+	if f.config == "" || n == nil || *n == 1 || f.correction.typed(cmd, "cluster.num_instances") {
+		return nil
+	}
+	if r, err := rundir.Open(path); err == nil && r.Info.Live != nil && len(r.Info.Live.Targets) == 1 {
+		found.Add("description_in_doubt", "%s was sent to one address, but %s has %d instances: state --instances 1 for a single server, or %d for their router.", path, f.config, *n, *n)
 	}
 	return found
 }

@@ -41,7 +41,7 @@ func logOf(t *testing.T, requests []logged, columns ...string) string {
 	for _, r := range requests {
 		fmt.Fprintf(&text, "%v,%d,%d", r.atMs, r.input, r.output)
 		for _, name := range columns {
-			fmt.Fprint(&text, ",", map[string]any{"ttft_ms": r.ttftMs, "latency_ms": r.e2eMs, "pod": r.pod}[name])
+			fmt.Fprint(&text, ",", map[string]any{"ttft_ms": r.ttftMs, "latency_ms": r.e2eMs, "pod": r.pod, "cached_tokens": r.cached}[name])
 		}
 		fmt.Fprintln(&text)
 	}

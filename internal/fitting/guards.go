@@ -31,8 +31,9 @@ const (
 	fewRequests = 20
 	// promptsApart is the factor by which the TTFT may grow faster or slower with the prompt than simulated.
 	promptsApart = 1.35
-	// A load's speed has changed if its periods are periodsApart, and the fit is that far from the fastest.
-	periodsApart, fastestApart = 1.12, 1.05
+	// A load's speed has changed if its periods are periodsApart, and the fit is fastestApart from the fastest.
+	// Where queues differ by chance, the periods do too, by up to busyApart.
+	periodsApart, busyApart, fastestApart = 1.12, 1.35, 1.06
 )
 
 // distance returns how far a factor is from 1, up or down, as a factor.
@@ -104,7 +105,6 @@ func (f *fitter) worstLoad() (worst *measured.Load, most float64) {
 // judgeReuse adds a finding where the factor may hold the effect of cache hits. Of a file that states none,
 // they show in a TTFT that is too short for its TPOT.
 func (f *fitter) judgeReuse(i int, found *metrics.Findings) {
-	const short, muchTooShort = 0.9, 0.8
 	l, now := f.loads[i], &f.current[i]
 	if math.Abs(l.Cached-now.cached) > reuseApart {
 		found.Add("reuse_differs", "Your servers had %s of the prompt tokens of %s cached, but the simulated ones %s, and the factor makes up for that: check the router and the size of the KV cache.",
@@ -113,11 +113,20 @@ func (f *fitter) judgeReuse(i int, found *metrics.Findings) {
 	if l.Shares || l.Cached > 0 || leading(l).name != tpot.name || !f.plan.Pools[0].Engine.EnablePrefixCaching {
 		return
 	}
-	ratio := f.ratio(i, ttft)
-	if ratio < short && f.at.factor < 1 || ratio < muchTooShort || now.promptRatio(l) < 1/promptsApart {
-		found.Add("reuse_differs", "The prompts of %s were served faster than its TPOT suggests, with a median TTFT of %s against a simulated %s. They probably hit the prefix cache, "+
-			"which the factor takes for speed: state --shared-prefix, or measure with cached tokens reported or with new prompts.", l.Name, human.Duration(l.Medians.TTFTMs), human.Duration(now.medians.TTFTMs))
+	if f.promptsTooFast(i) {
+		found.Add("reuse_differs", "The prompts of %s were served faster than its TPOT suggests. If they hit the prefix cache, as when a benchmark is repeated, "+
+			"the factor takes that for speed: state --shared-prefix, or measure again with new prompts or with cached tokens reported.", l.Name)
 	}
+}
+
+// promptsTooFast reports whether a load's prompts took less time than a server of its speed needs. On four
+// real servers, the TTFT times the factor is at least 0.82 of the simulated one wherever the TTFT is explained.
+func (f *fitter) promptsTooFast(i int) bool {
+	const short, withFactor, leastRequestMs = 0.9, 0.8, 1
+	factor, ratio := f.at.factor, f.ratio(i, ttft)
+	bothLow := factor < 1 && ratio < short && factor*ratio < withFactor
+	nothingLeft := factor < short && f.at.requestMs < leastRequestMs // for HTTP and tokenizing
+	return bothLow || nothingLeft || 1/ratio-1 > unexplained || f.current[i].promptRatio(f.loads[i]) < 1/promptsApart
 }
 
 // judgeLoad adds what else limits the evidence of one load.
@@ -130,8 +139,11 @@ func (f *fitter) judgeLoad(i int, found *metrics.Findings) {
 		found.Add("times_in_doubt", "%d of the %s of %s have the start, the lengths and the times of another. If they were exported twice, the load is too high and the factor too low: remove the duplicates.",
 			l.Twins, human.Plural(l.Compared, "request"), l.Name)
 	}
-	ratios := now.periodRatios(l)
-	if fastest, slowest := slices.Min(ratios), slices.Max(ratios); slowest > periodsApart*fastest && fastest*fastestApart < 1 {
+	ratios, apart := now.periodRatios(l), periodsApart
+	if now.scatterMs(l) > usualScatterMs {
+		apart = busyApart
+	}
+	if fastest, slowest := slices.Min(ratios), slices.Max(ratios); slowest > apart*fastest && fastest*fastestApart < 1 {
 		found.Add("times_in_doubt", "The speed of the servers changes within %s, as in a warm-up or a stall: its five periods would need factors from %s to %s, the first %s. Choose a steady part with --set metrics.warm_up.seconds and metrics.window_s.",
 			l.Name, Factor(fastest*f.at.factor), Factor(slowest*f.at.factor), Factor(ratios[0]*f.at.factor))
 	}

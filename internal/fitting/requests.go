@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -44,7 +45,11 @@ func PrepareRequests(runs []string, configFile string, s latency.Settings) (r *R
 
 // ErrTooLittleEvidence means that some runs cannot tell several factors apart, so that a [Correction]
 // predicts other loads better.
-var ErrTooLittleEvidence = errors.New("the runs cannot tell them apart")
+var ErrTooLittleEvidence = errors.New("the runs do not determine them")
+
+// mostUnexplained is the mean error of the medians beyond which several factors have not found the cause.
+// None of them scales the reading of dense weights, so a server that is slower in everything exceeds it.
+const mostUnexplained = 0.05
 
 // Solve returns the fitted model, or [ErrTooLittleEvidence].
 func (r *Requests) Solve(ctx context.Context) (*fit.Card, error) {
@@ -67,6 +72,9 @@ func (r *Requests) Solve(ctx context.Context) (*fit.Card, error) {
 	found, err := loop.Solve()
 	if err != nil {
 		return nil, err
+	}
+	if off := found.InSample.MAPE / 100; off > mostUnexplained {
+		return nil, fmt.Errorf("%w: their best values are %s off", ErrTooLittleEvidence, human.Percent(off))
 	}
 	card := model.Card(found)
 	for i, p := range points {
@@ -93,7 +101,7 @@ func checkLoads(points []*config.LoadPoint) error {
 		return fmt.Errorf("%w: fewer than two have %d requests", ErrTooLittleEvidence, fewRequests)
 	}
 	if slices.Max(tpotsMs) < apart*slices.Min(tpotsMs) {
-		return fmt.Errorf("%w: their loads are too alike", ErrTooLittleEvidence)
+		return fmt.Errorf("%w: the loads are too alike", ErrTooLittleEvidence)
 	}
 	return nil
 }

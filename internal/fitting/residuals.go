@@ -52,14 +52,17 @@ func (s *simulated) periodRatios(l *measured.Load) (ratios []float64) {
 }
 
 // promptRatio returns how much longer the TTFT of the longest third of the prompts is than that of the
-// shortest, measured over simulated. No time per request changes that. It is NaN if the prompts hardly differ.
+// shortest, measured over simulated. No time per request changes that. It is NaN if the prompts
+// hardly differ, or if queues hide their time.
 func (s *simulated) promptRatio(l *measured.Load) float64 {
-	thirds := s.parts(l, 3, func(p pair) float64 { return float64(p.inputTokens) })
+	length := func(p pair) float64 { return float64(p.inputTokens) }
+	thirds := s.parts(l, 3, length)
 	rise := func(ttftMs func(pair) float64) float64 {
 		return medianOf(thirds[2], ttftMs) - medianOf(thirds[0], ttftMs)
 	}
 	simulatedMs := rise(func(p pair) float64 { return p.simulated.TTFTMs })
-	if !(simulatedMs > s.medians.TTFTMs/4) || s.queued() {
+	differ := medianOf(thirds[2], length) > 1.5*medianOf(thirds[0], length) && simulatedMs > s.medians.TTFTMs/4
+	if !differ || s.queued() || s.scatterMs(l) > max(usualScatterMs, simulatedMs/2) {
 		return math.NaN()
 	}
 	return rise(func(p pair) float64 { return p.measured.TTFTMs }) / simulatedMs

@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/sheet"
 	"github.com/reprise-sim/reprise/workload"
 )
 
@@ -110,6 +111,8 @@ type Options struct {
 var (
 	resultFormats    = []string{"vllm-bench", "guidellm"}
 	benchmarkFormats = append([]string{"aiperf-profile", "llmservingsim-run", "vllm-vcr"}, resultFormats...)
+	// lengthFormats have no content of prompts.
+	lengthFormats = append([]string{sheet.Name, sheet.JSONName, "burstgpt", "assumed"}, resultFormats...)
 )
 
 // IsBenchmark reports whether a benchmark tool wrote a trace.
@@ -184,6 +187,17 @@ func readRun(dir string, o Options) ([]*Load, error) {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	l.Benchmark = true
+	r, err := rundir.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	hadContent := slices.ContainsFunc(r.Info.Traces, func(t rundir.Trace) bool { return !slices.Contains(lengthFormats, t.Format) })
+	if reported := !math.IsNaN(r.Summary.ReuseRatio); reported {
+		l.Shares = true
+	} else if hadContent && !l.Shares {
+		l.Findings.Add("reuse_differs", "The servers of %s did not report their cached tokens, so the factor takes any hits of its prompts for speed: "+
+			"start vLLM with --enable-prompt-tokens-details, or SGLang with --enable-cache-report.", dir)
+	}
 	return []*Load{l}, nil
 }
 
