@@ -231,3 +231,29 @@ func TestNoRequestIsFasterThanTheTimeOutsideTheEngine(t *testing.T) {
 		t.Errorf("%v ms for each request, and a factor of %v", ms, o.Card.Weights[0])
 	}
 }
+
+func TestQueuesThatDifferByChanceLeaveTheTimePerRequest(t *testing.T) {
+	fleet := small("cluster.num_instances=4", "cluster.router.mode=random")
+	requests := served(t, 800, 95, append(fleet, "latency.speedup=0.8", "latency.request_us=40000", "seed=5"))
+	o := mustCorrect(t, logOf(t, requests, "ttft_ms", "latency_ms"), fleet)
+	if r := o.Card.Requests; r.Knobs[1].Told || !near(o.Card.Weights[0], 1.25, 0.03) || o.Findings != nil {
+		t.Errorf("a factor of %v and %v µs; %v", o.Card.Weights[0], r.RequestUs, o.Findings)
+	}
+}
+
+func TestEveryRunRepeatsTheDoubtsOfItsFit(t *testing.T) {
+	requests := served(t, 15, 4, small())
+	for i := range requests {
+		requests[i].ttftMs /= 2
+	}
+	log := logOf(t, requests, "ttft_ms", "latency_ms")
+	o := mustCorrect(t, log, small())
+	for _, change := range []string{"cluster.num_instances=2", "latency.gpu=h200-sxm"} {
+		found := simulate(t, logOf(t, requests), nil, append(small(change), fittedBy(t, o)...)...).Findings
+		for _, code := range []string{"thin_evidence", "reuse_differs", "ttft_unexplained"} {
+			if !o.Findings.Has(code) || !found.Has(code) {
+				t.Errorf("%s with %s: the fit has %v, and the run %v", code, change, o.Findings, found)
+			}
+		}
+	}
+}

@@ -19,18 +19,19 @@ const (
 
 // clockStep returns the power of ten from 10 ms to 1 s of which nine in ten of the known times are
 // multiples, or 0. Below a second, times that are all equal show no step.
-func clockStep(list []Times, of func(Times) float64) float64 {
+func (c *census) clockStep(of func(Times) float64) float64 {
 	const fewest = 10
+	requests := len(c.times) + c.untimed // a time below the step reads as none
 	var known []float64
-	for _, t := range list {
+	for _, t := range c.times {
 		if of(t) > 0 {
 			known = append(known, of(t))
 		}
 	}
-	if len(list) < fewest || known == nil {
+	if requests < fewest || known == nil {
 		return 0
 	}
-	allEqual := len(known) == len(list) && slices.Min(known) == slices.Max(known)
+	allEqual := len(known) == requests && slices.Min(known) == slices.Max(known)
 	for _, stepMs := range []float64{1000, 100, 10} {
 		multiples := 0
 		for _, ms := range known {
@@ -51,16 +52,24 @@ type coarseness struct {
 	stepMs          float64
 }
 
-func coarsenessOf(list []Times) coarseness {
-	firstMs := clockStep(list, func(t Times) float64 { return t.TTFTMs })
-	lastMs := clockStep(list, func(t Times) float64 { return t.E2EMs })
+func (c *census) coarseness() coarseness {
+	firstMs := c.clockStep(func(t Times) float64 { return t.TTFTMs })
+	lastMs := c.clockStep(func(t Times) float64 { return t.E2EMs })
 	stepMs := max(firstMs, lastMs)
 	if stepMs == 0 {
 		return coarseness{}
 	}
-	medians := Quantiles(list, 0.5)
-	decodeMs := quantile(list, 0.5, func(t Times) float64 { return t.E2EMs - t.TTFTMs })
-	return coarseness{medians.TTFTMs < ttftSteps*firstMs, decodeMs < decodeSteps*stepMs, medians.E2EMs < e2eSteps*lastMs, stepMs}
+	medians := Quantiles(c.times, 0.5)
+	decodeMs := quantile(c.times, 0.5, func(t Times) float64 { return t.E2EMs - t.TTFTMs })
+	streamed := 0
+	for _, t := range c.times {
+		if t.TPOTMs > 0 {
+			streamed++
+		}
+	}
+	ttft := medians.TTFTMs < ttftSteps*firstMs
+	mostlyZero := ttft && 2*streamed < len(c.times) // those that are left are the slow ones
+	return coarseness{ttft, decodeMs < decodeSteps*stepMs || mostlyZero, medians.E2EMs < e2eSteps*lastMs, stepMs}
 }
 
 // usable returns t without the times that are too coarse.

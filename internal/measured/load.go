@@ -78,7 +78,7 @@ func (l *Load) Compares(id string) (Times, bool) {
 // take keeps the requests of a census as those to compare, as far as their clock allows.
 func (l *Load) take(c *census) {
 	l.Doubt = c.doubt()
-	coarse := coarsenessOf(c.times)
+	coarse := c.coarseness()
 	for _, t := range c.times {
 		l.Times = append(l.Times, coarse.usable(t))
 	}

@@ -113,12 +113,16 @@ type census struct {
 	times    []Times
 	tokensMs []float64 // the time per token of each, or NaN
 	reversed int
+	untimed  int
 }
 
 // add counts a request, and reports whether it has times.
 func (c *census) add(t Times, lacks string, tokens int32) bool {
 	if lacks == reasonReversed {
 		c.reversed++
+	}
+	if lacks == reasonUntimed {
+		c.untimed++
 	}
 	if lacks != "" {
 		return false
@@ -150,7 +154,7 @@ func (c *census) doubt() Doubt {
 	case ttftMs < shortestTokenMs:
 		return Doubt{Text: fmt.Sprintf("the first token takes %s%s", human.Duration(ttftMs), advice), Impossible: true}
 	}
-	return coarsenessOf(c.times).doubt(Quantiles(c.times, 0.5))
+	return c.coarseness().doubt(Quantiles(c.times, 0.5))
 }
 
 // call is a call of a trace, with its recorded start.
