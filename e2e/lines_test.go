@@ -140,7 +140,6 @@ var refusedLines = map[string][][2]string{
 	"vllm": {
 		{`qwen3-8b -pp 2 --kv-transfer-config '{"kv_connector":"NixlConnector","kv_role":"kv_consumer"}'`, "NixlBaseConnector.__init__"},
 		{`deepseek-v4.1-flash -tp 8 --speculative-config '{"method":"mtp","num_speculative_tokens":2}'`, "SpeculativeConfig.__post_init__"},
-		{`qwen3-8b --speculative-config '{"method":"mtp","num_speculative_tokens":2}'`, "SpeculativeConfig.__post_init__"},
 		{`deepseek-v4.1-flash -dp 8 -ep --all2all-backend deepep_low_latency --enable-dbo`, "_resolve_and_verify_engram_config"},
 	},
 	"sglang": {

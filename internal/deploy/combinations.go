@@ -19,7 +19,6 @@ var combinations = map[string][]combination{
 	"vllm": {
 		refusedBy("ModelConfig.verify_with_parallel_config", model("inkling2 inkling2_loop mistral_large4"), stages),
 		refusedBy("SpeculativeConfig.__post_init__", model("deepseek_v41"), drafts("mtp")),
-		refusedBy("SpeculativeConfig.__post_init__", model("gemma2 gemma3 gpt_oss llama llama4 mistral mixtral phi3 qwen2 qwen3 qwen3_moe"), drafts("mtp")),
 		refusedBy("VllmConfig._resolve_and_verify_engram_config", model("deepseek_v41 hy_v4_flash"), twoBatches),
 		refusedBy("MooncakeStoreConnector._validate_kv_cache_config", store, states, noPrefixCache),
 		refusedBy("deep_ep.Buffer", deepEP, severalNodes, beforeHopper),
