@@ -3,6 +3,7 @@ package config
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -96,6 +97,28 @@ func (b *Base) Fixes(key string) bool {
 	within := func(other string) bool { return keys.Within(other, key) }
 	return c.earlier == nil || slices.ContainsFunc(slices.Concat(c.reading.Overrides(), keys.Diff(new(Defaults()), c)), within)
 }
+
+// Given lists the keys to which the user gave another value than the default, in arguments and in a
+// file. A list stands for its items. What a server's command line sets is not among them.
+func (b *Base) Given() (inArguments, inFile []string) {
+	changed := keys.Diff(new(Defaults()), b.c)
+	for _, l := range b.Leaves() {
+		key := listItem.ReplaceAllString(l.Path, "")
+		o, _ := b.c.reading.Written(l.Path)
+		isChanged := slices.ContainsFunc(changed, func(other string) bool { return keys.Within(key, other) || keys.Within(other, key) })
+		switch {
+		case !isChanged, b.c.ofServer(l.Path), fromFleet(o), o.At == "--vary":
+		case o.Dir == "":
+			inArguments = append(inArguments, key)
+		default:
+			inFile = append(inFile, key)
+		}
+	}
+	return slices.Compact(inArguments), slices.Compact(inFile)
+}
+
+// listItem matches the end of a key from the number of an item on.
+var listItem = regexp.MustCompile(`\.\d+(\..*)?$`)
 
 // Changes lists the keys that [Base.With] has set since b was made from an earlier one, with their values.
 func (b *Base) Changes(earlier *Base) []keys.Leaf {

@@ -71,10 +71,10 @@ func (r *fleetReader) requireWholeGPUs(d *manifest.Deployment) error {
 // noteUnread names what the files hold beside the fleet.
 func (r *fleetReader) noteUnread(u *manifest.Unread) {
 	if u.Limits != nil {
-		r.note("", "The run does not model what may limit or steer the servers' requests: %s. Check the figures against a replay.", manifest.Brief(u.Limits))
+		r.note("", "The run does not model what may limit or steer the servers' requests: %s. Check the figures against a replay.", strings.Join(u.Limits, ", "))
 	}
 	if u.Others != nil {
-		r.remark("", "These parts of the deployment are not read: %s.", manifest.Brief(u.Others))
+		r.remark("", "These parts of the deployment are not read: %s.", strings.Join(u.Others, ", "))
 	}
 	if u.Picker != "" {
 		r.note(servercmd.RouterKey, "The EndpointPickerConfig at %s is not read, so the run does not have its scorers and weights: set them under cluster.router, or name the nearest --router.", filepath.Base(u.Picker))

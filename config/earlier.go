@@ -17,7 +17,8 @@ import (
 // earlier is the run whose run.json a configuration was read from.
 type earlier struct {
 	file   string
-	trace  *rundir.Trace  // nil if its configuration is used for other requests
+	trace  *rundir.Trace // nil if its configuration is used for other requests
+	inputs []rundir.Input
 	policy *rundir.Policy // nil if it had no policy program
 	// engines holds its resolved engines by the key of their pool, "" for the common one.
 	engines map[string]engine.Settings
@@ -34,7 +35,7 @@ func (c *Config) readRun(s *Sources, text []byte, d *keys.Document) error {
 	if err := json.Unmarshal(text, &info); err != nil {
 		return fmt.Errorf("%s: %w", s.File, err)
 	}
-	e := &earlier{file: s.File, policy: info.Policy, opaque: info.Derived == nil, stale: info.KeptDerived, engines: map[string]engine.Settings{}}
+	e := &earlier{file: s.File, inputs: info.Inputs, policy: info.Policy, opaque: info.Derived == nil, stale: info.KeptDerived, engines: map[string]engine.Settings{}}
 	switch {
 	case info.Version != rundir.InfoVersion:
 		return fmt.Errorf("%s: version: %d: want %d", e.file, info.Version, rundir.InfoVersion)

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/workload"
 )
 
 // Sources lists the inputs of a configuration. Later ones override earlier ones.
@@ -108,6 +109,9 @@ func (c *Config) applyArguments(s *Sources) {
 	}
 	for _, argument := range s.Set {
 		c.reading.Set(argument)
+	}
+	if o, set := c.reading.Written("arrival.concurrency"); set && c.Arrival.Concurrency != nil && o.Dir == "" && !c.wrote("arrival.mode") {
+		c.reading.SetBy(o.At, "arrival.mode="+workload.ModeConcurrency) // as its flag does
 	}
 	for _, key := range c.reading.Overrides() {
 		if o, _ := c.reading.Written(key); !fromFleet(o) {

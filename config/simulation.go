@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/measured"
+	"github.com/reprise-sim/reprise/internal/memory"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -69,7 +70,7 @@ func (f *folder) abort() error {
 func (f *folder) begin(c *Config, o *Options) (*run.Plan, run.Options, error) {
 	options := run.Options{
 		Started: time.Now(), Workers: o.Workers, Stepwise: o.Stepwise, Row: o.Row, Transfers: o.Transfers, Blocks: o.Blocks, Progress: o.Progress,
-		PolicyLog: o.PolicyLog, Task: o.task, Margin: true,
+		PolicyLog: o.PolicyLog, Task: o.task, Margin: true, Memory: memory.Available(),
 	}
 	if o.Begun != nil {
 		o.Begun(f.abort)

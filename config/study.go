@@ -35,6 +35,7 @@ type Study struct {
 	pool     int
 	runner   *trial.Runner
 	progress func(done, all int)
+	unused   metrics.Findings
 }
 
 // PrepareStudy is like [Prepare], but also refuses configurations that cannot be sized.
@@ -70,6 +71,9 @@ func PrepareStudy(ctx context.Context, c *Config, z Sizing, o Options) (_ *Study
 		return nil, errors.Join(err, y.main.Abort(), y.main.run.Close())
 	}
 	y.facts.Pool = pools[y.pool]
+	if y.facts.Pool.Job == fleet.Aggregated && z.Pool != "" && z.Pool != y.facts.Pool.Bucket {
+		y.unused.Join(metrics.NoEffect("--pool", "the fleet has no prefill and decode pools"))
+	}
 	return y, nil
 }
 
@@ -147,6 +151,7 @@ func (y *Study) conclude(r *run.Result) (*fleet.Ideal, error) {
 		return nil, tooManyWindows(y.facts.Actual.WindowMs)
 	}
 	y.facts.Sizes, y.facts.EndMs = r.Summary.Scaling.Pools[y.pool].Sizes, r.ClockMs
+	r.Summary.Findings.Join(y.unused...)
 	y.facts.Configured = r.Summary
 	ideal := y.facts.Ideal()
 	d := y.main.folder.draft.Load()

@@ -50,8 +50,11 @@ func (t *Trace) Open() (trace.Trace, error) {
 	return t.tokenized(formats.Open(t.Path, o))
 }
 
-// openTrace opens the configured trace, and refuses to repeat a run whose trace has changed.
+// openTrace opens the configured trace, and refuses to repeat a run whose trace or other files have changed.
 func (c *Config) openTrace() (trace.Trace, error) {
+	if err := c.checkInputs(); err != nil {
+		return nil, err
+	}
 	if t := c.traffic(); t != nil {
 		return c.sampleTraffic(t)
 	}

@@ -119,13 +119,15 @@ type Ideal struct {
 	System   string           `json:"system,omitempty"` // as configured
 	Load     *metrics.Load    `json:"load,omitempty"`   // of the run as configured
 	Findings metrics.Findings `json:"findings"`
+	NotRead  []string         `json:"not_read,omitempty"` // the columns of a request log that were not read
 	WindowMs float64          `json:"window_ms"`
 	Attain   float64          `json:"attain"`
 	Largest  int              `json:"largest_size"`
 	Within   *float64         `json:"within_sla"`
 	// NeededGPUHours counts the largest size for the windows that no size met.
 	NeededGPUHours float64      `json:"needed_gpu_hours"`
-	HadGPUHours    float64      `json:"had_gpu_hours"` // with starting and draining instances
+	HadGPUHours    float64      `json:"had_gpu_hours"`              // with starting and draining instances
+	USDPerGPUHour  *float64     `json:"usd_per_gpu_hour,omitempty"` // nil without a price
 	Below          int          `json:"windows_below"`
 	Unmet          int          `json:"windows_unmet"`
 	Note           string       `json:"note"`
@@ -166,7 +168,7 @@ type Window struct {
 // Ideal takes, for each window, the smallest size whose trial met the SLA there.
 func (s *Study) Ideal() *Ideal {
 	d := &Ideal{
-		WindowMs: s.Actual.WindowMs, Attain: s.Attain, Largest: s.Trials[len(s.Trials)-1].Instances, Windows: []Window{},
+		USDPerGPUHour: s.Pool.USDPerGPUHour, WindowMs: s.Actual.WindowMs, Attain: s.Attain, Largest: s.Trials[len(s.Trials)-1].Instances, Windows: []Window{},
 		Note: "An estimate: each size runs the whole trace, so a window inherits that size's queues and caches.",
 	}
 	all := tallies{}
@@ -208,6 +210,7 @@ func (s *Study) Ideal() *Ideal {
 		d.Findings.Join(slices.DeleteFunc(slices.Clone(c.Findings), func(f metrics.Finding) bool { return f.Code == "overload" })...)
 		d.Configured = new(*c)
 		d.Configured.Findings = d.Findings
+		d.NotRead = c.NotRead
 	}
 	return d
 }

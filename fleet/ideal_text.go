@@ -53,6 +53,12 @@ func (d *Ideal) text(width int) string {
 	if d.Load != nil {
 		head = append(head, human.Hang("load        ", d.Load.String(), width)...)
 	}
+	if usd := d.USDPerGPUHour; usd != nil {
+		head = append(head, fmt.Sprintf("cost        $%s; the needed fleet costs $%s", human.Number(*usd*d.HadGPUHours), human.Number(*usd*d.NeededGPUHours)))
+	}
+	if d.NotRead != nil {
+		head = append(head, human.Hang("not read    ", human.Names(d.NotRead), width)...)
+	}
 	paragraph(head)
 	paragraph(d.windowLines(width))
 	paragraph(d.classLines(width))

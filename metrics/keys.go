@@ -58,6 +58,7 @@ func (s *Summary) fields() []field {
 		{"deployments", ifSet{&s.Deployments}},
 		{"latency_model", &s.LatencyModel},
 		{"trace", ifSet{&s.Trace}},
+		{"not_read", ifSet{&s.NotRead}},
 		{"findings", added{&s.Findings}},
 		{"load", ifSet{&s.Load}},
 		{"accounting", &s.Accounting},

@@ -13,6 +13,7 @@ type Summary struct {
 	System       string       // what was simulated: instances, model, GPUs, engine and routers; "" if unknown
 	Deployments  []Deployment // the same as fields, for each pool; nil for a replay and in summaries of older versions
 	LatencyModel string       // which model priced the passes
+	NotRead      []string     // the columns of a request log that were not read
 	Trace        string       // how a request log was read; "" for other traces
 	Findings     Findings
 

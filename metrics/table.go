@@ -148,6 +148,9 @@ func (v view) facts() (facts [][2]string) {
 	if s.Trace != "" && !v.brief {
 		facts = append(facts, [2]string{"trace", s.Trace})
 	}
+	if s.NotRead != nil {
+		facts = append(facts, [2]string{"not read", human.Names(s.NotRead)})
+	}
 	if tiers := tierLine(s.PerBucket); tiers != "" {
 		facts = append(facts, [2]string{"cache tiers", tiers})
 	}

@@ -30,6 +30,8 @@ type Info struct {
 	LatencySource string  `json:"latency_source,omitempty"`
 	Live          *Live   `json:"live,omitempty"` // nil for a simulation
 	Traces        []Trace `json:"traces"`
+	// Inputs holds the other files that the run read. It is nil in the runs of older versions.
+	Inputs []Input `json:"inputs,omitempty"`
 	// Config is the resolved configuration, which reproduces the run.
 	Config json.RawMessage `json:"config"`
 	// Derived lists the keys of Config that the user did not set, but that followed from others. A
@@ -67,6 +69,13 @@ type Trace struct {
 	// Partitions holds [trace.File].Partition of each file, which Digest does not cover. It is nil if no
 	// file has one.
 	Partitions []string `json:"partitions,omitempty"`
+}
+
+// Input is a file or a folder that a run read, such as a fitted model or a config.json.
+type Input struct {
+	Key    string `json:"key"` // of the configuration, that leads to it
+	Name   string `json:"name"`
+	Digest string `json:"digest"`
 }
 
 // Wall holds the wall-clock times of a run.

@@ -199,6 +199,11 @@ func (f *compareFlags) compare(cmd *cobra.Command, paths [][]string, o compare.O
 	if err != nil {
 		return err
 	}
+	for _, r := range slices.Concat(sides...) {
+		if r.IsLog() {
+			remarkOnColumns(cmd, r.Name, r.NotRead())
+		}
+	}
 	results, err := compare.Systems(sides[0], sides[1], o)
 	if err != nil {
 		return err

@@ -98,6 +98,9 @@ func (f *fitFlags) choose(cmd *cobra.Command, args []string) error {
 	if err := f.correction.refuseOwn(cmd); err != nil {
 		return err
 	}
+	if f.settings.GPU == "" {
+		remarkOnFlags(cmd, "without --gpu and --model a pass is linear in its token counts", "weights", "kv-cache-dtype", "engine", "tp", "dp", "ep")
+	}
 	return f.run(cmd.Context(), cmd.OutOrStdout(), args)
 }
 

@@ -148,7 +148,15 @@ func (f *fitFlags) correctionTables(o *fitting.Outcome, gaveWay error) []reports
 	if gaveWay != nil {
 		table.Note = fmt.Sprintf("One factor is fitted instead of several (%v). %s", gaveWay, table.Note)
 	}
-	return []reports.Table{table, {Findings: o.Findings}}
+	closing := reports.Table{Findings: o.Findings}
+	var notRead []string
+	for _, l := range o.Loads {
+		notRead = append(notRead, slices.DeleteFunc(slices.Clone(l.NotRead), func(name string) bool { return slices.Contains(notRead, name) })...)
+	}
+	if notRead != nil {
+		closing.Rows = append(closing.Rows, textCells("not read", human.Names(notRead)))
+	}
+	return []reports.Table{table, closing}
 }
 
 // correctionNotes says in sentences what was fitted, and to what.

@@ -52,7 +52,8 @@ func (f *correctionFlags) typed(cmd *cobra.Command, key string) bool {
 	byFlag := func(k keyFlag) bool { return keys.Within(key, k.key) && cmd.Flags().Changed(k.name) }
 	bySet := func(assignment string) bool {
 		name, _, _ := strings.Cut(assignment, "=")
-		return keys.Within(key, strings.TrimSpace(name))
+		name = strings.TrimSpace(name)
+		return keys.Within(key, name) || keys.Within(name, key)
 	}
 	return slices.ContainsFunc(f.keys.all, byFlag) || slices.ContainsFunc(f.set, bySet)
 }

@@ -84,6 +84,7 @@ func (f *fleetFlags) run(cmd *cobra.Command, args []string) error {
 	var abort aborter
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
+	defer guardMemory(&abort)()
 	bar := newProgress(cmd.ErrOrStderr(), f.quiet)
 	defer bar.stop()
 	study, err := config.PrepareStudy(ctx, c, f.sizing, config.Options{Tool: tool(), Overwrite: f.overwrite, Begun: abort.arm, Progress: bar.update})

@@ -87,12 +87,17 @@ type aborter struct {
 // arm sets the function that deletes the files.
 func (a *aborter) arm(drop func() error) { a.drop.Store(&drop) }
 
-func (a *aborter) now() {
+// dropFiles deletes the files, or exits if that fails.
+func (a *aborter) dropFiles() {
 	if drop := a.drop.Load(); drop != nil {
 		if err := (*drop)(); err != nil {
 			os.Exit(report(fail(err), os.Stderr))
 		}
 	}
+}
+
+func (a *aborter) now() {
+	a.dropFiles()
 	left := cmp.Or(a.earlier, noFile)
 	if a.running.Load() {
 		left = cmp.Or(a.left, noFile)

@@ -120,13 +120,15 @@ func (f *keyFlags) addLoad(cmd *cobra.Command) {
 	f.addReading(cmd)
 }
 
-// addReading adds the flags for reading the trace.
+// addReading adds the flags for reading the trace, or takes those that the command has.
 func (f *keyFlags) addReading(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	var reading cobra.Command // each flag about reading a trace is named after its key
 	new(traceFlags).add(&reading)
 	reading.Flags().VisitAll(func(flag *pflag.Flag) {
-		flags.AddFlag(flag)
+		if flags.Lookup(flag.Name) == nil {
+			flags.AddFlag(flag)
+		}
 		f.all = append(f.all, keyFlag{name: flag.Name, key: "trace." + strings.ReplaceAll(flag.Name, "-", "_"), text: flag.Value.Type() == "string"})
 	})
 }

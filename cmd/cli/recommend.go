@@ -19,6 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/sweep"
 	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // recommendFlags are the flags of `reprise recommend`.
@@ -169,6 +170,7 @@ func (f *recommendFlags) run(cmd *cobra.Command, args []string) (err error) {
 	abort := aborter{earlier: f.untouched()}
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
+	defer guardMemory(&abort)()
 	if err := f.parse(cmd); err != nil {
 		return err
 	}
@@ -218,6 +220,7 @@ func (f *recommendFlags) run(cmd *cobra.Command, args []string) (err error) {
 		}
 		return f.ended(cmd.ErrOrStderr(), err)
 	}
+	answer.Findings.Join(f.unusedKeys(answer)...)
 	f.tellReuse(cmd.ErrOrStderr(), lab.Runner)
 	return f.conclude(cmd, answer, folder)
 }
@@ -231,6 +234,18 @@ func (f *recommendFlags) showSoFar(cmd *cobra.Command, s *recommend.Study, targe
 	if best, confirmed := s.SoFar(); best != nil {
 		_ = reports.WriteText(out, []reports.Table{reports.InterruptedTable(best, target, confirmed)}, false) // the status tells of the interruption
 	}
+}
+
+// unusedKeys names the given keys that have no effect on an answer.
+func (f *recommendFlags) unusedKeys(a *recommend.Answer) metrics.Findings {
+	q, found := &f.question, f.unused
+	if f.onlyFrontier() {
+		found.Join(frontierUses.others(q.Base)...)
+	}
+	if describesToday := a.Baseline != nil && q.Base.Fleet() == nil; !describesToday {
+		found.Join(replacedByAxes(q.Base, slices.Concat(q.Axes, q.Also))...)
+	}
+	return found
 }
 
 // onlyFrontier reports whether the command sizes no fleet. The configuration must have been read.

@@ -106,6 +106,11 @@ func (f *reportFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	if _, ofRuns := rep.(*reports.Report); !ofRuns {
+		remarkOnFlags(cmd, "this folder keeps the prices and the verdicts of its own command", "price", "usd-per-gpu-hour", "gpus", "by", "primary", "show", "failures")
+	} else if len(paths) == 1 {
+		remarkOnFlags(cmd, "there is no second run to compare with", "by", "primary", "show", "failures")
+	}
 	f.explainMiss(cmd, rep)
 	printed := func(w io.Writer) error {
 		printer := compareFlags{json: f.format == benchmarkReport, md: f.format == "md"}

@@ -88,6 +88,7 @@ func (f *simulateFlags) run(cmd *cobra.Command, args []string) error {
 	var abort aborter
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
+	defer guardMemory(&abort)()
 
 	bar := newProgress(cmd.ErrOrStderr(), f.quiet)
 	defer bar.stop()

@@ -26,6 +26,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/sweep"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // studyFlags are the flags that `reprise sweep` and `reprise recommend` share.
@@ -37,6 +38,7 @@ type studyFlags struct {
 	namesShare   bool    // attain is not the default
 	window       time.Duration
 	jobs         int
+	unused       metrics.Findings // the given keys that have no effect; base finds the first of them
 }
 
 func (f *studyFlags) add(cmd *cobra.Command) {
@@ -148,6 +150,7 @@ func (f *studyFlags) base(cmd *cobra.Command, args []string, first ...config.Sho
 	}
 	f.namesShare = f.attain > 0 || sla != nil && sla.Attain != nil
 	f.attain = cmp.Or(f.attain, sla.Share()) // it leaves the configuration, because whole trials do not depend on it
+	f.unused = studyUses.others(b)
 	return b.Without("output", sweep.Attain), f.failOn.validate(sla)
 }
 
@@ -185,8 +188,11 @@ func (f *studyFlags) lab(cmd *cobra.Command, files []string) (*sweep.Lab, *sweep
 // from nothing else, and otherwise by its bytes.
 func buildIdentity() (string, error) {
 	stamp := commit
-	if info, ok := debug.ReadBuildInfo(); ok && stamp == "" {
-		stamp = stamped(info)
+	if info, ok := debug.ReadBuildInfo(); ok {
+		stamp = cmp.Or(stamp, stamped(info))
+		if !isBuiltAlone(info) {
+			stamp = ""
+		}
 	}
 	if stamp != "" && !strings.HasSuffix(stamp, "-dirty") {
 		return version + " " + stamp, nil
@@ -196,6 +202,13 @@ func buildIdentity() (string, error) {
 		return "", err
 	}
 	return input.DigestOnDisk(path)
+}
+
+// isBuiltAlone reports whether the commit of a build stands for all of its code. That of another program
+// does not cover the Reprise that it calls, and no commit covers a module that a folder replaces.
+func isBuiltAlone(info *debug.BuildInfo) bool {
+	fromFolder := func(m *debug.Module) bool { return m.Replace != nil && m.Replace.Sum == "" }
+	return info.Main.Path == "github.com/reprise-sim/reprise" && !slices.ContainsFunc(info.Deps, fromFolder)
 }
 
 // begin creates the folder, and from then on lets a stop signal end the trials instead of the process.

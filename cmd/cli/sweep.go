@@ -104,6 +104,7 @@ func (f *sweepFlags) run(cmd *cobra.Command, args []string) error {
 	abort := aborter{earlier: f.untouched()}
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
+	defer guardMemory(&abort)()
 	base, err := f.base(cmd, args, firstGPU(grid)...)
 	if err != nil {
 		return err
@@ -127,6 +128,7 @@ func (f *sweepFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return f.ended(cmd.ErrOrStderr(), err)
 	}
+	result.Findings.Join(slices.Concat(f.unused, replacedByAxes(base, grid))...)
 	f.tellReuse(cmd.ErrOrStderr(), lab.Runner)
 	if cmd.Flags().Changed("shard") {
 		return f.conclude(cmd, result, fmt.Sprintf("the trials of shard %s are in %s; without --shard, the command writes the results", f.shard, f.out))

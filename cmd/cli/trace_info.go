@@ -53,18 +53,29 @@ growth, tool times, the critical path and tasks in flight.`,
 	return cmd
 }
 
+// open reads the trace as the flags and the configuration say, and names the keys that have no effect.
+func (f *infoFlags) open(cmd *cobra.Command, paths []string) (trace.Trace, error) {
+	settings, err := f.cache.load(cmd, paths)
+	if err != nil {
+		return nil, err
+	}
+	if settings == nil {
+		return f.in.open(cmd, paths)
+	}
+	remarkOnFindings(cmd, f.cache.unused)
+	t, err := settings.Open()
+	return t, byFlag(cmd.Flags(), err)
+}
+
 func (f *infoFlags) run(cmd *cobra.Command, args []string) error {
 	for _, n := range f.caches {
 		if n < 1 {
 			return fmt.Errorf("--cache-blocks: %d: want sizes above 0", n)
 		}
 	}
-	if err := f.cache.load(args); err != nil {
-		return err
-	}
 	_, stop := whilePreparing(cmd.Context())
 	defer stop()
-	t, err := f.in.open(cmd, args)
+	t, err := f.open(cmd, args)
 	if err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/stats"
 )
@@ -24,6 +25,7 @@ type cacheFlags struct {
 
 	tiers         []config.CacheTier
 	bytesPerToken float64 // 0 without a model
+	unused        metrics.Findings
 }
 
 func (f *cacheFlags) add(cmd *cobra.Command) {
@@ -34,20 +36,31 @@ func (f *cacheFlags) add(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.sources.Set, "set", nil, "set a configuration `key=value`; repeatable")
 }
 
-// load reads the configuration, if there is one.
-func (f *cacheFlags) load(paths []string) error {
+// load reads the configuration and returns how it reads the trace, or nil if there is none.
+func (f *cacheFlags) load(cmd *cobra.Command, paths []string) (*config.Trace, error) {
 	if f.order != "" && f.order != stats.ByTask && f.order != stats.ByTime {
-		return fmt.Errorf("--order: %s: want task or time", f.order)
+		return nil, fmt.Errorf("--order: %s: want task or time", f.order)
 	}
 	if f.sources.File == "" && f.sources.Set == nil {
-		return nil
+		return nil, nil
 	}
 	f.sources.Trace = paths
-	c, err := config.Load(f.sources)
-	if err == nil {
-		f.tiers, f.bytesPerToken = c.CacheTiers()
+	var reading keyFlags
+	reading.addReading(cmd)
+	if err := reading.apply(cmd.Flags(), &f.sources); err != nil {
+		return nil, err
 	}
-	return err
+	b, err := config.LoadBase(f.sources)
+	if err != nil {
+		return nil, err
+	}
+	c, err := b.Resolve()
+	if err != nil {
+		return nil, err
+	}
+	f.unused = traceInfoUses.others(b)
+	f.tiers, f.bytesPerToken = c.CacheTiers()
+	return &c.Trace, nil
 }
 
 // tierHits is the hit rate at a cache tier's capacity.

@@ -81,6 +81,7 @@ func (f *traceFlags) openEach(cmd *cobra.Command, paths []string) (all []trace.T
 		if err != nil {
 			return nil, byFlag(cmd.Flags(), err)
 		}
+		remarkOnColumns(cmd, path, t.Report().NotRead)
 		all = append(all, t)
 	}
 	return all, nil

@@ -68,6 +68,7 @@ type traceReading struct {
 	Rows      int            `json:"rows"`
 	LeftOut   map[string]int `json:"left_out,omitempty"` // rows by reason
 	Notes     []string       `json:"notes,omitempty"`
+	NotRead   []string       `json:"not_read,omitempty"` // columns of a request log
 }
 
 const depthText = "text"
@@ -78,7 +79,7 @@ func newTraceCheck(t trace.Trace) traceCheck {
 		traceReading: traceReading{
 			Format: h.Format, Depth: h.Depth.String(), BlockSize: h.BlockSize, IDs: h.IDs, IDsCover: h.IDsCover,
 			Unit: h.Reading.Unit, Origin: h.Reading.Origin, Prompts: h.Reading.Prompts,
-			FirstMs: r.FirstMs, LastMs: r.LastMs, Rows: r.Rows, Notes: r.Notes,
+			FirstMs: r.FirstMs, LastMs: r.LastMs, Rows: r.Rows, Notes: r.Notes, NotRead: r.NotRead,
 		},
 		Tasks: r.Tasks, Calls: r.Calls, Untimed: r.Untimed, OutOfOrder: r.OutOfOrder,
 		InputTokens: r.InputTokens, Output: r.OutputTokens,

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 )
 
 // Unread names what the files hold beside the fleet, although the reader has not looked at it.
@@ -101,13 +100,4 @@ func (u *Unread) addNumbers(c *container) {
 			}
 		}
 	}
-}
-
-// Brief joins names for a message, and counts those beyond the first few.
-func Brief(names []string) string {
-	const most = 8
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return strings.Join(names, ", ")
 }

@@ -89,6 +89,7 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 	if !cached { // logs write 0 for a count that their servers do not report
 		summary.ReuseRatio, summary.FirstReuse = math.NaN(), math.NaN()
 	}
+	summary.NotRead = t.Report().NotRead
 	summary.Findings.Join(rundir.TraceFindings(t, false)...)
 	if doubt.Text != "" {
 		summary.Findings.Add("times_in_doubt", "In the log, %s.", doubt.Text)

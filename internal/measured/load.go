@@ -46,6 +46,7 @@ type Load struct {
 	// Twins counts the compared requests that have the start, the lengths and the times of one other.
 	Twins int
 
+	NotRead  []string // the columns of a log that were not read
 	Doubt    Doubt
 	Findings metrics.Findings
 
@@ -229,7 +230,7 @@ func ofTrace(path string, t trace.Trace, summary result, o Options) (*Load, erro
 	if t.Report().Measured == 0 {
 		return nil, errNoTimes
 	}
-	l := &Load{Name: path, Digest: rundir.Digest(t), Benchmark: IsBenchmark(t), LeftOut: map[string]int{}, byID: map[string]Times{}}
+	l := &Load{Name: path, Digest: rundir.Digest(t), Benchmark: IsBenchmark(t), NotRead: t.Report().NotRead, LeftOut: map[string]int{}, byID: map[string]Times{}}
 	l.Server = summary.server
 	l.Drafts = summary.drafts
 	for _, left := range t.Report().LeftOut {

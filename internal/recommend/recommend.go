@@ -144,11 +144,16 @@ func (a *Answer) Summary() []byte {
 }
 
 // Run searches. The answer has no best fleet if none meets the target.
-func (s *Study) Run(ctx context.Context) (*Answer, error) {
+func (s *Study) Run(ctx context.Context) (a *Answer, err error) {
+	defer func() {
+		if err == nil {
+			a.NotRead = s.lab.Trace(s.Base).Report().NotRead
+		}
+	}()
 	if s.space == nil {
 		return s.frontier.alone(ctx)
 	}
-	a, err := s.size(ctx)
+	a, err = s.size(ctx)
 	if err == nil && s.frontier != nil {
 		_, err = s.frontier.addTo(ctx, a)
 	}

@@ -61,7 +61,7 @@ func traceFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
 	found.Join(rundir.TraceFindings(t, a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil)...)
 	copied, err := workload.CopyFindings(t, *a)
 	found.Join(copied...)
-	if err := cmp.Or(err, arrivalFindings(a, t, found)); err != nil {
+	if err := cmp.Or(err, arrivalFindings(a, t, found), fieldFindings(p, t, found)); err != nil {
 		return err
 	}
 	if LengthsOnly(t) && p.Cache.Remote() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/memory"
 	"github.com/reprise-sim/reprise/internal/policy"
 	"github.com/reprise-sim/reprise/internal/run/output"
 	"github.com/reprise-sim/reprise/internal/traces/moe"
@@ -27,6 +28,8 @@ type Options struct {
 	Stepwise bool          // disable running ahead and visit every instant, for tests
 	// Margin repeats a run that may be near its capacity with other pass times, to tell whether its ranges apply.
 	Margin bool
+	// Memory, if it is known, refuses a load that is sure to need more. A trial that may be aborted has none.
+	Memory memory.Limit
 
 	// The observers may be nil.
 	Row       func(*metrics.Row) // each request that has ended, in order of arrival; it must not be kept

@@ -93,6 +93,9 @@ func (s *Simulation) prepare(t trace.Trace) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := checkMemory(p, s.trace, s.options.Memory); err != nil {
+		return err
+	}
 	if s.trace, err = workload.Steady(s.trace, &p.Arrival, &p.Window, uint64(p.Seed)); err != nil {
 		return err
 	}

@@ -136,6 +136,7 @@ func Conclude(axes []string, rows []study.Row, target study.Target) *study.Sweep
 		if s.System == "" {
 			s.System = rows[i].System()
 			s.Trace = rows[i].Trace()
+			s.NotRead = rows[i].NotRead()
 			s.Deployments = rows[i].Deployments()
 			if l := rows[i].Load; l != nil && l.String() != "" && !slices.ContainsFunc(axes, IsLoad) {
 				s.Load = l

@@ -50,7 +50,7 @@ func withoutCopies(inputs []*trace.Input, paths []string) (kept []*trace.Input, 
 	if example == "" {
 		return kept, ""
 	}
-	return kept, fmt.Sprintf("%s left out as a copy: %s (remove it, or name the files to read both)", human.Plural(len(inputs)-len(kept), "file"), example)
+	return kept, fmt.Sprintf("%s left out as a copy: %s (remove it; to read both, name the files and add --rows plain)", human.Plural(len(inputs)-len(kept), "file"), example)
 }
 
 // sameText reports whether two files can be read, and are equal once they are unpacked.

@@ -231,6 +231,7 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) error {
 		pick = reading.SplitByModel
 	}
 	report.Notes = append(report.Notes, r.unread.Notes(Name, pick)...)
+	reading.NoteNotRead(report, r.unread.Names())
 	if c.inferred > 0 {
 		note("%d of %d pauses come from start times and include the service time of the turn before", c.inferred, c.pauses)
 	}

@@ -51,7 +51,9 @@ type census struct {
 	evidence             map[string]*usage.Evidence // by model
 	traces               []uint64                   // the first different ones, up to manyTraces
 	overlaps             overlaps
+	exports              exports
 	calls                int
+	wordyPriority        bool // some priority is no whole number
 
 	moreInput, moreOutput, fromTotal int // rows, as in [row]
 	split                            int // rows with several runs of a model
@@ -63,7 +65,7 @@ type census struct {
 const manyTraces = 3
 
 func newCensus() census {
-	return census{models: reading.Models{}, evidence: map[string]*usage.Evidence{},
+	return census{exports: exports{}, models: reading.Models{}, evidence: map[string]*usage.Evidence{},
 		overlaps: overlaps{countedTwice: map[string]int{}, totalTooLow: map[string]int{}}}
 }
 
@@ -121,6 +123,17 @@ func (f *format) learn(c *census) {
 		}
 	}
 	f.distrustTotals(&c.overlaps)
+	if c.wordyPriority {
+		for _, one := range f.files {
+			one.wordyPriority = true
+			one.resolve()
+		}
+		f.reread = true
+	}
+	if f.copies == nil && !f.reread { // the counts and the times are final
+		f.copies = f.copiedRows(c.exports)
+		f.reread = len(f.copies) > 0
+	}
 	oneSession := len(c.sessions) == c.calls && slices.Min(c.sessions) == slices.Max(c.sessions)
 	if oneSession && len(c.traces) == manyTraces && f.options.Sharing != SharingSessions {
 		for _, one := range f.files {

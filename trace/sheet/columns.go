@@ -52,13 +52,14 @@ type columns struct {
 	stated   *unit          // arrival unit from the header or the user, or nil
 	guessed  *unit          // unit of times from the start, unless one is stated
 
-	means       [meanings][]int // columns of each meaning, best first
-	oneSession  bool            // the column of sessions names the whole log, and is not read
-	counts      []count
-	parts       [roles][]int // the columns that add up to a role; nil if its own is the whole
-	cachedParts []int        // those of them that are cached tokens
-	inputField  usage.Field
-	measuring   *measuring // nil without measured times
+	means         [meanings][]int // columns of each meaning, best first
+	oneSession    bool            // the column of sessions names the whole log, and is not read
+	wordyPriority bool            // the column of priorities holds other things than whole numbers, and is not read
+	counts        []count
+	parts         [roles][]int // the columns that add up to a role; nil if its own is the whole
+	cachedParts   []int        // those of them that are cached tokens
+	inputField    usage.Field
+	measuring     *measuring // nil without measured times
 
 	suspicions []suspicion
 	borneOut   map[int]bool // by column: a value fits the suspicion

@@ -34,11 +34,14 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) (err error) {
 			f.repeated[identity], f.reread = trace.Place{}, true
 		}
 	}
+	var notRead []string
 	for _, in := range f.inputs {
 		if s := r.sums[in]; s != nil && s.rows > 0 {
 			f.describeFile(f.files[in], s, report)
+			notRead = append(notRead, slices.DeleteFunc(f.files[in].notRead(), func(name string) bool { return slices.Contains(notRead, name) })...)
 		}
 	}
+	reading.NoteNotRead(report, notRead)
 	f.learn(&r.census)
 	r.census.describe(report)
 	h.Reading = f.reading()
@@ -70,7 +73,7 @@ func (f *format) describeFile(one *file, s *sums, report *trace.Report) {
 		addNote(report, nil, fmt.Sprintf("%v is the sum of all other rows: delete it if it is a row of totals", top.at))
 	}
 	one.noteMeasures(report)
-	one.noteIgnored(report)
+	one.noteDoubts(report)
 	report.Files[slices.Index(f.inputs, one.header.File)].Partition = one.partition()
 }
 

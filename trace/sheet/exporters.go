@@ -58,7 +58,7 @@ var exporterList = []*exporter{
 	{
 		name: "Helicone",
 		signs: [][]string{keys(`request_created_at prompt_cache_read_tokens`), keys(`response_created_at prompt_cache_read_tokens`),
-			keys(`request_created_at helicone_user`), keys(`prompt_cache_read_tokens cache_reference_id`),
+			keys(`request_created_at helicone_user`), keys(`request_created_at response_created_at`), keys(`prompt_cache_read_tokens cache_reference_id`),
 			keys(`prompt_tokens properties.Helicone-Session-Id`), keys(`request_created_at request_model prompt_tokens`)},
 		columns: map[string][]string{
 			"time": keys(`request_created_at`), "input": keys(`prompt_tokens`), "output": keys(`completion_tokens`), "cached": keys(`prompt_cache_read_tokens`),

@@ -43,7 +43,7 @@ func SniffLog(head []byte) (isLog, saysMore bool) {
 		return false, false
 	}
 	c := findColumns(head, &Options{}, nil)
-	if !c.has(input) || !c.has(output) || c.Column("delay", "delay_ms", "output_token_ids", "context_mode", "message_mode", "priority", "strict_priority", "policy_class", "dp_rank") >= 0 {
+	if !c.has(input) || !c.has(output) || c.Column("delay", "delay_ms", "output_token_ids", "context_mode", "message_mode", "strict_priority", "policy_class", "dp_rank") >= 0 {
 		return false, false
 	}
 	return true, slices.ContainsFunc([]meaning{cacheRead, cacheWrite, reasoning, responseCache, warmUp, requestCount, parentID, runs}, c.says)

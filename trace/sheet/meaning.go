@@ -26,6 +26,7 @@ const (
 	requestCount // the row sums this many requests
 	parentID
 	traceID
+	priority
 	kind     // of a span; only an exporter's description names it
 	runs     // the entries of Anthropic's usage.iterations
 	meanings // number of meanings
@@ -48,6 +49,7 @@ var meaningNames = [meanings][]string{
 	requestCount:  keys(`num_model_requests api_requests request_count total_requests requests`),
 	parentID:      keys(`parent_run_id parent_span_id parent_observation_id parent_id`),
 	traceID:       keys(`trace_id`),
+	priority:      keys(`priority`),
 	runs:          keys(`usage_iterations usage_object_iterations`),
 }
 
@@ -121,6 +123,8 @@ func (c *columns) uses(m meaning, o *Options) bool {
 		return true
 	case session:
 		return shares && !c.oneSession
+	case priority:
+		return !o.Plain && !c.wordyPriority
 	case cacheRead:
 		return shares || !o.Plain
 	case requestID: // joined runs repeat their ids, and without times a repeated id may be a repeated prompt
@@ -161,6 +165,24 @@ func (r *reader) isRequest(f *file, w *row) error {
 		return trace.LeaveOut(trace.ResponseCache)
 	}
 	return r.format.isChosen(w)
+}
+
+// readPriority reads a row's priority. A column of words such as "high" is left unread, unless the user named it.
+func (r *reader) readPriority(f *file, w *row) error {
+	text := f.textOf(priority, r.cells)
+	if text == "" {
+		return nil
+	}
+	n, ok := f.Whole(text, f.means[priority][0])
+	switch {
+	case ok && n == int64(int32(n)):
+		w.priority = int32(n)
+	case f.isNamed(meaningWords[priority]):
+		return w.at.Fault(f.nameOf(priority), quote(text), "a whole number; the smaller, the more urgent")
+	default:
+		r.census.wordyPriority = true
+	}
+	return nil
 }
 
 // isResponseHit reports whether a gateway answered a row from its own cache.

@@ -33,6 +33,7 @@ type Columns struct {
 	TTFT       string `yaml:"ttft,omitempty" json:"ttft,omitempty" doc:"measured time to the first token"`
 	Latency    string `yaml:"latency,omitempty" json:"latency,omitempty" doc:"measured time to the end of the answer"`
 	Instance   string `yaml:"instance,omitempty" json:"instance,omitempty" doc:"server that answered"`
+	Priority   string `yaml:"priority,omitempty" json:"priority,omitempty" doc:"priority of the request, as the server was given it"`
 }
 
 // NoColumn is the name in [Columns] of a thing that a log lacks, whatever its columns are called.
@@ -46,6 +47,7 @@ func (n Columns) things() []thing {
 		{"time", n.Time}, {"date", n.Date}, {"input", n.Input}, {"output", n.Output}, {"cached", n.Cached}, {"cache_write", n.CacheWrite},
 		{"reasoning", n.Reasoning}, {"total", n.Total}, {"session", n.Session}, {"model", n.Model}, {"id", n.ID}, {"parent", n.Parent},
 		{"cache_hit", n.CacheHit}, {"warmup", n.WarmUp}, {"requests", n.Requests}, {"ttft", n.TTFT}, {"latency", n.Latency}, {"instance", n.Instance},
+		{"priority", n.Priority},
 	}
 }
 
@@ -72,7 +74,7 @@ func (n Columns) Keys() (keys []string) {
 var (
 	roleWords    = [roles]string{arrival: "time", input: "input", output: "output"}
 	meaningWords = [meanings]string{session: "session", model: "model", cacheRead: "cached", cacheWrite: "cache_write", reasoning: "reasoning",
-		total: "total", requestID: "id", parentID: "parent", responseCache: "cache_hit", warmUp: "warmup", requestCount: "requests"}
+		total: "total", requestID: "id", parentID: "parent", responseCache: "cache_hit", warmUp: "warmup", requestCount: "requests", priority: "priority"}
 	measureWords = [measures]string{ttft: "ttft", latency: "latency", instance: "instance"}
 )
 

@@ -25,6 +25,7 @@ type row struct {
 
 	session, model string
 	class          string
+	priority       int32
 	cached         int32  // -1 if unknown
 	identity       uint64 // hash of its request id, time and counts; 0 without an id
 	served         served
@@ -166,12 +167,20 @@ func (r *reader) identify(f *file, w *row, slab *trace.Slab) error {
 	if id := f.textOf(traceID, r.cells); id != "" && f.exporter == general && !f.isNamed(meaningWords[session]) {
 		w.traceID = token.Identity(id)
 	}
+	if f.says(priority) {
+		if err := r.readPriority(f, w); err != nil {
+			return err
+		}
+	}
 	if err := r.isRequest(f, w); err != nil {
 		return err
 	}
 	if id := f.textOf(requestID, r.cells); id != "" {
 		at := token.Chain(token.Key(token.Identity(id)), token.Identity(f.timeText(r.cells)))
 		w.identity = uint64(token.Chain(at, uint64(w.input)<<32|uint64(w.output)))
+	}
+	if r.format.copies[w.at] {
+		return trace.LeaveOut(trace.Duplicate)
 	}
 	return r.format.isFirst(w)
 }
@@ -224,6 +233,9 @@ func (r *reader) Build(rows []row, t *trace.Task, slab *trace.Slab) error {
 		r.ids[token.Identity(t.ID)] = true
 	}
 	r.enter(w.at.File)
+	if f := r.format; f.copies == nil && len(f.inputs) > 1 && !f.options.Plain && !f.keepIDs {
+		r.census.exports.add(w)
+	}
 	r.earliest, r.latest = min(r.earliest, w.date), max(r.latest, w.date)
 	if w.runs == nil {
 		r.node(w, t.ID, &t.Nodes[0], slab)
@@ -233,7 +245,7 @@ func (r *reader) Build(rows []row, t *trace.Task, slab *trace.Slab) error {
 		return nil
 	}
 	for i, run := range w.runs { // each waits for the one before
-		one := row{at: w.at, session: w.session, class: w.class, model: run.Model, input: run.Prompt, output: run.Output, cached: run.Cached}
+		one := row{at: w.at, session: w.session, class: w.class, priority: w.priority, model: run.Model, input: run.Prompt, output: run.Output, cached: run.Cached}
 		if i == 0 {
 			one.identity = w.identity
 			r.node(&one, t.ID, &t.Nodes[i], slab)
@@ -250,6 +262,7 @@ func (r *reader) Build(rows []row, t *trace.Task, slab *trace.Slab) error {
 func (r *reader) node(w *row, id string, n *trace.Node, slab *trace.Slab) {
 	n.ID, n.Line, n.InputTokens, n.OutputTokens = id, w.at.Line, w.input, w.output
 	n.Session = w.session
+	n.Priority = w.priority
 	if w.class != "" {
 		n.Details = slab.Details()
 		n.Details.Class = w.class

@@ -80,6 +80,7 @@ type format struct {
 	reread    bool                 // validation disproved an assumption
 
 	repeated    map[uint64]trace.Place // the first row of each identity that several rows have
+	copies      map[trace.Place]bool   // the rows without an id that an earlier file has too; nil until they are known
 	otherModels reading.Models
 	spans       spans
 	cacheApart  map[string]bool // the models whose input counts lack the cached tokens
@@ -202,6 +203,7 @@ func (f *format) adoptColumns() (changed bool) {
 func (f *format) forget() {
 	f.spans = spans{byID: map[uint64]*node{}}
 	f.repeated = nil
+	f.copies = nil
 	clear(f.cacheApart)
 	clear(f.lowTotals)
 }

@@ -2,6 +2,7 @@ package sheet
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -35,6 +36,8 @@ func (c *columns) suspect(column int) {
 	_, rank := meaningOf(key)
 	switch {
 	case look == reading.LikeNothing || c.options.Plain || c.id >= 0: // a per_request.csv has counts of its run
+	case look.ChangesWork():
+		c.suspicions = append(c.suspicions, suspicion{column, look})
 	case look == reading.LikeParts && (c.says(cacheRead) || c.options.Sharing != ""):
 	case hasMeaning && (c.says(m) || c.isNamed(meaningWords[m]) || sharingChosen):
 	case c.origins[column] == inPath && !hasMeaning:
@@ -73,29 +76,57 @@ func (c *columns) read() []int {
 		[]int{c.day, c.id, c.class, c.ownID}, c.measuring.read())
 }
 
-// noteIgnored lists the columns that were not read, and the doubts about them.
-func (f *file) noteIgnored(report *trace.Report) {
+// notRead lists the columns and fields that were not read. An object of which nothing is read stands for its fields.
+func (f *file) notRead() (names []string) {
 	read := f.read()
-	var ignored, doubts, flags []string
-	for i, name := range f.Names {
-		isParent := slices.ContainsFunc(f.Names, func(other string) bool { return strings.HasPrefix(other, name+".") })
-		if !slices.Contains(read, i) && f.Keys[i] != "" && f.hasCells(i) && !isParent {
-			ignored = append(ignored, name)
+	// inner returns the unread names in a field, and whether anything in it is read.
+	var inner func(one *field) (unread []string, isRead bool)
+	inner = func(one *field) (unread []string, isRead bool) {
+		isRead = one.column >= 0 && slices.Contains(read, one.column)
+		for _, key := range slices.Sorted(maps.Keys(one.members)) {
+			more, holdsRead := inner(one.members[key])
+			unread = append(unread, more...)
+			isRead = isRead || holdsRead
+		}
+		if !isRead && table.Key(one.name) != "" {
+			return []string{one.name}, false
+		}
+		return unread, isRead
+	}
+	for _, one := range slices.Concat(f.ownFields, f.fields) {
+		if one.depth == 1 {
+			unread, _ := inner(one)
+			names = append(names, unread...)
 		}
 	}
-	if ignored != nil {
-		addNote(report, &report.Minor, "ignored columns: "+reading.Brief(ignored, ", "))
+	for i, name := range f.Names {
+		if f.origins[i] == inPath && !slices.Contains(read, i) {
+			names = append(names, name)
+		}
 	}
+	return names
+}
+
+// noteDoubts notes the unread columns that look as if they would change a result.
+func (f *file) noteDoubts(report *trace.Report) {
+	var doubts, work, flags []string
 	proposed := map[reading.Look]bool{}
 	for _, s := range f.suspicions {
 		if !f.borneOut[s.column] {
 			continue
 		}
-		doubts = append(doubts, fmt.Sprintf("%s looks like %v", f.Names[s.column], s.look))
+		if doubt := fmt.Sprintf("%s looks like %v", f.Names[s.column], s.look); s.look.ChangesWork() {
+			work = append(work, doubt)
+		} else {
+			doubts = append(doubts, doubt)
+		}
 		if m, ok := answers[s.look]; ok && !proposed[s.look] {
 			flags = append(flags, flagFor(meaningWords[m], f.Names[s.column]))
 		}
 		proposed[s.look] = true
+	}
+	if work != nil {
+		addNote(report, nil, reading.WorkNote(work, proposed[reading.LikeSampling]))
 	}
 	advice := "--column names the columns to read, such as input=FIELD"
 	if flags != nil {

@@ -2,6 +2,7 @@ package compare
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"math"
@@ -64,6 +65,11 @@ func (c *comparison) compareWork() {
 func (c *comparison) work(r *run) ([]fact, error) {
 	digest := strings.TrimPrefix(r.Digest(), "sha256:")
 	facts := []fact{{"trace", digest[:min(len(digest), 12)]}}
+	for _, t := range r.Info.Traces {
+		if t.Partitions != nil { // the digest does not cover them
+			facts = append(facts, fact{"folders of the trace", fmt.Sprintf("%s (%.8x)", joinFew(t.Partitions), sha256.Sum256(fmt.Append(nil, t.Partitions)))})
+		}
+	}
 	count := func(what string, n float64) {
 		if !math.IsNaN(n) {
 			facts = append(facts, fact{what, human.Count(n)})
@@ -116,6 +122,9 @@ func (c *comparison) changedSettings() []Difference {
 			if c.knows(r, key) {
 				facts = append(facts, fact{key, cmp.Or(settings[r][key], "not set")})
 			}
+		}
+		for _, in := range r.Info.Inputs {
+			facts = append(facts, fact{"content of " + in.Name, fmt.Sprintf("%.12s", in.Digest)})
 		}
 		if c.Base.Live != c.New.Live && r.cacheSalt() != "" {
 			facts = append(facts, fact{"cache_salt", r.cacheSalt()})

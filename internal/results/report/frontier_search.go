@@ -178,6 +178,7 @@ func frontierAnswer(r *study.Recommendation) []Table {
 		rest.addExclusions(&r.Search)
 	}
 	rest.addText("trace", r.Trace)
+	rest.addText("not read", human.Names(r.NotRead))
 	tables = append(tables, rest, Table{Findings: r.Findings})
 	if len(r.Frontier) > 0 {
 		tables = append(tables, Table{Note: idleRoom})

@@ -178,6 +178,7 @@ func RecommendationTables(r *study.Recommendation, dir string) []Table {
 	if !isVoid(r) {
 		others.addText("trace", r.Trace)
 	}
+	others.addText("not read", human.Names(r.NotRead))
 	others.addText("not written", listOf(r.NotWritten))
 	tables := []Table{answer}
 	if !compared.isEmpty() {

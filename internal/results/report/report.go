@@ -49,6 +49,9 @@ func New(groups [][]*runs.Run, o Options) (*Report, error) {
 	rep := &Report{options: o}
 	for i, group := range groups {
 		for _, r := range group {
+			if o.USDPerGPUHour > 0 {
+				r.Reprice(o.USDPerGPUHour)
+			}
 			target := study.Target{Attain: cmp.Or(o.Attain, r.Targets().Share())}
 			rep.runs = append(rep.runs, &run{Run: r, number: len(rep.runs) + 1, group: i, target: target})
 		}

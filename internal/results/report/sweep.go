@@ -18,6 +18,7 @@ func SweepTables(s *study.Sweep, records []study.Record) []Table {
 	head.addText("first trial", s.System)
 	head.addText("its load", loadOfSweep(s))
 	head.addText("trace", s.Trace)
+	head.addText("not read", human.Names(s.NotRead))
 	head.addText("target", targetOfSweep(s))
 	trials := trialTable(s.Axes, trialColumns(&s.Target, records), records)
 	if isSearched(s) {

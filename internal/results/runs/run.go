@@ -190,3 +190,11 @@ func Pair(a, b *Run) []int32 {
 	}
 	return inA
 }
+
+// NotRead names the columns of the run's request log that were not read.
+func (r *Run) NotRead() (names []string) {
+	for _, name := range r.Summary.Get("not_read").Array() {
+		names = append(names, name.Str)
+	}
+	return names
+}

@@ -16,9 +16,10 @@ import (
 type Sweep struct {
 	Schema   string           `json:"schema"`
 	Version  int              `json:"version"`
-	Live     bool             `json:"live"`            // the trials were replays on real servers
-	System   string           `json:"system"`          // of the first trial that ran
-	Trace    string           `json:"trace,omitempty"` // how that trial read its request log
+	Live     bool             `json:"live"`               // the trials were replays on real servers
+	System   string           `json:"system"`             // of the first trial that ran
+	Trace    string           `json:"trace,omitempty"`    // how that trial read its request log
+	NotRead  []string         `json:"not_read,omitempty"` // the columns of that log that were not read
 	Target   Target           `json:"target"`
 	Axes     []string         `json:"axes"`
 	Rows     Results          `json:"rows"`

@@ -8,10 +8,11 @@ import (
 
 // Recommendation is recommendation.json. A fleet that does not exist is nil.
 type Recommendation struct {
-	Schema  string `json:"schema"`
-	Version int    `json:"version"`
-	Target  Target `json:"target"`
-	Trace   string `json:"trace,omitempty"` // how the request log was read
+	Schema  string   `json:"schema"`
+	Version int      `json:"version"`
+	Target  Target   `json:"target"`
+	Trace   string   `json:"trace,omitempty"`    // how the request log was read
+	NotRead []string `json:"not_read,omitempty"` // its columns that were not read
 
 	Best         *Fleet `json:"best"`
 	BestMeasured *Fleet `json:"best_measured"` // the best inside the measured region, if Best is outside

@@ -199,6 +199,14 @@ func (t *Trial) Job() *Job {
 // System describes what ran.
 func (t *Trial) System() string { return gjson.GetBytes(t.Summary, "system").Str }
 
+// NotRead names the columns of the run's request log that were not read.
+func (t *Trial) NotRead() (names []string) {
+	for _, name := range gjson.GetBytes(t.Summary, "not_read").Array() {
+		names = append(names, name.Str)
+	}
+	return names
+}
+
 // Trace says how the run's request log was read; "" for other traces.
 func (t *Trial) Trace() string { return gjson.GetBytes(t.Summary, "trace").Str }
 

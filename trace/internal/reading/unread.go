@@ -13,6 +13,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/trace"
 )
 
 // Look is what a field seems to hold, by its name.
@@ -26,10 +27,19 @@ const (
 	LikeModel
 	LikeSession
 	LikeParts
+
+	// These change the work of a row.
+	LikeRepeats
+	LikeSampling
+	LikeChoices
+	LikeMedia
+	LikeAdapter
+	LikeSalt
 )
 
 func (l Look) String() string {
-	return [...]string{"", "a count of tokens", "a count of cached tokens", "a count of reasoning tokens", "a model", "a session", "the ids of a part of the prompt"}[l]
+	return [...]string{"", "a count of tokens", "a count of cached tokens", "a count of reasoning tokens", "a model", "a session", "the ids of a part of the prompt",
+		"a number of requests", "a sampling rate", "a number of answers", "images or other media", "an adapter", "a cache salt"}[l]
 }
 
 // Words splits a name such as usage.cachedTokens into its words, in lower case.
@@ -63,7 +73,9 @@ var (
 // LookOf returns what a field seems to hold. A nested field has its whole path as its name.
 func LookOf(name string) Look {
 	words := strings.Join(Words(name), " ")
-	switch {
+	switch work := workLookOf(name); {
+	case work != LikeNothing:
+		return work
 	case strings.HasPrefix(words, "hash ids "): // as in RAGPulse
 		return LikeParts
 	case likeSession.MatchString(words):
@@ -85,6 +97,9 @@ func LookOf(name string) Look {
 // Fits reports whether a value, without JSON's quotes, bears out the look of its field's name.
 func (l Look) Fits(value string) bool {
 	const longestName = 200
+	if l.ChangesWork() {
+		return l.changesWork(value)
+	}
 	switch l {
 	case LikeNothing:
 		return false
@@ -223,10 +238,14 @@ func (u *Unread) add(name string) *unreadField {
 // Notes returns the doubts about a trace of a format. A field with one model throughout raises none.
 // pick says how to read the rows of one model.
 func (u *Unread) Notes(format, pick string) (notes []string) {
-	var fields []string
+	var fields, work []string
+	sampled := false
 	for _, name := range slices.Sorted(maps.Keys(u.fields)) {
 		f := u.fields[name]
 		switch models := f.models(); {
+		case f.fits && f.look.ChangesWork():
+			work = append(work, fmt.Sprintf("%s looks like %v", name, f.look))
+			sampled = sampled || f.look == LikeSampling
 		case f.fits:
 			fields = append(fields, fmt.Sprintf("%s looks like %v", name, f.look))
 		case len(models) > 1 && notes == nil && u.Sampled:
@@ -238,7 +257,30 @@ func (u *Unread) Notes(format, pick string) (notes []string) {
 	if fields != nil {
 		notes = append(notes, fmt.Sprintf("the format %s does not read some fields: %s", format, Brief(fields, ", ")))
 	}
+	if work != nil {
+		notes = append(notes, WorkNote(work, sampled))
+	}
 	return notes
+}
+
+// Names lists the skipped fields at the top of the rows.
+func (u *Unread) Names() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(u.fields)), func(name string) bool {
+		parent, _, nested := strings.Cut(name, ".")
+		return nested && u.fields[parent] != nil
+	})
+}
+
+// NoteNotRead adds the columns of a log that were not read to its report, once all are known.
+func NoteNotRead(r *trace.Report, names []string) {
+	for _, name := range names {
+		r.NotRead = append(r.NotRead, textfile.Printable(name))
+	}
+	if r.NotRead != nil {
+		note := "not read: " + Brief(names, ", ")
+		r.Notes = append(r.Notes, note)
+		r.Minor = append(r.Minor, note)
+	}
 }
 
 // How to read the rows of one model, in a request log and in other formats.

@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+
+	"github.com/reprise-sim/reprise/internal/memory"
+)
+
+// Of the memory that there is, the collector keeps the heap below one share, and live data may take another.
+const (
+	heapShare = 0.85
+	liveShare = 0.75
+)
+
+// guardMemory ends the process with a refusal shortly before it would run out of memory. It is for the
+// loads whose size no check can foresee.
+func guardMemory(a *aborter) (stop func()) {
+	limit := memory.Available()
+	if limit.Bytes == 0 {
+		return func() {}
+	}
+	before := debug.SetMemoryLimit(-1)
+	debug.SetMemoryLimit(min(before, int64(heapShare*limit.Bytes)))
+	done := make(chan struct{})
+	go func() {
+		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+		for {
+			select {
+			case <-done:
+				return
+			case <-time.After(20 * time.Millisecond):
+			}
+			metrics.Read(live)
+			if float64(live[0].Value.Uint64()) > liveShare*limit.Bytes {
+				a.dropFiles()
+				os.Exit(report(fmt.Errorf("the load does not fit in memory, of which %v: want a lower load, a fleet that keeps up with it, or fewer trials at once", limit), os.Stderr))
+			}
+		}
+	}()
+	return func() {
+		close(done)
+		debug.SetMemoryLimit(before)
+	}
+}

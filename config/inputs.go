@@ -1,0 +1,126 @@
+package config
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/fit"
+	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace/experts"
+)
+
+// inputs returns the digests of the files that a run reads, other than its trace.
+func (c *Config) inputs() (all []rundir.Input) {
+	for _, f := range c.files() {
+		for _, path := range f.reads() {
+			info, err := input.Stat(path)
+			if err != nil || !info.Mode().IsRegular() && !info.IsDir() { // a pipe cannot be read again
+				continue
+			}
+			digest, _ := input.Digest(path) // the reader of the file reports an error
+			all = append(all, rundir.Input{Key: f.key, Name: filepath.Base(path), Digest: digest})
+		}
+	}
+	for _, f := range c.latencyFiles() {
+		if f.namesModel() && *f.path != "" && !f.isPath("") {
+			all = append(all, c.addedModel(f)...)
+		}
+	}
+	return all
+}
+
+func (f *file) namesModel() bool { return strings.HasSuffix(f.key, ".model_name") }
+
+// reads returns the files that a setting leads to. They need not exist.
+func (f *file) reads() []string {
+	path := *f.path
+	info, err := input.Stat(path)
+	switch {
+	case err != nil:
+		return nil
+	case keys.Within(f.key, "trace.path"): // the trace has its own digest
+		return []string{experts.Find(path)}
+	case f.namesModel():
+		if info.IsDir() {
+			path = filepath.Join(path, "config.json")
+		}
+		return []string{path, filepath.Join(filepath.Dir(path), "hf_quant_config.json")}
+	case strings.HasSuffix(f.key, "latency.path") && info.Mode().IsRegular():
+		return append([]string{path}, namedByFit(path)...)
+	}
+	return []string{path}
+}
+
+// namedByFit returns the files that a fitted model names, if the path is one.
+func namedByFit(path string) (paths []string) {
+	text, _ := textfile.ReadFile(path) // building the model reports a bad file
+	card, err := fit.ReadCard(path, text)
+	if err != nil || card.Settings == nil {
+		return nil
+	}
+	fitted := Config{Latency: *card.Settings}
+	fitted.Latency.Path = ""
+	for _, f := range fitted.files() {
+		paths = append(paths, f.reads()...)
+	}
+	return paths
+}
+
+// addedModel returns the digest of a model in the user's own catalogue, whose other rows may change.
+func (c *Config) addedModel(f file) []rundir.Input {
+	if _, err := arch.Find(*f.path); err == nil {
+		return nil
+	}
+	m, err := c.loader.Model(*f.path)
+	if err != nil {
+		return nil
+	}
+	sum := sha256.New()
+	header, rows := m.Rows()
+	for _, row := range rows {
+		for i, cell := range row {
+			if cell != "" { // a later version may have more columns
+				fmt.Fprintln(sum, header[i], cell)
+			}
+		}
+	}
+	return []rundir.Input{{Key: f.key, Name: m.Name + " in " + filepath.Base(predict.ModelsFile()), Digest: hex.EncodeToString(sum.Sum(nil)[:16])}}
+}
+
+// checkInputs refuses to repeat a run if a file that it read has changed, unless the user names that anew.
+func (c *Config) checkInputs() error {
+	if c.repeats() == nil || c.earlier.inputs == nil {
+		return nil
+	}
+	now := c.inputs()
+	for _, was := range c.earlier.inputs {
+		named := slices.ContainsFunc(c.reading.Overrides(), func(key string) bool { return keys.Within(was.Key, key) || strings.HasSuffix(was.Key, "."+key) })
+		i := slices.IndexFunc(now, func(is rundir.Input) bool { return is.Key == was.Key && is.Name == was.Name })
+		if named || i < 0 || now[i].Digest == was.Digest {
+			continue
+		}
+		return fmt.Errorf("%s: the file is not what it was when %s was written: its digest is %s, that of the run is %s; give %s again to use it anyway",
+			was.Name, c.earlier.file, now[i].Digest, was.Digest, flagOfInput(was.Key))
+	}
+	return nil
+}
+
+// flagOfInput returns the flag that names the file of a key.
+func flagOfInput(key string) string {
+	if keys.Within(key, "trace.path") {
+		return "--trace"
+	}
+	if flag, ok := map[string]string{"latency.path": "--fitted (latency.path)", "latency.gpu": "--gpu", "latency.model_name": "--model"}[key]; ok {
+		return flag
+	}
+	return "--set " + key
+}

@@ -1,0 +1,54 @@
+// Package memory finds how much memory the process may use, so that a load that needs more is refused
+// with that limit. It reads the files of Linux, and knows no limit on other systems.
+package memory
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// Limit is the most memory that the heap can have.
+type Limit struct {
+	Bytes  float64 // 0 if it is not known
+	Source string  // what sets it
+}
+
+func (l Limit) String() string { return fmt.Sprintf("%s leaves %.1f GiB", l.Source, l.Bytes/(1<<30)) }
+
+// Available returns the limit as it was when it was first asked for.
+var Available = sync.OnceValue(func() Limit { return read(os.DirFS("/")) })
+
+// read returns the lowest of the limits in a file system.
+func read(root fs.FS) (lowest Limit) {
+	// after returns the number that follows the start of a line, or 0, as for "max" and "unlimited".
+	after := func(file, start string) float64 {
+		text, _ := fs.ReadFile(root, file) // a missing file sets no limit
+		_, rest, _ := strings.Cut("\n"+string(text), "\n"+start)
+		line, _, _ := strings.Cut(strings.TrimSpace(rest), "\n")
+		word, _, _ := strings.Cut(line, " ")
+		n, _ := strconv.ParseFloat(word, 64)
+		return n
+	}
+	consider := func(bytes float64, source string) {
+		if bytes > 0 && (lowest.Bytes == 0 || bytes < lowest.Bytes) {
+			lowest = Limit{bytes, source}
+		}
+	}
+	consider(1024*(after("proc/meminfo", "MemTotal:")+after("proc/meminfo", "SwapTotal:")), "this machine")
+	consider(after("sys/fs/cgroup/memory/memory.limit_in_bytes", ""), "the memory limit of the cgroup")
+	groups, _ := fs.ReadFile(root, "proc/self/cgroup")
+	_, own, _ := strings.Cut(string(groups), "0::")
+	for dir := path.Join("sys/fs/cgroup", strings.TrimSpace(own)); strings.HasPrefix(dir, "sys/fs/cgroup"); dir = path.Dir(dir) {
+		consider(after(dir+"/memory.max", ""), "the memory limit of the cgroup")
+	}
+	// Go reserves more than a GiB of addresses that hold no data.
+	reserved := 1024 * (after("proc/self/status", "VmSize:") - after("proc/self/status", "VmRSS:"))
+	consider(after("proc/self/limits", "Max address space")-reserved, "ulimit -v")
+	consider(after("proc/self/limits", "Max data size"), "ulimit -d")
+	return lowest
+}

@@ -1,0 +1,29 @@
+package runs
+
+import (
+	"encoding/json"
+	"math"
+	"strings"
+
+	"github.com/tidwall/gjson"
+)
+
+// Reprice states the costs in the run's summary at another price of a GPU-hour.
+func (r *Run) Reprice(usdPerGPUHour float64) {
+	var summary map[string]any
+	decoder := json.NewDecoder(strings.NewReader(r.Summary.Raw))
+	decoder.UseNumber()
+	_ = decoder.Decode(&summary) // Open has checked it
+	scaling, _ := summary["scaling"].(map[string]any)
+	usd := usdPerGPUHour * r.Figure("gpu_hours")
+	if scaling == nil || math.IsNaN(usd) {
+		return
+	}
+	scaling["usd"] = usd
+	if perMillion, ok := scaling["per_million_output_tokens"].(map[string]any); ok {
+		perMillion["usd"] = usdPerGPUHour * r.Summary.Get("scaling.per_million_output_tokens.gpu_hours").Num
+	}
+	if text, err := json.Marshal(summary); err == nil { // a cost may be too large for JSON
+		r.Summary = gjson.ParseBytes(text)
+	}
+}

@@ -1,0 +1,49 @@
+package run
+
+import (
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// fieldFindings names the policies that order requests by something that the trace lacks.
+func fieldFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
+	var byPriority []string
+	for i := range p.Pools {
+		e := &p.Pools[i].Engine
+		sglang := e.Backend == "sglang"
+		for _, policy := range []struct {
+			applies bool
+			key     string
+		}{
+			{e.Backend == "vllm" && e.VLLM.Policy == "priority", "engine.vllm.policy=priority"},
+			{sglang && e.SGLang.Priorities, "engine.sglang.enable_priority_scheduling"},
+			{sglang && e.SGLang.EvictionPolicy == "priority", "engine.sglang.radix_eviction_policy=priority"},
+			{sglang && e.SGLang.RetractionPolicy == "priority", "engine.sglang.retraction_policy=priority"},
+		} {
+			if policy.applies {
+				byPriority = append(byPriority, policy.key)
+			}
+		}
+		if order := e.SGLang.SchedulePolicy; sglang && (order == "lpm" || order == "dfs-weight") && LengthsOnly(t) {
+			found.Join(metrics.NoEffect("engine.sglang.schedule_policy="+order, "this trace has lengths only, so no prompts share a prefix"))
+		}
+	}
+	if byPriority == nil {
+		return nil
+	}
+	seen := map[int32]bool{}
+	err := trace.Each(t, func(task *trace.Task) error {
+		for i := range task.Nodes {
+			if n := &task.Nodes[i]; n.Kind == trace.LLM && len(seen) < 2 {
+				seen[n.Priority] = true
+			}
+		}
+		return nil
+	})
+	for _, key := range byPriority {
+		if len(seen) < 2 {
+			found.Add("no_effect", "%s has no effect, because all requests of the trace have the same priority: a log needs a column of whole numbers, which --column priority=FIELD names.", key)
+		}
+	}
+	return err
+}

@@ -1,0 +1,67 @@
+package run
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/memory"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// These lie below the heap that runs were measured to need, so that no load which fits is refused.
+const (
+	slotBytes      = 1500 // for a user or a slot with its task
+	heldCallBytes  = 600  // for a call that waits
+	heldTokenBytes = 0.5  // for the hashes of a prompt that may share a prefix
+)
+
+// fastestPassMs is less than any pass takes on a GPU.
+const fastestPassMs = 1
+
+// checkMemory refuses a load that is sure to need more memory than there is.
+func checkMemory(p *Plan, t trace.Trace, limit memory.Limit) error {
+	r := t.Report()
+	if limit.Bytes == 0 || r.Calls == 0 || p.Limits != (workload.Limits{}) {
+		return nil
+	}
+	callBytes := float64(heldCallBytes)
+	if !LengthsOnly(t) {
+		callBytes += heldTokenBytes * float64(r.InputTokens) / float64(r.Calls)
+	}
+	a := &p.Arrival
+	held := backlog(p, r)
+	need := held * callBytes
+	what := fmt.Sprintf("at least %s requests would wait at once", human.Count(math.Floor(held)))
+	if slots := cmp.Or(a.Users, a.Concurrency); slots != nil && (a.Users != nil || a.Profile != nil) {
+		need = float64(*slots) * (slotBytes + callBytes)
+		what = fmt.Sprintf("each of %s users or slots holds a request", human.Count(float64(*slots)))
+	}
+	if need <= limit.Bytes {
+		return nil
+	}
+	return fmt.Errorf("the load does not fit in memory: %s, which takes more than %.1f GiB, but %v: want a lower load; "+
+		"a part of the traffic on a part of the fleet gives the same answer", what, need/(1<<30), limit)
+}
+
+// backlog returns the least number of tasks that are open when the last one arrives, or 0 if that is not
+// known. It lets every batch be full and every pass be the fastest.
+func backlog(p *Plan, r *trace.Report) float64 {
+	if p.Arrival.Mode != workload.ModeTrace || p.Arrival.Capped() || p.Arrival.Speedup != 1 || r.Untimed > 0 {
+		return 0
+	}
+	var slots float64
+	for i := range p.Pools {
+		pool := &p.Pools[i]
+		mayBeFaster := pool.Sharded == nil || pool.Scaling.Policy != fleet.None || pool.Engine.Speculative != nil || pool.Latency.Speedup > 1
+		if mayBeFaster {
+			return 0
+		}
+		slots += float64(pool.Instances * pool.Engine.DPSize * pool.Engine.MaxNumSeqs)
+	}
+	tokens := slots * (r.LastMs - r.FirstMs) / fastestPassMs
+	return float64(r.Tasks) * max(0, 1-tokens/float64(max(r.OutputTokens, 1)))
+}
