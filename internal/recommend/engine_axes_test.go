@@ -2,10 +2,13 @@ package recommend
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"testing"
 
+	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/tunable"
 )
@@ -41,5 +44,32 @@ func TestDefaultBudgetsCountForEachRankAndTheUsersStayAsWritten(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// The files' budget is one of the defaults for a rank, but there it covers four.
+func TestADeploymentKeepsItsBudgetBesideThoseForEachRank(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "chat.yaml")
+	text := "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: chat}\nspec:\n  replicas: 1\n  template:\n    spec:\n      containers:\n      - name: chat\n" +
+		"        command: [sglang, serve, --model-path=Qwen/Qwen3-30B-A3B, --tp=4, --dp=4, --ep=4, --enable-dp-attention, --chunked-prefill-size=8192]\n" +
+		"        resources: {limits: {nvidia.com/gpu: 4}}\n"
+	if err := os.WriteFile(file, []byte(text), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	log := sparse(t)
+	base, err := config.LoadBase(config.Sources{Trace: []string{log}, Deployments: []string{file}, Set: []string{"sla.ttft_ms=1000", "latency.gpu=h200-sxm"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := ask{trace: log, change: func(q *Question) { q.Base = base }}.prepare(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var budgets []int
+	for _, h := range where(s.space.shapes, func(h *shape) bool { return h.pools[0].Layout() == s.space.shapes[0].pools[0].Layout() }) {
+		budgets = append(budgets, h.pools[0].TokenBudget())
+	}
+	if want := []int{8192, 2048, 32768}; !slices.Equal(budgets, want) || s.space.shapes[0].changes != 0 {
+		t.Errorf("budgets %v, want %v; today's shape has %d changes", budgets, want, s.space.shapes[0].changes)
 	}
 }

@@ -60,7 +60,7 @@ func skipped(names []string) string {
 		}
 	}
 	if levers != nil {
-		parts = append(parts, "levers (--also "+strings.Join(levers, ", ")+")")
+		parts = append(parts, "levers (--also "+strings.Join(levers, ",")+")")
 	}
 	return listOf(parts) + "; --thorough adds them"
 }
