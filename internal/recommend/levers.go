@@ -105,7 +105,7 @@ func (s *subject) ownDrafts() ([]keys.Assignment, string) {
 	case !slices.Contains(drafting, strings.TrimSuffix(m.Type, "_text")) || borrowsType:
 		return nil, m.Name + " is not known to have drafts of its own"
 	}
-	assignments := []keys.Assignment{set(tunable.Drafts+".method", "mtp"), set(tunable.Drafts+".num_speculative_tokens", 2)}
+	assignments := []keys.Assignment{set(tunable.Drafts+".method", tunable.MTP.Name), set(tunable.Drafts+".num_speculative_tokens", 2)}
 	hasStates := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
 	if s.Engine.Backend == "sglang" && !s.setsSequences && !hasStates { // those of so many sequences may not fit
 		assignments = append(assignments, set(tunable.Sequences, draftingSequences))

@@ -45,7 +45,7 @@ func needsOf(f *study.Fleet) (needs []need) {
 	add(set[weights] == "fp8", tunable.FP8, "fp8 weights", weights)
 	add(set[weights] == "nvfp4" || set[weights] == "mxfp4", tunable.FP4, set[weights]+" weights", weights)
 	add(set[cache] == "fp8", tunable.FP8Cache, "an fp8 KV cache", cache)
-	add(set[method] == "mtp" && set[drafts] == "2", tunable.MTP, "two mtp drafts", method, drafts)
+	add(set[method] == tunable.MTP.Name && set[drafts] == "2", tunable.MTP, "two mtp drafts", method, drafts)
 	add(set[gib] != "" && set[ratio] == "", tunable.HostCache, "a host cache of "+set[gib]+" GiB for each instance", gib, ratio)
 	add(set[ratio] != "" && set[gib] == "", tunable.HostCache, "a host cache of "+set[ratio]+" times the KV cache", gib, ratio)
 	add(set[store] != "", tunable.SharedStore, "a shared KV store of "+set[store]+" GiB for each GPU", store)
