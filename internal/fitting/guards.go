@@ -66,9 +66,6 @@ func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal err
 		found.Add("thin_evidence", "The fit has times for only %s, so the correction is uncertain: measure a hundred or more.", human.Plural(requests, "request"))
 	}
 	spared := factor < 1 && found.Has("reuse_differs") // cache hits explain it better than another GPU
-	if spared && beyond(factor, refusedFactor) {
-		return found, fmt.Errorf("your passes would take only %s times as long as predicted, probably because of cache hits that the simulation lacks: see reuse_differs", Factor(factor))
-	}
 	if beyond(factor, refusedFactor) {
 		size := Factor(factor)
 		if distance(factor) >= largestFactor {
@@ -78,15 +75,20 @@ func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal err
 			}
 		}
 		speedup := cmp.Or(f.plan.Pools[0].Latency.Speedup, 1) / factor
-		return found, fmt.Errorf("your passes take %s times as long as predicted, so the description is probably wrong. %s%s. If you are sure of it, state --set latency.speedup=%.2g",
-			size, checkDescription, f.neighbours(ctx), speedup)
+		cause := "the description is probably wrong"
+		if spared {
+			cause = "the prompts hit the prefix cache (state --shared-prefix), or " + cause
+		}
+		return found, fmt.Errorf("your passes take %s times as long as predicted, so %s. %s%s. If you are sure of it, state --set latency.speedup=%.2g",
+			size, cause, checkDescription, f.neighbours(ctx), speedup)
 	}
 	if l, off := f.worstLoad(); off > mostLeft {
 		return found, fmt.Errorf("%s: with the best factor, %s, the median %s is still off by %s, so the description is probably wrong. %s, and that all files are from the same servers",
 			l.Name, Factor(factor), leading(l).name, human.Percent(off), checkDescription)
 	}
 	if beyond(factor, doubtedFactor) && !spared {
-		doubt := metrics.Findings{{Code: "description_in_doubt", Text: "Few servers are this far off. " + checkDescription + f.neighbours(ctx) + "."}}
+		var doubt metrics.Findings
+		doubt.Add("description_in_doubt", "Few servers are this far off. %s%s.", checkDescription, f.neighbours(ctx))
 		found = append(doubt, found...)
 	}
 	return found, nil
@@ -115,7 +117,7 @@ func (f *fitter) judgeReuse(i int, found *metrics.Findings) {
 	}
 	if f.promptsTooFast(i) {
 		found.Add("reuse_differs", "The prompts of %s were served faster than its TPOT suggests. If they hit the prefix cache, as when a benchmark is repeated, "+
-			"the factor takes that for speed: state --shared-prefix, or measure again with new prompts or with cached tokens reported.", l.Name)
+			"the factor takes that for speed: state --shared-prefix, or measure again with new prompts or with cached tokens reported. If not, check the GPU and the number formats.", l.Name)
 	}
 }
 

@@ -53,7 +53,7 @@ func (s *simulated) periodRatios(l *measured.Load) (ratios []float64) {
 
 // promptRatio returns how much longer the TTFT of the longest third of the prompts is than that of the
 // shortest, measured over simulated. No time per request changes that. It is NaN if the prompts
-// hardly differ, or if queues hide their time.
+// hardly differ, or if queues or cache hits hide their time.
 func (s *simulated) promptRatio(l *measured.Load) float64 {
 	length := func(p pair) float64 { return float64(p.inputTokens) }
 	thirds := s.parts(l, 3, length)
@@ -62,7 +62,8 @@ func (s *simulated) promptRatio(l *measured.Load) float64 {
 	}
 	simulatedMs := rise(func(p pair) float64 { return p.simulated.TTFTMs })
 	differ := medianOf(thirds[2], length) > 1.5*medianOf(thirds[0], length) && simulatedMs > s.medians.TTFTMs/4
-	if !differ || s.queued() || s.scatterMs(l) > max(usualScatterMs, simulatedMs/2) {
+	hidden := s.queued() || s.scatterMs(l) > max(usualScatterMs, simulatedMs/2) || s.cached > reuseApart
+	if !differ || hidden {
 		return math.NaN()
 	}
 	return rise(func(p pair) float64 { return p.measured.TTFTMs }) / simulatedMs
