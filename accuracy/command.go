@@ -46,7 +46,6 @@ func (c *Case) commanded(s *settings) error {
 	s.set("latency.gpu", gpu.Name)
 	s.set("latency.model_name", name)
 	s.set("cluster.num_instances", flags.Replicas*max(1, int(c.extra("replicas"))))
-	s.set("cluster.router.mode", "round_robin")
 	s.keepLast()
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
-	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/precision"
 	"github.com/reprise-sim/reprise/latency/roofline"
 )
@@ -92,54 +91,23 @@ func Price(s roofline.Setup, calibrated bool) (latency.Model, error) {
 	return latency.Scale(m, 1, 1)
 }
 
-// formats adds the number formats. If the case gives none for the cache, it follows checkpoints and
-// published recipes: quantised weights imply fp8 under TensorRT-LLM (as NVIDIA's checkpoints specify)
-// and under vLLM on Blackwell. DeepSeek's and Qwen's own block-scaled checkpoints specify no format.
-func (c *Case) formats(s *settings, m *arch.Model, g *hardware.GPU) error {
-	w, err := c.weights(m)
-	if err != nil {
-		return err
+// checkpoint returns the name and the setting latency.weights under which a user would ask for the case's
+// checkpoint. Sources give a base model and a number format. Checkpoints with experts differ in the parts
+// that they quantise, which the catalogue knows by their names.
+func (c *Case) checkpoint(base string, m *arch.Model) (name, weights string, err error) {
+	own := m.Weights[arch.Experts]
+	if c.Weights == "" || c.Weights == "unspecified" || own == precision.MXFP4 { // sources call gpt-oss's only checkpoint nvfp4
+		return base, "", nil
 	}
-	blackwell := g.Generation == "blackwell"
-	if w[arch.Experts] == precision.MXFP4 && blackwell {
-		w[arch.Experts] = precision.MXFP4FP8 // the benchmarks quantise activations on GPUs that support fp8 × mxfp4
-	}
-	if w != m.Weights {
-		s.set("latency.weights", w.String())
-	}
-	cache := c.Cache
-	if cache == "" && w[arch.MLP].Bytes < 2 && (strings.Contains(c.Engine, "trtllm") && c.Weights != "fp8_block" || c.Engine == "vllm" && blackwell) {
-		cache = precision.FP8.Name
-	}
-	s.set("latency.kv_cache_dtype", cache)
-	return nil
-}
-
-// weights returns the formats of the published checkpoint that a case most likely used.
-func (c *Case) weights(m *arch.Model) (arch.Weights, error) {
-	name := c.Weights
+	f, err := precision.Find(c.Weights)
 	switch {
-	case name == "" || name == "unspecified":
-		return m.Weights, nil
-	case m.Weights[arch.Experts] == precision.MXFP4: // there is one checkpoint; sources call it nvfp4
-		return m.Weights, nil
+	case err != nil, f == own, f == precision.FP8 && own == precision.FP8Block:
+		return base, "", err
+	case m.MoE():
+		name = base + "-" + f.Name
+		if _, unknown := arch.Find(name); unknown == nil {
+			return name, "", nil
+		}
 	}
-	f, err := precision.Find(name)
-	if err != nil {
-		return arch.Weights{}, err
-	}
-	if f == m.Weights[arch.Experts] { // the catalogue's checkpoint already has this format
-		return m.Weights, nil
-	}
-	if f == precision.FP8 && (m.Weights[arch.Experts] == precision.FP8Block || m.MoE() && m.Weights[arch.Experts] != precision.FP8) {
-		f = precision.FP8Block
-	}
-	w := arch.Uniform(f)
-	if m.MoE() && f.Bytes < 1 { // NVIDIA's and Moonshot's 4-bit checkpoints do not quantise attention
-		w[arch.AttentionProj], w[arch.LatentDown] = precision.BF16, precision.BF16
-	}
-	if f == precision.INT4 && m.MoE() {
-		w[arch.SharedExperts], w[arch.MLP] = precision.BF16, precision.BF16
-	}
-	return w, nil
+	return base, f.Name, nil
 }

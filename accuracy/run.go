@@ -11,54 +11,25 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// plan resolves the case's settings as `reprise simulate` does. The real run took place, so if its
-// weights fit but the estimate leaves no room for a request, one request gets room.
+// plan resolves the case's settings as `reprise simulate` does.
 func (c *Case) plan() (*run.Plan, error) {
 	set, err := c.Settings()
 	if err != nil {
 		return nil, err
 	}
-	plan, refused := resolve(set)
-	if refused == nil && (c.described != nil || !slices.ContainsFunc(plan.Pools, c.cramped)) {
-		return plan, nil
-	}
-	if plan, err = resolve(append(set, "engine.num_gpu_blocks=16")); err != nil {
-		return nil, cmp.Or(refused, err)
-	}
-	for i := range plan.Pools {
-		p := &plan.Pools[i]
-		if p.Memory.Weights > p.Memory.Total {
-			return nil, refused
-		}
-		p.Deployment, err = p.With(func(e *engine.Settings, _ *latency.Settings) {
-			e.NumGPUBlocks = max(p.Memory.Blocks, c.leastBlocks(p))
-			e.Layout = nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return plan, nil
-}
-
-func resolve(set []string) (*run.Plan, error) {
-	c, err := config.Load(config.Sources{Set: set, Traceless: true})
+	resolved, err := config.Load(config.Sources{Set: set, Traceless: true})
 	if err != nil {
 		first, _, _ := strings.Cut(err.Error(), "\n")
 		return nil, errors.New(first)
 	}
-	return c.Plan(), nil
+	return resolved.Plan(), nil
 }
-
-func (c *Case) leastBlocks(p *run.Pool) int { return (c.Input+c.Output)/p.Engine.BlockSize + 8 }
-func (c *Case) cramped(p run.Pool) bool     { return p.Engine.NumGPUBlocks < c.leastBlocks(&p) }
 
 // Served holds the results of a simulated run, in ms.
 type Served struct {

@@ -29,13 +29,13 @@ const pairRow = "new,h200,llama-3.1-8b,vllm,0.20,disagg,closed-loop,,,,4000,20,,
 
 // The settings here are written by hand, as a user would. The first source is one that the fit knows.
 func TestValidationGivesTheFiguresOfASimulation(t *testing.T) {
-	const vllm = "engine.rules=vllm-0.32 engine.gpu_memory_utilization=0.9 engine.enable_prefix_caching=false arrival.mode=concurrency arrival.concurrency=16 latency.gpu=h200 "
+	const vllm = "engine.rules=vllm-0.32 arrival.mode=concurrency arrival.concurrency=16 latency.gpu=h200 "
 	for row, settings := range map[string]string{
 		`inferencex,h200,qwen3-30b-a3b,vllm,0.20,agg,closed-loop,1,4,4,2000,40,"uniform[0.8,1.0]",16,,48,`: "latency.model_name=qwen3-30b-a3b latency.routing=random " +
-			"engine.dp_size=4 latency.expert_parallel_size=4 cluster.router.mode=least_loaded",
+			"engine.dp_size=4 latency.expert_parallel_size=4",
 		"new,h200,llama-3.1-8b,vllm,0.20,agg,closed-loop,1,,,500,40,random,16,,48,engine.speculative.method=eagle;engine.speculative.num_speculative_tokens=1;engine.speculative.acceptance=[0.8]": "latency.model_name=llama-3.1-8b " +
 			"engine.speculative.method=eagle engine.speculative.num_speculative_tokens=1 engine.speculative.acceptance=[0.8]",
-		pairRow: "latency.model_name=llama-3.1-8b cluster.prefill.num_instances=1 cluster.decode.num_instances=2 cluster.decode.engine.tensor_parallel_size=2 cluster.decode.router.mode=least_loaded",
+		pairRow: "latency.model_name=llama-3.1-8b cluster.prefill.num_instances=1 cluster.decode.num_instances=2 cluster.decode.engine.tensor_parallel_size=2",
 	} {
 		c := rowsOf(t, row)
 		requests, _ := c.load()
@@ -56,6 +56,26 @@ func TestValidationGivesTheFiguresOfASimulation(t *testing.T) {
 			if o := outcomes[i]; !(math.Abs(o.Predicted/want-1) < 1e-9) {
 				t.Errorf("%s: %s is %v (%s), simulated %v", row, o.Value.Name(), o.Predicted, o.LeftOut, want)
 			}
+		}
+	}
+}
+
+// A row with nothing but a deployment and a load gets no key that its columns do not state.
+func TestValidationHasNoDefaultsOfItsOwn(t *testing.T) {
+	const header = "source,hardware,model,engine,engine_version,weight_dtype,attn_dp,mode,arrival,isl,osl,length_spread,concurrency,metric,stat,value,unit\n"
+	for row, want := range map[string]string{
+		"b200,gpt-oss-120b,trtllm,1.3,nvfp4,": "latency.gpu=b200-sxm latency.model_name=gpt-oss-120b engine.backend=trtllm",
+		"h100,qwen3-32b,trtllm,1.3,fp8,":      "latency.gpu=h100-sxm latency.model_name=qwen3-32b latency.weights=fp8 engine.backend=trtllm",
+		"b200,kimi-k2.5,vllm,0.20,nvfp4,8": "latency.gpu=b200-sxm latency.model_name=kimi-k2.5-nvfp4 engine.rules=vllm-0.32 engine.vllm.async_scheduling=true " +
+			"engine.backend=vllm engine.dp_size=8",
+	} {
+		cases, err := Read("m.csv", strings.NewReader(header+"new,"+row+",agg,closed-loop,100,10,random,4096,tpot,mean,9,ms\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		set, err := cases[0].Settings()
+		if got := strings.Join(set, " "); err != nil || got != want+" arrival.mode=concurrency arrival.concurrency=4096" {
+			t.Errorf("%s: %s, %v", row, got, err)
 		}
 	}
 }

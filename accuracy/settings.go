@@ -1,7 +1,6 @@
 package accuracy
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -67,9 +66,15 @@ func (c *Case) deployment(s *settings) error {
 	if err != nil {
 		return err
 	}
+	name, weights, err := c.checkpoint(name, model)
+	if err != nil {
+		return err
+	}
 	s.set("latency.gpu", gpu.Name)
 	s.set("latency.model_name", name)
-	if err := cmp.Or(c.formats(s, model, &gpu), c.server(s)); err != nil {
+	s.set("latency.weights", weights)
+	s.set("latency.kv_cache_dtype", c.Cache)
+	if err := c.server(s); err != nil {
 		return err
 	}
 	if model.MoE() && c.Spread != "random" { // that data set repeats real text
@@ -122,16 +127,12 @@ func (c *Case) server(s *settings) error {
 		s.set("latency.engine", preset.Name)
 	}
 	s.set(budget, c.MaxTokens)
-	s.set("engine.enable_prefix_caching", c.open())
-	s.set("engine.gpu_memory_utilization", cmp.Or(c.Utilization, map[string]float64{"vllm": earlierUtilization}[backend]))
+	s.set("engine.gpu_memory_utilization", c.Utilization)
 	if c.blocksOnly() {
 		s.set("engine.block_size", int(c.extra("block_size")))
 	}
 	return nil
 }
-
-// earlierUtilization is vLLM's default memory share in the measured versions.
-const earlierUtilization = 0.9
 
 // sizes describes a pool; 0 means not stated.
 type sizes struct{ tp, dp, pp, ep, instances int }
@@ -145,26 +146,5 @@ func (c *Case) pool(s *settings, model *arch.Model, engine, cluster string, n si
 	if model.MoE() {
 		s.set(engine+"latency.expert_parallel_size", n.ep)
 	}
-	ranks := max(1, n.dp) * max(1, n.instances)
-	s.set(engine+"engine.max_num_seqs", c.seqs(ranks))
-	if ranks > 1 && c.Engine != "sglang" && !c.Saturated() { // SGLang's ranks take turns, and equal requests need no more
-		s.set(cluster+"router.mode", "least_loaded")
-	}
-}
-
-// usualSeqs is the least of the servers' defaults for running requests.
-const usualSeqs = 256
-
-// seqs returns max_num_seqs, or 0 for the default. Benchmarks raise it to what a rank gets.
-func (c *Case) seqs(ranks int) int {
-	slots := (c.Concurrency + ranks - 1) / ranks
-	switch {
-	case c.MaxSeqs > 0:
-		return c.MaxSeqs
-	case c.Saturated():
-		return offlineRequests
-	case slots > usualSeqs:
-		return slots
-	}
-	return 0
+	s.set(engine+"engine.max_num_seqs", c.MaxSeqs)
 }

@@ -23,7 +23,7 @@ type sweep struct {
 	doubt                     string // why runs cannot be compared
 	seqs, graphs              int
 	tokens, perInput, perSlot int // token budget: tokens + perInput·prompt + perSlot·concurrency
-	cache                     string
+	cache, moeBackend         string
 	utilization               float64
 	async, late               bool
 }
@@ -58,7 +58,7 @@ func readSweeps(file string, text []byte) ([]sweep, error) {
 			version: r.Text("version"), origin: r.Text("origin"), since: r.Text("since"), until: r.Text("until"),
 			tp: r.OptionalInt("tp"), ep: r.OptionalInt("ep"), from: r.OptionalInt("from"), doubt: r.Text("doubt"),
 			seqs: r.OptionalInt("seqs"), graphs: r.OptionalInt("graphs"), tokens: r.OptionalInt("tokens"), perInput: r.OptionalInt("per_input"), perSlot: r.OptionalInt("per_slot"),
-			cache: r.Text("cache"), utilization: r.Optional("utilization"), async: r.Text("async") == "yes", late: r.Text("late") == "yes",
+			cache: r.Text("cache"), moeBackend: r.Text("moe_backend"), utilization: r.Optional("utilization"), async: r.Text("async") == "yes", late: r.Text("late") == "yes",
 		})
 	}
 	return list, t.Err()
@@ -132,6 +132,10 @@ func (c *Case) applySweep(s *sweep) {
 	if s.graphs > 0 {
 		c.Extra["latency.max_cudagraph_capture_size"] = strconv.Itoa(s.graphs)
 	}
+	if s.moeBackend != "" {
+		c.Extra["latency.moe_backend"] = s.moeBackend
+	}
+	c.Extra["engine.enable_prefix_caching"] = "false"
 	if c.MaxSeqs == 0 {
 		c.MaxSeqs = cmp.Or(s.seqs, c.Concurrency)
 	}

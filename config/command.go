@@ -189,9 +189,6 @@ func (c *Config) commandFindings(pools []*pool) (found metrics.Findings) {
 	for _, p := range pools {
 		instances += p.size
 		targets = max(targets, p.size*p.Engine.DPSize)
-		if s := p.Engine.Speculative; s != nil && s.Acceptance.Rates == nil && !s.Acceptance.Recorded {
-			found.Add("assumed_acceptance", "The server command does not say how many drafts are accepted, so the run assumes 85 %% of the first, 30 %% of the second and no others: set engine.speculative.acceptance.")
-		}
 	}
 	found.Join(c.fleetRefusals(pools)...)
 	notes := c.commandRecord().Notes

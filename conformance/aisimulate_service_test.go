@@ -90,9 +90,8 @@ func (w *workerCase) settings(t *testing.T) engine.Settings {
 	if r.Drafts > 0 {
 		s.Speculative = &engine.Speculative{Method: "mtp", NumTokens: r.Drafts, Seed: r.Seed}
 		var rates []float64
-		if succeed(t, json.Unmarshal([]byte("["+r.Rates+"]"), &rates)); len(rates) > 0 {
-			s.Speculative.Acceptance.Rates = rates[:min(len(rates), r.Drafts)]
-		}
+		succeed(t, json.Unmarshal([]byte("["+cmp.Or(r.Rates, "0.85, 0.3")+"]"), &rates)) // with AISimulate's default
+		s.Speculative.Acceptance.Rates = rates[:min(len(rates), r.Drafts)]
 	}
 	succeed(t, engine.Resolve(&s))
 	return s

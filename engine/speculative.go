@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/calibration"
 	"github.com/reprise-sim/reprise/setting"
 )
 
@@ -13,8 +14,8 @@ import (
 type Speculative struct {
 	Method     string          `yaml:"method" json:"method" doc:"where draft tokens come from" enum:"ngram,eagle,mtp,dflash,dspark"`
 	NumTokens  int             `yaml:"num_speculative_tokens" json:"num_speculative_tokens" doc:"draft tokens per verification; 0: no speculation"`
-	Acceptance AcceptanceRates `yaml:"acceptance" json:"acceptance" doc:"probability of accepting each draft after the earlier ones, or recorded; null: [0.85, 0.3]"`
-	Fallback   []float64       `yaml:"fallback_acceptance" json:"fallback_acceptance" doc:"probabilities for calls without a record; null: [0.85, 0.3]"`
+	Acceptance AcceptanceRates `yaml:"acceptance" json:"acceptance" doc:"probability of accepting each draft after the earlier ones, or recorded; null: 0.81 for one draft, 0.71 each for more, 0.3 for ngram"`
+	Fallback   []float64       `yaml:"fallback_acceptance" json:"fallback_acceptance" doc:"probabilities for calls without a record; null: as for acceptance"`
 	Seed       *int64          `yaml:"seed" json:"seed" doc:"seed of the acceptance draws; null: the run's"`
 }
 
@@ -61,7 +62,8 @@ func (s *Speculative) rates() []float64 {
 	case s.Fallback != nil:
 		return s.Fallback
 	}
-	return []float64{0.85, 0.3}[:min(2, s.NumTokens)] // the default of AISimulate 0.13
+	rates, _ := calibration.Acceptance(s.Method, s.NumTokens)
+	return rates
 }
 
 func (s *Speculative) seed() uint64 {

@@ -48,6 +48,8 @@ type Settings struct {
 	MoEBackend    string `yaml:"moe_backend,omitempty" json:"moe_backend,omitempty" doc:"model roofline: the experts' kernel on data-centre Blackwell: trtllm, cutlass, triton, marlin, or trtllm_mxfp8 for mxfp4 weights with fp8 activations; empty: the engine's choice"`
 	LinearBackend string `yaml:"linear_backend,omitempty" json:"linear_backend,omitempty" doc:"model roofline: the kernel for int4 weights: marlin, or awq for the slow one that --quantization awq selects in SGLang and old vLLM; empty: marlin"`
 
+	PromptGraphTokens *int `yaml:"max_prefill_cudagraph_size,omitempty" json:"max_prefill_cudagraph_size,omitempty" doc:"model roofline: passes with prompts run without a CUDA graph above so many tokens; 0: always, as with SGLang's --disable-prefill-cuda-graph; empty: the engine's choice"`
+
 	Experts *Experts `yaml:"experts,omitempty" json:"experts,omitempty" doc:"expert routing and placement in the roofline model"`
 }
 
@@ -114,6 +116,7 @@ func (s Settings) optional() []optional {
 		{"path", s.Path != ""}, {"outside", s.Outside != ""}, {"experts", s.Experts != nil},
 		{"all2all_backend", s.AllToAll != ""}, {"two_batch_overlap", s.TwoBatches},
 		{"max_cudagraph_capture_size", s.GraphTokens != nil}, {"moe_backend", s.MoEBackend != ""}, {"linear_backend", s.LinearBackend != ""},
+		{"max_prefill_cudagraph_size", s.PromptGraphTokens != nil},
 	}
 }
 
@@ -148,6 +151,7 @@ type Deployment struct {
 	Rules          string `json:",omitempty"` // rule set of the engine, such as vllm-0.35; "": the newest
 	Draft          Draft  `json:",omitzero"`
 	Serial         bool   `json:",omitempty"` // the scheduler does not overlap with passes
+	Unchunked      bool   `json:",omitempty"` // SGLang's chunked_prefill_size is -1
 	// DecodeContextParallel GPUs of a rank divide the cached tokens among them; 0 means 1.
 	DecodeContextParallel int `json:",omitempty"`
 }

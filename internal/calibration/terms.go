@@ -56,12 +56,23 @@ func (s Scope) Version() int {
 	return 1000*major + minor
 }
 
-// Covers reports whether a term of this scope applies to a deployment.
+// Covers reports whether a deployment lies in the scope.
 func (s Scope) Covers(d Scope) bool {
 	is := func(want, have string) bool { return want == "" || want == have }
 	return is(s.Source, d.Source) && is(s.Vendor, d.Vendor) && is(s.Generation, d.Generation) && is(s.GPU, d.GPU) &&
 		is(s.Format, d.Format) && is(s.Kind, d.Kind) && is(s.Layout, d.Layout) &&
 		(is(s.Engine, d.Engine) || s.Engine == d.Family() || s.Family() == d.Family() && 0 < d.Version() && d.Version() < s.Version())
+}
+
+// H20 is the generation of that GPU alone. It runs Hopper's kernels, so it has Hopper's terms too.
+const H20 = "h20"
+
+// Scales reports whether a term of this scope multiplies the times of a deployment.
+func (s Scope) Scales(d Scope) bool {
+	if s.Generation == "hopper" && d.Generation == H20 {
+		s.Generation = H20
+	}
+	return s.Covers(d)
 }
 
 // Front is the group for front-end time (HTTP and tokenizing).
@@ -114,7 +125,7 @@ func readRows[T any](row func(*table.Row) T) func(file string, text []byte) ([]T
 func Factor(terms []Term, group string, d Scope) float64 {
 	product := 1.0
 	for i := range terms {
-		if t := &terms[i]; t.Group == group && t.Covers(d) {
+		if t := &terms[i]; t.Group == group && t.Scales(d) {
 			product *= t.Factor
 		}
 	}

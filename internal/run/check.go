@@ -62,9 +62,10 @@ func checkNeeds(plan *Plan, missing routing.Needs) error {
 	return errors.Join(errs...)
 }
 
-// checkAcceptance refuses recorded acceptance if no call has acceptance data, and finds calls that
-// lack it. t is nil for a server.
+// checkAcceptance refuses recorded acceptance if no call has acceptance data, and finds calls and
+// pools that lack it. t is nil for a server.
 func checkAcceptance(p *Plan, t trace.Trace, found *metrics.Findings) error {
+	assumedAcceptance(p, found)
 	i := slices.IndexFunc(p.Pools, func(p Pool) bool { return p.speculates() && p.Engine.Speculative.Acceptance.Recorded })
 	refuse := func(why string) error {
 		return inPool(i, "engine", &setting.Error{Field: "speculative.acceptance", Value: "recorded", Want: "rates: " + why})

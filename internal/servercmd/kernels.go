@@ -2,6 +2,7 @@ package servercmd
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/precision"
@@ -9,17 +10,19 @@ import (
 
 // The keys that choose kernels.
 const (
-	graphKey  = "latency.max_cudagraph_capture_size"
-	moeKey    = "latency.moe_backend"
-	linearKey = "latency.linear_backend"
+	graphKey       = "latency.max_cudagraph_capture_size"
+	promptGraphKey = "latency.max_prefill_cudagraph_size"
+	moeKey         = "latency.moe_backend"
+	linearKey      = "latency.linear_backend"
 )
 
 // kernelFlags holds an engine's names for the flags that choose kernels.
-type kernelFlags struct{ eager, graph, moe string }
+// mxfp8 is the value of moe for mxfp4 experts with fp8 activations.
+type kernelFlags struct{ eager, graph, moe, mxfp8 string }
 
 var kernelFlagsOf = map[string]kernelFlags{
-	"vllm":   {"enforce-eager", "max-cudagraph-capture-size", "moe-backend"},
-	"sglang": {"disable-decode-cuda-graph", "cuda-graph-max-bs-decode", "moe-runner-backend"},
+	"vllm":   {"enforce-eager", "max-cudagraph-capture-size", "moe-backend", "flashinfer_trtllm_afp8"},
+	"sglang": {"disable-cuda-graph", "cuda-graph-max-bs-decode", "moe-runner-backend", "flashinfer_mxfp4"},
 }
 
 // moeBackends pairs both engines' names of the experts' kernels with those of [moeKey].
@@ -31,6 +34,7 @@ var moeBackends = [][2]string{
 // kernels translates the flags and variables that choose kernels. It must see --quantization.
 func (t *translation) kernels(c *Command) {
 	names := kernelFlagsOf[c.server.name]
+	t.graphsSGLang()
 	if t.left[names.eager] != "" {
 		t.take(names.graph)
 		t.set(names.eager, graphKey, 0)
@@ -43,7 +47,13 @@ func (t *translation) kernels(c *Command) {
 	if t.model != nil && t.model.MoE() {
 		experts = t.model.Weights[arch.Experts]
 	}
+	usual := t.left[names.moe] == "" || t.left[names.moe] == names.mxfp8
 	switch i := slices.IndexFunc(moeBackends, func(b [2]string) bool { return b[0] == t.left[names.moe] }); {
+	case usual && t.left[mxfp4Precision] == "bf16":
+		t.take(names.moe)
+		t.set(mxfp4Precision, moeKey, "trtllm")
+	case t.left[names.moe] == names.mxfp8:
+		t.set(names.moe, moeKey, "trtllm_mxfp8")
 	case i >= 0:
 		t.set(names.moe, moeKey, moeBackends[i][1])
 	case t.left[names.moe] != "":
@@ -52,6 +62,37 @@ func (t *translation) kernels(c *Command) {
 	case method == "modelopt" && experts == precision.NVFP4:
 		// SGLang picks flashinfer_trtllm by the method's name, and this one is not in its list (arg_groups/overrides.py).
 		t.Settings = append(t.Settings, Setting{"--quantization", moeKey, "cutlass"})
+	}
+}
+
+// mxfp4Precision is SGLang's flag for the activations of mxfp4 experts.
+const mxfp4Precision = "flashinfer-mxfp4-moe-precision"
+
+// largestChunk is the largest of SGLang's defaults for chunked_prefill_size, and so for the graphs of prompts.
+const largestChunk = 16384
+
+// graphsSGLang translates SGLang's flags that turn off the CUDA graphs of prompts or of decodes alone. A
+// [graphKey] of 0 turns off both, unless [promptGraphKey] is set.
+func (t *translation) graphsSGLang() {
+	const prompts, backend, size, decodes = "disable-prefill-cuda-graph", "cuda-graph-backend-prefill", "cuda-graph-max-bs-prefill", "disable-decode-cuda-graph"
+	switch {
+	case t.left["disable-cuda-graph"] != "":
+		t.take(prompts)
+		t.take(size)
+		t.take(decodes)
+	case t.left[backend] == "disabled":
+		t.take(prompts)
+		t.take(size)
+		t.set(backend, promptGraphKey, 0)
+	case t.left[prompts] != "":
+		t.take(size)
+		t.set(prompts, promptGraphKey, 0)
+	case t.left[decodes] != "" && t.left[size] == "":
+		t.Settings = append(t.Settings, Setting{"--" + decodes, promptGraphKey, strconv.Itoa(largestChunk)})
+	}
+	if t.left[decodes] != "" {
+		t.take(kernelFlagsOf["sglang"].graph)
+		t.set(decodes, graphKey, 0)
 	}
 }
 
@@ -88,12 +129,22 @@ func (t *translation) moeVariables(c *Command, experts precision.Format) {
 // kernels writes the flags that choose kernels.
 func (c *composition) kernels() {
 	names := kernelFlagsOf[c.server.name]
+	if c.server.name == "sglang" {
+		c.graphsSGLang()
+	}
 	if c.peek(graphKey) == "0" {
 		c.take(graphKey)
-		if c.peek("engine.rules") == "sglang-0.5" {
-			names.eager = "disable-cuda-graph"
-		}
 		c.add(names.eager)
+	}
+	m, err := arch.Find(c.model)
+	mxfp4 := err == nil && m.Weights[arch.Experts] == precision.MXFP4
+	switch backend := c.peek(moeKey); {
+	case backend == "trtllm_mxfp8":
+		c.take(moeKey)
+		c.add(names.moe, names.mxfp8)
+	case backend == "trtllm" && mxfp4 && c.server.name == "sglang":
+		c.take(moeKey)
+		c.add(mxfp4Precision, "bf16")
 	}
 	if i := slices.IndexFunc(moeBackends, func(b [2]string) bool { return b[1] == c.peek(moeKey) }); i >= 0 {
 		c.take(moeKey)
@@ -102,5 +153,22 @@ func (c *composition) kernels() {
 	if c.take(linearKey) == "awq" {
 		c.take("latency.weights")
 		c.add("quantization", "awq")
+	}
+}
+
+// graphsSGLang is the inverse of [translation.graphsSGLang]. Version 0.5 has one flag for all graphs.
+func (c *composition) graphsSGLang() {
+	if c.peek("engine.rules") == "sglang-0.5" {
+		c.take(promptGraphKey) // these rules have no graphs for prompts
+		return
+	}
+	noDecodes := c.peek(graphKey) == "0"
+	if noDecodes {
+		c.take(graphKey)
+		c.add("disable-decode-cuda-graph")
+	}
+	if prompts := c.peek(promptGraphKey); prompts == "0" || prompts == "" && noDecodes {
+		c.take(promptGraphKey)
+		c.add("disable-prefill-cuda-graph")
 	}
 }

@@ -44,7 +44,7 @@ func translated(text string, read func(string) ([]byte, error)) (string, error) 
 	}
 	var words []string
 	for _, s := range t.Settings[1:] {
-		if name := s.Key[strings.LastIndexByte(s.Key, '.')+1:]; name != "model_name" && (s.Value != "0" || s.Key == graphKey) {
+		if name := s.Key[strings.LastIndexByte(s.Key, '.')+1:]; name != "model_name" && (s.Value != "0" || s.Key == graphKey || s.Key == promptGraphKey) {
 			words = append(words, name+"="+strings.Trim(s.Value, `"`))
 		}
 	}
@@ -107,6 +107,13 @@ func TestFlagsBecomeKeysOrAreNamed(t *testing.T) {
 		{moe + "--moe-backend flashinfer_cutlass --max-cudagraph-capture-size 2048", "max_cudagraph_capture_size=2048 moe_backend=cutlass"},
 		{"VLLM_USE_FLASHINFER_MOE_FP8=1 VLLM_FLASHINFER_MOE_BACKEND=throughput " + moe, "moe_backend=cutlass"},
 		{"sglang serve --model-path qwen2.5-7b-awq --quantization awq --disable-cuda-graph --cuda-graph-max-bs 8", "linear_backend=awq max_cudagraph_capture_size=0"},
+		{"sglang serve --model-path qwen3-8b --disable-prefill-cuda-graph --cuda-graph-max-bs-prefill 64", "max_prefill_cudagraph_size=0"},
+		{"sglang serve --model-path qwen3-8b --cuda-graph-backend-prefill disabled", "max_prefill_cudagraph_size=0"},
+		{"sglang serve --model-path qwen3-8b --cuda-graph-max-bs-prefill 2048", "max_prefill_cudagraph_size=2048"},
+		{"sglang serve --model-path qwen3-8b --disable-decode-cuda-graph", "max_cudagraph_capture_size=0 max_prefill_cudagraph_size=16384"},
+		{"sglang serve --model-path gpt-oss-20b --moe-runner-backend flashinfer_mxfp4", "moe_backend=trtllm_mxfp8"},
+		{"sglang serve --model-path gpt-oss-20b --flashinfer-mxfp4-moe-precision bf16", "moe_backend=trtllm"},
+		{"vllm serve gpt-oss-20b --moe-backend flashinfer_trtllm_afp8", "moe_backend=trtllm_mxfp8"},
 		{moe + "-q awq_marlin", "weights=int4"},
 		{moe + "-q compressed-tensors", ""},
 		{dense + "-q compressed-tensors --kv-cache-dtype turboquant_k8v4 --dtype float32", "!--dtype !--kv-cache-dtype !--quantization"},

@@ -53,6 +53,11 @@ func derive(name string) *Model {
 		w[AttentionProj], w[LatentDown], w[SharedExperts] = precision.BF16, precision.BF16, precision.BF16
 		m.Assumed += ", except for attention and shared experts, as in Qwen's own checkpoints"
 	}
+	// Of NVIDIA's NVFP4 checkpoints with experts in models.csv, only these two types quantise all attention.
+	if w[Experts] == precision.NVFP4 && m.MoE() && m.Type != "qwen3_moe" && m.Type != "nemotron_h" {
+		w[AttentionProj], w[LatentDown] = precision.BF16, precision.BF16
+		m.Assumed += ", except for attention, as in most of NVIDIA's checkpoints"
+	}
 	m.Name += last[0]
 	m.Source += "; number format from the name"
 	m.Weights, m.Bits = w, [Components]float64{}

@@ -134,7 +134,7 @@ func TestCollectiveTimeDependsOnTheLink(t *testing.T) {
 		known := map[float64]float64{}
 		for i := range gpus {
 			g := &gpus[i]
-			if g.Domain < o.Ranks || g.Name == "rtx-5090" { // its messages pass through the host
+			if g.Domain < o.Ranks || isGeForce(g) { // its messages pass through the host
 				continue
 			}
 			m, err := BuiltIn().Message(o.Class, g, o.Ranks, true)
@@ -148,6 +148,15 @@ func TestCollectiveTimeDependsOnTheLink(t *testing.T) {
 			known[g.Link] = ms
 		}
 	})
+}
+
+func TestOnlyGeForceCardsTakeTheTablesOfTheSlowServer(t *testing.T) {
+	for _, g := range hardware.All() {
+		m, err := BuiltIn().Message(work.AllReduce, &g, 8, true)
+		if err != nil || strings.HasPrefix(m.Source, "l40s_nccl") != isGeForce(&g) || strings.HasPrefix(m.Source, "l40s_vllm") {
+			t.Errorf("%s: %s, %v", g.Name, m.Source, err)
+		}
+	}
 }
 
 // GPUs of one generation run the same kernels, so their attention efficiency is nearly equal for

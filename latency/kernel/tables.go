@@ -4,6 +4,7 @@ import (
 	"bytes"
 	_ "embed"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -159,6 +160,16 @@ var nearest = map[string][]string{
 	"cdna2": {"mi300x"}, "cdna3": {"mi300x"}, "cdna4": {"mi300x"},
 }
 
+// lender returns the GPU whose tables come first for g. Hopper has two, which differ only in bandwidth, and
+// the nearer one lends.
+func lender(g *hardware.GPU) string {
+	const between = 4010e9 // the geometric mean of their bandwidths
+	if g.Generation == "hopper" && g.Bandwidth > between {
+		return "h200-sxm"
+	}
+	return g.Name
+}
+
 // fallback is the last resort for constants that were not measured.
 const fallback = "h100-sxm"
 
@@ -169,7 +180,7 @@ const fallback = "h100-sxm"
 func (t *Tables) Law(class work.Class, g *hardware.GPU, format precision.Format, family string) (Law, error) {
 	formats := append([]string{format.Name}, similarFormats[format.Name]...)
 	near := append(slices.Clone(nearest[g.Generation]), fallback)
-	for _, gpus := range [][]string{{g.Name, near[0]}, near} {
+	for _, gpus := range [][]string{{g.Name, lender(g), near[0]}, near} {
 		for _, f := range formats {
 			var best *lawRow
 			for _, name := range gpus {
@@ -181,7 +192,7 @@ func (t *Tables) Law(class work.Class, g *hardware.GPU, format precision.Format,
 				law := best.law
 				law.Borrowed = best.gpu != "*" && (best.gpu != g.Name || best.format != format.Name)
 				if class == work.GEMM || class == work.Experts {
-					law.Memory = best.memoryOn(g)
+					best.adapt(&law, g)
 				}
 				return law, nil
 			}
@@ -193,23 +204,33 @@ func (t *Tables) Law(class work.Class, g *hardware.GPU, format precision.Format,
 // bestMemory is the share of the bandwidth that the best kernels of the tables reach.
 const bestMemory = 0.97
 
-// memoryOn returns the row's memory efficiency on a GPU of the same generation. What a kernel loses against
-// bestMemory is time of the processors, so it loses less where they have less bandwidth to fill. That
-// explains most of the difference between the tables of the H200 and the H100.
-func (r *lawRow) memoryOn(g *hardware.GPU) float64 {
-	own := r.law.Memory
-	if r.gpu == g.Name || r.gpu == "*" || own <= 0 || own >= bestMemory {
-		return own
+// mostBytesPerProcessor is the H20's bandwidth for each processor over the H100's. It has 78 against 132
+// of them, and owes the rest of its low peak to weaker matrix units.
+const mostBytesPerProcessor = 2
+
+// adapt changes the row's memory efficiencies for another GPU of the same generation. What a kernel loses
+// against bestMemory is time of the processors, so it loses less where they have less bandwidth to fill. That
+// explains most of the difference between the tables of the H200 and the H100, whose auxiliary kernels gain
+// nothing from more bandwidth. Only on Hopper does a kernel also lose more, because elsewhere a lower peak
+// need not mean fewer processors.
+func (r *lawRow) adapt(law *Law, g *hardware.GPU) {
+	if r.gpu == g.Name || r.gpu == "*" {
+		return
 	}
 	from, err := hardware.Find(r.gpu)
 	if err != nil || from.Generation != g.Generation {
-		return own
+		return
 	}
 	bytesPerFLOP := g.Bandwidth / g.BF16 / (from.Bandwidth / from.BF16)
-	if bytesPerFLOP >= 1 {
-		return own
+	if g.Generation == "hopper" {
+		bytesPerFLOP = min(bytesPerFLOP, mostBytesPerProcessor)
+		law.Side *= min(1, from.Bandwidth/g.Bandwidth)
+	} else if bytesPerFLOP >= 1 {
+		return
 	}
-	return 1 / (1/bestMemory + float64(bytesPerFLOP*(1/own-1/bestMemory)))
+	if law.Memory > 0 && law.Memory < bestMemory {
+		law.Memory = 1 / (1/bestMemory + float64(bytesPerFLOP*(1/law.Memory-1/bestMemory)))
+	}
 }
 
 // find returns the best matching row, or nil.
@@ -259,6 +280,7 @@ func (t *Tables) Message(class work.Class, g *hardware.GPU, ranks int, custom bo
 // all GPUs at once, so its launch time does not grow.
 func (t *Tables) Collective(o *work.Op, g *hardware.GPU, custom bool) (Message, error) {
 	class, ranks := standIn(o.Class), o.Ranks
+	custom = custom && !isGeForce(g)
 	var best *messageRow
 	for i := range t.messages {
 		r := &t.messages[i]
@@ -291,18 +313,23 @@ func (t *Tables) Collective(o *work.Op, g *hardware.GPU, custom bool) (Message, 
 // laws: two of them in a layer add 36 µs to a published step with context parallelism on such a server.
 const socketGPUs, socketStepMs = 4, 0.0035
 
-// GeForce cards cannot write to each other's memory, so their messages pass through the host's. They borrow
-// from throughHost, whose tables show the low bandwidth of that path.
+// GeForce cards cannot write to each other's memory, so their messages pass through the host's, and never
+// through an engine's own kernel. They borrow from throughHost, whose tables show the low bandwidth of that
+// path. No other card does, not even the L40S: at the 1.5 GB/s of these tables, eight of them would reach a
+// fifth of the throughput in TensorRT-LLM 0.12's performance overview.
 const throughHost = "l40s"
 
-// linkDistance returns the ratio between the link bandwidths of g and the row's GPU, or 0 if they
-// are the same GPU.
+func isGeForce(g *hardware.GPU) bool {
+	return slices.ContainsFunc(g.Aliases, func(a string) bool { return strings.HasPrefix(a, "geforce") })
+}
+
+// linkDistance returns the ratio between the link bandwidths of g and the row's GPU, or 0 if the row is
+// g's own.
 func (r *messageRow) linkDistance(g *hardware.GPU) float64 {
-	if r.gpu.Name == g.Name {
-		return 0
-	}
-	geForce := slices.ContainsFunc(g.Aliases, func(a string) bool { return strings.HasPrefix(a, "geforce") })
-	if geForce && r.gpu.Name == throughHost {
+	switch {
+	case r.gpu.Name == throughHost && !isGeForce(g):
+		return math.Inf(1)
+	case r.gpu.Name == throughHost, r.gpu.Name == g.Name:
 		return 0
 	}
 	return max(r.gpu.Link/g.Link, g.Link/r.gpu.Link)

@@ -23,6 +23,7 @@ type server struct {
 	scheme         capacity.Scheme
 	tiers          []tier
 	oneSided       bool // it picks the one-sided all-to-all on Blackwell
+	breakable      bool // it runs prompts in SGLang's breakable CUDA graphs
 }
 
 // tier holds the defaults for a class of GPUs. The first match wins.
@@ -38,14 +39,17 @@ type tier struct {
 // requests depending on its pool; this table uses 2,048. The aisimulate rules have no row, because
 // their defaults do not depend on the GPU.
 var servers = []server{
-	{"vllm", "vllm-0.35", 64, 1, capacity.Measured, capacity.Grouped, append([]tier{{name: "gb10", tokens: 2048, seqs: 256}}, vllmTiers...), true},
-	{"vllm", "vllm-0.32", 16, vllmUtilization, capacity.OfAll, capacity.Reserved, vllmTiers, false},
-	{"sglang", "sglang-1.0", 1, 0, capacity.Static, capacity.Separate, sglangTiers(128, 128), false},
-	{"sglang", "sglang-0.5", 1, 0, capacity.Static, capacity.Reserved, sglangTiers(48, 32), false},
+	{"vllm", "vllm-0.35", 64, 1, capacity.Measured, capacity.Grouped, append([]tier{{name: "gb10", tokens: 2048, seqs: 256}}, vllmTiers...), true, false},
+	{"vllm", "vllm-0.32", 16, vllmUtilization, capacity.OfAll, capacity.Reserved, vllmTiers, false, false},
+	{"sglang", "sglang-1.0", 1, 0, capacity.Static, capacity.Separate, sglangTiers(128, 128), false, true},
+	{"sglang", "sglang-0.5", 1, 0, capacity.Static, capacity.Reserved, sglangTiers(48, 32), false, false},
 }
 
 // vllmUtilization is vLLM's default memory share without the extensible KV cache.
 const vllmUtilization = 0.92
+
+// earlierUtilization is that share in the versions for which the presets of old vLLM stand.
+const earlierUtilization = 0.9
 
 var vllmTiers = []tier{
 	{name: "tpu-v6e", tokens: 1024, seqs: 256},
@@ -133,6 +137,9 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, set capacity.S
 	}
 	c.BlockSize, c.MaxTokens, c.MaxSeqs = cmp.Or(set.BlockSize, block), cmp.Or(set.MaxTokens, t.tokens), cmp.Or(set.MaxSeqs, t.seqs)
 	c.Utilization = cmp.Or(set.Utilization, v.utilization)
+	if v.old(s) {
+		c.Utilization = cmp.Or(set.Utilization, earlierUtilization)
+	}
 	if c.Utilization == 0 {
 		graph := v.decodeGraph(t, spread.Layout, set.MaxSeqs)
 		c.Utilization = math.Round(1000*staticFraction(&gpu, spread, graph, c.MaxTokens)*visionShare(spread.Model)) / 1000

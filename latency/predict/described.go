@@ -75,6 +75,9 @@ func (d *description) fields(s *roofline.Setup) []describedField {
 	gpu, _ := GPU(d.GPU) // the run's GPU and model may be files, which match by name alone
 	model, _ := Model(d.Model)
 	weights, _ := arch.ParseWeights(d.Weights)
+	if weights[arch.Experts] == precision.MXFP4 && w.Weights[arch.Experts] == precision.MXFP4FP8 {
+		weights[arch.Experts] = precision.MXFP4FP8 // the engine chooses the activations of the same checkpoint
+	}
 	cache, _ := precision.Find(d.Cache)
 	return []describedField{
 		{"gpu", d.GPU, s.GPU.Name, gpu.Name == s.GPU.Name || strings.EqualFold(d.GPU, s.GPU.Name)},

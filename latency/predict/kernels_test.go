@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/roofline"
 )
 
 func TestAChosenKernelChangesOnlyThePassesThatRunIt(t *testing.T) {
@@ -51,6 +53,93 @@ func TestAChosenKernelChangesOnlyThePassesThatRunIt(t *testing.T) {
 		c.change(&s)
 		if ratio := price(s) / usual; ratio < c.least || ratio > c.most {
 			t.Errorf("%+v: %v times as long", c, ratio)
+		}
+	}
+}
+
+func TestEnginesChooseTheActivationsOfMXFP4Experts(t *testing.T) {
+	for _, c := range [][5]string{
+		{"b200", "gpt-oss-120b", "trtllm", "", "mxfp4-fp8"},
+		{"b200", "gpt-oss-120b", "trtllm", "trtllm", "mxfp4-fp8"},
+		{"gb300", "gpt-oss-20b", "sglang", "", "mxfp4-fp8"},
+		{"b200", "gpt-oss-120b", "sglang", "trtllm", "mxfp4"},
+		{"b200", "gpt-oss-120b", "vllm", "", "mxfp4"},
+		{"b200", "gpt-oss-120b", "vllm", "trtllm_mxfp8", "mxfp4-fp8"},
+		{"b200", "deepseek-v4-flash", "vllm", "", "mxfp4-fp8"},
+		{"b200", "deepseek-v4-flash", "vllm", "marlin", "mxfp4"},
+		{"h200", "gpt-oss-120b", "trtllm", "", "mxfp4"},
+	} {
+		s := onHardware(c[0], c[1])
+		s.MoEBackend = c[3]
+		w, err := Deployment(s, latency.Deployment{Backend: c[2], TensorParallel: 1, DataParallel: 1})
+		if err != nil || w.Weights[arch.Experts].Name != c[4] {
+			t.Errorf("%v: %v, %v", c, w, err)
+		}
+	}
+}
+
+func TestWhichPromptsRunInCUDAGraphs(t *testing.T) {
+	type change func(*latency.Settings, *latency.Deployment)
+	const moe = "qwen3-30b-a3b"
+	ranks := func(exchange string) change {
+		return func(s *latency.Settings, d *latency.Deployment) {
+			d.DataParallel = 2
+			s.AllExpertGPUs = true
+			s.AllToAll = exchange
+		}
+	}
+	limit := func(backend string, tokens int) change {
+		return func(s *latency.Settings, d *latency.Deployment) {
+			d.Backend = backend
+			s.PromptGraphTokens = &tokens
+		}
+	}
+	for name, c := range map[string]struct {
+		gpu, model string
+		tokens     int64
+		change     change
+		captured   bool
+	}{
+		"a short prompt":         {"h200", moe, 256, nil, true},
+		"a whole chunk":          {"b200", moe, 16384, nil, true},
+		"latent attention":       {"h200", "deepseek-v3", 8192, nil, true},
+		"beyond its limit":       {"h200", "deepseek-v3", 8193, nil, false},
+		"DeepSeek on Blackwell":  {"b200", "deepseek-v3", 256, nil, false},
+		"Kimi K2.5 on Blackwell": {"b200", "kimi-k2.5-nvfp4", 256, nil, true},
+		"delta attention":        {"h200", "kimi-linear-48b-a3b", 256, nil, false},
+		"compressed attention":   {"h200", "deepseek-v4-flash", 256, nil, false},
+		"a listed image model":   {"h200", "qwen3.5-9b", 256, nil, true},
+		"another image model":    {"h200", "qwen2.5-vl-7b", 256, nil, false},
+		"AMD":                    {"mi300x", moe, 256, nil, false},
+		"ranks that gather":      {"h200", moe, 256, ranks("allgather_reducescatter"), true},
+		"ranks with DeepEP":      {"h200", moe, 256, ranks("deepep"), false},
+		"turned off":             {"h200", moe, 256, limit("sglang", 0), false},
+		"within a stated limit":  {"h200", moe, 256, limit("sglang", 256), true},
+		"vLLM within its own":    {"h200", moe, 512, limit("vllm", 4096), true},
+		"vLLM beyond its own":    {"h200", moe, 513, limit("vllm", 4096), false},
+		"vLLM turned off":        {"h200", moe, 256, limit("vllm", 0), false},
+		"TensorRT-LLM":           {"h200", moe, 256, limit("trtllm", 4096), false},
+		"drafts":                 {"h200", moe, 256, func(_ *latency.Settings, d *latency.Deployment) { d.Draft = latency.Draft{Method: "eagle", Tokens: 3} }, true},
+		"version 0.5":            {"h200", moe, 256, func(_ *latency.Settings, d *latency.Deployment) { d.Rules = "sglang-0.5" }, false},
+		"no chunks":              {"h200", moe, 256, func(_ *latency.Settings, d *latency.Deployment) { d.Unchunked = true }, false},
+		"stages":                 {"h200", moe, 256, func(s *latency.Settings, _ *latency.Deployment) { s.Pipeline = 2 }, false},
+		"no graphs at all":       {"h200", moe, 256, func(s *latency.Settings, _ *latency.Deployment) { s.GraphTokens = new(0) }, false},
+	} {
+		s, d := onHardware(c.gpu, c.model), latency.Deployment{Backend: "sglang", TensorParallel: 1, DataParallel: 1}
+		if c.change != nil {
+			c.change(&s, &d)
+		}
+		setup, err := Setup(s, d)
+		if err != nil {
+			t.Fatal(name, err)
+		}
+		m, err := roofline.New(setup)
+		if err != nil {
+			t.Fatal(name, err)
+		}
+		pass := promptOf(c.tokens, 0)
+		if launches := m.Parts(&pass)[roofline.Launches]; (launches == 0) != c.captured {
+			t.Errorf("%s: %v ms of launches", name, launches)
 		}
 	}
 }

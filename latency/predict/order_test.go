@@ -15,6 +15,9 @@ func timesAtLengths(t *testing.T, gpu, model, calibration string, d latency.Depl
 	t.Helper()
 	m, err := latency.NewFor(settings(func(s *latency.Settings) {
 		s.GPU, s.ModelName, s.Calibration, s.KVCache = gpu, model, calibration, "bf16"
+		if d.Backend == "sglang" && model == "deepseek-v3" { // on Blackwell, SGLang captures none of its prompts
+			s.PromptGraphTokens = new(0)
+		}
 	}), d)
 	if err != nil {
 		t.Fatal(err)

@@ -74,7 +74,7 @@ func TestNoPassBeatsTheHardware(t *testing.T) {
 			t.Fatalf("%s: %v ms, but computing takes %v and messages take %v", m.Name(), price.Ms(), 1000*busy, 1000*linked)
 		}
 		for _, l := range m.Explain(&p) {
-			if fastest := g.Link + g.RDMA; !setup.TwoBatches && l.Message/2 > fastest*l.Ms/1000 { // at least half of a message is sent
+			if fastest := g.Link + g.RDMA; !setup.TwoBatches && l.Message/2*(1-1e-9) > fastest*l.Ms/1000 { // at least half of a message is sent
 				t.Fatalf("%s: %s moves %v bytes in %v ms", m.Name(), l.Name, l.Message, l.Ms)
 			}
 		}

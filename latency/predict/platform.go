@@ -23,10 +23,13 @@ func (v server) on(g *hardware.GPU, connector bool) *server {
 	return &v
 }
 
-// fused reports [capacity.Settings.Fused]. The presets of old versions stand for a vLLM without it.
-func (v *server) fused(s latency.Settings) bool {
-	return v.backend == "vllm" && s.Engine != "vllm-0.12" && s.Engine != "vllm-0.8"
+// old reports whether the settings name the preset of an old version of vLLM.
+func (v *server) old(s latency.Settings) bool {
+	return v.backend == "vllm" && (s.Engine == "vllm-0.12" || s.Engine == "vllm-0.8")
 }
+
+// fused reports [capacity.Settings.Fused], which old versions of vLLM lack.
+func (v *server) fused(s latency.Settings) bool { return v.backend == "vllm" && !v.old(s) }
 
 // sglangPage returns SGLang's default page size (arg_groups/model_overrides, get_default_attn_backend and
 // _mla_backend_page_constraints). On Blackwell, TensorRT-LLM's kernels need pages; they take no heads that

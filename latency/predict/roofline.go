@@ -12,6 +12,7 @@ import (
 var hardwareKeys = []string{
 	"gpu", "model_name", "weights", "kv_cache_dtype", "pipeline_parallel_size", "expert_parallel_size", "enable_expert_parallel", "routing", "engine",
 	"calibration", "kernels", "experts", "all2all_backend", "two_batch_overlap", "max_cudagraph_capture_size", "moe_backend", "linear_backend",
+	"max_prefill_cudagraph_size",
 }
 
 func init() {
@@ -50,6 +51,9 @@ func checkOptions(s latency.Settings, p *setting.Problems) {
 	p.Check(slices.Contains([]string{"", "marlin", "awq"}, s.LinearBackend), "linear_backend", s.LinearBackend, "marlin or awq")
 	if n := s.GraphTokens; n != nil {
 		p.Check(*n >= 0 && *n <= 1<<20, "max_cudagraph_capture_size", *n, "a number from 0 to 1048576")
+	}
+	if n := s.PromptGraphTokens; n != nil {
+		p.Check(*n >= 0 && *n <= 1<<20, "max_prefill_cudagraph_size", *n, "a number from 0 to 1048576")
 	}
 	p.Check(s.Pipeline >= 0, "pipeline_parallel_size", s.Pipeline, "a number of stages above 0")
 	p.Check(s.ExpertGPUs >= 0, "expert_parallel_size", s.ExpertGPUs, "a number of groups above 0")

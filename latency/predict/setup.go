@@ -55,7 +55,8 @@ func (l *Loader) Deployment(s latency.Settings, d latency.Deployment) (*work.Dep
 		}
 	}
 	gpu, _ := l.GPU(s.GPU) // the GPU is optional here
-	if s.MoEBackend == withMXFP8 && gpu.Generation == "blackwell" && spread.Weights[arch.Experts] == precision.MXFP4 {
+	hasFP8Kernel := gpu.Generation == "blackwell" && m.MoE() && spread.Weights[arch.Experts] == precision.MXFP4
+	if hasFP8Kernel && quantizesActivations(s, d, m) {
 		spread.Weights[arch.Experts] = precision.MXFP4FP8
 	}
 	if spread.Cache, err = cacheFormat(s.KVCache, d.Backend, &spread, &gpu); err != nil {
@@ -91,9 +92,6 @@ func served(m *arch.Model, s latency.Settings) *arch.Model {
 	}
 	return &changed
 }
-
-// withMXFP8 is the value of latency.moe_backend that also quantises the activations.
-const withMXFP8 = "trtllm_mxfp8"
 
 // place resolves the GPU and the deployment.
 func (l *Loader) place(s latency.Settings, d latency.Deployment) (hardware.GPU, *work.Deployment, error) {
@@ -141,6 +139,7 @@ func (l *Loader) Setup(s latency.Settings, d latency.Deployment) (roofline.Setup
 	if made.Engine, err = roofline.FindEngine(name); err != nil {
 		return made, settingError("engine", name, err)
 	}
+	made.PromptGraphTokens = promptGraphTokens(s, d, &made)
 	if s.Kernels != "" {
 		text, err := input.ReadFile(s.Kernels)
 		if err == nil {

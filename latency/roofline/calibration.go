@@ -64,9 +64,9 @@ const (
 	highestFloor  = 0.97 // likewise, some kernel beats every law
 )
 
-// h20 is calibrated as a generation of its own. It has a sixth of Hopper's FLOP/s, so its kernels
+// h20 is a generation of its own in the calibration. It has a sixth of Hopper's FLOP/s, so its kernels
 // get closer to the peak than on any benchmarked GPU.
-const h20 = "h20"
+const h20 = calibration.H20
 
 func generation(g *hardware.GPU) string {
 	if g.Name == h20 {

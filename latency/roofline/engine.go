@@ -54,6 +54,20 @@ func (e Engine) on(g *hardware.GPU) Engine {
 	return e
 }
 
+// promptGraph returns the tokens of the largest pass with prompts that runs in CUDA graphs, given
+// [Setup.PromptGraphTokens].
+func (e *Engine) promptGraph(stated *int) int {
+	switch {
+	case e.Piecewise && stated != nil:
+		return min(*stated, e.GraphTokens)
+	case e.Piecewise:
+		return e.GraphTokens
+	case stated != nil:
+		return *stated
+	}
+	return 0
+}
+
 //go:embed engines.csv
 var engineRows []byte
 

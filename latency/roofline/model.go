@@ -38,6 +38,9 @@ type Setup struct {
 	Serial bool
 	// GraphTokens, if set, replaces the engine's largest CUDA graph; 0 turns graphs off.
 	GraphTokens *int
+	// PromptGraphTokens, if set, is the largest pass with prompts that runs in CUDA graphs. It can only
+	// lower the limit of an engine with [Engine.Piecewise].
+	PromptGraphTokens *int
 	// MoEBackend and LinearBackend name other kernels than the usual ones, as the settings do.
 	MoEBackend, LinearBackend string
 }
@@ -70,6 +73,7 @@ type Model struct {
 	twoBatches   bool
 	awq          awqKernel
 	usualGraph   int64 // the preset's largest CUDA graph
+	promptGraph  int64 // tokens of the largest pass with prompts that runs in graphs
 	vllm, sglang bool  // the family of the engine
 
 	host         hostTime
@@ -108,6 +112,7 @@ func New(s Setup) (*Model, error) {
 	m.speculates, m.vllm, m.sglang = s.Draft.Tokens > 0, s.Engine.Family() == "vllm", s.Engine.Family() == "sglang"
 	m.awq = s.awqKernel()
 	m.usualGraph = int64(s.Engine.GraphTokens)
+	m.promptGraph = int64(engine.promptGraph(s.PromptGraphTokens))
 	m.twoBatches = s.TwoBatches && m.d.Exchanging() && m.d.Exchange != work.Gather
 	m.host, m.launchLayers = newHostTime(&s), launchLayers(m.d.Model)
 	m.hostPrice = m.host.price(&m.factors)

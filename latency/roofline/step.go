@@ -63,7 +63,7 @@ func (m *Model) arrange(st *step, fewest, mean int64) {
 
 // captured reports whether a step runs in CUDA graphs, whole or piecewise.
 func (m *Model) captured(st *step) bool {
-	return st.graphed || m.engine.Piecewise && st.largest <= int64(m.engine.GraphTokens)
+	return st.graphed || st.prompts && st.largest <= m.promptGraph
 }
 
 func (m *Model) join(st *step, p *latency.Pass) {

@@ -112,7 +112,7 @@ func (p *problem) descend(wider float64, steps int) {
 	p.cellUnknowns = make([][]int, len(p.Cells))
 	for c := range p.Cells {
 		for i, u := range p.unknowns {
-			if u.scope.Covers(p.Cells[c].Scope) {
+			if u.scope.Scales(p.Cells[c].Scope) {
 				p.cellUnknowns[c] = append(p.cellUnknowns[c], i)
 			}
 		}

@@ -90,7 +90,7 @@ func simulate(rows []results.Row, keep func(n int, c *accuracy.Case) bool) error
 		}
 	}
 	outcomes, err := accuracy.Predict(context.Background(), cases, accuracy.Options{Calibrated: true})
-	results.Enter(rows, results.Shipped, outcomes)
+	results.Renew(rows, outcomes)
 	return err
 }
 

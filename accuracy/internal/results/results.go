@@ -33,11 +33,12 @@ func Cases() ([]*accuracy.Case, error) {
 	}
 	top, _ := filepath.Glob(filepath.Join(folder, "*.csv")) // the patterns are valid
 	tiers, _ := filepath.Glob(filepath.Join(folder, "tiers", "tiers.csv"))
+	further, _ := filepath.Glob(filepath.Join(folder, "more", "*.csv"))
 	below, _ := filepath.Glob(filepath.Join(folder, "*", "measured.csv"))
 	if len(top)+len(below) == 0 {
 		return nil, fmt.Errorf("%s: %s: want a folder with tables of measurements", outside.MeasurementsVariable, folder)
 	}
-	more, err := accuracy.ReadFiles(slices.Concat(top, below, tiers))
+	more, err := accuracy.ReadFiles(slices.Concat(top, below, tiers, further))
 	bundled := map[string]bool{}
 	for _, c := range cases {
 		bundled[c.Values[0].ID] = true
@@ -173,6 +174,30 @@ func Enter(rows []Row, way int, outcomes []accuracy.Outcome) {
 		r.Ratios[way], r.Verdicts[way] = math.Round(1000*o.Predicted/o.Value.Value)/1000, 0
 		if base := byID[r.Baseline]; base != nil && base.Predicted > 0 && o.Predicted > 0 {
 			r.Verdicts[way] = verdict(o.Value.Value/base.Value.Value, o.Predicted/base.Predicted)
+		}
+	}
+}
+
+// Renew enters new predictions as [Shipped]. The fits that leave something out are not kept, so their
+// predictions move by the same factor, as if their terms stayed too.
+func Renew(rows []Row, outcomes []accuracy.Outcome) {
+	before := slices.Clone(rows)
+	Enter(rows, Shipped, outcomes)
+	reasons := map[string]string{}
+	for i := range outcomes {
+		reasons[outcomes[i].Value.ID] = outcomes[i].LeftOut
+	}
+	for i := range rows {
+		r, was := &rows[i], before[i].Ratios[Shipped]
+		if was == 0 || was == r.Ratios[Shipped] {
+			continue
+		}
+		for way := Shipped + 1; way < Ways; way++ {
+			r.Ratios[way] = math.Round(1000*r.Ratios[way]*r.Ratios[Shipped]/was) / 1000
+		}
+		r.LeftOut = reasons[r.ID]
+		if r.LeftOut != "" {
+			r.Figure = ""
 		}
 	}
 }

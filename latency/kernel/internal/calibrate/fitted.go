@@ -49,12 +49,12 @@ func (f fitted) add(t *operators, rows []measured) (fitted, error) {
 	}
 	var kinds fitted
 	for _, m := range rows {
-		whole := m.ms
+		m.wholeMs = m.ms
 		for _, o := range m.beside {
 			m.ms -= f.find(key{class: o.Class, gpu: gpu.Name, format: o.Format.Name}).Terms(&o, &gpu).Ms()
 		}
 		// Rows above the peak are faulty, and a small remainder is mostly subtraction error.
-		if c, b := kernel.Limits(&m.op, &gpu); m.ms < max(c, b, whole/5) {
+		if c, b := kernel.Limits(&m.op, &gpu); m.ms < max(c, b, m.wholeMs/5) {
 			continue
 		}
 		k := key{m.op.Class, gpu.Name, m.op.Format.Name, m.family, t.engine}
@@ -175,8 +175,8 @@ func (f fitted) String() string {
 		if l.key == l.general() {
 			i++
 		}
-		sections[i] += fmt.Sprintf("%s,%s,%s,%s,%.3g,%#.3g,%.3f,%.3f,%d,%.1f,%.1f,%s,%s,%.0f,%.5g,%.3f\n", l.class, l.key.gpu, l.format, l.family,
-			l.LaunchMs*1e3, l.Compute, l.Memory, l.Side, e.Count, e.MAPE, e.Median, l.Source, l.engine, l.Ramp, math.Round(10*l.Fill)/10, l.Best)
+		sections[i] += fmt.Sprintf("%s,%s,%s,%s,%.3g,%#.3g,%.3f,%.3f,%d,%.1f,%.1f,%s,%s,%.0f,%.5g,%.3f,%.3g\n", l.class, l.key.gpu, l.format, l.family,
+			l.LaunchMs*1e3, l.Compute, l.Memory, l.Side, e.Count, e.MAPE, e.Median, l.Source, l.engine, l.Ramp, math.Round(10*l.Fill)/10, l.Best, l.shortest()*1e3)
 	}
 	return strings.Join(sections[:], "")
 }

@@ -22,6 +22,7 @@ type measured struct {
 	op      work.Op
 	family  string
 	ms      float64
+	wholeMs float64 // as measured, while ms loses the operators beside
 	beside  []work.Op
 	backend string // of attention
 }

@@ -1,0 +1,26 @@
+package run
+
+import (
+	"github.com/reprise-sim/reprise/internal/calibration"
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// assumedAcceptance names the default rates of every pool that speculates without stated ones. They are a
+// caution where nothing was measured.
+func assumedAcceptance(p *Plan, found *metrics.Findings) {
+	const code, remedy = "assumed_acceptance", "set engine.speculative.acceptance to your server's rates."
+	for i := range p.Pools {
+		s := p.Pools[i].Engine.Speculative
+		if s == nil || s.NumTokens < 1 || s.Acceptance.Rates != nil || s.Acceptance.Recorded {
+			continue
+		}
+		rates, measured := calibration.Acceptance(s.Method, s.NumTokens)
+		if measured {
+			found.AddAtMost(metrics.Note, code, "Each draft is taken to be accepted in %.0f %% of the cases, as was measured for DeepSeek-R1's MTP: %s", 100*rates[0], remedy)
+		} else {
+			found.Add(code, "That each draft is accepted in %.0f %% of the cases is a guess, because Reprise has no measurements of %s with %s: %s",
+				100*rates[0], s.Method, human.Plural(s.NumTokens, "draft"), remedy)
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package predict
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/calibration"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/roofline"
+	"github.com/reprise-sim/reprise/latency/work"
+)
+
+// withMXFP8 is the value of latency.moe_backend that also quantises the activations.
+const withMXFP8 = "trtllm_mxfp8"
+
+// quantizesActivations reports whether a server on data-centre Blackwell multiplies mxfp4 experts by fp8
+// activations. TensorRT-LLM always does (ModelConfig.get_mxfp4_quant_algo), and SGLang unless it is told
+// otherwise (flashinfer_mxfp4_moe_precision). vLLM needs a flag for gpt-oss only (fused_moe/oracle/mxfp4.py).
+func quantizesActivations(s latency.Settings, d latency.Deployment, m *arch.Model) bool {
+	engine, _, _ := strings.Cut(presetOf(s, d), "-")
+	switch s.MoEBackend {
+	case "":
+		return engine == "trtllm" || engine == "sglang" || m.Type != "gpt_oss"
+	case "trtllm":
+		return engine == "trtllm"
+	}
+	return s.MoEBackend == withMXFP8
+}
+
+// promptGraphTokens returns [roofline.Setup.PromptGraphTokens].
+func promptGraphTokens(s latency.Settings, d latency.Deployment, made *roofline.Setup) *int {
+	v := findServer(d)
+	breakable := v != nil && v.breakable && made.Engine.Name == "sglang"
+	allOff := s.PromptGraphTokens == nil && s.GraphTokens != nil && *s.GraphTokens == 0
+	switch {
+	case made.Engine.Piecewise:
+		return s.PromptGraphTokens
+	case !breakable, allOff, d.Unchunked, !capturesLayout(made), !capturesModel(made):
+		return nil
+	}
+	tokens := math.MaxInt32 // the graphs go up to chunked_prefill_size, and so hold every pass
+	if anyLayer(made.Deployment.Model, func(a *arch.Attention) bool { return a.Latent != nil }) {
+		tokens = latentGraphTokens
+	}
+	if s.PromptGraphTokens != nil {
+		tokens = min(tokens, *s.PromptGraphTokens)
+	}
+	return &tokens
+}
+
+// latentGraphTokens is SGLang's largest graph for prompts under latent attention (arg_groups/memory_hook.py).
+const latentGraphTokens = 8192
+
+// capturesLayout reports whether SGLang 1.0 captures prompts on these GPUs (default_prefill_backend,
+// arg_groups/cuda_graph_hook.py, _handle_a2a_moe). Attention ranks replay a graph only all together, and
+// one that decodes can join only without an all-to-all, drafts and states (_local_prefill_cuda_graph_vote).
+// Reprise takes it that some rank always decodes.
+func capturesLayout(s *roofline.Setup) bool {
+	w := s.Deployment
+	if s.Scope().Vendor != calibration.NVIDIA || w.Layout.PP > 1 || w.Layout.DCP > 1 || s.TwoBatches || w.Exchange == work.HighThroughput {
+		return false
+	}
+	hasStates := anyLayer(w.Model, func(a *arch.Attention) bool { return a.Linear != nil })
+	decodesJoin := w.Exchange == work.Gather && s.Draft.Tokens == 0 && !hasStates
+	return w.Layout.DP <= 1 || decodesJoin
+}
+
+// capturedWithImages holds the beginnings of the types of multimodal models whose prompts SGLang 1.0
+// captures (multimodal_breakable_cuda_graph_supported_model_archs), or whose images it turns off.
+var capturedWithImages = []string{
+	"bailing", "cohere2", "gemma3", "gemma4", "glm5_next", "inkling", "interns2", "kimi", "llama4", "minimax_m3", "muse", "qwen3_5", "qwen3_vl", "qwen4",
+}
+
+// capturesModel reports whether SGLang 1.0 captures a model's prompts (arg_groups/cuda_graph_hook.py).
+// Kimi K2 has the class of DeepSeek-V3, and its successors have their own.
+func capturesModel(s *roofline.Setup) bool {
+	m := s.Deployment.Model
+	deltaAttention := m.Type == "kimi_linear" || m.Type == "kimi_k31"
+	compressed := anyLayer(m, func(a *arch.Attention) bool { return a.Compression.Ratio > 0 })
+	deepSeekV3 := (m.Type == "deepseek_v3" || m.Type == "kimi_k2") && !strings.Contains(strings.ToLower(m.Name), "kimi-k2.")
+	if deltaAttention || compressed || deepSeekV3 && s.GPU.Generation == "blackwell" {
+		return false
+	}
+	listed := slices.ContainsFunc(capturedWithImages, func(prefix string) bool { return strings.HasPrefix(m.Type, prefix) })
+	return m.Vision.Hidden == 0 || listed
+}
+
+func anyLayer(m *arch.Model, is func(*arch.Attention) bool) bool {
+	return slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return is(&l.Attention) })
+}
