@@ -3,7 +3,7 @@
 # make packages  install the packages for this machine and run them
 # make test    all tests
 # make lint    vet, staticcheck, gofmt, and no fused multiply-add on arm64
-# make accuracy docs/accuracy.md: every measured run simulated again (a few minutes)
+# make accuracy docs/accuracy.md and the README's errors: every measured run simulated again (a few minutes)
 # make docs    pages that are generated from the code
 # make pictures  the manual's pictures, from the commands of its pages (needs Chromium)
 # make bench   time whole runs, and NVIDIA's replay beside them (bench/out/bench.json)

@@ -65,11 +65,11 @@ func TestPartsAddUpToTheSimulatedTimes(t *testing.T) {
 func TestPublishedSettingsCompleteARow(t *testing.T) {
 	const head = "source,hardware,model,engine,weight_dtype,tp,mode,metric,stat,value,unit\n"
 	for row, want := range map[string]string{
-		"trtllm-perf-overview-v1.0,h200,qwen3-235b-a22b,trtllm,fp8,8": "DP8 EP8, fp8",
-		"trtllm-perf-overview-v1.0,h200,llama-3.1-70b,trtllm,fp8,8":   "TP8, fp8",
+		"trtllm-perf-overview-v1.0,h200,qwen3-235b-a22b,trtllm,fp8,8": "DP8 EP8, bf16",
+		"trtllm-perf-overview-v1.0,h200,llama-3.1-70b,trtllm,fp8,8":   "TP8, bf16",
 		"trtllm-perf-overview-v1.x,h100,gpt-oss-20b,trtllm,fp8,1":     "TP1, bf16",
 		"another,h200,deepseek-v3,trtllm,fp8_block,8":                 "TP8, bf16",
-		"another,h200,qwen3-235b-a22b,trtllm,fp8,8":                   "TP8, fp8",
+		"another,h200,qwen3-235b-a22b,trtllm,fp8,8":                   "TP8, bf16",
 		"aic-silicon-sample,b300,kimi-k2.5,vllm,nvfp4,4":              "TP4, fp8",
 	} {
 		cases, err := Read("m.csv", strings.NewReader(head+row+",agg,tpot,mean,9,ms\n"))

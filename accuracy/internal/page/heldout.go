@@ -74,15 +74,28 @@ func errorsOf(list []*results.Row, way int) fit.Errors {
 	return fit.SumUp(errors)
 }
 
+// heldOutColumns is the header of heldOutCells.
+const heldOutColumns = "measured values | as shipped | deployment left out | publisher left out | bias, publisher left out"
+
+func heldOutCells(some []*results.Row) string {
+	cell := func(way int) string {
+		e := errorsOf(some, way)
+		return fmt.Sprintf("%.0f %% (mean %.0f %%)", e.Median, e.MAPE)
+	}
+	count, bias := errorsOf(some, results.Shipped).Count, errorsOf(some, results.WithoutPublisher).Bias
+	return fmt.Sprintf("%d | %s | %s | %s | %+.0f %%", count, cell(results.Shipped), cell(results.WithoutDeployment), cell(results.WithoutPublisher), bias)
+}
+
 // heldOutTable formats the errors, grouped by name.
 func heldOutTable(list []results.Row, header string, name func(*results.Row) string) string {
-	return rows("| "+header+" | measured values | as shipped | deployment left out | publisher left out | bias, publisher left out |", grouped(list, name, func(some []*results.Row) string {
-		cell := func(way int) string {
-			e := errorsOf(some, way)
-			return fmt.Sprintf("%.0f %% (mean %.0f %%)", e.Median, e.MAPE)
-		}
-		count, bias := errorsOf(some, results.Shipped).Count, errorsOf(some, results.WithoutPublisher).Bias
-		return fmt.Sprintf("%d | %s | %s | %s | %+.0f %%", count, cell(results.Shipped), cell(results.WithoutDeployment), cell(results.WithoutPublisher), bias)
+	return rows("| "+header+" | "+heldOutColumns+" |", grouped(list, name, heldOutCells))
+}
+
+// summaryTable formats the errors by figure, also with each publisher counted once.
+func summaryTable(list []results.Row) string {
+	return rows("| figure | "+heldOutColumns+" | each publisher once |", grouped(list, kindOf, func(some []*results.Row) string {
+		median, publishers := byPublisher(some)
+		return fmt.Sprintf("%s | **%.0f %%** (of %d)", heldOutCells(some), median, publishers)
 	}))
 }
 

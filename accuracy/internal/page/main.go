@@ -1,5 +1,5 @@
 // Page simulates the measured runs as a user would, enters their errors in accuracy/results.csv.gz, and
-// writes docs/accuracy.md, accuracy/errors.md and the plots from that table.
+// writes docs/accuracy.md, accuracy/errors.md, the plots and the README's bullet on accuracy from that table.
 //
 //	go run ./accuracy/internal/page docs            writes them
 //	go run ./accuracy/internal/page -check docs     fails if they are not up to date
@@ -161,6 +161,15 @@ func files(docs string, rows []results.Row) ([]file, error) {
 	if err != nil {
 		return nil, err
 	}
+	p["Regret"], p["RegretHeadline"] = regretTable(cases, rows)
+	bullet, err := fill("bullet.md", p)
+	if err != nil {
+		return nil, err
+	}
+	readme, err := withBullet("README.md", bullet)
+	if err != nil {
+		return nil, err
+	}
 	summary, err := fill("accuracy.md", p)
 	if err != nil {
 		return nil, err
@@ -168,6 +177,7 @@ func files(docs string, rows []results.Row) ([]file, error) {
 	details, err := fill("errors.md", p)
 	return []file{
 		{filepath.Join(docs, "accuracy.md"), summary},
+		{"README.md", readme},
 		{"accuracy/errors.md", details},
 		{"accuracy/dense.svg", figure(outcomes, false)},
 		{"accuracy/experts.svg", figure(outcomes, true)},

@@ -39,7 +39,7 @@ func parts(all []results.Row, outcomes []accuracy.Outcome) (map[string]string, e
 	ranged, _ := results.Ranged(all)
 	plain := slices.DeleteFunc(slices.Clone(held), func(r results.Row) bool { return r.Feature != "" })
 	p := map[string]string{
-		"HeldOut": heldOutTable(plain, "figure", kindOf), "Ordered": rankingAccuracy(outcomes, held), "Features": featureTable(all), "Gains": gainTable(all),
+		"HeldOut": summaryTable(plain), "Ordered": rankingAccuracy(outcomes, held), "Features": featureTable(all), "Gains": gainTable(all),
 		"Sources": heldOutTable(plain, "publisher | figure", func(r *results.Row) string { return r.Source + " | " + kindOf(r) }),
 		"Classes": heldOutTable(held, "runs | figure", func(r *results.Row) string {
 			if r.Figure != calibration.TPOT && r.Figure != calibration.TTFT {
@@ -51,6 +51,7 @@ func parts(all []results.Row, outcomes []accuracy.Outcome) (map[string]string, e
 		"Totals": totalTable(r.Totals), "LeftOut": leftOutTable(r.LeftOut),
 		"Blocks": groups(r.Groups, func(g *accuracy.Group) bool { return g.Metric == "kv_blocks value" }),
 	}
+	addHeadlines(p, plain)
 	for name, folder := range map[string]string{"RTX4090": "rtx4090-llama-3.1-8b", "RTXPRO6000": "rtxpro6000-qwen3-32b-tp2"} {
 		outcomes, err := accuracy.Recorded(filepath.Join(outside.Folder(outside.DataVariable), "accuracy", "testdata", folder))
 		if err != nil {

@@ -1,0 +1,80 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/reprise-sim/reprise/accuracy/internal/results"
+	"github.com/reprise-sim/reprise/internal/calibration"
+	"github.com/reprise-sim/reprise/latency/fit"
+)
+
+// byPublisher returns the median of the publishers' median errors in percent, each left out of the fit,
+// and their number.
+func byPublisher(list []*results.Row) (median float64, publishers int) {
+	own := map[string][]*results.Row{}
+	for _, r := range list {
+		own[r.Source] = append(own[r.Source], r)
+	}
+	var medians []float64
+	for some := range maps.Values(own) {
+		medians = append(medians, errorsOf(some, results.WithoutPublisher).Median)
+	}
+	slices.Sort(medians)
+	n := len(medians)
+	return (medians[(n-1)/2] + medians[n/2]) / 2, n
+}
+
+// selected returns the rows that keep accepts.
+func selected(list []results.Row, keep func(*results.Row) bool) (some []*results.Row) {
+	for i := range list {
+		if keep(&list[i]) {
+			some = append(some, &list[i])
+		}
+	}
+	return some
+}
+
+// addHeadlines adds the figures that the texts quote, from the held-out runs without a feature.
+func addHeadlines(p map[string]string, plain []results.Row) {
+	publishers := map[string]bool{}
+	for _, name := range []string{"TPOT, dense", "TPOT, MoE", "TTFT, dense", "TTFT, MoE"} {
+		some := selected(plain, func(r *results.Row) bool { return kindOf(r) == name })
+		median, _ := byPublisher(some)
+		p[name] = fmt.Sprintf("%.0f %%", median)
+		for _, r := range some {
+			publishers[r.Source] = true
+		}
+	}
+	p["Publishers"] = fmt.Sprint(len(publishers))
+	after := calibration.Corrected(false)
+	p["Corrected"] = fmt.Sprintf("%.2f to %.2f", after.Low, after.High)
+	for name, source := range map[string]string{"LongSpotChecks": "vllm-spot-checks", "LongGPUStack": "gpustack"} {
+		var ratios []float64
+		for _, r := range selected(plain, func(r *results.Row) bool { return kindOf(r) == "prompts above 8,192 tokens: TTFT" }) {
+			if r.Source == source && r.Kind == calibration.Mixture && r.Generation == "hopper" {
+				ratios = append(ratios, r.Slower(results.WithoutPublisher))
+			}
+		}
+		p[name] = fmt.Sprintf("%.2f times the measured one in %d", fit.Quantile(ratios, 0.5), len(ratios))
+	}
+}
+
+// withBullet returns a Markdown file in which bullet replaces the line that has the same bold beginning.
+func withBullet(path string, bullet []byte) ([]byte, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	label, _, _ := bytes.Cut(bullet, []byte(":**"))
+	lines := slices.Collect(bytes.Lines(text))
+	i := slices.IndexFunc(lines, func(line []byte) bool { return bytes.HasPrefix(line, label) })
+	if i < 0 {
+		return nil, fmt.Errorf("%s: want a line that begins with %q", path, label)
+	}
+	lines[i] = bullet
+	return bytes.Join(lines, nil), nil
+}

@@ -1,0 +1,80 @@
+package main
+
+import (
+	"math"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/reprise-sim/reprise/accuracy"
+	"github.com/reprise-sim/reprise/accuracy/internal/results"
+)
+
+func TestRegretIsTheRealExtraCostOfThePredictedBest(t *testing.T) {
+	line := func(cost float64) curve { return curve{{100, 4 * cost}, {25, cost}} } // twice the cost at 50 tokens a second
+	on := func(gpu string, measured, predicted curve) candidate {
+		return candidate{contest: contest{stack: stack{gpu: gpu}}, measured: measured, predicted: predicted}
+	}
+	a, b := on("a", line(1), line(1)), on("b", line(1.5), line(2))
+	for name, c := range map[string]struct {
+		rivals []candidate
+		speed  float64
+		regret float64
+		asked  bool
+	}{
+		"right choice":       {[]candidate{a, b}, 50, 0, true},
+		"wrong choice":       {[]candidate{a, on("b", line(1.5), line(0.9))}, 50, 0.5, true},
+		"between points":     {[]candidate{a, on("b", curve{{50, 3}, {40, 2.5}}, line(0.9))}, 50, 0.5, true},
+		"too slow":           {[]candidate{a, b, on("c", curve{{30, 1}}, line(0.1))}, 50, math.Inf(1), true},
+		"no other GPU":       {[]candidate{a, a}, 50, 0, false},
+		"speed limits none":  {[]candidate{a, b}, 20, 0, false},
+		"speed out of reach": {[]candidate{a, b}, 200, 0, false},
+	} {
+		regret, asked := choice{gpu: true}.regret(c.rivals, c.speed)
+		if asked != c.asked || asked && regret != c.regret && math.Abs(regret-c.regret) > 1e-9 {
+			t.Errorf("%s: %v, %v", name, regret, asked)
+		}
+	}
+}
+
+func TestTheChoiceOfGPUAndLayoutGetsNoDearer(t *testing.T) {
+	all, err := results.Read("../../results.csv.gz")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cases, err := accuracy.Bundled()
+	if err != nil {
+		t.Fatal(err)
+	}
+	regrets := choice{gpu: true}.regrets(candidates(cases, all, results.Shipped))
+	if len(regrets) < 100 || percentile(regrets, 0.9) > 0.37 {
+		t.Errorf("%d questions, %s at P90", len(regrets), percent(percentile(regrets, 0.9)))
+	}
+}
+
+func TestEveryPublisherCountsOnce(t *testing.T) {
+	var list []*results.Row
+	for source, n := range map[string]int{"large": 100, "small": 1, "tiny": 1} {
+		for range n {
+			r := &results.Row{}
+			r.Source = source
+			r.Ratios[results.WithoutPublisher] = map[string]float64{"large": 1.01, "small": 0.75, "tiny": 1.5}[source]
+			list = append(list, r)
+		}
+	}
+	if median, n := byPublisher(list); median != 25 || n != 3 {
+		t.Errorf("%v %% of %d publishers", median, n)
+	}
+}
+
+func TestOnlyItsBulletOfTheReadmeChanges(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "README.md")
+	os.WriteFile(path, []byte("# A\n- **Fast:** yes\n- **Calibrated:** old\nend"), 0o666)
+	text, err := withBullet(path, []byte("- **Calibrated:** new\n"))
+	if err != nil || string(text) != "# A\n- **Fast:** yes\n- **Calibrated:** new\nend" {
+		t.Errorf("%q, %v", text, err)
+	}
+	if _, err := withBullet(path, []byte("- **Other:** new\n")); err == nil {
+		t.Error("a missing bullet is no error")
+	}
+}
