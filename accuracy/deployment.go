@@ -105,7 +105,8 @@ func (c *Case) checkpoint(base string, m *arch.Model) (name, weights string, err
 		return base, "", err
 	case m.MoE():
 		name = base + "-" + f.Name
-		if _, unknown := arch.Find(name); unknown == nil {
+		_, unknown := arch.Find(name)
+		if unknown == nil {
 			return name, "", nil
 		}
 	}

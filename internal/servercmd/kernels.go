@@ -167,7 +167,8 @@ func (c *composition) graphsSGLang() {
 		c.take(graphKey)
 		c.add("disable-decode-cuda-graph")
 	}
-	if prompts := c.peek(promptGraphKey); prompts == "0" || prompts == "" && noDecodes {
+	prompts := c.peek(promptGraphKey)
+	if prompts == "0" || prompts == "" && noDecodes {
 		c.take(promptGraphKey)
 		c.add("disable-prefill-cuda-graph")
 	}

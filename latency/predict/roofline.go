@@ -52,8 +52,9 @@ func checkOptions(s latency.Settings, p *setting.Problems) {
 	if n := s.GraphTokens; n != nil {
 		p.Check(*n >= 0 && *n <= 1<<20, "max_cudagraph_capture_size", *n, "a number from 0 to 1048576")
 	}
-	if n := s.PromptGraphTokens; n != nil {
-		p.Check(*n >= 0 && *n <= 1<<20, "max_prefill_cudagraph_size", *n, "a number from 0 to 1048576")
+	if s.PromptGraphTokens != nil {
+		n := *s.PromptGraphTokens
+		p.Check(n >= 0 && n <= 1<<20, "max_prefill_cudagraph_size", n, "a number from 0 to 1048576")
 	}
 	p.Check(s.Pipeline >= 0, "pipeline_parallel_size", s.Pipeline, "a number of stages above 0")
 	p.Check(s.ExpertGPUs >= 0, "expert_parallel_size", s.ExpertGPUs, "a number of groups above 0")

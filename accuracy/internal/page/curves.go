@@ -64,7 +64,8 @@ func pointOf(runs []*accuracy.Case, price float64, factor func(id string) float6
 	logs := map[string][]float64{}
 	for _, c := range runs {
 		for _, v := range c.Values {
-			if f := factor(v.ID); f > 0 {
+			f := factor(v.ID)
+			if f > 0 {
 				logs[v.Name()] = append(logs[v.Name()], math.Log(f*v.Value))
 			}
 		}
@@ -84,7 +85,8 @@ func candidates(cases []*accuracy.Case, all []results.Row, way int) []candidate 
 	for _, sweep := range sweepsOf(cases, index) {
 		one := sweep.candidate
 		for _, clients := range slices.Sorted(maps.Keys(sweep.runs)) {
-			if p, complete := pointOf(sweep.runs[clients], prices[one.gpu], measured); complete {
+			p, complete := pointOf(sweep.runs[clients], prices[one.gpu], measured)
+			if complete {
 				q, _ := pointOf(sweep.runs[clients], prices[one.gpu], predicted)
 				one.measured = append(one.measured, p)
 				one.predicted = append(one.predicted, q)

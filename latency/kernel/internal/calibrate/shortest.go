@@ -35,7 +35,8 @@ func (f fitted) limitLaunches() {
 		l.LaunchMs = min(l.LaunchMs, l.shortest())
 		h100 := l.key
 		h100.gpu = "h100-sxm"
-		if twin := f.find(h100); twin != nil && l.key.gpu == "h200-sxm" {
+		twin := f.find(h100)
+		if twin != nil && l.key.gpu == "h200-sxm" {
 			l.LaunchMs = min(l.LaunchMs, twin.LaunchMs)
 		}
 	}
