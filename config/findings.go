@@ -1,9 +1,6 @@
 package config
 
-import (
-	"github.com/reprise-sim/reprise/internal/policy"
-	"github.com/reprise-sim/reprise/metrics"
-)
+import "github.com/reprise-sim/reprise/metrics"
 
 // findings returns what can be said of the resolved configuration from the keys that the user set.
 func (c *Config) findings() (found metrics.Findings) {
@@ -16,7 +13,9 @@ func (c *Config) findings() (found metrics.Findings) {
 		}
 	}
 	if c.program != nil && len(c.programUses()) == 0 {
-		found.Join(policy.Unused)
+		unused := metrics.NoEffect(policyFlag, "the run gives the program none of its roles")
+		unused.Setting = policyFlag
+		found.Join(unused)
 	}
 	found.Join(c.commandFindings(pools)...)
 	found.Join(c.ofFlags...)

@@ -70,11 +70,11 @@ func TestFindingsNameWhatDecidesAResult(t *testing.T) {
 
 		{chat, on("mi300x", "llama-3.1-8b") + pair, "unmeasured", "prefill and decode pools for dense models"},
 		{chat, on("a40", "llama-3.1-8b") + pair + "limits.requests=10", "assumed_link unmeasured", "32 GB/s per instance"},
-		{chat, llama + pair + "cluster.transfer.gbps=0.6", "link_bound", "of the decode pool"},
+		{chat, llama + pair + "cluster.transfer.gbps=0.6", "link_bound unmeasured", "of the decode pool"},
 		{chat, llama + "engine.backend=sglang engine.dp_size=2 engine.sglang.chunked_prefill_size=1024", "small_chunks", "only 512"},
 		{chat, llama + "engine.backend=trtllm engine.dp_size=2", "unbalanced_ranks", "enable_balance"},
 		{chat, llama + "engine.backend=sglang engine.rules=aisimulate latency.pipeline_parallel_size=2", "lock_step unmeasured", "stages idle"},
-		{chat, llama + pair + "cluster.transfer.gbps=25", "", ""},
+		{chat, llama + pair + "cluster.transfer.gbps=25", "unmeasured", "Few real deployments"},
 		{calls(t, 400, 100, 4000, 500, 0), llama + "cluster.scaling.policy=utilization cluster.scaling.metric=busy cluster.scaling.interval_ms=1000", "instant_startup", "startup_ms"},
 
 		{chat, llama + "engine.backend=sglang engine.max_num_batched_tokens=512", "no_effect", "engine.max_num_batched_tokens"},
@@ -83,8 +83,8 @@ func TestFindingsNameWhatDecidesAResult(t *testing.T) {
 		{chat, llama + "cluster.cache.l1_blocks=1000", "no_effect", "lengths only"},
 		{alike, llama + "cluster.cache.l1_blocks=1000", "", ""},
 		{chat, llama + "cluster.router.prefix_k=2", "no_effect", "round_robin does not read it"},
-		{chat, llama + pair + "cluster.transfer.gbps=25 cluster.decode.router.prefix_k=2", "no_effect", "cluster.decode.router.prefix_k"},
-		{chat, llama + pair + "cluster.transfer.gbps=25 cluster.router.load_alpha=1 cluster.decode.router.mode=least_loaded", "", ""},
+		{chat, llama + pair + "cluster.transfer.gbps=25 cluster.decode.router.prefix_k=2", "no_effect unmeasured", "cluster.decode.router.prefix_k"},
+		{chat, llama + pair + "cluster.transfer.gbps=25 cluster.router.load_alpha=1 cluster.decode.router.mode=least_loaded", "unmeasured", ""},
 		{chat, llama + "output.timeline=true", "no_effect", "--out"},
 		{chat, llama + "engine.vllm.async_scheduling=false", "no_host_time", "latency.host_us"},
 	} {

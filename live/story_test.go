@@ -216,6 +216,12 @@ func (s *story) replay(t *testing.T, td *datadriven.TestData) (out string) {
 		checkOutcomeCounts(t, text.String())
 		_, rest, _ := strings.Cut(text.String(), "\nprefix reuse ")
 		_, rest, _ = strings.Cut(rest, "\n")
+		for _, line := range result.Repetitions[0].Summary.Findings.Opening(80) {
+			if len(result.Repetitions) == 1 && !strings.Contains(text.String(), line) {
+				t.Errorf("the screen lacks the void %q", line)
+			}
+			out += line + "\n"
+		}
 		out += strings.TrimSpace(rest) + "\n"
 		for _, one := range result.Repetitions {
 			out += fmt.Sprintf("faithful %v, interrupted %v\n", one.Faithful(), one.Info.Interrupted) + calls(t, one.Dir)

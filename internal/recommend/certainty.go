@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/human"
-	"github.com/reprise-sim/reprise/internal/policy"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/sweep"
@@ -101,7 +100,7 @@ func (s *search) closedLoop(ctx context.Context, best *outcome, _ *Answer) (foun
 func (s *search) cautions(best *outcome, confirmed *study.Confirmation) metrics.Findings {
 	found := slices.DeleteFunc(best.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" || f.Code == "common_start" })
 	if slices.ContainsFunc(s.shapes, routesByProgram) {
-		found = slices.DeleteFunc(found, func(f metrics.Finding) bool { return f == policy.Unused })
+		found = slices.DeleteFunc(found, func(f metrics.Finding) bool { return f.Setting == "--policy" })
 	}
 	if !best.Reached() {
 		found.Join(sweep.Shortfall(best.Trial)...)

@@ -12,7 +12,6 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/human"
-	"github.com/reprise-sim/reprise/internal/policy"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/metrics"
@@ -213,7 +212,6 @@ func gather(results *study.Results) (found metrics.Findings) {
 		}
 		switch where := study.PointName(results.Axes, func(i int) string { return results.Rows[k.row].Labels[i] }); {
 		case k.Code == "overload":
-		case k.Finding == policy.Unused && k.trials < ran: // the other trials use the program
 		case k.Setting != "" && hasEffect(results.Rows, k.Setting):
 		case k.alike && k.trials == ran:
 			found.Join(k.Finding)

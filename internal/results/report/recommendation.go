@@ -274,7 +274,8 @@ func forAnHour(f *study.Fleet) string {
 // describeToday says what today's fleet costs and attains, or is "".
 func describeToday(r *study.Recommendation) string {
 	f := r.Baseline
-	if f == nil {
+	lackedTheLoad := isVoid(r) && !r.Refuted()
+	if f == nil || lackedTheLoad {
 		return ""
 	}
 	verb := " attain "

@@ -22,9 +22,11 @@ type Pass struct {
 	unread         Unread
 	rows           int // that were used
 	extraRows      int
-	originMs       float64
-	tokens         []uint32
-	sizeFrom       *trace.Input // the file that stated the block size, or nil
+	// alsoConcerned counts the calls that each note is about, beyond one for each occurrence.
+	alsoConcerned map[string]int
+	originMs      float64
+	tokens        []uint32
+	sizeFrom      *trace.Input // the file that stated the block size, or nil
 }
 
 func newPass(h trace.Header) *Pass {
@@ -61,6 +63,15 @@ func (p *Pass) samplesRow() bool {
 // Note counts one occurrence of a condition to report to the user.
 func (p *Pass) Note(what string) { p.notes[what]++ }
 
+// NoteOnCalls is [Pass.Note] for a condition that concerns n calls at once.
+func (p *Pass) NoteOnCalls(n int, what string) {
+	if p.alsoConcerned == nil {
+		p.alsoConcerned = map[string]int{}
+	}
+	p.Note(what)
+	p.alsoConcerned[what] += n - 1
+}
+
 // Entries makes the report count the current row as its n calls or messages.
 func (p *Pass) Entries(n int) { p.extraRows += n - 1 }
 
@@ -90,13 +101,12 @@ func (p *Pass) describe(h *trace.Header, r *trace.Report) error {
 	if h.Depth != trace.Blocks {
 		h.BlockSize, h.IDs, h.IDsCover = 0, "", ""
 	}
-	callsPerRow := 1 + p.extraRows/max(1, r.Rows) // a note on a row concerns all its entries
 	r.Rows += p.extraRows
 	for _, reason := range slices.Sorted(maps.Keys(p.leftOut)) {
 		r.LeftOut = append(r.LeftOut, trace.LeftOut{Reason: reason, Rows: p.leftOut[reason]})
 	}
 	for _, what := range slices.Sorted(maps.Keys(p.notes)) {
-		r.NoteOnRows(p.notes[what]*callsPerRow, fmt.Sprintf("%s: %d", what, p.notes[what]))
+		r.NoteOnRows(p.notes[what]+p.alsoConcerned[what], fmt.Sprintf("%s: %d", what, p.notes[what]))
 	}
 	r.Notes = append(r.Notes, p.unread.Notes(h.Format, SplitByModel)...)
 	return nil

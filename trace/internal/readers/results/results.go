@@ -88,8 +88,9 @@ func OpenGuideLLM(inputs []*trace.Input, _ reading.Options) (trace.Trace, error)
 				recordCached(&n, r.Opt("cached_tokens"))
 				calls = append(calls, n)
 			}
-			if int(b.Opt("metrics").Opt("request_totals").Opt("successful").Count()) > len(requests.Get("successful").List()) {
-				p.Note("benchmarks that kept only a sample of their requests")
+			served := int(b.Opt("metrics").Opt("request_totals").Opt("successful").Count())
+			if served > len(requests.Get("successful").List()) {
+				p.NoteOnCalls(served, "benchmarks that kept only a sample of their requests")
 			}
 		}
 		p.Entries(rows + len(calls))
