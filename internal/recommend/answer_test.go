@@ -87,12 +87,12 @@ func TestAnInterruptedSearchHasItsBestFleetButNoRefutedOne(t *testing.T) {
 	}
 }
 
-// A call comes every twenty minutes, and one comes with four others. The fleet then drains, unless the trace ends there.
+// A call comes every ten minutes, and one comes with four others. The fleet then drains, unless the trace ends there.
 func TestALongTraceNeedsNoCopiesIfTheFleetDrainsAfterItsPeak(t *testing.T) {
-	for peak, wantCopies := range map[int]bool{1: false, 4: true} {
+	for peak, wantCopies := range map[int]bool{1: false, 8: true} {
 		a := overloaded(t)
 		a.set[0] = "sla.ttft_ms=100000"
-		a.trace = requests(t, 9, func(i int) (int, int, int) { return 1200_000 * (min(i, peak) + max(0, i-peak-4)), 8, 2 })
+		a.trace = requests(t, 13, func(i int) (int, int, int) { return 600_000 * (min(i, peak) + max(0, i-peak-4)), 8, 2 })
 		if _, got := a.answer(t); got.Best == nil || (got.Confirmation != nil) != wantCopies {
 			t.Errorf("with the peak at call %d: %+v", peak, got.Confirmation)
 		}

@@ -143,19 +143,30 @@ func (s *Scorer) Trial(digest string, summary *metrics.Summary) (t *study.Trial,
 	return t, nil
 }
 
-// drained reports whether the busiest period of some calls, in the order of their arrival, is not the last. A
-// period ends when no call is open, and the busiest is that in which calls spent the most time.
+// drained reports whether no queue can outlast some calls, which come in the order of their arrival. That is so
+// if the fleet falls idle after its busiest quarter of an hour, in which calls spent the most time, or if it
+// stays idle for that long anywhere.
 func drained(calls []call) bool {
-	var untilMs, spentMs, mostMs float64
-	for _, c := range calls {
-		if c.arrivalMs > untilMs {
-			mostMs = max(mostMs, spentMs)
+	const quarterMs = 900e3
+	var untilMs, fromMs, spentMs, peakMs, earlierPeakMs float64
+	for i, c := range calls {
+		idleMs := c.arrivalMs - untilMs
+		if i > 0 && idleMs >= quarterMs {
+			return true
+		}
+		if idleMs > 0 {
+			earlierPeakMs = max(earlierPeakMs, peakMs)
+			peakMs = 0
+		}
+		if idleMs > 0 || c.arrivalMs >= fromMs+quarterMs {
+			fromMs = c.arrivalMs
 			spentMs = 0
 		}
-		untilMs = max(untilMs, c.endMs) // a call without an end leaves the period open
+		untilMs = max(untilMs, c.endMs) // after a call without an end, the fleet is never idle
 		spentMs += c.endMs - c.arrivalMs
+		peakMs = max(peakMs, spentMs)
 	}
-	return mostMs > spentMs
+	return earlierPeakMs > peakMs
 }
 
 type tally struct{ calls, good int }

@@ -69,7 +69,8 @@ type Trial struct {
 	Calls int `json:"calls,omitempty"`
 	// MostlyTPOT reports that more calls missed the bound on TPOT than that on TTFT, also in an aborted trial.
 	MostlyTPOT bool `json:"mostly_tpot,omitempty"`
-	// Drained reports that the fleet fell wholly idle between its busiest period and the last arrival.
+	// Drained reports that the fleet fell wholly idle between its busiest period and the last arrival, or
+	// for a quarter of an hour between any two.
 	Drained bool `json:"drained,omitempty"`
 	Score
 	Summary json.RawMessage `json:"summary,omitempty"` // summary.json without the instances
