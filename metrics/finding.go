@@ -188,6 +188,7 @@ var weights = map[string]Weight{
 	"block_size":              Caution,
 	"cache_salt_differs":      Caution,
 	"calibration":             Caution,
+	"cheaper_job":             Caution,
 	"client_busy":             Caution,
 	"client_lag":              Caution,
 	"clipped":                 Caution,

@@ -120,11 +120,8 @@ func (d Deployment) Unmeasured() string { return Region(region()).Lacks(d) }
 // Gaps lists the ways of [Deployment.Unmeasured] one by one.
 func (d Deployment) Gaps() []string { return Region(region()).gaps(d) }
 
-// JoinGaps words gaps so that they can follow "runs of".
-func JoinGaps(gaps []string) string { return strings.Join(gaps, " or of ") }
-
 // Lacks names what sets d apart from all runs of the region, or returns "".
-func (all Region) Lacks(d Deployment) string { return JoinGaps(all.gaps(d)) }
+func (all Region) Lacks(d Deployment) string { return strings.Join(all.gaps(d), " or of ") }
 
 // gaps lists the ways in which d lies outside the region. Layouts and lengths must
 // have been measured for its kind of model on its GPU generation, and features on its vendor's GPUs.

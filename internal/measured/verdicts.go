@@ -69,6 +69,6 @@ func (v *verdicts) describe(s *metrics.Summary, sameFleet bool) {
 	if v.simulated > v.measured {
 		meaning = "the simulation is too pessimistic, and may ask for too large a fleet. Check the fleet's description, and correct the times with reprise fit"
 	}
-	s.Findings.Add("log_differs", "By its own times the log attains %s, and the same requests attain %s in the simulation: %s.",
+	s.Findings.Add("log_differs", "By its own times the log attains %s, and the same requests attain %s in the simulation. If this fleet wrote the log, %s.",
 		human.Attainment(pair.Measured), human.Attainment(pair.Simulated), meaning)
 }

@@ -3,6 +3,7 @@ package run
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/calibration"
 	"github.com/reprise-sim/reprise/metrics"
@@ -45,7 +46,7 @@ func unmeasured(list []checked) (found metrics.Findings) {
 		}
 	}
 	if gaps != nil {
-		found.Add("unmeasured", "Reprise was not checked against real runs of %s, so these times are less certain: measure one run, and give it to reprise fit.", calibration.JoinGaps(gaps))
+		found.Add("unmeasured", "This run has %s. No real run of that kind has checked the predictions, so its times are less certain: measure one, and give it to reprise fit.", strings.Join(gaps, ", and "))
 	} else if slices.ContainsFunc(list, func(c checked) bool { return c.Traits&calibration.Disaggregated != 0 }) {
 		found.Add("unmeasured", "Few real deployments with prefill and decode pools have been measured: replay the trace on one pair before you rely on the split.")
 	}

@@ -14,7 +14,7 @@ var (
 	FP8         = Lever{"fp8", Weights, "fp8 weights answer well"}
 	FP4         = Lever{"fp4", Weights, "fp4 weights answer well"}
 	FP8Cache    = Lever{"fp8-cache", KVCache, "an fp8 KV cache answers well"}
-	MTP         = Lever{"mtp", Drafts, "the model accepts its two drafts at 85 and 30 %"}
+	MTP         = Lever{"mtp", Drafts, "the model accepts each of its two drafts at 71 %"}
 	HostCache   = Lever{"host-cache", HostRatio, "the hosts have memory for twice the KV cache"}
 	SharedStore = Lever{"store", Store, "you run a shared KV store of 140 GiB for each GPU"}
 

@@ -122,6 +122,8 @@ func besideBest(f *study.Fleet, r *study.Recommendation) string {
 	own, _ := priceOf(f)
 	best, _ := priceOf(r.Best)
 	switch {
+	case f.Job != nil:
+		return "passes, " + describeJob(f)
 	case own > best:
 		return "passes, but costs " + wholePercent(own/best-1) + " more"
 	case own == best:

@@ -209,6 +209,8 @@ func describeComparison(c *study.Comparison, partlyCorrected bool) string {
 	switch {
 	case c.Fleet != nil && partlyCorrected && !isCorrected(c.Fleet):
 		return amountOf(c.Fleet) + "  " + poolsOf(c.Fleet) + " (not corrected)"
+	case c.Fleet != nil && c.Fleet.Job != nil && c.Fleet.Job.USD != nil:
+		return amountOf(c.Fleet) + "  " + poolsOf(c.Fleet) + " (" + dollars(*c.Fleet.Job.USD) + " in all)"
 	case c.Fleet != nil:
 		return amountOf(c.Fleet) + "  " + poolsOf(c.Fleet)
 	case c.MaxGPUs == 0:

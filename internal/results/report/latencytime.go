@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/results/stats"
@@ -45,7 +46,7 @@ func (rep *Report) targetLines(l *compare.Latency, from, to float64) (lines []Se
 		ms := boundOn(l, &sla)
 		if ms != nil && !slices.ContainsFunc(lines, func(s Series) bool { return s.Line[0][1] == *ms }) {
 			line := targetLine(from, to, *ms)
-			line.Name += " " + shortDuration(*ms) + whose
+			line.Name += " " + human.Bound(*ms) + whose
 			lines = append(lines, line)
 		}
 	}

@@ -217,18 +217,10 @@ func attainmentTile(share *float64, met bool) tile {
 func latencyTile(name string, ms float64, bound *float64) tile {
 	t := tile{value: human.Duration(ms), name: name}
 	if bound != nil {
-		t.remark = "target " + shortDuration(*bound)
+		t.remark = "target " + human.Bound(*bound)
 		if ms > *bound {
 			t.style = bad
 		}
 	}
 	return t
-}
-
-// shortDuration formats a time that a person chose, without trailing zeros.
-func shortDuration(ms float64) string {
-	if ms >= 1000 {
-		return human.Short(ms/1000) + " s"
-	}
-	return human.Short(ms) + " ms"
 }

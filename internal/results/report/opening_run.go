@@ -142,13 +142,9 @@ func (r *run) attainment() float64 {
 	return float64(m.Good) / float64(m.Calls) // older versions did not store it
 }
 
-// weakestClass returns the class that attained least, if classes have their own bounds and it attained
-// less than the whole run.
+// weakestClass returns the class that attained least, if it attained less than the whole run.
 func (r *run) weakestClass() (name string, share float64) {
 	share = r.attainment()
-	if r.Targets().OwnTargets() == nil {
-		return "", share
-	}
 	for _, class := range r.Summary.Get("per_class").Array() {
 		if own := runs.Number(class.Get("attainment")); own < share {
 			name, share = cmp.Or(class.Get("name").Str, "without a name"), own
@@ -189,14 +185,20 @@ func (r *run) fellShort() bool {
 
 // attains reports whether the load that ran met the target.
 func (r *run) attains() bool {
-	_, lowest := r.weakestClass()
+	lowest := r.attainment()
+	if r.Targets().OwnTargets() != nil {
+		_, lowest = r.weakestClass()
+	}
 	return r.target.Reaches(lowest) && !r.saturated()
 }
 
 // answer judges the run. diagnosed reports that a [Why] follows, which has the state of the queue.
 func (r *run) answer(diagnosed bool) (a answer) {
 	share, lost, targets := r.attainment(), float64(r.Measured().Lost), r.Targets().String()
+	logMisses := r.Figure("logged.attainment.measured") < r.target.Attain
 	switch {
+	case r.meets() && logMisses:
+		a = answer{headline: "Target met in the simulation, but missed in your log"}
 	case r.meets():
 		a = answer{headline: "Target met", style: good}
 	case r.attains():
@@ -219,6 +221,9 @@ func (r *run) answer(diagnosed bool) (a answer) {
 			text = append(text, fmt.Sprintf("The class %s reached %s.", class, attained(&lowest)))
 		}
 		text = append(text, fmt.Sprintf("The target counts as met from %s.", r.required()))
+		if logged := r.Figure("logged.attainment.measured"); !math.IsNaN(logged) {
+			text = append(text, fmt.Sprintf("By its own times, your log attains %s.", attained(&logged)))
+		}
 	}
 	if r.saturated() && !diagnosed && !r.Findings().Has("saturated") {
 		text = append(text, "The queue keeps growing.")

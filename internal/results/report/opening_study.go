@@ -43,7 +43,7 @@ func recommendationOpening(r *study.Recommendation, records []study.Record) *ope
 		if l := f.Load; l != nil && l.Rate != nil && l.Reached && trial.Number("num_requests") == float64(l.Tasks) { // a short run completes fewer
 			rate = *l.Rate
 		}
-		if rate > 0 {
+		if rate > 0 && f.Job == nil {
 			o.title += " " + atRate(rate)
 		}
 	} else if n := trial.Number("num_requests"); n > 0 {
@@ -88,6 +88,7 @@ func recommendedAnswer(r *study.Recommendation) answer {
 			a.style = bad
 		}
 	}
+	say("The job ", describeJob(f))
 	say("The fleet needs ", describeNeeds(f))
 	say("The target is ", describeTarget(&r.Target, shownLoad(r)))
 	if c := r.Confirmation; c != nil {

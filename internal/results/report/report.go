@@ -2,11 +2,14 @@ package report
 
 import (
 	"cmp"
+	"math"
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // Columns are the columns of per_request.csv that a report reads.
@@ -96,7 +99,14 @@ func (rep *Report) Tables() []Table {
 	if len(rep.fleets) > mostInFull {
 		return rep.overviewTables()
 	}
-	return slices.Concat([]Table{{Findings: rep.findings()}, rep.setup()}, rep.keyFigures(), rep.outcomes(), slices.Concat(rep.comparisonTables()...), rep.placement())
+	first := Table{Findings: rep.findings()}
+	isJudged := len(rep.runs) == 1 && !math.IsNaN(rep.runs[0].attainment())
+	if isJudged && first.Findings.Of(metrics.Void) == nil {
+		a := rep.runs[0].answer(false)
+		first.Title = a.headline
+		first.Note = strings.Join(a.reasons, " ")
+	}
+	return slices.Concat([]Table{first, rep.setup()}, rep.keyFigures(), rep.outcomes(), slices.Concat(rep.comparisonTables()...), rep.placement())
 }
 
 func (rep *Report) comparisonTables() (tables [][]Table) {

@@ -112,7 +112,7 @@ func (s *scale) label(v float64) string {
 	case s.Unit == "share":
 		return human.Percent(v)
 	case s.Unit == "ms":
-		return shortDuration(v)
+		return human.Bound(v)
 	}
 	return human.Short(v)
 }

@@ -92,11 +92,11 @@ func WriteMarkdown(w io.Writer, tables []Table) error {
 		for _, f := range t.Findings.Of(metrics.Caution) {
 			cautions += "- **Caution:** " + markdownFinding(f) + "\n"
 		}
-		if cautions != "" {
-			blocks = append(blocks, cautions)
-		}
 		if t.Title != "" {
 			blocks = append(blocks, "**"+escapeMarkdown(t.Title)+"**\n")
+		}
+		if cautions != "" {
+			blocks = append(blocks, cautions)
 		}
 		if grid := t.markdown(); grid != "" {
 			blocks = append(blocks, grid)

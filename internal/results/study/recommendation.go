@@ -85,6 +85,14 @@ type Job struct {
 	USD      *float64 `json:"usd"`
 }
 
+// Cost returns the price of the job, or its GPU-hours if it has none.
+func (j *Job) Cost() float64 {
+	if j.USD == nil {
+		return j.GPUHours
+	}
+	return *j.USD
+}
+
 // Deciding returns the attainment that the target is held against, which is nil without one. If that is below
 // the mean, of is "lowest class" or "worst window".
 func (f *Fleet) Deciding(t *Target) (attainment *float64, of string) {

@@ -30,6 +30,8 @@ func CheckLoad(a *workload.Settings) error {
 	var p setting.Problems
 	process := a.DrawnArrivals()
 	switch {
+	case process != nil && process.Process == "burst":
+		p.Check(false, "process", "burst", "a steady load for assumed traffic; for a batch job, write its requests with reprise trace generate --tasks N --input I --output O, and give that trace")
 	case process != nil && a.Rate == nil:
 		p.Check(false, "rate", "not set", "the requests per second of the assumed traffic")
 	case process == nil && a.Mode != workload.ModeConcurrency:

@@ -90,7 +90,7 @@ var fillerWords = strings.Fields(`a I the of to and in is it that for on with as
 func (c *conversion) filler(seed uint64, tokens int) string {
 	sizes := make([]int, len(fillerWords))
 	for i, word := range fillerWords {
-		ids, _ := c.model.EncodeContinuation(" "+word) // a word that fails is taken as one token
+		ids, _ := c.model.EncodeContinuation(" " + word) // a word that fails is taken as one token
 		sizes[i] = max(1, len(ids))
 	}
 	var text strings.Builder

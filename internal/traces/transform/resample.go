@@ -58,13 +58,49 @@ func (l *timeline) inside(p *Pool, c conversation, byMs float64) float64 {
 	return arrival.Micros(l.firstMs + math.Mod(atMs, roomMs) - startMs)
 }
 
+// followsCurve reports whether the load changes slowly over the blocks, as it does in a day: the blocks
+// differ much, and each is like the one before.
+func (l *timeline) followsCurve() bool {
+	const leastBlocks, leastVariation, leastCorrelation = 8, 0.15, 0.5
+	n := float64(len(l.blocks))
+	mean := 0.0
+	for _, block := range l.blocks {
+		mean += float64(len(block)) / n
+	}
+	var variance, covariance, before float64
+	for _, block := range l.blocks {
+		deviation := float64(len(block)) - mean
+		variance += float64(deviation * deviation)
+		covariance += float64(deviation * before)
+		before = deviation
+	}
+	varies := math.Sqrt(variance/n) > leastVariation*mean
+	return n >= leastBlocks && varies && covariance > leastCorrelation*variance
+}
+
+// Resampled says how a trace was resampled.
+type Resampled struct {
+	Blocks int
+	Local  bool // each block was drawn from its neighbours
+}
+
 // Resample fills the span of the trace with blocks of time drawn with replacement (a block
 // bootstrap), so bursts survive. A block brings the conversations that start in it. Without times it
-// draws single conversations. One that is drawn again is a fresh copy. It also returns the number of
-// blocks.
-func (p *Pool) Resample(seed uint64, blockMs float64) (src trace.Source, blocks int) {
+// draws single conversations. One that is drawn again is a fresh copy.
+//
+// A load curve would not survive that, so the blocks of such a trace are shorter, and each is drawn from
+// its neighbours (the local block bootstrap of Paparoditis and Politis, 2002).
+func (p *Pool) Resample(seed uint64, blockMs float64) (trace.Source, Resampled) {
+	const localBlocks, neighbours = 200, 2
 	all := p.conversations()
-	l, r := p.timeline(all, blockMs), arrival.NewRand(seed, "resample")
+	l, r := p.timeline(all, 0), arrival.NewRand(seed, "resample")
+	local := l.followsCurve()
+	if local && blockMs == 0 {
+		blockMs = l.blockMs * float64(len(l.blocks)) / float64(min(localBlocks, len(p.tasks)/10))
+	}
+	if blockMs > 0 {
+		l = p.timeline(all, blockMs)
+	}
 	copies := make([]int, len(all))
 	var draws []draw
 	take := func(i int, byMs float64) {
@@ -76,11 +112,16 @@ func (p *Pool) Resample(seed uint64, blockMs float64) (src trace.Source, blocks 
 	}
 	for loose := len(draws); len(draws) == loose && l.loose < len(all); { // again if only empty blocks were drawn
 		for to := range l.blocks {
-			from := int(r.Below(uint64(len(l.blocks))))
+			first, last := 0, len(l.blocks)-1
+			if local {
+				first = max(first, to-neighbours)
+				last = min(last, to+neighbours)
+			}
+			from := first + int(r.Below(uint64(last-first+1)))
 			for _, i := range l.blocks[from] {
 				take(i, arrival.Micros(float64(to-from)*l.blockMs))
 			}
 		}
 	}
-	return p.source(draws), len(l.blocks)
+	return p.source(draws), Resampled{len(l.blocks), local}
 }
