@@ -111,6 +111,9 @@ func (f *reportFlags) run(cmd *cobra.Command, args []string) error {
 	} else if len(paths) == 1 {
 		remarkOnFlags(cmd, "there is no second run to compare with", "by", "primary", "show", "failures")
 	}
+	if f.html == "" && f.svg == "" {
+		remarkOnFlags(cmd, "only the page judges the runs", "attain")
+	}
 	f.explainMiss(cmd, rep)
 	printed := func(w io.Writer) error {
 		printer := compareFlags{json: f.format == benchmarkReport, md: f.format == "md"}

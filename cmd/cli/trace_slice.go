@@ -68,6 +68,7 @@ func (f *sliceFlags) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	remarkOnColumns(cmd, strings.Join(args, ", "), t.Report().NotRead)
 	if f.out.to == "" {
 		f.out.to = trace.Native
 		if t.Header().Format == mooncake.Name {

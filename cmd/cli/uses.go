@@ -76,7 +76,7 @@ func remarkOnFindings(cmd *cobra.Command, found metrics.Findings) {
 	}
 }
 
-// remarkOnColumns names the unread columns of a log, for a command that reads several.
+// remarkOnColumns names the unread columns of a log, for a command that prints no other remarks on it.
 func remarkOnColumns(cmd *cobra.Command, log string, notRead []string) {
 	if notRead != nil {
 		remark(cmd.ErrOrStderr(), log+": not read: "+human.Names(notRead))

@@ -33,6 +33,7 @@ func SweepScreen(s *study.Sweep) []Table {
 	rows.addText("load", loadOfSweep(s))
 	rows.addText("target", targetOfSweep(s))
 	rows.addText("trials", fmt.Sprint(len(records), ", listed by --json and --out"))
+	rows.addText("not read", human.Names(s.NotRead))
 	return []Table{searchedKnees(s, records), rows, notRun(s.Axes, records), {Findings: s.Findings}}
 }
 

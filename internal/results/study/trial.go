@@ -162,7 +162,7 @@ func sacrifices(long, all, target, calls float64) bool {
 }
 
 // Brief returns a copy with only those parts of the summary that the rows of a sweep need: its single
-// values, its findings and its deployments.
+// values, its findings, its deployments and the unread columns.
 func (t *Trial) Brief() *Trial {
 	brief := *t
 	if t.Summary == nil {
@@ -170,7 +170,7 @@ func (t *Trial) Brief() *Trial {
 	}
 	var summary Object
 	gjson.ParseBytes(t.Summary).ForEach(func(key, value gjson.Result) bool {
-		if value.Type != gjson.JSON || key.Str == "findings" || key.Str == "deployments" {
+		if value.Type != gjson.JSON || key.Str == "findings" || key.Str == "deployments" || key.Str == "not_read" {
 			summary = append(summary, Member{key.Str, json.RawMessage(value.Raw)})
 		}
 		return true

@@ -1,0 +1,333 @@
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+)
+
+// These tests hold one law: whatever a user gives is used, refused, or named on the screen. They change
+// one thing in a small command at a time. The tables are in dropped_rows_test.go.
+
+// effect is all that a command leaves behind.
+type effect struct {
+	status         int
+	stdout, stderr string
+	files          string // the names and sizes of those in the folder o
+}
+
+// oneChange runs commands in a folder of tiny inputs.
+type oneChange struct {
+	*testing.T
+	seen   map[string]effect
+	counts map[string]int // of the outcomes
+}
+
+// volatile matches what differs between two runs of one command, or with any change at all.
+var volatile = regexp.MustCompile(`(?m)sha256:\w+|\b[0-9a-f]{32}\b|^reprise: best so far.*\n`)
+
+func (c *oneChange) run(args []string) effect {
+	line := strings.Join(args, "\x00")
+	if e, ok := c.seen[line]; ok {
+		return e
+	}
+	if err := os.MkdirAll("o", 0o700); err != nil {
+		c.Fatal(err)
+	}
+	var stdout, stderr bytes.Buffer
+	e := effect{status: run(args, strings.NewReader(""), &stdout, &stderr)}
+	e.stdout = volatile.ReplaceAllString(stdout.String(), "")
+	e.stderr = volatile.ReplaceAllString(stderr.String(), "")
+	err := filepath.WalkDir("o", func(name string, d fs.DirEntry, err error) error {
+		if info, _ := os.Stat(name); err == nil && !d.IsDir() && d.Name() != "run.json" { // that one holds wall-clock times
+			e.files += fmt.Sprintln(volatile.ReplaceAllString(name, ""), info.Size())
+		}
+		return err
+	})
+	if err != nil || os.RemoveAll("o") != nil {
+		c.Fatal(err)
+	}
+	c.seen[line] = e
+	return e
+}
+
+// echoed matches the places in JSON where a value may come back without having done anything.
+var echoed = regexp.MustCompile(`digest|/settings/|/(system|data|name|file|files|label|max_gpus|not_searched|axes)(/|$)|^/(target|sla|attain)(/|$)`)
+
+// figures returns what a command printed: the leaves of JSON without echoes and findings, or else the text.
+func (e *effect) figures() string {
+	if !gjson.Valid(e.stdout) {
+		return e.stdout
+	}
+	var b strings.Builder
+	var walk func(at string, v gjson.Result)
+	walk = func(at string, v gjson.Result) {
+		switch {
+		case echoed.MatchString(at), strings.HasSuffix(at, "/findings"):
+		case v.IsObject(), v.IsArray():
+			for key, inner := range v.ForEach {
+				walk(at+"/"+key.String(), inner)
+			}
+		default:
+			fmt.Fprintln(&b, at, v.Raw)
+		}
+	}
+	walk("", gjson.Parse(e.stdout))
+	return b.String()
+}
+
+func (e *effect) words() string { return e.stderr + gjson.Get(e.stdout, "findings").Raw }
+
+// screen returns what a command prints without --json.
+func (c *oneChange) screen(args []string) string {
+	e := c.run(slices.DeleteFunc(slices.Clone(args), func(word string) bool { return word == "--json" }))
+	return e.stdout + e.stderr
+}
+
+// judge fails unless a changed command differs from its base, or an exception gives the reason.
+func (c *oneChange) judge(b base, change string, args []string) {
+	before, after := c.run(b.args()), c.run(args)
+	outcome := "silent"
+	switch {
+	case before.status != succeeded && before.status != regressed:
+		c.Errorf("%s: status %d: %s", b.line, before.status, before.stderr)
+	case after.status == failed:
+		c.Errorf("%s, %s: it fails instead of being refused: %s", b.name, change, after.stderr)
+	case after.status == refused:
+		outcome = "refused"
+	case after.status != before.status, after.figures() != before.figures(), after.files != before.files:
+		outcome = "used"
+	case after.words() != before.words(), c.screen(args) != c.screen(b.args()):
+		outcome = "named"
+	case isExcepted(silences, b.name, change):
+		outcome = "excepted"
+	default:
+		c.Errorf("%s, %s: nothing shows it: use it, refuse it, name it, or give the reason in silences\n%q", b.name, change, args)
+	}
+	c.counts[outcome]++
+	if testing.Verbose() && outcome == "refused" {
+		c.Logf("%s, %s: %.110s", b.name, change, strings.TrimSpace(after.stderr))
+	}
+}
+
+// exception says why the law, or the test, leaves out some changes of some commands. Both are lists of patterns.
+type exception struct{ commands, changes, why string }
+
+func isExcepted(list []exception, command, change string) bool {
+	matches := func(patterns, name string) bool {
+		return slices.ContainsFunc(strings.Split(patterns, ", "), func(pattern string) bool {
+			ok, _ := path.Match(pattern, name)
+			return ok
+		})
+	}
+	return slices.ContainsFunc(list, func(e exception) bool {
+		return e.why != "" && matches(e.commands, command) && matches(e.changes, change)
+	})
+}
+
+// base is a command that runs. If only is set, it is there for the flags that match that.
+type base struct{ name, line, only string }
+
+func (b base) args() []string { return strings.Fields(b.line) }
+
+func (b base) takes(change string) bool {
+	return (b.only == "" || isExcepted([]exception{{"*", b.only, "listed"}}, b.name, change)) && !isExcepted(untried, b.name, change)
+}
+
+// without returns the base's arguments without a flag and its value.
+func (b base) without(flag string) []string {
+	args := b.args()
+	if i := slices.Index(args, flag); i >= 0 && flag != "--vary" && flag != "--set" {
+		return slices.Delete(args, i, i+2)
+	}
+	return args
+}
+
+func (b base) command(t *testing.T) *cobra.Command {
+	cmd, _, err := newRoot().Find(b.args())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cmd
+}
+
+// keyInUsage matches the key for which the help says that a flag is short.
+var keyInUsage = regexp.MustCompile(`\(((?:trace|arrival|engine|latency|cluster|limits)\.[\w.]+|seed)\)`)
+
+// flag changes one flag, and then its key, which must do the same.
+func (c *oneChange) flag(b base, f *pflag.Flag, hasSet bool) {
+	name := "--" + f.Name
+	value, ok := flagValues[b.name+" "+name]
+	if !ok {
+		value, ok = flagValues[name]
+	}
+	var args []string
+	switch isSwitch := f.NoOptDefVal != ""; {
+	case !ok:
+		c.Errorf("%s, %s: the flag has no row: want a value in flagValues, or a reason in untried", b.name, name)
+		return
+	case isSwitch && slices.Contains(b.args(), name):
+		args = slices.DeleteFunc(b.args(), func(word string) bool { return word == name })
+	case isSwitch:
+		args = append(b.args(), name)
+	default:
+		args = append(b.without(name), name, value)
+	}
+	c.judge(b, name, args)
+	key := "trace." + strings.ReplaceAll(f.Name, "-", "_")
+	if m := keyInUsage.FindStringSubmatch(f.Usage); m != nil {
+		key = m[1]
+	}
+	if _, isKey := keys.Lookup(new(config.Defaults()), key); !isKey || !hasSet || value == "" || isExcepted(unlikeKeys, b.name, name) {
+		return
+	}
+	byFlag, byKey := c.run(args), c.run(append(b.without(name), "--set", key+"="+value))
+	if byFlag.status != byKey.status || byFlag.figures() != byKey.figures() {
+		c.Errorf("%s: %s %s and --set %s differ: status %d and %d; %s%s", b.name, name, value, key, byFlag.status, byKey.status, byFlag.stderr, byKey.stderr)
+	}
+}
+
+// changeAll changes each flag of a base, and a key of each section.
+func (c *oneChange) changeAll(b base) {
+	replay, recommend := newReplay().Flags(), newRecommend().Flags()
+	flags := b.command(c.T).LocalFlags()
+	hasSet := flags.Lookup("set") != nil && b.name != "trace generate" // that one has keys of its own
+	flags.VisitAll(func(f *pflag.Flag) {
+		needsServer := b.name == "sweep" && replay.Lookup(f.Name) != nil && recommend.Lookup(f.Name) == nil
+		if b.takes("--"+f.Name) && !needsServer {
+			c.flag(b, f, hasSet)
+		}
+	})
+	for _, assignments := range keyValues {
+		key, _, _ := strings.Cut(assignments, "=")
+		args := b.args()
+		for one := range strings.SplitSeq(assignments, " & ") {
+			args = append(args, "--set", one)
+		}
+		if hasSet && b.takes(key) {
+			c.judge(b, key, args)
+		}
+	}
+}
+
+func TestNothingThatIsGivenIsDropped(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs more than a thousand commands")
+	}
+	c := newOneChange(t)
+	for _, b := range bases {
+		t.Run(b.name, func(t *testing.T) { (&oneChange{t, c.seen, c.counts}).changeAll(b) })
+	}
+	t.Logf("%d commands: %v", len(c.seen), c.counts)
+}
+
+func TestEveryCommandAndSectionIsChanged(t *testing.T) {
+	var walk func(cmd *cobra.Command)
+	walk = func(cmd *cobra.Command) {
+		for _, inner := range cmd.Commands() {
+			walk(inner)
+		}
+		name := strings.TrimPrefix(cmd.CommandPath(), "reprise ")
+		hasBase := slices.ContainsFunc(bases, func(b base) bool { return b.only == "" && strings.HasPrefix(b.line+" ", name+" ") })
+		if cmd.HasLocalFlags() && cmd.HasParent() && !hasBase && !isExcepted(untried, name, "*") {
+			t.Errorf("%s: want a row in bases, or a reason in untried", name)
+		}
+	}
+	walk(newRoot())
+	for _, k := range keys.Walk(config.Defaults()) {
+		isSection := !strings.Contains(strings.TrimPrefix(k.Path, "cluster."), ".")
+		changes := func(assignments string) bool {
+			return regexp.MustCompile(`(^| )` + regexp.QuoteMeta(k.Path) + `[.=]`).MatchString(assignments)
+		}
+		if isSection && !slices.ContainsFunc(keyValues, changes) {
+			t.Errorf("%s: want one of its keys in keyValues", k.Path)
+		}
+	}
+}
+
+func TestEveryCommandNamesTheColumnsThatItDoesNotRead(t *testing.T) {
+	c := newOneChange(t)
+	for _, b := range bases {
+		args := b.args()
+		readsLog := slices.Contains(args, "t.csv") || slices.Contains(args, "timed.csv")
+		if !readsLog || b.only != "" {
+			continue
+		}
+		if text := c.screen(args); !regexp.MustCompile(`not read:? +tenant, other`).MatchString(text) {
+			t.Errorf("%s: want the row \"not read\":\n%s", b.name, text)
+		}
+	}
+}
+
+// newOneChange moves into a folder with the inputs of the bases.
+func newOneChange(t *testing.T) *oneChange {
+	examples, err := filepath.Abs("../../examples")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(t.TempDir())
+	t.Setenv("REPRISE_MODELS", "o/models.csv")
+	if err := os.CopyFS("examples", os.DirFS(examples)); err != nil {
+		t.Fatal(err)
+	}
+	files := map[string]string{}
+	const header = "timestamp,input_tokens,output_tokens,session_id,tenant,other"
+	random, atS := rand.New(rand.NewPCG(1, 2)), 3.0
+	rows := []string{header}
+	for i := range 120 {
+		atS += random.ExpFloat64() / 7
+		rows = append(rows, fmt.Sprintf("%.3f,%d,%d,s%d,%c,9", atS, 1500+random.IntN(3000), 8+random.IntN(16), i%12, "ab"[i%2]))
+	}
+	files["t.csv"] = strings.Join(rows[:41], "\n")
+	files["u.csv"] = strings.Join(append([]string{header}, rows[41:70]...), "\n")
+	files["long.csv"] = strings.Join(rows, "\n")
+	c := &oneChange{T: t, seen: map[string]effect{}, counts: map[string]int{}}
+	c.write(files)
+	c.write(smallFiles)
+	for _, line := range preparations {
+		if e := c.run(strings.Fields(line)); e.status != succeeded {
+			t.Fatalf("%s: %s", line, e.stderr)
+		}
+	}
+	c.write(map[string]string{"timed.csv": withTimes(t, rows, "a/per_request.csv")})
+	return c
+}
+
+func (c *oneChange) write(files map[string]string) {
+	for name, text := range files {
+		if err := os.WriteFile(name, []byte(text+"\n"), 0o600); err != nil {
+			c.Fatal(err)
+		}
+	}
+}
+
+// withTimes adds to the rows of a log the times that a run gave them.
+func withTimes(t *testing.T, rows []string, perRequest string) string {
+	text, err := os.ReadFile(perRequest)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+	names := strings.Split(lines[0], ",")
+	timed := []string{rows[0] + ",ttft_ms,latency_ms"}
+	for i, line := range lines[1:] {
+		cells := strings.Split(line, ",")
+		timed = append(timed, rows[i+1]+","+cells[slices.Index(names, "ttft_ms")]+","+cells[slices.Index(names, "e2e_ms")])
+	}
+	return strings.Join(timed, "\n")
+}
