@@ -168,6 +168,13 @@ func TestWhatADeploymentHoldsIsReadRefusedOrNamed(t *testing.T) {
 	}
 }
 
+func TestAVariableThatSlowsEveryPassIsNamed(t *testing.T) {
+	b, err := deployedBase(t, chatServer+"        env: [{name: CUDA_LAUNCH_BLOCKING, value: '1'}]\n")
+	if p, _ := readingOf(t, b, err, metrics.Caution); !p.findings().Has("unmodelled_flag") {
+		t.Errorf("%v", p.findings())
+	}
+}
+
 func TestAFileThatDescribesAPartOfAGPUIsAccepted(t *testing.T) {
 	slice := strings.Replace(chatServer, "nvidia.com/gpu: 1", "nvidia.com/mig-3g.40gb: 1", 1)
 	for gpu, accepted := range map[string]bool{"h100-sxm": false, "slice.csv": true} {

@@ -59,7 +59,9 @@ func (c *Command) parse(args []script.Word) error {
 	for _, name := range slices.Sorted(maps.Keys(c.variables)) {
 		neutral := name == "VLLM_USE_V1" && script.Join(c.variables[name]...).Text() == "1" // the only engine since 0.11
 		abortsRequests := name == "SGLANG_REQ_WAITING_TIMEOUT" || name == "SGLANG_REQ_RUNNING_TIMEOUT"
-		if abortsRequests || c.server.variables.MatchString(name) && !harmlessVariable.MatchString(name) && !neutral {
+		value := script.Join(c.variables[name]...).Text()
+		slowsPasses := name == "CUDA_LAUNCH_BLOCKING" && value == "1" || name == "CUDA_MPS_ACTIVE_THREAD_PERCENTAGE" && value != "100"
+		if abortsRequests || slowsPasses || c.server.variables.MatchString(name) && !harmlessVariable.MatchString(name) && !neutral {
 			c.unknown = append(c.unknown, name)
 		}
 	}
