@@ -2,6 +2,7 @@ package run
 
 import (
 	"github.com/reprise-sim/reprise/internal/calibration"
+	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -16,7 +17,10 @@ func assumedAcceptance(p *Plan, found *metrics.Findings) {
 			continue
 		}
 		rates, measured := calibration.Acceptance(s.Method, s.NumTokens)
-		if measured {
+		pool := &p.Pools[i]
+		if s.Method == "mtp" && pool.Sharded != nil && !deploy.HasOwnDrafts(pool.Checkpoint()) {
+			found.Add(code, "%s is not known to have layers for mtp, so a server may not load its drafts, and their acceptance is a guess: check your checkpoint, and %s", pool.ModelName(), remedy)
+		} else if measured {
 			found.AddAtMost(metrics.Note, code, "Each draft is taken to be accepted in %.0f %% of the cases, as was measured for DeepSeek-R1's MTP: %s", 100*rates[0], remedy)
 		} else {
 			found.Add(code, "That each draft is accepted in %.0f %% of the cases is a guess, because Reprise has no measurements of %s with %s: %s",
