@@ -22,6 +22,8 @@ type cappedTimeline struct {
 	removed []gap    // the beginnings of the pauses that exceed the cap, in order
 	ms      float64  // with the cap
 	pauseMs float64  // the longest time without a call, with the cap
+
+	outputTokens int // of all calls
 }
 
 // newCappedTimeline runs each node as early as its edges allow. Recorded starts do not count, because they
@@ -38,6 +40,7 @@ func newCappedTimeline(t *trace.Task, capMs float64) *cappedTimeline {
 		}
 		if n.Kind == trace.LLM {
 			calls = append(calls, s)
+			c.outputTokens += int(n.OutputTokens)
 		}
 		c.line[i] = s
 		endMs = max(endMs, s.StartMs+s.Ms)

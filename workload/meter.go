@@ -18,6 +18,8 @@ type meter struct {
 	occupancy  occupancy // of a closed loop
 	emptied    int       // slots whose last task has ended
 	burstCalls int       // calls that the idle cap moved to one instant
+
+	likeStarts []float64 // of the whole tasks of a population, if those are alike
 }
 
 // closedSlots returns the slots of a closed loop, or nil. Slots that cap drawn arrivals are none.
@@ -34,6 +36,11 @@ func (d *Driver) meterStart(t *trace.Task, startMs float64) {
 	}
 	m.lastMs = max(m.lastMs, startMs)
 	m.calls += t.Calls()
+	p := d.profile
+	repeatsLikeTasks := p != nil && p.users != nil && p.users.alike
+	if repeatsLikeTasks && d.counts.Tasks >= p.Users {
+		m.likeStarts = append(m.likeStarts, startMs)
+	}
 }
 
 // meterTime records the time up to an event, before the event changes anything.

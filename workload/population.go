@@ -19,6 +19,7 @@ type population struct {
 	order     []int       // of the trace's tasks, shuffled so that any stretch is a sample of them
 	starts    []userStart // by user
 	rounds    int         // copies of a task that the starts may have used
+	alike     bool        // see [cappedTimelines.areAlike]
 }
 
 // userStart is the place at which a user enters the run.
@@ -38,6 +39,7 @@ func newPopulation(t trace.Trace, users int, capMs float64, seed uint64) (*popul
 	if len(p.order) == 0 {
 		return p, nil
 	}
+	p.alike = all.areAlike()
 	r := arrival.NewRand(seed, "workload.population")
 	for i := range p.order { // Fisher and Yates, inside out
 		k := r.Below(uint64(i + 1))

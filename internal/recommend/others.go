@@ -155,7 +155,21 @@ func (s *search) oneFewer(ctx context.Context, best *outcome, a *Answer) (metric
 	}
 	o, err := s.mostAttaining(ctx, list)
 	a.OneFewer = s.fleet(o)
-	return nil, err
+	return lockStepOf(o, best), err
+}
+
+// lockStepOf says so if the users fell into step on a smaller fleet, which may be nil, but not on the best
+// one. That may be why the smaller one fails.
+func lockStepOf(smaller, best *outcome) (found metrics.Findings) {
+	if smaller == nil || smaller.meets || best.Findings().Has("lock_step") {
+		return nil
+	}
+	for _, f := range smaller.Findings() {
+		if f.Code == "lock_step" {
+			found.Join(f.Reworded("With one instance fewer: %s", f.Text))
+		}
+	}
+	return found
 }
 
 // closest returns the scout that does best at its largest size, or nil. The sizing of pools alone may have

@@ -1,0 +1,57 @@
+package workload
+
+import (
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// A pass that computes a prompt delays every answer in its batch. So a user who is ahead waits for
+// those behind, and answers of equal length then end together. Users who repeat like tasks thus gather
+// into a convoy, wherever they began. Answers that vary break it up again.
+
+// areAlike reports whether the output tokens of the tasks vary too little to break up a convoy.
+func (c *cappedTimelines) areAlike() bool {
+	const leastVariation = 0.08 // standard deviation ÷ mean
+	var outputs metrics.Moments
+	for _, task := range c.each {
+		outputs.Add(float64(task.outputTokens))
+	}
+	return outputs.Std() < leastVariation*outputs.Mean
+}
+
+// judgeLockStep says so if the users of like tasks start them together far more often than independent
+// users would. The measure is Ripley's K function of the starts, divided by its value for random ones.
+func (d *Driver) judgeLockStep(s *metrics.Summary) (found metrics.Findings) {
+	const (
+		near       = 0.02 // of the task time
+		leastPairs = 5    // that chance would give, so that their count means something
+		leastRatio = 4
+	)
+	starts := slices.DeleteFunc(slices.Clone(d.meter.likeStarts), func(ms float64) bool { return !s.Measured.Contains(ms) })
+	byChance := float64(len(starts)) * float64(d.profile.Users-1) * near
+	if byChance < leastPairs {
+		return nil
+	}
+	slices.Sort(starts)
+	nearMs := float64(near * s.Tasks.TaskTimeMs())
+	var pairs, first int
+	for i, ms := range starts {
+		for starts[first] < ms-nearMs {
+			first++
+		}
+		pairs += i - first
+	}
+	ratio := float64(pairs) / byChance
+	if !(nearMs > 0) || ratio < leastRatio {
+		return nil
+	}
+	repeated := "one " + d.task()
+	if tasks := len(d.profile.users.order); tasks > 1 {
+		repeated = human.Plural(tasks, d.task()) + " with about the same output tokens"
+	}
+	found.Add("lock_step", "The users fell into step, because they repeat %s: they start together %.0f times as often as by chance. "+
+		"A fleet may serve far more users whose answers vary: record more tasks, with answers of real lengths.", repeated, ratio)
+	return found
+}
