@@ -74,6 +74,9 @@ func (p *Player) Counts() (answers, played, missed int) {
 	return p.cassette.Len(), int(p.played.Load()), int(p.missed.Load())
 }
 
+// FirstUnplayed returns the name of the earliest recorded call that has not been played, or "".
+func (p *Player) FirstUnplayed() string { return p.cassette.FirstUnplayed() }
+
 // Tolerated returns the number of played responses whose requests differed from the recorded ones.
 func (p *Player) Tolerated() int { return int(p.inexact.Load()) }
 

@@ -108,6 +108,21 @@ func TestARecordingIsExclusivePrivateAndPlayable(t *testing.T) {
 	}
 }
 
+func TestThePlayerNamesTheFirstCallThatWasNotPlayed(t *testing.T) {
+	out := filepath.Join(t.TempDir(), "t.jsonl")
+	cmd, address, _, ended := startRecorder(t, "--upstream", echo(t), "--out", out)
+	for _, prompt := range []string{"one", "two", "three"} {
+		ask(t, address, prompt)
+	}
+	signalled(cmd, syscall.SIGTERM, ended)
+	cmd, address, stderr, ended := startListening(t, exec.Command("reprise", "record", "play", out, "--listen", "127.0.0.1:0"))
+	ask(t, address, "one")
+	const want = "2 recorded calls not played; the first is call s2/0"
+	if code := signalled(cmd, os.Interrupt, ended); code != 0 || !strings.Contains(stderr.String(), want) {
+		t.Errorf("exit %d: %s", code, stderr)
+	}
+}
+
 func TestFinishFailsIfItCannotWriteOrALineIsDamaged(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "t.jsonl")
 	cmd, address, _, ended := startRecorder(t, "--upstream", echo(t), "--out", out, "--keep-journal")

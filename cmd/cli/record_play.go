@@ -76,6 +76,9 @@ func (f *playFlags) run(cmd *cobra.Command, path string) error {
 	}
 	answers, played, missed := p.Counts()
 	remark(remarks, fmt.Sprintf("%d of %s played", played, human.Plural(answers, "answer")))
+	if first := p.FirstUnplayed(); first != "" {
+		remark(cmd.ErrOrStderr(), fmt.Sprintf("%s not played; the first is call %s", human.Plural(answers-played, "recorded call"), textfile.Printable(first)))
+	}
 	if n := p.Tolerated(); n > 0 {
 		remark(cmd.ErrOrStderr(), human.Plural(n, "request")+" differed from the recording")
 	}

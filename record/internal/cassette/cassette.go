@@ -75,6 +75,15 @@ func (one *call) played() bool {
 // Len returns the number of responses.
 func (c *Cassette) Len() int { return len(c.calls) }
 
+// FirstUnplayed returns the name of the earliest call whose response has not been taken, or "".
+func (c *Cassette) FirstUnplayed() string {
+	unplayed := slices.DeleteFunc(slices.Clone(c.calls), (*call).played)
+	if len(unplayed) == 0 {
+		return ""
+	}
+	return slices.MinFunc(unplayed, func(a, b *call) int { return cmp.Compare(a.answer.StartMs, b.answer.StartMs) }).name
+}
+
 // Models returns the distinct model names, sorted.
 func (c *Cassette) Models() (names []string) {
 	for _, one := range c.calls {
