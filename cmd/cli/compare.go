@@ -241,6 +241,9 @@ func gateError(results []*compare.Result) error {
 		}
 		if len(r.Regressions) > 0 {
 			regressions = append(regressions, "regression: "+pair+strings.Join(r.Regressions, "; "))
+			if r.NoVerdict != "" {
+				regressions = append(regressions, "no verdict: "+pair+r.NoVerdict)
+			}
 		}
 		if len(r.Unchecked) > 0 {
 			unchecked = append(unchecked, "--fail-on-regression: "+pair+strings.Join(r.Unchecked, "; "))

@@ -70,7 +70,7 @@ func (c *comparison) checkGates() {
 		case f.Verdict == NotMeasured, !exact && (c.NoVerdict != "" || f.Verdict == ""):
 			c.Unchecked = append(c.Unchecked, fmt.Sprintf("%s can get no verdict: %s", g.Key, cmp.Or(f.Reason, c.NoVerdict)))
 		case g.exceededBy(f) && (exact || f.AdjustedP <= stats.Level):
-			c.Regressions = append(c.Regressions, fmt.Sprintf("%s is %s, limit %s", g.Key, f.worsening(), human.Percent(g.Limit)))
+			c.Regressions = append(c.Regressions, fmt.Sprintf("%s is %s, limit %s%s", g.Key, f.worsening(), human.Percent(g.Limit), c.gateBasis()))
 		case exact && g.Key == attainment:
 			c.checkClasses(g)
 		}
@@ -78,6 +78,14 @@ func (c *comparison) checkGates() {
 	if len(c.options.Gates) > 0 && c.barred(&c.New) {
 		c.Regressions = append(c.Regressions, "the new side "+c.New.LessWork)
 	}
+}
+
+// gateBasis says why a gate can fail although the runs allow no verdict. It is "" if they allow one.
+func (c *comparison) gateBasis() string {
+	if c.NoVerdict == "" {
+		return ""
+	}
+	return " (simulations are gated even without a verdict)"
 }
 
 func (g Gate) exceededBy(f *Figure) bool {

@@ -35,7 +35,7 @@ func (c *comparison) chooseMethod(obstacle string) {
 			c.NoVerdict = fmt.Sprintf("%d runs on a side are too few: run each side at least five times", fewest)
 		}
 	case slices.ContainsFunc(c.all, c.otherRequests), obstacle != "" && !c.SameWork:
-		c.Method, c.NoVerdict = SideBySide, cmp.Or(obstacle, "the runs replay different requests")
+		c.Method, c.NoVerdict = SideBySide, cmp.Or(obstacle, "the runs replay different requests")+c.recordedTime()
 	case c.Pairing != nil:
 		c.judgePairs()
 	default:

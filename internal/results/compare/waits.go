@@ -1,0 +1,36 @@
+package compare
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/reprise-sim/reprise/internal/human"
+)
+
+// recordedTime continues the reason for no verdict if the traces give their tasks different waits or
+// tool times, which change a makespan whatever the system does. Otherwise it returns "".
+func (c *comparison) recordedTime() string {
+	const leastShare = 0.01 // of the mean makespan
+	sameTrace := c.sides[0][0].Digest() == c.sides[1][0].Digest()
+	if sameTrace || c.changed("arrival.") {
+		return ""
+	}
+	waits := c.meanOfSides("tasks.mean_waiting_ms")
+	tools := c.meanOfSides("tasks.mean_in_tools_ms")
+	model := c.meanOfSides("tasks.mean_in_model_ms")
+	changeMs := math.Abs(waits[1]-waits[0]) + math.Abs(tools[1]-tools[0])
+	if !(changeMs > leastShare*(waits[0]+tools[0]+model[0])) {
+		return ""
+	}
+	both := func(ms [2]float64) string { return human.Duration(ms[0]) + " → " + human.Duration(ms[1]) }
+	return fmt.Sprintf("; a mean task spends %s in recorded waits, %s in tools and %s in the model; p90_e2e leaves waits and tools out",
+		both(waits), both(tools), both(model))
+}
+
+// meanOfSides returns the mean of a summary's figure over the runs of the base and of the new side.
+func (c *comparison) meanOfSides(path string) (means [2]float64) {
+	for _, r := range c.all {
+		means[r.side] += r.Figure(path) / float64(len(c.sides[r.side]))
+	}
+	return means
+}
