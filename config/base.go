@@ -107,7 +107,7 @@ func (b *Base) Given() (inArguments, inFile []string) {
 		o, _ := b.c.reading.Written(l.Path)
 		isChanged := slices.ContainsFunc(changed, func(other string) bool { return keys.Within(key, other) || keys.Within(other, key) })
 		switch {
-		case !isChanged, b.c.ofServer(l.Path), fromFleet(o), o.At == "--vary":
+		case !isChanged, b.c.ofServer(l.Path), fromFleet(o), o.At == "--vary", o.At == policyFlag:
 		case o.Dir == "":
 			inArguments = append(inArguments, key)
 		default:

@@ -260,6 +260,7 @@ var weights = map[string]Weight{
 	"sampling_dropped":        Note,
 	"saturated":               Caution,
 	"scrapes_missed":          Note,
+	"sequence_cap":            Caution,
 	"server_lost":             Void,
 	"server_replicas":         Caution,
 	"several_models":          Caution,

@@ -96,7 +96,7 @@ func TestAnOutageIsReported(t *testing.T) {
 			server.CloseClientConnections()
 		}
 	})
-	wantExit(t, exec.Command("reprise", args...), failed, `! 58 of 60 calls failed: the server does not answer any more.*\[server_lost\]`)
+	wantExit(t, exec.Command("reprise", args...), failed, `^58 of 60 calls failed: the server does not answer any more.*\[server_lost\]`)
 }
 
 func TestAnOutageReplacesNoResult(t *testing.T) {

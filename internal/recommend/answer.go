@@ -136,7 +136,7 @@ func (c *confirmation) describe(ctx context.Context, best *outcome, a *Answer) e
 		a.best = best.point
 		a.Alternatives = c.alternatives(best)
 		a.Findings.Join(c.measured(best, a)...)
-		steps = append(steps, c.headroom, c.sensitivity, c.after(c.refuted).oneFewer, c.fragile, c.laterTraffic, c.closedLoop, c.commonStart, c.edit, c.launch, c.purchase, c.longPrompts, cheaperJob, c.extendedContext)
+		steps = append(steps, c.headroom, c.sensitivity, c.after(c.refuted).oneFewer, c.fragile, c.sequenceCap, c.laterTraffic, c.closedLoop, c.commonStart, c.edit, c.launch, c.purchase, c.longPrompts, cheaperJob, c.extendedContext)
 	}
 	found, err := each(ctx, c.Study, steps, func(ctx context.Context, do step) (metrics.Findings, error) { return do(ctx, best, a) })
 	a.Findings.Join(slices.Concat(append(found, c.contextFinding(c.space), c.uncorrected(), c.idleLevers(), c.removedChanges())...)...)

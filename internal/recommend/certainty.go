@@ -144,6 +144,22 @@ func (s *search) fragile(ctx context.Context, best *outcome, _ *Answer) (found m
 	return found, err
 }
 
+// sequenceCap warns if the user's own limit on the sequences of a pass makes the fleet dearer. The search
+// keeps that limit, so this sizes the best fleet's shape with the usual one.
+func (c *confirmation) sequenceCap(ctx context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
+	const usual = 256
+	own := best.point.Plan.Pools[0].Engine.MaxNumSeqs
+	if own >= usual || !c.Base.Mentions(tunable.Sequences) || c.isOwnAxis(tunable.Sequences) {
+		return nil, nil
+	}
+	o, err := c.sized(ctx, best.changed(set(tunable.Sequences, usual)), best.candidate, upTo(c.MaxGPUs).below(best))
+	if err == nil && o != nil && !o.Findings().Has("would_not_start") {
+		found.Add("sequence_cap", "Your limit of %d sequences for a pass decides this answer, because with %d the same layout needs only %s: if you can raise it, add --also %s=%d,%[2]d.",
+			own, usual, human.Plural(o.gpus(), "GPU"), tunable.Sequences, own)
+	}
+	return found, err
+}
+
 // laterTraffic warns if the best fleet fails on the calls that --limit leaves out, up to an hour of them.
 func (s *search) laterTraffic(ctx context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
 	const hourMs = 3600e3

@@ -19,6 +19,9 @@ const (
 	heldTokenBytes = 0.5  // for the hashes of a prompt that may share a prefix
 )
 
+// mostSlots is the limit of package workload, whose refusal is the same on every machine.
+const mostSlots = 1_000_000
+
 // fastestPassMs is less than any pass takes on a GPU.
 const fastestPassMs = 1
 
@@ -36,7 +39,11 @@ func checkMemory(p *Plan, t trace.Trace, limit memory.Limit) error {
 	held := backlog(p, r)
 	need := held * callBytes
 	what := fmt.Sprintf("at least %s requests would wait at once", human.Count(math.Floor(held)))
-	if slots := cmp.Or(a.Users, a.Concurrency); slots != nil && (a.Users != nil || a.Profile != nil) {
+	slots := cmp.Or(a.Users, a.Concurrency)
+	if slots != nil && *slots > mostSlots {
+		return nil
+	}
+	if slots != nil && (a.Users != nil || a.Profile != nil) {
 		need = float64(*slots) * (slotBytes + callBytes)
 		what = fmt.Sprintf("each of %s users or slots holds a request", human.Count(float64(*slots)))
 	}

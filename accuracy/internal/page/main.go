@@ -162,7 +162,7 @@ func files(docs string, rows []results.Row) ([]file, error) {
 		return nil, err
 	}
 	p["Regret"], p["RegretHeadline"] = regretTable(cases, rows)
-	bullet, err := fill("bullet.md", p)
+	bullet, err := fill("bullet", p)
 	if err != nil {
 		return nil, err
 	}

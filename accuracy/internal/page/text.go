@@ -19,7 +19,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-//go:embed *.md.tmpl
+//go:embed *.tmpl
 var templates embed.FS
 
 // fill executes a page template.

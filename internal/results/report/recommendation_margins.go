@@ -22,7 +22,7 @@ func ifSlower(r *study.Recommendation) string {
 	case s.Slower.GPUs == r.Best.GPUs:
 		return "still " + gpusOf(s.Slower) + condition
 	}
-	return gpusOf(s.Slower) + condition
+	return "this layout needs " + gpusOf(s.Slower) + condition
 }
 
 // sensitivity says which size the best fleet needs if the latency model errs.
