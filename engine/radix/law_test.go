@@ -54,7 +54,7 @@ func randomSettings(r *rand.Rand, hybrid bool) engine.Settings {
 		s.Backend, s.Rules, s.BlockSize, s.DPSize = "sglang", rules, pick(r, 1, 3, 4), pick(r, 1, 1, 2)
 		s.NumGPUBlocks, s.MaxNumSeqs, s.EnablePrefixCaching = pick(r, 100, 160, 600)/s.BlockSize, pick(r, 1, 3, 16), r.IntN(8) > 0
 		s.MaxModelLen = pick(r, nil, nil, new(70))
-		s.Speculative = pick(r, nil, nil, nil, &engine.Speculative{Method: "eagle", NumTokens: 2, Acceptance: engine.AcceptanceRates{Rates: []float64{0.85, 0.3}}})
+		s.Speculative = pick(r, nil, nil, nil, &engine.Speculative{Method: "eagle", NumTokens: 2})
 		s.PricedWindow = int64(7 * s.BlockSize)
 		g := &s.SGLang
 		g.SchedulePolicy = pick(r, "fcfs", "fcfs", "lpm", "dfs-weight", "lof", "hrrn", "shortest-prefill-first")

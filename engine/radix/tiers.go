@@ -39,6 +39,9 @@ func (r *Rank) reserveLoad(q *request, fx *engine.Effects) (found int) {
 	if !hasTiers || q.loaded {
 		return 0
 	}
+	if q.cancelled { // it was retracted before its abort, and nobody would deliver its load
+		return 0
+	}
 	hit := q.claim.Shared()
 	hashes := r.cache.blockHashes(q)
 	limit := min((q.seqLen()-1)/r.pageSize, r.cache.hashCount(hashes))

@@ -100,8 +100,8 @@ func TestTheSteadyPriceIsThatOfAnHourOverItsTokens(t *testing.T) {
 		trace: requests(t, 20, func(i int) (int, int, int) { return 1000 * i, 100, 100 })}
 	_, got := a.answer(t)
 	c := got.Confirmation
-	if math.Abs(*c.USDPerMillion-10) > 1e-6 || math.Abs(*c.USDPerMillionTokens-5) > 1e-6 || *got.Best.USDPerMillion < 14 {
-		t.Errorf("$%v and $%v, want 10 and 5; $%v on the trace", *c.USDPerMillion, *c.USDPerMillionTokens, *got.Best.USDPerMillion)
+	if math.Abs(*c.USDPerMillion-10) > 1e-6 || math.Abs(*c.USDPerMillionTokens-5) > 1e-6 || *got.Best.USDPerMillion != *c.USDPerMillion || *got.Comparisons[0].Fleet.USDPerMillion < 14 {
+		t.Errorf("$%v and $%v, want 10 and 5; $%v for the best fleet", *c.USDPerMillion, *c.USDPerMillionTokens, *got.Best.USDPerMillion)
 	}
 }
 

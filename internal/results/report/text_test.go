@@ -88,8 +88,8 @@ func TestTheSetupGivesTheSizeOfTheFleetAtATime(t *testing.T) {
 		r := reportOf(t, simulate(t, "run", "mooncake.yaml", "trace.path="+manyRequests(t, 60), "engine.block_size=64", "cluster="+c.cluster, "cluster.router.mode=round_robin")).runs[0]
 		facts := r.setup()
 		fleet := strings.Replace(c.fleet, "%.1f", fmt.Sprintf("%.1f", r.Figure("scaling.mean_instances")), 1)
-		if fleet != "" && facts[2][1] != fleet || facts[3][1] != c.faults {
-			t.Errorf("%s: %q", c.cluster, facts[2:4])
+		if fleet != "" && facts[3][1] != fleet || facts[4][1] != c.faults {
+			t.Errorf("%s: %q", c.cluster, facts[3:5])
 		}
 	}
 }

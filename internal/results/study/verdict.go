@@ -27,7 +27,7 @@ func (r *Recommendation) ApplyVerdict() {
 	closest := *r.Best
 	closest.Meets = false
 	void := Recommendation{
-		Schema: r.Schema, Version: r.Version, Target: r.Target, Trace: r.Trace,
+		Schema: r.Schema, Version: r.Version, Target: r.Target, Trace: r.Trace, NotRead: r.NotRead,
 		Closest: &closest, Baseline: r.Baseline, Confirmation: r.Confirmation,
 		Comparisons: []Comparison{}, CheaperIf: []Saving{}, Loads: []Load{}, Alternatives: []Alternative{},
 		Sensitivity: Sensitivity{Factor: r.Sensitivity.Factor}, Frontier: r.Frontier, Search: r.Search, Findings: r.Findings,
