@@ -148,6 +148,15 @@ func TestWhatADeploymentHoldsIsReadRefusedOrNamed(t *testing.T) {
 		{with(args, args+"\n        envFrom: [{configMapRef: {name: settings}}]") + configMap + configMap, refusal, "same kind and name"},
 		{chatServer + keda("a", "") + keda("b", ""), refusal, "same kind and name"},
 		{with("containers:", "containerConcurrency: 1\n      containers:"), metrics.Caution, "containerConcurrency"},
+		{chatServer + "---\nkind: HTTPRoute\nspec: {rules: [{timeouts: {request: 10s}}]}\n", metrics.Caution, "timeout: timeouts.request=10s."},
+		{chatServer + "---\nkind: HTTPRoute\nspec: {rules: [{timeouts: {request: 0s}}]}\n", metrics.Caution, ""},
+		{chatServer + "---\nkind: VirtualService\nspec: {http: [{timeout: 0.5s}]}\n", metrics.Caution, "timeout=0.5s"},
+		{chatServer + "---\nkind: Ingress\nmetadata: {annotations: {nginx.ingress.kubernetes.io/proxy-read-timeout: '10'}}\n", metrics.Caution, "proxy-read-timeout=10"},
+		{chatServer + "---\nkind: ResourceQuota\nspec: {hard: {requests.nvidia.com/gpu: '3'}}\n", metrics.Caution, "gpu=3"},
+		{chatServer + "---\nkind: ConfigMap\ndata: {nginx.conf: 'proxy_read_timeout 30s;'}\n", metrics.Caution, "proxy_read_timeout=30s"},
+		{chatServer + "---\nkind: ConfigMap\ndata: {a.yaml: 'scrape_timeout: 5s # rpm: 3'}\n", metrics.Caution, ""},
+		{"services:\n" + service("a", "'0'") + "  gateway: {configs: [{source: lite}], healthcheck: {timeout: 5s}}\nconfigs: {lite: {content: '{rpm: 300, max_parallel_requests: 16}'}}\n",
+			metrics.Caution, "rpm=300, max_parallel_requests=16. Check the figures against a replay."},
 		{with(gpu, gpu+", cpu: 250m"), metrics.Caution, "0.25 CPUs"},
 		{chatServer + "---\nkind: BackendTrafficPolicy\n", metrics.Caution, "BackendTrafficPolicy"},
 		{with("replicas: 1", "replicas: 2") + "---\nkind: InferencePool\n---\nkind: EndpointPickerConfig\n", metrics.Caution, "EndpointPickerConfig"},
@@ -155,7 +164,7 @@ func TestWhatADeploymentHoldsIsReadRefusedOrNamed(t *testing.T) {
 		{with(gpu, gpu+", memory: 32Gi") + "---\nkind: Widget\n", metrics.Note, "limits.memory, kind Widget"},
 		{with("vllm/vllm-openai:", "team/vllm:"), metrics.Note, "engine.rules"},
 	} {
-		b, err := deployedBase(t, c.file)
+		b, err := deployedBase(t, c.file, "latency.gpu=h100-sxm")
 		var got string
 		if c.weight != refusal {
 			_, got = readingOf(t, b, err, c.weight)

@@ -73,6 +73,9 @@ func (r *fleetReader) noteUnread(u *manifest.Unread) {
 	if u.Limits != nil {
 		r.note("", "The run does not model what may limit or steer the servers' requests: %s. Check the figures against a replay.", strings.Join(u.Limits, ", "))
 	}
+	if u.Timeouts != nil {
+		r.note("", "The run lets every request finish, but the files have a timeout: %s. To count slower requests as missed, put it into --slo, as e2e or, for a wait between bytes, as ttft.", strings.Join(u.Timeouts, ", "))
+	}
 	if u.Others != nil {
 		r.remark("", "These parts of the deployment are not read: %s.", strings.Join(u.Others, ", "))
 	}

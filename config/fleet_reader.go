@@ -116,6 +116,7 @@ func (r *fleetReader) apply() error {
 	if r.final.namesGPU() && r.final.Latency.ModelName == "" {
 		return r.located(r.fleet.Pools[0].Command().Start(), errors.New("it names no model, or only by a variable: want --model as well"))
 	}
+	configured := r.configured()
 	for i, own := range r.settings {
 		for _, s := range own {
 			r.set(i, s)
@@ -127,6 +128,7 @@ func (r *fleetReader) apply() error {
 	r.c.servedName = r.fleet.Pools[0].Command().ServedName()
 	r.c.command = &r.record
 	r.c.fleet = r.fleet
+	r.noteConfigured(configured)
 	return nil
 }
 

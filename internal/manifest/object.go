@@ -14,6 +14,7 @@ type object struct {
 	node
 	identity
 	compose bool
+	configs node // those of its compose file
 	all     *objects
 	refers  []*object // the ConfigMaps and autoscalers that were read for it
 }
@@ -70,7 +71,7 @@ func (all *objects) add(root node) error {
 	case root.get("services").isMapping():
 		for name, service := range root.get("services").entries() {
 			if service.isMapping() && !strings.HasPrefix(name, "x-") {
-				all.insert(&object{node: service, identity: identity{kind: composeKind, name: name}, compose: true})
+				all.insert(&object{node: service, identity: identity{kind: composeKind, name: name}, compose: true, configs: root.get("configs")})
 			}
 		}
 	case root.matches(serverMention):

@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -10,6 +11,8 @@ import (
 type Unread struct {
 	// Limits are known to hold servers back, or to steer their requests. Nothing is known of Others.
 	Limits, Others []string
+	// Timeouts may end requests before the servers do.
+	Timeouts []string
 	// Picker is the place of an endpoint picker's configuration, or "".
 	Picker string
 }
@@ -22,8 +25,12 @@ var (
 	// inertField matches the numbers that concern rollouts, addresses and accounts.
 	inertField = regexp.MustCompile(`(?i)(seconds|port|timeout|period)$|^(revisionHistoryLimit|priority|backoffLimit|shm_size|user|version|completions|parallelism|size)$`)
 	// limitingField matches the names of limits on requests, and of ways to route them.
-	limitingField = regexp.MustCompile(`(?i)concurren|in.?flight|max.*(request|conn|queue|pending|ongoing)|rate.?limit|limit-(rps|rpm|conn)|hash-by|/affinity$`)
-	pickerConfig  = regexp.MustCompile(`\bEndpointPickerConfig\b`)
+	limitingField = regexp.MustCompile(`(?i)concurren|in.?flight|max.*(request|conn|queue|pending|ongoing)|rate.?limit|limit[-_](rps|rpm|conn)|hash-by|/affinity$|(^|_)[rt]pm(_limit)?$|^requests\..*gpu$`)
+	// timeoutField matches the timeouts of requests in the Gateway API, Istio, GKE, nginx, HAProxy, Kong and LiteLLM.
+	timeoutField = regexp.MustCompile(`(?i)(^|/)(timeouts\.(backend)?request|(request|stream|(proxy.)?read).?timeout|timeout(Sec|-server)?)$`)
+	// statedNumber matches a name with a number above 0, as YAML, JSON or nginx write them, or else a comment.
+	statedNumber = regexp.MustCompile(`#.*|([A-Za-z][\w./-]{0,99})"?[:= ] *["']?([0.]*[1-9][\w.]{0,19})`)
+	pickerConfig = regexp.MustCompile(`\bEndpointPickerConfig\b`)
 )
 
 // findUnread lists what may bear on the capacity of the chosen servers, and was not visited in reading them.
@@ -41,16 +48,49 @@ func (d *Deployment) findUnread(all *objects, chosen []*container) {
 			u.Picker = o.doc.where(o.offset())
 		case o.get("spec", "sessionAffinity").text() == "ClientIP":
 			u.add(true, "sessionAffinity of a Service")
+		case o.kind == "ConfigMap" && !slices.ContainsFunc(d.containers, isRead): // it may configure a gateway
+			u.addStated("", o.get("data"))
 		case owned, o.kind == "InferencePool", inertKind.MatchString(o.kind), slices.ContainsFunc(d.containers, isRead):
 		case o.compose:
 			u.add(false, "services."+label(o.name))
+			for _, config := range o.get("configs").items() {
+				u.addStated("", o.configs.get(cmp.Or(config.text(), config.get("source").text()), "content"))
+			}
 		default:
 			u.add(limitingKind.MatchString(o.kind), "kind "+label(o.kind))
+			if o.kind != "CustomResourceDefinition" {
+				u.addStated("", o.get("spec"))
+			}
 		}
-		for key := range o.get("metadata", "annotations").entries() {
+		for key, value := range o.get("metadata", "annotations").entries() {
 			if limitingField.MatchString(key) {
 				u.add(true, label(key))
+			} else if timeoutField.MatchString(key) {
+				u.addStated(key, value)
 			}
+		}
+	}
+}
+
+// addStated adds the limits on requests and the timeouts in the value of a key, and in the files that it holds as text.
+func (u *Unread) addStated(key string, n node) {
+	for _, match := range statedNumber.FindAllStringSubmatch(key+": "+n.text(), -1) {
+		name, stated := match[1], match[1]+"="+match[2]
+		if limitingField.MatchString(name) {
+			u.add(true, stated)
+		} else if timeoutField.MatchString(name) && !slices.Contains(u.Timeouts, stated) {
+			u.Timeouts = append(u.Timeouts, stated)
+		}
+	}
+	for _, item := range n.items() {
+		u.addStated(key, item)
+	}
+	for inner, value := range n.entries() {
+		if key == "timeouts" {
+			inner = key + "." + inner
+		}
+		if !aside.MatchString(inner) {
+			u.addStated(inner, value)
 		}
 	}
 }

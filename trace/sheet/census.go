@@ -131,7 +131,7 @@ func (f *format) learn(c *census) {
 		f.reread = true
 	}
 	if f.copies == nil && !f.reread { // the counts and the times are final
-		f.copies = f.copiedRows(c.exports)
+		f.findCopies(c.exports)
 		f.reread = len(f.copies) > 0
 	}
 	oneSession := len(c.sessions) == c.calls && slices.Min(c.sessions) == slices.Max(c.sessions)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
@@ -43,6 +44,9 @@ func (r *reader) Describe(h *trace.Header, report *trace.Report) (err error) {
 	}
 	reading.NoteNotRead(report, notRead)
 	f.learn(&r.census)
+	if f.namesakes > 0 {
+		report.NoteOnRows(f.namesakes, "another file has the id and the counts of "+human.Plural(f.namesakes, "row")+" at another time, and both count (exports that overlap need the same clock and time zone)")
+	}
 	r.census.describe(report)
 	h.Reading = f.reading()
 	f.sharing, err = r.census.chooseSharing(&f.options, report)

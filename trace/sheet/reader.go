@@ -28,6 +28,7 @@ type row struct {
 	priority       int32
 	cached         int32  // -1 if unknown
 	identity       uint64 // hash of its request id, time and counts; 0 without an id
+	request        uint64 // the same without the time
 	served         served
 	traceID        uint64      // hashed; 0 without one
 	runs           []usage.Run // the calls of a response that has several
@@ -176,8 +177,8 @@ func (r *reader) identify(f *file, w *row, slab *trace.Slab) error {
 		return err
 	}
 	if id := f.textOf(requestID, r.cells); id != "" {
-		at := token.Chain(token.Key(token.Identity(id)), token.Identity(f.timeText(r.cells)))
-		w.identity = uint64(token.Chain(at, uint64(w.input)<<32|uint64(w.output)))
+		w.request = uint64(token.Chain(token.Key(token.Identity(id)), uint64(w.input)<<32|uint64(w.output)))
+		w.identity = uint64(token.Chain(token.Key(w.request), token.Identity(f.timeText(r.cells))))
 	}
 	if r.format.copies[w.at] {
 		return trace.LeaveOut(trace.Duplicate)

@@ -80,7 +80,8 @@ type format struct {
 	reread    bool                 // validation disproved an assumption
 
 	repeated    map[uint64]trace.Place // the first row of each identity that several rows have
-	copies      map[trace.Place]bool   // the rows without an id that an earlier file has too; nil until they are known
+	copies      map[trace.Place]bool   // the rows that another file has too; nil until they are known
+	namesakes   int                    // rows with the id and the counts of a row in another file, at another time
 	otherModels reading.Models
 	spans       spans
 	cacheApart  map[string]bool // the models whose input counts lack the cached tokens

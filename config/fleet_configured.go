@@ -1,0 +1,56 @@
+package config
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/manifest"
+)
+
+// sizingKey matches the keys that give a fleet other sizes than those of its files.
+var sizingKey = regexp.MustCompile(`^cluster\.(buckets|\w+\.num_instances|.*scaling\.policy)$`)
+
+// configured returns the keys that the configuration file sets and no argument overrides, each with its value.
+func (r *fleetReader) configured() map[string]string {
+	b := &Base{r.c}
+	_, inFile := b.Given()
+	values := map[string]string{}
+	for _, key := range slices.DeleteFunc(inFile, r.overridden) {
+		values[key] = key // a list has no single value
+	}
+	for _, l := range b.Leaves() {
+		if values[l.Path] != "" {
+			values[l.Path] += "=" + strings.Trim(string(l.Value), `"`)
+		}
+	}
+	return values
+}
+
+// noteConfigured names the keys of the configuration file that make the run differ from the servers'
+// text, and those that the text has replaced. Its argument is from before the text was applied.
+func (r *fleetReader) noteConfigured(configured map[string]string) {
+	leftOpen := func(s *manifest.Site) bool { return s.Autoscaler != nil && s.Autoscaler.NotModelled != nil }
+	statesSize := r.c.deployment != nil && !slices.ContainsFunc(r.c.deployment.Sites, leftOpen)
+	var kept, replaced []string
+	for _, key := range slices.Sorted(maps.Keys(configured)) {
+		switch {
+		case slices.Contains(r.record.Keys, key):
+			isSame := func(l keys.Leaf) bool { return l.Path+"="+strings.Trim(string(l.Value), `"`) == configured[key] }
+			if key != "latency.model_name" && !slices.ContainsFunc(r.c.reading.Leaves(), isSame) { // a model has several names
+				replaced = append(replaced, configured[key])
+			}
+		case keys.Within(key, "cluster.router"): // a configuration is the place for a router that the text lacks
+		case statesSize && sizingKey.MatchString(key), r.c.changesFleet(key):
+			kept = append(kept, configured[key])
+		}
+	}
+	if kept != nil {
+		r.note("", "The run has %s from the configuration, which %s does not say: to simulate the servers as they are started, remove that from the configuration.", strings.Join(kept, ", "), r.flag)
+	}
+	if replaced != nil {
+		r.remark("", "%s replaces %s of the configuration.", r.flag, strings.Join(replaced, ", "))
+	}
+}
