@@ -186,6 +186,12 @@ func (f *fitFlags) correctionNotes(o *fitting.Outcome) []string {
 		if l.Compared < l.Measured {
 			notes = append(notes, fmt.Sprintf("The fit uses %s of the %s measured requests of %s.", human.Count(float64(l.Compared)), human.Count(float64(l.Measured)), name))
 		}
+		if l.Unstreamed > 0 && !l.Doubt.Coarse {
+			notes = append(notes, fmt.Sprintf("The TTFT of %s of %s is not used, since the whole answer came at once.", human.Plural(l.Unstreamed, "request"), name))
+		}
+		if l.FromEnds {
+			notes = append(notes, fmt.Sprintf("The fit starts each request of %s its latency before its timestamp, which other commands do not.", name))
+		}
 		if l.Instances > 1 {
 			notes = append(notes, fmt.Sprintf("The %d instances of %s are simulated one by one.", l.Instances, name))
 		}

@@ -145,8 +145,11 @@ func (f *fitter) judgeLoad(i int, found *metrics.Findings) {
 	if now.scatterMs(l) > usualScatterMs {
 		apart = busyApart
 	}
-	if fastest, slowest := slices.Min(ratios), slices.Max(ratios); slowest > apart*fastest && fastest*fastestApart < 1 {
-		found.Add("times_in_doubt", "The speed of the servers changes within %s, as in a warm-up or a stall: its five periods would need factors from %s to %s, the first %s. Choose a steady part with --set metrics.warm_up.seconds and metrics.window_s.",
+	fastest, slowest := slices.Min(ratios), slices.Max(ratios)
+	changes := slowest > apart*fastest && fastest*fastestApart < 1
+	if changes && !l.Findings.Has("rows_left_out") { // missing load explains it better
+		found.Add("times_in_doubt", "The speed of the servers changes within %s, as in a warm-up or a stall: its five periods would need factors from %s to %s, the first %s. Choose a steady part with --set metrics.warm_up.seconds and metrics.window_s. "+
+			"If it was steady, check the number of instances, and that the timestamps are starts.",
 			l.Name, Factor(fastest*f.at.factor), Factor(slowest*f.at.factor), Factor(ratios[0]*f.at.factor))
 	}
 	if leading(l).name != tpot.name {

@@ -48,7 +48,7 @@ func PrepareCorrection(base *config.Base, paths []string, pace measured.Pace) (*
 			return nil, fmt.Errorf("%s: %s", l.Name, l.Doubt.Text)
 		}
 		if !l.Benchmark && l.Instances == 0 && s.stated == 0 {
-			return nil, fmt.Errorf("%s: the number of instances that served it is not known, and cannot be fitted: want --instances, or a column instance, pod or upstream", l.Name)
+			return nil, fmt.Errorf("%s: the number of instances that served it is not known, and cannot be fitted: want --instances, or a column instance, pod or upstream that names several: a single name may be that of a Service", l.Name)
 		}
 		if err := s.checkDrafts(l); err != nil {
 			return nil, err

@@ -12,8 +12,10 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/outside"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace/formats"
 )
 
 // benchmark names a published run of vllm bench serve.
@@ -157,6 +159,15 @@ func TestEveryKindOfEvidenceOfRealServersGivesOneFactor(t *testing.T) {
 			if !near(got, want, 0.06) {
 				t.Fail()
 			}
+		}
+	}
+}
+
+func TestTheStartsOfRealServersAreNotTakenForEnds(t *testing.T) {
+	for key, r := range realRuns(t) {
+		log, err := formats.Open([]string{logOf(t, r.requests, "ttft_ms", "latency_ms")}, formats.Options{})
+		if err != nil || slices.Contains(log.Report().Notes, tasks.StampedAtEnd) {
+			t.Errorf("%v: taken for ends, or %v", key, err)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -29,7 +30,7 @@ type Load struct {
 
 	// Parts are simulated one by one. Each starts on idle servers.
 	Parts []Part
-	// Instances counts the servers that a log names, each of which is a part; 0 if it names none.
+	// Instances counts the servers that a log names, each of which is a part; 0 if it names fewer than two.
 	Instances int
 	// Rebuilt is set if the starts of the requests are unknown, and drawn from the benchmark's settings.
 	Rebuilt bool
@@ -45,6 +46,10 @@ type Load struct {
 	Shares bool
 	// Twins counts the compared requests that have the start, the lengths and the times of one other.
 	Twins int
+	// Unstreamed counts the compared requests whose TTFT is not used, because it is their whole latency.
+	Unstreamed int
+	// FromEnds is set if the log's timestamps are taken for ends, and the starts derived from them.
+	FromEnds bool
 
 	NotRead  []string // the columns of a log that were not read
 	Doubt    Doubt
@@ -233,15 +238,7 @@ func ofTrace(path string, t trace.Trace, summary result, o Options) (*Load, erro
 	l := &Load{Name: path, Digest: rundir.Digest(t), Benchmark: IsBenchmark(t), NotRead: t.Report().NotRead, LeftOut: map[string]int{}, byID: map[string]Times{}}
 	l.Server = summary.server
 	l.Drafts = summary.drafts
-	for _, left := range t.Report().LeftOut {
-		l.LeftOut[left.Reason] += left.Rows
-	}
-	for _, f := range rundir.TraceFindings(t, !l.Benchmark) {
-		counted := f.Code == "not_requests" || f.Code == "rows_left_out" // LeftOut has those
-		if !counted && !o.ofRun {
-			l.Findings.Join(f)
-		}
-	}
+	l.takeReport(t, o)
 	if o.Pace != (Pace{}) {
 		l.Findings.Join(metrics.NoEffect("--rate or --concurrency", path+" has the start of each request"))
 	}
@@ -263,6 +260,10 @@ func ofTrace(path string, t trace.Trace, summary result, o Options) (*Load, erro
 	if spreadSeconds(calls) {
 		l.Findings.Add("trace_reading", "Check how the trace was read: the arrivals of %s are whole seconds, so those of one second are spread over it at random.", path)
 	}
+	if slices.Contains(t.Report().Notes, tasks.StampedAtEnd) {
+		l.FromEnds = true
+		startEarlier(calls)
+	}
 	h := t.Header()
 	l.Shares = h.Depth != trace.Lengths || h.Extended
 	if l.Benchmark && !l.Shares {
@@ -273,6 +274,33 @@ func ofTrace(path string, t trace.Trace, summary result, o Options) (*Load, erro
 	}
 	l.divide(h, calls, l.separable(all, o))
 	return l, nil
+}
+
+// noLoad are the reasons for leaving out a row that the servers have not worked on.
+var noLoad = []string{trace.Duplicate, trace.ResponseCache, trace.WarmUp, trace.SumOfRows, trace.OtherModel, trace.NoCall}
+
+// takeReport counts the rows that the reader left out, and keeps its doubts. A few lost rows, such as those
+// that a gateway refused, change the factor too little for a finding.
+func (l *Load) takeReport(t trace.Trace, o Options) {
+	const mostLost = 0.05
+	lost := 0
+	for _, left := range t.Report().LeftOut {
+		l.LeftOut[left.Reason] += left.Rows
+		if !slices.Contains(noLoad, left.Reason) {
+			lost += left.Rows
+		}
+	}
+	found := rundir.TraceFindings(t, !l.Benchmark)
+	if share := float64(lost) / float64(lost+t.Report().Calls); share > mostLost && found.Has("rows_left_out") {
+		l.Findings.Add("rows_left_out", "%s of the requests of %s cannot be simulated. If the servers worked on them, as on those that timed out, the factor is too high: "+
+			"give them token counts, or else remove them.", human.Percent(share), l.Name)
+	}
+	for _, f := range found {
+		counted := f.Code == "not_requests" || f.Code == "rows_left_out" // LeftOut has those
+		if !counted && !o.ofRun {
+			l.Findings.Join(f)
+		}
+	}
 }
 
 // share gives the calls of a benchmark the prefixes that they or their summary state.
@@ -324,6 +352,9 @@ func (l *Load) collect(t trace.Trace, roles []role) (calls []*trace.Task, err er
 		times, lacks := timesOf(&n)
 		if role == compared && c.add(times, lacks, n.OutputTokens) {
 			l.byID[n.ID] = times
+			if r := n.Details.Recorded; math.IsNaN(times.TTFTMs) && r.FirstTokenMs > r.StartMs {
+				l.Unstreamed++
+			}
 			cached += int64(n.Details.Recorded.CachedTokens)
 			prompt += int64(n.InputTokens)
 			alike[identity{fmt.Sprint(*n.Details.Recorded), n.InputTokens, n.OutputTokens}]++
@@ -353,9 +384,9 @@ func (l *Load) separable(all *overview, o Options) bool {
 		return false
 	}
 	switch {
-	case named == 0, named == 1 && o.Pooled:
+	case named <= 1: // one name may be that of a router or a Service
 		return false
-	case o.ofRun && (o.Pooled || named == 1): // every run has the column, and a router is one target
+	case o.ofRun && o.Pooled: // every run has the column
 		return false
 	case o.Pooled:
 		return ignored("the fleet has several pools or shares its caches, so it is simulated as a whole")
@@ -363,10 +394,9 @@ func (l *Load) separable(all *overview, o Options) bool {
 		return ignored("it is empty in more than a tenth of the rows")
 	case all.placed < fewest*named:
 		return ignored(fmt.Sprintf("its %d values are too many to be servers", named))
-	case named == 1 && o.Fleet > 1:
-		return ignored(fmt.Sprintf("it has one value, but the fleet has %d instances", o.Fleet))
 	case o.Fleet > 0 && o.Fleet != named:
-		l.Findings.Join(metrics.NoEffect(fmt.Sprintf("The number of instances, %d,", o.Fleet), fmt.Sprintf("%s names %d, which are simulated one by one", l.Name, named)))
+		l.Findings.Add("description_in_doubt", "%s names %d instances, but the fit simulates the %d that you state: if the log is right, state --instances %[2]d.", l.Name, named, o.Fleet)
+		return false
 	}
 	l.Instances = named
 	return true

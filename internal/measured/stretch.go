@@ -208,6 +208,19 @@ func spreadSeconds(calls []*trace.Task) bool {
 	return true
 }
 
+// startEarlier moves calls that were stamped at their ends to their starts, of which the first is at 0.
+func startEarlier(calls []*trace.Task) {
+	for _, c := range calls {
+		lastedMs, _ := tasks.Duration(&c.Nodes[0])
+		c.ReleaseMs -= lastedMs
+	}
+	slices.SortStableFunc(calls, func(a, b *trace.Task) int { return cmp.Compare(a.ReleaseMs, b.ReleaseMs) })
+	firstMs := calls[0].ReleaseMs
+	for _, c := range calls {
+		c.ReleaseMs -= firstMs
+	}
+}
+
 // Reasons lists counts by reason, the most frequent first: "failed 12, cancelled 3".
 func Reasons(counts map[string]int) string {
 	reasons := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(counts[b]-counts[a], strings.Compare(a, b)) })

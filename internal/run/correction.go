@@ -9,7 +9,7 @@ import (
 )
 
 // fitDoubts are the findings of a fit that bear on every run with its correction.
-var fitDoubts = []string{"description_in_doubt", "times_in_doubt", "reuse_differs", "ttft_unexplained", "thin_evidence"}
+var fitDoubts = []string{"description_in_doubt", "times_in_doubt", "reuse_differs", "ttft_unexplained", "thin_evidence", "rows_left_out"}
 
 // CorrectionFindings says where a pool's correction does not apply or is only assumed, and repeats the
 // first doubt of each kind that its fit had.

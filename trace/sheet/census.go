@@ -7,6 +7,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/internal/usage"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
@@ -52,6 +53,7 @@ type census struct {
 	traces               []uint64                   // the first different ones, up to manyTraces
 	overlaps             overlaps
 	exports              exports
+	stamps               stamps
 	calls                int
 	wordyPriority        bool // some priority is no whole number
 
@@ -178,6 +180,9 @@ func (c *census) describe(report *trace.Report) {
 	}
 	if c.moreInput > 0 {
 		addNote(report, &report.Minor, fmt.Sprintf("cached tokens are added to the prompt in %s, as the provider counts them apart", human.Plural(c.moreInput, "row")))
+	}
+	if c.stamps.areEnds() {
+		addNote(report, &report.OnArrivals, tasks.StampedAtEnd)
 	}
 	c.describeEvidence(report)
 	c.overlaps.describe(report)

@@ -79,6 +79,8 @@ type measuring struct {
 	columns [measures][]int // best first
 	units   [tpot + 1]*unit // of the durations
 	guessed []measure       // the durations whose unit is not stated
+
+	mayStampEnds bool // nothing says that the arrival column holds starts
 }
 
 func (m *measuring) has(what measure) bool { return len(m.columns[what]) > 0 }
@@ -135,6 +137,7 @@ func (f *file) findMeasures(head []byte) *measuring {
 		return nil
 	}
 	f.findUnits(m, rows)
+	m.mayStampEnds = !m.has(firstToken) && !m.has(end) && !namesStart.MatchString(f.Keys[f.at(arrival)])
 	return m
 }
 
@@ -281,8 +284,15 @@ func (r *reader) measure(f *file, w *row, slab *trace.Slab) {
 	}
 	s.finish = m.finish(r.cells)
 	if m.has(instance) && !slices.Contains(missing, r.cells[m.columns[instance][0]]) {
-		s.instance = slab.Text(textfile.UTF8([]byte(r.cells[m.columns[instance][0]])))
+		s.instance = slab.Text(textfile.UTF8([]byte(lastTried(r.cells[m.columns[instance][0]]))))
 	}
+}
+
+// lastTried returns the server that answered. nginx's $upstream_addr lists all that it tried, with commas
+// between those of one group and " : " between groups.
+func lastTried(cell string) string {
+	cell = strings.ReplaceAll(cell, " : ", ",")
+	return strings.TrimSpace(cell[strings.LastIndexByte(cell, ',')+1:])
 }
 
 // clientClosed is the status that nginx and its imitators log for a client that has left.

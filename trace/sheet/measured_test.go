@@ -89,3 +89,14 @@ func TestALogWithoutMeasuredTimesRecordsNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestARetriedRequestBelongsToTheLastServer(t *testing.T) {
+	got := servedIn(t, `timestamp,prompt_tokens,completion_tokens,ttft_ms,latency_ms,upstream_addr
+1,500,101,80,2080,a:80
+2,500,101,80,2080,"a:80, b:80"
+3,500,101,80,2080,"a:80, b:80 : [::1]:80"
+`)
+	if want := "80 2080 a:80, 80 2080 b:80, 80 2080 [::1]:80"; got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}

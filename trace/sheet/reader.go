@@ -242,6 +242,9 @@ func (r *reader) Build(rows []row, t *trace.Task, slab *trace.Slab) error {
 		r.node(w, t.ID, &t.Nodes[0], slab)
 		if r.file.measuring != nil {
 			w.record(&t.Nodes[0], slab)
+			if !r.format.checked && r.file.measuring.mayStampEnds {
+				r.census.stamps.add(w)
+			}
 		}
 		return nil
 	}
