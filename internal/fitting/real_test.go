@@ -154,7 +154,11 @@ func TestEveryKindOfEvidenceOfRealServersGivesOneFactor(t *testing.T) {
 			"summary": summary, "detailed result": detailed, "gateway": logOf(t, delayed, "ttft_ms", "latency_ms"),
 			"total latency": logOf(t, r.requests, "latency_ms"), "three instances": logOf(t, merged, "ttft_ms", "latency_ms", "pod"),
 		} {
-			got := mustCorrect(t, path, set).Card.Weights[0]
+			fleet := set
+			if kind == "three instances" {
+				fleet = append(slices.Clone(set), "cluster.num_instances=3")
+			}
+			got := mustCorrect(t, path, fleet).Card.Weights[0]
 			t.Logf("%s, %s: %+.1f %%", server, kind, 100*(got/want-1))
 			if !near(got, want, 0.06) {
 				t.Fail()

@@ -293,7 +293,7 @@ func (l *Load) takeReport(t trace.Trace, o Options) {
 	found := rundir.TraceFindings(t, !l.Benchmark)
 	if share := float64(lost) / float64(lost+t.Report().Calls); share > mostLost && found.Has("rows_left_out") {
 		l.Findings.Add("rows_left_out", "%s of the requests of %s cannot be simulated. If the servers worked on them, as on those that timed out, the factor is too high: "+
-			"give them token counts, or else remove them.", human.Percent(share), l.Name)
+			"give them token counts, and remove only those that were refused.", human.Percent(share), l.Name)
 	}
 	for _, f := range found {
 		counted := f.Code == "not_requests" || f.Code == "rows_left_out" // LeftOut has those
