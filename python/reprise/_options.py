@@ -19,7 +19,7 @@ class SimulateOptions(TypedDict, total=False):
     class_column: Annotated[Scalar, "NAME"]
     "the column NAME of a request log holds each request's class, such as its tenant or tier"
     column: Annotated[Option, "THING=FIELD"]
-    "name a column or nested field of a request log: THING=FIELD, such as input=usage.in; THING is time, date, input, output, cached, cache_write, reasoning, total, session, model, id, parent, cache_hit, warmup, requests, ttft, latency, instance"
+    "name a column or nested field of a request log: THING=FIELD, such as input=usage.in; THING is time, date, input, output, cached, cache_write, reasoning, total, session, model, id, parent, cache_hit, warmup, requests, ttft, latency, instance, priority"
     concurrency: Annotated[Scalar, "N"]
     "ignore recorded times and run N tasks at a time; with --rate, at most N (arrival.concurrency)"
     cv: Annotated[Scalar, "NUMBER"]
@@ -41,13 +41,13 @@ class SimulateOptions(TypedDict, total=False):
     ids_cover: Annotated[Scalar, "string"]
     "which blocks have ids: started, full"
     input: Annotated[Scalar, "N"]
-    "without a trace: a prompt has N tokens on average; --rate then counts calls (trace.input)"
+    "without a trace: a prompt has N tokens on average; --rate then counts requests (trace.input)"
     instances: Annotated[Scalar, "N"]
     "simulate N instances (cluster.num_instances)"
     like_server: Annotated[Switch, ""]
     "start from the recorded server's settings"
     limit: Annotated[Scalar, "N"]
-    "release at most N calls (limits.requests)"
+    "release at most N requests (limits.requests)"
     model: Annotated[Scalar, "MODEL"]
     "MODEL from the catalogue, or the path of its config.json (latency.model_name)"
     on_unroutable: Annotated[Scalar, "refuse|reject"]
@@ -124,7 +124,7 @@ class SweepOptions(TypedDict, total=False):
     arrival: Annotated[Scalar, "PROCESS"]
     "ignore recorded times and draw arrivals from a PROCESS: burst, constant, diurnal, gamma, poisson (arrival.process)"
     attain: Annotated[Scalar, "share"]
-    "share of the calls, and of the tasks, that must meet --slo: 95% or 0.95 (default: sla.attain, or else 99%)"
+    "share of the requests, and of the tasks, that must meet --slo: 95% or 0.95 (default: sla.attain, or else 99%)"
     block_size: Annotated[Scalar, "int"]
     "tokens per block id (default: the format's)"
     cache_salt: Annotated[Scalar, "auto|task|run|none"]
@@ -134,7 +134,7 @@ class SweepOptions(TypedDict, total=False):
     class_column: Annotated[Scalar, "NAME"]
     "the column NAME of a request log holds each request's class, such as its tenant or tier"
     column: Annotated[Option, "THING=FIELD"]
-    "name a column or nested field of a request log: THING=FIELD, such as input=usage.in; THING is time, date, input, output, cached, cache_write, reasoning, total, session, model, id, parent, cache_hit, warmup, requests, ttft, latency, instance"
+    "name a column or nested field of a request log: THING=FIELD, such as input=usage.in; THING is time, date, input, output, cached, cache_write, reasoning, total, session, model, id, parent, cache_hit, warmup, requests, ttft, latency, instance, priority"
     concurrency: Annotated[Scalar, "N"]
     "ignore recorded times and run N tasks at a time; with --rate, at most N (arrival.concurrency)"
     cv: Annotated[Scalar, "NUMBER"]
@@ -182,7 +182,7 @@ class SweepOptions(TypedDict, total=False):
     ignore_grammar: Annotated[Switch, ""]
     "drop recorded output formats instead of refusing their calls; their cost is not measured"
     input: Annotated[Scalar, "N"]
-    "without a trace: a prompt has N tokens on average; --rate then counts calls (trace.input)"
+    "without a trace: a prompt has N tokens on average; --rate then counts requests (trace.input)"
     instances: Annotated[Scalar, "N"]
     "simulate N instances (cluster.num_instances)"
     jobs: Annotated[Scalar, "N"]
@@ -190,7 +190,7 @@ class SweepOptions(TypedDict, total=False):
     like_server: Annotated[Switch, ""]
     "start from the recorded server's settings"
     limit: Annotated[Scalar, "N"]
-    "release at most N calls (limits.requests)"
+    "release at most N requests (limits.requests)"
     max_lag: Annotated[Scalar, "duration"]
     "invalidate the run if a call is sent this late"
     max_retry_wait: Annotated[Scalar, "duration"]
@@ -337,7 +337,7 @@ class RecommendOptions(TypedDict, total=False):
     arrival: Annotated[Scalar, "PROCESS"]
     "ignore recorded times and draw arrivals from a PROCESS: burst, constant, diurnal, gamma, poisson (arrival.process)"
     attain: Annotated[Scalar, "share"]
-    "share of the calls, and of the tasks, that must meet --slo: 95% or 0.95 (default: sla.attain, or else 99%)"
+    "share of the requests, and of the tasks, that must meet --slo: 95% or 0.95 (default: sla.attain, or else 99%)"
     block_size: Annotated[Scalar, "int"]
     "tokens per block id (default: the format's)"
     borders: Annotated[Option, "LENGTHS"]
@@ -347,7 +347,7 @@ class RecommendOptions(TypedDict, total=False):
     class_column: Annotated[Scalar, "NAME"]
     "the column NAME of a request log holds each request's class, such as its tenant or tier"
     column: Annotated[Option, "THING=FIELD"]
-    "name a column or nested field of a request log: THING=FIELD, such as input=usage.in; THING is time, date, input, output, cached, cache_write, reasoning, total, session, model, id, parent, cache_hit, warmup, requests, ttft, latency, instance"
+    "name a column or nested field of a request log: THING=FIELD, such as input=usage.in; THING is time, date, input, output, cached, cache_write, reasoning, total, session, model, id, parent, cache_hit, warmup, requests, ttft, latency, instance, priority"
     concurrency: Annotated[Scalar, "N"]
     "ignore recorded times and run N tasks at a time; with --rate, at most N (arrival.concurrency)"
     cv: Annotated[Scalar, "NUMBER"]
@@ -373,7 +373,7 @@ class RecommendOptions(TypedDict, total=False):
     ids_cover: Annotated[Scalar, "string"]
     "which blocks have ids: started, full"
     input: Annotated[Scalar, "N"]
-    "without a trace: a prompt has N tokens on average; --rate then counts calls (trace.input)"
+    "without a trace: a prompt has N tokens on average; --rate then counts requests (trace.input)"
     instances: Annotated[Scalar, "N"]
     "compare with today's deployment of N instances (cluster.num_instances)"
     jobs: Annotated[Scalar, "N"]
@@ -381,7 +381,7 @@ class RecommendOptions(TypedDict, total=False):
     like_server: Annotated[Switch, ""]
     "start from the recorded server's settings"
     limit: Annotated[Scalar, "N"]
-    "release at most N calls (limits.requests)"
+    "release at most N requests (limits.requests)"
     max_gpus: Annotated[Scalar, "int"]
     "try no fleet with more GPUs"
     max_trials: Annotated[Scalar, "int"]
@@ -483,7 +483,7 @@ class ExplainOptions(TypedDict, total=False):
     """The flags of `reprise explain`."""
 
     attain: Annotated[Scalar, "share"]
-    "share of the calls that must meet the target: 95% or 0.95 (default: sla.attain, or else 99%)"
+    "share of the requests that must meet the target: 95% or 0.95 (default: sla.attain, or else 99%)"
     quiet: Annotated[Switch, ""]
     "hide progress and remarks"
     slo: Annotated[Option, "TARGETS"]
