@@ -35,11 +35,15 @@ func leftOut(r *study.Recommendation) string {
 	ofVLLM, _ := tunable.TokenBudget("vllm")
 	ofSGLang, _ := tunable.TokenBudget("sglang")
 	for _, axis := range r.Search.NotSearched {
-		if axis != ofVLLM && axis != ofSGLang {
+		switch axis {
+		case ofVLLM, ofSGLang:
+		case tunable.Router:
+			names = append(names, "routers")
+		default:
 			names = append(names, study.ShortAxis(axis))
 		}
 	}
-	text := strings.Join(names, ", ") + ", which --also adds; other scheduler settings"
+	text := listOf(names) + ", which --also adds; other scheduler settings"
 	if len(comparedGPUs(r)) > 1 {
 		text += "; pools on different GPU types"
 	}
