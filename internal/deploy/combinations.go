@@ -134,6 +134,6 @@ func (d *Deployment) checkCombinations(list *refusals) {
 			rule += " together with " + strings.Join(words[1:], " and ")
 		}
 		rule += ", in " + c.by
-		*list = append(*list, Refusal{Kind: kind, Rule: rule, Text: rule})
+		*list = append(*list, Refusal{Kind: kind, Rule: rule, Text: rule, Remedy: c.traits[len(c.traits)-1].remedy})
 	}
 }

@@ -26,6 +26,8 @@ type Refusal struct {
 	Kind Kind
 	Rule string // equal for refusals that differ only in their figures
 	Text string
+	// Remedy is set if no other GPU or layout helps.
+	Remedy string
 }
 
 // refusals collects the reasons of one deployment.

@@ -14,12 +14,13 @@ type trait struct {
 	text   string
 	ofPair bool // it needs the prefill pool of a decode pool
 	holds  func(*Deployment) bool
+	remedy string // if no other GPU or layout helps
 }
 
 func own(text string, holds func(*Deployment) bool) trait { return trait{text: text, holds: holds} }
 
 func paired(text string, holds func(prefill, decode *Deployment) bool) trait {
-	return trait{text, true, func(d *Deployment) bool { return holds(d.prefill, d) }}
+	return trait{text: text, ofPair: true, holds: func(d *Deployment) bool { return holds(d.prefill, d) }}
 }
 
 // The traits of a server's role and settings.
@@ -118,9 +119,11 @@ func drafts(methods string) trait {
 // unequalDrafts holds if only one of the pools has one of some methods.
 func unequalDrafts(methods string) trait {
 	either := drafts(methods).holds
-	return paired("pools with different methods of speculative decoding", func(p, d *Deployment) bool {
+	t := paired("pools with different methods of speculative decoding", func(p, d *Deployment) bool {
 		return p.draftMethod() != d.draftMethod() && (either(p) || either(d))
 	})
+	t.remedy = "give both pools the same speculative decoding"
+	return t
 }
 
 func (d *Deployment) draftMethod() string {

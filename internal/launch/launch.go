@@ -28,10 +28,11 @@ import (
 
 // Fleet is what a script starts.
 type Fleet struct {
-	Title  string
-	Plan   *run.Plan
-	Pools  []Pool            // one for each of the plan
-	Router *servercmd.Router // the user's, or nil
+	Title    string
+	Plan     *run.Plan
+	Pools    []Pool            // one for each of the plan
+	Router   *servercmd.Router // the user's, or nil
+	InFlight float64           // the mean number of requests
 }
 
 // Pool holds what a plan does not say about a pool.
@@ -58,6 +59,8 @@ type Script struct {
 	Router string
 	// Missing holds a sentence for each part of the simulated fleet that it does not start.
 	Missing []string
+	// Unnamed asks for the checkpoint, if the user has only described the model.
+	Unnamed []string
 	// Starts reports whether it has a command for each pool. Otherwise it starts nothing.
 	Starts bool
 }
@@ -89,6 +92,7 @@ func Write(f Fleet) Script {
 		}
 		w.lines = append(w.lines, line)
 		w.miss(line.Missing...)
+		w.Unnamed = slices.Compact(append(w.Unnamed, line.Unnamed...))
 		if other := f.Pools[i].Checkpoint; other != "" {
 			w.miss("Before you run it, " + other + ".")
 		}
@@ -102,6 +106,7 @@ func Write(f Fleet) Script {
 		w.route()
 		w.missRouterFlags()
 		w.missDevices()
+		w.missClaims()
 	}
 	w.Text = w.text()
 	return w.Script
@@ -216,12 +221,28 @@ func (w *writer) missRouterFlags() {
 	if own == nil {
 		return
 	}
+	if step := own.Outgrown(w.InFlight); step != "" && w.keepsOwn {
+		w.miss("Before you run it, " + step + ".")
+	}
 	guards, others := own.Lost(w.keepsOwn)
 	if guards != nil {
 		w.miss(fmt.Sprintf("It lacks %s of your router, so it may admit clients that yours refuses: guard the fleet before you open it.", strings.Join(guards, ", ")))
 	}
 	if others != nil {
 		w.notes = append(w.notes, fmt.Sprintf("The script does not start %s, and so leaves out its %s.", own.Name(), strings.Join(others, ", ")))
+	}
+}
+
+// missClaims names what several servers would each need for themselves.
+func (w *writer) missClaims() {
+	lastNode := map[servercmd.Claim]int{}
+	for _, in := range w.instances {
+		for _, c := range w.lines[in.pool].Claims {
+			if node, taken := lastNode[c]; taken && (node == in.node || c.FleetWide) {
+				w.miss(fmt.Sprintf("Several of its servers share %s, so only one of them would work: give each its own.", c.What))
+			}
+			lastNode[c] = in.node
+		}
 	}
 }
 

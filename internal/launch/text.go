@@ -144,9 +144,15 @@ func (w *writer) writeUsage(p *page) {
 
 // writeNotes writes the remarks on each pool. What is missing is also printed when the script runs.
 func (w *writer) writeNotes(p *page) {
+	for _, note := range w.Unnamed {
+		p.comment("%s", note)
+	}
 	for i, line := range w.lines {
 		for _, note := range line.Notes {
 			everywhere := !slices.ContainsFunc(w.lines, func(other *servercmd.Line) bool { return !slices.Contains(other.Notes, note) })
+			if slices.Contains(w.Missing, note) {
+				continue
+			}
 			if !everywhere {
 				p.comment("%s: %s", w.Plan.Pools[i].Name, note)
 			} else if i == 0 {
@@ -236,7 +242,7 @@ func (w *writer) writeNodes(p *page) {
 func (w *writer) placeOf(in instance, rank int) servercmd.Place {
 	return servercmd.Place{
 		Host: `"$HOST"`, Port: `"$PORT"`, Node: host(in.node + rank), Leader: host(in.node), Nodes: in.nodes, Rank: rank,
-		SidePort: w.ports.side(&w.Plan.Pools[in.pool], in.index),
+		SidePort: w.ports.side(&w.Plan.Pools[in.pool], in.index), FirstGPU: in.first,
 	}
 }
 

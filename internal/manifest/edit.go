@@ -49,6 +49,7 @@ func (d *Deployment) Edit(targets []Target, byHand ...string) (*Edit, error) {
 		for i, t := range targets {
 			e.pool(i, t)
 		}
+		e.quotas()
 		edit := &Edit{Changes: e.list(), ByHand: append(e.byHand, byHand...)}
 		result = cmp.Or(result, edit)
 		if text, ok := d.source.apply(e.splices); ok && e.possible && e.readsBack(text) {
@@ -68,6 +69,7 @@ type editor struct {
 	changes  []change
 	byHand   []string
 	possible bool
+	total    int // the GPUs of the targets
 
 	// What the result must read as.
 	expected map[*servercmd.Command]*servercmd.Command
@@ -146,6 +148,7 @@ func (e *editor) pool(i int, t Target) {
 	}
 	after := cmp.Or(e.expected[pool.Command()], pool.Command())
 	e.pools = append(e.pools, outcome{e.count(pool, site, t.Servers), e.gpus(pool, site, t.Simulated, after.GPUs())})
+	e.total += t.Servers * after.GPUs()
 	if t.Changes != nil {
 		e.resources(site, t, pool.Command(), after)
 	}

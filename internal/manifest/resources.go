@@ -120,6 +120,23 @@ func (e *editor) resources(site *Site, t Target, before, after *servercmd.Comman
 	}
 }
 
+// quotas adds a step for each ResourceQuota of the servers' namespace that has fewer GPUs than they need.
+func (e *editor) quotas() {
+	own := e.Sites[0].workloads[0].leader().object
+	for _, o := range own.all.list {
+		elsewhere := o.namespace != own.namespace && o.namespace != "" && own.namespace != ""
+		if o.kind != "ResourceQuota" || elsewhere {
+			continue
+		}
+		for key, value := range o.get("spec", "hard").entries() {
+			most, err := strconv.Atoi(value.text())
+			if isGPUCount(key) && err == nil && most < e.total {
+				e.step(value.offset(), "raise the quota of GPUs from %d to at least %d", most, e.total)
+			}
+		}
+	}
+}
+
 // Refusal says why a server cannot get the GPUs that its command needs, or returns "".
 func (s *Site) Refusal() string {
 	w := s.workloads[0]

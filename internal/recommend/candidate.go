@@ -175,6 +175,11 @@ type outcome struct {
 
 func (o *outcome) attainment() float64 { return *cmp.Or(o.Attainment, new(-1.0)) }
 
+// inFlight returns the mean number of requests in a whole run's fleet, by Little's law.
+func (o *outcome) inFlight() float64 {
+	return o.Figure("request_throughput_rps") * o.Figure("mean_e2e_latency_ms") / 1000
+}
+
 // The prices of a million tokens in a summary.
 const (
 	outputPrice = "scaling.per_million_output_tokens.usd"

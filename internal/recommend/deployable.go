@@ -106,7 +106,7 @@ func checkHandOff(h *shape) error {
 	if refusals == nil {
 		return nil
 	}
-	return &tooSmall{kind: refusals[0].Rule, text: "No KV would move between the pools: " + refusals[0].Text + "."}
+	return &tooSmall{kind: refusals[0].Rule, text: "No KV would move between the pools: " + refusals[0].Text + ".", remedy: refusals[0].Remedy}
 }
 
 // extendedContext warns if the best fleet serves calls beyond the model's context only because the search

@@ -89,9 +89,9 @@ func TestLeversReachTheEditedFileAndTheScript(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		a, best := &Answer{}, &outcome{point: pointOf(t, s, candidate{s.space.shapes[0], []int{1}})}
+		a, best := &Answer{}, &outcome{Trial: &study.Trial{}, point: pointOf(t, s, candidate{s.space.shapes[0], []int{1}})}
 		_, _ = s.edit(t.Context(), best, a)
-		for _, got := range []string{string(a.Edited), string(s.scriptOf(best.point, "a fleet").Text)} {
+		for _, got := range []string{string(a.Edited), string(s.scriptOf(best.point, "a fleet", 0).Text)} {
 			if !strings.Contains(got, c.want) {
 				t.Errorf("%s: %v\n%s\nwant %s", c.set, a.NotEdited, got, c.want)
 			}

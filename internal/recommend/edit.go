@@ -54,6 +54,9 @@ func (s *Study) edit(_ context.Context, best *outcome, a *Answer) (found metrics
 			e.step("%s", other)
 		}
 	}
+	if r := e.files.Router; r != nil && r.Outgrown(best.inFlight()) != "" {
+		e.step("%s", r.Outgrown(best.inFlight()))
+	}
 	edit, err := e.files.Edit(targets, e.byHand...)
 	a.NotEdited = cmp.Or(a.NotEdited, err)
 	if a.NotEdited == nil {

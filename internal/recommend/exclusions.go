@@ -122,6 +122,9 @@ func (sp *space) exclusions() []study.Exclusion {
 			reason = "each needs more GPUs than --max-gpus allows"
 		}
 		list = append(list, study.Exclusion{Reason: reason, Shapes: len(group)})
+		if small, ok := errors.AsType[*tooSmall](group[0].why); ok {
+			list[len(list)-1].Remedy = small.remedy
+		}
 	}
 	return list
 }

@@ -53,18 +53,21 @@ func (a *Answer) Launch() []byte { return a.script }
 
 // launch writes the script of the best fleet, and names what that cannot start.
 func (s *Study) launch(_ context.Context, best *outcome, a *Answer) (found metrics.Findings, err error) {
-	script := s.scriptOf(best.point, best.System())
+	script := s.scriptOf(best.point, best.System(), best.inFlight())
 	a.script = script.Text
 	a.Router = script.Router
 	a.NoCommand = !script.Starts
 	for _, sentence := range script.Missing {
 		found.Add("not_launched", "%s is not the whole fleet. %s", study.LaunchFile, sentence)
 	}
+	for _, sentence := range script.Unnamed { // the sizes hold without a checkpoint
+		found.Join(metrics.Finding{Code: "not_launched", Text: study.LaunchFile + " names no checkpoint. " + sentence}.AtMost(metrics.Note))
+	}
 	return found, nil
 }
 
-func (s *Study) scriptOf(p *sweep.Point, title string) launch.Script {
-	f := launch.Fleet{Title: title, Plan: p.Plan}
+func (s *Study) scriptOf(p *sweep.Point, title string, inFlight float64) launch.Script {
+	f := launch.Fleet{Title: title, Plan: p.Plan, InFlight: inFlight}
 	for i, section := range p.Sections {
 		f.Pools = append(f.Pools, launch.Pool{Settings: poolSettings(p.Base, section), Own: s.ownServer(&p.Plan.Pools[i]), Checkpoint: s.otherCheckpoint(p, i)})
 	}

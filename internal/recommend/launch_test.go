@@ -37,7 +37,7 @@ func launched(t *testing.T, a ask, instances ...int) (*sweep.Point, launch.Scrip
 		t.Fatalf("%v: %v %s", s.space.exclusions(), a.set, a.command)
 	}
 	p := pointOf(t, s, candidate{s.space.shapes[0], instances})
-	return p, s.scriptOf(p, "a fleet")
+	return p, s.scriptOf(p, "a fleet", 100)
 }
 
 func pointOf(t *testing.T, s *Study, c candidate) *sweep.Point {
@@ -226,7 +226,7 @@ func TestARouterWinsOnlyIfItCanBeStartedOrIsTheUsers(t *testing.T) {
 			mode := p.Plan.Pools[0].Router.Mode
 			modes = append(modes, mode)
 			named := slices.Contains([]string{"kv_router", "llm_d", "least_tokens"}, mode)
-			if missing := s.scriptOf(p, "").Missing; missing != nil && !named || p.Plan.GlobalRouter.Mode != "strict_input_length" {
+			if missing := s.scriptOf(p, "", 0).Missing; missing != nil && !named || p.Plan.GlobalRouter.Mode != "strict_input_length" {
 				t.Errorf("%v can win: %v", h.labels, missing)
 			}
 		}

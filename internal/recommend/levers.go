@@ -163,10 +163,10 @@ func combinations(some []*lever) [][]*lever {
 	return sets
 }
 
-// idleLevers names the admitted levers that apply to no shape.
+// idleLevers names the admitted levers that apply to no shape. If nothing can run, they are not the cause.
 func (s *search) idleLevers() (found metrics.Findings) {
 	for _, l := range s.admitted {
-		if !slices.ContainsFunc(s.shapes, func(h *shape) bool { return slices.Contains(h.levers, l.Name) }) {
+		if len(s.shapes) > 0 && !slices.ContainsFunc(s.shapes, func(h *shape) bool { return slices.Contains(h.levers, l.Name) }) {
 			_, whyNot := s.pull(l, s.fixed)
 			found.Join(metrics.NoEffect("--also "+l.Name, cmp.Or(whyNot, "no shape can run with it")))
 		}

@@ -35,6 +35,7 @@ type tooSmall struct {
 	text string
 	// context: a lower engine.max_model_len would admit it.
 	context bool
+	remedy  string // if no other GPU or layout helps
 }
 
 func (e *tooSmall) Error() string { return e.text }

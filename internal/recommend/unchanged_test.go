@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/manifest"
 	"github.com/reprise-sim/reprise/internal/outside"
+	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
@@ -50,7 +51,7 @@ func edited(t *testing.T, file string, vary []string, set ...string) (*Answer, e
 		return nil, s.space.excluded[0].why
 	}
 	a := &Answer{}
-	_, err = s.edit(t.Context(), &outcome{point: pointOf(t, s, candidate{s.space.shapes[0], counts})}, a)
+	_, err = s.edit(t.Context(), &outcome{Trial: &study.Trial{}, point: pointOf(t, s, candidate{s.space.shapes[0], counts})}, a)
 	return a, err
 }
 

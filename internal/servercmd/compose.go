@@ -22,6 +22,7 @@ type composition struct {
 
 	model      string
 	modelNotes []string // those of the notes that are about it
+	missing    []string // those of the notes that [composition.miss] added
 }
 
 // composed is the inverse of [Parse] and [Command.Translate]. It writes the flags for settings, which are
@@ -44,6 +45,12 @@ func composed(engine string, settings map[string]json.RawMessage) *composition {
 
 func (c *composition) note(format string, args ...any) {
 	c.notes = append(c.notes, fmt.Sprintf(format, args...))
+}
+
+// miss adds a note without which the command starts another server than the simulated one.
+func (c *composition) miss(format string, args ...any) {
+	c.note(format, args...)
+	c.missing = append(c.missing, fmt.Sprintf(format, args...))
 }
 
 // peek returns the value of a setting as text, or "".
@@ -118,7 +125,7 @@ func (c *composition) formats() {
 		if f, _ := precision.Find(name); types[f] != "" {
 			c.add("kv-cache-dtype", types[f])
 		} else {
-			c.note("Set --kv-cache-dtype to your server's name for %q.", name)
+			c.miss("Set --kv-cache-dtype to your server's name for %q.", name)
 		}
 	}
 }
@@ -170,7 +177,7 @@ func composeVLLM(c *composition) {
 	case n == gpus:
 		c.add("enable-expert-parallel")
 	default:
-		c.note("vLLM cannot spread experts over %d of %d GPUs.", n, gpus)
+		c.miss("vLLM cannot spread experts over %d of %d GPUs.", n, gpus)
 	}
 	if c.peek(exchangeKey) == "nvlink_one_sided" {
 		c.take(exchangeKey)

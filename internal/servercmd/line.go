@@ -34,6 +34,8 @@ type Server struct {
 type Line struct {
 	// Notes holds sentences on the line. Missing holds those on what it lacks of the simulated server.
 	Notes, Missing []string
+	Unnamed        []string // asks for the checkpoint, if the model's name is none
+	Claims         []Claim
 
 	variables   *Variables
 	server      *server
@@ -63,7 +65,9 @@ func (v *Variables) Line(s Server) *Line {
 	case s.Own != nil && s.Own.server == made.server:
 		c, flagless = l.revise(s, made)
 	default:
-		l.Notes = made.notes
+		l.Notes = made.notes[len(made.modelNotes):]
+		l.Unnamed = made.modelNotes
+		l.Missing = made.missing
 		if err := c.parse(plainWords(made.words[2:]...)); err != nil {
 			l.miss("The server will refuse its command: %v.", err)
 		}
@@ -85,6 +89,12 @@ func (v *Variables) Line(s Server) *Line {
 		l.setVariables(s.Settings)
 		l.supply(s.Needs, cmp.Or(s.Own, c))
 		l.requireKey(s.Router)
+		l.findClaims(c)
+	}
+	if slices.ContainsFunc(l.arguments, func(a lineArgument) bool {
+		return strings.Contains(a.value(), draftModel) && script.Variables(a.value()) == nil
+	}) {
+		l.miss("Before you run it, replace %s by the name or the path of your draft model.", draftModel)
 	}
 	return l
 }
@@ -114,7 +124,7 @@ func (l *Line) revise(s Server, made *composition) (*Command, []string) {
 		c = new(*c)
 		c.values = maps.Clone(c.values)
 		c.values[c.server.model] = made.model
-		l.Notes = append(l.Notes, made.modelNotes...)
+		l.Unnamed = made.modelNotes
 	}
 	return c, revision.Flagless
 }
@@ -142,7 +152,7 @@ func (l *Line) portable(other *Command) (kept []Argument) {
 var placement = strings.Fields(`host port uds grpc grpc-mode grpc-port nccl-port nnodes node-rank master-addr master-port dist-init-addr headless
 	device-ids base-gpu-id gpu-id-step disaggregation-bootstrap-port data-parallel-size-local data-parallel-rank data-parallel-start-rank
 	data-parallel-address data-parallel-rpc-port data-parallel-backend data-parallel-hybrid-lb data-parallel-external-lb
-	data-parallel-multi-port-external-lb`)
+	data-parallel-multi-port-external-lb data-parallel-supervisor-port`)
 
 // dynamoFlag matches the flags that Dynamo's workers add to those of their engine.
 var dynamoFlag = regexp.MustCompile(`^(dyn-|is-\w+-worker$|endpoint|namespace$|connector$|migration-limit$|discovery-backend$|store-kv$|` +
@@ -181,9 +191,7 @@ func (l *Line) takeArguments(c *Command, s Server) {
 	if l.has("config") {
 		l.note("The file of --config must be there when the script runs.")
 	}
-	if l.has("kv-events-config") {
-		l.note("The servers of a node share the address in --kv-events-config: give each its own.")
-	}
+	l.spellOutEvents()
 	if c.server == vllm {
 		l.connect(c, s)
 	}
@@ -297,6 +305,7 @@ type Place struct {
 	// SidePort is where the other pool reaches it: vLLM's side channel, or SGLang's bootstrap server.
 	SidePort int
 	Devices  string // "": all
+	FirstGPU int    // on its node, which tells it from the other servers there
 }
 
 // distributedPort is where the parts of an SGLang server meet.
@@ -324,7 +333,7 @@ func (l *Line) At(p Place) (environment []string, command string) {
 	}
 	headless := l.server == vllm && p.Rank > 0
 	words := []string{l.server.name, "serve"}
-	for _, a := range l.arguments {
+	for _, a := range l.withOwnEvents(p.FirstGPU) {
 		if !(p.Nodes > 1 && a.is(executorFlag) || headless && a.is("api-server-count")) { // vLLM refuses these
 			words = append(words, l.quoted(a)...)
 		}

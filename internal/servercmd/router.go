@@ -157,6 +157,16 @@ func (r *Router) value(flag string) script.Word {
 	return script.Word{}
 }
 
+// Outgrown returns the step that lets the router admit a mean number of requests in flight, or "".
+func (r *Router) Outgrown(inFlight float64) string {
+	const flag = "max-concurrent-requests"
+	limit, _ := strconv.Atoi(r.value(flag).Text()) // any other text counts as no limit
+	if limit > 0 && inFlight > float64(limit) {
+		return fmt.Sprintf("raise the router's --%s from %d to well above %.0f, the mean number of requests in flight", flag, limit, inFlight)
+	}
+	return ""
+}
+
 // Name returns what the router is called.
 func (r *Router) Name() string { return r.program.name }
 

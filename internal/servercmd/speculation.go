@@ -120,14 +120,15 @@ func acceptSGLang(t *translation, drafts int) {
 	}
 }
 
+const draftModel = "DRAFT_MODEL"
+
 // drafts takes the keys of speculative decoding. model stands for the draft's checkpoint, if it has its own.
 func (c *composition) drafts() (method, model string, tokens int) {
 	tokens = c.count("engine.speculative.num_speculative_tokens")
 	c.take("engine.speculative.num_speculative_tokens")
 	method = c.take("engine.speculative.method")
-	if kind := map[string]string{"eagle": "EAGLE", "dflash": "DFlash", "dspark": "DSpark"}[method]; kind != "" {
-		model = "DRAFT_MODEL"
-		c.note("Replace %s by the name or the path of your %s model.", model, kind)
+	if method == "eagle" || method == "dflash" || method == "dspark" {
+		model = draftModel
 	}
 	return method, model, tokens
 }

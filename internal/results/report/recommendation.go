@@ -76,7 +76,7 @@ func describeTarget(t *study.Target, l *metrics.Load) string {
 }
 
 // poolSection shortens the keys of a pool.
-var poolSection = strings.NewReplacer(".latency.", " ", ".engine.", " ")
+var poolSection = strings.NewReplacer(".latency.", " ", ".engine.", " ", ".router.gateway", " gateway")
 
 // plainSettings lists the settings of a fleet that its description leaves out.
 func plainSettings(f *study.Fleet) string {

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -16,7 +17,11 @@ func describeSearch(r *study.Recommendation) string {
 	effort := human.Plural(s.Trials, "trial") + " of " + combinations
 	switch c := r.Confirmation; {
 	case s.Shapes == 0:
-		return "no combination of settings can run; name other GPUs, or other layouts with --also"
+		remedy := "name other GPUs, or other layouts with --also"
+		for _, e := range s.Excluded {
+			remedy = cmp.Or(e.Remedy, remedy)
+		}
+		return "no combination of settings can run; " + remedy
 	case s.Proven && r.Best == nil:
 		return fmt.Sprintf("no fleet of up to %s passes, among %s", human.Plural(s.MaxGPUs, "GPU"), combinations)
 	case s.Proven:

@@ -221,6 +221,7 @@ type Search struct {
 type Exclusion struct {
 	Reason string `json:"reason"`
 	Shapes int    `json:"shapes"`
+	Remedy string `json:"-"` // if no other GPU or layout helps
 }
 
 // BucketsAt begins the value of an [Alternative] that --borders has added.

@@ -8,8 +8,8 @@ vllm serve './-my model'\''s/$(x)' --quantization awq_marlin --kv-cache-dtype bf
 
 # Replace MODEL by the name or the path of your checkpoint.
 # The checkpoint must hold its weights as "nvfp4".
-# Replace DRAFT_MODEL by the name or the path of your EAGLE model.
 # No flag sets cluster.cache.l1_ratio: 2.
+# Before you run it, replace DRAFT_MODEL by the name or the path of your draft model.
 vllm serve MODEL --quantization modelopt_fp4 --speculative-config '{"method": "eagle", "model": "DRAFT_MODEL", "num_speculative_tokens": 3}' --host 127.0.0.1 --port 8000
 
 # Replace MODEL by the name or the path of your checkpoint.
@@ -55,7 +55,7 @@ sglang serve --model-path './-my model'\''s/$(x)' --quantization awq_marlin --kv
 
 # Replace MODEL by the name or the path of your checkpoint.
 # The checkpoint must hold its weights as "nvfp4".
-# Replace DRAFT_MODEL by the name or the path of your EAGLE model.
+# Before you run it, replace DRAFT_MODEL by the name or the path of your draft model.
 sglang serve --model-path MODEL --quantization modelopt_fp4 --tp-size 1 --enable-hierarchical-cache --hicache-ratio 2 --speculative-algorithm EAGLE --speculative-draft-model-path DRAFT_MODEL --speculative-num-steps 3 --speculative-eagle-topk 1 --speculative-num-draft-tokens 4 --host 127.0.0.1 --port 8000
 
 # Replace MODEL by the name or the path of your checkpoint.

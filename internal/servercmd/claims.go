@@ -1,0 +1,92 @@
+package servercmd
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Claim is a port, a socket or a name that a server needs for itself, and that the script does not vary.
+type Claim struct {
+	What      string
+	FleetWide bool // it must also differ between nodes
+	value     string
+}
+
+const eventsFlag = "kv-events-config"
+
+var (
+	// boundPort matches a fixed address that ZeroMQ binds. The engines connect to one that names a host.
+	boundPort = regexp.MustCompile(`(tcp://(?:\*|\[::\]):)[1-9]\d*`)
+	// boundAddress matches any address that it binds, also a socket's file or a port in a variable.
+	boundAddress  = regexp.MustCompile(`ipc://|tcp://(\*|\[::\]):[^0]`)
+	eventsAddress = regexp.MustCompile(`[".]endpoint\b`)
+	// ownName matches the flags and variables for what a server opens, unless otherName does too.
+	ownName   = regexp.MustCompile(`(?i)[-_](port|bind-endpoint|ipc-name|shm_buffer_name)$|^ec-events-config`)
+	otherName = regexp.MustCompile(`(?i)remote|master|proxy|\.|^SGLANG_PORT$`)
+	engineID  = regexp.MustCompile(`engine[-_]id\W+[^,}]*`)
+)
+
+// findClaims lists the line's claims. Sources: vLLM's ZmqEventPublisher, get_mooncake_bootstrap_addr and
+// get_zmq_rpc_path_lookup, and SGLang's ServerArgs.
+func (l *Line) findClaims(c *Command) {
+	claim := func(holds bool, what, value string) {
+		if holds {
+			l.Claims = append(l.Claims, Claim{What: what, value: value})
+		}
+	}
+	opens := func(name, value string) bool {
+		return ownName.MatchString(name) && !otherName.MatchString(name) && value != "0" || boundAddress.MatchString(value)
+	}
+	for _, e := range l.environment {
+		claim(opens(e[0], e[1]), e[0], e[1])
+	}
+	var events, transfers string
+	for _, a := range l.arguments {
+		switch text := strings.Join(a.words, " "); {
+		case a.is(eventsFlag):
+			events += text
+		case a.is(transferFlag):
+			transfers += text
+		default:
+			claim(opens(a.name, a.value()), "--"+a.name, a.value())
+		}
+	}
+	hasEvents := events != "" || c.values[eventsFlag] != ""
+	isFixed := !eventsAddress.MatchString(events) || boundAddress.MatchString(boundPort.ReplaceAllString(events, ""))
+	claim(hasEvents && isFixed, "the address of --"+eventsFlag, events)
+	claim(l.role == Prefill && strings.Contains(transfers, "MooncakeConnector") && !l.sets(mooncakePort), mooncakePort, "")
+	claim(strings.Contains(transfers, mooncakeStore), "lookup_rpc_port in --"+transferFlag, transfers)
+	if id := engineID.FindString(transfers); id != "" {
+		l.Claims = append(l.Claims, Claim{What: "engine_id in --" + transferFlag, FleetWide: true, value: id})
+	}
+}
+
+const mooncakePort = "VLLM_MOONCAKE_BOOTSTRAP_PORT"
+
+// spellOutEvents adds both engines' default address to a configuration of KV events that has none.
+func (l *Line) spellOutEvents() {
+	for _, a := range l.arguments {
+		if last := len(a.words) - 1; a.name == eventsFlag && strings.Contains(a.value(), ":") && !eventsAddress.MatchString(a.value()) {
+			a.words[last] = strings.Replace(a.words[last], "{", `{"endpoint":"tcp://*:5557",`, 1)
+		}
+	}
+}
+
+// withOwnEvents returns the arguments of the server whose first GPU on its node has a number. That on GPU 0
+// keeps the user's ports for KV events. The others' leave room for the ports that ranks count up from them.
+func (l *Line) withOwnEvents(gpu int) []lineArgument {
+	arguments := slices.Clone(l.arguments)
+	port := 25000 + 100*gpu
+	for i, a := range arguments {
+		if last := len(a.words) - 1; gpu > 0 && a.is(eventsFlag) {
+			arguments[i].words = append(a.words[:last:last], boundPort.ReplaceAllStringFunc(a.words[last], func(address string) string {
+				address = boundPort.ReplaceAllString(address, fmt.Sprint("${1}", port))
+				port += 50
+				return address
+			}))
+		}
+	}
+	return arguments
+}
