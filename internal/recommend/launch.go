@@ -60,9 +60,6 @@ func (s *Study) launch(_ context.Context, best *outcome, a *Answer) (found metri
 	for _, sentence := range script.Missing {
 		found.Add("not_launched", "%s is not the whole fleet. %s", study.LaunchFile, sentence)
 	}
-	for _, sentence := range script.Unnamed { // the sizes hold without a checkpoint
-		found.Join(metrics.Finding{Code: "not_launched", Text: study.LaunchFile + " names no checkpoint. " + sentence}.AtMost(metrics.Note))
-	}
 	return found, nil
 }
 
