@@ -222,7 +222,13 @@ class Recommendation(Trials):
     def best(self) -> dict[str, Any] | None:
         """The cheapest fleet that meets the target, if one does."""
         fleet: dict[str, Any] | None = self.summary["best"]
-        return fleet
+        # Older versions kept a winner that failed on the traffic repeated, or whose load no run reached.
+        confirmation = self.summary.get("confirmation") or {}
+        refuted = confirmation.get("holds") is False
+        load = (fleet or {}).get("load") or {}
+        warned = any(one.code in ("load_not_reached", "not_steady") for one in self.findings)
+        unreached = warned and load.get("reached") is False and not confirmation.get("load_reached")
+        return None if refuted or unreached else fleet
 
     @property
     def comparisons(self) -> Table:

@@ -143,3 +143,17 @@ def test_help_and_the_manual_list_the_fields_of_a_policy():
         assert listed == set(record.__annotations__)
         for field in listed:
             assert f"`{field}`" in page or f".{field}`" in page, field
+
+
+@pytest.mark.parametrize(
+    ("stored", "holds"),
+    [
+        ({"confirmation": {"holds": False}}, False),
+        ({"best": {"load": {"reached": False}}, "findings": [{"code": "load_not_reached", "text": ""}]}, False),
+        ({"confirmation": {"holds": True}}, True),
+    ],
+)
+def test_an_older_winner_that_does_not_hold_is_not_the_best(stored, holds):
+    older = object.__new__(reprise.Recommendation)
+    older.summary = {"best": {"gpus": 1}, **stored}
+    assert (older.best is not None) == holds
