@@ -32,14 +32,6 @@ func plural(n float64, thing string) string {
 	return thing + "s"
 }
 
-// costOf returns the GPUs of a fleet, and its price if it has one.
-func costOf(f *study.Fleet) string {
-	if f.USDPerHour == nil {
-		return gpusOf(f)
-	}
-	return fmt.Sprintf("%s, %s/h", gpusOf(f), dollars(*f.USDPerHour))
-}
-
 // Brief describes a fleet in one line.
 func Brief(f *study.Fleet) string {
 	if f.USDPerHour == nil {
