@@ -225,8 +225,7 @@ func (f *findings) err() error {
 	constrained := slices.DeleteFunc(slices.Clone(f.order), func(id string) bool { return !f.grammars[id] })
 	if len(constrained) == len(f.order) {
 		first := f.refused[constrained[0]]
-		return fmt.Errorf("%s cannot be forced under an output constraint: --ignore-grammar drops it (first: line %d: %s)",
-			calls(len(constrained)), first.Line, first.Detail)
+		return fmt.Errorf("%s cannot be forced under an output constraint: --ignore-grammar drops it (first: %w)", calls(len(constrained)), first)
 	}
 	advice, more := "", ""
 	if f.calls > 0 {

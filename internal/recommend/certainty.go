@@ -154,8 +154,8 @@ func (c *confirmation) sequenceCap(ctx context.Context, best *outcome, _ *Answer
 	}
 	o, err := c.sized(ctx, best.changed(set(tunable.Sequences, usual)), best.candidate, upTo(c.MaxGPUs).below(best))
 	if err == nil && o != nil && !o.Findings().Has("would_not_start") {
-		found.Add("sequence_cap", "Your limit of %d sequences for a pass decides this answer, because with %d the same layout needs only %s: if you can raise it, add --also %s=%d,%[2]d.",
-			own, usual, human.Plural(o.gpus(), "GPU"), tunable.Sequences, own)
+		found.Add("sequence_cap", "Your limit of %s for a pass decides this answer, because with %d the same layout needs only %s: if you can raise it, add --also %s=%d,%[2]d.",
+			human.Plural(own, "sequence"), usual, human.Plural(o.gpus(), "GPU"), tunable.Sequences, own)
 	}
 	return found, err
 }
