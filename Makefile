@@ -22,7 +22,7 @@ TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 COMMIT   := $(shell git describe --always --abbrev=40 --dirty --exclude '*' 2>/dev/null)
 CONCURRENT = . ./cluster/... ./simulate/... ./trace/... ./record/... ./keepalive ./live/... ./rundir/... ./config/... ./cmd/... ./serve/... ./internal/results/compare ./internal/results/runs ./internal/results/telemetry
 # Long computations that start no goroutines beyond those of the other tests.
-NOT_RACED = TestCommandsOfThePagesRun|TestExamplesOfTheHelpRun|TestFitRecoversCoefficients|TestLongListsAreRead|TestStreamingUsesBoundedMemory|InAnySpelling|TestScripts/^(fit.*|latency|loads|moe)$$
+NOT_RACED = TestCommandsOfThePagesRun|TestExamplesOfTheHelpRun|TestFitRecoversCoefficients|TestLongListsAreRead|TestStreamingUsesBoundedMemory|InAnySpelling|TestScripts/^(deciding|fit.*|given|latency|like-tasks|loads|moe|seeds|void)$$
 
 # Property tests draw the same cases every time; RAPID_SEED=0 draws new ones.
 export RAPID_SEED ?= 1

@@ -25,7 +25,7 @@ type realFlag struct {
 // lack: flags of older versions, and those that are read before the parser runs.
 var notInParser = map[string]string{
 	"vllm 0.35.0":  "config -O rope-scaling swap-space guided-decoding-backend log-config-file",
-	"sglang 1.0.1": "config model-type dry-run cuda-graph-max-bs",
+	"sglang 1.0.1": "config model-type dry-run cuda-graph-max-bs disable-piecewise-cuda-graph",
 }
 
 func TestTheTablesAgreeWithTheServersParsers(t *testing.T) {

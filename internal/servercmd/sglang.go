@@ -30,7 +30,7 @@ var sglang = &server{
 		{names: "disable-decode-cuda-graph", kind: toggle, neutral: "false"},
 		{names: "disable-prefill-cuda-graph disable-piecewise-cuda-graph", kind: toggle, neutral: "false"},
 		{names: "cuda-graph-backend-prefill"},
-		{names: "cuda-graph-max-bs-prefill piecewise-cuda-graph-max-tokens", kind: integer, key: promptGraphKey},
+		{names: "cuda-graph-max-bs-prefill", kind: integer, key: promptGraphKey},
 		{names: "flashinfer-mxfp4-moe-precision", neutral: "default"},
 		{names: "cuda-graph-max-bs-decode cuda-graph-max-bs", kind: integer, key: graphKey},
 		{names: "moe-runner-backend", neutral: "auto"},
