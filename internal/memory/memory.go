@@ -47,7 +47,7 @@ func read(root fs.FS) (lowest Limit) {
 		consider(after(dir+"/memory.max", ""), "the memory limit of the cgroup")
 	}
 	// Go reserves more than a GiB of addresses that hold no data.
-	reserved := 1024 * (after("proc/self/status", "VmSize:") - after("proc/self/status", "VmRSS:"))
+	reserved := float64(1024 * (after("proc/self/status", "VmSize:") - after("proc/self/status", "VmRSS:")))
 	consider(after("proc/self/limits", "Max address space")-reserved, "ulimit -v")
 	consider(after("proc/self/limits", "Max data size"), "ulimit -d")
 	return lowest
