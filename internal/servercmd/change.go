@@ -155,13 +155,23 @@ func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, en
 }
 
 // sparingConnectors leaves out a change of --kv-transfer-config that would lose the connector between the
-// pools, and then returns an error too.
+// pools or LMCache, whose size no flag sets, and then returns an error too.
 func (c *Command) sparingConnectors(changes []Change) ([]Change, error) {
 	at := slices.IndexFunc(changes, func(h Change) bool { return h.Name == transferFlag })
-	if at < 0 || !c.handsOff() {
+	if at < 0 {
 		return changes, nil
 	}
-	err := fmt.Errorf("--%s also connects the pools, so its %s must be given the cache tiers by hand: %s", transferFlag, multi, cmp.Or(changes[at].Value, "none"))
+	tiers := cmp.Or(changes[at].Value, "none")
+	isLMCache := func(k connector) bool { return strings.HasPrefix(k.name, lmCache) }
+	var err error
+	switch {
+	case c.handsOff():
+		err = fmt.Errorf("--%s also connects the pools, so its %s must be given the cache tiers by hand: %s", transferFlag, multi, tiers)
+	case slices.ContainsFunc(connectorsOf(c.values), isLMCache):
+		err = fmt.Errorf("no flag sets the size of %s, so it must be given the cache tiers by hand: %s", lmCache, tiers)
+	default:
+		return changes, nil
+	}
 	return slices.Delete(changes, at, at+1), err
 }
 

@@ -134,3 +134,25 @@ func TestChangesKeepTheUsersOtherWords(t *testing.T) {
 		}
 	}
 }
+
+func TestAChangeOfTheLayoutKeepsLMCache(t *testing.T) {
+	const name = "llama-3.1-70b"
+	command, err := Parse("LMCACHE_MAX_LOCAL_CPU_SIZE=20 vllm serve "+name+` -tp 2 --kv-transfer-config '{"kv_connector":"LMCacheConnectorV1","kv_role":"kv_both"}'`, readFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	model, _ := arch.Find(name)
+	for _, c := range []struct {
+		gib    string
+		byHand bool
+	}{{"40", true}, {"80", false}} {
+		settings := map[string]json.RawMessage{"engine.tensor_parallel_size": json.RawMessage("4"), hostSizeKey: json.RawMessage(c.gib)}
+		r, err := command.Changes(model, settings, 1)
+		if byHand := err != nil; byHand != c.byHand {
+			t.Errorf("%s GiB on four GPUs: got the error %v, want one: %t", c.gib, err, c.byHand)
+		}
+		if len(r.Changes) != 1 || r.Changes[0].Name != "tensor-parallel-size" {
+			t.Errorf("%s GiB on four GPUs: got %v, want only a change of the layout", c.gib, r.Changes)
+		}
+	}
+}
