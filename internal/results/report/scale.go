@@ -111,8 +111,10 @@ func (s *scale) label(v float64) string {
 		return "$" + human.Short(v)
 	case s.Unit == "share":
 		return human.Percent(v)
+	case s.Unit == "ms" && v >= 1000: // as assets/format.js labels the axis after a zoom
+		return human.Short(v/1000) + " s"
 	case s.Unit == "ms":
-		return human.Bound(v)
+		return human.Short(v) + " ms"
 	}
 	return human.Short(v)
 }
