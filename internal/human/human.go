@@ -93,17 +93,23 @@ func Duration(ms float64) string {
 // Bound formats a limit in milliseconds without rounding it, in the unit that needs the fewest digits:
 // 800 ms, 1.5 s, 90 s, 1 h.
 func Bound(ms float64) string {
-	number, unit := strconv.FormatFloat(ms, 'f', -1, 64), "ms"
+	number, unit := decimal(ms), "ms"
 	for _, u := range []struct {
 		name string
 		ms   float64
 	}{{"s", 1000}, {"min", 60_000}, {"h", 3_600_000}} {
-		if text := strconv.FormatFloat(ms/u.ms, 'f', -1, 64); ms >= u.ms && len(text) < len(number) {
+		if text := decimal(ms / u.ms); ms >= u.ms && len(text) < len(number) {
 			number = text
 			unit = u.name
 		}
 	}
 	return number + " " + unit
+}
+
+// decimal formats a number without the noise that a product of binary fractions leaves.
+func decimal(v float64) string {
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 12, 64), 64)
+	return strconv.FormatFloat(rounded, 'f', -1, 64)
 }
 
 // Clock formats milliseconds since the start of a run in hours and minutes: 19:30 h.

@@ -42,7 +42,7 @@ func TestWrappingKeepsANumberWithItsUnitAndStatistic(t *testing.T) {
 }
 
 func TestABoundIsExactAndShort(t *testing.T) {
-	for ms, want := range map[float64]string{0.5: "0.5 ms", 800: "800 ms", 1234: "1234 ms", 1500: "1.5 s", 90_000: "90 s", 600_000: "10 min", 3.6e6: "1 h", 5.4e6: "90 min"} {
+	for ms, want := range map[float64]string{1100.0000000000002: "1.1 s", 0.5: "0.5 ms", 800: "800 ms", 1234: "1234 ms", 1500: "1.5 s", 90_000: "90 s", 600_000: "10 min", 3.6e6: "1 h", 5.4e6: "90 min"} {
 		if got := Bound(ms); got != want {
 			t.Errorf("%v ms: %q, want %q", ms, got, want)
 		}
