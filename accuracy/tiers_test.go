@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/outside"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/outside"
 	"github.com/reprise-sim/reprise/trace/formats"
 	"github.com/reprise-sim/reprise/trace/stats"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/engine/paged"
-	"github.com/reprise-sim/reprise/internal/scenario"
+	"github.com/reprise-sim/reprise/internal/testkit/scenario"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"

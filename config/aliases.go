@@ -3,7 +3,7 @@ package config
 import (
 	"sync"
 
-	"github.com/reprise-sim/reprise/internal/servercmd"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 )
 
 // Aliases maps other names of keys to the keys: sla.tpot_ms, and under engine the names that vLLM

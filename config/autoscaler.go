@@ -9,8 +9,8 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/fleet"
-	"github.com/reprise-sim/reprise/internal/manifest"
-	"github.com/reprise-sim/reprise/internal/servercmd"
+	"github.com/reprise-sim/reprise/internal/servers/manifest"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 )
 
 const scalingKey = "cluster.scaling.policy"

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/manifest"
-	"github.com/reprise-sim/reprise/internal/script"
-	"github.com/reprise-sim/reprise/internal/servercmd"
+	"github.com/reprise-sim/reprise/internal/servers/manifest"
+	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	gpus "github.com/reprise-sim/reprise/latency/hardware"
 )
 

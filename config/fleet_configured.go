@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/manifest"
+	"github.com/reprise-sim/reprise/internal/servers/manifest"
 )
 
 // sizingKey matches the keys that give a fleet other sizes than those of its files.

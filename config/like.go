@@ -15,7 +15,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/servercmd"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/latency/arch"
 	gpus "github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/trace"

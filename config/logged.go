@@ -3,7 +3,7 @@ package config
 import (
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/measured"
+	"github.com/reprise-sim/reprise/internal/questions/measured"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/metrics"
 )

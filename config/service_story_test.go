@@ -13,7 +13,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/scenario"
+	"github.com/reprise-sim/reprise/internal/testkit/scenario"
 	"github.com/reprise-sim/reprise/rundir"
 )
 

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/outside"
 )
 
 // newestVLLM is the release whose refusals Reprise follows. There is no build of it for CPUs, but its checks

@@ -3,7 +3,7 @@ package explain
 import (
 	"fmt"
 
-	"github.com/reprise-sim/reprise/internal/screen"
+	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/routing"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/reprise-sim/reprise/internal/dialect"
+	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/live/probe"
 	"github.com/reprise-sim/reprise/live/wire"

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/reprise-sim/reprise/internal/invalid"
-	"github.com/reprise-sim/reprise/internal/shell"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"

@@ -5,7 +5,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // A stretch of arrivals is overloaded if most of its requests wait long for a scheduler: the queue

@@ -3,7 +3,7 @@ package metrics
 import (
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // The judged requests are counted in quarters of an hour from the first arrival. Shorter windows would

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/screen"
+	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/metrics/column"
 )
 

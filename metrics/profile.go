@@ -3,7 +3,7 @@ package metrics
 import (
 	"fmt"
 
-	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // Profile reports a run of fixed duration: the key `tasks.profile` of summary.json. Times

@@ -3,7 +3,7 @@ package metrics
 import (
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // Start counts the measured calls of a closed loop's common start: those that arrived before the last

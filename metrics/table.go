@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/human"
-	"github.com/reprise-sim/reprise/internal/screen"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/screen"
 )
 
 // TableWidth is the maximum line width of a report, in columns.

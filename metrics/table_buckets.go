@@ -5,7 +5,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/screen"
+	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/internal/tier"
 )
 

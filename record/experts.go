@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/files/linelog"
-	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/record/internal/graph"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 	"github.com/reprise-sim/reprise/trace"

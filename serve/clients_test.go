@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/reprise-sim/reprise/internal/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/outside"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/serve"
 )

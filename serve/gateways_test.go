@@ -351,7 +351,7 @@ func TestTheRoutersParseTheirLinesInLaunchScripts(t *testing.T) {
 	for name, nodes := range map[string]string{"vllm": "a b", "vllm-pools": "a b c d", "sglang": "a,b", "sglang-pools": ""} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			script := exec.Command("sh", "../internal/recommend/testdata/"+name+".sh")
+			script := exec.Command("sh", "../internal/questions/recommend/testdata/"+name+".sh")
 			script.Env = append(os.Environ(), path, "NODES="+nodes, "API_KEY=k", "MODEL_LOADER_EXTRA_CONFIG_SECRET_ACCESS_KEY=k")
 			if text, err := script.CombinedOutput(); err != nil {
 				t.Errorf("%v\n%s", err, text)

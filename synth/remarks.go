@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"github.com/reprise-sim/reprise/arrival"
-	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // A trace gets a remark if it differs from its spec by more than these shares.

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/reprise-sim/reprise/internal/bound"
+	"github.com/reprise-sim/reprise/internal/text/bound"
 	"github.com/reprise-sim/reprise/metrics"
 )
 

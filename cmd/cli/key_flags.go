@@ -15,7 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/policy"
-	"github.com/reprise-sim/reprise/internal/servercmd"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )

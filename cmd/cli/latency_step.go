@@ -5,7 +5,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/screen"
+	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/roofline"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/accuracy"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/screen"
+	"github.com/reprise-sim/reprise/internal/text/screen"
 )
 
 // validateFlags are the flags of `reprise latency validate`.

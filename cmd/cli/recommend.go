@@ -13,10 +13,10 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/input"
-	"github.com/reprise-sim/reprise/internal/recommend"
+	"github.com/reprise-sim/reprise/internal/questions/recommend"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	reports "github.com/reprise-sim/reprise/internal/results/report"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/sweep"
 	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/files/input"
-	"github.com/reprise-sim/reprise/internal/recommend"
+	"github.com/reprise-sim/reprise/internal/questions/recommend"
 )
 
 // editedFile is the file of --deployment-out. A hidden file beside it holds the checksum of the text that

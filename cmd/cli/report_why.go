@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/diagnose"
+	"github.com/reprise-sim/reprise/internal/questions/diagnose"
 	reports "github.com/reprise-sim/reprise/internal/results/report"
 )
 

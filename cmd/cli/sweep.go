@@ -12,10 +12,10 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/input"
-	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	reports "github.com/reprise-sim/reprise/internal/results/report"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/sweep"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // sweepFlags are the flags of `reprise sweep`.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/reprise-sim/reprise/accuracy"
-	"github.com/reprise-sim/reprise/internal/screen"
+	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/latency/roofline"
 )

@@ -80,7 +80,7 @@ for part in ${ONLY:-aisimulate vllm sglang}; do
 	esac
 done
 
-if REPRISE_ORACLE=$cases go test -count=1 -timeout 1h .. ../../internal/servercmd >"$folder/differences.txt" 2>&1; then
+if REPRISE_ORACLE=$cases go test -count=1 -timeout 1h .. ../../internal/servers/servercmd >"$folder/differences.txt" 2>&1; then
 	echo "reference: no case differs"
 else
 	grep -e '--- FAIL' "$folder/differences.txt" || cat "$folder/differences.txt"

@@ -2,7 +2,7 @@
 
     python server_flags.py vllm|sglang FILE
 
-The tests of internal/servercmd read the same arguments and compare. The parser must also accept the
+The tests of internal/servers/servercmd read the same arguments and compare. The parser must also accept the
 commands that those tests compose, and every server's line in the scripts that recommend's tests write.
 """
 
@@ -22,7 +22,7 @@ os.environ.update(VLLM_TARGET_DEVICE="cpu", VLLM_PLUGINS="", VLLM_NO_USAGE_STATS
 os.environ.update(SGLANG_HOST_IP="127.0.0.1", HF_HUB_OFFLINE="1")
 
 ROOT = Path(__file__).resolve().parents[2]
-SCRIPTS = [ROOT / "internal/servercmd/testdata/composed.sh", *sorted((ROOT / "internal/recommend/testdata").glob("*.sh"))]
+SCRIPTS = [ROOT / "internal/servers/servercmd/testdata/composed.sh", *sorted((ROOT / "internal/questions/recommend/testdata").glob("*.sh"))]
 
 # Each flag is tried with all of these; its parser keeps those of its type.
 VALUES = ["3", "-1", "0.25", "32k", "32K", "1.5k", "2Ki", "1M", "auto", '{"method": "ngram"}']

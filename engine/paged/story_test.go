@@ -10,7 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/engine/paged"
-	"github.com/reprise-sim/reprise/internal/scenario"
+	"github.com/reprise-sim/reprise/internal/testkit/scenario"
 )
 
 // TestStories plays the scenarios in testdata with the commands below. Some of them are vectors

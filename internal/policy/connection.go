@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/reprise-sim/reprise/internal/shell"
+	"github.com/reprise-sim/reprise/internal/text/shell"
 )
 
 const (

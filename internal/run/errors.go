@@ -1,6 +1,6 @@
 package run
 
-import "github.com/reprise-sim/reprise/internal/invalid"
+import "github.com/reprise-sim/reprise/internal/text/invalid"
 
 // PoolError is an error in the settings of one pool. Its keys are those of the common sections.
 type PoolError struct {

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/fleet"
-	"github.com/reprise-sim/reprise/internal/calibration"
+	"github.com/reprise-sim/reprise/internal/files/calibration"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )

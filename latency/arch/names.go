@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/reprise-sim/reprise/internal/invalid"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 

@@ -3,7 +3,7 @@ package precision
 import (
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/invalid"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 )
 
 // Unit is a GPU's matrix unit for one precision. Each has its own peak FLOP/s.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/dialect"
+	"github.com/reprise-sim/reprise/internal/servers/dialect"
 )
 
 // Style says how a mode's requests are written for one server. It is comparable.

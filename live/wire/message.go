@@ -7,8 +7,8 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/dialect"
 	"github.com/reprise-sim/reprise/internal/files/jsondepth"
+	"github.com/reprise-sim/reprise/internal/servers/dialect"
 )
 
 // message is a whole JSON response or one stream chunk, in any of the APIs.

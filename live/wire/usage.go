@@ -1,6 +1,6 @@
 package wire
 
-import "github.com/reprise-sim/reprise/internal/usage"
+import "github.com/reprise-sim/reprise/internal/servers/usage"
 
 // Usage holds the token counts that a server reports.
 type Usage struct {

@@ -8,7 +8,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/linefile"
 	"github.com/reprise-sim/reprise/trace/internal/reading"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/outside"
+	"github.com/reprise-sim/reprise/internal/testkit/outside"
 	"github.com/reprise-sim/reprise/trace/formats"
 )
 

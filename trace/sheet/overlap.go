@@ -3,7 +3,7 @@ package sheet
 import (
 	"fmt"
 
-	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/trace"
 )
 

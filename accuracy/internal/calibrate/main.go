@@ -17,12 +17,12 @@ import (
 
 	"github.com/reprise-sim/reprise/accuracy"
 	"github.com/reprise-sim/reprise/accuracy/internal/results"
-	"github.com/reprise-sim/reprise/internal/calibration"
+	"github.com/reprise-sim/reprise/internal/files/calibration"
 )
 
 const (
 	priorsFile = "accuracy/internal/calibrate/priors.csv"
-	folder     = "internal/calibration/"
+	folder     = "internal/files/calibration/"
 	termsFile  = folder + "terms.csv"
 )
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/calibration"
+	"github.com/reprise-sim/reprise/internal/files/calibration"
 	"github.com/reprise-sim/reprise/internal/files/table"
 )
 

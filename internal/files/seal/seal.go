@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/results/stats"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // Grouping says how to divide the requests of a comparison. The zero value does not divide them.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/stats"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 const (

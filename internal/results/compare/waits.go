@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // recordedTime continues the reason for no verdict if the traces give their tasks different waits or

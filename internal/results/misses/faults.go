@@ -4,8 +4,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/rundir"
 )
 

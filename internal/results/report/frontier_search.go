@@ -6,9 +6,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/screen"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/screen"
 )
 
 // frontierTradeoff returns a curve for each GPU type and kind of pools.

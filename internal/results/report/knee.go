@@ -5,8 +5,8 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 const scaleAxis = "arrival.scale"

@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // isSearched reports whether a search chose the loads of a sweep.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // noticeable is the least relative change that an opening mentions without a statistical verdict.

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/human"
-	"github.com/reprise-sim/reprise/internal/screen"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/screen"
 )
 
 // Generator marks the start of every page and plot, so that a later report may overwrite the file.

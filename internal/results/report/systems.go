@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/human"
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // Comparisons lays out the results of [compare.Systems]. Several begin with a column for each system,

@@ -3,7 +3,7 @@ package graph
 import (
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // continued finds the call whose conversation a request continues. Sliding windows, edits and

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // span is a family that no header names, with the time that it took.

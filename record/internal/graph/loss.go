@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/human"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/reprise-sim/reprise/internal/scenario"
+	"github.com/reprise-sim/reprise/internal/testkit/scenario"
 	"github.com/reprise-sim/reprise/record/internal/graph"
 	"github.com/reprise-sim/reprise/record/internal/graph/graphtest"
 	"github.com/reprise-sim/reprise/record/internal/journal"

@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/dialect"
+	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/trace"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	servers "github.com/reprise-sim/reprise/internal/dialect"
+	servers "github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	servers "github.com/reprise-sim/reprise/internal/dialect"
-	"github.com/reprise-sim/reprise/internal/usage"
+	servers "github.com/reprise-sim/reprise/internal/servers/dialect"
+	"github.com/reprise-sim/reprise/internal/servers/usage"
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 

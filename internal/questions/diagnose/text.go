@@ -1,0 +1,179 @@
+package diagnose
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/results/misses"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/screen"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// shown is the number of changes in a table.
+const shown = 3
+
+// Table lists the best single changes, or the best pairs.
+type Table struct {
+	Head  []string
+	Rows  []Row
+	Notes []string
+}
+
+// Row is a change, with a cell for each head after the first.
+type Row struct {
+	*Change
+	Cells []string
+}
+
+// Tables returns the best changes, and the best pairs if they do better.
+func (d *Diagnosis) Tables() (tables []Table) {
+	if best := d.helpful(d.Changes); len(best) > 0 {
+		t := d.table("one change", best[:min(len(best), shown)])
+		more := slices.DeleteFunc(slices.Clone(d.Changes), func(c *Change) bool { return slices.Contains(best[:len(t.Rows)], c) })
+		if len(more) > 0 {
+			t.Notes = append(t.Notes, others(more))
+		}
+		tables = append(tables, t)
+	}
+	const gain = 0.01
+	useless := func(c *Change) bool {
+		return !c.Meets && (d.Pairs[0].Meets || c.Attainment < d.Changes[0].Attainment+gain)
+	}
+	if best := slices.DeleteFunc(slices.Clone(d.Pairs), useless); len(best) > 0 {
+		tables = append(tables, d.table("two changes", best[:min(len(best), shown-1)]))
+	}
+	return tables
+}
+
+// others counts the changes that a table leaves out.
+func others(more []*Change) string {
+	verbs, them := "help less", "them"
+	if more[0].Meets {
+		verbs = "cost more or help less"
+	}
+	if len(more) == 1 {
+		verbs = strings.NewReplacer("cost", "costs", "help", "helps").Replace(verbs)
+		them = "it"
+	}
+	return fmt.Sprintf("%s %s (--json lists %s).", human.Plural(len(more), "more change"), verbs, them)
+}
+
+func (d *Diagnosis) table(heading string, changes []*Change) Table {
+	priced := !slices.ContainsFunc(changes, func(c *Change) bool { return c.USDPerHour == nil })
+	t := Table{Head: []string{heading, "GPUs"}}
+	if priced {
+		t.Head = append(t.Head, "$/h")
+	}
+	t.Head = append(t.Head, "attainment", fmt.Sprintf("meets %.6g %%", 100*d.Attain))
+	for _, c := range changes {
+		cells := []string{human.Short(c.GPUs)}
+		if priced {
+			cells = append(cells, human.Fixed(*c.USDPerHour, 2))
+		}
+		meets := "no"
+		if c.Meets {
+			meets = "yes"
+		}
+		t.Rows = append(t.Rows, Row{c, append(cells, fmt.Sprintf("%.1f %%", human.Attained(c.Attainment)), meets)})
+	}
+	if slices.ContainsFunc(changes, func(c *Change) bool { return !c.Meets && c.Attainment >= d.Attain }) {
+		t.Notes = append(t.Notes, "A change also misses if its queue keeps growing, or if one class falls short.")
+	}
+	return t
+}
+
+// Advice says what to do next, and with which command. dir is how that names the run. Both are "" if no change was tried.
+func (d *Diagnosis) Advice(dir string) (text, command string) {
+	inputs := servercmd.Quote(dir) + d.given
+	search := "reprise recommend " + inputs + d.share
+	best := slices.IndexFunc(slices.Concat(d.Changes, d.Pairs), func(c *Change) bool { return c.Meets })
+	switch {
+	case len(d.Changes) == 0 || d.Interrupted:
+		return "", ""
+	case d.met && len(d.helpful(d.Changes)) == 0:
+		return fmt.Sprintf("None of %s helps.", human.Plural(len(d.Changes), "change")), ""
+	case best >= 0:
+		return "To run one, add its flags to:", "reprise simulate " + inputs
+	case float64(d.CutOff) > (1-d.Attain)*float64(d.Measured):
+		return "No change meets the target. Tasks that the run's end cuts off count as misses, so repeat it without a limit on calls or time.", ""
+	case *d.Cause == misses.Tools:
+		return "No change meets the target: raise the bound, or shorten the tools and pauses.", ""
+	case len(d.helpful(d.Changes)) == 0:
+		return fmt.Sprintf("None of %s helps. To search further:", human.Plural(len(d.Changes), "change")), search
+	}
+	return "No single change meets the target. To search further:", search
+}
+
+// WriteText prints the diagnosis within 80 columns. Flags that are longer stay on one line, so that they can be pasted.
+func (d *Diagnosis) WriteText(w io.Writer) error {
+	width := screen.Within(screen.Fit(w), screen.Standard)
+	wrap := func(texts ...string) (lines []string) {
+		for _, text := range texts {
+			lines = append(lines, human.Wrap(textfile.EscapeControls(text), width)...)
+		}
+		return lines
+	}
+	blocks := [][]string{append(d.Findings.Opening(width), wrap(d.Text)...), nil}
+	for _, l := range d.Latencies() {
+		lines := l.Lines()
+		blocks[1] = append(blocks[1], wrap(lines[0])...)
+		for _, line := range lines[1:] {
+			blocks[1] = append(blocks[1], human.Hang(line[:misses.TimeColumns], line[misses.TimeColumns:], width)...)
+		}
+	}
+	for _, t := range d.Tables() {
+		blocks = append(blocks, append(t.lines(width), wrap(t.Notes...)...))
+	}
+	advice, command := d.Advice(d.dir)
+	last := wrap(strings.TrimSpace(advice + " " + command))
+	if len(last) > 1 && command != "" {
+		last = append(wrap(advice), "  "+textfile.EscapeControls(command))
+	}
+	blocks = append(blocks, d.Findings.Of(metrics.Caution).Wrap(width), append(wrap(d.Notes...), last...))
+	var texts []string
+	for _, lines := range blocks {
+		if text := strings.TrimRight(strings.Join(lines, "\n"), "\n"); text != "" {
+			texts = append(texts, text+"\n")
+		}
+	}
+	_, err := io.WriteString(w, strings.Join(texts, "\n"))
+	return err
+}
+
+// lines lays the table out. Flags that leave no room for the figures go on a line above them.
+func (t *Table) lines(width int) (lines []string) {
+	room := width
+	for _, head := range t.Head[1:] {
+		room -= max(len(head), len("1,000.00")) + 2
+	}
+	heads := slices.Clone(t.Head)
+	heads[len(heads)-1] = "<" + heads[len(heads)-1]
+	grid := screen.NewTable(heads...)
+	for _, r := range t.Rows {
+		cells := []any{""}
+		if len(r.Flags) <= room {
+			cells[0] = r.Flags
+		}
+		for _, cell := range r.Cells {
+			cells = append(cells, cell)
+		}
+		grid.Add(cells...)
+	}
+	laid := grid.Lines(0)
+	lines = append(lines, laid[0])
+	for i, r := range t.Rows {
+		if len(r.Flags) > room {
+			lines = append(lines, r.Flags)
+		}
+		lines = append(lines, laid[i+1])
+		if r.Price != "" {
+			lines = append(lines, human.Hang("  ", "Its price: "+r.Price+".", width)...)
+		}
+	}
+	return lines
+}

@@ -1,0 +1,94 @@
+package fitting
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/questions/measured"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// severalTokens is the number of tokens in a chunk from which a stream shows drafts. Without them, chunks
+// merge now and then, and the means of TPOT and ITL weigh the requests differently.
+const severalTokens = 1.2
+
+const describeDrafts = "describe it with --server-command, or with --set engine.speculative.method and engine.speculative.num_speculative_tokens"
+
+// speculation returns the speculative decoding of the servers, or nil.
+func (s *servers) speculation() *engine.Speculative {
+	for i := range s.plan.Pools {
+		if p := &s.plan.Pools[i]; p.Role != metrics.PrefillPool && p.Engine.Speculative != nil {
+			return p.Engine.Speculative
+		}
+	}
+	return nil
+}
+
+// checkDrafts refuses a load whose drafts the described servers cannot have made.
+func (s *servers) checkDrafts(l *measured.Load) error {
+	described := s.speculation()
+	switch {
+	case described == nil && l.Drafts.Used:
+		return fmt.Errorf("%s was measured with speculative decoding, which would be taken for faster passes: %s", l.Name, describeDrafts)
+	case described != nil && l.Drafts.AcceptanceLength > float64(1+described.NumTokens):
+		return fmt.Errorf("%s got %.2f tokens from each pass, more than %d drafts can give: want the real engine.speculative.num_speculative_tokens", l.Name, l.Drafts.AcceptanceLength, described.NumTokens)
+	}
+	return nil
+}
+
+// judgeDrafts adds a finding where the factor may hold the effect of drafts.
+func (s *servers) judgeDrafts(l *measured.Load, found *metrics.Findings) {
+	described := s.speculation()
+	switch {
+	case described == nil && l.Drafts.ChunkTokens > severalTokens:
+		found.Add("description_in_doubt", "The tokens of %s came %.1f at a time. If its server used speculative decoding, the factor takes that for speed: %s.", l.Name, l.Drafts.ChunkTokens, describeDrafts)
+	case described != nil && acceptanceLength(described, l.Drafts) == 0 && described.Acceptance.Rates == nil:
+		found.Add("description_in_doubt", "%s does not say how many drafts were accepted, and the factor makes up for a wrong guess: set engine.speculative.acceptance.", l.Name)
+	}
+}
+
+// acceptanceLength returns the tokens that a pass gave a request of a load, or 0 to keep those of the
+// description. The size of the chunks counts only if nobody has stated them.
+func acceptanceLength(described *engine.Speculative, d measured.Drafts) float64 {
+	if described.Acceptance.Rates != nil || d.ChunkTokens <= severalTokens {
+		return d.AcceptanceLength
+	}
+	return cmp.Or(d.AcceptanceLength, d.ChunkTokens)
+}
+
+// withAcceptance returns pools that accept as many drafts as a load's servers did.
+func withAcceptance(pools []run.Pool, d measured.Drafts) []run.Pool {
+	pools = slices.Clone(pools)
+	for i := range pools {
+		described := pools[i].Engine.Speculative
+		if described == nil || acceptanceLength(described, d) == 0 {
+			continue
+		}
+		s := *described
+		s.Acceptance = engine.AcceptanceRates{Rates: slices.Repeat([]float64{acceptanceRate(acceptanceLength(described, d), s.NumTokens)}, s.NumTokens)}
+		s.Fallback = nil
+		pools[i].Engine.Speculative = &s
+	}
+	return pools
+}
+
+// acceptanceRate returns the rate p for which 1 + p + … + p^drafts is length, by bisection.
+func acceptanceRate(length float64, drafts int) float64 {
+	const rounds = 20
+	low, high := 0.0, 1.0
+	for range rounds {
+		p, sum := (low+high)/2, 1.0
+		for range drafts {
+			sum = 1 + float64(p*sum)
+		}
+		if sum < length {
+			low = p
+		} else {
+			high = p
+		}
+	}
+	return low
+}

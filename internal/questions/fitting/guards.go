@@ -1,0 +1,257 @@
+package fitting
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/measured"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/hardware"
+	"github.com/reprise-sim/reprise/latency/roofline"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// A wrong description usually fits as well as the right one, so only the size of the factor reveals it.
+// Of 1,810 published runs, 14 % are beyond the first limit and 2 % beyond the second.
+const (
+	doubtedFactor = 1.4
+	refusedFactor = 2
+	// mostLeft is the error of the leading figure that may remain.
+	mostLeft = 0.15
+	// reuseApart is the difference in the cached share of the prompts that shows another cache or router.
+	reuseApart  = 0.1
+	fewRequests = 20
+	// promptsApart is the factor by which the TTFT may grow faster or slower with the prompt than simulated.
+	promptsApart = 1.35
+	// A load's speed has changed if its periods are periodsApart, and the fit is fastestApart from the fastest.
+	// Where queues differ by chance, the periods do too, by up to busyApart.
+	periodsApart, busyApart, fastestApart = 1.12, 1.35, 1.06
+)
+
+// distance returns how far a factor is from 1, up or down, as a factor.
+func distance(factor float64) float64 { return max(factor, 1/factor) }
+
+func beyond(factor, limit float64) bool { return distance(factor) > limit }
+
+// Factor formats a factor on the passes.
+func Factor(factor float64) string { return strconv.FormatFloat(factor, 'f', 2, 64) }
+
+const checkDescription = "Check the GPU, the layout and the number of instances"
+
+// judge returns the findings of a finished fit, and why it must not be used.
+func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal error) {
+	factor, requests := f.at.factor, 0
+	for i, l := range f.loads {
+		if l.Doubt.Text != "" && !l.Doubt.Coarse && beyond(factor, refusedFactor) {
+			return nil, fmt.Errorf("%s: %s", l.Name, l.Doubt.Text)
+		}
+		if l.Doubt.Text != "" {
+			found.Add("times_in_doubt", "In %s, %s.", l.Name, l.Doubt.Text)
+		}
+		f.compareServer(l, &found)
+		f.judgeDrafts(l, &found)
+		f.judgeReuse(i, &found)
+		f.judgeLoad(i, &found)
+		requests += l.Compared
+	}
+	if requests < fewRequests {
+		found.Add("thin_evidence", "The fit has times for only %s, so the correction is uncertain: measure a hundred or more.", human.Plural(requests, "request"))
+	}
+	spared := factor < 1 && found.Has("reuse_differs") // cache hits explain it better than another GPU
+	if beyond(factor, refusedFactor) {
+		size := Factor(factor)
+		if distance(factor) >= largestFactor {
+			size = "at least " + size
+			if factor < 1 {
+				size = "at most " + Factor(factor)
+			}
+		}
+		speedup := cmp.Or(f.plan.Pools[0].Latency.Speedup, 1) / factor
+		cause := "the description is probably wrong"
+		if spared {
+			cause = "the prompts hit the prefix cache (state --shared-prefix), or " + cause
+		}
+		return found, fmt.Errorf("your passes take %s times as long as predicted, so %s. %s%s. If you are sure of it, state --set latency.speedup=%.2g",
+			size, cause, checkDescription, f.neighbours(ctx), speedup)
+	}
+	if l, off := f.worstLoad(); off > mostLeft {
+		return found, fmt.Errorf("%s: with the best factor, %s, the median %s is still off by %s, so the description is probably wrong. %s, and that all files are from the same servers",
+			l.Name, Factor(factor), leading(l).name, human.Percent(off), checkDescription)
+	}
+	if beyond(factor, doubtedFactor) && !spared {
+		var doubt metrics.Findings
+		doubt.Add("description_in_doubt", "Few servers are this far off. %s%s.", checkDescription, f.neighbours(ctx))
+		found = append(doubt, found...)
+	}
+	return found, nil
+}
+
+// worstLoad returns the load whose leading figure is furthest off, and that error.
+func (f *fitter) worstLoad() (worst *measured.Load, most float64) {
+	for i, l := range f.loads {
+		if off := math.Abs(1/f.ratio(i, leading(l)) - 1); off > most {
+			worst, most = l, off
+		}
+	}
+	return worst, most
+}
+
+// judgeReuse adds a finding where the factor may hold the effect of cache hits. Of a file that states none,
+// they show in a TTFT that is too short for its TPOT.
+func (f *fitter) judgeReuse(i int, found *metrics.Findings) {
+	l, now := f.loads[i], &f.current[i]
+	if math.Abs(l.Cached-now.cached) > reuseApart {
+		found.Add("reuse_differs", "Your servers had %s of the prompt tokens of %s cached, but the simulated ones %s, and the factor makes up for that: check the router and the size of the KV cache.",
+			human.Percent(l.Cached), l.Name, human.Percent(now.cached))
+	}
+	if l.Shares || l.Cached > 0 || leading(l).name != tpot.name || !f.plan.Pools[0].Engine.EnablePrefixCaching {
+		return
+	}
+	if f.promptsTooFast(i) {
+		found.Add("reuse_differs", "The prompts of %s were served faster than its TPOT suggests. If they hit the prefix cache, as when a benchmark is repeated, "+
+			"the factor takes that for speed: state --shared-prefix, or measure again with new prompts or with cached tokens reported. If not, check the GPU and the number formats.", l.Name)
+	}
+}
+
+// promptsTooFast reports whether a load's prompts took less time than a server of its speed needs. On four
+// real servers, the TTFT times the factor is at least 0.82 of the simulated one wherever the TTFT is explained.
+func (f *fitter) promptsTooFast(i int) bool {
+	const short, withFactor, leastRequestMs = 0.9, 0.8, 1
+	factor, ratio := f.at.factor, f.ratio(i, ttft)
+	bothLow := factor < 1 && ratio < short && factor*ratio < withFactor
+	nothingLeft := factor < short && f.at.requestMs < leastRequestMs // for HTTP and tokenizing
+	return bothLow || nothingLeft || 1/ratio-1 > unexplained || f.current[i].promptRatio(f.loads[i]) < 1/promptsApart
+}
+
+// judgeLoad adds what else limits the evidence of one load.
+func (f *fitter) judgeLoad(i int, found *metrics.Findings) {
+	l, now := f.loads[i], &f.current[i]
+	if leading(l).name == ttft.name {
+		found.Add("thin_evidence", "%s has only the TTFT, so the factor comes from the prompts alone, and TPOT may be as far off as before: add the total latency to the log.", l.Name)
+	}
+	if 10*l.Twins > l.Compared && !l.Doubt.Coarse {
+		found.Add("times_in_doubt", "%d of the %s of %s have the start, the lengths and the times of another. If they were exported twice, the load is too high and the factor too low: remove the duplicates.",
+			l.Twins, human.Plural(l.Compared, "request"), l.Name)
+	}
+	ratios, apart := now.periodRatios(l), periodsApart
+	if now.scatterMs(l) > usualScatterMs {
+		apart = busyApart
+	}
+	fastest, slowest := slices.Min(ratios), slices.Max(ratios)
+	changes := slowest > apart*fastest && fastest*fastestApart < 1
+	if changes && !l.Findings.Has("rows_left_out") { // missing load explains it better
+		found.Add("times_in_doubt", "The speed of the servers changes within %s, as in a warm-up or a stall: its five periods would need factors from %s to %s, the first %s. Choose a steady part with --set metrics.warm_up.seconds and metrics.window_s. "+
+			"If it was steady, check the number of instances, and that the timestamps are starts.",
+			l.Name, Factor(fastest*f.at.factor), Factor(slowest*f.at.factor), Factor(ratios[0]*f.at.factor))
+	}
+	if leading(l).name != tpot.name {
+		return
+	}
+	if ratio := now.promptRatio(l); ratio > promptsApart {
+		found.Add("ttft_unexplained", "The TTFT of %s grows %.1f times as fast with the prompt as in the corrected simulation, so the factor holds only for output tokens: check whether the servers use speculative decoding.", l.Name, ratio)
+	} else if math.Abs(1/f.ratio(i, ttft)-1) > unexplained {
+		found.Add("ttft_unexplained", "The median TTFT of %s is %s, but %s in the corrected simulation, so do not rely on simulated TTFTs: check for shared prefixes, speculative decoding, and the server's limits on a batch.",
+			l.Name, human.Duration(l.Medians.TTFTMs), human.Duration(now.medians.TTFTMs))
+	}
+}
+
+// compareServer adds a finding where a result contradicts the description.
+func (f *fitter) compareServer(l *measured.Load, found *metrics.Findings) {
+	pool := &f.plan.Pools[0]
+	differs := func(flag string, stated, described any) {
+		found.Add("description_in_doubt", "%s was measured with %s %v, but the description has %v: correct that flag.", l.Name, flag, stated, described)
+	}
+	if engine := l.Server.Engine; engine != "" && engine != pool.Engine.Backend {
+		differs("--engine", engine, pool.Engine.Backend)
+	}
+	if tp := l.Server.TensorParallel; tp > 0 && tp != pool.Engine.TensorParallelSize && tp != pool.Engine.TensorParallelSize*pool.Engine.DPSize {
+		differs("--tp", tp, pool.Engine.TensorParallelSize)
+	}
+	if described := max(1, f.stated); l.Server.Replicas > described*max(1, pool.Engine.DPSize) {
+		differs("--instances", l.Server.Replicas, described)
+	}
+	if s := f.speculation(); s != nil && l.Drafts.Tokens > 0 && l.Drafts.Tokens != s.NumTokens {
+		differs("engine.speculative.num_speculative_tokens", l.Drafts.Tokens, s.NumTokens)
+	}
+	if l.Server.Disaggregated && pool.Role == metrics.Aggregated {
+		found.Add("description_in_doubt", "%s was measured on prefill and decode workers, but the description has none: describe both pools with --config or --server-command.", l.Name)
+	}
+	// The name is looked up in the catalogue only: a result does not choose files to read.
+	if named, err := arch.Find(l.Server.Model); err == nil && !named.SameShape(pool.Sharded.Model) {
+		differs("--model", l.Server.Model, pool.Sharded.Model.Name)
+	}
+}
+
+// neighbour is a description that is easily mistaken for the given one.
+type neighbour struct {
+	name   string
+	set    keys.Assignment
+	factor float64
+}
+
+// nearby lists half and twice the tensor parallelism, the other of bf16 and fp8, and the cards whose
+// names start alike.
+func (s *servers) nearby() (all []neighbour) {
+	add := func(name, key string, value any) {
+		all = append(all, neighbour{name: name, set: keys.Assign("the fit", key, fmt.Sprint(value))})
+	}
+	pool := &s.plan.Pools[0]
+	family := func(gpu string) string {
+		name, _, _ := strings.Cut(gpu, "-")
+		return strings.TrimRight(name, "gs") // a10 and a10g
+	}
+	for _, gpu := range hardware.All() {
+		if gpu.Name != pool.GPU.Name && family(gpu.Name) == family(pool.GPU.Name) {
+			add(gpu.Name, tunable.GPU, gpu.Name)
+		}
+	}
+	tp := pool.Engine.TensorParallelSize
+	if tp%2 == 0 {
+		add(fmt.Sprint("TP", tp/2), tunable.TensorParallel, tp/2)
+	}
+	add(fmt.Sprint("TP", 2*tp), tunable.TensorParallel, 2*tp)
+	switch roofline.MainFormat(pool.Sharded.Model, pool.Sharded.Weights).Name {
+	case "bf16":
+		add("fp8 weights", tunable.Weights, "fp8")
+	default:
+		add("bf16 weights", tunable.Weights, "bf16")
+	}
+	return all
+}
+
+// neighbours names the nearby descriptions that need a smaller correction, as the end of a sentence.
+func (f *fitter) neighbours(ctx context.Context) string {
+	const tolerance, gain = 0.03, 1.1
+	var better []neighbour
+	for _, n := range f.nearby() {
+		other, err := f.with(n.set)
+		if err != nil { // the model does not fit it
+			continue
+		}
+		trial := &fitter{servers: other, loads: f.loads}
+		if trial.moveTo(ctx, knobs{1, f.at.requestMs}) != nil {
+			continue
+		}
+		if trial.searchFactor(ctx, tolerance) == nil && distance(trial.at.factor)*gain < distance(f.at.factor) {
+			n.factor = trial.at.factor
+			better = append(better, n)
+		}
+	}
+	if better == nil {
+		return ""
+	}
+	slices.SortStableFunc(better, func(a, b neighbour) int { return cmp.Compare(distance(a.factor), distance(b.factor)) })
+	text := fmt.Sprintf(": %s would need a factor of %s", better[0].name, Factor(better[0].factor))
+	for _, n := range better[1:] {
+		text += fmt.Sprintf(", %s of %s", n.name, Factor(n.factor))
+	}
+	return text
+}

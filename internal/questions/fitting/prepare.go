@@ -1,0 +1,88 @@
+package fitting
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/measured"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/formats"
+	"github.com/reprise-sim/reprise/trace/sheet"
+)
+
+// Correction is a fit of one factor on all passes, and of one time per request, to what a user has
+// measured. More parameters predict other loads worse, because one load cannot tell them apart.
+type Correction struct {
+	servers *servers
+	loads   []*measured.Load
+	// Findings are those of the inputs. They are stored with those of the fit.
+	Findings metrics.Findings
+}
+
+// PrepareCorrection reads logs and results of benchmarks. base describes their servers, and pace the
+// load of a result that does not.
+func PrepareCorrection(base *config.Base, paths []string, pace measured.Pace) (*Correction, error) {
+	s, err := describedBy(base)
+	if err != nil {
+		return nil, err
+	}
+	written := base.Written()
+	o := measured.Options{
+		Pace: pace, Fleet: (s.stated + s.each - 1) / s.each, Pooled: s.pooled, SharedPrefix: written.Trace.SharedPrefix, Window: written.Metrics,
+		Open: func(path string, asLog bool) (trace.Trace, error) { return open(written.Trace, path, asLog) },
+	}
+	c := &Correction{servers: s, Findings: slices.Clone(s.plan.Findings)}
+	for _, path := range paths {
+		loads, err := measured.Read(path, o)
+		if err != nil {
+			return nil, err
+		}
+		for _, l := range loads {
+			c.add(l)
+		}
+	}
+	for _, l := range c.loads {
+		if l.Doubt.Impossible {
+			return nil, fmt.Errorf("%s: %s", l.Name, l.Doubt.Text)
+		}
+		if !l.Benchmark && l.Instances == 0 && s.stated == 0 {
+			return nil, fmt.Errorf("%s: the number of instances that served it is not known, and cannot be fitted: want --instances, or a column instance, pod or upstream that names several: a single name may be that of a Service", l.Name)
+		}
+		if err := s.checkDrafts(l); err != nil {
+			return nil, err
+		}
+		c.Findings.Join(l.Findings...)
+	}
+	return c, nil
+}
+
+// add takes a load, unless it is a copy of an earlier one, which would then count twice.
+func (c *Correction) add(l *measured.Load) {
+	i := slices.IndexFunc(c.loads, func(other *measured.Load) bool {
+		return other.Digest == l.Digest && mediansOf(other.Medians) == mediansOf(l.Medians)
+	})
+	if i < 0 {
+		c.loads = append(c.loads, l)
+		return
+	}
+	c.Findings.Join(metrics.NoEffect(l.Name, "it is a copy of "+c.loads[i].Name).AtMost(metrics.Note))
+}
+
+// open is [measured.Options].Open for the user's settings. The readers of benchmarks' results take no
+// shared prefix, which [measured.Read] adds to their calls.
+func open(settings config.Trace, path string, asLog bool) (trace.Trace, error) {
+	settings.Path = []string{path}
+	if asLog && settings.Format == formats.Auto {
+		settings.Format = sheet.JSONName
+	}
+	t, err := settings.Open()
+	if err != nil && settings.SharedPrefix > 0 {
+		settings.SharedPrefix = 0
+		if result, problem := settings.Open(); problem == nil && measured.IsBenchmark(result) {
+			return result, nil
+		}
+	}
+	return t, err
+}

@@ -1,0 +1,207 @@
+package fitting
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"math"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/latency/fit"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace/formats"
+)
+
+// benchmark names a published run of vllm bench serve.
+type benchmark struct {
+	server            string
+	isl, osl, clients int
+}
+
+type realRun struct {
+	requests []logged
+	rate     float64
+	waited   bool // the limit of clients held requests back
+}
+
+func realRuns(t *testing.T) map[benchmark]*realRun {
+	dir := outside.Folder(outside.BenchmarksVariable)
+	if dir == "" || testing.Short() {
+		t.Skipf("needs bench-requests.csv.gz in %s, and no -short", outside.BenchmarksVariable)
+	}
+	text, err := textfile.ReadFile(filepath.Join(dir, "bench-requests.csv.gz"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows, err := table.Read("bench-requests.csv", bytes.NewReader(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	runs := map[benchmark]*realRun{}
+	for r := range rows.Rows() {
+		key := benchmark{r.Text("server"), r.Int("isl"), r.Int("osl"), r.Int("clients")}
+		if runs[key] == nil {
+			runs[key] = &realRun{rate: r.Number("rate")}
+		}
+		one := logged{atMs: r.Number("start_ms"), input: r.Int("input"), output: r.Int("output"), ttftMs: r.Number("ttft_ms")}
+		one.e2eMs = one.ttftMs + r.Number("tpot_ms")*float64(one.output-1)
+		runs[key].requests = append(runs[key].requests, one)
+		runs[key].waited = runs[key].waited || r.Text("waited") == "1"
+	}
+	return runs
+}
+
+func (r *realRun) medians() (ttftMs, tpotMs float64) {
+	var ttfts, tpots []float64
+	for _, q := range r.requests {
+		ttfts = append(ttfts, q.ttftMs)
+		tpots = append(tpots, (q.e2eMs-q.ttftMs)/float64(q.output-1))
+	}
+	return fit.Median(ttfts), fit.Median(tpots)
+}
+
+func described(gpu, model, weights string, tp int) []string {
+	return []string{"latency.gpu=" + gpu, "latency.model_name=" + model, "latency.weights=" + weights, fmt.Sprint("engine.tensor_parallel_size=", tp), "cluster.num_instances=1"}
+}
+
+var realServers = map[string][]string{
+	"8b-bf16-h100": described("h100-sxm", "llama-3.1-8b", "bf16", 1), "8b-fp8-h100": described("h100-sxm", "llama-3.1-8b", "fp8", 1),
+	"8b-fp8-l40s": described("l40s", "llama-3.1-8b", "fp8", 1), "70b-fp8-2xh100": described("h100-sxm", "llama-3.1-70b", "fp8", 2),
+}
+
+// otherLoads returns the mean errors of the medians at eight loads that no fit sees.
+func otherLoads(t *testing.T, runs map[benchmark]*realRun, server string, fitted []string) (ttft, tpot float64) {
+	loads := [][3]int{{1024, 170, 1}, {1024, 170, 4}, {1024, 170, 64}, {512, 256, 1}, {512, 256, 16}, {512, 256, 64}, {1024, 512, 8}, {1024, 512, 32}}
+	for _, l := range loads {
+		r, set := runs[benchmark{server, l[0], l[1], l[2]}], slices.Concat(realServers[server], fitted)
+		if r.waited {
+			set = append(set, fmt.Sprintf("arrival={mode: concurrency, concurrency: %d, rate: %v}", l[2], r.rate))
+		}
+		got := simulate(t, logOf(t, r.requests), nil, set...).Summary.Latencies
+		ttftMs, tpotMs := r.medians()
+		ttft += math.Abs(got.TTFT.Median/ttftMs-1) / float64(len(loads))
+		tpot += math.Abs(got.TPOT.Median/tpotMs-1) / float64(len(loads))
+	}
+	return ttft, tpot
+}
+
+// results writes a run as vllm bench serve would, without and with --save-detailed.
+func (r *realRun) results(t *testing.T, clients int) (summary, detailed string) {
+	var inputs, outputs []int
+	var ttfts, latencies []float64
+	in, out := 0, 0
+	for _, q := range r.requests {
+		inputs, outputs = append(inputs, q.input), append(outputs, q.output)
+		ttfts, latencies = append(ttfts, q.ttftMs/1000), append(latencies, q.e2eMs/1000)
+		in, out = in+q.input, out+q.output
+	}
+	ttftMs, tpotMs := r.medians()
+	fields := map[string]any{"request_rate": r.rate, "max_concurrency": clients, "completed": len(inputs),
+		"total_input_tokens": in, "total_output_tokens": out, "median_ttft_ms": ttftMs, "median_tpot_ms": tpotMs}
+	write := func() string {
+		text, _ := json.Marshal(fields)
+		return file(t, "result.json", string(text))
+	}
+	summary = write()
+	fields["input_lens"], fields["output_lens"], fields["ttfts"], fields["latencies"] = inputs, outputs, ttfts, latencies
+	return summary, write()
+}
+
+func TestOneLoadOfRealServersPredictsTheOthers(t *testing.T) {
+	runs := realRuns(t)
+	var ttft, tpot float64
+	for server, set := range realServers {
+		o := mustCorrect(t, logOf(t, runs[benchmark{server, 1024, 170, 16}].requests, "ttft_ms", "latency_ms"), set)
+		first, token := otherLoads(t, runs, server, fittedBy(t, o))
+		ttft, tpot = ttft+first/4, tpot+token/4
+		if doubted := o.Findings.Has("description_in_doubt"); doubted != (o.Card.Weights[0] > 1.4) {
+			t.Errorf("%s: factor %.2f, doubted: %v", server, o.Card.Weights[0], doubted)
+		}
+		if server != "8b-bf16-h100" {
+			continue
+		}
+		if _, carried := otherLoads(t, runs, "8b-fp8-h100", fittedBy(t, o)); carried > 0.1 {
+			t.Errorf("the factor of bf16 misses the TPOT of fp8 by %.1f %%", 100*carried)
+		}
+	}
+	t.Logf("mean errors: TPOT %.1f %%, TTFT %.1f %%", 100*tpot, 100*ttft)
+	if tpot > 0.05 || ttft > 0.17 {
+		t.Fail()
+	}
+}
+
+func TestEveryKindOfEvidenceOfRealServersGivesOneFactor(t *testing.T) {
+	runs := realRuns(t)
+	for _, server := range []string{"8b-bf16-h100", "70b-fp8-2xh100"} {
+		r, set := runs[benchmark{server, 1024, 170, 16}], realServers[server]
+		var delayed, merged []logged
+		for _, q := range r.requests {
+			for q.pod = range 3 {
+				merged = append(merged, q)
+			}
+			q.ttftMs, q.e2eMs = q.ttftMs+80, q.e2eMs+80
+			delayed = append(delayed, q)
+		}
+		summary, detailed := r.results(t, 16)
+		want := mustCorrect(t, logOf(t, r.requests, "ttft_ms", "latency_ms"), set).Card.Weights[0]
+		for kind, path := range map[string]string{
+			"summary": summary, "detailed result": detailed, "gateway": logOf(t, delayed, "ttft_ms", "latency_ms"),
+			"total latency": logOf(t, r.requests, "latency_ms"), "three instances": logOf(t, merged, "ttft_ms", "latency_ms", "pod"),
+		} {
+			fleet := set
+			if kind == "three instances" {
+				fleet = append(slices.Clone(set), "cluster.num_instances=3")
+			}
+			got := mustCorrect(t, path, fleet).Card.Weights[0]
+			t.Logf("%s, %s: %+.1f %%", server, kind, 100*(got/want-1))
+			if !near(got, want, 0.06) {
+				t.Fail()
+			}
+		}
+	}
+}
+
+func TestTheStartsOfRealServersAreNotTakenForEnds(t *testing.T) {
+	for key, r := range realRuns(t) {
+		log, err := formats.Open([]string{logOf(t, r.requests, "ttft_ms", "latency_ms")}, formats.Options{})
+		if err != nil || slices.Contains(log.Report().Notes, tasks.StampedAtEnd) {
+			t.Errorf("%v: taken for ends, or %v", key, err)
+		}
+	}
+}
+
+func TestRealServersThatAreDescribedWronglyAreRefused(t *testing.T) {
+	runs := realRuns(t)
+	for server, set := range map[string][]string{"8b-fp8-l40s": realServers["8b-fp8-h100"], "70b-fp8-8xh100": described("h100-sxm", "llama-3.1-70b", "fp8", 8)} {
+		if o, _ := correct(t, logOf(t, runs[benchmark{server, 1024, 170, 16}].requests, "ttft_ms", "latency_ms"), set); o == nil || o.Refusal == nil {
+			t.Errorf("%s is not refused", server)
+		}
+	}
+}
+
+func TestTheQueueOfOverloadedRealServersIsReproduced(t *testing.T) {
+	dir := outside.Folder(outside.TracesVariable)
+	if dir == "" || testing.Short() {
+		t.Skipf("needs LLMServingSim's runs in %s, and no -short", outside.TracesVariable)
+	}
+	path := filepath.Join(dir, "vllm-measured", "rtx4090-llama-3.1-8b.requests.jsonl")
+	set := []string{"latency.gpu=rtx-4090", "latency.model_name=llama-3.1-8b",
+		"engine={block_size: 16, max_num_batched_tokens: 2048, max_num_seqs: 256, max_model_len: 32768, num_gpu_blocks: 2588}"}
+	o := mustCorrect(t, path, set)
+	var measuredMs, simulatedMs float64
+	simulate(t, path, func(r *metrics.Row) {
+		times, _ := o.Loads[0].Compares(r.Request)
+		measuredMs += times.TTFTMs
+		simulatedMs += r.TTFTMs()
+	}, append(set, fittedBy(t, o)...)...)
+	t.Logf("mean TTFT: %+.1f %%", 100*(simulatedMs/measuredMs-1))
+	if !near(simulatedMs, measuredMs, 0.08) {
+		t.Fail()
+	}
+}

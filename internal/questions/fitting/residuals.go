@@ -1,0 +1,81 @@
+package fitting
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/questions/measured"
+	"github.com/reprise-sim/reprise/latency/fit"
+)
+
+// This file compares a load with its simulation request by request. One factor can match the medians of
+// almost any load, but not each part of it. All figures are NaN for too few requests, or for a summary.
+
+// fewestInPart is the number of requests from which a part of a load has a median worth comparing.
+const fewestInPart = 12
+
+// medianOf returns the median of the values that are not NaN.
+func medianOf(pairs []pair, value func(pair) float64) float64 {
+	var known []float64
+	for _, p := range pairs {
+		if v := value(p); !math.IsNaN(v) {
+			known = append(known, v)
+		}
+	}
+	if len(known) < fewestInPart {
+		return math.NaN()
+	}
+	return fit.Median(known)
+}
+
+// parts sorts the requests of a load by a key, and divides them evenly.
+func (s *simulated) parts(l *measured.Load, count int, key func(pair) float64) [][]pair {
+	parts := make([][]pair, count)
+	if len(l.Times) < count*fewestInPart {
+		return parts
+	}
+	sorted := slices.SortedStableFunc(slices.Values(s.pairs), func(a, b pair) int { return cmp.Compare(key(a), key(b)) })
+	for i := range parts {
+		parts[i] = sorted[i*len(sorted)/count : (i+1)*len(sorted)/count]
+	}
+	return parts
+}
+
+// periodRatios returns the measured over the simulated leading figure in each fifth of a load's arrivals.
+func (s *simulated) periodRatios(l *measured.Load) (ratios []float64) {
+	lead := leading(l)
+	for _, part := range s.parts(l, 5, func(p pair) float64 { return p.arrivalMs }) {
+		ratios = append(ratios, medianOf(part, func(p pair) float64 { return lead.of(p.measured) / lead.of(p.simulated) }))
+	}
+	return ratios
+}
+
+// promptRatio returns how much longer the TTFT of the longest third of the prompts is than that of the
+// shortest, measured over simulated. No time per request changes that. It is NaN if the prompts
+// hardly differ, or if queues or cache hits hide their time.
+func (s *simulated) promptRatio(l *measured.Load) float64 {
+	length := func(p pair) float64 { return float64(p.inputTokens) }
+	thirds := s.parts(l, 3, length)
+	rise := func(ttftMs func(pair) float64) float64 {
+		return medianOf(thirds[2], ttftMs) - medianOf(thirds[0], ttftMs)
+	}
+	simulatedMs := rise(func(p pair) float64 { return p.simulated.TTFTMs })
+	differ := medianOf(thirds[2], length) > 1.5*medianOf(thirds[0], length) && simulatedMs > s.medians.TTFTMs/4
+	hidden := s.queued() || s.scatterMs(l) > max(usualScatterMs, simulatedMs/2) || s.cached > reuseApart
+	if !differ || hidden {
+		return math.NaN()
+	}
+	return rise(func(p pair) float64 { return p.measured.TTFTMs }) / simulatedMs
+}
+
+// scatterMs returns the median absolute deviation of what the simulation leaves of each measured TTFT.
+// It is large where requests met other queues than in the simulation, as behind a router.
+func (s *simulated) scatterMs(l *measured.Load) float64 {
+	if l.Rebuilt {
+		return math.NaN()
+	}
+	rest := func(p pair) float64 { return p.measured.TTFTMs - p.simulated.TTFTMs }
+	middleMs := medianOf(s.pairs, rest)
+	return medianOf(s.pairs, func(p pair) float64 { return math.Abs(rest(p) - middleMs) })
+}

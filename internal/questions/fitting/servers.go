@@ -1,0 +1,182 @@
+package fitting
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/questions/measured"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/latency/fit"
+	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// servers are the measured servers, as the user describes them.
+type servers struct {
+	base  *config.Base
+	point config.Point
+	plan  *run.Plan // with models
+
+	stated int  // instances, if the user gave their number
+	pooled bool // they cannot be simulated one by one
+	each   int  // instances that one server's command starts
+}
+
+// describedBy resolves a description. A fitted model in it makes way for the roofline, which is what a
+// correction applies to.
+func describedBy(base *config.Base) (*servers, error) {
+	if base.Written().Latency.Model == "fitted" {
+		base = base.Without("latency.model", "latency.path")
+	}
+	if l := &base.Written().Latency; l.GPU == "" && l.ModelName == "" && base.Written().Cluster.Buckets == nil && base.Written().Cluster.Prefill == nil {
+		return nil, errors.New("--gpu, --model: not set: want those of the measured servers, here or by --server-command or --config")
+	}
+	point, err := base.Resolve()
+	if err != nil {
+		return nil, err
+	}
+	s := &servers{base: base, point: point, plan: point.Plan(), each: 1}
+	first := &s.plan.Pools[0]
+	for i := range s.plan.Pools {
+		p := &s.plan.Pools[i]
+		if p.Latency.Model != "roofline" || !predict.Hardware(p.Latency) {
+			return nil, fmt.Errorf("latency.model: %q: want roofline, with --gpu and --model: measured requests can only correct that", p.Latency.Model)
+		}
+		if p.GPU.Name != first.GPU.Name || p.Sharded.Model.Name != first.Sharded.Model.Name || p.Engine.Backend != first.Engine.Backend {
+			return nil, fmt.Errorf("the pools %s and %s differ in GPU, model or engine: want measurements of one kind, since one factor cannot correct both", first.Name, p.Name)
+		}
+		s.stated += p.Instances
+	}
+	s.pooled = len(s.plan.Pools) > 1 || s.plan.Cache.Remote()
+	if len(s.plan.Pools) == 1 {
+		s.countServers()
+	}
+	return s, point.Explain(s.plan.BuildModels())
+}
+
+// countServers finds out whether the size of a single pool was stated or is a default, and how many
+// instances each server has. A script or a manifest states the size, but a single command does not.
+func (s *servers) countServers() {
+	cluster := &s.base.Written().Cluster
+	stated := cluster.NumInstances != nil || cluster.Buckets != nil
+	if written := s.base.Fleet(); written != nil {
+		pool := &written.Pools[0]
+		stated = s.base.Fixes("cluster.num_instances") || cluster.Buckets != nil || pool.Servers > 0 && !pool.Uncounted
+		if t, err := pool.Translate(s.plan.Pools[0].Sharded.Model); err == nil {
+			s.each = max(1, t.Replicas)
+		}
+	}
+	if !stated {
+		s.stated = 0
+	}
+}
+
+// with returns the servers with some keys changed.
+func (s *servers) with(set ...keys.Assignment) (*servers, error) {
+	base, err := s.base.With(set...)
+	if err != nil {
+		return nil, err
+	}
+	return describedBy(base)
+}
+
+func (s *servers) statesRequestTime() bool { return s.plan.Pools[0].Latency.RequestUs != nil }
+
+// corrected returns the plan with a correction, for requests that bring their own load.
+func (s *servers) corrected(k knobs) (*run.Plan, error) {
+	plan := *s.plan
+	plan.Limits, plan.Window = workload.Limits{}, metrics.Window{}
+	plan.SLA, plan.Faults = nil, nil
+	plan.Pools = slices.Clone(plan.Pools)
+	for i := range plan.Pools {
+		p := &plan.Pools[i]
+		p.Model = nil
+		p.Latency.Speedup = cmp.Or(p.Latency.Speedup, 1) / k.factor
+		if !math.IsNaN(k.requestMs) {
+			p.Latency.RequestUs = new(1000 * k.requestMs)
+		}
+	}
+	return &plan, plan.BuildModels()
+}
+
+// simulated is what a simulation gives for the compared requests of a load.
+type simulated struct {
+	times   []measured.Times
+	pairs   []pair
+	medians measured.Times
+	cached  float64 // share of the prompt tokens
+	// The medians of the time in the engine's queue, and in front of the engine.
+	queueMs, frontMs float64
+}
+
+// pair holds the measured and the simulated times of a request.
+type pair struct {
+	measured, simulated measured.Times
+	arrivalMs           float64
+	inputTokens         int32
+}
+
+// queued reports whether most of the TTFT is spent in a queue, and not just waiting for a running pass.
+func (s *simulated) queued() bool { return s.queueMs > max(100, s.medians.TTFTMs/2) }
+
+// run simulates each load with a correction.
+func (s *servers) run(ctx context.Context, loads []*measured.Load, k knobs) ([]simulated, error) {
+	plan, err := s.corrected(k)
+	if err != nil {
+		return nil, err
+	}
+	all := make([]simulated, len(loads))
+	for i, l := range loads {
+		if all[i], err = s.runLoad(ctx, *plan, l); err != nil {
+			return nil, fmt.Errorf("%s: %w", l.Name, s.point.Explain(err))
+		}
+	}
+	return all, nil
+}
+
+func (s *servers) runLoad(ctx context.Context, plan run.Plan, l *measured.Load) (result simulated, err error) {
+	plan.Pools = withAcceptance(plan.Pools, l.Drafts)
+	if l.Instances > 0 {
+		one := plan.Pools[0]
+		one.Instances, one.Scaling = s.each, fleet.Scaling{Policy: fleet.None}
+		plan.Pools = []run.Pool{one}
+	}
+	var queuesMs, frontsMs []float64
+	var cached, prompt float64
+	var lost error
+	observe := func(r *metrics.Row) {
+		times, compared := l.Compares(r.Request)
+		switch {
+		case !compared:
+		case r.Status != metrics.Completed:
+			lost = cmp.Or(lost, fmt.Errorf("%s completed on your servers, but not on the described ones (%s): want their real memory and limits", r.Request, r.Reason))
+		default:
+			result.times = append(result.times, times.Of(r))
+			result.pairs = append(result.pairs, pair{times, times.Of(r), r.ArrivalMs, r.InputTokens})
+			queuesMs = append(queuesMs, r.QueueMs())
+			frontsMs = append(frontsMs, frontOf(&plan.Pools[0].Latency, plan.Pools[0].Model, r.InputTokens))
+			cached += float64(r.CachedTokens)
+			prompt += float64(r.InputTokens)
+		}
+	}
+	for _, part := range l.Parts {
+		plan.Arrival = part.Arrival
+		_, err := run.Rows(ctx, &plan, part.Trace, run.Options{Row: observe, Workers: 1})
+		if err := cmp.Or(err, ctx.Err(), lost); err != nil {
+			return result, err
+		}
+		plan.Seed++
+	}
+	result.medians = measured.Quantiles(result.times, 0.5)
+	result.cached = cached / prompt
+	result.queueMs, result.frontMs = fit.Median(queuesMs), fit.Median(frontsMs)
+	return result, nil
+}

@@ -1,0 +1,341 @@
+// Package launch writes the shell script that starts a simulated fleet on real machines.
+//
+// [Write] places the instances of a [Fleet] on nodes, and gives each its GPUs and ports. The commands
+// of the servers and the router come from package servercmd. Whatever the script cannot start as it was
+// simulated, it names. The package runs nothing, and the script holds no secret.
+package launch
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/latency/work"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/routing"
+)
+
+// Fleet is what a script starts.
+type Fleet struct {
+	Title    string
+	Plan     *run.Plan
+	Pools    []Pool            // one for each of the plan
+	Router   *servercmd.Router // the user's, or nil
+	InFlight float64           // the mean number of requests
+}
+
+// Pool holds what a plan does not say about a pool.
+type Pool struct {
+	Settings map[string]json.RawMessage // the keys that are set for it, by their common names
+	Own      Own
+	// Checkpoint says which checkpoint must replace the one in its command, or is "".
+	Checkpoint string
+}
+
+// Own is the user's server that a pool's servers start from.
+type Own struct {
+	Command *servercmd.Command // nil if there is none
+	Role    string
+	Alone   bool // clients reach it directly, so its port is that of the fleet
+	// OtherModel reports that it serves another model than the simulated one.
+	OtherModel bool
+}
+
+// Script is launch.sh, and what a user must know about it.
+type Script struct {
+	Text []byte
+	// Router names the program and the policy of each router that it starts.
+	Router string
+	// Missing holds a sentence for each part of the simulated fleet that it does not start.
+	Missing []string
+	// Unnamed asks for the checkpoint, if the user has only described the model.
+	Unnamed []string
+	// Starts reports whether it has a command for each pool. Otherwise it starts nothing.
+	Starts bool
+}
+
+// writer is a script in the making.
+type writer struct {
+	*Fleet
+	Script
+	variables servercmd.Variables
+	lines     []*servercmd.Line // of each pool
+	alone     *servercmd.Line   // of the first pool, without its role
+	routers   []string          // the command for each bucket, or ""
+	keepsOwn  bool              // one of them is the user's router
+	notes     []string          // on the whole fleet
+	instances []instance
+	nodes     int
+	ports     ports
+}
+
+// Write returns the script of a fleet.
+func Write(f Fleet) Script {
+	w := &writer{Fleet: &f}
+	w.instances, w.nodes = place(&f)
+	w.ports = choosePorts(&f, len(w.instances))
+	for i := range f.Plan.Pools {
+		line := w.variables.Line(w.server(i))
+		if slices.ContainsFunc(w.instances, func(in instance) bool { return in.pool == i && in.nodes > 1 }) {
+			line.Spread()
+		}
+		w.lines = append(w.lines, line)
+		w.miss(line.Missing...)
+		w.Unnamed = slices.Compact(append(w.Unnamed, line.Unnamed...))
+		if other := f.Pools[i].Checkpoint; other != "" {
+			w.miss("Before you run it, " + other + ".")
+		}
+	}
+	w.Starts = !slices.ContainsFunc(w.lines, func(l *servercmd.Line) bool { return !l.Starts() })
+	if w.Starts {
+		first := w.server(0)
+		first.Role = ""
+		first.Needs = new(f.Plan.Pools[0].For(deploy.Use{})).Needs()
+		w.alone = w.variables.Line(first)
+		w.route()
+		w.missRouterFlags()
+		w.missDevices()
+		w.missClaims()
+	}
+	w.Text = w.text()
+	return w.Script
+}
+
+func (w *writer) miss(sentences ...string) {
+	for _, s := range sentences {
+		if !slices.Contains(w.Missing, s) {
+			w.Missing = append(w.Missing, s)
+		}
+	}
+}
+
+// Role returns the role of a pool as package servercmd names it.
+func Role(p *run.Pool) string {
+	return map[metrics.Pool]string{metrics.PrefillPool: servercmd.Prefill, metrics.DecodePool: servercmd.Decode}[p.Role]
+}
+
+// ExchangeKey is the key of the all-to-all of expert layers.
+const ExchangeKey = "latency.all2all_backend"
+
+// DeepEP returns the value of [ExchangeKey] under which a pool's real servers use DeepEP. SGLang chooses
+// the kernels step by step. vLLM keeps to one kind, and only that for low latency runs in CUDA graphs.
+func DeepEP(p *run.Pool) string {
+	switch {
+	case p.Engine.Backend != "vllm":
+		return "deepep"
+	case p.Role == metrics.PrefillPool:
+		return "deepep_high_throughput"
+	}
+	return "deepep_low_latency"
+}
+
+// server describes the servers of a pool. It adds the keys on which the simulation and the real server
+// would differ if nobody set them.
+func (w *writer) server(pool int) servercmd.Server {
+	p, own := &w.Plan.Pools[pool], w.Pools[pool].Own
+	s := servercmd.Server{
+		Engine: p.Engine.Backend, Role: Role(p), Settings: maps.Clone(w.Pools[pool].Settings),
+		Own: own.Command, OwnRole: own.Role, OtherModel: own.OtherModel,
+		Needs: p.Needs(), Router: w.Fleet.Router,
+	}
+	maps.DeleteFunc(s.Settings, func(key string, _ json.RawMessage) bool {
+		return slices.Contains([]string{"latency.model", "latency.path"}, key) || strings.HasPrefix(key, "cluster.router.")
+	})
+	set := func(key string, value any) { s.Settings[key], _ = json.Marshal(value) } // numbers and texts
+	set(tunable.TensorParallel, p.Engine.TensorParallelSize)
+	SpellOut(w.Plan, p, own.Role, s.Settings)
+	if p.Sharded == nil {
+		return s
+	}
+	s.Model = p.Checkpoint()
+	if own.Command == nil && p.Latency.KVCache != "" && p.Sharded.Cache.Name == "bf16" { // vLLM refuses that name for a model in float16
+		unset, err := p.With(func(_ *engine.Settings, l *latency.Settings) { l.KVCache = "" })
+		if err == nil && unset.Sharded.Cache.Name == "bf16" {
+			delete(s.Settings, tunable.KVCache)
+		}
+	}
+	if predict.NoAllToAll(p.Sharded, p.Engine.Backend) != "" {
+		delete(s.Settings, ExchangeKey)
+		delete(s.Settings, "latency.two_batch_overlap")
+	} else if method := DeepEP(p); p.Sharded.Exchange == work.DeepEP {
+		set(ExchangeKey, method)
+		if method != "deepep" {
+			w.miss(fmt.Sprintf("It starts vLLM with %s, because vLLM cannot change between DeepEP's kernels as the simulation does: set %s to that.", method, ExchangeKey))
+		}
+	}
+	return s
+}
+
+// direct reports whether the fleet is one server with one rank, which needs no router.
+func (w *writer) direct() bool {
+	p := &w.Plan.Pools[0]
+	balancesItself := p.Router.Mode == routing.VLLMDP && p.Engine.Backend == "vllm"
+	return len(w.instances) == 1 && (p.Engine.DPSize == 1 || balancesItself)
+}
+
+// route writes the router of each bucket.
+func (w *writer) route() {
+	plan := w.Plan
+	if plan.RoutesByProgram() {
+		w.miss(fmt.Sprintf("Here \"program\" is the policy program %s, which runs only in simulations.", plan.Program.Name))
+	}
+	if w.direct() {
+		return
+	}
+	if len(plan.Buckets) > 1 {
+		w.miss(fmt.Sprintf("No router of vLLM or SGLang chooses among buckets, so each bucket has a port of its own: your gateway must choose by the policy %s.", plan.GlobalRouter.Mode))
+	}
+	var summaries []string
+	for bucket := range plan.Buckets {
+		var routes []servercmd.Route
+		for i := range plan.Pools {
+			if p := &plan.Pools[i]; int(p.Bucket) == bucket {
+				routes = append(routes, servercmd.Route{Line: w.lines[i], Settings: p.Router, Ranks: p.Engine.DPSize, Servers: w.urls(i)})
+			}
+		}
+		line := w.variables.RouterLine(routes, w.Fleet.Router)
+		w.routers = append(w.routers, line.Command)
+		w.keepsOwn = w.keepsOwn || line.KeepsOwn
+		w.miss(line.Missing...)
+		if line.Summary != "" && !slices.Contains(summaries, line.Summary) {
+			summaries = append(summaries, line.Summary)
+		}
+	}
+	w.Script.Router = strings.Join(summaries, "; ")
+}
+
+// missRouterFlags names the settings of the user's router that the script does not keep.
+func (w *writer) missRouterFlags() {
+	own := w.Fleet.Router
+	if own == nil {
+		return
+	}
+	if step := own.Outgrown(w.InFlight); step != "" && w.keepsOwn {
+		w.miss("Before you run it, " + step + ".")
+	}
+	guards, others := own.Lost(w.keepsOwn)
+	if guards != nil {
+		w.miss(fmt.Sprintf("It lacks %s of your router, so it may admit clients that yours refuses: guard the fleet before you open it.", strings.Join(guards, ", ")))
+	}
+	if others != nil {
+		w.notes = append(w.notes, fmt.Sprintf("The script does not start %s, and so leaves out its %s.", own.Name(), strings.Join(others, ", ")))
+	}
+}
+
+// missClaims names what several servers would each need for themselves.
+func (w *writer) missClaims() {
+	lastNode := map[servercmd.Claim]int{}
+	for _, in := range w.instances {
+		for _, c := range w.lines[in.pool].Claims {
+			if node, taken := lastNode[c]; taken && (node == in.node || c.FleetWide) {
+				w.miss(fmt.Sprintf("Several of its servers share %s, so only one of them would work: give each its own.", c.What))
+			}
+			lastNode[c] = in.node
+		}
+	}
+}
+
+// missDevices names the devices on which the script's placement or its pairs do not hold.
+func (w *writer) missDevices() {
+	for i := range w.Plan.Pools {
+		p := &w.Plan.Pools[i]
+		if p.GPU == nil {
+			continue
+		}
+		if !deploy.HasCUDAIndices(p.GPU) {
+			w.miss(fmt.Sprintf("It places servers only on the GPUs of NVIDIA and AMD: replace CUDA_VISIBLE_DEVICES by what selects devices of %s.", p.GPU.Name))
+		}
+		if n := p.GPU.Devices; n > 1 {
+			w.miss(fmt.Sprintf("A server sees each %s as %d devices, and the script counts it as one: multiply the tensor-parallel size and the devices by %[2]d.", p.GPU.Name, n))
+		}
+		if from := w.Plan.Pools[max(0, i-1)].GPU; p.Role == metrics.DecodePool && p.UnderVLLM() && from != nil && from.Generation != p.GPU.Generation {
+			w.miss("vLLM chooses its attention kernels by the GPU, and pairs only servers with the same: give both pools one --attention-backend.")
+		}
+	}
+}
+
+// urls returns the addresses of a pool's instances as a router takes them.
+func (w *writer) urls(pool int) (urls []string) {
+	p := &w.Plan.Pools[pool]
+	for _, in := range w.instances {
+		if in.pool != pool {
+			continue
+		}
+		url := fmt.Sprintf(`"%s://%s:%s"`, w.lines[pool].Scheme(), host(in.node), port(in.index))
+		if p.Engine.Backend == "sglang" && p.Role == metrics.PrefillPool {
+			url += fmt.Sprint(" ", w.ports.side(p, in.index))
+		}
+		urls = append(urls, url)
+	}
+	return urls
+}
+
+// ports holds the first port of each kind.
+type ports struct{ fleet, metrics, instances, sideChannel, bootstrap int }
+
+const (
+	// portStep separates the ports of instances, from which SGLang and vLLM's ranks derive further ones.
+	portStep = 10
+	// portCycle is the number of instances after which ports repeat, on other nodes.
+	portCycle = 2000
+)
+
+// choosePorts keeps the port on which the user's fleet answers, and moves any other out of its way.
+func choosePorts(f *Fleet, instances int) ports {
+	p := ports{fleet: 8000}
+	if f.Plan.Pools[0].Engine.Backend == "sglang" {
+		p.fleet = 30000
+	}
+	given := ""
+	if own := f.Pools[0].Own; f.Router != nil {
+		given = f.Router.Value("port")
+	} else if own.Alone {
+		given = own.Command.Value("port")
+	}
+	if n, err := strconv.ParseUint(given, 10, 16); err == nil {
+		p.fleet = cmp.Or(int(n), p.fleet)
+	}
+	const nearby = 8 * portStep // those of the instances that share the router's node
+	clearOf := func(first, count int) int {
+		if p.fleet+len(f.Plan.Buckets) > first && p.fleet < first+min(count, nearby) {
+			return first + 1000
+		}
+		return first
+	}
+	p.metrics = clearOf(29000, len(f.Plan.Buckets))
+	p.instances = clearOf(8100, portStep*instances)
+	p.sideChannel = clearOf(5600, portStep*instances)
+	p.bootstrap = clearOf(8998, instances)
+	return p
+}
+
+// side returns the port on which the other pool reaches an instance.
+func (p ports) side(pool *run.Pool, index int) int {
+	if pool.Engine.Backend == "sglang" {
+		return p.bootstrap + index%portCycle
+	}
+	return p.sideChannel + portStep*(index%portCycle)
+}
+
+// host and port return calls of the script's functions.
+func host(node int) string     { return fmt.Sprintf("$(host %d)", node) }
+func port(instance int) string { return fmt.Sprintf("$(port %d)", instance%portCycle) }
+
+// lengths says for which prompts a bucket is.
+func lengths(b *routing.Bucket) string {
+	if b.Max == routing.Unlimited {
+		return fmt.Sprintf("prompts from %d tokens", b.Min)
+	}
+	return fmt.Sprintf("prompts of %d to %d tokens", b.Min, b.Max)
+}

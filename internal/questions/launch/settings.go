@@ -1,0 +1,53 @@
+package launch
+
+import (
+	"encoding/json"
+	"maps"
+	"math"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+const cacheSection = "cluster.cache."
+
+// SpellOut changes the settings of a pool into those that the flags of its engine can state. ownRole is the
+// role of the user's server that gets them.
+func SpellOut(plan *run.Plan, p *run.Pool, ownRole string, settings map[string]json.RawMessage) {
+	set := func(key string, value any) { settings[key], _ = json.Marshal(value) } // numbers
+	if p.Engine.Backend == "sglang" && p.Engine.Speculative != nil {              // the server's default falls to 48
+		set(tunable.Sequences, p.Engine.MaxNumSeqs)
+	}
+	if math.IsInf(float64(plan.Cache.L1StoreGBps), 1) { // the engines store in the background
+		delete(settings, cacheSection+"l1_store_gbps")
+	}
+	if gib := p.HostGiB(&plan.Cache); gib > 0 && p.Engine.Backend == "vllm" { // vLLM takes only a size, for each rank
+		ranks := float64(p.Engine.DPSize)
+		delete(settings, tunable.HostRatio)
+		set(tunable.HostGiB, math.Ceil(gib/ranks)*ranks)
+	}
+	if p.Role == metrics.DecodePool {
+		withoutTiers(p, ownRole, settings)
+	}
+}
+
+// withoutTiers takes the cache tiers that belong to the prefill pool from the settings of a decode pool.
+// A key that is left out stays as the user's command has it, and null removes its flags.
+func withoutTiers(p *run.Pool, ownRole string, settings map[string]json.RawMessage) {
+	drop := func(prefix string) {
+		maps.DeleteFunc(settings, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, prefix) })
+	}
+	drop(tunable.Store)
+	switch {
+	case ownRole == servercmd.Decode:
+		drop(cacheSection)
+	case p.Engine.Backend == "sglang": // it has no radix cache, which HiCache needs (handle_cache_compatibility)
+		drop(cacheSection)
+		for _, key := range []string{tunable.HostRatio, tunable.HostGiB, tunable.Store} {
+			settings[key] = json.RawMessage("null")
+		}
+	}
+}

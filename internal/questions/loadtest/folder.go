@@ -1,0 +1,280 @@
+package loadtest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+// Folder is the folder of a live sweep. As with a replay, a sweep that is to overwrite another is written
+// beside it, and takes its place only when it is finished.
+type Folder struct {
+	dir    string    // "": nothing is written
+	old    string    // the folder to replace; "" if there is none
+	oldAt  time.Time // when its last load was written
+	record record
+	loads  []*stored // those that a resumed sweep found
+
+	first     *rundir.Info // of a load with which the servers of the others must agree
+	firstDir  string
+	addresses []string // of the servers, for each load that is used
+}
+
+// Open checks that a sweep can go to dir, which may be "". To resume, dir must hold the same work.
+func Open(dir string, w *Work, resume, overwrite bool) (*Folder, error) {
+	f := &Folder{dir: dir, record: record{Work: w}}
+	if dir == "" {
+		return f, nil
+	}
+	if _, err := sweep.NewFolder(dir, sweep.SweepFiles, overwrite); err != nil {
+		return nil, err
+	}
+	loads := loadsIn(dir)
+	results := resultsIn(dir)
+	switch {
+	case overwrite:
+		return f, f.goBeside(loads)
+	case loads == nil && results != nil && results.Live:
+		return nil, fmt.Errorf("%s: holds the results of a live sweep without its runs: want another folder, or --overwrite", dir)
+	case resume:
+		return f, f.resume(loads)
+	case loads != nil:
+		return nil, fmt.Errorf("%s: holds a run: want --resume to keep it, or --overwrite", loads[0].dir)
+	}
+	return f, nil
+}
+
+// goBeside moves the sweep to another folder if there is a result to protect.
+func (f *Folder) goBeside(loads []*stored) error {
+	if loads == nil && !exists(filepath.Join(f.dir, study.ResultsFile)) {
+		return nil
+	}
+	for _, s := range loads {
+		if err := s.removable(); err != nil {
+			return err
+		}
+	}
+	beside, err := rundir.Beside(f.dir)
+	f.oldAt = written(f.dir)
+	f.old = f.dir
+	f.dir = beside
+	return err
+}
+
+// resume takes over the loads of an earlier sweep, unless one of them measured something else.
+func (f *Folder) resume(loads []*stored) error {
+	if other := later(f.dir); other != "" {
+		return fmt.Errorf("%s holds a later sweep than %s: want --out %[1]s to continue that one, or remove it", other, f.dir)
+	}
+	if loads == nil {
+		return nil
+	}
+	earlier, err := readRecord(f.dir)
+	if err != nil {
+		return err
+	}
+	for _, s := range loads {
+		if err := cmp.Or(s.open(), f.match(s, &earlier)); err != nil {
+			return err
+		}
+		if !s.complete() {
+			err = s.removable()
+		} else if other := rundir.Later(s.dir); other != "" { // earlier versions overwrote load by load
+			err = fmt.Errorf("%s is from a later sweep than %s, so the folder may mix two: want --overwrite, or remove the loads of one", other, s.dir)
+		} else {
+			err = f.Admit(&s.run.Info, s.dir)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	f.loads = loads
+	f.record.Runs = earlier.Runs
+	return nil
+}
+
+// match compares the work with that of a load.
+func (f *Folder) match(s *stored, earlier *record) error {
+	w := f.record.Work
+	switch {
+	case s.axis != w.Axis:
+		return &Mismatch{Key: "vary", Is: Flag(w.Axis), Was: Flag(s.axis), Dir: s.dir}
+	case earlier.Work != nil && (s.run == nil || slices.Contains(earlier.Runs, s.run.Info.Live.Run)):
+		return w.facts().mismatch(earlier.facts(), s.dir)
+	case s.run != nil:
+		return w.matchRun(s.run)
+	}
+	return nil
+}
+
+// Resumes reports whether the folder holds loads of an earlier command.
+func (f *Folder) Resumes() bool { return f.loads != nil }
+
+// Admit refuses a replay, that of dir, whose servers are not those of the other loads.
+func (f *Folder) Admit(info *rundir.Info, dir string) error {
+	if f.first == nil {
+		f.first = info
+		f.firstDir = cmp.Or(dir, "the first load")
+	}
+	var urls []string
+	for _, t := range info.Live.Targets {
+		urls = append(urls, t.URL)
+	}
+	if address := strings.Join(urls, " and "); !slices.Contains(f.addresses, address) {
+		f.addresses = append(f.addresses, address)
+	}
+	return serverFacts(info).mismatch(serverFacts(f.first), f.firstDir)
+}
+
+// MeasuredAt reports whether all loads so far were sent to the given servers.
+func (f *Folder) MeasuredAt(targets []string) bool {
+	targets = slices.Clone(targets)
+	for i := range targets {
+		targets[i] = strings.TrimRight(targets[i], "/")
+	}
+	return slices.Equal(f.addresses, []string{strings.Join(targets, " and ")})
+}
+
+// Findings warns of a sweep that was resumed at another address.
+func (f *Folder) Findings() (found metrics.Findings) {
+	if len(f.addresses) > 1 {
+		found.Add("other_address", "The sweep has used several addresses (%s), with the same model and version: if these are not one deployment, measure again with --overwrite.",
+			strings.Join(f.addresses, "; "))
+	}
+	return found
+}
+
+func (f *Folder) find(load string) *stored {
+	if i := slices.IndexFunc(f.loads, func(s *stored) bool { return s.load == Value(load) }); i >= 0 {
+		return f.loads[i]
+	}
+	return nil
+}
+
+// Kept returns the complete run of a load from an earlier command, or nil.
+func (f *Folder) Kept(load string) *rundir.Run {
+	if s := f.find(load); s != nil && s.complete() {
+		return s.run
+	}
+	return nil
+}
+
+// Vacate returns the folder for the replay of a load, or "". It removes an unfinished attempt, and then
+// reports that there was one.
+func (f *Folder) Vacate(load string) (dir string, again bool, err error) {
+	if f.dir == "" {
+		return "", false, nil
+	}
+	dir = filepath.Join(f.dir, Flag(f.record.Axis)+"-"+load)
+	if s := f.find(load); s != nil {
+		return dir, true, rundir.Remove(s.dir)
+	}
+	if exists(dir) && rundir.Written(dir).IsZero() { // the drafts of a killed replay
+		err = rundir.Remove(dir)
+	}
+	return dir, false, err
+}
+
+// Begin records that a replay with the given name is about to send its calls.
+func (f *Folder) Begin(run string) error {
+	if f.dir == "" {
+		return nil
+	}
+	f.record.Runs = append(f.record.Runs, run)
+	return cmp.Or(os.MkdirAll(filepath.Join(f.dir, study.TrialsDir), 0o777), f.record.write(f.dir))
+}
+
+// Dir returns the folder that has the runs of this sweep.
+func (f *Folder) Dir() string { return f.dir }
+
+// Unreplaced returns the folder that the sweep was to overwrite and has not, or "".
+func (f *Folder) Unreplaced() string { return f.old }
+
+// Close removes the folder beside the one to overwrite if nothing was written there.
+func (f *Folder) Close() {
+	if f.old != "" {
+		_ = os.Remove(f.dir) // only if it is empty
+	}
+}
+
+// Conclude writes the results of a sweep of which at least the first load has run. Those of an unfinished
+// one replace no finished ones, and then it returns false.
+func (f *Folder) Conclude(s *study.Sweep) (written bool, err error) {
+	if earlier := resultsIn(f.dir); f.dir == "" || s.Unfinished && earlier != nil && !earlier.Unfinished {
+		return false, nil
+	}
+	if err := writeResults(f.dir, s); err != nil {
+		return false, err
+	}
+	lowest := s.Rows.Rows[0]
+	served := lowest.Figure("accounting.completed") > lowest.Figure("accounting.failed")
+	if f.old != "" && !s.Unfinished && served {
+		err = f.replace(s)
+	}
+	return true, err
+}
+
+func writeResults(dir string, s *study.Sweep) error {
+	results, err := sweep.NewFolder(dir, sweep.SweepFiles, true)
+	if err == nil {
+		err = results.Create()
+	}
+	for _, row := range s.Rows.Rows {
+		if err == nil && row.Status == study.OK {
+			err = results.Store().Put(row.Trial, false)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return results.WriteSweep(s)
+}
+
+// replace moves a finished sweep into the folder of the one that it overwrites. All earlier loads go
+// before the first new one comes, so that a kill leaves no mix.
+func (f *Folder) replace(s *study.Sweep) error {
+	if !written(f.old).Equal(f.oldAt) {
+		return fmt.Errorf("%s: another sweep has written it meanwhile: want a folder for each", f.old)
+	}
+	if err := os.Remove(filepath.Join(f.old, study.SweepFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, load := range loadsIn(f.old) {
+		if err := rundir.Remove(load.dir); err != nil {
+			return err
+		}
+	}
+	if err := f.record.write(f.old); err != nil {
+		return err
+	}
+	for _, load := range loadsIn(f.dir) {
+		to := filepath.Join(f.old, filepath.Base(load.dir))
+		if exists(to) {
+			_ = rundir.Remove(to) // the drafts of a killed replay; if it is more, the rename fails
+		}
+		if err := os.Rename(load.dir, to); err != nil {
+			return err
+		}
+	}
+	if err := writeResults(f.old, s); err != nil {
+		return err
+	}
+	for _, name := range append([]string{study.TrialsDir, recordFile}, sweep.SweepFiles...) {
+		_ = os.RemoveAll(filepath.Join(f.dir, name)) // copies
+	}
+	f.Close()
+	f.dir = f.old
+	f.old = ""
+	return nil
+}

@@ -1,0 +1,178 @@
+// Package loadtest keeps the measurements of a live sweep, which replays one trace at several loads.
+//
+// A [Work] says what is measured, and gives the settings of each load. A [Folder] holds a run for each
+// load, and never mixes the runs of two sweeps. The runs are the measurements: [Score] judges one, whether
+// it has just ended or an earlier version wrote it. The caller sends the replays.
+package loadtest
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/live"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Work is what all loads of a sweep have in common. It is compared whole, so a new setting counts by itself.
+type Work struct {
+	Axis     string        `json:"axis"` // the key of the load, such as arrival.rate
+	Settings live.Settings `json:"settings"`
+	Reading  config.Trace  `json:"reading"` // with a digest in place of the tokenizer, and no paths
+	Files    []trace.File  `json:"files"`   // without their paths
+
+	trace rundir.Trace
+}
+
+// NewWork returns the work of replaying a trace that was read with the given settings.
+func NewWork(axis string, s live.Settings, reading config.Trace, t trace.Trace) (w *Work, err error) {
+	w = &Work{Axis: axis, Settings: s, Reading: reading, Files: slices.Clone(t.Report().Files), trace: rundir.TraceOf(t)}
+	w.Reading.Path = nil
+	for i := range w.Files {
+		w.Files[i].Path = ""
+	}
+	if reading.Tokenizer != "" {
+		w.Reading.Tokenizer, err = input.Digest(reading.Tokenizer)
+	}
+	return w, err
+}
+
+// Reading returns the settings by which t was read, for [live.Options]. It has no paths.
+func Reading(s config.Trace, t trace.Trace) map[string]string {
+	s.Path = nil
+	if h := t.Header(); s.Tokenizer != "" {
+		s.Tokenizer = strings.TrimSpace(h.Tokenizer + " " + h.Template)
+	}
+	f := facts{}
+	f.add("trace", s)
+	maps.DeleteFunc(f, func(_, value string) bool { return value == "" })
+	return f
+}
+
+// Flag returns the name of the flag that sets a load's key.
+func Flag(axis string) string { return strings.TrimPrefix(axis, "arrival.") }
+
+// At returns a copy of s with another load. s must have a load of that kind.
+func At(s live.Settings, axis, load string) (live.Settings, error) {
+	s = keys.Copy(s)
+	arrival := s.Arrival
+	reading := keys.Read(&arrival, func(string) bool { return false })
+	reading.SetBy("--vary", Flag(axis)+"="+load)
+	if axis == sweep.Rate && s.Process != nil {
+		s.Process.Rate = arrival.Rate
+	} else {
+		s.Arrival = arrival
+	}
+	s.Run += "-" + strconv.FormatFloat(Value(load), 'f', -1, 64) // the name is part of the cache salt
+	return s, reading.Err()
+}
+
+// Value returns the number of a load.
+func Value(load string) float64 {
+	v, _ := strconv.ParseFloat(load, 64) // [At] refuses other labels
+	return v
+}
+
+// Mismatch is a setting in which a sweep differs from the one that it was to resume.
+type Mismatch struct {
+	Key, Is, Was string
+	Dir          string // of the earlier load
+}
+
+func (m *Mismatch) Error() string {
+	return fmt.Sprintf("%s: %s: want %s as in %s", m.Key, cmp.Or(m.Is, "not set"), cmp.Or(m.Was, "it unset"), m.Dir)
+}
+
+// facts are values that must agree between loads, by their dotted keys.
+type facts map[string]string
+
+// add adds the single values in v, below a key.
+func (f facts) add(key string, v any) {
+	text, _ := json.Marshal(v) // settings that were validated
+	f.addJSON(key, gjson.ParseBytes(text))
+}
+
+func (f facts) addJSON(key string, v gjson.Result) {
+	if !v.IsObject() {
+		f[key] = v.String()
+		return
+	}
+	for name, member := range v.ForEach {
+		f.addJSON(strings.TrimPrefix(key+"."+name.Str, "."), member)
+	}
+}
+
+// mismatch returns the first fact that differs from those of the load in dir, or nil.
+func (f facts) mismatch(earlier facts, dir string) error {
+	all := slices.Concat(slices.Collect(maps.Keys(f)), slices.Collect(maps.Keys(earlier)))
+	for _, key := range slices.Sorted(slices.Values(all)) {
+		if f[key] != earlier[key] {
+			return &Mismatch{Key: key, Is: f[key], Was: earlier[key], Dir: dir}
+		}
+	}
+	return nil
+}
+
+// settingFacts leaves out the load, the share by which runs are judged, and the addresses: a server that
+// was restarted may have another.
+func settingFacts(s live.Settings, axis string) facts {
+	s, _ = At(s, axis, "1") // valid for every axis
+	f := facts{}
+	f.add("", s)
+	for _, key := range []string{"run", "workers", "sla.attain"} {
+		delete(f, key)
+	}
+	f["targets"] = fmt.Sprint(len(s.Targets), " of them")
+	return f
+}
+
+// serverFacts returns what the probes of a replay have found or decided.
+func serverFacts(info *rundir.Info) facts {
+	f := facts{"force": info.Live.Force, "cache_salt": gjson.GetBytes(info.Config, "cache_salt").Str}
+	for _, t := range info.Live.Targets {
+		f["targets"] += fmt.Sprintf("[model %s, version %s, context %d]", t.Model, t.Server, t.MaxModelLen)
+	}
+	return f
+}
+
+// facts returns all that is known of the work before a server is asked.
+func (w *Work) facts() facts {
+	f := settingFacts(w.Settings, w.Axis)
+	f.add("trace", w.Reading)
+	for i, file := range w.Files {
+		f.add(fmt.Sprint("trace.files.", i+1), file)
+	}
+	return f
+}
+
+// matchRun compares the work with a run of which only its run.json is known. That names the trace, but
+// not how it was read, and has the cache salt that the replay chose.
+func (w *Work) matchRun(run *rundir.Run) error {
+	earlier := live.Defaults() // for the settings that its version lacked
+	if err := json.Unmarshal(run.Info.Config, &earlier); err != nil {
+		return fmt.Errorf("%s: %w", run.Dir, err)
+	}
+	if w.Settings.CacheSalt == live.Auto || earlier.CacheSalt == live.SaltNone {
+		earlier.CacheSalt = w.Settings.CacheSalt
+	}
+	is := settingFacts(w.Settings, w.Axis)
+	was := settingFacts(earlier, w.Axis)
+	is["trace"] = describe(w.trace)
+	for _, t := range run.Info.Traces {
+		was["trace"] += describe(t)
+	}
+	return is.mismatch(was, run.Dir)
+}
+
+func describe(t rundir.Trace) string { return fmt.Sprintf("%d rows of %s", t.Used, t.Digest) }

@@ -1,0 +1,424 @@
+package measured
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/trace/sheet"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// Load is one load under which servers were measured.
+type Load struct {
+	Name, Digest string
+	Benchmark    bool   // a benchmark tool or a run of Reprise wrote it, not a gateway
+	Server       Server // what its file says of the server
+	Drafts       Drafts
+
+	// Parts are simulated one by one. Each starts on idle servers.
+	Parts []Part
+	// Instances counts the servers that a log names, each of which is a part; 0 if it names fewer than two.
+	Instances int
+	// Rebuilt is set if the starts of the requests are unknown, and drawn from the benchmark's settings.
+	Rebuilt bool
+
+	// Times are those of the requests to compare, or nil for a result that has only Medians.
+	Times   []Times
+	Medians Times
+	// Compared counts the requests behind Medians, and Measured all that have times.
+	Compared, Measured int
+	LeftOut            map[string]int // requests without usable times, by reason
+	Cached             float64        // share of the prompt tokens that the servers had cached, or NaN
+	// Shares is set if the simulated prompts can share prefixes, because the file says how they do.
+	Shares bool
+	// Twins counts the compared requests that have the start, the lengths and the times of one other.
+	Twins int
+	// Unstreamed counts the compared requests whose TTFT is not used, because it is their whole latency.
+	Unstreamed int
+	// FromEnds is set if the log's timestamps are taken for ends, and the starts derived from them.
+	FromEnds bool
+
+	NotRead  []string // the columns of a log that were not read
+	Doubt    Doubt
+	Findings metrics.Findings
+
+	byID map[string]Times
+}
+
+// Server is what a result says of the server that it measured. Zero values are unknown.
+type Server struct {
+	Engine, Model  string
+	TensorParallel int
+	Replicas       int  // whole copies of the model behind its address
+	Disaggregated  bool // it has prefill and decode workers
+}
+
+// Part is a trace that reproduces a load, or a share of it.
+type Part struct {
+	Trace   trace.Trace
+	Arrival workload.Settings
+}
+
+// Compares returns the measured times of a request, and whether it is compared. The others are only load.
+func (l *Load) Compares(id string) (Times, bool) {
+	if l.byID == nil {
+		return l.Medians, true
+	}
+	t, ok := l.byID[id]
+	return t, ok
+}
+
+// take keeps the requests of a census as those to compare, as far as their clock allows.
+func (l *Load) take(c *census) {
+	l.Doubt = c.doubt()
+	coarse := c.coarseness()
+	for _, t := range c.times {
+		l.Times = append(l.Times, coarse.usable(t))
+	}
+	for id, t := range l.byID {
+		l.byID[id] = coarse.usable(t)
+	}
+	l.Medians = Quantiles(l.Times, 0.5)
+	l.Compared = len(l.Times)
+}
+
+// Options say how to read a file.
+type Options struct {
+	// Open opens a trace. asLog asks for the reader of JSON logs, where the format is not stated.
+	Open func(path string, asLog bool) (trace.Trace, error)
+	// SharedPrefix is the number of tokens with which all prompts of a benchmark start, if the user says so.
+	SharedPrefix int
+	// Window is the part of a log whose requests are compared. The others are only load.
+	Window metrics.Window
+	// Pace replaces what a result without start times says of its load, where its fields are not zero.
+	Pace Pace
+	// Fleet is the number of servers that the user stated, or 0. With Pooled, the fleet has several
+	// pools or shared caches, so its instances cannot be simulated one by one.
+	Fleet  int
+	Pooled bool
+
+	ofRun bool // the log is that of a run
+}
+
+// Formats of the trace readers for the results of benchmark tools.
+var (
+	resultFormats    = []string{"vllm-bench", "guidellm"}
+	benchmarkFormats = append([]string{"aiperf-profile", "llmservingsim-run", "vllm-vcr"}, resultFormats...)
+	// lengthFormats have no content of prompts.
+	lengthFormats = append([]string{sheet.Name, sheet.JSONName, "burstgpt", "assumed"}, resultFormats...)
+)
+
+// IsBenchmark reports whether a benchmark tool wrote a trace.
+func IsBenchmark(t trace.Trace) bool { return slices.Contains(benchmarkFormats, t.Header().Format) }
+
+// aiperfRequests is the file with the requests in a folder that AIPerf wrote.
+const aiperfRequests = "profile_export.jsonl"
+
+// Read returns the loads of a file: a log or a result is one, and a file to which a tool has appended
+// summaries has several, as has a folder of results. The folder of a run is the log that it holds.
+func Read(path string, o Options) ([]*Load, error) {
+	if _, err := os.Stat(filepath.Join(path, rundir.InfoFile)); err == nil {
+		return readRun(path, o)
+	}
+	if _, err := os.Stat(filepath.Join(path, aiperfRequests)); err == nil {
+		path = filepath.Join(path, aiperfRequests)
+	}
+	t, unreadable := o.Open(path, false)
+	if unreadable == nil && t.Header().Format == "mooncake" && t.Report().Measured == 0 {
+		if log, err := o.Open(path, true); err == nil { // that format ignores the measured times of sessions
+			t = log
+		}
+	}
+	var results []result
+	var text []byte
+	if unreadable != nil || slices.Contains(resultFormats, t.Header().Format) {
+		if loads, err := readFolder(path, o); loads != nil || err != nil {
+			return loads, err
+		}
+		text, _ = textfile.ReadFile(path) // what is no result has the error of the trace readers
+		results = readResults(text)
+	}
+	timed := unreadable == nil && t.Report().Untimed == 0 && !slices.ContainsFunc(results, func(r result) bool { return r.sampled })
+	if results != nil && !timed {
+		return rebuildAll(path, fmt.Sprintf("sha256:%x", sha256.Sum256(text)), results, o)
+	}
+	if unreadable != nil {
+		return nil, unreadable
+	}
+	var summary result
+	if results != nil {
+		summary = results[0]
+	} else if t.Header().Format == "aiperf-profile" {
+		summary = aiperfSummary(path)
+	}
+	l, err := ofTrace(path, t, summary, o)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return []*Load{l}, nil
+}
+
+// aiperfSummary returns the summary that AIPerf wrote beside its requests, or else what those say of drafts.
+func aiperfSummary(requests string) result {
+	text, _ := textfile.ReadFile(strings.TrimSuffix(requests, ".jsonl") + "_aiperf.json") // it may be missing
+	if results := readResults(text); results != nil {
+		return results[0]
+	}
+	text, _ = textfile.ReadFile(requests) // it has just been read as a trace
+	return result{drafts: draftsOfAIPerfRecords(text)}
+}
+
+// readRun returns the load of a replay or a simulation.
+func readRun(dir string, o Options) ([]*Load, error) {
+	t, err := o.Open(filepath.Join(dir, rundir.RequestsFile), false)
+	if err != nil {
+		return nil, err
+	}
+	o.ofRun = true
+	l, err := ofTrace(dir, t, result{}, o)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", dir, err)
+	}
+	l.Benchmark = true
+	r, err := rundir.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	hadContent := slices.ContainsFunc(r.Info.Traces, func(t rundir.Trace) bool { return !slices.Contains(lengthFormats, t.Format) })
+	if reported := !math.IsNaN(r.Summary.ReuseRatio); reported {
+		l.Shares = true
+	} else if hadContent && !l.Shares {
+		l.Findings.Add("reuse_differs", "The servers of %s did not report their cached tokens, so the factor takes any hits of its prompts for speed: "+
+			"start vLLM with --enable-prompt-tokens-details, or SGLang with --enable-cache-report.", dir)
+	}
+	return []*Load{l}, nil
+}
+
+// readFolder returns the loads of the benchmarks' results in a folder, or nil if path is no such folder.
+func readFolder(path string, o Options) (all []*Load, err error) {
+	entries, _ := os.ReadDir(path)
+	for _, entry := range entries {
+		file := filepath.Join(path, entry.Name())
+		if !strings.Contains(entry.Name(), ".json") {
+			continue
+		}
+		if text, _ := textfile.ReadFile(file); readResults(text) == nil {
+			continue
+		}
+		loads, err := Read(file, o)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, loads...)
+	}
+	return all, nil
+}
+
+var errNoTimes = errors.New("no measured times: want a log with the time of each request's arrival and a column such as ttft_ms or latency_ms (--column ttft=NAME names another), " +
+	"or the result of a benchmark (see docs/calibrate.md)")
+
+// ofTrace returns the load of a trace whose calls have recorded times. summary is zero for a log.
+func ofTrace(path string, t trace.Trace, summary result, o Options) (*Load, error) {
+	if t.Report().Measured == 0 {
+		return nil, errNoTimes
+	}
+	l := &Load{Name: path, Digest: rundir.Digest(t), Benchmark: IsBenchmark(t), NotRead: t.Report().NotRead, LeftOut: map[string]int{}, byID: map[string]Times{}}
+	l.Server = summary.server
+	l.Drafts = summary.drafts
+	l.takeReport(t, o)
+	if o.Pace != (Pace{}) {
+		l.Findings.Join(metrics.NoEffect("--rate or --concurrency", path+" has the start of each request"))
+	}
+	all, err := survey(t, l.LeftOut)
+	if err != nil {
+		return nil, err
+	}
+	if err := all.confine(o.Window); err != nil {
+		return nil, err
+	}
+	l.Measured = all.measured
+	calls, err := l.collect(t, all.choose(t))
+	if err != nil {
+		return nil, err
+	}
+	if l.Compared == 0 && !l.Doubt.Impossible {
+		return nil, fmt.Errorf("no request with usable times (%s): want some that completed", Reasons(l.LeftOut))
+	}
+	if spreadSeconds(calls) {
+		l.Findings.Add("trace_reading", "Check how the trace was read: the arrivals of %s are whole seconds, so those of one second are spread over it at random.", path)
+	}
+	if slices.Contains(t.Report().Notes, tasks.StampedAtEnd) {
+		l.FromEnds = true
+		startEarlier(calls)
+	}
+	h := t.Header()
+	l.Shares = h.Depth != trace.Lengths || h.Extended
+	if l.Benchmark && !l.Shares {
+		if err := l.share(calls, summary.reuse, o.SharedPrefix); err != nil {
+			return nil, err
+		}
+		h.Extended = l.Shares
+	}
+	l.divide(h, calls, l.separable(all, o))
+	return l, nil
+}
+
+// noLoad are the reasons for leaving out a row that the servers have not worked on.
+var noLoad = []string{trace.Duplicate, trace.ResponseCache, trace.WarmUp, trace.SumOfRows, trace.OtherModel, trace.NoCall}
+
+// takeReport counts the rows that the reader left out, and keeps its doubts. A few lost rows, such as those
+// that a gateway refused, change the factor too little for a finding.
+func (l *Load) takeReport(t trace.Trace, o Options) {
+	const mostLost = 0.05
+	lost := 0
+	for _, left := range t.Report().LeftOut {
+		l.LeftOut[left.Reason] += left.Rows
+		if !slices.Contains(noLoad, left.Reason) {
+			lost += left.Rows
+		}
+	}
+	found := rundir.TraceFindings(t, !l.Benchmark)
+	if share := float64(lost) / float64(lost+t.Report().Calls); share > mostLost && found.Has("rows_left_out") {
+		l.Findings.Add("rows_left_out", "%s of the requests of %s cannot be simulated. If the servers worked on them, as on those that timed out, the factor is too high: "+
+			"give them token counts, and remove only those that were refused.", human.Percent(share), l.Name)
+	}
+	for _, f := range found {
+		counted := f.Code == "not_requests" || f.Code == "rows_left_out" // LeftOut has those
+		if !counted && !o.ofRun {
+			l.Findings.Join(f)
+		}
+	}
+}
+
+// share gives the calls of a benchmark the prefixes that they or their summary state.
+func (l *Load) share(calls []*trace.Task, r reuse, sharedPrefix int) error {
+	if r.dataSet == conversations { // each call names its own
+		r.dataSet = ""
+	}
+	if l.Cached > 0 {
+		r.cached = l.Cached
+	}
+	r, err := r.with(sharedPrefix)
+	if err != nil {
+		return err
+	}
+	cached := make([]int32, len(calls))
+	for i, c := range calls {
+		if recorded := tasks.Recorded(&c.Nodes[0]); recorded != nil {
+			cached[i] = recorded.CachedTokens
+		}
+	}
+	l.Cached = cmp.Or(min(r.cached, 1), math.NaN())
+	l.Shares = r.share(calls, cached)
+	return nil
+}
+
+// collect reads the chosen calls, each as a task of its own, and keeps the times of those to compare.
+func (l *Load) collect(t trace.Trace, roles []role) (calls []*trace.Task, err error) {
+	var c census
+	var cached, prompt int64
+	type identity struct {
+		recorded      string
+		input, output int32
+	}
+	alike := map[identity]int{}
+	next := 0
+	err = eachCall(t, func(one call) error {
+		if next == len(roles) {
+			return errors.New("the file has changed while it was read")
+		}
+		role := roles[next]
+		next++
+		if role == unused {
+			return nil
+		}
+		n := *one.Node
+		n.After, n.NotBeforeMs = nil, 0
+		n.Extends, n.Keep = -1, 0
+		calls = append(calls, (&trace.Task{ID: n.ID, ReleaseMs: one.startMs, Nodes: []trace.Node{n}}).Clone())
+		times, lacks := timesOf(&n)
+		if role == compared && c.add(times, lacks, n.OutputTokens) {
+			l.byID[n.ID] = times
+			if r := n.Details.Recorded; math.IsNaN(times.TTFTMs) && r.FirstTokenMs > r.StartMs {
+				l.Unstreamed++
+			}
+			cached += int64(n.Details.Recorded.CachedTokens)
+			prompt += int64(n.InputTokens)
+			alike[identity{fmt.Sprint(*n.Details.Recorded), n.InputTokens, n.OutputTokens}]++
+		}
+		return nil
+	})
+	l.take(&c)
+	for _, n := range alike {
+		if n == 2 { // more are a burst of equal requests
+			l.Twins += n
+		}
+	}
+	l.Cached = math.NaN()
+	if cached > 0 {
+		l.Cached = float64(cached) / float64(prompt)
+	}
+	return calls, err
+}
+
+// separable reports whether the instances that a log names are simulated one by one. If that is not
+// plain, it adds a finding.
+func (l *Load) separable(all *overview, o Options) bool {
+	const fewest = 5 // requests of an instance on average; fewer suggest that the names are those of connections
+	named := len(all.instances)
+	ignored := func(why string) bool {
+		l.Findings.Join(metrics.NoEffect("The column of instances in "+l.Name, why))
+		return false
+	}
+	switch {
+	case named <= 1: // one name may be that of a router or a Service
+		return false
+	case o.ofRun && o.Pooled: // every run has the column
+		return false
+	case o.Pooled:
+		return ignored("the fleet has several pools or shares its caches, so it is simulated as a whole")
+	case 10*all.placed < 9*all.measured:
+		return ignored("it is empty in more than a tenth of the rows")
+	case all.placed < fewest*named:
+		return ignored(fmt.Sprintf("its %d values are too many to be servers", named))
+	case o.Fleet > 0 && o.Fleet != named:
+		l.Findings.Add("description_in_doubt", "%s names %d instances, but the fit simulates the %d that you state: if the log is right, state --instances %[2]d.", l.Name, named, o.Fleet)
+		return false
+	}
+	l.Instances = named
+	return true
+}
+
+// divide makes the parts: one for all calls, or one for each instance.
+func (l *Load) divide(h trace.Header, calls []*trace.Task, separate bool) {
+	instance := func(t *trace.Task) string {
+		if !separate {
+			return ""
+		}
+		return instanceOf(&t.Nodes[0])
+	}
+	slices.SortStableFunc(calls, func(a, b *trace.Task) int { return cmp.Compare(instance(a), instance(b)) })
+	for len(calls) > 0 {
+		n := 1
+		for n < len(calls) && instance(calls[n]) == instance(calls[0]) {
+			n++
+		}
+		if !separate || instance(calls[0]) != "" {
+			l.Parts = append(l.Parts, Part{trace.Of(h, calls[:n]...), workload.Defaults()})
+		}
+		calls = calls[n:]
+	}
+}

@@ -1,0 +1,226 @@
+package measured
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// Pace is how a benchmark sent its requests. Zero values are not set.
+type Pace struct {
+	Rate        float64 // per second; infinite: all at once
+	Concurrency int     // the most that ran at once
+	Smoothness  float64 // shape of the gamma distribution of the gaps; infinite: equal gaps
+}
+
+// arrival returns the settings that send requests at this pace.
+func (p Pace) arrival() workload.Settings {
+	s := workload.Defaults()
+	if p.Concurrency > 0 {
+		s.Mode = workload.ModeConcurrency
+		s.Concurrency = &p.Concurrency
+	}
+	switch atOnce := p.Rate == 0 || math.IsInf(p.Rate, 1); {
+	case atOnce && p.Concurrency == 0:
+		s.Process = "burst"
+	case atOnce:
+	case math.IsInf(p.Smoothness, 1):
+		s.Process, s.Rate = "constant", &p.Rate
+	case p.Smoothness > 0 && p.Smoothness != 1:
+		s.Process, s.Rate = "gamma", &p.Rate
+		s.Smoothness = &p.Smoothness
+	default:
+		s.Rate = &p.Rate
+	}
+	return s
+}
+
+// A short benchmark is simulated several times, each with other draws, until it has about this many
+// requests. One draw of a hundred arrivals misses its rate by a tenth.
+const (
+	rebuiltRequests = 1000
+	mostDraws       = 10
+)
+
+// longestCall limits the lengths that a summary may state.
+const longestCall = 1 << 24
+
+func rebuildAll(path, digest string, results []result, o Options) (loads []*Load, err error) {
+	for i, r := range results {
+		name := path
+		if len(results) > 1 {
+			name += " #" + strconv.Itoa(i+1)
+		}
+		l, err := r.rebuild(name, o)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		l.Digest = digest
+		loads = append(loads, l)
+	}
+	return loads, nil
+}
+
+// rebuild returns the load of a result that lacks the starts of its requests.
+func (r result) rebuild(name string, o Options) (*Load, error) {
+	pace := Pace{cmp.Or(o.Pace.Rate, r.pace.Rate), cmp.Or(o.Pace.Concurrency, r.pace.Concurrency), r.pace.Smoothness}
+	usable := func(l lengths) bool { return l.mean >= 1 && l.mean <= longestCall/2 }
+	switch {
+	case r.completed == 0:
+		return nil, errors.New("no request completed: want a result with some that did")
+	case pace.Rate == 0 && pace.Concurrency == 0:
+		return nil, errors.New("the file does not say how its requests were sent: want the benchmark's --rate, its --concurrency, or both")
+	case r.requests == nil && !(usable(r.input) && usable(r.output)):
+		return nil, errors.New("the file lacks the lengths of its prompts or outputs: want a result with its token counts, or with each request")
+	}
+	reuse, err := r.reuse.with(o.SharedPrefix)
+	if err != nil {
+		return nil, err
+	}
+	l := &Load{Name: name, Benchmark: true, Server: r.server, Drafts: r.drafts, Rebuilt: true, Measured: r.completed, LeftOut: map[string]int{}}
+	l.Cached = cmp.Or(min(reuse.cached, 1), math.NaN())
+	if o.Window != (metrics.Window{}) {
+		l.Findings.Join(metrics.NoEffect("metrics.warm_up or metrics.window_s", name+" does not say when its requests started"))
+	}
+	if r.failed > 0 {
+		l.LeftOut[reasonFailed] = r.failed
+	}
+	r.requests = r.requests[:min(len(r.requests), budgetCalls)]
+	if !l.takeRequests(r.requests) {
+		if err := l.takeMedians(&r); err != nil {
+			return nil, err
+		}
+	}
+	if err := pace.arrival().Validate(); err != nil {
+		return nil, fmt.Errorf("its load cannot be rebuilt: %w", err)
+	}
+	n := min(r.completed+r.unfinished, budgetCalls)
+	if r.unfinished > 0 { // they were load to the end, and are mostly the last that were sent
+		l.LeftOut[reasonCancelled] = r.unfinished
+		l.byID = map[string]Times{}
+		for i := range min(r.completed, n) {
+			l.byID[requestID(i)] = l.Medians
+		}
+	}
+	for draw := range min(mostDraws, (rebuiltRequests+n-1)/n) {
+		requests := slices.Clone(r.requests)
+		for len(requests) < n {
+			input, output := evenQuantiles(draw*n + len(requests))
+			requests = append(requests, request{input: r.input.at(input), output: r.output.at(output)})
+		}
+		part, err := pace.partOf(requests, reuse, int64(draw))
+		if err != nil {
+			return nil, err
+		}
+		l.Parts = append(l.Parts, part)
+		l.Shares = part.Trace.Header().Extended
+	}
+	if 10*r.failed > r.completed {
+		l.Findings.Add("rows_left_out", "%s of %s did not complete, so the rebuilt load may be lower than the benchmark's: measure a load that the server can serve.", human.Plural(r.failed, "request"), name)
+	}
+	return l, nil
+}
+
+// partOf returns requests that are sent at this pace. Under a limit of clients a request starts when an
+// earlier one has ended, so their measured durations give its start. Without those, simulated ones must.
+func (p Pace) partOf(requests []request, reuse reuse, seed int64) (Part, error) {
+	part := Part{traceOf(requests, reuse), p.arrival()}
+	if p.Concurrency == 0 || slices.ContainsFunc(requests, func(r request) bool { return !(r.e2eMs > r.ttftMs || r.e2eMs > 0 && r.output == 1) }) {
+		return part, nil
+	}
+	drawn, err := workload.Drawn(part.Trace, cmp.Or(part.Arrival.DrawnArrivals(), &arrival.ProcessSettings{Process: "burst"}), seed)
+	if err != nil {
+		return part, err
+	}
+	calls, err := tasks.All(drawn)
+	freeMs := make([]float64, min(p.Concurrency, len(calls))) // by client
+	for i, c := range calls {
+		client := slices.Index(freeMs, slices.Min(freeMs))
+		c.ReleaseMs = max(c.ReleaseMs, freeMs[client])
+		freeMs[client] = c.ReleaseMs + requests[i].e2eMs
+	}
+	return Part{trace.Of(part.Trace.Header(), calls...), workload.Defaults()}, err
+}
+
+// takeRequests keeps the times of a detailed result, and reports whether it has some.
+func (l *Load) takeRequests(requests []request) bool {
+	var c census
+	byID := map[string]Times{}
+	for i, r := range requests {
+		times, lacks := derive(r.ttftMs, r.e2eMs, r.output)
+		if c.add(times, lacks, r.output) {
+			byID[requestID(i)] = times
+		}
+	}
+	if len(byID) == 0 {
+		return false
+	}
+	l.byID = byID
+	l.take(&c)
+	return true
+}
+
+// takeMedians keeps the medians of a summary.
+func (l *Load) takeMedians(r *result) error {
+	m := r.medians
+	if notStreamed := math.Abs(m.E2EMs-m.TTFTMs) <= m.E2EMs/100 && !(m.TPOTMs >= shortestTokenMs); notStreamed {
+		m.TTFTMs, m.TPOTMs = math.NaN(), math.NaN()
+	}
+	if !m.known() && math.IsNaN(m.TPOTMs) {
+		return errors.New("no median of TTFT, TPOT or latency: want a result with one of them, or with each request")
+	}
+	var c census
+	c.add(m, "", int32(r.output.mean))
+	l.Medians, l.Compared = m, r.completed
+	l.Doubt = c.doubt()
+	return nil
+}
+
+// at returns the length at a quantile. Half of the lengths lie evenly below the median and half evenly
+// above it, as far as the mean and the deviation ask. Without those it rounds the mean up or down.
+func (l lengths) at(quantile float64) int32 {
+	median := l.mean
+	if l.median >= 1 {
+		median = min(l.median, 2*l.mean)
+	}
+	skew := float64(4 * (l.mean - median)) // how much further the upper half reaches
+	below := max(float64(l.deviation*math.Sqrt(3)), math.Abs(skew)/2, -skew)
+	reach := max(0.5, min(below, median-1))
+	if quantile > 0.5 {
+		reach = max(0, reach+skew)
+	}
+	return int32(min(max(1, math.Round(median+float64(reach*(float64(2*quantile)-1)))), longestCall))
+}
+
+// evenQuantiles returns point i of the R2 sequence (Roberts, 2018), which covers the unit square more
+// evenly than random draws. Those would miss the median length by several percent, and the factor with it.
+func evenQuantiles(i int) (first, second float64) {
+	const plastic = 1.324717957244746
+	_, first = math.Modf(0.5 + float64(i)/plastic)
+	_, second = math.Modf(0.5 + float64(i)/(plastic*plastic))
+	return first, second
+}
+
+func requestID(i int) string { return "request_" + strconv.Itoa(i+1) }
+
+// traceOf returns requests as a trace without times.
+func traceOf(requests []request, reuse reuse) trace.Trace {
+	calls := make([]*trace.Task, len(requests))
+	cached := make([]int32, len(requests))
+	for i, r := range requests {
+		n := trace.Node{ID: requestID(i), Line: int32(i + 1), InputTokens: r.input, OutputTokens: r.output, Extends: -1}
+		calls[i] = &trace.Task{ID: n.ID, ReleaseMs: trace.Untimed(), Nodes: []trace.Node{n}}
+		cached[i] = r.cached
+	}
+	return trace.Of(trace.Header{Extended: reuse.share(calls, cached)}, calls...)
+}

@@ -1,0 +1,194 @@
+package measured
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/latency/fit"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Times are the latencies of a request, or their medians, in ms. Unknown ones are NaN.
+type Times struct{ TTFTMs, TPOTMs, E2EMs float64 }
+
+func unknown() Times { return Times{math.NaN(), math.NaN(), math.NaN()} }
+
+func (t Times) known() bool { return t.TTFTMs > 0 || t.E2EMs > 0 }
+
+// Of returns the times of a simulated row that t has too, so that medians cover the same requests.
+func (t Times) Of(r *metrics.Row) Times {
+	where := func(measured, simulated float64) float64 {
+		if math.IsNaN(measured) {
+			return measured
+		}
+		return simulated
+	}
+	return Times{where(t.TTFTMs, r.TTFTMs()), where(t.TPOTMs, r.TPOTMs()), where(t.E2EMs, r.E2EMs())}
+}
+
+// The usual range of the time per token. Each unit of time is a thousand times the next, so a time in
+// the wrong unit lies outside.
+const (
+	shortestTokenMs = 1
+	longestTokenMs  = 1000
+)
+
+// Why a request's times are not used.
+const (
+	reasonFailed    = "failed"
+	reasonCancelled = "cancelled"
+	reasonUntimed   = "no measured time"
+	reasonReversed  = "first token after the last"
+)
+
+// timesOf returns what was measured of a call, or else why nothing was.
+func timesOf(n *trace.Node) (t Times, lacks string) {
+	r := tasks.Recorded(n)
+	switch {
+	case r == nil:
+		return unknown(), reasonUntimed
+	case n.Details.Finish == trace.FinishFailed:
+		return unknown(), reasonFailed
+	case n.Details.Finish == trace.FinishCancelled:
+		return unknown(), reasonCancelled
+	}
+	since := func(ms float64) float64 { return math.Round((ms-r.StartMs)*1e3) / 1e3 } // Unix times are not exact below that
+	return derive(since(r.FirstTokenMs), since(r.EndMs), n.OutputTokens)
+}
+
+// derive returns the times of a request with so many output tokens. An answer that was not streamed
+// came all at once, so its first token says nothing.
+func derive(ttftMs, e2eMs float64, tokens int32) (t Times, lacks string) {
+	t = unknown()
+	if ttftMs > 0 {
+		t.TTFTMs = ttftMs
+	}
+	if e2eMs > 0 {
+		t.E2EMs = e2eMs
+	}
+	decodeMs := t.E2EMs - t.TTFTMs
+	tokenMs := decodeMs / float64(tokens-1)
+	atOnce := math.Abs(decodeMs) <= t.E2EMs/100 && tokenMs < shortestTokenMs
+	switch {
+	case !t.known():
+		return t, reasonUntimed
+	case decodeMs < -t.E2EMs/100:
+		return unknown(), reasonReversed
+	case tokens < 2:
+	case atOnce:
+		t.TTFTMs = math.NaN()
+	default:
+		t.TPOTMs = tokenMs
+	}
+	return t, ""
+}
+
+// quantile returns a quantile of the values that are not NaN, or NaN.
+func quantile[T any](list []T, q float64, value func(T) float64) float64 {
+	var known []float64
+	for _, item := range list {
+		if v := value(item); !math.IsNaN(v) {
+			known = append(known, v)
+		}
+	}
+	return fit.Quantile(known, q)
+}
+
+// Quantiles returns a quantile of each time.
+func Quantiles(list []Times, q float64) Times {
+	return Times{
+		quantile(list, q, func(t Times) float64 { return t.TTFTMs }),
+		quantile(list, q, func(t Times) float64 { return t.TPOTMs }),
+		quantile(list, q, func(t Times) float64 { return t.E2EMs }),
+	}
+}
+
+// census holds the times of the requests that are compared, and what tells whether their unit is right.
+type census struct {
+	times    []Times
+	tokensMs []float64 // the time per token of each, or NaN
+	reversed int
+	untimed  int
+}
+
+// add counts a request, and reports whether it has times.
+func (c *census) add(t Times, lacks string, tokens int32) bool {
+	if lacks == reasonReversed {
+		c.reversed++
+	}
+	if lacks == reasonUntimed {
+		c.untimed++
+	}
+	if lacks != "" {
+		return false
+	}
+	tokenMs := t.TPOTMs
+	if math.IsNaN(tokenMs) && tokens > 1 {
+		tokenMs = t.E2EMs / float64(tokens)
+	}
+	c.times = append(c.times, t)
+	c.tokensMs = append(c.tokensMs, tokenMs)
+	return true
+}
+
+// Doubt questions the unit or the clock of measured times.
+type Doubt struct {
+	Text       string // "" if the times are plausible
+	Impossible bool   // no server has such times, or they are too coarse to tell anything
+	Coarse     bool   // it is about the clock
+}
+
+func (c *census) doubt() Doubt {
+	const advice = ": is the unit of the times right? A column's name states it, as in ttft_ms or latency_s"
+	ttftMs, tokenMs := Quantiles(c.times, 0.5).TTFTMs, quantile(c.tokensMs, 0.5, func(ms float64) float64 { return ms })
+	switch {
+	case c.reversed > len(c.times):
+		return Doubt{Text: "most requests have their first token after their last" + advice, Impossible: true}
+	case tokenMs < shortestTokenMs || tokenMs > longestTokenMs:
+		return Doubt{Text: fmt.Sprintf("a token takes %s%s", human.Duration(tokenMs), advice)}
+	case ttftMs < shortestTokenMs:
+		return Doubt{Text: fmt.Sprintf("the first token takes %s%s", human.Duration(ttftMs), advice), Impossible: true}
+	}
+	return c.coarseness().doubt(Quantiles(c.times, 0.5))
+}
+
+// call is a call of a trace, with its recorded start.
+type call struct {
+	*trace.Node
+	task    string
+	startMs float64
+}
+
+// eachCall visits the calls whose start is known, in that order.
+func eachCall(t trace.Trace, visit func(call) error) error {
+	independent := t.Report().Independent
+	var unsorted []call
+	err := trace.Each(t, func(task *trace.Task) error {
+		for i := range task.Nodes {
+			c := call{&task.Nodes[i], task.ID, math.NaN()}
+			if r := tasks.Recorded(c.Node); independent {
+				c.startMs = task.ReleaseMs
+			} else if r != nil {
+				c.startMs = r.StartMs
+			}
+			switch {
+			case c.Kind != trace.LLM || math.IsNaN(c.startMs):
+			case independent:
+				return visit(c)
+			default:
+				unsorted = append(unsorted, c)
+			}
+		}
+		return nil
+	})
+	slices.SortStableFunc(unsorted, func(a, b call) int { return cmp.Compare(a.startMs, b.startMs) })
+	for i := 0; i < len(unsorted) && err == nil; i++ {
+		err = visit(unsorted[i])
+	}
+	return err
+}

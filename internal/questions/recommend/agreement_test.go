@@ -1,0 +1,104 @@
+package recommend
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/diagnose"
+	"github.com/reprise-sim/reprise/internal/results/report"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
+)
+
+// unsearched has the words by which the screen says that a key was not searched.
+var unsearched = map[string]string{
+	tunable.Sequences:                          "other scheduler settings",
+	"engine.sglang.enable_mixed_chunk":         "other scheduler settings",
+	"engine.vllm.long_prefill_token_threshold": "other token budgets",
+}
+
+// busy returns a drawn question that needs several instances.
+func busy(t *testing.T, seed uint64) ask {
+	r := rand.New(rand.NewPCG(seed, 5))
+	set := [][]string{
+		{hardwareOf("a100-sxm-80", "llama-3.1-8b"), "engine.backend=vllm", tunable.TensorParallel + "=1"},
+		{hardwareOf("h100-sxm", "qwen3-30b-a3b"), "engine.backend=sglang", tunable.TensorParallel + "=1", tunable.DataParallel + "=2", tunable.ExpertParallel + "=2"},
+		{hardwareOf("l40s", "llama-3.1-8b"), "engine.backend=sglang"},
+	}[seed%3]
+	slo := fmt.Sprintf("sla={ttft_ms: %d, tpot_ms: %d}", 900+r.IntN(900), 60+r.IntN(120))
+	return ask{trace: varied(t, seed, 60, 30+r.IntN(60), 3000+r.IntN(3000)), set: append(set, slo, "cluster.topology=aggregated"),
+		change: func(q *Question) { q.MaxGPUs = 16 }}
+}
+
+// diagnosisOf simulates a configuration, and returns what explain says about the run.
+func diagnosisOf(t *testing.T, b *config.Base, attain float64) *diagnose.Diagnosis {
+	dir := t.TempDir()
+	file, out := filepath.Join(dir, study.ConfigFile), filepath.Join(dir, "run")
+	if err := os.WriteFile(file, b.YAML(dir), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	simulate(t, config.Sources{File: file, Out: out})
+	d, err := diagnose.Run(t.Context(), out, diagnose.Options{Attain: attain})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+// TestExplainFindsNothingCheaperThanTheSearch takes an instance from each winner. REPRISE_SEARCH_QUESTIONS=N
+// draws more questions.
+func TestExplainFindsNothingCheaperThanTheSearch(t *testing.T) {
+	questions, err := strconv.ParseUint(os.Getenv("REPRISE_SEARCH_QUESTIONS"), 10, 64)
+	if err != nil {
+		questions = 6
+	}
+	if testing.Short() {
+		questions = 2
+	}
+	changes := 0
+	for seed := range questions {
+		s, err := busy(t, seed).prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c := s.newConfirmation()
+		if _, err := c.explore(t.Context(), 0); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.prove(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		winner := c.leader() // explain knows only the given traffic too
+		if winner == nil || winner.counts[0] == 1 {
+			continue
+		}
+		a, screen := c.newAnswer(), &strings.Builder{}
+		a.Best = c.fleet(winner)
+		if err := report.WriteText(screen, report.RecommendationTables(&a.Recommendation, ""), false); err != nil {
+			t.Fatal(err)
+		}
+		isLeftOpen := func(setting string) bool {
+			key, _, _ := strings.Cut(setting, "=")
+			isLever := key == tunable.KVCache // the row "cheaper if" prices it
+			return isLever || key == tunable.TensorParallel && s.Base.Fixes(key) || unsearched[key] != "" && strings.Contains(screen.String(), unsearched[key])
+		}
+		u, _ := winner.setup()
+		d := diagnosisOf(t, u.with([]int{winner.counts[0] - 1}), s.lab.Target.Attain)
+		for _, change := range slices.Concat(d.Changes, d.Pairs) {
+			changes++
+			if change.Meets && change.GPUs < a.Best.GPUs && !slices.ContainsFunc(change.Settings, isLeftOpen) {
+				t.Errorf("seed %d: %s passes on %v GPUs, but the search says:\n%s", seed, change.Flags, change.GPUs, screen)
+			}
+		}
+	}
+	if changes < 3*int(questions) {
+		t.Errorf("only %d changes were tried", changes)
+	}
+}

@@ -1,0 +1,323 @@
+package recommend
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// space holds the shapes of a search, in the order of the axes.
+type space struct {
+	axes     sweep.Grid // each name once, with the labels of all its values
+	varied   []string   // the keys that the default axes and the levers set
+	shapes   []*shape   // those that can win
+	advisory []*shape
+	excluded []*exclusion
+	gaps     []gap
+	today    labels // see [Study.todaysLabels]
+}
+
+// builder lists the shapes of a space.
+type builder struct {
+	*Study
+	space
+	ctx    context.Context
+	pins   labels // an axis that has such a value keeps only that
+	next   int    // the index of the next shape or exclusion
+	levers []string
+	seen   map[string]*shape // by their labels, with the values that the defaults stand for
+}
+
+// newSpace lists the shapes with each of some sets of levers. pins may be nil.
+func (s *Study) newSpace(ctx context.Context, leverSets [][]*lever, pins labels) (*space, error) {
+	b := &builder{Study: s, ctx: ctx, pins: pins, seen: map[string]*shape{}}
+	var own form
+	own.add(s.fixed, s.userAxes()...)
+	for _, outer := range b.choices(own.common) {
+		base, err := s.fixed.With(outer.set...)
+		if err != nil {
+			return nil, err
+		}
+		for _, levers := range leverSets {
+			if err := b.addLevers(base, outer, levers, &own); err != nil {
+				return nil, err
+			}
+		}
+	}
+	b.today = s.todaysLabels()
+	b.fillGaps()
+	for _, h := range slices.Concat(b.shapes, b.advisory, b.between()) {
+		for axis := range h.labels {
+			h.changes += rank(b.changesOn(h, axis))
+		}
+	}
+	return &b.space, nil
+}
+
+// addLevers adds the shapes of a choice of the user's axes with some levers, unless one does not apply.
+// own holds the user's axes for single pools.
+func (b *builder) addLevers(base *config.Base, outer choice, levers []*lever, own *form) error {
+	b.levers = nil
+	pulled := choice{labels: labels{}}
+	for _, l := range b.admitted {
+		pulled.labels[l.Key] = defaultValue
+	}
+	for _, l := range levers {
+		assignments, whyNot := b.pull(l, base)
+		if whyNot != "" {
+			return nil
+		}
+		b.levers = append(b.levers, l.Name)
+		pulled.set = append(pulled.set, assignments...)
+		pulled.labels[l.Key] = l.Name
+	}
+	for _, axis := range slices.Sorted(maps.Keys(pulled.labels)) {
+		b.note(keys.Axis{Name: axis, Values: []keys.Value{{Label: pulled.labels[axis], Set: pulled.set}}})
+	}
+	base, err := base.With(pulled.set...)
+	if err != nil {
+		return err
+	}
+	for _, f := range b.forms(base) {
+		f.prefill = append(f.prefill, own.prefill...)
+		f.decode = append(f.decode, own.decode...)
+		if err := b.addForm(base, outer.and(pulled), &f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// choices notes the axes of a grid, and returns its points.
+func (b *builder) choices(g sweep.Grid) []choice {
+	g = slices.Clone(g)
+	for i := range g {
+		pin, pinned := b.pins[g[i].Name]
+		if at := slices.IndexFunc(g[i].Values, func(v keys.Value) bool { return v.Label == pin }); pinned && at >= 0 {
+			g[i].Values = g[i].Values[at : at+1]
+		}
+		b.note(g[i])
+	}
+	return choices(g)
+}
+
+// note adds the values of an axis to those of the space.
+func (b *builder) note(axis keys.Axis) {
+	at := slices.Index(b.axes.Names(), axis.Name)
+	if at < 0 {
+		at = len(b.axes)
+		b.axes = append(b.axes, keys.Axis{Name: axis.Name})
+	}
+	known := &b.axes[at]
+	for _, v := range axis.Values {
+		isFinal := v.Label != "" && axis.At != engineDefaults // see [builder.noteEngine]
+		if isFinal && !slices.ContainsFunc(known.Values, func(other keys.Value) bool { return other.Label == v.Label }) {
+			known.Values = append(known.Values, keys.Value{Label: v.Label})
+		}
+		for _, a := range v.Set {
+			if !slices.Contains(b.varied, a.Key) {
+				b.varied = append(b.varied, a.Key)
+			}
+		}
+	}
+}
+
+// noteEngine adds the values that a shape really has on the engine axes, which may depend on its ranks.
+func (b *builder) noteEngine(base *config.Base, own labels) {
+	for _, key := range engineKeys(base) {
+		if own[key] != "" {
+			b.note(keys.Axis{Name: key, Values: []keys.Value{{Label: own[key]}}})
+		}
+	}
+}
+
+// newFamily applies a choice of a form's common axes. The pools of a pair get their engine values as parts.
+func newFamily(base *config.Base, outer, common choice) (f *family, err error) {
+	f = &family{choice: outer.and(common), perRank: perRank(base, common)}
+	maps.DeleteFunc(f.labels, func(axis, _ string) bool { return f.perRank[axis] != "" })
+	if f.base, err = base.With(common.set...); err != nil || isPair(f.base) {
+		return f, err
+	}
+	own := forRanks(f.perRank, f.base, allPools)
+	f.choice = f.and(own)
+	f.base, err = f.base.With(own.set...)
+	return f, err
+}
+
+// addForm adds the shapes of a form. outer is the choice that base has already.
+func (b *builder) addForm(base *config.Base, outer choice, f *form) error {
+	routers, common := b.choices(f.routers), b.choices(f.common)
+	families, starts := make([]*family, len(common)), make([]*startUp, len(common))
+	err := b.lab.Runner.Each(b.ctx, len(common), func(_ context.Context, i int) (err error) {
+		families[i], err = newFamily(base, outer, common[i])
+		if err == nil && !isPair(families[i].base) {
+			starts[i] = b.startUp(families[i].base, metrics.Aggregated)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for r, router := range routers {
+		for i, one := range families {
+			switch {
+			case starts[i] == nil:
+			case starts[i].err == nil:
+				b.addWhole(one, router, starts[i])
+			default:
+				b.exclude(one.base, one.and(router).labels, starts[i].err)
+			}
+			if starts[i] == nil && r == 0 {
+				b.addPairs(one, routers, b.choices(f.prefill), b.choices(f.decode))
+			}
+		}
+	}
+	return b.ctx.Err()
+}
+
+// addWhole adds a shape that is sized as a whole: one pool, or buckets.
+func (b *builder) addWhole(f *family, router choice, start *startUp) {
+	h := &shape{labels: f.and(router).labels, perRank: f.perRank, pools: poolsOf(start.plan), repairs: start.repairs, measured: b.unmeasured(start.plan) == nil}
+	if len(h.pools) > 1 {
+		h.kind = severalBuckets
+	}
+	h.scout = b.scouts(router) && !f.isLate()
+	h.otherRouter = b.isOtherRouter(router)
+	b.add(h, f.base, router, slices.Concat(router.set, repairing(allPools, start.repairs)))
+}
+
+// scouts reports whether the first fleets are sought with a choice of the router.
+func (b *builder) scouts(router choice) bool {
+	return router.set == nil || b.pins != nil || router.labels[tunable.Router] == b.likeliestRouter()
+}
+
+// isOtherRouter reports whether a choice is one of the default routers that only pick a rank, and not the
+// one with which the scouts run.
+func (b *builder) isOtherRouter(router choice) bool {
+	return b.searchesDefaults() && !b.scouts(router) && servercmd.HasPolicy(router.labels[tunable.Router])
+}
+
+// addPairs adds a shape for each prefill part with each decode part.
+func (b *builder) addPairs(f *family, routers, prefills, decodes []choice) {
+	own, others := b.parts(f, prefillSection, prefills), b.parts(f, decodeSection, decodes)
+	for _, router := range routers {
+		for _, plain := range own {
+			p := *plain
+			p.choice = router.and(p.choice)
+			p.scout = b.scouts(router)
+			p.otherRouter = b.isOtherRouter(router)
+			for _, d := range others {
+				both := p.and(d.choice)
+				h := &shape{labels: f.and(both).labels, parts: [2]*part{&p, d}, pools: []*run.Pool{p.pool, d.pool}, repairs: slices.Concat(p.repair, d.repair)}
+				h.kind = pairedPools
+				h.otherRouter = p.otherRouter
+				h.scout = p.scout && (!b.searchesDefaults() || p.pool.Layout() == d.pool.Layout())
+				b.add(h, f.base, router, both.set)
+			}
+		}
+	}
+}
+
+// parts returns those choices for one pool of a family with which its servers start.
+func (b *builder) parts(f *family, section string, own []choice) (list []*part) {
+	for _, c := range own {
+		base, _ := f.base.With(c.set...) // the axes have been checked
+		ranks := forRanks(f.perRank, mirrored(base, section), section)
+		c = c.and(ranks)
+		base, _ = base.With(ranks.set...) // valid assignments
+		start := b.startUp(mirrored(base, section), roleOf[section])
+		if start.err != nil {
+			err := start.err
+			if !errors.As(err, new(*tooSmall)) {
+				_, whole := b.lab.Point(withoutTotal(base)) // it names the keys as the user wrote them
+				err = cmp.Or(whole, err)
+			}
+			b.exclude(base, f.and(c).labels, err)
+			continue
+		}
+		p := &part{choice: c, family: f, pool: &start.plan.Pools[rank(section == decodeSection)], scout: true}
+		p.set = slices.Concat(c.set, repairing(section, start.repairs))
+		for _, r := range start.repairs {
+			p.repair = append(p.repair, study.Repair{Pool: section[len("cluster."):], Key: r.Key, Value: r.Value})
+		}
+		list = append(list, p)
+	}
+	return list
+}
+
+// add completes a shape whose configuration is base with some assignments. It leaves out one that
+// cannot run, or that an earlier one equals.
+func (b *builder) add(h *shape, base *config.Base, router choice, assignments []keys.Assignment) {
+	h.gpu = gpuOf(h.pools)
+	h.levers = b.levers
+	h.byChance = h.otherRouter && slices.Contains(drawingRouters, router.labels[tunable.Router])
+	h.advisory = b.isAdvisory(base, router, h.labels)
+	same := maps.Clone(h.labels)
+	maps.Copy(same, b.defaultsInUse(h.labels, base, h.pools).labels)
+	key := fmt.Sprint(same)
+	if first := b.seen[key]; first != nil && (!first.advisory || h.advisory) {
+		first.aliases = append(first.aliases, h.labels)
+		first.scout = first.scout || h.scout
+		return
+	}
+	err := cmp.Or(b.keepsPods(h.pools), checkHandOff(h))
+	if gpus, _ := smallest(h).size(); err == nil && gpus > b.MaxGPUs {
+		err = &tooSmall{kind: "GPUs", text: fmt.Sprintf("Its smallest fleet has more GPUs than --max-gpus, %d.", b.MaxGPUs)}
+	}
+	if err != nil {
+		b.exclude(base, h.labels, err)
+		return
+	}
+	b.seen[key] = h
+	s := b.Study
+	h.setup = sync.OnceValues(func() (*setup, error) {
+		own, err := base.With(assignments...)
+		if err != nil {
+			return nil, err
+		}
+		return s.resolve(h, own)
+	})
+	b.noteEngine(base, h.labels)
+	h.index = b.next
+	b.next++
+	if h.advisory {
+		b.advisory = append(b.advisory, h)
+	} else {
+		b.shapes = append(b.shapes, h)
+	}
+}
+
+// exclude records why a shape, or a part of pairs, cannot run.
+func (b *builder) exclude(base *config.Base, own labels, why error) {
+	e := &exclusion{index: b.next, labels: own, why: why}
+	b.next++
+	e.gpu = base.Written().Latency.GPU
+	if gpu, err := base.Loader().GPU(e.gpu); err == nil {
+		e.gpu = gpu.Name
+	}
+	switch {
+	case isPair(base):
+		e.kind = pairedPools
+	case hasOwnPools(base):
+		e.kind = severalBuckets
+	}
+	b.excluded = append(b.excluded, e)
+}
+
+// varies reports whether the space sets a key.
+func (sp *space) varies(key string) bool {
+	return slices.ContainsFunc(sp.varied, func(own string) bool { return keys.Within(key, own) })
+}

@@ -1,0 +1,190 @@
+package recommend
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/routing"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// beyond is how many times --max-gpus the fleets that check the winner may have.
+const beyond = 4
+
+// sensitivity sizes the best fleet's shape for faster, slower and uncalibrated passes.
+func (c *confirmation) sensitivity(ctx context.Context, best *outcome, a *Answer) (found metrics.Findings, err error) {
+	y, pools := &a.Sensitivity, best.point.Plan.Pools
+	speedup := func(factor float64) func(*run.Pool) any {
+		return func(p *run.Pool) any { return cmp.Or(p.Latency.Speedup, 1) * factor }
+	}
+	type change struct {
+		key   string
+		value func(*run.Pool) any
+		size  float64 // a guess, as a multiple of the best fleet
+		into  **study.Fleet
+	}
+	changes := []change{{"latency.speedup", speedup(y.Factor), 1 / y.Factor, &y.Faster}, {"latency.speedup", speedup(1 / y.Factor), y.Factor, &y.Slower}}
+	calibrated := slices.ContainsFunc(pools, func(p run.Pool) bool { return p.UsesRoofline() && !p.Corrected() && p.Latency.Calibration != "off" })
+	if calibrated {
+		changes = append(changes, change{"latency.calibration", func(*run.Pool) any { return "off" }, 1, &y.Uncalibrated})
+	}
+	err = c.lab.Runner.Each(ctx, len(changes), func(ctx context.Context, i int) error {
+		own, from := changes[i], best.point
+		assignments := []keys.Assignment{set(own.key, own.value(&pools[0]))}
+		for pool, section := range from.Sections {
+			if from.Base.Mentions(section + ".latency") {
+				assignments = append(assignments, set(tunable.In(section, own.key), own.value(&pools[pool])))
+			}
+		}
+		o, err := c.sized(ctx, best.changed(assignments...), best.times(own.size), upTo(beyond*c.MaxGPUs))
+		*own.into = c.fleet(o)
+		return err
+	})
+	if err != nil || !calibrated {
+		return nil, err
+	}
+	return c.calibrationFinding(a), nil
+}
+
+// calibrationFinding warns if the corrections from measured runs decide the answer.
+func (s *search) calibrationFinding(a *Answer) (found metrics.Findings) {
+	gpus := func(f *study.Fleet) float64 {
+		if f == nil {
+			return math.Inf(1)
+		}
+		return f.GPUs
+	}
+	y := &a.Sensitivity
+	if n := gpus(y.Uncalibrated); n < gpus(y.Faster) || n > gpus(y.Slower) {
+		needs := "no size that was tried meets the target"
+		if y.Uncalibrated != nil {
+			needs = fmt.Sprintf("the fleet needs %v GPUs instead of %v", n, a.Best.GPUs)
+		}
+		found.Add("calibration", "The corrections from other people's measurements decide this answer, because without them %s: fit the latency model to one of your own servers.", needs)
+	}
+	return found
+}
+
+// closedLoop compares the best fleet with a much larger one, if its own latency decides its load.
+func (s *search) closedLoop(ctx context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
+	if !s.traffic.closedLoop || best.point.Plan.SLA.BoundsTasks() {
+		return nil, nil
+	}
+	large := candidate{best.changed(), nil}
+	for _, n := range best.counts {
+		large.counts = append(large.counts, beyond*n)
+	}
+	o, err := s.run(ctx, large, false)
+	if err != nil || o.Status != study.OK {
+		return nil, err
+	}
+	const e2e = "mean_e2e_latency_ms"
+	found.Add("closed_loop", "Requests wait for earlier ones, so a slow fleet gets less load: they take %s on average, and %s on four times the fleet. If that matters, add a bound on e2e or on slowdown.",
+		human.Duration(best.Figure(e2e)), human.Duration(o.Figure(e2e)))
+	return found, nil
+}
+
+// cautions returns what the best fleet's own run says about the question. It leaves out overload: the
+// target allows the periods that the fleet has, and the worst window shows them. A common start
+// that the fleet survives decides nothing.
+func (s *search) cautions(best *outcome, confirmed *study.Confirmation) metrics.Findings {
+	found := slices.DeleteFunc(best.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" || f.Code == "common_start" })
+	if slices.ContainsFunc(s.shapes, routesByProgram) {
+		found = slices.DeleteFunc(found, func(f metrics.Finding) bool { return f.Setting == "--policy" })
+	}
+	if !best.Reached() {
+		found.Join(sweep.Shortfall(best.Trial)...)
+	}
+	const leastMs, calls = 600e3, 20
+	settledMs := calls * best.Figure("p90_e2e_latency_ms")
+	switch needMs := max(leastMs, settledMs); {
+	case best.Load.IsJob() && best.Load.SpanS == 0: // a batch ends with its trace
+	case best.point.Plan.Assumed != nil: // it has a warm-up, and no trace that could be longer
+		if best.SpanMs < settledMs {
+			found.Add("short_trace", "The measured arrivals span only %s, so the fleet may pass because the run ends before its queues have grown: set metrics.window_s to at least %.0f.",
+				human.Duration(best.SpanMs), math.Ceil(settledMs/1000))
+		}
+	case best.SpanMs < leastMs && confirmed != nil && confirmed.Holds && confirmed.SpanMs >= settledMs:
+		found.AddAtMost(metrics.Note, "short_trace", "The trace spans only %s: use your busiest 10 minutes.", human.Duration(best.SpanMs))
+	case best.SpanMs < needMs:
+		found.Add("short_trace", "The arrivals span only %s, so the fleet may pass because the trace ends before its queues have grown: use at least %s of traffic.",
+			human.Duration(best.SpanMs), human.Duration(needMs))
+	}
+	if best.WorstWindow == nil {
+		found.Join(sweep.IdleWindow(&s.lab.Target)...)
+	}
+	return found
+}
+
+func routesByProgram(h *shape) bool {
+	return slices.ContainsFunc(h.pools, func(p *run.Pool) bool { return p.Router.Mode == routing.Program })
+}
+
+// fragile warns if the best fleet fails with one more instance in each pool. It then passes by a
+// coincidence, such as a router that keeps in step with the traffic.
+func (s *search) fragile(ctx context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
+	larger := candidate{best.changed(), slices.Clone(best.counts)}
+	for pool := range larger.counts {
+		larger.counts[pool]++
+	}
+	o, err := s.run(ctx, larger, false)
+	if err == nil && o.Status == study.OK && !o.meets {
+		found.Add("fragile", "With one more instance in each pool the fleet misses the target: %s. So it passes by a coincidence: try another router, or more traffic.", failure(o))
+	}
+	return found, err
+}
+
+// sequenceCap warns if the user's own limit on the sequences of a pass makes the fleet dearer. The search
+// keeps that limit, so this sizes the best fleet's shape with the usual one.
+func (c *confirmation) sequenceCap(ctx context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
+	const usual = 256
+	own := best.point.Plan.Pools[0].Engine.MaxNumSeqs
+	if own >= usual || !c.Base.Mentions(tunable.Sequences) || c.isOwnAxis(tunable.Sequences) {
+		return nil, nil
+	}
+	o, err := c.sized(ctx, best.changed(set(tunable.Sequences, usual)), best.candidate, upTo(c.MaxGPUs).below(best))
+	if err == nil && o != nil && !o.Findings().Has("would_not_start") {
+		found.Add("sequence_cap", "Your limit of %s for a pass decides this answer, because with %d the same layout needs only %s: if you can raise it, add --also %s=%d,%[2]d.",
+			human.Plural(own, "sequence"), usual, human.Plural(o.gpus(), "GPU"), tunable.Sequences, own)
+	}
+	return found, err
+}
+
+// laterTraffic warns if the best fleet fails on the calls that --limit leaves out, up to an hour of them.
+func (s *search) laterTraffic(ctx context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
+	const hourMs = 3600e3
+	plan := best.point.Plan
+	cutShort := plan.Limits.Requests != nil && best.Figure("num_requests") >= float64(*plan.Limits.Requests)
+	spanMs := 1000 * best.Load.SpanS
+	if !cutShort || plan.Assumed != nil || plan.Arrival.Users != nil || plan.Arrival.Profile != nil || spanMs >= hourMs {
+		return nil, nil
+	}
+	p, err := s.lab.Point(best.base.Without("limits"))
+	if err != nil {
+		return nil, err
+	}
+	if plan.Arrival.Mode == workload.ModeTrace || plan.Arrival.Capped() {
+		p.Variation.SpanMs = hourMs
+	} else {
+		p.Variation.Tasks = int(min(math.Ceil(float64(best.Load.Tasks)*hourMs/best.Figure("duration_ms")), math.MaxInt32))
+	}
+	o := &outcome{}
+	if o.Trial, err = s.lab.Run(ctx, p, false); err != nil {
+		return nil, err
+	}
+	if o.Status == study.OK && !o.Meets(&s.lab.Target) {
+		found.Add("later_traffic", "Without --limit, on the %s requests of the first %s, this fleet misses the target: %s. Size it on the busiest part of the trace.",
+			human.Count(o.Figure("num_requests")), human.Duration(o.SpanMs), failure(o))
+	}
+	return found, nil
+}

@@ -1,0 +1,227 @@
+package recommend
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
+)
+
+// confirmation tests fleets on ever more copies of the traffic, so that most failures are cheap.
+type confirmation struct {
+	*search           // on the given traffic
+	stages  []*search // on 3 copies, 9, and all
+	calls   float64   // of one copy
+	isLong  bool      // one copy lasts as long as a confirmation must, and reaches its load
+	// contenders has the cheapest size of each shape that has passed, and enlisted the sizes with which they began.
+	contenders []*contender
+	enlisted   map[candidateKey]bool
+	// searchedAgain: the shapes have been searched on the copies.
+	searchedAgain bool
+	// refuted is the number of stages up to the last one that a fleet has failed on, in the winner's place.
+	refuted int
+	// nothingHolds: the winner stays, although it has been refuted.
+	nothingHolds bool
+	reach        map[cell]int // the result of [search.explore]
+	answered     *outcome     // the fleet to recommend, once it is known
+}
+
+// newConfirmation begins the search for the answer of a study.
+func (s *Study) newConfirmation() *confirmation {
+	c := &confirmation{search: s.newSearch(s.space).screened(), enlisted: map[candidateKey]bool{}}
+	c.brief = true
+	return c
+}
+
+// planStages repeats the traffic that a winner has met. There are no stages if it cannot be repeated.
+func (c *confirmation) planStages(winner *outcome) {
+	all, ok := repetitionOf(winner)
+	if !ok {
+		return
+	}
+	c.calls = winner.Figure("num_requests")
+	c.isLong = all.periodMs >= confirmMs && winner.Reached()
+	for _, copies := range []int{leastCopies, leastCopies * leastCopies, 0} {
+		if 2*copies > all.copies { // it would spare too little
+			continue
+		}
+		r := all
+		r.copies = cmp.Or(copies, all.copies)
+		c.stages = append(c.stages, c.repeated(r))
+	}
+}
+
+// needsNoCopies reports whether a fleet has shown on a long trace that no queue outlasts its busiest period.
+func (c *confirmation) needsNoCopies(o *outcome) bool {
+	const hourMs = 3600e3
+	return o.Drained && o.SpanMs > hourMs && o.Reached() && c.stages[0].repetition.clocked
+}
+
+// repeated returns the search whose candidates must also pass a repetition of the traffic.
+func (s *search) repeated(r repetition) *search {
+	other := s.newSearch(s.space)
+	other.given = s
+	other.repetition = r
+	return other
+}
+
+// after returns the search of the last of so many stages, or for 0 that on the given traffic.
+func (c *confirmation) after(stages int) *search {
+	if stages == 0 {
+		return c.search
+	}
+	return c.stages[stages-1]
+}
+
+// rivalStages returns how many stages the fleets that are shown beside the winner must pass: the first, or
+// all that have refuted a fleet. The last of several is left out if it has very many calls. Traffic that is
+// long and steady by itself needs none, unless a fleet was refuted.
+func (c *confirmation) rivalStages() int {
+	const manyCalls = 100_000
+	if c.refuted == 0 && c.isLong {
+		return 0
+	}
+	n := min(max(1, c.refuted), len(c.stages))
+	if n > 1 && n == len(c.stages) && c.calls*float64(c.stages[n-1].repetition.copies) > manyCalls {
+		return n - 1
+	}
+	return n
+}
+
+// confirm returns the cheapest fleet that can win and holds, among the shapes that have passed so far, or nil.
+func (c *confirmation) confirm(ctx context.Context) (*outcome, error) {
+	if winner := c.leader(); winner != nil && c.stages == nil {
+		c.planStages(winner)
+	}
+	for _, o := range c.tried.cheapestSizes() {
+		c.enlist(o, 0)
+	}
+	if err := c.settle(ctx, demand{canWin, len(c.stages)}); err != nil {
+		return nil, err
+	}
+	for i, stage := range c.stages {
+		if slices.ContainsFunc(stage.tried.candidates(), func(o *outcome) bool { return !o.meets }) {
+			c.refuted = i + 1
+		}
+	}
+	return c.cheapestWith(canWin), nil
+}
+
+// cheapestHolding is [confirmation.confirm]. If the copies need a much dearer fleet than the given traffic,
+// the shapes were compared at the wrong size, so it searches below that cost once more, on the copies.
+// A smaller rise bounds what that could save.
+func (c *confirmation) cheapestHolding(ctx context.Context) (*outcome, error) {
+	const muchDearer = 1.1
+	best, err := c.confirm(ctx)
+	if err != nil || c.refuted == 0 || c.searchedAgain || best != nil && best.cost() <= muchDearer*c.leader().cost() {
+		return best, err
+	}
+	c.searchedAgain = true
+	o, err := c.after(c.rivalStages()).find(ctx, c.likely(), upTo(c.MaxGPUs).below(best), cmp.Or(best, c.leader()))
+	if err != nil {
+		return nil, err
+	}
+	if o != nil {
+		c.enlist(c.tried.get(o.candidate), c.rivalStages())
+	}
+	return c.confirm(ctx)
+}
+
+// testRivals lets the fleets that are shown beside the best one grow until they hold on their stages.
+func (c *confirmation) testRivals(ctx context.Context) error {
+	var demands []demand
+	for _, holds := range c.shownRivals() {
+		demands = append(demands, demand{holds, c.rivalStages()})
+	}
+	return c.settle(ctx, demands...)
+}
+
+// conclude describes the confirmation of the best fleet, and returns that. If it is nil because no fleet
+// holds, the winner on the given traffic takes its place, with its refutation.
+func (c *confirmation) conclude(ctx context.Context, best *outcome, a *Answer) (*outcome, error) {
+	winner := c.leader()
+	switch {
+	case c.stages == nil:
+		return best, nil
+	case best == nil:
+		c.nothingHolds = true
+		return winner, c.refute(ctx, winner, a)
+	case c.needsNoCopies(best) && !c.isRefuted(winner):
+		return best, nil
+	}
+	last := c.after(len(c.stages))
+	long, err := last.try(ctx, best.candidate)
+	if err != nil {
+		return nil, err
+	}
+	a.Confirmation = &study.Confirmation{Holds: true, SpanMs: last.repetition.lastsMs(), Attainment: long.Attainment, Lowest: long.Lowest, LoadReached: long.Reached()}
+	a.Confirmation.USDPerMillion, a.Confirmation.USDPerMillionTokens = steadyPrices(long, last.repetition)
+	if c.isRefuted(winner) {
+		a.Confirmation.Replaced = c.fleet(winner)
+	}
+	return best, nil
+}
+
+// isRefuted reports whether a fleet has failed on some copies.
+func (c *confirmation) isRefuted(o *outcome) bool {
+	return slices.ContainsFunc(c.stages, func(stage *search) bool { return stage.hasFailed(o.candidate) })
+}
+
+// steadyPrices returns what a million output tokens, and a million of all tokens, cost on repeated traffic.
+// If it arrives by the clock, the time in which its last calls end does not count.
+func steadyPrices(o *outcome, r repetition) (output, all *float64) {
+	share := 1.0
+	if r.clocked {
+		share = r.lastsMs() / o.billedMs()
+	}
+	return study.Known(share * o.Figure(outputPrice)), study.Known(share * o.Figure(tokenPrice))
+}
+
+// sized finds the cheapest size of a shape that also passes the stages of rivals, or for a brief answer a rough
+// size on the given traffic. like is a guess of it. It returns the run on the given traffic, or nil.
+func (c *confirmation) sized(ctx context.Context, h *shape, like candidate, l limit) (*outcome, error) {
+	z := c.newSizer(l)
+	if c.brief {
+		z.roughAbove = 0
+	}
+	o, err := z.from(ctx, h, like)
+	if err != nil || o == nil || c.rivalStages() == 0 || c.brief {
+		return o, err
+	}
+	if o, err = c.after(c.rivalStages()).resize(ctx, h, o.candidate, l); err != nil || o == nil {
+		return nil, err
+	}
+	return c.try(ctx, o.candidate)
+}
+
+// refute describes the first copies that the winner fails on.
+func (c *confirmation) refute(ctx context.Context, winner *outcome, a *Answer) error {
+	for _, stage := range c.stages {
+		o, err := stage.whole(ctx, winner.candidate)
+		if err != nil {
+			return err
+		}
+		if o.meets {
+			continue
+		}
+		a.Confirmation = &study.Confirmation{SpanMs: stage.repetition.lastsMs(), Attainment: o.Attainment, Lowest: o.Lowest, Saturated: o.Saturated}
+		a.Findings.Add("not_confirmed", "No fleet of up to %s holds when the traffic goes on: raise --max-gpus, or relax the target.", human.Plural(c.MaxGPUs, "GPU"))
+		break
+	}
+	return nil
+}
+
+// failure says how a whole run has missed the target.
+func failure(o *outcome) string {
+	switch {
+	case o.Status != study.OK:
+		return "it cannot run: " + o.Reason
+	case o.Saturated:
+		return "it attains " + human.Attainment(o.attainment()) + " and its queue keeps growing"
+	case o.Lowest != nil && *o.Lowest < o.attainment():
+		return "its worst window or class attains " + human.Attainment(*o.Lowest)
+	}
+	return "it attains " + human.Attainment(o.attainment())
+}

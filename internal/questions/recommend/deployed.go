@@ -1,0 +1,210 @@
+package recommend
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/manifest"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// editableForm returns the default axes for a deployment's files: what other values in them can reach,
+// and the other routers as advice. The files' own value comes first, so that a tie changes nothing.
+func (s *Study) editableForm(b *config.Base) (f form) {
+	d := s.Base.Deployment()
+	for _, axis := range s.routers(b) {
+		f.routers = append(f.routers, withOwnValue(axis, s.ownRouter()))
+	}
+	for i, p := range d.Pools {
+		if d.Sites[i].Pods > 1 { // another layout would need other pods, and other flags to join them
+			continue
+		}
+		section := sectionOf(p.Role)
+		for _, axis := range s.layouts(b, roleOf[section]) {
+			axis = withOwnValue(axis, s.ownLayout(section).label(axis.Name))
+			if p.Role != "" {
+				axis.Name = tunable.In(section, axis.Name)
+			}
+			f.add(b, axis)
+		}
+	}
+	if len(d.Pools) == 1 {
+		for _, axis := range engineGrid(b) {
+			own := keys.Value{Label: s.ownValue(axis.Name)}
+			others := slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return v.Set == nil })
+			axis.Values = append([]keys.Value{own}, others...) // one with the same label may be for each rank
+			f.add(b, axis)
+		}
+	}
+	return f
+}
+
+// ownValue returns the label of today's value of an engine axis.
+func (s *Study) ownValue(key string) string {
+	return cmp.Or(string(poolSettings(s.fixed, allPools)[key]), defaultValue)
+}
+
+// ownRouter returns today's router, in front of the first pool.
+func (s *Study) ownRouter() string {
+	section := allPools
+	if isPair(s.fixed) {
+		section = prefillSection
+	}
+	if own, ok := poolSettings(s.fixed, section)[tunable.Router]; ok {
+		return unquoted(own)
+	}
+	return s.fixed.Written().Cluster.Router.Mode
+}
+
+// withOwnValue begins an axis with the value that sets nothing, in place of that with the same label.
+func withOwnValue(axis keys.Axis, label string) keys.Axis {
+	others := slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return v.Label == label })
+	axis.Values = append([]keys.Value{{Label: label}}, others...)
+	return axis
+}
+
+// ownLayout returns the layout that a pool has today.
+func (s *Study) ownLayout(section string) layout {
+	settings := poolSettings(s.fixed, section)
+	size := func(key string) int {
+		n := 1
+		_ = json.Unmarshal(settings[key], &n) // one that is not set stays 1
+		return max(1, n)
+	}
+	ep := size(tunable.ExpertParallel)
+	if settings[tunable.ExpertParallel] == nil && string(settings[tunable.AllExpertParallel]) == "true" {
+		ep = size(tunable.TensorParallel) * size(tunable.DataParallel)
+	}
+	return layout{tp: size(tunable.TensorParallel), dp: size(tunable.DataParallel), ep: ep, dcp: size(deploy.DCPKey)}
+}
+
+// roleOf holds the role of the pool in each section.
+var roleOf = map[string]metrics.Pool{"cluster": metrics.Aggregated, prefillSection: metrics.PrefillPool, decodeSection: metrics.DecodePool}
+
+// sectionOf returns the section of the pool with a role.
+func sectionOf(role string) string { return strings.TrimSuffix("cluster."+role, ".") }
+
+func unquoted(value json.RawMessage) string { return strings.Trim(string(value), `"`) }
+
+// poolSettings returns the keys that are set for the servers and the router of a pool, by their common names.
+func poolSettings(b *config.Base, section string) map[string]json.RawMessage {
+	settings := map[string]json.RawMessage{}
+	leaves := b.Leaves()
+	prefix := ""
+	for part := range strings.SplitSeq(section+".", ".") { // inner sections override outer ones
+		for _, l := range leaves {
+			key, within := strings.CutPrefix(l.Path, prefix)
+			switch first, _, nested := strings.Cut(key, "."); {
+			case !within || !nested:
+			case first == "engine", first == "latency":
+				settings[key] = l.Value
+			case first == "cache", first == "router":
+				settings["cluster."+key] = l.Value
+			}
+		}
+		prefix += part + "."
+	}
+	return settings
+}
+
+// keepsPods returns why the default search leaves out pools that the deployment's pods cannot hold.
+func (s *Study) keepsPods(pools []*run.Pool) error {
+	d := s.Base.Deployment()
+	if d == nil || s.Axes != nil || s.fixed.Fixes(tunable.TensorParallel) || s.Also.Sets(s.fixed, tunable.TensorParallel) || len(pools) != len(d.Pools) {
+		return nil
+	}
+	for i, site := range d.Sites {
+		p := pools[i]
+		if gpus := int(p.GPUs()); site.Pods == 1 && gpus > d.Pools[i].Command().GPUs() && !site.Holds(p.GPU, gpus) {
+			return &tooSmall{kind: "pods", text: fmt.Sprintf("One pod cannot hold %s; --vary tp tries it anyway.", human.Plural(gpus, "GPU"))}
+		}
+	}
+	return nil
+}
+
+// asDeployed returns today's configuration: the user's servers as their text starts them, whatever the flags
+// fix for the search. If a deployment's files name a GPU, it has that one, and not the first of those to choose from.
+func (s *Study) asDeployed() (*config.Base, error) {
+	b, err := s.Base.AsDeployed()
+	if err != nil {
+		return nil, err
+	}
+	if !isRoofline(b) {
+		return b, s.checkMeasuredLayout(b)
+	}
+	if d := b.Deployment(); d != nil {
+		b = onOwnGPUs(b, d)
+	}
+	return b, nil
+}
+
+// checkMeasuredLayout refuses today's configuration if its times were measured on another layout.
+func (s *Study) checkMeasuredLayout(today *config.Base) error {
+	path := today.Written().Latency.Path
+	own, searched := poolSettings(today, allPools), poolSettings(s.Base, allPools)
+	for _, key := range []string{tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel} {
+		if path != "" && cmp.Or(string(own[key]), "1") != cmp.Or(string(searched[key]), "1") {
+			return fmt.Errorf("the times of %s are for another %s", path, key)
+		}
+	}
+	return nil
+}
+
+// onOwnGPUs gives the pools of a configuration the GPUs that its files name.
+func onOwnGPUs(b *config.Base, d *manifest.Deployment) *config.Base {
+	for i, site := range d.Sites {
+		section := sectionOf(d.Pools[i].Role)
+		chosen, _ := b.Loader().GPU(unquoted(poolSettings(b, section)[tunable.GPU])) // an unknown one has no name
+		if site.GPU == "" || site.GPU == chosen.Name {
+			continue
+		}
+		key := tunable.GPU
+		if len(d.Pools) > 1 {
+			key = tunable.In(section, tunable.GPU)
+		}
+		b, _ = b.Without(tunable.Price).With(set(key, site.GPU)) // a valid assignment; the price is another GPU's
+	}
+	return b
+}
+
+// baselineFindings says what today's fleet lacks for a comparison with the answer.
+func (s *Study) baselineFindings(today *sweep.Point) (found metrics.Findings) {
+	priced := len(s.lab.Prices) > 0 || s.Base.Mentions(tunable.Price)
+	own := s.Base.Fleet()
+	for i := range today.Plan.Pools {
+		p := &today.Plan.Pools[i]
+		if priced && p.USDPerGPUHour == nil && p.GPUName() != "" {
+			found.Add("unpriced_baseline", "Today's deployment runs on %s, which has no price: name each GPU in --price, as in --price %s.", p.GPUName(), s.pricesWith(p.GPUName()))
+		}
+		asked := unquoted(poolSettings(s.Base, today.Sections[i])[tunable.Router])
+		assumed := own != nil && own.Router == nil && p.Instances*p.Engine.DPSize > 1
+		if assumed && asked != "" && asked != p.Router.Mode {
+			found.Add("deployment_reading", "Your deployment shows no router, so today's fleet has %s. If it has %s already, set %s in a configuration file instead of a flag.",
+				p.Router.Mode, asked, tunable.Router)
+		}
+	}
+	return found
+}
+
+// pricesWith returns a value of --price that has the given prices, and room for that of another GPU.
+func (s *Study) pricesWith(gpu string) string {
+	var items []string
+	for _, name := range slices.Sorted(maps.Keys(s.lab.Prices)) {
+		items = append(items, fmt.Sprint(name, "=", s.lab.Prices[name]))
+	}
+	if c := s.Base.Written(); items == nil && c.Cluster.USDPerGPUHour != nil {
+		items = append(items, fmt.Sprint(c.Latency.GPU, "=", *c.Cluster.USDPerGPUHour))
+	}
+	return strings.Join(append(items, gpu+"=PRICE"), ",")
+}

@@ -1,0 +1,134 @@
+package recommend
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
+)
+
+// drawn returns a small question in the default space, on one or two GPU types.
+func drawn(t *testing.T, seed uint64) ask {
+	r := rand.New(rand.NewPCG(seed, 3))
+	pick := func(values ...string) string { return values[r.IntN(len(values))] }
+	gpus := []string{pick("h100-sxm", "a100-sxm-80"), "l40s"}[:1+r.IntN(2)]
+	return ask{
+		trace: varied(t, seed, 40, 60+r.IntN(200), 2000+r.IntN(3000)), attain: 0.9,
+		prices: map[string]float64{"h100-sxm": 3, "a100-sxm-80": 1.5, "l40s": 1},
+		set: []string{hardwareOf(gpus[0], pick("llama-3.1-8b", "qwen3-30b-a3b")), "engine.backend=" + pick("vllm", "sglang"),
+			fmt.Sprintf("sla={ttft_ms: %d, tpot_ms: %d}", 400+r.IntN(1200), 12+r.IntN(40))},
+		change: func(q *Question) {
+			q.GPUs = gpus
+			q.MaxGPUs = 4
+		},
+	}
+}
+
+// Every candidate that costs less than the winner runs whole, with every router.
+func TestAProvenAnswerToADrawnQuestionIsTheCheapestOfAll(t *testing.T) {
+	questions, several := uint64(4), 0
+	if testing.Short() {
+		questions = 1
+	}
+	for seed := range questions {
+		s, err := drawn(t, seed).prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		given := s.newConfirmation()
+		a, err := given.answer(t.Context(), 0)
+		winner := given.leader()
+		if err != nil || !a.Search.Proven {
+			t.Fatalf("seed %d: proven %v: %v", seed, a.Search.Proven, err)
+		}
+		if winner != nil && winner.gpus() > 1 {
+			several++
+		}
+		for _, h := range s.space.shapes {
+			for c := range upTo(s.MaxGPUs).below(winner).all(h) {
+				if o, err := given.run(t.Context(), c, false); err != nil || o.meets {
+					t.Errorf("seed %d: %v %v passes for less than %+v: %v", seed, h.labels, c.counts, given.fleet(winner), err)
+				}
+			}
+		}
+	}
+	if !testing.Short() && several < 2 {
+		t.Errorf("only %d questions need several GPUs", several)
+	}
+}
+
+func TestARedundantCandidateRunsAsThatOfTheUsualRouter(t *testing.T) {
+	s, err := ask{trace: "../../../examples/gateway.csv", change: func(q *Question) { q.MaxGPUs = 2 },
+		set: []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla.ttft_ms=200", "limits.requests=100", tunable.TensorParallel + "=1", "engine.max_num_batched_tokens=8192"}}.prepare(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	given, redundant := s.newSearch(s.space), 0
+	for _, shapes := range groupBy(s.space.shapes, func(h *shape) kind { return h.kind }) {
+		var first *outcome
+		for _, h := range shapes {
+			o, err := given.run(t.Context(), smallest(h), false)
+			if err != nil {
+				t.Fatal(err)
+			}
+			first = cmp.Or(first, o)
+			redundant += rank(o.isRedundant())
+			if o.Status != study.OK || o.Figure("mean_e2e_latency_ms") != first.Figure("mean_e2e_latency_ms") || o.attainment() != first.attainment() {
+				t.Errorf("%v differs from %v", h.labels, first.labels)
+			}
+		}
+	}
+	if want := len(s.space.shapes) - 2; redundant != want {
+		t.Errorf("%d candidates are redundant, want %d", redundant, want)
+	}
+}
+
+// A call every 100 ms holds an instance for a drawn time, so the size that is needed follows on paper.
+func TestASizerFindsTheLeastSizeFromAnyGuess(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 4))
+	for range 4 {
+		tokens := 5 + 10*r.IntN(40)
+		a := steady(t)
+		a.set[0] = "sla.ttft_ms=20"
+		a.trace = requests(t, 100, func(i int) (int, int, int) { return 100 * i, 8, tokens })
+		a.change = roomy
+		s, err := a.prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		h, want := s.space.shapes[0], int(math.Ceil(float64(tokens)/10))
+		for _, guess := range []int{1, want - 1, want, 1 + r.IntN(128)} {
+			o, err := s.newSearch(s.space).resize(t.Context(), h, candidate{h, []int{guess}}, upTo(128))
+			if err != nil || o.gpus() != want {
+				t.Errorf("%d tokens, from %d: %v instances, want %d: %v", tokens, guess, o.counts, want, err)
+			}
+		}
+	}
+}
+
+func TestTheMostUsersFitAndAFewMoreDoNot(t *testing.T) {
+	at := func(users int) *Answer {
+		_, got := ask{trace: "../../../examples/agents.jsonl", vary: []string{tunable.Router + "=least_loaded"},
+			set: []string{"sla.ttft_ms=3000", fmt.Sprint(sweep.Users, "=", cmp.Or(users, 1)), "metrics={warm_up: {seconds: 60}, window_s: 300}",
+				"latency={model: fixed, prefill_ms: 200, decode_ms: 50}", "engine.max_num_seqs=4"},
+			change: func(q *Question) {
+				q.MaxGPUs = 2
+				if users == 0 {
+					q.Maximize = sweep.Users
+				}
+			}}.answer(t)
+		return got
+	}
+	most := at(0)
+	if most.MaxLoad == nil || *most.MaxLoad < 8 || *most.Best.Load.Users != int(*most.MaxLoad) || most.Headroom != nil {
+		t.Fatalf("%v users, margin %v, on %+v", most.MaxLoad, most.Headroom, most.Best)
+	}
+	if more := at(int(1.1**most.MaxLoad) + 1); more.Best != nil {
+		t.Errorf("a tenth more than %v users fit too", *most.MaxLoad)
+	}
+}

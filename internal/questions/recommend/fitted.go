@@ -1,0 +1,106 @@
+package recommend
+
+import (
+	"fmt"
+	"reflect"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/latency/fit"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// isRoofline reports whether passes are priced from the hardware, so that any GPU and layout has times.
+func isRoofline(b *config.Base) bool {
+	l := &b.Written().Latency
+	return l.Model == "roofline" || b.Loader().CorrectionOf(*l) != nil || !b.Mentions("latency.model") && l.Path == "" && l.ModelName != ""
+}
+
+// asFitted keeps a fitted model or a table to the deployment that was measured: its times are the same
+// for any other, so that one GPU would seem as fast as eight. A fit that names its deployment supplies
+// the keys that are not set.
+func asFitted(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, error) {
+	l := &b.Written().Latency
+	if card := b.Loader().CorrectionOf(*l); card != nil {
+		return asCorrected(b, card)
+	}
+	if l.Path == "" || isRoofline(b) {
+		return b, nil
+	}
+	if len(gpus) > 1 && !axes.Sets(b, "latency.path") {
+		return nil, fmt.Errorf("--gpu: %s was measured on one GPU type: want one", l.Path)
+	}
+	for _, key := range []string{tunable.GPU, tunable.Model, tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel} {
+		for _, axis := range axes {
+			if one := (sweep.Grid{axis}); one.Sets(b, key) && !one.Sets(b, "latency.path") {
+				return nil, fmt.Errorf("%s: %s: the times of %s do not follow it: want variants that each set latency.path too", axis.At, key, l.Path)
+			}
+		}
+	}
+	text, _ := textfile.ReadFile(l.Path) // building the model reports a bad file
+	card, err := fit.ReadCard(l.Path, text)
+	if err != nil || card.Settings == nil || card.Deployment == nil || axes.Sets(b, "latency.path") {
+		return b, nil
+	}
+	was, d := card.Settings, card.Deployment
+	return supply(b, []keyValue{
+		{tunable.GPU, was.GPU}, {tunable.Model, was.ModelName}, {tunable.Engine, d.Backend}, {tunable.TensorParallel, d.TensorParallel}, {tunable.DataParallel, d.DataParallel},
+		{tunable.PipelineParallel, was.Pipeline}, {tunable.ExpertParallel, was.ExpertGPUs}, {tunable.AllExpertParallel, was.AllExpertGPUs},
+		{tunable.Weights, was.Weights}, {tunable.KVCache, was.KVCache},
+	})
+}
+
+// asCorrected supplies what a correction was measured on, if the question names no model. A correction
+// carries to any layout, so the search keeps its axes.
+func asCorrected(b *config.Base, card *fit.Card) (*config.Base, error) {
+	was := card.Settings
+	values := []keyValue{{tunable.GPU, was.GPU}}
+	if !b.Mentions(tunable.Model) {
+		values = append(values, []keyValue{
+			{tunable.Model, was.ModelName}, {tunable.Engine, card.Deployment.Backend}, {"latency.engine", was.Engine},
+			{tunable.Weights, was.Weights}, {tunable.KVCache, was.KVCache},
+		}...)
+	}
+	return supply(b, values)
+}
+
+type keyValue struct {
+	key   string
+	value any
+}
+
+// supply sets the keys that the user has not, unless their values are zero.
+func supply(b *config.Base, values []keyValue) (*config.Base, error) {
+	var supplied []keys.Assignment
+	for _, k := range values {
+		if !b.Mentions(k.key) && !reflect.ValueOf(k.value).IsZero() {
+			supplied = append(supplied, set(k.key, k.value))
+		}
+	}
+	return b.With(supplied...)
+}
+
+// uncorrected names the shapes of the search for which the correction is only assumed, or to which it
+// does not apply, and repeats the doubts of its fit.
+func (sp *space) uncorrected() (found metrics.Findings) {
+	seen := map[*run.Pool]bool{}
+	for _, h := range sp.shapes {
+		for _, p := range h.pools {
+			if !seen[p] {
+				found.Join(p.CorrectionFindings()...)
+			}
+			seen[p] = true
+		}
+	}
+	return found
+}
+
+// Uncorrected reports whether a correction was given, but was not measured on the GPU, model and engine
+// of the best fleet.
+func (a *Answer) Uncorrected() bool {
+	return a.trial != nil && (a.trial.Findings().Has("fit_not_applied") || a.trial.Findings().Has("fit_assumed"))
+}

@@ -1,0 +1,235 @@
+package recommend
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// frontier finds what a token costs at each speed for a user. Its search has no target and no load.
+type frontier struct {
+	*search
+	cycle   *transform.Cycle // of the calls; nil if they wait for earlier ones
+	report  *trace.Report
+	ignored metrics.Findings // the settings that it overrides
+}
+
+// loadKeys say how much traffic arrives when, and what of it is measured. A frontier sets them itself.
+var loadKeys = []string{"arrival.rate", "arrival.process", "arrival.cv", "arrival.smoothness", "arrival.scale", "arrival.speedup", "arrival.users",
+	"arrival.concurrency", "arrival.max_in_flight", "arrival.snapshot_seed", "arrival.profile", "metrics.warm_up", "metrics.window_s", "limits.max_sim_time_ms"}
+
+// closedLoopOf returns a configuration with one call or task at a time, in place of its own load and target.
+func closedLoopOf(b *config.Base) *config.Base {
+	b = b.Without(slices.Concat(loadKeys, []string{"arrival.origin", "arrival.turns", "sla"})...)
+	b, _ = b.With(set("arrival.mode", workload.ModeConcurrency), set("arrival.concurrency", 1)) // valid assignments
+	return b
+}
+
+// newFrontier finds the shapes of a frontier: those of the study, with one router and the engine's defaults.
+// The lab must have opened the trace.
+func (s *Study) newFrontier(ctx context.Context) (_ *frontier, err error) {
+	own := *s
+	own.Base = closedLoopOf(s.Base)
+	own.fixed = withoutChanges(own.Base).Without("limits")
+	own.buckets = nil
+	if own.traffic, err = readTraffic(s.lab.Trace(s.Base), own.Base.Written()); err != nil {
+		return nil, err
+	}
+	if err := own.userAxes().Check(own.fixed); err != nil {
+		return nil, err
+	}
+	pins := own.usualPins()
+	maps.DeleteFunc(pins, func(axis, _ string) bool {
+		return slices.Contains(own.userAxes().Names(), axis) || axis == tunable.Router && !own.searchesDefaults()
+	})
+	if own.space, err = own.newSpace(ctx, combinations(own.admitted), pins); err != nil {
+		return nil, err
+	}
+	f := &frontier{search: own.newSearch(own.space), report: s.lab.Trace(s.Base).Report()}
+	if !own.traffic.waits {
+		if f.cycle, err = cycleOf(s.lab.Trace(s.Base), len(own.traffic.prompts)); err != nil {
+			return nil, err
+		}
+	} else if s.Base.Written().Limits.Requests != nil {
+		f.ignored.Join(metrics.NoEffect("--limit", "the users of --frontier repeat the whole trace"))
+	}
+	for _, key := range loadKeys {
+		if s.Base.Written().SLA == nil && s.Base.Fixes(key) {
+			f.ignored.Join(metrics.NoEffect(key, "--frontier sets the load itself"))
+		}
+	}
+	return f, own.check(ctx, own.space)
+}
+
+// cycleOf arranges the first calls of a trace.
+func cycleOf(t trace.Trace, calls int) (*transform.Cycle, error) {
+	all, err := tasks.All(t)
+	if err != nil {
+		return nil, err
+	}
+	return transform.NewCycle(trace.Of(t.Header(), all[:calls]...))
+}
+
+// alone returns the answer to a question that has no target.
+func (f *frontier) alone(ctx context.Context) (*Answer, error) {
+	a := f.newAnswer()
+	all, err := f.addTo(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	a.Findings.Join(slices.Concat(f.contextFinding(f.space), f.uncorrected(), f.idleLevers())...)
+	a.Search.Trials = len(all)
+	a.Results = f.rows(all)
+	for _, r := range all {
+		if r.Status == study.OK {
+			a.Trace = r.Trace()
+			a.trial = r.Trial
+			break
+		}
+	}
+	if len(a.Frontier) == 0 && all != nil {
+		reason := cmp.Or(all[0].Reason, "no run completed an answer of several tokens, so none has a speed")
+		a.Search.Excluded = append(a.Search.Excluded, study.Exclusion{Reason: reason, Shapes: len(f.shapes)})
+	}
+	return a, nil
+}
+
+// addTo gives an answer its frontier. It returns the runs of whole fleets.
+func (f *frontier) addTo(ctx context.Context, a *Answer) (all []*rung, err error) {
+	types, err := each(ctx, f.Study, groupBy(f.shapes, func(h *shape) string { return h.gpu }), f.onGPU)
+	if err != nil {
+		return nil, err
+	}
+	all = slices.Concat(types...)
+	a.Frontier = []study.FrontierPoint{}
+	var found metrics.Findings
+	for _, own := range groupBy(all, func(r *rung) cell { return r.cell }) {
+		for _, r := range unbeaten(own) {
+			a.Frontier = append(a.Frontier, f.describe(r))
+			found.Join(f.findingsOf(r)...)
+		}
+	}
+	for _, one := range found {
+		if !a.Findings.Has(one.Code) {
+			a.Findings.Join(one.AtMost(metrics.Caution)) // it is about one run of many
+		}
+	}
+	a.Findings.Join(f.ignored...)
+	return all, nil
+}
+
+// onGPU climbs the ladder of each layout of a GPU type, and then runs the splits that may cost less.
+func (f *frontier) onGPU(ctx context.Context, shapes []*shape) ([]*rung, error) {
+	ladders, err := f.ladders(ctx, where(shapes, func(h *shape) bool { return h.kind != pairedPools }))
+	if err != nil {
+		return nil, err
+	}
+	between, err := f.atRoundSpeeds(ctx, ladders)
+	if err != nil {
+		return nil, err
+	}
+	singles := slices.Concat(append(ladders, between)...)
+	splits, err := f.splits(ctx, ofKind(shapes, pairedPools), singles)
+	return append(singles, splits...), err
+}
+
+// unbeaten returns the runs than which no other is both faster and cheaper.
+func unbeaten(all []*rung) []*rung {
+	steady := slices.DeleteFunc(slices.Clone(all), func(r *rung) bool { return !r.hasSpeed() })
+	return study.Pareto(steady, func(r *rung) (speed, cost float64) { return r.speed(), r.tokenCost() })
+}
+
+// ofAnyLadder lists the findings that only say that a closed loop is one, or that its top is crowded.
+var ofAnyLadder = []string{"overload", "common_start", "not_steady", "load_not_reached", "no_pauses", "idle_instances", "few_tasks", "short_window"}
+
+// findingsOf returns what a run on the frontier says about the question.
+func (f *frontier) findingsOf(r *rung) metrics.Findings {
+	ownSplit := r.kind == pairedPools && !hasOwnPools(f.fixed) // its pools override settings that a single pool uses
+	found := slices.DeleteFunc(r.Findings(), func(one metrics.Finding) bool {
+		return slices.Contains(ofAnyLadder, one.Code) || ownSplit && one.Code == "no_effect"
+	})
+	return found
+}
+
+func (f *frontier) describe(r *rung) study.FrontierPoint {
+	fleet := f.fleet(r.outcome)
+	p := study.FrontierPoint{
+		GPU: r.gpu, Pools: study.OnePool, Model: fleet.Deployments[0].Model, Layout: f.label(r, false), Label: f.label(r, r.kind != onePool), Settings: fleet.Settings, GPUs: fleet.GPUs,
+		Concurrency: r.slots, Pauses: f.traffic.waits, PerUser: r.speed(), PerGPU: r.tokensPerS / fleet.GPUs,
+		MeanTTFTMs: study.Known(r.Figure("mean_ttft_ms")), Digest: r.Digest,
+		InputPerOutput: study.Known(r.Figure("total_input_tokens") / r.Figure("total_output_tokens")),
+		CachedShare:    study.Known(r.Figure("first_admission_prefix_cache_reused_ratio")),
+	}
+	if r.kind == pairedPools {
+		p.Pools = study.SplitPools
+	}
+	if r.USDPerHour != nil {
+		p.USDPerMillion = study.Known(study.PerMillion(*r.USDPerHour, r.tokensPerS))
+	}
+	return p
+}
+
+// label names a run by its layouts, its levers, and its values of those axes that these do not show.
+func (f *frontier) label(r *rung, withCounts bool) string {
+	var pools []string
+	for i, d := range r.Deployments() {
+		pools = append(pools, d.Layout)
+		if withCounts {
+			pools[i] = strconv.Itoa(d.Instances) + " × " + d.Layout
+		}
+	}
+	parts := append([]string{strings.Join(pools, " + ")}, r.levers...)
+	for _, axis := range f.userAxes().Names() {
+		shown := slices.ContainsFunc([]string{tunable.GPU, tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel}, func(key string) bool { return strings.HasSuffix(axis, key) })
+		if label := r.labels[axis]; label != "" && label != defaultValue && !shown {
+			if _, err := strconv.ParseFloat(label, 64); err == nil || label == "true" || label == "false" {
+				label = axis[strings.LastIndexByte(axis, '.')+1:] + " " + label
+			}
+			parts = append(parts, label)
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// rows lists the runs, and then the shapes that cannot run.
+func (f *frontier) rows(all []*rung) study.Results {
+	r := study.Results{Axes: f.axes.Names()}
+	var rows []labels
+	for _, one := range all {
+		own := choice{labels: one.labels}.and(choice{labels: labels{f.slotsKey(): strconv.Itoa(one.slots)}}).labels
+		if u, err := one.setup(); err == nil {
+			for pool, section := range u.sections {
+				own[tunable.In(section, tunable.Instances)] = strconv.Itoa(one.counts[pool])
+				if !slices.Contains(r.Axes, tunable.In(section, tunable.Instances)) {
+					r.Axes = append(r.Axes, tunable.In(section, tunable.Instances))
+				}
+			}
+		}
+		rows = append(rows, own)
+		r.Rows = append(r.Rows, study.Row{Trial: one.Trial, TokensPerS: one.tokensPerS})
+	}
+	for _, e := range f.excluded {
+		rows = append(rows, e.labels)
+		r.Rows = append(r.Rows, study.Row{Trial: sweep.Refusal(e.why)})
+	}
+	r.Axes = append(r.Axes, f.slotsKey())
+	for i, own := range rows {
+		for _, axis := range r.Axes {
+			r.Rows[i].Labels = append(r.Rows[i].Labels, own[axis])
+		}
+	}
+	return r
+}

@@ -1,0 +1,143 @@
+package recommend
+
+import (
+	"context"
+	"math"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run"
+)
+
+// rung is a candidate's run at one concurrency.
+type rung struct {
+	*outcome
+	slots int
+	// The rates of its steady state. They are 0 if it had none.
+	callsPerS, tokensPerS float64
+}
+
+func (r *rung) speed() float64 { return study.PerUser(r.Figure("mean_tpot_ms")) }
+
+// hasSpeed reports whether a run was steady, and had answers of several tokens that took time.
+func (r *rung) hasSpeed() bool { return r.tokensPerS > 0 && study.Known(r.speed()) != nil }
+
+// tokenCost returns the cost of an hour over the tokens of a second.
+func (r *rung) tokenCost() float64 { return r.cost() / r.tokensPerS }
+
+func (r *rung) callS() float64 { return r.Figure("mean_e2e_latency_ms") / 1000 }
+
+const (
+	// A run of independent calls warms up for some calls of each slot, and for more while its caches fill.
+	// It then measures the usual number of calls, within these bounds for each slot.
+	warmUpCalls   = 2
+	mostWarming   = 20_000
+	usualMeasured = 1000
+	leastMeasured = 2
+	mostMeasured  = 250
+
+	// Users repeat a sample of at least so many tasks and calls.
+	leastSampleTasks = 16
+	leastSampleCalls = 500
+	// They are measured for some rounds of it, within these numbers of calls, and for at least some time.
+	sampleRounds    = 4
+	leastUserCalls  = 1500
+	mostUserCalls   = 6000
+	shortestWindowS = 600
+	// A pilot run of this length shows how fast the first users of a ladder send calls.
+	pilotWindowS = 7200
+)
+
+// slotsKey returns the key of the concurrency. Calls that wait for earlier ones belong to users, whose
+// pauses decide what the caches keep.
+func (f *frontier) slotsKey() string {
+	if f.traffic.waits {
+		return sweep.Users
+	}
+	return "arrival.concurrency"
+}
+
+// stretch returns the independent calls that keep so many slots of a candidate busy.
+func (f *frontier) stretch(c candidate, slots int) *run.Stretch {
+	cached := 0.0 // tokens
+	for i, p := range c.pools {
+		cached += float64(float64(c.counts[i]*p.Engine.DPSize) * float64(p.Engine.NumGPUBlocks*p.Engine.BlockSize))
+	}
+	if u, _ := c.setup(); u.base.Written().Cluster.Cache.Tiered() {
+		cached = math.Inf(1)
+	}
+	warmUp := max(warmUpCalls*slots, min(f.cycle.Warming(cached), mostWarming))
+	measured := min(max(leastMeasured*slots, usualMeasured), mostMeasured*slots)
+	return &run.Stretch{Cycle: f.cycle, Of: f.cycle.Len(), Slots: slots, WarmUp: warmUp, Measured: measured}
+}
+
+func (f *frontier) taskCalls() float64 { return float64(f.report.Calls) / float64(f.report.Tasks) }
+
+// sample returns how many tasks users repeat: few enough that a run gives each of them its share.
+func (f *frontier) sample(users int) (tasks int) {
+	return max(leastSampleTasks, int(leastSampleCalls/f.taskCalls()), users/2)
+}
+
+// userWindow returns the time for which users are measured. like is a similar run of one instance, or nil
+// for a pilot.
+func (f *frontier) userWindow(users int, like *rung) (seconds float64) {
+	const longestS = 30 * 24 * 3600
+	if like == nil {
+		return pilotWindowS
+	}
+	round := float64(min(f.sample(users), f.report.Tasks)) * f.taskCalls()
+	calls := min(max(leastUserCalls, sampleRounds*round), mostUserCalls)
+	seconds = math.Ceil(calls * float64(like.slots) / (like.callsPerS * float64(users)))
+	return min(max(shortestWindowS, seconds), longestS)
+}
+
+// load gives a rung the point that keeps its slots busy until they have been measured.
+func (f *frontier) load(r, like *rung) error {
+	const unlimitedS = 1_000_000_000
+	u, err := r.setup()
+	if err != nil {
+		return err
+	}
+	r.base = u.with(r.counts)
+	list := []keys.Assignment{set(f.slotsKey(), r.slots)}
+	variation := run.Variation{AnswerTokens: u.answerTokens}
+	if f.traffic.waits { // a population chooses its own warm-up
+		variation.Sample = f.sample(r.slots)
+		list = append(list, set("metrics.window_s", f.userWindow(r.slots, like)))
+	} else {
+		variation.Stretch = f.stretch(r.candidate, r.slots)
+		list = append(list, set("metrics.warm_up.tasks", variation.Stretch.WarmUp), set("arrival.profile.duration_s", unlimitedS), set("arrival.profile.grace_s", 0))
+	}
+	if r.point, err = f.vary(r.base.Without("arrival.concurrency"), list...); err == nil {
+		r.point.Variation = variation
+	}
+	return err
+}
+
+// step runs a candidate at a concurrency. like is as in [frontier.userWindow].
+func (f *frontier) step(ctx context.Context, c candidate, slots int, like *rung) (r *rung, err error) {
+	r = &rung{outcome: &outcome{candidate: c}, slots: slots}
+	if err := f.load(r, like); err != nil {
+		r.Trial = sweep.Refusal(err)
+		return r, nil
+	}
+	if r.Trial, err = f.lab.Run(ctx, r.point, false); err != nil {
+		return nil, err
+	}
+	calls, tokens := r.Figure("request_throughput_rps"), r.Figure("output_throughput_tok_s")
+	if !(calls > 0 && tokens > 0 && r.callS() > 0) {
+		return r, nil
+	}
+	r.callsPerS = calls
+	r.tokensPerS = tokens
+	if f.traffic.waits && like == nil {
+		return f.step(ctx, c, slots, r)
+	}
+	// Little's law. The calls that end inside the window are noisier, and some had only the rest of an answer.
+	if gapMs := r.Figure("mean_itl_ms"); !f.traffic.waits && gapMs > 0 {
+		answer := tokens / calls
+		r.tokensPerS = 1000 * float64(slots) * answer / (r.Figure("mean_ttft_ms") + float64((answer-1)*gapMs))
+	}
+	return r, nil
+}

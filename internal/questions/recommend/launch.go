@@ -1,0 +1,115 @@
+package recommend
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/launch"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/precision"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// Config returns config.yaml for a folder: the best fleet, with the trace and the targets. It is nil
+// without a best fleet.
+func (a *Answer) Config(dir string) []byte {
+	if a.best == nil {
+		return nil
+	}
+	text := launch.Comment(a.Best.System)
+	if p := a.best.Plan; p.RoutesByProgram() {
+		text += launch.Comment(fmt.Sprintf("Simulate it with --policy and the command of %s: a configuration never starts a program.", p.Program.Name))
+	}
+	base, _ := withoutOverridden(a.best).With(set(sweep.Attain, a.Target.Attain)) // a valid assignment
+	return append([]byte(text), base.YAML(dir)...)
+}
+
+// withoutOverridden returns a point's configuration without the common settings that every pool has replaced,
+// such as the layout of the user's server.
+func withoutOverridden(p *sweep.Point) *config.Base {
+	var paths []string
+	for _, l := range p.Base.Leaves() {
+		paths = append(paths, l.Path)
+	}
+	var overridden []string
+	for _, path := range paths {
+		inherited := slices.ContainsFunc(p.Sections, func(section string) bool { return !slices.Contains(paths, section+"."+path) })
+		if !inherited {
+			overridden = append(overridden, path)
+		}
+	}
+	return p.Base.Without(overridden...)
+}
+
+// Launch returns launch.sh, which starts the best fleet. It is nil without one.
+func (a *Answer) Launch() []byte { return a.script }
+
+// launch writes the script of the best fleet, and names what that cannot start.
+func (s *Study) launch(_ context.Context, best *outcome, a *Answer) (found metrics.Findings, err error) {
+	script := s.scriptOf(best.point, best.System(), best.inFlight())
+	a.script = script.Text
+	a.Router = script.Router
+	a.NoCommand = !script.Starts
+	for _, sentence := range script.Missing {
+		found.Add("not_launched", "%s is not the whole fleet. %s", study.LaunchFile, sentence)
+	}
+	return found, nil
+}
+
+func (s *Study) scriptOf(p *sweep.Point, title string, inFlight float64) launch.Script {
+	f := launch.Fleet{Title: title, Plan: p.Plan, InFlight: inFlight}
+	for i, section := range p.Sections {
+		f.Pools = append(f.Pools, launch.Pool{Settings: poolSettings(p.Base, section), Own: s.ownServer(&p.Plan.Pools[i]), Checkpoint: s.otherCheckpoint(p, i)})
+	}
+	if own := s.Base.Fleet(); own != nil {
+		f.Router = own.Router
+	}
+	return launch.Write(f)
+}
+
+// otherCheckpoint returns the step that gives the i-th pool of a point the format of its weights, or "" if
+// today's checkpoint does.
+func (s *Study) otherCheckpoint(p *sweep.Point, i int) string {
+	pool := &p.Plan.Pools[i]
+	model, weights := pool.Checkpoint(), pool.Latency.Weights
+	if model == nil || weights == "" {
+		return ""
+	}
+	stored, stated := model.Weights[arch.Experts], ""
+	if today, err := s.Base.AsDeployed(); err == nil {
+		stated = unquoted(poolSettings(today, p.Sections[i])[tunable.Weights])
+	}
+	if f, err := precision.Find(stated); err == nil && servercmd.NeedsCheckpoint(stored, stated) { // so the user has that one
+		stored = f
+	}
+	if weights == stated || !servercmd.NeedsCheckpoint(stored, weights) {
+		return ""
+	}
+	return fmt.Sprintf("replace the model by a checkpoint of it with weights in %s, since yours has them in %s; that checkpoint names its own method, so leave out --quantization if they differ",
+		weights, stored.Name)
+}
+
+// ownServer returns the user's server of a pool's role, or else the one that decodes.
+func (s *Study) ownServer(p *run.Pool) launch.Own {
+	fleet := s.Base.Fleet()
+	if fleet == nil {
+		return launch.Own{}
+	}
+	pool := fleet.Pools[len(fleet.Pools)-1]
+	if i := slices.IndexFunc(fleet.Pools, func(own servercmd.Pool) bool { return own.Role == launch.Role(p) }); i >= 0 {
+		pool = fleet.Pools[i]
+	}
+	served, err := s.Base.Loader().Model(pool.Command().Model()) // a path on another machine is what the user says it is
+	return launch.Own{
+		Command: pool.Command(), Role: pool.Role,
+		Alone:      pool.Role == "" && (pool.Servers <= 1 || s.Base.Deployment() != nil),
+		OtherModel: err == nil && p.Sharded != nil && served.Name != p.Sharded.Model.Name,
+	}
+}

@@ -1,0 +1,171 @@
+package recommend
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// attempt is the search at one load.
+type attempt struct {
+	load float64
+	*confirmation
+	guess int      // of its GPUs, or 0
+	held  *outcome // the cheapest fleet that was confirmed; nil if the load does not fit
+}
+
+// mostTraffic answers the question at the highest load at which some fleet holds, to within 5 %. The
+// search at each load is its test.
+func (s *Study) mostTraffic(ctx context.Context) (*Answer, error) {
+	var fits, first *attempt
+	var found metrics.Findings
+	fails := math.Inf(1)
+	for load, more := s.firstLoad(), true; more; {
+		own, err := s.at(ctx, load)
+		if err != nil && ctx.Err() == nil && first != nil {
+			found.AddAtMost(metrics.Caution, "load_not_reached", "A load of %v could not be tried: %s.", load, sweep.Reason(err))
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		next, err := own.attempt(ctx, load, fits)
+		if err != nil {
+			return nil, err
+		}
+		if first == nil {
+			first = next
+		}
+		if next.held != nil && !next.held.Reached() {
+			if fits != nil { // otherwise the answer is at this load, and has these findings itself
+				for _, f := range sweep.Shortfall(next.held.Trial) {
+					found.Join(f.AtMost(metrics.Caution))
+				}
+			}
+			break
+		}
+		if s.Attempted != nil {
+			s.Attempted(load, next.fleet(next.held))
+		}
+		overshot := next.held == nil && math.IsInf(fails, 1)
+		if next.held == nil {
+			fails = load
+		} else {
+			fits = next
+			s.current = next.confirmation
+		}
+		load, more = s.nextLoad(fits, fails, overshot)
+	}
+	final := first
+	if fits != nil {
+		final = fits
+	}
+	a, err := final.answer(ctx, final.guess)
+	if err != nil {
+		return nil, err
+	}
+	if fits != nil && a.Best != nil {
+		a.MaxLoad = &fits.load
+	}
+	a.Findings.Join(found...)
+	return a, nil
+}
+
+// firstLoad returns the trace's own load, or a user for each GPU.
+func (s *Study) firstLoad() float64 {
+	if s.Maximize == sweep.Users {
+		return float64(s.MaxGPUs)
+	}
+	return 1
+}
+
+// nextLoad returns the load to try after the highest that fits, which may be nil, and the lowest that fails.
+// Until one fails, it is the load in proportion to the GPUs that are left. overshot says that this has
+// just failed, so that the answer lies a little below.
+func (s *Study) nextLoad(fits *attempt, fails float64, overshot bool) (load float64, more bool) {
+	const step = 1.15
+	whole := s.Maximize == sweep.Users
+	switch {
+	case fits == nil:
+		return sweep.NextLoad(0, fails, whole)
+	case math.IsInf(fails, 1):
+		load = fits.load * max(step, float64(s.MaxGPUs)/float64(fits.held.gpus()))
+		if whole {
+			load = max(load, fits.load+1)
+		}
+		return sweep.NextLoad(load/2, fails, whole) // it doubles and rounds
+	case overshot:
+		if load, more = sweep.NextLoad(max(fits.load, fails/(step*step)), fails, whole); more {
+			return load, true
+		}
+	}
+	return sweep.NextLoad(fits.load, fails, whole)
+}
+
+// at returns the study of another load. A limit on calls grows with the scale, so that runs cover the same
+// part of the trace.
+func (s *Study) at(ctx context.Context, load float64) (_ *Study, err error) {
+	assignments := []keys.Assignment{set(sweep.Users, int(load))}
+	if s.Maximize == sweep.Scale {
+		assignments = scaling(s.Base, load)
+	}
+	other := *s
+	if other.Base, err = s.Base.With(assignments...); err != nil {
+		return nil, err
+	}
+	return &other, other.findShapes(ctx)
+}
+
+// scaling returns the assignments that multiply the conversations of a configuration, and its limit on calls.
+func scaling(b *config.Base, factor float64) []keys.Assignment {
+	const digits = 1e12 // 1.1 × 3 is not 3.3
+	c, scale := b.Written(), factor
+	if c.Arrival.Scale != nil {
+		scale *= *c.Arrival.Scale
+	}
+	assignments := []keys.Assignment{set(sweep.Scale, math.Round(scale*digits)/digits)}
+	if calls := c.Limits.Requests; calls != nil {
+		assignments = append(assignments, set("limits.requests", int(max(1, min(math.Round(float64(*calls)*factor), math.MaxInt32)))))
+	}
+	return assignments
+}
+
+// attempt searches and confirms, without a proof. lower is the attempt of a load that fits, or nil. Any fleet
+// that holds shows that a load fits, so the other shapes are explored only if that of lower has none.
+func (s *Study) attempt(ctx context.Context, load float64, lower *attempt) (t *attempt, err error) {
+	t = &attempt{load: load, confirmation: s.newConfirmation()}
+	if lower != nil {
+		if t.held, err = t.holdLike(ctx, lower.held); err != nil {
+			return nil, err
+		}
+		if t.held != nil {
+			t.guess = t.held.gpus()
+			return t, nil
+		}
+		t.guess = min(s.MaxGPUs, int(float64(lower.held.gpus())*load/lower.load))
+	}
+	if _, err = t.explore(ctx, t.guess); err != nil {
+		return nil, err
+	}
+	t.held, err = t.confirm(ctx)
+	return t, err
+}
+
+// holdLike sizes and confirms the shape of a fleet that was found for another load. It returns nil if no size holds.
+func (c *confirmation) holdLike(ctx context.Context, other *outcome) (*outcome, error) {
+	shapes := slices.Concat(c.shapes, c.between())
+	i := slices.IndexFunc(shapes, func(h *shape) bool { return h.cell == other.cell && maps.Equal(h.labels, other.labels) })
+	if i < 0 {
+		return nil, nil
+	}
+	if _, err := c.resize(ctx, shapes[i], other.candidate, upTo(c.MaxGPUs)); err != nil {
+		return nil, err
+	}
+	return c.confirm(ctx)
+}

@@ -1,0 +1,362 @@
+package recommend
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/questions/trial"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// requests writes a log of n requests, with the time in ms and the lengths that row returns.
+func requests(t *testing.T, n int, row func(i int) (ms, input, output int)) string {
+	text := "timestamp_ms,input_tokens,output_tokens\n"
+	for i := range n {
+		ms, input, output := row(i)
+		text += fmt.Sprintf("%d,%d,%d\n", ms, input, output)
+	}
+	path := filepath.Join(t.TempDir(), "requests.csv")
+	if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func varied(t *testing.T, seed uint64, n, gapMs, prompt int) string {
+	r, ms := rand.New(rand.NewPCG(seed, 1)), 0
+	return requests(t, n, func(int) (int, int, int) {
+		ms += r.IntN(2 * gapMs)
+		return ms, 1 + r.IntN(prompt)*r.IntN(3), 1 + r.IntN(30)
+	})
+}
+
+// ask is a question in the words of the command line.
+type ask struct {
+	trace   string
+	set     []string
+	vary    []string
+	command string
+	attain  float64
+	prices  map[string]float64
+	jobs    int
+	store   *trial.Store
+	change  func(*Question)
+}
+
+func (a ask) prepare(t *testing.T) (*Study, error) {
+	t.Helper()
+	base, err := config.LoadBase(config.Sources{Trace: []string{a.trace}, Set: a.set, ServerCommand: a.command})
+	if err != nil {
+		t.Fatal(err)
+	}
+	q := Question{Base: base, MaxGPUs: 8, MaxTrials: 5000, ModelError: 0.25}
+	for _, argument := range a.vary {
+		axis, err := keys.ParseAxis("--vary", argument)
+		if err != nil {
+			t.Fatal(err)
+		}
+		q.Axes = append(q.Axes, axis)
+	}
+	if a.change != nil {
+		a.change(&q)
+	}
+	if a.attain == 0 {
+		a.attain = 0.9
+	}
+	return Prepare(t.Context(), &sweep.Lab{Runner: trial.NewRunner(a.jobs, a.store), Prices: a.prices, Target: study.Target{Attain: a.attain}}, q)
+}
+
+func (a ask) answer(t *testing.T) (*Study, *Answer) {
+	t.Helper()
+	s, err := a.prepare(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	answer, err := s.Run(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s, answer
+}
+
+// simulate runs a configuration as the command simulate does.
+func simulate(t *testing.T, s config.Sources) *metrics.Summary {
+	t.Helper()
+	c, err := config.Load(s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	run, err := config.Prepare(t.Context(), c, config.Options{Workers: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	result, err := run.Run(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return result.Summary
+}
+
+func assignments(settings study.Object) (list []string) {
+	for _, m := range settings {
+		list = append(list, m.Key+"="+string(m.Value))
+	}
+	return list
+}
+
+func passes(s *metrics.Summary, attain float64) bool {
+	return s.Attainment() >= attain-1e-12 && (s.Saturation.State == nil || !*s.Saturation.State)
+}
+
+// Every candidate is simulated whole. The answer is the best of them, and no aborted trial would have passed.
+func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
+	aborted := 0
+	for seed, engine := range []string{"vllm", "sglang", "trtllm"} {
+		a := ask{trace: varied(t, uint64(seed), 500, 40, 3000), attain: []float64{0.9, 0.97, 0.8}[seed],
+			set:    []string{"sla={ttft_ms: 400, tpot_ms: 60}", "engine.backend=" + engine},
+			vary:   []string{"cluster.router.mode=round_robin,least_tokens"},
+			change: func(q *Question) { q.MaxGPUs, q.Borders = 5, []int{2000}[:seed%2] }}
+		if engine == "vllm" {
+			a.vary = append(a.vary, "cluster.prefill={num_instances: 1}", "cluster.decode={num_instances: 1}")
+		}
+		s, got := a.answer(t)
+		var best *metrics.Summary
+		bestGPUs, bestBuckets := 0, 0
+		for _, h := range s.space.shapes {
+			for c := range upTo(s.MaxGPUs).all(h) {
+				p := pointOf(t, s, c)
+				summary := simulate(t, config.Sources{Trace: []string{a.trace}, Set: append(a.set, assignments(sweep.Settings(p.Base, s.fixed))...)})
+				ok := passes(summary, a.attain)
+				trial, err := s.lab.Run(t.Context(), p, true)
+				if err != nil || trial.Meets(&s.lab.Target) != ok {
+					t.Fatalf("%s %v %v: %+v, %v; simulate attains %v", engine, h.labels, c.counts, trial, err, summary.Attainment())
+				}
+				if trial.Status == study.Aborted {
+					aborted++
+				}
+				buckets := len(p.Plan.Buckets)
+				if ok && (best == nil || cmp.Or(c.gpus()-bestGPUs, buckets-bestBuckets, cmp.Compare(best.Attainment(), summary.Attainment())) < 0) {
+					best, bestGPUs, bestBuckets = summary, c.gpus(), buckets
+				}
+			}
+		}
+		if best == nil || got.Best == nil || int(got.Best.GPUs) != bestGPUs || *got.Best.Attainment != best.Attainment() || !got.Search.Proven {
+			t.Errorf("%s: %+v, want %d GPUs", engine, got.Best, bestGPUs)
+		}
+	}
+	if aborted == 0 {
+		t.Error("no trial was aborted")
+	}
+}
+
+// Every fourth request is long. Round robin over 2, 4, 6 or 8 instances gives them to few, so that 3
+// instances pass and 4 do not.
+func TestTheProofFindsWhatBisectionMisses(t *testing.T) {
+	a := ask{attain: 0.99, vary: []string{"cluster.router.mode=round_robin"},
+		set:   []string{"sla.e2e_ms=1200", "latency={model: fixed, prefill_ms: 10, decode_ms: 10}", "engine.max_num_seqs=1"},
+		trace: requests(t, 80, func(i int) (int, int, int) { return 100 * i, 8, []int{80, 1, 1, 1}[i%4] })}
+	_, got := a.answer(t)
+	a.change = func(q *Question) { q.MaxTrials = 0 }
+	_, unproven := a.answer(t)
+	if got.Best.GPUs != 3 || !got.Search.Proven || unproven.Best.GPUs != 5 || unproven.Search.Proven {
+		t.Errorf("%v GPUs with the proof and %v without, want 3 and 5", got.Best.GPUs, unproven.Best.GPUs)
+	}
+	if f := got.OneFewer; f.GPUs != 2 || f.Meets || f.Attainment == nil {
+		t.Errorf("one fewer: %+v", f)
+	}
+}
+
+// A request every 100 ms holds an instance for 250 ms.
+func steady(t *testing.T) ask {
+	return ask{attain: 0.99, vary: []string{"cluster.router.mode=round_robin"},
+		set:   []string{"sla.ttft_ms=100", "latency={model: fixed, prefill_ms: 10, decode_ms: 10}", "engine.max_num_seqs=1"},
+		trace: requests(t, 200, func(i int) (int, int, int) { return 100 * i, 8, 25 })}
+}
+
+func TestMarginsOfAKnownLoad(t *testing.T) {
+	a := steady(t)
+	a.set = append(a.set, "cluster={num_instances: 6, usd_per_gpu_hour: 2}")
+	a.change = func(q *Question) { q.ModelError = 0.5 }
+	_, got := a.answer(t)
+	y := got.Sensitivity
+	if got.Best.GPUs != 3 || *got.Best.USDPerHour != 6 || y.Faster.GPUs != 2 || y.Slower.GPUs != 4 || got.Baseline.GPUs != 6 || *got.Headroom != 1.05 { // copies fall between the even arrivals
+		t.Errorf("best %v, faster %v, slower %v, today %v GPUs; headroom %v", got.Best.GPUs, y.Faster.GPUs, y.Slower.GPUs, got.Baseline.GPUs, *got.Headroom)
+	}
+}
+
+// Two instances meet a loose bound only because the trace ends.
+func TestASaturatedFleetFails(t *testing.T) {
+	a := steady(t)
+	a.set[0], a.trace = "sla.ttft_ms=60000", requests(t, 600, func(i int) (int, int, int) { return 100 * i, 8, 25 })
+	_, got := a.answer(t)
+	if f := got.OneFewer; got.Best.GPUs != 3 || *f.Attainment != 1 || !f.Saturated || f.Meets {
+		t.Errorf("best %v GPUs, one fewer %+v", got.Best.GPUs, f)
+	}
+}
+
+func TestTheAnswerIsTheSameOnAnyNumberOfCores(t *testing.T) {
+	var first []byte
+	a := ask{trace: varied(t, 7, 200, 40, 3000), set: []string{"sla.ttft_ms=400"}, change: func(q *Question) { q.MaxGPUs, q.AutoBorders = 3, true },
+		vary: []string{"cluster.router.mode=round_robin,least_tokens"}}
+	for _, a.jobs = range []int{1, 5} {
+		_, got := a.answer(t)
+		text, _ := json.Marshal(got.Recommendation)
+		text = append(text, got.Results.CSV()...)
+		if first != nil && !bytes.Equal(first, text) {
+			t.Errorf("one job:\n%s\nfive:\n%s", first, text)
+		}
+		first = text
+	}
+}
+
+func TestQuestionsThatMeanNothingAreRefused(t *testing.T) {
+	const slo, llama = "sla.ttft_ms=1000", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}"
+	trace := steady(t).trace
+	for want, a := range map[string]ask{
+		"--slo: not given":                    {trace: trace},
+		"want a bound on ttft or e2e":         {trace: trace, set: []string{"sla.tpot_ms=50"}},
+		"want --rate or --concurrency":        {trace: requests(t, 5, func(int) (int, int, int) { return 0, 8, 8 }), set: []string{slo}},
+		"the context of qwen3-32b is 40960":   {trace: requests(t, 1, func(int) (int, int, int) { return 0, 1e5, 8 }), set: []string{slo, "latency={gpu: h200-sxm, model_name: qwen3-32b}"}},
+		"the search sets the numbers":         {trace: trace, set: []string{slo}, vary: []string{"cluster.num_instances=1,2"}},
+		"all candidates get the same work":    {trace: trace, set: []string{slo}, vary: []string{"arrival.rate=1,2"}},
+		"unknown key":                         {trace: trace, set: []string{slo}, vary: []string{"engine.max_seqs=1,2"}},
+		"--price: none for h200-sxm":          {trace: trace, set: []string{slo, llama}, vary: []string{"latency.gpu=h100-sxm,h200-sxm"}, prices: map[string]float64{"h100-sxm": 2}},
+		"want a length that divides":          {trace: trace, set: []string{slo}, change: func(q *Question) { q.Borders = []int{8} }},
+		"the times of fit.json do not follow": {trace: trace, set: []string{slo, "latency={model: fitted, path: fit.json}"}, vary: []string{tunable.TensorParallel + "=1,2"}},
+	} {
+		if _, err := a.prepare(t); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}
+
+func TestShapesThatCannotServeAreExcluded(t *testing.T) {
+	trace := requests(t, 2, func(i int) (int, int, int) { return i, 30000, 8 })
+	for want, set := range map[string][]string{
+		"TP1: llama-3.1-70b needs":                    {"latency={gpu: h100-sxm, model_name: llama-3.1-70b}", "engine.max_model_len=131072"},
+		"TP8: .*no multiple of the quantization":      {"engine.backend=sglang", "latency={gpu: h200-sxm, model_name: qwen3-235b-a22b-fp8}"},
+		"holds 19999 tokens, and the longest request": {"engine={backend: sglang, num_gpu_blocks: 20000}"},
+	} {
+		s, err := ask{trace: trace, set: append(set, "sla.ttft_ms=1000")}.prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(s.space.exclusions()); !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("%s, want %q", got, want)
+		}
+		if unused := s.contextFinding(s.space) != nil; unused != strings.Contains(want, "llama") {
+			t.Errorf("%s: unused context: %v", want, unused)
+		}
+	}
+}
+
+func TestTheDefaultSpaceLeavesOutWhatTheUserFixed(t *testing.T) {
+	const dense, moe = "latency={gpu: h200-sxm, model_name: llama-3.1-8b}", "latency={gpu: h200-sxm, model_name: qwen3-30b-a3b}"
+	plain, chat := steady(t).trace, "../../../examples/mooncake.jsonl.gz"
+	for want, a := range map[string]ask{
+		"gpu 1, mode 4, tensor_parallel_size 4, max_num_batched_tokens 4, pools 2": {trace: plain, set: []string{dense}, command: "vllm serve M -tp 2 --max-num-batched-tokens 4096"},
+		"gpu 1, mode 7, chunked_prefill_size 3, pools 2":                           {trace: chat, set: []string{dense, tunable.TensorParallel + "=2", "engine.backend=sglang", "limits.requests=5"}},
+		"gpu 1, layout 12, pools 2":                                                {trace: plain, set: []string{moe, tunable.Router + "=round_robin", "engine.max_num_batched_tokens=8192"}},
+		"gpu 1, mode 4, max_num_batched_tokens 3, layout 2":                        {trace: plain, set: []string{moe, tunable.TensorParallel + "=2", "cluster={prefill: {}, decode: {}}"}},
+		"mode 4, max_num_batched_tokens 3":                                         {trace: plain},
+	} {
+		a.set = append(a.set, "sla.ttft_ms=1000")
+		s, err := a.prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, axis := range s.space.axes {
+			got = append(got, fmt.Sprint(axis.Name[strings.LastIndexByte(axis.Name, '.')+1:], " ", len(axis.Values)))
+		}
+		if strings.Join(got, ", ") != want {
+			t.Errorf("%v, want %s", got, want)
+		}
+	}
+}
+
+func TestBordersKeepABucketRouterThatTheUserHasSet(t *testing.T) {
+	s, err := ask{trace: varied(t, 1, 20, 500, 500), set: []string{"sla.ttft_ms=1000", bucketRouterKey + "=spill"}}.prepare(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.AutoBorders = true
+	values, err := s.bucketValues()
+	if err != nil || len(values) == 0 || (sweep.Grid{{Values: values}}).Sets(s.fixed, bucketRouterKey) {
+		t.Errorf("%v, %v", values, err)
+	}
+}
+
+func TestFindingsSayWhatTheAnswerRestsOn(t *testing.T) {
+	few := varied(t, 1, 20, 500, 500)
+	for code, a := range map[string]ask{
+		"short_trace": steady(t),
+		"closed_loop": {trace: "../../../examples/agents.jsonl", set: []string{"sla.ttft_ms=500", "arrival.rate=1"}, vary: []string{"seed=1"}},
+		"calibration": {trace: few, set: []string{"sla.ttft_ms=500", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}"}, vary: []string{"engine.backend=vllm,sglang"}},
+		"unmeasured":  {trace: few, set: []string{"sla.ttft_ms=500", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}", "cluster={prefill: {}, decode: {}}"}, vary: []string{"seed=1"}},
+	} {
+		if _, got := a.answer(t); got.Best == nil || !got.Findings.Has(code) {
+			t.Errorf("%v, want %s", got.Findings, code)
+		}
+	}
+}
+
+func TestAnUnmeasuredWinnerGetsTheBestMeasuredFleetBesideIt(t *testing.T) {
+	a := ask{trace: varied(t, 1, 20, 500, 500), set: []string{"sla.ttft_ms=500", "latency={gpu: h100-sxm, model_name: llama-3.1-8b}"},
+		vary: []string{"cluster={prefill: {usd_per_gpu_hour: 1}, decode: {usd_per_gpu_hour: 1}},{}"}}
+	a.set = append(a.set, "cluster.usd_per_gpu_hour=3")
+	_, got := a.answer(t)
+	if *got.Best.USDPerHour != 2 || got.BestMeasured == nil || *got.BestMeasured.USDPerHour != 3 {
+		t.Errorf("best %+v, measured %+v", got.Best, got.BestMeasured)
+	}
+	if !strings.Contains(got.Best.System, "KV transfers: 50 GB/s") {
+		t.Errorf("the split does not name the link of its GPU: %s", got.Best.System)
+	}
+}
+
+func TestAnUnreachableTargetShowsTheClosestFleet(t *testing.T) {
+	a := steady(t)
+	a.set[0] = "sla={ttft_ms: 100, tpot_ms: 5}"
+	_, got := a.answer(t)
+	if f := got.Closest; got.Best != nil || !got.Search.Proven || f == nil || f.GPUs != 8 || f.Misses != (study.Misses{TPOT: 200}) || got.Launch() != nil {
+		t.Errorf("best %+v, closest %+v", got.Best, f)
+	}
+}
+
+// config.yaml and launch.sh repeat the best fleet's run.
+func TestTheFilesGiveTheSameRun(t *testing.T) {
+	trace, dir := varied(t, 2, 40, 10000, 3000), t.TempDir()
+	for _, set := range [][]string{
+		{"latency={model_name: llama-3.1-70b, weights: fp8, kv_cache_dtype: fp8}", "engine={tensor_parallel_size: 2, max_model_len: 9000, max_num_batched_tokens: 2048}"},
+		{"latency={model_name: qwen3-30b-a3b, expert_parallel_size: 2}", "engine={dp_size: 2, enable_prefix_caching: false, max_num_seqs: 8}"},
+		{"latency={model_name: qwen3-30b-a3b, expert_parallel_size: 4}", "engine={backend: sglang, tensor_parallel_size: 2, dp_size: 2, max_num_seqs: 8, sglang: {chunked_prefill_size: 1024}}"},
+	} {
+		common := []string{"sla.ttft_ms=5000", "latency.gpu=h200-sxm"}
+		_, got := ask{trace: trace, set: append(set, common...), vary: []string{"seed=42"}}.answer(t)
+		file := filepath.Join(dir, study.ConfigFile)
+		if err := os.WriteFile(file, got.Config(dir), 0o666); err != nil {
+			t.Fatal(err)
+		}
+		for name, sources := range map[string]config.Sources{
+			"config.yaml": {File: file},
+			"launch.sh":   {Trace: []string{trace}, ServerCommand: string(got.Launch()), Set: common},
+		} {
+			if s := simulate(t, sources); s.Latencies.E2E.Mean != got.trial.Figure("mean_e2e_latency_ms") || s.System != got.Best.System {
+				t.Errorf("%s gives %s:\n%s%s", name, s.System, got.Config(dir), got.Launch())
+			}
+		}
+	}
+}

@@ -1,0 +1,299 @@
+package recommend
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/questions/trial"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+func hardwareOf(gpu, model string) string {
+	return fmt.Sprintf("latency={gpu: %s, model_name: %s}", gpu, model)
+}
+
+func roomy(q *Question) { q.MaxGPUs = 128 }
+
+// sparse has few calls in 20 minutes, so that its confirmation is quick.
+func sparse(t *testing.T) string { return varied(t, 1, 12, 30000, 2000) }
+
+func TestLayoutsFollowTheModelAndTheLink(t *testing.T) {
+	for hardware, want := range map[string][2]string{
+		hardwareOf("h100-sxm", "llama-3.1-8b"):   {"1,2,4,8", "16"},
+		hardwareOf("h100-sxm", "llama-3.1-405b"): {"16,16 DCP2,8 PP2,8 PP4", "DP"},
+		hardwareOf("h100-sxm", "deepseek-v3"):    {"TP8 PP4 DCP8,DP16 EP16,DP32 EP32", "DP64"},
+		hardwareOf("gb200", "qwen3-30b-a3b"):     {"DP16 EP16,DP32 EP32,DP64 EP64", "TP16"},
+		hardwareOf("b200-sxm", "qwen3-30b-a3b"):  {"TP8,TP8 DCP2", "DP16"},
+	} {
+		s, err := ask{trace: sparse(t), set: []string{hardware, "sla.ttft_ms=1000", tunable.Router + "=round_robin", "cluster.topology=aggregated", "engine.max_num_batched_tokens=8192"}, change: roomy}.prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		list := func(role metrics.Pool) string {
+			var all []string
+			for _, v := range s.layouts(s.fixed, role)[0].Values {
+				all = append(all, v.Label)
+			}
+			return strings.Join(all, ",")
+		}
+		if got := list(metrics.Aggregated); !strings.Contains(got, want[0]) || strings.Contains(got, want[1]) || strings.Contains(list(metrics.PrefillPool), "DCP") {
+			t.Errorf("%s: %s, want %s and no %s", hardware, got, want[0], want[1])
+		}
+	}
+}
+
+func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
+	for name, c := range map[string]struct {
+		set  []string
+		want string // the keys that are lowered, or the error
+	}{
+		"fits":              {[]string{hardwareOf("h100-sxm", "llama-3.1-8b")}, ""},
+		"context":           {[]string{hardwareOf("l4", "llama-3.1-8b")}, tunable.Context},
+		"states":            {[]string{hardwareOf("h100-sxm", "qwen3.5-27b")}, tunable.Sequences},
+		"the user's length": {[]string{hardwareOf("l4", "llama-3.1-8b"), tunable.Context + "=131072"}, "would not start"},
+		"the user's batch":  {[]string{hardwareOf("h100-sxm", "qwen3.5-27b"), tunable.Sequences + "=1024"}, "would not start"},
+	} {
+		s, err := ask{trace: sparse(t), set: append(c.set, "sla.ttft_ms=1000"), vary: []string{"seed=1"}}.prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		start := s.startUp(s.fixed, metrics.Aggregated)
+		if start.err != nil {
+			if c.want == "" || !strings.Contains(start.err.Error(), c.want) {
+				t.Errorf("%s: %v", name, start.err)
+			}
+			continue
+		}
+		if c.want == "" && start.repairs == nil {
+			continue
+		}
+		if len(start.repairs) != 1 || start.repairs[0].Key != c.want {
+			t.Fatalf("%s: %v, want %s", name, start.repairs, c.want)
+		}
+		sequences, context := 2*start.repairs[0].Value, 0
+		if c.want == tunable.Context {
+			sequences, context = 0, start.repairs[0].Value+sweep.ContextStep
+		}
+		if s.start(s.fixed, metrics.Aggregated, sequences, context).err == nil {
+			t.Errorf("%s: %v is lower than needed", name, start.repairs)
+		}
+	}
+}
+
+// The search runs without its proof, and must still find the cheapest of all candidates.
+func TestPoolsThatAreSizedApartGiveTheCheapestPair(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it tries every candidate")
+	}
+	for name, a := range map[string]ask{
+		"calls":  {trace: varied(t, 3, 150, 60, 4000), set: []string{"sla={ttft_ms: 500, tpot_ms: 6}"}},
+		"agents": {trace: "../../../examples/agents.jsonl", set: []string{"sla={ttft_ms: 60, tpot_ms: 5}", "arrival={rate: 20, scale: 3}"}},
+	} {
+		a.set = append(a.set, hardwareOf("h100-sxm", "llama-3.1-8b"), tunable.Router+"=least_loaded", "engine.max_num_batched_tokens=8192", "cluster={prefill: {}, decode: {}}")
+		a.change = func(q *Question) { q.MaxGPUs = 16 }
+		s, err := a.prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		given := s.newSearch(s.space)
+		if _, err := given.explore(t.Context(), 0); err != nil {
+			t.Fatal(err)
+		}
+		found := given.leader()
+		if proven, err := given.prove(t.Context()); err != nil || !proven || found == nil || found.gpus() < 3 || given.leader().gpus() != found.gpus() {
+			t.Errorf("%s: found %+v, but the proof %+v: %v", name, given.fleet(found), given.fleet(given.leader()), err)
+		}
+	}
+}
+
+func TestTheMostTrafficFitsAndALittleMoreDoesNot(t *testing.T) {
+	a := overloaded(t)
+	a.trace = varied(t, 5, 60, 60000, 8)
+	a.set[1] = "latency={model: fixed, prefill_ms: 10000, decode_ms: 10}"
+	a.attain = 0.9
+	at := func(load float64) *Answer {
+		own := a
+		own.set = append(slices.Clone(a.set), fmt.Sprint(sweep.Scale, "=", cmp.Or(load, 1)))
+		own.change = func(q *Question) {
+			q.MaxGPUs = 2
+			if load == 0 {
+				q.Maximize = sweep.Scale
+			}
+		}
+		_, got := own.answer(t)
+		return got
+	}
+	most := at(0)
+	if most.MaxLoad == nil || *most.MaxLoad < 4 || most.Best == nil || !strings.Contains(string(most.Config("")), fmt.Sprint("scale: ", *most.MaxLoad)) {
+		t.Fatalf("%v, %+v:\n%s", most.MaxLoad, most.Confirmation, most.Config(""))
+	}
+	if more := at(1.1 * *most.MaxLoad); more.Best != nil {
+		t.Errorf("a tenth more than %v fits too", *most.MaxLoad)
+	}
+}
+
+func TestTheConfigurationDropsWhatEveryPoolReplaces(t *testing.T) {
+	for own, want := range map[string]bool{"cluster.decode.engine.tensor_parallel_size=2": false, "cluster.decode.engine.max_num_seqs=64": true} {
+		s, err := ask{trace: sparse(t), vary: []string{"seed=1"}, change: roomy, set: []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla.ttft_ms=1000", tunable.TensorParallel + "=8",
+			"cluster.prefill={num_instances: 1, engine: {tensor_parallel_size: 1}}", "cluster.decode.num_instances=1", own}}.prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		p, err := s.lab.Point(s.fixed)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if text := string(withoutOverridden(p).YAML("")); strings.Contains(text, "tensor_parallel_size: 8") != want {
+			t.Errorf("with %s, the common size should stay: %v\n%s", own, want, text)
+		}
+	}
+}
+
+func TestALeverWinsOnlyIfItIsAdmitted(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs two whole searches")
+	}
+	a := ask{trace: sparse(t), prices: map[string]float64{"h100-sxm": 2, "h200-sxm": 3},
+		set:    []string{hardwareOf("h200-sxm", "llama-3.1-70b"), "sla={ttft_ms: 3000, tpot_ms: 100}", "engine.max_model_len=32768", tunable.Router + "=round_robin", "engine.max_num_batched_tokens=8192"},
+		change: func(q *Question) { q.GPUs = []string{"h100-sxm", "h200-sxm"} }}
+	_, plain := a.answer(t)
+	i := slices.IndexFunc(plain.CheaperIf, func(s study.Saving) bool { return slices.Equal(s.Levers, []string{"fp8"}) })
+	if *plain.Best.USDPerHour != 4 || i < 0 || len(plain.Comparisons) != 4 || plain.Comparisons[2].Fleet.GPUs != 2 {
+		t.Fatalf("best %+v, cheaper if %+v, comparisons %+v", plain.Best, plain.CheaperIf, plain.Comparisons)
+	}
+	gpus := a.change
+	a.change = func(q *Question) {
+		gpus(q)
+		q.Levers = []string{"fp8", "mtp"}
+	}
+	_, got := a.answer(t)
+	if *got.Best.USDPerHour != *plain.CheaperIf[i].Fleet.USDPerHour || !strings.Contains(got.Best.System, "fp8 weights") || !got.Findings.Has("no_effect") {
+		t.Errorf("best %+v, want %+v; %v", got.Best, plain.CheaperIf[i].Fleet, got.Findings)
+	}
+}
+
+func TestTiesGoToTheSimplerFleet(t *testing.T) {
+	ranked := []*shape{
+		{measured: true}, {}, {cell: cell{kind: pairedPools}}, {measured: true, levers: []string{"fp8"}},
+		{measured: true, cell: cell{kind: severalBuckets}}, {measured: true, advisory: true},
+	}
+	var before *outcome
+	for i, h := range ranked {
+		o := &outcome{candidate: candidate{shape: h}, meets: true, Trial: &study.Trial{Score: study.Score{Attainment: new(0.9 + float64(i)/100)}}}
+		if before != nil && better(o, before) != before {
+			t.Errorf("shape %d beats the one before", i)
+		}
+		before = o
+	}
+}
+
+// A search is stopped after a drawn number of trials, again and again, and so in each of its phases.
+func TestAStoppedSearchGoesOnToTheSameAnswer(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it repeats a whole search")
+	}
+	a := ask{trace: sparse(t), change: func(q *Question) { q.MaxGPUs = 4 },
+		set: []string{hardwareOf("a100-sxm-80", "qwen3-32b"), "sla={ttft_ms: 3000, tpot_ms: 30}", tunable.Router + "=round_robin", "engine.max_num_batched_tokens=8192"}}
+	_, whole := a.answer(t)
+	want, _ := json.Marshal(whole.Recommendation)
+	dir, r := t.TempDir(), rand.New(rand.NewPCG(1, 2))
+	for stops, last := 0, 0; ; stops++ {
+		a.jobs = 1 + r.IntN(4)
+		a.store = &trial.Store{Dir: dir}
+		s, err := a.prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, stop := context.WithCancel(t.Context())
+		last += 1 + r.IntN(12)
+		s.lab.Runner.Progress = func(done int) {
+			if done == last {
+				stop()
+			}
+		}
+		got, err := s.Run(ctx)
+		stop()
+		if errors.Is(err, context.Canceled) {
+			continue
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, _ := json.Marshal(got.Recommendation)
+		if string(text) != string(want) || string(got.Results.CSV()) != string(whole.Results.CSV()) || stops < 3 || a.store.Reused() == 0 {
+			t.Errorf("after %d stops:\n%s\nwant\n%s", stops, text, want)
+		}
+		return
+	}
+}
+
+func TestUsersNeedNoTimesInTheTrace(t *testing.T) {
+	s, err := ask{trace: requests(t, 5, func(int) (int, int, int) { return 0, 8, 8 }), set: []string{"sla.ttft_ms=1000", "arrival.users=3"}}.prepare(t)
+	if err != nil || !s.traffic.closedLoop {
+		t.Errorf("%v, want a closed loop", err)
+	}
+}
+
+func TestUsersAbortOnlyTrialsThatWouldFail(t *testing.T) {
+	a := ask{trace: "../../../examples/agents.jsonl", vary: []string{tunable.Router + "=least_loaded"},
+		set: []string{"sla.ttft_ms=3000", "arrival.users=12", "metrics={warm_up: {seconds: 60}, window_s: 300}", "latency={model: fixed, prefill_ms: 200, decode_ms: 50}", "engine.max_num_seqs=1"}}
+	s, err := a.prepare(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	given, statuses := s.newSearch(s.space), map[study.Status]int{}
+	for _, n := range []int{2, 4, 6, 8, 12} {
+		c := candidate{s.space.shapes[0], []int{n}}
+		tried, err := given.try(t.Context(), c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		statuses[tried.Status]++
+		if whole, err := given.whole(t.Context(), c); err != nil || whole.meets != tried.meets {
+			t.Errorf("%d instances: %s, but attain %v: %v", n, tried.Status, whole.attainment(), err)
+		}
+	}
+	if statuses[study.Aborted] == 0 || statuses[study.OK] == 0 {
+		t.Errorf("%v, want trials of both kinds", statuses)
+	}
+}
+
+func TestASplitIsSoughtAtLeastAtItsSmallestSize(t *testing.T) {
+	_, got := ask{trace: sparse(t), set: []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla.ttft_ms=1000", tunable.TensorParallel + "=4", tunable.Router + "=round_robin"}}.answer(t)
+	if split := got.Comparisons[1].Fleet; got.Best.GPUs != 4 || split == nil || split.GPUs != 8 {
+		t.Errorf("best %+v, split %+v", got.Best, split)
+	}
+}
+
+func TestDraftsOnSGLangLiftItsCapOnRequests(t *testing.T) {
+	for own, want := range map[string]int{"seed=1": draftingSequences, tunable.Sequences + "=32": 32} {
+		s, err := ask{trace: sparse(t), vary: []string{"seed=1"}, change: func(q *Question) { q.Levers = []string{"mtp"} },
+			set: []string{hardwareOf("b200-sxm", "deepseek-v3"), "sla.ttft_ms=1000", tunable.TensorParallel + "=8", "engine.backend=sglang", own}}.prepare(t)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := s.space.shapes[1].pools[0].Engine; got.Speculative == nil || got.MaxNumSeqs != want {
+			t.Errorf("with %s: %d sequences, want %d", own, got.MaxNumSeqs, want)
+		}
+	}
+}
+
+func TestAContextThatTheSearchExtendsGetsAFinding(t *testing.T) {
+	for own, want := range map[string]bool{"seed=1": true, positionsKey + "=131072": false} {
+		_, got := ask{trace: requests(t, 3, func(i int) (int, int, int) { return 200000 * i, 50000, 2 }), vary: []string{"seed=1"},
+			set: []string{hardwareOf("h200-sxm", "qwen3-32b"), "sla.ttft_ms=60000", tunable.Context + "=131072", own}}.answer(t)
+		if got.Findings.Has("beyond_context") != want {
+			t.Errorf("with %s: %v", own, got.Findings)
+		}
+	}
+}

@@ -1,0 +1,294 @@
+package recommend
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// The names, sections and labels of the default axes.
+const (
+	layoutAxis = "layout"
+	poolsAxis  = "pools"
+
+	bucketRouterKey = "cluster.global_router.mode"
+	allPools        = "cluster"
+	prefillSection  = "cluster.prefill"
+	decodeSection   = "cluster.decode"
+
+	defaultValue  = "default" // sets nothing
+	splitPools    = "prefill + decode"
+	scoredBuckets = ", scored"
+)
+
+var changingSection = regexp.MustCompile(`^cluster\.(faults|(.*\.)?scaling)\b`)
+
+func isCount(key string) bool { return strings.HasSuffix(key, ".num_instances") }
+
+// set returns an assignment that the search makes.
+func set(key string, value any) keys.Assignment {
+	if text, ok := value.(string); ok {
+		value = strconv.Quote(text)
+	}
+	return keys.Assign("the search", key, fmt.Sprint(value))
+}
+
+// axisOf returns the axis of one key.
+func axisOf[T any](key string, values ...T) keys.Axis {
+	axis := keys.Axis{Name: key, At: "the default space"}
+	for _, v := range values {
+		axis.Values = append(axis.Values, keys.Value{Label: fmt.Sprint(v), Set: []keys.Assignment{set(key, v)}})
+	}
+	return axis
+}
+
+// labels holds the value of each axis that applies, by the axis's name.
+type labels map[string]string
+
+func (l labels) with(axis, label string) labels {
+	l = maps.Clone(l)
+	l[axis] = label
+	return l
+}
+
+// choice is a value of each of some axes.
+type choice struct {
+	labels labels
+	set    []keys.Assignment
+}
+
+// and joins two choices. If both have an axis, as the two pools of a pair have their layouts, its
+// label names both values.
+func (c choice) and(other choice) choice {
+	joined := choice{labels{}, slices.Concat(c.set, other.set)}
+	maps.Copy(joined.labels, c.labels)
+	for axis, label := range other.labels {
+		if own, has := c.labels[axis]; has && own != label {
+			label = own + " + " + label
+		}
+		joined.labels[axis] = label
+	}
+	return joined
+}
+
+// choices lists the points of a grid. A value without a label leaves its axis to the default space.
+func choices(g sweep.Grid) (list []choice) {
+	for point := range g.Size() {
+		c := choice{labels: labels{}}
+		for axis, i := range g.Choice(point) {
+			v := g[axis].Values[i]
+			c.set = append(c.set, v.Set...)
+			if v.Label != "" {
+				c.labels[g[axis].Name] = v.Label
+			}
+		}
+		list = append(list, c)
+	}
+	return list
+}
+
+// form is a grid of fleets with one kind of pools. In a pair, each pool has axes of its own, and the
+// searched router goes with the prefill pool.
+type form struct {
+	routers         sweep.Grid // one axis, or none
+	common          sweep.Grid
+	prefill, decode sweep.Grid
+}
+
+// add gives each axis to the pool that has all its keys, if b has a pair of pools.
+func (f *form) add(b *config.Base, axes ...keys.Axis) {
+	for _, axis := range axes {
+		switch {
+		case isPair(b) && staysWithin(axis, prefillSection):
+			f.prefill = append(f.prefill, axis)
+		case isPair(b) && staysWithin(axis, decodeSection):
+			f.decode = append(f.decode, axis)
+		default:
+			f.common = append(f.common, axis)
+		}
+	}
+}
+
+func staysWithin(axis keys.Axis, section string) bool {
+	return !slices.ContainsFunc(axis.Values, func(v keys.Value) bool {
+		return slices.ContainsFunc(v.Set, func(a keys.Assignment) bool { return !strings.HasPrefix(a.Key, section+".") })
+	})
+}
+
+// isPair reports whether a configuration has a prefill and a decode pool, and no others.
+func isPair(b *config.Base) bool {
+	k := &b.Written().Cluster
+	return k.Prefill != nil && k.Decode != nil && k.Buckets == nil
+}
+
+func hasOwnPools(b *config.Base) bool {
+	k := &b.Written().Cluster
+	return k.Buckets != nil || k.Prefill != nil || k.Decode != nil
+}
+
+// searchesDefaults reports whether the default axes are searched, and not those of the user or of a
+// deployment's files.
+func (s *Study) searchesDefaults() bool { return s.Axes == nil && s.Base.Deployment() == nil }
+
+// userAxes returns the GPUs and the axes that the user has named.
+func (s *Study) userAxes() (g sweep.Grid) {
+	own, gpus := slices.Concat(s.Axes, s.Also), s.GPUs
+	if gpu := s.fixed.Written().Latency.GPU; gpus == nil && gpu != "" && !own.Sets(s.fixed, tunable.GPU) {
+		gpus = []string{gpu}
+	}
+	if gpus != nil {
+		g = append(g, axisOf(tunable.GPU, gpus...))
+		g[0].At = "--gpu"
+	}
+	g = append(g, s.Axes...)
+	for _, axis := range s.Also {
+		if s.Axes == nil && slices.Contains(append(engineKeys(s.fixed), tunable.Router, tunable.TensorParallel), axis.Name) { // its default values stay
+			axis.Values = slices.Insert(slices.Clone(axis.Values), 0, keys.Value{})
+		}
+		g = append(g, axis)
+	}
+	return g
+}
+
+// forms returns the further axes of a configuration that has the values of the user's.
+func (s *Study) forms(b *config.Base) []form {
+	var f form
+	switch {
+	case s.Axes != nil:
+	case s.Base.Deployment() != nil:
+		f = s.editableForm(b)
+	case isPair(b):
+		f = s.pairForm(b)
+		f.common = engineGrid(b)
+	default:
+		f = form{routers: s.routers(b), common: slices.Concat(s.layouts(b, metrics.Aggregated), engineGrid(b))}
+	}
+	splits := s.searchesDefaults() && maySplit(b)
+	if splits || s.buckets != nil {
+		f.common = append(f.common, keys.Axis{Name: poolsAxis, Values: append([]keys.Value{{Label: study.OnePool}}, s.buckets...)})
+	}
+	if !splits {
+		return []form{f}
+	}
+	split := s.pairForm(b)
+	split.common = sweep.Grid{{Name: poolsAxis, Values: []keys.Value{{Label: splitPools, Set: []keys.Assignment{
+		set(tunable.In(prefillSection, tunable.Instances), 1), set(tunable.In(decodeSection, tunable.Instances), 1), set(tunable.In(decodeSection, tunable.Router), "least_loaded"),
+	}}}}}
+	for _, key := range engineGrid(b).Names() {
+		split.common = append(split.common, keys.Axis{Name: key, Values: []keys.Value{{Label: defaultValue}}})
+	}
+	return []form{f, split}
+}
+
+func maySplit(b *config.Base) bool {
+	return !hasOwnPools(b) && !b.Fixes("cluster.topology") && predict.Hardware(b.Written().Latency)
+}
+
+func (s *Study) pairForm(b *config.Base) form {
+	return form{routers: s.routers(b), prefill: s.layouts(b, metrics.PrefillPool), decode: s.layouts(b, metrics.DecodePool)}
+}
+
+// notSearched names the default axes that the user's have replaced.
+func (s *Study) notSearched() []string {
+	names := []string{}
+	if s.Axes == nil {
+		return names
+	}
+	own := s.userAxes()
+	varies := func(keys ...string) bool {
+		return slices.ContainsFunc(keys, func(key string) bool { return own.Sets(s.fixed, key) })
+	}
+	if !varies(tunable.Router) {
+		names = append(names, s.routers(s.fixed).Names()...)
+	}
+	if !varies(tunable.TensorParallel, tunable.DataParallel) && !s.fixed.Fixes(tunable.TensorParallel) {
+		names = append(names, s.layouts(s.fixed, metrics.Aggregated).Names()...)
+	}
+	names = append(names, slices.DeleteFunc(engineGrid(s.fixed).Names(), func(key string) bool { return varies(key) })...)
+	if !varies(prefillSection) && maySplit(s.fixed) {
+		names = append(names, poolsAxis)
+	}
+	return names
+}
+
+// drawingRouters are the default routers that draw at random.
+var drawingRouters = []string{"power_of_two", "random"}
+
+// routers returns the axis of the policies that the engines' routers have, and then those of Dynamo and llm-d.
+func (s *Study) routers(b *config.Base) sweep.Grid {
+	if b.Fixes(tunable.Router) {
+		return nil
+	}
+	modes := []string{"least_loaded", "round_robin"}
+	if s.traffic.content {
+		modes = append(modes, "cache_aware")
+	}
+	if s.traffic.sessions {
+		modes = append(modes, "session_affinity")
+	}
+	modes = append(modes, drawingRouters...)
+	if s.traffic.content {
+		modes = append(modes, "kv_router", "llm_d")
+	}
+	return sweep.Grid{axisOf(tunable.Router, modes...)}
+}
+
+// likeliestRouter returns the one of [Study.routers] that usually needs the fewest GPUs.
+func (s *Study) likeliestRouter() string {
+	switch {
+	case s.traffic.content && s.traffic.sessions:
+		return "session_affinity"
+	case s.traffic.content:
+		return "cache_aware"
+	}
+	return "least_loaded"
+}
+
+// bucketValues returns two values of the pools for each border: strict and scored routing, unless the
+// user has chosen the bucket router.
+func (s *Study) bucketValues() (values []keys.Value, err error) {
+	borders, own := s.Borders, s.userAxes()
+	if s.AutoBorders {
+		borders = s.traffic.borders()
+		if borders == nil {
+			return nil, errors.New("--borders: auto: nine in ten prompts have the same length: want a border that divides them")
+		}
+	}
+	if len(borders) > 0 && (hasOwnPools(s.fixed) || own.Sets(s.fixed, "cluster.buckets") || own.Sets(s.fixed, prefillSection)) {
+		return nil, errors.New("--borders: the configuration has buckets or pools of its own: want one of the two")
+	}
+	for _, border := range borders {
+		if !s.traffic.divides(border) {
+			return nil, fmt.Errorf("--borders: %d: want a length that divides the prompts, which have %d to %d tokens", border, s.traffic.prompt(0), s.traffic.prompt(1))
+		}
+		two := []keys.Assignment{
+			set("cluster.buckets.0.name", "short"), set("cluster.buckets.0.input_length_max", border), set("cluster.buckets.0.num_instances", 1),
+			set("cluster.buckets.1.name", "long"), set("cluster.buckets.1.input_length_min", border+1), set("cluster.buckets.1.num_instances", 1),
+		}
+		label := fmt.Sprint(study.BucketsAt, border)
+		if s.fixed.Fixes(bucketRouterKey) {
+			values = append(values, keys.Value{Label: label, Set: two})
+			continue
+		}
+		scored := append(slices.Clone(two), set(bucketRouterKey, "bucket_score"))
+		if !s.traffic.content {
+			scored = append(scored, set("cluster.global_router.cache_weight", 0))
+		}
+		values = append(values,
+			keys.Value{Label: label + ", strict", Set: append(two, set(bucketRouterKey, "strict_input_length"))},
+			keys.Value{Label: label + scoredBuckets, Set: scored})
+	}
+	return values, nil
+}

@@ -1,0 +1,100 @@
+package recommend
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// traffic holds what the space and the guards need to know of a trace.
+type traffic struct {
+	prompts       []int32 // ascending
+	longestCall   int     // prompt and output
+	longestOutput int
+	content       bool // prompts may share prefixes
+	sessions      bool
+	// closedLoop: calls wait for earlier ones, so a slow fleet gets less load.
+	closedLoop bool
+	waits      bool // some tasks have several steps
+	assumed    bool
+	// fixedTasks: a number of users or slots limits the tasks that are active.
+	fixedTasks   bool
+	calls, tasks float64 // about as many as a run of a log has
+}
+
+// readTraffic reads the calls that the configuration releases. It refuses a trace without a load.
+func readTraffic(t trace.Trace, c *config.Config) (*traffic, error) {
+	r, a := t.Report(), c.Arrival
+	a.ImplyMode()
+	f := &traffic{content: !run.LengthsOnly(t), closedLoop: a.Mode == workload.ModeConcurrency || !r.Independent && a.Turns != workload.TurnsRecorded}
+	f.waits = !r.Independent
+	f.fixedTasks = a.Mode == workload.ModeConcurrency || a.Capped()
+	f.assumed = t.Header().Format == assumed.Format
+	if f.assumed {
+		f.content = c.Trace.SharedPrefix > 0 || *cmp.Or(c.Trace.Cached, new(0.0)) > 0
+	}
+	if startsAtOnce(t, c) {
+		deadline := "makespan<=1h"
+		if r.Calls == r.Tasks {
+			deadline = "e2e<=1h"
+		}
+		return nil, fmt.Errorf("all %ss of the trace start at once, so it does not say how much load to size for: want --rate or --concurrency, or the deadline of a batch job, such as --slo '%s'",
+			human.Task(r.Calls == r.Tasks), deadline)
+	}
+	limit := *cmp.Or(c.Limits.Requests, new(math.MaxInt))
+	f.calls = min(float64(limit), float64(r.Calls)**cmp.Or(a.Scale, new(1.0)))
+	f.tasks = f.calls * float64(r.Tasks) / float64(r.Calls)
+	if a.Scale != nil { // it decides which calls come first
+		limit = math.MaxInt
+	}
+	err := trace.Each(t, func(task *trace.Task) error {
+		for i := 0; i < len(task.Nodes) && (len(f.prompts) < limit || !r.Independent); i++ {
+			if n := &task.Nodes[i]; n.Kind == trace.LLM {
+				f.prompts = append(f.prompts, n.InputTokens)
+				f.longestCall, f.longestOutput = max(f.longestCall, int(n.InputTokens)+int(n.OutputTokens)), max(f.longestOutput, int(n.OutputTokens))
+				f.sessions = f.sessions || n.Turn > 0 || task.Calls() > 1
+			}
+		}
+		return nil
+	})
+	if err == nil && f.prompts == nil {
+		err = errors.New("no call is released: want a trace with calls, and --limit above 0")
+	}
+	slices.Sort(f.prompts)
+	if f.assumed && err == nil { // a run draws more calls than this sample has
+		f.longestCall = f.prompt(1) + f.longestOutput
+	}
+	return f, err
+}
+
+// prompt returns a quantile of the prompts' lengths.
+func (f *traffic) prompt(q float64) int { return int(f.prompts[int(q*float64(len(f.prompts)-1))]) }
+
+// divides reports whether there are prompts on both sides of a border.
+func (f *traffic) divides(border int) bool { return f.prompt(0) <= border && border < f.prompt(1) }
+
+// borders returns the median, p75 and p90 of the prompts' lengths, rounded to two digits, as far as they
+// divide the prompts.
+func (f *traffic) borders() (list []int) {
+	for _, q := range []float64{0.5, 0.75, 0.9} {
+		tokens, unit := f.prompt(q), 1
+		for tokens/unit >= 100 {
+			unit *= 10
+		}
+		if rounded := (tokens + unit - 1) / unit * unit; f.divides(rounded) {
+			list = append(list, rounded)
+		} else if f.divides(tokens) {
+			list = append(list, tokens)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(list)))
+}

@@ -1,0 +1,132 @@
+package sweep
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/questions/trial"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+// Folder is the folder of a sweep or a recommendation. A nil Folder stores nothing.
+type Folder struct {
+	Dir string
+	// Kept lists the copies that [Folder.Write] has made of files that may have been edited.
+	Kept []string
+	// names lists the files of the command, the one that sums the others up last.
+	names []string
+	store *trial.Store
+}
+
+// The files of each command.
+var (
+	SweepFiles     = []string{study.ResultsFile, study.SweepFile}
+	RecommendFiles = []string{study.ResultsFile, study.ConfigFile, study.LaunchFile, study.RecommendationFile}
+)
+
+// NewFolder checks that the files of a command can go to dir without replacing anything but its own
+// earlier results, unless overwrite is set. It returns nil if dir is "".
+func NewFolder(dir string, names []string, overwrite bool) (*Folder, error) {
+	if dir == "" {
+		return nil, nil
+	}
+	f := &Folder{Dir: dir, names: names, store: &trial.Store{Dir: filepath.Join(dir, study.TrialsDir), Overwrite: overwrite}}
+	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
+		return nil, fmt.Errorf("--out: %s: is a file: want a folder", dir)
+	}
+	if f.has(rundir.InfoFile) {
+		return nil, fmt.Errorf("--out: %s: holds a run: want another folder", dir)
+	}
+	foreign := []string{f.other()}
+	if !f.has(study.TrialsDir) {
+		foreign = append(foreign, names...)
+	}
+	for _, name := range foreign {
+		if f.has(name) && !overwrite {
+			return nil, fmt.Errorf("--out: %s: exists, and is not from this command: want another folder, or --overwrite", f.path(name))
+		}
+	}
+	return f, f.checkUnedited()
+}
+
+// other returns the file that sums up the other command.
+func (f *Folder) other() string {
+	if f.names[len(f.names)-1] == study.SweepFile {
+		return study.RecommendationFile
+	}
+	return study.SweepFile
+}
+
+func (f *Folder) path(name string) string { return filepath.Join(f.Dir, name) }
+
+func (f *Folder) has(name string) bool {
+	_, err := os.Lstat(f.path(name))
+	return err == nil
+}
+
+// Store returns the store of the trials, whose folder [Folder.Create] makes.
+func (f *Folder) Store() *trial.Store {
+	if f == nil {
+		return nil
+	}
+	return f.store
+}
+
+// Create makes the folder.
+func (f *Folder) Create() error {
+	if f == nil {
+		return nil
+	}
+	return os.MkdirAll(f.path(study.TrialsDir), 0o777)
+}
+
+// Write replaces the command's files. Those without content are removed, unless the user has edited them.
+// Until all are written, the folder lacks the last one, so that no mix of two results can be taken for one.
+func (f *Folder) Write(content map[string][]byte) error {
+	writers := map[string]func(io.Writer) error{}
+	for name, text := range content {
+		if text != nil {
+			writers[name] = draft.Bytes(text)
+		}
+	}
+	if f == nil || !slices.Contains(f.names, study.LaunchFile) {
+		return f.write(writers)
+	}
+	return f.writeEditable(content, func() error { return f.write(writers) })
+}
+
+// WriteSweep is [Folder.Write] for the files of a sweep, which may be too large to hold in memory.
+func (f *Folder) WriteSweep(s *study.Sweep) error {
+	return f.write(map[string]func(io.Writer) error{study.ResultsFile: s.Rows.WriteCSV, study.SweepFile: s.WriteJSON})
+}
+
+func (f *Folder) write(content map[string]func(io.Writer) error) error {
+	if f == nil {
+		return nil
+	}
+	remove := func(name string) error {
+		if err := os.Remove(f.path(name)); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	}
+	err := errors.Join(remove(f.other()), remove(f.names[len(f.names)-1]))
+	for _, name := range f.names {
+		switch {
+		case err != nil:
+		case content[name] == nil && f.isEdited(name):
+		case content[name] == nil:
+			err = remove(name)
+		default:
+			err = draft.Write(f.path(name), content[name])
+		}
+	}
+	return err
+}

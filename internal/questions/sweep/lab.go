@@ -1,0 +1,124 @@
+package sweep
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/questions/measured"
+	"github.com/reprise-sim/reprise/internal/questions/trial"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Lab turns configurations into trials. Goroutines may share it once its fields are set.
+type Lab struct {
+	Runner *trial.Runner
+	Build  string             // identifies the program
+	Prices map[string]float64 // of a GPU-hour, by the GPU's name in the catalogue
+	Target study.Target       // Open fills in the SLA and the trace
+
+	// Judge, if set, checks the summary of each trial of a sweep that ran whole. Its error goes into the row.
+	Judge func(summary []byte) error
+
+	traces  map[string]source // by their settings
+	digests sync.Map          // see [Lab.once]
+}
+
+// Point is a configuration that is ready to run. Its exported fields are part of a trial's [Lab.Digest].
+type Point struct {
+	Base *config.Base `json:"-"` // with the prices
+	Plan *run.Plan    `json:"-"`
+	// Sections holds for each pool the section with its own keys, such as cluster.prefill.
+	Sections []string
+	// Variation changes the traffic. Set it before the point runs.
+	Variation run.Variation `json:",omitzero"`
+	// Today is set if the trial compares its times with those that the trace has measured.
+	Today bool `json:",omitzero"`
+
+	resolved    config.Point
+	trace       trace.Trace
+	traceDigest string
+}
+
+// Point resolves a configuration. An error means that it is impossible.
+func (l *Lab) Point(b *config.Base) (*Point, error) {
+	resolved, err := b.Resolve()
+	if err != nil {
+		return nil, err
+	}
+	p := &Point{Base: b, Plan: resolved.Plan(), Sections: resolved.Sections(), resolved: resolved, trace: l.Trace(b)}
+	p.traceDigest = l.traces[traceKey(b)].digest
+	var prices []keys.Assignment
+	for i, pool := range p.Plan.Pools {
+		usd, known := l.Prices[pool.GPUName()]
+		if !known || pool.USDPerGPUHour != nil && *pool.USDPerGPUHour == usd {
+			continue
+		}
+		section := p.Sections[i]
+		if pool.USDPerGPUHour == nil && !slices.ContainsFunc(p.Plan.Pools, func(other run.Pool) bool { return other.Latency.GPU != pool.Latency.GPU }) {
+			section = "cluster"
+		}
+		prices = append(prices, keys.Assign("--price", section+".usd_per_gpu_hour", fmt.Sprint(usd)))
+	}
+	if prices == nil {
+		return p, nil
+	}
+	if b, err = b.With(prices...); err != nil {
+		return nil, err
+	}
+	return l.Point(b)
+}
+
+// Check builds the point's simulation without running it. An error means that it cannot run on the trace.
+func (p *Point) Check() error {
+	s, err := run.New(p.Plan, p.trace, run.Options{Workers: 1})
+	if err != nil {
+		return p.resolved.Explain(err)
+	}
+	return s.Close()
+}
+
+// Run returns the trial of a point. With abort, it stops as soon as the target is out of reach.
+func (l *Lab) Run(ctx context.Context, p *Point, abort bool) (*study.Trial, error) {
+	return l.runBy(ctx, l.Runner.Run, p, abort)
+}
+
+// RunToday returns the trial of the fleet that wrote the trace, with the log's own attainment if that is known.
+func (l *Lab) RunToday(ctx context.Context, p *Point) (*study.Trial, error) {
+	p.Today = p.Plan.Assumed == nil && measured.Comparable(p.trace, p.Plan.Arrival)
+	return l.Run(ctx, p, false)
+}
+
+func (l *Lab) runBy(ctx context.Context, outcome func(context.Context, trial.Spec) (*study.Trial, error), p *Point, abort bool) (*study.Trial, error) {
+	digest, err := l.Digest(p, abort)
+	if err != nil {
+		return Refusal(err), input.Unchanged()
+	}
+	target := l.Target
+	spec := trial.Spec{Plan: p.Plan, Trace: p.trace, Target: &target, Abort: abort, Today: p.Today, Variation: p.Variation, Digest: digest,
+		Explain: func(err error) string { return Reason(p.resolved.Explain(err)) }}
+	return outcome(ctx, spec)
+}
+
+// Refusal returns the trial of an impossible point.
+func Refusal(err error) *study.Trial { return &study.Trial{Status: study.Refused, Reason: Reason(err)} }
+
+// Reason returns an error in one line, without the places where its keys were set.
+func Reason(err error) string {
+	problems, ok := err.(keys.Problems)
+	if !ok {
+		return strings.Join(strings.Fields(err.Error()), " ")
+	}
+	var texts []string
+	for _, p := range problems {
+		texts = append(texts, strings.TrimPrefix(p.Key+": "+p.Text, ": "))
+	}
+	return strings.Join(texts, "; ")
+}

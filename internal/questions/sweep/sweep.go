@@ -1,0 +1,279 @@
+package sweep
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/questions/trial"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// Shard selects the points whose index mod Of is Index.
+type Shard struct{ Index, Of int }
+
+// Whole is the shard that holds every point.
+var Whole = Shard{0, 1}
+
+// Size returns the number of a grid's points in the shard.
+func (s Shard) Size(g Grid) int { return (g.Size() - s.Index + s.Of - 1) / s.Of }
+
+// Prepare checks a grid and reads its traces. It refuses a grid of which no point is possible.
+func (l *Lab) Prepare(base *config.Base, g Grid) error {
+	if g.Searches() {
+		return l.prepareSearch(base, g)
+	}
+	if err := g.Check(base); err != nil {
+		return err
+	}
+	if err := l.Open(base, g); err != nil {
+		return err
+	}
+	var first error
+	for i := range g.Size() {
+		p, err := l.pointAt(base, g, i)
+		if err == nil {
+			err = p.Check()
+		}
+		if err == nil {
+			l.Target.SLA = cmp.Or(l.Target.SLA, p.Plan.SLA)
+			return nil
+		}
+		if changed := input.Unchanged(); changed != nil {
+			return changed
+		}
+		first = cmp.Or(first, err)
+	}
+	if g.Size() > 1 {
+		return fmt.Errorf("no point of the grid can run; the first: %w", first)
+	}
+	return first
+}
+
+func (l *Lab) pointAt(base *config.Base, g Grid, i int) (*Point, error) {
+	b, err := g.Apply(base, g.Choice(i))
+	if err != nil {
+		return nil, err
+	}
+	return l.Point(b)
+}
+
+// Sweep runs the points of a shard of a grid that was prepared.
+func (l *Lab) Sweep(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
+	if g.Searches() {
+		return l.search(ctx, base, g, shard)
+	}
+	rows := make([]study.Row, shard.Size(g))
+	err := l.Runner.Each(ctx, len(rows), func(ctx context.Context, i int) (err error) {
+		rows[i], err = l.row(ctx, base, g, g.Choice(shard.Index+i*shard.Of))
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	s := Conclude(g.Names(), rows, l.Target)
+	if shard != Whole {
+		s.Knees = nil
+	}
+	return s, nil
+}
+
+// row runs one point of a grid.
+func (l *Lab) row(ctx context.Context, base *config.Base, g Grid, choice []int) (row study.Row, err error) {
+	b, err := g.Apply(base, choice)
+	row.Labels, row.Settings = g.Labels(choice), Settings(b, base)
+	var p *Point
+	if err == nil {
+		p, err = l.Point(b)
+	}
+	if err != nil {
+		row.Trial = Refusal(err)
+		l.Runner.Count()
+		return row, nil
+	}
+	err = l.fill(ctx, &row, p)
+	if err != nil && !errors.Is(err, context.Canceled) {
+		return row, fmt.Errorf("with %s: %w", describe(g.Names(), row.Labels), err)
+	}
+	return row, err
+}
+
+// fill runs a point, and keeps in its row only as much as the results show.
+func (l *Lab) fill(ctx context.Context, row *study.Row, p *Point) error {
+	t, err := l.runBy(ctx, l.Runner.Outcome, p, false)
+	if err != nil {
+		return err
+	}
+	if l.Judge != nil && t.Status == study.OK {
+		row.Held = l.Judge(t.Summary)
+	}
+	row.Trial = t.Brief()
+	return nil
+}
+
+func describe(axes, labels []string) string {
+	parts := make([]string, len(axes))
+	for i := range axes {
+		parts[i] = axes[i] + " " + labels[i]
+	}
+	return strings.Join(parts, ", ")
+}
+
+// Conclude sums up the rows of a grid.
+func Conclude(axes []string, rows []study.Row, target study.Target) *study.Sweep {
+	s := &study.Sweep{Schema: study.SweepSchema, Version: study.Version, Target: target, Axes: axes}
+	s.Rows = study.Results{Axes: axes, Rows: rows, Target: &s.Target}
+	for i := range rows {
+		if s.System == "" {
+			s.System = rows[i].System()
+			s.Trace = rows[i].Trace()
+			s.NotRead = rows[i].NotRead()
+			s.Deployments = rows[i].Deployments()
+			if l := rows[i].Load; l != nil && l.String() != "" && !slices.ContainsFunc(axes, IsLoad) {
+				s.Load = l
+			} else if l != nil {
+				s.Assumed = l.Assumed
+			}
+		}
+	}
+	for i := range rows {
+		rows[i].Unreached = unreached(axes, rows[i].Trial)
+	}
+	if len(axes) > 0 && IsLoad(axes[len(axes)-1]) {
+		s.Knees = knees(&s.Rows)
+	}
+	s.Findings = gather(&s.Rows)
+	var pools []metrics.Deployment
+	for i := range rows {
+		pools = append(pools, rows[i].Deployments()...)
+	}
+	s.Findings.Join(study.AcrossEngines(pools)...)
+	if lacksWindows(rows) {
+		s.Findings.Join(IdleWindow(&target)...)
+	}
+	return s
+}
+
+// lacksWindows reports whether trials ran, and none had a window that counts.
+func lacksWindows(rows []study.Row) bool {
+	ran := func(r study.Row) bool { return r.Status == study.OK }
+	return slices.ContainsFunc(rows, ran) && !slices.ContainsFunc(rows, func(r study.Row) bool { return r.WorstWindow != nil })
+}
+
+// IdleWindow returns the finding for a target with windows of which none counts.
+func IdleWindow(t *study.Target) metrics.Findings {
+	if t.WindowMs == nil {
+		return nil
+	}
+	return metrics.Findings{metrics.NoEffect("--window", fmt.Sprintf("no window has %d arrivals with a target", trial.WindowCalls))}
+}
+
+// gather returns one finding for each kind that the trials have, with their number and an example.
+// It leaves out overload, which the rows show.
+func gather(results *study.Results) (found metrics.Findings) {
+	type kind struct {
+		metrics.Finding
+		row, trials int
+		alike       bool
+	}
+	var kinds []*kind
+	ran := 0
+	for i := range results.Rows {
+		if results.Rows[i].Status == study.OK {
+			ran++
+		}
+		var seen []*kind
+		for _, f := range rowFindings(&results.Rows[i], results.Target) {
+			at := slices.IndexFunc(kinds, func(k *kind) bool {
+				return k.Finding == f || k.Code == f.Code && k.Weight == f.Weight && k.row != i && f.Code != "no_effect" && !slices.Contains(seen, k)
+			})
+			if at < 0 {
+				at, kinds = len(kinds), append(kinds, &kind{Finding: f, row: i, alike: true})
+			}
+			k := kinds[at]
+			k.trials, k.alike, seen = k.trials+1, k.alike && k.Finding == f, append(seen, k)
+			if f.Code == "peak_missed" && hidesWorsePeak(&results.Rows[i], &results.Rows[k.row], results.Target) {
+				k.Finding = f
+				k.row = i
+			}
+		}
+	}
+	for _, k := range kinds {
+		if k.trials < ran {
+			k.Finding = k.AtMost(metrics.Caution) // the other rows are answers
+		}
+		switch where := study.PointName(results.Axes, func(i int) string { return results.Rows[k.row].Labels[i] }); {
+		case k.Code == "overload":
+		case k.Setting != "" && hasEffect(results.Rows, k.Setting):
+		case k.alike && k.trials == ran:
+			found.Join(k.Finding)
+		case k.trials == 1:
+			found.Join(k.Reworded("With %s: %s", where, k.Text))
+		default:
+			found.Join(k.Reworded("With %s, and in %s: %s", where, human.Plural(k.trials-1, "other trial"), k.Text))
+		}
+	}
+	return found
+}
+
+// hasEffect reports whether some trial uses a setting that all of them are given.
+func hasEffect(rows []study.Row, setting string) (used bool) {
+	for _, r := range rows {
+		for _, varied := range r.Settings {
+			if keys.Within(setting, varied.Key) || keys.Within(varied.Key, setting) {
+				return false
+			}
+		}
+		idle := func(f metrics.Finding) bool { return f.Setting == setting }
+		used = used || r.Status == study.OK && !slices.ContainsFunc(r.Findings(), idle)
+	}
+	return used
+}
+
+// hidesWorsePeak reports whether a row is a better example of a missed peak than another: it passes while the
+// other does not, or its peak is lower.
+func hidesWorsePeak(r, other *study.Row, target *study.Target) bool {
+	if r.Meets(target) != other.Meets(target) {
+		return r.Meets(target)
+	}
+	return r.MissedPeak != nil && other.MissedPeak != nil && r.MissedPeak.Attainment < other.MissedPeak.Attainment
+}
+
+// Rising runs the loads of an axis one by one in rising order, for a server that can bear only one at
+// a time. After two failures in a row it skips the rest. If try returns an error, Rising returns it with
+// the trials so far.
+func Rising(g Grid, target study.Target, try func(label string) (*study.Trial, error)) (s *study.Sweep, err error) {
+	var rows []study.Row
+	for _, v := range g[0].Values {
+		rows = append(rows, study.Row{Labels: []string{v.Label}, Settings: study.Object{{Key: g[0].Name, Value: study.Literal(v.Label)}}})
+	}
+	slices.SortStableFunc(rows, func(a, b study.Row) int { return cmp.Compare(load(&a), load(&b)) })
+	failures := 0
+	for i := range rows {
+		row := &rows[i]
+		row.Trial = &study.Trial{Status: study.Skipped, Reason: "the two loads before it failed"}
+		if err == nil && failures < 2 {
+			row.Trial, err = try(row.Labels[0])
+		}
+		switch {
+		case err != nil:
+			row.Trial = &study.Trial{Status: study.Skipped, Reason: "the sweep ended early"}
+		case row.Meets(&target):
+			failures = 0
+		default:
+			failures++
+		}
+	}
+	s = Conclude(g.Names(), rows, target)
+	s.Live = true
+	s.Unfinished = err != nil
+	return s, err
+}

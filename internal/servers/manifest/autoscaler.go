@@ -1,0 +1,234 @@
+package manifest
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+)
+
+// Autoscaler is what decides the number of a pool's servers in place of their replicas.
+type Autoscaler struct {
+	At script.Word
+	// Settings holds the keys of cluster.scaling that stand for it, unless NotModelled says why there are none.
+	Settings    []servercmd.Setting
+	NotModelled error
+
+	least, most int // 0 if the files do not say
+}
+
+// Varies reports whether the autoscaler has more than one size to choose from.
+func (a *Autoscaler) Varies() bool { return a != nil && (a.most == 0 || a.least != a.most) }
+
+// start returns the size at which the autoscaler keeps a pool that has so many replicas.
+func (a *Autoscaler) start(replicas int) int {
+	return min(max(replicas, a.least), cmp.Or(a.most, maxCount))
+}
+
+const (
+	hpaKind  = "HorizontalPodAutoscaler"
+	kedaKind = "ScaledObject"
+	knative  = "autoscaling.knative.dev/"
+)
+
+var errOtherAutoscaler = errors.New("only a HorizontalPodAutoscaler or a ScaledObject of KEDA is modelled")
+
+// autoscaler returns that of a workload, or nil.
+func (w *workload) autoscaler() *Autoscaler {
+	target := w.owner.object
+	scalers := filter(target.all.list, func(o *object) bool { return o.scales(target) })
+	target.refers = append(target.refers, scalers...)
+	if scalers == nil {
+		return w.leader().builtInAutoscaler()
+	}
+	o := scalers[0]
+	spec := o.get("spec")
+	a := &Autoscaler{At: at(o.node), least: cmp.Or(spec.get("minReplicas").count(), 1), most: spec.get("maxReplicas").count()}
+	if o.kind == kedaKind {
+		const defaultMost = 100 // KEDA 2, scaledobject_types.go
+		a.least = spec.get("minReplicaCount").count()
+		a.most = cmp.Or(spec.get("maxReplicaCount").count(), defaultMost)
+	}
+	switch countsServers := w.copies == 1 && w.podsPerServer() == 1 && !w.isRole(); {
+	case !countsServers:
+		return &Autoscaler{At: a.At, NotModelled: errors.New("its replicas are not single servers")}
+	case len(scalers) > 1:
+		a.NotModelled = errors.New("the files have several for these servers")
+	case o.kind != hpaKind && o.kind != kedaKind:
+		a.NotModelled = errOtherAutoscaler
+	default:
+		a.Settings, a.NotModelled = a.translate(o)
+	}
+	return a
+}
+
+// isRole reports whether the workload's replicas are others than those in the spec of its object.
+func (w *workload) isRole() bool { return w.owner.parent != nil && w.owner.parent.parent != nil }
+
+// scales reports whether the object is an autoscaler of another. One that KEDA has made stands for its owner.
+func (o *object) scales(target *object) bool {
+	ref := o.get("spec", "scaleTargetRef")
+	kind := ref.get("kind").text()
+	_, owned := o.owner()
+	return ref.exists() && ref.get("name").text() == target.name && (kind == "" || kind == target.kind) && o.reaches(target) && !owned
+}
+
+// builtInAutoscaler returns the autoscaler that a custom resource has in its own fields, or nil.
+func (p *place) builtInAutoscaler() *Autoscaler {
+	annotation := func(name string) node { return p.nearest("metadata", "annotations", knative+name) }
+	least := cmp.Or(p.nearest("minReplicas"), annotation("min-scale"), annotation("minScale"))
+	most := cmp.Or(p.nearest("maxReplicas"), annotation("max-scale"), annotation("maxScale"))
+	if !least.exists() && !most.exists() && p.nearest("autoscaling", "enabled").text() != "true" {
+		return nil
+	}
+	if replicas := p.nearest("replicas"); replicas.exists() {
+		if replicas.text() == most.text() {
+			return nil
+		}
+		least = node{} // these bounds may count something else than servers
+		most = node{}
+	}
+	return &Autoscaler{At: at(p.node), NotModelled: errOtherAutoscaler, least: least.count(), most: most.count()}
+}
+
+// count returns the value of a whole number, or 0.
+func (n node) count() int {
+	v, _ := strconv.Atoi(n.text())
+	return min(max(v, 0), maxCount)
+}
+
+// quantity returns the value of a Kubernetes quantity such as 500m, or 0.
+func (n node) quantity() float64 {
+	number, thousandths := strings.CutSuffix(n.text(), "m")
+	v, err := strconv.ParseFloat(number, 64)
+	switch {
+	case err != nil || !(v >= 0 && v <= 1e12):
+		return 0
+	case thousandths:
+		return v / 1000
+	}
+	return v
+}
+
+// translate returns the settings for a HorizontalPodAutoscaler of autoscaling/v2, or for a ScaledObject.
+func (a *Autoscaler) translate(o *object) (settings []servercmd.Setting, err error) {
+	spec := o.get("spec")
+	items, read, behavior := spec.get("metrics").items(), hpaTrigger, spec.get("behavior")
+	if o.kind == kedaKind {
+		items = spec.get("triggers").items()
+		read = kedaTrigger
+		behavior = spec.get("advanced", "horizontalPodAutoscalerConfig", "behavior")
+	}
+	var triggers []fleet.Trigger
+	for i, item := range items {
+		t := read(item)
+		if t.Metric == "" || t.Threshold == 0 {
+			return nil, fmt.Errorf("its trigger %d is not the waiting requests, the running requests or the KV usage of a server", i+1)
+		}
+		triggers = append(triggers, t)
+	}
+	switch wakes := slices.ContainsFunc(triggers, func(t fleet.Trigger) bool { return t.Metric == "waiting" }); {
+	case triggers == nil:
+		return nil, errors.New("it follows the use of CPUs")
+	case a.least == 0 && !wakes:
+		return nil, errors.New("it may remove the last server, and then has no metric to start one")
+	case spec.get("advanced", "scalingModifiers").exists(), spec.get("idleReplicaCount").exists(), o.get("metadata", "annotations").matches(paused):
+		return nil, errors.New("scalingModifiers, idleReplicaCount and pauses are not modelled")
+	}
+	set := func(key string, value any) {
+		text, _ := json.Marshal(value) // all numbers are finite
+		settings = append(settings, servercmd.Setting{Flag: o.kind, Key: "cluster.scaling." + key, Value: string(text)})
+	}
+	set("policy", "hpa")
+	set("min", a.least)
+	set("max", a.most)
+	set("hpa.triggers", triggers)
+	if behavior.isMapping() {
+		set("hpa.behavior", behavior.snakeCased())
+	}
+	for _, key := range []string{"pollingInterval", "cooldownPeriod"} {
+		if n := spec.get(key); n.isScalar() && a.least == 0 { // otherwise KEDA does not use them
+			set("hpa."+snakeCase(key), n.quantity())
+		}
+	}
+	return settings, nil
+}
+
+var (
+	paused = regexp.MustCompile(`^autoscaling\.keda\.sh/paused`)
+	// plainQuery matches PromQL without spaces for one series, its sum or its mean.
+	plainQuery = regexp.MustCompile(`^(?:(sum|avg)(?:by\([\w,]*\))?\()?([\w:]+)(?:\{[^{}]*\})?\)?(?:by\([\w,]*\))?(?:or(?:on\(\))?vector\(0\))?$`)
+	// gauges match the metrics of vLLM and SGLang, also under the names that adapters give them.
+	gauges = []struct {
+		name   *regexp.Regexp
+		metric string
+	}{
+		{regexp.MustCompile(`(num_requests_waiting|num_queue_reqs)(\|gauge)?$`), "waiting"},
+		{regexp.MustCompile(`(num_requests_running|num_running_reqs)(\|gauge)?$`), "running"},
+		{regexp.MustCompile(`((gpu|kv)_cache_usage_perc|sglang[:_]token_usage)(\|gauge)?$`), "kv_usage"},
+	}
+)
+
+// metricOf returns the value of [fleet.Trigger].Metric for the name of a gauge, or "".
+func metricOf(gauge string) string {
+	for _, g := range gauges {
+		if g.name.MatchString(gauge) {
+			return g.metric
+		}
+	}
+	return ""
+}
+
+// hpaTrigger reads an item of spec.metrics that has a target for each pod.
+func hpaTrigger(item node) fleet.Trigger {
+	source := cmp.Or(item.get("pods"), item.get("external"))
+	return fleet.Trigger{Metric: metricOf(source.get("metric", "name").text()), Threshold: source.get("target", "averageValue").quantity()}
+}
+
+// kedaTrigger reads a trigger of Prometheus. KEDA divides a sum among the pods, and takes a mean as it
+// is only with the type Value.
+func kedaTrigger(item node) (t fleet.Trigger) {
+	data, kind := item.get("metadata"), cmp.Or(item.get("metricType").text(), "AverageValue")
+	query := plainQuery.FindStringSubmatch(strings.Join(strings.Fields(data.get("query").text()), ""))
+	if item.get("type").text() != "prometheus" || query == nil || (query[1] == "avg") != (kind == "Value") {
+		return t
+	}
+	return fleet.Trigger{Metric: metricOf(query[2]), Threshold: data.get("threshold").quantity(), MetricType: &kind,
+		ActivationThreshold: data.get("activationThreshold").quantity()}
+}
+
+var capital = regexp.MustCompile(`[A-Z]`)
+
+func snakeCase(name string) string { return strings.ToLower(capital.ReplaceAllString(name, "_$0")) }
+
+// snakeCased returns a value for JSON, with the keys spelled as those of a configuration.
+func (n node) snakeCased() any {
+	if n.isMapping() {
+		all := map[string]any{}
+		for key, value := range n.entries() {
+			if value.exists() {
+				all[snakeCase(key)] = value.snakeCased()
+			}
+		}
+		return all
+	}
+	if n.isScalar() {
+		if number := n.quantity(); number > 0 || n.text() == "0" {
+			return number
+		}
+		return n.text()
+	}
+	var list []any
+	for _, item := range n.items() {
+		list = append(list, item.snakeCased())
+	}
+	return list
+}

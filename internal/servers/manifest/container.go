@@ -1,0 +1,268 @@
+package manifest
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+)
+
+// container is a mapping whose command may start a server or a router.
+type container struct {
+	*place
+	variables *expander
+	image     string
+	servercmd.Script
+	// err says why its command cannot be read. That matters only if the container is selected.
+	err error
+}
+
+// maxContainers limits those that are read, each of which may hold a script.
+const maxContainers = 512
+
+// commandKeys are joined in this order. Compose has the first two, and Kubernetes the last two.
+var commandKeys = []string{"entrypoint", "command", "args"}
+
+// readContainers returns the containers that start a server or a router, or that may and cannot be read.
+func readContainers(all *objects) (containers []*container, err error) {
+	var candidates []*place
+	for _, o := range all.list {
+		if _, owned := o.owner(); owned || slices.Contains(chartKinds, o.kind) || o.kind == "Secret" || o.kind == "ConfigMap" {
+			continue
+		}
+		(&place{node: o.node, object: o}).walk(func(p *place) {
+			if mayStartServer(p) {
+				candidates = append(candidates, p)
+			}
+		})
+	}
+	if len(candidates) > maxContainers {
+		p := candidates[maxContainers]
+		return nil, p.doc.errorf(p.offset(), "more than %d containers name vLLM or SGLang: want only the objects of one fleet", maxContainers)
+	}
+	for _, p := range candidates {
+		c := readContainer(p)
+		if p.doc.variables > maxExpansion {
+			return nil, p.doc.errorf(p.offset(), "the commands and their variables expand too far: want at most %d MiB", maxExpansion>>20)
+		}
+		if c.Pools != nil || c.Routers != nil || c.err != nil {
+			containers = append(containers, c)
+		}
+	}
+	return containers, nil
+}
+
+func mayStartServer(p *place) bool {
+	has := func(key string) bool { return p.get(key).exists() }
+	mentions := func(key string) bool { return p.get(key).matches(servercmd.Mention) }
+	if isFrontend(p) {
+		return true
+	}
+	if !slices.ContainsFunc(commandKeys, has) {
+		return false
+	}
+	return slices.ContainsFunc(commandKeys, mentions) || slices.ContainsFunc([]string{"image", "env", "environment"}, mentions) || p.get("image").matches(pickerImage)
+}
+
+// isFrontend reports whether a place is the frontend of a DynamoGraphDeployment whose command the operator supplies.
+func isFrontend(p *place) bool {
+	main := p.get("extraPodSpec", "mainContainer")
+	return p.get("componentType").text() == "frontend" && !main.get("command").exists() && !main.get("args").exists()
+}
+
+func readContainer(p *place) *container {
+	c := &container{place: p, variables: newExpander(p)}
+	c.image = c.variables.value(p.get("image")).String()
+	words, err := c.command()
+	var found *servercmd.Script
+	if err == nil {
+		found, err = servercmd.Find(words, c.variables.Environment, c.mounted)
+	}
+	if err == nil && found.Pools == nil && found.Routers == nil {
+		if entry := c.entryPoint(words); entry != nil {
+			found, err = servercmd.Find(slices.Concat(entry, words), c.variables.Environment, c.mounted)
+		}
+	}
+	if err != nil {
+		c.err = c.explain(err)
+		return c
+	}
+	c.Script = *found
+	if pickerImage.MatchString(c.image) {
+		c.Routers = append(c.Routers, servercmd.EndpointPicker(p.get("image").word()))
+	}
+	c.Pools = slices.DeleteFunc(c.Pools, func(p servercmd.Pool) bool { return p.Command().Value("model") == "" && p.Servers > 0 })
+	for _, p := range c.Pools {
+		for _, command := range p.Commands {
+			command.UnreadVariables = c.variables.Open || c.variables.secrets
+		}
+		if templateAction.MatchString(p.Command().Value("model")) {
+			c.err = c.doc.errorf(c.offset(), "%w", errTemplate)
+		}
+	}
+	return c
+}
+
+// command returns the words of the container's command.
+func (c *container) command() (words []script.Word, err error) {
+	e := c.variables
+	expand := e.kubernetes
+	if e.compose {
+		expand = e.interpolate
+	}
+	for _, key := range commandKeys {
+		n := c.get(key)
+		if n.isScalar() {
+			split, closed := script.Split(expand(n.word()))
+			if !closed {
+				return nil, &script.SyntaxError{At: span(n.offset(), n.offset()+1)}
+			}
+			words = append(words, split...)
+		}
+		for _, item := range n.items() {
+			if item.isMapping() {
+				return nil, &servercmd.Error{Word: at(item), Err: errors.New("an item of the command is a mapping: want a string, in quotes if it holds a colon")}
+			}
+			words = append(words, expand(item.word()))
+		}
+	}
+	if !e.compose { // tools such as envsubst fill in what no shell will
+		inline := script.Index(words)
+		for i := range words {
+			if i != inline {
+				words[i] = e.interpolate(words[i])
+			}
+		}
+	}
+	return words, nil
+}
+
+// at returns a word that only marks the place of a node.
+func at(n node) script.Word {
+	return script.Written(" ", []script.Span{span(n.offset(), n.offset()+1)})
+}
+
+var (
+	// routerImages gives the entry points of routers' images.
+	routerImages = []struct {
+		image   *regexp.Regexp
+		program string
+	}{
+		{regexp.MustCompile(`lmstack-router`), "vllm_router.app"},
+		{regexp.MustCompile(`vllm[-/]router`), "vllm-router"},
+		{regexp.MustCompile(`sglang-router|sgl-model-gateway`), "sglang-router"},
+		{regexp.MustCompile(`(^|/)smg([:@]|$)`), "smg"},
+	}
+	// pickerImage matches the endpoint pickers of llm-d and of the Gateway API Inference Extension.
+	pickerImage = regexp.MustCompile(`endpoint-picker|inference-scheduler|inference-extension/epp`)
+	modelFlag   = regexp.MustCompile(`^--(model|config)(=|$)`)
+	sizeFlag    = regexp.MustCompile(`^--tensor.parallel.size(=|$)`)
+	routingFlag = regexp.MustCompile(`^--routing-logic(=|$)`)
+)
+
+// entryPoint returns the words that the image puts before the container's arguments, or nil.
+func (c *container) entryPoint(words []script.Word) []script.Word {
+	program := func(names ...string) (entry []script.Word) {
+		for _, name := range names {
+			entry = append(entry, script.Plain(name).Through(at(c.node)))
+		}
+		return entry
+	}
+	has := func(flag *regexp.Regexp) bool {
+		return slices.ContainsFunc(words, func(w script.Word) bool { return flag.MatchString(w.Text()) })
+	}
+	isFlag := func(i int) bool { return i >= len(words) || strings.HasPrefix(words[i].Text(), "-") }
+	replaced := c.get("entrypoint").exists() || !c.object.compose && c.get("command").exists()
+	switch {
+	case isFrontend(c.place):
+		return program("dynamo.frontend")
+	case replaced, len(words) == 0, script.Index(words) >= 0:
+		return nil
+	case has(routingFlag):
+		return program("vllm_router.app")
+	}
+	for _, r := range routerImages {
+		if r.image.MatchString(c.image) {
+			return program(r.program)
+		}
+	}
+	ofVLLM := strings.Contains(c.image, "vllm")
+	positional := !isFlag(0) && isFlag(1) && !has(modelFlag) && (len(words) > 1 || strings.Contains(words[0].Text(), "/"))
+	if namesModel := isFlag(0) && has(modelFlag) || positional && ofVLLM; namesModel && (ofVLLM || has(sizeFlag)) {
+		return program("vllm", "serve")
+	}
+	return nil
+}
+
+// explain gives an error in the command its place, and leaves out what may quote the file. It returns
+// nil if the command does not look like a server's.
+func (c *container) explain(err error) error {
+	offset := c.offset()
+	mentions := func(pattern *regexp.Regexp) bool {
+		return slices.ContainsFunc(commandKeys, func(key string) bool { return c.get(key).matches(pattern) })
+	}
+	var where script.Span
+	inServer := false
+	if e, ok := errors.AsType[*servercmd.Error](err); ok {
+		where = e.Word.Used()
+		inServer = true
+	}
+	if e, ok := errors.AsType[*script.SyntaxError](err); ok {
+		where = e.At
+		err = errors.New("the command is not valid for a shell: want its quotes and brackets closed")
+	}
+	if where.To > 0 {
+		offset = int(where.From)
+	}
+	from, to := c.doc.lineOf(offset)
+	switch {
+	case !inServer && !mentions(serverMention) && !mentions(modelFlag):
+		return nil
+	case templateAction.MatchString(c.doc.text[from:to]):
+		err = errTemplate
+	}
+	return c.doc.errorf(offset, "%w", err)
+}
+
+var errNotMounted = errors.New("the files do not hold it: want its ConfigMap as another --deployment, or the command with --server-command")
+
+// mounted returns a file that the container sees: an entry of a ConfigMap, or a file that compose binds.
+func (c *container) mounted(file string) ([]byte, error) {
+	within := func(mount string) (rest string, ok bool) {
+		rest, ok = strings.CutPrefix(path.Clean(file)+"/", strings.TrimSuffix(mount, "/")+"/")
+		return strings.TrimSuffix(rest, "/"), ok && mount != ""
+	}
+	for _, mount := range c.get("volumeMounts").items() {
+		rest, ok := within(mount.get("mountPath").text())
+		for _, volume := range c.nearest("volumes").items() {
+			if !ok || volume.get("name").text() != mount.get("name").text() {
+				continue
+			}
+			data := c.object.configMap(volume.get("configMap", "name").text())
+			if entry := data.get(path.Join(mount.get("subPath").text(), rest)); entry.isScalar() && len(entry.text()) <= script.MaxText {
+				return []byte(entry.text()), nil
+			}
+		}
+	}
+	for _, volume := range c.get("volumes").items() {
+		host, target := volume.get("source").text(), volume.get("target").text()
+		if parts := strings.Split(volume.text(), ":"); len(parts) > 1 {
+			host, target = parts[0], parts[1]
+		}
+		if rest, ok := within(target); ok && strings.HasPrefix(host, ".") { // only what lies with the compose file
+			name, _ := c.doc.locate(c.offset())
+			f, err := Open(filepath.Join(filepath.Dir(name), host, rest))
+			if err == nil && len(f.Text) > script.MaxText {
+				err = fmt.Errorf("%s: more than %d bytes: want the server's flags", f.Name, script.MaxText)
+			}
+			return f.Text, err
+		}
+	}
+	return nil, errNotMounted
+}

@@ -1,0 +1,285 @@
+package manifest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/text/human"
+)
+
+// Deployment is the fleet that some files describe.
+type Deployment struct {
+	servercmd.Fleet
+	// Sites says where each pool of the fleet runs.
+	Sites  []*Site
+	Unread Unread
+
+	source     *source
+	workload   string       // as it was given to Read
+	containers []*container // with those of other workloads
+}
+
+// Site is what the files say about a pool besides its commands.
+type Site struct {
+	GPU        string // its name in the catalogue, or ""
+	Version    string // of the engine, such as 0.32.0, or ""
+	GPUsPerPod int    // 0 if the files do not say
+	Pods       int    // that one server spans
+	// Autoscaled reports that something else than the files decides the number of servers.
+	Autoscaled bool
+	Autoscaler *Autoscaler // nil unless it is autoscaled
+	// Fraction says how its servers get less than a GPU each, or is "".
+	Fraction string
+	// Notes holds sentences on what was assumed.
+	Notes []string
+
+	workloads []*workload
+	selection selection
+}
+
+// Read finds the fleet in some files. If they hold unrelated servers, workload names the one to take.
+func Read(files []File, workload string) (*Deployment, error) {
+	s, err := newSource(files)
+	if err != nil {
+		return nil, err
+	}
+	return read(s, workload)
+}
+
+func read(s *source, name string) (*Deployment, error) {
+	all, err := readObjects(s)
+	if err != nil {
+		return nil, err
+	}
+	d := &Deployment{source: s, workload: name}
+	if d.containers, err = readContainers(all); err != nil {
+		return nil, err
+	}
+	servers := filter(d.containers, func(c *container) bool { return len(c.Pools) > 0 || c.err != nil })
+	if servers == nil {
+		return nil, all.noServer()
+	}
+	chosen := servers
+	if name != "" {
+		if chosen, err = selected(servers, name); err != nil {
+			return nil, err
+		}
+	}
+	for _, c := range chosen {
+		if err := errors.Join(c.err, c.object.checkWhole()); err != nil {
+			return nil, err
+		}
+	}
+	if err := d.findRouter(all, chosen, servers); err != nil {
+		return nil, err
+	}
+	if err := d.findPools(workloadsOf(chosen)); err != nil {
+		return nil, err
+	}
+	for _, c := range chosen {
+		if err := c.object.checkWhole(); err != nil { // its autoscalers are known only now
+			return nil, err
+		}
+	}
+	d.findUnread(all, chosen)
+	return d, nil
+}
+
+// Where returns the file and the line of a word, or "" if it stands nowhere.
+func (d *Deployment) Where(w script.Word) string {
+	if at := w.Used(); at.To > 0 {
+		return d.source.where(int(at.From))
+	}
+	return ""
+}
+
+// Files names the files.
+func (d *Deployment) Files() (names []string) {
+	for _, f := range d.source.files {
+		names = append(names, f.name)
+	}
+	return names
+}
+
+// findRouter finds the router of the chosen servers. If the files hold others too, it is one that
+// shares an object with them or names them, or else one that names no server at all.
+func (d *Deployment) findRouter(all *objects, chosen, servers []*container) error {
+	var related, discovering []*servercmd.Router
+	for _, c := range d.containers {
+		for _, r := range c.Routers {
+			serves := func(server *container) bool { return server.object == c.object || r.Mentions(server.object.name) }
+			unattached := !slices.ContainsFunc(servers, serves) && r.Workers("")+r.Workers(servercmd.Prefill) == 0
+			if len(chosen) == len(servers) || slices.ContainsFunc(chosen, serves) {
+				related = append(related, r)
+			} else if unattached && c.object.namespace == chosen[0].object.namespace {
+				discovering = append(discovering, r)
+			}
+		}
+	}
+	if related == nil {
+		related = discovering
+	}
+	if i := slices.IndexFunc(all.list, func(o *object) bool { return o.kind == "InferencePool" }); i >= 0 && related == nil {
+		related = append(related, servercmd.EndpointPicker(at(all.list[i].node)))
+	}
+	for _, r := range related {
+		if d.Router != nil && !d.Router.Equal(r) {
+			return fmt.Errorf("%s: a second router, which differs from that at %s: want only the one in front of these servers", d.Where(r.Start()), d.Where(d.Router.Start()))
+		}
+		d.Router = r
+	}
+	return nil
+}
+
+// findPools makes one pool, or a prefill and a decode pool, of the workloads.
+func (d *Deployment) findPools(workloads []*workload) error {
+	var leaders []*container
+	for _, w := range workloads {
+		leaders = append(leaders, w.leader().container)
+	}
+	several := fmt.Errorf("%d servers that are not one fleet: want --workload with one of %s; count equal ones with --instances", len(workloads), listServers(leaders))
+	for _, role := range []string{"", servercmd.Prefill, servercmd.Decode} {
+		own := filter(workloads, func(w *workload) bool { return w.role == role })
+		if own == nil {
+			continue
+		}
+		pool, site := d.newPool(own)
+		if len(own) > 1 && !d.oneFleet(own, pool) {
+			return several
+		}
+		d.Pools = append(d.Pools, pool)
+		d.Sites = append(d.Sites, site)
+	}
+	first := d.Pools[0]
+	switch {
+	case first.Role == "" && len(d.Pools) > 1:
+		return several
+	case first.Role != "" && len(d.Pools) == 1:
+		other := map[string]string{servercmd.Prefill: servercmd.Decode, servercmd.Decode: servercmd.Prefill}[first.Role]
+		return d.source.errorf(leaders[0].offset(), "a %s server without a %s server: want the file of that one too, as another --deployment", first.Role, other)
+	}
+	return nil
+}
+
+// oneFleet reports whether workloads are equal, and the router lists exactly their servers.
+func (d *Deployment) oneFleet(workloads []*workload, pool servercmd.Pool) bool {
+	describe := func(w *workload) string {
+		return fmt.Sprint(w.command().Signature(), w.leader().selection().gpu, w.leader().version(w.command().Engine()))
+	}
+	equal := !slices.ContainsFunc(workloads, func(w *workload) bool { return describe(w) != describe(workloads[0]) })
+	return equal && d.Router != nil && d.Router.Workers(pool.Role) == pool.Servers
+}
+
+// newPool describes equal workloads.
+func (d *Deployment) newPool(workloads []*workload) (servercmd.Pool, *Site) {
+	first := workloads[0]
+	leader := first.leader()
+	site := &Site{workloads: workloads, selection: leader.selection(), Version: leader.version(first.command().Engine())}
+	site.GPU = site.selection.gpu
+	site.GPUsPerPod, site.Pods = first.pods()
+	pool := servercmd.Pool{Role: first.role}
+	for _, w := range workloads {
+		servers, known := w.servers()
+		if a := w.autoscaler(); a != nil {
+			site.Autoscaled = true
+			site.Autoscaler = a
+			servers = a.start(servers)
+			known = known || servers > 0 && len(w.replicas) == 1 && w.replicas[0].n == 0
+		}
+		pool.Servers += servers
+		pool.Uncounted = pool.Uncounted || !known
+		for _, m := range w.members {
+			pool.Commands = append(pool.Commands, m.pool.Commands...)
+			site.Fraction = cmp.Or(site.Fraction, m.fraction(d.containers))
+		}
+	}
+	if site.Autoscaled && len(workloads) > 1 {
+		site.Autoscaler = &Autoscaler{At: site.Autoscaler.At, NotModelled: errors.New("the servers are in several objects")}
+	}
+	site.Notes = d.notes(first, site, pool)
+	return pool, site
+}
+
+// pods returns the GPUs of each of a server's pods, or 0, and the number of those pods.
+func (w *workload) pods() (gpus, pods int) {
+	if counts := w.leader().gpus(); counts != nil && counts[0].n > 0 {
+		gpus = counts[0].n
+	}
+	if gpus == 0 || w.owner.object.compose {
+		return gpus, w.command().Nodes()
+	}
+	return gpus, (w.command().GPUs() + gpus - 1) / gpus
+}
+
+// podsPerServer returns how many of the innermost replicas make one server. Only a StatefulSet, whose
+// pods know their index, counts pods where the others count servers.
+func (w *workload) podsPerServer() int {
+	_, pods := w.pods()
+	if w.owner.object.kind == "StatefulSet" && !w.scattered && len(w.replicas) == 1 && w.replicas[0].n%pods == 0 {
+		return pods
+	}
+	return 1
+}
+
+// servers returns the number of the workload's servers, if the files give one above 0.
+func (w *workload) servers() (n int, known bool) {
+	n = w.copies
+	for _, c := range w.replicas {
+		if c.n < 1 {
+			return 0, false
+		}
+		n = min(n*c.n, maxCount)
+	}
+	return n / w.podsPerServer(), !w.leader().pool.Uncounted && w.owner.object.kind != "DaemonSet"
+}
+
+// notes returns the sentences on what was assumed about a pool.
+func (d *Deployment) notes(w *workload, site *Site, pool servercmd.Pool) (notes []string) {
+	note := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
+	servers := strings.TrimSpace(w.role + " server")
+	var hidden []string
+	for _, c := range pool.Commands {
+		hidden = append(hidden, c.Hidden()...)
+	}
+	if hidden != nil {
+		note("The command of the %s takes words from %s, which has no value here: if that holds flags, write them out.", servers, servercmd.NameVariables(hidden))
+	}
+	if defaults := w.defaults(); defaults != nil {
+		note(`The %s has the file's default for %s: if your shell or .env sets another value, give the output of "docker compose config".`, servers, servercmd.NameVariables(defaults))
+	}
+	used := w.command().GPUs()
+	held := site.GPUsPerPod * site.Pods
+	switch alone := w.copies == 1 && len(w.leader().Pools) == 1 && w.command().Gaps() == nil; {
+	case held > used && alone:
+		note("Each %s asks for %d GPUs and uses %d; the run counts only those.", servers, held, used)
+	case site.Pods > 1 && used <= 8 && site.Refusal() == "":
+		note("Each %s spreads %s over %d pods. The run assumes the links within one node, which may be much faster.", servers, human.Plural(used, "GPU"), site.Pods)
+	}
+	return notes
+}
+
+// defaults names the variables of a compose file whose defaults decide a modelled flag or the count.
+func (w *workload) defaults() (names []string) {
+	t, err := w.command().Translate(nil)
+	if err != nil {
+		return nil
+	}
+	var deciding []script.Span
+	for _, s := range t.Settings {
+		deciding = append(deciding, w.command().Argument(strings.TrimPrefix(s.Flag, "--")).Value.Used())
+	}
+	for _, c := range w.replicas {
+		deciding = append(deciding, c.word.Used())
+	}
+	for _, r := range w.leader().variables.defaults {
+		if slices.ContainsFunc(deciding, func(s script.Span) bool { return s.From <= r.at.From && r.at.To <= s.To }) {
+			names = append(names, r.name)
+		}
+	}
+	return names
+}

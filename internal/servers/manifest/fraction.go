@@ -1,0 +1,125 @@
+package manifest
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+)
+
+// These match "KEY=VALUE" in lower case, where that gives a pod less than a GPU. The names are those of
+// NVIDIA's and AMD's device plugins, HAMi, Volcano, Koordinator, KAI and the clouds of Alibaba, Tencent, Google and Amazon.
+var (
+	fractionResource = regexp.MustCompile(`^nvidia\.com/(mig-|.*\.shared=)|^amd\.com/[cdqt]px|/.*(gpu[-.]?(mem|core)|vgpu|vcuda|qgpu)|(^|/)gpu=(0?\.\d|\d{1,3}m$)`)
+	fractionLabel    = regexp.MustCompile(`gpu\.product=.*-(mig-.*|shared)$|gke-(gpu-partition-size|gpu-sharing-strategy|max-shared-clients-per-gpu)=|` +
+		`mig\.config=all-(\d|balanced)|gpu\.sharing-strategy=(mps|time)|gpu\.replicas=([2-9]|\d\d)|instance-(type|family)=gr?6f\b|^gpu-(fraction|memory)=`)
+	// wholeShare matches the resources among those that ask for all of a GPU.
+	wholeShare = regexp.MustCompile(`(percentage|ratio|cores?)=[1-9]00$`)
+	// migDevice matches a MIG instance in a list of devices, by its UUID or as GPU:INSTANCE.
+	migDevice = regexp.MustCompile(`(^|,)(MIG-|\d+:\d)`)
+)
+
+// fraction says how the files give a container's servers less than a GPU each, or returns "". others
+// holds all containers.
+func (c *container) fraction(others []*container) string {
+	for p := range c.outwards {
+		for _, section := range []string{"limits", "requests"} {
+			for key, value := range p.get("resources", section).entries() {
+				if pair := strings.ToLower(key + "=" + value.text()); fractionResource.MatchString(pair) && !wholeShare.MatchString(pair) {
+					return "the resource " + label(key)
+				}
+			}
+		}
+	}
+	for _, l := range slices.Concat(c.nodeLabels(), c.annotations()) {
+		if fractionLabel.MatchString(strings.ToLower(l.key + "=" + l.value.text())) {
+			return label(l.key)
+		}
+	}
+	for _, p := range c.Pools {
+		if share := p.Command().Variables()[mpsShare].Text(); share != "" && share != "100" {
+			return mpsShare
+		}
+		if slices.ContainsFunc(c.devices(p.Command()), migDevice.MatchString) {
+			return "a MIG device"
+		}
+	}
+	if c.sharesDevices(others) {
+		return "one device for several servers"
+	}
+	return ""
+}
+
+// mpsShare limits a process to a part of a GPU's processors.
+const mpsShare = "CUDA_MPS_ACTIVE_THREAD_PERCENTAGE"
+
+// annotations returns those of the container's pod.
+func (c *container) annotations() (all []entry) {
+	for key, value := range c.nearest("metadata", "annotations").entries() {
+		all = append(all, entry{key, value})
+	}
+	return all
+}
+
+// devices returns the ids of the GPUs to which a command of the container is tied, or nil.
+func (c *container) devices(command *servercmd.Command) (ids []string) {
+	for _, device := range c.get("deploy", "resources", "reservations", "devices").items() {
+		for _, id := range device.get("device_ids").items() {
+			ids = append(ids, c.variables.value(id).Text())
+		}
+	}
+	variables := command.Variables()
+	list := cmp.Or(strings.Join(ids, ","), variables["NVIDIA_VISIBLE_DEVICES"].Text())
+	if !deviceList.MatchString(list) {
+		list = cmp.Or(variables["CUDA_VISIBLE_DEVICES"].Text(), variables["HIP_VISIBLE_DEVICES"].Text(), variables["ROCR_VISIBLE_DEVICES"].Text())
+	}
+	if !deviceList.MatchString(list) {
+		return nil
+	}
+	return strings.Split(strings.ReplaceAll(list, " ", ""), ",")
+}
+
+// sharesDevices reports whether several servers need more GPUs than they have together: in a pod, or on
+// the devices that the services of a compose file name.
+func (c *container) sharesDevices(others []*container) bool {
+	if !c.object.compose {
+		servers, need := c.demand()
+		counts := c.gpus()
+		return servers > 1 && counts != nil && counts[0].n > 0 && counts[0].n < need
+	}
+	own := c.devices(c.Pools[0].Command())
+	var servers, need int
+	var have []string
+	for _, other := range others {
+		// Services with profiles, or in other files, may be alternatives.
+		together := other == c || other.object.doc == c.object.doc && !other.get("profiles").exists() && !c.get("profiles").exists()
+		if len(other.Pools) != 1 || !together {
+			continue
+		}
+		ids := other.devices(other.Pools[0].Command())
+		if len(other.Pools[0].Commands) > 1 || !slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(own, id) }) {
+			continue
+		}
+		replicas := 1
+		if counts, _ := other.counts(); counts != nil {
+			replicas = max(counts[0].n, 0)
+		}
+		n, gpus := other.demand()
+		servers += replicas * n
+		need += replicas * gpus
+		have = append(have, ids...)
+	}
+	slices.Sort(have)
+	return servers > 1 && len(slices.Compact(have)) < need
+}
+
+// demand returns the servers that one container starts, and their GPUs on its node.
+func (c *container) demand() (servers, gpus int) {
+	for _, p := range c.Pools {
+		servers += p.Servers
+		gpus += p.Servers * max(1, p.Command().GPUs()/p.Command().Nodes())
+	}
+	return servers, gpus
+}

@@ -1,0 +1,176 @@
+package manifest
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/latency/hardware"
+)
+
+// count is a number in the files.
+type count struct {
+	key  string
+	word script.Word
+	n    int // -1 if it is no number
+}
+
+func (e *expander) count(key string, n node) count {
+	c := count{key: key, word: e.value(n), n: -1}
+	if v, err := strconv.Atoi(c.word.Text()); err == nil && v >= 0 && v <= maxCount {
+		c.n = v
+	}
+	return c
+}
+
+// maxCount is far above any real number of replicas or GPUs, and keeps their products in range.
+const maxCount = 1 << 20
+
+func isGPUCount(resource string) bool {
+	return resource == "gpu" || strings.HasSuffix(resource, "/gpu")
+}
+
+// gpuCounts returns the GPU limit and request of a mapping with "resources", or the count of a compose service.
+func (e *expander) gpuCounts(p *place) (counts []count) {
+	for _, section := range []string{"limits", "requests"} {
+		for key, value := range p.get("resources", section).entries() {
+			if isGPUCount(key) {
+				counts = append(counts, e.count(key, value))
+			}
+		}
+	}
+	for _, device := range append(p.get("deploy", "resources", "reservations", "devices").items(), p.get("gpus").items()...) {
+		if c := e.count("count", device.get("count")); c.n > 0 {
+			counts = append(counts, c)
+		}
+	}
+	return counts
+}
+
+// gpus returns the counts of the container's GPUs. Custom resources may give them further out.
+func (c *container) gpus() []count {
+	for p := range c.outwards {
+		if counts := c.variables.gpuCounts(p); counts != nil {
+			return counts
+		}
+	}
+	return nil
+}
+
+// pinned returns where the container is tied to single devices.
+func (c *container) pinned() (at script.Span, ok bool) {
+	for _, device := range c.get("deploy", "resources", "reservations", "devices").items() {
+		if ids := device.get("device_ids"); ids.exists() {
+			return span(ids.offset(), ids.offset()+1), true
+		}
+	}
+	for _, p := range c.Pools {
+		variables := p.Command().Variables()
+		for _, name := range []string{"CUDA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES"} {
+			if w := variables[name]; deviceList.MatchString(w.Text()) {
+				return w.Used(), true
+			}
+		}
+	}
+	return at, false
+}
+
+var deviceList = regexp.MustCompile(`^(\d|GPU-|MIG-)`)
+
+// selection is what a pod's node selector says about its GPU.
+type selection struct {
+	gpu string // its name in the catalogue, or ""
+	at  node   // the label's value; missing if no label is about the GPU
+	// machine reports that the label names a type of machine, and so fixes the number of GPUs too.
+	machine bool
+}
+
+var (
+	productLabel = regexp.MustCompile(`(gpu[.-](product|product-name|name|model|type)|gpu\.nvidia\.com/model|accelerator)$`)
+	machineLabel = regexp.MustCompile(`instance-(type|family)$`)
+	// decoration matches what labels add to the name of a GPU.
+	decoration = regexp.MustCompile(`^(nvidia-|amd-)?(tesla-|instinct-)?|-(oam|mega|141gb)\b`)
+)
+
+// awsFamilies gives the GPUs of the instance families in Amazon EC2's list of accelerated computing instances.
+var awsFamilies = map[string]string{
+	"p3dn": "v100-sxm-32", "p4d": "a100-sxm-40", "p4de": "a100-sxm-80", "p5": "h100-sxm", "p5e": "h200-sxm", "p5en": "h200-sxm",
+	"p6-b200": "b200-sxm", "p6-b300": "b300-sxm", "p6e-gb200": "gb200", "g4dn": "t4", "g5": "a10g", "g6": "l4", "gr6": "l4", "g6e": "l40s", "g7e": "rtx-pro-6000",
+}
+
+// selectionOf reads one label of a node.
+func selectionOf(key string, value node) selection {
+	name := strings.ReplaceAll(strings.ToLower(value.text()), "_", "-")
+	s := selection{at: value}
+	switch {
+	case machineLabel.MatchString(key):
+		family, size, _ := strings.Cut(strings.TrimPrefix(name, "ml."), ".")
+		s.gpu = awsFamilies[family]
+		s.machine = size != "" || s.gpu == ""
+		return s
+	case !productLabel.MatchString(key):
+		return selection{}
+	case name == "nvidia-tesla-a100": // GKE's name for the one with 40 GB
+		name = "a100-40gb"
+	case strings.HasSuffix(name, "v100"): // it has 16 or 32 GB
+		return s
+	case strings.HasSuffix(name, "0g"):
+		name += "b"
+	}
+	if gpu, err := hardware.Find(decoration.ReplaceAllString(name, "")); err == nil {
+		s.gpu = gpu.Name
+	}
+	return s
+}
+
+// selection reads what the labels of the container's node say about its GPU.
+func (c *container) selection() (s selection) {
+	for _, l := range c.nodeLabels() {
+		other := selectionOf(l.key, l.value)
+		machine := s.machine || other.machine
+		if s.gpu == "" && other.at.exists() {
+			s = other
+		}
+		s.machine = machine
+	}
+	return s
+}
+
+// nodeLabels returns those that the node selector and the required affinity of the container's pod ask for.
+func (c *container) nodeLabels() (labels []entry) {
+	for key, value := range c.nearest("nodeSelector").entries() {
+		labels = append(labels, entry{key, value})
+	}
+	terms := c.nearest("affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution", "nodeSelectorTerms").items()
+	if len(terms) != 1 { // any of several may hold
+		return labels
+	}
+	for _, expression := range terms[0].get("matchExpressions").items() {
+		if values := expression.get("values").items(); len(values) == 1 && expression.get("operator").text() == "In" {
+			labels = append(labels, entry{expression.get("key").text(), values[0]})
+		}
+	}
+	return labels
+}
+
+// Holds reports whether the pods of one server can hold so many GPUs of a type. A pod is on one node,
+// which has the usual number of GPUs, or those that the pod has today.
+func (s *Site) Holds(gpu *hardware.GPU, gpus int) bool {
+	return gpus%s.Pods == 0 && gpus/s.Pods <= max(deploy.NodeGPUs(gpu), s.GPUsPerPod)
+}
+
+// releaseImages match the engines' own images. The tags of others need not be an engine's version.
+var releaseImages = map[string]*regexp.Regexp{
+	"vllm":   regexp.MustCompile(`(?:^|/)vllm/vllm-openai[\w-]*:v?(\d{1,4}\.\d{1,4}(?:\.\d{1,4})?)`),
+	"sglang": regexp.MustCompile(`(?:^|/)lmsysorg/sglang:v?(\d{1,4}\.\d{1,4}(?:\.\d{1,4})?)`),
+}
+
+// version returns the version of an engine in the container's image, or "".
+func (c *container) version(engine string) string {
+	if m := releaseImages[engine].FindStringSubmatch(c.image); m != nil {
+		return m[1]
+	}
+	return ""
+}

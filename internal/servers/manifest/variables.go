@@ -1,0 +1,213 @@
+package manifest
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/servers/script"
+)
+
+// expander fills the variables of one container in.
+type expander struct {
+	*source
+	script.Environment
+	compose bool
+	secrets bool // all entries of a Secret are variables too
+	// defaults lists the variables of a compose file whose defaults were taken.
+	defaults []reference
+}
+
+type reference struct {
+	name string
+	at   script.Span
+}
+
+// replace replaces the references in a word. resolve gets the rest of the word from each "$", and
+// returns the value and the length of the reference there, or 0.
+func (e *expander) replace(w script.Word, resolve func(rest script.Word) (script.Word, int)) script.Word {
+	text := w.Text()
+	var pieces []script.Word
+	done := 0
+	for i := 0; i < len(text); i++ {
+		if text[i] != '$' {
+			continue
+		}
+		value, n := resolve(w.Slice(i, len(text)))
+		if n == 0 {
+			continue
+		}
+		if !e.spend(len(value.Text())) {
+			return script.Unknown("")
+		}
+		pieces = append(pieces, w.Slice(done, i), value.Through(w.Slice(i, i+n)))
+		done = i + n
+		i = done - 1
+	}
+	if pieces == nil {
+		return w
+	}
+	whole := script.Join(append(pieces, w.Slice(done, len(text)))...)
+	whole.Home = w.Home
+	return whole
+}
+
+var kubernetesReference = regexp.MustCompile(`^\$\(([A-Za-z_][\w.-]*)\)`)
+
+// kubernetes expands $(NAME) and $$, as the kubelet does in a command and in the environment.
+func (e *expander) kubernetes(w script.Word) script.Word {
+	return e.replace(w, func(rest script.Word) (script.Word, int) {
+		if strings.HasPrefix(rest.Text(), "$$") {
+			return rest.Slice(0, 1), 2
+		}
+		m := kubernetesReference.FindStringSubmatch(rest.Text())
+		if m == nil {
+			return script.Word{}, 0
+		}
+		if value, ok := e.Values[m[1]]; ok {
+			return value, len(m[0])
+		}
+		if m[1] != strings.ToUpper(m[1]) { // a command for the shell, such as $(date)
+			return script.Word{}, 0
+		}
+		return script.Unknown(m[1]), len(m[0])
+	})
+}
+
+var (
+	bareReference   = regexp.MustCompile(`^\$([A-Za-z_]\w*)`)
+	bracedReference = regexp.MustCompile(`^\$\{([A-Za-z_]\w*)(\}|:?[-+?])`)
+)
+
+// maxNesting limits defaults within defaults.
+const maxNesting = 16
+
+// interpolate expands $NAME, ${NAME} and the forms with a default or an alternative. In a compose file it
+// follows the Compose Specification, "Interpolation", for a host that sets no variable.
+func (e *expander) interpolate(w script.Word) script.Word { return e.interpolateWithin(w, 0) }
+
+func (e *expander) interpolateWithin(w script.Word, depth int) script.Word {
+	return e.replace(w, func(rest script.Word) (script.Word, int) {
+		text := rest.Text()
+		if e.compose && strings.HasPrefix(text, "$$") {
+			return rest.Slice(0, 1), 2
+		}
+		if m := bareReference.FindStringSubmatch(text); m != nil && (e.compose || m[1] == strings.ToUpper(m[1])) {
+			return e.valueOf(m[1]), len(m[0])
+		}
+		m := bracedReference.FindStringSubmatch(text)
+		if m == nil {
+			return script.Word{}, 0
+		}
+		name, operator := m[1], m[2][len(m[2])-1]
+		if operator == '}' {
+			return e.valueOf(name), len(m[0])
+		}
+		end := closingBrace(text)
+		e.spend(end)
+		value, set := e.Values[name]
+		set = set && !e.compose && (value.Text() != "" || m[2][0] != ':') // compose looks on the host
+		switch operand := rest.Slice(len(m[0]), end); {
+		case end == len(text), depth == maxNesting, e.Open && !e.compose && !set:
+			return script.Unknown(name), min(end+1, len(text))
+		case operator == '?', operator == '-' && set:
+			return e.valueOf(name), end + 1
+		case operator == '+' && !set:
+			return script.Word{}, end + 1
+		default:
+			if e.compose {
+				e.defaults = append(e.defaults, reference{name, rest.Slice(0, end+1).Used()})
+			}
+			return e.interpolateWithin(operand, depth+1), end + 1
+		}
+	})
+}
+
+// closingBrace returns the index of the brace that closes the first one, or the length of the text.
+func closingBrace(text string) int {
+	depth := 0
+	for i := range len(text) {
+		switch text[i] {
+		case '{':
+			depth++
+		case '}':
+			depth--
+			if depth == 0 {
+				return i
+			}
+		}
+	}
+	return len(text)
+}
+
+func (e *expander) valueOf(name string) script.Word {
+	if value, ok := e.Values[name]; ok {
+		return value
+	}
+	return script.Unknown(name)
+}
+
+// value returns a scalar with all its variables filled in.
+func (e *expander) value(n node) script.Word {
+	if e.compose {
+		return e.interpolate(n.word())
+	}
+	return e.interpolate(e.kubernetes(n.word()))
+}
+
+// newExpander reads the environment of a container. Secrets are never read.
+func newExpander(c *place) *expander {
+	e := &expander{source: c.doc.source, compose: c.object.compose}
+	e.Values = map[string]script.Word{}
+	if e.compose {
+		e.Open = c.get("env_file").exists()
+		e.define(c.object, c.get("environment"))
+		return e
+	}
+	if size := c.nearest("leaderWorkerTemplate", "size"); size.isScalar() { // the controller of a LeaderWorkerSet sets it
+		e.Values["LWS_GROUP_SIZE"] = script.Plain(size.text())
+	}
+	for _, from := range c.get("envFrom").items() {
+		name := from.get("configMapRef", "name")
+		data := c.object.configMap(name.text())
+		e.Open = e.Open || name.exists() && !data.exists()
+		e.secrets = e.secrets || from.get("secretRef").exists()
+		for key, value := range data.entries() {
+			e.Values[from.get("prefix").text()+key] = value.word()
+		}
+	}
+	for _, p := range slices.Backward(slices.Collect(c.outwards)) { // custom resources also set them for all containers
+		e.define(c.object, p.get("envs"))
+		e.define(c.object, p.get("env"))
+	}
+	return e
+}
+
+// define reads variables from a mapping, from a list of NAME=VALUE, or from a list of name and value.
+func (e *expander) define(o *object, variables node) {
+	for name, value := range variables.entries() {
+		if value.isScalar() {
+			e.Values[name] = e.value(value)
+		} else {
+			e.Values[name] = script.Unknown(name)
+		}
+	}
+	for _, item := range variables.items() {
+		if name, _, assigned := strings.Cut(item.text(), "="); assigned {
+			w := e.value(item)
+			e.Values[name] = w.Slice(len(name)+1, len(w.Text()))
+			continue
+		}
+		name := item.get("name").text()
+		entry := item.get("valueFrom", "configMapKeyRef")
+		switch given := o.configMap(entry.get("name").text()).get(entry.get("key").text()); {
+		case item.isScalar(): // the host passes it through, if it has it
+		case given.isScalar():
+			e.Values[name] = given.word()
+		case item.get("valueFrom").exists():
+			e.Values[name] = script.Unknown(name)
+		default:
+			e.Values[name] = e.value(item.get("value"))
+		}
+	}
+}

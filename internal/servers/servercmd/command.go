@@ -1,0 +1,306 @@
+package servercmd
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/servers/script"
+)
+
+// Command is the parsed command line of a server.
+type Command struct {
+	// UnreadVariables reports that the server gets further variables, whose names are unknown.
+	UnreadVariables bool
+
+	server    *server
+	start     script.Word // the last word before the arguments
+	arguments []Argument
+	variables map[string][]script.Word
+	pasted    bool // it is text that the user can complete, and no container's command
+	read      func(path string) ([]byte, error)
+
+	// values holds the last value of each flag by its usual name, and that of each field of an
+	// object as "flag.field". Toggles are true or false, and sizes have no suffix.
+	values  map[string]string
+	unknown []string // flags outside the table and environment variables, without their values
+}
+
+// Argument is a flag with its values, the model, or a variable that may hold flags.
+type Argument struct {
+	// Name is the flag's usual name without dashes, and ".field" if it sets one. The model has the name
+	// of its flag even without it, and a variable has none.
+	Name  string
+	Words []script.Word // as the user wrote them
+	Value script.Word   // the first value; empty if there is none
+}
+
+// IsFlag reports whether the argument begins with an option.
+func (a Argument) IsFlag() bool { return isFlag(a.Words[0]) }
+
+// Error is a fault in a word of a command.
+type Error struct {
+	Word script.Word
+	Err  error
+}
+
+func (e *Error) Error() string { return e.Err.Error() }
+func (e *Error) Unwrap() error { return e.Err }
+
+// parse reads the arguments of a command whose other fields are set.
+func (c *Command) parse(args []script.Word) error {
+	c.values = map[string]string{}
+	c.arguments = nil
+	c.unknown = nil
+	for _, name := range slices.Sorted(maps.Keys(c.variables)) {
+		neutral := name == "VLLM_USE_V1" && script.Join(c.variables[name]...).Text() == "1" // the only engine since 0.11
+		abortsRequests := name == "SGLANG_REQ_WAITING_TIMEOUT" || name == "SGLANG_REQ_RUNNING_TIMEOUT"
+		value := script.Join(c.variables[name]...).Text()
+		slowsPasses := name == "CUDA_LAUNCH_BLOCKING" && value == "1" || name == "CUDA_MPS_ACTIVE_THREAD_PERCENTAGE" && value != "100"
+		if abortsRequests || slowsPasses || c.server.variables.MatchString(name) && !harmlessVariable.MatchString(name) && !neutral {
+			c.unknown = append(c.unknown, name)
+		}
+	}
+	if err := c.apply(c.server.spellings(), args); err != nil {
+		return err
+	}
+	if file, ok := c.values["config"]; ok {
+		if err := c.underlay(script.Show(file), c.read); err != nil {
+			return &Error{c.Argument("config").Value, fmt.Errorf("--config: %w", err)}
+		}
+	}
+	return nil
+}
+
+// Engine returns the name of the server, as in engine.backend.
+func (c *Command) Engine() string { return c.server.name }
+
+// Start returns the last word before the arguments, such as "serve". It is empty if an image's entry point is the server.
+func (c *Command) Start() script.Word { return c.start }
+
+// Arguments lists what follows "vllm serve" or its equivalent. Values may be secrets.
+func (c *Command) Arguments() []Argument { return c.arguments }
+
+// Argument returns the last argument of a name, or the zero one.
+func (c *Command) Argument(name string) Argument {
+	for _, a := range slices.Backward(c.arguments) {
+		if a.Name == name {
+			return a
+		}
+	}
+	return Argument{}
+}
+
+// Variables returns the environment that the script or the container gives the server. Values may be secrets.
+func (c *Command) Variables() map[string]script.Word {
+	all := map[string]script.Word{}
+	for name, items := range c.variables {
+		if len(items) == 1 {
+			all[name] = items[0]
+		}
+	}
+	return all
+}
+
+// credentials matches the user and the query of a URL.
+var credentials = regexp.MustCompile(`(?s)^(\w+://)(?:[^/]*@)?([^?]*).*$`)
+
+// Model returns the model's name or path, or "" if the command has none or a variable holds it.
+func (c *Command) Model() string {
+	name := credentials.ReplaceAllString(c.known(c.server.model), "$1$2")
+	return cmp.Or(strings.TrimRight(name, "/"), name)
+}
+
+// ModelWord returns the word that names the model. It is empty if the file of --config does.
+func (c *Command) ModelWord() script.Word { return c.Argument(c.server.model).Value }
+
+// ServedName returns the name under which the server offers its model.
+func (c *Command) ServedName() string {
+	return credentials.ReplaceAllString(cmp.Or(c.known("served-model-name"), c.known(c.server.model)), "$1$2")
+}
+
+// Value returns the value of a flag by its usual name, with ${NAME} for what is unknown. The name "model"
+// is good for both engines.
+func (c *Command) Value(name string) string {
+	if name == "model" {
+		name = c.server.model
+	}
+	return script.Show(c.values[name])
+}
+
+// known returns the value of a flag, or "" if a variable holds it.
+func (c *Command) known(name string) string {
+	if script.Variables(c.values[name]) != nil {
+		return ""
+	}
+	return c.values[name]
+}
+
+func (c *Command) hasModel() bool { return c.values[c.server.model] != "" }
+
+// count returns the value of the first of some flags that is a count, or else 1.
+func (c *Command) count(names ...string) int {
+	for _, name := range names {
+		if n, err := strconv.Atoi(c.values[name]); err == nil && n > 0 && n <= maxCount {
+			return n
+		}
+	}
+	return 1
+}
+
+// GPUs returns the number of GPUs that the server uses, on all its nodes.
+func (c *Command) GPUs() int {
+	gpus := c.count("tensor-parallel-size", "tp-size") * c.count("pipeline-parallel-size", "pp-size")
+	if c.values["enable-dp-attention"] == "true" && c.count("attn-dp-size") == 1 { // --tp-size counts these ranks
+		return gpus
+	}
+	return gpus * c.count(c.server.replicas)
+}
+
+// Ranks returns the number of the server's data-parallel ranks, independent or not.
+func (c *Command) Ranks() int { return c.count(c.server.replicas) * c.count("attn-dp-size") }
+
+// Nodes returns the number of nodes that the flags spread the server over.
+func (c *Command) Nodes() int { return c.count("nnodes") }
+
+// JoinsNodes reports whether the server may take GPUs of other machines, or leave ranks to them.
+func (c *Command) JoinsNodes() bool {
+	flags := strings.Fields("nnodes use-ray headless data-parallel-size-local data-parallel-rank data-parallel-address")
+	onRay := c.values[executorFlag] == "ray" || c.values["data-parallel-backend"] == "ray"
+	return onRay || slices.ContainsFunc(flags, func(name string) bool { return c.values[name] != "" })
+}
+
+// SplitsRanks reports whether a tensor-parallel group spans several nodes.
+func (c *Command) SplitsRanks() bool {
+	return c.Nodes() > c.Ranks()*c.count("pipeline-parallel-size", "pp-size")
+}
+
+// SameFlags reports whether two commands give their flags the same values, in any order.
+func (c *Command) SameFlags(other *Command) bool {
+	return maps.Equal(c.values, other.values) && len(c.arguments) == len(other.arguments) &&
+		slices.Equal(slices.Sorted(slices.Values(c.unknown)), slices.Sorted(slices.Values(other.unknown)))
+}
+
+// The roles of servers that hand KV caches over.
+const (
+	Prefill = "prefill"
+	Decode  = "decode"
+)
+
+// Role returns the role that the flags give the server, or "".
+func (c *Command) Role() string {
+	mode := cmp.Or(c.values["disaggregation-mode"], c.Argument("disaggregation-mode").Value.Text()) // Dynamo adds it to vLLM
+	switch connector := c.transferRole(); {
+	case mode == Prefill, mode == Decode:
+		return mode
+	case connector == "kv_producer", c.Argument("is-prefill-worker").Name != "":
+		return Prefill
+	case connector == "kv_consumer", c.Argument("is-decode-worker").Name != "":
+		return Decode
+	}
+	return ""
+}
+
+// IsDynamo reports whether the server is a worker of Dynamo.
+func (c *Command) IsDynamo() bool { return strings.Contains(c.start.Text(), "dynamo.") }
+
+// Follows reports whether the command joins a server that another command leads.
+func (c *Command) Follows() bool {
+	ranked := func(name string) bool {
+		n, err := strconv.Atoi(c.values[name])
+		return err == nil && n > 0
+	}
+	return c.values["headless"] == "true" || slices.ContainsFunc([]string{"node-rank", "data-parallel-rank", "data-parallel-start-rank"}, ranked)
+}
+
+// Hidden names the variables without a value that may hold further flags.
+func (c *Command) Hidden() (names []string) {
+	for _, a := range c.arguments {
+		text := a.Words[0].Text()
+		inModelsPlace := a.Name == c.server.model && script.IsUnknown(text) && !strings.Contains(strings.ToUpper(text), "MODEL")
+		if a.Name == "" || inModelsPlace {
+			names = append(names, script.Variables(text)...)
+		}
+	}
+	return names
+}
+
+// The sections that several flags decide together.
+const (
+	hostCache   = "cluster.cache"
+	speculation = "engine.speculative"
+)
+
+// Gap is a setting that cannot be read. Only the user can supply it.
+type Gap struct {
+	Key       string
+	Subject   string   // what would have set it, such as a flag
+	Variables []string // those without a value, if they are the cause
+	Cause     string   // any other
+	Word      script.Word
+}
+
+// NameVariables names some unknown variables for a message.
+func NameVariables(names []string) string {
+	var shown []string
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		if name == "" {
+			shown = append(shown, "the output of a command")
+		} else {
+			shown = append(shown, "$"+name)
+		}
+	}
+	return strings.Join(shown, " or ")
+}
+
+// gapKey returns the key that a flag or field decides, if its value is unknown.
+func (c *Command) gapKey(name, value string) (key string, open bool) {
+	if name == c.server.model || script.Variables(value) == nil {
+		return "", false
+	}
+	key = c.server.combined[name]
+	if i := slices.IndexFunc(c.server.flags, func(f flag) bool { return f.name() == name }); i >= 0 {
+		f := c.server.flags[i]
+		key = cmp.Or(f.key, key)
+		if c.pasted && f.kind == word { // it counts as unmodelled
+			return "", false
+		}
+	}
+	return key, key != ""
+}
+
+// Gaps lists the modelled flags whose values are unknown. [Command.Translate] leaves them out.
+func (c *Command) Gaps() (gaps []Gap) {
+	for _, name := range slices.Sorted(maps.Keys(c.values)) {
+		if key, open := c.gapKey(name, c.values[name]); open {
+			option, _, _ := strings.Cut(name, ".")
+			at := c.Argument(name)
+			if at.Name == "" {
+				at = c.Argument(option)
+			}
+			gaps = append(gaps, Gap{Key: key, Subject: "--" + option, Variables: script.Variables(c.values[name]), Word: at.Value})
+		}
+	}
+	return gaps
+}
+
+// Signature is equal for commands that set the same keys to the same values.
+func (c *Command) Signature() string {
+	t, err := c.Translate(nil)
+	if err != nil {
+		return err.Error()
+	}
+	var parts []string
+	for _, s := range t.Settings {
+		parts = append(parts, s.Key+"="+s.Value)
+	}
+	for _, g := range c.Gaps() {
+		parts = append(parts, fmt.Sprint(g.Key, g.Variables))
+	}
+	slices.Sort(parts)
+	return fmt.Sprint(t.Replicas, script.Variables(c.values[c.server.model]), parts)
+}

@@ -1,0 +1,115 @@
+package servercmd
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/latency/arch"
+)
+
+// The keys of the context and of the model's inputs.
+const (
+	positionsKey = "latency.max_position_embeddings"
+	autoFitKey   = "engine.vllm.auto_fit_max_model_len"
+	textOnlyKey  = "latency.language_model_only"
+)
+
+// contextFlags names an engine's means to change the context: the flags for its length and for fields of
+// the config.json, and the variable that lifts the model's limit.
+type contextFlags struct{ length, overrides, allow string }
+
+var contexts = map[string]contextFlags{
+	"vllm":   {"max-model-len", "hf-overrides", "VLLM_ALLOW_LONG_MAX_MODEL_LEN"},
+	"sglang": {"context-length", "json-model-override-args", "SGLANG_ALLOW_OVERWRITE_LONGER_CONTEXT_LEN"},
+}
+
+// limits translates the flags that decide the context, and those that turn images and videos off.
+func (t *translation) limits(c *Command) {
+	names := contexts[c.server.name]
+	if length := c.values["max-model-len"]; length == "auto" || length == "-1" {
+		t.set("max-model-len", autoFitKey, true)
+	}
+	own := 0
+	if t.model != nil {
+		own = t.model.Positions
+	}
+	positions := t.overriddenContext(names.overrides, own)
+	allow := strings.ToLower(script.Join(c.variables[names.allow]...).Text())
+	if length := int(t.peek(names.length, 0)); (allow == "1" || allow == "true") && length > cmp.Or(positions, own) {
+		positions = length
+	}
+	if positions > 0 {
+		t.set(names.overrides, positionsKey, positions)
+	}
+	if t.noMedia() && t.left["language-model-only"] == "" {
+		t.set(mediaLimits, textOnlyKey, true)
+	}
+}
+
+// mediaLimits is vLLM's flag for the images and videos of a prompt. Its value is JSON or, in old versions,
+// a list such as image=4.
+const mediaLimits = "limit-mm-per-prompt"
+
+// noMedia takes mediaLimits, and reports whether it allows neither images nor videos.
+func (t *translation) noMedia() bool {
+	limits := t.take(mediaLimits)
+	none := func(kind string) bool {
+		return cmp.Or(t.left[mediaLimits+"."+kind], gjson.Get(limits, kind).Raw) == "0"
+	}
+	off := none("image") && none("video")
+	maps.DeleteFunc(t.left, func(name, _ string) bool { return strings.HasPrefix(name, mediaLimits+".") })
+	return off
+}
+
+// ropeScaling is the flag with which older versions of vLLM, and so many model cards, override that field.
+const ropeScaling = "rope-scaling"
+
+// overriddenContext takes the overrides of the context, and returns its tokens, or 0 if they stay. own is
+// the model's context.
+func (t *translation) overriddenContext(flag string, own int) int {
+	values := map[string]string{} // of the decoder's fields, without their place
+	for _, name := range slices.Sorted(maps.Keys(t.left)) {
+		if field, ok := strings.CutPrefix(name, ropeScaling+"."); ok {
+			values[field] = t.take(name)
+		}
+		if !strings.HasPrefix(name, flag+".") {
+			continue
+		}
+		field := strings.TrimPrefix(strings.TrimPrefix(name, flag+"."), "text_config.")
+		object, inner, _ := strings.Cut(field, ".")
+		switch {
+		case field == "max_position_embeddings", field == "rope_theta":
+			values[field] = t.take(name)
+		case (object == "rope_scaling" || object == "rope_parameters") && inner != "":
+			values[inner] = t.take(name)
+		}
+	}
+	given := translation{left: values}
+	stated := int(min(max(given.peek("max_position_embeddings", 0), 0), math.MaxInt32))
+	scaling := arch.RopeScaling{
+		Type: cmp.Or(values["rope_type"], values["type"]), Factor: given.peek("factor", 1), Original: given.peek("original_max_position_embeddings", float64(own)),
+	}
+	if stated == 0 && scaling.Factor <= 1 {
+		return 0
+	}
+	return scaling.Context(cmp.Or(stated, own))
+}
+
+// limits is the inverse of [translation.limits].
+func (c *composition) limits() {
+	if c.take(autoFitKey) == "true" && c.peek("engine.max_model_len") == "" && c.server.name == "vllm" {
+		c.add("max-model-len", "auto")
+	}
+	if positions := c.take(positionsKey); positions != "" && positions != "0" {
+		flag := contexts[c.server.name].overrides
+		c.add(flag, fmt.Sprintf(`{"max_position_embeddings": %s}`, positions))
+		c.note("A context beyond the checkpoint's needs RoPE scaling: add the rope_parameters of its model card to --%s.", flag)
+	}
+}

@@ -1,0 +1,385 @@
+package servercmd
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/latency/arch"
+)
+
+// Server describes the servers of a pool that a script shall start.
+type Server struct {
+	Engine   string
+	Settings map[string]json.RawMessage // as JSON by key
+	Model    *arch.Model                // nil if unknown
+	Role     string                     // Prefill, Decode or ""
+	Needs    []deploy.Need
+	Router   *Router // the user's, or nil
+
+	// Own is the user's command, or nil. OwnRole is the role of its pool.
+	Own     *Command
+	OwnRole string
+	// OtherModel reports that Own serves another model than Settings name.
+	OtherModel bool
+}
+
+// Line is the command of a pool's servers, without what depends on their places.
+type Line struct {
+	// Notes holds sentences on the line. Missing holds those on what it lacks of the simulated server.
+	Notes, Missing []string
+	Unnamed        []string // asks for the checkpoint, if the model's name is none
+	Claims         []Claim
+
+	variables   *Variables
+	server      *server
+	role        string
+	arguments   []lineArgument
+	environment [][2]string // names, and values with marks
+	key         string      // the API key, with marks
+	connector   string      // of vLLM's KV transfers
+}
+
+// lineArgument is an [Argument] without secrets.
+type lineArgument struct {
+	name  string
+	words []string // with marks
+}
+
+// Line returns the user's command with the changes that some settings need, or else a new command.
+// Only the notes are set if the engine has no table.
+func (v *Variables) Line(s Server) *Line {
+	made := composed(s.Engine, s.Settings)
+	l := &Line{variables: v, server: made.server, role: s.Role}
+	c := &Command{server: made.server, pasted: true}
+	flagless := slices.Sorted(maps.Keys(made.left))
+	switch {
+	case made.server == nil:
+		l.miss("It has no command for %s: start that with the settings in its comments.", s.Engine)
+	case s.Own != nil && s.Own.server == made.server:
+		c, flagless = l.revise(s, made)
+	default:
+		l.Notes = made.notes[len(made.modelNotes):]
+		l.Unnamed = made.modelNotes
+		l.Missing = made.missing
+		if err := c.parse(plainWords(made.words[2:]...)); err != nil {
+			l.miss("The server will refuse its command: %v.", err)
+		}
+		if s.Own != nil {
+			c.arguments = append(c.arguments, l.portable(s.Own)...)
+		}
+	}
+	if made.store {
+		l.miss("It does not start the shared store: provide one of the size and the speed that cluster.cache.storage states.")
+	}
+	for _, key := range flagless {
+		if value := string(s.Settings[key]); value != "0" && value != "" && key != gpuKey && !l.hasVariable(key) {
+			l.note("No flag sets %s: %s.", key, value)
+		}
+	}
+	if made.server != nil {
+		l.takeArguments(c, s)
+		l.takeEnvironment(cmp.Or(s.Own, c))
+		l.setVariables(s.Settings)
+		l.supply(s.Needs, cmp.Or(s.Own, c))
+		l.requireKey(s.Router)
+		l.findClaims(c)
+	}
+	if slices.ContainsFunc(l.arguments, func(a lineArgument) bool {
+		return strings.Contains(a.value(), draftModel) && script.Variables(a.value()) == nil
+	}) {
+		l.miss("Before you run it, replace %s by the name or the path of your draft model.", draftModel)
+	}
+	return l
+}
+
+// Starts reports whether there is a command.
+func (l *Line) Starts() bool { return l.server != nil }
+
+func (l *Line) note(format string, args ...any) {
+	l.Notes = append(l.Notes, fmt.Sprintf(format, args...))
+}
+
+func (l *Line) miss(format string, args ...any) {
+	l.Missing = append(l.Missing, fmt.Sprintf(format, args...))
+}
+
+// revise returns the user's command with the simulated settings, and the keys that no flag sets.
+func (l *Line) revise(s Server, made *composition) (*Command, []string) {
+	revision, err := s.Own.Changes(s.Model, s.Settings, 1)
+	c, refused := s.Own.With(revision.Changes...)
+	if refused != nil {
+		c = s.Own
+	}
+	if err := cmp.Or(err, refused); err != nil {
+		l.miss("Check the servers' flags against config.yaml: %v.", err)
+	}
+	if s.OtherModel || !c.hasModel() {
+		c = new(*c)
+		c.values = maps.Clone(c.values)
+		c.values[c.server.model] = made.model
+		l.Unnamed = made.modelNotes
+	}
+	return c, revision.Flagless
+}
+
+// portable returns the arguments of another engine's command that mean the same for both.
+func (l *Line) portable(other *Command) (kept []Argument) {
+	var left []string
+	for _, a := range other.arguments {
+		switch {
+		case a.Name == "trust-remote-code" && other.values[a.Name] == "true":
+			kept = append(kept, Argument{Name: a.Name, Words: plainWords("--" + a.Name)})
+		case a.Name == "api-key", a.Name == "served-model-name":
+			kept = append(kept, Argument{a.Name, []script.Word{script.Plain("--" + a.Name), a.Value}, a.Value})
+		case a.Name != "" && a.Name != other.server.model && Key(other.server.name, a.Name) == "":
+			left = append(left, "--"+a.Name)
+		}
+	}
+	if left != nil {
+		l.miss("Your command is for %s: add what %s has for %s.", other.server.name, l.server.name, strings.Join(left, ", "))
+	}
+	return kept
+}
+
+// placement lists the flags that say where a server runs. A script decides that anew.
+var placement = strings.Fields(`host port uds grpc grpc-mode grpc-port nccl-port nnodes node-rank master-addr master-port dist-init-addr headless
+	device-ids base-gpu-id gpu-id-step disaggregation-bootstrap-port data-parallel-size-local data-parallel-rank data-parallel-start-rank
+	data-parallel-address data-parallel-rpc-port data-parallel-backend data-parallel-hybrid-lb data-parallel-external-lb
+	data-parallel-multi-port-external-lb data-parallel-supervisor-port`)
+
+// dynamoFlag matches the flags that Dynamo's workers add to those of their engine.
+var dynamoFlag = regexp.MustCompile(`^(dyn-|is-\w+-worker$|endpoint|namespace$|connector$|migration-limit$|discovery-backend$|store-kv$|` +
+	`(request|event)-plane$|custom-jinja-template$|use-\w+-tokenizer$|(no-)?(enable-local-indexer|durable-kv-events)$|dump-config-to$)`)
+
+// takeArguments keeps the model, and the flags that do not depend on a server's place or role.
+func (l *Line) takeArguments(c *Command, s Server) {
+	option := "--" + c.server.model
+	model := []string{l.variables.hide(option, expandHome(c, c.values[c.server.model]))}
+	if strings.HasPrefix(model[0], "-") {
+		model[0] = "./" + model[0]
+	}
+	if c.server != vllm {
+		model = []string{option, model[0]}
+	}
+	l.arguments = []lineArgument{{c.server.model, model}}
+	var replaced, foreign []string
+	for _, a := range c.arguments {
+		flag, _, _ := strings.Cut(a.Name, ".")
+		switch {
+		case flag == c.server.model, flag == "disaggregation-mode":
+		case slices.Contains(placement, flag):
+			replaced = append(replaced, "--"+flag)
+		case c.IsDynamo() && dynamoFlag.MatchString(flag):
+			foreign = append(foreign, "--"+flag)
+		default:
+			l.arguments = append(l.arguments, l.argument(c, a))
+		}
+	}
+	if replaced != nil {
+		l.note("The script places the servers, so it leaves out your %s.", strings.Join(sorted(replaced), ", "))
+	}
+	if foreign != nil {
+		l.note("These servers run without Dynamo, and so without your %s.", strings.Join(sorted(foreign), ", "))
+	}
+	if l.has("config") {
+		l.note("The file of --config must be there when the script runs.")
+	}
+	l.spellOutEvents()
+	if c.server == vllm {
+		l.connect(c, s)
+	}
+}
+
+func sorted(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+
+// expandHome does what the shell would have done to a pasted path.
+func expandHome(c *Command, value string) string {
+	if c.pasted && strings.HasPrefix(value, "~/") {
+		return script.Unknown("HOME").Text() + value[1:]
+	}
+	return value
+}
+
+// argument hides the secrets of a flag's values.
+func (l *Line) argument(c *Command, a Argument) lineArgument {
+	kept := lineArgument{name: a.Name}
+	for i, w := range a.Words {
+		option, value := "", w.Text()
+		switch {
+		case a.Name == "":
+			kept.words = append(kept.words, value)
+			continue
+		case i == 0:
+			attached := 0
+			if len(a.Words) == 1 {
+				attached = len(a.Value.Text())
+			}
+			option, value = value[:len(value)-attached], value[len(value)-attached:]
+		default:
+			value = expandHome(c, value)
+		}
+		hidden := l.variables.hide("--"+a.Name, value)
+		if a.Name == "api-key" && hidden != "" {
+			l.key = cmp.Or(l.key, hidden)
+		}
+		if separable := isSecret(a.Name) && strings.HasSuffix(option, "=") && value != "" && value[0] != '-'; separable {
+			kept.words = append(kept.words, strings.TrimSuffix(option, "="))
+			option = ""
+		}
+		kept.words = append(kept.words, option+hidden)
+	}
+	return kept
+}
+
+func (a lineArgument) is(flag string) bool {
+	return a.name == flag || strings.HasPrefix(a.name, flag+".")
+}
+
+// value returns that of a flag with one value.
+func (a lineArgument) value() string {
+	last := a.words[len(a.words)-1]
+	if len(a.words) == 1 {
+		_, last, _ = strings.Cut(last, "=")
+	}
+	return last
+}
+
+func (l *Line) has(flag string) bool {
+	return slices.ContainsFunc(l.arguments, func(a lineArgument) bool { return a.is(flag) })
+}
+
+var (
+	// serverVariable matches the variables that the engines and their libraries read.
+	serverVariable = regexp.MustCompile(`^(VLLM|SGL|SGLANG|NCCL|RCCL|UCX|NIXL|NVSHMEM|GLOO|MC|MOONCAKE|LMCACHE|CUDA|HIP|HSA|TORCH\w*|PYTORCH|TRITON|FLASHINFER|DG|` +
+		`OMP|HF|TRANSFORMERS|TOKENIZERS|SAFETENSORS|TIKTOKEN|RUNAI|AWS|OTEL|DO_NOT)_\w+$`)
+	// placedVariable matches those that say where a server runs.
+	placedVariable = regexp.MustCompile(`_VISIBLE_DEVICES$|^VLLM_(NIXL_SIDE_CHANNEL_\w+|PORT|DP_\w+)$|_HOST_IP$`)
+	// hubToken matches those of Hugging Face's token, which is optional: a login or a cached model does too.
+	hubToken = regexp.MustCompile(`^(HF|HUGGING_FACE_HUB)_TOKEN$`)
+)
+
+// takeEnvironment keeps the variables that configure a server, and its secrets. It names the others.
+func (l *Line) takeEnvironment(c *Command) {
+	all := c.Variables()
+	var inherited []string
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		value := all[name].Text()
+		passed := slices.ContainsFunc(c.arguments, func(a Argument) bool { return value != "" && a.Value.Text() == value })
+		hidden := l.variables.hide(name, value)
+		known := script.Variables(value) == nil
+		switch wanted := isSecret(name) && !passed || serverVariable.MatchString(name) && (known || isSecret(name)); {
+		case placedVariable.MatchString(name):
+		case wanted && shellName.MatchString(name) && !hubToken.MatchString(name):
+			if !isHarmless(name, value) && !script.IsUnknown(hidden) {
+				hidden = l.variables.standIn(name, name, value)
+			}
+			l.environment = append(l.environment, [2]string{name, hidden})
+			if name == "VLLM_API_KEY" {
+				l.key = cmp.Or(l.key, hidden)
+			}
+		case !passed:
+			inherited = append(inherited, name)
+		}
+	}
+	if inherited != nil {
+		l.note("Of your variables, the servers get these only if you export them: %s.", strings.Join(inherited, ", "))
+	}
+	if c.UnreadVariables {
+		l.note("Your servers also have the variables of envFrom or env_file, which were not read: export those too, above all an API key.")
+	}
+}
+
+// Place says where a server, or its part on one node, runs. Its texts are words of the script.
+type Place struct {
+	Host, Port string // that it listens on
+	// Node and Leader are the hosts of this part and of the first. Each may stand between double quotes.
+	Node, Leader string
+	Nodes, Rank  int
+	// SidePort is where the other pool reaches it: vLLM's side channel, or SGLang's bootstrap server.
+	SidePort int
+	Devices  string // "": all
+	FirstGPU int    // on its node, which tells it from the other servers there
+}
+
+// distributedPort is where the parts of an SGLang server meet.
+const distributedPort = 5000
+
+const executorFlag = "distributed-executor-backend"
+
+// Spread notes what the command loses on several nodes.
+func (l *Line) Spread() {
+	if l.has(executorFlag) {
+		l.note("The script joins a server's nodes with --nnodes, so it leaves out your --%s.", executorFlag)
+	}
+}
+
+// At returns the assignments of variables that precede the command at a place, and the command.
+func (l *Line) At(p Place) (environment []string, command string) {
+	if p.Devices != "" {
+		environment = append(environment, "CUDA_VISIBLE_DEVICES="+p.Devices)
+	}
+	if l.server == vllm && l.role != "" {
+		environment = append(environment, `VLLM_NIXL_SIDE_CHANNEL_HOST="`+p.Node+`"`, fmt.Sprint("VLLM_NIXL_SIDE_CHANNEL_PORT=", p.SidePort))
+	}
+	for _, e := range l.environment {
+		environment = append(environment, e[0]+"="+l.variables.word(e[1]))
+	}
+	headless := l.server == vllm && p.Rank > 0
+	words := []string{l.server.name, "serve"}
+	for _, a := range l.withOwnEvents(p.FirstGPU) {
+		if !(p.Nodes > 1 && a.is(executorFlag) || headless && a.is("api-server-count")) { // vLLM refuses these
+			words = append(words, l.quoted(a)...)
+		}
+	}
+	if l.server == sglang && l.role != "" {
+		words = append(words, "--disaggregation-mode", l.role)
+	}
+	if l.server == sglang && l.role == Prefill {
+		words = append(words, "--disaggregation-bootstrap-port", fmt.Sprint(p.SidePort))
+	}
+	if p.Nodes > 1 {
+		leader := `--master-addr "` + p.Leader + `"`
+		if l.server == sglang {
+			leader = fmt.Sprintf(`--dist-init-addr "%s:%d"`, p.Leader, distributedPort)
+		}
+		words = append(words, fmt.Sprint("--nnodes ", p.Nodes, " --node-rank ", p.Rank), leader)
+	}
+	if headless {
+		words = append(words, "--headless")
+	} else {
+		words = append(words, "--host", p.Host, "--port", p.Port)
+	}
+	return environment, strings.Join(words, " ")
+}
+
+// quoted writes an argument. A variable that may hold flags is split, and may be unset.
+func (l *Line) quoted(a lineArgument) (words []string) {
+	for _, text := range a.words {
+		if a.name != "" {
+			words = append(words, l.variables.word(text))
+			continue
+		}
+		for _, name := range script.Variables(text) {
+			if !shellName.MatchString(name) {
+				name = "EXTRA_ARGS"
+			}
+			words = append(words, "${"+name+":-}")
+		}
+	}
+	return words
+}
+
+// Scheme returns that of the servers' URLs.
+func (l *Line) Scheme() string {
+	if l.has("ssl-certfile") {
+		return "https"
+	}
+	return "http"
+}

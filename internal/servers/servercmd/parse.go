@@ -1,0 +1,237 @@
+package servercmd
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/servers/script"
+)
+
+// flagForm matches an option, the field of an object after it, and the value after "=".
+var flagForm = regexp.MustCompile(`(?s)^(--?[A-Za-z][\w-]*)(\.[^=\s]*)?(=.*)?$`)
+
+func isFlag(w script.Word) bool { return flagForm.MatchString(w.Text()) }
+
+// apply reads the arguments of the server.
+func (c *Command) apply(spellings map[string]spelling, args []script.Word) error {
+	after := "the command"
+	for len(args) > 0 {
+		taken := 1
+		var err error
+		if isFlag(args[0]) {
+			after, taken, err = c.applyFlag(spellings, args, after)
+		} else {
+			err = c.applyPositional(args[0], after)
+			after = "the model"
+		}
+		if err != nil {
+			return &Error{args[0], err}
+		}
+		args = args[taken:]
+	}
+	return nil
+}
+
+// applyPositional reads a word that belongs to no flag: the model, or a variable that may hold flags.
+func (c *Command) applyPositional(w script.Word, after string) error {
+	unknown := script.IsUnknown(w.Text())
+	if !unknown {
+		c.doubtModel()
+	}
+	switch {
+	case !c.hasModel():
+		c.values[c.server.model] = w.Text()
+		c.arguments = append(c.arguments, Argument{c.server.model, []script.Word{w}, w})
+	case unknown && !c.pasted:
+		c.arguments = append(c.arguments, Argument{Words: []script.Word{w}})
+	default:
+		return fmt.Errorf("a stray word after %s: want a flag; a variable needs a value, and JSON needs quotes", after)
+	}
+	return nil
+}
+
+// doubtModel is called where the command names its model. A variable that was taken for it is none.
+func (c *Command) doubtModel() {
+	for i, a := range c.arguments {
+		if a.Name == c.server.model && script.IsUnknown(a.Words[0].Text()) {
+			c.arguments[i] = Argument{Words: a.Words}
+			delete(c.values, c.server.model)
+		}
+	}
+}
+
+// applyFlag reads the flag that begins args. It returns its option and the number of its words.
+func (c *Command) applyFlag(spellings map[string]spelling, args []script.Word, after string) (option string, taken int, err error) {
+	first := args[0]
+	m := flagForm.FindStringSubmatch(first.Text())
+	option = strings.ReplaceAll(m[1], "_", "-")
+	field, attached := m[2], m[3]
+	found := resolve(spellings, option)
+	if _, short := spellings[option[:2]]; short && found == nil { // as in -O3
+		option, field, attached = option[:2], "", "="+first.Text()[2:]
+		found = resolve(spellings, option)
+	}
+	if found == nil && option[1] != '-' { // it may be a secret that begins with a dash
+		return "", 0, fmt.Errorf("an unknown short flag after %s: want a flag of %s", after, c.server.name)
+	}
+	f, err := c.choose(option, found)
+	if err != nil {
+		return "", 0, err
+	}
+	if f.name() == c.server.model {
+		c.doubtModel()
+	}
+	taken = 1
+	values := []script.Word{first.Slice(len(first.Text())-len(attached)+1, len(first.Text()))}
+	if attached == "" {
+		values = args[1 : 1+c.arity(f.flag, args[1:])]
+		taken += len(values)
+	}
+	a := Argument{Name: cmp.Or(f.name(), strings.TrimLeft(option, "-")) + field, Words: args[:taken:taken]}
+	if len(values) > 0 {
+		a.Value = values[0]
+	}
+	c.arguments = append(c.arguments, a)
+	if err := c.store(f, field, values); err != nil {
+		return "", 0, fmt.Errorf("%s: %w", option, err)
+	}
+	return option, taken, nil
+}
+
+// choose returns the flag that an option stands for. It makes up a row for an unknown one.
+func (c *Command) choose(option string, found []spelling) (spelling, error) {
+	switch {
+	case len(found) == 1, len(found) > 1 && found[0].key != "" && strings.HasPrefix(found[len(found)-1].name(), found[0].name()):
+		return found[0], nil // the others extend its name, and older versions lack them
+	case slices.ContainsFunc(found, func(f spelling) bool { return f.key != "" }):
+		return spelling{}, fmt.Errorf("%s: it may mean --%s or --%s: want the whole name", option, found[0].name(), found[1].name())
+	}
+	c.unknown = append(c.unknown, option)
+	f := &flag{kind: list}
+	if !c.hasModel() { // the model may follow
+		f.kind = word
+		if togglePrefix.MatchString(option) {
+			f.kind = toggle
+		}
+	}
+	return spelling{flag: f}, nil
+}
+
+var togglePrefix = regexp.MustCompile(`^--(enable|disable|no|use|skip)-`)
+
+// arity returns how many of the following arguments are values of a flag.
+func (c *Command) arity(f *flag, args []script.Word) int {
+	n := slices.IndexFunc(args, isFlag)
+	if n < 0 {
+		n = len(args)
+	}
+	switch {
+	case f.kind == list:
+		for n > 1 && !c.pasted && script.IsUnknown(args[n-1].Text()) { // it may hold flags
+			n--
+		}
+		return n
+	case f.kind == toggle && (n == 0 || !isTruth(args[0].Text())): // older versions take true or false
+		return 0
+	}
+	return min(n, 1)
+}
+
+func isTruth(text string) bool {
+	return strings.EqualFold(text, "true") || strings.EqualFold(text, "false")
+}
+
+// store checks and keeps the value of a flag, or of one of its fields.
+func (c *Command) store(f spelling, field string, values []script.Word) error {
+	name := f.name()
+	switch {
+	case name == "":
+		return nil
+	case f.kind == toggle && len(values) == 0:
+		values = []script.Word{script.Plain("true")}
+	case len(values) == 0 && f.harmless:
+		return nil
+	case len(values) == 0:
+		return fmt.Errorf("no value: want %s", wants[f.kind])
+	}
+	value, ok := values[0].Text(), true
+	switch {
+	case f.harmless, slices.Contains(strings.Fields(f.neutral), value):
+	case (f.kind == object || name == mediaLimits) && field != "":
+		name += strings.ReplaceAll(field, "-", "_")
+	case f.kind == object && !script.IsUnknown(value):
+		return c.storeFields(name, script.QuoteUnknown(value))
+	case script.Variables(value) != nil: // see [Command.Gaps]
+	default:
+		value, ok = c.server.normal(f, value)
+	}
+	if !ok {
+		return fmt.Errorf("%s: want %s", shown(values[0].Text()), wants[f.kind])
+	}
+	c.values[name] = value
+	return nil
+}
+
+var wants = map[kind]string{
+	word: "a word", toggle: "true, false or no value", integer: "a whole number", size: "a whole number, such as 32768 or 32k",
+	number: "a number", object: "a JSON object in quotes",
+}
+
+// shown formats a value for a message.
+func shown(value string) string {
+	return textfile.Printable(strconv.Quote(script.Show(value)))
+}
+
+var sizeForm = regexp.MustCompile(`^(\d+(?:\.\d+)?)([A-Za-z]+)$`)
+
+// normal returns a value in the form that the configuration reads.
+func (s *server) normal(f spelling, value string) (_ string, ok bool) {
+	value = strings.TrimSpace(value)
+	switch m := sizeForm.FindStringSubmatch(value); {
+	case f.kind == toggle:
+		return strconv.FormatBool(strings.EqualFold(value, "true") != f.negative), isTruth(value)
+	case f.kind == size && m != nil:
+		n, _ := strconv.ParseFloat(m[1], 64)
+		n *= s.suffixes[m[2]]
+		return strconv.FormatInt(int64(min(n, 1<<53)), 10), s.suffixes[m[2]] > 0 && n < 1<<53
+	case f.kind == size, f.kind == integer:
+		n, err := strconv.ParseInt(strings.ReplaceAll(value, "_", ""), 10, 54)
+		return strconv.FormatInt(n, 10), err == nil
+	case f.kind == number:
+		v, err := strconv.ParseFloat(value, 64)
+		return decimal(v), err == nil && math.Abs(v) < 1<<53
+	}
+	return value, value != ""
+}
+
+func decimal(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+
+// storeFields keeps the fields of a JSON object, and those of the objects in it.
+func (c *Command) storeFields(name, text string) error {
+	doc := gjson.Parse(text)
+	if !gjson.Valid(text) || !doc.IsObject() {
+		return fmt.Errorf("want %s", wants[object])
+	}
+	for key, value := range doc.ForEach {
+		field := name + "." + strings.ReplaceAll(key.Str, "-", "_")
+		switch {
+		case value.IsObject() && key.Str == "text_config" && !strings.Contains(name, "."): // the decoder of a multimodal model
+			_ = c.storeFields(field, value.Raw) // it is an object
+		case value.IsObject():
+			for inner, value := range value.ForEach {
+				c.values[field+"."+inner.Str] = value.String()
+			}
+		case value.Type != gjson.Null:
+			c.values[field] = value.String()
+		}
+	}
+	return nil
+}

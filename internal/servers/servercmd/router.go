@@ -1,0 +1,294 @@
+package servercmd
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/routing"
+)
+
+// RouterKey is the key of a router's mode.
+const RouterKey = "cluster.router.mode"
+
+// routerProgram describes the command line of a router.
+type routerProgram struct {
+	name    string
+	starts  []string // its executables and Python modules
+	gateway string   // cluster.router.gateway under cache_aware
+	flag    string   // that chooses the policy
+	// variable stands in for that flag, and policy for both.
+	variable, policy string
+	modes            map[string]string // cluster.router.mode by policy
+	ranks            string            // the flag that makes it address data-parallel ranks; "": it always does, or cannot
+	unmodelled       []string          // prefixes of flags that change results but set no key
+}
+
+func gatewayModes(sessionPolicy string) map[string]string {
+	return map[string]string{
+		"round_robin": "round_robin", "random": "random", "power_of_two": "power_of_two", "cache_aware": "cache_aware", sessionPolicy: "session_affinity",
+	}
+}
+
+var gatewayLimits = []string{"max-concurrent-requests", "rate-limit-", "enable-program-scheduling"}
+
+// routerPrograms follows RouterArgs of vllm-router 0.1.17 and sglang-router 0.3.2, and the arguments of
+// Dynamo's frontend and of the router of vLLM's production stack.
+var routerPrograms = []*routerProgram{
+	{
+		name: "vllm-router", starts: []string{"vllm-router", "vllm_router.launch_router"}, gateway: "vllm_router",
+		flag: "policy", policy: "cache_aware", modes: gatewayModes("consistent_hash"), ranks: "intra-node-data-parallel-size", unmodelled: gatewayLimits,
+	},
+	{
+		name: "sglang-router", starts: []string{"sglang-router", "sglang_router.launch_router", "sgl-model-gateway"}, gateway: "sglang_router",
+		flag: "policy", policy: "cache_aware", modes: gatewayModes("manual"), ranks: "dp-aware", unmodelled: gatewayLimits,
+	},
+	{
+		name: "smg", starts: []string{"smg", "smg.launch_router"}, gateway: "smg",
+		flag: "policy", policy: "cache_aware", modes: gatewayModes("manual"), ranks: "dp-aware", unmodelled: gatewayLimits,
+	},
+	{
+		name: "Dynamo's frontend", starts: []string{"dynamo.frontend"}, flag: "router-mode", variable: "DYN_ROUTER_MODE", policy: "round-robin",
+		modes:      map[string]string{"round-robin": "round_robin", "random": "random", "kv": "kv_router", "power-of-two": "power_of_two", "least-loaded": "least_loaded"},
+		unmodelled: []string{"router-", "no-router-", "kv-overlap-", "no-kv-events"},
+	},
+	productionStack,
+}
+
+var productionStack = &routerProgram{
+	name: "the production stack's router", starts: []string{"vllm_router.app"}, flag: "routing-logic",
+	modes: map[string]string{"roundrobin": "round_robin", "session": "session_affinity"},
+}
+
+// routerKeys pairs the flags of each mode with the keys under cluster.router.
+var routerKeys = map[string]map[string]string{
+	"cache_aware": {
+		"cache-threshold": "cache_threshold", "balance-abs-threshold": "balance_abs_threshold", "balance-rel-threshold": "balance_rel_threshold",
+		"eviction-interval-secs": "eviction_interval_secs", "eviction-interval": "eviction_interval_secs", "max-tree-size": "max_tree_size",
+	},
+	"kv_router": {
+		"router-kv-overlap-score-credit": "overlap_score_credit", "router-kv-overlap-score-credit-decay": "overlap_score_credit_decay",
+		"router-prefill-load-scale": "prefill_load_scale", "router-decode-active-request-weight": "decode_active_request_weight",
+		"router-host-cache-hit-weight": "host_cache_hit_weight", "router-temperature": "temperature",
+		"router-queue-threshold": "queue_threshold", "router-queue-policy": "queue_policy", "router-prefill-load-model": "prefill_load_model",
+		"router-track-prefill-tokens": "track_prefill_tokens", "router-track-active-blocks": "track_active_blocks", "router-assume-kv-reuse": "assume_kv_reuse",
+	},
+}
+
+// Router is the parsed command line of a router.
+type Router struct {
+	program *routerProgram
+	start   script.Word
+	flags   map[string][]script.Word // the values of each flag, without dashes
+	workers map[string][]script.Word // the URLs of each role
+
+	guardedByVariable bool // it has [guardVariable]
+}
+
+// EndpointPicker returns the router of an InferencePool, which is declared at a word.
+func EndpointPicker(at script.Word) *Router {
+	return &Router{program: &routerProgram{name: "llm-d's endpoint picker", policy: "default", modes: map[string]string{"default": "llm_d"}}, start: at}
+}
+
+// workerFlags gives the role of the servers that each flag lists.
+var workerFlags = map[string]string{"worker-urls": "", "static-backends": "", "prefill": Prefill, "decode": Decode}
+
+// readRouter returns the router that a call starts, or nil.
+func readRouter(call script.Call) *Router {
+	for i, w := range call.Words {
+		name := strings.TrimPrefix(path.Base(w.Text()), "-m")
+		p := slices.IndexFunc(routerPrograms, func(p *routerProgram) bool { return slices.Contains(p.starts, name) })
+		switch {
+		case name == "serve", name == "install":
+			return nil
+		case p < 0, i > 0 && strings.HasPrefix(call.Words[i-1].Text(), "--"): // such as docker's --name
+			continue
+		}
+		r := &Router{program: routerPrograms[p], start: w, flags: map[string][]script.Word{}, workers: map[string][]script.Word{}}
+		if value := call.Variables[r.program.variable]; len(value) == 1 {
+			r.flags[r.program.flag] = value
+		}
+		r.guardedByVariable = call.Variables[guardVariable] != nil
+		r.parse(call.Words[i+1:])
+		if r.has("help") || r.has("version") {
+			return nil
+		}
+		return r
+	}
+	return nil
+}
+
+func (r *Router) parse(args []script.Word) {
+	name := ""
+	for _, w := range args {
+		if m := flagForm.FindStringSubmatch(w.Text()); m != nil {
+			name = strings.ReplaceAll(strings.TrimLeft(m[1], "-"), "_", "-")
+			r.flags[name] = nil
+			if m[3] == "" {
+				continue
+			}
+			w = w.Slice(len(w.Text())-len(m[3])+1, len(w.Text()))
+		}
+		r.flags[name] = append(r.flags[name], w)
+		if role, lists := workerFlags[name]; lists && (role == "" || len(r.flags[name]) == 1) { // a bootstrap port may follow
+			r.workers[role] = append(r.workers[role], w)
+		}
+	}
+	if r.has(productionStack.flag) { // its executable is called vllm-router too
+		r.program = productionStack
+	}
+}
+
+func (r *Router) has(flag string) bool {
+	_, ok := r.flags[flag]
+	return ok
+}
+
+func (r *Router) value(flag string) script.Word {
+	if values := r.flags[flag]; len(values) > 0 {
+		return values[0]
+	}
+	return script.Word{}
+}
+
+// Outgrown returns the step that lets the router admit a mean number of requests in flight, or "".
+func (r *Router) Outgrown(inFlight float64) string {
+	const flag = "max-concurrent-requests"
+	limit, _ := strconv.Atoi(r.value(flag).Text()) // any other text counts as no limit
+	if limit > 0 && inFlight > float64(limit) {
+		return fmt.Sprintf("raise the router's --%s from %d to well above %.0f, the mean number of requests in flight", flag, limit, inFlight)
+	}
+	return ""
+}
+
+// Name returns what the router is called.
+func (r *Router) Name() string { return r.program.name }
+
+// Start returns the word that names the router's program.
+func (r *Router) Start() script.Word { return r.start }
+
+// Workers returns the number of a role's servers that the router lists, or 0 if it discovers them or a
+// variable holds the list.
+func (r *Router) Workers(role string) (n int) {
+	for _, w := range r.workers[role] {
+		if script.IsUnknown(w.Text()) && role == "" {
+			return 0
+		}
+		n += max(1, strings.Count(w.Text(), "://"))
+	}
+	return n
+}
+
+// Mentions reports whether a value of the router's flags contains a name.
+func (r *Router) Mentions(name string) bool {
+	for _, values := range r.flags {
+		if slices.ContainsFunc(values, func(w script.Word) bool { return strings.Contains(w.Text(), name) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// RanksFlag returns the flag that the router lacks to address so many data-parallel ranks of each server, or "".
+func (r *Router) RanksFlag(ranks int) string {
+	flag := r.program.ranks
+	switch given := cmp.Or(r.value(flag).Text(), "1"); {
+	case flag == "dp-aware" && ranks > 1 && !r.has(flag):
+		return "--" + flag
+	case flag != "" && flag != "dp-aware" && given != strconv.Itoa(ranks):
+		return fmt.Sprintf("--%s %d", flag, ranks)
+	}
+	return ""
+}
+
+// Translate returns the keys under cluster.router for the pool of a role, or why its policy cannot be simulated.
+func (r *Router) Translate(role string) (t Translation, gap *Gap) {
+	p := r.program
+	flag := p.flag
+	if role != "" && r.has(role+"-policy") {
+		flag = role + "-policy"
+	}
+	policy := r.value(flag)
+	mode := p.modes[cmp.Or(policy.Text(), p.policy)]
+	if r.has("mini-lb") {
+		mode = "random"
+	}
+	if mode == "" {
+		at := policy
+		if !r.has(flag) {
+			at = r.start
+		}
+		return t, &Gap{Key: RouterKey, Subject: "--" + flag + " of " + p.name, Variables: script.Variables(policy.Text()), Cause: "a policy that Reprise does not model", Word: at}
+	}
+	if threshold, _ := strconv.ParseFloat(r.value("cache-threshold").Text(), 64); mode == "cache_aware" && threshold >= 1 {
+		mode = "least_loaded" // no match exceeds it
+	}
+	t.Settings = []Setting{{p.name, RouterKey, mode}}
+	if mode == "cache_aware" {
+		t.Settings = append(t.Settings, Setting{p.name, "cluster.router.gateway", p.gateway})
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.flags)) {
+		key := routerKeys[mode][strings.TrimPrefix(name, "no-")]
+		value, valid := r.keyValue(name, key)
+		limits := slices.ContainsFunc(p.unmodelled, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+		switch {
+		case key != "" && valid:
+			t.Settings = append(t.Settings, Setting{"--" + name, "cluster.router." + key, value})
+		case key != "", limits && name != p.flag:
+			t.Unmodelled = append(t.Unmodelled, "--"+name)
+		}
+	}
+	return t, nil
+}
+
+// keyValue returns the value that a flag gives a key under cluster.router. Any number is valid here, so
+// that the configuration refuses one that is out of range.
+func (r *Router) keyValue(flag, key string) (value string, valid bool) {
+	value = r.value(flag).Text()
+	if n, err := strconv.ParseFloat(value, 64); err == nil {
+		return decimal(n), true
+	}
+	if value == "" {
+		value = strconv.FormatBool(!strings.HasPrefix(flag, "no-"))
+	} else {
+		value = strconv.Quote(value)
+	}
+	s := routing.Defaults()
+	return value, json.Unmarshal(fmt.Appendf(nil, "{%q: %s}", key, value), &s) == nil && s.Validate() == nil
+}
+
+// Equal reports whether two routers route alike.
+func (r *Router) Equal(other *Router) bool {
+	for _, role := range []string{"", Prefill, Decode} {
+		own, _ := r.Translate(role)
+		others, _ := other.Translate(role)
+		if !slices.EqualFunc(own.Settings, others.Settings, func(a, b Setting) bool { return a.Key == b.Key && a.Value == b.Value }) {
+			return false
+		}
+	}
+	return true
+}
+
+// BalancesRanks reports whether the command starts vLLM with one address for several data-parallel ranks.
+func (c *Command) BalancesRanks() bool {
+	external := c.values["data-parallel-rank"] != "" || slices.ContainsFunc([]string{"external-lb", "hybrid-lb", "multi-port-external-lb"},
+		func(mode string) bool { return c.values["data-parallel-"+mode] == "true" })
+	return c.server == vllm && c.Ranks() > 1 && !external
+}
+
+// Balancer returns the keys under cluster.router for a command that [Command.BalancesRanks] and starts
+// so many independent engines.
+func (c *Command) Balancer(engines int) []Setting {
+	const ranks, clients = "--data-parallel-size", "api-server-count"
+	all := []Setting{{ranks, RouterKey, routing.VLLMDP}, {ranks, "cluster.router.instances_per_server", strconv.Itoa(engines)}}
+	if n, err := strconv.Atoi(c.values[clients]); err == nil && n > 0 {
+		all = append(all, Setting{"--" + clients, "cluster.router.api_server_count", strconv.Itoa(n)})
+	}
+	return all
+}

@@ -1,0 +1,156 @@
+package servercmd
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/servers/script"
+)
+
+var (
+	// continuation matches a line's final backslash, with the spaces that pasting leaves after it.
+	continuation = regexp.MustCompile(`\\[ \t]*\n`)
+	// typeset undoes what word processors and other systems do to a command.
+	typeset = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\u00a0", " ", "\ufeff", "", "“", `"`, "”", `"`, "‘", "'", "’", "'", "–", "--", "—", "--")
+	fence   = regexp.MustCompile("(?m)^[ \t]*```\\w*[ \t]*$")
+	// yamlLine matches an item of a list that is a flag, and the keys around a container's command.
+	yamlLine = regexp.MustCompile(`(?m)^[ \t]*(?:- +["']?--?[A-Za-z]|(?:- +)?"?(?:apiVersion|kind|services|containers|image|command|args|entrypoint)"?:(?:\s|$))`)
+)
+
+// ErrYAML refuses a manifest, or lines of one, in place of a command.
+var ErrYAML = errors.New("it is YAML, whose flags would be lost: want a shell command, or --deployment with the whole file")
+
+func plainWords(texts ...string) (words []script.Word) {
+	for _, text := range texts {
+		words = append(words, script.Plain(text))
+	}
+	return words
+}
+
+// pastedCalls returns the simple commands of a pasted text. A JSON list, as in a Dockerfile, is one command.
+func pastedCalls(text string) (calls []script.Call, err error) {
+	if len(text) > script.MaxText {
+		return nil, fmt.Errorf("%d bytes: want at most %d", len(text), script.MaxText)
+	}
+	text = fence.ReplaceAllString(continuation.ReplaceAllString(typeset.Replace(text), "\\\n"), "")
+	var list []string
+	if json.Unmarshal([]byte(text), &list) == nil {
+		return script.Run(plainWords(list...), script.Environment{})
+	}
+	all, err := script.Read(text)
+	for _, call := range all {
+		first := call.Words[0].Text()
+		switch last := len(calls) - 1; {
+		case first == "-", yamlLine.MatchString(first):
+			return nil, ErrYAML
+		case last >= 0 && isFlag(call.Words[0]): // the backslash is missing
+			calls[last].Words = slices.Concat(calls[last].Words, call.Words)
+		default:
+			calls = append(calls, call)
+		}
+	}
+	if err != nil && yamlLine.MatchString(text) {
+		return nil, ErrYAML
+	}
+	return calls, err
+}
+
+// searchers are programs whose arguments may name a server without starting it.
+var searchers = []string{"pgrep", "pkill", "killall", "grep", "which", "type", "hash", "pip", "pip3"}
+
+// start returns the server that a command starts and the index of its first argument, or nil.
+// Whatever comes before, such as python, nohup or docker run, is skipped.
+func start(words []script.Word) (*server, int) {
+	for i, w := range words {
+		for _, s := range servers {
+			switch {
+			case path.Base(w.Text()) == s.name && i+1 < len(words) && words[i+1].Text() == "serve":
+				return s, i + 2
+			case slices.Contains(s.modules, strings.TrimPrefix(w.Text(), "-m")):
+				return s, i + 1
+			}
+		}
+	}
+	if i := slices.IndexFunc(words, func(w script.Word) bool { return vllmImage.MatchString(w.Text()) }); i >= 0 && !slices.ContainsFunc(words[:i], fetchesImage) {
+		return vllm, i + 1
+	}
+	return nil, 0
+}
+
+func fetchesImage(w script.Word) bool { return w.Text() == "pull" }
+
+// vllmImage matches the container images whose entry point is vllm serve.
+var vllmImage = regexp.MustCompile(`(^|/)vllm/vllm-openai(-\w+)*([:@]|$)`)
+
+// Mention matches text that may hold the command or the image of a server or a router.
+var Mention = regexp.MustCompile(`vllm|sglang|dynamo|smg|--tensor.parallel|--routing-logic`)
+
+// Script holds the servers and routers that a script starts.
+type Script struct {
+	// Pools holds the servers by role. Only routers and other programs leave it empty.
+	Pools   []Pool
+	Routers []*Router
+}
+
+// Find reads the command of a container. read returns the file that --config names.
+func Find(words []script.Word, env script.Environment, read func(path string) ([]byte, error)) (*Script, error) {
+	calls, err := script.Run(words, env)
+	if err != nil {
+		return nil, err
+	}
+	for i, call := range calls {
+		if i == 0 || !isFlag(call.Words[0]) {
+			continue
+		}
+		if s, _ := start(calls[i-1].Words); s != nil {
+			return nil, &Error{call.Words[0], errors.New("a flag begins a command of the script, so the server does not get it: want a backslash at the end of the line before, and no comment between them")}
+		}
+	}
+	return find(calls, Command{read: read})
+}
+
+// find picks the servers and routers from a script's calls. Each command starts as a copy of like.
+func find(calls []script.Call, like Command) (*Script, error) {
+	var found Script
+	var commands []*Command
+	var starting []script.Call
+	for _, call := range calls {
+		looksUp := len(call.Words) > 1 && call.Words[0].Text() == "command" && strings.EqualFold(call.Words[1].Text(), "-v")
+		if looksUp || slices.Contains(searchers, path.Base(call.Words[0].Text())) {
+			continue
+		}
+		if r := readRouter(call); r != nil {
+			found.Routers = append(found.Routers, r)
+			continue
+		}
+		s, first := start(call.Words)
+		if s == nil {
+			continue
+		}
+		if len(commands) == maxCommands {
+			return nil, fmt.Errorf("it starts more than %d servers: want fewer", maxCommands)
+		}
+		c := like
+		c.server = s
+		c.start = call.Words[first-1]
+		c.variables = maps.Clone(call.Variables)
+		maps.Copy(c.variables, script.Assignments(call.Words[:first]))
+		if err := c.parse(call.Words[first:]); err != nil {
+			return nil, err
+		}
+		commands = append(commands, &c)
+		starting = append(starting, call)
+	}
+	var err error
+	found.Pools, err = poolsOf(commands, starting)
+	return &found, err
+}
+
+// maxCommands is more than fit into a script without a loop.
+const maxCommands = 2048

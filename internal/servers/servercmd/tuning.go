@@ -1,0 +1,90 @@
+package servercmd
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/servers/script"
+)
+
+// The lists below sort the flags and variables that set no key. They hold patterns of [path.Match] for
+// names in lower case with dashes, and the first list that matches decides. A name in no list may change
+// capacity or scheduling, and so is named.
+const (
+	// weightyNames look like those of the later lists, but change memory, scheduling or the work of a pass.
+	weightyNames = `*-cache-dtype *-ssm-dtype *indexer-dtype *fp4-indexer* *offload* *-cache-backend *-storage-backend *-linker-backend
+		moe-a2a-backend all2all-backend speculative-moe-a2a-backend elastic-ep-backend disaggregation-*-backup
+		*-memory-profiler-* *-simulat* *-online-compress *-swa-* *-radix-* *-unified-cache-*
+		*-req-waiting-timeout *-req-running-timeout *-dp-chunk-size *-max-dispatch-tokens-* *-max-tokens-per-rank`
+
+	// inertNames change no result of a running server: its start, health checks, reports and wire formats.
+	inertNames = `*-timeout *-timeout-* *-heartbeat-* *-health-* *-warmup* *-prewarm* *-precompile pre-warm-* *-check
+		*-port *-ib-device *-cmd *-args *-pid *-python *-version *-thinking *-reasoning-effort *-bootstrap-room
+		weight-loader-* *-weight-load-mode enable-ep-weight-filter shuffle-safetensors-files model-checksum delete-ckpt-* modelexpress-*
+		speculative-draft-load-format speculative-draft-model-revision *-metrics *-metrics-* *-nvtx-* profiler-config jit-monitor-*
+		*-request-id-* *-buckets *-debug-sample-rate dyn-*-parser dyn-*-thinking-mode no-disable-hybrid-kv-cache-manager`
+
+	// kernelNames choose or tune kernels, CUDA graphs, collectives, transports and host code.
+	kernelNames = `*-backend *-backend-* *-attention-mode attention-config compilation-config kernel-config optimization-level ir-op-priority
+		*cuda-graph* *cudagraph* *torch-compile* *autotune* *kernel* *-jit-* *gemm* *flashinfer* *flashmla* *triton* *cutlass* *cutedsl*
+		*tilelang* *marlin* *aiter* *-rocm* *trtllm* *-fuse* fuse* *-fusion* *mega*moe* *-mega-* *matmul* *-topk-v2 *-opt-* *-multi-stream*
+		*allreduce* *all-reduce* *-allgather *-gatherv *-reduce-scatter *nccl* *symm-mem* *mscclpp* *-direct-dcp-* dcp-comm-backend
+		deepep-config *-dispatch *-dispatch-dtype *-dispatch-type *-dispatcher-* *-combine-dtype *-mori-* *-moe-precision *-fp8-nextn-moe
+		*-quant-8bit* *-stream-token-threshold *-plan-stream *-layout *-dummy-inputs *-max-logits-mb *-per-expert-fp4-moe
+		*-threads *-custom-mem-pool *-staging-* *-message-queue-* *-v2-model-runner *-spec-v2 *-rust-frontend *-cumem-allocator
+		numa-* gc-* stream-interval scheduler-recv-interval *tokenizer* renderer-num-workers enable-dp-attention-local-control-broadcast
+		speculative-config.attention-backend speculative-config.*-backend speculative-config.draft-sample-method`
+)
+
+func matchesAny(patterns, name string) bool {
+	name = strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(name, "--"), "_", "-"))
+	return slices.ContainsFunc(strings.Fields(patterns), func(pattern string) bool {
+		matches, _ := path.Match(pattern, name) // the patterns are well-formed
+		return matches
+	})
+}
+
+// sortOut drops what is inert from Unmodelled, and moves what tunes kernels to Tuning. A field of an
+// object is judged by itself, and then stands for its flag.
+func (t *translation) sortOut(c *Command) {
+	var named []string
+	for _, name := range t.Unmodelled {
+		option, _, _ := strings.Cut(name, ".")
+		switch {
+		case matchesAny(weightyNames, name), c.hasWeightyValue(option):
+			named = append(named, option)
+		case matchesAny(inertNames, name):
+		case matchesAny(kernelNames, name):
+			t.Tuning = append(t.Tuning, option)
+		default:
+			named = append(named, option)
+		}
+	}
+	t.Unmodelled = sorted(named)
+	t.Tuning = sorted(t.Tuning)
+}
+
+// hasWeightyValue reports whether a flag that mostly tunes kernels turns CUDA graphs off, or changes
+// the format of the indexer's cache.
+func (c *Command) hasWeightyValue(option string) bool {
+	name := strings.TrimPrefix(option, "--")
+	var text string
+	for _, a := range c.arguments {
+		if flag, _, _ := strings.Cut(a.Name, "."); flag == name {
+			text += script.Join(a.Words...).Text()
+		}
+	}
+	text = strings.NewReplacer(`"`, "", " ", "", ":", "", "=", "", "-", "_").Replace(strings.ToLower(text + c.values[name]))
+	switch name {
+	case "optimization-level":
+		return c.values[name] == "0"
+	case "compilation-config":
+		return strings.Contains(text, "cudagraph_modenone") || strings.Contains(text, "cudagraph_mode0")
+	case "attention-config":
+		return strings.Contains(text, "indexer_kv_dtype") || strings.Contains(text, "indexer_cache")
+	case "cuda-graph-backend-decode":
+		return strings.Contains(text, "disabled")
+	}
+	return false
+}
