@@ -13,7 +13,7 @@ import (
 )
 
 // Pair is a disaggregated service: a prefill pool and a decode pool with a hand-off
-// between them (docs/disaggregation.md).
+// between them (docs/pools.md).
 type Pair struct {
 	PairSetup
 	prefill, decode *Cluster

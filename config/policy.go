@@ -20,7 +20,7 @@ import (
 // policyFlag is the only source of a policy program's command.
 const policyFlag = "--policy"
 
-// PolicyCommand is a router or scaler that runs as a separate program; see docs/policies.md.
+// PolicyCommand is a router or scaler that runs as a separate program; see docs/extend.md.
 type PolicyCommand struct {
 	Command string        // for the system shell; "": none
 	Timeout time.Duration // of each answer; 0: the default

@@ -11,7 +11,7 @@
 //
 // # Known differences
 //
-// docs/engines.md has the main ones. These are the corner cases:
+// docs/models.md has the main ones. These are the corner cases:
 //
 //   - A rejected request has an instance but takes no room there. The vLLM rules also reject an
 //     empty output.

@@ -60,9 +60,9 @@ func Example_read() {
 
 func TestTheLibraryGuideShowsTestedCode(t *testing.T) {
 	words := func(code string) string { return strings.Join(strings.Fields(code), " ") }
-	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(page(t, "library.md"), -1)
+	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(page(t, "extend.md"), -1)
 	if len(blocks) == 0 {
-		t.Fatal("library.md shows no code")
+		t.Fatal("extend.md shows no code")
 	}
 	for _, block := range blocks {
 		if !strings.Contains(words(page(t, "library_test.go")), words(block[1])) {

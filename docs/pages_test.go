@@ -86,8 +86,8 @@ func TestEveryRouteIsExplained(t *testing.T) {
 		t.Fatalf("found only %d routes", len(routes))
 	}
 	for _, route := range routes {
-		if !strings.Contains(page(t, "serve.md"), route[1]+"`") {
-			t.Errorf("serve.md does not explain %s", route[1])
+		if !strings.Contains(page(t, "replay.md"), route[1]+"`") {
+			t.Errorf("replay.md does not explain %s", route[1])
 		}
 	}
 }

@@ -1,4 +1,4 @@
-# Speculative decoding with three draft tokens: docs/engines.md.
+# Speculative decoding with three draft tokens: docs/models.md.
 #
 #   reprise simulate examples/speculation.yaml
 #   reprise simulate examples/speculation.yaml --set engine.speculative=null

@@ -1,4 +1,4 @@
-# Prefill and decode on separate instances: docs/disaggregation.md.
+# Prefill and decode on separate instances: docs/pools.md.
 #
 #   reprise simulate examples/split.yaml
 

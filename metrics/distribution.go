@@ -16,7 +16,7 @@ type Distribution struct {
 	Std                        float64
 }
 
-// Latencies are the distributions that docs/metrics.md defines, over completed requests.
+// Latencies are the distributions that docs/outputs.md defines, over completed requests.
 type Latencies struct {
 	TTFT Distribution // ms from arrival to the first token
 	TTST Distribution // ms from the first to the second token

@@ -1,4 +1,4 @@
-# One of four busy instances crashes for a minute; see docs/faults.md.
+# One of four busy instances crashes for a minute; see docs/scaling.md.
 
 trace: {path: ../mooncake.jsonl.gz}
 latency: {gpu: h100-sxm, model_name: llama-3.1-8b}

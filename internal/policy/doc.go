@@ -1,4 +1,4 @@
-// Package policy runs a router or a scaler that is a separate program. docs/policies.md defines the
+// Package policy runs a router or a scaler that is a separate program. docs/extend.md defines the
 // protocol: one JSON object per line on the program's standard input, and one in reply.
 //
 // A [Program] is a command and what it has declared; runs may share one. Each run has a [Process] of

@@ -136,7 +136,7 @@ def test_mypy_finds_a_misspelt_option():
 
 
 def test_help_and_the_manual_list_the_fields_of_a_policy():
-    page = (ROOT / "docs" / "policies.md").read_text()
+    page = (ROOT / "docs" / "extend.md").read_text()
     for name in "Request", "Instance", "Bucket", "Event", "Pool", "Replica", "Window", "Completion":
         record = getattr(reprise.policy, name)
         listed = {field for line in pydoc.getdoc(record).splitlines()[2:] for field in line.partition(":")[0].split(", ")}

@@ -1,7 +1,7 @@
 // Package handoff is the protocol that moves a prompt's KV from a prefill pool to a decode pool. It
 // is a pure state machine that takes events ([Event]) and returns actions ([Action]).
 //
-// The order of steps follows AISimulate 0.13's hand-off coordinator; docs/disaggregation.md shows it.
+// The order of steps follows AISimulate 0.13's hand-off coordinator; docs/pools.md shows it.
 package handoff
 
 // First names the pool that gets a request first.

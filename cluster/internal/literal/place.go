@@ -100,7 +100,7 @@ func (in *instance) submit(q *request, atMs float64) {
 	in.due = true
 }
 
-// refuse returns why a request can never be served (docs/engines.md).
+// refuse returns why a request can never be served (docs/models.md).
 func (in *instance) refuse(q *request) string {
 	e := &in.s.Engine
 	last := in.ceil(q.call.Prompt + q.limit - 1) // the last token is never computed

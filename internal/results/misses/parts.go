@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// part is a part of a latency (docs/metrics.md), in the order of a call's life.
+// part is a part of a latency (docs/outputs.md), in the order of a call's life.
 type part uint8
 
 const (

@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/tier"
 )
 
-// Cause is the code of a cause, as in docs/missed-target.md.
+// Cause is the code of a cause, as in docs/results.md.
 type Cause string
 
 // The causes. Their order in [causes] decides between those that hold together.

@@ -33,7 +33,7 @@ func output(t *testing.T, dir, program string, args ...string) gjson.Result {
 
 func TestToolDuckDBRunsTheExampleOfTheManual(t *testing.T) {
 	python := tool(t, "REPRISE_PYTHON")
-	manual, err := os.ReadFile("../../../docs/report.md")
+	manual, err := os.ReadFile("../../../docs/results.md")
 	check(t, err)
 	_, example, _ := strings.Cut(string(manual), "```sql\n")
 	example, _, _ = strings.Cut(example, "```")
