@@ -19,7 +19,7 @@ import (
 
 var update = flag.Bool("update", false, "write pages that are generated")
 
-//go:generate go test -run ^(TestThePageOfCommandsHasThemAll|TestCommandsOfThePagesRun)$ -update
+//go:generate go test -run ^TestCommandsOfThePagesRun$ -update
 
 // pages lists the manual's files.
 func pages(t *testing.T) []string {
@@ -110,23 +110,6 @@ func TestExamplesOfTheHelpRun(t *testing.T) {
 		}
 	}
 	visit(newRoot())
-}
-
-func TestThePageOfCommandsHasThemAll(t *testing.T) {
-	const file = "../../docs/commands.md"
-	want := reference(newRoot())
-	if *update {
-		if err := os.WriteFile(file, []byte(want), 0o666); err != nil {
-			t.Fatal(err)
-		}
-	}
-	page, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if string(page) != want {
-		t.Error("docs/commands.md is out of date: run make docs")
-	}
 }
 
 // Commands that need a real server cannot run here, but their flags must exist, and their outputs

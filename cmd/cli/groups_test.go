@@ -8,7 +8,23 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/reprise-sim/reprise/config"
 )
+
+// documented lists the commands below cmd, except those that only hold subcommands.
+func documented(cmd *cobra.Command) (all []*cobra.Command) {
+	for _, sub := range cmd.Commands() {
+		if sub.Hidden || sub.Name() == "completion" {
+			continue
+		}
+		if !sub.HasSubCommands() || sub.HasLocalFlags() {
+			all = append(all, sub)
+		}
+		all = append(all, documented(sub)...)
+	}
+	return all
+}
 
 // headingsInHelp returns the heading under which the help of a command lists each flag.
 func headingsInHelp(t *testing.T, cmd *cobra.Command) map[string]string {
@@ -43,6 +59,24 @@ func TestHelpListsEveryFlagInItsGroup(t *testing.T) {
 				t.Errorf("%s lists --%s under %q", cmd.CommandPath(), flag.Name, heading)
 			}
 		})
+	}
+}
+
+func TestFlagsNameExistingKeys(t *testing.T) {
+	named := regexp.MustCompile(`\b(?:arrival|cluster|engine|latency|limits|metrics|output|sla|trace)(?:\.\w+)+`)
+	seen := 0
+	for _, cmd := range documented(newRoot()) {
+		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
+			for _, key := range named.FindAllString(flag.Usage, -1) {
+				seen++
+				if _, err := config.Help(key); err != nil {
+					t.Errorf("%s --%s: %v", cmd.CommandPath(), flag.Name, err)
+				}
+			}
+		})
+	}
+	if seen == 0 {
+		t.Error("no flag names a key")
 	}
 }
 

@@ -95,7 +95,7 @@ func (f *replayFlags) addArrival(cmd *cobra.Command) {
 	flags.DurationVar(&f.ramp, "ramp", 0, "time to reach --concurrency")
 	flags.StringVar(&f.process, "arrival", "", "ignore recorded times and draw the tasks' arrivals from a `PROCESS`: "+strings.Join(arrival.Processes(), ", "))
 	flags.Float64Var(&f.rate, "rate", 0, "mean arrivals per second, by default as a Poisson process")
-	flags.Float64Var(&f.cv, "cv", 0, "with --arrival gamma: coefficient of variation of the gaps")
+	flags.Float64Var(&f.cv, "cv", 0, "with --arrival gamma: coefficient of variation of the gaps; 1 is Poisson, more is burstier")
 	flags.IntVar(&f.limit, "limit", 0, "send at most this many calls")
 	flags.DurationVar(&f.maxTime, "max-time", 0, "time limit per repetition")
 	flags.IntVarP(&s.Repetitions, "repetitions", "n", s.Repetitions, "number of replays; several also report the variation of task times")

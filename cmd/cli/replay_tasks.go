@@ -28,7 +28,7 @@ func (f *replayFlags) addTasks(cmd *cobra.Command) {
 		}
 		return setSeconds(&s.Metrics.WarmUp.Seconds, text)
 	})
-	flags.Func("window", "length of the measured window, a `TIME` such as 10m; a task counts if it ends inside",
+	flags.Func("window", "length of the measured window, a `TIME` such as 10m; a task or call counts if it ends inside, a TTFT if its first token does",
 		func(text string) error { return setSeconds(&s.Metrics.Seconds, text) })
 	flags.Func("idle-cap", "longest `TIME` that a task has no call running",
 		func(text string) error { return setSeconds(&caps().TaskS, text) })
@@ -53,7 +53,7 @@ func (f *replayFlags) addProfile(cmd *cobra.Command) {
 		a.Profile = cmp.Or(a.Profile, &workload.Profile{})
 		return a.Profile
 	}
-	flags.Func("duration", "with --users or --concurrency: send calls for this `TIME`, repeating the trace as needed",
+	flags.Func("duration", "with --users or --concurrency: send calls for this `TIME`, repeating the trace as needed, as in arrival.profile",
 		func(text string) error { return setSeconds(&profile().DurationS, text) })
 	flags.Func("grace", "with --duration: further `TIME` before calls in flight are cancelled (default 30s)",
 		func(text string) error { return setSecondsOrZero(&profile().GraceS, text) })

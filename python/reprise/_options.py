@@ -39,7 +39,7 @@ class SimulateOptions(TypedDict, total=False):
     ids: Annotated[Scalar, "string"]
     "scope in which equal block ids mean equal content: global, file, session"
     ids_cover: Annotated[Scalar, "string"]
-    "which blocks have ids: started, full"
+    "whether a prompt's partial last block has an id (started) or not (full)"
     input: Annotated[Scalar, "N"]
     "without a trace: a prompt has N tokens on average; --rate then counts requests (trace.input)"
     instances: Annotated[Scalar, "N"]
@@ -75,7 +75,7 @@ class SimulateOptions(TypedDict, total=False):
     router: Annotated[Scalar, "ROUTER"]
     "ROUTER that picks an instance (cluster.router.mode)"
     rows: Annotated[Scalar, "auto|plain"]
-    "plain takes every row as a request, with its counts as written: auto|plain"
+    "plain takes every row as a request with its counts as written, even a duplicate or a warm-up: auto|plain"
     scale: Annotated[Scalar, "FACTOR"]
     "run FACTOR times as many conversations, with the trace's peaks; in a closed loop, that many times the slots (arrival.scale)"
     seed: Annotated[Scalar, "N"]
@@ -146,7 +146,7 @@ class SweepOptions(TypedDict, total=False):
     drain: Annotated[Scalar, "TIME"]
     "with --duration: TIME for the servers to drop the cancelled calls (default 10s)"
     duration: Annotated[Scalar, "TIME"]
-    "with --users or --concurrency: send calls for this TIME, repeating the trace as needed"
+    "with --users or --concurrency: send calls for this TIME, repeating the trace as needed, as in arrival.profile"
     engine: Annotated[Scalar, "ENGINE"]
     "ENGINE to simulate: vllm, sglang or trtllm (engine.backend)"
     experts: Annotated[Scalar, "exact|native"]
@@ -178,7 +178,7 @@ class SweepOptions(TypedDict, total=False):
     ids: Annotated[Scalar, "string"]
     "scope in which equal block ids mean equal content: global, file, session"
     ids_cover: Annotated[Scalar, "string"]
-    "which blocks have ids: started, full"
+    "whether a prompt's partial last block has an id (started) or not (full)"
     ignore_grammar: Annotated[Switch, ""]
     "drop recorded output formats instead of refusing their calls; their cost is not measured"
     input: Annotated[Scalar, "N"]
@@ -250,7 +250,7 @@ class SweepOptions(TypedDict, total=False):
     routes_dir: Annotated[Scalar, "DIR"]
     "DIR for --experts exact: the server's REPRISE_ROUTES_DIR"
     rows: Annotated[Scalar, "auto|plain"]
-    "plain takes every row as a request, with its counts as written: auto|plain"
+    "plain takes every row as a request with its counts as written, even a duplicate or a warm-up: auto|plain"
     run_id: Annotated[Scalar, "string"]
     "name in request ids and cache salts (default: random)"
     scale: Annotated[Scalar, "FACTOR"]
@@ -371,7 +371,7 @@ class RecommendOptions(TypedDict, total=False):
     ids: Annotated[Scalar, "string"]
     "scope in which equal block ids mean equal content: global, file, session"
     ids_cover: Annotated[Scalar, "string"]
-    "which blocks have ids: started, full"
+    "whether a prompt's partial last block has an id (started) or not (full)"
     input: Annotated[Scalar, "N"]
     "without a trace: a prompt has N tokens on average; --rate then counts requests (trace.input)"
     instances: Annotated[Scalar, "N"]
@@ -415,7 +415,7 @@ class RecommendOptions(TypedDict, total=False):
     router: Annotated[Scalar, "ROUTER"]
     "ROUTER that picks an instance (cluster.router.mode)"
     rows: Annotated[Scalar, "auto|plain"]
-    "plain takes every row as a request, with its counts as written: auto|plain"
+    "plain takes every row as a request with its counts as written, even a duplicate or a warm-up: auto|plain"
     scale: Annotated[Scalar, "FACTOR"]
     "run FACTOR times as many conversations, with the trace's peaks; in a closed loop, that many times the slots (arrival.scale); max: the most that --max-gpus serve"
     seed: Annotated[Scalar, "N"]
