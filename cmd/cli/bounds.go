@@ -78,7 +78,7 @@ func (f *failOn) add(cmd *cobra.Command) {
 		conditions, err := bound.ParseConditions(list)
 		for _, c := range conditions {
 			if _, known := metrics.WeightOf(c.Code()); c.Code() != "" && !known {
-				return fmt.Errorf("%q: want the code of a finding in docs/findings.md, such as overload, or a comparison such as \"p99_ttft>800ms\"", c.Code())
+				return fmt.Errorf("%q: want the code of a finding, such as overload, or a comparison such as \"p99_ttft>800ms\"", c.Code())
 			}
 		}
 		*f = append(*f, conditions...)
