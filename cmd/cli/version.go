@@ -11,10 +11,10 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// version and commit can be set at build time (-ldflags -X, as the Makefile does). The default is the
-// version in development.
+// version and commit can be set at build time (-ldflags -X, as the Makefile does). The wheel takes its
+// version from this line.
 var (
-	version = "0.1.0-dev"
+	version = "0.5.0"
 	commit  = ""
 )
 
