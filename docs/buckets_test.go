@@ -13,15 +13,15 @@ import (
 )
 
 func TestEveryKeyOfTheRoutingLogIsExplained(t *testing.T) {
-	_, text, ok := strings.Cut(page(t, "outputs.md"), "\n## routing_log.jsonl\n")
+	_, text, ok := strings.Cut(page(t, "design/outputs.md"), "\n## routing_log.jsonl\n")
 	if !ok {
-		t.Fatal("outputs.md has no section on routing_log.jsonl")
+		t.Fatal("design/outputs.md has no section on routing_log.jsonl")
 	}
 	for _, line := range []any{routing.Decision{}, routing.BucketCandidate{}, routing.InstanceCandidate{}} {
 		for field := range reflect.TypeOf(line).Fields() {
 			key, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 			if field.IsExported() && key != "-" && !strings.Contains(text, "`"+key+"`") {
-				t.Errorf("outputs.md does not explain %s of the routing log", key)
+				t.Errorf("design/outputs.md does not explain %s of the routing log", key)
 			}
 		}
 	}

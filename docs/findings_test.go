@@ -15,7 +15,7 @@ import (
 
 var (
 	findingCode = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
-	codeCell    = regexp.MustCompile("(?m)^\\| (`[^|]+`) \\| (\\w*)")
+	codeEntry   = regexp.MustCompile("(?m)^- (`[\\w`, ]+`) \\((\\w*)")
 )
 
 // codeArgument returns the expression that gives a finding its code, if the node makes one: a
@@ -112,7 +112,7 @@ func codesInSource(t *testing.T) map[string]string {
 
 func TestThePageOfFindingsHasTheCodesOfTheSource(t *testing.T) {
 	codes, listed := codesInSource(t), map[string]bool{}
-	for _, row := range codeCell.FindAllStringSubmatch(page(t, "findings.md"), -1) {
+	for _, row := range codeEntry.FindAllStringSubmatch(page(t, "findings.md"), -1) {
 		for code := range strings.SplitSeq(strings.ReplaceAll(row[1], "`", ""), ", ") {
 			listed[code] = true
 			if weight, known := metrics.WeightOf(code); !known || string(weight) != row[2] {
@@ -125,7 +125,7 @@ func TestThePageOfFindingsHasTheCodesOfTheSource(t *testing.T) {
 	}
 	for code, file := range codes {
 		if !listed[code] {
-			t.Errorf("%s: findings.md has no row for %s", file, code)
+			t.Errorf("%s: findings.md has no entry for %s", file, code)
 		}
 	}
 }

@@ -167,10 +167,10 @@ func TestEveryNamedPageParagraphAndFileExists(t *testing.T) {
 func TestBrokenReferencesAreFound(t *testing.T) {
 	for line, want := range map[string]int{
 		"docs/design/buckets.md 5.1, 6.1.3 and 7; [a](pools.md#how-do-i-split-a-fleet); examples/chat.yaml": 0,
-		"docs/design/buckets.md 5, 99":       1,
-		"(notes/plan.md 2)":                  1,
-		"[a](pools.md#none) [b](none.svg)": 2,
-		"examples/none.yaml, trace/none.go":  2,
+		"docs/design/buckets.md 5, 99":      1,
+		"(notes/plan.md 2)":                 1,
+		"[a](pools.md#none) [b](none.svg)":  2,
+		"examples/none.yaml, trace/none.go": 2,
 	} {
 		if got := missing(t, "docs/concepts.md", line); len(got) != want {
 			t.Errorf("%s: found %q, want %d", line, got, want)

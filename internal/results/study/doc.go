@@ -1,7 +1,7 @@
 // Package study defines what reprise sweep and reprise recommend store: a [Trial] for each run, the
 // [Results] of all points, and a [Sweep] or a [Recommendation] that sums them up.
 //
-// It runs nothing. docs/loads.md and docs/recommend.md describe the files.
+// It runs nothing. docs/outputs.md describes the files.
 package study
 
 // The names in the folder of a sweep or a recommendation.

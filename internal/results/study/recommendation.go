@@ -16,9 +16,9 @@ type Recommendation struct {
 
 	Best         *Fleet `json:"best"`
 	BestMeasured *Fleet `json:"best_measured"` // the best inside the measured region, if Best is outside
-	OneFewer     *Fleet `json:"one_fewer"`
-	Baseline     *Fleet `json:"baseline"`
-	Closest      *Fleet `json:"closest"` // if there is no Best
+	OneFewer     *Fleet `json:"one_fewer"`     // Best with one instance fewer
+	Baseline     *Fleet `json:"baseline"`      // today's fleet
+	Closest      *Fleet `json:"closest"`       // if there is no Best
 
 	Router string `json:"router,omitempty"` // the real one that launch.sh starts before Best
 	// NoCommand reports that launch.sh has no command for the engine of Best.
@@ -36,15 +36,17 @@ type Recommendation struct {
 	Frontier []FrontierPoint `json:"frontier"` // nil unless it was asked for
 
 	Sensitivity  Sensitivity      `json:"sensitivity"`
-	Headroom     *float64         `json:"headroom"`
-	Loads        []Load           `json:"loads"` // the trials that found the headroom
+	Headroom     *float64         `json:"headroom"` // the last factor on the load that passes
+	Loads        []Load           `json:"loads"`    // the trials that found the headroom
 	Alternatives []Alternative    `json:"alternatives"`
 	Deployment   *Edit            `json:"deployment,omitempty"` // nil without --deployment or Best
 	Search       Search           `json:"search"`
 	Findings     metrics.Findings `json:"findings"`
 }
 
-// Fleet is a candidate that ran whole.
+// Fleet is a candidate that ran whole. Settings holds the keys that the search has set, and Digest names
+// its trial. Without --window, WorstWindow is the worst quarter of an hour if the arrivals span more than
+// an hour, and otherwise the worst fourth of the run.
 type Fleet struct {
 	Settings      Object   `json:"settings"`
 	System        string   `json:"system"`
@@ -189,7 +191,8 @@ type Load struct {
 	Repeated bool `json:"repeated,omitempty"`
 }
 
-// Alternative is the cheapest fleet that was found with another value of an axis.
+// Alternative is the cheapest fleet that was found with another value of an axis. Fleets of layouts
+// and token budgets that cost a quarter more than the winner are sized only roughly.
 type Alternative struct {
 	Axis  string          `json:"axis"`
 	Value json.RawMessage `json:"value"`
@@ -205,7 +208,7 @@ type Alternative struct {
 // Search says what was searched.
 type Search struct {
 	Shapes   int         `json:"shapes"` // those that were not excluded
-	Trials   int         `json:"trials"`
+	Trials   int         `json:"trials"` // up to the proof
 	Proven   bool        `json:"proven"` // every cheaper candidate ran on the given traffic and failed
 	MaxGPUs  int         `json:"max_gpus"`
 	Excluded []Exclusion `json:"excluded"`
@@ -232,6 +235,6 @@ type Edit struct {
 	Files   []string `json:"files"`
 	Written string   `json:"written,omitempty"` // the edited file
 	Lines   int      `json:"lines"`             // in which that differs
-	Changes []string `json:"changes"`
-	ByHand  []string `json:"by_hand"`
+	Changes []string `json:"changes"`           // a sentence for each edit
+	ByHand  []string `json:"by_hand"`           // a sentence for each step that is left to the user
 }
