@@ -174,7 +174,7 @@ func (f Findings) paragraphs(mark string, width int) (lines []string) {
 	return lines
 }
 
-// weights holds the weight of each code. docs/findings.md says when a finding is lighter.
+// weights holds the weight of each code. The code that raises a finding may make it lighter.
 var weights = map[string]Weight{
 	"acceptance_missing":      Caution,
 	"approximate_cache":       Caution,

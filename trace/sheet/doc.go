@@ -5,4 +5,17 @@
 // no content. Sessions and cached tokens, if logged, say which prompts share a prefix, and other
 // columns which rows are no requests. A column may also be a field of the JSON in a cell, or the name
 // of a folder. Where an exporter's names mislead, its description in exporters.go says what they mean.
+//
+// # Accepted spellings
+//
+//   - Text may be in UTF-8, UTF-16 or UTF-32, with a byte order mark, any line ends and a Markdown code
+//     fence.
+//   - A table may also be in Windows-1252. Commas, semicolons, bars or tabs separate its cells. It may have
+//     titles, a line sep=, comments after #, empty rows, repeated headers and quoted line breaks.
+//   - A number in a table may be 12.0 or 1e3 and have thousands separators. It may have a decimal comma,
+//     unless commas separate the cells.
+//   - JSON may be lines, indented objects or one array, with comment lines, null for an absent field, and
+//     numbers as names. Trailing commas, NaN and Windows-1252 are refused in it.
+//   - In Parquet, a field of a record or a key of a map is a column with a dotted name. A timestamp without
+//     a zone is UTC, and a duration has the unit that Arrow or pandas stored.
 package sheet

@@ -3,6 +3,14 @@
 // One pass over the rows collects agents, calls and tools, without any text. It spans all files,
 // because a fork repeats its parent's rows and a sub-agent has its own file. A session with its
 // sub-agents and forks is a task.
+//
+// In Claude Code's logs, a call is the rows with one message.id, of which the last usage counts. A tool
+// runs from tool_use to tool_result. The rows of a sub-agent have isSidechain, a fork repeats another
+// session's messages, and compact_boundary marks a compaction.
+//
+// In Codex's logs, a call is a token_count event whose total has changed, or a token_usage_record. A tool
+// runs from a call item to the output with its call_id. The file of a sub-agent names a parent thread, that
+// of a fork has forked_from_id, and compacted marks a compaction.
 package agentlog
 
 import (
