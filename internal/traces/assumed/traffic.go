@@ -148,6 +148,6 @@ func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding 
 		sharing += "."
 	}
 	return metrics.Finding{Code: "assumed_traffic", Text: fmt.Sprintf(
-		"The traffic is assumed. %s. %s On public traces such fleets were up to a third too small or too large, and with bursts four times too small.%s",
+		"The traffic is assumed. %s. %s A fleet that is sized from means can be too small or too large, and with bursts far too small.%s",
 		lengths, sharing, advice)}
 }
