@@ -70,7 +70,7 @@ var bundled []byte
 func Bundled() ([]*Case, error) { return Read("measured.csv.gz", bytes.NewReader(bundled)) }
 
 // Read reads a plain or gzipped table with one measurement per row, and groups the rows by
-// configuration. docs/calibrate.md explains the columns. file is used only in errors.
+// configuration. accuracy/README.md explains the columns. file is used only in errors.
 func Read(file string, r io.Reader) ([]*Case, error) {
 	t, err := table.Read(file, r)
 	if err != nil {

@@ -25,7 +25,7 @@ const (
 	sessions     = "sessions"      // agents, whose every turn adds a tool's output to the context
 )
 
-// load describes what a load generator sent. docs/calibrate.md explains the fields.
+// load describes what a load generator sent. accuracy/README.md explains the fields.
 type load struct {
 	Kind        string  `json:"kind"`
 	Seed        uint64  `json:"seed"`

@@ -52,7 +52,7 @@ type workerCase struct {
 }
 
 // stalls reports whether a worker reached the state in which the reference idles despite pending
-// work (docs/models.md).
+// work (doc.go).
 func (r *replay) stalls() bool {
 	return slices.ContainsFunc(r.ranks, func(r engine.Rank) bool {
 		rank, ok := r.(*paged.Rank)

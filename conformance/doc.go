@@ -11,8 +11,22 @@
 //
 // # Known differences
 //
-// docs/models.md has the main ones. These are the corner cases:
+// docs/models.md has the main differences from the real engines. These are those from AISimulate:
 //
+//   - A request that can never run is rejected. AISimulate stalls or fails.
+//   - Percentiles of gaps and token rates are exact; AISimulate's are off by up to 0.1 %. An undefined
+//     figure is null, not 0.
+//   - The default acceptance of drafts follows measurements; AISimulate's is [0.85, 0.3].
+//   - cluster.transfer.latency_ms also applies when a bandwidth is set. As in AISimulate, every transfer
+//     gets the whole bandwidth under its rules.
+//   - A closed loop starts tasks by recorded time, not in the order of the file.
+//   - A session of added tokens keeps the whole recorded output of a rejected or clipped turn.
+//   - A snapshot draws different cut points, and the trace does not wrap around.
+//
+// These are the corner cases:
+//
+//   - Reprise accepts max_num_seqs above max_num_batched_tokens, and limits counts of tokens and blocks
+//     to 2,147,483,647.
 //   - A rejected request has an instance but takes no room there. The vLLM rules also reject an
 //     empty output.
 //   - Under vLLM's priority policy, requests of equal priority and time keep the order of the

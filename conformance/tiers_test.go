@@ -112,7 +112,7 @@ func streams(segments [][2]int) (seq *token.Seq) {
 }
 
 // Reprise's tiers are plain LRU caches, while the engines renew and evict by finer rules. With caches of a few
-// prompts, those decide some requests' hits. docs/models.md has the differences that were found.
+// prompts, those decide some requests' hits. accuracy/errors.md has the differences that were found.
 const (
 	mostDiffering = 0.15 // share of the requests
 	mostOff       = 0.06 // the tokens from one tier, as a share of all cached tokens

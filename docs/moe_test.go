@@ -12,9 +12,9 @@ import (
 
 func TestTheExpertStudyCanBeRepeated(t *testing.T) {
 	const dir = "../examples/moe/"
-	rows := regexp.MustCompile("(?m)^\\| `(.+?)` \\|"+strings.Repeat(` (\S+) / (\S+) \|`, 3)).FindAllStringSubmatch(page(t, "models.md"), -1)
+	rows := regexp.MustCompile("(?m)^\\| `(.+?)` \\|"+strings.Repeat(` (\S+) / (\S+) \|`, 3)).FindAllStringSubmatch(page(t, "../accuracy/errors.md"), -1)
 	if len(rows) == 0 {
-		t.Fatal("models.md has no table of times")
+		t.Fatal("errors.md has no table of times")
 	}
 	for _, row := range rows {
 		var means []float64

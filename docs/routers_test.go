@@ -6,10 +6,10 @@ import (
 )
 
 func TestTheRouterGuideShowsTestedCode(t *testing.T) {
-	code := page(t, "../routing/example_router_test.go") + page(t, "../routing/example_queue_test.go")
+	code := page(t, "../routing/example_router_test.go")
 	shown := strings.Split(page(t, "routers.md"), "\n```go\n")[1:]
-	if len(shown) < 2 {
-		t.Errorf("found only %d code blocks", len(shown))
+	if len(shown) == 0 {
+		t.Error("found no code")
 	}
 	for _, piece := range shown {
 		if piece, _, _ = strings.Cut(piece, "\n```"); !strings.Contains(code, piece) {

@@ -84,7 +84,7 @@ if REPRISE_ORACLE=$cases go test -count=1 -timeout 1h .. ../../internal/servers/
 	echo "reference: no case differs"
 else
 	grep -e '--- FAIL' "$folder/differences.txt" || cat "$folder/differences.txt"
-	echo "reference: cases differ; see $folder/differences.txt, and docs/models.md for how to add a version" >&2
+	echo "reference: cases differ; see $folder/differences.txt, and CONTRIBUTING.md for how to add a version" >&2
 	status=1
 fi
 exit $status

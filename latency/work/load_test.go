@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/work"
 )
 
-// The figures are those that docs/models.md gives for Qwen3.6-35B-A3B.
+// The figures are those that accuracy/errors.md gives for Qwen3.6-35B-A3B.
 var (
 	qwenExperts  = work.Mixture{Layers: 40, Experts: 256, TopK: 8}
 	realTokens   = qwenExperts.Curve(work.Recorded)
