@@ -132,8 +132,9 @@ func New(t trace.Trace, s Settings, l Limits, options ...Option) (*Driver, error
 func newDriver(r *trace.Report, s Settings, l Limits) *Driver {
 	d := &Driver{
 		source: &peekSource{}, speedup: 1, limit: math.MaxInt, nextOrder: -1, counts: Counts{InTrace: r.Calls},
-		aisimulate: s.GraphRules == GraphAISimulate, caps: s.IdleCaps, meter: meter{asked: s},
+		aisimulate: s.GraphRules == GraphAISimulate, caps: s.IdleCaps,
 	}
+	d.meter = meter{driver: d, asked: s}
 	if l.Requests != nil {
 		d.limit = *l.Requests
 	}
@@ -192,8 +193,8 @@ func (d *Driver) Next() float64 {
 // task, node). They count as sent.
 func (d *Driver) Release(nowMs float64, buf []Call) []Call {
 	d.advance(nowMs)
-	if d.closedSlots() != nil && nowMs >= d.Next() { // no figure may depend on when else it is called
-		d.meterTime(nowMs)
+	if d.meter.closedSlots() != nil && nowMs >= d.Next() { // no figure may depend on when else it is called
+		d.meter.recordTime(nowMs)
 	}
 	if nowMs >= d.cutOffMs() {
 		d.cutOff()
@@ -226,10 +227,10 @@ func (d *Driver) inTaskOrder() bool { return d.recordedTurns == nil && !d.aisimu
 func (d *Driver) Done(row int32, o Outcome, nowMs float64) {
 	f := *d.rows.get(row)
 	d.rows.remove(row)
-	d.meterTime(nowMs)
+	d.meter.recordTime(nowMs)
 	d.running--
 	if !f.isTool() {
-		d.meterEnd(&f, o.Status, nowMs)
+		d.meter.recordEnd(&f, o.Status, nowMs)
 		d.counts.InFlight--
 		if d.profiling() {
 			d.profile.End(o.Status, nowMs)

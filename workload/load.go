@@ -15,7 +15,7 @@ const leastLevel = 0.75
 func (d *Driver) Asked() *metrics.Load {
 	a := &d.meter.asked
 	l := &metrics.Load{Scale: a.scale(), Speedup: d.speedup}
-	l.SingleCalls = d.singleCalls()
+	l.SingleCalls = d.meter.singleCalls()
 	if a.Rate != nil {
 		l.Rate = new(*a.Rate * a.scale())
 	}
@@ -28,31 +28,33 @@ func (d *Driver) Asked() *metrics.Load {
 }
 
 // singleCalls reports whether each task of the trace is one call.
-func (d *Driver) singleCalls() bool { return d.trace.Report().Calls == d.trace.Report().Tasks }
+func (m *meter) singleCalls() bool {
+	return m.driver.trace.Report().Calls == m.driver.trace.Report().Tasks
+}
 
 // task returns the noun for a task of the trace.
-func (d *Driver) task() string { return human.Task(d.singleCalls()) }
+func (m *meter) task() string { return human.Task(m.singleCalls()) }
 
 // Describe gives the summary of a run that has ended its Load, and the findings that say why that is
 // not the load that was asked for. The summary must have its task figures.
 func (d *Driver) Describe(s *metrics.Summary) {
 	m := &d.meter
-	a := &d.meter.asked
+	a := &m.asked
 	l := d.Asked()
 	l.Tasks = d.counts.Tasks
 	l.SpanS = (m.lastMs - m.firstMs) / 1000
 	l.Level = 1
-	d.describeWindow(l, &s.Measured)
+	m.describeWindow(l, &s.Measured)
 	var short metrics.Findings
 	switch {
 	case a.Users != nil:
-		short = d.judgeUsers(l, s)
+		short = m.judgeUsers(l, s)
 	case l.WindowS != nil && *l.WindowS == 0:
-		short = d.judgeEmptyWindow(l)
-	case d.closedSlots() != nil:
-		short = d.judgeSlots(l, s)
+		short = m.judgeEmptyWindow(l)
+	case m.closedSlots() != nil:
+		short = m.judgeSlots(l, s)
 	default:
-		short = d.judgeArrivals(l, s)
+		short = m.judgeArrivals(l, s)
 	}
 	l.Reached = len(short) == 0
 	if asRecorded := a.Mode == ModeTrace && a.Scale == nil && a.Speedup == 1 && a.DrawnArrivals() == nil; !asRecorded {
@@ -66,10 +68,10 @@ func (d *Driver) Describe(s *metrics.Summary) {
 }
 
 // judgeEmptyWindow sets the level of a run that ended during its warm-up, and says so.
-func (d *Driver) judgeEmptyWindow(l *metrics.Load) (found metrics.Findings) {
+func (m *meter) judgeEmptyWindow(l *metrics.Load) (found metrics.Findings) {
 	l.Level = 0
 	advice := "shorten the warm-up, or let the run last longer"
-	if d.stopped == Limit {
+	if m.driver.stopped == Limit {
 		advice = "raise --limit, which ended the run"
 	}
 	found.Add("load_not_reached", "No request was measured under this load: %s.", advice)
@@ -77,7 +79,8 @@ func (d *Driver) judgeEmptyWindow(l *metrics.Load) (found metrics.Findings) {
 }
 
 // describeWindow says what a run repeated, and when it was measured.
-func (d *Driver) describeWindow(l *metrics.Load, measured *metrics.Measurement) {
+func (m *meter) describeWindow(l *metrics.Load, measured *metrics.Measurement) {
+	d := m.driver
 	beganMs := 0.0
 	if free := d.slots(); free != nil {
 		beganMs = free.fromMs
@@ -96,28 +99,29 @@ func (d *Driver) describeWindow(l *metrics.Load, measured *metrics.Measurement) 
 func seconds(ms float64) float64 { return math.Round(max(0, ms)*1000) / 1e6 }
 
 // judgeSlots sets the level of a closed loop, and returns what kept it from its load.
-func (d *Driver) judgeSlots(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
+func (m *meter) judgeSlots(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
 	slots := *l.Concurrency
-	used := d.closedSlots().used
+	used := m.closedSlots().used
 	l.PeakTasks = &used
 	toMs := s.Measured.EndMs
 	if math.IsNaN(toMs) {
 		toMs = math.Inf(1)
 	}
-	l.Level = min(d.meter.occupancy.level(slots, s.Measured.StartMs, toMs), float64(used)/float64(slots))
+	l.Level = min(m.occupancy.level(slots, s.Measured.StartMs, toMs), float64(used)/float64(slots))
 	switch {
 	case used < slots:
-		found.Add("load_not_reached", "Only %s ran at once, so %d of the %d slots stayed empty: %s.", human.Plural(used, d.task()), slots-used, slots, d.fillAdvice(slots))
+		found.Add("load_not_reached", "Only %s ran at once, so %d of the %d slots stayed empty: %s.", human.Plural(used, m.task()), slots-used, slots, m.fillAdvice(slots))
 	case l.Level < leastLevel:
-		found.Add("load_not_reached", "Only %s of the %d slots were busy on average while requests ran: %s.", human.Short(l.Level*float64(slots)), slots, d.fillAdvice(slots))
-	case d.profile != nil:
-		return d.judgeProfile(slots, s)
+		found.Add("load_not_reached", "Only %s of the %d slots were busy on average while requests ran: %s.", human.Short(l.Level*float64(slots)), slots, m.fillAdvice(slots))
+	case m.driver.profile != nil:
+		return m.judgeProfile(slots, s)
 	}
 	return found
 }
 
 // fillAdvice says how to keep so many slots busy.
-func (d *Driver) fillAdvice(slots int) string {
+func (m *meter) fillAdvice(slots int) string {
+	d := m.driver
 	const profile = "arrival.profile.duration_s (in a replay, --duration)"
 	r := d.trace.Report()
 	switch {
@@ -132,11 +136,12 @@ func (d *Driver) fillAdvice(slots int) string {
 }
 
 // judgeProfile finds the signs that a run of fixed duration has not settled.
-func (d *Driver) judgeProfile(slots int, s *metrics.Summary) (found metrics.Findings) {
+func (m *meter) judgeProfile(slots int, s *metrics.Summary) (found metrics.Findings) {
+	d := m.driver
 	const leastWoken = 5
-	woken := d.meter.burstCalls
+	woken := m.burstCalls
 	isBurst := woken >= leastWoken && 20*woken >= slots
-	if isBurst && s.Measured.Contains(d.wakeMs()) {
+	if isBurst && s.Measured.Contains(m.wakeMs()) {
 		found.Add("not_steady", "%d requests of the %d slots arrived in one burst, %s after the start, because the idle cap ended their pauses together: --users %d has no such burst.",
 			woken, slots, human.Duration(capMs(d.caps.TaskS)), slots)
 	}
@@ -152,7 +157,7 @@ func (d *Driver) judgeProfile(slots int, s *metrics.Summary) (found metrics.Find
 		return fmt.Sprintf("run for at least %s, or use --users %d", human.Duration(4*taskMs), slots)
 	}
 	if t.Makespan.N == 0 {
-		found.Add("not_steady", "No whole %s ended in the measured part of %s, so the run shows only some of their stages: %s.", d.task(), human.Duration(durationMs), advice(durationMs))
+		found.Add("not_steady", "No whole %s ended in the measured part of %s, so the run shows only some of their stages: %s.", m.task(), human.Duration(durationMs), advice(durationMs))
 		return found
 	}
 	// By Little's law, a task of a steady state takes the slots ÷ the rate at which tasks end.
@@ -161,18 +166,18 @@ func (d *Driver) judgeProfile(slots int, s *metrics.Summary) (found metrics.Find
 	switch startsTogether := d.resumePoints == nil; {
 	case taskMs > 1.5*t.Makespan.Mean:
 		found.Add("not_steady", "The mean time of %s counts only the short %ss, since the %d slots end one each in %s: %s.",
-			human.Duration(t.Makespan.Mean), d.task(), slots, human.Duration(taskMs), advice(taskMs))
+			human.Duration(t.Makespan.Mean), m.task(), slots, human.Duration(taskMs), advice(taskMs))
 	case startsTogether && slots > 1 && durationMs < 2*t.Makespan.Mean:
 		found.Add("not_steady", "The run lasted %s and a %s %s, so those that started together were still in step: %s.",
-			human.Duration(durationMs), d.task(), human.Duration(t.Makespan.Mean), advice(t.Makespan.Mean))
+			human.Duration(durationMs), m.task(), human.Duration(t.Makespan.Mean), advice(t.Makespan.Mean))
 	}
 	return found
 }
 
 // judgeArrivals sets the level of an open loop, and returns what kept it from its load. A burst has no
 // rate to sustain, and a queue that keeps growing is the fleet's doing.
-func (d *Driver) judgeArrivals(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
-	m := &d.meter
+func (m *meter) judgeArrivals(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
+	d := m.driver
 	w := &s.Measured
 	if c, ok := d.starts.(*cappedArrivals); ok {
 		l.HeldTasks = &c.held
@@ -193,29 +198,29 @@ func (d *Driver) judgeArrivals(l *metrics.Load, s *metrics.Summary) (found metri
 		drawn := float64(l.Tasks-1) / l.SpanS
 		if len(found) == 0 && l.Rate != nil && drawn < leastLevel**l.Rate {
 			found.Add("load_not_reached", "The %s are too few to average out, and arrived at only %s per second: %s.",
-				human.Plural(l.Tasks, d.task()), human.Short(drawn), d.sustainAdvice(spanMs, 2*spanMs))
+				human.Plural(l.Tasks, m.task()), human.Short(drawn), m.sustainAdvice(spanMs, 2*spanMs))
 		}
 		return found
 	}
 	buildUpMs := m.ages.buildUpMs()
 	if spanMs == 0 {
-		found.Add("load_not_reached", "No %s started later than the first, so the run is one batch and not a steady load: %s.", d.task(), d.sustainAdvice(spanMs, buildUpMs))
+		found.Add("load_not_reached", "No %s started later than the first, so the run is one batch and not a steady load: %s.", m.task(), m.sustainAdvice(spanMs, buildUpMs))
 		return found
 	}
 	found.Add("load_not_reached", "The %s started within %s, but one goes on for up to %s, so the measured requests met only %.0f %% of the load that these arrivals build up: %s.",
-		human.Plural(l.Tasks, d.task()), human.Duration(spanMs), human.Duration(buildUpMs), 100*l.Level, d.sustainAdvice(spanMs, buildUpMs))
+		human.Plural(l.Tasks, m.task()), human.Duration(spanMs), human.Duration(buildUpMs), 100*l.Level, m.sustainAdvice(spanMs, buildUpMs))
 	return found
 }
 
 // sustainAdvice says how to keep arrivals up until their load is steady.
-func (d *Driver) sustainAdvice(spanMs, buildUpMs float64) string {
-	a := &d.meter.asked
+func (m *meter) sustainAdvice(spanMs, buildUpMs float64) string {
+	a := &m.asked
 	needMs := 3 * buildUpMs
 	var advice string
 	switch {
-	case d.stopped == Limit:
+	case m.driver.stopped == Limit:
 		advice = "raise --limit, which ended the run"
-	case d.stopped != "":
+	case m.driver.stopped != "":
 		advice = "let the run last longer"
 	case spanMs >= needMs:
 		return fmt.Sprintf("measure between %s and %s", human.Duration(buildUpMs), human.Duration(spanMs))
@@ -226,9 +231,9 @@ func (d *Driver) sustainAdvice(spanMs, buildUpMs float64) string {
 		}
 		advice = fmt.Sprintf("--rate %.6g --scale %.6g keeps that rate up for longer", *a.Rate/times, a.scale()*times)
 	default:
-		advice = "use a trace whose " + d.task() + "s start over at least " + human.Duration(needMs)
+		advice = "use a trace whose " + m.task() + "s start over at least " + human.Duration(needMs)
 	}
-	if d.trace.Report().Independent {
+	if m.driver.trace.Report().Independent {
 		return advice
 	}
 	return advice + ", or ask for a steady population with --users N"

@@ -23,14 +23,14 @@ func (c *cappedTimelines) areAlike() bool {
 
 // judgeLockStep says so if the users of like tasks start them together far more often than independent
 // users would. The measure is Ripley's K function of the starts, divided by its value for random ones.
-func (d *Driver) judgeLockStep(s *metrics.Summary) (found metrics.Findings) {
+func (m *meter) judgeLockStep(s *metrics.Summary) (found metrics.Findings) {
 	const (
 		near       = 0.02 // of the task time
 		leastPairs = 5    // that chance would give, so that their count means something
 		leastRatio = 4
 	)
-	starts := slices.DeleteFunc(slices.Clone(d.meter.likeStarts), func(ms float64) bool { return !s.Measured.Contains(ms) })
-	byChance := float64(len(starts)) * float64(d.profile.Users-1) * near
+	starts := slices.DeleteFunc(slices.Clone(m.likeStarts), func(ms float64) bool { return !s.Measured.Contains(ms) })
+	byChance := float64(len(starts)) * float64(m.driver.profile.Users-1) * near
 	if byChance < leastPairs {
 		return nil
 	}
@@ -47,9 +47,9 @@ func (d *Driver) judgeLockStep(s *metrics.Summary) (found metrics.Findings) {
 	if !(nearMs > 0) || ratio < leastRatio {
 		return nil
 	}
-	repeated := "one " + d.task()
-	if tasks := len(d.profile.users.order); tasks > 1 {
-		repeated = human.Plural(tasks, d.task()) + " with about the same output tokens"
+	repeated := "one " + m.task()
+	if tasks := len(m.driver.profile.users.order); tasks > 1 {
+		repeated = human.Plural(tasks, m.task()) + " with about the same output tokens"
 	}
 	found.Add("lock_step", "The users fell into step, because they repeat %s: they start together %.0f times as often as by chance. "+
 		"A fleet may serve far more users whose answers vary: record more tasks, with answers of real lengths.", repeated, ratio)

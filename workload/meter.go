@@ -7,9 +7,11 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// meter follows the load that a driver really offers.
+// meter follows the load that a driver really offers, and judges at the end whether that was the load
+// that was asked for.
 type meter struct {
-	asked Settings
+	driver *Driver // the meter reads its state, and takes only slots that no task will use again
+	asked  Settings
 
 	firstMs, lastMs float64 // starts of tasks
 	calls           int     // of the tasks that have started
@@ -23,30 +25,29 @@ type meter struct {
 }
 
 // closedSlots returns the slots of a closed loop, or nil. Slots that cap drawn arrivals are none.
-func (d *Driver) closedSlots() *slots {
-	s, _ := d.starts.(*slots)
+func (m *meter) closedSlots() *slots {
+	s, _ := m.driver.starts.(*slots)
 	return s
 }
 
-// meterStart records the start of a task.
-func (d *Driver) meterStart(t *trace.Task, startMs float64) {
-	m := &d.meter
-	if d.counts.Tasks == 0 {
+// recordStart records the start of a task.
+func (m *meter) recordStart(t *trace.Task, startMs float64) {
+	if m.driver.counts.Tasks == 0 {
 		m.firstMs = startMs
 	}
 	m.lastMs = max(m.lastMs, startMs)
 	m.calls += t.Calls()
-	p := d.profile
+	p := m.driver.profile
 	repeatsLikeTasks := p != nil && p.users != nil && p.users.alike
-	if repeatsLikeTasks && d.counts.Tasks >= p.Users {
+	if repeatsLikeTasks && m.driver.counts.Tasks >= p.Users {
 		m.likeStarts = append(m.likeStarts, startMs)
 	}
 }
 
-// meterTime records the time up to an event, before the event changes anything.
-func (d *Driver) meterTime(atMs float64) {
-	s := d.closedSlots()
-	m := &d.meter
+// recordTime records the time up to an event, before the event changes anything.
+func (m *meter) recordTime(atMs float64) {
+	d := m.driver
+	s := m.closedSlots()
 	if s == nil {
 		return
 	}
@@ -63,20 +64,20 @@ func (d *Driver) meterTime(atMs float64) {
 	m.occupancy.advance(atMs, s.used-m.emptied, calls)
 }
 
-// meterSend records a call that is due at dueMs.
-func (d *Driver) meterSend(dueMs float64) {
-	if d.profiling() && math.Abs(dueMs-d.wakeMs()) < 1e-3 {
-		d.meter.burstCalls++
+// recordSend records a call that is due at dueMs.
+func (m *meter) recordSend(dueMs float64) {
+	if m.driver.profiling() && math.Abs(dueMs-m.wakeMs()) < 1e-3 {
+		m.burstCalls++
 	}
 }
 
 // wakeMs returns when the tasks go on that began a profile with a pause above the idle cap.
-func (d *Driver) wakeMs() float64 { return d.profile.StartMs + capMs(d.caps.TaskS) }
+func (m *meter) wakeMs() float64 { return m.driver.profile.StartMs + capMs(m.driver.caps.TaskS) }
 
-// meterEnd records the end of a call. Only completed ones count, since a loop need not report those
+// recordEnd records the end of a call. Only completed ones count, since a loop need not report those
 // that the end of the run cuts off.
-func (d *Driver) meterEnd(f *sentCall, status metrics.Status, endMs float64) {
-	if d.closedSlots() == nil && status == metrics.Completed {
-		d.meter.ages.add(f.sentMs-f.taskMs, endMs-f.taskMs)
+func (m *meter) recordEnd(f *sentCall, status metrics.Status, endMs float64) {
+	if m.closedSlots() == nil && status == metrics.Completed {
+		m.ages.add(f.sentMs-f.taskMs, endMs-f.taskMs)
 	}
 }

@@ -36,7 +36,7 @@ func (d *Driver) start(startMs float64, buf []Call) []Call {
 	t := d.nextTask
 	order := d.nextOrder
 	d.starts.taskStarts()
-	d.meterStart(t, startMs)
+	d.meter.recordStart(t, startMs)
 	d.counts.Tasks++
 	d.read()
 	if d.profile != nil {
@@ -101,7 +101,7 @@ func (d *Driver) call(t *trace.Task, f sentCall) Call {
 	if t.Nodes[node].Kind == trace.LLM {
 		d.counts.Offered++
 		d.counts.InFlight++
-		d.meterSend(dueMs)
+		d.meter.recordSend(dueMs)
 		if d.profiling() {
 			d.profile.Send(dueMs)
 		}

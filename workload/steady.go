@@ -150,7 +150,8 @@ func Settling(t trace.Trace, s Settings, seed uint64) (warmUpS, durationS float6
 }
 
 // judgeUsers completes the load of a population, and returns what kept it from its steady state.
-func (d *Driver) judgeUsers(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
+func (m *meter) judgeUsers(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
+	d := m.driver
 	p := d.profile
 	all := d.profile.users.timelines
 	if ms := s.Tasks.TaskTimeMs(); ms > 0 {
@@ -159,7 +160,7 @@ func (d *Driver) judgeUsers(l *metrics.Load, s *metrics.Summary) (found metrics.
 	if all.pauseMs == 0 && all.calls > 0 {
 		s.Findings.Add("no_pauses", "The trace has no pauses, so each user sends the next request as soon as one ends, as with --concurrency: for people, use a trace with their waits.")
 	}
-	s.Findings.Join(d.judgeLockStep(s)...)
+	s.Findings.Join(m.judgeLockStep(s)...)
 	if d.primingSlots > 0 || l.WindowS == nil || *l.WindowS == 0 {
 		l.Level = 0
 	}
@@ -167,7 +168,7 @@ func (d *Driver) judgeUsers(l *metrics.Load, s *metrics.Summary) (found metrics.
 	endedEarly := d.nowMs < p.CutOffMs-p.OvertimeMs
 	switch {
 	case l.Level == 0, endedEarly && *l.WindowS*1000 < neededMs/warmUpShare:
-		found.Add("load_not_reached", "The run ended before the %s had been measured in their steady state: %s.", human.Plural(p.Users, "user"), d.fillAdvice(p.Users))
+		found.Add("load_not_reached", "The run ended before the %s had been measured in their steady state: %s.", human.Plural(p.Users, "user"), m.fillAdvice(p.Users))
 	case *l.WarmUpS < seconds(neededMs):
 		found.Add("not_steady", "The warm-up of %s is shorter than the %s that this traffic needs to fill queues and caches, so an overloaded fleet may pass: allow that warm-up, as a run of %s does (arrival.profile.duration_s, or --duration in a replay).",
 			human.Duration(*l.WarmUpS*1000), human.Duration(neededMs), human.Duration(neededMs/warmUpShare))
