@@ -22,6 +22,10 @@ type Document struct {
 }
 
 // Parse parses a file that has at most one document. name appears in messages.
+//
+// It uses goccy/go-yaml, whose syntax errors name the token with its line and column. Those of
+// go.yaml.in/yaml are only a text with a line. Package manifest needs that other library, to read files
+// as Kubernetes does and to edit them at exact columns, so neither can do both jobs.
 func Parse(name string, text []byte) (*Document, error) {
 	d := &Document{source: source{name: name, dir: input.Dir(name)}}
 	text = bytes.TrimPrefix(text, byteOrderMark)
