@@ -57,28 +57,28 @@ func scales(pools []*pool, key string) bool {
 
 // yieldAutoscaler takes back the autoscaler of a deployment's files, if a key that the user has assigned
 // fixes the size of its pool or names another policy.
-func (c *Config) yieldAutoscaler(assigned string) {
+func (s servers) yieldAutoscaler(assigned string) {
 	i := slices.IndexFunc(poolRoles, func(role string) bool {
 		return assigned == poolKey(role, countKey) || assigned == poolKey(role, scalingKey)
 	})
-	if i < 0 || c.command == nil {
+	if i < 0 || s.command == nil {
 		return
 	}
-	for _, key := range c.commandRecord().Keys {
+	for _, key := range s.record().Keys {
 		ofOtherPool := i > 0 && !keys.Within(key, "cluster."+poolRoles[i])
 		if strings.Contains(key, ".scaling.") && key != assigned && !ofOtherPool {
-			c.reading.Forget(key)
-			c.reset(key)
+			s.c.reading.Forget(key)
+			s.c.reset(key)
 		}
 	}
 }
 
 // forgetAutoscaler drops the notes on an autoscaler in a section that a search has cleared.
-func (c *Config) forgetAutoscaler(section string) {
-	if c.command == nil || section != "cluster.scaling" {
+func (s servers) forgetAutoscaler(section string) {
+	if s.command == nil || section != "cluster.scaling" {
 		return
 	}
-	c.command = new(*c.command)
-	c.command.Notes = maps.Clone(c.command.Notes)
-	maps.DeleteFunc(c.command.Notes, func(key string, _ []string) bool { return isAutoscalerNote(key) })
+	s.command = new(*s.command)
+	s.command.Notes = maps.Clone(s.command.Notes)
+	maps.DeleteFunc(s.command.Notes, func(key string, _ []string) bool { return isAutoscalerNote(key) })
 }

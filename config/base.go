@@ -52,8 +52,8 @@ func (b *Base) With(set ...keys.Assignment) (*Base, error) {
 	c := next.c
 	for _, a := range set {
 		path := c.reading.Apply(a)
-		c.yieldPools(path)
-		c.yieldAutoscaler(path)
+		c.servers().yieldPools(path)
+		c.servers().yieldAutoscaler(path)
 		if a.File() == "" {
 			continue
 		}
@@ -73,7 +73,7 @@ func (b *Base) Without(paths ...string) *Base {
 	for _, path := range paths {
 		next.c.reading.Forget(path)
 		next.c.reset(path)
-		next.c.forgetAutoscaler(path)
+		next.c.servers().forgetAutoscaler(path)
 	}
 	return next
 }
@@ -91,7 +91,7 @@ func (b *Base) Mentions(key string) bool { return b.c.reading.Mentions(key) }
 // run.json also lists the keys that nobody chose.
 func (b *Base) Fixes(key string) bool {
 	c := b.c
-	if command := c.commandRecord(); !b.Mentions(key) || command != nil && slices.Contains(command.Keys, key) {
+	if command := c.servers().record(); !b.Mentions(key) || command != nil && slices.Contains(command.Keys, key) {
 		return false
 	}
 	within := func(other string) bool { return keys.Within(other, key) }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/servers/manifest"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/latency"
@@ -22,38 +23,56 @@ const (
 	deploymentFlag = "--deployment"
 )
 
+// serverText is what was read from a server's command line or from the files of a deployment.
+type serverText struct {
+	command    *rundir.ServerCommand // nil unless keys came from a server's command line
+	servedName string
+	fleet      *servercmd.Fleet     // what set those keys, unless a run.json did
+	deployment *manifest.Deployment // the files of that fleet, or nil
+}
+
+// servers keeps the keys of a configuration in step with the user's own servers. It sets the keys
+// that their text stands for, takes them back when an argument overrides them, and reports where the
+// run differs from that text.
+type servers struct {
+	*serverText
+	c *Config
+}
+
+func (c *Config) servers() servers { return servers{&c.serverText, c} }
+
 // ServedName returns the name under which the server of [Sources].ServerCommand or Deployments offers its model, or "".
-func (c *Config) ServedName() string { return c.servedName }
+func (c *Config) ServedName() string { return c.serverText.servedName }
 
 // Fleet returns the servers of [Sources].ServerCommand or Deployments as the user wrote them, or nil.
-func (b *Base) Fleet() *servercmd.Fleet { return b.c.fleet }
+func (b *Base) Fleet() *servercmd.Fleet { return b.c.serverText.fleet }
 
-// applyServers sets the keys that a server's command line or a deployment stands for. It runs before
+// apply sets the keys that a server's command line or a deployment stands for. It runs before
 // the other arguments, which override it.
-func (c *Config) applyServers(s *Sources) error {
-	flag, apply := commandFlag, c.applyCommand
-	switch deployed := len(s.Deployments) > 0; {
-	case deployed && s.ServerCommand != "":
+func (s servers) apply(given *Sources) error {
+	flag, apply := commandFlag, s.applyCommand
+	switch deployed := len(given.Deployments) > 0; {
+	case deployed && given.ServerCommand != "":
 		return fmt.Errorf("%s and %s: want one of the two", deploymentFlag, commandFlag)
 	case deployed:
-		flag, apply = deploymentFlag, c.applyDeployment
-	case s.Workload != "":
+		flag, apply = deploymentFlag, s.applyDeployment
+	case given.Workload != "":
 		return fmt.Errorf("--workload: want %s as well", deploymentFlag)
-	case s.ServerCommand == "":
+	case given.ServerCommand == "":
 		return nil
 	}
-	if err := apply(s); err != nil {
+	if err := apply(given); err != nil {
 		return fmt.Errorf("%s: %w", flag, err)
 	}
 	return nil
 }
 
-func (c *Config) applyCommand(s *Sources) error {
-	fleet, err := servercmd.ParseFleet(s.ServerCommand, readFile)
+func (s servers) applyCommand(given *Sources) error {
+	fleet, err := servercmd.ParseFleet(given.ServerCommand, readFile)
 	if err != nil {
 		return err
 	}
-	return c.newFleetReader(s, commandFlag, fleet).apply()
+	return s.newFleetReader(given, commandFlag, fleet).apply()
 }
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
@@ -63,8 +82,9 @@ func (c *Config) namesGPU() bool {
 	return c.Latency.GPU != "" || c.corrected() || slices.ContainsFunc(c.pools(), func(p *pool) bool { return p.Latency.GPU != "" })
 }
 
-// takes reports whether the configuration has a use for a key from the command line of an engine.
-func (c *Config) takes(key, engine string) bool {
+// takes reports whether the final configuration has a use for a key from the command line of an engine.
+func (r *fleetReader) takes(key, engine string) bool {
+	c := r.final
 	section, name, _ := strings.Cut(key, ".")
 	name, _, _ = strings.Cut(name, ".")
 	switch {
@@ -82,36 +102,36 @@ func (c *Config) takes(key, engine string) bool {
 	return section != "latency" || c.namesGPU() && (!c.wrote("latency.model") || c.loader.Takes(c.Latency, name))
 }
 
-// undoCommand takes back the keys that the server command of an earlier run set, since a new
+// undo takes back the keys that the server command of an earlier run set, since a new
 // command replaces it.
-func (c *Config) undoCommand() {
-	if c.command == nil {
+func (s servers) undo() {
+	if s.command == nil {
 		return
 	}
-	for _, key := range c.command.Keys {
+	for _, key := range s.command.Keys {
 		for _, section := range []string{"engine.speculative", "cluster.prefill", "cluster.decode"} {
 			if keys.Within(key, section) {
 				key = section
 			}
 		}
-		c.reading.Forget(key)
-		c.reset(key)
+		s.c.reading.Forget(key)
+		s.c.reset(key)
 	}
-	if e := c.Latency.Experts; e != nil && *e == (latency.Experts{}) {
-		c.Latency.Experts = nil
+	if e := s.c.Latency.Experts; e != nil && *e == (latency.Experts{}) {
+		s.c.Latency.Experts = nil
 	}
 }
 
-// commandRecord returns the server command for run.json, without the keys that other arguments have
+// record returns the server command for run.json, without the keys that other arguments have
 // overridden since, or nil.
-func (c *Config) commandRecord() *rundir.ServerCommand {
-	if c.command == nil {
+func (s servers) record() *rundir.ServerCommand {
+	if s.command == nil {
 		return nil
 	}
-	record := *c.command
+	record := *s.command
 	record.Keys = slices.DeleteFunc(slices.Clone(record.Keys), func(key string) bool {
-		_, exists := keys.Lookup(c, key)
-		o, written := c.reading.Written(key)
+		_, exists := keys.Lookup(s.c, key)
+		o, written := s.c.reading.Written(key)
 		return !exists || written && o.Dir == "" && !fromFleet(o)
 	})
 	record.Notes = maps.Clone(record.Notes)
@@ -128,29 +148,29 @@ func fromFleet(o keys.Origin) bool {
 
 // yieldPools takes back what a fleet has set for single pools under a common key, so that a later
 // assignment to that key reaches all pools.
-func (c *Config) yieldPools(common string) {
-	if c.fleet == nil {
+func (s servers) yieldPools(common string) {
+	if s.fleet == nil {
 		return
 	}
-	for _, p := range c.fleet.Pools {
+	for _, p := range s.fleet.Pools {
 		key := poolKey(p.Role, common)
-		if o, written := c.reading.Written(key); key != common && written && fromFleet(o) && c.reading.Wrote(key) {
-			c.reading.Forget(key)
-			c.reset(key)
+		if o, written := s.c.reading.Written(key); key != common && written && fromFleet(o) && s.c.reading.Wrote(key) {
+			s.c.reading.Forget(key)
+			s.c.reset(key)
 		}
 	}
 }
 
 // blameUnreadFlags adds to a lack of memory the flags of the server command that save some on the real
 // server, but that the run does not model.
-func (c *Config) blameUnreadFlags(err error) error {
-	if _, short := errors.AsType[*capacity.Shortage](err); !short || c.command == nil {
+func (s servers) blameUnreadFlags(err error) error {
+	if _, short := errors.AsType[*capacity.Shortage](err); !short || s.command == nil {
 		return err
 	}
 	var hint string
-	for _, name := range c.command.Unmodelled {
+	for _, name := range s.command.Unmodelled {
 		switch {
-		case name == "--quantization" && c.Latency.Weights == "":
+		case name == "--quantization" && s.c.Latency.Weights == "":
 			hint += "; this --quantization is not modelled, so state its format, as in latency.weights=int4"
 		case name == "--cpu-offload-gb", name == "--offload-group-size":
 			hint += "; weights in host memory (" + name + ") are not modelled"
@@ -169,12 +189,12 @@ func (c *Config) blameUnreadFlags(err error) error {
 	return p.Err()
 }
 
-// commandFindings returns the ways in which the run differs from the server command.
-func (c *Config) commandFindings(pools []*pool) (found metrics.Findings) {
-	if c.command == nil {
+// findings returns the ways in which the run differs from the server command.
+func (s servers) findings(pools []*pool) (found metrics.Findings) {
+	if s.command == nil {
 		return nil
 	}
-	switch names, tuning := strings.Join(c.command.Unmodelled, ", "), len(c.command.Tuning); {
+	switch names, tuning := strings.Join(s.command.Unmodelled, ", "), len(s.command.Tuning); {
 	case names != "" && tuning > 0:
 		found.Add("unmodelled_flag", "This run does not model %s of the server command, nor %s of its kernels: check the figures against a replay on that server.", names, human.Plural(tuning, "setting"))
 	case names != "":
@@ -182,7 +202,7 @@ func (c *Config) commandFindings(pools []*pool) (found metrics.Findings) {
 	case tuning > 0:
 		found.Add("tuned_kernels", "The server command has %s of kernels, which this run prices as the default ones: correct the times with reprise fit --requests.", human.Plural(tuning, "setting"))
 	}
-	if slices.Contains(c.command.Unmodelled, "--prefill-context-parallel-size") {
+	if slices.Contains(s.command.Unmodelled, "--prefill-context-parallel-size") {
 		found.Add("unmodelled_flag", "vLLM's --prefill-context-parallel-size multiplies the GPUs of an instance, so this run's GPU count and cost are too low: multiply them by that size.")
 	}
 	instances, targets := 0, 0
@@ -190,8 +210,8 @@ func (c *Config) commandFindings(pools []*pool) (found metrics.Findings) {
 		instances += p.size
 		targets = max(targets, p.size*p.Engine.DPSize)
 	}
-	found.Join(c.fleetRefusals(pools)...)
-	notes := c.commandRecord().Notes
+	found.Join(s.refusals(pools)...)
+	notes := s.record().Notes
 	if targets < 2 { // no router has a choice
 		delete(notes, servercmd.RouterKey)
 	}
@@ -199,13 +219,13 @@ func (c *Config) commandFindings(pools []*pool) (found metrics.Findings) {
 	for _, key := range slices.Sorted(maps.Keys(notes)) {
 		for _, note := range notes[key] {
 			weight := metrics.Caution
-			if slices.Contains(c.command.Routine, note) {
+			if slices.Contains(s.command.Routine, note) {
 				weight = metrics.Note
 			}
 			found.AddAtMost(weight, "deployment_reading", "%s", note)
 		}
 	}
-	if n := c.command.Replicas; n > 1 && n != instances {
+	if n := s.command.Replicas; n > 1 && n != instances {
 		found.Add("server_replicas", "The server command starts %d data-parallel replicas, each an instance, but the run has %d in all: count the replicas of all servers, and leave the flag out.", n, instances)
 	}
 	return found

@@ -9,8 +9,6 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/parameter"
 	"github.com/reprise-sim/reprise/internal/policy"
-	"github.com/reprise-sim/reprise/internal/servers/manifest"
-	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/predict"
@@ -47,12 +45,9 @@ type Config struct {
 	reading   *keys.Reading    // the keys that the user set; nil before the first Resolve of a built one
 	earlier   *earlier         // nil unless it was read from a run.json
 
-	command    *rundir.ServerCommand // nil unless keys came from a server's command line
-	servedName string
-	fleet      *servercmd.Fleet     // what set those keys, unless a run.json did
-	deployment *manifest.Deployment // the files of that fleet, or nil
-	program    *policy.Program      // nil unless [Sources].Policy named one
-	loader     *predict.Loader      // holds the GPUs and models of all copies; nil before a built one is resolved
+	serverText serverText      // see [Config.servers]
+	program    *policy.Program // nil unless [Sources].Policy named one
+	loader     *predict.Loader // holds the GPUs and models of all copies; nil before a built one is resolved
 
 	// The outcome of the last Resolve.
 	resolved    *Config                // a copy, to tell which fields code has changed since
@@ -131,7 +126,7 @@ func (c *Config) Resolve() error {
 	}
 	c.Arrival.ImplyMode()
 	p.Add(invalid.In("arrival", c.Arrival.Validate()))
-	engineErr := c.blameUnreadFlags(c.resolveEngines())
+	engineErr := c.servers().blameUnreadFlags(c.resolveEngines())
 	p.Add(engineErr)
 	p.Add(invalid.In("cluster", c.Cluster.resolve()))
 	p.Add(c.checkCluster(engineErr == nil))
@@ -140,7 +135,7 @@ func (c *Config) Resolve() error {
 	if c.SLA != nil {
 		p.Add(invalid.In("sla", c.SLA.Validate()))
 	}
-	c.checkPolicy(&p)
+	c.policies().check(&p)
 	c.checkTasks(&p)
 	p.Add(invalid.In("limits", c.Limits.Validate()))
 	p.Add(invalid.In("output", c.Output.Settings.Validate()))

@@ -13,7 +13,7 @@ import (
 // AsDeployed returns b without the arguments that change the servers or the router of [Base.Fleet]. Those
 // that say what its text leaves open stay, and so do the GPU and the number of instances.
 func (b *Base) AsDeployed() (*Base, error) {
-	if b.c.fleet == nil {
+	if b.c.serverText.fleet == nil {
 		return b, nil
 	}
 	var given []string
@@ -25,7 +25,7 @@ func (b *Base) AsDeployed() (*Base, error) {
 			continue
 		}
 		given = append(given, l.Path)
-		if !b.c.changesFleet(l.Path) {
+		if !b.c.servers().changedBy(l.Path) {
 			kept.Set = append(kept.Set, l.Path+"="+string(l.Value))
 		} else if section := optionalSection(l.Path); section != "" {
 			given = append(given, section)
@@ -37,10 +37,10 @@ func (b *Base) AsDeployed() (*Base, error) {
 	next := b.Without(given...)
 	c := next.c
 	var err error
-	if c.deployment != nil {
-		err = c.readDeployment(&kept, c.deployment)
+	if c.serverText.deployment != nil {
+		err = c.servers().readDeployment(&kept, c.serverText.deployment)
 	} else {
-		err = c.newFleetReader(&kept, commandFlag, c.fleet).apply()
+		err = c.servers().newFleetReader(&kept, commandFlag, c.serverText.fleet).apply()
 	}
 	if err != nil {
 		return nil, err
@@ -73,9 +73,9 @@ func commonKey(role, key string) string {
 	return key
 }
 
-// changesFleet reports whether the servers or the router would have to be started otherwise for a key.
-func (c *Config) changesFleet(path string) bool {
-	return slices.ContainsFunc(c.fleet.Pools, func(p servercmd.Pool) bool {
+// changedBy reports whether the servers or the router would have to be started otherwise for a key.
+func (s servers) changedBy(path string) bool {
+	return slices.ContainsFunc(s.fleet.Pools, func(p servercmd.Pool) bool {
 		key, command := commonKey(p.Role, path), p.Command()
 		section := optionalSection(key)
 		if section == "" && keys.Within(key, "cluster.cache") { // they describe tiers, if the servers have any
@@ -83,16 +83,16 @@ func (c *Config) changesFleet(path string) bool {
 		}
 		switch {
 		case keys.Within(key, "cluster.router"):
-			return c.showsRouter(p)
-		case !withinAny(key, "engine", "latency", "cluster.cache"), c.leavesOpen(command, key):
+			return s.showsRouter(p)
+		case !withinAny(key, "engine", "latency", "cluster.cache"), s.leavesOpen(command, key):
 			return false
-		case section != "" && !slices.ContainsFunc(c.command.Keys, func(own string) bool { return keys.Within(commonKey(p.Role, own), section) }):
+		case section != "" && !slices.ContainsFunc(s.command.Keys, func(own string) bool { return keys.Within(commonKey(p.Role, own), section) }):
 			return true
-		case keys.Within(key, "engine") && c.Engine.Backend != command.Engine():
+		case keys.Within(key, "engine") && s.c.Engine.Backend != command.Engine():
 			return true
 		}
 		settings := map[string]json.RawMessage{}
-		for _, l := range c.reading.Leaves() {
+		for _, l := range s.c.reading.Leaves() {
 			settings[commonKey(p.Role, l.Path)] = l.Value
 		}
 		return command.HasFlagFor(key, settings)
@@ -101,11 +101,11 @@ func (c *Config) changesFleet(path string) bool {
 
 // showsRouter reports whether the fleet's text says how requests reach the servers of a pool. A single
 // command does not, unless it balances its own ranks.
-func (c *Config) showsRouter(p servercmd.Pool) bool {
-	if c.Cluster.Router.Mode == routing.Program {
+func (s servers) showsRouter(p servercmd.Pool) bool {
+	if s.c.Cluster.Router.Mode == routing.Program {
 		return false
 	}
-	if router := c.fleet.Router; router != nil {
+	if router := s.fleet.Router; router != nil {
 		_, gap := router.Translate(p.Role)
 		return gap == nil
 	}
@@ -113,15 +113,15 @@ func (c *Config) showsRouter(p servercmd.Pool) bool {
 }
 
 // leavesOpen reports whether a command has something for a key that could not be read.
-func (c *Config) leavesOpen(command *servercmd.Command, key string) bool {
+func (s servers) leavesOpen(command *servercmd.Command, key string) bool {
 	var open []string
 	for _, g := range command.Gaps() {
 		open = append(open, g.Key)
 	}
-	for _, flag := range c.command.Unmodelled {
+	for _, flag := range s.command.Unmodelled {
 		open = append(open, servercmd.Key(command.Engine(), strings.TrimPrefix(flag, "--")))
 	}
-	if _, err := c.loader.Model(command.Model()); err != nil {
+	if _, err := s.c.loader.Model(command.Model()); err != nil {
 		open = append(open, "latency.model_name", "latency.weights")
 	}
 	return withinAny(key, slices.DeleteFunc(open, func(section string) bool { return section == "" })...)

@@ -16,28 +16,28 @@ import (
 )
 
 // Deployment returns the files of [Sources].Deployments as they were read, or nil.
-func (b *Base) Deployment() *manifest.Deployment { return b.c.deployment }
+func (b *Base) Deployment() *manifest.Deployment { return b.c.serverText.deployment }
 
 // applyDeployment sets the keys that manifests or compose files stand for.
-func (c *Config) applyDeployment(s *Sources) error {
+func (s servers) applyDeployment(given *Sources) error {
 	var files []manifest.File
-	for _, path := range s.Deployments {
+	for _, path := range given.Deployments {
 		f, err := manifest.Open(path)
 		if err != nil {
 			return err
 		}
 		files = append(files, f)
 	}
-	d, err := manifest.Read(files, s.Workload)
+	d, err := manifest.Read(files, given.Workload)
 	if err != nil {
 		return err
 	}
-	return c.readDeployment(s, d)
+	return s.readDeployment(given, d)
 }
 
-// readDeployment is [Config.applyDeployment] for files that have been parsed.
-func (c *Config) readDeployment(s *Sources, d *manifest.Deployment) error {
-	r := c.newFleetReader(s, deploymentFlag, &d.Fleet)
+// readDeployment is [servers.applyDeployment] for files that have been parsed.
+func (s servers) readDeployment(given *Sources, d *manifest.Deployment) error {
+	r := s.newFleetReader(given, deploymentFlag, &d.Fleet)
 	r.where = d.Where
 	if !r.final.wrote("latency.model") { // one that the user chose may need neither
 		if err := r.requireWholeGPUs(d); err != nil {
@@ -50,7 +50,7 @@ func (c *Config) readDeployment(s *Sources, d *manifest.Deployment) error {
 		r.readSite(i, site)
 	}
 	r.noteUnread(&d.Unread)
-	c.deployment = d
+	s.deployment = d
 	return r.apply()
 }
 
@@ -105,17 +105,17 @@ func (r *fleetReader) requireHardware(d *manifest.Deployment) {
 func (r *fleetReader) readSite(i int, site *manifest.Site) {
 	p := &r.fleet.Pools[i]
 	at, backend := p.Command().Start(), p.Command().Engine()
-	if site.GPU != "" && r.final.takes("latency.gpu", backend) {
+	if site.GPU != "" && r.takes("latency.gpu", backend) {
 		r.add(i, at, servercmd.Setting{Key: "latency.gpu", Value: strconv.Quote(site.GPU)})
 	}
-	if site.Version != "" && r.final.takes("engine.rules", backend) {
+	if site.Version != "" && r.takes("engine.rules", backend) {
 		rules, exact := rulesFor(backend, site.Version)
 		r.add(i, at, servercmd.Setting{Key: "engine.rules", Value: rules})
 		if !exact && !r.overridden("engine.rules") {
 			r.remark("", "The image has %s %s, and the run follows the rules and defaults of %s: write out the flags whose defaults differ.", backend, site.Version, rules)
 		}
 	}
-	if site.Version == "" && r.final.takes("engine.rules", backend) && !r.final.wrote("engine.rules") {
+	if site.Version == "" && r.takes("engine.rules", backend) && !r.final.wrote("engine.rules") {
 		newest, _ := rulesFor(backend, "9999.0")
 		r.remark("", "The image does not give the version of %s, so the run assumes the rules and defaults of %s: for an older one, set engine.rules.", backend, newest)
 	}

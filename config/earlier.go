@@ -14,7 +14,8 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// earlier is the run whose run.json a configuration was read from.
+// earlier is the run whose run.json a configuration was read from. It is nil for other
+// configurations, and its methods accept that.
 type earlier struct {
 	file   string
 	trace  *rundir.Trace // nil if its configuration is used for other requests
@@ -52,7 +53,7 @@ func (c *Config) readRun(s *Sources, text []byte, d *keys.Document) error {
 	default:
 		e.trace = &info.Traces[0]
 	}
-	c.earlier, c.command = e, info.ServerCommand
+	c.earlier, c.serverText.command = e, info.ServerCommand
 	if info.Policy != nil && c.program == nil {
 		c.readWithoutProgram(info.Config, d.Section("config"))
 	} else {
@@ -87,7 +88,7 @@ func (c *Config) readRun(s *Sources, text []byte, d *keys.Document) error {
 	return nil
 }
 
-// ungroupedEngine returns the engine of a pool if the run, which may be nil, had no KV cache groups.
+// ungroupedEngine returns the engine of a pool if the run had no KV cache groups.
 func (e *earlier) ungroupedEngine(key string) *ungrouped {
 	if e == nil {
 		return nil
@@ -99,32 +100,32 @@ func (e *earlier) ungroupedEngine(key string) *ungrouped {
 var shapesEngine = regexp.MustCompile(`(^|\.)(engine|latency)(\.|$)|\.(buckets(\.\d+)?|prefill|decode)$`)
 
 // changesEngine reports whether a flag, a setting or code has overridden such a key.
-func (c *Config) changesEngine() bool {
-	return slices.ContainsFunc(c.reading.Overrides(), shapesEngine.MatchString)
+func changesEngine(r *keys.Reading) bool {
+	return slices.ContainsFunc(r.Overrides(), shapesEngine.MatchString)
 }
 
-// repeats returns the trace of the run that the configuration repeats, or nil.
-func (c *Config) repeats() *rundir.Trace {
+// repeatedTrace returns the trace of the run if the configuration that r reads repeats it, or else nil.
+func (e *earlier) repeatedTrace(r *keys.Reading) *rundir.Trace {
 	overridden := func(key string) bool { return keys.Within(key, "trace.path") }
-	if c.earlier == nil || slices.ContainsFunc(c.reading.Overrides(), overridden) {
+	if e == nil || slices.ContainsFunc(r.Overrides(), overridden) {
 		return nil
 	}
-	return c.earlier.trace
+	return e.trace
 }
 
 // keepsDerived reports whether settings that an earlier run derived from other inputs count as the
 // user's, because its run.json does not list them.
-func (c *Config) keepsDerived() bool {
-	return c.earlier != nil && c.earlier.opaque && (c.earlier.stale || c.changesEngine())
+func (e *earlier) keepsDerived(r *keys.Reading) bool {
+	return e != nil && e.opaque && (e.stale || changesEngine(r))
 }
 
 // storedEngine returns the engine that the earlier run resolved for a pool, or nil.
-func (c *Config) storedEngine(key string) *engine.Settings {
-	if c.earlier == nil {
+func (e *earlier) storedEngine(key string) *engine.Settings {
+	if e == nil {
 		return nil
 	}
-	if e, ok := c.earlier.engines[key]; ok {
-		return new(keys.Copy(e))
+	if stored, ok := e.engines[key]; ok {
+		return new(keys.Copy(stored))
 	}
 	return nil
 }
@@ -133,7 +134,7 @@ func (c *Config) storedEngine(key string) *engine.Settings {
 // configuration was read from, one line for each engine.
 func (c *Config) Rederived() (lines []string) {
 	for _, p := range c.pools() {
-		stored := c.storedEngine(p.engineKey())
+		stored := c.earlier.storedEngine(p.engineKey())
 		if stored == nil {
 			continue
 		}

@@ -77,7 +77,7 @@ func (c *Config) chose(key string) bool {
 
 // ofServer reports whether a key stands for a flag of the user's servers. A search may supersede it.
 func (c *Config) ofServer(key string) bool {
-	command := c.commandRecord()
+	command := c.servers().record()
 	return command != nil && slices.Contains(command.Keys, key)
 }
 
@@ -249,7 +249,7 @@ func (p *pool) unreadOfScaling(name string) string {
 // of its own.
 func (c *Config) unreadOfPolicy(key string) string {
 	name, ok := strings.CutPrefix(key, "policy.")
-	return when(ok && parameter.Find(slices.Concat(c.programKeys(), c.usedKeys()), name) == nil, "no policy of this run has it")
+	return when(ok && parameter.Find(slices.Concat(c.policies().programKeys(), c.policies().usedKeys()), name) == nil, "no policy of this run has it")
 }
 
 func (p *pool) unreadOfCache(name string) string {

@@ -33,7 +33,7 @@ func (r *fleetReader) configured() map[string]string {
 // text, and those that the text has replaced. Its argument is from before the text was applied.
 func (r *fleetReader) noteConfigured(configured map[string]string) {
 	leftOpen := func(s *manifest.Site) bool { return s.Autoscaler != nil && s.Autoscaler.NotModelled != nil }
-	statesSize := r.c.deployment != nil && !slices.ContainsFunc(r.c.deployment.Sites, leftOpen)
+	statesSize := r.c.serverText.deployment != nil && !slices.ContainsFunc(r.c.serverText.deployment.Sites, leftOpen)
 	var kept, replaced []string
 	for _, key := range slices.Sorted(maps.Keys(configured)) {
 		switch {
@@ -43,7 +43,7 @@ func (r *fleetReader) noteConfigured(configured map[string]string) {
 				replaced = append(replaced, configured[key])
 			}
 		case keys.Within(key, "cluster.router"): // a configuration is the place for a router that the text lacks
-		case statesSize && sizingKey.MatchString(key), r.c.changesFleet(key):
+		case statesSize && sizingKey.MatchString(key), r.c.servers().changedBy(key):
 			kept = append(kept, configured[key])
 		}
 	}

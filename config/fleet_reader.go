@@ -37,16 +37,16 @@ type fleetReader struct {
 	record   rundir.ServerCommand
 }
 
-func (c *Config) newFleetReader(s *Sources, flag string, fleet *servercmd.Fleet) *fleetReader {
-	c.undoCommand()
-	final := new(keys.Copy(*c))
-	final.reading = c.reading.Fork(final)
+func (s servers) newFleetReader(given *Sources, flag string, fleet *servercmd.Fleet) *fleetReader {
+	s.undo()
+	final := new(keys.Copy(*s.c))
+	final.reading = s.c.reading.Fork(final)
 	first := fleet.Pools[0].Command()
 	final.Engine.Backend = first.Engine()
 	final.Latency.ModelName = cmp.Or(first.Model(), final.Latency.ModelName)
-	final.applyArguments(s)
+	final.applyArguments(given)
 	return &fleetReader{
-		c: c, flag: flag, fleet: fleet, final: final,
+		c: s.c, flag: flag, fleet: fleet, final: final,
 		where: func(script.Word) string { return "" }, settings: make([][]servercmd.Setting, len(fleet.Pools)),
 	}
 }
@@ -125,9 +125,9 @@ func (r *fleetReader) apply() error {
 	r.record.Keys = sortedSet(r.record.Keys)
 	r.record.Unmodelled = sortedSet(r.record.Unmodelled)
 	r.record.Tuning = sortedSet(r.record.Tuning)
-	r.c.servedName = r.fleet.Pools[0].Command().ServedName()
-	r.c.command = &r.record
-	r.c.fleet = r.fleet
+	r.c.serverText.servedName = r.fleet.Pools[0].Command().ServedName()
+	r.c.serverText.command = &r.record
+	r.c.serverText.fleet = r.fleet
 	r.noteConfigured(configured)
 	return nil
 }
@@ -163,7 +163,7 @@ func (r *fleetReader) readPool(i int) error {
 	r.checkQuantization(command, model)
 	for _, s := range t.Settings {
 		switch {
-		case r.final.takes(s.Key, command.Engine()):
+		case r.takes(s.Key, command.Engine()):
 			at := command.Start()
 			if words := command.Argument(strings.TrimPrefix(s.Flag, "--")).Words; words != nil {
 				at = words[0]

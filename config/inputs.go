@@ -98,7 +98,7 @@ func (c *Config) addedModel(f file) []rundir.Input {
 
 // checkInputs refuses to repeat a run if a file that it read has changed, unless the user names that anew.
 func (c *Config) checkInputs() error {
-	if c.repeats() == nil || c.earlier.inputs == nil {
+	if c.earlier.repeatedTrace(c.reading) == nil || c.earlier.inputs == nil {
 		return nil
 	}
 	now := c.inputs()

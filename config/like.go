@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
@@ -112,21 +113,22 @@ func rulesOf(s *trace.Server) string {
 
 // likeServer fills unset keys from the server recorded in the trace, and reports them through say.
 func (c *Config) likeServer(say func(string)) error {
-	s, err := c.recordedServer()
+	s, err := recordedServer(c.Trace, c.reading)
 	if err != nil {
 		return fmt.Errorf("--like-server: %w", err)
 	}
 	like := Like(s)
+	recorded := likeness{c: c, server: s, keys: like}
 	if c.wrote("engine.block_size") && c.Engine.BlockSize > 0 && s.BlockSize*s.NumBlocks > 0 { // keep the capacity in tokens
 		like["engine.num_gpu_blocks"] = strconv.Itoa(s.BlockSize * s.NumBlocks / c.Engine.BlockSize)
 	}
 	priced := cmp.Or(c.Latency.GPU, like["latency.gpu"]) != "" && cmp.Or(c.Latency.ModelName, like["latency.model_name"]) != ""
-	if priced && c.changesMemory(like) {
+	if priced && recorded.changesMemory() {
 		delete(like, "engine.num_gpu_blocks")
 	}
-	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(like)), func(key string) bool { return c.wrote(key) || c.overrules(key, s) })
+	unset := slices.DeleteFunc(slices.Sorted(maps.Keys(like)), func(key string) bool { return c.wrote(key) || recorded.overrules(key) })
 	var taken, kept []string
-	for _, key := range keys {
+	for _, key := range unset {
 		switch {
 		case like[key] == "":
 			kept = append(kept, key+" keeps its default: the server gave no usable value")
@@ -143,14 +145,22 @@ func (c *Config) likeServer(say func(string)) error {
 	return nil
 }
 
+// likeness sets a configuration beside the server that its trace was recorded on.
+type likeness struct {
+	c      *Config
+	server *trace.Server
+	keys   map[string]string // see [Like]
+}
+
 // changesMemory reports whether the user's settings leave another amount of memory for the KV cache
 // than the server had.
-func (c *Config) changesMemory(like map[string]string) bool {
+func (l likeness) changesMemory() bool {
+	c := l.c
 	gpu, _ := gpus.Find(c.Latency.GPU)
 	given, _ := arch.Find(c.Latency.ModelName)
-	recorded, _ := arch.Find(like["latency.model_name"])
+	recorded, _ := arch.Find(l.keys["latency.model_name"])
 	differs := func(key string, value any, unreported string) bool {
-		was := cmp.Or(like[key], unreported)
+		was := cmp.Or(l.keys[key], unreported)
 		return c.wrote(key) && was != "" && was != fmt.Sprint(value)
 	}
 	return differs("latency.gpu", gpu.Name, "") || given != nil && recorded != nil && given.Name != recorded.Name ||
@@ -159,8 +169,9 @@ func (c *Config) changesMemory(like map[string]string) bool {
 }
 
 // overrules reports whether the user's other settings make the server's value inapplicable.
-func (c *Config) overrules(key string, s *trace.Server) bool {
-	otherEngine := c.wrote("engine.backend") && c.Engine.Backend != s.Engine
+func (l likeness) overrules(key string) bool {
+	c := l.c
+	otherEngine := c.wrote("engine.backend") && c.Engine.Backend != l.server.Engine
 	switch {
 	case key == "cluster.num_instances":
 		return len(c.Cluster.Buckets) > 0 || c.wrote("cluster.prefill") || c.wrote("cluster.prefill.num_instances")
@@ -168,20 +179,19 @@ func (c *Config) overrules(key string, s *trace.Server) bool {
 		return c.wrote("engine.gpu_memory_utilization") || c.wrote("engine.kv_cache_memory_bytes")
 	case key == "engine.rules", key == "engine.max_num_batched_tokens":
 		return otherEngine
-	case strings.HasPrefix(key, "engine."+s.Engine+"."):
+	case strings.HasPrefix(key, "engine."+l.server.Engine+"."):
 		return otherEngine || strings.HasPrefix(c.Engine.Rules, "aisimulate")
 	}
 	return strings.HasPrefix(key, "latency.") && c.wrote("latency.model") && c.Latency.Model != "roofline" && !c.corrected()
 }
 
 // recordedServer reads the server in the header of the trace.
-func (c *Config) recordedServer() (*trace.Server, error) {
-	files := c.Trace
+func recordedServer(files Trace, reading *keys.Reading) (*trace.Server, error) {
 	if files.Path = slices.Clone(files.Path); len(files.Path) == 0 || slices.Contains(files.Path, "-") {
 		return nil, errors.New("want the file of a recording as the trace")
 	}
 	for i, name := range files.Path {
-		o, _ := c.reading.Origin(fmt.Sprintf("trace.path.%d", i))
+		o, _ := reading.Origin(fmt.Sprintf("trace.path.%d", i))
 		files.Path[i] = relativeTo(o.Dir, name)
 	}
 	t, err := files.Open()

@@ -82,7 +82,7 @@ func read(s Sources) (*Config, error) {
 	if s.OnUnroutable != "" {
 		c.reading.Give("--on-unroutable", "cluster.on_unroutable", s.OnUnroutable)
 	}
-	if err := c.applyServers(&s); err != nil {
+	if err := c.servers().apply(&s); err != nil {
 		return nil, err
 	}
 	c.assignRoles()
@@ -115,7 +115,7 @@ func (c *Config) applyArguments(s *Sources) {
 	}
 	for _, key := range c.reading.Overrides() {
 		if o, _ := c.reading.Written(key); !fromFleet(o) {
-			c.yieldAutoscaler(key)
+			c.servers().yieldAutoscaler(key)
 		}
 	}
 }

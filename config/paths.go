@@ -100,7 +100,7 @@ func relativeTo(dir, path string) string {
 // output.dir is unset so that repeating the run overwrites nothing.
 func (c *Config) portable() (json.RawMessage, error) {
 	p := keys.Copy(*c)
-	p.Policy = parameter.Fill(parameter.Section(c.usedKeys()), c.Policy)
+	p.Policy = parameter.Fill(parameter.Section(c.policies().usedKeys()), c.Policy)
 	if c.Output.Dir == nil {
 		return json.Marshal(&p)
 	}

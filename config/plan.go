@@ -28,7 +28,7 @@ func (c *Config) Plan() *run.Plan {
 	}
 	for i, p := range pools {
 		use := run.Use(p.job, &k.Cache)
-		use.OtherConnector = c.fleet != nil && c.fleet.Pools[0].Role != "" && c.fleet.Pools[0].Command().HasOtherConnector()
+		use.OtherConnector = c.serverText.fleet != nil && c.serverText.fleet.Pools[0].Role != "" && c.serverText.fleet.Pools[0].Command().HasOtherConnector()
 		d := p.deployment().For(use)
 		if p.job == metrics.DecodePool {
 			d = d.After(plan.Pools[i-1].Deployment)
@@ -47,12 +47,12 @@ func (c *Config) Plan() *run.Plan {
 
 // describe adds the configuration to the plan's run.json.
 func (c *Config) describe(plan *run.Plan, tool rundir.Tool) (err error) {
-	plan.Info = rundir.Info{Tool: tool, KeptDerived: c.keepsDerived(), ServerCommand: c.commandRecord(), Inputs: c.inputs()}
+	plan.Info = rundir.Info{Tool: tool, KeptDerived: c.earlier.keepsDerived(c.reading), ServerCommand: c.servers().record(), Inputs: c.inputs()}
 	plan.Info.CacheGroups = slices.ContainsFunc(plan.Pools, func(p run.Pool) bool { return p.Engine.Layout != nil })
 	if c.earlier == nil || !c.earlier.opaque {
 		plan.Info.Derived = append([]string{}, c.derived...)
 	}
-	plan.Info.Policy, err = c.policyRecord(&plan.Findings)
+	plan.Info.Policy, err = c.policies().record(&plan.Findings)
 	if err != nil {
 		return err
 	}

@@ -40,13 +40,14 @@ func (c *Config) describePolicy(p PolicyCommand) (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", policyFlag, err)
 	}
-	c.Policy = cmp.Or(parameter.Section(slices.Concat(c.programKeys(), registeredKeys())), c.program.DefaultKeys())
+	c.Policy = cmp.Or(parameter.Section(slices.Concat(c.policies().programKeys(), registeredKeys())), c.program.DefaultKeys())
 	return nil
 }
 
 // assignRoles gives the program all of its roles, unless the file says where it decides.
 func (c *Config) assignRoles() {
-	if c.program == nil || len(c.programUses()) > 0 || c.earlier != nil && c.earlier.policy != nil {
+	ps := c.policies()
+	if c.program == nil || len(ps.programUses()) > 0 || ps.stored != nil {
 		return
 	}
 	for _, role := range c.program.Roles {
@@ -54,35 +55,50 @@ func (c *Config) assignRoles() {
 	}
 }
 
+// policies tells which routers and scalers decide in a configuration, and which keys they have.
+type policies struct {
+	c       *Config
+	program *policy.Program // nil unless [Sources].Policy named one
+	stored  *rundir.Policy  // the program of the run.json that c was read from, or nil
+}
+
+func (c *Config) policies() policies {
+	ps := policies{c: c, program: c.program}
+	if c.earlier != nil {
+		ps.stored = c.earlier.policy
+	}
+	return ps
+}
+
 // programUse is a key that hands a role to the program.
 type programUse struct{ role, key string }
 
-func (c *Config) programUses() (uses []programUse) {
+func (ps policies) programUses() (uses []programUse) {
 	add := func(used bool, role, key string) {
 		if u := (programUse{role, key}); used && !slices.Contains(uses, u) {
 			uses = append(uses, u)
 		}
 	}
-	add(c.Cluster.GlobalRouter.Mode == routing.Program, policy.BucketRouter, roleKeys[policy.BucketRouter])
-	for _, p := range c.pools() {
+	add(ps.c.Cluster.GlobalRouter.Mode == routing.Program, policy.BucketRouter, roleKeys[policy.BucketRouter])
+	for _, p := range ps.c.pools() {
 		add(p.Cluster.Router.Mode == routing.Program, policy.Router, p.keyOf(roleKeys[policy.Router]))
 		add(p.Cluster.Scaling.Policy == fleet.Program, policy.Scaler, p.keyOf(roleKeys[policy.Scaler]))
 	}
 	return uses
 }
 
-// checkPolicy refuses roles that no program takes, and values that cannot be sent to it.
-func (c *Config) checkPolicy(p *setting.Problems) {
-	for _, u := range c.programUses() {
+// check refuses roles that no program takes, and values that cannot be sent to it.
+func (ps policies) check(p *setting.Problems) {
+	for _, u := range ps.programUses() {
 		want := policyFlag + " with the command of a " + u.role + "; a configuration never starts a program"
-		if c.earlier != nil && c.earlier.policy != nil && c.program == nil {
-			want = fmt.Sprintf("%s with the command of the policy program %q, or another policy; a run.json never starts a program", policyFlag, c.earlier.policy.Name)
+		if ps.stored != nil && ps.program == nil {
+			want = fmt.Sprintf("%s with the command of the policy program %q, or another policy; a run.json never starts a program", policyFlag, ps.stored.Name)
 		}
-		p.Check(c.program != nil && c.program.Plays(u.role), u.key, routing.Program, want)
+		p.Check(ps.program != nil && ps.program.Plays(u.role), u.key, routing.Program, want)
 	}
-	c.checkPolicyKeys(p)
-	for _, key := range keys.Diff(&Config{}, &Config{Policy: c.Policy}) {
-		if v, _ := keys.Lookup(c, key); v.CanFloat() {
+	ps.checkKeys(p)
+	for _, key := range keys.Diff(&Config{}, &Config{Policy: ps.c.Policy}) {
+		if v, _ := keys.Lookup(ps.c, key); v.CanFloat() {
 			p.Check(math.Abs(v.Float()) <= math.MaxFloat64, key, v.Float(), "a finite number")
 		}
 	}
@@ -101,14 +117,14 @@ func (c *Config) PolicyDigest() (string, error) {
 	return digest, nil
 }
 
-// policyRecord returns what run.json keeps of the program, or nil if none decides.
-func (c *Config) policyRecord(found *metrics.Findings) (*rundir.Policy, error) {
-	digest, err := c.PolicyDigest()
-	if digest == "" || len(c.programUses()) == 0 {
+// record returns what run.json keeps of the program, or nil if none decides.
+func (ps policies) record(found *metrics.Findings) (*rundir.Policy, error) {
+	digest, err := ps.c.PolicyDigest()
+	if digest == "" || len(ps.programUses()) == 0 {
 		return nil, err
 	}
-	if e := c.earlier; e != nil && e.policy != nil && e.policy.Digest != digest {
+	if ps.stored != nil && ps.stored.Digest != digest {
 		found.Add("policy_changed", "The command of %s, or a file that it names, differs from the one that made this run.json, so the results may differ too.", policyFlag)
 	}
-	return &rundir.Policy{Name: c.program.Name, Digest: digest}, nil
+	return &rundir.Policy{Name: ps.program.Name, Digest: digest}, nil
 }

@@ -29,29 +29,29 @@ func registeredKeys() (list []parameter.Parameter) {
 }
 
 // programKeys lists the parameters of the policy program, with their defaults.
-func (c *Config) programKeys() []parameter.Parameter {
-	if c.program == nil {
+func (ps policies) programKeys() []parameter.Parameter {
+	if ps.program == nil {
 		return nil
 	}
-	return c.program.Parameters()
+	return ps.program.Parameters()
 }
 
 // usedKeys lists the parameters of the policies that decide in this run, with their defaults.
-func (c *Config) usedKeys() (list []parameter.Parameter) {
-	if c.Policy == nil && registeredKeys() == nil {
+func (ps policies) usedKeys() (list []parameter.Parameter) {
+	if ps.c.Policy == nil && registeredKeys() == nil {
 		return nil
 	}
-	if len(c.programUses()) > 0 {
-		list = c.programKeys()
+	if len(ps.programUses()) > 0 {
+		list = ps.programKeys()
 	}
-	pools := c.pools()
+	pools := ps.c.pools()
 	for _, router := range routing.Policies() {
 		if slices.ContainsFunc(pools, func(p *pool) bool { return p.Cluster.Router.Mode == router.Mode }) {
 			list = append(list, parameter.Of(router.Parameters)...)
 		}
 	}
 	for _, router := range routing.GlobalPolicies() {
-		if c.Cluster.GlobalRouter.Mode == router.Mode {
+		if ps.c.Cluster.GlobalRouter.Mode == router.Mode {
 			list = append(list, parameter.Of(router.Parameters)...)
 		}
 	}
@@ -63,10 +63,10 @@ func (c *Config) usedKeys() (list []parameter.Parameter) {
 	return list
 }
 
-// checkPolicyKeys refuses a policy that would get the default of another one's key.
-func (c *Config) checkPolicyKeys(p *setting.Problems) {
-	for _, own := range c.usedKeys() {
-		first := parameter.Find(slices.Concat(c.programKeys(), registeredKeys()), own.Name)
+// checkKeys refuses a policy that would get the default of another one's key.
+func (ps policies) checkKeys(p *setting.Problems) {
+	for _, own := range ps.usedKeys() {
+		first := parameter.Find(slices.Concat(ps.programKeys(), registeredKeys()), own.Name)
 		p.Check(first == own.Value, "policy."+own.Name, fmt.Sprintf("declared as %T %[1]v and as %T %[2]v", first, own.Value),
 			"the same type and default in all policies that have it, or another name")
 	}

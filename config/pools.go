@@ -131,11 +131,11 @@ func (p *pool) prefix() string {
 // sections, they may be incomplete.
 func (c *Config) resolveEngines() error {
 	var errs []error
-	pools, repeated := c.pools(), !c.changesEngine()
+	pools, repeated := c.pools(), !changesEngine(c.reading)
 	c.derivations = map[string]*derivation{}
 	resolve := func(in *Config, key string) error {
 		c.derivations[key] = &derivation{job: jobOf(pools, key)}
-		err := in.resolveEngine(c.derivations[key], c.storedEngine(key), repeated)
+		err := in.resolveEngine(c.derivations[key], c.earlier.storedEngine(key), repeated)
 		if err == nil {
 			in.fitBlocks(c.derivations[key], c.earlier.ungroupedEngine(key), repeated)
 		}

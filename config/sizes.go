@@ -66,8 +66,7 @@ func (c *Config) checkSizes() error {
 }
 
 // checkSize refuses a size of one pool with which the service cannot fit in memory.
-func (c *Config) checkSize(sized, instances int) error {
-	pools := c.pools()
+func checkSize(pools []*pool, sized, instances int) error {
 	p := pools[sized]
 	p.size, p.Cluster.Scaling.Policy = instances, fleet.None
 	if ranks, _ := total(pools, (*pool).ranks); ranks > cluster.MaxRanks {

@@ -65,7 +65,7 @@ func PrepareStudy(ctx context.Context, c *Config, z Sizing, o Options) (_ *Study
 	} else if c.Limits.Requests == nil && y.main.run.ArrivalSpanMs()/z.WindowMs >= fleet.MaxWindows {
 		err = tooManyWindows(z.WindowMs)
 	} else {
-		err = y.main.config.checkSize(y.pool, slices.Max(z.Instances))
+		err = checkSize(y.main.config.pools(), y.pool, slices.Max(z.Instances))
 	}
 	if err != nil {
 		return nil, errors.Join(err, y.main.Abort(), y.main.run.Close())

@@ -58,7 +58,7 @@ func (c *Config) openTrace() (trace.Trace, error) {
 	if t := c.traffic(); t != nil {
 		return c.sampleTraffic(t)
 	}
-	was := c.repeats()
+	was := c.earlier.repeatedTrace(c.reading)
 	// Older versions took every row as a request. A run that starts from one of theirs looks as old,
 	// so it states how it reads rows.
 	if c.earlier != nil && c.earlier.opaque && c.Trace.Rows == "" {
