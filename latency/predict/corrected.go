@@ -62,9 +62,9 @@ func (l *Loader) CorrectionOf(s latency.Settings) *fit.Card {
 }
 
 // Correction is a fit of one factor to a user's measurements, as it bears on one deployment. The factor
-// carries to other loads, layouts and number formats, but not to another model. It makes the times of
-// another GPU or engine no better and no worse (docs/calibrate.md), and applies to them so that the fleets
-// of a comparison are treated alike.
+// carries to other loads, layouts and number formats, but not to another model. It does not improve the
+// times of another GPU or engine (accuracy/errors.md), but applies to them so that the fleets of a
+// comparison are treated alike.
 type Correction struct {
 	Card *fit.Card
 	File string // its name, without the folder

@@ -125,8 +125,8 @@ func rangeOf(figure string, class Class) Range {
 }
 
 // Corrected returns the range of TPOT after a correction by one measured run of the same GPU, model and
-// engine. carried says that this run had another layout or number format. The ranges are those of 1,810
-// published closed loops, each corrected by the TPOT of another one of its publisher.
+// engine. carried says that this run had another layout or number format. The ranges cover those of
+// published closed loops, each corrected by the TPOT of another one of its publisher (accuracy/errors.md).
 func Corrected(carried bool) Range {
 	if carried {
 		return Range{Figure: TPOT, Low: 0.82, High: 1.23, Like: "corrected by a run with another layout or format"}
