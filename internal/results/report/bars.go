@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	g "maragu.dev/gomponents"
+	h "maragu.dev/gomponents/html"
+
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
@@ -114,4 +117,15 @@ func (rep *Report) taskTimes() (bars []bar) {
 		}
 	}
 	return bars
+}
+
+func htmlBar(b bar) g.Node {
+	var label string
+	var segments g.Group
+	for _, s := range b.Segments {
+		label += s.Text + "; "
+		segments = append(segments, h.I(h.Title(s.Text), h.Style("width:"+s.Percent+"%;"+background(s.Key))))
+	}
+	return h.Div(h.Class("bar"), ofRun(b.Run),
+		h.Span(g.Text(b.Label)), h.Div(labelled("img", label), h.TabIndex("0"), segments), h.Span(g.Text(b.Total)))
 }

@@ -145,13 +145,6 @@ func workOf(s compare.Side) string {
 		human.Large(float64(s.InputTokens)), human.Large(float64(s.OutputTokens)), completed)
 }
 
-func requests(n float64) string {
-	if n == 1 {
-		return "1 request"
-	}
-	return human.Count(n) + " requests"
-}
-
 func kindOf(live bool) string {
 	if live {
 		return "live"

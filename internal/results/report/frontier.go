@@ -4,17 +4,10 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"strings"
 )
 
 // usdPath is the path of a run's cost in summary.json.
 const usdPath = "scaling.usd"
-
-// isLoad reports whether a configuration key sets the load on a GPU, not the system.
-func isLoad(key string) bool {
-	section, _, _ := strings.Cut(key, ".")
-	return key == "cluster.num_instances" || slices.Contains([]string{"trace", "arrival", "process", "limits", "ramp_ms"}, section)
-}
 
 // systems labels each run with its settings other than the load. It reports whether the runs have
 // several loads.

@@ -1,6 +1,7 @@
 package report
 
 import (
+	_ "embed"
 	"strconv"
 	"strings"
 
@@ -27,8 +28,6 @@ func paragraph(class, text string) g.Node {
 
 func toolbar(content ...g.Node) g.Node { return h.P(h.Class("tools"), g.Group(content)) }
 
-func button(content ...g.Node) g.Node { return h.Button(h.Type("button"), g.Group(content)) }
-
 // withTooltip renders text with an optional tooltip.
 func withTooltip(text, help string) g.Node {
 	if help == "" {
@@ -41,14 +40,6 @@ func withTooltip(text, help string) g.Node {
 func ofRun(run int) g.Node { return h.Data("run", strconv.Itoa(run)) }
 
 func labelled(role, label string) g.Node { return g.Group{h.Role(role), h.Aria("label", label)} }
-
-// zoomable renders an area that follows the page's time axis.
-func zoomable(content ...g.Node) g.Node {
-	return h.Div(h.Class("zoom"), h.TabIndex("0"), g.Group(content))
-}
-
-// scripted is the class of elements that show only if the page's script runs.
-const scripted = "scripted"
 
 // cssColour refers to a colour of page.css.
 func cssColour(name string) string { return "var(--" + name + ")" }
@@ -102,12 +93,6 @@ func htmlCell(c Cell) g.Node {
 	return h.Td(g.If(c.Style != "", h.Class(c.Style)), g.If(c.Run != 0, ofRun(c.Run)), g.If(c.Key != "", h.Data("key", c.Key)), g.Text(c.Text))
 }
 
-// htmlTile renders a name and a figure as a tile.
-func htmlTile(row []Cell) g.Node {
-	name, figure := row[0], row[1]
-	return h.Div(h.B(ofRun(figure.Run), h.Data("key", figure.Key), g.Text(figure.Text)), h.Span(withTooltip(name.Text, name.Help)))
-}
-
 // htmlPlot renders a plot for a usual width and a fixed height, in pixels, and what goes below it.
 func htmlPlot(p Plot, width, height float64, below ...g.Node) g.Node {
 	content := paragraph("empty", p.Empty)
@@ -123,13 +108,19 @@ func htmlPlot(p Plot, width, height float64, below ...g.Node) g.Node {
 	return h.Figure(h.ID("plot-"+p.Key), h.FigCaption(withTooltip(p.Title, p.Help), targets), content)
 }
 
-func htmlBar(b bar) g.Node {
-	var label string
-	var segments g.Group
-	for _, s := range b.Segments {
-		label += s.Text + "; "
-		segments = append(segments, h.I(h.Title(s.Text), h.Style("width:"+s.Percent+"%;"+background(s.Key))))
-	}
-	return h.Div(h.Class("bar"), ofRun(b.Run),
-		h.Span(g.Text(b.Label)), h.Div(labelled("img", label), h.TabIndex("0"), segments), h.Span(g.Text(b.Total)))
+//go:embed assets/page.css
+var pageStyle string
+
+// contentPolicy keeps the page from loading anything.
+const contentPolicy = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:"
+
+func pageHead(title string) g.Node {
+	return h.Head(
+		h.Meta(h.Charset("utf-8")),
+		h.Meta(h.Name("generator"), h.Content(Generator)),
+		h.Meta(h.Name("viewport"), h.Content("width=device-width")),
+		h.Meta(g.Attr("http-equiv", "Content-Security-Policy"), h.Content(contentPolicy)),
+		h.Link(h.Rel("icon"), h.Href("data:,")),
+		h.TitleEl(g.Text(title+" – Reprise")),
+		h.StyleEl(g.Raw(pageStyle)))
 }

@@ -14,12 +14,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
-var (
-	// detailKey matches the keys that come with a choice, such as the thresholds of a scaling policy.
-	detailKey = regexp.MustCompile(`^(scaling|router|global_router|transfer|faults)\.|^(name|input_length_m..|topology)$`)
-	// plainSection matches the sections without which a key is still clear.
-	plainSection = regexp.MustCompile(`^(cluster|engine|latency)\.`)
-)
+// detailKey matches the keys that come with a choice, such as the thresholds of a scaling policy.
+var detailKey = regexp.MustCompile(`^(scaling|router|global_router|transfer|faults)\.|^(name|input_length_m..|topology)$`)
 
 // topicOf names what a key is about.
 func topicOf(key string) string {

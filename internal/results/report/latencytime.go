@@ -96,13 +96,6 @@ func tails(timesMs, values []float64, fromMs, toMs float64) (line, band [][2]flo
 	return line, slices.Concat(line, band)
 }
 
-// Event is a moment of a run that plots over time mark.
-type Event struct {
-	AtMs         float64
-	Name, Detail string
-	Run          int
-}
-
 // readFaults lists the faults that occurred.
 func (r *run) readFaults() (faults []Event, err error) {
 	t, err := r.Table(rundir.FleetFile, runs.Columns{Texts: []string{"order", "bucket", "pool"}, Numbers: []string{"time_ms", "instance"}})

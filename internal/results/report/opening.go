@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -115,25 +114,10 @@ func originOf(live bool) string {
 // hardware names the models and the kinds of GPU of some fleets.
 type hardware struct{ models, gpus []string }
 
-// instanceText matches an instance in the system of an older study: 8 × llama-3.1-70b on h100-sxm TP4.
-var instanceText = regexp.MustCompile(`× (.+?) on (.+?) (?:TP|DP|PP|EP)\d`)
-
 // hardwareOf returns the hardware of some pools.
 func hardwareOf(pools []metrics.Deployment) (w hardware) {
 	for _, d := range pools {
 		w.add(d.Model, d.GPU)
-	}
-	return w
-}
-
-// hardwareOfStudy is [hardwareOf] for a study. The first format of studies has no pools, and names its
-// hardware only in system.
-func hardwareOfStudy(pools []metrics.Deployment, system string) (w hardware) {
-	if pools != nil {
-		return hardwareOf(pools)
-	}
-	for _, m := range instanceText.FindAllStringSubmatch(system, -1) {
-		w.add(m[1], m[2])
 	}
 	return w
 }

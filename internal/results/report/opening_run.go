@@ -9,7 +9,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/metrics"
 )
 
 func (rep *Report) opening() *opening {
@@ -163,14 +162,6 @@ func (r *run) judged() string {
 	return "requests"
 }
 
-// judgedBy names those that must meet an SLA, given the word for calls.
-func judgedBy(sla *metrics.SLA, calls string) string {
-	if sla.BoundsTasks() {
-		return calls + " and of the tasks"
-	}
-	return calls
-}
-
 // required words the share of the requests that must meet the bounds.
 func (r *run) required() string { return fmt.Sprintf("%.6g %%", 100*r.target.Attain) }
 
@@ -309,13 +300,4 @@ func (rep *Report) judgedLatencies() []*compare.Latency {
 		return []*compare.Latency{compare.TTFT, compare.TPOT, compare.E2E}
 	}
 	return []*compare.Latency{compare.TTFT, compare.TPOT}
-}
-
-func all[T any](list []T, holds func(T) bool) bool {
-	for _, item := range list {
-		if !holds(item) {
-			return false
-		}
-	}
-	return true
 }

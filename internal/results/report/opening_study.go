@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -11,8 +12,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
-
-func orNaN(v *float64) float64 { return *cmp.Or(v, new(math.NaN())) }
 
 func studyOrigin(live bool, system string, w hardware) string {
 	if !live && system != "" && w.gpus == nil {
@@ -181,4 +180,19 @@ func bestTrial(axes []string, meeting []study.Record) (best study.Record, how st
 		return best, "the smallest fleet" + cmp.Or(how, " that passes")
 	}
 	return best, "the cheapest fleet" + cmp.Or(how, " that passes")
+}
+
+// instanceText matches an instance in the system of an older study: 8 × llama-3.1-70b on h100-sxm TP4.
+var instanceText = regexp.MustCompile(`× (.+?) on (.+?) (?:TP|DP|PP|EP)\d`)
+
+// hardwareOfStudy is [hardwareOf] for a study. The first format of studies has no pools, and names its
+// hardware only in system.
+func hardwareOfStudy(pools []metrics.Deployment, system string) (w hardware) {
+	if pools != nil {
+		return hardwareOf(pools)
+	}
+	for _, m := range instanceText.FindAllStringSubmatch(system, -1) {
+		w.add(m[1], m[2])
+	}
+	return w
 }

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
 // onH100 simulates 40 requests on two instances of two GPUs, at $2 a GPU-hour.
@@ -92,15 +90,6 @@ func TestLabelsShowDetailsOnlyToTellRunsApart(t *testing.T) {
 	}
 }
 
-func TestASweepOpensWithTheCheapestTrialAtTheHighestLoad(t *testing.T) {
-	s := &study.Sweep{System: "1 × m on g TP1", Axes: []string{"latency.gpu", "arrival.rate"}}
-	var records []study.Record
-	for row := range slices.Chunk(strings.Fields("a 1 1 true  a 10 1 false  b 10 5 true  c 10 3 true"), 4) {
-		records = append(records, study.Record{"latency.gpu": row[0], "arrival.rate": row[1], "usd_per_hour": row[2], "meets": row[3]})
-	}
-	wantAll(t, fmt.Sprint(*sweepOpening(s, records)), "m with a, b or c, and 1 or 10 arrivals/s", "3 of 4 trials", "c, 10 arrivals/s", "$3.00")
-}
-
 func TestRepetitionsShareANameAndAColour(t *testing.T) {
 	root := t.TempDir()
 	for side, instances := range map[string]string{"old": "1", "larger": "2"} {
@@ -120,40 +109,6 @@ func TestRepetitionsShareANameAndAColour(t *testing.T) {
 func TestAnAttainmentHasOneValueOnAPage(t *testing.T) {
 	if share := 0.98996; attained(&share) != "98.9 %" || quantity(share, "share") != "98.9 %" {
 		t.Errorf("%s and %s", attained(&share), quantity(share, "share"))
-	}
-}
-
-func TestBucketsPayOnlyIfTheyCostLess(t *testing.T) {
-	of := func(value string, gpus float64) (a study.Alternative) {
-		a.Axis, a.Value = "pools", study.Literal(value)
-		if gpus > 0 {
-			a.Fleet = &study.Fleet{GPUs: gpus}
-		}
-		return a
-	}
-	for want, all := range map[string][]study.Alternative{
-		"": {of("prefill + decode", 8)},
-		"pay: 4 GPUs with buckets, 8 GPUs with one pool":        {of("one", 8), of("buckets at 1, strict", 12), of("buckets at 1, scored", 4)},
-		"do not pay: 8 GPUs with buckets, 8 GPUs with one pool": {of("one", 8), of("buckets at 1, strict", 8)},
-		"do not pay: no fleet with buckets was found":           {of("one", 8), of("buckets at 1, strict", 0)},
-	} {
-		if got := bucketsPay(all); got != want {
-			t.Errorf("%q, want %q", got, want)
-		}
-	}
-}
-
-// A border has no routing in its label if the user has set the bucket router.
-func TestAlternativesNameTheirBorders(t *testing.T) {
-	for label, want := range map[string]string{
-		"buckets at 8192":         "buckets at 8192: 2 GPUs",
-		"buckets at 8192, strict": "buckets at 8192 (strict): 2 GPUs",
-	} {
-		var table Table
-		table.addAlternatives(&study.Recommendation{Alternatives: []study.Alternative{{Axis: "pools", Value: study.Literal(label), Fleet: &study.Fleet{GPUs: 2}}}, Best: new(study.Fleet)})
-		if got := table.Rows[0][1].Text; got != want {
-			t.Errorf("%s: %q, want %q", label, got, want)
-		}
 	}
 }
 
@@ -195,9 +150,28 @@ func TestManySystemsAreOneTable(t *testing.T) {
 	wantAll(t, rep.opening().answer.headline, "Depending on instances, p99 TTFT is ")
 }
 
-func TestASweepOfVariantsIsNamedAfterThem(t *testing.T) {
-	s := &study.Sweep{System: "1 × m on g TP1", Axes: []string{"change"}}
-	if got := sweepTitle(s, []study.Record{{"change": "today"}, {"change": "fp8"}}); got != "Which does best: today or fp8?" {
-		t.Error(got)
+func TestThePageHasTheSummarysTaskTime(t *testing.T) {
+	rep := reportOf(t, simulate(t, "users", "mooncake.yaml", "trace.path=../../../examples/sessions.jsonl", "trace.block_size=16", "arrival.users=3",
+		"metrics.warm_up.seconds=0", "metrics.window_s=40"))
+	seconds := rep.runs[0].Figure("load.task_s")
+	if got := rep.runs[0].taskMs(); got != 1000*seconds || got == rep.runs[0].Figure("tasks.mean_makespan_ms") {
+		t.Errorf("%v ms, and the summary has %v s", got, seconds)
+	}
+}
+
+func TestAGrowingQueueIsNamedOnce(t *testing.T) {
+	rep := reportOf(t, simulate(t, "slow", "mooncake.yaml", "limits.requests=300", "engine.max_num_seqs=1", "cluster.num_instances=1", "sla={ttft_ms: 1}"))
+	const growing = "The queue keeps growing"
+	wantAll(t, fmt.Sprint(rep.opening().answer), growing)
+	rep.Explain(&Why{Notes: []string{growing + ", so a longer trace would attain less."}})
+	wantNone(t, fmt.Sprint(rep.opening().answer), growing)
+}
+
+func wantNone(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if strings.Contains(text, part) {
+			t.Errorf("want no %q in %.2000s", part, text)
+		}
 	}
 }

@@ -10,12 +10,8 @@ import (
 	h "maragu.dev/gomponents/html"
 )
 
-var (
-	//go:embed assets/page.css
-	pageStyle string
-	//go:embed assets/*.js
-	scripts embed.FS
-)
+//go:embed assets/*.js
+var scripts embed.FS
 
 // pageScript joins the scripts into one, in which they share their names.
 func pageScript() string {
@@ -65,20 +61,6 @@ func (rep *Report) WriteHTML(w io.Writer) error {
 	return h.Doctype(h.HTML(h.Lang("en"), pageHead(opening.title), body)).Render(w)
 }
 
-// contentPolicy keeps the page from loading anything.
-const contentPolicy = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:"
-
-func pageHead(title string) g.Node {
-	return h.Head(
-		h.Meta(h.Charset("utf-8")),
-		h.Meta(h.Name("generator"), h.Content(Generator)),
-		h.Meta(h.Name("viewport"), h.Content("width=device-width")),
-		h.Meta(g.Attr("http-equiv", "Content-Security-Policy"), h.Content(contentPolicy)),
-		h.Link(h.Rel("icon"), h.Href("data:,")),
-		h.TitleEl(g.Text(title+" – Reprise")),
-		h.StyleEl(g.Raw(pageStyle)))
-}
-
 // header renders the first screen and the run toggles.
 func (rep *Report) header(o *opening) g.Node {
 	toggle := func(r *run) g.Node {
@@ -115,3 +97,8 @@ func (rep *Report) pageData(plots []Plot) (d pageData, err error) {
 	d.Packed, err = p.encode()
 	return d, err
 }
+
+// scripted is the class of elements that show only if the page's script runs.
+const scripted = "scripted"
+
+func button(content ...g.Node) g.Node { return h.Button(h.Type("button"), g.Group(content)) }

@@ -3,10 +3,6 @@ package report
 import (
 	"math"
 	"slices"
-
-	"github.com/reprise-sim/reprise/internal/results/compare"
-	"github.com/reprise-sim/reprise/internal/results/runs"
-	"github.com/reprise-sim/reprise/internal/results/stats"
 )
 
 // Plot describes a chart for the HTML page or an SVG file. The page's script reads it as JSON.
@@ -80,46 +76,6 @@ type Mark struct {
 	At   [2]float64
 }
 
-// Plots lists all plots.
-func (rep *Report) Plots() []Plot {
-	return slices.Concat(rep.distributions(), rep.timePlots(), rep.frontiers())
-}
-
-// overlay adds a series to p for each run that has data.
-func (rep *Report) overlay(p Plot, of func(*run) Series) Plot {
-	for _, r := range rep.runs {
-		if s := of(r); len(s.Line) > 0 {
-			s.Name, s.Colour, s.Run = r.Name, r.colour, r.number
-			if p.X.Unit == clockTime {
-				s.MeasuredFrom = r.warmUpEndMs()
-			}
-			p.Series = append(p.Series, s)
-		}
-	}
-	return p
-}
-
-func (rep *Report) distributions() (plots []Plot) {
-	list := []*compare.Latency{compare.TTFT, compare.TPOT, compare.E2E}
-	if rep.anyRun(func(r *run) bool { return r.tasks != nil }) {
-		list = append(list, compare.Makespan)
-	}
-	for _, l := range list {
-		p := rep.overlay(Plot{Key: l.Key, Title: l.Label, Help: l.Definition, Empty: rep.runs[0].whyEmpty(),
-			X: Axis{Label: "percentile", Unit: tail}, Y: Axis{Unit: "ms"}}, func(r *run) Series {
-			if l == compare.Makespan {
-				return Series{Line: tailCurve(runs.Makespans(r.tasks, math.NaN()))}
-			}
-			return Series{Line: tailCurve(r.OfMeasured(l.Column))}
-		})
-		_, last := p.extent(0)
-		p.X.To = max(1, last)
-		p.addTargets(rep.targetLines(l, 0, p.X.To))
-		plots = append(plots, p)
-	}
-	return plots
-}
-
 // extent returns the minimum and maximum coordinate on axis 0 or 1.
 func (p *Plot) extent(axis int) (low, high float64) {
 	low, high = math.Inf(1), math.Inf(-1)
@@ -138,16 +94,32 @@ func (p *Plot) extent(axis int) (low, high float64) {
 	return low, high
 }
 
-// tailCurve returns the quantiles from minimum to maximum on a tail axis that reaches at least p90.
-func tailCurve(values []float64) (points [][2]float64) {
-	const perDecade = 50
-	sorted := stats.Sorted(values)
-	if len(sorted) == 0 {
-		return nil
+// Event is a moment of a run that plots over time mark.
+type Event struct {
+	AtMs         float64
+	Name, Detail string
+	Run          int
+}
+
+// Phase is a part of a run that is not measured. Plots over time shade it.
+type Phase struct {
+	Name         string
+	FromMs, ToMs float64
+}
+
+func targetLine(from, to, at float64) Series {
+	return Series{Name: "target", Dashed: true, Line: [][2]float64{{from, at}, {to, at}}}
+}
+
+// levels returns the distinct values of a plot whose lines are all flat after the warm-up, or else nil.
+func (p *Plot) levels() (levels []string) {
+	const tolerance = 1e-3
+	for _, s := range p.Series {
+		low, high := (&Plot{Series: []Series{s}}).extent(1)
+		if len(s.Line) < 2 || high-low > tolerance*high {
+			return nil
+		}
+		levels = appendNew(levels, (&scale{Axis: p.Y}).label(high))
 	}
-	for k := range int(math.Ceil(perDecade*max(1, math.Log10(2*float64(len(sorted)))))) + 1 {
-		x := float64(k) / perDecade
-		points = append(points, [2]float64{x, stats.Quantile(sorted, 1-math.Pow(10, -x))})
-	}
-	return points
+	return levels
 }

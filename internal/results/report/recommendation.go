@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,24 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// attained formats a share with one decimal. It rounds down, so that a miss never looks like the target.
-func attained(share *float64) string { return human.Attainment(orNaN(share)) }
-
-func dollars(usd float64) string {
-	if math.IsNaN(usd) {
-		return human.Missing
-	}
-	return "$" + human.Fixed(usd, max(2, human.Decimals(usd)))
-}
-
 func gpusOf(f *study.Fleet) string { return human.Short(f.GPUs) + plural(f.GPUs, " GPU") }
-
-func plural(n float64, thing string) string {
-	if n == 1 {
-		return thing
-	}
-	return thing + "s"
-}
 
 // Brief describes a fleet in one line.
 func Brief(f *study.Fleet) string {

@@ -32,15 +32,6 @@ func screenAndPage(t *testing.T, r *study.Recommendation) (screen, page string) 
 	return strings.Join(strings.Fields(strings.ReplaceAll(text.String(), "\u00a0", " ")), " "), html.String()
 }
 
-func wantNone(t *testing.T, text string, parts ...string) {
-	t.Helper()
-	for _, part := range parts {
-		if strings.Contains(text, part) {
-			t.Errorf("want no %q in %.2000s", part, text)
-		}
-	}
-}
-
 func TestTheMostTrafficComesFirstWithItsLevers(t *testing.T) {
 	r := &study.Recommendation{Best: fleetOf(t, `{"cluster.cache.l1_gib": 393, "cluster.cache.l1_ratio": 0}`, ""), MaxLoad: new(85.0), Search: study.Search{MaxGPUs: 4}}
 	r.Best.Load = &metrics.Load{Users: new(85), Scale: 1, Speedup: 1, Reached: true}
@@ -93,19 +84,36 @@ func TestABarTellsSplitsFromBuckets(t *testing.T) {
 	}
 }
 
-func TestThePageHasTheSummarysTaskTime(t *testing.T) {
-	rep := reportOf(t, simulate(t, "users", "mooncake.yaml", "trace.path=../../../examples/sessions.jsonl", "trace.block_size=16", "arrival.users=3",
-		"metrics.warm_up.seconds=0", "metrics.window_s=40"))
-	seconds := rep.runs[0].Figure("load.task_s")
-	if got := rep.runs[0].taskMs(); got != 1000*seconds || got == rep.runs[0].Figure("tasks.mean_makespan_ms") {
-		t.Errorf("%v ms, and the summary has %v s", got, seconds)
+func TestBucketsPayOnlyIfTheyCostLess(t *testing.T) {
+	of := func(value string, gpus float64) (a study.Alternative) {
+		a.Axis, a.Value = "pools", study.Literal(value)
+		if gpus > 0 {
+			a.Fleet = &study.Fleet{GPUs: gpus}
+		}
+		return a
+	}
+	for want, all := range map[string][]study.Alternative{
+		"": {of("prefill + decode", 8)},
+		"pay: 4 GPUs with buckets, 8 GPUs with one pool":        {of("one", 8), of("buckets at 1, strict", 12), of("buckets at 1, scored", 4)},
+		"do not pay: 8 GPUs with buckets, 8 GPUs with one pool": {of("one", 8), of("buckets at 1, strict", 8)},
+		"do not pay: no fleet with buckets was found":           {of("one", 8), of("buckets at 1, strict", 0)},
+	} {
+		if got := bucketsPay(all); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
 	}
 }
 
-func TestAGrowingQueueIsNamedOnce(t *testing.T) {
-	rep := reportOf(t, simulate(t, "slow", "mooncake.yaml", "limits.requests=300", "engine.max_num_seqs=1", "cluster.num_instances=1", "sla={ttft_ms: 1}"))
-	const growing = "The queue keeps growing"
-	wantAll(t, fmt.Sprint(rep.opening().answer), growing)
-	rep.Explain(&Why{Notes: []string{growing + ", so a longer trace would attain less."}})
-	wantNone(t, fmt.Sprint(rep.opening().answer), growing)
+// A border has no routing in its label if the user has set the bucket router.
+func TestAlternativesNameTheirBorders(t *testing.T) {
+	for label, want := range map[string]string{
+		"buckets at 8192":         "buckets at 8192: 2 GPUs",
+		"buckets at 8192, strict": "buckets at 8192 (strict): 2 GPUs",
+	} {
+		var table Table
+		table.addAlternatives(&study.Recommendation{Alternatives: []study.Alternative{{Axis: "pools", Value: study.Literal(label), Fleet: &study.Fleet{GPUs: 2}}}, Best: new(study.Fleet)})
+		if got := table.Rows[0][1].Text; got != want {
+			t.Errorf("%s: %q, want %q", label, got, want)
+		}
+	}
 }

@@ -31,30 +31,6 @@ func (rep *Report) pagePlots() (shown []Plot, flat string) {
 	return shown, flat
 }
 
-// levels returns the distinct values of a plot whose lines are all flat after the warm-up, or else nil.
-func (p *Plot) levels() (levels []string) {
-	const tolerance = 1e-3
-	for _, s := range p.Series {
-		low, high := (&Plot{Series: []Series{s}}).extent(1)
-		if len(s.Line) < 2 || high-low > tolerance*high {
-			return nil
-		}
-		levels = appendNew(levels, (&scale{Axis: p.Y}).label(high))
-	}
-	return levels
-}
-
-// hasOneX reports whether a plot has several points, and all lie above each other.
-func hasOneX(p Plot) bool {
-	var xs []float64
-	for _, s := range p.Series {
-		for _, m := range s.Marks {
-			xs = append(xs, m.At[0])
-		}
-	}
-	return len(xs) > 1 && slices.Min(xs) == slices.Max(xs)
-}
-
 // bearingOnVerdict weighs the plots over time by their keys. What failed comes first: a growing queue,
 // lost requests, and the latencies by the share that missed their bounds. Then follows what can explain
 // a failure. Plots without a weight keep their order.

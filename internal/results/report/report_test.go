@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 )
@@ -122,5 +124,24 @@ func TestLegendsNameWhatTheUserChanged(t *testing.T) {
 	if names, _ := rep.systems(); !slices.Equal(names, []string{"TP1", "TP2"}) ||
 		rep.changes() != "They differ in tensor parallelism." {
 		t.Errorf("legends %q; %s", names, rep.changes())
+	}
+}
+
+func TestEveryFormatShowsACautionOnceAndAPageBeforeTheFigures(t *testing.T) {
+	dir := simulate(t, "run", "mooncake.yaml", "limits.requests=5")
+	rep := reportOf(t, dir, simulate(t, "other", "mooncake.yaml", "limits.requests=5"))
+	for i, list := range []string{`{"code":"shared","text":"Both."},{"code":"own","text":"One <img>."}`, `{"code":"shared","text":"Both."}`} {
+		rep.runs[i].Summary = gjson.Parse(`{"findings":[` + list + `],` + rep.runs[i].Summary.Raw[1:])
+	}
+	var text, md, page bytes.Buffer
+	check(t, cmp.Or(WriteText(&text, rep.Tables(), false), WriteMarkdown(&md, rep.Tables()), rep.WriteHTML(&page)))
+	for format, own := range map[*bytes.Buffer]string{&text: "run: One <img>. [own]", &md: "run: One &lt;img>.", &page: "run: One &lt;img&gt;."} {
+		top, _, _ := strings.Cut(format.String(), "output throughput")
+		if format == &text { // a terminal shows its last lines
+			_, top, _ = strings.Cut(format.String(), "output throughput")
+		}
+		if !strings.Contains(top, own) || !strings.Contains(top, "all runs: Both.") || strings.Count(format.String(), "Both.") != 1 {
+			t.Errorf("want each finding once, with its runs:\n%s", top)
+		}
 	}
 }

@@ -145,3 +145,14 @@ func (rep *Report) requestsSection() g.Node {
 	}
 	return section("slowest", "Slowest requests", htmlTable(rep.runs[0].slowest()))
 }
+
+// zoomable renders an area that follows the page's time axis.
+func zoomable(content ...g.Node) g.Node {
+	return h.Div(h.Class("zoom"), h.TabIndex("0"), g.Group(content))
+}
+
+// htmlTile renders a name and a figure as a tile.
+func htmlTile(row []Cell) g.Node {
+	name, figure := row[0], row[1]
+	return h.Div(h.B(ofRun(figure.Run), h.Data("key", figure.Key), g.Text(figure.Text)), h.Span(withTooltip(name.Text, name.Help)))
+}

@@ -75,3 +75,20 @@ func TestTheReportNamesWhatEachPoolOfThePlanRan(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSetupGivesTheSizeOfTheFleetAtATime(t *testing.T) {
+	for _, c := range []struct{ cluster, fleet, faults string }{
+		{"{num_instances: 2}", "2 instances, round_robin", ""},
+		{"{num_instances: null, prefill: {num_instances: 1}, decode: {num_instances: 2}}", "3 instances (prefill 1, decode 2), round_robin", ""},
+		{"{num_instances: 2, faults: [{kind: restart, at_ms: 500, instance: 1, for_ms: 0}, {kind: crash, at_ms: 1e9, instance: 0}]}", "",
+			"restart of instance 1 at 500 ms; crash of instance 0 at 278 h; 1 missed, because the run had ended or the instance did not exist"},
+		{"{num_instances: 3, scaling: {policy: queue, interval_ms: 100, cooldown_ms: 0}}", "1 to 3 instances, %.1f on average, round_robin, scaled by the queue policy", ""},
+	} {
+		r := reportOf(t, simulate(t, "run", "mooncake.yaml", "trace.path="+manyRequests(t, 60), "engine.block_size=64", "cluster="+c.cluster, "cluster.router.mode=round_robin")).runs[0]
+		facts := r.setup()
+		fleet := strings.Replace(c.fleet, "%.1f", fmt.Sprintf("%.1f", r.Figure("scaling.mean_instances")), 1)
+		if fleet != "" && facts[3][1] != fleet || facts[4][1] != c.faults {
+			t.Errorf("%s: %q", c.cluster, facts[3:5])
+		}
+	}
+}

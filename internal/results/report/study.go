@@ -230,10 +230,6 @@ func costPlot(records []study.Record, target *study.Target, name func(study.Reco
 	return p
 }
 
-func targetLine(from, to, at float64) Series {
-	return Series{Name: "target", Dashed: true, Line: [][2]float64{{from, at}, {to, at}}}
-}
-
 // loadSeries is a fleet under several loads.
 type loadSeries struct {
 	name   string
@@ -346,4 +342,15 @@ func (s *Study) WriteHTML(w io.Writer) error {
 			g.If(len(rows) > 0, section("trials", "Trials", g.Map(rows, table)))),
 		h.Footer(g.Text("Made by Reprise. This file loads nothing.")))
 	return h.Doctype(h.HTML(h.Lang("en"), pageHead(s.opening.title), body)).Render(w)
+}
+
+// hasOneX reports whether a plot has several points, and all lie above each other.
+func hasOneX(p Plot) bool {
+	var xs []float64
+	for _, s := range p.Series {
+		for _, m := range s.Marks {
+			xs = append(xs, m.At[0])
+		}
+	}
+	return len(xs) > 1 && slices.Min(xs) == slices.Max(xs)
 }

@@ -7,12 +7,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 )
 
-// Phase is a part of a run that is not measured. Plots over time shade it.
-type Phase struct {
-	Name         string
-	FromMs, ToMs float64
-}
-
 // warmUpEndMs returns the time at which the run begins to measure, or 0 if it measures everything.
 func (r *run) warmUpEndMs() float64 {
 	if m := r.Measured(); m.Windowed && m.StartMs > 0 && !math.IsInf(m.StartMs, 0) {

@@ -1,0 +1,64 @@
+package report
+
+import (
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/results/stats"
+)
+
+// Plots lists all plots.
+func (rep *Report) Plots() []Plot {
+	return slices.Concat(rep.distributions(), rep.timePlots(), rep.frontiers())
+}
+
+// overlay adds a series to p for each run that has data.
+func (rep *Report) overlay(p Plot, of func(*run) Series) Plot {
+	for _, r := range rep.runs {
+		if s := of(r); len(s.Line) > 0 {
+			s.Name, s.Colour, s.Run = r.Name, r.colour, r.number
+			if p.X.Unit == clockTime {
+				s.MeasuredFrom = r.warmUpEndMs()
+			}
+			p.Series = append(p.Series, s)
+		}
+	}
+	return p
+}
+
+func (rep *Report) distributions() (plots []Plot) {
+	list := []*compare.Latency{compare.TTFT, compare.TPOT, compare.E2E}
+	if rep.anyRun(func(r *run) bool { return r.tasks != nil }) {
+		list = append(list, compare.Makespan)
+	}
+	for _, l := range list {
+		p := rep.overlay(Plot{Key: l.Key, Title: l.Label, Help: l.Definition, Empty: rep.runs[0].whyEmpty(),
+			X: Axis{Label: "percentile", Unit: tail}, Y: Axis{Unit: "ms"}}, func(r *run) Series {
+			if l == compare.Makespan {
+				return Series{Line: tailCurve(runs.Makespans(r.tasks, math.NaN()))}
+			}
+			return Series{Line: tailCurve(r.OfMeasured(l.Column))}
+		})
+		_, last := p.extent(0)
+		p.X.To = max(1, last)
+		p.addTargets(rep.targetLines(l, 0, p.X.To))
+		plots = append(plots, p)
+	}
+	return plots
+}
+
+// tailCurve returns the quantiles from minimum to maximum on a tail axis that reaches at least p90.
+func tailCurve(values []float64) (points [][2]float64) {
+	const perDecade = 50
+	sorted := stats.Sorted(values)
+	if len(sorted) == 0 {
+		return nil
+	}
+	for k := range int(math.Ceil(perDecade*max(1, math.Log10(2*float64(len(sorted)))))) + 1 {
+		x := float64(k) / perDecade
+		points = append(points, [2]float64{x, stats.Quantile(sorted, 1-math.Pow(10, -x))})
+	}
+	return points
+}
