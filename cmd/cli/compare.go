@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	reports "github.com/reprise-sim/reprise/internal/results/report"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/record"
@@ -258,15 +259,15 @@ func gateError(results []*compare.Result) error {
 	return nil
 }
 
-func (f *compareFlags) print(w io.Writer, value any, tables ...reports.Table) error {
+func (f *compareFlags) print(w io.Writer, value any, tables ...page.Table) error {
 	switch {
 	case f.json:
 		return printJSON(w, value)
 	case f.md:
-		return reports.WriteMarkdown(w, tables)
+		return page.WriteMarkdown(w, tables)
 	}
 	file, ok := w.(*os.File)
-	return reports.WriteText(w, tables, ok && isatty.IsTerminal(file.Fd()) && os.Getenv("NO_COLOR") == "")
+	return page.WriteText(w, tables, ok && isatty.IsTerminal(file.Fd()) && os.Getenv("NO_COLOR") == "")
 }
 
 func (f *compareFlags) vary(w io.Writer, paths [][]string) error {

@@ -13,7 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/questions/measured"
-	reports "github.com/reprise-sim/reprise/internal/results/report"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
@@ -86,7 +86,7 @@ func (f *fitFlags) runCorrection(cmd *cobra.Command, args []string, gaveWay erro
 	switch w := cmd.OutOrStdout(); {
 	case err != nil:
 	case !f.json:
-		err = reports.WriteText(w, f.correctionTables(o, gaveWay), false)
+		err = page.WriteText(w, f.correctionTables(o, gaveWay), false)
 	case o.Refusal == nil:
 		err = printJSON(w, o.Card)
 	}
@@ -97,12 +97,12 @@ func (f *fitFlags) runCorrection(cmd *cobra.Command, args []string, gaveWay erro
 }
 
 // correctionTables lays out the medians before and after a correction, what it says, and its findings.
-func (f *fitFlags) correctionTables(o *fitting.Outcome, gaveWay error) []reports.Table {
+func (f *fitFlags) correctionTables(o *fitting.Outcome, gaveWay error) []page.Table {
 	points := o.Card.Requests.Points
 	has := func(of func(fit.Medians) float64) bool {
 		return slices.ContainsFunc(points, func(p fit.PointCard) bool { return of(p.Measured) > 0 })
 	}
-	var table reports.Table
+	var table page.Table
 	var columns []func(fit.Medians) float64
 	head := []string{"median of " + human.Plural(points[0].Requests, "request")}
 	if len(points) > 1 {
@@ -148,7 +148,7 @@ func (f *fitFlags) correctionTables(o *fitting.Outcome, gaveWay error) []reports
 	if gaveWay != nil {
 		table.Note = fmt.Sprintf("One factor is fitted instead of several (%v). %s", gaveWay, table.Note)
 	}
-	closing := reports.Table{Findings: o.Findings}
+	closing := page.Table{Findings: o.Findings}
 	var notRead []string
 	for _, l := range o.Loads {
 		notRead = append(notRead, slices.DeleteFunc(slices.Clone(l.NotRead), func(name string) bool { return slices.Contains(notRead, name) })...)
@@ -156,7 +156,7 @@ func (f *fitFlags) correctionTables(o *fitting.Outcome, gaveWay error) []reports
 	if notRead != nil {
 		closing.Rows = append(closing.Rows, textCells("not read", human.Names(notRead)))
 	}
-	return []reports.Table{table, closing}
+	return []page.Table{table, closing}
 }
 
 // correctionNotes says in sentences what was fitted, and to what.
@@ -205,9 +205,9 @@ func (f *fitFlags) correctionNotes(o *fitting.Outcome) []string {
 	return notes
 }
 
-func textCells(texts ...string) (cells []reports.Cell) {
+func textCells(texts ...string) (cells []page.Cell) {
 	for _, text := range texts {
-		cells = append(cells, reports.Cell{Text: text})
+		cells = append(cells, page.Cell{Text: text})
 	}
 	return cells
 }

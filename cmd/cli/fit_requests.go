@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
-	reports "github.com/reprise-sim/reprise/internal/results/report"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
@@ -42,7 +42,7 @@ func (f *fitFlags) runRequests(cmd *cobra.Command, args []string) error {
 	if f.json {
 		return fail(printJSON(w, card))
 	}
-	return fail(reports.WriteText(w, requestTables(card.Requests), false))
+	return fail(page.WriteText(w, requestTables(card.Requests), false))
 }
 
 // knobNames says what the factors of a fit to requests scale.
@@ -53,8 +53,8 @@ var knobNames = map[string]string{
 }
 
 // requestTables lays out how well a model reproduces the request times to which it was fitted, and what the fit changed.
-func requestTables(r *fit.RequestCard) []reports.Table {
-	medians := reports.Table{Head: textCells("median of", "requests", "TTFT", "TPOT", "E2E", "prefix reuse")}
+func requestTables(r *fit.RequestCard) []page.Table {
+	medians := page.Table{Head: textCells("median of", "requests", "TTFT", "TPOT", "E2E", "prefix reuse")}
 	var notes []string
 	for _, p := range r.Points {
 		add := func(source string, m fit.Medians, cached float64) {
@@ -75,7 +75,7 @@ func requestTables(r *fit.RequestCard) []reports.Table {
 		notes = append(notes, fmt.Sprintf("For a run that is left out of the fit, they are off by %.1f %%.", r.HeldOut.MAPE))
 	}
 	medians.Note = strings.Join(notes, " ")
-	factors := reports.Table{Head: textCells("factor on", "before", "fitted")}
+	factors := page.Table{Head: textCells("factor on", "before", "fitted")}
 	var kept []string
 	for _, k := range r.Knobs {
 		name := cmp.Or(knobNames[k.Name], k.Name)
@@ -89,5 +89,5 @@ func requestTables(r *fit.RequestCard) []reports.Table {
 	if kept != nil {
 		factors.Note += " These runs do not determine the other factors, which stay as they were: " + strings.Join(kept, ", ") + "."
 	}
-	return []reports.Table{medians, factors}
+	return []page.Table{medians, factors}
 }

@@ -15,8 +15,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/questions/recommend"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
-	reports "github.com/reprise-sim/reprise/internal/results/report"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/results/studypage"
 	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
@@ -196,8 +197,8 @@ func (f *recommendFlags) run(cmd *cobra.Command, args []string) (err error) {
 	defer bar.stop()
 	lab.Runner.Progress = func(done int) { bar.trials(done, 0) }
 	if !f.quiet {
-		f.question.Better = func(best *study.Fleet) { remark(bar.beside(cmd.ErrOrStderr()), "best so far: "+reports.Brief(best)) }
-		f.question.Answered = func(best *study.Fleet) { remark(bar.beside(cmd.ErrOrStderr()), "answer: "+reports.Brief(best)) }
+		f.question.Better = func(best *study.Fleet) { remark(bar.beside(cmd.ErrOrStderr()), "best so far: "+studypage.Brief(best)) }
+		f.question.Answered = func(best *study.Fleet) { remark(bar.beside(cmd.ErrOrStderr()), "answer: "+studypage.Brief(best)) }
 		f.question.Attempted = func(load float64, holds *study.Fleet) {
 			remark(bar.beside(cmd.ErrOrStderr()), attempted(f.question.Maximize, load, holds))
 		}
@@ -232,7 +233,7 @@ func (f *recommendFlags) showSoFar(cmd *cobra.Command, s *recommend.Study, targe
 		out = cmd.ErrOrStderr()
 	}
 	if best, confirmed := s.SoFar(); best != nil {
-		_ = reports.WriteText(out, []reports.Table{reports.InterruptedTable(best, target, confirmed)}, false) // the status tells of the interruption
+		_ = page.WriteText(out, []page.Table{studypage.InterruptedTable(best, target, confirmed)}, false) // the status tells of the interruption
 	}
 }
 
@@ -285,7 +286,7 @@ func (f *recommendFlags) conclude(cmd *cobra.Command, a *recommend.Answer, folde
 	if f.json {
 		_, err = cmd.OutOrStdout().Write(text)
 	} else {
-		err = reports.WriteText(cmd.OutOrStdout(), reports.RecommendationTables(&a.Recommendation, toMeasure), false)
+		err = page.WriteText(cmd.OutOrStdout(), studypage.RecommendationTables(&a.Recommendation, toMeasure), false)
 	}
 	if err := cmp.Or(unsaved, err); err != nil {
 		return f.ended(cmd.ErrOrStderr(), err)
@@ -335,5 +336,5 @@ func attempted(key string, load float64, holds *study.Fleet) string {
 	if holds == nil {
 		return fmt.Sprintf("%s %.10g is too much", flag, load)
 	}
-	return fmt.Sprintf("%s %.10g fits: %s", flag, load, reports.Brief(holds))
+	return fmt.Sprintf("%s %.10g fits: %s", flag, load, studypage.Brief(holds))
 }

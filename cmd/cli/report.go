@@ -13,9 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/parquet"
 	reports "github.com/reprise-sim/reprise/internal/results/report"
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/results/studypage"
 	"github.com/reprise-sim/reprise/internal/results/timeline"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -98,7 +100,7 @@ func (f *reportFlags) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	defer f.logs.close()
-	files := &reports.Files{Overwrite: f.overwrite}
+	files := &page.Files{Overwrite: f.overwrite}
 	rep, benchmark, err := f.open(paths, files)
 	if err == nil && f.svg != "" {
 		err = f.addPlots(files, rep.Plots())
@@ -117,7 +119,7 @@ func (f *reportFlags) run(cmd *cobra.Command, args []string) error {
 	f.explainMiss(cmd, rep)
 	printed := func(w io.Writer) error {
 		printer := compareFlags{json: f.format == benchmarkReport, md: f.format == "md"}
-		return printer.print(w, benchmark, append(rep.Tables(), reports.Table{NotesIn: "--html"})...)
+		return printer.print(w, benchmark, append(rep.Tables(), page.Table{NotesIn: "--html"})...)
 	}
 	if err := cmp.Or(files.Add(f.html, rep.WriteHTML), files.Add(f.out, printed)); err != nil {
 		return err
@@ -135,16 +137,16 @@ func (f *reportFlags) run(cmd *cobra.Command, args []string) error {
 
 // presentable is the report of runs, or that of a sweep or a recommendation.
 type presentable interface {
-	Tables() []reports.Table
-	Plots() []reports.Plot
+	Tables() []page.Table
+	Plots() []page.Plot
 	WriteHTML(io.Writer) error
 }
 
 // open reads the folders and adds their exports to files. benchmark is the benchmark report of the first run.
-func (f *reportFlags) open(paths [][]string, files *reports.Files) (rep presentable, benchmark any, err error) {
+func (f *reportFlags) open(paths [][]string, files *page.Files) (rep presentable, benchmark any, err error) {
 	all := slices.Concat(paths...)
 	for _, path := range all {
-		switch s, err := reports.OpenStudy(path); {
+		switch s, err := studypage.OpenStudy(path); {
 		case err != nil:
 			return nil, nil, err
 		case s != nil && (len(all) > 1 || f.timeline != "" || f.parquet != "" || f.format == benchmarkReport):
@@ -168,7 +170,7 @@ func (f *reportFlags) open(paths [][]string, files *reports.Files) (rep presenta
 	return rep, reports.Benchmark(groups[0][0]), f.addExports(files, slices.Concat(groups...))
 }
 
-func (f *reportFlags) addPlots(files *reports.Files, plots []reports.Plot) (err error) {
+func (f *reportFlags) addPlots(files *page.Files, plots []page.Plot) (err error) {
 	single := strings.EqualFold(filepath.Ext(f.svg), ".svg")
 	var keys []string
 	for _, p := range plots {
@@ -189,7 +191,7 @@ func (f *reportFlags) addPlots(files *reports.Files, plots []reports.Plot) (err 
 }
 
 // addExports adds the files that describe a single run.
-func (f *reportFlags) addExports(files *reports.Files, all []*runs.Run) error {
+func (f *reportFlags) addExports(files *page.Files, all []*runs.Run) error {
 	if len(all) > 1 && (f.timeline != "" || f.parquet != "" || f.format == benchmarkReport) {
 		return fmt.Errorf("%d runs: want one for --timeline, --parquet and --format %s, such as %s", len(all), benchmarkReport, all[0].Dir)
 	}

@@ -13,8 +13,9 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
-	reports "github.com/reprise-sim/reprise/internal/results/report"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/results/studypage"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
@@ -153,7 +154,7 @@ func (f *sweepFlags) conclude(cmd *cobra.Command, s *study.Sweep, where string) 
 	if f.json {
 		err = s.WriteJSON(cmd.OutOrStdout())
 	} else {
-		err = reports.WriteText(cmd.OutOrStdout(), reports.SweepScreen(s), false)
+		err = page.WriteText(cmd.OutOrStdout(), studypage.SweepScreen(s), false)
 	}
 	if err != nil {
 		return f.ended(cmd.ErrOrStderr(), err)

@@ -12,8 +12,9 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/diagnose"
-	"github.com/reprise-sim/reprise/internal/results/report"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/results/studypage"
 	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
@@ -81,7 +82,7 @@ func TestExplainFindsNothingCheaperThanTheSearch(t *testing.T) {
 		}
 		a, screen := c.newAnswer(), &strings.Builder{}
 		a.Best = c.fleet(winner)
-		if err := report.WriteText(screen, report.RecommendationTables(&a.Recommendation, ""), false); err != nil {
+		if err := page.WriteText(screen, studypage.RecommendationTables(&a.Recommendation, ""), false); err != nil {
 			t.Fatal(err)
 		}
 		isLeftOpen := func(setting string) bool {

@@ -8,6 +8,7 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
@@ -124,8 +125,8 @@ func htmlBar(b bar) g.Node {
 	var segments g.Group
 	for _, s := range b.Segments {
 		label += s.Text + "; "
-		segments = append(segments, h.I(h.Title(s.Text), h.Style("width:"+s.Percent+"%;"+background(s.Key))))
+		segments = append(segments, h.I(h.Title(s.Text), h.Style("width:"+s.Percent+"%;"+page.Background(s.Key))))
 	}
-	return h.Div(h.Class("bar"), ofRun(b.Run),
-		h.Span(g.Text(b.Label)), h.Div(labelled("img", label), h.TabIndex("0"), segments), h.Span(g.Text(b.Total)))
+	return h.Div(h.Class("bar"), page.OfRun(b.Run),
+		h.Span(g.Text(b.Label)), h.Div(page.Labelled("img", label), h.TabIndex("0"), segments), h.Span(g.Text(b.Total)))
 }

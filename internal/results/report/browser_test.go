@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
@@ -43,17 +44,21 @@ func TestToolChromiumDrawsEveryPanel(t *testing.T) {
 		{"tasks", []string{simulate(t, "tasks", "sessions.yaml")}, ""},
 		{"loads", []string{flat(markup, "arrival.speedup=20"), flat("slow", "arrival.speedup=0.5"), flat("routed", "cluster.router.mode=least_loaded")}, ""},
 	}
-	var files Files
+	var files page.Files
 	var reports []*Report
 	for i, p := range pages {
 		reports = append(reports, reportOf(t, p.dirs...))
 		check(t, files.Add(filepath.Join(t.TempDir(), p.name+".html"), reports[i].WriteHTML))
-		if size := len(files.contents[i]); size > 5e6 {
-			t.Errorf("%s: %d bytes", p.name, size)
-		}
 	}
 	written, err := files.Write()
 	check(t, err)
+	for _, path := range written {
+		info, err := os.Stat(path)
+		check(t, err)
+		if info.Size() > 5e6 {
+			t.Errorf("%s: %d bytes", info.Name(), info.Size())
+		}
+	}
 	seen := output(t, "web", "node", append(args, written...)...).Array()
 	for i, p := range pages {
 		t.Run(p.name, func(t *testing.T) { checkPage(t, seen[i], reports[i], p.empty) })

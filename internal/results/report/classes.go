@@ -5,11 +5,12 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
 // classes returns a table for each run whose requests have classes.
-func (rep *Report) classes() (tables []Table) {
+func (rep *Report) classes() (tables []page.Table) {
 	for _, r := range rep.runs {
 		if r.Summary.Get("per_class").IsArray() {
 			tables = append(tables, r.classes())
@@ -18,7 +19,7 @@ func (rep *Report) classes() (tables []Table) {
 	return tables
 }
 
-func (r *run) classes() Table {
+func (r *run) classes() page.Table {
 	figures := []figure{{"measured.calls", "requests", "count", "measured requests, lost ones included"}, {"measured.lost", "lost", "count", "due but not served"}}
 	for _, l := range []struct {
 		name string
@@ -28,7 +29,7 @@ func (r *run) classes() Table {
 		f.label = "p99 " + l.name
 		figures = append(figures, f)
 	}
-	t := Table{Title: "Classes of " + r.Name, Head: cells("class"), Run: r.number}
+	t := page.Table{Title: "Classes of " + r.Name, Head: page.Cells("class"), Run: r.number}
 	if targets := r.Targets().String(); targets != "" {
 		figures = append(figures, figure{"attainment", "attainment", "share", "requests that meet the targets of their class ÷ its requests"})
 		t.Note = "Targets: " + targets + "."
@@ -37,17 +38,17 @@ func (r *run) classes() Table {
 		t.Head = append(t.Head, f.name())
 	}
 	for i, class := range r.Summary.Get("per_class").Array() {
-		row := cells(metrics.ClassName(class.Get("name").Str))
+		row := page.Cells(metrics.ClassName(class.Get("name").Str))
 		for _, f := range figures {
 			row = append(row, f.cellOf(class, fmt.Sprintf("per_class.%d.", i), r))
 		}
-		t.add(row...)
+		t.Add(row...)
 	}
 	return t
 }
 
 // classChanges shows each class on both sides of a comparison.
-func classChanges(classes []compare.Group) Table {
+func classChanges(classes []compare.Group) page.Table {
 	classes = slices.Clone(classes)
 	for i := range classes {
 		classes[i].Name = "class " + metrics.ClassName(classes[i].Name)

@@ -8,15 +8,16 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
 // Comparison lays out a comparison. all adds the less common figures and the paired requests.
-func Comparison(r *compare.Result, all bool) []Table {
-	tables := []Table{heading(r)}
+func Comparison(r *compare.Result, all bool) []page.Table {
+	tables := []page.Table{heading(r)}
 	if findings := findingsOf(r); findings != nil {
-		tables = append(tables, Table{Findings: findings})
+		tables = append(tables, page.Table{Findings: findings})
 	}
 	tables = append(tables, figureTable(r, all))
 	if r.Classes != nil {
@@ -53,7 +54,7 @@ func findingsOf(r *compare.Result) (all metrics.Findings) {
 }
 
 // Legend defines the figures that [Comparison] shows.
-func Legend(r *compare.Result, all bool) (t Table) {
+func Legend(r *compare.Result, all bool) (t page.Table) {
 	seen := map[string]bool{}
 	for _, f := range r.Figures {
 		name := f.Label
@@ -62,7 +63,7 @@ func Legend(r *compare.Result, all bool) (t Table) {
 		}
 		if (all || f.Primary || f.Common) && !seen[name] {
 			seen[name] = true
-			t.addText(name, f.Definition)
+			t.AddText(name, f.Definition)
 		}
 	}
 	return t
@@ -77,43 +78,43 @@ func Differences(list ...compare.Difference) string {
 	return strings.Join(texts, "; ")
 }
 
-func heading(r *compare.Result) (t Table) {
+func heading(r *compare.Result) (t page.Table) {
 	const most = 8
 	name := "changed"
 	for _, d := range r.Changed[:min(len(r.Changed), most)] {
-		t.addText(name, Differences(d))
+		t.AddText(name, Differences(d))
 		name = ""
 	}
 	if more := len(r.Changed) - most; more > 0 {
-		t.addText(name, human.Plural(more, "more key"))
+		t.AddText(name, human.Plural(more, "more key"))
 	}
 	switch hasLog := r.Base.Log || r.New.Log; {
 	case hasLog && len(r.Changed) == 0:
-		t.addText(name, "not known: a log does not record its settings")
+		t.AddText(name, "not known: a log does not record its settings")
 	case hasLog:
-		t.addText("settings", "not known: a log does not record them")
+		t.AddText("settings", "not known: a log does not record them")
 	case len(r.Changed) == 0:
-		t.addText(name, "no setting")
+		t.AddText(name, "no setting")
 	}
 	switch {
 	case r.SameWork && r.Pairing != nil:
-		t.addText("same work", "in each pair; together "+workOf(r.Base))
+		t.AddText("same work", "in each pair; together "+workOf(r.Base))
 	case r.SameWork:
-		t.addText("same work", workOf(r.Base))
+		t.AddText("same work", workOf(r.Base))
 	default:
-		t.addText("work differs", Differences(r.Work...))
+		t.AddText("work differs", Differences(r.Work...))
 	}
-	t.addText("measured", windowsOf(r))
+	t.AddText("measured", windowsOf(r))
 	if slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Completed != nil }) {
-		t.addText("lost requests", "count as infinitely slow in percentiles")
+		t.AddText("lost requests", "count as infinitely slow in percentiles")
 	}
-	t.addText("compared", methodOf(r))
+	t.AddText("compared", methodOf(r))
 	if r.NoVerdict == "" {
-		t.addText("assumes", r.Assumption)
+		t.AddText("assumes", r.Assumption)
 	}
-	t.addText("no verdict", r.NoVerdict)
+	t.AddText("no verdict", r.NoVerdict)
 	for _, broken := range r.Regressions {
-		t.addText("regression", broken)
+		t.AddText("regression", broken)
 	}
 	return t
 }
@@ -141,7 +142,7 @@ func workOf(s compare.Side) string {
 	if s.Completed != s.Offered {
 		completed = human.Count(float64(s.Completed))
 	}
-	return fmt.Sprintf("%s, %s input and %s output tokens, %s completed", requests(float64(s.Offered)),
+	return fmt.Sprintf("%s, %s input and %s output tokens, %s completed", page.Requests(float64(s.Offered)),
 		human.Large(float64(s.InputTokens)), human.Large(float64(s.OutputTokens)), completed)
 }
 
@@ -195,23 +196,23 @@ func quantity(v float64, unit string) string {
 		}
 		return human.Percent(v)
 	case "US$":
-		return dollars(v)
+		return page.Dollars(v)
 	case "count":
 		return human.Count(v)
 	}
 	return human.Unit(human.Number(v), unit)
 }
 
-func figureTable(r *compare.Result, all bool) Table {
-	t := Table{Head: cells("", "base", "new", "change")}
+func figureTable(r *compare.Result, all bool) page.Table {
+	t := page.Table{Head: page.Cells("", "base", "new", "change")}
 	intervals := hasIntervals(r)
 	if intervals {
-		t.Head = append(t.Head, Cell{Text: "95 % interval"})
+		t.Head = append(t.Head, page.Cell{Text: "95 % interval"})
 	}
-	t.Head = append(t.Head, Cell{Style: words})
+	t.Head = append(t.Head, page.Cell{Style: page.Words})
 	for i, f := range r.Figures {
 		if i > 0 && r.Figures[i-1].Primary && !f.Primary {
-			t.add()
+			t.Add()
 		}
 		if !all && !f.Primary && !f.Common {
 			continue
@@ -223,14 +224,14 @@ func figureTable(r *compare.Result, all bool) Table {
 			f.BaseSpread = compare.Number(math.NaN())
 			f.NewSpread = f.BaseSpread
 		}
-		row := cells(f.Label, withSpread(f.Base, f.BaseSpread, f.Unit), withSpread(f.New, f.NewSpread, f.Unit), human.Change(float64(f.Ratio)))
+		row := page.Cells(f.Label, withSpread(f.Base, f.BaseSpread, f.Unit), withSpread(f.New, f.NewSpread, f.Unit), human.Change(float64(f.Ratio)))
 		row[0].Help = f.Definition
 		if intervals {
 			row = append(row, intervalCell(&f.Estimate))
 		}
-		t.add(append(row, Cell{Text: verdictOf(r, &f.Estimate), Style: styleOf(f.Verdict)})...)
+		t.Add(append(row, page.Cell{Text: verdictOf(r, &f.Estimate), Style: styleOf(f.Verdict)})...)
 		if other := otherCount(&f); other != nil && (f.Primary || all) {
-			t.add(append(other, make([]Cell, len(t.Head)-len(other))...)...)
+			t.Add(append(other, make([]page.Cell, len(t.Head)-len(other))...)...)
 		}
 	}
 	return t
@@ -243,20 +244,20 @@ func withSpread(v, spread compare.Number, unit string) string {
 	return fmt.Sprintf("%s ± %.1f %%", amount(v, unit), 100*spread)
 }
 
-func intervalCell(e *compare.Estimate) Cell {
+func intervalCell(e *compare.Estimate) page.Cell {
 	if !e.Low.Known() {
-		return Cell{Text: human.Missing}
+		return page.Cell{Text: human.Missing}
 	}
-	return Cell{Text: strings.ReplaceAll(human.Change(float64(e.Low))+" … "+human.Change(float64(e.High)), " %", "")}
+	return page.Cell{Text: strings.ReplaceAll(human.Change(float64(e.Low))+" … "+human.Change(float64(e.High)), " %", "")}
 }
 
 // otherCount returns a row that counts lost requests the other way than the figure does, or nil.
-func otherCount(f *compare.Figure) []Cell {
+func otherCount(f *compare.Figure) []page.Cell {
 	switch {
 	case f.Completed != nil:
 		return valuesRow("  completed calls only", *f.Completed, f.Unit)
 	case f.Infinite != nil && f.Infinite.Base.Infinite():
-		return cells("  with lost calls", amount(f.Infinite.Base, f.Unit), amount(f.Infinite.New, f.Unit))
+		return page.Cells("  with lost calls", amount(f.Infinite.Base, f.Unit), amount(f.Infinite.New, f.Unit))
 	}
 	return nil
 }
@@ -264,11 +265,11 @@ func otherCount(f *compare.Figure) []Cell {
 func styleOf(v compare.Verdict) string {
 	switch {
 	case v.Better():
-		return good
+		return page.Good
 	case v.Worse():
-		return bad
+		return page.Bad
 	}
-	return words
+	return page.Words
 }
 
 // verdictOf formats the verdict with its reason, or with the sample size needed for one.
@@ -293,8 +294,8 @@ func verdictOf(r *compare.Result, e *compare.Estimate) string {
 	return strings.Trim(verdict+"; "+advice, "; ")
 }
 
-func partsTable(b *compare.Breakdown) Table {
-	t := Table{Head: cells("", "base", "new", "change", "slowest tenth: base", "new", "change"), Note: b.Note}
+func partsTable(b *compare.Breakdown) page.Table {
+	t := page.Table{Head: page.Cells("", "base", "new", "change", "slowest tenth: base", "new", "change"), Note: b.Note}
 	decimals := human.Decimals(max(b.Total.Base, b.Total.New))
 	scale := math.Pow10(decimals)
 	var columns [4][]float64
@@ -314,9 +315,9 @@ func partsTable(b *compare.Breakdown) Table {
 			p.Label = "  " + p.Label
 		}
 		if i == 0 || v != [4]float64{} {
-			row := cells(p.Label, ms(v[0]), ms(v[1]), human.Signed(ms(v[1]-v[0])), ms(v[2]), ms(v[3]), human.Signed(ms(v[3]-v[2])))
+			row := page.Cells(p.Label, ms(v[0]), ms(v[1]), human.Signed(ms(v[1]-v[0])), ms(v[2]), ms(v[3]), human.Signed(ms(v[3]-v[2])))
 			row[0].Help = p.Definition
-			t.add(row...)
+			t.Add(row...)
 		}
 	}
 	return t
@@ -337,20 +338,20 @@ func apportion(parts []float64) (total float64) {
 	return total
 }
 
-func pairsTable(p *compare.Pairs) Table {
+func pairsTable(p *compare.Pairs) page.Table {
 	signed := func(ms float64) string { return human.Signed(human.Duration(ms)) }
-	t := Table{Title: fmt.Sprintf("The same requests, paired: %s took longer to the last token, %s were faster, %s were equal; differences p5 %s, p50 %s, p95 %s",
+	t := page.Table{Title: fmt.Sprintf("The same requests, paired: %s took longer to the last token, %s were faster, %s were equal; differences p5 %s, p50 %s, p95 %s",
 		human.Count(float64(p.Slower)), human.Count(float64(p.Faster)), human.Count(float64(p.Equal)), signed(p.P5), signed(p.P50), signed(p.P95))}
 	for _, lost := range p.Lost {
-		t.Head = cells("slowed most", "base", "new", "change")
-		t.add(cells(lost.Request, human.Duration(lost.Base), human.Duration(lost.New), signed(lost.New-lost.Base))...)
+		t.Head = page.Cells("slowed most", "base", "new", "change")
+		t.Add(page.Cells(lost.Request, human.Duration(lost.Base), human.Duration(lost.New), signed(lost.New-lost.Base))...)
 	}
 	return t
 }
 
 // Variation lays out a workload's variation between repetitions.
-func Variation(v *compare.Variation) Table {
-	t := Table{Head: cells("", "free-running", "CV", "replayed", "CV", "reduction"),
+func Variation(v *compare.Variation) page.Table {
+	t := page.Table{Head: page.Cells("", "free-running", "CV", "replayed", "CV", "reduction"),
 		Note: fmt.Sprintf("Means of %d free-running and %d replayed repetitions. CV = standard deviation ÷ mean; cumulative time = model + tool time.", v.Free, v.Replayed)}
 	cv := func(n compare.Number) string {
 		switch {
@@ -366,7 +367,7 @@ func Variation(v *compare.Variation) Table {
 		if strings.HasSuffix(s.Key, "_ms") {
 			mean = human.Duration
 		}
-		t.add(cells(s.Label, mean(float64(s.FreeMean)), cv(s.Free), mean(float64(s.ReplayedMean)), cv(s.Replayed), quantity(float64(s.Factor), "×"))...)
+		t.Add(page.Cells(s.Label, mean(float64(s.FreeMean)), cv(s.Free), mean(float64(s.ReplayedMean)), cv(s.Replayed), quantity(float64(s.Factor), "×"))...)
 	}
 	return t
 }

@@ -5,21 +5,22 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/results/stats"
 )
 
 // Plots lists all plots.
-func (rep *Report) Plots() []Plot {
+func (rep *Report) Plots() []page.Plot {
 	return slices.Concat(rep.distributions(), rep.timePlots(), rep.frontiers())
 }
 
 // overlay adds a series to p for each run that has data.
-func (rep *Report) overlay(p Plot, of func(*run) Series) Plot {
+func (rep *Report) overlay(p page.Plot, of func(*run) page.Series) page.Plot {
 	for _, r := range rep.runs {
 		if s := of(r); len(s.Line) > 0 {
 			s.Name, s.Colour, s.Run = r.Name, r.colour, r.number
-			if p.X.Unit == clockTime {
+			if p.X.Unit == page.ClockTime {
 				s.MeasuredFrom = r.warmUpEndMs()
 			}
 			p.Series = append(p.Series, s)
@@ -28,22 +29,22 @@ func (rep *Report) overlay(p Plot, of func(*run) Series) Plot {
 	return p
 }
 
-func (rep *Report) distributions() (plots []Plot) {
+func (rep *Report) distributions() (plots []page.Plot) {
 	list := []*compare.Latency{compare.TTFT, compare.TPOT, compare.E2E}
 	if rep.anyRun(func(r *run) bool { return r.tasks != nil }) {
 		list = append(list, compare.Makespan)
 	}
 	for _, l := range list {
-		p := rep.overlay(Plot{Key: l.Key, Title: l.Label, Help: l.Definition, Empty: rep.runs[0].whyEmpty(),
-			X: Axis{Label: "percentile", Unit: tail}, Y: Axis{Unit: "ms"}}, func(r *run) Series {
+		p := rep.overlay(page.Plot{Key: l.Key, Title: l.Label, Help: l.Definition, Empty: rep.runs[0].whyEmpty(),
+			X: page.Axis{Label: "percentile", Unit: page.Tail}, Y: page.Axis{Unit: "ms"}}, func(r *run) page.Series {
 			if l == compare.Makespan {
-				return Series{Line: tailCurve(runs.Makespans(r.tasks, math.NaN()))}
+				return page.Series{Line: tailCurve(runs.Makespans(r.tasks, math.NaN()))}
 			}
-			return Series{Line: tailCurve(r.OfMeasured(l.Column))}
+			return page.Series{Line: tailCurve(r.OfMeasured(l.Column))}
 		})
-		_, last := p.extent(0)
+		_, last := p.Extent(0)
 		p.X.To = max(1, last)
-		p.addTargets(rep.targetLines(l, 0, p.X.To))
+		addTargets(&p, rep.targetLines(l, 0, p.X.To))
 		plots = append(plots, p)
 	}
 	return plots

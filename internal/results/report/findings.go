@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -53,12 +54,12 @@ func attribute(sources []findingSource) (all metrics.Findings) {
 	for _, s := range sources {
 		for _, f := range s.findings {
 			if i := slices.Index(all, f); i >= 0 {
-				names[i] = appendNew(names[i], s.name)
+				names[i] = page.AppendNew(names[i], s.name)
 				continue
 			}
 			i := slices.IndexFunc(all, func(other metrics.Finding) bool { return other.Code == f.Code && other.Weight == f.Weight })
 			if len(sources) > mostInFull && i >= 0 && !slices.Contains(names[i], s.name) {
-				alike[i] = appendNew(alike[i], s.name)
+				alike[i] = page.AppendNew(alike[i], s.name)
 				continue
 			}
 			all = append(all, f)

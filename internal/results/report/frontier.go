@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/reprise-sim/reprise/internal/results/page"
 )
 
 // usdPath is the path of a run's cost in summary.json.
@@ -17,8 +19,8 @@ func (rep *Report) systems() (names []string, severalLoads bool) {
 	}
 	severalLoads = rep.anyRun(func(r *run) bool { return r.Digest() != rep.runs[0].Digest() })
 	names = rep.labels(func(key string) bool {
-		severalLoads = severalLoads || isLoad(key)
-		return !isLoad(key)
+		severalLoads = severalLoads || page.IsLoad(key)
+		return !page.IsLoad(key)
 	})
 	return names, severalLoads
 }
@@ -54,17 +56,17 @@ func (rep *Report) pricePoint(r *run) [2]float64 {
 }
 
 // frontiers plots per-GPU throughput against per-user speed, if the runs have several loads.
-func (rep *Report) frontiers() []Plot {
+func (rep *Report) frontiers() []page.Plot {
 	systems, severalLoads := rep.systems()
 	if !severalLoads {
 		return nil
 	}
 	const noGPUs = "Not measured: it needs completed requests and, for live runs, --gpus."
-	interactivity := Axis{Label: "interactivity: output tokens per second for one user (1000 ÷ p90 TPOT)"}
-	return []Plot{
+	interactivity := page.Axis{Label: "interactivity: output tokens per second for one user (1000 ÷ p90 TPOT)"}
+	return []page.Plot{
 		{Key: "frontier", Title: "output tokens per second per GPU", X: interactivity, Empty: noGPUs,
 			Series: rep.frontier(systems, rep.tokenPoint, 1)},
-		{Key: "frontier-tasks", Title: "tasks per hour per GPU", X: Axis{Label: "tasks per hour for one user (3600 ÷ mean task time in s)"}, Empty: noGPUs,
+		{Key: "frontier-tasks", Title: "tasks per hour per GPU", X: page.Axis{Label: "tasks per hour for one user (3600 ÷ mean task time in s)"}, Empty: noGPUs,
 			Series: rep.frontier(systems, rep.taskPoint, 1)},
 		{Key: "frontier-price", Title: "US$ per million output tokens", X: interactivity, Empty: "Not measured: give a price with --price.",
 			Series: rep.frontier(systems, rep.pricePoint, -1)},
@@ -72,7 +74,7 @@ func (rep *Report) frontiers() []Plot {
 }
 
 // frontier returns one series per system. better is 1 if a larger y is better, else −1.
-func (rep *Report) frontier(systems []string, point func(*run) [2]float64, better float64) (series []Series) {
+func (rep *Report) frontier(systems []string, point func(*run) [2]float64, better float64) (series []page.Series) {
 	unnamed := "all runs"
 	if slices.Max(systems) != "" {
 		var names []string
@@ -81,18 +83,18 @@ func (rep *Report) frontier(systems []string, point func(*run) [2]float64, bette
 				names = append(names, r.Name)
 			}
 		}
-		unnamed = listOf(names)
+		unnamed = page.ListOf(names)
 	}
 	for i, r := range rep.runs {
 		at, name := point(r), cmp.Or(systems[i], unnamed)
 		if sum := at[0] + at[1]; math.IsNaN(sum) || math.IsInf(sum, 0) {
 			continue
 		}
-		k := slices.IndexFunc(series, func(s Series) bool { return s.Name == name })
+		k := slices.IndexFunc(series, func(s page.Series) bool { return s.Name == name })
 		if k < 0 {
-			k, series = len(series), append(series, Series{Name: name, Colour: r.colour})
+			k, series = len(series), append(series, page.Series{Name: name, Colour: r.colour})
 		}
-		series[k].Marks = append(series[k].Marks, Mark{r.Name, r.number, at})
+		series[k].Marks = append(series[k].Marks, page.Mark{Name: r.Name, Run: r.number, At: at})
 	}
 	for k := range series {
 		series[k].Line = steps(series[k].Marks, better)
@@ -102,8 +104,8 @@ func (rep *Report) frontier(systems []string, point func(*run) [2]float64, bette
 
 // steps returns the Pareto frontier as a step line. Between two points it keeps the worse y, because
 // nothing better was measured there.
-func steps(marks []Mark, better float64) (line [][2]float64) {
-	for _, m := range slices.SortedFunc(slices.Values(marks), func(a, b Mark) int {
+func steps(marks []page.Mark, better float64) (line [][2]float64) {
+	for _, m := range slices.SortedFunc(slices.Values(marks), func(a, b page.Mark) int {
 		return cmp.Or(cmp.Compare(b.At[0], a.At[0]), cmp.Compare(better*b.At[1], better*a.At[1]))
 	}) {
 		if line == nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/tunable"
@@ -29,7 +30,7 @@ func topicOf(key string) string {
 	case detailKey.MatchString(rest):
 		return section
 	}
-	return cmp.Or(tunable.Of(rest).Topic, plainSection.ReplaceAllString(rest, ""))
+	return cmp.Or(tunable.Of(rest).Topic, page.PlainSection.ReplaceAllString(rest, ""))
 }
 
 // phrase words a setting of the run. detail reports that another setting usually stands for it.
@@ -48,7 +49,7 @@ func (r *run) phrase(key, value string) (text string, detail bool) {
 	case strings.HasPrefix(rest, "faults.") && strings.HasSuffix(key, ".kind"):
 		return "a " + faultName(value), false
 	case text == "":
-		text, detail = plainSection.ReplaceAllString(rest, "")+" "+value, detailKey.MatchString(rest)
+		text, detail = page.PlainSection.ReplaceAllString(rest, "")+" "+value, detailKey.MatchString(rest)
 	}
 	if pool != "" {
 		text = pool + ": " + text
@@ -63,7 +64,7 @@ func (rep *Report) labels(keep func(key string) bool) (labels []string) {
 	for i, choices := range compare.Choices(plainRuns(rep.runs)) {
 		r := rep.runs[i]
 		if rep.anyRun(func(other *run) bool { return other.IsLive() != r.IsLive() }) {
-			main[i] = []string{strings.ToLower(originOf(r.IsLive()))}
+			main[i] = []string{strings.ToLower(page.OriginOf(r.IsLive()))}
 		}
 		var faults []string
 		for _, key := range slices.Sorted(maps.Keys(choices)) {
@@ -79,14 +80,14 @@ func (rep *Report) labels(keep func(key string) bool) (labels []string) {
 			}
 		}
 		if faults != nil {
-			main[i] = append(main[i], "with "+listOf(faults))
+			main[i] = append(main[i], "with "+page.ListOf(faults))
 		}
 	}
 	for i := range rep.runs {
 		parts := slices.Clone(main[i])
 		for k := range rep.runs {
 			if slices.Equal(main[i], main[k]) {
-				parts = appendNew(parts, slices.DeleteFunc(slices.Clone(details[i]), func(text string) bool { return slices.Contains(details[k], text) })...)
+				parts = page.AppendNew(parts, slices.DeleteFunc(slices.Clone(details[i]), func(text string) bool { return slices.Contains(details[k], text) })...)
 			}
 		}
 		labels = append(labels, strings.Join(parts, ", "))

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -14,38 +15,38 @@ import (
 )
 
 // latencyPlots shows the judged latencies over an axis of time, with their targets.
-func (rep *Report) latencyPlots(x Axis) (plots []Plot) {
+func (rep *Report) latencyPlots(x page.Axis) (plots []page.Plot) {
 	for _, l := range rep.judgedLatencies() {
-		p := Plot{Key: l.Key + "-time", Title: "99th percentile of the " + l.Label, X: x, Y: Axis{Unit: "ms"}, Empty: rep.runs[0].whyEmpty(),
+		p := page.Plot{Key: l.Key + "-time", Title: "99th percentile of the " + l.Label, X: x, Y: page.Axis{Unit: "ms"}, Empty: rep.runs[0].whyEmpty(),
 			Help: strings.ToUpper(l.Key) + " of the completed requests, by the time of their arrival"}
-		p = rep.overlay(p, func(r *run) Series {
+		p = rep.overlay(p, func(r *run) page.Series {
 			line, band := tails(r.Requests.Numbers("arrival_ms"), r.OfCompleted(l.Column, math.NaN()), x.From, x.To)
 			if rep.several() {
 				band = nil
 			}
-			return Series{Line: line, Band: band}
+			return page.Series{Line: line, Band: band}
 		})
-		p.addTargets(rep.targetLines(l, x.From, x.To))
+		addTargets(&p, rep.targetLines(l, x.From, x.To))
 		plots = append(plots, p)
 	}
 	return plots
 }
 
 // addTargets adds lines to a plot of latencies that has data, and chooses the scale that shows both.
-func (p *Plot) addTargets(lines []Series) {
+func addTargets(p *page.Plot, lines []page.Series) {
 	if p.Series != nil {
 		p.Series = append(p.Series, lines...)
 	}
-	low, high := p.extent(1)
+	low, high := p.Extent(1)
 	p.Y.Log = low > 0 && high > 10*low
 }
 
 // targetLines returns a line for each bound that some run or class has on a latency.
-func (rep *Report) targetLines(l *compare.Latency, from, to float64) (lines []Series) {
+func (rep *Report) targetLines(l *compare.Latency, from, to float64) (lines []page.Series) {
 	add := func(sla metrics.SLA, whose string) {
 		ms := boundOn(l, &sla)
-		if ms != nil && !slices.ContainsFunc(lines, func(s Series) bool { return s.Line[0][1] == *ms }) {
-			line := targetLine(from, to, *ms)
+		if ms != nil && !slices.ContainsFunc(lines, func(s page.Series) bool { return s.Line[0][1] == *ms }) {
+			line := page.TargetLine(from, to, *ms)
 			line.Name += " " + human.Bound(*ms) + whose
 			lines = append(lines, line)
 		}
@@ -97,12 +98,13 @@ func tails(timesMs, values []float64, fromMs, toMs float64) (line, band [][2]flo
 }
 
 // readFaults lists the faults that occurred.
-func (r *run) readFaults() (faults []Event, err error) {
+func (r *run) readFaults() (faults []page.Event, err error) {
 	t, err := r.Table(rundir.FleetFile, runs.Columns{Texts: []string{"order", "bucket", "pool"}, Numbers: []string{"time_ms", "instance"}})
 	names := instanceNames(&t)
 	for i, ms := range t.Numbers("time_ms") {
 		if kind := t.Texts("order").At(i); !math.IsNaN(ms) && slices.Contains([]string{"crash", "hang", "slow", "restart"}, kind) {
-			faults = append(faults, Event{ms, faultName(kind), faultName(kind) + " of " + names[i] + " at " + clock(ms), r.number})
+			detail := faultName(kind) + " of " + names[i] + " at " + page.Clock(ms)
+			faults = append(faults, page.Event{AtMs: ms, Name: faultName(kind), Detail: detail, Run: r.number})
 		}
 	}
 	return faults, err
@@ -112,7 +114,7 @@ func faultName(kind string) string { return strings.Replace(kind, "slow", "slowd
 
 // faultMarks lists the faults of all runs. Of a run's faults that a plot could not tell
 // apart, it keeps the first.
-func (rep *Report) faultMarks(x Axis) (marks []Event) {
+func (rep *Report) faultMarks(x page.Axis) (marks []page.Event) {
 	for _, r := range rep.runs {
 		last := math.Inf(-1)
 		for _, f := range r.faulted {

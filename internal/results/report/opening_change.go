@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
@@ -14,19 +15,19 @@ import (
 const noticeable = 0.01
 
 // answerOfTwo names the change between two sides and its effect. If no effect is shown, it says that.
-func (rep *Report) answerOfTwo(c *compare.Result) (a answer) {
+func (rep *Report) answerOfTwo(c *compare.Result) (a page.Answer) {
 	verdict, style := comparisonHeadline(c)
 	figures := comparisonFigures(c) + "."
 	if effects := effectsOf(c); effects != nil {
-		a.headline = rep.changeOf(c) + ", " + listOf(effects)
+		a.Headline = rep.changeOf(c) + ", " + page.ListOf(effects)
 		figures = verdict + ": " + figures
 	} else {
-		a.headline = verdict
+		a.Headline = verdict
 	}
-	a.style = style
-	a.reasons = []string{figures}
+	a.Style = style
+	a.Reasons = []string{figures}
 	if c.NoVerdict != "" && c.Method != compare.Crossed {
-		a.reasons = append(a.reasons, "There is no statistical verdict: "+c.NoVerdict+".")
+		a.Reasons = append(a.Reasons, "There is no statistical verdict: "+c.NoVerdict+".")
 	}
 	return a
 }
@@ -90,7 +91,7 @@ func effectsOf(c *compare.Result) (effects []string) {
 			factor := max(float64(f.Ratio), 1/float64(f.Ratio))
 			at, _ := slices.BinarySearchFunc(ratios, factor, func(a, b float64) int { return cmp.Compare(b, a) })
 			ratios = slices.Insert(ratios, at, factor)
-			effects = slices.Insert(effects, at, abbreviations.Replace(f.Label)+" "+movement(float64(f.Ratio)))
+			effects = slices.Insert(effects, at, page.Abbreviations.Replace(f.Label)+" "+movement(float64(f.Ratio)))
 		case f.Summary == usdPath && c.SameWork:
 			cost = "the cost " + movement(float64(f.Ratio))
 		case f.Summary == "gpu_hours" && c.SameWork && cost == "":
@@ -100,7 +101,7 @@ func effectsOf(c *compare.Result) (effects []string) {
 	if effects == nil {
 		return nil
 	}
-	return appendNew(effects[:min(len(effects), most)], cost)
+	return page.AppendNew(effects[:min(len(effects), most)], cost)
 }
 
 // movement words a ratio of a new value to an old one.
@@ -131,7 +132,7 @@ func (rep *Report) ranges() string {
 	if parts == nil {
 		return "No request completed"
 	}
-	return "Depending on " + cmp.Or(listOf(rep.topics()), "the run") + ", " + listOf(parts)
+	return "Depending on " + cmp.Or(page.ListOf(rep.topics()), "the run") + ", " + page.ListOf(parts)
 }
 
 func between(low, high string) string {
@@ -171,9 +172,9 @@ func comparisonHeadline(c *compare.Result) (text, style string) {
 	case better && worse:
 		return subject + " does partly better and partly worse than " + c.Base.Name, ""
 	case better:
-		return subject + " does better than " + c.Base.Name, good
+		return subject + " does better than " + c.Base.Name, page.Good
 	case worse:
-		return subject + " does worse than " + c.Base.Name, bad
+		return subject + " does worse than " + c.Base.Name, page.Bad
 	case decided && c.NoVerdict == "":
 		return "No difference shown between " + c.New.Name + " and " + c.Base.Name, ""
 	}
@@ -193,7 +194,7 @@ func comparisonFigures(c *compare.Result) string {
 		} else if f.Verdict != "" {
 			change += " (" + string(f.Verdict) + ")"
 		}
-		parts = append(parts, abbreviations.Replace(f.Label)+" "+change)
+		parts = append(parts, page.Abbreviations.Replace(f.Label)+" "+change)
 	}
 	if !c.SameWork {
 		parts = append(parts, "the work differs")

@@ -7,30 +7,31 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-func (rep *Report) opening() *opening {
+func (rep *Report) opening() *page.Opening {
 	if rep.several() {
 		return rep.openingOfSeveral()
 	}
 	r := rep.runs[0]
-	o := &opening{origin: r.origin(), lead: r.lead(), answer: r.answer(rep.why != nil), tiles: rep.tiles(rep.runs), findings: rep.findings()}
-	o.title = r.hardware().title(rep.namedGPUs(r))
+	o := &page.Opening{Origin: r.origin(), Lead: r.lead(), Answer: r.answer(rep.why != nil), Tiles: rep.tiles(rep.runs), Findings: rep.findings()}
+	o.Title = r.hardware().Title(rep.namedGPUs(r))
 	switch {
-	case o.title == "" && r.IsLog():
-		o.title = "Your servers"
-	case o.title == "" && r.IsLive():
-		o.title = "A replay"
-	case o.title == "":
-		o.title, _, _ = strings.Cut(r.size(), " (")
+	case o.Title == "" && r.IsLog():
+		o.Title = "Your servers"
+	case o.Title == "" && r.IsLive():
+		o.Title = "A replay"
+	case o.Title == "":
+		o.Title, _, _ = strings.Cut(r.size(), " (")
 	case r.resized():
-		o.title += " on average,"
+		o.Title += " on average,"
 	}
-	o.title += " " + r.load()
-	o.explain(rep.why)
-	o.tiles = append(o.tiles, tile{value: human.Count(r.Figure("output_throughput_tok_s")), name: "output tokens/s"})
+	o.Title += " " + r.load()
+	explain(o, rep.why)
+	o.Tiles = append(o.Tiles, page.Tile{Value: human.Count(r.Figure("output_throughput_tok_s")), Name: "output tokens/s"})
 	return o
 }
 
@@ -38,14 +39,14 @@ func (r *run) origin() string {
 	if !r.IsLive() && r.Info.LatencySource == "" {
 		return "Simulated, not a prediction for a GPU"
 	}
-	return originOf(r.IsLive())
+	return page.OriginOf(r.IsLive())
 }
 
-func (r *run) hardware() hardware {
-	w := hardwareOf(r.Deployments())
+func (r *run) hardware() page.Hardware {
+	w := page.HardwareOf(r.Deployments())
 	if live := r.Info.Live; live != nil {
 		for _, t := range live.Targets {
-			w.add(t.Model, "")
+			w.Add(t.Model, "")
 		}
 	}
 	return w
@@ -53,7 +54,7 @@ func (r *run) hardware() hardware {
 
 // namedGPUs is like [Report.gpus], but NaN for a simulation whose instances stand for no GPU.
 func (rep *Report) namedGPUs(r *run) float64 {
-	if !r.IsLive() && r.hardware().gpus == nil {
+	if !r.IsLive() && r.hardware().GPUs == nil {
 		return math.NaN()
 	}
 	return rep.gpus(r)
@@ -74,25 +75,25 @@ func (r *run) load() string {
 	}
 	offered := r.Figure("accounting.offered")
 	if arrivals := r.Requests.Numbers("arrival_ms"); len(arrivals) > 1 && arrivals[len(arrivals)-1] >= arrivals[0]+1000 {
-		return atRate(1000 * offered / (arrivals[len(arrivals)-1] - arrivals[0]))
+		return page.AtRate(1000 * offered / (arrivals[len(arrivals)-1] - arrivals[0]))
 	}
-	return "with " + requests(offered)
+	return "with " + page.Requests(offered)
 }
 
 // traffic says how many requests came from where.
 func (r *run) traffic() string {
-	text := requests(r.Figure("accounting.offered"))
+	text := page.Requests(r.Figure("accounting.offered"))
 	if n := r.Summary.Get("tasks.released").Int(); r.tasks != nil && n > 0 {
 		text += " in " + human.Plural(n, "task")
 	}
 	var names []string
 	for _, t := range r.Info.Traces {
-		names = appendNew(names, strings.Split(t.Path, ", ")...) // a folder is stored as the list of its files
+		names = page.AppendNew(names, strings.Split(t.Path, ", ")...) // a folder is stored as the list of its files
 	}
 	if len(names) > 2 {
 		text += " from " + human.Plural(len(names), "file")
 	} else if names != nil {
-		text += " from " + listOf(names)
+		text += " from " + page.ListOf(names)
 	}
 	if scale := r.Setting("arrival.scale").Num; scale > 0 && scale != 1 {
 		text += fmt.Sprintf(", with %s times the users", human.Short(scale))
@@ -111,9 +112,9 @@ func (r *run) lead() string {
 	if live := r.Info.Live; live != nil {
 		var servers []string
 		for _, t := range live.Targets {
-			servers = appendNew(servers, t.Server)
+			servers = page.AppendNew(servers, t.Server)
 		}
-		return text + ". Replayed on " + human.Plural(len(live.Targets), "server") + strings.TrimSuffix(", version "+listOf(servers), ", version ") + "."
+		return text + ". Replayed on " + human.Plural(len(live.Targets), "server") + strings.TrimSuffix(", version "+page.ListOf(servers), ", version ") + "."
 	}
 	if r.IsLog() {
 		return text + ". The times are those in the log."
@@ -184,76 +185,76 @@ func (r *run) attains() bool {
 }
 
 // answer judges the run. diagnosed reports that a [Why] follows, which has the state of the queue.
-func (r *run) answer(diagnosed bool) (a answer) {
+func (r *run) answer(diagnosed bool) (a page.Answer) {
 	share, lost, targets := r.attainment(), float64(r.Measured().Lost), r.Targets().String()
 	logMisses := r.Figure("logged.attainment.measured") < r.target.Attain
 	switch {
 	case r.meets() && logMisses:
-		a = answer{headline: "Target met in the simulation, but missed in your log"}
+		a = page.Answer{Headline: "Target met in the simulation, but missed in your log"}
 	case r.meets():
-		a = answer{headline: "Target met", style: good}
+		a = page.Answer{Headline: "Target met", Style: page.Good}
 	case r.attains():
-		a = answer{headline: "Target met, but the load was not reached", style: bad}
+		a = page.Answer{Headline: "Target met, but the load was not reached", Style: page.Bad}
 	case !math.IsNaN(share):
-		a = answer{headline: "Target missed", style: bad}
+		a = page.Answer{Headline: "Target missed", Style: page.Bad}
 	case targets != "":
-		a = answer{headline: "No request was measured against the target"}
+		a = page.Answer{Headline: "No request was measured against the target"}
 	case r.saturated():
-		a = answer{headline: "Overloaded", style: bad}
+		a = page.Answer{Headline: "Overloaded", Style: page.Bad}
 	case lost > 0:
-		a = answer{headline: "Requests were lost", style: bad}
+		a = page.Answer{Headline: "Requests were lost", Style: page.Bad}
 	default:
-		a = answer{headline: "No latency target was set"}
+		a = page.Answer{Headline: "No latency target was set"}
 	}
 	var text []string
 	if !math.IsNaN(share) {
-		text = append(text, fmt.Sprintf("%s of the %s stayed within %s.", attained(&share), r.judged(), targets))
+		text = append(text, fmt.Sprintf("%s of the %s stayed within %s.", page.Attained(&share), r.judged(), targets))
 		if class, lowest := r.weakestClass(); class != "" {
-			text = append(text, fmt.Sprintf("The class %s reached %s.", class, attained(&lowest)))
+			text = append(text, fmt.Sprintf("The class %s reached %s.", class, page.Attained(&lowest)))
 		}
 		text = append(text, fmt.Sprintf("The target counts as met from %s.", r.required()))
 		if logged := r.Figure("logged.attainment.measured"); !math.IsNaN(logged) {
-			text = append(text, fmt.Sprintf("By its own times, your log attains %s.", attained(&logged)))
+			text = append(text, fmt.Sprintf("By its own times, your log attains %s.", page.Attained(&logged)))
 		}
 	}
 	if r.saturated() && !diagnosed && !r.Findings().Has("saturated") {
 		text = append(text, "The queue keeps growing.")
 	}
 	if lost > 0 {
-		text = append(text, fmt.Sprintf("%s of %s could not be served.", human.Count(lost), requests(float64(r.Measured().Calls))))
+		text = append(text, fmt.Sprintf("%s of %s could not be served.", human.Count(lost), page.Requests(float64(r.Measured().Calls))))
 	} else if targets == "" {
-		text = append(text, requests(r.Figure("accounting.completed"))+" completed.")
+		text = append(text, page.Requests(r.Figure("accounting.completed"))+" completed.")
 	}
 	if targets == "" {
 		text = append(text, "To judge the latencies, run it with a target such as --slo 'ttft<=1s,tpot<=50ms'.")
 	}
-	a.reasons = []string{strings.Join(text, " ")}
+	a.Reasons = []string{strings.Join(text, " ")}
 	return a
 }
 
 // tiles shows the attainment, the cost, the tail latencies and the task time of a run, or their means over repetitions.
-func (rep *Report) tiles(of []*run) (tiles []tile) {
+func (rep *Report) tiles(of []*run) (tiles []page.Tile) {
 	stored := func(path string) float64 { return meanFigure(of, path) }
 	switch share := meanOf(of, (*run).attainment); {
 	case math.IsNaN(share):
 	case rep.judgesShares():
-		tiles = append(tiles, attainmentTile(&share, all(of, (*run).meets)))
+		tiles = append(tiles, page.AttainmentTile(&share, page.All(of, (*run).meets)))
 	default:
-		tiles = append(tiles, tile{value: attained(&share), name: "within the target"})
+		tiles = append(tiles, page.Tile{Value: page.Attained(&share), Name: "within the target"})
 	}
 	perHour, perMillion := rep.costs(of)
-	tiles = append(tiles, costTile(perHour, perMillion, meanOf(of, rep.namedGPUs)))
+	tiles = append(tiles, page.CostTile(perHour, perMillion, meanOf(of, rep.namedGPUs)))
 	for _, l := range rep.judgedLatencies() {
 		bound := boundOn(l, of[0].Targets())
 		if of[0].Targets().OwnTargets() != nil { // the figure mixes requests with other bounds
 			bound = nil
 		}
-		tiles = append(tiles, latencyTile("p99 "+strings.ToUpper(l.Key), stored(statistic(l, "p99").path), bound))
+		tiles = append(tiles, page.LatencyTile("p99 "+strings.ToUpper(l.Key), stored(statistic(l, "p99").path), bound))
 	}
 	if ms := meanOf(of, (*run).taskMs); of[0].tasks != nil && ms > 0 {
-		t := tile{value: human.Duration(ms), name: "mean task time"}
+		t := page.Tile{Value: human.Duration(ms), Name: "mean task time"}
 		if tools := stored("tasks.mean_in_tools_ms"); tools > 0 {
-			t.remark = human.Percent(tools/stored("tasks.mean_makespan_ms")) + " in tools"
+			t.Remark = human.Percent(tools/stored("tasks.mean_makespan_ms")) + " in tools"
 		}
 		tiles = append(tiles, t)
 	}

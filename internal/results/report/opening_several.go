@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 )
 
 // system is a run, or several that repeat it.
@@ -48,40 +49,40 @@ func (rep *Report) bySystem() (list []system) {
 	return list
 }
 
-func (rep *Report) openingOfSeveral() *opening {
-	o, first, systems := &opening{findings: rep.findings()}, rep.runs[0], rep.fleets
-	var w hardware
+func (rep *Report) openingOfSeveral() *page.Opening {
+	o, first, systems := &page.Opening{Findings: rep.findings()}, rep.runs[0], rep.fleets
+	var w page.Hardware
 	var origins []string
 	for _, r := range rep.runs {
 		own := r.hardware()
-		w.models, w.gpus, origins = appendNew(w.models, own.models...), appendNew(w.gpus, own.gpus...), appendNew(origins, r.origin())
+		w.Models, w.GPUs, origins = page.AppendNew(w.Models, own.Models...), page.AppendNew(w.GPUs, own.GPUs...), page.AppendNew(origins, r.origin())
 	}
-	o.origin = strings.Join(origins, " · ")
-	o.title = cmp.Or(w.title(math.NaN()), "A fleet")
-	if all(rep.runs, func(r *run) bool { return r.traffic() == first.traffic() }) {
-		o.lead = "Each run was offered " + first.traffic() + ". "
+	o.Origin = strings.Join(origins, " · ")
+	o.Title = cmp.Or(w.Title(math.NaN()), "A fleet")
+	if page.All(rep.runs, func(r *run) bool { return r.traffic() == first.traffic() }) {
+		o.Lead = "Each run was offered " + first.traffic() + ". "
 	}
-	if all(rep.runs, func(r *run) bool { return r.load() == first.load() }) || o.lead != "" && len(systems) == 1 {
-		o.title += " " + first.load()
-	} else if o.lead != "" {
-		o.title += " with " + requests(first.Figure("accounting.offered"))
+	if page.All(rep.runs, func(r *run) bool { return r.load() == first.load() }) || o.Lead != "" && len(systems) == 1 {
+		o.Title += " " + first.load()
+	} else if o.Lead != "" {
+		o.Title += " with " + page.Requests(first.Figure("accounting.offered"))
 	} else {
-		o.title += " under several loads"
+		o.Title += " under several loads"
 	}
-	o.lead += rep.changes()
+	o.Lead += rep.changes()
 	if len(systems) > mostCards {
-		o.table = new(rep.overview())
+		o.Table = new(rep.overview())
 	} else {
 		for _, s := range systems {
-			o.cards = append(o.cards, card{name: s.label(), colour: runColour(s.runs[0].colour), settings: s.settings, tiles: rep.tiles(s.runs)})
+			o.Cards = append(o.Cards, page.Card{Name: s.label(), Colour: page.RunColour(s.runs[0].colour), Settings: s.settings, Tiles: rep.tiles(s.runs)})
 		}
 	}
 	if len(systems) == 2 {
-		o.title += ": " + systems[1].name + " against " + systems[0].name
+		o.Title += ": " + systems[1].name + " against " + systems[0].name
 	}
-	o.answer = rep.answerOfSeveral(systems)
+	o.Answer = rep.answerOfSeveral(systems)
 	for _, c := range rep.comparisons {
-		o.findings.Join(c.Findings...)
+		o.Findings.Join(c.Findings...)
 	}
 	return o
 }
@@ -89,7 +90,7 @@ func (rep *Report) openingOfSeveral() *opening {
 // changes says in which settings the runs differ.
 func (rep *Report) changes() string {
 	if topics := rep.topics(); topics != nil {
-		return "They differ in " + listOf(topics) + "."
+		return "They differ in " + page.ListOf(topics) + "."
 	}
 	return "The runs have the same configuration."
 }
@@ -98,7 +99,7 @@ func (rep *Report) changes() string {
 func (rep *Report) topics() (topics []string) {
 	for _, choices := range compare.Choices(plainRuns(rep.runs)) {
 		for _, key := range slices.Sorted(maps.Keys(choices)) {
-			topics = appendNew(topics, topicOf(key))
+			topics = page.AppendNew(topics, topicOf(key))
 		}
 	}
 	return topics
@@ -106,24 +107,24 @@ func (rep *Report) topics() (topics []string) {
 
 // answerOfSeveral says what changed between the systems and by how much, and then how they fare against
 // their targets. Repetitions of one system are judged by the target alone.
-func (rep *Report) answerOfSeveral(systems []system) answer {
+func (rep *Report) answerOfSeveral(systems []system) page.Answer {
 	target := rep.targetAnswer(systems)
-	var a answer
+	var a page.Answer
 	switch {
 	case len(systems) == 1 && rep.comparisons == nil:
-		target.headline = cmp.Or(target.headline, "No latency target was set")
+		target.Headline = cmp.Or(target.Headline, "No latency target was set")
 		return target
 	case len(rep.comparisons) == 1:
 		a = rep.answerOfTwo(rep.comparisons[0])
 	default:
-		a.headline = rep.ranges()
+		a.Headline = rep.ranges()
 	}
 	switch {
-	case target.headline == "":
+	case target.Headline == "":
 	case rep.shareWasChosen():
-		a.reasons = append(a.reasons, target.headline+". "+target.reasons[0])
+		a.Reasons = append(a.Reasons, target.Headline+". "+target.Reasons[0])
 	default:
-		a.reasons = append(a.reasons, rep.attainments(systems))
+		a.Reasons = append(a.Reasons, rep.attainments(systems))
 	}
 	return a
 }
@@ -140,31 +141,31 @@ func (rep *Report) attainments(systems []system) string {
 	for _, s := range systems {
 		if share := meanOf(s.runs, (*run).attainment); !math.IsNaN(share) {
 			shares = append(shares, share)
-			bounds = appendNew(bounds, s.runs[0].Targets().String())
-			each = append(each, attained(&share)+" in "+s.name)
+			bounds = page.AppendNew(bounds, s.runs[0].Targets().String())
+			each = append(each, page.Attained(&share)+" in "+s.name)
 		}
 	}
-	text := "The share of the " + judgedBy(systems[0].runs[0].Targets(), "requests") + " within "
+	text := "The share of the " + page.JudgedBy(systems[0].runs[0].Targets(), "requests") + " within "
 	if len(bounds) > 1 {
 		text += "each run's own bounds"
 	} else {
 		text += bounds[0]
 	}
 	if len(each) > mostCards {
-		return text + " is " + between(attained(new(slices.Min(shares))), attained(new(slices.Max(shares)))) + "."
+		return text + " is " + between(page.Attained(new(slices.Min(shares))), page.Attained(new(slices.Max(shares)))) + "."
 	}
-	return text + " is " + listOf(each) + "."
+	return text + " is " + page.ListOf(each) + "."
 }
 
 // targetAnswer says which systems meet their targets. It has no headline if none has targets.
-func (rep *Report) targetAnswer(systems []system) (a answer) {
+func (rep *Report) targetAnswer(systems []system) (a page.Answer) {
 	var targets, names []string
 	var judged, meeting []system
 	for _, s := range systems {
 		if !math.IsNaN(s.runs[0].attainment()) {
-			judged, targets = append(judged, s), appendNew(targets, s.runs[0].required()+" of the "+judgedBy(s.runs[0].Targets(), "requests")+" within "+s.runs[0].Targets().String())
+			judged, targets = append(judged, s), page.AppendNew(targets, s.runs[0].required()+" of the "+page.JudgedBy(s.runs[0].Targets(), "requests")+" within "+s.runs[0].Targets().String())
 		}
-		if all(s.runs, (*run).meets) {
+		if page.All(s.runs, (*run).meets) {
 			meeting, names = append(meeting, s), append(names, s.name)
 		}
 	}
@@ -172,25 +173,25 @@ func (rep *Report) targetAnswer(systems []system) (a answer) {
 	case judged == nil:
 		return a
 	case len(systems) == 1 && meeting != nil:
-		a.headline = "Target met in every run"
+		a.Headline = "Target met in every run"
 	case len(systems) == 1:
-		a.headline = "Target missed in at least one run"
+		a.Headline = "Target missed in at least one run"
 	case meeting == nil:
-		a.headline = "None meets the target"
+		a.Headline = "None meets the target"
 	case len(meeting) == 1 && len(judged) == len(systems):
-		a.headline = "Only " + names[0] + " meets the target"
+		a.Headline = "Only " + names[0] + " meets the target"
 	case len(meeting) == 1:
-		a.headline = names[0] + " meets the target"
+		a.Headline = names[0] + " meets the target"
 	default:
-		a.headline = listOf(names) + " meet the target" + rep.cheapest(meeting)
+		a.Headline = page.ListOf(names) + " meet the target" + rep.cheapest(meeting)
 	}
-	a.style = good
+	a.Style = page.Good
 	if meeting == nil {
-		a.style = bad
+		a.Style = page.Bad
 	}
-	a.reasons = []string{"The target is " + targets[0] + ", without a growing queue."}
+	a.Reasons = []string{"The target is " + targets[0] + ", without a growing queue."}
 	if len(targets) > 1 {
-		a.reasons[0] = "The runs have different targets. Each must meet its own, without a growing queue."
+		a.Reasons[0] = "The runs have different targets. Each must meet its own, without a growing queue."
 	}
 	return a
 }
@@ -204,7 +205,7 @@ func (rep *Report) cheapest(systems []system) string {
 		return cost(s) > 0 && r.Digest() == first.Digest() && r.load() == first.load() && r.Targets().String() == first.Targets().String()
 	}
 	sorted := slices.SortedStableFunc(slices.Values(systems), func(a, b system) int { return cmp.Compare(cost(a), cost(b)) })
-	if !all(systems, comparable) || cost(sorted[0]) > 0.995*cost(sorted[1]) {
+	if !page.All(systems, comparable) || cost(sorted[0]) > 0.995*cost(sorted[1]) {
 		return ""
 	}
 	return "; " + sorted[0].name + " costs least"

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/reprise-sim/reprise/internal/results/page"
 )
 
 // onH100 simulates 40 requests on two instances of two GPUs, at $2 a GPU-hour.
@@ -101,14 +103,14 @@ func TestRepetitionsShareANameAndAColour(t *testing.T) {
 	rep := reportOf(t, filepath.Join(root, "old"), filepath.Join(root, "larger"))
 	o := rep.opening()
 	wantAll(t, fmt.Sprint(*o), "larger against old", "old, mean of 2 runs", "mean task time")
-	if text := fmt.Sprint(o.answer.headline, o.findings); strings.Contains(text, "repetition") || rep.runs[1].colour != 1 || rep.runs[2].colour != 2 {
+	if text := fmt.Sprint(o.Answer.Headline, o.Findings); strings.Contains(text, "repetition") || rep.runs[1].colour != 1 || rep.runs[2].colour != 2 {
 		t.Errorf("%s; colours %d and %d", text, rep.runs[1].colour, rep.runs[2].colour)
 	}
 }
 
 func TestAnAttainmentHasOneValueOnAPage(t *testing.T) {
-	if share := 0.98996; attained(&share) != "98.9 %" || quantity(share, "share") != "98.9 %" {
-		t.Errorf("%s and %s", attained(&share), quantity(share, "share"))
+	if share := 0.98996; page.Attained(&share) != "98.9 %" || quantity(share, "share") != "98.9 %" {
+		t.Errorf("%s and %s", page.Attained(&share), quantity(share, "share"))
 	}
 }
 
@@ -125,8 +127,8 @@ func TestThePageBeginsWithWhatFailedAndLeavesFlatLinesOut(t *testing.T) {
 }
 
 func TestTheWarmUpIsShadedAndSetsNoAxis(t *testing.T) {
-	p := Plot{X: Axis{Unit: clockTime, To: 9000}, Series: []Series{{Line: [][2]float64{{0, 900}, {4000, 3}, {9000, 7}}, MeasuredFrom: 3000}}}
-	if low, high := p.extent(1); low != 3 || high != 7 {
+	p := page.Plot{X: page.Axis{Unit: page.ClockTime, To: 9000}, Series: []page.Series{{Line: [][2]float64{{0, 900}, {4000, 3}, {9000, 7}}, MeasuredFrom: 3000}}}
+	if low, high := p.Extent(1); low != 3 || high != 7 {
 		t.Errorf("the axis covers %v to %v", low, high)
 	}
 	p = reportOf(t, onH100(t, "run", "metrics.warm_up.seconds=3")).timePlots()[0]
@@ -141,13 +143,13 @@ func TestManySystemsAreOneTable(t *testing.T) {
 		dirs = append(dirs, onH100(t, fmt.Sprint("n", n+1), fmt.Sprint("cluster.num_instances=", n+1), "limits.requests=5"))
 	}
 	rep := reportOf(t, dirs...)
-	for name, tables := range map[string][]Table{"report": rep.Tables(), "compare": Comparisons(rep.comparisons, false)} {
-		tables = slices.DeleteFunc(tables, func(t Table) bool { return t.Rows == nil })
+	for name, tables := range map[string][]page.Table{"report": rep.Tables(), "compare": Comparisons(rep.comparisons, false)} {
+		tables = slices.DeleteFunc(tables, func(t page.Table) bool { return t.Rows == nil })
 		if len(tables) != 1 || len(tables[0].Rows) != 5 {
 			t.Errorf("%s: %v", name, tables)
 		}
 	}
-	wantAll(t, rep.opening().answer.headline, "Depending on instances, p99 TTFT is ")
+	wantAll(t, rep.opening().Answer.Headline, "Depending on instances, p99 TTFT is ")
 }
 
 func TestThePageHasTheSummarysTaskTime(t *testing.T) {
@@ -162,9 +164,9 @@ func TestThePageHasTheSummarysTaskTime(t *testing.T) {
 func TestAGrowingQueueIsNamedOnce(t *testing.T) {
 	rep := reportOf(t, simulate(t, "slow", "mooncake.yaml", "limits.requests=300", "engine.max_num_seqs=1", "cluster.num_instances=1", "sla={ttft_ms: 1}"))
 	const growing = "The queue keeps growing"
-	wantAll(t, fmt.Sprint(rep.opening().answer), growing)
+	wantAll(t, fmt.Sprint(rep.opening().Answer), growing)
 	rep.Explain(&Why{Notes: []string{growing + ", so a longer trace would attain less."}})
-	wantNone(t, fmt.Sprint(rep.opening().answer), growing)
+	wantNone(t, fmt.Sprint(rep.opening().Answer), growing)
 }
 
 func wantNone(t *testing.T, text string, parts ...string) {

@@ -3,6 +3,8 @@ package report
 import (
 	"math"
 	"slices"
+
+	"github.com/reprise-sim/reprise/internal/results/page"
 )
 
 // timeSeries is a quantity over time: samples of the fleet or, without them, a rate of events.
@@ -36,24 +38,24 @@ func (rep *Report) span() (fromMs, toMs float64) {
 	return fromMs, max(toMs, fromMs+1)
 }
 
-func (rep *Report) timePlots() (plots []Plot) {
+func (rep *Report) timePlots() (plots []page.Plot) {
 	from, to := rep.span()
-	x := Axis{Label: "time since the start of the run (minutes:seconds)", Unit: clockTime, From: from, To: to}
+	x := page.Axis{Label: "time since the start of the run (minutes:seconds)", Unit: page.ClockTime, From: from, To: to}
 	plots = rep.latencyPlots(x)
 	for _, s := range allTimeSeries {
-		p := Plot{Key: s.key, Title: s.title, Help: s.help, Y: Axis{Unit: s.unit}, Empty: rep.runs[0].whyEmpty(), X: x}
+		p := page.Plot{Key: s.key, Title: s.title, Help: s.help, Y: page.Axis{Unit: s.unit}, Empty: rep.runs[0].whyEmpty(), X: x}
 		if s.samples != nil {
 			p.Empty = "Not measured: instances.csv has no such samples."
 		}
-		plots = append(plots, rep.overlay(p, func(r *run) Series {
+		plots = append(plots, rep.overlay(p, func(r *run) page.Series {
 			if s.samples == nil {
-				return Series{Line: rate(s.events(r), from, to)}
+				return page.Series{Line: rate(s.events(r), from, to)}
 			}
 			means, band := thin(r.fleet.TimeMs, s.samples(r), from, to)
 			if rep.several() {
 				band = nil
 			}
-			return Series{Line: means, Band: band}
+			return page.Series{Line: means, Band: band}
 		}))
 	}
 	faults := rep.faultMarks(x)

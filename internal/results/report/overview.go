@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
@@ -45,17 +46,17 @@ func (rep *Report) overviewColumns() []overviewColumn {
 }
 
 // overview has a row for each system. It leaves out the figures that none has.
-func (rep *Report) overview() Table {
-	t := Table{Head: []Cell{{Text: "run", Style: words}}}
+func (rep *Report) overview() page.Table {
+	t := page.Table{Head: []page.Cell{{Text: "run", Style: page.Words}}}
 	for _, s := range rep.fleets {
-		t.add(Cell{Text: s.label(), Style: words})
+		t.Add(page.Cell{Text: s.label(), Style: page.Words})
 	}
-	add := func(head Cell, of func(*system) Cell) {
-		var column []Cell
+	add := func(head page.Cell, of func(*system) page.Cell) {
+		var column []page.Cell
 		for i := range rep.fleets {
 			column = append(column, of(&rep.fleets[i]))
 		}
-		if !slices.ContainsFunc(column, func(c Cell) bool { return c.Text != "" && c.Text != human.Missing }) {
+		if !slices.ContainsFunc(column, func(c page.Cell) bool { return c.Text != "" && c.Text != human.Missing }) {
 			return
 		}
 		t.Head = append(t.Head, head)
@@ -63,40 +64,40 @@ func (rep *Report) overview() Table {
 			t.Rows[i] = append(t.Rows[i], c)
 		}
 	}
-	add(Cell{Text: "settings", Style: words}, func(s *system) Cell { return Cell{Text: s.settings, Style: words} })
+	add(page.Cell{Text: "settings", Style: page.Words}, func(s *system) page.Cell { return page.Cell{Text: s.settings, Style: page.Words} })
 	for _, c := range rep.overviewColumns() {
-		add(Cell{Text: c.name}, func(s *system) Cell {
+		add(page.Cell{Text: c.name}, func(s *system) page.Cell {
 			if v := c.value(s.runs); !math.IsNaN(v) && !math.IsInf(v, 0) {
-				return Cell{Text: c.format(v)}
+				return page.Cell{Text: c.format(v)}
 			}
-			return Cell{Text: human.Missing}
+			return page.Cell{Text: human.Missing}
 		})
 	}
-	add(Cell{Text: "meets", Style: words}, func(s *system) Cell {
+	add(page.Cell{Text: "meets", Style: page.Words}, func(s *system) page.Cell {
 		switch {
 		case !rep.shareWasChosen() || math.IsNaN(s.runs[0].attainment()):
-			return Cell{}
-		case all(s.runs, (*run).meets):
-			return Cell{Text: "yes", Style: good}
+			return page.Cell{}
+		case page.All(s.runs, (*run).meets):
+			return page.Cell{Text: "yes", Style: page.Good}
 		}
-		return Cell{Text: "no", Style: bad}
+		return page.Cell{Text: "no", Style: page.Bad}
 	})
 	return t
 }
 
 // overviewTables describes many systems in one table.
-func (rep *Report) overviewTables() []Table {
+func (rep *Report) overviewTables() []page.Table {
 	o := rep.openingOfSeveral()
 	t := rep.overview()
-	t.Title = o.lead
-	t.Note = strings.Join(o.answer.reasons, " ")
-	return []Table{{Findings: o.findings}, t, {Note: "reprise report RUN shows one of them in full, and reprise compare BASE NEW judges two."}}
+	t.Title = o.Lead
+	t.Note = strings.Join(o.Answer.Reasons, " ")
+	return []page.Table{{Findings: o.Findings}, t, {Note: "reprise report RUN shows one of them in full, and reprise compare BASE NEW judges two."}}
 }
 
 // changesTable has a row for each side of many comparisons: the primary figures, and for a new side their
 // changes and verdicts.
-func changesTable(results []*compare.Result) Table {
-	t := Table{Head: []Cell{{Text: "", Style: words}}, Note: "--all gives each comparison in full, with its intervals and the parts of its time."}
+func changesTable(results []*compare.Result) page.Table {
+	t := page.Table{Head: []page.Cell{{Text: "", Style: page.Words}}, Note: "--all gives each comparison in full, with its intervals and the parts of its time."}
 	if i := slices.IndexFunc(results, func(r *compare.Result) bool { return r.NoVerdict != "" }); i >= 0 {
 		t.Note = "There is no verdict on " + results[i].New.Name + ": " + results[i].NoVerdict + ". " + t.Note
 	}
@@ -105,35 +106,35 @@ func changesTable(results []*compare.Result) Table {
 		for _, f := range r.Figures {
 			if f.Primary && !slices.Contains(keys, f.Key) {
 				keys = append(keys, f.Key)
-				t.Head = append(t.Head, Cell{Text: abbreviations.Replace(f.Label), Help: f.Definition}, Cell{Text: "change"})
+				t.Head = append(t.Head, page.Cell{Text: page.Abbreviations.Replace(f.Label), Help: f.Definition}, page.Cell{Text: "change"})
 			}
 		}
 	}
-	t.Head = append(t.Head, Cell{Text: "verdict", Style: words})
+	t.Head = append(t.Head, page.Cell{Text: "verdict", Style: page.Words})
 	for i, r := range results {
-		base := cells(r.Base.Name + " (base)")
-		changed := cells(r.New.Name)
+		base := page.Cells(r.Base.Name + " (base)")
+		changed := page.Cells(r.New.Name)
 		for _, key := range keys {
 			k := slices.IndexFunc(r.Figures, func(f compare.Figure) bool { return f.Key == key })
 			if k < 0 {
-				base = append(base, cells(human.Missing, "")...)
-				changed = append(changed, cells(human.Missing, "")...)
+				base = append(base, page.Cells(human.Missing, "")...)
+				changed = append(changed, page.Cells(human.Missing, "")...)
 				continue
 			}
 			f := &r.Figures[k]
-			base = append(base, cells(amount(f.Base, f.Unit), "")...)
-			changed = append(changed, cells(amount(f.New, f.Unit), human.Change(float64(f.Ratio)))...)
+			base = append(base, page.Cells(amount(f.Base, f.Unit), "")...)
+			changed = append(changed, page.Cells(amount(f.New, f.Unit), human.Change(float64(f.Ratio)))...)
 		}
 		if i == 0 || r.Base.Name != results[i-1].Base.Name {
-			t.add(append(base, Cell{})...)
+			t.Add(append(base, page.Cell{})...)
 		}
-		t.add(append(changed, shortVerdict(r))...)
+		t.Add(append(changed, shortVerdict(r))...)
 	}
 	return t
 }
 
 // shortVerdict sums up a comparison in a cell.
-func shortVerdict(r *compare.Result) Cell {
+func shortVerdict(r *compare.Result) page.Cell {
 	has := func(holds func(compare.Verdict) bool) bool {
 		return slices.ContainsFunc(r.Figures, func(f compare.Figure) bool { return f.Primary && holds(f.Verdict) })
 	}
@@ -141,17 +142,17 @@ func shortVerdict(r *compare.Result) Cell {
 	worse := has(compare.Verdict.Worse)
 	switch {
 	case len(r.Regressions) > 0:
-		return Cell{Text: "regression", Style: bad}
+		return page.Cell{Text: "regression", Style: page.Bad}
 	case !r.SameWork:
-		return Cell{Text: "other work", Style: words}
+		return page.Cell{Text: "other work", Style: page.Words}
 	case better && worse:
-		return Cell{Text: "mixed", Style: words}
+		return page.Cell{Text: "mixed", Style: page.Words}
 	case better:
-		return Cell{Text: "better", Style: good}
+		return page.Cell{Text: "better", Style: page.Good}
 	case worse:
-		return Cell{Text: "worse", Style: bad}
+		return page.Cell{Text: "worse", Style: page.Bad}
 	case r.NoVerdict == "" && has(func(v compare.Verdict) bool { return v == compare.NotShown || v == compare.Same }):
-		return Cell{Text: "none shown", Style: words}
+		return page.Cell{Text: "none shown", Style: page.Words}
 	}
-	return Cell{Text: "no verdict", Style: words}
+	return page.Cell{Text: "no verdict", Style: page.Words}
 }

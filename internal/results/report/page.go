@@ -8,6 +8,8 @@ import (
 
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
+
+	"github.com/reprise-sim/reprise/internal/results/page"
 )
 
 //go:embed assets/*.js
@@ -26,13 +28,13 @@ func pageScript() string {
 
 // pageData is the input of the page's script; web/types.d.ts describes it.
 type pageData struct {
-	Runs       []pageRun `json:"runs"`
-	FromMs     float64   `json:"from"`
-	ToMs       float64   `json:"to"`
-	TimeSteps  []float64 `json:"timeSteps"`
-	TimePoints int       `json:"timePoints"`
-	Plots      []Plot    `json:"plots"` // those that change with the runs shown
-	Packed     string    `json:"packed"`
+	Runs       []pageRun   `json:"runs"`
+	FromMs     float64     `json:"from"`
+	ToMs       float64     `json:"to"`
+	TimeSteps  []float64   `json:"timeSteps"`
+	TimePoints int         `json:"timePoints"`
+	Plots      []page.Plot `json:"plots"` // those that change with the runs shown
+	Packed     string      `json:"packed"`
 }
 
 type pageRun struct {
@@ -58,27 +60,27 @@ func (rep *Report) WriteHTML(w io.Writer) error {
 		h.Footer(g.Text("Made by Reprise. This file holds every request and loads nothing.")),
 		h.Script(h.Type("application/json"), h.ID("data"), g.Raw(string(encoded))),
 		h.Script(h.Type("module"), g.Raw(pageScript())))
-	return h.Doctype(h.HTML(h.Lang("en"), pageHead(opening.title), body)).Render(w)
+	return h.Doctype(h.HTML(h.Lang("en"), page.Head(opening.Title), body)).Render(w)
 }
 
 // header renders the first screen and the run toggles.
-func (rep *Report) header(o *opening) g.Node {
+func (rep *Report) header(o *page.Opening) g.Node {
 	toggle := func(r *run) g.Node {
-		return button(h.Class("key"), h.Aria("pressed", "true"), h.Disabled(), swatch(runColour(r.colour)), g.Text(r.Name))
+		return button(h.Class("key"), h.Aria("pressed", "true"), h.Disabled(), page.Swatch(page.RunColour(r.colour)), g.Text(r.Name))
 	}
 	return g.Group{
-		o.render(button(h.ID("theme"), h.Class(scripted), h.Aria("label", "Switch between light and dark"), g.Text("◐"))),
-		g.If(rep.several(), h.Div(h.ID("legend"), labelled("group", "Runs shown"), g.Map(rep.runs, toggle))),
+		o.Render(button(h.ID("theme"), h.Class(scripted), h.Aria("label", "Switch between light and dark"), g.Text("◐"))),
+		g.If(rep.several(), h.Div(h.ID("legend"), page.Labelled("group", "Runs shown"), g.Map(rep.runs, toggle))),
 	}
 }
 
 func (rep *Report) several() bool { return len(rep.runs) > 1 }
 
-func (rep *Report) pageData(plots []Plot) (d pageData, err error) {
-	d = pageData{TimeSteps: timeSteps, TimePoints: timePoints, Plots: []Plot{}}
+func (rep *Report) pageData(plots []page.Plot) (d pageData, err error) {
+	d = pageData{TimeSteps: page.TimeSteps, TimePoints: timePoints, Plots: []page.Plot{}}
 	d.FromMs, d.ToMs = rep.span()
 	for _, plot := range plots {
-		if plot.X.Unit == clockTime { // the script thins the packed data at each zoom level
+		if plot.X.Unit == page.ClockTime { // the script thins the packed data at each zoom level
 			plot.Series = slices.Clone(plot.Series)
 			for i := range plot.Series {
 				if !plot.Series[i].Dashed {

@@ -9,6 +9,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
@@ -44,9 +45,9 @@ var tierFigures = []figure{
 }
 
 // placement shows routing decisions, buckets, pools, tiers and instances where a run has more than one.
-func (rep *Report) placement() (tables []Table) {
+func (rep *Report) placement() (tables []page.Table) {
 	for _, r := range rep.runs {
-		add := func(title string, t Table) {
+		add := func(title string, t page.Table) {
 			if t.Title, t.Run = title, r.number; rep.several() {
 				t.Title += " of " + r.Name
 			}
@@ -68,8 +69,8 @@ func (rep *Report) placement() (tables []Table) {
 }
 
 // groups returns a table with one row per item of a list in summary.json.
-func (r *run) groups(list string, figures []figure) Table {
-	t, items := Table{Head: cells("")}, r.Summary.Get(list).Array()
+func (r *run) groups(list string, figures []figure) page.Table {
+	t, items := page.Table{Head: page.Cells("")}, r.Summary.Get(list).Array()
 	figures = slices.DeleteFunc(slices.Clone(figures), func(f figure) bool {
 		return !slices.ContainsFunc(items, func(item gjson.Result) bool { return item.Get(f.path).Type == gjson.Number })
 	})
@@ -79,23 +80,23 @@ func (r *run) groups(list string, figures []figure) Table {
 	for i, item := range items {
 		names := []string{item.Get("bucket").Str, item.Get("name").Str, item.Get("pool").Str, item.Get("instance").Raw}
 		names = slices.DeleteFunc(names, func(name string) bool { return name == "" || name == "default" })
-		row := cells(cmp.Or(strings.Join(names, " "), "default"))
+		row := page.Cells(cmp.Or(strings.Join(names, " "), "default"))
 		for _, f := range figures {
 			row = append(row, f.cellOf(item, fmt.Sprintf("%s.%d.", list, i), r))
 		}
-		t.add(row...)
+		t.Add(row...)
 	}
 	return t
 }
 
-func (r *run) routing() Table {
-	t := Table{Head: cells("why this bucket", "why this instance", "decisions", "mean regret"), Note: "reprise explain RUN REQUEST shows a single decision."}
-	t.Head[1].Style, t.Head[3].Help = words, "cached prompt blocks on the best instance minus those on the chosen one"
+func (r *run) routing() page.Table {
+	t := page.Table{Head: page.Cells("why this bucket", "why this instance", "decisions", "mean regret"), Note: "reprise explain RUN REQUEST shows a single decision."}
+	t.Head[1].Style, t.Head[3].Help = page.Words, "cached prompt blocks on the best instance minus those on the chosen one"
 	for _, d := range r.decisions {
-		row := cells(cmp.Or(d.GlobalReason, human.Missing), cmp.Or(d.LocalReason, human.Missing),
+		row := page.Cells(cmp.Or(d.GlobalReason, human.Missing), cmp.Or(d.LocalReason, human.Missing),
 			human.Count(float64(d.Count)), quantity(d.RegretBlocks/float64(d.Count), "blocks"))
-		row[1].Style = words
-		t.add(row...)
+		row[1].Style = page.Words
+		t.Add(row...)
 	}
 	if r.Summary.Get("per_bucket.#").Int() == 1 { // there was no bucket to choose
 		t.Head = t.Head[1:]

@@ -7,24 +7,25 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 )
 
 // pagePlots returns the plots over time that the page shows, those that bear on the verdict first, and
 // a sentence about the flat ones that it leaves out.
-func (rep *Report) pagePlots() (shown []Plot, flat string) {
+func (rep *Report) pagePlots() (shown []page.Plot, flat string) {
 	var constants []string
 	weights := rep.bearingOnVerdict()
 	for _, p := range rep.timePlots() {
-		levels := p.levels()
+		levels := p.Levels()
 		// A constant latency still shows on which side of its target it lies.
-		hasTarget := slices.ContainsFunc(p.Series, func(s Series) bool { return s.Dashed })
+		hasTarget := slices.ContainsFunc(p.Series, func(s page.Series) bool { return s.Dashed })
 		if levels == nil || hasTarget {
 			shown = append(shown, p)
 			continue
 		}
-		constants = append(constants, p.Title+" ("+listOf(levels)+")")
+		constants = append(constants, p.Title+" ("+page.ListOf(levels)+")")
 	}
-	slices.SortStableFunc(shown, func(a, b Plot) int { return cmp.Compare(weights[b.Key], weights[a.Key]) })
+	slices.SortStableFunc(shown, func(a, b page.Plot) int { return cmp.Compare(weights[b.Key], weights[a.Key]) })
 	if constants != nil {
 		flat = "These did not change over time, and are not drawn: " + strings.Join(constants, "; ") + "."
 	}

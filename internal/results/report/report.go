@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/metrics"
@@ -41,7 +42,7 @@ type run struct {
 	target    study.Target
 	fleet     runs.Fleet
 	decisions []runs.Decisions
-	faulted   []Event
+	faulted   []page.Event
 	primedMs  float64     // when the calls that prime the caches had ended
 	tasks     []runs.Task // nil unless tasks have several calls
 }
@@ -95,21 +96,21 @@ func (r *run) read() (err error) {
 func (rep *Report) anyRun(has func(*run) bool) bool { return slices.ContainsFunc(rep.runs, has) }
 
 // Tables lists the main tables, for a terminal or Markdown. Many systems get a single one.
-func (rep *Report) Tables() []Table {
+func (rep *Report) Tables() []page.Table {
 	if len(rep.fleets) > mostInFull {
 		return rep.overviewTables()
 	}
-	first := Table{Findings: rep.findings()}
+	first := page.Table{Findings: rep.findings()}
 	isJudged := len(rep.runs) == 1 && !math.IsNaN(rep.runs[0].attainment())
 	if isJudged && first.Findings.Of(metrics.Void) == nil {
 		a := rep.runs[0].answer(false)
-		first.Title = a.headline
-		first.Note = strings.Join(a.reasons, " ")
+		first.Title = a.Headline
+		first.Note = strings.Join(a.Reasons, " ")
 	}
-	return slices.Concat([]Table{first, rep.setup()}, rep.keyFigures(), rep.outcomes(), slices.Concat(rep.comparisonTables()...), rep.placement())
+	return slices.Concat([]page.Table{first, rep.setup()}, rep.keyFigures(), rep.outcomes(), slices.Concat(rep.comparisonTables()...), rep.placement())
 }
 
-func (rep *Report) comparisonTables() (tables [][]Table) {
+func (rep *Report) comparisonTables() (tables [][]page.Table) {
 	for _, c := range rep.comparisons {
 		brief := *c
 		brief.Pairs, brief.Base.Findings, brief.New.Findings = nil, nil, nil // the report shows these elsewhere

@@ -18,6 +18,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 )
 
@@ -55,9 +56,9 @@ const markup = "<img src=x>|*"
 
 func TestEveryFormatCopesWithFewRequestsAndOddNames(t *testing.T) {
 	rep := reportOf(t, simulate(t, markup, "mooncake.yaml", "limits.requests=1"), simulate(t, "none", "mooncake.yaml", "limits.requests=0"))
-	var page, md bytes.Buffer
-	check(t, cmp.Or(rep.WriteHTML(&page), WriteMarkdown(&md, rep.Tables())))
-	for _, text := range []string{strings.Replace(page.String(), pageScript(), "", 1), md.String()} {
+	var html, md bytes.Buffer
+	check(t, cmp.Or(rep.WriteHTML(&html), page.WriteMarkdown(&md, rep.Tables())))
+	for _, text := range []string{strings.Replace(html.String(), pageScript(), "", 1), md.String()} {
 		if strings.Contains(text, "<img") || strings.Contains(text, "NaN") || strings.Contains(text, "ZgotmplZ") || !strings.Contains(text, "not measured") {
 			t.Errorf("want escaped names and \"not measured\":\n%s", text)
 		}
@@ -93,7 +94,7 @@ func TestAMissingColumnOrKeyIsNeverFatal(t *testing.T) {
 }
 
 func TestTheFrontierStepsThroughUnbeatenPoints(t *testing.T) {
-	marks := []Mark{{At: [2]float64{1, 9}}, {At: [2]float64{2, 4}}, {At: [2]float64{3, 5}}, {At: [2]float64{6, 4.5}}}
+	marks := []page.Mark{{At: [2]float64{1, 9}}, {At: [2]float64{2, 4}}, {At: [2]float64{3, 5}}, {At: [2]float64{6, 4.5}}}
 	for better, want := range map[float64]string{1: "[[6 4.5] [3 4.5] [3 5] [1 5] [1 9]]", -1: "[[6 4.5] [2 4.5] [2 4]]"} {
 		if got := fmt.Sprint(steps(marks, better)); got != want {
 			t.Errorf("%s, want %s", got, want)
@@ -133,9 +134,9 @@ func TestEveryFormatShowsACautionOnceAndAPageBeforeTheFigures(t *testing.T) {
 	for i, list := range []string{`{"code":"shared","text":"Both."},{"code":"own","text":"One <img>."}`, `{"code":"shared","text":"Both."}`} {
 		rep.runs[i].Summary = gjson.Parse(`{"findings":[` + list + `],` + rep.runs[i].Summary.Raw[1:])
 	}
-	var text, md, page bytes.Buffer
-	check(t, cmp.Or(WriteText(&text, rep.Tables(), false), WriteMarkdown(&md, rep.Tables()), rep.WriteHTML(&page)))
-	for format, own := range map[*bytes.Buffer]string{&text: "run: One <img>. [own]", &md: "run: One &lt;img>.", &page: "run: One &lt;img&gt;."} {
+	var text, md, html bytes.Buffer
+	check(t, cmp.Or(page.WriteText(&text, rep.Tables(), false), page.WriteMarkdown(&md, rep.Tables()), rep.WriteHTML(&html)))
+	for format, own := range map[*bytes.Buffer]string{&text: "run: One <img>. [own]", &md: "run: One &lt;img>.", &html: "run: One &lt;img&gt;."} {
 		top, _, _ := strings.Cut(format.String(), "output throughput")
 		if format == &text { // a terminal shows its last lines
 			_, top, _ = strings.Cut(format.String(), "output throughput")

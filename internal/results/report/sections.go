@@ -5,13 +5,14 @@ import (
 	h "maragu.dev/gomponents/html"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 )
 
 // wideArea is the width of a plot across the page, in pixels, less the margins of its axes.
 const wideArea = 1016
 
 // sections renders the main part of the page. Only the lanes need the script.
-func (rep *Report) sections(distributions, overTime []Plot, flat string) g.Node {
+func (rep *Report) sections(distributions, overTime []page.Plot, flat string) g.Node {
 	outcomes := rep.outcomes()
 	frontier := frontierSection(rep.frontiers())
 	frontierLeads := len(rep.fleets) > 2 // two points draw no curve
@@ -22,15 +23,15 @@ func (rep *Report) sections(distributions, overTime []Plot, flat string) g.Node 
 		rep.comparisonSection(),
 		g.If(!frontierLeads, frontier),
 		rep.figuresSection(),
-		g.If(len(outcomes) > 0, section("ends", "How requests ended", g.Map(outcomes, htmlTable))),
-		section("spread", "Latency of requests",
-			paragraph("note", "Each curve gives the latency at every percentile. The axis is stretched to the right, so that the slowest requests stay visible."),
-			h.Div(h.Class("plots"), g.Map(distributions, func(p Plot) g.Node { return htmlPlot(p, 280, 220) }))),
-		section("lanes", "Requests on their instances", rep.lanes()),
+		g.If(len(outcomes) > 0, page.Section("ends", "How requests ended", g.Map(outcomes, page.HTMLTable))),
+		page.Section("spread", "Latency of requests",
+			page.Paragraph("note", "Each curve gives the latency at every percentile. The axis is stretched to the right, so that the slowest requests stay visible."),
+			h.Div(h.Class("plots"), g.Map(distributions, func(p page.Plot) g.Node { return page.HTMLPlot(p, 280, 220) }))),
+		page.Section("lanes", "Requests on their instances", rep.lanes()),
 		rep.placementSection(),
 		rep.requestsSection(),
-		section("setup", "Setup", htmlTable(rep.setup())),
-		section("definitions", "Definitions", htmlTable(rep.definitions())),
+		page.Section("setup", "Setup", page.HTMLTable(rep.setup())),
+		page.Section("definitions", "Definitions", page.HTMLTable(rep.definitions())),
 	)
 }
 
@@ -40,17 +41,17 @@ func (rep *Report) figuresSection() g.Node {
 	if !rep.several() {
 		tiles, tables = h.Div(h.Class("tiles"), g.Map(tables[0].Rows, htmlTile)), tables[1:]
 	}
-	return section("figures", "Key figures", tiles, g.Map(tables, htmlTable))
+	return page.Section("figures", "Key figures", tiles, g.Map(tables, page.HTMLTable))
 }
 
-func frontierSection(plots []Plot) g.Node {
-	option := func(p Plot) g.Node { return h.Option(h.Value(p.Key), g.Text(p.Title)) }
-	key := func(s Series) g.Node { return legendKey(runColour(s.Colour), g.Text(s.Name)) }
-	plot := func(p Plot) g.Node {
-		return htmlPlot(p, wideArea, 320, paragraph("axis", p.X.Label), g.If(len(p.Series) > 1, toolbar(g.Map(p.Series, key))))
+func frontierSection(plots []page.Plot) g.Node {
+	option := func(p page.Plot) g.Node { return h.Option(h.Value(p.Key), g.Text(p.Title)) }
+	key := func(s page.Series) g.Node { return page.LegendKey(page.RunColour(s.Colour), g.Text(s.Name)) }
+	plot := func(p page.Plot) g.Node {
+		return page.HTMLPlot(p, wideArea, 320, page.Paragraph("axis", p.X.Label), g.If(len(p.Series) > 1, page.Toolbar(g.Map(p.Series, key))))
 	}
-	return g.If(len(plots) > 0, section("frontier", "Frontier",
-		paragraph("note", "A point is a run. The step line joins each system's Pareto-optimal runs; nothing is interpolated."),
+	return g.If(len(plots) > 0, page.Section("frontier", "Frontier",
+		page.Paragraph("note", "A point is a run. The step line joins each system's Pareto-optimal runs; nothing is interpolated."),
 		h.Select(h.Class(scripted), h.Aria("label", "Frontier"), g.Map(plots, option)),
 		g.Map(plots, plot)))
 }
@@ -58,12 +59,14 @@ func frontierSection(plots []Plot) g.Node {
 func (rep *Report) comparisonSection() g.Node {
 	var content g.Group
 	for i, tables := range rep.comparisonTables() {
-		content = append(content, collapsible(i == 0, tables...))
+		content = append(content, page.Collapsible(i == 0, tables...))
 	}
-	return g.If(content != nil, section("comparison", "Comparison", content))
+	return g.If(content != nil, page.Section("comparison", "Comparison", content))
 }
 
-func partKey(p compare.PartName) g.Node { return legendKey(p.Key, withTooltip(p.Label, p.Definition)) }
+func partKey(p compare.PartName) g.Node {
+	return page.LegendKey(p.Key, page.WithTooltip(p.Label, p.Definition))
+}
 
 func (rep *Report) partsSection() g.Node {
 	parts := rep.partBars()
@@ -75,21 +78,21 @@ func (rep *Report) partsSection() g.Node {
 		only.Label = b.Title
 		return htmlBar(only)
 	}
-	return section("parts", "Where the time goes",
+	return page.Section("parts", "Where the time goes",
 		rep.taskBars(),
-		paragraph("note", "Mean time of a request from arrival to last token, in parts that add up. "+parts.Note),
-		toolbar(g.Map(parts.Legend, partKey)),
+		page.Paragraph("note", "Mean time of a request from arrival to last token, in parts that add up. "+parts.Note),
+		page.Toolbar(g.Map(parts.Legend, partKey)),
 		g.Map(parts.Groups, group),
-		g.If(len(parts.Groups) == 0, paragraph("empty", parts.Empty)))
+		g.If(len(parts.Groups) == 0, page.Paragraph("empty", parts.Empty)))
 }
 
 // taskBars renders the mean time of tasks, or nothing if no run has split it.
 func (rep *Report) taskBars() g.Node {
 	bars := rep.taskTimes()
-	return g.If(bars != nil, g.Group{paragraph("note", "Mean makespan of the tasks that began and ended in the run."), toolbar(g.Map(taskParts[:], partKey)), g.Map(bars, htmlBar), h.Br()})
+	return g.If(bars != nil, g.Group{page.Paragraph("note", "Mean makespan of the tasks that began and ended in the run."), page.Toolbar(g.Map(taskParts[:], partKey)), g.Map(bars, htmlBar), h.Br()})
 }
 
-func (rep *Report) timeSection(plots []Plot, flat string) g.Node {
+func (rep *Report) timeSection(plots []page.Plot, flat string) g.Node {
 	note := "Latencies cover the completed requests, by the time of their arrival"
 	if !rep.several() {
 		note += ". Their shading reaches down to the median; in the other plots it spans the lowest to the highest value"
@@ -100,50 +103,50 @@ func (rep *Report) timeSection(plots []Plot, flat string) g.Node {
 	if rep.anyRun(func(r *run) bool { return r.primedMs > 0 }) {
 		note += "; its darker part primes the caches"
 	}
-	plot := func(p Plot) g.Node {
+	plot := func(p page.Plot) g.Node {
 		if p.Y.Unit == "ms" {
-			return htmlPlot(p, wideArea, 136)
+			return page.HTMLPlot(p, wideArea, 136)
 		}
-		return htmlPlot(p, wideArea, 82)
+		return page.HTMLPlot(p, wideArea, 82)
 	}
-	return section("time", "Over time",
+	return page.Section("time", "Over time",
 		h.P(h.Class("note"), g.Text(note+". "),
 			h.Span(h.Class(scripted+" wide"), g.Text("Zoom with Ctrl and the wheel, drag to move, or press + − ← → 0."))),
-		zoomable(labelled("group", "Time series"), g.Map(plots, plot)),
-		paragraph("note", flat))
+		zoomable(page.Labelled("group", "Time series"), g.Map(plots, plot)),
+		page.Paragraph("note", flat))
 }
 
 // lanes renders the container of the Gantt view.
 func (rep *Report) lanes() g.Node {
 	if !rep.anyRun(func(r *run) bool { return r.Requests.Len > 0 }) {
-		return paragraph("empty", rep.runs[0].whyEmpty())
+		return page.Paragraph("empty", rep.runs[0].whyEmpty())
 	}
 	option := func(r *run) g.Node { return h.Option(g.Text(r.Name)) }
-	return g.Group{paragraph("empty unscripted", "This view needs JavaScript."), h.Div(h.Class(scripted),
-		paragraph("note", "Each bar is a request. Requests that overlap in time are drawn below each other."),
-		toolbar(
+	return g.Group{page.Paragraph("empty unscripted", "This view needs JavaScript."), h.Div(h.Class(scripted),
+		page.Paragraph("note", "Each bar is a request. Requests that overlap in time are drawn below each other."),
+		page.Toolbar(
 			h.Select(h.ID("lane-run"), h.Aria("label", "Run"), g.If(!rep.several(), g.Attr("hidden")), g.Map(rep.runs, option)),
 			h.Select(h.ID("lane-group"), h.Aria("label", "Lanes")),
 			button(g.Text("Whole run")),
-			legendKey("queue", g.Text("queue")),
-			legendKey("own_prefill", g.Text("prefill")),
-			legendKey("decode", g.Text("decode")),
-			legendKey("bad", g.Text("not completed")),
-			legendKey("rest", h.ID("task-key"), g.Text("tools and pauses"))),
-		zoomable(labelled("img", "Gantt view"), h.Canvas()),
+			page.LegendKey("queue", g.Text("queue")),
+			page.LegendKey("own_prefill", g.Text("prefill")),
+			page.LegendKey("decode", g.Text("decode")),
+			page.LegendKey("bad", g.Text("not completed")),
+			page.LegendKey("rest", h.ID("task-key"), g.Text("tools and pauses"))),
+		zoomable(page.Labelled("img", "Gantt view"), h.Canvas()),
 	)}
 }
 
 func (rep *Report) placementSection() g.Node {
-	tables := g.Map(rep.placement(), func(t Table) g.Node { return collapsible(t.Run == 1 && len(t.Rows) <= 16, t) })
-	return g.If(len(tables) > 0, section("placement", "Routing, buckets, pools and tiers", tables))
+	tables := g.Map(rep.placement(), func(t page.Table) g.Node { return page.Collapsible(t.Run == 1 && len(t.Rows) <= 16, t) })
+	return g.If(len(tables) > 0, page.Section("placement", "Routing, buckets, pools and tiers", tables))
 }
 
 func (rep *Report) requestsSection() g.Node {
 	if rep.several() {
-		return section("slowest", "Requests that differ most", htmlTable(rep.differing()))
+		return page.Section("slowest", "Requests that differ most", page.HTMLTable(rep.differing()))
 	}
-	return section("slowest", "Slowest requests", htmlTable(rep.runs[0].slowest()))
+	return page.Section("slowest", "Slowest requests", page.HTMLTable(rep.runs[0].slowest()))
 }
 
 // zoomable renders an area that follows the page's time axis.
@@ -152,7 +155,7 @@ func zoomable(content ...g.Node) g.Node {
 }
 
 // htmlTile renders a name and a figure as a tile.
-func htmlTile(row []Cell) g.Node {
+func htmlTile(row []page.Cell) g.Node {
 	name, figure := row[0], row[1]
-	return h.Div(h.B(ofRun(figure.Run), h.Data("key", figure.Key), g.Text(figure.Text)), h.Span(withTooltip(name.Text, name.Help)))
+	return h.Div(h.B(page.OfRun(figure.Run), h.Data("key", figure.Key), g.Text(figure.Text)), h.Span(page.WithTooltip(name.Text, name.Help)))
 }

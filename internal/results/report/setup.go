@@ -9,12 +9,13 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
 // setup describes the configuration. Where the runs differ, each value gets a line that names its runs.
-func (rep *Report) setup() (t Table) {
+func (rep *Report) setup() (t page.Table) {
 	var facts [][][2]string
 	for _, r := range rep.runs {
 		facts = append(facts, r.setup())
@@ -30,11 +31,11 @@ func (rep *Report) setup() (t Table) {
 			names[value] = append(names[value], r.Name)
 		}
 		if len(values) == 1 {
-			t.addText(fact[0], fact[1])
+			t.AddText(fact[0], fact[1])
 			continue
 		}
 		for _, value := range values {
-			t.add(Cell{Text: fact[0]}, Cell{Text: strings.Join(names[value], ", ") + ": " + cmp.Or(value, human.Missing), Style: differs})
+			t.Add(page.Cell{Text: fact[0]}, page.Cell{Text: strings.Join(names[value], ", ") + ": " + cmp.Or(value, human.Missing), Style: page.Differs})
 			fact[0] = ""
 		}
 	}

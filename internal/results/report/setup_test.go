@@ -63,7 +63,7 @@ func TestTheReportNamesWhatEachPoolOfThePlanRan(t *testing.T) {
 					t.Errorf("%q: %s: %s: want %s", set, row, rows[row], want)
 				}
 			}
-			if gpu := strings.ToUpper(p.GPUName()); !slices.Contains(ran.hardware().gpus, gpu) {
+			if gpu := strings.ToUpper(p.GPUName()); !slices.Contains(ran.hardware().GPUs, gpu) {
 				t.Errorf("%q: the title lacks %s", set, gpu)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
@@ -18,11 +19,11 @@ import (
 type figure struct{ path, label, unit, definition string }
 
 // cell formats the figure for a run.
-func (f figure) cell(r *run) Cell { return f.cellOf(r.Summary, "", r) }
+func (f figure) cell(r *run) page.Cell { return f.cellOf(r.Summary, "", r) }
 
 // cellOf formats the figure from object, whose path in the run's summary is prefix.
-func (f figure) cellOf(object gjson.Result, prefix string, r *run) Cell {
-	c := Cell{Text: string(compare.NotMeasured), Key: prefix + f.path, Run: r.number}
+func (f figure) cellOf(object gjson.Result, prefix string, r *run) page.Cell {
+	c := page.Cell{Text: string(compare.NotMeasured), Key: prefix + f.path, Run: r.number}
 	if v := runs.Number(object.Get(f.path)); !math.IsNaN(v) {
 		c.Text = quantity(v, f.unit)
 		if f.path == "attainment" {
@@ -32,7 +33,7 @@ func (f figure) cellOf(object gjson.Result, prefix string, r *run) Cell {
 	return c
 }
 
-func (f figure) name() Cell { return Cell{Text: f.label, Help: f.definition} }
+func (f figure) name() page.Cell { return page.Cell{Text: f.label, Help: f.definition} }
 
 // totals lists the run-level figures that at least one run has.
 func (rep *Report) totals() (list []figure) {
@@ -66,8 +67,8 @@ func statistic(l *compare.Latency, name string) figure {
 }
 
 // across returns a row with a cell for each run.
-func (rep *Report) across(first Cell, of func(*run) Cell) []Cell {
-	row := []Cell{first}
+func (rep *Report) across(first page.Cell, of func(*run) page.Cell) []page.Cell {
+	row := []page.Cell{first}
 	for _, r := range rep.runs {
 		c := of(r)
 		c.Run = r.number
@@ -77,36 +78,36 @@ func (rep *Report) across(first Cell, of func(*run) Cell) []Cell {
 }
 
 // byRun returns a table of figures with a column for each run.
-func (rep *Report) byRun(figures ...figure) Table {
-	t := Table{Head: rep.across(Cell{}, func(r *run) Cell { return Cell{Text: r.Name} })}
+func (rep *Report) byRun(figures ...figure) page.Table {
+	t := page.Table{Head: rep.across(page.Cell{}, func(r *run) page.Cell { return page.Cell{Text: r.Name} })}
 	for _, f := range figures {
-		t.add(rep.across(f.name(), func(r *run) Cell { return f.cell(r) })...)
+		t.Add(rep.across(f.name(), func(r *run) page.Cell { return f.cell(r) })...)
 	}
 	return t
 }
 
 // keyFigures returns the headline tables. The first holds the totals.
-func (rep *Report) keyFigures() []Table {
+func (rep *Report) keyFigures() []page.Table {
 	figures := rep.totals()
 	if rep.several() {
 		for _, l := range rep.latencies() {
 			figures = append(figures, statistic(l, "median"), statistic(l, "p90"), statistic(l, "p99"))
 		}
-		return append([]Table{rep.byRun(figures...)}, rep.classes()...)
+		return append([]page.Table{rep.byRun(figures...)}, rep.classes()...)
 	}
-	t := Table{Head: cells("", "mean", "median", "p90", "p95", "p99", "max")}
+	t := page.Table{Head: page.Cells("", "mean", "median", "p90", "p95", "p99", "max")}
 	for _, l := range rep.latencies() {
-		row := []Cell{{Text: l.Label, Help: l.Definition}}
+		row := []page.Cell{{Text: l.Label, Help: l.Definition}}
 		for _, name := range t.Head[1:] {
 			row = append(row, statistic(l, name.Text).cell(rep.runs[0]))
 		}
-		t.add(row...)
+		t.Add(row...)
 	}
-	return append([]Table{rep.byRun(figures...), t}, rep.classes()...)
+	return append([]page.Table{rep.byRun(figures...), t}, rep.classes()...)
 }
 
 // outcomes counts requests by outcome. It returns nil if all completed normally.
-func (rep *Report) outcomes() []Table {
+func (rep *Report) outcomes() []page.Table {
 	kinds := map[string]float64{}
 	for _, r := range rep.runs {
 		maps.Copy(kinds, r.Outcomes())
@@ -117,9 +118,9 @@ func (rep *Report) outcomes() []Table {
 	t := rep.byRun(figure{"accounting.offered", "offered", "count", "requests that the workload released"},
 		figure{"accounting.completed", "completed", "count", "latencies and rates describe only these requests"})
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
-		t.add(rep.across(Cell{Text: kind}, func(r *run) Cell { return Cell{Text: human.Count(r.Outcomes()[kind])} })...)
+		t.Add(rep.across(page.Cell{Text: kind}, func(r *run) page.Cell { return page.Cell{Text: human.Count(r.Outcomes()[kind])} })...)
 	}
-	return []Table{t}
+	return []page.Table{t}
 }
 
 // worst lists the ten rows with the largest values, the largest first.
@@ -137,24 +138,24 @@ func worst(values []float64) (rows []int) {
 }
 
 // slowest lists the slowest requests of a run.
-func (r *run) slowest() Table {
+func (r *run) slowest() page.Table {
 	columns := []figure{{"arrival_ms", "arrived", "ms", "since the start of the run"}, {"input_tokens", "input tokens", "count", ""},
 		{"cached_tokens", "from the cache", "count", "at the first admission"}, {"output_tokens", "output tokens", "count", ""},
 		{"queue_ms", "queue", "ms", "until the scheduler first admitted it"},
 		{"ttft_ms", "TTFT", "ms", compare.TTFT.Definition}, {"e2e_ms", "E2E", "ms", compare.E2E.Definition}}
-	t, instances := Table{Head: cells("request", "served by")}, instanceNames(&r.Requests)
+	t, instances := page.Table{Head: page.Cells("request", "served by")}, instanceNames(&r.Requests)
 	for _, f := range columns {
 		t.Head = append(t.Head, f.name())
 	}
 	for _, i := range worst(r.OfMeasured("e2e_ms")) {
-		row := cells(r.Requests.Texts("request_id").At(i), instances[i])
+		row := page.Cells(r.Requests.Texts("request_id").At(i), instances[i])
 		for _, f := range columns {
-			row = append(row, Cell{Text: quantity(r.Requests.Numbers(f.path)[i], f.unit)})
+			row = append(row, page.Cell{Text: quantity(r.Requests.Numbers(f.path)[i], f.unit)})
 		}
-		t.add(row...)
+		t.Add(row...)
 	}
 	if t.Rows == nil {
-		return Table{Note: r.whyEmpty()}
+		return page.Table{Note: r.whyEmpty()}
 	}
 	return t
 }
@@ -170,7 +171,7 @@ func (r *run) whyEmpty() string {
 }
 
 // differing lists the requests whose E2E differs most from the first run.
-func (rep *Report) differing() Table {
+func (rep *Report) differing() page.Table {
 	first := rep.runs[0]
 	unknown := slices.Repeat([]float64{math.NaN()}, first.Requests.Len)
 	e2e, apart := map[*run][]float64{}, slices.Clone(unknown)
@@ -192,24 +193,24 @@ func (rep *Report) differing() Table {
 	t := rep.byRun()
 	t.Note = "Time to the last token of the same request in each run."
 	for _, i := range worst(apart) {
-		t.add(rep.across(Cell{Text: first.Requests.Texts("request_id").At(i)}, func(r *run) Cell { return Cell{Text: human.Duration(e2e[r][i])} })...)
+		t.Add(rep.across(page.Cell{Text: first.Requests.Texts("request_id").At(i)}, func(r *run) page.Cell { return page.Cell{Text: human.Duration(e2e[r][i])} })...)
 	}
 	if t.Rows == nil {
-		return Table{Note: "No request completed in two runs with different times."}
+		return page.Table{Note: "No request completed in two runs with different times."}
 	}
 	return t
 }
 
-func (rep *Report) definitions() Table {
-	t := Table{Note: "Latencies describe completed requests. A percentile is a sample, chosen by rounded rank and never interpolated."}
+func (rep *Report) definitions() page.Table {
+	t := page.Table{Note: "Latencies describe completed requests. A percentile is a sample, chosen by rounded rank and never interpolated."}
 	for _, l := range rep.latencies() {
-		t.addText(l.Label, l.Definition)
+		t.AddText(l.Label, l.Definition)
 	}
 	for _, f := range rep.totals() {
-		t.addText(f.label, f.definition)
+		t.AddText(f.label, f.definition)
 	}
 	for _, p := range compare.PartNames {
-		t.addText(p.Label, p.Definition)
+		t.AddText(p.Label, p.Definition)
 	}
 	return t
 }

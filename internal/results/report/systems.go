@@ -7,19 +7,20 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // Comparisons lays out the results of [compare.Systems]. Several begin with a column for each system,
 // and many get a row each unless all is set.
-func Comparisons(results []*compare.Result, all bool) []Table {
+func Comparisons(results []*compare.Result, all bool) []page.Table {
 	if len(results) == 1 {
 		return append(Comparison(results[0], all), Legend(results[0], all))
 	}
 	if len(results) > mostInFull && !all {
-		return []Table{{Findings: findingsOfMany(results)}, changesTable(results)}
+		return []page.Table{{Findings: findingsOfMany(results)}, changesTable(results)}
 	}
-	tables := []Table{systemsTable(results)}
+	tables := []page.Table{systemsTable(results)}
 	for _, r := range results {
 		list := Comparison(r, all)
 		list[0].Title = titleOf(r)
@@ -36,13 +37,13 @@ func titleOf(r *compare.Result) string {
 }
 
 // systemsTable shows the common figures of all systems, those of the base side first.
-func systemsTable(results []*compare.Result) Table {
+func systemsTable(results []*compare.Result) page.Table {
 	type system struct {
 		in  *compare.Result
 		new bool
 	}
 	var systems []system
-	t := Table{Head: cells("")}
+	t := page.Table{Head: page.Cells("")}
 	for _, isNew := range []bool{false, true} {
 		var names []string
 		for _, r := range results {
@@ -54,7 +55,7 @@ func systemsTable(results []*compare.Result) Table {
 				names, systems = append(names, name), append(systems, system{r, isNew})
 			}
 		}
-		t.Head = append(t.Head, cells(names...)...)
+		t.Head = append(t.Head, page.Cells(names...)...)
 	}
 	var shown []string
 	for _, r := range results {
@@ -62,12 +63,12 @@ func systemsTable(results []*compare.Result) Table {
 			if slices.Contains(shown, f.Key) || !f.Primary && !f.Common {
 				continue
 			}
-			row := []Cell{{Text: f.Label, Help: f.Definition}}
+			row := []page.Cell{{Text: f.Label, Help: f.Definition}}
 			for _, s := range systems {
-				row = append(row, Cell{Text: cmp.Or(valueIn(s.in, f.Key, s.new), human.Missing)})
+				row = append(row, page.Cell{Text: cmp.Or(valueIn(s.in, f.Key, s.new), human.Missing)})
 			}
 			shown = append(shown, f.Key)
-			t.add(row...)
+			t.Add(row...)
 		}
 	}
 	return t
@@ -87,19 +88,19 @@ func valueIn(r *compare.Result, key string, new bool) string {
 }
 
 // groupsTable shows the figures of each group of requests.
-func groupsTable(groups []compare.Group) Table {
-	t := Table{Head: cells("", "base", "new", "change")}
+func groupsTable(groups []compare.Group) page.Table {
+	t := page.Table{Head: page.Cells("", "base", "new", "change")}
 	for _, g := range groups {
-		t.add(cells(g.Name, "", "", "")...)
+		t.Add(page.Cells(g.Name, "", "", "")...)
 		for _, f := range g.Figures {
-			t.add(valuesRow("  "+f.Label, f.Values, f.Unit)...)
+			t.Add(valuesRow("  "+f.Label, f.Values, f.Unit)...)
 		}
 	}
 	return t
 }
 
-func valuesRow(label string, v compare.Values, unit string) []Cell {
-	return cells(label, amount(v.Base, unit), amount(v.New, unit), human.Change(float64(v.Ratio)))
+func valuesRow(label string, v compare.Values, unit string) []page.Cell {
+	return page.Cells(label, amount(v.Base, unit), amount(v.New, unit), human.Change(float64(v.Ratio)))
 }
 
 // amount is [quantity] with another digit for shares that are close to all.

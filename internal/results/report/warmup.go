@@ -4,6 +4,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 )
 
@@ -27,7 +28,7 @@ func (r *run) lastPrimingMs() (last float64) {
 }
 
 // phases returns the priming and the warm-up, as far as all runs are in them.
-func (rep *Report) phases(x Axis) (phases []Phase) {
+func (rep *Report) phases(x page.Axis) (phases []page.Phase) {
 	primedMs := x.To
 	warmMs := x.To
 	for _, r := range rep.runs {
@@ -35,10 +36,10 @@ func (rep *Report) phases(x Axis) (phases []Phase) {
 		warmMs = min(warmMs, r.warmUpEndMs())
 	}
 	if primedMs > x.From {
-		phases = append(phases, Phase{"priming", x.From, primedMs})
+		phases = append(phases, page.Phase{Name: "priming", FromMs: x.From, ToMs: primedMs})
 	}
 	if fromMs := max(x.From, primedMs); warmMs > fromMs {
-		phases = append(phases, Phase{"warm-up", fromMs, warmMs})
+		phases = append(phases, page.Phase{Name: "warm-up", FromMs: fromMs, ToMs: warmMs})
 	}
 	return phases
 }

@@ -4,6 +4,7 @@ import (
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 )
 
@@ -39,23 +40,23 @@ func (rep *Report) Missed() *runs.Run {
 func (rep *Report) Explain(w *Why) { rep.why = w }
 
 // explain adds a diagnosis, which may be nil, to the opening.
-func (o *opening) explain(w *Why) {
+func explain(o *page.Opening, w *Why) {
 	if w == nil {
 		return
 	}
-	o.answer.reasons = append([]string{w.Cause}, o.answer.reasons...)
-	o.remedies = h.Div(h.ID("changes"), g.Map(w.Changes, Changes.render), g.Map(w.Notes, func(text string) g.Node { return paragraph("note", text) }))
+	o.Answer.Reasons = append([]string{w.Cause}, o.Answer.Reasons...)
+	o.Remedies = h.Div(h.ID("changes"), g.Map(w.Changes, Changes.render), g.Map(w.Notes, func(text string) g.Node { return page.Paragraph("note", text) }))
 }
 
 func (t Changes) render() g.Node {
 	row := func(c Change) g.Node {
 		last := len(c.Cells) - 1
-		style := bad
+		style := page.Bad
 		if c.Meets {
-			style = good
+			style = page.Good
 		}
 		return h.Tr(h.Th(h.Scope("row"), h.Code(g.Text(c.Flags)), g.If(c.Price != "", h.Small(g.Text("Its price: "+c.Price+".")))),
-			g.Map(c.Cells[:last], func(text string) g.Node { return htmlCell(Cell{Text: text}) }), htmlCell(Cell{Text: c.Cells[last], Style: style}))
+			g.Map(c.Cells[:last], func(text string) g.Node { return page.HTMLCell(page.Cell{Text: text}) }), page.HTMLCell(page.Cell{Text: c.Cells[last], Style: style}))
 	}
 	head := func(text string) g.Node { return h.Th(h.Scope("col"), g.Text(text)) }
 	return h.Table(h.THead(h.Tr(g.Map(t.Head, head))), h.TBody(g.Map(t.Rows, row)))

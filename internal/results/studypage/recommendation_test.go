@@ -1,14 +1,40 @@
-package report
+package studypage
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantAll(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("want %q in %.2000s", part, text)
+		}
+	}
+}
+
+func wantNone(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if strings.Contains(text, part) {
+			t.Errorf("want no %q in %.2000s", part, text)
+		}
+	}
+}
 
 // fleetOf returns a fleet with some settings and two TP2 instances in each pool.
 func fleetOf(t *testing.T, settings string, pools ...string) *study.Fleet {
@@ -23,11 +49,11 @@ func fleetOf(t *testing.T, settings string, pools ...string) *study.Fleet {
 }
 
 // screenAndPage returns the text of an answer on one line, and its HTML.
-func screenAndPage(t *testing.T, r *study.Recommendation) (screen, page string) {
+func screenAndPage(t *testing.T, r *study.Recommendation) (string, string) {
 	var text, html strings.Builder
 	r.ApplyVerdict()
 	s := ofRecommendation(r, nil)
-	check(t, WriteText(&text, s.Tables(), false))
+	check(t, page.WriteText(&text, s.Tables(), false))
 	check(t, s.WriteHTML(&html))
 	return strings.Join(strings.Fields(strings.ReplaceAll(text.String(), "\u00a0", " ")), " "), html.String()
 }
@@ -110,8 +136,8 @@ func TestAlternativesNameTheirBorders(t *testing.T) {
 		"buckets at 8192":         "buckets at 8192: 2 GPUs",
 		"buckets at 8192, strict": "buckets at 8192 (strict): 2 GPUs",
 	} {
-		var table Table
-		table.addAlternatives(&study.Recommendation{Alternatives: []study.Alternative{{Axis: "pools", Value: study.Literal(label), Fleet: &study.Fleet{GPUs: 2}}}, Best: new(study.Fleet)})
+		var table page.Table
+		addAlternatives(&table, &study.Recommendation{Alternatives: []study.Alternative{{Axis: "pools", Value: study.Literal(label), Fleet: &study.Fleet{GPUs: 2}}}, Best: new(study.Fleet)})
 		if got := table.Rows[0][1].Text; got != want {
 			t.Errorf("%s: %q, want %q", label, got, want)
 		}

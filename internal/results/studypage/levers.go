@@ -1,9 +1,10 @@
-package report
+package studypage
 
 import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/tunable"
 )
@@ -13,7 +14,7 @@ func conditionsOf(names []string) string {
 	for _, name := range names {
 		list = append(list, tunable.LeverNamed(name).Condition)
 	}
-	return listOf(list)
+	return page.ListOf(list)
 }
 
 // need is a lever as a fleet has it.

@@ -1,4 +1,4 @@
-package report
+package studypage
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
@@ -25,7 +26,7 @@ func frontierTradeoff(points []study.FrontierPoint) *tradeoff {
 			i = len(t.curves)
 			t.curves = append(t.curves, curve{name: p.GPU, colour: 1 + slices.Index(gpus, p.GPU), split: split})
 		}
-		t.curves[i].points = append(t.curves[i].points, operatingPoint{p.Label, p.Layout, p.PerUser, p.PerGPU, orNaN(p.USDPerMillion)})
+		t.curves[i].points = append(t.curves[i].points, operatingPoint{p.Label, p.Layout, p.PerUser, p.PerGPU, page.OrNaN(p.USDPerMillion)})
 		t.priced = t.priced && p.USDPerMillion != nil
 	}
 	return t
@@ -91,8 +92,8 @@ func promptsOf(points []study.FrontierPoint) string {
 }
 
 // frontierTables returns the cheapest run of each GPU type at some speeds.
-func frontierTables(points []study.FrontierPoint) []Table {
-	tables := []Table{{Note: frontierHeadline(points) + "."}}
+func frontierTables(points []study.FrontierPoint) []page.Table {
+	tables := []page.Table{{Note: frontierHeadline(points) + "."}}
 	if len(points) == 0 {
 		return tables
 	}
@@ -105,7 +106,7 @@ func frontierTables(points []study.FrontierPoint) []Table {
 // tables have a row for each speed and a column for each curve. They leave out the points that cost no less
 // than those of the rival with the same name. A column that would not fit a small screen begins a new table,
 // because a screen wraps the words of a last column.
-func (t *tradeoff) tables(title string, curves, rivals []curve) (list []Table) {
+func (t *tradeoff) tables(title string, curves, rivals []curve) (list []page.Table) {
 	const head, gap, screenWidth = "tokens/s per user", 2, 80
 	used := 0
 	for _, c := range curves {
@@ -118,30 +119,30 @@ func (t *tradeoff) tables(title string, curves, rivals []curve) (list []Table) {
 			width = max(width, screen.Columns(cell.Text))
 		}
 		if list == nil || used+gap+width > screenWidth {
-			list = append(list, Table{Title: title, Head: cells(head)})
+			list = append(list, page.Table{Title: title, Head: page.Cells(head)})
 			for _, speed := range t.speeds() {
-				list[len(list)-1].add(cells(human.Short(speed))...)
+				list[len(list)-1].Add(page.Cells(human.Short(speed))...)
 			}
 			title = ""
 			used = len(head)
 		}
 		used += gap + width
 		table := &list[len(list)-1]
-		table.Head = append(table.Head, Cell{Text: c.name, Style: words})
+		table.Head = append(table.Head, page.Cell{Text: c.name, Style: page.Words})
 		for i, cell := range column {
 			table.Rows[i] = append(table.Rows[i], cell)
 		}
 	}
 	for i := range list {
-		list[i].Rows = slices.DeleteFunc(list[i].Rows, func(row []Cell) bool { return !slices.ContainsFunc(row[1:], hasFigure) })
+		list[i].Rows = slices.DeleteFunc(list[i].Rows, func(row []page.Cell) bool { return !slices.ContainsFunc(row[1:], hasFigure) })
 	}
 	return list
 }
 
-func hasFigure(c Cell) bool { return c.Text != human.Missing }
+func hasFigure(c page.Cell) bool { return c.Text != human.Missing }
 
 // column returns a curve's cells in [tradeoff.tables], with their amounts aligned.
-func (t *tradeoff) column(c *curve, rivals []curve) (column []Cell) {
+func (t *tradeoff) column(c *curve, rivals []curve) (column []page.Cell) {
 	rivals = slices.DeleteFunc(slices.Clone(rivals), func(other curve) bool { return other.name != c.name })
 	var points []*operatingPoint
 	width := 0
@@ -156,7 +157,7 @@ func (t *tradeoff) column(c *curve, rivals []curve) (column []Cell) {
 		points = append(points, p)
 	}
 	for _, p := range points {
-		cell := Cell{Text: human.Missing, Style: words}
+		cell := page.Cell{Text: human.Missing, Style: page.Words}
 		if p != nil {
 			cell.Text = fmt.Sprintf("%-*s  %s", width, t.amount(p), p.label)
 		}
@@ -171,33 +172,33 @@ func onlyFrontier(r *study.Recommendation) bool { return r.Frontier != nil && r.
 const idleRoom = "Real arrivals need idle room: size a fleet with --slo."
 
 // frontierAnswer is [RecommendationTables] for a search without a target.
-func frontierAnswer(r *study.Recommendation) []Table {
+func frontierAnswer(r *study.Recommendation) []page.Table {
 	tables := frontierTables(r.Frontier)
-	var rest Table
+	var rest page.Table
 	if len(r.Frontier) == 0 {
-		rest.addExclusions(&r.Search)
+		addExclusions(&rest, &r.Search)
 	}
-	rest.addText("trace", r.Trace)
-	rest.addText("not read", human.Names(r.NotRead))
-	tables = append(tables, rest, Table{Findings: r.Findings})
+	rest.AddText("trace", r.Trace)
+	rest.AddText("not read", human.Names(r.NotRead))
+	tables = append(tables, rest, page.Table{Findings: r.Findings})
 	if len(r.Frontier) > 0 {
-		tables = append(tables, Table{Note: idleRoom})
+		tables = append(tables, page.Table{Note: idleRoom})
 	}
 	return tables
 }
 
-func frontierOpening(r *study.Recommendation) *opening {
-	o := &opening{origin: originOf(false), title: "Cost against speed", findings: r.Findings, answer: answer{headline: frontierHeadline(r.Frontier), style: bad}}
+func frontierOpening(r *study.Recommendation) *page.Opening {
+	o := &page.Opening{Origin: page.OriginOf(false), Title: "Cost against speed", Findings: r.Findings, Answer: page.Answer{Headline: frontierHeadline(r.Frontier), Style: page.Bad}}
 	if len(r.Frontier) == 0 {
 		return o
 	}
-	var w hardware
+	var w page.Hardware
 	for _, p := range r.Frontier {
-		w.add(p.Model, p.GPU)
+		w.Add(p.Model, p.GPU)
 	}
-	o.title = cmp.Or(w.title(math.NaN()), o.title)
-	o.lead = frontierUnit(r.Frontier) + "."
-	o.answer.style = ""
-	o.answer.reasons = []string{idleRoom}
+	o.Title = cmp.Or(w.Title(math.NaN()), o.Title)
+	o.Lead = frontierUnit(r.Frontier) + "."
+	o.Answer.Style = ""
+	o.Answer.Reasons = []string{idleRoom}
 	return o
 }

@@ -1,4 +1,4 @@
-package report
+package studypage
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/tunable"
@@ -107,7 +108,7 @@ func describePool(f *study.Fleet, d *metrics.Deployment) string {
 		case r.Key == tunable.Context:
 			lowered = append(lowered, "the context lowered to "+value+" tokens")
 		default:
-			lowered = append(lowered, "the batch lowered to "+value+plural(float64(r.Value), " sequence"))
+			lowered = append(lowered, "the batch lowered to "+value+page.Plural(float64(r.Value), " sequence"))
 		}
 	}
 	if lowered != nil {
@@ -117,16 +118,16 @@ func describePool(f *study.Fleet, d *metrics.Deployment) string {
 }
 
 // addSetup adds the pools and the settings of a fleet, and its levers. Each of several pools has a row.
-func (t *Table) addSetup(f *study.Fleet) {
+func addSetup(t *page.Table, f *study.Fleet) {
 	if len(f.Deployments) == 1 {
-		t.addText("run as", strings.TrimSuffix(describePool(f, &f.Deployments[0])+"; "+describeSettings(f), "; "))
+		t.AddText("run as", strings.TrimSuffix(describePool(f, &f.Deployments[0])+"; "+describeSettings(f), "; "))
 	} else {
 		for i := range f.Deployments {
-			t.addText(f.Deployments[i].Name, describePool(f, &f.Deployments[i]))
+			t.AddText(f.Deployments[i].Name, describePool(f, &f.Deployments[i]))
 		}
-		t.addText("settings", describeSettings(f))
+		t.AddText("settings", describeSettings(f))
 	}
-	t.addText("needs", describeNeeds(f))
+	t.AddText("needs", describeNeeds(f))
 }
 
 // inFull describes the pools and the settings of a fleet in one line.
@@ -171,20 +172,20 @@ func amountOf(f *study.Fleet) string {
 	if f.USDPerHour == nil {
 		return gpusOf(f)
 	}
-	return dollars(*f.USDPerHour)
+	return page.Dollars(*f.USDPerHour)
 }
 
 // comparedGPUs returns the GPU types that were searched.
 func comparedGPUs(r *study.Recommendation) (gpus []string) {
 	for _, c := range r.Comparisons {
-		gpus = appendNew(gpus, c.GPU)
+		gpus = page.AppendNew(gpus, c.GPU)
 	}
 	return gpus
 }
 
 // comparisonTable has a row for each GPU type, and a column for each kind of pools. It is empty unless there
 // are several GPU types.
-func comparisonTable(r *study.Recommendation) (t Table) {
+func comparisonTable(r *study.Recommendation) (t page.Table) {
 	all := r.Comparisons
 	if len(comparedGPUs(r)) < 2 || !slices.ContainsFunc(all, func(c study.Comparison) bool { return c.Fleet != nil }) {
 		return t
@@ -192,13 +193,13 @@ func comparisonTable(r *study.Recommendation) (t Table) {
 	kinds := slices.DeleteFunc([]string{study.OnePool, study.SplitPools}, func(kind string) bool {
 		return !slices.ContainsFunc(all, func(c study.Comparison) bool { return c.Pools == kind })
 	})
-	t.Head = cells("")
+	t.Head = page.Cells("")
 	for _, kind := range kinds {
-		t.Head = append(t.Head, Cell{Text: map[string]string{study.OnePool: "one pool", study.SplitPools: "prefill + decode"}[kind], Style: words})
+		t.Head = append(t.Head, page.Cell{Text: map[string]string{study.OnePool: "one pool", study.SplitPools: "prefill + decode"}[kind], Style: page.Words})
 	}
 	for i, c := range all {
 		if i == 0 || all[i-1].GPU != c.GPU {
-			t.add(append(cells(cmp.Or(c.GPU, "cheapest")), slices.Repeat([]Cell{{Style: words}}, len(kinds))...)...)
+			t.Add(append(page.Cells(cmp.Or(c.GPU, "cheapest")), slices.Repeat([]page.Cell{{Style: page.Words}}, len(kinds))...)...)
 		}
 		t.Rows[len(t.Rows)-1][1+slices.Index(kinds, c.Pools)].Text = describeComparison(&c, r.Findings.Has("fit_not_applied"))
 	}
@@ -210,7 +211,7 @@ func describeComparison(c *study.Comparison, partlyCorrected bool) string {
 	case c.Fleet != nil && partlyCorrected && !isCorrected(c.Fleet):
 		return amountOf(c.Fleet) + "  " + poolsOf(c.Fleet) + " (not corrected)"
 	case c.Fleet != nil && c.Fleet.Job != nil && c.Fleet.Job.USD != nil:
-		return amountOf(c.Fleet) + "  " + poolsOf(c.Fleet) + " (" + dollars(*c.Fleet.Job.USD) + " in all)"
+		return amountOf(c.Fleet) + "  " + poolsOf(c.Fleet) + " (" + page.Dollars(*c.Fleet.Job.USD) + " in all)"
 	case c.Fleet != nil:
 		return amountOf(c.Fleet) + "  " + poolsOf(c.Fleet)
 	case c.MaxGPUs == 0:
@@ -240,7 +241,7 @@ func usefulSavings(all []study.Saving) []study.Saving {
 }
 
 // addSavings adds a row for each of the most useful levers.
-func (t *Table) addSavings(r *study.Recommendation) {
+func addSavings(t *page.Table, r *study.Recommendation) {
 	label := "cheaper if"
 	if r.Best == nil {
 		label = "possible if"
@@ -248,9 +249,9 @@ func (t *Table) addSavings(r *study.Recommendation) {
 	for _, s := range usefulSavings(r.CheaperIf) {
 		text := gpuTypes(s.Fleet)
 		if s.Fleet.USDPerHour != nil {
-			text = dollars(*s.Fleet.USDPerHour) + " on " + text
+			text = page.Dollars(*s.Fleet.USDPerHour) + " on " + text
 		}
-		t.addText(label, fmt.Sprintf("%s, if %s (--also %s)", text, conditionsOf(s.Levers), strings.Join(s.Levers, ",")))
+		t.AddText(label, fmt.Sprintf("%s, if %s (--also %s)", text, conditionsOf(s.Levers), strings.Join(s.Levers, ",")))
 		label = ""
 	}
 }

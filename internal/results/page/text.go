@@ -1,4 +1,4 @@
-package report
+package page
 
 import (
 	"cmp"
@@ -30,10 +30,10 @@ func WriteText(w io.Writer, tables []Table, colour bool) error {
 	return err
 }
 
-var abbreviations = strings.NewReplacer(compare.TTFT.Label, "TTFT", compare.TPOT.Label, "TPOT", compare.ITL.Label, "ITL", compare.E2E.Label, "E2E")
+var Abbreviations = strings.NewReplacer(compare.TTFT.Label, "TTFT", compare.TPOT.Label, "TPOT", compare.ITL.Label, "ITL", compare.E2E.Label, "E2E")
 
 func (t *Table) lines(width int, colour bool) []string {
-	grid := screen.Table{Head: onScreen(t.Head), Gap: 3, Short: abbreviations, Colour: colour}
+	grid := screen.Table{Head: onScreen(t.Head), Gap: 3, Short: Abbreviations, Colour: colour}
 	for _, row := range t.Rows {
 		grid.Rows = append(grid.Rows, onScreen(row))
 	}

@@ -1,4 +1,4 @@
-package report
+package studypage
 
 import (
 	"fmt"

@@ -1,9 +1,10 @@
-package report
+package studypage
 
 import (
 	"fmt"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
@@ -88,7 +89,7 @@ func describeJob(f *study.Fleet) string {
 	}
 	cost := human.Number(f.Job.GPUHours) + " GPU-hours"
 	if f.Job.USD != nil {
-		cost = dollars(*f.Job.USD)
+		cost = page.Dollars(*f.Job.USD)
 	}
 	return "ends after " + human.Duration(f.Job.EndMs) + ", and costs " + cost + " in all"
 }

@@ -1,8 +1,4 @@
-// Package report prints runs and comparisons as text, Markdown, CSV, SVG, an HTML page and llm-d's
-// benchmark report.
-//
-// Numbers become a [Table] or a [Plot] once, and each format only lays those out.
-package report
+package page
 
 import (
 	"cmp"
@@ -47,13 +43,13 @@ type Cell struct {
 
 // Styles of cells. All of them are aligned left.
 const (
-	words   = screen.Words
-	good    = screen.Good
-	bad     = screen.Bad
-	differs = "differs" // between runs
+	Words   = screen.Words
+	Good    = screen.Good
+	Bad     = screen.Bad
+	Differs = "differs" // between runs
 )
 
-func cells(texts ...string) []Cell {
+func Cells(texts ...string) []Cell {
 	row := make([]Cell, len(texts))
 	for i, t := range texts {
 		row[i].Text = t
@@ -61,14 +57,14 @@ func cells(texts ...string) []Cell {
 	return row
 }
 
-func (t Table) isEmpty() bool { return t.Rows == nil && t.Findings == nil && t.Note == "" }
+func (t Table) IsEmpty() bool { return t.Rows == nil && t.Findings == nil && t.Note == "" }
 
-func (t *Table) add(row ...Cell) { t.Rows = append(t.Rows, row) }
+func (t *Table) Add(row ...Cell) { t.Rows = append(t.Rows, row) }
 
-// addText adds a labelled row of text, unless the text is empty.
-func (t *Table) addText(name, sentence string) {
+// AddText adds a labelled row of text, unless the text is empty.
+func (t *Table) AddText(name, sentence string) {
 	if sentence != "" {
-		t.add(Cell{Text: name}, Cell{Text: sentence, Style: words})
+		t.Add(Cell{Text: name}, Cell{Text: sentence, Style: Words})
 	}
 }
 
@@ -131,7 +127,7 @@ func (t *Table) markdown() string {
 	for _, row := range slices.Concat([][]Cell{t.Head, rule}, t.Rows) {
 		for _, c := range row {
 			shown := escapeMarkdown(c.Text)
-			if c.Style == good || c.Style == bad {
+			if c.Style == Good || c.Style == Bad {
 				shown = "**" + shown + "**"
 			}
 			b.WriteString("| " + shown + " ")

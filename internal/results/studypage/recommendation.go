@@ -1,4 +1,4 @@
-package report
+package studypage
 
 import (
 	"cmp"
@@ -7,19 +7,20 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-func gpusOf(f *study.Fleet) string { return human.Short(f.GPUs) + plural(f.GPUs, " GPU") }
+func gpusOf(f *study.Fleet) string { return human.Short(f.GPUs) + page.Plural(f.GPUs, " GPU") }
 
 // Brief describes a fleet in one line.
 func Brief(f *study.Fleet) string {
 	if f.USDPerHour == nil {
 		return f.System
 	}
-	return fmt.Sprintf("%s; %s/h", f.System, dollars(*f.USDPerHour))
+	return fmt.Sprintf("%s; %s/h", f.System, page.Dollars(*f.USDPerHour))
 }
 
 // requestWord is "request", or "call" under a load whose tasks have several. The load may be nil.
@@ -39,7 +40,7 @@ func describeTarget(t *study.Target, l *metrics.Load) string {
 	if t.SLA == nil {
 		return "no latency targets: a trial passes if it serves every request and is not saturated"
 	}
-	text := fmt.Sprintf("%.6g %% of the %s within %v", 100*t.Attain, judgedBy(t.SLA, requestWord(l)+"s"), t.SLA)
+	text := fmt.Sprintf("%.6g %% of the %s within %v", 100*t.Attain, page.JudgedBy(t.SLA, requestWord(l)+"s"), t.SLA)
 	if t.SLA.OwnTargets() != nil {
 		text += ", in each class"
 	}
@@ -68,7 +69,7 @@ func plainSettings(f *study.Fleet) string {
 		case name == "input_length_max":
 			parts = append(parts, "border at "+value+" tokens")
 		case !slices.Contains(shown, name):
-			parts = append(parts, poolSection.Replace(plainSection.ReplaceAllString(m.Key, ""))+" "+value)
+			parts = append(parts, poolSection.Replace(page.PlainSection.ReplaceAllString(m.Key, ""))+" "+value)
 		}
 	}
 	return strings.Join(parts, ", ")
@@ -78,9 +79,9 @@ func plainSettings(f *study.Fleet) string {
 func deciding(f *study.Fleet, t *study.Target) string {
 	share, of := f.Deciding(t)
 	if of == "" {
-		return attained(share)
+		return page.Attained(share)
 	}
-	return attained(share) + " (" + of + ")"
+	return page.Attained(share) + " (" + of + ")"
 }
 
 // missedPeak continues an attainment with the quarter of an hour that is far worse, or is "".
@@ -88,13 +89,13 @@ func missedPeak(f *study.Fleet) string {
 	if f.MissedPeak == nil {
 		return ""
 	}
-	return fmt.Sprintf(", but %s in the quarter of an hour from %s", attained(&f.MissedPeak.Attainment), human.Clock(f.MissedPeak.StartMs))
+	return fmt.Sprintf(", but %s in the quarter of an hour from %s", page.Attained(&f.MissedPeak.Attainment), human.Clock(f.MissedPeak.StartMs))
 }
 
 func describeAttainment(f *study.Fleet, t *study.Target) string {
 	text := deciding(f, t) + missedPeak(f)
 	if f.LongPrompts != nil {
-		text += "; longest 5 % of prompts: " + attained(f.LongPrompts)
+		text += "; longest 5 % of prompts: " + page.Attained(f.LongPrompts)
 	}
 	return text
 }
@@ -103,11 +104,11 @@ func describeMisses(f *study.Fleet) string {
 	var parts []string
 	for i, n := range []int64{f.Misses.TTFT, f.Misses.TPOT, f.Misses.E2E, f.Misses.NotCompleted} {
 		if n > 0 {
-			parts = append(parts, human.Count(float64(n))+plural(float64(n), " "+requestWord(f.Load))+" "+[...]string{"missed TTFT", "missed TPOT", "missed E2E", "did not complete"}[i])
+			parts = append(parts, human.Count(float64(n))+page.Plural(float64(n), " "+requestWord(f.Load))+" "+[...]string{"missed TTFT", "missed TPOT", "missed E2E", "did not complete"}[i])
 		}
 	}
 	if n := f.Misses.Tasks; n > 0 {
-		parts = append(parts, human.Count(float64(n))+plural(float64(n), " task")+" missed the bounds for tasks")
+		parts = append(parts, human.Count(float64(n))+page.Plural(float64(n), " task")+" missed the bounds for tasks")
 	}
 	if f.Saturated {
 		parts = append(parts, "its queue keeps growing")
@@ -120,7 +121,7 @@ func verdict(f *study.Fleet, t *study.Target) string {
 	text := deciding(f, t) + missedPeak(f)
 	switch {
 	case f.LogDiffers():
-		return fmt.Sprintf("%s in the simulation, but %s in your log", attained(&f.Logged.Attainment.Simulated), attained(&f.Logged.Attainment.Measured))
+		return fmt.Sprintf("%s in the simulation, but %s in your log", page.Attained(&f.Logged.Attainment.Simulated), page.Attained(&f.Logged.Attainment.Measured))
 	case f.Unscaled:
 		return text + " at that fixed size, without the autoscaler"
 	case f.Meets:
@@ -133,43 +134,43 @@ func verdict(f *study.Fleet, t *study.Target) string {
 
 // RecommendationTables returns the answer, what else was found, and the findings. dir is the folder with
 // its files, or "".
-func RecommendationTables(r *study.Recommendation, dir string) []Table {
+func RecommendationTables(r *study.Recommendation, dir string) []page.Table {
 	if onlyFrontier(r) {
-		return slices.DeleteFunc(frontierAnswer(r), Table.isEmpty)
+		return slices.DeleteFunc(frontierAnswer(r), page.Table.IsEmpty)
 	}
 	answer, compared := answerTable(r), comparisonTable(r)
 	others := &answer
-	if !compared.isEmpty() {
-		others = &Table{}
+	if !compared.IsEmpty() {
+		others = &page.Table{}
 	}
-	others.addSavings(r)
+	addSavings(others, r)
 	if r.Best != nil {
-		others.addText("buckets", bucketsPay(r.Alternatives))
-		others.addAlternatives(r)
+		others.AddText("buckets", bucketsPay(r.Alternatives))
+		addAlternatives(others, r)
 	}
-	others.addEdit(r.Deployment)
-	others.addSearch(r)
+	addEdit(others, r.Deployment)
+	addSearch(others, r)
 	if !isVoid(r) {
-		others.addText("trace", r.Trace)
+		others.AddText("trace", r.Trace)
 	}
-	others.addText("not read", human.Names(r.NotRead))
-	others.addText("not written", listOf(r.NotWritten))
-	tables := []Table{answer}
-	if !compared.isEmpty() {
+	others.AddText("not read", human.Names(r.NotRead))
+	others.AddText("not written", page.ListOf(r.NotWritten))
+	tables := []page.Table{answer}
+	if !compared.IsEmpty() {
 		tables = append(tables, compared, *others)
 	}
 	if len(r.Frontier) > 0 {
 		tables = append(tables, frontierTables(r.Frontier)...)
 	}
-	tables = append(tables, Table{Findings: withoutOverload(r)})
+	tables = append(tables, page.Table{Findings: withoutOverload(r)})
 	if r.Best != nil && dir != "" {
 		traffic := "the trace"
 		if l := r.Best.Load; l != nil && l.Assumed != nil {
 			traffic = `requests from "reprise trace generate"`
 		}
-		tables = append(tables, Table{Note: "Before you buy, " + startOne(r, dir) + ", replay " + traffic + `, and fit the model.`})
+		tables = append(tables, page.Table{Note: "Before you buy, " + startOne(r, dir) + ", replay " + traffic + `, and fit the model.`})
 	}
-	return slices.DeleteFunc(tables, Table.isEmpty)
+	return slices.DeleteFunc(tables, page.Table.IsEmpty)
 }
 
 // startOne says how to start one instance of the best fleet.
@@ -190,50 +191,50 @@ func withoutOverload(r *study.Recommendation) metrics.Findings {
 func isVoid(r *study.Recommendation) bool { return r.Findings.Of(metrics.Void) != nil }
 
 // answerTable describes the best fleet, or else the closest.
-func answerTable(r *study.Recommendation) (t Table) {
+func answerTable(r *study.Recommendation) (t page.Table) {
 	best := r.Best
 	switch {
 	case best != nil:
 		t.Title = headline(best)
-		t.addText("most traffic", mostTraffic(r))
-		t.addSetup(best)
-		t.addText("router", r.Router)
+		t.AddText("most traffic", mostTraffic(r))
+		addSetup(&t, best)
+		t.AddText("router", r.Router)
 	case r.Closest != nil:
-		t.addClosest(r)
+		addClosest(&t, r)
 	}
 	if best == nil && !isVoid(r) {
 		t.Title = "No fleet meets the target."
 	}
-	t.addText("load", describeLoad(r))
-	t.addText("target", describeTarget(&r.Target, shownLoad(r)))
-	t.addAttainment(r)
-	t.addText("today", describeToday(r))
+	t.AddText("load", describeLoad(r))
+	t.AddText("target", describeTarget(&r.Target, shownLoad(r)))
+	addAttainment(&t, r)
+	t.AddText("today", describeToday(r))
 	if best == nil {
 		return t
 	}
-	t.addText("job", describeJob(r.Best))
-	t.addText("cost", tokenCost(r))
-	t.addText("to buy", describePurchase(r))
-	t.addText("margin", cmp.Or(headroom(r), margin(r)))
-	t.addText("if slower", ifSlower(r))
+	t.AddText("job", describeJob(r.Best))
+	t.AddText("cost", tokenCost(r))
+	t.AddText("to buy", describePurchase(r))
+	t.AddText("margin", cmp.Or(headroom(r), margin(r)))
+	t.AddText("if slower", ifSlower(r))
 	if f := r.BestMeasured; f != nil && !slices.ContainsFunc(r.Comparisons, func(c study.Comparison) bool { return c.Fleet != nil && c.Fleet.Digest == f.Digest }) {
-		t.addText("best measured", Brief(f))
+		t.AddText("best measured", Brief(f))
 	}
 	return t
 }
 
 // addClosest describes the fleet that missed the target least. A void makes its settings pointless.
-func (t *Table) addClosest(r *study.Recommendation) {
+func addClosest(t *page.Table, r *study.Recommendation) {
 	f := r.Closest
 	gpus := gpuTypes(f)
 	if gpus == "" {
-		t.addText("closest", strings.TrimSuffix(Brief(f)+"; "+plainSettings(f), "; "))
-		t.addText("needs", describeNeeds(f))
+		t.AddText("closest", strings.TrimSuffix(Brief(f)+"; "+plainSettings(f), "; "))
+		t.AddText("needs", describeNeeds(f))
 		return
 	}
-	t.addText("closest", gpus+forAnHour(f))
+	t.AddText("closest", gpus+forAnHour(f))
 	if !isVoid(r) {
-		t.addSetup(f)
+		addSetup(t, f)
 	}
 }
 
@@ -242,7 +243,7 @@ func forAnHour(f *study.Fleet) string {
 	if f.USDPerHour == nil {
 		return ""
 	}
-	return " for " + dollars(*f.USDPerHour) + " an hour"
+	return " for " + page.Dollars(*f.USDPerHour) + " an hour"
 }
 
 // describeToday says what today's fleet costs and attains, or is "".
@@ -286,14 +287,14 @@ func tokenCost(r *study.Recommendation) string {
 	if f.USDPerHour == nil || f.USDPerMillion == nil {
 		return ""
 	}
-	text := dollars(*f.USDPerMillion) + " per million output tokens"
+	text := page.Dollars(*f.USDPerMillion) + " per million output tokens"
 	if f.Deployments == nil { // the headline lacks the price
-		text = dollars(*f.USDPerHour) + " an hour, " + text
+		text = page.Dollars(*f.USDPerHour) + " an hour, " + text
 	}
 	if f.USDPerMillionTokens != nil {
-		text += ", " + dollars(*f.USDPerMillionTokens) + " per million of all tokens"
+		text += ", " + page.Dollars(*f.USDPerMillionTokens) + " per million of all tokens"
 	}
-	if c := r.Confirmation; c != nil && orNaN(c.USDPerMillion) == *f.USDPerMillion {
+	if c := r.Confirmation; c != nil && page.OrNaN(c.USDPerMillion) == *f.USDPerMillion {
 		text += ", while the traffic goes on"
 	}
 	return text
@@ -301,7 +302,7 @@ func tokenCost(r *study.Recommendation) string {
 
 // onRepetition says how a refuted fleet did on the traffic repeated.
 func onRepetition(c *study.Confirmation) string {
-	text := attained(cmp.Or(c.Lowest, c.Attainment)) + " on the traffic repeated for " + repeatedFor(c)
+	text := page.Attained(cmp.Or(c.Lowest, c.Attainment)) + " on the traffic repeated for " + repeatedFor(c)
 	if c.Saturated {
 		text += ", with a growing queue"
 	}
@@ -309,34 +310,34 @@ func onRepetition(c *study.Confirmation) string {
 }
 
 // addAttainment says how the best or the closest fleet did on the given traffic and on its repetition.
-func (t *Table) addAttainment(r *study.Recommendation) {
+func addAttainment(t *page.Table, r *study.Recommendation) {
 	c := r.Confirmation
 	switch {
 	case r.Refuted():
-		t.addText("attainment", onRepetition(c))
+		t.AddText("attainment", onRepetition(c))
 		return
 	case r.Closest != nil && isVoid(r):
-		t.addText("attainment", attained(r.Closest.Attainment)+", but not under the load that was asked for")
+		t.AddText("attainment", page.Attained(r.Closest.Attainment)+", but not under the load that was asked for")
 		return
 	case r.Closest != nil:
-		t.addText("attainment", describeAttainment(r.Closest, &r.Target))
-		t.addText("misses", describeMisses(r.Closest))
+		t.AddText("attainment", describeAttainment(r.Closest, &r.Target))
+		t.AddText("misses", describeMisses(r.Closest))
 		return
 	case r.Best == nil:
 		return
 	}
 	text := deciding(r.Best, &r.Target) + missedPeak(r.Best)
 	if c != nil {
-		text += fmt.Sprintf("; on the traffic repeated for %s, %s", repeatedFor(c), attained(cmp.Or(c.Lowest, c.Attainment)))
+		text += fmt.Sprintf("; on the traffic repeated for %s, %s", repeatedFor(c), page.Attained(cmp.Or(c.Lowest, c.Attainment)))
 	}
-	t.addText("attainment", text)
+	t.AddText("attainment", text)
 	if c != nil && c.Replaced != nil {
 		_, cost := priceOf(c.Replaced)
 		replaced := sketch(c.Replaced)
 		if replaced == sketch(r.Best) {
 			replaced += "; " + describeSettings(c.Replaced)
 		}
-		t.addText("replaces", fmt.Sprintf("%s (%s), which missed the target on the traffic repeated", replaced, cost))
+		t.AddText("replaces", fmt.Sprintf("%s (%s), which missed the target on the traffic repeated", replaced, cost))
 	}
 }
 
@@ -365,24 +366,24 @@ func describeLoad(r *study.Recommendation) string {
 }
 
 // addEdit lists the changes to the user's deployment, which may be nil.
-func (t *Table) addEdit(e *study.Edit) {
+func addEdit(t *page.Table, e *study.Edit) {
 	if e == nil {
 		return
 	}
 	switch files := strings.Join(e.Files, " and "); {
 	case len(e.Changes) == 0:
-		t.addText("deployment", "no value of "+files+" changes")
+		t.AddText("deployment", "no value of "+files+" changes")
 	case e.Written != "":
-		t.addText("deployment", fmt.Sprintf("%s differs from %s in %s", e.Written, files, human.Plural(e.Lines, "line")))
+		t.AddText("deployment", fmt.Sprintf("%s differs from %s in %s", e.Written, files, human.Plural(e.Lines, "line")))
 	default:
-		t.addText("deployment", "change these values of "+files)
+		t.AddText("deployment", "change these values of "+files)
 	}
 	for _, change := range e.Changes {
-		t.addText("", change)
+		t.AddText("", change)
 	}
 	label := "by hand"
 	for _, step := range e.ByHand {
-		t.addText(label, step)
+		t.AddText(label, step)
 		label = ""
 	}
 }

@@ -1,4 +1,4 @@
-package report
+package page
 
 import (
 	"fmt"
@@ -16,19 +16,19 @@ type scale struct {
 	ticks     []float64
 }
 
-// timeSteps are the round distances between ticks on a time axis, in ms. Longer ones are whole days.
-var timeSteps = []float64{1, 5, 20, 50, 100, 200, 500, 1e3, 2e3, 5e3, 10e3, 20e3, 30e3, 60e3, 120e3, 300e3, 600e3, 1200e3, 1800e3, 3600e3, 7200e3, 21600e3}
+// TimeSteps are the round distances between ticks on a time axis, in ms. Longer ones are whole days.
+var TimeSteps = []float64{1, 5, 20, 50, 100, 200, 500, 1e3, 2e3, 5e3, 10e3, 20e3, 30e3, 60e3, 120e3, 300e3, 600e3, 1200e3, 1800e3, 3600e3, 7200e3, 21600e3}
 
 // scale returns axis 0 or 1 for a length in pixels.
 func (p *Plot) scale(axis int, pixels float64) scale {
-	low, high := p.extent(axis)
+	low, high := p.Extent(axis)
 	s := scale{Axis: [...]Axis{p.X, p.Y}[axis]}
 	switch {
-	case s.Unit == tail:
+	case s.Unit == Tail:
 		s.high, s.ticks = s.To, append([]float64{math.Log10(2)}, multiples(1, 1, s.To)...)
-	case s.Unit == clockTime:
+	case s.Unit == ClockTime:
 		s.low, s.high, s.ticks = s.From, s.To, multiples(timeStep((s.To-s.From)/10), s.From, s.To)
-	case s.Log && s.Unit == usd: // prices span few decades, so each has ticks at 1, 2 and 5
+	case s.Log && s.Unit == USD: // prices span few decades, so each has ticks at 1, 2 and 5
 		s.ticks = []float64{roundStep(low)}
 		if s.ticks[0] > low {
 			s.ticks[0] = roundStep(s.ticks[0] / 2.6)
@@ -85,7 +85,7 @@ func roundStep(x float64) float64 {
 
 func timeStep(leastMs float64) float64 {
 	const day = 86_400_000
-	for _, ms := range timeSteps {
+	for _, ms := range TimeSteps {
 		if ms >= leastMs {
 			return ms
 		}
@@ -103,11 +103,11 @@ func (s *scale) share(v float64) float64 {
 
 func (s *scale) label(v float64) string {
 	switch {
-	case s.Unit == tail:
+	case s.Unit == Tail:
 		return "p" + strconv.FormatFloat(100-float64(100*math.Pow(10, -v)), 'f', max(0, int(v)-2), 64)
-	case s.Unit == clockTime:
-		return clock(v)
-	case s.Unit == usd:
+	case s.Unit == ClockTime:
+		return Clock(v)
+	case s.Unit == USD:
 		return "$" + human.Short(v)
 	case s.Unit == "share":
 		return human.Percent(v)
@@ -119,8 +119,8 @@ func (s *scale) label(v float64) string {
 	return human.Short(v)
 }
 
-// clock formats a time of the run: 1:02:03, 2:03 or 2:03.25.
-func clock(ms float64) string {
+// Clock formats a time of the run: 1:02:03, 2:03 or 2:03.25.
+func Clock(ms float64) string {
 	n := int64(math.Round(ms))
 	seconds := fmt.Sprintf("%02d", n/1000%60) + strings.TrimRight(fmt.Sprintf(".%03d", n%1000), ".0")
 	if n >= 3_600_000 {

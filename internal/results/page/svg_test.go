@@ -1,4 +1,4 @@
-package report
+package page
 
 import (
 	"regexp"
@@ -18,9 +18,9 @@ func TestAxesHaveRoundTicksThatCoverTheData(t *testing.T) {
 		{Axis{Unit: "count"}, 1, 1, "0|1"},
 		{Axis{Unit: "share"}, 0, 0.29, "0 %|10 %|20 %|30 %"},
 		{Axis{Unit: "ms", Log: true}, 32, 1750, "10 ms|100 ms|1 s|10 s"},
-		{Axis{Unit: tail, To: 3.2}, 0, 3.2, "p50|p90|p99|p99.9"},
-		{Axis{Unit: clockTime, From: 59_900, To: 60_500}, 59_900, 60_500, "0:59.9|1:00|1:00.1|1:00.2|1:00.3|1:00.4|1:00.5"},
-		{Axis{Unit: clockTime, To: 7_000_000}, 0, 7_000_000, "0:00|20:00|40:00|1:00:00|1:20:00|1:40:00"},
+		{Axis{Unit: Tail, To: 3.2}, 0, 3.2, "p50|p90|p99|p99.9"},
+		{Axis{Unit: ClockTime, From: 59_900, To: 60_500}, 59_900, 60_500, "0:59.9|1:00|1:00.1|1:00.2|1:00.3|1:00.4|1:00.5"},
+		{Axis{Unit: ClockTime, To: 7_000_000}, 0, 7_000_000, "0:00|20:00|40:00|1:00:00|1:20:00|1:40:00"},
 	} {
 		p := Plot{Y: c.axis, Series: []Series{{Line: [][2]float64{{0, c.low}, {1, c.high}}}}}
 		s := p.scale(1, 82)

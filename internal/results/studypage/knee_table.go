@@ -1,4 +1,4 @@
-package report
+package studypage
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
@@ -17,7 +18,7 @@ func isSearched(s *study.Sweep) bool {
 
 // SweepScreen returns what the command prints. A search of simulated loads shows only its answers, since
 // its trials were chosen to find those.
-func SweepScreen(s *study.Sweep) []Table {
+func SweepScreen(s *study.Sweep) []page.Table {
 	records := SweepRecords(s)
 	if !isSearched(s) || s.Live {
 		return SweepTables(s, records)
@@ -28,42 +29,42 @@ func SweepScreen(s *study.Sweep) []Table {
 			label = "first trial"
 		}
 	}
-	var rows Table
-	rows.addText(label, s.System)
-	rows.addText("load", loadOfSweep(s))
-	rows.addText("target", targetOfSweep(s))
-	rows.addText("trials", fmt.Sprint(len(records), ", listed by --json and --out"))
-	rows.addText("not read", human.Names(s.NotRead))
-	return []Table{searchedKnees(s, records), rows, notRun(s.Axes, records), {Findings: s.Findings}}
+	var rows page.Table
+	rows.AddText(label, s.System)
+	rows.AddText("load", loadOfSweep(s))
+	rows.AddText("target", targetOfSweep(s))
+	rows.AddText("trials", fmt.Sprint(len(records), ", listed by --json and --out"))
+	rows.AddText("not read", human.Names(s.NotRead))
+	return []page.Table{searchedKnees(s, records), rows, notRun(s.Axes, records), {Findings: s.Findings}}
 }
 
 // searchedKnees has a row for each series of a search: the highest load that meets the target, the lowest
 // that misses it, and the figures of the former.
-func searchedKnees(s *study.Sweep, records []study.Record) Table {
+func searchedKnees(s *study.Sweep, records []study.Record) page.Table {
 	last := len(s.Axes) - 1
 	axis := s.Axes[last]
-	t := Table{Title: "The most users that meet the target:"}
-	heads := []Cell{{Text: "users"}, {Text: "too many"}}
+	t := page.Table{Title: "The most users that meet the target:"}
+	heads := []page.Cell{{Text: "users"}, {Text: "too many"}}
 	if axis == scaleAxis {
 		t.Title = "The highest multiple of the traffic that meets the target:"
-		heads = []Cell{{Text: "scale"}, {Text: "too much"}}
+		heads = []page.Cell{{Text: "scale"}, {Text: "too much"}}
 	}
 	var best []study.Record
 	for _, k := range s.Knees {
 		best = append(best, recordAt(s.Axes, records, k.Labels, k.Meets))
 	}
 	columns := slices.DeleteFunc(trialColumns(&s.Target, best), func(c trialColumn) bool {
-		sameForAll := all(records, func(r study.Record) bool { return r[c.key] == records[0][c.key] })
+		sameForAll := page.All(records, func(r study.Record) bool { return r[c.key] == records[0][c.key] })
 		return !c.knownIn(best) || c.key == "gpus" && sameForAll
 	})
 	t.Head = append(axisHeads(s.Axes[:last]), heads...)
 	for _, c := range columns {
-		t.Head = append(t.Head, Cell{Text: c.name})
+		t.Head = append(t.Head, page.Cell{Text: c.name})
 	}
 	for i, k := range s.Knees {
-		var row []Cell
+		var row []page.Cell
 		for _, label := range k.Labels {
-			row = append(row, Cell{Text: label, Style: words})
+			row = append(row, page.Cell{Text: label, Style: page.Words})
 		}
 		meets, fails := "none", human.Missing
 		if k.Meets != nil {
@@ -78,11 +79,11 @@ func searchedKnees(s *study.Sweep, records []study.Record) Table {
 		if k.Meets == nil && k.Fails == nil {
 			meets = human.Missing
 		}
-		row = append(row, Cell{Text: meets}, Cell{Text: fails})
+		row = append(row, page.Cell{Text: meets}, page.Cell{Text: fails})
 		for _, c := range columns {
 			row = append(row, c.cell(best[i]))
 		}
-		t.add(row...)
+		t.Add(row...)
 	}
 	return t
 }

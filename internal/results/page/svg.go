@@ -1,4 +1,4 @@
-package report
+package page
 
 import (
 	"fmt"
@@ -20,8 +20,8 @@ const Generator = "reprise report"
 var lightTheme = map[string]string{"bg": "#fff", "ink": "#1c2330", "soft": "#5b6575", "line": "#dde2e9", "grid": "#eef1f5", "bad": "#b3261e",
 	"run0": "#2563b0", "run1": "#d9730d", "run2": "#14866d", "run3": "#a8438f", "run4": "#8a6d00", "run5": "#0e93b0", "run6": "#c8372d", "run7": "#6b4fc8"}
 
-// runColour names the colour of a 1-based run.
-func runColour(run int) string { return "run" + strconv.Itoa((run-1)%8) }
+// RunColour names the colour of a 1-based run.
+func RunColour(run int) string { return "run" + strconv.Itoa((run-1)%8) }
 
 // canvas draws the area of a plot, with the axes' labels around it.
 //
@@ -57,7 +57,7 @@ func (p *Plot) WriteSVG(w io.Writer) error {
 		text(left+float64(c.width/2), y, "middle", "soft", p.X.Label)
 	}
 	for _, s := range p.Series {
-		c.printf(`<circle cx="%g" cy="%g" r="4.5" fill="%s"/>`, left, y+lineHeight, c.colour(s.colour()))
+		c.printf(`<circle cx="%g" cy="%g" r="4.5" fill="%s"/>`, left, y+lineHeight, c.colour(s.ColourName()))
 		for _, line := range human.Wrap(s.Name, int(c.width/letterWidth)) {
 			y += lineHeight
 			text(left+12, y+4, "start", "ink", line)
@@ -101,7 +101,7 @@ func (c *canvas) axes() {
 	free := -c.width
 	for _, v := range c.x.ticks {
 		label, at := c.x.label(v), float64(c.width*c.x.share(v))
-		if half := float64(textWidth(label) / 2); c.x.Unit == tail && at-half < free {
+		if half := float64(textWidth(label) / 2); c.x.Unit == Tail && at-half < free {
 			label = ""
 		} else {
 			free = at + half
@@ -116,7 +116,7 @@ func (c *canvas) axes() {
 }
 
 func (c *canvas) series(s Series) {
-	colour, line, thickness := c.colour(s.colour()), s.Line, 1.8
+	colour, line, thickness := c.colour(s.ColourName()), s.Line, 1.8
 	if len(line) == 1 { // a line without length is a dot, which no width of the area distorts
 		line, thickness = [][2]float64{line[0], line[0]}, 7
 	}
@@ -205,7 +205,7 @@ func (c *canvas) marks(series []Series) {
 		for _, m := range s.Marks {
 			at := dot(m, c.width)
 			c.printf(`<svg class="mark" data-run="%d" x="%.2f%%" y="%.2f%%" overflow="visible"><circle r="5" fill="%s"><title>%s%s at %s</title></circle>`,
-				m.Run, 100*at.x/c.width, 100*at.y/c.height, c.colour(s.colour()), strings.TrimPrefix(escape(m.Name)+": ", ": "), human.Number(m.At[1]), human.Number(m.At[0]))
+				m.Run, 100*at.x/c.width, 100*at.y/c.height, c.colour(s.ColourName()), strings.TrimPrefix(escape(m.Name)+": ", ": "), human.Number(m.At[1]), human.Number(m.At[0]))
 			if m.Name == "" {
 				c.WriteString("</svg>\n")
 				continue
@@ -217,7 +217,7 @@ func (c *canvas) marks(series []Series) {
 					class, onPhone = "", append(onPhone, narrow)
 				}
 				taken = append(taken, label)
-				c.printf(`<text class="%s" x="%.0f" y="%.0f" text-anchor="middle" fill="%s">%s</text>`, class, label.x-at.x, label.y-at.y+4, c.colour(s.colour()), escape(m.Name))
+				c.printf(`<text class="%s" x="%.0f" y="%.0f" text-anchor="middle" fill="%s">%s</text>`, class, label.x-at.x, label.y-at.y+4, c.colour(s.ColourName()), escape(m.Name))
 			}
 			c.WriteString("</svg>\n")
 		}

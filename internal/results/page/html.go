@@ -1,4 +1,4 @@
-package report
+package page
 
 import (
 	_ "embed"
@@ -17,39 +17,39 @@ import (
 // every exported method of the program (cmd/link/internal/ld/deadcode.go). That adds 6 MB
 // to the binary and 3 MiB to the memory of every command.
 
-func section(id, title string, content ...g.Node) g.Node {
+func Section(id, title string, content ...g.Node) g.Node {
 	return h.Section(h.ID(id), h.H2(g.Text(title)), g.Group(content))
 }
 
-// paragraph returns nil for empty text.
-func paragraph(class, text string) g.Node {
+// Paragraph returns nil for empty text.
+func Paragraph(class, text string) g.Node {
 	return g.If(text != "", h.P(h.Class(class), g.Text(text)))
 }
 
-func toolbar(content ...g.Node) g.Node { return h.P(h.Class("tools"), g.Group(content)) }
+func Toolbar(content ...g.Node) g.Node { return h.P(h.Class("tools"), g.Group(content)) }
 
-// withTooltip renders text with an optional tooltip.
-func withTooltip(text, help string) g.Node {
+// WithTooltip renders text with an optional tooltip.
+func WithTooltip(text, help string) g.Node {
 	if help == "" {
 		return g.Text(text)
 	}
 	return h.Abbr(h.Title(help), g.Text(text))
 }
 
-// ofRun tags an element with its run, so that the script can hide it.
-func ofRun(run int) g.Node { return h.Data("run", strconv.Itoa(run)) }
+// OfRun tags an element with its run, so that the script can hide it.
+func OfRun(run int) g.Node { return h.Data("run", strconv.Itoa(run)) }
 
-func labelled(role, label string) g.Node { return g.Group{h.Role(role), h.Aria("label", label)} }
+func Labelled(role, label string) g.Node { return g.Group{h.Role(role), h.Aria("label", label)} }
 
 // cssColour refers to a colour of page.css.
 func cssColour(name string) string { return "var(--" + name + ")" }
 
-func background(colour string) string { return "background:" + cssColour(colour) }
+func Background(colour string) string { return "background:" + cssColour(colour) }
 
-func swatch(colour string) g.Node { return h.I(h.Style(background(colour))) }
+func Swatch(colour string) g.Node { return h.I(h.Style(Background(colour))) }
 
-func legendKey(colour string, label ...g.Node) g.Node {
-	return h.Span(h.Class("key"), swatch(colour), g.Group(label))
+func LegendKey(colour string, label ...g.Node) g.Node {
+	return h.Span(h.Class("key"), Swatch(colour), g.Group(label))
 }
 
 func htmlFinding(f metrics.Finding) g.Node {
@@ -61,13 +61,13 @@ func htmlNotes(notes metrics.Findings) g.Node {
 	return g.If(notes != nil, h.Details(h.ID("notes"), h.Summary(g.Text("Notes: "+strings.Join(notes.Codes(), ", "))), g.Map(notes, htmlFinding)))
 }
 
-func htmlTable(t Table) g.Node {
-	return h.Div(h.Class("table"), ofRun(t.Run), g.If(t.Title != "", h.H3(g.Text(t.Title))), htmlGrid(t))
+func HTMLTable(t Table) g.Node {
+	return h.Div(h.Class("table"), OfRun(t.Run), g.If(t.Title != "", h.H3(g.Text(t.Title))), htmlGrid(t))
 }
 
-// collapsible renders tables in a details element, under the first one's title.
-func collapsible(open bool, tables ...Table) g.Node {
-	return h.Details(ofRun(tables[0].Run), g.If(open, g.Attr("open")), h.Summary(g.Text(tables[0].Title)), g.Map(tables, htmlGrid))
+// Collapsible renders tables in a details element, under the first one's title.
+func Collapsible(open bool, tables ...Table) g.Node {
+	return h.Details(OfRun(tables[0].Run), g.If(open, g.Attr("open")), h.Summary(g.Text(tables[0].Title)), g.Map(tables, htmlGrid))
 }
 
 // htmlGrid renders a table without its title.
@@ -75,7 +75,7 @@ func htmlGrid(t Table) g.Node {
 	head := h.Class("list")
 	if len(t.Head) > 0 {
 		head = h.THead(h.Tr(g.Map(t.Head, func(c Cell) g.Node {
-			return h.Th(h.Scope("col"), h.Class(c.Style), ofRun(c.Run), withTooltip(c.Text, c.Help))
+			return h.Th(h.Scope("col"), h.Class(c.Style), OfRun(c.Run), WithTooltip(c.Text, c.Help))
 		})))
 	}
 	var bodies, rows g.Group
@@ -84,20 +84,20 @@ func htmlGrid(t Table) g.Node {
 			bodies, rows = append(bodies, h.TBody(rows)), nil
 			continue
 		}
-		rows = append(rows, h.Tr(h.Th(h.Scope("row"), withTooltip(row[0].Text, row[0].Help)), g.Map(row[1:], htmlCell)))
+		rows = append(rows, h.Tr(h.Th(h.Scope("row"), WithTooltip(row[0].Text, row[0].Help)), g.Map(row[1:], HTMLCell)))
 	}
-	return g.Group{g.Map(t.Findings, htmlFinding), h.Div(h.Class("scroll"), h.Table(head, bodies, h.TBody(rows))), paragraph("note", t.Note)}
+	return g.Group{g.Map(t.Findings, htmlFinding), h.Div(h.Class("scroll"), h.Table(head, bodies, h.TBody(rows))), Paragraph("note", t.Note)}
 }
 
-func htmlCell(c Cell) g.Node {
-	return h.Td(g.If(c.Style != "", h.Class(c.Style)), g.If(c.Run != 0, ofRun(c.Run)), g.If(c.Key != "", h.Data("key", c.Key)), g.Text(c.Text))
+func HTMLCell(c Cell) g.Node {
+	return h.Td(g.If(c.Style != "", h.Class(c.Style)), g.If(c.Run != 0, OfRun(c.Run)), g.If(c.Key != "", h.Data("key", c.Key)), g.Text(c.Text))
 }
 
-// htmlPlot renders a plot for a usual width and a fixed height, in pixels, and what goes below it.
-func htmlPlot(p Plot, width, height float64, below ...g.Node) g.Node {
-	content := paragraph("empty", p.Empty)
+// HTMLPlot renders a plot for a usual width and a fixed height, in pixels, and what goes below it.
+func HTMLPlot(p Plot, width, height float64, below ...g.Node) g.Node {
+	content := Paragraph("empty", p.Empty)
 	if len(p.Series) > 0 {
-		content = g.Group{h.Div(h.Class("plot"), labelled("img", p.Title), g.Raw(p.inline(width, height))), g.Group(below)}
+		content = g.Group{h.Div(h.Class("plot"), Labelled("img", p.Title), g.Raw(p.inline(width, height))), g.Group(below)}
 	}
 	var targets g.Group
 	for _, s := range p.Series {
@@ -105,16 +105,16 @@ func htmlPlot(p Plot, width, height float64, below ...g.Node) g.Node {
 			targets = append(targets, h.Span(h.Class("target"), g.Text(s.Name)))
 		}
 	}
-	return h.Figure(h.ID("plot-"+p.Key), h.FigCaption(withTooltip(p.Title, p.Help), targets), content)
+	return h.Figure(h.ID("plot-"+p.Key), h.FigCaption(WithTooltip(p.Title, p.Help), targets), content)
 }
 
-//go:embed assets/page.css
+//go:embed page.css
 var pageStyle string
 
 // contentPolicy keeps the page from loading anything.
 const contentPolicy = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:"
 
-func pageHead(title string) g.Node {
+func Head(title string) g.Node {
 	return h.Head(
 		h.Meta(h.Charset("utf-8")),
 		h.Meta(h.Name("generator"), h.Content(Generator)),

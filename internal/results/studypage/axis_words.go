@@ -1,10 +1,11 @@
-package report
+package studypage
 
 import (
 	"cmp"
 	"math"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/tunable"
 )
@@ -56,7 +57,7 @@ func axisValues(axis string, records []study.Record) string {
 		if r[axis] == "" {
 			continue
 		}
-		values = appendNew(values, r[axis])
+		values = page.AppendNew(values, r[axis])
 		numeric = numeric && !math.IsNaN(r.Number(axis))
 		if low == nil || r.Number(axis) < low.Number(axis) {
 			low = r
@@ -71,7 +72,7 @@ func axisValues(axis string, records []study.Record) string {
 	if last := len(values) - 1; last > 0 && last < 4 {
 		return strings.Join(values[:last], ", ") + " or " + values[last]
 	}
-	return listOf(values)
+	return page.ListOf(values)
 }
 
 // sweepTitle names the hardware that all trials of a sweep share, and what it tried.
@@ -84,13 +85,13 @@ func sweepTitle(s *study.Sweep, records []study.Record) string {
 		}
 		anything := namesVariants(axis) || strings.HasSuffix(axis, "latency") // variants and sections can set both
 		if anything || strings.HasSuffix(axis, ".gpu") {
-			w.gpus = nil
+			w.GPUs = nil
 		}
 		if anything || strings.HasSuffix(axis, ".model_name") {
-			w.models = nil
+			w.Models = nil
 		}
 	}
-	shared := w.title(math.NaN())
+	shared := w.Title(math.NaN())
 	switch {
 	case tried == nil:
 		return cmp.Or(shared, "A sweep without trials")

@@ -1,4 +1,4 @@
-package report
+package page
 
 import (
 	"math"
@@ -31,9 +31,9 @@ type Axis struct {
 
 // Units that only axes have.
 const (
-	tail      = "tail" // −log10(1 − share), which gives p99.9 as much room as p90
-	usd       = "usd"
-	clockTime = "time" // ms since the start of the run
+	Tail      = "tail" // −log10(1 − share), which gives p99.9 as much room as p90
+	USD       = "usd"
+	ClockTime = "time" // ms since the start of the run
 )
 
 // Series is a line with optional named points.
@@ -51,19 +51,19 @@ type Series struct {
 	MeasuredFrom float64 `json:"measuredFrom,omitempty"`
 }
 
-// colour names the colour of the series.
-func (s *Series) colour() string {
+// ColourName names the colour of the series.
+func (s *Series) ColourName() string {
 	if s.Dashed || s.Colour == 0 {
 		return "soft"
 	}
-	return runColour(s.Colour)
+	return RunColour(s.Colour)
 }
 
 // measured returns the points of the line and the band that follow the warm-up, or all if none does.
 func (s *Series) measured() [][2]float64 {
 	points := slices.Concat(s.Line, s.Band)
 	inWarmUp := func(point [2]float64) bool { return point[0] < s.MeasuredFrom }
-	if s.MeasuredFrom == 0 || all(points, inWarmUp) {
+	if s.MeasuredFrom == 0 || All(points, inWarmUp) {
 		return points
 	}
 	return slices.DeleteFunc(points, inWarmUp)
@@ -76,8 +76,8 @@ type Mark struct {
 	At   [2]float64
 }
 
-// extent returns the minimum and maximum coordinate on axis 0 or 1.
-func (p *Plot) extent(axis int) (low, high float64) {
+// Extent returns the minimum and maximum coordinate on axis 0 or 1.
+func (p *Plot) Extent(axis int) (low, high float64) {
 	low, high = math.Inf(1), math.Inf(-1)
 	for _, s := range p.Series {
 		points := slices.Concat(s.Line, s.Band)
@@ -107,19 +107,19 @@ type Phase struct {
 	FromMs, ToMs float64
 }
 
-func targetLine(from, to, at float64) Series {
+func TargetLine(from, to, at float64) Series {
 	return Series{Name: "target", Dashed: true, Line: [][2]float64{{from, at}, {to, at}}}
 }
 
-// levels returns the distinct values of a plot whose lines are all flat after the warm-up, or else nil.
-func (p *Plot) levels() (levels []string) {
+// Levels returns the distinct values of a plot whose lines are all flat after the warm-up, or else nil.
+func (p *Plot) Levels() (levels []string) {
 	const tolerance = 1e-3
 	for _, s := range p.Series {
-		low, high := (&Plot{Series: []Series{s}}).extent(1)
+		low, high := (&Plot{Series: []Series{s}}).Extent(1)
 		if len(s.Line) < 2 || high-low > tolerance*high {
 			return nil
 		}
-		levels = appendNew(levels, (&scale{Axis: p.Y}).label(high))
+		levels = AppendNew(levels, (&scale{Axis: p.Y}).label(high))
 	}
 	return levels
 }

@@ -1,4 +1,4 @@
-package report
+package page
 
 import (
 	"fmt"
@@ -17,18 +17,18 @@ func TestNoTableBreaksInsideANumber(t *testing.T) {
 		sentence := rapid.Custom(func(t *rapid.T) string {
 			return strings.Join(rapid.SliceOfN(rapid.SampledFrom([]string{"faster", "no difference", "37.5 ms", "混合"}), 0, 20).Draw(t, "words"), " ")
 		})
-		table := Table{Title: sentence.Draw(t, "title"), Note: sentence.Draw(t, "note"), Head: cells("")}
+		table := Table{Title: sentence.Draw(t, "title"), Note: sentence.Draw(t, "note"), Head: Cells("")}
 		for range columns {
 			table.Head = append(table.Head, Cell{Text: rapid.SampledFrom([]string{"", "new", "slowest tenth: base"}).Draw(t, "head")})
 		}
 		var numbers []string
 		for range rapid.IntRange(1, 4).Draw(t, "rows") {
-			row := cells("p90 time per output token")
+			row := Cells("p90 time per output token")
 			for range columns {
 				numbers = append(numbers, fmt.Sprintf("−%d,%03d tok/s", rapid.IntRange(1, 999).Draw(t, "number"), len(numbers)))
 				row = append(row, Cell{Text: numbers[len(numbers)-1]})
 			}
-			table.add(append(row, Cell{Text: sentence.Draw(t, "verdict"), Style: good})...)
+			table.Add(append(row, Cell{Text: sentence.Draw(t, "verdict"), Style: Good})...)
 		}
 		lines := table.lines(width, rapid.Bool().Draw(t, "colour"))
 		text := strings.Join(lines, "\n")
@@ -41,8 +41,8 @@ func TestNoTableBreaksInsideANumber(t *testing.T) {
 }
 
 func TestATableIsNarrowedOnlyAsFarAsNeeded(t *testing.T) {
-	table := Table{Head: cells("", "input tokens", "new")}
-	table.add(append(cells("p90 time to first token", "1,000", "2,000"), Cell{Text: "no difference shown", Style: words})...)
+	table := Table{Head: Cells("", "input tokens", "new")}
+	table.Add(append(Cells("p90 time to first token", "1,000", "2,000"), Cell{Text: "no difference shown", Style: Words})...)
 	for width, want := range map[int]string{
 		68: "                          input tokens     new|p90 time to first token          1,000   2,000   no difference shown",
 		60: "                          input|                         tokens    new|p90 time to first token   1,000  2,000  no difference shown",

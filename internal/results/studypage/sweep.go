@@ -1,4 +1,4 @@
-package report
+package studypage
 
 import (
 	"cmp"
@@ -8,30 +8,31 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // SweepTables returns what a sweep ran, its rows, its knees and its findings.
-func SweepTables(s *study.Sweep, records []study.Record) []Table {
-	var head Table
-	head.addText("first trial", s.System)
-	head.addText("its load", loadOfSweep(s))
-	head.addText("trace", s.Trace)
-	head.addText("not read", human.Names(s.NotRead))
-	head.addText("target", targetOfSweep(s))
+func SweepTables(s *study.Sweep, records []study.Record) []page.Table {
+	var head page.Table
+	head.AddText("first trial", s.System)
+	head.AddText("its load", loadOfSweep(s))
+	head.AddText("trace", s.Trace)
+	head.AddText("not read", human.Names(s.NotRead))
+	head.AddText("target", targetOfSweep(s))
 	trials := trialTable(s.Axes, trialColumns(&s.Target, records), records)
 	if isSearched(s) {
-		return []Table{searchedKnees(s, records), head, trials, notRun(s.Axes, records), {Findings: s.Findings}}
+		return []page.Table{searchedKnees(s, records), head, trials, notRun(s.Axes, records), {Findings: s.Findings}}
 	}
-	tables := []Table{head, trials, notRun(s.Axes, records), kneeTable(s), {Findings: s.Findings}}
+	tables := []page.Table{head, trials, notRun(s.Axes, records), kneeTable(s), {Findings: s.Findings}}
 	t := sweepTradeoff(s.Axes, records)
 	if t == nil {
 		return tables
 	}
 	tables = slices.Insert(tables, 1, trialTable(s.Axes, tokenColumns(), records))
 	if headline := t.sweepHeadline(s, records); headline != "" {
-		tables = slices.Insert(tables, 0, Table{Note: headline + "."})
+		tables = slices.Insert(tables, 0, page.Table{Note: headline + "."})
 	}
 	return tables
 }
@@ -94,11 +95,11 @@ func (c *trialColumn) knownIn(records []study.Record) bool {
 	return slices.ContainsFunc(records, func(r study.Record) bool { return !math.IsNaN(r.Number(c.key)) })
 }
 
-func (c *trialColumn) cell(r study.Record) Cell {
+func (c *trialColumn) cell(r study.Record) page.Cell {
 	if v := r.Number(c.key); !math.IsNaN(v) {
-		return Cell{Text: c.format(v)}
+		return page.Cell{Text: c.format(v)}
 	}
-	return Cell{Text: human.Missing}
+	return page.Cell{Text: human.Missing}
 }
 
 // attainmentColumn is the attainment that decides: the mean, unless a class or a window is lower in some trial.
@@ -123,12 +124,12 @@ func trialColumns(target *study.Target, records []study.Record) []trialColumn {
 func tokenColumns() []trialColumn {
 	return []trialColumn{
 		{study.PerUserColumn, "tok/s per user", human.Number}, {study.PerGPUColumn, "tok/s per GPU", human.Number},
-		{study.PriceColumn, "$/M tok", func(v float64) string { return strings.TrimPrefix(dollars(v), "$") }},
+		{study.PriceColumn, "$/M tok", func(v float64) string { return strings.TrimPrefix(page.Dollars(v), "$") }},
 	}
 }
 
 // trialTable has a row for each trial that ran whole. It leaves out the figures that none has.
-func trialTable(axes []string, columns []trialColumn, records []study.Record) (t Table) {
+func trialTable(axes []string, columns []trialColumn, records []study.Record) (t page.Table) {
 	records = slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool { return r["status"] != string(study.OK) })
 	columns = slices.DeleteFunc(columns, func(c trialColumn) bool { return !c.knownIn(records) })
 	if len(records) == 0 {
@@ -136,32 +137,32 @@ func trialTable(axes []string, columns []trialColumn, records []study.Record) (t
 	}
 	t.Head = axisHeads(axes)
 	for _, c := range columns {
-		t.Head = append(t.Head, Cell{Text: c.name})
+		t.Head = append(t.Head, page.Cell{Text: c.name})
 	}
-	t.Head = append(t.Head, Cell{Text: "meets", Style: words})
+	t.Head = append(t.Head, page.Cell{Text: "meets", Style: page.Words})
 	for _, r := range records {
-		var row []Cell
+		var row []page.Cell
 		for _, axis := range axes {
-			row = append(row, Cell{Text: r[axis], Style: words})
+			row = append(row, page.Cell{Text: r[axis], Style: page.Words})
 		}
 		for _, c := range columns {
 			row = append(row, c.cell(r))
 		}
 		switch r["meets"] {
 		case "true":
-			t.add(append(row, Cell{Text: "yes", Style: good})...)
+			t.Add(append(row, page.Cell{Text: "yes", Style: page.Good})...)
 		case "":
-			t.add(append(row, Cell{Text: "unreached", Style: bad})...)
+			t.Add(append(row, page.Cell{Text: "unreached", Style: page.Bad})...)
 		default:
-			t.add(append(row, Cell{Text: "no", Style: bad})...)
+			t.Add(append(row, page.Cell{Text: "no", Style: page.Bad})...)
 		}
 	}
 	return t
 }
 
-func axisHeads(axes []string) (heads []Cell) {
+func axisHeads(axes []string) (heads []page.Cell) {
 	for _, axis := range axes {
-		heads = append(heads, Cell{Text: study.ShortAxis(axis), Help: axis, Style: words})
+		heads = append(heads, page.Cell{Text: study.ShortAxis(axis), Help: axis, Style: page.Words})
 	}
 	return heads
 }
@@ -171,7 +172,7 @@ func recordName(axes []string, r study.Record) string {
 }
 
 // notRun gives the reasons for which trials were refused or skipped, each with its first trial.
-func notRun(axes []string, records []study.Record) (t Table) {
+func notRun(axes []string, records []study.Record) (t page.Table) {
 	var first []study.Record
 	count := map[string]int{}
 	for _, r := range records {
@@ -187,12 +188,12 @@ func notRun(axes []string, records []study.Record) (t Table) {
 		if n := count[r["reason"]]; n > 1 {
 			name += fmt.Sprintf(" and %d more", n-1)
 		}
-		t.addText(r["status"], name+": "+r["reason"])
+		t.AddText(r["status"], name+": "+r["reason"])
 	}
 	return t
 }
 
-func kneeTable(s *study.Sweep) (t Table) {
+func kneeTable(s *study.Sweep) (t page.Table) {
 	label := "knee"
 	for _, k := range s.Knees {
 		if len(k.Labels) != len(s.Axes)-1 {
@@ -200,7 +201,7 @@ func kneeTable(s *study.Sweep) (t Table) {
 		}
 		text := describeKnee(&k, s.Axes[len(k.Labels)])
 		name := study.PointName(s.Axes[:len(k.Labels)], func(i int) string { return k.Labels[i] })
-		t.addText(label, strings.TrimPrefix(name+": ", ": ")+text)
+		t.AddText(label, strings.TrimPrefix(name+": ", ": ")+text)
 		label = ""
 	}
 	return t

@@ -1,4 +1,4 @@
-package report
+package studypage
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	g "maragu.dev/gomponents"
 	h "maragu.dev/gomponents/html"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/tunable"
@@ -59,7 +60,7 @@ func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
 		bars = append(bars, dearestFailure(failed))
 	}
 	for _, s := range usefulSavings(r.CheaperIf) {
-		bars = append(bars, fleetBar{"With " + listOf(s.Levers), "only if " + conditionsOf(s.Levers), s.Fleet, conditionalColour})
+		bars = append(bars, fleetBar{"With " + page.ListOf(s.Levers), "only if " + conditionsOf(s.Levers), s.Fleet, conditionalColour})
 	}
 	for _, b := range rivalBars(r) {
 		shown := func(other fleetBar) bool {
@@ -157,7 +158,7 @@ func (b fleetBar) render(longest float64) g.Node {
 	if b.fleet == nil {
 		return h.Div(h.Class("fleet"), h.Div(h.B(g.Text(b.name))), h.Div(h.Small(g.Text(b.remark))))
 	}
-	length := h.Style(fmt.Sprintf("width:calc((100%% - 6em)*%.4f);%s", b.amount()/longest, background(b.colour)))
+	length := h.Style(fmt.Sprintf("width:calc((100%% - 6em)*%.4f);%s", b.amount()/longest, page.Background(b.colour)))
 	return h.Div(h.Class("fleet"), h.Div(h.B(g.Text(b.name)), h.Small(g.Text(sketch(b.fleet)))),
 		h.Div(h.P(h.I(length), h.B(g.Text(amountOf(b.fleet)))), h.Small(g.Text(b.remark))))
 }
@@ -189,7 +190,7 @@ func dearestFailure(failed []study.Record) fleetBar {
 		return cmp.Or(cmp.Compare(bar(a).amount(), bar(b).amount()), cmp.Compare(a.Number("attainment"), b.Number("attainment")))
 	}))
 	if b.fleet.Attainment != nil {
-		b.remark = "attains " + attained(b.fleet.Attainment) + ", and does not pass"
+		b.remark = "attains " + page.Attained(b.fleet.Attainment) + ", and does not pass"
 	}
 	return b
 }
@@ -224,16 +225,16 @@ func fleetsSection(r *study.Recommendation, records []study.Record) g.Node {
 		title = "Why no cheaper fleet was chosen"
 		note += " This is the cheapest fleet found, without a proof."
 	}
-	return section("fleets", title, paragraph("note", note), g.Map(bars, func(b fleetBar) g.Node { return b.render(longest) }))
+	return page.Section("fleets", title, page.Paragraph("note", note), g.Map(bars, func(b fleetBar) g.Node { return b.render(longest) }))
 }
 
 // savingAnswer compares the recommended fleet with today's, in a headline and its reason.
 func savingAnswer(best, today *study.Fleet, t *study.Target) (headline, reason string) {
-	amount := func(v float64) string { return dollars(v) + " an hour" }
-	before, after := orNaN(today.USDPerHour), orNaN(best.USDPerHour)
+	amount := func(v float64) string { return page.Dollars(v) + " an hour" }
+	before, after := page.OrNaN(today.USDPerHour), page.OrNaN(best.USDPerHour)
 	priced := before > 0 && after > 0
 	if !priced {
-		amount = func(v float64) string { return human.Short(v) + plural(v, " GPU") }
+		amount = func(v float64) string { return human.Short(v) + page.Plural(v, " GPU") }
 		before = today.GPUs
 		after = best.GPUs
 	}
@@ -272,7 +273,7 @@ func describePurchase(r *study.Recommendation) string {
 		if n.USDPerHour == nil {
 			return human.Plural(n.GPUs, "GPU")
 		}
-		return dollars(*n.USDPerHour)
+		return page.Dollars(*n.USDPerHour)
 	}
 	spare := "a spare instance"
 	if len(best.Deployments) > 1 {

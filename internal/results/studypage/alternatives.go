@@ -1,10 +1,11 @@
-package report
+package studypage
 
 import (
 	"cmp"
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/tunable"
@@ -18,7 +19,7 @@ func priceOf(f *study.Fleet) (amount float64, text string) {
 	if f.USDPerHour == nil {
 		return f.GPUs, gpusOf(f)
 	}
-	return *f.USDPerHour, dollars(*f.USDPerHour) + "/h"
+	return *f.USDPerHour, page.Dollars(*f.USDPerHour) + "/h"
 }
 
 // worthShowing returns the alternatives of the routers, the borders and the user's axes. The comparisons
@@ -71,7 +72,7 @@ func noCheaper(r *study.Recommendation) string {
 func sameLayout(a, b metrics.Deployment) bool { return a.Layout == b.Layout }
 
 // addAlternatives adds a row for each other value of an axis. Values of the same cost share a row.
-func (t *Table) addAlternatives(answer *study.Recommendation) {
+func addAlternatives(t *page.Table, answer *study.Recommendation) {
 	all, partlyCorrected := worthShowing(answer), answer.Findings.Has("fit_not_applied")
 	bestPrice, _ := priceOf(answer.Best)
 	type row struct {
@@ -119,10 +120,10 @@ func (t *Table) addAlternatives(answer *study.Recommendation) {
 	}
 	label := "instead"
 	for _, r := range rows {
-		t.addText(label, r.axis+strings.Join(r.values, r.between)+": "+r.cost)
+		t.AddText(label, r.axis+strings.Join(r.values, r.between)+": "+r.cost)
 		label = ""
 	}
-	t.addText("no cheaper", noCheaper(answer))
+	t.AddText("no cheaper", noCheaper(answer))
 }
 
 // bucketsPay compares the cheapest fleet with buckets to that with one pool. It returns "" unless both

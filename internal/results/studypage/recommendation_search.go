@@ -1,10 +1,11 @@
-package report
+package studypage
 
 import (
 	"cmp"
 	"fmt"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/tunable"
@@ -48,7 +49,7 @@ func leftOut(r *study.Recommendation) string {
 			names = append(names, study.ShortAxis(axis))
 		}
 	}
-	text := listOf(names) + ", which --also adds; other scheduler settings"
+	text := page.ListOf(names) + ", which --also adds; other scheduler settings"
 	if len(comparedGPUs(r)) > 1 {
 		text += "; pools on different GPU types"
 	}
@@ -71,48 +72,48 @@ func skipped(names []string) string {
 	if levers != nil {
 		parts = append(parts, "levers (--also "+strings.Join(levers, ",")+")")
 	}
-	return listOf(parts) + "; --thorough adds them"
+	return page.ListOf(parts) + "; --thorough adds them"
 }
 
 // InterruptedTable shows the best fleet of a search that did not end.
-func InterruptedTable(f *study.Fleet, target *study.Target, confirmed bool) Table {
-	t := Table{Title: "Interrupted: the best fleet so far is not confirmed, and others may cost less."}
+func InterruptedTable(f *study.Fleet, target *study.Target, confirmed bool) page.Table {
+	t := page.Table{Title: "Interrupted: the best fleet so far is not confirmed, and others may cost less."}
 	if confirmed {
 		t.Title = "Interrupted: this fleet is the answer, but its margin and its warnings are missing."
 	}
-	t.addText("best so far", Brief(f))
-	t.addText("settings", plainSettings(f))
-	t.addText("load", describeLoad(&study.Recommendation{Best: f}))
-	t.addText("target", describeTarget(target, f.Load))
-	t.addText("attainment", deciding(f, target))
+	t.AddText("best so far", Brief(f))
+	t.AddText("settings", plainSettings(f))
+	t.AddText("load", describeLoad(&study.Recommendation{Best: f}))
+	t.AddText("target", describeTarget(target, f.Load))
+	t.AddText("attainment", deciding(f, target))
 	return t
 }
 
 // addSearch says what was searched, and why shapes were excluded if no fleet passes. It adds nothing to a void.
-func (t *Table) addSearch(r *study.Recommendation) {
+func addSearch(t *page.Table, r *study.Recommendation) {
 	if isVoid(r) {
 		return
 	}
 	s := &r.Search
-	t.addText("search", describeSearch(r))
+	t.AddText("search", describeSearch(r))
 	if s.Shapes > 0 {
 		label := "left out"
 		if s.Skipped != nil {
-			t.addText(label, skipped(s.Skipped))
+			t.AddText(label, skipped(s.Skipped))
 			label = ""
 		}
-		t.addText(label, leftOut(r))
+		t.AddText(label, leftOut(r))
 	}
 	if r.Best == nil {
-		t.addExclusions(s)
+		addExclusions(t, s)
 	}
 }
 
 // addExclusions says why shapes cannot run.
-func (t *Table) addExclusions(s *study.Search) {
+func addExclusions(t *page.Table, s *study.Search) {
 	shown, label := 4, "excluded"
 	for _, e := range s.Excluded[:min(shown, len(s.Excluded))] {
-		t.addText(label, fmt.Sprintf("%s: %s", human.Plural(e.Shapes, "shape"), e.Reason))
+		t.AddText(label, fmt.Sprintf("%s: %s", human.Plural(e.Shapes, "shape"), e.Reason))
 		label = ""
 	}
 	rest := 0
@@ -120,6 +121,6 @@ func (t *Table) addExclusions(s *study.Search) {
 		rest += e.Shapes
 	}
 	if rest > 0 {
-		t.addText("", fmt.Sprintf("%d more for other reasons, which --json lists", rest))
+		t.AddText("", fmt.Sprintf("%d more for other reasons, which --json lists", rest))
 	}
 }

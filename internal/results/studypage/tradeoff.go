@@ -1,4 +1,4 @@
-package report
+package studypage
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/tunable"
@@ -158,29 +159,29 @@ func (t *tradeoff) headline(subject string, curves []curve) string {
 // amount formats the price of a point, or else its tokens per GPU.
 func (t *tradeoff) amount(p *operatingPoint) string {
 	if t.priced {
-		return dollars(p.price)
+		return page.Dollars(p.price)
 	}
 	return human.Short(p.perGPU)
 }
 
 // plots returns cost against speed: in dollars if there are prices, and in GPUs.
-func (t *tradeoff) plots() (plots []Plot) {
+func (t *tradeoff) plots() (plots []page.Plot) {
 	if t.priced {
 		plots = append(plots, t.plot("frontier-price", "US$ per million output tokens", func(p operatingPoint) float64 { return p.price }))
 		p := &plots[0]
-		low, high := p.extent(1)
-		p.Y = Axis{Unit: usd, Log: high > 10*low}
+		low, high := p.Extent(1)
+		p.Y = page.Axis{Unit: page.USD, Log: high > 10*low}
 	}
 	return append(plots, t.plot("frontier", "output tokens per second per GPU", func(p operatingPoint) float64 { return p.perGPU }))
 }
 
 // plot draws a figure against speed.
-func (t *tradeoff) plot(key, title string, figure func(operatingPoint) float64) Plot {
-	p := Plot{Key: key, Title: title, X: Axis{Label: "tokens per second for each user (1000 ÷ mean TPOT)"},
+func (t *tradeoff) plot(key, title string, figure func(operatingPoint) float64) page.Plot {
+	p := page.Plot{Key: key, Title: title, X: page.Axis{Label: "tokens per second for each user (1000 ÷ mean TPOT)"},
 		Help: "A point is a run. A line joins those than which no other is both faster and cheaper."}
-	marks := func(points []operatingPoint) (list []Mark) {
+	marks := func(points []operatingPoint) (list []page.Mark) {
 		for i, point := range points {
-			list = append(list, Mark{At: [2]float64{point.perUser, figure(point)}})
+			list = append(list, page.Mark{At: [2]float64{point.perUser, figure(point)}})
 			if i == 0 || points[i-1].mark != point.mark {
 				list[i].Name = point.mark
 			}
@@ -188,7 +189,7 @@ func (t *tradeoff) plot(key, title string, figure func(operatingPoint) float64) 
 		return list
 	}
 	for _, c := range t.curves {
-		s := Series{Name: cmp.Or(c.name, "the fleet"), Colour: c.colour, Marks: marks(c.points), Uncertain: c.split}
+		s := page.Series{Name: cmp.Or(c.name, "the fleet"), Colour: c.colour, Marks: marks(c.points), Uncertain: c.split}
 		for _, m := range marks(study.Pareto(c.points, func(p operatingPoint) (speed, cost float64) { return p.perUser, t.cost(p) })) {
 			s.Line = append(s.Line, m.At)
 		}
@@ -198,7 +199,7 @@ func (t *tradeoff) plot(key, title string, figure func(operatingPoint) float64) 
 		p.Series = append(p.Series, s)
 	}
 	if t.missed != nil {
-		p.Series = append(p.Series, Series{Name: "misses the target", Marks: marks(t.missed)})
+		p.Series = append(p.Series, page.Series{Name: "misses the target", Marks: marks(t.missed)})
 	}
 	return p
 }
@@ -211,7 +212,7 @@ func sweepLoad(axes []string, records []study.Record) string {
 	load := slices.IndexFunc(axes, func(axis string) bool { return loadAxes[axis] != "" && varies(axis) })
 	namesSystems := func(axis string) bool {
 		ofTheQuestion := axis == "seed" || strings.HasPrefix(axis, "sla") || strings.HasPrefix(axis, "metrics")
-		return !isLoad(axis) && !ofTheQuestion && varies(axis)
+		return !page.IsLoad(axis) && !ofTheQuestion && varies(axis)
 	}
 	if load < 0 || !slices.ContainsFunc(axes, namesSystems) {
 		return ""

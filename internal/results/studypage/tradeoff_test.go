@@ -1,10 +1,11 @@
-package report
+package studypage
 
 import (
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
@@ -13,7 +14,7 @@ func TestTheFrontierNamesTheCheapestGPUAtEachSpeed(t *testing.T) {
 		return study.FrontierPoint{GPU: gpu, Pools: pools, Model: "m", Label: "TP8", PerUser: speed, PerGPU: 100 / price, USDPerMillion: &price}
 	}
 	var text strings.Builder
-	err := WriteText(&text, frontierTables([]study.FrontierPoint{
+	err := page.WriteText(&text, frontierTables([]study.FrontierPoint{
 		point("a", study.OnePool, 45, 2), point("a", study.OnePool, 85, 16),
 		point("a", study.SplitPools, 45, 3), point("a", study.SplitPools, 85, 1.5),
 		point("b", study.OnePool, 45, 3), point("b", study.OnePool, 105, 10),
@@ -32,7 +33,7 @@ func TestTheColumnsOfAFrontierStayUnderTheirGPUs(t *testing.T) {
 		points = append(points, study.FrontierPoint{GPU: gpu, Pools: study.SplitPools, Label: "1 × TP1 + 1 × TP2", PerUser: 0.01, PerGPU: 100, USDPerMillion: new(0.25)})
 	}
 	var text strings.Builder
-	err := WriteText(&text, frontierTables(points), false)
+	err := page.WriteText(&text, frontierTables(points), false)
 	const want = `
 tokens/s per user   a                           b
 0.01                $0.250  1 × TP1 + 1 × TP2   $0.250  1 × TP1 + 1 × TP2

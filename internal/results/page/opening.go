@@ -1,0 +1,210 @@
+package page
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	g "maragu.dev/gomponents"
+	h "maragu.dev/gomponents/html"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// Opening is the first screen of a page: what ran, and the answer.
+type Opening struct {
+	Origin      string // simulated or measured
+	Title, Lead string
+	Answer      Answer
+	Remedies    g.Node // the changes that help a run that missed its target; may be nil
+	Tiles       []Tile
+	Cards       []Card
+	Table       *Table // in place of many cards
+	First       g.Node // a section that says more than the notes, and so comes before them
+	Findings    metrics.Findings
+}
+
+// Answer is a verdict of a few words, with the sentences that support it.
+type Answer struct {
+	Headline string
+	Style    string // good, bad or ""
+	Reasons  []string
+}
+
+// Tile is a figure, its name, and a remark that puts it in context.
+type Tile struct{ Value, Name, Remark, style string }
+
+// Card summarizes one of several systems.
+type Card struct {
+	Name, Colour, Settings string
+	Tiles                  []Tile
+}
+
+// Render lays the opening out. controls go beside the title.
+func (o *Opening) Render(controls ...g.Node) g.Node {
+	o = o.weighed()
+	return g.Group{
+		h.Header(h.Div(Paragraph("origin", o.Origin), h.H1(g.Text(o.Title)), Paragraph("lead", o.Lead)), g.Group(controls)),
+		h.Div(h.ID("answer"), h.Class(o.Answer.Style), h.Strong(g.Text(o.Answer.Headline)),
+			g.Map(o.Answer.Reasons, func(text string) g.Node { return Paragraph("reason", text) })),
+		g.Map(o.Findings.Of(metrics.Caution), htmlFinding),
+		o.Remedies,
+		g.If(o.Tiles != nil, h.Div(h.Class("tiles"), g.Map(o.Tiles, Tile.render))),
+		g.If(o.Cards != nil, h.Div(h.Class("cards"), g.Map(o.Cards, Card.render))),
+		g.Iff(o.Table != nil, func() g.Node { return HTMLTable(*o.Table) }),
+		o.First,
+		htmlNotes(o.Findings.Of(metrics.Note)),
+	}
+}
+
+// weighed returns the opening as its findings allow it. A caution takes the green from the headline.
+// A void takes the place of the answer, and the green from every tile.
+func (o Opening) weighed() *Opening {
+	if o.Answer.Style == Good && o.Findings.Of(metrics.Caution) != nil {
+		o.Answer.Style = ""
+	}
+	voids := o.Findings.Of(metrics.Void)
+	if voids == nil {
+		return &o
+	}
+	var texts []string
+	for _, f := range voids {
+		texts = append(texts, f.Text+" ["+f.Code+"]")
+	}
+	o.Answer = Answer{Headline: texts[0], Style: Bad, Reasons: texts[1:]}
+	o.Tiles = withoutPraise(o.Tiles)
+	o.Cards = slices.Clone(o.Cards)
+	for i := range o.Cards {
+		o.Cards[i].Tiles = withoutPraise(o.Cards[i].Tiles)
+	}
+	return &o
+}
+
+// passMark follows a figure that meets its target.
+const passMark = " ✓"
+
+func withoutPraise(tiles []Tile) []Tile {
+	tiles = slices.Clone(tiles)
+	for i, t := range tiles {
+		if t.style == Good {
+			tiles[i] = Tile{Value: strings.TrimSuffix(t.Value, passMark), Name: t.Name, Remark: t.Remark}
+		}
+	}
+	return tiles
+}
+
+func (t Tile) render() g.Node {
+	return h.Div(h.B(h.Class(t.style), g.Text(t.Value)), h.Span(g.Text(t.Name)), g.If(t.Remark != "", h.Small(g.Text(t.Remark))))
+}
+
+func (c Card) render() g.Node {
+	return h.Div(h.Style("border-top-color:"+cssColour(c.Colour)), h.Strong(g.Text(c.Name)), Paragraph("note", c.Settings),
+		h.Div(h.Class("tiles"), g.Map(c.Tiles, Tile.render)))
+}
+
+func OriginOf(live bool) string {
+	if live {
+		return "Measured"
+	}
+	return "Simulated"
+}
+
+// Hardware names the models and the kinds of GPU of some fleets.
+type Hardware struct{ Models, GPUs []string }
+
+// HardwareOf returns the hardware of some pools.
+func HardwareOf(pools []metrics.Deployment) (w Hardware) {
+	for _, d := range pools {
+		w.Add(d.Model, d.GPU)
+	}
+	return w
+}
+
+func (w *Hardware) Add(model, gpu string) {
+	w.Models, w.GPUs = AppendNew(w.Models, model), AppendNew(w.GPUs, strings.ToUpper(gpu))
+}
+
+// AppendNew appends the texts that are neither empty nor in the list.
+func AppendNew(list []string, texts ...string) []string {
+	for _, text := range texts {
+		if text != "" && !slices.Contains(list, text) {
+			list = append(list, text)
+		}
+	}
+	return list
+}
+
+// Title names the hardware with its number of GPUs, which may be NaN. It returns "" if it knows no name.
+func (w Hardware) Title(count float64) string {
+	models, gpus := ListOf(w.Models), ListOf(w.GPUs)
+	switch {
+	case math.IsNaN(count):
+	case len(w.GPUs) == 1:
+		gpus = human.Short(count) + " × " + gpus
+	case len(w.GPUs) > 1:
+		gpus = human.Short(count) + " GPUs (" + gpus + ")"
+	case models != "":
+		gpus = human.Short(count) + Plural(count, " GPU")
+	}
+	if models == "" || gpus == "" {
+		return cmp.Or(models, gpus)
+	}
+	return models + " on " + gpus
+}
+
+// ListOf joins names as in a sentence, and counts those beyond the first few.
+func ListOf(names []string) string {
+	const most = 4
+	if len(names) > most {
+		names = append(slices.Clone(names[:most-1]), human.Plural(len(names)-most+1, "other"))
+	}
+	if last := len(names) - 1; last > 0 {
+		return strings.Join(names[:last], ", ") + " and " + names[last]
+	}
+	return strings.Join(names, "")
+}
+
+// AtRate words a rate of requests in a unit that suits it.
+func AtRate(perSecond float64) string {
+	switch {
+	case perSecond >= 1:
+		return "at " + human.Short(perSecond) + " requests/s"
+	case perSecond >= 1.0/60:
+		return "at " + human.Short(60*perSecond) + " requests/min"
+	}
+	return "at " + human.Short(3600*perSecond) + " requests/h"
+}
+
+// CostTile shows the cost of an hour, or else the GPUs. Each figure may be NaN.
+func CostTile(usdPerHour, usdPerMillion, gpus float64) Tile {
+	switch {
+	case usdPerHour > 0 && usdPerMillion > 0 && !math.IsInf(usdPerMillion, 0):
+		return Tile{Value: Dollars(usdPerHour), Name: "an hour", Remark: Dollars(usdPerMillion) + " per M output tokens"}
+	case usdPerHour > 0:
+		return Tile{Value: Dollars(usdPerHour), Name: "an hour"}
+	case gpus > 0:
+		return Tile{Value: human.Short(gpus) + Plural(gpus, " GPU"), Name: "cost", Remark: "no price was given"}
+	}
+	return Tile{Value: human.Missing, Name: "cost", Remark: "no GPUs or price given"}
+}
+
+func AttainmentTile(share *float64, met bool) Tile {
+	if met {
+		return Tile{Value: Attained(share) + passMark, Name: "within the target", style: Good}
+	}
+	return Tile{Value: Attained(share) + " ✗", Name: "within the target", style: Bad}
+}
+
+// LatencyTile shows a latency beside its bound, which may be nil.
+func LatencyTile(name string, ms float64, bound *float64) Tile {
+	t := Tile{Value: human.Duration(ms), Name: name}
+	if bound != nil {
+		t.Remark = "target " + human.Bound(*bound)
+		if ms > *bound {
+			t.style = Bad
+		}
+	}
+	return t
+}

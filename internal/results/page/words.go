@@ -1,0 +1,64 @@
+package page
+
+import (
+	"cmp"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+func OrNaN(v *float64) float64 { return *cmp.Or(v, new(math.NaN())) }
+
+// Attained formats a share with one decimal. It rounds down, so that a miss never looks like the target.
+func Attained(share *float64) string { return human.Attainment(OrNaN(share)) }
+
+func Dollars(usd float64) string {
+	if math.IsNaN(usd) {
+		return human.Missing
+	}
+	return "$" + human.Fixed(usd, max(2, human.Decimals(usd)))
+}
+
+func Plural(n float64, thing string) string {
+	if n == 1 {
+		return thing
+	}
+	return thing + "s"
+}
+
+func Requests(n float64) string {
+	if n == 1 {
+		return "1 request"
+	}
+	return human.Count(n) + " requests"
+}
+
+// JudgedBy names those that must meet an SLA, given the word for calls.
+func JudgedBy(sla *metrics.SLA, calls string) string {
+	if sla.BoundsTasks() {
+		return calls + " and of the tasks"
+	}
+	return calls
+}
+
+// PlainSection matches the sections without which a key is still clear.
+var PlainSection = regexp.MustCompile(`^(cluster|engine|latency)\.`)
+
+// IsLoad reports whether a configuration key sets the load on a GPU, not the system.
+func IsLoad(key string) bool {
+	section, _, _ := strings.Cut(key, ".")
+	return key == "cluster.num_instances" || slices.Contains([]string{"trace", "arrival", "process", "limits", "ramp_ms"}, section)
+}
+
+func All[T any](list []T, holds func(T) bool) bool {
+	for _, item := range list {
+		if !holds(item) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,199 @@
+package studypage
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+func studyOrigin(live bool, system string, w page.Hardware) string {
+	if !live && system != "" && w.GPUs == nil {
+		return "Simulated, without a named GPU"
+	}
+	return page.OriginOf(live)
+}
+
+func recommendationOpening(r *study.Recommendation, records []study.Record) *page.Opening {
+	o := &page.Opening{Origin: page.OriginOf(false), Title: "A recommendation", Findings: withoutOverload(r),
+		Answer: page.Answer{Headline: "No fleet meets the target", Style: page.Bad, Reasons: []string{"The target is " + describeTarget(&r.Target, shownLoad(r)) + "."}}}
+	f := cmp.Or(r.Best, r.Closest)
+	if f == nil {
+		return o
+	}
+	var trial study.Record
+	if i := slices.IndexFunc(records, func(r study.Record) bool { return r["digest"] == f.Digest }); i >= 0 {
+		trial = records[i]
+	}
+	w := hardwareOfStudy(f.Deployments, f.System)
+	o.Origin = studyOrigin(false, f.System, w)
+	o.Title = cmp.Or(w.Title(f.GPUs), human.Plural(f.Instances, "instance"))
+	o.Lead = "The closest fleet: " + strings.TrimSuffix(inFull(f)+"; "+describeNeeds(f), "; ") + "."
+	if r.Best != nil {
+		o.Lead = "The recommended fleet: " + inFull(f) + "."
+		o.Answer = recommendedAnswer(r)
+		rate := trial.Number("request_throughput_rps")
+		if l := f.Load; l != nil && l.Rate != nil && l.Reached && trial.Number("num_requests") == float64(l.Tasks) { // a short run completes fewer
+			rate = *l.Rate
+		}
+		if rate > 0 && f.Job == nil {
+			o.Title += " " + page.AtRate(rate)
+		}
+	} else if n := trial.Number("num_requests"); n > 0 {
+		o.Title = cmp.Or(w.Title(math.NaN()), "A fleet") + " with " + page.Requests(n)
+	}
+	cost := page.CostTile(page.OrNaN(f.USDPerHour), page.OrNaN(f.USDPerMillion), f.GPUs)
+	share, of := f.Deciding(&r.Target)
+	o.Tiles = append([]page.Tile{page.AttainmentTile(share, f.Meets), cost}, trialLatencies(trial, &r.Target)...)
+	o.Tiles[0].Remark = cmp.Or(of, strings.TrimPrefix(missedPeak(f), ", "))
+	if c := r.Confirmation; r.Refuted() { // the figures of the given traffic would flatter the fleet
+		o.Tiles = []page.Tile{page.AttainmentTile(cmp.Or(c.Lowest, c.Attainment), false), page.CostTile(page.OrNaN(f.USDPerHour), math.NaN(), f.GPUs)}
+		o.Tiles[0].Remark = "on the traffic repeated for " + repeatedFor(c)
+	}
+	if today := r.Baseline; today != nil {
+		t := page.CostTile(page.OrNaN(today.USDPerHour), math.NaN(), today.GPUs)
+		t.Name, t.Remark = strings.TrimPrefix(t.Name+" today", "cost "), deciding(today, &r.Target)+" within the target"
+		if today.LogDiffers() {
+			t.Remark = verdict(today, &r.Target)
+		}
+		o.Tiles = append(o.Tiles, t)
+	}
+	return o
+}
+
+// recommendedAnswer is the verdict on the best fleet.
+func recommendedAnswer(r *study.Recommendation) page.Answer {
+	a, f := page.Answer{Headline: "Target met by the cheapest fleet found", Style: page.Good}, r.Best
+	say := func(begin, text string) {
+		if text != "" {
+			a.Reasons = append(a.Reasons, begin+text+".")
+		}
+	}
+	if r.Baseline != nil {
+		headline, reason := savingAnswer(f, r.Baseline, &r.Target)
+		a.Headline = headline
+		a.Reasons = []string{reason}
+	}
+	if r.MaxLoad != nil {
+		a.Headline = "The most traffic: " + mostTraffic(r)
+		if *r.MaxLoad < 1 {
+			a.Reasons = append(a.Reasons, "So these GPUs do not serve all of your traffic.")
+			a.Style = page.Bad
+		}
+	}
+	say("The job ", describeJob(f))
+	say("The fleet needs ", describeNeeds(f))
+	say("The target is ", describeTarget(&r.Target, shownLoad(r)))
+	if c := r.Confirmation; c != nil {
+		say("On the traffic repeated for "+repeatedFor(c)+", the fleet attains ", page.Attained(cmp.Or(c.Lowest, c.Attainment)))
+	}
+	say("Margin: ", margin(r))
+	say("This layout needs ", sensitivity(r))
+	return a
+}
+
+// trialLatencies shows the latencies of a trial at the percentile of the target.
+func trialLatencies(trial study.Record, target *study.Target) []page.Tile {
+	sla, p := cmp.Or(target.SLA, &metrics.SLA{}), target.Percentile()
+	if sla.OwnTargets() != nil {
+		sla = &metrics.SLA{}
+	}
+	tiles := []page.Tile{page.LatencyTile(p+" TTFT", trial.Number(p+"_ttft_ms"), sla.TTFTMs), page.LatencyTile(p+" TPOT", trial.Number(p+"_tpot_ms"), sla.ITLMs)}
+	if sla.E2EMs != nil {
+		tiles = append(tiles, page.LatencyTile(p+" E2E", trial.Number(p+"_e2e_latency_ms"), sla.E2EMs))
+	}
+	return tiles
+}
+
+func sweepOpening(s *study.Sweep, records []study.Record) *page.Opening {
+	o := &page.Opening{Origin: studyOrigin(s.Live, s.System, hardwareOfStudy(s.Deployments, s.System)), Title: sweepTitle(s, records), Findings: s.Findings}
+	meeting := slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool { return r["meets"] != "true" })
+	o.Lead = human.Plural(len(records), "trial") + "."
+	if len(records) > 0 && page.All(records, func(r study.Record) bool { return r.Number("num_requests") == records[0].Number("num_requests") }) {
+		o.Lead = human.Plural(len(records), "trial") + " of " + page.Requests(records[0].Number("num_requests")) + " each."
+	}
+	if s.Target.SLA != nil && !variesBounds(s) {
+		o.Lead += " The target is " + describeTarget(&s.Target, s.Load) + "."
+	}
+	if len(meeting) == 0 {
+		o.Answer = page.Answer{Headline: "No trial meets the target", Style: page.Bad}
+		return o
+	}
+	o.Answer = page.Answer{Headline: fmt.Sprintf("Target met in %d of %s", len(meeting), human.Plural(len(records), "trial")), Style: page.Good}
+	target := s.Target
+	if target.SLA == nil && !variesBounds(s) {
+		o.Answer = page.Answer{Headline: fmt.Sprintf("No latency target was set; %d of %s served every request without overload", len(meeting), human.Plural(len(records), "trial"))}
+	}
+	if variesBounds(s) {
+		target.SLA = nil
+	}
+	best, how := bestTrial(s.Axes, meeting)
+	o.Answer.Reasons = []string{fmt.Sprintf("The figures below are of %s: %s.", how, cmp.Or(trialLabel(s.Axes, best), "the only trial"))}
+	deciding := attainmentColumn(&s.Target, []study.Record{best})
+	if share := best.Number(deciding.key); !math.IsNaN(share) {
+		o.Tiles = []page.Tile{page.AttainmentTile(&share, true)}
+		if deciding.key == study.LowestColumn {
+			o.Tiles[0].Remark = deciding.name
+		}
+	}
+	perHour := best.Number("usd_per_hour")
+	o.Tiles = append(o.Tiles, page.CostTile(perHour, best.Number(study.PriceColumn), best.Number("gpus")))
+	o.Tiles = append(o.Tiles, trialLatencies(best, &target)...)
+	return o
+}
+
+// leadWith gives the opening of a sweep another headline. The figures of its best trial stay only if a
+// target has chosen that.
+func leadWith(o *page.Opening, headline string, hasTarget bool) {
+	reasons := []string{o.Answer.Headline + "."}
+	if hasTarget {
+		reasons = append(reasons, o.Answer.Reasons...)
+	} else {
+		o.Tiles = nil
+	}
+	o.Answer = page.Answer{Headline: headline, Reasons: reasons}
+}
+
+// bestTrial picks the cheapest trial, at the highest load if the load varies, and says so.
+func bestTrial(axes []string, meeting []study.Record) (best study.Record, how string) {
+	load := ""
+	if i := slices.IndexFunc(axes, func(axis string) bool { return loadAxes[axis] != "" }); i >= 0 {
+		load, how = axes[i], " at the highest load that passes"
+	}
+	cost := "usd_per_hour"
+	if !page.All(meeting, func(r study.Record) bool { return r.Number(cost) > 0 }) {
+		cost = "gpus"
+	}
+	best = slices.MinFunc(meeting, func(a, b study.Record) int {
+		return cmp.Or(cmp.Compare(b.Number(load), a.Number(load)), cmp.Compare(a.Number(cost), b.Number(cost)), cmp.Compare(b.Number("attainment"), a.Number("attainment")))
+	})
+	switch {
+	case math.IsNaN(best.Number(cost)):
+		return best, "the trial" + cmp.Or(how, " that attains most")
+	case cost == "gpus":
+		return best, "the smallest fleet" + cmp.Or(how, " that passes")
+	}
+	return best, "the cheapest fleet" + cmp.Or(how, " that passes")
+}
+
+// instanceText matches an instance in the system of an older study: 8 × llama-3.1-70b on h100-sxm TP4.
+var instanceText = regexp.MustCompile(`× (.+?) on (.+?) (?:TP|DP|PP|EP)\d`)
+
+// hardwareOfStudy is [page.HardwareOf] for a study. The first format of studies has no pools, and names its
+// hardware only in system.
+func hardwareOfStudy(pools []metrics.Deployment, system string) (w page.Hardware) {
+	if pools != nil {
+		return page.HardwareOf(pools)
+	}
+	for _, m := range instanceText.FindAllStringSubmatch(system, -1) {
+		w.Add(m[1], m[2])
+	}
+	return w
+}
