@@ -121,7 +121,7 @@ func (f *fitFlags) correctionTables(o *fitting.Outcome, gaveWay error) []page.Ta
 			columns = append(columns, c.of)
 		}
 	}
-	table.Head = textCells(head...)
+	table.Head = page.Cells(head...)
 	add := func(name string, m fit.Medians) {
 		row := []string{name}
 		for _, of := range columns {
@@ -130,7 +130,7 @@ func (f *fitFlags) correctionTables(o *fitting.Outcome, gaveWay error) []page.Ta
 				row[len(row)-1] = human.Duration(of(m))
 			}
 		}
-		table.Rows = append(table.Rows, textCells(row...))
+		table.Rows = append(table.Rows, page.Cells(row...))
 	}
 	for i, p := range points {
 		if i > 0 {
@@ -154,7 +154,7 @@ func (f *fitFlags) correctionTables(o *fitting.Outcome, gaveWay error) []page.Ta
 		notRead = append(notRead, slices.DeleteFunc(slices.Clone(l.NotRead), func(name string) bool { return slices.Contains(notRead, name) })...)
 	}
 	if notRead != nil {
-		closing.Rows = append(closing.Rows, textCells("not read", human.Names(notRead)))
+		closing.Rows = append(closing.Rows, page.Cells("not read", human.Names(notRead)))
 	}
 	return []page.Table{table, closing}
 }
@@ -203,13 +203,6 @@ func (f *fitFlags) correctionNotes(o *fitting.Outcome) []string {
 		notes = append(notes, fmt.Sprintf("To use the correction, add --fitted %s to a simulation.", f.out))
 	}
 	return notes
-}
-
-func textCells(texts ...string) (cells []page.Cell) {
-	for _, text := range texts {
-		cells = append(cells, page.Cell{Text: text})
-	}
-	return cells
 }
 
 // spellOutFit gives the advice of a printed summary the paths of this run, which a stored one must not have.

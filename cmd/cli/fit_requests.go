@@ -54,7 +54,7 @@ var knobNames = map[string]string{
 
 // requestTables lays out how well a model reproduces the request times to which it was fitted, and what the fit changed.
 func requestTables(r *fit.RequestCard) []page.Table {
-	medians := page.Table{Head: textCells("median of", "requests", "TTFT", "TPOT", "E2E", "prefix reuse")}
+	medians := page.Table{Head: page.Cells("median of", "requests", "TTFT", "TPOT", "E2E", "prefix reuse")}
 	var notes []string
 	for _, p := range r.Points {
 		add := func(source string, m fit.Medians, cached float64) {
@@ -62,7 +62,7 @@ func requestTables(r *fit.RequestCard) []page.Table {
 			if p.CachedMeasured >= 0 {
 				reuse = human.Count(cached) + " %"
 			}
-			medians.Rows = append(medians.Rows, textCells(p.Data+", "+source, human.Count(float64(p.Requests)), human.Duration(m.TTFTMs), human.Duration(m.TPOTMs), human.Duration(m.E2EMs), reuse))
+			medians.Rows = append(medians.Rows, page.Cells(p.Data+", "+source, human.Count(float64(p.Requests)), human.Duration(m.TTFTMs), human.Duration(m.TPOTMs), human.Duration(m.E2EMs), reuse))
 		}
 		add("measured", p.Measured, p.CachedMeasured)
 		add("fitted", p.Predicted, p.CachedPredicted)
@@ -75,12 +75,12 @@ func requestTables(r *fit.RequestCard) []page.Table {
 		notes = append(notes, fmt.Sprintf("For a run that is left out of the fit, they are off by %.1f %%.", r.HeldOut.MAPE))
 	}
 	medians.Note = strings.Join(notes, " ")
-	factors := page.Table{Head: textCells("factor on", "before", "fitted")}
+	factors := page.Table{Head: page.Cells("factor on", "before", "fitted")}
 	var kept []string
 	for _, k := range r.Knobs {
 		name := cmp.Or(knobNames[k.Name], k.Name)
 		if k.Told {
-			factors.Rows = append(factors.Rows, textCells(name, human.Number(k.Prior), human.Number(k.Value)))
+			factors.Rows = append(factors.Rows, page.Cells(name, human.Number(k.Prior), human.Number(k.Value)))
 		} else {
 			kept = append(kept, name)
 		}

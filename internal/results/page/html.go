@@ -17,6 +17,7 @@ import (
 // every exported method of the program (cmd/link/internal/ld/deadcode.go). That adds 6 MB
 // to the binary and 3 MiB to the memory of every command.
 
+// Section renders a part of a page under its heading.
 func Section(id, title string, content ...g.Node) g.Node {
 	return h.Section(h.ID(id), h.H2(g.Text(title)), g.Group(content))
 }
@@ -26,6 +27,7 @@ func Paragraph(class, text string) g.Node {
 	return g.If(text != "", h.P(h.Class(class), g.Text(text)))
 }
 
+// Toolbar renders a row of controls or of keys.
 func Toolbar(content ...g.Node) g.Node { return h.P(h.Class("tools"), g.Group(content)) }
 
 // WithTooltip renders text with an optional tooltip.
@@ -39,15 +41,19 @@ func WithTooltip(text, help string) g.Node {
 // OfRun tags an element with its run, so that the script can hide it.
 func OfRun(run int) g.Node { return h.Data("run", strconv.Itoa(run)) }
 
+// Labelled gives an element its role and its label for screen readers.
 func Labelled(role, label string) g.Node { return g.Group{h.Role(role), h.Aria("label", label)} }
 
 // cssColour refers to a colour of page.css.
 func cssColour(name string) string { return "var(--" + name + ")" }
 
+// Background returns the style that fills an element with a colour of page.css.
 func Background(colour string) string { return "background:" + cssColour(colour) }
 
+// Swatch renders a sample of a colour.
 func Swatch(colour string) g.Node { return h.I(h.Style(Background(colour))) }
 
+// LegendKey renders a colour beside what it stands for.
 func LegendKey(colour string, label ...g.Node) g.Node {
 	return h.Span(h.Class("key"), Swatch(colour), g.Group(label))
 }
@@ -61,6 +67,7 @@ func htmlNotes(notes metrics.Findings) g.Node {
 	return g.If(notes != nil, h.Details(h.ID("notes"), h.Summary(g.Text("Notes: "+strings.Join(notes.Codes(), ", "))), g.Map(notes, htmlFinding)))
 }
 
+// HTMLTable renders a table with its title, its findings and its note.
 func HTMLTable(t Table) g.Node {
 	return h.Div(h.Class("table"), OfRun(t.Run), g.If(t.Title != "", h.H3(g.Text(t.Title))), htmlGrid(t))
 }
@@ -89,6 +96,7 @@ func htmlGrid(t Table) g.Node {
 	return g.Group{g.Map(t.Findings, htmlFinding), h.Div(h.Class("scroll"), h.Table(head, bodies, h.TBody(rows))), Paragraph("note", t.Note)}
 }
 
+// HTMLCell renders a cell that is not the head of its row or its column.
 func HTMLCell(c Cell) g.Node {
 	return h.Td(g.If(c.Style != "", h.Class(c.Style)), g.If(c.Run != 0, OfRun(c.Run)), g.If(c.Key != "", h.Data("key", c.Key)), g.Text(c.Text))
 }
@@ -114,6 +122,7 @@ var pageStyle string
 // contentPolicy keeps the page from loading anything.
 const contentPolicy = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:"
 
+// Head renders the head of an HTML document, which holds the style sheet.
 func Head(title string) g.Node {
 	return h.Head(
 		h.Meta(h.Charset("utf-8")),

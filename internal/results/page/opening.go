@@ -29,7 +29,7 @@ type Opening struct {
 // Answer is a verdict of a few words, with the sentences that support it.
 type Answer struct {
 	Headline string
-	Style    string // good, bad or ""
+	Style    string // Good, Bad or ""
 	Reasons  []string
 }
 
@@ -104,6 +104,7 @@ func (c Card) render() g.Node {
 		h.Div(h.Class("tiles"), g.Map(c.Tiles, Tile.render)))
 }
 
+// OriginOf returns the word for [Opening].Origin.
 func OriginOf(live bool) string {
 	if live {
 		return "Measured"
@@ -122,6 +123,7 @@ func HardwareOf(pools []metrics.Deployment) (w Hardware) {
 	return w
 }
 
+// Add notes the model and the GPU of a pool.
 func (w *Hardware) Add(model, gpu string) {
 	w.Models, w.GPUs = AppendNew(w.Models, model), AppendNew(w.GPUs, strings.ToUpper(gpu))
 }
@@ -190,6 +192,7 @@ func CostTile(usdPerHour, usdPerMillion, gpus float64) Tile {
 	return Tile{Value: human.Missing, Name: "cost", Remark: "no GPUs or price given"}
 }
 
+// AttainmentTile shows the share of the requests within the target, and whether that is enough.
 func AttainmentTile(share *float64, met bool) Tile {
 	if met {
 		return Tile{Value: Attained(share) + passMark, Name: "within the target", style: Good}

@@ -107,6 +107,7 @@ type Phase struct {
 	FromMs, ToMs float64
 }
 
+// TargetLine returns a horizontal line at the height of a target.
 func TargetLine(from, to, at float64) Series {
 	return Series{Name: "target", Dashed: true, Line: [][2]float64{{from, at}, {to, at}}}
 }

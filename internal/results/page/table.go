@@ -49,6 +49,7 @@ const (
 	Differs = "differs" // between runs
 )
 
+// Cells returns a row of cells without a style.
 func Cells(texts ...string) []Cell {
 	row := make([]Cell, len(texts))
 	for i, t := range texts {
@@ -57,8 +58,10 @@ func Cells(texts ...string) []Cell {
 	return row
 }
 
+// IsEmpty reports whether the table has no rows, no findings and no note.
 func (t Table) IsEmpty() bool { return t.Rows == nil && t.Findings == nil && t.Note == "" }
 
+// Add adds a row.
 func (t *Table) Add(row ...Cell) { t.Rows = append(t.Rows, row) }
 
 // AddText adds a labelled row of text, unless the text is empty.

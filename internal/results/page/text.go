@@ -30,6 +30,7 @@ func WriteText(w io.Writer, tables []Table, colour bool) error {
 	return err
 }
 
+// Abbreviations shortens the names of the latencies.
 var Abbreviations = strings.NewReplacer(compare.TTFT.Label, "TTFT", compare.TPOT.Label, "TPOT", compare.ITL.Label, "ITL", compare.E2E.Label, "E2E")
 
 func (t *Table) lines(width int, colour bool) []string {

@@ -11,11 +11,13 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
+// OrNaN returns an optional figure, or NaN if it is missing.
 func OrNaN(v *float64) float64 { return *cmp.Or(v, new(math.NaN())) }
 
 // Attained formats a share with one decimal. It rounds down, so that a miss never looks like the target.
 func Attained(share *float64) string { return human.Attainment(OrNaN(share)) }
 
+// Dollars formats a price, which may be NaN, with at least two decimals.
 func Dollars(usd float64) string {
 	if math.IsNaN(usd) {
 		return human.Missing
@@ -23,6 +25,7 @@ func Dollars(usd float64) string {
 	return "$" + human.Fixed(usd, max(2, human.Decimals(usd)))
 }
 
+// Plural returns the form of a noun that follows a number, without the number.
 func Plural(n float64, thing string) string {
 	if n == 1 {
 		return thing
@@ -30,6 +33,7 @@ func Plural(n float64, thing string) string {
 	return thing + "s"
 }
 
+// Requests words a number of requests.
 func Requests(n float64) string {
 	if n == 1 {
 		return "1 request"
@@ -54,6 +58,7 @@ func IsLoad(key string) bool {
 	return key == "cluster.num_instances" || slices.Contains([]string{"trace", "arrival", "process", "limits", "ramp_ms"}, section)
 }
 
+// All reports whether a condition holds for every item of a list.
 func All[T any](list []T, holds func(T) bool) bool {
 	for _, item := range list {
 		if !holds(item) {

@@ -1,0 +1,10 @@
+// Package page lays out results as text, Markdown, SVG and HTML. It reads no run and no study: the
+// packages report and studypage turn those into its types, and each format only lays them out.
+//
+//   - A [Table] holds formatted cells. [WriteText], [WriteMarkdown] and [HTMLTable] print it.
+//   - A [Plot] holds lines and points. scale.go chooses its ticks, and svg.go draws it.
+//   - An [Opening] is the first screen of a page: what ran, the answer and a few figures.
+//   - [Files] writes the outputs of a command once all of them have been rendered.
+//
+// html.go and page.css have the elements of a page, and words.go has the wording that all pages share.
+package page
