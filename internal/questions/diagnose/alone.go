@@ -16,11 +16,12 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// runAlone finds the latencies that each miss has on an idle instance of its bucket that forgets nothing.
-func (q *inquiry) runAlone(sample []*misses.Miss) error {
-	plan := q.point.Plan
+// runAlone finds the latencies that each miss has on an idle instance of its bucket, whose cache holds all of the
+// prefix that the call could reuse. A call that misses even there needs faster instances, not more of them.
+func (d *diagnoser) runAlone(sample []*misses.Miss) error {
+	plan := d.point.Plan
 	recordedDrafts := func(p run.Pool) bool { return p.Engine.Speculative != nil && p.Engine.Speculative.Acceptance.Recorded }
-	if slices.ContainsFunc(plan.Pools, recordedDrafts) { // calls of the same lengths would accept other drafts
+	if slices.ContainsFunc(plan.Pools, recordedDrafts) { // A synthetic call has no recorded drafts to accept.
 		return nil
 	}
 	for bucket := range int32(len(plan.Buckets)) {
@@ -50,12 +51,13 @@ func (q *inquiry) runAlone(sample []*misses.Miss) error {
 		}
 	}
 	if len(sample) > 0 {
-		q.Simulations++
+		d.Simulations++
 	}
 	return nil
 }
 
-// loneTask returns a call of the miss's lengths, after one that leaves its reusable prefix in the cache.
+// loneTask returns a task that ends with a call of the miss's lengths. If the miss could reuse a prefix, an
+// earlier call puts that prefix into the cache.
 func loneTask(id string, m *misses.Miss) *trace.Task {
 	const settleMs = 100 // so that no pass of an earlier call is in flight
 	prompt, onRank := token.Stream(token.Identity(id), int(m.Input)), &trace.Details{DPRank: new(int32(0))}
@@ -77,7 +79,7 @@ func idlePlan(plan *run.Plan, bucket int32) (*run.Plan, error) {
 			continue
 		}
 		d, err := p.With(func(e *engine.Settings, l *latency.Settings) {
-			if l.Experts != nil { // these calls have no recorded ids
+			if l.Experts != nil { // Synthetic calls have no recorded expert ids.
 				l.Experts = new(*l.Experts)
 				l.Experts.IDs = nil
 			}

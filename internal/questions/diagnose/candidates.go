@@ -28,7 +28,7 @@ type candidate struct {
 
 func change(settings ...setting) candidate { return candidate{settings: settings} }
 
-func (c candidate) at(price string) candidate {
+func (c candidate) withPrice(price string) candidate {
 	c.price = price
 	return c
 }
@@ -36,17 +36,17 @@ func (c candidate) at(price string) candidate {
 // pool is a pool of the run, with the section of its own keys.
 type pool struct {
 	*run.Pool
-	section string
-	share   float64 // of the misses that lost their time here
-	peak    int     // the most instances that it had
-	full    bool    // calls were held back
-	tooSlow bool    // calls miss even alone
+	section     string
+	share       float64 // the share of the misses that were delayed in this pool
+	peak        int     // the most instances that it had
+	heldBack    bool    // the run has the cause held_back
+	missesAlone bool    // the run has the cause alone
 }
 
-// key returns the key that gives the pool alone a value of a key for all pools.
+// key turns a key for all pools into the key that sets the same for this pool alone.
 func (p *pool) key(name string) string { return tunable.In(p.section, name) }
 
-// positions returns the context of the pool's model.
+// positions returns the context length of the pool's model, or the largest int if that is unknown.
 func (p *pool) positions() int {
 	if p.Sharded == nil || p.Sharded.Model.Positions == 0 {
 		return math.MaxInt
@@ -57,14 +57,14 @@ func (p *pool) positions() int {
 func (p *pool) scales() bool { return p.Scaling.Policy != fleet.None }
 
 // pools describes the pools of the run.
-func (q *inquiry) pools() (all []*pool) {
-	for i := range q.point.Plan.Pools {
-		p := &pool{Pool: &q.point.Plan.Pools[i], section: q.point.Sections[i]}
-		p.share = q.ShareIn(p.Bucket, p.Role)
+func (d *diagnoser) pools() (all []*pool) {
+	for i := range d.point.Plan.Pools {
+		p := &pool{Pool: &d.point.Plan.Pools[i], section: d.point.Sections[i]}
+		p.share = d.ShareIn(p.Bucket, p.Role)
 		p.peak = p.Instances
-		p.full = q.Has(misses.HeldBack)
-		p.tooSlow = q.Has(misses.Alone)
-		if s := q.run.Summary.Scaling; s != nil && p.scales() && i < len(s.Pools) && !p.IndependentRanks() {
+		p.heldBack = d.Has(misses.HeldBack)
+		p.missesAlone = d.Has(misses.Alone)
+		if s := d.run.Summary.Scaling; s != nil && p.scales() && i < len(s.Pools) && !p.IndependentRanks() {
 			p.peak = max(1, s.Pools[i].Max)
 		}
 		all = append(all, p)
@@ -72,36 +72,39 @@ func (q *inquiry) pools() (all []*pool) {
 	return all
 }
 
-// suspects returns the pools whose settings are varied: those that delayed most misses, or all if calls were lost.
-func (q *inquiry) suspects(all []*pool) []*pool {
+// bottlenecks returns up to four pools whose settings are varied, those that delayed most misses first. A pool
+// counts if it delayed a tenth of the misses. If calls were lost, every pool counts.
+func (d *diagnoser) bottlenecks(all []*pool) []*pool {
 	const leastShare, most = 0.1, 4
-	list := slices.DeleteFunc(slices.Clone(all), func(p *pool) bool { return p.share < leastShare && !q.Has(misses.Lost) })
+	list := slices.DeleteFunc(slices.Clone(all), func(p *pool) bool { return p.share < leastShare && !d.Has(misses.Lost) })
 	slices.SortStableFunc(list, func(a, b *pool) int { return cmp.Compare(b.share, a.share) })
 	return list[:min(len(list), most)]
 }
 
 // candidates lists the single changes that apply to the run.
-func (q *inquiry) candidates() (list []candidate) {
-	all := q.pools()
-	suspects := q.suspects(all)
+func (d *diagnoser) candidates() (list []candidate) {
+	all := d.pools()
+	bottlenecks := d.bottlenecks(all)
 	add := func(p *pool, own []candidate) {
 		for _, c := range own {
 			c.pool = p.Name
 			list = append(list, c)
 		}
 	}
-	for _, p := range suspects {
-		add(p, slices.Concat(p.routers(), p.scheduling(), p.memory(), p.layouts(), p.sizes(), p.takes(all)))
+	for _, p := range bottlenecks {
+		add(p, slices.Concat(p.routers(), p.scheduling(), p.memory(), p.layouts(), p.sizes(), p.rebalance(all)))
 	}
 	for _, p := range all {
 		partner := func(s *pool) bool { return s.Bucket == p.Bucket }
-		if !slices.Contains(suspects, p) && slices.ContainsFunc(suspects, partner) {
-			add(p, p.sizes()) // so that the table shows which side is short
+		if !slices.Contains(bottlenecks, p) && slices.ContainsFunc(bottlenecks, partner) {
+			add(p, p.sizes()) // The table then shows whether prefill or decode is short.
 		}
 	}
-	return slices.Concat(list, q.contexts(all), q.tiers(), q.links())
+	return slices.Concat(list, d.contexts(all), d.tiers(), d.links())
 }
 
+// routers tries least_loaded and cache_aware if there are several ranks to choose from. A decode pool computes no
+// prompts, so it gets only the first.
 func (p *pool) routers() (list []candidate) {
 	if p.peak*p.Engine.DPSize == 1 {
 		return nil
@@ -114,13 +117,16 @@ func (p *pool) routers() (list []candidate) {
 	return list
 }
 
-// scheduling varies the token budget and the number of running calls.
+// scheduling varies the limits of a pass. It raises max_num_seqs to 256, or doubles a higher one if calls were
+// held back. A pool that computes prompts gets chunked prefill if that is off. Otherwise it gets token budgets of
+// 512, 2,048 and 8,192 for each rank, vLLM's cap on one prompt at a quarter of the budget, and SGLang's mixed
+// chunks.
 func (p *pool) scheduling() (list []candidate) {
 	const usualSeqs, leastChunk = 256, 256
 	e := &p.Engine
 	if e.MaxNumSeqs < usualSeqs {
 		list = append(list, change(set(p.key(tunable.Sequences), usualSeqs)))
-	} else if p.full {
+	} else if p.heldBack {
 		list = append(list, change(set(p.key(tunable.Sequences), 2*e.MaxNumSeqs)))
 	}
 	if p.Role == metrics.DecodePool {
@@ -148,7 +154,8 @@ func (p *pool) scheduling() (list []candidate) {
 	return list
 }
 
-// memory gives the KV cache more room, and turns it on for prefixes.
+// memory turns on prefix caching, and enlarges the KV cache: with 90 % of the GPU's memory, with all blocks that
+// fit, or with fp8. The pools of a prefill/decode pair must agree on the format, so links changes theirs.
 func (p *pool) memory() (list []candidate) {
 	e := &p.Engine
 	if !e.EnablePrefixCaching && p.Role != metrics.DecodePool {
@@ -165,7 +172,7 @@ func (p *pool) memory() (list []candidate) {
 		list = append(list, change(set(p.key("engine.num_gpu_blocks"), fit)))
 	}
 	if p.halvesCache() && p.Role == metrics.Aggregated {
-		list = append(list, change(set(p.key(tunable.KVCache), "fp8")).at(fp8Price))
+		list = append(list, change(set(p.key(tunable.KVCache), "fp8")).withPrice(fp8Price))
 	}
 	return list
 }
@@ -177,7 +184,9 @@ func (p *pool) halvesCache() bool {
 	return p.UsesRoofline() && p.GPU != nil && p.GPU.FP8 > 0 && p.Sharded != nil && slices.Contains([]string{"bf16", "fp16"}, p.Sharded.Cache.Name)
 }
 
-// layouts doubles and halves the tensor parallelism, on the same GPUs if possible. Only the roofline prices that.
+// layouts doubles and halves the tensor parallelism, on the same GPUs if possible: 4 instances at TP 2 become 2 at
+// TP 4, or 8 at TP 1. An instance stays within one node or NVLink domain. Only the roofline can predict the times
+// of another layout, so pools with other latency models get none.
 func (p *pool) layouts() (list []candidate) {
 	if !p.UsesRoofline() || p.GPU == nil || p.scales() {
 		return nil
@@ -192,7 +201,7 @@ func (p *pool) layouts() (list []candidate) {
 	tp := p.Engine.TensorParallelSize
 	if 2*tp <= max(deploy.NodeGPUs(nil), p.GPU.Domain) {
 		layout(2*tp, (p.Instances+1)/2)
-		if p.tooSlow && p.Instances > 1 { // faster instances, and as many
+		if p.missesAlone && p.Instances > 1 { // The instances must be faster, and the load may still need them all.
 			layout(2*tp, p.Instances)
 		}
 	}
@@ -204,7 +213,8 @@ func (p *pool) layouts() (list []candidate) {
 
 func quarterMore(n int) int { return n + (n+3)/4 }
 
-// sizes adds a quarter more instances, and as many again. A pool that scales keeps them from the start.
+// sizes tries a quarter more instances, rounded up, and twice as many. For an autoscaled pool, it counts from the
+// peak and makes that number the minimum. It also tries the peak itself as the minimum.
 func (p *pool) sizes() (list []candidate) {
 	counts := slices.Compact([]int{quarterMore(p.peak), 2 * p.peak})
 	if p.scales() && p.peak > p.Scaling.Min {
@@ -223,30 +233,33 @@ func (p *pool) sizes() (list []candidate) {
 	return list
 }
 
-// takes moves GPUs to the pool from the largest one of their kind that delayed hardly any miss.
-func (p *pool) takes(all []*pool) (list []candidate) {
+// rebalance moves GPUs to the pool from a donor: the pool with the most spare GPUs of the same type among those
+// that delayed less than a tenth of the misses. The donor keeps at least one instance. A small move adds up to a
+// quarter to the pool, and a large one up to doubles it. Autoscaled pools take no part.
+func (p *pool) rebalance(all []*pool) (list []candidate) {
 	const spareShare = 0.1
 	gpus := func(o *pool) int64 { return int64(o.Instances-1) * o.GPUs() }
-	givers := slices.DeleteFunc(slices.Clone(all), func(o *pool) bool {
+	donors := slices.DeleteFunc(slices.Clone(all), func(o *pool) bool {
 		return o == p || o.share >= spareShare || o.scales() || o.GPUName() != p.GPUName() || gpus(o) < p.GPUs()
 	})
-	if p.scales() || len(givers) == 0 {
+	if p.scales() || len(donors) == 0 {
 		return nil
 	}
-	giver := slices.MaxFunc(givers, func(a, b *pool) int { return cmp.Compare(gpus(a), gpus(b)) })
-	most := int(gpus(giver) / p.GPUs())
+	donor := slices.MaxFunc(donors, func(a, b *pool) int { return cmp.Compare(gpus(a), gpus(b)) })
+	most := int(gpus(donor) / p.GPUs())
 	for _, n := range slices.Compact([]int{min(quarterMore(p.Instances)-p.Instances, (most+1)/2), min(p.Instances, most)}) {
-		given := int((int64(n)*p.GPUs() + giver.GPUs() - 1) / giver.GPUs())
-		list = append(list, change(set(p.key(tunable.Instances), p.Instances+n), set(giver.key(tunable.Instances), giver.Instances-given)))
+		given := int((int64(n)*p.GPUs() + donor.GPUs() - 1) / donor.GPUs())
+		list = append(list, change(set(p.key(tunable.Instances), p.Instances+n), set(donor.key(tunable.Instances), donor.Instances-given)))
 	}
 	return list
 }
 
-// contexts lifts max_model_len in all pools where it is below a call, as far as the model allows.
-func (q *inquiry) contexts(all []*pool) []candidate {
+// contexts lifts max_model_len in all pools where it is below the longest call. It removes the limit, or sets the
+// model's whole context if the call exceeds even that. No change lengthens the model's own context.
+func (d *diagnoser) contexts(all []*pool) []candidate {
 	var c candidate
 	for _, p := range all {
-		limit, longest, positions := p.Engine.MaxModelLen, q.longest[p.Bucket], p.positions()
+		limit, longest, positions := p.Engine.MaxModelLen, d.longest[p.Bucket], p.positions()
 		switch key := p.key(tunable.Context); {
 		case limit == nil || *limit >= min(longest, positions):
 		case longest > positions:
@@ -261,24 +274,25 @@ func (q *inquiry) contexts(all []*pool) []candidate {
 	return []candidate{c}
 }
 
-// links changes what both sides of a hand-off share: the format of the KV cache, and the link.
-func (q *inquiry) links() (list []candidate) {
+// links changes what the prefill and decode pools share: the format of the KV cache and, if the transfer is a
+// cause, the speed of the link between them.
+func (d *diagnoser) links() (list []candidate) {
 	var fp8 candidate
-	for _, p := range q.pools() {
+	for _, p := range d.pools() {
 		if p.Role != metrics.Aggregated && p.halvesCache() {
 			fp8.settings = append(fp8.settings, set(p.key(tunable.KVCache), "fp8"))
 		}
 	}
 	if fp8.settings != nil {
-		list = append(list, fp8.at(fp8Price))
+		list = append(list, fp8.withPrice(fp8Price))
 	}
-	if !q.Has(misses.SlowTransfer) {
+	if !d.Has(misses.SlowTransfer) {
 		return list
 	}
-	if gbps := q.point.Plan.Transfer.GBps; gbps != nil {
-		list = append(list, change(set("cluster.transfer.gbps", faster**gbps)).at("links that are four times as fast"))
-		if q.point.Plan.Pools[0].GPU != nil {
-			list = append(list, change(set("cluster.transfer.gbps", "null")).at("KV moves over the network cards of all GPUs"))
+	if gbps := d.point.Plan.Transfer.GBps; gbps != nil {
+		list = append(list, change(set("cluster.transfer.gbps", speedup**gbps)).withPrice("links that are four times as fast"))
+		if d.point.Plan.Pools[0].GPU != nil {
+			list = append(list, change(set("cluster.transfer.gbps", "null")).withPrice("KV moves over the network cards of all GPUs"))
 		}
 	}
 	return list

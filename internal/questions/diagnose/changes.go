@@ -27,62 +27,63 @@ type Change struct {
 	Meets      bool     `json:"meets"`
 	Price      string   `json:"price,omitempty"` // what it costs besides GPUs
 
-	candidate // before it was made to start
+	candidate // as it was proposed, before any repair
 	point     *sweep.Point
 	tried     bool
 }
 
 // tryChanges tries each single change. If none meets the target, it tries pairs of the best.
-func (q *inquiry) tryChanges(ctx context.Context) (err error) {
-	if err := q.measureCalls(); err != nil {
+func (d *diagnoser) tryChanges(ctx context.Context) (err error) {
+	if err := d.findLongestCalls(); err != nil {
 		return err
 	}
-	q.noteContext()
-	unchanged := &Change{point: q.point}
-	all := append([]*Change{unchanged}, q.deployable(q.candidates())...)
+	d.noteContext()
+	unchanged := &Change{point: d.point}
+	all := append([]*Change{unchanged}, d.deployable(d.candidates())...)
 	if len(all) == 1 {
-		q.note("No change that a real server would start with applies to this run.")
+		d.note("No change that a real server would start with applies to this run.")
 		return nil
 	}
-	err = q.try(ctx, all, 0)
-	q.Changes = ranked(all[1:])
-	q.compareWith(unchanged)
-	if err != nil || len(q.Changes) == 0 || q.Changes[0].Meets {
+	err = d.try(ctx, all, 0)
+	d.Changes = ranked(all[1:])
+	d.compareWith(unchanged)
+	if err != nil || len(d.Changes) == 0 || d.Changes[0].Meets {
 		return err
 	}
-	pairs := q.deployable(q.pairs())
-	err = q.try(ctx, pairs, len(all))
-	q.Pairs = ranked(pairs)
+	pairs := d.deployable(d.pairs())
+	err = d.try(ctx, pairs, len(all))
+	d.Pairs = ranked(pairs)
 	return err
 }
 
-// compareWith makes the trial of the unchanged run the baseline.
-func (q *inquiry) compareWith(unchanged *Change) {
-	q.baseline = *cmp.Or(q.Attainment, new(0.0))
+// compareWith makes the trial of the unchanged run the baseline, because another version may have simulated the
+// stored run. It adds a note if the two attainments differ by more than half a point.
+func (d *diagnoser) compareWith(unchanged *Change) {
+	d.baseline = *cmp.Or(d.Attainment, new(0.0))
 	if !unchanged.tried {
 		return
 	}
 	const noticeable = 0.005
-	if math.Abs(unchanged.Attainment-q.baseline) > noticeable {
-		q.note("Repeated now, the run attains %s, and the changes compare with that.", human.Attainment(unchanged.Attainment))
+	if math.Abs(unchanged.Attainment-d.baseline) > noticeable {
+		d.note("Repeated now, the run attains %s, and the changes compare with that.", human.Attainment(unchanged.Attainment))
 	}
-	q.baseline = unchanged.Attainment
-	q.met = unchanged.Meets
-	q.GPUs = &unchanged.GPUs
-	q.USDPerHour = unchanged.USDPerHour
+	d.baseline = unchanged.Attainment
+	d.met = unchanged.Meets
+	d.GPUs = &unchanged.GPUs
+	d.USDPerHour = unchanged.USDPerHour
 }
 
 // measureCalls finds the longest call that each bucket may get.
-func (q *inquiry) measureCalls() error {
-	buckets := q.point.Plan.Buckets
-	strict := q.point.Plan.GlobalRouter.Mode == "strict_input_length"
-	q.longest = make([]int, len(buckets))
-	return trace.Each(q.played, func(t *trace.Task) error {
+func (d *diagnoser) findLongestCalls() error {
+	buckets := d.point.Plan.Buckets
+	strict := d.point.Plan.GlobalRouter.Mode == "strict_input_length"
+	d.longest = make([]int, len(buckets))
+	return trace.Each(d.played, func(t *trace.Task) error {
 		for k := range t.Nodes {
 			n := &t.Nodes[k]
 			for i := range buckets {
 				if !strict || buckets[i].Holds(n.InputTokens) {
-					q.longest[i] = max(q.longest[i], int(n.InputTokens)+int(n.OutputTokens))
+					d.longest[i] = max(d.longest[i], int(n.InputTokens)+int(n.OutputTokens))
 				}
 			}
 		}
@@ -91,25 +92,26 @@ func (q *inquiry) measureCalls() error {
 }
 
 // noteContext says if a call is longer than the context of every pool's model, which no change lengthens.
-func (q *inquiry) noteContext() {
+func (d *diagnoser) noteContext() {
 	positions := 0
-	for i := range q.point.Plan.Pools {
-		p := &q.point.Plan.Pools[i]
+	for i := range d.point.Plan.Pools {
+		p := &d.point.Plan.Pools[i]
 		if p.Sharded == nil || p.Sharded.Model.Positions == 0 {
 			return
 		}
 		positions = max(positions, p.Sharded.Model.Positions)
 	}
-	if longest := slices.Max(q.longest); longest > positions {
-		q.note("The longest request has %s tokens. With any of these changes, a real server refuses requests beyond the model's context of %s.",
+	if longest := slices.Max(d.longest); longest > positions {
+		d.note("The longest request has %s tokens. With any of these changes, a real server refuses requests beyond the model's context of %s.",
 			human.Count(float64(longest)), human.Count(float64(positions)))
 	}
 }
 
-// deployable resolves the candidates with which real servers would start.
-func (q *inquiry) deployable(candidates []candidate) (list []*Change) {
+// deployable turns candidates into changes. It drops duplicates, and those with which a real server would not
+// start.
+func (d *diagnoser) deployable(candidates []candidate) (list []*Change) {
 	for _, c := range candidates {
-		point, settings := q.start(c.settings)
+		point, settings := d.resolveRepaired(c.settings)
 		if point == nil {
 			continue
 		}
@@ -132,38 +134,39 @@ func (q *inquiry) deployable(candidates []candidate) (list []*Change) {
 }
 
 // resolve applies settings to the run's configuration. It returns nil if they are impossible.
-func (q *inquiry) resolve(settings []setting) *sweep.Point {
+func (d *diagnoser) resolve(settings []setting) *sweep.Point {
 	var assignments []keys.Assignment
 	for _, s := range settings {
 		assignments = append(assignments, keys.Assign("--set", s.key, s.value))
 	}
-	base, err := q.point.Base.With(assignments...)
+	base, err := d.point.Base.With(assignments...)
 	if err != nil {
 		return nil
 	}
-	point, err := q.lab.Point(base)
+	point, err := d.lab.Point(base)
 	if err != nil {
 		return nil
 	}
 	return point
 }
 
-// start resolves settings, with those further ones that a server needs to start. It returns nil if one
-// would not start even so, or if its times could not be compared with the run's.
-func (q *inquiry) start(settings []setting) (*sweep.Point, []setting) {
-	point := q.resolve(settings)
-	mend := func(more []setting) {
+// resolveRepaired resolves settings, and adds any further ones that a server needs to start. It returns nil if a
+// server would not start even so. It also does if a fitted correction applies to only one of the run and the
+// change, because their times could then not be compared.
+func (d *diagnoser) resolveRepaired(settings []setting) (*sweep.Point, []setting) {
+	point := d.resolve(settings)
+	apply := func(more []setting) {
 		if more != nil {
 			settings = merged(settings, more)
-			point = q.resolve(settings)
+			point = d.resolve(settings)
 		}
 	}
-	for i, before := range q.pools() {
+	for i, before := range d.pools() {
 		if point != nil {
-			mend(q.refitBlocks(&pool{Pool: &point.Plan.Pools[i], section: before.section}, before))
+			apply(d.refitBlocks(&pool{Pool: &point.Plan.Pools[i], section: before.section}, before))
 		}
 		if started(point, i) == nil {
-			mend(q.repair(settings, i, before))
+			apply(d.repair(settings, i, before))
 		}
 		now := started(point, i)
 		if now == nil || now.Corrected() != before.Corrected() {
@@ -173,7 +176,7 @@ func (q *inquiry) start(settings []setting) (*sweep.Point, []setting) {
 	return point, settings
 }
 
-// started returns the i-th pool of a point, which may be nil, if its servers start.
+// started returns the i-th pool of a point if its servers would start, and otherwise nil. The point may be nil.
 func started(point *sweep.Point, i int) *run.Pool {
 	if point == nil || point.Plan.Pools[i].Refusals() != nil {
 		return nil
@@ -181,16 +184,19 @@ func started(point *sweep.Point, i int) *run.Pool {
 	return &point.Plan.Pools[i]
 }
 
-// refitBlocks gives a pool the KV blocks that fit, if the run.json of an older version would keep the earlier number.
-func (q *inquiry) refitBlocks(now, before *pool) []setting {
-	if q.run.Info.Derived != nil || now.Memory == nil || before.Memory == nil || now.Describe() == before.Describe() {
+// refitBlocks gives a changed pool the number of KV blocks that now fits. The run.json of an older version does
+// not mark that number as derived, so a new layout would otherwise keep the old one.
+func (d *diagnoser) refitBlocks(now, before *pool) []setting {
+	if d.run.Info.Derived != nil || now.Memory == nil || before.Memory == nil || now.Describe() == before.Describe() {
 		return nil
 	}
 	return []setting{set(now.key("engine.num_gpu_blocks"), now.Memory.Blocks)}
 }
 
-// repair returns the limits with which the i-th pool starts after some settings, or nil. p is that pool in the run.
-func (q *inquiry) repair(settings []setting, i int, p *pool) []setting {
+// repair returns a lower max_num_seqs or a shorter max_model_len with which the i-th pool starts after the
+// settings, or nil. The context still holds every call, and a max_num_seqs that the settings choose stays. p is
+// that pool in the unchanged run.
+func (d *diagnoser) repair(settings []setting, i int, p *pool) []setting {
 	limits := func(sequences, context int) (list []setting) {
 		if sequences > 0 {
 			list = append(list, set(p.key(tunable.Sequences), sequences))
@@ -203,12 +209,12 @@ func (q *inquiry) repair(settings []setting, i int, p *pool) []setting {
 	changes := func(key string) bool {
 		return slices.ContainsFunc(settings, func(s setting) bool { return s.key == p.key(key) })
 	}
-	r := sweep.Repair{FixedSequences: changes(tunable.Sequences), Context: p.positions(), LongestCall: q.longest[p.Bucket]}
+	r := sweep.Repair{FixedSequences: changes(tunable.Sequences), Context: p.positions(), LongestCall: d.longest[p.Bucket]}
 	if p.Engine.MaxModelLen != nil && !changes(tunable.Context) {
 		r.Context = *p.Engine.MaxModelLen
 	}
 	r.Start = func(sequences, context int) *run.Pool {
-		return started(q.resolve(merged(settings, limits(sequences, context))), i)
+		return started(d.resolve(merged(settings, limits(sequences, context))), i)
 	}
 	sequences, context, _ := r.Limits() // both are 0 if nothing helps
 	return limits(sequences, context)
@@ -227,33 +233,33 @@ func merged(settings, later []setting) []setting {
 	return all
 }
 
-// try runs the trials of some changes on all cores. earlier counts those of the diagnosis so far.
-func (q *inquiry) try(ctx context.Context, changes []*Change, earlier int) error {
+// try runs the trials of some changes on all cores. earlier is the number of trials before them, for the progress.
+func (d *diagnoser) try(ctx context.Context, changes []*Change, earlier int) error {
 	var mu sync.Mutex
 	done := earlier
 	progress := func() {
-		if q.options.Progress != nil {
-			q.options.Progress(done, earlier+len(changes))
+		if d.options.Progress != nil {
+			d.options.Progress(done, earlier+len(changes))
 		}
 	}
 	progress()
-	return q.lab.Runner.Each(ctx, len(changes), func(ctx context.Context, i int) error {
-		t, err := q.lab.Run(ctx, changes[i].point, false)
+	return d.lab.Runner.Each(ctx, len(changes), func(ctx context.Context, i int) error {
+		t, err := d.lab.Run(ctx, changes[i].point, false)
 		if err != nil {
 			return err
 		}
-		changes[i].enter(t, &q.lab.Target)
+		changes[i].record(t, &d.lab.Target)
 		mu.Lock()
 		defer mu.Unlock()
 		done++
-		q.Simulations++
+		d.Simulations++
 		progress()
 		return nil
 	})
 }
 
-// enter takes the outcome of the change's trial. A change that cannot run on the trace stays untried.
-func (c *Change) enter(t *study.Trial, target *study.Target) {
+// record stores the outcome of the change's trial. A change that cannot run on the trace stays untried.
+func (c *Change) record(t *study.Trial, target *study.Target) {
 	if t.Status != study.OK || t.Attainment == nil || t.GPUs == nil {
 		return
 	}
@@ -264,8 +270,9 @@ func (c *Change) enter(t *study.Trial, target *study.Target) {
 	c.Meets = t.Meets(target)
 }
 
-// ranked returns the changes that were tried. Those that meet the target come first, by GPUs, and at
-// equal GPUs those with another price last. The others follow by attainment.
+// ranked returns the changes that were tried, the best first. Those that meet the target come first, the fewest
+// GPUs first. At equal GPUs, a change that costs something else comes later, and then the higher attainment wins.
+// The others follow by attainment, and then by cost. Ties keep the order of the candidates.
 func ranked(all []*Change) []*Change {
 	list := slices.DeleteFunc(append([]*Change{}, all...), func(c *Change) bool { return !c.tried })
 	last := func(is bool) int {

@@ -7,7 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/misses"
 )
 
-// remedies holds for each cause the last words of the keys that may mend it. Any other needs instances.
+// remedies lists, for each cause, the endings of the keys that may remove it. A cause without a row needs more
+// instances.
 var remedies = map[misses.Cause][]string{
 	misses.Lost:           {"max_model_len", "num_gpu_blocks", "enable_chunked_prefill"},
 	misses.SlowTransfer:   {"gbps", "kv_cache_dtype"},
@@ -21,8 +22,8 @@ var remedies = map[misses.Cause][]string{
 	misses.Interrupted:    {"max_num_batched_tokens", "chunked_prefill_size", "enable_mixed_chunk"},
 }
 
-// mends reports whether a change aims at a cause, in the pool where that was found.
-func (c *candidate) mends(r *misses.Reason) bool {
+// addresses reports whether a change aims at a cause, in the pool where that cause was found.
+func (c *candidate) addresses(r *misses.Reason) bool {
 	endings := remedies[r.Cause]
 	if endings == nil {
 		endings = []string{"num_instances"}
@@ -31,9 +32,10 @@ func (c *candidate) mends(r *misses.Reason) bool {
 	return here && slices.ContainsFunc(endings, func(end string) bool { return strings.HasSuffix(c.settings[0].key, end) })
 }
 
-// pairs combines the best change for each cause with each other, and with the best changes of all. With two
-// causes, the remedy for one may gain nothing until the other is mended. Pairs that set a key twice are left out.
-func (q *inquiry) pairs() (pairs []candidate) {
+// pairs returns up to eight combinations of two changes. It draws on the best remedy for each cause, and then on
+// the four most helpful changes. A remedy counts even if it gained nothing by itself, because with two causes it
+// may help only once the other is removed. Pairs that set a key twice are left out.
+func (d *diagnoser) pairs() (pairs []candidate) {
 	const bestOfAll, mostPairs = 4, 8
 	var chosen []*Change
 	choose := func(c *Change) {
@@ -41,12 +43,12 @@ func (q *inquiry) pairs() (pairs []candidate) {
 			chosen = append(chosen, c)
 		}
 	}
-	for _, r := range q.Causes {
-		if i := slices.IndexFunc(q.Changes, func(c *Change) bool { return c.mends(&r) }); i >= 0 {
-			choose(q.Changes[i])
+	for _, r := range d.Causes {
+		if i := slices.IndexFunc(d.Changes, func(c *Change) bool { return c.addresses(&r) }); i >= 0 {
+			choose(d.Changes[i])
 		}
 	}
-	helpful := q.helpful(q.Changes)
+	helpful := d.helpful(d.Changes)
 	for _, c := range helpful[:min(len(helpful), bestOfAll)] {
 		choose(c)
 	}

@@ -30,7 +30,8 @@ type Row struct {
 	Cells []string
 }
 
-// Tables returns the best changes, and the best pairs if they do better.
+// Tables returns the three best helpful changes, and the two best pairs if they do better. If any pair meets the
+// target, only such pairs are shown. Otherwise a pair must attain a point more than the best single change.
 func (d *Diagnosis) Tables() (tables []Table) {
 	if best := d.helpful(d.Changes); len(best) > 0 {
 		t := d.table("one change", best[:min(len(best), shown)])
@@ -50,7 +51,7 @@ func (d *Diagnosis) Tables() (tables []Table) {
 	return tables
 }
 
-// others counts the changes that a table leaves out.
+// others returns the sentence that counts the changes which a table leaves out.
 func others(more []*Change) string {
 	verbs, them := "help less", "them"
 	if more[0].Meets {
@@ -87,10 +88,11 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 	return t
 }
 
-// Advice says what to do next, and with which command. dir is how that names the run. Both are "" if no change was tried.
+// Advice says what to do next, and with which command. The command names the run as dir. Both results are "" if no
+// change was tried.
 func (d *Diagnosis) Advice(dir string) (text, command string) {
-	inputs := servercmd.Quote(dir) + d.given
-	search := "reprise recommend " + inputs + d.share
+	inputs := servercmd.Quote(dir) + d.inputFlags
+	search := "reprise recommend " + inputs + d.attainFlag
 	best := slices.IndexFunc(slices.Concat(d.Changes, d.Pairs), func(c *Change) bool { return c.Meets })
 	switch {
 	case len(d.Changes) == 0 || d.Interrupted:

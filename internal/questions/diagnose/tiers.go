@@ -8,13 +8,15 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 )
 
-// faster is the factor by which a slow link is replaced.
-const faster = 4
+// speedup is how many times as fast a slow link or cache tier becomes in a change.
+const speedup = 4
 
-// tiers changes the cache tiers below the GPUs, which all pools share.
-func (q *inquiry) tiers() (list []candidate) {
+// tiers changes the cache tiers below the GPUs, which all pools share. It adds host memory of three times the KV
+// cache, or doubles what there is, and moves stores into the background. If a slow tier is a cause, it also tries
+// that tier four times as fast, and the fleet without it.
+func (d *diagnoser) tiers() (list []candidate) {
 	const section = "cluster.cache."
-	plan := q.point.Plan
+	plan := d.point.Plan
 	cache := &plan.Cache
 	sizeKey, twice := "l1_ratio", any(2*cache.L1Ratio)
 	if cache.L1GiB > 0 {
@@ -25,45 +27,45 @@ func (q *inquiry) tiers() (list []candidate) {
 		twice = 2 * cache.L1Blocks
 	}
 	if cache.Host() {
-		list = append(list, change(set(section+sizeKey, twice)).at("twice the host memory"))
+		list = append(list, change(set(section+sizeKey, twice)).withPrice("twice the host memory"))
 	} else {
-		list = append(list, change(set(section+"l1_ratio", 3), set(section+"l1_store_gbps", ".inf")).at("host memory of three times the KV cache"))
+		list = append(list, change(set(section+"l1_ratio", 3), set(section+"l1_store_gbps", ".inf")).withPrice("host memory of three times the KV cache"))
 	}
 	if storesInPass(plan) {
-		list = append(list, change(set(section+"l1_store_gbps", ".inf")).at("a connector that stores in the background"))
+		list = append(list, change(set(section+"l1_store_gbps", ".inf")).withPrice("a connector that stores in the background"))
 	}
-	list = append(list, q.stores()...)
-	if !q.Has(misses.SlowStore) {
+	list = append(list, d.stores()...)
+	if !d.Has(misses.SlowStore) {
 		return list
 	}
 	if cache.Host() {
 		list = append(list, change(set(section+sizeKey, 0)))
 	}
-	if gbps := float64(cache.L1GBps); cache.Host() && !plan.DerivesHostGBps && !math.IsInf(gbps, 1) && slowerThanLink(plan, faster*gbps) {
-		list = append(list, change(set(section+"l1_gbps", faster*gbps)).at("host memory that loads four times as fast"))
+	if gbps := float64(cache.L1GBps); cache.Host() && !plan.DerivesHostGBps && !math.IsInf(gbps, 1) && slowerThanLink(plan, speedup*gbps) {
+		list = append(list, change(set(section+"l1_gbps", speedup*gbps)).withPrice("host memory that loads four times as fast"))
 	}
 	if gbps := float64(cache.RemoteGBps); cache.Remote() && !math.IsInf(gbps, 1) {
-		list = append(list, change(set(section+"remote_gbps", 0)), change(set(section+"remote_gbps", faster*gbps)).at("links that are four times as fast"))
+		list = append(list, change(set(section+"remote_gbps", 0)), change(set(section+"remote_gbps", speedup*gbps)).withPrice("links that are four times as fast"))
 	}
 	return list
 }
 
-// stores enlarges a shared store that forgets prefixes, and speeds up or removes a slow one.
-func (q *inquiry) stores() (list []candidate) {
+// stores doubles the shared store if the cache is a cause, and speeds it up or removes it if a slow tier is.
+func (d *diagnoser) stores() (list []candidate) {
 	const section = "cluster.cache.storage"
-	s := q.point.Plan.Cache.Store
+	s := d.point.Plan.Cache.Store
 	if !s.On() {
 		return nil
 	}
-	if q.Has(misses.CacheTooSmall) || q.Has(misses.CacheElsewhere) {
+	if d.Has(misses.CacheTooSmall) || d.Has(misses.CacheElsewhere) {
 		gib, perGPU := s.Sizes()
 		larger := set(section+".gib", 2*gib)
 		if perGPU > 0 {
 			larger = set(section+".gib_per_gpu", 2*perGPU)
 		}
-		list = append(list, change(larger).at("a store of twice the size"))
+		list = append(list, change(larger).withPrice("a store of twice the size"))
 	}
-	if !q.Has(misses.SlowStore) {
+	if !d.Has(misses.SlowStore) {
 		return list
 	}
 	var quicker, unlimited candidate
@@ -72,19 +74,19 @@ func (q *inquiry) stores() (list []candidate) {
 		unlimited.settings = append(unlimited.settings, set(section+key, "null"))
 	}
 	if s.GBps != nil && !math.IsInf(float64(*s.GBps), 1) {
-		limit(".gbps", faster*float64(*s.GBps))
+		limit(".gbps", speedup*float64(*s.GBps))
 	}
 	if s.TotalGBps != nil && !math.IsInf(float64(*s.TotalGBps), 1) {
-		limit(".total_gbps", faster*float64(*s.TotalGBps))
+		limit(".total_gbps", speedup*float64(*s.TotalGBps))
 	}
-	if s.LatencyMs != nil && *s.LatencyMs > faster {
-		limit(".latency_ms", *s.LatencyMs/faster)
+	if s.LatencyMs != nil && *s.LatencyMs > speedup {
+		limit(".latency_ms", *s.LatencyMs/speedup)
 	}
 	if quicker.settings != nil {
-		list = append(list, quicker.at("a store that is four times as fast"))
+		list = append(list, quicker.withPrice("a store that is four times as fast"))
 	}
-	if unlimited.settings != nil && q.point.Plan.Pools[0].GPU != nil {
-		list = append(list, unlimited.at("a store as fast as the GPUs' network cards"))
+	if unlimited.settings != nil && d.point.Plan.Pools[0].GPU != nil {
+		list = append(list, unlimited.withPrice("a store as fast as the GPUs' network cards"))
 	}
 	return append(list, change(set(section, "null")))
 }

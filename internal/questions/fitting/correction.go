@@ -28,7 +28,7 @@ type Outcome struct {
 // Solve fits the correction. An error other than that of ctx means that the description is wrong.
 func (c *Correction) Solve(ctx context.Context) (*Outcome, error) {
 	f := &fitter{servers: c.servers, loads: c.loads}
-	before, err := f.simulate(ctx, knobs{factor: 1, requestMs: math.NaN()})
+	before, err := f.simulate(ctx, parameters{factor: 1, requestMs: math.NaN()})
 	if err != nil {
 		return nil, err
 	}
@@ -45,23 +45,24 @@ func (c *Correction) Solve(ctx context.Context) (*Outcome, error) {
 	return o, ctx.Err()
 }
 
-// knobs are the parameters of a correction.
-type knobs struct {
+// parameters are the two values that a correction fits.
+type parameters struct {
 	factor    float64
-	requestMs float64 // NaN keeps the time per request, and per prompt token, of the description
+	requestMs float64 // replaces the described time per request, with its tokenizing; NaN keeps that
 }
 
 // Limits of the search.
 const (
-	largestFactor = 16 // up or down
+	largestFactor = 16 // the factor stays between 1/16 and 16
 	searchRounds  = 10
 	closeEnough   = 0.01
-	// ttftWeight is below 1 because TTFT depends on more that the description may lack, such as cached
-	// prefixes. Equal weights raise the error of TPOT at other loads by two thirds.
+	// ttftWeight makes errors of TTFT count half, because TTFT depends on more things that the description may
+	// lack, such as cached prefixes. Equal weights raise the error of TPOT at other loads by two thirds.
 	ttftWeight = 0.5
-	// unexplained is the error of the median TTFT that no factor and no time per request should make up for.
-	unexplained = 0.3
-	// requestUnitMs is the unit of the knob for the time per request.
+	// maxTTFTError is the relative error of the median TTFT beyond which it has a cause that the two parameters do
+	// not describe. Such a TTFT is left out of the fit, and gets a finding.
+	maxTTFTError = 0.3
+	// requestUnitMs is the unit in which the solver and the card count the time per request.
 	requestUnitMs = 10
 	// usualScatterMs is how much TTFTs vary about their simulation just by waiting for a running pass.
 	usualScatterMs = 50
@@ -72,59 +73,61 @@ type fitter struct {
 	*servers
 	loads []*measured.Load
 
-	at      knobs
-	current []simulated // at those knobs
+	at      parameters
+	current []simulated // each load, simulated with those parameters
 	// withTTFT says for each load whether its TTFT counts.
 	withTTFT []bool
 	found    *fit.Found
-	names    []string // of the knobs in found
+	names    []string // of the parameters in found
 	runs     int
 }
 
 // simulate runs all loads.
-func (f *fitter) simulate(ctx context.Context, k knobs) ([]simulated, error) {
+func (f *fitter) simulate(ctx context.Context, k parameters) ([]simulated, error) {
 	f.runs++
 	return f.run(ctx, f.loads, k)
 }
 
-func (f *fitter) moveTo(ctx context.Context, k knobs) (err error) {
+func (f *fitter) moveTo(ctx context.Context, k parameters) (err error) {
 	f.at = k
 	f.current, err = f.simulate(ctx, k)
 	return err
 }
 
-// solve finds each knob roughly from the figure that depends most on it, and then both together.
+// solve estimates each parameter from the metric that depends most on it, and then refines both together.
 func (f *fitter) solve(ctx context.Context, before []simulated) error {
-	f.at, f.current = knobs{factor: 1, requestMs: math.NaN()}, before
+	f.at, f.current = parameters{factor: 1, requestMs: math.NaN()}, before
 	f.withTTFT = make([]bool, len(f.loads))
 	if err := f.searchFactor(ctx, closeEnough); err != nil {
 		return err
 	}
-	if beyond(f.at.factor, 2*refusedFactor) { // no refinement will save it
+	if beyond(f.at.factor, 2*refusedFactor) { // The fit will be refused whatever refine finds.
 		return nil
 	}
-	mostMs, err := f.guessRequestTime(ctx)
+	mostMs, err := f.estimateRequestTime(ctx)
 	if err != nil {
 		return err
 	}
 	return f.refine(ctx, mostMs)
 }
 
-// figure is the latency that tells most about the time of a pass.
-type figure struct {
+// metric is one of the three latencies of a request.
+type metric struct {
 	name string
 	of   func(measured.Times) float64
 }
 
 var (
-	tpot = figure{"TPOT", func(t measured.Times) float64 { return t.TPOTMs }}
-	e2e  = figure{"latency", func(t measured.Times) float64 { return t.E2EMs }}
-	ttft = figure{"TTFT", func(t measured.Times) float64 { return t.TTFTMs }}
+	tpot = metric{"TPOT", func(t measured.Times) float64 { return t.TPOTMs }}
+	e2e  = metric{"latency", func(t measured.Times) float64 { return t.E2EMs }}
+	ttft = metric{"TTFT", func(t measured.Times) float64 { return t.TTFTMs }}
 )
 
-// leading returns the first of TPOT, total latency and TTFT that a quarter of a load's requests have.
-func leading(l *measured.Load) figure {
-	for _, f := range []figure{tpot, e2e} {
+// primaryMetric returns the metric to which the factor is fitted. That is TPOT, which tells most about the time of
+// a pass, if a quarter of the load's requests have it. Otherwise it is the total latency on the same condition,
+// and last the TTFT, with which nothing checks the time of output tokens.
+func primaryMetric(l *measured.Load) metric {
+	for _, f := range []metric{tpot, e2e} {
 		known := 0
 		for _, t := range l.Times {
 			if f.of(t) > 0 {
@@ -138,21 +141,22 @@ func leading(l *measured.Load) figure {
 	return ttft
 }
 
-// ratio returns the measured over the simulated median of a load's figure.
-func (f *fitter) ratio(i int, of figure) float64 {
+// ratio returns the measured median of a metric, divided by the simulated one, for the i-th load.
+func (f *fitter) ratio(i int, of metric) float64 {
 	return of.of(f.loads[i].Medians) / of.of(f.current[i].medians)
 }
 
-// meanRatio returns the mean ratio of the leading figures.
+// meanRatio returns the ratio of each load's primary metric, averaged over the loads.
 func (f *fitter) meanRatio() (mean float64) {
 	for i, l := range f.loads {
-		mean += f.ratio(i, leading(l)) / float64(len(f.loads))
+		mean += f.ratio(i, primaryMetric(l)) / float64(len(f.loads))
 	}
 	return mean
 }
 
-// searchFactor moves the factor until the leading figures match. They grow at least in proportion to it,
-// or nearly, so a proportional step usually passes the root, and interpolation then closes in.
+// searchFactor moves the factor until the primary metrics match within the tolerance. They grow about in
+// proportion to the factor or faster, so multiplying it by the ratio usually overshoots. Once one probe is too
+// fast and another too slow, the search interpolates between them (regula falsi).
 func (f *fitter) searchFactor(ctx context.Context, tolerance float64) error {
 	type probe struct{ factor, ratio float64 }
 	var fast, slow probe
@@ -177,57 +181,62 @@ func (f *fitter) searchFactor(ctx context.Context, tolerance float64) error {
 		if next == here.factor {
 			break
 		}
-		if err := f.moveTo(ctx, knobs{next, f.at.requestMs}); err != nil {
+		if err := f.moveTo(ctx, parameters{next, f.at.requestMs}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// guessRequestTime sets the time per request to what the passes leave of the shorter TTFTs, and decides
-// whose TTFT counts. It returns the most that this time can be, or 0 if the loads do not tell it: it is lost
-// in a long queue, and where the waits differ from the simulated ones by more than this time.
-func (f *fitter) guessRequestTime(ctx context.Context) (mostMs float64, err error) {
-	var telling []int
+// estimateRequestTime sets the time per request to the mean residual TTFT of the loads that reveal it, and decides
+// for each load whether its TTFT counts in the fit. It returns an upper bound for that time, or 0 if only the
+// factor is fitted. That is so if the user has stated the time, or if each load has one of these faults:
+//   - It has no usable TTFT, as when its answers were not streamed.
+//   - Its requests mostly queued, so that the time is lost in the wait.
+//   - Its TTFTs scatter about the simulated ones by more than both the residual and 50 ms.
+//   - Its median TTFT stays more than 30 % off, although its TPOT matches.
+func (f *fitter) estimateRequestTime(ctx context.Context) (mostMs float64, err error) {
+	var informative []int
 	mostMs = math.Inf(1)
 	for i, l := range f.loads {
 		queued := f.current[i].queued()
-		// How long drawn arrivals queue says more about the draw than about the passes.
-		f.withTTFT[i] = l.Medians.TTFTMs > 0 && leading(l).name != e2e.name && !(queued && l.Rebuilt)
-		outweighed := f.current[i].scatterMs(l) > max(usualScatterMs, f.restMs(i))
-		if f.withTTFT[i] && !queued && !outweighed {
-			telling = append(telling, i)
+		// In a rebuilt load, the time in a queue depends more on the random arrivals than on the passes.
+		f.withTTFT[i] = l.Medians.TTFTMs > 0 && primaryMetric(l).name != e2e.name && !(queued && l.Rebuilt)
+		noisy := f.current[i].scatterMs(l) > max(usualScatterMs, f.residualMs(i))
+		if f.withTTFT[i] && !queued && !noisy {
+			informative = append(informative, i)
 			mostMs = min(mostMs, f.longestRequestTime(i))
 		}
 	}
 	if f.statesRequestTime() {
-		telling = nil
+		informative = nil
 	}
-	if telling != nil {
-		guessMs := 0.0
-		for _, i := range telling {
-			guessMs += f.restMs(i) / float64(len(telling))
+	if informative != nil {
+		estimateMs := 0.0
+		for _, i := range informative {
+			estimateMs += f.residualMs(i) / float64(len(informative))
 		}
-		if err := f.moveTo(ctx, knobs{f.at.factor, min(max(guessMs, 0), mostMs)}); err != nil {
+		if err := f.moveTo(ctx, parameters{f.at.factor, min(max(estimateMs, 0), mostMs)}); err != nil {
 			return 0, err
 		}
 	}
 	for i, l := range f.loads {
-		if leading(l).name == tpot.name && !f.current[i].queued() && math.Abs(1/f.ratio(i, ttft)-1) > unexplained {
+		if primaryMetric(l).name == tpot.name && !f.current[i].queued() && math.Abs(1/f.ratio(i, ttft)-1) > maxTTFTError {
 			f.withTTFT[i] = false
 		}
 	}
 	switch {
-	case slices.ContainsFunc(telling, func(i int) bool { return f.withTTFT[i] }):
+	case slices.ContainsFunc(informative, func(i int) bool { return f.withTTFT[i] }):
 		return mostMs, nil
-	case telling != nil:
-		return 0, f.moveTo(ctx, knobs{f.at.factor, math.NaN()})
+	case informative != nil:
+		return 0, f.moveTo(ctx, parameters{f.at.factor, math.NaN()})
 	}
 	return 0, nil
 }
 
-// restMs returns what the simulated engine leaves of a load's shorter TTFTs.
-func (f *fitter) restMs(i int) float64 {
+// residualMs returns a load's measured TTFT minus its simulated time in the engine. It compares the lower
+// quartiles, which have waited less. A summary has only medians.
+func (f *fitter) residualMs(i int) float64 {
 	q := 0.25
 	if f.loads[i].Times == nil {
 		q = 0.5
@@ -235,9 +244,9 @@ func (f *fitter) restMs(i int) float64 {
 	return quantileOf(f.loads[i], q).TTFTMs - measured.Quantiles(f.current[i].times, q).TTFTMs + f.current[i].frontMs
 }
 
-// longestRequestTime returns the most that a load's requests can all have spent outside the engine. The
-// fastest of them tell that: on busy servers the others vary by more than this time. Half of their
-// simulated time in the engine is taken as certain.
+// longestRequestTime returns an upper bound for the time per request. It comes from the fastest hundredth of the
+// requests, because on busy servers the others vary by more than this time. Half of their simulated time in the
+// engine is taken as certain: a measured TTFT of 60 ms and a simulated 40 ms give 60 - 20 = 40 ms.
 func (f *fitter) longestRequestTime(i int) float64 {
 	const fastest = 0.01
 	l, now := f.loads[i], &f.current[i]
@@ -257,21 +266,22 @@ func quantileOf(l *measured.Load, q float64) measured.Times {
 	return measured.Quantiles(l.Times, q)
 }
 
-// observe returns the statistics of some times that the fit compares for a load. The leading figure
-// takes the place of TPOT.
+// observe returns the statistics that the fit compares for the i-th load, from its measured or simulated times.
+// The solver knows only TTFT and TPOT, so the primary metric takes the place of TPOT.
 func (f *fitter) observe(i int, list []measured.Times) fit.Medians {
-	lead := leading(f.loads[i])
+	primary := primaryMetric(f.loads[i])
 	requests := make([]fit.Request, len(list))
 	for j, t := range list {
-		requests[j] = fit.Request{TTFTMs: math.NaN(), TPOTMs: lead.of(t), E2EMs: math.NaN()}
-		if f.withTTFT[i] && lead.name != ttft.name {
+		requests[j] = fit.Request{TTFTMs: math.NaN(), TPOTMs: primary.of(t), E2EMs: math.NaN()}
+		if f.withTTFT[i] && primary.name != ttft.name {
 			requests[j].TTFTMs = t.TTFTMs
 		}
 	}
 	return fit.MediansOf(requests)
 }
 
-// refine fits the knobs together, near their rough values. mostMs is 0 to keep the time per request.
+// refine fits both parameters together. The factor stays within 1.5 times its estimate, up or down, and the time
+// per request at most mostMs. If mostMs is 0, only the factor is fitted.
 func (f *fitter) refine(ctx context.Context, mostMs float64) error {
 	const reach = 1.5
 	rough := f.at
@@ -279,11 +289,11 @@ func (f *fitter) refine(ctx context.Context, mostMs float64) error {
 	if mostMs > 0 {
 		loop.Knobs = append(loop.Knobs, fit.Knob{Name: "request", Prior: rough.requestMs / requestUnitMs, High: mostMs / requestUnitMs})
 	}
-	knobsAt := func(values []float64) knobs {
+	parametersAt := func(values []float64) parameters {
 		if len(values) == 1 {
-			return knobs{values[0], math.NaN()}
+			return parameters{values[0], math.NaN()}
 		}
-		return knobs{values[0], values[1] * requestUnitMs}
+		return parameters{values[0], values[1] * requestUnitMs}
 	}
 	for i, l := range f.loads {
 		list := l.Times
@@ -293,7 +303,7 @@ func (f *fitter) refine(ctx context.Context, mostMs float64) error {
 		loop.Measured = append(loop.Measured, f.observe(i, list))
 	}
 	loop.Simulate = func(values []float64) (medians []fit.Medians, err error) {
-		if k := knobsAt(values); k.factor != f.at.factor || cmp.Compare(k.requestMs, f.at.requestMs) != 0 {
+		if k := parametersAt(values); k.factor != f.at.factor || cmp.Compare(k.requestMs, f.at.requestMs) != 0 {
 			err = f.moveTo(ctx, k)
 		}
 		for i := range f.current {
@@ -348,8 +358,8 @@ func (f *fitter) card(before []simulated) *fit.Card {
 		r.Points = append(r.Points, p)
 		names = append(names, l.Name)
 		digests = append(digests, l.Digest)
-		off = append(off, 1/f.ratio(i, leading(l))-1)
-		if leading(l).name == tpot.name {
+		off = append(off, 1/f.ratio(i, primaryMetric(l))-1)
+		if primaryMetric(l).name == tpot.name {
 			off = append(off, 1/f.ratio(i, ttft)-1)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// severalTokens is the number of tokens in a chunk from which a stream shows drafts. Without them, chunks
-// merge now and then, and the means of TPOT and ITL weigh the requests differently.
+// severalTokens is the mean number of tokens in a chunk above which a stream suggests speculative decoding. It is
+// above 1 because chunks merge now and then, and the means of TPOT and ITL weigh the requests differently.
 const severalTokens = 1.2
 
 const describeDrafts = "describe it with --server-command, or with --set engine.speculative.method and engine.speculative.num_speculative_tokens"
@@ -27,7 +27,8 @@ func (s *servers) speculation() *engine.Speculative {
 	return nil
 }
 
-// checkDrafts refuses a load whose drafts the described servers cannot have made.
+// checkDrafts refuses a load that was measured with speculative decoding if the description has none, or too few
+// drafts for the measured acceptance.
 func (s *servers) checkDrafts(l *measured.Load) error {
 	described := s.speculation()
 	switch {
@@ -50,8 +51,9 @@ func (s *servers) judgeDrafts(l *measured.Load, found *metrics.Findings) {
 	}
 }
 
-// acceptanceLength returns the tokens that a pass gave a request of a load, or 0 to keep those of the
-// description. The size of the chunks counts only if nobody has stated them.
+// acceptanceLength returns the mean number of tokens that a pass gave a request, or 0 to keep the described
+// acceptance. A length that the file states replaces the described one. If neither states any, the number of
+// tokens in a chunk of the stream stands in for it.
 func acceptanceLength(described *engine.Speculative, d measured.Drafts) float64 {
 	if described.Acceptance.Rates != nil || d.ChunkTokens <= severalTokens {
 		return d.AcceptanceLength

@@ -20,19 +20,22 @@ import (
 )
 
 // A wrong description usually fits as well as the right one, so only the size of the factor reveals it.
-// Of 1,810 published runs, 14 % are beyond the first limit and 2 % beyond the second.
+// Of 1,810 published runs, 14 % need a factor beyond 1.4, up or down, and 2 % one beyond 2. Small mistakes
+// pass: fp8 weights that are described as bf16 give a factor of 0.78.
 const (
 	doubtedFactor = 1.4
 	refusedFactor = 2
-	// mostLeft is the error of the leading figure that may remain.
-	mostLeft = 0.15
+	// maxMedianError is the error of a load's primary metric beyond which the fit is refused.
+	maxMedianError = 0.15
 	// reuseApart is the difference in the cached share of the prompts that shows another cache or router.
-	reuseApart  = 0.1
+	reuseApart = 0.1
+	// fewRequests is the number of requests below which their medians are thin evidence.
 	fewRequests = 20
 	// promptsApart is the factor by which the TTFT may grow faster or slower with the prompt than simulated.
 	promptsApart = 1.35
-	// A load's speed has changed if its periods are periodsApart, and the fit is fastestApart from the fastest.
-	// Where queues differ by chance, the periods do too, by up to busyApart.
+	// A load's speed has changed if its slowest fifth needs periodsApart times the factor of its fastest, and the
+	// fitted factor is fastestApart times that of the fastest. Where the TTFTs scatter, queues make the fifths
+	// differ by chance, so busyApart takes the place of periodsApart.
 	periodsApart, busyApart, fastestApart = 1.12, 1.35, 1.06
 )
 
@@ -46,7 +49,9 @@ func Factor(factor float64) string { return strconv.FormatFloat(factor, 'f', 2, 
 
 const checkDescription = "Check the GPU, the layout and the number of instances"
 
-// judge returns the findings of a finished fit, and why it must not be used.
+// judge returns the findings of a finished fit, and an error if it must not be used. A factor beyond 2 is refused,
+// and so is a primary metric that stays 15 % off. A factor beyond 1.4 is doubted. The factor is relative to
+// latency.speedup, so a user who is sure of the description can state the value that the refusal suggests.
 func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal error) {
 	factor, requests := f.at.factor, 0
 	for i, l := range f.loads {
@@ -65,7 +70,7 @@ func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal err
 	if requests < fewRequests {
 		found.Add("thin_evidence", "The fit has times for only %s, so the correction is uncertain: measure a hundred or more.", human.Plural(requests, "request"))
 	}
-	spared := factor < 1 && found.Has("reuse_differs") // cache hits explain it better than another GPU
+	hitsExplain := factor < 1 && found.Has("reuse_differs") // Cache hits are likelier than a wrong GPU.
 	if beyond(factor, refusedFactor) {
 		size := Factor(factor)
 		if distance(factor) >= largestFactor {
@@ -76,17 +81,17 @@ func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal err
 		}
 		speedup := cmp.Or(f.plan.Pools[0].Latency.Speedup, 1) / factor
 		cause := "the description is probably wrong"
-		if spared {
+		if hitsExplain {
 			cause = "the prompts hit the prefix cache (state --shared-prefix), or " + cause
 		}
 		return found, fmt.Errorf("your passes take %s times as long as predicted, so %s. %s%s. If you are sure of it, state --set latency.speedup=%.2g",
 			size, cause, checkDescription, f.neighbours(ctx), speedup)
 	}
-	if l, off := f.worstLoad(); off > mostLeft {
+	if l, off := f.worstLoad(); off > maxMedianError {
 		return found, fmt.Errorf("%s: with the best factor, %s, the median %s is still off by %s, so the description is probably wrong. %s, and that all files are from the same servers",
-			l.Name, Factor(factor), leading(l).name, human.Percent(off), checkDescription)
+			l.Name, Factor(factor), primaryMetric(l).name, human.Percent(off), checkDescription)
 	}
-	if beyond(factor, doubtedFactor) && !spared {
+	if beyond(factor, doubtedFactor) && !hitsExplain {
 		var doubt metrics.Findings
 		doubt.Add("description_in_doubt", "Few servers are this far off. %s%s.", checkDescription, f.neighbours(ctx))
 		found = append(doubt, found...)
@@ -94,25 +99,27 @@ func (f *fitter) judge(ctx context.Context) (found metrics.Findings, refusal err
 	return found, nil
 }
 
-// worstLoad returns the load whose leading figure is furthest off, and that error.
+// worstLoad returns the load whose primary metric is furthest off, and that error.
 func (f *fitter) worstLoad() (worst *measured.Load, most float64) {
 	for i, l := range f.loads {
-		if off := math.Abs(1/f.ratio(i, leading(l)) - 1); off > most {
+		if off := math.Abs(1/f.ratio(i, primaryMetric(l)) - 1); off > most {
 			worst, most = l, off
 		}
 	}
 	return worst, most
 }
 
-// judgeReuse adds a finding where the factor may hold the effect of cache hits. Of a file that states none,
-// they show in a TTFT that is too short for its TPOT.
+// judgeReuse adds a finding where the factor may include the effect of cache hits. If the file states its cached
+// share, the simulation must reproduce it within 10 points. Otherwise hits show only as a TTFT that is too short
+// for the TPOT. A hidden prefix of a part of each prompt often escapes that test, and can make the factor 20 % too
+// low.
 func (f *fitter) judgeReuse(i int, found *metrics.Findings) {
 	l, now := f.loads[i], &f.current[i]
 	if math.Abs(l.Cached-now.cached) > reuseApart {
 		found.Add("reuse_differs", "Your servers had %s of the prompt tokens of %s cached, but the simulated ones %s, and the factor makes up for that: check the router and the size of the KV cache.",
 			human.Percent(l.Cached), l.Name, human.Percent(now.cached))
 	}
-	if l.Shares || l.Cached > 0 || leading(l).name != tpot.name || !f.plan.Pools[0].Engine.EnablePrefixCaching {
+	if l.Shares || l.Cached > 0 || primaryMetric(l).name != tpot.name || !f.plan.Pools[0].Engine.EnablePrefixCaching {
 		return
 	}
 	if f.promptsTooFast(i) {
@@ -121,25 +128,28 @@ func (f *fitter) judgeReuse(i int, found *metrics.Findings) {
 	}
 }
 
-// promptsTooFast reports whether a load's prompts took less time than a server of its speed needs. On four
-// real servers, the TTFT times the factor is at least 0.82 of the simulated one wherever the TTFT is explained.
+// promptsTooFast reports whether a load's prompts took less time than a server of its speed needs. Any of four
+// signs suffices: the factor and the TTFT are both low, a low factor leaves no time per request, the simulated
+// TTFT is 30 % too long, or the TTFT grows too slowly with the prompt. The bound of 0.8 comes from four real
+// servers, where the factor times the ratio of the TTFTs is at least 0.82 wherever the TTFT is explained.
 func (f *fitter) promptsTooFast(i int) bool {
 	const short, withFactor, leastRequestMs = 0.9, 0.8, 1
 	factor, ratio := f.at.factor, f.ratio(i, ttft)
 	bothLow := factor < 1 && ratio < short && factor*ratio < withFactor
 	nothingLeft := factor < short && f.at.requestMs < leastRequestMs // for HTTP and tokenizing
-	return bothLow || nothingLeft || 1/ratio-1 > unexplained || f.current[i].promptRatio(f.loads[i]) < 1/promptsApart
+	return bothLow || nothingLeft || 1/ratio-1 > maxTTFTError || f.current[i].promptRatio(f.loads[i]) < 1/promptsApart
 }
 
-// judgeLoad adds what else limits the evidence of one load.
+// judgeLoad adds a finding if a load has only TTFTs, if more than a tenth of its rows are duplicates, if its speed
+// changes over time, or if the corrected simulation does not reproduce its TTFT.
 func (f *fitter) judgeLoad(i int, found *metrics.Findings) {
 	l, now := f.loads[i], &f.current[i]
-	if leading(l).name == ttft.name {
+	if primaryMetric(l).name == ttft.name {
 		found.Add("thin_evidence", "%s has only the TTFT, so the factor comes from the prompts alone, and TPOT may be as far off as before: add the total latency to the log.", l.Name)
 	}
-	if 10*l.Twins > l.Compared && !l.Doubt.Coarse {
+	if 10*l.Duplicates > l.Compared && !l.Doubt.Coarse {
 		found.Add("times_in_doubt", "%d of the %s of %s have the start, the lengths and the times of another. If they were exported twice, the load is too high and the factor too low: remove the duplicates.",
-			l.Twins, human.Plural(l.Compared, "request"), l.Name)
+			l.Duplicates, human.Plural(l.Compared, "request"), l.Name)
 	}
 	ratios, apart := now.periodRatios(l), periodsApart
 	if now.scatterMs(l) > usualScatterMs {
@@ -147,23 +157,24 @@ func (f *fitter) judgeLoad(i int, found *metrics.Findings) {
 	}
 	fastest, slowest := slices.Min(ratios), slices.Max(ratios)
 	changes := slowest > apart*fastest && fastest*fastestApart < 1
-	if changes && !l.Findings.Has("rows_left_out") { // missing load explains it better
+	if changes && !l.Findings.Has("rows_left_out") { // Rows that are missing explain the change better.
 		found.Add("times_in_doubt", "The speed of the servers changes within %s, as in a warm-up or a stall: its five periods would need factors from %s to %s, the first %s. Choose a steady part with --set metrics.warm_up.seconds and metrics.window_s. "+
 			"If it was steady, check the number of instances, and that the timestamps are starts.",
 			l.Name, Factor(fastest*f.at.factor), Factor(slowest*f.at.factor), Factor(ratios[0]*f.at.factor))
 	}
-	if leading(l).name != tpot.name {
+	if primaryMetric(l).name != tpot.name {
 		return
 	}
 	if ratio := now.promptRatio(l); ratio > promptsApart {
 		found.Add("ttft_unexplained", "The TTFT of %s grows %.1f times as fast with the prompt as in the corrected simulation, so the factor holds only for output tokens: check whether the servers use speculative decoding.", l.Name, ratio)
-	} else if math.Abs(1/f.ratio(i, ttft)-1) > unexplained {
+	} else if math.Abs(1/f.ratio(i, ttft)-1) > maxTTFTError {
 		found.Add("ttft_unexplained", "The median TTFT of %s is %s, but %s in the corrected simulation, so do not rely on simulated TTFTs: check for shared prefixes, speculative decoding, and the server's limits on a batch.",
 			l.Name, human.Duration(l.Medians.TTFTMs), human.Duration(now.medians.TTFTMs))
 	}
 }
 
-// compareServer adds a finding where a result contradicts the description.
+// compareServer adds a finding where a result contradicts the description: it names another engine, model, TP or
+// number of drafts, more replicas, or prefill and decode workers.
 func (f *fitter) compareServer(l *measured.Load, found *metrics.Findings) {
 	pool := &f.plan.Pools[0]
 	differs := func(flag string, stated, described any) {
@@ -204,12 +215,12 @@ func (s *servers) nearby() (all []neighbour) {
 		all = append(all, neighbour{name: name, set: keys.Assign("the fit", key, fmt.Sprint(value))})
 	}
 	pool := &s.plan.Pools[0]
-	family := func(gpu string) string {
+	series := func(gpu string) string {
 		name, _, _ := strings.Cut(gpu, "-")
 		return strings.TrimRight(name, "gs") // a10 and a10g
 	}
 	for _, gpu := range hardware.All() {
-		if gpu.Name != pool.GPU.Name && family(gpu.Name) == family(pool.GPU.Name) {
+		if gpu.Name != pool.GPU.Name && series(gpu.Name) == series(pool.GPU.Name) {
 			add(gpu.Name, tunable.GPU, gpu.Name)
 		}
 	}
@@ -227,7 +238,8 @@ func (s *servers) nearby() (all []neighbour) {
 	return all
 }
 
-// neighbours names the nearby descriptions that need a smaller correction, as the end of a sentence.
+// neighbours fits each nearby description, and names those that need a correction at least 1.1 times smaller, the
+// best first. The text ends a sentence, as in ": TP 2 would need a factor of 1.05".
 func (f *fitter) neighbours(ctx context.Context) string {
 	const tolerance, gain = 0.03, 1.1
 	var better []neighbour
@@ -237,7 +249,7 @@ func (f *fitter) neighbours(ctx context.Context) string {
 			continue
 		}
 		trial := &fitter{servers: other, loads: f.loads}
-		if trial.moveTo(ctx, knobs{1, f.at.requestMs}) != nil {
+		if trial.moveTo(ctx, parameters{1, f.at.requestMs}) != nil {
 			continue
 		}
 		if trial.searchFactor(ctx, tolerance) == nil && distance(trial.at.factor)*gain < distance(f.at.factor) {

@@ -21,8 +21,12 @@ type Correction struct {
 	Findings metrics.Findings
 }
 
-// PrepareCorrection reads logs and results of benchmarks. base describes their servers, and pace the
-// load of a result that does not.
+// PrepareCorrection reads logs and results of benchmarks. base describes their servers, and pace the load of a
+// result that does not state its own.
+//
+// The number of instances is never fitted, because a wrong one fits as well as the right one. A log must name its
+// instances, or the description must count them. A benchmark or a replay is taken to have met one instance unless
+// the description says otherwise.
 func PrepareCorrection(base *config.Base, paths []string, pace measured.Pace) (*Correction, error) {
 	s, err := describedBy(base)
 	if err != nil {
@@ -70,8 +74,8 @@ func (c *Correction) add(l *measured.Load) {
 	c.Findings.Join(metrics.NoEffect(l.Name, "it is a copy of "+c.loads[i].Name).AtMost(metrics.Note))
 }
 
-// open is [measured.Options].Open for the user's settings. The readers of benchmarks' results take no
-// shared prefix, which [measured.Read] adds to their calls.
+// open implements [measured.Options].Open with the user's settings. The readers of benchmark results refuse a
+// shared prefix, so such a file is opened without it, and [measured.Read] adds the prefix to its calls.
 func open(settings config.Trace, path string, asLog bool) (trace.Trace, error) {
 	settings.Path = []string{path}
 	if asLog && settings.Format == formats.Auto {

@@ -1,5 +1,3 @@
-// Package fitting fits latency models to the request times of finished runs, and corrects the roofline
-// by those of logs and benchmarks. It simulates the requests again until the times agree.
 package fitting
 
 import (
@@ -22,7 +20,8 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// Requests is a fit of the roofline to the median latencies of some runs.
+// Requests is a fit of several parameters of the roofline to the median latencies of some runs. It holds only for
+// the GPU, the model and the layout that were measured.
 type Requests struct {
 	points       []*config.LoadPoint
 	model        *predict.InLoop
@@ -47,9 +46,9 @@ func PrepareRequests(runs []string, configFile string, s latency.Settings) (r *R
 // predicts other loads better.
 var ErrTooLittleEvidence = errors.New("the runs do not determine them")
 
-// mostUnexplained is the mean error of the medians beyond which several factors have not found the cause.
-// None of them scales the reading of dense weights, so a server that is slower in everything exceeds it.
-const mostUnexplained = 0.05
+// maxMeanError is the mean error of the medians beyond which a fit of several parameters is rejected. None of them
+// scales the reading of dense weights, so a server that is slower in everything exceeds it.
+const maxMeanError = 0.05
 
 // Solve returns the fitted model, or [ErrTooLittleEvidence].
 func (r *Requests) Solve(ctx context.Context) (*fit.Card, error) {
@@ -73,7 +72,7 @@ func (r *Requests) Solve(ctx context.Context) (*fit.Card, error) {
 	if err != nil {
 		return nil, err
 	}
-	if off := found.InSample.MAPE / 100; off > mostUnexplained {
+	if off := found.InSample.MAPE / 100; off > maxMeanError {
 		return nil, fmt.Errorf("%w: their best values are %s off", ErrTooLittleEvidence, human.Percent(off))
 	}
 	card := model.Card(found)
@@ -87,8 +86,9 @@ func (r *Requests) Solve(ctx context.Context) (*fit.Card, error) {
 	return card, nil
 }
 
-// checkLoads asks for a light and a heavy run, each with enough requests. Light ones alone put the whole
-// difference into the fixed time of a pass, and heavy ones cannot find it.
+// checkLoads asks for a light and a heavy run of at least 20 requests each, whose median TPOTs are a quarter
+// apart. Light runs alone put the whole difference into the fixed time of a pass, and heavy ones cannot find that
+// time.
 func checkLoads(points []*config.LoadPoint) error {
 	const apart = 1.25 // the median TPOTs
 	var tpotsMs []float64

@@ -42,18 +42,20 @@ func (s *simulated) parts(l *measured.Load, count int, key func(pair) float64) [
 	return parts
 }
 
-// periodRatios returns the measured over the simulated leading figure in each fifth of a load's arrivals.
+// periodRatios divides a load into fifths by arrival, and returns the median ratio of the measured to the
+// simulated primary metric in each.
 func (s *simulated) periodRatios(l *measured.Load) (ratios []float64) {
-	lead := leading(l)
+	primary := primaryMetric(l)
 	for _, part := range s.parts(l, 5, func(p pair) float64 { return p.arrivalMs }) {
-		ratios = append(ratios, medianOf(part, func(p pair) float64 { return lead.of(p.measured) / lead.of(p.simulated) }))
+		ratios = append(ratios, medianOf(part, func(p pair) float64 { return primary.of(p.measured) / primary.of(p.simulated) }))
 	}
 	return ratios
 }
 
-// promptRatio returns how much longer the TTFT of the longest third of the prompts is than that of the
-// shortest, measured over simulated. No time per request changes that. It is NaN if the prompts
-// hardly differ, or if queues or cache hits hide their time.
+// promptRatio compares how fast the measured and the simulated TTFT grow with the prompt. If the longest third of
+// the prompts takes 300 ms longer than the shortest in the log, and 200 ms longer in the simulation, it is 1.5.
+// The time per request cancels out. It is NaN if the prompts hardly differ, or if queues or cache hits hide their
+// time.
 func (s *simulated) promptRatio(l *measured.Load) float64 {
 	length := func(p pair) float64 { return float64(p.inputTokens) }
 	thirds := s.parts(l, 3, length)
@@ -69,13 +71,13 @@ func (s *simulated) promptRatio(l *measured.Load) float64 {
 	return rise(func(p pair) float64 { return p.measured.TTFTMs }) / simulatedMs
 }
 
-// scatterMs returns the median absolute deviation of what the simulation leaves of each measured TTFT.
-// It is large where requests met other queues than in the simulation, as behind a router.
+// scatterMs returns the median absolute deviation of the differences between measured and simulated TTFTs. It is
+// large where requests met other queues than in the simulation, as behind a router.
 func (s *simulated) scatterMs(l *measured.Load) float64 {
 	if l.Rebuilt {
 		return math.NaN()
 	}
-	rest := func(p pair) float64 { return p.measured.TTFTMs - p.simulated.TTFTMs }
-	middleMs := medianOf(s.pairs, rest)
-	return medianOf(s.pairs, func(p pair) float64 { return math.Abs(rest(p) - middleMs) })
+	residual := func(p pair) float64 { return p.measured.TTFTMs - p.simulated.TTFTMs }
+	middleMs := medianOf(s.pairs, residual)
+	return medianOf(s.pairs, func(p pair) float64 { return math.Abs(residual(p) - middleMs) })
 }

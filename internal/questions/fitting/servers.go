@@ -26,12 +26,12 @@ type servers struct {
 	plan  *run.Plan // with models
 
 	stated int  // instances, if the user gave their number
-	pooled bool // they cannot be simulated one by one
+	pooled bool // several pools or a shared cache keep the instances from being simulated one by one
 	each   int  // instances that one server's command starts
 }
 
-// describedBy resolves a description. A fitted model in it makes way for the roofline, which is what a
-// correction applies to.
+// describedBy resolves a description of the servers. A correction applies to the roofline, so that replaces a
+// fitted model in the description.
 func describedBy(base *config.Base) (*servers, error) {
 	if base.Written().Latency.Model == "fitted" {
 		base = base.Without("latency.model", "latency.path")
@@ -90,8 +90,9 @@ func (s *servers) with(set ...keys.Assignment) (*servers, error) {
 
 func (s *servers) statesRequestTime() bool { return s.plan.Pools[0].Latency.RequestUs != nil }
 
-// corrected returns the plan with a correction, for requests that bring their own load.
-func (s *servers) corrected(k knobs) (*run.Plan, error) {
+// corrected returns the servers' plan with a correction applied. It drops the limits, the window, the target and
+// the faults, because the measured loads decide what is simulated and compared.
+func (s *servers) corrected(k parameters) (*run.Plan, error) {
 	plan := *s.plan
 	plan.Limits, plan.Window = workload.Limits{}, metrics.Window{}
 	plan.SLA, plan.Faults = nil, nil
@@ -128,7 +129,7 @@ type pair struct {
 func (s *simulated) queued() bool { return s.queueMs > max(100, s.medians.TTFTMs/2) }
 
 // run simulates each load with a correction.
-func (s *servers) run(ctx context.Context, loads []*measured.Load, k knobs) ([]simulated, error) {
+func (s *servers) run(ctx context.Context, loads []*measured.Load, k parameters) ([]simulated, error) {
 	plan, err := s.corrected(k)
 	if err != nil {
 		return nil, err
@@ -142,6 +143,8 @@ func (s *servers) run(ctx context.Context, loads []*measured.Load, k knobs) ([]s
 	return all, nil
 }
 
+// runLoad simulates each part of a load on idle servers. If a compared request does not complete, the description
+// cannot be right, and that is an error.
 func (s *servers) runLoad(ctx context.Context, plan run.Plan, l *measured.Load) (result simulated, err error) {
 	plan.Pools = withAcceptance(plan.Pools, l.Drafts)
 	if l.Instances > 0 {

@@ -8,20 +8,21 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// A time is used only if its median spans so many steps of its clock. A cut time is half a step too short,
-// and a median up to a whole one. The TTFT decides little besides the time per request, and the varying
-// lengths of the answers smooth the steps of TPOT.
+// A coarse clock spoils short times: a time that is cut to whole steps is half a step too short on average, and a
+// median up to a whole one. So a metric is used only if its median spans this many steps. With whole seconds, that
+// takes a TTFT of 4 s, 10 s from the first token to the last, or a total of 20 s. The TTFT needs few steps because
+// it decides little besides the time per request, and varying lengths smooth the steps of TPOT.
 const (
 	ttftSteps   = 4
 	decodeSteps = 10
 	e2eSteps    = 20
 )
 
-// clockStep returns the power of ten from 10 ms to 1 s of which nine in ten of the known times are
-// multiples, or 0. Below a second, times that are all equal show no step.
-func (c *census) clockStep(of func(Times) float64) float64 {
+// clockStep returns the resolution of the clock: the largest of 1 s, 100 ms and 10 ms of which nine in ten of the
+// known times are multiples, or else 0. Times that are all equal count only as evidence of whole seconds.
+func (c *timeSet) clockStep(of func(Times) float64) float64 {
 	const fewest = 10
-	requests := len(c.times) + c.untimed // a time below the step reads as none
+	requests := len(c.times) + c.untimed // A time below one step was logged as 0.
 	var known []float64
 	for _, t := range c.times {
 		if of(t) > 0 {
@@ -46,13 +47,13 @@ func (c *census) clockStep(of func(Times) float64) float64 {
 	return 0
 }
 
-// coarseness says which times of some requests their clock is too coarse for.
+// coarseness says for which metrics the clock is too coarse.
 type coarseness struct {
 	ttft, tpot, e2e bool
 	stepMs          float64
 }
 
-func (c *census) coarseness() coarseness {
+func (c *timeSet) coarseness() coarseness {
 	firstMs := c.clockStep(func(t Times) float64 { return t.TTFTMs })
 	lastMs := c.clockStep(func(t Times) float64 { return t.E2EMs })
 	stepMs := max(firstMs, lastMs)
@@ -68,7 +69,7 @@ func (c *census) coarseness() coarseness {
 		}
 	}
 	ttft := medians.TTFTMs < ttftSteps*firstMs
-	mostlyZero := ttft && 2*streamed < len(c.times) // those that are left are the slow ones
+	mostlyZero := ttft && 2*streamed < len(c.times) // Only the slow requests still have a TPOT.
 	return coarseness{ttft, decodeMs < decodeSteps*stepMs || mostlyZero, medians.E2EMs < e2eSteps*lastMs, stepMs}
 }
 
@@ -86,7 +87,8 @@ func (c coarseness) usable(t Times) Times {
 	return t
 }
 
-// doubt returns what the clock leaves of times with these medians, if it takes any.
+// doubt describes the metrics that the clock spoils, if there are any. The times are impossible to use if neither
+// TPOT nor the total latency is left, unless the log has only a TTFT and that is usable.
 func (c coarseness) doubt(medians Times) Doubt {
 	if !c.ttft && !c.tpot && !c.e2e {
 		return Doubt{}

@@ -45,20 +45,20 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 	}
 	tally := metrics.NewTally(metrics.Setup{Buckets: buckets, Classes: classes})
 	defer tally.Close()
-	var units census
+	var units timeSet
 	calls, untimed := int64(0), int64(0)
 	cached := false
 	servers := map[string]int32{} // their numbers, by the names that the log gives them
 	err = eachCall(t, func(c call) error {
-		times, lacks := timesOf(c.Node)
+		times, unusable := timesOf(c.Node)
 		if calls < sampleSize {
-			units.add(times, lacks, c.OutputTokens)
+			units.add(times, unusable, c.OutputTokens)
 		}
 		calls++
-		if !times.known() && lacks != reasonFailed && lacks != reasonCancelled {
+		if !times.known() && unusable != reasonFailed && unusable != reasonCancelled {
 			untimed++
 		}
-		row := rowOf(c, c.startMs-t.Report().FirstMs, times, lacks)
+		row := rowOf(c, c.startMs-t.Report().FirstMs, times, unusable)
 		if r := tasks.Recorded(c.Node); r != nil && r.Instance != "" {
 			if _, known := servers[r.Instance]; !known {
 				servers[r.Instance] = int32(len(servers))
@@ -101,7 +101,7 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 }
 
 // rowOf returns the row of a call that arrived at a time of the run.
-func rowOf(c call, atMs float64, t Times, lacks string) metrics.Row {
+func rowOf(c call, atMs float64, t Times, unusable string) metrics.Row {
 	nan := math.NaN()
 	r := metrics.Row{
 		Label:     metrics.Label{Request: c.ID, Task: c.task, Session: c.Session, Turn: c.Turn, Line: c.Line, Class: c.Class()},
@@ -118,7 +118,7 @@ func rowOf(c call, atMs float64, t Times, lacks string) metrics.Row {
 		r.CachedTokens = c.Details.Recorded.CachedTokens
 		r.CachedMax, r.Admissions = r.CachedTokens, 1
 	}
-	switch lacks {
+	switch unusable {
 	case reasonFailed:
 		r.Status, r.Reason = metrics.Failed, metrics.ServerError
 	case reasonCancelled:

@@ -44,8 +44,8 @@ type Load struct {
 	Cached             float64        // share of the prompt tokens that the servers had cached, or NaN
 	// Shares is set if the simulated prompts can share prefixes, because the file says how they do.
 	Shares bool
-	// Twins counts the compared requests that have the start, the lengths and the times of one other.
-	Twins int
+	// Duplicates counts the compared requests that have the same start, lengths and times as exactly one other.
+	Duplicates int
 	// Unstreamed counts the compared requests whose TTFT is not used, because it is their whole latency.
 	Unstreamed int
 	// FromEnds is set if the log's timestamps are taken for ends, and the starts derived from them.
@@ -72,7 +72,8 @@ type Part struct {
 	Arrival workload.Settings
 }
 
-// Compares returns the measured times of a request, and whether it is compared. The others are only load.
+// Compares returns the measured times of a request, and whether it is compared. A request that is not compared is
+// simulated only for its effect on the others.
 func (l *Load) Compares(id string) (Times, bool) {
 	if l.byID == nil {
 		return l.Medians, true
@@ -81,8 +82,8 @@ func (l *Load) Compares(id string) (Times, bool) {
 	return t, ok
 }
 
-// take keeps the requests of a census as those to compare, as far as their clock allows.
-func (l *Load) take(c *census) {
+// setTimes stores the times to compare, without the metrics for which their clock is too coarse.
+func (l *Load) setTimes(c *timeSet) {
 	l.Doubt = c.doubt()
 	coarse := c.coarseness()
 	for _, t := range c.times {
@@ -127,8 +128,9 @@ func IsBenchmark(t trace.Trace) bool { return slices.Contains(benchmarkFormats, 
 // aiperfRequests is the file with the requests in a folder that AIPerf wrote.
 const aiperfRequests = "profile_export.jsonl"
 
-// Read returns the loads of a file: a log or a result is one, and a file to which a tool has appended
-// summaries has several, as has a folder of results. The folder of a run is the log that it holds.
+// Read returns the loads of a file or a folder. A log, a result and the folder of a run are one load each. A file
+// with several summaries, or a folder of results, has one for each. A result is rebuilt from its summary if it
+// lacks the starts of its requests, or lists only a sample of them.
 func Read(path string, o Options) ([]*Load, error) {
 	if _, err := os.Stat(filepath.Join(path, rundir.InfoFile)); err == nil {
 		return readRun(path, o)
@@ -148,7 +150,7 @@ func Read(path string, o Options) ([]*Load, error) {
 		if loads, err := readFolder(path, o); loads != nil || err != nil {
 			return loads, err
 		}
-		text, _ = textfile.ReadFile(path) // what is no result has the error of the trace readers
+		text, _ = textfile.ReadFile(path) // If it is no result, the trace readers' error is returned below.
 		results = readResults(text)
 	}
 	timed := unreadable == nil && t.Report().Untimed == 0 && !slices.ContainsFunc(results, func(r result) bool { return r.sampled })
@@ -171,7 +173,8 @@ func Read(path string, o Options) ([]*Load, error) {
 	return []*Load{l}, nil
 }
 
-// aiperfSummary returns the summary that AIPerf wrote beside its requests, or else what those say of drafts.
+// aiperfSummary returns the summary that AIPerf wrote beside its file of requests. Without one, it returns only
+// what the requests say about drafts.
 func aiperfSummary(requests string) result {
 	text, _ := textfile.ReadFile(strings.TrimSuffix(requests, ".jsonl") + "_aiperf.json") // it may be missing
 	if results := readResults(text); results != nil {
@@ -242,7 +245,7 @@ func ofTrace(path string, t trace.Trace, summary result, o Options) (*Load, erro
 	if o.Pace != (Pace{}) {
 		l.Findings.Join(metrics.NoEffect("--rate or --concurrency", path+" has the start of each request"))
 	}
-	all, err := survey(t, l.LeftOut)
+	all, err := indexLog(t, l.LeftOut)
 	if err != nil {
 		return nil, err
 	}
@@ -276,11 +279,12 @@ func ofTrace(path string, t trace.Trace, summary result, o Options) (*Load, erro
 	return l, nil
 }
 
-// noLoad are the reasons for leaving out a row that the servers have not worked on.
+// noLoad lists the reasons for leaving out a row that put no load on the servers.
 var noLoad = []string{trace.Duplicate, trace.ResponseCache, trace.WarmUp, trace.SumOfRows, trace.OtherModel, trace.NoCall}
 
-// takeReport counts the rows that the reader left out, and keeps its doubts. A few lost rows, such as those
-// that a gateway refused, change the factor too little for a finding.
+// takeReport counts the rows that the reader left out, and keeps its findings. Rows that cannot be simulated, such
+// as those without token counts, make the load too light and the servers look slow. Up to 5 % of them change the
+// factor too little for a finding.
 func (l *Load) takeReport(t trace.Trace, o Options) {
 	const mostLost = 0.05
 	lost := 0
@@ -305,7 +309,7 @@ func (l *Load) takeReport(t trace.Trace, o Options) {
 
 // share gives the calls of a benchmark the prefixes that they or their summary state.
 func (l *Load) share(calls []*trace.Task, r reuse, sharedPrefix int) error {
-	if r.dataSet == conversations { // each call names its own
+	if r.dataSet == conversations { // Each call names its conversation, so the shared prefixes are known.
 		r.dataSet = ""
 	}
 	if l.Cached > 0 {
@@ -328,7 +332,7 @@ func (l *Load) share(calls []*trace.Task, r reuse, sharedPrefix int) error {
 
 // collect reads the chosen calls, each as a task of its own, and keeps the times of those to compare.
 func (l *Load) collect(t trace.Trace, roles []role) (calls []*trace.Task, err error) {
-	var c census
+	var c timeSet
 	var cached, prompt int64
 	type identity struct {
 		recorded      string
@@ -349,8 +353,8 @@ func (l *Load) collect(t trace.Trace, roles []role) (calls []*trace.Task, err er
 		n.After, n.NotBeforeMs = nil, 0
 		n.Extends, n.Keep = -1, 0
 		calls = append(calls, (&trace.Task{ID: n.ID, ReleaseMs: one.startMs, Nodes: []trace.Node{n}}).Clone())
-		times, lacks := timesOf(&n)
-		if role == compared && c.add(times, lacks, n.OutputTokens) {
+		times, unusable := timesOf(&n)
+		if role == compared && c.add(times, unusable, n.OutputTokens) {
 			l.byID[n.ID] = times
 			if r := n.Details.Recorded; math.IsNaN(times.TTFTMs) && r.FirstTokenMs > r.StartMs {
 				l.Unstreamed++
@@ -361,10 +365,10 @@ func (l *Load) collect(t trace.Trace, roles []role) (calls []*trace.Task, err er
 		}
 		return nil
 	})
-	l.take(&c)
+	l.setTimes(&c)
 	for _, n := range alike {
-		if n == 2 { // more are a burst of equal requests
-			l.Twins += n
+		if n == 2 { // More than two are taken for a burst of equal requests.
+			l.Duplicates += n
 		}
 	}
 	l.Cached = math.NaN()
@@ -374,9 +378,10 @@ func (l *Load) collect(t trace.Trace, roles []role) (calls []*trace.Task, err er
 	return calls, err
 }
 
-// separable reports whether the instances that a log names are simulated one by one. If that is not
-// plain, it adds a finding.
-func (l *Load) separable(all *overview, o Options) bool {
+// separable reports whether the instances that a log names are simulated one by one, and if so, stores their
+// number. If it ignores a column with several names, a finding says why. A number of instances that the user
+// states wins over the column.
+func (l *Load) separable(all *logIndex, o Options) bool {
 	const fewest = 5 // requests of an instance on average; fewer suggest that the names are those of connections
 	named := len(all.instances)
 	ignored := func(why string) bool {
@@ -390,9 +395,9 @@ func (l *Load) separable(all *overview, o Options) bool {
 		return false
 	case o.Pooled:
 		return ignored("the fleet has several pools or shares its caches, so it is simulated as a whole")
-	case 10*all.placed < 9*all.measured:
+	case 10*all.withInstance < 9*all.measured:
 		return ignored("it is empty in more than a tenth of the rows")
-	case all.placed < fewest*named:
+	case all.withInstance < fewest*named:
 		return ignored(fmt.Sprintf("its %d values are too many to be servers", named))
 	case o.Fleet > 0 && o.Fleet != named:
 		l.Findings.Add("description_in_doubt", "%s names %d instances, but the fit simulates the %d that you state: if the log is right, state --instances %[2]d.", l.Name, named, o.Fleet)
@@ -402,7 +407,8 @@ func (l *Load) separable(all *overview, o Options) bool {
 	return true
 }
 
-// divide makes the parts: one for all calls, or one for each instance.
+// divide makes the parts: one for all calls, or one for each instance. In the second case, calls that name no
+// instance are not simulated.
 func (l *Load) divide(h trace.Header, calls []*trace.Task, separate bool) {
 	instance := func(t *trace.Task) string {
 		if !separate {

@@ -155,10 +155,10 @@ func TestOnlyStreamedAnswersThatCompletedGiveATTFT(t *testing.T) {
 	}
 }
 
-func TestStretchesCoverALongLogWithinTheBudget(t *testing.T) {
+func TestSegmentsCoverALongLogWithinTheBudget(t *testing.T) {
 	const n = 200_000
 	for _, gapMs := range []float64{0.5, 10, 1000} {
-		o := &overview{lastingMs: []float32{5000}, sessions: make([]uint64, n)}
+		o := &logIndex{durationsMs: []float32{5000}, sessions: make([]uint64, n)}
 		for i := range n {
 			o.startsMs = append(o.startsMs, float64(i)*gapMs)
 		}
@@ -174,7 +174,7 @@ func TestStretchesCoverALongLogWithinTheBudget(t *testing.T) {
 			}
 		}
 		leadMs := o.startsMs[slices.Index(roles, compared)] - o.startsMs[slices.Index(roles, loadOnly)]
-		if middle := sum / count; count < stretchCalls || simulated > (1+mostAround)*budgetCalls || middle < n*49/100 || middle > n*51/100 || leadMs < 15000 {
+		if middle := sum / count; count < segmentCalls || simulated > (1+mostAround)*budgetCalls || middle < n*49/100 || middle > n*51/100 || leadMs < 15000 {
 			t.Errorf("gaps of %v ms: %d of %d compared around row %d, after %v ms", gapMs, count, simulated, middle, leadMs)
 		}
 	}

@@ -105,7 +105,7 @@ func (r result) rebuild(name string, o Options) (*Load, error) {
 		return nil, fmt.Errorf("its load cannot be rebuilt: %w", err)
 	}
 	n := min(r.completed+r.unfinished, budgetCalls)
-	if r.unfinished > 0 { // they were load to the end, and are mostly the last that were sent
+	if r.unfinished > 0 { // Requests that were cut off are simulated as the last ones, but not compared.
 		l.LeftOut[reasonCancelled] = r.unfinished
 		l.byID = map[string]Times{}
 		for i := range min(r.completed, n) {
@@ -131,8 +131,9 @@ func (r result) rebuild(name string, o Options) (*Load, error) {
 	return l, nil
 }
 
-// partOf returns requests that are sent at this pace. Under a limit of clients a request starts when an
-// earlier one has ended, so their measured durations give its start. Without those, simulated ones must.
+// partOf returns a part that sends requests at this pace. Under a limit on concurrency, a request starts when an
+// earlier one has ended. If all measured durations are known, they fix the starts. Otherwise the part is a closed
+// loop, in which the simulated durations decide.
 func (p Pace) partOf(requests []request, reuse reuse, seed int64) (Part, error) {
 	part := Part{traceOf(requests, reuse), p.arrival()}
 	if p.Concurrency == 0 || slices.ContainsFunc(requests, func(r request) bool { return !(r.e2eMs > r.ttftMs || r.e2eMs > 0 && r.output == 1) }) {
@@ -154,11 +155,11 @@ func (p Pace) partOf(requests []request, reuse reuse, seed int64) (Part, error) 
 
 // takeRequests keeps the times of a detailed result, and reports whether it has some.
 func (l *Load) takeRequests(requests []request) bool {
-	var c census
+	var c timeSet
 	byID := map[string]Times{}
 	for i, r := range requests {
-		times, lacks := derive(r.ttftMs, r.e2eMs, r.output)
-		if c.add(times, lacks, r.output) {
+		times, unusable := derive(r.ttftMs, r.e2eMs, r.output)
+		if c.add(times, unusable, r.output) {
 			byID[requestID(i)] = times
 		}
 	}
@@ -166,11 +167,11 @@ func (l *Load) takeRequests(requests []request) bool {
 		return false
 	}
 	l.byID = byID
-	l.take(&c)
+	l.setTimes(&c)
 	return true
 }
 
-// takeMedians keeps the medians of a summary.
+// takeMedians keeps the medians of a summary. It drops TTFT and TPOT if the answers were not streamed.
 func (l *Load) takeMedians(r *result) error {
 	m := r.medians
 	if notStreamed := math.Abs(m.E2EMs-m.TTFTMs) <= m.E2EMs/100 && !(m.TPOTMs >= shortestTokenMs); notStreamed {
@@ -179,15 +180,16 @@ func (l *Load) takeMedians(r *result) error {
 	if !m.known() && math.IsNaN(m.TPOTMs) {
 		return errors.New("no median of TTFT, TPOT or latency: want a result with one of them, or with each request")
 	}
-	var c census
+	var c timeSet
 	c.add(m, "", int32(r.output.mean))
 	l.Medians, l.Compared = m, r.completed
 	l.Doubt = c.doubt()
 	return nil
 }
 
-// at returns the length at a quantile. Half of the lengths lie evenly below the median and half evenly
-// above it, as far as the mean and the deviation ask. Without those it rounds the mean up or down.
+// at returns the length at a quantile. Half of the lengths lie evenly below the median and half evenly above it,
+// over ranges that approximate the mean and the deviation. If only a mean of 100.25 is known, three quarters of
+// the lengths are 100 and the others 101.
 func (l lengths) at(quantile float64) int32 {
 	median := l.mean
 	if l.median >= 1 {

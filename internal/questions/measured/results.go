@@ -78,10 +78,10 @@ func number(v gjson.Result, paths ...string) float64 {
 	return 0
 }
 
-// count is [number] for a whole number.
+// count is like [number], but returns a whole number.
 func count(v gjson.Result, paths ...string) int { return int(min(number(v, paths...), math.MaxInt32)) }
 
-// duration is [number] for a time, which is NaN if it is missing.
+// duration is like [number], but returns NaN for a time that is missing or infinite.
 func duration(v gjson.Result, paths ...string) float64 {
 	ms := number(v, paths...)
 	if ms == 0 || math.IsInf(ms, 0) {

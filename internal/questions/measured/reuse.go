@@ -18,7 +18,7 @@ import (
 // are unknown: servers report no cached tokens unless they are asked to.
 type reuse struct {
 	cached float64 // share of all prompt tokens
-	// Each prompt starts with one of so many prefixes of this length.
+	// Each prompt starts with a prefix of prefixTokens tokens, and there are this many different prefixes.
 	prefixes, prefixTokens int
 	// dataSet names prompts that share prefixes in another way, such as the turns of conversations.
 	dataSet string
@@ -95,7 +95,8 @@ func reuseOfGuideLLM(benchmark, report gjson.Result) (r reuse) {
 	return r
 }
 
-// with returns the reuse after the user has stated a prefix of all prompts, or 0.
+// with applies --shared-prefix, which is 0 if the user gave none. It refuses a data set that shares prefixes if
+// nothing says how many tokens were cached, because a fit would take the hits for speed.
 func (r reuse) with(sharedPrefix int) (reuse, error) {
 	switch {
 	case sharedPrefix > 0 && r.cached > 0:
@@ -109,9 +110,12 @@ func (r reuse) with(sharedPrefix int) (reuse, error) {
 	return r, nil
 }
 
-// share gives calls the prompts with which a simulated cache finds what the measured one did, and reports
-// whether any of them share tokens. cached has the hit of each call, or only zeros. Hits that the stated
-// prefixes do not explain all fall on one prefix. Without hits, a turn repeats the prompt before it.
+// share gives the calls prompts with which a simulated cache hits as often as the measured one did, and reports
+// whether any prompts share tokens. cached has the cached tokens of each call, or only zeros. The first rule that
+// applies decides:
+//   - If the calls list their cached tokens, each starts with that many tokens of one common prefix.
+//   - If the stated prefixes miss the cached share by over 5 points, each starts with that share of one prefix.
+//   - Otherwise each session gets one of the stated prefixes, and a turn repeats the prompt before it.
 func (r reuse) share(calls []*trace.Task, cached []int32) bool {
 	const closeEnough = 0.05 // of the prompt tokens
 	prefixes := max(1, r.prefixes)

@@ -18,18 +18,18 @@ const sampleSize = 100_000
 type Sample struct {
 	step      uint64
 	waiting   map[uint64]sampled
-	census    census
+	timeSet   timeSet
 	simulated []Times
 	verdicts  verdicts
 }
 
 type sampled struct {
-	times Times
-	lacks string
+	times    Times
+	unusable string
 }
 
-// Comparable reports whether a trace has measured times, and the arrival settings start its single requests
-// when it says that they did.
+// Comparable reports whether a simulation can be compared with the measured times of its trace. The trace must
+// have such times, and the arrival settings must start each request when the log says that it started.
 func Comparable(t trace.Trace, a workload.Settings) bool {
 	recorded := workload.Defaults()
 	recorded.Origin = a.Origin
@@ -43,8 +43,8 @@ func NewSample(t trace.Trace, sla *metrics.SLA) (*Sample, error) {
 	s := &Sample{step: uint64(t.Report().Measured/sampleSize + 1), waiting: map[uint64]sampled{}, verdicts: verdicts{sla: sla}}
 	return s, eachCall(t, func(c call) error {
 		if id := token.Identity(c.ID); id%s.step == 0 {
-			times, lacks := timesOf(c.Node)
-			s.waiting[id] = sampled{times, lacks}
+			times, unusable := timesOf(c.Node)
+			s.waiting[id] = sampled{times, unusable}
 		}
 		return nil
 	})
@@ -53,25 +53,26 @@ func NewSample(t trace.Trace, sla *metrics.SLA) (*Sample, error) {
 // Add takes a simulated request that has ended.
 func (s *Sample) Add(r *metrics.Row) {
 	one, ok := s.waiting[token.Identity(r.Request)]
-	if ok && one.lacks == "" {
+	if ok && one.unusable == "" {
 		s.verdicts.add(one.times, r)
 	}
-	if ok && r.Status == metrics.Completed && s.census.add(one.times, one.lacks, r.RequestedTokens) {
+	if ok && r.Status == metrics.Completed && s.timeSet.add(one.times, one.unusable, r.RequestedTokens) {
 		s.simulated = append(s.simulated, one.times.Of(r))
 	}
 }
 
-// Describe adds the medians and the attainment of both sides to the simulation's summary, or else questions
-// their unit. today says that the simulated fleet is the one that wrote the log.
-func (s *Sample) Describe(summary *metrics.Summary, today bool) {
-	if d := s.census.doubt(); d.Text != "" {
+// Describe adds the measured and the simulated medians and attainment to the simulation's summary. If the measured
+// times are in doubt, it adds a finding instead. wroteLog says that the simulated fleet is the one that wrote the
+// log.
+func (s *Sample) Describe(summary *metrics.Summary, wroteLog bool) {
+	if d := s.timeSet.doubt(); d.Text != "" {
 		summary.Findings.Add("times_in_doubt", "In the log, %s.", d.Text)
 		return
 	}
 	if len(s.simulated) == 0 {
 		return
 	}
-	measured, simulated := Quantiles(s.census.times, 0.5), Quantiles(s.simulated, 0.5)
+	measured, simulated := Quantiles(s.timeSet.times, 0.5), Quantiles(s.simulated, 0.5)
 	pair := func(measuredMs, simulatedMs float64) *metrics.MedianPair {
 		if math.IsNaN(measuredMs) || math.IsNaN(simulatedMs) {
 			return nil
@@ -84,5 +85,5 @@ func (s *Sample) Describe(summary *metrics.Summary, today bool) {
 		TPOT:     pair(measured.TPOTMs, simulated.TPOTMs),
 		E2E:      pair(measured.E2EMs, simulated.E2EMs),
 	}
-	s.verdicts.describe(summary, today || !summary.Logged.Differs())
+	s.verdicts.describe(summary, wroteLog || !summary.Logged.Differs())
 }

@@ -20,7 +20,8 @@ func unknown() Times { return Times{math.NaN(), math.NaN(), math.NaN()} }
 
 func (t Times) known() bool { return t.TTFTMs > 0 || t.E2EMs > 0 }
 
-// Of returns the times of a simulated row that t has too, so that medians cover the same requests.
+// Of returns the times of a simulated row, with NaN wherever t has NaN, so that the measured and the simulated
+// medians cover the same requests.
 func (t Times) Of(r *metrics.Row) Times {
 	where := func(measured, simulated float64) float64 {
 		if math.IsNaN(measured) {
@@ -46,8 +47,8 @@ const (
 	reasonReversed  = "first token after the last"
 )
 
-// timesOf returns what was measured of a call, or else why nothing was.
-func timesOf(n *trace.Node) (t Times, lacks string) {
+// timesOf returns the measured times of a call, or else the reason why it has none that can be used.
+func timesOf(n *trace.Node) (t Times, unusable string) {
 	r := tasks.Recorded(n)
 	switch {
 	case r == nil:
@@ -61,9 +62,9 @@ func timesOf(n *trace.Node) (t Times, lacks string) {
 	return derive(since(r.FirstTokenMs), since(r.EndMs), n.OutputTokens)
 }
 
-// derive returns the times of a request with so many output tokens. An answer that was not streamed
-// came all at once, so its first token says nothing.
-func derive(ttftMs, e2eMs float64, tokens int32) (t Times, lacks string) {
+// derive returns the times of a request from its TTFT, its total latency and its output tokens. If the last token
+// came within 1 % of the first, at less than 1 ms a token, the answer was not streamed, and its TTFT is not used.
+func derive(ttftMs, e2eMs float64, tokens int32) (t Times, unusable string) {
 	t = unknown()
 	if ttftMs > 0 {
 		t.TTFTMs = ttftMs
@@ -108,8 +109,8 @@ func Quantiles(list []Times, q float64) Times {
 	}
 }
 
-// census holds the times of the requests that are compared, and what tells whether their unit is right.
-type census struct {
+// timeSet holds the times of the requests that are compared, and the counts that show a wrong unit or clock.
+type timeSet struct {
 	times    []Times
 	tokensMs []float64 // the time per token of each, or NaN
 	reversed int
@@ -117,14 +118,14 @@ type census struct {
 }
 
 // add counts a request, and reports whether it has times.
-func (c *census) add(t Times, lacks string, tokens int32) bool {
-	if lacks == reasonReversed {
+func (c *timeSet) add(t Times, unusable string, tokens int32) bool {
+	if unusable == reasonReversed {
 		c.reversed++
 	}
-	if lacks == reasonUntimed {
+	if unusable == reasonUntimed {
 		c.untimed++
 	}
-	if lacks != "" {
+	if unusable != "" {
 		return false
 	}
 	tokenMs := t.TPOTMs
@@ -143,7 +144,9 @@ type Doubt struct {
 	Coarse     bool   // it is about the clock
 }
 
-func (c *census) doubt() Doubt {
+// doubt questions the unit of the times if most first tokens come after the last, if the median token takes less
+// than 1 ms or more than 1 s, or if the median TTFT is below 1 ms. Otherwise it checks the clock.
+func (c *timeSet) doubt() Doubt {
 	const advice = ": is the unit of the times right? A column's name states it, as in ttft_ms or latency_s"
 	ttftMs, tokenMs := Quantiles(c.times, 0.5).TTFTMs, quantile(c.tokensMs, 0.5, func(ms float64) float64 { return ms })
 	switch {
@@ -164,7 +167,7 @@ type call struct {
 	startMs float64
 }
 
-// eachCall visits the calls whose start is known, in that order.
+// eachCall visits the calls whose start is known, in the order of their starts.
 func eachCall(t trace.Trace, visit func(call) error) error {
 	independent := t.Report().Independent
 	var unsorted []call

@@ -14,8 +14,9 @@ type verdicts struct {
 	measured, simulated int          // misses
 }
 
-// add holds the measured times of a request, and its simulated row, against the bounds that those times
-// can judge. A request that the end of the run cut off has no verdict.
+// add judges a request twice: by its measured times and by its simulated row. Both use only the bounds for which
+// the log has a time, so a log without TTFT leaves that bound out on both sides. A request that the end of the run
+// cut off is not judged.
 func (v *verdicts) add(t Times, r *metrics.Row) {
 	if v.sla == nil || r.Status == metrics.Unfinished {
 		return
@@ -49,8 +50,9 @@ func (v *verdicts) add(t Times, r *metrics.Row) {
 	}
 }
 
-// describe adds both attainments to a summary that has the log's medians. If the same fleet has probably
-// served both sides, it adds a finding where they contradict each other.
+// describe adds both attainments to a summary that has the log's medians. If the same fleet has probably served
+// both sides, it adds a finding where they contradict each other: one side has at least twice the misses of the
+// other, and the difference is at least 10 requests and 1 % of all.
 func (v *verdicts) describe(s *metrics.Summary, sameFleet bool) {
 	const leastRequests = 10
 	boundsRequests := v.sla != nil && (v.sla.For("") != metrics.SLA{} || v.sla.OwnTargets() != nil)

@@ -17,21 +17,21 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// overview holds what decides which calls of a log are simulated.
-type overview struct {
-	startsMs  []float64
-	sessions  []uint64  // hashed; 0 for none
-	lastingMs []float32 // of the calls with a known end
+// logIndex holds the few facts about each call of a log that decide which calls are simulated.
+type logIndex struct {
+	startsMs    []float64
+	sessions    []uint64  // hashed; 0 for none
+	durationsMs []float32 // of the calls with a known end
 
-	measured  int             // calls with times
-	placed    int             // those of them that name their instance
-	instances map[string]bool // their names
+	measured     int             // calls with times
+	withInstance int             // those of them that name their instance
+	instances    map[string]bool // their names
 
 	early, late int // calls before and after the window
 }
 
-// confine leaves the calls that start outside a window out of the comparison.
-func (o *overview) confine(w metrics.Window) error {
+// confine counts the calls that start before or after a window. They are simulated, but not compared.
+func (o *logIndex) confine(w metrics.Window) error {
 	n := len(o.startsMs)
 	if n == 0 {
 		return nil
@@ -60,9 +60,9 @@ func instanceOf(n *trace.Node) string {
 	return ""
 }
 
-// survey reads a log once, and counts the calls without usable times in leftOut.
-func survey(t trace.Trace, leftOut map[string]int) (*overview, error) {
-	o := &overview{instances: map[string]bool{}}
+// indexLog reads a log once, and counts the calls without usable times in leftOut.
+func indexLog(t trace.Trace, leftOut map[string]int) (*logIndex, error) {
+	o := &logIndex{instances: map[string]bool{}}
 	return o, eachCall(t, func(c call) error {
 		session := uint64(0)
 		if c.Session != "" {
@@ -70,17 +70,17 @@ func survey(t trace.Trace, leftOut map[string]int) (*overview, error) {
 		}
 		o.startsMs = append(o.startsMs, c.startMs)
 		o.sessions = append(o.sessions, session)
-		times, lacks := timesOf(c.Node)
-		if lacks != "" {
-			leftOut[lacks]++
+		times, unusable := timesOf(c.Node)
+		if unusable != "" {
+			leftOut[unusable]++
 			return nil
 		}
 		o.measured++
 		if times.E2EMs > 0 {
-			o.lastingMs = append(o.lastingMs, float32(times.E2EMs))
+			o.durationsMs = append(o.durationsMs, float32(times.E2EMs))
 		}
 		if name := instanceOf(c.Node); name != "" {
-			o.placed++
+			o.withInstance++
 			if !o.instances[name] {
 				o.instances[strings.Clone(name)] = true
 			}
@@ -100,24 +100,28 @@ const (
 
 // Limits on what is simulated of a long log. A fit simulates it a few dozen times.
 const (
-	budgetCalls   = 16_000
-	budgetTokens  = 100e6 // of prompts with content, whose block ids are held in memory
-	stretchCalls  = 1000  // compared calls of a stretch; fewer if the budget is small
-	mostStretches = 8
-	// mostAround limits the calls around a stretch, as a multiple of the budget.
+	budgetCalls  = 16_000
+	budgetTokens = 100e6 // of prompts with content, whose block ids are held in memory
+	segmentCalls = 1000  // compared calls of a segment; fewer if the budget is small
+	mostSegments = 8
+	// mostAround limits the calls before and after a segment, as a multiple of the budget.
 	mostAround = 3
-	// assumedLastingMs stands for the duration of requests in a log that has only their TTFT.
-	assumedLastingMs = 30e3
+	// assumedDurationMs stands for the duration of requests in a log that has only their TTFT.
+	assumedDurationMs = 30e3
 )
 
-// choose returns the role of each call. A short log is compared whole. Of a long one, stretches are
-// taken at equal steps of its rows, so that each period counts by its traffic. A stretch is preceded by
-// the calls of three request durations, which fill the servers, and followed by those of one.
-func (o *overview) choose(t trace.Trace) []role {
+// choose returns the role of each call. A log within the budget is simulated whole. The budget is 16,000 calls, or
+// fewer if the prompts have content and are long.
+//
+// Of a longer log, up to eight segments of 1,000 calls are compared, as many as fit the budget. They lie at equal
+// steps of the rows, so that each period counts by its traffic. The calls of three request durations before a
+// segment fill the servers, and those of one duration after it keep them busy. That duration is the 90th
+// percentile of the total latency.
+func (o *logIndex) choose(t trace.Trace) []role {
 	n, budget := len(o.startsMs), budgetCalls
 	hasContent := t.Header().Depth != trace.Lengths
 	if r := t.Report(); hasContent {
-		budget = int(max(stretchCalls, min(budgetCalls, budgetTokens*float64(r.Calls)/float64(r.InputTokens+1))))
+		budget = int(max(segmentCalls, min(budgetCalls, budgetTokens*float64(r.Calls)/float64(r.InputTokens+1))))
 	}
 	inWindow := n - o.early - o.late
 	if n <= budget {
@@ -125,19 +129,19 @@ func (o *overview) choose(t trace.Trace) []role {
 		copy(roles[o.early:], slices.Repeat([]role{compared}, inWindow))
 		return roles
 	}
-	lastingMs := assumedLastingMs
-	if len(o.lastingMs) > 0 {
-		slices.Sort(o.lastingMs)
-		lastingMs = float64(o.lastingMs[len(o.lastingMs)*9/10])
+	durationMs := assumedDurationMs
+	if len(o.durationsMs) > 0 {
+		slices.Sort(o.durationsMs)
+		durationMs = float64(o.durationsMs[len(o.durationsMs)*9/10])
 	}
-	size := min(stretchCalls, budget/4, inWindow)
+	size := min(segmentCalls, budget/4, inWindow)
 	around := func(first int) (from, to int) {
-		from = sort.SearchFloat64s(o.startsMs, o.startsMs[first]-float64(3*lastingMs))
-		to = sort.SearchFloat64s(o.startsMs, o.startsMs[first+size-1]+lastingMs)
+		from = sort.SearchFloat64s(o.startsMs, o.startsMs[first]-float64(3*durationMs))
+		to = sort.SearchFloat64s(o.startsMs, o.startsMs[first+size-1]+durationMs)
 		return max(from, first-mostAround*budget*3/4), min(max(to, first+size), first+size+mostAround*budget/4)
 	}
 	var roles []role
-	for count := mostStretches; count > 0; count-- {
+	for count := mostSegments; count > 0; count-- {
 		roles = make([]role, n)
 		simulated := 0
 		for k := range count {
@@ -159,9 +163,9 @@ func (o *overview) choose(t trace.Trace) []role {
 	return roles
 }
 
-// addEarlierTurns adds the latest calls before a stretch that belong to its sessions, so that the caches
-// hold what those sessions continue. They at most double the stretch.
-func (o *overview) addEarlierTurns(roles []role, from, to int) {
+// addEarlierTurns adds up to four earlier turns of each session in a segment, so that the caches hold the prefixes
+// that those sessions continue. The added calls at most double the segment.
+func (o *logIndex) addEarlierTurns(roles []role, from, to int) {
 	const turns = 4 // of a session; a router may have spread them over instances
 	wanted := map[uint64]int{}
 	for _, session := range o.sessions[from:to] {
@@ -178,8 +182,9 @@ func (o *overview) addEarlierTurns(roles []role, from, to int) {
 	}
 }
 
-// spreadSeconds draws the arrivals within each second, if a log of steady traffic has cut them to whole
-// seconds: simulated as they are, they would come in bursts. It reports whether it did.
+// spreadSeconds moves each arrival to a random time within its second, if a log has cut them to whole seconds, and
+// reports whether it did. Simulated as they are, they would come in bursts. To rule out real bursts, ten of the
+// gaps must be exactly one second, and a tenth of the calls must share their second with the call before.
 func spreadSeconds(calls []*trace.Task) bool {
 	const fewest = 10 // seconds that follow another
 	following, shared := 0, 0
@@ -208,7 +213,8 @@ func spreadSeconds(calls []*trace.Task) bool {
 	return true
 }
 
-// startEarlier moves calls that were stamped at their ends to their starts, of which the first is at 0.
+// startEarlier subtracts each call's latency from its timestamp, for a log whose timestamps are ends. The first
+// start then becomes time 0.
 func startEarlier(calls []*trace.Task) {
 	for _, c := range calls {
 		lastedMs, _ := tasks.Duration(&c.Nodes[0])

@@ -1,0 +1,38 @@
+// Package fitting adjusts the latency model until simulated requests take as long as measured ones.
+//
+// A [Correction] is the usual fit. It has two parameters: a factor on the time of all passes, and a time
+// that each request spends outside the engine, which includes the user's network and gateway. [Requests]
+// fits several parameters of the roofline, and needs runs at a light and a heavy load. [Front] adds the
+// time in front of the engine to a model that was fitted to a pass log. Package predict applies the
+// resulting card, and decides to which other deployments it carries over.
+//
+// # Stages of a correction
+//
+//	description ─┐
+//	             ├─▶ prepare ─▶ factor ─▶ request time ─▶ refine ─▶ judge ─▶ card, or a refusal
+//	measurements ┘                 └───────────┴────────────┴── each step simulates all loads again
+//
+//	prepare       resolves the servers, and refuses what cannot be fitted (prepare.go, servers.go)
+//	factor        is moved until the median of the primary metric, usually TPOT, matches (correction.go)
+//	request time  is estimated from the part of the TTFT that the passes leave unexplained
+//	refine        fits both together, to the medians and, from 100 requests on, the mean of each fifth
+//	judge         turns signs of a wrong description into findings or a refusal (guards.go, residuals.go)
+//
+// Each file, and each summary in a file, is a [measured.Load] of its own, and all get the same correction.
+// Cache hits and accepted drafts save work that the factor must not take for speed, so they are simulated
+// as the file states them (drafts.go, and package measured).
+//
+// # Example
+//
+// A log has a median TPOT of 20 ms and a TTFT of 200 ms, and its simulation has 16 ms and 120 ms. Slower
+// passes make the batches larger, so a factor slightly below 20 ÷ 16 matches the TPOT. If the engine then
+// takes 150 ms to the first token, the time per request is about 50 ms. Had the log shown a TPOT of 48 ms,
+// the fit would be refused, because a factor beyond 2 means that the description is probably wrong.
+//
+// # Where a new check goes
+//
+// A check that needs no simulation belongs in [PrepareCorrection]. A check of the fitted simulation belongs
+// in fitter.judgeLoad, with its threshold at the top of guards.go, and its statistic in residuals.go if it
+// compares request by request. The card stores the finding, and every run with that card repeats it.
+// A new kind of file needs no edit here: package measured reads it.
+package fitting
