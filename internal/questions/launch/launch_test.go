@@ -1,0 +1,216 @@
+package launch
+
+import (
+	"encoding/json"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+)
+
+const (
+	sglang  = "engine.backend=sglang;"
+	pair    = "cluster.prefill.num_instances=1;cluster.decode.num_instances=2;"
+	buckets = "cluster.buckets=[{name: short, input_length_max: 999, num_instances: 1}, {name: one, input_length_min: 1000, num_instances: 1}];"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// fleetOf resolves a fleet of a small model from keys with semicolons between them.
+func fleetOf(t *testing.T, keys string) Fleet {
+	t.Helper()
+	set := strings.FieldsFunc("latency.gpu=h100-sxm;latency.model_name=llama-3.1-8b;"+keys, func(r rune) bool { return r == ';' })
+	base, err := config.LoadBase(config.Sources{Set: set, Traceless: true})
+	must(t, err)
+	point, err := base.Resolve()
+	must(t, err)
+	f := Fleet{Title: "a fleet", Plan: point.Plan()}
+	for range f.Plan.Pools {
+		f.Pools = append(f.Pools, Pool{Settings: map[string]json.RawMessage{}})
+	}
+	return f
+}
+
+// deployedAs gives a fleet the servers and the router of the user's script, if there is one.
+func deployedAs(t *testing.T, f Fleet, script string) Fleet {
+	t.Helper()
+	if script == "" {
+		return f
+	}
+	own, err := servercmd.ParseFleet(script, nil)
+	must(t, err)
+	f.Router = own.Router
+	f.Pools[0].Own = Own{Command: own.Pools[0].Command(), Alone: own.Router == nil}
+	return f
+}
+
+func TestInstancesFillNodesInOrder(t *testing.T) {
+	for _, c := range []struct{ keys, own, want string }{
+		{"engine.tensor_parallel_size=4;cluster.num_instances=3", "", "0:0,1,2,3 0:4,5,6,7 1:0,1,2,3"},
+		{"engine.pipeline_parallel_size=3;cluster.num_instances=3", "", "0:0,1,2 0:3,4,5 1:0,1,2"},
+		{pair + "cluster.decode.engine.tensor_parallel_size=4", "", "0:0 0:1,2,3,4 1:0,1,2,3"},
+		{pair + "cluster.decode.latency.gpu=h200-sxm", "", "0:0 1:0 1:1"},
+		// Two nodes of six GPUs would cut through a pipeline stage.
+		{"engine.tensor_parallel_size=4;engine.pipeline_parallel_size=3;cluster.num_instances=2", "", "0-2:0,1,2,3 3-5:0,1,2,3"},
+		{"engine.tensor_parallel_size=4", "vllm serve M -tp 4 --nnodes 2", "0-1:0,1"},
+	} {
+		f := deployedAs(t, fleetOf(t, c.keys), c.own)
+		instances, nodes := place(&f)
+		var places []string
+		for _, in := range instances {
+			where := fmt.Sprint(in.node)
+			if in.nodes > 1 {
+				where += fmt.Sprint("-", in.node+in.nodes-1)
+			}
+			places = append(places, where+":"+in.devices())
+		}
+		if got := strings.Join(places, " "); got != c.want || len(Nodes(&f)) != nodes {
+			t.Errorf("%s: %s on %d of %d nodes: want %s", c.keys, got, len(Nodes(&f)), nodes, c.want)
+		}
+	}
+}
+
+func TestTheFleetKeepsItsPortAndOthersMakeWay(t *testing.T) {
+	for _, c := range []struct {
+		keys, own string
+		want      ports
+	}{
+		{"", "", ports{8000, 29000, 8100, 5600, 8998}},
+		{sglang, "", ports{30000, 29000, 8100, 5600, 8998}},
+		{"", "vllm serve M --port $P", ports{8000, 29000, 8100, 5600, 8998}},
+		{"", "vllm serve M --port 8110", ports{8110, 29000, 9100, 5600, 8998}},
+		{"", "vllm serve M --port 8120", ports{8120, 29000, 8100, 5600, 8998}},
+		{"", "vllm serve M --port 1 & vllm-router --port 29000", ports{29000, 30000, 8100, 5600, 8998}},
+		{buckets, "vllm serve M --port 8997", ports{8997, 29000, 8100, 5600, 9998}}, // The second bucket takes 8998.
+	} {
+		f := deployedAs(t, fleetOf(t, c.keys), c.own)
+		if got := choosePorts(&f, 2); got != c.want {
+			t.Errorf("%s %s: %+v: want %+v", c.keys, c.own, got, c.want)
+		}
+	}
+}
+
+func TestTheScriptStartsTheSimulatedFleet(t *testing.T) {
+	for _, c := range []struct {
+		keys, want string // the pools as servers × GPUs
+		routed     bool
+	}{
+		{"engine.tensor_parallel_size=2", "1×2", false},
+		{"engine.tensor_parallel_size=4;cluster.num_instances=3", "3×4", true},
+		{"engine.tensor_parallel_size=16;cluster.num_instances=2", "2×16", true},
+		{sglang + "cluster.num_instances=2", "2×1", true},
+		{pair + "cluster.decode.engine.tensor_parallel_size=2", "prefill 1×1 decode 2×2", true},
+		{sglang + pair, "prefill 1×1 decode 2×1", true},
+	} {
+		script := Write(fleetOf(t, c.keys))
+		read, err := servercmd.ParseFleet(string(script.Text), nil)
+		must(t, err)
+		var pools []string
+		for _, p := range read.Pools {
+			pools = append(pools, strings.TrimSpace(fmt.Sprintf("%s %d×%d", p.Role, max(1, p.Servers), p.Command().GPUs())))
+		}
+		routed := read.Router != nil
+		if got := strings.Join(pools, " "); got != c.want || routed != c.routed || routed != (script.Router != "") {
+			t.Errorf("%s: %s, routed %v by %q: want %s, %v", c.keys, got, routed, script.Router, c.want, c.routed)
+		}
+	}
+}
+
+func TestWhatTheScriptCannotStartIsNamed(t *testing.T) {
+	for _, c := range []struct{ keys, own, want string }{
+		{"", "", ""},
+		{buckets, "", "each bucket has a port of its own"},
+		{pair + "cluster.decode.latency.gpu=a100-sxm-80", "", "give both pools one --attention-backend"},
+		{"latency.gpu=gaudi-3", "", "replace CUDA_VISIBLE_DEVICES"},
+		{"", "vllm serve M & vllm-router --api-key-validation-urls $URL", "it may admit clients that yours refuses"},
+	} {
+		script := Write(deployedAs(t, fleetOf(t, c.keys), c.own))
+		missing := strings.Join(script.Missing, " ")
+		named := strings.Contains(missing, c.want) && strings.Contains(string(script.Text), c.want)
+		if !script.Starts || !named || c.want == "" && missing != "" {
+			t.Errorf("%s %s: starts %v, but misses %q: want %q", c.keys, c.own, script.Starts, missing, c.want)
+		}
+	}
+}
+
+func TestPoolsGetArgumentsThatNoNodeHas(t *testing.T) {
+	f := fleetOf(t, buckets)
+	for name, want := range map[string]string{"short decode": "short-decode", "one": "pool-one", "7": "pool-7", "a|b)": "a_b_"} {
+		f.Plan.Pools[0].Name = name
+		w := writer{Fleet: &f}
+		if got := w.poolNames()[0]; got != want {
+			t.Errorf("%q: %q: want %q", name, got, want)
+		}
+	}
+}
+
+func TestANameCannotLeaveItsComment(t *testing.T) {
+	for line := range strings.Lines(Comment("a\nb\r\x1b " + strings.Repeat("word ", 40))) {
+		if !strings.HasPrefix(line, "# ") || len(line) > 101 || strings.ContainsAny(line, "\r\x1b") {
+			t.Errorf("%q: want a comment of at most 100 printable characters", line)
+		}
+	}
+}
+
+func TestAWrongInvocationStartsNothing(t *testing.T) {
+	shell, err := exec.LookPath("sh")
+	if err != nil {
+		t.Skip("no shell")
+	}
+	script := Write(fleetOf(t, pair+"engine.tensor_parallel_size=4"))
+	for argument, want := range map[string]string{"2": "[0..1|one|prefill|decode]", "1": "NODES: want the hosts of 2 nodes"} {
+		cmd := exec.Command(shell, "-c", string(script.Text), "launch.sh", argument)
+		cmd.Env = []string{"PATH=" + t.TempDir(), "NODES=127.0.0.1"} // No server can be found.
+		text, _ := cmd.CombinedOutput()
+		if code := cmd.ProcessState.ExitCode(); code != 2 || !strings.Contains(string(text), want) {
+			t.Errorf("launch.sh %s: exit %d, %s: want 2, %q", argument, code, text, want)
+		}
+	}
+}
+
+func TestSettingsBecomeThoseThatFlagsCanState(t *testing.T) {
+	const host = "cluster.cache.l1_ratio=2;"
+	for _, c := range []struct{ keys, ownRole, given, want string }{
+		{sglang + "engine.max_num_seqs=64;engine.speculative={method: eagle, num_speculative_tokens: 3}", "", `{}`, `{"engine.max_num_seqs":64}`},
+		{sglang + host + "cluster.cache.l1_store_gbps=.inf", "", `{"cluster.cache.l1_ratio":2,"cluster.cache.l1_store_gbps":".inf"}`, `{"cluster.cache.l1_ratio":2}`},
+		// Twice 1,100 blocks of 2 MiB are 4.3 GiB.
+		{host + "engine.block_size=16;engine.num_gpu_blocks=1100;engine.max_model_len=4096", "", `{"cluster.cache.l1_ratio":2}`, `{"cluster.cache.l1_gib":5}`},
+		{pair, "", `{"cluster.cache.storage.gib":9}`, `{}`},
+		{pair + host, servercmd.Decode, `{"cluster.cache.l1_ratio":2}`, `{}`},
+		{sglang + pair + host, "", `{"cluster.cache.l1_ratio":2}`, `{"cluster.cache.l1_gib":null,"cluster.cache.l1_ratio":null,"cluster.cache.storage":null}`},
+	} {
+		plan := fleetOf(t, c.keys).Plan
+		var settings map[string]json.RawMessage
+		must(t, json.Unmarshal([]byte(c.given), &settings))
+		SpellOut(plan, &plan.Pools[len(plan.Pools)-1], c.ownRole, settings)
+		got, err := json.Marshal(settings)
+		if err != nil || string(got) != c.want {
+			t.Errorf("%s: %s, %v: want %s", c.keys, got, err, c.want)
+		}
+	}
+}
+
+func TestOnlyVLLMKeepsToOneKindOfDeepEPKernel(t *testing.T) {
+	for keys, want := range map[string][]string{
+		"":            {"deepep_low_latency"},
+		pair:          {"deepep_high_throughput", "deepep_low_latency"},
+		sglang + pair: {"deepep", "deepep"},
+	} {
+		var got []string
+		for _, p := range fleetOf(t, keys).Plan.Pools {
+			got = append(got, DeepEP(&p))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: %q: want %q", keys, got, want)
+		}
+	}
+}

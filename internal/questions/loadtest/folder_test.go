@@ -1,0 +1,238 @@
+package loadtest
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/rundir"
+)
+
+// checkError wants an error that contains a text, or none if that is "".
+func checkError(t *testing.T, name string, err error, want string) {
+	t.Helper()
+	if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("%s: error %v: want %q", name, err, want)
+	}
+}
+
+// replayOf returns the run that a replay of a load would store.
+func replayOf(t *testing.T, w *Work, load string) *rundir.Run {
+	t.Helper()
+	s, err := At(w.Settings, w.Axis, load)
+	must(t, err)
+	settings, err := json.Marshal(s)
+	must(t, err)
+	return &rundir.Run{Info: rundir.Info{
+		Kind: rundir.KindLive, Config: settings, Traces: []rundir.Trace{w.trace},
+		Live: &rundir.Live{Run: s.Run, Targets: []rundir.Target{{URL: address, Model: "m"}}},
+	}}
+}
+
+// store writes the run of a load as a sweep does.
+func store(t *testing.T, f *Folder, load string, run *rundir.Run) {
+	t.Helper()
+	dir, _, err := f.Vacate(load)
+	must(t, err)
+	must(t, f.Begin(run.Info.Live.Run))
+	draft, err := rundir.Create(dir, false)
+	must(t, err)
+	must(t, draft.Close(&run.Info, &run.Summary))
+}
+
+// measure opens a folder for [newWork], and stores some loads.
+func measure(t *testing.T, dir string, overwrite bool, loads ...string) *Folder {
+	t.Helper()
+	f, err := Open(dir, newWork(), false, overwrite)
+	must(t, err)
+	for _, load := range loads {
+		store(t, f, load, replayOf(t, newWork(), load))
+	}
+	return f
+}
+
+// results returns those of a sweep whose first load had 10 calls.
+func results(unfinished bool, failed int) *study.Sweep {
+	summary := fmt.Appendf(nil, `{"accounting": {"completed": %d, "failed": %d}}`, 10-failed, failed)
+	row := study.Row{Trial: &study.Trial{Digest: strings.Repeat("a", 64), Status: study.OK, Summary: summary}}
+	return &study.Sweep{Schema: study.SweepSchema, Version: study.Version, Live: true, Unfinished: unfinished, Rows: study.Results{Rows: []study.Row{row}}}
+}
+
+// finished returns the folder of a sweep over the loads 2 and 10 that ended an hour ago.
+func finished(t *testing.T) string {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "out")
+	_, err := measure(t, dir, false, "10", "2").Conclude(results(false, 0))
+	must(t, err)
+	then := time.Now().Add(-time.Hour)
+	for _, run := range RunsIn(dir) {
+		must(t, os.Chtimes(filepath.Join(run, rundir.InfoFile), then, then))
+	}
+	return dir
+}
+
+func loadsOf(dir string) string {
+	var loads []string
+	for _, run := range RunsIn(dir) {
+		loads = append(loads, strings.TrimPrefix(filepath.Base(run), "concurrency-"))
+	}
+	return strings.Join(loads, " ")
+}
+
+func TestOnlyTheSameWorkIsResumed(t *testing.T) {
+	withRecord, withoutRecord := finished(t), finished(t)
+	must(t, os.Remove(filepath.Join(withoutRecord, recordFile))) // Earlier versions wrote none.
+	for _, c := range []struct {
+		name   string
+		change func(*Work)
+		want   string // the start of the key that differs
+	}{
+		{"another load", func(w *Work) { w.Settings.Arrival.Concurrency = new(64) }, ""},
+		{"another run id", func(w *Work) { w.Settings.Run = "other" }, ""},
+		{"another address", func(w *Work) { w.Settings.Targets = []string{"http://127.0.0.1:8001"} }, ""},
+		{"another share", func(w *Work) { w.Settings.SLA.Attain = new(0.5) }, ""},
+		{"another axis", func(w *Work) { w.Axis = sweep.Rate }, "vary"},
+		{"another seed", func(w *Work) { w.Settings.Seed++ }, "seed"},
+		{"another bound", func(w *Work) { w.Settings.SLA.TTFTMs = new(50.0) }, "sla.ttft_ms"},
+		{"a further server", func(w *Work) { w.Settings.Targets = []string{address, address} }, "targets"},
+		{"another trace", func(w *Work) {
+			w.Files[0].Digest = "sha256:2"
+			w.trace.Digest = "sha256:2"
+		}, "trace"},
+	} {
+		for _, dir := range []string{withRecord, withoutRecord} {
+			w := newWork()
+			c.change(w)
+			f, err := Open(dir, w, true, false)
+			mismatch, differs := errors.AsType[*Mismatch](err)
+			resumed := err == nil && f.Resumes() && f.Kept("2.0") != nil && f.Kept("3") == nil
+			if c.want == "" && !resumed || c.want != "" && !(differs && strings.HasPrefix(mismatch.Key, c.want)) {
+				t.Errorf("%s, with a record %v: %v: want a mismatch in %q", c.name, dir == withRecord, err, c.want)
+			}
+		}
+	}
+}
+
+func TestASpoiledLoadIsMeasuredAgain(t *testing.T) {
+	for name, spoil := range map[string]func(*rundir.Run){
+		"interrupted": func(r *rundir.Run) { r.Info.Interrupted = true },
+		"server lost": func(r *rundir.Run) { r.Summary.Findings = metrics.Findings{{Code: "server_lost"}} },
+		"client late": func(r *rundir.Run) { r.Summary.Findings = metrics.Findings{{Code: "invalid_run"}} },
+	} {
+		dir := t.TempDir()
+		run := replayOf(t, newWork(), "4")
+		spoil(run)
+		store(t, measure(t, dir, false, "2"), "4", run)
+		f, err := Open(dir, newWork(), true, false)
+		must(t, err)
+		_, again, err := f.Vacate("4")
+		must(t, err)
+		if f.Kept("4") != nil || !again || loadsOf(dir) != "2" {
+			t.Errorf("%s: again %v, with the loads %s left: want only 2", name, again, loadsOf(dir))
+		}
+	}
+}
+
+func TestAllLoadsMeetTheSameServers(t *testing.T) {
+	dir := finished(t)
+	for _, c := range []struct {
+		target  rundir.Target
+		refusal string
+		moved   bool
+	}{
+		{rundir.Target{URL: address, Model: "m"}, "", false},
+		{rundir.Target{URL: "http://127.0.0.1:8001", Model: "m"}, "", true},
+		{rundir.Target{URL: address, Model: "other"}, "model other", false},
+		{rundir.Target{URL: address, Model: "m", Server: "0.2"}, "version 0.2", false},
+		{rundir.Target{URL: address, Model: "m", MaxModelLen: 9}, "context 9", false},
+	} {
+		f, err := Open(dir, newWork(), true, false)
+		must(t, err)
+		next := replayOf(t, newWork(), "20")
+		next.Info.Live.Targets[0] = c.target
+		checkError(t, fmt.Sprint(c.target), f.Admit(&next.Info, ""), c.refusal)
+		if found := f.Findings(); found.Has("other_address") != c.moved || f.MeasuredAt([]string{address + "/"}) == c.moved {
+			t.Errorf("%v: findings %v: want one of another address: %v", c.target, found, c.moved)
+		}
+	}
+}
+
+func TestMeasurementsAreNotReplacedUnasked(t *testing.T) {
+	dir := finished(t)
+	_, err := Open(dir, newWork(), false, false)
+	checkError(t, "a second sweep", err, "want --resume to keep it")
+	checkError(t, "a simulation", Absent(dir), "holds the results of a live sweep")
+	checkError(t, "a simulation elsewhere", Absent(t.TempDir()), "")
+
+	runs := RunsIn(dir)
+	must(t, os.WriteFile(filepath.Join(runs[0], "notes.txt"), nil, 0o666))
+	_, err = Open(dir, newWork(), false, true)
+	checkError(t, "a file of the user", err, "notes.txt")
+
+	for _, run := range runs {
+		must(t, os.RemoveAll(run))
+	}
+	_, err = Open(dir, newWork(), true, false)
+	checkError(t, "results alone", err, "without its runs")
+}
+
+func TestOnlyAFinishedSweepOverwritesAnother(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		results  *study.Sweep
+		replaces bool
+	}{
+		{"finished", results(false, 4), true},
+		{"unfinished", results(true, 0), false},
+		{"half of its first load failed", results(false, 5), false},
+	} {
+		dir := finished(t)
+		f := measure(t, dir, true, "4")
+		beside := f.Dir()
+		_, err := f.Conclude(c.results)
+		must(t, err)
+		f.Close()
+		_, err = Open(dir, newWork(), true, false)
+		got := [3]string{loadsOf(dir), loadsOf(beside), f.Unreplaced()}
+		want, refusal := [3]string{"2 10", "4", dir}, "holds a later sweep"
+		if c.replaces {
+			want = [3]string{"4", "", ""}
+			refusal = ""
+		}
+		if got != want || exists(beside) == c.replaces {
+			t.Errorf("%s: loads, loads beside and unreplaced folder are %q: want %q", c.name, got, want)
+		}
+		checkError(t, c.name+", resumed", err, refusal)
+	}
+}
+
+func TestOfTwoSweepsThatOverwriteTheFirstWins(t *testing.T) {
+	dir := finished(t)
+	first := measure(t, dir, true, "4")
+	second := measure(t, dir, true, "8")
+	_, err := first.Conclude(results(false, 0))
+	must(t, err)
+	_, err = second.Conclude(results(false, 0))
+	checkError(t, "the second", err, "another sweep has written it meanwhile")
+	if loadsOf(dir) != "4" || loadsOf(second.Dir()) != "8" {
+		t.Errorf("the loads are %q, and %q beside: want 4 and 8", loadsOf(dir), loadsOf(second.Dir()))
+	}
+}
+
+func TestAnInterruptedResumeKeepsTheFinishedResults(t *testing.T) {
+	dir := finished(t)
+	f, err := Open(dir, newWork(), true, false)
+	must(t, err)
+	written, err := f.Conclude(results(true, 0))
+	if err != nil || written || resultsIn(dir).Unfinished {
+		t.Errorf("written %v, %v: want the earlier results", written, err)
+	}
+}
