@@ -136,6 +136,23 @@ func (r *reader) caseClause(c *syntax.CaseClause) {
 	r.choose(branches...)
 }
 
+// whileClause reads the body once. What it starts in the background piles up with each round, unless the
+// loop also waits for a process or kills one, as a loop that restarts a server does.
+func (r *reader) whileClause(c *syntax.WhileClause) {
+	outer := r.background
+	r.background = false // A loop that runs in the background still waits for its own commands.
+	first := len(r.calls)
+	r.statements(c.Cond)
+	r.choose(branch{body: c.Do})
+	r.background = outer
+	calls := r.calls[first:]
+	restarts := slices.ContainsFunc(calls, func(c Call) bool { return slices.Contains([]string{"wait", "kill", "pkill"}, c.Words[0].text) })
+	for i := range calls {
+		calls[i].Repeated = calls[i].Repeated || calls[i].background && !restarts
+		calls[i].background = calls[i].background || outer
+	}
+}
+
 // forClause reads the body once for each item of a known list, and otherwise once.
 func (r *reader) forClause(c *syntax.ForClause) {
 	if loop, ok := c.Loop.(*syntax.WordIter); ok {

@@ -27,10 +27,11 @@ type Call struct {
 	Words []Word // never empty
 	// Variables holds those that have been given or assigned, exported or not. Do not modify it.
 	Variables map[string][]Word
-	// Repeated reports that the call is in a loop over a list of unknown length.
+	// Repeated reports that the call is in a loop that may start it any number of times.
 	Repeated bool
 
-	arms []arm // the branches that lead to it
+	arms       []arm // the branches that lead to it
+	background bool  // the script goes on without waiting for it
 }
 
 // Environment is what a script knows of its variables.
@@ -56,9 +57,10 @@ type reader struct {
 	variables map[string][]Word
 	functions map[string]*function
 
-	arms     []arm
-	choices  int // how many there have been
-	repeated bool
+	arms       []arm
+	choices    int // how many there have been
+	repeated   bool
+	background bool
 
 	calls []Call
 	work  int
@@ -154,6 +156,10 @@ func (r *reader) statement(s *syntax.Stmt) {
 	if s == nil || r.err != nil {
 		return
 	}
+	if s.Background && !r.background {
+		r.background = true
+		defer func() { r.background = false }()
+	}
 	switch c := s.Cmd.(type) {
 	case *syntax.CallExpr:
 		r.simple(c)
@@ -174,8 +180,7 @@ func (r *reader) statement(s *syntax.Stmt) {
 	case *syntax.CaseClause:
 		r.caseClause(c)
 	case *syntax.WhileClause:
-		r.statements(c.Cond)
-		r.choose(branch{body: c.Do})
+		r.whileClause(c)
 	case *syntax.ForClause:
 		r.forClause(c)
 	case *syntax.FuncDecl:
@@ -233,7 +238,7 @@ func (r *reader) call(words []Word) {
 	}
 	i := Index(words)
 	if i < 0 {
-		r.calls = append(r.calls, Call{Words: words, Variables: r.snapshot(), Repeated: r.repeated, arms: slices.Clone(r.arms)})
+		r.calls = append(r.calls, Call{Words: words, Variables: r.snapshot(), Repeated: r.repeated, arms: slices.Clone(r.arms), background: r.background})
 		return
 	}
 	r.isolated(func() {

@@ -119,6 +119,10 @@ func TestOnlyALoopOverAKnownListIsUnrolled(t *testing.T) {
 		{`for f in *.json; do p; done`, "p…"},
 		{`for ((i=0; i<2; i++)); do p; done`, "p…"},
 		{`while t; do p; done`, "t; p"},
+		{`while t; do p & q; done`, "t; p…; q"},
+		{`f() { p & }; until t; do f; done`, "t; p…"},
+		{`while t; do p & wait; done`, "t; p; wait"},
+		{`while t; do p; done &`, "t; p"},
 	})
 }
 
