@@ -72,6 +72,7 @@ type frame struct {
 	text      Word
 	arguments []Word
 	depth     int
+	hidden    map[string][]Word // the outer values of a function's local variables; nil if they had none
 }
 
 type function struct {
@@ -118,12 +119,18 @@ func (r *reader) spend(bytes int) {
 // within reads a script or a function.
 func (r *reader) within(text Word, arguments []Word, read func()) {
 	outer := r.frame
-	r.frame = frame{text, arguments, outer.depth + 1}
+	r.frame = frame{text, arguments, outer.depth + 1, map[string][]Word{}}
 	if r.depth > maxDepth {
 		r.spend(maxWork + 1)
 	}
 	if r.err == nil {
 		read()
+	}
+	for name, items := range r.hidden {
+		r.variables[name] = items
+		if items == nil {
+			delete(r.variables, name)
+		}
 	}
 	r.frame = outer
 }
@@ -164,9 +171,7 @@ func (r *reader) statement(s *syntax.Stmt) {
 	case *syntax.CallExpr:
 		r.simple(c)
 	case *syntax.DeclClause:
-		for _, a := range c.Args {
-			r.assign(a)
-		}
+		r.declare(c)
 	case *syntax.BinaryCmd:
 		r.binary(c)
 	case *syntax.Block:
@@ -185,6 +190,18 @@ func (r *reader) statement(s *syntax.Stmt) {
 		r.forClause(c)
 	case *syntax.FuncDecl:
 		r.functions[c.Name.Value] = &function{text: r.text, body: c.Body}
+	}
+}
+
+// declare carries out the assignments of export, local and the like. Those of local end with the function.
+func (r *reader) declare(c *syntax.DeclClause) {
+	for _, a := range c.Args {
+		if c.Variant.Value == "local" && a.Name != nil {
+			if _, already := r.hidden[a.Name.Value]; !already {
+				r.hidden[a.Name.Value] = r.variables[a.Name.Value]
+			}
+		}
+		r.assign(a)
 	}
 }
 

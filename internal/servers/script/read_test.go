@@ -83,6 +83,7 @@ func TestAssignmentsReachAsFarAsInAShell(t *testing.T) {
 		{`A=1; A=2 p $A; q $A`, "p|1; q|1"},
 		{`A=1; env A=2 sh -c 'p $A; A=3'; q $A`, "p|2; q|1"},
 		{`f() { A=2; }; A=1; f; p $A`, "p|2"},
+		{`f() { local A=2 B; local A=3; B=4; p $A $B; }; A=1; f; q $A $B`, "p|3|4; q|1|${B}"},
 	})
 }
 
