@@ -1,6 +1,7 @@
 package script
 
 import (
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -23,6 +24,18 @@ func (r *reader) arithmetic(x syntax.ArithmExpr) Word {
 		return calculate(e.Op, r.arithmetic(e.X), r.arithmetic(e.Y))
 	}
 	return Unknown("")
+}
+
+// assigned matches the variable in N=…, N*=…, N++ and ++N. It is a pattern because the parser does not
+// look into the quoted arguments of let.
+var assigned = regexp.MustCompile(`([A-Za-z_]\w*)\s*(?:\+\+|--|(?:[-+*/%&|^]|<<|>>)?=[^=])|(?:\+\+|--)([A-Za-z_]\w*)`)
+
+// forgetAssigned makes the variables unknown that an arithmetic command or expansion assigns.
+func (r *reader) forgetAssigned(n syntax.Node) {
+	for _, m := range assigned.FindAllStringSubmatch(r.source(n).text, -1) {
+		name := m[1] + m[2]
+		r.variables[name] = []Word{Unknown(name)}
+	}
 }
 
 // operand returns a number, or the value of a variable, which needs no "$" here.

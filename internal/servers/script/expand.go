@@ -156,6 +156,7 @@ func (r *reader) part(part syntax.WordPart, quoted bool) (value Word) {
 		value = r.parameter(p, quoted).Through(text)
 	case *syntax.ArithmExp:
 		value = r.arithmetic(p.X).Through(text)
+		r.forgetAssigned(p)
 	default: // $(NAME) is how Kubernetes refers to a variable
 		name := strings.TrimSuffix(strings.TrimPrefix(text.text, "$("), ")")
 		if name != strings.ToUpper(name) {

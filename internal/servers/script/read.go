@@ -188,6 +188,8 @@ func (r *reader) statement(s *syntax.Stmt) {
 		r.whileClause(c)
 	case *syntax.ForClause:
 		r.forClause(c)
+	case *syntax.ArithmCmd, *syntax.LetClause:
+		r.forgetAssigned(c)
 	case *syntax.FuncDecl:
 		r.functions[c.Name.Value] = &function{text: r.text, body: c.Body}
 	}

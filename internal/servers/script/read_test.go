@@ -73,6 +73,9 @@ func TestWhatOnlyARunningScriptKnowsStaysUnknown(t *testing.T) {
 		{`A=(x y); A[0]=z; p $A`, "p|${A}"},
 		{`A=1; B=2; read A; unset B; p $A $B`, "p|${A}|${B}"},
 		{`p $((N+1)) $((1+$M)) $((1/0)) $((2**3))`, "p|${N}|${M}|${}|${}"},
+		{`A=1; B=2; C=3; ((A*=B)); let "C = C + 1"; p $A $B $C`, "p|${A}|2|${C}"},
+		{`A=1; B=2; : $((A++)); ((--B)); p $A $B`, "p|${A}|${B}"},
+		{`A=1; ((A == 1 || A <= 2 || A != 3)); p $A`, "p|1"},
 	})
 }
 
