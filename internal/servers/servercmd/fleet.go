@@ -5,102 +5,12 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/servers/script"
-	"github.com/reprise-sim/reprise/latency/arch"
 )
 
 // Fleet is one pool of servers, or a prefill and a decode pool, with their router.
 type Fleet struct {
 	Pools  []Pool
 	Router *Router // nil if there is none
-}
-
-// Pool is a number of equal servers.
-type Pool struct {
-	Role string // Prefill, Decode or ""
-	// Commands holds those of all its leaders, branches and workers. The first stands for them.
-	Commands []*Command
-	// Servers counts the commands that lead a server. It is 0 for one command that says nothing of a fleet.
-	Servers int
-	// Uncounted reports that their number is not known, as in a loop of unknown length, or is 0.
-	Uncounted bool
-}
-
-// Command returns the command that stands for the pool's servers.
-func (p Pool) Command() *Command { return p.Commands[0] }
-
-// roleFlags are the flags that a pool's role accounts for.
-var roleFlags = []string{"--disaggregation-mode", "--disaggregation-transfer-backend", "--is-prefill-worker", "--is-decode-worker"}
-
-// Translate is [Command.Translate], with the unmodelled flags of all commands and without those of the role.
-func (p Pool) Translate(m *arch.Model) (*Translation, error) {
-	t, err := p.Command().Translate(m)
-	if err != nil {
-		return nil, err
-	}
-	for _, c := range p.Commands[1:] {
-		if other, err := c.Translate(m); err == nil {
-			t.Unmodelled = append(t.Unmodelled, other.Unmodelled...)
-			t.Tuning = append(t.Tuning, other.Tuning...)
-		}
-	}
-	t.Tuning = slices.DeleteFunc(sorted(t.Tuning), func(name string) bool { return slices.Contains(roleFlags, name) })
-	t.Unmodelled = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(t.Unmodelled))), func(name string) bool {
-		return p.Role != "" && (slices.Contains(roleFlags, name) || name == "--kv-transfer-config" && t.onlyHandOffsLeft)
-	})
-	return t, nil
-}
-
-// poolsOf groups the commands of a script by role. calls holds the call of each.
-func poolsOf(commands []*Command, calls []script.Call) (pools []Pool, err error) {
-	var leaders, others []*Command
-	var leading []script.Call
-	for i, c := range commands {
-		if c.Follows() {
-			others = append(others, c)
-		} else {
-			leaders = append(leaders, c)
-			leading = append(leading, calls[i])
-		}
-	}
-	for i, runs := range script.Together(leading) {
-		c := leaders[i]
-		if !runs {
-			others = append(others, c)
-			continue
-		}
-		p := poolFor(&pools, c)
-		p.Servers++
-		p.Uncounted = p.Uncounted || leading[i].Repeated
-		if c.Signature() != p.Command().Signature() {
-			return nil, &Error{c.start, errTwoServers}
-		}
-	}
-	for _, c := range others {
-		signature := c.Signature()
-		same := func(p Pool) bool { return p.Command().Signature() == signature }
-		switch i := slices.IndexFunc(pools, func(p Pool) bool { return p.Role == c.Role() }); {
-		case c.Follows() && i < 0 && len(pools) == 2: // it joins a server that the script starts by itself
-		case c.Follows() || i >= 0 && same(pools[i]):
-			poolFor(&pools, c)
-		case len(pools) < 2 || !slices.ContainsFunc(pools, same): // a script may also start a pool's server by itself
-			return nil, &Error{c.start, errors.New("its branches start the server with different settings: want one command, or the same modelled flags in each")}
-		}
-	}
-	return pools, nil
-}
-
-var errTwoServers = errors.New("it starts two servers that differ: want equal ones, or a prefill and a decode pool; give buckets in a configuration")
-
-// poolFor adds a command to the pool of its role, and returns that pool.
-func poolFor(pools *[]Pool, c *Command) *Pool {
-	i := slices.IndexFunc(*pools, func(p Pool) bool { return p.Role == c.Role() })
-	if i < 0 {
-		i = len(*pools)
-		*pools = append(*pools, Pool{Role: c.Role()})
-	}
-	p := &(*pools)[i]
-	p.Commands = append(p.Commands, c)
-	return p
 }
 
 // ParseFleet reads a pasted command line, or a script with the commands of a fleet. read returns the
@@ -165,4 +75,28 @@ func Parse(text string, read func(path string) ([]byte, error)) (*Command, error
 		return nil, errTwoServers
 	}
 	return f.Pools[0].Command(), nil
+}
+
+// Script holds the servers and routers that a script starts.
+type Script struct {
+	// Pools holds the servers by role. Only routers and other programs leave it empty.
+	Pools   []Pool
+	Routers []*Router
+}
+
+// Find reads the command of a container. read returns the file that --config names.
+func Find(words []script.Word, env script.Environment, read func(path string) ([]byte, error)) (*Script, error) {
+	calls, err := script.Run(words, env)
+	if err != nil {
+		return nil, err
+	}
+	for i, call := range calls {
+		if i == 0 || !isFlag(call.Words[0]) {
+			continue
+		}
+		if s, _ := start(calls[i-1].Words); s != nil {
+			return nil, &Error{call.Words[0], errors.New("a flag begins a command of the script, so the server does not get it: want a backslash at the end of the line before, and no comment between them")}
+		}
+	}
+	return find(calls, Command{read: read})
 }

@@ -91,30 +91,6 @@ var vllmImage = regexp.MustCompile(`(^|/)vllm/vllm-openai(-\w+)*([:@]|$)`)
 // Mention matches text that may hold the command or the image of a server or a router.
 var Mention = regexp.MustCompile(`vllm|sglang|dynamo|smg|--tensor.parallel|--routing-logic`)
 
-// Script holds the servers and routers that a script starts.
-type Script struct {
-	// Pools holds the servers by role. Only routers and other programs leave it empty.
-	Pools   []Pool
-	Routers []*Router
-}
-
-// Find reads the command of a container. read returns the file that --config names.
-func Find(words []script.Word, env script.Environment, read func(path string) ([]byte, error)) (*Script, error) {
-	calls, err := script.Run(words, env)
-	if err != nil {
-		return nil, err
-	}
-	for i, call := range calls {
-		if i == 0 || !isFlag(call.Words[0]) {
-			continue
-		}
-		if s, _ := start(calls[i-1].Words); s != nil {
-			return nil, &Error{call.Words[0], errors.New("a flag begins a command of the script, so the server does not get it: want a backslash at the end of the line before, and no comment between them")}
-		}
-	}
-	return find(calls, Command{read: read})
-}
-
 // find picks the servers and routers from a script's calls. Each command starts as a copy of like.
 func find(calls []script.Call, like Command) (*Script, error) {
 	var found Script
