@@ -30,7 +30,7 @@ func TestChangesKeepTheUsersOtherWords(t *testing.T) {
 		{"sglang", moe, "--tp 8 --moe-a2a-backend deepep", tp + "8" + ep + "1", 1, "--tp 8"},
 		{"sglang", dense, "--chunked-prefill-size 32768", "engine.sglang.chunked_prefill_size=512", 1, "--max-prefill-tokens=32768 --chunked-prefill-size 512"},
 	} {
-		command, err := Parse(c.engine+" serve "+c.model+" "+c.flags, readFile)
+		command, err := parseOne(c.engine+" serve "+c.model+" "+c.flags, readFile)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +62,7 @@ func TestChangesKeepTheUsersOtherWords(t *testing.T) {
 
 func TestAChangeOfTheLayoutKeepsLMCache(t *testing.T) {
 	const name = "llama-3.1-70b"
-	command, err := Parse("LMCACHE_MAX_LOCAL_CPU_SIZE=20 vllm serve "+name+` -tp 2 --kv-transfer-config '{"kv_connector":"LMCacheConnectorV1","kv_role":"kv_both"}'`, readFile)
+	command, err := parseOne("LMCACHE_MAX_LOCAL_CPU_SIZE=20 vllm serve "+name+` -tp 2 --kv-transfer-config '{"kv_connector":"LMCacheConnectorV1","kv_role":"kv_both"}'`, readFile)
 	if err != nil {
 		t.Fatal(err)
 	}

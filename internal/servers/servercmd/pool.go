@@ -22,6 +22,13 @@ type Pool struct {
 // Command returns the command that stands for the pool's servers.
 func (p Pool) Command() *Command { return p.Commands[0] }
 
+// ListsRanks reports whether the data-parallel ranks of a server have several addresses.
+func (p Pool) ListsRanks() bool {
+	return slices.ContainsFunc(p.Commands, func(c *Command) bool {
+		return c.values["data-parallel-rank"] != "" || c.values["data-parallel-hybrid-lb"] == "true"
+	})
+}
+
 // roleFlags are the flags that a pool's role accounts for.
 var roleFlags = []string{"--disaggregation-mode", "--disaggregation-transfer-backend", "--is-prefill-worker", "--is-decode-worker"}
 
@@ -66,7 +73,7 @@ func poolsOf(commands []*Command, calls []script.Call) (pools []Pool, err error)
 		p.Servers++
 		p.Uncounted = p.Uncounted || leading[i].Repeated
 		if c.Signature() != p.Command().Signature() {
-			return nil, &Error{c.start, errTwoServers}
+			return nil, &Error{c.start, ErrTwoServers}
 		}
 	}
 	for _, c := range others {
@@ -83,7 +90,8 @@ func poolsOf(commands []*Command, calls []script.Call) (pools []Pool, err error)
 	return pools, nil
 }
 
-var errTwoServers = errors.New("it starts two servers that differ: want equal ones, or a prefill and a decode pool; give buckets in a configuration")
+// ErrTwoServers refuses servers that are neither equal nor a prefill and a decode pool.
+var ErrTwoServers = errors.New("it starts two servers that differ: want equal ones, or a prefill and a decode pool; give buckets in a configuration")
 
 // poolFor adds a command to the pool of its role, and returns that pool.
 func poolFor(pools *[]Pool, c *Command) *Pool {
@@ -95,4 +103,30 @@ func poolFor(pools *[]Pool, c *Command) *Pool {
 	p := &(*pools)[i]
 	p.Commands = append(p.Commands, c)
 	return p
+}
+
+// ParsePools reads a pasted command line or script, which starts one pool, or a prefill and a decode pool.
+// read returns the file that --config names. isRouter sees each call first, and those that it takes are no servers.
+func ParsePools(text string, read func(path string) ([]byte, error), isRouter func(script.Call) bool) ([]Pool, error) {
+	calls, err := pastedCalls(text)
+	if err != nil {
+		return nil, err
+	}
+	pools, err := find(calls, Command{pasted: true, read: read}, isRouter)
+	if err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(pools, func(a, b Pool) int { return len(b.Role) - len(a.Role) }) // prefill, decode, none
+	switch {
+	case len(pools) == 0 && yamlLine.MatchString(text):
+		return nil, ErrYAML
+	case len(pools) == 0:
+		return nil, errors.New("it starts no known server: want vllm serve, python -m vllm.entrypoints.openai.api_server, " +
+			"sglang serve or python -m sglang.launch_server, in quotes with its arguments")
+	case len(pools) == 1:
+		pools[0].Role = ""
+	case len(pools) > 2 || pools[1].Role == "":
+		return nil, ErrTwoServers
+	}
+	return pools, nil
 }

@@ -91,9 +91,25 @@ var vllmImage = regexp.MustCompile(`(^|/)vllm/vllm-openai(-\w+)*([:@]|$)`)
 // Mention matches text that may hold the command or the image of a server or a router.
 var Mention = regexp.MustCompile(`vllm|sglang|dynamo|smg|--tensor.parallel|--routing-logic`)
 
-// find picks the servers and routers from a script's calls. Each command starts as a copy of like.
-func find(calls []script.Call, like Command) (*Script, error) {
-	var found Script
+// FindPools is like [ParsePools] for the command of a container, which may start any number of pools.
+func FindPools(words []script.Word, env script.Environment, read func(path string) ([]byte, error), isRouter func(script.Call) bool) ([]Pool, error) {
+	calls, err := script.Run(words, env)
+	if err != nil {
+		return nil, err
+	}
+	for i, call := range calls {
+		if i == 0 || !isFlag(call.Words[0]) {
+			continue
+		}
+		if s, _ := start(calls[i-1].Words); s != nil {
+			return nil, &Error{call.Words[0], errors.New("a flag begins a command of the script, so the server does not get it: want a backslash at the end of the line before, and no comment between them")}
+		}
+	}
+	return find(calls, Command{read: read}, isRouter)
+}
+
+// find picks the servers from a script's calls. Each command starts as a copy of like.
+func find(calls []script.Call, like Command, isRouter func(script.Call) bool) ([]Pool, error) {
 	var commands []*Command
 	var starting []script.Call
 	for _, call := range calls {
@@ -101,8 +117,7 @@ func find(calls []script.Call, like Command) (*Script, error) {
 		if looksUp || slices.Contains(searchers, path.Base(call.Words[0].Text())) {
 			continue
 		}
-		if r := readRouter(call); r != nil {
-			found.Routers = append(found.Routers, r)
+		if isRouter(call) {
 			continue
 		}
 		s, first := start(call.Words)
@@ -123,9 +138,7 @@ func find(calls []script.Call, like Command) (*Script, error) {
 		commands = append(commands, &c)
 		starting = append(starting, call)
 	}
-	var err error
-	found.Pools, err = poolsOf(commands, starting)
-	return &found, err
+	return poolsOf(commands, starting)
 }
 
 // maxCommands is more than fit into a script without a loop.

@@ -13,7 +13,7 @@ import (
 
 func translationOf(t *testing.T, text string) *Translation {
 	t.Helper()
-	c, err := Parse(text, readFile)
+	c, err := parseOne(text, readFile)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package servercmd
+package fleetcmd
 
 import (
 	"errors"
@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 )
 
 // describeFleet writes each pool as its role, servers, GPUs and router's values.
@@ -57,7 +59,7 @@ func TestTheCommandsOfAScriptAreOneFleet(t *testing.T) {
 		{"vllm serve M -tp 4" + consumer + " & vllm serve M" + producer + " & vllm-router --prefill http://a 9 --prefill http://b --decode http://c " +
 			"--prefill-policy random --decode-policy round_robin", "prefill 2×1 random; decode 1×4 round_robin"},
 	} {
-		f, err := ParseFleet(c[0], readFile)
+		f, err := ParseFleet(c[0], nil)
 		if err != nil {
 			t.Errorf("%s: %v", c[0], err)
 		} else if got := describeFleet(f); got != c[1] {
@@ -75,7 +77,7 @@ func TestYAMLIsNoCommand(t *testing.T) {
 		"args: [\"vllm\", \"serve\", \"$(M)\"]\nname: it's",
 		"{\n \"kind\": \"Pod\"\n}",
 	} {
-		if _, err := ParseFleet(text, readFile); !errors.Is(err, ErrYAML) {
+		if _, err := ParseFleet(text, nil); !errors.Is(err, servercmd.ErrYAML) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
@@ -83,7 +85,7 @@ func TestYAMLIsNoCommand(t *testing.T) {
 
 func TestDynamosFlagsSetTheKeysOfTheirNames(t *testing.T) {
 	f, err := ParseFleet("vllm serve M & python -m dynamo.frontend --router-mode kv --no-router-assume-kv-reuse "+
-		"--router-kv-overlap-score-credit 0.5 --router-queue-policy wspt --router-prefill-load-model new", readFile)
+		"--router-kv-overlap-score-credit 0.5 --router-queue-policy wspt --router-prefill-load-model new", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,4 +98,16 @@ func TestDynamosFlagsSetTheKeysOfTheirNames(t *testing.T) {
 	if got = append(got, made.Unmodelled...); !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
+}
+
+// Any text is refused, or gives pools that its router can be asked about.
+func FuzzFleet(f *testing.F) {
+	f.Add("vllm serve M & vllm-router --policy=cache_aware --cache-threshold $T --worker-urls http://a http://b")
+	f.Add("sglang serve M --disaggregation-mode prefill & sglang serve M --disaggregation-mode decode & smg --prefill http://a 9 --decode")
+	f.Fuzz(func(t *testing.T, text string) {
+		fleet, err := ParseFleet(text, func(string) ([]byte, error) { return nil, errors.ErrUnsupported })
+		if err == nil && describeFleet(fleet) == "" {
+			t.Error("a fleet has no pool")
+		}
+	})
 }

@@ -1,18 +1,29 @@
-package servercmd
+package fleetcmd
 
 import (
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/routing"
 )
 
 // keyOf returns the router's --api-key with marks, or "". The router may be nil.
-func (v *Variables) keyOf(r *Router) string {
+func keyOf(v *servercmd.Variables, r *Router) string {
 	if r == nil {
 		return ""
 	}
-	return v.hide("--"+keyFlag, r.value(keyFlag).Text())
+	return v.Hide("--"+servercmd.KeyFlag, r.value(servercmd.KeyFlag).Text())
+}
+
+// ClientKey returns the key that the router asks of its clients, or "". The router may be nil.
+func (r *Router) ClientKey() string {
+	if r == nil || r.program.gateway == routing.VLLMRouter { // the key of vllm-router is only for its workers
+		return ""
+	}
+	return r.value(servercmd.KeyFlag).Text()
 }
 
 // guardFlag matches the flags of a router that limit who may use it.

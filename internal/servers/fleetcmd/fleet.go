@@ -1,42 +1,27 @@
-package servercmd
+package fleetcmd
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 )
 
 // Fleet is one pool of servers, or a prefill and a decode pool, with their router.
 type Fleet struct {
-	Pools  []Pool
+	Pools  []servercmd.Pool
 	Router *Router // nil if there is none
 }
 
 // ParseFleet reads a pasted command line, or a script with the commands of a fleet. read returns the
 // file that --config names.
 func ParseFleet(text string, read func(path string) ([]byte, error)) (*Fleet, error) {
-	calls, err := pastedCalls(text)
+	var found Script
+	pools, err := servercmd.ParsePools(text, read, found.takeRouter)
 	if err != nil {
 		return nil, err
 	}
-	found, err := find(calls, Command{pasted: true, read: read})
-	if err != nil {
-		return nil, err
-	}
-	f := &Fleet{Pools: found.Pools}
-	slices.SortStableFunc(f.Pools, func(a, b Pool) int { return len(b.Role) - len(a.Role) }) // prefill, decode, none
-	switch {
-	case len(f.Pools) == 0 && yamlLine.MatchString(text):
-		return nil, ErrYAML
-	case len(f.Pools) == 0:
-		return nil, errors.New("it starts no known server: want vllm serve, python -m vllm.entrypoints.openai.api_server, " +
-			"sglang serve or python -m sglang.launch_server, in quotes with its arguments")
-	case len(f.Pools) == 1:
-		f.Pools[0].Role = ""
-	case len(f.Pools) > 2 || f.Pools[1].Role == "":
-		return nil, errTwoServers
-	}
+	f := &Fleet{Pools: pools}
 	for _, r := range found.Routers {
 		if f.Router != nil && !f.Router.Equal(r) {
 			return nil, errors.New("it starts two routers that differ: want one")
@@ -52,11 +37,8 @@ func ParseFleet(text string, read func(path string) ([]byte, error)) (*Fleet, er
 func (f *Fleet) count() {
 	for i := range f.Pools {
 		p := &f.Pools[i]
-		listsRanks := slices.ContainsFunc(p.Commands, func(c *Command) bool {
-			return c.values["data-parallel-rank"] != "" || c.values["data-parallel-hybrid-lb"] == "true"
-		})
 		switch {
-		case f.Router != nil && f.Router.Workers(p.Role) > 0 && !listsRanks:
+		case f.Router != nil && f.Router.Workers(p.Role) > 0 && !p.ListsRanks():
 			p.Servers = f.Router.Workers(p.Role)
 			p.Uncounted = false
 		case f.Router == nil && len(f.Pools) == 1 && p.Servers == 1:
@@ -66,13 +48,13 @@ func (f *Fleet) count() {
 }
 
 // Parse is [ParseFleet] for a text whose servers are all equal.
-func Parse(text string, read func(path string) ([]byte, error)) (*Command, error) {
+func Parse(text string, read func(path string) ([]byte, error)) (*servercmd.Command, error) {
 	f, err := ParseFleet(text, read)
 	if err != nil {
 		return nil, err
 	}
 	if len(f.Pools) > 1 {
-		return nil, errTwoServers
+		return nil, servercmd.ErrTwoServers
 	}
 	return f.Pools[0].Command(), nil
 }
@@ -80,23 +62,23 @@ func Parse(text string, read func(path string) ([]byte, error)) (*Command, error
 // Script holds the servers and routers that a script starts.
 type Script struct {
 	// Pools holds the servers by role. Only routers and other programs leave it empty.
-	Pools   []Pool
+	Pools   []servercmd.Pool
 	Routers []*Router
 }
 
 // Find reads the command of a container. read returns the file that --config names.
 func Find(words []script.Word, env script.Environment, read func(path string) ([]byte, error)) (*Script, error) {
-	calls, err := script.Run(words, env)
-	if err != nil {
-		return nil, err
+	var found Script
+	pools, err := servercmd.FindPools(words, env, read, found.takeRouter)
+	found.Pools = pools
+	return &found, err
+}
+
+// takeRouter adds the router that a call starts, and reports whether there is one.
+func (s *Script) takeRouter(call script.Call) bool {
+	r := readRouter(call)
+	if r != nil {
+		s.Routers = append(s.Routers, r)
 	}
-	for i, call := range calls {
-		if i == 0 || !isFlag(call.Words[0]) {
-			continue
-		}
-		if s, _ := start(calls[i-1].Words); s != nil {
-			return nil, &Error{call.Words[0], errors.New("a flag begins a command of the script, so the server does not get it: want a backslash at the end of the line before, and no comment between them")}
-		}
-	}
-	return find(calls, Command{read: read})
+	return r != nil
 }
