@@ -231,7 +231,7 @@ func readFolder(path string, o Options) (all []*Load, err error) {
 }
 
 var errNoTimes = errors.New("no measured times: want a log with the time of each request's arrival and a column such as ttft_ms or latency_ms (--column ttft=NAME names another), " +
-	"or the result of a benchmark (see docs/calibrate.md)")
+	"or the result of a benchmark (see reprise fit --help)")
 
 // ofTrace returns the load of a trace whose calls have recorded times. summary is zero for a log.
 func ofTrace(path string, t trace.Trace, summary result, o Options) (*Load, error) {
