@@ -7,9 +7,9 @@
 //
 //	go run ./bench/recommend -azure AzureLLMInferenceTrace_conv.csv -against old/reprise
 //
-// With -shares it checks the shares of the release c7de2816's CPU time that three large questions may take.
+// With -shares it checks the shares of version 0.4.0's CPU time that three large questions may take.
 //
-//	go run ./bench/recommend -shares -azure FILE -weka FOLDER -against c7de2816/reprise
+//	go run ./bench/recommend -shares -azure FILE -weka FOLDER -against 0.4.0/reprise
 package main
 
 import (

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// large is a question with the shares of the release c7de2816's CPU time within which its answer must be
+// large is a question with the shares of version 0.4.0's CPU time within which its answer must be
 // named, and its command must end.
 type large struct {
 	name, flags  string
