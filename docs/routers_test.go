@@ -19,7 +19,8 @@ func TestTheRouterGuideShowsTestedCode(t *testing.T) {
 }
 
 func TestThePolicyGuideShowsTestedCode(t *testing.T) {
-	_, shown, _ := strings.Cut(page(t, "extend.md"), "\n```python\n")
+	_, section, _ := strings.Cut(page(t, "extend.md"), "\n## Write your own policy\n")
+	_, shown, _ := strings.Cut(section, "\n```python\n")
 	shown, _, found := strings.Cut(shown, "\n```")
 	if !found || !strings.Contains(page(t, "../examples/policies/cache_score.py"), shown) {
 		t.Errorf("the example does not have\n%s", shown)

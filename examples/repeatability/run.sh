@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# run.sh INSTALL OUT: makes the table of variation in docs/live.md in the new folder OUT.
+# run.sh INSTALL OUT: compares how much free runs of an agent and replays of one vary, in the new folder OUT.
+# vLLM downloads the model from Hugging Face.
 # INSTALL is the folder that e2e/env/install.sh filled. reprise must be on the PATH.
 set -euo pipefail
 

@@ -8,7 +8,7 @@
     serve(router=fewest)
 
 Parameters with a default are the policy's keys: `--set policy.weight=3`. Each class below lists
-its fields, and the manual's page extend.md describes the protocol.
+its fields.
 """
 
 import inspect

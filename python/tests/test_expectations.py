@@ -135,14 +135,11 @@ def test_mypy_finds_a_misspelt_option():
     assert len(errors) == 2 and 'did you mean "instances"' in errors[0] and '"policy"' in errors[1], said
 
 
-def test_help_and_the_manual_list_the_fields_of_a_policy():
-    page = (ROOT / "docs" / "extend.md").read_text()
+def test_help_lists_the_fields_of_a_policy():
     for name in "Request", "Instance", "Bucket", "Event", "Pool", "Replica", "Window", "Completion":
         record = getattr(reprise.policy, name)
         listed = {field for line in pydoc.getdoc(record).splitlines()[2:] for field in line.partition(":")[0].split(", ")}
         assert listed == set(record.__annotations__)
-        for field in listed:
-            assert f"`{field}`" in page or f".{field}`" in page, field
 
 
 @pytest.mark.parametrize(

@@ -146,6 +146,7 @@ def test_errors_have_the_message_of_the_program(log):
 def test_the_examples_of_the_manual_run():
     subprocess.check_call([reprise.executable(), "init", "demo"])
     page = (Path(__file__).parents[2] / "docs" / "extend.md").read_text()
-    blocks = re.findall(r"```python\n(.*?)```", page, re.S)
+    scripting, _ = page.split("\n## Write your own policy\n")
+    blocks = re.findall(r"```python\n(.*?)```", scripting, re.S)
     assert blocks
     exec("\n".join(blocks), {})

@@ -16,10 +16,9 @@ import (
 )
 
 // flagForm matches an option, the field of an object after it, and the value after "=".
-// FlagForm matches a flag, and captures its name, its ".field" and its "=value".
-var FlagForm = regexp.MustCompile(`(?s)^(--?[A-Za-z][\w-]*)(\.[^=\s]*)?(=.*)?$`)
+var flagForm = regexp.MustCompile(`(?s)^(--?[A-Za-z][\w-]*)(\.[^=\s]*)?(=.*)?$`)
 
-func isFlag(w script.Word) bool { return FlagForm.MatchString(w.Text()) }
+func isFlag(w script.Word) bool { return flagForm.MatchString(w.Text()) }
 
 // apply reads the arguments of the server.
 func (c *Command) apply(spellings map[string]spelling, args []script.Word) error {
@@ -72,7 +71,7 @@ func (c *Command) doubtModel() {
 // applyFlag reads the flag that begins args. It returns its option and the number of its words.
 func (c *Command) applyFlag(spellings map[string]spelling, args []script.Word, after string) (option string, taken int, err error) {
 	first := args[0]
-	m := FlagForm.FindStringSubmatch(first.Text())
+	m := flagForm.FindStringSubmatch(first.Text())
 	option = strings.ReplaceAll(m[1], "_", "-")
 	field, attached := m[2], m[3]
 	found := resolve(spellings, option)
@@ -208,13 +207,12 @@ func (s *server) normal(f spelling, value string) (_ string, ok bool) {
 		return strconv.FormatInt(n, 10), err == nil
 	case f.kind == number:
 		v, err := strconv.ParseFloat(value, 64)
-		return Decimal(v), err == nil && math.Abs(v) < 1<<53
+		return decimal(v), err == nil && math.Abs(v) < 1<<53
 	}
 	return value, value != ""
 }
 
-// Decimal writes a number as the value of a flag, without an exponent.
-func Decimal(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+func decimal(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
 // storeFields keeps the fields of a JSON object, and those of the objects in it.
 func (c *Command) storeFields(name, text string) error {

@@ -105,7 +105,7 @@ func compareFlag(t *testing.T, s *server, real realFlag, pinned bool) {
 
 func plain(value any) string {
 	if v, ok := value.(float64); ok {
-		return Decimal(v)
+		return decimal(v)
 	}
 	return fmt.Sprint(value)
 }

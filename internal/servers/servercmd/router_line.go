@@ -1,4 +1,4 @@
-package fleetcmd
+package servercmd
 
 import (
 	"cmp"
@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/routing"
 )
 
@@ -40,7 +39,7 @@ const LoadPolicy = "power_of_two"
 
 // Gateway returns the cluster.router.gateway that belongs to an engine.
 func Gateway(engine string) string {
-	if engine == "sglang" {
+	if engine == sglang.name {
 		return routing.SGLangRouter
 	}
 	return routing.VLLMRouter
@@ -74,7 +73,7 @@ func ShareThreshold(a, b string) bool {
 
 // Route is a pool as its router sees it.
 type Route struct {
-	*servercmd.Line
+	*Line
 	Settings routing.Settings
 	Ranks    int      // of each server
 	Servers  []string // their URLs as words of the script; an SGLang prefill server's is followed by its bootstrap port
@@ -99,9 +98,9 @@ var elsewhere = map[string]string{
 	"llm_d":     "put llm-d's endpoint picker before the servers, with an InferencePool",
 }
 
-// NewRouterLine returns the command of the router before one pool, or before a prefill and a decode pool.
+// RouterLine returns the command of the router before one pool, or before a prefill and a decode pool.
 // own is the user's router, or nil.
-func NewRouterLine(v *servercmd.Variables, routes []Route, own *Router) (r RouterLine) {
+func (v *Variables) RouterLine(routes []Route, own *Router) (r RouterLine) {
 	routes = slices.Clone(routes)
 	for i := range routes {
 		r.leaveRanks(&routes[i])
@@ -112,8 +111,8 @@ func NewRouterLine(v *servercmd.Variables, routes []Route, own *Router) (r Route
 			return r
 		}
 	}
-	if first, last := routes[0].Engine(), routes[len(routes)-1].Engine(); first != last {
-		r.miss("It starts no router, because none pairs a pool of %s with one of %s.", first, last)
+	if first, last := routes[0].server, routes[len(routes)-1].server; first != last {
+		r.miss("It starts no router, because none pairs a pool of %s with one of %s.", first.name, last.name)
 		return r
 	}
 	name := r.choose(routes, own)
@@ -127,12 +126,12 @@ func NewRouterLine(v *servercmd.Variables, routes []Route, own *Router) (r Route
 	ranks := r.ranks(program, routes)
 	words := slices.Concat([]string{gateways[name].command}, policies, ranks)
 	// vllm-router passes a client's key on. Its own serves to ask for ranks, and that of the others to register servers.
-	key := cmp.Or(keyOf(v, own), routes[0].Key)
-	if key != "" && (ranks != nil || name != routing.VLLMRouter || r.KeepsOwn && own.has(servercmd.KeyFlag)) {
-		words = append(words, "--"+servercmd.KeyFlag, v.Word(key))
+	key := cmp.Or(v.keyOf(own), routes[0].key)
+	if key != "" && (ranks != nil || name != routing.VLLMRouter || r.KeepsOwn && own.has(keyFlag)) {
+		words = append(words, "--"+keyFlag, v.word(key))
 	}
 	if r.KeepsOwn {
-		words = append(words, otherFlags(v, own)...)
+		words = append(words, v.otherFlags(own)...)
 	}
 	words = append(words, "--worker-startup-timeout-secs 3600 --worker-startup-check-interval 1")
 	r.Command = strings.Join(append(words, r.workers(gateways[name], routes)...), " ")
@@ -149,7 +148,7 @@ func (r *RouterLine) leaveRanks(route *Route) {
 		return
 	}
 	oneInstanceEach := s.InstancesPerServer == 1 || s.InstancesPerServer == 0 && route.Ranks > 1
-	if oneInstanceEach && route.Engine() == "vllm" {
+	if oneInstanceEach && route.server == vllm {
 		s.Mode = "random"
 		route.Ranks = 1
 		return
@@ -160,7 +159,7 @@ func (r *RouterLine) leaveRanks(route *Route) {
 
 // choose returns the gateway whose rules were simulated, or else the user's, or else the engine's.
 func (r *RouterLine) choose(routes []Route, own *Router) string {
-	engine := routes[0].Engine()
+	engine := routes[0].server.name
 	fits := func(name string) bool { return len(routes) == 1 || gateways[name].engine == engine }
 	for _, route := range routes {
 		switch name := cmp.Or(route.Settings.Gateway, routing.VLLMRouter); {
@@ -184,10 +183,10 @@ func (r *RouterLine) policies(program *routerProgram, routes []Route) (words []s
 	for i, route := range routes {
 		mode, other := route.Settings.Mode, routes[len(routes)-1-i].Settings.Mode
 		if mode == leastLoaded && ShareThreshold(mode, other) {
-			r.miss("The %s pool gets %s instead of %s, which needs the --cache-threshold that cache_aware has in the other pool.", route.Role, LoadPolicy, mode)
+			r.miss("The %s pool gets %s instead of %s, which needs the --cache-threshold that cache_aware has in the other pool.", route.role, LoadPolicy, mode)
 			mode = LoadPolicy
 		}
-		flag := strings.TrimPrefix(route.Role+"-policy", "-")
+		flag := strings.TrimPrefix(route.role+"-policy", "-")
 		if mode == LoadPolicy && len(route.Servers) == 1 {
 			flag, mode = r.withOneServer(route)
 		}
@@ -213,7 +212,7 @@ func (r *RouterLine) policies(program *routerProgram, routes []Route) (words []s
 // hold --policy against the URLs of both pools, and a pool without a policy of its own follows it.
 func (r *RouterLine) withOneServer(route Route) (flag, mode string) {
 	switch {
-	case route.Role != "":
+	case route.role != "":
 		return "policy", LoadPolicy
 	case route.Ranks > 1:
 		r.miss("Its router takes the least loaded rank, because it refuses %s for a single server: compare with --router %s.", LoadPolicy, leastLoaded)
@@ -234,7 +233,7 @@ func tuningOf(mode string, s routing.Settings) (words []string) {
 	}
 	add := func(flag string, value, usual float64) {
 		if value != usual {
-			words = append(words, "--"+flag, servercmd.Decimal(value))
+			words = append(words, "--"+flag, decimal(value))
 		}
 	}
 	usual := routing.Defaults()
@@ -272,7 +271,7 @@ func (r *RouterLine) workers(g gateway, routes []Route) []string {
 		return append([]string{"--worker-urls"}, routes[0].Servers...)
 	}
 	words := []string{g.pools}
-	switch connector := routes[0].Connector; connector {
+	switch connector := routes[0].connector; connector {
 	case "", "NixlConnector", "MultiConnector":
 	case "MooncakeConnector":
 		words = append(words, "--kv-connector mooncake")
@@ -281,7 +280,7 @@ func (r *RouterLine) workers(g gateway, routes []Route) []string {
 	}
 	for _, route := range routes {
 		for _, url := range route.Servers {
-			words = append(words, "--"+route.Role, url)
+			words = append(words, "--"+route.role, url)
 		}
 	}
 	return words
@@ -292,14 +291,14 @@ var decidedFlag = regexp.MustCompile(`^(host|port|prometheus-(host|port)|worker-
 	`.*discovery.*|selector|dp-aware|intra-node-.*|cache-threshold|balance-.*|eviction-.*|max-tree-size|)$`)
 
 // otherFlags returns the flags of the user's router that a script does not decide.
-func otherFlags(v *servercmd.Variables, own *Router) (words []string) {
+func (v *Variables) otherFlags(own *Router) (words []string) {
 	for _, name := range slices.Sorted(maps.Keys(own.flags)) {
 		if decidedFlag.MatchString(name) {
 			continue
 		}
 		words = append(words, "--"+name)
 		for _, w := range own.flags[name] {
-			words = append(words, v.Word(v.Hide("--"+name, w.Text())))
+			words = append(words, v.word(v.hide("--"+name, w.Text())))
 		}
 	}
 	return words
