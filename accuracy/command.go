@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
 )
@@ -21,7 +21,7 @@ func (c *Case) commanded(s *settings) error {
 	if err != nil {
 		return fmt.Errorf("hardware %s: not in the catalogue", c.Hardware)
 	}
-	command, err := servercmd.Parse(c.Extra[commandKey], func(string) ([]byte, error) { return nil, errors.New("want its flags in the command") })
+	command, err := fleetcmd.Parse(c.Extra[commandKey], func(string) ([]byte, error) { return nil, errors.New("want its flags in the command") })
 	if err != nil {
 		return fmt.Errorf("%s: %w", commandKey, err)
 	}

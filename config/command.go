@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -27,7 +28,7 @@ const (
 type serverText struct {
 	command    *rundir.ServerCommand // nil unless keys came from a server's command line
 	servedName string
-	fleet      *servercmd.Fleet     // what set those keys, unless a run.json did
+	fleet      *fleetcmd.Fleet      // what set those keys, unless a run.json did
 	deployment *manifest.Deployment // the files of that fleet, or nil
 }
 
@@ -45,7 +46,7 @@ func (c *Config) servers() servers { return servers{&c.serverText, c} }
 func (c *Config) ServedName() string { return c.serverText.servedName }
 
 // Fleet returns the servers of [Sources].ServerCommand or Deployments as the user wrote them, or nil.
-func (b *Base) Fleet() *servercmd.Fleet { return b.c.serverText.fleet }
+func (b *Base) Fleet() *fleetcmd.Fleet { return b.c.serverText.fleet }
 
 // apply sets the keys that a server's command line or a deployment stands for. It runs before
 // the other arguments, which override it.
@@ -68,7 +69,7 @@ func (s servers) apply(given *Sources) error {
 }
 
 func (s servers) applyCommand(given *Sources) error {
-	fleet, err := servercmd.ParseFleet(given.ServerCommand, readFile)
+	fleet, err := fleetcmd.ParseFleet(given.ServerCommand, readFile)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/half"
 	"github.com/reprise-sim/reprise/internal/policy"
+	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -25,7 +26,7 @@ const countKey = "cluster.num_instances"
 type fleetReader struct {
 	c     *Config
 	flag  string
-	fleet *servercmd.Fleet
+	fleet *fleetcmd.Fleet
 	// final is c with the later arguments applied. The meaning of some flags depends on the engine, GPU
 	// and model that the run ends up with.
 	final *Config
@@ -37,7 +38,7 @@ type fleetReader struct {
 	record   rundir.ServerCommand
 }
 
-func (s servers) newFleetReader(given *Sources, flag string, fleet *servercmd.Fleet) *fleetReader {
+func (s servers) newFleetReader(given *Sources, flag string, fleet *fleetcmd.Fleet) *fleetReader {
 	s.undo()
 	final := new(keys.Copy(*s.c))
 	final.reading = s.c.reading.Fork(final)

@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency"
@@ -30,9 +31,9 @@ import (
 type Fleet struct {
 	Title    string
 	Plan     *run.Plan
-	Pools    []Pool            // one for each of the plan
-	Router   *servercmd.Router // the user's, or nil
-	InFlight float64           // the mean number of requests
+	Pools    []Pool           // one for each of the plan
+	Router   *fleetcmd.Router // the user's, or nil
+	InFlight float64          // the mean number of requests
 }
 
 // Pool holds what a plan does not say about a pool.
@@ -147,7 +148,7 @@ func (w *writer) server(pool int) servercmd.Server {
 	s := servercmd.Server{
 		Engine: p.Engine.Backend, Role: Role(p), Settings: maps.Clone(w.Pools[pool].Settings),
 		Own: own.Command, OwnRole: own.Role, OtherModel: own.OtherModel,
-		Needs: p.Needs(), Router: w.Fleet.Router,
+		Needs: p.Needs(), ClientKey: w.Fleet.Router.ClientKey(),
 	}
 	maps.DeleteFunc(s.Settings, func(key string, _ json.RawMessage) bool {
 		return slices.Contains([]string{"latency.model", "latency.path"}, key) || strings.HasPrefix(key, "cluster.router.")
@@ -198,13 +199,13 @@ func (w *writer) route() {
 	}
 	var summaries []string
 	for bucket := range plan.Buckets {
-		var routes []servercmd.Route
+		var routes []fleetcmd.Route
 		for i := range plan.Pools {
 			if p := &plan.Pools[i]; int(p.Bucket) == bucket {
-				routes = append(routes, servercmd.Route{Line: w.lines[i], Settings: p.Router, Ranks: p.Engine.DPSize, Servers: w.urls(i)})
+				routes = append(routes, fleetcmd.Route{Line: w.lines[i], Settings: p.Router, Ranks: p.Engine.DPSize, Servers: w.urls(i)})
 			}
 		}
-		line := w.variables.RouterLine(routes, w.Fleet.Router)
+		line := fleetcmd.NewRouterLine(&w.variables, routes, w.Fleet.Router)
 		w.routers = append(w.routers, line.Command)
 		w.keepsOwn = w.keepsOwn || line.KeepsOwn
 		w.miss(line.Missing...)

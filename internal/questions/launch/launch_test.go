@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 )
 
@@ -46,7 +47,7 @@ func deployedAs(t *testing.T, f Fleet, script string) Fleet {
 	if script == "" {
 		return f
 	}
-	own, err := servercmd.ParseFleet(script, nil)
+	own, err := fleetcmd.ParseFleet(script, nil)
 	must(t, err)
 	f.Router = own.Router
 	f.Pools[0].Own = Own{Command: own.Pools[0].Command(), Alone: own.Router == nil}
@@ -112,7 +113,7 @@ func TestTheScriptStartsTheSimulatedFleet(t *testing.T) {
 		{sglang + pair, "prefill 1×1 decode 2×1", true},
 	} {
 		script := Write(fleetOf(t, c.keys))
-		read, err := servercmd.ParseFleet(string(script.Text), nil)
+		read, err := fleetcmd.ParseFleet(string(script.Text), nil)
 		must(t, err)
 		var pools []string
 		for _, p := range read.Pools {

@@ -14,7 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -207,7 +207,7 @@ func (b *builder) scouts(router choice) bool {
 // isOtherRouter reports whether a choice is one of the default routers that only pick a rank, and not the
 // one with which the scouts run.
 func (b *builder) isOtherRouter(router choice) bool {
-	return b.searchesDefaults() && !b.scouts(router) && servercmd.HasPolicy(router.labels[tunable.Router])
+	return b.searchesDefaults() && !b.scouts(router) && fleetcmd.HasPolicy(router.labels[tunable.Router])
 }
 
 // addPairs adds a shape for each prefill part with each decode part.

@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/questions/launch"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
-	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/work"
 	"github.com/reprise-sim/reprise/metrics"
@@ -35,7 +35,7 @@ func (s *Study) isAdvisory(b *config.Base, router choice, own labels) bool {
 	case b.Mentions(tunable.Router) && mode == b.Written().Cluster.Router.Mode: // the user has it
 		return false
 	}
-	return !servercmd.HasPolicy(mode) || own[poolsAxis] != splitPools && lacksThreshold(b, mode)
+	return !fleetcmd.HasPolicy(mode) || own[poolsAxis] != splitPools && lacksThreshold(b, mode)
 }
 
 // lacksThreshold reports whether a router would give one of the user's two pools a policy that no router can
@@ -47,20 +47,20 @@ func lacksThreshold(b *config.Base, mode string) bool {
 	case !isPair(b) || ownPrefill == ownDecode:
 		return false
 	case ownPrefill:
-		return servercmd.ShareThreshold(k.Prefill.Router.Mode, mode)
+		return fleetcmd.ShareThreshold(k.Prefill.Router.Mode, mode)
 	}
-	return servercmd.ShareThreshold(mode, k.Decode.Router.Mode)
+	return fleetcmd.ShareThreshold(mode, k.Decode.Router.Mode)
 }
 
 // asLaunched returns the assignments that settle what the user left open as launch.sh will start it.
 func (s *Study) asLaunched(h *shape, p *sweep.Point) (assignments []keys.Assignment) {
 	pools := p.Plan.Pools
-	if s.Axes == nil && h.labels[poolsAxis] == splitPools && servercmd.ShareThreshold(pools[0].Router.Mode, pools[1].Router.Mode) {
-		assignments = append(assignments, set(tunable.In(decodeSection, tunable.Router), servercmd.LoadPolicy))
+	if s.Axes == nil && h.labels[poolsAxis] == splitPools && fleetcmd.ShareThreshold(pools[0].Router.Mode, pools[1].Router.Mode) {
+		assignments = append(assignments, set(tunable.In(decodeSection, tunable.Router), fleetcmd.LoadPolicy))
 	}
 	for i, section := range p.Sections {
 		pool := &pools[i]
-		gateway := servercmd.Gateway(pool.Engine.Backend)
+		gateway := fleetcmd.Gateway(pool.Engine.Backend)
 		_, hasGateway := poolSettings(p.Base, section)["cluster.router.gateway"]
 		if pool.Router.Mode == "cache_aware" && !hasGateway && gateway != routing.VLLMRouter {
 			assignments = append(assignments, set(section+".router.gateway", gateway))

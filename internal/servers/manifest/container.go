@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 )
@@ -18,7 +19,7 @@ type container struct {
 	*place
 	variables *expander
 	image     string
-	servercmd.Script
+	fleetcmd.Script
 	// err says why its command cannot be read. That matters only if the container is selected.
 	err error
 }
@@ -80,13 +81,13 @@ func readContainer(p *place) *container {
 	c := &container{place: p, variables: newExpander(p)}
 	c.image = c.variables.value(p.get("image")).String()
 	words, err := c.command()
-	var found *servercmd.Script
+	var found *fleetcmd.Script
 	if err == nil {
-		found, err = servercmd.Find(words, c.variables.Environment, c.mounted)
+		found, err = fleetcmd.Find(words, c.variables.Environment, c.mounted)
 	}
 	if err == nil && found.Pools == nil && found.Routers == nil {
 		if entry := c.entryPoint(words); entry != nil {
-			found, err = servercmd.Find(slices.Concat(entry, words), c.variables.Environment, c.mounted)
+			found, err = fleetcmd.Find(slices.Concat(entry, words), c.variables.Environment, c.mounted)
 		}
 	}
 	if err != nil {
@@ -95,7 +96,7 @@ func readContainer(p *place) *container {
 	}
 	c.Script = *found
 	if pickerImage.MatchString(c.image) {
-		c.Routers = append(c.Routers, servercmd.EndpointPicker(p.get("image").word()))
+		c.Routers = append(c.Routers, fleetcmd.EndpointPicker(p.get("image").word()))
 	}
 	c.Pools = slices.DeleteFunc(c.Pools, func(p servercmd.Pool) bool { return p.Command().Value("model") == "" && p.Servers > 0 })
 	for _, p := range c.Pools {

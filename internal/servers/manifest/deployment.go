@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -14,7 +15,7 @@ import (
 
 // Deployment is the fleet that some files describe.
 type Deployment struct {
-	servercmd.Fleet
+	fleetcmd.Fleet
 	// Sites says where each pool of the fleet runs.
 	Sites  []*Site
 	Unread Unread
@@ -109,7 +110,7 @@ func (d *Deployment) Files() (names []string) {
 // findRouter finds the router of the chosen servers. If the files hold others too, it is one that
 // shares an object with them or names them, or else one that names no server at all.
 func (d *Deployment) findRouter(all *objects, chosen, servers []*container) error {
-	var related, discovering []*servercmd.Router
+	var related, discovering []*fleetcmd.Router
 	for _, c := range d.containers {
 		for _, r := range c.Routers {
 			serves := func(server *container) bool { return server.object == c.object || r.Mentions(server.object.name) }
@@ -125,7 +126,7 @@ func (d *Deployment) findRouter(all *objects, chosen, servers []*container) erro
 		related = discovering
 	}
 	if i := slices.IndexFunc(all.list, func(o *object) bool { return o.kind == "InferencePool" }); i >= 0 && related == nil {
-		related = append(related, servercmd.EndpointPicker(at(all.list[i].node)))
+		related = append(related, fleetcmd.EndpointPicker(at(all.list[i].node)))
 	}
 	for _, r := range related {
 		if d.Router != nil && !d.Router.Equal(r) {

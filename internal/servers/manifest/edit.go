@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -163,7 +164,7 @@ func (e *editor) pool(i int, t Target) {
 		if n := r.Workers(pool.Role); n == pool.Servers && n != t.Servers {
 			e.step(int(r.Start().Used().From), "list %s in the router's command", servers(t.Servers, pool.Role))
 			if t.Servers == 1 && r.NeedsTwoServers(pool.Role) {
-				e.step(int(r.Start().Used().From), "give the router another policy, since it refuses %s for one server", servercmd.LoadPolicy)
+				e.step(int(r.Start().Used().From), "give the router another policy, since it refuses %s for one server", fleetcmd.LoadPolicy)
 			}
 		}
 		if flag := r.RanksFlag(after.Ranks()); flag != "" {

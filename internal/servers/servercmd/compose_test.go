@@ -52,7 +52,7 @@ func TestComposedCommands(t *testing.T) {
 			}
 			line := new(Variables).Line(Server{Engine: s.name, Settings: values})
 			_, command := line.At(Place{Host: "127.0.0.1", Port: "8000"})
-			if _, err := Parse(command, readFile); err != nil {
+			if _, err := parseOne(command, readFile); err != nil {
 				t.Errorf("%s: %v", command, err)
 			}
 			for _, note := range slices.Concat(line.Unnamed, line.Notes, line.Missing) {

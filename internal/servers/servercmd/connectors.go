@@ -175,7 +175,7 @@ func (o *offloader) connectors() []connector {
 		k.name = lmCacheServer
 		o.take(backendFlag)
 	default:
-		k.extra["cpu_bytes_to_use"] = decimal(gib * (1 << 30))
+		k.extra["cpu_bytes_to_use"] = Decimal(gib * (1 << 30))
 		if o.variable(variable) == "1" {
 			k.name = simple
 		}
@@ -282,7 +282,7 @@ func (o *offloader) lmCache() bool {
 			return false
 		}
 		o.set(o.flag, StoreKey+".shared_by", 1)
-		o.set(o.flag, StoreKey+".gib_per_gpu", decimal(disk))
+		o.set(o.flag, StoreKey+".gib_per_gpu", Decimal(disk))
 	}
 	return !inFile
 }

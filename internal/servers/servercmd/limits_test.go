@@ -26,7 +26,7 @@ func TestLimitsAreReadAsTheServerReadsThem(t *testing.T) {
 		`sglang serve --model-path m --json-model-override-args '{"rope_scaling":` + yarn + `}'`: positionsKey + "=131072",
 		`sglang serve --model-path m --max-total-tokens 9000`:                                    "engine.sglang.max_total_tokens=9000",
 	} {
-		c, err := Parse(command, nil)
+		c, err := parseOne(command, nil)
 		if err != nil {
 			t.Fatal(command, err)
 		}

@@ -21,7 +21,8 @@ type Server struct {
 	Model    *arch.Model                // nil if unknown
 	Role     string                     // Prefill, Decode or ""
 	Needs    []deploy.Need
-	Router   *Router // the user's, or nil
+	// ClientKey is the API key that the user's router asks of its clients, or "".
+	ClientKey string
 
 	// Own is the user's command, or nil. OwnRole is the role of its pool.
 	Own     *Command
@@ -37,13 +38,14 @@ type Line struct {
 	Unnamed        []string // asks for the checkpoint, if the model's name is none
 	Claims         []Claim
 
+	Role      string
+	Key       string // the API key, with marks
+	Connector string // of vLLM's KV transfers
+
 	variables   *Variables
 	server      *server
-	role        string
 	arguments   []lineArgument
 	environment [][2]string // names, and values with marks
-	key         string      // the API key, with marks
-	connector   string      // of vLLM's KV transfers
 }
 
 // lineArgument is an [Argument] without secrets.
@@ -56,7 +58,7 @@ type lineArgument struct {
 // Only the notes are set if the engine has no table.
 func (v *Variables) Line(s Server) *Line {
 	made := composed(s.Engine, s.Settings)
-	l := &Line{variables: v, server: made.server, role: s.Role}
+	l := &Line{variables: v, server: made.server, Role: s.Role}
 	c := &Command{server: made.server, pasted: true}
 	flagless := slices.Sorted(maps.Keys(made.left))
 	switch {
@@ -88,7 +90,7 @@ func (v *Variables) Line(s Server) *Line {
 		l.takeEnvironment(cmp.Or(s.Own, c))
 		l.setVariables(s.Settings)
 		l.supply(s.Needs, cmp.Or(s.Own, c))
-		l.requireKey(s.Router)
+		l.requireKey(s.ClientKey)
 		l.findClaims(c)
 	}
 	if slices.ContainsFunc(l.arguments, func(a lineArgument) bool {
@@ -101,6 +103,9 @@ func (v *Variables) Line(s Server) *Line {
 
 // Starts reports whether there is a command.
 func (l *Line) Starts() bool { return l.server != nil }
+
+// Engine returns the name of the server of a line that [Line.Starts].
+func (l *Line) Engine() string { return l.server.name }
 
 func (l *Line) note(format string, args ...any) {
 	l.Notes = append(l.Notes, fmt.Sprintf(format, args...))
@@ -161,7 +166,7 @@ var dynamoFlag = regexp.MustCompile(`^(dyn-|is-\w+-worker$|endpoint|namespace$|c
 // takeArguments keeps the model, and the flags that do not depend on a server's place or role.
 func (l *Line) takeArguments(c *Command, s Server) {
 	option := "--" + c.server.model
-	model := []string{l.variables.hide(option, expandHome(c, c.values[c.server.model]))}
+	model := []string{l.variables.Hide(option, expandHome(c, c.values[c.server.model]))}
 	if strings.HasPrefix(model[0], "-") {
 		model[0] = "./" + model[0]
 	}
@@ -225,9 +230,9 @@ func (l *Line) argument(c *Command, a Argument) lineArgument {
 		default:
 			value = expandHome(c, value)
 		}
-		hidden := l.variables.hide("--"+a.Name, value)
+		hidden := l.variables.Hide("--"+a.Name, value)
 		if a.Name == "api-key" && hidden != "" {
-			l.key = cmp.Or(l.key, hidden)
+			l.Key = cmp.Or(l.Key, hidden)
 		}
 		if separable := isSecret(a.Name) && strings.HasSuffix(option, "=") && value != "" && value[0] != '-'; separable {
 			kept.words = append(kept.words, strings.TrimSuffix(option, "="))
@@ -272,7 +277,7 @@ func (l *Line) takeEnvironment(c *Command) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		value := all[name].Text()
 		passed := slices.ContainsFunc(c.arguments, func(a Argument) bool { return value != "" && a.Value.Text() == value })
-		hidden := l.variables.hide(name, value)
+		hidden := l.variables.Hide(name, value)
 		known := script.Variables(value) == nil
 		switch wanted := isSecret(name) && !passed || serverVariable.MatchString(name) && (known || isSecret(name)); {
 		case placedVariable.MatchString(name):
@@ -282,7 +287,7 @@ func (l *Line) takeEnvironment(c *Command) {
 			}
 			l.environment = append(l.environment, [2]string{name, hidden})
 			if name == "VLLM_API_KEY" {
-				l.key = cmp.Or(l.key, hidden)
+				l.Key = cmp.Or(l.Key, hidden)
 			}
 		case !passed:
 			inherited = append(inherited, name)
@@ -325,11 +330,11 @@ func (l *Line) At(p Place) (environment []string, command string) {
 	if p.Devices != "" {
 		environment = append(environment, "CUDA_VISIBLE_DEVICES="+p.Devices)
 	}
-	if l.server == vllm && l.role != "" {
+	if l.server == vllm && l.Role != "" {
 		environment = append(environment, `VLLM_NIXL_SIDE_CHANNEL_HOST="`+p.Node+`"`, fmt.Sprint("VLLM_NIXL_SIDE_CHANNEL_PORT=", p.SidePort))
 	}
 	for _, e := range l.environment {
-		environment = append(environment, e[0]+"="+l.variables.word(e[1]))
+		environment = append(environment, e[0]+"="+l.variables.Word(e[1]))
 	}
 	headless := l.server == vllm && p.Rank > 0
 	words := []string{l.server.name, "serve"}
@@ -338,10 +343,10 @@ func (l *Line) At(p Place) (environment []string, command string) {
 			words = append(words, l.quoted(a)...)
 		}
 	}
-	if l.server == sglang && l.role != "" {
-		words = append(words, "--disaggregation-mode", l.role)
+	if l.server == sglang && l.Role != "" {
+		words = append(words, "--disaggregation-mode", l.Role)
 	}
-	if l.server == sglang && l.role == Prefill {
+	if l.server == sglang && l.Role == Prefill {
 		words = append(words, "--disaggregation-bootstrap-port", fmt.Sprint(p.SidePort))
 	}
 	if p.Nodes > 1 {
@@ -363,7 +368,7 @@ func (l *Line) At(p Place) (environment []string, command string) {
 func (l *Line) quoted(a lineArgument) (words []string) {
 	for _, text := range a.words {
 		if a.name != "" {
-			words = append(words, l.variables.word(text))
+			words = append(words, l.variables.Word(text))
 			continue
 		}
 		for _, name := range script.Variables(text) {

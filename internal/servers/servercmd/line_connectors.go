@@ -20,7 +20,7 @@ func (l *Line) keepOffloading(c *Command, handOff, kvRole string) bool {
 	}
 	if kvRole != "" {
 		l.arguments[at].words = []string{"--" + transferFlag, joinConnectors(kvRole, connectorJSON(handOff, kvRole, ""), l.arguments[at].value())}
-		l.connector = multi
+		l.Connector = multi
 	}
 	return true
 }
@@ -36,7 +36,7 @@ func (l *Line) connect(c *Command, s Server) {
 	transfers := s.OwnRole != "" || c.Role() != "" || own == nixl
 	stays := l.has(transferFlag) && s.Role == s.OwnRole && (s.Role != "" || c.Role() == "")
 	if stays || s.Role == "" && !transfers {
-		l.connector = own
+		l.Connector = own
 	} else {
 		if l.has(transferFlag) && !transfers {
 			l.miss("%s replaces your KV connector: join the two in a MultiConnector.", nixl)
@@ -47,7 +47,7 @@ func (l *Line) connect(c *Command, s Server) {
 	case s.Role == "":
 		return
 	case !stays:
-		l.connector = nixl
+		l.Connector = nixl
 		l.arguments = append(l.arguments, lineArgument{transferFlag, []string{"--" + transferFlag, fmt.Sprintf(`{"kv_connector":%q,"kv_role":%q}`, nixl, kvRole)}})
 	case own == nixl: // kv_both is deprecated for it, and names no pool
 		for _, a := range l.arguments {
@@ -67,8 +67,8 @@ func (l *Line) joinOffloading(c *Command, kvRole string) {
 	gib := positive(c.values[offloadFlag])
 	at := slices.IndexFunc(l.arguments, func(a lineArgument) bool { return a.name == transferFlag })
 	native := cmp.Or(c.values["kv-offloading-backend"], "native") == "native"
-	if at < 0 || gib == 0 || !native || l.connector == multi {
-		l.miss("--%s overwrites the connector between the pools: replace both flags by a MultiConnector with %s and %s.", offloadFlag, l.connector, offloading)
+	if at < 0 || gib == 0 || !native || l.Connector == multi {
+		l.miss("--%s overwrites the connector between the pools: replace both flags by a MultiConnector with %s and %s.", offloadFlag, l.Connector, offloading)
 		return
 	}
 	l.arguments[at].words = []string{"--" + transferFlag, joinConnectors(kvRole, l.arguments[at].value(), offloadingJSON(gib, ""))}

@@ -27,7 +27,7 @@ func (t *translation) hostMemory(name, key string, value float64) {
 			t.set(name, "cluster.cache."+other, 0)
 		}
 	}
-	t.set(name, "cluster.cache."+key, decimal(value))
+	t.set(name, "cluster.cache."+key, Decimal(value))
 	t.set(name, storeRateKey, ".inf")
 }
 
@@ -101,7 +101,7 @@ func composeOffloadVLLM(c *composition, ranks int) {
 		list = append(list, offloadingJSON(gib, tiers))
 		store = false
 	default:
-		c.add(offloadFlag, decimal(gib))
+		c.add(offloadFlag, Decimal(gib))
 	}
 	if store {
 		c.note("Name your Mooncake Store in the file of MOONCAKE_CONFIG_PATH.")
@@ -123,7 +123,7 @@ func (c *composition) rankSpansNodes() bool {
 	return c.count("engine.tensor_parallel_size")*c.count("latency.pipeline_parallel_size") > node
 }
 
-func sizeJSON(gib float64) string { return `"cpu_bytes_to_use":` + decimal(math.Round(gib*(1<<30))) }
+func sizeJSON(gib float64) string { return `"cpu_bytes_to_use":` + Decimal(math.Round(gib*(1<<30))) }
 
 // offloadingJSON returns the connector that --kv-offloading-size stands for, with more members if given.
 func offloadingJSON(gib float64, more string) string {
@@ -154,7 +154,7 @@ func composeOffloadSGLang(c *composition, gpus int) {
 	case gb > 0:
 		c.take(hostSizeKey)
 		c.add("enable-hierarchical-cache")
-		c.add("hicache-size", decimal(gb))
+		c.add("hicache-size", Decimal(gb))
 	case positive(c.peek(hostRatioKey)) > 0:
 		c.add("enable-hierarchical-cache")
 		c.add("hicache-ratio", c.take(hostRatioKey))

@@ -16,9 +16,10 @@ import (
 )
 
 // flagForm matches an option, the field of an object after it, and the value after "=".
-var flagForm = regexp.MustCompile(`(?s)^(--?[A-Za-z][\w-]*)(\.[^=\s]*)?(=.*)?$`)
+// FlagForm matches a flag, and captures its name, its ".field" and its "=value".
+var FlagForm = regexp.MustCompile(`(?s)^(--?[A-Za-z][\w-]*)(\.[^=\s]*)?(=.*)?$`)
 
-func isFlag(w script.Word) bool { return flagForm.MatchString(w.Text()) }
+func isFlag(w script.Word) bool { return FlagForm.MatchString(w.Text()) }
 
 // apply reads the arguments of the server.
 func (c *Command) apply(spellings map[string]spelling, args []script.Word) error {
@@ -71,7 +72,7 @@ func (c *Command) doubtModel() {
 // applyFlag reads the flag that begins args. It returns its option and the number of its words.
 func (c *Command) applyFlag(spellings map[string]spelling, args []script.Word, after string) (option string, taken int, err error) {
 	first := args[0]
-	m := flagForm.FindStringSubmatch(first.Text())
+	m := FlagForm.FindStringSubmatch(first.Text())
 	option = strings.ReplaceAll(m[1], "_", "-")
 	field, attached := m[2], m[3]
 	found := resolve(spellings, option)
@@ -207,12 +208,13 @@ func (s *server) normal(f spelling, value string) (_ string, ok bool) {
 		return strconv.FormatInt(n, 10), err == nil
 	case f.kind == number:
 		v, err := strconv.ParseFloat(value, 64)
-		return decimal(v), err == nil && math.Abs(v) < 1<<53
+		return Decimal(v), err == nil && math.Abs(v) < 1<<53
 	}
 	return value, value != ""
 }
 
-func decimal(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+// Decimal writes a number as the value of a flag, without an exponent.
+func Decimal(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
 // storeFields keeps the fields of a JSON object, and those of the objects in it.
 func (c *Command) storeFields(name, text string) error {

@@ -105,7 +105,7 @@ func compareFlag(t *testing.T, s *server, real realFlag, pinned bool) {
 
 func plain(value any) string {
 	if v, ok := value.(float64); ok {
-		return decimal(v)
+		return Decimal(v)
 	}
 	return fmt.Sprint(value)
 }

@@ -77,9 +77,9 @@ func (v *Variables) standIn(name, meaning, value string) string {
 	return script.Unknown(one.Name).Text()
 }
 
-// hide returns the value of a flag or a variable with marks in place of its secrets. meaning is its
+// Hide returns the value of a flag or a variable with marks in place of its secrets. meaning is its
 // name as the user writes it.
-func (v *Variables) hide(meaning, value string) string {
+func (v *Variables) Hide(meaning, value string) string {
 	names := script.Variables(value)
 	switch computed := slices.ContainsFunc(names, func(name string) bool { return !shellName.MatchString(name) }); {
 	case computed: // by a command, which the script must not run
@@ -201,8 +201,8 @@ func (v *Variables) hideRepeated(text string) string {
 	return done.String()
 }
 
-// word writes a text with marks as one word of a script.
-func (v *Variables) word(text string) string {
+// Word writes a text with marks as one word of a script.
+func (v *Variables) Word(text string) string {
 	var word strings.Builder
 	for _, part := range script.Parts(v.hideRepeated(text)) {
 		if !part.Variable {

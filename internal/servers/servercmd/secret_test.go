@@ -10,7 +10,7 @@ import (
 
 // lineOf returns the line that starts a pasted command unchanged, and its variables.
 func lineOf(text string) (string, *Variables, error) {
-	c, err := Parse(text, readFile)
+	c, err := parseOne(text, readFile)
 	if err != nil {
 		return "", nil, err
 	}
@@ -64,7 +64,7 @@ func TestAShellGetsEveryWordAsText(t *testing.T) {
 	texts := []string{"", "a b", "it's", `"$(false)"`, "`false`", "$HOME", "~", "*", "a\nb", `\`, "#", "a;b&c|d", "é\x1b", "{a,b}", "!"}
 	command := `printf '%s\0'`
 	for _, text := range texts {
-		command += " " + new(Variables).word(text)
+		command += " " + new(Variables).Word(text)
 	}
 	got, err := exec.Command("sh", "-c", command).Output()
 	if want := strings.Join(texts, "\x00") + "\x00"; err != nil || string(got) != want {

@@ -30,10 +30,19 @@ func connecting(name, extra string) string {
 	return " --kv-transfer-config '" + connectorJSON(name, "kv_both", extra) + "'"
 }
 
+// parseOne reads a pasted text that starts no router, and returns the command of its first pool.
+func parseOne(text string, read func(string) ([]byte, error)) (*Command, error) {
+	pools, err := ParsePools(text, read, func(script.Call) bool { return false })
+	if err != nil {
+		return nil, err
+	}
+	return pools[0].Command(), nil
+}
+
 // translated describes a command in one line: its keys by their last part, then "×" and the
 // replicas, and "!" before each unmodelled flag. The engine and the model are left out.
 func translated(text string, read func(string) ([]byte, error)) (string, error) {
-	c, err := Parse(text, read)
+	c, err := parseOne(text, read)
 	if err != nil {
 		return "", err
 	}
@@ -88,7 +97,7 @@ func TestEveryWayToPasteACommandMeansTheSame(t *testing.T) {
 		got, err := translated(text, readFile)
 		if want := "max_model_len=32000 tensor_parallel_size=4"; got != want || err != nil {
 			t.Errorf("%q: %s, %v; want %s", text, got, err, want)
-		} else if c, _ := Parse(text, readFile); c.Model() != "M" {
+		} else if c, _ := parseOne(text, readFile); c.Model() != "M" {
 			t.Errorf("%q: model %q", text, c.Model())
 		}
 	}
@@ -231,7 +240,7 @@ func FuzzCommand(f *testing.F) {
 	f.Add("sglang serve M --tp 8 --dp 4 --enable-dp-attention --enable-hicache --config s.yaml", "hicache-size: 3\nspeculative-algorithm: NGRAM")
 	name := regexp.MustCompile(`^[\w-]+$`)
 	f.Fuzz(func(t *testing.T, text, file string) {
-		c, err := Parse(text, func(string) ([]byte, error) { return []byte(file), nil })
+		c, err := parseOne(text, func(string) ([]byte, error) { return []byte(file), nil })
 		if err != nil {
 			return
 		}

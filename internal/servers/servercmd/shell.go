@@ -91,15 +91,8 @@ var vllmImage = regexp.MustCompile(`(^|/)vllm/vllm-openai(-\w+)*([:@]|$)`)
 // Mention matches text that may hold the command or the image of a server or a router.
 var Mention = regexp.MustCompile(`vllm|sglang|dynamo|smg|--tensor.parallel|--routing-logic`)
 
-// Script holds the servers and routers that a script starts.
-type Script struct {
-	// Pools holds the servers by role. Only routers and other programs leave it empty.
-	Pools   []Pool
-	Routers []*Router
-}
-
-// Find reads the command of a container. read returns the file that --config names.
-func Find(words []script.Word, env script.Environment, read func(path string) ([]byte, error)) (*Script, error) {
+// FindPools is like [ParsePools] for the command of a container, which may start any number of pools.
+func FindPools(words []script.Word, env script.Environment, read func(path string) ([]byte, error), isRouter func(script.Call) bool) ([]Pool, error) {
 	calls, err := script.Run(words, env)
 	if err != nil {
 		return nil, err
@@ -112,12 +105,11 @@ func Find(words []script.Word, env script.Environment, read func(path string) ([
 			return nil, &Error{call.Words[0], errors.New("a flag begins a command of the script, so the server does not get it: want a backslash at the end of the line before, and no comment between them")}
 		}
 	}
-	return find(calls, Command{read: read})
+	return find(calls, Command{read: read}, isRouter)
 }
 
-// find picks the servers and routers from a script's calls. Each command starts as a copy of like.
-func find(calls []script.Call, like Command) (*Script, error) {
-	var found Script
+// find picks the servers from a script's calls. Each command starts as a copy of like.
+func find(calls []script.Call, like Command, isRouter func(script.Call) bool) ([]Pool, error) {
 	var commands []*Command
 	var starting []script.Call
 	for _, call := range calls {
@@ -125,8 +117,7 @@ func find(calls []script.Call, like Command) (*Script, error) {
 		if looksUp || slices.Contains(searchers, path.Base(call.Words[0].Text())) {
 			continue
 		}
-		if r := readRouter(call); r != nil {
-			found.Routers = append(found.Routers, r)
+		if isRouter(call) {
 			continue
 		}
 		s, first := start(call.Words)
@@ -147,9 +138,7 @@ func find(calls []script.Call, like Command) (*Script, error) {
 		commands = append(commands, &c)
 		starting = append(starting, call)
 	}
-	var err error
-	found.Pools, err = poolsOf(commands, starting)
-	return &found, err
+	return poolsOf(commands, starting)
 }
 
 // maxCommands is more than fit into a script without a loop.

@@ -13,7 +13,7 @@ import (
 
 func translationOf(t *testing.T, text string) *Translation {
 	t.Helper()
-	c, err := Parse(text, readFile)
+	c, err := parseOne(text, readFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,22 +93,5 @@ func TestEveryKeyOfAnEngineHasItsFlag(t *testing.T) {
 				t.Errorf("%s=%s is not read back from %v %s", key, value, environment, command)
 			}
 		}
-	}
-}
-
-func TestDynamosFlagsSetTheKeysOfTheirNames(t *testing.T) {
-	f, err := ParseFleet("vllm serve M & python -m dynamo.frontend --router-mode kv --no-router-assume-kv-reuse "+
-		"--router-kv-overlap-score-credit 0.5 --router-queue-policy wspt --router-prefill-load-model new", readFile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	made, _ := f.Router.Translate("")
-	var got []string
-	for _, s := range made.Settings[1:] {
-		got = append(got, strings.TrimPrefix(s.Key, "cluster.router.")+"="+s.Value)
-	}
-	want := []string{"assume_kv_reuse=false", "overlap_score_credit=0.5", `queue_policy="wspt"`, "--router-prefill-load-model"}
-	if got = append(got, made.Unmodelled...); !slices.Equal(got, want) {
-		t.Errorf("%v, want %v", got, want)
 	}
 }

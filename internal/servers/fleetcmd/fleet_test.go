@@ -1,13 +1,13 @@
-package servercmd
+package fleetcmd
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 )
 
 // describeFleet writes each pool as its role, servers, GPUs and router's values.
@@ -59,7 +59,7 @@ func TestTheCommandsOfAScriptAreOneFleet(t *testing.T) {
 		{"vllm serve M -tp 4" + consumer + " & vllm serve M" + producer + " & vllm-router --prefill http://a 9 --prefill http://b --decode http://c " +
 			"--prefill-policy random --decode-policy round_robin", "prefill 2×1 random; decode 1×4 round_robin"},
 	} {
-		f, err := ParseFleet(c[0], readFile)
+		f, err := ParseFleet(c[0], nil)
 		if err != nil {
 			t.Errorf("%s: %v", c[0], err)
 		} else if got := describeFleet(f); got != c[1] {
@@ -77,82 +77,37 @@ func TestYAMLIsNoCommand(t *testing.T) {
 		"args: [\"vllm\", \"serve\", \"$(M)\"]\nname: it's",
 		"{\n \"kind\": \"Pod\"\n}",
 	} {
-		if _, err := ParseFleet(text, readFile); !errors.Is(err, ErrYAML) {
+		if _, err := ParseFleet(text, nil); !errors.Is(err, servercmd.ErrYAML) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
 }
 
-func TestChangesKeepTheUsersOtherWords(t *testing.T) {
-	const (
-		tp, dp, ep = "engine.tensor_parallel_size=", " engine.dp_size=", " latency.expert_parallel_size="
-		dense, moe = "llama-3.1-8b", "deepseek-v3"
-	)
-	for _, c := range []struct {
-		engine, model, flags, set string
-		engines                   int
-		want                      string
-	}{
-		{"vllm", dense, "--api-key K -tp 2 --max-model-len 8k", tp + "2 engine.max_model_len=8000", 1, "--api-key K -tp 2 --max-model-len 8k"},
-		{"vllm", dense, "--port 1", tp + "1", 1, "--port 1"},
-		{"vllm", dense, "--port 1 --tensor_parallel=2", tp + "4 engine.max_num_batched_tokens=512", 1, "--max-num-batched-tokens=512 --port 1 --tensor_parallel=4"},
-		{"vllm", dense, "-tp $TP", tp + "1", 1, "-tp 1"},
-		{"vllm", dense, "--enable-prefix-caching", "engine.enable_prefix_caching=false", 1, "--no-enable-prefix-caching"},
-		{"vllm", dense, "-dp 4 -dpl 4", tp + "1", 1, "-dpl 1"},
-		{"vllm", dense, "-dp 4", tp + "2", 4, "--tensor-parallel-size=2 -dp 4"},
-		{"vllm", moe, "-dp 8 -ep -sc.method=mtp", tp + "8" + dp + "1" + ep + "1", 1, "--tensor-parallel-size=8 -sc.method=mtp"},
-		{"sglang", moe, "--tp 8 --dp 8 --enable-dp-attention --max-running-requests 64", tp + "1" + dp + "4", 1, "--tp 4 --dp 4 --enable-dp-attention --max-running-requests 32"},
-		{"sglang", moe, "--tp 8 --moe-a2a-backend deepep", tp + "8" + ep + "1", 1, "--tp 8"},
-		{"sglang", dense, "--chunked-prefill-size 32768", "engine.sglang.chunked_prefill_size=512", 1, "--max-prefill-tokens=32768 --chunked-prefill-size 512"},
-	} {
-		command, err := Parse(c.engine+" serve "+c.model+" "+c.flags, readFile)
-		if err != nil {
-			t.Fatal(err)
-		}
-		settings := map[string]json.RawMessage{}
-		for assignment := range strings.FieldsSeq(c.set) {
-			key, value, _ := strings.Cut(assignment, "=")
-			settings[key] = json.RawMessage(value)
-		}
-		model, _ := arch.Find(c.model)
-		r, err := command.Changes(model, settings, c.engines)
-		if err == nil {
-			command, err = command.With(r.Changes...)
-		}
-		if err != nil {
-			t.Errorf("%s: %v", c.flags, err)
-			continue
-		}
-		var words []string
-		for _, a := range command.Arguments()[1:] {
-			for _, w := range a.Words {
-				words = append(words, w.String())
-			}
-		}
-		if got := strings.Join(words, " "); got != c.want {
-			t.Errorf("%s with %s:\n got %s\nwant %s", c.flags, c.set, got, c.want)
-		}
-	}
-}
-
-func TestAChangeOfTheLayoutKeepsLMCache(t *testing.T) {
-	const name = "llama-3.1-70b"
-	command, err := Parse("LMCACHE_MAX_LOCAL_CPU_SIZE=20 vllm serve "+name+` -tp 2 --kv-transfer-config '{"kv_connector":"LMCacheConnectorV1","kv_role":"kv_both"}'`, readFile)
+func TestDynamosFlagsSetTheKeysOfTheirNames(t *testing.T) {
+	f, err := ParseFleet("vllm serve M & python -m dynamo.frontend --router-mode kv --no-router-assume-kv-reuse "+
+		"--router-kv-overlap-score-credit 0.5 --router-queue-policy wspt --router-prefill-load-model new", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	model, _ := arch.Find(name)
-	for _, c := range []struct {
-		gib    string
-		byHand bool
-	}{{"40", true}, {"80", false}} {
-		settings := map[string]json.RawMessage{"engine.tensor_parallel_size": json.RawMessage("4"), hostSizeKey: json.RawMessage(c.gib)}
-		r, err := command.Changes(model, settings, 1)
-		if byHand := err != nil; byHand != c.byHand {
-			t.Errorf("%s GiB on four GPUs: got the error %v, want one: %t", c.gib, err, c.byHand)
-		}
-		if len(r.Changes) != 1 || r.Changes[0].Name != "tensor-parallel-size" {
-			t.Errorf("%s GiB on four GPUs: got %v, want only a change of the layout", c.gib, r.Changes)
-		}
+	made, _ := f.Router.Translate("")
+	var got []string
+	for _, s := range made.Settings[1:] {
+		got = append(got, strings.TrimPrefix(s.Key, "cluster.router.")+"="+s.Value)
 	}
+	want := []string{"assume_kv_reuse=false", "overlap_score_credit=0.5", `queue_policy="wspt"`, "--router-prefill-load-model"}
+	if got = append(got, made.Unmodelled...); !slices.Equal(got, want) {
+		t.Errorf("%v, want %v", got, want)
+	}
+}
+
+// Any text is refused, or gives pools that its router can be asked about.
+func FuzzFleet(f *testing.F) {
+	f.Add("vllm serve M & vllm-router --policy=cache_aware --cache-threshold $T --worker-urls http://a http://b")
+	f.Add("sglang serve M --disaggregation-mode prefill & sglang serve M --disaggregation-mode decode & smg --prefill http://a 9 --decode")
+	f.Fuzz(func(t *testing.T, text string) {
+		fleet, err := ParseFleet(text, func(string) ([]byte, error) { return nil, errors.ErrUnsupported })
+		if err == nil && describeFleet(fleet) == "" {
+			t.Error("a fleet has no pool")
+		}
+	})
 }

@@ -8,12 +8,6 @@ import (
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
-// Fleet is one pool of servers, or a prefill and a decode pool, with their router.
-type Fleet struct {
-	Pools  []Pool
-	Router *Router // nil if there is none
-}
-
 // Pool is a number of equal servers.
 type Pool struct {
 	Role string // Prefill, Decode or ""
@@ -27,6 +21,13 @@ type Pool struct {
 
 // Command returns the command that stands for the pool's servers.
 func (p Pool) Command() *Command { return p.Commands[0] }
+
+// ListsRanks reports whether the data-parallel ranks of a server have several addresses.
+func (p Pool) ListsRanks() bool {
+	return slices.ContainsFunc(p.Commands, func(c *Command) bool {
+		return c.values["data-parallel-rank"] != "" || c.values["data-parallel-hybrid-lb"] == "true"
+	})
+}
 
 // roleFlags are the flags that a pool's role accounts for.
 var roleFlags = []string{"--disaggregation-mode", "--disaggregation-transfer-backend", "--is-prefill-worker", "--is-decode-worker"}
@@ -72,7 +73,7 @@ func poolsOf(commands []*Command, calls []script.Call) (pools []Pool, err error)
 		p.Servers++
 		p.Uncounted = p.Uncounted || leading[i].Repeated
 		if c.Signature() != p.Command().Signature() {
-			return nil, &Error{c.start, errTwoServers}
+			return nil, &Error{c.start, ErrTwoServers}
 		}
 	}
 	for _, c := range others {
@@ -89,7 +90,8 @@ func poolsOf(commands []*Command, calls []script.Call) (pools []Pool, err error)
 	return pools, nil
 }
 
-var errTwoServers = errors.New("it starts two servers that differ: want equal ones, or a prefill and a decode pool; give buckets in a configuration")
+// ErrTwoServers refuses servers that are neither equal nor a prefill and a decode pool.
+var ErrTwoServers = errors.New("it starts two servers that differ: want equal ones, or a prefill and a decode pool; give buckets in a configuration")
 
 // poolFor adds a command to the pool of its role, and returns that pool.
 func poolFor(pools *[]Pool, c *Command) *Pool {
@@ -103,66 +105,28 @@ func poolFor(pools *[]Pool, c *Command) *Pool {
 	return p
 }
 
-// ParseFleet reads a pasted command line, or a script with the commands of a fleet. read returns the
-// file that --config names.
-func ParseFleet(text string, read func(path string) ([]byte, error)) (*Fleet, error) {
+// ParsePools reads a pasted command line or script, which starts one pool, or a prefill and a decode pool.
+// read returns the file that --config names. isRouter sees each call first, and those that it takes are no servers.
+func ParsePools(text string, read func(path string) ([]byte, error), isRouter func(script.Call) bool) ([]Pool, error) {
 	calls, err := pastedCalls(text)
 	if err != nil {
 		return nil, err
 	}
-	found, err := find(calls, Command{pasted: true, read: read})
+	pools, err := find(calls, Command{pasted: true, read: read}, isRouter)
 	if err != nil {
 		return nil, err
 	}
-	f := &Fleet{Pools: found.Pools}
-	slices.SortStableFunc(f.Pools, func(a, b Pool) int { return len(b.Role) - len(a.Role) }) // prefill, decode, none
+	slices.SortStableFunc(pools, func(a, b Pool) int { return len(b.Role) - len(a.Role) }) // prefill, decode, none
 	switch {
-	case len(f.Pools) == 0 && yamlLine.MatchString(text):
+	case len(pools) == 0 && yamlLine.MatchString(text):
 		return nil, ErrYAML
-	case len(f.Pools) == 0:
+	case len(pools) == 0:
 		return nil, errors.New("it starts no known server: want vllm serve, python -m vllm.entrypoints.openai.api_server, " +
 			"sglang serve or python -m sglang.launch_server, in quotes with its arguments")
-	case len(f.Pools) == 1:
-		f.Pools[0].Role = ""
-	case len(f.Pools) > 2 || f.Pools[1].Role == "":
-		return nil, errTwoServers
+	case len(pools) == 1:
+		pools[0].Role = ""
+	case len(pools) > 2 || pools[1].Role == "":
+		return nil, ErrTwoServers
 	}
-	for _, r := range found.Routers {
-		if f.Router != nil && !f.Router.Equal(r) {
-			return nil, errors.New("it starts two routers that differ: want one")
-		}
-		f.Router = r
-	}
-	f.count()
-	return f, nil
-}
-
-// count settles the numbers of a script's servers. A router's list of them is more certain than the
-// script, which may run on several machines.
-func (f *Fleet) count() {
-	for i := range f.Pools {
-		p := &f.Pools[i]
-		listsRanks := slices.ContainsFunc(p.Commands, func(c *Command) bool {
-			return c.values["data-parallel-rank"] != "" || c.values["data-parallel-hybrid-lb"] == "true"
-		})
-		switch {
-		case f.Router != nil && f.Router.Workers(p.Role) > 0 && !listsRanks:
-			p.Servers = f.Router.Workers(p.Role)
-			p.Uncounted = false
-		case f.Router == nil && len(f.Pools) == 1 && p.Servers == 1:
-			p.Servers = 0
-		}
-	}
-}
-
-// Parse is [ParseFleet] for a text whose servers are all equal.
-func Parse(text string, read func(path string) ([]byte, error)) (*Command, error) {
-	f, err := ParseFleet(text, read)
-	if err != nil {
-		return nil, err
-	}
-	if len(f.Pools) > 1 {
-		return nil, errTwoServers
-	}
-	return f.Pools[0].Command(), nil
+	return pools, nil
 }

@@ -1,4 +1,4 @@
-package servercmd
+package fleetcmd
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/routing"
 )
 
@@ -39,7 +40,7 @@ const LoadPolicy = "power_of_two"
 
 // Gateway returns the cluster.router.gateway that belongs to an engine.
 func Gateway(engine string) string {
-	if engine == sglang.name {
+	if engine == "sglang" {
 		return routing.SGLangRouter
 	}
 	return routing.VLLMRouter
@@ -73,7 +74,7 @@ func ShareThreshold(a, b string) bool {
 
 // Route is a pool as its router sees it.
 type Route struct {
-	*Line
+	*servercmd.Line
 	Settings routing.Settings
 	Ranks    int      // of each server
 	Servers  []string // their URLs as words of the script; an SGLang prefill server's is followed by its bootstrap port
@@ -98,9 +99,9 @@ var elsewhere = map[string]string{
 	"llm_d":     "put llm-d's endpoint picker before the servers, with an InferencePool",
 }
 
-// RouterLine returns the command of the router before one pool, or before a prefill and a decode pool.
+// NewRouterLine returns the command of the router before one pool, or before a prefill and a decode pool.
 // own is the user's router, or nil.
-func (v *Variables) RouterLine(routes []Route, own *Router) (r RouterLine) {
+func NewRouterLine(v *servercmd.Variables, routes []Route, own *Router) (r RouterLine) {
 	routes = slices.Clone(routes)
 	for i := range routes {
 		r.leaveRanks(&routes[i])
@@ -111,8 +112,8 @@ func (v *Variables) RouterLine(routes []Route, own *Router) (r RouterLine) {
 			return r
 		}
 	}
-	if first, last := routes[0].server, routes[len(routes)-1].server; first != last {
-		r.miss("It starts no router, because none pairs a pool of %s with one of %s.", first.name, last.name)
+	if first, last := routes[0].Engine(), routes[len(routes)-1].Engine(); first != last {
+		r.miss("It starts no router, because none pairs a pool of %s with one of %s.", first, last)
 		return r
 	}
 	name := r.choose(routes, own)
@@ -126,12 +127,12 @@ func (v *Variables) RouterLine(routes []Route, own *Router) (r RouterLine) {
 	ranks := r.ranks(program, routes)
 	words := slices.Concat([]string{gateways[name].command}, policies, ranks)
 	// vllm-router passes a client's key on. Its own serves to ask for ranks, and that of the others to register servers.
-	key := cmp.Or(v.keyOf(own), routes[0].key)
-	if key != "" && (ranks != nil || name != routing.VLLMRouter || r.KeepsOwn && own.has(keyFlag)) {
-		words = append(words, "--"+keyFlag, v.word(key))
+	key := cmp.Or(keyOf(v, own), routes[0].Key)
+	if key != "" && (ranks != nil || name != routing.VLLMRouter || r.KeepsOwn && own.has(servercmd.KeyFlag)) {
+		words = append(words, "--"+servercmd.KeyFlag, v.Word(key))
 	}
 	if r.KeepsOwn {
-		words = append(words, v.otherFlags(own)...)
+		words = append(words, otherFlags(v, own)...)
 	}
 	words = append(words, "--worker-startup-timeout-secs 3600 --worker-startup-check-interval 1")
 	r.Command = strings.Join(append(words, r.workers(gateways[name], routes)...), " ")
@@ -148,7 +149,7 @@ func (r *RouterLine) leaveRanks(route *Route) {
 		return
 	}
 	oneInstanceEach := s.InstancesPerServer == 1 || s.InstancesPerServer == 0 && route.Ranks > 1
-	if oneInstanceEach && route.server == vllm {
+	if oneInstanceEach && route.Engine() == "vllm" {
 		s.Mode = "random"
 		route.Ranks = 1
 		return
@@ -159,7 +160,7 @@ func (r *RouterLine) leaveRanks(route *Route) {
 
 // choose returns the gateway whose rules were simulated, or else the user's, or else the engine's.
 func (r *RouterLine) choose(routes []Route, own *Router) string {
-	engine := routes[0].server.name
+	engine := routes[0].Engine()
 	fits := func(name string) bool { return len(routes) == 1 || gateways[name].engine == engine }
 	for _, route := range routes {
 		switch name := cmp.Or(route.Settings.Gateway, routing.VLLMRouter); {
@@ -183,10 +184,10 @@ func (r *RouterLine) policies(program *routerProgram, routes []Route) (words []s
 	for i, route := range routes {
 		mode, other := route.Settings.Mode, routes[len(routes)-1-i].Settings.Mode
 		if mode == leastLoaded && ShareThreshold(mode, other) {
-			r.miss("The %s pool gets %s instead of %s, which needs the --cache-threshold that cache_aware has in the other pool.", route.role, LoadPolicy, mode)
+			r.miss("The %s pool gets %s instead of %s, which needs the --cache-threshold that cache_aware has in the other pool.", route.Role, LoadPolicy, mode)
 			mode = LoadPolicy
 		}
-		flag := strings.TrimPrefix(route.role+"-policy", "-")
+		flag := strings.TrimPrefix(route.Role+"-policy", "-")
 		if mode == LoadPolicy && len(route.Servers) == 1 {
 			flag, mode = r.withOneServer(route)
 		}
@@ -212,7 +213,7 @@ func (r *RouterLine) policies(program *routerProgram, routes []Route) (words []s
 // hold --policy against the URLs of both pools, and a pool without a policy of its own follows it.
 func (r *RouterLine) withOneServer(route Route) (flag, mode string) {
 	switch {
-	case route.role != "":
+	case route.Role != "":
 		return "policy", LoadPolicy
 	case route.Ranks > 1:
 		r.miss("Its router takes the least loaded rank, because it refuses %s for a single server: compare with --router %s.", LoadPolicy, leastLoaded)
@@ -233,7 +234,7 @@ func tuningOf(mode string, s routing.Settings) (words []string) {
 	}
 	add := func(flag string, value, usual float64) {
 		if value != usual {
-			words = append(words, "--"+flag, decimal(value))
+			words = append(words, "--"+flag, servercmd.Decimal(value))
 		}
 	}
 	usual := routing.Defaults()
@@ -271,7 +272,7 @@ func (r *RouterLine) workers(g gateway, routes []Route) []string {
 		return append([]string{"--worker-urls"}, routes[0].Servers...)
 	}
 	words := []string{g.pools}
-	switch connector := routes[0].connector; connector {
+	switch connector := routes[0].Connector; connector {
 	case "", "NixlConnector", "MultiConnector":
 	case "MooncakeConnector":
 		words = append(words, "--kv-connector mooncake")
@@ -280,7 +281,7 @@ func (r *RouterLine) workers(g gateway, routes []Route) []string {
 	}
 	for _, route := range routes {
 		for _, url := range route.Servers {
-			words = append(words, "--"+route.role, url)
+			words = append(words, "--"+route.Role, url)
 		}
 	}
 	return words
@@ -291,14 +292,14 @@ var decidedFlag = regexp.MustCompile(`^(host|port|prometheus-(host|port)|worker-
 	`.*discovery.*|selector|dp-aware|intra-node-.*|cache-threshold|balance-.*|eviction-.*|max-tree-size|)$`)
 
 // otherFlags returns the flags of the user's router that a script does not decide.
-func (v *Variables) otherFlags(own *Router) (words []string) {
+func otherFlags(v *servercmd.Variables, own *Router) (words []string) {
 	for _, name := range slices.Sorted(maps.Keys(own.flags)) {
 		if decidedFlag.MatchString(name) {
 			continue
 		}
 		words = append(words, "--"+name)
 		for _, w := range own.flags[name] {
-			words = append(words, v.word(v.hide("--"+name, w.Text())))
+			words = append(words, v.Word(v.Hide("--"+name, w.Text())))
 		}
 	}
 	return words

@@ -1,4 +1,4 @@
-package servercmd
+package fleetcmd
 
 import (
 	"cmp"
@@ -11,11 +11,9 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/routing"
 )
-
-// RouterKey is the key of a router's mode.
-const RouterKey = "cluster.router.mode"
 
 // routerProgram describes the command line of a router.
 type routerProgram struct {
@@ -97,7 +95,7 @@ func EndpointPicker(at script.Word) *Router {
 }
 
 // workerFlags gives the role of the servers that each flag lists.
-var workerFlags = map[string]string{"worker-urls": "", "static-backends": "", "prefill": Prefill, "decode": Decode}
+var workerFlags = map[string]string{"worker-urls": "", "static-backends": "", "prefill": servercmd.Prefill, "decode": servercmd.Decode}
 
 // readRouter returns the router that a call starts, or nil.
 func readRouter(call script.Call) *Router {
@@ -127,7 +125,7 @@ func readRouter(call script.Call) *Router {
 func (r *Router) parse(args []script.Word) {
 	name := ""
 	for _, w := range args {
-		if m := flagForm.FindStringSubmatch(w.Text()); m != nil {
+		if m := servercmd.FlagForm.FindStringSubmatch(w.Text()); m != nil {
 			name = strings.ReplaceAll(strings.TrimLeft(m[1], "-"), "_", "-")
 			r.flags[name] = nil
 			if m[3] == "" {
@@ -208,7 +206,7 @@ func (r *Router) RanksFlag(ranks int) string {
 }
 
 // Translate returns the keys under cluster.router for the pool of a role, or why its policy cannot be simulated.
-func (r *Router) Translate(role string) (t Translation, gap *Gap) {
+func (r *Router) Translate(role string) (t servercmd.Translation, gap *servercmd.Gap) {
 	p := r.program
 	flag := p.flag
 	if role != "" && r.has(role+"-policy") {
@@ -224,14 +222,14 @@ func (r *Router) Translate(role string) (t Translation, gap *Gap) {
 		if !r.has(flag) {
 			at = r.start
 		}
-		return t, &Gap{Key: RouterKey, Subject: "--" + flag + " of " + p.name, Variables: script.Variables(policy.Text()), Cause: "a policy that Reprise does not model", Word: at}
+		return t, &servercmd.Gap{Key: servercmd.RouterKey, Subject: "--" + flag + " of " + p.name, Variables: script.Variables(policy.Text()), Cause: "a policy that Reprise does not model", Word: at}
 	}
 	if threshold, _ := strconv.ParseFloat(r.value("cache-threshold").Text(), 64); mode == "cache_aware" && threshold >= 1 {
 		mode = "least_loaded" // no match exceeds it
 	}
-	t.Settings = []Setting{{p.name, RouterKey, mode}}
+	t.Settings = []servercmd.Setting{{Flag: p.name, Key: servercmd.RouterKey, Value: mode}}
 	if mode == "cache_aware" {
-		t.Settings = append(t.Settings, Setting{p.name, "cluster.router.gateway", p.gateway})
+		t.Settings = append(t.Settings, servercmd.Setting{Flag: p.name, Key: "cluster.router.gateway", Value: p.gateway})
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.flags)) {
 		key := routerKeys[mode][strings.TrimPrefix(name, "no-")]
@@ -239,7 +237,7 @@ func (r *Router) Translate(role string) (t Translation, gap *Gap) {
 		limits := slices.ContainsFunc(p.unmodelled, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 		switch {
 		case key != "" && valid:
-			t.Settings = append(t.Settings, Setting{"--" + name, "cluster.router." + key, value})
+			t.Settings = append(t.Settings, servercmd.Setting{Flag: "--" + name, Key: "cluster.router." + key, Value: value})
 		case key != "", limits && name != p.flag:
 			t.Unmodelled = append(t.Unmodelled, "--"+name)
 		}
@@ -252,7 +250,7 @@ func (r *Router) Translate(role string) (t Translation, gap *Gap) {
 func (r *Router) keyValue(flag, key string) (value string, valid bool) {
 	value = r.value(flag).Text()
 	if n, err := strconv.ParseFloat(value, 64); err == nil {
-		return decimal(n), true
+		return servercmd.Decimal(n), true
 	}
 	if value == "" {
 		value = strconv.FormatBool(!strings.HasPrefix(flag, "no-"))
@@ -265,30 +263,12 @@ func (r *Router) keyValue(flag, key string) (value string, valid bool) {
 
 // Equal reports whether two routers route alike.
 func (r *Router) Equal(other *Router) bool {
-	for _, role := range []string{"", Prefill, Decode} {
+	for _, role := range []string{"", servercmd.Prefill, servercmd.Decode} {
 		own, _ := r.Translate(role)
 		others, _ := other.Translate(role)
-		if !slices.EqualFunc(own.Settings, others.Settings, func(a, b Setting) bool { return a.Key == b.Key && a.Value == b.Value }) {
+		if !slices.EqualFunc(own.Settings, others.Settings, func(a, b servercmd.Setting) bool { return a.Key == b.Key && a.Value == b.Value }) {
 			return false
 		}
 	}
 	return true
-}
-
-// BalancesRanks reports whether the command starts vLLM with one address for several data-parallel ranks.
-func (c *Command) BalancesRanks() bool {
-	external := c.values["data-parallel-rank"] != "" || slices.ContainsFunc([]string{"external-lb", "hybrid-lb", "multi-port-external-lb"},
-		func(mode string) bool { return c.values["data-parallel-"+mode] == "true" })
-	return c.server == vllm && c.Ranks() > 1 && !external
-}
-
-// Balancer returns the keys under cluster.router for a command that [Command.BalancesRanks] and starts
-// so many independent engines.
-func (c *Command) Balancer(engines int) []Setting {
-	const ranks, clients = "--data-parallel-size", "api-server-count"
-	all := []Setting{{ranks, RouterKey, routing.VLLMDP}, {ranks, "cluster.router.instances_per_server", strconv.Itoa(engines)}}
-	if n, err := strconv.Atoi(c.values[clients]); err == nil && n > 0 {
-		all = append(all, Setting{"--" + clients, "cluster.router.api_server_count", strconv.Itoa(n)})
-	}
-	return all
 }

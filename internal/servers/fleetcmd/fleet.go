@@ -1,0 +1,84 @@
+package fleetcmd
+
+import (
+	"errors"
+
+	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+)
+
+// Fleet is one pool of servers, or a prefill and a decode pool, with their router.
+type Fleet struct {
+	Pools  []servercmd.Pool
+	Router *Router // nil if there is none
+}
+
+// ParseFleet reads a pasted command line, or a script with the commands of a fleet. read returns the
+// file that --config names.
+func ParseFleet(text string, read func(path string) ([]byte, error)) (*Fleet, error) {
+	var found Script
+	pools, err := servercmd.ParsePools(text, read, found.takeRouter)
+	if err != nil {
+		return nil, err
+	}
+	f := &Fleet{Pools: pools}
+	for _, r := range found.Routers {
+		if f.Router != nil && !f.Router.Equal(r) {
+			return nil, errors.New("it starts two routers that differ: want one")
+		}
+		f.Router = r
+	}
+	f.count()
+	return f, nil
+}
+
+// count settles the numbers of a script's servers. A router's list of them is more certain than the
+// script, which may run on several machines.
+func (f *Fleet) count() {
+	for i := range f.Pools {
+		p := &f.Pools[i]
+		switch {
+		case f.Router != nil && f.Router.Workers(p.Role) > 0 && !p.ListsRanks():
+			p.Servers = f.Router.Workers(p.Role)
+			p.Uncounted = false
+		case f.Router == nil && len(f.Pools) == 1 && p.Servers == 1:
+			p.Servers = 0
+		}
+	}
+}
+
+// Parse is [ParseFleet] for a text whose servers are all equal.
+func Parse(text string, read func(path string) ([]byte, error)) (*servercmd.Command, error) {
+	f, err := ParseFleet(text, read)
+	if err != nil {
+		return nil, err
+	}
+	if len(f.Pools) > 1 {
+		return nil, servercmd.ErrTwoServers
+	}
+	return f.Pools[0].Command(), nil
+}
+
+// Script holds the servers and routers that a script starts.
+type Script struct {
+	// Pools holds the servers by role. Only routers and other programs leave it empty.
+	Pools   []servercmd.Pool
+	Routers []*Router
+}
+
+// Find reads the command of a container. read returns the file that --config names.
+func Find(words []script.Word, env script.Environment, read func(path string) ([]byte, error)) (*Script, error) {
+	var found Script
+	pools, err := servercmd.FindPools(words, env, read, found.takeRouter)
+	found.Pools = pools
+	return &found, err
+}
+
+// takeRouter adds the router that a call starts, and reports whether there is one.
+func (s *Script) takeRouter(call script.Call) bool {
+	r := readRouter(call)
+	if r != nil {
+		s.Routers = append(s.Routers, r)
+	}
+	return r != nil
+}

@@ -1,0 +1,51 @@
+package fleetcmd
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/routing"
+)
+
+// keyOf returns the router's --api-key with marks, or "". The router may be nil.
+func keyOf(v *servercmd.Variables, r *Router) string {
+	if r == nil {
+		return ""
+	}
+	return v.Hide("--"+servercmd.KeyFlag, r.value(servercmd.KeyFlag).Text())
+}
+
+// ClientKey returns the key that the router asks of its clients, or "". The router may be nil.
+func (r *Router) ClientKey() string {
+	if r == nil || r.program.gateway == routing.VLLMRouter { // the key of vllm-router is only for its workers
+		return ""
+	}
+	return r.value(servercmd.KeyFlag).Text()
+}
+
+// guardFlag matches the flags of a router that limit who may use it.
+var guardFlag = regexp.MustCompile(`api-key|auth|jwt|tls|ssl|cert|cors|rate-limit`)
+
+// guardVariable is where vllm-router also reads --api-key-validation-urls.
+const guardVariable = "API_KEY_VALIDATION_URLS"
+
+// Lost names what a script loses of the user's router, apart from its key: the settings that guard the
+// fleet, and the others. kept reports that the script starts the same program.
+func (r *Router) Lost(kept bool) (guards, others []string) {
+	if r.guardedByVariable {
+		guards = append(guards, guardVariable)
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.flags)) {
+		switch {
+		case kept, decidedFlag.MatchString(name), name == r.program.flag, strings.HasPrefix(name, "static-"):
+		case guardFlag.MatchString(name):
+			guards = append(guards, "--"+name)
+		default:
+			others = append(others, "--"+name)
+		}
+	}
+	return guards, others
+}
