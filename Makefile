@@ -43,8 +43,10 @@ dist:
 packages:
 	python/check.sh
 
+# make lint vets every package. The tests make much garbage, and collecting it less often saves time.
+test: export GOGC = 400
 test:
-	$(GO) test -timeout 15m ./...
+	$(GO) test -vet=off -timeout 15m ./...
 
 lint: export GOGC = 400
 lint:

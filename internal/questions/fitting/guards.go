@@ -20,8 +20,8 @@ import (
 )
 
 // A wrong description usually fits as well as the right one, so only the size of the factor reveals it.
-// Of 1,810 published runs, 14 % need a factor beyond 1.4, up or down, and 2 % one beyond 2. Small mistakes
-// pass: fp8 weights that are described as bf16 give a factor of 0.78.
+// Few published runs need a factor beyond these limits, up or down; accuracy/errors.md counts them. Small
+// mistakes pass: fp8 weights that are described as bf16 change the factor by only about a quarter.
 const (
 	doubtedFactor = 1.4
 	refusedFactor = 2
