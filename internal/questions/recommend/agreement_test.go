@@ -69,19 +69,19 @@ func TestExplainFindsNothingCheaperThanTheSearch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := s.newConfirmation()
-		if _, err := c.explore(t.Context(), 0); err != nil {
+		c := newConfirmation(s.space, s.Effort)
+		if _, err := c.given.explore(t.Context(), 0); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.prove(t.Context()); err != nil {
+		if _, err := c.given.prove(t.Context(), s.MaxTrials); err != nil {
 			t.Fatal(err)
 		}
-		winner := c.leader() // explain knows only the given traffic too
+		winner := c.given.leader() // explain knows only the given traffic too
 		if winner == nil || winner.counts[0] == 1 {
 			continue
 		}
-		a, screen := c.newAnswer(), &strings.Builder{}
-		a.Best = c.fleet(winner)
+		a, screen := newAnswer(s.space, s.ModelError), &strings.Builder{}
+		a.Best = fleetOf(s.space.scope, winner)
 		if err := page.WriteText(screen, studypage.RecommendationTables(&a.Recommendation, ""), false); err != nil {
 			t.Fatal(err)
 		}
@@ -90,8 +90,8 @@ func TestExplainFindsNothingCheaperThanTheSearch(t *testing.T) {
 			isLever := key == tunable.KVCache // the row "cheaper if" prices it
 			return isLever || key == tunable.TensorParallel && s.Base.Fixes(key) || unsearched[key] != "" && strings.Contains(screen.String(), unsearched[key])
 		}
-		u, _ := winner.setup()
-		d := diagnosisOf(t, u.with([]int{winner.counts[0] - 1}), s.lab.Target.Attain)
+		fewer, _, _ := winner.with(0, winner.counts[0]-1).configure()
+		d := diagnosisOf(t, fewer, s.lab.Target.Attain)
 		for _, change := range slices.Concat(d.Changes, d.Pairs) {
 			changes++
 			if change.Meets && change.GPUs < a.Best.GPUs && !slices.ContainsFunc(change.Settings, isLeftOpen) {

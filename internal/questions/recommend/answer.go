@@ -1,172 +1,152 @@
 package recommend
 
 import (
-	"cmp"
 	"context"
 	"slices"
-	"sync"
 
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// smallWork is the most calls that finding and confirming a winner may have taken, if it is also to be proven
-// and compared unasked. Unlike a time, it is the same for any number of cores and of stored trials.
-const smallWork = 100_000
+// Answer is the outcome of a study.
+type Answer struct {
+	study.Recommendation
+	Results study.Results
 
-// isLarge reports whether the trials so far have been more than [smallWork]. Long prompts count as several calls.
-func (s *Study) isLarge() bool {
-	const tokensOfACall = 16_000
-	return s.lab.Runner.Calls()*(tokensOfACall+s.traffic.prompt(0.5))/tokensOfACall > smallWork
+	// Edited is the text of the question's deployment for the best fleet. It holds the user's secrets.
+	// If there is a best fleet but no text, NotEdited says why.
+	Edited    []byte
+	NotEdited error
+
+	trial  *study.Trial // of the best fleet; nil if there is none
+	best   *sweep.Point
+	script []byte
 }
 
-// answer finds, confirms and describes the best fleet. gpus is a guess of its size, or 0.
-func (c *confirmation) answer(ctx context.Context, gpus int) (a *Answer, err error) {
-	a = c.newAnswer()
-	if c.reach, err = c.explore(ctx, gpus); err != nil {
-		return nil, err
-	}
-	held, err := c.cheapestHolding(ctx)
-	if err != nil {
-		return nil, err
-	}
-	large := c.isLarge()
-	c.brief = large && held != nil && !c.Thorough
-	best, err := c.best(ctx, gpus, a)
+// Summary returns the summary of the best fleet's run, with the findings of the whole answer.
+func (a *Answer) Summary() []byte {
+	var summary study.Object
+	_ = summary.UnmarshalJSON(a.trial.Summary) // it cannot fail
+	summary = slices.DeleteFunc(summary, func(m study.Member) bool { return m.Key == "findings" })
+	summary.Add("findings", a.Findings)
+	text, _ := summary.MarshalJSON()
+	return text
+}
+
+// Uncorrected reports whether a correction was given, but was not measured on the GPU, model and engine
+// of the best fleet.
+func (a *Answer) Uncorrected() bool {
+	return a.trial != nil && (a.trial.Findings().Has("fit_not_applied") || a.trial.Findings().Has("fit_assumed"))
+}
+
+// newAnswer returns an answer that only describes the space.
+func newAnswer(sp *space, modelError float64) *Answer {
+	s := sp.scope
+	return &Answer{Recommendation: study.Recommendation{
+		Schema: study.RecommendationSchema, Version: study.Version, Target: s.lab.Target,
+		Sensitivity: study.Sensitivity{Factor: 1 + modelError}, Loads: []study.Load{}, Alternatives: []study.Alternative{},
+		Comparisons: []study.Comparison{}, CheaperIf: []study.Saving{},
+		Search: study.Search{Shapes: len(sp.shapes), MaxGPUs: s.MaxGPUs, Excluded: sp.exclusions(), NotSearched: s.notSearched()},
+	}}
+}
+
+// answer selects the best fleet and describes it. gpus is a guess of its size, or 0.
+func (s *Study) answer(ctx context.Context, c *confirmation, gpus int) (*Answer, error) {
+	sp := c.space
+	a := newAnswer(sp, s.ModelError)
+	best, err := c.run(ctx, gpus, &a.Recommendation)
 	if err != nil {
 		return nil, err
 	}
 	if best != nil {
-		a.Search.Proven = a.Search.Proven && best.cost() <= c.leader().cost()
-		a.Best = c.fleet(best)
+		a.Best = fleetOf(sp.scope, best)
 		a.Trace = best.Trace()
-		a.Findings.Join(c.cautions(best, a.Confirmation)...)
-		a.ApplyVerdict()
+		a.Findings.Join(cautions(sp, best, a.Confirmation)...)
+		a.ApplyVerdict() // a finding that voids the answer takes its best fleet away
 	}
 	if a.Best != nil {
-		c.answered = best
+		s.answered = best
+		a.trial = best.Trial
+		a.best = best.point
 	}
-	if a.Best != nil && large && c.Answered != nil {
-		c.Answered(a.Best)
+	if a.Best != nil && c.IsLarge() && s.Answered != nil {
+		s.Answered(a.Best)
 	}
-	return a, c.describe(ctx, best, a)
-}
-
-func (s *search) newAnswer() *Answer {
-	return &Answer{Recommendation: study.Recommendation{
-		Schema: study.RecommendationSchema, Version: study.Version, Target: s.lab.Target,
-		Sensitivity: study.Sensitivity{Factor: 1 + s.ModelError}, Loads: []study.Load{}, Alternatives: []study.Alternative{},
-		Comparisons: []study.Comparison{}, CheaperIf: []study.Saving{},
-		Search: study.Search{Shapes: len(s.shapes), MaxGPUs: s.MaxGPUs, Excluded: s.exclusions(), NotSearched: s.notSearched()},
-	}}
-}
-
-// best goes on with all that may still change the fleet, and returns what [confirmation.conclude] does. If no
-// fleet passes, the answer gets the closest.
-func (c *confirmation) best(ctx context.Context, gpus int, a *Answer) (best *outcome, err error) {
-	if c.brief {
-		a.Search.Brief = true
-		a.Search.Skipped = c.skipped()
-	} else if c.reach, err = c.explore(ctx, gpus); err != nil {
+	if err := s.describe(ctx, c, best, a); err != nil {
 		return nil, err
 	}
-	if !c.brief || c.Prove {
-		if a.Search.Proven, err = c.prove(ctx); err != nil {
-			return nil, err
-		}
-	}
-	a.Search.Trials = c.trials()
-	if c.leader() == nil {
-		o, err := c.closest(ctx)
-		if err != nil || o == nil || o.Status != study.OK {
-			return nil, err
-		}
-		if !o.meets {
-			a.Closest = c.fleet(o)
-			a.Trace = o.Trace()
-			a.Findings = slices.DeleteFunc(o.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" }) // its attainment shows that
-		}
-	}
-	if best, err = c.widen(ctx); err != nil {
-		return nil, err
-	}
-	if best, err = c.keepToday(ctx, best); err != nil {
-		return nil, err
-	}
-	return c.conclude(ctx, best, a)
+	a.Findings.Join(slices.Concat(sp.findings(), sp.scope.removedChanges())...)
+	a.Results = c.given.results()
+	a.Results.Target = &a.Target
+	return a, nil
 }
 
-// skipped names the axes whose dearer values a brief answer does not size, and the levers that it does not price.
-func (s *search) skipped() (names []string) {
-	for _, axis := range s.axes {
-		if (axis.Name == tunable.Router || axis.Name == poolsAxis && s.searchesDefaults()) && !s.isOwnAxis(axis.Name) {
-			names = append(names, axis.Name)
-		}
-	}
-	for _, set := range s.openLevers() {
-		if len(set) == 1 {
-			names = append(names, set[0].Name)
-		}
-	}
-	return names
-}
+// step runs trials for one part of an answer, and returns its warnings. Steps run side by side, so no two of
+// them may write the same field.
+type step func(context.Context) (metrics.Findings, error)
 
-// step adds to an answer what it finds out about the best fleet.
-type step func(context.Context, *outcome, *Answer) (metrics.Findings, error)
-
-// describe adds what is shown beside the best fleet, which may be nil or void.
-func (c *confirmation) describe(ctx context.Context, best *outcome, a *Answer) error {
+// describe adds what is shown beside the best fleet. That may be nil, or a fleet that the answer has dropped
+// as void, which gets no comparisons, no margin and no files.
+func (s *Study) describe(ctx context.Context, c *confirmation, best *outcome, a *Answer) error {
+	scope := c.space.scope
 	isVoid, pins := best != nil && a.Best == nil, c.pins(best)
 	if !isVoid {
 		if err := c.testRivals(ctx); err != nil {
 			return err
 		}
-		a.Comparisons = c.comparisons(c.reach)
+		a.Comparisons = c.comparisons()
 	}
-	steps := []step{c.baseline}
-	if leversMayHelp := !isVoid || a.Refuted(); leversMayHelp && !c.brief {
-		steps = append(steps, func(ctx context.Context, best *outcome, a *Answer) (_ metrics.Findings, err error) {
+	steps := []step{func(ctx context.Context) (metrics.Findings, error) { return baseline(ctx, c.space, a) }}
+	if leversMayHelp := !isVoid || a.Refuted(); leversMayHelp && !a.Search.Brief {
+		steps = append(steps, func(ctx context.Context) (_ metrics.Findings, err error) {
 			a.CheaperIf, err = c.cheaperIf(ctx, best, pins)
 			return nil, err
 		})
 	}
 	if a.Best != nil {
-		a.trial = best.Trial
-		a.best = best.point
 		a.Alternatives = c.alternatives(best)
-		a.Findings.Join(c.measured(best, a)...)
-		steps = append(steps, c.headroom, c.sensitivity, c.after(c.refuted).oneFewer, c.fragile, c.sequenceCap, c.laterTraffic, c.closedLoop, c.commonStart, c.edit, c.launch, c.purchase, c.longPrompts, cheaperJob, c.extendedContext)
+		if !best.measured {
+			a.BestMeasured = fleetOf(scope, c.cheapestMeasured())
+		}
+		a.Findings.Join(acrossEngines(a)...)
+		steps = append(steps, s.checks(c, best, a)...)
 	}
-	found, err := each(ctx, c.Study, steps, func(ctx context.Context, do step) (metrics.Findings, error) { return do(ctx, best, a) })
-	a.Findings.Join(slices.Concat(append(found, c.contextFinding(c.space), c.uncorrected(), c.idleLevers(), c.removedChanges())...)...)
-	a.Results = c.results(&a.Target)
-	return err
+	found, err := each(ctx, s.lab, steps, func(ctx context.Context, do step) (metrics.Findings, error) { return do(ctx) })
+	if err != nil {
+		return err
+	}
+	if a.Best != nil {
+		a.ToBuy = purchase(scope.Base, best.point.Plan)
+		found = append(found, editDeployment(scope, best, a), writeScript(scope.Base, best, a), longPrompts(scope, best), cheaperJob(a), scope.extendedContext(best.point))
+	}
+	a.Findings.Join(slices.Concat(found...)...)
+	return nil
 }
 
-// announcer returns the function that tells Better of each cheaper fleet, or nil.
-func (s *search) announcer() func(*outcome) {
-	if s.Better == nil {
-		return nil
+// checks returns the steps that find out how much the best fleet depends on the load and the latency model.
+func (s *Study) checks(c *confirmation, best *outcome, a *Answer) (steps []step) {
+	if s.Maximize == "" { // the highest load leaves no margin
+		steps = append(steps, func(ctx context.Context) (metrics.Findings, error) { return headroom(ctx, c, best, a) })
 	}
-	var mu sync.Mutex
-	var best *outcome
-	return func(o *outcome) {
-		mu.Lock()
-		defer mu.Unlock()
-		if best == nil || o.cost() < best.cost() {
-			best = o
-			s.Better(s.fleet(o))
+	return append(steps,
+		func(ctx context.Context) (metrics.Findings, error) { return sensitivity(ctx, c, best, a) },
+		func(ctx context.Context) (metrics.Findings, error) { return oneFewer(ctx, c.decisive(), best, a) },
+		func(ctx context.Context) (metrics.Findings, error) { return fragile(ctx, c.given, best) },
+		func(ctx context.Context) (metrics.Findings, error) { return sequenceCap(ctx, c, best) },
+		func(ctx context.Context) (metrics.Findings, error) { return laterTraffic(ctx, s.lab, best) },
+		func(ctx context.Context) (metrics.Findings, error) { return closedLoop(ctx, c.given, best) },
+		func(ctx context.Context) (metrics.Findings, error) { return commonStart(ctx, c.given, best) },
+	)
+}
+
+// acrossEngines warns if the fleets that an answer compares have several engines.
+func acrossEngines(a *Answer) metrics.Findings {
+	compared := slices.Clone(a.Best.Deployments)
+	for _, other := range a.Alternatives {
+		if other.Fleet != nil {
+			compared = append(compared, other.Fleet.Deployments...)
 		}
 	}
-}
-
-// SoFar returns the best fleet of a search that has been interrupted, or nil, and whether it is the answer.
-func (s *Study) SoFar() (best *study.Fleet, confirmed bool) {
-	c := s.current
-	if c == nil {
-		return nil, false
-	}
-	unrefuted := c.tried.best(func(o *outcome) bool { return canWin(o) && !c.isRefuted(o) })
-	return c.fleet(cmp.Or(c.answered, unrefuted)), c.answered != nil
+	return study.AcrossEngines(compared)
 }

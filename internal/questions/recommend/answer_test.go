@@ -42,12 +42,12 @@ func TestALargeQuestionGetsABriefAnswerUnlessItIsThorough(t *testing.T) {
 	if len(named) != 1 || named[0].Digest != brief.Best.Digest || !brief.Confirmation.Holds {
 		t.Errorf("%v were named, and the answer is %+v", named, brief.Best)
 	}
-	for _, o := range s.current.tried.candidates() {
+	for _, o := range s.current.given.tried.candidates() {
 		if o.share != 1 {
 			t.Errorf("a part of %v counts as a trial of the whole", o.counts)
 		}
 	}
-	if len(s.current.screen.tried.candidates()) == 0 {
+	if len(s.current.given.screen.tried.candidates()) == 0 {
 		t.Error("nothing ran on the screen")
 	}
 	s.Thorough = true
@@ -118,12 +118,12 @@ func TestAStandInKeepsTheAnswersThatHoldASlot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := &pairing{search: s.newSearch(s.space), limit: upTo(8), pairs: ofKind(s.space.shapes, pairedPools), partOf: map[*shape]*part{}}
+		p := &pairing{search: newSearch(s.space), limit: upTo(8), pairs: ofKind(s.space.shapes, pairedPools)}
 		if o, err := p.find(t.Context(), shares(2)); err != nil || o == nil {
 			t.Fatalf("%s: no pair: %v", load, err)
 		}
-		if u, _ := p.alone[prefill][0].setup(); u.answerTokens != want {
-			t.Errorf("%s: answers are cut to %d tokens, want %d", load, u.answerTokens, want)
+		if _, got, _ := smallest(p.alone[prefill][0]).configure(); got != want {
+			t.Errorf("%s: answers are cut to %d tokens, want %d", load, got, want)
 		}
 	}
 }
@@ -171,7 +171,7 @@ func TestTheFrontierLooksBeforeACliff(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ladder, err := s.frontier.climbAll(t.Context(), s.frontier.shapes[0])
+	ladder, err := s.frontier.climbAll(t.Context(), s.frontier.space.shapes[0])
 	if err != nil {
 		t.Fatal(err)
 	}

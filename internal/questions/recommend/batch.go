@@ -1,22 +1,10 @@
 package recommend
 
 import (
-	"context"
-
-	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
-	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/workload"
 )
-
-// startsAtOnce reports whether a configuration plays a trace as recorded whose tasks all start together.
-func startsAtOnce(t trace.Trace, c *config.Config) bool {
-	r, a := t.Report(), c.Arrival
-	a.ImplyMode()
-	return a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil && r.FirstMs == r.LastMs && r.Calls > 1
-}
 
 // admitBatch takes a trace whose tasks start together for a batch job, if the target has a deadline for their ends.
 // The job is one burst, so the deadline includes every wait. All of it must be done by then, unless
@@ -36,10 +24,10 @@ func (s *Study) admitBatch() (err error) {
 
 // cheaperJob warns if one of the fleets that were compared does the best fleet's job for clearly less in all.
 // The search ranks fleets by the price of an hour, and a dearer one may end much sooner.
-func cheaperJob(_ context.Context, _ *outcome, a *Answer) (found metrics.Findings, err error) {
+func cheaperJob(a *Answer) (found metrics.Findings) {
 	const clearly = 0.95
 	if a.Best.Job == nil {
-		return nil, nil
+		return nil
 	}
 	var rivals []*study.Fleet
 	for _, c := range a.Comparisons {
@@ -58,5 +46,5 @@ func cheaperJob(_ context.Context, _ *outcome, a *Answer) (found metrics.Finding
 		found.Add("cheaper_job", "The answer has the lowest price for an hour, but another fleet ends the job after %s, and so costs %.0f %% less in all: %s. Take that one if you pay only while the job runs.",
 			human.Duration(cheapest.Job.EndMs), 100*(1-share), cheapest.System)
 	}
-	return found, nil
+	return found
 }

@@ -19,21 +19,10 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// space holds the shapes of a search, in the order of the axes.
-type space struct {
-	axes     sweep.Grid // each name once, with the labels of all its values
-	varied   []string   // the keys that the default axes and the levers set
-	shapes   []*shape   // those that can win
-	advisory []*shape
-	excluded []*exclusion
-	gaps     []gap
-	today    labels // see [Study.todaysLabels]
-}
-
 // builder lists the shapes of a space.
 type builder struct {
-	*Study
-	space
+	scope  *Scope
+	space  *space
 	ctx    context.Context
 	pins   labels // an axis that has such a value keeps only that
 	next   int    // the index of the next shape or exclusion
@@ -42,8 +31,8 @@ type builder struct {
 }
 
 // newSpace lists the shapes with each of some sets of levers. pins may be nil.
-func (s *Study) newSpace(ctx context.Context, leverSets [][]*lever, pins labels) (*space, error) {
-	b := &builder{Study: s, ctx: ctx, pins: pins, seen: map[string]*shape{}}
+func (s *Scope) newSpace(ctx context.Context, leverSets [][]*lever, pins labels) (*space, error) {
+	b := &builder{scope: s, space: &space{scope: s}, ctx: ctx, pins: pins, seen: map[string]*shape{}}
 	var own form
 	own.add(s.fixed, s.userAxes()...)
 	for _, outer := range b.choices(own.common) {
@@ -57,14 +46,14 @@ func (s *Study) newSpace(ctx context.Context, leverSets [][]*lever, pins labels)
 			}
 		}
 	}
-	b.today = s.todaysLabels()
+	b.space.today = s.todaysLabels()
 	b.fillGaps()
-	for _, h := range slices.Concat(b.shapes, b.advisory, b.between()) {
+	for _, h := range slices.Concat(b.space.shapes, b.space.advisory, b.space.between()) {
 		for axis := range h.labels {
-			h.changes += rank(b.changesOn(h, axis))
+			h.changes += rank(b.space.changesOn(h, axis))
 		}
 	}
-	return &b.space, nil
+	return b.space, nil
 }
 
 // addLevers adds the shapes of a choice of the user's axes with some levers, unless one does not apply.
@@ -72,11 +61,11 @@ func (s *Study) newSpace(ctx context.Context, leverSets [][]*lever, pins labels)
 func (b *builder) addLevers(base *config.Base, outer choice, levers []*lever, own *form) error {
 	b.levers = nil
 	pulled := choice{labels: labels{}}
-	for _, l := range b.admitted {
+	for _, l := range b.scope.admitted {
 		pulled.labels[l.Key] = defaultValue
 	}
 	for _, l := range levers {
-		assignments, whyNot := b.pull(l, base)
+		assignments, whyNot := b.scope.pull(l, base)
 		if whyNot != "" {
 			return nil
 		}
@@ -91,7 +80,7 @@ func (b *builder) addLevers(base *config.Base, outer choice, levers []*lever, ow
 	if err != nil {
 		return err
 	}
-	for _, f := range b.forms(base) {
+	for _, f := range b.scope.forms(base) {
 		f.prefill = append(f.prefill, own.prefill...)
 		f.decode = append(f.decode, own.decode...)
 		if err := b.addForm(base, outer.and(pulled), &f); err != nil {
@@ -116,20 +105,20 @@ func (b *builder) choices(g sweep.Grid) []choice {
 
 // note adds the values of an axis to those of the space.
 func (b *builder) note(axis keys.Axis) {
-	at := slices.Index(b.axes.Names(), axis.Name)
+	at := slices.Index(b.space.axes.Names(), axis.Name)
 	if at < 0 {
-		at = len(b.axes)
-		b.axes = append(b.axes, keys.Axis{Name: axis.Name})
+		at = len(b.space.axes)
+		b.space.axes = append(b.space.axes, keys.Axis{Name: axis.Name})
 	}
-	known := &b.axes[at]
+	known := &b.space.axes[at]
 	for _, v := range axis.Values {
 		isFinal := v.Label != "" && axis.At != engineDefaults // see [builder.noteEngine]
 		if isFinal && !slices.ContainsFunc(known.Values, func(other keys.Value) bool { return other.Label == v.Label }) {
 			known.Values = append(known.Values, keys.Value{Label: v.Label})
 		}
 		for _, a := range v.Set {
-			if !slices.Contains(b.varied, a.Key) {
-				b.varied = append(b.varied, a.Key)
+			if !slices.Contains(b.space.varied, a.Key) {
+				b.space.varied = append(b.space.varied, a.Key)
 			}
 		}
 	}
@@ -161,10 +150,10 @@ func newFamily(base *config.Base, outer, common choice) (f *family, err error) {
 func (b *builder) addForm(base *config.Base, outer choice, f *form) error {
 	routers, common := b.choices(f.routers), b.choices(f.common)
 	families, starts := make([]*family, len(common)), make([]*startUp, len(common))
-	err := b.lab.Runner.Each(b.ctx, len(common), func(_ context.Context, i int) (err error) {
+	err := b.scope.lab.Runner.Each(b.ctx, len(common), func(_ context.Context, i int) (err error) {
 		families[i], err = newFamily(base, outer, common[i])
 		if err == nil && !isPair(families[i].base) {
-			starts[i] = b.startUp(families[i].base, metrics.Aggregated)
+			starts[i] = b.scope.startUp(families[i].base, metrics.Aggregated)
 		}
 		return err
 	})
@@ -190,7 +179,8 @@ func (b *builder) addForm(base *config.Base, outer choice, f *form) error {
 
 // addWhole adds a shape that is sized as a whole: one pool, or buckets.
 func (b *builder) addWhole(f *family, router choice, start *startUp) {
-	h := &shape{labels: f.and(router).labels, perRank: f.perRank, pools: poolsOf(start.plan), repairs: start.repairs, measured: b.unmeasured(start.plan) == nil}
+	isMeasured := run.Unmeasured(start.plan, int64(b.scope.traffic.prompt(0.9))) == nil
+	h := &shape{labels: f.and(router).labels, perRank: f.perRank, pools: poolsOf(start.plan), repairs: start.repairs, measured: isMeasured}
 	if len(h.pools) > 1 {
 		h.kind = severalBuckets
 	}
@@ -201,13 +191,13 @@ func (b *builder) addWhole(f *family, router choice, start *startUp) {
 
 // scouts reports whether the first fleets are sought with a choice of the router.
 func (b *builder) scouts(router choice) bool {
-	return router.set == nil || b.pins != nil || router.labels[tunable.Router] == b.likeliestRouter()
+	return router.set == nil || b.pins != nil || router.labels[tunable.Router] == b.scope.likeliestRouter()
 }
 
 // isOtherRouter reports whether a choice is one of the default routers that only pick a rank, and not the
 // one with which the scouts run.
 func (b *builder) isOtherRouter(router choice) bool {
-	return b.searchesDefaults() && !b.scouts(router) && fleetcmd.HasPolicy(router.labels[tunable.Router])
+	return b.scope.searchesDefaults() && !b.scouts(router) && fleetcmd.HasPolicy(router.labels[tunable.Router])
 }
 
 // addPairs adds a shape for each prefill part with each decode part.
@@ -224,7 +214,7 @@ func (b *builder) addPairs(f *family, routers, prefills, decodes []choice) {
 				h := &shape{labels: f.and(both).labels, parts: [2]*part{&p, d}, pools: []*run.Pool{p.pool, d.pool}, repairs: slices.Concat(p.repair, d.repair)}
 				h.kind = pairedPools
 				h.otherRouter = p.otherRouter
-				h.scout = p.scout && (!b.searchesDefaults() || p.pool.Layout() == d.pool.Layout())
+				h.scout = p.scout && (!b.scope.searchesDefaults() || p.pool.Layout() == d.pool.Layout())
 				b.add(h, f.base, router, both.set)
 			}
 		}
@@ -238,11 +228,11 @@ func (b *builder) parts(f *family, section string, own []choice) (list []*part) 
 		ranks := forRanks(f.perRank, mirrored(base, section), section)
 		c = c.and(ranks)
 		base, _ = base.With(ranks.set...) // valid assignments
-		start := b.startUp(mirrored(base, section), roleOf[section])
+		start := b.scope.startUp(mirrored(base, section), roleOf[section])
 		if start.err != nil {
 			err := start.err
 			if !errors.As(err, new(*tooSmall)) {
-				_, whole := b.lab.Point(withoutTotal(base)) // it names the keys as the user wrote them
+				_, whole := b.scope.lab.Point(withoutTotal(base)) // it names the keys as the user wrote them
 				err = cmp.Or(whole, err)
 			}
 			b.exclude(base, f.and(c).labels, err)
@@ -264,25 +254,25 @@ func (b *builder) add(h *shape, base *config.Base, router choice, assignments []
 	h.gpu = gpuOf(h.pools)
 	h.levers = b.levers
 	h.byChance = h.otherRouter && slices.Contains(drawingRouters, router.labels[tunable.Router])
-	h.advisory = b.isAdvisory(base, router, h.labels)
+	h.advisory = b.scope.isAdvisory(base, router, h.labels)
 	same := maps.Clone(h.labels)
-	maps.Copy(same, b.defaultsInUse(h.labels, base, h.pools).labels)
+	maps.Copy(same, b.scope.defaultsInUse(h.labels, base, h.pools).labels)
 	key := fmt.Sprint(same)
 	if first := b.seen[key]; first != nil && (!first.advisory || h.advisory) {
 		first.aliases = append(first.aliases, h.labels)
 		first.scout = first.scout || h.scout
 		return
 	}
-	err := cmp.Or(b.keepsPods(h.pools), checkHandOff(h))
-	if gpus, _ := smallest(h).size(); err == nil && gpus > b.MaxGPUs {
-		err = &tooSmall{kind: "GPUs", text: fmt.Sprintf("Its smallest fleet has more GPUs than --max-gpus, %d.", b.MaxGPUs)}
+	err := cmp.Or(b.scope.keepsPods(h.pools), checkHandOff(h))
+	if gpus, _ := smallest(h).size(); err == nil && gpus > b.scope.MaxGPUs {
+		err = &tooSmall{kind: tooManyGPUs, text: fmt.Sprintf("Its smallest fleet has more GPUs than --max-gpus, %d.", b.scope.MaxGPUs)}
 	}
 	if err != nil {
 		b.exclude(base, h.labels, err)
 		return
 	}
 	b.seen[key] = h
-	s := b.Study
+	s := b.scope
 	h.setup = sync.OnceValues(func() (*setup, error) {
 		own, err := base.With(assignments...)
 		if err != nil {
@@ -294,9 +284,9 @@ func (b *builder) add(h *shape, base *config.Base, router choice, assignments []
 	h.index = b.next
 	b.next++
 	if h.advisory {
-		b.advisory = append(b.advisory, h)
+		b.space.advisory = append(b.space.advisory, h)
 	} else {
-		b.shapes = append(b.shapes, h)
+		b.space.shapes = append(b.space.shapes, h)
 	}
 }
 
@@ -314,10 +304,5 @@ func (b *builder) exclude(base *config.Base, own labels, why error) {
 	case hasOwnPools(base):
 		e.kind = severalBuckets
 	}
-	b.excluded = append(b.excluded, e)
-}
-
-// varies reports whether the space sets a key.
-func (sp *space) varies(key string) bool {
-	return slices.ContainsFunc(sp.varied, func(own string) bool { return keys.Within(key, own) })
+	b.space.excluded = append(b.space.excluded, e)
 }

@@ -22,7 +22,7 @@ import (
 const beyond = 4
 
 // sensitivity sizes the best fleet's shape for faster, slower and uncalibrated passes.
-func (c *confirmation) sensitivity(ctx context.Context, best *outcome, a *Answer) (found metrics.Findings, err error) {
+func sensitivity(ctx context.Context, c *confirmation, best *outcome, a *Answer) (found metrics.Findings, err error) {
 	y, pools := &a.Sensitivity, best.point.Plan.Pools
 	speedup := func(factor float64) func(*run.Pool) any {
 		return func(p *run.Pool) any { return cmp.Or(p.Latency.Speedup, 1) * factor }
@@ -38,7 +38,7 @@ func (c *confirmation) sensitivity(ctx context.Context, best *outcome, a *Answer
 	if calibrated {
 		changes = append(changes, change{"latency.calibration", func(*run.Pool) any { return "off" }, 1, &y.Uncalibrated})
 	}
-	err = c.lab.Runner.Each(ctx, len(changes), func(ctx context.Context, i int) error {
+	err = c.space.scope.lab.Runner.Each(ctx, len(changes), func(ctx context.Context, i int) error {
 		own, from := changes[i], best.point
 		assignments := []keys.Assignment{set(own.key, own.value(&pools[0]))}
 		for pool, section := range from.Sections {
@@ -46,18 +46,18 @@ func (c *confirmation) sensitivity(ctx context.Context, best *outcome, a *Answer
 				assignments = append(assignments, set(tunable.In(section, own.key), own.value(&pools[pool])))
 			}
 		}
-		o, err := c.sized(ctx, best.changed(assignments...), best.times(own.size), upTo(beyond*c.MaxGPUs))
-		*own.into = c.fleet(o)
+		o, err := c.sized(ctx, best.changed(assignments...), best.times(own.size), upTo(beyond*c.space.scope.MaxGPUs))
+		*own.into = fleetOf(c.space.scope, o)
 		return err
 	})
 	if err != nil || !calibrated {
 		return nil, err
 	}
-	return c.calibrationFinding(a), nil
+	return calibrationFinding(a), nil
 }
 
 // calibrationFinding warns if the corrections from measured runs decide the answer.
-func (s *search) calibrationFinding(a *Answer) (found metrics.Findings) {
+func calibrationFinding(a *Answer) (found metrics.Findings) {
 	gpus := func(f *study.Fleet) float64 {
 		if f == nil {
 			return math.Inf(1)
@@ -76,14 +76,11 @@ func (s *search) calibrationFinding(a *Answer) (found metrics.Findings) {
 }
 
 // closedLoop compares the best fleet with a much larger one, if its own latency decides its load.
-func (s *search) closedLoop(ctx context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
-	if !s.traffic.closedLoop || best.point.Plan.SLA.BoundsTasks() {
+func closedLoop(ctx context.Context, s *search, best *outcome) (found metrics.Findings, err error) {
+	if !s.space.scope.traffic.closedLoop || best.point.Plan.SLA.BoundsTasks() {
 		return nil, nil
 	}
-	large := candidate{best.changed(), nil}
-	for _, n := range best.counts {
-		large.counts = append(large.counts, beyond*n)
-	}
+	large := best.changed().withCounts(best.counts...).times(beyond)
 	o, err := s.run(ctx, large, false)
 	if err != nil || o.Status != study.OK {
 		return nil, err
@@ -97,9 +94,9 @@ func (s *search) closedLoop(ctx context.Context, best *outcome, _ *Answer) (foun
 // cautions returns what the best fleet's own run says about the question. It leaves out overload: the
 // target allows the periods that the fleet has, and the worst window shows them. A common start
 // that the fleet survives decides nothing.
-func (s *search) cautions(best *outcome, confirmed *study.Confirmation) metrics.Findings {
+func cautions(sp *space, best *outcome, confirmed *study.Confirmation) metrics.Findings {
 	found := slices.DeleteFunc(best.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" || f.Code == "common_start" })
-	if slices.ContainsFunc(s.shapes, routesByProgram) {
+	if slices.ContainsFunc(sp.shapes, routesByProgram) {
 		found = slices.DeleteFunc(found, func(f metrics.Finding) bool { return f.Setting == "--policy" })
 	}
 	if !best.Reached() {
@@ -121,7 +118,7 @@ func (s *search) cautions(best *outcome, confirmed *study.Confirmation) metrics.
 			human.Duration(best.SpanMs), human.Duration(needMs))
 	}
 	if best.WorstWindow == nil {
-		found.Join(sweep.IdleWindow(&s.lab.Target)...)
+		found.Join(sweep.IdleWindow(&sp.scope.lab.Target)...)
 	}
 	return found
 }
@@ -132,8 +129,8 @@ func routesByProgram(h *shape) bool {
 
 // fragile warns if the best fleet fails with one more instance in each pool. It then passes by a
 // coincidence, such as a router that keeps in step with the traffic.
-func (s *search) fragile(ctx context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
-	larger := candidate{best.changed(), slices.Clone(best.counts)}
+func fragile(ctx context.Context, s *search, best *outcome) (found metrics.Findings, err error) {
+	larger := best.changed().withCounts(slices.Clone(best.counts)...)
 	for pool := range larger.counts {
 		larger.counts[pool]++
 	}
@@ -146,13 +143,13 @@ func (s *search) fragile(ctx context.Context, best *outcome, _ *Answer) (found m
 
 // sequenceCap warns if the user's own limit on the sequences of a pass makes the fleet dearer. The search
 // keeps that limit, so this sizes the best fleet's shape with the usual one.
-func (c *confirmation) sequenceCap(ctx context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
+func sequenceCap(ctx context.Context, c *confirmation, best *outcome) (found metrics.Findings, err error) {
 	const usual = 256
 	own := best.point.Plan.Pools[0].Engine.MaxNumSeqs
-	if own >= usual || !c.Base.Mentions(tunable.Sequences) || c.isOwnAxis(tunable.Sequences) {
+	if own >= usual || !c.space.scope.Base.Mentions(tunable.Sequences) || c.space.scope.isOwnAxis(tunable.Sequences) {
 		return nil, nil
 	}
-	o, err := c.sized(ctx, best.changed(set(tunable.Sequences, usual)), best.candidate, upTo(c.MaxGPUs).below(best))
+	o, err := c.sized(ctx, best.changed(set(tunable.Sequences, usual)), best.candidate, upTo(c.space.scope.MaxGPUs).below(best))
 	if err == nil && o != nil && !o.Findings().Has("would_not_start") {
 		found.Add("sequence_cap", "Your limit of %s for a pass decides this answer, because with %d the same layout needs only %s: if you can raise it, add --also %s=%d,%[2]d.",
 			human.Plural(own, "sequence"), usual, human.Plural(o.gpus(), "GPU"), tunable.Sequences, own)
@@ -161,7 +158,7 @@ func (c *confirmation) sequenceCap(ctx context.Context, best *outcome, _ *Answer
 }
 
 // laterTraffic warns if the best fleet fails on the calls that --limit leaves out, up to an hour of them.
-func (s *search) laterTraffic(ctx context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
+func laterTraffic(ctx context.Context, lab *sweep.Lab, best *outcome) (found metrics.Findings, err error) {
 	const hourMs = 3600e3
 	plan := best.point.Plan
 	cutShort := plan.Limits.Requests != nil && best.Figure("num_requests") >= float64(*plan.Limits.Requests)
@@ -169,7 +166,7 @@ func (s *search) laterTraffic(ctx context.Context, best *outcome, _ *Answer) (fo
 	if !cutShort || plan.Assumed != nil || plan.Arrival.Users != nil || plan.Arrival.Profile != nil || spanMs >= hourMs {
 		return nil, nil
 	}
-	p, err := s.lab.Point(best.base.Without("limits"))
+	p, err := lab.Point(best.base.Without("limits"))
 	if err != nil {
 		return nil, err
 	}
@@ -179,12 +176,34 @@ func (s *search) laterTraffic(ctx context.Context, best *outcome, _ *Answer) (fo
 		p.Variation.Tasks = int(min(math.Ceil(float64(best.Load.Tasks)*hourMs/best.Figure("duration_ms")), math.MaxInt32))
 	}
 	o := &outcome{}
-	if o.Trial, err = s.lab.Run(ctx, p, false); err != nil {
+	if o.Trial, err = lab.Run(ctx, p, false); err != nil {
 		return nil, err
 	}
-	if o.Status == study.OK && !o.Meets(&s.lab.Target) {
+	if o.Status == study.OK && !o.Meets(&lab.Target) {
 		found.Add("later_traffic", "Without --limit, on the %s requests of the first %s, this fleet misses the target: %s. Size it on the busiest part of the trace.",
 			human.Count(o.Figure("num_requests")), human.Duration(o.SpanMs), failure(o))
 	}
 	return found, nil
+}
+
+// failure says how a whole run has missed the target.
+func failure(o *outcome) string {
+	switch {
+	case o.Status != study.OK:
+		return "it cannot run: " + o.Reason
+	case o.Saturated:
+		return "it attains " + human.Attainment(o.attainment()) + " and its queue keeps growing"
+	case o.Lowest != nil && *o.Lowest < o.attainment():
+		return "its worst window or class attains " + human.Attainment(*o.Lowest)
+	}
+	return "it attains " + human.Attainment(o.attainment())
+}
+
+// longPrompts warns if the best fleet spends the misses that the target allows on its longest prompts.
+func longPrompts(s *Scope, best *outcome) (found metrics.Findings) {
+	if best.SacrificesLongPrompts(&s.lab.Target) {
+		found.Add("long_prompts", "This fleet passes by sacrificing its longest prompts: the longest 5 %%, from about %s tokens, attain only %s. If they matter, raise --attain, or give them a class with its own target.",
+			human.Count(float64(s.traffic.prompt(0.95))), human.Attainment(*best.LongPrompts))
+	}
+	return found
 }

@@ -9,32 +9,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// confirmation tests fleets on ever more copies of the traffic, so that most failures are cheap.
-type confirmation struct {
-	*search           // on the given traffic
-	stages  []*search // on 3 copies, 9, and all
-	calls   float64   // of one copy
-	isLong  bool      // one copy lasts as long as a confirmation must, and reaches its load
-	// contenders has the cheapest size of each shape that has passed, and enlisted the sizes with which they began.
-	contenders []*contender
-	enlisted   map[candidateKey]bool
-	// searchedAgain: the shapes have been searched on the copies.
-	searchedAgain bool
-	// refuted is the number of stages up to the last one that a fleet has failed on, in the winner's place.
-	refuted int
-	// nothingHolds: the winner stays, although it has been refuted.
-	nothingHolds bool
-	reach        map[cell]int // the result of [search.explore]
-	answered     *outcome     // the fleet to recommend, once it is known
-}
-
-// newConfirmation begins the search for the answer of a study.
-func (s *Study) newConfirmation() *confirmation {
-	c := &confirmation{search: s.newSearch(s.space).screened(), enlisted: map[candidateKey]bool{}}
-	c.brief = true
-	return c
-}
-
 // planStages repeats the traffic that a winner has met. There are no stages if it cannot be repeated.
 func (c *confirmation) planStages(winner *outcome) {
 	all, ok := repetitionOf(winner)
@@ -49,7 +23,7 @@ func (c *confirmation) planStages(winner *outcome) {
 		}
 		r := all
 		r.copies = cmp.Or(copies, all.copies)
-		c.stages = append(c.stages, c.repeated(r))
+		c.stages = append(c.stages, c.given.repeated(r))
 	}
 }
 
@@ -61,7 +35,7 @@ func (c *confirmation) needsNoCopies(o *outcome) bool {
 
 // repeated returns the search whose candidates must also pass a repetition of the traffic.
 func (s *search) repeated(r repetition) *search {
-	other := s.newSearch(s.space)
+	other := newSearch(s.space)
 	other.given = s
 	other.repetition = r
 	return other
@@ -70,9 +44,21 @@ func (s *search) repeated(r repetition) *search {
 // after returns the search of the last of so many stages, or for 0 that on the given traffic.
 func (c *confirmation) after(stages int) *search {
 	if stages == 0 {
-		return c.search
+		return c.given
 	}
 	return c.stages[stages-1]
+}
+
+// decisive returns the search of the last stage that has refuted a fleet, or else that on the given traffic.
+func (c *confirmation) decisive() *search { return c.after(c.refuted) }
+
+// marginStage returns the search on whose copies the winner's margin must hold, or nil if it needs none. That
+// is the first stage, or the last that has refuted a fleet.
+func (c *confirmation) marginStage() *search {
+	if c.rivalStages() == 0 {
+		return nil
+	}
+	return c.after(max(1, c.refuted))
 }
 
 // rivalStages returns how many stages the fleets that are shown beside the winner must pass: the first, or
@@ -92,10 +78,10 @@ func (c *confirmation) rivalStages() int {
 
 // confirm returns the cheapest fleet that can win and holds, among the shapes that have passed so far, or nil.
 func (c *confirmation) confirm(ctx context.Context) (*outcome, error) {
-	if winner := c.leader(); winner != nil && c.stages == nil {
+	if winner := c.given.leader(); winner != nil && c.stages == nil {
 		c.planStages(winner)
 	}
-	for _, o := range c.tried.cheapestSizes() {
+	for _, o := range c.given.tried.cheapestSizes() {
 		c.enlist(o, 0)
 	}
 	if err := c.settle(ctx, demand{canWin, len(c.stages)}); err != nil {
@@ -115,16 +101,16 @@ func (c *confirmation) confirm(ctx context.Context) (*outcome, error) {
 func (c *confirmation) cheapestHolding(ctx context.Context) (*outcome, error) {
 	const muchDearer = 1.1
 	best, err := c.confirm(ctx)
-	if err != nil || c.refuted == 0 || c.searchedAgain || best != nil && best.cost() <= muchDearer*c.leader().cost() {
+	if err != nil || c.refuted == 0 || c.searchedAgain || best != nil && best.cost() <= muchDearer*c.given.leader().cost() {
 		return best, err
 	}
 	c.searchedAgain = true
-	o, err := c.after(c.rivalStages()).find(ctx, c.likely(), upTo(c.MaxGPUs).below(best), cmp.Or(best, c.leader()))
+	o, err := c.after(c.rivalStages()).find(ctx, c.space.likely(), upTo(c.scope.MaxGPUs).below(best), cmp.Or(best, c.given.leader()))
 	if err != nil {
 		return nil, err
 	}
 	if o != nil {
-		c.enlist(c.tried.get(o.candidate), c.rivalStages())
+		c.enlist(c.given.tried.get(o.candidate), c.rivalStages())
 	}
 	return c.confirm(ctx)
 }
@@ -132,7 +118,7 @@ func (c *confirmation) cheapestHolding(ctx context.Context) (*outcome, error) {
 // testRivals lets the fleets that are shown beside the best one grow until they hold on their stages.
 func (c *confirmation) testRivals(ctx context.Context) error {
 	var demands []demand
-	for _, holds := range c.shownRivals() {
+	for _, holds := range c.given.shownRivals() {
 		demands = append(demands, demand{holds, c.rivalStages()})
 	}
 	return c.settle(ctx, demands...)
@@ -140,8 +126,8 @@ func (c *confirmation) testRivals(ctx context.Context) error {
 
 // conclude describes the confirmation of the best fleet, and returns that. If it is nil because no fleet
 // holds, the winner on the given traffic takes its place, with its refutation.
-func (c *confirmation) conclude(ctx context.Context, best *outcome, a *Answer) (*outcome, error) {
-	winner := c.leader()
+func (c *confirmation) conclude(ctx context.Context, best *outcome, a *study.Recommendation) (*outcome, error) {
+	winner := c.given.leader()
 	switch {
 	case c.stages == nil:
 		return best, nil
@@ -159,7 +145,7 @@ func (c *confirmation) conclude(ctx context.Context, best *outcome, a *Answer) (
 	a.Confirmation = &study.Confirmation{Holds: true, SpanMs: last.repetition.lastsMs(), Attainment: long.Attainment, Lowest: long.Lowest, LoadReached: long.Reached()}
 	a.Confirmation.USDPerMillion, a.Confirmation.USDPerMillionTokens = steadyPrices(long, last.repetition)
 	if c.isRefuted(winner) {
-		a.Confirmation.Replaced = c.fleet(winner)
+		a.Confirmation.Replaced = fleetOf(c.scope, winner)
 	}
 	return best, nil
 }
@@ -182,22 +168,22 @@ func steadyPrices(o *outcome, r repetition) (output, all *float64) {
 // sized finds the cheapest size of a shape that also passes the stages of rivals, or for a brief answer a rough
 // size on the given traffic. like is a guess of it. It returns the run on the given traffic, or nil.
 func (c *confirmation) sized(ctx context.Context, h *shape, like candidate, l limit) (*outcome, error) {
-	z := c.newSizer(l)
-	if c.brief {
+	z := c.given.newSizer(l)
+	if c.given.brief {
 		z.roughAbove = 0
 	}
 	o, err := z.from(ctx, h, like)
-	if err != nil || o == nil || c.rivalStages() == 0 || c.brief {
+	if err != nil || o == nil || c.rivalStages() == 0 || c.given.brief {
 		return o, err
 	}
 	if o, err = c.after(c.rivalStages()).resize(ctx, h, o.candidate, l); err != nil || o == nil {
 		return nil, err
 	}
-	return c.try(ctx, o.candidate)
+	return c.given.try(ctx, o.candidate)
 }
 
 // refute describes the first copies that the winner fails on.
-func (c *confirmation) refute(ctx context.Context, winner *outcome, a *Answer) error {
+func (c *confirmation) refute(ctx context.Context, winner *outcome, a *study.Recommendation) error {
 	for _, stage := range c.stages {
 		o, err := stage.whole(ctx, winner.candidate)
 		if err != nil {
@@ -207,21 +193,8 @@ func (c *confirmation) refute(ctx context.Context, winner *outcome, a *Answer) e
 			continue
 		}
 		a.Confirmation = &study.Confirmation{SpanMs: stage.repetition.lastsMs(), Attainment: o.Attainment, Lowest: o.Lowest, Saturated: o.Saturated}
-		a.Findings.Add("not_confirmed", "No fleet of up to %s holds when the traffic goes on: raise --max-gpus, or relax the target.", human.Plural(c.MaxGPUs, "GPU"))
+		a.Findings.Add("not_confirmed", "No fleet of up to %s holds when the traffic goes on: raise --max-gpus, or relax the target.", human.Plural(c.scope.MaxGPUs, "GPU"))
 		break
 	}
 	return nil
-}
-
-// failure says how a whole run has missed the target.
-func failure(o *outcome) string {
-	switch {
-	case o.Status != study.OK:
-		return "it cannot run: " + o.Reason
-	case o.Saturated:
-		return "it attains " + human.Attainment(o.attainment()) + " and its queue keeps growing"
-	case o.Lowest != nil && *o.Lowest < o.attainment():
-		return "its worst window or class attains " + human.Attainment(*o.Lowest)
-	}
-	return "it attains " + human.Attainment(o.attainment())
 }

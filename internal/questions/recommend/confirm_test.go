@@ -82,10 +82,10 @@ func TestTheMarginHoldsOnTheCopies(t *testing.T) {
 	a.set[1] = "latency={model: fixed, prefill_ms: 200, decode_ms: 7800}"
 	a.trace = requests(t, 20, func(i int) (int, int, int) { return 10000 * i, 8, 2 })
 	s, got := a.answer(t)
-	once := &Answer{}
-	given := s.newSearch(s.space)
+	once := newAnswer(s.space, 0)
+	given := newSearch(s.space)
 	best, _ := given.try(t.Context(), smallest(s.space.shapes[0]))
-	if _, err := given.raiseLoad(t.Context(), best, once); err != nil {
+	if _, err := raiseLoad(t.Context(), given, best, once); err != nil {
 		t.Fatal(err)
 	}
 	last := got.Loads[len(got.Loads)-1]
@@ -145,7 +145,7 @@ func TestTheCopiesHaveTheRateThatWasAskedFor(t *testing.T) {
 		a := ask{vary: []string{fmt.Sprint("seed=", seed)}, trace: requests(t, 10, func(i int) (int, int, int) { return i, 100, 100 }),
 			set: []string{"sla.ttft_ms=1000", "latency={model: fixed, prefill_ms: 100, decode_ms: 100}", "cluster.usd_per_gpu_hour=3.6", "arrival.rate=1"}}
 		s, got := a.answer(t)
-		given := s.newSearch(s.space)
+		given := newSearch(s.space)
 		once, _ := given.try(t.Context(), smallest(s.space.shapes[0]))
 		r, _ := repetitionOf(once)
 		long, err := given.repeated(r).try(t.Context(), once.candidate)
@@ -178,9 +178,9 @@ func TestOnALongTraceOnlyTheWinnerRunsOnCopies(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		given := s.newSearch(s.space)
+		given := newSearch(s.space)
 		winner, _ := given.try(t.Context(), smallest(s.space.shapes[0]))
-		c := s.newConfirmation()
+		c := newConfirmation(s.space, s.Effort)
 		c.planStages(winner)
 		if len(c.stages) != 1 || c.rivalStages() != want {
 			t.Errorf("%d calls: rivals pass %d of %d stages, want %d of 1", calls, c.rivalStages(), len(c.stages), want)

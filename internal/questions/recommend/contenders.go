@@ -79,7 +79,7 @@ func (c *confirmation) settle(ctx context.Context, demands ...demand) error {
 		if open == nil {
 			return nil
 		}
-		if err := c.lab.Runner.Each(ctx, len(open), func(ctx context.Context, i int) error { return c.advance(ctx, open[i]) }); err != nil {
+		if err := c.scope.lab.Runner.Each(ctx, len(open), func(ctx context.Context, i int) error { return c.advance(ctx, open[i]) }); err != nil {
 			return err
 		}
 	}
@@ -102,13 +102,13 @@ func (c *confirmation) advance(ctx context.Context, k *contender) error {
 		k.passed += rank(o.meets)
 		return nil
 	}
-	o, err := stage.resize(ctx, k.shape, k.candidate, upTo(c.MaxGPUs))
+	o, err := stage.resize(ctx, k.shape, k.candidate, upTo(c.scope.MaxGPUs))
 	if err != nil || o == nil {
 		k.outcome = nil
 		return err
 	}
 	k.outgrown = false
 	k.passed++
-	k.outcome, err = c.try(ctx, o.candidate)
+	k.outcome, err = c.given.try(ctx, o.candidate)
 	return err
 }

@@ -1,7 +1,6 @@
 package recommend
 
 import (
-	"context"
 	"math"
 	"slices"
 	"strings"
@@ -22,7 +21,7 @@ const positionsKey = "latency.max_position_embeddings"
 
 // isAdvisory reports whether a shape may only be shown. That is so if the search has given it a router that
 // launch.sh cannot start, or another one than that of the deployment's files. b lacks that router.
-func (s *Study) isAdvisory(b *config.Base, router choice, own labels) bool {
+func (s *Scope) isAdvisory(b *config.Base, router choice, own labels) bool {
 	if s.buckets != nil && strings.HasSuffix(own[poolsAxis], scoredBuckets) {
 		return true
 	}
@@ -53,7 +52,7 @@ func lacksThreshold(b *config.Base, mode string) bool {
 }
 
 // asLaunched returns the assignments that settle what the user left open as launch.sh will start it.
-func (s *Study) asLaunched(h *shape, p *sweep.Point) (assignments []keys.Assignment) {
+func (s *Scope) asLaunched(h *shape, p *sweep.Point) (assignments []keys.Assignment) {
 	pools := p.Plan.Pools
 	if s.Axes == nil && h.labels[poolsAxis] == splitPools && fleetcmd.ShareThreshold(pools[0].Router.Mode, pools[1].Router.Mode) {
 		assignments = append(assignments, set(tunable.In(decodeSection, tunable.Router), fleetcmd.LoadPolicy))
@@ -78,7 +77,7 @@ func (s *Study) asLaunched(h *shape, p *sweep.Point) (assignments []keys.Assignm
 
 // withDeepEP returns a point with the kernels and the limits under which launch.sh starts DeepEP. They change
 // the engine's defaults. A user's server that has DeepEP keeps its limits.
-func (s *Study) withDeepEP(p *sweep.Point) (*sweep.Point, error) {
+func (s *Scope) withDeepEP(p *sweep.Point) (*sweep.Point, error) {
 	var assignments []keys.Assignment
 	for i, section := range p.Sections {
 		pool := &p.Plan.Pools[i]
@@ -111,15 +110,15 @@ func checkHandOff(h *shape) error {
 
 // extendedContext warns if the best fleet serves calls beyond the model's context only because the search
 // has taken the user's limit for an extension.
-func (s *Study) extendedContext(_ context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
-	for i := range best.point.Plan.Pools {
-		p := &best.point.Plan.Pools[i]
-		model, unknown := best.base.Loader().Model(p.Latency.ModelName)
+func (s *Scope) extendedContext(best *sweep.Point) (found metrics.Findings) {
+	for i := range best.Plan.Pools {
+		p := &best.Plan.Pools[i]
+		model, unknown := best.Base.Loader().Model(p.Latency.ModelName)
 		isAssumed := unknown == nil && p.Latency.Positions > 0 && !setsAnywhere(s.fixed, positionsKey)
 		if isAssumed && s.traffic.longestCall > model.Positions {
 			found.Add("beyond_context", "The longest request has %d tokens, and the context of %s is %d. launch.sh only lifts the server's check: add the RoPE scaling that the model's card gives, or such requests get poor answers.",
 				s.traffic.longestCall, p.ModelName(), model.Positions)
 		}
 	}
-	return found, nil
+	return found
 }

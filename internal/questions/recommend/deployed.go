@@ -4,14 +4,12 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/deploy"
-	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -21,7 +19,7 @@ import (
 
 // editableForm returns the default axes for a deployment's files: what other values in them can reach,
 // and the other routers as advice. The files' own value comes first, so that a tie changes nothing.
-func (s *Study) editableForm(b *config.Base) (f form) {
+func (s *Scope) editableForm(b *config.Base) (f form) {
 	d := s.Base.Deployment()
 	for _, axis := range s.routers(b) {
 		f.routers = append(f.routers, withOwnValue(axis, s.ownRouter()))
@@ -51,12 +49,12 @@ func (s *Study) editableForm(b *config.Base) (f form) {
 }
 
 // ownValue returns the label of today's value of an engine axis.
-func (s *Study) ownValue(key string) string {
+func (s *Scope) ownValue(key string) string {
 	return cmp.Or(string(poolSettings(s.fixed, allPools)[key]), defaultValue)
 }
 
 // ownRouter returns today's router, in front of the first pool.
-func (s *Study) ownRouter() string {
+func (s *Scope) ownRouter() string {
 	section := allPools
 	if isPair(s.fixed) {
 		section = prefillSection
@@ -75,7 +73,7 @@ func withOwnValue(axis keys.Axis, label string) keys.Axis {
 }
 
 // ownLayout returns the layout that a pool has today.
-func (s *Study) ownLayout(section string) layout {
+func (s *Scope) ownLayout(section string) layout {
 	settings := poolSettings(s.fixed, section)
 	size := func(key string) int {
 		n := 1
@@ -119,7 +117,7 @@ func poolSettings(b *config.Base, section string) map[string]json.RawMessage {
 }
 
 // keepsPods returns why the default search leaves out pools that the deployment's pods cannot hold.
-func (s *Study) keepsPods(pools []*run.Pool) error {
+func (s *Scope) keepsPods(pools []*run.Pool) error {
 	d := s.Base.Deployment()
 	if d == nil || s.Axes != nil || s.fixed.Fixes(tunable.TensorParallel) || s.Also.Sets(s.fixed, tunable.TensorParallel) || len(pools) != len(d.Pools) {
 		return nil
@@ -135,7 +133,7 @@ func (s *Study) keepsPods(pools []*run.Pool) error {
 
 // asDeployed returns today's configuration: the user's servers as their text starts them, whatever the flags
 // fix for the search. If a deployment's files name a GPU, it has that one, and not the first of those to choose from.
-func (s *Study) asDeployed() (*config.Base, error) {
+func (s *Scope) asDeployed() (*config.Base, error) {
 	b, err := s.Base.AsDeployed()
 	if err != nil {
 		return nil, err
@@ -150,7 +148,7 @@ func (s *Study) asDeployed() (*config.Base, error) {
 }
 
 // checkMeasuredLayout refuses today's configuration if its times were measured on another layout.
-func (s *Study) checkMeasuredLayout(today *config.Base) error {
+func (s *Scope) checkMeasuredLayout(today *config.Base) error {
 	path := today.Written().Latency.Path
 	own, searched := poolSettings(today, allPools), poolSettings(s.Base, allPools)
 	for _, key := range []string{tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel} {
@@ -176,35 +174,4 @@ func onOwnGPUs(b *config.Base, d *manifest.Deployment) *config.Base {
 		b, _ = b.Without(tunable.Price).With(set(key, site.GPU)) // a valid assignment; the price is another GPU's
 	}
 	return b
-}
-
-// baselineFindings says what today's fleet lacks for a comparison with the answer.
-func (s *Study) baselineFindings(today *sweep.Point) (found metrics.Findings) {
-	priced := len(s.lab.Prices) > 0 || s.Base.Mentions(tunable.Price)
-	own := s.Base.Fleet()
-	for i := range today.Plan.Pools {
-		p := &today.Plan.Pools[i]
-		if priced && p.USDPerGPUHour == nil && p.GPUName() != "" {
-			found.Add("unpriced_baseline", "Today's deployment runs on %s, which has no price: name each GPU in --price, as in --price %s.", p.GPUName(), s.pricesWith(p.GPUName()))
-		}
-		asked := unquoted(poolSettings(s.Base, today.Sections[i])[tunable.Router])
-		assumed := own != nil && own.Router == nil && p.Instances*p.Engine.DPSize > 1
-		if assumed && asked != "" && asked != p.Router.Mode {
-			found.Add("deployment_reading", "Your deployment shows no router, so today's fleet has %s. If it has %s already, set %s in a configuration file instead of a flag.",
-				p.Router.Mode, asked, tunable.Router)
-		}
-	}
-	return found
-}
-
-// pricesWith returns a value of --price that has the given prices, and room for that of another GPU.
-func (s *Study) pricesWith(gpu string) string {
-	var items []string
-	for _, name := range slices.Sorted(maps.Keys(s.lab.Prices)) {
-		items = append(items, fmt.Sprint(name, "=", s.lab.Prices[name]))
-	}
-	if c := s.Base.Written(); items == nil && c.Cluster.USDPerGPUHour != nil {
-		items = append(items, fmt.Sprint(c.Latency.GPU, "=", *c.Cluster.USDPerGPUHour))
-	}
-	return strings.Join(append(items, gpu+"=PRICE"), ",")
 }

@@ -19,7 +19,7 @@ func TestTodayIsWhatTheCommandStarts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := s.asDeployed()
+		b, err := s.space.scope.asDeployed()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -89,9 +89,9 @@ func TestLeversReachTheEditedFileAndTheScript(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		a, best := &Answer{}, &outcome{Trial: &study.Trial{}, point: pointOf(t, s, candidate{s.space.shapes[0], []int{1}})}
-		_, _ = s.edit(t.Context(), best, a)
-		for _, got := range []string{string(a.Edited), string(s.scriptOf(best.point, "a fleet", 0).Text)} {
+		a, best := &Answer{}, &outcome{Trial: &study.Trial{}, point: pointOf(t, s, s.space.shapes[0].withCounts(1))}
+		editDeployment(s.space.scope, best, a)
+		for _, got := range []string{string(a.Edited), string(scriptOf(s.Base, best.point, "a fleet", 0).Text)} {
 			if !strings.Contains(got, c.want) {
 				t.Errorf("%s: %v\n%s\nwant %s", c.set, a.NotEdited, got, c.want)
 			}
@@ -107,8 +107,8 @@ func TestAnAnswerKnowsWhenItsScriptStartsNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		a := &Answer{}
-		p := pointOf(t, s, candidate{s.space.shapes[0], []int{1}})
-		if _, _ = s.launch(t.Context(), &outcome{point: p, Trial: &study.Trial{}}, a); a.NoCommand != want {
+		p := pointOf(t, s, s.space.shapes[0].withCounts(1))
+		if writeScript(s.Base, &outcome{point: p, Trial: &study.Trial{}}, a); a.NoCommand != want {
 			t.Errorf("%s: no command: %v", engine, a.NoCommand)
 		}
 	}

@@ -2,7 +2,6 @@ package recommend
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -24,17 +23,17 @@ import (
 
 // editor turns the best fleet into targets for the pools of a deployment.
 type editor struct {
-	*Study
+	scope  *Scope
 	files  *manifest.Deployment
 	best   *sweep.Point
 	byHand []string
 }
 
-// edit changes the question's deployment, if there is one, into the best fleet.
-func (s *Study) edit(_ context.Context, best *outcome, a *Answer) (found metrics.Findings, err error) {
-	e := &editor{Study: s, files: s.Base.Deployment(), best: best.point}
+// editDeployment changes the question's deployment, if there is one, into the best fleet.
+func editDeployment(s *Scope, best *outcome, a *Answer) (found metrics.Findings) {
+	e := &editor{scope: s, files: s.Base.Deployment(), best: best.point}
 	if e.files == nil {
-		return nil, nil
+		return nil
 	}
 	var targets []manifest.Target
 	if e.sameKind() {
@@ -50,7 +49,7 @@ func (s *Study) edit(_ context.Context, best *outcome, a *Answer) (found metrics
 		}
 	}
 	for i := range e.best.Plan.Pools {
-		if other := s.otherCheckpoint(e.best, i); other != "" {
+		if other := otherCheckpoint(s.Base, e.best, i); other != "" {
 			e.step("%s", other)
 		}
 	}
@@ -66,7 +65,7 @@ func (s *Study) edit(_ context.Context, best *outcome, a *Answer) (found metrics
 	if n := len(edit.ByHand); n > 0 {
 		found.Add("edit_by_hand", "Other values alone do not make your deployment the best fleet: take the %s by hand too.", human.Plural(n, "step"))
 	}
-	return found, nil
+	return found
 }
 
 func (e *editor) step(format string, args ...any) {
@@ -90,11 +89,11 @@ func (e *editor) target(i int) (manifest.Target, error) {
 	t := manifest.Target{Servers: p.Instances, Simulated: p.GPU, Needs: p.Needs()}
 	if p.Sharded != nil {
 		model = p.Checkpoint()
-		if site.GPU != "" || len(e.GPUs) > 1 || slices.Concat(e.Axes, e.Also).Sets(e.fixed, tunable.GPU) { // otherwise the user only described the nodes
+		if site.GPU != "" || len(e.scope.GPUs) > 1 || slices.Concat(e.scope.Axes, e.scope.Also).Sets(e.scope.fixed, tunable.GPU) { // otherwise the user only described the nodes
 			t.GPU = p.GPUName()
 		}
 	}
-	if served, err := e.Base.Loader().Model(own.Command().Model()); err == nil && model != nil && served.Name != model.Name {
+	if served, err := e.scope.Base.Loader().Model(own.Command().Model()); err == nil && model != nil && served.Name != model.Name {
 		e.step("serve the model %s", model.Name)
 	}
 	has, err := own.Translate(model)
@@ -110,20 +109,15 @@ func (e *editor) target(i int) (manifest.Target, error) {
 	}
 	e.router(i, engines, settings)
 	maps.DeleteFunc(settings, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, "cluster.router.") })
-	for _, a := range engineAxes {
-		key := a.keyIn(e.fixed)
-		if slices.ContainsFunc(has.Settings, func(s servercmd.Setting) bool { return s.Key == key }) {
-			continue
-		}
-		without, err := e.lab.Point(e.best.Base.Without(key))
-		if err == nil && a.inUse(&without.Plan.Pools[i]) == a.inUse(p) {
-			delete(settings, key) // it is the engine's default
+	for _, key := range e.scope.atEngineDefault(e.best, i) { // the files need no new flag for these
+		if !slices.ContainsFunc(has.Settings, func(s servercmd.Setting) bool { return s.Key == key }) {
+			delete(settings, key)
 		}
 	}
 	revision, err := own.Command().Changes(model, settings, engines)
 	t.Changes = revision.Changes
 	for _, key := range revision.Flagless {
-		describesRun := strings.HasPrefix(key, "latency.") && !slices.Concat(e.Axes, e.Also).Sets(e.fixed, key) || key == tunable.GPU || strings.HasPrefix(key, "engine.speculative.acceptance")
+		describesRun := strings.HasPrefix(key, "latency.") && !slices.Concat(e.scope.Axes, e.scope.Also).Sets(e.scope.fixed, key) || key == tunable.GPU || strings.HasPrefix(key, "engine.speculative.acceptance")
 		if !describesRun && string(settings[key]) != "0" && !e.hasToday(i, key, settings[key]) {
 			e.step("give the servers what %s=%s stands for, since no flag sets it", key, unquoted(settings[key]))
 		}
@@ -133,7 +127,7 @@ func (e *editor) target(i int) (manifest.Target, error) {
 
 // hasToday reports whether the user has said that the i-th pool has a value already, such as the size of its store.
 func (e *editor) hasToday(i int, key string, value json.RawMessage) bool {
-	today, err := e.Base.AsDeployed()
+	today, err := e.scope.Base.AsDeployed()
 	return err == nil && string(poolSettings(today, e.best.Sections[i])[key]) == string(value)
 }
 

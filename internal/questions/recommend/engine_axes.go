@@ -97,7 +97,7 @@ func (f *family) isLate() bool {
 }
 
 // defaultsInUse returns the engine's default for each axis on which a shape has that, if all its pools agree.
-func (s *Study) defaultsInUse(own labels, b *config.Base, pools []*run.Pool) choice {
+func (s *Scope) defaultsInUse(own labels, b *config.Base, pools []*run.Pool) choice {
 	c := choice{labels: labels{}}
 	for _, a := range engineAxes {
 		key, value := a.keyIn(b), a.inUse(pools[0])
@@ -110,22 +110,15 @@ func (s *Study) defaultsInUse(own labels, b *config.Base, pools []*run.Pool) cho
 	return c
 }
 
-// hasPinnedEngine reports whether a shape has the pinned value of each engine axis but one. A pair has no others.
-func (s *Study) hasPinnedEngine(h *shape, pins labels, except string) bool {
-	return h.kind == pairedPools || !slices.ContainsFunc(engineKeys(s.fixed), func(key string) bool {
-		return key != except && !h.has(key, pins[key]) && h.perRank[key] != pins[key]
-	})
-}
-
 // gap is a shape between two that differ only in the value of an engine axis. The proof leaves it out.
 type gap struct{ below, shape, above *shape }
 
 // fillGaps gives the space a gap between each two neighbours on a default axis.
 func (b *builder) fillGaps() {
 	for _, a := range engineAxes {
-		key, value := a.keyIn(b.fixed), func(h *shape) int { return a.inUse(h.pools[0]) }
-		varied := where(b.shapes, func(h *shape) bool {
-			return b.Axes == nil && a.unit > 0 && h.kind != pairedPools && h.labels[key] != ""
+		key, value := a.keyIn(b.scope.fixed), func(h *shape) int { return a.inUse(h.pools[0]) }
+		varied := where(b.space.shapes, func(h *shape) bool {
+			return b.scope.Axes == nil && a.unit > 0 && h.kind != pairedPools && h.labels[key] != ""
 		})
 		for _, row := range groupBy(varied, func(h *shape) string { return fmt.Sprint(h.labels.with(key, "")) }) {
 			slices.SortStableFunc(row, func(a, b *shape) int { return value(a) - value(b) })
@@ -133,7 +126,7 @@ func (b *builder) fillGaps() {
 				low, high := max(0, value(row[i])), value(above)
 				middle := a.unit * int(math.Round(math.Sqrt(float64(low*high))/float64(a.unit)))
 				if low < middle && middle < high {
-					b.gaps = append(b.gaps, gap{row[i], b.withValue(above, key, middle), above})
+					b.space.gaps = append(b.space.gaps, gap{row[i], b.withValue(above, key, middle), above})
 				}
 			}
 		}
@@ -150,7 +143,7 @@ func (sp *space) between() (list []*shape) {
 
 // withValue returns a new shape that differs from another in the value of a key.
 func (b *builder) withValue(other *shape, key string, value int) *shape {
-	h, s := *other, b.Study
+	h, s := *other, b.scope
 	h.labels = other.labels.with(key, strconv.Itoa(value))
 	h.aliases = nil
 	h.index = b.next
@@ -163,4 +156,16 @@ func (b *builder) withValue(other *shape, key string, value int) *shape {
 		return s.resolve(&h, u.base)
 	})
 	return &h
+}
+
+// atEngineDefault returns the keys of the engine axes on which the i-th pool of a point has the engine's default.
+func (s *Scope) atEngineDefault(p *sweep.Point, i int) (list []string) {
+	for _, a := range engineAxes {
+		key := a.keyIn(s.fixed)
+		without, err := s.lab.Point(p.Base.Without(key))
+		if err == nil && a.inUse(&without.Plan.Pools[i]) == a.inUse(&p.Plan.Pools[i]) {
+			list = append(list, key)
+		}
+	}
+	return list
 }

@@ -24,7 +24,7 @@ type exclusion struct {
 // check builds the simulations of shapes, and excludes those that cannot run on the trace. Of the many
 // default shapes, one that can is enough. It refuses a space in which no shape is even valid, or whose
 // costs cannot be compared.
-func (s *Study) check(ctx context.Context, sp *space) error {
+func (s *Scope) check(ctx context.Context, sp *space) error {
 	errs := make([]error, len(sp.shapes))
 	try := func(_ context.Context, i int) error {
 		errs[i] = s.checkShape(sp.shapes[i])
@@ -54,12 +54,12 @@ func (s *Study) check(ctx context.Context, sp *space) error {
 	return sp.refusal(errs)
 }
 
-func (s *Study) checkShape(h *shape) error {
-	u, err := h.setup()
+func (s *Scope) checkShape(h *shape) error {
+	b, _, err := smallest(h).configure()
 	if err != nil {
 		return err
 	}
-	p, err := s.lab.Point(u.with(smallest(h).counts))
+	p, err := s.lab.Point(b)
 	if err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func (sp *space) describe(e *exclusion) (reason, kind string) {
 }
 
 // contextFinding names the shapes that only an unused part of the user's own context excludes.
-func (s *Study) contextFinding(sp *space) (found metrics.Findings) {
+func (sp *space) contextFinding() (found metrics.Findings) {
 	n := 0
 	for _, e := range sp.excluded {
 		if small, ok := errors.AsType[*tooSmall](e.why); ok && small.context {
@@ -170,7 +170,7 @@ func (s *Study) contextFinding(sp *space) (found metrics.Findings) {
 	}
 	if n > 0 {
 		found.Add("unused_context", "%d of %d shapes would not start with so long a context, although the longest request has only %d tokens: set engine.max_model_len=%[3]d to search them too.",
-			n, len(sp.shapes)+len(sp.excluded), s.traffic.longestCall)
+			n, len(sp.shapes)+len(sp.excluded), sp.scope.traffic.longestCall)
 	}
 	return found
 }

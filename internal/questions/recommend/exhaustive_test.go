@@ -40,8 +40,8 @@ func TestAProvenAnswerToADrawnQuestionIsTheCheapestOfAll(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		given := s.newConfirmation()
-		a, err := given.answer(t.Context(), 0)
+		a, err := s.Run(t.Context())
+		given := s.current.given
 		winner := given.leader()
 		if err != nil || !a.Search.Proven {
 			t.Fatalf("seed %d: proven %v: %v", seed, a.Search.Proven, err)
@@ -52,7 +52,7 @@ func TestAProvenAnswerToADrawnQuestionIsTheCheapestOfAll(t *testing.T) {
 		for _, h := range s.space.shapes {
 			for c := range upTo(s.MaxGPUs).below(winner).all(h) {
 				if o, err := given.run(t.Context(), c, false); err != nil || o.meets {
-					t.Errorf("seed %d: %v %v passes for less than %+v: %v", seed, h.labels, c.counts, given.fleet(winner), err)
+					t.Errorf("seed %d: %v %v passes for less than %+v: %v", seed, h.labels, c.counts, fleetOf(s.space.scope, winner), err)
 				}
 			}
 		}
@@ -68,7 +68,7 @@ func TestARedundantCandidateRunsAsThatOfTheUsualRouter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	given, redundant := s.newSearch(s.space), 0
+	given, redundant := newSearch(s.space), 0
 	for _, shapes := range groupBy(s.space.shapes, func(h *shape) kind { return h.kind }) {
 		var first *outcome
 		for _, h := range shapes {
@@ -103,7 +103,7 @@ func TestASizerFindsTheLeastSizeFromAnyGuess(t *testing.T) {
 		}
 		h, want := s.space.shapes[0], int(math.Ceil(float64(tokens)/10))
 		for _, guess := range []int{1, want - 1, want, 1 + r.IntN(128)} {
-			o, err := s.newSearch(s.space).resize(t.Context(), h, candidate{h, []int{guess}}, upTo(128))
+			o, err := newSearch(s.space).resize(t.Context(), h, h.withCounts(guess), upTo(128))
 			if err != nil || o.gpus() != want {
 				t.Errorf("%d tokens, from %d: %v instances, want %d: %v", tokens, guess, o.counts, want, err)
 			}

@@ -14,14 +14,14 @@ const splitAllowance = 1.5
 // explore finds the cheapest fleet of each kind on each GPU type. gpus is a guess of their size, or 0.
 // It returns the most GPUs with which each was sought.
 func (s *search) explore(ctx context.Context, gpus int) (map[cell]int, error) {
-	types := groupBy(s.likely(), func(h *shape) string { return h.gpu })
-	limits, err := each(ctx, s.Study, types, func(ctx context.Context, shapes []*shape) (limit, error) {
+	types := groupBy(s.space.likely(), func(h *shape) string { return h.gpu })
+	limits, err := each(ctx, s.scope.lab, types, func(ctx context.Context, shapes []*shape) (limit, error) {
 		return s.exploreGPU(ctx, shapes, gpus)
 	})
 	reach := map[cell]int{}
 	for i, shapes := range types {
 		for _, own := range groupBy(shapes, func(h *shape) kind { return h.kind }) {
-			reach[own[0].cell] = s.MaxGPUs
+			reach[own[0].cell] = s.scope.MaxGPUs
 			if own[0].kind == pairedPools {
 				reach[own[0].cell] = max(1, limits[i].reach(own))
 			}
@@ -30,14 +30,9 @@ func (s *search) explore(ctx context.Context, gpus int) (map[cell]int, error) {
 	return reach, err
 }
 
-// likely returns the shapes that are explored. The proof and the alternatives try the others.
-func (sp *space) likely() []*shape {
-	return where(sp.shapes, func(h *shape) bool { return !h.byChance })
-}
-
 // exploreGPU is [search.explore] for the shapes of one GPU type. It returns the limit of its splits.
 func (s *search) exploreGPU(ctx context.Context, shapes []*shape, gpus int) (splits limit, err error) {
-	l, singles := upTo(s.MaxGPUs), ofKind(shapes, onePool)
+	l, singles := upTo(s.scope.MaxGPUs), ofKind(shapes, onePool)
 	one, err := s.cheapest(ctx, singles, l, gpus)
 	if err != nil {
 		return l, err
@@ -53,8 +48,8 @@ func (s *search) exploreGPU(ctx context.Context, shapes []*shape, gpus int) (spl
 	if _, err := s.cheapestPair(ctx, pairs, splits, shares(gpus)); err != nil {
 		return l, err
 	}
-	borders := groupBy(ofKind(shapes, severalBuckets), func(h *shape) string { return h.labels[poolsAxis] })
-	_, err = each(ctx, s.Study, borders, func(ctx context.Context, own []*shape) (*outcome, error) { return s.cheapest(ctx, own, l, gpus) })
+	borders := groupBy(ofKind(shapes, severalBuckets), func(h *shape) string { return h.Label(poolsAxis) })
+	_, err = each(ctx, s.scope.lab, borders, func(ctx context.Context, own []*shape) (*outcome, error) { return s.cheapest(ctx, own, l, gpus) })
 	return splits, err
 }
 
@@ -69,10 +64,6 @@ func (l limit) forSplits(one *outcome, pairs []*shape) limit {
 	least := smallest(slices.MinFunc(pairs, func(a, b *shape) int { return cmp.Compare(smallest(a).cost(), smallest(b).cost()) }))
 	l.cost = max(math.Ceil(splitAllowance*gpus)*one.cost()/gpus+rounding, least.cost())
 	return l
-}
-
-func ofKind(shapes []*shape, k kind) []*shape {
-	return where(shapes, func(h *shape) bool { return h.kind == k })
 }
 
 // find returns the cheapest fleet that it finds among some shapes, or nil. It starts with the kind and the
@@ -103,15 +94,15 @@ func (s *search) find(ctx context.Context, shapes []*shape, l limit, like *outco
 
 // prove tries every candidate that is cheaper than the best so far, cheapest first, and those of equal cost
 // that could take its place. It does nothing, and reports false, if they are too many.
-func (s *search) prove(ctx context.Context) (proven bool, err error) {
+func (s *search) prove(ctx context.Context, maxTrials int) (proven bool, err error) {
 	best := s.leader()
 	var left []candidate
-	for _, h := range s.shapes {
+	for _, h := range s.space.shapes {
 		for c := range s.rivals(best, h).all(h) {
 			if s.tried.get(c) != nil || c.isRedundant() {
 				continue
 			}
-			if len(left) == s.MaxTrials {
+			if len(left) == maxTrials {
 				return false, nil
 			}
 			left = append(left, c)
@@ -120,7 +111,7 @@ func (s *search) prove(ctx context.Context) (proven bool, err error) {
 	slices.SortStableFunc(left, func(a, b candidate) int { return cmp.Compare(a.cost(), b.cost()) })
 	for len(left) > 0 {
 		n := sort.Search(len(left), func(i int) bool { return left[i].cost() > left[0].cost() })
-		outcomes, err := each(ctx, s.Study, left[:n], s.try)
+		outcomes, err := each(ctx, s.scope.lab, left[:n], s.try)
 		if err != nil {
 			return false, err
 		}
@@ -134,8 +125,8 @@ func (s *search) prove(ctx context.Context) (proven bool, err error) {
 
 // rivals returns the limit of the candidates of a shape that the proof tries. best may be nil.
 func (s *search) rivals(best *outcome, h *shape) limit {
-	if best != nil && (h.kind == onePool || !s.searchesDefaults()) {
-		return limit{s.MaxGPUs, best.cost()}
+	if best != nil && (h.kind == onePool || !s.scope.searchesDefaults()) {
+		return limit{s.scope.MaxGPUs, best.cost()}
 	}
-	return upTo(s.MaxGPUs).below(best)
+	return upTo(s.scope.MaxGPUs).below(best)
 }

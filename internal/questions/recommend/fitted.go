@@ -8,17 +8,9 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
-	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/fit"
-	"github.com/reprise-sim/reprise/metrics"
 )
-
-// isRoofline reports whether passes are priced from the hardware, so that any GPU and layout has times.
-func isRoofline(b *config.Base) bool {
-	l := &b.Written().Latency
-	return l.Model == "roofline" || b.Loader().CorrectionOf(*l) != nil || !b.Mentions("latency.model") && l.Path == "" && l.ModelName != ""
-}
 
 // asFitted keeps a fitted model or a table to the deployment that was measured: its times are the same
 // for any other, so that one GPU would seem as fast as eight. A fit that names its deployment supplies
@@ -82,25 +74,4 @@ func supply(b *config.Base, values []keyValue) (*config.Base, error) {
 		}
 	}
 	return b.With(supplied...)
-}
-
-// uncorrected names the shapes of the search for which the correction is only assumed, or to which it
-// does not apply, and repeats the doubts of its fit.
-func (sp *space) uncorrected() (found metrics.Findings) {
-	seen := map[*run.Pool]bool{}
-	for _, h := range sp.shapes {
-		for _, p := range h.pools {
-			if !seen[p] {
-				found.Join(p.CorrectionFindings()...)
-			}
-			seen[p] = true
-		}
-	}
-	return found
-}
-
-// Uncorrected reports whether a correction was given, but was not measured on the GPU, model and engine
-// of the best fleet.
-func (a *Answer) Uncorrected() bool {
-	return a.trial != nil && (a.trial.Findings().Has("fit_not_applied") || a.trial.Findings().Has("fit_assumed"))
 }

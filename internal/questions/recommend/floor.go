@@ -16,8 +16,8 @@ const (
 // floor is a search for the cheapest candidate of some shapes. It takes fewer instances to be no better,
 // which is nearly always so.
 type floor struct {
-	*search
-	best *outcome
+	search *search
+	best   *outcome
 	// hasUsual: the shapes include those of the usual router, which stand for redundant candidates.
 	hasUsual bool
 	failed   map[*shape]*outcome // the last miss of each shape
@@ -45,7 +45,7 @@ func (f *floor) seek(ctx context.Context, shapes []*shape, l limit, fromGPUs int
 		return err
 	}
 	var between []*shape
-	for _, g := range f.gaps {
+	for _, g := range f.search.space.gaps {
 		below, above := f.failed[g.below], f.failed[g.above]
 		if below != nil && above != nil && below.MostlyTPOT != above.MostlyTPOT {
 			between = append(between, g.shape)
@@ -80,7 +80,7 @@ func (f *floor) improve(ctx context.Context, shapes []*shape, l limit) error {
 		for ; len(round) < width && len(shapes) > 0; shapes = shapes[1:] {
 			round = append(round, f.tops(shapes[0], l)...)
 		}
-		outcomes, err := each(ctx, f.Study, round, f.try)
+		outcomes, err := each(ctx, f.search.scope.lab, round, f.search.try)
 		if err != nil {
 			return err
 		}
@@ -111,7 +111,7 @@ func (f *floor) take(ctx context.Context, o *outcome, l limit) (err error) {
 		if len(tops) == 0 {
 			return nil
 		}
-		if o, err = f.try(ctx, tops[0]); err != nil {
+		if o, err = f.search.try(ctx, tops[0]); err != nil {
 			return err
 		}
 	}
@@ -119,7 +119,7 @@ func (f *floor) take(ctx context.Context, o *outcome, l limit) (err error) {
 		f.failed[o.shape] = o
 		return nil
 	}
-	z := f.newSizer(l)
+	z := f.search.newSizer(l)
 	if len(o.counts) == 1 && f.failed[o.shape] != nil {
 		z.failed = []*outcome{f.failed[o.shape]}
 	}

@@ -21,7 +21,8 @@ import (
 
 // frontier finds what a token costs at each speed for a user. Its search has no target and no load.
 type frontier struct {
-	*search
+	scope   *Scope
+	space   *space
 	cycle   *transform.Cycle // of the calls; nil if they wait for earlier ones
 	report  *trace.Report
 	ignored metrics.Findings // the settings that it overrides
@@ -38,40 +39,37 @@ func closedLoopOf(b *config.Base) *config.Base {
 	return b
 }
 
-// newFrontier finds the shapes of a frontier: those of the study, with one router and the engine's defaults.
-// The lab must have opened the trace.
-func (s *Study) newFrontier(ctx context.Context) (_ *frontier, err error) {
-	own := *s
-	own.Base = closedLoopOf(s.Base)
-	own.fixed = withoutChanges(own.Base).Without("limits")
-	own.buckets = nil
-	if own.traffic, err = readTraffic(s.lab.Trace(s.Base), own.Base.Written()); err != nil {
+// newFrontier lists the shapes of a frontier. They have no buckets, one router and the engine's defaults, unless
+// the user varies those. The lab must have opened the trace.
+func newFrontier(ctx context.Context, lab *sweep.Lab, c Constraints) (*frontier, error) {
+	given, t := c.Base, lab.Trace(c.Base)
+	c.Base = closedLoopOf(given)
+	c.Borders = nil
+	c.AutoBorders = false
+	scope, err := NewScope(lab, c)
+	if err != nil {
 		return nil, err
 	}
-	if err := own.userAxes().Check(own.fixed); err != nil {
-		return nil, err
-	}
-	pins := own.usualPins()
-	maps.DeleteFunc(pins, func(axis, _ string) bool {
-		return slices.Contains(own.userAxes().Names(), axis) || axis == tunable.Router && !own.searchesDefaults()
-	})
-	if own.space, err = own.newSpace(ctx, combinations(own.admitted), pins); err != nil {
-		return nil, err
-	}
-	f := &frontier{search: own.newSearch(own.space), report: s.lab.Trace(s.Base).Report()}
-	if !own.traffic.waits {
-		if f.cycle, err = cycleOf(s.lab.Trace(s.Base), len(own.traffic.prompts)); err != nil {
+	scope = scope.withBase(c.Base.Without("limits")) // they have chosen the calls, and must not end a run
+	f := &frontier{scope: scope, report: t.Report()}
+	if !scope.traffic.waits {
+		if f.cycle, err = cycleOf(t, scope.traffic.released()); err != nil {
 			return nil, err
 		}
-	} else if s.Base.Written().Limits.Requests != nil {
+	} else if given.Written().Limits.Requests != nil {
 		f.ignored.Join(metrics.NoEffect("--limit", "the users of --frontier repeat the whole trace"))
 	}
 	for _, key := range loadKeys {
-		if s.Base.Written().SLA == nil && s.Base.Fixes(key) {
+		if given.Written().SLA == nil && given.Fixes(key) {
 			f.ignored.Join(metrics.NoEffect(key, "--frontier sets the load itself"))
 		}
 	}
-	return f, own.check(ctx, own.space)
+	pins := scope.usualPins()
+	maps.DeleteFunc(pins, func(axis, _ string) bool {
+		return slices.Contains(scope.userAxes().Names(), axis) || axis == tunable.Router && !scope.searchesDefaults()
+	})
+	f.space, err = scope.list(ctx, pins)
+	return f, err
 }
 
 // cycleOf arranges the first calls of a trace.
@@ -84,13 +82,13 @@ func cycleOf(t trace.Trace, calls int) (*transform.Cycle, error) {
 }
 
 // alone returns the answer to a question that has no target.
-func (f *frontier) alone(ctx context.Context) (*Answer, error) {
-	a := f.newAnswer()
+func (f *frontier) alone(ctx context.Context, modelError float64) (*Answer, error) {
+	a := newAnswer(f.space, modelError)
 	all, err := f.addTo(ctx, a)
 	if err != nil {
 		return nil, err
 	}
-	a.Findings.Join(slices.Concat(f.contextFinding(f.space), f.uncorrected(), f.idleLevers())...)
+	a.Findings.Join(f.space.findings()...)
 	a.Search.Trials = len(all)
 	a.Results = f.rows(all)
 	for _, r := range all {
@@ -102,14 +100,14 @@ func (f *frontier) alone(ctx context.Context) (*Answer, error) {
 	}
 	if len(a.Frontier) == 0 && all != nil {
 		reason := cmp.Or(all[0].Reason, "no run completed an answer of several tokens, so none has a speed")
-		a.Search.Excluded = append(a.Search.Excluded, study.Exclusion{Reason: reason, Shapes: len(f.shapes)})
+		a.Search.Excluded = append(a.Search.Excluded, study.Exclusion{Reason: reason, Shapes: len(f.space.shapes)})
 	}
 	return a, nil
 }
 
 // addTo gives an answer its frontier. It returns the runs of whole fleets.
 func (f *frontier) addTo(ctx context.Context, a *Answer) (all []*rung, err error) {
-	types, err := each(ctx, f.Study, groupBy(f.shapes, func(h *shape) string { return h.gpu }), f.onGPU)
+	types, err := each(ctx, f.scope.lab, groupBy(f.space.shapes, func(h *shape) string { return h.gpu }), f.onGPU)
 	if err != nil {
 		return nil, err
 	}
@@ -157,18 +155,17 @@ var ofAnyLadder = []string{"overload", "common_start", "not_steady", "load_not_r
 
 // findingsOf returns what a run on the frontier says about the question.
 func (f *frontier) findingsOf(r *rung) metrics.Findings {
-	ownSplit := r.kind == pairedPools && !hasOwnPools(f.fixed) // its pools override settings that a single pool uses
-	found := slices.DeleteFunc(r.Findings(), func(one metrics.Finding) bool {
+	ownSplit := r.kind == pairedPools && !hasOwnPools(f.scope.fixed) // its pools override settings that a single pool uses
+	return slices.DeleteFunc(r.Findings(), func(one metrics.Finding) bool {
 		return slices.Contains(ofAnyLadder, one.Code) || ownSplit && one.Code == "no_effect"
 	})
-	return found
 }
 
 func (f *frontier) describe(r *rung) study.FrontierPoint {
-	fleet := f.fleet(r.outcome)
+	fleet := fleetOf(f.scope, r.outcome)
 	p := study.FrontierPoint{
 		GPU: r.gpu, Pools: study.OnePool, Model: fleet.Deployments[0].Model, Layout: f.label(r, false), Label: f.label(r, r.kind != onePool), Settings: fleet.Settings, GPUs: fleet.GPUs,
-		Concurrency: r.slots, Pauses: f.traffic.waits, PerUser: r.speed(), PerGPU: r.tokensPerS / fleet.GPUs,
+		Concurrency: r.slots, Pauses: f.scope.traffic.waits, PerUser: r.speed(), PerGPU: r.tokensPerS / fleet.GPUs,
 		MeanTTFTMs: study.Known(r.Figure("mean_ttft_ms")), Digest: r.Digest,
 		InputPerOutput: study.Known(r.Figure("total_input_tokens") / r.Figure("total_output_tokens")),
 		CachedShare:    study.Known(r.Figure("first_admission_prefix_cache_reused_ratio")),
@@ -192,9 +189,9 @@ func (f *frontier) label(r *rung, withCounts bool) string {
 		}
 	}
 	parts := append([]string{strings.Join(pools, " + ")}, r.levers...)
-	for _, axis := range f.userAxes().Names() {
+	for _, axis := range f.scope.userAxes().Names() {
 		shown := slices.ContainsFunc([]string{tunable.GPU, tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel}, func(key string) bool { return strings.HasSuffix(axis, key) })
-		if label := r.labels[axis]; label != "" && label != defaultValue && !shown {
+		if label := r.Label(axis); label != "" && label != defaultValue && !shown {
 			if _, err := strconv.ParseFloat(label, 64); err == nil || label == "true" || label == "false" {
 				label = axis[strings.LastIndexByte(axis, '.')+1:] + " " + label
 			}
@@ -206,30 +203,9 @@ func (f *frontier) label(r *rung, withCounts bool) string {
 
 // rows lists the runs, and then the shapes that cannot run.
 func (f *frontier) rows(all []*rung) study.Results {
-	r := study.Results{Axes: f.axes.Names()}
-	var rows []labels
-	for _, one := range all {
-		own := choice{labels: one.labels}.and(choice{labels: labels{f.slotsKey(): strconv.Itoa(one.slots)}}).labels
-		if u, err := one.setup(); err == nil {
-			for pool, section := range u.sections {
-				own[tunable.In(section, tunable.Instances)] = strconv.Itoa(one.counts[pool])
-				if !slices.Contains(r.Axes, tunable.In(section, tunable.Instances)) {
-					r.Axes = append(r.Axes, tunable.In(section, tunable.Instances))
-				}
-			}
-		}
-		rows = append(rows, own)
-		r.Rows = append(r.Rows, study.Row{Trial: one.Trial, TokensPerS: one.tokensPerS})
+	var rows []row
+	for _, r := range all {
+		rows = append(rows, r.rowOf(study.Row{Trial: r.Trial, TokensPerS: r.tokensPerS}, labels{f.slotsKey(): strconv.Itoa(r.slots)}))
 	}
-	for _, e := range f.excluded {
-		rows = append(rows, e.labels)
-		r.Rows = append(r.Rows, study.Row{Trial: sweep.Refusal(e.why)})
-	}
-	r.Axes = append(r.Axes, f.slotsKey())
-	for i, own := range rows {
-		for _, axis := range r.Axes {
-			r.Rows[i].Labels = append(r.Rows[i].Labels, own[axis])
-		}
-	}
-	return r
+	return f.space.results(append(rows, f.space.excludedRows()...), f.slotsKey())
 }

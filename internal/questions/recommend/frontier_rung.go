@@ -52,19 +52,20 @@ const (
 // slotsKey returns the key of the concurrency. Calls that wait for earlier ones belong to users, whose
 // pauses decide what the caches keep.
 func (f *frontier) slotsKey() string {
-	if f.traffic.waits {
+	if f.scope.traffic.waits {
 		return sweep.Users
 	}
 	return "arrival.concurrency"
 }
 
 // stretch returns the independent calls that keep so many slots of a candidate busy.
-func (f *frontier) stretch(c candidate, slots int) *run.Stretch {
+func (f *frontier) stretch(r *rung) *run.Stretch {
+	slots := r.slots
 	cached := 0.0 // tokens
-	for i, p := range c.pools {
-		cached += float64(float64(c.counts[i]*p.Engine.DPSize) * float64(p.Engine.NumGPUBlocks*p.Engine.BlockSize))
+	for i, p := range r.pools {
+		cached += float64(float64(r.counts[i]*p.Engine.DPSize) * float64(p.Engine.NumGPUBlocks*p.Engine.BlockSize))
 	}
-	if u, _ := c.setup(); u.base.Written().Cluster.Cache.Tiered() {
+	if r.base.Written().Cluster.Cache.Tiered() {
 		cached = math.Inf(1)
 	}
 	warmUp := max(warmUpCalls*slots, min(f.cycle.Warming(cached), mostWarming))
@@ -95,21 +96,21 @@ func (f *frontier) userWindow(users int, like *rung) (seconds float64) {
 // load gives a rung the point that keeps its slots busy until they have been measured.
 func (f *frontier) load(r, like *rung) error {
 	const unlimitedS = 1_000_000_000
-	u, err := r.setup()
+	b, answerTokens, err := r.configure()
 	if err != nil {
 		return err
 	}
-	r.base = u.with(r.counts)
+	r.base = b
 	list := []keys.Assignment{set(f.slotsKey(), r.slots)}
-	variation := run.Variation{AnswerTokens: u.answerTokens}
-	if f.traffic.waits { // a population chooses its own warm-up
+	variation := run.Variation{AnswerTokens: answerTokens}
+	if f.scope.traffic.waits { // a population chooses its own warm-up
 		variation.Sample = f.sample(r.slots)
 		list = append(list, set("metrics.window_s", f.userWindow(r.slots, like)))
 	} else {
-		variation.Stretch = f.stretch(r.candidate, r.slots)
+		variation.Stretch = f.stretch(r)
 		list = append(list, set("metrics.warm_up.tasks", variation.Stretch.WarmUp), set("arrival.profile.duration_s", unlimitedS), set("arrival.profile.grace_s", 0))
 	}
-	if r.point, err = f.vary(r.base.Without("arrival.concurrency"), list...); err == nil {
+	if r.point, err = f.scope.vary(r.base.Without("arrival.concurrency"), list...); err == nil {
 		r.point.Variation = variation
 	}
 	return err
@@ -122,7 +123,7 @@ func (f *frontier) step(ctx context.Context, c candidate, slots int, like *rung)
 		r.Trial = sweep.Refusal(err)
 		return r, nil
 	}
-	if r.Trial, err = f.lab.Run(ctx, r.point, false); err != nil {
+	if r.Trial, err = f.scope.lab.Run(ctx, r.point, false); err != nil {
 		return nil, err
 	}
 	calls, tokens := r.Figure("request_throughput_rps"), r.Figure("output_throughput_tok_s")
@@ -131,11 +132,11 @@ func (f *frontier) step(ctx context.Context, c candidate, slots int, like *rung)
 	}
 	r.callsPerS = calls
 	r.tokensPerS = tokens
-	if f.traffic.waits && like == nil {
+	if f.scope.traffic.waits && like == nil {
 		return f.step(ctx, c, slots, r)
 	}
 	// Little's law. The calls that end inside the window are noisier, and some had only the rest of an answer.
-	if gapMs := r.Figure("mean_itl_ms"); !f.traffic.waits && gapMs > 0 {
+	if gapMs := r.Figure("mean_itl_ms"); !f.scope.traffic.waits && gapMs > 0 {
 		answer := tokens / calls
 		r.tokensPerS = 1000 * float64(slots) * answer / (r.Figure("mean_ttft_ms") + float64((answer-1)*gapMs))
 	}

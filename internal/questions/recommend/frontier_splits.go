@@ -27,7 +27,7 @@ const (
 // splits runs the pairs that promise to cost less than the single pools at their speed.
 func (f *frontier) splits(ctx context.Context, pairs []*shape, singles []*rung) ([]*rung, error) {
 	var matches []match
-	for _, own := range groupBy(pairs, func(h *shape) *family { return h.parts[prefill].family }) {
+	for _, own := range combinable(pairs) {
 		found, err := f.matches(ctx, own)
 		if err != nil {
 			return nil, err
@@ -40,9 +40,9 @@ func (f *frontier) splits(ctx context.Context, pairs []*shape, singles []*rung) 
 			return r.hasSpeed() && r.speed() >= m.decoding.speed() && r.cost()/r.callsPerS <= m.costPerCall
 		})
 	})
-	return each(ctx, f.Study, matches, func(ctx context.Context, m match) (*rung, error) {
+	return each(ctx, f.scope.lab, matches, func(ctx context.Context, m match) (*rung, error) {
 		slots := m.counts[decode] * m.decoding.slots
-		if !f.traffic.waits { // some calls are in the prefill pool
+		if !f.scope.traffic.waits { // some calls are in the prefill pool
 			slots += min(slots/4, m.counts[prefill]*m.pools[prefill].Engine.DPSize)
 		}
 		return f.step(ctx, m.candidate, slots, m.decoding)
@@ -52,25 +52,23 @@ func (f *frontier) splits(ctx context.Context, pairs []*shape, singles []*rung) 
 // matches climbs the ladder of each part of a family's pairs. It returns the cheapest match for each
 // rung of the decode parts.
 func (f *frontier) matches(ctx context.Context, pairs []*shape) (list []match, err error) {
-	p := &pairing{search: f.search, pairs: pairs, partOf: map[*shape]*part{}}
-	p.isolate(prefill)
-	p.isolate(decode)
-	ladders, err := each(ctx, f.Study, p.alone[prefill], f.climbAll)
+	prefills := f.scope.isolate(pairs, prefill, nil)
+	ladders, err := each(ctx, f.scope.lab, prefills, f.climbAll)
 	if err != nil {
 		return nil, err
 	}
 	highest := map[*part]float64{} // calls a second
 	perGPU, prefillCost := 0.0, math.Inf(1)
-	for i, h := range p.alone[prefill] {
+	for i, h := range prefills {
 		for _, r := range ladders[i] {
-			highest[p.partOf[h]] = max(highest[p.partOf[h]], r.callsPerS)
+			highest[h.Part(prefill)] = max(highest[h.Part(prefill)], r.callsPerS)
 			perGPU = max(perGPU, r.callsPerS/float64(r.gpus()))
 			prefillCost = min(prefillCost, r.cost()/(prefillLoad*r.callsPerS))
 		}
 	}
-	ladders, err = each(ctx, f.Study, p.alone[decode], func(ctx context.Context, h *shape) ([]*rung, error) {
+	ladders, err = each(ctx, f.scope.lab, f.scope.isolate(pairs, decode, nil), func(ctx context.Context, h *shape) ([]*rung, error) {
 		return f.climb(ctx, h, func(last, r *rung) bool {
-			unfed := r.callsPerS > perGPU*float64(f.MaxGPUs-r.gpus())
+			unfed := r.callsPerS > perGPU*float64(f.scope.MaxGPUs-r.gpus())
 			gain := (prefillCost + last.cost()/last.callsPerS) / (prefillCost + r.cost()/r.callsPerS)
 			return unfed || gain < leastGain && r.callsPerS > leastGain*last.callsPerS
 		})
@@ -82,7 +80,7 @@ func (f *frontier) matches(ctx context.Context, pairs []*shape) (list []match, e
 		if !r.hasSpeed() {
 			continue
 		}
-		partners := where(pairs, func(h *shape) bool { return h.parts[decode] == p.partOf[r.shape] && highest[h.parts[prefill]] > 0 })
+		partners := where(pairs, func(h *shape) bool { return h.Part(decode) == r.Part(decode) && highest[h.Part(prefill)] > 0 })
 		if m, found := f.cheapestMatch(r, partners, highest); found {
 			list = append(list, m)
 		}
@@ -95,17 +93,17 @@ func (f *frontier) cheapestMatch(r *rung, pairs []*shape, highest map[*part]floa
 	for decoders := 1; decoders <= mostDecoders; decoders++ {
 		callsPerS := float64(decoders) * r.callsPerS
 		for _, h := range pairs {
-			prefillers := math.Ceil(callsPerS / (prefillLoad * highest[h.parts[prefill]]))
-			c := candidate{h, []int{int(min(prefillers, float64(f.MaxGPUs))), decoders}}
+			prefillers := math.Ceil(callsPerS / (prefillLoad * highest[h.Part(prefill)]))
+			c := h.withCounts(int(min(prefillers, float64(f.scope.MaxGPUs))), decoders)
 			m := match{c, r, c.cost() / callsPerS}
 			bound := best.costPerCall
 			if found && decoders > best.counts[decode] {
 				bound *= worthwhile
 			}
-			if c.gpus() > f.MaxGPUs || found && m.costPerCall >= bound {
+			if c.gpus() > f.scope.MaxGPUs || found && m.costPerCall >= bound {
 				continue
 			}
-			if _, err := h.setup(); err == nil {
+			if h.canRun() {
 				best = m
 				found = true
 			}

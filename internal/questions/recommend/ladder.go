@@ -25,7 +25,7 @@ const (
 func (f *frontier) climb(ctx context.Context, h *shape, enough func(last, r *rung) bool) (ladder []*rung, err error) {
 	var last *rung
 	first, slowest := h.pools[0].Engine.DPSize, 0.0
-	if h.aside && f.traffic.waits {
+	if h.aside && f.scope.traffic.waits {
 		first = max(first, leastSplitUsers)
 	}
 	for slots := first; slots <= mostSlots; slots *= 2 {
@@ -38,7 +38,7 @@ func (f *frontier) climb(ctx context.Context, h *shape, enough func(last, r *run
 			return nil, err
 		}
 		ladder = append(append(ladder, before...), r)
-		if r.Status != study.OK || r.tokensPerS == 0 && (last != nil || !f.traffic.waits) {
+		if r.Status != study.OK || r.tokensPerS == 0 && (last != nil || !f.scope.traffic.waits) {
 			break
 		}
 		if r.tokensPerS == 0 { // so few users may all have paused
@@ -91,12 +91,12 @@ func (f *frontier) climbAll(ctx context.Context, h *shape) ([]*rung, error) {
 // last, and end once they are outclassed.
 func (f *frontier) ladders(ctx context.Context, shapes []*shape) ([][]*rung, error) {
 	hasRanks := func(h *shape) bool { return h.pools[0].Engine.DPSize > 1 }
-	first, err := each(ctx, f.Study, where(shapes, func(h *shape) bool { return !hasRanks(h) }), f.climbAll)
+	first, err := each(ctx, f.scope.lab, where(shapes, func(h *shape) bool { return !hasRanks(h) }), f.climbAll)
 	if err != nil {
 		return nil, err
 	}
 	known := unbeaten(slices.Concat(first...))
-	rest, err := each(ctx, f.Study, where(shapes, hasRanks), func(ctx context.Context, h *shape) ([]*rung, error) {
+	rest, err := each(ctx, f.scope.lab, where(shapes, hasRanks), func(ctx context.Context, h *shape) ([]*rung, error) {
 		return f.climb(ctx, h, func(last, r *rung) bool { return outclassed(last, r, known) })
 	})
 	return append(first, rest...), err
@@ -133,19 +133,14 @@ func (f *frontier) atRoundSpeeds(ctx context.Context, ladders [][]*rung) ([]*run
 	if known == nil {
 		return nil, nil
 	}
-	runs, err := each(ctx, f.Study, study.RoundSpeeds(known[len(known)-1].speed()), func(ctx context.Context, speed float64) ([]*rung, error) {
+	runs, err := each(ctx, f.scope.lab, study.RoundSpeeds(known[len(known)-1].speed()), func(ctx context.Context, speed float64) ([]*rung, error) {
 		cheapest := known[slices.IndexFunc(known, func(r *rung) bool { return r.speed() >= speed })]
 		if b, found := promising(ladders, speed, cheapest.tokenCost()); found {
 			return f.narrow(ctx, b, speed)
 		}
 		return nil, nil
 	})
-	distinct := groupBy(slices.Concat(runs...), func(r *rung) string { return r.Digest })
-	var list []*rung
-	for _, same := range distinct {
-		list = append(list, same[0])
-	}
-	return list, err
+	return distinct(slices.Concat(runs...), func(r *rung) string { return r.Digest }), err
 }
 
 // promising returns the bracket that promises the cheapest token at a speed, if that is clearly below a cost.

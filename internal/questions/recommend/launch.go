@@ -1,7 +1,6 @@
 package recommend
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
@@ -51,24 +50,24 @@ func withoutOverridden(p *sweep.Point) *config.Base {
 // Launch returns launch.sh, which starts the best fleet. It is nil without one.
 func (a *Answer) Launch() []byte { return a.script }
 
-// launch writes the script of the best fleet, and names what that cannot start.
-func (s *Study) launch(_ context.Context, best *outcome, a *Answer) (found metrics.Findings, err error) {
-	script := s.scriptOf(best.point, best.System(), best.inFlight())
+// writeScript writes the script of the best fleet, and names what that cannot start.
+func writeScript(b *config.Base, best *outcome, a *Answer) (found metrics.Findings) {
+	script := scriptOf(b, best.point, best.System(), best.inFlight())
 	a.script = script.Text
 	a.Router = script.Router
 	a.NoCommand = !script.Starts
 	for _, sentence := range script.Missing {
 		found.Add("not_launched", "%s is not the whole fleet. %s", study.LaunchFile, sentence)
 	}
-	return found, nil
+	return found
 }
 
-func (s *Study) scriptOf(p *sweep.Point, title string, inFlight float64) launch.Script {
+func scriptOf(b *config.Base, p *sweep.Point, title string, inFlight float64) launch.Script {
 	f := launch.Fleet{Title: title, Plan: p.Plan, InFlight: inFlight}
 	for i, section := range p.Sections {
-		f.Pools = append(f.Pools, launch.Pool{Settings: poolSettings(p.Base, section), Own: s.ownServer(&p.Plan.Pools[i]), Checkpoint: s.otherCheckpoint(p, i)})
+		f.Pools = append(f.Pools, launch.Pool{Settings: poolSettings(p.Base, section), Own: ownServer(b, &p.Plan.Pools[i]), Checkpoint: otherCheckpoint(b, p, i)})
 	}
-	if own := s.Base.Fleet(); own != nil {
+	if own := b.Fleet(); own != nil {
 		f.Router = own.Router
 	}
 	return launch.Write(f)
@@ -76,14 +75,14 @@ func (s *Study) scriptOf(p *sweep.Point, title string, inFlight float64) launch.
 
 // otherCheckpoint returns the step that gives the i-th pool of a point the format of its weights, or "" if
 // today's checkpoint does.
-func (s *Study) otherCheckpoint(p *sweep.Point, i int) string {
+func otherCheckpoint(b *config.Base, p *sweep.Point, i int) string {
 	pool := &p.Plan.Pools[i]
 	model, weights := pool.Checkpoint(), pool.Latency.Weights
 	if model == nil || weights == "" {
 		return ""
 	}
 	stored, stated := model.Weights[arch.Experts], ""
-	if today, err := s.Base.AsDeployed(); err == nil {
+	if today, err := b.AsDeployed(); err == nil {
 		stated = unquoted(poolSettings(today, p.Sections[i])[tunable.Weights])
 	}
 	if f, err := precision.Find(stated); err == nil && servercmd.NeedsCheckpoint(stored, stated) { // so the user has that one
@@ -97,8 +96,8 @@ func (s *Study) otherCheckpoint(p *sweep.Point, i int) string {
 }
 
 // ownServer returns the user's server of a pool's role, or else the one that decodes.
-func (s *Study) ownServer(p *run.Pool) launch.Own {
-	fleet := s.Base.Fleet()
+func ownServer(b *config.Base, p *run.Pool) launch.Own {
+	fleet := b.Fleet()
 	if fleet == nil {
 		return launch.Own{}
 	}
@@ -106,10 +105,10 @@ func (s *Study) ownServer(p *run.Pool) launch.Own {
 	if i := slices.IndexFunc(fleet.Pools, func(own servercmd.Pool) bool { return own.Role == launch.Role(p) }); i >= 0 {
 		pool = fleet.Pools[i]
 	}
-	served, err := s.Base.Loader().Model(pool.Command().Model()) // a path on another machine is what the user says it is
+	served, err := b.Loader().Model(pool.Command().Model()) // a path on another machine is what the user says it is
 	return launch.Own{
 		Command: pool.Command(), Role: pool.Role,
-		Alone:      pool.Role == "" && (pool.Servers <= 1 || s.Base.Deployment() != nil),
+		Alone:      pool.Role == "" && (pool.Servers <= 1 || b.Deployment() != nil),
 		OtherModel: err == nil && p.Sharded != nil && served.Name != p.Sharded.Model.Name,
 	}
 }

@@ -99,7 +99,7 @@ func TestLimitsThatRuleOutTheAnswerAreStepsByHand(t *testing.T) {
 		}
 		a := &Answer{}
 		run := &study.Trial{Summary: []byte(`{"request_throughput_rps": 18, "mean_e2e_latency_ms": 10000}`)}
-		_, _ = s.edit(t.Context(), &outcome{Trial: run, point: pointOf(t, s, candidate{s.space.shapes[0], []int{3}})}, a)
+		editDeployment(s.space.scope, &outcome{Trial: run, point: pointOf(t, s, s.space.shapes[0].withCounts(3))}, a)
 		if steps := strings.Join(a.Deployment.ByHand, "; "); !regexp.MustCompile(want).MatchString(steps) {
 			t.Errorf("%v: %q, want %s", limits, steps, want)
 		}

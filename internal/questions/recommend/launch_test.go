@@ -36,17 +36,17 @@ func launched(t *testing.T, a ask, instances ...int) (*sweep.Point, launch.Scrip
 	if len(s.space.shapes) == 0 {
 		t.Fatalf("%v: %v %s", s.space.exclusions(), a.set, a.command)
 	}
-	p := pointOf(t, s, candidate{s.space.shapes[0], instances})
-	return p, s.scriptOf(p, "a fleet", 100)
+	p := pointOf(t, s, s.space.shapes[0].withCounts(instances...))
+	return p, scriptOf(s.Base, p, "a fleet", 100)
 }
 
 func pointOf(t *testing.T, s *Study, c candidate) *sweep.Point {
 	t.Helper()
-	u, err := c.setup()
+	b, _, err := c.configure()
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := s.lab.Point(u.with(c.counts))
+	p, err := s.lab.Point(b)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -226,7 +226,7 @@ func TestARouterWinsOnlyIfItCanBeStartedOrIsTheUsers(t *testing.T) {
 			mode := p.Plan.Pools[0].Router.Mode
 			modes = append(modes, mode)
 			named := slices.Contains([]string{"kv_router", "llm_d", "least_tokens"}, mode)
-			if missing := s.scriptOf(p, "", 0).Missing; missing != nil && !named || p.Plan.GlobalRouter.Mode != "strict_input_length" {
+			if missing := scriptOf(s.Base, p, "", 0).Missing; missing != nil && !named || p.Plan.GlobalRouter.Mode != "strict_input_length" {
 				t.Errorf("%v can win: %v", h.labels, missing)
 			}
 		}

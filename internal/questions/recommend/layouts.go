@@ -51,7 +51,7 @@ func (l layout) assignments(section string) (list []keys.Assignment) {
 
 // layoutSearch finds the layouts of one pool.
 type layoutSearch struct {
-	*Study
+	scope   *Scope
 	base    *config.Base // in which the common keys describe that pool
 	role    metrics.Pool
 	section string // with the pool's own keys
@@ -61,12 +61,12 @@ type layoutSearch struct {
 
 // layouts returns the axis of the layouts for the pool with a role, or nil if there is no choice. Only
 // the roofline prices them.
-func (s *Study) layouts(b *config.Base, role metrics.Pool) sweep.Grid {
+func (s *Scope) layouts(b *config.Base, role metrics.Pool) sweep.Grid {
 	model, err := b.Loader().Model(b.Written().Latency.ModelName)
 	if err != nil || !isRoofline(b) {
 		return nil
 	}
-	y := &layoutSearch{Study: s, base: b, role: role, section: allPools}
+	y := &layoutSearch{scope: s, base: b, role: role, section: allPools}
 	if role != metrics.Aggregated {
 		y.section = sectionOf(role.String())
 		y.base = mirrored(b, y.section)
@@ -92,7 +92,7 @@ func (s *Study) layouts(b *config.Base, role metrics.Pool) sweep.Grid {
 
 func (y *layoutSearch) startUpOf(l layout) *startUp {
 	b, _ := y.base.With(l.assignments(allPools)...) // valid assignments
-	return y.startUp(b, y.role)
+	return y.scope.startUp(b, y.role)
 }
 
 // withinNode returns the layouts of up to 8 GPUs.
@@ -182,4 +182,10 @@ func (y *layoutSearch) withContextParallelism(plain []layout) (list []layout) {
 		}
 	}
 	return list
+}
+
+// isRoofline reports whether passes are priced from the hardware, so that any GPU and layout has times.
+func isRoofline(b *config.Base) bool {
+	l := &b.Written().Latency
+	return l.Model == "roofline" || b.Loader().CorrectionOf(*l) != nil || !b.Mentions("latency.model") && l.Path == "" && l.ModelName != ""
 }

@@ -2,10 +2,8 @@ package recommend
 
 import (
 	"context"
-	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -14,24 +12,21 @@ import (
 
 // headroom finds how much more traffic the best fleet takes: on the given traffic, and then on its copies.
 // A search for the highest load has answered that already.
-func (c *confirmation) headroom(ctx context.Context, best *outcome, a *Answer) (metrics.Findings, error) {
-	if c.Maximize != "" {
-		return nil, nil
-	}
-	found, err := c.raiseLoad(ctx, best, a)
-	if err != nil || c.rivalStages() == 0 || a.Headroom == nil {
+func headroom(ctx context.Context, c *confirmation, best *outcome, a *Answer) (metrics.Findings, error) {
+	found, err := raiseLoad(ctx, c.given, best, a)
+	if err != nil || c.marginStage() == nil || a.Headroom == nil {
 		return found, err
 	}
-	return found, c.after(max(1, c.refuted)).lowerLoad(ctx, best, a)
+	return found, lowerLoad(ctx, c.marginStage(), best, a)
 }
 
 // lowerLoad takes back the steps of the load that pass only because the given traffic ends. It tries the
 // highest, or the lowest if that costs many copies, and then bisects.
-func (s *search) lowerLoad(ctx context.Context, best *outcome, a *Answer) error {
+func lowerLoad(ctx context.Context, s *search, best *outcome, a *Answer) error {
 	holds := 0
 	fails := slices.IndexFunc(a.Loads, func(l study.Load) bool { return l.Factor == *a.Headroom }) + 1
 	next := fails - 1
-	if s.repetition.copies >= leastCopies*leastCopies {
+	if s.hasManyCopies() {
 		next = 1
 	}
 	for ; fails-holds > 1; next = (holds + fails) / 2 {
@@ -40,13 +35,13 @@ func (s *search) lowerLoad(ctx context.Context, best *outcome, a *Answer) error 
 		if err != nil {
 			return err
 		}
-		if t.Meets(&s.lab.Target) || untried(t, &s.lab.Target) != nil {
+		if t.Meets(&a.Target) || untried(t, &a.Target) != nil {
 			holds = next
 			continue
 		}
 		fails = next
 		a.Loads = a.Loads[:fails]
-		a.addLoad(factor, t, &s.lab.Target)
+		a.addLoad(factor, t, &a.Target)
 		a.Loads[fails].Repeated = true
 		a.Headroom = new(a.Loads[fails-1].Factor)
 	}
@@ -55,8 +50,8 @@ func (s *search) lowerLoad(ctx context.Context, best *outcome, a *Answer) error 
 
 // raiseLoad gives the best fleet more users in steps of 5 %, until it fails or they have doubled. Only
 // loads that were reached count.
-func (s *search) raiseLoad(ctx context.Context, best *outcome, a *Answer) (found metrics.Findings, err error) {
-	arrival, target := &best.point.Plan.Arrival, &s.lab.Target
+func raiseLoad(ctx context.Context, s *search, best *outcome, a *Answer) (found metrics.Findings, err error) {
+	arrival, target := &best.point.Plan.Arrival, &a.Target
 	if burst := arrival.DrawnArrivals() != nil && arrival.Rate == nil; burst {
 		return nil, nil
 	}
@@ -91,22 +86,6 @@ func (s *search) raiseLoad(ctx context.Context, best *outcome, a *Answer) (found
 	return found, nil
 }
 
-// scaled runs a configuration with a multiple of its conversations. A limit on calls grows with them, so that
-// the run covers the same part of the trace.
-func (s *search) scaled(ctx context.Context, b *config.Base, factor float64) (*study.Trial, error) {
-	b, err := b.With(scaling(b, factor)...)
-	if err != nil {
-		return nil, err
-	}
-	r := s.repetition
-	r.tasks = int(math.Round(float64(r.tasks) * factor))
-	more, err := r.point(s.lab, b)
-	if err != nil {
-		return nil, err
-	}
-	return s.lab.Run(ctx, more, false)
-}
-
 // untried returns why a trial says nothing about its load, or nil.
 func untried(t *study.Trial, target *study.Target) (why metrics.Findings) {
 	switch {
@@ -130,24 +109,25 @@ func (a *Answer) addLoad(factor float64, t *study.Trial, target *study.Target) {
 
 // commonStart finds the cheapest fleet that misses the target only because a closed loop starts all
 // its slots at once. It tries each scout at its largest size below the best fleet's cost.
-func (s *search) commonStart(ctx context.Context, best *outcome, _ *Answer) (found metrics.Findings, err error) {
+func commonStart(ctx context.Context, s *search, best *outcome) (found metrics.Findings, err error) {
 	if best.Load == nil || best.Load.Start == nil {
 		return nil, nil
 	}
-	cheaper := upTo(s.MaxGPUs).below(best)
+	scope := s.space.scope
+	cheaper := upTo(scope.MaxGPUs).below(best)
 	var list []candidate
-	for _, h := range s.scouts() {
+	for _, h := range s.space.scouts() {
 		if sizes := cheaper.largest(h, best); len(sizes) > 0 {
-			list = append(list, candidate{h.changed(), sizes[0].counts})
+			list = append(list, h.changed().withCounts(sizes[0].counts...))
 		}
 	}
-	outcomes, err := each(ctx, s.Study, list, func(ctx context.Context, c candidate) (*outcome, error) { return s.run(ctx, c, false) })
+	outcomes, err := each(ctx, scope.lab, list, func(ctx context.Context, c candidate) (*outcome, error) { return s.run(ctx, c, false) })
 	if err != nil {
 		return nil, err
 	}
 	var cheapest *outcome
 	for _, o := range outcomes {
-		if o.FailsByStart(&s.lab.Target) && (cheapest == nil || o.cost() < cheapest.cost()) {
+		if o.FailsByStart(&scope.lab.Target) && (cheapest == nil || o.cost() < cheapest.cost()) {
 			cheapest = o
 		}
 	}
@@ -156,4 +136,31 @@ func (s *search) commonStart(ctx context.Context, best *outcome, _ *Answer) (fou
 			human.Plural(cheapest.gpus(), "GPU"), cheapest.Load.Start.Finding().Text)
 	}
 	return found, nil
+}
+
+// oneFewer takes an instance from the pool of the best fleet that misses it least.
+func oneFewer(ctx context.Context, s *search, best *outcome, a *Answer) (metrics.Findings, error) {
+	var list []candidate
+	for pool, n := range best.counts {
+		if n > 1 {
+			list = append(list, best.with(pool, n-1))
+		}
+	}
+	o, err := s.mostAttaining(ctx, list)
+	a.OneFewer = fleetOf(s.space.scope, o)
+	return lockStepOf(o, best), err
+}
+
+// lockStepOf says so if the users fell into step on a smaller fleet, which may be nil, but not on the best
+// one. That may be why the smaller one fails.
+func lockStepOf(smaller, best *outcome) (found metrics.Findings) {
+	if smaller == nil || smaller.meets || best.Findings().Has("lock_step") {
+		return nil
+	}
+	for _, f := range smaller.Findings() {
+		if f.Code == "lock_step" {
+			found.Join(f.Reworded("With one instance fewer: %s", f.Text))
+		}
+	}
+	return found
 }

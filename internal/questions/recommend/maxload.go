@@ -2,11 +2,8 @@ package recommend
 
 import (
 	"context"
-	"maps"
 	"math"
-	"slices"
 
-	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/metrics"
@@ -14,10 +11,10 @@ import (
 
 // attempt is the search at one load.
 type attempt struct {
-	load float64
-	*confirmation
-	guess int      // of its GPUs, or 0
-	held  *outcome // the cheapest fleet that was confirmed; nil if the load does not fit
+	load      float64
+	selection *confirmation
+	guess     int      // of its GPUs, or 0
+	held      *outcome // the cheapest fleet that was confirmed; nil if the load does not fit
 }
 
 // mostTraffic answers the question at the highest load at which some fleet holds, to within 5 %. The
@@ -27,7 +24,7 @@ func (s *Study) mostTraffic(ctx context.Context) (*Answer, error) {
 	var found metrics.Findings
 	fails := math.Inf(1)
 	for load, more := s.firstLoad(), true; more; {
-		own, err := s.at(ctx, load)
+		sp, err := s.spaceAt(ctx, load)
 		if err != nil && ctx.Err() == nil && first != nil {
 			found.AddAtMost(metrics.Caution, "load_not_reached", "A load of %v could not be tried: %s.", load, sweep.Reason(err))
 			break
@@ -35,7 +32,7 @@ func (s *Study) mostTraffic(ctx context.Context) (*Answer, error) {
 		if err != nil {
 			return nil, err
 		}
-		next, err := own.attempt(ctx, load, fits)
+		next, err := s.attempt(ctx, sp, load, fits)
 		if err != nil {
 			return nil, err
 		}
@@ -51,14 +48,14 @@ func (s *Study) mostTraffic(ctx context.Context) (*Answer, error) {
 			break
 		}
 		if s.Attempted != nil {
-			s.Attempted(load, next.fleet(next.held))
+			s.Attempted(load, fleetOf(sp.scope, next.held))
 		}
 		overshot := next.held == nil && math.IsInf(fails, 1)
 		if next.held == nil {
 			fails = load
 		} else {
 			fits = next
-			s.current = next.confirmation
+			s.current = next.selection
 		}
 		load, more = s.nextLoad(fits, fails, overshot)
 	}
@@ -66,7 +63,7 @@ func (s *Study) mostTraffic(ctx context.Context) (*Answer, error) {
 	if fits != nil {
 		final = fits
 	}
-	a, err := final.answer(ctx, final.guess)
+	a, err := s.answer(ctx, final.selection, final.guess)
 	if err != nil {
 		return nil, err
 	}
@@ -108,40 +105,26 @@ func (s *Study) nextLoad(fits *attempt, fails float64, overshot bool) (load floa
 	return sweep.NextLoad(fits.load, fails, whole)
 }
 
-// at returns the study of another load. A limit on calls grows with the scale, so that runs cover the same
+// spaceAt returns the space of another load. A limit on calls grows with the scale, so that runs cover the same
 // part of the trace.
-func (s *Study) at(ctx context.Context, load float64) (_ *Study, err error) {
+func (s *Study) spaceAt(ctx context.Context, load float64) (*space, error) {
 	assignments := []keys.Assignment{set(sweep.Users, int(load))}
 	if s.Maximize == sweep.Scale {
 		assignments = scaling(s.Base, load)
 	}
-	other := *s
-	if other.Base, err = s.Base.With(assignments...); err != nil {
+	b, err := s.Base.With(assignments...)
+	if err != nil {
 		return nil, err
 	}
-	return &other, other.findShapes(ctx)
-}
-
-// scaling returns the assignments that multiply the conversations of a configuration, and its limit on calls.
-func scaling(b *config.Base, factor float64) []keys.Assignment {
-	const digits = 1e12 // 1.1 × 3 is not 3.3
-	c, scale := b.Written(), factor
-	if c.Arrival.Scale != nil {
-		scale *= *c.Arrival.Scale
-	}
-	assignments := []keys.Assignment{set(sweep.Scale, math.Round(scale*digits)/digits)}
-	if calls := c.Limits.Requests; calls != nil {
-		assignments = append(assignments, set("limits.requests", int(max(1, min(math.Round(float64(*calls)*factor), math.MaxInt32)))))
-	}
-	return assignments
+	return s.space.scope.withBase(b).list(ctx, nil)
 }
 
 // attempt searches and confirms, without a proof. lower is the attempt of a load that fits, or nil. Any fleet
 // that holds shows that a load fits, so the other shapes are explored only if that of lower has none.
-func (s *Study) attempt(ctx context.Context, load float64, lower *attempt) (t *attempt, err error) {
-	t = &attempt{load: load, confirmation: s.newConfirmation()}
+func (s *Study) attempt(ctx context.Context, sp *space, load float64, lower *attempt) (t *attempt, err error) {
+	t = &attempt{load: load, selection: newConfirmation(sp, s.Effort)}
 	if lower != nil {
-		if t.held, err = t.holdLike(ctx, lower.held); err != nil {
+		if t.held, err = t.selection.holdLike(ctx, lower.held); err != nil {
 			return nil, err
 		}
 		if t.held != nil {
@@ -150,22 +133,6 @@ func (s *Study) attempt(ctx context.Context, load float64, lower *attempt) (t *a
 		}
 		t.guess = min(s.MaxGPUs, int(float64(lower.held.gpus())*load/lower.load))
 	}
-	if _, err = t.explore(ctx, t.guess); err != nil {
-		return nil, err
-	}
-	t.held, err = t.confirm(ctx)
+	t.held, err = t.selection.findAny(ctx, t.guess)
 	return t, err
-}
-
-// holdLike sizes and confirms the shape of a fleet that was found for another load. It returns nil if no size holds.
-func (c *confirmation) holdLike(ctx context.Context, other *outcome) (*outcome, error) {
-	shapes := slices.Concat(c.shapes, c.between())
-	i := slices.IndexFunc(shapes, func(h *shape) bool { return h.cell == other.cell && maps.Equal(h.labels, other.labels) })
-	if i < 0 {
-		return nil, nil
-	}
-	if _, err := c.resize(ctx, shapes[i], other.candidate, upTo(c.MaxGPUs)); err != nil {
-		return nil, err
-	}
-	return c.confirm(ctx)
 }

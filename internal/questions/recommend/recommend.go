@@ -11,14 +11,12 @@
 package recommend
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
-	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/metrics"
@@ -26,14 +24,9 @@ import (
 
 // Question says what to search.
 type Question struct {
-	Base   *config.Base
-	GPUs   []string   // the values of the first axis; nil: the GPU of Base
-	Axes   sweep.Grid // the further axes; nil: the default ones
-	Also   sweep.Grid // axes beside those
-	Levers []string   // the names of those that may win
-	// Borders are prompt lengths at which to try two buckets. AutoBorders takes them from the trace.
-	Borders     []int
-	AutoBorders bool
+	Constraints
+	Effort
+
 	// Maximize, if set, asks for the highest load on MaxGPUs. It is [sweep.Scale] or [sweep.Users], and
 	// Base has that key at 1.
 	Maximize string
@@ -41,13 +34,6 @@ type Question struct {
 	Frontier bool
 	// NamesShare reports that the user has chosen the share that must meet the target.
 	NamesShare bool
-
-	// Thorough asks for the proof, the other routers, the dearer splits and the levers, however large the
-	// question is. Prove asks for the proof alone.
-	Thorough, Prove bool
-
-	MaxGPUs    int
-	MaxTrials  int     // the most candidates that the proof may add
 	ModelError float64 // the share by which pass times may be off
 
 	// Better, if set, hears of each fleet that is cheaper than those before.
@@ -62,19 +48,16 @@ type Question struct {
 type Study struct {
 	Question
 	lab      *sweep.Lab
-	fixed    *config.Base // Base without scaling and faults
-	traffic  *traffic
-	admitted []*lever
-	buckets  []keys.Value // of the axis of pools
-	startUps *sync.Map    // see [Study.startUp]
-	space    *space       // nil without a target
-	frontier *frontier
-	current  *confirmation // see [Study.SoFar]
+	space    *space    // nil without a target
+	frontier *frontier // nil unless it was asked for
+	// These are for [Study.SoFar].
+	current  *confirmation
+	answered *outcome
 }
 
 // Prepare checks a question, reads the trace and finds the shapes that can run.
 func Prepare(ctx context.Context, lab *sweep.Lab, q Question) (s *Study, err error) {
-	s = &Study{Question: q, lab: lab, admitted: leversNamed(q.Levers), startUps: &sync.Map{}}
+	s = &Study{Question: q, lab: lab}
 	if s.Base, err = asFitted(q.Base, q.GPUs, slices.Concat(q.Axes, q.Also)); err != nil {
 		return nil, err
 	}
@@ -85,62 +68,19 @@ func Prepare(ctx context.Context, lab *sweep.Lab, q Question) (s *Study, err err
 		return nil, err
 	}
 	if q.Frontier {
-		if s.frontier, err = s.newFrontier(ctx); err != nil || s.Base.Written().SLA == nil {
+		if s.frontier, err = newFrontier(ctx, lab, s.Constraints); err != nil || s.Base.Written().SLA == nil {
 			return s, err
 		}
 	}
 	if err := s.admitBatch(); err != nil {
 		return nil, err
 	}
-	if s.traffic, err = readTraffic(lab.Trace(s.Base), s.Base.Written()); err != nil {
+	scope, err := NewScope(lab, s.Constraints)
+	if err != nil {
 		return nil, err
 	}
-	s.fixed = withoutChanges(s.Base)
-	if s.buckets, err = s.bucketValues(); err != nil {
-		return nil, err
-	}
-	own := s.userAxes()
-	if s.buckets != nil {
-		own = append(own, keys.Axis{Name: poolsAxis, At: "--borders", Values: s.buckets})
-	}
-	if err := own.Check(s.fixed); err != nil {
-		return nil, err
-	}
-	return s, s.findShapes(ctx)
-}
-
-// findShapes gives the study the space of its configuration.
-func (s *Study) findShapes(ctx context.Context) (err error) {
-	s.fixed = withoutChanges(s.Base)
-	if s.space, err = s.newSpace(ctx, combinations(s.admitted), nil); err != nil {
-		return err
-	}
-	return s.check(ctx, s.space)
-}
-
-// Answer is the outcome of a study.
-type Answer struct {
-	study.Recommendation
-	Results study.Results
-
-	// Edited is the text of the question's deployment for the best fleet. It holds the user's secrets.
-	// If there is a best fleet but no text, NotEdited says why.
-	Edited    []byte
-	NotEdited error
-
-	trial  *study.Trial // of the best fleet; nil if there is none
-	best   *sweep.Point
-	script []byte
-}
-
-// Summary returns the summary of the best fleet's run, with the findings of the whole answer.
-func (a *Answer) Summary() []byte {
-	var summary study.Object
-	_ = summary.UnmarshalJSON(a.trial.Summary) // it cannot fail
-	summary = slices.DeleteFunc(summary, func(m study.Member) bool { return m.Key == "findings" })
-	summary.Add("findings", a.Findings)
-	text, _ := summary.MarshalJSON()
-	return text
+	s.space, err = scope.list(ctx, nil)
+	return s, err
 }
 
 // Run searches. The answer has no best fleet if none meets the target.
@@ -151,7 +91,7 @@ func (s *Study) Run(ctx context.Context) (a *Answer, err error) {
 		}
 	}()
 	if s.space == nil {
-		return s.frontier.alone(ctx)
+		return s.frontier.alone(ctx, s.ModelError)
 	}
 	a, err = s.size(ctx)
 	if err == nil && s.frontier != nil {
@@ -165,10 +105,19 @@ func (s *Study) size(ctx context.Context) (*Answer, error) {
 	if s.Maximize != "" {
 		return s.mostTraffic(ctx)
 	}
-	c := s.newConfirmation()
-	c.heard = c.announcer()
-	s.current = c
-	return c.answer(ctx, 0)
+	s.current = newConfirmation(s.space, s.Effort)
+	if s.Better != nil {
+		s.current.announce(s.Better)
+	}
+	return s.answer(ctx, s.current, 0)
+}
+
+// SoFar returns the best fleet of a search that has been interrupted, or nil, and whether it is the answer.
+func (s *Study) SoFar() (best *study.Fleet, confirmed bool) {
+	if s.current == nil {
+		return nil, false
+	}
+	return fleetOf(s.current.space.scope, cmp.Or(s.answered, s.current.unrefuted())), s.answered != nil
 }
 
 // checkQuestion refuses targets and axes for which the cheapest fleet would mean nothing.
@@ -204,33 +153,4 @@ func checkQuestion(q *Question) error {
 		}
 	}
 	return nil
-}
-
-// withoutChanges returns a configuration without scaling and faults.
-func withoutChanges(b *config.Base) *config.Base {
-	return b.Without(append(changesOf(b), "cluster.scaling", "cluster.faults")...)
-}
-
-// changesOf returns the sections in which a configuration scales its fleet or gives it faults.
-func changesOf(b *config.Base) (paths []string) {
-	for _, leaf := range b.Leaves() {
-		path := changingSection.FindString(leaf.Path)
-		isEmpty := slices.Contains([]string{"null", "[]", `"none"`}, string(leaf.Value))
-		if path != "" && !isEmpty && !slices.Contains(paths, path) {
-			paths = append(paths, path)
-		}
-	}
-	return paths
-}
-
-// removedChanges names the scaling and the faults that the user gave, since no candidate has them.
-func (s *Study) removedChanges() (found metrics.Findings) {
-	for _, path := range changesOf(s.Base) {
-		advice := "to size an autoscaled fleet, give reprise sweep the key " + path + ".max as an axis"
-		if path == "cluster.faults" {
-			advice = "to size a fleet that survives them, use reprise sweep --vary instances"
-		}
-		found.Add("no_effect", "%s has no effect on the answer, because the search tries only fixed fleets without faults: %s.", path, advice)
-	}
-	return found
 }

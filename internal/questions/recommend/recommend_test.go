@@ -62,7 +62,7 @@ func (a ask) prepare(t *testing.T) (*Study, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	q := Question{Base: base, MaxGPUs: 8, MaxTrials: 5000, ModelError: 0.25}
+	q := Question{Constraints: Constraints{Base: base, MaxGPUs: 8}, Effort: Effort{MaxTrials: 5000}, ModelError: 0.25}
 	for _, argument := range a.vary {
 		axis, err := keys.ParseAxis("--vary", argument)
 		if err != nil {
@@ -138,7 +138,7 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 		for _, h := range s.space.shapes {
 			for c := range upTo(s.MaxGPUs).all(h) {
 				p := pointOf(t, s, c)
-				summary := simulate(t, config.Sources{Trace: []string{a.trace}, Set: append(a.set, assignments(sweep.Settings(p.Base, s.fixed))...)})
+				summary := simulate(t, config.Sources{Trace: []string{a.trace}, Set: append(a.set, assignments(sweep.Settings(p.Base, s.space.scope.fixed))...)})
 				ok := passes(summary, a.attain)
 				trial, err := s.lab.Run(t.Context(), p, true)
 				if err != nil || trial.Meets(&s.lab.Target) != ok {
@@ -257,7 +257,7 @@ func TestShapesThatCannotServeAreExcluded(t *testing.T) {
 		if got := fmt.Sprint(s.space.exclusions()); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("%s, want %q", got, want)
 		}
-		if unused := s.contextFinding(s.space) != nil; unused != strings.Contains(want, "llama") {
+		if unused := s.space.findings().Has("unused_context"); unused != strings.Contains(want, "llama") {
 			t.Errorf("%s: unused context: %v", want, unused)
 		}
 	}
@@ -293,9 +293,9 @@ func TestBordersKeepABucketRouterThatTheUserHasSet(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.AutoBorders = true
-	values, err := s.bucketValues()
-	if err != nil || len(values) == 0 || (sweep.Grid{{Values: values}}).Sets(s.fixed, bucketRouterKey) {
+	s.space.scope.AutoBorders = true
+	values, err := s.space.scope.bucketValues()
+	if err != nil || len(values) == 0 || (sweep.Grid{{Values: values}}).Sets(s.space.scope.fixed, bucketRouterKey) {
 		t.Errorf("%v, %v", values, err)
 	}
 }

@@ -47,7 +47,7 @@ func (e beyondContext) Error() string { return string(e) }
 
 // startUp returns how the servers of a configuration start, with repairs. It works each one out once, whatever its load.
 // With the role of a pool, only that one must start.
-func (s *Study) startUp(b *config.Base, role metrics.Pool) *startUp {
+func (s *Scope) startUp(b *config.Base, role metrics.Pool) *startUp {
 	var key strings.Builder
 	fmt.Fprintln(&key, role)
 	for _, l := range b.Leaves() {
@@ -60,7 +60,7 @@ func (s *Study) startUp(b *config.Base, role metrics.Pool) *startUp {
 }
 
 // repair lowers the limits that the user has not set, as far as that is needed to start.
-func (s *Study) repair(b *config.Base, role metrics.Pool) *startUp {
+func (s *Scope) repair(b *config.Base, role metrics.Pool) *startUp {
 	plain := s.start(b, role, 0, 0)
 	if !errors.As(plain.err, new(*tooSmall)) {
 		return plain
@@ -88,7 +88,7 @@ func setsAnywhere(b *config.Base, key string) bool {
 }
 
 // start resolves a configuration with limits on the sequences and the context. A limit of 0 stays as it is.
-func (s *Study) start(b *config.Base, role metrics.Pool, sequences, context int) *startUp {
+func (s *Scope) start(b *config.Base, role metrics.Pool, sequences, context int) *startUp {
 	f := &startUp{}
 	if sequences > 0 {
 		f.repairs = append(f.repairs, study.Repair{Key: tunable.Sequences, Value: sequences})
@@ -148,7 +148,7 @@ func stops(r deploy.Refusal) bool { return r.Kind != deploy.BeyondContext }
 
 // guard returns why a real fleet of a plan's pools could not serve the trace. With the role of a pool, it
 // looks only at that one.
-func (s *Study) guard(plan *run.Plan, role metrics.Pool) error {
+func (s *Scope) guard(plan *run.Plan, role metrics.Pool) error {
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
 		if role != metrics.Aggregated && role != p.Role {

@@ -2,11 +2,13 @@ package recommend
 
 import (
 	"cmp"
+	"context"
 	"math"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/workload"
 )
 
@@ -95,3 +97,22 @@ func repetitionOf(o *outcome) (r repetition, ok bool) {
 }
 
 func (r repetition) lastsMs() float64 { return math.Round(float64(r.copies) * r.periodMs) }
+
+// scaled runs a configuration with a multiple of its conversations. A limit on calls grows with them, so that
+// the run covers the same part of the trace.
+func (s *search) scaled(ctx context.Context, b *config.Base, factor float64) (*study.Trial, error) {
+	b, err := b.With(scaling(b, factor)...)
+	if err != nil {
+		return nil, err
+	}
+	r := s.repetition
+	r.tasks = int(math.Round(float64(r.tasks) * factor))
+	more, err := r.point(s.scope.lab, b)
+	if err != nil {
+		return nil, err
+	}
+	return s.scope.lab.Run(ctx, more, false)
+}
+
+// hasManyCopies reports whether a run of the search costs more than one of the first stage of a confirmation.
+func (s *search) hasManyCopies() bool { return s.repetition.copies >= leastCopies*leastCopies }

@@ -25,8 +25,8 @@ const (
 
 // screened gives a search a screen, unless a fixed number of tasks is active: fewer are measured for longer.
 func (s *search) screened() *search {
-	if !s.traffic.fixedTasks {
-		s.screen = s.newSearch(s.space)
+	if !s.scope.traffic.fixedTasks {
+		s.screen = newSearch(s.space)
 		s.screen.screens = s
 	}
 	return s
@@ -39,8 +39,8 @@ func (s *search) part(c candidate) (counts []int, share float64) {
 	}
 	n := c.counts[0]
 	some := max(leastPartInstances, leastPartGPUs/int(c.pools[0].GPUs()))
-	if !s.traffic.assumed {
-		leastShare := min(1, max(leastPartCalls/s.traffic.calls, leastPartTasks/s.traffic.tasks))
+	if !s.scope.traffic.assumed {
+		leastShare := min(1, max(leastPartCalls/s.scope.traffic.calls, leastPartTasks/s.scope.traffic.tasks))
 		some = max(some, int(math.Ceil(leastShare*float64(n))))
 	}
 	if 3*some > 2*n { // it would spare too little

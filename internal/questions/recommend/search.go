@@ -5,18 +5,16 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strconv"
 	"sync"
 
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // search tries the candidates of a space, on the given traffic or on its repetition.
 type search struct {
-	*Study
-	*space
+	scope      *Scope
+	space      *space
 	repetition repetition
 	// given is the search on the given traffic, if this one repeats it. A candidate must pass both.
 	given *search
@@ -29,9 +27,13 @@ type search struct {
 	heard func(*outcome)
 }
 
-func (s *Study) newSearch(sp *space) *search {
-	return &search{Study: s, space: sp, tried: &record{outcomes: map[candidateKey]*outcome{}}}
+// newSearch returns a search of a space on the given traffic.
+func newSearch(sp *space) *search {
+	return &search{scope: sp.scope, space: sp, tried: &record{outcomes: map[candidateKey]*outcome{}}}
 }
+
+// Space returns the shapes that the search tries.
+func (s *search) Space() *space { return s.space }
 
 // record holds the outcomes of a search. Steps that run side by side use it only to skip trials: what it
 // holds then depends on timing.
@@ -138,19 +140,19 @@ func (s *search) run(ctx context.Context, c candidate, abort bool) (*outcome, er
 	counts, share := s.part(c)
 	o := &outcome{candidate: c, share: share}
 	var p *sweep.Point
-	u, err := c.setup()
+	b, answerTokens, err := c.withCounts(counts...).configure()
 	if err == nil {
-		o.base = u.with(counts)
+		o.base = b
 		if share < 1 {
 			o.base, _ = o.base.With(scaling(o.base, share)...) // valid assignments
 		}
-		p, err = s.repetition.point(s.lab, o.base)
+		p, err = s.repetition.point(s.scope.lab, o.base)
 	}
 	if err != nil {
 		o.Trial = sweep.Refusal(err)
 	} else {
-		p.Variation.AnswerTokens = u.answerTokens
-		if o.Trial, err = s.lab.Run(ctx, p, abort); err != nil {
+		p.Variation.AnswerTokens = answerTokens
+		if o.Trial, err = s.scope.lab.Run(ctx, p, abort); err != nil {
 			return nil, err
 		}
 	}
@@ -159,51 +161,28 @@ func (s *search) run(ctx context.Context, c candidate, abort bool) (*outcome, er
 	}
 	if o.Status == study.OK {
 		o.point = p
-		o.meets = o.Meets(&s.lab.Target)
+		o.meets = o.Meets(&s.scope.lab.Target)
 	}
 	s.tried.add(o)
 	return o, nil
 }
 
 // each applies a step to the items of a list side by side, and returns the results in their order.
-func each[T, R any](ctx context.Context, s *Study, list []T, step func(context.Context, T) (R, error)) ([]R, error) {
+func each[T, R any](ctx context.Context, lab *sweep.Lab, list []T, step func(context.Context, T) (R, error)) ([]R, error) {
 	results := make([]R, len(list))
-	err := s.lab.Runner.Each(ctx, len(list), func(ctx context.Context, i int) (err error) {
+	err := lab.Runner.Each(ctx, len(list), func(ctx context.Context, i int) (err error) {
 		results[i], err = step(ctx, list[i])
 		return err
 	})
 	return results, err
 }
 
-// results lists the excluded shapes and the candidates that were tried, with a column for each pool's instances.
-func (s *search) results(target *study.Target) study.Results {
-	r := study.Results{Axes: s.axes.Names(), Target: target}
-	all := s.tried.candidates()
-	for _, e := range s.excluded {
-		all = append(all, &outcome{candidate: candidate{shape: &shape{index: e.index, labels: e.labels}}, Trial: sweep.Refusal(e.why)})
+// results lists the candidates that were tried and the shapes that were excluded, in the order of the axes.
+func (s *search) results() study.Results {
+	rows := s.space.excludedRows()
+	for _, o := range s.tried.candidates() {
+		rows = append(rows, o.rowOf(study.Row{Trial: o.Trial}, nil))
 	}
-	slices.SortStableFunc(all, func(a, b *outcome) int { return cmp.Compare(a.index, b.index) })
-	rows := make([]labels, len(all))
-	for i, o := range all {
-		rows[i] = maps.Clone(o.labels)
-		if o.base == nil {
-			continue
-		}
-		u, _ := o.setup() // it has given the base
-		for pool, section := range u.sections {
-			column := tunable.In(section, tunable.Instances)
-			rows[i][column] = strconv.Itoa(o.counts[pool])
-			if !slices.Contains(r.Axes, column) {
-				r.Axes = append(r.Axes, column)
-			}
-		}
-	}
-	for i, o := range all {
-		row := study.Row{Trial: o.Trial}
-		for _, axis := range r.Axes {
-			row.Labels = append(row.Labels, rows[i][axis])
-		}
-		r.Rows = append(r.Rows, row)
-	}
-	return r
+	sortRows(rows)
+	return s.space.results(rows)
 }

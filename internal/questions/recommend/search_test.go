@@ -41,7 +41,7 @@ func TestLayoutsFollowTheModelAndTheLink(t *testing.T) {
 		}
 		list := func(role metrics.Pool) string {
 			var all []string
-			for _, v := range s.layouts(s.fixed, role)[0].Values {
+			for _, v := range s.space.scope.layouts(s.space.scope.fixed, role)[0].Values {
 				all = append(all, v.Label)
 			}
 			return strings.Join(all, ",")
@@ -67,7 +67,7 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		start := s.startUp(s.fixed, metrics.Aggregated)
+		start := s.space.scope.startUp(s.space.scope.fixed, metrics.Aggregated)
 		if start.err != nil {
 			if c.want == "" || !strings.Contains(start.err.Error(), c.want) {
 				t.Errorf("%s: %v", name, start.err)
@@ -84,7 +84,7 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 		if c.want == tunable.Context {
 			sequences, context = 0, start.repairs[0].Value+sweep.ContextStep
 		}
-		if s.start(s.fixed, metrics.Aggregated, sequences, context).err == nil {
+		if s.space.scope.start(s.space.scope.fixed, metrics.Aggregated, sequences, context).err == nil {
 			t.Errorf("%s: %v is lower than needed", name, start.repairs)
 		}
 	}
@@ -105,13 +105,13 @@ func TestPoolsThatAreSizedApartGiveTheCheapestPair(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		given := s.newSearch(s.space)
+		given := newSearch(s.space)
 		if _, err := given.explore(t.Context(), 0); err != nil {
 			t.Fatal(err)
 		}
 		found := given.leader()
-		if proven, err := given.prove(t.Context()); err != nil || !proven || found == nil || found.gpus() < 3 || given.leader().gpus() != found.gpus() {
-			t.Errorf("%s: found %+v, but the proof %+v: %v", name, given.fleet(found), given.fleet(given.leader()), err)
+		if proven, err := given.prove(t.Context(), s.MaxTrials); err != nil || !proven || found == nil || found.gpus() < 3 || given.leader().gpus() != found.gpus() {
+			t.Errorf("%s: found %+v, but the proof %+v: %v", name, fleetOf(s.space.scope, found), fleetOf(s.space.scope, given.leader()), err)
 		}
 	}
 }
@@ -149,7 +149,7 @@ func TestTheConfigurationDropsWhatEveryPoolReplaces(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, err := s.lab.Point(s.fixed)
+		p, err := s.lab.Point(s.space.scope.fixed)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -239,7 +239,7 @@ func TestAStoppedSearchGoesOnToTheSameAnswer(t *testing.T) {
 
 func TestUsersNeedNoTimesInTheTrace(t *testing.T) {
 	s, err := ask{trace: requests(t, 5, func(int) (int, int, int) { return 0, 8, 8 }), set: []string{"sla.ttft_ms=1000", "arrival.users=3"}}.prepare(t)
-	if err != nil || !s.traffic.closedLoop {
+	if err != nil || !s.space.scope.traffic.closedLoop {
 		t.Errorf("%v, want a closed loop", err)
 	}
 }
@@ -251,9 +251,9 @@ func TestUsersAbortOnlyTrialsThatWouldFail(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	given, statuses := s.newSearch(s.space), map[study.Status]int{}
+	given, statuses := newSearch(s.space), map[study.Status]int{}
 	for _, n := range []int{2, 4, 6, 8, 12} {
-		c := candidate{s.space.shapes[0], []int{n}}
+		c := s.space.shapes[0].withCounts(n)
 		tried, err := given.try(t.Context(), c)
 		if err != nil {
 			t.Fatal(err)

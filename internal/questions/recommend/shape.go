@@ -11,7 +11,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -46,18 +45,13 @@ type shape struct {
 	// setup is resolved when a trial first needs it, because most pairs are never tried.
 	setup func() (*setup, error)
 
-	// scout: it is among the few that are tried while no fleet is known to pass.
-	scout bool
-	// otherRouter: another shape differs only in its router, and stands for this one where nothing is routed.
+	// otherRouter marks a shape that differs from another only in its router. Where nothing is routed, the
+	// other one stands for it.
 	otherRouter bool
-	// byChance: its router draws at random, so it rarely beats the one that knows the loads.
+	// byChance marks a router that draws at random, which rarely beats one that knows the loads.
 	byChance bool
-	// measured: real servers like its own have been compared with the latency model.
-	measured bool
-	// advisory: it is shown among the alternatives, but cannot win.
-	advisory bool
-	// aside: it stands for a pool alone, or was changed to check the winner. It is no candidate.
-	aside bool
+	// The methods of these names explain them.
+	scout, measured, advisory, aside bool
 }
 
 // setup is the configuration of a shape.
@@ -86,9 +80,55 @@ type family struct {
 	perRank labels // its values from [engineGrid]
 }
 
+// Label returns the shape's value on an axis, or "" if the axis does not apply to it.
+func (h *shape) Label(axis string) string { return h.labels[axis] }
+
+// Pools returns the resolved pools, which say what an instance runs and costs. Their sizes mean nothing.
+func (h *shape) Pools() []*run.Pool { return h.pools }
+
+// Levers returns the names of the shape's levers.
+func (h *shape) Levers() []string { return h.levers }
+
+// Repairs returns the defaults that were lowered so that the shape's servers start.
+func (h *shape) Repairs() []study.Repair { return h.repairs }
+
+// Part returns the [Prefill] or the [Decode] part of a pair. A pool beside a stand-in has only its own.
+func (h *shape) Part(pool int) *part { return h.parts[pool] }
+
+// IsInitial reports whether the shape is among the few that are tried while no fleet is known to pass.
+func (h *shape) IsInitial() bool { return h.scout }
+
+// IsMeasured reports whether the latency model has been compared with real servers like the shape's.
+func (h *shape) IsMeasured() bool { return h.measured }
+
+// IsAdvisory reports whether the shape is only shown among the alternatives, and cannot win.
+func (h *shape) IsAdvisory() bool { return h.advisory }
+
+// IsAuxiliary reports whether the shape only serves a step of the search: it is one pool of a pair alone, or
+// it was changed to check the winner. Its trials are not listed among the results.
+func (h *shape) IsAuxiliary() bool { return h.aside }
+
 // has reports whether a shape has a value of an axis.
 func (h *shape) has(axis, label string) bool {
 	return h.labels[axis] == label || slices.ContainsFunc(h.aliases, func(l labels) bool { return l[axis] == label })
+}
+
+// differences counts the axes of another shape on which this one has a different value.
+func (h *shape) differences(other *shape) (n int) {
+	for axis, label := range other.labels {
+		n += rank(!h.has(axis, label))
+	}
+	return n
+}
+
+// bySimplicity puts the shape first that is easier to run and to trust, which breaks ties in cost. In this
+// order, it prefers one that can win, one without buckets (no real router exists for them), fewer levers,
+// fewer changes to today's servers, a measured one, and a single pool.
+func bySimplicity(a, b *shape) int {
+	ranks := func(h *shape) []int {
+		return []int{rank(h.advisory), rank(h.kind == severalBuckets), len(h.levers), h.changes, rank(!h.measured), int(h.kind)}
+	}
+	return slices.Compare(ranks(a), ranks(b))
 }
 
 // changed returns a shape that is no candidate: h with further assignments.
@@ -108,7 +148,7 @@ func (h *shape) changed(assignments ...keys.Assignment) *shape {
 }
 
 // resolve returns the setup of a shape with the configuration b, or why it cannot run.
-func (s *Study) resolve(h *shape, b *config.Base) (*setup, error) {
+func (s *Scope) resolve(h *shape, b *config.Base) (*setup, error) {
 	p, err := s.lab.Point(withoutTotal(b))
 	if err == nil {
 		p, err = s.withDeepEP(p)
@@ -125,25 +165,12 @@ func (s *Study) resolve(h *shape, b *config.Base) (*setup, error) {
 }
 
 // vary resolves a configuration with further assignments.
-func (s *Study) vary(b *config.Base, assignments ...keys.Assignment) (*sweep.Point, error) {
+func (s *Scope) vary(b *config.Base, assignments ...keys.Assignment) (*sweep.Point, error) {
 	b, err := b.With(assignments...)
 	if err != nil {
 		return nil, err
 	}
 	return s.lab.Point(b)
-}
-
-// with returns the configuration with so many instances in each pool.
-func (u *setup) with(instances []int) *config.Base {
-	if u.counts != nil {
-		instances = u.counts(instances)
-	}
-	var assignments []keys.Assignment
-	for i, section := range u.sections {
-		assignments = append(assignments, set(tunable.In(section, tunable.Instances), instances[i]))
-	}
-	b, _ := u.base.With(assignments...) // valid assignments
-	return b
 }
 
 func poolsOf(plan *run.Plan) (pools []*run.Pool) {
@@ -164,30 +191,8 @@ func gpuOf(pools []*run.Pool) string {
 	return strings.Join(names, " + ")
 }
 
-func hasUsualRouter(shapes []*shape) bool {
-	return slices.ContainsFunc(shapes, func(h *shape) bool { return !h.otherRouter })
-}
-
-// where returns the shapes that have a property.
-func where(shapes []*shape, holds func(*shape) bool) (list []*shape) {
-	for _, h := range shapes {
-		if holds(h) {
-			list = append(list, h)
-		}
-	}
-	return list
-}
-
-// groupBy divides a list by a key. Groups are in the order of their first members.
-func groupBy[T any, K comparable](list []T, key func(T) K) (groups [][]T) {
-	place := map[K]int{}
-	for _, item := range list {
-		k := key(item)
-		if _, known := place[k]; !known {
-			place[k] = len(groups)
-			groups = append(groups, nil)
-		}
-		groups[place[k]] = append(groups[place[k]], item)
-	}
-	return groups
+// canRun reports whether the shape's configuration resolves. That of a pair is not checked before.
+func (h *shape) canRun() bool {
+	_, err := h.setup()
+	return err == nil
 }

@@ -3,7 +3,6 @@ package recommend
 import (
 	"context"
 	"math"
-	"slices"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
@@ -11,7 +10,7 @@ import (
 // sizer finds the cheapest size of one shape. It takes a size to fail if one has failed that has as many
 // instances in every pool.
 type sizer struct {
-	*search
+	search *search
 	limit  limit
 	guess  []int // the instances that each pool is thought to need; nil if nothing is known
 	failed []*outcome
@@ -64,7 +63,7 @@ func (z *sizer) from(ctx context.Context, h *shape, like candidate) (*outcome, e
 
 // test tries a size, and remembers if it fails.
 func (z *sizer) test(ctx context.Context, c candidate) (*outcome, error) {
-	o, err := z.try(ctx, c)
+	o, err := z.search.try(ctx, c)
 	if err == nil && !o.meets {
 		z.failed = append(z.failed, o)
 	}
@@ -121,8 +120,8 @@ func (z *sizer) descend(ctx context.Context, o *outcome) (_ *outcome, err error)
 		}
 		z.guess = o.counts
 	}
-	if z.heard != nil && !o.aside && !o.advisory {
-		z.heard(o)
+	if z.search.heard != nil && !o.aside && !o.advisory {
+		z.search.heard(o)
 	}
 	return o, nil
 }
@@ -165,7 +164,9 @@ func (z *sizer) shrink(ctx context.Context, o *outcome, pool int) (*outcome, err
 }
 
 // barelyPasses reports whether an outcome has used up half of the misses that the target allows.
-func (z *sizer) barelyPasses(o *outcome) bool { return 1-o.attainment() > (1-z.lab.Target.Attain)/2 }
+func (z *sizer) barelyPasses(o *outcome) bool {
+	return 1-o.attainment() > (1-z.search.scope.lab.Target.Attain)/2
+}
 
 // trade gives one pool another instance, and takes just enough from another to save something. It returns
 // the first such neighbour that passes, or else o.
@@ -173,7 +174,7 @@ func (z *sizer) trade(ctx context.Context, o *outcome) (*outcome, error) {
 	if z.isRough(o.candidate) {
 		return o, nil
 	}
-	l := upTo(max(z.MaxGPUs, o.gpus())).below(o)
+	l := upTo(max(z.search.scope.MaxGPUs, o.gpus())).below(o)
 	for gains := range o.counts {
 		for loses := range o.counts {
 			c := o.with(gains, o.counts[gains]+1)
@@ -187,13 +188,4 @@ func (z *sizer) trade(ctx context.Context, o *outcome) (*outcome, error) {
 		}
 	}
 	return o, nil
-}
-
-// times returns a candidate with a multiple of the instances in each pool.
-func (c candidate) times(factor float64) candidate {
-	c.counts = slices.Clone(c.counts)
-	for pool, n := range c.counts {
-		c.counts[pool] = max(1, int(math.Round(float64(n)*factor)))
-	}
-	return c
 }

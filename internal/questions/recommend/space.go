@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,8 +31,6 @@ const (
 	splitPools    = "prefill + decode"
 	scoredBuckets = ", scored"
 )
-
-var changingSection = regexp.MustCompile(`^cluster\.(faults|(.*\.)?scaling)\b`)
 
 func isCount(key string) bool { return strings.HasSuffix(key, ".num_instances") }
 
@@ -138,32 +135,8 @@ func hasOwnPools(b *config.Base) bool {
 	return k.Buckets != nil || k.Prefill != nil || k.Decode != nil
 }
 
-// searchesDefaults reports whether the default axes are searched, and not those of the user or of a
-// deployment's files.
-func (s *Study) searchesDefaults() bool { return s.Axes == nil && s.Base.Deployment() == nil }
-
-// userAxes returns the GPUs and the axes that the user has named.
-func (s *Study) userAxes() (g sweep.Grid) {
-	own, gpus := slices.Concat(s.Axes, s.Also), s.GPUs
-	if gpu := s.fixed.Written().Latency.GPU; gpus == nil && gpu != "" && !own.Sets(s.fixed, tunable.GPU) {
-		gpus = []string{gpu}
-	}
-	if gpus != nil {
-		g = append(g, axisOf(tunable.GPU, gpus...))
-		g[0].At = "--gpu"
-	}
-	g = append(g, s.Axes...)
-	for _, axis := range s.Also {
-		if s.Axes == nil && slices.Contains(append(engineKeys(s.fixed), tunable.Router, tunable.TensorParallel), axis.Name) { // its default values stay
-			axis.Values = slices.Insert(slices.Clone(axis.Values), 0, keys.Value{})
-		}
-		g = append(g, axis)
-	}
-	return g
-}
-
 // forms returns the further axes of a configuration that has the values of the user's.
-func (s *Study) forms(b *config.Base) []form {
+func (s *Scope) forms(b *config.Base) []form {
 	var f form
 	switch {
 	case s.Axes != nil:
@@ -196,12 +169,12 @@ func maySplit(b *config.Base) bool {
 	return !hasOwnPools(b) && !b.Fixes("cluster.topology") && predict.Hardware(b.Written().Latency)
 }
 
-func (s *Study) pairForm(b *config.Base) form {
+func (s *Scope) pairForm(b *config.Base) form {
 	return form{routers: s.routers(b), prefill: s.layouts(b, metrics.PrefillPool), decode: s.layouts(b, metrics.DecodePool)}
 }
 
 // notSearched names the default axes that the user's have replaced.
-func (s *Study) notSearched() []string {
+func (s *Scope) notSearched() []string {
 	names := []string{}
 	if s.Axes == nil {
 		return names
@@ -227,7 +200,7 @@ func (s *Study) notSearched() []string {
 var drawingRouters = []string{"power_of_two", "random"}
 
 // routers returns the axis of the policies that the engines' routers have, and then those of Dynamo and llm-d.
-func (s *Study) routers(b *config.Base) sweep.Grid {
+func (s *Scope) routers(b *config.Base) sweep.Grid {
 	if b.Fixes(tunable.Router) {
 		return nil
 	}
@@ -245,8 +218,8 @@ func (s *Study) routers(b *config.Base) sweep.Grid {
 	return sweep.Grid{axisOf(tunable.Router, modes...)}
 }
 
-// likeliestRouter returns the one of [Study.routers] that usually needs the fewest GPUs.
-func (s *Study) likeliestRouter() string {
+// likeliestRouter returns the one of [Scope.routers] that usually needs the fewest GPUs.
+func (s *Scope) likeliestRouter() string {
 	switch {
 	case s.traffic.content && s.traffic.sessions:
 		return "session_affinity"
@@ -258,7 +231,7 @@ func (s *Study) likeliestRouter() string {
 
 // bucketValues returns two values of the pools for each border: strict and scored routing, unless the
 // user has chosen the bucket router.
-func (s *Study) bucketValues() (values []keys.Value, err error) {
+func (s *Scope) bucketValues() (values []keys.Value, err error) {
 	borders, own := s.Borders, s.userAxes()
 	if s.AutoBorders {
 		borders = s.traffic.borders()

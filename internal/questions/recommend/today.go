@@ -2,7 +2,6 @@ package recommend
 
 import (
 	"cmp"
-	"context"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -11,7 +10,7 @@ import (
 
 // todaysLabels returns the value that the user's own servers have on each axis, as far as their command, their
 // files or an earlier run say it.
-func (s *Study) todaysLabels() labels {
+func (s *Scope) todaysLabels() labels {
 	own := labels{}
 	isKnown := func(key string) bool { return s.Base.Fleet() != nil || s.Base.Mentions(key) && !s.Base.Fixes(key) }
 	today, err := s.asDeployed()
@@ -37,28 +36,17 @@ func (sp *space) changesOn(h *shape, axis string) bool {
 	return sp.today[axis] != "" && !h.has(axis, sp.today[axis]) && !h.has(axis, defaultValue)
 }
 
-// keepToday gives the best fleet, which may be nil, those of today's values with which it costs no more.
-func (c *confirmation) keepToday(ctx context.Context, best *outcome) (*outcome, error) {
-	if best == nil {
-		return nil, nil
-	}
-	nearer := where(c.shapes, func(h *shape) bool {
+// nearerToToday returns the shapes that differ from one only by having more of today's values, those with the
+// fewest changes first.
+func (sp *space) nearerToToday(best *shape) []*shape {
+	nearer := where(sp.shapes, func(h *shape) bool {
 		for axis, label := range h.labels {
-			if !best.has(axis, label) && (c.today[axis] == "" || c.changesOn(h, axis)) {
+			if !best.has(axis, label) && (sp.today[axis] == "" || sp.changesOn(h, axis)) {
 				return false
 			}
 		}
 		return h.changes < best.changes
 	})
 	slices.SortStableFunc(nearer, func(a, b *shape) int { return cmp.Compare(a.changes, b.changes) })
-	for _, h := range nearer {
-		if _, err := c.resize(ctx, h, best.candidate, limit{c.MaxGPUs, best.cost()}); err != nil {
-			return nil, err
-		}
-		other, err := c.confirm(ctx)
-		if err != nil || other != best {
-			return other, err
-		}
-	}
-	return best, nil
+	return nearer
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/assumed"
@@ -76,6 +78,9 @@ func readTraffic(t trace.Trace, c *config.Config) (*traffic, error) {
 	return f, err
 }
 
+// released returns the number of calls that were read.
+func (f *traffic) released() int { return len(f.prompts) }
+
 // prompt returns a quantile of the prompts' lengths.
 func (f *traffic) prompt(q float64) int { return int(f.prompts[int(q*float64(len(f.prompts)-1))]) }
 
@@ -97,4 +102,25 @@ func (f *traffic) borders() (list []int) {
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(list)))
+}
+
+// startsAtOnce reports whether a configuration plays a trace as recorded whose tasks all start together.
+func startsAtOnce(t trace.Trace, c *config.Config) bool {
+	r, a := t.Report(), c.Arrival
+	a.ImplyMode()
+	return a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil && r.FirstMs == r.LastMs && r.Calls > 1
+}
+
+// scaling returns the assignments that multiply the conversations of a configuration, and its limit on calls.
+func scaling(b *config.Base, factor float64) []keys.Assignment {
+	const digits = 1e12 // 1.1 × 3 is not 3.3
+	c, scale := b.Written(), factor
+	if c.Arrival.Scale != nil {
+		scale *= *c.Arrival.Scale
+	}
+	assignments := []keys.Assignment{set(sweep.Scale, math.Round(scale*digits)/digits)}
+	if calls := c.Limits.Requests; calls != nil {
+		assignments = append(assignments, set("limits.requests", int(max(1, min(math.Round(float64(*calls)*factor), math.MaxInt32)))))
+	}
+	return assignments
 }

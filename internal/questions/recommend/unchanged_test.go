@@ -48,11 +48,11 @@ func edited(t *testing.T, file string, vary []string, set ...string) (*Answer, e
 		counts = append(counts, p.Instances)
 	}
 	if len(s.space.shapes) == 0 {
-		return nil, s.space.excluded[0].why
+		return nil, errors.New(s.space.exclusions()[0].Reason)
 	}
 	a := &Answer{}
-	_, err = s.edit(t.Context(), &outcome{Trial: &study.Trial{}, point: pointOf(t, s, candidate{s.space.shapes[0], counts})}, a)
-	return a, err
+	editDeployment(s.space.scope, &outcome{Trial: &study.Trial{}, point: pointOf(t, s, s.space.shapes[0].withCounts(counts...))}, a)
+	return a, nil
 }
 
 var oneShape = []string{"seed=42"}

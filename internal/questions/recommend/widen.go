@@ -17,10 +17,10 @@ func (c *confirmation) widen(ctx context.Context) (*outcome, error) {
 			return best, err
 		}
 		before = best
-		w := widening{search: c.search, best: best, pins: c.pins(best)}
+		w := widening{search: c.given, best: best, pins: c.pins(best)}
 		w.single = c.cheapestWith(func(o *outcome) bool { return o.kind == onePool && canWin(o) })
 		all := w.wanted()
-		if err := c.lab.Runner.Each(ctx, len(all), func(ctx context.Context, i int) error { return w.seek(ctx, all[i]) }); err != nil {
+		if err := c.scope.lab.Runner.Each(ctx, len(all), func(ctx context.Context, i int) error { return w.seek(ctx, all[i]) }); err != nil {
 			return nil, err
 		}
 	}
@@ -28,16 +28,16 @@ func (c *confirmation) widen(ctx context.Context) (*outcome, error) {
 
 // wanted lists what has not been explored.
 func (w *widening) wanted() (all []sought) {
-	for _, v := range w.otherValues(w.best) {
-		has := w.tried.best(func(o *outcome) bool { return o.has(v.axis, v.label) }) != nil
-		explored := v.axis == tunable.GPU || has && (v.axis == poolsAxis || !w.isShown(v.axis))
+	for _, v := range w.search.otherValues(w.best) {
+		has := w.search.tried.best(func(o *outcome) bool { return o.has(v.axis, v.label) }) != nil
+		explored := v.axis == tunable.GPU || has && (v.axis == poolsAxis || !w.search.isShown(v.axis))
 		if !explored {
-			all = append(all, sought{shapes: w.shapesWith(v), axis: v.axis, shown: w.isShown(v.axis), asked: w.isOwnAxis(v.axis)})
+			all = append(all, sought{shapes: w.search.space.shapesWith(v.axis, v.label), axis: v.axis, shown: w.search.isShown(v.axis), asked: w.search.scope.isOwnAxis(v.axis)})
 		}
 	}
-	if !w.best.measured && !w.brief {
-		unmeasuredPool := slices.ContainsFunc(w.shapes, func(h *shape) bool { return h.kind == onePool && !h.measured })
-		all = append(all, sought{shapes: where(w.shapes, func(h *shape) bool { return h.measured }), shown: true, asked: unmeasuredPool})
+	if !w.best.measured && !w.search.brief {
+		unmeasuredPool := slices.ContainsFunc(w.search.space.shapes, func(h *shape) bool { return h.kind == onePool && !h.measured })
+		all = append(all, sought{shapes: where(w.search.space.shapes, func(h *shape) bool { return h.measured }), shown: true, asked: unmeasuredPool})
 	}
 	return all
 }
@@ -47,7 +47,7 @@ const muchMore = 1.25
 
 // widening looks for the fleets that are shown beside the best one.
 type widening struct {
-	*search
+	search       *search
 	best, single *outcome // the cheapest single pool may be nil
 	pins         labels
 }
@@ -64,7 +64,7 @@ type sought struct {
 // best single pool. It also searches the other shapes if they were asked for, or if no measured one has passed.
 func (w *widening) seek(ctx context.Context, want sought) (err error) {
 	var o *outcome
-	l := upTo(w.MaxGPUs)
+	l := upTo(w.search.scope.MaxGPUs)
 	for _, some := range [][]*shape{want.shapes, ofKind(want.shapes, onePool)} {
 		if o != nil || some == nil {
 			continue
@@ -73,11 +73,11 @@ func (w *widening) seek(ctx context.Context, want sought) (err error) {
 		if w.single != nil && len(ofKind(some, onePool)) == len(some) && like.kind != onePool {
 			like = w.single
 		}
-		z := w.newSizer(l)
+		z := w.search.newSizer(l)
 		if !want.shown {
 			z.roughAbove = muchMore * w.best.cost()
 		}
-		nearest := slices.MinFunc(some, func(a, b *shape) int { return cmp.Compare(differences(a, like), differences(b, like)) })
+		nearest := slices.MinFunc(some, func(a, b *shape) int { return cmp.Compare(a.differences(like.shape), b.differences(like.shape)) })
 		if o, err = z.from(ctx, nearest, like.candidate); err != nil {
 			return err
 		}
@@ -87,25 +87,9 @@ func (w *widening) seek(ctx context.Context, want sought) (err error) {
 		return nil
 	}
 	shapes := want.shapes
-	if pinned := where(shapes, func(h *shape) bool { return w.hasPins(h, want.axis) }); w.Axes == nil && pinned != nil && o != nil {
+	if pinned := where(shapes, func(h *shape) bool { return w.search.scope.hasPins(h, w.pins, want.axis) }); w.search.scope.Axes == nil && pinned != nil && o != nil {
 		shapes = pinned
 	}
-	_, err = w.find(ctx, shapes, l.below(o), cmp.Or(o, w.best))
+	_, err = w.search.find(ctx, shapes, l.below(o), cmp.Or(o, w.best))
 	return err
-}
-
-// hasPins reports whether a shape has the pinned router and engine's settings, except on an axis.
-func (w *widening) hasPins(h *shape, except string) bool {
-	hasRouter := except == tunable.Router || h.labels[tunable.Router] == w.pins[tunable.Router]
-	return hasRouter && w.hasPinnedEngine(h, w.pins, except)
-}
-
-// differences counts the axes in which a shape differs from an outcome.
-func differences(h *shape, o *outcome) (n int) {
-	for axis, label := range o.labels {
-		if !h.has(axis, label) {
-			n++
-		}
-	}
-	return n
 }

@@ -1,0 +1,106 @@
+package recommend
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// ofToday lists the findings of today's run that bear on the comparison with the answer.
+var ofToday = []string{"would_not_start", "log_differs", "times_in_doubt", "deployment_reading", "instant_startup"}
+
+// baseline runs the configuration as it was given, if it says how many instances there are.
+func baseline(ctx context.Context, sp *space, a *Answer) (found metrics.Findings, err error) {
+	s := sp.scope
+	if !slices.ContainsFunc(s.Base.Leaves(), func(l keys.Leaf) bool { return isCount(l.Path) && string(l.Value) != "null" }) {
+		return nil, nil
+	}
+	o := &outcome{}
+	today, err := s.asDeployed()
+	if err == nil {
+		o.point, err = s.lab.Point(today)
+	}
+	if err != nil {
+		o.Trial = sweep.Refusal(err)
+	} else if o.Trial, err = s.lab.RunToday(ctx, o.point); err != nil {
+		return nil, err
+	}
+	if o.Status != study.OK {
+		found.Add("no_baseline", "Today's deployment cannot run as it is described, so there is nothing to compare with: %s.", o.Reason)
+		return found, nil
+	}
+	o.base = o.point.Base
+	o.meets = o.Meets(&s.lab.Target)
+	a.Baseline = fleetOf(s, o)
+	a.Baseline.Unscaled = lacksAutoscaler(s.Base, o.point.Plan)
+	for _, l := range today.Leaves() {
+		common := strings.TrimPrefix(strings.TrimPrefix(l.Path, prefillSection+"."), decodeSection+".")
+		if isCount(l.Path) || sp.varies(l.Path) || sp.varies(common) {
+			a.Baseline.Settings = append(a.Baseline.Settings, study.Member{Key: l.Path, Value: l.Value})
+		}
+	}
+	for _, f := range o.Findings() {
+		if slices.Contains(ofToday, f.Code) && !slices.Contains(a.Findings, f) {
+			found.Join(f.Reworded("Today's deployment: %s", f.Text).AtMost(metrics.Caution))
+		}
+	}
+	found.Join(baselineFindings(s, o.point)...)
+	return found, nil
+}
+
+// lacksAutoscaler reports whether the user's files have an autoscaler for a pool that has none in a plan.
+func lacksAutoscaler(b *config.Base, plan *run.Plan) bool {
+	d := b.Deployment()
+	if d == nil {
+		return false
+	}
+	for i, site := range d.Sites {
+		isFixed := i >= len(plan.Pools) || plan.Pools[i].Scaling.Policy == fleet.None
+		if site.Autoscaler.Varies() && isFixed {
+			return true
+		}
+	}
+	return false
+}
+
+// baselineFindings says what today's fleet lacks for a comparison with the answer.
+func baselineFindings(s *Scope, today *sweep.Point) (found metrics.Findings) {
+	priced := len(s.lab.Prices) > 0 || s.Base.Mentions(tunable.Price)
+	own := s.Base.Fleet()
+	for i := range today.Plan.Pools {
+		p := &today.Plan.Pools[i]
+		if priced && p.USDPerGPUHour == nil && p.GPUName() != "" {
+			found.Add("unpriced_baseline", "Today's deployment runs on %s, which has no price: name each GPU in --price, as in --price %s.", p.GPUName(), pricesWith(s, p.GPUName()))
+		}
+		asked := unquoted(poolSettings(s.Base, today.Sections[i])[tunable.Router])
+		assumed := own != nil && own.Router == nil && p.Instances*p.Engine.DPSize > 1
+		if assumed && asked != "" && asked != p.Router.Mode {
+			found.Add("deployment_reading", "Your deployment shows no router, so today's fleet has %s. If it has %s already, set %s in a configuration file instead of a flag.",
+				p.Router.Mode, asked, tunable.Router)
+		}
+	}
+	return found
+}
+
+// pricesWith returns a value of --price that has the given prices, and room for that of another GPU.
+func pricesWith(s *Scope, gpu string) string {
+	var items []string
+	for _, name := range slices.Sorted(maps.Keys(s.lab.Prices)) {
+		items = append(items, fmt.Sprint(name, "=", s.lab.Prices[name]))
+	}
+	if c := s.Base.Written(); items == nil && c.Cluster.USDPerGPUHour != nil {
+		items = append(items, fmt.Sprint(c.Latency.GPU, "=", *c.Cluster.USDPerGPUHour))
+	}
+	return strings.Join(append(items, gpu+"=PRICE"), ",")
+}
