@@ -69,7 +69,7 @@ func TestExplainFindsNothingCheaperThanTheSearch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := newConfirmation(s.space, s.Effort)
+		c := newSelection(s.space, s.Effort)
 		if _, err := c.given.explore(t.Context(), 0); err != nil {
 			t.Fatal(err)
 		}

@@ -52,7 +52,7 @@ func newAnswer(sp *space, modelError float64) *Answer {
 }
 
 // answer selects the best fleet and describes it. gpus is a guess of its size, or 0.
-func (s *Study) answer(ctx context.Context, c *confirmation, gpus int) (*Answer, error) {
+func (s *Study) answer(ctx context.Context, c *selection, gpus int) (*Answer, error) {
 	sp := c.space
 	a := newAnswer(sp, s.ModelError)
 	best, err := c.run(ctx, gpus, &a.Recommendation)
@@ -88,9 +88,9 @@ type step func(context.Context) (metrics.Findings, error)
 
 // describe adds what is shown beside the best fleet. That may be nil, or a fleet that the answer has dropped
 // as void, which gets no comparisons, no margin and no files.
-func (s *Study) describe(ctx context.Context, c *confirmation, best *outcome, a *Answer) error {
+func (s *Study) describe(ctx context.Context, c *selection, best *outcome, a *Answer) error {
 	scope := c.space.scope
-	isVoid, pins := best != nil && a.Best == nil, c.pins(best)
+	isVoid, held := best != nil && a.Best == nil, c.heldValues(best)
 	if !isVoid {
 		if err := c.testRivals(ctx); err != nil {
 			return err
@@ -100,7 +100,7 @@ func (s *Study) describe(ctx context.Context, c *confirmation, best *outcome, a 
 	steps := []step{func(ctx context.Context) (metrics.Findings, error) { return baseline(ctx, c.space, a) }}
 	if leversMayHelp := !isVoid || a.Refuted(); leversMayHelp && !a.Search.Brief {
 		steps = append(steps, func(ctx context.Context) (_ metrics.Findings, err error) {
-			a.CheaperIf, err = c.cheaperIf(ctx, best, pins)
+			a.CheaperIf, err = c.savings(ctx, best, held)
 			return nil, err
 		})
 	}
@@ -125,7 +125,7 @@ func (s *Study) describe(ctx context.Context, c *confirmation, best *outcome, a 
 }
 
 // checks returns the steps that find out how much the best fleet depends on the load and the latency model.
-func (s *Study) checks(c *confirmation, best *outcome, a *Answer) (steps []step) {
+func (s *Study) checks(c *selection, best *outcome, a *Answer) (steps []step) {
 	if s.Maximize == "" { // the highest load leaves no margin
 		steps = append(steps, func(ctx context.Context) (metrics.Findings, error) { return headroom(ctx, c, best, a) })
 	}

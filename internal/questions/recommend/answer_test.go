@@ -47,7 +47,7 @@ func TestALargeQuestionGetsABriefAnswerUnlessItIsThorough(t *testing.T) {
 			t.Errorf("a part of %v counts as a trial of the whole", o.counts)
 		}
 	}
-	if len(s.current.given.screen.tried.candidates()) == 0 {
+	if len(s.current.given.screening.tried.candidates()) == 0 {
 		t.Error("nothing ran on the screen")
 	}
 	s.Thorough = true
@@ -118,7 +118,7 @@ func TestAStandInKeepsTheAnswersThatHoldASlot(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := &pairing{search: newSearch(s.space), limit: upTo(8), pairs: ofKind(s.space.shapes, pairedPools)}
+		p := &pairSearch{search: newSearch(s.space), limit: upTo(8), pairs: ofKind(s.space.shapes, pairedPools)}
 		if o, err := p.find(t.Context(), shares(2)); err != nil || o == nil {
 			t.Fatalf("%s: no pair: %v", load, err)
 		}
@@ -137,7 +137,7 @@ func TestAtEqualCostOnlyWhatMustChangeIsEdited(t *testing.T) {
 		t.Fatal(err)
 	}
 	log := requests(t, 20, func(i int) (int, int, int) {
-		return 60000*i - 59985*rank(i == 1), 10 + 16000*rank(i == 1), 12 - 11*rank(i == 1)
+		return 60000*i - 59985*oneIf(i == 1), 10 + 16000*oneIf(i == 1), 12 - 11*oneIf(i == 1)
 	})
 	set := []string{"sla={ttft_ms: 5000, tpot_ms: 30}", "latency.gpu=h100-sxm"}
 	base, err := config.LoadBase(config.Sources{Trace: []string{log}, Deployments: []string{file}, Set: set})
@@ -171,13 +171,13 @@ func TestTheFrontierLooksBeforeACliff(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ladder, err := s.frontier.climbAll(t.Context(), s.frontier.space.shapes[0])
+	points, err := s.frontier.sweep(t.Context(), s.frontier.space.shapes[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	top := slices.MaxFunc(ladder, func(a, b *rung) int { return cmp.Compare(a.tokensPerS, b.tokensPerS) })
-	if top.slots <= 16 || top.slots >= 32 || !slices.IsSortedFunc(ladder, func(a, b *rung) int { return a.slots - b.slots }) {
-		for _, r := range ladder {
+	top := slices.MaxFunc(points, func(a, b *loadPoint) int { return cmp.Compare(a.tokensPerS, b.tokensPerS) })
+	if top.slots <= 16 || top.slots >= 32 || !slices.IsSortedFunc(points, func(a, b *loadPoint) int { return a.slots - b.slots }) {
+		for _, r := range points {
 			t.Errorf("%d users: %v tokens/s", r.slots, r.tokensPerS)
 		}
 	}

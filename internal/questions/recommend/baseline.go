@@ -41,7 +41,7 @@ func baseline(ctx context.Context, sp *space, a *Answer) (found metrics.Findings
 		return found, nil
 	}
 	o.base = o.point.Base
-	o.meets = o.Meets(&s.lab.Target)
+	o.passed = o.Meets(&s.lab.Target)
 	a.Baseline = fleetOf(s, o)
 	a.Baseline.Unscaled = lacksAutoscaler(s.Base, o.point.Plan)
 	for _, l := range today.Leaves() {

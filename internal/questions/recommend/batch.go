@@ -18,7 +18,7 @@ func (s *Study) admitBatch() (err error) {
 	if !s.NamesShare {
 		s.lab.Target.Attain = 1
 	}
-	s.Base, err = s.Base.With(set("arrival.process", "burst"))
+	s.Base, err = s.Base.With(assign("arrival.process", "burst"))
 	return err
 }
 

@@ -24,16 +24,16 @@ type builder struct {
 	scope  *Scope
 	space  *space
 	ctx    context.Context
-	pins   labels // an axis that has such a value keeps only that
+	held   labels // an axis that has such a value keeps only that
 	next   int    // the index of the next shape or exclusion
 	levers []string
 	seen   map[string]*shape // by their labels, with the values that the defaults stand for
 }
 
 // newSpace lists the shapes with each of some sets of levers. pins may be nil.
-func (s *Scope) newSpace(ctx context.Context, leverSets [][]*lever, pins labels) (*space, error) {
-	b := &builder{scope: s, space: &space{scope: s}, ctx: ctx, pins: pins, seen: map[string]*shape{}}
-	var own form
+func (s *Scope) newSpace(ctx context.Context, leverSets [][]*lever, held labels) (*space, error) {
+	b := &builder{scope: s, space: &space{scope: s}, ctx: ctx, held: held, seen: map[string]*shape{}}
+	var own fleetGrid
 	own.add(s.fixed, s.userAxes()...)
 	for _, outer := range b.choices(own.common) {
 		base, err := s.fixed.With(outer.set...)
@@ -50,7 +50,7 @@ func (s *Scope) newSpace(ctx context.Context, leverSets [][]*lever, pins labels)
 	b.fillGaps()
 	for _, h := range slices.Concat(b.space.shapes, b.space.advisory, b.space.between()) {
 		for axis := range h.labels {
-			h.changes += rank(b.space.changesOn(h, axis))
+			h.changes += oneIf(b.space.changesOn(h, axis))
 		}
 	}
 	return b.space, nil
@@ -58,32 +58,32 @@ func (s *Scope) newSpace(ctx context.Context, leverSets [][]*lever, pins labels)
 
 // addLevers adds the shapes of a choice of the user's axes with some levers, unless one does not apply.
 // own holds the user's axes for single pools.
-func (b *builder) addLevers(base *config.Base, outer choice, levers []*lever, own *form) error {
+func (b *builder) addLevers(base *config.Base, outer choice, levers []*lever, own *fleetGrid) error {
 	b.levers = nil
-	pulled := choice{labels: labels{}}
+	applied := choice{labels: labels{}}
 	for _, l := range b.scope.admitted {
-		pulled.labels[l.Key] = defaultValue
+		applied.labels[l.Key] = defaultValue
 	}
 	for _, l := range levers {
-		assignments, whyNot := b.scope.pull(l, base)
+		assignments, whyNot := b.scope.applyLever(l, base)
 		if whyNot != "" {
 			return nil
 		}
 		b.levers = append(b.levers, l.Name)
-		pulled.set = append(pulled.set, assignments...)
-		pulled.labels[l.Key] = l.Name
+		applied.set = append(applied.set, assignments...)
+		applied.labels[l.Key] = l.Name
 	}
-	for _, axis := range slices.Sorted(maps.Keys(pulled.labels)) {
-		b.note(keys.Axis{Name: axis, Values: []keys.Value{{Label: pulled.labels[axis], Set: pulled.set}}})
+	for _, axis := range slices.Sorted(maps.Keys(applied.labels)) {
+		b.note(keys.Axis{Name: axis, Values: []keys.Value{{Label: applied.labels[axis], Set: applied.set}}})
 	}
-	base, err := base.With(pulled.set...)
+	base, err := base.With(applied.set...)
 	if err != nil {
 		return err
 	}
-	for _, f := range b.scope.forms(base) {
+	for _, f := range b.scope.fleetGrids(base) {
 		f.prefill = append(f.prefill, own.prefill...)
 		f.decode = append(f.decode, own.decode...)
-		if err := b.addForm(base, outer.and(pulled), &f); err != nil {
+		if err := b.addGrid(base, outer.and(applied), &f); err != nil {
 			return err
 		}
 	}
@@ -94,8 +94,8 @@ func (b *builder) addLevers(base *config.Base, outer choice, levers []*lever, ow
 func (b *builder) choices(g sweep.Grid) []choice {
 	g = slices.Clone(g)
 	for i := range g {
-		pin, pinned := b.pins[g[i].Name]
-		if at := slices.IndexFunc(g[i].Values, func(v keys.Value) bool { return v.Label == pin }); pinned && at >= 0 {
+		value, isHeld := b.held[g[i].Name]
+		if at := slices.IndexFunc(g[i].Values, func(v keys.Value) bool { return v.Label == value }); isHeld && at >= 0 {
 			g[i].Values = g[i].Values[at : at+1]
 		}
 		b.note(g[i])
@@ -133,9 +133,9 @@ func (b *builder) noteEngine(base *config.Base, own labels) {
 	}
 }
 
-// newFamily applies a choice of a form's common axes. The pools of a pair get their engine values as parts.
-func newFamily(base *config.Base, outer, common choice) (f *family, err error) {
-	f = &family{choice: outer.and(common), perRank: perRank(base, common)}
+// newCommonChoice applies a choice of a form's common axes. The pools of a pair get their engine values as parts.
+func newCommonChoice(base *config.Base, outer, common choice) (f *commonChoice, err error) {
+	f = &commonChoice{choice: outer.and(common), perRank: perRank(base, common)}
 	maps.DeleteFunc(f.labels, func(axis, _ string) bool { return f.perRank[axis] != "" })
 	if f.base, err = base.With(common.set...); err != nil || isPair(f.base) {
 		return f, err
@@ -146,14 +146,14 @@ func newFamily(base *config.Base, outer, common choice) (f *family, err error) {
 	return f, err
 }
 
-// addForm adds the shapes of a form. outer is the choice that base has already.
-func (b *builder) addForm(base *config.Base, outer choice, f *form) error {
+// addGrid adds the shapes of a form. outer is the choice that base has already.
+func (b *builder) addGrid(base *config.Base, outer choice, f *fleetGrid) error {
 	routers, common := b.choices(f.routers), b.choices(f.common)
-	families, starts := make([]*family, len(common)), make([]*startUp, len(common))
+	shared, starts := make([]*commonChoice, len(common)), make([]*startUp, len(common))
 	err := b.scope.lab.Runner.Each(b.ctx, len(common), func(_ context.Context, i int) (err error) {
-		families[i], err = newFamily(base, outer, common[i])
-		if err == nil && !isPair(families[i].base) {
-			starts[i] = b.scope.startUp(families[i].base, metrics.Aggregated)
+		shared[i], err = newCommonChoice(base, outer, common[i])
+		if err == nil && !isPair(shared[i].base) {
+			starts[i] = b.scope.startUp(shared[i].base, metrics.Aggregated)
 		}
 		return err
 	})
@@ -161,7 +161,7 @@ func (b *builder) addForm(base *config.Base, outer choice, f *form) error {
 		return err
 	}
 	for r, router := range routers {
-		for i, one := range families {
+		for i, one := range shared {
 			switch {
 			case starts[i] == nil:
 			case starts[i].err == nil:
@@ -178,43 +178,43 @@ func (b *builder) addForm(base *config.Base, outer choice, f *form) error {
 }
 
 // addWhole adds a shape that is sized as a whole: one pool, or buckets.
-func (b *builder) addWhole(f *family, router choice, start *startUp) {
-	isMeasured := run.Unmeasured(start.plan, int64(b.scope.traffic.prompt(0.9))) == nil
+func (b *builder) addWhole(f *commonChoice, router choice, start *startUp) {
+	isMeasured := run.Unmeasured(start.plan, int64(b.scope.traffic.promptQuantile(0.9))) == nil
 	h := &shape{labels: f.and(router).labels, perRank: f.perRank, pools: poolsOf(start.plan), repairs: start.repairs, measured: isMeasured}
 	if len(h.pools) > 1 {
 		h.kind = severalBuckets
 	}
-	h.scout = b.scouts(router) && !f.isLate()
+	h.initial = b.isInitialRouter(router) && !f.isLate()
 	h.otherRouter = b.isOtherRouter(router)
 	b.add(h, f.base, router, slices.Concat(router.set, repairing(allPools, start.repairs)))
 }
 
-// scouts reports whether the first fleets are sought with a choice of the router.
-func (b *builder) scouts(router choice) bool {
-	return router.set == nil || b.pins != nil || router.labels[tunable.Router] == b.scope.likeliestRouter()
+// isInitialRouter reports whether the first fleets are sought with a choice of the router.
+func (b *builder) isInitialRouter(router choice) bool {
+	return router.set == nil || b.held != nil || router.labels[tunable.Router] == b.scope.likeliestRouter()
 }
 
 // isOtherRouter reports whether a choice is one of the default routers that only pick a rank, and not the
 // one with which the scouts run.
 func (b *builder) isOtherRouter(router choice) bool {
-	return b.scope.searchesDefaults() && !b.scouts(router) && fleetcmd.HasPolicy(router.labels[tunable.Router])
+	return b.scope.searchesDefaults() && !b.isInitialRouter(router) && fleetcmd.HasPolicy(router.labels[tunable.Router])
 }
 
 // addPairs adds a shape for each prefill part with each decode part.
-func (b *builder) addPairs(f *family, routers, prefills, decodes []choice) {
+func (b *builder) addPairs(f *commonChoice, routers, prefills, decodes []choice) {
 	own, others := b.parts(f, prefillSection, prefills), b.parts(f, decodeSection, decodes)
 	for _, router := range routers {
 		for _, plain := range own {
 			p := *plain
 			p.choice = router.and(p.choice)
-			p.scout = b.scouts(router)
+			p.initial = b.isInitialRouter(router)
 			p.otherRouter = b.isOtherRouter(router)
 			for _, d := range others {
 				both := p.and(d.choice)
 				h := &shape{labels: f.and(both).labels, parts: [2]*part{&p, d}, pools: []*run.Pool{p.pool, d.pool}, repairs: slices.Concat(p.repair, d.repair)}
 				h.kind = pairedPools
 				h.otherRouter = p.otherRouter
-				h.scout = p.scout && (!b.scope.searchesDefaults() || p.pool.Layout() == d.pool.Layout())
+				h.initial = p.initial && (!b.scope.searchesDefaults() || p.pool.Layout() == d.pool.Layout())
 				b.add(h, f.base, router, both.set)
 			}
 		}
@@ -222,7 +222,7 @@ func (b *builder) addPairs(f *family, routers, prefills, decodes []choice) {
 }
 
 // parts returns those choices for one pool of a family with which its servers start.
-func (b *builder) parts(f *family, section string, own []choice) (list []*part) {
+func (b *builder) parts(f *commonChoice, section string, own []choice) (list []*part) {
 	for _, c := range own {
 		base, _ := f.base.With(c.set...) // the axes have been checked
 		ranks := forRanks(f.perRank, mirrored(base, section), section)
@@ -238,7 +238,7 @@ func (b *builder) parts(f *family, section string, own []choice) (list []*part) 
 			b.exclude(base, f.and(c).labels, err)
 			continue
 		}
-		p := &part{choice: c, family: f, pool: &start.plan.Pools[rank(section == decodeSection)], scout: true}
+		p := &part{choice: c, common: f, pool: &start.plan.Pools[oneIf(section == decodeSection)], initial: true}
 		p.set = slices.Concat(c.set, repairing(section, start.repairs))
 		for _, r := range start.repairs {
 			p.repair = append(p.repair, study.Repair{Pool: section[len("cluster."):], Key: r.Key, Value: r.Value})
@@ -251,7 +251,7 @@ func (b *builder) parts(f *family, section string, own []choice) (list []*part) 
 // add completes a shape whose configuration is base with some assignments. It leaves out one that
 // cannot run, or that an earlier one equals.
 func (b *builder) add(h *shape, base *config.Base, router choice, assignments []keys.Assignment) {
-	h.gpu = gpuOf(h.pools)
+	h.GPU = gpuOf(h.pools)
 	h.levers = b.levers
 	h.byChance = h.otherRouter && slices.Contains(drawingRouters, router.labels[tunable.Router])
 	h.advisory = b.scope.isAdvisory(base, router, h.labels)
@@ -260,7 +260,7 @@ func (b *builder) add(h *shape, base *config.Base, router choice, assignments []
 	key := fmt.Sprint(same)
 	if first := b.seen[key]; first != nil && (!first.advisory || h.advisory) {
 		first.aliases = append(first.aliases, h.labels)
-		first.scout = first.scout || h.scout
+		first.initial = first.initial || h.initial
 		return
 	}
 	err := cmp.Or(b.scope.keepsPods(h.pools), checkHandOff(h))
@@ -294,9 +294,9 @@ func (b *builder) add(h *shape, base *config.Base, router choice, assignments []
 func (b *builder) exclude(base *config.Base, own labels, why error) {
 	e := &exclusion{index: b.next, labels: own, why: why}
 	b.next++
-	e.gpu = base.Written().Latency.GPU
-	if gpu, err := base.Loader().GPU(e.gpu); err == nil {
-		e.gpu = gpu.Name
+	e.GPU = base.Written().Latency.GPU
+	if gpu, err := base.Loader().GPU(e.GPU); err == nil {
+		e.GPU = gpu.Name
 	}
 	switch {
 	case isPair(base):

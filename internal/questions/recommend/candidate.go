@@ -36,7 +36,7 @@ func (c candidate) size() (gpus int, cost float64) {
 
 func (c candidate) poolGPUs(pool int) int { return c.counts[pool] * int(c.pools[pool].GPUs()) }
 
-func (c candidate) gpus() int {
+func (c candidate) numGPUs() int {
 	gpus, _ := c.size()
 	return gpus
 }
@@ -102,7 +102,7 @@ func (c candidate) configure() (b *config.Base, answerTokens int32, err error) {
 	}
 	var assignments []keys.Assignment
 	for i, section := range u.sections {
-		assignments = append(assignments, set(tunable.In(section, tunable.Instances), instances[i]))
+		assignments = append(assignments, assign(tunable.In(section, tunable.Instances), instances[i]))
 	}
 	b, err = u.base.With(assignments...)
 	return b, u.answerTokens, err

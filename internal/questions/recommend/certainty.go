@@ -18,11 +18,11 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// beyond is how many times --max-gpus the fleets that check the winner may have.
-const beyond = 4
+// oversize is how many times --max-gpus the fleets that check the winner may have.
+const oversize = 4
 
 // sensitivity sizes the best fleet's shape for faster, slower and uncalibrated passes.
-func sensitivity(ctx context.Context, c *confirmation, best *outcome, a *Answer) (found metrics.Findings, err error) {
+func sensitivity(ctx context.Context, c *selection, best *outcome, a *Answer) (found metrics.Findings, err error) {
 	y, pools := &a.Sensitivity, best.point.Plan.Pools
 	speedup := func(factor float64) func(*run.Pool) any {
 		return func(p *run.Pool) any { return cmp.Or(p.Latency.Speedup, 1) * factor }
@@ -40,13 +40,13 @@ func sensitivity(ctx context.Context, c *confirmation, best *outcome, a *Answer)
 	}
 	err = c.space.scope.lab.Runner.Each(ctx, len(changes), func(ctx context.Context, i int) error {
 		own, from := changes[i], best.point
-		assignments := []keys.Assignment{set(own.key, own.value(&pools[0]))}
+		assignments := []keys.Assignment{assign(own.key, own.value(&pools[0]))}
 		for pool, section := range from.Sections {
 			if from.Base.Mentions(section + ".latency") {
-				assignments = append(assignments, set(tunable.In(section, own.key), own.value(&pools[pool])))
+				assignments = append(assignments, assign(tunable.In(section, own.key), own.value(&pools[pool])))
 			}
 		}
-		o, err := c.sized(ctx, best.changed(assignments...), best.times(own.size), upTo(beyond*c.space.scope.MaxGPUs))
+		o, err := c.size(ctx, best.auxiliaryWith(assignments...), best.times(own.size), upTo(oversize*c.space.scope.MaxGPUs))
 		*own.into = fleetOf(c.space.scope, o)
 		return err
 	})
@@ -80,7 +80,7 @@ func closedLoop(ctx context.Context, s *search, best *outcome) (found metrics.Fi
 	if !s.space.scope.traffic.closedLoop || best.point.Plan.SLA.BoundsTasks() {
 		return nil, nil
 	}
-	large := best.changed().withCounts(best.counts...).times(beyond)
+	large := best.auxiliaryWith().withCounts(best.counts...).times(oversize)
 	o, err := s.run(ctx, large, false)
 	if err != nil || o.Status != study.OK {
 		return nil, err
@@ -130,12 +130,12 @@ func routesByProgram(h *shape) bool {
 // fragile warns if the best fleet fails with one more instance in each pool. It then passes by a
 // coincidence, such as a router that keeps in step with the traffic.
 func fragile(ctx context.Context, s *search, best *outcome) (found metrics.Findings, err error) {
-	larger := best.changed().withCounts(slices.Clone(best.counts)...)
+	larger := best.auxiliaryWith().withCounts(slices.Clone(best.counts)...)
 	for pool := range larger.counts {
 		larger.counts[pool]++
 	}
 	o, err := s.run(ctx, larger, false)
-	if err == nil && o.Status == study.OK && !o.meets {
+	if err == nil && o.Status == study.OK && !o.passed {
 		found.Add("fragile", "With one more instance in each pool the fleet misses the target: %s. So it passes by a coincidence: try another router, or more traffic.", failure(o))
 	}
 	return found, err
@@ -143,16 +143,16 @@ func fragile(ctx context.Context, s *search, best *outcome) (found metrics.Findi
 
 // sequenceCap warns if the user's own limit on the sequences of a pass makes the fleet dearer. The search
 // keeps that limit, so this sizes the best fleet's shape with the usual one.
-func sequenceCap(ctx context.Context, c *confirmation, best *outcome) (found metrics.Findings, err error) {
+func sequenceCap(ctx context.Context, c *selection, best *outcome) (found metrics.Findings, err error) {
 	const usual = 256
 	own := best.point.Plan.Pools[0].Engine.MaxNumSeqs
 	if own >= usual || !c.space.scope.Base.Mentions(tunable.Sequences) || c.space.scope.isOwnAxis(tunable.Sequences) {
 		return nil, nil
 	}
-	o, err := c.sized(ctx, best.changed(set(tunable.Sequences, usual)), best.candidate, upTo(c.space.scope.MaxGPUs).below(best))
+	o, err := c.size(ctx, best.auxiliaryWith(assign(tunable.Sequences, usual)), best.candidate, upTo(c.space.scope.MaxGPUs).below(best))
 	if err == nil && o != nil && !o.Findings().Has("would_not_start") {
 		found.Add("sequence_cap", "Your limit of %s for a pass decides this answer, because with %d the same layout needs only %s: if you can raise it, add --also %s=%d,%[2]d.",
-			human.Plural(own, "sequence"), usual, human.Plural(o.gpus(), "GPU"), tunable.Sequences, own)
+			human.Plural(own, "sequence"), usual, human.Plural(o.numGPUs(), "GPU"), tunable.Sequences, own)
 	}
 	return found, err
 }
@@ -192,18 +192,18 @@ func failure(o *outcome) string {
 	case o.Status != study.OK:
 		return "it cannot run: " + o.Reason
 	case o.Saturated:
-		return "it attains " + human.Attainment(o.attainment()) + " and its queue keeps growing"
-	case o.Lowest != nil && *o.Lowest < o.attainment():
+		return "it attains " + human.Attainment(o.attained()) + " and its queue keeps growing"
+	case o.Lowest != nil && *o.Lowest < o.attained():
 		return "its worst window or class attains " + human.Attainment(*o.Lowest)
 	}
-	return "it attains " + human.Attainment(o.attainment())
+	return "it attains " + human.Attainment(o.attained())
 }
 
 // longPrompts warns if the best fleet spends the misses that the target allows on its longest prompts.
 func longPrompts(s *Scope, best *outcome) (found metrics.Findings) {
 	if best.SacrificesLongPrompts(&s.lab.Target) {
 		found.Add("long_prompts", "This fleet passes by sacrificing its longest prompts: the longest 5 %%, from about %s tokens, attain only %s. If they matter, raise --attain, or give them a class with its own target.",
-			human.Count(float64(s.traffic.prompt(0.95))), human.Attainment(*best.LongPrompts))
+			human.Count(float64(s.traffic.promptQuantile(0.95))), human.Attainment(*best.LongPrompts))
 	}
 	return found
 }

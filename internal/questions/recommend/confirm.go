@@ -10,7 +10,7 @@ import (
 )
 
 // planStages repeats the traffic that a winner has met. There are no stages if it cannot be repeated.
-func (c *confirmation) planStages(winner *outcome) {
+func (c *selection) planStages(winner *outcome) {
 	all, ok := repetitionOf(winner)
 	if !ok {
 		return
@@ -28,7 +28,7 @@ func (c *confirmation) planStages(winner *outcome) {
 }
 
 // needsNoCopies reports whether a fleet has shown on a long trace that no queue outlasts its busiest period.
-func (c *confirmation) needsNoCopies(o *outcome) bool {
+func (c *selection) needsNoCopies(o *outcome) bool {
 	const hourMs = 3600e3
 	return o.Drained && o.SpanMs > hourMs && o.Reached() && c.stages[0].repetition.clocked
 }
@@ -42,7 +42,7 @@ func (s *search) repeated(r repetition) *search {
 }
 
 // after returns the search of the last of so many stages, or for 0 that on the given traffic.
-func (c *confirmation) after(stages int) *search {
+func (c *selection) after(stages int) *search {
 	if stages == 0 {
 		return c.given
 	}
@@ -50,11 +50,11 @@ func (c *confirmation) after(stages int) *search {
 }
 
 // decisive returns the search of the last stage that has refuted a fleet, or else that on the given traffic.
-func (c *confirmation) decisive() *search { return c.after(c.refuted) }
+func (c *selection) decisive() *search { return c.after(c.refuted) }
 
 // marginStage returns the search on whose copies the winner's margin must hold, or nil if it needs none. That
 // is the first stage, or the last that has refuted a fleet.
-func (c *confirmation) marginStage() *search {
+func (c *selection) marginStage() *search {
 	if c.rivalStages() == 0 {
 		return nil
 	}
@@ -64,7 +64,7 @@ func (c *confirmation) marginStage() *search {
 // rivalStages returns how many stages the fleets that are shown beside the winner must pass: the first, or
 // all that have refuted a fleet. The last of several is left out if it has very many calls. Traffic that is
 // long and steady by itself needs none, unless a fleet was refuted.
-func (c *confirmation) rivalStages() int {
+func (c *selection) rivalStages() int {
 	const manyCalls = 100_000
 	if c.refuted == 0 && c.isLong {
 		return 0
@@ -77,18 +77,18 @@ func (c *confirmation) rivalStages() int {
 }
 
 // confirm returns the cheapest fleet that can win and holds, among the shapes that have passed so far, or nil.
-func (c *confirmation) confirm(ctx context.Context) (*outcome, error) {
+func (c *selection) confirm(ctx context.Context) (*outcome, error) {
 	if winner := c.given.leader(); winner != nil && c.stages == nil {
 		c.planStages(winner)
 	}
 	for _, o := range c.given.tried.cheapestSizes() {
-		c.enlist(o, 0)
+		c.addFinalist(o, 0)
 	}
 	if err := c.settle(ctx, demand{canWin, len(c.stages)}); err != nil {
 		return nil, err
 	}
 	for i, stage := range c.stages {
-		if slices.ContainsFunc(stage.tried.candidates(), func(o *outcome) bool { return !o.meets }) {
+		if slices.ContainsFunc(stage.tried.candidates(), func(o *outcome) bool { return !o.passed }) {
 			c.refuted = i + 1
 		}
 	}
@@ -98,7 +98,7 @@ func (c *confirmation) confirm(ctx context.Context) (*outcome, error) {
 // cheapestHolding is [confirmation.confirm]. If the copies need a much dearer fleet than the given traffic,
 // the shapes were compared at the wrong size, so it searches below that cost once more, on the copies.
 // A smaller rise bounds what that could save.
-func (c *confirmation) cheapestHolding(ctx context.Context) (*outcome, error) {
+func (c *selection) cheapestHolding(ctx context.Context) (*outcome, error) {
 	const muchDearer = 1.1
 	best, err := c.confirm(ctx)
 	if err != nil || c.refuted == 0 || c.searchedAgain || best != nil && best.cost() <= muchDearer*c.given.leader().cost() {
@@ -110,13 +110,13 @@ func (c *confirmation) cheapestHolding(ctx context.Context) (*outcome, error) {
 		return nil, err
 	}
 	if o != nil {
-		c.enlist(c.given.tried.get(o.candidate), c.rivalStages())
+		c.addFinalist(c.given.tried.get(o.candidate), c.rivalStages())
 	}
 	return c.confirm(ctx)
 }
 
 // testRivals lets the fleets that are shown beside the best one grow until they hold on their stages.
-func (c *confirmation) testRivals(ctx context.Context) error {
+func (c *selection) testRivals(ctx context.Context) error {
 	var demands []demand
 	for _, holds := range c.given.shownRivals() {
 		demands = append(demands, demand{holds, c.rivalStages()})
@@ -126,7 +126,7 @@ func (c *confirmation) testRivals(ctx context.Context) error {
 
 // conclude describes the confirmation of the best fleet, and returns that. If it is nil because no fleet
 // holds, the winner on the given traffic takes its place, with its refutation.
-func (c *confirmation) conclude(ctx context.Context, best *outcome, a *study.Recommendation) (*outcome, error) {
+func (c *selection) conclude(ctx context.Context, best *outcome, a *study.Recommendation) (*outcome, error) {
 	winner := c.given.leader()
 	switch {
 	case c.stages == nil:
@@ -151,7 +151,7 @@ func (c *confirmation) conclude(ctx context.Context, best *outcome, a *study.Rec
 }
 
 // isRefuted reports whether a fleet has failed on some copies.
-func (c *confirmation) isRefuted(o *outcome) bool {
+func (c *selection) isRefuted(o *outcome) bool {
 	return slices.ContainsFunc(c.stages, func(stage *search) bool { return stage.hasFailed(o.candidate) })
 }
 
@@ -165,9 +165,9 @@ func steadyPrices(o *outcome, r repetition) (output, all *float64) {
 	return study.Known(share * o.Figure(outputPrice)), study.Known(share * o.Figure(tokenPrice))
 }
 
-// sized finds the cheapest size of a shape that also passes the stages of rivals, or for a brief answer a rough
+// size finds the cheapest size of a shape that also passes the stages of rivals, or for a brief answer a rough
 // size on the given traffic. like is a guess of it. It returns the run on the given traffic, or nil.
-func (c *confirmation) sized(ctx context.Context, h *shape, like candidate, l limit) (*outcome, error) {
+func (c *selection) size(ctx context.Context, h *shape, like candidate, l limit) (*outcome, error) {
 	z := c.given.newSizer(l)
 	if c.given.brief {
 		z.roughAbove = 0
@@ -183,13 +183,13 @@ func (c *confirmation) sized(ctx context.Context, h *shape, like candidate, l li
 }
 
 // refute describes the first copies that the winner fails on.
-func (c *confirmation) refute(ctx context.Context, winner *outcome, a *study.Recommendation) error {
+func (c *selection) refute(ctx context.Context, winner *outcome, a *study.Recommendation) error {
 	for _, stage := range c.stages {
-		o, err := stage.whole(ctx, winner.candidate)
+		o, err := stage.runWhole(ctx, winner.candidate)
 		if err != nil {
 			return err
 		}
-		if o.meets {
+		if o.passed {
 			continue
 		}
 		a.Confirmation = &study.Confirmation{SpanMs: stage.repetition.lastsMs(), Attainment: o.Attainment, Lowest: o.Lowest, Saturated: o.Saturated}

@@ -180,7 +180,7 @@ func TestOnALongTraceOnlyTheWinnerRunsOnCopies(t *testing.T) {
 		}
 		given := newSearch(s.space)
 		winner, _ := given.try(t.Context(), smallest(s.space.shapes[0]))
-		c := newConfirmation(s.space, s.Effort)
+		c := newSelection(s.space, s.Effort)
 		c.planStages(winner)
 		if len(c.stages) != 1 || c.rivalStages() != want {
 			t.Errorf("%d calls: rivals pass %d of %d stages, want %d of 1", calls, c.rivalStages(), len(c.stages), want)

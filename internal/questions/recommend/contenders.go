@@ -6,25 +6,25 @@ import (
 	"slices"
 )
 
-// contender is a shape at the cheapest size that has not failed yet.
-type contender struct {
+// finalist is a shape at the cheapest size that has not failed yet.
+type finalist struct {
 	*outcome     // on the given traffic
 	passed   int // stages
-	// outgrown: it has failed the next stage, and has not been sized again.
-	outgrown bool
+	// undersized: it has failed the next stage, and has not been sized again.
+	undersized bool
 }
 
-// enlist makes a contender of a fleet that has passed so many stages, unless it was one before.
-func (c *confirmation) enlist(o *outcome, stages int) {
-	if !c.enlisted[o.key()] {
-		c.enlisted[o.key()] = true
-		c.contenders = append(c.contenders, &contender{outcome: o, passed: stages})
+// addFinalist makes a contender of a fleet that has passed so many stages, unless it was one before.
+func (c *selection) addFinalist(o *outcome, stages int) {
+	if !c.entered[o.key()] {
+		c.entered[o.key()] = true
+		c.finalists = append(c.finalists, &finalist{outcome: o, passed: stages})
 	}
 }
 
 // leastCost returns what a contender will cost at least.
-func (k *contender) leastCost() float64 {
-	if !k.outgrown {
+func (k *finalist) leastCost() float64 {
+	if !k.undersized {
 		return k.cost()
 	}
 	least := k.with(0, k.counts[0]+1).cost()
@@ -34,9 +34,9 @@ func (k *contender) leastCost() float64 {
 	return least
 }
 
-// front returns the most promising of some contenders with a property, or nil.
-func front(contenders []*contender, holds func(*outcome) bool) (best *contender) {
-	for _, k := range contenders {
+// mostPromising returns the most promising of some contenders with a property, or nil.
+func mostPromising(finalists []*finalist, holds func(*outcome) bool) (best *finalist) {
+	for _, k := range finalists {
 		if k.outcome == nil || !holds(k.outcome) {
 			continue
 		}
@@ -48,9 +48,9 @@ func front(contenders []*contender, holds func(*outcome) bool) (best *contender)
 }
 
 // cheapestWith returns the best fleet with a property, as far as the fleets have been tested. It may be nil.
-func (c *confirmation) cheapestWith(holds func(*outcome) bool) *outcome {
-	standing := slices.DeleteFunc(slices.Clone(c.contenders), func(k *contender) bool { return k.outgrown })
-	if k := front(standing, holds); k != nil {
+func (c *selection) cheapestWith(holds func(*outcome) bool) *outcome {
+	standing := slices.DeleteFunc(slices.Clone(c.finalists), func(k *finalist) bool { return k.undersized })
+	if k := mostPromising(standing, holds); k != nil {
 		return k.outcome
 	}
 	return nil
@@ -66,12 +66,12 @@ func canWin(o *outcome) bool { return !o.advisory }
 
 // settle meets some demands. It always takes the most promising contender of each one step further, so
 // that no fleet runs on many copies while a cheaper one may hold.
-func (c *confirmation) settle(ctx context.Context, demands ...demand) error {
+func (c *selection) settle(ctx context.Context, demands ...demand) error {
 	for {
-		var open []*contender
+		var open []*finalist
 		for _, d := range demands {
-			k := front(c.contenders, d.holds)
-			unsettled := k != nil && (k.outgrown || k.passed < d.stages)
+			k := mostPromising(c.finalists, d.holds)
+			unsettled := k != nil && (k.undersized || k.passed < d.stages)
 			if unsettled && !slices.Contains(open, k) {
 				open = append(open, k)
 			}
@@ -87,19 +87,19 @@ func (c *confirmation) settle(ctx context.Context, demands ...demand) error {
 
 // advance tests a contender on its next stage, or sizes it again on the stage that it has failed. Its
 // outcome becomes nil if no size holds.
-func (c *confirmation) advance(ctx context.Context, k *contender) error {
+func (c *selection) advance(ctx context.Context, k *finalist) error {
 	stage := c.stages[k.passed]
-	if !k.outgrown && c.needsNoCopies(k.outcome) {
+	if !k.undersized && c.needsNoCopies(k.outcome) {
 		k.passed = len(c.stages)
 		return nil
 	}
-	if !k.outgrown {
+	if !k.undersized {
 		o, err := stage.try(ctx, k.candidate)
 		if err != nil {
 			return err
 		}
-		k.outgrown = !o.meets
-		k.passed += rank(o.meets)
+		k.undersized = !o.passed
+		k.passed += oneIf(o.passed)
 		return nil
 	}
 	o, err := stage.resize(ctx, k.shape, k.candidate, upTo(c.scope.MaxGPUs))
@@ -107,7 +107,7 @@ func (c *confirmation) advance(ctx context.Context, k *contender) error {
 		k.outcome = nil
 		return err
 	}
-	k.outgrown = false
+	k.undersized = false
 	k.passed++
 	k.outcome, err = c.given.try(ctx, o.candidate)
 	return err

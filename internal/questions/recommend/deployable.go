@@ -55,22 +55,22 @@ func lacksThreshold(b *config.Base, mode string) bool {
 func (s *Scope) asLaunched(h *shape, p *sweep.Point) (assignments []keys.Assignment) {
 	pools := p.Plan.Pools
 	if s.Axes == nil && h.labels[poolsAxis] == splitPools && fleetcmd.ShareThreshold(pools[0].Router.Mode, pools[1].Router.Mode) {
-		assignments = append(assignments, set(tunable.In(decodeSection, tunable.Router), fleetcmd.LoadPolicy))
+		assignments = append(assignments, assign(tunable.In(decodeSection, tunable.Router), fleetcmd.LoadPolicy))
 	}
 	for i, section := range p.Sections {
 		pool := &pools[i]
 		gateway := fleetcmd.Gateway(pool.Engine.Backend)
 		_, hasGateway := poolSettings(p.Base, section)["cluster.router.gateway"]
 		if pool.Router.Mode == "cache_aware" && !hasGateway && gateway != routing.VLLMRouter {
-			assignments = append(assignments, set(section+".router.gateway", gateway))
+			assignments = append(assignments, assign(section+".router.gateway", gateway))
 		}
 		if slices.ContainsFunc(pool.Refusals(), func(r deploy.Refusal) bool { return r.Kind == deploy.BeyondContext }) { // the user extends it
-			assignments = append(assignments, set(tunable.In(section, positionsKey), *pool.Engine.MaxModelLen))
+			assignments = append(assignments, assign(tunable.In(section, positionsKey), *pool.Engine.MaxModelLen))
 		}
 	}
 	if first := &pools[0]; slices.Contains(h.levers, tunable.HostCache.Name) && first.Engine.Backend != "sglang" { // vLLM takes a size
 		gib := hostRatio * first.Memory.Bytes(first.Engine.NumGPUBlocks) * float64(first.GPUs()) / (1 << 30)
-		assignments = append(assignments, set(tunable.HostRatio, 0), set(tunable.HostGiB, math.Ceil(gib)))
+		assignments = append(assignments, assign(tunable.HostRatio, 0), assign(tunable.HostGiB, math.Ceil(gib)))
 	}
 	return assignments
 }
@@ -83,10 +83,10 @@ func (s *Scope) withDeepEP(p *sweep.Point) (*sweep.Point, error) {
 		pool := &p.Plan.Pools[i]
 		assumed := pool.Sharded != nil && pool.Sharded.Exchange == work.DeepEP && pool.Latency.AllToAll == "" && pool.Engine.Backend != "trtllm"
 		if assumed {
-			assignments = append(assignments, set(tunable.In(section, launch.ExchangeKey), launch.DeepEP(pool)))
+			assignments = append(assignments, assign(tunable.In(section, launch.ExchangeKey), launch.DeepEP(pool)))
 		}
 		if n := pool.SequenceLimit(); n > 0 && (assumed || s.Base.Fleet() == nil) {
-			assignments = append(assignments, set(tunable.In(section, tunable.Sequences), n))
+			assignments = append(assignments, assign(tunable.In(section, tunable.Sequences), n))
 		}
 	}
 	if assignments == nil {

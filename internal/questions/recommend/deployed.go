@@ -17,9 +17,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// editableForm returns the default axes for a deployment's files: what other values in them can reach,
+// editableGrid returns the default axes for a deployment's files: what other values in them can reach,
 // and the other routers as advice. The files' own value comes first, so that a tie changes nothing.
-func (s *Scope) editableForm(b *config.Base) (f form) {
+func (s *Scope) editableGrid(b *config.Base) (f fleetGrid) {
 	d := s.Base.Deployment()
 	for _, axis := range s.routers(b) {
 		f.routers = append(f.routers, withOwnValue(axis, s.ownRouter()))
@@ -171,7 +171,7 @@ func onOwnGPUs(b *config.Base, d *manifest.Deployment) *config.Base {
 		if len(d.Pools) > 1 {
 			key = tunable.In(section, tunable.GPU)
 		}
-		b, _ = b.Without(tunable.Price).With(set(key, site.GPU)) // a valid assignment; the price is another GPU's
+		b, _ = b.Without(tunable.Price).With(assign(key, site.GPU)) // a valid assignment; the price is another GPU's
 	}
 	return b
 }

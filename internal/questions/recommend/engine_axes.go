@@ -82,14 +82,14 @@ func forRanks(values labels, b *config.Base, section string) choice {
 		c.labels[key] = values[key]
 		if n, err := strconv.Atoi(values[key]); err == nil && shared && e.DPSize > 1 {
 			c.labels[key] = strconv.Itoa(n * e.DPSize)
-			c.set = append(c.set, set(tunable.In(section, key), n*e.DPSize))
+			c.set = append(c.set, assign(tunable.In(section, key), n*e.DPSize))
 		}
 	}
 	return c
 }
 
 // isLate reports whether a family has a value that is tried only once a fleet is known to pass.
-func (f *family) isLate() bool {
+func (f *commonChoice) isLate() bool {
 	return slices.ContainsFunc(engineAxes, func(a engineAxis) bool {
 		n, _ := strconv.Atoi(f.perRank[a.keyIn(f.base)]) // the default is no number, and not late
 		return slices.Contains(a.late, n)
@@ -104,14 +104,14 @@ func (s *Scope) defaultsInUse(own labels, b *config.Base, pools []*run.Pool) cho
 		differs := func(other *run.Pool) bool { return a.inUse(other) != value }
 		if s.Axes == nil && own[key] == defaultValue && !slices.ContainsFunc(pools, differs) {
 			c.labels[key] = strconv.Itoa(value)
-			c.set = append(c.set, set(key, value))
+			c.set = append(c.set, assign(key, value))
 		}
 	}
 	return c
 }
 
 // gap is a shape between two that differ only in the value of an engine axis. The proof leaves it out.
-type gap struct{ below, shape, above *shape }
+type gap struct{ below, between, above *shape }
 
 // fillGaps gives the space a gap between each two neighbours on a default axis.
 func (b *builder) fillGaps() {
@@ -136,7 +136,7 @@ func (b *builder) fillGaps() {
 // between returns the shapes in the gaps.
 func (sp *space) between() (list []*shape) {
 	for _, g := range sp.gaps {
-		list = append(list, g.shape)
+		list = append(list, g.between)
 	}
 	return list
 }
@@ -149,7 +149,7 @@ func (b *builder) withValue(other *shape, key string, value int) *shape {
 	h.index = b.next
 	b.next++
 	h.setup = sync.OnceValues(func() (*setup, error) {
-		u, err := other.changed(set(key, value)).setup()
+		u, err := other.auxiliaryWith(assign(key, value)).setup()
 		if err != nil {
 			return nil, err
 		}

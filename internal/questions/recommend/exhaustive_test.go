@@ -46,12 +46,12 @@ func TestAProvenAnswerToADrawnQuestionIsTheCheapestOfAll(t *testing.T) {
 		if err != nil || !a.Search.Proven {
 			t.Fatalf("seed %d: proven %v: %v", seed, a.Search.Proven, err)
 		}
-		if winner != nil && winner.gpus() > 1 {
+		if winner != nil && winner.numGPUs() > 1 {
 			several++
 		}
 		for _, h := range s.space.shapes {
 			for c := range upTo(s.MaxGPUs).below(winner).all(h) {
-				if o, err := given.run(t.Context(), c, false); err != nil || o.meets {
+				if o, err := given.run(t.Context(), c, false); err != nil || o.passed {
 					t.Errorf("seed %d: %v %v passes for less than %+v: %v", seed, h.labels, c.counts, fleetOf(s.space.scope, winner), err)
 				}
 			}
@@ -77,8 +77,8 @@ func TestARedundantCandidateRunsAsThatOfTheUsualRouter(t *testing.T) {
 				t.Fatal(err)
 			}
 			first = cmp.Or(first, o)
-			redundant += rank(o.isRedundant())
-			if o.Status != study.OK || o.Figure("mean_e2e_latency_ms") != first.Figure("mean_e2e_latency_ms") || o.attainment() != first.attainment() {
+			redundant += oneIf(o.isRedundant())
+			if o.Status != study.OK || o.Figure("mean_e2e_latency_ms") != first.Figure("mean_e2e_latency_ms") || o.attained() != first.attained() {
 				t.Errorf("%v differs from %v", h.labels, first.labels)
 			}
 		}
@@ -104,7 +104,7 @@ func TestASizerFindsTheLeastSizeFromAnyGuess(t *testing.T) {
 		h, want := s.space.shapes[0], int(math.Ceil(float64(tokens)/10))
 		for _, guess := range []int{1, want - 1, want, 1 + r.IntN(128)} {
 			o, err := newSearch(s.space).resize(t.Context(), h, h.withCounts(guess), upTo(128))
-			if err != nil || o.gpus() != want {
+			if err != nil || o.numGPUs() != want {
 				t.Errorf("%d tokens, from %d: %v instances, want %d: %v", tokens, guess, o.counts, want, err)
 			}
 		}

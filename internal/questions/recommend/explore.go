@@ -14,7 +14,7 @@ const splitAllowance = 1.5
 // explore finds the cheapest fleet of each kind on each GPU type. gpus is a guess of their size, or 0.
 // It returns the most GPUs with which each was sought.
 func (s *search) explore(ctx context.Context, gpus int) (map[cell]int, error) {
-	types := groupBy(s.space.likely(), func(h *shape) string { return h.gpu })
+	types := groupBy(s.space.likely(), func(h *shape) string { return h.GPU })
 	limits, err := each(ctx, s.scope.lab, types, func(ctx context.Context, shapes []*shape) (limit, error) {
 		return s.exploreGPU(ctx, shapes, gpus)
 	})
@@ -43,7 +43,7 @@ func (s *search) exploreGPU(ctx context.Context, shapes []*shape, gpus int) (spl
 		splits = l.below(one)
 	}
 	if one != nil {
-		gpus = one.gpus()
+		gpus = one.numGPUs()
 	}
 	if _, err := s.cheapestPair(ctx, pairs, splits, shares(gpus)); err != nil {
 		return l, err
@@ -60,7 +60,7 @@ func (l limit) forSplits(one *outcome, pairs []*shape) limit {
 	if one == nil || pairs == nil {
 		return l
 	}
-	gpus := float64(one.gpus())
+	gpus := float64(one.numGPUs())
 	least := smallest(slices.MinFunc(pairs, func(a, b *shape) int { return cmp.Compare(smallest(a).cost(), smallest(b).cost()) }))
 	l.cost = max(math.Ceil(splitAllowance*gpus)*one.cost()/gpus+rounding, least.cost())
 	return l
@@ -71,8 +71,8 @@ func (l limit) forSplits(one *outcome, pairs []*shape) limit {
 func (s *search) find(ctx context.Context, shapes []*shape, l limit, like *outcome) (best *outcome, err error) {
 	cells, gpus := groupBy(shapes, func(h *shape) cell { return h.cell }), 1
 	if like != nil {
-		gpus = like.gpus()
-		slices.SortStableFunc(cells, func(a, b []*shape) int { return rank(a[0].cell != like.cell) - rank(b[0].cell != like.cell) })
+		gpus = like.numGPUs()
+		slices.SortStableFunc(cells, func(a, b []*shape) int { return oneIf(a[0].cell != like.cell) - oneIf(b[0].cell != like.cell) })
 	}
 	for _, own := range cells {
 		var o *outcome
@@ -98,7 +98,7 @@ func (s *search) prove(ctx context.Context, maxTrials int) (proven bool, err err
 	best := s.leader()
 	var left []candidate
 	for _, h := range s.space.shapes {
-		for c := range s.rivals(best, h).all(h) {
+		for c := range s.proofLimit(best, h).all(h) {
 			if s.tried.get(c) != nil || c.isRedundant() {
 				continue
 			}
@@ -115,7 +115,7 @@ func (s *search) prove(ctx context.Context, maxTrials int) (proven bool, err err
 		if err != nil {
 			return false, err
 		}
-		if slices.ContainsFunc(outcomes, func(o *outcome) bool { return o.meets }) {
+		if slices.ContainsFunc(outcomes, func(o *outcome) bool { return o.passed }) {
 			break
 		}
 		left = left[n:]
@@ -123,8 +123,8 @@ func (s *search) prove(ctx context.Context, maxTrials int) (proven bool, err err
 	return true, nil
 }
 
-// rivals returns the limit of the candidates of a shape that the proof tries. best may be nil.
-func (s *search) rivals(best *outcome, h *shape) limit {
+// proofLimit returns the limit of the candidates of a shape that the proof tries. best may be nil.
+func (s *search) proofLimit(best *outcome, h *shape) limit {
 	if best != nil && (h.kind == onePool || !s.scope.searchesDefaults()) {
 		return limit{s.scope.MaxGPUs, best.cost()}
 	}

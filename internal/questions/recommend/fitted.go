@@ -70,7 +70,7 @@ func supply(b *config.Base, values []keyValue) (*config.Base, error) {
 	var supplied []keys.Assignment
 	for _, k := range values {
 		if !b.Mentions(k.key) && !reflect.ValueOf(k.value).IsZero() {
-			supplied = append(supplied, set(k.key, k.value))
+			supplied = append(supplied, assign(k.key, k.value))
 		}
 	}
 	return b.With(supplied...)

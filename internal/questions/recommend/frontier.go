@@ -35,7 +35,7 @@ var loadKeys = []string{"arrival.rate", "arrival.process", "arrival.cv", "arriva
 // closedLoopOf returns a configuration with one call or task at a time, in place of its own load and target.
 func closedLoopOf(b *config.Base) *config.Base {
 	b = b.Without(slices.Concat(loadKeys, []string{"arrival.origin", "arrival.turns", "sla"})...)
-	b, _ = b.With(set("arrival.mode", workload.ModeConcurrency), set("arrival.concurrency", 1)) // valid assignments
+	b, _ = b.With(assign("arrival.mode", workload.ModeConcurrency), assign("arrival.concurrency", 1)) // valid assignments
 	return b
 }
 
@@ -52,7 +52,7 @@ func newFrontier(ctx context.Context, lab *sweep.Lab, c Constraints) (*frontier,
 	}
 	scope = scope.withBase(c.Base.Without("limits")) // they have chosen the calls, and must not end a run
 	f := &frontier{scope: scope, report: t.Report()}
-	if !scope.traffic.waits {
+	if !scope.traffic.multiStep {
 		if f.cycle, err = cycleOf(t, scope.traffic.released()); err != nil {
 			return nil, err
 		}
@@ -64,11 +64,11 @@ func newFrontier(ctx context.Context, lab *sweep.Lab, c Constraints) (*frontier,
 			f.ignored.Join(metrics.NoEffect(key, "--frontier sets the load itself"))
 		}
 	}
-	pins := scope.usualPins()
-	maps.DeleteFunc(pins, func(axis, _ string) bool {
+	held := scope.usualValues()
+	maps.DeleteFunc(held, func(axis, _ string) bool {
 		return slices.Contains(scope.userAxes().Names(), axis) || axis == tunable.Router && !scope.searchesDefaults()
 	})
-	f.space, err = scope.list(ctx, pins)
+	f.space, err = scope.list(ctx, held)
 	return f, err
 }
 
@@ -106,16 +106,16 @@ func (f *frontier) alone(ctx context.Context, modelError float64) (*Answer, erro
 }
 
 // addTo gives an answer its frontier. It returns the runs of whole fleets.
-func (f *frontier) addTo(ctx context.Context, a *Answer) (all []*rung, err error) {
-	types, err := each(ctx, f.scope.lab, groupBy(f.space.shapes, func(h *shape) string { return h.gpu }), f.onGPU)
+func (f *frontier) addTo(ctx context.Context, a *Answer) (all []*loadPoint, err error) {
+	types, err := each(ctx, f.scope.lab, groupBy(f.space.shapes, func(h *shape) string { return h.GPU }), f.onGPU)
 	if err != nil {
 		return nil, err
 	}
 	all = slices.Concat(types...)
 	a.Frontier = []study.FrontierPoint{}
 	var found metrics.Findings
-	for _, own := range groupBy(all, func(r *rung) cell { return r.cell }) {
-		for _, r := range unbeaten(own) {
+	for _, own := range groupBy(all, func(r *loadPoint) cell { return r.cell }) {
+		for _, r := range paretoFront(own) {
 			a.Frontier = append(a.Frontier, f.describe(r))
 			found.Join(f.findingsOf(r)...)
 		}
@@ -130,42 +130,42 @@ func (f *frontier) addTo(ctx context.Context, a *Answer) (all []*rung, err error
 }
 
 // onGPU climbs the ladder of each layout of a GPU type, and then runs the splits that may cost less.
-func (f *frontier) onGPU(ctx context.Context, shapes []*shape) ([]*rung, error) {
-	ladders, err := f.ladders(ctx, where(shapes, func(h *shape) bool { return h.kind != pairedPools }))
+func (f *frontier) onGPU(ctx context.Context, shapes []*shape) ([]*loadPoint, error) {
+	sweeps, err := f.sweepAll(ctx, where(shapes, func(h *shape) bool { return h.kind != pairedPools }))
 	if err != nil {
 		return nil, err
 	}
-	between, err := f.atRoundSpeeds(ctx, ladders)
+	between, err := f.atRoundSpeeds(ctx, sweeps)
 	if err != nil {
 		return nil, err
 	}
-	singles := slices.Concat(append(ladders, between)...)
+	singles := slices.Concat(append(sweeps, between)...)
 	splits, err := f.splits(ctx, ofKind(shapes, pairedPools), singles)
 	return append(singles, splits...), err
 }
 
-// unbeaten returns the runs than which no other is both faster and cheaper.
-func unbeaten(all []*rung) []*rung {
-	steady := slices.DeleteFunc(slices.Clone(all), func(r *rung) bool { return !r.hasSpeed() })
-	return study.Pareto(steady, func(r *rung) (speed, cost float64) { return r.speed(), r.tokenCost() })
+// paretoFront returns the runs than which no other is both faster and cheaper.
+func paretoFront(all []*loadPoint) []*loadPoint {
+	steady := slices.DeleteFunc(slices.Clone(all), func(r *loadPoint) bool { return !r.hasSpeed() })
+	return study.Pareto(steady, func(r *loadPoint) (speed, cost float64) { return r.speed(), r.tokenCost() })
 }
 
-// ofAnyLadder lists the findings that only say that a closed loop is one, or that its top is crowded.
-var ofAnyLadder = []string{"overload", "common_start", "not_steady", "load_not_reached", "no_pauses", "idle_instances", "few_tasks", "short_window"}
+// ofEverySweep lists the findings that only say that a closed loop is one, or that its top is crowded.
+var ofEverySweep = []string{"overload", "common_start", "not_steady", "load_not_reached", "no_pauses", "idle_instances", "few_tasks", "short_window"}
 
 // findingsOf returns what a run on the frontier says about the question.
-func (f *frontier) findingsOf(r *rung) metrics.Findings {
+func (f *frontier) findingsOf(r *loadPoint) metrics.Findings {
 	ownSplit := r.kind == pairedPools && !hasOwnPools(f.scope.fixed) // its pools override settings that a single pool uses
 	return slices.DeleteFunc(r.Findings(), func(one metrics.Finding) bool {
-		return slices.Contains(ofAnyLadder, one.Code) || ownSplit && one.Code == "no_effect"
+		return slices.Contains(ofEverySweep, one.Code) || ownSplit && one.Code == "no_effect"
 	})
 }
 
-func (f *frontier) describe(r *rung) study.FrontierPoint {
+func (f *frontier) describe(r *loadPoint) study.FrontierPoint {
 	fleet := fleetOf(f.scope, r.outcome)
 	p := study.FrontierPoint{
-		GPU: r.gpu, Pools: study.OnePool, Model: fleet.Deployments[0].Model, Layout: f.label(r, false), Label: f.label(r, r.kind != onePool), Settings: fleet.Settings, GPUs: fleet.GPUs,
-		Concurrency: r.slots, Pauses: f.scope.traffic.waits, PerUser: r.speed(), PerGPU: r.tokensPerS / fleet.GPUs,
+		GPU: r.GPU, Pools: study.OnePool, Model: fleet.Deployments[0].Model, Layout: f.label(r, false), Label: f.label(r, r.kind != onePool), Settings: fleet.Settings, GPUs: fleet.GPUs,
+		Concurrency: r.slots, Pauses: f.scope.traffic.multiStep, PerUser: r.speed(), PerGPU: r.tokensPerS / fleet.GPUs,
 		MeanTTFTMs: study.Known(r.Figure("mean_ttft_ms")), Digest: r.Digest,
 		InputPerOutput: study.Known(r.Figure("total_input_tokens") / r.Figure("total_output_tokens")),
 		CachedShare:    study.Known(r.Figure("first_admission_prefix_cache_reused_ratio")),
@@ -180,7 +180,7 @@ func (f *frontier) describe(r *rung) study.FrontierPoint {
 }
 
 // label names a run by its layouts, its levers, and its values of those axes that these do not show.
-func (f *frontier) label(r *rung, withCounts bool) string {
+func (f *frontier) label(r *loadPoint, withCounts bool) string {
 	var pools []string
 	for i, d := range r.Deployments() {
 		pools = append(pools, d.Layout)
@@ -202,7 +202,7 @@ func (f *frontier) label(r *rung, withCounts bool) string {
 }
 
 // rows lists the runs, and then the shapes that cannot run.
-func (f *frontier) rows(all []*rung) study.Results {
+func (f *frontier) rows(all []*loadPoint) study.Results {
 	var rows []row
 	for _, r := range all {
 		rows = append(rows, r.rowOf(study.Row{Trial: r.Trial, TokensPerS: r.tokensPerS}, labels{f.slotsKey(): strconv.Itoa(r.slots)}))

@@ -11,8 +11,8 @@ import (
 // match is a pair whose pools keep up with each other, going by their runs beside stand-ins.
 type match struct {
 	candidate
-	decoding    *rung   // one decode instance alone
-	costPerCall float64 // that of both pools for an hour, over the calls of a second
+	decoding    *loadPoint // one decode instance alone
+	costPerCall float64    // that of both pools for an hour, over the calls of a second
 }
 
 const (
@@ -25,7 +25,7 @@ const (
 )
 
 // splits runs the pairs that promise to cost less than the single pools at their speed.
-func (f *frontier) splits(ctx context.Context, pairs []*shape, singles []*rung) ([]*rung, error) {
+func (f *frontier) splits(ctx context.Context, pairs []*shape, singles []*loadPoint) ([]*loadPoint, error) {
 	var matches []match
 	for _, own := range combinable(pairs) {
 		found, err := f.matches(ctx, own)
@@ -36,16 +36,16 @@ func (f *frontier) splits(ctx context.Context, pairs []*shape, singles []*rung) 
 	}
 	matches = study.Pareto(matches, func(m match) (speed, cost float64) { return m.decoding.speed(), m.costPerCall })
 	matches = slices.DeleteFunc(matches, func(m match) bool {
-		return slices.ContainsFunc(singles, func(r *rung) bool {
+		return slices.ContainsFunc(singles, func(r *loadPoint) bool {
 			return r.hasSpeed() && r.speed() >= m.decoding.speed() && r.cost()/r.callsPerS <= m.costPerCall
 		})
 	})
-	return each(ctx, f.scope.lab, matches, func(ctx context.Context, m match) (*rung, error) {
+	return each(ctx, f.scope.lab, matches, func(ctx context.Context, m match) (*loadPoint, error) {
 		slots := m.counts[decode] * m.decoding.slots
-		if !f.scope.traffic.waits { // some calls are in the prefill pool
+		if !f.scope.traffic.multiStep { // some calls are in the prefill pool
 			slots += min(slots/4, m.counts[prefill]*m.pools[prefill].Engine.DPSize)
 		}
-		return f.step(ctx, m.candidate, slots, m.decoding)
+		return f.runAt(ctx, m.candidate, slots, m.decoding)
 	})
 }
 
@@ -53,22 +53,22 @@ func (f *frontier) splits(ctx context.Context, pairs []*shape, singles []*rung) 
 // rung of the decode parts.
 func (f *frontier) matches(ctx context.Context, pairs []*shape) (list []match, err error) {
 	prefills := f.scope.isolate(pairs, prefill, nil)
-	ladders, err := each(ctx, f.scope.lab, prefills, f.climbAll)
+	sweeps, err := each(ctx, f.scope.lab, prefills, f.sweep)
 	if err != nil {
 		return nil, err
 	}
 	highest := map[*part]float64{} // calls a second
 	perGPU, prefillCost := 0.0, math.Inf(1)
 	for i, h := range prefills {
-		for _, r := range ladders[i] {
+		for _, r := range sweeps[i] {
 			highest[h.Part(prefill)] = max(highest[h.Part(prefill)], r.callsPerS)
-			perGPU = max(perGPU, r.callsPerS/float64(r.gpus()))
+			perGPU = max(perGPU, r.callsPerS/float64(r.numGPUs()))
 			prefillCost = min(prefillCost, r.cost()/(prefillLoad*r.callsPerS))
 		}
 	}
-	ladders, err = each(ctx, f.scope.lab, f.scope.isolate(pairs, decode, nil), func(ctx context.Context, h *shape) ([]*rung, error) {
-		return f.climb(ctx, h, func(last, r *rung) bool {
-			unfed := r.callsPerS > perGPU*float64(f.scope.MaxGPUs-r.gpus())
+	sweeps, err = each(ctx, f.scope.lab, f.scope.isolate(pairs, decode, nil), func(ctx context.Context, h *shape) ([]*loadPoint, error) {
+		return f.sweepUntil(ctx, h, func(last, r *loadPoint) bool {
+			unfed := r.callsPerS > perGPU*float64(f.scope.MaxGPUs-r.numGPUs())
 			gain := (prefillCost + last.cost()/last.callsPerS) / (prefillCost + r.cost()/r.callsPerS)
 			return unfed || gain < leastGain && r.callsPerS > leastGain*last.callsPerS
 		})
@@ -76,7 +76,7 @@ func (f *frontier) matches(ctx context.Context, pairs []*shape) (list []match, e
 	if err != nil {
 		return nil, err
 	}
-	for _, r := range slices.Concat(ladders...) {
+	for _, r := range slices.Concat(sweeps...) {
 		if !r.hasSpeed() {
 			continue
 		}
@@ -89,7 +89,7 @@ func (f *frontier) matches(ctx context.Context, pairs []*shape) (list []match, e
 }
 
 // cheapestMatch gives decode instances that run as on a rung the prefill pool with which a call costs least.
-func (f *frontier) cheapestMatch(r *rung, pairs []*shape, highest map[*part]float64) (best match, found bool) {
+func (f *frontier) cheapestMatch(r *loadPoint, pairs []*shape, highest map[*part]float64) (best match, found bool) {
 	for decoders := 1; decoders <= mostDecoders; decoders++ {
 		callsPerS := float64(decoders) * r.callsPerS
 		for _, h := range pairs {
@@ -100,7 +100,7 @@ func (f *frontier) cheapestMatch(r *rung, pairs []*shape, highest map[*part]floa
 			if found && decoders > best.counts[decode] {
 				bound *= worthwhile
 			}
-			if c.gpus() > f.scope.MaxGPUs || found && m.costPerCall >= bound {
+			if c.numGPUs() > f.scope.MaxGPUs || found && m.costPerCall >= bound {
 				continue
 			}
 			if h.canRun() {

@@ -26,7 +26,7 @@ func (a *Answer) Config(dir string) []byte {
 	if p := a.best.Plan; p.RoutesByProgram() {
 		text += launch.Comment(fmt.Sprintf("Simulate it with --policy and the command of %s: a configuration never starts a program.", p.Program.Name))
 	}
-	base, _ := withoutOverridden(a.best).With(set(sweep.Attain, a.Target.Attain)) // a valid assignment
+	base, _ := withoutOverridden(a.best).With(assign(sweep.Attain, a.Target.Attain)) // a valid assignment
 	return append([]byte(text), base.YAML(dir)...)
 }
 

@@ -43,7 +43,7 @@ func (l layout) label(axis string) string {
 func (l layout) assignments(section string) (list []keys.Assignment) {
 	for i, size := range []int{l.tp, l.dp, l.ep, l.pp, l.dcp} {
 		if size > 0 {
-			list = append(list, set(tunable.In(section, []string{tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel, deploy.DCPKey}[i]), size))
+			list = append(list, assign(tunable.In(section, []string{tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel, deploy.DCPKey}[i]), size))
 		}
 	}
 	return list

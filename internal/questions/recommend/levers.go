@@ -19,12 +19,12 @@ import (
 // lever knows where a [tunable.Lever] applies. It wins only if the question admits it.
 type lever struct {
 	tunable.Lever
-	// pull returns the lever's assignments, or else why it does not apply.
-	pull func(*subject) (_ []keys.Assignment, whyNot string)
+	// apply returns the lever's assignments, or else why it does not apply.
+	apply func(*leverInput) (_ []keys.Assignment, whyNot string)
 }
 
-// subject is what a lever applies to.
-type subject struct {
+// leverInput is what a lever applies to.
+type leverInput struct {
 	*config.Config
 	gpu     hardware.GPU
 	model   *work.Deployment
@@ -43,17 +43,17 @@ const (
 )
 
 var levers = []*lever{
-	{tunable.FP8, func(s *subject) ([]keys.Assignment, string) { return s.weights("fp8", 2, s.gpu.FP8) }},
-	{tunable.FP4, func(s *subject) ([]keys.Assignment, string) {
+	{tunable.FP8, func(s *leverInput) ([]keys.Assignment, string) { return s.weights("fp8", 2, s.gpu.FP8) }},
+	{tunable.FP4, func(s *leverInput) ([]keys.Assignment, string) {
 		if strings.HasPrefix(s.gpu.Generation, "cdna") {
 			return s.weights("mxfp4", 1, s.gpu.FP4)
 		}
 		return s.weights("nvfp4", 1, s.gpu.FP4)
 	}},
-	{tunable.FP8Cache, (*subject).smallerCache},
-	{tunable.MTP, (*subject).ownDrafts},
-	{tunable.HostCache, (*subject).hostCache},
-	{tunable.SharedStore, (*subject).store},
+	{tunable.FP8Cache, (*leverInput).smallerCache},
+	{tunable.MTP, (*leverInput).ownDrafts},
+	{tunable.HostCache, (*leverInput).hostCache},
+	{tunable.SharedStore, (*leverInput).store},
 }
 
 func leversNamed(names []string) []*lever {
@@ -61,7 +61,7 @@ func leversNamed(names []string) []*lever {
 }
 
 // weights applies to weights of at least so many bytes, on a GPU with a peak for the format.
-func (s *subject) weights(format string, bytes, peak float64) ([]keys.Assignment, string) {
+func (s *leverInput) weights(format string, bytes, peak float64) ([]keys.Assignment, string) {
 	bulk := s.model.Weights[arch.MLP]
 	if s.model.Model.MoE() {
 		bulk = s.model.Weights[arch.Experts]
@@ -72,20 +72,20 @@ func (s *subject) weights(format string, bytes, peak float64) ([]keys.Assignment
 	case peak == 0:
 		return nil, s.gpu.Name + " does not compute in " + format
 	}
-	return []keys.Assignment{set(tunable.Weights, format)}, ""
+	return []keys.Assignment{assign(tunable.Weights, format)}, ""
 }
 
-func (s *subject) smallerCache() ([]keys.Assignment, string) {
+func (s *leverInput) smallerCache() ([]keys.Assignment, string) {
 	switch {
 	case s.model.Cache.Bytes < 2:
 		return nil, "the KV cache is in " + s.model.Cache.Name + " already"
 	case s.gpu.FP8 == 0:
 		return nil, s.gpu.Name + " does not compute in fp8"
 	}
-	return []keys.Assignment{set(tunable.KVCache, "fp8")}, ""
+	return []keys.Assignment{assign(tunable.KVCache, "fp8")}, ""
 }
 
-func (s *subject) ownDrafts() ([]keys.Assignment, string) {
+func (s *leverInput) ownDrafts() ([]keys.Assignment, string) {
 	m := s.model.Model
 	switch {
 	case s.Engine.Speculative != nil:
@@ -93,18 +93,18 @@ func (s *subject) ownDrafts() ([]keys.Assignment, string) {
 	case !deploy.HasOwnDrafts(m):
 		return nil, m.Name + " is not known to have drafts of its own"
 	}
-	assignments := []keys.Assignment{set(tunable.Drafts+".method", tunable.MTP.Name), set(tunable.Drafts+".num_speculative_tokens", 2)}
+	assignments := []keys.Assignment{assign(tunable.Drafts+".method", tunable.MTP.Name), assign(tunable.Drafts+".num_speculative_tokens", 2)}
 	hasStates := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
 	if s.Engine.Backend == "sglang" && !s.setsSequences && !hasStates { // those of so many sequences may not fit
-		assignments = append(assignments, set(tunable.Sequences, draftingSequences))
+		assignments = append(assignments, assign(tunable.Sequences, draftingSequences))
 	}
 	return assignments, ""
 }
 
 // keepsPrefixes returns why no tier below the GPUs would be used, or "".
-func (s *subject) keepsPrefixes() (whyNot string) {
+func (s *leverInput) keepsPrefixes() (whyNot string) {
 	switch {
-	case !s.traffic.content:
+	case !s.traffic.sharesPrefixes:
 		return "the traffic shows no shared prefixes"
 	case !s.Engine.EnablePrefixCaching:
 		return "prefix caching is off"
@@ -114,26 +114,26 @@ func (s *subject) keepsPrefixes() (whyNot string) {
 	return ""
 }
 
-func (s *subject) hostCache() ([]keys.Assignment, string) {
+func (s *leverInput) hostCache() ([]keys.Assignment, string) {
 	if s.Cluster.Cache.Host() {
 		return nil, "there is a host cache already"
 	}
-	return []keys.Assignment{set(tunable.HostRatio, hostRatio)}, s.keepsPrefixes()
+	return []keys.Assignment{assign(tunable.HostRatio, hostRatio)}, s.keepsPrefixes()
 }
 
-func (s *subject) store() ([]keys.Assignment, string) {
-	assignments := []keys.Assignment{set(tunable.Store+".gib_per_gpu", storeGiB)}
+func (s *leverInput) store() ([]keys.Assignment, string) {
+	assignments := []keys.Assignment{assign(tunable.Store+".gib_per_gpu", storeGiB)}
 	switch cache := &s.Cluster.Cache; {
 	case cache.Store != nil:
 		return nil, "there is a store already"
 	case s.Engine.Backend == "sglang" && !cache.Host(): // HiCache reaches a store only through the host
-		assignments = append(assignments, set(tunable.HostRatio, hostRatio))
+		assignments = append(assignments, assign(tunable.HostRatio, hostRatio))
 	}
 	return assignments, s.keepsPrefixes()
 }
 
-// pull returns the assignments of a lever for a configuration, or else why it does not apply.
-func (s *Scope) pull(l *lever, b *config.Base) (_ []keys.Assignment, whyNot string) {
+// applyLever returns the assignments of a lever for a configuration, or else why it does not apply.
+func (s *Scope) applyLever(l *lever, b *config.Base) (_ []keys.Assignment, whyNot string) {
 	c := b.Written()
 	inPool := slices.ContainsFunc(b.Leaves(), func(leaf keys.Leaf) bool { return strings.Contains(leaf.Path, "."+l.Key) })
 	if b.Fixes(l.Key) || inPool {
@@ -144,7 +144,7 @@ func (s *Scope) pull(l *lever, b *config.Base) (_ []keys.Assignment, whyNot stri
 	if noGPU != nil || noModel != nil || !isRoofline(b) {
 		return nil, "the times do not follow from a named GPU and model"
 	}
-	return l.pull(&subject{c, gpu, model, s.traffic, setsAnywhere(b, tunable.Sequences)})
+	return l.apply(&leverInput{c, gpu, model, s.traffic, setsAnywhere(b, tunable.Sequences)})
 }
 
 // combinations returns every set of some levers that can be pulled together, the empty one first.
@@ -164,7 +164,7 @@ func combinations(some []*lever) [][]*lever {
 func (sp *space) idleLevers() (found metrics.Findings) {
 	for _, l := range sp.scope.admitted {
 		if len(sp.shapes) > 0 && !slices.ContainsFunc(sp.shapes, func(h *shape) bool { return slices.Contains(h.levers, l.Name) }) {
-			_, whyNot := sp.scope.pull(l, sp.scope.fixed)
+			_, whyNot := sp.scope.applyLever(l, sp.scope.fixed)
 			found.Join(metrics.NoEffect("--also "+l.Name, cmp.Or(whyNot, "no shape can run with it")))
 		}
 	}
@@ -179,7 +179,7 @@ func (s *Scope) openLevers() (sets [][]string) {
 		b, _ := s.fixed.With(gpu.set...) // the axes have been checked
 		var all []string
 		for _, l := range levers {
-			if _, whyNot := s.pull(l, b); whyNot == "" && !slices.Contains(s.admitted, l) {
+			if _, whyNot := s.applyLever(l, b); whyNot == "" && !slices.Contains(s.admitted, l) {
 				sets = append(sets, []string{l.Name})
 				all = append(slices.DeleteFunc(all, func(name string) bool { return tunable.LeverNamed(name).Key == l.Key }), l.Name)
 			}

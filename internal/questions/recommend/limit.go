@@ -67,7 +67,7 @@ func (l limit) largest(h *shape, like *outcome) (list []candidate) {
 		for pool := range last {
 			share := weight / float64(len(h.pools))
 			if like != nil && len(like.pools) == len(h.pools) {
-				share = float64(like.poolGPUs(pool)) / float64(like.gpus())
+				share = float64(like.poolGPUs(pool)) / float64(like.numGPUs())
 			}
 			alone := l.most(smallest(h), pool) + 1
 			c = c.with(pool, max(1, min(l.most(c, pool), int(share*float64(alone)))))

@@ -40,9 +40,9 @@ func (sp *space) likely() []*shape {
 	return where(sp.shapes, func(h *shape) bool { return !h.byChance })
 }
 
-// scouts returns the few shapes that stand for all.
-func (sp *space) scouts() []*shape {
-	if list := where(sp.shapes, func(h *shape) bool { return h.scout }); list != nil {
+// initialShapes returns the few shapes that stand for all.
+func (sp *space) initialShapes() []*shape {
+	if list := where(sp.shapes, func(h *shape) bool { return h.initial }); list != nil {
 		return list
 	}
 	return sp.shapes

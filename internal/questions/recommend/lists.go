@@ -26,8 +26,8 @@ func distinct[T any, K comparable](list []T, key func(T) K) (first []T) {
 	return first
 }
 
-// rank returns 1 if a condition holds, and otherwise 0. Sorting by it puts the items for which it holds last.
-func rank(holds bool) int {
+// oneIf returns 1 if a condition holds, and otherwise 0. Sorting by it puts the items for which it holds last.
+func oneIf(holds bool) int {
 	if holds {
 		return 1
 	}
@@ -54,5 +54,5 @@ func hasUsualRouter(shapes []*shape) bool {
 
 // combinable divides pairs into groups within which any prefill part goes with any decode part.
 func combinable(pairs []*shape) [][]*shape {
-	return groupBy(pairs, func(h *shape) *family { return h.parts[prefill].family })
+	return groupBy(pairs, func(h *shape) *commonChoice { return h.parts[prefill].common })
 }

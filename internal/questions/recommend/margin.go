@@ -12,7 +12,7 @@ import (
 
 // headroom finds how much more traffic the best fleet takes: on the given traffic, and then on its copies.
 // A search for the highest load has answered that already.
-func headroom(ctx context.Context, c *confirmation, best *outcome, a *Answer) (metrics.Findings, error) {
+func headroom(ctx context.Context, c *selection, best *outcome, a *Answer) (metrics.Findings, error) {
 	found, err := raiseLoad(ctx, c.given, best, a)
 	if err != nil || c.marginStage() == nil || a.Headroom == nil {
 		return found, err
@@ -58,7 +58,7 @@ func raiseLoad(ctx context.Context, s *search, best *outcome, a *Answer) (found 
 	if !best.Reached() { // the findings of the best fleet say why
 		return nil, nil
 	}
-	own, err := s.whole(ctx, best.candidate)
+	own, err := s.runWhole(ctx, best.candidate)
 	if err != nil {
 		return nil, err
 	}
@@ -116,9 +116,9 @@ func commonStart(ctx context.Context, s *search, best *outcome) (found metrics.F
 	scope := s.space.scope
 	cheaper := upTo(scope.MaxGPUs).below(best)
 	var list []candidate
-	for _, h := range s.space.scouts() {
+	for _, h := range s.space.initialShapes() {
 		if sizes := cheaper.largest(h, best); len(sizes) > 0 {
-			list = append(list, h.changed().withCounts(sizes[0].counts...))
+			list = append(list, h.auxiliaryWith().withCounts(sizes[0].counts...))
 		}
 	}
 	outcomes, err := each(ctx, scope.lab, list, func(ctx context.Context, c candidate) (*outcome, error) { return s.run(ctx, c, false) })
@@ -133,7 +133,7 @@ func commonStart(ctx context.Context, s *search, best *outcome) (found metrics.F
 	}
 	if cheapest != nil {
 		found.Add("common_start", "The start of the run decides this answer, because without it a cheaper fleet of %s would pass. %s",
-			human.Plural(cheapest.gpus(), "GPU"), cheapest.Load.Start.Finding().Text)
+			human.Plural(cheapest.numGPUs(), "GPU"), cheapest.Load.Start.Finding().Text)
 	}
 	return found, nil
 }
@@ -154,7 +154,7 @@ func oneFewer(ctx context.Context, s *search, best *outcome, a *Answer) (metrics
 // lockStepOf says so if the users fell into step on a smaller fleet, which may be nil, but not on the best
 // one. That may be why the smaller one fails.
 func lockStepOf(smaller, best *outcome) (found metrics.Findings) {
-	if smaller == nil || smaller.meets || best.Findings().Has("lock_step") {
+	if smaller == nil || smaller.passed || best.Findings().Has("lock_step") {
 		return nil
 	}
 	for _, f := range smaller.Findings() {

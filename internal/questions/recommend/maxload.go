@@ -12,9 +12,9 @@ import (
 // attempt is the search at one load.
 type attempt struct {
 	load      float64
-	selection *confirmation
+	selection *selection
 	guess     int      // of its GPUs, or 0
-	held      *outcome // the cheapest fleet that was confirmed; nil if the load does not fit
+	confirmed *outcome // the cheapest fleet that was confirmed; nil if the load does not fit
 }
 
 // mostTraffic answers the question at the highest load at which some fleet holds, to within 5 %. The
@@ -39,19 +39,19 @@ func (s *Study) mostTraffic(ctx context.Context) (*Answer, error) {
 		if first == nil {
 			first = next
 		}
-		if next.held != nil && !next.held.Reached() {
+		if next.confirmed != nil && !next.confirmed.Reached() {
 			if fits != nil { // otherwise the answer is at this load, and has these findings itself
-				for _, f := range sweep.Shortfall(next.held.Trial) {
+				for _, f := range sweep.Shortfall(next.confirmed.Trial) {
 					found.Join(f.AtMost(metrics.Caution))
 				}
 			}
 			break
 		}
 		if s.Attempted != nil {
-			s.Attempted(load, fleetOf(sp.scope, next.held))
+			s.Attempted(load, fleetOf(sp.scope, next.confirmed))
 		}
-		overshot := next.held == nil && math.IsInf(fails, 1)
-		if next.held == nil {
+		overshot := next.confirmed == nil && math.IsInf(fails, 1)
+		if next.confirmed == nil {
 			fails = load
 		} else {
 			fits = next
@@ -92,7 +92,7 @@ func (s *Study) nextLoad(fits *attempt, fails float64, overshot bool) (load floa
 	case fits == nil:
 		return sweep.NextLoad(0, fails, whole)
 	case math.IsInf(fails, 1):
-		load = fits.load * max(step, float64(s.MaxGPUs)/float64(fits.held.gpus()))
+		load = fits.load * max(step, float64(s.MaxGPUs)/float64(fits.confirmed.numGPUs()))
 		if whole {
 			load = max(load, fits.load+1)
 		}
@@ -108,7 +108,7 @@ func (s *Study) nextLoad(fits *attempt, fails float64, overshot bool) (load floa
 // spaceAt returns the space of another load. A limit on calls grows with the scale, so that runs cover the same
 // part of the trace.
 func (s *Study) spaceAt(ctx context.Context, load float64) (*space, error) {
-	assignments := []keys.Assignment{set(sweep.Users, int(load))}
+	assignments := []keys.Assignment{assign(sweep.Users, int(load))}
 	if s.Maximize == sweep.Scale {
 		assignments = scaling(s.Base, load)
 	}
@@ -122,17 +122,17 @@ func (s *Study) spaceAt(ctx context.Context, load float64) (*space, error) {
 // attempt searches and confirms, without a proof. lower is the attempt of a load that fits, or nil. Any fleet
 // that holds shows that a load fits, so the other shapes are explored only if that of lower has none.
 func (s *Study) attempt(ctx context.Context, sp *space, load float64, lower *attempt) (t *attempt, err error) {
-	t = &attempt{load: load, selection: newConfirmation(sp, s.Effort)}
+	t = &attempt{load: load, selection: newSelection(sp, s.Effort)}
 	if lower != nil {
-		if t.held, err = t.selection.holdLike(ctx, lower.held); err != nil {
+		if t.confirmed, err = t.selection.confirmLike(ctx, lower.confirmed); err != nil {
 			return nil, err
 		}
-		if t.held != nil {
-			t.guess = t.held.gpus()
+		if t.confirmed != nil {
+			t.guess = t.confirmed.numGPUs()
 			return t, nil
 		}
-		t.guess = min(s.MaxGPUs, int(float64(lower.held.gpus())*load/lower.load))
+		t.guess = min(s.MaxGPUs, int(float64(lower.confirmed.numGPUs())*load/lower.load))
 	}
-	t.held, err = t.selection.findAny(ctx, t.guess)
+	t.confirmed, err = t.selection.findAny(ctx, t.guess)
 	return t, err
 }

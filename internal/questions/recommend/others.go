@@ -60,7 +60,7 @@ func (s *search) shownRivals() []func(*outcome) bool {
 }
 
 // alternatives lists the cheapest fleet that was found with each value that the best one lacks.
-func (c *confirmation) alternatives(best *outcome) []study.Alternative {
+func (c *selection) alternatives(best *outcome) []study.Alternative {
 	list := []study.Alternative{}
 	for _, v := range c.given.otherValues(best) {
 		o := c.cheapestWith(c.given.withValue(v))
@@ -72,13 +72,13 @@ func (c *confirmation) alternatives(best *outcome) []study.Alternative {
 
 // comparisons lists the cheapest single pool and split of each GPU type. reach has the most GPUs with
 // which each was sought.
-func (c *confirmation) comparisons() []study.Comparison {
+func (c *selection) comparisons() []study.Comparison {
 	list := []study.Comparison{}
-	for _, own := range groupBy(c.space.cells(), func(at cell) string { return at.gpu }) {
+	for _, own := range groupBy(c.space.cells(), func(at cell) string { return at.GPU }) {
 		for k, pools := range []string{onePool: study.OnePool, pairedPools: study.SplitPools} {
-			at := cell{gpu: own[0].gpu, kind: kind(k)}
+			at := cell{GPU: own[0].GPU, kind: kind(k)}
 			if slices.Contains(own, at) {
-				one := study.Comparison{GPU: at.gpu, Pools: pools, Fleet: fleetOf(c.scope, c.cheapestWith(inCell(at))), MaxGPUs: c.reach[at]}
+				one := study.Comparison{GPU: at.GPU, Pools: pools, Fleet: fleetOf(c.scope, c.cheapestWith(inCell(at))), MaxGPUs: c.reach[at]}
 				if one.Fleet != nil { // an alternative or a confirmation may have gone further
 					one.MaxGPUs = max(one.MaxGPUs, int(one.Fleet.GPUs))
 				}
@@ -91,12 +91,12 @@ func (c *confirmation) comparisons() []study.Comparison {
 
 // mostAttaining runs candidates whole, and returns the one with the highest attainment.
 func (s *search) mostAttaining(ctx context.Context, list []candidate) (*outcome, error) {
-	outcomes, err := each(ctx, s.scope.lab, list, s.whole)
+	outcomes, err := each(ctx, s.scope.lab, list, s.runWhole)
 	if err != nil || len(list) == 0 {
 		return nil, err
 	}
 	return slices.MinFunc(outcomes, func(a, b *outcome) int {
-		return cmp.Or(cmp.Compare(rank(!a.meets), rank(!b.meets)), cmp.Compare(b.attainment(), a.attainment()), cmp.Compare(a.cost(), b.cost()), inGridOrder(a.candidate, b.candidate))
+		return cmp.Or(cmp.Compare(oneIf(!a.passed), oneIf(!b.passed)), cmp.Compare(b.attained(), a.attained()), cmp.Compare(a.cost(), b.cost()), inGridOrder(a.candidate, b.candidate))
 	}), nil
 }
 
@@ -104,15 +104,15 @@ func (s *search) mostAttaining(ctx context.Context, list []candidate) (*outcome,
 // missed a pair that passes, which is then made as small as it can be.
 func (s *search) closest(ctx context.Context) (*outcome, error) {
 	var list []candidate
-	for _, h := range s.space.scouts() {
+	for _, h := range s.space.initialShapes() {
 		list = append(list, upTo(s.scope.MaxGPUs).largest(h, nil)[0])
 	}
 	o, err := s.mostAttaining(ctx, list)
-	if err != nil || o == nil || !o.meets {
+	if err != nil || o == nil || !o.passed {
 		return o, err
 	}
 	return s.newSizer(upTo(s.scope.MaxGPUs)).descend(ctx, o)
 }
 
 // cheapestMeasured returns the cheapest fleet found that is like servers that have been measured, or nil.
-func (c *confirmation) cheapestMeasured() *outcome { return c.cheapestWith(isMeasured) }
+func (c *selection) cheapestMeasured() *outcome { return c.cheapestWith(isMeasured) }

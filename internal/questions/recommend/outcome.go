@@ -14,10 +14,10 @@ import (
 type outcome struct {
 	candidate
 	*study.Trial
-	base  *config.Base // without the changes of the traffic
-	point *sweep.Point // nil unless it ran whole
-	meets bool
-	share float64 // of the instances and the traffic with which it ran
+	base   *config.Base // without the changes of the traffic
+	point  *sweep.Point // nil unless it ran whole
+	passed bool
+	share  float64 // of the instances and the traffic with which it ran
 }
 
 // shapeOf returns the shape of an outcome, or nil for none.
@@ -28,7 +28,7 @@ func shapeOf(o *outcome) *shape {
 	return o.shape
 }
 
-func (o *outcome) attainment() float64 { return *cmp.Or(o.Attainment, new(-1.0)) }
+func (o *outcome) attained() float64 { return *cmp.Or(o.Attainment, new(-1.0)) }
 
 // inFlight returns the mean number of requests in a whole run's fleet, by Little's law.
 func (o *outcome) inFlight() float64 {
@@ -43,7 +43,7 @@ const (
 
 // billedMs returns the time for which the fleet of a whole run was paid.
 func (o *outcome) billedMs() float64 {
-	return 3600e3 * o.Figure("scaling.gpu_hours") / float64(o.gpus())
+	return 3600e3 * o.Figure("scaling.gpu_hours") / float64(o.numGPUs())
 }
 
 // costsMore reports whether an outcome costs more than another. nil costs more than any.
@@ -51,10 +51,10 @@ func costsMore(a, b *outcome) bool { return b != nil && (a == nil || a.cost() > 
 
 // better returns the better of two outcomes that meet the target, or nil if neither does. Either may be nil.
 func better(a, b *outcome) *outcome {
-	if a != nil && !a.meets {
+	if a != nil && !a.passed {
 		a = nil
 	}
-	if b == nil || !b.meets || a != nil && inOrderOfMerit(a, b) <= 0 {
+	if b == nil || !b.passed || a != nil && inOrderOfMerit(a, b) <= 0 {
 		return a
 	}
 	return b
@@ -69,7 +69,7 @@ func inOrderOfMerit(a, b *outcome) int {
 
 // simplerFirst is [inOrderOfMerit] for equal costs.
 func simplerFirst(a, b *outcome) int {
-	return cmp.Or(bySimplicity(a.shape, b.shape), cmp.Compare(b.attainment(), a.attainment()), inGridOrder(a.candidate, b.candidate))
+	return cmp.Or(bySimplicity(a.shape, b.shape), cmp.Compare(b.attained(), a.attained()), inGridOrder(a.candidate, b.candidate))
 }
 
 // fleetOf describes an outcome. It returns nil unless the outcome, which may be nil, ran whole.
@@ -80,7 +80,7 @@ func fleetOf(s *Scope, o *outcome) *study.Fleet {
 	f := &study.Fleet{
 		System: o.System(), Deployments: o.Deployments(), GPUs: *cmp.Or(o.GPUs, new(0.0)), USDPerHour: o.USDPerHour,
 		USDPerMillion: study.Known(o.Figure(outputPrice)), USDPerMillionTokens: study.Known(o.Figure(tokenPrice)),
-		Attainment: o.Attainment, Meets: o.meets, Saturated: o.Saturated, WorstWindow: o.WorstWindow, LongPrompts: o.LongPrompts, Misses: o.Misses, Digest: o.Digest,
+		Attainment: o.Attainment, Meets: o.passed, Saturated: o.Saturated, WorstWindow: o.WorstWindow, LongPrompts: o.LongPrompts, Misses: o.Misses, Digest: o.Digest,
 		Load: o.Load, Lowest: o.Lowest, MissedPeak: o.MissedPeak, Logged: o.Logged, Job: o.Job(),
 	}
 	if o.shape != nil {

@@ -15,13 +15,13 @@ const (
 	costsToWalk  = 6
 )
 
-// pairing sizes the pools of one family apart, and then together.
-type pairing struct {
+// pairSearch sizes the pools of one family apart, and then together.
+type pairSearch struct {
 	search *search
 	limit  limit
 	pairs  []*shape
 	alone  [2][]*shape // a shape for each part, beside a stand-in for the other pool
-	floors [2]*outcome
+	minima [2]*outcome
 }
 
 // shares guesses the GPUs of each pool of a pair from those of a single pool.
@@ -30,7 +30,7 @@ func shares(gpus int) [2]int { return [2]int{prefill: gpus / 2, decode: gpus / 4
 // cheapestPair returns the cheapest pair that it finds, or nil. gpus is a guess of the size of each pool.
 func (s *search) cheapestPair(ctx context.Context, pairs []*shape, l limit, gpus [2]int) (best *outcome, err error) {
 	for _, own := range combinable(pairs) {
-		p := &pairing{search: s, limit: l.below(best)}
+		p := &pairSearch{search: s, limit: l.below(best)}
 		p.pairs = where(own, func(h *shape) bool { return p.limit.admits(smallest(h)) })
 		if best != nil {
 			gpus = best.poolSizes()
@@ -44,29 +44,29 @@ func (s *search) cheapestPair(ctx context.Context, pairs []*shape, l limit, gpus
 	return best, nil
 }
 
-func (p *pairing) find(ctx context.Context, gpus [2]int) (_ *outcome, err error) {
+func (p *pairSearch) find(ctx context.Context, gpus [2]int) (_ *outcome, err error) {
 	p.alone[decode] = p.search.scope.isolate(p.pairs, decode, nil)
-	if p.floors[decode], err = p.apart().cheapest(ctx, p.alone[decode], p.limit, gpus[decode]); p.floors[decode] == nil || err != nil {
+	if p.minima[decode], err = p.apart().cheapest(ctx, p.alone[decode], p.limit, gpus[decode]); p.minima[decode] == nil || err != nil {
 		return nil, err
 	}
-	p.alone[prefill] = p.search.scope.isolate(p.pairs, prefill, &p.floors[decode].candidate)
+	p.alone[prefill] = p.search.scope.isolate(p.pairs, prefill, &p.minima[decode].candidate)
 	room := p.limit
 	if !p.search.scope.traffic.fixedTasks { // else the stand-in has raised the load, and the decode pool may shrink again
-		room = room.less(p.floors[decode].candidate)
+		room = room.less(p.minima[decode].candidate)
 		room.cost *= partRoom
 	}
-	if p.floors[prefill], err = p.apart().cheapest(ctx, p.alone[prefill], room, gpus[prefill]); p.floors[prefill] == nil || err != nil {
+	if p.minima[prefill], err = p.apart().cheapest(ctx, p.alone[prefill], room, gpus[prefill]); p.minima[prefill] == nil || err != nil {
 		return nil, err
 	}
 	return p.walk(ctx)
 }
 
 // apart returns the search in which a pool runs alone. Its size there is only a guess of that in a pair.
-func (p *pairing) apart() *search { return cmp.Or(p.search.screen, p.search) }
+func (p *pairSearch) apart() *search { return cmp.Or(p.search.screening, p.search) }
 
 // walk goes upwards from the sum of the floors. At each cost it runs the pairs whose parts missed least,
 // and descends from the best that passes. If the first costs have none, the last pair grows instead.
-func (p *pairing) walk(ctx context.Context) (*outcome, error) {
+func (p *pairSearch) walk(ctx context.Context) (*outcome, error) {
 	var last []candidate
 	for _, divisions := range p.divisions() {
 		list, err := p.likeliest(ctx, divisions)
@@ -89,7 +89,7 @@ func (p *pairing) walk(ctx context.Context) (*outcome, error) {
 		}
 	}
 	if last == nil {
-		c, ok := p.join(p.floors[prefill], p.floors[decode])
+		c, ok := p.join(p.minima[prefill], p.minima[decode])
 		if !ok {
 			return nil, nil
 		}
@@ -104,12 +104,12 @@ type division [2]float64
 func (d division) total() float64 { return trial.Round(d[prefill] + d[decode]) }
 
 // divisions returns the ways to divide each of the lowest costs at which both pools reach their floors.
-func (p *pairing) divisions() [][]division {
+func (p *pairSearch) divisions() [][]division {
 	var costs [2][]float64
 	for pool, shapes := range p.alone {
 		for _, h := range shapes {
 			unit := smallest(h).cost()
-			first := int(math.Ceil(trial.Round(p.floors[pool].cost() / unit)))
+			first := int(math.Ceil(trial.Round(p.minima[pool].cost() / unit)))
 			for n := range costsToWalk {
 				costs[pool] = append(costs[pool], h.withCounts(first+n).cost())
 			}
@@ -130,13 +130,13 @@ func (p *pairing) divisions() [][]division {
 }
 
 // mostCost returns what the limit's GPUs cost at the higher price of the two floors.
-func (p *pairing) mostCost() float64 {
-	price := func(o *outcome) float64 { return o.cost() / float64(o.gpus()) }
-	return trial.Round(float64(p.limit.gpus) * max(price(p.floors[prefill]), price(p.floors[decode])))
+func (p *pairSearch) mostCost() float64 {
+	price := func(o *outcome) float64 { return o.cost() / float64(o.numGPUs()) }
+	return trial.Round(float64(p.limit.gpus) * max(price(p.minima[prefill]), price(p.minima[decode])))
 }
 
 // likeliest returns the pairs of some divisions whose parts missed least when they ran alone.
-func (p *pairing) likeliest(ctx context.Context, divisions []division) (list []candidate, err error) {
+func (p *pairSearch) likeliest(ctx context.Context, divisions []division) (list []candidate, err error) {
 	type rated struct {
 		candidate
 		attainment float64
@@ -155,7 +155,7 @@ func (p *pairing) likeliest(ctx context.Context, divisions []division) (list []c
 		for _, a := range passing[prefill] {
 			for _, b := range passing[decode] {
 				if c, ok := p.join(a, b); ok && p.limit.admits(c) {
-					all = append(all, rated{c, a.attainment() + b.attainment()})
+					all = append(all, rated{c, a.attained() + b.attained()})
 				}
 			}
 		}
@@ -168,7 +168,7 @@ func (p *pairing) likeliest(ctx context.Context, divisions []division) (list []c
 }
 
 // passingAt runs the parts of a pool that can have a cost exactly, and returns the two that miss least.
-func (p *pairing) passingAt(ctx context.Context, pool int, cost float64) ([]*outcome, error) {
+func (p *pairSearch) passingAt(ctx context.Context, pool int, cost float64) ([]*outcome, error) {
 	var list []candidate
 	hasUsual := hasUsualRouter(p.alone[pool])
 	for _, h := range p.alone[pool] {
@@ -180,7 +180,7 @@ func (p *pairing) passingAt(ctx context.Context, pool int, cost float64) ([]*out
 	if err != nil {
 		return nil, err
 	}
-	outcomes = slices.DeleteFunc(outcomes, func(o *outcome) bool { return !o.meets })
+	outcomes = slices.DeleteFunc(outcomes, func(o *outcome) bool { return !o.passed })
 	if len(outcomes) == 0 {
 		return nil, nil
 	}
@@ -189,7 +189,7 @@ func (p *pairing) passingAt(ctx context.Context, pool int, cost float64) ([]*out
 }
 
 // join returns the pair of two pools that ran alone, and whether they go together.
-func (p *pairing) join(a, b *outcome) (candidate, bool) {
+func (p *pairSearch) join(a, b *outcome) (candidate, bool) {
 	i := slices.IndexFunc(p.pairs, func(h *shape) bool { return h.Part(prefill) == a.Part(prefill) && h.Part(decode) == b.Part(decode) })
 	if i < 0 {
 		return candidate{}, false

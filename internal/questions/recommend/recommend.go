@@ -51,7 +51,7 @@ type Study struct {
 	space    *space    // nil without a target
 	frontier *frontier // nil unless it was asked for
 	// These are for [Study.SoFar].
-	current  *confirmation
+	current  *selection
 	answered *outcome
 }
 
@@ -105,7 +105,7 @@ func (s *Study) size(ctx context.Context) (*Answer, error) {
 	if s.Maximize != "" {
 		return s.mostTraffic(ctx)
 	}
-	s.current = newConfirmation(s.space, s.Effort)
+	s.current = newSelection(s.space, s.Effort)
 	if s.Better != nil {
 		s.current.announce(s.Better)
 	}

@@ -148,8 +148,8 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 					aborted++
 				}
 				buckets := len(p.Plan.Buckets)
-				if ok && (best == nil || cmp.Or(c.gpus()-bestGPUs, buckets-bestBuckets, cmp.Compare(best.Attainment(), summary.Attainment())) < 0) {
-					best, bestGPUs, bestBuckets = summary, c.gpus(), buckets
+				if ok && (best == nil || cmp.Or(c.numGPUs()-bestGPUs, buckets-bestBuckets, cmp.Compare(best.Attainment(), summary.Attainment())) < 0) {
+					best, bestGPUs, bestBuckets = summary, c.numGPUs(), buckets
 				}
 			}
 		}

@@ -72,7 +72,7 @@ func (s *Scope) repair(b *config.Base, role metrics.Pool) *startUp {
 	}
 	r.Start = func(sequences, context int) *run.Pool {
 		if f := s.start(b, role, sequences, context); f.err == nil {
-			return &f.plan.Pools[rank(role == metrics.DecodePool)]
+			return &f.plan.Pools[oneIf(role == metrics.DecodePool)]
 		}
 		return nil
 	}
@@ -114,7 +114,7 @@ func (s *Scope) start(b *config.Base, role metrics.Pool, sequences, context int)
 // repairing returns the assignments of repairs for the pool of a section.
 func repairing(section string, repairs []study.Repair) (list []keys.Assignment) {
 	for _, r := range repairs {
-		list = append(list, set(tunable.In(section, r.Key), r.Value))
+		list = append(list, assign(tunable.In(section, r.Key), r.Value))
 	}
 	return list
 }
@@ -130,7 +130,7 @@ func withoutTotal(b *config.Base) *config.Base {
 // mirrored returns a pair whose pools both have the servers of one pool of b, by the common keys. So that
 // pool can be resolved without a partner, and still has the buffers of its connector.
 func mirrored(b *config.Base, section string) *config.Base {
-	own := []keys.Assignment{set(tunable.In(prefillSection, tunable.Instances), 1), set(tunable.In(decodeSection, tunable.Instances), 1)}
+	own := []keys.Assignment{assign(tunable.In(prefillSection, tunable.Instances), 1), assign(tunable.In(decodeSection, tunable.Instances), 1)}
 	for _, l := range b.Leaves() {
 		switch key, within := strings.CutPrefix(l.Path, section+"."); {
 		case within && (strings.HasPrefix(key, "engine.") || strings.HasPrefix(key, "latency.")):

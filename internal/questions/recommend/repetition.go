@@ -42,10 +42,10 @@ func (r repetition) point(lab *sweep.Lab, b *config.Base) (*sweep.Point, error) 
 	}
 	var longer []keys.Assignment
 	if calls := b.Written().Limits.Requests; calls != nil {
-		longer = append(longer, set("limits.requests", min(*calls*r.copies, math.MaxInt32)))
+		longer = append(longer, assign("limits.requests", min(*calls*r.copies, math.MaxInt32)))
 	}
 	if r.drawn {
-		longer = append(longer, set(windowKey, math.Round(float64(r.copies)*r.periodMs/1000)))
+		longer = append(longer, assign(windowKey, math.Round(float64(r.copies)*r.periodMs/1000)))
 	}
 	b, _ = b.Without(windowKey, "limits.max_sim_time_ms").With(longer...) // valid assignments
 	p, err := lab.Point(b)

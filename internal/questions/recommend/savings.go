@@ -8,9 +8,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// cheaperIf prices the levers that the question does not admit, each by a short search below the cost of
+// savings prices the levers that the question does not admit, each by a short search below the cost of
 // the best fleet if there is one that holds. They add to the levers of that fleet.
-func (c *confirmation) cheaperIf(ctx context.Context, best *outcome, pins labels) ([]study.Saving, error) {
+func (c *selection) savings(ctx context.Context, best *outcome, held labels) ([]study.Saving, error) {
 	l := upTo(c.scope.MaxGPUs)
 	if !c.nothingHolds {
 		l = l.below(best)
@@ -24,7 +24,7 @@ func (c *confirmation) cheaperIf(ctx context.Context, best *outcome, pins labels
 		if l.reach(c.space.shapes) == 0 {
 			return nil, nil
 		}
-		sp, err := c.space.withLevers(ctx, has, added, pins, func(at cell) bool { return c.mayLead(at, best) })
+		sp, err := c.space.withLevers(ctx, has, added, held, func(at cell) bool { return c.mayLead(at, best) })
 		if err != nil {
 			return nil, err
 		}
@@ -43,15 +43,15 @@ func (c *confirmation) cheaperIf(ctx context.Context, best *outcome, pins labels
 
 // mayLead reports whether a lever may well make the fleets of a cell cheaper than the best, which may be
 // nil. That is so unless they are known to cost three times as much.
-func (c *confirmation) mayLead(at cell, best *outcome) bool {
+func (c *selection) mayLead(at cell, best *outcome) bool {
 	const farBehind = 3
 	own := c.cheapestWith(inCell(at))
 	return best == nil || own == nil || own.cost() < farBehind*best.cost()
 }
 
 // priceLevers returns the cheapest fleet of a space that passes the stages of rivals. like may be nil.
-func (c *confirmation) priceLevers(ctx context.Context, sp *space, l limit, like *outcome) (*outcome, error) {
-	given := newSearch(sp).screened()
+func (c *selection) priceLevers(ctx context.Context, sp *space, l limit, like *outcome) (*outcome, error) {
+	given := newSearch(sp).withScreening()
 	first, err := given.find(ctx, sp.shapes, l, like)
 	if err != nil || first == nil || c.rivalStages() == 0 {
 		return first, err
@@ -69,8 +69,8 @@ func (c *confirmation) priceLevers(ctx context.Context, sp *space, l limit, like
 	return given.try(ctx, o.candidate)
 }
 
-// pins returns the values that a short search holds constant. best may be nil.
-func (c *confirmation) pins(best *outcome) labels {
+// heldValues returns the values that a short search holds constant. best may be nil.
+func (c *selection) heldValues(best *outcome) labels {
 	single := c.given.tried.best(func(o *outcome) bool { return o.kind == onePool && canWin(o) })
-	return c.scope.pinsOf(shapeOf(best), shapeOf(single))
+	return c.scope.heldValues(shapeOf(best), shapeOf(single))
 }

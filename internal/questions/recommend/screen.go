@@ -23,18 +23,18 @@ const (
 	runnersUp = 2
 )
 
-// screened gives a search a screen, unless a fixed number of tasks is active: fewer are measured for longer.
-func (s *search) screened() *search {
+// withScreening gives a search a screen, unless a fixed number of tasks is active: fewer are measured for longer.
+func (s *search) withScreening() *search {
 	if !s.scope.traffic.fixedTasks {
-		s.screen = newSearch(s.space)
-		s.screen.screens = s
+		s.screening = newSearch(s.space)
+		s.screening.full = s
 	}
 	return s
 }
 
-// part returns the instances with which a candidate runs, and their share of all.
-func (s *search) part(c candidate) (counts []int, share float64) {
-	if s.screens == nil || len(c.counts) > 1 {
+// scaledDown returns the instances with which a candidate runs, and their share of all.
+func (s *search) scaledDown(c candidate) (counts []int, share float64) {
+	if s.full == nil || len(c.counts) > 1 {
 		return c.counts, 1
 	}
 	n := c.counts[0]
@@ -52,11 +52,11 @@ func (s *search) part(c candidate) (counts []int, share float64) {
 // cheapest returns the cheapest candidate of some shapes that it finds, or nil. With a screen, only the best
 // shape and the runners-up run on the whole traffic.
 func (s *search) cheapest(ctx context.Context, shapes []*shape, l limit, fromGPUs int) (_ *outcome, err error) {
-	first := cmp.Or(s.screen, s).newFloor(shapes)
-	if err := first.seek(ctx, shapes, l, fromGPUs); err != nil || s.screen == nil {
+	first := cmp.Or(s.screening, s).newMinimizer(shapes)
+	if err := first.run(ctx, shapes, l, fromGPUs); err != nil || s.screening == nil {
 		return first.best, err
 	}
-	whole := s.newFloor(shapes)
+	whole := s.newMinimizer(shapes)
 	if first.best != nil {
 		if whole.best, err = s.resize(ctx, first.best.shape, first.best.candidate, l); err != nil {
 			return nil, err
@@ -67,10 +67,10 @@ func (s *search) cheapest(ctx context.Context, shapes []*shape, l limit, fromGPU
 }
 
 // runnersUp returns the shapes whose misses came latest, among those that cost no more than the best.
-func (f *floor) runnersUp() (list []*shape) {
+func (f *minimizer) runnersUp() (list []*shape) {
 	reached := func(o *outcome) float64 { return float64(o.Calls) / o.share }
 	nearest := slices.SortedFunc(maps.Values(f.failed), func(a, b *outcome) int {
-		return cmp.Or(cmp.Compare(reached(b), reached(a)), cmp.Compare(b.attainment(), a.attainment()), inGridOrder(a.candidate, b.candidate))
+		return cmp.Or(cmp.Compare(reached(b), reached(a)), cmp.Compare(b.attained(), a.attained()), inGridOrder(a.candidate, b.candidate))
 	})
 	nearest = slices.DeleteFunc(nearest, func(o *outcome) bool { return f.best != nil && o.shape == f.best.shape || costsMore(o, f.best) })
 	for _, o := range nearest[:min(len(nearest), runnersUp)] {

@@ -19,12 +19,12 @@ type search struct {
 	// given is the search on the given traffic, if this one repeats it. A candidate must pass both.
 	given *search
 	tried *record
-	// screen, if set, compares shapes for this search, and screens is the search for which this one does that.
-	screen, screens *search
+	// screening, if set, compares shapes for this search, and screens is the search for which this one does that.
+	screening, full *search
 	// brief: only the fleets that may win, and those of the user's own axes, are sought.
 	brief bool
-	// heard, if set, gets each fleet that could not be made smaller.
-	heard func(*outcome)
+	// onSized, if set, gets each fleet that could not be made smaller.
+	onSized func(*outcome)
 }
 
 // newSearch returns a search of a space on the given traffic.
@@ -61,7 +61,7 @@ func (r *record) add(o *outcome) {
 func (r *record) candidates() []*outcome {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	all := slices.DeleteFunc(slices.Collect(maps.Values(r.outcomes)), func(o *outcome) bool { return o.aside })
+	all := slices.DeleteFunc(slices.Collect(maps.Values(r.outcomes)), func(o *outcome) bool { return o.auxiliary })
 	slices.SortFunc(all, func(a, b *outcome) int { return inGridOrder(a.candidate, b.candidate) })
 	return all
 }
@@ -69,7 +69,7 @@ func (r *record) candidates() []*outcome {
 // best returns the best outcome that meets the target and has a property, or nil.
 func (r *record) best(holds func(*outcome) bool) (best *outcome) {
 	for _, o := range r.candidates() {
-		if o.meets && holds(o) {
+		if o.passed && holds(o) {
 			best = better(best, o)
 		}
 	}
@@ -78,7 +78,7 @@ func (r *record) best(holds func(*outcome) bool) (best *outcome) {
 
 // cheapestSizes returns the best outcome of each shape that has met the target.
 func (r *record) cheapestSizes() (list []*outcome) {
-	passed := slices.DeleteFunc(r.candidates(), func(o *outcome) bool { return !o.meets })
+	passed := slices.DeleteFunc(r.candidates(), func(o *outcome) bool { return !o.passed })
 	for _, sizes := range groupBy(passed, func(o *outcome) *shape { return o.shape }) {
 		list = append(list, slices.MinFunc(sizes, inOrderOfMerit))
 	}
@@ -88,7 +88,7 @@ func (r *record) cheapestSizes() (list []*outcome) {
 // trials counts the runs, with those of single pools of pairs and those on the screen.
 func (s *search) trials() int {
 	digests := map[string]bool{}
-	for _, r := range []*record{s.tried, cmp.Or(s.screen, s).tried} {
+	for _, r := range []*record{s.tried, cmp.Or(s.screening, s).tried} {
 		r.mu.Lock()
 		for _, o := range r.outcomes {
 			digests[o.Digest] = true
@@ -102,7 +102,7 @@ func (s *search) trials() int {
 // hasFailed reports whether a candidate is known to miss the target.
 func (s *search) hasFailed(c candidate) bool {
 	o := s.tried.get(c)
-	return o != nil && !o.meets
+	return o != nil && !o.passed
 }
 
 // leader returns the best candidate so far, or nil.
@@ -110,11 +110,11 @@ func (s *search) leader() *outcome { return s.tried.best(func(o *outcome) bool {
 
 // try runs a candidate until it is known whether it meets the target.
 func (s *search) try(ctx context.Context, c candidate) (*outcome, error) {
-	if _, share := s.part(c); s.screens != nil && share == 1 {
-		return s.screens.try(ctx, c)
+	if _, share := s.scaledDown(c); s.full != nil && share == 1 {
+		return s.full.try(ctx, c)
 	}
 	if s.given != nil {
-		if o, err := s.given.try(ctx, c); err != nil || !o.meets {
+		if o, err := s.given.try(ctx, c); err != nil || !o.passed {
 			return o, err
 		}
 	}
@@ -124,9 +124,9 @@ func (s *search) try(ctx context.Context, c candidate) (*outcome, error) {
 	return s.run(ctx, c, true)
 }
 
-// whole runs a candidate to its end. It tries it first, so that its digest is the same whichever step
+// runWhole runs a candidate to its end. It tries it first, so that its digest is the same whichever step
 // of the search asks for it first.
-func (s *search) whole(ctx context.Context, c candidate) (o *outcome, err error) {
+func (s *search) runWhole(ctx context.Context, c candidate) (o *outcome, err error) {
 	if o = s.tried.get(c); o == nil {
 		o, err = s.run(ctx, c, true)
 	}
@@ -137,7 +137,7 @@ func (s *search) whole(ctx context.Context, c candidate) (o *outcome, err error)
 }
 
 func (s *search) run(ctx context.Context, c candidate, abort bool) (*outcome, error) {
-	counts, share := s.part(c)
+	counts, share := s.scaledDown(c)
 	o := &outcome{candidate: c, share: share}
 	var p *sweep.Point
 	b, answerTokens, err := c.withCounts(counts...).configure()
@@ -157,11 +157,11 @@ func (s *search) run(ctx context.Context, c candidate, abort bool) (*outcome, er
 		}
 	}
 	if o.Status == study.Refused && share < 1 { // not all traffic can be scaled
-		return s.screens.try(ctx, c)
+		return s.full.try(ctx, c)
 	}
 	if o.Status == study.OK {
 		o.point = p
-		o.meets = o.Meets(&s.scope.lab.Target)
+		o.passed = o.Meets(&s.scope.lab.Target)
 	}
 	s.tried.add(o)
 	return o, nil

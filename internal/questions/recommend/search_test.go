@@ -110,7 +110,7 @@ func TestPoolsThatAreSizedApartGiveTheCheapestPair(t *testing.T) {
 			t.Fatal(err)
 		}
 		found := given.leader()
-		if proven, err := given.prove(t.Context(), s.MaxTrials); err != nil || !proven || found == nil || found.gpus() < 3 || given.leader().gpus() != found.gpus() {
+		if proven, err := given.prove(t.Context(), s.MaxTrials); err != nil || !proven || found == nil || found.numGPUs() < 3 || given.leader().numGPUs() != found.numGPUs() {
 			t.Errorf("%s: found %+v, but the proof %+v: %v", name, fleetOf(s.space.scope, found), fleetOf(s.space.scope, given.leader()), err)
 		}
 	}
@@ -189,7 +189,7 @@ func TestTiesGoToTheSimplerFleet(t *testing.T) {
 	}
 	var before *outcome
 	for i, h := range ranked {
-		o := &outcome{candidate: candidate{shape: h}, meets: true, Trial: &study.Trial{Score: study.Score{Attainment: new(0.9 + float64(i)/100)}}}
+		o := &outcome{candidate: candidate{shape: h}, passed: true, Trial: &study.Trial{Score: study.Score{Attainment: new(0.9 + float64(i)/100)}}}
 		if before != nil && better(o, before) != before {
 			t.Errorf("shape %d beats the one before", i)
 		}
@@ -259,8 +259,8 @@ func TestUsersAbortOnlyTrialsThatWouldFail(t *testing.T) {
 			t.Fatal(err)
 		}
 		statuses[tried.Status]++
-		if whole, err := given.whole(t.Context(), c); err != nil || whole.meets != tried.meets {
-			t.Errorf("%d instances: %s, but attain %v: %v", n, tried.Status, whole.attainment(), err)
+		if whole, err := given.runWhole(t.Context(), c); err != nil || whole.passed != tried.passed {
+			t.Errorf("%d instances: %s, but attain %v: %v", n, tried.Status, whole.attained(), err)
 		}
 	}
 	if statuses[study.Aborted] == 0 || statuses[study.OK] == 0 {

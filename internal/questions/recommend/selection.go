@@ -18,9 +18,9 @@ type Effort struct {
 	MaxTrials       int // the most candidates that the proof may add
 }
 
-// confirmation picks the cheapest fleet of a space that holds. It searches on the given traffic, and tests
+// selection picks the cheapest fleet of a space that holds. It searches on the given traffic, and tests
 // the finalists on ever more copies of it, so that most failures are cheap.
-type confirmation struct {
+type selection struct {
 	scope  *Scope
 	space  *space
 	effort Effort
@@ -32,34 +32,34 @@ type confirmation struct {
 	stages []*search // on 3 copies, 9, and all
 	calls  float64   // of one copy
 	isLong bool      // one copy lasts as long as a confirmation must, and reaches its load
-	// contenders has the cheapest size of each shape that has passed, and enlisted the sizes with which they began.
-	contenders []*contender
-	enlisted   map[candidateKey]bool
+	// finalists has the cheapest size of each shape that has passed, and enlisted the sizes with which they began.
+	finalists []*finalist
+	entered   map[candidateKey]bool
 	// refuted is the number of the last stage, counted from 1, on which a would-be winner has failed, or 0.
 	refuted       int
 	searchedAgain bool // the shapes have been searched on the copies too
 	nothingHolds  bool // every finalist has failed on the copies
 }
 
-// newConfirmation returns a selection that has run no trial yet.
-func newConfirmation(sp *space, effort Effort) *confirmation {
-	given := newSearch(sp).screened()
+// newSelection returns a selection that has run no trial yet.
+func newSelection(sp *space, effort Effort) *selection {
+	given := newSearch(sp).withScreening()
 	given.brief = true // until the winner is confirmed
-	return &confirmation{scope: sp.scope, space: sp, effort: effort, given: given, enlisted: map[candidateKey]bool{}}
+	return &selection{scope: sp.scope, space: sp, effort: effort, given: given, entered: map[candidateKey]bool{}}
 }
 
 // Space returns the shapes among which the selection picks.
-func (c *confirmation) Space() *space { return c.space }
+func (c *selection) Space() *space { return c.space }
 
 // Given returns the search on the given traffic.
-func (c *confirmation) Given() *search { return c.given }
+func (c *selection) Given() *search { return c.given }
 
 // IsLarge reports whether finding and confirming the winner has been much work.
-func (c *confirmation) IsLarge() bool { return c.large }
+func (c *selection) IsLarge() bool { return c.large }
 
 // run returns the cheapest fleet that holds, or nil, and records in a how it was found and confirmed. gpus is
 // a guess of its size, or 0. If fleets pass but none holds on the copies, it returns the refuted winner.
-func (c *confirmation) run(ctx context.Context, gpus int, a *study.Recommendation) (best *outcome, err error) {
+func (c *selection) run(ctx context.Context, gpus int, a *study.Recommendation) (best *outcome, err error) {
 	if c.reach, err = c.given.explore(ctx, gpus); err != nil {
 		return nil, err
 	}
@@ -81,12 +81,12 @@ const smallWork = 100_000
 // isLarge reports whether the trials so far have been more than [smallWork]. Long prompts count as several calls.
 func isLarge(s *Scope) bool {
 	const tokensOfACall = 16_000
-	return s.lab.Runner.Calls()*(tokensOfACall+s.traffic.prompt(0.5))/tokensOfACall > smallWork
+	return s.lab.Runner.Calls()*(tokensOfACall+s.traffic.promptQuantile(0.5))/tokensOfACall > smallWork
 }
 
 // finish goes on with all that may still change the fleet, and returns what [confirmation.conclude] does. If no
 // fleet passes, the answer gets the closest.
-func (c *confirmation) finish(ctx context.Context, gpus int, a *study.Recommendation) (best *outcome, err error) {
+func (c *selection) finish(ctx context.Context, gpus int, a *study.Recommendation) (best *outcome, err error) {
 	if c.given.brief {
 		a.Search.Brief = true
 		a.Search.Skipped = c.given.skipped()
@@ -104,13 +104,13 @@ func (c *confirmation) finish(ctx context.Context, gpus int, a *study.Recommenda
 		if err != nil || o == nil || o.Status != study.OK {
 			return nil, err
 		}
-		if !o.meets {
+		if !o.passed {
 			a.Closest = fleetOf(c.scope, o)
 			a.Trace = o.Trace()
 			a.Findings = slices.DeleteFunc(o.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" }) // its attainment shows that
 		}
 	}
-	if best, err = c.widen(ctx); err != nil {
+	if best, err = c.sizeAlternatives(ctx); err != nil {
 		return nil, err
 	}
 	if best, err = c.keepToday(ctx, best); err != nil {
@@ -135,7 +135,7 @@ func (s *search) skipped() (names []string) {
 }
 
 // keepToday gives the best fleet, which may be nil, those of today's values with which it costs no more.
-func (c *confirmation) keepToday(ctx context.Context, best *outcome) (*outcome, error) {
+func (c *selection) keepToday(ctx context.Context, best *outcome) (*outcome, error) {
 	if best == nil {
 		return nil, nil
 	}
@@ -153,15 +153,15 @@ func (c *confirmation) keepToday(ctx context.Context, best *outcome) (*outcome, 
 
 // findAny returns a fleet that holds, or nil. It explores and confirms, but proves nothing. gpus is a guess
 // of its size, or 0.
-func (c *confirmation) findAny(ctx context.Context, gpus int) (*outcome, error) {
+func (c *selection) findAny(ctx context.Context, gpus int) (*outcome, error) {
 	if _, err := c.given.explore(ctx, gpus); err != nil {
 		return nil, err
 	}
 	return c.confirm(ctx)
 }
 
-// holdLike sizes and confirms the shape of a fleet that was found for another load. It returns nil if no size holds.
-func (c *confirmation) holdLike(ctx context.Context, other *outcome) (*outcome, error) {
+// confirmLike sizes and confirms the shape of a fleet that was found for another load. It returns nil if no size holds.
+func (c *selection) confirmLike(ctx context.Context, other *outcome) (*outcome, error) {
 	h := c.space.counterpart(other.shape)
 	if h == nil {
 		return nil, nil
@@ -173,10 +173,10 @@ func (c *confirmation) holdLike(ctx context.Context, other *outcome) (*outcome, 
 }
 
 // announce has the selection call tell with each fleet that is cheaper than those before.
-func (c *confirmation) announce(tell func(*study.Fleet)) {
+func (c *selection) announce(tell func(*study.Fleet)) {
 	var mu sync.Mutex
 	var best *outcome
-	c.given.heard = func(o *outcome) {
+	c.given.onSized = func(o *outcome) {
 		mu.Lock()
 		defer mu.Unlock()
 		if best == nil || o.cost() < best.cost() {
@@ -187,6 +187,6 @@ func (c *confirmation) announce(tell func(*study.Fleet)) {
 }
 
 // unrefuted returns the best fleet so far that has failed on no copies, or nil.
-func (c *confirmation) unrefuted() *outcome {
+func (c *selection) unrefuted() *outcome {
 	return c.given.tried.best(func(o *outcome) bool { return canWin(o) && !c.isRefuted(o) })
 }

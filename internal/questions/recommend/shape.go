@@ -25,7 +25,7 @@ const (
 
 // cell is what a buyer compares: a kind of fleet on a GPU type.
 type cell struct {
-	gpu  string
+	GPU  string
 	kind kind
 }
 
@@ -51,7 +51,7 @@ type shape struct {
 	// byChance marks a router that draws at random, which rarely beats one that knows the loads.
 	byChance bool
 	// The methods of these names explain them.
-	scout, measured, advisory, aside bool
+	initial, measured, advisory, auxiliary bool
 }
 
 // setup is the configuration of a shape.
@@ -66,15 +66,15 @@ type setup struct {
 // part is one pool of the pairs of a family: its layout, its repair, and for prefill the router.
 type part struct {
 	choice
-	family *family
+	common *commonChoice
 	pool   *run.Pool
 	repair []study.Repair
 	// These are as for a shape.
-	scout, otherRouter bool
+	initial, otherRouter bool
 }
 
-// family holds what the pairs have in common whose parts can be combined freely.
-type family struct {
+// commonChoice holds what the pairs have in common whose parts can be combined freely.
+type commonChoice struct {
 	choice
 	base    *config.Base
 	perRank labels // its values from [engineGrid]
@@ -96,7 +96,7 @@ func (h *shape) Repairs() []study.Repair { return h.repairs }
 func (h *shape) Part(pool int) *part { return h.parts[pool] }
 
 // IsInitial reports whether the shape is among the few that are tried while no fleet is known to pass.
-func (h *shape) IsInitial() bool { return h.scout }
+func (h *shape) IsInitial() bool { return h.initial }
 
 // IsMeasured reports whether the latency model has been compared with real servers like the shape's.
 func (h *shape) IsMeasured() bool { return h.measured }
@@ -106,7 +106,7 @@ func (h *shape) IsAdvisory() bool { return h.advisory }
 
 // IsAuxiliary reports whether the shape only serves a step of the search: it is one pool of a pair alone, or
 // it was changed to check the winner. Its trials are not listed among the results.
-func (h *shape) IsAuxiliary() bool { return h.aside }
+func (h *shape) IsAuxiliary() bool { return h.auxiliary }
 
 // has reports whether a shape has a value of an axis.
 func (h *shape) has(axis, label string) bool {
@@ -116,7 +116,7 @@ func (h *shape) has(axis, label string) bool {
 // differences counts the axes of another shape on which this one has a different value.
 func (h *shape) differences(other *shape) (n int) {
 	for axis, label := range other.labels {
-		n += rank(!h.has(axis, label))
+		n += oneIf(!h.has(axis, label))
 	}
 	return n
 }
@@ -126,15 +126,15 @@ func (h *shape) differences(other *shape) (n int) {
 // fewer changes to today's servers, a measured one, and a single pool.
 func bySimplicity(a, b *shape) int {
 	ranks := func(h *shape) []int {
-		return []int{rank(h.advisory), rank(h.kind == severalBuckets), len(h.levers), h.changes, rank(!h.measured), int(h.kind)}
+		return []int{oneIf(h.advisory), oneIf(h.kind == severalBuckets), len(h.levers), h.changes, oneIf(!h.measured), int(h.kind)}
 	}
 	return slices.Compare(ranks(a), ranks(b))
 }
 
-// changed returns a shape that is no candidate: h with further assignments.
-func (h *shape) changed(assignments ...keys.Assignment) *shape {
+// auxiliaryWith returns a shape that is no candidate: h with further assignments.
+func (h *shape) auxiliaryWith(assignments ...keys.Assignment) *shape {
 	other := *h
-	other.aside = true
+	other.auxiliary = true
 	other.setup = sync.OnceValues(func() (*setup, error) {
 		own, err := h.setup()
 		if err != nil {

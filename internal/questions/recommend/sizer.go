@@ -38,7 +38,7 @@ func (z *sizer) from(ctx context.Context, h *shape, like candidate) (*outcome, e
 		return nil, nil
 	}
 	for pool, p := range h.pools {
-		gpus := like.gpus() / len(h.pools)
+		gpus := like.numGPUs() / len(h.pools)
 		if len(like.pools) == len(h.pools) {
 			gpus = like.poolGPUs(pool)
 		}
@@ -52,7 +52,7 @@ func (z *sizer) from(ctx context.Context, h *shape, like candidate) (*outcome, e
 			if err != nil || o.Status == study.Refused { // for every size
 				return nil, err
 			}
-			if o.meets {
+			if o.passed {
 				return z.descend(ctx, o)
 			}
 		}
@@ -64,7 +64,7 @@ func (z *sizer) from(ctx context.Context, h *shape, like candidate) (*outcome, e
 // test tries a size, and remembers if it fails.
 func (z *sizer) test(ctx context.Context, c candidate) (*outcome, error) {
 	o, err := z.search.try(ctx, c)
-	if err == nil && !o.meets {
+	if err == nil && !o.passed {
 		z.failed = append(z.failed, o)
 	}
 	return o, err
@@ -120,8 +120,8 @@ func (z *sizer) descend(ctx context.Context, o *outcome) (_ *outcome, err error)
 		}
 		z.guess = o.counts
 	}
-	if z.search.heard != nil && !o.aside && !o.advisory {
-		z.search.heard(o)
+	if z.search.onSized != nil && !o.auxiliary && !o.advisory {
+		z.search.onSized(o)
 	}
 	return o, nil
 }
@@ -157,7 +157,7 @@ func (z *sizer) shrink(ctx context.Context, o *outcome, pool int) (*outcome, err
 		if err != nil {
 			return nil, err
 		}
-		if smaller.meets {
+		if smaller.passed {
 			o = smaller
 		}
 	}
@@ -165,7 +165,7 @@ func (z *sizer) shrink(ctx context.Context, o *outcome, pool int) (*outcome, err
 
 // barelyPasses reports whether an outcome has used up half of the misses that the target allows.
 func (z *sizer) barelyPasses(o *outcome) bool {
-	return 1-o.attainment() > (1-z.search.scope.lab.Target.Attain)/2
+	return 1-o.attained() > (1-z.search.scope.lab.Target.Attain)/2
 }
 
 // trade gives one pool another instance, and takes just enough from another to save something. It returns
@@ -174,7 +174,7 @@ func (z *sizer) trade(ctx context.Context, o *outcome) (*outcome, error) {
 	if z.isRough(o.candidate) {
 		return o, nil
 	}
-	l := upTo(max(z.search.scope.MaxGPUs, o.gpus())).below(o)
+	l := upTo(max(z.search.scope.MaxGPUs, o.numGPUs())).below(o)
 	for gains := range o.counts {
 		for loses := range o.counts {
 			c := o.with(gains, o.counts[gains]+1)
@@ -182,7 +182,7 @@ func (z *sizer) trade(ctx context.Context, o *outcome) (*outcome, error) {
 			if gains == loses || c.counts[loses] <= z.fails(c, loses) {
 				continue
 			}
-			if other, err := z.test(ctx, c); err != nil || other.meets {
+			if other, err := z.test(ctx, c); err != nil || other.passed {
 				return other, err
 			}
 		}

@@ -34,8 +34,8 @@ const (
 
 func isCount(key string) bool { return strings.HasSuffix(key, ".num_instances") }
 
-// set returns an assignment that the search makes.
-func set(key string, value any) keys.Assignment {
+// assign returns an assignment that the search makes.
+func assign(key string, value any) keys.Assignment {
 	if text, ok := value.(string); ok {
 		value = strconv.Quote(text)
 	}
@@ -46,7 +46,7 @@ func set(key string, value any) keys.Assignment {
 func axisOf[T any](key string, values ...T) keys.Axis {
 	axis := keys.Axis{Name: key, At: "the default space"}
 	for _, v := range values {
-		axis.Values = append(axis.Values, keys.Value{Label: fmt.Sprint(v), Set: []keys.Assignment{set(key, v)}})
+		axis.Values = append(axis.Values, keys.Value{Label: fmt.Sprint(v), Set: []keys.Assignment{assign(key, v)}})
 	}
 	return axis
 }
@@ -96,16 +96,16 @@ func choices(g sweep.Grid) (list []choice) {
 	return list
 }
 
-// form is a grid of fleets with one kind of pools. In a pair, each pool has axes of its own, and the
+// fleetGrid is a grid of fleets with one kind of pools. In a pair, each pool has axes of its own, and the
 // searched router goes with the prefill pool.
-type form struct {
+type fleetGrid struct {
 	routers         sweep.Grid // one axis, or none
 	common          sweep.Grid
 	prefill, decode sweep.Grid
 }
 
 // add gives each axis to the pool that has all its keys, if b has a pair of pools.
-func (f *form) add(b *config.Base, axes ...keys.Axis) {
+func (f *fleetGrid) add(b *config.Base, axes ...keys.Axis) {
 	for _, axis := range axes {
 		switch {
 		case isPair(b) && staysWithin(axis, prefillSection):
@@ -135,42 +135,42 @@ func hasOwnPools(b *config.Base) bool {
 	return k.Buckets != nil || k.Prefill != nil || k.Decode != nil
 }
 
-// forms returns the further axes of a configuration that has the values of the user's.
-func (s *Scope) forms(b *config.Base) []form {
-	var f form
+// fleetGrids returns the further axes of a configuration that has the values of the user's.
+func (s *Scope) fleetGrids(b *config.Base) []fleetGrid {
+	var f fleetGrid
 	switch {
 	case s.Axes != nil:
 	case s.Base.Deployment() != nil:
-		f = s.editableForm(b)
+		f = s.editableGrid(b)
 	case isPair(b):
-		f = s.pairForm(b)
+		f = s.pairGrid(b)
 		f.common = engineGrid(b)
 	default:
-		f = form{routers: s.routers(b), common: slices.Concat(s.layouts(b, metrics.Aggregated), engineGrid(b))}
+		f = fleetGrid{routers: s.routers(b), common: slices.Concat(s.layouts(b, metrics.Aggregated), engineGrid(b))}
 	}
 	splits := s.searchesDefaults() && maySplit(b)
 	if splits || s.buckets != nil {
 		f.common = append(f.common, keys.Axis{Name: poolsAxis, Values: append([]keys.Value{{Label: study.OnePool}}, s.buckets...)})
 	}
 	if !splits {
-		return []form{f}
+		return []fleetGrid{f}
 	}
-	split := s.pairForm(b)
+	split := s.pairGrid(b)
 	split.common = sweep.Grid{{Name: poolsAxis, Values: []keys.Value{{Label: splitPools, Set: []keys.Assignment{
-		set(tunable.In(prefillSection, tunable.Instances), 1), set(tunable.In(decodeSection, tunable.Instances), 1), set(tunable.In(decodeSection, tunable.Router), "least_loaded"),
+		assign(tunable.In(prefillSection, tunable.Instances), 1), assign(tunable.In(decodeSection, tunable.Instances), 1), assign(tunable.In(decodeSection, tunable.Router), "least_loaded"),
 	}}}}}
 	for _, key := range engineGrid(b).Names() {
 		split.common = append(split.common, keys.Axis{Name: key, Values: []keys.Value{{Label: defaultValue}}})
 	}
-	return []form{f, split}
+	return []fleetGrid{f, split}
 }
 
 func maySplit(b *config.Base) bool {
 	return !hasOwnPools(b) && !b.Fixes("cluster.topology") && predict.Hardware(b.Written().Latency)
 }
 
-func (s *Scope) pairForm(b *config.Base) form {
-	return form{routers: s.routers(b), prefill: s.layouts(b, metrics.PrefillPool), decode: s.layouts(b, metrics.DecodePool)}
+func (s *Scope) pairGrid(b *config.Base) fleetGrid {
+	return fleetGrid{routers: s.routers(b), prefill: s.layouts(b, metrics.PrefillPool), decode: s.layouts(b, metrics.DecodePool)}
 }
 
 // notSearched names the default axes that the user's have replaced.
@@ -205,14 +205,14 @@ func (s *Scope) routers(b *config.Base) sweep.Grid {
 		return nil
 	}
 	modes := []string{"least_loaded", "round_robin"}
-	if s.traffic.content {
+	if s.traffic.sharesPrefixes {
 		modes = append(modes, "cache_aware")
 	}
 	if s.traffic.sessions {
 		modes = append(modes, "session_affinity")
 	}
 	modes = append(modes, drawingRouters...)
-	if s.traffic.content {
+	if s.traffic.sharesPrefixes {
 		modes = append(modes, "kv_router", "llm_d")
 	}
 	return sweep.Grid{axisOf(tunable.Router, modes...)}
@@ -221,9 +221,9 @@ func (s *Scope) routers(b *config.Base) sweep.Grid {
 // likeliestRouter returns the one of [Scope.routers] that usually needs the fewest GPUs.
 func (s *Scope) likeliestRouter() string {
 	switch {
-	case s.traffic.content && s.traffic.sessions:
+	case s.traffic.sharesPrefixes && s.traffic.sessions:
 		return "session_affinity"
-	case s.traffic.content:
+	case s.traffic.sharesPrefixes:
 		return "cache_aware"
 	}
 	return "least_loaded"
@@ -244,23 +244,23 @@ func (s *Scope) bucketValues() (values []keys.Value, err error) {
 	}
 	for _, border := range borders {
 		if !s.traffic.divides(border) {
-			return nil, fmt.Errorf("--borders: %d: want a length that divides the prompts, which have %d to %d tokens", border, s.traffic.prompt(0), s.traffic.prompt(1))
+			return nil, fmt.Errorf("--borders: %d: want a length that divides the prompts, which have %d to %d tokens", border, s.traffic.promptQuantile(0), s.traffic.promptQuantile(1))
 		}
 		two := []keys.Assignment{
-			set("cluster.buckets.0.name", "short"), set("cluster.buckets.0.input_length_max", border), set("cluster.buckets.0.num_instances", 1),
-			set("cluster.buckets.1.name", "long"), set("cluster.buckets.1.input_length_min", border+1), set("cluster.buckets.1.num_instances", 1),
+			assign("cluster.buckets.0.name", "short"), assign("cluster.buckets.0.input_length_max", border), assign("cluster.buckets.0.num_instances", 1),
+			assign("cluster.buckets.1.name", "long"), assign("cluster.buckets.1.input_length_min", border+1), assign("cluster.buckets.1.num_instances", 1),
 		}
 		label := fmt.Sprint(study.BucketsAt, border)
 		if s.fixed.Fixes(bucketRouterKey) {
 			values = append(values, keys.Value{Label: label, Set: two})
 			continue
 		}
-		scored := append(slices.Clone(two), set(bucketRouterKey, "bucket_score"))
-		if !s.traffic.content {
-			scored = append(scored, set("cluster.global_router.cache_weight", 0))
+		scored := append(slices.Clone(two), assign(bucketRouterKey, "bucket_score"))
+		if !s.traffic.sharesPrefixes {
+			scored = append(scored, assign("cluster.global_router.cache_weight", 0))
 		}
 		values = append(values,
-			keys.Value{Label: label + ", strict", Set: append(two, set(bucketRouterKey, "strict_input_length"))},
+			keys.Value{Label: label + ", strict", Set: append(two, assign(bucketRouterKey, "strict_input_length"))},
 			keys.Value{Label: label + scoredBuckets, Set: scored})
 	}
 	return values, nil

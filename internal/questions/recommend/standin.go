@@ -29,7 +29,7 @@ const (
 func (s *Scope) isolate(pairs []*shape, pool int, decodePool *candidate) (alone []*shape) {
 	for _, same := range groupBy(pairs, func(h *shape) *part { return h.parts[pool] }) {
 		own := same[0].parts[pool]
-		h := &shape{index: len(alone), pools: []*run.Pool{own.pool}, scout: own.scout, otherRouter: own.otherRouter, aside: true}
+		h := &shape{index: len(alone), pools: []*run.Pool{own.pool}, initial: own.initial, otherRouter: own.otherRouter, auxiliary: true}
 		h.parts[pool] = own
 		h.setup = sync.OnceValues(func() (*setup, error) { return s.beside(same, pool, decodePool) })
 		alone = append(alone, h)
@@ -45,11 +45,11 @@ func (s *Scope) isolate(pairs []*shape, pool int, decodePool *candidate) (alone 
 // the decode pool that was found.
 func (s *Scope) beside(pairs []*shape, pool int, decodePool *candidate) (u *setup, err error) {
 	other := 1 - pool
-	answers := pool == prefill && (s.traffic.waits || s.traffic.fixedTasks) && decodePool != nil
+	answers := pool == prefill && (s.traffic.multiStep || s.traffic.fixedTasks) && decodePool != nil
 	room := func(h *shape) []int {
 		partner := h.parts[other]
 		isFloor := answers && partner == decodePool.parts[decode]
-		return []int{rank(isFloor), rank(partner.scout), -partner.pool.Engine.DPSize, rank(partner.pool.GPUs() <= 8), partner.pool.Longest()}
+		return []int{oneIf(isFloor), oneIf(partner.initial), -partner.pool.Engine.DPSize, oneIf(partner.pool.GPUs() <= 8), partner.pool.Longest()}
 	}
 	pairs = slices.Clone(pairs)
 	slices.SortStableFunc(pairs, func(a, b *shape) int { return slices.Compare(room(b), room(a)) })
@@ -65,13 +65,13 @@ func (s *Scope) beside(pairs []*shape, pool int, decodePool *candidate) (u *setu
 		counts := []int{n[0], n[0]}
 		counts[other] = max(standInInstances, n[0]*own/partner) // its network cards must not hold the pool back
 		if answers {
-			counts[other] = (2*decodePool.gpus() + partner - 1) / partner
+			counts[other] = (2*decodePool.numGPUs() + partner - 1) / partner
 		}
 		return counts
 	}}
 	var assignments []keys.Assignment
 	if !answers {
-		assignments = append(assignments, set(tunable.In(u.sections[other], "latency.speedup"), standInSpeedup))
+		assignments = append(assignments, assign(tunable.In(u.sections[other], "latency.speedup"), standInSpeedup))
 	}
 	if pool == prefill && u.base.Written().SLA != nil {
 		assignments = append(assignments, withoutTPOT(u.base)...)
@@ -88,11 +88,11 @@ func withoutTPOT(b *config.Base) (list []keys.Assignment) {
 	const neverMs = 1_000_000_000
 	sla := b.Written().SLA
 	if sla.ITLMs != nil {
-		list = append(list, set("sla.itl_ms", neverMs))
+		list = append(list, assign("sla.itl_ms", neverMs))
 	}
 	for i, class := range sla.OwnTargets() {
 		if sla.For(class.Name).ITLMs != nil {
-			list = append(list, set("sla.classes."+strconv.Itoa(i)+".itl_ms", neverMs))
+			list = append(list, assign("sla.classes."+strconv.Itoa(i)+".itl_ms", neverMs))
 		}
 	}
 	return list

@@ -19,14 +19,14 @@ import (
 
 // traffic holds what the space and the guards need to know of a trace.
 type traffic struct {
-	prompts       []int32 // ascending
-	longestCall   int     // prompt and output
-	longestOutput int
-	content       bool // prompts may share prefixes
-	sessions      bool
+	prompts        []int32 // ascending
+	longestCall    int     // prompt and output
+	longestOutput  int
+	sharesPrefixes bool // prompts may share prefixes
+	sessions       bool
 	// closedLoop: calls wait for earlier ones, so a slow fleet gets less load.
 	closedLoop bool
-	waits      bool // some tasks have several steps
+	multiStep  bool // some tasks have several steps
 	assumed    bool
 	// fixedTasks: a number of users or slots limits the tasks that are active.
 	fixedTasks   bool
@@ -37,12 +37,12 @@ type traffic struct {
 func readTraffic(t trace.Trace, c *config.Config) (*traffic, error) {
 	r, a := t.Report(), c.Arrival
 	a.ImplyMode()
-	f := &traffic{content: !run.LengthsOnly(t), closedLoop: a.Mode == workload.ModeConcurrency || !r.Independent && a.Turns != workload.TurnsRecorded}
-	f.waits = !r.Independent
+	f := &traffic{sharesPrefixes: !run.LengthsOnly(t), closedLoop: a.Mode == workload.ModeConcurrency || !r.Independent && a.Turns != workload.TurnsRecorded}
+	f.multiStep = !r.Independent
 	f.fixedTasks = a.Mode == workload.ModeConcurrency || a.Capped()
 	f.assumed = t.Header().Format == assumed.Format
 	if f.assumed {
-		f.content = c.Trace.SharedPrefix > 0 || *cmp.Or(c.Trace.Cached, new(0.0)) > 0
+		f.sharesPrefixes = c.Trace.SharedPrefix > 0 || *cmp.Or(c.Trace.Cached, new(0.0)) > 0
 	}
 	if startsAtOnce(t, c) {
 		deadline := "makespan<=1h"
@@ -73,7 +73,7 @@ func readTraffic(t trace.Trace, c *config.Config) (*traffic, error) {
 	}
 	slices.Sort(f.prompts)
 	if f.assumed && err == nil { // a run draws more calls than this sample has
-		f.longestCall = f.prompt(1) + f.longestOutput
+		f.longestCall = f.promptQuantile(1) + f.longestOutput
 	}
 	return f, err
 }
@@ -81,17 +81,21 @@ func readTraffic(t trace.Trace, c *config.Config) (*traffic, error) {
 // released returns the number of calls that were read.
 func (f *traffic) released() int { return len(f.prompts) }
 
-// prompt returns a quantile of the prompts' lengths.
-func (f *traffic) prompt(q float64) int { return int(f.prompts[int(q*float64(len(f.prompts)-1))]) }
+// promptQuantile returns a quantile of the prompts' lengths.
+func (f *traffic) promptQuantile(q float64) int {
+	return int(f.prompts[int(q*float64(len(f.prompts)-1))])
+}
 
 // divides reports whether there are prompts on both sides of a border.
-func (f *traffic) divides(border int) bool { return f.prompt(0) <= border && border < f.prompt(1) }
+func (f *traffic) divides(border int) bool {
+	return f.promptQuantile(0) <= border && border < f.promptQuantile(1)
+}
 
 // borders returns the median, p75 and p90 of the prompts' lengths, rounded to two digits, as far as they
 // divide the prompts.
 func (f *traffic) borders() (list []int) {
 	for _, q := range []float64{0.5, 0.75, 0.9} {
-		tokens, unit := f.prompt(q), 1
+		tokens, unit := f.promptQuantile(q), 1
 		for tokens/unit >= 100 {
 			unit *= 10
 		}
@@ -118,9 +122,9 @@ func scaling(b *config.Base, factor float64) []keys.Assignment {
 	if c.Arrival.Scale != nil {
 		scale *= *c.Arrival.Scale
 	}
-	assignments := []keys.Assignment{set(sweep.Scale, math.Round(scale*digits)/digits)}
+	assignments := []keys.Assignment{assign(sweep.Scale, math.Round(scale*digits)/digits)}
 	if calls := c.Limits.Requests; calls != nil {
-		assignments = append(assignments, set("limits.requests", int(max(1, min(math.Round(float64(*calls)*factor), math.MaxInt32)))))
+		assignments = append(assignments, assign("limits.requests", int(max(1, min(math.Round(float64(*calls)*factor), math.MaxInt32)))))
 	}
 	return assignments
 }

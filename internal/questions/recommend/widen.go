@@ -8,36 +8,36 @@ import (
 	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
-// widen sizes fleets with each value that the best one lacks, and measured ones if it is not measured. Without
+// sizeAlternatives sizes fleets with each value that the best one lacks, and measured ones if it is not measured. Without
 // a proof one of them may be better, and then it starts again from that one. It returns the best, or nil.
-func (c *confirmation) widen(ctx context.Context) (*outcome, error) {
+func (c *selection) sizeAlternatives(ctx context.Context) (*outcome, error) {
 	for before := (*outcome)(nil); ; {
 		best, err := c.cheapestHolding(ctx)
 		if err != nil || best == nil || before != nil && best.key() == before.key() {
 			return best, err
 		}
 		before = best
-		w := widening{search: c.given, best: best, pins: c.pins(best)}
+		w := alternativeSearch{search: c.given, best: best, held: c.heldValues(best)}
 		w.single = c.cheapestWith(func(o *outcome) bool { return o.kind == onePool && canWin(o) })
 		all := w.wanted()
-		if err := c.scope.lab.Runner.Each(ctx, len(all), func(ctx context.Context, i int) error { return w.seek(ctx, all[i]) }); err != nil {
+		if err := c.scope.lab.Runner.Each(ctx, len(all), func(ctx context.Context, i int) error { return w.size(ctx, all[i]) }); err != nil {
 			return nil, err
 		}
 	}
 }
 
 // wanted lists what has not been explored.
-func (w *widening) wanted() (all []sought) {
+func (w *alternativeSearch) wanted() (all []rivalGroup) {
 	for _, v := range w.search.otherValues(w.best) {
 		has := w.search.tried.best(func(o *outcome) bool { return o.has(v.axis, v.label) }) != nil
 		explored := v.axis == tunable.GPU || has && (v.axis == poolsAxis || !w.search.isShown(v.axis))
 		if !explored {
-			all = append(all, sought{shapes: w.search.space.shapesWith(v.axis, v.label), axis: v.axis, shown: w.search.isShown(v.axis), asked: w.search.scope.isOwnAxis(v.axis)})
+			all = append(all, rivalGroup{shapes: w.search.space.shapesWith(v.axis, v.label), axis: v.axis, shown: w.search.isShown(v.axis), asked: w.search.scope.isOwnAxis(v.axis)})
 		}
 	}
 	if !w.best.measured && !w.search.brief {
 		unmeasuredPool := slices.ContainsFunc(w.search.space.shapes, func(h *shape) bool { return h.kind == onePool && !h.measured })
-		all = append(all, sought{shapes: where(w.search.space.shapes, func(h *shape) bool { return h.measured }), shown: true, asked: unmeasuredPool})
+		all = append(all, rivalGroup{shapes: where(w.search.space.shapes, func(h *shape) bool { return h.measured }), shown: true, asked: unmeasuredPool})
 	}
 	return all
 }
@@ -45,24 +45,24 @@ func (w *widening) wanted() (all []sought) {
 // muchMore is the factor on the cost of a fleet beyond which another is no longer close to it.
 const muchMore = 1.25
 
-// widening looks for the fleets that are shown beside the best one.
-type widening struct {
+// alternativeSearch looks for the fleets that are shown beside the best one.
+type alternativeSearch struct {
 	search       *search
 	best, single *outcome // the cheapest single pool may be nil
-	pins         labels
+	held         labels
 }
 
-// sought holds shapes of which the cheapest fleet is wanted.
-type sought struct {
+// rivalGroup holds shapes of which the cheapest fleet is wanted.
+type rivalGroup struct {
 	shapes []*shape
 	axis   string // whose value they share, or ""
 	shown  bool   // else a rough size of one of them is enough
 	asked  bool   // the user has asked for them, so all are searched
 }
 
-// seek sizes the shape that is most like the best fleet, and if that never passes, the one most like the
+// size sizes the shape that is most like the best fleet, and if that never passes, the one most like the
 // best single pool. It also searches the other shapes if they were asked for, or if no measured one has passed.
-func (w *widening) seek(ctx context.Context, want sought) (err error) {
+func (w *alternativeSearch) size(ctx context.Context, want rivalGroup) (err error) {
 	var o *outcome
 	l := upTo(w.search.scope.MaxGPUs)
 	for _, some := range [][]*shape{want.shapes, ofKind(want.shapes, onePool)} {
@@ -87,8 +87,8 @@ func (w *widening) seek(ctx context.Context, want sought) (err error) {
 		return nil
 	}
 	shapes := want.shapes
-	if pinned := where(shapes, func(h *shape) bool { return w.search.scope.hasPins(h, w.pins, want.axis) }); w.search.scope.Axes == nil && pinned != nil && o != nil {
-		shapes = pinned
+	if isHeld := where(shapes, func(h *shape) bool { return w.search.scope.hasHeldValues(h, w.held, want.axis) }); w.search.scope.Axes == nil && isHeld != nil && o != nil {
+		shapes = isHeld
 	}
 	_, err = w.search.find(ctx, shapes, l.below(o), cmp.Or(o, w.best))
 	return err

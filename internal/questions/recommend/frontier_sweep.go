@@ -20,16 +20,16 @@ const (
 	leastSplitUsers = 8
 )
 
-// climb runs one instance in each pool of a shape at a concurrency of 1, 2, 4 and so on, for each of its
+// sweepUntil runs one instance in each pool of a shape at a concurrency of 1, 2, 4 and so on, for each of its
 // data-parallel ranks. enough, if set, may end it early. It gets the last two rungs.
-func (f *frontier) climb(ctx context.Context, h *shape, enough func(last, r *rung) bool) (ladder []*rung, err error) {
-	var last *rung
+func (f *frontier) sweepUntil(ctx context.Context, h *shape, enough func(last, r *loadPoint) bool) (points []*loadPoint, err error) {
+	var last *loadPoint
 	first, slowest := h.pools[0].Engine.DPSize, 0.0
-	if h.aside && f.scope.traffic.waits {
+	if h.auxiliary && f.scope.traffic.multiStep {
 		first = max(first, leastSplitUsers)
 	}
 	for slots := first; slots <= mostSlots; slots *= 2 {
-		r, err := f.step(ctx, smallest(h), slots, last)
+		r, err := f.runAt(ctx, smallest(h), slots, last)
 		if err != nil {
 			return nil, err
 		}
@@ -37,8 +37,8 @@ func (f *frontier) climb(ctx context.Context, h *shape, enough func(last, r *run
 		if err != nil {
 			return nil, err
 		}
-		ladder = append(append(ladder, before...), r)
-		if r.Status != study.OK || r.tokensPerS == 0 && (last != nil || !f.scope.traffic.waits) {
+		points = append(append(points, before...), r)
+		if r.Status != study.OK || r.tokensPerS == 0 && (last != nil || !f.scope.traffic.multiStep) {
 			break
 		}
 		if r.tokensPerS == 0 { // so few users may all have paused
@@ -48,23 +48,23 @@ func (f *frontier) climb(ctx context.Context, h *shape, enough func(last, r *run
 		if last == nil {
 			slowest = min(leastSpeed, r.speed()/4)
 		}
-		if saturated || r.speed() < slowest && !h.aside || last != nil && enough != nil && enough(last, r) {
+		if saturated || r.speed() < slowest && !h.auxiliary || last != nil && enough != nil && enough(last, r) {
 			break
 		}
 		last = r
 	}
-	return ladder, nil
+	return points, nil
 }
 
 // beforeCliff looks for the highest throughput between two rungs if the busier has less, as when the users'
 // contexts no longer fit the cache. It returns the runs by their slots. The first rung may be nil.
-func (f *frontier) beforeCliff(ctx context.Context, b bracket) (runs []*rung, err error) {
+func (f *frontier) beforeCliff(ctx context.Context, b bracket) (runs []*loadPoint, err error) {
 	const bisections, level = 3, 0.97
 	for range bisections {
 		if b.fast == nil || b.slow.Status != study.OK || b.slow.tokensPerS >= b.fast.tokensPerS || b.slow.slots-b.fast.slots < 2 {
 			break
 		}
-		r, err := f.step(ctx, b.fast.candidate, (b.fast.slots+b.slow.slots)/2, b.fast)
+		r, err := f.runAt(ctx, b.fast.candidate, (b.fast.slots+b.slow.slots)/2, b.fast)
 		if err != nil {
 			return nil, err
 		}
@@ -79,40 +79,40 @@ func (f *frontier) beforeCliff(ctx context.Context, b bracket) (runs []*rung, er
 			b.slow = r
 		}
 	}
-	slices.SortFunc(runs, func(a, b *rung) int { return a.slots - b.slots })
+	slices.SortFunc(runs, func(a, b *loadPoint) int { return a.slots - b.slots })
 	return runs, nil
 }
 
-func (f *frontier) climbAll(ctx context.Context, h *shape) ([]*rung, error) {
-	return f.climb(ctx, h, nil)
+func (f *frontier) sweep(ctx context.Context, h *shape) ([]*loadPoint, error) {
+	return f.sweepUntil(ctx, h, nil)
 }
 
-// ladders climbs the ladders of some shapes. Those with data-parallel ranks take longest, so they come
+// sweepAll climbs the ladders of some shapes. Those with data-parallel ranks take longest, so they come
 // last, and end once they are outclassed.
-func (f *frontier) ladders(ctx context.Context, shapes []*shape) ([][]*rung, error) {
+func (f *frontier) sweepAll(ctx context.Context, shapes []*shape) ([][]*loadPoint, error) {
 	hasRanks := func(h *shape) bool { return h.pools[0].Engine.DPSize > 1 }
-	first, err := each(ctx, f.scope.lab, where(shapes, func(h *shape) bool { return !hasRanks(h) }), f.climbAll)
+	first, err := each(ctx, f.scope.lab, where(shapes, func(h *shape) bool { return !hasRanks(h) }), f.sweep)
 	if err != nil {
 		return nil, err
 	}
-	known := unbeaten(slices.Concat(first...))
-	rest, err := each(ctx, f.scope.lab, where(shapes, hasRanks), func(ctx context.Context, h *shape) ([]*rung, error) {
-		return f.climb(ctx, h, func(last, r *rung) bool { return outclassed(last, r, known) })
+	known := paretoFront(slices.Concat(first...))
+	rest, err := each(ctx, f.scope.lab, where(shapes, hasRanks), func(ctx context.Context, h *shape) ([]*loadPoint, error) {
+		return f.sweepUntil(ctx, h, func(last, r *loadPoint) bool { return isDominated(last, r, known) })
 	})
 	return append(first, rest...), err
 }
 
-// outclassed reports whether a ladder cannot catch up with some runs. Once doubling the slots costs a
+// isDominated reports whether a ladder cannot catch up with some runs. Once doubling the slots costs a
 // quarter of the speed, half of a token's time grows with them, so its cost can fall by about half at most.
-func outclassed(last, r *rung, known []*rung) bool {
+func isDominated(last, r *loadPoint, known []*loadPoint) bool {
 	const slowed, dearer = 0.75, 3
-	return r.speed() < slowed*last.speed() && slices.ContainsFunc(known, func(other *rung) bool {
+	return r.speed() < slowed*last.speed() && slices.ContainsFunc(known, func(other *loadPoint) bool {
 		return other.speed() >= r.speed() && dearer*other.tokenCost() < r.tokenCost()
 	})
 }
 
 // bracket holds two runs of a shape: one that is fast enough, and a busier one that is too slow.
-type bracket struct{ fast, slow *rung }
+type bracket struct{ fast, slow *loadPoint }
 
 // at estimates the most slots with which a speed is kept, and what a token then costs. It takes the time of
 // a token to grow in proportion to the slots.
@@ -128,28 +128,28 @@ func (b bracket) at(speed float64) (slots int, cost float64) {
 
 // atRoundSpeeds runs the most promising layout just above each speed at which GPUs are compared. Without
 // that, the cheapest GPU would be the one whose doubled concurrency happens to land nearest.
-func (f *frontier) atRoundSpeeds(ctx context.Context, ladders [][]*rung) ([]*rung, error) {
-	known := unbeaten(slices.Concat(ladders...))
+func (f *frontier) atRoundSpeeds(ctx context.Context, sweeps [][]*loadPoint) ([]*loadPoint, error) {
+	known := paretoFront(slices.Concat(sweeps...))
 	if known == nil {
 		return nil, nil
 	}
-	runs, err := each(ctx, f.scope.lab, study.RoundSpeeds(known[len(known)-1].speed()), func(ctx context.Context, speed float64) ([]*rung, error) {
-		cheapest := known[slices.IndexFunc(known, func(r *rung) bool { return r.speed() >= speed })]
-		if b, found := promising(ladders, speed, cheapest.tokenCost()); found {
+	runs, err := each(ctx, f.scope.lab, study.RoundSpeeds(known[len(known)-1].speed()), func(ctx context.Context, speed float64) ([]*loadPoint, error) {
+		cheapest := known[slices.IndexFunc(known, func(r *loadPoint) bool { return r.speed() >= speed })]
+		if b, found := promising(sweeps, speed, cheapest.tokenCost()); found {
 			return f.narrow(ctx, b, speed)
 		}
 		return nil, nil
 	})
-	return distinct(slices.Concat(runs...), func(r *rung) string { return r.Digest }), err
+	return distinct(slices.Concat(runs...), func(r *loadPoint) string { return r.Digest }), err
 }
 
 // promising returns the bracket that promises the cheapest token at a speed, if that is clearly below a cost.
-func promising(ladders [][]*rung, speed, cost float64) (best bracket, found bool) {
+func promising(sweeps [][]*loadPoint, speed, cost float64) (best bracket, found bool) {
 	const clearly = 0.99
 	cost *= clearly
-	for _, ladder := range ladders {
-		for i := 1; i < len(ladder); i++ {
-			b := bracket{ladder[i-1], ladder[i]}
+	for _, points := range sweeps {
+		for i := 1; i < len(points); i++ {
+			b := bracket{points[i-1], points[i]}
 			if !b.fast.hasSpeed() || !b.slow.hasSpeed() || b.fast.speed() < speed || b.slow.speed() >= speed {
 				continue
 			}
@@ -164,14 +164,14 @@ func promising(ladders [][]*rung, speed, cost float64) (best bracket, found bool
 }
 
 // narrow runs concurrencies within a bracket, until one keeps a speed with little to spare.
-func (f *frontier) narrow(ctx context.Context, b bracket, speed float64) (runs []*rung, err error) {
+func (f *frontier) narrow(ctx context.Context, b bracket, speed float64) (runs []*loadPoint, err error) {
 	const tries, near = 3, 1.04
 	for range tries {
 		slots, _ := b.at(speed)
 		if slots == b.fast.slots {
 			break
 		}
-		r, err := f.step(ctx, b.fast.candidate, slots, b.fast)
+		r, err := f.runAt(ctx, b.fast.candidate, slots, b.fast)
 		if err != nil {
 			return nil, err
 		}

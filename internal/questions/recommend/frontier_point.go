@@ -10,23 +10,23 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 )
 
-// rung is a candidate's run at one concurrency.
-type rung struct {
+// loadPoint is a candidate's run at one concurrency.
+type loadPoint struct {
 	*outcome
 	slots int
 	// The rates of its steady state. They are 0 if it had none.
 	callsPerS, tokensPerS float64
 }
 
-func (r *rung) speed() float64 { return study.PerUser(r.Figure("mean_tpot_ms")) }
+func (r *loadPoint) speed() float64 { return study.PerUser(r.Figure("mean_tpot_ms")) }
 
 // hasSpeed reports whether a run was steady, and had answers of several tokens that took time.
-func (r *rung) hasSpeed() bool { return r.tokensPerS > 0 && study.Known(r.speed()) != nil }
+func (r *loadPoint) hasSpeed() bool { return r.tokensPerS > 0 && study.Known(r.speed()) != nil }
 
 // tokenCost returns the cost of an hour over the tokens of a second.
-func (r *rung) tokenCost() float64 { return r.cost() / r.tokensPerS }
+func (r *loadPoint) tokenCost() float64 { return r.cost() / r.tokensPerS }
 
-func (r *rung) callS() float64 { return r.Figure("mean_e2e_latency_ms") / 1000 }
+func (r *loadPoint) callS() float64 { return r.Figure("mean_e2e_latency_ms") / 1000 }
 
 const (
 	// A run of independent calls warms up for some calls of each slot, and for more while its caches fill.
@@ -52,14 +52,14 @@ const (
 // slotsKey returns the key of the concurrency. Calls that wait for earlier ones belong to users, whose
 // pauses decide what the caches keep.
 func (f *frontier) slotsKey() string {
-	if f.scope.traffic.waits {
+	if f.scope.traffic.multiStep {
 		return sweep.Users
 	}
 	return "arrival.concurrency"
 }
 
 // stretch returns the independent calls that keep so many slots of a candidate busy.
-func (f *frontier) stretch(r *rung) *run.Stretch {
+func (f *frontier) stretch(r *loadPoint) *run.Stretch {
 	slots := r.slots
 	cached := 0.0 // tokens
 	for i, p := range r.pools {
@@ -82,7 +82,7 @@ func (f *frontier) sample(users int) (tasks int) {
 
 // userWindow returns the time for which users are measured. like is a similar run of one instance, or nil
 // for a pilot.
-func (f *frontier) userWindow(users int, like *rung) (seconds float64) {
+func (f *frontier) userWindow(users int, like *loadPoint) (seconds float64) {
 	const longestS = 30 * 24 * 3600
 	if like == nil {
 		return pilotWindowS
@@ -94,21 +94,21 @@ func (f *frontier) userWindow(users int, like *rung) (seconds float64) {
 }
 
 // load gives a rung the point that keeps its slots busy until they have been measured.
-func (f *frontier) load(r, like *rung) error {
+func (f *frontier) load(r, like *loadPoint) error {
 	const unlimitedS = 1_000_000_000
 	b, answerTokens, err := r.configure()
 	if err != nil {
 		return err
 	}
 	r.base = b
-	list := []keys.Assignment{set(f.slotsKey(), r.slots)}
+	list := []keys.Assignment{assign(f.slotsKey(), r.slots)}
 	variation := run.Variation{AnswerTokens: answerTokens}
-	if f.scope.traffic.waits { // a population chooses its own warm-up
+	if f.scope.traffic.multiStep { // a population chooses its own warm-up
 		variation.Sample = f.sample(r.slots)
-		list = append(list, set("metrics.window_s", f.userWindow(r.slots, like)))
+		list = append(list, assign("metrics.window_s", f.userWindow(r.slots, like)))
 	} else {
 		variation.Stretch = f.stretch(r)
-		list = append(list, set("metrics.warm_up.tasks", variation.Stretch.WarmUp), set("arrival.profile.duration_s", unlimitedS), set("arrival.profile.grace_s", 0))
+		list = append(list, assign("metrics.warm_up.tasks", variation.Stretch.WarmUp), assign("arrival.profile.duration_s", unlimitedS), assign("arrival.profile.grace_s", 0))
 	}
 	if r.point, err = f.scope.vary(r.base.Without("arrival.concurrency"), list...); err == nil {
 		r.point.Variation = variation
@@ -116,9 +116,9 @@ func (f *frontier) load(r, like *rung) error {
 	return err
 }
 
-// step runs a candidate at a concurrency. like is as in [frontier.userWindow].
-func (f *frontier) step(ctx context.Context, c candidate, slots int, like *rung) (r *rung, err error) {
-	r = &rung{outcome: &outcome{candidate: c}, slots: slots}
+// runAt runs a candidate at a concurrency. like is as in [frontier.userWindow].
+func (f *frontier) runAt(ctx context.Context, c candidate, slots int, like *loadPoint) (r *loadPoint, err error) {
+	r = &loadPoint{outcome: &outcome{candidate: c}, slots: slots}
 	if err := f.load(r, like); err != nil {
 		r.Trial = sweep.Refusal(err)
 		return r, nil
@@ -132,11 +132,11 @@ func (f *frontier) step(ctx context.Context, c candidate, slots int, like *rung)
 	}
 	r.callsPerS = calls
 	r.tokensPerS = tokens
-	if f.scope.traffic.waits && like == nil {
-		return f.step(ctx, c, slots, r)
+	if f.scope.traffic.multiStep && like == nil {
+		return f.runAt(ctx, c, slots, r)
 	}
 	// Little's law. The calls that end inside the window are noisier, and some had only the rest of an answer.
-	if gapMs := r.Figure("mean_itl_ms"); !f.scope.traffic.waits && gapMs > 0 {
+	if gapMs := r.Figure("mean_itl_ms"); !f.scope.traffic.multiStep && gapMs > 0 {
 		answer := tokens / calls
 		r.tokensPerS = 1000 * float64(slots) * answer / (r.Figure("mean_ttft_ms") + float64((answer-1)*gapMs))
 	}
