@@ -12,6 +12,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/diagnose"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/studypage"
@@ -69,19 +70,19 @@ func TestExplainFindsNothingCheaperThanTheSearch(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := newSelection(s.space, s.Effort)
-		if _, err := c.given.explore(t.Context(), 0); err != nil {
+		c := search.NewSelection(s.space, s.Effort)
+		if _, err := c.Given().Explore(t.Context(), 0); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.given.prove(t.Context(), s.MaxTrials); err != nil {
+		if _, err := c.Given().Prove(t.Context(), s.MaxTrials); err != nil {
 			t.Fatal(err)
 		}
-		winner := c.given.leader() // explain knows only the given traffic too
-		if winner == nil || winner.counts[0] == 1 {
+		winner := c.Given().Leader() // explain knows only the given traffic too
+		if winner == nil || winner.Counts[0] == 1 {
 			continue
 		}
 		a, screen := newAnswer(s.space, s.ModelError), &strings.Builder{}
-		a.Best = fleetOf(s.space.scope, winner)
+		a.Best = search.FleetOf(s.space.Scope(), winner)
 		if err := page.WriteText(screen, studypage.RecommendationTables(&a.Recommendation, ""), false); err != nil {
 			t.Fatal(err)
 		}
@@ -90,7 +91,7 @@ func TestExplainFindsNothingCheaperThanTheSearch(t *testing.T) {
 			isLever := key == tunable.KVCache // the row "cheaper if" prices it
 			return isLever || key == tunable.TensorParallel && s.Base.Fixes(key) || unsearched[key] != "" && strings.Contains(screen.String(), unsearched[key])
 		}
-		fewer, _, _ := winner.with(0, winner.counts[0]-1).configure()
+		fewer, _, _ := winner.With(0, winner.Counts[0]-1).Configure()
 		d := diagnosisOf(t, fewer, s.lab.Target.Attain)
 		for _, change := range slices.Concat(d.Changes, d.Pairs) {
 			changes++

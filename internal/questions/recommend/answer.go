@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/metrics"
@@ -41,26 +43,26 @@ func (a *Answer) Uncorrected() bool {
 }
 
 // newAnswer returns an answer that only describes the space.
-func newAnswer(sp *space, modelError float64) *Answer {
-	s := sp.scope
+func newAnswer(sp *space.Space, modelError float64) *Answer {
+	s := sp.Scope()
 	return &Answer{Recommendation: study.Recommendation{
-		Schema: study.RecommendationSchema, Version: study.Version, Target: s.lab.Target,
+		Schema: study.RecommendationSchema, Version: study.Version, Target: s.Lab.Target,
 		Sensitivity: study.Sensitivity{Factor: 1 + modelError}, Loads: []study.Load{}, Alternatives: []study.Alternative{},
 		Comparisons: []study.Comparison{}, CheaperIf: []study.Saving{},
-		Search: study.Search{Shapes: len(sp.shapes), MaxGPUs: s.MaxGPUs, Excluded: sp.exclusions(), NotSearched: s.notSearched()},
+		Search: study.Search{Shapes: len(sp.Shapes()), MaxGPUs: s.MaxGPUs, Excluded: sp.Exclusions(), NotSearched: s.NotSearched()},
 	}}
 }
 
 // answer selects the best fleet and describes it. gpus is a guess of its size, or 0.
-func (s *Study) answer(ctx context.Context, c *selection, gpus int) (*Answer, error) {
-	sp := c.space
+func (s *Study) answer(ctx context.Context, c *search.Selection, gpus int) (*Answer, error) {
+	sp := c.Space()
 	a := newAnswer(sp, s.ModelError)
-	best, err := c.run(ctx, gpus, &a.Recommendation)
+	best, err := c.Run(ctx, gpus, &a.Recommendation)
 	if err != nil {
 		return nil, err
 	}
 	if best != nil {
-		a.Best = fleetOf(sp.scope, best)
+		a.Best = search.FleetOf(sp.Scope(), best)
 		a.Trace = best.Trace()
 		a.Findings.Join(cautions(sp, best, a.Confirmation)...)
 		a.ApplyVerdict() // a finding that voids the answer takes its best fleet away
@@ -68,7 +70,7 @@ func (s *Study) answer(ctx context.Context, c *selection, gpus int) (*Answer, er
 	if a.Best != nil {
 		s.answered = best
 		a.trial = best.Trial
-		a.best = best.point
+		a.best = best.Point
 	}
 	if a.Best != nil && c.IsLarge() && s.Answered != nil {
 		s.Answered(a.Best)
@@ -76,8 +78,8 @@ func (s *Study) answer(ctx context.Context, c *selection, gpus int) (*Answer, er
 	if err := s.describe(ctx, c, best, a); err != nil {
 		return nil, err
 	}
-	a.Findings.Join(slices.Concat(sp.findings(), sp.scope.removedChanges())...)
-	a.Results = c.given.results()
+	a.Findings.Join(slices.Concat(sp.Findings(), sp.Scope().RemovedChanges())...)
+	a.Results = c.Given().Results()
 	a.Results.Target = &a.Target
 	return a, nil
 }
@@ -88,55 +90,55 @@ type step func(context.Context) (metrics.Findings, error)
 
 // describe adds what is shown beside the best fleet. That may be nil, or a fleet that the answer has dropped
 // as void, which gets no comparisons, no margin and no files.
-func (s *Study) describe(ctx context.Context, c *selection, best *outcome, a *Answer) error {
-	scope := c.space.scope
-	isVoid, held := best != nil && a.Best == nil, c.heldValues(best)
+func (s *Study) describe(ctx context.Context, c *search.Selection, best *search.Outcome, a *Answer) error {
+	scope := c.Space().Scope()
+	isVoid, held := best != nil && a.Best == nil, c.HeldValues(best)
 	if !isVoid {
-		if err := c.testRivals(ctx); err != nil {
+		if err := c.TestRivals(ctx); err != nil {
 			return err
 		}
-		a.Comparisons = c.comparisons()
+		a.Comparisons = c.Comparisons()
 	}
-	steps := []step{func(ctx context.Context) (metrics.Findings, error) { return baseline(ctx, c.space, a) }}
+	steps := []step{func(ctx context.Context) (metrics.Findings, error) { return baseline(ctx, c.Space(), a) }}
 	if leversMayHelp := !isVoid || a.Refuted(); leversMayHelp && !a.Search.Brief {
 		steps = append(steps, func(ctx context.Context) (_ metrics.Findings, err error) {
-			a.CheaperIf, err = c.savings(ctx, best, held)
+			a.CheaperIf, err = c.Savings(ctx, best, held)
 			return nil, err
 		})
 	}
 	if a.Best != nil {
-		a.Alternatives = c.alternatives(best)
-		if !best.measured {
-			a.BestMeasured = fleetOf(scope, c.cheapestMeasured())
+		a.Alternatives = c.Alternatives(best)
+		if !best.IsMeasured() {
+			a.BestMeasured = search.FleetOf(scope, c.CheapestMeasured())
 		}
 		a.Findings.Join(acrossEngines(a)...)
 		steps = append(steps, s.checks(c, best, a)...)
 	}
-	found, err := each(ctx, s.lab, steps, func(ctx context.Context, do step) (metrics.Findings, error) { return do(ctx) })
+	found, err := search.Each(ctx, s.lab, steps, func(ctx context.Context, do step) (metrics.Findings, error) { return do(ctx) })
 	if err != nil {
 		return err
 	}
 	if a.Best != nil {
-		a.ToBuy = purchase(scope.Base, best.point.Plan)
-		found = append(found, editDeployment(scope, best, a), writeScript(scope.Base, best, a), longPrompts(scope, best), cheaperJob(a), scope.extendedContext(best.point))
+		a.ToBuy = purchase(scope.Base, best.Point.Plan)
+		found = append(found, editDeployment(scope, best, a), writeScript(scope.Base, best, a), longPrompts(scope, best), cheaperJob(a), scope.ExtendedContext(best.Point))
 	}
 	a.Findings.Join(slices.Concat(found...)...)
 	return nil
 }
 
 // checks returns the steps that find out how much the best fleet depends on the load and the latency model.
-func (s *Study) checks(c *selection, best *outcome, a *Answer) (steps []step) {
+func (s *Study) checks(c *search.Selection, best *search.Outcome, a *Answer) (steps []step) {
 	if s.Maximize == "" { // the highest load leaves no margin
 		steps = append(steps, func(ctx context.Context) (metrics.Findings, error) { return headroom(ctx, c, best, a) })
 	}
 	return append(steps,
 		func(ctx context.Context) (metrics.Findings, error) { return sensitivity(ctx, c, best, a) },
-		func(ctx context.Context) (metrics.Findings, error) { return oneFewer(ctx, c.decisive(), best, a) },
-		func(ctx context.Context) (metrics.Findings, error) { return fragile(ctx, c.given, best) },
+		func(ctx context.Context) (metrics.Findings, error) { return oneFewer(ctx, c.Decisive(), best, a) },
+		func(ctx context.Context) (metrics.Findings, error) { return fragile(ctx, c.Given(), best) },
 		func(ctx context.Context) (metrics.Findings, error) { return sequenceCap(ctx, c, best) },
 		func(ctx context.Context) (metrics.Findings, error) { return laterTraffic(ctx, s.lab, best) },
-		func(ctx context.Context) (metrics.Findings, error) { return closedLoop(ctx, c.given, best) },
-		func(ctx context.Context) (metrics.Findings, error) { return commonStart(ctx, c.given, best) },
+		func(ctx context.Context) (metrics.Findings, error) { return closedLoop(ctx, c.Given(), best) },
+		func(ctx context.Context) (metrics.Findings, error) { return commonStart(ctx, c.Given(), best) },
 	)
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/tunable"
 )
@@ -41,14 +42,6 @@ func TestALargeQuestionGetsABriefAnswerUnlessItIsThorough(t *testing.T) {
 	}
 	if len(named) != 1 || named[0].Digest != brief.Best.Digest || !brief.Confirmation.Holds {
 		t.Errorf("%v were named, and the answer is %+v", named, brief.Best)
-	}
-	for _, o := range s.current.given.tried.candidates() {
-		if o.share != 1 {
-			t.Errorf("a part of %v counts as a trial of the whole", o.counts)
-		}
-	}
-	if len(s.current.given.screening.tried.candidates()) == 0 {
-		t.Error("nothing ran on the screen")
 	}
 	s.Thorough = true
 	whole, err := s.Run(t.Context())
@@ -112,22 +105,6 @@ func TestTheBudgetBetweenTwoThatMissDifferentBoundsIsTried(t *testing.T) {
 	}
 }
 
-func TestAStandInKeepsTheAnswersThatHoldASlot(t *testing.T) {
-	for load, want := range map[string]int32{"arrival={mode: concurrency, concurrency: 4}": 0, "arrival.rate=4": 2} {
-		s, err := ask{trace: sparse(t), set: []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla.ttft_ms=5000", tunable.TensorParallel + "=1", load}}.prepare(t)
-		if err != nil {
-			t.Fatal(err)
-		}
-		p := &pairSearch{search: newSearch(s.space), limit: upTo(8), pairs: ofKind(s.space.shapes, pairedPools)}
-		if o, err := p.find(t.Context(), shares(2)); err != nil || o == nil {
-			t.Fatalf("%s: no pair: %v", load, err)
-		}
-		if _, got, _ := smallest(p.alone[prefill][0]).configure(); got != want {
-			t.Errorf("%s: answers are cut to %d tokens, want %d", load, got, want)
-		}
-	}
-}
-
 // Four replicas are more than is needed, and other budgets attain more than the files' own.
 func TestAtEqualCostOnlyWhatMustChangeIsEdited(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "chat.yaml")
@@ -137,7 +114,7 @@ func TestAtEqualCostOnlyWhatMustChangeIsEdited(t *testing.T) {
 		t.Fatal(err)
 	}
 	log := requests(t, 20, func(i int) (int, int, int) {
-		return 60000*i - 59985*oneIf(i == 1), 10 + 16000*oneIf(i == 1), 12 - 11*oneIf(i == 1)
+		return 60000*i - 59985*space.OneIf(i == 1), 10 + 16000*space.OneIf(i == 1), 12 - 11*space.OneIf(i == 1)
 	})
 	set := []string{"sla={ttft_ms: 5000, tpot_ms: 30}", "latency.gpu=h100-sxm"}
 	base, err := config.LoadBase(config.Sources{Trace: []string{log}, Deployments: []string{file}, Set: set})
@@ -171,7 +148,7 @@ func TestTheFrontierLooksBeforeACliff(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	points, err := s.frontier.sweep(t.Context(), s.frontier.space.shapes[0])
+	points, err := s.frontier.sweep(t.Context(), s.frontier.space.Shapes()[0])
 	if err != nil {
 		t.Fatal(err)
 	}

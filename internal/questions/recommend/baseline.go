@@ -10,6 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/fleet"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
@@ -21,32 +23,32 @@ import (
 var ofToday = []string{"would_not_start", "log_differs", "times_in_doubt", "deployment_reading", "instant_startup"}
 
 // baseline runs the configuration as it was given, if it says how many instances there are.
-func baseline(ctx context.Context, sp *space, a *Answer) (found metrics.Findings, err error) {
-	s := sp.scope
-	if !slices.ContainsFunc(s.Base.Leaves(), func(l keys.Leaf) bool { return isCount(l.Path) && string(l.Value) != "null" }) {
+func baseline(ctx context.Context, sp *space.Space, a *Answer) (found metrics.Findings, err error) {
+	s := sp.Scope()
+	if !slices.ContainsFunc(s.Base.Leaves(), func(l keys.Leaf) bool { return space.IsCount(l.Path) && string(l.Value) != "null" }) {
 		return nil, nil
 	}
-	o := &outcome{}
-	today, err := s.asDeployed()
+	o := &search.Outcome{}
+	today, err := s.AsDeployed()
 	if err == nil {
-		o.point, err = s.lab.Point(today)
+		o.Point, err = s.Lab.Point(today)
 	}
 	if err != nil {
 		o.Trial = sweep.Refusal(err)
-	} else if o.Trial, err = s.lab.RunToday(ctx, o.point); err != nil {
+	} else if o.Trial, err = s.Lab.RunToday(ctx, o.Point); err != nil {
 		return nil, err
 	}
 	if o.Status != study.OK {
 		found.Add("no_baseline", "Today's deployment cannot run as it is described, so there is nothing to compare with: %s.", o.Reason)
 		return found, nil
 	}
-	o.base = o.point.Base
-	o.passed = o.Meets(&s.lab.Target)
-	a.Baseline = fleetOf(s, o)
-	a.Baseline.Unscaled = lacksAutoscaler(s.Base, o.point.Plan)
+	o.Base = o.Point.Base
+	o.Passed = o.Meets(&s.Lab.Target)
+	a.Baseline = search.FleetOf(s, o)
+	a.Baseline.Unscaled = lacksAutoscaler(s.Base, o.Point.Plan)
 	for _, l := range today.Leaves() {
-		common := strings.TrimPrefix(strings.TrimPrefix(l.Path, prefillSection+"."), decodeSection+".")
-		if isCount(l.Path) || sp.varies(l.Path) || sp.varies(common) {
+		common := strings.TrimPrefix(strings.TrimPrefix(l.Path, space.PrefillSection+"."), space.DecodeSection+".")
+		if space.IsCount(l.Path) || sp.Varies(l.Path) || sp.Varies(common) {
 			a.Baseline.Settings = append(a.Baseline.Settings, study.Member{Key: l.Path, Value: l.Value})
 		}
 	}
@@ -55,7 +57,7 @@ func baseline(ctx context.Context, sp *space, a *Answer) (found metrics.Findings
 			found.Join(f.Reworded("Today's deployment: %s", f.Text).AtMost(metrics.Caution))
 		}
 	}
-	found.Join(baselineFindings(s, o.point)...)
+	found.Join(baselineFindings(s, o.Point)...)
 	return found, nil
 }
 
@@ -75,15 +77,15 @@ func lacksAutoscaler(b *config.Base, plan *run.Plan) bool {
 }
 
 // baselineFindings says what today's fleet lacks for a comparison with the answer.
-func baselineFindings(s *Scope, today *sweep.Point) (found metrics.Findings) {
-	priced := len(s.lab.Prices) > 0 || s.Base.Mentions(tunable.Price)
+func baselineFindings(s *space.Scope, today *sweep.Point) (found metrics.Findings) {
+	priced := len(s.Lab.Prices) > 0 || s.Base.Mentions(tunable.Price)
 	own := s.Base.Fleet()
 	for i := range today.Plan.Pools {
 		p := &today.Plan.Pools[i]
 		if priced && p.USDPerGPUHour == nil && p.GPUName() != "" {
 			found.Add("unpriced_baseline", "Today's deployment runs on %s, which has no price: name each GPU in --price, as in --price %s.", p.GPUName(), pricesWith(s, p.GPUName()))
 		}
-		asked := unquoted(poolSettings(s.Base, today.Sections[i])[tunable.Router])
+		asked := space.Unquoted(space.PoolSettings(s.Base, today.Sections[i])[tunable.Router])
 		assumed := own != nil && own.Router == nil && p.Instances*p.Engine.DPSize > 1
 		if assumed && asked != "" && asked != p.Router.Mode {
 			found.Add("deployment_reading", "Your deployment shows no router, so today's fleet has %s. If it has %s already, set %s in a configuration file instead of a flag.",
@@ -94,10 +96,10 @@ func baselineFindings(s *Scope, today *sweep.Point) (found metrics.Findings) {
 }
 
 // pricesWith returns a value of --price that has the given prices, and room for that of another GPU.
-func pricesWith(s *Scope, gpu string) string {
+func pricesWith(s *space.Scope, gpu string) string {
 	var items []string
-	for _, name := range slices.Sorted(maps.Keys(s.lab.Prices)) {
-		items = append(items, fmt.Sprint(name, "=", s.lab.Prices[name]))
+	for _, name := range slices.Sorted(maps.Keys(s.Lab.Prices)) {
+		items = append(items, fmt.Sprint(name, "=", s.Lab.Prices[name]))
 	}
 	if c := s.Base.Written(); items == nil && c.Cluster.USDPerGPUHour != nil {
 		items = append(items, fmt.Sprint(c.Latency.GPU, "=", *c.Cluster.USDPerGPUHour))

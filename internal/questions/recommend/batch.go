@@ -1,6 +1,7 @@
 package recommend
 
 import (
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
@@ -12,13 +13,13 @@ import (
 func (s *Study) admitBatch() (err error) {
 	t, c := s.lab.Trace(s.Base), s.Base.Written()
 	hasDeadline := c.SLA != nil && (c.SLA.MakespanMs != nil || c.SLA.E2EMs != nil && t.Report().Calls == t.Report().Tasks)
-	if !hasDeadline || !startsAtOnce(t, c) {
+	if !hasDeadline || !space.StartsAtOnce(t, c) {
 		return nil
 	}
 	if !s.NamesShare {
 		s.lab.Target.Attain = 1
 	}
-	s.Base, err = s.Base.With(assign("arrival.process", "burst"))
+	s.Base, err = s.Base.With(space.Assign("arrival.process", "burst"))
 	return err
 }
 

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
@@ -22,8 +24,8 @@ import (
 const oversize = 4
 
 // sensitivity sizes the best fleet's shape for faster, slower and uncalibrated passes.
-func sensitivity(ctx context.Context, c *selection, best *outcome, a *Answer) (found metrics.Findings, err error) {
-	y, pools := &a.Sensitivity, best.point.Plan.Pools
+func sensitivity(ctx context.Context, c *search.Selection, best *search.Outcome, a *Answer) (found metrics.Findings, err error) {
+	y, pools := &a.Sensitivity, best.Point.Plan.Pools
 	speedup := func(factor float64) func(*run.Pool) any {
 		return func(p *run.Pool) any { return cmp.Or(p.Latency.Speedup, 1) * factor }
 	}
@@ -38,16 +40,16 @@ func sensitivity(ctx context.Context, c *selection, best *outcome, a *Answer) (f
 	if calibrated {
 		changes = append(changes, change{"latency.calibration", func(*run.Pool) any { return "off" }, 1, &y.Uncalibrated})
 	}
-	err = c.space.scope.lab.Runner.Each(ctx, len(changes), func(ctx context.Context, i int) error {
-		own, from := changes[i], best.point
-		assignments := []keys.Assignment{assign(own.key, own.value(&pools[0]))}
+	err = c.Space().Scope().Lab.Runner.Each(ctx, len(changes), func(ctx context.Context, i int) error {
+		own, from := changes[i], best.Point
+		assignments := []keys.Assignment{space.Assign(own.key, own.value(&pools[0]))}
 		for pool, section := range from.Sections {
 			if from.Base.Mentions(section + ".latency") {
-				assignments = append(assignments, assign(tunable.In(section, own.key), own.value(&pools[pool])))
+				assignments = append(assignments, space.Assign(tunable.In(section, own.key), own.value(&pools[pool])))
 			}
 		}
-		o, err := c.size(ctx, best.auxiliaryWith(assignments...), best.times(own.size), upTo(oversize*c.space.scope.MaxGPUs))
-		*own.into = fleetOf(c.space.scope, o)
+		o, err := c.Size(ctx, best.AuxiliaryWith(assignments...), best.Times(own.size), search.UpTo(oversize*c.Space().Scope().MaxGPUs))
+		*own.into = search.FleetOf(c.Space().Scope(), o)
 		return err
 	})
 	if err != nil || !calibrated {
@@ -76,12 +78,12 @@ func calibrationFinding(a *Answer) (found metrics.Findings) {
 }
 
 // closedLoop compares the best fleet with a much larger one, if its own latency decides its load.
-func closedLoop(ctx context.Context, s *search, best *outcome) (found metrics.Findings, err error) {
-	if !s.space.scope.traffic.closedLoop || best.point.Plan.SLA.BoundsTasks() {
+func closedLoop(ctx context.Context, s *search.Search, best *search.Outcome) (found metrics.Findings, err error) {
+	if !s.Space().Scope().Traffic.ClosedLoop || best.Point.Plan.SLA.BoundsTasks() {
 		return nil, nil
 	}
-	large := best.auxiliaryWith().withCounts(best.counts...).times(oversize)
-	o, err := s.run(ctx, large, false)
+	large := best.AuxiliaryWith().WithCounts(best.Counts...).Times(oversize)
+	o, err := s.Run(ctx, large, false)
 	if err != nil || o.Status != study.OK {
 		return nil, err
 	}
@@ -94,9 +96,9 @@ func closedLoop(ctx context.Context, s *search, best *outcome) (found metrics.Fi
 // cautions returns what the best fleet's own run says about the question. It leaves out overload: the
 // target allows the periods that the fleet has, and the worst window shows them. A common start
 // that the fleet survives decides nothing.
-func cautions(sp *space, best *outcome, confirmed *study.Confirmation) metrics.Findings {
+func cautions(sp *space.Space, best *search.Outcome, confirmed *study.Confirmation) metrics.Findings {
 	found := slices.DeleteFunc(best.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" || f.Code == "common_start" })
-	if slices.ContainsFunc(sp.shapes, routesByProgram) {
+	if slices.ContainsFunc(sp.Shapes(), routesByProgram) {
 		found = slices.DeleteFunc(found, func(f metrics.Finding) bool { return f.Setting == "--policy" })
 	}
 	if !best.Reached() {
@@ -106,7 +108,7 @@ func cautions(sp *space, best *outcome, confirmed *study.Confirmation) metrics.F
 	settledMs := calls * best.Figure("p90_e2e_latency_ms")
 	switch needMs := max(leastMs, settledMs); {
 	case best.Load.IsJob() && best.Load.SpanS == 0: // a batch ends with its trace
-	case best.point.Plan.Assumed != nil: // it has a warm-up, and no trace that could be longer
+	case best.Point.Plan.Assumed != nil: // it has a warm-up, and no trace that could be longer
 		if best.SpanMs < settledMs {
 			found.Add("short_trace", "The measured arrivals span only %s, so the fleet may pass because the run ends before its queues have grown: set metrics.window_s to at least %.0f.",
 				human.Duration(best.SpanMs), math.Ceil(settledMs/1000))
@@ -118,24 +120,24 @@ func cautions(sp *space, best *outcome, confirmed *study.Confirmation) metrics.F
 			human.Duration(best.SpanMs), human.Duration(needMs))
 	}
 	if best.WorstWindow == nil {
-		found.Join(sweep.IdleWindow(&sp.scope.lab.Target)...)
+		found.Join(sweep.IdleWindow(&sp.Scope().Lab.Target)...)
 	}
 	return found
 }
 
-func routesByProgram(h *shape) bool {
-	return slices.ContainsFunc(h.pools, func(p *run.Pool) bool { return p.Router.Mode == routing.Program })
+func routesByProgram(h *space.Shape) bool {
+	return slices.ContainsFunc(h.Pools(), func(p *run.Pool) bool { return p.Router.Mode == routing.Program })
 }
 
 // fragile warns if the best fleet fails with one more instance in each pool. It then passes by a
 // coincidence, such as a router that keeps in step with the traffic.
-func fragile(ctx context.Context, s *search, best *outcome) (found metrics.Findings, err error) {
-	larger := best.auxiliaryWith().withCounts(slices.Clone(best.counts)...)
-	for pool := range larger.counts {
-		larger.counts[pool]++
+func fragile(ctx context.Context, s *search.Search, best *search.Outcome) (found metrics.Findings, err error) {
+	larger := best.AuxiliaryWith().WithCounts(slices.Clone(best.Counts)...)
+	for pool := range larger.Counts {
+		larger.Counts[pool]++
 	}
-	o, err := s.run(ctx, larger, false)
-	if err == nil && o.Status == study.OK && !o.passed {
+	o, err := s.Run(ctx, larger, false)
+	if err == nil && o.Status == study.OK && !o.Passed {
 		found.Add("fragile", "With one more instance in each pool the fleet misses the target: %s. So it passes by a coincidence: try another router, or more traffic.", failure(o))
 	}
 	return found, err
@@ -143,30 +145,30 @@ func fragile(ctx context.Context, s *search, best *outcome) (found metrics.Findi
 
 // sequenceCap warns if the user's own limit on the sequences of a pass makes the fleet dearer. The search
 // keeps that limit, so this sizes the best fleet's shape with the usual one.
-func sequenceCap(ctx context.Context, c *selection, best *outcome) (found metrics.Findings, err error) {
+func sequenceCap(ctx context.Context, c *search.Selection, best *search.Outcome) (found metrics.Findings, err error) {
 	const usual = 256
-	own := best.point.Plan.Pools[0].Engine.MaxNumSeqs
-	if own >= usual || !c.space.scope.Base.Mentions(tunable.Sequences) || c.space.scope.isOwnAxis(tunable.Sequences) {
+	own := best.Point.Plan.Pools[0].Engine.MaxNumSeqs
+	if own >= usual || !c.Space().Scope().Base.Mentions(tunable.Sequences) || c.Space().Scope().IsOwnAxis(tunable.Sequences) {
 		return nil, nil
 	}
-	o, err := c.size(ctx, best.auxiliaryWith(assign(tunable.Sequences, usual)), best.candidate, upTo(c.space.scope.MaxGPUs).below(best))
+	o, err := c.Size(ctx, best.AuxiliaryWith(space.Assign(tunable.Sequences, usual)), best.Candidate, search.UpTo(c.Space().Scope().MaxGPUs).Below(best))
 	if err == nil && o != nil && !o.Findings().Has("would_not_start") {
 		found.Add("sequence_cap", "Your limit of %s for a pass decides this answer, because with %d the same layout needs only %s: if you can raise it, add --also %s=%d,%[2]d.",
-			human.Plural(own, "sequence"), usual, human.Plural(o.numGPUs(), "GPU"), tunable.Sequences, own)
+			human.Plural(own, "sequence"), usual, human.Plural(o.NumGPUs(), "GPU"), tunable.Sequences, own)
 	}
 	return found, err
 }
 
 // laterTraffic warns if the best fleet fails on the calls that --limit leaves out, up to an hour of them.
-func laterTraffic(ctx context.Context, lab *sweep.Lab, best *outcome) (found metrics.Findings, err error) {
+func laterTraffic(ctx context.Context, lab *sweep.Lab, best *search.Outcome) (found metrics.Findings, err error) {
 	const hourMs = 3600e3
-	plan := best.point.Plan
+	plan := best.Point.Plan
 	cutShort := plan.Limits.Requests != nil && best.Figure("num_requests") >= float64(*plan.Limits.Requests)
 	spanMs := 1000 * best.Load.SpanS
 	if !cutShort || plan.Assumed != nil || plan.Arrival.Users != nil || plan.Arrival.Profile != nil || spanMs >= hourMs {
 		return nil, nil
 	}
-	p, err := lab.Point(best.base.Without("limits"))
+	p, err := lab.Point(best.Base.Without("limits"))
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +177,7 @@ func laterTraffic(ctx context.Context, lab *sweep.Lab, best *outcome) (found met
 	} else {
 		p.Variation.Tasks = int(min(math.Ceil(float64(best.Load.Tasks)*hourMs/best.Figure("duration_ms")), math.MaxInt32))
 	}
-	o := &outcome{}
+	o := &search.Outcome{}
 	if o.Trial, err = lab.Run(ctx, p, false); err != nil {
 		return nil, err
 	}
@@ -187,23 +189,23 @@ func laterTraffic(ctx context.Context, lab *sweep.Lab, best *outcome) (found met
 }
 
 // failure says how a whole run has missed the target.
-func failure(o *outcome) string {
+func failure(o *search.Outcome) string {
 	switch {
 	case o.Status != study.OK:
 		return "it cannot run: " + o.Reason
 	case o.Saturated:
-		return "it attains " + human.Attainment(o.attained()) + " and its queue keeps growing"
-	case o.Lowest != nil && *o.Lowest < o.attained():
+		return "it attains " + human.Attainment(o.Attained()) + " and its queue keeps growing"
+	case o.Lowest != nil && *o.Lowest < o.Attained():
 		return "its worst window or class attains " + human.Attainment(*o.Lowest)
 	}
-	return "it attains " + human.Attainment(o.attained())
+	return "it attains " + human.Attainment(o.Attained())
 }
 
 // longPrompts warns if the best fleet spends the misses that the target allows on its longest prompts.
-func longPrompts(s *Scope, best *outcome) (found metrics.Findings) {
-	if best.SacrificesLongPrompts(&s.lab.Target) {
+func longPrompts(s *space.Scope, best *search.Outcome) (found metrics.Findings) {
+	if best.SacrificesLongPrompts(&s.Lab.Target) {
 		found.Add("long_prompts", "This fleet passes by sacrificing its longest prompts: the longest 5 %%, from about %s tokens, attain only %s. If they matter, raise --attain, or give them a class with its own target.",
-			human.Count(float64(s.traffic.promptQuantile(0.95))), human.Attainment(*best.LongPrompts))
+			human.Count(float64(s.Traffic.PromptQuantile(0.95))), human.Attainment(*best.LongPrompts))
 	}
 	return found
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/tunable"
 )
@@ -83,8 +85,8 @@ func TestTheMarginHoldsOnTheCopies(t *testing.T) {
 	a.trace = requests(t, 20, func(i int) (int, int, int) { return 10000 * i, 8, 2 })
 	s, got := a.answer(t)
 	once := newAnswer(s.space, 0)
-	given := newSearch(s.space)
-	best, _ := given.try(t.Context(), smallest(s.space.shapes[0]))
+	given := search.New(s.space)
+	best, _ := given.Try(t.Context(), space.Smallest(s.space.Shapes()[0]))
 	if _, err := raiseLoad(t.Context(), given, best, once); err != nil {
 		t.Fatal(err)
 	}
@@ -140,17 +142,12 @@ func TestTasksThatOutlastTheTraceAreRepeatedUntilTheirLoadHasBuiltUp(t *testing.
 }
 
 // Whatever ten draws give, a call a second brings 360,000 output tokens an hour.
-func TestTheCopiesHaveTheRateThatWasAskedFor(t *testing.T) {
+func TestTheSteadyPriceHasTheRateThatWasAskedFor(t *testing.T) {
 	for seed := range 2 {
 		a := ask{vary: []string{fmt.Sprint("seed=", seed)}, trace: requests(t, 10, func(i int) (int, int, int) { return i, 100, 100 }),
 			set: []string{"sla.ttft_ms=1000", "latency={model: fixed, prefill_ms: 100, decode_ms: 100}", "cluster.usd_per_gpu_hour=3.6", "arrival.rate=1"}}
-		s, got := a.answer(t)
-		given := newSearch(s.space)
-		once, _ := given.try(t.Context(), smallest(s.space.shapes[0]))
-		r, _ := repetitionOf(once)
-		long, err := given.repeated(r).try(t.Context(), once.candidate)
-		if err != nil || math.Abs(long.Load.SpanS-1199) > 0.01 || math.Abs(*got.Confirmation.USDPerMillion-10) > 1e-6 {
-			t.Errorf("seed %d: 1,200 calls in %v s, at $%v: %v", seed, long.Load.SpanS, *got.Confirmation.USDPerMillion, err)
+		if _, got := a.answer(t); got.Confirmation.SpanMs != 1200e3 || math.Abs(*got.Confirmation.USDPerMillion-10) > 1e-6 {
+			t.Errorf("seed %d: %v ms at $%v", seed, got.Confirmation.SpanMs, *got.Confirmation.USDPerMillion)
 		}
 	}
 }
@@ -165,25 +162,6 @@ func TestAfterAReplacementTheOtherValuesAreSoughtBesideTheNewFleet(t *testing.T)
 	for _, other := range got.Alternatives {
 		if other.Axis == "seed" && other.Fleet.GPUs != 1 || got.Best.GPUs != 1 || got.Confirmation.Replaced == nil {
 			t.Errorf("%s %s needs %v GPUs, and the best fleet %v", other.Axis, other.Value, other.Fleet.GPUs, got.Best.GPUs)
-		}
-	}
-}
-
-func TestOnALongTraceOnlyTheWinnerRunsOnCopies(t *testing.T) {
-	for calls, want := range map[int]int{100: 1, 120: 0} {
-		a := overloaded(t)
-		a.set[1] = "latency={model: fixed, prefill_ms: 200, decode_ms: 100}"
-		a.trace = requests(t, calls, func(i int) (int, int, int) { return 10001 * i, 8, 2 })
-		s, err := a.prepare(t)
-		if err != nil {
-			t.Fatal(err)
-		}
-		given := newSearch(s.space)
-		winner, _ := given.try(t.Context(), smallest(s.space.shapes[0]))
-		c := newSelection(s.space, s.Effort)
-		c.planStages(winner)
-		if len(c.stages) != 1 || c.rivalStages() != want {
-			t.Errorf("%d calls: rivals pass %d of %d stages, want %d of 1", calls, c.rivalStages(), len(c.stages), want)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/tunable"
 )
@@ -19,7 +20,7 @@ func TestTodayIsWhatTheCommandStarts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := s.space.scope.asDeployed()
+		b, err := s.space.Scope().AsDeployed()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -89,9 +90,9 @@ func TestLeversReachTheEditedFileAndTheScript(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		a, best := &Answer{}, &outcome{Trial: &study.Trial{}, point: pointOf(t, s, s.space.shapes[0].withCounts(1))}
-		editDeployment(s.space.scope, best, a)
-		for _, got := range []string{string(a.Edited), string(scriptOf(s.Base, best.point, "a fleet", 0).Text)} {
+		a, best := &Answer{}, &search.Outcome{Trial: &study.Trial{}, Point: pointOf(t, s, s.space.Shapes()[0].WithCounts(1))}
+		editDeployment(s.space.Scope(), best, a)
+		for _, got := range []string{string(a.Edited), string(scriptOf(s.Base, best.Point, "a fleet", 0).Text)} {
 			if !strings.Contains(got, c.want) {
 				t.Errorf("%s: %v\n%s\nwant %s", c.set, a.NotEdited, got, c.want)
 			}
@@ -107,8 +108,8 @@ func TestAnAnswerKnowsWhenItsScriptStartsNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		a := &Answer{}
-		p := pointOf(t, s, s.space.shapes[0].withCounts(1))
-		if writeScript(s.Base, &outcome{point: p, Trial: &study.Trial{}}, a); a.NoCommand != want {
+		p := pointOf(t, s, s.space.Shapes()[0].WithCounts(1))
+		if writeScript(s.Base, &search.Outcome{Point: p, Trial: &study.Trial{}}, a); a.NoCommand != want {
 			t.Errorf("%s: no command: %v", engine, a.NoCommand)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/questions/launch"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
@@ -23,15 +25,15 @@ import (
 
 // editor turns the best fleet into targets for the pools of a deployment.
 type editor struct {
-	scope  *Scope
+	scope  *space.Scope
 	files  *manifest.Deployment
 	best   *sweep.Point
 	byHand []string
 }
 
 // editDeployment changes the question's deployment, if there is one, into the best fleet.
-func editDeployment(s *Scope, best *outcome, a *Answer) (found metrics.Findings) {
-	e := &editor{scope: s, files: s.Base.Deployment(), best: best.point}
+func editDeployment(s *space.Scope, best *search.Outcome, a *Answer) (found metrics.Findings) {
+	e := &editor{scope: s, files: s.Base.Deployment(), best: best.Point}
 	if e.files == nil {
 		return nil
 	}
@@ -53,8 +55,8 @@ func editDeployment(s *Scope, best *outcome, a *Answer) (found metrics.Findings)
 			e.step("%s", other)
 		}
 	}
-	if r := e.files.Router; r != nil && r.Outgrown(best.inFlight()) != "" {
-		e.step("%s", r.Outgrown(best.inFlight()))
+	if r := e.files.Router; r != nil && r.Outgrown(best.InFlight()) != "" {
+		e.step("%s", r.Outgrown(best.InFlight()))
 	}
 	edit, err := e.files.Edit(targets, e.byHand...)
 	a.NotEdited = cmp.Or(a.NotEdited, err)
@@ -89,7 +91,7 @@ func (e *editor) target(i int) (manifest.Target, error) {
 	t := manifest.Target{Servers: p.Instances, Simulated: p.GPU, Needs: p.Needs()}
 	if p.Sharded != nil {
 		model = p.Checkpoint()
-		if site.GPU != "" || len(e.scope.GPUs) > 1 || slices.Concat(e.scope.Axes, e.scope.Also).Sets(e.scope.fixed, tunable.GPU) { // otherwise the user only described the nodes
+		if site.GPU != "" || len(e.scope.GPUs) > 1 || slices.Concat(e.scope.Axes, e.scope.Also).Sets(e.scope.Fixed, tunable.GPU) { // otherwise the user only described the nodes
 			t.GPU = p.GPUName()
 		}
 	}
@@ -102,14 +104,14 @@ func (e *editor) target(i int) (manifest.Target, error) {
 	}
 	engines := e.engines(i, has.Replicas)
 	t.Servers = (p.Instances + engines - 1) / engines
-	settings := poolSettings(e.best.Base, e.best.Sections[i])
+	settings := space.PoolSettings(e.best.Base, e.best.Sections[i])
 	launch.SpellOut(e.best.Plan, p, own.Role, settings)
 	if cache := &e.best.Plan.Cache; p.Role != metrics.DecodePool {
 		t.HostGiB = float64(engines) * max(cache.L1GiB, p.HostGiB(cache))
 	}
 	e.router(i, engines, settings)
 	maps.DeleteFunc(settings, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, "cluster.router.") })
-	for _, key := range e.scope.atEngineDefault(e.best, i) { // the files need no new flag for these
+	for _, key := range e.scope.AtEngineDefault(e.best, i) { // the files need no new flag for these
 		if !slices.ContainsFunc(has.Settings, func(s servercmd.Setting) bool { return s.Key == key }) {
 			delete(settings, key)
 		}
@@ -117,9 +119,9 @@ func (e *editor) target(i int) (manifest.Target, error) {
 	revision, err := own.Command().Changes(model, settings, engines)
 	t.Changes = revision.Changes
 	for _, key := range revision.Flagless {
-		describesRun := strings.HasPrefix(key, "latency.") && !slices.Concat(e.scope.Axes, e.scope.Also).Sets(e.scope.fixed, key) || key == tunable.GPU || strings.HasPrefix(key, "engine.speculative.acceptance")
+		describesRun := strings.HasPrefix(key, "latency.") && !slices.Concat(e.scope.Axes, e.scope.Also).Sets(e.scope.Fixed, key) || key == tunable.GPU || strings.HasPrefix(key, "engine.speculative.acceptance")
 		if !describesRun && string(settings[key]) != "0" && !e.hasToday(i, key, settings[key]) {
-			e.step("give the servers what %s=%s stands for, since no flag sets it", key, unquoted(settings[key]))
+			e.step("give the servers what %s=%s stands for, since no flag sets it", key, space.Unquoted(settings[key]))
 		}
 	}
 	return t, err
@@ -128,7 +130,7 @@ func (e *editor) target(i int) (manifest.Target, error) {
 // hasToday reports whether the user has said that the i-th pool has a value already, such as the size of its store.
 func (e *editor) hasToday(i int, key string, value json.RawMessage) bool {
 	today, err := e.scope.Base.AsDeployed()
-	return err == nil && string(poolSettings(today, e.best.Sections[i])[key]) == string(value)
+	return err == nil && string(space.PoolSettings(today, e.best.Sections[i])[key]) == string(value)
 }
 
 // engines returns how many independent engines each server of a pool starts from now on. A server keeps
@@ -172,7 +174,7 @@ func (e *editor) router(i, engines int, settings map[string]json.RawMessage) {
 		e.step("put the router %s in front of the %s", p.Router.Mode, pool)
 	}
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		if value := unquoted(settings[key]); strings.HasPrefix(key, "cluster.router.") && key != tunable.Router && value != has[key] {
+		if value := space.Unquoted(settings[key]); strings.HasPrefix(key, "cluster.router.") && key != tunable.Router && value != has[key] {
 			e.step("give the router of the %s %s=%s", pool, strings.TrimPrefix(key, "cluster.router."), value)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/tunable"
@@ -41,18 +43,18 @@ func TestAProvenAnswerToADrawnQuestionIsTheCheapestOfAll(t *testing.T) {
 			t.Fatal(err)
 		}
 		a, err := s.Run(t.Context())
-		given := s.current.given
-		winner := given.leader()
+		given := s.current.Given()
+		winner := given.Leader()
 		if err != nil || !a.Search.Proven {
 			t.Fatalf("seed %d: proven %v: %v", seed, a.Search.Proven, err)
 		}
-		if winner != nil && winner.numGPUs() > 1 {
+		if winner != nil && winner.NumGPUs() > 1 {
 			several++
 		}
-		for _, h := range s.space.shapes {
-			for c := range upTo(s.MaxGPUs).below(winner).all(h) {
-				if o, err := given.run(t.Context(), c, false); err != nil || o.passed {
-					t.Errorf("seed %d: %v %v passes for less than %+v: %v", seed, h.labels, c.counts, fleetOf(s.space.scope, winner), err)
+		for _, h := range s.space.Shapes() {
+			for c := range search.UpTo(s.MaxGPUs).Below(winner).All(h) {
+				if o, err := given.Run(t.Context(), c, false); err != nil || o.Passed {
+					t.Errorf("seed %d: %v %v passes for less than %+v: %v", seed, h.Labels(), c.Counts, search.FleetOf(s.space.Scope(), winner), err)
 				}
 			}
 		}
@@ -68,22 +70,22 @@ func TestARedundantCandidateRunsAsThatOfTheUsualRouter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	given, redundant := newSearch(s.space), 0
-	for _, shapes := range groupBy(s.space.shapes, func(h *shape) kind { return h.kind }) {
-		var first *outcome
+	given, redundant := search.New(s.space), 0
+	for _, shapes := range space.GroupBy(s.space.Shapes(), func(h *space.Shape) space.Kind { return h.Kind }) {
+		var first *search.Outcome
 		for _, h := range shapes {
-			o, err := given.run(t.Context(), smallest(h), false)
+			o, err := given.Run(t.Context(), space.Smallest(h), false)
 			if err != nil {
 				t.Fatal(err)
 			}
 			first = cmp.Or(first, o)
-			redundant += oneIf(o.isRedundant())
-			if o.Status != study.OK || o.Figure("mean_e2e_latency_ms") != first.Figure("mean_e2e_latency_ms") || o.attained() != first.attained() {
-				t.Errorf("%v differs from %v", h.labels, first.labels)
+			redundant += space.OneIf(o.IsRedundant())
+			if o.Status != study.OK || o.Figure("mean_e2e_latency_ms") != first.Figure("mean_e2e_latency_ms") || o.Attained() != first.Attained() {
+				t.Errorf("%v differs from %v", h.Labels(), first.Labels())
 			}
 		}
 	}
-	if want := len(s.space.shapes) - 2; redundant != want {
+	if want := len(s.space.Shapes()) - 2; redundant != want {
 		t.Errorf("%d candidates are redundant, want %d", redundant, want)
 	}
 }
@@ -101,11 +103,11 @@ func TestASizerFindsTheLeastSizeFromAnyGuess(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		h, want := s.space.shapes[0], int(math.Ceil(float64(tokens)/10))
+		h, want := s.space.Shapes()[0], int(math.Ceil(float64(tokens)/10))
 		for _, guess := range []int{1, want - 1, want, 1 + r.IntN(128)} {
-			o, err := newSearch(s.space).resize(t.Context(), h, h.withCounts(guess), upTo(128))
-			if err != nil || o.numGPUs() != want {
-				t.Errorf("%d tokens, from %d: %v instances, want %d: %v", tokens, guess, o.counts, want, err)
+			o, err := search.New(s.space).Resize(t.Context(), h, h.WithCounts(guess), search.UpTo(128))
+			if err != nil || o.NumGPUs() != want {
+				t.Errorf("%d tokens, from %d: %v instances, want %d: %v", tokens, guess, o.Counts, want, err)
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/fit"
@@ -20,7 +21,7 @@ func asFitted(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, err
 	if card := b.Loader().CorrectionOf(*l); card != nil {
 		return asCorrected(b, card)
 	}
-	if l.Path == "" || isRoofline(b) {
+	if l.Path == "" || space.IsRoofline(b) {
 		return b, nil
 	}
 	if len(gpus) > 1 && !axes.Sets(b, "latency.path") {
@@ -70,7 +71,7 @@ func supply(b *config.Base, values []keyValue) (*config.Base, error) {
 	var supplied []keys.Assignment
 	for _, k := range values {
 		if !b.Mentions(k.key) && !reflect.ValueOf(k.value).IsZero() {
-			supplied = append(supplied, assign(k.key, k.value))
+			supplied = append(supplied, space.Assign(k.key, k.value))
 		}
 	}
 	return b.With(supplied...)

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
@@ -21,8 +23,8 @@ import (
 
 // frontier finds what a token costs at each speed for a user. Its search has no target and no load.
 type frontier struct {
-	scope   *Scope
-	space   *space
+	scope   *space.Scope
+	space   *space.Space
 	cycle   *transform.Cycle // of the calls; nil if they wait for earlier ones
 	report  *trace.Report
 	ignored metrics.Findings // the settings that it overrides
@@ -35,25 +37,25 @@ var loadKeys = []string{"arrival.rate", "arrival.process", "arrival.cv", "arriva
 // closedLoopOf returns a configuration with one call or task at a time, in place of its own load and target.
 func closedLoopOf(b *config.Base) *config.Base {
 	b = b.Without(slices.Concat(loadKeys, []string{"arrival.origin", "arrival.turns", "sla"})...)
-	b, _ = b.With(assign("arrival.mode", workload.ModeConcurrency), assign("arrival.concurrency", 1)) // valid assignments
+	b, _ = b.With(space.Assign("arrival.mode", workload.ModeConcurrency), space.Assign("arrival.concurrency", 1)) // valid assignments
 	return b
 }
 
 // newFrontier lists the shapes of a frontier. They have no buckets, one router and the engine's defaults, unless
 // the user varies those. The lab must have opened the trace.
-func newFrontier(ctx context.Context, lab *sweep.Lab, c Constraints) (*frontier, error) {
+func newFrontier(ctx context.Context, lab *sweep.Lab, c space.Constraints) (*frontier, error) {
 	given, t := c.Base, lab.Trace(c.Base)
 	c.Base = closedLoopOf(given)
 	c.Borders = nil
 	c.AutoBorders = false
-	scope, err := NewScope(lab, c)
+	scope, err := space.NewScope(lab, c)
 	if err != nil {
 		return nil, err
 	}
-	scope = scope.withBase(c.Base.Without("limits")) // they have chosen the calls, and must not end a run
+	scope = scope.WithBase(c.Base.Without("limits")) // they have chosen the calls, and must not end a run
 	f := &frontier{scope: scope, report: t.Report()}
-	if !scope.traffic.multiStep {
-		if f.cycle, err = cycleOf(t, scope.traffic.released()); err != nil {
+	if !scope.Traffic.MultiStep {
+		if f.cycle, err = cycleOf(t, scope.Traffic.Released()); err != nil {
 			return nil, err
 		}
 	} else if given.Written().Limits.Requests != nil {
@@ -64,11 +66,11 @@ func newFrontier(ctx context.Context, lab *sweep.Lab, c Constraints) (*frontier,
 			f.ignored.Join(metrics.NoEffect(key, "--frontier sets the load itself"))
 		}
 	}
-	held := scope.usualValues()
+	held := scope.UsualValues()
 	maps.DeleteFunc(held, func(axis, _ string) bool {
-		return slices.Contains(scope.userAxes().Names(), axis) || axis == tunable.Router && !scope.searchesDefaults()
+		return slices.Contains(scope.UserAxes().Names(), axis) || axis == tunable.Router && !scope.SearchesDefaults()
 	})
-	f.space, err = scope.list(ctx, held)
+	f.space, err = scope.List(ctx, held)
 	return f, err
 }
 
@@ -88,7 +90,7 @@ func (f *frontier) alone(ctx context.Context, modelError float64) (*Answer, erro
 	if err != nil {
 		return nil, err
 	}
-	a.Findings.Join(f.space.findings()...)
+	a.Findings.Join(f.space.Findings()...)
 	a.Search.Trials = len(all)
 	a.Results = f.rows(all)
 	for _, r := range all {
@@ -100,21 +102,21 @@ func (f *frontier) alone(ctx context.Context, modelError float64) (*Answer, erro
 	}
 	if len(a.Frontier) == 0 && all != nil {
 		reason := cmp.Or(all[0].Reason, "no run completed an answer of several tokens, so none has a speed")
-		a.Search.Excluded = append(a.Search.Excluded, study.Exclusion{Reason: reason, Shapes: len(f.space.shapes)})
+		a.Search.Excluded = append(a.Search.Excluded, study.Exclusion{Reason: reason, Shapes: len(f.space.Shapes())})
 	}
 	return a, nil
 }
 
 // addTo gives an answer its frontier. It returns the runs of whole fleets.
 func (f *frontier) addTo(ctx context.Context, a *Answer) (all []*loadPoint, err error) {
-	types, err := each(ctx, f.scope.lab, groupBy(f.space.shapes, func(h *shape) string { return h.GPU }), f.onGPU)
+	types, err := search.Each(ctx, f.scope.Lab, space.GroupBy(f.space.Shapes(), func(h *space.Shape) string { return h.GPU }), f.onGPU)
 	if err != nil {
 		return nil, err
 	}
 	all = slices.Concat(types...)
 	a.Frontier = []study.FrontierPoint{}
 	var found metrics.Findings
-	for _, own := range groupBy(all, func(r *loadPoint) cell { return r.cell }) {
+	for _, own := range space.GroupBy(all, func(r *loadPoint) space.Cell { return r.Cell }) {
 		for _, r := range paretoFront(own) {
 			a.Frontier = append(a.Frontier, f.describe(r))
 			found.Join(f.findingsOf(r)...)
@@ -130,8 +132,8 @@ func (f *frontier) addTo(ctx context.Context, a *Answer) (all []*loadPoint, err 
 }
 
 // onGPU climbs the ladder of each layout of a GPU type, and then runs the splits that may cost less.
-func (f *frontier) onGPU(ctx context.Context, shapes []*shape) ([]*loadPoint, error) {
-	sweeps, err := f.sweepAll(ctx, where(shapes, func(h *shape) bool { return h.kind != pairedPools }))
+func (f *frontier) onGPU(ctx context.Context, shapes []*space.Shape) ([]*loadPoint, error) {
+	sweeps, err := f.sweepAll(ctx, space.Where(shapes, func(h *space.Shape) bool { return h.Kind != space.PairedPools }))
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +142,7 @@ func (f *frontier) onGPU(ctx context.Context, shapes []*shape) ([]*loadPoint, er
 		return nil, err
 	}
 	singles := slices.Concat(append(sweeps, between)...)
-	splits, err := f.splits(ctx, ofKind(shapes, pairedPools), singles)
+	splits, err := f.splits(ctx, space.OfKind(shapes, space.PairedPools), singles)
 	return append(singles, splits...), err
 }
 
@@ -155,22 +157,22 @@ var ofEverySweep = []string{"overload", "common_start", "not_steady", "load_not_
 
 // findingsOf returns what a run on the frontier says about the question.
 func (f *frontier) findingsOf(r *loadPoint) metrics.Findings {
-	ownSplit := r.kind == pairedPools && !hasOwnPools(f.scope.fixed) // its pools override settings that a single pool uses
+	ownSplit := r.Kind == space.PairedPools && !space.HasOwnPools(f.scope.Fixed) // its pools override settings that a single pool uses
 	return slices.DeleteFunc(r.Findings(), func(one metrics.Finding) bool {
 		return slices.Contains(ofEverySweep, one.Code) || ownSplit && one.Code == "no_effect"
 	})
 }
 
 func (f *frontier) describe(r *loadPoint) study.FrontierPoint {
-	fleet := fleetOf(f.scope, r.outcome)
+	fleet := search.FleetOf(f.scope, r.Outcome)
 	p := study.FrontierPoint{
-		GPU: r.GPU, Pools: study.OnePool, Model: fleet.Deployments[0].Model, Layout: f.label(r, false), Label: f.label(r, r.kind != onePool), Settings: fleet.Settings, GPUs: fleet.GPUs,
-		Concurrency: r.slots, Pauses: f.scope.traffic.multiStep, PerUser: r.speed(), PerGPU: r.tokensPerS / fleet.GPUs,
+		GPU: r.GPU, Pools: study.OnePool, Model: fleet.Deployments[0].Model, Layout: f.label(r, false), Label: f.label(r, r.Kind != space.OnePool), Settings: fleet.Settings, GPUs: fleet.GPUs,
+		Concurrency: r.slots, Pauses: f.scope.Traffic.MultiStep, PerUser: r.speed(), PerGPU: r.tokensPerS / fleet.GPUs,
 		MeanTTFTMs: study.Known(r.Figure("mean_ttft_ms")), Digest: r.Digest,
 		InputPerOutput: study.Known(r.Figure("total_input_tokens") / r.Figure("total_output_tokens")),
 		CachedShare:    study.Known(r.Figure("first_admission_prefix_cache_reused_ratio")),
 	}
-	if r.kind == pairedPools {
+	if r.Kind == space.PairedPools {
 		p.Pools = study.SplitPools
 	}
 	if r.USDPerHour != nil {
@@ -188,10 +190,10 @@ func (f *frontier) label(r *loadPoint, withCounts bool) string {
 			pools[i] = strconv.Itoa(d.Instances) + " × " + d.Layout
 		}
 	}
-	parts := append([]string{strings.Join(pools, " + ")}, r.levers...)
-	for _, axis := range f.scope.userAxes().Names() {
+	parts := append([]string{strings.Join(pools, " + ")}, r.Levers()...)
+	for _, axis := range f.scope.UserAxes().Names() {
 		shown := slices.ContainsFunc([]string{tunable.GPU, tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel}, func(key string) bool { return strings.HasSuffix(axis, key) })
-		if label := r.Label(axis); label != "" && label != defaultValue && !shown {
+		if label := r.Labels()[axis]; label != "" && label != space.DefaultValue && !shown {
 			if _, err := strconv.ParseFloat(label, 64); err == nil || label == "true" || label == "false" {
 				label = axis[strings.LastIndexByte(axis, '.')+1:] + " " + label
 			}
@@ -203,9 +205,9 @@ func (f *frontier) label(r *loadPoint, withCounts bool) string {
 
 // rows lists the runs, and then the shapes that cannot run.
 func (f *frontier) rows(all []*loadPoint) study.Results {
-	var rows []row
+	var rows []space.Row
 	for _, r := range all {
-		rows = append(rows, r.rowOf(study.Row{Trial: r.Trial, TokensPerS: r.tokensPerS}, labels{f.slotsKey(): strconv.Itoa(r.slots)}))
+		rows = append(rows, r.RowOf(study.Row{Trial: r.Trial, TokensPerS: r.tokensPerS}, space.Labels{f.slotsKey(): strconv.Itoa(r.slots)}))
 	}
-	return f.space.results(append(rows, f.space.excludedRows()...), f.slotsKey())
+	return f.space.Results(append(rows, f.space.ExcludedRows()...), f.slotsKey())
 }

@@ -5,6 +5,8 @@ import (
 	"math"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
@@ -12,7 +14,7 @@ import (
 
 // loadPoint is a candidate's run at one concurrency.
 type loadPoint struct {
-	*outcome
+	*search.Outcome
 	slots int
 	// The rates of its steady state. They are 0 if it had none.
 	callsPerS, tokensPerS float64
@@ -24,7 +26,7 @@ func (r *loadPoint) speed() float64 { return study.PerUser(r.Figure("mean_tpot_m
 func (r *loadPoint) hasSpeed() bool { return r.tokensPerS > 0 && study.Known(r.speed()) != nil }
 
 // tokenCost returns the cost of an hour over the tokens of a second.
-func (r *loadPoint) tokenCost() float64 { return r.cost() / r.tokensPerS }
+func (r *loadPoint) tokenCost() float64 { return r.Cost() / r.tokensPerS }
 
 func (r *loadPoint) callS() float64 { return r.Figure("mean_e2e_latency_ms") / 1000 }
 
@@ -52,7 +54,7 @@ const (
 // slotsKey returns the key of the concurrency. Calls that wait for earlier ones belong to users, whose
 // pauses decide what the caches keep.
 func (f *frontier) slotsKey() string {
-	if f.scope.traffic.multiStep {
+	if f.scope.Traffic.MultiStep {
 		return sweep.Users
 	}
 	return "arrival.concurrency"
@@ -62,10 +64,10 @@ func (f *frontier) slotsKey() string {
 func (f *frontier) stretch(r *loadPoint) *run.Stretch {
 	slots := r.slots
 	cached := 0.0 // tokens
-	for i, p := range r.pools {
-		cached += float64(float64(r.counts[i]*p.Engine.DPSize) * float64(p.Engine.NumGPUBlocks*p.Engine.BlockSize))
+	for i, p := range r.Pools() {
+		cached += float64(float64(r.Counts[i]*p.Engine.DPSize) * float64(p.Engine.NumGPUBlocks*p.Engine.BlockSize))
 	}
-	if r.base.Written().Cluster.Cache.Tiered() {
+	if r.Base.Written().Cluster.Cache.Tiered() {
 		cached = math.Inf(1)
 	}
 	warmUp := max(warmUpCalls*slots, min(f.cycle.Warming(cached), mostWarming))
@@ -96,34 +98,34 @@ func (f *frontier) userWindow(users int, like *loadPoint) (seconds float64) {
 // load gives a rung the point that keeps its slots busy until they have been measured.
 func (f *frontier) load(r, like *loadPoint) error {
 	const unlimitedS = 1_000_000_000
-	b, answerTokens, err := r.configure()
+	b, answerTokens, err := r.Configure()
 	if err != nil {
 		return err
 	}
-	r.base = b
-	list := []keys.Assignment{assign(f.slotsKey(), r.slots)}
+	r.Base = b
+	list := []keys.Assignment{space.Assign(f.slotsKey(), r.slots)}
 	variation := run.Variation{AnswerTokens: answerTokens}
-	if f.scope.traffic.multiStep { // a population chooses its own warm-up
+	if f.scope.Traffic.MultiStep { // a population chooses its own warm-up
 		variation.Sample = f.sample(r.slots)
-		list = append(list, assign("metrics.window_s", f.userWindow(r.slots, like)))
+		list = append(list, space.Assign("metrics.window_s", f.userWindow(r.slots, like)))
 	} else {
 		variation.Stretch = f.stretch(r)
-		list = append(list, assign("metrics.warm_up.tasks", variation.Stretch.WarmUp), assign("arrival.profile.duration_s", unlimitedS), assign("arrival.profile.grace_s", 0))
+		list = append(list, space.Assign("metrics.warm_up.tasks", variation.Stretch.WarmUp), space.Assign("arrival.profile.duration_s", unlimitedS), space.Assign("arrival.profile.grace_s", 0))
 	}
-	if r.point, err = f.scope.vary(r.base.Without("arrival.concurrency"), list...); err == nil {
-		r.point.Variation = variation
+	if r.Point, err = f.scope.Vary(r.Base.Without("arrival.concurrency"), list...); err == nil {
+		r.Point.Variation = variation
 	}
 	return err
 }
 
 // runAt runs a candidate at a concurrency. like is as in [frontier.userWindow].
-func (f *frontier) runAt(ctx context.Context, c candidate, slots int, like *loadPoint) (r *loadPoint, err error) {
-	r = &loadPoint{outcome: &outcome{candidate: c}, slots: slots}
+func (f *frontier) runAt(ctx context.Context, c space.Candidate, slots int, like *loadPoint) (r *loadPoint, err error) {
+	r = &loadPoint{Outcome: &search.Outcome{Candidate: c}, slots: slots}
 	if err := f.load(r, like); err != nil {
 		r.Trial = sweep.Refusal(err)
 		return r, nil
 	}
-	if r.Trial, err = f.scope.lab.Run(ctx, r.point, false); err != nil {
+	if r.Trial, err = f.scope.Lab.Run(ctx, r.Point, false); err != nil {
 		return nil, err
 	}
 	calls, tokens := r.Figure("request_throughput_rps"), r.Figure("output_throughput_tok_s")
@@ -132,11 +134,11 @@ func (f *frontier) runAt(ctx context.Context, c candidate, slots int, like *load
 	}
 	r.callsPerS = calls
 	r.tokensPerS = tokens
-	if f.scope.traffic.multiStep && like == nil {
+	if f.scope.Traffic.MultiStep && like == nil {
 		return f.runAt(ctx, c, slots, r)
 	}
 	// Little's law. The calls that end inside the window are noisier, and some had only the rest of an answer.
-	if gapMs := r.Figure("mean_itl_ms"); !f.scope.traffic.multiStep && gapMs > 0 {
+	if gapMs := r.Figure("mean_itl_ms"); !f.scope.Traffic.MultiStep && gapMs > 0 {
 		answer := tokens / calls
 		r.tokensPerS = 1000 * float64(slots) * answer / (r.Figure("mean_ttft_ms") + float64((answer-1)*gapMs))
 	}

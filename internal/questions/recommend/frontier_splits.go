@@ -5,12 +5,14 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
 // match is a pair whose pools keep up with each other, going by their runs beside stand-ins.
 type match struct {
-	candidate
+	space.Candidate
 	decoding    *loadPoint // one decode instance alone
 	costPerCall float64    // that of both pools for an hour, over the calls of a second
 }
@@ -25,9 +27,9 @@ const (
 )
 
 // splits runs the pairs that promise to cost less than the single pools at their speed.
-func (f *frontier) splits(ctx context.Context, pairs []*shape, singles []*loadPoint) ([]*loadPoint, error) {
+func (f *frontier) splits(ctx context.Context, pairs []*space.Shape, singles []*loadPoint) ([]*loadPoint, error) {
 	var matches []match
-	for _, own := range combinable(pairs) {
+	for _, own := range space.Combinable(pairs) {
 		found, err := f.matches(ctx, own)
 		if err != nil {
 			return nil, err
@@ -37,39 +39,39 @@ func (f *frontier) splits(ctx context.Context, pairs []*shape, singles []*loadPo
 	matches = study.Pareto(matches, func(m match) (speed, cost float64) { return m.decoding.speed(), m.costPerCall })
 	matches = slices.DeleteFunc(matches, func(m match) bool {
 		return slices.ContainsFunc(singles, func(r *loadPoint) bool {
-			return r.hasSpeed() && r.speed() >= m.decoding.speed() && r.cost()/r.callsPerS <= m.costPerCall
+			return r.hasSpeed() && r.speed() >= m.decoding.speed() && r.Cost()/r.callsPerS <= m.costPerCall
 		})
 	})
-	return each(ctx, f.scope.lab, matches, func(ctx context.Context, m match) (*loadPoint, error) {
-		slots := m.counts[decode] * m.decoding.slots
-		if !f.scope.traffic.multiStep { // some calls are in the prefill pool
-			slots += min(slots/4, m.counts[prefill]*m.pools[prefill].Engine.DPSize)
+	return search.Each(ctx, f.scope.Lab, matches, func(ctx context.Context, m match) (*loadPoint, error) {
+		slots := m.Counts[space.Decode] * m.decoding.slots
+		if !f.scope.Traffic.MultiStep { // some calls are in the prefill pool
+			slots += min(slots/4, m.Counts[space.Prefill]*m.Pools()[space.Prefill].Engine.DPSize)
 		}
-		return f.runAt(ctx, m.candidate, slots, m.decoding)
+		return f.runAt(ctx, m.Candidate, slots, m.decoding)
 	})
 }
 
 // matches climbs the ladder of each part of a family's pairs. It returns the cheapest match for each
 // rung of the decode parts.
-func (f *frontier) matches(ctx context.Context, pairs []*shape) (list []match, err error) {
-	prefills := f.scope.isolate(pairs, prefill, nil)
-	sweeps, err := each(ctx, f.scope.lab, prefills, f.sweep)
+func (f *frontier) matches(ctx context.Context, pairs []*space.Shape) (list []match, err error) {
+	prefills := f.scope.Isolate(pairs, space.Prefill, nil)
+	sweeps, err := search.Each(ctx, f.scope.Lab, prefills, f.sweep)
 	if err != nil {
 		return nil, err
 	}
-	highest := map[*part]float64{} // calls a second
+	highest := map[*space.Part]float64{} // calls a second
 	perGPU, prefillCost := 0.0, math.Inf(1)
 	for i, h := range prefills {
 		for _, r := range sweeps[i] {
-			highest[h.Part(prefill)] = max(highest[h.Part(prefill)], r.callsPerS)
-			perGPU = max(perGPU, r.callsPerS/float64(r.numGPUs()))
-			prefillCost = min(prefillCost, r.cost()/(prefillLoad*r.callsPerS))
+			highest[h.Part(space.Prefill)] = max(highest[h.Part(space.Prefill)], r.callsPerS)
+			perGPU = max(perGPU, r.callsPerS/float64(r.NumGPUs()))
+			prefillCost = min(prefillCost, r.Cost()/(prefillLoad*r.callsPerS))
 		}
 	}
-	sweeps, err = each(ctx, f.scope.lab, f.scope.isolate(pairs, decode, nil), func(ctx context.Context, h *shape) ([]*loadPoint, error) {
+	sweeps, err = search.Each(ctx, f.scope.Lab, f.scope.Isolate(pairs, space.Decode, nil), func(ctx context.Context, h *space.Shape) ([]*loadPoint, error) {
 		return f.sweepUntil(ctx, h, func(last, r *loadPoint) bool {
-			unfed := r.callsPerS > perGPU*float64(f.scope.MaxGPUs-r.numGPUs())
-			gain := (prefillCost + last.cost()/last.callsPerS) / (prefillCost + r.cost()/r.callsPerS)
+			unfed := r.callsPerS > perGPU*float64(f.scope.MaxGPUs-r.NumGPUs())
+			gain := (prefillCost + last.Cost()/last.callsPerS) / (prefillCost + r.Cost()/r.callsPerS)
 			return unfed || gain < leastGain && r.callsPerS > leastGain*last.callsPerS
 		})
 	})
@@ -80,7 +82,9 @@ func (f *frontier) matches(ctx context.Context, pairs []*shape) (list []match, e
 		if !r.hasSpeed() {
 			continue
 		}
-		partners := where(pairs, func(h *shape) bool { return h.Part(decode) == r.Part(decode) && highest[h.Part(prefill)] > 0 })
+		partners := space.Where(pairs, func(h *space.Shape) bool {
+			return h.Part(space.Decode) == r.Part(space.Decode) && highest[h.Part(space.Prefill)] > 0
+		})
 		if m, found := f.cheapestMatch(r, partners, highest); found {
 			list = append(list, m)
 		}
@@ -89,21 +93,21 @@ func (f *frontier) matches(ctx context.Context, pairs []*shape) (list []match, e
 }
 
 // cheapestMatch gives decode instances that run as on a rung the prefill pool with which a call costs least.
-func (f *frontier) cheapestMatch(r *loadPoint, pairs []*shape, highest map[*part]float64) (best match, found bool) {
+func (f *frontier) cheapestMatch(r *loadPoint, pairs []*space.Shape, highest map[*space.Part]float64) (best match, found bool) {
 	for decoders := 1; decoders <= mostDecoders; decoders++ {
 		callsPerS := float64(decoders) * r.callsPerS
 		for _, h := range pairs {
-			prefillers := math.Ceil(callsPerS / (prefillLoad * highest[h.Part(prefill)]))
-			c := h.withCounts(int(min(prefillers, float64(f.scope.MaxGPUs))), decoders)
-			m := match{c, r, c.cost() / callsPerS}
+			prefillers := math.Ceil(callsPerS / (prefillLoad * highest[h.Part(space.Prefill)]))
+			c := h.WithCounts(int(min(prefillers, float64(f.scope.MaxGPUs))), decoders)
+			m := match{c, r, c.Cost() / callsPerS}
 			bound := best.costPerCall
-			if found && decoders > best.counts[decode] {
+			if found && decoders > best.Counts[space.Decode] {
 				bound *= worthwhile
 			}
-			if c.numGPUs() > f.scope.MaxGPUs || found && m.costPerCall >= bound {
+			if c.NumGPUs() > f.scope.MaxGPUs || found && m.costPerCall >= bound {
 				continue
 			}
-			if h.canRun() {
+			if h.CanRun() {
 				best = m
 				found = true
 			}

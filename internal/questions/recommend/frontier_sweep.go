@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
@@ -22,14 +24,14 @@ const (
 
 // sweepUntil runs one instance in each pool of a shape at a concurrency of 1, 2, 4 and so on, for each of its
 // data-parallel ranks. enough, if set, may end it early. It gets the last two rungs.
-func (f *frontier) sweepUntil(ctx context.Context, h *shape, enough func(last, r *loadPoint) bool) (points []*loadPoint, err error) {
+func (f *frontier) sweepUntil(ctx context.Context, h *space.Shape, enough func(last, r *loadPoint) bool) (points []*loadPoint, err error) {
 	var last *loadPoint
-	first, slowest := h.pools[0].Engine.DPSize, 0.0
-	if h.auxiliary && f.scope.traffic.multiStep {
+	first, slowest := h.Pools()[0].Engine.DPSize, 0.0
+	if h.IsAuxiliary() && f.scope.Traffic.MultiStep {
 		first = max(first, leastSplitUsers)
 	}
 	for slots := first; slots <= mostSlots; slots *= 2 {
-		r, err := f.runAt(ctx, smallest(h), slots, last)
+		r, err := f.runAt(ctx, space.Smallest(h), slots, last)
 		if err != nil {
 			return nil, err
 		}
@@ -38,7 +40,7 @@ func (f *frontier) sweepUntil(ctx context.Context, h *shape, enough func(last, r
 			return nil, err
 		}
 		points = append(append(points, before...), r)
-		if r.Status != study.OK || r.tokensPerS == 0 && (last != nil || !f.scope.traffic.multiStep) {
+		if r.Status != study.OK || r.tokensPerS == 0 && (last != nil || !f.scope.Traffic.MultiStep) {
 			break
 		}
 		if r.tokensPerS == 0 { // so few users may all have paused
@@ -48,7 +50,7 @@ func (f *frontier) sweepUntil(ctx context.Context, h *shape, enough func(last, r
 		if last == nil {
 			slowest = min(leastSpeed, r.speed()/4)
 		}
-		if saturated || r.speed() < slowest && !h.auxiliary || last != nil && enough != nil && enough(last, r) {
+		if saturated || r.speed() < slowest && !h.IsAuxiliary() || last != nil && enough != nil && enough(last, r) {
 			break
 		}
 		last = r
@@ -64,7 +66,7 @@ func (f *frontier) beforeCliff(ctx context.Context, b bracket) (runs []*loadPoin
 		if b.fast == nil || b.slow.Status != study.OK || b.slow.tokensPerS >= b.fast.tokensPerS || b.slow.slots-b.fast.slots < 2 {
 			break
 		}
-		r, err := f.runAt(ctx, b.fast.candidate, (b.fast.slots+b.slow.slots)/2, b.fast)
+		r, err := f.runAt(ctx, b.fast.Candidate, (b.fast.slots+b.slow.slots)/2, b.fast)
 		if err != nil {
 			return nil, err
 		}
@@ -83,20 +85,20 @@ func (f *frontier) beforeCliff(ctx context.Context, b bracket) (runs []*loadPoin
 	return runs, nil
 }
 
-func (f *frontier) sweep(ctx context.Context, h *shape) ([]*loadPoint, error) {
+func (f *frontier) sweep(ctx context.Context, h *space.Shape) ([]*loadPoint, error) {
 	return f.sweepUntil(ctx, h, nil)
 }
 
 // sweepAll climbs the ladders of some shapes. Those with data-parallel ranks take longest, so they come
 // last, and end once they are outclassed.
-func (f *frontier) sweepAll(ctx context.Context, shapes []*shape) ([][]*loadPoint, error) {
-	hasRanks := func(h *shape) bool { return h.pools[0].Engine.DPSize > 1 }
-	first, err := each(ctx, f.scope.lab, where(shapes, func(h *shape) bool { return !hasRanks(h) }), f.sweep)
+func (f *frontier) sweepAll(ctx context.Context, shapes []*space.Shape) ([][]*loadPoint, error) {
+	hasRanks := func(h *space.Shape) bool { return h.Pools()[0].Engine.DPSize > 1 }
+	first, err := search.Each(ctx, f.scope.Lab, space.Where(shapes, func(h *space.Shape) bool { return !hasRanks(h) }), f.sweep)
 	if err != nil {
 		return nil, err
 	}
 	known := paretoFront(slices.Concat(first...))
-	rest, err := each(ctx, f.scope.lab, where(shapes, hasRanks), func(ctx context.Context, h *shape) ([]*loadPoint, error) {
+	rest, err := search.Each(ctx, f.scope.Lab, space.Where(shapes, hasRanks), func(ctx context.Context, h *space.Shape) ([]*loadPoint, error) {
 		return f.sweepUntil(ctx, h, func(last, r *loadPoint) bool { return isDominated(last, r, known) })
 	})
 	return append(first, rest...), err
@@ -123,7 +125,7 @@ func (b bracket) at(speed float64) (slots int, cost float64) {
 	added := int(share * float64(b.slow.slots-b.fast.slots))
 	reached := 1 / (1/from + float64(float64(added)/float64(b.slow.slots-b.fast.slots)*(1/to-1/from)))
 	tokensPerS := b.fast.tokensPerS + float64((from-reached)/(from-to)*(b.slow.tokensPerS-b.fast.tokensPerS))
-	return b.fast.slots + added, b.fast.cost() / tokensPerS
+	return b.fast.slots + added, b.fast.Cost() / tokensPerS
 }
 
 // atRoundSpeeds runs the most promising layout just above each speed at which GPUs are compared. Without
@@ -133,14 +135,14 @@ func (f *frontier) atRoundSpeeds(ctx context.Context, sweeps [][]*loadPoint) ([]
 	if known == nil {
 		return nil, nil
 	}
-	runs, err := each(ctx, f.scope.lab, study.RoundSpeeds(known[len(known)-1].speed()), func(ctx context.Context, speed float64) ([]*loadPoint, error) {
+	runs, err := search.Each(ctx, f.scope.Lab, study.RoundSpeeds(known[len(known)-1].speed()), func(ctx context.Context, speed float64) ([]*loadPoint, error) {
 		cheapest := known[slices.IndexFunc(known, func(r *loadPoint) bool { return r.speed() >= speed })]
 		if b, found := promising(sweeps, speed, cheapest.tokenCost()); found {
 			return f.narrow(ctx, b, speed)
 		}
 		return nil, nil
 	})
-	return distinct(slices.Concat(runs...), func(r *loadPoint) string { return r.Digest }), err
+	return space.Distinct(slices.Concat(runs...), func(r *loadPoint) string { return r.Digest }), err
 }
 
 // promising returns the bracket that promises the cheapest token at a speed, if that is clearly below a cost.
@@ -171,7 +173,7 @@ func (f *frontier) narrow(ctx context.Context, b bracket, speed float64) (runs [
 		if slots == b.fast.slots {
 			break
 		}
-		r, err := f.runAt(ctx, b.fast.candidate, slots, b.fast)
+		r, err := f.runAt(ctx, b.fast.Candidate, slots, b.fast)
 		if err != nil {
 			return nil, err
 		}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/launch"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
@@ -26,7 +28,7 @@ func (a *Answer) Config(dir string) []byte {
 	if p := a.best.Plan; p.RoutesByProgram() {
 		text += launch.Comment(fmt.Sprintf("Simulate it with --policy and the command of %s: a configuration never starts a program.", p.Program.Name))
 	}
-	base, _ := withoutOverridden(a.best).With(assign(sweep.Attain, a.Target.Attain)) // a valid assignment
+	base, _ := withoutOverridden(a.best).With(space.Assign(sweep.Attain, a.Target.Attain)) // a valid assignment
 	return append([]byte(text), base.YAML(dir)...)
 }
 
@@ -51,8 +53,8 @@ func withoutOverridden(p *sweep.Point) *config.Base {
 func (a *Answer) Launch() []byte { return a.script }
 
 // writeScript writes the script of the best fleet, and names what that cannot start.
-func writeScript(b *config.Base, best *outcome, a *Answer) (found metrics.Findings) {
-	script := scriptOf(b, best.point, best.System(), best.inFlight())
+func writeScript(b *config.Base, best *search.Outcome, a *Answer) (found metrics.Findings) {
+	script := scriptOf(b, best.Point, best.System(), best.InFlight())
 	a.script = script.Text
 	a.Router = script.Router
 	a.NoCommand = !script.Starts
@@ -65,7 +67,7 @@ func writeScript(b *config.Base, best *outcome, a *Answer) (found metrics.Findin
 func scriptOf(b *config.Base, p *sweep.Point, title string, inFlight float64) launch.Script {
 	f := launch.Fleet{Title: title, Plan: p.Plan, InFlight: inFlight}
 	for i, section := range p.Sections {
-		f.Pools = append(f.Pools, launch.Pool{Settings: poolSettings(p.Base, section), Own: ownServer(b, &p.Plan.Pools[i]), Checkpoint: otherCheckpoint(b, p, i)})
+		f.Pools = append(f.Pools, launch.Pool{Settings: space.PoolSettings(p.Base, section), Own: ownServer(b, &p.Plan.Pools[i]), Checkpoint: otherCheckpoint(b, p, i)})
 	}
 	if own := b.Fleet(); own != nil {
 		f.Router = own.Router
@@ -83,7 +85,7 @@ func otherCheckpoint(b *config.Base, p *sweep.Point, i int) string {
 	}
 	stored, stated := model.Weights[arch.Experts], ""
 	if today, err := b.AsDeployed(); err == nil {
-		stated = unquoted(poolSettings(today, p.Sections[i])[tunable.Weights])
+		stated = space.Unquoted(space.PoolSettings(today, p.Sections[i])[tunable.Weights])
 	}
 	if f, err := precision.Find(stated); err == nil && servercmd.NeedsCheckpoint(stored, stated) { // so the user has that one
 		stored = f

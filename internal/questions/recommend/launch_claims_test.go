@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/tunable"
 )
@@ -99,7 +100,7 @@ func TestLimitsThatRuleOutTheAnswerAreStepsByHand(t *testing.T) {
 		}
 		a := &Answer{}
 		run := &study.Trial{Summary: []byte(`{"request_throughput_rps": 18, "mean_e2e_latency_ms": 10000}`)}
-		editDeployment(s.space.scope, &outcome{Trial: run, point: pointOf(t, s, s.space.shapes[0].withCounts(3))}, a)
+		editDeployment(s.space.Scope(), &search.Outcome{Trial: run, Point: pointOf(t, s, s.space.Shapes()[0].WithCounts(3))}, a)
 		if steps := strings.Join(a.Deployment.ByHand, "; "); !regexp.MustCompile(want).MatchString(steps) {
 			t.Errorf("%v: %q, want %s", limits, steps, want)
 		}
@@ -113,7 +114,7 @@ func TestPoolsThatDisagreeOnDraftsGetTheirOwnRemedy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	excluded := s.space.exclusions()
+	excluded := s.space.Exclusions()
 	if !slices.ContainsFunc(excluded, func(e study.Exclusion) bool { return strings.Contains(e.Remedy, "same speculative decoding") }) {
 		t.Errorf("%v", excluded)
 	}

@@ -53,15 +53,15 @@ func TestTheSearchHasOnlyPairsThatStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	var stages, divided bool
-	for _, h := range s.space.shapes {
-		prefill, decode := h.pools[0].Layout(), h.pools[1].Layout()
+	for _, h := range s.space.Shapes() {
+		prefill, decode := h.Pools()[0].Layout(), h.Pools()[1].Layout()
 		stages = stages || prefill.PP > 1
 		divided = divided || decode.DCP > 1
 		if decode.PP > 1 || prefill.PP > 1 && decode.DCP > 1 {
-			t.Errorf("%v can win", h.labels)
+			t.Errorf("%v can win", h.Labels())
 		}
-		if h.pools[1].AssumesDeepEP() {
-			t.Errorf("%v is judged with other kernels and limits than its script has", h.labels)
+		if h.Pools()[1].AssumesDeepEP() {
+			t.Errorf("%v is judged with other kernels and limits than its script has", h.Labels())
 		}
 	}
 	if !stages || !divided {

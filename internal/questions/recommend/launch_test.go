@@ -16,6 +16,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/launch"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/tunable"
 )
@@ -33,16 +34,16 @@ func launched(t *testing.T, a ask, instances ...int) (*sweep.Point, launch.Scrip
 	if err != nil {
 		t.Fatalf("%v: %v %s", err, a.set, a.command)
 	}
-	if len(s.space.shapes) == 0 {
-		t.Fatalf("%v: %v %s", s.space.exclusions(), a.set, a.command)
+	if len(s.space.Shapes()) == 0 {
+		t.Fatalf("%v: %v %s", s.space.Exclusions(), a.set, a.command)
 	}
-	p := pointOf(t, s, s.space.shapes[0].withCounts(instances...))
+	p := pointOf(t, s, s.space.Shapes()[0].WithCounts(instances...))
 	return p, scriptOf(s.Base, p, "a fleet", 100)
 }
 
-func pointOf(t *testing.T, s *Study, c candidate) *sweep.Point {
+func pointOf(t *testing.T, s *Study, c space.Candidate) *sweep.Point {
 	t.Helper()
-	b, _, err := c.configure()
+	b, _, err := c.Configure()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -221,13 +222,13 @@ func TestARouterWinsOnlyIfItCanBeStartedOrIsTheUsers(t *testing.T) {
 			t.Fatal(err)
 		}
 		var modes []string
-		for _, h := range s.space.shapes {
-			p := pointOf(t, s, smallest(h))
+		for _, h := range s.space.Shapes() {
+			p := pointOf(t, s, space.Smallest(h))
 			mode := p.Plan.Pools[0].Router.Mode
 			modes = append(modes, mode)
 			named := slices.Contains([]string{"kv_router", "llm_d", "least_tokens"}, mode)
 			if missing := scriptOf(s.Base, p, "", 0).Missing; missing != nil && !named || p.Plan.GlobalRouter.Mode != "strict_input_length" {
-				t.Errorf("%v can win: %v", h.labels, missing)
+				t.Errorf("%v can win: %v", h.Labels(), missing)
 			}
 		}
 		if got := strings.Join(slices.Compact(slices.Sorted(slices.Values(modes))), " "); got != want {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -12,26 +14,26 @@ import (
 
 // headroom finds how much more traffic the best fleet takes: on the given traffic, and then on its copies.
 // A search for the highest load has answered that already.
-func headroom(ctx context.Context, c *selection, best *outcome, a *Answer) (metrics.Findings, error) {
-	found, err := raiseLoad(ctx, c.given, best, a)
-	if err != nil || c.marginStage() == nil || a.Headroom == nil {
+func headroom(ctx context.Context, c *search.Selection, best *search.Outcome, a *Answer) (metrics.Findings, error) {
+	found, err := raiseLoad(ctx, c.Given(), best, a)
+	if err != nil || c.MarginStage() == nil || a.Headroom == nil {
 		return found, err
 	}
-	return found, lowerLoad(ctx, c.marginStage(), best, a)
+	return found, lowerLoad(ctx, c.MarginStage(), best, a)
 }
 
 // lowerLoad takes back the steps of the load that pass only because the given traffic ends. It tries the
 // highest, or the lowest if that costs many copies, and then bisects.
-func lowerLoad(ctx context.Context, s *search, best *outcome, a *Answer) error {
+func lowerLoad(ctx context.Context, s *search.Search, best *search.Outcome, a *Answer) error {
 	holds := 0
 	fails := slices.IndexFunc(a.Loads, func(l study.Load) bool { return l.Factor == *a.Headroom }) + 1
 	next := fails - 1
-	if s.hasManyCopies() {
+	if s.HasManyCopies() {
 		next = 1
 	}
 	for ; fails-holds > 1; next = (holds + fails) / 2 {
 		factor := a.Loads[next].Factor
-		t, err := s.scaled(ctx, best.base, factor)
+		t, err := s.Scaled(ctx, best.Base, factor)
 		if err != nil {
 			return err
 		}
@@ -50,22 +52,22 @@ func lowerLoad(ctx context.Context, s *search, best *outcome, a *Answer) error {
 
 // raiseLoad gives the best fleet more users in steps of 5 %, until it fails or they have doubled. Only
 // loads that were reached count.
-func raiseLoad(ctx context.Context, s *search, best *outcome, a *Answer) (found metrics.Findings, err error) {
-	arrival, target := &best.point.Plan.Arrival, &a.Target
+func raiseLoad(ctx context.Context, s *search.Search, best *search.Outcome, a *Answer) (found metrics.Findings, err error) {
+	arrival, target := &best.Point.Plan.Arrival, &a.Target
 	if burst := arrival.DrawnArrivals() != nil && arrival.Rate == nil; burst {
 		return nil, nil
 	}
 	if !best.Reached() { // the findings of the best fleet say why
 		return nil, nil
 	}
-	own, err := s.runWhole(ctx, best.candidate)
+	own, err := s.RunWhole(ctx, best.Candidate)
 	if err != nil {
 		return nil, err
 	}
 	a.addLoad(1, own.Trial, target)
 	for percent := 105; percent <= 200; percent += 5 {
 		factor := float64(percent) / 100
-		t, err := s.scaled(ctx, best.base, factor)
+		t, err := s.Scaled(ctx, best.Base, factor)
 		if err != nil {
 			return nil, err
 		}
@@ -109,52 +111,52 @@ func (a *Answer) addLoad(factor float64, t *study.Trial, target *study.Target) {
 
 // commonStart finds the cheapest fleet that misses the target only because a closed loop starts all
 // its slots at once. It tries each scout at its largest size below the best fleet's cost.
-func commonStart(ctx context.Context, s *search, best *outcome) (found metrics.Findings, err error) {
+func commonStart(ctx context.Context, s *search.Search, best *search.Outcome) (found metrics.Findings, err error) {
 	if best.Load == nil || best.Load.Start == nil {
 		return nil, nil
 	}
-	scope := s.space.scope
-	cheaper := upTo(scope.MaxGPUs).below(best)
-	var list []candidate
-	for _, h := range s.space.initialShapes() {
-		if sizes := cheaper.largest(h, best); len(sizes) > 0 {
-			list = append(list, h.auxiliaryWith().withCounts(sizes[0].counts...))
+	scope := s.Space().Scope()
+	cheaper := search.UpTo(scope.MaxGPUs).Below(best)
+	var list []space.Candidate
+	for _, h := range s.Space().InitialShapes() {
+		if sizes := cheaper.Largest(h, best); len(sizes) > 0 {
+			list = append(list, h.AuxiliaryWith().WithCounts(sizes[0].Counts...))
 		}
 	}
-	outcomes, err := each(ctx, scope.lab, list, func(ctx context.Context, c candidate) (*outcome, error) { return s.run(ctx, c, false) })
+	outcomes, err := search.Each(ctx, scope.Lab, list, func(ctx context.Context, c space.Candidate) (*search.Outcome, error) { return s.Run(ctx, c, false) })
 	if err != nil {
 		return nil, err
 	}
-	var cheapest *outcome
+	var cheapest *search.Outcome
 	for _, o := range outcomes {
-		if o.FailsByStart(&scope.lab.Target) && (cheapest == nil || o.cost() < cheapest.cost()) {
+		if o.FailsByStart(&scope.Lab.Target) && (cheapest == nil || o.Cost() < cheapest.Cost()) {
 			cheapest = o
 		}
 	}
 	if cheapest != nil {
 		found.Add("common_start", "The start of the run decides this answer, because without it a cheaper fleet of %s would pass. %s",
-			human.Plural(cheapest.numGPUs(), "GPU"), cheapest.Load.Start.Finding().Text)
+			human.Plural(cheapest.NumGPUs(), "GPU"), cheapest.Load.Start.Finding().Text)
 	}
 	return found, nil
 }
 
 // oneFewer takes an instance from the pool of the best fleet that misses it least.
-func oneFewer(ctx context.Context, s *search, best *outcome, a *Answer) (metrics.Findings, error) {
-	var list []candidate
-	for pool, n := range best.counts {
+func oneFewer(ctx context.Context, s *search.Search, best *search.Outcome, a *Answer) (metrics.Findings, error) {
+	var list []space.Candidate
+	for pool, n := range best.Counts {
 		if n > 1 {
-			list = append(list, best.with(pool, n-1))
+			list = append(list, best.With(pool, n-1))
 		}
 	}
-	o, err := s.mostAttaining(ctx, list)
-	a.OneFewer = fleetOf(s.space.scope, o)
+	o, err := s.MostAttaining(ctx, list)
+	a.OneFewer = search.FleetOf(s.Space().Scope(), o)
 	return lockStepOf(o, best), err
 }
 
 // lockStepOf says so if the users fell into step on a smaller fleet, which may be nil, but not on the best
 // one. That may be why the smaller one fails.
-func lockStepOf(smaller, best *outcome) (found metrics.Findings) {
-	if smaller == nil || smaller.passed || best.Findings().Has("lock_step") {
+func lockStepOf(smaller, best *search.Outcome) (found metrics.Findings) {
+	if smaller == nil || smaller.Passed || best.Findings().Has("lock_step") {
 		return nil
 	}
 	for _, f := range smaller.Findings() {

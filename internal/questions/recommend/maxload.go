@@ -5,6 +5,8 @@ import (
 	"math"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -12,9 +14,9 @@ import (
 // attempt is the search at one load.
 type attempt struct {
 	load      float64
-	selection *selection
-	guess     int      // of its GPUs, or 0
-	confirmed *outcome // the cheapest fleet that was confirmed; nil if the load does not fit
+	selection *search.Selection
+	guess     int             // of its GPUs, or 0
+	confirmed *search.Outcome // the cheapest fleet that was confirmed; nil if the load does not fit
 }
 
 // mostTraffic answers the question at the highest load at which some fleet holds, to within 5 %. The
@@ -48,7 +50,7 @@ func (s *Study) mostTraffic(ctx context.Context) (*Answer, error) {
 			break
 		}
 		if s.Attempted != nil {
-			s.Attempted(load, fleetOf(sp.scope, next.confirmed))
+			s.Attempted(load, search.FleetOf(sp.Scope(), next.confirmed))
 		}
 		overshot := next.confirmed == nil && math.IsInf(fails, 1)
 		if next.confirmed == nil {
@@ -92,7 +94,7 @@ func (s *Study) nextLoad(fits *attempt, fails float64, overshot bool) (load floa
 	case fits == nil:
 		return sweep.NextLoad(0, fails, whole)
 	case math.IsInf(fails, 1):
-		load = fits.load * max(step, float64(s.MaxGPUs)/float64(fits.confirmed.numGPUs()))
+		load = fits.load * max(step, float64(s.MaxGPUs)/float64(fits.confirmed.NumGPUs()))
 		if whole {
 			load = max(load, fits.load+1)
 		}
@@ -107,32 +109,32 @@ func (s *Study) nextLoad(fits *attempt, fails float64, overshot bool) (load floa
 
 // spaceAt returns the space of another load. A limit on calls grows with the scale, so that runs cover the same
 // part of the trace.
-func (s *Study) spaceAt(ctx context.Context, load float64) (*space, error) {
-	assignments := []keys.Assignment{assign(sweep.Users, int(load))}
+func (s *Study) spaceAt(ctx context.Context, load float64) (*space.Space, error) {
+	assignments := []keys.Assignment{space.Assign(sweep.Users, int(load))}
 	if s.Maximize == sweep.Scale {
-		assignments = scaling(s.Base, load)
+		assignments = space.Scaling(s.Base, load)
 	}
 	b, err := s.Base.With(assignments...)
 	if err != nil {
 		return nil, err
 	}
-	return s.space.scope.withBase(b).list(ctx, nil)
+	return s.space.Scope().WithBase(b).List(ctx, nil)
 }
 
 // attempt searches and confirms, without a proof. lower is the attempt of a load that fits, or nil. Any fleet
 // that holds shows that a load fits, so the other shapes are explored only if that of lower has none.
-func (s *Study) attempt(ctx context.Context, sp *space, load float64, lower *attempt) (t *attempt, err error) {
-	t = &attempt{load: load, selection: newSelection(sp, s.Effort)}
+func (s *Study) attempt(ctx context.Context, sp *space.Space, load float64, lower *attempt) (t *attempt, err error) {
+	t = &attempt{load: load, selection: search.NewSelection(sp, s.Effort)}
 	if lower != nil {
-		if t.confirmed, err = t.selection.confirmLike(ctx, lower.confirmed); err != nil {
+		if t.confirmed, err = t.selection.ConfirmLike(ctx, lower.confirmed); err != nil {
 			return nil, err
 		}
 		if t.confirmed != nil {
-			t.guess = t.confirmed.numGPUs()
+			t.guess = t.confirmed.NumGPUs()
 			return t, nil
 		}
-		t.guess = min(s.MaxGPUs, int(float64(lower.confirmed.numGPUs())*load/lower.load))
+		t.guess = min(s.MaxGPUs, int(float64(lower.confirmed.NumGPUs())*load/lower.load))
 	}
-	t.confirmed, err = t.selection.findAny(ctx, t.guess)
+	t.confirmed, err = t.selection.FindAny(ctx, t.guess)
 	return t, err
 }

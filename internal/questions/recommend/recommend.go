@@ -17,6 +17,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/metrics"
@@ -24,8 +26,8 @@ import (
 
 // Question says what to search.
 type Question struct {
-	Constraints
-	Effort
+	space.Constraints
+	search.Effort
 
 	// Maximize, if set, asks for the highest load on MaxGPUs. It is [sweep.Scale] or [sweep.Users], and
 	// Base has that key at 1.
@@ -48,11 +50,11 @@ type Question struct {
 type Study struct {
 	Question
 	lab      *sweep.Lab
-	space    *space    // nil without a target
-	frontier *frontier // nil unless it was asked for
+	space    *space.Space // nil without a target
+	frontier *frontier    // nil unless it was asked for
 	// These are for [Study.SoFar].
-	current  *selection
-	answered *outcome
+	current  *search.Selection
+	answered *search.Outcome
 }
 
 // Prepare checks a question, reads the trace and finds the shapes that can run.
@@ -75,11 +77,11 @@ func Prepare(ctx context.Context, lab *sweep.Lab, q Question) (s *Study, err err
 	if err := s.admitBatch(); err != nil {
 		return nil, err
 	}
-	scope, err := NewScope(lab, s.Constraints)
+	scope, err := space.NewScope(lab, s.Constraints)
 	if err != nil {
 		return nil, err
 	}
-	s.space, err = scope.list(ctx, nil)
+	s.space, err = scope.List(ctx, nil)
 	return s, err
 }
 
@@ -105,9 +107,9 @@ func (s *Study) size(ctx context.Context) (*Answer, error) {
 	if s.Maximize != "" {
 		return s.mostTraffic(ctx)
 	}
-	s.current = newSelection(s.space, s.Effort)
+	s.current = search.NewSelection(s.space, s.Effort)
 	if s.Better != nil {
-		s.current.announce(s.Better)
+		s.current.Announce(s.Better)
 	}
 	return s.answer(ctx, s.current, 0)
 }
@@ -117,7 +119,7 @@ func (s *Study) SoFar() (best *study.Fleet, confirmed bool) {
 	if s.current == nil {
 		return nil, false
 	}
-	return fleetOf(s.current.space.scope, cmp.Or(s.answered, s.current.unrefuted())), s.answered != nil
+	return search.FleetOf(s.current.Space().Scope(), cmp.Or(s.answered, s.current.Unrefuted())), s.answered != nil
 }
 
 // checkQuestion refuses targets and axes for which the cheapest fleet would mean nothing.
@@ -148,7 +150,7 @@ func checkQuestion(q *Question) error {
 		}
 	}
 	for _, axis := range axes {
-		if isCount(axis.Name) {
+		if space.IsCount(axis.Name) {
 			return fmt.Errorf("%s: %s: want another key: the search sets the numbers of instances, and --max-gpus limits them", axis.At, axis.Name)
 		}
 	}

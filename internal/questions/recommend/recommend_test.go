@@ -8,12 +8,13 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/questions/trial"
 	"github.com/reprise-sim/reprise/internal/results/study"
@@ -62,7 +63,7 @@ func (a ask) prepare(t *testing.T) (*Study, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	q := Question{Constraints: Constraints{Base: base, MaxGPUs: 8}, Effort: Effort{MaxTrials: 5000}, ModelError: 0.25}
+	q := Question{Constraints: space.Constraints{Base: base, MaxGPUs: 8}, Effort: search.Effort{MaxTrials: 5000}, ModelError: 0.25}
 	for _, argument := range a.vary {
 		axis, err := keys.ParseAxis("--vary", argument)
 		if err != nil {
@@ -135,21 +136,21 @@ func TestTheAnswerIsThatOfAnExhaustiveLoop(t *testing.T) {
 		s, got := a.answer(t)
 		var best *metrics.Summary
 		bestGPUs, bestBuckets := 0, 0
-		for _, h := range s.space.shapes {
-			for c := range upTo(s.MaxGPUs).all(h) {
+		for _, h := range s.space.Shapes() {
+			for c := range search.UpTo(s.MaxGPUs).All(h) {
 				p := pointOf(t, s, c)
-				summary := simulate(t, config.Sources{Trace: []string{a.trace}, Set: append(a.set, assignments(sweep.Settings(p.Base, s.space.scope.fixed))...)})
+				summary := simulate(t, config.Sources{Trace: []string{a.trace}, Set: append(a.set, assignments(sweep.Settings(p.Base, s.space.Scope().Fixed))...)})
 				ok := passes(summary, a.attain)
 				trial, err := s.lab.Run(t.Context(), p, true)
 				if err != nil || trial.Meets(&s.lab.Target) != ok {
-					t.Fatalf("%s %v %v: %+v, %v; simulate attains %v", engine, h.labels, c.counts, trial, err, summary.Attainment())
+					t.Fatalf("%s %v %v: %+v, %v; simulate attains %v", engine, h.Labels(), c.Counts, trial, err, summary.Attainment())
 				}
 				if trial.Status == study.Aborted {
 					aborted++
 				}
 				buckets := len(p.Plan.Buckets)
-				if ok && (best == nil || cmp.Or(c.numGPUs()-bestGPUs, buckets-bestBuckets, cmp.Compare(best.Attainment(), summary.Attainment())) < 0) {
-					best, bestGPUs, bestBuckets = summary, c.numGPUs(), buckets
+				if ok && (best == nil || cmp.Or(c.NumGPUs()-bestGPUs, buckets-bestBuckets, cmp.Compare(best.Attainment(), summary.Attainment())) < 0) {
+					best, bestGPUs, bestBuckets = summary, c.NumGPUs(), buckets
 				}
 			}
 		}
@@ -240,63 +241,6 @@ func TestQuestionsThatMeanNothingAreRefused(t *testing.T) {
 		if _, err := a.prepare(t); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
-	}
-}
-
-func TestShapesThatCannotServeAreExcluded(t *testing.T) {
-	trace := requests(t, 2, func(i int) (int, int, int) { return i, 30000, 8 })
-	for want, set := range map[string][]string{
-		"TP1: llama-3.1-70b needs":                    {"latency={gpu: h100-sxm, model_name: llama-3.1-70b}", "engine.max_model_len=131072"},
-		"TP8: .*no multiple of the quantization":      {"engine.backend=sglang", "latency={gpu: h200-sxm, model_name: qwen3-235b-a22b-fp8}"},
-		"holds 19999 tokens, and the longest request": {"engine={backend: sglang, num_gpu_blocks: 20000}"},
-	} {
-		s, err := ask{trace: trace, set: append(set, "sla.ttft_ms=1000")}.prepare(t)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := fmt.Sprint(s.space.exclusions()); !regexp.MustCompile(want).MatchString(got) {
-			t.Errorf("%s, want %q", got, want)
-		}
-		if unused := s.space.findings().Has("unused_context"); unused != strings.Contains(want, "llama") {
-			t.Errorf("%s: unused context: %v", want, unused)
-		}
-	}
-}
-
-func TestTheDefaultSpaceLeavesOutWhatTheUserFixed(t *testing.T) {
-	const dense, moe = "latency={gpu: h200-sxm, model_name: llama-3.1-8b}", "latency={gpu: h200-sxm, model_name: qwen3-30b-a3b}"
-	plain, chat := steady(t).trace, "../../../examples/mooncake.jsonl.gz"
-	for want, a := range map[string]ask{
-		"gpu 1, mode 4, tensor_parallel_size 4, max_num_batched_tokens 4, pools 2": {trace: plain, set: []string{dense}, command: "vllm serve M -tp 2 --max-num-batched-tokens 4096"},
-		"gpu 1, mode 7, chunked_prefill_size 3, pools 2":                           {trace: chat, set: []string{dense, tunable.TensorParallel + "=2", "engine.backend=sglang", "limits.requests=5"}},
-		"gpu 1, layout 12, pools 2":                                                {trace: plain, set: []string{moe, tunable.Router + "=round_robin", "engine.max_num_batched_tokens=8192"}},
-		"gpu 1, mode 4, max_num_batched_tokens 3, layout 2":                        {trace: plain, set: []string{moe, tunable.TensorParallel + "=2", "cluster={prefill: {}, decode: {}}"}},
-		"mode 4, max_num_batched_tokens 3":                                         {trace: plain},
-	} {
-		a.set = append(a.set, "sla.ttft_ms=1000")
-		s, err := a.prepare(t)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var got []string
-		for _, axis := range s.space.axes {
-			got = append(got, fmt.Sprint(axis.Name[strings.LastIndexByte(axis.Name, '.')+1:], " ", len(axis.Values)))
-		}
-		if strings.Join(got, ", ") != want {
-			t.Errorf("%v, want %s", got, want)
-		}
-	}
-}
-
-func TestBordersKeepABucketRouterThatTheUserHasSet(t *testing.T) {
-	s, err := ask{trace: varied(t, 1, 20, 500, 500), set: []string{"sla.ttft_ms=1000", bucketRouterKey + "=spill"}}.prepare(t)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.space.scope.AutoBorders = true
-	values, err := s.space.scope.bucketValues()
-	if err != nil || len(values) == 0 || (sweep.Grid{{Values: values}}).Sets(s.space.scope.fixed, bucketRouterKey) {
-		t.Errorf("%v, %v", values, err)
 	}
 }
 

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/questions/trial"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/tunable"
-	"github.com/reprise-sim/reprise/metrics"
 )
 
 func hardwareOf(gpu, model string) string {
@@ -26,69 +26,6 @@ func roomy(q *Question) { q.MaxGPUs = 128 }
 
 // sparse has few calls in 20 minutes, so that its confirmation is quick.
 func sparse(t *testing.T) string { return varied(t, 1, 12, 30000, 2000) }
-
-func TestLayoutsFollowTheModelAndTheLink(t *testing.T) {
-	for hardware, want := range map[string][2]string{
-		hardwareOf("h100-sxm", "llama-3.1-8b"):   {"1,2,4,8", "16"},
-		hardwareOf("h100-sxm", "llama-3.1-405b"): {"16,16 DCP2,8 PP2,8 PP4", "DP"},
-		hardwareOf("h100-sxm", "deepseek-v3"):    {"TP8 PP4 DCP8,DP16 EP16,DP32 EP32", "DP64"},
-		hardwareOf("gb200", "qwen3-30b-a3b"):     {"DP16 EP16,DP32 EP32,DP64 EP64", "TP16"},
-		hardwareOf("b200-sxm", "qwen3-30b-a3b"):  {"TP8,TP8 DCP2", "DP16"},
-	} {
-		s, err := ask{trace: sparse(t), set: []string{hardware, "sla.ttft_ms=1000", tunable.Router + "=round_robin", "cluster.topology=aggregated", "engine.max_num_batched_tokens=8192"}, change: roomy}.prepare(t)
-		if err != nil {
-			t.Fatal(err)
-		}
-		list := func(role metrics.Pool) string {
-			var all []string
-			for _, v := range s.space.scope.layouts(s.space.scope.fixed, role)[0].Values {
-				all = append(all, v.Label)
-			}
-			return strings.Join(all, ",")
-		}
-		if got := list(metrics.Aggregated); !strings.Contains(got, want[0]) || strings.Contains(got, want[1]) || strings.Contains(list(metrics.PrefillPool), "DCP") {
-			t.Errorf("%s: %s, want %s and no %s", hardware, got, want[0], want[1])
-		}
-	}
-}
-
-func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
-	for name, c := range map[string]struct {
-		set  []string
-		want string // the keys that are lowered, or the error
-	}{
-		"fits":              {[]string{hardwareOf("h100-sxm", "llama-3.1-8b")}, ""},
-		"context":           {[]string{hardwareOf("l4", "llama-3.1-8b")}, tunable.Context},
-		"states":            {[]string{hardwareOf("h100-sxm", "qwen3.5-27b")}, tunable.Sequences},
-		"the user's length": {[]string{hardwareOf("l4", "llama-3.1-8b"), tunable.Context + "=131072"}, "would not start"},
-		"the user's batch":  {[]string{hardwareOf("h100-sxm", "qwen3.5-27b"), tunable.Sequences + "=1024"}, "would not start"},
-	} {
-		s, err := ask{trace: sparse(t), set: append(c.set, "sla.ttft_ms=1000"), vary: []string{"seed=1"}}.prepare(t)
-		if err != nil {
-			t.Fatal(err)
-		}
-		start := s.space.scope.startUp(s.space.scope.fixed, metrics.Aggregated)
-		if start.err != nil {
-			if c.want == "" || !strings.Contains(start.err.Error(), c.want) {
-				t.Errorf("%s: %v", name, start.err)
-			}
-			continue
-		}
-		if c.want == "" && start.repairs == nil {
-			continue
-		}
-		if len(start.repairs) != 1 || start.repairs[0].Key != c.want {
-			t.Fatalf("%s: %v, want %s", name, start.repairs, c.want)
-		}
-		sequences, context := 2*start.repairs[0].Value, 0
-		if c.want == tunable.Context {
-			sequences, context = 0, start.repairs[0].Value+sweep.ContextStep
-		}
-		if s.space.scope.start(s.space.scope.fixed, metrics.Aggregated, sequences, context).err == nil {
-			t.Errorf("%s: %v is lower than needed", name, start.repairs)
-		}
-	}
-}
 
 // The search runs without its proof, and must still find the cheapest of all candidates.
 func TestPoolsThatAreSizedApartGiveTheCheapestPair(t *testing.T) {
@@ -105,13 +42,13 @@ func TestPoolsThatAreSizedApartGiveTheCheapestPair(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		given := newSearch(s.space)
-		if _, err := given.explore(t.Context(), 0); err != nil {
+		given := search.New(s.space)
+		if _, err := given.Explore(t.Context(), 0); err != nil {
 			t.Fatal(err)
 		}
-		found := given.leader()
-		if proven, err := given.prove(t.Context(), s.MaxTrials); err != nil || !proven || found == nil || found.numGPUs() < 3 || given.leader().numGPUs() != found.numGPUs() {
-			t.Errorf("%s: found %+v, but the proof %+v: %v", name, fleetOf(s.space.scope, found), fleetOf(s.space.scope, given.leader()), err)
+		found := given.Leader()
+		if proven, err := given.Prove(t.Context(), s.MaxTrials); err != nil || !proven || found == nil || found.NumGPUs() < 3 || given.Leader().NumGPUs() != found.NumGPUs() {
+			t.Errorf("%s: found %+v, but the proof %+v: %v", name, search.FleetOf(s.space.Scope(), found), search.FleetOf(s.space.Scope(), given.Leader()), err)
 		}
 	}
 }
@@ -149,7 +86,7 @@ func TestTheConfigurationDropsWhatEveryPoolReplaces(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, err := s.lab.Point(s.space.scope.fixed)
+		p, err := s.lab.Point(s.space.Scope().Fixed)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -179,21 +116,6 @@ func TestALeverWinsOnlyIfItIsAdmitted(t *testing.T) {
 	_, got := a.answer(t)
 	if *got.Best.USDPerHour != *plain.CheaperIf[i].Fleet.USDPerHour || !strings.Contains(got.Best.System, "fp8 weights") || !got.Findings.Has("no_effect") {
 		t.Errorf("best %+v, want %+v; %v", got.Best, plain.CheaperIf[i].Fleet, got.Findings)
-	}
-}
-
-func TestTiesGoToTheSimplerFleet(t *testing.T) {
-	ranked := []*shape{
-		{measured: true}, {}, {cell: cell{kind: pairedPools}}, {measured: true, levers: []string{"fp8"}},
-		{measured: true, cell: cell{kind: severalBuckets}}, {measured: true, advisory: true},
-	}
-	var before *outcome
-	for i, h := range ranked {
-		o := &outcome{candidate: candidate{shape: h}, passed: true, Trial: &study.Trial{Score: study.Score{Attainment: new(0.9 + float64(i)/100)}}}
-		if before != nil && better(o, before) != before {
-			t.Errorf("shape %d beats the one before", i)
-		}
-		before = o
 	}
 }
 
@@ -239,7 +161,7 @@ func TestAStoppedSearchGoesOnToTheSameAnswer(t *testing.T) {
 
 func TestUsersNeedNoTimesInTheTrace(t *testing.T) {
 	s, err := ask{trace: requests(t, 5, func(int) (int, int, int) { return 0, 8, 8 }), set: []string{"sla.ttft_ms=1000", "arrival.users=3"}}.prepare(t)
-	if err != nil || !s.space.scope.traffic.closedLoop {
+	if err != nil || !s.space.Scope().Traffic.ClosedLoop {
 		t.Errorf("%v, want a closed loop", err)
 	}
 }
@@ -251,16 +173,16 @@ func TestUsersAbortOnlyTrialsThatWouldFail(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	given, statuses := newSearch(s.space), map[study.Status]int{}
+	given, statuses := search.New(s.space), map[study.Status]int{}
 	for _, n := range []int{2, 4, 6, 8, 12} {
-		c := s.space.shapes[0].withCounts(n)
-		tried, err := given.try(t.Context(), c)
+		c := s.space.Shapes()[0].WithCounts(n)
+		tried, err := given.Try(t.Context(), c)
 		if err != nil {
 			t.Fatal(err)
 		}
 		statuses[tried.Status]++
-		if whole, err := given.runWhole(t.Context(), c); err != nil || whole.passed != tried.passed {
-			t.Errorf("%d instances: %s, but attain %v: %v", n, tried.Status, whole.attained(), err)
+		if whole, err := given.RunWhole(t.Context(), c); err != nil || whole.Passed != tried.Passed {
+			t.Errorf("%d instances: %s, but attain %v: %v", n, tried.Status, whole.Attained(), err)
 		}
 	}
 	if statuses[study.Aborted] == 0 || statuses[study.OK] == 0 {
@@ -275,21 +197,8 @@ func TestASplitIsSoughtAtLeastAtItsSmallestSize(t *testing.T) {
 	}
 }
 
-func TestDraftsOnSGLangLiftItsCapOnRequests(t *testing.T) {
-	for own, want := range map[string]int{"seed=1": draftingSequences, tunable.Sequences + "=32": 32} {
-		s, err := ask{trace: sparse(t), vary: []string{"seed=1"}, change: func(q *Question) { q.Levers = []string{"mtp"} },
-			set: []string{hardwareOf("b200-sxm", "deepseek-v3"), "sla.ttft_ms=1000", tunable.TensorParallel + "=8", "engine.backend=sglang", own}}.prepare(t)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := s.space.shapes[1].pools[0].Engine; got.Speculative == nil || got.MaxNumSeqs != want {
-			t.Errorf("with %s: %d sequences, want %d", own, got.MaxNumSeqs, want)
-		}
-	}
-}
-
 func TestAContextThatTheSearchExtendsGetsAFinding(t *testing.T) {
-	for own, want := range map[string]bool{"seed=1": true, positionsKey + "=131072": false} {
+	for own, want := range map[string]bool{"seed=1": true, "latency.max_position_embeddings=131072": false} {
 		_, got := ask{trace: requests(t, 3, func(i int) (int, int, int) { return 200000 * i, 50000, 2 }), vary: []string{"seed=1"},
 			set: []string{hardwareOf("h200-sxm", "qwen3-32b"), "sla.ttft_ms=60000", tunable.Context + "=131072", own}}.answer(t)
 		if got.Findings.Has("beyond_context") != want {

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
 	"github.com/reprise-sim/reprise/internal/testkit/outside"
@@ -47,11 +49,11 @@ func edited(t *testing.T, file string, vary []string, set ...string) (*Answer, e
 		}
 		counts = append(counts, p.Instances)
 	}
-	if len(s.space.shapes) == 0 {
-		return nil, errors.New(s.space.exclusions()[0].Reason)
+	if len(s.space.Shapes()) == 0 {
+		return nil, errors.New(s.space.Exclusions()[0].Reason)
 	}
 	a := &Answer{}
-	editDeployment(s.space.scope, &outcome{Trial: &study.Trial{}, point: pointOf(t, s, s.space.shapes[0].withCounts(counts...))}, a)
+	editDeployment(s.space.Scope(), &search.Outcome{Trial: &study.Trial{}, Point: pointOf(t, s, s.space.Shapes()[0].WithCounts(counts...))}, a)
 	return a, nil
 }
 
@@ -62,7 +64,7 @@ func leftOpen(d *manifest.Deployment) (ways [][]string) {
 	set := []string{"latency.gpu=" + cmp.Or(d.Sites[0].GPU, "b300-sxm")}
 	for _, p := range d.Pools {
 		if p.Uncounted {
-			set = append(set, sectionOf(p.Role)+".num_instances=1")
+			set = append(set, space.SectionOf(p.Role)+".num_instances=1")
 		}
 	}
 	if d.Pools[0].Command().Value("hicache-storage-backend") != "" {

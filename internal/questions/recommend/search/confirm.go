@@ -1,0 +1,201 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
+)
+
+// planStages repeats the traffic that a winner has met. There are no stages if it cannot be repeated.
+func (c *Selection) planStages(winner *Outcome) {
+	all, ok := repetitionOf(winner)
+	if !ok {
+		return
+	}
+	c.calls = winner.Figure("num_requests")
+	c.isLong = all.periodMs >= confirmMs && winner.Reached()
+	for _, copies := range []int{leastCopies, leastCopies * leastCopies, 0} {
+		if 2*copies > all.copies { // it would spare too little
+			continue
+		}
+		r := all
+		r.copies = cmp.Or(copies, all.copies)
+		c.stages = append(c.stages, c.given.repeated(r))
+	}
+}
+
+// needsNoCopies reports whether a fleet has shown on a long trace that no queue outlasts its busiest period.
+func (c *Selection) needsNoCopies(o *Outcome) bool {
+	const hourMs = 3600e3
+	return o.Drained && o.SpanMs > hourMs && o.Reached() && c.stages[0].repetition.clocked
+}
+
+// repeated returns the search whose candidates must also pass a repetition of the traffic.
+func (s *Search) repeated(r repetition) *Search {
+	other := New(s.space)
+	other.given = s
+	other.repetition = r
+	return other
+}
+
+// after returns the search of the last of so many stages, or for 0 that on the given traffic.
+func (c *Selection) after(stages int) *Search {
+	if stages == 0 {
+		return c.given
+	}
+	return c.stages[stages-1]
+}
+
+// Decisive returns the search of the last stage that has refuted a fleet, or else that on the given traffic.
+func (c *Selection) Decisive() *Search { return c.after(c.refuted) }
+
+// MarginStage returns the search on whose copies the winner's margin must hold, or nil if it needs none. That
+// is the first stage, or the last that has refuted a fleet.
+func (c *Selection) MarginStage() *Search {
+	if c.rivalStages() == 0 {
+		return nil
+	}
+	return c.after(max(1, c.refuted))
+}
+
+// rivalStages returns how many stages the fleets that are shown beside the winner must pass: the first, or
+// all that have refuted a fleet. The last of several is left out if it has very many calls. Traffic that is
+// long and steady by itself needs none, unless a fleet was refuted.
+func (c *Selection) rivalStages() int {
+	const manyCalls = 100_000
+	if c.refuted == 0 && c.isLong {
+		return 0
+	}
+	n := min(max(1, c.refuted), len(c.stages))
+	if n > 1 && n == len(c.stages) && c.calls*float64(c.stages[n-1].repetition.copies) > manyCalls {
+		return n - 1
+	}
+	return n
+}
+
+// confirm returns the cheapest fleet that can win and holds, among the shapes that have passed so far, or nil.
+func (c *Selection) confirm(ctx context.Context) (*Outcome, error) {
+	if winner := c.given.Leader(); winner != nil && c.stages == nil {
+		c.planStages(winner)
+	}
+	for _, o := range c.given.tried.cheapestSizes() {
+		c.addFinalist(o, 0)
+	}
+	if err := c.settle(ctx, demand{canWin, len(c.stages)}); err != nil {
+		return nil, err
+	}
+	for i, stage := range c.stages {
+		if slices.ContainsFunc(stage.tried.candidates(), func(o *Outcome) bool { return !o.Passed }) {
+			c.refuted = i + 1
+		}
+	}
+	return c.cheapestWith(canWin), nil
+}
+
+// cheapestHolding is [confirmation.confirm]. If the copies need a much dearer fleet than the given traffic,
+// the shapes were compared at the wrong size, so it searches below that cost once more, on the copies.
+// A smaller rise bounds what that could save.
+func (c *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
+	const muchDearer = 1.1
+	best, err := c.confirm(ctx)
+	if err != nil || c.refuted == 0 || c.searchedAgain || best != nil && best.Cost() <= muchDearer*c.given.Leader().Cost() {
+		return best, err
+	}
+	c.searchedAgain = true
+	o, err := c.after(c.rivalStages()).find(ctx, c.space.Likely(), UpTo(c.scope.MaxGPUs).Below(best), cmp.Or(best, c.given.Leader()))
+	if err != nil {
+		return nil, err
+	}
+	if o != nil {
+		c.addFinalist(c.given.tried.get(o.Candidate), c.rivalStages())
+	}
+	return c.confirm(ctx)
+}
+
+// TestRivals lets the fleets that are shown beside the best one grow until they hold on their stages.
+func (c *Selection) TestRivals(ctx context.Context) error {
+	var demands []demand
+	for _, holds := range c.given.shownRivals() {
+		demands = append(demands, demand{holds, c.rivalStages()})
+	}
+	return c.settle(ctx, demands...)
+}
+
+// conclude describes the confirmation of the best fleet, and returns that. If it is nil because no fleet
+// holds, the winner on the given traffic takes its place, with its refutation.
+func (c *Selection) conclude(ctx context.Context, best *Outcome, a *study.Recommendation) (*Outcome, error) {
+	winner := c.given.Leader()
+	switch {
+	case c.stages == nil:
+		return best, nil
+	case best == nil:
+		c.nothingHolds = true
+		return winner, c.refute(ctx, winner, a)
+	case c.needsNoCopies(best) && !c.isRefuted(winner):
+		return best, nil
+	}
+	last := c.after(len(c.stages))
+	long, err := last.Try(ctx, best.Candidate)
+	if err != nil {
+		return nil, err
+	}
+	a.Confirmation = &study.Confirmation{Holds: true, SpanMs: last.repetition.lastsMs(), Attainment: long.Attainment, Lowest: long.Lowest, LoadReached: long.Reached()}
+	a.Confirmation.USDPerMillion, a.Confirmation.USDPerMillionTokens = steadyPrices(long, last.repetition)
+	if c.isRefuted(winner) {
+		a.Confirmation.Replaced = FleetOf(c.scope, winner)
+	}
+	return best, nil
+}
+
+// isRefuted reports whether a fleet has failed on some copies.
+func (c *Selection) isRefuted(o *Outcome) bool {
+	return slices.ContainsFunc(c.stages, func(stage *Search) bool { return stage.hasFailed(o.Candidate) })
+}
+
+// steadyPrices returns what a million output tokens, and a million of all tokens, cost on repeated traffic.
+// If it arrives by the clock, the time in which its last calls end does not count.
+func steadyPrices(o *Outcome, r repetition) (output, all *float64) {
+	share := 1.0
+	if r.clocked {
+		share = r.lastsMs() / o.billedMs()
+	}
+	return study.Known(share * o.Figure(outputPrice)), study.Known(share * o.Figure(tokenPrice))
+}
+
+// Size finds the cheapest size of a shape that also passes the stages of rivals, or for a brief answer a rough
+// size on the given traffic. like is a guess of it. It returns the run on the given traffic, or nil.
+func (c *Selection) Size(ctx context.Context, h *space.Shape, like space.Candidate, l limit) (*Outcome, error) {
+	z := c.given.newSizer(l)
+	if c.given.brief {
+		z.roughAbove = 0
+	}
+	o, err := z.from(ctx, h, like)
+	if err != nil || o == nil || c.rivalStages() == 0 || c.given.brief {
+		return o, err
+	}
+	if o, err = c.after(c.rivalStages()).Resize(ctx, h, o.Candidate, l); err != nil || o == nil {
+		return nil, err
+	}
+	return c.given.Try(ctx, o.Candidate)
+}
+
+// refute describes the first copies that the winner fails on.
+func (c *Selection) refute(ctx context.Context, winner *Outcome, a *study.Recommendation) error {
+	for _, stage := range c.stages {
+		o, err := stage.RunWhole(ctx, winner.Candidate)
+		if err != nil {
+			return err
+		}
+		if o.Passed {
+			continue
+		}
+		a.Confirmation = &study.Confirmation{SpanMs: stage.repetition.lastsMs(), Attainment: o.Attainment, Lowest: o.Lowest, Saturated: o.Saturated}
+		a.Findings.Add("not_confirmed", "No fleet of up to %s holds when the traffic goes on: raise --max-gpus, or relax the target.", human.Plural(c.scope.MaxGPUs, "GPU"))
+		break
+	}
+	return nil
+}

@@ -1,0 +1,136 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"sort"
+
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+)
+
+// splitAllowance is how much dearer than the single pool a split may be and still be sought.
+const splitAllowance = 1.5
+
+// Explore finds the cheapest fleet of each kind on each GPU type. gpus is a guess of their size, or 0.
+// It returns the most GPUs with which each was sought.
+func (s *Search) Explore(ctx context.Context, gpus int) (map[space.Cell]int, error) {
+	types := space.GroupBy(s.space.Likely(), func(h *space.Shape) string { return h.GPU })
+	limits, err := Each(ctx, s.scope.Lab, types, func(ctx context.Context, shapes []*space.Shape) (limit, error) {
+		return s.exploreGPU(ctx, shapes, gpus)
+	})
+	reach := map[space.Cell]int{}
+	for i, shapes := range types {
+		for _, own := range space.GroupBy(shapes, func(h *space.Shape) space.Kind { return h.Kind }) {
+			reach[own[0].Cell] = s.scope.MaxGPUs
+			if own[0].Kind == space.PairedPools {
+				reach[own[0].Cell] = max(1, limits[i].reach(own))
+			}
+		}
+	}
+	return reach, err
+}
+
+// exploreGPU is [search.explore] for the shapes of one GPU type. It returns the limit of its splits.
+func (s *Search) exploreGPU(ctx context.Context, shapes []*space.Shape, gpus int) (splits limit, err error) {
+	l, singles := UpTo(s.scope.MaxGPUs), space.OfKind(shapes, space.OnePool)
+	one, err := s.cheapest(ctx, singles, l, gpus)
+	if err != nil {
+		return l, err
+	}
+	pairs := space.OfKind(shapes, space.PairedPools)
+	splits = l.forSplits(one, pairs)
+	if s.brief {
+		splits = l.Below(one)
+	}
+	if one != nil {
+		gpus = one.NumGPUs()
+	}
+	if _, err := s.cheapestPair(ctx, pairs, splits, shares(gpus)); err != nil {
+		return l, err
+	}
+	borders := space.GroupBy(space.OfKind(shapes, space.SeveralBuckets), func(h *space.Shape) string { return h.Labels()[space.PoolsAxis] })
+	_, err = Each(ctx, s.scope.Lab, borders, func(ctx context.Context, own []*space.Shape) (*Outcome, error) { return s.cheapest(ctx, own, l, gpus) })
+	return splits, err
+}
+
+// forSplits narrows a limit for the pairs that compete with a single pool, which may be nil. It admits
+// at least the smallest of them.
+func (l limit) forSplits(one *Outcome, pairs []*space.Shape) limit {
+	const rounding = 1e-9
+	if one == nil || pairs == nil {
+		return l
+	}
+	gpus := float64(one.NumGPUs())
+	least := space.Smallest(slices.MinFunc(pairs, func(a, b *space.Shape) int { return cmp.Compare(space.Smallest(a).Cost(), space.Smallest(b).Cost()) }))
+	l.cost = max(math.Ceil(splitAllowance*gpus)*one.Cost()/gpus+rounding, least.Cost())
+	return l
+}
+
+// find returns the cheapest fleet that it finds among some shapes, or nil. It starts with the kind and the
+// size of a similar fleet, which may be nil.
+func (s *Search) find(ctx context.Context, shapes []*space.Shape, l limit, like *Outcome) (best *Outcome, err error) {
+	cells, gpus := space.GroupBy(shapes, func(h *space.Shape) space.Cell { return h.Cell }), 1
+	if like != nil {
+		gpus = like.NumGPUs()
+		slices.SortStableFunc(cells, func(a, b []*space.Shape) int {
+			return space.OneIf(a[0].Cell != like.Cell) - space.OneIf(b[0].Cell != like.Cell)
+		})
+	}
+	for _, own := range cells {
+		var o *Outcome
+		switch {
+		case own[0].Kind != space.PairedPools:
+			o, err = s.cheapest(ctx, own, l.Below(best), gpus)
+		case like != nil && like.Kind == space.PairedPools:
+			o, err = s.cheapestPair(ctx, own, l.Below(best), like.PoolSizes())
+		default:
+			o, err = s.cheapestPair(ctx, own, l.Below(best), shares(gpus))
+		}
+		if err != nil {
+			return nil, err
+		}
+		best = better(best, o)
+	}
+	return best, nil
+}
+
+// Prove tries every candidate that is cheaper than the best so far, cheapest first, and those of equal cost
+// that could take its place. It does nothing, and reports false, if they are too many.
+func (s *Search) Prove(ctx context.Context, maxTrials int) (proven bool, err error) {
+	best := s.Leader()
+	var left []space.Candidate
+	for _, h := range s.space.Shapes() {
+		for c := range s.proofLimit(best, h).All(h) {
+			if s.tried.get(c) != nil || c.IsRedundant() {
+				continue
+			}
+			if len(left) == maxTrials {
+				return false, nil
+			}
+			left = append(left, c)
+		}
+	}
+	slices.SortStableFunc(left, func(a, b space.Candidate) int { return cmp.Compare(a.Cost(), b.Cost()) })
+	for len(left) > 0 {
+		n := sort.Search(len(left), func(i int) bool { return left[i].Cost() > left[0].Cost() })
+		outcomes, err := Each(ctx, s.scope.Lab, left[:n], s.Try)
+		if err != nil {
+			return false, err
+		}
+		if slices.ContainsFunc(outcomes, func(o *Outcome) bool { return o.Passed }) {
+			break
+		}
+		left = left[n:]
+	}
+	return true, nil
+}
+
+// proofLimit returns the limit of the candidates of a shape that the proof tries. best may be nil.
+func (s *Search) proofLimit(best *Outcome, h *space.Shape) limit {
+	if best != nil && (h.Kind == space.OnePool || !s.scope.SearchesDefaults()) {
+		return limit{s.scope.MaxGPUs, best.Cost()}
+	}
+	return UpTo(s.scope.MaxGPUs).Below(best)
+}

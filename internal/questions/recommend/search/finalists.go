@@ -1,0 +1,116 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+)
+
+// finalist is a shape at the cheapest size that has not failed yet.
+type finalist struct {
+	*Outcome     // on the given traffic
+	passed   int // stages
+	// undersized: it has failed the next stage, and has not been sized again.
+	undersized bool
+}
+
+// addFinalist makes a contender of a fleet that has passed so many stages, unless it was one before.
+func (c *Selection) addFinalist(o *Outcome, stages int) {
+	if !c.entered[o.Key()] {
+		c.entered[o.Key()] = true
+		c.finalists = append(c.finalists, &finalist{Outcome: o, passed: stages})
+	}
+}
+
+// leastCost returns what a contender will cost at least.
+func (k *finalist) leastCost() float64 {
+	if !k.undersized {
+		return k.Cost()
+	}
+	least := k.With(0, k.Counts[0]+1).Cost()
+	for pool, n := range k.Counts {
+		least = min(least, k.With(pool, n+1).Cost())
+	}
+	return least
+}
+
+// mostPromising returns the most promising of some contenders with a property, or nil.
+func mostPromising(finalists []*finalist, holds func(*Outcome) bool) (best *finalist) {
+	for _, k := range finalists {
+		if k.Outcome == nil || !holds(k.Outcome) {
+			continue
+		}
+		if best == nil || cmp.Or(cmp.Compare(k.leastCost(), best.leastCost()), simplerFirst(k.Outcome, best.Outcome)) < 0 {
+			best = k
+		}
+	}
+	return best
+}
+
+// cheapestWith returns the best fleet with a property, as far as the fleets have been tested. It may be nil.
+func (c *Selection) cheapestWith(holds func(*Outcome) bool) *Outcome {
+	standing := slices.DeleteFunc(slices.Clone(c.finalists), func(k *finalist) bool { return k.undersized })
+	if k := mostPromising(standing, holds); k != nil {
+		return k.Outcome
+	}
+	return nil
+}
+
+// demand asks for the cheapest fleet with a property that passes so many stages.
+type demand struct {
+	holds  func(*Outcome) bool
+	stages int
+}
+
+func canWin(o *Outcome) bool { return !o.IsAdvisory() }
+
+// settle meets some demands. It always takes the most promising contender of each one step further, so
+// that no fleet runs on many copies while a cheaper one may hold.
+func (c *Selection) settle(ctx context.Context, demands ...demand) error {
+	for {
+		var open []*finalist
+		for _, d := range demands {
+			k := mostPromising(c.finalists, d.holds)
+			unsettled := k != nil && (k.undersized || k.passed < d.stages)
+			if unsettled && !slices.Contains(open, k) {
+				open = append(open, k)
+			}
+		}
+		if open == nil {
+			return nil
+		}
+		if err := c.scope.Lab.Runner.Each(ctx, len(open), func(ctx context.Context, i int) error { return c.advance(ctx, open[i]) }); err != nil {
+			return err
+		}
+	}
+}
+
+// advance tests a contender on its next stage, or sizes it again on the stage that it has failed. Its
+// outcome becomes nil if no size holds.
+func (c *Selection) advance(ctx context.Context, k *finalist) error {
+	stage := c.stages[k.passed]
+	if !k.undersized && c.needsNoCopies(k.Outcome) {
+		k.passed = len(c.stages)
+		return nil
+	}
+	if !k.undersized {
+		o, err := stage.Try(ctx, k.Candidate)
+		if err != nil {
+			return err
+		}
+		k.undersized = !o.Passed
+		k.passed += space.OneIf(o.Passed)
+		return nil
+	}
+	o, err := stage.Resize(ctx, k.Shape, k.Candidate, UpTo(c.scope.MaxGPUs))
+	if err != nil || o == nil {
+		k.Outcome = nil
+		return err
+	}
+	k.undersized = false
+	k.passed++
+	k.Outcome, err = c.given.Try(ctx, o.Candidate)
+	return err
+}

@@ -1,0 +1,133 @@
+package search
+
+import (
+	"context"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+)
+
+const (
+	// widest is the most shapes that are tried against the same bound. It must not depend on the cores.
+	widest = 16
+	// shapesAtASize is about the most that are tried before the GPUs double. A size that is too large costs
+	// only a few trials.
+	shapesAtASize = 6
+)
+
+// minimizer is a search for the cheapest candidate of some shapes. It takes fewer instances to be no better,
+// which is nearly always so.
+type minimizer struct {
+	search *Search
+	best   *Outcome
+	// hasUsual: the shapes include those of the usual router, which stand for redundant candidates.
+	hasUsual bool
+	failed   map[*space.Shape]*Outcome // the last miss of each shape
+}
+
+func (s *Search) newMinimizer(shapes []*space.Shape) *minimizer {
+	return &minimizer{search: s, hasUsual: space.HasUsualRouter(shapes), failed: map[*space.Shape]*Outcome{}}
+}
+
+// run doubles the GPUs, from a first guess, until a scout passes, and makes that as small as it can be.
+// Every other shape then gets one trial just below the best cost. So does the shape in a gap, if the two
+// beside it miss different bounds.
+func (f *minimizer) run(ctx context.Context, shapes []*space.Shape, l limit, fromGPUs int) error {
+	initial := space.Where(shapes, func(h *space.Shape) bool { return h.IsInitial() })
+	most := l.reach(shapes)
+	for turn, gpus := 0, max(1, fromGPUs); f.best == nil && gpus < most; turn++ {
+		size := limit{gpus, l.cost}
+		fitting := space.Where(initial, func(h *space.Shape) bool { return size.admits(space.Smallest(h)) })
+		if err := f.improve(ctx, inTurn(fitting, turn), size); err != nil {
+			return err
+		}
+		gpus *= 2
+	}
+	if err := f.improve(ctx, slices.Concat(initial, space.Where(shapes, func(h *space.Shape) bool { return !h.IsInitial() })), l); err != nil {
+		return err
+	}
+	var between []*space.Shape
+	for _, g := range f.search.space.Gaps() {
+		below, above := f.failed[g.Below], f.failed[g.Above]
+		if below != nil && above != nil && below.MostlyTPOT != above.MostlyTPOT {
+			between = append(between, g.Between)
+		}
+	}
+	return f.improve(ctx, between, l)
+}
+
+// mostFailed returns the most instances with which a shape of one pool has failed, or 0.
+func (f *minimizer) mostFailed(h *space.Shape) int {
+	if o := f.failed[h]; o != nil && len(o.Counts) == 1 {
+		return o.Counts[0]
+	}
+	return 0
+}
+
+// inTurn returns a few of some scouts, evenly spread, and others at the next turn.
+func inTurn(initial []*space.Shape, turn int) (some []*space.Shape) {
+	stride := (len(initial) + shapesAtASize - 1) / shapesAtASize
+	for i, h := range initial {
+		if i%stride == turn%stride {
+			some = append(some, h)
+		}
+	}
+	return some
+}
+
+// improve tries each shape at the largest size that would be cheaper, in rounds of 1, 2, 4, … shapes.
+func (f *minimizer) improve(ctx context.Context, shapes []*space.Shape, l limit) error {
+	for width := 1; len(shapes) > 0; {
+		var round []space.Candidate
+		for ; len(round) < width && len(shapes) > 0; shapes = shapes[1:] {
+			round = append(round, f.largestCheaper(shapes[0], l)...)
+		}
+		outcomes, err := Each(ctx, f.search.scope.Lab, round, f.search.Try)
+		if err != nil {
+			return err
+		}
+		before := f.best
+		for _, o := range outcomes {
+			if err := f.take(ctx, o, l); err != nil {
+				return err
+			}
+		}
+		width = min(2*width, widest)
+		if f.best != before { // the next shapes may pass too, and a pass costs far more than a miss
+			width = 1
+		}
+	}
+	return nil
+}
+
+// largestCheaper returns the largest candidates of a shape that would be cheaper, and that may pass.
+func (f *minimizer) largestCheaper(h *space.Shape, l limit) []space.Candidate {
+	return slices.DeleteFunc(l.Below(f.best).Largest(h, f.best), func(c space.Candidate) bool { return c.Counts[0] <= f.mostFailed(h) || f.hasUsual && c.IsRedundant() })
+}
+
+// take learns from an outcome, which an earlier one of its round may have overtaken.
+func (f *minimizer) take(ctx context.Context, o *Outcome, l limit) (err error) {
+	if o.Passed && !l.Below(f.best).admits(o.Candidate) {
+		f.best = better(f.best, o)
+		largest := f.largestCheaper(o.Shape, l)
+		if len(largest) == 0 {
+			return nil
+		}
+		if o, err = f.search.Try(ctx, largest[0]); err != nil {
+			return err
+		}
+	}
+	if !o.Passed {
+		f.failed[o.Shape] = o
+		return nil
+	}
+	z := f.search.newSizer(l)
+	if len(o.Counts) == 1 && f.failed[o.Shape] != nil {
+		z.failed = []*Outcome{f.failed[o.Shape]}
+	}
+	f.best, err = z.descend(ctx, o)
+	if z.failed != nil {
+		f.failed[o.Shape] = z.failed[len(z.failed)-1]
+	}
+	return err
+}

@@ -1,0 +1,97 @@
+package search
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+)
+
+// Outcome is a candidate that was tried.
+type Outcome struct {
+	space.Candidate
+	*study.Trial
+	Base   *config.Base // without the changes of the traffic
+	Point  *sweep.Point // nil unless it ran whole
+	Passed bool
+	share  float64 // of the instances and the traffic with which it ran
+}
+
+// shapeOf returns the shape of an outcome, or nil for none.
+func shapeOf(o *Outcome) *space.Shape {
+	if o == nil {
+		return nil
+	}
+	return o.Shape
+}
+
+func (o *Outcome) Attained() float64 { return *cmp.Or(o.Attainment, new(-1.0)) }
+
+// InFlight returns the mean number of requests in a whole run's fleet, by Little's law.
+func (o *Outcome) InFlight() float64 {
+	return o.Figure("request_throughput_rps") * o.Figure("mean_e2e_latency_ms") / 1000
+}
+
+// The prices of a million tokens in a summary.
+const (
+	outputPrice = "scaling.per_million_output_tokens.usd"
+	tokenPrice  = "scaling.per_million_tokens.usd"
+)
+
+// billedMs returns the time for which the fleet of a whole run was paid.
+func (o *Outcome) billedMs() float64 {
+	return 3600e3 * o.Figure("scaling.gpu_hours") / float64(o.NumGPUs())
+}
+
+// costsMore reports whether an outcome costs more than another. nil costs more than any.
+func costsMore(a, b *Outcome) bool { return b != nil && (a == nil || a.Cost() > b.Cost()) }
+
+// better returns the better of two outcomes that meet the target, or nil if neither does. Either may be nil.
+func better(a, b *Outcome) *Outcome {
+	if a != nil && !a.Passed {
+		a = nil
+	}
+	if b == nil || !b.Passed || a != nil && inOrderOfMerit(a, b) <= 0 {
+		return a
+	}
+	return b
+}
+
+// inOrderOfMerit prefers the lower cost, and then the fleet that is easier to run and to trust: one that
+// can win, without buckets, for which no router exists, with fewer levers, with fewer changes to today's
+// servers, a measured one, and one pool. The higher attainment and the order of the axes decide the rest.
+func inOrderOfMerit(a, b *Outcome) int {
+	return cmp.Or(cmp.Compare(a.Cost(), b.Cost()), simplerFirst(a, b))
+}
+
+// simplerFirst is [inOrderOfMerit] for equal costs.
+func simplerFirst(a, b *Outcome) int {
+	return cmp.Or(space.BySimplicity(a.Shape, b.Shape), cmp.Compare(b.Attained(), a.Attained()), space.InGridOrder(a.Candidate, b.Candidate))
+}
+
+// FleetOf describes an outcome. It returns nil unless the outcome, which may be nil, ran whole.
+func FleetOf(s *space.Scope, o *Outcome) *study.Fleet {
+	if o == nil || o.Status != study.OK {
+		return nil
+	}
+	f := &study.Fleet{
+		System: o.System(), Deployments: o.Deployments(), GPUs: *cmp.Or(o.GPUs, new(0.0)), USDPerHour: o.USDPerHour,
+		USDPerMillion: study.Known(o.Figure(outputPrice)), USDPerMillionTokens: study.Known(o.Figure(tokenPrice)),
+		Attainment: o.Attainment, Meets: o.Passed, Saturated: o.Saturated, WorstWindow: o.WorstWindow, LongPrompts: o.LongPrompts, Misses: o.Misses, Digest: o.Digest,
+		Load: o.Load, Lowest: o.Lowest, MissedPeak: o.MissedPeak, Logged: o.Logged, Job: o.Job(),
+	}
+	if o.Shape != nil {
+		f.Repairs = o.Repairs()
+	}
+	f.Settings = slices.DeleteFunc(sweep.Settings(o.Base, s.Fixed), func(m study.Member) bool {
+		return strings.HasSuffix(m.Key, ".usd_per_gpu_hour") && !s.UserAxes().Sets(s.Fixed, m.Key)
+	})
+	for _, p := range o.Point.Plan.Pools {
+		f.Instances += p.Instances
+	}
+	return f
+}

@@ -1,0 +1,119 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
+)
+
+// value is a value of an axis.
+type value struct{ axis, label string }
+
+// otherValues lists the values that a fleet does not have. With borders, it lists all of the pools.
+func (s *Search) otherValues(o *Outcome) (list []value) {
+	for _, axis := range s.space.Axes() {
+		for _, v := range axis.Values {
+			isWanted := !s.brief || s.scope.IsOwnAxis(axis.Name)
+			if isWanted && !o.Has(axis.Name, v.Label) || axis.Name == space.PoolsAxis && s.scope.HasBorders() {
+				list = append(list, value{axis.Name, v.Label})
+			}
+		}
+	}
+	return list
+}
+
+// isShown reports whether the first screen has a row for the other values of an axis.
+func (s *Search) isShown(axis string) bool {
+	return axis == tunable.Router && !s.brief || s.scope.IsOwnAxis(axis)
+}
+
+// withValue returns the property of the fleets that stand for a value.
+func (s *Search) withValue(v value) func(*Outcome) bool {
+	shapes := s.space.ShapesWith(v.axis, v.label)
+	advisory := shapes != nil && shapes[0].IsAdvisory()
+	return func(o *Outcome) bool { return o.Has(v.axis, v.label) && o.IsAdvisory() == advisory }
+}
+
+func inCell(at space.Cell) func(*Outcome) bool {
+	return func(o *Outcome) bool { return o.Cell == at && canWin(o) }
+}
+
+func isMeasured(o *Outcome) bool { return o.IsMeasured() && canWin(o) }
+
+// shownRivals returns the properties of which the first screen may show the cheapest fleet.
+func (s *Search) shownRivals() []func(*Outcome) bool {
+	list := []func(*Outcome) bool{isMeasured}
+	for _, own := range space.GroupBy(s.space.Shapes(), func(h *space.Shape) space.Cell { return h.Cell }) {
+		list = append(list, inCell(own[0].Cell))
+	}
+	for _, axis := range s.space.Axes() {
+		for _, v := range axis.Values {
+			if s.isShown(axis.Name) || axis.Name == space.PoolsAxis {
+				list = append(list, s.withValue(value{axis.Name, v.Label}))
+			}
+		}
+	}
+	return list
+}
+
+// Alternatives lists the cheapest fleet that was found with each value that the best one lacks.
+func (c *Selection) Alternatives(best *Outcome) []study.Alternative {
+	list := []study.Alternative{}
+	for _, v := range c.given.otherValues(best) {
+		o := c.cheapestWith(c.given.withValue(v))
+		list = append(list, study.Alternative{Axis: v.axis, Value: study.Literal(v.label), Fleet: FleetOf(c.scope, o),
+			Excluded: c.space.ShapesWith(v.axis, v.label) == nil, Advisory: o != nil && o.IsAdvisory(), Asked: c.scope.IsOwnAxis(v.axis)})
+	}
+	return list
+}
+
+// Comparisons lists the cheapest single pool and split of each GPU type. reach has the most GPUs with
+// which each was sought.
+func (c *Selection) Comparisons() []study.Comparison {
+	list := []study.Comparison{}
+	for _, own := range space.GroupBy(c.space.Cells(), func(at space.Cell) string { return at.GPU }) {
+		for k, pools := range []string{space.OnePool: study.OnePool, space.PairedPools: study.SplitPools} {
+			at := space.Cell{GPU: own[0].GPU, Kind: space.Kind(k)}
+			if slices.Contains(own, at) {
+				one := study.Comparison{GPU: at.GPU, Pools: pools, Fleet: FleetOf(c.scope, c.cheapestWith(inCell(at))), MaxGPUs: c.reach[at]}
+				if one.Fleet != nil { // an alternative or a confirmation may have gone further
+					one.MaxGPUs = max(one.MaxGPUs, int(one.Fleet.GPUs))
+				}
+				list = append(list, one)
+			}
+		}
+	}
+	return list
+}
+
+// MostAttaining runs candidates whole, and returns the one with the highest attainment.
+func (s *Search) MostAttaining(ctx context.Context, list []space.Candidate) (*Outcome, error) {
+	outcomes, err := Each(ctx, s.scope.Lab, list, s.RunWhole)
+	if err != nil || len(list) == 0 {
+		return nil, err
+	}
+	return slices.MinFunc(outcomes, func(a, b *Outcome) int {
+		return cmp.Or(cmp.Compare(space.OneIf(!a.Passed), space.OneIf(!b.Passed)), cmp.Compare(b.Attained(), a.Attained()), cmp.Compare(a.Cost(), b.Cost()), space.InGridOrder(a.Candidate, b.Candidate))
+	}), nil
+}
+
+// closest returns the scout that does best at its largest size, or nil. The sizing of pools alone may have
+// missed a pair that passes, which is then made as small as it can be.
+func (s *Search) closest(ctx context.Context) (*Outcome, error) {
+	var list []space.Candidate
+	for _, h := range s.space.InitialShapes() {
+		list = append(list, UpTo(s.scope.MaxGPUs).Largest(h, nil)[0])
+	}
+	o, err := s.MostAttaining(ctx, list)
+	if err != nil || o == nil || !o.Passed {
+		return o, err
+	}
+	return s.newSizer(UpTo(s.scope.MaxGPUs)).descend(ctx, o)
+}
+
+// CheapestMeasured returns the cheapest fleet found that is like servers that have been measured, or nil.
+func (c *Selection) CheapestMeasured() *Outcome { return c.cheapestWith(isMeasured) }

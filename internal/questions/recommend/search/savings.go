@@ -1,0 +1,77 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+	"github.com/reprise-sim/reprise/internal/results/study"
+)
+
+// Savings prices the levers that the question does not admit, each by a short search below the cost of
+// the best fleet if there is one that holds. They add to the levers of that fleet.
+func (c *Selection) Savings(ctx context.Context, best *Outcome, held space.Labels) ([]study.Saving, error) {
+	l := UpTo(c.scope.MaxGPUs)
+	if !c.nothingHolds {
+		l = l.Below(best)
+	}
+	var has []string
+	if best != nil {
+		has = best.Levers()
+	}
+	sets := c.scope.OpenLevers()
+	found, err := Each(ctx, c.scope.Lab, sets, func(ctx context.Context, added []string) (*Outcome, error) {
+		if l.reach(c.space.Shapes()) == 0 {
+			return nil, nil
+		}
+		sp, err := c.space.WithLevers(ctx, has, added, held, func(at space.Cell) bool { return c.mayLead(at, best) })
+		if err != nil {
+			return nil, err
+		}
+		return c.priceLevers(ctx, sp, l, best)
+	})
+	savings := []study.Saving{}
+	for i, o := range found {
+		if o != nil {
+			savings = append(savings, study.Saving{Levers: sets[i], Fleet: FleetOf(c.scope, o)})
+		}
+	}
+	cost := func(s study.Saving) float64 { return *cmp.Or(s.Fleet.USDPerHour, &s.Fleet.GPUs) }
+	slices.SortStableFunc(savings, func(a, b study.Saving) int { return cmp.Compare(cost(a), cost(b)) })
+	return savings, err
+}
+
+// mayLead reports whether a lever may well make the fleets of a cell cheaper than the best, which may be
+// nil. That is so unless they are known to cost three times as much.
+func (c *Selection) mayLead(at space.Cell, best *Outcome) bool {
+	const farBehind = 3
+	own := c.cheapestWith(inCell(at))
+	return best == nil || own == nil || own.Cost() < farBehind*best.Cost()
+}
+
+// priceLevers returns the cheapest fleet of a space that passes the stages of rivals. like may be nil.
+func (c *Selection) priceLevers(ctx context.Context, sp *space.Space, l limit, like *Outcome) (*Outcome, error) {
+	given := New(sp).withScreening()
+	first, err := given.find(ctx, sp.Shapes(), l, like)
+	if err != nil || first == nil || c.rivalStages() == 0 {
+		return first, err
+	}
+	judge := given.repeated(c.after(c.rivalStages()).repetition)
+	o, err := judge.Resize(ctx, first.Shape, first.Candidate, l)
+	if err == nil && costsMore(o, first) { // other shapes may do better at the size that the copies need
+		var other *Outcome
+		other, err = judge.find(ctx, sp.Shapes(), l.Below(o), cmp.Or(o, like, first))
+		o = better(o, other)
+	}
+	if err != nil || o == nil {
+		return nil, err
+	}
+	return given.Try(ctx, o.Candidate)
+}
+
+// HeldValues returns the values that a short search holds constant. best may be nil.
+func (c *Selection) HeldValues(best *Outcome) space.Labels {
+	single := c.given.tried.best(func(o *Outcome) bool { return o.Kind == space.OnePool && canWin(o) })
+	return c.scope.HeldValues(shapeOf(best), shapeOf(single))
+}

@@ -1,0 +1,82 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+)
+
+// A screen is a search that compares shapes for another one. A pool of many instances runs there with a few
+// of them, on that share of the traffic. Its results only say which candidates are worth a whole run.
+
+const (
+	// The part of a pool has at least so many instances and GPUs, and keeps so many calls and tasks of a log.
+	leastPartInstances = 3
+	leastPartGPUs      = 4
+	leastPartCalls     = 2000
+	leastPartTasks     = 100
+	// partRoom is the factor on the cost that a pool may have there, because a part needs more than its share.
+	partRoom = 1.1
+	// runnersUp is the number of shapes beside the best that go on to the whole traffic.
+	runnersUp = 2
+)
+
+// withScreening gives a search a screen, unless a fixed number of tasks is active: fewer are measured for longer.
+func (s *Search) withScreening() *Search {
+	if !s.scope.Traffic.FixedTasks {
+		s.screening = New(s.space)
+		s.screening.full = s
+	}
+	return s
+}
+
+// scaledDown returns the instances with which a candidate runs, and their share of all.
+func (s *Search) scaledDown(c space.Candidate) (counts []int, share float64) {
+	if s.full == nil || len(c.Counts) > 1 {
+		return c.Counts, 1
+	}
+	n := c.Counts[0]
+	some := max(leastPartInstances, leastPartGPUs/int(c.Pools()[0].GPUs()))
+	if !s.scope.Traffic.Assumed {
+		leastShare := min(1, max(leastPartCalls/s.scope.Traffic.Calls, leastPartTasks/s.scope.Traffic.Tasks))
+		some = max(some, int(math.Ceil(leastShare*float64(n))))
+	}
+	if 3*some > 2*n { // it would spare too little
+		return c.Counts, 1
+	}
+	return []int{some}, float64(some) / float64(n)
+}
+
+// cheapest returns the cheapest candidate of some shapes that it finds, or nil. With a screen, only the best
+// shape and the runners-up run on the whole traffic.
+func (s *Search) cheapest(ctx context.Context, shapes []*space.Shape, l limit, fromGPUs int) (_ *Outcome, err error) {
+	first := cmp.Or(s.screening, s).newMinimizer(shapes)
+	if err := first.run(ctx, shapes, l, fromGPUs); err != nil || s.screening == nil {
+		return first.best, err
+	}
+	whole := s.newMinimizer(shapes)
+	if first.best != nil {
+		if whole.best, err = s.Resize(ctx, first.best.Shape, first.best.Candidate, l); err != nil {
+			return nil, err
+		}
+	}
+	err = whole.improve(ctx, first.runnersUp(), l)
+	return whole.best, err
+}
+
+// runnersUp returns the shapes whose misses came latest, among those that cost no more than the best.
+func (f *minimizer) runnersUp() (list []*space.Shape) {
+	reached := func(o *Outcome) float64 { return float64(o.Calls) / o.share }
+	nearest := slices.SortedFunc(maps.Values(f.failed), func(a, b *Outcome) int {
+		return cmp.Or(cmp.Compare(reached(b), reached(a)), cmp.Compare(b.Attained(), a.Attained()), space.InGridOrder(a.Candidate, b.Candidate))
+	})
+	nearest = slices.DeleteFunc(nearest, func(o *Outcome) bool { return f.best != nil && o.Shape == f.best.Shape || costsMore(o, f.best) })
+	for _, o := range nearest[:min(len(nearest), runnersUp)] {
+		list = append(list, o.Shape)
+	}
+	return list
+}

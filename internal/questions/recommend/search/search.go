@@ -1,0 +1,191 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+)
+
+// Search tries the candidates of a space, on the given traffic or on its repetition.
+type Search struct {
+	scope      *space.Scope
+	space      *space.Space
+	repetition repetition
+	// given is the search on the given traffic, if this one repeats it. A candidate must pass both.
+	given *Search
+	tried *record
+	// screening, if set, compares shapes for this search, and screens is the search for which this one does that.
+	screening, full *Search
+	// brief: only the fleets that may win, and those of the user's own axes, are sought.
+	brief bool
+	// onSized, if set, gets each fleet that could not be made smaller.
+	onSized func(*Outcome)
+}
+
+// New returns a search of a space on the given traffic.
+func New(sp *space.Space) *Search {
+	return &Search{scope: sp.Scope(), space: sp, tried: &record{outcomes: map[space.CandidateKey]*Outcome{}}}
+}
+
+// Space returns the shapes that the search tries.
+func (s *Search) Space() *space.Space { return s.space }
+
+// record holds the outcomes of a search. Steps that run side by side use it only to skip trials: what it
+// holds then depends on timing.
+type record struct {
+	mu       sync.Mutex
+	outcomes map[space.CandidateKey]*Outcome
+}
+
+func (r *record) get(c space.Candidate) *Outcome {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.outcomes[c.Key()]
+}
+
+// add keeps an outcome, unless there is one of a whole run.
+func (r *record) add(o *Outcome) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if earlier := r.outcomes[o.Key()]; earlier == nil || earlier.Status != study.OK {
+		r.outcomes[o.Key()] = o
+	}
+}
+
+// candidates lists the outcomes of the space's own shapes, in the order of the axes.
+func (r *record) candidates() []*Outcome {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := slices.DeleteFunc(slices.Collect(maps.Values(r.outcomes)), func(o *Outcome) bool { return o.IsAuxiliary() })
+	slices.SortFunc(all, func(a, b *Outcome) int { return space.InGridOrder(a.Candidate, b.Candidate) })
+	return all
+}
+
+// best returns the best outcome that meets the target and has a property, or nil.
+func (r *record) best(holds func(*Outcome) bool) (best *Outcome) {
+	for _, o := range r.candidates() {
+		if o.Passed && holds(o) {
+			best = better(best, o)
+		}
+	}
+	return best
+}
+
+// cheapestSizes returns the best outcome of each shape that has met the target.
+func (r *record) cheapestSizes() (list []*Outcome) {
+	passed := slices.DeleteFunc(r.candidates(), func(o *Outcome) bool { return !o.Passed })
+	for _, sizes := range space.GroupBy(passed, func(o *Outcome) *space.Shape { return o.Shape }) {
+		list = append(list, slices.MinFunc(sizes, inOrderOfMerit))
+	}
+	return list
+}
+
+// trials counts the runs, with those of single pools of pairs and those on the screen.
+func (s *Search) trials() int {
+	digests := map[string]bool{}
+	for _, r := range []*record{s.tried, cmp.Or(s.screening, s).tried} {
+		r.mu.Lock()
+		for _, o := range r.outcomes {
+			digests[o.Digest] = true
+		}
+		r.mu.Unlock()
+	}
+	delete(digests, "") // of impossible settings
+	return len(digests)
+}
+
+// hasFailed reports whether a candidate is known to miss the target.
+func (s *Search) hasFailed(c space.Candidate) bool {
+	o := s.tried.get(c)
+	return o != nil && !o.Passed
+}
+
+// Leader returns the best candidate so far, or nil.
+func (s *Search) Leader() *Outcome {
+	return s.tried.best(func(o *Outcome) bool { return !o.IsAdvisory() })
+}
+
+// Try runs a candidate until it is known whether it meets the target.
+func (s *Search) Try(ctx context.Context, c space.Candidate) (*Outcome, error) {
+	if _, share := s.scaledDown(c); s.full != nil && share == 1 {
+		return s.full.Try(ctx, c)
+	}
+	if s.given != nil {
+		if o, err := s.given.Try(ctx, c); err != nil || !o.Passed {
+			return o, err
+		}
+	}
+	if o := s.tried.get(c); o != nil {
+		return o, nil
+	}
+	return s.Run(ctx, c, true)
+}
+
+// RunWhole runs a candidate to its end. It tries it first, so that its digest is the same whichever step
+// of the search asks for it first.
+func (s *Search) RunWhole(ctx context.Context, c space.Candidate) (o *Outcome, err error) {
+	if o = s.tried.get(c); o == nil {
+		o, err = s.Run(ctx, c, true)
+	}
+	if err != nil || o.Status != study.Aborted {
+		return o, err
+	}
+	return s.Run(ctx, c, false)
+}
+
+func (s *Search) Run(ctx context.Context, c space.Candidate, abort bool) (*Outcome, error) {
+	counts, share := s.scaledDown(c)
+	o := &Outcome{Candidate: c, share: share}
+	var p *sweep.Point
+	b, answerTokens, err := c.WithCounts(counts...).Configure()
+	if err == nil {
+		o.Base = b
+		if share < 1 {
+			o.Base, _ = o.Base.With(space.Scaling(o.Base, share)...) // valid assignments
+		}
+		p, err = s.repetition.point(s.scope.Lab, o.Base)
+	}
+	if err != nil {
+		o.Trial = sweep.Refusal(err)
+	} else {
+		p.Variation.AnswerTokens = answerTokens
+		if o.Trial, err = s.scope.Lab.Run(ctx, p, abort); err != nil {
+			return nil, err
+		}
+	}
+	if o.Status == study.Refused && share < 1 { // not all traffic can be scaled
+		return s.full.Try(ctx, c)
+	}
+	if o.Status == study.OK {
+		o.Point = p
+		o.Passed = o.Meets(&s.scope.Lab.Target)
+	}
+	s.tried.add(o)
+	return o, nil
+}
+
+// Each applies a step to the items of a list side by side, and returns the results in their order.
+func Each[T, R any](ctx context.Context, lab *sweep.Lab, list []T, step func(context.Context, T) (R, error)) ([]R, error) {
+	results := make([]R, len(list))
+	err := lab.Runner.Each(ctx, len(list), func(ctx context.Context, i int) (err error) {
+		results[i], err = step(ctx, list[i])
+		return err
+	})
+	return results, err
+}
+
+// Results lists the candidates that were tried and the shapes that were excluded, in the order of the axes.
+func (s *Search) Results() study.Results {
+	rows := s.space.ExcludedRows()
+	for _, o := range s.tried.candidates() {
+		rows = append(rows, o.RowOf(study.Row{Trial: o.Trial}, nil))
+	}
+	space.SortRows(rows)
+	return s.space.Results(rows)
+}

@@ -1,0 +1,94 @@
+package search
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/questions/trial"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
+)
+
+const fixedTimes = "latency={model: fixed, prefill_ms: 200, decode_ms: 100}"
+
+// steady returns the default space for so many short calls that arrive at equal gaps.
+func steady(t *testing.T, calls, gapMs int, set ...string) *space.Space {
+	t.Helper()
+	check := func(err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	text, path := "timestamp_ms,input_tokens,output_tokens\n", filepath.Join(t.TempDir(), "requests.csv")
+	for i := range calls {
+		text += fmt.Sprintf("%d,8,4\n", gapMs*i)
+	}
+	check(os.WriteFile(path, []byte(text), 0o666))
+	base, err := config.LoadBase(config.Sources{Trace: []string{path}, Set: append(set, "sla.ttft_ms=1000", tunable.Router+"=round_robin", "engine.max_num_batched_tokens=8192")})
+	check(err)
+	lab := &sweep.Lab{Runner: trial.NewRunner(0, nil), Target: study.Target{Attain: 0.9}}
+	check(lab.Open(base, nil))
+	scope, err := space.NewScope(lab, space.Constraints{Base: base, MaxGPUs: 32})
+	check(err)
+	sp, err := scope.List(t.Context(), nil)
+	check(err)
+	return sp
+}
+
+// A call holds an instance for 500 ms, and twenty arrive in a second.
+func TestAScreeningRunNeverCountsAsATrialOfTheWhole(t *testing.T) {
+	s := New(steady(t, 4000, 50, fixedTimes, "engine.max_num_seqs=1")).withScreening()
+	if _, err := s.Explore(t.Context(), 0); err != nil || s.Leader() == nil {
+		t.Fatalf("no fleet: %v", err)
+	}
+	for _, o := range s.tried.candidates() {
+		if o.share != 1 {
+			t.Errorf("a part of %v counts as a trial of the whole", o.Counts)
+		}
+	}
+	if len(s.screening.tried.candidates()) == 0 {
+		t.Error("there was no screening run")
+	}
+}
+
+func TestAStandInKeepsTheAnswersThatHoldASlot(t *testing.T) {
+	for load, want := range map[string]int32{"arrival={mode: concurrency, concurrency: 4}": 0, "arrival.rate=4": 2} {
+		sp := steady(t, 12, 30000, "latency={gpu: h100-sxm, model_name: llama-3.1-8b}", tunable.TensorParallel+"=1", load)
+		p := &pairSearch{search: New(sp), limit: UpTo(8), pairs: space.OfKind(sp.Shapes(), space.PairedPools)}
+		if o, err := p.find(t.Context(), shares(2)); err != nil || o == nil {
+			t.Fatalf("%s: no pair: %v", load, err)
+		}
+		if _, got, _ := space.Smallest(p.alone[space.Prefill][0]).Configure(); got != want {
+			t.Errorf("%s: answers are cut to %d tokens, want %d", load, got, want)
+		}
+	}
+}
+
+func TestTheCopiesHaveTheRateThatWasAskedFor(t *testing.T) {
+	for seed := range 2 {
+		given := New(steady(t, 10, 1, fixedTimes, "arrival.rate=1", fmt.Sprint("seed=", seed)))
+		once, _ := given.Try(t.Context(), space.Smallest(given.space.Shapes()[0]))
+		r, _ := repetitionOf(once)
+		long, err := given.repeated(r).Try(t.Context(), once.Candidate)
+		if err != nil || math.Abs(long.Load.SpanS-1199) > 0.01 {
+			t.Errorf("seed %d: 1,200 calls in %v s: %v", seed, long.Load.SpanS, err)
+		}
+	}
+}
+
+func TestOnALongTraceOnlyTheWinnerRunsOnCopies(t *testing.T) {
+	for calls, want := range map[int]int{100: 1, 120: 0} {
+		c := NewSelection(steady(t, calls, 10001, fixedTimes), Effort{})
+		winner, _ := c.given.Try(t.Context(), space.Smallest(c.space.Shapes()[0]))
+		c.planStages(winner)
+		if len(c.stages) != 1 || c.rivalStages() != want {
+			t.Errorf("%d calls: rivals pass %d of %d stages, want %d of 1", calls, c.rivalStages(), len(c.stages), want)
+		}
+	}
+}

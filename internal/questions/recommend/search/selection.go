@@ -1,0 +1,193 @@
+package search
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// Effort says how far a selection goes beyond finding and confirming the winner.
+type Effort struct {
+	// Thorough asks for the proof, the other routers, the dearer splits and the levers, however large the
+	// question is. Prove asks for the proof alone.
+	Thorough, Prove bool
+	MaxTrials       int // the most candidates that the proof may add
+}
+
+// Selection picks the cheapest fleet of a space that holds. It searches on the given traffic, and tests
+// the finalists on ever more copies of it, so that most failures are cheap.
+type Selection struct {
+	scope  *space.Scope
+	space  *space.Space
+	effort Effort
+
+	given *Search            // on the given traffic
+	reach map[space.Cell]int // the result of [search.explore]
+	large bool               // the result of [isLarge] once the winner was confirmed
+
+	stages []*Search // on 3 copies, 9, and all
+	calls  float64   // of one copy
+	isLong bool      // one copy lasts as long as a confirmation must, and reaches its load
+	// finalists has the cheapest size of each shape that has passed, and enlisted the sizes with which they began.
+	finalists []*finalist
+	entered   map[space.CandidateKey]bool
+	// refuted is the number of the last stage, counted from 1, on which a would-be winner has failed, or 0.
+	refuted       int
+	searchedAgain bool // the shapes have been searched on the copies too
+	nothingHolds  bool // every finalist has failed on the copies
+}
+
+// NewSelection returns a selection that has run no trial yet.
+func NewSelection(sp *space.Space, effort Effort) *Selection {
+	given := New(sp).withScreening()
+	given.brief = true // until the winner is confirmed
+	return &Selection{scope: sp.Scope(), space: sp, effort: effort, given: given, entered: map[space.CandidateKey]bool{}}
+}
+
+// Space returns the shapes among which the selection picks.
+func (c *Selection) Space() *space.Space { return c.space }
+
+// Given returns the search on the given traffic.
+func (c *Selection) Given() *Search { return c.given }
+
+// IsLarge reports whether finding and confirming the winner has been much work.
+func (c *Selection) IsLarge() bool { return c.large }
+
+// Run returns the cheapest fleet that holds, or nil, and records in a how it was found and confirmed. gpus is
+// a guess of its size, or 0. If fleets pass but none holds on the copies, it returns the refuted winner.
+func (c *Selection) Run(ctx context.Context, gpus int, a *study.Recommendation) (best *Outcome, err error) {
+	if c.reach, err = c.given.Explore(ctx, gpus); err != nil {
+		return nil, err
+	}
+	if best, err = c.cheapestHolding(ctx); err != nil {
+		return nil, err
+	}
+	c.large = isLarge(c.scope)
+	c.given.brief = c.large && best != nil && !c.effort.Thorough
+	if best, err = c.finish(ctx, gpus, a); best != nil {
+		a.Search.Proven = a.Search.Proven && best.Cost() <= c.given.Leader().Cost()
+	}
+	return best, err
+}
+
+// smallWork is the most calls that finding and confirming a winner may have taken, if it is also to be proven
+// and compared unasked. Unlike a time, it is the same for any number of cores and of stored trials.
+const smallWork = 100_000
+
+// isLarge reports whether the trials so far have been more than [smallWork]. Long prompts count as several calls.
+func isLarge(s *space.Scope) bool {
+	const tokensOfACall = 16_000
+	return s.Lab.Runner.Calls()*(tokensOfACall+s.Traffic.PromptQuantile(0.5))/tokensOfACall > smallWork
+}
+
+// finish goes on with all that may still change the fleet, and returns what [confirmation.conclude] does. If no
+// fleet passes, the answer gets the closest.
+func (c *Selection) finish(ctx context.Context, gpus int, a *study.Recommendation) (best *Outcome, err error) {
+	if c.given.brief {
+		a.Search.Brief = true
+		a.Search.Skipped = c.given.skipped()
+	} else if c.reach, err = c.given.Explore(ctx, gpus); err != nil {
+		return nil, err
+	}
+	if !c.given.brief || c.effort.Prove {
+		if a.Search.Proven, err = c.given.Prove(ctx, c.effort.MaxTrials); err != nil {
+			return nil, err
+		}
+	}
+	a.Search.Trials = c.given.trials()
+	if c.given.Leader() == nil {
+		o, err := c.given.closest(ctx)
+		if err != nil || o == nil || o.Status != study.OK {
+			return nil, err
+		}
+		if !o.Passed {
+			a.Closest = FleetOf(c.scope, o)
+			a.Trace = o.Trace()
+			a.Findings = slices.DeleteFunc(o.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" }) // its attainment shows that
+		}
+	}
+	if best, err = c.sizeAlternatives(ctx); err != nil {
+		return nil, err
+	}
+	if best, err = c.keepToday(ctx, best); err != nil {
+		return nil, err
+	}
+	return c.conclude(ctx, best, a)
+}
+
+// skipped names the axes whose dearer values a brief answer does not size, and the levers that it does not price.
+func (s *Search) skipped() (names []string) {
+	for _, axis := range s.space.Axes() {
+		if (axis.Name == tunable.Router || axis.Name == space.PoolsAxis && s.scope.SearchesDefaults()) && !s.scope.IsOwnAxis(axis.Name) {
+			names = append(names, axis.Name)
+		}
+	}
+	for _, set := range s.scope.OpenLevers() {
+		if len(set) == 1 {
+			names = append(names, set[0])
+		}
+	}
+	return names
+}
+
+// keepToday gives the best fleet, which may be nil, those of today's values with which it costs no more.
+func (c *Selection) keepToday(ctx context.Context, best *Outcome) (*Outcome, error) {
+	if best == nil {
+		return nil, nil
+	}
+	for _, h := range c.space.NearerToToday(best.Shape) {
+		if _, err := c.given.Resize(ctx, h, best.Candidate, limit{c.scope.MaxGPUs, best.Cost()}); err != nil {
+			return nil, err
+		}
+		other, err := c.confirm(ctx)
+		if err != nil || other != best {
+			return other, err
+		}
+	}
+	return best, nil
+}
+
+// FindAny returns a fleet that holds, or nil. It explores and confirms, but proves nothing. gpus is a guess
+// of its size, or 0.
+func (c *Selection) FindAny(ctx context.Context, gpus int) (*Outcome, error) {
+	if _, err := c.given.Explore(ctx, gpus); err != nil {
+		return nil, err
+	}
+	return c.confirm(ctx)
+}
+
+// ConfirmLike sizes and confirms the shape of a fleet that was found for another load. It returns nil if no size holds.
+func (c *Selection) ConfirmLike(ctx context.Context, other *Outcome) (*Outcome, error) {
+	h := c.space.Counterpart(other.Shape)
+	if h == nil {
+		return nil, nil
+	}
+	if _, err := c.given.Resize(ctx, h, other.Candidate, UpTo(c.scope.MaxGPUs)); err != nil {
+		return nil, err
+	}
+	return c.confirm(ctx)
+}
+
+// Announce has the selection call tell with each fleet that is cheaper than those before.
+func (c *Selection) Announce(tell func(*study.Fleet)) {
+	var mu sync.Mutex
+	var best *Outcome
+	c.given.onSized = func(o *Outcome) {
+		mu.Lock()
+		defer mu.Unlock()
+		if best == nil || o.Cost() < best.Cost() {
+			best = o
+			tell(FleetOf(c.scope, o))
+		}
+	}
+}
+
+// Unrefuted returns the best fleet so far that has failed on no copies, or nil.
+func (c *Selection) Unrefuted() *Outcome {
+	return c.given.tried.best(func(o *Outcome) bool { return canWin(o) && !c.isRefuted(o) })
+}

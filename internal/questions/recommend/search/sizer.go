@@ -1,0 +1,192 @@
+package search
+
+import (
+	"context"
+	"math"
+
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+	"github.com/reprise-sim/reprise/internal/results/study"
+)
+
+// sizer finds the cheapest size of one shape. It takes a size to fail if one has failed that has as many
+// instances in every pool.
+type sizer struct {
+	search *Search
+	limit  limit
+	guess  []int // the instances that each pool is thought to need; nil if nothing is known
+	failed []*Outcome
+	// roughAbove is the cost above which the result may have an eighth too many instances, and pools are
+	// not traded for each other.
+	roughAbove float64
+}
+
+func (s *Search) newSizer(l limit) *sizer {
+	return &sizer{search: s, limit: l, roughAbove: math.Inf(1)}
+}
+
+func (z *sizer) isRough(c space.Candidate) bool { return c.Cost() > z.roughAbove }
+
+// Resize finds the cheapest size of a shape, starting from that of another candidate. It returns nil if
+// none meets the target.
+func (s *Search) Resize(ctx context.Context, h *space.Shape, like space.Candidate, l limit) (*Outcome, error) {
+	return s.newSizer(l).from(ctx, h, like)
+}
+
+// from is [search.resize].
+func (z *sizer) from(ctx context.Context, h *space.Shape, like space.Candidate) (*Outcome, error) {
+	c := space.Smallest(h)
+	if !z.limit.admits(c) {
+		return nil, nil
+	}
+	for pool, p := range h.Pools() {
+		gpus := like.NumGPUs() / len(h.Pools())
+		if len(like.Pools()) == len(h.Pools()) {
+			gpus = like.PoolGPUs(pool)
+		}
+		c = c.With(pool, max(1, min(z.limit.most(c, pool), gpus/int(p.GPUs()))))
+	}
+	z.guess = c.Counts
+	next := []space.Candidate{c}
+	for step := 1; len(next) > 0; step *= 2 {
+		for _, c := range next {
+			o, err := z.test(ctx, c)
+			if err != nil || o.Status == study.Refused { // for every size
+				return nil, err
+			}
+			if o.Passed {
+				return z.descend(ctx, o)
+			}
+		}
+		next = z.grown(next[0], step)
+	}
+	return nil, nil
+}
+
+// test tries a size, and remembers if it fails.
+func (z *sizer) test(ctx context.Context, c space.Candidate) (*Outcome, error) {
+	o, err := z.search.Try(ctx, c)
+	if err == nil && !o.Passed {
+		z.failed = append(z.failed, o)
+	}
+	return o, err
+}
+
+// fails returns the most instances with which one pool of a candidate is known to fail, or 0.
+func (z *sizer) fails(c space.Candidate, pool int) (n int) {
+	for _, f := range z.failed {
+		covers := true
+		for other := range c.Counts {
+			covers = covers && (other == pool || f.Counts[other] >= c.Counts[other])
+		}
+		if covers {
+			n = max(n, f.Counts[pool])
+		}
+	}
+	return n
+}
+
+// grown returns a candidate with some steps more in each pool, or nothing if it cannot grow. If the limit
+// leaves too little for all pools, one result favours the first and another the last.
+func (z *sizer) grown(c space.Candidate, steps int) (list []space.Candidate) {
+	stepsToDouble := 16
+	if z.isRough(c) {
+		stepsToDouble = 4
+	}
+	last := len(c.Counts) - 1
+	for _, from := range []int{0, last} {
+		more := c
+		for i := range c.Counts {
+			pool := max(i-from, from-i)
+			n := c.Counts[pool]
+			more = more.With(pool, min(z.limit.most(more, pool), n+steps*max(1, n/stepsToDouble)))
+		}
+		if space.InGridOrder(more, c) != 0 && (list == nil || space.InGridOrder(more, list[0]) != 0) {
+			list = append(list, more)
+		}
+	}
+	return list
+}
+
+// descend moves from a candidate that passes to cheaper neighbours, while they pass.
+func (z *sizer) descend(ctx context.Context, o *Outcome) (_ *Outcome, err error) {
+	for before := (*Outcome)(nil); before == nil || o.Cost() < before.Cost(); {
+		before = o
+		for pool := range o.Counts {
+			if o, err = z.shrink(ctx, o, pool); err != nil {
+				return nil, err
+			}
+		}
+		if o, err = z.trade(ctx, o); err != nil {
+			return nil, err
+		}
+		z.guess = o.Counts
+	}
+	if z.search.onSized != nil && !o.IsAuxiliary() && !o.IsAdvisory() {
+		z.search.onSized(o)
+	}
+	return o, nil
+}
+
+// shrink takes instances from one pool while the candidate passes. It tries the guess first. Where the
+// answer is near, it takes 1, 2, 4, … at a time; elsewhere it takes more, or bisects.
+func (z *sizer) shrink(ctx context.Context, o *Outcome, pool int) (*Outcome, error) {
+	const part = 8
+	guess := 0
+	if z.guess != nil {
+		guess = z.guess[pool]
+	}
+	for step := 1; ; {
+		n, fails, unit := o.Counts[pool], z.fails(o.Candidate, pool), 1
+		if z.isRough(o.Candidate) {
+			unit = max(1, n/part)
+		}
+		if n-fails <= unit {
+			return o, nil
+		}
+		next := (fails + n) / 2
+		switch {
+		case fails < guess && guess < n:
+			next = guess
+		case n <= guess || len(o.Counts) == 1 && z.barelyPasses(o):
+			next = max(next, n-step*unit)
+			step *= 2
+		case fails == 0:
+			next = max(next, n-step*max(1, n/part))
+			step *= 2
+		}
+		smaller, err := z.test(ctx, o.With(pool, next))
+		if err != nil {
+			return nil, err
+		}
+		if smaller.Passed {
+			o = smaller
+		}
+	}
+}
+
+// barelyPasses reports whether an outcome has used up half of the misses that the target allows.
+func (z *sizer) barelyPasses(o *Outcome) bool {
+	return 1-o.Attained() > (1-z.search.scope.Lab.Target.Attain)/2
+}
+
+// trade gives one pool another instance, and takes just enough from another to save something. It returns
+// the first such neighbour that passes, or else o.
+func (z *sizer) trade(ctx context.Context, o *Outcome) (*Outcome, error) {
+	if z.isRough(o.Candidate) {
+		return o, nil
+	}
+	l := UpTo(max(z.search.scope.MaxGPUs, o.NumGPUs())).Below(o)
+	for gains := range o.Counts {
+		for loses := range o.Counts {
+			c := o.With(gains, o.Counts[gains]+1)
+			c = c.With(loses, l.most(c, loses))
+			if gains == loses || c.Counts[loses] <= z.fails(c, loses) {
+				continue
+			}
+			if other, err := z.test(ctx, c); err != nil || other.Passed {
+				return other, err
+			}
+		}
+	}
+	return o, nil
+}

@@ -1,0 +1,267 @@
+package space
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// The names, sections and labels of the default axes.
+const (
+	layoutAxis = "layout"
+	PoolsAxis  = "pools"
+
+	bucketRouterKey = "cluster.global_router.mode"
+	allPools        = "cluster"
+	PrefillSection  = "cluster.prefill"
+	DecodeSection   = "cluster.decode"
+
+	DefaultValue  = "default" // sets nothing
+	splitPools    = "prefill + decode"
+	scoredBuckets = ", scored"
+)
+
+func IsCount(key string) bool { return strings.HasSuffix(key, ".num_instances") }
+
+// Assign returns an assignment that the search makes.
+func Assign(key string, value any) keys.Assignment {
+	if text, ok := value.(string); ok {
+		value = strconv.Quote(text)
+	}
+	return keys.Assign("the search", key, fmt.Sprint(value))
+}
+
+// axisOf returns the axis of one key.
+func axisOf[T any](key string, values ...T) keys.Axis {
+	axis := keys.Axis{Name: key, At: "the default space"}
+	for _, v := range values {
+		axis.Values = append(axis.Values, keys.Value{Label: fmt.Sprint(v), Set: []keys.Assignment{Assign(key, v)}})
+	}
+	return axis
+}
+
+// Labels holds the value of each axis that applies, by the axis's name.
+type Labels map[string]string
+
+func (l Labels) with(axis, label string) Labels {
+	l = maps.Clone(l)
+	l[axis] = label
+	return l
+}
+
+// choice is a value of each of some axes.
+type choice struct {
+	labels Labels
+	set    []keys.Assignment
+}
+
+// and joins two choices. If both have an axis, as the two pools of a pair have their layouts, its
+// label names both values.
+func (c choice) and(other choice) choice {
+	joined := choice{Labels{}, slices.Concat(c.set, other.set)}
+	maps.Copy(joined.labels, c.labels)
+	for axis, label := range other.labels {
+		if own, has := c.labels[axis]; has && own != label {
+			label = own + " + " + label
+		}
+		joined.labels[axis] = label
+	}
+	return joined
+}
+
+// choices lists the points of a grid. A value without a label leaves its axis to the default space.
+func choices(g sweep.Grid) (list []choice) {
+	for point := range g.Size() {
+		c := choice{labels: Labels{}}
+		for axis, i := range g.Choice(point) {
+			v := g[axis].Values[i]
+			c.set = append(c.set, v.Set...)
+			if v.Label != "" {
+				c.labels[g[axis].Name] = v.Label
+			}
+		}
+		list = append(list, c)
+	}
+	return list
+}
+
+// fleetGrid is a grid of fleets with one kind of pools. In a pair, each pool has axes of its own, and the
+// searched router goes with the prefill pool.
+type fleetGrid struct {
+	routers         sweep.Grid // one axis, or none
+	common          sweep.Grid
+	prefill, decode sweep.Grid
+}
+
+// add gives each axis to the pool that has all its keys, if b has a pair of pools.
+func (f *fleetGrid) add(b *config.Base, axes ...keys.Axis) {
+	for _, axis := range axes {
+		switch {
+		case isPair(b) && staysWithin(axis, PrefillSection):
+			f.prefill = append(f.prefill, axis)
+		case isPair(b) && staysWithin(axis, DecodeSection):
+			f.decode = append(f.decode, axis)
+		default:
+			f.common = append(f.common, axis)
+		}
+	}
+}
+
+func staysWithin(axis keys.Axis, section string) bool {
+	return !slices.ContainsFunc(axis.Values, func(v keys.Value) bool {
+		return slices.ContainsFunc(v.Set, func(a keys.Assignment) bool { return !strings.HasPrefix(a.Key, section+".") })
+	})
+}
+
+// isPair reports whether a configuration has a prefill and a decode pool, and no others.
+func isPair(b *config.Base) bool {
+	k := &b.Written().Cluster
+	return k.Prefill != nil && k.Decode != nil && k.Buckets == nil
+}
+
+func HasOwnPools(b *config.Base) bool {
+	k := &b.Written().Cluster
+	return k.Buckets != nil || k.Prefill != nil || k.Decode != nil
+}
+
+// fleetGrids returns the further axes of a configuration that has the values of the user's.
+func (s *Scope) fleetGrids(b *config.Base) []fleetGrid {
+	var f fleetGrid
+	switch {
+	case s.Axes != nil:
+	case s.Base.Deployment() != nil:
+		f = s.editableGrid(b)
+	case isPair(b):
+		f = s.pairGrid(b)
+		f.common = engineGrid(b)
+	default:
+		f = fleetGrid{routers: s.routers(b), common: slices.Concat(s.layouts(b, metrics.Aggregated), engineGrid(b))}
+	}
+	splits := s.SearchesDefaults() && maySplit(b)
+	if splits || s.buckets != nil {
+		f.common = append(f.common, keys.Axis{Name: PoolsAxis, Values: append([]keys.Value{{Label: study.OnePool}}, s.buckets...)})
+	}
+	if !splits {
+		return []fleetGrid{f}
+	}
+	split := s.pairGrid(b)
+	split.common = sweep.Grid{{Name: PoolsAxis, Values: []keys.Value{{Label: splitPools, Set: []keys.Assignment{
+		Assign(tunable.In(PrefillSection, tunable.Instances), 1), Assign(tunable.In(DecodeSection, tunable.Instances), 1), Assign(tunable.In(DecodeSection, tunable.Router), "least_loaded"),
+	}}}}}
+	for _, key := range engineGrid(b).Names() {
+		split.common = append(split.common, keys.Axis{Name: key, Values: []keys.Value{{Label: DefaultValue}}})
+	}
+	return []fleetGrid{f, split}
+}
+
+func maySplit(b *config.Base) bool {
+	return !HasOwnPools(b) && !b.Fixes("cluster.topology") && predict.Hardware(b.Written().Latency)
+}
+
+func (s *Scope) pairGrid(b *config.Base) fleetGrid {
+	return fleetGrid{routers: s.routers(b), prefill: s.layouts(b, metrics.PrefillPool), decode: s.layouts(b, metrics.DecodePool)}
+}
+
+// NotSearched names the default axes that the user's have replaced.
+func (s *Scope) NotSearched() []string {
+	names := []string{}
+	if s.Axes == nil {
+		return names
+	}
+	own := s.UserAxes()
+	varies := func(keys ...string) bool {
+		return slices.ContainsFunc(keys, func(key string) bool { return own.Sets(s.Fixed, key) })
+	}
+	if !varies(tunable.Router) {
+		names = append(names, s.routers(s.Fixed).Names()...)
+	}
+	if !varies(tunable.TensorParallel, tunable.DataParallel) && !s.Fixed.Fixes(tunable.TensorParallel) {
+		names = append(names, s.layouts(s.Fixed, metrics.Aggregated).Names()...)
+	}
+	names = append(names, slices.DeleteFunc(engineGrid(s.Fixed).Names(), func(key string) bool { return varies(key) })...)
+	if !varies(PrefillSection) && maySplit(s.Fixed) {
+		names = append(names, PoolsAxis)
+	}
+	return names
+}
+
+// drawingRouters are the default routers that draw at random.
+var drawingRouters = []string{"power_of_two", "random"}
+
+// routers returns the axis of the policies that the engines' routers have, and then those of Dynamo and llm-d.
+func (s *Scope) routers(b *config.Base) sweep.Grid {
+	if b.Fixes(tunable.Router) {
+		return nil
+	}
+	modes := []string{"least_loaded", "round_robin"}
+	if s.Traffic.sharesPrefixes {
+		modes = append(modes, "cache_aware")
+	}
+	if s.Traffic.sessions {
+		modes = append(modes, "session_affinity")
+	}
+	modes = append(modes, drawingRouters...)
+	if s.Traffic.sharesPrefixes {
+		modes = append(modes, "kv_router", "llm_d")
+	}
+	return sweep.Grid{axisOf(tunable.Router, modes...)}
+}
+
+// likeliestRouter returns the one of [Scope.routers] that usually needs the fewest GPUs.
+func (s *Scope) likeliestRouter() string {
+	switch {
+	case s.Traffic.sharesPrefixes && s.Traffic.sessions:
+		return "session_affinity"
+	case s.Traffic.sharesPrefixes:
+		return "cache_aware"
+	}
+	return "least_loaded"
+}
+
+// bucketValues returns two values of the pools for each border: strict and scored routing, unless the
+// user has chosen the bucket router.
+func (s *Scope) bucketValues() (values []keys.Value, err error) {
+	borders, own := s.Borders, s.UserAxes()
+	if s.AutoBorders {
+		borders = s.Traffic.borders()
+		if borders == nil {
+			return nil, errors.New("--borders: auto: nine in ten prompts have the same length: want a border that divides them")
+		}
+	}
+	if len(borders) > 0 && (HasOwnPools(s.Fixed) || own.Sets(s.Fixed, "cluster.buckets") || own.Sets(s.Fixed, PrefillSection)) {
+		return nil, errors.New("--borders: the configuration has buckets or pools of its own: want one of the two")
+	}
+	for _, border := range borders {
+		if !s.Traffic.divides(border) {
+			return nil, fmt.Errorf("--borders: %d: want a length that divides the prompts, which have %d to %d tokens", border, s.Traffic.PromptQuantile(0), s.Traffic.PromptQuantile(1))
+		}
+		two := []keys.Assignment{
+			Assign("cluster.buckets.0.name", "short"), Assign("cluster.buckets.0.input_length_max", border), Assign("cluster.buckets.0.num_instances", 1),
+			Assign("cluster.buckets.1.name", "long"), Assign("cluster.buckets.1.input_length_min", border+1), Assign("cluster.buckets.1.num_instances", 1),
+		}
+		label := fmt.Sprint(study.BucketsAt, border)
+		if s.Fixed.Fixes(bucketRouterKey) {
+			values = append(values, keys.Value{Label: label, Set: two})
+			continue
+		}
+		scored := append(slices.Clone(two), Assign(bucketRouterKey, "bucket_score"))
+		if !s.Traffic.sharesPrefixes {
+			scored = append(scored, Assign("cluster.global_router.cache_weight", 0))
+		}
+		values = append(values,
+			keys.Value{Label: label + ", strict", Set: append(two, Assign(bucketRouterKey, "strict_input_length"))},
+			keys.Value{Label: label + scoredBuckets, Set: scored})
+	}
+	return values, nil
+}

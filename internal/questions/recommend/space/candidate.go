@@ -1,0 +1,109 @@
+package space
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/trial"
+	"github.com/reprise-sim/reprise/internal/tunable"
+)
+
+// Candidate is a shape with a number of instances in each pool.
+type Candidate struct {
+	*Shape
+	Counts []int
+}
+
+// WithCounts returns the candidate of a shape with so many instances in each pool.
+func (h *Shape) WithCounts(counts ...int) Candidate { return Candidate{h, counts} }
+
+// Smallest returns the candidate of a shape with one instance in each pool.
+func Smallest(h *Shape) Candidate { return Candidate{h, slices.Repeat([]int{1}, len(h.pools))} }
+
+// Size returns the candidate's GPUs and its cost: its price, or else its GPUs again.
+func (c Candidate) Size() (gpus int, cost float64) {
+	for i, p := range c.pools {
+		own := c.PoolGPUs(i)
+		gpus += own
+		cost += float64(float64(own) * *cmp.Or(p.USDPerGPUHour, new(1.0)))
+	}
+	return gpus, trial.Round(cost)
+}
+
+func (c Candidate) PoolGPUs(pool int) int { return c.Counts[pool] * int(c.pools[pool].GPUs()) }
+
+func (c Candidate) NumGPUs() int {
+	gpus, _ := c.Size()
+	return gpus
+}
+
+func (c Candidate) Cost() float64 {
+	_, cost := c.Size()
+	return cost
+}
+
+// With returns the candidate with n instances in one pool.
+func (c Candidate) With(pool, n int) Candidate {
+	c.Counts = slices.Clone(c.Counts)
+	c.Counts[pool] = n
+	return c
+}
+
+// IsRedundant reports whether a candidate has a single rank in each pool, and runs as another does whose
+// router is the usual one.
+func (c Candidate) IsRedundant() bool {
+	for pool, p := range c.pools {
+		if c.Counts[pool]*p.Engine.DPSize > 1 {
+			return false
+		}
+	}
+	return c.otherRouter
+}
+
+// CandidateKey is equal for equal candidates.
+type CandidateKey struct {
+	*Shape
+	counts string
+}
+
+func (c Candidate) Key() CandidateKey { return CandidateKey{c.Shape, fmt.Sprint(c.Counts)} }
+
+// InGridOrder compares candidates by their shapes and then their counts.
+func InGridOrder(a, b Candidate) int {
+	return cmp.Or(cmp.Compare(a.index, b.index), slices.Compare(a.Counts, b.Counts))
+}
+
+// Times returns a candidate with a multiple of the instances in each pool.
+func (c Candidate) Times(factor float64) Candidate {
+	c.Counts = slices.Clone(c.Counts)
+	for pool, n := range c.Counts {
+		c.Counts[pool] = max(1, int(math.Round(float64(n)*factor)))
+	}
+	return c
+}
+
+// PoolSizes returns the GPUs of each pool of a pair.
+func (c Candidate) PoolSizes() [2]int { return [2]int{c.PoolGPUs(Prefill), c.PoolGPUs(Decode)} }
+
+// Configure returns the candidate's configuration, or why its shape cannot run. Unless answerTokens is 0,
+// a run must cut each answer to that length, as in [run.Variation].
+func (c Candidate) Configure() (b *config.Base, answerTokens int32, err error) {
+	u, err := c.setup()
+	if err != nil {
+		return nil, 0, err
+	}
+	instances := c.Counts
+	if u.counts != nil {
+		instances = u.counts(instances)
+	}
+	var assignments []keys.Assignment
+	for i, section := range u.sections {
+		assignments = append(assignments, Assign(tunable.In(section, tunable.Instances), instances[i]))
+	}
+	b, err = u.base.With(assignments...)
+	return b, u.answerTokens, err
+}

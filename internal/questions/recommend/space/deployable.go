@@ -1,0 +1,124 @@
+package space
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/questions/launch"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/latency/work"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/routing"
+)
+
+const positionsKey = "latency.max_position_embeddings"
+
+// isAdvisory reports whether a shape may only be shown. That is so if the search has given it a router that
+// launch.sh cannot start, or another one than that of the deployment's files. b lacks that router.
+func (s *Scope) isAdvisory(b *config.Base, router choice, own Labels) bool {
+	if s.buckets != nil && strings.HasSuffix(own[PoolsAxis], scoredBuckets) {
+		return true
+	}
+	mode := router.labels[tunable.Router]
+	switch {
+	case router.set == nil:
+		return false
+	case s.Base.Deployment() != nil:
+		return true
+	case b.Mentions(tunable.Router) && mode == b.Written().Cluster.Router.Mode: // the user has it
+		return false
+	}
+	return !fleetcmd.HasPolicy(mode) || own[PoolsAxis] != splitPools && lacksThreshold(b, mode)
+}
+
+// lacksThreshold reports whether a router would give one of the user's two pools a policy that no router can
+// combine with that of the other.
+func lacksThreshold(b *config.Base, mode string) bool {
+	k := &b.Written().Cluster
+	ownPrefill, ownDecode := b.Mentions(tunable.In(PrefillSection, tunable.Router)), b.Mentions(tunable.In(DecodeSection, tunable.Router))
+	switch {
+	case !isPair(b) || ownPrefill == ownDecode:
+		return false
+	case ownPrefill:
+		return fleetcmd.ShareThreshold(k.Prefill.Router.Mode, mode)
+	}
+	return fleetcmd.ShareThreshold(mode, k.Decode.Router.Mode)
+}
+
+// asLaunched returns the assignments that settle what the user left open as launch.sh will start it.
+func (s *Scope) asLaunched(h *Shape, p *sweep.Point) (assignments []keys.Assignment) {
+	pools := p.Plan.Pools
+	if s.Axes == nil && h.labels[PoolsAxis] == splitPools && fleetcmd.ShareThreshold(pools[0].Router.Mode, pools[1].Router.Mode) {
+		assignments = append(assignments, Assign(tunable.In(DecodeSection, tunable.Router), fleetcmd.LoadPolicy))
+	}
+	for i, section := range p.Sections {
+		pool := &pools[i]
+		gateway := fleetcmd.Gateway(pool.Engine.Backend)
+		_, hasGateway := PoolSettings(p.Base, section)["cluster.router.gateway"]
+		if pool.Router.Mode == "cache_aware" && !hasGateway && gateway != routing.VLLMRouter {
+			assignments = append(assignments, Assign(section+".router.gateway", gateway))
+		}
+		if slices.ContainsFunc(pool.Refusals(), func(r deploy.Refusal) bool { return r.Kind == deploy.BeyondContext }) { // the user extends it
+			assignments = append(assignments, Assign(tunable.In(section, positionsKey), *pool.Engine.MaxModelLen))
+		}
+	}
+	if first := &pools[0]; slices.Contains(h.levers, tunable.HostCache.Name) && first.Engine.Backend != "sglang" { // vLLM takes a size
+		gib := hostRatio * first.Memory.Bytes(first.Engine.NumGPUBlocks) * float64(first.GPUs()) / (1 << 30)
+		assignments = append(assignments, Assign(tunable.HostRatio, 0), Assign(tunable.HostGiB, math.Ceil(gib)))
+	}
+	return assignments
+}
+
+// withDeepEP returns a point with the kernels and the limits under which launch.sh starts DeepEP. They change
+// the engine's defaults. A user's server that has DeepEP keeps its limits.
+func (s *Scope) withDeepEP(p *sweep.Point) (*sweep.Point, error) {
+	var assignments []keys.Assignment
+	for i, section := range p.Sections {
+		pool := &p.Plan.Pools[i]
+		assumed := pool.Sharded != nil && pool.Sharded.Exchange == work.DeepEP && pool.Latency.AllToAll == "" && pool.Engine.Backend != "trtllm"
+		if assumed {
+			assignments = append(assignments, Assign(tunable.In(section, launch.ExchangeKey), launch.DeepEP(pool)))
+		}
+		if n := pool.SequenceLimit(); n > 0 && (assumed || s.Base.Fleet() == nil) {
+			assignments = append(assignments, Assign(tunable.In(section, tunable.Sequences), n))
+		}
+	}
+	if assignments == nil {
+		return p, nil
+	}
+	return s.Vary(p.Base, assignments...)
+}
+
+// checkHandOff returns why no KV would move between the pools of a shape.
+func checkHandOff(h *Shape) error {
+	if h.Kind != PairedPools {
+		return nil
+	}
+	decode := h.pools[1].After(h.pools[0].Deployment)
+	refusals := decode.PairRefusals()
+	if refusals == nil {
+		return nil
+	}
+	return &tooSmall{kind: refusals[0].Rule, text: "No KV would move between the pools: " + refusals[0].Text + ".", remedy: refusals[0].Remedy}
+}
+
+// ExtendedContext warns if the best fleet serves calls beyond the model's context only because the search
+// has taken the user's limit for an extension.
+func (s *Scope) ExtendedContext(best *sweep.Point) (found metrics.Findings) {
+	for i := range best.Plan.Pools {
+		p := &best.Plan.Pools[i]
+		model, unknown := best.Base.Loader().Model(p.Latency.ModelName)
+		isAssumed := unknown == nil && p.Latency.Positions > 0 && !setsAnywhere(s.Fixed, positionsKey)
+		if isAssumed && s.Traffic.longestCall > model.Positions {
+			found.Add("beyond_context", "The longest request has %d tokens, and the context of %s is %d. launch.sh only lifts the server's check: add the RoPE scaling that the model's card gives, or such requests get poor answers.",
+				s.Traffic.longestCall, p.ModelName(), model.Positions)
+		}
+	}
+	return found
+}

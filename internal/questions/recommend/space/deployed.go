@@ -1,0 +1,177 @@
+package space
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/manifest"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// editableGrid returns the default axes for a deployment's files: what other values in them can reach,
+// and the other routers as advice. The files' own value comes first, so that a tie changes nothing.
+func (s *Scope) editableGrid(b *config.Base) (f fleetGrid) {
+	d := s.Base.Deployment()
+	for _, axis := range s.routers(b) {
+		f.routers = append(f.routers, withOwnValue(axis, s.ownRouter()))
+	}
+	for i, p := range d.Pools {
+		if d.Sites[i].Pods > 1 { // another layout would need other pods, and other flags to join them
+			continue
+		}
+		section := SectionOf(p.Role)
+		for _, axis := range s.layouts(b, roleOf[section]) {
+			axis = withOwnValue(axis, s.ownLayout(section).label(axis.Name))
+			if p.Role != "" {
+				axis.Name = tunable.In(section, axis.Name)
+			}
+			f.add(b, axis)
+		}
+	}
+	if len(d.Pools) == 1 {
+		for _, axis := range engineGrid(b) {
+			own := keys.Value{Label: s.ownValue(axis.Name)}
+			others := slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return v.Set == nil })
+			axis.Values = append([]keys.Value{own}, others...) // one with the same label may be for each rank
+			f.add(b, axis)
+		}
+	}
+	return f
+}
+
+// ownValue returns the label of today's value of an engine axis.
+func (s *Scope) ownValue(key string) string {
+	return cmp.Or(string(PoolSettings(s.Fixed, allPools)[key]), DefaultValue)
+}
+
+// ownRouter returns today's router, in front of the first pool.
+func (s *Scope) ownRouter() string {
+	section := allPools
+	if isPair(s.Fixed) {
+		section = PrefillSection
+	}
+	if own, ok := PoolSettings(s.Fixed, section)[tunable.Router]; ok {
+		return Unquoted(own)
+	}
+	return s.Fixed.Written().Cluster.Router.Mode
+}
+
+// withOwnValue begins an axis with the value that sets nothing, in place of that with the same label.
+func withOwnValue(axis keys.Axis, label string) keys.Axis {
+	others := slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return v.Label == label })
+	axis.Values = append([]keys.Value{{Label: label}}, others...)
+	return axis
+}
+
+// ownLayout returns the layout that a pool has today.
+func (s *Scope) ownLayout(section string) layout {
+	settings := PoolSettings(s.Fixed, section)
+	size := func(key string) int {
+		n := 1
+		_ = json.Unmarshal(settings[key], &n) // one that is not set stays 1
+		return max(1, n)
+	}
+	ep := size(tunable.ExpertParallel)
+	if settings[tunable.ExpertParallel] == nil && string(settings[tunable.AllExpertParallel]) == "true" {
+		ep = size(tunable.TensorParallel) * size(tunable.DataParallel)
+	}
+	return layout{tp: size(tunable.TensorParallel), dp: size(tunable.DataParallel), ep: ep, dcp: size(deploy.DCPKey)}
+}
+
+// roleOf holds the role of the pool in each section.
+var roleOf = map[string]metrics.Pool{"cluster": metrics.Aggregated, PrefillSection: metrics.PrefillPool, DecodeSection: metrics.DecodePool}
+
+// SectionOf returns the section of the pool with a role.
+func SectionOf(role string) string { return strings.TrimSuffix("cluster."+role, ".") }
+
+func Unquoted(value json.RawMessage) string { return strings.Trim(string(value), `"`) }
+
+// PoolSettings returns the keys that are set for the servers and the router of a pool, by their common names.
+func PoolSettings(b *config.Base, section string) map[string]json.RawMessage {
+	settings := map[string]json.RawMessage{}
+	leaves := b.Leaves()
+	prefix := ""
+	for part := range strings.SplitSeq(section+".", ".") { // inner sections override outer ones
+		for _, l := range leaves {
+			key, within := strings.CutPrefix(l.Path, prefix)
+			switch first, _, nested := strings.Cut(key, "."); {
+			case !within || !nested:
+			case first == "engine", first == "latency":
+				settings[key] = l.Value
+			case first == "cache", first == "router":
+				settings["cluster."+key] = l.Value
+			}
+		}
+		prefix += part + "."
+	}
+	return settings
+}
+
+// keepsPods returns why the default search leaves out pools that the deployment's pods cannot hold.
+func (s *Scope) keepsPods(pools []*run.Pool) error {
+	d := s.Base.Deployment()
+	if d == nil || s.Axes != nil || s.Fixed.Fixes(tunable.TensorParallel) || s.Also.Sets(s.Fixed, tunable.TensorParallel) || len(pools) != len(d.Pools) {
+		return nil
+	}
+	for i, site := range d.Sites {
+		p := pools[i]
+		if gpus := int(p.GPUs()); site.Pods == 1 && gpus > d.Pools[i].Command().GPUs() && !site.Holds(p.GPU, gpus) {
+			return &tooSmall{kind: "pods", text: fmt.Sprintf("One pod cannot hold %s; --vary tp tries it anyway.", human.Plural(gpus, "GPU"))}
+		}
+	}
+	return nil
+}
+
+// AsDeployed returns today's configuration: the user's servers as their text starts them, whatever the flags
+// fix for the search. If a deployment's files name a GPU, it has that one, and not the first of those to choose from.
+func (s *Scope) AsDeployed() (*config.Base, error) {
+	b, err := s.Base.AsDeployed()
+	if err != nil {
+		return nil, err
+	}
+	if !IsRoofline(b) {
+		return b, s.checkMeasuredLayout(b)
+	}
+	if d := b.Deployment(); d != nil {
+		b = onOwnGPUs(b, d)
+	}
+	return b, nil
+}
+
+// checkMeasuredLayout refuses today's configuration if its times were measured on another layout.
+func (s *Scope) checkMeasuredLayout(today *config.Base) error {
+	path := today.Written().Latency.Path
+	own, searched := PoolSettings(today, allPools), PoolSettings(s.Base, allPools)
+	for _, key := range []string{tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel} {
+		if path != "" && cmp.Or(string(own[key]), "1") != cmp.Or(string(searched[key]), "1") {
+			return fmt.Errorf("the times of %s are for another %s", path, key)
+		}
+	}
+	return nil
+}
+
+// onOwnGPUs gives the pools of a configuration the GPUs that its files name.
+func onOwnGPUs(b *config.Base, d *manifest.Deployment) *config.Base {
+	for i, site := range d.Sites {
+		section := SectionOf(d.Pools[i].Role)
+		chosen, _ := b.Loader().GPU(Unquoted(PoolSettings(b, section)[tunable.GPU])) // an unknown one has no name
+		if site.GPU == "" || site.GPU == chosen.Name {
+			continue
+		}
+		key := tunable.GPU
+		if len(d.Pools) > 1 {
+			key = tunable.In(section, tunable.GPU)
+		}
+		b, _ = b.Without(tunable.Price).With(Assign(key, site.GPU)) // a valid assignment; the price is another GPU's
+	}
+	return b
+}

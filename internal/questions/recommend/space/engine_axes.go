@@ -1,0 +1,171 @@
+package space
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/tunable"
+)
+
+// engineAxis is a setting of the engine that the default search varies. A new one needs only a row in [engineAxes].
+type engineAxis struct {
+	// key also reports whether its value covers all data-parallel ranks.
+	key    func(backend string) (key string, shared bool)
+	values []int               // for one rank, beside the engine's default
+	late   []int               // those of them that are tried only once a fleet is known to pass
+	unit   int                 // of a value that is tried between two others; 0 if none is
+	inUse  func(*run.Pool) int // the value that a resolved pool has
+}
+
+var engineAxes = []engineAxis{
+	// The smallest budget and the default are far apart, so another rarely passes where they both fail.
+	{key: tunable.TokenBudget, values: tunable.TokenBudgets(), late: tunable.TokenBudgets()[1:], unit: 256, inUse: (*run.Pool).TokenBudget},
+}
+
+// engineDefaults is the origin of the axes that [engineGrid] returns.
+const engineDefaults = "the engine's default axes"
+
+func (a engineAxis) keyIn(b *config.Base) string {
+	key, _ := a.key(b.Written().Engine.Backend)
+	return key
+}
+
+// engineKeys returns the key of each engine axis.
+func engineKeys(b *config.Base) (list []string) {
+	for _, a := range engineAxes {
+		list = append(list, a.keyIn(b))
+	}
+	return list
+}
+
+// engineGrid returns the engine axes that a configuration leaves open, with their values for one rank.
+// The default comes before the last value, which it often equals, and then stands for both.
+func engineGrid(b *config.Base) (g sweep.Grid) {
+	for _, a := range engineAxes {
+		if key := a.keyIn(b); !b.Fixes(key) {
+			axis := axisOf(key, a.values...)
+			axis.At = engineDefaults
+			axis.Values = slices.Insert(axis.Values, len(a.values)-1, keys.Value{Label: DefaultValue})
+			g = append(g, axis)
+		}
+	}
+	return g
+}
+
+// perRank returns the values that a choice of a form's axes has from [engineGrid].
+func perRank(b *config.Base, c choice) Labels {
+	values := Labels{}
+	for _, key := range engineKeys(b) {
+		if c.labels[key] == DefaultValue || slices.ContainsFunc(c.set, func(a keys.Assignment) bool { return a.Key == key }) {
+			values[key] = c.labels[key]
+		}
+	}
+	return values
+}
+
+// forRanks returns the choice that gives each rank of the pool in a section some values. The common keys of b
+// describe that pool, and have the values for one rank.
+func forRanks(values Labels, b *config.Base, section string) choice {
+	c, e := choice{labels: Labels{}}, &b.Written().Engine
+	for _, a := range engineAxes {
+		key, shared := a.key(e.Backend)
+		if values[key] == "" {
+			continue
+		}
+		c.labels[key] = values[key]
+		if n, err := strconv.Atoi(values[key]); err == nil && shared && e.DPSize > 1 {
+			c.labels[key] = strconv.Itoa(n * e.DPSize)
+			c.set = append(c.set, Assign(tunable.In(section, key), n*e.DPSize))
+		}
+	}
+	return c
+}
+
+// isLate reports whether a family has a value that is tried only once a fleet is known to pass.
+func (f *commonChoice) isLate() bool {
+	return slices.ContainsFunc(engineAxes, func(a engineAxis) bool {
+		n, _ := strconv.Atoi(f.perRank[a.keyIn(f.base)]) // the default is no number, and not late
+		return slices.Contains(a.late, n)
+	})
+}
+
+// defaultsInUse returns the engine's default for each axis on which a shape has that, if all its pools agree.
+func (s *Scope) defaultsInUse(own Labels, b *config.Base, pools []*run.Pool) choice {
+	c := choice{labels: Labels{}}
+	for _, a := range engineAxes {
+		key, value := a.keyIn(b), a.inUse(pools[0])
+		differs := func(other *run.Pool) bool { return a.inUse(other) != value }
+		if s.Axes == nil && own[key] == DefaultValue && !slices.ContainsFunc(pools, differs) {
+			c.labels[key] = strconv.Itoa(value)
+			c.set = append(c.set, Assign(key, value))
+		}
+	}
+	return c
+}
+
+// gap is a shape between two that differ only in the value of an engine axis. The proof leaves it out.
+type gap struct{ Below, Between, Above *Shape }
+
+// fillGaps gives the space a gap between each two neighbours on a default axis.
+func (b *builder) fillGaps() {
+	for _, a := range engineAxes {
+		key, value := a.keyIn(b.scope.Fixed), func(h *Shape) int { return a.inUse(h.pools[0]) }
+		varied := Where(b.space.shapes, func(h *Shape) bool {
+			return b.scope.Axes == nil && a.unit > 0 && h.Kind != PairedPools && h.labels[key] != ""
+		})
+		for _, row := range GroupBy(varied, func(h *Shape) string { return fmt.Sprint(h.labels.with(key, "")) }) {
+			slices.SortStableFunc(row, func(a, b *Shape) int { return value(a) - value(b) })
+			for i, above := range row[1:] {
+				low, high := max(0, value(row[i])), value(above)
+				middle := a.unit * int(math.Round(math.Sqrt(float64(low*high))/float64(a.unit)))
+				if low < middle && middle < high {
+					b.space.gaps = append(b.space.gaps, gap{row[i], b.withValue(above, key, middle), above})
+				}
+			}
+		}
+	}
+}
+
+// between returns the shapes in the gaps.
+func (sp *Space) between() (list []*Shape) {
+	for _, g := range sp.gaps {
+		list = append(list, g.Between)
+	}
+	return list
+}
+
+// withValue returns a new shape that differs from another in the value of a key.
+func (b *builder) withValue(other *Shape, key string, value int) *Shape {
+	h, s := *other, b.scope
+	h.labels = other.labels.with(key, strconv.Itoa(value))
+	h.aliases = nil
+	h.index = b.next
+	b.next++
+	h.setup = sync.OnceValues(func() (*setup, error) {
+		u, err := other.AuxiliaryWith(Assign(key, value)).setup()
+		if err != nil {
+			return nil, err
+		}
+		return s.resolve(&h, u.base)
+	})
+	return &h
+}
+
+// AtEngineDefault returns the keys of the engine axes on which the i-th pool of a point has the engine's default.
+func (s *Scope) AtEngineDefault(p *sweep.Point, i int) (list []string) {
+	for _, a := range engineAxes {
+		key := a.keyIn(s.Fixed)
+		without, err := s.Lab.Point(p.Base.Without(key))
+		if err == nil && a.inUse(&without.Plan.Pools[i]) == a.inUse(&p.Plan.Pools[i]) {
+			list = append(list, key)
+		}
+	}
+	return list
+}

@@ -1,0 +1,176 @@
+package space
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// exclusion is a shape, or a part of pairs, that cannot run.
+type exclusion struct {
+	Cell
+	index  int
+	labels Labels
+	why    error
+}
+
+// check builds the simulations of shapes, and excludes those that cannot run on the trace. Of the many
+// default shapes, one that can is enough. It refuses a space in which no shape is even valid, or whose
+// costs cannot be compared.
+func (s *Scope) check(ctx context.Context, sp *Space) error {
+	errs := make([]error, len(sp.shapes))
+	try := func(_ context.Context, i int) error {
+		errs[i] = s.checkShape(sp.shapes[i])
+		return nil
+	}
+	if s.Axes != nil {
+		_ = s.Lab.Runner.Each(ctx, len(errs), try) // only ctx can fail
+	}
+	for i := 0; s.Axes == nil && i < len(errs) && (i == 0 || errs[i-1] != nil) && ctx.Err() == nil; i++ {
+		_ = try(ctx, i)
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	all := sp.shapes
+	sp.shapes = nil
+	for i, h := range all {
+		if errs[i] == nil {
+			sp.shapes = append(sp.shapes, h)
+		} else {
+			sp.excluded = append(sp.excluded, &exclusion{h.Cell, h.index, h.labels, errs[i]})
+		}
+	}
+	if sp.shapes != nil {
+		return checkPrices(sp.shapes, len(s.Lab.Prices) > 0)
+	}
+	return sp.refusal(errs)
+}
+
+func (s *Scope) checkShape(h *Shape) error {
+	b, _, err := Smallest(h).Configure()
+	if err != nil {
+		return err
+	}
+	p, err := s.Lab.Point(b)
+	if err != nil {
+		return err
+	}
+	return p.Check()
+}
+
+// refusal returns why a space without shapes is a mistake, or nil if its GPUs are only too small.
+// failed holds the errors of the shapes whose servers would start.
+func (sp *Space) refusal(failed []error) error {
+	var all []error
+	for _, e := range sp.excluded {
+		all = append(all, e.why)
+	}
+	isSmall := func(err error) bool { return errors.As(err, new(*tooSmall)) }
+	if i := slices.IndexFunc(all, func(err error) bool { return errors.As(err, new(beyondContext)) }); i >= 0 {
+		return all[i]
+	}
+	if len(failed) > 0 && !isSmall(failed[0]) {
+		return failed[0]
+	}
+	if len(all) > 0 && !slices.ContainsFunc(all, isSmall) {
+		return all[0]
+	}
+	return nil
+}
+
+// checkPrices refuses shapes whose costs cannot be compared. priced says whether the user gave any price.
+func checkPrices(shapes []*Shape, priced bool) error {
+	var all, unpriced []string
+	for _, h := range shapes {
+		for i, p := range h.pools {
+			gpu := gpuOf(h.pools[i : i+1])
+			all = append(all, gpu)
+			priced = priced || p.USDPerGPUHour != nil
+			if p.USDPerGPUHour == nil {
+				unpriced = append(unpriced, gpu)
+			} else if *p.USDPerGPUHour == 0 {
+				return errors.New("usd_per_gpu_hour: 0: want a price above 0, or none to count GPUs")
+			}
+		}
+	}
+	all, unpriced = slices.Compact(slices.Sorted(slices.Values(all))), slices.Compact(slices.Sorted(slices.Values(unpriced)))
+	if unpriced != nil && (priced || len(all) > 1) {
+		return fmt.Errorf("--price: none for %s: want the price of a GPU-hour for each type, such as --price %s=2.50", strings.Join(unpriced, " and "), unpriced[0])
+	}
+	return nil
+}
+
+// Exclusions counts the excluded shapes by their reasons, in the order of the axes. Each reason
+// has the figures of its first shape.
+func (sp *Space) Exclusions() []study.Exclusion {
+	list := []study.Exclusion{}
+	alike := GroupBy(sp.excluded, func(e *exclusion) string {
+		_, kind := sp.describe(e)
+		return kind
+	})
+	for _, group := range alike {
+		reason, kind := sp.describe(group[0])
+		if kind == tooManyGPUs {
+			reason = "each needs more GPUs than --max-gpus allows"
+		}
+		list = append(list, study.Exclusion{Reason: reason, Shapes: len(group)})
+		if small, ok := errors.AsType[*tooSmall](group[0].why); ok {
+			list[len(list)-1].Remedy = small.remedy
+		}
+	}
+	return list
+}
+
+// tooManyGPUs is the kind of [tooSmall] whose shapes exceed the limit on GPUs, whatever their layout.
+const tooManyGPUs = "GPUs"
+
+// describe returns the reason for an exclusion, and what it shares with reasons that differ only
+// in their figures. One of memory starts with the GPU and the layout.
+func (sp *Space) describe(e *exclusion) (reason, kind string) {
+	small, ok := errors.AsType[*tooSmall](e.why)
+	if !ok {
+		reason = sweep.Reason(e.why)
+		return reason, reason
+	}
+	if small.kind == tooManyGPUs {
+		return small.text, small.kind
+	}
+	var names []string
+	for _, axis := range sp.axes.Names() {
+		switch label := e.labels[axis]; {
+		case label == "":
+		case axis == tunable.GPU, axis == layoutAxis:
+			names = append(names, label)
+		case axis == tunable.TensorParallel:
+			names = append(names, "TP"+label)
+		}
+	}
+	if names == nil {
+		return small.text, small.kind
+	}
+	where := strings.Join(names, " ") + ": "
+	return where + small.text, where + small.kind
+}
+
+// contextFinding names the shapes that only an unused part of the user's own context excludes.
+func (sp *Space) contextFinding() (found metrics.Findings) {
+	n := 0
+	for _, e := range sp.excluded {
+		if small, ok := errors.AsType[*tooSmall](e.why); ok && small.context {
+			n++
+		}
+	}
+	if n > 0 {
+		found.Add("unused_context", "%d of %d shapes would not start with so long a context, although the longest request has only %d tokens: set engine.max_model_len=%[3]d to search them too.",
+			n, len(sp.shapes)+len(sp.excluded), sp.scope.Traffic.longestCall)
+	}
+	return found
+}

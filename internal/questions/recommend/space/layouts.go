@@ -1,0 +1,191 @@
+package space
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// layout is a way to spread a model over the GPUs of an instance. A size of 0 is left as the
+// configuration has it.
+type layout struct{ tp, dp, ep, pp, dcp int }
+
+// label names a layout. On the axis of tensor parallelism, that size is a bare number.
+func (l layout) label(axis string) string {
+	if axis == tunable.TensorParallel { // the other sizes of experts and attention are the user's
+		l.dp = 0
+		l.ep = 0
+	}
+	label := fmt.Sprint("TP", l.tp)
+	if l.dp > 1 {
+		label = strings.TrimPrefix(fmt.Sprintf("%s DP%d", label, l.dp), "TP1 ")
+	}
+	for i, size := range []int{l.ep, l.pp, l.dcp} {
+		if size > 1 {
+			label += fmt.Sprint([]string{" EP", " PP", " DCP"}[i], size)
+		}
+	}
+	if axis == tunable.TensorParallel {
+		return strings.TrimPrefix(label, "TP")
+	}
+	return label
+}
+
+// assignments returns the layout's keys for the pool of a section.
+func (l layout) assignments(section string) (list []keys.Assignment) {
+	for i, size := range []int{l.tp, l.dp, l.ep, l.pp, l.dcp} {
+		if size > 0 {
+			list = append(list, Assign(tunable.In(section, []string{tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel, deploy.DCPKey}[i]), size))
+		}
+	}
+	return list
+}
+
+// layoutSearch finds the layouts of one pool.
+type layoutSearch struct {
+	scope   *Scope
+	base    *config.Base // in which the common keys describe that pool
+	role    metrics.Pool
+	section string // with the pool's own keys
+	fixes   func(key string) bool
+	experts bool // the model has them, and the user has left their layout open
+}
+
+// layouts returns the axis of the layouts for the pool with a role, or nil if there is no choice. Only
+// the roofline prices them.
+func (s *Scope) layouts(b *config.Base, role metrics.Pool) sweep.Grid {
+	model, err := b.Loader().Model(b.Written().Latency.ModelName)
+	if err != nil || !IsRoofline(b) {
+		return nil
+	}
+	y := &layoutSearch{scope: s, base: b, role: role, section: allPools}
+	if role != metrics.Aggregated {
+		y.section = SectionOf(role.String())
+		y.base = mirrored(b, y.section)
+	}
+	y.fixes = func(key string) bool { return b.Fixes(key) || b.Fixes(tunable.In(y.section, key)) }
+	y.experts = model.MoE() && !y.fixes(tunable.ExpertParallel) && !y.fixes(tunable.AllExpertParallel)
+	list := y.withinNode()
+	if s.Base.Deployment() == nil { // its pods could not hold them
+		list = append(list, y.large(list)...)
+	}
+	axis := keys.Axis{Name: tunable.TensorParallel, At: "the default space"}
+	if y.experts {
+		axis.Name = layoutAxis
+	}
+	for _, l := range y.withContextParallelism(list) {
+		axis.Values = append(axis.Values, keys.Value{Label: l.label(axis.Name), Set: l.assignments(y.section)})
+	}
+	if len(axis.Values) == 1 && !y.experts {
+		return nil
+	}
+	return sweep.Grid{axis}
+}
+
+func (y *layoutSearch) startUpOf(l layout) *startUp {
+	b, _ := y.base.With(l.assignments(allPools)...) // valid assignments
+	return y.scope.startUp(b, y.role)
+}
+
+// withinNode returns the layouts of up to 8 GPUs.
+func (y *layoutSearch) withinNode() (list []layout) {
+	e := &y.base.Written().Engine
+	sizes, dp := []int{1, 2, 4, 8}, 1
+	if y.fixes(tunable.TensorParallel) {
+		sizes = []int{e.TensorParallelSize}
+	}
+	ownSize := y.fixes(tunable.TensorParallel) || y.fixes(tunable.DataParallel)
+	if ownSize {
+		dp = e.DPSize
+	}
+	for _, tp := range sizes {
+		if !y.experts {
+			list = append(list, layout{tp: tp})
+			continue
+		}
+		list = append(list, layout{tp: tp, dp: dp, ep: 1})
+		if tp*dp > 1 {
+			list = append(list, layout{tp: tp, dp: dp, ep: tp * dp})
+		}
+		if tp > 1 && !ownSize {
+			list = append(list, layout{tp: 1, dp: tp, ep: tp})
+		}
+	}
+	return list
+}
+
+// large returns the layouts of several nodes: for a model that leaves no choice of sizes within one, and
+// for experts that the GPUs' link can reach.
+func (y *layoutSearch) large(small []layout) (list []layout) {
+	if y.fixes(tunable.TensorParallel) || y.fixes(tunable.DataParallel) {
+		return nil
+	}
+	var sizes []int64
+	for _, l := range slices.Backward(small) {
+		if len(sizes) == 2 {
+			break
+		}
+		if f := y.startUpOf(l); f.err == nil && !slices.Contains(sizes, f.plan.Pools[0].GPUs()) {
+			sizes = append(sizes, f.plan.Pools[0].GPUs())
+		}
+	}
+	needed := len(sizes) < 2
+	if needed {
+		list = []layout{{tp: 16}}
+		if !y.base.Mentions(tunable.PipelineParallel) {
+			list = append(list, layout{tp: 8, pp: 2}, layout{tp: 8, pp: 4})
+		}
+	}
+	if !y.experts {
+		return list
+	}
+	for i := range list {
+		list[i].dp = 1
+		list[i].ep = 1
+	}
+	gpu, _ := y.base.Loader().GPU(y.base.Written().Latency.GPU) // an unknown one has no domain
+	for _, n := range []int{16, 32, 64} {
+		if needed && n <= 32 || n <= gpu.Domain {
+			list = append(list, layout{tp: 1, dp: n, ep: n})
+		}
+	}
+	return list
+}
+
+// withContextParallelism adds to each layout whose GPUs hold copies of the KV cache the one that divides
+// it most. A prefill pool gains nothing from that.
+func (y *layoutSearch) withContextParallelism(plain []layout) (list []layout) {
+	if y.fixes(deploy.DCPKey) {
+		return plain
+	}
+	for _, l := range plain {
+		if y.base.Mentions(deploy.DCPKey) { // a server's command has it for its own layout
+			l.dcp = 1
+		}
+		list = append(list, l)
+		if l.tp == 1 || y.role == metrics.PrefillPool {
+			continue
+		}
+		if plan := y.startUpOf(l).plan; plan != nil {
+			l.dcp = plan.Pools[0].LargestDCP(run.Use(y.role, &plan.Cache))
+		}
+		if l.dcp > 1 {
+			list = append(list, l)
+		}
+	}
+	return list
+}
+
+// IsRoofline reports whether passes are priced from the hardware, so that any GPU and layout has times.
+func IsRoofline(b *config.Base) bool {
+	l := &b.Written().Latency
+	return l.Model == "roofline" || b.Loader().CorrectionOf(*l) != nil || !b.Mentions("latency.model") && l.Path == "" && l.ModelName != ""
+}

@@ -1,0 +1,192 @@
+package space
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/hardware"
+	"github.com/reprise-sim/reprise/latency/work"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// lever knows where a [tunable.Lever] applies. It wins only if the question admits it.
+type lever struct {
+	tunable.Lever
+	// apply returns the lever's assignments, or else why it does not apply.
+	apply func(*leverInput) (_ []keys.Assignment, whyNot string)
+}
+
+// leverInput is what a lever applies to.
+type leverInput struct {
+	*config.Config
+	gpu     hardware.GPU
+	model   *work.Deployment
+	traffic *traffic
+	// setsSequences: the user has limited the sequences of a pass.
+	setsSequences bool
+}
+
+const (
+	// hostRatio is the host cache as a multiple of that on the GPUs: the default of SGLang's --hicache-ratio.
+	hostRatio = 2
+	// storeGiB is what each GPU adds to a store. Eight of them take a little over half of a usual node's 2 TB.
+	storeGiB = 140
+	// draftingSequences replaces the 48 requests at which SGLang stops if it has drafts and is told nothing else.
+	draftingSequences = 256
+)
+
+var levers = []*lever{
+	{tunable.FP8, func(s *leverInput) ([]keys.Assignment, string) { return s.weights("fp8", 2, s.gpu.FP8) }},
+	{tunable.FP4, func(s *leverInput) ([]keys.Assignment, string) {
+		if strings.HasPrefix(s.gpu.Generation, "cdna") {
+			return s.weights("mxfp4", 1, s.gpu.FP4)
+		}
+		return s.weights("nvfp4", 1, s.gpu.FP4)
+	}},
+	{tunable.FP8Cache, (*leverInput).smallerCache},
+	{tunable.MTP, (*leverInput).ownDrafts},
+	{tunable.HostCache, (*leverInput).hostCache},
+	{tunable.SharedStore, (*leverInput).store},
+}
+
+func leversNamed(names []string) []*lever {
+	return slices.DeleteFunc(slices.Clone(levers), func(l *lever) bool { return !slices.Contains(names, l.Name) })
+}
+
+// weights applies to weights of at least so many bytes, on a GPU with a peak for the format.
+func (s *leverInput) weights(format string, bytes, peak float64) ([]keys.Assignment, string) {
+	bulk := s.model.Weights[arch.MLP]
+	if s.model.Model.MoE() {
+		bulk = s.model.Weights[arch.Experts]
+	}
+	switch {
+	case bulk.Bytes < bytes:
+		return nil, "the weights are in " + bulk.Name + " already"
+	case peak == 0:
+		return nil, s.gpu.Name + " does not compute in " + format
+	}
+	return []keys.Assignment{Assign(tunable.Weights, format)}, ""
+}
+
+func (s *leverInput) smallerCache() ([]keys.Assignment, string) {
+	switch {
+	case s.model.Cache.Bytes < 2:
+		return nil, "the KV cache is in " + s.model.Cache.Name + " already"
+	case s.gpu.FP8 == 0:
+		return nil, s.gpu.Name + " does not compute in fp8"
+	}
+	return []keys.Assignment{Assign(tunable.KVCache, "fp8")}, ""
+}
+
+func (s *leverInput) ownDrafts() ([]keys.Assignment, string) {
+	m := s.model.Model
+	switch {
+	case s.Engine.Speculative != nil:
+		return nil, "the engine has drafts already"
+	case !deploy.HasOwnDrafts(m):
+		return nil, m.Name + " is not known to have drafts of its own"
+	}
+	assignments := []keys.Assignment{Assign(tunable.Drafts+".method", tunable.MTP.Name), Assign(tunable.Drafts+".num_speculative_tokens", 2)}
+	hasStates := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
+	if s.Engine.Backend == "sglang" && !s.setsSequences && !hasStates { // those of so many sequences may not fit
+		assignments = append(assignments, Assign(tunable.Sequences, draftingSequences))
+	}
+	return assignments, ""
+}
+
+// keepsPrefixes returns why no tier below the GPUs would be used, or "".
+func (s *leverInput) keepsPrefixes() (whyNot string) {
+	switch {
+	case !s.traffic.sharesPrefixes:
+		return "the traffic shows no shared prefixes"
+	case !s.Engine.EnablePrefixCaching:
+		return "prefix caching is off"
+	case s.Engine.Backend == "trtllm":
+		return "it is searched only for vLLM and SGLang"
+	}
+	return ""
+}
+
+func (s *leverInput) hostCache() ([]keys.Assignment, string) {
+	if s.Cluster.Cache.Host() {
+		return nil, "there is a host cache already"
+	}
+	return []keys.Assignment{Assign(tunable.HostRatio, hostRatio)}, s.keepsPrefixes()
+}
+
+func (s *leverInput) store() ([]keys.Assignment, string) {
+	assignments := []keys.Assignment{Assign(tunable.Store+".gib_per_gpu", storeGiB)}
+	switch cache := &s.Cluster.Cache; {
+	case cache.Store != nil:
+		return nil, "there is a store already"
+	case s.Engine.Backend == "sglang" && !cache.Host(): // HiCache reaches a store only through the host
+		assignments = append(assignments, Assign(tunable.HostRatio, hostRatio))
+	}
+	return assignments, s.keepsPrefixes()
+}
+
+// applyLever returns the assignments of a lever for a configuration, or else why it does not apply.
+func (s *Scope) applyLever(l *lever, b *config.Base) (_ []keys.Assignment, whyNot string) {
+	c := b.Written()
+	inPool := slices.ContainsFunc(b.Leaves(), func(leaf keys.Leaf) bool { return strings.Contains(leaf.Path, "."+l.Key) })
+	if b.Fixes(l.Key) || inPool {
+		return nil, l.Key + " is set"
+	}
+	gpu, noGPU := b.Loader().GPU(c.Latency.GPU)
+	model, noModel := b.Loader().Deployment(c.Latency, deploy.Server(c.Engine))
+	if noGPU != nil || noModel != nil || !IsRoofline(b) {
+		return nil, "the times do not follow from a named GPU and model"
+	}
+	return l.apply(&leverInput{c, gpu, model, s.Traffic, setsAnywhere(b, tunable.Sequences)})
+}
+
+// combinations returns every set of some levers that can be pulled together, the empty one first.
+func combinations(some []*lever) [][]*lever {
+	sets := [][]*lever{nil}
+	for _, l := range some {
+		for _, others := range sets {
+			if !slices.ContainsFunc(others, func(other *lever) bool { return other.Key == l.Key }) {
+				sets = append(sets, append(slices.Clone(others), l))
+			}
+		}
+	}
+	return sets
+}
+
+// idleLevers names the admitted levers that apply to no shape. If nothing can run, they are not the cause.
+func (sp *Space) idleLevers() (found metrics.Findings) {
+	for _, l := range sp.scope.admitted {
+		if len(sp.shapes) > 0 && !slices.ContainsFunc(sp.shapes, func(h *Shape) bool { return slices.Contains(h.levers, l.Name) }) {
+			_, whyNot := sp.scope.applyLever(l, sp.scope.Fixed)
+			found.Join(metrics.NoEffect("--also "+l.Name, cmp.Or(whyNot, "no shape can run with it")))
+		}
+	}
+	return found
+}
+
+// OpenLevers returns the sets of levers to price: each that the question does not admit alone, and for
+// each GPU type all that apply together.
+func (s *Scope) OpenLevers() (sets [][]string) {
+	var together [][]string
+	for _, gpu := range choices(slices.DeleteFunc(s.UserAxes(), func(a keys.Axis) bool { return a.Name != tunable.GPU })) {
+		b, _ := s.Fixed.With(gpu.set...) // the axes have been checked
+		var all []string
+		for _, l := range levers {
+			if _, whyNot := s.applyLever(l, b); whyNot == "" && !slices.Contains(s.admitted, l) {
+				sets = append(sets, []string{l.Name})
+				all = append(slices.DeleteFunc(all, func(name string) bool { return tunable.LeverNamed(name).Key == l.Key }), l.Name)
+			}
+		}
+		if len(all) > 1 {
+			together = append(together, all)
+		}
+	}
+	return Distinct(append(sets, together...), func(names []string) string { return fmt.Sprint(names) })
+}

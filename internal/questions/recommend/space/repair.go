@@ -1,0 +1,176 @@
+package space
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// startUp says whether the servers of a configuration start and hold the longest call.
+type startUp struct {
+	plan    *run.Plan // with the repairs; it may be there even with an error
+	repairs []study.Repair
+	err     error // why they do not
+}
+
+// tooSmall is the reason for excluding a valid shape: its GPUs cannot serve the trace.
+type tooSmall struct {
+	kind string // equal for reasons that differ only in their figures
+	text string
+	// context: a lower engine.max_model_len would admit it.
+	context bool
+	remedy  string // if no other GPU or layout helps
+}
+
+func (e *tooSmall) Error() string { return e.text }
+
+// beyondContext is the reason for excluding a model that cannot take the trace's calls.
+type beyondContext string
+
+func (e beyondContext) Error() string { return string(e) }
+
+// startUp returns how the servers of a configuration start, with repairs. It works each one out once, whatever its load.
+// With the role of a pool, only that one must start.
+func (s *Scope) startUp(b *config.Base, role metrics.Pool) *startUp {
+	var key strings.Builder
+	fmt.Fprintln(&key, role)
+	for _, l := range b.Leaves() {
+		if !keys.Within(l.Path, "arrival") && !keys.Within(l.Path, "limits") && l.Path != tunable.Instances {
+			fmt.Fprintf(&key, "%s=%s\n", l.Path, l.Value)
+		}
+	}
+	first, _ := s.startUps.LoadOrStore(key.String(), sync.OnceValue(func() *startUp { return s.repair(b, role) }))
+	return first.(func() *startUp)()
+}
+
+// repair lowers the limits that the user has not set, as far as that is needed to start.
+func (s *Scope) repair(b *config.Base, role metrics.Pool) *startUp {
+	plain := s.start(b, role, 0, 0)
+	if !errors.As(plain.err, new(*tooSmall)) {
+		return plain
+	}
+	r := sweep.Repair{FixedSequences: setsAnywhere(b, tunable.Sequences), LongestCall: s.Traffic.longestCall, Longest: true}
+	model, err := b.Loader().Model(b.Written().Latency.ModelName)
+	if err == nil && !setsAnywhere(b, tunable.Context) {
+		r.Context = model.Positions
+	}
+	r.Start = func(sequences, context int) *run.Pool {
+		if f := s.start(b, role, sequences, context); f.err == nil {
+			return &f.plan.Pools[OneIf(role == metrics.DecodePool)]
+		}
+		return nil
+	}
+	if sequences, context, ok := r.Limits(); ok {
+		return s.start(b, role, sequences, context)
+	}
+	return plain
+}
+
+// setsAnywhere reports whether a key has a value, for all pools or for one.
+func setsAnywhere(b *config.Base, key string) bool {
+	return slices.ContainsFunc(b.Leaves(), func(l keys.Leaf) bool { return strings.HasSuffix("."+l.Path, "."+key) && string(l.Value) != "null" })
+}
+
+// start resolves a configuration with limits on the sequences and the context. A limit of 0 stays as it is.
+func (s *Scope) start(b *config.Base, role metrics.Pool, sequences, context int) *startUp {
+	f := &startUp{}
+	if sequences > 0 {
+		f.repairs = append(f.repairs, study.Repair{Key: tunable.Sequences, Value: sequences})
+	}
+	if context > 0 {
+		f.repairs = append(f.repairs, study.Repair{Key: tunable.Context, Value: context})
+	}
+	p, err := s.Vary(withoutTotal(b), repairing(allPools, f.repairs)...)
+	if err == nil {
+		p, err = s.withDeepEP(p)
+	}
+	if short, ok := errors.AsType[*capacity.Shortage](err); ok {
+		err = &tooSmall{kind: "memory", text: short.Text}
+	}
+	if err == nil {
+		f.plan = p.Plan
+		err = s.guard(p.Plan, role)
+	}
+	f.err = err
+	return f
+}
+
+// repairing returns the assignments of repairs for the pool of a section.
+func repairing(section string, repairs []study.Repair) (list []keys.Assignment) {
+	for _, r := range repairs {
+		list = append(list, Assign(tunable.In(section, r.Key), r.Value))
+	}
+	return list
+}
+
+// withoutTotal drops today's number of instances from a configuration whose pools have their own.
+func withoutTotal(b *config.Base) *config.Base {
+	if b.Written().Cluster.NumInstances != nil && HasOwnPools(b) {
+		b, _ = b.With(keys.Assign("the search", tunable.Instances, "null")) // a valid assignment
+	}
+	return b
+}
+
+// mirrored returns a pair whose pools both have the servers of one pool of b, by the common keys. So that
+// pool can be resolved without a partner, and still has the buffers of its connector.
+func mirrored(b *config.Base, section string) *config.Base {
+	own := []keys.Assignment{Assign(tunable.In(PrefillSection, tunable.Instances), 1), Assign(tunable.In(DecodeSection, tunable.Instances), 1)}
+	for _, l := range b.Leaves() {
+		switch key, within := strings.CutPrefix(l.Path, section+"."); {
+		case within && (strings.HasPrefix(key, "engine.") || strings.HasPrefix(key, "latency.")):
+			own = append(own, keys.Assign("the search", key, string(l.Value)))
+		case within && key == "usd_per_gpu_hour":
+			own = append(own, keys.Assign("the search", "cluster."+key, string(l.Value)))
+		}
+	}
+	b, _ = b.Without(PrefillSection, DecodeSection, tunable.Instances).With(own...) // they were valid in the section
+	return b
+}
+
+// stops reports whether a refusal stands. A context beyond the model's is extended when the shape is resolved.
+func stops(r deploy.Refusal) bool { return r.Kind != deploy.BeyondContext }
+
+// guard returns why a real fleet of a plan's pools could not serve the trace. With the role of a pool, it
+// looks only at that one.
+func (s *Scope) guard(plan *run.Plan, role metrics.Pool) error {
+	for i := range plan.Pools {
+		p := &plan.Pools[i]
+		if role != metrics.Aggregated && role != p.Role {
+			continue
+		}
+		longest := min(s.Traffic.longestCall, int(plan.Buckets[p.Bucket].Max)+s.Traffic.longestOutput)
+		if w := p.Sharded; w != nil && p.Engine.MaxModelLen == nil && w.Model.Positions > 0 && longest > w.Model.Positions {
+			if plan.Assumed == nil {
+				return beyondContext(fmt.Sprintf("the trace has calls of up to %d tokens, and the context of %s is %d: want --set engine.max_model_len=%[3]d, "+
+					"which counts longer calls as misses, or a larger value if your servers extend the context", longest, p.ModelName(), w.Model.Positions))
+			}
+			longest = w.Model.Positions // its calls are drawn to fit
+		}
+		longest = min(longest, *cmp.Or(p.Engine.MaxModelLen, new(math.MaxInt)))
+		if held := p.Longest(); held < longest && p.Shortage == nil {
+			return &tooSmall{kind: "cache", text: fmt.Sprintf("The KV cache holds %d tokens, and the longest request has %d.", held, longest)}
+		}
+		if refusals := p.Refusals(); slices.ContainsFunc(refusals, stops) {
+			first := slices.IndexFunc(refusals, stops)
+			shorter, err := p.With(func(e *engine.Settings, _ *latency.Settings) { e.MaxModelLen = &longest })
+			return &tooSmall{kind: p.Name + refusals[first].Rule, text: p.StartUp(p.Name)[first].Text, context: err == nil && !slices.ContainsFunc(shorter.Refusals(), stops)}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,136 @@
+package space
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"sync"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// Constraints say which fleets the user allows.
+type Constraints struct {
+	Base   *config.Base
+	GPUs   []string   // the values of the first axis; nil: the GPU of Base
+	Axes   sweep.Grid // the further axes; nil: the default ones
+	Also   sweep.Grid // axes beside those
+	Levers []string   // the names of those that may win
+	// Borders are prompt lengths at which to try two buckets. AutoBorders takes them from the trace.
+	Borders     []int
+	AutoBorders bool
+	MaxGPUs     int
+}
+
+// Scope holds what decides which shapes exist: the user's constraints and the traffic. One scope gives
+// several spaces, such as that of the answer and one for each lever that is priced. It never changes.
+type Scope struct {
+	Constraints
+	Lab      *sweep.Lab
+	Fixed    *config.Base // Base without scaling and faults
+	Traffic  *traffic
+	admitted []*lever     // the levers that may win
+	buckets  []keys.Value // the values that the borders add to the axis of pools
+	startUps *sync.Map    // see [Scope.startUp]
+}
+
+// NewScope reads the trace, which the lab must have opened, and checks the user's axes.
+func NewScope(lab *sweep.Lab, c Constraints) (s *Scope, err error) {
+	s = &Scope{Constraints: c, Lab: lab, Fixed: withoutChanges(c.Base), admitted: leversNamed(c.Levers), startUps: &sync.Map{}}
+	if s.Traffic, err = readTraffic(lab.Trace(c.Base), c.Base.Written()); err != nil {
+		return nil, err
+	}
+	if s.buckets, err = s.bucketValues(); err != nil {
+		return nil, err
+	}
+	own := s.UserAxes()
+	if s.buckets != nil {
+		own = append(own, keys.Axis{Name: PoolsAxis, At: "--borders", Values: s.buckets})
+	}
+	return s, own.Check(s.Fixed)
+}
+
+// WithBase returns the scope of a configuration that differs only in its load or in its limits on calls.
+func (s *Scope) WithBase(b *config.Base) *Scope {
+	other := *s
+	other.Base = b
+	other.Fixed = withoutChanges(b)
+	return &other
+}
+
+// List returns the shapes that can run, with each combination of the admitted levers. An axis that has a
+// value in held keeps only that one; held may be nil.
+func (s *Scope) List(ctx context.Context, held Labels) (*Space, error) {
+	sp, err := s.newSpace(ctx, combinations(s.admitted), held)
+	if err != nil {
+		return nil, err
+	}
+	return sp, s.check(ctx, sp)
+}
+
+// SearchesDefaults reports whether the default axes are searched, and not those of the user or of a
+// deployment's files.
+func (s *Scope) SearchesDefaults() bool { return s.Axes == nil && s.Base.Deployment() == nil }
+
+// UserAxes returns the GPUs and the axes that the user has named.
+func (s *Scope) UserAxes() (g sweep.Grid) {
+	own, gpus := slices.Concat(s.Axes, s.Also), s.GPUs
+	if gpu := s.Fixed.Written().Latency.GPU; gpus == nil && gpu != "" && !own.Sets(s.Fixed, tunable.GPU) {
+		gpus = []string{gpu}
+	}
+	if gpus != nil {
+		g = append(g, axisOf(tunable.GPU, gpus...))
+		g[0].At = "--gpu"
+	}
+	g = append(g, s.Axes...)
+	for _, axis := range s.Also {
+		if s.Axes == nil && slices.Contains(append(engineKeys(s.Fixed), tunable.Router, tunable.TensorParallel), axis.Name) { // its default values stay
+			axis.Values = slices.Insert(slices.Clone(axis.Values), 0, keys.Value{})
+		}
+		g = append(g, axis)
+	}
+	return g
+}
+
+// IsOwnAxis reports whether the user has named an axis.
+func (s *Scope) IsOwnAxis(name string) bool {
+	return slices.Contains(s.UserAxes().Names(), name) || slices.ContainsFunc(s.admitted, func(l *lever) bool { return l.Key == name })
+}
+
+var changingSection = regexp.MustCompile(`^cluster\.(faults|(.*\.)?scaling)\b`)
+
+// withoutChanges returns a configuration without scaling and faults.
+func withoutChanges(b *config.Base) *config.Base {
+	return b.Without(append(changesOf(b), "cluster.scaling", "cluster.faults")...)
+}
+
+// changesOf returns the sections in which a configuration scales its fleet or gives it faults.
+func changesOf(b *config.Base) (paths []string) {
+	for _, leaf := range b.Leaves() {
+		path := changingSection.FindString(leaf.Path)
+		isEmpty := slices.Contains([]string{"null", "[]", `"none"`}, string(leaf.Value))
+		if path != "" && !isEmpty && !slices.Contains(paths, path) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// RemovedChanges names the scaling and the faults that the user gave, since no candidate has them.
+func (s *Scope) RemovedChanges() (found metrics.Findings) {
+	for _, path := range changesOf(s.Base) {
+		advice := "to size an autoscaled fleet, give reprise sweep the key " + path + ".max as an axis"
+		if path == "cluster.faults" {
+			advice = "to size a fleet that survives them, use reprise sweep --vary instances"
+		}
+		found.Add("no_effect", "%s has no effect on the answer, because the search tries only fixed fleets without faults: %s.", path, advice)
+	}
+	return found
+}
+
+// HasBorders reports whether fleets with two buckets are tried, as --borders asks.
+func (s *Scope) HasBorders() bool { return s.buckets != nil }

@@ -1,0 +1,198 @@
+package space
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// Kind says which pools a shape has. At equal cost the simpler one wins.
+type Kind int
+
+const (
+	OnePool Kind = iota
+	PairedPools
+	SeveralBuckets
+)
+
+// Cell is what a buyer compares: a kind of fleet on a GPU type.
+type Cell struct {
+	GPU  string
+	Kind Kind
+}
+
+// Shape is a fleet without its numbers of instances.
+type Shape struct {
+	Cell
+	index   int // in the order of the axes
+	labels  Labels
+	aliases []Labels // of the equal shapes that were left out
+	perRank Labels   // as for its family
+	changes int      // the axes on which it differs from today's servers
+	levers  []string
+	pools   []*run.Pool // they say what an instance runs and costs
+	repairs []study.Repair
+	parts   [2]*Part // of a pair
+
+	// setup is resolved when a trial first needs it, because most pairs are never tried.
+	setup func() (*setup, error)
+
+	// otherRouter marks a shape that differs from another only in its router. Where nothing is routed, the
+	// other one stands for it.
+	otherRouter bool
+	// byChance marks a router that draws at random, which rarely beats one that knows the loads.
+	byChance bool
+	// The methods of these names explain them.
+	initial, measured, advisory, auxiliary bool
+}
+
+// setup is the configuration of a shape.
+type setup struct {
+	base     *config.Base
+	sections []string // with each pool's own keys
+	// counts, if set, turns a candidate's numbers of instances into those of the sections.
+	counts       func([]int) []int
+	answerTokens int32 // as in [run.Variation]
+}
+
+// Part is one pool of the pairs of a family: its layout, its repair, and for prefill the router.
+type Part struct {
+	choice
+	common *commonChoice
+	pool   *run.Pool
+	repair []study.Repair
+	// These are as for a shape.
+	initial, otherRouter bool
+}
+
+// commonChoice holds what the pairs have in common whose parts can be combined freely.
+type commonChoice struct {
+	choice
+	base    *config.Base
+	perRank Labels // its values from [engineGrid]
+}
+
+// Labels returns the shape's value on each axis that applies to it.
+func (h *Shape) Labels() Labels { return h.labels }
+
+// Pools returns the resolved pools, which say what an instance runs and costs. Their sizes mean nothing.
+func (h *Shape) Pools() []*run.Pool { return h.pools }
+
+// Levers returns the names of the shape's levers.
+func (h *Shape) Levers() []string { return h.levers }
+
+// Repairs returns the defaults that were lowered so that the shape's servers start.
+func (h *Shape) Repairs() []study.Repair { return h.repairs }
+
+// Part returns the [Prefill] or the [Decode] part of a pair. A pool beside a stand-in has only its own.
+func (h *Shape) Part(pool int) *Part { return h.parts[pool] }
+
+// IsInitial reports whether the shape is among the few that are tried while no fleet is known to pass.
+func (h *Shape) IsInitial() bool { return h.initial }
+
+// IsMeasured reports whether the latency model has been compared with real servers like the shape's.
+func (h *Shape) IsMeasured() bool { return h.measured }
+
+// IsAdvisory reports whether the shape is only shown among the alternatives, and cannot win.
+func (h *Shape) IsAdvisory() bool { return h.advisory }
+
+// IsAuxiliary reports whether the shape only serves a step of the search: it is one pool of a pair alone, or
+// it was changed to check the winner. Its trials are not listed among the results.
+func (h *Shape) IsAuxiliary() bool { return h.auxiliary }
+
+// Has reports whether a shape has a value of an axis.
+func (h *Shape) Has(axis, label string) bool {
+	return h.labels[axis] == label || slices.ContainsFunc(h.aliases, func(l Labels) bool { return l[axis] == label })
+}
+
+// Differences counts the axes of another shape on which this one has a different value.
+func (h *Shape) Differences(other *Shape) (n int) {
+	for axis, label := range other.labels {
+		n += OneIf(!h.Has(axis, label))
+	}
+	return n
+}
+
+// BySimplicity puts the shape first that is easier to run and to trust, which breaks ties in cost. In this
+// order, it prefers one that can win, one without buckets (no real router exists for them), fewer levers,
+// fewer changes to today's servers, a measured one, and a single pool.
+func BySimplicity(a, b *Shape) int {
+	ranks := func(h *Shape) []int {
+		return []int{OneIf(h.advisory), OneIf(h.Kind == SeveralBuckets), len(h.levers), h.changes, OneIf(!h.measured), int(h.Kind)}
+	}
+	return slices.Compare(ranks(a), ranks(b))
+}
+
+// AuxiliaryWith returns a shape that is no candidate: h with further assignments.
+func (h *Shape) AuxiliaryWith(assignments ...keys.Assignment) *Shape {
+	other := *h
+	other.auxiliary = true
+	other.setup = sync.OnceValues(func() (*setup, error) {
+		own, err := h.setup()
+		if err != nil {
+			return nil, err
+		}
+		changed := *own
+		changed.base, err = own.base.With(assignments...)
+		return &changed, err
+	})
+	return &other
+}
+
+// resolve returns the setup of a shape with the configuration b, or why it cannot run.
+func (s *Scope) resolve(h *Shape, b *config.Base) (*setup, error) {
+	p, err := s.Lab.Point(withoutTotal(b))
+	if err == nil {
+		p, err = s.withDeepEP(p)
+	}
+	if err == nil {
+		err = s.guard(p.Plan, metrics.Aggregated)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defaults := s.defaultsInUse(h.labels, b, poolsOf(p.Plan)) // so that the answer names them
+	b, err = p.Base.With(append(s.asLaunched(h, p), defaults.set...)...)
+	return &setup{base: b, sections: p.Sections}, err
+}
+
+// Vary resolves a configuration with further assignments.
+func (s *Scope) Vary(b *config.Base, assignments ...keys.Assignment) (*sweep.Point, error) {
+	b, err := b.With(assignments...)
+	if err != nil {
+		return nil, err
+	}
+	return s.Lab.Point(b)
+}
+
+func poolsOf(plan *run.Plan) (pools []*run.Pool) {
+	for i := range plan.Pools {
+		pools = append(pools, &plan.Pools[i])
+	}
+	return pools
+}
+
+// gpuOf names the GPU types of pools.
+func gpuOf(pools []*run.Pool) string {
+	var names []string
+	for _, p := range pools {
+		if name := cmp.Or(p.GPUName(), p.Latency.GPU); !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, " + ")
+}
+
+// CanRun reports whether the shape's configuration resolves. That of a pair is not checked before.
+func (h *Shape) CanRun() bool {
+	_, err := h.setup()
+	return err == nil
+}

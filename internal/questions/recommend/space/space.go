@@ -1,0 +1,108 @@
+package space
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// Space holds the shapes of a search, in the order of the axes.
+type Space struct {
+	scope    *Scope
+	axes     sweep.Grid // each name once, with the labels of all its values
+	varied   []string   // the keys that the default axes and the levers set
+	shapes   []*Shape   // those that can win
+	advisory []*Shape
+	excluded []*exclusion
+	gaps     []gap
+	today    Labels // see [Scope.todaysLabels]
+}
+
+// Scope returns what the space was listed from.
+func (sp *Space) Scope() *Scope { return sp.scope }
+
+// Axes returns each axis once, with the labels of all its values.
+func (sp *Space) Axes() sweep.Grid { return sp.axes }
+
+// Shapes returns the shapes that can win.
+func (sp *Space) Shapes() []*Shape { return sp.shapes }
+
+// Gaps returns the shapes that lie between two neighbouring values of an engine axis.
+func (sp *Space) Gaps() []gap { return sp.gaps }
+
+// Likely returns the shapes that are explored. The proof and the alternatives try the others.
+func (sp *Space) Likely() []*Shape {
+	return Where(sp.shapes, func(h *Shape) bool { return !h.byChance })
+}
+
+// InitialShapes returns the few shapes that stand for all.
+func (sp *Space) InitialShapes() []*Shape {
+	if list := Where(sp.shapes, func(h *Shape) bool { return h.initial }); list != nil {
+		return list
+	}
+	return sp.shapes
+}
+
+// ShapesWith returns the shapes that have a value of an axis. Advisory ones count only if there are no others.
+func (sp *Space) ShapesWith(axis, label string) []*Shape {
+	has := func(h *Shape) bool { return h.Has(axis, label) }
+	if list := Where(sp.shapes, has); list != nil {
+		return list
+	}
+	return Where(sp.advisory, has)
+}
+
+// Counterpart returns the shape that equals one of another space, or nil.
+func (sp *Space) Counterpart(other *Shape) *Shape {
+	for _, h := range slices.Concat(sp.shapes, sp.between()) {
+		if h.Cell == other.Cell && maps.Equal(h.labels, other.labels) {
+			return h
+		}
+	}
+	return nil
+}
+
+// Cells returns the cells of all shapes, including the excluded ones, in the order of the axes.
+func (sp *Space) Cells() (list []Cell) {
+	all := slices.Clone(sp.excluded)
+	for _, h := range sp.shapes {
+		all = append(all, &exclusion{Cell: h.Cell, index: h.index})
+	}
+	slices.SortStableFunc(all, func(a, b *exclusion) int { return cmp.Compare(a.index, b.index) })
+	for _, e := range all {
+		if !slices.Contains(list, e.Cell) {
+			list = append(list, e.Cell)
+		}
+	}
+	return list
+}
+
+// Varies reports whether the space sets a key.
+func (sp *Space) Varies(key string) bool {
+	return slices.ContainsFunc(sp.varied, func(own string) bool { return keys.Within(key, own) })
+}
+
+// Findings names what the user gave and no shape uses, and what the times of the shapes only assume.
+func (sp *Space) Findings() metrics.Findings {
+	return slices.Concat(sp.contextFinding(), sp.uncorrected(), sp.idleLevers())
+}
+
+// uncorrected names the shapes of the search for which the correction is only assumed, or to which it
+// does not apply, and repeats the doubts of its fit.
+func (sp *Space) uncorrected() (found metrics.Findings) {
+	seen := map[*run.Pool]bool{}
+	for _, h := range sp.shapes {
+		for _, p := range h.pools {
+			if !seen[p] {
+				found.Join(p.CorrectionFindings()...)
+			}
+			seen[p] = true
+		}
+	}
+	return found
+}

@@ -1,0 +1,199 @@
+package space
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/questions/trial"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// requests writes a log of n requests, one in a second, with prompts of so many tokens or up to 1,000 more.
+func requests(t *testing.T, n, prompt int) string {
+	text := "timestamp_ms,input_tokens,output_tokens\n"
+	for i := range n {
+		text += fmt.Sprintf("%d,%d,8\n", 1000*i, prompt+i*337%1000)
+	}
+	path := filepath.Join(t.TempDir(), "requests.csv")
+	if err := os.WriteFile(path, []byte(text), 0o666); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func sparse(t *testing.T) string { return requests(t, 12, 1000) }
+
+func hardwareOf(gpu, model string) string {
+	return fmt.Sprintf("latency={gpu: %s, model_name: %s}", gpu, model)
+}
+
+func roomy(c *Constraints) { c.MaxGPUs = 128 }
+
+// ask is a question in the words of the command line.
+type ask struct {
+	trace, command string
+	set, vary      []string
+	change         func(*Constraints)
+}
+
+func (a ask) list(t *testing.T) *Space {
+	t.Helper()
+	check := func(err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	base, err := config.LoadBase(config.Sources{Trace: []string{a.trace}, Set: a.set, ServerCommand: a.command})
+	check(err)
+	c := Constraints{Base: base, MaxGPUs: 8}
+	for _, argument := range a.vary {
+		axis, err := keys.ParseAxis("--vary", argument)
+		check(err)
+		c.Axes = append(c.Axes, axis)
+	}
+	if a.change != nil {
+		a.change(&c)
+	}
+	lab := &sweep.Lab{Runner: trial.NewRunner(0, nil)}
+	check(lab.Open(c.Base, nil))
+	scope, err := NewScope(lab, c)
+	check(err)
+	sp, err := scope.List(t.Context(), nil)
+	check(err)
+	return sp
+}
+
+func TestLayoutsFollowTheModelAndTheLink(t *testing.T) {
+	for hardware, want := range map[string][2]string{
+		hardwareOf("h100-sxm", "llama-3.1-8b"):   {"1,2,4,8", "16"},
+		hardwareOf("h100-sxm", "llama-3.1-405b"): {"16,16 DCP2,8 PP2,8 PP4", "DP"},
+		hardwareOf("h100-sxm", "deepseek-v3"):    {"TP8 PP4 DCP8,DP16 EP16,DP32 EP32", "DP64"},
+		hardwareOf("gb200", "qwen3-30b-a3b"):     {"DP16 EP16,DP32 EP32,DP64 EP64", "TP16"},
+		hardwareOf("b200-sxm", "qwen3-30b-a3b"):  {"TP8,TP8 DCP2", "DP16"},
+	} {
+		sp := ask{trace: sparse(t), set: []string{hardware, "sla.ttft_ms=1000", tunable.Router + "=round_robin", "cluster.topology=aggregated", "engine.max_num_batched_tokens=8192"}, change: roomy}.list(t)
+		list := func(role metrics.Pool) string {
+			var all []string
+			for _, v := range sp.Scope().layouts(sp.Scope().Fixed, role)[0].Values {
+				all = append(all, v.Label)
+			}
+			return strings.Join(all, ",")
+		}
+		if got := list(metrics.Aggregated); !strings.Contains(got, want[0]) || strings.Contains(got, want[1]) || strings.Contains(list(metrics.PrefillPool), "DCP") {
+			t.Errorf("%s: %s, want %s and no %s", hardware, got, want[0], want[1])
+		}
+	}
+}
+
+func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
+	for name, c := range map[string]struct {
+		set  []string
+		want string // the keys that are lowered, or the error
+	}{
+		"fits":              {[]string{hardwareOf("h100-sxm", "llama-3.1-8b")}, ""},
+		"context":           {[]string{hardwareOf("l4", "llama-3.1-8b")}, tunable.Context},
+		"states":            {[]string{hardwareOf("h100-sxm", "qwen3.5-27b")}, tunable.Sequences},
+		"the user's length": {[]string{hardwareOf("l4", "llama-3.1-8b"), tunable.Context + "=131072"}, "would not start"},
+		"the user's batch":  {[]string{hardwareOf("h100-sxm", "qwen3.5-27b"), tunable.Sequences + "=1024"}, "would not start"},
+	} {
+		sp := ask{trace: sparse(t), set: append(c.set, "sla.ttft_ms=1000"), vary: []string{"seed=1"}}.list(t)
+		start := sp.Scope().startUp(sp.Scope().Fixed, metrics.Aggregated)
+		if start.err != nil {
+			if c.want == "" || !strings.Contains(start.err.Error(), c.want) {
+				t.Errorf("%s: %v", name, start.err)
+			}
+			continue
+		}
+		if c.want == "" && start.repairs == nil {
+			continue
+		}
+		if len(start.repairs) != 1 || start.repairs[0].Key != c.want {
+			t.Fatalf("%s: %v, want %s", name, start.repairs, c.want)
+		}
+		sequences, context := 2*start.repairs[0].Value, 0
+		if c.want == tunable.Context {
+			sequences, context = 0, start.repairs[0].Value+sweep.ContextStep
+		}
+		if sp.Scope().start(sp.Scope().Fixed, metrics.Aggregated, sequences, context).err == nil {
+			t.Errorf("%s: %v is lower than needed", name, start.repairs)
+		}
+	}
+}
+
+func TestDraftsOnSGLangLiftItsCapOnRequests(t *testing.T) {
+	for own, want := range map[string]int{"seed=1": draftingSequences, tunable.Sequences + "=32": 32} {
+		sp := ask{trace: sparse(t), vary: []string{"seed=1"}, change: func(q *Constraints) { q.Levers = []string{"mtp"} },
+			set: []string{hardwareOf("b200-sxm", "deepseek-v3"), "sla.ttft_ms=1000", tunable.TensorParallel + "=8", "engine.backend=sglang", own}}.list(t)
+		if got := sp.Shapes()[1].Pools()[0].Engine; got.Speculative == nil || got.MaxNumSeqs != want {
+			t.Errorf("with %s: %d sequences, want %d", own, got.MaxNumSeqs, want)
+		}
+	}
+}
+
+func TestBordersKeepABucketRouterThatTheUserHasSet(t *testing.T) {
+	sp := ask{trace: sparse(t), set: []string{"sla.ttft_ms=1000", bucketRouterKey + "=spill"}}.list(t)
+	sp.Scope().AutoBorders = true
+	values, err := sp.Scope().bucketValues()
+	if err != nil || len(values) == 0 || (sweep.Grid{{Values: values}}).Sets(sp.Scope().Fixed, bucketRouterKey) {
+		t.Errorf("%v, %v", values, err)
+	}
+}
+
+func TestTheDefaultSpaceLeavesOutWhatTheUserFixed(t *testing.T) {
+	const dense, moe = "latency={gpu: h200-sxm, model_name: llama-3.1-8b}", "latency={gpu: h200-sxm, model_name: qwen3-30b-a3b}"
+	plain, chat := sparse(t), "../../../../examples/mooncake.jsonl.gz"
+	for want, a := range map[string]ask{
+		"gpu 1, mode 4, tensor_parallel_size 4, max_num_batched_tokens 4, pools 2": {trace: plain, set: []string{dense}, command: "vllm serve M -tp 2 --max-num-batched-tokens 4096"},
+		"gpu 1, mode 7, chunked_prefill_size 3, pools 2":                           {trace: chat, set: []string{dense, tunable.TensorParallel + "=2", "engine.backend=sglang", "limits.requests=5"}},
+		"gpu 1, layout 12, pools 2":                                                {trace: plain, set: []string{moe, tunable.Router + "=round_robin", "engine.max_num_batched_tokens=8192"}},
+		"gpu 1, mode 4, max_num_batched_tokens 3, layout 2":                        {trace: plain, set: []string{moe, tunable.TensorParallel + "=2", "cluster={prefill: {}, decode: {}}"}},
+		"mode 4, max_num_batched_tokens 3":                                         {trace: plain},
+	} {
+		a.set = append(a.set, "sla.ttft_ms=1000")
+		sp := a.list(t)
+		var got []string
+		for _, axis := range sp.Axes() {
+			got = append(got, fmt.Sprint(axis.Name[strings.LastIndexByte(axis.Name, '.')+1:], " ", len(axis.Values)))
+		}
+		if strings.Join(got, ", ") != want {
+			t.Errorf("%v, want %s", got, want)
+		}
+	}
+}
+
+func TestShapesThatCannotServeAreExcluded(t *testing.T) {
+	trace := requests(t, 2, 30000)
+	for want, set := range map[string][]string{
+		"TP1: llama-3.1-70b needs":                    {"latency={gpu: h100-sxm, model_name: llama-3.1-70b}", "engine.max_model_len=131072"},
+		"TP8: .*no multiple of the quantization":      {"engine.backend=sglang", "latency={gpu: h200-sxm, model_name: qwen3-235b-a22b-fp8}"},
+		"holds 19999 tokens, and the longest request": {"engine={backend: sglang, num_gpu_blocks: 20000}"},
+	} {
+		sp := ask{trace: trace, set: append(set, "sla.ttft_ms=1000")}.list(t)
+		if got := fmt.Sprint(sp.Exclusions()); !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("%s, want %q", got, want)
+		}
+		if unused := sp.Findings().Has("unused_context"); unused != strings.Contains(want, "llama") {
+			t.Errorf("%s: unused context: %v", want, unused)
+		}
+	}
+}
+
+func TestTiesGoToTheSimplerFleet(t *testing.T) {
+	ranked := []*Shape{
+		{measured: true}, {}, {Cell: Cell{Kind: PairedPools}}, {measured: true, changes: 1}, {measured: true, levers: []string{"fp8"}},
+		{measured: true, Cell: Cell{Kind: SeveralBuckets}}, {measured: true, advisory: true},
+	}
+	for i, h := range ranked[1:] {
+		if BySimplicity(ranked[i], h) >= 0 {
+			t.Errorf("shape %d does not beat the next", i)
+		}
+	}
+}

@@ -1,0 +1,130 @@
+package space
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/trace"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// traffic holds what the space and the guards need to know of a trace.
+type traffic struct {
+	prompts        []int32 // ascending
+	longestCall    int     // prompt and output
+	longestOutput  int
+	sharesPrefixes bool // prompts may share prefixes
+	sessions       bool
+	// ClosedLoop: calls wait for earlier ones, so a slow fleet gets less load.
+	ClosedLoop bool
+	MultiStep  bool // some tasks have several steps
+	Assumed    bool
+	// FixedTasks: a number of users or slots limits the tasks that are active.
+	FixedTasks   bool
+	Calls, Tasks float64 // about as many as a run of a log has
+}
+
+// readTraffic reads the calls that the configuration releases. It refuses a trace without a load.
+func readTraffic(t trace.Trace, c *config.Config) (*traffic, error) {
+	r, a := t.Report(), c.Arrival
+	a.ImplyMode()
+	f := &traffic{sharesPrefixes: !run.LengthsOnly(t), ClosedLoop: a.Mode == workload.ModeConcurrency || !r.Independent && a.Turns != workload.TurnsRecorded}
+	f.MultiStep = !r.Independent
+	f.FixedTasks = a.Mode == workload.ModeConcurrency || a.Capped()
+	f.Assumed = t.Header().Format == assumed.Format
+	if f.Assumed {
+		f.sharesPrefixes = c.Trace.SharedPrefix > 0 || *cmp.Or(c.Trace.Cached, new(0.0)) > 0
+	}
+	if StartsAtOnce(t, c) {
+		deadline := "makespan<=1h"
+		if r.Calls == r.Tasks {
+			deadline = "e2e<=1h"
+		}
+		return nil, fmt.Errorf("all %ss of the trace start at once, so it does not say how much load to size for: want --rate or --concurrency, or the deadline of a batch job, such as --slo '%s'",
+			human.Task(r.Calls == r.Tasks), deadline)
+	}
+	limit := *cmp.Or(c.Limits.Requests, new(math.MaxInt))
+	f.Calls = min(float64(limit), float64(r.Calls)**cmp.Or(a.Scale, new(1.0)))
+	f.Tasks = f.Calls * float64(r.Tasks) / float64(r.Calls)
+	if a.Scale != nil { // it decides which calls come first
+		limit = math.MaxInt
+	}
+	err := trace.Each(t, func(task *trace.Task) error {
+		for i := 0; i < len(task.Nodes) && (len(f.prompts) < limit || !r.Independent); i++ {
+			if n := &task.Nodes[i]; n.Kind == trace.LLM {
+				f.prompts = append(f.prompts, n.InputTokens)
+				f.longestCall, f.longestOutput = max(f.longestCall, int(n.InputTokens)+int(n.OutputTokens)), max(f.longestOutput, int(n.OutputTokens))
+				f.sessions = f.sessions || n.Turn > 0 || task.Calls() > 1
+			}
+		}
+		return nil
+	})
+	if err == nil && f.prompts == nil {
+		err = errors.New("no call is released: want a trace with calls, and --limit above 0")
+	}
+	slices.Sort(f.prompts)
+	if f.Assumed && err == nil { // a run draws more calls than this sample has
+		f.longestCall = f.PromptQuantile(1) + f.longestOutput
+	}
+	return f, err
+}
+
+// Released returns the number of calls that were read.
+func (f *traffic) Released() int { return len(f.prompts) }
+
+// PromptQuantile returns a quantile of the prompts' lengths.
+func (f *traffic) PromptQuantile(q float64) int {
+	return int(f.prompts[int(q*float64(len(f.prompts)-1))])
+}
+
+// divides reports whether there are prompts on both sides of a border.
+func (f *traffic) divides(border int) bool {
+	return f.PromptQuantile(0) <= border && border < f.PromptQuantile(1)
+}
+
+// borders returns the median, p75 and p90 of the prompts' lengths, rounded to two digits, as far as they
+// divide the prompts.
+func (f *traffic) borders() (list []int) {
+	for _, q := range []float64{0.5, 0.75, 0.9} {
+		tokens, unit := f.PromptQuantile(q), 1
+		for tokens/unit >= 100 {
+			unit *= 10
+		}
+		if rounded := (tokens + unit - 1) / unit * unit; f.divides(rounded) {
+			list = append(list, rounded)
+		} else if f.divides(tokens) {
+			list = append(list, tokens)
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(list)))
+}
+
+// StartsAtOnce reports whether a configuration plays a trace as recorded whose tasks all start together.
+func StartsAtOnce(t trace.Trace, c *config.Config) bool {
+	r, a := t.Report(), c.Arrival
+	a.ImplyMode()
+	return a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil && r.FirstMs == r.LastMs && r.Calls > 1
+}
+
+// Scaling returns the assignments that multiply the conversations of a configuration, and its limit on calls.
+func Scaling(b *config.Base, factor float64) []keys.Assignment {
+	const digits = 1e12 // 1.1 × 3 is not 3.3
+	c, scale := b.Written(), factor
+	if c.Arrival.Scale != nil {
+		scale *= *c.Arrival.Scale
+	}
+	assignments := []keys.Assignment{Assign(sweep.Scale, math.Round(scale*digits)/digits)}
+	if calls := c.Limits.Requests; calls != nil {
+		assignments = append(assignments, Assign("limits.requests", int(max(1, min(math.Round(float64(*calls)*factor), math.MaxInt32)))))
+	}
+	return assignments
+}
