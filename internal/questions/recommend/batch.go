@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// admitBatch takes a trace whose tasks start together for a batch job, if the target has a deadline for their ends.
-// The job is one burst, so the deadline includes every wait. All of it must be done by then, unless
+// admitBatch treats a trace whose tasks all start together as a batch job, if the target has a deadline for their
+// ends. The job arrives as one burst, so the deadline includes every wait. All tasks must be done by then, unless
 // the user has named a share.
 func (s *Study) admitBatch() (err error) {
 	t, c := s.lab.Trace(s.Base), s.Base.Written()

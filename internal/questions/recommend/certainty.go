@@ -20,10 +20,12 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// oversize is how many times --max-gpus the fleets that check the winner may have.
+// oversize is the factor by which the fleets that only check the winner may exceed it, or --max-gpus.
 const oversize = 4
 
-// sensitivity sizes the best fleet's shape for faster, slower and uncalibrated passes.
+// sensitivity sizes the best fleet's shape for passes that are faster and slower by the model error, and for a
+// latency model without its calibration. It takes the place of a confidence interval, since chance is the smallest
+// of the answer's errors.
 func sensitivity(ctx context.Context, c *search.Selection, best *search.Outcome, a *Answer) (found metrics.Findings, err error) {
 	y, pools := &a.Sensitivity, best.Point.Plan.Pools
 	speedup := func(factor float64) func(*run.Pool) any {
@@ -77,7 +79,8 @@ func calibrationFinding(a *Answer) (found metrics.Findings) {
 	return found
 }
 
-// closedLoop compares the best fleet with a much larger one, if its own latency decides its load.
+// closedLoop warns that a slow fleet gets less load if calls wait for earlier ones. To show how much that matters,
+// it runs a much larger fleet.
 func closedLoop(ctx context.Context, s *search.Search, best *search.Outcome) (found metrics.Findings, err error) {
 	if !s.Space().Scope().Traffic.ClosedLoop || best.Point.Plan.SLA.BoundsTasks() {
 		return nil, nil
@@ -93,9 +96,10 @@ func closedLoop(ctx context.Context, s *search.Search, best *search.Outcome) (fo
 	return found, nil
 }
 
-// cautions returns what the best fleet's own run says about the question. It leaves out overload: the
-// target allows the periods that the fleet has, and the worst window shows them. A common start
-// that the fleet survives decides nothing.
+// cautions returns the findings of the best fleet's run that bear on the answer, and warns of a trace that is too
+// short. A trace should span 10 minutes, and 20 times the p90 of a call. Overload is left out, because the target
+// allows it and the worst window shows it. So is the common start of a closed loop, since the fleet has passed
+// despite it.
 func cautions(sp *space.Space, best *search.Outcome, confirmed *study.Confirmation) metrics.Findings {
 	found := slices.DeleteFunc(best.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" || f.Code == "common_start" })
 	if slices.ContainsFunc(sp.Shapes(), routesByProgram) {
@@ -201,7 +205,8 @@ func failure(o *search.Outcome) string {
 	return "it attains " + human.Attainment(o.Attained())
 }
 
-// longPrompts warns if the best fleet spends the misses that the target allows on its longest prompts.
+// longPrompts warns if the misses that the target allows fall mostly on the longest prompts, as they often do in
+// the cheapest fleet.
 func longPrompts(s *space.Scope, best *search.Outcome) (found metrics.Findings) {
 	if best.SacrificesLongPrompts(&s.Lab.Target) {
 		found.Add("long_prompts", "This fleet passes by sacrificing its longest prompts: the longest 5 %%, from about %s tokens, attain only %s. If they matter, raise --attain, or give them a class with its own target.",

@@ -153,7 +153,7 @@ func TestTheSteadyPriceHasTheRateThatWasAskedFor(t *testing.T) {
 }
 
 // One sequence at a time passes only the given traffic, with any router. Eight hold on one instance.
-func TestAfterAReplacementTheOtherValuesAreSoughtBesideTheNewFleet(t *testing.T) {
+func TestAfterAReplacementTheOtherValuesAreSizedBesideTheNewFleet(t *testing.T) {
 	a := overloaded(t)
 	a.set = []string{"sla.ttft_ms=20000", a.set[1]}
 	a.vary = []string{"seed=1,2,3", "engine.max_num_seqs=1,8"}

@@ -13,9 +13,9 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// asFitted keeps a fitted model or a table to the deployment that was measured: its times are the same
-// for any other, so that one GPU would seem as fast as eight. A fit that names its deployment supplies
-// the keys that are not set.
+// asFitted restricts the search to the deployment on which a fitted model or a table was measured. Its times do
+// not depend on the GPU or the layout, so one GPU would seem as fast as eight. A fit that names its deployment
+// supplies the keys that the user has not set.
 func asFitted(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, error) {
 	l := &b.Written().Latency
 	if card := b.Loader().CorrectionOf(*l); card != nil {

@@ -21,7 +21,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// frontier finds what a token costs at each speed for a user. Its search has no target and no load.
+// frontier finds the Pareto front of cost against speed: the lowest cost of a token at each speed for a user,
+// where speed is 1000 ÷ the mean TPOT in ms. It needs no target, and sets the load itself.
 type frontier struct {
 	scope   *space.Scope
 	space   *space.Space
@@ -131,7 +132,8 @@ func (f *frontier) addTo(ctx context.Context, a *Answer) (all []*loadPoint, err 
 	return all, nil
 }
 
-// onGPU climbs the ladder of each layout of a GPU type, and then runs the splits that may cost less.
+// onGPU runs a concurrency sweep for each layout of a GPU type, then the loads at round speeds, and then the
+// splits that may cost less.
 func (f *frontier) onGPU(ctx context.Context, shapes []*space.Shape) ([]*loadPoint, error) {
 	sweeps, err := f.sweepAll(ctx, space.Where(shapes, func(h *space.Shape) bool { return h.Kind != space.PairedPools }))
 	if err != nil {
@@ -146,13 +148,14 @@ func (f *frontier) onGPU(ctx context.Context, shapes []*space.Shape) ([]*loadPoi
 	return append(singles, splits...), err
 }
 
-// paretoFront returns the runs than which no other is both faster and cheaper.
+// paretoFront returns the steady runs that no other run beats in both speed and cost.
 func paretoFront(all []*loadPoint) []*loadPoint {
 	steady := slices.DeleteFunc(slices.Clone(all), func(r *loadPoint) bool { return !r.hasSpeed() })
 	return study.Pareto(steady, func(r *loadPoint) (speed, cost float64) { return r.speed(), r.tokenCost() })
 }
 
-// ofEverySweep lists the findings that only say that a closed loop is one, or that its top is crowded.
+// ofEverySweep lists the warnings that every concurrency sweep raises, such as overload at its highest
+// concurrency. They say nothing about the question.
 var ofEverySweep = []string{"overload", "common_start", "not_steady", "load_not_reached", "no_pauses", "idle_instances", "few_tasks", "short_window"}
 
 // findingsOf returns what a run on the frontier says about the question.
@@ -181,7 +184,7 @@ func (f *frontier) describe(r *loadPoint) study.FrontierPoint {
 	return p
 }
 
-// label names a run by its layouts, its levers, and its values of those axes that these do not show.
+// label names a run by its layouts, its levers, and its values on the user's other axes.
 func (f *frontier) label(r *loadPoint, withCounts bool) string {
 	var pools []string
 	for i, d := range r.Deployments() {

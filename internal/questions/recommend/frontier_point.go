@@ -12,7 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 )
 
-// loadPoint is a candidate's run at one concurrency.
+// loadPoint is one run of a concurrency sweep: a candidate with so many slots, each of which is a call in flight
+// or a user.
 type loadPoint struct {
 	*search.Outcome
 	slots int
@@ -25,7 +26,8 @@ func (r *loadPoint) speed() float64 { return study.PerUser(r.Figure("mean_tpot_m
 // hasSpeed reports whether a run was steady, and had answers of several tokens that took time.
 func (r *loadPoint) hasSpeed() bool { return r.tokensPerS > 0 && study.Known(r.speed()) != nil }
 
-// tokenCost returns the cost of an hour over the tokens of a second.
+// tokenCost returns the cost of an hour divided by the tokens of a second, which is proportional to the cost of a
+// token.
 func (r *loadPoint) tokenCost() float64 { return r.Cost() / r.tokensPerS }
 
 func (r *loadPoint) callS() float64 { return r.Figure("mean_e2e_latency_ms") / 1000 }
@@ -47,7 +49,7 @@ const (
 	leastUserCalls  = 1500
 	mostUserCalls   = 6000
 	shortestWindowS = 600
-	// A pilot run of this length shows how fast the first users of a ladder send calls.
+	// A pilot run of this length shows how fast the first users of a sweep send calls.
 	pilotWindowS = 7200
 )
 
@@ -60,7 +62,8 @@ func (f *frontier) slotsKey() string {
 	return "arrival.concurrency"
 }
 
-// stretch returns the independent calls that keep so many slots of a candidate busy.
+// stretch returns the independent calls that keep the slots of a run busy. They come from an order of the trace in
+// which any stretch has the mean lengths of all, so a short run stands for the whole trace.
 func (f *frontier) stretch(r *loadPoint) *run.Stretch {
 	slots := r.slots
 	cached := 0.0 // tokens
@@ -77,7 +80,7 @@ func (f *frontier) stretch(r *loadPoint) *run.Stretch {
 
 func (f *frontier) taskCalls() float64 { return float64(f.report.Calls) / float64(f.report.Tasks) }
 
-// sample returns how many tasks users repeat: few enough that a run gives each of them its share.
+// sample returns how many tasks the users repeat. They are few enough that each gets its share of a run.
 func (f *frontier) sample(users int) (tasks int) {
 	return max(leastSampleTasks, int(leastSampleCalls/f.taskCalls()), users/2)
 }
@@ -95,7 +98,7 @@ func (f *frontier) userWindow(users int, like *loadPoint) (seconds float64) {
 	return min(max(shortestWindowS, seconds), longestS)
 }
 
-// load gives a rung the point that keeps its slots busy until they have been measured.
+// load resolves the configuration of a run, with a load that keeps its slots busy until they have been measured.
 func (f *frontier) load(r, like *loadPoint) error {
 	const unlimitedS = 1_000_000_000
 	b, answerTokens, err := r.Configure()
@@ -137,7 +140,8 @@ func (f *frontier) runAt(ctx context.Context, c space.Candidate, slots int, like
 	if f.scope.Traffic.MultiStep && like == nil {
 		return f.runAt(ctx, c, slots, r)
 	}
-	// Little's law. The calls that end inside the window are noisier, and some had only the rest of an answer.
+	// Little's law gives a steadier throughput than counting the calls that end inside the window, some of
+	// which had only the rest of an answer.
 	if gapMs := r.Figure("mean_itl_ms"); !f.scope.Traffic.MultiStep && gapMs > 0 {
 		answer := tokens / calls
 		r.tokensPerS = 1000 * float64(slots) * answer / (r.Figure("mean_ttft_ms") + float64((answer-1)*gapMs))

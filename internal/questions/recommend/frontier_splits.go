@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// match is a pair whose pools keep up with each other, going by their runs beside stand-ins.
+// match is a pair whose prefill pool keeps up with its decode pool, judged by the runs of each beside a stand-in.
 type match struct {
 	space.Candidate
 	decoding    *loadPoint // one decode instance alone
@@ -22,7 +22,7 @@ const (
 	mostDecoders = 4
 	// prefillLoad is the share of its highest rate at which a prefill pool is planned.
 	prefillLoad = 0.9
-	// worthwhile is the share of its cost to which a larger match must get, to be preferred.
+	// A match with more decode instances is preferred only below this share of the cost of a smaller one.
 	worthwhile = 0.9
 )
 
@@ -51,8 +51,9 @@ func (f *frontier) splits(ctx context.Context, pairs []*space.Shape, singles []*
 	})
 }
 
-// matches climbs the ladder of each part of a family's pairs. It returns the cheapest match for each
-// rung of the decode parts.
+// matches runs a concurrency sweep for each part of some pairs, beside a stand-in. It returns the cheapest match
+// for each run of a decode part. A decode sweep ends when no prefill pool within --max-gpus could feed it, or when
+// doubling its slots lowers the pair's cost by less than 10 %.
 func (f *frontier) matches(ctx context.Context, pairs []*space.Shape) (list []match, err error) {
 	prefills := f.scope.Isolate(pairs, space.Prefill, nil)
 	sweeps, err := search.Each(ctx, f.scope.Lab, prefills, f.sweep)
@@ -92,7 +93,8 @@ func (f *frontier) matches(ctx context.Context, pairs []*space.Shape) (list []ma
 	return list, nil
 }
 
-// cheapestMatch gives decode instances that run as on a rung the prefill pool with which a call costs least.
+// cheapestMatch returns the pair with the lowest cost for a call whose decode instances each run as in r. highest
+// has the most calls a second that one instance of each prefill part serves.
 func (f *frontier) cheapestMatch(r *loadPoint, pairs []*space.Shape, highest map[*space.Part]float64) (best match, found bool) {
 	for decoders := 1; decoders <= mostDecoders; decoders++ {
 		callsPerS := float64(decoders) * r.callsPerS

@@ -10,20 +10,22 @@ import (
 )
 
 const (
-	// A ladder ends when doubling the concurrency gains less than leastGain in throughput. The calls must
-	// also take longer by crowding, or else the run has merely met other calls.
+	// A sweep ends when doubling the concurrency multiplies the throughput by less than leastGain. The time
+	// of a call must also grow by the factor crowding, or else the run has merely drawn other calls.
 	leastGain = 1.1
 	crowding  = 1.4
 	mostSlots = 1 << 16
-	// It also ends below a speed for which nobody pays, in tokens per second, unless it started near that.
+	// It also ends when a user gets fewer tokens a second than leastSpeed, and less than a quarter of the
+	// speed of its first run.
 	leastSpeed = 10
 
-	// A split for fewer users cannot pay.
+	// The sweep of a pool beside a stand-in starts at so many users, because a split for fewer cannot pay.
 	leastSplitUsers = 8
 )
 
-// sweepUntil runs one instance in each pool of a shape at a concurrency of 1, 2, 4 and so on, for each of its
-// data-parallel ranks. enough, if set, may end it early. It gets the last two rungs.
+// sweepUntil runs a concurrency sweep: one instance in each pool of a shape, with 1, 2, 4, … slots for each
+// data-parallel rank. It ends when the throughput levels off or the users get too slow. enough, if set, gets the
+// last two runs and may end it earlier.
 func (f *frontier) sweepUntil(ctx context.Context, h *space.Shape, enough func(last, r *loadPoint) bool) (points []*loadPoint, err error) {
 	var last *loadPoint
 	first, slowest := h.Pools()[0].Engine.DPSize, 0.0
@@ -58,8 +60,9 @@ func (f *frontier) sweepUntil(ctx context.Context, h *space.Shape, enough func(l
 	return points, nil
 }
 
-// beforeCliff looks for the highest throughput between two rungs if the busier has less, as when the users'
-// contexts no longer fit the cache. It returns the runs by their slots. The first rung may be nil.
+// beforeCliff looks for the highest throughput between two runs, if that with more slots has less. This happens
+// when the users' contexts no longer fit the cache. It bisects the step up to three times, and returns the new
+// runs in the order of their slots. The bracket's first run may be nil.
 func (f *frontier) beforeCliff(ctx context.Context, b bracket) (runs []*loadPoint, err error) {
 	const bisections, level = 3, 0.97
 	for range bisections {
@@ -85,12 +88,13 @@ func (f *frontier) beforeCliff(ctx context.Context, b bracket) (runs []*loadPoin
 	return runs, nil
 }
 
+// sweep runs a whole concurrency sweep.
 func (f *frontier) sweep(ctx context.Context, h *space.Shape) ([]*loadPoint, error) {
 	return f.sweepUntil(ctx, h, nil)
 }
 
-// sweepAll climbs the ladders of some shapes. Those with data-parallel ranks take longest, so they come
-// last, and end once they are outclassed.
+// sweepAll runs the concurrency sweeps of some shapes. Those with data-parallel ranks take longest, so they come
+// last, and end once the others dominate them.
 func (f *frontier) sweepAll(ctx context.Context, shapes []*space.Shape) ([][]*loadPoint, error) {
 	hasRanks := func(h *space.Shape) bool { return h.Pools()[0].Engine.DPSize > 1 }
 	first, err := search.Each(ctx, f.scope.Lab, space.Where(shapes, func(h *space.Shape) bool { return !hasRanks(h) }), f.sweep)
@@ -104,8 +108,9 @@ func (f *frontier) sweepAll(ctx context.Context, shapes []*space.Shape) ([][]*lo
 	return append(first, rest...), err
 }
 
-// isDominated reports whether a ladder cannot catch up with some runs. Once doubling the slots costs a
-// quarter of the speed, half of a token's time grows with them, so its cost can fall by about half at most.
+// isDominated reports whether a sweep cannot reach the Pareto front any more, because a known run is as fast at a
+// third of the cost. Once doubling the slots loses a quarter of the speed, half of a token's time grows with the
+// slots. More slots can then lower the cost of a token by about half at most.
 func isDominated(last, r *loadPoint, known []*loadPoint) bool {
 	const slowed, dearer = 0.75, 3
 	return r.speed() < slowed*last.speed() && slices.ContainsFunc(known, func(other *loadPoint) bool {

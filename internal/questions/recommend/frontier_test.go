@@ -20,7 +20,7 @@ func smallFrontier(t *testing.T, jobs int, set ...string) ask {
 	}
 }
 
-func TestTheFrontierHoldsOnlyUnbeatenWholeRuns(t *testing.T) {
+func TestTheFrontierHoldsOnlyParetoOptimalWholeRuns(t *testing.T) {
 	_, a := smallFrontier(t, 1, "arrival.rate=5").answer(t)
 	singles := slices.DeleteFunc(slices.Clone(a.Frontier), func(p study.FrontierPoint) bool { return p.Pools != study.OnePool })
 	if len(singles) < 4 || len(singles) == len(a.Frontier) || a.Best != nil || !a.Findings.Has("no_effect") {

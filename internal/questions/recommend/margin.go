@@ -12,8 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// headroom finds how much more traffic the best fleet takes: on the given traffic, and then on its copies.
-// A search for the highest load has answered that already.
+// headroom finds how much more traffic the best fleet takes: first on the given traffic, and then on its copies.
 func headroom(ctx context.Context, c *search.Selection, best *search.Outcome, a *Answer) (metrics.Findings, error) {
 	found, err := raiseLoad(ctx, c.Given(), best, a)
 	if err != nil || c.MarginStage() == nil || a.Headroom == nil {
@@ -22,8 +21,8 @@ func headroom(ctx context.Context, c *search.Selection, best *search.Outcome, a 
 	return found, lowerLoad(ctx, c.MarginStage(), best, a)
 }
 
-// lowerLoad takes back the steps of the load that pass only because the given traffic ends. It tries the
-// highest, or the lowest if that costs many copies, and then bisects.
+// lowerLoad lowers the margin to the highest load that also holds on the copies of a search. It first tries the
+// highest load that has passed, or the lowest if a run has many copies, and then bisects.
 func lowerLoad(ctx context.Context, s *search.Search, best *search.Outcome, a *Answer) error {
 	holds := 0
 	fails := slices.IndexFunc(a.Loads, func(l study.Load) bool { return l.Factor == *a.Headroom }) + 1
@@ -88,7 +87,7 @@ func raiseLoad(ctx context.Context, s *search.Search, best *search.Outcome, a *A
 	return found, nil
 }
 
-// untried returns why a trial says nothing about its load, or nil.
+// untried returns why a trial does not show whether the fleet takes its load, or nil if it does.
 func untried(t *study.Trial, target *study.Target) (why metrics.Findings) {
 	switch {
 	case t.Status != study.OK:
@@ -109,8 +108,8 @@ func (a *Answer) addLoad(factor float64, t *study.Trial, target *study.Target) {
 	}
 }
 
-// commonStart finds the cheapest fleet that misses the target only because a closed loop starts all
-// its slots at once. It tries each scout at its largest size below the best fleet's cost.
+// commonStart warns if a cheaper fleet misses the target only because a closed loop starts all its slots at once.
+// It tries each initial shape at its largest size below the best fleet's cost.
 func commonStart(ctx context.Context, s *search.Search, best *search.Outcome) (found metrics.Findings, err error) {
 	if best.Load == nil || best.Load.Start == nil {
 		return nil, nil
@@ -140,7 +139,7 @@ func commonStart(ctx context.Context, s *search.Search, best *search.Outcome) (f
 	return found, nil
 }
 
-// oneFewer takes an instance from the pool of the best fleet that misses it least.
+// oneFewer shows how the best fleet fares with one instance fewer, taken from the pool that can best spare it.
 func oneFewer(ctx context.Context, s *search.Search, best *search.Outcome, a *Answer) (metrics.Findings, error) {
 	var list []space.Candidate
 	for pool, n := range best.Counts {
@@ -153,8 +152,8 @@ func oneFewer(ctx context.Context, s *search.Search, best *search.Outcome, a *An
 	return lockStepOf(o, best), err
 }
 
-// lockStepOf says so if the users fell into step on a smaller fleet, which may be nil, but not on the best
-// one. That may be why the smaller one fails.
+// lockStepOf warns if the users fell into lock step on a smaller fleet, which may be nil, but not on the best one.
+// That may be why the smaller one fails.
 func lockStepOf(smaller, best *search.Outcome) (found metrics.Findings) {
 	if smaller == nil || smaller.Passed || best.Findings().Has("lock_step") {
 		return nil

@@ -19,8 +19,8 @@ type attempt struct {
 	confirmed *search.Outcome // the cheapest fleet that was confirmed; nil if the load does not fit
 }
 
-// mostTraffic answers the question at the highest load at which some fleet holds, to within 5 %. The
-// search at each load is its test.
+// mostTraffic answers the question at the highest load that fits, to within 5 %. A load fits if the search finds a
+// fleet for it within --max-gpus that is confirmed.
 func (s *Study) mostTraffic(ctx context.Context) (*Answer, error) {
 	var fits, first *attempt
 	var found metrics.Findings
@@ -84,9 +84,10 @@ func (s *Study) firstLoad() float64 {
 	return 1
 }
 
-// nextLoad returns the load to try after the highest that fits, which may be nil, and the lowest that fails.
-// Until one fails, it is the load in proportion to the GPUs that are left. overshot says that this has
-// just failed, so that the answer lies a little below.
+// nextLoad returns the next load to try. fits is the highest load that fits, or nil, and fails the lowest that
+// does not. Until one fails, the load grows in proportion to the unused GPUs: if 4 of 16 GPUs serve it, it is
+// multiplied by 4. overshot says that this has just failed, so the answer probably lies a little below. After that
+// the loads are bisected.
 func (s *Study) nextLoad(fits *attempt, fails float64, overshot bool) (load float64, more bool) {
 	const step = 1.15
 	whole := s.Maximize == sweep.Users
@@ -121,8 +122,8 @@ func (s *Study) spaceAt(ctx context.Context, load float64) (*space.Space, error)
 	return s.space.Scope().WithBase(b).List(ctx, nil)
 }
 
-// attempt searches and confirms, without a proof. lower is the attempt of a load that fits, or nil. Any fleet
-// that holds shows that a load fits, so the other shapes are explored only if that of lower has none.
+// attempt tests whether a load fits. lower is the attempt of a load that does, or nil. Any fleet that holds is
+// enough, so the shape that served lower is sized first, and the others only if it fails.
 func (s *Study) attempt(ctx context.Context, sp *space.Space, load float64, lower *attempt) (t *attempt, err error) {
 	t = &attempt{load: load, selection: search.NewSelection(sp, s.Effort)}
 	if lower != nil {

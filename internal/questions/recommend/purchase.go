@@ -12,7 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 )
 
-// purchase rounds the best fleet up to whole nodes, without and with a spare instance in each pool.
+// purchase rounds a fleet up to whole nodes, without and with a spare instance in each pool. Neither is searched
+// again, so another layout may fill its nodes better. It returns nil if a GPU is not known.
 func purchase(b *config.Base, plan *run.Plan) *study.Purchase {
 	if slices.ContainsFunc(plan.Pools, func(p run.Pool) bool { return p.GPU == nil }) {
 		return nil

@@ -1,13 +1,3 @@
-// Package recommend finds the cheapest fleet that meets a target on a trace.
-//
-// A shape is a fleet without its size: a GPU, a router, and pools with their layouts. A candidate is a
-// shape with a number of instances in each pool. The search finds the cheapest single pool, sizes the
-// pools of a pair apart and then together, and confirms the winner on the traffic repeated. Large pools are
-// compared on a screen: with a part of their instances, on that part of the traffic. If all that was little
-// work, or on request, it also proves the winner, and sizes dearer fleets and the levers. Last it asks how
-// much the answer depends on the latency model and the load.
-//
-// No step depends on the order in which trials end, so the answer is the same on any number of cores.
 package recommend
 
 import (
@@ -46,7 +36,7 @@ type Question struct {
 	Attempted func(load float64, holds *study.Fleet)
 }
 
-// Study is a question that has been checked.
+// Study is a question that has been checked, with the shapes that it allows.
 type Study struct {
 	Question
 	lab      *sweep.Lab
@@ -122,7 +112,8 @@ func (s *Study) SoFar() (best *study.Fleet, confirmed bool) {
 	return search.FleetOf(s.current.Space().Scope(), cmp.Or(s.answered, s.current.Unrefuted())), s.answered != nil
 }
 
-// checkQuestion refuses targets and axes for which the cheapest fleet would mean nothing.
+// checkQuestion refuses targets and axes for which the cheapest fleet would mean nothing. A target must bound TTFT
+// or E2E, or else requests could wait without limit. An axis must not change the work or the target.
 func checkQuestion(q *Question) error {
 	sla := q.Base.Written().SLA
 	switch {

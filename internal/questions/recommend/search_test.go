@@ -190,7 +190,7 @@ func TestUsersAbortOnlyTrialsThatWouldFail(t *testing.T) {
 	}
 }
 
-func TestASplitIsSoughtAtLeastAtItsSmallestSize(t *testing.T) {
+func TestASplitIsSearchedAtLeastAtItsSmallestSize(t *testing.T) {
 	_, got := ask{trace: sparse(t), set: []string{hardwareOf("h100-sxm", "llama-3.1-8b"), "sla.ttft_ms=1000", tunable.TensorParallel + "=4", tunable.Router + "=round_robin"}}.answer(t)
 	if split := got.Comparisons[1].Fleet; got.Best.GPUs != 4 || split == nil || split.GPUs != 8 {
 		t.Errorf("best %+v, split %+v", got.Best, split)

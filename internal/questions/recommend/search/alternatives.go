@@ -9,8 +9,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
-// sizeAlternatives sizes fleets with each value that the best one lacks, and measured ones if it is not measured. Without
-// a proof one of them may be better, and then it starts again from that one. It returns the best, or nil.
+// sizeAlternatives sizes a fleet for each value of an axis that the best fleet lacks, and a measured fleet if the
+// best is not measured. Without a proof one of them may be cheaper. It then takes the lead, and the step starts
+// again. The result is the best fleet that holds, or nil.
 func (c *Selection) sizeAlternatives(ctx context.Context) (*Outcome, error) {
 	for before := (*Outcome)(nil); ; {
 		best, err := c.cheapestHolding(ctx)
@@ -27,7 +28,7 @@ func (c *Selection) sizeAlternatives(ctx context.Context) (*Outcome, error) {
 	}
 }
 
-// wanted lists what has not been explored.
+// wanted lists the groups that still need a fleet. Every GPU type and kind of pools has been explored already.
 func (w *alternativeSearch) wanted() (all []rivalGroup) {
 	for _, v := range w.search.otherValues(w.best) {
 		has := w.search.tried.best(func(o *Outcome) bool { return o.Has(v.axis, v.label) }) != nil
@@ -43,26 +44,27 @@ func (w *alternativeSearch) wanted() (all []rivalGroup) {
 	return all
 }
 
-// muchMore is the factor on the cost of a fleet beyond which another is no longer close to it.
+// muchMore is the factor on the best cost above which a fleet that is not on the first screen is sized roughly.
 const muchMore = 1.25
 
-// alternativeSearch looks for the fleets that are shown beside the best one.
+// alternativeSearch sizes the fleets that are shown beside the best one.
 type alternativeSearch struct {
 	search       *Search
 	best, single *Outcome // the cheapest single pool may be nil
 	held         space.Labels
 }
 
-// rivalGroup holds shapes of which the cheapest fleet is wanted.
+// rivalGroup holds shapes of which the answer names the cheapest fleet, such as all those with one router.
 type rivalGroup struct {
 	shapes []*space.Shape
 	axis   string // whose value they share, or ""
-	shown  bool   // else a rough size of one of them is enough
+	shown  bool   // it has a row on the first screen, so its size must be exact
 	asked  bool   // the user has asked for them, so all are searched
 }
 
-// size sizes the shape that is most like the best fleet, and if that never passes, the one most like the
-// best single pool. It also searches the other shapes if they were asked for, or if no measured one has passed.
+// size sizes the shape of a group that is most like the best fleet. If that never passes, it sizes the one that is
+// most like the best single pool. It searches the other shapes too if the user asked for the group, or if no
+// measured shape has passed.
 func (w *alternativeSearch) size(ctx context.Context, want rivalGroup) (err error) {
 	var o *Outcome
 	l := UpTo(w.search.scope.MaxGPUs)

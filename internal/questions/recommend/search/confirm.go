@@ -10,7 +10,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// planStages repeats the traffic that a winner has met. There are no stages if it cannot be repeated.
+// planStages plans the confirmation from the traffic of the winner's run. A fleet that is overloaded by 2 % passes
+// on a short trace, because the trace ends before its queue has grown. So it must also pass on 3 copies, on 9, and
+// on all that [repetitionOf] asks for. There are no stages if the traffic cannot be repeated.
 func (c *Selection) planStages(winner *Outcome) {
 	all, ok := repetitionOf(winner)
 	if !ok {
@@ -28,7 +30,9 @@ func (c *Selection) planStages(winner *Outcome) {
 	}
 }
 
-// needsNoCopies reports whether a fleet has shown on a long trace that no queue outlasts its busiest period.
+// needsNoCopies reports whether a fleet has shown that no queue outlasts its busiest period. That is so if the
+// trace spans over an hour, its calls arrive by the clock, and the fleet has fallen wholly idle as
+// [study.Trial.Drained] describes.
 func (c *Selection) needsNoCopies(o *Outcome) bool {
 	const hourMs = 3600e3
 	return o.Drained && o.SpanMs > hourMs && o.Reached() && c.stages[0].repetition.clocked
@@ -62,9 +66,9 @@ func (c *Selection) MarginStage() *Search {
 	return c.after(max(1, c.refuted))
 }
 
-// rivalStages returns how many stages the fleets that are shown beside the winner must pass: the first, or
-// all that have refuted a fleet. The last of several is left out if it has very many calls. Traffic that is
-// long and steady by itself needs none, unless a fleet was refuted.
+// rivalStages returns how many stages the fleets that are shown beside the winner must pass. Usually that is the
+// first. If a later stage has refuted a fleet, they must pass that too, but 9 copies stand for all if all have
+// very many calls. A trace that is as long as a confirmation needs none, unless a fleet was refuted.
 func (c *Selection) rivalStages() int {
 	const manyCalls = 100_000
 	if c.refuted == 0 && c.isLong {
@@ -77,7 +81,8 @@ func (c *Selection) rivalStages() int {
 	return n
 }
 
-// confirm returns the cheapest fleet that can win and holds, among the shapes that have passed so far, or nil.
+// confirm returns the cheapest fleet that can win and that passes all stages, or nil. It considers the shapes that
+// have passed on the given traffic so far.
 func (c *Selection) confirm(ctx context.Context) (*Outcome, error) {
 	if winner := c.given.Leader(); winner != nil && c.stages == nil {
 		c.planStages(winner)
@@ -96,7 +101,7 @@ func (c *Selection) confirm(ctx context.Context) (*Outcome, error) {
 	return c.cheapestWith(canWin), nil
 }
 
-// cheapestHolding is [confirmation.confirm]. If the copies need a much dearer fleet than the given traffic,
+// cheapestHolding is [Selection.confirm]. If the copies need a much dearer fleet than the given traffic,
 // the shapes were compared at the wrong size, so it searches below that cost once more, on the copies.
 // A smaller rise bounds what that could save.
 func (c *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
@@ -116,7 +121,8 @@ func (c *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
 	return c.confirm(ctx)
 }
 
-// TestRivals lets the fleets that are shown beside the best one grow until they hold on their stages.
+// TestRivals confirms the fleets that are shown beside the best one, so that the comparison is fair. One that
+// fails on its stages grows until it holds.
 func (c *Selection) TestRivals(ctx context.Context) error {
 	var demands []demand
 	for _, holds := range c.given.shownRivals() {
@@ -125,8 +131,8 @@ func (c *Selection) TestRivals(ctx context.Context) error {
 	return c.settle(ctx, demands...)
 }
 
-// conclude describes the confirmation of the best fleet, and returns that. If it is nil because no fleet
-// holds, the winner on the given traffic takes its place, with its refutation.
+// conclude records in a how the best fleet was confirmed, and returns that fleet. If best is nil because no fleet
+// holds, it records the refutation of the winner on the given traffic, and returns that one.
 func (c *Selection) conclude(ctx context.Context, best *Outcome, a *study.Recommendation) (*Outcome, error) {
 	winner := c.given.Leader()
 	switch {
@@ -166,8 +172,9 @@ func steadyPrices(o *Outcome, r repetition) (output, all *float64) {
 	return study.Known(share * o.Figure(outputPrice)), study.Known(share * o.Figure(tokenPrice))
 }
 
-// Size finds the cheapest size of a shape that also passes the stages of rivals, or for a brief answer a rough
-// size on the given traffic. like is a guess of it. It returns the run on the given traffic, or nil.
+// Size finds the cheapest size of a shape that also passes the stages of the rivals. For a brief answer it finds
+// only a rough size on the given traffic. like is a guess of the size. It returns the run on the given traffic, or
+// nil.
 func (c *Selection) Size(ctx context.Context, h *space.Shape, like space.Candidate, l limit) (*Outcome, error) {
 	z := c.given.newSizer(l)
 	if c.given.brief {
@@ -183,7 +190,7 @@ func (c *Selection) Size(ctx context.Context, h *space.Shape, like space.Candida
 	return c.given.Try(ctx, o.Candidate)
 }
 
-// refute describes the first copies that the winner fails on.
+// refute records in a the first stage on which the winner fails.
 func (c *Selection) refute(ctx context.Context, winner *Outcome, a *study.Recommendation) error {
 	for _, stage := range c.stages {
 		o, err := stage.RunWhole(ctx, winner.Candidate)

@@ -10,11 +10,12 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 )
 
-// splitAllowance is how much dearer than the single pool a split may be and still be sought.
+// splitAllowance is the factor on the cost of the best single pool up to which splits are searched, so that the
+// answer can say how much more a split costs. A brief answer searches only cheaper splits.
 const splitAllowance = 1.5
 
-// Explore finds the cheapest fleet of each kind on each GPU type. gpus is a guess of their size, or 0.
-// It returns the most GPUs with which each was sought.
+// Explore finds the cheapest fleet of each kind on each GPU type, and searches the types side by side. gpus is a
+// guess of their size, or 0. It returns the most GPUs up to which each cell was searched.
 func (s *Search) Explore(ctx context.Context, gpus int) (map[space.Cell]int, error) {
 	types := space.GroupBy(s.space.Likely(), func(h *space.Shape) string { return h.GPU })
 	limits, err := Each(ctx, s.scope.Lab, types, func(ctx context.Context, shapes []*space.Shape) (limit, error) {
@@ -32,7 +33,7 @@ func (s *Search) Explore(ctx context.Context, gpus int) (map[space.Cell]int, err
 	return reach, err
 }
 
-// exploreGPU is [search.explore] for the shapes of one GPU type. It returns the limit of its splits.
+// exploreGPU is [Search.Explore] for the shapes of one GPU type. It returns the limit of its splits.
 func (s *Search) exploreGPU(ctx context.Context, shapes []*space.Shape, gpus int) (splits limit, err error) {
 	l, singles := UpTo(s.scope.MaxGPUs), space.OfKind(shapes, space.OnePool)
 	one, err := s.cheapest(ctx, singles, l, gpus)
@@ -96,8 +97,10 @@ func (s *Search) find(ctx context.Context, shapes []*space.Shape, l limit, like 
 	return best, nil
 }
 
-// Prove tries every candidate that is cheaper than the best so far, cheapest first, and those of equal cost
-// that could take its place. It does nothing, and reports false, if they are too many.
+// Prove tries every candidate that is cheaper than the leader, cheapest first, and those of equal cost that could
+// take its place. If one passes, it is the new leader. So the leader is then the cheapest on the given traffic,
+// without any assumption. If more than maxTrials candidates are left, it tries none and reports false. A miss in a
+// screening run never counts as a trial here.
 func (s *Search) Prove(ctx context.Context, maxTrials int) (proven bool, err error) {
 	best := s.Leader()
 	var left []space.Candidate
@@ -127,7 +130,8 @@ func (s *Search) Prove(ctx context.Context, maxTrials int) (proven bool, err err
 	return true, nil
 }
 
-// proofLimit returns the limit of the candidates of a shape that the proof tries. best may be nil.
+// proofLimit returns the limit of the candidates of a shape that the proof tries. It includes the cost of the best
+// fleet, which may be nil, only for single pools and for the user's own axes.
 func (s *Search) proofLimit(best *Outcome, h *space.Shape) limit {
 	if best != nil && (h.Kind == space.OnePool || !s.scope.SearchesDefaults()) {
 		return limit{s.scope.MaxGPUs, best.Cost()}

@@ -8,15 +8,15 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 )
 
-// finalist is a shape at the cheapest size that has not failed yet.
+// finalist is a shape that has passed on the given traffic, at the cheapest size that has not failed on copies.
 type finalist struct {
 	*Outcome     // on the given traffic
 	passed   int // stages
-	// undersized: it has failed the next stage, and has not been sized again.
+	// undersized reports that it has failed the next stage, and has not been sized again.
 	undersized bool
 }
 
-// addFinalist makes a contender of a fleet that has passed so many stages, unless it was one before.
+// addFinalist makes a finalist of a fleet that has passed so many stages, unless it was one before.
 func (c *Selection) addFinalist(o *Outcome, stages int) {
 	if !c.entered[o.Key()] {
 		c.entered[o.Key()] = true
@@ -24,7 +24,8 @@ func (c *Selection) addFinalist(o *Outcome, stages int) {
 	}
 }
 
-// leastCost returns what a contender will cost at least.
+// leastCost returns a lower bound on what a finalist will cost. An undersized one needs at least one more
+// instance.
 func (k *finalist) leastCost() float64 {
 	if !k.undersized {
 		return k.Cost()
@@ -36,7 +37,7 @@ func (k *finalist) leastCost() float64 {
 	return least
 }
 
-// mostPromising returns the most promising of some contenders with a property, or nil.
+// mostPromising returns the finalist with a property that may still cost least, or nil.
 func mostPromising(finalists []*finalist, holds func(*Outcome) bool) (best *finalist) {
 	for _, k := range finalists {
 		if k.Outcome == nil || !holds(k.Outcome) {
@@ -64,10 +65,11 @@ type demand struct {
 	stages int
 }
 
+// canWin reports whether an outcome may become the answer.
 func canWin(o *Outcome) bool { return !o.IsAdvisory() }
 
-// settle meets some demands. It always takes the most promising contender of each one step further, so
-// that no fleet runs on many copies while a cheaper one may hold.
+// settle tests finalists until each demand is met or has no finalist left. It always takes the most promising
+// finalist of each demand one step further, so no fleet runs on many copies while a cheaper one may hold.
 func (c *Selection) settle(ctx context.Context, demands ...demand) error {
 	for {
 		var open []*finalist
@@ -87,7 +89,7 @@ func (c *Selection) settle(ctx context.Context, demands ...demand) error {
 	}
 }
 
-// advance tests a contender on its next stage, or sizes it again on the stage that it has failed. Its
+// advance tests a finalist on its next stage, or sizes it again on the stage that it has failed. Its
 // outcome becomes nil if no size holds.
 func (c *Selection) advance(ctx context.Context, k *finalist) error {
 	stage := c.stages[k.passed]

@@ -10,12 +10,13 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 )
 
-// limit bounds the candidates of a search.
+// limit bounds the GPUs and the cost of the candidates that a step may try.
 type limit struct {
 	gpus int
 	cost float64
 }
 
+// UpTo returns the limit of so many GPUs at any cost.
 func UpTo(gpus int) limit { return limit{gpus, math.Inf(1)} }
 
 // Below narrows the limit to candidates that cost less than an outcome, which may be nil.
@@ -60,8 +61,9 @@ func (l limit) All(h *space.Shape) iter.Seq[space.Candidate] {
 	return func(yield func(space.Candidate) bool) { walk(space.Smallest(h), 0, yield) }
 }
 
-// Largest returns candidates of a shape that use up the limit. Several pools divide it as those of like
-// do, which may be nil. Or else they get equal shares, or the last one a larger or a smaller one.
+// Largest returns the candidates of a shape that use up the limit. A single pool has one. Several pools divide the
+// GPUs as those of like do. If like is nil or has other pools, there are up to three divisions: equal shares, and
+// a larger and a smaller share for the last pool.
 func (l limit) Largest(h *space.Shape, like *Outcome) (list []space.Candidate) {
 	last := len(h.Pools()) - 1
 	for _, weight := range []float64{1, 0.5, 1.5} {

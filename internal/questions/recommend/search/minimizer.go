@@ -8,19 +8,20 @@ import (
 )
 
 const (
-	// widest is the most shapes that are tried against the same bound. It must not depend on the cores.
+	// widest is the most shapes that run side by side against the same bound. It must not depend on the
+	// number of cores, or else the answer would.
 	widest = 16
-	// shapesAtASize is about the most that are tried before the GPUs double. A size that is too large costs
-	// only a few trials.
+	// About so many initial shapes are tried before the GPUs double. Few suffice, because a size that is too
+	// large costs only a few more trials.
 	shapesAtASize = 6
 )
 
-// minimizer is a search for the cheapest candidate of some shapes. It takes fewer instances to be no better,
-// which is nearly always so.
+// minimizer finds the cheapest candidate among shapes that are sized as a whole. It assumes that fewer instances
+// are no better, which is nearly always so. One trial just below the best cost then rules a shape out.
 type minimizer struct {
 	search *Search
 	best   *Outcome
-	// hasUsual: the shapes include those of the usual router, which stand for redundant candidates.
+	// hasUsual reports that the shapes include some with the usual router, so redundant candidates can be skipped.
 	hasUsual bool
 	failed   map[*space.Shape]*Outcome // the last miss of each shape
 }
@@ -29,9 +30,11 @@ func (s *Search) newMinimizer(shapes []*space.Shape) *minimizer {
 	return &minimizer{search: s, hasUsual: space.HasUsualRouter(shapes), failed: map[*space.Shape]*Outcome{}}
 }
 
-// run doubles the GPUs, from a first guess, until a scout passes, and makes that as small as it can be.
-// Every other shape then gets one trial just below the best cost. So does the shape in a gap, if the two
-// beside it miss different bounds.
+// run doubles the GPUs, from a first guess, until one of the initial shapes passes, and makes that fleet as small
+// as it can be. Every other shape then gets one trial just below the best cost, and shrinks if it passes.
+//
+// Last come the gaps. If a shape mostly misses TTFT with a budget of 512 tokens and TPOT with 2,048, it may meet
+// both with 1,024, so that budget gets such a trial too.
 func (f *minimizer) run(ctx context.Context, shapes []*space.Shape, l limit, fromGPUs int) error {
 	initial := space.Where(shapes, func(h *space.Shape) bool { return h.IsInitial() })
 	most := l.reach(shapes)
@@ -64,7 +67,7 @@ func (f *minimizer) mostFailed(h *space.Shape) int {
 	return 0
 }
 
-// inTurn returns a few of some scouts, evenly spread, and others at the next turn.
+// inTurn returns a few of some shapes, evenly spread over the list. The next turn gets others.
 func inTurn(initial []*space.Shape, turn int) (some []*space.Shape) {
 	stride := (len(initial) + shapesAtASize - 1) / shapesAtASize
 	for i, h := range initial {
@@ -75,7 +78,8 @@ func inTurn(initial []*space.Shape, turn int) (some []*space.Shape) {
 	return some
 }
 
-// improve tries each shape at the largest size that would be cheaper, in rounds of 1, 2, 4, … shapes.
+// improve tries each shape at the largest size that would be cheaper than the best. It runs 1, 2, 4, … shapes side
+// by side while they fail, and starts again with one when the best has changed.
 func (f *minimizer) improve(ctx context.Context, shapes []*space.Shape, l limit) error {
 	for width := 1; len(shapes) > 0; {
 		var round []space.Candidate
@@ -105,7 +109,8 @@ func (f *minimizer) largestCheaper(h *space.Shape, l limit) []space.Candidate {
 	return slices.DeleteFunc(l.Below(f.best).Largest(h, f.best), func(c space.Candidate) bool { return c.Counts[0] <= f.mostFailed(h) || f.hasUsual && c.IsRedundant() })
 }
 
-// take learns from an outcome, which an earlier one of its round may have overtaken.
+// take records a miss, or shrinks a candidate that has passed and makes it the best. Another shape of the same
+// round may have lowered the best cost meanwhile. The candidate's shape is then tried again below that cost.
 func (f *minimizer) take(ctx context.Context, o *Outcome, l limit) (err error) {
 	if o.Passed && !l.Below(f.best).admits(o.Candidate) {
 		f.best = better(f.best, o)

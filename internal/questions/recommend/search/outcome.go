@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// Outcome is a candidate that was tried.
+// Outcome is a candidate with its trial. It has passed if the run was whole and met the target.
 type Outcome struct {
 	space.Candidate
 	*study.Trial
@@ -29,6 +29,7 @@ func shapeOf(o *Outcome) *space.Shape {
 	return o.Shape
 }
 
+// Attained returns the share of the calls that met the target, or -1 if that is not known.
 func (o *Outcome) Attained() float64 { return *cmp.Or(o.Attainment, new(-1.0)) }
 
 // InFlight returns the mean number of requests in a whole run's fleet, by Little's law.
@@ -61,9 +62,8 @@ func better(a, b *Outcome) *Outcome {
 	return b
 }
 
-// inOrderOfMerit prefers the lower cost, and then the fleet that is easier to run and to trust: one that
-// can win, without buckets, for which no router exists, with fewer levers, with fewer changes to today's
-// servers, a measured one, and one pool. The higher attainment and the order of the axes decide the rest.
+// inOrderOfMerit puts the better outcome first. The lower cost decides, then [space.BySimplicity], then the higher
+// attainment, and last the order of the axes.
 func inOrderOfMerit(a, b *Outcome) int {
 	return cmp.Or(cmp.Compare(a.Cost(), b.Cost()), simplerFirst(a, b))
 }

@@ -11,12 +11,14 @@ import (
 )
 
 const (
-	// The walk from the floors runs so many pairs at each of so many costs.
+	// The walk from the minima runs so many pairs at each of so many costs.
 	pairsAtACost = 4
 	costsToWalk  = 6
 )
 
-// pairSearch sizes the pools of one family apart, and then together.
+// pairSearch finds the cheapest of some pairs whose parts can be combined freely. Trying each pair at each size
+// would take too long, so it first sizes each pool alone, beside a stand-in for the other. That gives the minima,
+// from whose sum it walks upwards with real pairs.
 type pairSearch struct {
 	search *Search
 	limit  limit
@@ -45,6 +47,7 @@ func (s *Search) cheapestPair(ctx context.Context, pairs []*space.Shape, l limit
 	return best, nil
 }
 
+// find returns the cheapest pair that it finds, or nil. gpus is a guess of the size of each pool.
 func (p *pairSearch) find(ctx context.Context, gpus [2]int) (_ *Outcome, err error) {
 	p.alone[space.Decode] = p.search.scope.Isolate(p.pairs, space.Decode, nil)
 	if p.minima[space.Decode], err = p.apart().cheapest(ctx, p.alone[space.Decode], p.limit, gpus[space.Decode]); p.minima[space.Decode] == nil || err != nil {
@@ -52,7 +55,7 @@ func (p *pairSearch) find(ctx context.Context, gpus [2]int) (_ *Outcome, err err
 	}
 	p.alone[space.Prefill] = p.search.scope.Isolate(p.pairs, space.Prefill, &p.minima[space.Decode].Candidate)
 	room := p.limit
-	if !p.search.scope.Traffic.FixedTasks { // else the stand-in has raised the load, and the decode pool may shrink again
+	if !p.search.scope.Traffic.FixedTasks { // with fixed tasks, the stand-in has raised the load, so the decode pool may still shrink
 		room = room.less(p.minima[space.Decode].Candidate)
 		room.cost *= partRoom
 	}
@@ -65,8 +68,9 @@ func (p *pairSearch) find(ctx context.Context, gpus [2]int) (_ *Outcome, err err
 // apart returns the search in which a pool runs alone. Its size there is only a guess of that in a pair.
 func (p *pairSearch) apart() *Search { return cmp.Or(p.search.screening, p.search) }
 
-// walk goes upwards from the sum of the floors. At each cost it runs the pairs whose parts missed least,
-// and descends from the best that passes. If the first costs have none, the last pair grows instead.
+// walk goes upwards in cost from the sum of the two minima. At each cost it runs the pairs whose parts missed
+// least when they ran alone, and it shrinks the best one that passes. If none passes at the first few costs, the
+// last pair grows until it does.
 func (p *pairSearch) walk(ctx context.Context) (*Outcome, error) {
 	var last []space.Candidate
 	for _, divisions := range p.divisions() {
@@ -104,7 +108,8 @@ type division [2]float64
 
 func (d division) total() float64 { return trial.Round(d[space.Prefill] + d[space.Decode]) }
 
-// divisions returns the ways to divide each of the lowest costs at which both pools reach their floors.
+// divisions returns the lowest few totals at which each pool costs at least its minimum, each with the ways to
+// divide it between the pools.
 func (p *pairSearch) divisions() [][]division {
 	var costs [2][]float64
 	for pool, shapes := range p.alone {
@@ -130,7 +135,7 @@ func (p *pairSearch) divisions() [][]division {
 	return groups[:min(len(groups), costsToWalk)]
 }
 
-// mostCost returns what the limit's GPUs cost at the higher price of the two floors.
+// mostCost returns what the limit's GPUs cost at the higher price of the two minima.
 func (p *pairSearch) mostCost() float64 {
 	price := func(o *Outcome) float64 { return o.Cost() / float64(o.NumGPUs()) }
 	return trial.Round(float64(p.limit.gpus) * max(price(p.minima[space.Prefill]), price(p.minima[space.Decode])))

@@ -13,8 +13,9 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// A confirmation has at least so many copies. It has more until they last so long, and so many times as
-// long as their load takes to build up, unless they would then be too many or have too many calls.
+// A confirmation has at least leastCopies of the traffic. It has more until they last confirmMs, and buildUps
+// times as long as their load takes to build up, but no more than mostCopies or mostCalls allow. For example,
+// a trace of one minute gets 20 copies if it has up to 10,000 calls, and 4 if it has 50,000.
 const (
 	leastCopies = 3
 	confirmMs   = 20 * 60e3
@@ -27,11 +28,11 @@ const (
 type repetition struct {
 	copies   int
 	periodMs float64
-	tasks    int     // that the given run starts, if its limits leave out the rest; else 0
-	spanMs   float64 // in which those start that its window measures; else 0
-	// drawn: the traffic is assumed, so its window is made longer instead.
+	tasks    int     // the tasks that the given run starts, if its limits leave out the rest; else 0
+	spanMs   float64 // the time in which the tasks start that its window measures; 0 without a window
+	// drawn reports that the traffic is assumed, so its window is made longer instead.
 	drawn bool
-	// clocked: its tasks start at their own times, whatever the fleet does.
+	// clocked reports that its tasks start at their own times, whatever the fleet does.
 	clocked bool
 }
 
@@ -58,8 +59,10 @@ func (r repetition) point(lab *sweep.Lab, b *config.Base) (*sweep.Point, error) 
 	return p, err
 }
 
-// repetitionOf returns the longest repetition of the traffic that an outcome has met. It reports false for a
-// load that repeats itself, that has no period, or whose slots the tasks do not fill.
+// repetitionOf returns the repetition that confirms a fleet, given its run on the traffic. Under --rate the copies
+// have exactly that rate, which a short draw misses by chance. Assumed traffic is drawn for longer instead. It
+// reports false if copies would show nothing new: users and profiles repeat their tasks anyway, a burst has no
+// period, and a closed loop with empty slots has not had its load.
 func repetitionOf(o *Outcome) (r repetition, ok bool) {
 	plan, l := o.Point.Plan, o.Load
 	closed := plan.Arrival.Mode == workload.ModeConcurrency && !plan.Arrival.Capped()
@@ -90,7 +93,7 @@ func repetitionOf(o *Outcome) (r repetition, ok bool) {
 		return r, false
 	}
 	copies := confirmMs / r.periodMs
-	if r.clocked && !l.Reached { // its tasks outlast their arrivals, whose span ÷ level about builds up their load
+	if r.clocked && !l.Reached { // the tasks outlast the trace, and their load builds up in about its span ÷ the level reached
 		copies = max(copies, buildUps/l.Level*1000*l.SpanS/r.periodMs)
 	}
 	r.copies = max(leastCopies, int(min(math.Ceil(copies), mostCopies, mostCalls/max(1, o.Figure("num_requests")))))

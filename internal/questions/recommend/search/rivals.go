@@ -13,7 +13,8 @@ import (
 // value is a value of an axis.
 type value struct{ axis, label string }
 
-// otherValues lists the values that a fleet does not have. With borders, it lists all of the pools.
+// otherValues lists the values that a fleet does not have; for a brief answer, only on the user's own axes. With
+// borders it lists every value of the pools, so that buckets can be compared with one pool.
 func (s *Search) otherValues(o *Outcome) (list []value) {
 	for _, axis := range s.space.Axes() {
 		for _, v := range axis.Values {
@@ -31,7 +32,7 @@ func (s *Search) isShown(axis string) bool {
 	return axis == tunable.Router && !s.brief || s.scope.IsOwnAxis(axis)
 }
 
-// withValue returns the property of the fleets that stand for a value.
+// withValue returns a test for the fleets that have a value. Advisory ones count only if no other shape has it.
 func (s *Search) withValue(v value) func(*Outcome) bool {
 	shapes := s.space.ShapesWith(v.axis, v.label)
 	advisory := shapes != nil && shapes[0].IsAdvisory()
@@ -44,7 +45,7 @@ func inCell(at space.Cell) func(*Outcome) bool {
 
 func isMeasured(o *Outcome) bool { return o.IsMeasured() && canWin(o) }
 
-// shownRivals returns the properties of which the first screen may show the cheapest fleet.
+// shownRivals returns a test for each group of fleets whose cheapest may appear on the first screen.
 func (s *Search) shownRivals() []func(*Outcome) bool {
 	list := []func(*Outcome) bool{isMeasured}
 	for _, own := range space.GroupBy(s.space.Shapes(), func(h *space.Shape) space.Cell { return h.Cell }) {
@@ -71,8 +72,7 @@ func (c *Selection) Alternatives(best *Outcome) []study.Alternative {
 	return list
 }
 
-// Comparisons lists the cheapest single pool and split of each GPU type. reach has the most GPUs with
-// which each was sought.
+// Comparisons lists the cheapest single pool and the cheapest split of each GPU type.
 func (c *Selection) Comparisons() []study.Comparison {
 	list := []study.Comparison{}
 	for _, own := range space.GroupBy(c.space.Cells(), func(at space.Cell) string { return at.GPU }) {
@@ -101,8 +101,9 @@ func (s *Search) MostAttaining(ctx context.Context, list []space.Candidate) (*Ou
 	}), nil
 }
 
-// closest returns the scout that does best at its largest size, or nil. The sizing of pools alone may have
-// missed a pair that passes, which is then made as small as it can be.
+// closest returns the initial shape that does best at its largest size, or nil. It is called if no fleet has
+// passed. Sizing pools alone may have overlooked a pair that passes here, which is then made as small as it can
+// be.
 func (s *Search) closest(ctx context.Context) (*Outcome, error) {
 	var list []space.Candidate
 	for _, h := range s.space.InitialShapes() {

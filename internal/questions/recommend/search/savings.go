@@ -9,8 +9,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// Savings prices the levers that the question does not admit, each by a short search below the cost of
-// the best fleet if there is one that holds. They add to the levers of that fleet.
+// Savings says what the levers that the user has not admitted would save, the cheapest fleet first. Each set of
+// levers is added to those of the best fleet, and gets a short search without a proof. That search keeps the held
+// values, and stays below the best fleet's cost if that fleet holds.
 func (c *Selection) Savings(ctx context.Context, best *Outcome, held space.Labels) ([]study.Saving, error) {
 	l := UpTo(c.scope.MaxGPUs)
 	if !c.nothingHolds {
@@ -50,7 +51,8 @@ func (c *Selection) mayLead(at space.Cell, best *Outcome) bool {
 	return best == nil || own == nil || own.Cost() < farBehind*best.Cost()
 }
 
-// priceLevers returns the cheapest fleet of a space that passes the stages of rivals. like may be nil.
+// priceLevers returns the cheapest fleet of a space that also passes the stages of the rivals, or nil. like is a
+// similar fleet, or nil.
 func (c *Selection) priceLevers(ctx context.Context, sp *space.Space, l limit, like *Outcome) (*Outcome, error) {
 	given := New(sp).withScreening()
 	first, err := given.find(ctx, sp.Shapes(), l, like)

@@ -10,8 +10,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 )
 
-// A screen is a search that compares shapes for another one. A pool of many instances runs there with a few
-// of them, on that share of the traffic. Its results only say which candidates are worth a whole run.
+// A screening run stands for a large pool: a few of its instances serve their share of the traffic. For example,
+// 60 instances of 2 GPUs run as 3 instances at --scale 0.05. Such runs only say which candidates are worth
+// a run on the whole traffic.
 
 const (
 	// The part of a pool has at least so many instances and GPUs, and keeps so many calls and tasks of a log.
@@ -19,13 +20,15 @@ const (
 	leastPartGPUs      = 4
 	leastPartCalls     = 2000
 	leastPartTasks     = 100
-	// partRoom is the factor on the cost that a pool may have there, because a part needs more than its share.
+	// partRoom is the factor by which a screened pool may exceed its limit on cost. A few instances smooth
+	// out bursts less well than many, so they need more than their share.
 	partRoom = 1.1
 	// runnersUp is the number of shapes beside the best that go on to the whole traffic.
 	runnersUp = 2
 )
 
-// withScreening gives a search a screen, unless a fixed number of tasks is active: fewer are measured for longer.
+// withScreening lets a search compare shapes in screening runs. There are none under --users or --concurrency,
+// because fewer users must be measured for longer, which saves no calls.
 func (s *Search) withScreening() *Search {
 	if !s.scope.Traffic.FixedTasks {
 		s.screening = New(s.space)
@@ -34,7 +37,8 @@ func (s *Search) withScreening() *Search {
 	return s
 }
 
-// scaledDown returns the instances with which a candidate runs, and their share of all.
+// scaledDown returns the instances with which a candidate runs, and their share of all. The share is 1 unless this
+// is a screening run of a single pool, and its part has at most two thirds of the instances.
 func (s *Search) scaledDown(c space.Candidate) (counts []int, share float64) {
 	if s.full == nil || len(c.Counts) > 1 {
 		return c.Counts, 1
@@ -51,8 +55,8 @@ func (s *Search) scaledDown(c space.Candidate) (counts []int, share float64) {
 	return []int{some}, float64(some) / float64(n)
 }
 
-// cheapest returns the cheapest candidate of some shapes that it finds, or nil. With a screen, only the best
-// shape and the runners-up run on the whole traffic.
+// cheapest returns the cheapest candidate of some shapes that it finds, or nil. With screening, only the best
+// shape is sized on the whole traffic, and the runners-up get one trial there.
 func (s *Search) cheapest(ctx context.Context, shapes []*space.Shape, l limit, fromGPUs int) (_ *Outcome, err error) {
 	first := cmp.Or(s.screening, s).newMinimizer(shapes)
 	if err := first.run(ctx, shapes, l, fromGPUs); err != nil || s.screening == nil {
@@ -68,7 +72,8 @@ func (s *Search) cheapest(ctx context.Context, shapes []*space.Shape, l limit, f
 	return whole.best, err
 }
 
-// runnersUp returns the shapes whose misses came latest, among those that cost no more than the best.
+// runnersUp returns the shapes that came nearest to passing, among those that cost no more than the best. A trial
+// is aborted at one miss too many, so the nearest are those that got furthest through their calls.
 func (f *minimizer) runnersUp() (list []*space.Shape) {
 	reached := func(o *Outcome) float64 { return float64(o.Calls) / o.share }
 	nearest := slices.SortedFunc(maps.Values(f.failed), func(a, b *Outcome) int {

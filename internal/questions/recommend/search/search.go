@@ -12,7 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// Search tries the candidates of a space, on the given traffic or on its repetition.
+// Search tries the candidates of a space and remembers the outcomes. It runs them on the given traffic, on copies
+// of that traffic, or for screening on a part of it.
 type Search struct {
 	scope      *space.Scope
 	space      *space.Space
@@ -20,9 +21,9 @@ type Search struct {
 	// given is the search on the given traffic, if this one repeats it. A candidate must pass both.
 	given *Search
 	tried *record
-	// screening, if set, compares shapes for this search, and screens is the search for which this one does that.
+	// screening, if set, compares shapes for this search on a part of the traffic. Its field full points back here.
 	screening, full *Search
-	// brief: only the fleets that may win, and those of the user's own axes, are sought.
+	// brief limits the search to the fleets that may win, and to those of the user's own axes.
 	brief bool
 	// onSized, if set, gets each fleet that could not be made smaller.
 	onSized func(*Outcome)
@@ -36,8 +37,8 @@ func New(sp *space.Space) *Search {
 // Space returns the shapes that the search tries.
 func (s *Search) Space() *space.Space { return s.space }
 
-// record holds the outcomes of a search. Steps that run side by side use it only to skip trials: what it
-// holds then depends on timing.
+// record holds the outcomes of a search. While steps run side by side, its content depends on timing. Such steps
+// may therefore use it to skip a trial, but never to decide anything.
 type record struct {
 	mu       sync.Mutex
 	outcomes map[space.CandidateKey]*Outcome
@@ -86,7 +87,7 @@ func (r *record) cheapestSizes() (list []*Outcome) {
 	return list
 }
 
-// trials counts the runs, with those of single pools of pairs and those on the screen.
+// trials counts the distinct runs, including the screening runs and those of pools beside stand-ins.
 func (s *Search) trials() int {
 	digests := map[string]bool{}
 	for _, r := range []*record{s.tried, cmp.Or(s.screening, s).tried} {
@@ -111,7 +112,9 @@ func (s *Search) Leader() *Outcome {
 	return s.tried.best(func(o *Outcome) bool { return !o.IsAdvisory() })
 }
 
-// Try runs a candidate until it is known whether it meets the target.
+// Try runs a candidate until it is known whether it meets the target, unless it has run before. The trial is
+// aborted as soon as it has more misses than the target allows. A search on copies first tries the given traffic,
+// and returns that outcome if it fails.
 func (s *Search) Try(ctx context.Context, c space.Candidate) (*Outcome, error) {
 	if _, share := s.scaledDown(c); s.full != nil && share == 1 {
 		return s.full.Try(ctx, c)
@@ -127,8 +130,8 @@ func (s *Search) Try(ctx context.Context, c space.Candidate) (*Outcome, error) {
 	return s.Run(ctx, c, true)
 }
 
-// RunWhole runs a candidate to its end. It tries it first, so that its digest is the same whichever step
-// of the search asks for it first.
+// RunWhole runs a candidate to its end, as every figure that is shown needs. It begins with a trial that may be
+// aborted, so that the digest is the same whichever step asks for the candidate first.
 func (s *Search) RunWhole(ctx context.Context, c space.Candidate) (o *Outcome, err error) {
 	if o = s.tried.get(c); o == nil {
 		o, err = s.Run(ctx, c, true)
@@ -139,6 +142,7 @@ func (s *Search) RunWhole(ctx context.Context, c space.Candidate) (o *Outcome, e
 	return s.Run(ctx, c, false)
 }
 
+// Run simulates a candidate and records the outcome. With abort, the run ends once it is sure to miss the target.
 func (s *Search) Run(ctx context.Context, c space.Candidate, abort bool) (*Outcome, error) {
 	counts, share := s.scaledDown(c)
 	o := &Outcome{Candidate: c, share: share}

@@ -27,13 +27,13 @@ type Selection struct {
 	effort Effort
 
 	given *Search            // on the given traffic
-	reach map[space.Cell]int // the result of [search.explore]
+	reach map[space.Cell]int // the result of [Search.Explore]
 	large bool               // the result of [isLarge] once the winner was confirmed
 
 	stages []*Search // on 3 copies, 9, and all
 	calls  float64   // of one copy
 	isLong bool      // one copy lasts as long as a confirmation must, and reaches its load
-	// finalists has the cheapest size of each shape that has passed, and enlisted the sizes with which they began.
+	// finalists has the cheapest size of each shape that has passed, and entered the sizes with which they began.
 	finalists []*finalist
 	entered   map[space.CandidateKey]bool
 	// refuted is the number of the last stage, counted from 1, on which a would-be winner has failed, or 0.
@@ -75,18 +75,21 @@ func (c *Selection) Run(ctx context.Context, gpus int, a *study.Recommendation) 
 	return best, err
 }
 
-// smallWork is the most calls that finding and confirming a winner may have taken, if it is also to be proven
-// and compared unasked. Unlike a time, it is the same for any number of cores and of stored trials.
+// smallWork is the number of simulated calls up to which a question is small. If finding and confirming the winner
+// took more, the answer is brief: sizing the fleets that lose would take several times as long. Unlike a time, the
+// count is the same for any number of cores and of stored trials.
 const smallWork = 100_000
 
-// isLarge reports whether the trials so far have been more than [smallWork]. Long prompts count as several calls.
+// isLarge reports whether the trials so far have exceeded [smallWork]. A call counts once more for every 16,000
+// tokens of the median prompt.
 func isLarge(s *space.Scope) bool {
 	const tokensOfACall = 16_000
 	return s.Lab.Runner.Calls()*(tokensOfACall+s.Traffic.PromptQuantile(0.5))/tokensOfACall > smallWork
 }
 
-// finish goes on with all that may still change the fleet, and returns what [confirmation.conclude] does. If no
-// fleet passes, the answer gets the closest.
+// finish runs the steps after the first confirmation that may still change the fleet: the dearer splits, the
+// proof, the alternatives and today's values. It returns what [Selection.conclude] does. If no fleet passes, it
+// records the closest one in a.
 func (c *Selection) finish(ctx context.Context, gpus int, a *study.Recommendation) (best *Outcome, err error) {
 	if c.given.brief {
 		a.Search.Brief = true
@@ -135,7 +138,8 @@ func (s *Search) skipped() (names []string) {
 	return names
 }
 
-// keepToday gives the best fleet, which may be nil, those of today's values with which it costs no more.
+// keepToday tries the best fleet, which may be nil, with more of the values that the user's servers have today. It
+// returns the best fleet after that, so a value changes only if keeping it would cost more.
 func (c *Selection) keepToday(ctx context.Context, best *Outcome) (*Outcome, error) {
 	if best == nil {
 		return nil, nil

@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
-// sizer finds the cheapest size of one shape. It takes a size to fail if one has failed that has as many
-// instances in every pool.
+// sizer finds the cheapest size of one shape. It assumes that fewer instances are no better: if 4 prefill and 2
+// decode instances have failed, it does not try 3 and 2.
 type sizer struct {
 	search *Search
 	limit  limit
@@ -32,7 +32,8 @@ func (s *Search) Resize(ctx context.Context, h *space.Shape, like space.Candidat
 	return s.newSizer(l).from(ctx, h, like)
 }
 
-// from is [search.resize].
+// from grows a shape from the size of another candidate until it passes, and then descends. It returns nil if no
+// size within the limit passes.
 func (z *sizer) from(ctx context.Context, h *space.Shape, like space.Candidate) (*Outcome, error) {
 	c := space.Smallest(h)
 	if !z.limit.admits(c) {
@@ -85,8 +86,9 @@ func (z *sizer) fails(c space.Candidate, pool int) (n int) {
 	return n
 }
 
-// grown returns a candidate with some steps more in each pool, or nothing if it cannot grow. If the limit
-// leaves too little for all pools, one result favours the first and another the last.
+// grown returns a candidate with more instances in each pool, or nothing if it cannot grow. A step is a sixteenth
+// of a pool, or a quarter in a rough search, and at least one instance. If the limit leaves too little for all
+// pools, one result favours the first pool and another the last.
 func (z *sizer) grown(c space.Candidate, steps int) (list []space.Candidate) {
 	stepsToDouble := 16
 	if z.isRough(c) {
@@ -127,8 +129,10 @@ func (z *sizer) descend(ctx context.Context, o *Outcome) (_ *Outcome, err error)
 	return o, nil
 }
 
-// shrink takes instances from one pool while the candidate passes. It tries the guess first. Where the
-// answer is near, it takes 1, 2, 4, … at a time; elsewhere it takes more, or bisects.
+// shrink takes instances from one pool while the candidate passes. It tries the guess first. If the answer is
+// likely to be near, it then takes 1, 2, 4, … instances at a time. Otherwise it takes 1, 2, 4, … eighths of the
+// pool until a size fails. No step goes beyond the middle between the sizes that pass and fail, so it ends as a
+// bisection.
 func (z *sizer) shrink(ctx context.Context, o *Outcome, pool int) (*Outcome, error) {
 	const part = 8
 	guess := 0
@@ -169,8 +173,8 @@ func (z *sizer) barelyPasses(o *Outcome) bool {
 	return 1-o.Attained() > (1-z.search.scope.Lab.Target.Attain)/2
 }
 
-// trade gives one pool another instance, and takes just enough from another to save something. It returns
-// the first such neighbour that passes, or else o.
+// trade gives one pool another instance, and takes just enough from another pool to lower the cost. It returns the
+// first such neighbour that passes, or else o.
 func (z *sizer) trade(ctx context.Context, o *Outcome) (*Outcome, error) {
 	if z.isRough(o.Candidate) {
 		return o, nil

@@ -34,7 +34,7 @@ const (
 
 func IsCount(key string) bool { return strings.HasSuffix(key, ".num_instances") }
 
-// Assign returns an assignment that the search makes.
+// Assign returns the assignment of a value to a key, with the search as its origin.
 func Assign(key string, value any) keys.Assignment {
 	if text, ok := value.(string); ok {
 		value = strconv.Quote(text)
@@ -60,7 +60,7 @@ func (l Labels) with(axis, label string) Labels {
 	return l
 }
 
-// choice is a value of each of some axes.
+// choice is one point of a grid: a value on each of its axes, and the assignments that give those values.
 type choice struct {
 	labels Labels
 	set    []keys.Assignment
@@ -96,7 +96,7 @@ func choices(g sweep.Grid) (list []choice) {
 	return list
 }
 
-// fleetGrid is a grid of fleets with one kind of pools. In a pair, each pool has axes of its own, and the
+// fleetGrid holds the axes of the fleets with one kind of pools. In a pair, each pool has axes of its own, and the
 // searched router goes with the prefill pool.
 type fleetGrid struct {
 	routers         sweep.Grid // one axis, or none
@@ -135,7 +135,9 @@ func HasOwnPools(b *config.Base) bool {
 	return k.Buckets != nil || k.Prefill != nil || k.Decode != nil
 }
 
-// fleetGrids returns the further axes of a configuration that has the values of the user's.
+// fleetGrids returns the default axes for a configuration that already has values on the user's axes. If the fleet
+// may be split into prefill and decode pools, a second grid holds the splits. They keep the engine's defaults and
+// get a least_loaded decode router, since each further axis multiplies the many pairs of layouts.
 func (s *Scope) fleetGrids(b *config.Base) []fleetGrid {
 	var f fleetGrid
 	switch {
@@ -165,6 +167,8 @@ func (s *Scope) fleetGrids(b *config.Base) []fleetGrid {
 	return []fleetGrid{f, split}
 }
 
+// maySplit reports whether the search may divide one pool into a prefill and a decode pool. The user must have
+// left the topology open, and the latency model must follow from the hardware.
 func maySplit(b *config.Base) bool {
 	return !HasOwnPools(b) && !b.Fixes("cluster.topology") && predict.Hardware(b.Written().Latency)
 }
@@ -199,7 +203,8 @@ func (s *Scope) NotSearched() []string {
 // drawingRouters are the default routers that draw at random.
 var drawingRouters = []string{"power_of_two", "random"}
 
-// routers returns the axis of the policies that the engines' routers have, and then those of Dynamo and llm-d.
+// routers returns the axis of routing policies, or nil if the user has fixed one. Policies that use prefixes or
+// sessions are tried only on traffic that has them. The last two, those of Dynamo and llm-d, are usually advisory.
 func (s *Scope) routers(b *config.Base) sweep.Grid {
 	if b.Fixes(tunable.Router) {
 		return nil
@@ -229,8 +234,8 @@ func (s *Scope) likeliestRouter() string {
 	return "least_loaded"
 }
 
-// bucketValues returns two values of the pools for each border: strict and scored routing, unless the
-// user has chosen the bucket router.
+// bucketValues returns the values that --borders adds to the axis of pools. Each border divides the prompts into a
+// short and a long bucket, with strict and with scored routing, unless the user has chosen the bucket router.
 func (s *Scope) bucketValues() (values []keys.Value, err error) {
 	borders, own := s.Borders, s.UserAxes()
 	if s.AutoBorders {

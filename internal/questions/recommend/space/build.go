@@ -24,13 +24,13 @@ type builder struct {
 	scope  *Scope
 	space  *Space
 	ctx    context.Context
-	held   Labels // an axis that has such a value keeps only that
+	held   Labels // an axis that has a value here keeps only that one
 	next   int    // the index of the next shape or exclusion
 	levers []string
 	seen   map[string]*Shape // by their labels, with the values that the defaults stand for
 }
 
-// newSpace lists the shapes with each of some sets of levers. pins may be nil.
+// newSpace lists the shapes with each of some sets of levers. held is as for [Scope.List].
 func (s *Scope) newSpace(ctx context.Context, leverSets [][]*lever, held Labels) (*Space, error) {
 	b := &builder{scope: s, space: &Space{scope: s}, ctx: ctx, held: held, seen: map[string]*Shape{}}
 	var own fleetGrid
@@ -56,8 +56,8 @@ func (s *Scope) newSpace(ctx context.Context, leverSets [][]*lever, held Labels)
 	return b.space, nil
 }
 
-// addLevers adds the shapes of a choice of the user's axes with some levers, unless one does not apply.
-// own holds the user's axes for single pools.
+// addLevers adds the shapes that have one point of the user's axes and one set of levers. It adds nothing if one
+// of the levers does not apply. own holds the user's axes that belong to only one pool of a pair.
 func (b *builder) addLevers(base *config.Base, outer choice, levers []*lever, own *fleetGrid) error {
 	b.levers = nil
 	applied := choice{labels: Labels{}}
@@ -90,7 +90,8 @@ func (b *builder) addLevers(base *config.Base, outer choice, levers []*lever, ow
 	return nil
 }
 
-// choices notes the axes of a grid, and returns its points.
+// choices records the axes of a grid in the space, and returns the grid's points. An axis with a held value keeps
+// only that.
 func (b *builder) choices(g sweep.Grid) []choice {
 	g = slices.Clone(g)
 	for i := range g {
@@ -133,7 +134,8 @@ func (b *builder) noteEngine(base *config.Base, own Labels) {
 	}
 }
 
-// newCommonChoice applies a choice of a form's common axes. The pools of a pair get their engine values as parts.
+// newCommonChoice applies one point of a grid's common axes. A single pool also gets its engine values here. The
+// pools of a pair get theirs in [builder.parts], because those values depend on the ranks of each pool.
 func newCommonChoice(base *config.Base, outer, common choice) (f *commonChoice, err error) {
 	f = &commonChoice{choice: outer.and(common), perRank: perRank(base, common)}
 	maps.DeleteFunc(f.labels, func(axis, _ string) bool { return f.perRank[axis] != "" })
@@ -146,7 +148,7 @@ func newCommonChoice(base *config.Base, outer, common choice) (f *commonChoice, 
 	return f, err
 }
 
-// addGrid adds the shapes of a form. outer is the choice that base has already.
+// addGrid adds the shapes of a grid. outer is the choice that base has already.
 func (b *builder) addGrid(base *config.Base, outer choice, f *fleetGrid) error {
 	routers, common := b.choices(f.routers), b.choices(f.common)
 	shared, starts := make([]*commonChoice, len(common)), make([]*startUp, len(common))
@@ -189,13 +191,14 @@ func (b *builder) addWhole(f *commonChoice, router choice, start *startUp) {
 	b.add(h, f.base, router, slices.Concat(router.set, repairing(allPools, start.repairs)))
 }
 
-// isInitialRouter reports whether the first fleets are sought with a choice of the router.
+// isInitialRouter reports whether the initial shapes have a choice of the router. They have the likeliest one,
+// unless the router is not varied.
 func (b *builder) isInitialRouter(router choice) bool {
 	return router.set == nil || b.held != nil || router.labels[tunable.Router] == b.scope.likeliestRouter()
 }
 
-// isOtherRouter reports whether a choice is one of the default routers that only pick a rank, and not the
-// one with which the scouts run.
+// isOtherRouter reports whether a choice is a default router other than that of the initial shapes, and does
+// nothing but pick a rank. With a single rank, all such routers give the same run.
 func (b *builder) isOtherRouter(router choice) bool {
 	return b.scope.SearchesDefaults() && !b.isInitialRouter(router) && fleetcmd.HasPolicy(router.labels[tunable.Router])
 }
@@ -221,7 +224,8 @@ func (b *builder) addPairs(f *commonChoice, routers, prefills, decodes []choice)
 	}
 }
 
-// parts returns those choices for one pool of a family with which its servers start.
+// parts returns the choices for one pool of a pair with which its servers start, and records the others as
+// excluded.
 func (b *builder) parts(f *commonChoice, section string, own []choice) (list []*Part) {
 	for _, c := range own {
 		base, _ := f.base.With(c.set...) // the axes have been checked

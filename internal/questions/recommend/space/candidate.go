@@ -24,7 +24,8 @@ func (h *Shape) WithCounts(counts ...int) Candidate { return Candidate{h, counts
 // Smallest returns the candidate of a shape with one instance in each pool.
 func Smallest(h *Shape) Candidate { return Candidate{h, slices.Repeat([]int{1}, len(h.pools))} }
 
-// Size returns the candidate's GPUs and its cost: its price, or else its GPUs again.
+// Size returns the candidate's GPUs and its cost. The cost is the price of an hour, or the number of GPUs if they
+// have no price.
 func (c Candidate) Size() (gpus int, cost float64) {
 	for i, p := range c.pools {
 		own := c.PoolGPUs(i)
@@ -34,13 +35,16 @@ func (c Candidate) Size() (gpus int, cost float64) {
 	return gpus, trial.Round(cost)
 }
 
+// PoolGPUs returns the GPUs of one pool.
 func (c Candidate) PoolGPUs(pool int) int { return c.Counts[pool] * int(c.pools[pool].GPUs()) }
 
+// NumGPUs returns the GPUs of all pools.
 func (c Candidate) NumGPUs() int {
 	gpus, _ := c.Size()
 	return gpus
 }
 
+// Cost returns the cost that [Candidate.Size] gives.
 func (c Candidate) Cost() float64 {
 	_, cost := c.Size()
 	return cost
@@ -53,8 +57,8 @@ func (c Candidate) With(pool, n int) Candidate {
 	return c
 }
 
-// IsRedundant reports whether a candidate has a single rank in each pool, and runs as another does whose
-// router is the usual one.
+// IsRedundant reports whether a candidate need not run, because the one with the usual router gives the same run.
+// That is so if each pool has a single rank, which leaves a router nothing to choose.
 func (c Candidate) IsRedundant() bool {
 	for pool, p := range c.pools {
 		if c.Counts[pool]*p.Engine.DPSize > 1 {
@@ -70,6 +74,7 @@ type CandidateKey struct {
 	counts string
 }
 
+// Key returns the candidate as a key of a map.
 func (c Candidate) Key() CandidateKey { return CandidateKey{c.Shape, fmt.Sprint(c.Counts)} }
 
 // InGridOrder compares candidates by their shapes and then their counts.

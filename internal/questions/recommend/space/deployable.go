@@ -19,8 +19,9 @@ import (
 
 const positionsKey = "latency.max_position_embeddings"
 
-// isAdvisory reports whether a shape may only be shown. That is so if the search has given it a router that
-// launch.sh cannot start, or another one than that of the deployment's files. b lacks that router.
+// isAdvisory reports whether a shape may be shown, but cannot win, because the user could not deploy it. That
+// holds for scored buckets, for a router that launch.sh cannot start, and for another router than that of the
+// deployment's files. b does not have the choice of the router yet.
 func (s *Scope) isAdvisory(b *config.Base, router choice, own Labels) bool {
 	if s.buckets != nil && strings.HasSuffix(own[PoolsAxis], scoredBuckets) {
 		return true
@@ -51,7 +52,8 @@ func lacksThreshold(b *config.Base, mode string) bool {
 	return fleetcmd.ShareThreshold(mode, k.Decode.Router.Mode)
 }
 
-// asLaunched returns the assignments that settle what the user left open as launch.sh will start it.
+// asLaunched returns assignments for what the user has left open and launch.sh must decide, so that the simulated
+// fleet is the one that the script starts.
 func (s *Scope) asLaunched(h *Shape, p *sweep.Point) (assignments []keys.Assignment) {
 	pools := p.Plan.Pools
 	if s.Axes == nil && h.labels[PoolsAxis] == splitPools && fleetcmd.ShareThreshold(pools[0].Router.Mode, pools[1].Router.Mode) {

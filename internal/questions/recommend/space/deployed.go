@@ -17,8 +17,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// editableGrid returns the default axes for a deployment's files: what other values in them can reach,
-// and the other routers as advice. The files' own value comes first, so that a tie changes nothing.
+// editableGrid returns the default axes for a deployment's files. They hold the fleets that changed values in the
+// files can give, and the other routers as advice. The files' own value comes first, so that a tie changes
+// nothing.
 func (s *Scope) editableGrid(b *config.Base) (f fleetGrid) {
 	d := s.Base.Deployment()
 	for _, axis := range s.routers(b) {
@@ -41,7 +42,7 @@ func (s *Scope) editableGrid(b *config.Base) (f fleetGrid) {
 		for _, axis := range engineGrid(b) {
 			own := keys.Value{Label: s.ownValue(axis.Name)}
 			others := slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return v.Set == nil })
-			axis.Values = append([]keys.Value{own}, others...) // one with the same label may be for each rank
+			axis.Values = append([]keys.Value{own}, others...) // a value with the same label stays, since it counts for each rank
 			f.add(b, axis)
 		}
 	}
@@ -65,7 +66,8 @@ func (s *Scope) ownRouter() string {
 	return s.Fixed.Written().Cluster.Router.Mode
 }
 
-// withOwnValue begins an axis with the value that sets nothing, in place of that with the same label.
+// withOwnValue puts today's value first on an axis. That value sets nothing, and replaces the one with the same
+// label.
 func withOwnValue(axis keys.Axis, label string) keys.Axis {
 	others := slices.DeleteFunc(axis.Values, func(v keys.Value) bool { return v.Label == label })
 	axis.Values = append([]keys.Value{{Label: label}}, others...)
@@ -116,7 +118,8 @@ func PoolSettings(b *config.Base, section string) map[string]json.RawMessage {
 	return settings
 }
 
-// keepsPods returns why the default search leaves out pools that the deployment's pods cannot hold.
+// keepsPods returns an error if a pool needs more GPUs than a pod of the user's deployment can hold. A layout that
+// the user has asked for is not checked.
 func (s *Scope) keepsPods(pools []*run.Pool) error {
 	d := s.Base.Deployment()
 	if d == nil || s.Axes != nil || s.Fixed.Fixes(tunable.TensorParallel) || s.Also.Sets(s.Fixed, tunable.TensorParallel) || len(pools) != len(d.Pools) {

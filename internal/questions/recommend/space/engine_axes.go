@@ -25,7 +25,7 @@ type engineAxis struct {
 }
 
 var engineAxes = []engineAxis{
-	// The smallest budget and the default are far apart, so another rarely passes where they both fail.
+	// The token budget. Its smallest value and the default are far apart, so another rarely passes where both fail.
 	{key: tunable.TokenBudget, values: tunable.TokenBudgets(), late: tunable.TokenBudgets()[1:], unit: 256, inUse: (*run.Pool).TokenBudget},
 }
 
@@ -45,8 +45,8 @@ func engineKeys(b *config.Base) (list []string) {
 	return list
 }
 
-// engineGrid returns the engine axes that a configuration leaves open, with their values for one rank.
-// The default comes before the last value, which it often equals, and then stands for both.
+// engineGrid returns the engine axes that a configuration leaves open, with their values for one rank. The
+// engine's default comes before the last value. The two are often equal, and of equal shapes the first one stays.
 func engineGrid(b *config.Base) (g sweep.Grid) {
 	for _, a := range engineAxes {
 		if key := a.keyIn(b); !b.Fixes(key) {
@@ -59,7 +59,8 @@ func engineGrid(b *config.Base) (g sweep.Grid) {
 	return g
 }
 
-// perRank returns the values that a choice of a form's axes has from [engineGrid].
+// perRank returns the values that a choice has on the axes of [engineGrid]. Values that the user has listed are
+// not among them, so those stay as written.
 func perRank(b *config.Base, c choice) Labels {
 	values := Labels{}
 	for _, key := range engineKeys(b) {
@@ -70,8 +71,9 @@ func perRank(b *config.Base, c choice) Labels {
 	return values
 }
 
-// forRanks returns the choice that gives each rank of the pool in a section some values. The common keys of b
-// describe that pool, and have the values for one rank.
+// forRanks returns the choice that gives each rank of a pool some values. For example, SGLang divides its token
+// budget among the ranks, so 2,048 tokens for each of 8 ranks become 16,384. The common keys of b must describe
+// the pool, whose own keys are in section.
 func forRanks(values Labels, b *config.Base, section string) choice {
 	c, e := choice{labels: Labels{}}, &b.Written().Engine
 	for _, a := range engineAxes {
@@ -88,7 +90,7 @@ func forRanks(values Labels, b *config.Base, section string) choice {
 	return c
 }
 
-// isLate reports whether a family has a value that is tried only once a fleet is known to pass.
+// isLate reports whether a choice has an engine value that is tried only once a fleet is known to pass.
 func (f *commonChoice) isLate() bool {
 	return slices.ContainsFunc(engineAxes, func(a engineAxis) bool {
 		n, _ := strconv.Atoi(f.perRank[a.keyIn(f.base)]) // the default is no number, and not late
@@ -110,10 +112,12 @@ func (s *Scope) defaultsInUse(own Labels, b *config.Base, pools []*run.Pool) cho
 	return c
 }
 
-// gap is a shape between two that differ only in the value of an engine axis. The proof leaves it out.
+// gap holds a shape whose value on an engine axis lies between those of two others, which are equal otherwise. The
+// search tries it only if the two miss different bounds, and the proof leaves it out.
 type gap struct{ Below, Between, Above *Shape }
 
-// fillGaps gives the space a gap between each two neighbours on a default axis.
+// fillGaps adds a gap between each two neighbouring values of a default engine axis. Its value is their geometric
+// mean, rounded to the axis's unit: 1,024 lies between 512 and 2,048.
 func (b *builder) fillGaps() {
 	for _, a := range engineAxes {
 		key, value := a.keyIn(b.scope.Fixed), func(h *Shape) int { return a.inUse(h.pools[0]) }

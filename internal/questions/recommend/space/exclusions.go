@@ -21,9 +21,9 @@ type exclusion struct {
 	why    error
 }
 
-// check builds the simulations of shapes, and excludes those that cannot run on the trace. Of the many
-// default shapes, one that can is enough. It refuses a space in which no shape is even valid, or whose
-// costs cannot be compared.
+// check builds the simulations of shapes, and excludes those that cannot run on the trace. It checks every shape
+// of the user's own axes, but of the many default shapes only those up to the first that can run. It refuses a
+// space in which no shape is even valid, or whose costs cannot be compared.
 func (s *Scope) check(ctx context.Context, sp *Space) error {
 	errs := make([]error, len(sp.shapes))
 	try := func(_ context.Context, i int) error {
@@ -66,8 +66,9 @@ func (s *Scope) checkShape(h *Shape) error {
 	return p.Check()
 }
 
-// refusal returns why a space without shapes is a mistake, or nil if its GPUs are only too small.
-// failed holds the errors of the shapes whose servers would start.
+// refusal returns the mistake in a question that has left no shape. It returns nil if the GPUs are merely too
+// small, since "no fleet fits" is then a true answer. failed holds the errors of the shapes whose servers would
+// start.
 func (sp *Space) refusal(failed []error) error {
 	var all []error
 	for _, e := range sp.excluded {
@@ -132,8 +133,8 @@ func (sp *Space) Exclusions() []study.Exclusion {
 // tooManyGPUs is the kind of [tooSmall] whose shapes exceed the limit on GPUs, whatever their layout.
 const tooManyGPUs = "GPUs"
 
-// describe returns the reason for an exclusion, and what it shares with reasons that differ only
-// in their figures. One of memory starts with the GPU and the layout.
+// describe returns the reason for an exclusion, and a kind that is equal for reasons that differ only in their
+// figures. If the GPUs are too small, both start with the GPU and the layout.
 func (sp *Space) describe(e *exclusion) (reason, kind string) {
 	small, ok := errors.AsType[*tooSmall](e.why)
 	if !ok {
@@ -160,7 +161,8 @@ func (sp *Space) describe(e *exclusion) (reason, kind string) {
 	return where + small.text, where + small.kind
 }
 
-// contextFinding names the shapes that only an unused part of the user's own context excludes.
+// contextFinding warns of shapes that would start if the user's context limit were no longer than the longest
+// call.
 func (sp *Space) contextFinding() (found metrics.Findings) {
 	n := 0
 	for _, e := range sp.excluded {

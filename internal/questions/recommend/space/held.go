@@ -10,7 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
-// UsualValues returns the router that usually needs the fewest GPUs, and the engine's defaults.
+// UsualValues returns the values to hold constant if no fleet is known: the router that usually needs the fewest
+// GPUs, and the engine's defaults.
 func (s *Scope) UsualValues() Labels {
 	held := Labels{tunable.Router: s.likeliestRouter()}
 	for _, key := range engineKeys(s.Fixed) {
@@ -47,7 +48,8 @@ func (s *Scope) HasHeldValues(h *Shape, held Labels, except string) bool {
 	return hasRouter && s.hasHeldEngine(h, held, except)
 }
 
-// hasHeldEngine reports whether a shape has the pinned value of each engine axis but one. A pair has no others.
+// hasHeldEngine reports whether a shape has the held value on every engine axis except one. That always holds for
+// a pair, whose engine axes are not varied.
 func (s *Scope) hasHeldEngine(h *Shape, held Labels, except string) bool {
 	return h.Kind == PairedPools || !slices.ContainsFunc(engineKeys(s.Fixed), func(key string) bool {
 		return key != except && !h.Has(key, held[key]) && h.perRank[key] != held[key]

@@ -95,7 +95,8 @@ func (y *layoutSearch) startUpOf(l layout) *startUp {
 	return y.scope.startUp(b, y.role)
 }
 
-// withinNode returns the layouts of up to 8 GPUs.
+// withinNode returns the layouts of 1, 2, 4 and 8 GPUs with tensor parallelism. A model with experts also gets
+// each with expert parallelism, and with data-parallel attention beside that.
 func (y *layoutSearch) withinNode() (list []layout) {
 	e := &y.base.Written().Engine
 	sizes, dp := []int{1, 2, 4, 8}, 1
@@ -122,8 +123,9 @@ func (y *layoutSearch) withinNode() (list []layout) {
 	return list
 }
 
-// large returns the layouts of several nodes: for a model that leaves no choice of sizes within one, and
-// for experts that the GPUs' link can reach.
+// large returns the layouts that span several nodes. If fewer than two sizes within a node can start, they are
+// TP16, TP8 in 2 or 4 pipeline stages, and for a model with experts DP16 and DP32. Such a model also gets DP16,
+// DP32 and DP64 wherever the GPU's NVLink domain holds them.
 func (y *layoutSearch) large(small []layout) (list []layout) {
 	if y.fixes(tunable.TensorParallel) || y.fixes(tunable.DataParallel) {
 		return nil
@@ -160,8 +162,9 @@ func (y *layoutSearch) large(small []layout) (list []layout) {
 	return list
 }
 
-// withContextParallelism adds to each layout whose GPUs hold copies of the KV cache the one that divides
-// it most. A prefill pool gains nothing from that.
+// withContextParallelism adds layouts with decode context parallelism (DCP). If the GPUs of a layout would hold
+// copies of the KV cache, it is followed by the same layout with the largest DCP size. A prefill pool gains
+// nothing from that.
 func (y *layoutSearch) withContextParallelism(plain []layout) (list []layout) {
 	if y.fixes(deploy.DCPKey) {
 		return plain

@@ -16,20 +16,21 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// lever knows where a [tunable.Lever] applies. It wins only if the question admits it.
+// lever adds to a [tunable.Lever] the rule of where it applies. A fleet with a lever can win only if the user has
+// admitted the lever by name. Otherwise the answer only says what it would save.
 type lever struct {
 	tunable.Lever
 	// apply returns the lever's assignments, or else why it does not apply.
 	apply func(*leverInput) (_ []keys.Assignment, whyNot string)
 }
 
-// leverInput is what a lever applies to.
+// leverInput is what the rule of a lever may look at.
 type leverInput struct {
 	*config.Config
 	gpu     hardware.GPU
 	model   *work.Deployment
 	traffic *traffic
-	// setsSequences: the user has limited the sequences of a pass.
+	// setsSequences reports that the user has limited the sequences of a pass.
 	setsSequences bool
 }
 
@@ -60,7 +61,8 @@ func leversNamed(names []string) []*lever {
 	return slices.DeleteFunc(slices.Clone(levers), func(l *lever) bool { return !slices.Contains(names, l.Name) })
 }
 
-// weights applies to weights of at least so many bytes, on a GPU with a peak for the format.
+// weights returns the assignment of a smaller format for the weights. It applies if most weights now have at least
+// so many bytes, and if the GPU's peak rate in that format is not 0.
 func (s *leverInput) weights(format string, bytes, peak float64) ([]keys.Assignment, string) {
 	bulk := s.model.Weights[arch.MLP]
 	if s.model.Model.MoE() {
@@ -85,6 +87,7 @@ func (s *leverInput) smallerCache() ([]keys.Assignment, string) {
 	return []keys.Assignment{Assign(tunable.KVCache, "fp8")}, ""
 }
 
+// ownDrafts turns on multi-token prediction with two drafts, for a model that brings those layers.
 func (s *leverInput) ownDrafts() ([]keys.Assignment, string) {
 	m := s.model.Model
 	switch {
@@ -95,7 +98,7 @@ func (s *leverInput) ownDrafts() ([]keys.Assignment, string) {
 	}
 	assignments := []keys.Assignment{Assign(tunable.Drafts+".method", tunable.MTP.Name), Assign(tunable.Drafts+".num_speculative_tokens", 2)}
 	hasStates := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
-	if s.Engine.Backend == "sglang" && !s.setsSequences && !hasStates { // those of so many sequences may not fit
+	if s.Engine.Backend == "sglang" && !s.setsSequences && !hasStates { // the linear-attention states of so many sequences may not fit
 		assignments = append(assignments, Assign(tunable.Sequences, draftingSequences))
 	}
 	return assignments, ""
@@ -132,7 +135,8 @@ func (s *leverInput) store() ([]keys.Assignment, string) {
 	return assignments, s.keepsPrefixes()
 }
 
-// applyLever returns the assignments of a lever for a configuration, or else why it does not apply.
+// applyLever returns the assignments of a lever for a configuration, or else why it does not apply. A lever whose
+// key the user has set is left alone.
 func (s *Scope) applyLever(l *lever, b *config.Base) (_ []keys.Assignment, whyNot string) {
 	c := b.Written()
 	inPool := slices.ContainsFunc(b.Leaves(), func(leaf keys.Leaf) bool { return strings.Contains(leaf.Path, "."+l.Key) })
@@ -147,7 +151,7 @@ func (s *Scope) applyLever(l *lever, b *config.Base) (_ []keys.Assignment, whyNo
 	return l.apply(&leverInput{c, gpu, model, s.Traffic, setsAnywhere(b, tunable.Sequences)})
 }
 
-// combinations returns every set of some levers that can be pulled together, the empty one first.
+// combinations returns every subset of some levers that sets no key twice, the empty one first.
 func combinations(some []*lever) [][]*lever {
 	sets := [][]*lever{nil}
 	for _, l := range some {
@@ -160,7 +164,7 @@ func combinations(some []*lever) [][]*lever {
 	return sets
 }
 
-// idleLevers names the admitted levers that apply to no shape. If nothing can run, they are not the cause.
+// idleLevers names the admitted levers that apply to no shape. It names none if no shape can run at all.
 func (sp *Space) idleLevers() (found metrics.Findings) {
 	for _, l := range sp.scope.admitted {
 		if len(sp.shapes) > 0 && !slices.ContainsFunc(sp.shapes, func(h *Shape) bool { return slices.Contains(h.levers, l.Name) }) {
@@ -171,8 +175,8 @@ func (sp *Space) idleLevers() (found metrics.Findings) {
 	return found
 }
 
-// OpenLevers returns the sets of levers to price: each that the question does not admit alone, and for
-// each GPU type all that apply together.
+// OpenLevers returns the sets of levers whose savings the answer gives. Each lever that applies and that the user
+// has not admitted is a set by itself. For each GPU type, all those levers together are one more.
 func (s *Scope) OpenLevers() (sets [][]string) {
 	var together [][]string
 	for _, gpu := range choices(slices.DeleteFunc(s.UserAxes(), func(a keys.Axis) bool { return a.Name != tunable.GPU })) {

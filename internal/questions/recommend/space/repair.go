@@ -33,7 +33,7 @@ type startUp struct {
 type tooSmall struct {
 	kind string // equal for reasons that differ only in their figures
 	text string
-	// context: a lower engine.max_model_len would admit it.
+	// context reports that a lower engine.max_model_len would admit the shape.
 	context bool
 	remedy  string // if no other GPU or layout helps
 }
@@ -45,8 +45,8 @@ type beyondContext string
 
 func (e beyondContext) Error() string { return string(e) }
 
-// startUp returns how the servers of a configuration start, with repairs. It works each one out once, whatever its load.
-// With the role of a pool, only that one must start.
+// startUp returns how the servers of a configuration start, with repairs. The result does not depend on the load,
+// so it is kept for all spaces of the scope. If role is that of one pool of a pair, only that pool must start.
 func (s *Scope) startUp(b *config.Base, role metrics.Pool) *startUp {
 	var key strings.Builder
 	fmt.Fprintln(&key, role)
@@ -59,7 +59,9 @@ func (s *Scope) startUp(b *config.Base, role metrics.Pool) *startUp {
 	return first.(func() *startUp)()
 }
 
-// repair lowers the limits that the user has not set, as far as that is needed to start.
+// repair lowers defaults that keep a server from starting, although the traffic never uses them. max_num_seqs
+// falls to the largest power of two that fits, and max_model_len to the largest multiple of 1,024 that fits and
+// holds the longest call. A value that the user or the user's server has set never changes.
 func (s *Scope) repair(b *config.Base, role metrics.Pool) *startUp {
 	plain := s.start(b, role, 0, 0)
 	if !errors.As(plain.err, new(*tooSmall)) {
@@ -127,8 +129,8 @@ func withoutTotal(b *config.Base) *config.Base {
 	return b
 }
 
-// mirrored returns a pair whose pools both have the servers of one pool of b, by the common keys. So that
-// pool can be resolved without a partner, and still has the buffers of its connector.
+// mirrored returns a pair whose two pools both have the servers of one pool of b, described by the common keys.
+// That pool can then be resolved before it has a partner, and still has the buffers of its KV connector.
 func mirrored(b *config.Base, section string) *config.Base {
 	own := []keys.Assignment{Assign(tunable.In(PrefillSection, tunable.Instances), 1), Assign(tunable.In(DecodeSection, tunable.Instances), 1)}
 	for _, l := range b.Leaves() {
@@ -143,7 +145,8 @@ func mirrored(b *config.Base, section string) *config.Base {
 	return b
 }
 
-// stops reports whether a refusal stands. A context beyond the model's is extended when the shape is resolved.
+// stops reports whether an engine's refusal excludes a shape. A context beyond the model's does not, because
+// [Scope.asLaunched] extends it.
 func stops(r deploy.Refusal) bool { return r.Kind != deploy.BeyondContext }
 
 // guard returns why a real fleet of a plan's pools could not serve the trace. With the role of a pool, it

@@ -23,7 +23,7 @@ const (
 	SeveralBuckets
 )
 
-// Cell is what a buyer compares: a kind of fleet on a GPU type.
+// Cell is a cell of the table that a buyer compares: one kind of fleet on one GPU type.
 type Cell struct {
 	GPU  string
 	Kind Kind
@@ -35,7 +35,7 @@ type Shape struct {
 	index   int // in the order of the axes
 	labels  Labels
 	aliases []Labels // of the equal shapes that were left out
-	perRank Labels   // as for its family
+	perRank Labels   // its values on the engine axes, for one rank
 	changes int      // the axes on which it differs from today's servers
 	levers  []string
 	pools   []*run.Pool // they say what an instance runs and costs
@@ -57,13 +57,13 @@ type Shape struct {
 // setup is the configuration of a shape.
 type setup struct {
 	base     *config.Base
-	sections []string // with each pool's own keys
+	sections []string // the section of each pool's own keys
 	// counts, if set, turns a candidate's numbers of instances into those of the sections.
 	counts       func([]int) []int
 	answerTokens int32 // as in [run.Variation]
 }
 
-// Part is one pool of the pairs of a family: its layout, its repair, and for prefill the router.
+// Part is one pool of a pair: its layout, its repairs, and for a prefill pool the router.
 type Part struct {
 	choice
 	common *commonChoice
@@ -73,7 +73,8 @@ type Part struct {
 	initial, otherRouter bool
 }
 
-// commonChoice holds what the pairs have in common whose parts can be combined freely.
+// commonChoice is a point on the axes that all pools of a fleet share, such as the GPU and the levers. Pairs with
+// the same one can exchange their parts freely.
 type commonChoice struct {
 	choice
 	base    *config.Base
@@ -131,7 +132,7 @@ func BySimplicity(a, b *Shape) int {
 	return slices.Compare(ranks(a), ranks(b))
 }
 
-// AuxiliaryWith returns a shape that is no candidate: h with further assignments.
+// AuxiliaryWith returns an auxiliary copy of a shape with further assignments, such as slower passes.
 func (h *Shape) AuxiliaryWith(assignments ...keys.Assignment) *Shape {
 	other := *h
 	other.auxiliary = true

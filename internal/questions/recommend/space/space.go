@@ -11,7 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Space holds the shapes of a search, in the order of the axes.
+// Space holds the shapes that a search may try, and those that cannot run, in the order of the axes.
 type Space struct {
 	scope    *Scope
 	axes     sweep.Grid // each name once, with the labels of all its values
@@ -35,12 +35,14 @@ func (sp *Space) Shapes() []*Shape { return sp.shapes }
 // Gaps returns the shapes that lie between two neighbouring values of an engine axis.
 func (sp *Space) Gaps() []gap { return sp.gaps }
 
-// Likely returns the shapes that are explored. The proof and the alternatives try the others.
+// Likely returns the shapes that the search explores. It leaves out the routers that draw at random, because they
+// rarely beat least_loaded. The proof and the alternatives still try them.
 func (sp *Space) Likely() []*Shape {
 	return Where(sp.shapes, func(h *Shape) bool { return !h.byChance })
 }
 
-// InitialShapes returns the few shapes that stand for all.
+// InitialShapes returns the few shapes that are tried while no fleet is known to pass, or all if none is marked
+// so.
 func (sp *Space) InitialShapes() []*Shape {
 	if list := Where(sp.shapes, func(h *Shape) bool { return h.initial }); list != nil {
 		return list

@@ -37,19 +37,19 @@ func (s *Scope) Isolate(pairs []*Shape, pool int, decodePool *Candidate) (alone 
 	return alone
 }
 
-// beside returns the setup in which one pool of some pairs has the rest of the fleet to itself. Its
-// stand-in is the partner with the most room that goes with it, and takes no time.
+// beside returns the setup in which one pool of some pairs runs beside a stand-in for the other. The stand-in is
+// the partner that is least likely to hold the pool back, and its passes take almost no time.
 //
-// A prefill pool is judged without the bound on TPOT, and gets two tokens of each answer. If calls wait
-// for earlier ones or for a slot, shorter answers would raise the load. They then stay, and its partner is twice
-// the decode pool that was found.
+// A prefill pool is judged without the bound on TPOT, and its answers are cut to two tokens. But if calls wait for
+// earlier ones or for a slot, quicker answers would raise the load. The answers then keep their lengths, and the
+// partner has its real speed and twice the GPUs of decodePool.
 func (s *Scope) beside(pairs []*Shape, pool int, decodePool *Candidate) (u *setup, err error) {
 	other := 1 - pool
 	answers := pool == Prefill && (s.Traffic.MultiStep || s.Traffic.FixedTasks) && decodePool != nil
 	room := func(h *Shape) []int {
 		partner := h.parts[other]
-		isFloor := answers && partner == decodePool.parts[Decode]
-		return []int{OneIf(isFloor), OneIf(partner.initial), -partner.pool.Engine.DPSize, OneIf(partner.pool.GPUs() <= 8), partner.pool.Longest()}
+		wasFound := answers && partner == decodePool.parts[Decode]
+		return []int{OneIf(wasFound), OneIf(partner.initial), -partner.pool.Engine.DPSize, OneIf(partner.pool.GPUs() <= 8), partner.pool.Longest()}
 	}
 	pairs = slices.Clone(pairs)
 	slices.SortStableFunc(pairs, func(a, b *Shape) int { return slices.Compare(room(b), room(a)) })

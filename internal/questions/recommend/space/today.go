@@ -31,7 +31,8 @@ func (s *Scope) todaysLabels() Labels {
 	return own
 }
 
-// changesOn reports whether a shape has another value on an axis than today's servers. The default sets nothing.
+// changesOn reports whether a shape has another value on an axis than today's servers. The value "default" sets
+// nothing, so it is no change.
 func (sp *Space) changesOn(h *Shape, axis string) bool {
 	return sp.today[axis] != "" && !h.Has(axis, sp.today[axis]) && !h.Has(axis, DefaultValue)
 }

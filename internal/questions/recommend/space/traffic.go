@@ -17,18 +17,18 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// traffic holds what the space and the guards need to know of a trace.
+// traffic holds the facts about a trace that decide which shapes exist and how they are searched.
 type traffic struct {
 	prompts        []int32 // ascending
 	longestCall    int     // prompt and output
 	longestOutput  int
 	sharesPrefixes bool // prompts may share prefixes
 	sessions       bool
-	// ClosedLoop: calls wait for earlier ones, so a slow fleet gets less load.
+	// ClosedLoop reports that calls wait for earlier ones, so a slow fleet gets less load.
 	ClosedLoop bool
 	MultiStep  bool // some tasks have several steps
 	Assumed    bool
-	// FixedTasks: a number of users or slots limits the tasks that are active.
+	// FixedTasks reports that a number of users or slots limits the tasks that are active.
 	FixedTasks   bool
 	Calls, Tasks float64 // about as many as a run of a log has
 }

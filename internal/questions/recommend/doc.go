@@ -1,0 +1,75 @@
+// Package recommend finds the cheapest fleet that meets a latency target on a trace, and says how far that
+// answer can be trusted. Three packages share the work:
+//
+//	space      Which fleets may be tried? It lists axes, levers and layouts, and runs no trial.
+//	search     Which of them is the cheapest that holds? It sizes, proves and confirms.
+//	recommend  What is the user told? It adds margins, warnings, the frontier and the files.
+//
+// A shape is a fleet without its size: a GPU, a router, and pools with their layouts and settings. A candidate
+// is a shape with a number of instances in each pool. A trial simulates one candidate. A candidate passes if it
+// meets the target on the given traffic, and it holds if it also meets it on that traffic repeated.
+//
+// # The stages
+//
+// [Prepare] lists the shapes, and [Study.Run] takes them through these stages:
+//
+//	Question ─▶ list the shapes that can start                  space.Scope.List
+//	              ▼
+//	            explore: single pools, then cheaper splits      search.Search.Explore
+//	              ▼
+//	            confirm the leader on copies of the traffic     search/confirm.go
+//	              │ a small question,      │ a large question
+//	              ▼ or --thorough          │ (a brief answer)
+//	            explore dearer splits      │
+//	            prove the leader           │                    search.Search.Prove
+//	              ▼                        ▼
+//	            size the alternatives, keep today's values,     search/alternatives.go
+//	            and confirm any new leader
+//	              ▼
+//	Answer ◀─── describe: levers, margin, model error, files    answer.go
+//
+// [search.Selection.Run] holds the stages in the middle. --scale max and --users max repeat exploring and
+// confirming for each load (maxload.go). --frontier runs concurrency sweeps instead (frontier.go). No step depends
+// on the order in which trials end, so the answer is the same on any number of cores.
+//
+// # How a winner is found
+//
+// Take two shapes, TP1 and TP2, and traffic that needs 7 GPUs as TP1 and 6 as TP2. The search doubles the GPUs:
+// both shapes fail with up to 4, and TP1 passes with 8. It shrinks that fleet to 7 instances. Each other shape
+// now gets one trial, at its largest size below the best cost. TP2 passes with 3 instances and fails with 2,
+// so it is the leader with 6 GPUs. Most shapes fail their one trial, and a trial is aborted as soon as it has more
+// misses than the target allows, so losers are cheap. Large pools are compared in screening runs, in which a few
+// of their instances serve that share of the traffic.
+//
+// A split has a prefill and a decode pool. Each is first sized alone, beside a stand-in for the other, and real
+// pairs are then tried upwards from the sum of the two sizes (search/pairs.go).
+//
+// The leader is only the cheapest found. It rests on three assumptions: fewer instances are no better, a pool does
+// best beside its stand-in, and a part of a fleet ranks shapes as the whole does. The proof needs none of them. It
+// runs every cheaper candidate on the whole traffic, here also TP1 with 3 instances, unless they are
+// more than --max-trials. [space.BySimplicity] breaks ties in cost.
+//
+// # How a winner is confirmed
+//
+// A fleet that is slightly overloaded passes on a short trace, which ends before the queue has grown. So the
+// cheapest passing size of each shape becomes a finalist, and the cheapest finalist runs on 3 copies of the traffic,
+// on 9, and on enough for 20 minutes. Suppose that 3 × TP2 fails on 9 copies. It now needs at least 8 GPUs, so
+// 7 × TP1 is tested next. If that holds, it is the answer, and it "replaces" the first leader. Its cost has risen
+// by more than 10 %, so all shapes are first searched once more on the copies, below 7 GPUs. An answer that costs
+// more than the leader on the given traffic is never called proven.
+//
+// # Where an axis goes
+//
+// For a whole-number setting of the engine, add a row to engineAxes in space/engine_axes.go, and its key and names
+// to internal/tunable. The search, results.csv and the edited deployment follow from the row. Check that the row
+// "left out" in internal/results/studypage no longer names the setting as unsearched. Any other default axis
+// goes into Scope.fleetGrids in space/axes.go. Each value multiplies the shapes, and so the trials of the proof.
+//
+// # Where a lever goes
+//
+// A lever saves GPUs on a condition that Reprise cannot check, such as the quality of fp8 weights. Add its name, key
+// and condition to internal/tunable/levers.go. Then add a row to levers in space/levers.go, whose function returns
+// the assignments, or why the lever does not apply. --also then admits it, and the row "cheaper if" prices it.
+//
+// docs/architecture.md has a table of the code's own words.
+package recommend
