@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -14,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/questions/recommend"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
 )
 
 // editedFile is the file of --deployment-out. A hidden file beside it holds the checksum of the text that
@@ -32,7 +32,7 @@ func (e *editedFile) checksumPath() string {
 // checksum returns the line that sha256sum prints for the file as it is now.
 func (e *editedFile) checksum() []byte {
 	text, _ := os.ReadFile(e.path) // a file that cannot be read has the checksum of no output
-	return fmt.Appendf(nil, "%x  %s\n", sha256.Sum256(text), filepath.Base(e.path))
+	return []byte(sweep.ChecksumLine(filepath.Base(e.path), text))
 }
 
 func (e *editedFile) isOwn() bool {

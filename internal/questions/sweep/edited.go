@@ -21,7 +21,8 @@ var editable = []string{study.ConfigFile, study.LaunchFile}
 // checksumFile holds them in the format of sha256sum.
 const checksumFile = ".written.sha256"
 
-func checksumLine(name string, text []byte) string {
+// ChecksumLine returns the line that sha256sum prints for a file with some text.
+func ChecksumLine(name string, text []byte) string {
 	return fmt.Sprintf("%x  %s\n", sha256.Sum256(text), name)
 }
 
@@ -50,7 +51,7 @@ func (f *Folder) isEdited(name string) bool {
 	}
 	written, _ := os.ReadFile(f.path(checksumFile)) // without it, no file is the command's own
 	text, err := f.read(name)
-	return err != nil || !strings.Contains(string(written), checksumLine(name, text))
+	return err != nil || !strings.Contains(string(written), ChecksumLine(name, text))
 }
 
 // read returns the content of a regular file.
@@ -96,10 +97,10 @@ func (f *Folder) writeEditable(content map[string][]byte, write func() error) er
 	var before, after string
 	for _, name := range editable {
 		if text, err := f.read(name); err == nil && !f.store.Overwrite {
-			before += checksumLine(name, text)
+			before += ChecksumLine(name, text)
 		}
 		if content[name] != nil {
-			after += checksumLine(name, content[name])
+			after += ChecksumLine(name, content[name])
 		}
 	}
 	if f.store.Overwrite { // an edited file stays one until it is replaced
