@@ -114,7 +114,7 @@ func regretTable(cases []*accuracy.Case, all []results.Row) (table, headline str
 		lines = append(lines, fmt.Sprintf("| %s | %d | %s | %.0f %% | %s | %s |", c.name, len(own), percent(percentile(own, 0.9)),
 			bestShare, percent(percentile(other, 0.5)), percent(percentile(other, 0.9))))
 		if c.gpu && !c.engine {
-			headline = fmt.Sprintf("%.0f %% of the cases, and in 9 of 10 a token costs at most %s more on its choice", bestShare, percent(percentile(other, 0.9)))
+			headline = fmt.Sprintf("%.0f %% of the cases, and in one case of 10 its choice costs over %s more than that", bestShare, percent(percentile(other, 0.9)))
 		}
 	}
 	return rows("| what is chosen | questions | P90 as shipped | publisher left out: best chosen | median | P90 |", lines), headline
