@@ -54,10 +54,10 @@ func newAnswer(sp *space.Space, modelError float64) *Answer {
 }
 
 // answer selects the best fleet and describes it. gpus is a guess of its size, or 0.
-func (s *Study) answer(ctx context.Context, c *search.Selection, gpus int) (*Answer, error) {
-	sp := c.Space()
+func (s *Study) answer(ctx context.Context, sel *search.Selection, gpus int) (*Answer, error) {
+	sp := sel.Space()
 	a := newAnswer(sp, s.ModelError)
-	best, err := c.Run(ctx, gpus, &a.Recommendation)
+	best, err := sel.Run(ctx, gpus, &a.Recommendation)
 	if err != nil {
 		return nil, err
 	}
@@ -72,14 +72,14 @@ func (s *Study) answer(ctx context.Context, c *search.Selection, gpus int) (*Ans
 		a.trial = best.Trial
 		a.best = best.Point
 	}
-	if a.Best != nil && c.IsLarge() && s.Answered != nil {
+	if a.Best != nil && sel.IsLarge() && s.Answered != nil {
 		s.Answered(a.Best)
 	}
-	if err := s.describe(ctx, c, best, a); err != nil {
+	if err := s.describe(ctx, sel, best, a); err != nil {
 		return nil, err
 	}
 	a.Findings.Join(slices.Concat(sp.Findings(), sp.Scope().RemovedChanges())...)
-	a.Results = c.Given().Results()
+	a.Results = sel.Given().Results()
 	a.Results.Target = &a.Target
 	return a, nil
 }
@@ -90,29 +90,29 @@ type step func(context.Context) (metrics.Findings, error)
 
 // describe adds what is shown beside the best fleet. That may be nil, or a fleet that the answer has dropped
 // as void, which gets no comparisons, no margin and no files.
-func (s *Study) describe(ctx context.Context, c *search.Selection, best *search.Outcome, a *Answer) error {
-	scope := c.Space().Scope()
-	isVoid, held := best != nil && a.Best == nil, c.HeldValues(best)
+func (s *Study) describe(ctx context.Context, sel *search.Selection, best *search.Outcome, a *Answer) error {
+	scope := sel.Space().Scope()
+	isVoid, held := best != nil && a.Best == nil, sel.HeldValues(best)
 	if !isVoid {
-		if err := c.TestRivals(ctx); err != nil {
+		if err := sel.TestRivals(ctx); err != nil {
 			return err
 		}
-		a.Comparisons = c.Comparisons()
+		a.Comparisons = sel.Comparisons()
 	}
-	steps := []step{func(ctx context.Context) (metrics.Findings, error) { return baseline(ctx, c.Space(), a) }}
+	steps := []step{func(ctx context.Context) (metrics.Findings, error) { return baseline(ctx, sel.Space(), a) }}
 	if leversMayHelp := !isVoid || a.Refuted(); leversMayHelp && !a.Search.Brief {
 		steps = append(steps, func(ctx context.Context) (_ metrics.Findings, err error) {
-			a.CheaperIf, err = c.Savings(ctx, best, held)
+			a.CheaperIf, err = sel.Savings(ctx, best, held)
 			return nil, err
 		})
 	}
 	if a.Best != nil {
-		a.Alternatives = c.Alternatives(best)
+		a.Alternatives = sel.Alternatives(best)
 		if !best.IsMeasured() {
-			a.BestMeasured = search.FleetOf(scope, c.CheapestMeasured())
+			a.BestMeasured = search.FleetOf(scope, sel.CheapestMeasured())
 		}
 		a.Findings.Join(acrossEngines(a)...)
-		steps = append(steps, s.checks(c, best, a)...)
+		steps = append(steps, s.checks(sel, best, a)...)
 	}
 	found, err := search.Each(ctx, s.lab, steps, func(ctx context.Context, do step) (metrics.Findings, error) { return do(ctx) })
 	if err != nil {
@@ -127,18 +127,18 @@ func (s *Study) describe(ctx context.Context, c *search.Selection, best *search.
 }
 
 // checks returns the steps that find out how much the best fleet depends on the load and the latency model.
-func (s *Study) checks(c *search.Selection, best *search.Outcome, a *Answer) (steps []step) {
+func (s *Study) checks(sel *search.Selection, best *search.Outcome, a *Answer) (steps []step) {
 	if s.Maximize == "" { // the highest load leaves no margin
-		steps = append(steps, func(ctx context.Context) (metrics.Findings, error) { return headroom(ctx, c, best, a) })
+		steps = append(steps, func(ctx context.Context) (metrics.Findings, error) { return headroom(ctx, sel, best, a) })
 	}
 	return append(steps,
-		func(ctx context.Context) (metrics.Findings, error) { return sensitivity(ctx, c, best, a) },
-		func(ctx context.Context) (metrics.Findings, error) { return oneFewer(ctx, c.Decisive(), best, a) },
-		func(ctx context.Context) (metrics.Findings, error) { return fragile(ctx, c.Given(), best) },
-		func(ctx context.Context) (metrics.Findings, error) { return sequenceCap(ctx, c, best) },
+		func(ctx context.Context) (metrics.Findings, error) { return sensitivity(ctx, sel, best, a) },
+		func(ctx context.Context) (metrics.Findings, error) { return oneFewer(ctx, sel.Decisive(), best, a) },
+		func(ctx context.Context) (metrics.Findings, error) { return fragile(ctx, sel.Given(), best) },
+		func(ctx context.Context) (metrics.Findings, error) { return sequenceCap(ctx, sel, best) },
 		func(ctx context.Context) (metrics.Findings, error) { return laterTraffic(ctx, s.lab, best) },
-		func(ctx context.Context) (metrics.Findings, error) { return closedLoop(ctx, c.Given(), best) },
-		func(ctx context.Context) (metrics.Findings, error) { return commonStart(ctx, c.Given(), best) },
+		func(ctx context.Context) (metrics.Findings, error) { return closedLoop(ctx, sel.Given(), best) },
+		func(ctx context.Context) (metrics.Findings, error) { return commonStart(ctx, sel.Given(), best) },
 	)
 }
 

@@ -26,7 +26,7 @@ const oversize = 4
 // sensitivity sizes the best fleet's shape for passes that are faster and slower by the model error, and for a
 // latency model without its calibration. It takes the place of a confidence interval, since chance is the smallest
 // of the answer's errors.
-func sensitivity(ctx context.Context, c *search.Selection, best *search.Outcome, a *Answer) (found metrics.Findings, err error) {
+func sensitivity(ctx context.Context, sel *search.Selection, best *search.Outcome, a *Answer) (found metrics.Findings, err error) {
 	y, pools := &a.Sensitivity, best.Point.Plan.Pools
 	speedup := func(factor float64) func(*run.Pool) any {
 		return func(p *run.Pool) any { return cmp.Or(p.Latency.Speedup, 1) * factor }
@@ -42,7 +42,7 @@ func sensitivity(ctx context.Context, c *search.Selection, best *search.Outcome,
 	if calibrated {
 		changes = append(changes, change{"latency.calibration", func(*run.Pool) any { return "off" }, 1, &y.Uncalibrated})
 	}
-	err = c.Space().Scope().Lab.Runner.Each(ctx, len(changes), func(ctx context.Context, i int) error {
+	err = sel.Space().Scope().Lab.Runner.Each(ctx, len(changes), func(ctx context.Context, i int) error {
 		own, from := changes[i], best.Point
 		assignments := []keys.Assignment{space.Assign(own.key, own.value(&pools[0]))}
 		for pool, section := range from.Sections {
@@ -50,8 +50,8 @@ func sensitivity(ctx context.Context, c *search.Selection, best *search.Outcome,
 				assignments = append(assignments, space.Assign(tunable.In(section, own.key), own.value(&pools[pool])))
 			}
 		}
-		o, err := c.Size(ctx, best.AuxiliaryWith(assignments...), best.Times(own.size), search.UpTo(oversize*c.Space().Scope().MaxGPUs))
-		*own.into = search.FleetOf(c.Space().Scope(), o)
+		o, err := sel.Size(ctx, best.AuxiliaryWith(assignments...), best.Times(own.size), search.UpTo(oversize*sel.Space().Scope().MaxGPUs))
+		*own.into = search.FleetOf(sel.Space().Scope(), o)
 		return err
 	})
 	if err != nil || !calibrated {
@@ -149,13 +149,13 @@ func fragile(ctx context.Context, s *search.Search, best *search.Outcome) (found
 
 // sequenceCap warns if the user's own limit on the sequences of a pass makes the fleet dearer. The search
 // keeps that limit, so this sizes the best fleet's shape with the usual one.
-func sequenceCap(ctx context.Context, c *search.Selection, best *search.Outcome) (found metrics.Findings, err error) {
+func sequenceCap(ctx context.Context, sel *search.Selection, best *search.Outcome) (found metrics.Findings, err error) {
 	const usual = 256
 	own := best.Point.Plan.Pools[0].Engine.MaxNumSeqs
-	if own >= usual || !c.Space().Scope().Base.Mentions(tunable.Sequences) || c.Space().Scope().IsOwnAxis(tunable.Sequences) {
+	if own >= usual || !sel.Space().Scope().Base.Mentions(tunable.Sequences) || sel.Space().Scope().IsOwnAxis(tunable.Sequences) {
 		return nil, nil
 	}
-	o, err := c.Size(ctx, best.AuxiliaryWith(space.Assign(tunable.Sequences, usual)), best.Candidate, search.UpTo(c.Space().Scope().MaxGPUs).Below(best))
+	o, err := sel.Size(ctx, best.AuxiliaryWith(space.Assign(tunable.Sequences, usual)), best.Candidate, search.UpTo(sel.Space().Scope().MaxGPUs).Below(best))
 	if err == nil && o != nil && !o.Findings().Has("would_not_start") {
 		found.Add("sequence_cap", "Your limit of %s for a pass decides this answer, because with %d the same layout needs only %s: if you can raise it, add --also %s=%d,%[2]d.",
 			human.Plural(own, "sequence"), usual, human.Plural(o.NumGPUs(), "GPU"), tunable.Sequences, own)

@@ -42,8 +42,9 @@ func TestAProvenAnswerToADrawnQuestionIsTheCheapestOfAll(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		a, err := s.Run(t.Context())
-		given := s.current.Given()
+		selection, a := search.NewSelection(s.space, s.Effort), &study.Recommendation{}
+		_, err = selection.Run(t.Context(), 0, a)
+		given := selection.Given()
 		winner := given.Leader()
 		if err != nil || !a.Search.Proven {
 			t.Fatalf("seed %d: proven %v: %v", seed, a.Search.Proven, err)

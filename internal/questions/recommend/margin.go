@@ -13,12 +13,12 @@ import (
 )
 
 // headroom finds how much more traffic the best fleet takes: first on the given traffic, and then on its copies.
-func headroom(ctx context.Context, c *search.Selection, best *search.Outcome, a *Answer) (metrics.Findings, error) {
-	found, err := raiseLoad(ctx, c.Given(), best, a)
-	if err != nil || c.MarginStage() == nil || a.Headroom == nil {
+func headroom(ctx context.Context, sel *search.Selection, best *search.Outcome, a *Answer) (metrics.Findings, error) {
+	found, err := raiseLoad(ctx, sel.Given(), best, a)
+	if err != nil || sel.MarginStage() == nil || a.Headroom == nil {
 		return found, err
 	}
-	return found, lowerLoad(ctx, c.MarginStage(), best, a)
+	return found, lowerLoad(ctx, sel.MarginStage(), best, a)
 }
 
 // lowerLoad lowers the margin to the highest load that also holds on the copies of a search. It first tries the

@@ -12,17 +12,17 @@ import (
 // sizeAlternatives sizes a fleet for each value of an axis that the best fleet lacks, and a measured fleet if the
 // best is not measured. Without a proof one of them may be cheaper. It then takes the lead, and the step starts
 // again. The result is the best fleet that holds, or nil.
-func (c *Selection) sizeAlternatives(ctx context.Context) (*Outcome, error) {
+func (sel *Selection) sizeAlternatives(ctx context.Context) (*Outcome, error) {
 	for before := (*Outcome)(nil); ; {
-		best, err := c.cheapestHolding(ctx)
+		best, err := sel.cheapestHolding(ctx)
 		if err != nil || best == nil || before != nil && best.Key() == before.Key() {
 			return best, err
 		}
 		before = best
-		w := alternativeSearch{search: c.given, best: best, held: c.HeldValues(best)}
-		w.single = c.cheapestWith(func(o *Outcome) bool { return o.Kind == space.OnePool && canWin(o) })
+		w := alternativeSearch{search: sel.given, best: best, held: sel.HeldValues(best)}
+		w.single = sel.cheapestWith(func(o *Outcome) bool { return o.Kind == space.OnePool && canWin(o) })
 		all := w.wanted()
-		if err := c.scope.Lab.Runner.Each(ctx, len(all), func(ctx context.Context, i int) error { return w.size(ctx, all[i]) }); err != nil {
+		if err := sel.scope.Lab.Runner.Each(ctx, len(all), func(ctx context.Context, i int) error { return w.size(ctx, all[i]) }); err != nil {
 			return nil, err
 		}
 	}
@@ -39,7 +39,7 @@ func (w *alternativeSearch) wanted() (all []rivalGroup) {
 	}
 	if !w.best.IsMeasured() && !w.search.brief {
 		unmeasuredPool := slices.ContainsFunc(w.search.space.Shapes(), func(h *space.Shape) bool { return h.Kind == space.OnePool && !h.IsMeasured() })
-		all = append(all, rivalGroup{shapes: space.Where(w.search.space.Shapes(), func(h *space.Shape) bool { return h.IsMeasured() }), shown: true, asked: unmeasuredPool})
+		all = append(all, rivalGroup{shapes: space.Where(w.search.space.Shapes(), (*space.Shape).IsMeasured), shown: true, asked: unmeasuredPool})
 	}
 	return all
 }
@@ -90,8 +90,9 @@ func (w *alternativeSearch) size(ctx context.Context, want rivalGroup) (err erro
 		return nil
 	}
 	shapes := want.shapes
-	if isHeld := space.Where(shapes, func(h *space.Shape) bool { return w.search.scope.HasHeldValues(h, w.held, want.axis) }); w.search.scope.Axes == nil && isHeld != nil && o != nil {
-		shapes = isHeld
+	narrowed := space.Where(shapes, func(h *space.Shape) bool { return w.search.scope.HasHeldValues(h, w.held, want.axis) })
+	if w.search.scope.Axes == nil && narrowed != nil && o != nil { // only the user's own grid is searched whole
+		shapes = narrowed
 	}
 	_, err = w.search.find(ctx, shapes, l.Below(o), cmp.Or(o, w.best))
 	return err

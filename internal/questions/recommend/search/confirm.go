@@ -13,29 +13,29 @@ import (
 // planStages plans the confirmation from the traffic of the winner's run. A fleet that is overloaded by 2 % passes
 // on a short trace, because the trace ends before its queue has grown. So it must also pass on 3 copies, on 9, and
 // on all that [repetitionOf] asks for. There are no stages if the traffic cannot be repeated.
-func (c *Selection) planStages(winner *Outcome) {
+func (sel *Selection) planStages(winner *Outcome) {
 	all, ok := repetitionOf(winner)
 	if !ok {
 		return
 	}
-	c.calls = winner.Figure("num_requests")
-	c.isLong = all.periodMs >= confirmMs && winner.Reached()
+	sel.calls = winner.Figure("num_requests")
+	sel.isLong = all.periodMs >= confirmMs && winner.Reached()
 	for _, copies := range []int{leastCopies, leastCopies * leastCopies, 0} {
 		if 2*copies > all.copies { // it would spare too little
 			continue
 		}
 		r := all
 		r.copies = cmp.Or(copies, all.copies)
-		c.stages = append(c.stages, c.given.repeated(r))
+		sel.stages = append(sel.stages, sel.given.repeated(r))
 	}
 }
 
 // needsNoCopies reports whether a fleet has shown that no queue outlasts its busiest period. That is so if the
 // trace spans over an hour, its calls arrive by the clock, and the fleet has fallen wholly idle as
 // [study.Trial.Drained] describes.
-func (c *Selection) needsNoCopies(o *Outcome) bool {
+func (sel *Selection) needsNoCopies(o *Outcome) bool {
 	const hourMs = 3600e3
-	return o.Drained && o.SpanMs > hourMs && o.Reached() && c.stages[0].repetition.clocked
+	return o.Drained && o.SpanMs > hourMs && o.Reached() && sel.stages[0].repetition.clocked
 }
 
 // repeated returns the search whose candidates must also pass a repetition of the traffic.
@@ -47,35 +47,35 @@ func (s *Search) repeated(r repetition) *Search {
 }
 
 // after returns the search of the last of so many stages, or for 0 that on the given traffic.
-func (c *Selection) after(stages int) *Search {
+func (sel *Selection) after(stages int) *Search {
 	if stages == 0 {
-		return c.given
+		return sel.given
 	}
-	return c.stages[stages-1]
+	return sel.stages[stages-1]
 }
 
 // Decisive returns the search of the last stage that has refuted a fleet, or else that on the given traffic.
-func (c *Selection) Decisive() *Search { return c.after(c.refuted) }
+func (sel *Selection) Decisive() *Search { return sel.after(sel.refuted) }
 
 // MarginStage returns the search on whose copies the winner's margin must hold, or nil if it needs none. That
 // is the first stage, or the last that has refuted a fleet.
-func (c *Selection) MarginStage() *Search {
-	if c.rivalStages() == 0 {
+func (sel *Selection) MarginStage() *Search {
+	if sel.rivalStages() == 0 {
 		return nil
 	}
-	return c.after(max(1, c.refuted))
+	return sel.after(max(1, sel.refuted))
 }
 
 // rivalStages returns how many stages the fleets that are shown beside the winner must pass. Usually that is the
 // first. If a later stage has refuted a fleet, they must pass that too, but 9 copies stand for all if all have
 // very many calls. A trace that is as long as a confirmation needs none, unless a fleet was refuted.
-func (c *Selection) rivalStages() int {
+func (sel *Selection) rivalStages() int {
 	const manyCalls = 100_000
-	if c.refuted == 0 && c.isLong {
+	if sel.refuted == 0 && sel.isLong {
 		return 0
 	}
-	n := min(max(1, c.refuted), len(c.stages))
-	if n > 1 && n == len(c.stages) && c.calls*float64(c.stages[n-1].repetition.copies) > manyCalls {
+	n := min(max(1, sel.refuted), len(sel.stages))
+	if n > 1 && n == len(sel.stages) && sel.calls*float64(sel.stages[n-1].repetition.copies) > manyCalls {
 		return n - 1
 	}
 	return n
@@ -83,83 +83,86 @@ func (c *Selection) rivalStages() int {
 
 // confirm returns the cheapest fleet that can win and that passes all stages, or nil. It considers the shapes that
 // have passed on the given traffic so far.
-func (c *Selection) confirm(ctx context.Context) (*Outcome, error) {
-	if winner := c.given.Leader(); winner != nil && c.stages == nil {
-		c.planStages(winner)
+func (sel *Selection) confirm(ctx context.Context) (*Outcome, error) {
+	if winner := sel.given.Leader(); winner != nil && sel.stages == nil {
+		sel.planStages(winner)
 	}
-	for _, o := range c.given.tried.cheapestSizes() {
-		c.addFinalist(o, 0)
+	for _, o := range sel.given.tried.cheapestSizes() {
+		sel.addFinalist(o, 0)
 	}
-	if err := c.settle(ctx, demand{canWin, len(c.stages)}); err != nil {
+	if err := sel.settle(ctx, demand{canWin, len(sel.stages)}); err != nil {
 		return nil, err
 	}
-	for i, stage := range c.stages {
+	for i, stage := range sel.stages {
 		if slices.ContainsFunc(stage.tried.candidates(), func(o *Outcome) bool { return !o.Passed }) {
-			c.refuted = i + 1
+			sel.refuted = i + 1
 		}
 	}
-	return c.cheapestWith(canWin), nil
+	return sel.cheapestWith(canWin), nil
 }
 
 // cheapestHolding is [Selection.confirm]. If the copies need a much dearer fleet than the given traffic,
 // the shapes were compared at the wrong size, so it searches below that cost once more, on the copies.
 // A smaller rise bounds what that could save.
-func (c *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
+func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
 	const muchDearer = 1.1
-	best, err := c.confirm(ctx)
-	if err != nil || c.refuted == 0 || c.searchedAgain || best != nil && best.Cost() <= muchDearer*c.given.Leader().Cost() {
+	best, err := sel.confirm(ctx)
+	if err != nil || sel.refuted == 0 || sel.searchedAgain || best != nil && best.Cost() <= muchDearer*sel.given.Leader().Cost() {
 		return best, err
 	}
-	c.searchedAgain = true
-	o, err := c.after(c.rivalStages()).find(ctx, c.space.Likely(), UpTo(c.scope.MaxGPUs).Below(best), cmp.Or(best, c.given.Leader()))
+	sel.searchedAgain = true
+	o, err := sel.after(sel.rivalStages()).find(ctx, sel.space.Likely(), UpTo(sel.scope.MaxGPUs).Below(best), cmp.Or(best, sel.given.Leader()))
 	if err != nil {
 		return nil, err
 	}
 	if o != nil {
-		c.addFinalist(c.given.tried.get(o.Candidate), c.rivalStages())
+		sel.addFinalist(sel.given.tried.get(o.Candidate), sel.rivalStages())
 	}
-	return c.confirm(ctx)
+	return sel.confirm(ctx)
 }
 
 // TestRivals confirms the fleets that are shown beside the best one, so that the comparison is fair. One that
 // fails on its stages grows until it holds.
-func (c *Selection) TestRivals(ctx context.Context) error {
+func (sel *Selection) TestRivals(ctx context.Context) error {
 	var demands []demand
-	for _, holds := range c.given.shownRivals() {
-		demands = append(demands, demand{holds, c.rivalStages()})
+	for _, holds := range sel.given.shownRivals() {
+		demands = append(demands, demand{holds, sel.rivalStages()})
 	}
-	return c.settle(ctx, demands...)
+	return sel.settle(ctx, demands...)
 }
 
 // conclude records in a how the best fleet was confirmed, and returns that fleet. If best is nil because no fleet
 // holds, it records the refutation of the winner on the given traffic, and returns that one.
-func (c *Selection) conclude(ctx context.Context, best *Outcome, a *study.Recommendation) (*Outcome, error) {
-	winner := c.given.Leader()
+func (sel *Selection) conclude(ctx context.Context, best *Outcome, a *study.Recommendation) (*Outcome, error) {
+	winner := sel.given.Leader()
 	switch {
-	case c.stages == nil:
+	case sel.stages == nil:
 		return best, nil
 	case best == nil:
-		c.nothingHolds = true
-		return winner, c.refute(ctx, winner, a)
-	case c.needsNoCopies(best) && !c.isRefuted(winner):
+		sel.nothingHolds = true
+		return winner, sel.refute(ctx, winner, a)
+	case sel.needsNoCopies(best) && !sel.isRefuted(winner):
 		return best, nil
 	}
-	last := c.after(len(c.stages))
+	last := sel.after(len(sel.stages))
 	long, err := last.Try(ctx, best.Candidate)
 	if err != nil {
 		return nil, err
 	}
 	a.Confirmation = &study.Confirmation{Holds: true, SpanMs: last.repetition.lastsMs(), Attainment: long.Attainment, Lowest: long.Lowest, LoadReached: long.Reached()}
 	a.Confirmation.USDPerMillion, a.Confirmation.USDPerMillionTokens = steadyPrices(long, last.repetition)
-	if c.isRefuted(winner) {
-		a.Confirmation.Replaced = FleetOf(c.scope, winner)
+	if sel.isRefuted(winner) {
+		a.Confirmation.Replaced = FleetOf(sel.scope, winner)
 	}
 	return best, nil
 }
 
 // isRefuted reports whether a fleet has failed on some copies.
-func (c *Selection) isRefuted(o *Outcome) bool {
-	return slices.ContainsFunc(c.stages, func(stage *Search) bool { return stage.hasFailed(o.Candidate) })
+func (sel *Selection) isRefuted(o *Outcome) bool {
+	return slices.ContainsFunc(sel.stages, func(stage *Search) bool {
+		long := stage.tried.get(o.Candidate)
+		return long != nil && !long.Passed
+	})
 }
 
 // steadyPrices returns what a million output tokens, and a million of all tokens, cost on repeated traffic.
@@ -175,24 +178,24 @@ func steadyPrices(o *Outcome, r repetition) (output, all *float64) {
 // Size finds the cheapest size of a shape that also passes the stages of the rivals. For a brief answer it finds
 // only a rough size on the given traffic. like is a guess of the size. It returns the run on the given traffic, or
 // nil.
-func (c *Selection) Size(ctx context.Context, h *space.Shape, like space.Candidate, l limit) (*Outcome, error) {
-	z := c.given.newSizer(l)
-	if c.given.brief {
+func (sel *Selection) Size(ctx context.Context, h *space.Shape, like space.Candidate, l Limit) (*Outcome, error) {
+	z := sel.given.newSizer(l)
+	if sel.given.brief {
 		z.roughAbove = 0
 	}
 	o, err := z.from(ctx, h, like)
-	if err != nil || o == nil || c.rivalStages() == 0 || c.given.brief {
+	if err != nil || o == nil || sel.rivalStages() == 0 || sel.given.brief {
 		return o, err
 	}
-	if o, err = c.after(c.rivalStages()).Resize(ctx, h, o.Candidate, l); err != nil || o == nil {
+	if o, err = sel.after(sel.rivalStages()).Resize(ctx, h, o.Candidate, l); err != nil || o == nil {
 		return nil, err
 	}
-	return c.given.Try(ctx, o.Candidate)
+	return sel.given.Try(ctx, o.Candidate)
 }
 
 // refute records in a the first stage on which the winner fails.
-func (c *Selection) refute(ctx context.Context, winner *Outcome, a *study.Recommendation) error {
-	for _, stage := range c.stages {
+func (sel *Selection) refute(ctx context.Context, winner *Outcome, a *study.Recommendation) error {
+	for _, stage := range sel.stages {
 		o, err := stage.RunWhole(ctx, winner.Candidate)
 		if err != nil {
 			return err
@@ -201,7 +204,7 @@ func (c *Selection) refute(ctx context.Context, winner *Outcome, a *study.Recomm
 			continue
 		}
 		a.Confirmation = &study.Confirmation{SpanMs: stage.repetition.lastsMs(), Attainment: o.Attainment, Lowest: o.Lowest, Saturated: o.Saturated}
-		a.Findings.Add("not_confirmed", "No fleet of up to %s holds when the traffic goes on: raise --max-gpus, or relax the target.", human.Plural(c.scope.MaxGPUs, "GPU"))
+		a.Findings.Add("not_confirmed", "No fleet of up to %s holds when the traffic goes on: raise --max-gpus, or relax the target.", human.Plural(sel.scope.MaxGPUs, "GPU"))
 		break
 	}
 	return nil

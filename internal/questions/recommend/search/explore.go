@@ -18,7 +18,7 @@ const splitAllowance = 1.5
 // guess of their size, or 0. It returns the most GPUs up to which each cell was searched.
 func (s *Search) Explore(ctx context.Context, gpus int) (map[space.Cell]int, error) {
 	types := space.GroupBy(s.space.Likely(), func(h *space.Shape) string { return h.GPU })
-	limits, err := Each(ctx, s.scope.Lab, types, func(ctx context.Context, shapes []*space.Shape) (limit, error) {
+	limits, err := Each(ctx, s.scope.Lab, types, func(ctx context.Context, shapes []*space.Shape) (Limit, error) {
 		return s.exploreGPU(ctx, shapes, gpus)
 	})
 	reach := map[space.Cell]int{}
@@ -34,7 +34,7 @@ func (s *Search) Explore(ctx context.Context, gpus int) (map[space.Cell]int, err
 }
 
 // exploreGPU is [Search.Explore] for the shapes of one GPU type. It returns the limit of its splits.
-func (s *Search) exploreGPU(ctx context.Context, shapes []*space.Shape, gpus int) (splits limit, err error) {
+func (s *Search) exploreGPU(ctx context.Context, shapes []*space.Shape, gpus int) (splits Limit, err error) {
 	l, singles := UpTo(s.scope.MaxGPUs), space.OfKind(shapes, space.OnePool)
 	one, err := s.cheapest(ctx, singles, l, gpus)
 	if err != nil {
@@ -58,7 +58,7 @@ func (s *Search) exploreGPU(ctx context.Context, shapes []*space.Shape, gpus int
 
 // forSplits narrows a limit for the pairs that compete with a single pool, which may be nil. It admits
 // at least the smallest of them.
-func (l limit) forSplits(one *Outcome, pairs []*space.Shape) limit {
+func (l Limit) forSplits(one *Outcome, pairs []*space.Shape) Limit {
 	const rounding = 1e-9
 	if one == nil || pairs == nil {
 		return l
@@ -71,7 +71,7 @@ func (l limit) forSplits(one *Outcome, pairs []*space.Shape) limit {
 
 // find returns the cheapest fleet that it finds among some shapes, or nil. It starts with the kind and the
 // size of a similar fleet, which may be nil.
-func (s *Search) find(ctx context.Context, shapes []*space.Shape, l limit, like *Outcome) (best *Outcome, err error) {
+func (s *Search) find(ctx context.Context, shapes []*space.Shape, l Limit, like *Outcome) (best *Outcome, err error) {
 	cells, gpus := space.GroupBy(shapes, func(h *space.Shape) space.Cell { return h.Cell }), 1
 	if like != nil {
 		gpus = like.NumGPUs()
@@ -132,9 +132,9 @@ func (s *Search) Prove(ctx context.Context, maxTrials int) (proven bool, err err
 
 // proofLimit returns the limit of the candidates of a shape that the proof tries. It includes the cost of the best
 // fleet, which may be nil, only for single pools and for the user's own axes.
-func (s *Search) proofLimit(best *Outcome, h *space.Shape) limit {
+func (s *Search) proofLimit(best *Outcome, h *space.Shape) Limit {
 	if best != nil && (h.Kind == space.OnePool || !s.scope.SearchesDefaults()) {
-		return limit{s.scope.MaxGPUs, best.Cost()}
+		return Limit{s.scope.MaxGPUs, best.Cost()}
 	}
 	return UpTo(s.scope.MaxGPUs).Below(best)
 }

@@ -17,10 +17,10 @@ type finalist struct {
 }
 
 // addFinalist makes a finalist of a fleet that has passed so many stages, unless it was one before.
-func (c *Selection) addFinalist(o *Outcome, stages int) {
-	if !c.entered[o.Key()] {
-		c.entered[o.Key()] = true
-		c.finalists = append(c.finalists, &finalist{Outcome: o, passed: stages})
+func (sel *Selection) addFinalist(o *Outcome, stages int) {
+	if !sel.entered[o.Key()] {
+		sel.entered[o.Key()] = true
+		sel.finalists = append(sel.finalists, &finalist{Outcome: o, passed: stages})
 	}
 }
 
@@ -51,8 +51,8 @@ func mostPromising(finalists []*finalist, holds func(*Outcome) bool) (best *fina
 }
 
 // cheapestWith returns the best fleet with a property, as far as the fleets have been tested. It may be nil.
-func (c *Selection) cheapestWith(holds func(*Outcome) bool) *Outcome {
-	standing := slices.DeleteFunc(slices.Clone(c.finalists), func(k *finalist) bool { return k.undersized })
+func (sel *Selection) cheapestWith(holds func(*Outcome) bool) *Outcome {
+	standing := slices.DeleteFunc(slices.Clone(sel.finalists), func(k *finalist) bool { return k.undersized })
 	if k := mostPromising(standing, holds); k != nil {
 		return k.Outcome
 	}
@@ -70,11 +70,11 @@ func canWin(o *Outcome) bool { return !o.IsAdvisory() }
 
 // settle tests finalists until each demand is met or has no finalist left. It always takes the most promising
 // finalist of each demand one step further, so no fleet runs on many copies while a cheaper one may hold.
-func (c *Selection) settle(ctx context.Context, demands ...demand) error {
+func (sel *Selection) settle(ctx context.Context, demands ...demand) error {
 	for {
 		var open []*finalist
 		for _, d := range demands {
-			k := mostPromising(c.finalists, d.holds)
+			k := mostPromising(sel.finalists, d.holds)
 			unsettled := k != nil && (k.undersized || k.passed < d.stages)
 			if unsettled && !slices.Contains(open, k) {
 				open = append(open, k)
@@ -83,7 +83,7 @@ func (c *Selection) settle(ctx context.Context, demands ...demand) error {
 		if open == nil {
 			return nil
 		}
-		if err := c.scope.Lab.Runner.Each(ctx, len(open), func(ctx context.Context, i int) error { return c.advance(ctx, open[i]) }); err != nil {
+		if err := sel.scope.Lab.Runner.Each(ctx, len(open), func(ctx context.Context, i int) error { return sel.advance(ctx, open[i]) }); err != nil {
 			return err
 		}
 	}
@@ -91,10 +91,10 @@ func (c *Selection) settle(ctx context.Context, demands ...demand) error {
 
 // advance tests a finalist on its next stage, or sizes it again on the stage that it has failed. Its
 // outcome becomes nil if no size holds.
-func (c *Selection) advance(ctx context.Context, k *finalist) error {
-	stage := c.stages[k.passed]
-	if !k.undersized && c.needsNoCopies(k.Outcome) {
-		k.passed = len(c.stages)
+func (sel *Selection) advance(ctx context.Context, k *finalist) error {
+	stage := sel.stages[k.passed]
+	if !k.undersized && sel.needsNoCopies(k.Outcome) {
+		k.passed = len(sel.stages)
 		return nil
 	}
 	if !k.undersized {
@@ -106,13 +106,13 @@ func (c *Selection) advance(ctx context.Context, k *finalist) error {
 		k.passed += space.OneIf(o.Passed)
 		return nil
 	}
-	o, err := stage.Resize(ctx, k.Shape, k.Candidate, UpTo(c.scope.MaxGPUs))
+	o, err := stage.Resize(ctx, k.Shape, k.Candidate, UpTo(sel.scope.MaxGPUs))
 	if err != nil || o == nil {
 		k.Outcome = nil
 		return err
 	}
 	k.undersized = false
 	k.passed++
-	k.Outcome, err = c.given.Try(ctx, o.Candidate)
+	k.Outcome, err = sel.given.Try(ctx, o.Candidate)
 	return err
 }

@@ -10,17 +10,17 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 )
 
-// limit bounds the GPUs and the cost of the candidates that a step may try.
-type limit struct {
+// Limit bounds the GPUs and the cost of the candidates that a step may try.
+type Limit struct {
 	gpus int
 	cost float64
 }
 
 // UpTo returns the limit of so many GPUs at any cost.
-func UpTo(gpus int) limit { return limit{gpus, math.Inf(1)} }
+func UpTo(gpus int) Limit { return Limit{gpus, math.Inf(1)} }
 
 // Below narrows the limit to candidates that cost less than an outcome, which may be nil.
-func (l limit) Below(o *Outcome) limit {
+func (l Limit) Below(o *Outcome) Limit {
 	if o != nil {
 		l.cost = min(l.cost, math.Nextafter(o.Cost(), 0))
 	}
@@ -28,24 +28,24 @@ func (l limit) Below(o *Outcome) limit {
 }
 
 // less returns what a candidate leaves of the limit.
-func (l limit) less(c space.Candidate) limit {
+func (l Limit) less(c space.Candidate) Limit {
 	const rounding = 1e-10 // below that of costs
 	gpus, cost := c.Size()
-	return limit{l.gpus - gpus, l.cost - cost + rounding}
+	return Limit{l.gpus - gpus, l.cost - cost + rounding}
 }
 
-func (l limit) admits(c space.Candidate) bool {
+func (l Limit) admits(c space.Candidate) bool {
 	gpus, cost := c.Size()
 	return gpus <= l.gpus && cost <= l.cost
 }
 
 // most returns the most instances that one pool of a candidate can have; 0 if not even one is admitted.
-func (l limit) most(c space.Candidate, pool int) int {
+func (l Limit) most(c space.Candidate, pool int) int {
 	return sort.Search(max(0, l.gpus), func(n int) bool { return !l.admits(c.With(pool, n+1)) })
 }
 
 // All yields every candidate of a shape.
-func (l limit) All(h *space.Shape) iter.Seq[space.Candidate] {
+func (l Limit) All(h *space.Shape) iter.Seq[space.Candidate] {
 	var walk func(c space.Candidate, pool int, yield func(space.Candidate) bool) bool
 	walk = func(c space.Candidate, pool int, yield func(space.Candidate) bool) bool {
 		if pool == len(c.Counts) {
@@ -64,7 +64,7 @@ func (l limit) All(h *space.Shape) iter.Seq[space.Candidate] {
 // Largest returns the candidates of a shape that use up the limit. A single pool has one. Several pools divide the
 // GPUs as those of like do. If like is nil or has other pools, there are up to three divisions: equal shares, and
 // a larger and a smaller share for the last pool.
-func (l limit) Largest(h *space.Shape, like *Outcome) (list []space.Candidate) {
+func (l Limit) Largest(h *space.Shape, like *Outcome) (list []space.Candidate) {
 	last := len(h.Pools()) - 1
 	for _, weight := range []float64{1, 0.5, 1.5} {
 		c := space.Smallest(h)
@@ -85,7 +85,7 @@ func (l limit) Largest(h *space.Shape, like *Outcome) (list []space.Candidate) {
 }
 
 // reach returns the most GPUs that the limit leaves to any of some shapes.
-func (l limit) reach(shapes []*space.Shape) int {
+func (l Limit) reach(shapes []*space.Shape) int {
 	cheapest := math.Inf(1)
 	for _, h := range shapes {
 		for _, p := range h.Pools() {

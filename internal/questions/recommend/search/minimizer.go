@@ -35,33 +35,33 @@ func (s *Search) newMinimizer(shapes []*space.Shape) *minimizer {
 //
 // Last come the gaps. If a shape mostly misses TTFT with a budget of 512 tokens and TPOT with 2,048, it may meet
 // both with 1,024, so that budget gets such a trial too.
-func (f *minimizer) run(ctx context.Context, shapes []*space.Shape, l limit, fromGPUs int) error {
-	initial := space.Where(shapes, func(h *space.Shape) bool { return h.IsInitial() })
+func (m *minimizer) run(ctx context.Context, shapes []*space.Shape, l Limit, fromGPUs int) error {
+	initial := space.Where(shapes, (*space.Shape).IsInitial)
 	most := l.reach(shapes)
-	for turn, gpus := 0, max(1, fromGPUs); f.best == nil && gpus < most; turn++ {
-		size := limit{gpus, l.cost}
+	for turn, gpus := 0, max(1, fromGPUs); m.best == nil && gpus < most; turn++ {
+		size := Limit{gpus, l.cost}
 		fitting := space.Where(initial, func(h *space.Shape) bool { return size.admits(space.Smallest(h)) })
-		if err := f.improve(ctx, inTurn(fitting, turn), size); err != nil {
+		if err := m.improve(ctx, inTurn(fitting, turn), size); err != nil {
 			return err
 		}
 		gpus *= 2
 	}
-	if err := f.improve(ctx, slices.Concat(initial, space.Where(shapes, func(h *space.Shape) bool { return !h.IsInitial() })), l); err != nil {
+	if err := m.improve(ctx, slices.Concat(initial, space.Where(shapes, func(h *space.Shape) bool { return !h.IsInitial() })), l); err != nil {
 		return err
 	}
 	var between []*space.Shape
-	for _, g := range f.search.space.Gaps() {
-		below, above := f.failed[g.Below], f.failed[g.Above]
+	for _, g := range m.search.space.Gaps() {
+		below, above := m.failed[g.Below], m.failed[g.Above]
 		if below != nil && above != nil && below.MostlyTPOT != above.MostlyTPOT {
 			between = append(between, g.Between)
 		}
 	}
-	return f.improve(ctx, between, l)
+	return m.improve(ctx, between, l)
 }
 
 // mostFailed returns the most instances with which a shape of one pool has failed, or 0.
-func (f *minimizer) mostFailed(h *space.Shape) int {
-	if o := f.failed[h]; o != nil && len(o.Counts) == 1 {
+func (m *minimizer) mostFailed(h *space.Shape) int {
+	if o := m.failed[h]; o != nil && len(o.Counts) == 1 {
 		return o.Counts[0]
 	}
 	return 0
@@ -80,24 +80,24 @@ func inTurn(initial []*space.Shape, turn int) (some []*space.Shape) {
 
 // improve tries each shape at the largest size that would be cheaper than the best. It runs 1, 2, 4, … shapes side
 // by side while they fail, and starts again with one when the best has changed.
-func (f *minimizer) improve(ctx context.Context, shapes []*space.Shape, l limit) error {
+func (m *minimizer) improve(ctx context.Context, shapes []*space.Shape, l Limit) error {
 	for width := 1; len(shapes) > 0; {
 		var round []space.Candidate
 		for ; len(round) < width && len(shapes) > 0; shapes = shapes[1:] {
-			round = append(round, f.largestCheaper(shapes[0], l)...)
+			round = append(round, m.largestCheaper(shapes[0], l)...)
 		}
-		outcomes, err := Each(ctx, f.search.scope.Lab, round, f.search.Try)
+		outcomes, err := Each(ctx, m.search.scope.Lab, round, m.search.Try)
 		if err != nil {
 			return err
 		}
-		before := f.best
+		before := m.best
 		for _, o := range outcomes {
-			if err := f.take(ctx, o, l); err != nil {
+			if err := m.take(ctx, o, l); err != nil {
 				return err
 			}
 		}
 		width = min(2*width, widest)
-		if f.best != before { // the next shapes may pass too, and a pass costs far more than a miss
+		if m.best != before { // the next shapes may pass too, and a pass costs far more than a miss
 			width = 1
 		}
 	}
@@ -105,34 +105,34 @@ func (f *minimizer) improve(ctx context.Context, shapes []*space.Shape, l limit)
 }
 
 // largestCheaper returns the largest candidates of a shape that would be cheaper, and that may pass.
-func (f *minimizer) largestCheaper(h *space.Shape, l limit) []space.Candidate {
-	return slices.DeleteFunc(l.Below(f.best).Largest(h, f.best), func(c space.Candidate) bool { return c.Counts[0] <= f.mostFailed(h) || f.hasUsual && c.IsRedundant() })
+func (m *minimizer) largestCheaper(h *space.Shape, l Limit) []space.Candidate {
+	return slices.DeleteFunc(l.Below(m.best).Largest(h, m.best), func(c space.Candidate) bool { return c.Counts[0] <= m.mostFailed(h) || m.hasUsual && c.IsRedundant() })
 }
 
 // take records a miss, or shrinks a candidate that has passed and makes it the best. Another shape of the same
 // round may have lowered the best cost meanwhile. The candidate's shape is then tried again below that cost.
-func (f *minimizer) take(ctx context.Context, o *Outcome, l limit) (err error) {
-	if o.Passed && !l.Below(f.best).admits(o.Candidate) {
-		f.best = better(f.best, o)
-		largest := f.largestCheaper(o.Shape, l)
+func (m *minimizer) take(ctx context.Context, o *Outcome, l Limit) (err error) {
+	if o.Passed && !l.Below(m.best).admits(o.Candidate) {
+		m.best = better(m.best, o)
+		largest := m.largestCheaper(o.Shape, l)
 		if len(largest) == 0 {
 			return nil
 		}
-		if o, err = f.search.Try(ctx, largest[0]); err != nil {
+		if o, err = m.search.Try(ctx, largest[0]); err != nil {
 			return err
 		}
 	}
 	if !o.Passed {
-		f.failed[o.Shape] = o
+		m.failed[o.Shape] = o
 		return nil
 	}
-	z := f.search.newSizer(l)
-	if len(o.Counts) == 1 && f.failed[o.Shape] != nil {
-		z.failed = []*Outcome{f.failed[o.Shape]}
+	z := m.search.newSizer(l)
+	if len(o.Counts) == 1 && m.failed[o.Shape] != nil {
+		z.failed = []*Outcome{m.failed[o.Shape]}
 	}
-	f.best, err = z.descend(ctx, o)
+	m.best, err = z.descend(ctx, o)
 	if z.failed != nil {
-		f.failed[o.Shape] = z.failed[len(z.failed)-1]
+		m.failed[o.Shape] = z.failed[len(z.failed)-1]
 	}
 	return err
 }

@@ -21,7 +21,7 @@ const (
 // from whose sum it walks upwards with real pairs.
 type pairSearch struct {
 	search *Search
-	limit  limit
+	limit  Limit
 	pairs  []*space.Shape
 	alone  [2][]*space.Shape // a shape for each part, beside a stand-in for the other pool
 	minima [2]*Outcome
@@ -31,7 +31,7 @@ type pairSearch struct {
 func shares(gpus int) [2]int { return [2]int{space.Prefill: gpus / 2, space.Decode: gpus / 4} }
 
 // cheapestPair returns the cheapest pair that it finds, or nil. gpus is a guess of the size of each pool.
-func (s *Search) cheapestPair(ctx context.Context, pairs []*space.Shape, l limit, gpus [2]int) (best *Outcome, err error) {
+func (s *Search) cheapestPair(ctx context.Context, pairs []*space.Shape, l Limit, gpus [2]int) (best *Outcome, err error) {
 	for _, own := range space.Combinable(pairs) {
 		p := &pairSearch{search: s, limit: l.Below(best)}
 		p.pairs = space.Where(own, func(h *space.Shape) bool { return p.limit.admits(space.Smallest(h)) })

@@ -62,24 +62,24 @@ func (s *Search) shownRivals() []func(*Outcome) bool {
 }
 
 // Alternatives lists the cheapest fleet that was found with each value that the best one lacks.
-func (c *Selection) Alternatives(best *Outcome) []study.Alternative {
+func (sel *Selection) Alternatives(best *Outcome) []study.Alternative {
 	list := []study.Alternative{}
-	for _, v := range c.given.otherValues(best) {
-		o := c.cheapestWith(c.given.withValue(v))
-		list = append(list, study.Alternative{Axis: v.axis, Value: study.Literal(v.label), Fleet: FleetOf(c.scope, o),
-			Excluded: c.space.ShapesWith(v.axis, v.label) == nil, Advisory: o != nil && o.IsAdvisory(), Asked: c.scope.IsOwnAxis(v.axis)})
+	for _, v := range sel.given.otherValues(best) {
+		o := sel.cheapestWith(sel.given.withValue(v))
+		list = append(list, study.Alternative{Axis: v.axis, Value: study.Literal(v.label), Fleet: FleetOf(sel.scope, o),
+			Excluded: sel.space.ShapesWith(v.axis, v.label) == nil, Advisory: o != nil && o.IsAdvisory(), Asked: sel.scope.IsOwnAxis(v.axis)})
 	}
 	return list
 }
 
 // Comparisons lists the cheapest single pool and the cheapest split of each GPU type.
-func (c *Selection) Comparisons() []study.Comparison {
+func (sel *Selection) Comparisons() []study.Comparison {
 	list := []study.Comparison{}
-	for _, own := range space.GroupBy(c.space.Cells(), func(at space.Cell) string { return at.GPU }) {
+	for _, own := range space.GroupBy(sel.space.Cells(), func(at space.Cell) string { return at.GPU }) {
 		for k, pools := range []string{space.OnePool: study.OnePool, space.PairedPools: study.SplitPools} {
 			at := space.Cell{GPU: own[0].GPU, Kind: space.Kind(k)}
 			if slices.Contains(own, at) {
-				one := study.Comparison{GPU: at.GPU, Pools: pools, Fleet: FleetOf(c.scope, c.cheapestWith(inCell(at))), MaxGPUs: c.reach[at]}
+				one := study.Comparison{GPU: at.GPU, Pools: pools, Fleet: FleetOf(sel.scope, sel.cheapestWith(inCell(at))), MaxGPUs: sel.reach[at]}
 				if one.Fleet != nil { // an alternative or a confirmation may have gone further
 					one.MaxGPUs = max(one.MaxGPUs, int(one.Fleet.GPUs))
 				}
@@ -117,4 +117,4 @@ func (s *Search) closest(ctx context.Context) (*Outcome, error) {
 }
 
 // CheapestMeasured returns the cheapest fleet found that is like servers that have been measured, or nil.
-func (c *Selection) CheapestMeasured() *Outcome { return c.cheapestWith(isMeasured) }
+func (sel *Selection) CheapestMeasured() *Outcome { return sel.cheapestWith(isMeasured) }

@@ -12,30 +12,30 @@ import (
 // Savings says what the levers that the user has not admitted would save, the cheapest fleet first. Each set of
 // levers is added to those of the best fleet, and gets a short search without a proof. That search keeps the held
 // values, and stays below the best fleet's cost if that fleet holds.
-func (c *Selection) Savings(ctx context.Context, best *Outcome, held space.Labels) ([]study.Saving, error) {
-	l := UpTo(c.scope.MaxGPUs)
-	if !c.nothingHolds {
+func (sel *Selection) Savings(ctx context.Context, best *Outcome, held space.Labels) ([]study.Saving, error) {
+	l := UpTo(sel.scope.MaxGPUs)
+	if !sel.nothingHolds {
 		l = l.Below(best)
 	}
 	var has []string
 	if best != nil {
 		has = best.Levers()
 	}
-	sets := c.scope.OpenLevers()
-	found, err := Each(ctx, c.scope.Lab, sets, func(ctx context.Context, added []string) (*Outcome, error) {
-		if l.reach(c.space.Shapes()) == 0 {
+	sets := sel.scope.OpenLevers()
+	found, err := Each(ctx, sel.scope.Lab, sets, func(ctx context.Context, added []string) (*Outcome, error) {
+		if l.reach(sel.space.Shapes()) == 0 {
 			return nil, nil
 		}
-		sp, err := c.space.WithLevers(ctx, has, added, held, func(at space.Cell) bool { return c.mayLead(at, best) })
+		sp, err := sel.space.WithLevers(ctx, has, added, held, func(at space.Cell) bool { return sel.mayLead(at, best) })
 		if err != nil {
 			return nil, err
 		}
-		return c.priceLevers(ctx, sp, l, best)
+		return sel.priceLevers(ctx, sp, l, best)
 	})
 	savings := []study.Saving{}
 	for i, o := range found {
 		if o != nil {
-			savings = append(savings, study.Saving{Levers: sets[i], Fleet: FleetOf(c.scope, o)})
+			savings = append(savings, study.Saving{Levers: sets[i], Fleet: FleetOf(sel.scope, o)})
 		}
 	}
 	cost := func(s study.Saving) float64 { return *cmp.Or(s.Fleet.USDPerHour, &s.Fleet.GPUs) }
@@ -45,21 +45,21 @@ func (c *Selection) Savings(ctx context.Context, best *Outcome, held space.Label
 
 // mayLead reports whether a lever may well make the fleets of a cell cheaper than the best, which may be
 // nil. That is so unless they are known to cost three times as much.
-func (c *Selection) mayLead(at space.Cell, best *Outcome) bool {
+func (sel *Selection) mayLead(at space.Cell, best *Outcome) bool {
 	const farBehind = 3
-	own := c.cheapestWith(inCell(at))
+	own := sel.cheapestWith(inCell(at))
 	return best == nil || own == nil || own.Cost() < farBehind*best.Cost()
 }
 
 // priceLevers returns the cheapest fleet of a space that also passes the stages of the rivals, or nil. like is a
 // similar fleet, or nil.
-func (c *Selection) priceLevers(ctx context.Context, sp *space.Space, l limit, like *Outcome) (*Outcome, error) {
+func (sel *Selection) priceLevers(ctx context.Context, sp *space.Space, l Limit, like *Outcome) (*Outcome, error) {
 	given := New(sp).withScreening()
 	first, err := given.find(ctx, sp.Shapes(), l, like)
-	if err != nil || first == nil || c.rivalStages() == 0 {
+	if err != nil || first == nil || sel.rivalStages() == 0 {
 		return first, err
 	}
-	judge := given.repeated(c.after(c.rivalStages()).repetition)
+	judge := given.repeated(sel.after(sel.rivalStages()).repetition)
 	o, err := judge.Resize(ctx, first.Shape, first.Candidate, l)
 	if err == nil && costsMore(o, first) { // other shapes may do better at the size that the copies need
 		var other *Outcome
@@ -73,7 +73,7 @@ func (c *Selection) priceLevers(ctx context.Context, sp *space.Space, l limit, l
 }
 
 // HeldValues returns the values that a short search holds constant. best may be nil.
-func (c *Selection) HeldValues(best *Outcome) space.Labels {
-	single := c.given.tried.best(func(o *Outcome) bool { return o.Kind == space.OnePool && canWin(o) })
-	return c.scope.HeldValues(shapeOf(best), shapeOf(single))
+func (sel *Selection) HeldValues(best *Outcome) space.Labels {
+	single := sel.given.tried.best(func(o *Outcome) bool { return o.Kind == space.OnePool && canWin(o) })
+	return sel.scope.HeldValues(shapeOf(best), shapeOf(single))
 }

@@ -57,7 +57,7 @@ func (s *Search) scaledDown(c space.Candidate) (counts []int, share float64) {
 
 // cheapest returns the cheapest candidate of some shapes that it finds, or nil. With screening, only the best
 // shape is sized on the whole traffic, and the runners-up get one trial there.
-func (s *Search) cheapest(ctx context.Context, shapes []*space.Shape, l limit, fromGPUs int) (_ *Outcome, err error) {
+func (s *Search) cheapest(ctx context.Context, shapes []*space.Shape, l Limit, fromGPUs int) (_ *Outcome, err error) {
 	first := cmp.Or(s.screening, s).newMinimizer(shapes)
 	if err := first.run(ctx, shapes, l, fromGPUs); err != nil || s.screening == nil {
 		return first.best, err
@@ -74,12 +74,12 @@ func (s *Search) cheapest(ctx context.Context, shapes []*space.Shape, l limit, f
 
 // runnersUp returns the shapes that came nearest to passing, among those that cost no more than the best. A trial
 // is aborted at one miss too many, so the nearest are those that got furthest through their calls.
-func (f *minimizer) runnersUp() (list []*space.Shape) {
+func (m *minimizer) runnersUp() (list []*space.Shape) {
 	reached := func(o *Outcome) float64 { return float64(o.Calls) / o.share }
-	nearest := slices.SortedFunc(maps.Values(f.failed), func(a, b *Outcome) int {
+	nearest := slices.SortedFunc(maps.Values(m.failed), func(a, b *Outcome) int {
 		return cmp.Or(cmp.Compare(reached(b), reached(a)), cmp.Compare(b.Attained(), a.Attained()), space.InGridOrder(a.Candidate, b.Candidate))
 	})
-	nearest = slices.DeleteFunc(nearest, func(o *Outcome) bool { return f.best != nil && o.Shape == f.best.Shape || costsMore(o, f.best) })
+	nearest = slices.DeleteFunc(nearest, func(o *Outcome) bool { return m.best != nil && o.Shape == m.best.Shape || costsMore(o, m.best) })
 	for _, o := range nearest[:min(len(nearest), runnersUp)] {
 		list = append(list, o.Shape)
 	}

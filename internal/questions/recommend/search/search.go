@@ -101,16 +101,8 @@ func (s *Search) trials() int {
 	return len(digests)
 }
 
-// hasFailed reports whether a candidate is known to miss the target.
-func (s *Search) hasFailed(c space.Candidate) bool {
-	o := s.tried.get(c)
-	return o != nil && !o.Passed
-}
-
 // Leader returns the best candidate so far, or nil.
-func (s *Search) Leader() *Outcome {
-	return s.tried.best(func(o *Outcome) bool { return !o.IsAdvisory() })
-}
+func (s *Search) Leader() *Outcome { return s.tried.best(canWin) }
 
 // Try runs a candidate until it is known whether it meets the target, unless it has run before. The trial is
 // aborted as soon as it has more misses than the target allows. A search on copies first tries the given traffic,

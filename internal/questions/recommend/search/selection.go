@@ -33,7 +33,7 @@ type Selection struct {
 	stages []*Search // on 3 copies, 9, and all
 	calls  float64   // of one copy
 	isLong bool      // one copy lasts as long as a confirmation must, and reaches its load
-	// finalists has the cheapest size of each shape that has passed, and entered the sizes with which they began.
+	// finalists has the cheapest size of each shape that has passed. entered has the sizes with which they began.
 	finalists []*finalist
 	entered   map[space.CandidateKey]bool
 	// refuted is the number of the last stage, counted from 1, on which a would-be winner has failed, or 0.
@@ -50,27 +50,27 @@ func NewSelection(sp *space.Space, effort Effort) *Selection {
 }
 
 // Space returns the shapes among which the selection picks.
-func (c *Selection) Space() *space.Space { return c.space }
+func (sel *Selection) Space() *space.Space { return sel.space }
 
 // Given returns the search on the given traffic.
-func (c *Selection) Given() *Search { return c.given }
+func (sel *Selection) Given() *Search { return sel.given }
 
 // IsLarge reports whether finding and confirming the winner has been much work.
-func (c *Selection) IsLarge() bool { return c.large }
+func (sel *Selection) IsLarge() bool { return sel.large }
 
 // Run returns the cheapest fleet that holds, or nil, and records in a how it was found and confirmed. gpus is
 // a guess of its size, or 0. If fleets pass but none holds on the copies, it returns the refuted winner.
-func (c *Selection) Run(ctx context.Context, gpus int, a *study.Recommendation) (best *Outcome, err error) {
-	if c.reach, err = c.given.Explore(ctx, gpus); err != nil {
+func (sel *Selection) Run(ctx context.Context, gpus int, a *study.Recommendation) (best *Outcome, err error) {
+	if sel.reach, err = sel.given.Explore(ctx, gpus); err != nil {
 		return nil, err
 	}
-	if best, err = c.cheapestHolding(ctx); err != nil {
+	if best, err = sel.cheapestHolding(ctx); err != nil {
 		return nil, err
 	}
-	c.large = isLarge(c.scope)
-	c.given.brief = c.large && best != nil && !c.effort.Thorough
-	if best, err = c.finish(ctx, gpus, a); best != nil {
-		a.Search.Proven = a.Search.Proven && best.Cost() <= c.given.Leader().Cost()
+	sel.large = isLarge(sel.scope)
+	sel.given.brief = sel.large && best != nil && !sel.effort.Thorough
+	if best, err = sel.finish(ctx, gpus, a); best != nil {
+		a.Search.Proven = a.Search.Proven && best.Cost() <= sel.given.Leader().Cost()
 	}
 	return best, err
 }
@@ -90,37 +90,37 @@ func isLarge(s *space.Scope) bool {
 // finish runs the steps after the first confirmation that may still change the fleet: the dearer splits, the
 // proof, the alternatives and today's values. It returns what [Selection.conclude] does. If no fleet passes, it
 // records the closest one in a.
-func (c *Selection) finish(ctx context.Context, gpus int, a *study.Recommendation) (best *Outcome, err error) {
-	if c.given.brief {
+func (sel *Selection) finish(ctx context.Context, gpus int, a *study.Recommendation) (best *Outcome, err error) {
+	if sel.given.brief {
 		a.Search.Brief = true
-		a.Search.Skipped = c.given.skipped()
-	} else if c.reach, err = c.given.Explore(ctx, gpus); err != nil {
+		a.Search.Skipped = sel.given.skipped()
+	} else if sel.reach, err = sel.given.Explore(ctx, gpus); err != nil {
 		return nil, err
 	}
-	if !c.given.brief || c.effort.Prove {
-		if a.Search.Proven, err = c.given.Prove(ctx, c.effort.MaxTrials); err != nil {
+	if !sel.given.brief || sel.effort.Prove {
+		if a.Search.Proven, err = sel.given.Prove(ctx, sel.effort.MaxTrials); err != nil {
 			return nil, err
 		}
 	}
-	a.Search.Trials = c.given.trials()
-	if c.given.Leader() == nil {
-		o, err := c.given.closest(ctx)
+	a.Search.Trials = sel.given.trials()
+	if sel.given.Leader() == nil {
+		o, err := sel.given.closest(ctx)
 		if err != nil || o == nil || o.Status != study.OK {
 			return nil, err
 		}
 		if !o.Passed {
-			a.Closest = FleetOf(c.scope, o)
+			a.Closest = FleetOf(sel.scope, o)
 			a.Trace = o.Trace()
 			a.Findings = slices.DeleteFunc(o.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" }) // its attainment shows that
 		}
 	}
-	if best, err = c.sizeAlternatives(ctx); err != nil {
+	if best, err = sel.sizeAlternatives(ctx); err != nil {
 		return nil, err
 	}
-	if best, err = c.keepToday(ctx, best); err != nil {
+	if best, err = sel.keepToday(ctx, best); err != nil {
 		return nil, err
 	}
-	return c.conclude(ctx, best, a)
+	return sel.conclude(ctx, best, a)
 }
 
 // skipped names the axes whose dearer values a brief answer does not size, and the levers that it does not price.
@@ -140,15 +140,15 @@ func (s *Search) skipped() (names []string) {
 
 // keepToday tries the best fleet, which may be nil, with more of the values that the user's servers have today. It
 // returns the best fleet after that, so a value changes only if keeping it would cost more.
-func (c *Selection) keepToday(ctx context.Context, best *Outcome) (*Outcome, error) {
+func (sel *Selection) keepToday(ctx context.Context, best *Outcome) (*Outcome, error) {
 	if best == nil {
 		return nil, nil
 	}
-	for _, h := range c.space.NearerToToday(best.Shape) {
-		if _, err := c.given.Resize(ctx, h, best.Candidate, limit{c.scope.MaxGPUs, best.Cost()}); err != nil {
+	for _, h := range sel.space.NearerToToday(best.Shape) {
+		if _, err := sel.given.Resize(ctx, h, best.Candidate, Limit{sel.scope.MaxGPUs, best.Cost()}); err != nil {
 			return nil, err
 		}
-		other, err := c.confirm(ctx)
+		other, err := sel.confirm(ctx)
 		if err != nil || other != best {
 			return other, err
 		}
@@ -158,40 +158,40 @@ func (c *Selection) keepToday(ctx context.Context, best *Outcome) (*Outcome, err
 
 // FindAny returns a fleet that holds, or nil. It explores and confirms, but proves nothing. gpus is a guess
 // of its size, or 0.
-func (c *Selection) FindAny(ctx context.Context, gpus int) (*Outcome, error) {
-	if _, err := c.given.Explore(ctx, gpus); err != nil {
+func (sel *Selection) FindAny(ctx context.Context, gpus int) (*Outcome, error) {
+	if _, err := sel.given.Explore(ctx, gpus); err != nil {
 		return nil, err
 	}
-	return c.confirm(ctx)
+	return sel.confirm(ctx)
 }
 
 // ConfirmLike sizes and confirms the shape of a fleet that was found for another load. It returns nil if no size holds.
-func (c *Selection) ConfirmLike(ctx context.Context, other *Outcome) (*Outcome, error) {
-	h := c.space.Counterpart(other.Shape)
+func (sel *Selection) ConfirmLike(ctx context.Context, other *Outcome) (*Outcome, error) {
+	h := sel.space.Counterpart(other.Shape)
 	if h == nil {
 		return nil, nil
 	}
-	if _, err := c.given.Resize(ctx, h, other.Candidate, UpTo(c.scope.MaxGPUs)); err != nil {
+	if _, err := sel.given.Resize(ctx, h, other.Candidate, UpTo(sel.scope.MaxGPUs)); err != nil {
 		return nil, err
 	}
-	return c.confirm(ctx)
+	return sel.confirm(ctx)
 }
 
 // Announce has the selection call tell with each fleet that is cheaper than those before.
-func (c *Selection) Announce(tell func(*study.Fleet)) {
+func (sel *Selection) Announce(tell func(*study.Fleet)) {
 	var mu sync.Mutex
 	var best *Outcome
-	c.given.onSized = func(o *Outcome) {
+	sel.given.onSized = func(o *Outcome) {
 		mu.Lock()
 		defer mu.Unlock()
 		if best == nil || o.Cost() < best.Cost() {
 			best = o
-			tell(FleetOf(c.scope, o))
+			tell(FleetOf(sel.scope, o))
 		}
 	}
 }
 
 // Unrefuted returns the best fleet so far that has failed on no copies, or nil.
-func (c *Selection) Unrefuted() *Outcome {
-	return c.given.tried.best(func(o *Outcome) bool { return canWin(o) && !c.isRefuted(o) })
+func (sel *Selection) Unrefuted() *Outcome {
+	return sel.given.tried.best(func(o *Outcome) bool { return canWin(o) && !sel.isRefuted(o) })
 }

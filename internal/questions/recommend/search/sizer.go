@@ -12,7 +12,7 @@ import (
 // decode instances have failed, it does not try 3 and 2.
 type sizer struct {
 	search *Search
-	limit  limit
+	limit  Limit
 	guess  []int // the instances that each pool is thought to need; nil if nothing is known
 	failed []*Outcome
 	// roughAbove is the cost above which the result may have an eighth too many instances, and pools are
@@ -20,7 +20,7 @@ type sizer struct {
 	roughAbove float64
 }
 
-func (s *Search) newSizer(l limit) *sizer {
+func (s *Search) newSizer(l Limit) *sizer {
 	return &sizer{search: s, limit: l, roughAbove: math.Inf(1)}
 }
 
@@ -28,7 +28,7 @@ func (z *sizer) isRough(c space.Candidate) bool { return c.Cost() > z.roughAbove
 
 // Resize finds the cheapest size of a shape, starting from that of another candidate. It returns nil if
 // none meets the target.
-func (s *Search) Resize(ctx context.Context, h *space.Shape, like space.Candidate, l limit) (*Outcome, error) {
+func (s *Search) Resize(ctx context.Context, h *space.Shape, like space.Candidate, l Limit) (*Outcome, error) {
 	return s.newSizer(l).from(ctx, h, like)
 }
 

@@ -32,6 +32,7 @@ const (
 	scoredBuckets = ", scored"
 )
 
+// IsCount reports whether a key sets the number of instances of a pool.
 func IsCount(key string) bool { return strings.HasSuffix(key, ".num_instances") }
 
 // Assign returns the assignment of a value to a key, with the search as its origin.
@@ -130,6 +131,7 @@ func isPair(b *config.Base) bool {
 	return k.Prefill != nil && k.Decode != nil && k.Buckets == nil
 }
 
+// HasOwnPools reports whether a configuration has buckets, or prefill and decode pools.
 func HasOwnPools(b *config.Base) bool {
 	k := &b.Written().Cluster
 	return k.Buckets != nil || k.Prefill != nil || k.Decode != nil

@@ -95,6 +95,7 @@ var roleOf = map[string]metrics.Pool{"cluster": metrics.Aggregated, PrefillSecti
 // SectionOf returns the section of the pool with a role.
 func SectionOf(role string) string { return strings.TrimSuffix("cluster."+role, ".") }
 
+// Unquoted returns a JSON string, or any other JSON value, as plain text.
 func Unquoted(value json.RawMessage) string { return strings.Trim(string(value), `"`) }
 
 // PoolSettings returns the keys that are set for the servers and the router of a pool, by their common names.

@@ -7,4 +7,7 @@
 //
 // The default axes are the GPU, the router and the pools (axes.go), the layout (layouts.go), and the token budget
 // (engine_axes.go). A flag or key that the user has set fixes its axis. Package recommend explains the whole search.
+//
+// A short search, such as that for the price of a lever, holds most axes constant. Their values are called held
+// (held.go), which has nothing to do with a fleet that holds on copies of the traffic.
 package space

@@ -112,9 +112,9 @@ func (s *Scope) defaultsInUse(own Labels, b *config.Base, pools []*run.Pool) cho
 	return c
 }
 
-// gap holds a shape whose value on an engine axis lies between those of two others, which are equal otherwise. The
+// Gap holds a shape whose value on an engine axis lies between those of two others, which are equal otherwise. The
 // search tries it only if the two miss different bounds, and the proof leaves it out.
-type gap struct{ Below, Between, Above *Shape }
+type Gap struct{ Below, Between, Above *Shape }
 
 // fillGaps adds a gap between each two neighbouring values of a default engine axis. Its value is their geometric
 // mean, rounded to the axis's unit: 1,024 lies between 512 and 2,048.
@@ -130,7 +130,7 @@ func (b *builder) fillGaps() {
 				low, high := max(0, value(row[i])), value(above)
 				middle := a.unit * int(math.Round(math.Sqrt(float64(low*high))/float64(a.unit)))
 				if low < middle && middle < high {
-					b.space.gaps = append(b.space.gaps, gap{row[i], b.withValue(above, key, middle), above})
+					b.space.gaps = append(b.space.gaps, Gap{row[i], b.withValue(above, key, middle), above})
 				}
 			}
 		}

@@ -26,10 +26,10 @@ type lever struct {
 
 // leverInput is what the rule of a lever may look at.
 type leverInput struct {
-	*config.Config
+	config  *config.Config
 	gpu     hardware.GPU
 	model   *work.Deployment
-	traffic *traffic
+	traffic *Traffic
 	// setsSequences reports that the user has limited the sequences of a pass.
 	setsSequences bool
 }
@@ -91,14 +91,14 @@ func (s *leverInput) smallerCache() ([]keys.Assignment, string) {
 func (s *leverInput) ownDrafts() ([]keys.Assignment, string) {
 	m := s.model.Model
 	switch {
-	case s.Engine.Speculative != nil:
+	case s.config.Engine.Speculative != nil:
 		return nil, "the engine has drafts already"
 	case !deploy.HasOwnDrafts(m):
 		return nil, m.Name + " is not known to have drafts of its own"
 	}
 	assignments := []keys.Assignment{Assign(tunable.Drafts+".method", tunable.MTP.Name), Assign(tunable.Drafts+".num_speculative_tokens", 2)}
 	hasStates := slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
-	if s.Engine.Backend == "sglang" && !s.setsSequences && !hasStates { // the linear-attention states of so many sequences may not fit
+	if s.config.Engine.Backend == "sglang" && !s.setsSequences && !hasStates { // the linear-attention states of so many sequences may not fit
 		assignments = append(assignments, Assign(tunable.Sequences, draftingSequences))
 	}
 	return assignments, ""
@@ -109,16 +109,16 @@ func (s *leverInput) keepsPrefixes() (whyNot string) {
 	switch {
 	case !s.traffic.sharesPrefixes:
 		return "the traffic shows no shared prefixes"
-	case !s.Engine.EnablePrefixCaching:
+	case !s.config.Engine.EnablePrefixCaching:
 		return "prefix caching is off"
-	case s.Engine.Backend == "trtllm":
+	case s.config.Engine.Backend == "trtllm":
 		return "it is searched only for vLLM and SGLang"
 	}
 	return ""
 }
 
 func (s *leverInput) hostCache() ([]keys.Assignment, string) {
-	if s.Cluster.Cache.Host() {
+	if s.config.Cluster.Cache.Host() {
 		return nil, "there is a host cache already"
 	}
 	return []keys.Assignment{Assign(tunable.HostRatio, hostRatio)}, s.keepsPrefixes()
@@ -126,10 +126,10 @@ func (s *leverInput) hostCache() ([]keys.Assignment, string) {
 
 func (s *leverInput) store() ([]keys.Assignment, string) {
 	assignments := []keys.Assignment{Assign(tunable.Store+".gib_per_gpu", storeGiB)}
-	switch cache := &s.Cluster.Cache; {
+	switch cache := &s.config.Cluster.Cache; {
 	case cache.Store != nil:
 		return nil, "there is a store already"
-	case s.Engine.Backend == "sglang" && !cache.Host(): // HiCache reaches a store only through the host
+	case s.config.Engine.Backend == "sglang" && !cache.Host(): // HiCache reaches a store only through the host
 		assignments = append(assignments, Assign(tunable.HostRatio, hostRatio))
 	}
 	return assignments, s.keepsPrefixes()

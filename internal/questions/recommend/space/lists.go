@@ -44,10 +44,13 @@ func Where(shapes []*Shape, holds func(*Shape) bool) (list []*Shape) {
 	return list
 }
 
+// OfKind returns the shapes that have one kind of pools.
 func OfKind(shapes []*Shape, k Kind) []*Shape {
 	return Where(shapes, func(h *Shape) bool { return h.Kind == k })
 }
 
+// HasUsualRouter reports whether some shapes include one that can stand for those with other routers, as
+// [Candidate.IsRedundant] needs.
 func HasUsualRouter(shapes []*Shape) bool {
 	return slices.ContainsFunc(shapes, func(h *Shape) bool { return !h.otherRouter })
 }

@@ -32,7 +32,7 @@ type Scope struct {
 	Constraints
 	Lab      *sweep.Lab
 	Fixed    *config.Base // Base without scaling and faults
-	Traffic  *traffic
+	Traffic  *Traffic
 	admitted []*lever     // the levers that may win
 	buckets  []keys.Value // the values that the borders add to the axis of pools
 	startUps *sync.Map    // see [Scope.startUp]

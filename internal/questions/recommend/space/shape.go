@@ -17,6 +17,7 @@ import (
 // Kind says which pools a shape has. At equal cost the simpler one wins.
 type Kind int
 
+// The kinds of pools.
 const (
 	OnePool Kind = iota
 	PairedPools

@@ -19,7 +19,7 @@ type Space struct {
 	shapes   []*Shape   // those that can win
 	advisory []*Shape
 	excluded []*exclusion
-	gaps     []gap
+	gaps     []Gap
 	today    Labels // see [Scope.todaysLabels]
 }
 
@@ -33,7 +33,7 @@ func (sp *Space) Axes() sweep.Grid { return sp.axes }
 func (sp *Space) Shapes() []*Shape { return sp.shapes }
 
 // Gaps returns the shapes that lie between two neighbouring values of an engine axis.
-func (sp *Space) Gaps() []gap { return sp.gaps }
+func (sp *Space) Gaps() []Gap { return sp.gaps }
 
 // Likely returns the shapes that the search explores. It leaves out the routers that draw at random, because they
 // rarely beat least_loaded. The proof and the alternatives still try them.

@@ -17,8 +17,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// traffic holds the facts about a trace that decide which shapes exist and how they are searched.
-type traffic struct {
+// Traffic holds the facts about a trace that decide which shapes exist and how they are searched.
+type Traffic struct {
 	prompts        []int32 // ascending
 	longestCall    int     // prompt and output
 	longestOutput  int
@@ -34,10 +34,10 @@ type traffic struct {
 }
 
 // readTraffic reads the calls that the configuration releases. It refuses a trace without a load.
-func readTraffic(t trace.Trace, c *config.Config) (*traffic, error) {
+func readTraffic(t trace.Trace, c *config.Config) (*Traffic, error) {
 	r, a := t.Report(), c.Arrival
 	a.ImplyMode()
-	f := &traffic{sharesPrefixes: !run.LengthsOnly(t), ClosedLoop: a.Mode == workload.ModeConcurrency || !r.Independent && a.Turns != workload.TurnsRecorded}
+	f := &Traffic{sharesPrefixes: !run.LengthsOnly(t), ClosedLoop: a.Mode == workload.ModeConcurrency || !r.Independent && a.Turns != workload.TurnsRecorded}
 	f.MultiStep = !r.Independent
 	f.FixedTasks = a.Mode == workload.ModeConcurrency || a.Capped()
 	f.Assumed = t.Header().Format == assumed.Format
@@ -79,21 +79,21 @@ func readTraffic(t trace.Trace, c *config.Config) (*traffic, error) {
 }
 
 // Released returns the number of calls that were read.
-func (f *traffic) Released() int { return len(f.prompts) }
+func (f *Traffic) Released() int { return len(f.prompts) }
 
 // PromptQuantile returns a quantile of the prompts' lengths.
-func (f *traffic) PromptQuantile(q float64) int {
+func (f *Traffic) PromptQuantile(q float64) int {
 	return int(f.prompts[int(q*float64(len(f.prompts)-1))])
 }
 
 // divides reports whether there are prompts on both sides of a border.
-func (f *traffic) divides(border int) bool {
+func (f *Traffic) divides(border int) bool {
 	return f.PromptQuantile(0) <= border && border < f.PromptQuantile(1)
 }
 
 // borders returns the median, p75 and p90 of the prompts' lengths, rounded to two digits, as far as they
 // divide the prompts.
-func (f *traffic) borders() (list []int) {
+func (f *Traffic) borders() (list []int) {
 	for _, q := range []float64{0.5, 0.75, 0.9} {
 		tokens, unit := f.PromptQuantile(q), 1
 		for tokens/unit >= 100 {
