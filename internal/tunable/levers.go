@@ -5,8 +5,8 @@ import "slices"
 // Lever is a setting that saves GPUs on a condition that Reprise cannot check, such as the quality of the answers.
 type Lever struct {
 	Name      string // as in --also
-	Key       string // that it sets; levers with the same key exclude each other, and the later one saves more
-	Condition string
+	Key       string // the key that it sets; levers with the same key exclude each other
+	Condition string // completes "cheaper if …" on the screen
 }
 
 // The levers.

@@ -61,15 +61,22 @@
 // # Where an axis goes
 //
 // For a whole-number setting of the engine, add a row to engineAxes in space/engine_axes.go, and its key and names
-// to internal/tunable. The search, results.csv and the edited deployment follow from the row. Check that the row
-// "left out" in internal/results/studypage no longer names the setting as unsearched. Any other default axis
-// goes into Scope.fleetGrids in space/axes.go. Each value multiplies the shapes, and so the trials of the proof.
+// to internal/tunable. The search, results.csv and the edited deployment follow from the row. Remove the key from the
+// unsearched ones in agreement_test.go. Then look for other code that sets the key: a lever that assigns it fixes the
+// axis for its shapes, space/repair.go never lowers a value of an axis, and certainty.go assumes that max_num_seqs is
+// not searched.
+//
+// Any other default axis goes into Scope.fleetGrids in space/axes.go. Each value multiplies the shapes, and so the
+// trials of the proof.
 //
 // # Where a lever goes
 //
 // A lever saves GPUs on a condition that Reprise cannot check, such as the quality of fp8 weights. Add its name, key
 // and condition to internal/tunable/levers.go. Then add a row to levers in space/levers.go, whose function returns
 // the assignments, or why the lever does not apply. --also then admits it, and the row "cheaper if" prices it.
+// Add a line to needsOf in internal/results/studypage/levers.go, so that a fleet that uses the lever names it. Of
+// two levers with the same key, the later row is the one that is combined with the other levers. Last, "make docs"
+// updates the list of levers in the Python package.
 //
 // docs/architecture.md has a table of the code's own words.
 package recommend

@@ -89,7 +89,8 @@ func InterruptedTable(f *study.Fleet, target *study.Target, confirmed bool) page
 	return t
 }
 
-// addSearch says what was searched, and why shapes were excluded if no fleet passes. It adds nothing to a void.
+// addSearch says what was searched, and why shapes were excluded if no fleet passes.
+// It adds nothing if a finding has made the whole answer void.
 func addSearch(t *page.Table, r *study.Recommendation) {
 	if isVoid(r) {
 		return

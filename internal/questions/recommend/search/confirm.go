@@ -21,7 +21,7 @@ func (sel *Selection) planStages(winner *Outcome) {
 	sel.calls = winner.Figure("num_requests")
 	sel.isLong = all.periodMs >= confirmMs && winner.Reached()
 	for _, copies := range []int{leastCopies, leastCopies * leastCopies, 0} {
-		if 2*copies > all.copies { // it would spare too little
+		if 2*copies > all.copies { // this stage would save too little work
 			continue
 		}
 		r := all
@@ -67,8 +67,8 @@ func (sel *Selection) MarginStage() *Search {
 }
 
 // rivalStages returns how many stages the fleets that are shown beside the winner must pass. Usually that is the
-// first. If a later stage has refuted a fleet, they must pass that too, but 9 copies stand for all if all have
-// very many calls. A trace that is as long as a confirmation needs none, unless a fleet was refuted.
+// first. If a later stage has refuted a fleet, they must pass that too, but 9 copies replace the last stage
+// if that has very many calls. A trace that is as long as a confirmation needs none, unless a fleet was refuted.
 func (sel *Selection) rivalStages() int {
 	const manyCalls = 100_000
 	if sel.refuted == 0 && sel.isLong {

@@ -49,7 +49,7 @@ func (s *Search) scaledDown(c space.Candidate) (counts []int, share float64) {
 		leastShare := min(1, max(leastPartCalls/s.scope.Traffic.Calls, leastPartTasks/s.scope.Traffic.Tasks))
 		some = max(some, int(math.Ceil(leastShare*float64(n))))
 	}
-	if 3*some > 2*n { // it would spare too little
+	if 3*some > 2*n { // the part would save too little work
 		return c.Counts, 1
 	}
 	return []int{some}, float64(some) / float64(n)

@@ -14,18 +14,25 @@ import (
 	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
-// engineAxis is a setting of the engine that the default search varies. A new one needs only a row in [engineAxes].
+// engineAxis is a setting of the engine that the default search varies. "Where an axis goes" in package
+// recommend lists the steps that a new row of [engineAxes] needs.
 type engineAxis struct {
-	// key also reports whether its value covers all data-parallel ranks.
+	// key returns the setting's key under an engine. shared means that the key's value is divided among the
+	// data-parallel ranks.
 	key    func(backend string) (key string, shared bool)
-	values []int               // for one rank, beside the engine's default
-	late   []int               // those of them that are tried only once a fleet is known to pass
-	unit   int                 // of a value that is tried between two others; 0 if none is
-	inUse  func(*run.Pool) int // the value that a resolved pool has
+	values []int // for one rank, beside the engine's default
+	// late lists the values that are tried only once some fleet is known to pass. List those that rarely pass
+	// where the other values fail, because the first doubling of the GPUs then needs fewer trials.
+	late []int
+	// unit, if not 0, lets the search try a value between two neighbours that miss different bounds. That
+	// value is a multiple of unit.
+	unit  int
+	inUse func(*run.Pool) int // the value that a resolved pool has
 }
 
 var engineAxes = []engineAxis{
-	// The token budget. Its smallest value and the default are far apart, so another rarely passes where both fail.
+	// The token budget. Its smallest value and the default are far apart, so another rarely passes where both
+	// fail, and the others are late.
 	{key: tunable.TokenBudget, values: tunable.TokenBudgets(), late: tunable.TokenBudgets()[1:], unit: 256, inUse: (*run.Pool).TokenBudget},
 }
 

@@ -63,13 +63,13 @@ func leversNamed(names []string) []*lever {
 
 // weights returns the assignment of a smaller format for the weights. It applies if most weights now have at least
 // so many bytes, and if the GPU's peak rate in that format is not 0.
-func (s *leverInput) weights(format string, bytes, peak float64) ([]keys.Assignment, string) {
+func (s *leverInput) weights(format string, leastBytesNow, peak float64) ([]keys.Assignment, string) {
 	bulk := s.model.Weights[arch.MLP]
 	if s.model.Model.MoE() {
 		bulk = s.model.Weights[arch.Experts]
 	}
 	switch {
-	case bulk.Bytes < bytes:
+	case bulk.Bytes < leastBytesNow:
 		return nil, "the weights are in " + bulk.Name + " already"
 	case peak == 0:
 		return nil, s.gpu.Name + " does not compute in " + format
