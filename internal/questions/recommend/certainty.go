@@ -110,14 +110,15 @@ func cautions(sp *space.Space, best *search.Outcome, confirmed *study.Confirmati
 	}
 	const leastMs, calls = 600e3, 20
 	settledMs := calls * best.Figure("p90_e2e_latency_ms")
+	heldLongEnough := confirmed != nil && confirmed.Holds && confirmed.SpanMs >= settledMs
 	switch needMs := max(leastMs, settledMs); {
 	case best.Load.IsJob() && best.Load.SpanS == 0: // a batch ends with its trace
 	case best.Point.Plan.Assumed != nil: // it has a warm-up, and no trace that could be longer
-		if best.SpanMs < settledMs {
+		if best.SpanMs < settledMs && !heldLongEnough {
 			found.Add("short_trace", "The measured arrivals span only %s, so the fleet may pass because the run ends before its queues have grown: set metrics.window_s to at least %.0f.",
 				human.Duration(best.SpanMs), math.Ceil(settledMs/1000))
 		}
-	case best.SpanMs < leastMs && confirmed != nil && confirmed.Holds && confirmed.SpanMs >= settledMs:
+	case best.SpanMs < leastMs && heldLongEnough:
 		found.AddAtMost(metrics.Note, "short_trace", "The trace spans only %s: use your busiest 10 minutes.", human.Duration(best.SpanMs))
 	case best.SpanMs < needMs:
 		found.Add("short_trace", "The arrivals span only %s, so the fleet may pass because the trace ends before its queues have grown: use at least %s of traffic.",
