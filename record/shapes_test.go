@@ -163,6 +163,31 @@ func TestPromptsWithoutIDsShareWhatTheAgentRepeats(t *testing.T) {
 	}
 }
 
+func TestSystemPromptsShareTheTextWithWhichBothStart(t *testing.T) {
+	with := func(system string) string {
+		return strings.Replace(chatOf("a"), `"messages":[`, fmt.Sprintf(`"messages":[{"role":"system","content":%q},`, system), 1)
+	}
+	text := strings.Repeat("s", 2000)
+	for _, c := range []struct {
+		name, second string
+		least, most  int
+	}{
+		{"another end", text + text + "y", 980, 1040},
+		{"another middle", text + "y" + text, 490, 530},
+		{"another start", "y" + text + text, 0, 0},
+	} {
+		s := start(t, hosted(0, 0))
+		s.post(chatPath, with(text+text+"x"))
+		s.post(chatPath, with(c.second))
+		all, _, _ := s.finish()
+		last := all[len(all)-1]
+		shared := 16 * tasks.Common(blockIDs(all[0].Nodes[0]), blockIDs(last.Nodes[len(last.Nodes)-1]))
+		if shared < c.least || shared > c.most {
+			t.Errorf("%s: %d tokens shared, want %d to %d", c.name, shared, c.least, c.most)
+		}
+	}
+}
+
 func TestReasoningThatIsNotSentBackIsNoCacheHit(t *testing.T) {
 	const (
 		chatUsage = `"usage":{"prompt_tokens":100,"completion_tokens":305,"completion_tokens_details":{"reasoning_tokens":300}}`

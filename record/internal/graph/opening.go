@@ -48,6 +48,7 @@ func (it *item) inherit() {
 // sessions although the recording has no token ids.
 type opening struct {
 	tokens int32
+	system uint64 // the digest of its system prompt
 	runs   []blockRun
 }
 
@@ -132,7 +133,7 @@ func (b *builder) shareOpenings() {
 	for _, it := range b.calls {
 		isWhole := it.call.Talk != nil && it.call.Who.Previous == "" && it.matchedBy != Response
 		if isWhole && it.inputTokens >= blockSize && it.inputTokens <= maxOpening && all.opens(it) {
-			it.opening = all.add(it, b.preambleScope)
+			it.opening = all.add(it, b.content)
 			opened = append(opened, it)
 		}
 	}
@@ -158,13 +159,14 @@ func (s *openings) opens(it *item) bool {
 
 // add returns the blocks of a prompt. It shares its preamble with the prompts that have the same, and all with
 // an equal prompt. If the server reports more as cached, it shares that with the most similar earlier prompt.
-func (s *openings) add(it *item, scopeOf func(*item) uint64) *opening {
+// A new system prompt shares its start with the latest one that has the same tools, as far as their texts agree.
+func (s *openings) add(it *item, texts *content) *opening {
 	t, key := it.call.Talk.Joined(), preambleOf(it)
 	whole := prompt{key, it.call.Body}
 	if len(t.Chain) > 0 {
 		whole.messages = t.Chain[len(t.Chain)-1]
 	}
-	p, cached := &opening{tokens: it.inputTokens}, min(it.call.Cached, it.inputTokens)
+	p, cached := &opening{tokens: it.inputTokens, system: key.system}, min(it.call.Cached, it.inputTokens)
 	first, known := s.byPreamble[key]
 	if !known {
 		first = sharedPreamble{p, preambleTokens(it)}
@@ -184,7 +186,10 @@ func (s *openings) add(it *item, scopeOf func(*item) uint64) *opening {
 		if similar != nil && (t.Bytes == 0 || cached < first.length) {
 			p.runs = similar.head(cached)
 		}
-		p.runs = extendRuns(p.runs, first.length, scopeOf(it))
+		if before := s.latest[sameTools]; before != nil && len(p.runs) == 0 {
+			p.runs = before.head(min(first.length, texts.commonTokens(it, before.system)))
+		}
+		p.runs = extendRuns(p.runs, first.length, texts.preambleScope(it))
 	}
 	s.shared = s.shared || len(p.runs) > 0
 	p.runs = extendRuns(p.runs, p.tokens, tasks.BlockID(it.call.Body^whole.messages, uint64(it.call.Seq)))
@@ -200,6 +205,22 @@ func preambleTokens(it *item) int32 {
 		return 0
 	}
 	return int32(int64(it.inputTokens) * int64(t.Preamble) / int64(t.Bytes))
+}
+
+// commonTokens estimates the tokens with which both a call's system prompt and another one start, from their
+// share of the request's bytes. It is 0 in a redacted recording, which has no texts.
+func (c *content) commonTokens(it *item, otherSystem uint64) int32 {
+	total := it.call.Talk.Bytes
+	if total <= 0 {
+		return 0
+	}
+	own := c.shared(preambleOf(it).system)
+	other := c.shared(otherSystem)
+	common := 0
+	for common < min(len(own), len(other)) && own[common] == other[common] {
+		common++
+	}
+	return int32(int64(it.inputTokens) * int64(min(common, total)) / int64(total))
 }
 
 // preambleScope identifies a call's preamble by its text, so that other recordings share it too. A redacted
