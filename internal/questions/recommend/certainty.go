@@ -51,6 +51,9 @@ func sensitivity(ctx context.Context, sel *search.Selection, best *search.Outcom
 			}
 		}
 		o, err := sel.Size(ctx, best.AuxiliaryWith(assignments...), best.Times(own.size), search.UpTo(oversize*sel.Space().Scope().MaxGPUs))
+		if err == nil && own.size > 1 { // slower servers never need fewer GPUs, whatever a short trace shows
+			o, err = sel.AtLeast(ctx, o, best)
+		}
 		*own.into = search.FleetOf(sel.Space().Scope(), o)
 		return err
 	})

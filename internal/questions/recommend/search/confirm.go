@@ -176,21 +176,31 @@ func steadyPrices(o *Outcome, r repetition) (output, all *float64) {
 }
 
 // Size finds the cheapest size of a shape that also passes the stages of the rivals. For a brief answer it finds
-// only a rough size on the given traffic. like is a guess of the size. It returns the run on the given traffic, or
-// nil.
+// only a rough size on the given traffic, unless the copies have shown that this traffic is too short to size a fleet.
+// like is a guess of the size. It returns the run on the given traffic, or nil.
 func (sel *Selection) Size(ctx context.Context, h *space.Shape, like space.Candidate, l Limit) (*Outcome, error) {
 	z := sel.given.newSizer(l)
-	if sel.given.brief {
+	isRough := sel.given.brief && !sel.searchedAgain
+	if isRough {
 		z.roughAbove = 0
 	}
 	o, err := z.from(ctx, h, like)
-	if err != nil || o == nil || sel.rivalStages() == 0 || sel.given.brief {
+	if err != nil || o == nil || sel.rivalStages() == 0 || isRough {
 		return o, err
 	}
 	if o, err = sel.after(sel.rivalStages()).Resize(ctx, h, o.Candidate, l); err != nil || o == nil {
 		return nil, err
 	}
 	return sel.given.Try(ctx, o.Candidate)
+}
+
+// AtLeast returns a shape's run on the given traffic with the instances of another fleet, if o has fewer GPUs than
+// that fleet. Otherwise it returns o, which may be nil.
+func (sel *Selection) AtLeast(ctx context.Context, o, other *Outcome) (*Outcome, error) {
+	if o == nil || o.Cost() >= other.Cost() {
+		return o, nil
+	}
+	return sel.given.Try(ctx, o.Shape.WithCounts(other.Counts...))
 }
 
 // refute records in a the first stage on which the winner fails.
