@@ -32,9 +32,20 @@ func (d *Deployment) doubtMemory(found *metrics.Findings) {
 		found.Add("tight_memory", "Only %.1f GB are left for the KV cache, and on this GPU the server repacks MXFP4 experts, which has added a quarter to such weights (%.1f GB): set engine.kv_cache_memory_bytes to %s in its start-up log.",
 			cache/1e9, m.Weights/1e9, logged)
 	case cache <= 4*reserveError:
-		found.Add("tight_memory", "Only %.1f GB are left for the KV cache, so one GB more or less would change it by %.0f %%: set engine.kv_cache_memory_bytes to %s in the server's start-up log.",
-			cache/1e9, 100*reserveError/cache, logged)
+		found.Add("tight_memory", "Only %.1f GB are left for the KV cache, so one GB more or less would change it by %.0f %%%s: set engine.kv_cache_memory_bytes to %s in the server's start-up log.",
+			cache/1e9, 100*reserveError/cache, d.riskAtStart(cache), logged)
 	}
+}
+
+// riskAtStart continues a finding if vLLM would refuse a cache that is smaller by [reserveError], since one
+// request of the whole context would no longer fit. Otherwise it is "".
+func (d *Deployment) riskAtStart(cacheBytes float64) string {
+	context, _ := d.context()
+	held := float64(d.Longest()) * (1 - reserveError/cacheBytes)
+	if !d.UnderVLLM() || d.fitsContext() || float64(context) <= held {
+		return ""
+	}
+	return ", and with less the server may not start with this context length"
 }
 
 // weightsAssumed reports whether the formats of the weights are a guess. Checkpoints in 8 bits seldom

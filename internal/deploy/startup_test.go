@@ -167,6 +167,18 @@ func TestDoubtsAboutTheMemoryAreNamed(t *testing.T) {
 	}
 }
 
+func TestATightCacheSaysIfTheServerMayNotStart(t *testing.T) {
+	d := start(t, "vllm l4 gemma-2-9b 1", context(2048))
+	longest := d.Longest()
+	for tokens, want := range map[int]bool{16: false, min(longest, 8192): true} {
+		d = start(t, "vllm l4 gemma-2-9b 1", context(tokens))
+		found := d.StartUp("")
+		if len(found) != 1 || strings.Contains(found[0].Text, "may not start") != want {
+			t.Errorf("%d tokens: %v", tokens, found)
+		}
+	}
+}
+
 // The GiB of weights and cache that vLLM 0.19 logged on H100s (llm-d-planner, pull request 205).
 func TestMemoryMatchesStartUpLogs(t *testing.T) {
 	rows, _ := csv.NewReader(strings.NewReader(`gemma-2-27b 1,0.95,50.72,20.59
