@@ -288,6 +288,7 @@ var weights = map[string]Weight{
 	"trace_reading":           Caution,
 	"ttft_unexplained":        Caution,
 	"tuned_kernels":           Note,
+	"one_trace":               Caution,
 	"two_groups":              Caution,
 	"unbalanced_ranks":        Caution,
 	"undescribed_tables":      Caution,

@@ -39,6 +39,7 @@ func FindingsOf(side []*runs.Run) (all metrics.Findings) {
 func (c *comparison) examine() {
 	c.warnOfLessWork()
 	c.warnOfSalt()
+	c.warnOfOneTrace()
 	c.Findings.Join(study.AcrossEngines(append(c.sides[0][0].Deployments(), c.sides[1][0].Deployments()...))...)
 	if c.changed("sla.") {
 		c.Findings.Add("targets_differ", "The sides have different latency targets, so attainment and goodput are not comparable; give both the same --slo.")
@@ -93,6 +94,19 @@ func (c *comparison) warnOfSalt() {
 			c.Findings.Add("cache_salt_differs", "Tasks share cached prefixes in %s, but in %s each has its own cache salt: the cache hit ratios are %s and %s; "+
 				"replay with --cache-salt run.", sideNames[1-side], sideNames[side], human.Percent(other.Figure(cacheHitsPath)), human.Percent(mine.Figure(cacheHitsPath)))
 		}
+	}
+}
+
+// warnOfOneTrace narrows the intervals of one run a side if a policy program is being compared. Such a program may
+// settle early into a state that it keeps, such as leaving an instance cold. All tenths of the run then agree, although
+// another trace would lead to another state.
+func (c *comparison) warnOfOneTrace() {
+	base := c.sides[0][0].Info.Policy
+	changed := c.sides[1][0].Info.Policy
+	samePolicy := base == nil && changed == nil || base != nil && changed != nil && *base == *changed && !c.changed("policy.")
+	if c.Method == Stretches && c.NoVerdict == "" && !samePolicy {
+		c.Findings.Add("one_trace", "The verdicts may not hold on other traffic, because a policy program can settle early into a state that lasts for the whole run: "+
+			"run both sides on five traces from reprise trace resample, and compare all ten runs.")
 	}
 }
 

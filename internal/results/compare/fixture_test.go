@@ -27,6 +27,7 @@ type fixture struct {
 	seed     int
 	minute   int    // start time
 	reversed bool   // reverse the row order
+	policy   string // the digest of its policy program
 	without  string // summary key to set to null
 }
 
@@ -57,6 +58,9 @@ func (f fixture) open(t *testing.T) *runs.Run {
 		"wall": object{"started": time.Unix(60*int64(f.minute), 0)}}
 	if f.live {
 		info["kind"] = "live"
+	}
+	if f.policy != "" {
+		info["policy"] = object{"name": "p", "digest": f.policy}
 	}
 	const header = "request_id,task_id,status,arrival_ms,submit_ms,end_ms,queue_ms,ttft_ms,tpot_ms,e2e_ms,input_tokens,output_tokens\n"
 	dir, files := t.TempDir(), map[string][]byte{"per_request.csv": []byte(header + strings.Join(lines, ""))}

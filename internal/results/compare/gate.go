@@ -82,10 +82,13 @@ func (c *comparison) checkGates() {
 
 // gateBasis says why a gate can fail although the runs allow no verdict. It is "" if they allow one.
 func (c *comparison) gateBasis() string {
-	if c.NoVerdict == "" {
-		return ""
+	switch {
+	case c.NoVerdict != "":
+		return " (simulations are gated even without a verdict)"
+	case c.barred(&c.Base):
+		return " (but the base side " + c.Base.LessWork + ", which favours it)"
 	}
-	return " (simulations are gated even without a verdict)"
+	return ""
 }
 
 func (g Gate) exceededBy(f *Figure) bool {

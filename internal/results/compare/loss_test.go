@@ -2,6 +2,7 @@ package compare
 
 import (
 	"math/rand/v2"
+	"strings"
 	"testing"
 )
 
@@ -27,6 +28,25 @@ func TestAServerThatFailsMoreCallsNeverWins(t *testing.T) {
 			if other := swapped.Figures[i]; f.Verdict.Better() || other.Verdict.Worse() {
 				t.Fatalf("%s is %s, and %s with the sides swapped", f.Key, f.Verdict, other.Verdict)
 			}
+		}
+	}
+}
+
+func TestAGateSaysThatTheBaseDidLessWork(t *testing.T) {
+	r, err := compareFixtures(t, []fixture{{failed: 4}}, []fixture{{scale: 2}}, Options{Gates: []Gate{{"p90_ttft", 0.05}}})
+	if err != nil || len(r.Regressions) != 1 || !strings.Contains(r.Regressions[0], "but the base side") {
+		t.Errorf("%+v, %v", r, err)
+	}
+}
+
+func TestAVerdictOnAPolicyProgramHoldsForOneTrace(t *testing.T) {
+	for _, c := range []struct {
+		base, new string
+		want      bool
+	}{{"", "", false}, {"", "a", true}, {"a", "b", true}, {"a", "a", false}} {
+		r, err := compareFixtures(t, []fixture{{policy: c.base}}, []fixture{{policy: c.new, scale: 0.9}}, Options{})
+		if err != nil || r.Findings.Has("one_trace") != c.want {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }

@@ -223,13 +223,14 @@ func (f *Figure) verdict() Verdict {
 // disagreement explains an interval that suggests another verdict than the test gives.
 func (f *Figure) disagreement(tested int) string {
 	excludesZero, shown := f.Low > 1 || f.High < 1, f.AdjustedP <= stats.Level
+	roundedUp := max(f.AdjustedP, stats.Level+0.001) // so that it is not printed as equal to the level
 	switch {
 	case !f.Low.Known(), excludesZero == shown:
 		return ""
 	case shown:
 		return fmt.Sprintf("the interval includes 0, but the test assumes no normal distribution and gives p = %.3f", f.AdjustedP)
 	case tested > 1:
-		return fmt.Sprintf("the interval excludes 0, but corrected for %d figures p is %.3f, above %v", tested, f.AdjustedP, stats.Level)
+		return fmt.Sprintf("the interval excludes 0, but corrected for %d figures p is %.3f, above %v", tested, roundedUp, stats.Level)
 	}
-	return fmt.Sprintf("the interval excludes 0, but p is %.3f, above %v", f.AdjustedP, stats.Level)
+	return fmt.Sprintf("the interval excludes 0, but p is %.3f, above %v", roundedUp, stats.Level)
 }
