@@ -41,6 +41,7 @@ type Config struct {
 	traceless bool             // the trace may be given to the run instead
 	ofFlags   metrics.Findings // see [Sources].Findings
 	served    bool             // calls come from outside, not from a trace
+	pricedGPU string           // the GPU that the file names beside its price, or ""
 	built     bool             // it was built in code, so its keys have no place in a file
 	reading   *keys.Reading    // the keys that the user set; nil before the first Resolve of a built one
 	earlier   *earlier         // nil unless it was read from a run.json

@@ -1,6 +1,12 @@
 package config
 
-import "github.com/reprise-sim/reprise/metrics"
+import (
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/tunable"
+	gpus "github.com/reprise-sim/reprise/latency/hardware"
+	"github.com/reprise-sim/reprise/metrics"
+)
 
 // findings returns what can be said of the resolved configuration from the keys that the user set.
 func (c *Config) findings() (found metrics.Findings) {
@@ -18,8 +24,23 @@ func (c *Config) findings() (found metrics.Findings) {
 		found.Join(unused)
 	}
 	found.Join(c.servers().findings(pools)...)
+	found.Join(keptPrice(c)...)
 	found.Join(c.ofFlags...)
 	found.Join(c.trafficFindings()...)
 	found.Join(c.withoutEffect(pools)...)
+	return found
+}
+
+// keptPrice warns if an argument has replaced the GPU of a file, but not the price that the file gives for it.
+func keptPrice(c *Config) (found metrics.Findings) {
+	price := c.Cluster.USDPerGPUHour
+	if c.pricedGPU == "" || price == nil || slices.Contains(c.reading.Overrides(), tunable.Price) {
+		return nil
+	}
+	was, errWas := gpus.Find(c.pricedGPU)
+	now, errNow := gpus.Find(c.Latency.GPU)
+	if errWas == nil && errNow == nil && was.Name != now.Name {
+		found.Add("kept_price", "The cost on %s uses the price of %s, $%g an hour, which your configuration or earlier run gives: add --price.", now.Name, was.Name, *price)
+	}
 	return found
 }

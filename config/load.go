@@ -73,6 +73,9 @@ func read(s Sources) (*Config, error) {
 			return nil, err
 		}
 	}
+	if c.Cluster.USDPerGPUHour != nil {
+		c.pricedGPU = c.Latency.GPU
+	}
 	if len(s.Trace) > 0 {
 		c.reading.Give("--trace", "trace.path", s.Trace)
 	}

@@ -220,6 +220,7 @@ var weights = map[string]Weight{
 	"isolated_prefixes":       Caution,
 	"itl_is_mean":             Caution,
 	"journal_damaged":         Caution,
+	"kept_price":              Caution,
 	"kept_blocks":             Caution,
 	"later_traffic":           Caution,
 	"length_disclosed":        Caution,
