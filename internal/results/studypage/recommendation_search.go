@@ -50,6 +50,9 @@ func leftOut(r *study.Recommendation) string {
 		}
 	}
 	text := page.ListOf(names) + ", which --also adds; other scheduler settings"
+	if r.Target.SLA.OwnTargets() != nil {
+		text += ", such as priorities for the classes"
+	}
 	if len(comparedGPUs(r)) > 1 {
 		text += "; pools on different GPU types"
 	}
