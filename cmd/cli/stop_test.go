@@ -73,6 +73,16 @@ func filesOf(dir, pattern string) map[string]string {
 	return files
 }
 
+// eachIsWhole reports whether every file is its old or its new version, and no old one is gone.
+func eachIsWhole(now, old, fresh map[string]string) bool {
+	for path := range fresh {
+		if now[path] != old[path] && now[path] != fresh[path] {
+			return false
+		}
+	}
+	return true
+}
+
 func largest(files map[string]string) (size int) {
 	for _, text := range files {
 		size = max(size, len(text))
@@ -156,6 +166,7 @@ func TestAStoppedCommandLeavesTheOldResultOrTheNew(t *testing.T) {
 				_, missing := os.Stat(filepath.Join(dir, "out.unfinished"))
 				switch killed := h.signal == syscall.SIGKILL && err != nil; {
 				case isNew("out") && len(now) == len(fresh), killed && isNew("out.unfinished"):
+				case killed && c.name == "report" && eachIsWhole(now, old, fresh): // its two files cannot be renamed at once
 				case !maps.Equal(now, old) || err == nil:
 					t.Errorf("%+v: %v: neither result is whole\n%s", h, err, &said)
 				case !killed && missing == nil && !regexp.MustCompile(`out is unchanged.* out.unfinished\n$`).Match(said.Bytes()):
