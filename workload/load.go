@@ -53,6 +53,7 @@ func (d *Driver) Describe(s *metrics.Summary) {
 		short = m.judgeEmptyWindow(l)
 	case m.closedSlots() != nil:
 		short = m.judgeSlots(l, s)
+		s.Findings.Join(m.judgeDrain(l, s)...)
 	default:
 		short = m.judgeArrivals(l, s)
 	}
@@ -115,6 +116,22 @@ func (m *meter) judgeSlots(l *metrics.Load, s *metrics.Summary) (found metrics.F
 		found.Add("load_not_reached", "Only %s of the %d slots were busy on average while requests ran: %s.", human.Short(l.Level*float64(slots)), slots, m.fillAdvice(slots))
 	case m.driver.profile != nil:
 		return m.judgeProfile(slots, s)
+	}
+	return found
+}
+
+// judgeDrain warns if a warm-up has left out the start of a closed loop, but much of the window is its end. The
+// last request of each slot ends while no new prompt interrupts it, so it is faster than under a steady load.
+func (m *meter) judgeDrain(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
+	const leastRounds = 4 // measured requests for each slot
+	slots := *l.Concurrency
+	measured := int(s.Measured.Calls)
+	hasWarmUp := l.WarmUpS != nil && *l.WarmUpS > 0
+	measuresDrain := m.driver.profile == nil && s.Measured.EndMs > m.lastMs
+	isFull := slots > 1 && l.Level >= leastLevel
+	if hasWarmUp && measuresDrain && isFull && measured < leastRounds*slots {
+		found.AddAtMost(metrics.Caution, "not_steady", "Of the %s, %d ended while the slots ran empty, so a steady load may be much slower than shown: %s.",
+			human.Plural(measured, "measured request"), min(slots, measured), m.fillAdvice(slots))
 	}
 	return found
 }
