@@ -214,12 +214,7 @@ func (c *content) commonTokens(it *item, otherSystem uint64) int32 {
 	if total <= 0 {
 		return 0
 	}
-	own := c.shared(preambleOf(it).system)
-	other := c.shared(otherSystem)
-	common := 0
-	for common < min(len(own), len(other)) && own[common] == other[common] {
-		common++
-	}
+	common := tasks.Common(c.shared(preambleOf(it).system), c.shared(otherSystem))
 	return int32(int64(it.inputTokens) * int64(min(common, total)) / int64(total))
 }
 
