@@ -58,7 +58,11 @@ func planFindings(plan *Plan) (found metrics.Findings) {
 // to act on.
 func traceFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
 	a := &p.Arrival
-	found.Join(rundir.TraceFindings(t, a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil)...)
+	timed := a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil
+	found.Join(rundir.TraceFindings(t, timed)...)
+	if timed {
+		found.Join(evenArrivals(t)...)
+	}
 	copied, err := workload.CopyFindings(t, *a)
 	found.Join(copied...)
 	if err := cmp.Or(err, arrivalFindings(a, t, found), fieldFindings(p, t, found)); err != nil {
