@@ -100,7 +100,7 @@ func (d *diagnoser) candidates() (list []candidate) {
 			add(p, p.sizes()) // The table then shows whether prefill or decode is short.
 		}
 	}
-	return slices.Concat(list, d.contexts(all), d.tiers(), d.links())
+	return slices.Concat(list, d.byPriority(all), d.contexts(all), d.tiers(), d.links())
 }
 
 // routers tries least_loaded and cache_aware if there are several ranks to choose from. A decode pool computes no
@@ -252,6 +252,23 @@ func (p *pool) rebalance(all []*pool) (list []candidate) {
 		list = append(list, change(set(p.key(tunable.Instances), p.Instances+n), set(donor.key(tunable.Instances), donor.Instances-given)))
 	}
 	return list
+}
+
+// byPriority turns on priority scheduling in all pools that lack it, if the calls differ in their priorities.
+func (d *diagnoser) byPriority(all []*pool) []candidate {
+	var c candidate
+	for _, p := range all {
+		switch e := &p.Engine; {
+		case e.Backend == "vllm" && e.VLLM.Policy != "priority":
+			c.settings = append(c.settings, set(p.key("engine.vllm.policy"), "priority"))
+		case e.Backend == "sglang" && !e.SGLang.Priorities:
+			c.settings = append(c.settings, set(p.key("engine.sglang.enable_priority_scheduling"), true))
+		}
+	}
+	if c.settings == nil || len(d.priorities) < 2 {
+		return nil
+	}
+	return []candidate{c}
 }
 
 // contexts lifts max_model_len in all pools where it is below the longest call. It removes the limit, or sets the

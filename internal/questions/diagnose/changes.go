@@ -24,6 +24,7 @@ type Change struct {
 	GPUs       float64  `json:"gpus"`
 	USDPerHour *float64 `json:"usd_per_hour"`
 	Attainment float64  `json:"attainment"`
+	Lowest     float64  `json:"lowest_attainment"` // that of the lowest class, if classes have their own targets
 	Meets      bool     `json:"meets"`
 	Price      string   `json:"price,omitempty"` // what it costs besides GPUs
 
@@ -34,7 +35,7 @@ type Change struct {
 
 // tryChanges tries each single change. If none meets the target, it tries pairs of the best.
 func (d *diagnoser) tryChanges(ctx context.Context) (err error) {
-	if err := d.findLongestCalls(); err != nil {
+	if err := d.measureCalls(); err != nil {
 		return err
 	}
 	d.noteContext()
@@ -47,6 +48,9 @@ func (d *diagnoser) tryChanges(ctx context.Context) (err error) {
 	err = d.try(ctx, all, 0)
 	d.Changes = ranked(all[1:])
 	d.compareWith(unchanged)
+	if d.Target.OwnTargets() != nil && len(d.priorities) < 2 && !d.met {
+		d.note("Priority scheduling may help without more GPUs. To have it tried, give the requests a priority: a log needs a column of that name.")
+	}
 	if err != nil || len(d.Changes) == 0 || d.Changes[0].Meets {
 		return err
 	}
@@ -59,28 +63,32 @@ func (d *diagnoser) tryChanges(ctx context.Context) (err error) {
 // compareWith makes the trial of the unchanged run the baseline, because another version may have simulated the
 // stored run. It adds a note if the two attainments differ by more than half a point.
 func (d *diagnoser) compareWith(unchanged *Change) {
-	d.baseline = *cmp.Or(d.Attainment, new(0.0))
+	d.baseline = *cmp.Or(d.Lowest, new(0.0))
 	if !unchanged.tried {
 		return
 	}
 	const noticeable = 0.005
-	if math.Abs(unchanged.Attainment-d.baseline) > noticeable {
-		d.note("Repeated now, the run attains %s, and the changes compare with that.", human.Attainment(unchanged.Attainment))
+	if math.Abs(unchanged.Lowest-d.baseline) > noticeable {
+		d.note("Repeated now, the run attains %s, and the changes compare with that.", human.Attainment(unchanged.Lowest))
 	}
-	d.baseline = unchanged.Attainment
+	d.baseline = unchanged.Lowest
 	d.met = unchanged.Meets
 	d.GPUs = &unchanged.GPUs
 	d.USDPerHour = unchanged.USDPerHour
 }
 
-// measureCalls finds the longest call that each bucket may get.
-func (d *diagnoser) findLongestCalls() error {
+// measureCalls finds the longest call that each bucket may get, and the priorities of the calls.
+func (d *diagnoser) measureCalls() error {
 	buckets := d.point.Plan.Buckets
 	strict := d.point.Plan.GlobalRouter.Mode == "strict_input_length"
 	d.longest = make([]int, len(buckets))
+	d.priorities = map[int32]bool{}
 	return trace.Each(d.played, func(t *trace.Task) error {
 		for k := range t.Nodes {
 			n := &t.Nodes[k]
+			if n.Kind == trace.LLM && len(d.priorities) < 2 {
+				d.priorities[n.Priority] = true
+			}
 			for i := range buckets {
 				if !strict || buckets[i].Holds(n.InputTokens) {
 					d.longest[i] = max(d.longest[i], int(n.InputTokens)+int(n.OutputTokens))
@@ -267,6 +275,7 @@ func (c *Change) record(t *study.Trial, target *study.Target) {
 	c.GPUs = *t.GPUs
 	c.USDPerHour = t.USDPerHour
 	c.Attainment = *t.Attainment
+	c.Lowest = *cmp.Or(t.Lowest, t.Attainment)
 	c.Meets = t.Meets(target)
 }
 
@@ -282,7 +291,7 @@ func ranked(all []*Change) []*Change {
 		return 0
 	}
 	slices.SortStableFunc(list, func(a, b *Change) int {
-		gain := cmp.Compare(b.Attainment, a.Attainment)
+		gain := cmp.Or(cmp.Compare(b.Lowest, a.Lowest), cmp.Compare(b.Attainment, a.Attainment))
 		cost := cmp.Or(cmp.Compare(a.GPUs, b.GPUs), last(a.Price != "")-last(b.Price != ""))
 		if a.Meets && b.Meets {
 			return cmp.Or(cost, gain)

@@ -56,7 +56,7 @@ type Diagnosis struct {
 	dir        string
 	inputFlags string  // the flags that an advised command needs besides the run, each after a space
 	attainFlag string  // " --attain 95%", if reprise recommend needs it
-	baseline   float64 // the attainment of the unchanged run
+	baseline   float64 // the lowest attainment of the unchanged run
 	met        bool    // the unchanged run meets the target
 }
 
@@ -70,6 +70,8 @@ type diagnoser struct {
 	traced  bool         // the lab has the run's trace
 	played  trace.Trace  // that trace as the run played it
 	longest []int        // the tokens of the longest call of each bucket
+
+	priorities map[int32]bool // up to two of those that the calls have
 }
 
 // Run diagnoses the run in a folder. If ctx ends, the result has the cause and the trials so far.
@@ -254,5 +256,5 @@ func (d *diagnoser) findRepeats(played *run.Playing) error {
 // helpful returns the changes that attain at least 0.1 points more than the run, or meet a target that it missed.
 func (d *Diagnosis) helpful(all []*Change) []*Change {
 	const least = 0.001
-	return slices.DeleteFunc(slices.Clone(all), func(c *Change) bool { return (d.met || !c.Meets) && c.Attainment < d.baseline+least })
+	return slices.DeleteFunc(slices.Clone(all), func(c *Change) bool { return (d.met || !c.Meets) && c.Lowest < d.baseline+least })
 }

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"context"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -72,8 +73,37 @@ func TestTheAdviceCanBeFollowed(t *testing.T) {
 func TestAMissDespiteItsAttainmentIsExplained(t *testing.T) {
 	d := &Diagnosis{Attain: 0.99}
 	for attainment, want := range map[float64]int{1: 1, 0.5: 0} {
-		if notes := d.table("one change", []*Change{{Attainment: attainment}}).Notes; len(notes) != want {
+		if notes := d.table("one change", []*Change{{Lowest: attainment}}).Notes; len(notes) != want {
 			t.Errorf("attainment %v: notes %q", attainment, notes)
+		}
+	}
+}
+
+func TestTargetsForClassesNameTheLowestAndTryPriorities(t *testing.T) {
+	for priority, want := range []string{"Priority scheduling may help", "--set engine.vllm.policy=priority     1"} {
+		rows := func(r *rand.Rand) []row {
+			rows := chat{rate: 4, prompt: 300, answer: 30, seconds: 10}.draw(r)
+			for i := range rows {
+				rows[i].Class = "chat"
+			}
+			for range 60 {
+				rows = append(rows, row{Ms: 2000, Input: 2000, Output: 10, Class: "batch", Priority: priority})
+			}
+			return rows
+		}
+		keys := "sla={attain: 0.99, classes: [{name: chat, ttft_ms: 800}, {name: batch, e2e_ms: 60000}]}"
+		dir := (&planted{rows: rows, keys: keys}).plant(t, 0)
+		d, err := Run(context.Background(), dir, Options{})
+		must(t, err)
+		stored, err := rundir.Open(dir)
+		must(t, err)
+		if lowest := stored.Summary.LowestAttainment(); *d.Lowest != lowest || d.baseline != lowest {
+			t.Errorf("lowest attainment %v, baseline %v: want %v", *d.Lowest, d.baseline, lowest)
+		}
+		var text strings.Builder
+		must(t, d.WriteText(&text))
+		if !strings.Contains(d.Text, "The lowest class, chat,") || !strings.Contains(text.String(), want) {
+			t.Errorf("want the class chat and %q in\n%s", want, &text)
 		}
 	}
 }

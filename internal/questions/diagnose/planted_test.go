@@ -20,11 +20,13 @@ import (
 
 // row is a line of a Mooncake trace.
 type row struct {
-	Ms      float64 `json:"timestamp"`
-	Input   int     `json:"input_length"`
-	Output  int     `json:"output_length"`
-	Blocks  []int   `json:"hash_ids,omitempty"`
-	Session string  `json:"session_id,omitempty"`
+	Ms       float64 `json:"timestamp"`
+	Input    int     `json:"input_length"`
+	Output   int     `json:"output_length"`
+	Blocks   []int   `json:"hash_ids,omitempty"`
+	Class    string  `json:"policy_class,omitempty"`
+	Priority int     `json:"priority,omitempty"`
+	Session  string  `json:"session_id,omitempty"`
 }
 
 // chat is a Poisson process of single calls.
@@ -103,6 +105,15 @@ func tenants(r *rand.Rand) []row {
 	return rows
 }
 
+// threeTenants start each call with one of three blocks, so that prefix_affinity uses at most three instances.
+func threeTenants(r *rand.Rand) []row {
+	rows := sessions(100, 12, 120)(r)
+	for i := range rows {
+		rows[i].Blocks[0] = -1 - rows[i].Blocks[0]/1000%3 + 1_000_000
+	}
+	return rows
+}
+
 // planted is a run whose causes are known.
 type planted struct {
 	name    string
@@ -135,6 +146,7 @@ var plantedRuns = []planted{
 	{name: "too few instances", rows: chat{rate: 42, seconds: 20}.draw, keys: instances(2, "least_tokens") + slo(500, 30), causes: "load", remedy: "--instances 4"},
 	{name: "router scatters sessions", rows: sessions(80, 10, 140), keys: instances(8, "round_robin") + slo(300, 20), causes: "cache_elsewhere", remedy: "--router cache_aware"},
 	{name: "router overloads one instance", rows: tenants, keys: instances(4, "prefix_affinity") + ";cluster.router.prefix_k=1" + slo(700, 30), causes: "uneven", remedy: "--router"},
+	{name: "router leaves an instance idle", rows: threeTenants, keys: instances(4, "prefix_affinity") + ";cluster.router.prefix_k=1;" + smallCache + slo(700, 30), causes: "uneven"},
 	{name: "cache too small", rows: sessions(35, 20, 400), keys: instances(1, "round_robin") + slo(700, 30), causes: "cache_too_small", remedy: "l1_ratio|fp8"},
 	{name: "prefix caching off", rows: sessions(10, 10, 120), keys: "engine.enable_prefix_caching=false" + slo(300, 30), causes: "cache_too_small", remedy: "enable_prefix_caching=true", quickly: true},
 	{name: "budget too large", rows: chat{rate: 3, prompt: 6000, answer: 12, seconds: 120}.draw, keys: "engine.max_num_batched_tokens=32768" + slo(5000, 35), causes: "interrupted", remedy: "max_num_batched_tokens=512"},

@@ -43,7 +43,7 @@ func (d *Diagnosis) Tables() (tables []Table) {
 	}
 	const gain = 0.01
 	useless := func(c *Change) bool {
-		return !c.Meets && (d.Pairs[0].Meets || c.Attainment < d.Changes[0].Attainment+gain)
+		return !c.Meets && (d.Pairs[0].Meets || c.Lowest < d.Changes[0].Lowest+gain)
 	}
 	if best := slices.DeleteFunc(slices.Clone(d.Pairs), useless); len(best) > 0 {
 		tables = append(tables, d.table("two changes", best[:min(len(best), shown-1)]))
@@ -70,7 +70,11 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 	if priced {
 		t.Head = append(t.Head, "$/h")
 	}
-	t.Head = append(t.Head, "attainment", fmt.Sprintf("meets %.6g %%", 100*d.Attain))
+	attainment := "attainment"
+	if d.Target.OwnTargets() != nil {
+		attainment = "lowest class"
+	}
+	t.Head = append(t.Head, attainment, fmt.Sprintf("meets %.6g %%", 100*d.Attain))
 	for _, c := range changes {
 		cells := []string{human.Short(c.GPUs)}
 		if priced {
@@ -80,10 +84,10 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 		if c.Meets {
 			meets = "yes"
 		}
-		t.Rows = append(t.Rows, Row{c, append(cells, fmt.Sprintf("%.1f %%", human.Attained(c.Attainment)), meets)})
+		t.Rows = append(t.Rows, Row{c, append(cells, fmt.Sprintf("%.1f %%", human.Attained(c.Lowest)), meets)})
 	}
-	if slices.ContainsFunc(changes, func(c *Change) bool { return !c.Meets && c.Attainment >= d.Attain }) {
-		t.Notes = append(t.Notes, "A change also misses if its queue keeps growing, or if one class falls short.")
+	if slices.ContainsFunc(changes, func(c *Change) bool { return !c.Meets && c.Lowest >= d.Attain }) {
+		t.Notes = append(t.Notes, "A change also misses if its queue keeps growing.")
 	}
 	return t
 }

@@ -2,10 +2,12 @@ package misses
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -24,7 +26,8 @@ type Explanation struct {
 	Missed     int64    `json:"missed"`
 	Lost       int64    `json:"lost"`
 	Attainment *float64 `json:"attainment"`
-	CutOff     int64    `json:"-"` // the lost tasks that the run's end cut off, if tasks are judged
+	Lowest     *float64 `json:"lowest_attainment"` // that of the lowest class, if classes have their own targets
+	CutOff     int64    `json:"-"`                 // the lost tasks that the run's end cut off, if tasks are judged
 
 	TTFT     *Latency `json:"ttft"`
 	TPOT     *Latency `json:"tpot"`
@@ -111,6 +114,7 @@ func commonest[T comparable](all delays, of func(*delay) T) (value T, share floa
 
 func poolOf(d *delay) *pool     { return d.rank.pool }
 func limitOf(d *delay) limit    { return d.limit }
+func besideIdle(d *delay) bool  { return d.rank.pool.idle > 0 }
 func evicted(w work) float64    { return w.evicted }
 func elsewhere(w work) float64  { return w.elsewhere }
 func fromGiants(w work) float64 { return w.giant }
@@ -162,6 +166,12 @@ func (r *Run) Explain(sample []*Miss) *Explanation {
 		}
 	}
 	x.Text = r.sentences(x)
+	x.Lowest = x.Attainment
+	if name, c := r.lowestClass(); c.missed > 0 {
+		x.Lowest = new(min(n.attainment(), c.attainment()))
+		x.Text += fmt.Sprintf(" The lowest class, %s, attains %s: %s of its %s missed.",
+			metrics.ClassName(name), human.Attainment(c.attainment()), human.Count(float64(c.missed)), human.Counted(c.all, "request"))
+	}
 	return x
 }
 
@@ -189,9 +199,13 @@ func (v *verdict) holds(c Cause) bool {
 }
 
 // main returns the first cause that holds. If none does, it is the one that explains most, which is
-// the load unless other causes together explain more.
+// the load unless other causes together explain more. Idle instances come before bursts and caches, because
+// the other instances then have too little time and memory.
 func (v *verdict) main() Cause {
 	specific := causes[:len(causes)-1]
+	if v.shareOf(v.all.with(Uneven).where(besideIdle)) >= mainShare {
+		specific = slices.Insert(slices.Clone(specific), slices.Index(specific, Burst), Uneven)
+	}
 	if i := slices.IndexFunc(specific, v.holds); i >= 0 {
 		return specific[i]
 	}

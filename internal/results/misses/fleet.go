@@ -29,6 +29,7 @@ type pool struct {
 	Limits
 	ranks []*rank
 	size  int // ranks, with those that got no call; 0 if the number changed
+	idle  int // instances that the router left out, if they are a tenth of the pool or more
 	open  spans
 
 	giant    int32     // prompts above this length are unusually long
@@ -169,7 +170,7 @@ func (r *Run) survey() {
 	}
 	window := r.measurement()
 	for _, p := range r.fleet.pools {
-		p.size = r.sizeOf(p)
+		p.size, p.idle = r.sizeOf(p)
 		if all := lengths[p]; all != nil {
 			slices.Sort(all)
 			p.giant = int32(min(giantFactor*int64(all[len(all)*9/10]), math.MaxInt32))
@@ -228,19 +229,30 @@ func (p *pool) arrived(fromMs, toMs float64) float64 {
 	return float64(through(toMs) - through(fromMs))
 }
 
-// sizeOf returns the ranks of a pool, or 0 if instances came and went.
-func (r *Run) sizeOf(p *pool) int {
+// sizeOf returns the ranks of a pool, and its idle instances: those with less than a tenth of the busiest one's
+// requests. Both are 0 if instances came and went. None counts as idle if a fault may have kept it from serving.
+func (r *Run) sizeOf(p *pool) (ranks, idle int) {
 	s := &r.Summary
 	if s.Scaling != nil && s.Scaling.Started+s.Scaling.Stopped > 0 {
-		return 0
+		return 0, 0
 	}
-	instances := 0
+	var requests []int64
+	var most int64
 	for _, in := range s.PerInstance {
 		if in.Bucket == r.bucketName(p.bucket) && cmp.Or(in.Pool, metrics.Aggregated.String()) == p.role.String() {
-			instances++
+			requests = append(requests, in.Requests)
+			most = max(most, in.Requests)
 		}
 	}
-	return max(instances, len(p.ranks))
+	for _, n := range requests {
+		if 10*n < most && len(r.faults) == 0 {
+			idle++
+		}
+	}
+	if 10*idle < len(requests) {
+		idle = 0
+	}
+	return max(len(requests), len(p.ranks)), idle
 }
 
 func (r *Run) bucketName(bucket int32) string {

@@ -13,6 +13,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/reprise-sim/reprise/internal/tier"
 	"github.com/reprise-sim/reprise/metrics"
@@ -35,6 +36,7 @@ type Call struct {
 	Bucket        int32
 	Input, Output int32
 
+	class              string
 	cached             int32     // tokens that came from a cache; −1 if a server did not say
 	evicted, elsewhere int32     // computed tokens that its own rank, or only another one, had computed before
 	source             tier.Tier // from which it waited longest for blocks
@@ -154,7 +156,7 @@ func (r *Run) readCalls() error {
 
 func (r *Run) newCall(row *rundir.Record) *Call {
 	c := &Call{
-		ID: row.Request, Task: row.Task, Bucket: max(row.Bucket, 0), Input: row.InputTokens, Output: row.OutputTokens, cached: row.CachedTokens,
+		ID: row.Request, Task: row.Task, class: row.Class, Bucket: max(row.Bucket, 0), Input: row.InputTokens, Output: row.OutputTokens, cached: row.CachedTokens,
 		arrivalMs: row.ArrivalMs, firstMs: known(row.FirstMs, row.EndMs), endMs: known(row.LastMs, row.EndMs),
 		admitMs: known(row.AdmitMs, row.ArrivalMs), times: divide(row), interrupted: row.Loss != nil,
 	}
@@ -212,11 +214,13 @@ type count struct{ all, missed, lost int64 }
 
 func (n count) attainment() float64 { return float64(n.all-n.missed) / float64(n.all) }
 
-func (r *Run) countCalls() count {
-	m := r.measurement()
+func (r *Run) countCalls() count { return countOf(r.calls, r.measurement()) }
+
+// countOf counts some completed calls, and the lost ones of their measurement.
+func countOf(calls []*Call, m metrics.Measurement) count {
 	lost := m.Lost + m.Clipped
 	n := count{all: lost, missed: lost, lost: lost}
-	for _, c := range r.calls {
+	for _, c := range calls {
 		if c.measured {
 			n.all++
 		}
@@ -225,6 +229,20 @@ func (r *Run) countCalls() count {
 		}
 	}
 	return n
+}
+
+// lowestClass returns the class that attains least. Its count is zero unless classes have their own targets.
+func (r *Run) lowestClass() (name string, lowest count) {
+	if r.Target.OwnTargets() == nil {
+		return "", count{}
+	}
+	for _, class := range r.Summary.PerClass {
+		own := slices.DeleteFunc(slices.Clone(r.calls), func(c *Call) bool { return c.class != class.Name })
+		if n := countOf(own, class.Measured); lowest.all == 0 || n.attainment() < lowest.attainment() {
+			name, lowest = class.Name, n
+		}
+	}
+	return name, lowest
 }
 
 // AnyMissed reports whether a call missed the target.

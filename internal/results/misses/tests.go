@@ -294,7 +294,8 @@ func (p *pool) crowded(atMs float64) bool {
 	return false
 }
 
-// uneven tests whether the call's rank held twice the calls of the pool's others, plus 4.
+// uneven tests whether the call's rank held twice the calls of the pool's others, plus 4. Beside idle instances,
+// 4 are enough.
 func (d *delay) uneven() bool {
 	atMs := d.arrivalMs
 	if d.rank != d.prompter {
@@ -302,6 +303,9 @@ func (d *delay) uneven() bool {
 	}
 	p := d.rank.pool
 	others, own := p.sizeAt(atMs)-1, d.rank.open.before(atMs).calls
+	if p.idle > 0 {
+		return own >= 4
+	}
 	return others > 0 && own >= float64(2*(p.open.before(atMs).calls-own)/float64(others))+4
 }
 

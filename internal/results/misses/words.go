@@ -96,6 +96,9 @@ func (v *verdict) because(r *Reason, own delays, p *pool) string {
 	case CacheElsewhere:
 		return "another instance" + in + " had their prefix: " + repeated
 	case Uneven:
+		if p != nil && p.idle > 0 {
+			return "the router" + in + " left " + human.Plural(p.idle, "instance") + " idle and crowded the others"
+		}
 		return "the router" + in + " sent them to an instance that held more than twice the requests of the others"
 	case HeldBack:
 		held, _ := commonest(own, limitOf)
