@@ -33,6 +33,8 @@ type AttainmentPair struct {
 	Measured  float64 `json:"measured"`
 	Simulated float64 `json:"simulated"`
 	Requests  int     `json:"requests"`
+	// Class names the class of these requests, if classes have their own targets.
+	Class string `json:"class,omitempty"`
 	// Partial reports that the log lacks the times for a bound in most of these requests.
 	Partial bool `json:"partial,omitempty"`
 	// Differs reports that the log contradicts the simulation, as the finding log_differs says.
@@ -64,8 +66,10 @@ func (l *Logged) facts(s *Summary, verbose bool) [][2]string {
 		add("E2E", l.E2E)
 	}
 	opening := "has"
-	if l.Attainment != nil {
-		opening = l.Attainment.text(s.Measured.Attainment()) + ", with"
+	if p := l.Attainment; p != nil && p.Class != "" {
+		opening = p.text(s.LowestAttainment()) + "; all classes have"
+	} else if p != nil {
+		opening = p.text(s.Measured.Attainment()) + ", with"
 	}
 	facts := [][2]string{{"your log", opening + " a median " + strings.Join(measured, " and ")}}
 	if verbose {
@@ -81,13 +85,13 @@ func (l *Logged) facts(s *Summary, verbose bool) [][2]string {
 	return facts
 }
 
-// text formats the measured attainment, and the simulated one unless it is that of the whole run.
-func (p *AttainmentPair) text(whole float64) string {
-	text := "attains " + human.Attainment(p.Measured)
+// text formats the measured attainment, and the simulated one unless the headline has it.
+func (p *AttainmentPair) text(headline float64) string {
+	text := "attains " + human.Attainment(p.Measured) + human.InClass(p.Class)
 	if p.Partial {
 		text += " of the bounds that it can judge"
 	}
-	if human.Attained(p.Simulated) != human.Attained(whole) {
+	if human.Attained(p.Simulated) != human.Attained(headline) {
 		text += " (simulated: " + human.Attainment(p.Simulated) + ")"
 	}
 	return text

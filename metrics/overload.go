@@ -114,7 +114,11 @@ func (o *overload) finding(b *BucketSummary, where string, found *Findings) {
 	o.endStretch()
 	o.endPeriod()
 	w := &o.worst
+	isJob := w.fromMs == w.toMs && w.requests > 0 && 10*w.requests >= 9*b.Requests
 	switch saturated := b.Saturation.State; {
+	case isJob:
+		found.Add("overload", "%d requests%s arrived at once and waited up to %s for their turn: judge a batch job by the time at which it ends.",
+			w.requests, where, human.Duration(w.longestMs))
 	case o.periods > 0 && 100*o.delayed >= b.Requests:
 		others := ""
 		if o.periods > 1 {

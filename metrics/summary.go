@@ -52,6 +52,9 @@ type Summary struct {
 	PerClass         []ClassSummary // by name
 	WorstQuarter     *Quarter       // of a run with a target whose arrivals span more than a quarter of an hour
 	Logged           *Logged        // of a log with measured times, simulated at its own load
+
+	// KnowsPrefixes reports that the trace says which prompts share a prefix. It is false in a summary that was read.
+	KnowsPrefixes bool
 }
 
 // Accounting counts every request of the trace by outcome:

@@ -142,7 +142,8 @@ func (v view) facts() (facts [][2]string) {
 	if again := figure(100 * s.ReuseRatio); again != figure(100*s.FirstReuse) {
 		reuse += ", " + again + " % with admissions after preemption"
 	}
-	if !v.brief || s.FirstReuse > 0 {
+	// Assumed traffic has the reuse that the user gave it, so none is no news.
+	if !v.brief || s.FirstReuse > 0 || s.KnowsPrefixes && s.Load.Assumed == nil {
 		facts = append(facts, [2]string{"prefix reuse", reuse})
 	}
 	if s.Trace != "" && !v.brief {

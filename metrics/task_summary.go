@@ -224,7 +224,8 @@ func (s *TaskSummary) facts() (facts [][2]string) {
 	add(s.Makespan.N > 0, "makespan", "mean %s s (model %s, tools %s, waiting %s), p90 %s s",
 		s.Makespan.Mean/1000, s.InModel.Mean/1000, s.InTools.Mean/1000, s.Waiting.Mean/1000, s.Makespan.P90/1000)
 	add(s.Measured > 0, "tasks/hour", "%s; %s per user, %s per GPU; E2E interactivity %s tokens/s", s.PerHour, s.PerUser, s.PerGPU, s.Interactivity)
-	add(s.Moved.N > 0, "calls moved", "against the recording: min %s, p50 %s, p95 %s, p99 %s, max %s ms",
+	// A profile cuts long pauses, which would count as moves.
+	add(s.Moved.N > 0 && s.Profile == nil, "calls moved", "against the recording: min %s, p50 %s, p95 %s, p99 %s, max %s ms",
 		s.Moved.Min, s.Moved.Median, s.Moved.P95, s.Moved.P99, s.Moved.Max)
 	if len(s.Reuse) > 1 {
 		turns := make([]string, len(s.Reuse))

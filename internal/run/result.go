@@ -93,6 +93,7 @@ func (s *service) result(end simulate.End, t trace.Trace, tasks int, facts metri
 		info.Traces = append(info.Traces, rundir.TraceOf(t))
 		summary.Trace = t.Report().Summary
 		summary.NotRead = t.Report().NotRead
+		summary.KnowsPrefixes = !LengthsOnly(t)
 	}
 	var passError calibration.Range
 	if t != nil && len(deployments) == len(p.Pools) {

@@ -40,7 +40,7 @@ func Comparable(t trace.Trace, a workload.Settings) bool {
 
 // NewSample reads the measured times of a trace. sla may be nil.
 func NewSample(t trace.Trace, sla *metrics.SLA) (*Sample, error) {
-	s := &Sample{step: uint64(t.Report().Measured/sampleSize + 1), waiting: map[uint64]sampled{}, verdicts: verdicts{sla: sla}}
+	s := &Sample{step: uint64(t.Report().Measured/sampleSize + 1), waiting: map[uint64]sampled{}, verdicts: verdicts{sla, map[string]*tally{}}}
 	return s, eachCall(t, func(c call) error {
 		if id := token.Identity(c.ID); id%s.step == 0 {
 			times, unusable := timesOf(c.Node)

@@ -1,7 +1,10 @@
 package measured
 
 import (
+	"cmp"
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
@@ -9,9 +12,37 @@ import (
 
 // verdicts counts the requests that miss a target in a log and in its simulation.
 type verdicts struct {
-	sla                 *metrics.SLA // nil: nothing is judged
-	requests, partial   int          // partial: the log lacks the time for one of their bounds
-	measured, simulated int          // misses
+	sla    *metrics.SLA      // nil: nothing is judged
+	counts map[string]*tally // by class if classes have their own targets, and otherwise all under ""
+}
+
+// tally holds the verdicts on some requests.
+type tally struct {
+	requests, partial   int // partial: the log lacks the time for one of their bounds
+	measured, simulated int // misses
+}
+
+// tallyOf returns the tally to which a request of a class belongs.
+func (v *verdicts) tallyOf(class string) *tally {
+	name := ""
+	if v.sla.OwnTargets() != nil {
+		name = metrics.ClassName(class)
+	}
+	if v.counts[name] == nil {
+		v.counts[name] = &tally{}
+	}
+	return v.counts[name]
+}
+
+// share returns the attainment with some misses.
+func (n *tally) share(misses int) float64 { return float64(n.requests-misses) / float64(n.requests) }
+
+// differs reports whether one side has at least twice the misses of the other, and the difference is at least 10
+// requests and 1 % of all.
+func (n *tally) differs() bool {
+	const leastRequests = 10
+	fewer, more := min(n.measured, n.simulated), max(n.measured, n.simulated)
+	return more >= 2*fewer && more-fewer >= leastRequests && 100*(more-fewer) >= n.requests
 }
 
 // add judges a request twice: by its measured times and by its simulated row. Both use only the bounds for which
@@ -37,40 +68,46 @@ func (v *verdicts) add(t Times, r *metrics.Row) {
 	if judged == (metrics.SLA{}) && judged != all {
 		return
 	}
-	v.requests++
+	n := v.tallyOf(r.Class)
+	n.requests++
 	if judged != all {
-		v.partial++
+		n.partial++
 	}
 	if missed {
-		v.measured++
+		n.measured++
 	}
 	served := r.Status == metrics.Completed && r.Reason != metrics.ContextClipped
 	if !served || judged != (metrics.SLA{}) && !judged.Good(r) {
-		v.simulated++
+		n.simulated++
 	}
 }
 
 // describe adds both attainments to a summary that has the log's medians. If the same fleet has probably served
-// both sides, it adds a finding where they contradict each other: one side has at least twice the misses of the
-// other, and the difference is at least 10 requests and 1 % of all.
+// both sides, it adds a finding where they contradict each other. If classes have their own targets, the
+// attainments are those of the lowest class, or of the lowest one in which the sides contradict each other.
 func (v *verdicts) describe(s *metrics.Summary, sameFleet bool) {
-	const leastRequests = 10
 	boundsRequests := v.sla != nil && (v.sla.For("") != metrics.SLA{} || v.sla.OwnTargets() != nil)
-	if v.requests == 0 || !boundsRequests {
+	if len(v.counts) == 0 || !boundsRequests {
 		return
 	}
-	share := func(misses int) float64 { return float64(v.requests-misses) / float64(v.requests) }
-	pair := &metrics.AttainmentPair{Measured: share(v.measured), Simulated: share(v.simulated), Requests: v.requests, Partial: 2*v.partial > v.requests}
+	classes := slices.Sorted(maps.Keys(v.counts))
+	agrees := func(class string) bool { return !sameFleet || !v.counts[class].differs() }
+	if differing := slices.DeleteFunc(slices.Clone(classes), agrees); len(differing) > 0 {
+		classes = differing
+	}
+	lower := func(n *tally) float64 { return n.share(max(n.measured, n.simulated)) }
+	class := slices.MinFunc(classes, func(a, b string) int { return cmp.Compare(lower(v.counts[a]), lower(v.counts[b])) })
+	n := v.counts[class]
+	pair := &metrics.AttainmentPair{Class: class, Measured: n.share(n.measured), Simulated: n.share(n.simulated), Requests: n.requests,
+		Partial: 2*n.partial > n.requests, Differs: !agrees(class)}
 	s.Logged.Attainment = pair
-	fewer, more := min(v.measured, v.simulated), max(v.measured, v.simulated)
-	pair.Differs = sameFleet && more >= 2*fewer && more-fewer >= leastRequests && 100*(more-fewer) >= v.requests
 	if !pair.Differs {
 		return
 	}
 	meaning := "those misses have a cause that the simulation lacks, and another fleet may have them too. Look for it before you change the fleet"
-	if v.simulated > v.measured {
+	if n.simulated > n.measured {
 		meaning = "the simulation is too pessimistic, and may ask for too large a fleet. Check the fleet's description, and correct the times with reprise fit"
 	}
 	s.Findings.Add("log_differs", "By its own times the log attains %s, and the same requests attain %s in the simulation. If this fleet wrote the log, %s.",
-		human.Attainment(pair.Measured), human.Attainment(pair.Simulated), meaning)
+		human.Attainment(pair.Measured)+human.InClass(class), human.Attainment(pair.Simulated), meaning)
 }

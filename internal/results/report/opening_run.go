@@ -214,7 +214,7 @@ func (r *run) answer(diagnosed bool) (a page.Answer) {
 		}
 		text = append(text, fmt.Sprintf("The target counts as met from %s.", r.required()))
 		if logged := r.Figure("logged.attainment.measured"); !math.IsNaN(logged) {
-			text = append(text, fmt.Sprintf("By its own times, your log attains %s.", page.Attained(&logged)))
+			text = append(text, fmt.Sprintf("By its own times, your log attains %s%s.", page.Attained(&logged), human.InClass(r.Summary.Get("logged.attainment.class").Str)))
 		}
 	}
 	if r.saturated() && !diagnosed && !r.Findings().Has("saturated") {

@@ -77,6 +77,7 @@ type Fleet struct {
 	Logged     *metrics.Logged  `json:"logged,omitempty"`
 
 	Deployments []metrics.Deployment `json:"deployments,omitempty"` // the pools of System
+	Features    []string             `json:"features,omitempty"`    // what the user's configuration turns on, for people
 	Repairs     []Repair             `json:"repairs,omitempty"`
 }
 
@@ -182,6 +183,7 @@ type Sensitivity struct {
 type Load struct {
 	Factor     float64  `json:"factor"`
 	Attainment *float64 `json:"attainment"`
+	Lowest     *float64 `json:"lowest_attainment"` // as in [Score]
 	Meets      bool     `json:"meets"`
 	Percentile string   `json:"percentile"` // of the latencies
 	TTFTMs     *float64 `json:"ttft_ms"`

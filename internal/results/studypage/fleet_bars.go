@@ -174,6 +174,7 @@ func cheaperFailures(best *study.Fleet, records []study.Record) []study.Record {
 // fleetOfRecord returns the little that a row of results.csv says about its fleet.
 func fleetOfRecord(t study.Record) *study.Fleet {
 	f := &study.Fleet{GPUs: t.Number("gpus"), USDPerHour: study.Known(t.Number("usd_per_hour")), Attainment: study.Known(t.Number("attainment"))}
+	f.Attainment = cmp.Or(study.Known(t.Number(study.LowestColumn)), f.Attainment)
 	f.System = gpusOf(f)
 	if gpu := t[tunable.GPU]; gpu != "" {
 		f.System = human.Short(f.GPUs) + " × " + gpu
@@ -214,6 +215,9 @@ func fleetsSection(r *study.Recommendation, records []study.Record) g.Node {
 	}
 	if len(failed) > 0 {
 		note += " " + human.Plural(len(failed), "cheaper fleet") + " ran and missed the target."
+	}
+	if len(failed) > 1 {
+		note += " The bars are a selection, and results.csv lists them all."
 	}
 	title := "What was tried"
 	switch {

@@ -156,6 +156,7 @@ func describeSettings(f *study.Fleet) string {
 	if routers != nil {
 		parts = append(parts, "router "+strings.Join(slices.Compact(routers), " + "))
 	}
+	parts = append(parts, f.Features...)
 	if text := plainSettings(f); text != "" {
 		parts = append(parts, text)
 	}

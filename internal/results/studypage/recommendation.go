@@ -121,7 +121,8 @@ func verdict(f *study.Fleet, t *study.Target) string {
 	text := deciding(f, t) + missedPeak(f)
 	switch {
 	case f.LogDiffers():
-		return fmt.Sprintf("%s in the simulation, but %s in your log", page.Attained(&f.Logged.Attainment.Simulated), page.Attained(&f.Logged.Attainment.Measured))
+		p := f.Logged.Attainment
+		return fmt.Sprintf("%s%s in the simulation, but %s in your log", page.Attained(&p.Simulated), human.InClass(p.Class), page.Attained(&p.Measured))
 	case f.Unscaled:
 		return text + " at that fixed size, without the autoscaler"
 	case f.Meets:
@@ -317,7 +318,7 @@ func addAttainment(t *page.Table, r *study.Recommendation) {
 		t.AddText("attainment", onRepetition(c))
 		return
 	case r.Closest != nil && isVoid(r):
-		t.AddText("attainment", page.Attained(r.Closest.Attainment)+", but not under the load that was asked for")
+		t.AddText("attainment", deciding(r.Closest, &r.Target)+", but not under the load that was asked for")
 		return
 	case r.Closest != nil:
 		t.AddText("attainment", describeAttainment(r.Closest, &r.Target))

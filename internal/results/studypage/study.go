@@ -73,7 +73,7 @@ func ofRecommendation(r *study.Recommendation, records []study.Record) *Study {
 	s.plots = []page.Plot{recommendedCosts(r, records)}
 	series := loadSeries{name: "the recommended fleet"}
 	for _, l := range r.Loads {
-		series.points = append(series.points, loadPoint{l.Factor, [...]float64{page.OrNaN(l.TTFTMs), page.OrNaN(l.TPOTMs), page.OrNaN(l.E2EMs), page.OrNaN(l.Attainment)}})
+		series.points = append(series.points, loadPoint{l.Factor, [...]float64{page.OrNaN(l.TTFTMs), page.OrNaN(l.TPOTMs), page.OrNaN(l.E2EMs), page.OrNaN(cmp.Or(l.Lowest, l.Attainment))}})
 		if !l.Meets {
 			series.knee = &l.Factor
 		}

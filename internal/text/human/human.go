@@ -154,3 +154,11 @@ func Task(singleCalls bool) string {
 	}
 	return "task"
 }
+
+// InClass continues an attainment with the class that has it, or returns "" for that of all requests.
+func InClass(name string) string {
+	if name == "" {
+		return ""
+	}
+	return " for the class " + name
+}

@@ -90,6 +90,7 @@ func FleetOf(s *space.Scope, o *Outcome) *study.Fleet {
 	f.Settings = slices.DeleteFunc(sweep.Settings(o.Base, s.Fixed), func(m study.Member) bool {
 		return strings.HasSuffix(m.Key, ".usd_per_gpu_hour") && !s.UserAxes().Sets(s.Fixed, m.Key)
 	})
+	f.Features = features(o.Point.Plan, f.Settings)
 	for _, p := range o.Point.Plan.Pools {
 		f.Instances += p.Instances
 	}

@@ -1,0 +1,45 @@
+package search
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/tunable"
+)
+
+// features words what a fleet relies on although a plain server lacks it. It leaves out what the search has set,
+// because the answer names those settings by themselves.
+func features(plan *run.Plan, settings study.Object) (list []string) {
+	add := func(has bool, key, text string) {
+		searched := slices.ContainsFunc(settings, func(m study.Member) bool { return strings.Contains(m.Key, key) })
+		if has && !searched && !slices.Contains(list, text) {
+			list = append(list, text)
+		}
+	}
+	for i := range plan.Pools {
+		e := &plan.Pools[i].Engine
+		if s := e.Speculative; s != nil {
+			add(true, tunable.Drafts+".method", describeDrafts(s))
+		}
+		add(plan.Pools[i].Latency.KVCache == "fp8", tunable.KVCache, "an fp8 KV cache")
+		add(e.VLLM.Policy == "priority", "vllm.policy", "priority scheduling")
+		add(e.SGLang.Priorities, "enable_priority_scheduling", "priority scheduling")
+	}
+	add(plan.Cache.Host(), "cache.l1_", "a host cache")
+	add(plan.Cache.Store.On(), tunable.Store, "a shared KV store")
+	return list
+}
+
+// describeDrafts words speculative decoding, with its rate of acceptance if all drafts have the same.
+func describeDrafts(s *engine.Speculative) string {
+	text := human.Plural(s.NumTokens, s.Method+" draft")
+	if rates := slices.Compact(slices.Clone(s.Acceptance.Rates)); len(rates) == 1 {
+		text += fmt.Sprintf(" accepted at %.3g", rates[0])
+	}
+	return text
+}
