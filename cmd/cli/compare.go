@@ -229,11 +229,11 @@ func (f *compareFlags) compare(cmd *cobra.Command, paths [][]string, o compare.O
 		}{results[0], results[1:]}
 		err = f.print(cmd.OutOrStdout(), first, reports.Comparisons(results, f.all)...)
 	}
-	return cmp.Or(fail(err), gateError(results))
+	return cmp.Or(fail(err), f.gateError(results))
 }
 
 // gateError reports the gates that failed, or else those that could not be checked.
-func gateError(results []*compare.Result) error {
+func (f *compareFlags) gateError(results []*compare.Result) error {
 	var regressions, unchecked []string
 	for _, r := range results {
 		pair := ""
@@ -242,7 +242,7 @@ func gateError(results []*compare.Result) error {
 		}
 		if len(r.Regressions) > 0 {
 			regressions = append(regressions, "regression: "+pair+strings.Join(r.Regressions, "; "))
-			if r.NoVerdict != "" {
+			if r.NoVerdict != "" && (f.json || f.csv || f.md) { // the text output has just said it
 				regressions = append(regressions, "no verdict: "+pair+r.NoVerdict)
 			}
 		}

@@ -1,6 +1,7 @@
 package sheet
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/servers/usage"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
@@ -144,6 +146,10 @@ func (r *reader) call(f *file, w *row) error {
 		if err := r.isSpanCall(f, w); err != nil {
 			return err
 		}
+	}
+	unanswered := !hasCounts || w.output == 0
+	if unanswered && f.measuring != nil && f.measuring.finish(r.cells) != "" {
+		return cmp.Or(r.isRequest(f, w), trace.LeaveOut(tasks.FailedRequest))
 	}
 	if !hasCounts {
 		return trace.LeaveOut("no token counts")

@@ -24,7 +24,7 @@ func WriteRun(dir string, t trace.Trace, tool rundir.Tool) error {
 	if err != nil {
 		return err
 	}
-	summary, err := writeRequests(draft, t)
+	summary, err := writeRequests(draft, withoutFailures(t))
 	if err != nil {
 		return errors.Join(err, draft.Abort())
 	}
@@ -32,12 +32,38 @@ func WriteRun(dir string, t trace.Trace, tool rundir.Tool) error {
 	return draft.Close(&rundir.Info{Kind: rundir.KindLive, Tool: tool, LatencyModel: metrics.Measured, Traces: []rundir.Trace{rundir.TraceOf(t)}, Config: config}, summary)
 }
 
-// writeRequests writes per_request.csv, and returns the summary of its rows.
-func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error) {
+// answered is a trace whose report does not list its failed requests as left out.
+type answered struct {
+	trace.Trace
+	report trace.Report
+	failed int
+}
+
+func (a *answered) Report() *trace.Report { return &a.report }
+
+func withoutFailures(t trace.Trace) *answered {
+	a := &answered{Trace: t, report: *t.Report()}
+	a.report.LeftOut = nil
+	for _, left := range t.Report().LeftOut {
+		if left.Reason == tasks.FailedRequest {
+			a.failed += left.Rows
+		} else {
+			a.report.LeftOut = append(a.report.LeftOut, left)
+		}
+	}
+	return a
+}
+
+// writeRequests writes per_request.csv, and returns the summary of its rows. Requests that failed without an
+// answer have no row, because the readers keep only their number, but the summary counts them as lost.
+func writeRequests(draft *rundir.Draft, t *answered) (*metrics.Summary, error) {
 	buckets := []string{"default"}
 	classes, err := rundir.ClassesOf(t, nil)
 	if err != nil {
 		return nil, err
+	}
+	if classes != nil {
+		classes[""] += t.failed
 	}
 	file, err := draft.Requests(rundir.Routing{Buckets: buckets, Classes: classes != nil})
 	if err != nil {
@@ -68,6 +94,10 @@ func writeRequests(draft *rundir.Draft, t trace.Trace) (*metrics.Summary, error)
 		cached = cached || row.CachedTokens > 0
 		return cmp.Or(tally.Add(&row), file.Add(&row))
 	})
+	for range t.failed {
+		err = cmp.Or(err, tally.Add(&metrics.Row{Status: metrics.Failed, Reason: metrics.ServerError, Bucket: -1, Instance: -1}))
+		calls++
+	}
 	doubt := units.doubt()
 	if err == nil && doubt.Impossible {
 		err = errors.New(doubt.Text)

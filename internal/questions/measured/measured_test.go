@@ -150,7 +150,7 @@ func TestOnlyStreamedAnswersThatCompletedGiveATTFT(t *testing.T) {
 4,500,101,5,9,200,true
 5,500,0,5,9,500,false
 `, Options{}))
-	if want := "80 20 2080 of 3; 500/101; last start 3  answered from a response cache: 1; cancelled: 1; no output tokens: 1"; got != want {
+	if want := "80 20 2080 of 3; 500/101; last start 3  answered from a response cache: 1; cancelled: 1; failed request: 1"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }

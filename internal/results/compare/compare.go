@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 
@@ -41,6 +42,7 @@ type run struct {
 	*runs.Run
 	coverage
 	side    int
+	twin    *run    // a base run whose trace is another file with the same times and lengths, or nil
 	partner *run    // the other side's run with the same trace and seed; nil unless all runs have one
 	inFirst []int32 // for each request, its row in [comparison.reference], or −1
 	paired  int     // requests that have such a row
@@ -81,6 +83,7 @@ func Runs(base, new []*runs.Run, o Options) (*Result, error) {
 			c.sides[side] = append(c.sides[side], one)
 		}
 	}
+	c.findTwins()
 	obstacle := c.pairRuns()
 	c.all, c.Base, c.New = slices.Concat(c.sides[:]...), describe(base, new), describe(new, base)
 	if c.Pairing != nil {
@@ -206,11 +209,18 @@ func (c *comparison) chooseFigures() {
 		case slices.Contains(primary, m.Key):
 			c.Figures = append(c.Figures, Figure{Measure: m, Primary: true})
 		case c.applies(&m):
-			m.Common = m.Common || m.Key == cacheHits && (c.Base.Live || c.New.Live) // a server's cache may be off, or warm
+			m.Common = m.Common || m.Key == cacheHits && c.reuseMatters()
 			others = append(others, Figure{Measure: m})
 		}
 	}
 	c.Figures = append(c.Figures, others...)
+}
+
+// reuseMatters reports whether the cache hit ratio may explain a difference. A server's cache may be off, or warm.
+func (c *comparison) reuseMatters() bool {
+	const leastChange = 0.05 // of the input tokens
+	hits := c.meanOfSides(cacheHitsPath)
+	return c.Base.Live || c.New.Live || math.Abs(hits[1]-hits[0]) >= leastChange
 }
 
 func (c *comparison) applies(m *Measure) bool {

@@ -35,8 +35,11 @@ func TestMethodAndVerdictDependOnTheRuns(t *testing.T) {
 		"gate on a missing figure":          {one(plain), one(plain), Options{Gates: []Gate{{"attainment", 0}}}, want{"unchecked_gates": "has no latency targets"}},
 		"long queues":                       {one(plain), one(fixture{scale: 500}), Options{}, want{"no_verdict": "change slowly", "ttft.[ratio_low,verdict]": "[null]"}},
 		"other trace":                       {one(plain), one(fixture{digest: "b"}), Options{}, want{"method": "side_by_side", "work.0.what": "trace", "pairs": "null"}},
+		"other priorities":                  {one(fixture{asked: 11}), one(fixture{asked: 11, digest: "b", scale: 1.1}), Options{}, want{"ttft.verdict": "slower", "work.0.new": "priorities"}},
+		"other lengths":                     {one(fixture{asked: 11}), one(fixture{asked: 12, digest: "b"}), Options{}, want{"method": "side_by_side"}},
+		"mean of a base with failures":      {repeats(5, fixture{failed: 4}), repeats(5, slow), Options{Gates: []Gate{{"mean_ttft", 0.05}}}, want{"regressions": "[]", "unchecked_gates": "the base side lost"}},
 		"none completed":                    {one(plain), one(fixture{failed: 400}), Options{Failures: FailuresIgnore}, want{"ttft.[new,ratio,verdict,reason]": `[null,null,"not measured","no request completed`, "parts": "null"}},
-		"null in the summary":               {one(plain), one(fixture{without: "p90_ttft_ms"}), Options{}, want{"ttft.reason": "has no p90_ttft_ms"}},
+		"null in the summary":               {one(plain), one(fixture{without: "p90_ttft_ms"}), Options{}, want{"ttft.reason": "has no p90 time to first token"}},
 		"failures":                          {one(plain), one(fixture{failed: 50}), infinite, want{"work": "failed: stalled", "ttft.failures_infinite.[new,ratio,verdict]": `["inf",null,"slower"]`, "regressions": "→ ∞"}},
 		"few failures":                      {one(plain), one(fixture{failed: 2, scale: 0.5}), Options{}, want{"ttft.[verdict,reason]": `["no verdict","new did less`, "findings.0.code": "less_work"}},
 		"failures repaired":                 {one(fixture{failed: 50}), one(plain), gate(0), want{"ttft.[base,verdict]": `["inf","faster"]`, "regressions": "[]"}},
@@ -71,6 +74,15 @@ func TestMethodAndVerdictDependOnTheRuns(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestALargeChangeOfReuseIsShown(t *testing.T) {
+	for cached, want := range map[float64]bool{0: true, 0.89: false} {
+		r, err := compareFixtures(t, []fixture{{cached: 0.9}}, []fixture{{cached: cached}}, Options{})
+		if err != nil || slices.ContainsFunc(r.Figures, func(f Figure) bool { return f.Key == cacheHits && f.Common }) != want {
+			t.Errorf("from 0.9 to %v: %v", cached, err)
+		}
 	}
 }
 

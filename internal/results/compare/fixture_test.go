@@ -25,15 +25,21 @@ type fixture struct {
 	failed   int // number of leading requests that fail
 	digest   string
 	seed     int
-	minute   int    // start time
-	reversed bool   // reverse the row order
-	policy   string // the digest of its policy program
-	without  string // summary key to set to null
+	minute   int     // start time
+	reversed bool    // reverse the row order
+	policy   string  // the digest of its policy program
+	asked    int     // requested output tokens; 0 leaves them unknown
+	cached   float64 // share of the input tokens
+	without  string  // summary key to set to null
 }
 
 func (f fixture) open(t *testing.T) *runs.Run {
 	t.Helper()
 	n, random := cmp.Or(f.requests, 400), rand.New(rand.NewPCG(1, 1))
+	asked := ""
+	if f.asked > 0 {
+		asked = fmt.Sprint(f.asked)
+	}
 	var lines []string
 	var ttfts []float64
 	for i := range n {
@@ -41,7 +47,7 @@ func (f fixture) open(t *testing.T) *runs.Run {
 		if i >= f.failed {
 			status, ttfts = "completed", append(ttfts, ttft)
 		}
-		lines = append(lines, fmt.Sprintf("r%d,t%[1]d,%s,%v,%[3]v,%v,%v,%v,%v,%v,100,11\n", i, status, at, at+3*ttft, ttft/4, ttft, ttft/5, 3*ttft))
+		lines = append(lines, fmt.Sprintf("r%d,t%[1]d,%s,%v,%[3]v,%v,%v,%v,%v,%v,100,11,%s\n", i, status, at, at+3*ttft, ttft/4, ttft, ttft/5, 3*ttft, asked))
 	}
 	if f.reversed {
 		slices.Reverse(lines[1:])
@@ -51,8 +57,10 @@ func (f fixture) open(t *testing.T) *runs.Run {
 		"accounting": object{"offered": n, "completed": n - f.failed, "reasons": object{"failed": object{"stalled": f.failed}}}}
 	if p90 := stats.Quantile(stats.Sorted(ttfts), 0.9); !math.IsNaN(p90) {
 		summary["p90_ttft_ms"], summary["p90_tpot_ms"], summary["p90_e2e_latency_ms"] = p90, p90/5, 3*p90
+		summary["mean_ttft_ms"] = stats.Mean(ttfts)
 	}
 	summary["gpu_hours"] = cmp.Or(f.scale, 1)
+	summary[cacheHitsPath] = f.cached
 	summary[f.without] = nil
 	info := object{"schema": "reprise.run", "version": 1, "traces": []object{{"digest": f.digest}}, "config": object{"seed": f.seed},
 		"wall": object{"started": time.Unix(60*int64(f.minute), 0)}}
@@ -62,7 +70,7 @@ func (f fixture) open(t *testing.T) *runs.Run {
 	if f.policy != "" {
 		info["policy"] = object{"name": "p", "digest": f.policy}
 	}
-	const header = "request_id,task_id,status,arrival_ms,submit_ms,end_ms,queue_ms,ttft_ms,tpot_ms,e2e_ms,input_tokens,output_tokens\n"
+	const header = "request_id,task_id,status,arrival_ms,submit_ms,end_ms,queue_ms,ttft_ms,tpot_ms,e2e_ms,input_tokens,output_tokens,requested_output_tokens\n"
 	dir, files := t.TempDir(), map[string][]byte{"per_request.csv": []byte(header + strings.Join(lines, ""))}
 	files["run.json"], _ = json.Marshal(info)
 	files["summary.json"], _ = json.Marshal(summary)

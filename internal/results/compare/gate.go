@@ -69,6 +69,8 @@ func (c *comparison) checkGates() {
 		switch {
 		case f.Verdict == NotMeasured, !exact && (c.NoVerdict != "" || f.Verdict == ""):
 			c.Unchecked = append(c.Unchecked, fmt.Sprintf("%s can get no verdict: %s", g.Key, cmp.Or(f.Reason, c.NoVerdict)))
+		case !exact && g.exceededBy(f) && f.flattersBase():
+			c.Unchecked = append(c.Unchecked, fmt.Sprintf("%s can get no verdict: the base side %s", g.Key, c.Base.LessWork))
 		case g.exceededBy(f) && (exact || f.AdjustedP <= stats.Level):
 			c.Regressions = append(c.Regressions, fmt.Sprintf("%s is %s, limit %s%s", g.Key, f.worsening(), human.Percent(g.Limit), c.gateBasis()))
 		case exact && g.Key == attainment:
@@ -89,6 +91,11 @@ func (c *comparison) gateBasis() string {
 		return " (but the base side " + c.Base.LessWork + ", which favours it)"
 	}
 	return ""
+}
+
+// flattersBase reports whether a latency may be worse only because it leaves out calls that the base did not serve.
+func (f *Figure) flattersBase() bool {
+	return f.Verdict == Withheld && f.latency != nil && f.Completed == nil
 }
 
 func (g Gate) exceededBy(f *Figure) bool {

@@ -2,6 +2,7 @@ package compare
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -17,12 +18,19 @@ func (c *comparison) describeLogs() {
 		return
 	}
 	c.Changed = append(c.Changed, c.differences((*run).traffic)...)
+	if !slices.ContainsFunc(c.all, func(r *run) bool { return !r.hasTrafficOf(c.all[0]) }) {
+		c.Work = slices.DeleteFunc(c.Work, func(d Difference) bool { return d.What == "trace" })
+		c.SameWork = len(c.Work) == 0
+	}
 	for i, d := range c.Work {
 		if d.What == "trace" { // a digest says nothing of a log
 			c.Work[i] = Difference{d.What, c.Base.Name, c.New.Name}
 		}
 	}
-	if c.Method == Single {
+	switch {
+	case c.Method == Single && c.SameWork:
+		c.NoVerdict = "One log a side cannot tell a change of the system from chance: measure each side five times."
+	case c.Method == Single:
 		c.NoVerdict = "One log a side cannot tell a change of the system from one of the traffic. To see what the traffic alone does, simulate both logs on one fleet."
 	}
 }
@@ -34,7 +42,7 @@ func (r *run) traffic() (facts []fact) {
 			facts = append(facts, fact{what, format(v)})
 		}
 	}
-	add("requests/s", r.Figure("request_throughput_rps"), human.Number)
+	add("completed requests/s", r.Figure("request_throughput_rps"), human.Number)
 	prompts := stats.Sorted(r.Requests.Numbers("input_tokens"))
 	add("median prompt tokens", stats.Quantile(prompts, 0.5), human.Count)
 	add("p99 prompt tokens", stats.Quantile(prompts, 0.99), human.Count)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/results/stats"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // rounding is the relative tolerance for equal values. A latency is a difference of two clock times,
@@ -59,6 +60,9 @@ func (c *comparison) estimate(f *Figure, infinite bool) *Estimate {
 		e.Base, e.New = Number(stats.Mean(e.values[0])), Number(stats.Mean(e.values[1]))
 	}
 	e.BaseSpread, e.NewSpread = Number(stats.Variation(e.values[0])), Number(stats.Variation(e.values[1]))
+	if f.Key == cacheHits && !e.Base.Known() && !e.New.Known() {
+		e.Reason = "neither side reports cached tokens"
+	}
 	if e.Verdict == NotMeasured {
 		return e
 	}
@@ -104,7 +108,7 @@ func (r *run) whyMissing(f *Figure, infinite bool) string {
 	case infinite:
 		return r.Name + " has no values by request"
 	}
-	return r.Name + " has no " + f.Summary
+	return r.Name + " has no " + f.Label
 }
 
 // needsSeeds ends a reason for which one simulation a side gives no interval.
@@ -194,12 +198,28 @@ func (c *comparison) judge(figures []*Figure) {
 		case f.Verdict != "" && f.Verdict != NotShown, !f.Low.Known():
 		case c.Method == Paired:
 			f.RunsNeeded = stats.PairsNeeded(f.change, tested, c.Show, stats.Level) * len(c.sides[0]) / len(c.samples)
+			f.Reason = cmp.Or(f.Reason, f.spreadOfPairs())
 		case c.Method == Repeats:
 			f.RunsNeeded = stats.RunsNeeded(f.values[0], f.values[1], tested, c.Show, stats.Level)
 		default:
 			f.LongerTrace = max(1, int(math.Ceil(stats.Longer(f.change, tested, c.Show, stats.Level))))
 		}
 	}
+}
+
+// MostAdvised limits the runs a side, and the multiple of a trace, that are worth advising.
+const MostAdvised = 100
+
+// spreadOfPairs gives the range of the pairs' changes if it is too wide for more runs to help.
+func (f *Figure) spreadOfPairs() string {
+	if f.RunsNeeded <= MostAdvised || slices.Min(f.values[0]) <= 0 {
+		return ""
+	}
+	var ratios []float64
+	for i, base := range f.values[0] {
+		ratios = append(ratios, f.values[1][i]/base)
+	}
+	return "single pairs change by " + human.Change(slices.Min(ratios)) + " to " + human.Change(slices.Max(ratios))
 }
 
 func (f *Figure) verdict() Verdict {

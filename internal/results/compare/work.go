@@ -63,8 +63,11 @@ func (c *comparison) compareWork() {
 
 // work returns the facts about a run's workload, in reporting order.
 func (c *comparison) work(r *run) ([]fact, error) {
-	digest := strings.TrimPrefix(r.Digest(), "sha256:")
+	digest := strings.TrimPrefix(r.Run.Digest(), "sha256:")
 	facts := []fact{{"trace", digest[:min(len(digest), 12)]}}
+	if r.twin != nil {
+		facts[0].value += " (the same times and lengths, so it may differ in priorities or prefixes)"
+	}
 	for _, t := range r.Info.Traces {
 		if t.Partitions != nil { // the digest does not cover them
 			facts = append(facts, fact{"folders of the trace", fmt.Sprintf("%s (%.8x)", joinFew(t.Partitions), sha256.Sum256(fmt.Append(nil, t.Partitions)))})

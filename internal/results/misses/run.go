@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/tier"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -135,7 +136,7 @@ func (r *Run) readCalls() error {
 	var row rundir.Record
 	for n := int64(0); ; n++ {
 		switch err := rows.Next(&row); {
-		case err == io.EOF && n != r.Summary.Accounting.Offered:
+		case err == io.EOF && n != r.Summary.Accounting.Offered-runs.Unlisted(&r.Info):
 			return fmt.Errorf("%s: %d requests: want %d, as in %s", filepath.Join(r.Dir, rundir.RequestsFile), n, r.Summary.Accounting.Offered, rundir.SummaryFile)
 		case err == io.EOF:
 			return nil

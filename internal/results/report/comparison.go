@@ -279,11 +279,18 @@ func verdictOf(r *compare.Result, e *compare.Estimate) string {
 	if e.Reason != "" {
 		verdict = cmp.Or(verdict, "no interval") + ": " + e.Reason
 	}
+	// The length that a change needs falls with the square of its logarithm.
+	smaller := math.Log1p(r.Show) / math.Log(float64(e.Ratio))
+	forObserved := math.Ceil(float64(e.LongerTrace) * smaller * smaller)
 	switch {
 	case r.Method == compare.Crossed && verdict == "" && r.Base.Live:
 		return "simulation error " + human.Change(float64(e.Ratio))
 	case r.Method == compare.Crossed && verdict == "":
 		return "simulation error " + human.Change(float64(1/e.Ratio))
+	case e.LongerTrace > compare.MostAdvised && forObserved <= compare.MostAdvised:
+		advice = "a trace " + human.Count(max(2, forObserved)) + " times as long would show a change of this size"
+	case max(e.RunsNeeded, e.LongerTrace) > compare.MostAdvised:
+		advice = "it varies too much to show " + human.Percent(r.Show)
 	case e.RunsNeeded > 0:
 		advice = human.Count(float64(e.RunsNeeded)) + " runs a side" + wouldShow
 	case e.LongerTrace == 1:

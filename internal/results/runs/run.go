@@ -16,6 +16,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/trace"
@@ -82,7 +83,7 @@ func (r *Run) readRequests(want Columns) (err error) {
 	if !r.Requests.Has("status") {
 		return fmt.Errorf("%s:1: column status is missing", path)
 	}
-	if offered.Type == gjson.Number && int64(r.Requests.Len) != offered.Int() {
+	if offered.Type == gjson.Number && int64(r.Requests.Len)+Unlisted(&r.Info) != offered.Int() {
 		return fmt.Errorf("%s: %d requests: want %d, as in %s", path, r.Requests.Len, offered.Int(), rundir.SummaryFile)
 	}
 	r.Completed = make([]bool, r.Requests.Len)
@@ -103,6 +104,15 @@ func (r *Run) readRequests(want Columns) (err error) {
 	}
 	r.sortByArrival()
 	return nil
+}
+
+// Unlisted counts the offered requests that have no row: those that a log lists as failed without an answer.
+func Unlisted(info *rundir.Info) int64 {
+	isLog := info.Kind == rundir.KindLive && info.Live == nil
+	if !isLog || len(info.Traces) == 0 {
+		return 0
+	}
+	return info.Traces[0].LeftOut[tasks.FailedRequest]
 }
 
 // Table reads another CSV file of the run. A file that the run did not write has no rows.

@@ -27,6 +27,9 @@ func Doubt(why string) string {
 	return why + ", and each counts as a user of its own; if some are parts of one job, record each job through the base URL /s/JOB/v1, or with the header X-Reprise-Task: JOB"
 }
 
+// FailedRequest is the reason for leaving out a request that was sent and got no answer.
+const FailedRequest = "failed request"
+
 // StampedAtEnd is the note in the report of a log whose times of arrival seem to be those of the ends.
 const StampedAtEnd = "the measured times suggest that the timestamps are the ends of the requests, which have other bursts than their arrivals: " +
 	"subtract each latency, or rename the column to start_time if it holds starts"

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
@@ -19,8 +20,6 @@ const (
 	LLMServingSim = "llmservingsim-run"
 	VLLMBench     = "vllm-bench"
 )
-
-const failed = "failed request"
 
 func header(name, unit, origin string) trace.Header {
 	return trace.Header{Format: name, Reading: trace.Reading{Unit: unit, Origin: origin, Prompts: trace.PromptsWhole}}
@@ -44,11 +43,11 @@ func OpenLLMServingSim(inputs []*trace.Input, o reading.Options) (trace.Trace, e
 func OpenAIPerf(inputs []*trace.Input, o reading.Options) (trace.Trace, error) {
 	f := reading.Tasks(header(AIPerf, "ns since 1970", "first start"), func(p *reading.Pass, v jsonrow.Value, t *trace.Task) error {
 		meta, metrics := v.Get("metadata"), v.Get("metrics")
-		if v.Opt("error").Exists() || meta.Opt("was_cancelled").Bool() {
-			return trace.LeaveOut(failed)
-		}
 		if !o.Plain && meta.Opt("benchmark_phase").Text() == "warmup" {
 			return trace.LeaveOut(trace.WarmUp)
+		}
+		if v.Opt("error").Exists() || meta.Opt("was_cancelled").Bool() {
+			return trace.LeaveOut(tasks.FailedRequest)
 		}
 		n := p.Call(cmp.Or(meta.Opt("x_request_id").Text(), p.RowName()),
 			metrics.Get("input_sequence_length").Get("value").Tokens(), metrics.Get("output_sequence_length").Get("value").Tokens())
@@ -73,8 +72,12 @@ func OpenGuideLLM(inputs []*trace.Input, _ reading.Options) (trace.Trace, error)
 		for _, b := range v.Get("benchmarks").List() {
 			requests := b.Get("requests")
 			stated.addStrategy(b)
-			for range len(requests.Opt("errored").List()) + len(requests.Opt("incomplete").List()) {
-				p.LeaveOut(failed)
+			for range requests.Opt("errored").List() {
+				p.LeaveOut(tasks.FailedRequest)
+				rows++
+			}
+			for range requests.Opt("incomplete").List() {
+				p.LeaveOut("cut off by the end of the benchmark")
 				rows++
 			}
 			for _, r := range requests.Get("successful").List() {
@@ -115,7 +118,7 @@ func OpenVLLMBench(inputs []*trace.Input, _ reading.Options) (trace.Trace, error
 		for i := 0; i < len(lengths) && !p.Failed(); i++ {
 			n := p.Call(entryName(p, i), lengths[i].Tokens(), outputs[i].Tokens())
 			if faults[i].Exists() && faults[i].Text() != "" || n.OutputTokens == 0 {
-				p.LeaveOut(failed)
+				p.LeaveOut(tasks.FailedRequest)
 				continue
 			}
 			startMs := p.Origin(starts[i].Seconds())

@@ -33,7 +33,7 @@ func parse(p *reading.Pass, c *reading.Cells, r *row) error {
 	case strings.Trim(status, "abcdefghijklmnopqrstuvwxyz_") != "":
 		c.Fail("status", "a word such as ok, error or timeout")
 	case status != "" && status != "ok":
-		return trace.LeaveOut("status not ok")
+		return trace.LeaveOut(tasks.FailedRequest)
 	}
 	n := p.Call(p.RowName(), c.Count("input_tokens"), c.Count("output_tokens"))
 	if id := c.Text("request_id"); id != "" {
