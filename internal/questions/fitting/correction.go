@@ -66,6 +66,9 @@ const (
 	requestUnitMs = 10
 	// usualScatterMs is how much TTFTs vary about their simulation just by waiting for a running pass.
 	usualScatterMs = 50
+	// longestFrontMs is the time per request above which a summary, whose medians cannot tell a queue from a
+	// gateway, is taken to show a queue.
+	longestFrontMs = 500
 )
 
 // fitter is a running fit.
@@ -194,6 +197,7 @@ func (f *fitter) searchFactor(ctx context.Context, tolerance float64) error {
 //   - It has no usable TTFT, as when its answers were not streamed.
 //   - Its requests mostly queued, so that the time is lost in the wait.
 //   - Its TTFTs scatter about the simulated ones by more than both the residual and 50 ms.
+//   - It is a summary whose residual exceeds half a second.
 //   - Its median TTFT stays more than 30 % off, although its TPOT matches.
 func (f *fitter) estimateRequestTime(ctx context.Context) (mostMs float64, err error) {
 	var informative []int
@@ -203,7 +207,8 @@ func (f *fitter) estimateRequestTime(ctx context.Context) (mostMs float64, err e
 		// In a rebuilt load, the time in a queue depends more on the random arrivals than on the passes.
 		f.withTTFT[i] = l.Medians.TTFTMs > 0 && primaryMetric(l).name != e2e.name && !(queued && l.Rebuilt)
 		noisy := f.current[i].scatterMs(l) > max(usualScatterMs, f.residualMs(i))
-		if f.withTTFT[i] && !queued && !noisy {
+		hidesQueue := l.Times == nil && f.residualMs(i) > longestFrontMs
+		if f.withTTFT[i] && !queued && !noisy && !hidesQueue {
 			informative = append(informative, i)
 			mostMs = min(mostMs, f.longestRequestTime(i))
 		}

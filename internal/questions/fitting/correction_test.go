@@ -241,6 +241,14 @@ func TestQueuesThatDifferByChanceLeaveTheTimePerRequest(t *testing.T) {
 	}
 }
 
+func TestTheQueueOfASummaryIsNoTimeOutsideTheEngine(t *testing.T) {
+	m := &measurement{requests: served(t, 200, 20, small("engine.max_num_seqs=4")), rate: 20, copies: 1}
+	o := mustCorrect(t, m.lines(t, m.vllm()), small())
+	if r := o.Card.Requests; r.Points[0].Measured.TTFTMs < 1000 || r.Knobs[1].Told || !o.Findings.Has("ttft_unexplained") {
+		t.Errorf("%+v gave %v µs; %v", r.Points[0].Measured, r.RequestUs, o.Findings)
+	}
+}
+
 func TestEveryRunRepeatsTheDoubtsOfItsFit(t *testing.T) {
 	requests := served(t, 15, 4, small())
 	for i := range requests {
