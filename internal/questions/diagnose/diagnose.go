@@ -7,8 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"path/filepath"
 	"slices"
+	"path/filepath"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
@@ -98,12 +98,26 @@ func Run(ctx context.Context, dir string, o Options) (*Diagnosis, error) {
 		d.note("The run has more than %s requests, so no change was tried: reprise explain %s does that.", human.Count(float64(o.MostCalls)), dir)
 	default:
 		err = d.tryChanges(ctx)
+		d.preferSameGPUs()
 	}
 	d.Interrupted = ctx.Err() != nil
 	if d.Interrupted && errors.Is(err, context.Canceled) {
 		err = nil
 	}
 	return d.Diagnosis, err
+}
+
+// preferSameGPUs opens with a change that passes on the run's GPUs, if the cause would suggest buying more.
+func (d *diagnoser) preferSameGPUs() {
+	suggestsMore := *d.Cause == misses.Load || *d.Cause == misses.Burst
+	if !suggestsMore || d.met || d.GPUs == nil {
+		return
+	}
+	changes := slices.Concat(d.Changes, d.Pairs)
+	i := slices.IndexFunc(changes, func(c *Change) bool { return c.Meets && c.GPUs <= *d.GPUs })
+	if i >= 0 {
+		d.Text = fmt.Sprintf("The target can be met without more GPUs, with %s. As the fleet is now, %s", changes[i].Flags, d.Text)
+	}
 }
 
 // setFlags builds the flags for the advised commands. They repeat what the run's folder does not hold: the target
