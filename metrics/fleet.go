@@ -100,7 +100,7 @@ func (s *Scaling) cost() string {
 	case c.USD != nil:
 		return fmt.Sprintf("%s; $%s per million output tokens", line, figure(*c.USD))
 	default:
-		return fmt.Sprintf("%s; %s per million output tokens", line, figure(c.GPUHours))
+		return fmt.Sprintf("%s; %s GPU-hours per million output tokens", line, figure(c.GPUHours))
 	}
 }
 

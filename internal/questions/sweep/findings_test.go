@@ -40,3 +40,29 @@ func TestAFindingOfALoadThatASearchOnlyTriedIsANote(t *testing.T) {
 		t.Errorf("cautions and notes: %s", got)
 	}
 }
+
+func TestASystemThatLosesWithFewerCacheHitsPointsToTheRouter(t *testing.T) {
+	row := func(label string, attainment, reuse, gpus float64) study.Row {
+		r := rowWith(label, attainment, 1)
+		r.GPUs = &gpus
+		r.Summary = fmt.Appendf(nil, `{"%s":%v,"deployments":[{"instances":%v,"dp_size":1}]}`, study.ReuseColumn, reuse, gpus)
+		return r
+	}
+	for _, c := range []struct {
+		name, axis string
+		loser      study.Row
+		want       bool
+	}{
+		{"far fewer hits", "pools", row("one", 0.8, 0.55, 8), true},
+		{"about as many", "pools", row("one", 0.8, 0.68, 8), false},
+		{"it passes", "pools", row("one", 0.95, 0.55, 8), false},
+		{"it is smaller", "pools", row("one", 0.8, 0.55, 4), false},
+		{"the router is the question", "cluster.router.mode", row("random", 0.8, 0.55, 8), false},
+		{"another load", Users, row("200", 0.8, 0.55, 8), false},
+	} {
+		s := Conclude([]string{c.axis}, []study.Row{row("100", 1, 0.7, 8), c.loser}, ninetyPercent)
+		if s.Findings.Has("reuse_differs") != c.want {
+			t.Errorf("%s: %v", c.name, s.Findings)
+		}
+	}
+}

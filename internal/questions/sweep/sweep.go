@@ -156,6 +156,7 @@ func Conclude(axes []string, rows []study.Row, target study.Target) *study.Sweep
 		pools = append(pools, rows[i].Deployments()...)
 	}
 	s.Findings.Join(study.AcrossEngines(pools)...)
+	s.Findings.Join(losesByReuse(&s.Rows)...)
 	if lacksWindows(rows) {
 		s.Findings.Join(IdleWindow(&target)...)
 	}

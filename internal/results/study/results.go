@@ -89,6 +89,9 @@ type Row struct {
 // OwnColumns are the columns of results.csv between the axes and the figures of the summary.
 var OwnColumns = []string{"status", "reason", "gpus", "usd_per_hour", "attainment", "meets", "digest"}
 
+// ReuseColumn holds the share of the prompt tokens that came from a cache.
+const ReuseColumn = "first_admission_prefix_cache_reused_ratio"
+
 // LowestColumn is the last column of results.csv. It holds [Score].Lowest.
 const LowestColumn = "lowest_attainment"
 

@@ -78,7 +78,7 @@ func (t *tradeoff) sweepHeadline(s *study.Sweep, records []study.Record) string 
 
 // SweepRecords returns the rows of a sweep with the figures that [SweepTables] shows.
 func SweepRecords(s *study.Sweep) []study.Record {
-	keys := []string{study.LowestColumn}
+	keys := []string{study.LowestColumn, study.ReuseColumn}
 	for _, c := range slices.Concat(trialColumns(&s.Target, nil), tokenColumns()) {
 		keys = append(keys, c.key)
 	}
@@ -112,12 +112,27 @@ func attainmentColumn(target *study.Target, records []study.Record) trialColumn 
 
 func trialColumns(target *study.Target, records []study.Record) []trialColumn {
 	percentile := target.Percentile()
-	return []trialColumn{
+	columns := []trialColumn{
 		{"gpus", "GPUs", human.Short}, {"usd_per_hour", "$/h", func(v float64) string { return human.Fixed(v, 2) }},
 		attainmentColumn(target, records),
 		{percentile + "_ttft_ms", percentile + " TTFT", human.Duration}, {percentile + "_tpot_ms", percentile + " TPOT", human.Duration},
 		{"output_throughput_tok_s", "output tok/s", human.Count},
 	}
+	if differInReuse(records) {
+		columns = append(columns, trialColumn{study.ReuseColumn, "reuse", human.Percent})
+	}
+	return columns
+}
+
+// differInReuse reports whether two trials are four points apart in their cache hits.
+func differInReuse(records []study.Record) bool {
+	var shares []float64
+	for _, r := range records {
+		if share := r.Number(study.ReuseColumn); !math.IsNaN(share) {
+			shares = append(shares, share)
+		}
+	}
+	return len(shares) > 1 && slices.Max(shares)-slices.Min(shares) >= 0.04
 }
 
 // tokenColumns are the figures by which systems compare across loads.

@@ -1,0 +1,66 @@
+package sweep
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// reuseApart is the share of the prompt tokens from which lost cache hits may decide between two systems.
+const reuseApart = 0.1
+
+// losesByReuse warns if a system misses the target with far fewer cache hits than one that meets it under the
+// same load on no more GPUs. It is silent if the sweep varies the router or a cache on purpose.
+func losesByReuse(results *study.Results) (found metrics.Findings) {
+	if slices.ContainsFunc(results.Axes, changesReuse) {
+		return nil
+	}
+	name := func(row *study.Row) string {
+		return study.PointName(results.Axes, func(i int) string { return row.Labels[i] })
+	}
+	winners := map[string]*study.Row{} // by load: of the passing rows, the one that reuses most
+	for i := range results.Rows {
+		row := &results.Rows[i]
+		load := loadOf(results.Axes, row)
+		if row.Meets(results.Target) && (winners[load] == nil || reuseOf(row) > reuseOf(winners[load])) {
+			winners[load] = row
+		}
+	}
+	for i := range results.Rows {
+		loser := &results.Rows[i]
+		winner := winners[loadOf(results.Axes, loser)]
+		if winner == nil || loser.Meets(results.Target) || !isRouted(loser) || loser.GPUs == nil || winner.GPUs == nil {
+			continue
+		}
+		if *loser.GPUs >= *winner.GPUs && reuseOf(winner)-reuseOf(loser) >= reuseApart {
+			found.Add("reuse_differs", "With %s, the target is missed and %s of the prompt tokens are reused, against %s with %s, so another router may reverse the ranking: add --vary router=cache_aware,kv_router,session_affinity.",
+				name(loser), human.Percent(reuseOf(loser)), human.Percent(reuseOf(winner)), name(winner))
+			break
+		}
+	}
+	return found
+}
+
+func changesReuse(axis string) bool {
+	return strings.Contains(axis, "router") || strings.Contains(axis, "cache") || strings.Contains(axis, "caching")
+}
+
+func reuseOf(row *study.Row) float64 { return row.Figure(study.ReuseColumn) }
+
+// loadOf joins the labels of a row on the axes that choose the traffic.
+func loadOf(axes []string, row *study.Row) (load string) {
+	for i, axis := range axes {
+		if IsLoad(axis) || strings.HasPrefix(axis, "trace") {
+			load += row.Labels[i] + "\n"
+		}
+	}
+	return load
+}
+
+// isRouted reports whether a router chose among several caches in some pool.
+func isRouted(row *study.Row) bool {
+	return slices.ContainsFunc(row.Deployments(), func(d metrics.Deployment) bool { return d.Instances*d.DataParallel > 1 })
+}
