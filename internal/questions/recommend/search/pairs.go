@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/trial"
+	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 const (
@@ -44,7 +45,36 @@ func (s *Search) cheapestPair(ctx context.Context, pairs []*space.Shape, l Limit
 		}
 		best = better(best, o)
 	}
-	return best, nil
+	if best == nil || !s.brief {
+		return best, nil
+	}
+	return s.withOtherRouters(ctx, pairs, best, l)
+}
+
+// withOtherRouters tries a pair under each other router with one instance fewer in either pool, and returns the
+// cheapest that passes. Beside a stand-in, a pool does not show what its router costs the other pool.
+func (s *Search) withOtherRouters(ctx context.Context, pairs []*space.Shape, best *Outcome, l Limit) (*Outcome, error) {
+	var smaller []space.Candidate
+	for _, h := range pairs {
+		onlyTheRouter := h.Differences(best.Shape) == 1 && !h.Has(tunable.Router, best.Labels()[tunable.Router])
+		for pool, n := range best.Counts {
+			if c := h.WithCounts(best.Counts...).With(pool, n-1); onlyTheRouter && n > 1 && !c.IsRedundant() {
+				smaller = append(smaller, c)
+			}
+		}
+	}
+	outcomes, err := Each(ctx, s.scope.Lab, smaller, s.Try)
+	if err != nil {
+		return nil, err
+	}
+	cheapest := best
+	for _, o := range outcomes {
+		cheapest = better(cheapest, o)
+	}
+	if cheapest == best {
+		return best, nil
+	}
+	return s.newSizer(l).descend(ctx, cheapest)
 }
 
 // find returns the cheapest pair that it finds, or nil. gpus is a guess of the size of each pool.
