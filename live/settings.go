@@ -168,6 +168,8 @@ func checkURL(p *setting.Problems, field, target string) {
 	u, err := url.Parse(target)
 	target = human.URL(target)
 	switch {
+	case err == nil && strings.HasSuffix(u.Host, ":"):
+		p.Check(false, field, target, "a port after the colon")
 	case err == nil && u.User != nil:
 		p.Check(false, field, target, "no user and password in it: the files of the run would show them (REPRISE_API_KEY, --header)")
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "":

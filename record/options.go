@@ -61,6 +61,8 @@ func (o *Options) Validate() error {
 	switch {
 	case o.Upstream == nil || o.Upstream.Host == "" || o.Upstream.Scheme != "http" && o.Upstream.Scheme != "https":
 		return fmt.Errorf("upstream: %s: want a URL such as http://localhost:8000", shown)
+	case strings.HasSuffix(o.Upstream.Host, ":"):
+		return fmt.Errorf("upstream: %s: want a port after the colon", shown)
 	case o.Upstream.RawQuery != "" || o.Upstream.Fragment != "":
 		return fmt.Errorf("upstream: %s: want no query and no fragment: each request supplies its own", shown)
 	case strings.HasSuffix(strings.TrimRight(o.Upstream.Path, "/"), "/v1"):

@@ -57,6 +57,9 @@ func NewExporter(endpoint, headers string) (*Exporter, error) {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return nil, errors.New("want the URL of a collector's OTLP/HTTP port, such as http://localhost:4318")
 	}
+	if strings.HasSuffix(u.Host, ":") {
+		return nil, errors.New("want a port after the colon")
+	}
 	u.Path = cmp.Or(strings.TrimSuffix(u.Path, "/"), "/v1/traces")
 	e := &Exporter{url: u.String(), header: http.Header{"Content-Type": {"application/x-protobuf"}},
 		queue: make(chan *openTask, queueTasks), done: make(chan struct{})}
