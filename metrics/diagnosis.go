@@ -10,7 +10,7 @@ import (
 // findings adds the findings that follow from the rows alone, in simulations and on real servers.
 func (t *Tally) findings(s *Summary, uses []Use) {
 	s.Accounting.findings(t.measured.timed != nil, t.setup.SLA != nil, &s.Findings)
-	t.quarters.describe(s)
+	t.quarters.describe(s, t.setup.ClosedLoop)
 	for i, g := range t.groups {
 		if !t.setup.ClosedLoop {
 			g.overload.finding(&s.PerBucket[i], s.within(s.PerBucket[i].Name, ""), &s.Findings)

@@ -57,8 +57,9 @@ func (q *quarters) endWindow() {
 }
 
 // describe gives a summary with a target its worst quarter of an hour, if it has several, and a finding if the
-// mean hides it. Nobody takes a run below leastMean for a sound one.
-func (q *quarters) describe(s *Summary) {
+// mean hides it. Nobody takes a run below leastMean for a sound one. A closed loop has no peaks, so if its last
+// requests fare worst, the fleet may be falling behind for good.
+func (q *quarters) describe(s *Summary, closedLoop bool) {
 	const leastMean, leastDip, rounding = 0.8, 0.1, 1e-12
 	q.endWindow()
 	if s.Goodput == nil || q.begun < 2 || q.worst == nil {
@@ -66,7 +67,12 @@ func (q *quarters) describe(s *Summary) {
 	}
 	s.WorstQuarter = q.worst
 	mean := s.Measured.Attainment()
-	if mean >= leastMean && mean-q.worst.Attainment >= leastDip-rounding {
+	isLast := q.worst.StartMs > q.firstMs+float64((q.number-0.5)*quarterMs)
+	switch hidden := mean >= leastMean && mean-q.worst.Attainment >= leastDip-rounding; {
+	case hidden && closedLoop && isLast:
+		s.Findings.Add("peak_missed", "The last %s requests attain only %s, against %s in the whole run, so the fleet may not hold this load for longer: measure for hours, as with --set metrics.window_s=10800, or take a lower load.",
+			human.Count(float64(q.worst.Requests)), human.Attainment(q.worst.Attainment), human.Attainment(mean))
+	case hidden:
 		s.Findings.Add("peak_missed", "The quarter of an hour from %s attains only %s of its %s requests, although the whole run attains %s: to size for that peak, give sweep or recommend --window 15m.",
 			human.Clock(q.worst.StartMs), human.Attainment(q.worst.Attainment), human.Count(float64(q.worst.Requests)), human.Attainment(mean))
 	}

@@ -1,6 +1,10 @@
 package metrics
 
-import "testing"
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
 
 func TestAQuarterOfAnHourFarBelowTheMeanIsAFinding(t *testing.T) {
 	type quarter struct{ requests, missed int }
@@ -32,6 +36,10 @@ func TestAQuarterOfAnHourFarBelowTheMeanIsAFinding(t *testing.T) {
 		worst := -1
 		if q := s.WorstQuarter; q != nil {
 			worst = int((q.StartMs - firstMs) / quarterMs)
+		}
+		closed := tallied(t, Setup{SLA: bounds(100, 0, 0), ClosedLoop: true}, Run{InTrace: int64(len(requests))}, requests...)
+		if falls := c.finding && c.worst == len(c.quarters)-1; strings.Contains(fmt.Sprint(closed.Findings), "may not hold") != falls {
+			t.Errorf("%s, in a closed loop: %v", name, closed.Findings)
 		}
 		if worst != c.worst || s.Findings.Has("peak_missed") != c.finding {
 			t.Errorf("%s: worst quarter %d, findings %v", name, worst, s.Findings)

@@ -148,12 +148,13 @@ func (s *TaskSummary) finish(gpus, wantedMs float64) {
 
 // examine returns the findings about the window.
 func (s *TaskSummary) examine(wantedMs float64) (f Findings) {
+	const nearlyAll = 0.99 // of the window, since the last arrival comes a little before its end
 	s.Targets.examine(&f)
 	switch ms := s.EndMs - s.StartMs; {
 	case s.Windowed && ms == 0:
 		f.Add("empty_window", "The run ended during the warm-up, after %s, so nothing was measured; shorten the warm-up or use a longer trace.", human.Duration(s.EndMs))
 		return f
-	case !math.IsInf(wantedMs, 1) && s.EndMs < s.StartMs+wantedMs:
+	case !math.IsInf(wantedMs, 1) && ms < nearlyAll*wantedMs:
 		f.Add("short_window", "The run ended %s into a window of %s, so the figures include its draining; shorten the window or use a longer trace.",
 			human.Duration(ms), human.Duration(wantedMs))
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
@@ -213,8 +214,12 @@ func failure(o *search.Outcome) string {
 // the cheapest fleet.
 func longPrompts(s *space.Scope, best *search.Outcome) (found metrics.Findings) {
 	if best.SacrificesLongPrompts(&s.Lab.Target) {
-		found.Add("long_prompts", "This fleet passes by sacrificing its longest prompts: the longest 5 %%, from about %s tokens, attain only %s. If they matter, raise --attain, or give them a class with its own target.",
-			human.Count(float64(s.Traffic.PromptQuantile(0.95))), human.Attainment(*best.LongPrompts))
+		advice := "If they matter, raise --attain, or give them a class with its own target."
+		if best.Load != nil && best.Load.Assumed != nil {
+			advice = "If they matter, raise --attain. " + assumed.SpreadAdvice
+		}
+		found.Add("long_prompts", "This fleet passes by sacrificing its longest prompts: the longest 5 %%, from about %s tokens, attain only %s. %s",
+			human.Count(float64(s.Traffic.PromptQuantile(0.95))), human.Attainment(*best.LongPrompts), advice)
 	}
 	return found
 }

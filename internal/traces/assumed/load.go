@@ -199,6 +199,24 @@ func (t *Traffic) Describe(asked *workload.Settings, s *metrics.Summary) {
 		l.Rate = new(*asked.Rate * l.Scale)
 	}
 	s.Findings.Join(t.Finding(asked, s.FirstReuse))
+	if t.Spread == DefaultSpread && missesByItsTail(s) {
+		prompt, _ := t.limits()
+		s.Findings.Add("long_prompts", "The assumed prompts have up to %s tokens, and the longest may cause these misses. %s", human.Count(float64(prompt)), SpreadAdvice)
+	}
+}
+
+// SpreadAdvice ends a finding about the longest prompts of assumed traffic.
+const SpreadAdvice = "If your lengths vary less, say so, as with --set trace.spread=0.3."
+
+// missesByItsTail reports whether a run that keeps up with its load misses its target, with a TTFT that is in time
+// for most requests and late for some.
+func missesByItsTail(s *metrics.Summary) bool {
+	if s.Goodput == nil || s.Goodput.SLA.TTFTMs == nil || *cmp.Or(s.Saturation.State, new(false)) {
+		return false
+	}
+	target := &s.Goodput.SLA
+	ttft := &s.Latencies.TTFT
+	return s.LowestAttainment() < target.Share() && ttft.Median < *target.TTFTMs && ttft.P99 > *target.TTFTMs
 }
 
 // hasBursts reports whether the gaps of a process vary more than those of a Poisson process.

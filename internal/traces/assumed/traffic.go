@@ -113,6 +113,10 @@ func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding 
 	} else if t.Spread != 1 {
 		lengths = fmt.Sprintf("Lengths vary by %.6g times their mean", t.Spread)
 	}
+	if t.Spread > 0 {
+		prompt, _ := t.limits()
+		lengths += ", with prompts of up to " + human.Count(float64(prompt)) + " tokens"
+	}
 	pause := fmt.Sprintf(" of %s s before", human.Short(t.PauseS))
 	process := a.DrawnArrivals()
 	advice := ""
