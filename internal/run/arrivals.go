@@ -14,6 +14,8 @@ const (
 	// evenVariation is the local variation of random arrivals of which every fourth is kept (0.55),
 	// rounded up.
 	evenVariation = 0.6
+	// Gaps that vary less than fixedVariation are a fixed step, which was written on purpose.
+	fixedVariation = 0.01
 )
 
 // evenArrivals warns of tasks that start more evenly than those of independent users would. Such
@@ -25,7 +27,11 @@ func evenArrivals(t trace.Trace) (found metrics.Findings) {
 		return nil
 	}
 	times := firstArrivals(t)
-	if len(times) >= fewestArrivals && localVariation(times) < evenVariation {
+	if len(times) < fewestArrivals {
+		return nil
+	}
+	variation := localVariation(times)
+	if fixedVariation < variation && variation < evenVariation {
 		found.Add("trace_reading", "The requests arrive far more evenly than those of independent users, as from a timer or a log thinned to every nth row, so real queues may be longer: try --arrival poisson, or --scale on the whole log.")
 	}
 	return found

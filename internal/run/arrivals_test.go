@@ -24,8 +24,9 @@ func TestOnlyImplausiblyEvenArrivalsGetACaution(t *testing.T) {
 		{"independent users", 300, func(int) float64 { return every(1) }, false},
 		{"every 15th row", 300, func(int) float64 { return every(15) }, true},
 		{"every 15th row of a rising load", 300, func(i int) float64 { return every(15) * 100 / float64(10+i) }, true},
-		{"a timer", 300, func(int) float64 { return 2000 }, true},
-		{"a timer, too few to tell", 50, func(int) float64 { return 2000 }, false},
+		{"a timer", 300, func(int) float64 { return 2000 + every(1) }, true},
+		{"a timer, too few to tell", 50, func(int) float64 { return 2000 + every(1) }, false},
+		{"a fixed step", 300, func(int) float64 { return 2000 }, false},
 		{"a batch", 300, func(int) float64 { return 0 }, false},
 		{"whole seconds at five a second", 300, func(i int) float64 { return float64(1000 * (i % 5 / 4)) }, false},
 	} {
