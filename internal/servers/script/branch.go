@@ -136,14 +136,14 @@ func (r *reader) caseClause(c *syntax.CaseClause) {
 	r.choose(branches...)
 }
 
-// whileClause reads the body once. What it starts in the background piles up with each round, unless the
-// loop also waits for a process or kills one, as a loop that restarts a server does.
-func (r *reader) whileClause(c *syntax.WhileClause) {
+// loop reads once the body of a loop whose rounds are not known. What it starts in the background piles up with
+// each round, unless the loop also waits for a process or kills one, as a loop that restarts a server does.
+func (r *reader) loop(condition, body []*syntax.Stmt) {
 	outer := r.background
 	r.background = false // A loop that runs in the background still waits for its own commands.
 	first := len(r.calls)
-	r.statements(c.Cond)
-	r.choose(branch{body: c.Do})
+	r.statements(condition)
+	r.choose(branch{body: body})
 	r.background = outer
 	calls := r.calls[first:]
 	restarts := slices.ContainsFunc(calls, func(c Call) bool { return slices.Contains([]string{"wait", "kill", "pkill"}, c.Words[0].text) })
@@ -153,15 +153,22 @@ func (r *reader) whileClause(c *syntax.WhileClause) {
 	}
 }
 
-// forClause reads the body once for each item of a known list, and otherwise once.
+// forClause reads the body once for each item of a known list. It reads it once if the list is unknown, or if
+// rounds may be skipped.
 func (r *reader) forClause(c *syntax.ForClause) {
 	if loop, ok := c.Loop.(*syntax.WordIter); ok {
 		items := r.words(loop.Items)
-		if known := len(items) > 0 && !unknownList.MatchString(Join(items...).text); known {
+		known := len(items) > 0 && !unknownList.MatchString(Join(items...).text)
+		if known && !mayJump(c) {
 			for _, item := range items {
 				r.variables[loop.Name.Value] = []Word{item}
 				r.statements(c.Do)
 			}
+			return
+		}
+		if known {
+			r.variables[loop.Name.Value] = items[:1]
+			r.loop(nil, c.Do)
 			return
 		}
 		r.variables[loop.Name.Value] = []Word{Unknown(loop.Name.Value)}
@@ -170,6 +177,20 @@ func (r *reader) forClause(c *syntax.ForClause) {
 	r.repeated = true
 	r.choose(branch{body: c.Do})
 	r.repeated = outer
+}
+
+// mayJump reports whether a loop has a break or a continue outside the loops within it.
+func mayJump(loop *syntax.ForClause) (found bool) {
+	syntax.Walk(loop, func(node syntax.Node) bool {
+		switch n := node.(type) {
+		case *syntax.WhileClause, *syntax.ForClause:
+			return node == loop
+		case *syntax.CallExpr:
+			found = found || len(n.Args) > 0 && slices.Contains([]string{"break", "continue"}, n.Args[0].Lit())
+		}
+		return true
+	})
+	return found
 }
 
 // unknownList matches variables, patterns of file names and ranges in braces.

@@ -185,7 +185,7 @@ func (r *reader) statement(s *syntax.Stmt) {
 	case *syntax.CaseClause:
 		r.caseClause(c)
 	case *syntax.WhileClause:
-		r.whileClause(c)
+		r.loop(c.Cond, c.Do)
 	case *syntax.ForClause:
 		r.forClause(c)
 	case *syntax.ArithmCmd, *syntax.LetClause:
