@@ -254,5 +254,11 @@ func Found(head []byte) string {
 	if flags := c.propose(head); flags != "" {
 		advice = "if this is a request log, say which is which: " + flags
 	}
+	if slices.ContainsFunc(c.Names, meanColumn.MatchString) {
+		advice += "\nif its rows sum up many requests, leave out the file, and give --input, --output and --rate"
+	}
 	return fmt.Sprintf("\nfound the columns %s\n%s", c.list(), advice)
 }
+
+// meanColumn matches the name of a column that holds a mean.
+var meanColumn = regexp.MustCompile(`(?i)avg|average|mean`)
