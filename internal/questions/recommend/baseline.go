@@ -88,7 +88,7 @@ func baselineFindings(s *space.Scope, today *sweep.Point) (found metrics.Finding
 		asked := space.Unquoted(space.PoolSettings(s.Base, today.Sections[i])[tunable.Router])
 		assumed := own != nil && own.Router == nil && p.Instances*p.Engine.DPSize > 1
 		if assumed && asked != "" && asked != p.Router.Mode {
-			found.Add("deployment_reading", "Your deployment shows no router, so today's fleet has %s. If it has %s already, set %s in a configuration file instead of a flag.",
+			found.Add("deployment_reading", "Your deployment shows no router, and here --router applies only to the search, so today's fleet has %s. If it has %s already, set %s in a configuration file.",
 				p.Router.Mode, asked, tunable.Router)
 		}
 	}

@@ -53,9 +53,9 @@ func TestAVerdictOnAPolicyProgramHoldsForOneTrace(t *testing.T) {
 
 func TestAnIntervalThatContradictsTheVerdictIsExplained(t *testing.T) {
 	for want, e := range map[string]Estimate{
-		"the interval excludes 0, but corrected for 3 figures p is 0.083, above 0.032":             {Low: 0.93, High: 0.995, AdjustedP: 0.083},
-		"the interval excludes 0, but corrected for 3 figures p is 0.033, above 0.032":             {Low: 0.93, High: 0.995, AdjustedP: 0.0321},
-		"the interval includes 0, but the test assumes no normal distribution and gives p = 0.024": {Low: 0.99, High: 1.5, AdjustedP: 0.024},
+		"the interval excludes 0, but corrected for 3 figures p is 0.083, and a verdict needs 0.032 or less": {Low: 0.93, High: 0.995, AdjustedP: 0.083},
+		"the interval excludes 0, but corrected for 3 figures p is 0.033, and a verdict needs 0.032 or less": {Low: 0.93, High: 0.995, AdjustedP: 0.0321},
+		"the interval includes 0, but the test assumes no normal distribution and gives p = 0.024":           {Low: 0.99, High: 1.5, AdjustedP: 0.024},
 		"": {Low: 0.99, High: 1.5, AdjustedP: 0.2},
 	} {
 		if got := (&Figure{Estimate: e}).disagreement(3); got != want {

@@ -250,7 +250,7 @@ func (f *Figure) disagreement(tested int) string {
 	case shown:
 		return fmt.Sprintf("the interval includes 0, but the test assumes no normal distribution and gives p = %.3f", f.AdjustedP)
 	case tested > 1:
-		return fmt.Sprintf("the interval excludes 0, but corrected for %d figures p is %.3f, above %v", tested, roundedUp, stats.Level)
+		return fmt.Sprintf("the interval excludes 0, but corrected for %d figures p is %.3f, and a verdict needs %v or less", tested, roundedUp, stats.Level)
 	}
-	return fmt.Sprintf("the interval excludes 0, but p is %.3f, above %v", roundedUp, stats.Level)
+	return fmt.Sprintf("the interval excludes 0, but p is %.3f, and a verdict needs %v or less", roundedUp, stats.Level)
 }
