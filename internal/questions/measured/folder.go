@@ -121,13 +121,19 @@ func writeRequests(draft *rundir.Draft, t *answered) (*metrics.Summary, error) {
 	}
 	summary.NotRead = t.Report().NotRead
 	summary.Findings.Join(rundir.TraceFindings(t, false)...)
-	if doubt.Text != "" {
-		summary.Findings.Add("times_in_doubt", "In the log, %s.", doubt.Text)
+	summary.Findings.Join(timeFindings(doubt.Text, untimed, calls)...)
+	return summary, nil
+}
+
+// timeFindings names a doubt about a log's times, which may be "", and the calls that have none.
+func timeFindings(doubt string, untimed, calls int64) (found metrics.Findings) {
+	if doubt != "" {
+		found.Add("times_in_doubt", "In the log, %s.", doubt)
 	}
 	if untimed > 0 {
-		summary.Findings.AddAtMost(metrics.WeightOfShare(untimed, calls), "untimed_requests", "%d of the log's %d requests have no measured time, so its latencies cover only the others.", untimed, calls)
+		found.AddAtMost(metrics.WeightOfShare(untimed, calls), "untimed_requests", "%d of the log's %d requests have no measured time, so its latencies cover only the others.", untimed, calls)
 	}
-	return summary, nil
+	return found
 }
 
 // rowOf returns the row of a call that arrived at a time of the run.

@@ -173,7 +173,7 @@ func (f *frontier) describe(r *loadPoint) study.FrontierPoint {
 		Concurrency: r.slots, Pauses: f.scope.Traffic.MultiStep, PerUser: r.speed(), PerGPU: r.tokensPerS / fleet.GPUs,
 		MeanTTFTMs: study.Known(r.Figure("mean_ttft_ms")), Digest: r.Digest,
 		InputPerOutput: study.Known(r.Figure("total_input_tokens") / r.Figure("total_output_tokens")),
-		CachedShare:    study.Known(r.Figure("first_admission_prefix_cache_reused_ratio")),
+		CachedShare:    study.Known(r.Figure(study.ReuseColumn)),
 	}
 	if r.Kind == space.PairedPools {
 		p.Pools = study.SplitPools

@@ -57,8 +57,12 @@ func (s *Search) withOtherRouters(ctx context.Context, pairs []*space.Shape, bes
 	var smaller []space.Candidate
 	for _, h := range pairs {
 		onlyTheRouter := h.Differences(best.Shape) == 1 && !h.Has(tunable.Router, best.Labels()[tunable.Router])
+		if !onlyTheRouter {
+			continue
+		}
 		for pool, n := range best.Counts {
-			if c := h.WithCounts(best.Counts...).With(pool, n-1); onlyTheRouter && n > 1 && !c.IsRedundant() {
+			c := h.WithCounts(best.Counts...).With(pool, n-1)
+			if n > 1 && !c.IsRedundant() {
 				smaller = append(smaller, c)
 			}
 		}
