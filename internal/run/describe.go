@@ -78,7 +78,7 @@ func describeSystem(plan *Plan) string {
 	if plan.Cache.Store.On() {
 		text += "; shared KV store"
 	}
-	if links := describePools(plan, func(p *Pool) string { return p.describeLink(&plan.Transfer) }); links != "" {
+	if links := describePools(plan, func(p *Pool) string { return p.DescribeLink(&plan.Transfer) }); links != "" {
 		text += "; KV transfers: " + links
 	}
 	if corrections := describePools(plan, (*Pool).describeCorrection); corrections != "" {

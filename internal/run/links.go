@@ -36,8 +36,8 @@ func (p *Pool) link(t *cluster.TransferSettings) cluster.Link {
 	return cluster.Link{GBps: p.NetworkGBps(), PerRank: p.Memory != nil}
 }
 
-// describeLink says at which bandwidth KV leaves or enters the pool, or returns "".
-func (p *Pool) describeLink(t *cluster.TransferSettings) string {
+// DescribeLink says at which bandwidth KV leaves or enters the pool, or returns "".
+func (p *Pool) DescribeLink(t *cluster.TransferSettings) string {
 	l, unit := p.link(t), "instance"
 	switch {
 	case l.GBps == 0 && t.GBps != nil && p.Role != metrics.Aggregated:
@@ -60,7 +60,7 @@ func transferFindings(p *Pool, t *cluster.TransferSettings, found *metrics.Findi
 		found.Add("free_transfer", "KV moves from prefill to decode in no time, although 1,000 prompt tokens are %s MB: set cluster.transfer.gbps to your network's bandwidth.",
 			human.Number(p.PromptBytes(1000)/1e6))
 	case link.GBps > 0 && p.GPU.RDMA == 0:
-		found.Add("assumed_link", "The network of %s is unknown, so KV moves as fast as its bus allows, %s: set cluster.transfer.gbps to your network's bandwidth.", p.GPU.Name, p.describeLink(t))
+		found.Add("assumed_link", "The network of %s is unknown, so KV moves as fast as its bus allows, %s: set cluster.transfer.gbps to your network's bandwidth.", p.GPU.Name, p.DescribeLink(t))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // features words what a fleet relies on although a plain server lacks it. It leaves out what the search has set,
@@ -27,6 +28,8 @@ func features(plan *run.Plan, settings study.Object) (list []string) {
 			add(true, tunable.Drafts+".method", describeDrafts(s))
 		}
 		add(plan.Pools[i].Latency.KVCache == "fp8", tunable.KVCache, "an fp8 KV cache")
+		link := plan.Pools[i].DescribeLink(&plan.Transfer)
+		add(plan.Pools[i].Role == metrics.PrefillPool && link != "", "transfer.gbps", "KV sent at "+link)
 		add(e.VLLM.Policy == "priority", "vllm.policy", "priority scheduling")
 		add(e.SGLang.Priorities, "enable_priority_scheduling", "priority scheduling")
 	}
