@@ -121,6 +121,7 @@ type planted struct {
 	keys    string // separated by semicolons
 	causes  string // each with its pool or bucket after @; the first is the main one, unless there are two
 	remedy  string // part of the best change or pair; "" if no change is known to mend it
+	says    string // part of the explanation
 	quickly bool   // its changes are tried in every test run
 }
 
@@ -171,6 +172,7 @@ var plantedRuns = []planted{
 	{name: "slow stores", rows: chat{rate: 5, seconds: 40}.draw, keys: "cluster.cache={l1_gib: 100, l1_store_gbps: 1.5}" + slo(500, 30), causes: "slow_store", remedy: "l1_"},
 	{name: "a slow instance", rows: chat{rate: 8, seconds: 90}.draw, keys: instances(2, "round_robin") + ";cluster.faults=[{at_ms: 60000, kind: slow, instance: 0, factor: 5}]" + slo(500, 30), causes: "fault"},
 
+	{name: "a burst before the autoscaler", rows: chat{rate: 6, peak: 8, seconds: 200}.draw, keys: instances(2, "least_tokens") + ";cluster.scaling={policy: queue, startup_ms: 3000, min: 2, max: 4}" + slo(500, 30), causes: "burst", says: "before the autoscaler"},
 	{name: "late autoscaler", rows: chat{rate: 30, seconds: 50}.draw, keys: instances(1, "least_tokens") + ";cluster.scaling={policy: queue, startup_ms: 15000, max: 4}" + slo(1000, 50), causes: "load", remedy: "scaling.min"},
 
 	{name: "agents scattered", rows: agents(60, 40), keys: instances(8, "round_robin") + ";sla={makespan_ms: 21000}", causes: "cache_elsewhere", remedy: "--router cache_aware|--tp"},
@@ -236,6 +238,9 @@ func TestPlantedCausesAreNamed(t *testing.T) {
 			t.Log("\n"+text.String(), d.Evidence)
 			checkCauses(t, d, p.causes)
 			checkSums(t, d)
+			if !strings.Contains(d.Text, p.says) {
+				t.Errorf("%q, want %q in it", d.Text, p.says)
+			}
 			if o.MostCalls == 0 && p.remedy != "" {
 				checkRemedy(t, d, dir, p.remedy)
 			}

@@ -87,6 +87,9 @@ func (v *verdict) because(r *Reason, own delays, p *pool) string {
 	case LongPrompts:
 		return fmt.Sprintf("a few very long prompts%s held them up: these were %s of the work that delayed them", in, percent(own.meanShare(fromGiants)))
 	case Burst:
+		if v.cameEarly(own, p) {
+			return "the load" + in + " rose to more than twice its mean before the autoscaler had added the instances for it"
+		}
 		return "they arrived in a burst" + in + ", at more than twice the mean rate"
 	case CacheTooSmall:
 		if p != nil && p.NoPrefixCache {
@@ -112,13 +115,22 @@ func (v *verdict) because(r *Reason, own delays, p *pool) string {
 	if v.lostForGood(own) {
 		return cmp.Or(r.where(), "the fleet") + " is too small for the load after " + v.faultWords("")
 	}
-	if p != nil && p.size == 0 && v.Summary.Scaling.Started > 0 {
-		peak := p.peak()
-		if early, _ := commonest(own, func(d *delay) bool { return p.sizeAt(d.arrivalMs) < peak }); early {
-			return cmp.Or(r.where(), "the fleet") + " had not yet grown to the size that the load needed"
-		}
+	if v.cameEarly(own, p) {
+		return cmp.Or(r.where(), "the fleet") + " had not yet grown to the size that the load needed"
 	}
 	return cmp.Or(r.where(), "the fleet") + " is too small for the load"
+}
+
+// cameEarly reports whether most of the delayed calls arrived while a growing pool, which may be nil, was below its
+// largest size.
+func (v *verdict) cameEarly(own delays, p *pool) bool {
+	grew := p != nil && p.size == 0 && v.Summary.Scaling.Started > 0
+	if !grew {
+		return false
+	}
+	peak := p.peak()
+	early, _ := commonest(own, func(d *delay) bool { return p.sizeAt(d.arrivalMs) < peak })
+	return early
 }
 
 // whyLost says how most of the lost calls or tasks ended.
