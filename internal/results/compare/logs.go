@@ -28,11 +28,27 @@ func (c *comparison) describeLogs() {
 		}
 	}
 	switch {
+	case slices.ContainsFunc(c.sides[:], mixesLoads):
+		c.NoVerdict = "The logs of one side had very different loads, so they are no repeats of one measurement: compare one load at a time."
 	case c.Method == Single && c.SameWork:
 		c.NoVerdict = "One log a side cannot tell a change of the system from chance: measure each side five times."
 	case c.Method == Single:
 		c.NoVerdict = "One log a side cannot tell a change of the system from one of the traffic. To see what the traffic alone does, simulate both logs on one fleet."
 	}
+}
+
+// mixesLoads reports whether the rates of some logs lie further apart than those of one service on several days, as
+// in a benchmark of rising concurrency.
+func mixesLoads(logs []*run) bool {
+	const apart = 4
+	least := math.Inf(1)
+	most := 0.0
+	for _, r := range logs {
+		rate := r.Figure("request_throughput_rps")
+		least = min(least, rate)
+		most = max(most, rate)
+	}
+	return most > apart*least
 }
 
 // traffic returns what a log shows of its requests and its servers.
