@@ -153,6 +153,9 @@ func (v view) facts() (facts [][2]string) {
 		facts = append(facts, [2]string{"not read", human.Names(s.NotRead)})
 	}
 	if tiers := tierLine(s.PerBucket); tiers != "" {
+		if s.Measured.Windowed {
+			tiers = "in the whole run, " + tiers
+		}
 		facts = append(facts, [2]string{"cache tiers", tiers})
 	}
 	if stores := storeLine(s.PerBucket); stores != "" {
