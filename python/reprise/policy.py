@@ -279,7 +279,7 @@ class Choice:
     reason: str = ""
     scores: Sequence[float | None] | None = None
     delay_ms: float = 0.0
-    """Simulated time until the instance gets the request. A bucket router cannot delay."""
+    """Simulated time until the instance gets the request, which counts in its load at once. A bucket router cannot delay."""
 
 
 @dataclass

@@ -131,7 +131,7 @@ func (a *Autoscaler) translate(o *object) (settings []servercmd.Setting, err err
 	for i, item := range items {
 		t := read(item)
 		if t.Metric == "" || t.Threshold == 0 {
-			return nil, fmt.Errorf("its trigger %d is not the waiting requests, the running requests or the KV usage of a server", i+1)
+			return nil, fmt.Errorf("its trigger %d is no plain sum of the waiting requests, the running requests or the KV usage, nor their mean with metricType Value", i+1)
 		}
 		triggers = append(triggers, t)
 	}
