@@ -119,6 +119,9 @@ func writeRequests(draft *rundir.Draft, t *answered) (*metrics.Summary, error) {
 	if !cached { // logs write 0 for a count that their servers do not report
 		summary.ReuseRatio, summary.FirstReuse = math.NaN(), math.NaN()
 	}
+	if ms := t.Report().LongestGapMs; ms > 0 {
+		summary.Latencies.ITL.Max = ms
+	}
 	summary.NotRead = t.Report().NotRead
 	summary.Findings.Join(rundir.TraceFindings(t, false)...)
 	summary.Findings.Join(timeFindings(doubt.Text, untimed, calls)...)

@@ -104,7 +104,15 @@ func OpenGuideLLM(inputs []*trace.Input, _ reading.Options) (trace.Trace, error)
 // OpenVLLMBench reads the result of vllm bench serve --save-result --save-detailed.
 func OpenVLLMBench(inputs []*trace.Input, _ reading.Options) (trace.Trace, error) {
 	var stated limits
-	return stated.noteClosedLoop(reading.Requests(inputs, header(VLLMBench, "s", "first start"), func(p *reading.Pass, v jsonrow.Value) (calls []trace.Node) {
+	longestMs := 0.0
+	gapMs := func(v jsonrow.Value) float64 {
+		ms := v.Seconds()
+		if ms > longestMs { // so only the first pass writes
+			longestMs = ms
+		}
+		return ms
+	}
+	t, err := stated.noteClosedLoop(reading.Requests(inputs, header(VLLMBench, "s", "first start"), func(p *reading.Pass, v jsonrow.Value) (calls []trace.Node) {
 		stated.add(v.Opt("max_concurrency").Count())
 		lengths := v.Get("input_lens").List()
 		column := func(field jsonrow.Value) []jsonrow.Value {
@@ -123,12 +131,16 @@ func OpenVLLMBench(inputs []*trace.Input, _ reading.Options) (trace.Trace, error
 			}
 			startMs := p.Origin(starts[i].Seconds())
 			firstMs := startMs + ttfts[i].Seconds()
-			p.Record(&n, startMs, firstMs, firstMs+reading.Sum(gaps[i], jsonrow.Value.Seconds))
+			p.Record(&n, startMs, firstMs, firstMs+reading.Sum(gaps[i], gapMs))
 			calls = append(calls, n)
 		}
 		p.Entries(len(lengths))
 		return calls
 	}))
+	if err == nil {
+		t.Report().LongestGapMs = longestMs
+	}
+	return t, err
 }
 
 // recordCached keeps the hit in the prefix cache that a server reported for a call.
