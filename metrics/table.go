@@ -158,7 +158,7 @@ func (v view) facts() (facts [][2]string) {
 		}
 		facts = append(facts, [2]string{"cache tiers", tiers})
 	}
-	if stores := storeLine(s.PerBucket); stores != "" {
+	if stores := storeLine(s.PerBucket, s.DurationMs); stores != "" {
 		facts = append(facts, [2]string{"shared store", stores})
 	}
 	if s.Preemptions > 0 {

@@ -92,7 +92,7 @@ func tierLine(buckets []BucketSummary) string {
 }
 
 // storeLine describes the shared stores of all buckets, or returns "" if there are none.
-func storeLine(buckets []BucketSummary) string {
+func storeLine(buckets []BucketSummary, durationMs float64) string {
 	var sum StorageSummary
 	for i := range buckets {
 		if s := buckets[i].Storage; s != nil {
@@ -110,5 +110,6 @@ func storeLine(buckets []BucketSummary) string {
 	if sum.Stores > 1 {
 		line += fmt.Sprintf(" in %d stores", sum.Stores)
 	}
-	return line + fmt.Sprintf("; %s GiB written, %s GiB read", figure(sum.WrittenGiB), figure(sum.ReadGiB))
+	rate := func(gib float64) string { return figure(ratio(gib*(1<<30)/1e6, durationMs)) }
+	return line + fmt.Sprintf("; %s GiB written, %s GiB read, or %s and %s GB/s on average", figure(sum.WrittenGiB), figure(sum.ReadGiB), rate(sum.WrittenGiB), rate(sum.ReadGiB))
 }
