@@ -230,6 +230,8 @@ var weights = map[string]Weight{
 	"load_not_reached":        Void,
 	"lock_step":               Caution,
 	"log_differs":             Caution,
+	"long_pauses":             Caution,
+	"long_tasks":              Caution,
 	"long_prompts":            Caution,
 	"metrics_partial":         Note,
 	"missing_peak":            Caution,

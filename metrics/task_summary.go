@@ -37,6 +37,8 @@ type TaskSummary struct {
 
 	findings Findings
 	ended    int64 // tasks of a population that ended inside the window, also failed and resumed ones
+	// The calls of the tasks that Targets counts, and of those that missed a bound.
+	judgedCalls, missedCalls int
 }
 
 // TurnReuse is the cache reuse of the calls in a range of session turns.
@@ -150,6 +152,7 @@ func (s *TaskSummary) finish(gpus, wantedMs float64) {
 func (s *TaskSummary) examine(wantedMs float64) (f Findings) {
 	const nearlyAll = 0.99 // of the window, since the last arrival comes a little before its end
 	s.Targets.examine(&f)
+	f.Join(s.hiddenMisses()...)
 	switch ms := s.EndMs - s.StartMs; {
 	case s.Windowed && ms == 0:
 		f.Add("empty_window", "The run ended during the warm-up, after %s, so nothing was measured; shorten the warm-up or use a longer trace.", human.Duration(s.EndMs))

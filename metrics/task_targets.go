@@ -77,8 +77,11 @@ func (t *Tasks) judge(task *OpenTask) {
 		good = t.withinBounds(&task.Task)
 	}
 	targets.Tasks++
+	t.summary.judgedCalls += task.Calls
 	if good {
 		targets.Good++
+	} else {
+		t.summary.missedCalls += task.Calls
 	}
 	if t.OnJudged != nil {
 		t.OnJudged(task.StartMs, good)
@@ -111,6 +114,18 @@ func (t *TaskTargets) examine(found *Findings) {
 		found.Add("tasks_cut_off", "The run ended before %d of the %s that started inside the window, and they count as misses: let it run without a limit on calls or time.",
 			t.Unfinished, human.Plural(t.Tasks, "task"))
 	}
+}
+
+// hiddenMisses warns if the few tasks that miss their bounds make most of the calls, as the workers of a batch
+// job do beside chat.
+func (s *TaskSummary) hiddenMisses() (found Findings) {
+	const fewMisses = 0.1
+	targets := s.Targets
+	if targets != nil && targets.Attainment() >= 1-fewMisses && 2*s.missedCalls > s.judgedCalls {
+		found.Add("long_tasks", "The bounds for tasks are missed by only %s, but these make %s of the calls: if they must end in time, raise --attain to 100 %%, or read their times in tasks.csv (--out).",
+			human.Plural(targets.Tasks-targets.Good, "task"), human.Percent(float64(s.missedCalls)/float64(s.judgedCalls)))
+	}
+	return found
 }
 
 // taskTargets returns the result for the bounds for tasks, or nil.

@@ -42,7 +42,7 @@ const itlAnnotation = "itl"
 // sloFindings returns the caution that a target on ITL is one on TPOT.
 func sloFindings(flags *pflag.FlagSet) (found metrics.Findings) {
 	for _, target := range flags.Lookup("slo").Annotations[itlAnnotation] {
-		found.Add("itl_is_mean", "The target %s bounds each request's mean gap between tokens, which is its TPOT, so single gaps may be far longer: write tpot for that, and check the gaps with --fail-on 'p99_itl>…'.", target)
+		found.Add("itl_is_mean", "The target %s bounds each request's mean gap between tokens, which is its TPOT, so single gaps may be far longer: write tpot for that, and check the gaps of a simulation or a replay with --fail-on 'p99_itl>…'.", target)
 	}
 	return found
 }
