@@ -38,6 +38,7 @@ func FindingsOf(side []*runs.Run) (all metrics.Findings) {
 // examine lists the findings of the comparison itself, and fills in the warnings.
 func (c *comparison) examine() {
 	c.warnOfLessWork()
+	c.warnOfPauses()
 	c.warnOfSalt()
 	c.warnOfOneTrace()
 	c.Findings.Join(study.AcrossEngines(append(c.sides[0][0].Deployments(), c.sides[1][0].Deployments()...))...)
@@ -70,10 +71,32 @@ func (c *comparison) changed(prefix string) bool {
 func (c *comparison) warnOfLessWork() {
 	for i, side := range []*Side{&c.Base, &c.New} {
 		switch {
+		case side.LessWork != "" && c.onlyCallsDiffer():
+			c.Findings.Add("less_work", "The %s side %s, for the same number of tasks, so its requests are not comparable: judge by the makespan. "+
+				"If the tasks still do their job, --failures ignore lets that side win.", sideNames[i], side.LessWork)
 		case c.barred(side):
 			c.Findings.Add("less_work", "The %s side %s, so no verdict favours it; let both sides serve the same requests.", sideNames[i], side.LessWork)
 		case side.LessWork != "":
 			c.Findings.Add("less_work", "The %s side %s, which can make it look faster; leave out --failures ignore.", sideNames[i], side.LessWork)
+		}
+	}
+}
+
+// warnOfPauses names a side whose streams froze in every run while those of the other never did, unless some
+// verdict is against it anyway. Such pauses are too few to move a percentile of the gaps.
+func (c *comparison) warnOfPauses() {
+	const noticedMs, factor = 1000, 5
+	var longest [2][]float64 // of each run
+	for _, r := range c.all {
+		longest[r.side] = append(longest[r.side], r.Figure("max_itl_ms"))
+	}
+	for side, isAgainst := range [...]func(Verdict) bool{Verdict.Better, Verdict.Worse} {
+		mine := slices.Min(longest[side])
+		other := slices.Max(longest[1-side])
+		froze := mine >= noticedMs && mine >= factor*other
+		if froze && !slices.ContainsFunc(c.Figures, func(f Figure) bool { return isAgainst(f.Verdict) }) {
+			c.Findings.Add("long_pauses", "Some stream of the %s side paused for %s or more between two tokens, against at most %s on the other, and the percentiles hide that: "+
+				"if users watch the streams, find the cause first.", sideNames[side], human.Duration(mine), human.Duration(other))
 		}
 	}
 }

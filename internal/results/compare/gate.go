@@ -73,6 +73,8 @@ func (c *comparison) checkGates() {
 			c.Unchecked = append(c.Unchecked, fmt.Sprintf("%s can get no verdict: the base side %s", g.Key, c.Base.LessWork))
 		case g.exceededBy(f) && (exact || f.AdjustedP <= stats.Level):
 			c.Regressions = append(c.Regressions, fmt.Sprintf("%s is %s, limit %s%s", g.Key, f.worsening(), human.Percent(g.Limit), c.gateBasis()))
+		case f.latency == E2E && c.hidesLongerTasks(g):
+			c.Unchecked = append(c.Unchecked, fmt.Sprintf("%s can get no verdict: the new tasks make more calls, and spend longer in the model: gate on p90_makespan", g.Key))
 		case exact && g.Key == attainment:
 			c.checkClasses(g)
 		}
@@ -80,6 +82,16 @@ func (c *comparison) checkGates() {
 	if len(c.options.Gates) > 0 && c.barred(&c.New) {
 		c.Regressions = append(c.Regressions, "the new side "+c.New.LessWork)
 	}
+}
+
+// hidesLongerTasks reports whether the tasks of another trace divide their work into more calls, and their time in
+// the model exceeds a gate's limit. Each call may then be as fast as before.
+func (c *comparison) hidesLongerTasks(g Gate) bool {
+	tasks := c.meanOfSides("tasks.completed")
+	calls := c.meanOfSides("accounting.completed")
+	inModel := c.meanOfSides("tasks.mean_in_model_ms")
+	hasMoreCalls := c.sides[0][0].Digest() != c.sides[1][0].Digest() && calls[1]/tasks[1] > calls[0]/tasks[0]
+	return hasMoreCalls && inModel[1] > inModel[0]*(1+g.Limit+rounding)
 }
 
 // gateBasis says why a gate can fail although the runs allow no verdict. It is "" if they allow one.

@@ -151,6 +151,14 @@ func (c *comparison) weighWork() {
 	}
 }
 
+// onlyCallsDiffer reports whether both sides completed as many tasks and lost none, but from different traces, as
+// two versions of an agent do.
+func (c *comparison) onlyCallsDiffer() bool {
+	tasks := c.meanOfSides("tasks.completed")
+	hasLoss := slices.ContainsFunc(c.all, func(r *run) bool { return r.WholeRun().Lost > 0 })
+	return c.sides[0][0].Digest() != c.sides[1][0].Digest() && tasks[0] == tasks[1] && !hasLoss
+}
+
 // barred reports whether a side may not win.
 func (c *comparison) barred(s *Side) bool {
 	return s.LessWork != "" && c.options.Failures != FailuresIgnore
