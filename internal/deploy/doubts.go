@@ -12,12 +12,11 @@ const reserveError = 1e9
 // doubtMemory adds findings where the derived size of the cache may be far from the server's.
 func (d *Deployment) doubtMemory(found *metrics.Findings) {
 	m := d.Memory
-	derived := m != nil && d.Shortage == nil && d.Engine.KVCacheMemoryBytes == 0 && d.Engine.NumGPUBlocks == m.Blocks
 	if d.weightsAssumed() {
 		found.Add("assumed_weights", "The weights of %s may be larger and slower than simulated, because %s: give --model its config.json, or set latency.weights, such as 'int4 attention=bf16'.",
 			d.ModelName(), d.Sharded.Model.Assumed)
 	}
-	if !derived {
+	if !d.derivesCache() {
 		return
 	}
 	logged := `"Available KV cache memory"`
@@ -33,16 +32,29 @@ func (d *Deployment) doubtMemory(found *metrics.Findings) {
 			cache/1e9, m.Weights/1e9, logged)
 	case cache <= 4*reserveError:
 		found.Add("tight_memory", "Only %.1f GB are left for the KV cache, so one GB more or less would change it by %.0f %%%s: set engine.kv_cache_memory_bytes to %s in the server's start-up log.",
-			cache/1e9, 100*reserveError/cache, d.riskAtStart(cache), logged)
+			cache/1e9, 100*reserveError/cache, d.riskAtStart(), logged)
 	}
+}
+
+// derivesCache reports whether the size of the KV cache is estimated from the GPU's memory.
+func (d *Deployment) derivesCache() bool {
+	return d.Memory != nil && d.Shortage == nil && d.Engine.KVCacheMemoryBytes == 0 && d.Engine.NumGPUBlocks == d.Memory.Blocks
+}
+
+// SurelyHeld is [Deployment.Longest] for a cache that is smaller by the usual error of its estimate.
+func (d *Deployment) SurelyHeld() int {
+	if !d.derivesCache() {
+		return d.Longest()
+	}
+	left := 1 - reserveError/d.Memory.Bytes(d.Memory.Blocks)
+	return int(float64(d.Longest()) * max(0, left))
 }
 
 // riskAtStart continues a finding if vLLM would refuse a cache that is smaller by [reserveError], since one
 // request of the whole context would no longer fit. Otherwise it is "".
-func (d *Deployment) riskAtStart(cacheBytes float64) string {
+func (d *Deployment) riskAtStart() string {
 	context, _ := d.context()
-	held := float64(d.Longest()) * (1 - reserveError/cacheBytes)
-	if !d.UnderVLLM() || d.fitsContext() || float64(context) <= held {
+	if !d.UnderVLLM() || d.fitsContext() || context <= d.SurelyHeld() {
 		return ""
 	}
 	return ", and with less the server may not start with this context length"

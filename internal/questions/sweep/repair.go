@@ -18,7 +18,8 @@ type Repair struct {
 	FixedSequences bool
 	Context        int // the tokens that it has now; 0 if it must stay
 	LongestCall    int // which the context must still hold
-	// Longest asks for the longest context that fits, and not for the shortest that holds every call.
+	// Longest asks for the longest context that fits even if the server has a little less memory than estimated,
+	// and not for the shortest that holds every call.
 	Longest bool
 }
 
@@ -46,7 +47,7 @@ func (r Repair) Limits() (sequences, context int, ok bool) {
 	if !r.Longest {
 		return sequences, shortest, true
 	}
-	most := max(shortest, min(least.Longest(), r.Context)/ContextStep*ContextStep)
+	most := max(shortest, min(least.SurelyHeld(), r.Context)/ContextStep*ContextStep)
 	if r.Start(sequences, most) != nil {
 		return sequences, most, true
 	}

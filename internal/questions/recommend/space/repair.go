@@ -60,7 +60,7 @@ func (s *Scope) startUp(b *config.Base, role metrics.Pool) *startUp {
 }
 
 // repair lowers defaults that keep a server from starting, although the traffic never uses them. max_num_seqs
-// falls to the largest power of two that fits, and max_model_len to the largest multiple of 1,024 that fits and
+// falls to the largest power of two that fits, and max_model_len to the largest multiple of 1,024 that surely fits and
 // holds the longest call. A value that the user or the user's server has set never changes.
 func (s *Scope) repair(b *config.Base, role metrics.Pool) *startUp {
 	plain := s.start(b, role, 0, 0)

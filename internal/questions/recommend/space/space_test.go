@@ -120,7 +120,11 @@ func TestARepairLowersOnlyDefaultsAndNoFurtherThanNeeded(t *testing.T) {
 		}
 		sequences, context := 2*start.repairs[0].Value, 0
 		if c.want == tunable.Context {
-			sequences, context = 0, start.repairs[0].Value+sweep.ContextStep
+			const room = 1_000_000_000 / (128 << 10) // the tokens of this model in a GB
+			if err := sp.Scope().start(sp.Scope().Fixed, metrics.Aggregated, 0, start.repairs[0].Value+room-1).err; err != nil {
+				t.Errorf("%s: %v leaves no room: %v", name, start.repairs, err)
+			}
+			sequences, context = 0, start.repairs[0].Value+room+sweep.ContextStep
 		}
 		if sp.Scope().start(sp.Scope().Fixed, metrics.Aggregated, sequences, context).err == nil {
 			t.Errorf("%s: %v is lower than needed", name, start.repairs)
