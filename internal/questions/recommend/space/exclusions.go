@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/tunable"
@@ -75,7 +76,7 @@ func (sp *Space) refusal(failed []error) error {
 		all = append(all, e.why)
 	}
 	isSmall := func(err error) bool { return errors.As(err, new(*tooSmall)) }
-	if i := slices.IndexFunc(all, func(err error) bool { return errors.As(err, new(beyondContext)) }); i >= 0 {
+	if i := slices.IndexFunc(all, concernsTraffic); i >= 0 {
 		return all[i]
 	}
 	if len(failed) > 0 && !isSmall(failed[0]) {
@@ -85,6 +86,12 @@ func (sp *Space) refusal(failed []error) error {
 		return all[0]
 	}
 	return nil
+}
+
+// concernsTraffic reports whether an error is one of the traffic, which no other GPU or layout would mend.
+func concernsTraffic(err error) bool {
+	problem, isProblem := errors.AsType[*keys.Problem](err)
+	return errors.As(err, new(beyondContext)) || isProblem && keys.Within(problem.Key, "arrival")
 }
 
 // checkPrices refuses shapes whose costs cannot be compared. priced says whether the user gave any price.
