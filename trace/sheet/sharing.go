@@ -34,7 +34,14 @@ func (c *census) chooseSharing(o *Options, report *trace.Report) (sharing, error
 			"so a better cache or router may gain more than is shown", share))
 	case s.source == SharingLogged:
 		report.Summary = fmt.Sprintf("one shared prefix from logged cached tokens (%s); without sessions, the log cannot rank routers or size caches", share)
-		addNote(report, &report.Minor, fmt.Sprintf("shared prefixes reproduce the cached tokens (%s of the prompts), a lower bound on sharing; without sessions "+
+		// Losing a smaller share of the prompts hardly changes a result, and fewer tokens fit into most caches.
+		const fewHits, fewTokens = 0.2, 100_000
+		lesser := &report.Minor
+		hitsMatter := float64(c.cachedTokens) > max(fewTokens, fewHits*float64(report.InputTokens))
+		if hitsMatter && o.Sharing == "" {
+			lesser = nil
+		}
+		addNote(report, lesser, fmt.Sprintf("shared prefixes reproduce the cached tokens (%s of the prompts), a lower bound on sharing; without sessions "+
 			"all hits fall on one prefix, so this log cannot rank routers or size caches: add a column session_id", share))
 	case s.source == SharingSessions:
 		report.Summary = "shared prefixes assumed from logged sessions"
