@@ -39,6 +39,7 @@ func FindingsOf(side []*runs.Run) (all metrics.Findings) {
 func (c *comparison) examine() {
 	c.warnOfLessWork()
 	c.warnOfPauses()
+	c.warnOfWarmCache()
 	c.warnOfSalt()
 	c.warnOfOneTrace()
 	c.Findings.Join(study.AcrossEngines(append(c.sides[0][0].Deployments(), c.sides[1][0].Deployments()...))...)
@@ -72,8 +73,11 @@ func (c *comparison) warnOfLessWork() {
 	for i, side := range []*Side{&c.Base, &c.New} {
 		switch {
 		case side.LessWork != "" && c.onlyCallsDiffer():
-			c.Findings.Add("less_work", "The %s side %s, for the same number of tasks, so its requests are not comparable: judge by the makespan. "+
-				"If the tasks still do their job, --failures ignore lets that side win.", sideNames[i], side.LessWork)
+			advice := "check that the tasks still do their job"
+			if c.barred(side) {
+				advice = "if the tasks still do their job, --failures ignore lets that side win"
+			}
+			c.Findings.Add("less_work", "The %s side %s, for the same number of tasks, so its requests are not comparable: judge by the makespan, and %s.", sideNames[i], side.LessWork, advice)
 		case c.barred(side):
 			c.Findings.Add("less_work", "The %s side %s, so no verdict favours it; let both sides serve the same requests.", sideNames[i], side.LessWork)
 		case side.LessWork != "":

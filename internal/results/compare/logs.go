@@ -18,7 +18,8 @@ func (c *comparison) describeLogs() {
 		return
 	}
 	c.Changed = append(c.Changed, c.differences((*run).traffic)...)
-	if !slices.ContainsFunc(c.all, func(r *run) bool { return !r.hasTrafficOf(c.all[0]) }) {
+	lacksTwin := func(r *run) bool { return !slices.ContainsFunc(c.sides[1-r.side], r.hasTrafficOf) }
+	if !slices.ContainsFunc(c.all, lacksTwin) {
 		c.Work = slices.DeleteFunc(c.Work, func(d Difference) bool { return d.What == "trace" })
 		c.SameWork = len(c.Work) == 0
 	}
@@ -49,6 +50,30 @@ func mixesLoads(logs []*run) bool {
 		most = max(most, rate)
 	}
 	return most > apart*least
+}
+
+// warnOfWarmCache names a side of logs whose prompts took far less time than its decoding suggests, if the logs
+// cannot show cache hits. It looks at the quickest tenth of the requests, which hardly queued.
+func (c *comparison) warnOfWarmCache() {
+	const quickest, suspect = 0.1, 0.5
+	hits := c.meanOfSides(cacheHitsPath)
+	hitsKnown := !math.IsNaN(hits[0] + hits[1])
+	if !c.Base.Log || !c.New.Log || hitsKnown {
+		return
+	}
+	var ttft, tpot [2]float64 // means over the logs of a side
+	for _, r := range c.all {
+		logs := float64(len(c.sides[r.side]))
+		ttft[r.side] += stats.Quantile(stats.Sorted(r.OfMeasured(TTFT.Column)), quickest) / logs
+		tpot[r.side] += stats.Quantile(stats.Sorted(r.OfMeasured(TPOT.Column)), quickest) / logs
+	}
+	for side, name := range sideNames {
+		prompts := ttft[side] / ttft[1-side]
+		if prompts < suspect*min(1, tpot[side]/tpot[1-side]) {
+			c.Findings.Add("reuse_differs", "The quickest requests of the %s side had their first token in %s, against %s, which their TPOT does not explain. "+
+				"If its prompts were cached, as when a benchmark is repeated, that is no speed: measure again with new prompts.", name, human.Duration(ttft[side]), human.Duration(ttft[1-side]))
+		}
+	}
 }
 
 // traffic returns what a log shows of its requests and its servers.
