@@ -44,7 +44,8 @@ func refuseUntimed(t trace.Trace) error {
 		}
 		want := fmt.Sprintf("an arrival timestamp of each task (%d of %d have none, the first is %q, line %d), or mode concurrency",
 			r.Untimed, r.Tasks, name, task.Nodes[0].Line)
-		hints := append([]string{want, "--rate R or --concurrency N runs a trace without times, and --arrival burst a batch job"}, r.Notes...)
+		hints := append([]string{want, "--rate R or --concurrency N runs a trace without times, and --arrival burst a batch job",
+			"if each row stands for many requests, leave out the file, and give --input, --output and --rate"}, r.Notes...)
 		return &setting.Error{Field: "arrival.mode", Value: ModeTrace, Want: strings.Join(hints, "\n  ")}
 	})
 }

@@ -242,8 +242,10 @@ func (m *meter) sustainAdvice(spanMs, buildUpMs float64) string {
 	case spanMs >= needMs:
 		return fmt.Sprintf("measure between %s and %s", human.Duration(buildUpMs), human.Duration(spanMs))
 	case a.Rate != nil && spanMs > 0 && !a.Capped():
+		const enoughRequests = 500 // to meet the bursts that chance makes
+		r := m.driver.trace.Report()
 		times := 2.0
-		for times*spanMs < needMs {
+		for times*spanMs < needMs || r.Independent && times*float64(r.Tasks) < enoughRequests {
 			times *= 2
 		}
 		advice = fmt.Sprintf("--rate %.6g --scale %.6g keeps that rate up for longer", *a.Rate/times, a.scale()*times)

@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// The evenness of arrivals is judged on the first of them.
+// The evenness of arrivals is judged on the first of them. Fewer than fewestArrivals do not show how they bunch up.
 const (
 	fewestArrivals = 100
 	mostArrivals   = 500

@@ -86,7 +86,7 @@ func (s *Simulation) prepare(t trace.Trace) (err error) {
 	if s.trace, err = s.options.Scalings.scaled(given, t, p); err != nil {
 		return err
 	}
-	if s.trace, err = s.options.Variation.apply(s.trace, &p.Arrival); err != nil {
+	if s.trace, err = s.options.Variation.apply(s.trace, &p.Arrival, p.Seed); err != nil {
 		return err
 	}
 	classes, err := rundir.ClassesOf(s.trace, p.SLA)

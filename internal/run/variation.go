@@ -36,7 +36,7 @@ type Stretch struct {
 }
 
 // apply returns the varied trace. a holds the run's arrivals.
-func (v Variation) apply(t trace.Trace, a *workload.Settings) (_ trace.Trace, err error) {
+func (v Variation) apply(t trace.Trace, a *workload.Settings, seed int64) (_ trace.Trace, err error) {
 	if s := v.Stretch; s != nil {
 		t = s.Cycle.Stretch(s.Slots, s.WarmUp, s.Measured)
 	}
@@ -51,10 +51,9 @@ func (v Variation) apply(t trace.Trace, a *workload.Settings) (_ trace.Trace, er
 		}
 	}
 	if v.Copies > 1 {
-		if t, err = transform.EndToEnd(t, v.Copies); err != nil {
+		if t, err = v.repeat(t, a, seed); err != nil {
 			return nil, err
 		}
-		t = atAskedRate(t, a)
 	}
 	if v.AnswerTokens > 0 && t.Report().Independent {
 		t = cutAnswers(t, v.AnswerTokens)
@@ -65,15 +64,34 @@ func (v Variation) apply(t trace.Trace, a *workload.Settings) (_ trace.Trace, er
 	return t, nil
 }
 
-// atAskedRate gives drawn arrivals the mean rate that was asked for. A short draw misses that by chance, and
+// repeat puts copies of a trace end to end. A few drawn gaps would form a pattern without any burst, so all
+// arrivals are then drawn anew.
+func (v Variation) repeat(t trace.Trace, a *workload.Settings, seed int64) (trace.Trace, error) {
+	isFew := t.Report().Tasks < fewestArrivals
+	t, err := transform.EndToEnd(t, v.Copies)
+	if err != nil || a.Rate == nil {
+		return t, err
+	}
+	rate := *a.Rate * *cmp.Or(a.Scale, new(1.0))
+	if isFew {
+		process := a.DrawnArrivals()
+		process.Rate = &rate
+		if t, err = workload.Drawn(t, process, seed); err != nil {
+			return nil, err
+		}
+	}
+	return atRate(t, rate), nil
+}
+
+// atRate gives drawn arrivals the mean rate that was asked for. A short draw misses that by chance, and
 // its copies would not average this out.
-func atAskedRate(t trace.Trace, a *workload.Settings) trace.Trace {
+func atRate(t trace.Trace, rate float64) trace.Trace {
 	r := t.Report()
-	if a.Rate == nil || !(r.LastMs > r.FirstMs) {
+	if !(r.LastMs > r.FirstMs) {
 		return t
 	}
 	drawn := 1000 * float64(r.Tasks-1) / (r.LastMs - r.FirstMs)
-	return workload.Hastened(t, *a.Rate**cmp.Or(a.Scale, new(1.0))/drawn)
+	return workload.Hastened(t, rate/drawn)
 }
 
 // part returns the tasks that the variation keeps.

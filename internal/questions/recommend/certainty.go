@@ -122,6 +122,9 @@ func cautions(sp *space.Space, best *search.Outcome, confirmed *study.Confirmati
 			found.Add("short_trace", "The measured arrivals span only %s, so the fleet may pass because the run ends before its queues have grown: set metrics.window_s to at least %.0f.",
 				human.Duration(best.SpanMs), math.Ceil(settledMs/1000))
 		}
+	case best.SpanMs < leastMs && heldLongEnough && best.Figure("num_requests") < calls:
+		found.Add("short_trace", "The trace has only %s, too few to show how your traffic varies: give a longer one, or describe it with --input, --output and --rate.",
+			human.Plural(int(best.Figure("num_requests")), "request"))
 	case best.SpanMs < leastMs && heldLongEnough:
 		found.AddAtMost(metrics.Note, "short_trace", "The trace spans only %s: use your busiest 10 minutes.", human.Duration(best.SpanMs))
 	case best.SpanMs < needMs:
