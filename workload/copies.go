@@ -25,7 +25,7 @@ func CopyFindings(t trace.Trace, s Settings) (found metrics.Findings, err error)
 	if hidden || err != nil {
 		return found, err
 	}
-	return found, addReuseFinding(t, !repeats, &found)
+	return found, addReuseFinding(t, s, &found)
 }
 
 // maxComparedCalls limits the traces, other than recordings, that are read once more to measure their copies.
@@ -33,11 +33,16 @@ const maxComparedCalls = 2000
 
 // addReuseFinding says so if copies compute less than half of the prompt tokens that their originals did, and
 // that saves a tenth of all.
-func addReuseFinding(t trace.Trace, byConversation bool, found *metrics.Findings) error {
+func addReuseFinding(t trace.Trace, s Settings, found *metrics.Findings) (err error) {
 	if t.Report().Calls > maxComparedCalls && t.Header().Source.Format != "record" {
 		return nil
 	}
-	c, err := transform.CompareCopies(t, byConversation)
+	if s.Users != nil { // as in [Steady]
+		if t, err = transform.JoinSessions(t); err != nil {
+			return err
+		}
+	}
+	c, err := transform.CompareCopies(t, s.Users == nil && s.Profile == nil)
 	expected := c.Recorded + c.Explained
 	isFarMore := c.Copied-expected >= 0.1 && 1-c.Copied < (1-expected)/2
 	if err != nil || !isFarMore {
