@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/questions/measured"
@@ -48,6 +49,11 @@ func (s *servers) judgeDrafts(l *measured.Load, found *metrics.Findings) {
 		found.Add("description_in_doubt", "The tokens of %s came %.1f at a time. If its server used speculative decoding, the factor takes that for speed: %s.", l.Name, l.Drafts.ChunkTokens, describeDrafts)
 	case described != nil && acceptanceLength(described, l.Drafts) == 0 && described.Acceptance.Rates == nil:
 		found.Add("description_in_doubt", "%s does not say how many drafts were accepted, and the factor makes up for a wrong guess: set engine.speculative.acceptance.", l.Name)
+	case described != nil && described.Acceptance.Rates == nil:
+		length := acceptanceLength(described, l.Drafts)
+		rates := slices.Repeat([]string{fmt.Sprintf("%.2f", acceptanceRate(length, described.NumTokens))}, described.NumTokens)
+		found.Add("assumed_acceptance", "%s got %.2f tokens from each pass. The fit uses that, but later runs would guess it: give them --set 'engine.speculative.acceptance=[%s]'.",
+			l.Name, length, strings.Join(rates, ","))
 	}
 }
 

@@ -194,7 +194,12 @@ func TestAFitIsRightOrRefusedOrDoubtedForItsCause(t *testing.T) {
 				if o != nil {
 					factor = o.Card.Weights[0]
 					for _, one := range o.Findings {
-						doubts = append(doubts, one.Text)
+						if one.Code != "assumed_acceptance" { // it is about later runs
+							doubts = append(doubts, one.Text)
+						}
+					}
+					if d.name == "described drafts" && !o.Findings.Has("assumed_acceptance") {
+						t.Error("the measured acceptance is not passed on")
 					}
 				}
 				if err != nil {
