@@ -50,6 +50,7 @@ type Call struct {
 	admitMs, promptMs         float64 // from its admission until its prompt was computed
 	decodeAdmitMs             float64
 	reservedFirstMs           float64 // its wait for a decode rank's blocks before the prefill
+	delayedMs                 float64 // for which a policy program held it back, with its tokenizing
 	times                     times
 
 	measured, interrupted bool // interrupted: it lost its instance
@@ -164,6 +165,9 @@ func (r *Run) newCall(row *rundir.Record) *Call {
 	if r.Logged() { // it has no times between the arrival and the first token
 		c.times[unreported] += c.times[rest]
 		c.times[rest] = 0
+	}
+	if r.Info.Policy != nil {
+		c.delayedMs = c.times[routing] - known(row.RouterQueueMs, 0)
 	}
 	if row.Admissions == 0 {
 		c.cached = -1

@@ -93,6 +93,7 @@ const (
 	tokenBudget
 	maxSeqs
 	kvMemory
+	policyDelay
 	limits
 )
 
@@ -188,6 +189,12 @@ func (e *examiner) locate(m *Miss, b bound) []*delay {
 
 // examine applies the tests to a delay.
 func (e *examiner) examine(d *delay) {
+	const tokenizingMs = 1000 // at most
+	if d.early && d.delayedMs > max(tokenizingMs, d.ttftMs()/2) {
+		d.limit = policyDelay
+		d.holds = []Cause{HeldBack}
+		return
+	}
 	m, untilMs := d.Miss, d.endMs
 	if d.early {
 		untilMs = m.promptMs

@@ -105,6 +105,9 @@ func (v *verdict) because(r *Reason, own delays, p *pool) string {
 		return "the router" + in + " sent them to an instance that held more than twice the requests of the others"
 	case HeldBack:
 		held, _ := commonest(own, limitOf)
+		if held == policyDelay {
+			return "the policy program delayed them before their instance" + in + " got them"
+		}
 		return limitWords[held] + in + " kept them in the queue, although their instance had time"
 	case Interrupted:
 		return "other prompts" + in + " interrupted their decoding, while their TTFT had time to spare"
