@@ -81,6 +81,8 @@ func (c *comparison) checkGates() {
 	}
 	if len(c.options.Gates) > 0 && c.barred(&c.New) {
 		c.Regressions = append(c.Regressions, "the new side "+c.New.LessWork)
+	} else if len(c.options.Gates) > 0 && c.lacksTasks() {
+		c.Regressions = append(c.Regressions, "the trace of the new side has fewer tasks")
 	}
 }
 

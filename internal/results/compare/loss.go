@@ -159,6 +159,14 @@ func (c *comparison) onlyCallsDiffer() bool {
 	return c.sides[0][0].Digest() != c.sides[1][0].Digest() && tasks[0] == tasks[1] && !hasLoss
 }
 
+// lacksTasks reports whether the new side was given fewer tasks by another trace, as by an agent that crashed. Those
+// are no failed requests, so no option ignores them.
+func (c *comparison) lacksTasks() bool {
+	tasks := c.meanOfSides("tasks.released")
+	timed := slices.ContainsFunc(c.all, (*run).Timed)
+	return c.hasTasks && !timed && c.sides[0][0].Digest() != c.sides[1][0].Digest() && tasks[1] < tasks[0]
+}
+
 // barred reports whether a side may not win.
 func (c *comparison) barred(s *Side) bool {
 	return s.LessWork != "" && c.options.Failures != FailuresIgnore
