@@ -34,7 +34,8 @@ func (w *alternativeSearch) wanted() (all []rivalGroup) {
 		has := w.search.tried.best(func(o *Outcome) bool { return o.Has(v.axis, v.label) }) != nil
 		explored := v.axis == tunable.GPU || has && (v.axis == space.PoolsAxis || !w.search.isShown(v.axis))
 		if !explored {
-			all = append(all, rivalGroup{shapes: w.search.space.ShapesWith(v.axis, v.label), axis: v.axis, shown: w.search.isShown(v.axis), asked: w.search.scope.IsOwnAxis(v.axis)})
+			shapes := slices.Concat(w.search.space.ShapesWith(v.axis, v.label), w.search.space.Beside(w.best.Shape, v.axis, v.label))
+			all = append(all, rivalGroup{shapes: shapes, axis: v.axis, shown: w.search.isShown(v.axis), asked: w.search.scope.IsOwnAxis(v.axis)})
 		}
 	}
 	if !w.best.IsMeasured() && !w.search.brief {

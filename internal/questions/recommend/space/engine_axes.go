@@ -128,7 +128,7 @@ type Gap struct{ Below, Between, Above *Shape }
 func (b *builder) fillGaps() {
 	for _, a := range engineAxes {
 		key, value := a.keyIn(b.scope.Fixed), func(h *Shape) int { return a.inUse(h.pools[0]) }
-		varied := Where(b.space.shapes, func(h *Shape) bool {
+		varied := Where(slices.Concat(b.space.shapes, b.space.advisory), func(h *Shape) bool {
 			return b.scope.Axes == nil && a.unit > 0 && h.Kind != PairedPools && h.labels[key] != ""
 		})
 		for _, row := range GroupBy(varied, func(h *Shape) string { return fmt.Sprint(h.labels.with(key, "")) }) {

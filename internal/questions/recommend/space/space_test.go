@@ -201,3 +201,14 @@ func TestTiesGoToTheSimplerFleet(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryRouterCanHaveABudgetBetweenTheUsualOnes(t *testing.T) {
+	sp := ask{trace: sparse(t), set: []string{"latency.gpu=h100-sxm", "sla.ttft_ms=1000"}, command: "vllm serve meta-llama/Llama-3.1-8B"}.list(t)
+	gap := sp.Gaps()[0].Between
+	for _, router := range []string{"least_loaded", "round_robin", "random", "power_of_two"} {
+		beside := sp.Beside(gap, tunable.Router, router)
+		if len(beside) != 1 || !beside[0].Has(tunable.Router, router) || beside[0].Differences(gap) > 1 {
+			t.Errorf("%s: %d shapes beside %v", router, len(beside), gap.Labels())
+		}
+	}
+}
