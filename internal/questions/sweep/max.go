@@ -98,6 +98,7 @@ func CheckSearch(g Grid, mode string, target *study.Target) error {
 // search finds the knee for each combination of the other axes that a shard holds.
 func (l *Lab) search(ctx context.Context, base *config.Base, g Grid, shard Shard) (*study.Sweep, error) {
 	series, axis := make([][]study.Row, shard.Size(g)), g[len(g)-1].Name
+	doubts := make([]metrics.Findings, len(series))
 	err := l.Runner.Each(ctx, len(series), func(ctx context.Context, i int) (err error) {
 		point := shard.Index + i*shard.Of
 		instances := 0
@@ -109,16 +110,47 @@ func (l *Lab) search(ctx context.Context, base *config.Base, g Grid, shard Shard
 		series[i], err = climb(g.Names(), firstLoad(axis, max(1, instances)), &l.Target, func(load float64) (study.Row, error) {
 			return l.row(ctx, base, g.At(load), g.Choice(point))
 		})
+		if err == nil && axis == Scale && !g.Sets(base, seedKey) {
+			doubts[i], err = l.byChance(ctx, base, g, point, series[i])
+		}
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
 	s := concludeSearch(g.Names(), slices.Concat(series...), l.Target)
+	s.Findings.Join(slices.Concat(doubts...)...)
 	if shard != Whole {
 		s.Knees = nil
 	}
 	return s, nil
+}
+
+const seedKey = "seed"
+
+// byChance warns if other seeds miss the target well below the scale that a search has found for a point of the
+// grid. The seed decides how copies overlap and how drawn arrivals bunch up, which matters most in a small trace.
+func (l *Lab) byChance(ctx context.Context, base *config.Base, g Grid, point int, rows []study.Row) (found metrics.Findings, err error) {
+	const otherSeeds, wellBelow, manyCalls = 3, 0.85, 5000
+	meets := kneeOf(rows, &l.Target).Meets
+	callsAtOne := rows[0].Figure("num_requests") / load(&rows[0])
+	if meets == nil || callsAtOne**meets > manyCalls {
+		return nil, nil
+	}
+	lower := math.Floor(100*wellBelow**meets) / 100
+	for seed := base.Written().Seed + 1; seed <= base.Written().Seed+otherSeeds; seed++ {
+		b, _ := base.With(keys.Assign("the search", seedKey, fmt.Sprint(seed))) // a valid assignment
+		row, err := l.row(ctx, b, g.At(max(lowestScale, lower)), g.Choice(point))
+		if err != nil {
+			return nil, err
+		}
+		if row.Status == study.OK && !row.Meets(&l.Target) {
+			found.Add("fragile", "With --seed %d, even %s misses the target, so the scale %v passes by chance: use a longer trace, or add --vary seed=1..5.",
+				seed, describe(g.Names(), row.Labels), *meets)
+			break
+		}
+	}
+	return found, nil
 }
 
 // SearchLive is [Rising] for a grid of one axis that searches.
