@@ -34,6 +34,13 @@ func (t *Trace) tokenized(source trace.Trace, err error) (trace.Trace, error) {
 	if err != nil {
 		return nil, err
 	}
+	const usual = 1.5 // the tokenizers of today's models differ by less
+	r := result.Report()
+	ratio := float64(r.InputTokens) / float64(max(1, source.Report().InputTokens))
+	isUnusual := ratio > usual || ratio < 1/usual
+	if isUnusual && source.Header().Source.Format == "record" { // other formats may only estimate their lengths
+		r.Notes = append(r.Notes, fmt.Sprintf("the tokenizer makes the prompts %.2g times as long as they were recorded", ratio))
+	}
 	return result, nil
 }
 
