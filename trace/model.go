@@ -271,8 +271,8 @@ type Report struct {
 	Classes map[string]int
 	// Measured counts the calls whose first token or end was recorded.
 	Measured int
-	// LongestGapMs is the longest recorded time between two tokens of a call, or 0 if the format has none.
-	LongestGapMs float64
+	// GapsMs holds the recorded times between two tokens of all calls, if the format has them.
+	GapsMs []float64
 }
 
 // NoteOnRows adds a note that is about n of the rows or calls.

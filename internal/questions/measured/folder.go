@@ -105,10 +105,7 @@ func writeRequests(draft *rundir.Draft, t *answered) (*metrics.Summary, error) {
 	if err != nil {
 		return nil, err
 	}
-	uses := make([]metrics.Use, max(1, len(servers)))
-	for i := range uses {
-		uses[i] = metrics.Use{Instance: int32(i), BusyMs: math.NaN()}
-	}
+	uses := usesOf(len(servers), t.Report().GapsMs)
 	summary, err := tally.Summary(metrics.Run{LatencyModel: metrics.Measured, InTrace: calls, Uses: uses})
 	if err != nil {
 		return nil, err
@@ -119,13 +116,24 @@ func writeRequests(draft *rundir.Draft, t *answered) (*metrics.Summary, error) {
 	if !cached { // logs write 0 for a count that their servers do not report
 		summary.ReuseRatio, summary.FirstReuse = math.NaN(), math.NaN()
 	}
-	if ms := t.Report().LongestGapMs; ms > 0 {
-		summary.Latencies.ITL.Max = ms
-	}
 	summary.NotRead = t.Report().NotRead
 	summary.Findings.Join(rundir.TraceFindings(t, false)...)
 	summary.Findings.Join(timeFindings(doubt.Text, untimed, calls)...)
 	return summary, nil
+}
+
+// usesOf returns at least one server. The first has all gaps between tokens, since only benchmarks of one server
+// record them.
+func usesOf(servers int, gapsMs []float64) []metrics.Use {
+	uses := make([]metrics.Use, max(1, servers))
+	for i := range uses {
+		uses[i] = metrics.Use{Instance: int32(i), BusyMs: math.NaN()}
+	}
+	uses[0].Gaps = &metrics.Gaps{}
+	for _, ms := range gapsMs {
+		uses[0].Gaps.Add(ms)
+	}
+	return uses
 }
 
 // timeFindings names a doubt about a log's times, which may be "", and the calls that have none.

@@ -20,7 +20,9 @@ func (c *comparison) describeLogs() {
 	c.Changed = append(c.Changed, c.differences((*run).traffic)...)
 	lacksTwin := func(r *run) bool { return !slices.ContainsFunc(c.sides[1-r.side], r.hasTrafficOf) }
 	if !slices.ContainsFunc(c.all, lacksTwin) {
-		c.Work = slices.DeleteFunc(c.Work, func(d Difference) bool { return d.What == "trace" })
+		variesAlike := func(d Difference) bool { return d.Base == d.New }
+		c.Changed = slices.DeleteFunc(c.Changed, variesAlike)
+		c.Work = slices.DeleteFunc(c.Work, func(d Difference) bool { return d.What == "trace" || variesAlike(d) })
 		c.SameWork = len(c.Work) == 0
 	}
 	for i, d := range c.Work {

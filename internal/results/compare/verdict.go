@@ -105,8 +105,6 @@ func (r *run) whyMissing(f *Figure, infinite bool) string {
 		return "the long tasks outlast " + r.Name + "; a bound on makespan in --slo runs them to their end"
 	case f.latency == Makespan && r.tasks != nil:
 		return "no task completed in " + r.Name
-	case f.latency == ITL && r.IsLog():
-		return "single gaps between tokens are not read from a log"
 	case infinite:
 		return r.Name + " has no values by request"
 	}

@@ -61,7 +61,9 @@ func (sp *Space) ShapesWith(axis, label string) []*Shape {
 
 // Beside returns the shapes in the gaps that differ from another only by having a value of an axis.
 func (sp *Space) Beside(other *Shape, axis, label string) []*Shape {
-	return Where(sp.between(), func(h *Shape) bool { return h.Cell == other.Cell && maps.Equal(h.labels, other.labels.with(axis, label)) })
+	return Where(sp.between(), func(h *Shape) bool {
+		return h.Cell == other.Cell && maps.Equal(h.labels, other.labels.with(axis, label))
+	})
 }
 
 // Counterpart returns the shape that equals one of another space, or nil.

@@ -4,6 +4,7 @@ package results
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -104,14 +105,7 @@ func OpenGuideLLM(inputs []*trace.Input, _ reading.Options) (trace.Trace, error)
 // OpenVLLMBench reads the result of vllm bench serve --save-result --save-detailed.
 func OpenVLLMBench(inputs []*trace.Input, _ reading.Options) (trace.Trace, error) {
 	var stated limits
-	longestMs := 0.0
-	gapMs := func(v jsonrow.Value) float64 {
-		ms := v.Seconds()
-		if ms > longestMs { // so only the first pass writes
-			longestMs = ms
-		}
-		return ms
-	}
+	gapsMs := map[string][]float64{} // by call, since the files are read more than once
 	t, err := stated.noteClosedLoop(reading.Requests(inputs, header(VLLMBench, "s", "first start"), func(p *reading.Pass, v jsonrow.Value) (calls []trace.Node) {
 		stated.add(v.Opt("max_concurrency").Count())
 		lengths := v.Get("input_lens").List()
@@ -131,16 +125,31 @@ func OpenVLLMBench(inputs []*trace.Input, _ reading.Options) (trace.Trace, error
 			}
 			startMs := p.Origin(starts[i].Seconds())
 			firstMs := startMs + ttfts[i].Seconds()
-			p.Record(&n, startMs, firstMs, firstMs+reading.Sum(gaps[i], gapMs))
+			p.Record(&n, startMs, firstMs, firstMs+reading.Sum(gaps[i], jsonrow.Value.Seconds))
+			gapsMs[n.ID] = durations(gaps[i])
 			calls = append(calls, n)
 		}
 		p.Entries(len(lengths))
 		return calls
 	}))
-	if err == nil {
-		t.Report().LongestGapMs = longestMs
+	if err != nil {
+		return nil, err
 	}
-	return t, err
+	for _, id := range slices.Sorted(maps.Keys(gapsMs)) {
+		t.Report().GapsMs = append(t.Report().GapsMs, gapsMs[id]...)
+	}
+	return t, nil
+}
+
+// durations reads a list of seconds, which may be absent, as milliseconds.
+func durations(list jsonrow.Value) (ms []float64) {
+	if !list.Exists() {
+		return nil
+	}
+	for _, v := range list.List() {
+		ms = append(ms, v.Seconds())
+	}
+	return ms
 }
 
 // recordCached keeps the hit in the prefix cache that a server reported for a call.
