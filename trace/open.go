@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/trace/internal/linefile"
 )
@@ -165,11 +167,21 @@ func checkLengths(t *Task, places []position) error {
 	return nil
 }
 
+// noteSeveralAnswers notes the calls of a task whose parameter n asked for more answers than the one that they hold.
+func (r *Report) noteSeveralAnswers(t *Task) {
+	for i := range t.Nodes {
+		if d := t.Nodes[i].Details; d != nil && d.Sampling != nil && gjson.GetBytes(d.Sampling, "n").Num > 1 {
+			r.NoteOnRows(1, "some calls asked for several answers (n), but only the first of each is replayed, so their real cost is higher")
+		}
+	}
+}
+
 // count adds a task to the report.
 func (y *tally[R]) count(t *Task) {
 	r := &y.report
 	r.Tasks++
 	r.countClasses(t)
+	r.noteSeveralAnswers(t)
 	if math.IsNaN(t.ReleaseMs) {
 		r.Untimed++
 	} else {
