@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 	"github.com/reprise-sim/reprise/trace"
@@ -99,6 +100,8 @@ func TraceFindings(t trace.Trace, timed bool) (found metrics.Findings) {
 	for _, l := range r.LeftOut {
 		if l.Reason == trace.Duplicate || l.Reason == trace.ResponseCache || l.Reason == trace.WarmUp || l.Reason == trace.SumOfRows {
 			found.AddAtMost(weight, "not_requests", "%d of the trace's %s are no load on the servers (%s) and are left out: --rows plain keeps them.", l.Rows, human.Plural(r.Rows, "row"), l.Reason)
+		} else if l.Reason == tasks.FailedRequest {
+			found.AddAtMost(weight, "rows_left_out", "%d of the trace's %s are left out (%s), so the run lacks their load, and does not count them as misses: if timeouts cut them, give them their real lengths.", l.Rows, human.Plural(r.Rows, "row"), l.Reason)
 		} else if !slices.Contains(notRequests, l.Reason) {
 			found.AddAtMost(weight, "rows_left_out", "%d of the trace's %s are left out (%s), so the load is lower than the file's: mend or remove them.", l.Rows, human.Plural(r.Rows, "row"), l.Reason)
 		}

@@ -59,6 +59,7 @@ type census struct {
 
 	moreInput, moreOutput, fromTotal int // rows, as in [row]
 	split                            int // rows with several runs of a model
+	failed                           int // rows that have a part of their answer
 	logged                           int // rows that state their cached tokens
 	cachedTokens                     int64
 }
@@ -92,6 +93,9 @@ func (c *census) add(w *row) {
 	}
 	if w.cached >= 0 {
 		c.logged, c.cachedTokens = c.logged+1, c.cachedTokens+int64(min(w.cached, w.input))
+	}
+	if w.served.finish == trace.FinishFailed {
+		c.failed++
 	}
 	if w.moreInput {
 		c.moreInput++
@@ -188,6 +192,9 @@ func (c *census) describe(report *trace.Report) {
 	c.overlaps.describe(report)
 	if c.split > 0 {
 		addNote(report, &report.Minor, human.Plural(c.split, "response")+" with several runs of a model: each run is a call")
+	}
+	if c.failed > 0 {
+		report.NoteOnRows(c.failed, human.Plural(c.failed, "request")+" failed during the answer, as by a timeout, and only the logged part is replayed, so the whole answers would take longer")
 	}
 	if c.fromTotal > 0 {
 		report.NoteOnRows(c.fromTotal, fmt.Sprintf("the total exceeds prompt and output in %s: the rest is added to the output as reasoning (--rows plain keeps the counts)", human.Plural(c.fromTotal, "row")))
