@@ -56,9 +56,8 @@ func (s *Sample) Add(r *metrics.Row) {
 	if ok && one.unusable == "" {
 		s.verdicts.add(one.times, r)
 	}
-	if ok && one.unusable == reasonFailed { // it missed every bound
-		never := math.Inf(1)
-		s.verdicts.add(Times{TTFTMs: never, TPOTMs: never, E2EMs: never}, r)
+	if ok && one.unusable == reasonFailed {
+		s.verdicts.addFailed(r)
 	}
 	if ok && r.Status == metrics.Completed && s.timeSet.add(one.times, one.unusable, r.RequestedTokens) {
 		s.simulated = append(s.simulated, one.times.Of(r))

@@ -20,6 +20,7 @@ type verdicts struct {
 type tally struct {
 	requests, partial   int // partial: the log lacks the time for one of their bounds
 	measured, simulated int // misses
+	failed              int // in the log
 }
 
 // tallyOf returns the tally to which a request of a class belongs.
@@ -82,11 +83,26 @@ func (v *verdicts) add(t Times, r *metrics.Row) {
 	}
 }
 
+// addFailed judges a request that failed in the log, and so missed every bound there.
+func (v *verdicts) addFailed(r *metrics.Row) {
+	if v.sla == nil || r.Status == metrics.Unfinished {
+		return
+	}
+	n := v.tallyOf(r.Class)
+	n.requests++
+	n.measured++
+	n.failed++
+	if bounds := v.sla.For(r.Class); r.Status != metrics.Completed || !bounds.Good(r) {
+		n.simulated++
+	}
+}
+
 // describe adds both attainments to a summary that has the log's medians. If the same fleet has probably served
 // both sides, it adds a finding where they contradict each other. If classes have their own targets, the
 // attainments are those of the lowest class, or of the lowest one in which the sides contradict each other.
 func (v *verdicts) describe(s *metrics.Summary, sameFleet bool) {
 	boundsRequests := v.sla != nil && (v.sla.For("") != metrics.SLA{} || v.sla.OwnTargets() != nil)
+	maps.DeleteFunc(v.counts, func(_ string, n *tally) bool { return n.failed == n.requests }) // the log can judge no other
 	if len(v.counts) == 0 || !boundsRequests {
 		return
 	}
