@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -110,7 +111,7 @@ func (l *Lab) search(ctx context.Context, base *config.Base, g Grid, shard Shard
 		series[i], err = climb(g.Names(), firstLoad(axis, max(1, instances)), &l.Target, func(load float64) (study.Row, error) {
 			return l.row(ctx, base, g.At(load), g.Choice(point))
 		})
-		if err == nil && axis == Scale && !g.Sets(base, seedKey) {
+		if err == nil && axis == Scale && !g.Sets(base, tunable.Seed) {
 			doubts[i], err = l.byChance(ctx, base, g, point, series[i])
 		}
 		return err
@@ -126,8 +127,6 @@ func (l *Lab) search(ctx context.Context, base *config.Base, g Grid, shard Shard
 	return s, nil
 }
 
-const seedKey = "seed"
-
 // byChance warns if other seeds miss the target well below the scale that a search has found for a point of the
 // grid. The seed decides how copies overlap and how drawn arrivals bunch up, which matters most in a small trace.
 func (l *Lab) byChance(ctx context.Context, base *config.Base, g Grid, point int, rows []study.Row) (found metrics.Findings, err error) {
@@ -139,7 +138,7 @@ func (l *Lab) byChance(ctx context.Context, base *config.Base, g Grid, point int
 	}
 	lower := math.Floor(100*wellBelow**meets) / 100
 	for seed := base.Written().Seed + 1; seed <= base.Written().Seed+otherSeeds; seed++ {
-		b, _ := base.With(keys.Assign("the search", seedKey, fmt.Sprint(seed))) // a valid assignment
+		b, _ := base.With(keys.Assign("the search", tunable.Seed, fmt.Sprint(seed))) // a valid assignment
 		row, err := l.row(ctx, b, g.At(max(lowestScale, lower)), g.Choice(point))
 		if err != nil {
 			return nil, err

@@ -92,7 +92,7 @@ func (c *comparison) hidesLongerTasks(g Gate) bool {
 	tasks := c.meanOfSides("tasks.completed")
 	calls := c.meanOfSides("accounting.completed")
 	inModel := c.meanOfSides("tasks.mean_in_model_ms")
-	hasMoreCalls := c.sides[0][0].Digest() != c.sides[1][0].Digest() && calls[1]/tasks[1] > calls[0]/tasks[0]
+	hasMoreCalls := !c.hasOneTrace() && calls[1]/tasks[1] > calls[0]/tasks[0]
 	return hasMoreCalls && inModel[1] > inModel[0]*(1+g.Limit+rounding)
 }
 

@@ -156,7 +156,7 @@ func (c *comparison) weighWork() {
 func (c *comparison) onlyCallsDiffer() bool {
 	tasks := c.meanOfSides("tasks.completed")
 	hasLoss := slices.ContainsFunc(c.all, func(r *run) bool { return r.WholeRun().Lost > 0 })
-	return c.sides[0][0].Digest() != c.sides[1][0].Digest() && tasks[0] == tasks[1] && !hasLoss
+	return !c.hasOneTrace() && tasks[0] == tasks[1] && !hasLoss
 }
 
 // lacksTasks reports whether the new side was given fewer tasks by another trace, as by an agent that crashed. Those
@@ -164,7 +164,7 @@ func (c *comparison) onlyCallsDiffer() bool {
 func (c *comparison) lacksTasks() bool {
 	tasks := c.meanOfSides("tasks.released")
 	timed := slices.ContainsFunc(c.all, (*run).Timed)
-	return c.hasTasks && !timed && c.sides[0][0].Digest() != c.sides[1][0].Digest() && tasks[1] < tasks[0]
+	return c.hasTasks && !timed && !c.hasOneTrace() && tasks[1] < tasks[0]
 }
 
 // barred reports whether a side may not win.

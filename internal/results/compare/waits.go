@@ -11,8 +11,7 @@ import (
 // tool times, which change a makespan whatever the system does. Otherwise it returns "".
 func (c *comparison) recordedTime() string {
 	const leastShare = 0.01 // of the mean makespan
-	sameTrace := c.sides[0][0].Digest() == c.sides[1][0].Digest()
-	if sameTrace || c.changed("arrival.") {
+	if c.hasOneTrace() || c.changed("arrival.") {
 		return ""
 	}
 	waits := c.meanOfSides("tasks.mean_waiting_ms")

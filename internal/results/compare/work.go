@@ -55,6 +55,9 @@ func joinFew(values []string) string {
 	return strings.Join(values, " / ")
 }
 
+// hasOneTrace reports whether the first runs of both sides replayed the same trace.
+func (c *comparison) hasOneTrace() bool { return c.sides[0][0].Digest() == c.sides[1][0].Digest() }
+
 // compareWork checks that all runs did the same work.
 func (c *comparison) compareWork() {
 	c.Work = c.differences(func(r *run) []fact { return r.facts })

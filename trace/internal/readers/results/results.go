@@ -125,8 +125,14 @@ func OpenVLLMBench(inputs []*trace.Input, _ reading.Options) (trace.Trace, error
 			}
 			startMs := p.Origin(starts[i].Seconds())
 			firstMs := startMs + ttfts[i].Seconds()
-			p.Record(&n, startMs, firstMs, firstMs+reading.Sum(gaps[i], jsonrow.Value.Seconds))
-			gapsMs[n.ID] = durations(gaps[i])
+			var ownMs []float64
+			decodeMs := reading.Sum(gaps[i], func(gap jsonrow.Value) float64 {
+				ms := gap.Seconds()
+				ownMs = append(ownMs, ms)
+				return ms
+			})
+			p.Record(&n, startMs, firstMs, firstMs+decodeMs)
+			gapsMs[n.ID] = ownMs
 			calls = append(calls, n)
 		}
 		p.Entries(len(lengths))
@@ -139,17 +145,6 @@ func OpenVLLMBench(inputs []*trace.Input, _ reading.Options) (trace.Trace, error
 		t.Report().GapsMs = append(t.Report().GapsMs, gapsMs[id]...)
 	}
 	return t, nil
-}
-
-// durations reads a list of seconds, which may be absent, as milliseconds.
-func durations(list jsonrow.Value) (ms []float64) {
-	if !list.Exists() {
-		return nil
-	}
-	for _, v := range list.List() {
-		ms = append(ms, v.Seconds())
-	}
-	return ms
 }
 
 // recordCached keeps the hit in the prefix cache that a server reported for a call.
