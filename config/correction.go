@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/terms"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
@@ -71,12 +72,12 @@ func (c *Config) adoptLimits() map[string]bool {
 	if c.wrote("engine.backend") && e.Backend != card.Deployment.Backend {
 		return nil
 	}
-	const sequences, tokens = "engine.max_num_seqs", "engine.max_num_batched_tokens"
+	const tokens = "engine.max_num_batched_tokens"
 	was := card.Server
-	adopt(c, sequences, &e.MaxNumSeqs, was.Sequences)
+	adopt(c, tunable.Sequences, &e.MaxNumSeqs, was.Sequences)
 	adopt(c, tokens, &e.MaxNumBatchedTokens, was.BatchedTokens)
-	adopt(c, "engine.max_model_len", &e.MaxModelLen, clone(was.Context))
-	return map[string]bool{sequences: was.Sequences > 0, tokens: was.BatchedTokens > 0}
+	adopt(c, tunable.Context, &e.MaxModelLen, clone(was.Context))
+	return map[string]bool{tunable.Sequences: was.Sequences > 0, tokens: was.BatchedTokens > 0}
 }
 
 // adoptBasis fills in the rules and the kernels to which the factor of a correction is relative.

@@ -111,32 +111,41 @@ const (
 	leastEach = 5
 )
 
-// isLopsided reports whether some instance of a pool got under half the requests of the busiest, and had under a
-// tenth of its TTFT. It ignores those that lived for less than half the run, and leaves idle ones to findIdle.
-func (s *Summary) isLopsided(pool []InstanceSummary, uses []Use) bool {
-	type load struct{ rate, ttftMs float64 }
-	var loads []load
-	var busiest load
+// longLived returns the instances of a pool that lived for over half the run, and their requests per ms of life.
+func (s *Summary) longLived(pool []InstanceSummary, uses []Use) (instances []*InstanceSummary, rates []float64) {
 	for i := range pool {
 		if lifeMs := s.DurationMs - uses[i].AbsentMs(s.DurationMs); lifeMs > s.DurationMs/2 {
-			l := load{float64(pool[i].Requests) / lifeMs, pool[i].MeanTTFTMs}
-			loads = append(loads, l)
-			if l.rate > busiest.rate {
-				busiest = l
-			}
+			instances = append(instances, &pool[i])
+			rates = append(rates, float64(pool[i].Requests)/lifeMs)
 		}
 	}
-	return slices.ContainsFunc(loads, func(l load) bool { return l.rate < busiest.rate/2 && l.rate > 0 && l.ttftMs < busiest.ttftMs/10 })
+	return instances, rates
 }
 
-// findIdle finds the idle instances of one pool. It ignores those that lived for less than half the run.
-func (s *Summary) findIdle(pool []InstanceSummary, uses []Use) {
-	var rates []float64 // requests per ms of life
-	var requests int64
-	for i := range pool {
-		if lifeMs := s.DurationMs - uses[i].AbsentMs(s.DurationMs); lifeMs > s.DurationMs/2 {
-			rates, requests = append(rates, float64(pool[i].Requests)/lifeMs), requests+pool[i].Requests
+// isLopsided reports whether some long-lived instance of a pool got under half the requests of the busiest, and
+// had under a tenth of its TTFT. It leaves those without requests to findIdle.
+func (s *Summary) isLopsided(pool []InstanceSummary, uses []Use) bool {
+	instances, rates := s.longLived(pool, uses)
+	if len(rates) < 2 {
+		return false
+	}
+	most := slices.Max(rates)
+	busiest := instances[slices.Index(rates, most)]
+	for i, rate := range rates {
+		underused := rate > 0 && rate < most/2
+		if underused && instances[i].MeanTTFTMs < busiest.MeanTTFTMs/10 {
+			return true
 		}
+	}
+	return false
+}
+
+// findIdle finds the idle ones among the long-lived instances of one pool.
+func (s *Summary) findIdle(pool []InstanceSummary, uses []Use) {
+	instances, rates := s.longLived(pool, uses)
+	var requests int64
+	for _, in := range instances {
+		requests += in.Requests
 	}
 	if len(rates) < 2 || requests < leastEach*int64(len(rates)) {
 		return

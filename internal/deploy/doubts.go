@@ -23,7 +23,7 @@ func (d *Deployment) doubtMemory(found *metrics.Findings) {
 		found.Add("approximate_cache", "Unlike the server, Reprise reserves this model's Mamba states for every sequence, so this run has at most %d on a DP rank instead of %d.",
 			d.Engine.MaxNumSeqs, d.askedSequences)
 	}
-	if !d.derivesCache() || d.hasMeasuredCache() {
+	if !d.hasUncertainCache() {
 		return
 	}
 	logged := `"Available KV cache memory"`
@@ -48,9 +48,12 @@ func (d *Deployment) derivesCache() bool {
 	return d.Memory != nil && d.Shortage == nil && d.Engine.KVCacheMemoryBytes == 0 && d.Engine.NumGPUBlocks == d.Memory.Blocks
 }
 
+// hasUncertainCache reports whether the size of the KV cache is an estimate that no server has confirmed.
+func (d *Deployment) hasUncertainCache() bool { return d.derivesCache() && !d.hasMeasuredCache() }
+
 // SurelyHeld is [Deployment.Longest] for a cache that is smaller by the usual error of its estimate.
 func (d *Deployment) SurelyHeld() int {
-	if !d.derivesCache() || d.hasMeasuredCache() {
+	if !d.hasUncertainCache() {
 		return d.Longest()
 	}
 	left := 1 - reserveError/d.Memory.Bytes(d.Memory.Blocks)

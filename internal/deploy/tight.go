@@ -7,7 +7,7 @@ import (
 // TightCache returns the bytes of a tight KV cache without the usual error of its estimate, or 0 if the cache is not
 // tight. worse reports a greater doubt: the server may not start, or its weights may take far more.
 func (d *Deployment) TightCache() (bytes float64, worse bool) {
-	if !d.derivesCache() || d.hasMeasuredCache() {
+	if !d.hasUncertainCache() {
 		return 0, false
 	}
 	cache := d.Memory.Bytes(d.Memory.Blocks)
