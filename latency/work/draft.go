@@ -11,14 +11,20 @@ import (
 // own checkpoint, so it is assumed to be that of DFlash's published drafts (Chen et al. 2026).
 var draftDepths = map[string]int{"eagle": 1, "mtp": 1, "dflash": 5, "dspark": 5}
 
+// eagleVocab is the draft_vocab_size of 25 of SpecForge's 26 configurations of EAGLE-3.
+const eagleVocab = 32000
+
 // Drafter returns the draft model of speculative decoding: decoder layers on the GPUs of the last
-// stage, with the target's embedding and LM head. It returns nil for methods without one.
+// stage, with the target's embedding and LM head, or EAGLE's smaller head. It returns nil for methods without one.
 func (d *Deployment) Drafter(draft latency.Draft) *Deployment {
 	if draft.Tokens < 1 || draftDepths[draft.Method] == 0 {
 		return nil
 	}
 	own, model := *d, *d.Model
 	model.Layers = []arch.Layer{draftLayer(&model, draft.Method)}
+	if draft.Method == "eagle" {
+		model.Vocab = min(model.Vocab, eagleVocab)
+	}
 	own.Model = &model
 	own.Layout.PP = 1
 	own.Placement = nil
