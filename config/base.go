@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/files/input"
@@ -51,6 +50,10 @@ func (b *Base) With(set ...keys.Assignment) (*Base, error) {
 	next := b.copy()
 	c := next.c
 	for _, a := range set {
+		before := c.reading
+		if a.File() != "" {
+			before = before.Fork(c)
+		}
 		path := c.reading.Apply(a)
 		c.servers().yieldPools(path)
 		c.servers().yieldAutoscaler(path)
@@ -59,7 +62,8 @@ func (b *Base) With(set ...keys.Assignment) (*Base, error) {
 			continue
 		}
 		c.anchor(func(key string) string {
-			if o, _ := c.reading.Origin(key); keys.Within(key, path) && strings.HasPrefix(o.At, a.File()+":") {
+			was, _ := before.Written(key)
+			if is, _ := c.reading.Written(key); is != was {
 				return input.Dir(a.File())
 			}
 			return ""
@@ -116,8 +120,8 @@ func (b *Base) Given() (inArguments, inFile []string) {
 		o, _ := b.c.reading.Written(l.Path)
 		isChanged := slices.ContainsFunc(changed, func(other string) bool { return keys.Within(key, other) || keys.Within(other, key) })
 		switch {
-		case !isChanged, b.c.ofServer(l.Path), fromFleet(o), o.At == "--vary", o.At == policyFlag:
-		case o.Dir == "":
+		case !isChanged, b.c.ofServer(l.Path), o.Kind == keys.Server, o.Kind == keys.Varied, o.Kind == keys.Code:
+		case o.Kind != keys.File:
 			inArguments = append(inArguments, key)
 		default:
 			inFile = append(inFile, key)

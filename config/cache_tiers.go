@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"math"
-	"path/filepath"
 	"slices"
 
 	"github.com/reprise-sim/reprise/cluster"
@@ -44,7 +43,7 @@ func (c *Config) keepHostRates(derived []string) {
 	case !cache.Host() && cache.L1GBps == cluster.CacheDefaults().L1GBps: // it had no rate in use
 		c.reading.Forget(hostRateKey)
 	case cache.Host() && derived != nil && !c.wrote(storeRateKey):
-		c.reading.Mark(storeRateKey, keys.Origin{At: c.earlier.file, Dir: filepath.Dir(c.earlier.file)})
+		c.reading.Mark(storeRateKey, c.earlier.origin())
 	}
 }
 
@@ -57,7 +56,7 @@ func (s servers) resizeHostCache(assigned string) {
 		return
 	}
 	origin, _ := s.c.reading.Written(tunable.HostGiB)
-	if !fromFleet(origin) {
+	if origin.Kind != keys.Server {
 		return
 	}
 	gib := s.fleet.Pools[0].Command().HostGiBPerGPU()
@@ -70,7 +69,7 @@ func (s servers) resizeHostCache(assigned string) {
 		}
 	}
 	if gib > 0 {
-		s.c.reading.SetBy(origin.At, tunable.HostGiB+"="+servercmd.Decimal(gib))
+		s.c.reading.SetAs(origin.Kind, origin.At, tunable.HostGiB+"="+servercmd.Decimal(gib))
 	}
 }
 

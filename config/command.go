@@ -12,7 +12,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/metrics"
@@ -76,13 +75,7 @@ func (s servers) applyCommand(given *Sources) error {
 	if err != nil {
 		return err
 	}
-	r := s.newFleetReader(given, commandFlag, fleet)
-	for i, p := range fleet.Pools {
-		if c := p.Command(); c.Image != "" {
-			r.readVersion(i, servercmd.ImageVersion(c.Engine(), c.Image))
-		}
-	}
-	return r.apply()
+	return s.newFleetReader(given, commandFlag, fleet).apply()
 }
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
@@ -142,18 +135,13 @@ func (s servers) record() *rundir.ServerCommand {
 	record.Keys = slices.DeleteFunc(slices.Clone(record.Keys), func(key string) bool {
 		_, exists := keys.Lookup(s.c, key)
 		o, written := s.c.reading.Written(key)
-		return !exists || written && o.Dir == "" && !fromFleet(o)
+		return !exists || written && o.Kind != keys.File && o.Kind != keys.Server
 	})
 	record.Notes = maps.Clone(record.Notes)
 	maps.DeleteFunc(record.Notes, func(key string, _ []string) bool {
 		return key != "" && !isAutoscalerNote(key) && !slices.Contains(record.Keys, key)
 	})
 	return &record
-}
-
-// fromFleet reports whether a server's command or a deployment set a key.
-func fromFleet(o keys.Origin) bool {
-	return strings.HasPrefix(o.At, commandFlag) || strings.HasPrefix(o.At, deploymentFlag)
 }
 
 // yieldPools takes back what a fleet has set for single pools under a common key, so that a later
@@ -164,7 +152,7 @@ func (s servers) yieldPools(common string) {
 	}
 	for _, p := range s.fleet.Pools {
 		key := poolKey(p.Role, common)
-		if o, written := s.c.reading.Written(key); key != common && written && fromFleet(o) && s.c.reading.Wrote(key) {
+		if o, written := s.c.reading.Written(key); key != common && written && o.Kind == keys.Server && s.c.reading.Wrote(key) {
 			s.c.reading.Forget(key)
 			s.c.reset(key)
 		}
@@ -247,6 +235,6 @@ func (s servers) findings(pools []*pool) (found metrics.Findings) {
 func (s servers) countSearched() bool {
 	return slices.ContainsFunc(s.c.reading.Overrides(), func(key string) bool {
 		o, _ := s.c.reading.Written(key)
-		return strings.HasSuffix(key, ".num_instances") && strings.HasPrefix(o.At, tunable.Search)
+		return strings.HasSuffix(key, ".num_instances") && o.Kind == keys.Searched
 	})
 }

@@ -49,13 +49,13 @@ func TestOnlyTheUsersCountOfReplicasIsQuestioned(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for from, want := range map[string]bool{"--set": true, tunable.Search: false} {
-		changed, err := base.With(keys.Assign(from, tunable.Instances, "3"))
+	for from, want := range map[keys.Kind]bool{keys.Argument: true, keys.Searched: false} {
+		changed, err := base.With(keys.Assign("a test", tunable.Instances, "3").As(from))
 		if err != nil {
 			t.Fatal(err)
 		}
 		if point, err := changed.Resolve(); err != nil || point.Plan().Findings.Has("server_replicas") != want {
-			t.Errorf("%s: %v, want the finding: %v", from, err, want)
+			t.Errorf("%v: %v, want the finding: %v", from, err, want)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func (b *Base) AsDeployed() (*Base, error) {
 	var kept Sources
 	for _, l := range b.c.reading.Leaves() {
 		o, _ := b.c.reading.Written(l.Path)
-		isArgument := o.Dir == "" && strings.HasPrefix(o.At, "--") && !fromFleet(o)
+		isArgument := o.Kind == keys.Argument || o.Kind == keys.Flag
 		if !isArgument || !withinAny(l.Path, "engine", "latency", "cluster") {
 			continue
 		}

@@ -119,48 +119,42 @@ func (r *fleetReader) readSite(i int, site *manifest.Site) {
 	if site.GPU != "" && r.takes("latency.gpu", backend) {
 		r.add(i, at, servercmd.Setting{Key: "latency.gpu", Value: strconv.Quote(site.GPU)})
 	}
-	r.readVersion(i, site.Version)
 	r.readAutoscaler(i, site.Autoscaler)
 	for _, note := range site.Notes {
 		r.note("", "%s", note)
 	}
 }
 
-// readVersion gives a pool the rules for the version of the engine in its image, which may be "".
-func (r *fleetReader) readVersion(i int, version string) {
+// readVersion gives a pool the rules for the version of its engine. It returns the memory share of an old
+// version, unless something else sizes the KV cache.
+func (r *fleetReader) readVersion(i int) (defaults []servercmd.Setting) {
 	command := r.fleet.Pools[i].Command()
-	at, backend := command.Start(), command.Engine()
-	if version != "" && r.takes("engine.rules", backend) {
-		rules, exact := rulesFor(backend, version)
-		r.add(i, at, servercmd.Setting{Key: "engine.rules", Value: rules})
-		if !exact && !r.overridden("engine.rules") {
-			var except string
-			if share, differs := servercmd.EarlierShare(backend, version); differs {
-				r.imageShares[i] = share
-				except = ", except for the image's default memory share of " + share.Value
-			}
-			r.remark("", "The image has %s %s, and the run follows the rules and defaults of %s%s: write out the flags whose defaults differ.", backend, version, rules, except)
-		}
-	}
-	if version == "" && r.takes("engine.rules", backend) && !r.final.wrote("engine.rules") {
-		assumed, _ := rulesFor(backend, "9999.0")
-		if card := r.final.loader.CorrectionOf(r.final.Latency); card != nil && card.Server != nil && card.Deployment.Backend == backend {
-			assumed = card.Deployment.Rules + " for the measured model"
-		}
-		r.remark("", "The image does not give the version of %s, so the run assumes the rules and defaults of %s: for an older one, set engine.rules.", backend, assumed)
-	}
-}
-
-// imageDefaults returns the memory share of a pool's old image, unless something else sizes its KV cache.
-func (r *fleetReader) imageDefaults(i int) []servercmd.Setting {
-	share, isOld := r.imageShares[i]
-	if !isOld || !r.final.namesGPU() {
+	backend := command.Engine()
+	hasImage := command.Image != "" || r.flag == deploymentFlag
+	if !r.takes(rulesKey, backend) || r.overridden(rulesKey) {
 		return nil
 	}
-	for _, key := range []string{share.Key, "engine.kv_cache_memory_bytes", "engine.num_gpu_blocks"} {
-		if r.final.wrote(key) || slices.ContainsFunc(r.settings[i], func(s servercmd.Setting) bool { return s.Key == key }) {
-			return nil
+	rules, exact := rulesFor(backend, cmp.Or(command.Version, "9999.0"))
+	if command.Version == "" {
+		if card := r.final.loader.CorrectionOf(r.final.Latency); card != nil && card.Server != nil && card.Deployment.Backend == backend {
+			rules = card.Deployment.Rules + " for the measured model"
 		}
+		if hasImage && !r.final.wrote(rulesKey) {
+			r.remark("", "The image does not give the version of %s, so the run assumes the rules and defaults of %s: for an older one, set engine.rules.", backend, rules)
+		}
+		return nil
+	}
+	r.add(i, command.Start(), servercmd.Setting{Key: rulesKey, Value: cmp.Or(rules, backend)})
+	share, isOld := servercmd.EarlierShare(backend, command.Version)
+	if !exact && hasImage {
+		except := when(isOld, ", except for the image's default memory share of "+share.Value)
+		r.remark("", "The image has %s %s, and the run follows the rules and defaults of %s%s: write out the flags whose defaults differ.", backend, command.Version, rules, except)
+	}
+	isSized := slices.ContainsFunc([]string{share.Key, "engine.kv_cache_memory_bytes", "engine.num_gpu_blocks"}, func(key string) bool {
+		return r.final.wrote(key) || slices.ContainsFunc(r.settings[i], func(s servercmd.Setting) bool { return s.Key == key })
+	})
+	if !isOld || isSized || !r.final.namesGPU() {
+		return nil
 	}
 	return []servercmd.Setting{share}
 }
@@ -172,6 +166,9 @@ func rulesFor(backend, version string) (rules string, exact bool) {
 		var major, minor int
 		_, _ = fmt.Sscanf(text, "%d.%d", &major, &minor) // all callers give numbers
 		return []int{major, minor}
+	}
+	if backend == "vllm" && slices.Equal(release(version), []int{0, 34}) { // it already divides its memory as 0.35 does
+		return "vllm-0.35", false
 	}
 	for _, b := range engine.Builders() {
 		for _, set := range b.RuleSets { // from the newest

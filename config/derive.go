@@ -66,8 +66,11 @@ func (c *Config) resolveEngine(d *derivation, stored *engine.Settings, repeated 
 	c.chooseModel()
 	limits := c.adoptLimits()
 	c.adoptCorrection()
-	isSet := func(key string) bool { return c.wrote(key) || limits[key] }
-	d.Deployment, d.notes, err = deploy.Resolve(c.loader, *e, c.Latency, d.job, isSet)
+	isSet := func(key string) bool {
+		isCleared := key == "cluster.cache.l1_blocks" && c.Cluster.Cache.L1Blocks == 0 // by a run.json, or for another unit
+		return c.wrote(key) && !isCleared || limits[key]
+	}
+	d.Deployment, d.notes, err = c.servers().facts(d.job).Resolve(c.loader, *e, c.Latency, d.job, isSet)
 	if stored != nil && repeated {
 		stored.Speculative = e.Speculative
 		if stored.NumGPUBlocks != d.Engine.NumGPUBlocks {

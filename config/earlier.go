@@ -81,13 +81,17 @@ func (c *Config) readRun(s *Sources, text []byte, d *keys.Document) error {
 		e.engines[p.engineKey()] = keys.Copy(p.Engine)
 	}
 	for _, key := range c.unmentioned() { // empty values are not stored
-		c.reading.Mark(key, keys.Origin{At: e.file, Dir: filepath.Dir(e.file)})
+		c.reading.Mark(key, e.origin())
 	}
 	for _, key := range info.Derived {
 		c.reading.Forget(key)
 		c.reset(key)
 	}
 	return nil
+}
+
+func (e *earlier) origin() keys.Origin {
+	return keys.Origin{At: e.file, Dir: filepath.Dir(e.file), Kind: keys.File}
 }
 
 // ungroupedEngine returns the engine of a pool if the run had no KV cache groups.

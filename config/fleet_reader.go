@@ -20,7 +20,10 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-const countKey = "cluster.num_instances"
+const (
+	countKey = "cluster.num_instances"
+	rulesKey = "engine.rules"
+)
 
 // fleetReader turns the servers of a script or a deployment into keys.
 type fleetReader struct {
@@ -36,8 +39,6 @@ type fleetReader struct {
 	settings [][]servercmd.Setting // server settings of each pool, by their common keys; Flag names the origin
 	gaps     []servercmd.Gap
 	record   rundir.ServerCommand
-
-	imageShares map[int]servercmd.Setting // see [servercmd.EarlierShare]; by pool
 }
 
 func (s servers) newFleetReader(given *Sources, flag string, fleet *fleetcmd.Fleet) *fleetReader {
@@ -50,7 +51,7 @@ func (s servers) newFleetReader(given *Sources, flag string, fleet *fleetcmd.Fle
 	final.Latency.ModelName = cmp.Or(model, final.Latency.ModelName)
 	final.applyArguments(given)
 	return &fleetReader{
-		c: s.c, flag: flag, fleet: fleet, final: final, imageShares: map[int]servercmd.Setting{},
+		c: s.c, flag: flag, fleet: fleet, final: final,
 		where: func(script.Word) string { return "" }, settings: make([][]servercmd.Setting, len(fleet.Pools)),
 	}
 }
@@ -183,7 +184,7 @@ func (r *fleetReader) readPool(i int) error {
 			r.record.Unmodelled = append(r.record.Unmodelled, s.Flag)
 		}
 	}
-	r.readDefaults(i, append(t.Defaults, r.imageDefaults(i)...))
+	r.readDefaults(i, append(t.Defaults, r.readVersion(i)...))
 	r.readCount(i, t.Replicas)
 	r.readRouter(i, t.Replicas)
 	return nil
@@ -351,7 +352,7 @@ func (r *fleetReader) set(pool int, s servercmd.Setting) {
 			return
 		}
 	}
-	r.c.reading.SetBy(strings.TrimSpace(r.flag+" "+s.Flag), key+"="+s.Value)
+	r.c.reading.SetAs(keys.Server, strings.TrimSpace(r.flag+" "+s.Flag), key+"="+s.Value)
 	r.record.Keys = append(r.record.Keys, key)
 }
 

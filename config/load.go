@@ -116,11 +116,11 @@ func (c *Config) applyArguments(s *Sources) {
 	for _, argument := range s.Set {
 		c.reading.Set(argument)
 	}
-	if o, set := c.reading.Written("arrival.concurrency"); set && c.Arrival.Concurrency != nil && o.Dir == "" && !c.wrote("arrival.mode") {
+	if o, set := c.reading.Written("arrival.concurrency"); set && c.Arrival.Concurrency != nil && o.Kind != keys.File && !c.wrote("arrival.mode") {
 		c.reading.SetBy(o.At, "arrival.mode="+workload.ModeConcurrency) // as its flag does
 	}
 	for _, key := range c.reading.Overrides() {
-		if o, _ := c.reading.Written(key); !fromFleet(o) {
+		if o, _ := c.reading.Written(key); o.Kind != keys.Server {
 			c.servers().yieldAutoscaler(key)
 			c.servers().resizeHostCache(key)
 		}

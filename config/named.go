@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/checkpoint"
@@ -141,8 +140,8 @@ func (c *Config) askByFlag(err error) error {
 		given = tunable.GPU
 	}
 	problems, _ := errors.AsType[keys.Problems](err)
-	o, written := c.reading.Written(given)
-	byFlag := written && o.Dir == "" && strings.HasPrefix(o.At, "--") && !strings.HasPrefix(o.At, "--set")
+	o, _ := c.reading.Written(given)
+	byFlag := o.Kind == keys.Flag || o.Kind == keys.Server || o.Kind == keys.Described || o.Kind == keys.Varied
 	for _, p := range problems {
 		if p.Key == missing && !c.reading.Mentions(missing) && byFlag {
 			p.At = "--" + tunable.Of(missing).Flag

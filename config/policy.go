@@ -51,7 +51,7 @@ func (c *Config) assignRoles() {
 		return
 	}
 	for _, role := range c.program.Roles {
-		c.reading.SetBy(policyFlag, roleKeys[role]+"="+routing.Program)
+		c.reading.SetAs(keys.Code, policyFlag, roleKeys[role]+"="+routing.Program)
 	}
 }
 

@@ -19,7 +19,13 @@ type Assignment struct {
 
 // Assign returns the assignment of a YAML text to a key. from names its origin in messages.
 func Assign(from, key, text string) Assignment {
-	return Assignment{Key: unbracketed(key), source: source{name: from, argument: true}, text: text}
+	return Assignment{Key: unbracketed(key), source: source{name: from, argument: true, kind: Argument}, text: text}
+}
+
+// As returns the assignment of a text with another kind of origin than [Argument].
+func (a Assignment) As(kind Kind) Assignment {
+	a.source.kind = kind
+	return a
 }
 
 // File returns the document that the assignment stands in, or "".
@@ -37,6 +43,7 @@ func (r *Reading) Apply(a Assignment) (path string) {
 		r.set(a.source, path, a.text)
 	} else if target, ok := r.target(source{name: a.source.at(a.node)}, path); ok {
 		a.source.dir = ""
+		a.source.kind = Varied
 		r.bind(a.source, a.node, target, path)
 	}
 	return path
@@ -109,7 +116,7 @@ var rangeForm = regexp.MustCompile(`^(-?[\d.]+?)\s*\.\.\s*(-?[\d.]+)$`)
 func (a *Axis) add(at, label string, set Assignment) error {
 	m := rangeForm.FindStringSubmatch(label)
 	if m == nil {
-		a.Values = append(a.Values, Value{label, []Assignment{set}})
+		a.Values = append(a.Values, Value{label, []Assignment{set.As(Varied)}})
 		return nil
 	}
 	from, err1 := strconv.ParseInt(m[1], 10, 32)
@@ -119,7 +126,7 @@ func (a *Axis) add(at, label string, set Assignment) error {
 	}
 	for n := from; n <= to; n++ {
 		text := strconv.FormatInt(n, 10)
-		a.Values = append(a.Values, Value{text, []Assignment{Assign(at, a.Name, text)}})
+		a.Values = append(a.Values, Value{text, []Assignment{Assign(at, a.Name, text).As(Varied)}})
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func (r *Reading) bind(s source, n ast.Node, v reflect.Value, path string) {
 		r.add(at, path, "null: want its keys one by one: null does not clear this section")
 		return
 	}
-	r.note(path, Origin{At: at, Dir: s.dir}, isMapping(n) || !hasParts(v.Type()))
+	r.note(path, Origin{At: at, Dir: s.dir, Kind: s.kind}, isMapping(n) || !hasParts(v.Type()))
 	switch {
 	case wordOf(v.Type()) != "":
 		r.listOrWord(s, n, v.Addr().Interface().(setting.ListOrWord), path)

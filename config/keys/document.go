@@ -27,7 +27,7 @@ type Document struct {
 // go.yaml.in/yaml are only a text with a line. Package manifest needs that other library, to read files
 // as Kubernetes does and to edit them at exact columns, so neither can do both jobs.
 func Parse(name string, text []byte) (*Document, error) {
-	d := &Document{source: source{name: name, dir: input.Dir(name)}}
+	d := &Document{source: source{name: name, dir: input.Dir(name), kind: File}}
 	text = bytes.TrimPrefix(text, byteOrderMark)
 	if !utf8.Valid(text) {
 		return nil, &Problem{At: name, Text: "not UTF-8: want a configuration as UTF-8 text"}
@@ -150,6 +150,7 @@ type source struct {
 	name     string
 	dir      string
 	argument bool
+	kind     Kind
 	anchors  map[string]ast.Node
 	seen     map[string]string // where each key stands, while a mapping is bound
 }

@@ -161,9 +161,9 @@ func TestOriginsLeadToTheLastWriter(t *testing.T) {
 	r.Document(d)
 	r.Give("--rooms", "rooms", []string{"c", "d"})
 	for path, want := range map[string]keys.Origin{
-		"rooms.1":             {At: "--rooms"},
-		"garden.trees":        {At: "dir/house.yaml:3:10", Dir: "dir"},
-		"garden.fence.height": {At: "dir/house.yaml:3:3", Dir: "dir"},
+		"rooms.1":             {At: "--rooms", Kind: keys.Flag},
+		"garden.trees":        {At: "dir/house.yaml:3:10", Dir: "dir", Kind: keys.File},
+		"garden.fence.height": {At: "dir/house.yaml:3:3", Dir: "dir", Kind: keys.File},
 		"floors":              {},
 	} {
 		if got, _ := r.Origin(path); got != want {

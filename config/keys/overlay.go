@@ -13,8 +13,8 @@ import (
 func (r *Reading) Inherit(path, commonPath string, own, common any, argumentsWin bool) {
 	keeps := func(key string) bool {
 		o, written := r.Written(path + key)
-		if c, ok := r.Written(commonPath + key); argumentsWin && ok && c.Dir == "" {
-			return written && o.Dir == ""
+		if c, ok := r.Written(commonPath + key); argumentsWin && ok && c.overrides() {
+			return written && o.overrides()
 		}
 		return written
 	}
@@ -83,10 +83,13 @@ func (r *Reading) Forget(path string) {
 	maps.DeleteFunc(r.origins, func(key string, _ Origin) bool { return Within(key, path) })
 }
 
-// Overrides lists the keys that were set outside a file, in no order.
+// overrides reports whether the origin ranks above a file.
+func (o Origin) overrides() bool { return o.Dir == "" && o.Kind != Described }
+
+// Overrides lists the keys that were set by what ranks above a file, in no order.
 func (r *Reading) Overrides() (paths []string) {
 	for path, o := range r.origins {
-		if o.Dir == "" {
+		if o.overrides() {
 			paths = append(paths, path)
 		}
 	}

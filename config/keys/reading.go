@@ -26,9 +26,25 @@ type Reading struct {
 
 // Origin is where the value of a key was written.
 type Origin struct {
-	At  string // file:line:column or the argument
-	Dir string // base of relative paths; "": the working directory
+	At   string // file:line:column or the argument
+	Dir  string // base of relative paths; "": the working directory
+	Kind Kind
 }
+
+// Kind is the sort of input that set a key.
+type Kind uint8
+
+// The kinds of origins.
+const (
+	Code      Kind = iota // a field that was assigned, or a consequence of another input
+	File                  // a configuration or a run.json
+	Argument              // key=value
+	Flag                  // a flag that stands for the key
+	Server                // a server's command line or a deployment
+	Described             // a correction or a server's report, which rank below a file
+	Varied                // a value of an [Axis]
+	Searched              // the choice of a search
+)
 
 // Read starts decoding into a struct that holds its defaults. planned, which may be nil, identifies
 // reserved keys that are not implemented.
@@ -48,12 +64,15 @@ func (r *Reading) Document(d *Document) {
 
 // Set applies an argument of the form a.b.c=value, where the value is YAML. List items are
 // addressed as a[0].b or a.0.b. The index after the last item appends one.
-func (r *Reading) Set(argument string) { r.SetBy("--set "+argument, argument) }
+func (r *Reading) Set(argument string) { r.SetAs(Argument, "--set "+argument, argument) }
 
 // SetBy is [Reading.Set] with another name for the argument in messages, such as a flag.
-func (r *Reading) SetBy(name, argument string) {
+func (r *Reading) SetBy(name, argument string) { r.SetAs(Flag, name, argument) }
+
+// SetAs is [Reading.SetBy] for any kind of origin.
+func (r *Reading) SetAs(kind Kind, name, argument string) {
 	path, text, ok := strings.Cut(argument, "=")
-	at := source{name: name, argument: true}
+	at := source{name: name, argument: true, kind: kind}
 	if !ok || path == "" {
 		r.add(at.name, "", "want key=value")
 		return
@@ -78,7 +97,7 @@ func (r *Reading) Give(argument, path string, value any) {
 		target = target.Elem()
 	}
 	target.Set(v)
-	r.note(path, Origin{At: argument}, false)
+	r.note(path, Origin{At: argument, Kind: Flag}, false)
 }
 
 // note records where a key was set. Unless keeps is true, it forgets the origins of the keys below

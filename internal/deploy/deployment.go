@@ -28,6 +28,7 @@ import (
 type Deployment struct {
 	Engine  engine.Settings // with all defaults, as the scheduler sees them; see [Deployment.Stated]
 	Latency latency.Settings
+	Facts   Facts
 
 	Sharded *work.Deployment    // the language model as it lies on the GPUs; nil without a named model
 	GPU     *hardware.GPU       // nil without a named GPU
@@ -43,6 +44,11 @@ type Deployment struct {
 	serverSequences int  // the server's default, if only the simulation has a lower one; otherwise 0
 	use             Use
 	prefill         *Deployment // the partner of a decode pool, or nil
+}
+
+// Facts is what the inputs say of a real server that no key holds.
+type Facts struct {
+	Version string // of the engine, such as 0.19.0; "" if only its rules are known
 }
 
 // Use is what a pool's servers do besides serving. It narrows the settings with which they start.

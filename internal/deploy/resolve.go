@@ -38,7 +38,12 @@ type resolver struct {
 // Errors name full keys, and come with the deployment as far as it is known. It is no error if
 // the model does not fit, but the user has given the number of blocks.
 func Resolve(loader *predict.Loader, e engine.Settings, l latency.Settings, job metrics.Pool, set func(key string) bool) (Deployment, Notes, error) {
-	r := resolver{Deployment: Deployment{Engine: e, Latency: l, loader: loader, job: job}, set: set}
+	return Facts{}.Resolve(loader, e, l, job, set)
+}
+
+// Resolve is [Resolve] for a server with these facts.
+func (f Facts) Resolve(loader *predict.Loader, e engine.Settings, l latency.Settings, job metrics.Pool, set func(key string) bool) (Deployment, Notes, error) {
+	r := resolver{Deployment: Deployment{Facts: f, Engine: e, Latency: l, loader: loader, job: job}, set: set}
 	r.statesSequences = set("engine.max_num_seqs") || e.MaxNumSeqs != engine.Defaults().MaxNumSeqs
 	var p setting.Problems
 	p.Add(r.deriveCache())

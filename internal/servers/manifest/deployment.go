@@ -36,7 +36,6 @@ func (d *Deployment) IsLoneServer() bool {
 // Site is what the files say about a pool besides its commands.
 type Site struct {
 	GPU        string // its name in the catalogue, or ""
-	Version    string // version of the engine, such as 0.32.0, or ""
 	GPUsPerPod int    // 0 if the files do not say
 	Pods       int    // number of pods that one server spans
 	// Autoscaled reports that something else than the files decides the number of servers.
@@ -195,7 +194,8 @@ func (d *Deployment) oneFleet(site *Site, pool servercmd.Pool) bool {
 func (d *Deployment) newPool(workloads []*workload) (servercmd.Pool, *Site) {
 	first := workloads[0]
 	leader := first.leader()
-	site := &Site{workloads: workloads, selection: leader.selection(), Version: servercmd.ImageVersion(first.command().Engine(), leader.image)}
+	site := &Site{workloads: workloads, selection: leader.selection()}
+	first.command().Version = servercmd.ImageVersion(first.command().Engine(), leader.image)
 	site.GPU = site.selection.gpu
 	site.GPUsPerPod, site.Pods = first.pods()
 	pool := servercmd.Pool{Role: first.role}

@@ -29,7 +29,7 @@ func describe(d *Deployment) string {
 				fmt.Fprintf(&b, " %s=%s", setting.Key[strings.LastIndexByte(setting.Key, '.')+1:], setting.Value)
 			}
 		}
-		facts := [][2]any{{"gpu", s.GPU}, {"version", s.Version}, {"per pod", s.GPUsPerPod}, {"more pods", s.Pods - 1}, {"autoscaled", s.Autoscaled}, {"uncounted", p.Uncounted}}
+		facts := [][2]any{{"gpu", s.GPU}, {"version", p.Command().Version}, {"per pod", s.GPUsPerPod}, {"more pods", s.Pods - 1}, {"autoscaled", s.Autoscaled}, {"uncounted", p.Uncounted}}
 		if d.Router != nil {
 			t, gap := d.Router.Translate(p.Role)
 			facts = append(facts, [2]any{"router not modelled", gap != nil})

@@ -62,7 +62,7 @@ func factsOf(p *servercmd.Pool, s *Site) map[string]string {
 	return map[string]string{
 		"engine": c.Engine(), "role": p.Role, "model": c.Value("model"), "replicas": fmt.Sprint(p.Servers),
 		"tensor_parallel": size("tensor-parallel-size", "tp-size"), "pipeline_parallel": size("pipeline-parallel-size", "pp-size"),
-		"data_parallel": size("data-parallel-size", "dp-size"), "gpus_per_pod": strings.TrimPrefix(fmt.Sprint(s.GPUsPerPod), "0"), "gpu": s.GPU, "version": s.Version,
+		"data_parallel": size("data-parallel-size", "dp-size"), "gpus_per_pod": strings.TrimPrefix(fmt.Sprint(s.GPUsPerPod), "0"), "gpu": s.GPU, "version": p.Command().Version,
 	}
 }
 

@@ -19,6 +19,8 @@ type Command struct {
 	UnreadVariables bool
 	// Image is that of the "docker run" which starts the server, or "".
 	Image string
+	// Version is that of the engine, such as 0.19.0, or "".
+	Version string
 
 	server    *server
 	start     script.Word // the last word before the arguments

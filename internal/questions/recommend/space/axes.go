@@ -40,7 +40,7 @@ func Assign(key string, value any) keys.Assignment {
 	if text, ok := value.(string); ok {
 		value = strconv.Quote(text)
 	}
-	return keys.Assign(tunable.Search, key, fmt.Sprint(value))
+	return keys.Assign(tunable.Search, key, fmt.Sprint(value)).As(keys.Searched)
 }
 
 // axisOf returns the axis of one key.

@@ -1,0 +1,30 @@
+package config
+
+import (
+	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// facts returns what is known of the servers of a pool with a job, beyond their keys. A version holds only with
+// its own rules.
+func (s servers) facts(job metrics.Pool) (f deploy.Facts) {
+	if command := s.commandFor(job); command != nil {
+		f.Version = command.Version
+	}
+	if rules, _ := rulesFor(s.c.Engine.Backend, f.Version); rules != s.c.Engine.Rules {
+		f.Version = ""
+	}
+	return f
+}
+
+// commandFor returns the user's command for a pool with a job, or nil if its engine has none.
+func (s servers) commandFor(job metrics.Pool) *servercmd.Command {
+	if s.fleet == nil || s.fleet.Pools[0].Command().Engine() != s.c.Engine.Backend {
+		return nil
+	}
+	if job == metrics.PrefillPool {
+		return s.fleet.Pools[0].Command()
+	}
+	return s.fleet.Pools[len(s.fleet.Pools)-1].Command()
+}
