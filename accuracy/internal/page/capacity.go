@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -41,27 +40,14 @@ func (c candidate) capacities() (list []capacity) {
 // capacityErrors returns the median error of a capacity, and the share of the servers that take less than
 // slower passes predict. Each publisher has the same weight.
 func capacityErrors(byPublisher map[string][]capacity) (median, belowSlower float64) {
-	type weighted struct{ err, weight float64 }
-	var all []weighted
+	var errors, below []published
 	for _, publisher := range slices.Sorted(maps.Keys(byPublisher)) {
-		own := byPublisher[publisher]
-		weight := 1 / float64(len(own)*len(byPublisher))
-		for _, c := range own {
-			all = append(all, weighted{c.relativeError(), weight})
-			if c.measured < c.ifSlower {
-				belowSlower += weight
-			}
+		for _, c := range byPublisher[publisher] {
+			errors = append(errors, published{publisher, c.relativeError()})
+			below = append(below, published{publisher, oneIf(c.measured < c.ifSlower)})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b weighted) int { return cmp.Compare(a.err, b.err) })
-	below := 0.0
-	for _, one := range all {
-		if below < 0.5 {
-			median = one.err
-		}
-		below += one.weight
-	}
-	return median, belowSlower
+	return quantileByPublisher(errors, 0.5), meanByPublisher(below)
 }
 
 // loopTimes sums the times of repeated runs of a closed loop, in ms.

@@ -168,7 +168,7 @@ func files(docs string, rows []results.Row) ([]file, error) {
 		return nil, err
 	}
 	addCapacity(p, published, rows)
-	if err := addFitted(p); err != nil {
+	if err := errors.Join(addFitted(p), addChanges(p)); err != nil {
 		return nil, err
 	}
 	section, err := fill("readme", p)

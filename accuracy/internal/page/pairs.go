@@ -1,0 +1,102 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+
+	"github.com/spf13/pflag"
+	"github.com/tidwall/gjson"
+	"mvdan.cc/sh/v3/shell"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/files/table"
+)
+
+// pair is a figure of two published runs that differ in one thing, before and after that change.
+type pair struct {
+	name, publisher, kind string
+	figure                string // a key of the summary
+	measured, predicted   [2]float64
+}
+
+// simulatePairs reads a table of pairs, and predicts both sides of each. A side is `reprise simulate` with the
+// arguments in the column load, and those in a or b.
+func simulatePairs(path string) (pairs []pair, err error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	t, err := table.Read(path, file)
+	if err != nil {
+		return nil, err
+	}
+	summaries := map[string][]byte{}
+	for r := range t.Rows() {
+		p := pair{name: r.Text("pair"), publisher: r.Text("publisher"), kind: r.Text("kind"), figure: r.Text("figure")}
+		for i, side := range []string{"a", "b"} {
+			args := r.Text("load") + " " + r.Text(side)
+			p.measured[i] = r.Number("measured_" + side)
+			if p.measured[i] <= 0 {
+				r.Fail("measured_"+side, r.Text("measured_"+side), "a number above 0")
+			}
+			if err := t.Err(); err != nil {
+				return nil, err
+			}
+			if summaries[args] == nil {
+				summaries[args], err = simulateArguments(args)
+			}
+			if err != nil {
+				return nil, fmt.Errorf("%s:%d: %s: %w", path, r.Line(), side, err)
+			}
+			p.predicted[i] = gjson.GetBytes(summaries[args], p.figure).Float()
+			if p.predicted[i] <= 0 {
+				r.Fail("figure", p.figure, "a key of the summary with a value above 0")
+			}
+		}
+		pairs = append(pairs, p)
+	}
+	return pairs, t.Err()
+}
+
+// pairFlags holds the keys of the flags that a pair may have besides --server-command and --set.
+var pairFlags = map[string]string{
+	"gpu": "latency.gpu", "input": "trace.input", "output": "trace.output", "shared-prefix": "trace.shared_prefix",
+	"concurrency": "arrival.concurrency", "rate": "arrival.rate", "limit": "limits.requests",
+}
+
+// sourcesOf returns what arguments of `reprise simulate` stand for.
+func sourcesOf(args string) (s config.Sources, err error) {
+	words, err := shell.Fields(args, func(string) string { return "" })
+	if err != nil {
+		return s, err
+	}
+	flags := pflag.NewFlagSet("simulate", pflag.ContinueOnError)
+	flags.StringVar(&s.ServerCommand, "server-command", "", "")
+	flags.StringArrayVar(&s.Set, "set", nil, "")
+	for name, key := range pairFlags {
+		flags.Func(name, "", func(value string) error {
+			s.Short = append(s.Short, config.Short{Flag: "--" + name, Set: key + "=" + value})
+			return nil
+		})
+	}
+	err = flags.Parse(words)
+	if err == nil && flags.NArg() > 0 {
+		err = fmt.Errorf("%q: want a flag", flags.Arg(0))
+	}
+	return s, err
+}
+
+// simulateArguments returns the summary of a simulation as JSON.
+func simulateArguments(args string) ([]byte, error) {
+	sources, err := sourcesOf(args)
+	if err != nil {
+		return nil, err
+	}
+	summary, err := summaryOf(sources, nil)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(summary)
+}
