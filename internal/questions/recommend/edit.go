@@ -114,7 +114,7 @@ func (e *editor) target(i int) (manifest.Target, error) {
 	e.router(i, engines, settings)
 	maps.DeleteFunc(settings, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, "cluster.router.") })
 	atDefault := e.scope.AtEngineDefault(e.best, i)
-	if share, differs := servercmd.EarlierShare(p.Engine.Backend, site.Version); differs && string(settings[share.Key]) == share.Value {
+	if share, differs := servercmd.EarlierShare(p.Engine.Backend, own.Command().Version); differs && string(settings[share.Key]) == share.Value {
 		atDefault = append(atDefault, share.Key)
 	}
 	for _, key := range atDefault { // the files need no new flag for these
