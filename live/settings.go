@@ -172,7 +172,7 @@ func checkURL(p *setting.Problems, field, target string) {
 	case err == nil && strings.HasSuffix(u.Host, ":"):
 		p.Check(false, field, target, "a port after the colon")
 	case err == nil && u.User != nil:
-		p.Check(false, field, target, "no user and password in it: the files of the run would show them (REPRISE_API_KEY, --header)")
+		p.Check(false, field, target, "no user and password in it: the files of the run would show them (REPRISE_API_KEY)")
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "":
 		p.Check(false, field, target, "the URL of a server, such as http://localhost:8000")
 	case strings.HasSuffix(u.Path, "/v1"):

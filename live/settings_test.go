@@ -15,7 +15,7 @@ func TestTargetsAreAddressesWithoutSecrets(t *testing.T) {
 		"http://localhost:":               "target: http://localhost:: want a port after the colon",
 		"http://localhost:8000#a":         "target: http://localhost:8000#***: want the URL of a server, such as http://localhost:8000",
 		"http://localhost:8000/v1":        "target: http://localhost:8000/v1: want http://localhost:8000: Reprise appends the API path",
-		"http://me:secret@localhost:8000": "target: http://***@localhost:8000: want no user and password in it: the files of the run would show them (REPRISE_API_KEY, --header)",
+		"http://me:secret@localhost:8000": "target: http://***@localhost:8000: want no user and password in it: the files of the run would show them (REPRISE_API_KEY)",
 	} {
 		s := Defaults()
 		s.Run, s.Targets = "r", []string{target}

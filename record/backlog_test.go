@@ -86,9 +86,21 @@ func TestEveryAnsweredCallIsKeptOrLost(t *testing.T) {
 	s.post(chatPath, fmt.Sprintf(hello, `,"stream":true`))
 	s.post(chatPath, chatOf(strings.Repeat("x", 3000)))
 	_, r, _ := s.finish()
-	want := "[1 answered call lost: too_large 1 answered call lost: unknown_lengths]"
-	if r.Calls != 1 || r.Missing != 2 || fmt.Sprint(r.Incomplete) != want {
+	want := "[1 answered call lost: too_large 1 call without token counts can be played (reprise record play), but not simulated or replayed]"
+	if r.Calls != 1 || r.Missing != 2 || r.PlayOnly != 1 || !r.Loss() || fmt.Sprint(r.Incomplete) != want {
 		t.Errorf("%+v", r)
+	}
+}
+
+func TestACallWithoutLengthsIsLostOnlyIfItCannotBePlayed(t *testing.T) {
+	for _, redact := range []bool{false, true} {
+		s := start(t, &upstream{answer: "hi"}, func(o *record.Options) { o.Redact = redact })
+		s.post(chatPath, fmt.Sprintf(hello, `,"stream":true`))
+		_, r, path := s.finish()
+		_, err := record.NewPlayer(path)
+		if r.Loss() != redact || (err != nil) != redact || r.Incomplete == nil {
+			t.Errorf("redact %t: %+v; the player: %v", redact, r, err)
+		}
 	}
 }
 

@@ -34,6 +34,8 @@ type Result struct {
 	// Missing counts the answered calls that are not in the trace, and Partial the calls in it whose
 	// token or expert ids were given up.
 	Missing, Partial int
+	// PlayOnly counts those of Missing that lack only their lengths. A [Player] serves them, so they are not lost.
+	PlayOnly int
 	// Waiting counts the calls whose ids [LookUp] may still find.
 	Waiting int
 	// ImpossibleExperts counts the tokens whose experts are unknown because one was named twice.
@@ -42,7 +44,7 @@ type Result struct {
 
 // Loss reports whether anything is lost that had passed through the recorder. The calls in flight
 // when a recorder is killed are not: their clients got no answer.
-func (r *Result) Loss() bool { return r.Lost+r.Damaged+r.Missing+r.Partial > 0 }
+func (r *Result) Loss() bool { return r.Lost+r.Damaged+r.Missing-r.PlayOnly+r.Partial > 0 }
 
 // Finish converts a journal to a trace at path, even if its recorder was killed. It also writes the
 // call log to path + [CallsSuffix], and any expert ids to a sidecar file. Expert ids missing from
@@ -95,7 +97,7 @@ func summarize(g *graph.Recording) *Result {
 	r := &Result{
 		Tasks: g.Size.Tasks, Calls: g.Size.Calls, Tools: g.Size.Tools, WithIDs: g.Size.WithIDs,
 		LeftOut: map[string]int{}, Incomplete: g.Incomplete(), Notes: slices.Clone(g.Notes),
-		Lost: g.Lost, Damaged: len(g.Damage.Lines), Missing: g.Missing(), Partial: g.Unsettled, Waiting: len(g.Waiting),
+		Lost: g.Lost, Damaged: len(g.Damage.Lines), Missing: g.Missing(), PlayOnly: g.PlayOnly, Partial: g.Unsettled, Waiting: len(g.Waiting),
 	}
 	several := 0
 	corrected := 0

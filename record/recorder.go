@@ -212,7 +212,7 @@ func (r *Recorder) Close(ctx context.Context) error {
 	}
 	r.ids.close(ctx)
 	r.deltas.close()
-	r.append(&journal.Entry{End: &journal.End{Ms: r.now(), Unrecorded: r.Counts().PassedOn}})
+	r.append(&journal.Entry{End: &journal.End{Ms: r.now(), Unrecorded: r.Counts().PassedOn, Hurried: ctx.Err() != nil}})
 	return r.journal.Close()
 }
 

@@ -66,7 +66,7 @@ func (c *call) write() {
 	}
 }
 
-// uncounted is why a call without usage and without token ids is lost.
+// uncounted is why a call without usage and without token ids is not in the trace.
 const uncounted = "its response has no token counts; turn off the client's streaming or let it send stream_options.include_usage (includeUsage in Vercel's AI SDK), or name a --tokenizer"
 
 // whyLost says why the trace cannot have an answered call that gets no lookup, or returns "".

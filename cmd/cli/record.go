@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/files/linelog"
+	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/tokenize"
@@ -153,6 +154,7 @@ func (f *recordFlags) addSources(o *record.Options) (err error) {
 		o.IDs = record.IDsLocal
 		return nil
 	}
+	f.upstream = dialect.Root(f.upstream)
 	o.Upstream, err = url.Parse(f.upstream)
 	if err != nil { // the error quotes parts of the URL
 		return fmt.Errorf("--upstream: %s: want a URL such as http://localhost:8000", human.URL(f.upstream))
@@ -208,7 +210,7 @@ func (f *recordFlags) run(cmd *cobra.Command) error {
 			return fail(err)
 		}
 	}
-	return f.verdict(o.Journal, result)
+	return f.verdict(stderr, o.Journal, result)
 }
 
 // loopsBack reports whether u points to the listener itself, which would make requests loop.

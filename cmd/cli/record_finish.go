@@ -73,7 +73,7 @@ func (f *recordFlags) finish(cmd *cobra.Command, journal string) error {
 		return writingFailed(err)
 	}
 	f.printResult(stderr, result)
-	return f.verdict(journal, result)
+	return f.verdict(stderr, journal, result)
 }
 
 // lookUp adds missing token ids to a journal, if there is a source for them.
@@ -179,14 +179,19 @@ func (f *recordFlags) tell(w io.Writer, line func() string) (stop func()) {
 }
 
 // verdict returns an error if part of a recording is lost, or if it could not replace --out.
-func (f *recordFlags) verdict(journal string, r *record.Result) error {
+func (f *recordFlags) verdict(stderr io.Writer, journal string, r *record.Result) error {
 	var lines []string
 	if r.Loss() {
 		lines = append(lines, "part of the recording is lost")
 	}
 	if r.Waiting > 0 {
-		lines = append(lines, fmt.Sprintf("%s can still get token ids: reprise record finish %s --out %s --overwrite, with --upstream URL or --tokenizer DIR",
-			human.Plural(r.Waiting, "call"), journal, f.out))
+		advice := fmt.Sprintf("%s can still get token ids: reprise record finish %s --out %s --overwrite, with --upstream URL or --tokenizer DIR",
+			human.Plural(r.Waiting, "call"), journal, f.out)
+		if r.Loss() {
+			lines = append(lines, advice)
+		} else {
+			remark(stderr, advice)
+		}
 	}
 	if err := f.displaced(r); err != nil {
 		lines = append(lines, err.Error())
@@ -217,7 +222,11 @@ func (f *recordFlags) printResult(w io.Writer, r *record.Result) {
 	if r.Experts > 0 {
 		line += fmt.Sprintf(", %d with expert ids", r.Experts)
 	}
-	remark(w, line+"), "+human.Plural(r.Tools, "tool run"))
+	line += "), " + human.Plural(r.Tools, "tool run")
+	if r.PlayOnly > 0 {
+		line += ", and " + human.Plural(r.PlayOnly, "call") + " that can only be played"
+	}
+	remark(w, line)
 	for _, why := range sortedKeys(r.LeftOut) {
 		line := fmt.Sprintf("%s left out: %s", human.Plural(r.LeftOut[why], "call"), why)
 		switch why {

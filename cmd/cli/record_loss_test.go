@@ -137,7 +137,7 @@ func TestFinishFailsIfItCannotWriteOrALineIsDamaged(t *testing.T) {
 	wantExit(t, exec.Command("reprise", finish...), failed, `1 answered call lost: damaged.*t.jsonl is unchanged, .*t.unfinished.jsonl\n$`)
 }
 
-func TestCallsWithoutLengthsAreLostUntilFinishLooksThemUp(t *testing.T) {
+func TestCallsWithoutLengthsCanOnlyBePlayedUntilFinishLooksThemUp(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		switch {
 		case req.URL.Path == "/v1/completions":
@@ -152,10 +152,10 @@ func TestCallsWithoutLengthsAreLostUntilFinishLooksThemUp(t *testing.T) {
 	t.Setenv(keyVariable, "invented")
 	for _, source := range [][]string{{"--upstream", server.URL}, {"--tokenizer", "../../tokenize/testdata"}} {
 		out := filepath.Join(t.TempDir(), "t.jsonl")
-		cmd, address, stderr, ended := startRecorder(t, "--upstream", server.URL, "--out", out)
+		cmd, address, stderr, ended := startRecorder(t, "--upstream", server.Listener.Addr().String()+"/v1", "--out", out)
 		ask(t, address, "one")
 		ask(t, address, "two")
-		if code := signalled(cmd, os.Interrupt, ended); code != failed || !strings.Contains(stderr.String(), "2 calls can still get token ids") {
+		if code := signalled(cmd, os.Interrupt, ended); code != succeeded || strings.Contains(stderr.String(), " lost") || !strings.Contains(stderr.String(), "2 calls can still get token ids") {
 			t.Errorf("exit %d: %s", code, stderr)
 		}
 		finish := []string{"record", "finish", out + ".journal", "--out", out, "--overwrite"}

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/reprise-sim/reprise/internal/questions/loadtest"
+	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/rundir"
@@ -217,6 +218,11 @@ func (f *replayFlags) print(cmd *cobra.Command, r *live.Result) error {
 // resolve turns flags into settings.
 func (f *replayFlags) resolve(cmd *cobra.Command) (err error) {
 	s := &f.settings
+	for _, urls := range [][]string{s.Targets, s.Workers, f.against, f.againstWorkers} {
+		for i, typed := range urls {
+			urls[i] = dialect.Root(typed)
+		}
+	}
 	if f.out == "" && cmd.Flags().Changed("out") {
 		return errors.New("--out: \"\": want a folder")
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/results/telemetry"
+	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/live"
 )
 
@@ -40,7 +41,7 @@ func (f *telemetryFlags) start(cmd *cobra.Command, s *live.Settings) (observers 
 		return nil
 	}
 	if f.otlp != "" {
-		exporter, err = telemetry.NewExporter(f.otlp, os.Getenv(telemetry.HeadersVariable))
+		exporter, err = telemetry.NewExporter(dialect.WithScheme(f.otlp), os.Getenv(telemetry.HeadersVariable))
 		if err != nil {
 			return nil, stop, fmt.Errorf("--otlp: %w", err)
 		}

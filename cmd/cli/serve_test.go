@@ -70,7 +70,7 @@ func TestTextSentToASimulatedServerCanBeReplayed(t *testing.T) {
 				t.Fatal(err, stderr)
 			}
 			var stdout, output strings.Builder
-			if code := run([]string{"replay", out, "--target", server, "--tokens", "exact", "--quiet"}, nil, &stdout, &output); code != succeeded {
+			if code := run([]string{"replay", out, "--target", strings.TrimPrefix(server, "http://") + "/v1", "--tokens", "exact", "--quiet"}, nil, &stdout, &output); code != succeeded {
 				t.Error(code, stdout.String(), output.String())
 			}
 			if !strings.Contains(stdout.String(), "47 forced and 47 verified of 47 planned") {

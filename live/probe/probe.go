@@ -86,7 +86,7 @@ func (p *Prober) get(ctx context.Context, path string, into any) error {
 	case err != nil:
 		return fmt.Errorf("%s: %w", p.URL, err)
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		return fmt.Errorf("%s%s: status %d: %s: want a valid API key (REPRISE_API_KEY, --header)", p.URL, path, status, p.Client.Reason(text))
+		return fmt.Errorf("%s%s: status %d: %s: want a valid API key (REPRISE_API_KEY)", p.URL, path, status, p.Client.Reason(text))
 	case status != http.StatusOK:
 		return fmt.Errorf("%s%s: status %d: %s: want an OpenAI-compatible server", p.URL, path, status, p.Client.Reason(text))
 	}

@@ -31,6 +31,8 @@ type Recording struct {
 	Doubt string
 	// Dropped counts the answered calls that are left out, by reason.
 	Dropped map[string]int
+	// PlayOnly counts further calls that are left out: nothing gave their lengths, but the call log has their responses.
+	PlayOnly int
 	// TasksLeftOut counts the tasks of which every call is left out.
 	TasksLeftOut int
 	// Unsettled counts the calls in the trace whose ids were never looked up. Waiting lists the calls
@@ -116,6 +118,7 @@ type builder struct {
 	out       map[*item]string // why calls are left out
 	parked    map[int64]*journal.Waiting
 	unsettled map[int64]bool // parked calls without a later line of ids
+	lookedUp  bool           // the recorder had the time for all its lookups
 	noted     map[string]bool
 	families  families
 	names     map[string][]*item // by the names that marks and headers may use
@@ -188,6 +191,7 @@ func (b *builder) decode() {
 			r.LostCalls += e.Lost.Calls
 			r.Why, r.Ended = e.Lost.Why, r.Ended || e.Lost.Ended
 		case e.End != nil:
+			b.lookedUp = !e.End.Hurried
 			r.Ended, r.Unrecorded = true, e.End.Unrecorded
 		}
 	}

@@ -18,6 +18,8 @@ func (b *builder) account(it *item) {
 	switch {
 	case why == "" && b.unsettled[c.Seq]:
 		r.Unsettled++
+	case why == outLengths && b.lookedUp && b.hasResponse(c):
+		r.PlayOnly++
 	case why == journal.Damaged, why == outBatched, why == outLengths, why == outNothing && b.unsettled[c.Seq]:
 		r.Dropped[why]++
 	case c.Status == 0 || c.Status >= http.StatusBadRequest: // there was no answer
@@ -32,10 +34,16 @@ func (b *builder) account(it *item) {
 	}
 }
 
+// hasResponse reports whether the journal has a call's response as it was sent.
+func (b *builder) hasResponse(c *journal.Call) bool {
+	_, tape := b.loader.Whole(c)
+	return len(tape) > 0
+}
+
 // Missing returns the number of answered calls that are not in the trace. After a kill, the calls
 // in flight do not count: their clients got no complete answer.
 func (r *Recording) Missing() int {
-	n := r.LostCalls
+	n := r.LostCalls + r.PlayOnly
 	if r.Ended {
 		n += r.InFlight
 	}
@@ -61,6 +69,9 @@ func (r *Recording) Incomplete() (why []string) {
 	}
 	for _, reason := range slices.Sorted(maps.Keys(r.Dropped)) {
 		why = append(why, fmt.Sprintf("%s lost: %s", human.Plural(r.Dropped[reason], "answered call"), reason))
+	}
+	if r.PlayOnly > 0 {
+		why = append(why, human.Plural(r.PlayOnly, "call")+" without token counts can be played (reprise record play), but not simulated or replayed")
 	}
 	if r.Unsettled > 0 {
 		why = append(why, fmt.Sprintf("the token ids of %s were not looked up", human.Plural(r.Unsettled, "call")))

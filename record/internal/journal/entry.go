@@ -305,6 +305,7 @@ type Lost struct {
 type End struct {
 	Ms         float64 `json:"ms"`
 	Unrecorded int     `json:"unrecorded,omitempty"` // requests forwarded to other endpoints
+	Hurried    bool    `json:"hurried,omitempty"`    // the time for looking up token ids ran out
 }
 
 // Pack encodes ids as little-endian uint32.

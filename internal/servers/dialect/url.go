@@ -1,0 +1,36 @@
+package dialect
+
+import (
+	"net"
+	"regexp"
+	"strings"
+)
+
+var (
+	// bareAddress matches a URL without a scheme, and captures its host and its port.
+	bareAddress = regexp.MustCompile(`^(?:[^/@]*@)?(\w[\w.-]*|\[[\w:.]+\])(?::(\d+))?(?:/[^/].*|/)?$`)
+	// apiPath matches a URL that ends in a client's base path or in an endpoint, and captures what precedes that.
+	apiPath = regexp.MustCompile(`^(\w+://[^?#]+?)/+v1(/(chat/completions|completions|responses|messages|models))?/*$`)
+)
+
+// WithScheme completes an address such as localhost:8000. A domain name without a port gets https, so that the key
+// of a hosted API is not sent in the clear. Any other text, such as a single word, is returned as it is.
+func WithScheme(typed string) string {
+	typed = strings.TrimSpace(typed)
+	parts := bareAddress.FindStringSubmatch(typed)
+	if parts == nil {
+		return typed
+	}
+	host, port := parts[1], parts[2]
+	isIP := net.ParseIP(strings.Trim(host, "[]")) != nil
+	switch {
+	case port == "443", port == "" && !isIP && strings.Contains(host, "."):
+		return "https://" + typed
+	case port != "", isIP, host == "localhost":
+		return "http://" + typed
+	}
+	return typed
+}
+
+// Root returns the URL to which the paths of a server's API are appended, given that URL as people type it.
+func Root(typed string) string { return apiPath.ReplaceAllString(WithScheme(typed), "$1") }
