@@ -45,9 +45,11 @@ func newFit() *cobra.Command {
 		Use:   "fit [RUN | LOG | RESULT]…",
 		Short: "Correct the prediction by measuring a server, or with a log or benchmark",
 		Long: `--target measures an idle vLLM or SGLang with five short loads, fits four, and prints its error on the fifth.
-Give --gpu, and --tp or --server-command; the server reports its model and KV cache. --concurrency sets the
-clients of the heavy load. The runs are kept in FILE.runs beside --out FILE, and the same command goes on
-after Ctrl-C. REPRISE_API_KEY is sent as a bearer token and never written to a file.
+Give --gpu, and --tp or --server-command; the server reports its model and KV cache. Bursts of up to 1,024 small
+requests find vLLM's batch limit. --concurrency sets the clients of the heavy load, and limits all loads and bursts.
+A server without /metrics needs --instances. The runs are kept in FILE.runs beside --out FILE,
+and the same command goes on after Ctrl-C.
+REPRISE_API_KEY is sent as a bearer token and never written to a file.
 
 Without --target, fit one factor on all forward passes and one time per request to a request log that has TTFT or
 total latency, to the folder of a replay or a load test, or to a result of vllm bench serve, SGLang, guidellm, AIPerf

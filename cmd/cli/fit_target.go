@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/fitting/target"
 	"github.com/reprise-sim/reprise/internal/questions/measured"
 	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/live"
@@ -56,7 +57,7 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 		bar.update(now)
 	}
 	o.Say = func(line string) { remark(bar.beside(cmd.ErrOrStderr()), line) }
-	abort.left = "interrupted: the same command goes on with the finished loads in " + f.out + runsSuffix
+	abort.left = "interrupted: the same command goes on with the finished loads in " + f.out + runsSuffix + ", if the server's token counter has not moved"
 	abort.running.Store(true)
 	err = fail(p.Measure(ctx, o))
 	bar.stop()
@@ -89,6 +90,7 @@ func (f *fitFlags) checkTarget(cmd *cobra.Command, args []string, key string) er
 	if info, err := os.Stat(f.out); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("--out: %s: want the name of a file, beside which the runs are kept", f.out)
 	}
+	f.target = dialect.Root(f.target)
 	s := live.Defaults()
 	s.Targets, s.Run = []string{f.target}, "fit"
 	return byFlag(cmd.Flags(), s.Validate())
@@ -121,10 +123,13 @@ func (f *fitFlags) fitProbe(ctx context.Context, cmd *cobra.Command, p *target.P
 	if err != nil {
 		return err
 	}
-	if o.Refusal != nil && f.target != "" {
-		o.Refusal = fmt.Errorf("%w. The runs are kept in %s, so the corrected command does not measure again", o.Refusal, f.out+runsSuffix)
+	if f.json && p.BatchLimit() != "" {
+		remark(cmd.ErrOrStderr(), p.BatchLimit())
 	}
-	if err := f.conclude(cmd, o, curveTable(p.Loads, o), page.Table{Findings: o.Findings}); err != nil || f.json || f.out == "" {
+	if o.Refusal != nil && f.target != "" {
+		o.Refusal = fmt.Errorf("%w. To fit the same runs again, give the folder %s in place of --target and --concurrency", o.Refusal, f.out+runsSuffix)
+	}
+	if err := f.conclude(cmd, o, curveTable(p, o), page.Table{Findings: o.Findings}); err != nil || f.json || f.out == "" {
 		return err
 	}
 	next := "reprise recommend --fitted " + servercmd.Quote(f.out) + f.serverArguments(cmd) + " --input 2000 --output 200 --rate 20 --slo 'ttft<=2s,tpot<=50ms'"
@@ -161,13 +166,13 @@ func (f *fitFlags) serverArguments(cmd *cobra.Command) (text string) {
 }
 
 // curveTable sets the measured medians of each load beside the predicted ones.
-func curveTable(loads []target.Load, o *fitting.Outcome) page.Table {
+func curveTable(probe *target.Probe, o *fitting.Outcome) page.Table {
 	t := page.Table{
 		Title: "Medians as measured, and as predicted for the same starts before and after the fit:",
 		Head:  page.Cells("load", "clients", "TPOT", "before", "after", "TTFT", "before", "after"),
 	}
 	for i, p := range slices.Concat(o.Card.Requests.Points, o.HeldOut) {
-		row := []string{loads[i].Name, fmt.Sprint(loads[i].Clients)}
+		row := []string{probe.Loads[i].Name, fmt.Sprint(probe.Loads[i].Clients)}
 		for _, ms := range []float64{p.Measured.TPOTMs, p.Before.TPOTMs, p.Predicted.TPOTMs, p.Measured.TTFTMs, p.Before.TTFTMs, p.Predicted.TTFTMs} {
 			row = append(row, human.Duration(ms))
 		}
@@ -178,5 +183,6 @@ func curveTable(loads []target.Load, o *fitting.Outcome) page.Table {
 		t.Note = fmt.Sprintf("The load check was not fitted: its TPOT is predicted %s off, and its TTFT %s. %s",
 			human.Change(check.Predicted.TPOTMs/check.Measured.TPOTMs), human.Change(check.Predicted.TTFTMs/check.Measured.TTFTMs), strings.Join(cardNotes(o.Card), " "))
 	}
+	t.Note = strings.TrimSpace(probe.BatchLimit() + " " + t.Note)
 	return t
 }

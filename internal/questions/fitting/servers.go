@@ -66,19 +66,27 @@ func describedBy(base *config.Base) (*servers, error) {
 	return s, point.Explain(s.plan.BuildModels())
 }
 
+// StatesInstances reports whether a description states the size of its single pool. A script or a manifest does, but a
+// single command does not.
+func StatesInstances(base *config.Base) bool {
+	cluster := &base.Written().Cluster
+	if written := base.Fleet(); written != nil {
+		pool := &written.Pools[0]
+		return base.Fixes("cluster.num_instances") || cluster.Buckets != nil || pool.Servers > 0 && !pool.Uncounted
+	}
+	return cluster.NumInstances != nil || cluster.Buckets != nil
+}
+
 // countServers finds out whether the size of a single pool was stated or is a default, and how many
-// instances each server has. A script or a manifest states the size, but a single command does not.
+// instances each server has.
 func (s *servers) countServers() {
-	cluster := &s.base.Written().Cluster
-	stated := cluster.NumInstances != nil || cluster.Buckets != nil
 	if written := s.base.Fleet(); written != nil {
 		pool := &written.Pools[0]
-		stated = s.base.Fixes("cluster.num_instances") || cluster.Buckets != nil || pool.Servers > 0 && !pool.Uncounted
 		if t, err := pool.Translate(s.plan.Pools[0].Sharded.Model); err == nil {
 			s.each = max(1, t.Replicas)
 		}
 	}
-	if !stated {
+	if !StatesInstances(s.base) {
 		s.stated = 0
 	}
 }

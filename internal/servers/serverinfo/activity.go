@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
@@ -22,30 +23,88 @@ type Activity struct {
 	// Speculates is set for vLLM with speculative decoding, which has counters of drafts only then
 	// (v1/spec_decode/metrics.py). SGLang tells it in its settings.
 	Speculates bool
+	// Started is the Unix time at which the server's process started, or 0.
+	Started float64
+	// ByStep is set for vLLM, whose gauges follow each forward pass. Fullest is then its rank with the largest batch.
+	ByStep  bool
+	Fullest Rank
+	// Frontend is set for Dynamo's, whose metrics are the sums over its workers. Workers counts those that it names.
+	Frontend bool
+	Workers  int
+}
+
+// Rank holds the gauges of one scheduler.
+type Rank struct {
+	Running, Waiting int
+	Usage            float64 // the share of the KV cache in use
 }
 
 // ReadActivity parses the page /metrics.
 func ReadActivity(text []byte) Activity {
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, _ := parser.TextToMetricFamilies(bytes.NewReader(text)) // keep whatever precedes an error
-	sum := func(name string) (total float64) {
-		for _, m := range families[name].GetMetric() {
-			total += m.GetCounter().GetValue() + m.GetGauge().GetValue() + m.GetUntyped().GetValue()
-		}
-		return total
-	}
+	p := page(families)
+	a := Activity{Known: true, Started: p.sum("process_start_time_seconds")}
 	for _, d := range dialect.All {
 		m := &d.Metrics
 		prefix, _, _ := strings.Cut(m.Running, ":")
-		isOwn := func(name string) bool { return strings.HasPrefix(name, prefix+":") }
-		hasNoLinesYet := m.Lazy && slices.ContainsFunc(slices.Collect(maps.Keys(families)), isOwn)
-		if families[m.Running] != nil && families[m.Outputs] != nil || hasNoLinesYet {
-			return Activity{
-				Known: true, Busy: sum(m.Running)+sum(m.Waiting) > 0,
-				Prompts: int64(sum(prefix + ":prompt_tokens_total")), Outputs: int64(sum(m.Outputs)),
-				Speculates: families["vllm:spec_decode_num_drafts_total"] != nil,
-			}
+		hasNoLinesYet := m.Lazy && p.hasPrefix(prefix+":")
+		if p[m.Running] != nil && p[m.Outputs] != nil || hasNoLinesYet {
+			a.Busy = p.sum(m.Running)+p.sum(m.Waiting) > 0
+			a.Prompts = int64(p.sum(prefix + ":prompt_tokens_total"))
+			a.Outputs = int64(p.sum(m.Outputs))
+			a.Speculates = p["vllm:spec_decode_num_drafts_total"] != nil
+			a.ByStep = d == dialect.VLLM
+			a.Fullest = p.fullest(&dialect.VLLM.Metrics)
+			return a
 		}
 	}
-	return Activity{}
+	// These have no line before the first request (Dynamo, lib/llm/src/http/service/metrics.rs).
+	const dynamo = "dynamo_frontend_"
+	if !p.hasPrefix(dynamo) {
+		return Activity{}
+	}
+	a.Frontend = true
+	a.Busy = p.sum(dynamo+"inflight_requests") > 0
+	a.Prompts = int64(p.sum(dynamo + "input_sequence_tokens"))
+	a.Outputs = int64(p.sum(dynamo + "output_tokens_total"))
+	a.Workers = len(p.by("worker_id", dynamo+"worker_last_time_to_first_token_seconds", dynamo+"worker_last_inter_token_latency_seconds"))
+	return a
+}
+
+// page holds a server's metrics by their names.
+type page map[string]*dto.MetricFamily
+
+func (p page) hasPrefix(prefix string) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(p)), func(name string) bool { return strings.HasPrefix(name, prefix) })
+}
+
+func (p page) sum(name string) float64 { return p.by("", name)[""] }
+
+// by sums some metrics for each value of a label. Of a histogram it takes the sum of the samples.
+func (p page) by(label string, names ...string) map[string]float64 {
+	sums := map[string]float64{}
+	for _, name := range names {
+		for _, m := range p[name].GetMetric() {
+			value := ""
+			for _, l := range m.GetLabel() {
+				if l.GetName() == label {
+					value = l.GetValue()
+				}
+			}
+			sums[value] += m.GetCounter().GetValue() + m.GetGauge().GetValue() + m.GetUntyped().GetValue() + m.GetHistogram().GetSampleSum()
+		}
+	}
+	return sums
+}
+
+func (p page) fullest(m *dialect.Metrics) (r Rank) {
+	const label = "engine"
+	running := p.by(label, m.Running)
+	for _, rank := range slices.Sorted(maps.Keys(running)) {
+		if n := int(running[rank]); n > r.Running {
+			r = Rank{Running: n, Waiting: int(p.by(label, m.Waiting)[rank]), Usage: p.by(label, m.Usage)[rank]}
+		}
+	}
+	return r
 }

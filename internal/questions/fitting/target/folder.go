@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/draft"
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 )
 
 // indexFile lists the finished runs in the folder of a measurement. Each lies beside it, under its load's name.
@@ -19,9 +20,13 @@ const indexFile = "measured.json"
 // index is the content of indexFile.
 type index struct {
 	Server Server `json:"server"`
-	// Outputs is the server's count of output tokens after the last run. A lower one shows a restart.
-	Outputs int64  `json:"output_tokens_counted"`
-	Runs    []kept `json:"runs"`
+	// Outputs is the server's count of output tokens after the last run. Started is when its process started, or 0.
+	Outputs int64   `json:"output_tokens_counted"`
+	Started float64 `json:"process_start_time_seconds,omitempty"`
+	// Uncounted is set if nothing has shown how many instances answered.
+	Uncounted bool   `json:"instances_uncounted,omitempty"`
+	Batch     batch  `json:"batch,omitzero"`
+	Runs      []kept `json:"runs"`
 }
 
 // kept is a finished run.
@@ -63,6 +68,12 @@ func (x *index) write(dir string) error {
 		return err
 	}
 	return draft.WriteFile(filepath.Join(dir, indexFile), append(text, '\n'))
+}
+
+// isCurrent reports whether the server has done nothing since the last run. Any other count of tokens may be that of
+// a server that was restarted with other settings.
+func (x *index) isCurrent(now serverinfo.Activity) bool {
+	return now.Outputs > 0 && now.Outputs == x.Outputs && now.Started == x.Started
 }
 
 // describes reports whether the runs are of a server that says the same of itself.

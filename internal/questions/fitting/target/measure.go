@@ -7,14 +7,17 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/metrics"
@@ -23,11 +26,14 @@ import (
 
 // Probe is the measurement of a server.
 type Probe struct {
-	Server *Server
-	Loads  []Load // the last one is not fitted
+	Server *Server // with what was measured of its settings
+	Loads  []Load  // the last one is not fitted
 
 	dir       string
 	index     index
+	reported  *Server
+	given     *config.Base // the user's description
+	peak      int          // see [New]
 	base      *config.Base // the completed description
 	plan      *run.Plan
 	coversAll bool // the server's metrics are those of all described ranks
@@ -39,23 +45,52 @@ type Probe struct {
 }
 
 // New plans the measurement of a server that base describes. dir keeps the runs. peak is the number of clients of the
-// heavy load, or 0 for the usual one.
+// heavy load, which no other load exceeds, or 0 for the usual ones.
 func New(base *config.Base, s *Server, dir string, peak int) (p *Probe, err error) {
-	p = &Probe{Server: s, dir: dir}
+	p = &Probe{reported: s, given: base, dir: dir, peak: peak}
 	p.index, err = readIndex(dir)
-	if err := cmp.Or(err, p.describe(base)); err != nil {
+	if err != nil {
 		return nil, err
 	}
-	p.Loads, err = planLoads(p.plan, s.Context, peak)
-	if i := slices.IndexFunc(p.Loads, func(l Load) bool { return l.Name == heavy && l.Clients < peak }); i >= 0 {
-		p.findings.Add("no_effect", "--concurrency %d is more than the KV cache or the largest batch holds, so the heavy load has %s.", peak, human.Plural(p.Loads[i].Clients, "client"))
+	return p, p.replan(batch{})
+}
+
+// complete describes the server anew, as if it had also reported what the bursts have found. A batch above the assumed
+// limit replaces that too.
+func (p *Probe) complete(found batch) error {
+	describe := func(s *Server) error {
+		*p = Probe{Server: s, Loads: p.Loads, dir: p.dir, index: p.index, reported: p.reported, given: p.given, peak: p.peak, predictedMs: p.predictedMs}
+		return p.describe(p.given)
 	}
-	return p, err
+	s := p.reported
+	namesModel := s.Settings.Args["model"] != nil || s.Settings.Args["model_path"] != nil
+	if !namesModel && !p.given.Mentions(tunable.Model) { // a served name may be an alias, so the user's comes first
+		s = s.with("model", s.Model)
+	}
+	if found.IsLimit {
+		return describe(s.with(limitArgument, found.Running))
+	}
+	if err := describe(s); err != nil || found.Running <= p.plan.Pools[0].Engine.MaxNumSeqs {
+		return err
+	}
+	return describe(s.with(limitArgument, found.Running))
+}
+
+// replan completes the description, and plans the loads for it.
+func (p *Probe) replan(found batch) (err error) {
+	if err := p.complete(found); err != nil {
+		return err
+	}
+	p.Loads, err = planLoads(p.plan, p.Server.Context, p.peak)
+	if i := slices.IndexFunc(p.Loads, func(l Load) bool { return l.Name == heavy && l.Clients < p.peak }); i >= 0 {
+		p.findings.Add("no_effect", "--concurrency %d is more than the KV cache or the largest batch holds, so the heavy load has %s.", p.peak, human.Plural(p.Loads[i].Clients, "client"))
+	}
+	return err
 }
 
 // Open returns the finished measurement in a folder, to be fitted without its server.
 func Open(base *config.Base, dir string) (p *Probe, err error) {
-	p = &Probe{dir: dir}
+	p = &Probe{given: base, dir: dir}
 	p.index, err = readIndex(dir)
 	if err != nil {
 		return nil, err
@@ -63,11 +98,11 @@ func Open(base *config.Base, dir string) (p *Probe, err error) {
 	if len(p.index.Runs) != len(usualLoads) {
 		return nil, fmt.Errorf("%s: has %d of %d loads: want them all: repeat the command with --target", dir, len(p.index.Runs), len(usualLoads))
 	}
-	p.Server = &p.index.Server
+	p.reported = new(p.index.Server)
 	for _, r := range p.index.Runs {
 		p.Loads = append(p.Loads, r.Load)
 	}
-	return p, p.describe(base)
+	return p, p.complete(p.index.Batch)
 }
 
 // Options say how to measure.
@@ -81,21 +116,62 @@ type Options struct {
 func (p *Probe) Measure(ctx context.Context, o Options) error {
 	server := newPages(p.Server.URL, &o.Live)
 	defer server.client.Close()
-	missing, err := p.announce(ctx, server, o)
-	if err != nil || missing == nil {
+	o.Say(fmt.Sprintf("measuring %s: %s", p.Server.URL, run.DescribeSystem(p.plan)))
+	now := server.activity(ctx)
+	if !p.index.isCurrent(now) || !p.index.describes(p.reported) {
+		if p.index.Runs != nil {
+			o.Say("the runs in " + p.dir + " will be replaced: the server's counters do not show that it is unchanged")
+		}
+		p.index = index{Server: *p.reported, Outputs: now.Outputs, Started: now.Started}
+	}
+	missing, err := p.announce(ctx, o)
+	if err != nil {
 		return err
 	}
-	if !o.WhileBusy {
-		err = p.checkIdle(ctx, server)
+	burst := p.plannedBurst(now)
+	if burst.Clients > 0 {
+		o.Say(fmt.Sprintf("  first, if it is idle, bursts of up to %s of %d + %d tokens find its batch limit", human.Plural(burst.Clients, "request"), burst.Input, burst.Output))
+	} else if missing == nil {
+		return nil
+	}
+	isBusy := server.isBusy(ctx)
+	if isBusy && !o.WhileBusy {
+		err = fmt.Errorf("%s is serving requests, which the measurement would slow down: want an idle server, or %s", p.Server.URL, insist)
+	} else if !now.Frontend {
+		err = p.checkInstances(now, o)
 	}
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return err
 	}
+	if isBusy {
+		burst.Clients = 0
+	}
 	if err := p.index.write(p.dir); err != nil {
 		return err
 	}
-	if _, err := p.replay(ctx, server, warmUpFor(p.Loads), "", o); err != nil {
+	err = p.send(ctx, server, burst, missing, o)
+	if ctx.Err() != nil { // the interrupted load has moved the counter
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
+		defer cancel()
+		p.index.Outputs = max(p.index.Outputs, server.settled(ctx, isIdle).Outputs)
+	}
+	return errors.Join(err, p.index.write(p.dir))
+}
+
+// send replays the warm-up, any bursts, and the missing loads.
+func (p *Probe) send(ctx context.Context, server *pages, burst Load, missing []Load, o Options) error {
+	warmUp, err := p.replay(ctx, server, warmUpFor(p.Loads), "", o)
+	if err != nil {
 		return err
+	}
+	if burst.Clients > 0 && warmUp.Disturbed == "" {
+		p.index.Batch, err = p.findLimit(ctx, server, burst, o)
+		if err == nil {
+			missing, err = p.announce(ctx, o)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	for _, l := range missing {
 		dir := filepath.Join(p.dir, l.Name)
@@ -115,19 +191,19 @@ func (p *Probe) Measure(ctx context.Context, o Options) error {
 	return nil
 }
 
-// announce drops the runs that no longer count, tells the plan, and returns the loads that are to be measured.
-func (p *Probe) announce(ctx context.Context, server *pages, o Options) (missing []Load, err error) {
-	o.Say(fmt.Sprintf("measuring %s: %s", p.Server.URL, run.DescribeSystem(p.plan)))
-	now := server.activity(ctx)
-	if restarted := now.Known && p.coversAll && now.Outputs < p.index.Outputs; restarted || !p.index.describes(p.Server) {
-		if p.index.Runs != nil {
-			o.Say("the runs in " + p.dir + " are of another server, or from before its restart, and will be replaced")
-		}
-		p.index = index{Server: *p.Server}
+// announce plans the loads, drops the runs that no longer count, and returns the loads that are to be measured. It
+// tells the plan, or after the first time what has changed in it.
+func (p *Probe) announce(ctx context.Context, o Options) (missing []Load, err error) {
+	var told []Load
+	if p.predictedMs != nil {
+		told = p.Loads
+	}
+	if err := p.replan(p.index.Batch); err != nil {
+		return nil, err
 	}
 	p.index.Runs = slices.DeleteFunc(p.index.Runs, func(r kept) bool {
 		_, err := rundir.Open(filepath.Join(p.dir, r.Name))
-		return err != nil || !slices.Contains(p.Loads, r.Load) || r.Disturbed != "" && !o.WhileBusy
+		return err != nil || !slices.Contains(p.Loads, r.Load) || !p.accepts(r.Disturbed, o)
 	})
 	const withRamp = 1.15
 	p.predictedMs = map[Load]float64{}
@@ -140,6 +216,9 @@ func (p *Probe) announce(ctx context.Context, server *pages, o Options) (missing
 			}
 			p.predictedMs[l] = ms
 			missing, state = append(missing, l), fmt.Sprintf("about %.0f s", max(1, withRamp*ms/1000))
+		}
+		if slices.Contains(told, l) {
+			continue
 		}
 		o.Say(fmt.Sprintf("  %-5s %s of %d + %d tokens, %d at a time: %s", l.Name, human.Plural(l.Requests, "request"), l.Input, l.Output, l.Clients, state))
 	}
@@ -168,18 +247,43 @@ func (p *Probe) replay(ctx context.Context, server *pages, l Load, dir string, o
 	}
 	one := result.Repetitions[0]
 	if failed := one.Failures; failed.Calls > 0 {
-		return kept{}, fmt.Errorf("load %s: %d of %d requests failed, the first with: %s", l.Name, failed.Calls, l.Requests, failed.First[0].Detail)
+		return kept{}, failure(l, failed)
 	}
 	other, now, err := p.otherTraffic(ctx, server, before, one.Summary.InputTokens, one.Summary.OutputTokens)
-	if err == nil && other != "" && !o.WhileBusy {
+	if err == nil && ctx.Err() == nil {
+		p.index.Outputs = now.Outputs
+	}
+	if err == nil && now.Frontend {
+		err = p.checkInstances(now, o)
+	}
+	if err == nil && !p.accepts(other, o) {
 		err = fmt.Errorf("during the load %s, the server %s, which would be taken for slower passes: want an idle server, or %s", l.Name, other, insist)
 	}
 	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return kept{}, err
 	}
-	p.index.Outputs = now.Outputs
 	o.Say(fmt.Sprintf("%s: done in %s", l.Name, human.Duration(one.Summary.DurationMs)))
 	return kept{Load: l, AsText: one.Fidelity.Text != nil, LagMs: float64(one.Lag.P90), Disturbed: other}, nil
+}
+
+// accepts reports whether a load counts, given the clause on what else the server did.
+func (p *Probe) accepts(disturbed string, o Options) bool {
+	return disturbed == "" || o.WhileBusy || disturbed == unobserved && p.statesInstances()
+}
+
+var errFailed = errors.New("requests failed")
+
+// failure describes the failed requests of a load.
+func failure(l Load, failed live.Failures) error {
+	first := failed.First[0]
+	cause := first.Detail
+	if first.Status >= http.StatusBadRequest {
+		cause = fmt.Sprintf("status %d: %s", first.Status, cause)
+	}
+	if first.Status == http.StatusTooManyRequests {
+		cause += fmt.Sprintf("; --concurrency limits the open requests, which were up to %d", l.Clients)
+	}
+	return fmt.Errorf("load %s: %d of %d %w, the first with: %s", l.Name, failed.Calls, l.Requests, errFailed, cause)
 }
 
 // Prepare returns the correction of a finished measurement.
@@ -188,6 +292,9 @@ func (p *Probe) Prepare() (*fitting.Correction, error) {
 	replays := fitting.Replays{HeldOut: filepath.Join(p.dir, check), IDs: !p.index.Runs[0].AsText, Random: !p.Server.Simulated, Memory: p.memory}
 	var disturbed []string
 	found := slices.Clone(p.findings)
+	if p.index.Uncounted && !p.statesInstances() {
+		found.Add("description_in_doubt", "One instance was assumed, which the server's metrics do not confirm. If several answered, each is slower than fitted: give their number in --instances.")
+	}
 	for _, r := range p.index.Runs {
 		if r.Name != check {
 			replays.Fitted = append(replays.Fitted, filepath.Join(p.dir, r.Name))

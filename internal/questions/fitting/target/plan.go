@@ -44,12 +44,13 @@ const (
 )
 
 // planLoads shrinks the usual loads to the context, the KV cache and the largest batch of the servers. All lengths
-// shrink alike, so that the loads stay different. peak replaces the clients of the heavy load, unless it is 0.
+// shrink alike, so that the loads stay different. peak replaces the clients of the heavy load and limits all
+// others, unless it is 0.
 func planLoads(plan *run.Plan, context, peak int) (loads []Load, err error) {
 	pool := &plan.Pools[len(plan.Pools)-1]
-	ranks := pool.Instances * pool.Engine.DPSize
+	ranks := ranksOf(plan)
 	room := int(cacheShare * float64(cacheTokens(plan)))
-	longest := min(room, cmp.Or(context, pool.Sharded.Model.Positions, room))
+	longest := longestRequest(plan, context)
 	if longest < leastContext {
 		return nil, fmt.Errorf("--target: the server has room for requests of %d tokens: want at least %d", longest, leastContext)
 	}
@@ -61,8 +62,8 @@ func planLoads(plan *run.Plan, context, peak int) (loads []Load, err error) {
 		l.Input = max(1, int(scale*float64(l.Input)))
 		l.Output = max(shortestOutput, int(scale*float64(l.Output)))
 		l.Clients *= ranks
-		if l.Name == heavy {
-			l.Clients = cmp.Or(peak, l.Clients)
+		if peak > 0 && (l.Name == heavy || l.Clients > peak) {
+			l.Clients = peak
 		}
 		l.Clients = min(l.Clients, ranks*min(room/(l.Input+l.Output), pool.Engine.MaxNumSeqs))
 		l.Requests = max(fewestRequests, requestsPerClient*l.Clients)
@@ -71,7 +72,19 @@ func planLoads(plan *run.Plan, context, peak int) (loads []Load, err error) {
 	return loads, nil
 }
 
-// warmUpFor returns a short load with the largest batch of some loads, and their longest prompts.
+// ranksOf returns the schedulers of the pool that decodes.
+func ranksOf(plan *run.Plan) int {
+	pool := &plan.Pools[len(plan.Pools)-1]
+	return pool.Instances * pool.Engine.DPSize
+}
+
+// longestRequest returns the most tokens that a request may have. context is the server's, or 0.
+func longestRequest(plan *run.Plan, context int) int {
+	room := int(cacheShare * float64(cacheTokens(plan)))
+	return min(room, cmp.Or(context, plan.Pools[len(plan.Pools)-1].Sharded.Model.Positions, room))
+}
+
+// warmUpFor returns a short load with the clients and the prompts of the load that has the most clients.
 func warmUpFor(loads []Load) Load {
 	w := Load{Name: "warm-up", Output: shortestOutput}
 	for _, l := range loads {

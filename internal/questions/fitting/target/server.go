@@ -1,7 +1,10 @@
 package target
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
+	"maps"
 	"net/http"
 	"strings"
 	"time"
@@ -26,6 +29,21 @@ type Server struct {
 	Simulated  bool         `json:"simulated"`
 	Speculates bool         `json:"speculates"`
 	Settings   trace.Server `json:"settings"`
+}
+
+// limitArgument is vLLM's name of its batch limit.
+const limitArgument = "max_num_seqs"
+
+// with returns a copy of the server that also reports one of vLLM's arguments.
+func (s Server) with(name string, value any) *Server {
+	args := map[string]json.RawMessage{}
+	maps.Copy(args, s.Settings.Args)
+	args[name], _ = json.Marshal(value) // a number or a text
+	s.Settings.Args = args
+	if name == limitArgument { // it was read from vLLM's gauges
+		s.Settings.Engine = cmp.Or(s.Settings.Engine, "vllm")
+	}
+	return &s
 }
 
 // pages fetches the pages of a server.

@@ -74,6 +74,7 @@ type site struct {
 	onCall  func(number int) // is called before each of them
 	hidden  string           // a page that the server lacks
 	wantKey string
+	peak    int
 }
 
 func newSite(t *testing.T, server http.Handler) *site {
@@ -127,7 +128,7 @@ func (s *site) measure(ctx context.Context, set ...string) (*Probe, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := New(baseOf(s.t, set...), server, s.dir, 0)
+	p, err := New(baseOf(s.t, set...), server, s.dir, s.peak)
 	if err != nil {
 		return nil, err
 	}
@@ -230,13 +231,18 @@ func TestAServerWithoutMetricsIsMeasuredOnlyOnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t, simulated(t, short...))
 		s.hidden = "/metrics"
-		s.refuses("does not say whether", short...)
+		s.refuses("give their number in --instances", short...)
 		if s.bodies != nil {
 			t.Errorf("it got %d requests", len(s.bodies))
 		}
 		s.options.WhileBusy = true
-		if found := s.fit(short...).Findings; !strings.Contains(fmt.Sprint(found), "may have served other requests") {
+		if found := s.fit(short...).Findings; !strings.Contains(fmt.Sprint(found), "may have served other requests") || !strings.Contains(fmt.Sprint(found), "One instance was assumed") {
 			t.Error(found)
+		}
+		s.options.WhileBusy = false
+		sent := len(s.bodies)
+		if found := s.fit(append(short, "cluster.num_instances=1")...).Findings; found.Has("description_in_doubt") || len(s.bodies) != 2*sent {
+			t.Errorf("%v, after %d and %d requests", found, sent, len(s.bodies))
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
@@ -15,12 +16,20 @@ const (
 	pause    = 250 * time.Millisecond
 )
 
+// sleep reports whether a time has passed before ctx ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
 // settled reads the server's activity until it is as wanted, or for two seconds.
 func (p *pages) settled(ctx context.Context, wanted func(serverinfo.Activity) bool) (a serverinfo.Activity) {
 	for range readings {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !sleep(ctx, pause) {
 			return a
 		}
 		a = p.activity(ctx)
@@ -31,24 +40,69 @@ func (p *pages) settled(ctx context.Context, wanted func(serverinfo.Activity) bo
 	return a
 }
 
+// pastStaleGauge reads on from a busy reading while the counters stand still. An idle SGLang kept its last number of
+// running requests for 30 s, until its pull requests 26495 and 31517.
+func (p *pages) pastStaleGauge(ctx context.Context, first serverinfo.Activity) serverinfo.Activity {
+	const mostSeconds = 35
+	a := first
+	for range mostSeconds {
+		hasWorked := a.Prompts-first.Prompts+a.Outputs-first.Outputs > slack(0)
+		if !a.Busy || hasWorked || !sleep(ctx, time.Second) {
+			break
+		}
+		a = p.activity(ctx)
+	}
+	return a
+}
+
 func isIdle(a serverinfo.Activity) bool { return !a.Busy }
 
 const insist = "add --while-busy to measure it all the same"
 
-// checkIdle returns an error if the server has work or does not tell. It sends nothing.
-func (p *Probe) checkIdle(ctx context.Context, server *pages) error {
+// unobserved is the clause for a load during which other traffic could not be seen.
+const unobserved = "may have served other requests, which its metrics do not show"
+
+// countsAll reports whether a reading after a load has the tokens of all described ranks.
+func (p *Probe) countsAll(a serverinfo.Activity) bool {
+	if a.Frontend {
+		return a.Outputs > 0
+	}
+	return a.Known && p.coversAll
+}
+
+// statesInstances reports whether the user has said how many instances answer.
+func (p *Probe) statesInstances() bool {
+	return len(p.plan.Pools) > 1 || fitting.StatesInstances(p.given)
+}
+
+// isBusy reports whether the server's metrics show work. It sends no request for tokens.
+func (p *pages) isBusy(ctx context.Context) bool {
 	const more = 4 // readings; a short request can fall between two, but it moves the counters
-	first := server.settled(ctx, isIdle)
-	if !first.Known || !p.coversAll {
-		return fmt.Errorf("%s does not say whether it is serving requests, which the measurement would slow down: "+
-			"want one worker with /metrics (SGLang needs --enable-metrics), or %s", p.Server.URL, insist)
-	}
+	first := p.pastStaleGauge(ctx, p.settled(ctx, isIdle))
 	busy := first.Busy
-	for i := 0; i < more && !busy; i++ {
-		busy = server.settled(ctx, func(serverinfo.Activity) bool { return true }) != first
+	for i := 0; i < more && !busy && sleep(ctx, pause); i++ {
+		busy = p.activity(ctx) != first
 	}
-	if busy {
-		return fmt.Errorf("%s is serving requests, which the measurement would slow down: want an idle server, or %s", p.Server.URL, insist)
+	return busy
+}
+
+// checkInstances asks for the number of instances if the metrics cannot confirm it. The counter of an engine does,
+// by having all tokens of each load. A frontend names its workers, once they have answered.
+func (p *Probe) checkInstances(now serverinfo.Activity, o Options) error {
+	described := 0
+	for i := range p.plan.Pools {
+		described += p.plan.Pools[i].Instances
+	}
+	isConfirmed := now.Workers > 0 || !now.Frontend && p.countsAll(now)
+	p.index.Uncounted = !isConfirmed && p.Server.Workers == 0
+	switch {
+	case now.Workers > described && !o.WhileBusy:
+		return fmt.Errorf("%s has %d workers, but the description has %d: want their number in --instances", p.Server.URL, now.Workers, described)
+	case now.Workers > described: // those of other models count too
+		p.index.Uncounted = true
+	case !isConfirmed && !p.statesInstances() && !o.WhileBusy:
+		return fmt.Errorf("%s has no counter that confirms that one server answers, and several would be taken for a fast one: "+
+			"want one worker with /metrics (SGLang needs --enable-metrics), or make sure that the servers are idle and give their number in --instances", p.Server.URL)
 	}
 	return nil
 }
@@ -62,10 +116,11 @@ func slack(tokens int64) int64 { return 32 + tokens/100 }
 func (p *Probe) otherTraffic(ctx context.Context, server *pages, before serverinfo.Activity, prompts, outputs int64) (clause string, now serverinfo.Activity, err error) {
 	hasAll := func(a serverinfo.Activity) bool { return a.Outputs-before.Outputs >= outputs-slack(outputs) }
 	now = server.settled(ctx, func(a serverinfo.Activity) bool { return hasAll(a) && !a.Busy })
+	now = server.pastStaleGauge(ctx, now)
 	otherPrompts, otherOutputs := now.Prompts-before.Prompts-prompts, now.Outputs-before.Outputs-outputs
 	switch {
-	case !now.Known || !before.Known || !p.coversAll:
-		clause = "may have served other requests, which its metrics do not show"
+	case !before.Known || !p.countsAll(now):
+		clause = unobserved
 	case !hasAll(now):
 		err = fmt.Errorf("%s counted only a part of the %s tokens that it returned, so several replicas seem to answer there: want the URL of one worker, or their number in --instances",
 			p.Server.URL, human.Count(float64(outputs)))
