@@ -17,7 +17,7 @@ func (t *Tables) Experts(g *hardware.GPU, format precision.Format, name string) 
 	if err != nil || name == "" {
 		return usual, err
 	}
-	formats := append([]string{format.Name}, similarFormats[format.Name]...)
+	formats := formatsFor(g, format)
 	for _, gpu := range append(append([]string{g.Name}, nearest[g.Generation]...), portableFrom) {
 		for _, f := range append(formats, precision.INT4.Name) {
 			if row := t.find(work.Experts, gpu, f, name); row != nil && row.family == name {

@@ -30,6 +30,9 @@ type Law struct {
 	Fill float64
 	// Best is the fraction of the peak that the best measured kernel reaches; 0: unknown.
 	Best float64
+	// UnsplitMs is the least time of decode attention that verifies draft tokens, for each key of the longest
+	// sequence and each element of a head. It is 0 if the kernel splits such a sequence among processors.
+	UnsplitMs float64
 }
 
 // Pairs returns the effective number of (query, key) pairs in prefill attention:
@@ -80,6 +83,10 @@ func (l *Law) Terms(o *work.Op, g *hardware.GPU) Terms {
 	}
 	t := Terms{Launch: l.LaunchMs, Compute: atEfficiency(c, l.Compute), Memory: atEfficiency(m, l.Memory)}
 	t.Side = atEfficiency(o.Side/g.Bandwidth*1e3, l.Side)
+	if unsplit := float64(l.UnsplitMs * float64(o.Shape.HeadDim) * o.Shape.Deepest); o.Shape.New > 1 && unsplit > Overlap(t.Compute, t.Memory) {
+		t.Compute = unsplit
+		t.Memory = 0
+	}
 	return t
 }
 

@@ -147,6 +147,14 @@ var similarFormats = map[string][]string{
 	"fp32":      {"bf16"},
 }
 
+// formatsFor returns a format and its fallbacks on a GPU.
+func formatsFor(g *hardware.GPU, format precision.Format) []string {
+	if format == precision.NVFP4 && !g.Multiplies(format) { // the weights are converted to 16 bits
+		return []string{format.Name, precision.BF16.Name}
+	}
+	return append([]string{format.Name}, similarFormats[format.Name]...)
+}
+
 // nearest lists, by generation, the GPUs from which an unmeasured GPU borrows constants.
 var nearest = map[string][]string{
 	"volta":     {"a100-sxm-80"},
@@ -179,7 +187,7 @@ const fallback = "h100-sxm"
 // format, then from another generation. GPUs of a generation run the same kernels, so a matching
 // head size matters more than a matching GPU.
 func (t *Tables) Law(class work.Class, g *hardware.GPU, format precision.Format, family string) (Law, error) {
-	formats := append([]string{format.Name}, similarFormats[format.Name]...)
+	formats := formatsFor(g, format)
 	near := append(slices.Clone(nearest[g.Generation]), fallback)
 	for _, gpus := range [][]string{{g.Name, lender(g), near[0]}, near} {
 		for _, f := range formats {
@@ -190,17 +198,28 @@ func (t *Tables) Law(class work.Class, g *hardware.GPU, format precision.Format,
 				}
 			}
 			if best != nil {
-				law := best.law
-				law.Borrowed = best.gpu != "*" && (best.gpu != g.Name || best.format != format.Name)
-				if class == work.GEMM || class == work.Experts {
-					best.adapt(&law, g)
-					best.adaptToINT8(&law, g, format)
-				}
-				return law, nil
+				return t.adapted(best, g, format), nil
 			}
 		}
 	}
 	return Law{}, fmt.Errorf("no law for %s in %s on %s, and none to borrow", class, format.Name, g.Name)
+}
+
+// adapted returns a row's law for a GPU and format.
+func (t *Tables) adapted(r *lawRow, g *hardware.GPU, format precision.Format) Law {
+	law := r.law
+	law.Borrowed = r.gpu != "*" && (r.gpu != g.Name || r.format != format.Name)
+	switch r.class {
+	case work.GEMM, work.Experts:
+		r.adapt(&law, g)
+		r.adaptToINT8(&law, g, format)
+	case work.DecodeAttention:
+		law.UnsplitMs = t.unsplitMs(g, format)
+	}
+	if ofOtherCard := r.gpu != "*" && r.gpu != g.Name; ofOtherCard && isGeForce(g) {
+		adaptToGeForce(&law, r.class, g, format)
+	}
+	return law
 }
 
 // bestMemory is the share of the bandwidth that the best kernels of the tables reach.
@@ -332,10 +351,6 @@ const socketGPUs, socketStepMs = 4, 0.0035
 // path. No other card does, not even the L40S: at the 1.5 GB/s of these tables, eight of them would reach a
 // fifth of the throughput in TensorRT-LLM 0.12's performance overview.
 const throughHost = "l40s"
-
-func isGeForce(g *hardware.GPU) bool {
-	return slices.ContainsFunc(g.Aliases, func(a string) bool { return strings.HasPrefix(a, "geforce") })
-}
 
 // linkDistance returns the ratio between the link bandwidths of g and the row's GPU, or 0 if the row is
 // g's own.

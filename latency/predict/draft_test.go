@@ -42,7 +42,7 @@ func TestEachDraftTokenCostsAboutALayerAndTheHead(t *testing.T) {
 			t.Errorf("%s: %v ms with n-grams, want %v and %v to verify", model, ms, target, host)
 		}
 		for _, method := range []string{"eagle", "mtp"} {
-			one, three := price(method, 1)-target-2*host, price(method, 3)-target-4*host
+			one, three := price(method, 1)-target-host, price(method, 3)-target-host
 			if one < 0.005*target || one > 0.1*target || three/one < 2.2 || three/one > 3 { // the first pass computes all verified tokens
 				t.Errorf("%s, %s: one draft %v ms, three %v, the target model %v", model, method, one, three, target)
 			}

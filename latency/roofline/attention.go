@@ -25,6 +25,7 @@ type rate struct {
 	// Cost of a launch, a FLOP and a byte in ms over all layers: calibrated, then at peak speed.
 	launch, flop, byte   float64
 	leastFLOP, leastByte float64
+	unsplit              float64 // calibrated [kernel.Law.UnsplitMs] of a key, over all layers
 }
 
 // product prices a GEMM as a function of its row count.
@@ -54,6 +55,8 @@ func (m *Model) compile(r *work.Rates) attention {
 	}
 	if r.Decode.Class == work.DecodeAttention {
 		a.keyBytes, a.perHead = r.Decode.ReadBytes, 1/float64(r.KVHeads)
+		headSize := a.keyBytes * a.perHead / (2 * r.Decode.Format.Bytes) // over the shards of the context
+		a.decode.unsplit = times * m.factors[Decode] * a.decode.law.UnsplitMs * headSize
 	}
 	if r.Index.Class == work.IndexScore {
 		a.index = m.compileRate(&r.Index, times)
@@ -176,7 +179,15 @@ func (a *attention) decodeMs(s *work.Sums, pairs, keys, reads, longest float64) 
 	paid := bytes + float64(a.keyBytes*r.law.ExtraKeys(keys, s.DecodeSeqs, longest, a.perHead))
 	ms := r.launch + kernel.Overlap(r.flop*flops, r.byte*paid)
 	if r.leastFLOP*flops > ms || r.leastByte*bytes > ms { // rare, and a branch is faster than max
-		return r.ms(flops, bytes, flops, paid)
+		ms = r.ms(flops, bytes, flops, paid)
+	}
+	return r.atLeastUnsplit(ms, s, longest)
+}
+
+// atLeastUnsplit raises the price of decodes that verify draft tokens to that of their longest sequence on one processor.
+func (r *rate) atLeastUnsplit(ms float64, s *work.Sums, longest float64) float64 {
+	if r.unsplit > 0 && s.DecodeNew > s.DecodeSeqs {
+		return max(ms, r.launch+float64(r.unsplit*longest))
 	}
 	return ms
 }

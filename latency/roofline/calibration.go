@@ -117,6 +117,9 @@ func (s *Setup) Floors() (f Factors) {
 		compute, memory := min(law.Compute/best, highestFloor), min(law.Memory/bestShare, highestFloor)
 		switch o.Class {
 		case work.GEMM:
+			if law.Compute == best { // the law is that of the best kernel
+				compute = 1
+			}
 			f[Compute], f[Memory] = max(f[Compute], compute), max(f[Memory], memory)
 		case work.Experts:
 			f[ExpertReads] = memory

@@ -95,7 +95,7 @@ func (a *attention) addGrowing(s *work.Sums, step, window float64, dst []float64
 		if r.leastFLOP*flops > ms || r.leastByte*bytes > ms {
 			ms = r.ms(flops, bytes, flops, paid)
 		}
-		dst[i] += ms + absorb
+		dst[i] += r.atLeastUnsplit(ms, s, longest) + absorb
 		reads += step
 		if longest < window {
 			longest++

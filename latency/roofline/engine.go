@@ -33,8 +33,8 @@ type Engine struct {
 	Piecewise bool
 	// The scheduler's time per pass and per sequence, which shows only without overlap scheduling.
 	SchedulerMs, SchedulerSequenceMs float64
-	// DraftMs is the host time of speculation: to accept or reject the drafts of a step, and to prepare
-	// each pass of a draft model.
+	// DraftMs is the host time of speculation: to accept or reject the drafts of a step, and except under vLLM
+	// to prepare each pass of a draft model.
 	DraftMs float64
 	// PromptTokenMs is the time to parse, tokenize and hash a prompt token.
 	PromptTokenMs float64

@@ -59,7 +59,7 @@ func (m *Model) explain(p *latency.Pass, st *step) []Line {
 	if measured {
 		lines = append(lines, whole)
 	}
-	for g, ms := range m.host.parts(p.PrefillSeqs+p.DecodeSeqs, m.preparesLayers(st)) {
+	for g, ms := range m.host.parts(p, m.preparesLayers(st)) {
 		if ms > 0 {
 			lines = append(lines, Line{Name: Group(g).String(), Group: Group(g), Ms: ms * m.factors[g], From: latency.Analytic, Source: m.engine.Source})
 		}
@@ -185,7 +185,7 @@ func (m *Model) Parts(p *latency.Pass) Parts {
 	for _, o := range m.ops(p, &st) {
 		m.add(&o, &parts)
 	}
-	for g, ms := range m.host.parts(p.PrefillSeqs+p.DecodeSeqs, m.preparesLayers(&st)) {
+	for g, ms := range m.host.parts(p, m.preparesLayers(&st)) {
 		parts[g] += ms
 	}
 	if m.drafter != nil {

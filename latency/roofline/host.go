@@ -6,7 +6,7 @@ import (
 )
 
 // hostTime is the time for which the engine's host code blocks the GPU in a pass, by group.
-type hostTime struct{ pass, sequence, eager Parts }
+type hostTime struct{ pass, sequence, draftToken, eager Parts }
 
 func newHostTime(s *Setup) (h hostTime) {
 	e := &s.Engine
@@ -18,7 +18,11 @@ func newHostTime(s *Setup) (h hostTime) {
 	if s.Draft.Tokens > 0 {
 		h.pass[Drafting] = e.DraftMs
 	}
-	if s.Deployment.Drafter(s.Draft) != nil {
+	// Both rules are fitted to published pairs of runs with and without speculation.
+	if e.Name == "vllm" || e.Name == "sglang" {
+		h.draftToken[Sequences] = e.SequenceMs
+	}
+	if e.Family() != "vllm" && s.Deployment.Drafter(s.Draft) != nil {
 		h.pass[Drafting] = e.DraftMs * float64(1+draftPassCount(s.Draft))
 	}
 	return h
@@ -28,10 +32,13 @@ func newHostTime(s *Setup) (h hostTime) {
 // their launches overlap with the GPU's work. In a preset without graphs, that time stands for the launches.
 func (m *Model) preparesLayers(st *step) bool { return st.prompts || m.usualGraph == 0 }
 
+// draftTokens returns the number of draft tokens that a pass verifies.
+func draftTokens(p *latency.Pass) float64 { return float64(max(0, p.DecodeNew-p.DecodeSeqs)) }
+
 // parts returns the uncalibrated time of a pass.
-func (h *hostTime) parts(seqs int64, eager bool) (parts Parts) {
+func (h *hostTime) parts(p *latency.Pass, eager bool) (parts Parts) {
 	for g := range parts {
-		parts[g] = h.pass[g] + float64(h.sequence[g]*float64(seqs))
+		parts[g] = h.pass[g] + float64(h.sequence[g]*float64(p.PrefillSeqs+p.DecodeSeqs)) + float64(h.draftToken[g]*draftTokens(p))
 		if eager {
 			parts[g] += h.eager[g]
 		}
@@ -40,18 +47,18 @@ func (h *hostTime) parts(seqs int64, eager bool) (parts Parts) {
 }
 
 // hostPrice is a [hostTime] with its groups calibrated and summed.
-type hostPrice struct{ pass, sequence, eager float64 }
+type hostPrice struct{ pass, sequence, draftToken, eager float64 }
 
 func (h *hostTime) price(f *Factors) hostPrice {
 	sum := func(p *Parts) float64 {
 		weighed := p.weighted(f)
 		return weighed.Ms()
 	}
-	return hostPrice{sum(&h.pass), sum(&h.sequence), sum(&h.eager)}
+	return hostPrice{sum(&h.pass), sum(&h.sequence), sum(&h.draftToken), sum(&h.eager)}
 }
 
-func (h *hostPrice) ms(seqs int64, eager bool) float64 {
-	ms := h.pass + float64(h.sequence*float64(seqs))
+func (h *hostPrice) ms(p *latency.Pass, eager bool) float64 {
+	ms := h.pass + float64(h.sequence*float64(p.PrefillSeqs+p.DecodeSeqs)) + float64(h.draftToken*draftTokens(p))
 	if !eager {
 		return ms
 	}

@@ -268,7 +268,7 @@ func (m *Model) fixed(p *latency.Pass, st *step, expertMs float64) float64 {
 	if m.decodeMessages != nil {
 		ms += m.attentionMessagesMs(p)
 	}
-	return ms + m.hostPrice.ms(p.PrefillSeqs+p.DecodeSeqs, m.preparesLayers(st))
+	return ms + m.hostPrice.ms(p, m.preparesLayers(st))
 }
 
 // tokenMs prices the operators that depend only on the number of new tokens.

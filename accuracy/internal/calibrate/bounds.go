@@ -45,6 +45,10 @@ func presets() (names []string) {
 	return names
 }
 
+// clamps reports whether a group's law is already that of the best kernel. Its factor then stops at 1 in this cell
+// alone, where a barrier would hold up the factor of every GPU with the same terms.
+func (c *cell) clamps(group int) bool { return c.Floors[group] == 1 }
+
 // findBounds lists each distinct factor once.
 func (p *problem) findBounds() {
 	p.bounds = nil
@@ -52,6 +56,9 @@ func (p *problem) findBounds() {
 	var key []byte
 	for c := range p.Cells {
 		for g, floor := range p.Cells[c].Floors {
+			if p.Cells[c].clamps(g) {
+				continue
+			}
 			ceiling := cmp.Or(p.Cells[c].Ceilings[g], math.Inf(1))
 			key = append(key[:0], byte(g))
 			for _, i := range p.cellUnknowns[c] {

@@ -53,6 +53,10 @@ func (e *equations) add(residual, weight float64, all ...slopes) {
 func (p *problem) lnTime(t *timed, times float64) (float64, slopes) {
 	s, ms := slopes{cell: t.Cell}, 0.0
 	for g, f := range &p.factors[t.Cell] {
+		if f < 1 && p.Cells[t.Cell].clamps(g) {
+			ms += t.Parts[g]
+			continue
+		}
 		s.by[g] = f * t.Parts[g]
 		ms += s.by[g]
 	}

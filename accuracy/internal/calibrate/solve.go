@@ -44,7 +44,7 @@ func solve(d *data, priors []prior) *problem {
 	occurs := p.use(func(*results.Row) bool { return false })
 	for _, prior := range priors {
 		for c := range d.Cells {
-			scope, ok := prior.scope(d.Cells[c].Scope)
+			scope, ok := prior.scope(d.Cells[c].Pooled())
 			if u := (unknown{prior.group, scope, prior.width, 0}); ok && occurs[c][u.group] && !slices.Contains(p.unknowns, u) {
 				p.unknowns = append(p.unknowns, u)
 			}

@@ -72,7 +72,17 @@ func (s Scope) Scales(d Scope) bool {
 	if s.Generation == "hopper" && d.Generation == H20 {
 		s.Generation = H20
 	}
-	return s.Covers(d)
+	return s.Covers(d.Pooled())
+}
+
+// Pooled returns the deployment whose terms apply to s. On Ampere, Ada and consumer Blackwell, too few runs
+// tell SGLang from vLLM, and separate terms ranked the two against every direct comparison.
+func (s Scope) Pooled() Scope {
+	fewRuns := s.Generation == "ampere" || s.Generation == "ada" || s.Generation == "blackwell-consumer"
+	if fewRuns && s.Family() == "sglang" {
+		s.Engine = "vllm"
+	}
+	return s
 }
 
 // Front is the group for front-end time (HTTP and tokenizing).

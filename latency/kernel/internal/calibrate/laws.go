@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
@@ -48,7 +49,8 @@ var tables = func() (list []operators) {
 	}
 	add("gemm", gemmRow, a100, l40s, h100, h200, b200)
 	add("context_attention", contextRow, attention...)
-	add("generation_attention", decodeRow, attention...)
+	// SGLang's decodes reach half of the bandwidth in the A100's table, but its servers are as fast as vLLM's.
+	add("generation_attention", decodeRow, slices.DeleteFunc(attention, func(stem string) bool { return stem == "a100_sxm_sglang_0.5.10" })...)
 	add("mla_context_module", latentContextRow, h100, b200)
 	add("mla_generation_module", latentDecodeRow, h100, b200)
 	add("moe", expertRow, a100, h100, h200, b200, "rtx_pro_6000_server_vllm_0.24.0")

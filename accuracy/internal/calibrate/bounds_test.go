@@ -1,0 +1,22 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+func TestALawAtItsBestHoldsUpNoOtherGPUsFactor(t *testing.T) {
+	p := &problem{
+		data:         &data{Cells: []cell{{Floors: [groups]float64{1}}, {Floors: [groups]float64{0.8}}}},
+		cellUnknowns: make([][]int, 2), factors: [][groups]float64{{0.9}, {0.9}},
+	}
+	p.findBounds()
+	for _, b := range p.bounds {
+		if b.group == 0 {
+			expect.Same(t, "the shared floor", b.floor, 0.8)
+		}
+	}
+	ln, slopes := p.lnTime(&timed{Parts: [groups]float64{1}}, 1)
+	expect.Same(t, "the clamped time and its slope", [2]float64{ln, slopes.by[0]}, [2]float64{})
+}

@@ -1,0 +1,53 @@
+package kernel
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/latency/hardware"
+	"github.com/reprise-sim/reprise/latency/precision"
+	"github.com/reprise-sim/reprise/latency/work"
+)
+
+// This file holds what is known of some cards' kernels from other sources than the tables.
+
+func isGeForce(g *hardware.GPU) bool {
+	return slices.ContainsFunc(g.Aliases, func(a string) bool { return strings.HasPrefix(a, "geforce") })
+}
+
+// A GeForce card accumulates in fp32 at half the rate of the cards that it borrows from, so its kernels get
+// closer to that lower peak. An RTX 4090's 16-bit GEMMs reach 96 % of it in henry2-9/llm-inference-bench,
+// and 100 % in LLMServingSim's profile. The other two shares are estimates.
+const geForceGEMM, geForceFP8GEMM, geForceAttention = 0.95, 0.8, 0.8
+
+// adaptToGeForce changes the compute efficiency of another card's law. The FP4 and INT8 units run at their full
+// rate, and keep theirs.
+func adaptToGeForce(law *Law, class work.Class, g *hardware.GPU, format precision.Format) {
+	switch {
+	case class == work.ContextAttention:
+		law.Compute = geForceAttention
+	case class == work.GEMM && g.Peak(format.Unit) == g.BF16:
+		law.Compute = geForceGEMM
+		law.Best = geForceGEMM
+	case class == work.GEMM && format.Unit == precision.FP8Unit:
+		law.Compute = geForceFP8GEMM
+		law.Best = geForceFP8GEMM
+	}
+}
+
+// FlashAttention 2 splits no sequence that has several query tokens, so one processor walks its whole context
+// (pull requests 176 and 190 of vllm-project/flash-attention). The time on GeForce is that of the RTX 3090 Ti and
+// 3090 in pull requests 190 and 193. The other is fitted to Deep-AI-Evo's serving benchmark of an RTX PRO 6000.
+const unsplitNs, geForceUnsplitNs = 0.12, 0.34
+
+// unsplitMs returns [Law.UnsplitMs]. vLLM has other kernels for other generations and for an fp8 cache.
+func (t *Tables) unsplitMs(g *hardware.GPU, cache precision.Format) float64 {
+	runsFlashAttention2 := t.engine == "vllm" && cache == precision.BF16 && slices.Contains([]string{"ampere", "ada", "blackwell-consumer"}, g.Generation)
+	switch {
+	case !runsFlashAttention2:
+		return 0
+	case isGeForce(g):
+		return geForceUnsplitNs / 1e6
+	}
+	return unsplitNs / 1e6
+}
