@@ -169,6 +169,9 @@ func TestAttentionEfficiencyIsSimilarWithinAGeneration(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			if isGeForce(&g) { // its share is of a halved peak
+				g.Generation += " GeForce"
+			}
 			if other, ok := known[g.Generation]; ok && (l.Compute > 1.2*other || other > 1.2*l.Compute) {
 				t.Errorf("heads of %d on %s: %v of the peak, %v on others of its generation", size, g.Name, l.Compute, other)
 			}

@@ -49,7 +49,11 @@ func timesOf(l *Loader, gpu, model, engine string, tp int, passes []latency.Pass
 }
 
 // noBetter reports whether a is of b's generation, and has no more of anything that a pass in a node uses.
+// A GeForce card has the processors of another card with twice its peak.
 func noBetter(a, b *hardware.GPU) bool {
+	if isGeForce(a) && !isGeForce(b) && 2*a.BF16 > b.BF16 {
+		return false
+	}
 	return a.Name != b.Name && a.Generation == b.Generation && a.BF16 <= b.BF16 && a.FP8 <= b.FP8 && a.FP4 <= b.FP4 &&
 		a.Bandwidth <= b.Bandwidth && a.Link <= b.Link
 }
@@ -57,7 +61,11 @@ func noBetter(a, b *hardware.GPU) bool {
 // throughTheHost is the one exception between GPUs. GeForce cards cannot write to each other's memory, and
 // l40s_nccl_2.27.3_nccl measures 5 GB/s over four cards on that path, where rtx_pro_6000_server_nccl_2.29.2_nccl has 25.
 func throughTheHost(g *hardware.GPU, tp int) bool {
-	return tp > 1 && slices.ContainsFunc(g.Aliases, func(a string) bool { return strings.HasPrefix(a, "geforce") })
+	return tp > 1 && isGeForce(g)
+}
+
+func isGeForce(g *hardware.GPU) bool {
+	return slices.ContainsFunc(g.Aliases, func(a string) bool { return strings.HasPrefix(a, "geforce") })
 }
 
 func TestALesserGPUIsNeverClearlyFaster(t *testing.T) {
