@@ -15,6 +15,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/results/stats"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // fixture describes a run folder. The zero value is a simulation of 400 requests, one per second.
@@ -31,6 +32,8 @@ type fixture struct {
 	asked    int     // requested output tokens; 0 leaves them unknown
 	cached   float64 // share of the input tokens
 	without  string  // summary key to set to null
+	pool     *metrics.Deployment
+	config   string // as JSON, in place of the seed
 }
 
 func (f fixture) open(t *testing.T) *runs.Run {
@@ -64,6 +67,12 @@ func (f fixture) open(t *testing.T) *runs.Run {
 	summary[f.without] = nil
 	info := object{"schema": "reprise.run", "version": 1, "traces": []object{{"digest": f.digest}}, "config": object{"seed": f.seed},
 		"wall": object{"started": time.Unix(60*int64(f.minute), 0)}}
+	if f.pool != nil {
+		summary["deployments"] = []*metrics.Deployment{f.pool}
+	}
+	if f.config != "" {
+		info["config"] = json.RawMessage(f.config)
+	}
 	if f.live {
 		info["kind"] = "live"
 	}

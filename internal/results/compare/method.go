@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"sort"
-	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 const (
@@ -47,24 +45,13 @@ func (c *comparison) chooseMethod(obstacle string) {
 			c.NoVerdict = reason + "; " + cmp.Or(obstacle, c.adviseSeeds())
 		}
 	}
-	if c.changesPrices() {
-		c.Assumption += "; the latency model errs alike on both sides"
-	}
+	c.weighKernels()
 	if c.changed("metrics.") {
 		c.NoVerdict = "the sides have different warm-ups or windows"
 	}
 	if c.Method == Stretches && c.NoVerdict == "" {
 		c.draws = stats.NewDraws(seed)
 	}
-}
-
-// changesPrices reports whether simulations with intervals differ in their kernels. No interval covers the error of those.
-func (c *comparison) changesPrices() bool {
-	kernelKeys := []string{tunable.GPU, tunable.Model, tunable.Weights, tunable.KVCache, tunable.Engine}
-	hasIntervals := c.Method == Paired || c.Method == Stretches
-	return hasIntervals && slices.ContainsFunc(c.Changed, func(d Difference) bool {
-		return slices.ContainsFunc(kernelKeys, func(key string) bool { return strings.HasSuffix(d.What, key) })
-	})
 }
 
 // whyUnpaired says why simulated runs have too few requests in common.

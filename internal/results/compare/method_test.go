@@ -294,11 +294,13 @@ func TestRunsPairUpByTheSeedsThatAllOfThemHave(t *testing.T) {
 func TestIntervalsNameTheLatencyModelIfTheKernelsDiffer(t *testing.T) {
 	for key, want := range map[string]bool{"latency.weights": true, "cluster.decode.latency.gpu": true, "cluster.router.mode": false} {
 		c := bare(1)
-		c.Changed = []Difference{{What: key}}
-		c.Method = Paired
-		expect.Same(t, key, c.changesPrices(), want)
+		c.Changed = []Difference{{What: key, Base: "a", New: "b"}}
 		c.Method = Repeats
-		expect.Same(t, "live", c.changesPrices(), false)
+		c.weighKernels()
+		expect.Same(t, "live", c.otherKernels, false)
+		c.Method = Paired
+		c.weighKernels()
+		expect.Same(t, key, c.otherKernels, want)
 	}
 }
 

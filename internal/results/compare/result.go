@@ -60,7 +60,7 @@ const (
 	Cheaper     Verdict = "cheaper"
 	Costlier    Verdict = "costlier"
 	NotShown    Verdict = "no difference shown"
-	Withheld    Verdict = "no verdict" // it would favour a side that did less work
+	Withheld    Verdict = "no verdict" // it would favour a side that did less work, or lies within the latency model's error
 )
 
 // Worse reports whether the new side is worse.
@@ -98,6 +98,8 @@ type Result struct {
 	Warnings    []string         `json:"warnings"`                  // the texts of all findings
 	Regressions []string         `json:"regressions"`               // failed [Gate]s
 	Unchecked   []string         `json:"unchecked_gates,omitempty"` // gates that these runs can neither pass nor fail
+
+	otherKernels bool // the sides are simulations of different hardware or kernels
 }
 
 // Side names the runs of a side. The counts come from its first run, or are sums if the runs pair up.

@@ -205,6 +205,7 @@ func (c *comparison) judge(figures []*Figure) {
 		if c.NoVerdict == "" {
 			f.Verdict, f.Reason = f.verdict(), cmp.Or(f.Reason, f.disagreement(tested))
 			c.withhold(&f.Estimate)
+			c.withholdSmall(f)
 		}
 		switch {
 		case f.Verdict != "" && f.Verdict != NotShown, !f.Low.Known():

@@ -143,7 +143,7 @@ func largestEffect(c *compare.Result) *compare.Figure {
 	simulated := !c.Base.Live && !c.New.Live
 	happened := isExact(c) || simulated && changesLoad(c)
 	for _, f := range bySize(c) {
-		if shown := happened || f.Verdict.Better() || f.Verdict.Worse(); f.Primary && shown && hasMoved(c, &f) {
+		if shown := happened || f.Verdict.Better() || f.Verdict.Worse(); f.Primary && shown && !c.WithinModelError(&f) && hasMoved(c, &f) {
 			return &f
 		}
 	}
@@ -225,7 +225,7 @@ func comparisonHeadline(c *compare.Result) (text, style string) {
 	exact := isExact(c)
 	for _, f := range c.Figures {
 		switch {
-		case !f.Primary:
+		case !f.Primary, f.Verdict != compare.Same && c.WithinModelError(&f):
 		case exact && f.Unit == "ms":
 			better = better || f.Ratio < 1-noticeable
 			worse = worse || f.Ratio > 1+noticeable

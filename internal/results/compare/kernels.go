@@ -1,0 +1,91 @@
+package compare
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// leastKernelChange is the smallest predicted change that gets a verdict if two simulations differ in hardware or
+// kernels. In published pairs of runs, a smaller gain was real less than half the time (docs/results.md).
+const leastKernelChange = 0.1
+
+// kernelKeys choose speculation, CUDA graphs and kernels.
+var kernelKeys = []string{
+	tunable.Drafts + ".method", tunable.Drafts + ".num_speculative_tokens", "latency.engine",
+	"latency.max_cudagraph_capture_size", "latency.max_prefill_cudagraph_size",
+	"latency.moe_backend", "latency.linear_backend", "latency.all2all_backend",
+}
+
+// poolTraits are compared as resolved, because a GPU has several names, and a checkpoint brings its own formats.
+// Runs of earlier versions state some only by their key.
+var poolTraits = map[string]func(*metrics.Deployment) string{
+	tunable.GPU:            func(d *metrics.Deployment) string { return d.GPU },
+	tunable.Weights:        func(d *metrics.Deployment) string { return d.Weights },
+	tunable.KVCache:        func(d *metrics.Deployment) string { return d.KVCacheDtype },
+	tunable.Engine:         func(d *metrics.Deployment) string { return d.Engine },
+	tunable.TensorParallel: func(d *metrics.Deployment) string { return d.Layout },
+}
+
+// weighKernels notes whether simulations differ in hardware or kernels. No interval covers the error of those.
+func (c *comparison) weighKernels() {
+	if c.Method != Paired && c.Method != Stretches {
+		return
+	}
+	c.otherKernels = c.changesPools() || slices.ContainsFunc(kernelKeys, c.changesKey)
+	switch {
+	case c.otherKernels:
+		c.Assumption += "; in eight of ten measured cases, the real ratio of throughputs is within a factor of 1.25 of the predicted one"
+	case c.changesKey(tunable.Model):
+		c.Assumption += "; the latency model's error, which no interval covers, is the same for both models"
+	}
+}
+
+// changesKey reports whether a key differs between the sides, in any pool.
+func (c *comparison) changesKey(key string) bool {
+	return slices.ContainsFunc(c.Changed, func(d Difference) bool { return strings.HasSuffix(d.What, key) && d.Base != d.New })
+}
+
+// changesPools reports whether the sides differ in one of the [poolTraits]. Pools that are alike may be divided
+// or joined.
+func (c *comparison) changesPools() bool {
+	base := c.sides[0][0].Deployments()
+	changed := c.sides[1][0].Deployments()
+	for key, trait := range poolTraits {
+		was := traitsOf(base, trait)
+		is := traitsOf(changed, trait)
+		differs := !slices.Equal(was, is)
+		if slices.Contains(was, "") || slices.Contains(is, "") {
+			differs = c.changesKey(key)
+		}
+		if differs {
+			return true
+		}
+	}
+	return false
+}
+
+// traitsOf lists a trait of the pools in their order, without direct repeats.
+func traitsOf(pools []metrics.Deployment, trait func(*metrics.Deployment) string) (values []string) {
+	for i := range pools {
+		values = append(values, trait(&pools[i]))
+	}
+	return slices.Compact(values)
+}
+
+// WithinModelError reports whether a figure changes by less than the latency model can tell for these sides.
+func (r *Result) WithinModelError(f *Figure) bool {
+	isCount := f.isTokens() || f.Key == cacheHits
+	return r.otherKernels && !isCount && math.Abs(float64(f.Ratio)-1) < leastKernelChange
+}
+
+// withholdSmall takes back the verdict on such a figure. No further run would give one.
+func (c *comparison) withholdSmall(f *Figure) {
+	if f.Verdict != Withheld && c.WithinModelError(f) {
+		f.Verdict = Withheld
+		f.Reason = "between different hardware or kernels, a predicted change under 10 % was real less than half the time"
+	}
+}

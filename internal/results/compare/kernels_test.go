@@ -1,0 +1,47 @@
+package compare
+
+import (
+	"cmp"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+func TestASmallChangeBetweenOtherKernelsGetsNoVerdict(t *testing.T) {
+	pool := metrics.Deployment{GPU: "h100-sxm", Weights: "bf16", KVCacheDtype: "bf16", Engine: "vllm", Layout: "TP1"}
+	for _, c := range []struct {
+		name, pool, config string
+		scale              float64
+		want               Verdict
+		statesError        bool
+	}{
+		{name: "GPU", pool: `{"gpu": "h200-sxm"}`, scale: 0.91, want: Withheld, statesError: true},
+		{name: "a large gain", pool: `{"gpu": "h200-sxm"}`, scale: 0.89, want: Faster, statesError: true},
+		{name: "a large loss", pool: `{"gpu": "l4"}`, scale: 1.11, want: Slower, statesError: true},
+		{name: "no change", pool: `{"gpu": "h200-sxm"}`, scale: 1, want: Same, statesError: true},
+		{name: "the checkpoint's format", pool: `{"weights": "fp8"}`, scale: 1.09, want: Withheld, statesError: true},
+		{name: "cache", pool: `{"kv_cache_dtype": "fp8"}`, scale: 0.95, want: Withheld, statesError: true},
+		{name: "engine", pool: `{"engine": "sglang"}`, scale: 0.95, want: Withheld, statesError: true},
+		{name: "layout", pool: `{"layout": "TP1 PP2"}`, scale: 0.95, want: Withheld, statesError: true},
+		{name: "speculation", config: `{"engine": {"speculative": {"method": "mtp"}}}`, scale: 0.95, want: Withheld, statesError: true},
+		{name: "graphs", config: `{"latency": {"max_cudagraph_capture_size": 0}}`, scale: 1.05, want: Withheld, statesError: true},
+		{name: "another name of the GPU", config: `{"latency": {"gpu": "h100"}}`, scale: 0.95, want: Faster},
+		{name: "an earlier summary", pool: `{"weights": ""}`, scale: 0.95, want: Faster},
+		{name: "a limit", config: `{"engine": {"max_num_seqs": 8}}`, scale: 1.05, want: Slower},
+	} {
+		changed := pool
+		expect.NoError(t, json.Unmarshal([]byte(cmp.Or(c.pool, "{}")), &changed))
+		r, err := compareFixtures(t, []fixture{{pool: &pool}}, []fixture{{pool: &changed, config: c.config, scale: c.scale}},
+			Options{Primary: []string{"p90_ttft"}, Gates: []Gate{{Key: "p90_ttft", Limit: 0.02}}})
+		expect.NoError(t, err)
+		if got := r.Figures[0].Verdict; got != c.want || strings.Contains(r.Assumption, "1.25") != c.statesError {
+			t.Errorf("%s: %q, assuming %q; want %q", c.name, got, r.Assumption, c.want)
+		}
+		if fails := len(r.Regressions) > 0; fails != (c.scale > 1) || r.Unchecked != nil {
+			t.Errorf("%s: the gate gives %q and leaves %q", c.name, r.Regressions, r.Unchecked)
+		}
+	}
+}
