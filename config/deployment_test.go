@@ -150,3 +150,18 @@ func TestALayoutThatCannotShardBlamesItsOwnFlag(t *testing.T) {
 		}
 	}
 }
+
+func TestAMethodWithoutAWidthKeepsThatOfTheCheckpoint(t *testing.T) {
+	c := load(t, config.Sources{Traceless: true, ServerCommand: "vllm serve Qwen/Qwen3-8B-GPTQ-Int8 -q gptq", Set: []string{"latency.gpu=a40"}})
+	if got := c.Plan().Pools[0].WeightFormats(); got != "int8" {
+		t.Errorf("weights in %s, want int8", got)
+	}
+}
+
+func TestACommandsAttentionBackendReachesTheMemoryPlan(t *testing.T) {
+	const command = "python -m sglang.launch_server --model-path qwen3-8b --mem-fraction-static 0.5 --attention-backend triton"
+	c := load(t, config.Sources{Traceless: true, ServerCommand: command, Set: []string{"latency.gpu=mi300x"}})
+	if m := c.Plan().Pools[0].Memory; m.Usable != m.Total/2 {
+		t.Errorf("may use %g of %g, want half", m.Usable, m.Total)
+	}
+}

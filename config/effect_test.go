@@ -59,6 +59,7 @@ var probeHints = map[string]string{
 	"arrival.profile.drain_s":             "0|" + timed + " arrival.profile.grace_s=0",
 	"arrival.users":                       "2|" + agents + " metrics.window_s=10",
 	"engine.decode_context_parallel_size": "2|" + burst + " latency.gpu=h200-sxm latency.model_name=deepseek-v3 engine.tensor_parallel_size=8",
+	"latency.checkpoint_bytes":            "70000000000|" + burst + " latency.gpu=h100-sxm latency.model_name=qwen3-32b",
 	"arrival.turns":                       "recorded|" + paused,
 	"engine.kv_cache_memory_bytes":        "20000000000|" + burst + " latency.gpu=h100-sxm latency.model_name=llama-3.1-8b",
 	"engine.sglang.retraction_policy":     "|engine.sglang.enable_priority_scheduling=true",

@@ -11,6 +11,7 @@ import (
 func (s servers) facts(job metrics.Pool) (f deploy.Facts) {
 	if command := s.commandFor(job); command != nil {
 		f.Version = command.Version
+		f.AttentionBackend = command.Value("attention-backend")
 	}
 	if rules, _ := rulesFor(s.c.Engine.Backend, f.Version); rules != s.c.Engine.Rules {
 		f.Version = ""

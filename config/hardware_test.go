@@ -63,7 +63,7 @@ func TestBlocksFollowFromTheMemoryUnlessPinned(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if notes := strings.Join(s.Notes(), "\n"); strings.Contains(notes, "is "+blocks+", but 27982 fit") != told {
+		if notes := strings.Join(s.Notes(), "\n"); strings.Contains(notes, "is "+blocks+", but 27976 fit") != told {
 			t.Errorf("%s blocks: %s", blocks, notes)
 		}
 		if err := s.Abort(); err != nil {

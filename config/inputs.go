@@ -100,7 +100,8 @@ func (c *Config) addedModel(f file) []rundir.Input {
 	header, rows := m.Rows()
 	for _, row := range rows {
 		for i, cell := range row {
-			if cell != "" { // a later version may have more columns
+			// A later version may have more columns. The size only leads to the KV blocks, which a run stores.
+			if cell != "" && header[i] != "checkpoint_bytes" {
 				fmt.Fprintln(sum, header[i], cell)
 			}
 		}

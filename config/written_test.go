@@ -207,7 +207,7 @@ func TestAnOlderRunKeepsItsValuesAndSaysSo(t *testing.T) {
 	}
 	out := filepath.Join(t.TempDir(), "changed")
 	changed := simulate(t, config.Sources{File: file, Set: []string{"engine.tensor_parallel_size=4"}, Out: out}, config.Options{})
-	if len(changed.Findings) != 1 || changed.Findings[0].Code != "kept_blocks" || !strings.Contains(changed.Findings[0].Text, "the 870 KV blocks") {
+	if len(changed.Findings) != 1 || changed.Findings[0].Code != "kept_blocks" || !strings.Contains(changed.Findings[0].Text, "the 809 KV blocks") {
 		t.Errorf("changed: %v", changed.Findings)
 	}
 	if again := simulate(t, config.Sources{File: filepath.Join(out, "run.json")}, config.Options{}); !slices.Equal(again.Findings, changed.Findings) {

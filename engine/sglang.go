@@ -37,11 +37,11 @@ type SGLang struct {
 	AgingFactor      float64 `yaml:"shortest_prefill_aging_factor" json:"shortest_prefill_aging_factor" doc:"sglang-1.0, shortest-prefill-first: tokens discounted from a waiting prompt per prompt token computed"`
 	MaxRunningCap    *int    `yaml:"max_running_requests_cap" json:"max_running_requests_cap" doc:"sglang-1.0: lower cap on running requests, divided by dp_size" null:"max_num_seqs"`
 
-	WindowRatio   float64 `yaml:"swa_full_tokens_ratio" json:"swa_full_tokens_ratio" doc:"sglang-1.0: tokens in the pool of sliding-window layers, per token in that of full attention"`
-	NoWindowPool  bool    `yaml:"disable_hybrid_swa_memory" json:"disable_hybrid_swa_memory" doc:"sglang-1.0: cache sliding-window layers like full attention"`
-	StateRatio    float64 `yaml:"mamba_full_memory_ratio" json:"mamba_full_memory_ratio" doc:"sglang-1.0: memory for Mamba states, per byte of KV cache"`
-	MaxStates     *int    `yaml:"max_mamba_cache_size" json:"max_mamba_cache_size" doc:"sglang-1.0: Mamba states over all DP ranks" null:"by that ratio"`
-	TrackInterval int     `yaml:"mamba_track_interval" json:"mamba_track_interval" doc:"sglang-1.0: tokens between the Mamba states that a decoding request saves"`
+	WindowRatio   float64 `yaml:"swa_full_tokens_ratio" json:"swa_full_tokens_ratio" doc:"tokens in the pool of sliding-window layers, per token in that of full attention"`
+	NoWindowPool  bool    `yaml:"disable_hybrid_swa_memory" json:"disable_hybrid_swa_memory" doc:"cache sliding-window layers like full attention"`
+	StateRatio    float64 `yaml:"mamba_full_memory_ratio" json:"mamba_full_memory_ratio" doc:"memory for Mamba states, per byte of KV cache"`
+	MaxStates     *int    `yaml:"max_mamba_cache_size" json:"max_mamba_cache_size" doc:"Mamba states over all DP ranks" null:"by that ratio"`
+	TrackInterval int     `yaml:"mamba_track_interval" json:"mamba_track_interval" doc:"tokens between the Mamba states that a decoding request saves"`
 }
 
 // defaultSGLang returns the defaults of SGLang 1.0 ServerArgs on a GPU of 60 to 160 GiB.

@@ -42,6 +42,8 @@ type Settings struct {
 	Path          string `yaml:"path,omitempty" json:"path,omitempty" doc:"model table: the measurements; model fitted: the output of reprise fit"`
 	Outside       string `yaml:"outside,omitempty" json:"outside,omitempty" doc:"model table: outside the measured range, use the roofline (analytic), the last value (clamp) or stop (error)" empty:"analytic with a GPU and model, else clamp"`
 
+	CheckpointBytes int64 `yaml:"checkpoint_bytes,omitempty" json:"checkpoint_bytes,omitempty" doc:"size of the weight files of model_name; it corrects their memory if the estimate is over 5 % off, unless weights changes the format" empty:"that of the files beside its config.json, or the estimate"`
+
 	Positions int  `yaml:"max_position_embeddings,omitempty" json:"max_position_embeddings,omitempty" doc:"context of model_name, if the server extends it by RoPE scaling" empty:"the checkpoint's"`
 	TextOnly  bool `yaml:"language_model_only,omitempty" json:"language_model_only,omitempty" doc:"the server takes no images or videos, and keeps no memory for them"`
 
@@ -83,6 +85,7 @@ func (s Settings) Validate() error {
 	p.Check(isSpeedup(s.Speedup*s.DecodeSpeedup) || p.Err() != nil,
 		"decode_speedup", s.DecodeSpeedup, "a product with speedup that is 0, or from 1e-06 to 1e+15")
 	p.Check(s.Positions >= 0 && s.Positions <= math.MaxInt32, "max_position_embeddings", s.Positions, "a number of tokens, at most 2147483647")
+	p.Check(s.CheckpointBytes >= 0, "checkpoint_bytes", s.CheckpointBytes, "a number of bytes, or 0")
 	k, known := kinds[s.Model]
 	p.Check(known, "model", s.Model, "one of "+strings.Join(Names(), ", "))
 	if known {
@@ -159,6 +162,8 @@ type Deployment struct {
 	Unchunked      bool   `json:",omitempty"` // SGLang's chunked_prefill_size is -1
 	// DecodeContextParallel GPUs of a rank divide the cached tokens among them; 0 means 1.
 	DecodeContextParallel int `json:",omitempty"`
+	// Version is that of the server, such as 0.19.1, or "" for that of the rules. Only the memory depends on it.
+	Version string `json:"-"`
 }
 
 // Draft describes speculative decoding. The zero value disables it.

@@ -35,9 +35,9 @@ func newCatalogAdd() *cobra.Command {
 Your catalogue is $REPRISE_MODELS, or reprise/models.csv in your configuration folder.
 A catalogue with another header is rewritten, and the original is kept as FILE.bak.
 
-ORG/NAME downloads the model's config.json, and a separate quantization config if it has one. No other
-command contacts the hub. HF_TOKEN, HF_ENDPOINT, HF_HUB_OFFLINE, HF_HOME, HF_HUB_CACHE and
-HF_HUB_DOWNLOAD_TIMEOUT apply as in huggingface_hub.
+ORG/NAME downloads the model's config.json, any separate quantization config, and the index that
+states the size of its weights. No other command contacts the hub. HF_TOKEN, HF_ENDPOINT,
+HF_HUB_OFFLINE, HF_HOME, HF_HUB_CACHE and HF_HUB_DOWNLOAD_TIMEOUT apply as in huggingface_hub.
 
 A config.json with an unknown model_type can be read as the family that --family names. Compare the
 parameters that are then printed with the model card. The families are:

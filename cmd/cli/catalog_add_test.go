@@ -32,8 +32,10 @@ func startHub(t *testing.T) *atomic.Int32 {
 			t.Errorf("%s: no token", r.URL)
 		}
 		switch strings.Replace(strings.TrimPrefix(r.URL.Path, "/acme/"), "/resolve/main", "", 1) {
-		case "Qwen3-8B/config.json", "opt/config.json", "old/config.json", "half/config.json", "cut/config.json":
+		case "Qwen3-8B/config.json", "opt/config.json", "old/config.json", "half/config.json", "cut/config.json", "sized/config.json":
 			http.Redirect(w, r, storage.URL, http.StatusFound)
+		case "sized/model.safetensors.index.json": // longer than any other file may be
+			io.WriteString(w, `{"metadata": {"total_size": 20000000}`+strings.Repeat(" ", 17<<20)+"}")
 		case "renamed/config.json":
 			http.Redirect(w, r, "/acme/opt/resolve/main/config.json", http.StatusTemporaryRedirect)
 		case "opt/hf_quant_config.json":
@@ -139,4 +141,14 @@ func TestARejectedTokenIsNamedAndCanBeWithheld(t *testing.T) {
 	expectOfHub(t, "catalog add acme/open", refused, "your token was rejected")
 	t.Setenv("HF_HUB_DISABLE_IMPLICIT_TOKEN", "1")
 	expectOfHub(t, "catalog add acme/open", succeeded, "2 layers")
+}
+
+func TestADownloadKeepsTheSizeOfTheCheckpoint(t *testing.T) {
+	startHub(t)
+	const row = "name,model_type,layers,hidden,heads,kv_heads,head_dim,mlp,vocab,weights,source\nacme/sized,llama,2,512,8,8,64,1024,1000,bf16,hf://acme/sized\n"
+	if err := os.WriteFile(os.Getenv("REPRISE_MODELS"), []byte(row), 0o666); err != nil { // from before sizes were kept
+		t.Fatal(err)
+	}
+	expectOfHub(t, "catalog add acme/sized", succeeded, "added")
+	expectOfHub(t, "simulate ../../examples/gateway.csv --limit 1 --gpu h100 --model acme/sized --json", succeeded, `"weights": 20000000`)
 }

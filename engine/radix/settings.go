@@ -20,7 +20,7 @@ func init() {
 		Doc:     "radix cache, prefill before decode, retraction",
 		RuleSets: []engine.RuleSet{
 			{Name: "sglang-1.0", Checked: "the scheduler of SGLang 1.0.1, step by step", Unchecked: unchecked, Pads: true},
-			{Name: "sglang-0.5", Checked: "the scheduler of SGLang 0.5.23, step by step", Pads: true},
+			{Name: "sglang-0.5", Checked: "the scheduler of SGLang 0.5.23, step by step", Unchecked: uncheckedPools, Pads: true},
 			engine.Reference,
 		},
 		BlockSize:        1,

@@ -96,3 +96,11 @@ func unchecked(s *engine.Settings) string {
 	}
 	return ""
 }
+
+// uncheckedPools is [unchecked] for version 0.5, whose second pools follow the rules of 1.0.
+func uncheckedPools(s *engine.Settings) string {
+	if window, states := secondPool(s); window+states > 0 {
+		return "sliding-window or Mamba layers"
+	}
+	return ""
+}

@@ -32,9 +32,6 @@ var versions = map[string]version{
 	"sglang-0.5": {
 		refusalMargin: promptMargin + 1, outputMargin: 2, decodesAge: true,
 		priorityPolicies: []string{"fcfs", "lof"},
-		unknownKeys: []string{
-			"disable_overlap_after_prefill", "shortest_prefill_aging_factor", "max_running_requests_cap",
-			"swa_full_tokens_ratio", "disable_hybrid_swa_memory", "mamba_full_memory_ratio", "max_mamba_cache_size", "mamba_track_interval",
-		},
+		unknownKeys:      []string{"disable_overlap_after_prefill", "shortest_prefill_aging_factor", "max_running_requests_cap"},
 	},
 }

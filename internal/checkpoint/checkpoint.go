@@ -21,8 +21,8 @@ import (
 )
 
 // Read returns the model of a Hugging Face repository. family is as for [arch.ReadConfigAs].
-func Read(id, family string, files hub.Files) (*arch.Model, error) {
-	text, err := files("config.json")
+func Read(id, family string, files *hub.Files) (*arch.Model, error) {
+	text, err := files.Read("config.json")
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +33,7 @@ func Read(id, family string, files hub.Files) (*arch.Model, error) {
 	if err := Quantize(m, id, files); err != nil {
 		return nil, err
 	}
-	return m, nil
+	return m, Measure(m, text, files)
 }
 
 // ID returns the repository from which a model was read, or "".
@@ -75,12 +75,12 @@ func LacksFormat(m *arch.Model) bool {
 var QuantizationFiles = []string{"hf_quant_config.json", "quantize_config.json", "quant_config.json"}
 
 // Quantize applies a separate quantization config to a model whose config.json has none. dir is used in errors.
-func Quantize(m *arch.Model, dir string, files hub.Files) error {
+func Quantize(m *arch.Model, dir string, files *hub.Files) error {
 	if m.Weights != arch.Uniform(precision.BF16) {
 		return nil
 	}
 	for _, name := range QuantizationFiles {
-		text, err := files(name)
+		text, err := files.Read(name)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}

@@ -49,6 +49,8 @@ type Deployment struct {
 // Facts is what the inputs say of a real server that no key holds.
 type Facts struct {
 	Version string // of the engine, such as 0.19.0; "" if only its rules are known
+	// AttentionBackend is the one that its command names, or "".
+	AttentionBackend string
 }
 
 // Use is what a pool's servers do besides serving. It narrows the settings with which they start.
@@ -143,11 +145,18 @@ func (d *Deployment) planMemory() {
 	if d.Sharded == nil || d.GPU == nil {
 		return
 	}
-	memory, err := d.MemoryUnder(d.Engine)
-	d.Memory, d.Shortage = &memory, err
-	if d.askedSequences > 0 { // the settings have their stated value again
+	wasLowered := d.askedSequences > 0
+	d.askedSequences = 0 // the settings have their stated value again
+	d.estimateMemory()
+	if wasLowered {
 		d.fitReservedStates()
 	}
+}
+
+func (d *Deployment) estimateMemory() {
+	memory, err := d.MemoryUnder(d.Engine)
+	d.Memory = &memory
+	d.Shortage = err
 }
 
 // MemoryUnder returns the memory of one rank under other engine settings, with the stated block size. If
@@ -160,12 +169,17 @@ func (d *Deployment) MemoryUnder(e engine.Settings) (capacity.Breakdown, error) 
 		Utilization: e.GPUMemoryUtilization, BlockSize: e.BlockSize, MaxTokens: *tokenBudget(&e), MaxSeqs: e.MaxNumSeqs,
 		Pools: separatePools(&e), Workspace: d.workspace(), Connector: d.job != metrics.Aggregated,
 	}
-	b, err := d.loader.Memory(d.Latency, Server(e), s)
+	if e.MaxNumSeqs == d.Engine.MaxNumSeqs {
+		s.SampledSeqs = d.ServerSequences()
+	}
+	server := Server(e)
+	server.Version = d.Facts.Version
+	b, err := d.loader.Memory(d.Latency, server, s)
 	// vLLM measures a larger buffer as it starts, and keeps its safety margin beside it.
 	if more := d.dispatchBuffer(e.MaxNumBatchedTokens - usualDispatchBudget); more > 0 && b.Total > 0 {
 		const least = 0.01 // 0 would stand for the default
 		s.Utilization = max(least, (b.Usable-min(more, largestDispatchBuffer))/b.Total)
-		b, err = d.loader.Memory(d.Latency, Server(e), s)
+		b, err = d.loader.Memory(d.Latency, server, s)
 	}
 	if err != nil {
 		return b, err

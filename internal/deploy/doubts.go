@@ -16,7 +16,7 @@ const reserveError = 1e9
 func (d *Deployment) doubtMemory(found *metrics.Findings) {
 	m := d.Memory
 	if d.weightsAssumed() {
-		found.Add("assumed_weights", "The weights of %s may be larger and slower than simulated, because %s: give --model its config.json, or set latency.weights, such as 'int4 attention=bf16'.",
+		found.Add("assumed_weights", "The weights of %s may be larger and slower than simulated, because %s: give --model its config.json, or set latency.checkpoint_bytes to the size of its files, or latency.weights, such as 'int4 attention=bf16'.",
 			d.ModelName(), d.Sharded.Model.Assumed)
 	}
 	if d.askedSequences > 0 {
@@ -26,7 +26,7 @@ func (d *Deployment) doubtMemory(found *metrics.Findings) {
 	if !d.hasUncertainCache() {
 		return
 	}
-	logged := `"Available KV cache memory"`
+	logged := `the size after "Extended KV cache to", or without that line "Available KV cache memory",`
 	switch d.Engine.Backend {
 	case "sglang":
 		logged = `the sizes after "KV Cache is allocated"`
@@ -79,7 +79,7 @@ func (d *Deployment) riskAtStart() string {
 // spare more than the usual modules, so their names are trusted.
 func (d *Deployment) weightsAssumed() bool {
 	w := d.Sharded
-	if w == nil || w.Model.Assumed == "" || d.Latency.Weights != "" {
+	if w == nil || w.Model.Assumed == "" || d.Latency.Weights != "" || w.Model.CheckpointBytes > 0 {
 		return false
 	}
 	spelling, _ := checkpoint.Matched(d.Latency.ModelName, w.Model)

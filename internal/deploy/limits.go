@@ -33,7 +33,6 @@ func (d *Deployment) cacheRoom() float64 {
 // Only the simulator reserves them all. vLLM allocates them on demand, and SGLang lowers its limit to its
 // state pool (resolve_max_num_reqs).
 func (d *Deployment) fitReservedStates() {
-	d.askedSequences = 0
 	m := d.Memory
 	if isApproximate := m != nil && m.Reserved == nil && m.States > 0 && d.engineName() != ""; !isApproximate {
 		return
@@ -43,10 +42,9 @@ func (d *Deployment) fitReservedStates() {
 	if sequences < 1 || room-m.States >= 2*m.BlockBytes {
 		return
 	}
-	asked := d.Engine.MaxNumSeqs
+	d.askedSequences = d.Engine.MaxNumSeqs
 	d.Engine.MaxNumSeqs = sequences
-	d.planMemory()
-	d.askedSequences = asked
+	d.estimateMemory()
 }
 
 // ServerSequences returns the limit on the sequences that the real server has. The simulation of reserved
@@ -59,14 +57,9 @@ func (d *Deployment) stateBlocks() int {
 	if l := d.Engine.Layout; l.Grouped() && l.Has(capacity.State) {
 		return d.Engine.NumGPUBlocks
 	}
-	server := *d
-	server.Engine = d.Stated()
-	server.Engine.MaxNumSeqs = d.ServerSequences()
-	if server.Engine.MaxNumSeqs == d.Engine.MaxNumSeqs || !states.holds(d) {
+	if d.ServerSequences() == d.Engine.MaxNumSeqs || !states.holds(d) {
 		return 0
 	}
-	memory, _ := d.MemoryUnder(server.Engine) // the reserved states need not fit
-	server.Memory = &memory
 	layers, stateBytes := math.MaxInt, 0.0
 	for _, kind := range capacity.Kinds(d.Sharded) {
 		layers = min(layers, kind.Count)
@@ -74,7 +67,7 @@ func (d *Deployment) stateBlocks() int {
 			stateBytes = kind.Bytes
 		}
 	}
-	return int(server.cacheRoom() * float64(d.Layout().PP) / (stateBytes * float64(layers)))
+	return int(d.cacheRoom() * float64(d.Layout().PP) / (stateBytes * float64(layers)))
 }
 
 // checkStateBlocks applies a check that vLLM makes only before it captures full CUDA graphs (CompilationConfig).

@@ -136,6 +136,7 @@ func (r *resolver) fitMemory() error {
 	if err := r.load(); err != nil || !predict.Hardware(r.Latency) {
 		return err
 	}
+	r.noteCheckpoint()
 	if r.inFloat32() {
 		r.advice = "; vLLM runs this model in float32 on GPUs without bfloat16"
 	}
@@ -221,6 +222,7 @@ func (r *resolver) choose(server latency.Deployment, set capacity.Settings) (pre
 	l.TextOnly = l.TextOnly || r.job == metrics.DecodePool // it encodes no images
 	set.Workspace = r.workspace()
 	set.Connector = r.job != metrics.Aggregated
+	server.Version = r.Facts.Version
 	chosen, err := r.loader.Choose(l, server, set)
 	if set.MaxTokens == 0 && chosen.MaxTokens > 0 {
 		chosen.MaxTokens = max(chosen.MaxTokens, r.wholeItemTokens())

@@ -48,7 +48,9 @@ func (d *Deployment) workspace() float64 {
 	otherBackend := func(a *arch.Attention) bool {
 		return isSparseLatent(a) || a.Latent != nil && !slices.Contains([]int{16, 128}, a.Heads/gpus)
 	}
-	if anyAttention(d.Sharded.Model, otherBackend) {
+	named := d.Facts.AttentionBackend
+	usesAITER := named == "aiter" || named == "" && !anyAttention(d.Sharded.Model, otherBackend)
+	if !usesAITER {
 		return 0
 	}
 	return 0.15

@@ -21,6 +21,7 @@ type server struct {
 	latency latency.Settings
 	job     metrics.Pool
 	set     []string
+	facts   deploy.Facts
 }
 
 // start resolves "BACKEND GPU MODEL TP" after a change.
@@ -34,7 +35,7 @@ func start(t *testing.T, what string, change func(*server)) deploy.Deployment {
 	if change != nil {
 		change(&s)
 	}
-	d, _, err := deploy.Resolve(nil, s.Settings, s.latency, s.job, func(key string) bool { return slices.Contains(s.set, key) })
+	d, _, err := s.facts.Resolve(nil, s.Settings, s.latency, s.job, func(key string) bool { return slices.Contains(s.set, key) })
 	if err != nil {
 		t.Fatal(what, err)
 	}
@@ -121,7 +122,7 @@ func TestDefaultsFollowTheEngines(t *testing.T) {
 		{"sglang h100 qwen3.5-27b 1", nil, "share 0.771"},
 		{"sglang h100 qwen3.5-27b 1", func(s *server) { s.job = metrics.DecodePool }, "share 0.834"},
 		{"vllm h100 qwen3-32b 1", prefill, "share 0.920"},
-		{"vllm gb200 qwen3-32b 1", prefill, "share 0.988"},
+		{"vllm gb200 qwen3-32b 1", prefill, "share 0.985"},
 	} {
 		d := start(t, c.what, c.change)
 		got := fmt.Sprintf("%s block %d tokens %d seqs %d share %.3f", d.Sharded.Cache.Name, d.Engine.BlockSize, d.TokenBudget(), d.Engine.MaxNumSeqs, d.Memory.Usable/d.Memory.Total)
@@ -190,6 +191,7 @@ gpt-oss-20b 2,0.9,7.01,59.32`)).ReadAll()
 		var share, weights, cache float64
 		fmt.Sscan(strings.Join(row[1:], " "), &share, &weights, &cache)
 		m := start(t, "vllm h100 "+row[0], func(s *server) {
+			s.facts.Version = "0.19.0"
 			s.Rules, s.GPUMemoryUtilization, s.set = "vllm-0.32", share, []string{"engine.gpu_memory_utilization"}
 		}).Memory
 		if w, c := m.Weights/(1<<30), (m.Cache+m.States)/(1<<30); math.Abs(w-weights) > 0.2 || math.Abs(c-cache) > 0.8 {

@@ -1,7 +1,7 @@
 package deploy
 
 import (
-	"cmp"
+	"sort"
 	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
@@ -110,12 +110,10 @@ func (d *Deployment) roomForContext() (held int, short bool) {
 	e := &d.Engine
 	context, _ := d.context()
 	held = d.Longest()
-	if context <= held || d.fitsContext() {
-		return held, false
+	if m := d.Memory; m != nil && e.Layout == nil && capacity.Hybrid(d.Sharded) {
+		// A request needs less than its length in approximated windows, but a pass may need more than is reserved.
+		room := float64(float64(held)*m.TokenBytes) + m.States
+		held = sort.Search(context, func(n int) bool { return capacity.RequestBytes(d.Sharded, n+1, e.MaxNumBatchedTokens) > room })
 	}
-	// Approximated windows and states need less than the whole context.
-	memory := cmp.Or(d.Memory, &capacity.Breakdown{})
-	room := float64(float64(held)*memory.TokenBytes) + memory.States
-	fits := room > 0 && e.Layout == nil && capacity.Hybrid(d.Sharded) && capacity.RequestBytes(d.Sharded, context, e.MaxNumBatchedTokens) <= room
-	return held, !fits
+	return held, context > held && !d.fitsContext()
 }

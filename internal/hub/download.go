@@ -36,7 +36,7 @@ type client struct {
 }
 
 // Download returns the files of a model's branch main on the hub. In offline mode it returns the cached ones.
-func Download(ctx context.Context, id string) (Files, error) {
+func Download(ctx context.Context, id string) (*Files, error) {
 	if isTrue(cmp.Or(os.Getenv("HF_HUB_OFFLINE"), os.Getenv("TRANSFORMERS_OFFLINE"))) {
 		if files := Cached(id); files != nil {
 			return files, nil
@@ -54,13 +54,14 @@ func Download(ctx context.Context, id string) (Files, error) {
 			return nil, fmt.Errorf("HF_HUB_DOWNLOAD_TIMEOUT: %q: want seconds above 0", seconds)
 		}
 	}
-	return func(name string) ([]byte, error) {
+	read := func(name string) ([]byte, error) {
 		text, err := c.get(ctx, name)
 		if err != nil {
 			return nil, fmt.Errorf("%s of %s at %s: %w", name, id, endpoint.Host, err)
 		}
 		return []byte(c.hideToken(string(text))), nil // the messages about a file quote it
-	}, nil
+	}
+	return &Files{Read: read}, nil
 }
 
 func isTrue(value string) bool {
@@ -127,7 +128,7 @@ func (c *client) get(ctx context.Context, name string) ([]byte, error) {
 	if err != nil {
 		return nil, c.failure(err)
 	}
-	if len(text) > maxFile {
+	if len(text) > maxFile && name != IndexFile {
 		return nil, fmt.Errorf("more than %d MiB: want a model's configuration", maxFile>>20)
 	}
 	return text, nil

@@ -20,8 +20,15 @@ import (
 // Scheme precedes a model's id in the URI of its repository.
 const Scheme = "hf://"
 
-// Files returns a file of one repository. The error for a missing one wraps [os.ErrNotExist].
-type Files func(name string) ([]byte, error)
+// IndexFile states the size of a checkpoint, and then lists its tensors. Only its beginning is downloaded.
+const IndexFile = "model.safetensors.index.json"
+
+// Files are the files of one repository.
+type Files struct {
+	// Read returns a file. The error for a missing one wraps [os.ErrNotExist].
+	Read func(name string) ([]byte, error)
+	Dir  string // their folder on this machine, or ""
+}
 
 var idForm = regexp.MustCompile(`^\w[\w.-]*/\w[\w.-]*$`)
 
@@ -59,7 +66,7 @@ func IsCommit(revision string) bool { return commitForm.MatchString(revision) }
 
 // Cached returns the files at a model's address in the local cache, or nil if that lacks its config.json. Without
 // a revision they are those of the branch main, or of the only revision that was downloaded.
-func Cached(address string) Files {
+func Cached(address string) *Files {
 	id, revision := CutRevision(address)
 	if !IsID(id) {
 		return nil
@@ -79,8 +86,9 @@ func Cached(address string) Files {
 }
 
 // Folder returns the files of a checkpoint on this machine.
-func Folder(dir string) Files {
-	return func(name string) ([]byte, error) { return textfile.ReadFile(filepath.Join(dir, name)) }
+func Folder(dir string) *Files {
+	read := func(name string) ([]byte, error) { return textfile.ReadFile(filepath.Join(dir, name)) }
+	return &Files{Read: read, Dir: dir}
 }
 
 //go:embed checkpoints.txt

@@ -1,7 +1,7 @@
 package run
 
 import (
-	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/checkpoint"
 	"github.com/reprise-sim/reprise/internal/files/calibration"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
@@ -41,5 +41,5 @@ func (p *Pool) AssumedAcceptance() (rates []float64, measured bool) {
 
 // MayLackDrafts reports whether a pool that speculates relies on layers that its model is not known to have.
 func (p *Pool) MayLackDrafts() bool {
-	return p.Engine.Speculative.Method == "mtp" && p.Sharded != nil && !deploy.HasOwnDrafts(p.Checkpoint())
+	return p.Engine.Speculative.Method == "mtp" && p.Sharded != nil && !checkpoint.HasOwnDrafts(p.Checkpoint())
 }

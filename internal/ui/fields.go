@@ -89,7 +89,7 @@ var (
 	seqsField      = field{name: "seqs", label: "Max batch", key: "engine.max_num_seqs", help: "max_num_seqs: the most requests that run at once"}
 	budgetField    = field{name: "budget", label: "Token budget", key: "engine.max_num_batched_tokens", help: "max_num_batched_tokens: the most tokens of a forward pass"}
 	memoryField    = field{name: "memory", label: "Memory share", key: "engine.gpu_memory_utilization", help: "gpu_memory_utilization, such as 0.95"}
-	cacheSizeField = field{name: "kvsize", label: "KV cache size", unit: "GiB", inGiB: true, key: "engine.kv_cache_memory_bytes", help: "kv_cache_memory_bytes: “Available KV cache memory” in the start-up log of this very setup"}
+	cacheSizeField = field{name: "kvsize", label: "KV cache size", unit: "GiB", inGiB: true, key: "engine.kv_cache_memory_bytes", help: "kv_cache_memory_bytes: “Extended KV cache to”, or else “Available KV cache memory”, in the start-up log of this very setup"}
 	ropeField      = field{name: "rope", label: "Scaled context", key: "latency.max_position_embeddings", help: "max_position_embeddings: the model’s context if the server extends it by RoPE scaling, such as YaRN"}
 	routerField    = field{name: "router", label: "Router", key: "cluster.router.mode", flag: "router", options: listed(""), help: "How a request finds its replica"}
 

@@ -300,3 +300,14 @@ func TestInvalidLayerPatternsAreRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestANameImpliesTheUsualExceptionsAndEveryEncoderHasWeights(t *testing.T) {
+	if m, err := Find("Qwen3.8-27B-NVFP4"); err != nil || m.Weights.String() != "nvfp4 attention=fp8" {
+		t.Errorf("%+v, %v: want attention in fp8", m, err)
+	}
+	for _, m := range All() {
+		if m.Vision.Hidden > 0 && m.Others == 0 {
+			t.Errorf("%s: its encoder has no weights", m.Name)
+		}
+	}
+}

@@ -33,6 +33,8 @@ type Model struct {
 	// Assumed says what the source leaves open about Weights, or is empty.
 	Assumed string `json:",omitempty"`
 	Vision  Vision `json:",omitzero"`
+	// CheckpointBytes is the size of all weight files, with encoders and MTP layers, or 0 if unknown.
+	CheckpointBytes int64 `json:",omitempty"`
 }
 
 // Layer is a group of identical layers.

@@ -118,6 +118,11 @@ func derive(name string) *Model {
 		w[AttentionProj], w[LatentDown] = precision.BF16, precision.BF16
 		m.Assumed += ", except for attention, as in most of NVIDIA's checkpoints"
 	}
+	if w[Experts] == precision.NVFP4 && m.Type == "qwen3_5" { // as in nvidia/Qwen3.6-27B-NVFP4
+		w[AttentionProj] = precision.FP8
+		w[LatentDown] = precision.FP8
+		m.Assumed += ", except for attention in fp8, as in NVIDIA's checkpoint"
+	}
 	m.Name += last[0]
 	m.Source += "; number format from the name"
 	m.Weights, m.Bits = w, [Components]float64{}

@@ -46,6 +46,7 @@ func (r *row) columns() []column {
 		{"compress_replay", &r.compression.Replay}, {"linear_full_decay", &r.state.FullDecay}, {"looped", &r.looped}, {"tied_experts", &r.tiedExperts},
 		{"value_experts", &r.valueExperts}, {"value_top_k", &r.valueTopK},
 		{"vision_layers", &r.vision.Layers}, {"vision_hidden", &r.vision.Hidden}, {"vision_mlp", &r.vision.MLP}, {"vision_family", &r.vision.Family},
+		{"checkpoint_bytes", &r.checkpointBytes},
 	}
 }
 
@@ -64,7 +65,7 @@ func readRow(cells *table.Row) (*Model, error) {
 	}
 	r.name = cells.Text("name")
 	r.source = cells.Text("source")
-	r.others = int64(math.Round(cells.Optional("others_b") * 1e9))
+	r.others = cmp.Or(int64(math.Round(cells.Optional("others_b")*1e9)), r.vision.Params())
 	r.matrices = cmp.Or(r.matrices, 3)
 	var err error
 	r.weights, err = ParseWeights(cells.Text("weights"))
@@ -124,6 +125,7 @@ func (m *Model) Rows() (header []string, rows [][]string) {
 	for _, l := range m.Layers {
 		r := row{shape: shape{family: m.Type, layers: l.Count, hidden: m.Hidden, vocab: m.Vocab, positions: m.Positions, tied: m.TiedHead, vision: m.Vision}}
 		r.looped, r.tiedExperts = l.Looped, l.TiedExperts
+		r.checkpointBytes = int(m.CheckpointBytes)
 		r.setAttention(l.Attention)
 		r.setFFN(l.FFN)
 		cells := []string{m.Name, ""}

@@ -29,6 +29,7 @@ type shape struct {
 	linear                       *Linear
 	weights                      Weights
 	others                       int64
+	checkpointBytes              int
 	positions                    int
 	vision                       Vision
 	bits                         [Components]float64
@@ -78,7 +79,7 @@ func (s *shape) model() (*Model, error) {
 	m := &Model{
 		Name: s.name, Hidden: s.hidden, Vocab: s.vocab, TiedHead: s.tied,
 		Weights: s.weights, Others: s.others, Positions: s.positions, Source: s.source, Type: s.family, Cache: s.cache,
-		Vision: s.vision.withFamily(s.family), Bits: s.bits,
+		Vision: s.vision.withFamily(s.family), Bits: s.bits, CheckpointBytes: int64(s.checkpointBytes),
 	}
 	for i := range s.layers {
 		l := Layer{Count: 1, Attention: s.attention(i), FFN: s.ffn(i)}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/checkpoint"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/precision"
@@ -30,12 +31,17 @@ type Settings struct {
 	BlockSize   int // tokens on one GPU; see [work.Layout.BlockSpan]
 	MaxTokens   int // per pass
 	MaxSeqs     int // concurrent sequences
+	// SampledSeqs is the server's own limit on sequences, if MaxSeqs is a lower one for reserved states.
+	SampledSeqs int
 	// ReserveBytes is the memory used by neither weights nor cache. If it is 0, it is estimated.
 	ReserveBytes float64
 	// Drafter is the draft model of speculative decoding, or nil. It has weights and a cache of its own.
 	Drafter *work.Deployment
 	// Fused is set if the engine samples without sorting the logits, and fuses all-reduces (recent vLLM).
 	Fused bool
+	// Compiles is set if the engine compiles the model while it measures its peak, and Graphs if its CUDA graphs
+	// count towards Utilization.
+	Compiles, Graphs bool
 	// Workspace is the part of Utilization that the engine gives to its attention kernels instead.
 	Workspace float64
 	// Connector is set if the KV cache is registered for transfers to another pool.
@@ -55,7 +61,7 @@ type Breakdown struct {
 
 	Weights     float64 `json:"weights"`
 	Activations float64 `json:"activations"` // peak of the largest pass, of sampling or of the image encoder
-	Runtime     float64 `json:"runtime"`     // driver context and collective buffers
+	Runtime     float64 `json:"runtime"`     // driver context, CUDA graphs, and buffers of collectives and experts
 	Positions   float64 `json:"positions"`   // RoPE table
 	States      float64 `json:"states"`      // linear-attention states and sliding windows
 
@@ -132,7 +138,7 @@ func reserved(d *work.Deployment, g *hardware.GPU, s Settings) Breakdown {
 func allocate(d *work.Deployment, g *hardware.GPU, s Settings, aside func(*arch.Attention) bool, seqs int) Breakdown {
 	b := Breakdown{
 		Total: g.Memory, Usable: s.Utilization * (1 - s.Workspace) * g.Memory,
-		Weights: weights(d, s.expertPadding(d, g)) + s.draftWeights(), States: states(d, s.BlockSize, seqs, aside), TokenBytes: tokenBytes(d, aside),
+		Weights: weights(d, s.expertPadding(d, g)) + s.draftWeights(d), States: states(d, s.BlockSize, seqs, aside), TokenBytes: tokenBytes(d, aside),
 	}
 	b.Weights += s.encoderCopies(d)
 	if b.TokenBytes > 0 {
@@ -142,8 +148,8 @@ func allocate(d *work.Deployment, g *hardware.GPU, s Settings, aside func(*arch.
 		b.Runtime = s.ReserveBytes
 	} else {
 		b.Activations = activations(d, s)
-		b.Runtime = runtime(d.Layout, g, s)
-		b.Positions = rotaryTable(d)
+		b.Runtime = runtime(d.Layout, g, s) + s.graphBytes(d) + s.expertWorkspace(d)
+		b.Positions = s.rotaryTables(d)
 	}
 	if s.Rule == Static {
 		b.Activations = 0
@@ -151,7 +157,7 @@ func allocate(d *work.Deployment, g *hardware.GPU, s Settings, aside func(*arch.
 	others := b.nonCache()
 	switch s.Rule {
 	case Measured: // vLLM 0.35 KV_CACHE_MARGIN_FLOOR_BYTES and KV_CACHE_MARGIN_FRACTION
-		b.Usable = min(b.Usable, b.Total-max(1<<30, s.MarginBytes, 0.75*b.Activations))
+		b.Usable = min(b.Usable, b.Total-startBytes-max(1<<30, s.MarginBytes, 0.75*b.Activations))
 	case OfFree:
 		b.Usable = min(others, b.Total) + float64(s.Utilization*max(0, b.Total-others))
 	}
@@ -181,6 +187,7 @@ func tooLarge(d *work.Deployment, g *hardware.GPU, s Settings, b Breakdown) *Sho
 		return e
 	}
 	fewer := s
+	fewer.SampledSeqs = 0
 	for fewer.MaxSeqs = s.MaxSeqs / 2; b.States > 0 && fewer.MaxSeqs > 0; fewer.MaxSeqs /= 2 {
 		if plan(d, g, fewer).Blocks >= minBlocks {
 			e.MaxSeqs = fewer.MaxSeqs
@@ -241,16 +248,14 @@ func sharding(l work.Layout) string {
 	return fmt.Sprintf("on %d GPUs in all, with tensor parallelism over %d in each %s", all, l.TP, part)
 }
 
-// rotaryTable returns the bytes of the bf16 RoPE table, which every GPU holds.
-func rotaryTable(d *work.Deployment) float64 { return 2 * float64(d.Model.RotaryTable()) }
-
 // Weights returns the bytes of sharded and replicated weights on the fullest GPU. For a pipeline it
 // assumes the stage with the most layers also holds the embedding or the LM head.
 func Weights(d *work.Deployment) float64 { return weights(d, usualPadding(d)) }
 
 // weights is [Weights] for experts that their kernel enlarges by a factor.
 func weights(d *work.Deployment, padding float64) float64 {
-	l, layers := d.Layout, layerWeights(d, padding)
+	l := d.Layout
+	layers := float64(layerWeights(d, padding) * checkpoint.LayerScale(d.Model, d.Weights))
 	bytes := componentBytes(d)
 	others := 2 * float64(d.Model.Others) / float64(l.TP)
 	first, last := bytes(arch.Embedding, l.TP), bytes(arch.Head, l.TP)
@@ -265,11 +270,7 @@ func weights(d *work.Deployment, padding float64) float64 {
 func componentBytes(d *work.Deployment) func(c arch.Component, over int) float64 {
 	n := d.Model.Params()
 	return func(c arch.Component, over int) float64 {
-		size := d.Weights[c].Bytes
-		if bits := d.Model.Bits[c]; bits > 0 && d.Weights[c] == d.Model.Weights[c] {
-			size = bits / 8
-		}
-		return float64(float64(n[c])*size) / float64(over)
+		return checkpoint.Bytes(d.Model, &d.Weights, c, n[c]) / float64(over)
 	}
 }
 
@@ -312,14 +313,18 @@ func layerWeights(d *work.Deployment, padding float64) float64 {
 	return layers
 }
 
-// draftWeights returns a GPU's bytes of the draft model: its layer, and the bf16 projection that joins
-// a token's embedding and the target's hidden state.
-func (s *Settings) draftWeights() float64 {
+// draftWeights returns a GPU's bytes of the draft model: its layer, any head of its own, and the bf16 projection that
+// joins a token's embedding and the target's hidden state.
+func (s *Settings) draftWeights(target *work.Deployment) float64 {
 	if s.Drafter == nil {
 		return 0
 	}
 	hidden := s.Drafter.Model.Hidden
-	return layerWeights(s.Drafter, usualPadding(s.Drafter)) + float64(2*2*hidden*hidden)
+	head := 0.0
+	if vocab := s.Drafter.Model.Vocab; vocab < target.Model.Vocab {
+		head = float64(bf16*vocab*hidden) / float64(target.Layout.TP)
+	}
+	return layerWeights(s.Drafter, usualPadding(s.Drafter)) + head + float64(2*2*hidden*hidden)
 }
 
 // draftTokenBytes returns a GPU's bytes per token in the draft model's cache.

@@ -65,7 +65,7 @@ func TestReservesDependOnLinksAndRules(t *testing.T) {
 		wantGB   float64
 	}{
 		{1, pcie, Settings{Fused: true}, 0.25}, {4, linked, Settings{}, 1.45}, {4, pcie, Settings{Fused: true}, 0.45},
-		{4, linked, Settings{Fused: true}, 2.25}, {16, linked, Settings{Fused: true}, 2.65}, {1, linked, Settings{Rule: Measured}, 0.75},
+		{4, linked, Settings{Fused: true}, 2.25}, {16, linked, Settings{Fused: true}, 2.65}, {1, linked, Settings{Rule: Measured}, 0.25},
 	} {
 		expect.Near(t, c, runtime(work.Tensor(c.gpus), c.gpu, c.settings), c.wantGB*1e9)
 	}
@@ -74,10 +74,13 @@ func TestReservesDependOnLinksAndRules(t *testing.T) {
 	// A token of a pass has three vectors of 14,336 and four of 4,096 numbers.
 	for tokens, margin := range map[int]float64{16: 1 << 30, 20_000: 0.75 * 20_000 * 2 * (3*14336 + 4*4096)} {
 		b := plan(d, h100, Settings{Rule: Measured, Utilization: 1, BlockSize: 16, MaxTokens: tokens, MaxSeqs: 1})
-		expect.Near(t, "the margin", b.Total-b.Usable, margin)
+		expect.Near(t, "the margin", b.Total-b.Usable, 0.5e9+margin)
 	}
 	s := Settings{Drafter: d.Drafter(latency.Draft{Method: "eagle", Tokens: 1})}
-	expect.Same(t, "a draft layer, in millions of weights", math.Round(s.draftWeights()/2e6), 42+176+34)
+	expect.Same(t, "a draft layer and its head, in millions of weights", math.Round(s.draftWeights(d)/2e6), 42+176+34+131)
+	quantized := deploy(t, "llama-3.1-8b", "int4", work.Sole())
+	beside := Settings{Drafter: quantized.Drafter(latency.Draft{Method: "eagle", Tokens: 1})}
+	expect.Near(t, "beside a quantized target", beside.draftWeights(quantized), s.draftWeights(d))
 	expect.Near(t, "padding", padded(100, 64), 1.28)
 }
 

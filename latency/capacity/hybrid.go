@@ -35,6 +35,7 @@ func HybridBlock(d *work.Deployment, block int) int {
 // Sequences halves s.MaxSeqs until the reserved linear-attention states are no larger than the KV
 // cache. Only the scheme Reserved needs that.
 func Sequences(d *work.Deployment, g *hardware.GPU, s Settings) int {
+	s.SampledSeqs = s.serverSeqs()
 	for ; s.MaxSeqs > 1 && s.Scheme.For(d) == Reserved; s.MaxSeqs /= 2 {
 		if b := allocate(d, g, s, noWindow, s.MaxSeqs); b.States <= b.Cache {
 			break

@@ -96,7 +96,7 @@ const (
 	Reserved Scheme = iota
 	// Grouped draws the blocks of all layers from one pool, on demand (vLLM 0.35).
 	Grouped
-	// Separate gives the windows or the states a pool of their own, of a fixed size (SGLang 1.0).
+	// Separate gives the windows or the states a pool of their own, of a fixed size (SGLang).
 	Separate
 )
 

@@ -20,17 +20,30 @@ const (
 	pcieBytes        = 0.2e9  // for collectives without a link of their own
 )
 
-// graphBytes is an assumption for the CUDA graphs of an engine that measures its memory after capturing them.
-const graphBytes = 0.5e9
+// These are fitted to the start-up logs in accuracy/errors.md.
+const (
+	graphLayerBytes = 16e6 // the CUDA graphs of a layer, at graphSeqs sequences or more
+	graphSeqs       = 256
+	// startBytes are taken before vLLM first measures. They count only where the free memory bounds the cache
+	// (measure_kv_cache_bytes).
+	startBytes = 0.5e9
+)
 
-// activations returns the largest of three peaks: inside the image encoder, inside a layer of the largest
-// pass, and while tokens are sampled. The encoder's outputs are held during the last two.
+const bf16 = 2 // bytes
+
+// serverSeqs returns the sequences for which the server samples and captures graphs as it starts.
+func (s *Settings) serverSeqs() int { return max(s.MaxSeqs, s.SampledSeqs) }
+
+// activations returns the largest of four peaks: while the model is compiled, inside the image encoder, inside a
+// layer of the largest pass, and while tokens are sampled. The encoder's outputs are held during the last two.
 func activations(d *work.Deployment, s Settings) float64 {
-	const bf16 = 2
 	width := 0.0
 	for i := range d.Model.Layers {
 		f := &d.Model.Layers[i].FFN
-		width = max(width, float64(f.Width+f.SharedWidth)/float64(d.Layout.TP), float64(f.TopK*f.ExpertWidth)/float64(d.Layout.ExpertTP))
+		width = max(width, float64(f.Width+f.SharedWidth)/float64(d.Layout.TP))
+		if !s.underVLLM() { // it has a workspace for them
+			width = max(width, float64(f.TopK*f.ExpertWidth)/float64(d.Layout.ExpertTP))
+		}
 	}
 	perLogit := float64(bytesPerSortedLogit)
 	if s.Fused {
@@ -38,12 +51,12 @@ func activations(d *work.Deployment, s Settings) float64 {
 	}
 	hidden, tokens := float64(d.Model.Hidden), float64(s.MaxTokens)
 	layer := bf16 * tokens * (float64(3*width) + float64(4*hidden))
-	sampling := float64(residualsPerToken*bf16*tokens*hidden) + float64(perLogit*float64(s.MaxSeqs)*float64(d.Model.Vocab))
+	sampling := float64(residualsPerToken*bf16*tokens*hidden) + float64(perLogit*float64(s.serverSeqs())*float64(d.Model.Vocab))
 	encoding, outputs := s.encoderProfile(d)
-	return max(encoding, outputs+max(layer, sampling))
+	return max(s.compilePeak(d), encoding, outputs+max(layer, sampling))
 }
 
-// runtime returns the memory of the driver context, the collectives and the CUDA graphs. Pipeline stages
+// runtime returns the memory of the driver context and the collectives. Pipeline stages
 // add nothing that the logs show.
 func runtime(l work.Layout, g *hardware.GPU, s Settings) float64 {
 	collectives := float64(bytesPerDoubling * math.Log2(float64(l.StageGPUs())))
@@ -54,8 +67,45 @@ func runtime(l work.Layout, g *hardware.GPU, s Settings) float64 {
 	case s.Fused:
 		collectives = max(collectives, fusedLinkBytes)
 	}
-	if s.Rule == Measured {
-		return contextBytes + collectives + graphBytes
-	}
 	return contextBytes + collectives
+}
+
+// compilePeak returns the peak of a first start, in which torch.compile runs. That it is as large as the
+// embedding is fitted to start-up logs.
+func (s *Settings) compilePeak(d *work.Deployment) float64 {
+	if !s.Compiles {
+		return 0
+	}
+	return float64(bf16*d.Model.Vocab*d.Model.Hidden) / float64(d.Layout.TP)
+}
+
+// graphBytes returns the memory of the CUDA graphs, if it is taken from the cache.
+func (s *Settings) graphBytes(d *work.Deployment) float64 {
+	if !s.Graphs {
+		return 0
+	}
+	return graphLayerBytes * float64(d.Model.Depth()*min(s.serverSeqs(), graphSeqs)) / float64(graphSeqs*d.Layout.PP)
+}
+
+// expertWorkspace returns the two buffers that vLLM keeps for the experts of its largest pass
+// (TritonExperts.workspace_shapes). They stay allocated, so they add to every peak.
+func (s *Settings) expertWorkspace(d *work.Deployment) float64 {
+	f := d.Model.Routed()
+	if f == nil || !s.underVLLM() {
+		return 0
+	}
+	width := f.ExpertWidth / d.Layout.ExpertTP
+	input := f.ExpertInput(d.Model.Hidden)
+	return float64(bf16 * s.MaxTokens * f.TopK * (max(width, input) + max((f.Matrices-1)*width, input)))
+}
+
+// rotaryTables returns the bytes of the RoPE tables, which every GPU holds. The full attention of Gemma 3 with a long
+// context has a second one, which vLLM lengthens by the scaling factor (LinearScalingRotaryEmbedding).
+func (s *Settings) rotaryTables(d *work.Deployment) float64 {
+	const unscaledContext, gemmaFactor = 32768, 8
+	elements := d.Model.RotaryTable()
+	if s.underVLLM() && d.Model.Type == "gemma3" && d.Model.Positions > unscaledContext {
+		elements *= 1 + gemmaFactor
+	}
+	return float64(bf16 * elements)
 }

@@ -63,7 +63,7 @@ func TestEachRuleAppliesItsShareToItsOwnPartOfTheMemory(t *testing.T) {
 		cache    float64
 	}{
 		{Settings{Rule: OfFree, Utilization: 0.5}, 5e9},
-		{Settings{Rule: Measured, Utilization: 1}, 10e9 - 1<<30},
+		{Settings{Rule: Measured, Utilization: 1}, 10e9 - 0.5e9 - 1<<30},
 		{Settings{Rule: OfAll, Utilization: 1, Workspace: 0.1}, 10e9 - 0.1*g.Memory},
 		{Settings{Rule: OfAll, Utilization: 0.1}, 0},
 	} {

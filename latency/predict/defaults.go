@@ -43,7 +43,7 @@ var servers = []server{
 	{"vllm", "vllm-0.35", 64, 1, capacity.Measured, capacity.Grouped, vllmTiersWithGB10, true, false},
 	{"vllm", "vllm-0.32", 16, vllmUtilization, capacity.OfAll, capacity.Reserved, vllmTiers, false, false},
 	{"sglang", "sglang-1.0", 1, 0, capacity.Static, capacity.Separate, sglangTiers(128, 128), false, true},
-	{"sglang", "sglang-0.5", 1, 0, capacity.Static, capacity.Reserved, sglangTiers(48, 32), false, false},
+	{"sglang", "sglang-0.5", 1, 0, capacity.Static, capacity.Separate, sglangTiers(48, 32), false, false},
 }
 
 // vllmUtilization is vLLM's default memory share without the extensible KV cache.
@@ -122,11 +122,8 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, set capacity.S
 		return c, err
 	}
 	v = v.on(&gpu, set.Connector)
-	c.Fused = v.fused(s)
-	c.MarginBytes = v.margin(&gpu)
+	v.reserve(&c.Settings, s, d, spread, &gpu)
 	t, block := v.tier(&gpu), v.block
-	c.Rule = v.rule
-	c.Scheme = v.scheme
 	c.Drafter = spread.Drafter(d.Draft)
 	c.Speculative = v.backend == "sglang" && d.Draft.Tokens > 0 && set.MaxSeqs == 0
 	if c.Speculative {

@@ -19,10 +19,7 @@ func (l *Loader) Memory(s latency.Settings, d latency.Deployment, m capacity.Set
 	m.WholeEncoder = s.EncoderMode == "data"
 	switch v := findServer(d); {
 	case v != nil:
-		m.Rule = v.on(&gpu, m.Connector).rule
-		m.Scheme = v.scheme
-		m.Fused = v.fused(s)
-		m.MarginBytes = v.margin(&gpu)
+		v.on(&gpu, m.Connector).reserve(&m, s, d, spread, &gpu)
 	case d.Backend == "trtllm":
 		m.Rule = capacity.OfFree
 	case d.Backend == "sglang":

@@ -100,16 +100,15 @@ func named(name string) func(*arch.Model) bool {
 
 // readConfig reads a config.json and any quantization config beside it.
 func readConfig(path, family string) (*arch.Model, error) {
-	f, err := input.Open(path)
+	text, err := input.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
 	title := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
 	if whole, err := filepath.Abs(path); err == nil && strings.EqualFold(title, "config") {
 		title = filepath.Base(filepath.Dir(whole))
 	}
-	m, err := arch.ReadConfigAs(path, title, strings.ToLower(family), f)
+	m, err := arch.ReadConfigAs(path, title, strings.ToLower(family), bytes.NewReader(text))
 	if info, _ := input.Stat(path); err == nil && info != nil && !info.Mode().IsRegular() { // the name of a pipe says nothing
 		m.Name = m.Type
 	}
@@ -117,7 +116,12 @@ func readConfig(path, family string) (*arch.Model, error) {
 		return nil, err
 	}
 	dir := filepath.Dir(path)
-	return m, checkpoint.Quantize(m, dir, hub.Folder(dir))
+	files := hub.Folder(dir)
+	err = checkpoint.Quantize(m, dir, files)
+	if err != nil || filepath.Base(path) != "config.json" { // the weights beside another file need not be its own
+		return m, err
+	}
+	return m, checkpoint.Measure(m, text, files)
 }
 
 // ModelsFile returns the path of the user's own catalogue: $REPRISE_MODELS, or else
@@ -143,7 +147,8 @@ func AddedModels(path string) ([]*arch.Model, error) {
 }
 
 // AddModel appends a model to a catalogue file. It refuses a name that is taken. A file with
-// another header, from an older version or a spreadsheet, is rewritten and kept as path.bak.
+// another header, from an older version or a spreadsheet, is rewritten and kept as path.bak. So is one
+// in which a repeated download changes the size of a checkpoint.
 func AddModel(path string, m *arch.Model) error {
 	added, err := AddedModels(path)
 	if err != nil {
@@ -152,8 +157,15 @@ func AddModel(path string, m *arch.Model) error {
 	isSame := func(other *arch.Model) bool {
 		return other.Name == m.Name && other.SameShape(m) && other.Weights == m.Weights
 	}
-	if m.Name == checkpoint.ID(m) && slices.ContainsFunc(added, isSame) { // a script may repeat a download
-		return nil
+	same := slices.IndexFunc(added, isSame)
+	repeats := m.Name == checkpoint.ID(m) && same >= 0 // a script may repeat a download
+	if repeats {
+		if m.CheckpointBytes == 0 || m.CheckpointBytes == added[same].CheckpointBytes {
+			return nil
+		}
+		added[same].CheckpointBytes = m.CheckpointBytes
+		m = added[same]
+		added = slices.Delete(added, same, same+1)
 	}
 	_, unknown := arch.Find(m.Name)
 	builtIn := unknown == nil && m.Name != checkpoint.ID(m)
@@ -163,7 +175,7 @@ func AddModel(path string, m *arch.Model) error {
 	old, _ := textfile.ReadFile(path) // AddedModels has reported any error except a missing file
 	text := bytes.NewBuffer(bytes.TrimSpace(old))
 	header, rows := m.Rows()
-	if columns := strings.Join(header, ","); !bytes.Contains(old, []byte(columns)) {
+	if columns := strings.Join(header, ","); repeats || !bytes.Contains(old, []byte(columns)) {
 		if text.Len() > 0 {
 			if err := os.WriteFile(path+".bak", old, 0o666); err != nil {
 				return err

@@ -39,9 +39,6 @@ func (v *server) old(s latency.Settings) bool {
 	return v.backend == "vllm" && (s.Engine == "vllm-0.12" || s.Engine == "vllm-0.8")
 }
 
-// fused reports [capacity.Settings.Fused], which old versions of vLLM lack.
-func (v *server) fused(s latency.Settings) bool { return v.backend == "vllm" && !v.old(s) }
-
 // sglangPage returns SGLang's default page size (arg_groups/model_overrides, get_default_attn_backend and
 // _mla_backend_page_constraints). On Blackwell, TensorRT-LLM's kernels need pages; they take no heads that
 // are wider than 256.

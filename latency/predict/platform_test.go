@@ -63,7 +63,7 @@ func TestVLLMLeavesALargerMarginUnderROCm(t *testing.T) {
 		s.ModelName = "llama-3.1-8b"
 		d := latency.Deployment{Backend: "vllm", Rules: c[0], TensorParallel: 1, DataParallel: 1}
 		b, err := Memory(s, d, capacity.Settings{Utilization: 1, BlockSize: 16, MaxTokens: 256, MaxSeqs: 1})
-		if got := (b.Total - b.Usable) / (1 << 30); err != nil || got != gib {
+		if got := (b.Total - 0.5e9 - b.Usable) / (1 << 30); err != nil || got != gib {
 			t.Errorf("%v: %v GiB, %v: want %v", c, got, err, gib)
 		}
 	}

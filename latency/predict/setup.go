@@ -1,10 +1,12 @@
 package predict
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/checkpoint"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/half"
 	"github.com/reprise-sim/reprise/latency"
@@ -48,6 +50,9 @@ func (l *Loader) Deployment(s latency.Settings, d latency.Deployment) (*work.Dep
 	if err != nil {
 		return nil, settingError("model_name", s.ModelName, err)
 	}
+	if err := checkSize(m, s); err != nil {
+		return nil, err
+	}
 	spread := work.Deployment{Model: served(m, s), Layout: layout(s, d), Weights: m.Weights}
 	if s.Weights != "" {
 		spread.Weights, err = arch.ParseWeights(s.Weights)
@@ -79,17 +84,32 @@ func (l *Loader) Deployment(s latency.Settings, d latency.Deployment) (*work.Dep
 	return made, placeExperts(made, s.Experts, gpu.Host)
 }
 
+// checkSize refuses a size of the checkpoint that the model cannot have, such as one in GB.
+func checkSize(m *arch.Model, s latency.Settings) error {
+	size := cmp.Or(s.CheckpointBytes, m.CheckpointBytes)
+	if size == 0 {
+		return nil
+	}
+	if least, most := checkpoint.Sizes(m); size < least || size > most {
+		want := fmt.Sprintf("the bytes of all weight files of %s, from %.3g to %.3g", m.Name, float64(least), float64(most))
+		return &setting.Error{Field: "checkpoint_bytes", Value: size, Want: want}
+	}
+	return nil
+}
+
 // served returns the model as the server's flags change it.
 func served(m *arch.Model, s latency.Settings) *arch.Model {
-	if s.Positions == 0 && !s.TextOnly {
+	if s.Positions == 0 && !s.TextOnly && s.CheckpointBytes == 0 {
 		return m
 	}
 	changed := *m
+	changed.CheckpointBytes = cmp.Or(s.CheckpointBytes, m.CheckpointBytes)
 	if s.Positions > 0 {
 		changed.Positions = s.Positions
 	}
 	if s.TextOnly {
 		changed.Others = max(0, m.Others-m.Vision.Params())
+		changed.CheckpointBytes = max(0, changed.CheckpointBytes-2*(m.Others-changed.Others))
 		changed.Vision = arch.Vision{}
 	}
 	return &changed

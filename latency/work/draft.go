@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/precision"
 )
 
 // draftDepths holds the decoder layers of each method's draft model. That of a block drafter is in its
@@ -24,6 +25,11 @@ func (d *Deployment) Drafter(draft latency.Draft) *Deployment {
 	model.Layers = []arch.Layer{draftLayer(&model, draft.Method)}
 	if draft.Method == "eagle" {
 		model.Vocab = min(model.Vocab, eagleVocab)
+	}
+	model.CheckpointBytes = 0
+	if draft.Method != "mtp" { // its own checkpoint is not quantized with the target
+		own.Weights = arch.Uniform(precision.BF16)
+		model.Bits = [arch.Components]float64{}
 	}
 	own.Model = &model
 	own.Layout.PP = 1

@@ -26,6 +26,7 @@ var sglang = &server{
 	flags: slices.Concat([]flag{
 		{names: "model-path model", key: "latency.model_name"},
 		{names: "quantization", key: "latency.weights", neutral: "unquant"},
+		{names: "attention-backend"}, // that of AITER takes memory
 		{names: "disable-cuda-graph", kind: toggle, neutral: "false"},
 		{names: "disable-decode-cuda-graph", kind: toggle, neutral: "false"},
 		{names: "disable-prefill-cuda-graph disable-piecewise-cuda-graph", kind: toggle, neutral: "false"},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/checkpoint"
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/arch"
@@ -103,7 +104,7 @@ func (s *leverInput) ownDrafts() ([]keys.Assignment, string) {
 	switch {
 	case s.config.Engine.Speculative != nil:
 		return nil, "the engine already uses speculative decoding"
-	case !deploy.HasOwnDrafts(m):
+	case !checkpoint.HasOwnDrafts(m):
 		return nil, m.Name + " is not known to have MTP layers"
 	}
 	assignments := []keys.Assignment{Assign(tunable.Drafts+".method", tunable.MTP.Name), Assign(tunable.Drafts+".num_speculative_tokens", 2)}
