@@ -38,6 +38,10 @@ func main() {
 }
 
 func run(dir string, check bool) error {
+	// The figures must not depend on the models that this user has downloaded.
+	if err := errors.Join(os.Setenv("HF_HUB_CACHE", os.DevNull), os.Setenv("REPRISE_MODELS", os.DevNull)); err != nil {
+		return err
+	}
 	rows, err := results.Read(results.File)
 	if err != nil {
 		return err
@@ -168,7 +172,7 @@ func files(docs string, rows []results.Row) ([]file, error) {
 		return nil, err
 	}
 	addCapacity(p, published, rows)
-	if err := errors.Join(addFitted(p), addChanges(p)); err != nil {
+	if err := errors.Join(addFitted(p), addChanges(p), addMemory(p)); err != nil {
 		return nil, err
 	}
 	section, err := fill("readme", p)

@@ -49,7 +49,6 @@ func parts(all []results.Row, outcomes []accuracy.Outcome) (map[string]string, e
 		}),
 		"CoveredTPOT": coverage(ranged, calibration.TPOT), "CoveredTTFT": coverage(ranged, calibration.TTFT),
 		"Totals": totalTable(r.Totals), "LeftOut": leftOutTable(r.LeftOut),
-		"Blocks": groups(r.Groups, func(g *accuracy.Group) bool { return g.Metric == "kv_blocks value" }),
 	}
 	addHeadlines(p, plain)
 	for name, folder := range map[string]string{"RTX4090": "rtx4090-llama-3.1-8b", "RTXPRO6000": "rtxpro6000-qwen3-32b-tp2"} {
@@ -99,16 +98,6 @@ func totalTable(list []accuracy.Group) string {
 }
 
 // groups formats the selected groups by engine, model and GPU.
-func groups(list []accuracy.Group, wanted func(*accuracy.Group) bool) string {
-	var lines []string
-	for i := range list {
-		if g := &list[i]; wanted(g) {
-			lines = append(lines, fmt.Sprintf("| %s | %s | %s | %s | %s | %s |", g.Metric, g.Engine, g.Model, g.GPU, g.Source, numbers(&g.Errors)))
-		}
-	}
-	return rows("| figure | engine | model | GPU | source | figures | mean % | median % | P90 % | bias % |", lines)
-}
-
 func recordedTable(outcomes []accuracy.Outcome) string {
 	var lines []string
 	for i := range outcomes {
