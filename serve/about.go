@@ -86,18 +86,18 @@ type tokenizeRequest struct {
 
 func (s *Server) tokenize(body []byte) (any, *failure) {
 	var q tokenizeRequest
-	if f := parse(body, &q); f != nil {
+	images, f := s.parseWithImages(body, "messages", &q)
+	if f != nil {
 		return nil, f
 	}
 	var ids []uint32
-	var f *failure
 	switch {
 	case q.Model != "" && q.Model != s.options.Model:
 		f = unknownModel(q.Model)
 	case q.Prompt != nil:
 		ids, f = s.encode(&prompt{text: q.Prompt}, q.Special)
 	case given(q.Messages):
-		ids, f = s.chatPrompt(&q.conversation)
+		ids, f = s.chatPrompt(&q.conversation, images)
 	default:
 		f = refuse("prompt", "prompt or messages is required")
 	}

@@ -23,6 +23,7 @@ type call struct {
 	choice         int    // index in the response
 	variant        int    // index among the choices for the same prompt
 	prompt, output []uint32
+	images         []promptImage
 	cacheable      int32    // prompt tokens in full blocks
 	finish         string   // finish reason
 	stopped        *stopped // nil if no stop condition matched
@@ -183,6 +184,7 @@ func (s *Server) initCall(c *call, r *http.Request, prefix string, q *sampling) 
 // offer converts c for the simulator.
 func (c *call) offer() *simulate.Offer {
 	return &simulate.Offer{
+		Images: int32(len(c.images)), ImageTokens: c.imageTokens(),
 		Label: metrics.Label{Request: c.name, Task: c.id, Session: c.SessionID, Class: c.class}, Class: c.class,
 		Prompt: token.IDs(salted(c.prompt, c.CacheSalt)), Output: token.IDs(salted(c.output, c.CacheSalt)),
 		MaxTokens: int32(len(c.output)), Priority: int32(max(math.MinInt32, min(math.MaxInt32, c.Priority))), Tokenized: c.tokenized,

@@ -13,7 +13,8 @@ type chatRequest struct {
 
 func (s *Server) chat(c *call, r *http.Request, body []byte) ([]*call, dialect, *failure) {
 	var q chatRequest
-	f := parse(body, &q)
+	images, f := s.parseWithImages(body, "messages", &q)
+	c.images = images
 	c.envelope = q.envelope
 	if q.MaxCompletionTokens != nil {
 		q.MaxTokens = q.MaxCompletionTokens

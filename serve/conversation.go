@@ -23,7 +23,7 @@ type conversation struct {
 }
 
 // chatPrompt validates, renders and tokenizes a conversation.
-func (s *Server) chatPrompt(q *conversation) ([]uint32, *failure) {
+func (s *Server) chatPrompt(q *conversation, images []promptImage) ([]uint32, *failure) {
 	switch {
 	case !given(q.Messages) || string(q.Messages) == "[]":
 		return nil, refuse("messages", "messages: want at least one message")
@@ -42,12 +42,12 @@ func (s *Server) chatPrompt(q *conversation) ([]uint32, *failure) {
 	if err != nil {
 		return nil, refuse("messages", "%v", err)
 	}
-	return ids, nil
+	return s.withImages(ids, images)
 }
 
 // chatCalls builds the calls for a conversation from any of the chat-like APIs.
 func (s *Server) chatCalls(c *call, conv *conversation, trunc *truncation, q *sampling) ([]*call, *failure) {
-	prompt, f := s.chatPrompt(conv)
+	prompt, f := s.chatPrompt(conv, c.images)
 	if f == nil {
 		prompt, f = s.truncate(prompt, trunc)
 	}

@@ -25,7 +25,8 @@ func (q *messagesRequest) sampling() *sampling {
 
 func (s *Server) messages(c *call, r *http.Request, body []byte) ([]*call, dialect, *failure) {
 	var q messagesRequest
-	f := parse(body, &q)
+	images, f := s.parseWithImages(body, "messages", &q)
+	c.images = images
 	c.envelope = q.envelope
 	c.StreamOptions = nil // this API has none
 	p := q.sampling()
@@ -56,7 +57,7 @@ type countRequest struct {
 
 func (s *Server) countTokens(body []byte) (any, *failure) {
 	var q countRequest
-	f := parse(body, &q)
+	images, f := s.parseWithImages(body, "messages", &q)
 	if f == nil && q.Model != "" && q.Model != s.options.Model {
 		f = unknownModel(q.Model)
 	}
@@ -67,7 +68,7 @@ func (s *Server) countTokens(body []byte) (any, *failure) {
 	if f != nil {
 		return nil, f
 	}
-	ids, f := s.chatPrompt(conv)
+	ids, f := s.chatPrompt(conv, images)
 	return map[string]any{"input_tokens": len(ids), "context_management": map[string]int{"original_input_tokens": len(ids)}}, f
 }
 

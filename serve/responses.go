@@ -49,7 +49,8 @@ func (q *responsesRequest) sampling() *sampling {
 
 func (s *Server) responses(c *call, r *http.Request, body []byte) ([]*call, dialect, *failure) {
 	var q responsesRequest
-	f := parse(body, &q)
+	images, f := s.parseWithImages(body, "input", &q)
+	c.images = images
 	c.envelope = q.envelope
 	c.StreamOptions = nil // this API's options differ
 	p := q.sampling()

@@ -29,6 +29,8 @@ type Options struct {
 	Speculates   bool   // instances use speculative decoding
 	// LargestPriorityFirst says that the simulated engine counts priorities as SGLang does, and not as vLLM.
 	LargestPriorityFirst bool
+	// ImageTokens returns the tokens of an image with these pixels. If it is nil, images are refused.
+	ImageTokens func(width, height int) int
 	// Events, if set, receives the content of calls for publishing KV events.
 	Events *KVEvents
 	// Now supplies response timestamps; nil means time.Now.

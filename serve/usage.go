@@ -13,6 +13,9 @@ type usage struct {
 type promptDetails struct {
 	CachedTokens  int32 `json:"cached_tokens"`
 	CreatedTokens int32 `json:"created_cache_tokens"` // newly written to the cache
+	Multimodal    struct {
+		Image int32 `json:"image"`
+	} `json:"multimodal_tokens,omitzero"`
 }
 
 // usageOf returns the usage of a request. Each prompt counts once, with the cache hits of its first
@@ -22,6 +25,7 @@ func usageOf(calls []*call, states []State) *usage {
 	for i, c := range calls {
 		if c.variant == 0 {
 			u.PromptTokens += len(c.prompt)
+			u.Details.Multimodal.Image += c.imageTokens()
 			u.Details.CachedTokens += states[i].Cached
 			u.Details.CreatedTokens += max(0, c.cacheable-states[i].Cached)
 		}

@@ -25,6 +25,8 @@ type Offer struct {
 	StrictPriority int32
 	Class          string
 	Tokenized      bool // the client sent the prompt as token ids
+	// Images counts the images of the prompt, and ImageTokens those of its tokens that stand for them.
+	Images, ImageTokens int32
 }
 
 // News reports the progress of an offer. TokenMs holds the times of its new output tokens. The
@@ -173,6 +175,7 @@ func (s *Stepper) Submit(o *Offer) (row int32, err error) {
 		Task:    cmp.Or(o.Label.Session, o.Label.Request), LastOfTask: o.Label.Session == "", // a server sees no tasks but sessions
 	}
 	l.request = engine.Request{
+		Images: o.Images, ImageTokens: o.ImageTokens,
 		Row: row, ID: o.Label.Request, Prompt: o.Prompt, Output: o.Output,
 		InputTokens: input, MaxTokens: o.MaxTokens, Priority: o.Priority, Arrival: float64(row), Tokenized: o.Tokenized,
 	}

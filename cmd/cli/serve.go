@@ -241,10 +241,14 @@ func (f *serveFlags) serve(cmd *cobra.Command, listener net.Listener, tokenizer 
 	for _, p := range c.Plan().Pools {
 		speculates = speculates || p.Engine.Speculative != nil
 	}
+	var imageTokens func(width, height int) int
+	if vision := c.Plan().Pools[0].Vision(); vision.Hidden > 0 {
+		imageTokens = vision.ImageTokens
+	}
 	backend := serve.NewBackend(f.speed, v.Stepper)
 	server := serve.NewServer(backend, serve.Options{
 		Model: f.model, Tokenizer: tokenizer, Vocabulary: f.vocabulary, ContextTokens: v.ContextTokens(), OutputTokens: f.output,
-		Seed: uint64(c.Seed), Version: build().String(),
+		Seed: uint64(c.Seed), Version: build().String(), ImageTokens: imageTokens,
 		BlockSize: e.BlockSize, Blocks: e.NumGPUBlocks, Caching: e.EnablePrefixCaching, Tiered: c.Cluster.Cache.Host() || c.Cluster.Cache.Store.On(), Events: events,
 		CacheTokens: e.Layout.Tokens(e.NumGPUBlocks, e.BlockSize),
 		Speculates:  speculates, LargestPriorityFirst: e.Backend == "sglang" && e.SGLang.Priorities && !e.SGLang.LowValuesFirst,

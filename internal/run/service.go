@@ -102,11 +102,15 @@ func (s *service) start(files output.Setup, tasks *metrics.Tasks, classes map[st
 	files.Settings = p.Output
 	files.Arrival = p.Arrival
 	files.Pools = s.fleet.pools
+	withImages := p.any(func(p *Pool) bool { return p.images() != nil }) // a server may be sent some
+	if files.Trace != nil {
+		withImages = files.Trace.Report().ImageCalls > 0
+	}
 	files.Routing = rundir.Routing{
 		Buckets: p.bucketNames(), BucketPolicy: p.GlobalRouter.Mode, LocalPolicies: p.localPolicies(),
 		Handoffs: p.any((*Pool).prefills), Speculation: p.any((*Pool).speculates), Parts: true, Fleet: true, Faults: len(s.fleet.faults) > 0,
 		Tiers: p.Cache.Tiered(), Store: p.Cache.Store.On(), Classes: classes != nil,
-		Images: files.Trace != nil && files.Trace.Report().ImageCalls > 0,
+		Images: withImages,
 	}
 	s.observer = &observer{options: &s.options, fleet: s.fleet, tasks: tasks, calls: newCalls(p)}
 	s.observer.files, err = output.Open(s.options.Draft, files)

@@ -17,7 +17,7 @@ const Want = "pixels such as 1280x720, with sides from 16 to 16384 of which one 
 // Limits of a size. The processors of Qwen and GLM refuse longer shapes.
 const (
 	shortestSide = 16
-	longestSide  = 16384
+	LongestSide  = 16384
 	longestShape = 200
 )
 
@@ -43,7 +43,7 @@ func Parse(text string) (Size, bool) {
 	width, _ := strconv.Atoi(sides[1])
 	height, _ := strconv.Atoi(sides[2])
 	short, long := min(width, height), max(width, height)
-	return Size{Width: width, Height: height}, short >= shortestSide && long <= min(longestSide, longestShape*short)
+	return Size{Width: width, Height: height}, short >= shortestSide && long <= min(LongestSide, longestShape*short)
 }
 
 // In returns the tokens of the size under a model's rule for pixels.

@@ -1,0 +1,109 @@
+package serve
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"image"
+	_ "image/gif" // the formats whose sizes are read
+	_ "image/jpeg"
+	_ "image/png"
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/tidwall/gjson"
+	"github.com/zeebo/xxh3"
+
+	"github.com/reprise-sim/reprise/internal/traces/imagesize"
+)
+
+// promptImage is an image of a request. Equal images get equal tokens, so the prefix cache tells them apart as it does
+// on a real server.
+type promptImage struct {
+	digest uint64
+	tokens int
+}
+
+// placeholder is the text that stands for the image in the chat template.
+func (m promptImage) placeholder() string { return fmt.Sprintf("<image%016x>", m.digest) }
+
+// imageParts returns the images in a list of messages of the chat, Responses or Messages API. depth counts the levels
+// of lists: messages, their parts, and the parts of a tool's result.
+func imageParts(list gjson.Result, depth int) (parts []gjson.Result) {
+	if depth == 0 || !list.IsArray() {
+		return nil
+	}
+	for _, v := range list.ForEach {
+		if slices.Contains([]string{"image_url", "input_image", "image"}, v.Get("type").Str) {
+			parts = append(parts, v)
+		} else if content := v.Get("content"); content.Exists() {
+			parts = append(parts, imageParts(content, depth-1)...)
+		} else {
+			parts = append(parts, imageParts(v.Get("output"), depth-1)...)
+		}
+	}
+	return parts
+}
+
+// parseWithImages is [parse] with a placeholder for each image among the messages in a field. It fetches no URL.
+func (s *Server) parseWithImages(body []byte, field string, into any) (images []promptImage, _ *failure) {
+	if s.options.ImageTokens == nil || !bytes.Contains(body, []byte("image")) || !json.Valid(body) {
+		return nil, parse(body, into)
+	}
+	var text []byte
+	copied := 0
+	for _, part := range imageParts(gjson.GetBytes(body, field), 3) {
+		_, data, _ := strings.Cut(cmp.Or(part.Get("image_url.url").Str, part.Get("image_url").Str), ";base64,")
+		data = cmp.Or(data, part.Get("source.data").Str)
+		header, _, err := image.DecodeConfig(base64.NewDecoder(base64.StdEncoding, strings.NewReader(data)))
+		if err != nil || min(header.Width, header.Height) < 1 || max(header.Width, header.Height) > imagesize.LongestSide {
+			return nil, refuse(field, "%s: image %d: want a PNG, JPEG or GIF in base64, with sides of at most %d pixels", field, len(images)+1, imagesize.LongestSide)
+		}
+		m := promptImage{digest: xxh3.HashString(data), tokens: s.options.ImageTokens(header.Width, header.Height)}
+		images = append(images, m)
+		if len(images) > imagesize.MostImages {
+			return nil, refuse(field, "%s: want at most %d images", field, imagesize.MostImages)
+		}
+		text = fmt.Appendf(text, `%s{"type":"text","text":%q}`, body[copied:part.Index], m.placeholder())
+		copied = part.Index + len(part.Raw)
+	}
+	return images, parse(append(text, body[copied:]...), into)
+}
+
+// withImages replaces the tokens of each placeholder in a prompt by those of its image.
+func (s *Server) withImages(prompt []uint32, images []promptImage) (ids []uint32, _ *failure) {
+	if len(images) == 0 {
+		return prompt, nil
+	}
+	var text []byte
+	ends := make([]int, len(prompt)) // of each token in the text
+	for i, id := range prompt {
+		text = s.options.Tokenizer.AppendPiece(text, id)
+		ends[i] = len(text)
+	}
+	var copied, searched int // in tokens, and in bytes
+	for i, m := range images {
+		at := bytes.Index(text[searched:], []byte(m.placeholder()))
+		if at < 0 {
+			return nil, refuse("messages", "image %d has no place in the chat template: want images in the messages of the user", i+1)
+		}
+		first := max(copied, sort.SearchInts(ends, searched+at+1))
+		ids = append(ids, prompt[copied:first]...)
+		ids = append(ids, syntheticOutput(nil, m.tokens, s.words, m.digest)...)
+		searched += at + len(m.placeholder())
+		copied = sort.SearchInts(ends, searched) + 1
+	}
+	return append(ids, prompt[copied:]...), nil
+}
+
+// imageTokens counts the tokens of the prompt that stand for images.
+func (c *call) imageTokens() int32 {
+	tokens := 0
+	for _, m := range c.images {
+		tokens += m.tokens
+	}
+	return int32(min(tokens, len(c.prompt))) // it may be truncated
+}
