@@ -59,8 +59,8 @@ request is slower than the p99. Ctrl-C prints the cause and the changes so far.
 
 With --gpu and --server-command or --model, say whether a measured server is as fast as
 real servers of that description, what limits it, and what would help. RESULT is the file or
-folder of vllm bench serve, SGLang's benchmark, guidellm, AIPerf or evalscope, or the block
-that the first two print; - is standard input.
+folder of vllm bench serve, SGLang's benchmark, guidellm, AIPerf, evalscope or inference-perf,
+or the block that the first two print; - is standard input.
 
 With a request, explain that one: the candidates of each routing decision and why one won,
 its waits in the router, in each pool and on the wire, and any instance that it lost.

@@ -52,9 +52,9 @@ and the same command goes on after Ctrl-C.
 REPRISE_API_KEY is sent as a bearer token and never written to a file.
 
 Without --target, fit one factor on all forward passes and one time per request to a request log that has TTFT or
-total latency, to the folder of a replay or a load test, or to a result of vllm bench serve, SGLang, guidellm, AIPerf
-or evalscope. Describe the measured servers as for simulate; a log also needs --instances. Without --out this is only
-a check. The factor applies to the same model at any load, size, router, layout and format. Other GPUs and
+total latency, to the folder of a replay or a load test, or to a result of vllm bench serve, SGLang, guidellm, AIPerf,
+evalscope or inference-perf. Describe the measured servers as for simulate; a log also needs --instances. Without --out
+this is only a check. The factor applies to the same model at any load, size, router, layout and format. Other GPUs and
 engines are assumed to be as far off.
 
 From two loads on, the fit also corrects the curve of the measured GPU, engine, layout and format: the lightest

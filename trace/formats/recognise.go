@@ -54,7 +54,7 @@ func candidates(head []byte, s *signs) (alike []*Format) {
 		f, _ := named(sheet.JSONName)
 		return []*Format{f}
 	}
-	if s.has("aiperf_version", ".avg") { // a summary, whose averages have the names of token counts
+	if s.has("aiperf_version", ".avg") || s.has("load_summary", "successes") { // a summary, whose averages have the names of token counts
 		return nil
 	}
 	beaten := func(f *Format) bool {
@@ -89,6 +89,7 @@ var nonTraces = []struct{ pattern, is string }{
 	{`(?m)^=+ record \d+ =+`, "a pretty-printed session log with separator lines, expected a trace such as TraceLab's round_trace.jsonl"},
 	{`"engine_kwargs"\s*:`, "the settings of a measured run, expected a trace such as its requests.jsonl"},
 	{`"(calls|runs)"\s*:\s*\[(?s:.*)"first_token_ms"`, "the results of a run, expected a trace of requests"},
+	{`"load_summary"\s*:`, "inference-perf's summary, expected a trace: give it to reprise explain or fit, or simulate its mean lengths with --input and --output"},
 	{`"aiperf_version"\s*:`, "AIPerf's summary, expected its requests: profile_export.jsonl"},
 	{`^\{\s*"data":\s*\[\s*\{\s*"session_id":[^\[]*"payloads"`, "AIPerf's inputs.json, expected its input file or profile_export.jsonl"},
 	{`"total_input_tokens"\s*:|Serving Benchmark Result`, "a benchmark summary without its requests: run vllm bench serve with --save-detailed, or simulate its mean lengths with --input and --output"},

@@ -83,7 +83,7 @@ func prepare(base *config.Base, paths []string, pace measured.Pace, rerun bool) 
 		if spread != nil && l.Times != nil {
 			c.Findings.Join(metrics.NoEffect("trace.spread", l.Name+" has the lengths of each request"))
 		}
-		if o.Images.Count > 0 && !l.Rebuilt {
+		if o.Images.Count > 0 && !l.TakesImages {
 			c.Findings.Join(metrics.NoEffect("--images", l.Name+" is a log, whose columns num_images and image_tokens give its images"))
 		}
 		c.Findings.Join(l.Findings...)

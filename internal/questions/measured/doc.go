@@ -19,7 +19,8 @@
 //	summary  reads the lengths, the pace and the medians that a benchmark tool states (results.go)
 //	rebuild  generates requests of those lengths at that pace (rebuild.go)
 //
-// On both paths, the prompts of a benchmark get the shared prefixes that its file states (reuse.go).
+// On both paths, the prompts of a benchmark get the shared prefixes, the repeats and the images that its settings
+// state (reuse.go, repeats.go, images.go). A finding names the settings that they do not follow (settings.go).
 //
 // # Example
 //

@@ -35,7 +35,7 @@ func ofEvalScope(v gjson.Result) result {
 		e[strings.ToLower(key.Str)] = value
 	}
 	output := e.field("avg output tokens", "average output tokens per request")
-	r := result{completed: count(e.field("success requests", "succeed requests"), "@this"), counted: true}
+	r := result{completed: count(e.field("success requests", "succeed requests"), "@this"), counted: true, readSettings: readEvalScopeSettings}
 	r.failed = max(0, count(e.field("total requests"), "@this")-r.completed)
 	r.input.mean = e.number("avg input tokens", "average input tokens per request")
 	r.output.mean = number(output, "@this")
@@ -44,7 +44,7 @@ func ofEvalScope(v gjson.Result) result {
 	r.outputRate = r.output.mean * float64(r.completed) / seconds
 	r.pace = Pace{Rate: e.number("request rate (req/s)"), Concurrency: count(e.field("concurrency", "number of concurrency"), "@this")}
 	r.reuse.cached = e.number("kv cache hit rate (%)", "average approx kv cache hit rate (%)") / 100
-	r.drafts = newDrafts(0, e.number("decoded tok/iter", "average decoded tokens per iter (tok/iter)"))
+	r.drafts = newDrafts(0, e.number("avg decoded tok/iter", "decoded tok/iter", "average decoded tokens per iter (tok/iter)"))
 	meansMs := map[string]float64{
 		"ttft": cmp.Or(e.number("avg ttft (ms)", "ttft (ms)"), 1000*e.number("average time to first token (s)")),
 		"tpot": e.number("avg tpot (ms)", "tpot (ms)"), // versions that state it in seconds keep only two digits
@@ -57,4 +57,35 @@ func ofEvalScope(v gjson.Result) result {
 		return cmp.Or(meansMs[name], math.NaN())
 	})
 	return r
+}
+
+// readEvalScopeSettings reads the benchmark_args.json beside a summary (Arguments of evalscope 1.14). That has the
+// defaults of every data set, such as one image.
+func readEvalScopeSettings(r *result, path string) error {
+	args, err := settingsBeside(path, "benchmark_args.json")
+	r.counted = number(args, "duration") == 0
+	r.reuse.unknown = optionsOn(args, "dataset_args.prefix_file", "query_template")
+	if count(args, "n_choices") > 1 {
+		r.unmodelled = []string{"n_choices"}
+	}
+	switch name := args.Get("dataset").Str; {
+	case args.Get("multi_turn").Bool():
+		r.reuse.dataSet = conversations
+	case args.Get("prompt").Str != "": // it replaces the data set
+		r.reuse.repeats.entries = 1
+	case name == "random", name == "random_vl":
+		r.randomTokens = true
+		r.reuse.prefixTokens = count(args, "prefix_length")
+		r.reuse.prefixes = count(args, "prefix_count")
+		r.reuse.inTurn = true
+		r.images.onlyText = true
+		if name == "random_vl" {
+			r.images = sizedImages(cmp.Or(count(args, "image_num"), 1), count(args, "image_width"), count(args, "image_height"))
+		}
+	case name == "flickr8k", name == "kontext_bench", name == "mmmu_multi_image":
+		r.images.inDataSet = true
+	case name == "workload_trace", strings.HasPrefix(name, "speed_benchmark"):
+		r.reuse.unknown = append(r.reuse.unknown, "the data set "+name)
+	}
+	return err
 }

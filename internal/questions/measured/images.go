@@ -23,10 +23,30 @@ type Images struct {
 	// Rule gives the tokens of an image. It is nil if the servers take none, or the user has ruled them out.
 	Rule func(width, height int) int
 
-	inDataSet   bool    // the benchmark's data set has images
-	onlyText    bool    // it is known to have none
-	randomFlags string  // see randomMedia
-	textTokens  float64 // of a prompt of random-mm
+	inDataSet   bool           // the benchmark's data set has images
+	onlyText    bool           // it is known to have none
+	randomFlags string         // see randomMedia
+	textTokens  float64        // of a prompt of random-mm
+	size        imagesize.Size // of each, by the benchmark's settings
+	uncounted   bool           // the stated input length is known to lack their tokens
+}
+
+// sizedImages returns the images that a benchmark's settings state. An impossible number or size stays unknown.
+func sizedImages(count, width, height int) Images {
+	size, valid := imagesize.Parse(fmt.Sprintf("%dx%d", width, height))
+	if !valid || count == 0 || count > imagesize.MostImages {
+		return Images{inDataSet: count > 0}
+	}
+	return Images{Count: count, size: size, inDataSet: true}
+}
+
+// imagesOfGuideLLM reads SyntheticImageDataArgs. Of other data, the metrics tell only that it has images.
+func imagesOfGuideLLM(benchmark, report gjson.Result) Images {
+	sources := report.Get(`config.spec.data.#(kind=="synthetic_image")#`).Array()
+	if len(sources) != 1 {
+		return Images{inDataSet: len(sources) > 0 || number(benchmark, "metrics.image.pixels.input.successful.mean") > 0}
+	}
+	return sizedImages(cmp.Or(count(sources[0], "images_per_request"), 1), count(sources[0], "width"), count(sources[0], "height"))
 }
 
 // HasImages reports whether some requests of the load have images.
@@ -38,9 +58,12 @@ func (l *Load) HasImages() bool {
 // arguments count the images. vLLM's results state neither.
 func imagesOfServingBenchmark(v gjson.Result, completed int) (m Images) {
 	m.Tokens = int(min(math.Round(number(v, "total_input_vision_tokens")/float64(max(1, completed))), longestCall/2))
-	name := v.Get("dataset_name").Str
+	name := dataSetOf(v)
 	if m.Tokens > 0 && (name == "" || name == "image") {
 		m.Count = count(v, "image_count")
+		if v.Get("random_image_count").Bool() { // from 1 to that number
+			m.Count = (1 + m.Count) / 2
+		}
 	}
 	m.inDataSet = slices.Contains([]string{"image", "mmmu", "random-mm", "custom_mm", "custom_image"}, name)
 	switch name {
@@ -61,6 +84,7 @@ const randomMedia = "random_mm"
 var (
 	// imageSets matches the Hugging Face data sets with images that vLLM's benchmark reads (IS_MULTIMODAL).
 	imageSets       = regexp.MustCompile(`(?i)vision-?arena|llava-onevision|mmstar`)
+	otherMediaSets  = regexp.MustCompile(`(?i)^custom_audio|^hf .*(mmvu|speech|voxpopuli|tedlium|/ami$)`)
 	randomMediaFlag = regexp.MustCompile(`random.mm.(bucket|base)`)
 	randomItems     = regexp.MustCompile(`base.items.per.request[= ]([^ ,)]*)`)
 	randomBucket    = regexp.MustCompile(`\((\d{2,4}), ?(\d{2,4}), ?(\d+)\)"?: ?([\d.]+)`) // height, width, frames: weight
@@ -88,9 +112,11 @@ func (m *Images) readRandomFlags(rule func(width, height int) int) {
 	}
 }
 
-// takeImages completes the images of a result by what the user has stated, or else by the benchmark's flags. Their
-// tokens add to an input that is too short to include them, because older versions of vLLM's benchmark count only text.
+// takeImages completes the images of a result by what the user has stated, or else by the benchmark's settings.
+// Their tokens add to an input that is known to lack them, or is too short to include them, because
+// older versions of vLLM's benchmark count only text.
 func (r *result) takeImages(stated Images, l *Load) error {
+	l.TakesImages = true
 	m := &r.images
 	m.Count = cmp.Or(stated.Count, m.Count)
 	switch {
@@ -102,17 +128,23 @@ func (r *result) takeImages(stated Images, l *Load) error {
 		}
 		return nil
 	case stated.Tokens > 0:
-		m.Tokens = stated.Tokens
 		m.Count = max(1, m.Count)
+		m.Tokens = stated.Tokens / max(1, stated.Count) * m.Count
+	case stated.Rule != nil && m.size.Width > 0:
+		m.Tokens = m.Count * m.size.In(stated.Rule)
 	case stated.Rule != nil:
 		m.readRandomFlags(stated.Rule)
 	}
 	l.silentOnImages = !m.inDataSet
 	switch {
+	case m.Tokens > 0 && m.uncounted:
+		l.countsOnlyText = true
 	case m.Tokens > 0:
 		l.countsOnlyText = r.input.mean <= float64(m.Tokens) || r.input.mean < m.textTokens+float64(m.Tokens/2)
 	case stated.Count > 0:
 		return errors.New("the file lacks the tokens of its images: want --image-size beside --images")
+	case m.size.Width > 0:
+		l.Findings.Add("images", "The requests of %s have images, which the described servers do not encode: give --model a vision model, without --images 0.", l.Name)
 	case m.inDataSet:
 		l.Findings.Add("images", "The requests of %s have images, which count as text because it does not describe them: give --images and --image-size.", l.Name)
 	}
@@ -122,6 +154,28 @@ func (r *result) takeImages(stated Images, l *Load) error {
 		r.requests = slices.Clone(r.requests)
 		for i := range r.requests {
 			r.requests[i].input += int32(m.Tokens)
+		}
+	}
+	return nil
+}
+
+// addImages gives the listed calls of a benchmark the images of its data set. Each turn adds its own to the prompt.
+func (l *Load) addImages(calls []*trace.Task, summary result, stated Images) error {
+	if !summary.images.inDataSet {
+		return nil
+	}
+	if err := summary.takeImages(stated, l); err != nil {
+		return err
+	}
+	for _, c := range calls {
+		n := &c.Nodes[0]
+		tokens := int32(min(int(n.Turn+1)*summary.images.Tokens, longestCall))
+		if l.countsOnlyText {
+			n.InputTokens += tokens
+		}
+		if tokens > 0 && n.Details != nil {
+			n.Details.Images = (n.Turn + 1) * int32(summary.images.Count)
+			n.Details.ImageTokens = min(tokens, n.InputTokens)
 		}
 	}
 	return nil

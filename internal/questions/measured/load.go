@@ -8,9 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
@@ -63,6 +61,8 @@ type Load struct {
 
 	// RandomTokens is set if the prompts were random token ids, which choose other experts than text does.
 	RandomTokens bool
+	// TakesImages is set if the images that the user states apply to it, as they do not to a log.
+	TakesImages bool
 
 	byID  map[string]Times
 	means []string // the names of the times in Medians that are means
@@ -193,17 +193,6 @@ func Read(path string, o Options) (loads []*Load, err error) {
 	return loads, nil
 }
 
-// aiperfSummary returns the summary that AIPerf wrote beside its file of requests. Without one, it returns only
-// what the requests say about drafts.
-func aiperfSummary(requests string) result {
-	text, _ := textfile.ReadFile(strings.TrimSuffix(requests, ".jsonl") + "_aiperf.json") // it may be missing
-	if results := readResults(text); results != nil {
-		return results[0]
-	}
-	text, _ = textfile.ReadFile(requests) // it has just been read as a trace
-	return result{drafts: draftsOfAIPerfRecords(text)}
-}
-
 // readRun returns the load of a replay or a simulation.
 func readRun(dir string, o Options) ([]*Load, error) {
 	t, err := o.Open(filepath.Join(dir, rundir.RequestsFile), false)
@@ -273,7 +262,10 @@ func ofTrace(path string, t trace.Trace, summary result, o Options) (*Load, erro
 	h := t.Header()
 	l.Shares = h.Depth != trace.Lengths || h.Extended
 	if l.Benchmark && !l.Shares {
-		if err := l.share(calls, summary.reuse, o.SharedPrefix); err != nil {
+		if err := l.addImages(calls, summary, o.Images); err != nil {
+			return nil, err
+		}
+		if err := l.share(calls, &summary, o.SharedPrefix); err != nil {
 			return nil, err
 		}
 		h.Extended = l.Shares
@@ -311,7 +303,8 @@ func (l *Load) takeReport(t trace.Trace, o Options) {
 }
 
 // share gives the calls of a benchmark the prefixes that they or their summary state.
-func (l *Load) share(calls []*trace.Task, r reuse, sharedPrefix int) error {
+func (l *Load) share(calls []*trace.Task, summary *result, sharedPrefix int) error {
+	r := summary.reuse
 	if r.dataSet == conversations { // Each call names its conversation, so the shared prefixes are known.
 		r.dataSet = ""
 	}
@@ -330,6 +323,7 @@ func (l *Load) share(calls []*trace.Task, r reuse, sharedPrefix int) error {
 	}
 	l.Cached = cmp.Or(min(r.cached, 1), math.NaN())
 	l.Shares = r.share(calls, cached)
+	l.nameUnrebuilt(summary, r)
 	return nil
 }
 

@@ -55,6 +55,9 @@ const (
 
 var results = [][2]string{
 	{evalScopeNew, "80 21 2080 of 10; 500/101; clients 4  failed: 2"},
+	{inferencePerf, "80 20 2080 of 10; 500/101; rate 5  failed: 1"},
+	{strings.Replace(inferencePerf, `"count":11`, `"concurrency":4`, 1), "80 20 2080 of 10; 500/101; clients 4  failed: 1"},
+	{strings.Replace(inferencePerf, `"latency"`, `"output_tokens":{"mean":81},"throughput":{"requests_per_sec":2,"output_tokens_per_sec":202},"latency"`, 1), "80 25 2080 of 10; 500/81; rate 5  failed: 1"},
 	{evalScopeOld, "80 20 2080 of 10; 500/101; clients 4; rate 2"},
 	{`{"request_rate":4.0,"burstiness":1.0,"max_concurrency":null,"num_prompts":12,` + totals + `}`, "80 20 NaN of 10; 500/101; rate 4  failed: 2"},
 	{`{"request_rate":"inf","max_concurrency":8,` + totals + `}`, "80 20 NaN of 10; 500/101; clients 8"},
@@ -112,7 +115,7 @@ func TestRequestsThatWereCutOffAreOnlyLoad(t *testing.T) {
 func TestAFolderOfResultsHasALoadForEach(t *testing.T) {
 	dir := t.TempDir()
 	disaggregated := `{"request_rate":2,"server_info":{"prefill":[{"tp_size":1}],"decode":[{"tp_size":2,"model_path":"m"}]},` + totals + `}`
-	for name, text := range map[string]string{"a.json": results[1][0], "b.jsonl": disaggregated, "notes.json": `{"gpu":"h100"}`} {
+	for name, text := range map[string]string{"a.json": evalScopeOld, "b.jsonl": disaggregated, "notes.json": `{"gpu":"h100"}`} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o666); err != nil {
 			t.Fatal(err)
 		}

@@ -51,7 +51,10 @@ var (
 	printedRow     = regexp.MustCompile(`([A-Za-z][\w ()/-]*):[ |]*([^\s|:]+)( set| \(.*\))?[ |]*$`)
 	printedLatency = regexp.MustCompile(`^(mean|median|max|p\d+) (ttft|tpot|itl|e2el|e2e latency) \(ms\)$`)
 	// printedArgument matches an argument of the benchmark, in its command line or in the list that it prints.
-	printedArgument = regexp.MustCompile(`(?:--|\(|, )(request.rate|max.concurrency|burstiness|num.prompts|dataset.(?:name|path)|hf.name|image.count|random.(?:input.len|prefix.len|range.ratio)|(?:gsp|prefix.repetition)[\w-]+)[= ]['"]?([\w./-]+)`)
+	printedArgument = regexp.MustCompile(`(?:--|\(|, )(request.rate|max.concurrency|burstiness|num.prompts|dataset.(?:name|path)|hf.name|lora.(?:name|modules)|` +
+		`image.(?:count|content)|sonnet.prefix.len|random.(?:input.len|prefix.len|range.ratio)|(?:gsp|prefix.repetition)[\w-]+)[= ]\[?['"]?([\w./][\w./-]*)`)
+	// printedSwitch matches an argument without a value that is on.
+	printedSwitch = regexp.MustCompile(`(gsp.ordered|gsp.fast.prepare|fake.prefill|random.image.count)(?:=True| |$)`)
 	// printedCommand matches the command of a benchmark, and printedPace what may limit its load: a flag, a
 	// variable or an ellipsis.
 	printedCommand = regexp.MustCompile(`(vllm bench serve|bench(mark)?[_.]serving(\.py)?) (--|\\$)`)
@@ -93,6 +96,10 @@ func readPrinted(text []byte) (all []result) {
 		for _, m := range printedArgument.FindAllStringSubmatch(line, -1) {
 			endBlock()
 			b.values[strings.ReplaceAll(m[1], "-", "_")] = m[2]
+		}
+		for _, m := range printedSwitch.FindAllStringSubmatch(line, -1) {
+			endBlock()
+			b.values[strings.ReplaceAll(m[1], "-", "_")] = "True"
 		}
 		if randomMediaFlag.MatchString(line) {
 			endBlock()
@@ -146,12 +153,12 @@ func (b *printedBlock) setFigure(key, label, text string, line int) {
 func (b *printedBlock) result() result {
 	v := b.values
 	// The list of arguments has the defaults of every data set.
-	for prefix, dataSet := range map[string]string{"gsp_": "generated-shared-prefix", "prefix_repetition_": "prefix_repetition", "random_": "random"} {
+	for prefix, dataSet := range map[string]string{"gsp_": "generated-shared-prefix", "prefix_repetition_": "prefix_repetition", "random_prefix": "random", "sonnet_": "sonnet"} {
 		if name, named := v["dataset_name"].(string); named && !strings.HasPrefix(name, dataSet) {
 			maps.DeleteFunc(v, func(key string, _ any) bool { return strings.HasPrefix(key, prefix) })
 		}
 	}
-	if v["backend"] == nil { // vLLM's ratio means something else than SGLang's
+	if v["backend"] == nil && v["random_input_len"] == nil { // nothing tells what vLLM's ratio means
 		delete(v, "random_range_ratio")
 	}
 	// vLLM omits an unlimited rate and concurrency, which are the defaults. Its command or the peak then shows that

@@ -108,6 +108,7 @@ func (r result) rebuild(name string, o Options) (*Load, error) {
 	if err := r.takeImages(o.Images, l); err != nil {
 		return nil, err
 	}
+	l.nameUnrebuilt(&r, reuse)
 	r.spreadLengths(o.Spread, pace)
 	n := min(r.completed+r.unfinished, budgetCalls)
 	if r.unfinished > 0 { // Requests that were cut off are simulated as the last ones, but not compared.
@@ -117,10 +118,12 @@ func (r result) rebuild(name string, o Options) (*Load, error) {
 			l.byID[requestID(i)] = l.Medians
 		}
 	}
+	entries := reuse.repeats.order(n)
 	for draw := range min(mostDraws, (rebuiltRequests+n-1)/n) {
 		requests := slices.Clone(r.requests)
 		for len(requests) < n {
-			input, output := evenQuantiles(draw*n + len(requests))
+			input, _ := evenQuantiles(draw*n + entries[len(requests)])
+			_, output := evenQuantiles(draw*n + len(requests))
 			requests = append(requests, request{input: r.input.at(input), output: r.output.at(output)})
 		}
 		part := Part{traceOf(requests, reuse, r.images), pace.arrival()}

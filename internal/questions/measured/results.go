@@ -32,6 +32,10 @@ type result struct {
 	drafts  Drafts
 	// randomTokens is as in [Load].
 	randomTokens bool
+	// unmodelled names its settings that give a server work which no simulated request has.
+	unmodelled []string
+	// readSettings completes the result at a path, if its tool keeps the settings in another file.
+	readSettings func(r *result, path string) error
 
 	completed, failed int
 	unfinished        int // still running when the benchmark's time was up
@@ -78,6 +82,8 @@ func readJSON(text []byte) (all []result) {
 				all = append(all, ofAIPerf(v))
 			case v.Get("records.request_count.avg").Exists():
 				all = append(all, ofAIPerf(v))
+			case v.Get("load_summary").IsObject() && v.Get("successes").IsObject():
+				all = append(all, ofInferencePerf(v))
 			case isEvalScope(v):
 				all = append(all, ofEvalScope(v))
 			case v.Get("total_input_tokens").Exists() && v.Get("completed").Exists() || v.Get("input_lens").IsArray():
@@ -161,12 +167,11 @@ func ofServingBenchmark(v gjson.Result) result {
 	r.input.mean = number(v, "total_input_tokens") / float64(r.completed)
 	r.output.mean = number(v, "total_output_tokens") / float64(r.completed)
 	r.images = imagesOfServingBenchmark(v, r.completed)
-	if ratio := v.Get("random_range_ratio"); ratio.Exists() && strings.HasPrefix(v.Get("dataset_name").Str, "random") {
-		// SGLang draws evenly from this share of a length up to the whole (compute_random_lens).
-		spread := (1 - ratio.Float()) / (1 + ratio.Float()) / math.Sqrt(3)
-		r.input.deviation = spread * r.input.mean
-		r.output.deviation = spread * r.output.mean
+	r.unmodelled = optionsOn(v, "lora_name", "lora_modules", "fake_prefill", "gsp_fast_prepare")
+	if name := dataSetOf(v) + " " + v.Get("dataset_path").Str + v.Get("hf_name").Str; otherMediaSets.MatchString(name) {
+		r.unmodelled = append(r.unmodelled, "video or audio")
 	}
+	r.readRangeRatio(v)
 	r.setLatencies("ttft", "tpot", "itl", "e2el", func(name, statistic string) float64 {
 		key := statistic + "_" + name + "_ms"
 		return duration(v, key, strings.Replace(key, "e2el", "e2e_latency", 1))
@@ -181,8 +186,30 @@ func ofServingBenchmark(v gjson.Result) result {
 		}
 	}
 	r.readRequests(v)
-	r.randomTokens = r.hasRandomTokens(cmp.Or(v.Get("dataset_name").Str, v.Get("dataset-name").Str))
+	r.randomTokens = r.hasRandomTokens(dataSetOf(v))
 	return r
+}
+
+// dataSetOf names the data set of a serving benchmark. vllm bench sweep keeps the user's spelling of an argument.
+func dataSetOf(v gjson.Result) string {
+	return cmp.Or(v.Get("dataset_name").Str, v.Get("dataset-name").Str)
+}
+
+// readRangeRatio sets the deviations of random lengths. SGLang and early versions of vLLM draw evenly from that share
+// of a length up to the whole (compute_random_lens), and vLLM now within that share around it. The mean tells which.
+func (r *result) readRangeRatio(v gjson.Result) {
+	if name := dataSetOf(v); !v.Get("random?range?ratio").Exists() || !strings.HasPrefix(name, "random") {
+		return
+	}
+	ratio := number(v, "random?range?ratio")
+	length := number(v, "random?input?len")
+	own := max(0, r.input.mean-float64(r.reuse.prefixTokens))
+	reach := (1 - ratio) / (1 + ratio)
+	if around := length > 0 && ratio < 1 && own > length*(3+ratio)/4; around && r.server.Engine != "sglang" {
+		reach = ratio
+	}
+	r.input.deviation = reach / math.Sqrt(3) * own
+	r.output.deviation = reach / math.Sqrt(3) * r.output.mean
 }
 
 // sentBy returns the number of requests that a serving benchmark sent, or 0 if it does not say. SGLang's shared
@@ -306,6 +333,7 @@ func ofGuideLLM(b, report gjson.Result) result {
 		input: of("prompt_token_count"), output: of("output_token_count"),
 		outputRate: number(m, "output_tokens_per_second.successful.mean"),
 		reuse:      reuseOfGuideLLM(b, report), drafts: newDrafts(0, of("iter_tokens_per_iteration").mean),
+		images: imagesOfGuideLLM(b, report), unmodelled: otherMedia(m, "bytes.input.successful.mean"),
 	}
 	r.textless = r.completed > 0 && isZero(m.Get("output_token_count.successful.mean"))
 	r.setLatencies("time_to_first_token_ms", "inter_token_latency_ms", "", "request_latency", func(name, statistic string) float64 {
@@ -354,8 +382,9 @@ func ofAIPerf(v gjson.Result) result {
 		completed: count(v, "request_count.avg"), failed: count(v, "error_request_count.avg"),
 		input: of("input_sequence_length"), output: of("output_sequence_length"),
 		outputRate: number(v, "output_token_throughput.avg"),
-		reuse:      reuseOfAIPerf(v, config), drafts: draftsOfAIPerf(v),
+		drafts:     draftsOfAIPerf(v),
 	}
+	r.readAIPerfPrompts(v, config)
 	r.textless = r.completed > 0 && isZero(v.Get("output_sequence_length.avg"))
 	r.setLatencies("time_to_first_token", "inter_token_latency", "inter_chunk_latency", "request_latency", func(name, statistic string) float64 {
 		statistic = strings.NewReplacer("mean", "avg", "median", "p50").Replace(statistic)

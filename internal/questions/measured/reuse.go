@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/tidwall/gjson"
 
@@ -20,6 +21,11 @@ type reuse struct {
 	cached float64 // share of all prompt tokens
 	// Each prompt starts with a prefix of prefixTokens tokens, and there are this many different prefixes.
 	prefixes, prefixTokens int
+	inTurn                 bool // the prompts take the prefixes in turn, and not at random
+	repeats                repeats
+	unique                 bool // a marker makes each prompt differ from its repeats
+	// unknown names the settings by which prompts may share more.
+	unknown []string
 	// dataSet names prompts that share prefixes in another way, such as the turns of conversations.
 	dataSet string
 }
@@ -30,39 +36,37 @@ var sharingDataSets = []string{"generated-shared-prefix", "prefix_repetition", "
 const conversations = "conversations of several turns"
 
 // reuseOfServingBenchmark reads SGLang's --cache-report and the arguments of its data set. A result of vLLM
-// has the arguments only from --metadata or from vllm bench sweep, which keeps the user's spelling.
+// has the arguments only from --metadata or from vllm bench sweep, which keeps the user's spelling: a ? in a path
+// matches both separators.
 func reuseOfServingBenchmark(v gjson.Result) reuse {
 	if v.Get("server_info.disable_radix_cache").Bool() {
 		return reuse{}
 	}
 	r := reuse{
-		cached:   number(v, "cache_report.total_cached_tokens", "total_cached_tokens") / cmp.Or(number(v, "cache_report.total_prompt_tokens", "total_input_tokens"), math.Inf(1)),
-		prefixes: count(v, "gsp_num_groups", "prefix_repetition_num_prefixes", "prefix-repetition-num-prefixes"),
-		prefixTokens: count(v, "gsp_system_prompt_len", "random_prefix_len", "random-prefix-len",
-			"prefix_repetition_prefix_len", "prefix-repetition-prefix-len"),
+		cached:       number(v, "cache_report.total_cached_tokens", "total_cached_tokens") / cmp.Or(number(v, "cache_report.total_prompt_tokens", "total_input_tokens"), math.Inf(1)),
+		prefixTokens: count(v, "random?prefix?len", "sonnet?prefix?len"),
 	}
-	name := cmp.Or(v.Get("dataset_name").Str, v.Get("dataset-name").Str)
-	if r.prefixTokens == 0 && slices.Contains(sharingDataSets, name) {
-		r.dataSet = "the data set " + name
+	if tokens := count(v, "prefix?repetition?prefix?len"); tokens > 0 {
+		r.prefixTokens = tokens
+		r.prefixes = cmp.Or(count(v, "prefix?repetition?num?prefixes"), 10)
 	}
-	return r
-}
-
-// reuseOfAIPerf reads the usage that the server reported, and PrefixPromptConfig of the data set. Older
-// versions have the latter under input.
-func reuseOfAIPerf(v, config gjson.Result) reuse {
-	const now, old = "datasets.0.prefix_prompts.", "input.prompt.prefix_prompt."
-	r := reuse{
-		cached:       number(v, "usage_prompt_cache_read_tokens.avg") / cmp.Or(number(v, "usage_prompt_tokens.avg", "input_sequence_length.avg"), math.Inf(1)),
-		prefixes:     count(config, now+"pool_size", old+"pool_size"),
-		prefixTokens: count(config, now+"shared_system_length", old+"shared_system_prompt_length"),
+	if tokens := count(v, "gsp_system_prompt_len"); tokens > 0 {
+		r.prefixTokens = tokens
+		r.prefixes = cmp.Or(count(v, "gsp_num_groups"), 64)
+		if v.Get("gsp_range_ratio").Exists() {
+			r.prefixTokens = int(float64(tokens) * (1 + min(1, number(v, "gsp_range_ratio"))) / 2)
+		}
+		r.unknown = append(r.unknown, optionsOn(v, "gsp_ordered", "gsp_zipf_alpha")...)
 	}
-	r.cached = cmp.Or(number(v, "overall_usage_prompt_cache_read_pct.avg")/100, r.cached)
-	if r.prefixes > 0 {
-		r.prefixTokens = count(config, now+"length", old+"length")
-	}
-	if number(config, "datasets.0.turns", "datasets.0.turns.mean", "datasets.0.turns.value", "input.conversation.turn.mean") > 1 {
+	switch name := dataSetOf(v); {
+	case count(v, "gsp_num_turns") > 1:
 		r.dataSet = conversations
+	case r.prefixTokens == 0 && slices.Contains(sharingDataSets, name):
+		r.dataSet = "the data set " + name
+	case name == "timed_trace", name == "sonnet" && r.prefixTokens == 0:
+		r.unknown = append(r.unknown, "the data set "+name)
+	case name == "image" && v.Get("image_content").Str == "blank":
+		r.unknown = append(r.unknown, "blank images")
 	}
 	return r
 }
@@ -92,6 +96,19 @@ func reuseOfGuideLLM(benchmark, report gjson.Result) (r reuse) {
 			r.prefixTokens = n
 		}
 	}
+	for _, source := range report.Get("config.spec.data").ForEach {
+		kind := source.Get("kind").Str
+		switch {
+		case slices.Contains([]string{"mooncake", "weka", "otel", "opentelemetry"}, kind):
+			r.unknown = append(r.unknown, "the data set "+kind)
+		case len(optionsOn(source, "tool_call_turns", "branches")) > 0:
+			r.dataSet = cmp.Or(r.dataSet, conversations)
+		case count(source, "prefix_buckets.#") > 1:
+			r.unknown = append(r.unknown, "bucket_weight")
+		case kind != "" && !strings.Contains(kind, "synthetic") && benchmark.Raw != report.Get("benchmarks.0").Raw:
+			r.unknown = append(r.unknown, "the prompts of an earlier stage") // each reads its data from the start
+		}
+	}
 	return r
 }
 
@@ -101,9 +118,13 @@ func (r reuse) with(sharedPrefix int) (reuse, error) {
 	switch {
 	case sharedPrefix > 0 && r.cached > 0:
 		return r, fmt.Errorf("--shared-prefix: %d: want nothing: the result states its cached tokens", sharedPrefix)
-	case sharedPrefix > 0:
+	case sharedPrefix > 0 && r.dataSet != "": // it is the mean of all hits
 		return reuse{prefixTokens: sharedPrefix}, nil
-	case r.dataSet != "" && r.cached == 0:
+	case sharedPrefix > 0:
+		return reuse{prefixTokens: sharedPrefix, repeats: r.repeats}, nil
+	case r.cached > 0:
+		r.repeats = repeats{}
+	case r.dataSet != "":
 		return r, fmt.Errorf("it was measured with %s, whose prompts share prefixes, but does not say how many tokens were cached: "+
 			"want a result with that count, or their mean as --shared-prefix", r.dataSet)
 	}
@@ -115,7 +136,8 @@ func (r reuse) with(sharedPrefix int) (reuse, error) {
 // applies decides:
 //   - If the calls list their cached tokens, each starts with that many tokens of one common prefix.
 //   - If the stated prefixes miss the cached share by over 5 points, each starts with that share of one prefix.
-//   - Otherwise each session gets one of the stated prefixes, and a turn repeats the prompt before it.
+//   - Otherwise each session starts with an entry of the data set, which has one of the stated prefixes, and a turn
+//     repeats the prompt before it.
 func (r reuse) share(calls []*trace.Task, cached []int32) bool {
 	const closeEnough = 0.05 // as a share of the prompt tokens
 	prefixes := max(1, r.prefixes)
@@ -128,7 +150,8 @@ func (r reuse) share(calls []*trace.Task, cached []int32) bool {
 	expected := float64(r.prefixTokens) * float64(max(0, len(calls)-prefixes)) / prompt
 	unexplained := r.cached > 0 && math.Abs(r.cached-expected) > closeEnough
 	listed := slices.ContainsFunc(cached, func(tokens int32) bool { return tokens > 0 })
-	if !listed && r.cached == 0 && r.prefixTokens == 0 && !turns {
+	starts, repeated := r.repeats.starts(calls)
+	if !listed && r.cached == 0 && r.prefixTokens == 0 && !turns && !repeated {
 		return false
 	}
 	for i, c := range calls {
@@ -136,6 +159,7 @@ func (r reuse) share(calls []*trace.Task, cached []int32) bool {
 		prefix := uint64(0)
 		tokens := 0
 		own := n.ID
+		first := start{session: own}
 		switch {
 		case listed:
 			tokens = int(cached[i])
@@ -143,12 +167,20 @@ func (r reuse) share(calls []*trace.Task, cached []int32) bool {
 			tokens = int(min(r.cached, 1) * float64(n.InputTokens))
 		default:
 			own = cmp.Or(n.Session, n.ID)
-			prefix = token.Identity(own) % uint64(prefixes)
+			first = starts[own]
+			prefix = token.Identity(first.session) % uint64(prefixes)
+			if r.inTurn {
+				prefix = uint64(first.entry % prefixes)
+			}
 			tokens = r.prefixTokens
 		}
-		tokens = min(tokens, int(n.InputTokens))
-		start := token.Stream(token.Identity(fmt.Sprint("prefix ", prefix)), tokens)
-		n.Input = start.Extend(tokens, token.Stream(token.Identity("prompt "+own), int(n.InputTokens)-tokens))
+		length := int(n.InputTokens)
+		tokens = min(tokens, length)
+		n.Input = token.Stream(token.Identity(fmt.Sprint("prefix ", prefix)), tokens)
+		n.Input = n.Input.Extend(tokens, token.Stream(token.Identity("prompt "+first.session), length-tokens))
+		if first.session != own && length > first.tokens { // a repeated conversation gets other answers
+			n.Input = n.Input.Extend(first.tokens, token.Stream(token.Identity("prompt "+own), length-first.tokens))
+		}
 	}
 	return true
 }

@@ -70,9 +70,10 @@ func (r *Reader) keep(name string, from io.Reader) (string, error) {
 // aiperfRequests is the file with the requests in a folder that AIPerf wrote.
 const aiperfRequests = "profile_export.jsonl"
 
-// ResultsIn lists the files of benchmark results in a folder and up to two levels below. It leaves out those that
-// repeat others: AIPerf's exports beside its requests, and the summary.json of vllm bench sweep.
-func ResultsIn(dir string) []string { return resultsIn(dir, 2) }
+// ResultsIn lists the files of benchmark results in a folder and up to three levels below. It leaves out those that
+// repeat others: AIPerf's exports beside its requests, the summary.json of vllm bench sweep, and inference-perf's
+// reports beside those of its stages.
+func ResultsIn(dir string) []string { return resultsIn(dir, 3) }
 
 var resultName = regexp.MustCompile(`(?i)\.(jsonl?|txt|log|out)(\.gz|\.zst)?$`)
 
@@ -86,7 +87,9 @@ func resultsIn(dir string, depth int) (files []string) {
 	}
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
+		report := inferencePerfReport.FindStringSubmatch(e.Name())
 		switch {
+		case report != nil && report[3] == "" && has(report[1]+"stage_0_lifecycle_metrics.json"):
 		case e.Name()[0] == '.', e.Name() == "summary.json" && has("run=0.json"):
 		case e.IsDir() && depth > 0:
 			files = append(files, resultsIn(path, depth-1)...)
@@ -171,6 +174,11 @@ func (r *Reader) ofFile(name, path string) ([]*Source, error) {
 	}
 	if i := slices.IndexFunc(results, func(r result) bool { return r.textless }); i >= 0 {
 		return nil, fmt.Errorf("%s: %w", runName(name, i, len(results)), errNoText)
+	}
+	for i := range results {
+		if one := &results[i]; one.readSettings != nil {
+			one.fault = cmp.Or(one.fault, one.readSettings(one, path))
+		}
 	}
 	_, hasBadRows := errors.AsType[*trace.Refusal](unreadable)
 	if hasBadRows && !slices.ContainsFunc(results, func(r result) bool { return r.requests == nil }) {

@@ -65,11 +65,11 @@ func TestWhichDataSetsSendRandomTokens(t *testing.T) {
 	}
 }
 
-func TestAFolderHasEachResultOnceFromTwoLevelsBelow(t *testing.T) {
+func TestAFolderHasEachResultOnceFromThreeLevelsBelow(t *testing.T) {
 	dir := t.TempDir()
 	saved := `{"max_concurrency":8,"output_throughput":200.004,` + totals + `}`
 	for name, text := range map[string]string{
-		"a/b/saved.json": saved, "a/b/c/deep.json": saved, ".hidden.json": saved, "sweep/summary.json": saved, "sweep/run=0.json": "{}",
+		"a/b/c/saved.json": saved, "a/b/c/d/deep.json": saved, ".hidden.json": saved, "sweep/summary.json": saved, "sweep/run=0.json": "{}",
 		"same.txt": printedByVLLM, "other.txt": strings.Replace(printedByVLLM, "80.00", "80.02", 1), "summary.json": saved,
 	} {
 		path := filepath.Join(dir, name)
