@@ -26,7 +26,7 @@
 //	               or the call that started it as a sub-agent              origin.go
 //	               explain the gap before it                               gap.go, infer.go
 //	           adopt the sub-agents that only their timing reveals         enclosed.go
-//	           find what prompts without token ids share                   opening.go, shared.go
+//	           find what prompts without token ids share                   opening.go, shared.go, prefixes.go
 //	           keep the time of the calls that are left out                attempts.go
 //	Recording ◀ group the items into tasks, and say what is in doubt       nodes.go, doubt.go
 //

@@ -7,7 +7,6 @@ import (
 	"github.com/tidwall/gjson"
 	"github.com/zeebo/xxh3"
 
-	"github.com/reprise-sim/reprise/internal/lists"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/record/internal/wire"
 	"github.com/reprise-sim/reprise/token"
@@ -96,10 +95,10 @@ const maxOpening = 1 << 24
 
 // openings remembers the prompts with which later ones may share a prefix.
 type openings struct {
-	byPreamble map[preamble]*history
-	latest     map[preamble]*item // that has block ids, by model and tools, and by model alone
-	blocks     bool               // prompts may get block ids, since none has token ids
-	shared     bool               // some prompt has a preamble or shares a block
+	earlier        map[*family]prefixIndex // for each task, and under nil for all
+	preambleTokens map[preamble]int32      // as estimated in its first prompt
+	blocks         bool                    // prompts may get block ids, since none has token ids
+	shared         bool                    // some prompt has a preamble or shares a block
 }
 
 // sharePrefixes lets each prompt without token ids share what its text shares with an earlier one. Within a task it
@@ -108,7 +107,7 @@ func (b *builder) sharePrefixes() {
 	if !slices.ContainsFunc(b.calls, func(it *item) bool { return it.prompt != hasIDs }) {
 		return
 	}
-	all := openings{byPreamble: map[preamble]*history{}, latest: map[preamble]*item{}}
+	all := openings{earlier: map[*family]prefixIndex{}, preambleTokens: map[preamble]int32{}}
 	all.blocks = !slices.ContainsFunc(b.calls, func(it *item) bool { return it.prompt == hasIDs })
 	for _, it := range b.calls {
 		isWhole := it.call.Talk != nil && it.call.Who.Previous == "" && it.matchedBy != Response
@@ -127,41 +126,30 @@ func (b *builder) sharePrefixes() {
 	}
 }
 
-// add finds what a prompt shares, and remembers it for later ones.
+// add finds what a prompt shares, and remembers it for later ones. Tokens that the server reported as cached count as
+// shared, unless they come from before the recording, as a hit on all of a new preamble does.
 func (s *openings) add(it *item, texts *content) {
+	m := s.longest(it, texts)
 	key := preambleOf(it)
-	sameTools, sameModel := preamble{model: key.model, system: 1, tools: key.tools}, preamble{model: key.model}
-	h := s.byPreamble[key]
-	if h == nil {
-		h = &history{preambleTokens: it.tokensIn(it.call.Talk.Preamble), inFamily: map[*family]*item{}}
-		s.byPreamble[key] = h
-		if s.blocks && it.keep < blockSize && (it.keep == 0 || key != preambleOf(it.extends)) {
-			s.open(it, newPreamble(it, s.latest[sameTools], s.latest[sameModel], texts))
-		}
-	} else if it.prompt != hasIDs {
-		s.share(it, h.longest(it, texts))
+	length, known := s.preambleTokens[key]
+	if !known {
+		length = it.tokensIn(it.call.Talk.Preamble)
+		s.preambleTokens[key] = length
 	}
-	h.add(it)
-	if it.opening != nil {
-		s.latest[sameTools] = it
-		s.latest[sameModel] = it
+	switch cached := min(it.call.Cached, it.inputTokens); {
+	case m.with == nil:
+	case known && (m.messages > 0 || !texts.hitsOwnHistory(it)):
+		m.tokens = max(m.tokens, min(cached, m.with.inputTokens+m.with.outputTokens))
+	case !known && cached >= blockSize && (cached < length || it.call.Talk.Bytes == 0):
+		m.tokens = min(cached, m.with.inputTokens)
 	}
-}
-
-// newPreamble returns the first blocks of a prompt whose preamble is new. It shares what the server reports as cached
-// with the most similar prompt, or else the text with which both it and the latest one with the same tools start.
-func newPreamble(it, sameTools, sameModel *item, texts *content) (runs []blockRun) {
-	t := it.call.Talk
-	length, cached := it.tokensIn(t.Preamble), min(it.call.Cached, it.inputTokens)
-	// A hit on all of a new preamble comes from before the recording.
-	if similar := cmp.Or(sameTools, sameModel); similar != nil && (t.Bytes == 0 || cached < length) {
-		runs = similar.opening.head(cached)
+	switch {
+	case it.prompt == hasIDs:
+	case known || !s.blocks:
+		s.share(it, m)
+	case it.keep < blockSize && (it.keep == 0 || key != preambleOf(it.extends)):
+		s.open(it, extendRuns(s.blocksOf(m.with, m.tokens), length, texts.preambleScope(it)))
 	}
-	if sameTools != nil && len(runs) == 0 {
-		common := lists.Common(texts.shared(preambleOf(it).system), texts.shared(preambleOf(sameTools).system))
-		runs = sameTools.opening.head(min(length, it.tokensIn(common)))
-	}
-	return extendRuns(runs, length, texts.preambleScope(it))
 }
 
 // share lets a prompt start with the tokens of a match, unless it keeps more of its own conversation.

@@ -80,8 +80,8 @@ func TestANewPreambleGetsBlockIDsUnlessItsPromptKeepsABlockOfAnother(t *testing.
 		keep         int32
 		system, want string
 	}{{0, "S", "true"}, {15, "T", "true"}, {16, "T", "false"}, {15, "S", "false"}} {
-		it := &item{call: chat("1", "S", "a"), inputTokens: 32, keep: c.keep, extends: &item{call: chat("1", c.system, "a")}}
-		all := openings{byPreamble: map[preamble]*history{}, latest: map[preamble]*item{}, blocks: true}
+		it := &item{call: chat("1", "S", "a"), family: &family{}, inputTokens: 32, keep: c.keep, extends: &item{call: chat("1", c.system, "a")}}
+		all := openings{earlier: map[*family]prefixIndex{}, preambleTokens: map[preamble]int32{}, blocks: true}
 		all.add(it, newContent(&journal.Journal{}))
 		expect.Same(t, c, it.opening != nil, c.want)
 	}

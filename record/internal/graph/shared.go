@@ -1,23 +1,11 @@
 package graph
 
 import (
-	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/lists"
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
-
-// history holds the earlier prompts that have one preamble.
-type history struct {
-	preambleTokens int32 // as estimated in the first of them
-	latest         *item
-	inFamily       map[*family]*item // the latest
-	// byRun has a prompt that starts with a run of messages, by its digest. It is filled from the second
-	// prompt on, or a system prompt that changes in each turn would take memory for each whole conversation.
-	byRun map[uint64]*item
-}
 
 // match is what a prompt has in common with an earlier one.
 type match struct {
@@ -34,60 +22,51 @@ func runsOf(it *item) []uint64 {
 	return []uint64{it.call.Body}
 }
 
-func (h *history) add(it *item) {
-	h.latest = it
-	h.inFamily[it.family] = it
-	if h.byRun != nil {
-		h.index(it)
+// longest indexes a prompt, and returns the earlier one with which it has the longest common beginning. Its own task
+// wins if it is within a block of that, because it can share without block ids.
+func (s *openings) longest(it *item, texts *content) (best match) {
+	scopes := []*family{it.family}
+	if s.blocks {
+		scopes = append(scopes, nil)
 	}
-}
-
-// index enters a prompt's new runs, and the longest one that is known.
-func (h *history) index(it *item) {
-	for _, run := range slices.Backward(runsOf(it)) {
-		known := h.byRun[run] != nil
-		h.byRun[run] = it
-		if known {
-			return
+	for _, scope := range scopes {
+		if s.earlier[scope] == nil {
+			s.earlier[scope] = prefixIndex{}
 		}
-	}
-}
-
-// longest returns the earlier prompt with which a prompt has the most in common, and of equal ones that of its own
-// task. Tokens that the server reported as cached count as common.
-func (h *history) longest(it *item, texts *content) (best match) {
-	if h.byRun == nil {
-		h.byRun = map[uint64]*item{}
-		h.index(h.latest)
-	}
-	runs := runsOf(it)
-	other := h.latest
-	for _, run := range slices.Backward(runs) {
-		if o := h.byRun[run]; o != nil {
-			other = o
-			break
-		}
-	}
-	for _, o := range slices.Compact([]*item{cmp.Or(h.inFamily[it.family], other), other}) {
-		theirs := runsOf(o)
-		m := match{with: o, messages: commonMessages(runs, theirs)}
-		switch {
-		case it.keep > 0 && it.repeated && m.messages <= it.extends.call.Talk.Len()+1: // its own conversation has as much
+		o, parts := s.earlier[scope].longest(it, texts)
+		if o == nil || o == best.with {
 			continue
-		case m.messages > 0 && m.messages == len(theirs):
-			m.tokens = o.inputTokens
-		default:
-			m.tokens = max(h.preambleTokens, it.tokensIn(texts.commonBytes(it, o, m.messages)))
 		}
-		m.tokens = min(m.tokens, it.inputTokens, o.inputTokens)
-		if best.with == nil || m.tokens > best.tokens+blockSize {
+		m := s.measure(it, o, parts, texts)
+		gainsPreamble := best.with == nil || parts >= preambleParts && preambleOf(best.with) != preambleOf(it)
+		if m.with != nil && (gainsPreamble || m.tokens > best.tokens+blockSize) {
 			best = m
 		}
 	}
-	if best.with != nil && (best.messages > 0 || !texts.hitsOwnHistory(it)) {
-		best.tokens = max(best.tokens, min(it.call.Cached, it.inputTokens, best.with.inputTokens+best.with.outputTokens))
-	}
 	return best
+}
+
+// measure estimates the tokens with which two prompts start that have so many equal parts. It returns no match if the
+// prompt's own conversation has as much, since that count is exact.
+func (s *openings) measure(it, o *item, parts int, texts *content) match {
+	m := match{with: o, messages: max(0, parts-preambleParts)}
+	var within int32 // tokens of the next part
+	if m.messages > 0 && m.messages == len(runsOf(o)) {
+		m.tokens = o.inputTokens
+	} else if parts >= systemPart {
+		m.tokens, within = texts.commonTokens(it, o, parts)
+	}
+	if parts >= preambleParts {
+		m.tokens = max(m.tokens, s.preambleTokens[preambleOf(it)])
+	}
+	m.tokens = min(m.tokens, it.inputTokens, o.inputTokens)
+	if it.keep > 0 && it.repeated {
+		further := m.messages - it.extends.call.Talk.Len() - 1
+		if further < 0 || further == 0 && within <= blockSize {
+			return match{}
+		}
+	}
+	return m
 }
 
 // hitsOwnHistory reports whether the cached tokens of a prompt that shares no whole message reach beyond its first
@@ -106,17 +85,23 @@ func (it *item) tokensIn(bytes int) int32 {
 	return int32(float64(it.inputTokens) * float64(min(bytes, total)) / float64(total))
 }
 
-// commonBytes returns the bytes with which two conversations start that have the same preamble and so many equal
-// leading messages. It includes the common beginning of the next message, unless the recording is redacted.
-func (c *content) commonBytes(it, o *item, messages int) int {
-	from, to := c.endOf(it, messages-1), c.endOf(it, messages)
-	common := it.call.Talk.Preamble + from
-	if to <= from {
-		return common
+// commonTokens estimates the tokens with which two prompts start that have so many equal parts. It includes those
+// within the next part, unless the recording is redacted.
+func (c *content) commonTokens(it, o *item, parts int) (all, within int32) {
+	t := it.call.Talk
+	own := wire.Weighed(c.part(it, parts), t.ImageBytes)
+	common := lists.Common(own, wire.Weighed(c.part(o, parts), t.ImageBytes))
+	switch {
+	case parts == systemPart:
+		within = it.tokensIn(min(common, t.Preamble))
+		return within, within
+	case t.Len() == 0:
+		within = int32(int(it.inputTokens) * common / max(1, len(own)))
+		return within, within
 	}
-	image := it.call.Talk.ImageBytes
-	own, theirs := wire.Weighed(c.message(it, messages), image), wire.Weighed(c.message(o, messages), image)
-	return common + (to-from)*lists.Common(own, theirs)/max(1, len(own))
+	from := c.endOf(it, parts-preambleParts-1)
+	common = max(0, c.endOf(it, parts-preambleParts)-from) * common / max(1, len(own))
+	return it.tokensIn(t.Preamble + from + common), it.tokensIn(common)
 }
 
 // holder returns the call whose line in the journal has message i of a conversation, and its index there.

@@ -38,6 +38,14 @@ func chat(session, system string, messages ...string) *journal.Call {
 	return &journal.Call{API: "chat", Who: journal.Who{Session: session}, Outcome: journal.Done, Input: int32(t.Bytes / 4), Output: 16, Cached: -1, Talk: t}
 }
 
+// completion returns a call with a text for its prompt.
+func completion(session, prompt string) *journal.Call {
+	c := chat(session, "", prompt)
+	c.Talk = &journal.Talk{Prompt: inBlocks(prompt)}
+	c.Body = token.Identity(prompt)
+	return c
+}
+
 func cached(tokens int32, c *journal.Call) *journal.Call {
 	c.Cached = tokens
 	return c
@@ -106,6 +114,11 @@ func TestPromptsWithoutIDsShareWhatTheirTextsShare(t *testing.T) {
 		"with one between others":       {calls{chat("1", "SS", "x"), chat("2", "SS", "a", "b", "c"), chat("3", "SS", "y"), chat("4", "SS", "a", "b", "d")}, "[32 64 32]"},
 		"its own task, if almost equal": {calls{chat("1", "SS", "ab"), chat("2", "SS", "acd"), chat("1", "SS", "ace")}, "[48 48]"},
 		"another task, if it has more":  {calls{chat("1", "SS", "ab"), chat("2", "SS", "acde"), chat("1", "SS", "acdf")}, "[48 80]"},
+		"documents take turns":          {calls{chat("1", "S", "aaq"), chat("1", "S", "bbr"), chat("1", "S", "aas")}, "[48 16]"},
+		"system prompts take turns":     {calls{chat("1", "AAQ", "x"), chat("2", "BBR", "x"), chat("3", "AAS", "x")}, "[32 0]"},
+		"the longest of several":        {calls{chat("1", "", "abcd"), chat("2", "", "ax"), chat("3", "", "aby"), chat("4", "", "abcz")}, "[48 16 32]"},
+		"after a shorter conversation":  {calls{chat("1", "", "a", "b", "ccq"), chat("2", "", "a", "b"), chat("3", "", "a", "b", "ccr")}, "[64 32]"},
+		"prompts without messages":      {calls{completion("1", "aaq"), completion("2", "bbr"), completion("3", "aas")}, "[32 0]"},
 		"another model":                 {calls{chat("1", "SS", "abc"), with(`"model":"m"`, chat("2", "SS", "abc"))}, "[0]"},
 		"other tools":                   {calls{chat("1", "SS", "a"), with(tools, chat("2", "SS", "a"))}, "[0]"},
 		"other tools and a hit":         {calls{chat("1", "SS", "a"), cached(16, with(tools, chat("2", "SS", "a")))}, "[16]"},
@@ -211,5 +224,19 @@ func TestKeptMessagesAreReadFromTheCallThatHoldsThem(t *testing.T) {
 func TestAPromptWithoutMessagesIsOneRun(t *testing.T) {
 	for fields, want := range map[string]string{`"body":7,"talk":{"chain":[1,2]}`: "[1 2]", `"body":7,"talk":{}`: "[7]", `"talk":{}`: "[]"} {
 		expect.Same(t, fields, runsOf(&item{call: with(fields, &journal.Call{})}), want)
+	}
+}
+
+func TestTextThatIsNotSharedTakesNoRoomInTheIndex(t *testing.T) {
+	const turns = 50
+	index := prefixIndex{}
+	texts := newContent(&journal.Journal{})
+	for i := range turns { // the system prompt changes in each turn of a growing conversation
+		call := chat("1", string(rune('A'+i))+"SSSSSSSS", slices.Repeat([]string{"aaaa"}, 1+2*i)...)
+		texts.share(call)
+		index.longest(&item{call: call}, texts)
+	}
+	if len(index) > 3*turns {
+		t.Errorf("%d keys for %d prompts", len(index), turns)
 	}
 }
