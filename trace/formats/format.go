@@ -141,7 +141,7 @@ func open(inputs []*trace.Input, paths []string, o Options) (trace.Trace, error)
 }
 
 // openAs reads the inputs in a format, or in the variant of it that the options ask for.
-func openAs(f *Format, inputs []*trace.Input, o Options) (trace.Trace, error) {
+func openAs(f *Format, inputs []*trace.Input, o Options) (t trace.Trace, err error) {
 	if f.Name == mooncake.Name && o.Prompts == trace.PromptsAdded || f.Name == aiperf.Name && hasLengths(inputs[0]) {
 		f, _ = named(delta.Name)
 	}
@@ -149,8 +149,15 @@ func openAs(f *Format, inputs []*trace.Input, o Options) (trace.Trace, error) {
 		f, _ = named(sheet.JSONName)
 		o.milliseconds = true
 	}
+	var note string
+	defer func() {
+		if err == nil && note != "" {
+			t.Report().AddNote(trace.Note{Text: note})
+		}
+	}()
 	if f.Name == mooncake.Name {
-		if t := o.logWithGaps(inputs); t != nil {
+		t, note = o.logWithGaps(inputs)
+		if t != nil {
 			return t, nil
 		}
 	}

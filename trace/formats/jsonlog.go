@@ -2,6 +2,7 @@ package formats
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 
 	"github.com/tidwall/gjson"
@@ -57,9 +58,10 @@ func (o Options) readsAsLog(inputs []*trace.Input) bool {
 // logWithGaps reads rows with input_tokens, a name that both Mooncake's reader and gateways use, as a request log. It
 // returns nil unless they are one with gaps to fill or with failed requests. Rows with sessions are Mooncake's
 // dependent turns unless they have Unix times, and a log in any case if those are seconds.
-func (o Options) logWithGaps(inputs []*trace.Input) trace.Trace {
+// Any single row can decide this, so a note says where the choice changes how the others are read.
+func (o Options) logWithGaps(inputs []*trace.Input) (t trace.Trace, note string) {
 	if chosen(o.Format) != "" || chosen(o.Rows) != "" || ofLogs.check(sheet.JSONName, o) != nil {
-		return nil
+		return nil, ""
 	}
 	const earliestUnixS, latestUnixS = 1e9, 1e10
 	inSeconds := false
@@ -69,22 +71,37 @@ func (o Options) logWithGaps(inputs []*trace.Input) trace.Trace {
 		inSeconds = first >= earliestUnixS && first < latestUnixS
 		hasTurns := bytes.Contains(head, []byte(`"session_id"`)) && first < earliestUnixS
 		if !bytes.Contains(head, []byte(`"input_tokens"`)) || hasTurns {
-			return nil
+			return nil, ""
 		}
 		if isLog, _ := sheet.SniffLog(head); !isLog {
-			return nil
+			return nil, ""
 		}
 	}
 	o.milliseconds = !inSeconds
 	t, err := sheet.OpenWith(inputs, o.forLog())
 	if err != nil {
-		return nil
+		return nil, "the rows are read as Mooncake's, with times in ms and without their status, because they are no valid request log (--format json-log says why)"
 	}
 	hasFailed := func(l trace.LeftOut) bool { return l.Reason == tasks.FailedRequest || l.Reason == tasks.ClientError }
 	if r := t.Report(); !inSeconds && !r.Filled && !slices.ContainsFunc(r.LeftOut, hasFailed) {
-		return nil
+		return nil, ""
 	}
-	return t
+	if !inSeconds && hasSessions(t) {
+		note = "some rows failed or have gaps, so all are read as a request log: the turns of a session start at their logged times, and do not wait for each other " +
+			"(--format json-log confirms this, and --format mooncake makes them wait)"
+	}
+	return t, note
+}
+
+// hasSessions reports whether a request of a log names its session.
+func hasSessions(t trace.Trace) bool {
+	found := errors.New("found")
+	return errors.Is(trace.Each(t, func(task *trace.Task) error {
+		if task.Nodes[0].Session != "" {
+			return found
+		}
+		return nil
+	}), found)
 }
 
 // namesLog reports whether the user's names of columns make the files a request log, although detection

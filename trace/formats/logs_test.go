@@ -14,6 +14,9 @@ import (
 
 	"github.com/reprise-sim/reprise/trace/internal/tracetest"
 	"github.com/reprise-sim/reprise/trace/sheet"
+
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/trace"
 )
 
 // told opens a folder of files, given as names and texts, and returns its calls as input/output[@session],
@@ -287,8 +290,9 @@ func TestTheLastRowCanMakeMooncakesNamesALog(t *testing.T) {
 		text.WriteString(row(i, `"output_tokens":1,"status":200`))
 	}
 	for last, want := range map[string]string{
-		`"output_tokens":1,"status":200`: "mooncake, 3 tasks",
-		`"output_tokens":0,"status":500`: "json-log, 3000 tasks",
+		`"output_tokens":1,"status":200`:           "mooncake, 3 tasks, said false",
+		`"output_tokens":1,"cached_tokens":"many"`: "mooncake, 3 tasks, said true",
+		`"output_tokens":0,"status":500`:           "json-log, 3000 tasks, said true",
 	} {
 		path := filepath.Join(t.TempDir(), "a.jsonl")
 		if err := os.WriteFile(path, []byte(text.String()+row(rows, last)), 0o666); err != nil {
@@ -298,6 +302,34 @@ func TestTheLastRowCanMakeMooncakesNamesALog(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		expect(t, last, fmt.Sprintf("%s, %d tasks", tr.Header().Source.Format, tr.Report().Tasks), want)
+		said := slices.ContainsFunc(tr.Report().AllNotes(), func(n trace.Note) bool { return !n.Minor && strings.Contains(n.Text, "--format json-log") })
+		expect(t, last, fmt.Sprintf("%s, %d tasks, said %v", tr.Header().Source.Format, tr.Report().Tasks, said), want)
+	}
+}
+
+func TestAnOutcomeThatFirstAppearsLateIsRead(t *testing.T) {
+	const rows = 3000
+	for _, c := range []struct{ each, last string }{
+		{each: `"prompt_tokens":9`, last: `"status":500`},
+		{each: `"input_tokens":9`, last: `"status":500`},
+		{each: `"prompt_tokens":9,"latency_ms":700`, last: `"error":"timeout"`},
+		{each: `"prompt_tokens":9,"status":200`, last: `"success":false`},
+	} {
+		var text []byte
+		for i := range rows {
+			text = fmt.Appendf(text, `{"timestamp":%d,%s,"output_tokens":5}`+"\n", 1_700_000_000_000+137*i, c.each)
+		}
+		text = fmt.Appendf(text, `{"timestamp":1700000500000,%s,"output_tokens":0,%s}`+"\n", c.each, c.last)
+		path := filepath.Join(t.TempDir(), "a.jsonl")
+		if err := os.WriteFile(path, text, 0o666); err != nil {
+			t.Fatal(err)
+		}
+		tr, err := Open([]string{path}, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r := tr.Report(); len(r.LeftOut) != 1 || r.LeftOut[0].Reason != tasks.FailedRequest || len(r.NotRead) > 0 {
+			t.Errorf("%+v: left out %v, not read %v", c, r.LeftOut, r.NotRead)
+		}
 	}
 }

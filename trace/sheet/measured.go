@@ -170,6 +170,17 @@ func (f *file) outcomesOf(m *measuring) *measuring {
 	return m
 }
 
+// adoptOutcomes reads the instances and the outcomes that only later rows have. Times stay as they are, because the
+// first rows decide their units.
+func (f *file) adoptOutcomes() {
+	found := f.measureColumns()
+	if f.measuring == nil || !f.measuring.isTimed() {
+		f.measuring = f.outcomesOf(found)
+		return
+	}
+	copy(f.measuring.columns[instance:], found.columns[instance:])
+}
+
 // median returns the median of a value of the rows, without NaN. It is NaN if none is left.
 func median(rows [][]string, of func(cells []string) float64) float64 {
 	var values []float64

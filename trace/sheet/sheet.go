@@ -211,6 +211,7 @@ func (f *format) adoptColumns() (changed bool) {
 		if one.grown {
 			before := one.read()
 			one.resolve()
+			one.adoptOutcomes()
 			changed = changed || !slices.Equal(before, one.read())
 		}
 	}

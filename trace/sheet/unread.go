@@ -25,7 +25,9 @@ var answers = map[reading.Look]meaning{reading.LikeCached: cacheRead, reading.Li
 func (c *columns) isPromising(name string) bool {
 	key := c.keyOf(name)
 	_, rank := meaningOf(key)
-	return rank >= 0 || known(key) || c.exporter.knows(key) || c.options.names(name) || reading.LookOf(name) != reading.LikeNothing
+	what, measureRank, _ := measureOf(key)
+	isOutcome := measureRank >= 0 && what >= instance
+	return rank >= 0 || isOutcome || known(key) || c.exporter.knows(key) || c.options.names(name) || reading.LookOf(name) != reading.LikeNothing
 }
 
 // suspect makes validation watch the values of an unread column, if its name gives a reason.
