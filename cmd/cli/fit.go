@@ -171,6 +171,8 @@ func (f *fitFlags) run(ctx context.Context, w io.Writer, runs []string) error {
 	card.Data, card.Digest = strings.Join(paths, ", "), digest
 	if predict.Hardware(f.settings) {
 		card.Settings, card.Deployment = &f.settings, &f.deployment
+	} else {
+		card.Hardware = fitting.Hardware(runs, f.config)
 	}
 	front, err := fitting.Front(ctx, card, runs, f.config)
 	if err != nil {

@@ -2,9 +2,13 @@ package run
 
 import (
 	"cmp"
+	"fmt"
+	"path/filepath"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/terms"
+	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -17,7 +21,7 @@ var fitDoubts = []string{"description_in_doubt", "times_in_doubt", "reuse_differ
 func (p *Pool) CorrectionFindings() (found metrics.Findings) {
 	c := p.Correction()
 	if c == nil {
-		return nil
+		return p.fixedTimesFindings()
 	}
 	if !c.Applies {
 		found.Add("fit_not_applied", "%s corrects only %s, so the times of %s on %s under %s are not corrected: measure that too, or allow for the wider error.",
@@ -32,6 +36,29 @@ func (p *Pool) CorrectionFindings() (found metrics.Findings) {
 		if slices.Contains(fitDoubts, f.Code) && !found.Has(f.Code) {
 			found.Add(f.Code, "The fit of %s, with its factor of %.2f, is in doubt. %s", c.File, c.Card.Weights[0], f.Text)
 		}
+	}
+	return found
+}
+
+// Hardware names what the time of a forward pass depends on. It is "" without a named GPU and model.
+func (p *Pool) Hardware() string {
+	if p.GPU == nil || p.Sharded == nil {
+		return ""
+	}
+	return fmt.Sprintf("%s on %s %s with %s weights", p.Sharded.Model.Name, p.GPU.Name, p.Sharded.Layout, p.Sharded.Weights)
+}
+
+// fixedTimesFindings says if a model that was fitted to forward passes lends its times to hardware that it may not
+// have measured. One that was fitted with a GPU and a model refuses others.
+func (p *Pool) fixedTimesFindings() (found metrics.Findings) {
+	if p.Latency.Model != "fitted" || p.Hardware() == "" {
+		return nil
+	}
+	text, _ := textfile.ReadFile(p.Latency.Path) // building the model reports a bad file
+	card, err := fit.ReadCard(p.Latency.Path, text)
+	if err == nil && card.Settings == nil && card.Hardware != p.Hardware() {
+		found.Add("fit_assumed", "%s holds the times of %s, and %s gets the same times: fit the forward passes of that setup, with its --gpu and --model.",
+			filepath.Base(p.Latency.Path), cmp.Or(card.Hardware, "a server that it does not name"), p.Hardware())
 	}
 	return found
 }

@@ -41,7 +41,6 @@ var benchmarkFormats = []string{"vllm-bench", "guidellm", "aiperf-profile"}
 // knows formats by their content, but takes a name that ends in .yaml for a configuration.
 type upload struct {
 	kind, name, path string
-	fixesTimes       bool // it is a fitted model that holds the times of forward passes, and no correction of them
 }
 
 // upload stores a file, and answers with its kind and its id.
@@ -66,7 +65,6 @@ func (s *Server) upload(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusUnprocessableEntity)
 		return
 	}
-	u.fixesTimes = u.kind == fittedFile && gjson.GetBytes(text, "base").Str != fit.BaseFactor
 	s.uploads.put(id, u, max(len(text), leastUploadBytes))
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]string{"kind": u.kind, "id": id}) // it fails only if the browser has left

@@ -136,9 +136,6 @@ var aboutLoad = []string{
 // notes shows the program's cautions, and then what it has assumed.
 func notes(q *question, setups []*setup) g.Node {
 	var cautions, assumed sentences
-	if file := q.files[fittedFile]; file.fixesTimes {
-		cautions.add(file.name + " holds the speed of the one server that it was fitted to. Another model, GPU or layout changes the memory and the cost here, but not that speed.")
-	}
 	for _, u := range setups {
 		for _, f := range u.findings {
 			switch {

@@ -26,6 +26,8 @@ type Card struct {
 	// Settings and Deployment configure a roofline base.
 	Settings   *latency.Settings   `json:"settings,omitempty"`
 	Deployment *latency.Deployment `json:"deployment,omitempty"`
+	// Hardware describes the model and the GPUs that were measured, if they are known and Settings is nil.
+	Hardware string `json:"hardware,omitempty"`
 	// Server is set in a correction whose runs take the measured rules and kernels. Earlier files lack it.
 	Server *ServerCard `json:"server,omitempty"`
 

@@ -1,6 +1,7 @@
 package fitting
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -47,6 +48,24 @@ func Front(ctx context.Context, card *fit.Card, runs []string, configFile string
 		return notFitted + err.Error(), ctx.Err()
 	}
 	return fmt.Sprintf("time in front of the engine: %.1f ms + %.2f µs per prompt token", card.Front.Ms, 1000*card.Front.TokenMs), nil
+}
+
+// Hardware names the model and the GPUs of runs, or returns "" unless all have the same. configFile is as for [Front].
+func Hardware(runs []string, configFile string) string {
+	var names []string
+	for _, run := range runs {
+		c, err := config.Load(config.Sources{File: cmp.Or(configFile, filepath.Join(run, rundir.InfoFile))})
+		if err != nil || c.Resolve() != nil {
+			return ""
+		}
+		for _, pool := range c.Plan().Pools {
+			names = append(names, pool.Hardware())
+		}
+	}
+	if len(slices.Compact(names)) != 1 {
+		return ""
+	}
+	return names[0]
 }
 
 // loadPoint opens a run.
