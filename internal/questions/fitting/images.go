@@ -147,8 +147,10 @@ func (c *Check) slowerHost(ctx context.Context) []neighbour {
 	return []neighbour{{name: fmt.Sprintf("%.0f ms a megapixel", ms), key: "latency.image_ms", value: ms}}
 }
 
-// searchImageTime bisects the host time within a factor of its present value.
+// searchImageTime bisects the host time within a factor of its present value. The wide search ends once the TTFT is
+// explained, because that of a closed loop hardly follows the host time, and would let it drift anywhere.
 func (f *fitter) searchImageTime(ctx context.Context, loads []int, reach float64) error {
+	const explained = 0.05
 	low, high := f.imageMs()/reach, f.imageMs()*reach
 	for high > (1+2*closeEnough)*low {
 		ms := math.Sqrt(low * high)
@@ -159,6 +161,9 @@ func (f *fitter) searchImageTime(ctx context.Context, loads []int, reach float64
 		residual := 0.0
 		for _, i := range loads {
 			residual += f.imageResidualMs(i) / f.loads[i].Medians.TTFTMs
+		}
+		if reach == largestFactor && math.Abs(residual) < explained*float64(len(loads)) {
+			break
 		}
 		if residual > 0 {
 			low = ms

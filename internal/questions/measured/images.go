@@ -12,6 +12,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/traces/imagesize"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -164,20 +165,29 @@ func (l *Load) addImages(calls []*trace.Task, summary result, stated Images) err
 	if !summary.images.inDataSet {
 		return nil
 	}
-	if err := summary.takeImages(stated, l); err != nil {
+	if err := summary.takeImages(stated, l); err != nil || summary.images.Tokens == 0 {
 		return err
 	}
+	var cached, prompt float64
 	for _, c := range calls {
 		n := &c.Nodes[0]
+		recorded := tasks.Recorded(n)
+		if recorded == nil {
+			continue
+		}
 		tokens := int32(min(int(n.Turn+1)*summary.images.Tokens, longestCall))
 		if l.countsOnlyText {
+			if recorded.CachedTokens == n.InputTokens { // the reader has cut a hit to the text
+				recorded.CachedTokens += tokens
+			}
 			n.InputTokens += tokens
 		}
-		if tokens > 0 && n.Details != nil {
-			n.Details.Images = (n.Turn + 1) * int32(summary.images.Count)
-			n.Details.ImageTokens = min(tokens, n.InputTokens)
-		}
+		n.Details.Images = (n.Turn + 1) * int32(summary.images.Count)
+		n.Details.ImageTokens = min(tokens, n.InputTokens)
+		cached += float64(recorded.CachedTokens)
+		prompt += float64(n.InputTokens)
 	}
+	l.Cached = cmp.Or(cached/prompt, math.NaN())
 	return nil
 }
 

@@ -178,3 +178,12 @@ func TestEvalScopesChunksAreReadUnderBothNames(t *testing.T) {
 		expect.Near(t, key, resultOf(`"Success Requests":1,"`+key+`":1.6`).drafts.ChunkTokens, 1.6)
 	}
 }
+
+func TestAHitOnAWholePromptCoversItsImages(t *testing.T) {
+	f := aiperfWith(`"images":{"batch_size":1,"width":100,"height":100}`, "", "").withRecords("aa")
+	f[aiperfRequests] = strings.Replace(f[aiperfRequests], `"metrics":{`, `"metrics":{"usage_prompt_cache_read_tokens":{"value":600},`, 1)
+	loads, err := f.read(t, Images{})
+	expect.NoError(t, err)
+	expect.Near(t, "cached", loads[0].Cached, 0.5)
+	expect.Same(t, "tokens", loads[0].Parts[0].Trace.Report().InputTokens, 1200)
+}
