@@ -27,12 +27,15 @@ func drawnText(random *rand.Rand, words int) string {
 }
 
 // answerTo returns the answer of a [wordServer] to a last message.
-func answerTo(message string) string {
-	return drawnText(rand.New(rand.NewPCG(token.Identity(message), 1)), 40)
+func answerTo(message string, words int) string {
+	return drawnText(rand.New(rand.NewPCG(token.Identity(message), 1)), words)
 }
 
 // wordServer has a token for each word and a chat template. It reports no cached tokens.
-type wordServer struct{ withIDs bool }
+type wordServer struct {
+	withIDs     bool
+	answerWords int
+}
 
 func (s wordServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if req.URL.Path != chatPath {
@@ -52,8 +55,8 @@ func (s wordServer) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		text += "<start> " + m.Get("role").Str + " " + last + " <end> "
 	}
 	prompt := tokenize(text + "<start> assistant")
-	output := tokenize(answerTo(last))
-	choice := map[string]any{"message": map[string]string{"role": "assistant", "content": answerTo(last)}, "finish_reason": "stop"}
+	output := tokenize(answerTo(last, s.answerWords))
+	choice := map[string]any{"message": map[string]string{"role": "assistant", "content": answerTo(last, s.answerWords)}, "finish_reason": "stop"}
 	response := map[string]any{"choices": []any{choice}, "usage": map[string]int{"prompt_tokens": len(prompt), "completion_tokens": len(output)}}
 	if s.withIDs {
 		response["prompt_token_ids"] = prompt
@@ -69,13 +72,12 @@ type drawnCall struct {
 }
 
 // drawCalls mixes three of the ways in which agents repeat themselves.
-func drawCalls(seed uint64) (calls []drawnCall) {
+func drawCalls(seed uint64, tasks []string, answerWords int) (calls []drawnCall) {
 	random := rand.New(rand.NewPCG(seed, 2))
 	text := func(words int) string { return drawnText(random, words/2+random.IntN(words)) }
 	oneOf := func(all []string) string { return all[random.IntN(len(all))] }
 	documents := []string{text(1200), text(1200), text(1200)}
 	roles := []string{text(20), text(200)}
-	tasks := [][]string{{""}, {"a"}, {"a", "b", "c"}}[random.IntN(3)]
 	transcript := text(500)
 	ways := random.Perm(8)[:3]
 	for range 30 {
@@ -85,7 +87,7 @@ func drawCalls(seed uint64) (calls []drawnCall) {
 			earlier = calls[random.IntN(len(calls))]
 		}
 		last := earlier.messages[len(earlier.messages)-1]
-		continued := slices.Concat(earlier.messages, []string{answerTo(last), text(200)})
+		continued := slices.Concat(earlier.messages, []string{answerTo(last, answerWords), text(200)})
 		switch ways[random.IntN(len(ways))] {
 		case 0: // documents take turns in a message
 		case 1: // or in the system prompt
@@ -141,10 +143,17 @@ func recordedReuse(t *testing.T, server wordServer, calls []drawnCall) float64 {
 
 func TestReuseWithoutIDsIsWithinThreePointsOfReuseWithThem(t *testing.T) {
 	slow.Skip(t)
+	// A trace cannot say that a prompt repeats the output of another task, so named tasks that continue each other get
+	// short answers.
+	kinds := []struct {
+		tasks       []string
+		answerWords int
+	}{{tasks: []string{"a"}, answerWords: 500}, {tasks: []string{"a", "b", "c"}, answerWords: 40}, {tasks: []string{""}, answerWords: 500}}
 	for seed := range uint64(12) {
-		calls := drawCalls(seed)
-		exact := recordedReuse(t, wordServer{withIDs: true}, calls)
-		estimated := recordedReuse(t, wordServer{}, calls)
+		kind := kinds[seed%3]
+		calls := drawCalls(seed, kind.tasks, kind.answerWords)
+		exact := recordedReuse(t, wordServer{withIDs: true, answerWords: kind.answerWords}, calls)
+		estimated := recordedReuse(t, wordServer{answerWords: kind.answerWords}, calls)
 		if math.Abs(estimated-exact) > 3 {
 			t.Errorf("seed %d: %.1f %% without ids, and %.1f %% with them", seed, estimated, exact)
 		}
