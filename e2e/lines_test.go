@@ -79,7 +79,7 @@ func drawQuestion(r *rand.Rand, engine string, folders map[string]string) []stri
 }
 
 // serverLine matches the variables and the arguments of a server in a script.
-var serverLine = regexp.MustCompile(`(?m)^(?:(.*) \\\n)?(?:vllm|sglang) serve (.*) &$`)
+var serverLine = regexp.MustCompile(`(?m)^(?:(.*) \\\n)?(?:vllm|sglang) serve (.*?)(?: &)?$`)
 
 // words returns a text of a script as a shell passes it on.
 func words(t *testing.T, text string) []string {
@@ -101,7 +101,7 @@ func linesOf(t *testing.T, script, origin string) (lines []line) {
 	all := serverLine.FindAllStringSubmatch(fleet, -1)
 	for _, m := range slices.CompactFunc([][]string{all[0], all[len(all)-1]}, slices.Equal) {
 		l := line{Environment: map[string]string{}, Arguments: words(t, m[2]), origin: origin}
-		for _, assignment := range words(t, m[1]) {
+		for _, assignment := range words(t, strings.TrimSuffix(m[1], "exec")) {
 			name, value, _ := strings.Cut(assignment, "=")
 			l.Environment[name] = value
 		}

@@ -25,6 +25,12 @@ func (d *Deployment) MemoryShare() float64 {
 	return math.Floor(1000*d.Memory.Usable/d.Memory.Total) / 1000 // without vLLM's safety margin
 }
 
+// AssumesShare reports whether there is a [Deployment.MemoryShare], and no measured server had it.
+func (d *Deployment) AssumesShare() bool {
+	server := d.measuredServer()
+	return d.MemoryShare() > 0 && (server == nil || server.MemoryShare != d.Engine.GPUMemoryUtilization)
+}
+
 // SafeContext returns the longest context that takes at most a third of vLLM's KV cache, or else the shortest
 // that holds the longest call. It is 0 if the context is set, or the model's own is no longer.
 func (d *Deployment) SafeContext(longestCall int) int {

@@ -38,6 +38,8 @@ type Fleet struct {
 	InFlight float64          // the mean number of requests
 	// LongestCall is the most tokens of a prompt and its output.
 	LongestCall int
+	// HoldsAtUsualShare reports that it also meets its SLO with [AtUsualShare], so that no share need be written.
+	HoldsAtUsualShare bool
 }
 
 // Pool holds what a plan does not say about a pool.
@@ -62,6 +64,8 @@ type Script struct {
 	Text []byte
 	// Single holds the commands that start one instance of each pool on this machine. It is "" if one spans nodes.
 	Single string
+	// Server is the command of a fleet of one process, with the defaults of its variables; "" for other fleets.
+	Server string
 	// Router names the program and the policy of each router that it starts.
 	Router string
 	// Missing holds a sentence for each part of the simulated fleet that it does not start.
@@ -123,6 +127,9 @@ func Write(f Fleet) Script {
 	w.Text = w.text()
 	if w.Starts {
 		w.Single = w.single()
+	}
+	if w.Starts && w.isOneProcess() {
+		w.Server = w.serverCommand()
 	}
 	return w.Script
 }

@@ -44,6 +44,24 @@ func SpellOut(plan *run.Plan, p *run.Pool, ownRole string, settings map[string]j
 // earlierShare is the largest memory share that is usual for vLLM before its extensible KV cache.
 const earlierShare = 0.95
 
+// usualShare was vLLM's default until 0.20, and is the lowest that any of its versions has.
+const usualShare = 0.9
+
+// AtUsualShare returns the keys with which a pool's command would run if it had no memory share, and met a vLLM
+// with the lowest default. It is nil if an input states the share, or if none would be written.
+func AtUsualShare(p *run.Pool, settings map[string]json.RawMessage, longestCall int) map[string]any {
+	if settings[shareKey] != nil || !p.AssumesShare() {
+		return nil
+	}
+	changed := map[string]any{shareKey: usualShare}
+	for key, limit := range map[string]int{tunable.Context: p.SafeContext(longestCall), tunable.Sequences: p.SafeSequences()} {
+		if limit > 0 {
+			changed[key] = limit
+		}
+	}
+	return changed
+}
+
 // pin adds to the settings of a pool those that decide whether its servers start.
 func (w *writer) pin(p *run.Pool, settings map[string]json.RawMessage) {
 	set := func(key string, value any) { settings[key], _ = json.Marshal(value) } // numbers
@@ -52,10 +70,11 @@ func (w *writer) pin(p *run.Pool, settings map[string]json.RawMessage) {
 			w.Lowered = append(w.Lowered, l)
 		}
 	}
-	if share := p.MemoryShare(); share > 0 && settings[shareKey] == nil {
+	needsNoShare := w.HoldsAtUsualShare && p.AssumesShare()
+	if share := p.MemoryShare(); share > 0 && settings[shareKey] == nil && !needsNoShare {
 		set(shareKey, share)
-		note := "The memory share is that of " + p.Engine.Rules + ", which measures its memory after it has started: lower it to 0.9 for an older version."
-		if share > earlierShare && !slices.Contains(w.notes, note) {
+		note := "The fleet needs more than a memory share of 0.9, and has that of " + p.Engine.Rules + ". An older version may not start with it: size the fleet again with its engine.rules."
+		if share > earlierShare && p.AssumesShare() && !slices.Contains(w.notes, note) {
 			w.notes = append(w.notes, note)
 		}
 	}

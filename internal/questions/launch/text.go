@@ -39,7 +39,7 @@ func (p *page) start(environment []string, command string) {
 	p.line("started")
 }
 
-// functions is the part of every script between its settings and its commands.
+// functions is the part of a script for several processes between its settings and its commands.
 const functions = `
 set -f
 pids=
@@ -75,7 +75,7 @@ trap 'stop 143' TERM
 
 `
 
-// supervision is the end of every script.
+// supervision is the end of such a script.
 const supervision = `
 # When one process ends, end the others.
 while :; do
@@ -96,6 +96,10 @@ func (w *writer) text() []byte {
 	if !w.Starts {
 		w.writeNotes(&p)
 		p.line("exit 1")
+		return []byte(p.String())
+	}
+	if w.isOneProcess() {
+		w.writeOneProcess(&p)
 		return []byte(p.String())
 	}
 	commands := w.commands() // it learns which variables they need
@@ -140,7 +144,7 @@ func (w *writer) writeVariables(p *page) {
 
 var notPlain = regexp.MustCompile(`[^\w .-]`)
 
-func (w *writer) writeUsage(p *page) {
+func (w *writer) writeArguments(p *page) {
 	p.line("#")
 	if w.nodes == 1 {
 		p.line("#   launch.sh        starts the fleet")
@@ -152,6 +156,12 @@ func (w *writer) writeUsage(p *page) {
 		p.line("#   launch.sh POOL   starts a single instance of a pool: %s", strings.Join(w.poolNames(), ", "))
 	}
 	p.line("#")
+}
+
+func (w *writer) writeUsage(p *page) {
+	if !w.isOneProcess() {
+		w.writeArguments(p)
+	}
 	if w.nodes > 1 {
 		p.comment("NODES lists the hosts of the %d nodes in their order. Clients connect to PORT on node 0, and all servers listen on HOST, by default 0.0.0.0.", w.nodes)
 	} else {
@@ -216,12 +226,8 @@ func (w *writer) commands() string {
 	var p page
 	p.line(`case "${1:-0}" in`)
 	choices := []string{"0", "one"}
-	if w.direct() && w.nodes == 1 {
-		p.line("0|one)")
-	} else {
-		w.writeNodes(&p)
-		p.line("one)")
-	}
+	w.writeNodes(&p)
+	p.line("one)")
 	w.writeSingle(&p, 0, w.alone)
 	if w.nodes > 1 {
 		choices[0] = fmt.Sprint("0..", w.nodes-1)
@@ -310,11 +316,10 @@ func (w *writer) writeSingle(p *page, pool int, line *servercmd.Line) {
 
 // single returns [Script].Single. It must follow [writer.text], which learns the variables.
 func (w *writer) single() string {
-	const loopback = "127.0.0.1"
 	var p page
 	w.writeImages(&p)
 	w.writeVariables(&p)
-	for i, line := range w.lines {
+	for i := range w.lines {
 		in := w.instances[slices.IndexFunc(w.instances, func(in instance) bool { return in.pool == i })]
 		if in.nodes > 1 {
 			return ""
@@ -322,11 +327,18 @@ func (w *writer) single() string {
 		if len(w.lines) > 1 {
 			p.comment("%s", w.Plan.Pools[i].Name)
 		}
-		at := w.placeOf(in, 0)
-		at.Host, at.Node = loopback, loopback
-		at.Port = fmt.Sprint(w.ports.fleet)
-		environment, command := line.At(at)
-		p.line("%s", strings.Join(append(environment, command), " "))
+		p.line("%s", w.localCommand(in))
 	}
 	return p.String()
+}
+
+const loopback = "127.0.0.1"
+
+// localCommand returns the command that starts an instance on this machine, at the fleet's port.
+func (w *writer) localCommand(in instance) string {
+	at := w.placeOf(in, 0)
+	at.Host, at.Node = loopback, loopback
+	at.Port = fmt.Sprint(w.ports.fleet)
+	environment, command := w.lines[in.pool].At(at)
+	return strings.Join(append(environment, command), " ")
 }

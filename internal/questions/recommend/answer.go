@@ -25,6 +25,8 @@ type Answer struct {
 	trial  *study.Trial // the trial of the best fleet; nil if there is none
 	best   *sweep.Point
 	script []byte
+
+	holdsAtUsualShare bool // see [launch.Fleet]
 }
 
 // Summary returns the summary of the best fleet's run, with the findings of the whole answer.
@@ -147,7 +149,7 @@ func (s *Study) describe(ctx context.Context, sel *search.Selection, best *searc
 	return nil
 }
 
-// checks returns the steps that find out how much the best fleet depends on the load and the latency model.
+// checks returns the steps that find out how much the best fleet depends on the load, the memory and the latency model.
 func (s *Study) checks(sel *search.Selection, best *search.Outcome, a *Answer) (steps []step) {
 	if s.Maximize == "" { // the highest load leaves no margin
 		steps = append(steps, func(ctx context.Context) (metrics.Findings, error) {
@@ -155,6 +157,10 @@ func (s *Study) checks(sel *search.Selection, best *search.Outcome, a *Answer) (
 		})
 	}
 	return append(steps,
+		func(ctx context.Context) (_ metrics.Findings, err error) {
+			a.holdsAtUsualShare, err = holdsAtUsualShare(ctx, sel, best)
+			return nil, err
+		},
 		func(ctx context.Context) (metrics.Findings, error) { return sizeVariants(ctx, sel, best, a) },
 		func(ctx context.Context) (metrics.Findings, error) { return nil, settleRanges(ctx, s.lab, best, a) },
 		func(ctx context.Context) (metrics.Findings, error) { return oneFewer(ctx, sel, best, a) },

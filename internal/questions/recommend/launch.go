@@ -1,12 +1,15 @@
 package recommend
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/checkpoint"
 	"github.com/reprise-sim/reprise/internal/questions/launch"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
@@ -55,9 +58,27 @@ func withoutOverridden(p *sweep.Point) *config.Base {
 // Launch returns launch.sh, which starts the best fleet. It is nil without one.
 func (a *Answer) Launch() []byte { return a.script }
 
+// holdsAtUsualShare reports whether the best fleet needs none of the memory shares that Reprise has assumed for it.
+func holdsAtUsualShare(ctx context.Context, sel *search.Selection, best *search.Outcome) (bool, error) {
+	p := best.Point
+	var change []keys.Assignment
+	for i, section := range p.Sections {
+		values := launch.AtUsualShare(&p.Plan.Pools[i], space.PoolSettings(p.Base, section), sel.Space().Scope().Traffic.LongestCall())
+		for _, key := range slices.Sorted(maps.Keys(values)) {
+			change = append(change, space.Assign(tunable.In(section, key), values[key]))
+		}
+	}
+	if change == nil {
+		return true, nil
+	}
+	return sel.HoldsWith(ctx, best, change)
+}
+
 // writeScript writes the script of the best fleet, and names what that cannot start.
 func writeScript(s *space.Scope, best *search.Outcome, a *Answer) (found metrics.Findings) {
-	script := scriptOf(s, best.Point, best.System(), best.InFlight())
+	fleet := fleetToLaunch(s, best.Point, best.System(), best.InFlight())
+	fleet.HoldsAtUsualShare = a.holdsAtUsualShare
+	script := launch.Write(fleet)
 	for _, l := range script.Lowered {
 		replaced := func(r study.Repair) bool { return r.Key == l.Key && r.Pool == l.Pool }
 		a.Best.Repairs = append(slices.DeleteFunc(slices.Clone(a.Best.Repairs), replaced), study.Repair(l))
@@ -65,6 +86,7 @@ func writeScript(s *space.Scope, best *search.Outcome, a *Answer) (found metrics
 	a.script = script.Text
 	a.Router = script.Router
 	a.Command = script.Single
+	a.ServerCommand = script.Server
 	a.NoCommand = !script.Starts
 	for _, sentence := range script.Missing {
 		found.Add("not_launched", "%s is not the whole fleet. %s", study.LaunchFile, sentence)
@@ -72,7 +94,7 @@ func writeScript(s *space.Scope, best *search.Outcome, a *Answer) (found metrics
 	return found
 }
 
-func scriptOf(s *space.Scope, p *sweep.Point, title string, inFlight float64) launch.Script {
+func fleetToLaunch(s *space.Scope, p *sweep.Point, title string, inFlight float64) launch.Fleet {
 	b := s.Base
 	f := launch.Fleet{Title: title, Plan: p.Plan, InFlight: inFlight, LongestCall: s.Traffic.LongestCall()}
 	for i, section := range p.Sections {
@@ -89,7 +111,7 @@ func scriptOf(s *space.Scope, p *sweep.Point, title string, inFlight float64) la
 	if own := b.Fleet(); own != nil {
 		f.Router = own.Router
 	}
-	return launch.Write(f)
+	return f
 }
 
 // stateAdopted adds to a pool's settings those that may come from a correction.

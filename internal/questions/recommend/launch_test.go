@@ -41,6 +41,10 @@ func launched(t *testing.T, a ask, instances ...int) (*sweep.Point, launch.Scrip
 	return p, scriptOf(s.space.Scope(), p, "a fleet", 100)
 }
 
+func scriptOf(s *space.Scope, p *sweep.Point, title string, inFlight float64) launch.Script {
+	return launch.Write(fleetToLaunch(s, p, title, inFlight))
+}
+
 func pointOf(t *testing.T, s *Study, c space.Candidate) *sweep.Point {
 	t.Helper()
 	b, _, err := c.Configure()

@@ -19,6 +19,8 @@ type Table struct {
 	Note  string
 	Run   int // 1-based run that it describes; 0 for all
 
+	Command string // for a shell; only the screen shows it
+
 	Findings metrics.Findings // each format places them by their weights
 	NotesIn  string           // where the texts of the notes are, if not in --json
 }
@@ -59,7 +61,9 @@ func Cells(texts ...string) []Cell {
 }
 
 // IsEmpty reports whether the table has no rows, no findings and no note.
-func (t Table) IsEmpty() bool { return t.Rows == nil && t.Findings == nil && t.Note == "" }
+func (t Table) IsEmpty() bool {
+	return t.Rows == nil && t.Findings == nil && t.Note == "" && t.Command == ""
+}
 
 // Add adds a row.
 func (t *Table) Add(row ...Cell) { t.Rows = append(t.Rows, row) }

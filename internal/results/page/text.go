@@ -39,7 +39,7 @@ func (t *Table) lines(width int, colour bool) []string {
 		grid.Rows = append(grid.Rows, onScreen(row))
 	}
 	wrap := func(text string) []string { return human.Wrap(textfile.Printable(text), width) }
-	return slices.Concat(wrap(t.Title), grid.Lines(width), wrap(t.Note))
+	return slices.Concat(wrap(t.Title), grid.Lines(width), wrap(t.Note), screen.Command(textfile.EscapeControls(t.Command), width))
 }
 
 func onScreen(row []Cell) (shown []screen.Cell) {

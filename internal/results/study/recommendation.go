@@ -25,6 +25,8 @@ type Recommendation struct {
 	Router string `json:"router,omitempty"` // the real one that launch.sh starts before Best
 	// Command holds the shell commands with which launch.sh starts one instance of each pool. It is "" if one spans nodes.
 	Command string `json:"command,omitempty"`
+	// ServerCommand is the whole of a fleet of one process, for the screen.
+	ServerCommand string `json:"-"`
 	// NoCommand reports that launch.sh has no command for the engine of Best.
 	NoCommand bool `json:"-"`
 	// NotWritten names the files that were asked for, and that the verdict withholds.

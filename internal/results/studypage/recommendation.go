@@ -179,6 +179,7 @@ func RecommendationTables(r *study.Recommendation, dir string) []page.Table {
 		tables = append(tables, frontierTables(r)...)
 	}
 	tables = append(tables, page.Table{Findings: withoutOverload(r)})
+	tables = append(tables, page.Table{Command: r.ServerCommand})
 	if r.Best != nil && dir != "" {
 		measure := "reprise fit --target URL --config " + filepath.Join(dir, study.ConfigFile) + " --instances 1"
 		if len(r.Best.Deployments) > 1 {

@@ -130,7 +130,7 @@ func (p *Probe) Measure(ctx context.Context, o Options) error {
 	}
 	burst := p.plannedBurst(now)
 	if burst.Clients > 0 {
-		o.Say(fmt.Sprintf("  first, if it is idle, bursts of up to %s of %d + %d tokens find its batch limit", human.Plural(burst.Clients, "request"), burst.Input, burst.Output))
+		o.Say(fmt.Sprintf("  first, if it is idle, bursts of up to %s requests of %d + %d tokens find its batch limit", human.Count(float64(burst.Clients)), burst.Input, burst.Output))
 	} else if missing == nil {
 		return nil
 	}
