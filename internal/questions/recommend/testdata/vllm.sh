@@ -12,8 +12,8 @@
 # The router is vllm-router --policy cache_aware --cache-threshold 1.0.
 # The script places the servers, so it leaves out your --port.
 # Of your variables, the servers get these only if you export them: HF_TOKEN.
-# The memory share is that of vllm-0.36, which measures its memory after it has started: lower it to
-# 0.9 for an older version.
+# The fleet needs more than a memory share of 0.9, and has that of vllm-0.36. An older version may
+# not start with it: size the fleet again with its engine.rules.
 
 PORT=${PORT:-9000}
 PORTS=${PORTS:-8100}
@@ -59,11 +59,11 @@ case "${1:-0}" in
 nodes 2
 # instance 0, on 4 h100-sxm GPUs
 CUDA_VISIBLE_DEVICES=0,1,2,3 VLLM_ATTENTION_BACKEND=FLASHINFER \
-vllm serve "$MODEL" --tensor-parallel-size=4 --gpu-memory-utilization=0.979 --api-key "$API_KEY" --trust-remote-code --enable-auto-tool-choice --tool-call-parser hermes --served-model-name 'it'\''s $(prod)' --speculative-config '{"method": "eagle3", "model": "RedHatAI/Qwen3-8B-speculator.eagle3", "num_speculative_tokens": 3}' --model-loader-extra-config '{"concurrency": 8, "aws": {"secretAccessKey": "'"$MODEL_LOADER_EXTRA_CONFIG_SECRET_ACCESS_KEY"'"}}' --host "$HOST" --port "$(port 0)" &
+vllm serve "$MODEL" --tensor-parallel-size=4 --gpu-memory-utilization=0.973 --api-key "$API_KEY" --trust-remote-code --enable-auto-tool-choice --tool-call-parser hermes --served-model-name 'it'\''s $(prod)' --speculative-config '{"method": "eagle3", "model": "RedHatAI/Qwen3-8B-speculator.eagle3", "num_speculative_tokens": 3}' --model-loader-extra-config '{"concurrency": 8, "aws": {"secretAccessKey": "'"$MODEL_LOADER_EXTRA_CONFIG_SECRET_ACCESS_KEY"'"}}' --host "$HOST" --port "$(port 0)" &
 started
 # instance 1, on 4 h100-sxm GPUs
 CUDA_VISIBLE_DEVICES=4,5,6,7 VLLM_ATTENTION_BACKEND=FLASHINFER \
-vllm serve "$MODEL" --tensor-parallel-size=4 --gpu-memory-utilization=0.979 --api-key "$API_KEY" --trust-remote-code --enable-auto-tool-choice --tool-call-parser hermes --served-model-name 'it'\''s $(prod)' --speculative-config '{"method": "eagle3", "model": "RedHatAI/Qwen3-8B-speculator.eagle3", "num_speculative_tokens": 3}' --model-loader-extra-config '{"concurrency": 8, "aws": {"secretAccessKey": "'"$MODEL_LOADER_EXTRA_CONFIG_SECRET_ACCESS_KEY"'"}}' --host "$HOST" --port "$(port 1)" &
+vllm serve "$MODEL" --tensor-parallel-size=4 --gpu-memory-utilization=0.973 --api-key "$API_KEY" --trust-remote-code --enable-auto-tool-choice --tool-call-parser hermes --served-model-name 'it'\''s $(prod)' --speculative-config '{"method": "eagle3", "model": "RedHatAI/Qwen3-8B-speculator.eagle3", "num_speculative_tokens": 3}' --model-loader-extra-config '{"concurrency": 8, "aws": {"secretAccessKey": "'"$MODEL_LOADER_EXTRA_CONFIG_SECRET_ACCESS_KEY"'"}}' --host "$HOST" --port "$(port 1)" &
 started
 vllm-router --policy cache_aware --cache-threshold 1.0 --worker-startup-timeout-secs 3600 --worker-startup-check-interval 1 --worker-urls "http://$(host 0):$(port 0)" "http://$(host 0):$(port 1)" "http://$(host 1):$(port 2)" --host "$HOST" --port "$PORT" --prometheus-host "$HOST" --prometheus-port "$METRICS_PORT" &
 started
@@ -72,13 +72,13 @@ started
 nodes 2
 # instance 2, on 4 h100-sxm GPUs
 CUDA_VISIBLE_DEVICES=0,1,2,3 VLLM_ATTENTION_BACKEND=FLASHINFER \
-vllm serve "$MODEL" --tensor-parallel-size=4 --gpu-memory-utilization=0.979 --api-key "$API_KEY" --trust-remote-code --enable-auto-tool-choice --tool-call-parser hermes --served-model-name 'it'\''s $(prod)' --speculative-config '{"method": "eagle3", "model": "RedHatAI/Qwen3-8B-speculator.eagle3", "num_speculative_tokens": 3}' --model-loader-extra-config '{"concurrency": 8, "aws": {"secretAccessKey": "'"$MODEL_LOADER_EXTRA_CONFIG_SECRET_ACCESS_KEY"'"}}' --host "$HOST" --port "$(port 2)" &
+vllm serve "$MODEL" --tensor-parallel-size=4 --gpu-memory-utilization=0.973 --api-key "$API_KEY" --trust-remote-code --enable-auto-tool-choice --tool-call-parser hermes --served-model-name 'it'\''s $(prod)' --speculative-config '{"method": "eagle3", "model": "RedHatAI/Qwen3-8B-speculator.eagle3", "num_speculative_tokens": 3}' --model-loader-extra-config '{"concurrency": 8, "aws": {"secretAccessKey": "'"$MODEL_LOADER_EXTRA_CONFIG_SECRET_ACCESS_KEY"'"}}' --host "$HOST" --port "$(port 2)" &
 started
 ;;
 one)
 nodes 1
 VLLM_ATTENTION_BACKEND=FLASHINFER \
-vllm serve "$MODEL" --tensor-parallel-size=4 --gpu-memory-utilization=0.979 --api-key "$API_KEY" --trust-remote-code --enable-auto-tool-choice --tool-call-parser hermes --served-model-name 'it'\''s $(prod)' --speculative-config '{"method": "eagle3", "model": "RedHatAI/Qwen3-8B-speculator.eagle3", "num_speculative_tokens": 3}' --model-loader-extra-config '{"concurrency": 8, "aws": {"secretAccessKey": "'"$MODEL_LOADER_EXTRA_CONFIG_SECRET_ACCESS_KEY"'"}}' --host "$HOST" --port "$PORT" &
+vllm serve "$MODEL" --tensor-parallel-size=4 --gpu-memory-utilization=0.973 --api-key "$API_KEY" --trust-remote-code --enable-auto-tool-choice --tool-call-parser hermes --served-model-name 'it'\''s $(prod)' --speculative-config '{"method": "eagle3", "model": "RedHatAI/Qwen3-8B-speculator.eagle3", "num_speculative_tokens": 3}' --model-loader-extra-config '{"concurrency": 8, "aws": {"secretAccessKey": "'"$MODEL_LOADER_EXTRA_CONFIG_SECRET_ACCESS_KEY"'"}}' --host "$HOST" --port "$PORT" &
 started
 ;;
 *)
