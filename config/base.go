@@ -3,6 +3,7 @@ package config
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"regexp"
 	"slices"
 
@@ -55,9 +56,7 @@ func (b *Base) With(set ...keys.Assignment) (*Base, error) {
 			before = before.Fork(c)
 		}
 		path := c.reading.Apply(a)
-		c.servers().yieldPools(path)
-		c.servers().yieldAutoscaler(path)
-		c.servers().resizeHostCache(path)
+		c.servers().yieldTo(path, true)
 		if a.File() == "" {
 			continue
 		}
@@ -69,6 +68,7 @@ func (b *Base) With(set ...keys.Assignment) (*Base, error) {
 			return ""
 		})
 	}
+	c.applyDescriptions()
 	return next, c.reading.Err()
 }
 
@@ -104,7 +104,7 @@ func (b *Base) Mentions(key string) bool { return b.c.reading.Mentions(key) }
 // run.json also lists the keys that nobody chose.
 func (b *Base) Fixes(key string) bool {
 	c := b.c
-	if command := c.servers().record(); !b.Mentions(key) || command != nil && slices.Contains(command.Keys, key) {
+	if !b.Mentions(key) || c.ofServer(key) {
 		return false
 	}
 	within := func(other string) bool { return keys.Within(other, key) }
@@ -215,8 +215,14 @@ func (p Point) Identity(content func(path string) (string, error)) (text []byte,
 			return nil, fmt.Errorf("%s: %w", f.key, err)
 		}
 	}
+	var identity any = &c
 	if p.loader.FactorOnly {
-		return json.Marshal(map[string]*Config{"without_terms": &c})
+		identity = map[string]*Config{"without_terms": &c}
 	}
-	return json.Marshal(&c)
+	for _, one := range p.pools() {
+		if facts := one.deployment().Facts; !reflect.ValueOf(facts).IsZero() {
+			identity = []any{identity, facts}
+		}
+	}
+	return json.Marshal(identity)
 }

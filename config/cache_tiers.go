@@ -55,8 +55,7 @@ func (s servers) resizeHostCache(assigned string) {
 	if s.fleet == nil || !slices.Contains(sizes, common) {
 		return
 	}
-	origin, _ := s.c.reading.Written(tunable.HostGiB)
-	if origin.Kind != keys.Server {
+	if !s.c.wrote(tunable.HostGiB) || !s.c.ofServer(tunable.HostGiB) {
 		return
 	}
 	gib := s.fleet.Pools[0].Command().HostGiBPerGPU()
@@ -69,7 +68,7 @@ func (s servers) resizeHostCache(assigned string) {
 		}
 	}
 	if gib > 0 {
-		s.c.reading.SetAs(origin.Kind, origin.At, tunable.HostGiB+"="+servercmd.Decimal(gib))
+		s.c.Cluster.Cache.L1GiB = gib
 	}
 }
 

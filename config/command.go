@@ -1,6 +1,7 @@
 package config
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -8,10 +9,12 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/metrics"
@@ -24,14 +27,50 @@ const (
 	deploymentFlag = "--deployment"
 )
 
-// serverText is what was read from a server's command line or from the files of a deployment, and the
-// number of GPUs that the user has for them.
+// serverText is what is known of the user's servers besides their keys, and the number of GPUs that the user
+// has for them.
 type serverText struct {
-	command    *rundir.ServerCommand // nil unless keys came from a server's command line
-	servedName string
-	gpus       int                  // see [Sources].GPUs
-	fleet      *fleetcmd.Fleet      // what set those keys, unless a run.json did
-	deployment *manifest.Deployment // the files of that fleet, or nil
+	command    *rundir.ServerCommand // nil unless keys came from a description of servers
+	name       string                // of the input with their commands
+	origin     keys.Kind             // likewise: Server, File for a run.json, or Described
+	gpus       int                   // see [Sources].GPUs
+	fleet      *fleetcmd.Fleet       // their commands, or nil
+	deployment *manifest.Deployment  // the files of that fleet, or nil
+	serverFacts
+}
+
+// serverFacts are those that need no command.
+type serverFacts struct {
+	Engine  string           `json:"engine,omitempty"`
+	Version string           `json:"version,omitempty"`
+	Cache   *deploy.Observed `json:"kv_cache,omitempty"`
+}
+
+// storedServers is [rundir.ServerCommand].Servers.
+type storedServers struct {
+	serverFacts
+	Fleet *fleetcmd.Fleet `json:"fleet,omitempty"`
+}
+
+// stored returns what a file keeps of the servers, or nil.
+func (s servers) stored() *rundir.ServerCommand {
+	record := s.record()
+	if record != nil && s.Engine != "" {
+		record.Servers, _ = json.Marshal(storedServers{s.serverFacts, s.fleet}) // texts and finite numbers
+	}
+	return record
+}
+
+// restore is the inverse of [servers.stored].
+func (t *serverText) restore(record *rundir.ServerCommand) (err error) {
+	var stored storedServers
+	if record != nil && record.Servers != nil {
+		err = json.Unmarshal(record.Servers, &stored)
+	}
+	t.command = record
+	t.fleet = stored.Fleet
+	t.serverFacts = stored.serverFacts
+	return err
 }
 
 // servers keeps the keys of a configuration in step with the user's own servers. It sets the keys
@@ -44,10 +83,15 @@ type servers struct {
 
 func (c *Config) servers() servers { return servers{&c.serverText, c} }
 
-// ServedName returns the name under which the server of [Sources].ServerCommand or Deployments offers its model, or "".
-func (c *Config) ServedName() string { return c.serverText.servedName }
+// ServedName returns the name under which the server of [Base.Fleet] offers its model, or "".
+func (c *Config) ServedName() string {
+	if c.serverText.fleet == nil {
+		return ""
+	}
+	return c.serverText.fleet.Pools[0].Command().ServedName()
+}
 
-// Fleet returns the servers of [Sources].ServerCommand or Deployments as the user wrote them, or nil.
+// Fleet returns the commands of the user's servers, from whichever input has them, or nil.
 func (b *Base) Fleet() *fleetcmd.Fleet { return b.c.serverText.fleet }
 
 // apply sets the keys that a server's command line or a deployment stands for. It runs before
@@ -85,9 +129,8 @@ func (c *Config) namesGPU() bool {
 	return c.Latency.GPU != "" || c.corrected() || slices.ContainsFunc(c.pools(), func(p *pool) bool { return p.Latency.GPU != "" })
 }
 
-// takes reports whether the final configuration has a use for a key from the command line of an engine.
-func (r *fleetReader) takes(key, engine string) bool {
-	c := r.final
+// takes reports whether the configuration has a use for a key from the command line of an engine.
+func (c *Config) takes(key, engine string) bool {
 	section, name, _ := strings.Cut(key, ".")
 	name, _, _ = strings.Cut(name, ".")
 	switch {
@@ -132,11 +175,7 @@ func (s servers) record() *rundir.ServerCommand {
 		return nil
 	}
 	record := *s.command
-	record.Keys = slices.DeleteFunc(slices.Clone(record.Keys), func(key string) bool {
-		_, exists := keys.Lookup(s.c, key)
-		o, written := s.c.reading.Written(key)
-		return !exists || written && o.Kind != keys.File && o.Kind != keys.Server
-	})
+	record.Keys = slices.DeleteFunc(slices.Clone(record.Keys), s.isOverridden)
 	record.Notes = maps.Clone(record.Notes)
 	maps.DeleteFunc(record.Notes, func(key string, _ []string) bool {
 		return key != "" && !isAutoscalerNote(key) && !slices.Contains(record.Keys, key)
@@ -144,19 +183,33 @@ func (s servers) record() *rundir.ServerCommand {
 	return &record
 }
 
-// yieldPools takes back what a fleet has set for single pools under a common key, so that a later
-// assignment to that key reaches all pools.
-func (s servers) yieldPools(common string) {
-	if s.fleet == nil {
+func (s servers) isOverridden(key string) bool {
+	_, exists := keys.Lookup(s.c, key)
+	o, written := s.c.reading.Written(key)
+	return !exists || written && !slices.Contains([]keys.Kind{keys.File, keys.Server, keys.Described}, o.Kind)
+}
+
+// yieldTo takes back or adjusts the servers' keys that an assigned key contradicts. With inPools, these include
+// the values of single pools, so that the assignment reaches all.
+func (s servers) yieldTo(assigned string, inPools bool) {
+	if assigned == countKey && s.origin == keys.Described { // [Config.applyDescriptions] decides on the pools
 		return
 	}
-	for _, p := range s.fleet.Pools {
-		key := poolKey(p.Role, common)
-		if o, written := s.c.reading.Written(key); key != common && written && o.Kind == keys.Server && s.c.reading.Wrote(key) {
+	for _, role := range poolRoles {
+		if key := poolKey(role, assigned); inPools && s.Engine != "" && key != assigned && s.c.wrote(key) && s.c.ofServer(key) {
 			s.c.reading.Forget(key)
 			s.c.reset(key)
 		}
 	}
+	if assigned == tunable.Engine && s.Engine != "" && s.Engine != s.c.Engine.Backend {
+		for _, key := range s.record().Keys {
+			if !s.c.takes(inCommon(key), s.Engine) {
+				s.c.unset(key)
+			}
+		}
+	}
+	s.yieldAutoscaler(assigned)
+	s.resizeHostCache(assigned)
 }
 
 // blameUnreadFlags adds to a lack of memory the flags of the server command that save some on the real

@@ -91,7 +91,7 @@ func TestARunKeepsItsServerCommandUntilAnotherReplacesIt(t *testing.T) {
 	first := config.Sources{
 		Trace: []string{write(t, dir, "few.csv", fewRequests)}, Set: []string{"latency.gpu=h200-sxm"}, Out: filepath.Join(dir, "first"),
 		ServerCommand: "vllm serve qwen3-30b-a3b -tp 2 -ep --kv-offloading-size 8 --no-async-scheduling --expert-placement-strategy round_robin " +
-			"-sc.method=ngram --api-key SECRET --lora-modules a=SECRET",
+			"-sc.method=ngram --api-key SECRET-KEY --lora-modules a=SECRET-KEY",
 	}
 	was := simulate(t, first, config.Options{})
 	file := filepath.Join(first.Out, "run.json")

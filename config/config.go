@@ -46,7 +46,8 @@ type Config struct {
 	reading   *keys.Reading    // the keys that the user set; nil before the first Resolve of a built one
 	earlier   *earlier         // nil unless it was read from a run.json
 
-	serverText serverText      // see [Config.servers]
+	serverText serverText // see [Config.servers]
+	described  descriptions
 	program    *policy.Program // nil unless [Sources].Policy named one
 	loader     *predict.Loader // holds the GPUs and models of all copies; nil before a built one is resolved
 
@@ -117,6 +118,10 @@ func Defaults() Config {
 func (c *Config) Resolve() error {
 	c.unresolve()
 	c.loader = cmp.Or(c.loader, new(predict.Loader))
+	c.applyDescriptions()
+	if err := c.reading.Err(); err != nil && c.built {
+		return err
+	}
 	c.inherit()
 	written := keys.Copy(*c)
 	defer c.remember(&written)

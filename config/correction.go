@@ -2,105 +2,218 @@ package config
 
 import (
 	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
 
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/terms"
 	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
+	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/setting"
 )
 
 // corrected reports whether the latency model is the roofline with a correction from reprise fit.
 func (c *Config) corrected() bool { return c.loader.CorrectionOf(c.Latency) != nil }
 
-// adoptCorrection fills in what a correction says of the servers that it was fitted to. A run that names
-// no model is taken to mean those servers. A speed-up that was stated for the fit is part of the
-// correction, and goes wherever that applies.
-func (c *Config) adoptCorrection() {
-	card := c.loader.CorrectionOf(c.Latency)
-	if card == nil {
-		return
+// storedDescription is [fit.Card].Description.
+type storedDescription struct {
+	Keys    map[string]json.RawMessage `json:"keys"`
+	Command *rundir.ServerCommand      `json:"server_command,omitempty"`
+}
+
+// describesServers reports whether a correction may hold a key.
+func describesServers(key string) bool {
+	common := inCommon(key)
+	isCount := slices.ContainsFunc(poolRoles, func(role string) bool { return key == poolKey(role, countKey) })
+	isSection := !strings.Contains(common, ".")
+	return isCount || withinAny(common, "engine", "latency", "cluster.cache", "cluster.router") && !isSection && !withinAny(common, "latency.model", "latency.path")
+}
+
+// StoreIn gives a correction the description of the servers, without secrets. That is one server, or a prefill and
+// a decode pool; of several buckets, it is the first.
+func (b *Base) StoreIn(card *fit.Card) (err error) {
+	c := b.copy().c
+	s := c.servers()
+	d := storedDescription{Keys: map[string]json.RawMessage{}}
+	s.command = new(*cmp.Or(s.command, &rundir.ServerCommand{}))
+	s.command.Notes = nil // the card has them as findings
+	s.command.Routine = nil
+	s.Engine = card.Deployment.Backend
+	s.Cache = nil // the card has fields for it
+	hasRouter := s.fleet != nil && (s.fleet.Router != nil || s.fleet.Pools[0].Command().BalancesRanks())
+	pools := c.pools()
+	for _, l := range b.Leaves() {
+		key := l.Path
+		if c.Cluster.Buckets != nil {
+			for _, own := range slices.Backward(pools[0].layers) {
+				key = strings.TrimPrefix(key, own.key+".")
+			}
+		}
+		o, _ := c.reading.Written(l.Path)
+		isOfFleet := key == countKey || keys.Within(inCommon(key), "cluster.router") && !(hasRouter && c.ofServer(key))
+		if describesServers(key) && !isOfFleet && o.Kind != keys.Searched {
+			d.Keys[key] = l.Value
+		}
 	}
-	l := &c.Latency
-	was := card.Settings
+	set := func(key string, value any) { d.Keys[key], _ = json.Marshal(value) } // numbers and texts
+	set(tunable.Engine, card.Deployment.Backend)
+	set(rulesKey, card.Deployment.Rules) // the factor is relative to them
+	set(tunable.GPU, card.Settings.GPU)
+	set(tunable.Model, card.Settings.ModelName)
+	if c.Cluster.Decode != nil {
+		for _, p := range pools {
+			set(poolKey(p.job.String(), countKey), p.size)
+		}
+	} else if s.command.Replicas > 1 {
+		set(countKey, s.command.Replicas)
+	}
+	if s.fleet != nil && len(s.fleet.Pools) == 1 {
+		s.fleet = &fleetcmd.Fleet{Pools: []servercmd.Pool{{Commands: s.fleet.Pools[0].Commands}}, Router: s.fleet.Router}
+	}
+	limits := card.Server
+	for key, field := range map[string]any{shareKey: &limits.MemoryShare, tunable.Sequences: &limits.Sequences, budgetKey: &limits.BatchedTokens, tunable.Context: &limits.Context} {
+		_ = json.Unmarshal(d.Keys[key], field) // it stays zero unless it is stated
+	}
+	d.Command = s.stored()
+	card.Description, err = json.Marshal(d)
+	return err
+}
+
+// correctionPaths returns the corrections with a description, by the section that names them: "", or that of a pool
+// with a dot. A run.json already has the keys of its own.
+func (c *Config) correctionPaths() map[string]string {
+	paths := map[string]string{}
+	add := func(section string, l latency.Settings) {
+		o, _ := c.reading.Written(section + "latency.path")
+		isRepeated := o.Kind == keys.File && c.serverText.origin == keys.File
+		if card := c.loader.CorrectionOf(l); card != nil && card.Description != nil && !isRepeated {
+			paths[section] = l.Path
+		}
+	}
+	add("", c.Latency)
+	for _, l := range (&Config{Cluster: c.Cluster}).layers() { // a search calls this often, and origins are costly to copy
+		if c.wrote(l.key+".latency.path") && l.Latency != nil {
+			add(l.key+".", latency.Settings{Model: "fitted", Path: l.Latency.Path})
+		}
+	}
+	return paths
+}
+
+// readCorrection returns the description in one of the [Config.correctionPaths].
+func (c *Config) readCorrection(path string) *description {
+	var stored storedDescription
+	d := &description{name: filepath.Base(path)}
+	err := json.Unmarshal(c.loader.CorrectionOf(latency.Settings{Model: "fitted", Path: path}).Description, &stored)
+	err = cmp.Or(err, d.text.restore(cmp.Or(stored.Command, &rundir.ServerCommand{})))
+	for _, key := range slices.Sorted(maps.Keys(stored.Keys)) {
+		if !describesServers(key) || strings.ContainsAny(key, "=[]") {
+			err = cmp.Or(err, fmt.Errorf("%q: want a key that describes a server", key))
+		}
+	}
+	if err != nil {
+		c.reading.Check(&setting.Error{Field: "latency.path", Cause: fmt.Errorf("%s: description: %w", path, err)})
+		return &description{}
+	}
+	d.keys = stored.Keys
+	return d
+}
+
+// ofCheckpoint lists the keys that describe a checkpoint rather than its architecture.
+var ofCheckpoint = []string{tunable.Model, "latency.checkpoint_bytes", tunable.Weights, "latency.linear_backend", tunable.KVCache}
+
+// bearingOf returns the part of a correction's description that holds beside the other inputs. It applies wherever
+// the factor does, and another model gets only its GPU. A command replaces its flags, also by silence.
+func (c *Config) bearingOf(d *description, section string, hasCommand bool) *description {
+	measured := gjson.ParseBytes(d.keys[tunable.Model]).Str
+	named := cmp.Or(c.stated(section+tunable.Model), c.Latency.ModelName, measured)
+	sameShape, sameCheckpoint := c.loader.Relates(measured, named)
+	report := cmp.Or(c.described.report, &description{})
+	isReplaced := func(key string) bool {
+		return withinAny(key, report.spoken...) || !sameCheckpoint && slices.Contains(ofCheckpoint, key)
+	}
+	part := &description{name: d.name, keys: maps.Clone(d.keys)}
+	maps.DeleteFunc(part.keys, func(key string, _ json.RawMessage) bool {
+		switch common := inCommon(key); {
+		case common == tunable.GPU:
+			return false
+		case !sameShape, isReplaced(common):
+			return true
+		case !hasCommand && !report.whole, common == rulesKey, common == tunable.Model:
+			return false
+		case hasCommand && keys.Within(common, "cluster") && slices.Contains(d.text.command.Keys, key):
+			return true
+		}
+		return c.servers().changedBy(key, d.keys)
+	})
+	if !sameShape {
+		return part
+	}
+	part.text = d.text
+	part.text.fleet = d.text.fleet.Without(func(_, flag, key string) bool {
+		return isReplaced(key) || report.whole && key != "" && key != tunable.Model || !sameCheckpoint && flag == "revision"
+	})
+	share, isOld := servercmd.EarlierShare(d.text.Engine, d.text.Version)
+	if isOld && hasCommand && !c.wrote(rulesKey) && !c.wrote(bytesKey) && !c.wrote(blocksKey) {
+		part.keys[share.Key] = json.RawMessage(share.Value)
+	}
+	return part
+}
+
+// adoptEarlierCorrection fills in what a correction without a description supplies, as up to version 0.7. That
+// depends on the layout of each pool. It returns the keys that it has filled in.
+func (c *Config) adoptEarlierCorrection() (adopted []string) {
+	card := c.loader.CorrectionOf(c.Latency)
+	if card == nil || card.Description != nil {
+		return nil
+	}
 	server := card.Deployment
-	l.GPU = cmp.Or(l.GPU, was.GPU)
-	if l.ModelName == "" {
-		l.ModelName = was.ModelName
-		adopt(c, "engine.backend", &c.Engine.Backend, server.Backend)
-		adopt(c, "engine.tensor_parallel_size", &c.Engine.TensorParallelSize, server.TensorParallel)
-		if n := server.DecodeContextParallel; n > 1 && c.Engine.TensorParallelSize == server.TensorParallel {
-			adopt(c, deploy.DCPKey, &c.Engine.DecodeContextParallelSize, &n)
-		}
-		adopt(c, "engine.dp_size", &c.Engine.DPSize, server.DataParallel)
-		adopt(c, "latency.pipeline_parallel_size", &l.Pipeline, was.Pipeline)
-		adopt(c, "latency.expert_parallel_size", &l.ExpertGPUs, was.ExpertGPUs)
-		adopt(c, "latency.enable_expert_parallel", &l.AllExpertGPUs, was.AllExpertGPUs)
-		adopt(c, "latency.weights", &l.Weights, was.Weights)
-		adopt(c, "latency.kv_cache_dtype", &l.KVCache, was.KVCache)
-		if c.Engine.Backend == server.Backend {
-			adopt(c, "latency.engine", &l.Engine, was.Engine)
-			adopt(c, "latency.max_position_embeddings", &l.Positions, was.Positions)
-			adopt(c, "latency.language_model_only", &l.TextOnly, was.TextOnly)
-			adopt(c, "latency.mm_encoder_tp_mode", &l.EncoderMode, was.EncoderMode)
-			adopt(c, "latency.mm_feature_transport", &l.FeatureTransport, was.FeatureTransport)
+	limits := cmp.Or(card.Server, &fit.ServerCard{})
+	was := keys.Copy(Config{Latency: *card.Settings, Engine: engine.Settings{
+		Backend: server.Backend, Rules: server.Rules, TensorParallelSize: server.TensorParallel, DPSize: server.DataParallel,
+		DecodeContextParallelSize: &server.DecodeContextParallel, MaxNumSeqs: limits.Sequences, MaxNumBatchedTokens: limits.BatchedTokens, MaxModelLen: limits.Context,
+	}})
+	adopt := func(applies bool, section, names string) {
+		for name := range strings.FieldsSeq(when(applies, names)) {
+			key := section + "." + name
+			field, _ := keys.Lookup(c, key)
+			if value, _ := keys.Lookup(&was, key); !value.IsZero() && !c.wrote(key) {
+				field.Set(value)
+				adopted = append(adopted, key)
+			}
 		}
 	}
-	if bearing := c.loader.Correction(*l, deploy.Server(c.Engine)); bearing == nil || !bearing.Applies {
-		return
-	}
-	adopt(c, "latency.speedup", &l.Speedup, was.Speedup)
-	adopt(c, "latency.decode_speedup", &l.DecodeSpeedup, was.DecodeSpeedup)
-	if card.Server != nil {
-		c.adoptBasis(card)
-	}
-	// A curve holds only with its CUDA graphs. A server's command line states its own, also by silence.
-	keepsGraphs := terms.In(card) && c.Engine.Backend == server.Backend && c.servers().command == nil
-	if keepsGraphs {
-		adopt(c, "latency.max_cudagraph_capture_size", &l.GraphTokens, was.GraphTokens)
-		adopt(c, "latency.max_prefill_cudagraph_size", &l.PromptGraphTokens, was.PromptGraphTokens)
-	}
-}
-
-// adoptLimits gives a run that names no model the limits under which the measured server had its KV cache. It
-// returns their keys, which the GPU's defaults must not replace.
-func (c *Config) adoptLimits() map[string]bool {
-	card := c.loader.CorrectionOf(c.Latency)
-	if card == nil || card.Server == nil || c.Latency.ModelName != "" {
-		return nil
-	}
-	e := &c.Engine
-	if c.wrote("engine.backend") && e.Backend != card.Deployment.Backend {
-		return nil
-	}
-	const tokens = "engine.max_num_batched_tokens"
-	was := card.Server
-	adopt(c, tunable.Sequences, &e.MaxNumSeqs, was.Sequences)
-	adopt(c, tokens, &e.MaxNumBatchedTokens, was.BatchedTokens)
-	adopt(c, tunable.Context, &e.MaxModelLen, clone(was.Context))
-	return map[string]bool{tunable.Sequences: was.Sequences > 0, tokens: was.BatchedTokens > 0}
-}
-
-// adoptBasis fills in the rules and the kernels to which the factor of a correction is relative.
-func (c *Config) adoptBasis(card *fit.Card) {
 	l := &c.Latency
-	was := card.Settings
-	if c.Engine.Backend == card.Deployment.Backend && c.Engine.Rules == "" { // a stored run keeps its own
-		adopt(c, "engine.rules", &c.Engine.Rules, card.Deployment.Rules)
+	unnamed := l.ModelName == ""
+	l.GPU = cmp.Or(l.GPU, was.Latency.GPU)
+	l.ModelName = cmp.Or(l.ModelName, was.Latency.ModelName)
+	adopt(unnamed, "engine", "backend tensor_parallel_size dp_size")
+	adopt(unnamed && server.DecodeContextParallel > 1 && c.Engine.TensorParallelSize == server.TensorParallel, "engine", "decode_context_parallel_size")
+	adopt(unnamed, "latency", "pipeline_parallel_size expert_parallel_size enable_expert_parallel weights kv_cache_dtype")
+	sameEngine := c.Engine.Backend == server.Backend
+	adopt(unnamed && sameEngine, "engine", "max_num_seqs max_num_batched_tokens max_model_len")
+	adopt(unnamed && sameEngine, "latency", "engine max_position_embeddings language_model_only mm_encoder_tp_mode mm_feature_transport")
+	if bearing := c.loader.Correction(*l, deploy.Server(c.Engine)); bearing == nil || !bearing.Applies {
+		return adopted
 	}
-	adopt(c, "latency.calibration", &l.Calibration, was.Calibration)
-	adopt(c, "latency.kernels", &l.Kernels, was.Kernels)
-	// Another layout may not start with this all-to-all, and a server's command line states its own.
-	keepsExchange := c.loader.Correction(*l, deploy.Server(c.Engine)).Measured() && c.servers().command == nil
-	if keepsExchange && l.AllToAll == "" && !l.TwoBatches {
-		adopt(c, "latency.all2all_backend", &l.AllToAll, was.AllToAll)
-		adopt(c, "latency.two_batch_overlap", &l.TwoBatches, was.TwoBatches)
-	}
-}
-
-// adopt gives a key a value, unless the user set the key or the value is zero.
-func adopt[T comparable](c *Config, key string, field *T, value T) {
-	var zero T
-	if value != zero && !c.wrote(key) {
-		*field = value
-	}
+	hasBasis := card.Server != nil
+	noCommand := c.serverText.command == nil || c.serverText.origin == keys.Described
+	adopt(true, "latency", "speedup decode_speedup")
+	adopt(hasBasis && sameEngine && c.Engine.Rules == "", "engine", "rules") // a stored run keeps its own
+	adopt(hasBasis, "latency", "calibration kernels")
+	isMeasured := c.loader.Correction(*l, deploy.Server(c.Engine)).Measured()
+	adopt(hasBasis && isMeasured && noCommand && l.AllToAll == "" && !l.TwoBatches, "latency", "all2all_backend two_batch_overlap")
+	adopt(terms.In(card) && sameEngine && noCommand, "latency", "max_cudagraph_capture_size max_prefill_cudagraph_size")
+	return adopted
 }

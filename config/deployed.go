@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/checkpoint"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/routing"
 )
 
@@ -26,7 +27,7 @@ func (b *Base) AsDeployed() (*Base, error) {
 			continue
 		}
 		given = append(given, l.Path)
-		if !b.c.servers().changedBy(l.Path) {
+		if !b.c.servers().changedBy(l.Path, nil) {
 			kept.Set = append(kept.Set, l.Path+"="+string(l.Value))
 		} else if section := optionalSection(l.Path); section != "" {
 			given = append(given, section)
@@ -38,15 +39,25 @@ func (b *Base) AsDeployed() (*Base, error) {
 	next := b.Without(given...)
 	c := next.c
 	var err error
-	if c.serverText.deployment != nil {
+	c.retractDescriptions()
+	switch {
+	case c.serverText.deployment != nil:
 		err = c.servers().readDeployment(&kept, c.serverText.deployment)
-	} else {
+	case c.serverText.origin == keys.Server:
 		err = c.servers().newFleetReader(&kept, commandFlag, c.serverText.fleet).apply()
+	case c.serverText.origin == keys.File:
+		for _, l := range c.earlier.leaves {
+			if withinAny(inCommon(l.Path), given...) || withinAny(l.Path, given...) || !c.wrote(l.Path) && c.ofServer(l.Path) {
+				c.reading.SetAs(keys.Server, c.earlier.file, l.Path+"="+string(l.Value))
+			}
+		}
+		c.servers().resizeHostCache(tunable.TensorParallel)
 	}
 	if err != nil {
 		return nil, err
 	}
 	c.applyArguments(&kept)
+	c.applyDescriptions()
 	return next, c.reading.Err()
 }
 
@@ -74,8 +85,9 @@ func commonKey(role, key string) string {
 	return key
 }
 
-// changedBy reports whether the servers or the router would have to be started otherwise for a key.
-func (s servers) changedBy(path string) bool {
+// changedBy reports whether the servers or the router would have to be started otherwise for a key, which is
+// set or among some more.
+func (s servers) changedBy(path string, more map[string]json.RawMessage) bool {
 	return slices.ContainsFunc(s.fleet.Pools, func(p servercmd.Pool) bool {
 		key, command := commonKey(p.Role, path), p.Command()
 		section := optionalSection(key)
@@ -93,6 +105,9 @@ func (s servers) changedBy(path string) bool {
 			return true
 		}
 		settings := map[string]json.RawMessage{}
+		for path, value := range more {
+			settings[commonKey(p.Role, path)] = value
+		}
 		for _, l := range s.c.reading.Leaves() {
 			settings[commonKey(p.Role, l.Path)] = l.Value
 		}

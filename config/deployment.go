@@ -116,7 +116,7 @@ func (r *fleetReader) requireHardware(d *manifest.Deployment) {
 func (r *fleetReader) readSite(i int, site *manifest.Site) {
 	p := &r.fleet.Pools[i]
 	at, backend := p.Command().Start(), p.Command().Engine()
-	if site.GPU != "" && r.takes("latency.gpu", backend) {
+	if site.GPU != "" && r.final.takes("latency.gpu", backend) {
 		r.add(i, at, servercmd.Setting{Key: "latency.gpu", Value: strconv.Quote(site.GPU)})
 	}
 	r.readAutoscaler(i, site.Autoscaler)
@@ -131,7 +131,7 @@ func (r *fleetReader) readVersion(i int) (defaults []servercmd.Setting) {
 	command := r.fleet.Pools[i].Command()
 	backend := command.Engine()
 	hasImage := command.Image != "" || r.flag == deploymentFlag
-	if !r.takes(rulesKey, backend) || r.overridden(rulesKey) {
+	if !r.final.takes(rulesKey, backend) || r.overridden(rulesKey) {
 		return nil
 	}
 	rules, exact := rulesFor(backend, cmp.Or(command.Version, "9999.0"))
@@ -150,7 +150,7 @@ func (r *fleetReader) readVersion(i int) (defaults []servercmd.Setting) {
 		except := when(isOld, ", except for the image's default memory share of "+share.Value)
 		r.remark("", "The image has %s %s, and the run follows the rules and defaults of %s%s: write out the flags whose defaults differ.", backend, command.Version, rules, except)
 	}
-	isSized := slices.ContainsFunc([]string{share.Key, "engine.kv_cache_memory_bytes", "engine.num_gpu_blocks"}, func(key string) bool {
+	isSized := slices.ContainsFunc([]string{shareKey, bytesKey, blocksKey}, func(key string) bool {
 		return r.final.wrote(key) || slices.ContainsFunc(r.settings[i], func(s servercmd.Setting) bool { return s.Key == key })
 	})
 	if !isOld || isSized || !r.final.namesGPU() {

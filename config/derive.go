@@ -1,6 +1,8 @@
 package config
 
 import (
+	"slices"
+
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/latency"
@@ -14,8 +16,11 @@ type derivation struct {
 	job   metrics.Pool
 }
 
-// Derivations explains the settings that follow from the backend and the hardware, one per line.
+// Derivations explains the settings that follow from the servers' descriptions, the backend and the hardware, one per line.
 func (c *Config) Derivations() (lines []string) {
+	if c.reading != nil {
+		lines = c.sourceLines()
+	}
 	seen := map[string]bool{}
 	for _, p := range c.pools() {
 		if d := c.derivations[p.engineKey()]; d != nil && !seen[p.engineKey()] {
@@ -64,11 +69,10 @@ func (c *Config) resolveEngine(d *derivation, stored *engine.Settings, repeated 
 		e.Speculative.Seed = new(c.Seed)
 	}
 	c.chooseModel()
-	limits := c.adoptLimits()
-	c.adoptCorrection()
+	adopted := c.adoptEarlierCorrection()
 	isSet := func(key string) bool {
 		isCleared := key == "cluster.cache.l1_blocks" && c.Cluster.Cache.L1Blocks == 0 // by a run.json, or for another unit
-		return c.wrote(key) && !isCleared || limits[key]
+		return c.wrote(key) && !isCleared || slices.Contains(adopted, key)
 	}
 	d.Deployment, d.notes, err = c.servers().facts(d.job).Resolve(c.loader, *e, c.Latency, d.job, isSet)
 	if stored != nil && repeated {

@@ -22,6 +22,7 @@ type earlier struct {
 	trace  *rundir.Trace  // nil if its configuration is used for other requests
 	traces []rundir.Trace // all that it names
 	inputs []rundir.Input
+	leaves []keys.Leaf    // the keys that it did not derive
 	policy *rundir.Policy // nil if it had no policy program
 	// engines holds its resolved engines by the key of their pool, "" for the common one.
 	engines map[string]engine.Settings
@@ -55,7 +56,12 @@ func (c *Config) readRun(s *Sources, text []byte, d *keys.Document) error {
 	default:
 		e.trace = &info.Traces[0]
 	}
-	c.earlier, c.serverText.command = e, info.ServerCommand
+	c.earlier = e
+	c.serverText.name = e.file
+	c.serverText.origin = keys.File
+	if err := c.serverText.restore(info.ServerCommand); err != nil {
+		return fmt.Errorf("%s: server_command: %w", e.file, err)
+	}
 	if info.Policy != nil && c.program == nil {
 		c.readWithoutProgram(info.Config, d.Section("config"))
 	} else {
@@ -87,6 +93,7 @@ func (c *Config) readRun(s *Sources, text []byte, d *keys.Document) error {
 		c.reading.Forget(key)
 		c.reset(key)
 	}
+	e.leaves = c.reading.Leaves()
 	return nil
 }
 

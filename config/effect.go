@@ -72,13 +72,14 @@ func (c *Config) chose(key string) bool {
 	if c.earlier != nil && c.earlier.opaque {
 		return slices.Contains(c.reading.Overrides(), key)
 	}
-	return c.reading.Mentions(key) && !slices.ContainsFunc(c.derived, func(d string) bool { return keys.Within(key, d) })
+	return c.reading.States(key) && !slices.ContainsFunc(c.derived, func(d string) bool { return keys.Within(key, d) })
 }
 
 // ofServer reports whether a key stands for a flag of the user's servers. A search may supersede it.
 func (c *Config) ofServer(key string) bool {
-	command := c.servers().record()
-	return command != nil && slices.Contains(command.Keys, key)
+	o, _ := c.reading.Written(key)
+	command := c.serverText.command
+	return o.Kind == keys.Described && c.wrote(key) || command != nil && slices.Contains(command.Keys, key) && !c.servers().isOverridden(key)
 }
 
 // unread says why the pool does not read a key of the common sections, or returns "" if it does.

@@ -1,6 +1,9 @@
 package config
 
 import (
+	"cmp"
+
+	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/metrics"
@@ -9,9 +12,11 @@ import (
 // facts returns what is known of the servers of a pool with a job, beyond their keys. A version holds only with
 // its own rules.
 func (s servers) facts(job metrics.Pool) (f deploy.Facts) {
+	f.Cache = s.Cache
+	f.Version = s.Version
 	if command := s.commandFor(job); command != nil {
-		f.Version = command.Version
 		f.AttentionBackend = command.Value("attention-backend")
+		f.Version = cmp.Or(when(s.origin != keys.Described, command.Version), s.Version)
 	}
 	if rules, _ := rulesFor(s.c.Engine.Backend, f.Version); rules != s.c.Engine.Rules {
 		f.Version = ""

@@ -24,6 +24,9 @@ func (c *Config) findings() (found metrics.Findings) {
 		found.Join(unused)
 	}
 	found.Join(c.servers().findings(pools)...)
+	if r := c.described.report; r != nil && !c.wrote(blocksKey) {
+		found.Join(r.unusedCache...)
+	}
 	found.Join(c.namedFindings(pools)...)
 	found.Join(keptPrice(c)...)
 	found.Join(c.ofFlags...)

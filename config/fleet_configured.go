@@ -43,7 +43,7 @@ func (r *fleetReader) noteConfigured(configured map[string]string) {
 				replaced = append(replaced, configured[key])
 			}
 		case keys.Within(key, "cluster.router"): // a configuration is the place for a router that the text lacks
-		case statesSize && sizingKey.MatchString(key), r.c.servers().changedBy(key):
+		case statesSize && sizingKey.MatchString(key), r.c.servers().changedBy(key, nil):
 			kept = append(kept, configured[key])
 		}
 	}

@@ -21,8 +21,14 @@ import (
 )
 
 const (
-	countKey = "cluster.num_instances"
-	rulesKey = "engine.rules"
+	countKey     = "cluster.num_instances"
+	rulesKey     = "engine.rules"
+	shareKey     = "engine.gpu_memory_utilization"
+	bytesKey     = "engine.kv_cache_memory_bytes"
+	blocksKey    = "engine.num_gpu_blocks"
+	blockSizeKey = "engine.block_size"
+	budgetKey    = "engine.max_num_batched_tokens"
+	graphKey     = "latency.max_cudagraph_capture_size"
 )
 
 // fleetReader turns the servers of a script or a deployment into keys.
@@ -131,7 +137,10 @@ func (r *fleetReader) apply() error {
 	r.record.Unmodelled = sortedSet(r.record.Unmodelled)
 	r.record.Tuning = sortedSet(r.record.Tuning)
 	r.record.OfImages = sortedSet(r.record.OfImages)
-	r.c.serverText.servedName = r.fleet.Pools[0].Command().ServedName()
+	r.c.serverText.name = r.flag
+	r.c.serverText.origin = keys.Server
+	r.c.serverText.Engine = r.fleet.Pools[0].Command().Engine()
+	r.c.serverText.Version = r.fleet.Pools[0].Command().Version
 	r.c.serverText.command = &r.record
 	r.c.serverText.fleet = r.fleet
 	r.noteConfigured(configured)
@@ -174,7 +183,7 @@ func (r *fleetReader) readPool(i int) error {
 	r.checkQuantization(command, model)
 	for _, s := range t.Settings {
 		switch {
-		case r.takes(s.Key, command.Engine()):
+		case r.final.takes(s.Key, command.Engine()):
 			at := command.Start()
 			if words := command.Argument(strings.TrimPrefix(s.Flag, "--")).Words; words != nil {
 				at = words[0]
@@ -195,7 +204,7 @@ func (r *fleetReader) readDefaults(i int, defaults []servercmd.Setting) {
 	command := r.fleet.Pools[i].Command()
 	var assumed []string
 	for _, s := range defaults {
-		if r.final.Engine.Backend == command.Engine() && r.takes(s.Key, command.Engine()) && !r.final.reading.Mentions(s.Key) {
+		if r.final.Engine.Backend == command.Engine() && r.final.takes(s.Key, command.Engine()) && !r.final.reading.Mentions(s.Key) {
 			r.add(i, command.Start(), s)
 			assumed = append(assumed, s.Key+"="+s.Value)
 		}

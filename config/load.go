@@ -43,7 +43,7 @@ type Sources struct {
 	// Findings are remarks on the flags behind Short. Each run repeats them.
 	Findings metrics.Findings
 	// LikeServer, if set, makes Load fill unset keys from the server in the trace's header. It
-	// receives messages that name those keys.
+	// receives a line for each description of the servers.
 	LikeServer func(line string)
 }
 
@@ -76,6 +76,10 @@ func read(s Sources) (*Config, error) {
 			return nil, err
 		}
 	}
+	c.anchor(func(key string) string {
+		o, _ := c.reading.Origin(key)
+		return o.Dir
+	})
 	if c.Cluster.USDPerGPUHour != nil {
 		c.pricedGPU = c.Latency.GPU
 	}
@@ -93,15 +97,12 @@ func read(s Sources) (*Config, error) {
 	}
 	c.assignRoles()
 	c.applyArguments(&s)
+	c.applyDescriptions()
 	if s.LikeServer != nil && c.reading.Err() == nil {
 		if err := c.likeServer(s.LikeServer); err != nil {
-			return nil, err
+			return nil, fmt.Errorf("--like-server: %w", err)
 		}
 	}
-	c.anchor(func(key string) string {
-		o, _ := c.reading.Origin(key)
-		return o.Dir
-	})
 	return &c, nil
 }
 
@@ -121,8 +122,7 @@ func (c *Config) applyArguments(s *Sources) {
 	}
 	for _, key := range c.reading.Overrides() {
 		if o, _ := c.reading.Written(key); o.Kind != keys.Server {
-			c.servers().yieldAutoscaler(key)
-			c.servers().resizeHostCache(key)
+			c.servers().yieldTo(key, c.serverText.origin == keys.File && key != countKey)
 		}
 	}
 }

@@ -87,7 +87,7 @@ func (c *Config) namedFindings(pools []*pool) (found metrics.Findings) {
 	}
 	if used, _ := total(pools, (*pool).gpus); used < int64(c.serverText.gpus) {
 		subject := "The run"
-		if c.serverText.command != nil && !c.mentionsLayout() {
+		if c.serverText.command != nil && c.serverText.origin != keys.Described && !c.mentionsLayout() {
 			subject = "This command"
 		}
 		found.Add("deployment_reading", "%s uses %d of your %d GPUs: to use more, raise --instances or --tp.", subject, used, c.serverText.gpus)

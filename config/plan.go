@@ -54,7 +54,7 @@ func (c *Config) Plan() *run.Plan {
 
 // describe adds the configuration to the plan's run.json.
 func (c *Config) describe(plan *run.Plan, tool rundir.Tool) (err error) {
-	plan.Info = rundir.Info{Tool: tool, KeptDerived: c.earlier.keepsDerived(c.reading), ServerCommand: c.servers().record(), Inputs: c.inputs()}
+	plan.Info = rundir.Info{Tool: tool, KeptDerived: c.earlier.keepsDerived(c.reading), ServerCommand: c.servers().stored(), Inputs: c.inputs()}
 	plan.Info.CacheGroups = slices.ContainsFunc(plan.Pools, func(p run.Pool) bool { return p.Engine.Layout != nil })
 	if c.earlier == nil || !c.earlier.opaque {
 		plan.Info.Derived = append([]string{}, c.derived...)

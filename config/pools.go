@@ -133,7 +133,7 @@ func (p *pool) prefix() string {
 // sections, they may be incomplete.
 func (c *Config) resolveEngines() error {
 	var errs []error
-	pools, repeated := c.pools(), !changesEngine(c.reading)
+	pools, repeated := c.pools(), !changesEngine(c.reading) && c.described.report == nil
 	c.derivations = map[string]*derivation{}
 	resolve := func(in *Config, key string) error {
 		c.derivations[key] = &derivation{job: jobOf(pools, key)}

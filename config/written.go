@@ -103,6 +103,17 @@ func (c *Config) reset(key string) {
 	}
 }
 
+// unset takes a key back, and with it the optional sections that only it has opened.
+func (c *Config) unset(key string) {
+	c.reading.Forget(key)
+	c.reset(key)
+	for end := strings.LastIndexByte(key, '.'); end > 0; end = strings.LastIndexByte(key[:end], '.') {
+		if v, _ := keys.Lookup(c, key[:end]); v.Kind() == reflect.Pointer && !c.reading.Mentions(key[:end]) {
+			v.SetZero()
+		}
+	}
+}
+
 // remember records the outcome of Resolve, given the configuration as it was before derivation.
 func (c *Config) remember(written *Config) {
 	derived := c.unmentioned()

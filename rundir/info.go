@@ -41,7 +41,7 @@ type Info struct {
 	KeptDerived bool `json:"kept_derived,omitempty"`
 	// CacheGroups says that num_gpu_blocks counts the blocks of a model's windows and states too.
 	CacheGroups bool `json:"cache_groups,omitempty"`
-	// ServerCommand is set if settings came from the command line of a server.
+	// ServerCommand is set if settings came from the command line of a server, its report or a correction.
 	ServerCommand *ServerCommand `json:"server_command,omitempty"`
 	// Policy is set if the run was given a policy program.
 	Policy *Policy `json:"policy,omitempty"`
@@ -99,7 +99,7 @@ type Wall struct {
 	TotalMs  float64   `json:"total_ms"`  // the whole run
 }
 
-// ServerCommand is what a run keeps of a server's command line. The text itself may hold secrets.
+// ServerCommand is what a run keeps of a server's command line.
 type ServerCommand struct {
 	Keys       []string `json:"keys"`                 // the configuration keys that the command set
 	Unmodelled []string `json:"unmodelled,omitempty"` // flags and environment variables, without their values
@@ -110,6 +110,9 @@ type ServerCommand struct {
 	Notes map[string][]string `json:"notes,omitempty"`
 	// Routine holds the Notes that are no reason for caution.
 	Routine []string `json:"routine,omitempty"`
+	// Servers holds the commands with variables in place of their secrets, the version and a reported KV cache. It is
+	// nil up to version 0.7.
+	Servers json.RawMessage `json:"servers,omitempty"`
 }
 
 // Policy is what a run keeps of a policy program. The command is left out: it may hold secrets, and

@@ -132,37 +132,9 @@ func (f *fitFlags) fitProbe(ctx context.Context, cmd *cobra.Command, p *target.P
 	if err := f.conclude(cmd, o, curveTable(p, o), page.Table{Findings: o.Findings}); err != nil || f.json || f.out == "" {
 		return err
 	}
-	next := "reprise recommend --fitted " + servercmd.Quote(f.out) + f.serverArguments(cmd) + " --input 2000 --output 200 --rate 20 --slo 'ttft<=2s,tpot<=50ms'"
+	next := "reprise recommend --fitted " + servercmd.Quote(f.out) + " --input 2000 --output 200 --rate 20 --slo 'ttft<=2s,tpot<=50ms'"
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "\nNext, size a fleet with your own log, or with your lengths, rate and SLO:\n  %s\n", next)
 	return fail(err)
-}
-
-// serverArguments repeats the arguments that describe more of the server than a correction stores, without secrets.
-func (f *fitFlags) serverArguments(cmd *cobra.Command) (text string) {
-	add := func(flag, value string) { text += " --" + flag + " " + servercmd.Quote(value) }
-	given := &f.correction.keys
-	if given.command != "" {
-		shown, _ := servercmd.WithoutSecrets(given.command)
-		add("server-command", cmp.Or(shown, "…"))
-	}
-	for _, file := range given.deployments {
-		add("deployment", file)
-	}
-	if given.workload != "" {
-		add("workload", given.workload)
-	}
-	hasServers := text != "" // they name a model, so the correction supplies neither that nor its formats
-	for _, k := range modelFlags {
-		if hasServers && k.text && k.name != "gpu" && cmd.Flags().Changed(k.name) {
-			add("set", k.key+"="+cmd.Flags().Lookup(k.name).Value.String())
-		}
-	}
-	for _, set := range f.correction.set {
-		if strings.HasPrefix(set, "engine.") || strings.HasPrefix(set, "latency.") {
-			add("set", set)
-		}
-	}
-	return text
 }
 
 // curveTable sets the measured medians of each load beside the predicted ones.

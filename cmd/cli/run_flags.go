@@ -73,11 +73,7 @@ func (f *runFlags) sources(cmd *cobra.Command, args []string) (sources config.So
 		sources.Short = append(sources.Short, config.Short{Flag: "--input", Set: "trace.path=[]"})
 	}
 	if f.likeServer {
-		sources.LikeServer = func(line string) {
-			if !f.quiet {
-				remark(cmd.ErrOrStderr(), line)
-			}
-		}
+		sources.LikeServer = func(string) {} // --verbose has these lines
 	}
 	err = f.keys.apply(cmd.Flags(), &sources)
 	return sources, err

@@ -48,6 +48,16 @@ func (r *Reading) Mentions(path string) bool {
 	return ok
 }
 
+// States is [Reading.Mentions] without the keys that are only [Described].
+func (r *Reading) States(path string) bool {
+	for key, o := range r.origins {
+		if o.Kind != Described && Within(key, path) {
+			return true
+		}
+	}
+	return false
+}
+
 // Over returns a copy of r in which keys set under path count as set under commonPath.
 func (r *Reading) Over(path, commonPath string) *Reading {
 	over := *r

@@ -51,6 +51,7 @@ type Facts struct {
 	Version string // of the engine, such as 0.19.0; "" if only its rules are known
 	// AttentionBackend is the one that its command names, or "".
 	AttentionBackend string
+	Cache            *Observed
 }
 
 // Use is what a pool's servers do besides serving. It narrows the settings with which they start.

@@ -3,14 +3,38 @@ package deploy
 import (
 	"fmt"
 	"math"
+	"path/filepath"
 
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// measuredServer returns what a correction knows of the KV cache of this deployment, or nil. The rules must be
-// the measured ones too, because versions divide the memory differently.
-func (d *Deployment) measuredServer() *fit.ServerCard {
+// Observed is the KV cache that a server has reported. It is no setting: it belongs to one deployment, whose rules
+// count too, because versions divide the memory differently.
+type Observed struct {
+	Source string `json:"source"`
+	Of     string `json:"of"`
+	fit.ServerCard
+}
+
+func (d *Deployment) cacheOwner() string {
+	w := d.Sharded
+	return fmt.Sprintf("%s on %s %s, %s weights, %s KV cache, %s, %d drafts", w.Model.Name, d.GPUName(), w.Layout, w.Weights, w.Cache.Name, d.Server().Rules, d.Server().Draft.Tokens)
+}
+
+// Observe returns the cache of a server that reports so many blocks, or nil if they cannot correct the estimate.
+func (d *Deployment) Observe(source string, blocks int) *Observed {
+	if d.Memory == nil || d.Approximated() || !d.CanTakeCache(MemoryOf(d.Memory, blocks).Cache) {
+		return nil
+	}
+	return &Observed{source, d.cacheOwner(), fit.ServerCard{CacheBytes: MemoryOf(d.Memory, blocks).Cache, EstimatedBytes: d.MemoryUse().Cache}}
+}
+
+// ObservedCache returns what a report or else a correction knows of the KV cache of this deployment, or nil.
+func (d *Deployment) ObservedCache() *Observed {
+	if seen := d.Facts.Cache; seen != nil && d.Sharded != nil && seen.Of == d.cacheOwner() {
+		return seen
+	}
 	card := d.loader.CorrectionOf(d.Latency)
 	if card == nil || card.Server == nil || card.Server.CacheBytes <= 0 {
 		return nil
@@ -18,13 +42,17 @@ func (d *Deployment) measuredServer() *fit.ServerCard {
 	if card.Deployment.Rules != d.Server().Rules || !d.Correction().Measured() {
 		return nil
 	}
-	return card.Server
+	seen := &Observed{Source: filepath.Base(d.Latency.Path), ServerCard: *card.Server}
+	if card.Description != nil { // the share is one of its keys
+		seen.MemoryShare = 0
+	}
+	return seen
 }
 
 // correctCache moves an estimated cache by the error that the estimate had on the measured server. The measured
 // settings thus get the reported cache, and a larger memory share never gets a smaller one.
 func (d *Deployment) correctCache(b capacity.Breakdown) (capacity.Breakdown, error) {
-	server := d.measuredServer()
+	server := d.ObservedCache()
 	if server == nil {
 		return b, nil
 	}
@@ -40,24 +68,24 @@ func (d *Deployment) correctCache(b capacity.Breakdown) (capacity.Breakdown, err
 	if lacks := float64(float64(2-blocks) * b.BlockBytes); lacks > 0 { // engines reserve one block
 		return b, &capacity.Shortage{
 			Model: d.ModelName(), GPU: d.GPUName(), Memory: b, Needs: b.Usable + lacks,
-			Text: fmt.Sprintf("the server of %s would lack %.1f GB for a KV cache with these settings", d.Correction().File, max(0.1, lacks/1e9)),
+			Text: fmt.Sprintf("the server of %s would lack %.1f GB for a KV cache with these settings", server.Source, max(0.1, lacks/1e9)),
 		}
 	}
 	return b, nil
 }
 
-// hasMeasuredCache reports whether the KV cache has the size that the server of a correction reported.
+// hasMeasuredCache reports whether the KV cache has the size that a server reported.
 func (d *Deployment) hasMeasuredCache() bool {
-	server := d.measuredServer()
+	server := d.ObservedCache()
 	return server != nil && d.derivesCache() && math.Abs(d.Memory.Cache-server.CacheBytes) < d.Memory.BlockBytes
 }
 
-// CacheOrigin returns what the size of the KV cache owes to a correction: "measured", "extrapolated" or "".
+// CacheOrigin returns what the size of the KV cache owes to a server: "measured", "extrapolated" or "".
 func (d *Deployment) CacheOrigin() string {
 	switch {
 	case d.hasMeasuredCache():
 		return "measured"
-	case d.derivesCache() && d.measuredServer() != nil:
+	case d.derivesCache() && d.ObservedCache() != nil:
 		return "extrapolated"
 	}
 	return ""

@@ -13,7 +13,7 @@ const ContextStep = 1024
 // measured server had that share.
 func (d *Deployment) MemoryShare() float64 {
 	share := d.Engine.GPUMemoryUtilization
-	server := d.measuredServer()
+	server := d.ObservedCache()
 	switch {
 	case d.derivesCache() && server != nil && server.MemoryShare == share:
 		return share
@@ -27,7 +27,7 @@ func (d *Deployment) MemoryShare() float64 {
 
 // AssumesShare reports whether there is a [Deployment.MemoryShare], and no measured server had it.
 func (d *Deployment) AssumesShare() bool {
-	server := d.measuredServer()
+	server := d.ObservedCache()
 	return d.MemoryShare() > 0 && (server == nil || server.MemoryShare != d.Engine.GPUMemoryUtilization)
 }
 

@@ -166,7 +166,7 @@ func (r *resolver) countBlocks() error {
 	}
 	e.NumGPUBlocks = b.Blocks
 	if origin := r.CacheOrigin(); origin != "" {
-		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("KV cache %s by %s, at gpu_memory_utilization %v and max_num_seqs %d", origin, r.Correction().File, e.GPUMemoryUtilization, e.MaxNumSeqs))
+		r.notes.Lines = append(r.notes.Lines, fmt.Sprintf("KV cache %s by %s, at gpu_memory_utilization %v and max_num_seqs %d", origin, r.ObservedCache().Source, e.GPUMemoryUtilization, e.MaxNumSeqs))
 	}
 	bytes := e.KVCacheMemoryBytes
 	if bytes <= 0 {
@@ -243,7 +243,7 @@ func (r *resolver) applyGPUDefaults() error {
 	tokens := r.budget()
 	block, seqs := gpuKey(r, "block_size", &e.BlockSize, defaults.BlockSize), gpuKey(r, "max_num_seqs", &e.MaxNumSeqs, defaults.MaxNumSeqs)
 	share := gpuKey(r, "gpu_memory_utilization", &e.GPUMemoryUtilization, defaults.GPUMemoryUtilization)
-	if measured := r.measuredServer(); measured != nil && share.set == 0 {
+	if measured := r.ObservedCache(); measured != nil && share.set == 0 {
 		share.take(measured.MemoryShare, nil)
 		share.set = measured.MemoryShare
 	}

@@ -30,6 +30,8 @@ type Card struct {
 	Hardware string `json:"hardware,omitempty"`
 	// Server is set in a correction whose runs take the measured rules and kernels. Earlier files lack it.
 	Server *ServerCard `json:"server,omitempty"`
+	// Description holds the keys and the commands of a correction's servers, for package config. It is nil up to version 0.7.
+	Description json.RawMessage `json:"description,omitempty"`
 
 	Parts   []string  `json:"parts"`
 	Weights []float64 `json:"weights"`

@@ -127,6 +127,17 @@ func (l *Loader) Correction(s latency.Settings, d latency.Deployment) *Correctio
 	return c
 }
 
+// Relates reports whether a named model has the shape of a measured one, and whether it is the same checkpoint.
+func (l *Loader) Relates(measured, named string) (sameShape, sameCheckpoint bool) {
+	was, err := l.Model(measured)
+	if err != nil { // its file may lie elsewhere by now
+		return sameFile(measured, named), sameFile(measured, named)
+	}
+	is, err := l.Model(named)
+	sameShape = err == nil && was.SameShape(is)
+	return sameShape, sameShape && (was.Name == is.Name || sameFile(measured, named)) && was.Weights == is.Weights
+}
+
 func isEager(s latency.Settings) bool { return s.GraphTokens != nil && *s.GraphTokens == 0 }
 
 // sameFile reports whether two paths end alike: in a file's name, or in the folder of a config.json.

@@ -19,7 +19,10 @@ func (f *fitter) card(before []simulated) *fit.Card {
 		Schema: fit.CardSchema, Version: fit.CardVersion, Base: fit.BaseFactor,
 		Settings: new(pool.Latency), Deployment: new(pool.Server()),
 		Parts: []string{"passes"}, Weights: []float64{f.at.factor}, Priors: []float64{1},
-		Requests: &fit.RequestCard{Runs: f.runs},
+		Requests: &fit.RequestCard{Runs: f.runs}, Server: &fit.ServerCard{},
+	}
+	if seen := pool.ObservedCache(); seen != nil {
+		*c.Server = seen.ServerCard
 	}
 	r := c.Requests
 	priorMs := pool.Latency.Front(pool.Model)

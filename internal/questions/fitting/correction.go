@@ -41,7 +41,9 @@ func (c *Correction) Solve(ctx context.Context) (*Outcome, error) {
 	f.suspectImages(ctx, o)
 	o.Findings.Join(c.Findings...)
 	o.Card = f.card(before)
-	o.Card.Server = new(c.memory)
+	if err := f.base.StoreIn(o.Card); err != nil {
+		return nil, err
+	}
 	for _, one := range o.Findings {
 		o.Card.Findings = append(o.Card.Findings, fit.Finding{Code: one.Code, Text: one.Text})
 	}

@@ -11,10 +11,10 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/questions/measured"
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/terms"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/tunable"
-	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/roofline"
 	"github.com/reprise-sim/reprise/metrics"
@@ -187,31 +187,26 @@ func (f *fitter) judgeLoad(i int, found *metrics.Findings) {
 	}
 }
 
-// compareServer adds a finding where a result contradicts the description: it names another engine, model, TP or
-// number of drafts, more replicas, or prefill and decode workers.
+// compareServer adds a finding for each key in which a result contradicts the description.
 func (s *servers) compareServer(l *measured.Load, found *metrics.Findings) {
-	pool := &s.plan.Pools[0]
-	differs := func(flag string, stated, described any) {
-		found.Add("description_in_doubt", "%s was measured with %s %v, but the description has %v: correct that flag.", l.Name, flag, stated, described)
-	}
-	if engine := l.Server.Engine; engine != "" && engine != pool.Engine.Backend {
-		differs("--engine", engine, pool.Engine.Backend)
-	}
-	if tp := l.Server.TensorParallel; tp > 0 && tp != pool.Engine.TensorParallelSize && tp != pool.Engine.TensorParallelSize*pool.Engine.DPSize {
-		differs("--tp", tp, pool.Engine.TensorParallelSize)
-	}
-	if described := max(1, s.stated); l.Server.Replicas > described*max(1, pool.Engine.DPSize) {
-		differs("--instances", l.Server.Replicas, described)
+	differences, err := s.point.Differences(&l.Server)
+	if err != nil {
+		found.Add("description_in_doubt", "The description could not be checked against %v.", err)
 	}
 	if drafts := s.speculation(); drafts != nil && l.Drafts.Tokens > 0 && l.Drafts.Tokens != drafts.NumTokens {
-		differs("engine.speculative.num_speculative_tokens", l.Drafts.Tokens, drafts.NumTokens)
+		differences = append(differences, serverinfo.Difference{Key: tunable.Drafts + ".num_speculative_tokens", Reported: fmt.Sprint(l.Drafts.Tokens), Described: fmt.Sprint(drafts.NumTokens)})
 	}
-	if l.Server.Disaggregated && pool.Role == metrics.Aggregated {
-		found.Add("description_in_doubt", "%s was measured on prefill and decode workers, but the description has none: describe both pools with --config or --server-command.", l.Name)
-	}
-	// The name is looked up in the catalogue only: a result does not choose files to read.
-	if named, err := arch.Find(l.Server.Model); err == nil && !named.SameShape(pool.Sharded.Model) {
-		differs("--model", l.Server.Model, pool.Sharded.Model.Name)
+	Doubt(l.Name, differences, found)
+}
+
+// Doubt adds a finding for each difference between a measurement and its description.
+func Doubt(name string, differences []serverinfo.Difference, found *metrics.Findings) {
+	for _, d := range differences {
+		if d.Key == "cluster.topology" {
+			found.Add("description_in_doubt", "%s was measured on prefill and decode workers, but the description has none: describe both pools with --config or --server-command.", name)
+		} else {
+			found.Add("description_in_doubt", "%s was measured with %s %s, but the description has %s: correct that flag.", name, d.Name(), d.Reported, d.Described)
+		}
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/measured"
-	"github.com/reprise-sim/reprise/latency/fit"
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/formats"
@@ -19,7 +19,6 @@ type Correction struct {
 	servers *servers
 	loads   []*measured.Load
 	heldOut []*measured.Load // they only check the fit
-	memory  fit.ServerCard
 	// Findings are those of the inputs. They are stored with those of the fit.
 	Findings metrics.Findings
 }
@@ -47,16 +46,24 @@ func prepare(base *config.Base, paths []string, pace measured.Pace, rerun bool) 
 		}
 		base = base.Without("trace.spread") // elsewhere it asks for assumed traffic
 	}
-	s, err := describedBy(base)
-	if err != nil {
-		return nil, err
-	}
 	written := base.Written()
-	o := measured.Options{
-		Pace: pace, Fleet: (s.stated + s.each - 1) / s.each, Pooled: s.pooled, SharedPrefix: written.Trace.SharedPrefix, Window: written.Metrics,
-		Open: Opener(written.Trace), Rerun: rerun, Spread: spread, Images: s.statedImages(&written.Trace),
+	c := &Correction{}
+	var s *servers
+	reported := false
+	o := measured.Options{Pace: pace, SharedPrefix: written.Trace.SharedPrefix, Window: written.Metrics, Open: Opener(written.Trace), Rerun: rerun, Spread: spread}
+	// The first report completes the description. The others are only compared with it.
+	o.Complete = func(report *serverinfo.Report, o *measured.Options) (err error) {
+		if s == nil || !reported && !report.IsEmpty() {
+			reported = !report.IsEmpty()
+			s, err = describedWith(base, report)
+		}
+		if err == nil {
+			o.Fleet = (s.stated + s.each - 1) / s.each
+			o.Pooled = s.pooled
+			o.Images = s.statedImages(&written.Trace)
+		}
+		return err
 	}
-	c := &Correction{servers: s, Findings: slices.Clone(s.plan.Findings)}
 	for _, path := range paths {
 		loads, err := measured.Read(path, o)
 		if err != nil {
@@ -67,6 +74,11 @@ func prepare(base *config.Base, paths []string, pace measured.Pace, rerun bool) 
 			c.add(l)
 		}
 	}
+	if err := o.Complete(&serverinfo.Report{}, &o); err != nil {
+		return nil, err
+	}
+	c.servers = s
+	c.Findings = slices.Concat(s.plan.Findings, c.Findings)
 	if written.Trace.ImageSize != "" && !slices.ContainsFunc(c.loads, (*measured.Load).HasImages) {
 		c.Findings.Join(metrics.NoEffect("trace.image_size", "no measured request has images"))
 	}

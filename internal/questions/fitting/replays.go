@@ -18,7 +18,6 @@ type Replays struct {
 	HeldOut string   // the folder of the one that only checks the fit
 	IDs     bool     // the prompts were token ids, and not text
 	Random  bool     // as [measured.Load].RandomTokens
-	Memory  fit.ServerCard
 }
 
 // PrepareReplays is [PrepareCorrection] for the runs of a measurement.
@@ -36,7 +35,6 @@ func PrepareReplays(base *config.Base, r Replays) (*Correction, error) {
 	}
 	// New prompts have no hits, whether or not the server counts them.
 	c.Findings = slices.DeleteFunc(c.Findings, func(f metrics.Finding) bool { return f.Code == "reuse_differs" })
-	c.memory = r.Memory
 	c.servers.sentIDs = r.IDs
 	c.loads, c.heldOut = c.loads[:len(r.Fitted)], c.loads[len(r.Fitted):]
 	return c, nil

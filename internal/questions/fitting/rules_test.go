@@ -8,8 +8,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/measured"
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/terms"
 	want "github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/tunable"
@@ -209,19 +212,27 @@ func TestTheRiseOfTheTTFTWithThePromptIsComparedWhereItShows(t *testing.T) {
 }
 
 func TestAResultThatContradictsTheDescriptionIsNamed(t *testing.T) {
-	s := serversOf(t, withDrafts("engine.tensor_parallel_size=2", "engine.dp_size=2", "cluster.num_instances=3")...)
+	s := serversOf(t, withDrafts("engine.tensor_parallel_size=2", "engine.dp_size=2", "cluster.num_instances=3", "engine.max_num_seqs=8")...)
+	reported := func(page string) measured.Load {
+		return measured.Load{Server: serverinfo.ReadReport(gjson.Parse(page), gjson.Result{})}
+	}
+	vllm := func(arguments string) measured.Load {
+		return reported(`{"vllm_config": {"model_config": {` + arguments + `}}}`)
+	}
 	for i, c := range []struct {
 		load measured.Load
 		want string
 	}{
 		{measured.Load{}, ""},
-		{measured.Load{Server: measured.Server{Engine: "vllm", Model: "llama-3.1-8b", TensorParallel: 2, Replicas: 6}, Drafts: measured.Drafts{Tokens: 2}}, ""},
-		{measured.Load{Server: measured.Server{TensorParallel: 4, Model: "mine"}}, ""}, // as SGLang counts
-		{measured.Load{Server: measured.Server{TensorParallel: 1}}, "--tp 1, but the description has 2"},
-		{measured.Load{Server: measured.Server{Engine: "sglang"}}, "--engine sglang"},
-		{measured.Load{Server: measured.Server{Replicas: 7}}, "--instances 7, but the description has 3"},
-		{measured.Load{Server: measured.Server{Disaggregated: true}}, "prefill and decode workers"},
-		{measured.Load{Server: measured.Server{Model: "qwen3-32b"}}, "--model qwen3-32b"},
+		{measured.Load{Server: vllm(`"model": "llama-3.1-8b", "tensor_parallel_size": 2`).Server, Drafts: measured.Drafts{Tokens: 2}}, ""},
+		{vllm(`"model": "mine", "max_num_seqs": 8`), ""},
+		{vllm(`"max_num_seqs": 9`), "engine.max_num_seqs 9, but the description has 8"},
+		{vllm(`"tensor_parallel_size": 1`), "--tp 1, but the description has 2"},
+		{reported(`{"tp_size": 1}`), "--engine sglang"},
+		{vllm(`"data_parallel_size": 6`), ""},
+		{vllm(`"data_parallel_size": 7`), "--instances 7, but the description has 3"},
+		{reported(`{"prefill": [{}], "decode": [{}]}`), "prefill and decode workers"},
+		{vllm(`"model": "qwen3-32b"`), "--model qwen3-32b"},
 		{measured.Load{Drafts: measured.Drafts{Tokens: 3}}, "num_speculative_tokens 3"},
 	} {
 		var found metrics.Findings

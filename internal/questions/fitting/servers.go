@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/questions/measured"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/terms"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
@@ -34,11 +35,28 @@ type servers struct {
 	sentIDs bool // the prompts were token ids, which need no tokenizing
 }
 
-// describedBy resolves a description of the servers. A correction applies to the roofline, so that replaces a
-// fitted model in the description.
-func describedBy(base *config.Base) (*servers, error) {
+// Completed returns a description with what its servers report. A correction applies to the roofline, so that
+// replaces a fitted model in the description.
+func Completed(base *config.Base, report *serverinfo.Report) (*config.Base, error) {
 	if base.Written().Latency.Model == "fitted" {
 		base = base.Without("latency.model", "latency.path")
+	}
+	if report.IsEmpty() {
+		return base, nil
+	}
+	return base.WithReport(report)
+}
+
+// describedBy resolves a description of the servers.
+func describedBy(base *config.Base) (*servers, error) {
+	return describedWith(base, &serverinfo.Report{})
+}
+
+// describedWith is [describedBy] with what the servers report.
+func describedWith(base *config.Base, report *serverinfo.Report) (*servers, error) {
+	base, err := Completed(base, report)
+	if err != nil {
+		return nil, err
 	}
 	if l := &base.Written().Latency; l.GPU == "" && l.ModelName == "" && base.Written().Cluster.Buckets == nil && base.Written().Cluster.Prefill == nil {
 		return nil, errors.New("--gpu, --model: not set: want those of the measured servers, here or by --server-command or --config")

@@ -7,6 +7,8 @@ import (
 	"regexp"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 )
 
 // inferencePerfReport matches the name of a report of inference-perf: the user's prefix, and the requests it covers.
@@ -62,7 +64,7 @@ func readInferencePerfSettings(r *result, path string) error {
 		stage = m[3]
 	}
 	config, err := settingsBeside(path, prefix+"config.yaml")
-	r.server.Model = config.Get("server.model_name").Str
+	r.server = serverinfo.ReadReport(gjson.Result{}, config.Get("server.model_name"))
 	r.unmodelled = append(r.unmodelled, optionsOn(config, "load.lora_traffic_split")...)
 	if load := config.Get("load.type").Str; load == "trace_replay" || load == "trace_session_replay" {
 		r.pace = Pace{}

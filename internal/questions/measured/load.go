@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/results/stats"
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/metrics"
@@ -22,8 +23,8 @@ import (
 // Load is one load under which servers were measured.
 type Load struct {
 	Name, Digest string
-	Benchmark    bool   // a benchmark tool or a run of Reprise wrote it, not a gateway
-	Server       Server // what its file says of the server
+	Benchmark    bool              // a benchmark tool or a run of Reprise wrote it, not a gateway
+	Server       serverinfo.Report // what its file says of the server
 	Drafts       Drafts
 
 	// Parts are simulated one by one. Each starts on idle servers.
@@ -96,14 +97,6 @@ func (l *Load) Summarize(list []Times) Times {
 
 var timeNames = []string{"TTFT", "TPOT", "E2E"}
 
-// Server is what a result says of the server that it measured. Zero values are unknown.
-type Server struct {
-	Engine, Model  string
-	TensorParallel int
-	Replicas       int  // whole copies of the model behind its address
-	Disaggregated  bool // it has prefill and decode workers
-}
-
 // Part is a trace that reproduces a load, or a share of it.
 type Part struct {
 	Trace   trace.Trace
@@ -136,6 +129,8 @@ func (l *Load) setTimes(c *timeSet) {
 
 // Options say how to read a file.
 type Options struct {
+	// Complete, if set, fills in the options that depend on the servers, given what a measurement says of them.
+	Complete func(*serverinfo.Report, *Options) error
 	// Open opens a trace. asLog asks for the reader of JSON logs, where the format is not stated.
 	Open func(path string, asLog bool) (trace.Trace, error)
 	// SharedPrefix is the number of tokens with which all prompts of a benchmark start, if the user says so.
@@ -175,6 +170,11 @@ func IsBenchmark(t trace.Trace) bool { return slices.Contains(benchmarkFormats, 
 // if it lacks the starts of its requests, or lists only a sample of them.
 func Read(path string, o Options) (loads []*Load, err error) {
 	if _, err := os.Stat(filepath.Join(path, rundir.InfoFile)); err == nil {
+		if o.Complete != nil {
+			if err := o.Complete(&serverinfo.Report{}, &o); err != nil {
+				return nil, err
+			}
+		}
 		return readRun(path, o)
 	}
 	r := Reader{Open: o.Open, Stages: o.Rerun}
@@ -184,10 +184,17 @@ func Read(path string, o Options) (loads []*Load, err error) {
 		return nil, err
 	}
 	for _, s := range sources {
+		report := s.report()
+		if o.Complete != nil {
+			if err := o.Complete(&report, &o); err != nil {
+				return nil, err
+			}
+		}
 		l, err := s.load(o)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", s.Name, err)
 		}
+		l.Server = report
 		loads = append(loads, l)
 	}
 	return loads, nil
@@ -233,7 +240,6 @@ func ofTrace(path string, t trace.Trace, summary result, o Options) (*Load, erro
 		return nil, err
 	}
 	l := &Load{Name: path, Digest: rundir.Digest(t), Benchmark: IsBenchmark(t), NotRead: t.Report().NotRead, LeftOut: map[string]int{}, byID: map[string]Times{}}
-	l.Server = summary.server
 	l.Drafts = summary.drafts
 	l.RandomTokens = summary.randomTokens
 	l.takeReport(t, o)

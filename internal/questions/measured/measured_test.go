@@ -121,7 +121,7 @@ func TestAFolderOfResultsHasALoadForEach(t *testing.T) {
 		}
 	}
 	loads, err := Read(dir, Options{Open: func(path string, _ bool) (trace.Trace, error) { return formats.Open([]string{path}, formats.Options{}) }})
-	if err != nil || len(loads) != 2 || loads[1].Server != (Server{Engine: "sglang", Model: "m", Disaggregated: true}) {
+	if err != nil || len(loads) != 2 || loads[1].Server.Engine != "sglang" || string(loads[1].Server.Args["model_path"]) != `"m"` || loads[1].Server.Prefills != 1 {
 		t.Error(told(loads, err))
 	}
 }

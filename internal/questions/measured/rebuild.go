@@ -81,7 +81,7 @@ func (r result) rebuild(name string, o Options) (*Load, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Load{Name: name, Benchmark: true, Server: r.server, Drafts: r.drafts, Rebuilt: true, Pace: pace, Measured: r.completed, LeftOut: map[string]int{}}
+	l := &Load{Name: name, Benchmark: true, Drafts: r.drafts, Rebuilt: true, Pace: pace, Measured: r.completed, LeftOut: map[string]int{}}
 	asRead := r
 	l.rebuildWith = func(m Images) (*Load, error) {
 		changed := o

@@ -12,6 +12,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -24,7 +25,7 @@ type result struct {
 	textless bool
 	// counted is set if the benchmark sent a fixed number of requests, however long they took.
 	counted bool
-	server  Server
+	server  serverinfo.Report
 	pace    Pace // zero if the file does not say
 	// sampled is set if the file lists only some of the requests.
 	sampled bool
@@ -157,7 +158,10 @@ func ofServingBenchmark(v gjson.Result) result {
 		r.failed = max(0, sentBy(v)-r.completed)
 	}
 	r.textless = r.completed > 0 && receivedNoText(v)
-	r.server = serverOf(v)
+	r.server = serverinfo.ReadReport(v.Get("server_info"), v.Get("model_id"))
+	if strings.HasPrefix(v.Get("backend").Str, "sglang") {
+		r.server.Engine = "sglang"
+	}
 	r.reuse = reuseOfServingBenchmark(v)
 	r.drafts = draftsOfServingBenchmark(v)
 	r.pace = Pace{Rate: number(v, "request_rate"), Concurrency: count(v, "max_concurrency"), Smoothness: number(v, "burstiness")}
@@ -248,26 +252,6 @@ func (r *result) hasRandomTokens(dataSet string) bool {
 		return dataSet == "random-ids" || dataSet == "random" && r.server.Engine != "sglang"
 	}
 	return !slices.ContainsFunc(r.requests, func(one request) bool { return r.input.mean > 0 && float64(one.input) > 2*r.input.mean })
-}
-
-// serverOf reads what a serving benchmark says of its server. SGLang's stores the answer to
-// /get_server_info, which a router of prefill and decode workers gives for each of them.
-func serverOf(v gjson.Result) (s Server) {
-	info := v.Get("server_info")
-	s.Disaggregated = info.Get("prefill.0").Exists()
-	if s.Disaggregated {
-		info = info.Get("decode.0")
-	} else {
-		s.TensorParallel = count(info, "tp_size")
-		if !info.Get("enable_dp_attention").Bool() {
-			s.Replicas = count(info, "dp_size")
-		}
-	}
-	s.Model = cmp.Or(info.Get("model_path").Str, v.Get("model_id").Str)
-	if strings.HasPrefix(v.Get("backend").Str, "sglang") || info.Get("tp_size").Exists() {
-		s.Engine = "sglang"
-	}
-	return s
 }
 
 // readRequests reads the lists of --save-detailed and --output-details, whose times are in seconds.
@@ -390,7 +374,7 @@ func ofAIPerf(v gjson.Result) result {
 		statistic = strings.NewReplacer("mean", "avg", "median", "p50").Replace(statistic)
 		return duration(v, name+"."+statistic) * cmp.Or(msPer[v.Get(name+".unit").Str], math.NaN())
 	})
-	r.server.Model = cmp.Or(config.Get("models.items.0.name").Str, config.Get("endpoint.model_names.0").Str)
+	r.server = serverinfo.ReadReport(gjson.Result{}, config.Get("[models.items.0.name,endpoint.model_names.0]|0"))
 	load := config.Get("loadgen")
 	for _, phase := range config.Get("phases").ForEach {
 		if !phase.Get("exclude_from_results").Bool() && phase.Get("kind").Str != "warmup" && phase.Get("name").Str != "warmup" {

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -228,6 +229,16 @@ func (r *Reader) openText(name, text string) (trace.Trace, error) {
 		return nil, err
 	}
 	return r.Open(path, false)
+}
+
+// report returns what a result or a recording says of its servers.
+func (s *Source) report() serverinfo.Report {
+	r := s.summary.server
+	if s.Trace != nil && s.Trace.Header().Server != nil {
+		r.Server = *s.Trace.Header().Server
+	}
+	r.Name = s.Name
+	return r
 }
 
 // pace returns the load that the source states, or else the concurrency that its starts show.

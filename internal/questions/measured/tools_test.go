@@ -60,8 +60,8 @@ func TestWhichDataSetsSendRandomTokens(t *testing.T) {
 	} {
 		expect.Same(t, fields, resultOf(fields+totals).randomTokens, want)
 	}
-	for attention, want := range map[bool]Server{false: {Engine: "sglang", TensorParallel: 2, Replicas: 4}, true: {Engine: "sglang", TensorParallel: 2}} {
-		expect.Same(t, attention, resultOf(fmt.Sprintf(`%s,"server_info":{"tp_size":2,"dp_size":4,"enable_dp_attention":%v}`, totals, attention)).server, want)
+	for attention, want := range map[bool]trace.Parallel{false: {Tensor: 8, Data: 4}, true: {Tensor: 2, Data: 4}} {
+		expect.Same(t, attention, resultOf(fmt.Sprintf(`%s,"server_info":{"tp_size":8,"dp_size":4,"enable_dp_attention":%v}`, totals, attention)).server.Parallel, want)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 // supplies the keys that the user has not set.
 func asFitted(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, error) {
 	l := &b.Written().Latency
-	if card := b.Loader().CorrectionOf(*l); card != nil {
+	if card := b.Loader().CorrectionOf(*l); card != nil && card.Description == nil {
 		return asCorrected(b, card)
 	}
 	if l.Path == "" || space.IsRoofline(b) {
@@ -47,8 +47,8 @@ func asFitted(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, err
 	})
 }
 
-// asCorrected supplies what a correction was measured on, if the question names no model. A correction
-// carries to any layout, so the search keeps its axes.
+// asCorrected supplies what a correction without a description was measured on, if the question names no model.
+// A correction carries to any layout, so the search keeps its axes.
 func asCorrected(b *config.Base, card *fit.Card) (*config.Base, error) {
 	was := card.Settings
 	values := []keyValue{{tunable.GPU, was.GPU}}

@@ -114,7 +114,7 @@ func fleetToLaunch(s *space.Scope, p *sweep.Point, title string, inFlight float6
 	return f
 }
 
-// stateAdopted adds to a pool's settings those that may come from a correction.
+// stateAdopted adds to a pool's settings those that may come from a correction without a description.
 func stateAdopted(settings map[string]json.RawMessage, p *run.Pool) {
 	limits := map[string]*int{
 		"latency.max_cudagraph_capture_size": p.Latency.GraphTokens,

@@ -47,6 +47,19 @@ func (f *Fleet) count() {
 	}
 }
 
+// Without is [servercmd.Command.Without] for each pool. The fleet may be nil.
+func (f *Fleet) Without(drops func(role, flag, key string) bool) *Fleet {
+	if f == nil {
+		return nil
+	}
+	next := &Fleet{Router: f.Router}
+	for _, p := range f.Pools {
+		p.Commands = []*servercmd.Command{p.Command().Without(func(flag, key string) bool { return drops(p.Role, flag, key) })}
+		next.Pools = append(next.Pools, p)
+	}
+	return next
+}
+
 // Parse is [ParseFleet] for a text whose servers are all equal.
 func Parse(text string, read func(path string) ([]byte, error)) (*servercmd.Command, error) {
 	f, err := ParseFleet(text, read)

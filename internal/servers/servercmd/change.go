@@ -102,6 +102,21 @@ func (c *Command) With(changes ...Change) (*Command, error) {
 	return &next, nil
 }
 
+// Without returns the command without some flags. drops gets the usual name of each, and its key or "".
+func (c *Command) Without(drops func(flag, key string) bool) *Command {
+	var words []script.Word
+	for _, a := range c.arguments {
+		if flag, _, _ := strings.Cut(a.Name, "."); !drops(flag, c.server.keyOf(flag)) {
+			words = append(words, a.Words...)
+		}
+	}
+	next := *c
+	if next.parse(words) != nil { // a word has lost the flag that set it apart
+		return c
+	}
+	return &next
+}
+
 // Revision says how a command gets other settings.
 type Revision struct {
 	Changes []Change

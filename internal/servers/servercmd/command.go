@@ -27,6 +27,7 @@ type Command struct {
 	arguments []Argument
 	variables map[string][]script.Word
 	pasted    bool // it is text that the user can complete, and no container's command
+	restored  bool // from a file, which has only the variables that a script sets
 	read      func(path string) ([]byte, error)
 
 	// values holds the last value of each flag by its usual name, and that of each field of an

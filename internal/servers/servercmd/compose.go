@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 
@@ -40,6 +42,22 @@ func composed(engine string, settings map[string]json.RawMessage) *composition {
 		c.rows()
 	}
 	return c
+}
+
+// Brief writes settings for people: the engine, the model and the GPU, then flags, and keys where there are none.
+func Brief(engine string, settings map[string]json.RawMessage) string {
+	given := composition{left: settings}
+	c := composed(engine, settings)
+	parts := []string{cmp.Or(c.take("engine.rules"), given.peek("engine.backend")), given.peek(tunable.Model), c.take(gpuKey)}
+	c.take(tunable.Model)
+	flags := c.words[slices.Index(c.words, c.model)+1:]
+	if i := slices.Index(flags, "--tp-size"); i >= 0 && settings[tunable.TensorParallel] == nil {
+		flags = slices.Delete(flags, i, i+2)
+	}
+	for _, key := range slices.Sorted(maps.Keys(c.left)) {
+		flags = append(flags, key+"="+c.peek(key))
+	}
+	return human.Join(", ", append(parts, strings.Join(flags, " "))...)
 }
 
 func (c *composition) note(format string, args ...any) {

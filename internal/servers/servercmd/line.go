@@ -279,7 +279,7 @@ func (l *Line) takeEnvironment(c *Command) {
 		value := all[name].Text()
 		passed := slices.ContainsFunc(c.arguments, func(a Argument) bool { return value != "" && a.Value.Text() == value })
 		hidden := l.variables.Hide(name, value)
-		known := script.Variables(value) == nil
+		known := script.Variables(value) == nil || c.restored
 		switch wanted := isSecret(name) && !passed || serverVariable.MatchString(name) && (known || isSecret(name)); {
 		case placedVariable.MatchString(name):
 		case wanted && shellName.MatchString(name) && !hubToken.MatchString(name):

@@ -59,6 +59,19 @@ type server struct {
 
 var servers = []*server{vllm, sglang}
 
+// serverNamed returns the table of an engine, or nil.
+func serverNamed(engine string) *server {
+	return map[string]*server{vllm.name: vllm, sglang.name: sglang, trtllm.name: trtllm}[engine]
+}
+
+// keyOf returns the key or the section that a flag decides, or "".
+func (s *server) keyOf(name string) string {
+	if i := slices.IndexFunc(s.flags, func(f flag) bool { return f.name() == name && f.key != "" }); i >= 0 {
+		return s.flags[i].key
+	}
+	return s.combined[name]
+}
+
 // harmless returns rows for flags of one kind that change no result. Spellings of one flag are
 // joined by "|".
 func harmless(k kind, names string) (rows []flag) {

@@ -49,9 +49,10 @@ func (i *Info) Read(page string, text []byte) {
 		i.argument("max_model_len", served.Get("max_model_len"))
 	case config.Exists():
 		s.Engine = "vllm"
-		for _, section := range []string{"model_config", "cache_config", "scheduler_config", "parallel_config"} {
+		for _, section := range []string{"model_config", "model_config.multimodal_config", "cache_config", "scheduler_config", "parallel_config", "kernel_config", "compilation_config"} {
 			i.arguments(config.Get(section))
 		}
+		i.arguments(config)
 		i.argument("num_speculative_tokens", config.Get("speculative_config.num_speculative_tokens"))
 		first, _, _ := strings.Cut(strings.TrimSpace(doc.Get("system_env.nvidia_gpu_models").Str), "\n")
 		s.GPU = strings.TrimPrefix(first, "GPU 0: ")
@@ -68,13 +69,14 @@ func (i *Info) arguments(object gjson.Result) {
 }
 
 func (i *Info) argument(name string, v gjson.Result) {
-	if v.Type == gjson.Null || v.Type == gjson.JSON || !slices.Contains(dialect.Settings, name) {
+	text := dialect.Setting(name, v)
+	if text == "" {
 		return
 	}
 	if i.server.Args == nil {
 		i.server.Args = map[string]json.RawMessage{}
 	}
-	i.server.Args[name] = json.RawMessage(v.Raw)
+	i.server.Args[name] = json.RawMessage(text)
 }
 
 // metrics reads vLLM's cache configuration from the labels of vllm:cache_config_info, whose

@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/fit"
+	"github.com/reprise-sim/reprise/trace"
 )
 
 // withoutHits hides the cached tokens of an answer, as vLLM does by default.
@@ -57,7 +58,7 @@ func TestLaterRunsGetTheMeasuredCache(t *testing.T) {
 		"engine.num_gpu_blocks=100":          " 100 blocks ()",
 		"engine.block_size=32":               "1100 blocks (measured)",
 		"engine.gpu_memory_utilization=0.25": ": 260*(extrapolated)", // 1 % of 85 GB are 405 more blocks of 2 MiB
-		"engine.tensor_parallel_size=2":      "vllm-0.32*()*share 0.92",
+		"engine.tensor_parallel_size=2":      "vllm-0.32*()*share 0.24",
 		"latency.gpu=h200":                   "()",
 		"latency.kv_cache_dtype=fp8":         "()",
 		"engine.rules=vllm-0.36":             "vllm-0.36*()",
@@ -65,9 +66,27 @@ func TestLaterRunsGetTheMeasuredCache(t *testing.T) {
 	} {
 		expect.Says(t, set, later(set), want)
 	}
+	card.Description = nil
+	expect.Says(t, "a file of 0.7", later(""), "vllm-0.32: 2200 blocks (measured), 256 sequences, share 0.24")
+	expect.Says(t, "its other layouts", later("engine.tensor_parallel_size=2"), "vllm-0.32*()*share 0.92")
 	card.Settings.Calibration = "off"
 	expect.Says(t, "the measured calibration", later(""), `calibration "off"`)
 	expect.Says(t, "the user's", later("latency.calibration=engine"), `calibration "engine"`)
 	card.Server = nil
 	expect.Says(t, "an earlier file", later(""), "vllm-0.36*(), 1024 sequences")
+}
+
+// vLLM reports the smallest block of such a model's groups, and blocks times their size are not its tokens.
+func TestAnApproximatedCacheIsTakenInTokens(t *testing.T) {
+	given := baseOf(t, "latency.gpu=b200", "latency.model_name=deepseek-v4-flash", "engine.tensor_parallel_size=4")
+	estimate, err := planOf(given)
+	expect.NoError(t, err)
+	for tokens, want := range map[string]int{"2560000": 2560000, "null": cacheTokens(estimate)} {
+		args := map[string]json.RawMessage{"block_size": []byte("4"), "kv_cache_size_tokens": []byte(tokens)}
+		p := &Probe{Server: &Server{Settings: trace.Server{Engine: "vllm", BlockSize: 4, NumBlocks: 46812, Args: args}}}
+		expect.NoError(t, p.describe(given))
+		if size := p.plan.Pools[0].Engine.BlockSize; cacheTokens(p.plan) != want || size == 4 {
+			t.Errorf("%s tokens reported: %d in blocks of %d, want %d", tokens, cacheTokens(p.plan), size, want)
+		}
+	}
 }

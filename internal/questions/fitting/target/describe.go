@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 
@@ -12,10 +11,11 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/tunable"
-	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -23,60 +23,46 @@ const blocksKey, blockSizeKey = "engine.num_gpu_blocks", "engine.block_size"
 
 const shareKey = "engine.gpu_memory_utilization"
 
-// describe completes a description with what the server reports, and refuses one that contradicts it. The size of the
-// KV cache is always the server's, since a fit would take a wrong one for a wrong speed.
-func (p *Probe) describe(base *config.Base) (err error) {
-	if base.Written().Latency.Model == "fitted" {
-		base = base.Without("latency.model", "latency.path")
+// describe completes a description with what the server reports, and refuses one with another engine, TP or model.
+func (p *Probe) describe(given *config.Base) (err error) {
+	report := &serverinfo.Report{Name: "The server", Server: p.Server.Settings}
+	if report.Parallel.Tensor == 0 { // its metrics do not tell replicas from ranks
+		report.Parallel.Data = 0
 	}
-	like := config.Like(&p.Server.Settings)
-	delete(like, tunable.Instances) // the user must say that several are meant
-	if p.Server.Simulated {         // it speaks vLLM's protocol for any engine
-		delete(like, tunable.Engine)
-		delete(like, "engine.rules")
+	if p.Server.Simulated { // it speaks vLLM's protocol for any engine
+		report.Engine = ""
+		report.Version = ""
 	}
-	share := cmp.Or(p.Server.number("gpu_memory_utilization"), p.Server.number("mem_fraction_static"))
-	if share > 0 && !base.Mentions(blocksKey) && !base.Mentions("engine.kv_cache_memory_bytes") {
-		like[shareKey] = fmt.Sprint(share)
-		if base.Mentions(shareKey) && base.Written().Engine.GPUMemoryUtilization != share {
-			p.findings.Add("no_effect", "The server reports a memory share of %v, which replaces the described %v.", share, base.Written().Engine.GPUMemoryUtilization)
-		}
-		base = base.Without(shareKey) // the reported cache belongs to the reported share
-	}
-	supplied := func(key string) keys.Assignment { return keys.Assign("the server", key, like[key]) }
-	for _, key := range slices.Sorted(maps.Keys(like)) {
-		if like[key] != "" && !base.Mentions(key) && key != blocksKey && err == nil {
-			base, err = base.With(supplied(key))
-		}
-	}
-	if err != nil {
-		return err
-	}
-	if l := base.Written().Latency; l.GPU == "" {
+	like := config.Like(&report.Server)
+	if l := given.Written().Latency; cmp.Or(l.GPU, like[tunable.GPU]) == "" {
 		return errors.New("--gpu: not given: want the GPU of the server, which does not report it")
-	} else if l.ModelName == "" {
+	} else if cmp.Or(l.ModelName, like[tunable.Model]) == "" {
 		return fmt.Errorf("--model: not given, and the server's %q is not in the catalogue: want its name there, or its config.json", p.Server.Model)
 	}
-	described, err := planOf(base)
+	if share := fmt.Sprint(given.Written().Engine.GPUMemoryUtilization); given.Mentions(shareKey) && cmp.Or(like[shareKey], share) != share {
+		p.findings.Add("no_effect", "The server reports a memory share of %s, which replaces the described %s.", like[shareKey], share)
+		given = given.Without(shareKey) // the reported cache belongs to the reported share
+	}
+	p.base, err = fitting.Completed(given, report)
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(p.checkDescription(&described.Pools[0], like), p.checkFleet(described)); err != nil {
+	if !given.Mentions(tunable.Instances) { // the user must say that several are meant
+		p.base = p.base.Without(tunable.Instances)
+	}
+	p.plan, err = planOf(p.base)
+	if err != nil {
 		return err
 	}
-	p.base, p.plan = base, described
-	if like[blocksKey] == "" || like[blockSizeKey] == "" || len(described.Pools) > 1 {
-		return nil
+	point, _ := p.base.Resolve() // it has a plan
+	differences, err := point.Differences(report)
+	for _, d := range differences {
+		if slices.Contains([]string{tunable.Engine, tunable.TensorParallel, tunable.Model}, d.Key) {
+			return fmt.Errorf("%s: %s: want %s, which the server reports", d.Name(), d.Described, d.Reported)
+		}
 	}
-	p.base, err = base.Without("engine.kv_cache_memory_bytes").With(supplied(blocksKey), supplied(blockSizeKey))
-	if err == nil {
-		p.plan, err = planOf(p.base)
-	}
-	if err == nil {
-		p.induced = slices.DeleteFunc(slices.Clone(p.plan.Findings), among(described.Findings))
-		p.keepCache(base, described)
-	}
-	return err
+	fitting.Doubt(report.Name, differences, &p.findings)
+	return cmp.Or(err, p.checkFleet(p.plan), p.checkCache())
 }
 
 func planOf(base *config.Base) (*run.Plan, error) {
@@ -89,23 +75,6 @@ func planOf(base *config.Base) (*run.Plan, error) {
 		return nil, fmt.Errorf("latency.model: %q: want roofline, with --gpu and --model", plan.Pools[0].Latency.Model)
 	}
 	return plan, point.Explain(plan.BuildModels())
-}
-
-// checkDescription refuses a pool with another engine, TP or model than the server reports.
-func (p *Probe) checkDescription(pool *run.Pool, like map[string]string) error {
-	differs := func(flag string, described any, key string) error {
-		return fmt.Errorf("--%s: %v: want %s, which the server reports", flag, described, like[key])
-	}
-	served, unknown := arch.Find(like[tunable.Model])
-	switch tp := pool.Engine.TensorParallelSize; {
-	case like[tunable.Engine] != "" && like[tunable.Engine] != pool.Engine.Backend:
-		return differs("engine", pool.Engine.Backend, tunable.Engine)
-	case like[tunable.TensorParallel] != "" && like[tunable.TensorParallel] != fmt.Sprint(tp):
-		return differs("tp", tp, tunable.TensorParallel)
-	case unknown == nil && !served.SameShape(pool.Sharded.Model):
-		return differs("model", pool.ModelName(), tunable.Model)
-	}
-	return nil
 }
 
 // checkFleet refuses speculative decoding, and replicas that the description lacks.
@@ -145,40 +114,42 @@ func among(found metrics.Findings) func(metrics.Finding) bool {
 // number returns a setting that the server reports, or 0.
 func (s *Server) number(name string) float64 { return gjson.ParseBytes(s.Settings.Args[name]).Float() }
 
-// ifStated returns the value of a key, or zero if it is only a default.
-func ifStated[T any](base *config.Base, key string, value T) (stated T) {
-	if base.Mentions(key) {
-		return value
-	}
-	return stated
-}
-
-// keepCache notes the server's KV cache for later runs, and doubts a description whose own is far from it.
-func (p *Probe) keepCache(base *config.Base, described *run.Plan) {
+// checkCache doubts a description whose KV cache is far from the server's. If the server's cannot correct the
+// estimate, it still sizes the cache of the fit, which would take a wrong size for a wrong speed.
+func (p *Probe) checkCache() (err error) {
 	const usualErrorBytes = 3e9 // the estimate of the memory beside the cache can be off by several GB
+	described := p.plan
 	pool := &described.Pools[0]
-	reported := &p.plan.Pools[0]
-	if !base.Mentions(blocksKey) && pool.CanTakeCache(reported.MemoryUse().Cache) {
-		p.memory.CacheBytes = reported.MemoryUse().Cache
-		p.memory.EstimatedBytes = pool.MemoryUse().Cache
-		p.memory.MemoryShare = ifStated(base, shareKey, pool.Engine.GPUMemoryUtilization)
-		p.memory.Sequences = ifStated(base, tunable.Sequences, pool.Stated().MaxNumSeqs)
-		p.memory.BatchedTokens = ifStated(base, "engine.max_num_batched_tokens", pool.Engine.MaxNumBatchedTokens)
-		p.memory.Context = ifStated(base, tunable.Context, pool.Engine.MaxModelLen)
-		if math.Abs(p.memory.CacheBytes-p.memory.EstimatedBytes) <= usualErrorBytes {
-			return
-		}
+	blockSize := pool.Stated().BlockSize
+	blocks := p.Server.Settings.NumBlocks * p.Server.Settings.BlockSize / blockSize
+	if pool.Approximated() && pool.Engine.Backend == "vllm" { // its blocks are of another kind
+		blocks = int(p.Server.number("kv_cache_size_tokens")) / pool.Engine.BlockSize
 	}
-	p.compareCaches(cacheTokens(described), cacheTokens(p.plan))
+	estimate := float64(cacheTokens(described))
+	use := "Runs of the measured deployment use the server's"
+	switch seen := pool.ObservedCache(); {
+	case pool.CacheOrigin() != "" && math.Abs(seen.CacheBytes-seen.EstimatedBytes) > usualErrorBytes:
+		estimate *= seen.EstimatedBytes / seen.CacheBytes
+	case pool.CacheOrigin() == "" && blocks > 0 && blocks != pool.Engine.NumGPUBlocks && len(described.Pools) == 1:
+		use = "The fit uses the server's, and later runs do not"
+		set := []keys.Assignment{keys.Assign("the server", blocksKey, fmt.Sprint(blocks)).As(keys.Searched)}
+		if !p.base.Mentions(blockSizeKey) {
+			set = append(set, keys.Assign("the server", blockSizeKey, fmt.Sprint(blockSize)).As(keys.Searched))
+		}
+		p.base, _ = p.base.With(set...) // planOf reports a problem
+		p.plan, err = planOf(p.base)
+		if err != nil {
+			return err
+		}
+		p.induced = slices.DeleteFunc(slices.Clone(p.plan.Findings), among(described.Findings))
+	}
+	p.compareCaches(int(estimate), cacheTokens(p.plan), use)
+	return nil
 }
 
 // compareCaches adds a finding if the tokens of two caches are far apart.
-func (p *Probe) compareCaches(described, reported int) {
+func (p *Probe) compareCaches(described, reported int, use string) {
 	const apart = 1.15
-	use := "The fit uses the server's, and later runs do not"
-	if p.memory.CacheBytes > 0 {
-		use = "Runs of the measured deployment use the server's"
-	}
 	if float64(max(described, reported)) > apart*float64(min(described, reported)) {
 		p.findings.Add("description_in_doubt", "The server's KV cache holds %s tokens, but that of the description %s. %s: "+
 			"check the GPU, --tp, the number formats and the flags that size the cache.", human.Count(float64(reported)), human.Count(float64(described)), use)

@@ -18,7 +18,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/tunable"
-	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -38,7 +37,6 @@ type Probe struct {
 	plan      *run.Plan
 	coversAll bool // the server's metrics are those of all described ranks
 	findings  metrics.Findings
-	memory    fit.ServerCard
 	induced   metrics.Findings // those that plan has only because it states the server's blocks
 
 	predictedMs map[Load]float64 // the duration of each load that is to be measured
@@ -289,7 +287,7 @@ func failure(l Load, failed live.Failures) error {
 // Prepare returns the correction of a finished measurement.
 func (p *Probe) Prepare() (*fitting.Correction, error) {
 	// A simulated server chooses experts as its settings say, whatever the tokens are.
-	replays := fitting.Replays{HeldOut: filepath.Join(p.dir, check), IDs: !p.index.Runs[0].AsText, Random: !p.Server.Simulated, Memory: p.memory}
+	replays := fitting.Replays{HeldOut: filepath.Join(p.dir, check), IDs: !p.index.Runs[0].AsText, Random: !p.Server.Simulated}
 	var disturbed []string
 	found := slices.Clone(p.findings)
 	if p.index.Uncounted && !p.statesInstances() {

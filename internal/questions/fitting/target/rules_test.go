@@ -40,7 +40,7 @@ func TestLoadsGrowWithTheRanksAndShrinkWithTheContext(t *testing.T) {
 func TestACacheDiffersFromTheDescribedOneBeyond15Percent(t *testing.T) {
 	for reported, want := range map[int]int{1149: 0, 1151: 1, 870: 0, 869: 1} {
 		var p Probe
-		p.compareCaches(1000, reported)
+		p.compareCaches(1000, reported, "")
 		expect.Same(t, reported, len(p.findings), want)
 	}
 	expect.Same(t, "a counter's slack", slack(1000), 42)

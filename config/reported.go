@@ -1,0 +1,252 @@
+package config
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/latency/arch"
+	gpus "github.com/reprise-sim/reprise/latency/hardware"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// reportReader reads a report as the commands of its servers.
+type reportReader struct {
+	*serverinfo.Report
+	user   *Config
+	fleet  *fleetcmd.Fleet
+	spoken []string
+	named  map[string]string // the GPU and the model that it names, if the user's latency model takes them
+	given  Sources           // those, and what only the user can say of the servers
+}
+
+func (c *Config) newReportReader(report *serverinfo.Report) (*reportReader, error) {
+	r := &reportReader{Report: report, user: c, fleet: &fleetcmd.Fleet{}, named: hardwareOf(&report.Server)}
+	pools := []servercmd.Pool{{}}
+	if r.Prefill != nil {
+		pools = []servercmd.Pool{{Role: servercmd.Prefill, Servers: r.Prefills}, {Role: servercmd.Decode, Servers: r.Decodes}}
+	}
+	for i, s := range []*trace.Server{r.Prefill, &r.Server}[2-len(pools):] {
+		command, spoken, err := servercmd.Reported(s)
+		if err != nil {
+			return nil, fmt.Errorf("%s: the server's arguments: %w", r.Name, err)
+		}
+		pools[i].Commands = []*servercmd.Command{command}
+		r.spoken = append(r.spoken, spoken...)
+	}
+	r.fleet.Pools = pools
+	if c.wrote("latency.model") && c.Latency.Model != "roofline" && !c.corrected() {
+		clear(r.named)
+	}
+	give := func(applies bool, key string, value any) {
+		if applies {
+			r.given.Set = append(r.given.Set, fmt.Sprintf("%s=%#v", key, value))
+		}
+	}
+	gpu := cmp.Or(r.named[tunable.GPU], c.Latency.GPU)
+	model := cmp.Or(r.named[tunable.Model], c.Latency.ModelName)
+	priced := gpu != "" && model != ""
+	if !priced {
+		clear(r.named)
+	}
+	backend := cmp.Or(r.Engine, c.Engine.Backend)
+	give(priced, tunable.GPU, gpu)
+	give(priced, tunable.Model, model)
+	give(r.Engine == "", tunable.Engine, backend)
+	give(r.Engine == "" || pools[0].Command().Version == "" && backend == c.Engine.Backend, rulesKey, c.Engine.Rules)
+	give(!slices.Contains(r.spoken, tunable.TensorParallel), tunable.TensorParallel, c.Engine.TensorParallelSize)
+	return r, nil
+}
+
+// hardwareOf returns the keys of a server's GPU and model, as far as the catalogues have them. A report chooses no
+// files to read.
+func hardwareOf(s *trace.Server) map[string]string {
+	named := map[string]string{}
+	if gpu, err := gpus.Find(s.GPU); err == nil {
+		named[tunable.GPU] = gpu.Name
+	}
+	model := cmp.Or(gjson.ParseBytes(s.Args["model_path"]).Str, gjson.ParseBytes(s.Args["model"]).Str)
+	if _, err := arch.Find(model); err == nil {
+		named[tunable.Model] = path.Base(model)
+	}
+	return named
+}
+
+// resolve returns the configuration of some servers alone, resolved as far as it is valid.
+func (r *reportReader) resolve(fleet *fleetcmd.Fleet) (*Config, error) {
+	c := new(Defaults())
+	c.loader = r.user.loader
+	c.reading = newReading(c)
+	if err := c.servers().newFleetReader(&r.given, r.Name, fleet).apply(); err != nil {
+		return nil, fmt.Errorf("%s: the server's arguments: %w", r.Name, err)
+	}
+	c.applyArguments(&r.given)
+	_ = c.Resolve() // the user's own keys may mend it
+	if c.pools()[0].deployment().Approximated() && fleet.Pools[0].Command().Value("block-size") != "" {
+		// vLLM reports the smallest block of its groups, which the simulation of this model does not have.
+		r.spoken = slices.DeleteFunc(r.spoken, func(key string) bool { return key == blockSizeKey })
+		return r.resolve(fleet.Without(func(_, _, key string) bool { return key == blockSizeKey }))
+	}
+	return c, nil
+}
+
+// withoutDefaults drops the flags whose values would be derived anyway, so that another GPU gets its own.
+func (r *reportReader) withoutDefaults(c *Config) *Config {
+	for _, p := range c.serverText.fleet.Pools {
+		for _, a := range slices.Backward(p.Command().Arguments()) {
+			if servercmd.IsOfDrafts(a.Name) || servercmd.Key(p.Command().Engine(), a.Name) == tunable.Model {
+				continue
+			}
+			fewer, err := r.resolve(c.serverText.fleet.Without(func(role, flag, _ string) bool { return role == p.Role && flag == a.Name }))
+			if err == nil && runsAlike(c, fewer) {
+				c = fewer
+			}
+		}
+	}
+	return c
+}
+
+// runsAlike reports whether two commands give the same servers. Without a GPU, its defaults are not known.
+func runsAlike(a, b *Config) bool {
+	own := a.serverText.command
+	other := b.serverText.command
+	compared := slices.Concat(own.Keys, other.Keys, []string{blocksKey})
+	return slices.Equal(own.Unmodelled, other.Unmodelled) && slices.EqualFunc(a.pools(), b.pools(), func(p, q *pool) bool {
+		facts := p.deployment().Facts
+		facts.AttentionBackend = q.deployment().Facts.AttentionBackend // it counts only if it changes the blocks
+		return reflect.DeepEqual(facts, q.deployment().Facts) && !slices.ContainsFunc(compared, func(key string) bool {
+			key = inCommon(key)
+			return p.value(key) != q.value(key) || !a.namesGPU() && slices.Contains(derivable, key) && p.wrote(key) != q.wrote(key)
+		})
+	})
+}
+
+// value returns what the servers of a resolved pool have for a common key, also if that is null or empty.
+func (p *pool) value(key string) string {
+	if v := p.deployment().InEffect(key); v != nil {
+		return fmt.Sprint(v)
+	}
+	if v, exists := keys.Lookup(p.Config, key); exists && !(v.Kind() == reflect.Pointer && v.IsNil()) {
+		return cmp.Or(shown(v), "its default")
+	}
+	return "none"
+}
+
+// applyReport makes a report one of the descriptions. If isMeasured, the user's keys describe the very servers that
+// made it, and otherwise they may ask what a change would do.
+func (c *Config) applyReport(report *serverinfo.Report, isMeasured bool) error {
+	r, err := c.newReportReader(report)
+	if err != nil {
+		return err
+	}
+	alone, err := r.resolve(r.fleet)
+	if err != nil {
+		return err
+	}
+	alone = r.withoutDefaults(alone)
+	d := &description{name: filepath.Base(r.Name), keys: map[string]json.RawMessage{}, text: alone.serverText, spoken: r.spoken}
+	// Only the page with all arguments tells of both.
+	d.whole = r.Engine != "" && slices.Contains(r.spoken, tunable.TensorParallel) && slices.Contains(r.spoken, graphKey)
+	if r.Engine == "" || len(r.spoken) == 0 {
+		d.text.fleet = nil
+	}
+	for _, l := range alone.reading.Leaves() {
+		if alone.ofServer(l.Path) || r.named[l.Path] != "" {
+			d.keys[l.Path] = l.Value
+		}
+	}
+	tokens := r.BlockSize * r.NumBlocks
+	if !alone.namesGPU() && r.NumBlocks > 0 { // nothing else can size the cache
+		blocks := r.NumBlocks
+		if c.states(blockSizeKey) && tokens > 0 {
+			blocks = tokens / c.Engine.BlockSize
+		}
+		d.keys[blocksKey] = json.RawMessage(strconv.Itoa(blocks))
+	}
+	c.retractDescriptions()
+	c.serverText.Cache = nil
+	c.described.report = d
+	if isMeasured {
+		replaced := slices.DeleteFunc(slices.Clone(r.spoken), func(key string) bool { return key == tunable.Weights }) // a method need not tell their format
+		point, _ := (&Base{c}).Without(replaced...).Resolve()                                                          // as in reportReader.resolve
+		alone = point.Config
+	}
+	if pools := alone.pools(); len(pools) == 1 && tokens > 0 {
+		d.text.Cache = pools[0].deployment().Observe(d.name, r.NumBlocks)
+		if m := pools[0].deployment(); d.text.Cache == nil && m.Memory != nil && !m.Approximated() && r.NumBlocks > max(m.Engine.NumGPUBlocks, m.Memory.Blocks) {
+			d.unusedCache.Add("description_in_doubt", "%s reports a KV cache of %s tokens, which %s has no room for, so the cache is estimated: check the GPU, --tp and the number formats.",
+				d.name, human.Count(float64(tokens)), m.Describe())
+		}
+	}
+	c.applyDescriptions()
+	return nil
+}
+
+// WithReport returns a copy of b that a report of its servers completes. It is for this module's own packages.
+func (b *Base) WithReport(report *serverinfo.Report) (*Base, error) {
+	next := b.copy()
+	err := next.c.applyReport(report, true)
+	return next, cmp.Or(err, next.c.reading.Err())
+}
+
+// Differences compares a report with the configuration, key by key. Another engine, model or topology is the only
+// difference, since all others follow. It is for this module's own packages.
+func (p Point) Differences(report *serverinfo.Report) (found []serverinfo.Difference, err error) {
+	r, err := p.newReportReader(report)
+	if err != nil {
+		return nil, err
+	}
+	reported, err := r.resolve(r.fleet)
+	if err != nil {
+		return nil, err
+	}
+	pools := p.pools()
+	for i, own := range reported.pools() {
+		described := pools[min(i, len(pools)-1)]
+		differs := func(key string) []serverinfo.Difference {
+			return []serverinfo.Difference{{Key: described.keyOf(key), Reported: own.value(key), Described: described.value(key)}}
+		}
+		sameShape, _ := p.loader.Relates(cmp.Or(r.named[tunable.Model], described.Latency.ModelName), described.Latency.ModelName)
+		switch {
+		case r.Engine != "" && r.Engine != described.Engine.Backend:
+			return differs(tunable.Engine), nil
+		case !sameShape:
+			return differs(tunable.Model), nil
+		case own.job != metrics.Aggregated && described.job == metrics.Aggregated:
+			return differs("cluster.topology"), nil
+		case own.job != described.job: // it is the report of one worker, or of a router
+			return nil, nil
+		case own.job == metrics.Aggregated && own.size > described.size*described.Engine.DPSize:
+			found = append(found, differs(countKey)...)
+		}
+		compared := slices.Concat(r.spoken, slices.Collect(maps.Keys(r.named)))
+		for _, key := range reported.servers().record().Keys {
+			compared = append(compared, inCommon(key))
+		}
+		for _, key := range sortedSet(compared) {
+			isUnread := slices.ContainsFunc(reported.serverText.command.Unmodelled, func(flag string) bool { return servercmd.Key(r.Engine, strings.TrimLeft(flag, "-")) == key })
+			isComparable := withinAny(key, "engine", "latency", tunable.HostGiB, tunable.HostRatio) && key != tunable.Model && key != tunable.Drafts && !isUnread
+			countsReplicas := key == tunable.DataParallel && own.size > 1 // they were compared above
+			if isComparable && !countsReplicas && described.reading.States(key) && own.value(key) != described.value(key) {
+				found = append(found, differs(key)...)
+			}
+		}
+	}
+	return found, nil
+}

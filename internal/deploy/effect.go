@@ -1,0 +1,47 @@
+package deploy
+
+import (
+	"cmp"
+
+	"github.com/reprise-sim/reprise/internal/tunable"
+)
+
+// InEffect returns the value that a server reports for a key which may be empty or have several spellings. It is
+// nil for other keys. The numbers are the defaults of vLLM's SchedulerConfig.
+func (d *Deployment) InEffect(key string) any {
+	v := &d.Engine.VLLM
+	context, _ := d.context()
+	values := map[string]any{
+		tunable.Context: context, tunable.PipelineParallel: d.Layout().PP, DCPKey: d.Engine.DCP(),
+		"engine.vllm.async_scheduling_depth":          *cmp.Or(v.AsyncDepth, new(2)),
+		"engine.vllm.cache_aware_admission_threshold": *cmp.Or(v.CacheAwareThreshold, new(0.5)),
+		"engine.vllm.pp_microbatch_min_tokens":        *cmp.Or(v.MicrobatchMinTokens, new(4096)),
+		"engine.vllm.max_num_scheduled_tokens":        *cmp.Or(v.MaxNumScheduledTokens, &d.Engine.MaxNumBatchedTokens),
+	}
+	if w := d.Sharded; w != nil && d.GPU != nil {
+		values[tunable.GPU] = d.GPU.Name
+		values[tunable.Weights] = w.Weights
+		values[tunable.KVCache] = w.Cache.Name
+		values[tunable.ExpertParallel] = w.Layout.ExpertEP
+		values[tunable.AllExpertParallel] = w.Layout.ExpertEP > 1
+		values["latency.all2all_backend"] = w.Exchange
+		if key == "latency.max_cudagraph_capture_size" && d.Latency.GraphTokens == nil {
+			return d.usualGraph()
+		}
+	}
+	return values[key]
+}
+
+// usualGraph returns the tokens of the largest CUDA graph by default. vLLM captures up to twice its largest batch
+// (VllmConfig._set_cudagraph_sizes).
+func (d *Deployment) usualGraph() int {
+	setup, _ := d.Roofline() // building the model reports an error
+	tokens := setup.Engine.GraphTokens
+	if d.GPU.Generation == "blackwell" {
+		tokens = cmp.Or(setup.Engine.BlackwellGraphTokens, tokens)
+	}
+	if d.Engine.Backend == "vllm" {
+		return min(tokens, 2*d.Engine.MaxNumSeqs*(1+d.Server().Draft.Tokens))
+	}
+	return tokens
+}

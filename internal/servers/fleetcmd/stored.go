@@ -1,0 +1,81 @@
+package fleetcmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+)
+
+// storedFleet is a fleet as a file keeps it.
+type storedFleet struct {
+	Pools  []storedPool  `json:"pools"`
+	Router *storedRouter `json:"router,omitempty"`
+}
+
+type storedPool struct {
+	Role    string `json:"role,omitempty"`
+	Servers int    `json:"servers,omitempty"`
+	servercmd.Stored
+}
+
+type storedRouter struct {
+	Name      string   `json:"name"`
+	Mode      string   `json:"mode,omitempty"` // without arguments
+	Arguments []string `json:"arguments,omitempty"`
+	Guarded   bool     `json:"guarded_by_variable,omitempty"`
+}
+
+// MarshalJSON writes the fleet without its secrets.
+func (f *Fleet) MarshalJSON() ([]byte, error) {
+	var v servercmd.Variables
+	f.store(&v) // finds the secrets, which an earlier word may repeat
+	return json.Marshal(f.store(&v))
+}
+
+func (f *Fleet) store(v *servercmd.Variables) (s storedFleet) {
+	for _, p := range f.Pools {
+		s.Pools = append(s.Pools, storedPool{p.Role, p.Servers, v.Store(p.Command())})
+	}
+	if r := f.Router; r != nil {
+		s.Router = &storedRouter{Name: r.Name(), Mode: r.program.modes[r.program.policy], Guarded: r.guardedByVariable}
+		for _, name := range slices.Sorted(maps.Keys(r.flags)) {
+			s.Router.Arguments = append(s.Router.Arguments, "--"+name)
+			for _, w := range r.flags[name] {
+				s.Router.Arguments = append(s.Router.Arguments, v.StoredWord(v.Hide("--"+name, w.Text())))
+			}
+		}
+	}
+	return s
+}
+
+// UnmarshalJSON reads what [Fleet.MarshalJSON] wrote.
+func (f *Fleet) UnmarshalJSON(text []byte) error {
+	var s storedFleet
+	if err := json.Unmarshal(text, &s); err != nil {
+		return err
+	}
+	var roles []string
+	for _, p := range s.Pools {
+		c, err := p.Restore()
+		if err != nil {
+			return err
+		}
+		roles = append(roles, p.Role)
+		f.Pools = append(f.Pools, servercmd.Pool{Role: p.Role, Servers: p.Servers, Commands: []*servercmd.Command{c}})
+	}
+	if !slices.Equal(roles, []string{""}) && !slices.Equal(roles, []string{servercmd.Prefill, servercmd.Decode}) {
+		return fmt.Errorf("pools: the roles %q: want one pool, or a prefill and a decode pool", roles)
+	}
+	if r := s.Router; r != nil {
+		f.Router = Proxy(r.Name, r.Mode, script.Word{})
+		if i := slices.IndexFunc(routerPrograms, func(p *routerProgram) bool { return p.name == r.Name }); i >= 0 {
+			f.Router = &Router{program: routerPrograms[i], flags: map[string][]script.Word{}, workers: map[string][]script.Word{}, guardedByVariable: r.Guarded}
+			f.Router.parse(servercmd.RestoredWords(r.Arguments...))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,243 @@
+package servercmd_test
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/servers/dialect"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/slow"
+	"github.com/reprise-sim/reprise/latency/fit"
+)
+
+// unmodelled lists the rows that set nothing. Every other row is held to the law.
+var unmodelled = strings.Fields(`dtype runner model-impl prefill-context-parallel-size cpu-offload-gb stream-interval optimization-level
+	performance-mode enable-lora enable-eplb dbo-decode-token-threshold dbo-prefill-token-threshold disable-custom-all-reduce compilation-config
+	attention-config diffusion-config swa-bounded-replay device attn-cp-size load-balance-method disaggregation-mode backend max-beam-width cp-size`)
+
+const (
+	experts    = " data-parallel-size=2 enable-expert-parallel=true"
+	deepEP     = " tp-size=2 moe-a2a-backend=deepep"
+	hiCache    = " enable-hierarchical-cache=true"
+	priorities = " enable-priority-scheduling=true"
+	eagle      = " speculative-algorithm=EAGLE3 speculative-draft-model-path=me/draft"
+)
+
+// samples holds the value of each row for which 2, 0.7 or true will not do, and the flags that it needs.
+var samples = map[string]string{
+	"quantization": "fp8", "kv-cache-dtype": "fp8_e4m3", "max-model-len": "4096", "context-length": "4096", "max-seq-len": "4096",
+	"hf-overrides": `{"max_position_embeddings":65536}`, "json-model-override-args": `{"max_position_embeddings":65536}`,
+	"rope-scaling": `{"rope_type":"yarn","factor":4}`, "limit-mm-per-prompt": `{"image":0,"video":0}`, "limit-mm-data-per-request": `{"image":1}`,
+	"moe-backend": "triton", "moe-runner-backend": "triton", "flashinfer-mxfp4-moe-precision": "bf16", "cuda-graph-backend-prefill": "disabled",
+	"attention-backend": "triton", "decode-context-parallel-size": "2 tensor-parallel-size=8", "dcp-size": "2 tp-size=8",
+	"enable-expert-parallel": "true tensor-parallel-size=2", "all2all-backend": "deepep_low_latency" + experts,
+	"enable-dbo": "true all2all-backend=deepep_low_latency" + experts, "expert-placement-strategy": "round_robin" + experts,
+	"block-size": "32", "num-gpu-blocks-override": "9000", "kv-cache-memory-bytes": "20000000000", "max-total-tokens": "90000",
+	"enable-prefix-caching": "false", "async-scheduling": "false", "scheduler-reserve-full-isl": "false", "async-scheduling-depth": "3",
+	"vllm enable-chunked-prefill": "false", "prefix-cache-retention-interval": "1024", "max-num-batched-tokens": "2048", "max-num-tokens": "2048",
+	"kv-offloading-size": "200", "kv-offloading-backend": "lmcache kv-offloading-size=200",
+	"kv-transfer-config": `{"kv_connector":"OffloadingConnector","kv_role":"kv_both","kv_connector_extra_config":{"cpu_bytes_to_use":214748364800}}`,
+	"speculative-config": `{"method":"ngram","num_speculative_tokens":2}`, "spec-method": "ngram", "spec-model": "me/eagle", "spec-tokens": "2 spec-method=ngram",
+	"attn-dp-size": "2 tp-size=2", "enable-dp-attention": "true tp-size=2 dp-size=2", "enable-attention-dp": "true tp-size=2", "ep-size": "2 tp-size=2",
+	"moe-a2a-backend": "deepep tp-size=2", "deepep-mode": "normal" + deepEP, "enable-two-batch-overlap": "true" + deepEP, "ep-num-redundant-experts": "2" + deepEP,
+	"hicache-ratio": "3" + hiCache, "hicache-size": "200" + hiCache, "hicache-write-policy": "write_back" + hiCache,
+	"hicache-storage-backend": "file" + hiCache, "hicache-storage-prefetch-policy": "best_effort hicache-storage-backend=file" + hiCache,
+	"mamba-radix-cache-strategy": "no_buffer", "mamba-track-interval": "512", "chunked-prefill-size": "2048", "max-prefill-tokens": "32768",
+	"retraction-policy": "priority" + priorities, "schedule-low-priority-values-first": "true" + priorities, "default-priority-value": "2" + priorities,
+	"shortest-prefill-aging-factor": "0.7 schedule-policy=shortest-prefill-first",
+	"speculative-algorithm":         "NGRAM", "speculative-num-steps": "2" + eagle, "speculative-num-draft-tokens": "4 speculative-algorithm=NGRAM",
+	"speculative-dflash-block-size": "4 speculative-algorithm=DFLASH", "speculative-dspark-block-size": "4 speculative-algorithm=DSPARK",
+	"speculative-draft-model-path": "me/draft speculative-algorithm=EAGLE3", "speculative-eagle-topk": "4" + eagle,
+}
+
+// flagsOf returns NAME=VALUE for a row at another value than its default, and for the flags that it needs.
+func flagsOf(engine string, row servercmd.Row) string {
+	value := "2"
+	switch choices := strings.Fields(row.Values); {
+	case row.IsToggle:
+		value = "true"
+	case row.IsNumber:
+		value = "0.7"
+	case len(choices) > 0:
+		value = choices[len(choices)-1]
+	}
+	return row.Name + "=" + cmp.Or(samples[engine+" "+row.Name], samples[row.Name], value)
+}
+
+const checkpoint = "Qwen/Qwen3-30B-A3B"
+
+func commandOf(engine, flags string) string {
+	text := map[string]string{"vllm": "vllm serve ", "sglang": "sglang serve --model-path ", "trtllm": "trtllm-serve "}[engine] + checkpoint
+	for flag := range strings.FieldsSeq(flags) {
+		text += " " + servercmd.Quote("--"+flag)
+	}
+	return text
+}
+
+// pageOf returns the /server_info of a server with some flags.
+func pageOf(engine, flags string) string {
+	arguments := map[string]any{"model": checkpoint}
+	if engine == "sglang" {
+		arguments["tp_size"] = 1
+	}
+	for flag := range strings.FieldsSeq(flags) {
+		name, text, _ := strings.Cut(flag, "=")
+		var value any = text
+		if json.Valid([]byte(text)) {
+			value = json.RawMessage(text)
+		}
+		arguments[strings.ReplaceAll(name, "-", "_")] = value
+	}
+	text, _ := json.Marshal(arguments)
+	if engine == "vllm" {
+		return fmt.Sprintf(`{"vllm_config": {"model_config": %s}}`, text)
+	}
+	return string(text)
+}
+
+func load(t *testing.T, s config.Sources, set ...string) *config.Base {
+	t.Helper()
+	s.Set = slices.Concat(set, []string{"trace.input=20", "trace.output=2", "arrival.rate=1", "limits.requests=1"})
+	b, err := config.LoadBase(s)
+	expect.NoError(t, err)
+	return b
+}
+
+// deployed returns the resolved servers of a configuration, and the flags that it names as unmodelled.
+func deployed(t *testing.T, b *config.Base) (lines []string) {
+	t.Helper()
+	point, err := b.Resolve()
+	expect.NoError(t, err)
+	plan := point.Plan()
+	for _, p := range plan.Pools {
+		p.Latency.Model = ""
+		p.Latency.Path = ""
+		p.Latency.ModelName = p.Sharded.Model.Name
+		text, err := json.Marshal([]any{p.Instances, p.Engine, p.Latency, p.Facts, plan.Cache})
+		expect.NoError(t, err)
+		for field := range strings.SplitSeq(string(text), ",") {
+			lines = append(lines, p.Name+" "+field)
+		}
+	}
+	for _, f := range plan.Findings {
+		if f.Code == "unmodelled_flag" {
+			lines = append(lines, f.Text)
+		}
+	}
+	return lines
+}
+
+// holdLaw passes some servers through each input. page is their report, or "".
+func holdLaw(t *testing.T, command, page string) (want []string) {
+	given := []string{"latency.gpu=b200"}
+	if strings.Contains(command, "storage") || strings.Contains(command, "lmcache") { // no server states the size of its store
+		given = append(given, "cluster.cache.storage.gib=1000")
+	}
+	if strings.Contains(command, "attention-backend") { // only there does it change the memory
+		given[0] = "latency.gpu=mi300x"
+	}
+	dir := t.TempDir()
+	direct := load(t, config.Sources{ServerCommand: command, Out: filepath.Join(dir, "run")}, given...)
+	want = deployed(t, direct)
+
+	point, _ := direct.Resolve()
+	pool := &point.Plan().Pools[0]
+	card := &fit.Card{
+		Schema: fit.CardSchema, Version: fit.CardVersion, Base: fit.BaseFactor, Parts: []string{"passes"}, Weights: []float64{1},
+		Settings: &pool.Latency, Deployment: new(pool.Server()), Server: &fit.ServerCard{},
+	}
+	expect.NoError(t, direct.StoreIn(card))
+	text, _ := json.Marshal(card)
+	correction := filepath.Join(dir, "mine.json")
+	expect.NoError(t, os.WriteFile(correction, text, 0o666))
+	simulation, err := config.Prepare(t.Context(), point.Config, config.Options{})
+	expect.NoError(t, err)
+	_, err = simulation.Run(t.Context())
+	expect.NoError(t, err)
+
+	stored := config.Sources{File: filepath.Join(dir, "run", "run.json")}
+	routes := map[string]*config.Base{
+		"a correction":               load(t, config.Sources{}, "latency.model=fitted", "latency.path="+correction),
+		"a correction and its model": load(t, config.Sources{}, "latency.model=fitted", "latency.path="+correction, "latency.model_name=qwen3-30b-a3b"),
+		"run.json":                   load(t, stored),
+		"run.json, derived again":    load(t, stored, "latency.speedup=1"),
+	}
+	if page != "" {
+		routes["a report"], err = load(t, config.Sources{}, given...).WithReport(new(serverinfo.ReadReport(gjson.Parse(page), gjson.Result{})))
+		expect.NoError(t, err)
+	}
+	only := func(a, b []string) []string {
+		return slices.DeleteFunc(slices.Clone(a), func(line string) bool { return slices.Contains(b, line) })
+	}
+	for route, b := range routes {
+		if got := deployed(t, b); !slices.Equal(got, want) {
+			t.Errorf("%s gives %v, but the command %v", route, only(got, want), only(want, got))
+		}
+	}
+	return want
+}
+
+func TestEveryInputGivesTheSameServers(t *testing.T) {
+	slow.Skip(t)
+	for _, engine := range []string{"vllm", "sglang", "trtllm"} {
+		plain := holdLaw(t, commandOf(engine, ""), "")
+		for _, row := range servercmd.RowsOf(engine) {
+			if slices.Contains(unmodelled, row.Name) {
+				continue
+			}
+			t.Run(engine+" "+row.Name, func(t *testing.T) {
+				flags := flagsOf(engine, row)
+				page := pageOf(engine, flags)
+				if engine == "trtllm" { // no page of it is read
+					page = ""
+				} else if !slices.Contains(dialect.Settings, strings.ReplaceAll(row.Name, "-", "_")) {
+					t.Error("dialect.Settings lacks it")
+				}
+				if slices.Equal(holdLaw(t, commandOf(engine, flags), page), plain) {
+					t.Errorf("%s changes nothing: want another sample", flags)
+				}
+			})
+		}
+	}
+}
+
+func TestEveryInputGivesTheSamePools(t *testing.T) {
+	const prefill = "disaggregation-mode=prefill disable-cuda-graph=true chunked-prefill-size=4096 kv-cache-dtype=fp8_e4m3"
+	const decode = "disaggregation-mode=decode tp-size=2 max-running-requests=8 kv-cache-dtype=fp8_e4m3"
+	holdLaw(t, fmt.Sprintf("%s &\n%[1]s &\n%s", commandOf("sglang", prefill), commandOf("sglang", decode)),
+		fmt.Sprintf(`{"prefill": [%s, %[1]s], "decode": [%s]}`, pageOf("sglang", prefill), pageOf("sglang", decode)))
+
+	const connector = `kv-transfer-config={"kv_connector":"NixlConnector","kv_role":"kv_%s"} %s`
+	holdLaw(t, commandOf("vllm", fmt.Sprintf(connector, "producer", "enforce-eager"))+" &\n"+commandOf("vllm", fmt.Sprintf(connector, "consumer", "max-num-seqs=8")), "")
+}
+
+// What is stored of a reported server can be read back, and gives the same settings.
+func FuzzReportedCommandsCanBeStored(f *testing.F) {
+	f.Add(pageOf("sglang", "tp-size=2 attn-dp-size=2 chunked-prefill-size=-1 speculative-draft-model-path=$a${b}$$"))
+	f.Add(pageOf("vllm", "kv-transfer-config="+samples["kv-transfer-config"]))
+	f.Fuzz(func(t *testing.T, page string) {
+		report := serverinfo.ReadReport(gjson.Parse(page), gjson.Result{})
+		command, _, err := servercmd.Reported(&report.Server)
+		if err != nil {
+			return
+		}
+		stored := new(servercmd.Variables).Store(command)
+		restored, err := stored.Restore()
+		expect.NoError(t, err)
+		hidesValue := strings.Contains(strings.ReplaceAll(strings.Join(stored.Arguments, " "), "$$", ""), "$")
+		if !hidesValue && !restored.SameFlags(command) {
+			t.Errorf("%q was read back as other flags", stored.Arguments)
+		}
+	})
+}

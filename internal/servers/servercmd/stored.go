@@ -1,0 +1,86 @@
+package servercmd
+
+import (
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/servers/script"
+)
+
+// Stored is a command as a file keeps it: with the words that a script would get. A secret is written as ${NAME},
+// and a dollar sign twice.
+type Stored struct {
+	Program         string            `json:"program"`
+	Engine          string            `json:"engine"`
+	Version         string            `json:"version,omitempty"`
+	Arguments       []string          `json:"arguments"`
+	Environment     map[string]string `json:"environment,omitempty"`
+	UnreadVariables bool              `json:"unread_variables,omitempty"`
+	InContainer     bool              `json:"in_container,omitempty"`
+}
+
+// Store returns a command without the secrets that v knows or finds in it.
+func (v *Variables) Store(c *Command) Stored {
+	s := Stored{Program: "serve", Engine: c.Engine(), Version: c.Version, Environment: map[string]string{}, UnreadVariables: c.UnreadVariables, InContainer: !c.pasted}
+	if c.IsDynamo() {
+		s.Program = "dynamo." + c.Engine()
+	}
+	l := Line{variables: v}
+	for _, a := range c.arguments {
+		for _, word := range l.argument(c, a).words {
+			s.Arguments = append(s.Arguments, v.StoredWord(word))
+		}
+	}
+	l.takeEnvironment(c)
+	for _, e := range l.environment {
+		s.Environment[e[0]] = v.StoredWord(e[1])
+	}
+	return s
+}
+
+// StoredWord writes a text with marks as in [Stored].
+func (v *Variables) StoredWord(text string) (word string) {
+	for _, part := range script.Parts(v.hideRepeated(text)) {
+		switch {
+		case !part.Variable:
+			word += strings.ReplaceAll(part.Text, "$", "$$")
+		case shellName.MatchString(part.Text):
+			word += "${" + part.Text + "}"
+		default:
+			word += "${EXTRA_ARGS}"
+		}
+	}
+	return word
+}
+
+// RestoredWords is the inverse of [Variables.StoredWord].
+func RestoredWords(stored ...string) (words []script.Word) {
+	mark := func(name string) string {
+		if !shellName.MatchString(name) {
+			return name
+		}
+		return script.Unknown(name).Text()
+	}
+	for _, text := range stored {
+		words = append(words, script.Plain(os.Expand(text, mark)))
+	}
+	return words
+}
+
+// Restore reads a stored command. It opens no file: the keys of a --config are stored beside it.
+func (s Stored) Restore() (*Command, error) {
+	c := &Command{
+		server: serverNamed(s.Engine), start: script.Plain(s.Program), Version: s.Version, UnreadVariables: s.UnreadVariables,
+		pasted: !s.InContainer, restored: true, read: noFile, variables: map[string][]script.Word{},
+	}
+	if c.server == nil {
+		return nil, fmt.Errorf("engine: %q: want vllm, sglang or trtllm", s.Engine)
+	}
+	for name, value := range s.Environment {
+		c.variables[name] = RestoredWords(value)
+	}
+	return c, c.parse(RestoredWords(s.Arguments...))
+}
+
+func noFile(string) ([]byte, error) { return nil, nil }

@@ -1,0 +1,47 @@
+package serverinfo
+
+import (
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Report is what an input says of the servers behind one address. It knows no configuration key.
+type Report struct {
+	Name              string        // of the input, for messages
+	trace.Server                    // of prefill and decode workers, one that decodes
+	Prefill           *trace.Server // nil without such workers
+	Prefills, Decodes int           // their numbers
+}
+
+// IsEmpty reports whether the input says nothing of its servers.
+func (r *Report) IsEmpty() bool { return r.Engine == "" && r.Args == nil }
+
+// ReadReport reads a stored answer to /server_info, which a router of prefill and decode workers gives for each
+// of them. model is the one that the client asked for. Either may be missing.
+func ReadReport(page, model gjson.Result) Report {
+	read := func(page gjson.Result) *trace.Server {
+		var i Info
+		i.argument("model", model)
+		i.Read("/server_info", []byte(page.Raw))
+		return i.Server()
+	}
+	prefill := page.Get("prefill").Array()
+	decode := page.Get("decode").Array()
+	if len(prefill) == 0 || len(decode) == 0 {
+		return Report{Server: *read(page)}
+	}
+	return Report{Server: *read(decode[0]), Prefill: read(prefill[0]), Prefills: len(prefill), Decodes: len(decode)}
+}
+
+// Difference is a configuration key in which a description contradicts a report.
+type Difference struct{ Key, Reported, Described string }
+
+// Name returns the flag of the key, or else the key.
+func (d Difference) Name() string {
+	if s := tunable.Of(d.Key); s.Flag != "" && s.Key == d.Key {
+		return "--" + s.Flag
+	}
+	return d.Key
+}
