@@ -108,6 +108,8 @@ var probeHints = map[string]string{
 	"cluster.router.kv_cache_utilization_scorer_weight":      "0|" + llmd,
 	"cluster.router.prefix_cache_scorer_weight":              "0|" + llmd,
 	"cluster.router.refresh_metrics_interval_ms":             "0|" + llmd,
+	"cluster.router.queue_depth_threshold":                   "1|" + llmd,
+	"cluster.router.kv_cache_util_threshold":                 "0.001|" + llmd,
 	"cluster.router.max_prefix_tokens_to_match":              "1|" + llmd,
 	"cluster.router.lru_capacity_per_server":                 "1|" + llmd,
 	"cluster.router.affinity_threshold":                      "0.01|" + baseline,

@@ -5,8 +5,8 @@ import "cmp"
 // Observed is what cache_aware or llm_d knew of a candidate. Fields that the router does not use are 0.
 type Observed struct {
 	Match   float64 `json:"match"`              // share of the prompt that was sent there before
-	Waiting int32   `json:"waiting,omitempty"`  // at the last scrape
-	KVUsage float64 `json:"kv_usage,omitempty"` // likewise
+	Waiting int32   `json:"waiting,omitempty"`  // at the last scrape; optimized_baseline adds what it has sent since
+	KVUsage float64 `json:"kv_usage,omitempty"` // at the last scrape
 	Tokens  int64   `json:"tokens,omitempty"`   // unmatched prompt tokens without a first token, with this request
 	Score   float64 `json:"score,omitempty"`    // the highest wins
 }

@@ -15,6 +15,7 @@ func init() {
 		Keys: []string{
 			"profile", "queue_scorer_weight", "kv_cache_utilization_scorer_weight", "prefix_cache_scorer_weight", "refresh_metrics_interval_ms",
 			"affinity_threshold", "max_ttft_penalty_ms", "peak_prefill_throughput", "max_prefix_tokens_to_match", "lru_capacity_per_server",
+			"queue_depth_threshold", "kv_cache_util_threshold",
 		},
 		New: func(s Settings, draws *arrival.Rand) Placement {
 			return newLLMD(s.LLMDSettings, drawing(draws))
@@ -39,13 +40,16 @@ const (
 	maxScoredTokens    = 4194304 // queueThresholdTokens
 )
 
-// picker is what llm-d's profiles share: an LRU index of the blocks sent to each target, and the
-// choice of the best score. Ties go by the order of a Go map, so here by a draw.
+// picker is what llm-d's profiles share: an LRU index of the blocks sent to each target, the saturation filter,
+// and the choice of the best score. Ties go by the order of a Go map, so here by a draw.
 type picker struct {
 	LLMDSettings
 	draw  func(targets []int32) int32
 	index *dispatched
 	best  tied
+
+	scrapes []scrape // by target
+	kept    []int32  // the targets that the filters have left
 }
 
 // Worker implements [Follower].
@@ -61,6 +65,13 @@ func (p *picker) match(r *Request, v View) {
 	}
 	p.index.match(r.Prompt, p.MaxPrefixTokensToMatch, v.Len())
 	p.best.reset()
+}
+
+func (p *picker) keepAll(v View) {
+	p.kept = p.kept[:0]
+	for i := range Candidates(v) {
+		p.kept = append(p.kept, int32(i))
+	}
 }
 
 // pick sends the request to the best target. The index of a target has as many entries as its KV cache
@@ -81,34 +92,29 @@ func (p *picker) pick(r *Request, v View, reason string) (Choice, error) {
 //	score = 2 × queue + 2 × (1 − KV usage) + 3 × match
 //	queue = (most waiting − waiting) ÷ (most − fewest); 1 if all are equal
 //
-// Waiting requests and KV usage are scraped, so all requests of one interval see the same values. They
-// are read at the first request of the interval.
-type defaultProfile struct {
-	picker
-	scrapes []scrape // by target
-}
-
-type scrape struct {
-	untilMs float64
-	waiting int
-	usage   float64
-}
+// Only the targets that pass the saturation filter are scored.
+type defaultProfile struct{ picker }
 
 // RouteInstance implements [LocalRouter].
 func (p *defaultProfile) RouteInstance(r *Request, v View, nowMs float64) (Choice, error) {
 	p.match(r, v)
-	for len(p.scrapes) < v.Len() {
-		p.scrapes = append(p.scrapes, scrape{untilMs: math.Inf(-1)})
+	p.scrape(v, nowMs)
+	p.keepAll(v)
+	candidates := len(p.kept)
+	p.dropSaturated(func(i int32) int { return p.scrapes[i].waiting })
+	if r.Decision != nil && len(p.kept) < candidates {
+		r.Decision.Consider(p.kept)
+		for i := range Candidates(v) {
+			r.Decision.Observe(i, Observed{Match: p.index.share(i), Waiting: int32(p.scrapes[i].waiting), KVUsage: p.scrapes[i].usage})
+		}
 	}
 	fewest, most := math.MaxInt, 0
-	for i := range Candidates(v) {
-		s := &p.scrapes[i]
-		if nowMs >= s.untilMs {
-			*s = p.scrape(v, i, nowMs)
-		}
-		fewest, most = min(fewest, s.waiting), max(most, s.waiting)
+	for _, i := range p.kept {
+		fewest = min(fewest, p.scrapes[i].waiting)
+		most = max(most, p.scrapes[i].waiting)
 	}
-	for i := range Candidates(v) {
+	for _, target := range p.kept {
+		i := int(target)
 		s := &p.scrapes[i]
 		queue := 1.0
 		match := p.index.share(i)
@@ -122,28 +128,20 @@ func (p *defaultProfile) RouteInstance(r *Request, v View, nowMs float64) (Choic
 	return p.pick(r, v, "highest_score")
 }
 
-func (p *defaultProfile) scrape(v View, target int, nowMs float64) scrape {
-	l := Reported(v, target)
-	s := scrape{untilMs: nowMs, waiting: l.Waiting, usage: Load(l, 0)}
-	if every := p.RefreshMetricsIntervalMs; every > 0 {
-		s.untilMs = nowMs - math.Mod(nowMs, every) + every
-	}
-	return s
-}
-
 // baselineProfile is the profile of llm-d's guide optimized-baseline: the prefix cache affinity filter,
 // then the token load scorer. A target's tokens are the unmatched prompt tokens of its requests that
 // have no first token yet.
 //
 //  1. Keep the targets whose match reaches affinity_threshold. Keep all if there are none, or if the
 //     best of them would wait max_ttft_penalty_ms longer than the best other.
-//  2. Pick the fewest tokens, counting this request's.
+//  2. Drop the saturated ones. Without gauges, as in a replay, all stay, like servers with stale metrics.
+//  3. Pick the fewest tokens, counting this request's.
 type baselineProfile struct {
 	Placement // adapts this type's RouteInstance
 	picker
-	tokens []int64           // by target
-	open   map[int32]prefill // by row
-	kept   []int32
+	tokens   []int64           // by target
+	inFlight []int             // requests, by target
+	open     map[int32]prefill // by row
 }
 
 // prefill is a request's part of a target's tokens.
@@ -153,13 +151,24 @@ type prefill struct {
 }
 
 // RouteInstance implements [LocalRouter].
-func (p *baselineProfile) RouteInstance(r *Request, v View, _ float64) (Choice, error) {
+func (p *baselineProfile) RouteInstance(r *Request, v View, nowMs float64) (Choice, error) {
 	p.match(r, v)
 	p.tokens = append(p.tokens, make([]int64, v.Len()-len(p.tokens))...)
-	for i := range Candidates(v) {
-		r.Decision.Observe(i, Observed{Match: p.index.share(i), Tokens: p.tokens[i] + p.unmatched(r, i)})
-	}
+	p.inFlight = append(p.inFlight, make([]int, v.Len()-len(p.inFlight))...)
 	reason := p.filter(v)
+	_, gauged := v.(Gauged)
+	if gauged {
+		p.scrape(v, nowMs)
+		p.dropSaturated(p.waiting)
+	}
+	for i := range Candidates(v) {
+		seen := Observed{Match: p.index.share(i), Tokens: p.tokens[i] + p.unmatched(r, i)}
+		if gauged {
+			seen.Waiting = int32(p.waiting(int32(i)))
+			seen.KVUsage = p.scrapes[i].usage
+		}
+		r.Decision.Observe(i, seen)
+	}
 	r.Decision.Consider(p.kept)
 	for _, i := range p.kept {
 		p.best.offer(int(i), float64(min(p.tokens[i]+p.unmatched(r, int(i)), maxScoredTokens)))
@@ -169,8 +178,15 @@ func (p *baselineProfile) RouteInstance(r *Request, v View, _ float64) (Choice, 
 		own := prefill{c.Target, p.unmatched(r, int(c.Target))}
 		p.open[r.Row] = own
 		p.tokens[c.Target] += own.tokens
+		p.inFlight[c.Target]++
 	}
 	return c, err
+}
+
+// waiting adds to a target's scraped queue the requests in flight that the scrape has not seen (Detector.queueDepth).
+func (p *baselineProfile) waiting(target int32) int {
+	s := &p.scrapes[target]
+	return max(s.waiting, p.inFlight[target]-s.running)
 }
 
 // unmatched returns the tokens of the request beyond a target's match. A partial block counts in full.
@@ -198,17 +214,21 @@ func (p *baselineProfile) filter(v View) (reason string) {
 	default:
 		return "sticky"
 	}
-	p.kept = p.kept[:0]
-	for i := range Candidates(v) {
-		p.kept = append(p.kept, int32(i))
-	}
+	p.keepAll(v)
 	return reason
 }
 
-// Tell implements [Placement]. A request's tokens count until its first token or its end.
+// Tell implements [Placement]. A request's tokens count until its first token, and it is in flight until its end.
 func (p *baselineProfile) Tell(n Notice, _ float64, released []Choice) []Choice {
-	if own, ok := p.open[n.Row]; ok && n.Kind != engine.Admitted {
-		p.tokens[own.target] -= own.tokens
+	own, ok := p.open[n.Row]
+	if !ok || n.Kind == engine.Admitted {
+		return released
+	}
+	p.tokens[own.target] -= own.tokens
+	if n.Kind == engine.First {
+		p.open[n.Row] = prefill{target: own.target}
+	} else {
+		p.inFlight[own.target]--
 		delete(p.open, n.Row)
 	}
 	return released

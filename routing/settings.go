@@ -82,8 +82,8 @@ func (s Settings) Without(missing Needs) error {
 // profileOf names the profile of llm_d that reads a key, unless both do.
 var profileOf = map[string]string{
 	"queue_scorer_weight": DefaultProfile, "kv_cache_utilization_scorer_weight": DefaultProfile,
-	"prefix_cache_scorer_weight": DefaultProfile, "refresh_metrics_interval_ms": DefaultProfile,
-	"affinity_threshold": OptimizedBaseline, "max_ttft_penalty_ms": OptimizedBaseline, "peak_prefill_throughput": OptimizedBaseline,
+	"prefix_cache_scorer_weight": DefaultProfile,
+	"affinity_threshold":         OptimizedBaseline, "max_ttft_penalty_ms": OptimizedBaseline, "peak_prefill_throughput": OptimizedBaseline,
 }
 
 // Unread says why the router does not read a key, or returns "" if it does. The settings must be valid.

@@ -25,7 +25,7 @@ type LLMDSettings struct {
 	QueueWeight              float64 `yaml:"queue_scorer_weight" json:"queue_scorer_weight" when:"llm_d" doc:"weight of a short queue in the default profile"`
 	KVWeight                 float64 `yaml:"kv_cache_utilization_scorer_weight" json:"kv_cache_utilization_scorer_weight" when:"llm_d" doc:"weight of free KV cache in the default profile"`
 	PrefixWeight             float64 `yaml:"prefix_cache_scorer_weight" json:"prefix_cache_scorer_weight" when:"llm_d" doc:"weight of the prefix match in the default profile"`
-	RefreshMetricsIntervalMs float64 `yaml:"refresh_metrics_interval_ms" json:"refresh_metrics_interval_ms" when:"llm_d" doc:"time between scrapes of queues and KV usage in the default profile"`
+	RefreshMetricsIntervalMs float64 `yaml:"refresh_metrics_interval_ms" json:"refresh_metrics_interval_ms" when:"llm_d" doc:"time between scrapes of queues and KV usage"`
 
 	AffinityThreshold     float64 `yaml:"affinity_threshold" json:"affinity_threshold" when:"llm_d" doc:"match from which optimized_baseline keeps to an instance; 0: never"`
 	MaxTTFTPenaltyMs      float64 `yaml:"max_ttft_penalty_ms" json:"max_ttft_penalty_ms" when:"llm_d" doc:"extra wait above which optimized_baseline leaves such instances; 0: never"`
@@ -33,6 +33,9 @@ type LLMDSettings struct {
 
 	MaxPrefixTokensToMatch int  `yaml:"max_prefix_tokens_to_match" json:"max_prefix_tokens_to_match" when:"llm_d" doc:"leading tokens of a prompt that are matched"`
 	LRUCapacityPerServer   *int `yaml:"lru_capacity_per_server" json:"lru_capacity_per_server" when:"llm_d" doc:"blocks in the index of an instance" null:"as many as its KV cache has"`
+
+	QueueDepthThreshold  int     `yaml:"queue_depth_threshold" json:"queue_depth_threshold" when:"llm_d" doc:"waiting requests from which an instance is saturated, and avoided unless all are; 0: never"`
+	KVCacheUtilThreshold float64 `yaml:"kv_cache_util_threshold" json:"kv_cache_util_threshold" when:"llm_d" doc:"KV usage from which it is saturated too; 0: never"`
 }
 
 // Values of gateway and profile.
@@ -53,6 +56,7 @@ func llmdDefaults() LLMDSettings {
 	return LLMDSettings{
 		Profile: DefaultProfile, QueueWeight: 2, KVWeight: 2, PrefixWeight: 3, RefreshMetricsIntervalMs: 50,
 		AffinityThreshold: 0.8, MaxTTFTPenaltyMs: 18000, PeakPrefillThroughput: 15928, MaxPrefixTokensToMatch: 131072,
+		QueueDepthThreshold: 5, KVCacheUtilThreshold: 0.8,
 	}
 }
 
@@ -79,6 +83,8 @@ func (s LLMDSettings) checkLLMD(p *setting.Problems, used bool) {
 	checkNotNegative(p, "refresh_metrics_interval_ms", s.RefreshMetricsIntervalMs)
 	checkShare(p, "affinity_threshold", s.AffinityThreshold)
 	checkNotNegative(p, "max_ttft_penalty_ms", s.MaxTTFTPenaltyMs)
+	p.Check(s.QueueDepthThreshold >= 0, "queue_depth_threshold", s.QueueDepthThreshold, "a number of requests, at least 0")
+	checkShare(p, "kv_cache_util_threshold", s.KVCacheUtilThreshold)
 	rate, tokens := s.PeakPrefillThroughput, s.MaxPrefixTokensToMatch
 	p.Check(rate > 0 && rate <= math.MaxFloat64 || rate == 0 && !used, "peak_prefill_throughput", rate, "a finite number above 0")
 	p.Check(tokens >= 1 || tokens == 0 && !used, "max_prefix_tokens_to_match", tokens, "a number of tokens, at least 1")

@@ -28,7 +28,7 @@ func TestRoutersDecideAsTheRealOnes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r := rerun{reasons: map[string]int{}, view: routingtest.View{Block: 16, Loads: make([]engine.Load, 4)}}
+			r := rerun{reasons: map[string]int{}, view: newGaugedView(4)}
 			for i, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
 				if err := r.do(line); err != nil {
 					t.Fatalf("line %d: %s: %v", i+1, line, err)
@@ -39,10 +39,22 @@ func TestRoutersDecideAsTheRealOnes(t *testing.T) {
 	}
 }
 
+// gaugedView has servers whose metrics differ from their loads.
+type gaugedView struct {
+	routingtest.View
+	gauges []engine.Load
+}
+
+func newGaugedView(targets int) gaugedView {
+	return gaugedView{routingtest.View{Block: 16, Loads: make([]engine.Load, targets)}, make([]engine.Load, targets)}
+}
+
+func (v *gaugedView) Gauges(target int) engine.Load { return v.gauges[target] }
+
 // rerun gives a router what a real one was given.
 type rerun struct {
 	router  routing.Placement
-	view    routingtest.View
+	view    gaugedView
 	prompts []*token.Seq
 	targets []int32 // that the real router chose, by row
 	drawn   int
@@ -51,8 +63,8 @@ type rerun struct {
 
 func (r *rerun) do(line string) error {
 	verb, rest, _ := strings.Cut(line, " ")
-	var n [4]int
-	_, _ = fmt.Sscan(rest, &n[0], &n[1], &n[2], &n[3]) // verbs have up to four numbers
+	var n [5]int
+	_, _ = fmt.Sscan(rest, &n[0], &n[1], &n[2], &n[3], &n[4]) // verbs have up to five numbers
 	switch verb {
 	case "settings":
 		s := routing.Defaults()
@@ -60,8 +72,8 @@ func (r *rerun) do(line string) error {
 		r.router = routing.NewBreakingTies(s, r.draw)
 		return err
 	case "gauges":
-		l := &r.view.Loads[n[0]]
-		l.Waiting, l.BlocksUsed, l.BlocksTotal = n[1], n[2], n[3]
+		r.view.gauges[n[0]] = engine.Load{Waiting: n[1], BlocksUsed: n[2], BlocksTotal: n[3], Running: n[4]}
+		r.view.Loads[n[0]].BlocksTotal = n[3]
 	case "send":
 		return r.send(n[0], n[1], n[2], int32(n[3]))
 	case "first":
