@@ -95,6 +95,13 @@ func TestAFleetRunsWithItsAutoscalerOrSaysThatItDoesNot(t *testing.T) {
 		{"paused", annotated(`paused: "true"`), nil, "", "pauses it"},
 		{"paused at zero", annotated(`paused-replicas: "0"`), nil, "", "pauses it"},
 		{"resumed", annotated(`paused: "false"`), nil, `"min":2,"max":4`, ""},
+		{"picker's requests", keda(`sum(llm_d_epp_request_running{model_name="${MODEL}"})`, ""), nil, `"metric":"running"`, ""},
+		{"picker's queue", keda("sum(llm_d_epp_flow_control_queue_size)", ""), nil, `"metric":"waiting"`, "flow control"},
+		{"picker wakes a pool", strings.Replace(keda("sum(llm_d_epp_flow_control_queue_size)", ""), "minReplicaCount: 2", "minReplicaCount: 0", 1), nil, `"min":0`, "flow control"},
+		{"saturation", keda("max(llm_d_epp_flow_control_pool_saturation)", ", metricType: Value"), nil, `"metric":"saturation"`, "flow control"},
+		{"sum of saturations", keda("sum(llm_d_epp_flow_control_pool_saturation)", ""), nil, "", "its trigger"},
+		{"mean of pickers", keda("avg(llm_d_epp_request_running)", ", metricType: Value"), nil, "", "its trigger"},
+		{"fullest pod", keda("max(vllm:num_requests_running)", ""), nil, "", "its trigger"},
 		{"formula", keda(running+" / 2", ""), nil, "", "its trigger"},
 		{"rate", keda("sum(rate(vllm:request_success_total[1m]))", ""), nil, "", "its trigger"},
 		{"CPUs", scaler("HorizontalPodAutoscaler", "maxReplicas: 8"), nil, "", "CPUs"},
@@ -263,5 +270,33 @@ func TestFlowControlIsNamedUnderEveryRouter(t *testing.T) {
 	b, err := deployedBase(t, chatServer+picker, "cluster.router.mode=llm_d")
 	if _, cautions := readingOf(t, b, err, metrics.Caution); !strings.Contains(cautions, "flow control") {
 		t.Errorf("cautions %q", cautions)
+	}
+}
+
+func TestOnlyTheAffinityFilterChoosesTheBaselineProfile(t *testing.T) {
+	const (
+		pool     = "---\nkind: InferencePool\n"
+		affinity = "kind: EndpointPickerConfig\nplugins: [{type: prefix-cache-affinity-filter}]\n"
+		twoFiles = "---\nkind: ConfigMap\ndata:\n  a.yaml: \"kind: EndpointPickerConfig\\nplugins: [{type: prefix-cache-affinity-filter}]\"\n" +
+			"  optimized-baseline.yaml: \"kind: EndpointPickerConfig\\n# prefix-cache-affinity-filter\"\n"
+	)
+	picker := func(file string) string {
+		return "---\nkind: Pod\nmetadata: {name: epp}\nspec: {containers: [{image: endpoint-picker, args: [--config-file, /config/" + file + "]}]}\n"
+	}
+	for _, c := range []struct {
+		name, files, want string
+		set               []string
+	}{
+		{name: "listed", files: pool + "---\n" + affinity, want: "optimized_baseline"},
+		{name: "router named", files: "---\n" + affinity, set: []string{"cluster.router.mode=llm_d"}, want: "optimized_baseline"},
+		{name: "other router", files: pool + "---\n" + affinity, set: []string{"cluster.router.mode=random"}, want: "default"},
+		{name: "own profile", files: pool + "---\n" + affinity, set: []string{"cluster.router.profile=default"}, want: "default"},
+		{name: "in the file in use", files: twoFiles + picker("a.yaml"), want: "optimized_baseline"},
+		{name: "in a name, a comment and an unused file", files: twoFiles + picker("optimized-baseline.yaml"), want: "default"},
+	} {
+		b, err := deployedBase(t, chatServer+c.files, c.set...)
+		if p, _ := readingOf(t, b, err, metrics.Caution); p.Cluster.Router.Profile != c.want {
+			t.Errorf("%s: profile %s, want %s", c.name, p.Cluster.Router.Profile, c.want)
+		}
 	}
 }

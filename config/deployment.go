@@ -52,6 +52,9 @@ func (s servers) readDeployment(given *Sources, d *manifest.Deployment) error {
 		r.readSite(i, site)
 	}
 	r.noteUnread(&d.Unread)
+	if d.Unread.PickerHasAffinity {
+		r.chooseBaselineProfile()
+	}
 	if d.AssumedRouter != "" {
 		r.note(servercmd.RouterKey, "%s", d.AssumedRouter)
 	}
@@ -85,7 +88,7 @@ func (r *fleetReader) noteUnread(u *manifest.Unread) {
 		r.remark("", "These parts of the deployment are not read: %s.", strings.Join(u.Others, ", "))
 	}
 	if u.Picker != "" {
-		r.note(servercmd.RouterKey, "The EndpointPickerConfig at %s is not read, so the run does not have its scorers and weights: set them under cluster.router, or name the nearest --router.", filepath.Base(u.Picker))
+		r.note(servercmd.RouterKey, "The EndpointPickerConfig at %s only chooses the profile of llm_d, so the run does not have its weights and thresholds: set them under cluster.router, or name the nearest --router.", filepath.Base(u.Picker))
 	}
 }
 

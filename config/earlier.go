@@ -74,6 +74,7 @@ func (c *Config) readRun(s *Sources, text []byte, d *keys.Document) error {
 	if g := &c.Cluster.GlobalRouter; g.Mode == "bucket_score" && !c.reading.Wrote("cluster.global_router.distance") {
 		g.Distance = "width" // the only rule of the version that wrote it
 	}
+	c.keepPickerUnfiltered()
 	if !info.CacheGroups {
 		e.ungrouped = map[string]*ungrouped{}
 		for _, p := range c.pools() {

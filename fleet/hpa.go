@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -11,7 +12,7 @@ import (
 func init() {
 	Register(Builder{
 		Name: hpaName,
-		Doc:  "Kubernetes' Horizontal Pod Autoscaler under KEDA, on waiting or running requests or KV usage",
+		Doc:  "Kubernetes' Horizontal Pod Autoscaler under KEDA, on waiting or running requests, KV usage or saturation",
 		Keys: []string{"hpa", "min", "max", "startup_ms"},
 		New:  newHPA,
 	})
@@ -21,8 +22,9 @@ func init() {
 // which is how KEDA feeds it. KEDA itself scales between 0 and 1.
 type hpa struct {
 	HPA
-	least, most int
-	up, down    direction
+	least, most       int
+	up, down          direction
+	fullQueue, fullKV float64 // what saturates an instance
 
 	syncMs, pollMs float64 // the next turns of the controller and of KEDA
 	activeMs       float64 // when KEDA last saw a trigger active
@@ -51,6 +53,8 @@ func newHPA(s Setup) (Policy, error) {
 		HPA: s.HPA, least: max(s.Min, 1), most: s.MostUnder(hpaName, s.Pool.Initial),
 		syncMs: float64(1000 * s.HPA.SyncPeriodSeconds), pollMs: math.Inf(1), recommended: []sizeAt{{0, s.Pool.Initial}},
 	}
+	h.fullQueue = cmp.Or(s.SaturatedQueue, defaultSaturatedQueue)
+	h.fullKV = cmp.Or(s.SaturatedKVUsage, defaultSaturatedKVUsage)
 	if s.Min == 0 {
 		h.pollMs = float64(1000 * h.PollingInterval)
 	}
@@ -80,7 +84,7 @@ func (h *hpa) Tick(s *Snapshot, targets []int) float64 {
 // poll is KEDA's RequestScale for a pool that may be empty.
 func (h *hpa) poll(nowMs float64, p *Pool, size int) int {
 	switch {
-	case slices.ContainsFunc(h.triggers(), func(t Trigger) bool { return t.value(p) > t.ActivationThreshold }):
+	case slices.ContainsFunc(h.triggers(), func(t Trigger) bool { return h.value(&t, p) > t.ActivationThreshold }):
 		h.activeMs = nowMs
 		return max(size, 1)
 	case nowMs-h.activeMs >= 1000*h.CooldownPeriod:
@@ -110,11 +114,13 @@ func (h *hpa) sync(nowMs float64, p *Pool, size int) int {
 }
 
 // value is the result of the trigger's query: the sum over the ready instances, or for the type Value
-// their mean.
-func (t *Trigger) value(p *Pool) float64 {
+// their mean. Saturation is one series for the whole pool, under both types.
+func (h *hpa) value(t *Trigger, p *Pool) float64 {
 	l, ready := p.Load(), float64(max(p.Count(Ready), 1))
 	sum := float64(l.KVUsage * ready)
 	switch t.Metric {
+	case "saturation":
+		return h.saturation(p)
 	case "waiting":
 		sum = float64(l.Waiting)
 	case "running":
@@ -126,12 +132,27 @@ func (t *Trigger) value(p *Pool) float64 {
 	return sum
 }
 
+// saturation follows Detector.Saturation of llm-d-router 1.0.
+func (h *hpa) saturation(p *Pool) float64 {
+	ready := p.Count(Ready)
+	if ready == 0 {
+		return 1
+	}
+	sum := 0.0
+	for _, in := range p.Instances {
+		if in.State == Ready {
+			sum += max(float64(in.Waiting)/h.fullQueue, in.KVUsage/h.fullKV)
+		}
+	}
+	return sum / float64(ready)
+}
+
 func (t *Trigger) ofReady() bool { return optional.Or(t.MetricType, "") == "Value" }
 
 // replicas returns the size that a trigger asks for: GetExternalPerPodMetricReplicas, or for the type
 // Value GetExternalMetricReplicas. Both count in thousandths.
 func (h *hpa) replicas(t *Trigger, p *Pool, size int) int {
-	value, threshold := math.Floor(1000*t.value(p)), math.Floor(1000*t.Threshold)
+	value, threshold := math.Floor(1000*h.value(t, p)), math.Floor(1000*t.Threshold)
 	ratio, need := value/(threshold*float64(size)), value/threshold
 	if t.ofReady() {
 		ratio, need = need, need*float64(p.Count(Ready))

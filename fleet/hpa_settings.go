@@ -24,7 +24,7 @@ type HPA struct {
 
 // Trigger is an item of `hpa.triggers:`.
 type Trigger struct {
-	Metric              string  `yaml:"metric" json:"metric" doc:"waiting or running requests, or the share of KV blocks in use" enum:"waiting,running,kv_usage"`
+	Metric              string  `yaml:"metric" json:"metric" doc:"waiting or running requests, the share of KV blocks in use, or llm-d's pool saturation" enum:"waiting,running,kv_usage,saturation"`
 	Threshold           float64 `yaml:"threshold" json:"threshold" doc:"target for each instance"`
 	MetricType          *string `yaml:"metric_type" json:"metric_type" doc:"AverageValue divides the metric's sum among all instances, and Value takes the mean of the ready ones" null:"AverageValue" enum:"AverageValue,Value"`
 	ActivationThreshold float64 `yaml:"activation_threshold" json:"activation_threshold" doc:"with min 0: the pool is active while the metric is above this"`
@@ -67,6 +67,9 @@ const (
 	// Kubernetes refuses longer periods and windows (apis/autoscaling/validation).
 	maxPeriodSeconds = 1800
 	maxWindowSeconds = 3600
+	// From the utilization detector of llm-d-router 1.0.
+	defaultSaturatedQueue   = 5
+	defaultSaturatedKVUsage = 0.8
 )
 
 func (h *HPA) triggers() []Trigger { return optional.Or(h.Triggers, defaultTriggers) }
@@ -91,10 +94,13 @@ func (h *HPA) validate() error {
 
 func (t *Trigger) validate() error {
 	var p setting.Problems
-	p.Check(slices.Contains([]string{"waiting", "running", "kv_usage"}, t.Metric), "metric", t.Metric, "one of waiting, running, kv_usage")
-	if t.Metric == "kv_usage" {
+	p.Check(slices.Contains([]string{"waiting", "running", "kv_usage", "saturation"}, t.Metric), "metric", t.Metric, "one of waiting, running, kv_usage, saturation")
+	switch t.Metric {
+	case "kv_usage":
 		p.Check(t.Threshold >= 0.001 && t.Threshold <= 1, "threshold", t.Threshold, "a share from 0.001 to 1")
-	} else {
+	case "saturation":
+		p.Check(t.Threshold >= 0.001 && t.Threshold <= 1e12, "threshold", t.Threshold, "a ratio such as 0.7, from 0.001 to 1e12")
+	default:
 		p.Check(t.Threshold >= 0.001 && t.Threshold <= 1e12, "threshold", t.Threshold, "a number of requests, from 0.001 to 1e12")
 	}
 	kind := optional.Or(t.MetricType, "AverageValue")

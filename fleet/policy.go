@@ -53,6 +53,9 @@ type Setup struct {
 	Pool PoolInfo     // the pool that it scales
 	All  []PoolInfo   // all pools of the service
 	SLA  *metrics.SLA // nil: none
+	// SaturatedQueue and SaturatedKVUsage are the waiting requests and the KV usage at which an instance's
+	// saturation is 1. Zero stands for llm-d's default.
+	SaturatedQueue, SaturatedKVUsage float64
 }
 
 // Builder describes a named policy. New receives validated settings and reports further problems as

@@ -29,7 +29,12 @@ func newFleet(p *Plan, build func(string, fleet.Setup) (fleet.Policy, error)) (f
 	f = &fleetRun{plan: p, pools: p.PoolInfos()}
 	for i := range p.Pools {
 		scaling := &p.Pools[i].Scaling
-		policy, err := build(scaling.Policy, fleet.Setup{Settings: scaling.Settings, Pool: f.pools[i], All: f.pools, SLA: p.SLA})
+		setup := fleet.Setup{Settings: scaling.Settings, Pool: f.pools[i], All: f.pools, SLA: p.SLA}
+		if router := &p.Pools[i].Router; router.Mode == "llm_d" { // one detector serves its filter and its gauge, and sees each DP rank
+			setup.SaturatedQueue = float64(router.QueueDepthThreshold) * float64(p.Pools[i].Engine.DPSize)
+			setup.SaturatedKVUsage = router.KVCacheUtilThreshold
+		}
+		policy, err := build(scaling.Policy, setup)
 		if err != nil {
 			return nil, inPool(i, "cluster.scaling", err)
 		}

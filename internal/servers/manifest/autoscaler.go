@@ -64,6 +64,8 @@ func (w *workload) autoscaler() *Autoscaler {
 		a.NotModelled = errors.New("the files have several for these servers")
 	case o.kind != hpaKind && o.kind != kedaKind:
 		a.NotModelled = errOtherAutoscaler
+	case w.role != "" && spec.matches(pickerGauge):
+		a.NotModelled = errors.New("the endpoint picker's gauges cover the prefill and the decode pool together")
 	default:
 		a.Settings, a.NotModelled = a.translate(o)
 	}
@@ -117,20 +119,22 @@ func (a *Autoscaler) translate(o *object) (settings []servercmd.Setting, err err
 		behavior = spec.get("advanced", "horizontalPodAutoscalerConfig", "behavior")
 	}
 	var triggers []fleet.Trigger
+	wakes := false
 	for i, item := range items {
 		t := read(item)
 		if t.Metric == "" || t.Threshold == 0 {
-			return nil, fmt.Errorf("its trigger %d is no plain sum of an engine's own gauge, such as vllm:num_requests_waiting, vllm:num_requests_running or vllm:kv_cache_usage_perc, nor its mean with metricType Value", i+1)
+			return nil, fmt.Errorf("its trigger %d is no plain sum of an engine's own gauge, such as vllm:num_requests_waiting, vllm:num_requests_running or vllm:kv_cache_usage_perc, nor its mean with metricType Value, nor llm-d's queue size, running requests or pool saturation", i+1)
 		}
 		if o.kind == kedaKind && queryOf(item).hasSeveralSeries() {
 			return nil, fmt.Errorf("the query of its trigger %d gives several series, on which KEDA does not scale; it needs one sum over all pods", i+1)
 		}
 		triggers = append(triggers, t)
+		wakes = wakes || t.Metric == "waiting" && pickerGauge.MatchString(queryOf(item).gauge)
 	}
 	switch {
 	case triggers == nil:
 		return nil, errors.New("it follows the use of CPUs")
-	case a.least == 0: // only a pod reports an engine's gauges, and KEDA reads an empty result as 0
+	case a.least == 0 && !wakes: // only a pod reports an engine's gauges, and KEDA reads an empty result as 0
 		return nil, errors.New("it may remove the last server, and then has no metric to start one")
 	case spec.get("advanced", "scalingModifiers").exists(), spec.get("idleReplicaCount").exists():
 		return nil, errors.New("scalingModifiers and idleReplicaCount are not modelled")
@@ -166,11 +170,13 @@ func (o *object) pausedBy() string {
 }
 
 var (
-	// plainQuery matches PromQL without spaces for one gauge, its sum or its mean.
-	plainQuery = regexp.MustCompile(`^(?:(sum|avg)(?:by\(([\w,]*)\))?\()?([\w:]+)(?:\{[^{}]*\})?\)?(?:by\(([\w,]*)\))?(or(?:on\(\))?vector\(0\))?$`)
+	// plainQuery matches PromQL without spaces for one gauge, its sum, its mean or its maximum.
+	plainQuery = regexp.MustCompile(`^(?:(sum|avg|max)(?:by\(([\w,]*)\))?\()?([\w:]+)(?:\{(?:"[^"]*"|[^{}"])*\})?\)?(?:by\(([\w,]*)\))?(or(?:on\(\))?vector\(0\))?$`)
 	// podLabel matches the labels whose values differ among the pods or the ranks of one workload.
 	podLabel = regexp.MustCompile(`(?i)(^|[,_])(pod|instance|node|host|engine|rank|worker|replica)(_?(name|ip|id))?($|,)`)
-	// gauges match the metrics of vLLM and SGLang, also under the names that adapters give them.
+	// pickerGauge matches the metrics of llm-d's endpoint picker, which stand for all its servers together.
+	pickerGauge = regexp.MustCompile(`flow_control_(queue_size|pool_saturation)|llm_d_epp_request_running`)
+	// gauges match the metrics of vLLM, SGLang and that picker, also under the names that adapters give them.
 	gauges = []struct {
 		name   *regexp.Regexp
 		metric string
@@ -178,6 +184,10 @@ var (
 		{regexp.MustCompile(`(num_requests_waiting|num_queue_reqs)(\|gauge)?$`), "waiting"},
 		{regexp.MustCompile(`(num_requests_running|num_running_reqs)(\|gauge)?$`), "running"},
 		{regexp.MustCompile(`((gpu|kv)_cache_usage_perc|sglang[:_]token_usage)(\|gauge)?$`), "kv_usage"},
+		// The picker's queue is not simulated, so its requests wait in the engines.
+		{regexp.MustCompile(`flow_control_queue_size(\|gauge)?$`), "waiting"},
+		{regexp.MustCompile(`llm_d_epp_request_running(\|gauge)?$`), "running"},
+		{regexp.MustCompile(`flow_control_pool_saturation(\|gauge)?$`), "saturation"},
 	}
 )
 
@@ -215,12 +225,23 @@ func (q query) hasSeveralSeries() bool {
 	return q.aggregation == "" || podLabel.MatchString(q.groups) || keepsFallback
 }
 
-// kedaTrigger reads a trigger of Prometheus. KEDA divides a sum among the pods, and takes a mean as it
-// is only with the type Value.
+// isSimulated reports whether the query gives what [fleet.Trigger] computes under a metric type. KEDA divides
+// a sum among the pods, and takes a mean as it is only with the type Value.
+func (q query) isSimulated(metricType string) bool {
+	switch {
+	case metricOf(q.gauge) == "saturation": // a sum would add up its stages
+		return q.aggregation == "max"
+	case metricType == "Value":
+		return q.aggregation == "avg" && !pickerGauge.MatchString(q.gauge)
+	}
+	return q.aggregation == "sum" || q.aggregation == ""
+}
+
+// kedaTrigger reads a trigger of Prometheus.
 func kedaTrigger(item node) (t fleet.Trigger) {
 	data, kind := item.get("metadata"), cmp.Or(item.get("metricType").text(), "AverageValue")
 	q := queryOf(item)
-	if item.get("type").text() != "prometheus" || (q.aggregation == "avg") != (kind == "Value") {
+	if item.get("type").text() != "prometheus" || !q.isSimulated(kind) {
 		return t
 	}
 	return fleet.Trigger{Metric: metricOf(q.gauge), Threshold: data.get("threshold").quantity(), MetricType: &kind,

@@ -14,6 +14,8 @@ type Unread struct {
 	Timeouts []string
 	// Picker is the place of an endpoint picker's configuration, or "".
 	Picker string
+	// PickerHasAffinity is all that is read of it: it lists the filter of the profile optimized_baseline.
+	PickerHasAffinity bool
 }
 
 var (
@@ -28,9 +30,10 @@ var (
 	// timeoutField matches the timeouts of requests in the Gateway API, Istio, GKE, nginx, HAProxy, Kong and LiteLLM.
 	timeoutField = regexp.MustCompile(`(?i)(^|/)(timeouts\.(backend)?request|(request|stream|(proxy.)?read).?timeout|timeout(Sec|-server)?)$`)
 	// statedNumber matches a name with a number above 0, as YAML, JSON or nginx write them, or else a comment.
-	statedNumber = regexp.MustCompile(`#.*|([A-Za-z][\w./-]{0,99})"?[:= ] *["']?([0.]*[1-9][\w.]{0,19})`)
-	pickerConfig = regexp.MustCompile(`\bEndpointPickerConfig\b`)
-	flowControl  = regexp.MustCompile(`\bflowControl\b`)
+	statedNumber   = regexp.MustCompile(`#.*|([A-Za-z][\w./-]{0,99})"?[:= ] *["']?([0.]*[1-9][\w.]{0,19})`)
+	pickerConfig   = regexp.MustCompile(`\bEndpointPickerConfig\b`)
+	flowControl    = regexp.MustCompile(`\bflowControl\b|_flow_control_`)
+	affinityFilter = regexp.MustCompile(`(?m)^[^#\n]*\bprefix-cache-affinity-filter\b`)
 )
 
 // findUnread lists what may bear on the capacity of the chosen servers, and was not visited in reading them.
@@ -43,12 +46,15 @@ func (d *Deployment) findUnread(all *objects, chosen []*container) {
 	for _, o := range all.list {
 		_, owned := o.owner()
 		isRead := func(c *container) bool { return c.object == o || slices.Contains(c.object.refers, o) }
+		isPicker := o.kind != "CustomResourceDefinition" && o.matches(pickerConfig)
+		isScaler := o.kind == kedaKind || o.kind == hpaKind
+		if (isPicker || isScaler) && o.matches(flowControl) {
+			u.add(true, "the endpoint picker's flow control")
+		}
 		switch {
-		case o.kind != "CustomResourceDefinition" && o.matches(pickerConfig):
+		case isPicker:
 			u.Picker = o.doc.where(o.offset())
-			if o.matches(flowControl) {
-				u.add(true, "the endpoint picker's flow control")
-			}
+			u.PickerHasAffinity = o.pickerFile().matches(affinityFilter)
 		case o.get("spec", "sessionAffinity").text() == "ClientIP":
 			u.add(true, "sessionAffinity of a Service")
 		case o.kind == "ConfigMap" && !slices.ContainsFunc(d.containers, isRead): // it may configure a gateway
@@ -143,4 +149,17 @@ func (u *Unread) addNumbers(c *container) {
 			}
 		}
 	}
+}
+
+// pickerFile returns the picker's configuration in an object. llm-d's chart puts several into one ConfigMap,
+// and the picker's --config-file names one.
+func (o *object) pickerFile() node {
+	for name, file := range o.get("data").entries() {
+		path, err := regexp.Compile("/" + regexp.QuoteMeta(name) + "$")
+		names := func(other *object) bool { return other.matches(path) }
+		if err == nil && file.matches(pickerConfig) && slices.ContainsFunc(o.all.list, names) {
+			return file
+		}
+	}
+	return o.node
 }

@@ -1,0 +1,34 @@
+package config
+
+import (
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/routing"
+)
+
+// chooseBaselineProfile gives that profile to llm_d, whether the files or the user have named the router.
+func (r *fleetReader) chooseBaselineProfile() {
+	mode := r.final.Cluster.Router.Mode
+	if router := r.fleet.Router; router != nil && !r.overridden(servercmd.RouterKey) {
+		if t, gap := router.Translate(""); gap == nil {
+			mode = t.Settings[0].Value
+		}
+	}
+	if mode != "llm_d" {
+		return
+	}
+	for i := range r.fleet.Pools {
+		r.add(i, script.Word{}, servercmd.Setting{Flag: "EndpointPickerConfig", Key: "cluster.router.profile", Value: routing.OptimizedBaseline})
+	}
+}
+
+// keepPickerUnfiltered turns off the saturation filter in a run of llm_d whose version had none.
+func (c *Config) keepPickerUnfiltered() {
+	hasPicker := func(p *pool) bool { return p.Cluster.Router.Mode == "llm_d" }
+	if !c.reading.Wrote("cluster.router.queue_depth_threshold") && slices.ContainsFunc(c.pools(), hasPicker) {
+		c.Cluster.Router.QueueDepthThreshold = 0
+		c.Cluster.Router.KVCacheUtilThreshold = 0
+	}
+}
