@@ -74,6 +74,7 @@ type Cluster struct {
 	front            *latency.Front
 	frontMs          float64
 	images           *latency.Images // nil: images count as text
+	defaultPriority  *int32
 	ledger           *metrics.Ledger
 	decisions        *decisionLog // nil: decisions are not logged
 	ended            []Ended      // requests that ended before reaching an instance
@@ -107,6 +108,8 @@ type Setup struct {
 	Front *latency.Front
 	// Images gives the host time of images. If nil, they take none.
 	Images *latency.Images
+	// DefaultPriority, if set, is given to the requests that have none.
+	DefaultPriority *int32
 }
 
 // New returns a cluster of idle instances without cache tiers; see [NewBucket].
@@ -122,8 +125,8 @@ func New(instances []*Instance, p routing.Placement) *Cluster {
 func NewBucket(instances []*Instance, s Setup) (*Cluster, error) {
 	n := len(instances)
 	c := &Cluster{
-		placement: s.Placement,
-		queued:    map[int32]queued{}, startedMs: math.Inf(-1), frontMs: s.FrontMs, front: s.Front, images: s.Images, ranks: 1, router: s.Router,
+		placement: s.Placement, defaultPriority: s.DefaultPriority,
+		queued: map[int32]queued{}, startedMs: math.Inf(-1), frontMs: s.FrontMs, front: s.Front, images: s.Images, ranks: 1, router: s.Router,
 	}
 	if s.Price == nil {
 		s.Price = func(int64) (float64, bool) { return 0, false }
@@ -208,8 +211,13 @@ func (c *Cluster) submit(choice routing.Choice, r *routing.Request, e *engine.Re
 	if c.keepsRetryCopies && c.role == metrics.Aggregated {
 		in.life.pool.keepForRetry(in, r, e)
 	}
-	if choice.Priority != nil {
-		e.Priority = *choice.Priority
+	priority := choice.Priority
+	if priority == nil && e.NoPriority {
+		priority = c.defaultPriority
+	}
+	if priority != nil {
+		e.Priority = *priority
+		e.NoPriority = false
 	}
 	if c.scheduler != nil { // an engine breaks ties by when it got a request
 		e.Arrival = float64(c.submitted)

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"fmt"
+
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -32,8 +34,8 @@ func (c *Cluster) preprocess(in *Instance, e *engine.Request, atMs float64) (del
 	}
 	if m := c.images; m != nil && !in.faults.down {
 		e.Images, e.ImageTokens = m.Complete(e.Images, e.ImageTokens, e.InputTokens)
-		row.Images.HostMs = float64(m.QueueMs * float64(e.ImageTokens))
-		if e.ImageTokens > 0 {
+		if e.ImageTokens > 0 && !in.tooManyImages(e) {
+			row.Images.HostMs = float64(m.QueueMs * float64(e.ImageTokens))
 			delayMs = in.inbound.images.join(int(e.Rank)%m.Queues, row.Images.HostMs, atMs)
 		}
 	}
@@ -43,4 +45,18 @@ func (c *Cluster) preprocess(in *Instance, e *engine.Request, atMs float64) (del
 		row.Images.QueueMs = delayMs
 	}
 	return delayMs
+}
+
+// tooManyImages reports whether the server refuses a request before it preprocesses anything (vLLM's
+// validate_num_items, SGLang's _validate_mm_limits).
+func (in *Instance) tooManyImages(e *engine.Request) bool {
+	return in.maxImages != nil && e.Images > *in.maxImages
+}
+
+// refuse returns why the server or its engine rejects a request, or "".
+func (in *Instance) refuse(e *engine.Request) string {
+	if in.tooManyImages(e) {
+		return fmt.Sprintf("%s: %d of %d", metrics.TooManyImages, e.Images, *in.maxImages)
+	}
+	return in.rank.Refuse(e)
 }

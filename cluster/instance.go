@@ -21,7 +21,8 @@ type Instance struct {
 	role       metrics.Pool
 	rank       engine.Rank // the engine: one rank or a group
 	ranks      []engine.Rank
-	blockSize  int32 // tokens
+	blockSize  int32  // tokens
+	maxImages  *int32 // of a prompt; nil: no limit
 	ledger     *metrics.Ledger
 	tiers      *tiers // shared by the pool; may be nil
 
@@ -89,6 +90,8 @@ type Equipment struct {
 	FreesInStretch bool
 	// Images prices the images of a pass. If nil, they count as text.
 	Images *latency.Images
+	// MaxImages, if set, is the most images that a prompt may have.
+	MaxImages *int32
 }
 
 // NewInstance returns an idle instance.
@@ -101,6 +104,7 @@ func NewInstance(bucket, id int32, e Equipment) *Instance {
 		rank:             e.Rank,
 		ranks:            ranks,
 		blockSize:        int32(max(e.BlockSize, 1)),
+		maxImages:        e.MaxImages,
 		ledger:           e.Ledger,
 		chainsFreePasses: e.ChainsFreePasses,
 		freesInStretch:   e.FreesInStretch,
@@ -153,7 +157,7 @@ func (in *Instance) Submit(r *engine.Request, atMs float64) {
 		in.reserve(r, atMs)
 		return
 	}
-	if reason := in.rank.Refuse(r); reason != "" {
+	if reason := in.refuse(r); reason != "" {
 		in.end(r.Row, metrics.Rejected, reason, atMs)
 		return
 	}

@@ -34,7 +34,7 @@ func (t *tiers) prefetch(in *Instance, r *routing.Request, e *engine.Request, de
 	t.synced.markFresh(int(in.id), t.syncOne(int(in.id), nowMs, nil))
 	target := in.target(e.Rank)
 	source := t.findPrefetch(target, v.blockHashes(), v.maxHit())
-	if source.Blocks == 0 || in.rank.Refuse(e) != "" {
+	if source.Blocks == 0 || in.refuse(e) != "" {
 		t.stores.prefetched[e.Row] = kvcache.Source{From: source.From}
 		return false
 	}

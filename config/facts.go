@@ -21,7 +21,21 @@ func (s servers) facts(job metrics.Pool) (f deploy.Facts) {
 	if rules, _ := rulesFor(s.c.Engine.Backend, f.Version); rules != s.c.Engine.Rules {
 		f.Version = ""
 	}
+	f.Behaviour = s.behaviour(job)
 	return f
+}
+
+func (s servers) behaviour(job metrics.Pool) (b deploy.Behaviour) {
+	command := s.commandFor(job)
+	if command == nil {
+		return b
+	}
+	b.MaxImages = command.MaxImages()
+	b.Unpadded = command.Unpadded(s.c.Latency.GraphTokens)
+	if s.c.Engine.SGLang.Priorities {
+		b.DefaultPriority = command.DefaultPriority()
+	}
+	return b
 }
 
 // commandFor returns the user's command for a pool with a job, or nil if its engine has none.

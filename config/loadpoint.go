@@ -97,7 +97,11 @@ func sameCalls(input trace.Trace, arrivals map[uint64]float64) (trace.Trace, err
 func (p *LoadPoint) Config() *Config { return p.config }
 
 // Deployment returns the server settings that a latency model needs.
-func (p *LoadPoint) Deployment() latency.Deployment { return deploy.Server(p.config.Engine) }
+func (p *LoadPoint) Deployment() latency.Deployment {
+	server := deploy.Server(p.config.Engine)
+	server.Unpadded = p.config.servers().behaviour(metrics.Aggregated).Unpadded
+	return server
+}
 
 // read loads a run's requests and returns their arrival times by hashed id.
 func (p *LoadPoint) read(r *rundir.Run) (arrivals map[uint64]float64, err error) {

@@ -35,6 +35,8 @@ type Request struct {
 	// at MaxTokens. Some schedulers plan with the client's parameters.
 	ClientLimit int32
 	IgnoreEOS   bool
+	// NoPriority: the client sent none. Priority is then 0, which is vLLM's default, but SGLang serves it last.
+	NoPriority bool
 }
 
 // Kind is the type of an [Event].

@@ -164,6 +164,8 @@ type Deployment struct {
 	DecodeContextParallel int `json:",omitempty"`
 	// Version is that of the server, such as 0.19.1, or "" for that of the rules. Only the memory depends on it.
 	Version string `json:"-"`
+	// Unpadded means that no batch is padded to the size of a CUDA graph, as by the default of trtllm-serve.
+	Unpadded bool `json:",omitempty"`
 }
 
 // Draft describes speculative decoding. The zero value disables it.

@@ -84,8 +84,9 @@ func (l *loop) checkDeadEnd() {
 func (l *loop) dispatch(f *activeCall, c routing.Choice) {
 	l.collector.setErr(l.targets.assign(f, c))
 	f.wants.Store(l.wanted(f))
-	// SGLang serves a request without a priority last (Scheduler._set_or_validate_priority), so even 0 is sent.
-	if l.Priority && (l.prioritizes || f.n.Priority == 0) {
+	// SGLang serves a request without a priority last (Scheduler._set_or_validate_priority), so 0 is sent, and none stays none.
+	hasPriority := c.Priority != nil || !f.n.NoPriority
+	if l.Priority && hasPriority && (l.prioritizes || f.n.Priority == 0) {
 		f.priority = cmp.Or(c.Priority, &f.n.Priority)
 	}
 	if c.DelayMs == 0 || l.program == nil { // the delay of a built-in router stands for its own work

@@ -63,6 +63,8 @@ var remedies = map[Reason]string{
 	QueueFull:   "add instances, or raise the limit of the queue",
 	TimeCap:     "raise limits.max_sim_time_ms",
 	NoInstance:  "keep an instance working",
+
+	TooManyImages: "raise the server's --limit-mm-per-prompt, or under SGLang --limit-mm-data-per-request",
 }
 
 // findings adds the requests that the latencies leave out or that were cut short. A timed run has

@@ -17,6 +17,7 @@ const (
 	EmptyPrompt       Reason = "empty_prompt"       // no input tokens
 	EmptyOutput       Reason = "empty_output"       // no output tokens requested
 	MaxModelLen       Reason = "max_model_len"      // the prompt leaves no room for a token
+	TooManyImages     Reason = "too_many_images"    // its prompt has more images than the server allows
 	ContextClipped    Reason = "context_clipped"    // completed, but truncated at the context length
 	TimeCap           Reason = "time_cap"           // limits.max_sim_time_ms or the end of arrival.profile was reached
 	Limit             Reason = "limit"              // limits.requests was reached
@@ -41,7 +42,7 @@ const (
 	ClientLimit       Reason = "client_limit"       // the client ran out of open files or ports
 )
 
-var reasons = []Reason{NoBucket, NeedsBlocks, NeedsBudget, EmptyPrompt, EmptyOutput, MaxModelLen, ContextClipped,
+var reasons = []Reason{NoBucket, NeedsBlocks, NeedsBudget, EmptyPrompt, EmptyOutput, MaxModelLen, TooManyImages, ContextClipped,
 	TimeCap, Limit, Interrupted, PredecessorFailed, BeforeSnapshot, ClientCancelled, QueueFull, InstanceLost, NoInstance,
 	UnknownTokens, OutsideVocabulary, Unsupported, ServerRefused, ServerError, Unreachable, BrokenStream, Stalled, TimedOut, ClientLimit}
 

@@ -97,7 +97,7 @@ func (o Output) writeBoth(path string, j *journal.Journal, g *graph.Recording, r
 	h := trace.Header{
 		Model: g.Model, Tokenizer: j.Start.Tokenizer, Template: j.Start.Template, Server: j.Server, Date: date,
 		Source:     trace.Origin{Format: format, Digest: j.Digest},
-		Incomplete: strings.Join(r.Incomplete, "; "), Doubt: g.Doubt,
+		Incomplete: strings.Join(r.Incomplete, "; "), Doubt: g.Doubt, Prioritized: j.Prioritized(),
 	}
 	if g.BlockSize > 0 {
 		h.BlockSize = g.BlockSize

@@ -68,15 +68,18 @@ func TestConcurrentAgentsStaySeparate(t *testing.T) {
 // Simulations and replays need the priorities that the original server saw.
 func TestCallsKeepTheirPriorities(t *testing.T) {
 	s := start(t, &upstream{answer: "hi"})
-	for _, priority := range []string{"", `,"priority":7`, `,"priority":-2`} {
+	for _, priority := range []string{"", `,"priority":7`, `,"priority":-2`, `,"priority":0`} {
 		s.post(chatPath, fmt.Sprintf(hello, priority))
 	}
 	var got []int32
 	tasks, _, _ := s.finish()
-	for _, task := range tasks {
+	for i, task := range tasks {
 		got = append(got, task.Nodes[0].Priority)
+		if missing := task.Nodes[0].NoPriority; missing != (i == 0) {
+			t.Errorf("call %d: NoPriority is %v", i, missing)
+		}
 	}
-	if want := []int32{0, 7, -2}; !slices.Equal(got, want) {
+	if want := []int32{0, 7, -2, 0}; !slices.Equal(got, want) {
 		t.Errorf("priorities %v, want %v", got, want)
 	}
 }

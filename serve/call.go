@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/optional"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/simulate"
 	"github.com/reprise-sim/reprise/token"
@@ -173,7 +174,7 @@ func (s *Server) initCall(c *call, r *http.Request, prefix string, q *sampling) 
 		c.SessionID = r.Header.Get(sessionHeader)
 	}
 	if n, err := strconv.Atoi(r.Header.Get(priorityHeader)); err == nil {
-		c.Priority = integer(n)
+		c.Priority = new(integer(n))
 	}
 	c.class = strings.ToValidUTF8(r.Header.Get(classHeader), "\uFFFD")
 	c.id = prefix + c.RequestID
@@ -187,6 +188,7 @@ func (c *call) offer() *simulate.Offer {
 		Images: int32(len(c.images)), ImageTokens: c.imageTokens(),
 		Label: metrics.Label{Request: c.name, Task: c.id, Session: c.SessionID, Class: c.class}, Class: c.class,
 		Prompt: token.IDs(salted(c.prompt, c.CacheSalt)), Output: token.IDs(salted(c.output, c.CacheSalt)),
-		MaxTokens: int32(len(c.output)), Priority: int32(max(math.MinInt32, min(math.MaxInt32, c.Priority))), Tokenized: c.tokenized,
+		MaxTokens: int32(len(c.output)), Priority: int32(max(math.MinInt32, min(math.MaxInt32, optional.Or(c.Priority, 0)))),
+		NoPriority: c.Priority == nil, Tokenized: c.tokenized,
 	}
 }

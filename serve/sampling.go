@@ -55,7 +55,7 @@ type envelope struct {
 	Stream         toggle         `json:"stream"`
 	StreamOptions  *streamOptions `json:"stream_options"`
 	StreamInterval *integer       `json:"stream_interval"` // minimum tokens per chunk
-	Priority       integer        `json:"priority"`
+	Priority       *integer       `json:"priority"`
 	RequestID      string         `json:"request_id"`
 	SessionID      string         `json:"session_id"`
 	CacheSalt      salt           `json:"cache_salt"`

@@ -264,7 +264,7 @@ func (l *Loop) place(c *workload.Call, nowMs float64) error {
 	}
 	l.request = engine.Request{
 		Row: row, ID: n.ID, Prompt: n.Input, Output: n.Output,
-		InputTokens: n.InputTokens, MaxTokens: n.OutputTokens, Priority: n.Priority,
+		InputTokens: n.InputTokens, MaxTokens: n.OutputTokens, Priority: n.Priority, NoPriority: n.NoPriority,
 		Arrival: float64(row), // rows are in arrival order; ties follow the trace
 	}
 	if n.Details != nil {

@@ -27,6 +27,7 @@ type Offer struct {
 	Tokenized      bool // the client sent the prompt as token ids
 	// Images counts the images of the prompt, and ImageTokens those of its tokens that stand for them.
 	Images, ImageTokens int32
+	NoPriority          bool // it sent no priority
 }
 
 // News reports the progress of an offer. TokenMs holds the times of its new output tokens. The
@@ -177,7 +178,7 @@ func (s *Stepper) Submit(o *Offer) (row int32, err error) {
 	l.request = engine.Request{
 		Images: o.Images, ImageTokens: o.ImageTokens,
 		Row: row, ID: o.Label.Request, Prompt: o.Prompt, Output: o.Output,
-		InputTokens: input, MaxTokens: o.MaxTokens, Priority: o.Priority, Arrival: float64(row), Tokenized: o.Tokenized,
+		InputTokens: input, MaxTokens: o.MaxTokens, Priority: o.Priority, NoPriority: o.NoPriority, Arrival: float64(row), Tokenized: o.Tokenized,
 	}
 	return row, s.withTime(l.Service.Place(&l.routed, &l.request, l.nowMs))
 }

@@ -55,7 +55,7 @@ type memory struct {
 	tasks  []*Task
 }
 
-func (m *memory) Header() Header         { return m.header }
+func (m *memory) Header() Header         { return m.report.complete(m.header) }
 func (m *memory) Report() *Report        { return &m.report }
 func (m *memory) Tasks() (Source, error) { return &memorySource{m.tasks}, nil }
 

@@ -49,6 +49,8 @@ type Node struct {
 	Session string // conversation the node belongs to; "" if none
 	Name    string // tool name
 	Kind    Kind
+	// NoPriority means that the call was sent without a priority, so its engine fills one in. Priority is then 0.
+	NoPriority bool
 	// Turn is the 0-based index of the call in its session.
 	Turn int32
 	// Line is the node's 1-based line number in the input.
@@ -218,7 +220,9 @@ type Header struct {
 	Doubt string
 	// TextOnly means that calls have messages but no token counts: a run needs a tokenizer.
 	TextOnly bool
-	Reading  Reading
+	// Prioritized means that the calls use priorities. Only then do writers tell a missing one from 0.
+	Prioritized bool `json:"-"`
+	Reading     Reading
 	// Server describes the recorded server. It is nil if unknown or if the files disagree.
 	Server *Server
 	// Date is the day on which a recording began, as YYYY-MM-DD in UTC; "" if unknown.
@@ -310,6 +314,8 @@ type Report struct {
 	Measured int
 	// ImageCalls counts the calls that have images.
 	ImageCalls int `json:",omitempty"`
+	// unprioritized counts the calls without a priority, and prioritized those with one other than 0.
+	unprioritized, prioritized int
 	// cachedTokens of reportedTokens were cache hits, in the prompts whose hits the server reported.
 	cachedTokens, reportedTokens int64
 	// GapsMs holds the recorded times between two tokens of all calls, if the format has them.
@@ -356,8 +362,20 @@ func (r *Report) countClasses(t *Task) {
 	}
 }
 
-// countDetails adds a call to ImageCalls and Measured.
+// complete returns a header with what only the counted calls tell.
+func (r *Report) complete(h Header) Header {
+	onlySomeLack := 0 < r.unprioritized && r.unprioritized < r.Calls
+	h.Prioritized = h.Prioritized || r.prioritized > 0 || onlySomeLack
+	return h
+}
+
+// countDetails adds a call to the counts of priorities, ImageCalls and Measured.
 func (r *Report) countDetails(n *Node) {
+	if n.NoPriority {
+		r.unprioritized++
+	} else if n.Priority != 0 {
+		r.prioritized++
+	}
 	if n.HasImages() {
 		r.ImageCalls++
 	}

@@ -26,7 +26,7 @@ type nativeRow struct {
 var (
 	nodeFields = []string{"id", "task", "session", "kind", "model", "attempt", "turn", "after", "not_before_ms", "input", "output",
 		"sampling", "priority", "strict_priority", "class", "accepted", "experts", "name", "duration_ms", "args", "result", "messages", "recorded", "dp_rank",
-		"images", "image_tokens"}
+		"images", "image_tokens", "no_priority"}
 	edgeFields = []string{"id", "trigger", "at_output", "delay_ms", "inferred"}
 )
 
@@ -41,6 +41,9 @@ func (r *nativeReader) Parse(line []byte, at Place, w *nativeRow, slab *Slab) er
 		r.member(m.Name, w, slab)
 	}
 	r.scan.Close()
+	if w.node.NoPriority && m.Has("priority") {
+		r.scan.Fail("no_priority", "true", "false, or no field priority")
+	}
 	r.complete(&m, w, slab)
 	if f := r.scan.Fault(); f != nil {
 		return at.Fault(f.Field, f.Value, f.Want)
@@ -72,6 +75,8 @@ func (r *nativeReader) member(name string, w *nativeRow, slab *Slab) {
 		r.output(w, slab)
 	case "priority":
 		n.Priority = int32(s.Int(math.MinInt32, math.MaxInt32, wantInt32))
+	case "no_priority":
+		n.NoPriority = s.Bool(wantBool)
 	case "name":
 		n.Name = slab.Text(s.Text(wantText))
 	case "duration_ms":

@@ -172,6 +172,9 @@ func (w *Writer) node(t *Task, n *Node) {
 	}
 	w.line.Raw("sampling", d.Sampling)
 	w.line.Count("priority", int64(n.Priority))
+	if n.NoPriority && w.header.Prioritized { // an absent priority means 0
+		w.line.True("no_priority")
+	}
 	w.line.Count("strict_priority", int64(d.StrictPriority))
 	w.line.Optional("class", d.Class)
 	if d.DPRank != nil {

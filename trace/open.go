@@ -121,7 +121,7 @@ func (t *rowTrace[R]) names() string {
 	return strings.Join(names, ", ")
 }
 
-func (t *rowTrace[R]) Header() Header  { return t.header }
+func (t *rowTrace[R]) Header() Header  { return t.Report().complete(t.header) }
 func (t *rowTrace[R]) Report() *Report { return &t.report }
 
 // tally counts the tasks that a reader builds.

@@ -156,7 +156,7 @@ func primingTask(t *trace.Task, nodes []int) *trace.Task {
 		from := &t.Nodes[i]
 		n := trace.Node{
 			ID: fmt.Sprintf("%s%s%d", from.ID, tasks.PrimeMark, k), Session: from.Session, Turn: from.Turn, Line: from.Line,
-			Input: from.Input, InputTokens: from.InputTokens, OutputTokens: 1, Priority: from.Priority, Extends: none,
+			Input: from.Input, InputTokens: from.InputTokens, OutputTokens: 1, Priority: from.Priority, NoPriority: from.NoPriority, Extends: none,
 		}
 		if from.Output.Len() > 0 {
 			n.Output = from.Output.Extend(1, nil)

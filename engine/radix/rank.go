@@ -27,6 +27,7 @@ type Rank struct {
 	prefillInterval int   // prefill-free passes after each prefill
 	depth           int   // passes that may be in flight
 	grouped         bool  // one of several data-parallel ranks
+	missingPriority int   // of a request that has none
 	pricedWindow    int64 // as in [engine.Settings]
 
 	requests requestTable

@@ -24,7 +24,8 @@ const (
 
 // request is a call from its submission to its end. All lengths are in tokens.
 type request struct {
-	claim kvcache.Claim
+	claim    kvcache.Claim
+	priority int // the client's, or the one that stands for none
 
 	promptLen      int
 	maxNew         int // output limit that the scheduler sees: max_new_tokens
@@ -69,7 +70,10 @@ func isGone(q *request) bool { return q.state == gone }
 
 // newRequest registers a call. Tokens that the trace does not identify are unique to it.
 func (r *Rank) newRequest(e *engine.Request, s state) *request {
-	q := &request{Request: *e, promptLen: int(e.InputTokens), state: s, lastPass: -1}
+	q := &request{Request: *e, promptLen: int(e.InputTokens), priority: int(e.Priority), state: s, lastPass: -1}
+	if e.NoPriority {
+		q.priority = r.missingPriority
+	}
 	r.requests.add(q)
 	r.planner.setLengths(q)
 	owner := uint64(e.Row)*2 + 1
@@ -79,7 +83,7 @@ func (r *Rank) newRequest(e *engine.Request, s state) *request {
 	case q.Output != nil || q.promptLen < q.Prompt.Len():
 		q.Prompt = q.Prompt.Extend(q.promptLen, q.Output)
 	}
-	q.claim = kvcache.Claim{Content: new(kvcache.Content), Priority: int(e.Priority)}
+	q.claim = kvcache.Claim{Content: new(kvcache.Content), Priority: q.priority}
 	q.claim.Content.Set(q.Prompt, owner)
 	return q
 }

@@ -56,6 +56,7 @@ func newSGLang(r *Rank, s *engine.Settings, v version) *sglang {
 	if minFree == r.maxRunning && v.neverDrains {
 		minFree = 0
 	}
+	r.missingPriority = missingPriority(&g)
 	p := &sglang{
 		Rank: r, version: v, settings: g,
 		mixed: g.MixedChunk && chunks(s), preempts: g.Priorities && !g.DisablePreemption,

@@ -55,15 +55,28 @@ const recheckEvery = 32
 
 func (s *queueSorter) sort(queue []*request) int { return s.policy.sort(s, queue) }
 
+// missingPriority returns the priority of a request without one. It is the last in either direction, by more than
+// any threshold (Scheduler._set_or_validate_priority).
+func missingPriority(g *engine.SGLang) int {
+	const beyondAll = math.MaxInt / 2
+	switch {
+	case !g.Priorities:
+		return 0
+	case g.LowValuesFirst:
+		return beyondAll
+	}
+	return -beyondAll
+}
+
 // priority returns the priority of q such that smaller is more urgent; 0 without priorities.
 func (s *queueSorter) priority(q *request) int {
 	switch {
 	case !s.settings.Priorities:
 		return 0
 	case s.settings.LowValuesFirst:
-		return int(q.Priority)
+		return q.priority
 	}
-	return -int(q.Priority)
+	return -q.priority
 }
 
 func (s *queueSorter) byPriority(a, b *request) int {

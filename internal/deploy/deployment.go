@@ -46,8 +46,17 @@ type Deployment struct {
 	prefill         *Deployment // the partner of a decode pool, or nil
 }
 
+// Behaviour is what a server's command says of how it treats requests.
+type Behaviour struct {
+	MaxImages       *int32 `json:",omitempty"` // in a prompt; nil: no limit
+	DefaultPriority *int32 `json:",omitempty"` // of a request without one; nil: the engine's rule
+	Unpadded        bool   `json:",omitempty"` // see [latency.Deployment]
+}
+
 // Facts is what the inputs say of a real server that no key holds.
 type Facts struct {
+	Behaviour
+
 	Version string // of the engine, such as 0.19.0; "" if only its rules are known
 	// AttentionBackend is the one that its command names, or "".
 	AttentionBackend string
@@ -189,7 +198,11 @@ func (d *Deployment) MemoryUnder(e engine.Settings) (capacity.Breakdown, error) 
 }
 
 // Server returns the engine settings that a latency model needs.
-func (d *Deployment) Server() latency.Deployment { return Server(d.Engine) }
+func (d *Deployment) Server() latency.Deployment {
+	server := Server(d.Engine)
+	server.Unpadded = d.Facts.Unpadded
+	return server
+}
 
 // Server returns the engine settings that a latency model needs.
 func Server(e engine.Settings) latency.Deployment {

@@ -1,6 +1,9 @@
 package run
 
 import (
+	"math"
+
+	"github.com/reprise-sim/reprise/internal/optional"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -8,6 +11,7 @@ import (
 // fieldFindings names the policies that order requests by something that the trace lacks.
 func fieldFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
 	var byPriority []string
+	var ranking *Pool // one that has such a policy
 	for i := range p.Pools {
 		e := &p.Pools[i].Engine
 		sglang := e.Backend == "sglang"
@@ -22,6 +26,7 @@ func fieldFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
 		} {
 			if policy.applies && !p.programPrioritizes(&p.Pools[i]) {
 				byPriority = append(byPriority, policy.key)
+				ranking = &p.Pools[i]
 			}
 		}
 		if order := e.SGLang.SchedulePolicy; sglang && (order == "lpm" || order == "dfs-weight") && LengthsOnly(t) {
@@ -35,7 +40,7 @@ func fieldFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
 	err := trace.Each(t, func(task *trace.Task) error {
 		for i := range task.Nodes {
 			if n := &task.Nodes[i]; n.Kind == trace.LLM && len(seen) < 2 {
-				seen[n.Priority] = true
+				seen[ranking.PriorityLevel(n)] = true
 			}
 		}
 		return nil
@@ -46,4 +51,12 @@ func fieldFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
 		}
 	}
 	return err
+}
+
+// PriorityLevel returns a number that is equal for calls that the pool's priority scheduling would rank alike.
+func (p *Pool) PriorityLevel(n *trace.Node) int32 {
+	if n.NoPriority && p.Engine.Backend == "sglang" {
+		return optional.Or(p.Facts.DefaultPriority, math.MaxInt32)
+	}
+	return n.Priority
 }

@@ -177,7 +177,7 @@ func (s *service) newCluster(p *Pool, shared *cluster.ServiceSetup) (*cluster.Cl
 	setup := cluster.Setup{
 		Placement: s.placement(p), Router: &router,
 		BlockSize: p.Engine.BlockSize, Ledger: s.ledger, Price: p.price(), Environment: cluster.Environment(&p.Engine, p.Model, uint64(s.plan.Seed)),
-		Transfers: s.options.Transfers, Blocks: s.options.Blocks, Images: p.images(),
+		Transfers: s.options.Transfers, Blocks: s.options.Blocks, Images: p.images(), DefaultPriority: p.Facts.DefaultPriority,
 	}
 	if _, ok := setup.Placement.(routing.Scheduler); ok {
 		s.scheduled = true
@@ -204,7 +204,7 @@ func (s *service) newInstance(p *Pool, id int32) *cluster.Instance {
 	e := cluster.Equipment{
 		Rank: engine.NewInstance(&settings, int(id)), BlockSize: p.Engine.BlockSize, Model: p.Model, HostMs: p.Latency.HostUs / 1000,
 		Ledger: s.ledger, Pool: p.Role, PricesOwnPhase: rules.PricesOwnPhase, ChainsFreePasses: rules.ChainsFreePasses, Stages: settings.Stages,
-		StoreMs: p.storeMs(s.plan), FreesInStretch: p.Engine.Layout != nil, Images: p.images(),
+		StoreMs: p.storeMs(s.plan), FreesInStretch: p.Engine.Layout != nil, Images: p.images(), MaxImages: p.Facts.MaxImages,
 	}
 	if s.options.Engine != nil {
 		s.options.Engine(e.Rank)

@@ -38,6 +38,8 @@ type Setup struct {
 	Serial bool
 	// GraphTokens, if set, replaces the engine's largest CUDA graph; 0 turns graphs off.
 	GraphTokens *int
+	// Unpadded is set if only a batch of exactly a captured size runs as a graph, as by TensorRT-LLM's default.
+	Unpadded bool
 	// PromptGraphTokens, if set, is the largest pass with prompts that runs in CUDA graphs. It can only
 	// lower the limit of an engine with [Engine.Piecewise].
 	PromptGraphTokens *int
@@ -70,6 +72,7 @@ type Model struct {
 	messages     map[messageKey]*kernel.Message
 	borrowed     bool
 	twoBatches   bool
+	unpadded     bool
 	awq          awqKernel
 	usualGraph   int64 // the preset's largest CUDA graph
 	promptGraph  int64 // tokens of the largest pass with prompts that runs in graphs
@@ -110,6 +113,7 @@ func New(s Setup) (*Model, error) {
 	}
 	m.vllm = s.Engine.Family() == "vllm"
 	m.sglang = s.Engine.Family() == "sglang"
+	m.unpadded = s.Unpadded
 	m.awq = s.awqKernel()
 	m.usualGraph = int64(s.Engine.GraphTokens)
 	m.promptGraph = int64(engine.promptGraph(s.PromptGraphTokens))

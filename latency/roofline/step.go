@@ -41,7 +41,9 @@ func (m *Model) newStep(ranks []latency.Pass) step {
 		p := &ranks[i]
 		tokens := p.PrefillNew + p.DecodeNew
 		st.prompts = st.prompts || p.PrefillNew > 0
-		st.graphed = st.graphed && m.graphed(p)
+		// Unpadded ranks need equal batches, and an idle one has a dummy request (maybe_get_cuda_graph).
+		uneven := m.unpadded && max(1, p.DecodeSeqs) != max(1, ranks[0].DecodeSeqs)
+		st.graphed = st.graphed && m.graphed(p) && !uneven
 		st.largest = max(st.largest, tokens, p.Padded)
 		fewest = min(fewest, tokens)
 		sum = sum + tokens
@@ -89,6 +91,10 @@ func (m *Model) exchange(st *step) {
 }
 
 func (m *Model) graphed(p *latency.Pass) bool {
+	// Without padding, graphs exist for 1 to 32 requests and for powers of two (_generate_cuda_graph_batch_sizes).
+	if n := p.DecodeSeqs; m.unpadded && n > 32 && n&(n-1) != 0 {
+		return false
+	}
 	return m.engine.graphed(p.PrefillNew, max(p.DecodeNew, p.Padded))
 }
 
@@ -99,7 +105,7 @@ func (m *Model) paddedTokens(p *latency.Pass, st *step) int64 {
 		tokens = max(tokens, p.Padded)
 	}
 	tokens -= m.d.SkippedPrefill(p)
-	if st.graphed {
+	if st.graphed && !m.unpadded {
 		return m.engine.padded(tokens)
 	}
 	return tokens

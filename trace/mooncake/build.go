@@ -109,6 +109,7 @@ func (r *reader) node(w *row, n *trace.Node, task string, turn int, slab *trace.
 	n.InputTokens = w.input
 	n.OutputTokens = w.output
 	n.Priority = w.priority
+	n.NoPriority = !w.hasPriority
 	n.Input = r.prompt(w, n.ID, task, slab)
 	r.counts.noteClock(w)
 	if w.outputIDs != nil {

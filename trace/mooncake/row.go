@@ -24,6 +24,7 @@ type row struct {
 	session             string
 	request             string
 	priority            int32
+	hasPriority         bool
 	strict              uint32
 	class               string
 	rank                *int32
@@ -161,6 +162,7 @@ func (r *reader) value(f fields, w *row, slab *trace.Slab) {
 		w.delayMs = r.time()
 	case priorityField:
 		w.priority = int32(s.Int(math.MinInt32, math.MaxInt32, wantInt32))
+		w.hasPriority = true
 	case strictField:
 		w.strict = uint32(s.Int(0, math.MaxUint32, wantUint32))
 	case classField:

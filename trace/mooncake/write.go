@@ -25,12 +25,14 @@ type Writer struct {
 	full      bool // only full blocks get ids
 	derive    bool // ids are hashes of the content, not the trace's own ids
 
+	prioritized bool // a priority of 0 is written
+
 	rows int64
 	line jsonrow.Line
 }
 
 func newWriter(h trace.Header, out flat.Output) *Writer {
-	w := &Writer{flat: flat.Writer{Output: out, Holds: []string{"images"}}, blockSize: h.BlockSize}
+	w := &Writer{flat: flat.Writer{Output: out, Holds: []string{"images"}}, blockSize: h.BlockSize, prioritized: h.Prioritized}
 	w.derive = h.Depth == trace.Tokens || h.Extended || h.IDs == trace.IDsFile || h.IDs == trace.IDsSession
 	w.full = !w.derive && h.IDsCover == trace.CoverFull
 	if w.derive && w.blockSize == 0 {
@@ -121,7 +123,9 @@ func (w *Writer) row(u *flat.Turn) {
 	if u.Previous != nil && !u.Implied {
 		w.line.Time("delay", u.PauseMs)
 	}
-	w.line.Count("priority", int64(n.Priority))
+	if n.Priority != 0 || w.prioritized && !n.NoPriority {
+		w.line.Int("priority", int64(n.Priority))
+	}
 	if d := n.Details; d != nil {
 		images, imageTokens := n.Images()
 		w.line.Count("num_images", int64(images))

@@ -187,6 +187,7 @@ func (r *reader) readPriority(f *file, w *row) error {
 	switch {
 	case ok && n == int64(int32(n)):
 		w.priority = int32(n)
+		w.hasPriority = true
 	case f.isNamed(meaningWords[priority]):
 		return w.at.Fault(f.nameOf(priority), quote(text), "a whole number; the smaller, the more urgent")
 	default:

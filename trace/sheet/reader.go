@@ -28,6 +28,7 @@ type row struct {
 	session, model string
 	class          string
 	priority       int32
+	hasPriority    bool
 	cached         int32  // -1 if unknown
 	identity       uint64 // hash of its request id, time and counts; 0 without an id
 	request        uint64 // the same without the time
@@ -289,7 +290,7 @@ func (r *reader) Build(rows []row, t *trace.Task, slab *trace.Slab) error {
 		return nil
 	}
 	for i, run := range w.runs { // each waits for the one before
-		one := row{at: w.at, timeMs: w.timeMs, session: w.session, class: w.class, priority: w.priority, model: run.Model, input: run.Prompt, output: run.Output, cached: run.Cached, images: w.images}
+		one := row{at: w.at, timeMs: w.timeMs, session: w.session, class: w.class, priority: w.priority, hasPriority: w.hasPriority, model: run.Model, input: run.Prompt, output: run.Output, cached: run.Cached, images: w.images}
 		if i == 0 {
 			one.identity = w.identity
 			r.node(&one, t.ID, &t.Nodes[i], slab)
@@ -310,6 +311,7 @@ func (r *reader) node(w *row, id string, n *trace.Node, slab *trace.Slab) {
 	n.OutputTokens = w.output
 	n.Session = w.session
 	n.Priority = w.priority
+	n.NoPriority = !w.hasPriority
 	if w.class != "" {
 		n.Details = slab.Details()
 		n.Details.Class = w.class

@@ -90,7 +90,7 @@ func (d *diagnoser) measureCalls() error {
 		for k := range t.Nodes {
 			n := &t.Nodes[k]
 			if n.Kind == trace.LLM && len(d.priorities) < 2 {
-				d.priorities[n.Priority] = true
+				d.priorities[d.point.Plan.Pools[0].PriorityLevel(n)] = true
 			}
 			for i := range buckets {
 				if !strict || buckets[i].Holds(n.InputTokens) {

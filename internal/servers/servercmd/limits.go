@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/tidwall/gjson"
@@ -30,7 +31,7 @@ var contexts = map[string]contextFlags{
 	"sglang": {"context-length", "json-model-override-args", "SGLANG_ALLOW_OVERWRITE_LONGER_CONTEXT_LEN"},
 }
 
-// limits translates the flags that decide the context, and those that turn images and videos off.
+// limits translates the flags that decide the context, and what the front end accepts or fills in.
 func (t *translation) limits(c *Command) {
 	names := contexts[c.server.name]
 	if length := c.values["max-model-len"]; length == "auto" || length == "-1" {
@@ -48,12 +49,26 @@ func (t *translation) limits(c *Command) {
 	if positions > 0 {
 		t.set(names.overrides, positionsKey, positions)
 	}
-	if t.noMedia() && t.left["language-model-only"] == "" {
+	if t.noMedia(c) && t.left["language-model-only"] == "" {
 		t.set(mediaLimits, textOnlyKey, true)
+	}
+	if c.DefaultPriority() != nil {
+		t.take(defaultPriority)
 	}
 	if t.take(dataEncoder) == "true" {
 		t.set(dataEncoder, encoderModeKey, "data")
 	}
+}
+
+const defaultPriority = "default-priority-value"
+
+// DefaultPriority returns what SGLang's priority scheduling gives a request without a priority, or nil.
+func (c *Command) DefaultPriority() *int32 {
+	n, err := strconv.ParseInt(c.values[defaultPriority], 10, 32)
+	if err != nil {
+		return nil
+	}
+	return new(int32(n))
 }
 
 // dataEncoder is SGLang's flag for the value data of encoderModeKey.
@@ -73,20 +88,55 @@ func (c *Command) UnmodelledForImages() (names []string) {
 	return names
 }
 
-// mediaLimits is vLLM's flag for the images and videos of a prompt. Its value is JSON or, in old versions,
-// a list such as image=4.
-const mediaLimits = "limit-mm-per-prompt"
+// mediaLimits is vLLM's flag for the images and videos of a prompt, and sglangMediaLimits is SGLang's.
+const (
+	mediaLimits       = "limit-mm-per-prompt"
+	sglangMediaLimits = "limit-mm-data-per-request"
+)
 
-// noMedia takes mediaLimits, and reports whether it allows neither images nor videos.
-func (t *translation) noMedia() bool {
-	limits := t.take(mediaLimits)
+// mediaLimit returns how many items of a kind a prompt may have, or nil. The flag's value is JSON, single fields or,
+// in old versions, a list such as image=4. A limit may be an object with a count. ok is false for any other value.
+func (c *Command) mediaLimit(kind string) (limit *int32, ok bool) {
+	all := cmp.Or(c.values[mediaLimits], c.values[sglangMediaLimits], "{}")
+	field := mediaLimits + "." + kind
+	count := cmp.Or(c.values[field+".count"], c.values[field], gjson.Get(all, kind).String())
+	for item := range strings.SplitSeq(all, ",") {
+		if n, found := strings.CutPrefix(strings.TrimSpace(item), kind+"="); found {
+			count = n
+		}
+	}
+	if options := gjson.Parse(count); options.IsObject() {
+		count = options.Get("count").String()
+	}
+	if count == "" {
+		isObject := gjson.Valid(all) && gjson.Parse(all).IsObject()
+		return nil, isObject || strings.Contains(all, "=")
+	}
+	n, err := strconv.ParseUint(count, 10, 31)
+	if err != nil {
+		return nil, false
+	}
+	return new(int32(n)), true
+}
+
+// MaxImages returns the most images that the command allows in a prompt, or nil if it states no limit.
+func (c *Command) MaxImages() *int32 {
+	limit, _ := c.mediaLimit("image")
+	return limit
+}
+
+// noMedia takes the limits if they can be read, and reports whether they let vLLM leave its encoder out.
+func (t *translation) noMedia(c *Command) bool {
+	if _, ok := c.mediaLimit("image"); ok {
+		t.take(sglangMediaLimits)
+		maps.DeleteFunc(t.left, func(name, _ string) bool { return strings.HasPrefix(name, mediaLimits) })
+	}
 	none := func(kind string) bool {
-		return cmp.Or(t.left[mediaLimits+"."+kind], gjson.Get(limits, kind).Raw) == "0"
+		limit, _ := c.mediaLimit(kind)
+		return limit != nil && *limit == 0
 	}
 	onlyImages := t.model != nil && slices.Contains([]string{"gemma3", "llama4", "pixtral", "step3"}, t.model.Vision.Family)
-	off := none("image") && (onlyImages || none("video"))
-	maps.DeleteFunc(t.left, func(name, _ string) bool { return strings.HasPrefix(name, mediaLimits+".") })
-	return off
+	return c.server.name == "vllm" && none("image") && (onlyImages || none("video"))
 }
 
 // ropeScaling is the flag with which older versions of vLLM, and so many model cards, override that field.

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/optional"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
@@ -42,6 +43,38 @@ func TestLimitsAreReadAsTheServerReadsThem(t *testing.T) {
 		}
 		if text := strings.Join(append(got, read.Unmodelled...), " "); text != want {
 			t.Errorf("%s:\n%s, want %s", command, text, want)
+		}
+	}
+}
+
+func TestALimitOnImagesIsReadOrNamed(t *testing.T) {
+	const vllm, none = "vllm serve m --limit-mm-per-prompt", -1
+	for _, c := range []struct {
+		command string
+		want    int32
+		named   bool
+	}{
+		{command: vllm + ` '{"image": 1}'`, want: 1},
+		{command: vllm + ` '{"image": {"count": 2, "width": 512}}'`, want: 2},
+		{command: vllm + `.image 3`, want: 3},
+		{command: vllm + `.image.count 4`, want: 4},
+		{command: vllm + ` video=1,image=5`, want: 5},
+		{command: vllm + ` '{"image": 0}'`, want: 0},
+		{command: vllm + ` '{"video": 1, "image": {"width": 512}}'`, want: none},
+		{command: vllm + ` '{"image": -1}'`, want: none, named: true},
+		{command: vllm + ` "$LIMITS"`, want: none, named: true},
+		{command: `sglang serve --model-path m --limit-mm-data-per-request '{"image": 6}'`, want: 6},
+	} {
+		command, err := parseOne(c.command, nil)
+		if err != nil {
+			t.Fatal(c.command, err)
+		}
+		read, err := command.Translate(nil)
+		if err != nil {
+			t.Fatal(c.command, err)
+		}
+		if got := optional.Or(command.MaxImages(), none); got != c.want || (len(read.Unmodelled) > 0) != c.named {
+			t.Errorf("%s: %d images, unmodelled %v: want %d", c.command, got, read.Unmodelled, c.want)
 		}
 	}
 }

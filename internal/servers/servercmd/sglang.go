@@ -91,6 +91,8 @@ var sglang = &server{
 		{names: "num-reserved-decode-tokens", kind: integer, key: "engine.sglang.num_reserved_decode_tokens"},
 		{names: "enable-priority-scheduling", kind: toggle, key: "engine.sglang.enable_priority_scheduling"},
 		{names: "schedule-low-priority-values-first", kind: toggle, key: "engine.sglang.schedule_low_priority_values_first"},
+		{names: defaultPriority, kind: integer},
+		{names: sglangMediaLimits},
 		{names: "disable-priority-preemption", kind: toggle, key: "engine.sglang.disable_priority_preemption"},
 		{names: "priority-scheduling-preemption-threshold", kind: integer, key: "engine.sglang.priority_scheduling_preemption_threshold"},
 
@@ -120,7 +122,7 @@ var sglang = &server{
 			chat-template hf-chat-template-name completion-template default-chat-template-kwargs reasoning-parser tool-call-parser
 			tool-server grammar-backend constrained-json-whitespace-pattern sampling-defaults preferred-sampling-params random-seed
 			tokenizer-path tokenizer-mode tokenizer-backend tokenizer-worker-num detokenizer-worker-num revision
-			load-format model-loader-extra-config download-dir limit-mm-data-per-request mm-process-config
+			load-format model-loader-extra-config download-dir mm-process-config
 			hicache-storage-backend-extra-config disaggregation-bootstrap-port disaggregation-ib-device`),
 		// These add or save one small collective in a layer of decode context parallelism.
 		harmless(word, `dcp-comm-backend`),

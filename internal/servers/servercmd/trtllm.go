@@ -5,6 +5,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/servers/script"
@@ -84,11 +85,20 @@ func defaultsTRTLLM(t *translation) {
 		assume("engine.max_num_seqs", "2048")
 	}
 	if !slices.ContainsFunc(t.Unmodelled, holdsOptions) { // the measured servers had larger graphs in their files
-		assume(graphKey, "128")
+		assume(graphKey, strconv.Itoa(trtllmLargestGraph))
 	}
 	if t.model != nil && slices.ContainsFunc(t.model.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil }) {
 		assume("engine.enable_prefix_caching", "false")
 	}
+}
+
+const trtllmLargestGraph = 128 // requests
+
+// Unpadded reports whether the server has CudaGraphConfig's default, which pads no batch. Another largest graph
+// than the default needs an options file too, and such files turn enable_padding on.
+func (c *Command) Unpadded(largestGraph *int) bool {
+	hasDefaultSize := largestGraph != nil && *largestGraph == trtllmLargestGraph
+	return c.server == trtllm && !c.UnreadOptions() && hasDefaultSize
 }
 
 // UnreadOptions reports whether the command has options, in a file or by their paths, that may replace

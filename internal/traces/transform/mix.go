@@ -90,6 +90,7 @@ func (m *mixture) header(labels []string) error {
 		h.Tokenizer = ifSame(h.Tokenizer, o.Tokenizer)
 		h.Template = ifSame(h.Template, o.Template)
 		h.Depth = max(h.Depth, o.Depth)
+		h.Prioritized = h.Prioritized || o.Prioritized
 		h.Extended = h.Extended || o.Extended
 		h.Incomplete = cmp.Or(h.Incomplete, o.Incomplete)
 		h.Doubt = cmp.Or(h.Doubt, o.Doubt)

@@ -63,7 +63,9 @@ func (c *content) fillCall(n *trace.Node, it *item) (err error) {
 	}
 	call := c.loader.Text(it.call)
 	n.Details.Sampling = call.Sampling
-	n.Priority = int32(min(max(gjson.GetBytes(call.Sampling, "priority").Int(), math.MinInt32), math.MaxInt32))
+	priority := gjson.GetBytes(call.Sampling, "priority")
+	n.NoPriority = priority.Type == gjson.Null
+	n.Priority = int32(min(max(priority.Int(), math.MinInt32), math.MaxInt32))
 	n.Details.Messages, err = c.text(it, call)
 	return err
 }

@@ -133,6 +133,8 @@ type Call struct {
 	Other map[string]string `json:"other,omitempty"`
 	Tape  *Tape             `json:"tape,omitempty"`
 	line  span
+
+	hasPriority bool // what an outline keeps of Sampling
 }
 
 // Who is a call's identity as stated by the client.

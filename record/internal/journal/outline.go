@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/tidwall/gjson"
@@ -72,6 +73,7 @@ func (d *decoder) outline(line []byte, at int64) (e Entry, ok bool) {
 		ids, c.line = c.IDs, here
 		c.Talk.outline()
 		c.ChunkIDs = nil
+		c.hasPriority = gjson.GetBytes(c.Sampling, "priority").Type != gjson.Null
 		c.Sampling = nil
 		c.Metrics = nil
 		c.Other = nil
@@ -117,4 +119,9 @@ func (t *Talk) outline() {
 	for i := range t.Tools {
 		t.Tools[i].Args = nil
 	}
+}
+
+// Prioritized reports whether any call was sent with a priority.
+func (j *Journal) Prioritized() bool {
+	return slices.ContainsFunc(j.Entries, func(e Entry) bool { return e.Call != nil && e.Call.hasPriority })
 }

@@ -114,6 +114,7 @@ func (p *Pass) MooncakeCall(id string, v jsonrow.Value) trace.Node {
 		n.InputTokens = input.Tokens()
 	}
 	n.Session, n.Priority = v.Opt("session_id").Text(), int32(v.Opt("priority").Int(math.MinInt32, math.MaxInt32))
+	n.NoPriority = !v.Opt("priority").Exists()
 	p.Prompt(&n, ids)
 	n.Output = p.Tokens(v.Opt("output_token_ids"), n.OutputTokens)
 	d := p.Details(&n)
