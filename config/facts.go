@@ -5,6 +5,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/optional"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -27,11 +28,14 @@ func (s servers) facts(job metrics.Pool) (f deploy.Facts) {
 
 func (s servers) behaviour(job metrics.Pool) (b deploy.Behaviour) {
 	command := s.commandFor(job)
+	// Other graphs than TensorRT-LLM's default need an options file, and those of the measured servers pad.
+	hasOptions := command != nil && command.UnreadOptions()
+	hasDefaultGraphs := optional.Or(s.c.Latency.GraphTokens, 0) == servercmd.TRTLLMLargestGraph
+	b.Unpadded = s.c.Engine.Backend == "trtllm" && hasDefaultGraphs && !hasOptions
 	if command == nil {
 		return b
 	}
 	b.MaxImages = command.MaxImages()
-	b.Unpadded = command.Unpadded(s.c.Latency.GraphTokens)
 	if s.c.Engine.SGLang.Priorities {
 		b.DefaultPriority = command.DefaultPriority()
 	}

@@ -51,7 +51,7 @@ type Settings struct {
 	EncoderMode      string   `yaml:"mm_encoder_tp_mode,omitempty" json:"mm_encoder_tp_mode,omitempty" doc:"whether tensor parallelism divides the image encoder (weights) or the images (data)" empty:"weights"`
 	FeatureTransport string   `yaml:"mm_feature_transport,omitempty" json:"mm_feature_transport,omitempty" doc:"SGLang: how preprocessed images reach the scheduler: cpu, cuda_ipc or cuda_vmm" empty:"the engine's choice"`
 
-	GraphTokens   *int   `yaml:"max_cudagraph_capture_size,omitempty" json:"max_cudagraph_capture_size,omitempty" when:"model roofline" doc:"the largest CUDA graph, in tokens under vLLM and otherwise in requests; 0: none, as with --enforce-eager" empty:"that of latency.engine"`
+	GraphTokens   *int   `yaml:"max_cudagraph_capture_size,omitempty" json:"max_cudagraph_capture_size,omitempty" when:"model roofline" doc:"the largest CUDA graph, in tokens under vLLM and otherwise in requests; 0: none, as with --enforce-eager; 128 under trtllm: its default graphs, without padding" empty:"that of latency.engine"`
 	MoEBackend    string `yaml:"moe_backend,omitempty" json:"moe_backend,omitempty" when:"model roofline" doc:"the experts' kernel on data-centre Blackwell: trtllm, cutlass, triton, marlin, or trtllm_mxfp8 for MXFP4 weights with FP8 activations" empty:"the engine's choice"`
 	LinearBackend string `yaml:"linear_backend,omitempty" json:"linear_backend,omitempty" when:"model roofline" doc:"the kernel for int4 weights: marlin, or awq for the slow one that --quantization awq selects in SGLang and old vLLM" empty:"marlin"`
 

@@ -85,21 +85,15 @@ func defaultsTRTLLM(t *translation) {
 		assume("engine.max_num_seqs", "2048")
 	}
 	if !slices.ContainsFunc(t.Unmodelled, holdsOptions) { // the measured servers had larger graphs in their files
-		assume(graphKey, strconv.Itoa(trtllmLargestGraph))
+		assume(graphKey, strconv.Itoa(TRTLLMLargestGraph))
 	}
 	if t.model != nil && slices.ContainsFunc(t.model.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil }) {
 		assume("engine.enable_prefix_caching", "false")
 	}
 }
 
-const trtllmLargestGraph = 128 // requests
-
-// Unpadded reports whether the server has CudaGraphConfig's default, which pads no batch. Another largest graph
-// than the default needs an options file too, and such files turn enable_padding on.
-func (c *Command) Unpadded(largestGraph *int) bool {
-	hasDefaultSize := largestGraph != nil && *largestGraph == trtllmLargestGraph
-	return c.server == trtllm && !c.UnreadOptions() && hasDefaultSize
-}
+// TRTLLMLargestGraph is the default of CudaGraphConfig, in requests. That default pads no batch.
+const TRTLLMLargestGraph = 128
 
 // UnreadOptions reports whether the command has options, in a file or by their paths, that may replace
 // [Translation.Defaults].
