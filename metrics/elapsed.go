@@ -29,8 +29,8 @@ type Percentiles [len(percents)]float64
 func (t *Tally) elapsed(s *Summary) (e *Elapsed, err error) {
 	m := &t.measured
 	perSecond := func(n int64) float64 { return ratio(float64(n), (m.until(t.elapsedMs)-m.StartMs)/1000) }
-	e = &Elapsed{Ms: t.elapsedMs, RequestRate: perSecond(m.Calls - m.Lost), GoodRate: math.NaN(),
-		InputRate: perSecond(m.inputTokens), OutputRate: perSecond(m.outputTokens)}
+	e = &Elapsed{Ms: t.elapsedMs, RequestRate: perSecond(m.Calls - m.Lost), GoodRate: math.NaN()}
+	e.InputRate, e.OutputRate, _ = m.tokenRates(t.elapsedMs)
 	if s.Accounting.Offered == s.Accounting.Rejected {
 		e.Ms = math.NaN()
 	}

@@ -95,6 +95,8 @@ type measuring struct {
 	inputTokens, outputTokens int64 // tokens of completed calls
 	cachedFirst, cachedMax    int64
 	good, goodTokens          int64 // with clipped calls
+
+	produced production // only with a window
 }
 
 type bucketGaps struct {
@@ -156,6 +158,9 @@ func (t *Tally) sample(r *Row) error {
 	m := &t.measured
 	c := t.classOf(r)
 	t.opening.see(r)
+	if m.window != nil && (r.Status == Completed || m.isCutOff(r)) {
+		m.produced.add(r, m.window)
+	}
 	if r.Status != Completed {
 		lost := m.Lost
 		m.lose(r)
@@ -209,11 +214,16 @@ func (m *measuring) lose(r *Row) {
 	case m.window != nil && r.ArrivalMs > m.window.endMs():
 	case m.warmingUp(r.EndMs):
 		m.earlyMs = append(m.earlyMs, r.ArrivalMs)
-	case r.Reason == TimeCap && (m.timed != nil && r.EndMs >= m.timed.CutOffMs || m.window != nil && r.EndMs >= m.window.endMs()):
+	case m.isCutOff(r):
 		m.cutOffMs = append(m.cutOffMs, r.EndMs-r.ArrivalMs)
 	default:
 		m.Lost++
 	}
+}
+
+// isCutOff reports whether a call was still open at the planned end of the run.
+func (m *measuring) isCutOff(r *Row) bool {
+	return r.Reason == TimeCap && (m.timed != nil && r.EndMs >= m.timed.CutOffMs || m.window != nil && r.EndMs >= m.window.endMs())
 }
 
 // complete counts a call that completed inside the window.

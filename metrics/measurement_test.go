@@ -58,7 +58,7 @@ func TestFiguresCoverTheWindowAndCountLostCalls(t *testing.T) {
 	const inside = `measured.start_ms=1000 measured.end_ms=3000 measured.calls=3 measured.lost=1 measured.good=2 measured.clipped=0
 		num_ttft_samples=2 max_ttft_ms=30 tasks.max_ttft_ms=30 per_bucket.0.max_ttft_ms=30 per_instance.0.mean_ttft_ms=20
 		num_e2e_latency_samples=2 num_itl_samples=3 max_itl_ms=300 min_itl_ms=10 request_throughput_rps=1 goodput_request_throughput_rps=1
-		output_throughput_tok_s=2.5 median_ttft_with_failures_ms=30 p99_tpot_with_failures_ms=null completed_requests=5`
+		input_throughput_tok_s=10 median_ttft_with_failures_ms=30 p99_tpot_with_failures_ms=null completed_requests=5`
 	for name, c := range map[string]struct {
 		window      Window
 		notReleased map[Reason]int64

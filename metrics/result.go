@@ -110,13 +110,14 @@ func (t *Tally) throughput(s *Summary) {
 	m := &t.measured
 	perSecond := func(n int64) float64 { return ratio(float64(n), (m.EndMs-m.StartMs)/1000) }
 	s.RequestRate = perSecond(m.Calls - m.Lost)
-	s.InputRate = perSecond(m.inputTokens)
-	s.OutputRate = perSecond(m.outputTokens)
-	s.TotalRate = perSecond(m.inputTokens + m.outputTokens)
+	s.InputRate, s.OutputRate, s.TotalRate = m.tokenRates(s.DurationMs)
 	s.ReuseRatio = ratio(float64(m.cachedMax), float64(m.inputTokens))
 	s.FirstReuse = ratio(float64(m.cachedFirst), float64(m.inputTokens))
 	if t.setup.SLA != nil {
 		s.Goodput = &Goodput{*t.setup.SLA, t.good, perSecond(m.good), perSecond(m.goodTokens)}
+		if m.Windowed && m.outputTokens > 0 { // only the calls that have ended can be judged, and stand for all
+			s.Goodput.OutputRate = s.OutputRate * (float64(m.goodTokens) / float64(m.outputTokens))
+		}
 	}
 }
 

@@ -61,7 +61,7 @@ const (
 // Rates are the figures where higher is better.
 var Rates = []Measure{
 	{Key: outputThroughput, Label: "output throughput", Unit: "tok/s", Summary: summarykey.OutputThroughput, Common: true,
-		Definition: "output tokens of completed requests ÷ time to the last completion"},
+		Definition: "output tokens of completed requests ÷ time to the last completion; in a window, those produced in it ÷ its length"},
 	{Key: requestThroughput, Label: "request throughput", Unit: "req/s", Summary: summarykey.RequestThroughput,
 		Definition: "completed requests ÷ time to the last completion"},
 	{Key: goodput, Label: "goodput", Unit: "req/s", Summary: summarykey.Goodput,

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/lists"
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 )
@@ -114,11 +115,23 @@ func (r *run) drawRates(draws *stats.Draws, stretch []uint8) {
 	for k := range due {
 		due[k] += served[k] + float64(r.unlisted)/stats.Stretches
 	}
-	r.figures[variant{key: outputThroughput}] = draws.Ratio(column("output_tokens"), ms)
+	r.figures[variant{key: outputThroughput}] = draws.Ratio(r.asProduced(column("output_tokens")), ms)
 	r.figures[variant{key: requestThroughput}] = draws.Ratio(served, ms)
 	r.figures[variant{key: goodput}] = draws.Ratio(good, ms)
 	r.figures[variant{key: attainment}] = draws.Ratio(good, due)
 	r.figures[variant{key: cacheHits}] = draws.Ratio(column("cached_tokens"), column("input_tokens"))
+}
+
+// asProduced scales the output tokens of the requests that ended in a window to those that were produced in it,
+// which the summary's rate counts.
+func (r *run) asProduced(tokens stats.Totals) stats.Totals {
+	produced := r.Figure(summarykey.OutputThroughput) * (r.EndMs - r.StartMs) / 1000
+	if ended := lists.Sum(tokens[:]); r.Windowed && produced > 0 && ended > 0 {
+		for k := range tokens {
+			tokens[k] *= produced / ended
+		}
+	}
+	return tokens
 }
 
 // withinTargets marks the requests that were served in full and meet all latency targets of their class.
