@@ -47,7 +47,7 @@ func (b *barrier) cost(pricer latency.Pricer, ranks []latency.Pass) (latency.Dur
 			slowestMs = ms
 		}
 	}
-	b.waitMs += waitMs(len(ranks), slowestMs, sumMs)
+	b.waitMs += waitMs(len(ranks), slowestMs, sumMs, step.Ms())
 	return step, nil
 }
 
@@ -72,18 +72,28 @@ func (b *barrier) decodes(m latency.Model, s *engine.Stretch, dst []float64) err
 			}
 		}
 	}
+	slowest := own
+	copy(slowest, dst)
+	if _, grouped := m.(latency.Grouped); grouped {
+		if err := latency.StepDecodes(m, ranks, dst); err != nil {
+			return err
+		}
+	}
 	for i := range sums {
-		sums[i] = waitMs(len(ranks), dst[i], sums[i])
+		sums[i] = waitMs(len(ranks), slowest[i], sums[i], dst[i])
 	}
 	b.planned = sums
-	if _, grouped := m.(latency.Grouped); grouped {
-		return latency.StepDecodes(m, ranks, dst)
-	}
 	return nil
 }
 
-func waitMs(ranks int, slowestMs, sumMs float64) float64 {
-	return max(0, float64(float64(ranks)*slowestMs)-sumMs)
+// waitMs returns how long all ranks wait in a step, given the longest and the sum of their times alone. A time alone
+// has the expert layers of a group in which all ranks have that work. The step can thus be shorter, and the wait with it.
+func waitMs(ranks int, slowestMs, sumMs, stepMs float64) float64 {
+	ms := max(0, float64(float64(ranks)*slowestMs)-sumMs)
+	if stepMs < slowestMs {
+		return ms * stepMs / slowestMs
+	}
+	return ms
 }
 
 // commit counts the waits of the first n planned steps.

@@ -59,9 +59,13 @@ func (m *meter) judgeLockStep(s *metrics.Summary) (found metrics.Findings) {
 	if !(nearMs > 0) || ratio < leastRatio {
 		return nil
 	}
+	change := "more"
+	if s.RankWait != nil { // in a convoy, DP ranks compute their prompts at once instead of waiting for each other's
+		change = "fewer"
+	}
 	if m.isStaggered() {
 		found.Add("lock_step", "The slots opened one after the other but fell into step, because their outputs are about equally long: they start together %.1f times as often as by chance. "+
-			"A fleet may serve far more requests whose outputs vary.", ratio)
+			"A fleet may serve far %s requests whose outputs vary.", ratio, change)
 		return found
 	}
 	repeated := "one " + m.task()
@@ -69,6 +73,6 @@ func (m *meter) judgeLockStep(s *metrics.Summary) (found metrics.Findings) {
 		repeated = human.Plural(tasks, m.task()) + " with about the same output tokens"
 	}
 	found.Add("lock_step", "The users fell into step, because they repeat %s: they start together %.0f times as often as by chance. "+
-		"A fleet may serve far more users whose outputs vary: record more tasks, with outputs of real lengths.", repeated, ratio)
+		"A fleet may serve far %s users whose outputs vary: record more tasks, with outputs of real lengths.", repeated, ratio, change)
 	return found
 }
