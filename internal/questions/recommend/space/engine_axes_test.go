@@ -64,7 +64,8 @@ func TestADeploymentKeepsItsBudgetBesideThoseForEachRank(t *testing.T) {
 	for _, h := range lists.Where(sp.shapes, func(h *Shape) bool { return h.pools[0].Layout() == sp.shapes[0].pools[0].Layout() }) {
 		budgets = append(budgets, h.pools[0].TokenBudget())
 	}
-	if want := []int{8192, 2048, 32768}; !slices.Equal(budgets, want) || sp.shapes[0].changes != 0 {
+	// The layout comes with and without CUDA graphs for prompts.
+	if want := slices.Repeat([]int{8192, 2048, 32768}, 2); !slices.Equal(budgets, want) || sp.shapes[0].changes != 0 {
 		t.Errorf("budgets %v, want %v; today's shape has %d changes", budgets, want, sp.shapes[0].changes)
 	}
 }

@@ -20,6 +20,7 @@ import (
 type layout struct {
 	tp, dp, ep, pp, dcp int
 	deepEP, uncached    bool // see [layoutSearch.withOverrides]
+	eagerPrefill        bool // likewise
 	noCopies            bool // it drops the redundant experts of the user's server
 }
 
@@ -45,6 +46,9 @@ func (l layout) label(axis string) string {
 	if l.deepEP {
 		label += deepEPLabel
 	}
+	if l.eagerPrefill {
+		label += eagerPrefillLabel
+	}
 	if l.uncached {
 		label += uncachedLabel
 	}
@@ -60,6 +64,9 @@ func (l layout) assignments(section string) (list []keys.Assignment) {
 	}
 	if l.deepEP {
 		list = append(list, Assign(tunable.In(section, launch.ExchangeKey), work.DeepEP.String()))
+	}
+	if l.eagerPrefill {
+		list = append(list, Assign(tunable.In(section, prefillGraphKey), 0))
 	}
 	if l.uncached {
 		list = append(list, Assign(tunable.In(section, cachingKey), false))

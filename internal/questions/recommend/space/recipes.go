@@ -16,11 +16,13 @@ import (
 // gives the layouts of the search the same overrides.
 
 const (
-	cachingKey = "engine.enable_prefix_caching"
+	cachingKey      = "engine.enable_prefix_caching"
+	prefillGraphKey = "latency.max_prefill_cudagraph_size"
 
 	// These end the label of a layout that has the override.
-	deepEPLabel   = " DeepEP"
-	uncachedLabel = " no prefix cache"
+	deepEPLabel       = " DeepEP"
+	eagerPrefillLabel = " no prefill graphs"
+	uncachedLabel     = " no prefix cache"
 )
 
 // medianPrompts returns how many prompts of the median length the KV cache of a rank holds.
@@ -58,8 +60,8 @@ func (s *Scope) withSmallerGraphs(b *config.Base, role metrics.Pool, plain *star
 	return nil
 }
 
-// withOverrides adds to the layouts of SGLang a copy with DeepEP where that brings faster kernels, and a copy
-// without prefix caching where recurrent states cap the batch.
+// withOverrides adds to the layouts of SGLang a copy with DeepEP where that brings faster kernels, a copy without
+// CUDA graphs for prompts where those pad the ranks, and a copy without prefix caching where recurrent states cap the batch.
 func (y *layoutSearch) withOverrides(list []layout) []layout {
 	if y.base.Written().Engine.Backend != "sglang" {
 		return list
@@ -67,6 +69,13 @@ func (y *layoutSearch) withOverrides(list []layout) []layout {
 	for _, l := range list {
 		if l.dp > 1 && !y.base.Mentions(launch.ExchangeKey) && y.startsWith(l, (*run.Pool).GainsByDeepEP) {
 			l.deepEP = true
+			list = append(list, l)
+		}
+	}
+	mayDropGraphs := y.role != metrics.DecodePool && !setsAnywhere(y.base, prefillGraphKey)
+	for _, l := range list {
+		if l.dp > 1 && mayDropGraphs && y.startsWith(l, y.padsPrefills) {
+			l.eagerPrefill = true
 			list = append(list, l)
 		}
 	}
@@ -87,6 +96,13 @@ func (y *layoutSearch) withOverrides(list []layout) []layout {
 func (y *layoutSearch) startsWith(l layout, has func(*run.Pool) bool) bool {
 	f := y.startUpOf(l)
 	return f.err == nil && has(f.pool(y.role))
+}
+
+// padsPrefills reports whether DP ranks compute prompts in CUDA graphs. A graph has one size on all ranks, so each
+// then computes as many tokens as the rank with the longest prompt.
+func (y *layoutSearch) padsPrefills(p *run.Pool) bool {
+	setup, err := y.base.Loader().Setup(p.Latency, p.Server())
+	return err == nil && setup.PromptGraphTokens != nil && *setup.PromptGraphTokens > 0
 }
 
 // statesCapBatch reports whether a rank runs out of recurrent states before it runs out of sequences or KV cache.
