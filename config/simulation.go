@@ -156,7 +156,7 @@ func (s *Simulation) prepare(ctx context.Context, o *Options) error {
 	if err := s.sampleLog(&options); err != nil {
 		return err
 	}
-	s.run, err = run.New(plan, s.trace, options)
+	s.run, err = run.NewContext(ctx, plan, s.trace, options)
 	return err
 }
 

@@ -20,6 +20,9 @@ func (s *Speculation) add(b *Bursts) {
 type RankWait struct {
 	Ms    float64 `json:"total_ms"` // over all ranks and steps
 	Share float64 `json:"share"`    // fraction of ranks × time in steps
+	// InStepRate is the output tokens per second with equal requests that start together, as in a benchmark. It is
+	// 0 unless the ranks mostly wait in a closed loop of assumed traffic.
+	InStepRate float64 `json:"in_step_output_tok_s,omitempty"`
 }
 
 // engines fills in the speculation and rank-wait metrics.
@@ -36,7 +39,7 @@ func (t *Tally) engines(s *Summary, uses []Use) {
 		}
 	}
 	if rankMs > 0 {
-		s.RankWait = &RankWait{waitMs, waitMs / rankMs}
+		s.RankWait = &RankWait{Ms: waitMs, Share: waitMs / rankMs}
 	}
 }
 
@@ -51,8 +54,11 @@ func engineFacts(s *Summary) (facts [][2]string) {
 			figure(s.AcceptanceLength), p.Accepted, p.Drafted)})
 	}
 	if w := s.RankWait; w != nil {
-		facts = append(facts, [2]string{"DP ranks", fmt.Sprintf("waited %s s for the slowest one, %s %% of their time in steps",
-			figure(w.Ms/1000), figure(100*w.Share))})
+		line := fmt.Sprintf("waited %s s for the slowest one, %s %% of their time in steps", figure(w.Ms/1000), figure(100*w.Share))
+		if w.InStepRate > 0 {
+			line += fmt.Sprintf("; equal requests that start together, as in a benchmark, give %s output tok/s", figure(w.InStepRate))
+		}
+		facts = append(facts, [2]string{"DP ranks", line})
 	}
 	return facts
 }

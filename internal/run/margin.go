@@ -160,6 +160,8 @@ type pressure struct {
 
 	shares []float64 // the like, in even windows from the first arrival and summed over the buckets
 
+	serviceMs float64 // from admission to end, summed over the calls
+
 	firstMs float64 // the first arrival
 	late    [lateSteps]int
 }
@@ -170,6 +172,8 @@ type bucketPressure struct {
 
 	fromMs, toMs float64
 	busyMs       float64 // the time for which the requests would occupy the whole bucket
+
+	allBusyMs float64 // the like, of all windows
 }
 
 const pressureWindowMs, mostWindows = 30_000, 7 * 24 * 120
@@ -217,6 +221,8 @@ func (p *pressure) add(r *metrics.Row) {
 	held := 1/b.seqs + float64(r.InputTokens+r.OutputTokens)/b.tokens
 	busyMs := (r.FirstMs-r.AdmitMs)/b.prefillRanks + float64(held*(r.EndMs-r.AdmitMs))
 	b.busyMs += busyMs
+	b.allBusyMs += busyMs
+	p.serviceMs += r.EndMs - r.AdmitMs
 	window := int(min((r.ArrivalMs-p.firstMs)/pressureWindowMs, mostWindows))
 	p.shares = append(p.shares, make([]float64, max(0, window+1-len(p.shares)))...)
 	p.shares[window] += busyMs / pressureWindowMs
@@ -235,6 +241,12 @@ func (p *pressure) light(factor float64) bool {
 		peak = max(peak, p.buckets[i].share())
 	}
 	return factor*peak < margin
+}
+
+// mayBeFull reports whether the requests took so much of some bucket, on average, that it may be at its capacity.
+func (p *pressure) mayBeFull() bool {
+	const share = 0.6
+	return slices.ContainsFunc(p.buckets, func(b bucketPressure) bool { return b.allBusyMs > share*max(0, b.toMs-p.firstMs) })
 }
 
 // hopeless reports whether a twentieth of the requests would still wait long if the whole run went

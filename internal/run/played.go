@@ -19,7 +19,7 @@ type Playing struct {
 // Play returns what a run of the plan plays. It simulates only if the slowdown has a bound, or if the
 // run repeats its trace, because the number of rounds then depends on its speed.
 func Play(ctx context.Context, p *Plan, t trace.Trace) (played Playing, err error) {
-	s, err := New(p, t, Options{Workers: 1, rowsOnly: true})
+	s, err := NewContext(ctx, p, t, Options{Workers: 1, rowsOnly: true})
 	if err != nil {
 		return played, err
 	}

@@ -28,8 +28,11 @@ type Options struct {
 	Workers  int           // goroutines that advance instances; 0: GOMAXPROCS
 	Stepwise bool          // disable running ahead and visit every instant, for tests
 	// Margin repeats a run that may be near its capacity with other pass times, to tell whether its ranges apply.
-	// Without it, they are marked as unchecked.
+	// Without it, they are marked as unchecked. It also allows the run behind [metrics.RankWait].InStepRate.
 	Margin bool
+	// Lasting says that the load stands for one that never ends. Near the throughput of the full fleet, which a
+	// second run measures, it then counts as saturated.
+	Lasting bool
 	// Memory, if it is known, refuses a load that is sure to need more. A trial that may be aborted has none.
 	Memory memory.Limit
 

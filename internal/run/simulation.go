@@ -34,6 +34,11 @@ type inputs struct {
 
 // New builds a simulation. An error means that the plan or the trace is invalid.
 func New(p *Plan, t trace.Trace, o Options) (*Simulation, error) {
+	return NewContext(context.Background(), p, t, o)
+}
+
+// NewContext is [New] with a context, which can cut short the pilot run of a closed loop.
+func NewContext(ctx context.Context, p *Plan, t trace.Trace, o Options) (*Simulation, error) {
 	given := inputs{p, t}
 	p, err := p.withReplicas(t)
 	if err != nil {
@@ -44,7 +49,7 @@ func New(p *Plan, t trace.Trace, o Options) (*Simulation, error) {
 		return nil, err
 	}
 	s := &Simulation{service: service, given: given}
-	if err := s.prepare(t); err != nil {
+	if err := s.prepare(ctx, t); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
 	return s, nil
@@ -53,7 +58,7 @@ func New(p *Plan, t trace.Trace, o Options) (*Simulation, error) {
 // Rows runs a plan for the observers in o alone: it writes no files and spends nothing on a summary.
 func Rows(ctx context.Context, p *Plan, t trace.Trace, o Options) (simulate.End, error) {
 	o.Draft, o.rowsOnly = nil, true
-	s, err := New(p, t, o)
+	s, err := NewContext(ctx, p, t, o)
 	if err != nil {
 		return simulate.End{}, err
 	}
@@ -70,12 +75,12 @@ func Rows(ctx context.Context, p *Plan, t trace.Trace, o Options) (simulate.End,
 }
 
 // prepare builds all components, running cheap checks first.
-func (s *Simulation) prepare(t trace.Trace) (err error) {
+func (s *Simulation) prepare(ctx context.Context, t trace.Trace) (err error) {
 	p := s.plan
 	s.asked = p.Arrival
 	derivesWindow := p.Window.Seconds == nil
 	if p.Assumed != nil {
-		t, err = p.drawAssumed()
+		t, err = p.drawAssumed(s.measureTurn(ctx))
 		if err != nil {
 			return err
 		}
@@ -134,8 +139,9 @@ func (s *Simulation) prepare(t trace.Trace) (err error) {
 }
 
 // drawAssumed returns the calls of assumed traffic, and makes the run's own copy of a plan play them.
-func (p *Plan) drawAssumed() (trace.Trace, error) {
+func (p *Plan) drawAssumed(turnS float64) (trace.Trace, error) {
 	p.Assumed = new(*p.Assumed) // the draw may change it
+	p.Assumed.TurnS = turnS
 	if assumed.IsJob(&p.Arrival) || assumed.IsBenchmark(&p.Arrival, p.Window, p.Limits) {
 		return p.Assumed.Job(*p.Limits.Requests, uint64(p.Seed))
 	}
@@ -227,6 +233,12 @@ func (s *Simulation) Run(ctx context.Context) (r *Result, err error) {
 			}
 		}
 		priceSteadyLoad(r.Summary, r.ClockMs)
+		if s.options.Margin && !r.Info.Interrupted {
+			s.measureInStep(ctx, r.Summary)
+		}
+		if s.options.Lasting && !r.Info.Interrupted {
+			err = cmp.Or(err, s.checkCapacity(ctx, r.Summary))
+		}
 		s.expect(ctx, r)
 		if !r.Info.Interrupted {
 			r.Summary.Meets = meets(r.Summary, s.plan.SLA)

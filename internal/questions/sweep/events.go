@@ -80,7 +80,7 @@ func (l *Lab) tellCandidate(ctx context.Context, p *Point, t *study.Trial) {
 	switch {
 	case p.Opposite != "":
 		row.Purpose = study.Assuming
-	case p.longer:
+	case p.Longer:
 		row.Purpose = cmp.Or(row.Purpose, study.Confirming)
 	default:
 		row.Purpose = cmp.Or(row.Purpose, study.Searching)

@@ -54,8 +54,9 @@ type Point struct {
 	Opposite string `json:",omitzero"`
 	// Margin is set if a second run decides whether the load is too near the capacity for error ranges.
 	Margin bool `json:",omitzero"`
+	// Longer is set if its traffic is a [Repetition], which stands for a load that never ends.
+	Longer bool `json:",omitzero"`
 
-	longer      bool // its traffic is a [Repetition]
 	resolved    config.Point
 	trace       trace.Trace
 	traceDigest string
@@ -120,7 +121,7 @@ func (l *Lab) runBy(ctx context.Context, outcome func(context.Context, trial.Spe
 		return Refusal(err), input.Unchanged()
 	}
 	target := l.Target
-	spec := trial.Spec{Plan: p.Plan, Trace: p.trace, Target: &target, Abort: abort, Today: p.Today, Margin: p.Margin, Variation: p.Variation, Digest: digest,
+	spec := trial.Spec{Plan: p.Plan, Trace: p.trace, Target: &target, Abort: abort, Today: p.Today, Margin: p.Margin, Lasting: p.Longer, Variation: p.Variation, Digest: digest,
 		Explain: func(err error) string { return Reason(p.resolved.Explain(err)) }}
 	return outcome(ctx, spec)
 }

@@ -67,7 +67,7 @@ func (r Repetition) Point(lab *Lab, b *config.Base) (*Point, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.longer = true
+	p.Longer = true
 	if !r.endless {
 		p.Variation.Tasks = r.tasks
 		p.Variation.SpanMs = r.spanMs
@@ -93,8 +93,30 @@ func RepetitionOf(plan *run.Plan, t *study.Trial) (Repetition, bool) {
 	if settledMs := t.SettledMs(); r.endless && settledMs > LongerMs {
 		copies = settledMs / r.PeriodMs
 	}
-	r.Copies = max(LeastCopies, int(min(math.Ceil(copies), mostCopies, mostCalls/max(1, t.Figure(summarykey.NumRequests)))))
+	calls := max(1, t.Figure(summarykey.NumRequests))
+	copies = max(copies, callsForQueue(plan, t)/calls)
+	r.Copies = max(LeastCopies, int(min(math.Ceil(copies), mostCopies, mostCalls/calls)))
 	return r, true
+}
+
+// callsForQueue returns the calls that show how often chance takes a queue to the length that the SLO allows. Near
+// the capacity a queue is a random walk, which needs about n² arrivals to reach a length of n. It returns 0 if the
+// trial had no long waits, or if that length is out of reach for a rate that [run.Options].Lasting accepts.
+func callsForQueue(plan *run.Plan, t *study.Trial) float64 {
+	const (
+		walks      = 5
+		outOfReach = 300 // calls
+		most       = 50_000
+	)
+	if plan.SLA == nil || t.Load.Rate == nil {
+		return 0
+	}
+	limitMs := *cmp.Or(plan.SLA.TTFTMs, plan.SLA.E2EMs, new(0.0))
+	allowed := *t.Load.Rate * limitMs / 1000
+	if hasLongWaits := t.Figure(summarykey.MaxTTFTMs) > limitMs/10; !hasLongWaits || allowed > outOfReach {
+		return 0
+	}
+	return min(walks*allowed*allowed, most)
 }
 
 // oneCopy describes the traffic of a trial. Its period is 0 if it has none.

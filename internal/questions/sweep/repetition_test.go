@@ -94,3 +94,22 @@ func TestALargeLogOfSeveralHoursIsItsOwnLongerRun(t *testing.T) {
 		expect.Same(t, c, Repetition{Clocked: true}.Exempts(log), c.want)
 	}
 }
+
+// The trial has 3,000 calls at one a second, so a TTFT limit of n seconds allows a queue of n.
+func TestCopiesGiveAQueueTimeToReachItsLimit(t *testing.T) {
+	for _, c := range []struct {
+		limitS, longestS float64
+		copies           int
+	}{
+		{limitS: 10, longestS: 9, copies: 3},
+		{limitS: 60, longestS: 9, copies: 6},
+		{limitS: 60, longestS: 5, copies: 3},
+		{limitS: 200, longestS: 50, copies: 17},
+		{limitS: 400, longestS: 50, copies: 3},
+	} {
+		trial := trialUnder(metrics.Load{Rate: new(1.0), WindowS: new(3000.0)}, 3000, 1)
+		trial.Summary = fmt.Appendf(nil, `{"num_requests":3000,"%s":%v}`, summarykey.MaxTTFTMs, 1000*c.longestS)
+		r, _ := RepetitionOf(&run.Plan{Assumed: &assumed.Traffic{}, SLA: &metrics.SLA{TTFTMs: new(1000 * c.limitS)}}, trial)
+		expect.Same(t, c, r.Copies, c.copies)
+	}
+}

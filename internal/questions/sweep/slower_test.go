@@ -90,7 +90,7 @@ func TestACandidateIsToldWithItsPurposeAndItsScaledLoad(t *testing.T) {
 	}{
 		{func() {}, study.Searching, 1.5},
 		{func() { p.Plan.Arrival.Concurrency = new(3) }, study.Searching, 5},
-		{func() { p.Plan.Arrival.Rate, p.longer = new(3.0), true }, study.Confirming, 4.5},
+		{func() { p.Plan.Arrival.Rate, p.Longer = new(3.0), true }, study.Confirming, 4.5},
 		{func() { p.Plan.Arrival.Users, p.Opposite = new(10), "bursts" }, study.Assuming, 15},
 	} {
 		c.change()

@@ -117,6 +117,8 @@ type Spec struct {
 	Today  bool          // the plan is the fleet that wrote the trace, whose measured times are set beside its own
 	Margin bool          // as in [run.Options]
 
+	Lasting bool // likewise
+
 	Variation run.Variation // how the traffic is changed
 	// Digest is equal for trials with equal outcomes.
 	Digest string
@@ -192,7 +194,7 @@ func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
 	running, abort := context.WithCancel(ctx)
 	defer abort()
 	scorer := NewScorer(s.Plan.SLA, s.Target)
-	options := run.Options{Workers: 1, Row: scorer.Add, Task: scorer.Task, NoSources: true, Margin: s.Margin}
+	options := run.Options{Workers: 1, Row: scorer.Add, Task: scorer.Task, NoSources: true, Margin: s.Margin, Lasting: s.Lasting}
 	options.Variation = s.Variation
 	budget := newBudget(s, abort)
 	if budget != nil {
@@ -209,7 +211,7 @@ func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
 		}
 	}
 	t := &study.Trial{Digest: s.Digest, Status: study.Refused}
-	simulation, err := run.New(s.Plan, s.Trace, options)
+	simulation, err := run.NewContext(ctx, s.Plan, s.Trace, options)
 	if errors.As(err, new(*input.ChangedError)) {
 		return nil, err
 	}

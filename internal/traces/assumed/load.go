@@ -22,6 +22,15 @@ const (
 	leastCalls          = 3000
 )
 
+// A closed loop is measured for at least so many simulated turns of each slot, and so many calls at that pace.
+const (
+	leastTurns     = 8
+	leastSlowCalls = leastCalls / 2
+)
+
+// usersWarmUpS is the warm-up that a population chooses for itself, which is one idle cap.
+const usersWarmUpS = 300
+
 // mostCalls limits a run, whose calls are all drawn before it starts.
 const mostCalls = 5_000_000
 
@@ -73,16 +82,19 @@ func (t *Traffic) Load(a *workload.Settings, w *metrics.Window, seed uint64, who
 	if a.Users != nil {
 		turnS += t.PauseS
 	}
-	windowS := math.Ceil(max(leastWindowS, leastCalls*turnS/slots))
+	windowS := math.Ceil(max(leastWindowS, leastCalls*turnS/slots, t.TurnS*max(leastTurns, leastSlowCalls/slots)))
 	profile := *cmp.Or(a.Profile, &workload.Profile{})
 	switch {
 	case profile.DurationS != nil:
+	case a.Users != nil && warmUpConversations*t.TurnS > usersWarmUpS: // users begin inside their conversations
+		fill(w, t.TurnS, windowS)
 	case a.Users != nil: // a population chooses its own warm-up
 		w.Seconds = cmp.Or(w.Seconds, &windowS)
 	default:
 		// Slots send more than their fleet can serve in a usual time, so their calls take longer.
 		const slower = 4
-		profile.DurationS = new(fill(w, slower*t.meanTurns()*turnS, windowS))
+		const withRamp = 2 // the slots open in the first half of the warm-up
+		profile.DurationS = new(fill(w, max(slower*t.meanTurns()*turnS, withRamp*t.meanTurns()*t.TurnS), windowS))
 	}
 	a.Profile = &profile
 	const mostRepeated = 50_000 // they stay in memory

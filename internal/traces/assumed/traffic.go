@@ -58,6 +58,8 @@ type Traffic struct {
 
 	// OpenSpread says that nobody chose Spread, so a draw lowers it if the context leaves it no room.
 	OpenSpread bool
+	// TurnS is the simulated time from one call of a closed loop's slot to its next, or 0 if that is not known.
+	TurnS float64
 
 	prompts, answers [2]int // the least and the most tokens of the last trace
 }

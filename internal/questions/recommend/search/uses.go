@@ -16,7 +16,7 @@ type Uses struct {
 	// Hints gives the figures that the first screen lacks: a part of the fleet for a rough answer, or else as Checks.
 	Hints *Search
 	// Margin has the copies on which the headroom must hold too, and Rivals those on which the fleets beside the
-	// winner must. Both are nil if no copies are needed.
+	// winner must. Each is nil if no copies are needed.
 	Margin, Rivals *Search
 	// isRough reports a brief answer whose given traffic was long enough to size a fleet.
 	isRough bool
@@ -35,6 +35,8 @@ func (sel *Selection) Uses() Uses {
 	if n := sel.rivalStages(); n > 0 {
 		u.Margin = sel.after(max(1, sel.refuted))
 		u.Rivals = sel.after(n)
+	} else if sel.stages != nil && sel.scope.Base.Written().Arrival.Rate != nil { // only copies show whether a rate lasts
+		u.Margin = sel.after(1)
 	}
 	return u
 }

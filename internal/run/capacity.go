@@ -1,0 +1,136 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// This file tells whether a fleet can keep a rate up. A queue that grows by a few percent of the arrivals looks like
+// chance, and takes hours to reach a loose TTFT limit. The throughput of a full fleet shows it at once.
+const (
+	// mostUtilization is the share of that throughput which a steady rate may take.
+	mostUtilization = 0.98
+	// fillFactor is the multiple of the rate that fills the fleet. One burst of all calls would do so too, but
+	// routers and prefix caches would then work as under no steady load.
+	fillFactor = 1.1
+
+	// The full fleet runs for so many times the service of a call, within these numbers of calls. Assumed traffic
+	// needs more, because its lengths do not repeat.
+	fullServices     = 40
+	leastFullCalls   = 1000
+	leastAssumedFull = 20_000
+	mostFullCalls    = 400_000
+)
+
+// checkCapacity marks a run as saturated if its rate is too near the throughput of the full fleet.
+func (s *Simulation) checkCapacity(ctx context.Context, summary *metrics.Summary) error {
+	p := s.given.plan
+	isOpenLoop := p.Arrival.Mode == workload.ModeTrace && p.Arrival.Users == nil && s.ArrivalSpanMs() > 0
+	// The calls of agents wait for each other, so they have no rate of their own.
+	hasRate := p.Assumed != nil || s.trace.Report().Independent && s.options.Variation.Copies > 1
+	mayBeFull := summary.Findings.Has("overload") || s.observer.pressure.mayBeFull()
+	if !isOpenLoop || !hasRate || !mayBeFull || isSaturated(summary) || summary.Queue != nil {
+		return nil
+	}
+	capacity, err := s.capacity(ctx, summary)
+	if err != nil || mostUtilization*capacity >= 1 {
+		return err
+	}
+	summary.Saturation.State = new(true)
+	summary.Saturation.Growth = max(0, 1-capacity)
+	summary.Saturation.Reason = fmt.Sprintf("the load is %.1f %% of what the fleet serves when it is full, and at most %.0f %% can be kept up", 100/capacity, 100*mostUtilization)
+	return nil
+}
+
+// capacity returns the throughput of the full fleet as a multiple of the run's load, up to about [fillFactor].
+func (s *Simulation) capacity(ctx context.Context, summary *metrics.Summary) (float64, error) {
+	p := *s.given.plan
+	p.Limits = workload.Limits{}
+	p.Window = metrics.Window{}
+	p.Faults = nil
+	p.SLA = withoutTaskBounds(p.SLA)
+	variation := s.options.Variation
+	if a := &p.Arrival; a.Rate != nil { // even arrivals leave less to chance
+		a.Rate = new(fillFactor * *a.Rate)
+		a.Process = "constant"
+		a.CV = nil
+		a.Smoothness = nil
+	} else {
+		a.Speedup *= fillFactor
+	}
+	variation.SpanMs /= fillFactor
+	inService := s.observer.pressure.serviceMs / s.ArrivalSpanMs() // calls, by Little's law
+	wanted := max(leastFullCalls, min(fullServices*inService, mostFullCalls))
+	if p.Assumed == nil {
+		variation.Copies = max(3, int(math.Ceil(wanted*float64(variation.Copies)/float64(s.Calls()))))
+		calls, err := s.passagesOf(ctx, &p, variation)
+		if err != nil {
+			return 0, err
+		}
+		// Whole copies are measured, so that both ends have the same place in the log's peaks.
+		early := len(calls) * (variation.Copies / 3) / variation.Copies
+		share, _ := servedShare(calls, len(p.Buckets), calls[max(0, early-1)].arrivalMs, calls[len(calls)-1].arrivalMs)
+		return fillFactor * share, nil
+	}
+	rate := *summary.Load.Rate
+	totalS := max(wanted, leastAssumedFull) / (fillFactor * rate)
+	warmUpS := max(totalS/4, summary.Measured.StartMs/1000)
+	windowS := 3 * totalS / 4
+	p.Window = metrics.Window{WarmUp: &metrics.WarmUp{Seconds: &warmUpS}, Seconds: &windowS}
+	calls, err := s.passagesOf(ctx, &p, variation)
+	share, arrived := servedShare(calls, len(p.Buckets), 1000*warmUpS, 1000*(warmUpS+windowS))
+	return share * float64(arrived) / (rate * windowS), err // conversations that wait send fewer calls
+}
+
+// passage is the stay of a call in a bucket.
+type passage struct {
+	arrivalMs, endMs float64
+	bucket           int32
+	input, output    int32
+}
+
+// passagesOf runs a plan, and returns its calls in the order of their arrival.
+func (s *Simulation) passagesOf(ctx context.Context, p *Plan, v Variation) (calls []passage, err error) {
+	_, err = Rows(ctx, p, s.given.trace, Options{Workers: s.options.Workers, Variation: v, Row: func(r *metrics.Row) {
+		calls = append(calls, passage{r.ArrivalMs, r.EndMs, r.Bucket, r.InputTokens, r.OutputTokens})
+	}})
+	return calls, cmp.Or(ctx.Err(), err)
+}
+
+// servedShare returns the work that ends in a period as a share of the work that arrives in it, and the calls that
+// arrive. It is the lowest share of any bucket's input or output tokens, since a scheduler may put off the large calls.
+func servedShare(calls []passage, buckets int, fromMs, toMs float64) (share float64, arrivals int) {
+	const leastCalls = 200 // in a bucket with fewer, single calls would decide
+	type work struct{ calls, input, output float64 }
+	arrived := make([]work, buckets)
+	ended := slices.Clone(arrived)
+	count := func(sums []work, c *passage, atMs float64) {
+		if c.bucket >= 0 && fromMs < atMs && atMs <= toMs {
+			w := &sums[c.bucket]
+			w.calls++
+			w.input += float64(c.input)
+			w.output += float64(c.output)
+		}
+	}
+	for i := range calls {
+		c := &calls[i]
+		count(arrived, c, c.arrivalMs)
+		count(ended, c, c.endMs)
+		if fromMs < c.arrivalMs && c.arrivalMs <= toMs {
+			arrivals++
+		}
+	}
+	share = 1
+	for i, in := range arrived {
+		if in.calls >= leastCalls && in.input > 0 && in.output > 0 {
+			share = min(share, ended[i].input/in.input, ended[i].output/in.output)
+		}
+	}
+	return share, arrivals
+}

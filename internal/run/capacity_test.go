@@ -1,0 +1,80 @@
+package run
+
+import (
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// onePerSecond returns the plan of a server that takes a second for each request, under an SLO that allows long waits.
+func onePerSecond(t *testing.T) *Plan {
+	p := Of(plain(t, 1, func(p *Pool) {
+		p.Engine.MaxNumSeqs = 1
+		p.Latency.PrefillMs = new(1000.0)
+		p.Latency.DecodeMs = new(0.0)
+	}))
+	p.SLA = &metrics.SLA{TTFTMs: new(600e3)}
+	return p
+}
+
+func TestARateLastsUpTo98PercentOfTheFullFleet(t *testing.T) {
+	for _, c := range []struct {
+		traffic   string
+		rate      float64
+		saturated bool
+	}{
+		{traffic: "log", rate: 0.5},
+		{traffic: "log", rate: 0.97},
+		{traffic: "log", rate: 0.99, saturated: true},
+		{traffic: "log", rate: 1.03, saturated: true},
+		{traffic: "drawn", rate: 0.97},
+		{traffic: "drawn", rate: 0.99, saturated: true},
+		{traffic: "assumed", rate: 0.97},
+		{traffic: "assumed", rate: 0.99, saturated: true},
+	} {
+		p := onePerSecond(t)
+		calls := logOf(evenCalls(100, 1000/c.rate)...)
+		o := Options{Workers: 1, Variation: Variation{Copies: 3}}
+		if c.traffic != "log" {
+			p.Arrival.Rate = &c.rate
+		}
+		if c.traffic == "assumed" {
+			p.Assumed = &assumed.Traffic{Input: 32, Output: 1}
+			o.Variation = Variation{}
+		}
+		expect.Same(t, c, isSaturated(simulated(t, p, calls, o).Summary), false)
+		o.Lasting = true
+		s := simulated(t, p, calls, o).Summary
+		expect.Same(t, c, isSaturated(s), c.saturated)
+		expect.Same(t, c, *s.Meets, !c.saturated)
+	}
+}
+
+// One call of ten never ends.
+func TestWorkThatIsPutOffLowersTheServedShare(t *testing.T) {
+	for name, c := range map[string]struct {
+		late passage
+		want float64
+	}{
+		"like the others":   {late: passage{input: 1, output: 1}, want: 0.9},
+		"a long prompt":     {late: passage{input: 9, output: 1}, want: 0.5},
+		"a long output":     {late: passage{input: 1, output: 27}, want: 0.25},
+		"in its own bucket": {late: passage{bucket: 1, input: 1, output: 1}, want: 0},
+	} {
+		var calls []passage
+		for i := range 3000 {
+			call := passage{endMs: 2, input: 1, output: 1}
+			if i%10 == 0 {
+				call = c.late
+				call.endMs = 9
+			}
+			call.arrivalMs = 1
+			calls = append(calls, call)
+		}
+		share, arrivals := servedShare(calls, 2, 0, 3)
+		expect.Near(t, name, share, c.want)
+		expect.Same(t, name, arrivals, 3000)
+	}
+}

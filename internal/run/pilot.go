@@ -1,0 +1,91 @@
+package run
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+// assumedSlots returns the slots or users of a closed loop of assumed traffic, or 0 for any other load.
+func (p *Plan) assumedSlots() float64 {
+	a := &p.Arrival
+	slots := cmp.Or(a.Users, a.Concurrency, a.MaxInFlight)
+	if p.Assumed == nil || slots == nil || a.DrawnArrivals() != nil {
+		return 0
+	}
+	return max(1, float64(*slots)**cmp.Or(a.Scale, new(1.0)))
+}
+
+// measureTurn returns the seconds from one call of a slot to its next, from a short pilot run. It returns 0 unless the
+// load is a closed loop of assumed traffic whose duration is open. The run itself reports any error of the pilot.
+func (s *Simulation) measureTurn(ctx context.Context) float64 {
+	const (
+		rounds     = 3
+		leastCalls = 100
+		endlessS   = 1e8
+	)
+	p := *s.given.plan
+	slots := p.assumedSlots()
+	hasDuration := p.Arrival.Profile != nil && p.Arrival.Profile.DurationS != nil
+	hasWindow := p.Window.WarmUp != nil && p.Window.Seconds != nil
+	// A later window could lie beyond a limit, or beyond the faults that it is meant to show.
+	hasFixedTimes := p.Limits.MaxSimTimeMs != nil || p.Limits.Requests != nil || len(p.Faults) > 0
+	if slots == 0 || hasDuration || hasWindow || hasFixedTimes {
+		return 0
+	}
+	p.Window = metrics.Window{WarmUp: &metrics.WarmUp{Seconds: new(0.0)}}
+	p.Arrival.Profile = &workload.Profile{DurationS: new(endlessS)}
+	p.Limits.Requests = new(max(leastCalls, int(rounds*slots)))
+	p.SLA = withoutTaskBounds(p.SLA)
+	if workload.CheckCopies(s.given.trace.Report(), p.Arrival, workload.Limits{}) != nil {
+		return 0
+	}
+	var arrivalsMs []float64
+	options := Options{Workers: s.options.Workers, Memory: s.options.Memory, Variation: s.options.Variation}
+	options.Row = func(r *metrics.Row) { arrivalsMs = append(arrivalsMs, r.ArrivalMs) }
+	if _, err := Rows(ctx, &p, s.given.trace, options); err != nil || len(arrivalsMs) == 0 {
+		return 0
+	}
+	later := arrivalsMs[len(arrivalsMs)/2:]
+	return slots * (later[len(later)-1] - later[0]) / 1000 / float64(len(later)) // Little's law
+}
+
+// withoutTaskBounds returns an SLA, which may be nil, for a run that is not judged. Policies may read its other bounds.
+func withoutTaskBounds(sla *metrics.SLA) *metrics.SLA {
+	if sla == nil {
+		return nil
+	}
+	plain := *sla
+	plain.Slowdown = nil
+	plain.MakespanMs = nil
+	return &plain
+}
+
+// measureInStep adds the throughput of a benchmark to a steady closed loop whose DP ranks mostly wait. Equal requests
+// that start together have their prompts on all ranks at once, so a benchmark hides that wait.
+func (s *Simulation) measureInStep(ctx context.Context, summary *metrics.Summary) {
+	const rounds = 3
+	p := *s.given.plan
+	slots := p.assumedSlots()
+	isSteady := slots > 0 && p.Arrival.Users == nil && !summary.Load.IsJob()
+	if wait := summary.RankWait; !isSteady || wait == nil || wait.Share <= 0.5 {
+		return
+	}
+	p.Assumed = new(*p.Assumed)
+	p.Assumed.Spread = 0
+	p.Arrival.Profile = nil
+	p.Window = metrics.Window{}
+	p.Limits = workload.Limits{Requests: new(int(rounds * slots))}
+	p.SLA = withoutTaskBounds(p.SLA)
+	p.Faults = nil
+	var tokens, endMs float64
+	_, err := Rows(ctx, &p, s.given.trace, Options{Workers: s.options.Workers, Row: func(r *metrics.Row) {
+		tokens += float64(r.OutputTokens)
+		endMs = max(endMs, r.EndMs)
+	}})
+	if cmp.Or(err, ctx.Err()) == nil && endMs > 0 { // the run's own result stands without it
+		summary.RankWait.InStepRate = 1000 * tokens / endMs
+	}
+}
