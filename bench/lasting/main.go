@@ -1,0 +1,107 @@
+// Lasting checks that answers hold in a run that is ten times as long as the longest behind them, with another seed.
+// A highest rate must attain within 3 points of its goal, and the throughput of a closed loop must be within 8 %.
+// It fails if more than one of 40 drawn questions misses.
+//
+//	make build && go run ./bench/lasting
+package main
+
+import (
+	"flag"
+	"fmt"
+	"log"
+	"math"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/results/summarykey"
+)
+
+var (
+	program = flag.String("reprise", filepath.Join("bin", "reprise"), "the program")
+	seed    = flag.Uint64("seed", 1, "draws the questions")
+	only    = flag.String("only", "", "the numbers of some questions, such as 0,7")
+)
+
+const (
+	questions  = 40
+	mostMisses = 1
+	longer     = 10
+	otherSeed  = 1000 // added to that of the question
+
+	attainmentTolerance = 0.03
+	throughputTolerance = 0.08
+)
+
+func main() {
+	flag.Parse()
+	var asked, misses int
+	for number := range questions {
+		if *only != "" && !slices.Contains(strings.Split(*only, ","), strconv.Itoa(number)) {
+			continue
+		}
+		q := draw(*seed, number)
+		check := q.checkClosedLoop
+		if q.goal > 0 {
+			check = q.checkRate
+		}
+		text, holds := check(number)
+		asked++
+		verdict := "holds"
+		if !holds {
+			verdict = "MISSES"
+			misses++
+		}
+		fmt.Printf("%2d %-6s %s: %s\n", number, verdict, text, strings.Join(q.flags, " "))
+	}
+	fmt.Printf("%d of %d answers miss\n", misses, asked)
+	if misses > mostMisses || asked == 0 {
+		os.Exit(1)
+	}
+}
+
+func (q question) checkRate(seed int) (text string, holds bool) {
+	found := q.run(seed, "--vary", "rate=max")
+	rate := found.Get("knees.0.meets")
+	if rate.Type != gjson.Number {
+		return "no rate", false
+	}
+	longestMs := 0.0
+	for _, row := range found.Get("rows").Array() {
+		if row.Get(`arrival\.rate`).Num == rate.Num {
+			longestMs = max(longestMs, row.Get(summarykey.DurationMs).Num)
+		}
+	}
+	attained := q.runLonger(seed, longestMs, "--rate", rate.Raw).Get(summarykey.Attainment).Num
+	return fmt.Sprintf("%v requests/s attain %.1f %%", rate.Num, 100*attained), attained >= q.goal-attainmentTolerance
+}
+
+func (q question) checkClosedLoop(seed int) (text string, holds bool) {
+	short := q.run(seed).Get("rows.0")
+	said := short.Get(summarykey.OutputThroughput).Num
+	lasting := q.runLonger(seed, short.Get(summarykey.DurationMs).Num).Get(summarykey.OutputThroughput).Num
+	off := said/lasting - 1
+	return fmt.Sprintf("%.0f tok/s for %.0f (%+.1f %%)", said, lasting, 100*off), math.Abs(off) <= throughputTolerance
+}
+
+// runLonger returns the row of the run that judges an answer from a run of some duration.
+func (q question) runLonger(seed int, durationMs float64, flags ...string) gjson.Result {
+	return q.run(seed+otherSeed, append(flags, "--set", fmt.Sprintf("metrics.window_s=%.0f", longer*durationMs/1000))...).Get("rows.0")
+}
+
+// run returns the result of a sweep. Unlike simulate, that makes no second run for the error ranges.
+func (q question) run(seed int, flags ...string) gjson.Result {
+	cmd := exec.Command(*program, slices.Concat([]string{"sweep", "--json", "--quiet", "--vary", fmt.Sprint("seed=", seed)}, q.flags, flags)...)
+	var messages strings.Builder
+	cmd.Stderr = &messages
+	printed, err := cmd.Output()
+	if len(printed) == 0 { // a missed SLO has a status too
+		log.Fatalf("%v: %v: %s", cmd, err, &messages)
+	}
+	return gjson.ParseBytes(printed)
+}
