@@ -138,7 +138,8 @@ func (s *Simulation) prepare(ctx context.Context, t trace.Trace) (err error) {
 	return checkSamples(s.ArrivalSpanMs(), s.observer.files.SampleMs(), len(s.buckets.Instances()))
 }
 
-// drawAssumed returns the calls of assumed traffic, and makes the run's own copy of a plan play them.
+// drawAssumed returns the calls of assumed traffic, and makes the run's own copy of a plan play them. turnS is
+// the result of [Simulation.measureTurn].
 func (p *Plan) drawAssumed(turnS float64) (trace.Trace, error) {
 	p.Assumed = new(*p.Assumed) // the draw may change it
 	p.Assumed.TurnS = turnS

@@ -16,7 +16,8 @@ import (
 
 // The longer run has at least LeastCopies of the traffic. It has more until they last LongerMs, and buildUps
 // times as long as their load takes to build up, but no more than mostCopies or mostCalls allow. For example,
-// a trace of one minute gets 20 copies if it has up to 10,000 calls, and 4 if it has 50,000.
+// a trace of one minute gets 20 copies if it has up to 10,000 calls, and 4 if it has 50,000. A rate may need more
+// for [callsForQueue].
 const (
 	LeastCopies = 3
 	LongerMs    = 20 * 60e3
