@@ -37,7 +37,8 @@ func (p *Probe) describe(given *config.Base) (err error) {
 	if l := given.Written().Latency; cmp.Or(l.GPU, like[tunable.GPU]) == "" {
 		return errors.New("--gpu: not given: want the GPU of the server, which does not report it")
 	} else if cmp.Or(l.ModelName, like[tunable.Model]) == "" {
-		return fmt.Errorf("--model: not given, and the server's %q is not in the catalogue: want its name there, or its config.json", p.Server.Model)
+		checkpoint := cmp.Or(gjson.ParseBytes(report.Args["model"]).Str, p.Server.Model)
+		return fmt.Errorf("--model: not given, and the server's %q is not in the catalogue: want its name there, or its config.json", checkpoint)
 	}
 	if share := fmt.Sprint(given.Written().Engine.GPUMemoryUtilization); given.Mentions(shareKey) && cmp.Or(like[shareKey], share) != share {
 		p.findings.Add("no_effect", "The server reports a memory share of %s, which replaces the described %s.", like[shareKey], share)
