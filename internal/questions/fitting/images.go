@@ -120,6 +120,9 @@ func (f *fitter) fitImageTime(ctx context.Context) error {
 		if err := f.searchImageTime(ctx, telling, reach); err != nil {
 			return err
 		}
+		if !beyond(f.imageMs()/described.imageMs(), 1+closeEnough) && reach == largestFactor { // the description is confirmed
+			return nil
+		}
 		unexplained := reach == largestFactor && beyond(f.imageMs()/described.imageMs(), 0.9*reach)
 		if unexplained {
 			f.servers = described

@@ -2,6 +2,7 @@ package measured
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"strings"
 
@@ -63,6 +64,10 @@ func ofEvalScope(v gjson.Result) result {
 // defaults of every data set, such as one image.
 func readEvalScopeSettings(r *result, path string) error {
 	args, err := settingsBeside(path, "benchmark_args.json")
+	prefix := args.Get("prefix_length")
+	if tokens := number(prefix, "@this"); prefix.Exists() && !isZero(prefix) && (tokens == 0 || tokens > longestCall) {
+		return fmt.Errorf("benchmark_args.json: prefix_length: %s: want a number of tokens", prefix.Raw)
+	}
 	r.counted = number(args, "duration") == 0
 	r.reuse.unknown = optionsOn(args, "dataset_args.prefix_file", "query_template")
 	if count(args, "n_choices") > 1 {
@@ -86,6 +91,8 @@ func readEvalScopeSettings(r *result, path string) error {
 		r.images.inDataSet = true
 	case name == "workload_trace", strings.HasPrefix(name, "speed_benchmark"):
 		r.reuse.unknown = append(r.reuse.unknown, "the data set "+name)
+	case name != "openqa": // the default ignores a prefix, but a plug-in may not
+		r.reuse.unknown = append(r.reuse.unknown, optionsOn(args, "prefix_length")...)
 	}
 	return err
 }

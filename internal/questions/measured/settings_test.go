@@ -127,6 +127,8 @@ func TestEachSettingOfABenchmarksPromptsIsUsedOrNamed(t *testing.T) {
 
 		"evalscope's prefixes": {files: scope(`"dataset":"random","prefix_length":100,"prefix_count":8`), want: prompts{reused: 2 * 100}},
 		"another data set":     {files: scope(`"dataset":"openqa","prefix_length":100`)},
+		"a plug-in":            {files: scope(`"dataset":"mine","prefix_length":100`), want: prompts{finding: "reuse_differs"}},
+		"a damaged prefix":     {files: scope(`"dataset":"random","prefix_length":"n/a"`), refusal: "prefix_length"},
 		"one prompt":           {files: scope(`"dataset":"openqa","prompt":"Hi"`), want: prompts{reused: 9 * 500}},
 		"evalscope's images":   {files: scope(`"dataset":"random_vl"`), want: prompts{images: 1000}},
 		"a prefix file":        {files: scope(`"dataset_args":{"prefix_file":"a"}`), want: prompts{finding: "reuse_differs"}},
