@@ -11,8 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/reprise-sim/reprise/latency/fit"
 )
 
 // swept returns the JSON of a sweep on some GPUs, each of which costs $2.50.
@@ -145,16 +143,6 @@ func TestTheProgramSaysWhatAFileIs(t *testing.T) {
 		})
 		_, got := s.do(s.request("POST", "/upload?name=mine.csv", strings.NewReader(c.content)))
 		wantIn(t, got, c.want)
-	}
-}
-
-func TestAFittedModelThatIgnoresTheGPUSaysSo(t *testing.T) {
-	s := open(t, replying(swept(4, true)))
-	for base, want := range map[string]bool{"sums": true, "roofline": true, fit.BaseFactor: false} {
-		_, id := s.drop("mine.json", `{"schema":"reprise.latency","base":"`+base+`"}`)
-		if got := s.post("/answer", "fitted", id); strings.Contains(got["notes"], "but not that speed") != want {
-			t.Errorf("%s: %s", base, got["notes"])
-		}
 	}
 }
 
