@@ -188,6 +188,8 @@ func (p *pool) unreadOfLatency(name string) string {
 		if w := p.deployment().Sharded; w != nil {
 			return predict.NoAllToAll(w, p.Engine.Backend)
 		}
+	case "checkpoint_bytes":
+		return when(!predict.Hardware(p.Latency), "memory is planned only for a named GPU and model")
 	case "moe_backend":
 		d := p.deployment()
 		applies := d.Sharded == nil || d.GPU == nil || d.Sharded.Model.MoE() && d.GPU.Generation == "blackwell"

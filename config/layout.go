@@ -38,6 +38,12 @@ func (c *Config) fitBlocks(d *derivation, old *ungrouped, repeated bool) {
 	if e.Layout == nil || !c.wrote("engine.num_gpu_blocks") && (old == nil || !repeated) {
 		return
 	}
+	if old != nil && repeated && e.Rules == "sglang-0.5" { // the run keeps the approximation that these rules had
+		e.Layout = nil
+		d.Engine.Layout = nil
+		d.Memory = cmp.Or(d.Memory.Reserved, d.Memory)
+		return
+	}
 	now := d.Memory // the start-up check reports a lack of memory
 	overridden := slices.ContainsFunc(c.reading.Overrides(), func(key string) bool { return strings.HasSuffix(key, "num_gpu_blocks") })
 	if e.Layout.States > 0 && e.NumGPUBlocks <= now.Blocks { // SGLang's pages never included the states

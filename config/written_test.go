@@ -214,3 +214,16 @@ func TestAnOlderRunKeepsItsValuesAndSaysSo(t *testing.T) {
 		t.Errorf("repeated: %v", again.Findings)
 	}
 }
+
+func TestARunOfSGLang05FromBeforeItsPoolsRepeatsWithoutThem(t *testing.T) {
+	out := filepath.Join(t.TempDir(), "run")
+	set := []string{"latency.gpu=h200", "latency.model_name=gpt-oss-20b", "engine.backend=sglang", "engine.rules=sglang-0.5"}
+	simulate(t, config.Sources{Trace: []string{rows(t, 1)}, Set: set, Out: out}, config.Options{})
+	now := load(t, config.Sources{File: filepath.Join(out, "run.json")}).Plan().Pools[0].Engine
+	text, _ := os.ReadFile(filepath.Join(out, "run.json"))
+	earlier := write(t, out, "run.json", strings.Replace(string(text), `"cache_groups": true`, `"cache_groups": false`, 1))
+	then := load(t, config.Sources{File: earlier}).Plan().Pools[0].Engine
+	if now.Layout == nil || then.Layout != nil || then.NumGPUBlocks != now.NumGPUBlocks {
+		t.Errorf("%d blocks in %v, want %d without the pools %v", then.NumGPUBlocks, then.Layout, now.NumGPUBlocks, now.Layout)
+	}
+}

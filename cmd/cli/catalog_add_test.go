@@ -32,7 +32,7 @@ func startHub(t *testing.T) *atomic.Int32 {
 			t.Errorf("%s: no token", r.URL)
 		}
 		switch strings.Replace(strings.TrimPrefix(r.URL.Path, "/acme/"), "/resolve/main", "", 1) {
-		case "Qwen3-8B/config.json", "opt/config.json", "old/config.json", "half/config.json", "cut/config.json", "sized/config.json":
+		case "Qwen3-8B/config.json", "opt/config.json", "old/config.json", "half/config.json", "cut/config.json", "sized/config.json", "unsized/config.json":
 			http.Redirect(w, r, storage.URL, http.StatusFound)
 		case "sized/model.safetensors.index.json": // longer than any other file may be
 			io.WriteString(w, `{"metadata": {"total_size": 20000000}`+strings.Repeat(" ", 17<<20)+"}")
@@ -44,7 +44,7 @@ func startHub(t *testing.T) *atomic.Int32 {
 			io.WriteString(w, `{"w_bit": 4, "q_group_size": 128}`)
 		case "cut/quantize_config.json":
 			io.WriteString(w, `{"bits": 4, "gro`)
-		case "half/hf_quant_config.json":
+		case "half/hf_quant_config.json", "unsized/model.safetensors.index.json":
 			w.WriteHeader(http.StatusBadGateway)
 		case "gated/config.json":
 			w.Header().Set("X-Error-Code", "GatedRepo")
@@ -149,6 +149,7 @@ func TestADownloadKeepsTheSizeOfTheCheckpoint(t *testing.T) {
 	if err := os.WriteFile(os.Getenv("REPRISE_MODELS"), []byte(row), 0o666); err != nil { // from before sizes were kept
 		t.Fatal(err)
 	}
+	expectOfHub(t, "catalog add acme/unsized", succeeded, "size is unknown")
 	expectOfHub(t, "catalog add acme/sized", succeeded, "added")
 	expectOfHub(t, "simulate ../../examples/gateway.csv --limit 1 --gpu h100 --model acme/sized --json", succeeded, `"weights": 20000000`)
 }

@@ -33,7 +33,8 @@ func Read(id, family string, files *hub.Files) (*arch.Model, error) {
 	if err := Quantize(m, id, files); err != nil {
 		return nil, err
 	}
-	return m, Measure(m, text, files)
+	Measure(m, text, files)
+	return m, nil
 }
 
 // ID returns the repository from which a model was read, or "".

@@ -18,25 +18,24 @@ import (
 )
 
 // Measure gives a model the size of its weight files: the one that their index states, or else that of the files in
-// its folder. config is the text of its config.json.
-func Measure(m *arch.Model, config []byte, files *hub.Files) error {
+// its folder. config is the text of its config.json. The model is usable without a size, so a bad index is only a doubt.
+func Measure(m *arch.Model, config []byte, files *hub.Files) {
 	if m.Weights == arch.Uniform(precision.BF16) && isFloat32(config) { // engines load it in 16 bits
-		return nil
+		return
 	}
 	index, err := files.Read(hub.IndexFile)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
 	stated := gjson.GetBytes(index, "metadata.total_size").Int()
 	switch found := weightBytes(files.Dir); {
 	case isPossible(m, stated) && !isUnquantized(m, stated):
 		m.CheckpointBytes = stated
 	case isPossible(m, found):
 		m.CheckpointBytes = found
-	case err == nil && !isPossible(m, stated):
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		m.Assumed = cmp.Or(m.Assumed, "their size is unknown, as its "+hub.IndexFile+" could not be read")
+	case !isPossible(m, stated):
 		m.Assumed = cmp.Or(m.Assumed, "its "+hub.IndexFile+" has no possible metadata.total_size")
 	}
-	return nil
 }
 
 func isFloat32(config []byte) bool {

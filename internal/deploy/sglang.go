@@ -3,6 +3,7 @@ package deploy
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/latency/arch"
@@ -49,7 +50,8 @@ func (d *Deployment) workspace() float64 {
 		return isSparseLatent(a) || a.Latent != nil && !slices.Contains([]int{16, 128}, a.Heads/gpus)
 	}
 	named := d.Facts.AttentionBackend
-	usesAITER := named == "aiter" || named == "" && !anyAttention(d.Sharded.Model, otherBackend)
+	isUnknown := named == "" || strings.Contains(named, "$") // a variable
+	usesAITER := named == "aiter" || isUnknown && !anyAttention(d.Sharded.Model, otherBackend)
 	if !usesAITER {
 		return 0
 	}

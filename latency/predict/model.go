@@ -118,10 +118,10 @@ func readConfig(path, family string) (*arch.Model, error) {
 	dir := filepath.Dir(path)
 	files := hub.Folder(dir)
 	err = checkpoint.Quantize(m, dir, files)
-	if err != nil || filepath.Base(path) != "config.json" { // the weights beside another file need not be its own
-		return m, err
+	if err == nil && filepath.Base(path) == "config.json" { // the weights beside another file need not be its own
+		checkpoint.Measure(m, text, files)
 	}
-	return m, checkpoint.Measure(m, text, files)
+	return m, err
 }
 
 // ModelsFile returns the path of the user's own catalogue: $REPRISE_MODELS, or else

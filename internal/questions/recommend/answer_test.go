@@ -158,7 +158,7 @@ func TestTheFrontierLooksBeforeACliff(t *testing.T) {
 		}
 	}
 	a := ask{trace: filepath.Join(t.TempDir(), "sessions.jsonl"), vary: []string{"seed=1"}, change: func(q *Question) { q.Frontier = true },
-		set: []string{hardwareOf("l4", "llama-3.1-8b"), "engine={max_model_len: 4096, block_size: 64, num_gpu_blocks: 800}"}}
+		set: []string{hardwareOf("l4", "llama-3.1-8b"), "engine={max_model_len: 4096, block_size: 64, num_gpu_blocks: 680}"}}
 	if err := os.WriteFile(a.trace, []byte(text.String()), 0o666); err != nil {
 		t.Fatal(err)
 	}
