@@ -214,6 +214,20 @@ func TestAStoredRunKeepsItsDistance(t *testing.T) {
 	}
 }
 
+func TestARunFromBeforeTheSaturationFilterRepeatsWithoutIt(t *testing.T) {
+	dir := t.TempDir()
+	requests := write(t, dir, "one.jsonl", `{"timestamp": 0, "input_length": 512, "output_length": 2, "hash_ids": [1]}`+"\n")
+	first := config.Sources{Trace: []string{requests}, Out: filepath.Join(dir, "first"), Set: []string{"cluster.router.mode=llm_d"}}
+	simulate(t, first, config.Options{})
+	text, _ := os.ReadFile(filepath.Join(first.Out, "run.json"))
+	for want, text := range map[int]string{5: string(text), 0: strings.Replace(string(text), `"queue_depth_threshold": 5,`, "", 1)} {
+		c := load(t, config.Sources{File: write(t, first.Out, "run.json", text)})
+		if got := c.Cluster.Router.QueueDepthThreshold; got != want {
+			t.Errorf("queue_depth_threshold %d, want %d", got, want)
+		}
+	}
+}
+
 func TestAnUnknownCheckpointKeepsTheFormatInItsName(t *testing.T) {
 	trace := []string{write(t, t.TempDir(), "few.csv", fewRequests)}
 	for _, c := range []struct{ checkpoint, model, want string }{

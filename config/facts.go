@@ -32,6 +32,11 @@ func (s servers) behaviour(job metrics.Pool) (b deploy.Behaviour) {
 	hasOptions := command != nil && command.UnreadOptions()
 	hasDefaultGraphs := optional.Or(s.c.Latency.GraphTokens, 0) == servercmd.TRTLLMLargestGraph
 	b.Unpadded = s.c.Engine.Backend == "trtllm" && hasDefaultGraphs && !hasOptions
+	// Beside a correction, whose command is the one that stays, a report of all arguments still decides.
+	if report := s.c.described.report; s.origin == keys.Described && report != nil && report.whole {
+		s.serverText = &report.text
+		command = s.commandFor(job)
+	}
 	if command == nil {
 		return b
 	}

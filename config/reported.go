@@ -163,7 +163,8 @@ func (c *Config) applyReport(report *serverinfo.Report, isMeasured bool) error {
 	d := &description{name: filepath.Base(r.Name), keys: map[string]json.RawMessage{}, text: alone.serverText, spoken: r.spoken}
 	// Only the page with all arguments tells of both.
 	d.whole = r.Engine != "" && slices.Contains(r.spoken, tunable.TensorParallel) && slices.Contains(r.spoken, graphKey)
-	if r.Engine == "" || len(r.spoken) == 0 {
+	hasFlags := len(r.spoken) > 0 || r.fleet.Pools[0].Command().MaxImages() != nil
+	if r.Engine == "" || !hasFlags {
 		d.text.fleet = nil
 	}
 	for _, l := range alone.reading.Leaves() {

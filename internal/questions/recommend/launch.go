@@ -35,7 +35,7 @@ func (a *Answer) Config(dir string) []byte {
 		text += launch.Comment(fmt.Sprintf("Simulate it with --policy and the command of %s: a configuration never starts a program.", p.Program.Name))
 	}
 	if f := a.best.Plan.Pools[0].Facts; f.MaxImages != nil || f.DefaultPriority != nil {
-		text += launch.Comment("No key holds the server's limit on images or its default priority: to simulate them, add --server-command with launch.sh.")
+		text += launch.Comment("No key holds the server's limit on images or its default priority: to simulate them, give --server-command again.")
 	}
 	base, _ := withoutOverridden(a.best).With(space.Assign(sweep.Attain, a.Target.Attain)) // a valid assignment
 	return append([]byte(text), base.YAML(dir)...)
