@@ -146,7 +146,8 @@ func (b *Base) Changes(earlier *Base) []keys.Leaf {
 func (b *Base) Leaves() []keys.Leaf {
 	return slices.DeleteFunc(b.c.reading.Leaves(), func(l keys.Leaf) bool {
 		unset, known := keys.Lookup(new(Defaults()), l.Path)
-		if b.c.earlier == nil || !known || slices.Contains(derivable, l.Path) || b.c.isHostRate(l.Path) {
+		replacesFlag := slices.ContainsFunc(b.c.serverText.Overridden, func(key string) bool { return keys.Within(key, l.Path) })
+		if b.c.earlier == nil || !known || replacesFlag || slices.Contains(derivable, l.Path) || b.c.isHostRate(l.Path) {
 			return false
 		}
 		value, _ := json.Marshal(unset.Interface())

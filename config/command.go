@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/lists"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
@@ -39,11 +40,13 @@ type serverText struct {
 	serverFacts
 }
 
-// serverFacts are those that need no command.
+// serverFacts are what a file keeps beside the commands.
 type serverFacts struct {
 	Engine  string           `json:"engine,omitempty"`
 	Version string           `json:"version,omitempty"`
 	Cache   *deploy.Observed `json:"kv_cache,omitempty"`
+	// Overridden lists the keys of a stored command that the user has replaced, perhaps by their defaults.
+	Overridden []string `json:"overridden,omitempty"`
 }
 
 // storedServers is [rundir.ServerCommand].Servers.
@@ -56,7 +59,9 @@ type storedServers struct {
 func (s servers) stored() *rundir.ServerCommand {
 	record := s.record()
 	if record != nil && s.Engine != "" {
-		record.Servers, _ = json.Marshal(storedServers{s.serverFacts, s.fleet}) // texts and finite numbers
+		facts := s.serverFacts
+		facts.Overridden = sortedSet(slices.Concat(facts.Overridden, lists.Where(s.command.Keys, s.isOverridden)))
+		record.Servers, _ = json.Marshal(storedServers{facts, s.fleet}) // texts and finite numbers
 	}
 	return record
 }

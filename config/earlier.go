@@ -90,6 +90,11 @@ func (c *Config) readRun(s *Sources, text []byte, d *keys.Document) error {
 	for _, key := range c.unmentioned() { // empty values are not stored
 		c.reading.Mark(key, e.origin())
 	}
+	for _, key := range c.serverText.Overridden {
+		if _, exists := keys.Lookup(c, key); exists && !c.reading.Mentions(key) {
+			c.reading.Mark(key, e.origin())
+		}
+	}
 	for _, key := range info.Derived {
 		c.reading.Forget(key)
 		c.reset(key)

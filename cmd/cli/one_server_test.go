@@ -212,3 +212,15 @@ func TestEveryInputReachesEveryAnswerWithoutItsSecret(t *testing.T) {
 		})
 	}
 }
+
+func TestARunKeepsTheDefaultsThatReplacedItsFlags(t *testing.T) {
+	t.Chdir(t.TempDir())
+	quietly(t, "simulate --input 50 --output 5 --rate 1 --limit 20 --gpu b200 --out today --set engine.enable_prefix_caching=true --set engine.speculative=null --set latency.kv_cache_dtype=''",
+		"--server-command=vllm serve Qwen/Qwen3-8B --no-enable-prefix-caching -sc.method=ngram --kv-cache-dtype fp8")
+	quietly(t, "recommend today --slo ttft<=5s --vary tp=1 --out best")
+	for _, flag := range []string{"--no-enable-prefix-caching", "ngram", "fp8"} {
+		if launch := textIn(t, "best/launch.sh"); strings.Contains(launch, flag) {
+			t.Errorf("%s is back: %s", flag, launch)
+		}
+	}
+}

@@ -197,6 +197,7 @@ func TestEveryInputGivesTheSameServers(t *testing.T) {
 				continue
 			}
 			t.Run(engine+" "+row.Name, func(t *testing.T) {
+				t.Parallel()
 				flags := flagsOf(engine, row)
 				page := pageOf(engine, flags)
 				if engine == "trtllm" { // no page of it is read
