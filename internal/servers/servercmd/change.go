@@ -133,6 +133,9 @@ func (c *Command) Changes(m *arch.Model, settings map[string]json.RawMessage, en
 		return r, err
 	}
 	want := maps.Clone(has)
+	if string(settings[speculation]) == "null" {
+		maps.DeleteFunc(want, func(key string, _ json.RawMessage) bool { return strings.HasPrefix(key, speculation) })
+	}
 	maps.Copy(want, settings)
 	want["engine.rules"] = c.spellingOfRanks(settings["engine.rules"])
 	if has[tunable.Weights] == nil && strings.Trim(string(want[tunable.Weights]), `"`) == c.NamedWeights(m) {
