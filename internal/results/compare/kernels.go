@@ -38,10 +38,22 @@ func (c *comparison) weighKernels() {
 	c.otherKernels = c.changesPools() || slices.ContainsFunc(kernelKeys, c.changesKey)
 	switch {
 	case c.otherKernels:
+		if rules := c.commonRules(); rules != "" { // another version can reverse a gain
+			c.Assumption += "; the servers behave like " + rules + " (engine.rules)"
+		}
 		c.Assumption += "; in eight of ten measured cases, the real ratio of throughputs is within a factor of 1.25 of the predicted one"
 	case c.changesKey(tunable.Model):
 		c.Assumption += "; the latency model's error, which no interval covers, is the same for both models"
 	}
+}
+
+// commonRules returns the rule set that all pools of both sides have, or "".
+func (c *comparison) commonRules() string {
+	pools := slices.Concat(c.sides[0][0].Deployments(), c.sides[1][0].Deployments())
+	if rules := traitsOf(pools, func(d *metrics.Deployment) string { return d.Rules }); len(rules) == 1 {
+		return rules[0]
+	}
+	return ""
 }
 
 // changesKey reports whether a key differs between the sides, in any pool.
@@ -86,6 +98,6 @@ func (r *Result) WithinModelError(f *Figure) bool {
 func (c *comparison) withholdSmall(f *Figure) {
 	if f.Verdict != Withheld && c.WithinModelError(f) {
 		f.Verdict = Withheld
-		f.Reason = "between different hardware or kernels, a predicted change under 10 % was real less than half the time"
+		f.Reason = "with other hardware, kernels or speculation, a predicted change under 10 % was real less than half the time"
 	}
 }

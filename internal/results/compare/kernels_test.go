@@ -11,7 +11,7 @@ import (
 )
 
 func TestASmallChangeBetweenOtherKernelsGetsNoVerdict(t *testing.T) {
-	pool := metrics.Deployment{GPU: "h100-sxm", Weights: "bf16", KVCacheDtype: "bf16", Engine: "vllm", Layout: "TP1"}
+	pool := metrics.Deployment{GPU: "h100-sxm", Weights: "bf16", KVCacheDtype: "bf16", Engine: "vllm", Rules: "vllm-0.32", Layout: "TP1"}
 	for _, c := range []struct {
 		name, pool, config string
 		scale              float64
@@ -24,7 +24,7 @@ func TestASmallChangeBetweenOtherKernelsGetsNoVerdict(t *testing.T) {
 		{name: "no change", pool: `{"gpu": "h200-sxm"}`, scale: 1, want: Same, statesError: true},
 		{name: "the checkpoint's format", pool: `{"weights": "fp8"}`, scale: 1.09, want: Withheld, statesError: true},
 		{name: "cache", pool: `{"kv_cache_dtype": "fp8"}`, scale: 0.95, want: Withheld, statesError: true},
-		{name: "engine", pool: `{"engine": "sglang"}`, scale: 0.95, want: Withheld, statesError: true},
+		{name: "engine", pool: `{"engine": "sglang", "rules": "sglang-1.0"}`, scale: 0.95, want: Withheld, statesError: true},
 		{name: "layout", pool: `{"layout": "TP1 PP2"}`, scale: 0.95, want: Withheld, statesError: true},
 		{name: "speculation", config: `{"engine": {"speculative": {"method": "mtp"}}}`, scale: 0.95, want: Withheld, statesError: true},
 		{name: "graphs", config: `{"latency": {"max_cudagraph_capture_size": 0}}`, scale: 1.05, want: Withheld, statesError: true},
@@ -39,6 +39,9 @@ func TestASmallChangeBetweenOtherKernelsGetsNoVerdict(t *testing.T) {
 		expect.NoError(t, err)
 		if got := r.Figures[0].Verdict; got != c.want || strings.Contains(r.Assumption, "1.25") != c.statesError {
 			t.Errorf("%s: %q, assuming %q; want %q", c.name, got, r.Assumption, c.want)
+		}
+		if namesRules := c.statesError && changed.Rules == pool.Rules; strings.Contains(r.Assumption, "like vllm-0.32") != namesRules {
+			t.Errorf("%s: assumes %q; want the rules named: %v", c.name, r.Assumption, namesRules)
 		}
 		if fails := len(r.Regressions) > 0; fails != (c.scale > 1) || r.Unchecked != nil {
 			t.Errorf("%s: the gate gives %q and leaves %q", c.name, r.Regressions, r.Unchecked)
