@@ -26,7 +26,7 @@ import (
 var (
 	program  = flag.String("reprise", filepath.Join("bin", "reprise"), "the program")
 	parallel = flag.Int("parallel", 2, "servers at a time")
-	each     = flag.Int("each", 5, "published: the most servers of a publisher; 0: all")
+	each     = flag.Int("each", 0, "published: the most servers of a publisher; 0: all")
 	write    = flag.String("write", "", "published: write the figures to `FILE`, as for accuracy/fitted.csv")
 	keep     = flag.String("keep", "", "keep the files in `DIR`; planted does not measure a server again whose fit is there")
 	asked    = flag.Int("questions", 2, "planted: questions for each server, at most 4")

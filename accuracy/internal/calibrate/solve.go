@@ -44,7 +44,7 @@ func solve(d *data, priors []prior) *problem {
 	occurs := p.use(func(*results.Row) bool { return false })
 	for _, prior := range priors {
 		for c := range d.Cells {
-			scope, ok := prior.scope(d.Cells[c].Pooled())
+			scope, ok := prior.scope(d.Cells[c].Pooled(groupName(prior.group)))
 			if u := (unknown{prior.group, scope, prior.width, 0}); ok && occurs[c][u.group] && !slices.Contains(p.unknowns, u) {
 				p.unknowns = append(p.unknowns, u)
 			}
@@ -112,7 +112,7 @@ func (p *problem) descend(wider float64, steps int) {
 	p.cellUnknowns = make([][]int, len(p.Cells))
 	for c := range p.Cells {
 		for i, u := range p.unknowns {
-			if u.scope.Scales(p.Cells[c].Scope) {
+			if u.scope.Scales(p.Cells[c].Pooled(groupName(u.group))) {
 				p.cellUnknowns[c] = append(p.cellUnknowns[c], i)
 			}
 		}

@@ -17,7 +17,7 @@ func (p *problem) confine(among func(*unknown) bool) {
 		var chief string // the publisher with the largest share
 		for c := range p.Cells {
 			share := support[c][u.group]
-			if share == 0 || !u.scope.Scales(p.Cells[c].Scope) {
+			if share == 0 || !u.scope.Scales(p.Cells[c].Pooled(groupName(u.group))) {
 				continue
 			}
 			if share >= leastShare {

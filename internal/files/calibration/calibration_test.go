@@ -45,6 +45,9 @@ func TestRangesWidenWhereLessWasMeasured(t *testing.T) {
 
 func TestSGLangHasTheTermsOfVLLMWhereRunsAreFew(t *testing.T) {
 	terms := []Term{{Scope: Scope{Engine: "vllm"}, Factor: 2}, {Scope: Scope{Engine: "sglang"}, Factor: 3}}
+	if own := (Scope{Engine: "sglang", Generation: "ada"}); own.Pooled("launches") != own {
+		t.Error("the launches of prompts are pooled")
+	}
 	for generation, want := range map[string]float64{"ampere": 2, "ada": 2, "blackwell-consumer": 2, "hopper": 3, "blackwell": 3} {
 		if got := Factor(terms, "", Scope{Engine: "sglang", Generation: generation}); got != want {
 			t.Errorf("%s: %v, want %v", generation, got, want)

@@ -6,6 +6,7 @@ package calibration
 import (
 	"bytes"
 	_ "embed"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -72,14 +73,17 @@ func (s Scope) Scales(d Scope) bool {
 	if s.Generation == "hopper" && d.Generation == H20 {
 		s.Generation = H20
 	}
-	return s.Covers(d.Pooled())
+	return s.Covers(d)
 }
 
-// Pooled returns the deployment whose terms apply to s. On Ampere, Ada and consumer Blackwell, too few runs
+// promptHostGroups hold the host's time for prompts, in which the engines differ on any GPU.
+var promptHostGroups = []string{"eager", "launches", Front}
+
+// Pooled returns the deployment whose terms apply to a group of s. On Ampere, Ada and consumer Blackwell, too few runs
 // tell SGLang from vLLM, and separate terms ranked the two against every direct comparison.
-func (s Scope) Pooled() Scope {
+func (s Scope) Pooled(group string) Scope {
 	fewRuns := s.Generation == "ampere" || s.Generation == "ada" || s.Generation == "blackwell-consumer"
-	if fewRuns && s.Family() == "sglang" {
+	if fewRuns && s.Family() == "sglang" && !slices.Contains(promptHostGroups, group) {
 		s.Engine = "vllm"
 	}
 	return s
@@ -133,6 +137,7 @@ func readRows[T any](row func(*table.Row) T) func(file string, text []byte) ([]T
 
 // Factor returns the product of the terms of a group that apply to a deployment.
 func Factor(terms []Term, group string, d Scope) float64 {
+	d = d.Pooled(group)
 	product := 1.0
 	for i := range terms {
 		if t := &terms[i]; t.Group == group && t.Scales(d) {
