@@ -35,10 +35,18 @@ func (sel *Selection) Uses() Uses {
 	if n := sel.rivalStages(); n > 0 {
 		u.Margin = sel.after(max(1, sel.refuted))
 		u.Rivals = sel.after(n)
-	} else if sel.stages != nil && sel.scope.Base.Written().Arrival.Rate != nil { // only copies show whether a rate lasts
+	} else if sel.stages != nil && sel.mayHideOverload() {
 		u.Margin = sel.after(1)
 	}
 	return u
+}
+
+// mayHideOverload reports whether a rate could exceed the capacity and still pass on traffic that is as long as a
+// confirmation. An excess of 1 % delays its last calls by 1 % of that time, which a tighter TTFT limit shows.
+func (sel *Selection) mayHideOverload() bool {
+	c := sel.scope.Base.Written()
+	isTight := c.SLA != nil && c.SLA.TTFTMs != nil && *c.SLA.TTFTMs < sweep.LongerMs/100
+	return c.Arrival.Rate != nil && !isTight
 }
 
 // rivalStages returns how many stages the fleets that are shown beside the winner must pass. Usually that is the
