@@ -65,7 +65,7 @@ func SharingNote(source trace.Trace) string {
 	}
 	sharing := "its tasks share no prefix"
 	if h.Depth == trace.Blocks {
-		sharing = "what its tasks share is estimated from equal system prompts and cached tokens"
+		sharing = "what its tasks share is estimated from the beginnings of their prompts and from cached tokens"
 	}
 	if hits := source.Report().RecordedHitRatio(); hits != nil && *hits == 0 {
 		sharing += " (its server reported no cache hit at all)"
