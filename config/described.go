@@ -25,8 +25,8 @@ type description struct {
 	// spoken lists the keys of which a report speaks, if only by a default. whole: it has all arguments.
 	spoken []string
 	whole  bool
-	// unusedCache says why the KV cache of a report cannot be that of the described servers.
-	unusedCache metrics.Findings
+	// cacheDoubts says why the KV cache of a report may not be that of the described servers.
+	cacheDoubts metrics.Findings
 }
 
 // descriptions are the inputs that rank below a configuration file. Later ones win:

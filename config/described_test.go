@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -37,11 +38,17 @@ func lastPool(t *testing.T, b *Base) *run.Pool {
 
 // correctionFor writes a correction of some servers on an H100, and returns its path.
 func correctionFor(t *testing.T, command string, set ...string) string {
-	b := baseFrom(t, Sources{ServerCommand: command, Set: append(set, "latency.gpu=h100-sxm")})
+	return correctionOf(t, baseFrom(t, Sources{ServerCommand: command, Set: append(set, "latency.gpu=h100-sxm")}))
+}
+
+func correctionOf(t *testing.T, b *Base) string {
 	p := lastPool(t, b)
 	card := &fit.Card{
 		Schema: fit.CardSchema, Version: fit.CardVersion, Base: fit.BaseFactor, Parts: []string{"passes"}, Weights: []float64{1},
 		Settings: &p.Latency, Deployment: new(p.Server()), Server: &fit.ServerCard{},
+	}
+	if seen := p.ObservedCache(); seen != nil {
+		*card.Server = seen.ServerCard
 	}
 	expect.NoError(t, b.StoreIn(card))
 	text, _ := json.Marshal(card)
@@ -151,6 +158,27 @@ func TestAReportedCacheThatCannotFitIsNamed(t *testing.T) {
 	expect.NoError(t, err)
 	if point, err := b.Resolve(); err != nil || !point.Plan().Findings.Has("description_in_doubt") {
 		t.Errorf("%v, want a finding", err)
+	}
+}
+
+func TestASmallCacheIsNotSubtractedFromAShare(t *testing.T) {
+	atShare := func(b *Base, share string) int {
+		b, _ = b.With(keys.Assign("--set", shareKey, share))
+		return lastPool(t, b).Engine.NumGPUBlocks
+	}
+	plain := baseFrom(t, Sources{Set: []string{"latency.gpu=h100-sxm", "latency.model_name=qwen3-8b"}})
+	blocks := atShare(plain, "0.3")
+	for told, pinned := range map[string]float64{"": 0, `"gpu_memory_utilization": 0.3, `: 0.3} {
+		reported, err := plain.WithReport(reportOf(fmt.Sprint(told, `"block_size": 64, "num_gpu_blocks": `, blocks)))
+		expect.NoError(t, err)
+		corrected := baseFrom(t, Sources{Set: []string{"latency.model=fitted", "latency.path=" + correctionOf(t, reported)}})
+		for route, b := range map[string]*Base{"report": reported, "correction": corrected} {
+			p := lastPool(t, b)
+			expect.Same(t, told+route+": blocks", p.Engine.NumGPUBlocks, blocks)
+			expect.Same(t, told+route+": share to write", p.MemoryShare(), pinned)
+			expect.Same(t, told+route+": at the server's share", atShare(b, "0.3"), blocks)
+			expect.Same(t, told+route+": at another", atShare(b, "0.9"), atShare(plain, "0.9"))
+		}
 	}
 }
 

@@ -189,9 +189,15 @@ func (c *Config) applyReport(report *serverinfo.Report, isMeasured bool) error {
 		alone = point.Config
 	}
 	if pools := alone.pools(); len(pools) == 1 && tokens > 0 {
-		d.text.Cache = pools[0].deployment().Observe(d.name, r.NumBlocks)
+		hasCommand := isMeasured && c.serverText.fleet != nil // its silence means the default
+		knowsShare := hasCommand || slices.Contains(r.spoken, shareKey) || pools[0].wrote(shareKey)
+		d.text.Cache = pools[0].deployment().Observe(d.name, r.NumBlocks, knowsShare)
+		if seen := d.text.Cache; seen != nil && seen.Inferred {
+			d.cacheDoubts.Add("description_in_doubt", "%s reports no memory share, and a KV cache of only %s tokens, so a share of %.2f is assumed for it: check the GPU, --tp and the number formats, or give --server-command.",
+				d.name, human.Count(float64(tokens)), seen.MemoryShare)
+		}
 		if m := pools[0].deployment(); d.text.Cache == nil && m.Memory != nil && !m.Approximated() && r.NumBlocks > max(m.Engine.NumGPUBlocks, m.Memory.Blocks) {
-			d.unusedCache.Add("description_in_doubt", "%s reports a KV cache of %s tokens, which %s has no room for, so the cache is estimated: check the GPU, --tp and the number formats.",
+			d.cacheDoubts.Add("description_in_doubt", "%s reports a KV cache of %s tokens, which %s has no room for, so the cache is estimated: check the GPU, --tp and the number formats.",
 				d.name, human.Count(float64(tokens)), m.Describe())
 		}
 	}

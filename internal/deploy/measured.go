@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"sort"
+
+	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/fit"
@@ -15,7 +18,12 @@ type Observed struct {
 	Source string `json:"source"`
 	Of     string `json:"of"`
 	fit.ServerCard
+	// Inferred reports that no input told the memory share, so MemoryShare is the one that explains the cache.
+	Inferred bool `json:"inferred,omitempty"`
 }
+
+// UsualErrorBytes is by how much the estimate of the memory beside the KV cache can be off.
+const UsualErrorBytes = 3e9
 
 func (d *Deployment) cacheOwner() string {
 	w := d.Sharded
@@ -23,11 +31,38 @@ func (d *Deployment) cacheOwner() string {
 }
 
 // Observe returns the cache of a server that reports so many blocks, or nil if they cannot correct the estimate.
-func (d *Deployment) Observe(source string, blocks int) *Observed {
+// Unless its memory share is known, a far smaller cache is put down to a lower share, and not to the estimate.
+func (d *Deployment) Observe(source string, blocks int, knowsShare bool) *Observed {
 	if d.Memory == nil || d.Approximated() || !d.CanTakeCache(MemoryOf(d.Memory, blocks).Cache) {
 		return nil
 	}
-	return &Observed{source, d.cacheOwner(), fit.ServerCard{CacheBytes: MemoryOf(d.Memory, blocks).Cache, EstimatedBytes: d.MemoryUse().Cache}}
+	seen := &Observed{Source: source, Of: d.cacheOwner()}
+	seen.CacheBytes = MemoryOf(d.Memory, blocks).Cache
+	seen.EstimatedBytes = d.MemoryUse().Cache
+	if !knowsShare && seen.EstimatedBytes-seen.CacheBytes > UsualErrorBytes {
+		seen.MemoryShare, seen.Inferred = d.ShareFor(blocks)
+	}
+	if seen.Inferred {
+		seen.EstimatedBytes = seen.CacheBytes
+	}
+	return seen
+}
+
+// ShareFor returns the memory share with the fewest digits that gives the KV cache exactly so many blocks.
+func (d *Deployment) ShareFor(blocks int) (share float64, exists bool) {
+	e := d.Stated()
+	for digits := 2; digits <= 9; digits++ {
+		steps := math.Pow10(digits)
+		step, found := sort.Find(int(steps), func(i int) int {
+			e.GPUMemoryUtilization = float64(i+1) / steps
+			b, _ := d.MemoryUnder(e) // a shortage leaves too few blocks
+			return blocks - b.Blocks
+		})
+		if found {
+			return float64(step+1) / steps, true
+		}
+	}
+	return 0, false
 }
 
 // ObservedCache returns what a report or else a correction knows of the KV cache of this deployment, or nil.
@@ -43,9 +78,10 @@ func (d *Deployment) ObservedCache() *Observed {
 		return nil
 	}
 	seen := &Observed{Source: filepath.Base(d.Latency.Path), ServerCard: *card.Server}
-	if card.Description != nil { // the share is one of its keys
+	if gjson.GetBytes(card.Description, `keys.engine\.gpu_memory_utilization`).Exists() { // it applies as a key
 		seen.MemoryShare = 0
 	}
+	seen.Inferred = card.Description != nil && seen.MemoryShare > 0
 	return seen
 }
 

@@ -16,6 +16,9 @@ func (d *Deployment) MemoryShare() float64 {
 	server := d.ObservedCache()
 	switch {
 	case d.derivesCache() && server != nil && server.MemoryShare == share:
+		if server.Inferred { // the default gives at least that cache, also if it was small for another reason
+			return 0
+		}
 		return share
 	case !d.derivesCache() || !d.UnderVLLM():
 		return 0
