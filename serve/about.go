@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"net/http"
 	"reflect"
 )
@@ -20,7 +21,7 @@ type model struct {
 
 func (s *Server) models(w http.ResponseWriter, _ *http.Request) {
 	o := &s.options
-	send(w, map[string]any{"object": "list", "data": []model{{o.Model, "model", o.Now().Unix(), "reprise", o.Model, o.ContextTokens}}})
+	send(w, map[string]any{"object": "list", "data": []model{{o.Model, "model", o.Now().Unix(), "reprise", cmp.Or(o.Checkpoint, o.Model), o.ContextTokens}}})
 }
 
 func (s *Server) version(w http.ResponseWriter, _ *http.Request) {

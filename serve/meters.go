@@ -172,14 +172,18 @@ func newEngineMeters(r prometheus.Registerer, o *Options) *engineMeters {
 
 // cacheInfo returns the vllm:cache_config_info gauge.
 func cacheInfo(o *Options) prometheus.Collector {
-	g := prometheus.NewGauge(prometheus.GaugeOpts{
+	gauge := prometheus.GaugeOpts{
 		Name: "vllm:cache_config_info", Help: "Information of the LLMEngine CacheConfig.",
 		ConstLabels: prometheus.Labels{
 			"block_size": strconv.Itoa(o.BlockSize), "num_gpu_blocks": strconv.Itoa(o.Blocks),
 			"kv_cache_size_tokens":  strconv.Itoa(cmp.Or(o.CacheTokens, o.BlockSize*o.Blocks)),
 			"enable_prefix_caching": map[bool]string{true: "True", false: "False"}[o.Caching],
 		},
-	})
+	}
+	if o.MemoryShare > 0 {
+		gauge.ConstLabels["gpu_memory_utilization"] = strconv.FormatFloat(o.MemoryShare, 'f', -1, 64)
+	}
+	g := prometheus.NewGauge(gauge)
 	g.Set(1)
 	return g
 }

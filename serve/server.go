@@ -27,6 +27,10 @@ type Options struct {
 	Caching      bool   // prefix caching is on
 	Tiered       bool   // instances have caches outside of their GPUs
 	Speculates   bool   // instances use speculative decoding
+	// Checkpoint is the Hugging Face id or the path of what is served under the name Model; "": Model.
+	Checkpoint string
+	// MemoryShare is vLLM's gpu_memory_utilization; 0: it is not reported.
+	MemoryShare float64
 	// LargestPriorityFirst says that the simulated engine counts priorities as SGLang does, and not as vLLM.
 	LargestPriorityFirst bool
 	// ImageTokens returns the tokens of an image with these pixels. If it is nil, images are refused.

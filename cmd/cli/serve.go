@@ -17,6 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/checkpoint"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/serve"
@@ -241,14 +242,21 @@ func (f *serveFlags) serve(cmd *cobra.Command, listener net.Listener, tokenizer 
 	for _, p := range c.Plan().Pools {
 		speculates = speculates || p.Engine.Speculative != nil
 	}
+	pools := c.Plan().Pools
+	first := &pools[0]
+	var share float64
+	if pools[len(pools)-1].MemoryShare() > 0 { // e is its engine
+		share = e.GPUMemoryUtilization
+	}
 	var imageTokens func(width, height int) int
-	if vision := c.Plan().Pools[0].Vision(); vision.Hidden > 0 {
+	if vision := first.Vision(); vision.Hidden > 0 {
 		imageTokens = vision.ImageTokens
 	}
 	backend := serve.NewBackend(f.speed, v.Stepper)
 	server := serve.NewServer(backend, serve.Options{
 		Model: f.model, Tokenizer: tokenizer, Vocabulary: f.vocabulary, ContextTokens: v.ContextTokens(), OutputTokens: f.output,
 		Seed: uint64(c.Seed), Version: build().String(), ImageTokens: imageTokens,
+		Checkpoint: checkpoint.Given(first.Latency.ModelName, first.Checkpoint()), MemoryShare: share,
 		BlockSize: e.BlockSize, Blocks: e.NumGPUBlocks, Caching: e.EnablePrefixCaching, Tiered: c.Cluster.Cache.Host() || c.Cluster.Cache.Store.On(), Events: events,
 		CacheTokens: e.Layout.Tokens(e.NumGPUBlocks, e.BlockSize),
 		Speculates:  speculates, LargestPriorityFirst: e.Backend == "sglang" && e.SGLang.Priorities && !e.SGLang.LowValuesFirst,

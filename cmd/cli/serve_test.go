@@ -15,7 +15,13 @@ import (
 // startServe starts a simulated server and returns its address.
 func startServe(t *testing.T, args ...string) (address string) {
 	t.Helper()
-	cmd := exec.Command("reprise", append([]string{"serve", "../../examples/serve.yaml", "--listen", "127.0.0.1:0", "--speed", "20"}, args...)...)
+	return startServeWith(t, append([]string{"../../examples/serve.yaml"}, args...)...)
+}
+
+// startServeWith is [startServe] without the example's configuration.
+func startServeWith(t *testing.T, args ...string) (address string) {
+	t.Helper()
+	cmd := exec.Command("reprise", append([]string{"serve", "--listen", "127.0.0.1:0", "--speed", "20"}, args...)...)
 	pipe, err := cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -98,4 +104,19 @@ func TestSimulatedServersReplayRecordedLengths(t *testing.T) {
 		}
 		replay(t, url)
 	})
+}
+
+func TestServeReportsItsShareAndCheckpoint(t *testing.T) {
+	address := startServeWith(t, "--gpu", "h100-sxm", "--server-command", "vllm serve Qwen/Qwen3-8B --served-model-name chat --gpu-memory-utilization 0.3")
+	for page, want := range map[string]string{"/metrics": `gpu_memory_utilization="0.3"`, "/v1/models": `"root":"Qwen/Qwen3-8B"`} {
+		resp, err := http.Get(address + page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, _ := io.ReadAll(resp.Body)
+		resp.Body.Close()
+		if !strings.Contains(string(text), want) {
+			t.Errorf("%s lacks %s:\n%s", page, want, text)
+		}
+	}
 }

@@ -90,3 +90,14 @@ func TestAnApproximatedCacheIsTakenInTokens(t *testing.T) {
 		}
 	}
 }
+
+func TestASimulatedServerTellsItsShareCheckpointAndCache(t *testing.T) {
+	const id = "RedHatAI/Qwen2.5-14B-Instruct-quantized.w8a8"
+	args := map[string]json.RawMessage{"model": []byte(`"` + id + `"`), "gpu_memory_utilization": []byte("0.3")}
+	p := &Probe{Server: &Server{Simulated: true, Settings: trace.Server{Engine: "vllm", BlockSize: 64, NumBlocks: 600, Args: args}}}
+	expect.NoError(t, p.describe(baseOf(t, gpu, "engine.num_gpu_blocks=600")))
+	expect.Same(t, "share", p.plan.Pools[0].MemoryShare(), 0.3)
+	expect.Same(t, "checkpoint", p.base.Fleet().Pools[0].Command().Model(), id)
+	expect.Same(t, "the size is a key", p.base.Mentions(blocksKey), false)
+	expect.Same(t, "blocks", p.plan.Pools[0].Engine.NumGPUBlocks, 600)
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
@@ -30,8 +31,10 @@ func (p *Probe) describe(given *config.Base) (err error) {
 		report.Parallel.Data = 0
 	}
 	if p.Server.Simulated { // it speaks vLLM's protocol for any engine
-		report.Engine = ""
 		report.Version = ""
+		if given.Written().Engine.Backend != report.Engine {
+			report.Engine = ""
+		}
 	}
 	like := config.Like(&report.Server)
 	if l := given.Written().Latency; cmp.Or(l.GPU, like[tunable.GPU]) == "" {
@@ -47,6 +50,9 @@ func (p *Probe) describe(given *config.Base) (err error) {
 	p.base, err = fitting.Completed(given, report)
 	if err != nil {
 		return err
+	}
+	if given.Fixes(blocksKey) {
+		p.observeCache(given, report)
 	}
 	if !given.Mentions(tunable.Instances) { // the user must say that several are meant
 		p.base = p.base.Without(tunable.Instances)
@@ -64,6 +70,19 @@ func (p *Probe) describe(given *config.Base) (err error) {
 	}
 	fitting.Doubt(report.Name, differences, &p.findings)
 	return cmp.Or(err, p.checkFleet(p.plan), p.checkCache())
+}
+
+// observeCache drops the described size of the KV cache if the reported one can take its place. As a key of the
+// correction, a size would hold for every GPU and layout.
+func (p *Probe) observeCache(given *config.Base, report *serverinfo.Report) {
+	base, err := fitting.Completed(given.Without(blocksKey), report)
+	if err != nil {
+		return
+	}
+	if plan, err := planOf(base); err == nil && plan.Pools[0].CacheOrigin() != "" {
+		p.base = base
+		p.findings.Add("no_effect", "The server reports its KV cache, which replaces the described %s.", blocksKey)
+	}
 }
 
 func planOf(base *config.Base) (*run.Plan, error) {
@@ -118,7 +137,6 @@ func (s *Server) number(name string) float64 { return gjson.ParseBytes(s.Setting
 // checkCache doubts a description whose KV cache is far from the server's. If the server's cannot correct the
 // estimate, it still sizes the cache of the fit, which would take a wrong size for a wrong speed.
 func (p *Probe) checkCache() (err error) {
-	const usualErrorBytes = 3e9 // the estimate of the memory beside the cache can be off by several GB
 	described := p.plan
 	pool := &described.Pools[0]
 	blockSize := pool.Stated().BlockSize
@@ -129,7 +147,7 @@ func (p *Probe) checkCache() (err error) {
 	estimate := float64(cacheTokens(described))
 	use := "Runs of the measured deployment use the server's"
 	switch seen := pool.ObservedCache(); {
-	case pool.CacheOrigin() != "" && math.Abs(seen.CacheBytes-seen.EstimatedBytes) > usualErrorBytes:
+	case pool.CacheOrigin() != "" && math.Abs(seen.CacheBytes-seen.EstimatedBytes) > deploy.UsualErrorBytes:
 		estimate *= seen.EstimatedBytes / seen.CacheBytes
 	case pool.CacheOrigin() == "" && blocks > 0 && blocks != pool.Engine.NumGPUBlocks && len(described.Pools) == 1:
 		use = "The fit uses the server's, and later runs do not"
