@@ -38,6 +38,11 @@ func (a *Answer) Config(dir string) []byte {
 		text += launch.Comment("No key holds the server's limit on images or its default priority: to simulate them, give --server-command again.")
 	}
 	base, _ := withoutOverridden(a.best).With(space.Assign(sweep.Attain, a.Target.Attain)) // a valid assignment
+	if set, key := cacheSettings(base, a.best); set != nil {
+		text += launch.Comment("The server's version, attention backend or report gave the answer another KV cache than these keys would. So " + key +
+			" is set here to give that cache on this GPU and layout. Start servers with the flags in " + study.LaunchFile + ", not with this value.")
+		base, _ = base.With(set...) // valid assignments
+	}
 	return append([]byte(text), base.YAML(dir)...)
 }
 
@@ -90,6 +95,7 @@ func writeScript(s *space.Scope, best *search.Outcome, a *Answer) (found metrics
 	a.Router = script.Router
 	a.Command = script.Single
 	a.ServerCommand = script.Server
+	a.Speculates = slices.ContainsFunc(fleet.Plan.Pools, func(p run.Pool) bool { return p.Engine.Speculative != nil })
 	a.NoCommand = !script.Starts
 	for _, sentence := range script.Missing {
 		found.Add("not_launched", "%s is not the whole fleet. %s", study.LaunchFile, sentence)

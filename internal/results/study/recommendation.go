@@ -29,6 +29,8 @@ type Recommendation struct {
 	ServerCommand string `json:"-"`
 	// NoCommand reports that launch.sh has no command for the engine of Best.
 	NoCommand bool `json:"-"`
+	// Speculates reports that the best fleet uses speculative decoding.
+	Speculates bool `json:"-"`
 	// NotWritten names the files that were asked for, and that the verdict withholds.
 	NotWritten []string `json:"-"`
 

@@ -181,11 +181,17 @@ func RecommendationTables(r *study.Recommendation, dir string) []page.Table {
 	tables = append(tables, page.Table{Findings: withoutOverload(r)})
 	tables = append(tables, page.Table{Command: r.ServerCommand})
 	if r.Best != nil && dir != "" {
-		measure := "reprise fit --target URL --config " + filepath.Join(dir, study.ConfigFile) + " --instances 1"
-		if len(r.Best.Deployments) > 1 {
-			measure = "reprise fit --target URL --gpu GPU --server-command 'ITS COMMAND'"
+		step := " and measure that server:"
+		evidence := "--target URL"
+		if r.Speculates { // the probe's random tokens would give a false acceptance rate
+			step = `, measure it on your own prompts with "vllm bench serve --save-result", and fit the result:`
+			evidence = "RESULT.json"
 		}
-		tables = append(tables, page.Table{Title: "Before you buy, " + startOne(r, dir) + " and measure that server:", Note: measure})
+		server := "--config " + filepath.Join(dir, study.ConfigFile) + " --instances 1"
+		if len(r.Best.Deployments) > 1 {
+			server = "--gpu GPU --server-command 'ITS COMMAND'"
+		}
+		tables = append(tables, page.Table{Title: "Before you buy, " + startOne(r, dir) + step, Note: "reprise fit " + evidence + " " + server})
 	}
 	return slices.DeleteFunc(tables, page.Table.IsEmpty)
 }

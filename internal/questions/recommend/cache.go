@@ -1,0 +1,57 @@
+package recommend
+
+import (
+	"slices"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/tunable"
+)
+
+// cacheSettings returns what the keys of a file lack to give the KV caches of a point, or nil. It prefers a memory
+// share to a size, which would stay the same if the file is run with another GPU or layout.
+func cacheSettings(file *config.Base, p *sweep.Point) (set []keys.Assignment, key string) {
+	const shareKey, blocksKey = "engine.gpu_memory_utilization", "engine.num_gpu_blocks"
+	agrees := func(set []keys.Assignment) bool {
+		return slices.EqualFunc(poolsOfKeys(file, set), p.Plan.Pools, func(a, b run.Pool) bool { return a.Engine.NumGPUBlocks == b.Engine.NumGPUBlocks })
+	}
+	var sizes, shares []keys.Assignment
+	for i, section := range p.Sections {
+		e := p.Plan.Pools[i].Stated()
+		sizes = append(sizes, space.Assign(tunable.In(section, blocksKey), e.NumGPUBlocks), space.Assign(tunable.In(section, "engine.block_size"), e.BlockSize))
+	}
+	if agrees(nil) || !agrees(sizes) {
+		return nil, ""
+	}
+	for i, pool := range poolsOfKeys(file, sizes) {
+		if share, exists := pool.ShareFor(pool.Engine.NumGPUBlocks); exists {
+			shares = append(shares, space.Assign(tunable.In(p.Sections[i], shareKey), share))
+		}
+	}
+	if agrees(shares) {
+		return shares, shareKey
+	}
+	return sizes, blocksKey
+}
+
+// poolsOfKeys returns the pools that follow from only the keys of a configuration and some more, or nil if those
+// are invalid.
+func poolsOfKeys(b *config.Base, more []keys.Assignment) []run.Pool {
+	b, _ = b.With(more...) // valid assignments
+	var alone config.Sources
+	for _, l := range b.Leaves() {
+		alone.Set = append(alone.Set, l.Path+"="+string(l.Value))
+	}
+	b, err := config.LoadBase(alone)
+	if err != nil {
+		return nil
+	}
+	point, err := b.Resolve()
+	if err != nil {
+		return nil
+	}
+	return point.Plan().Pools
+}

@@ -1,0 +1,56 @@
+package recommend
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+func TestTheConfigurationHasTheCacheOfTheAnswer(t *testing.T) {
+	const share, size = "engine.gpu_memory_utilization", "engine.num_gpu_blocks"
+	const current, old = "vllm serve Qwen/Qwen3-32B", "docker run vllm/vllm-openai:v0.19.0 Qwen/Qwen3-32B"
+	for name, c := range map[string]struct {
+		command, wantKey string
+		set              []string
+		reportedBlocks   int
+	}{
+		"only keys":        {command: current},
+		"a version":        {command: old, wantKey: share},
+		"two pools":        {command: old, set: []string{"cluster.prefill.num_instances=1", "cluster.decode.num_instances=1"}, wantKey: share},
+		"buckets":          {command: old, set: []string{"cluster.buckets=[{name: a, input_length_min: 0, input_length_max: 9, num_instances: 1}, {name: b, input_length_min: 10, num_instances: 1}]"}, wantKey: share},
+		"a backend":        {command: "sglang serve --model-path Qwen/Qwen3-32B --attention-backend triton --mem-fraction-static 0.8", set: []string{"latency.gpu=mi300x"}, wantKey: share},
+		"a report":         {command: current, reportedBlocks: 700, wantKey: share},
+		"beyond any share": {command: current, reportedBlocks: 1050, wantKey: size},
+	} {
+		t.Run(name, func(t *testing.T) {
+			set := append([]string{"latency.gpu=h100-sxm", "sla.ttft_ms=1000"}, c.set...)
+			base, err := config.LoadBase(config.Sources{Trace: []string{varied(t, 1, 2, 10, 10)}, ServerCommand: c.command, Set: set})
+			expect.NoError(t, err)
+			if c.reportedBlocks > 0 {
+				base, err = base.WithReport(&serverinfo.Report{Server: trace.Server{Engine: "vllm", BlockSize: 64, NumBlocks: c.reportedBlocks}})
+				expect.NoError(t, err)
+			}
+			point, err := base.Resolve()
+			expect.NoError(t, err)
+			a := &Answer{best: &sweep.Point{Base: base, Plan: point.Plan(), Sections: point.Sections()}}
+			a.Best = &study.Fleet{}
+			a.Target.Attain = 0.9
+			_, key := cacheSettings(base, a.best)
+			expect.Same(t, "key", key, c.wantKey)
+			file := filepath.Join(t.TempDir(), study.ConfigFile)
+			expect.NoError(t, os.WriteFile(file, a.Config(filepath.Dir(file)), 0o666))
+			loaded, err := config.Load(config.Sources{File: file})
+			expect.NoError(t, err)
+			for i, pool := range loaded.Plan().Pools {
+				expect.Same(t, "blocks", pool.Engine.NumGPUBlocks, a.best.Plan.Pools[i].Engine.NumGPUBlocks)
+			}
+		})
+	}
+}
