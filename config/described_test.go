@@ -196,3 +196,13 @@ func TestADamagedDescriptionIsRefused(t *testing.T) {
 		expect.Says(t, c.damaged, err, c.want)
 	}
 }
+
+func TestARevisionStaysWithItsCheckpointAndAVersionWithItsEngine(t *testing.T) {
+	fitted := []string{"latency.model=fitted", "latency.path=" + correctionFor(t, "docker run vllm/vllm-openai:v0.19.0 Qwen/Qwen3-8B --revision abc")}
+	for model, want := range map[string]string{"qwen3-8b": "abc", "Qwen/Qwen3-8B-FP8": ""} {
+		b := baseFrom(t, Sources{Set: append(fitted, "latency.model_name="+model)})
+		expect.Same(t, model, b.Fleet().Pools[0].Command().Value("revision"), want)
+	}
+	other := baseFrom(t, Sources{Set: fitted, ServerCommand: "sglang serve --model-path Qwen/Qwen3-8B"})
+	expect.Same(t, "SGLang's version", other.c.serverText.Version, "")
+}
