@@ -84,6 +84,7 @@ func (f *folder) begin(c *Config, o *Options) (*run.Plan, run.Options, error) {
 		return nil, options, err
 	}
 	plan := c.Plan()
+	options.Steady = plan.SLA != nil && plan.HasSteadyRate()
 	return plan, options, plan.BuildModels()
 }
 

@@ -65,5 +65,11 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 	if q := s.WorstQuarter; q != nil && s.Findings.Has("peak_missed") {
 		rows = append(rows, [2]string{"attainment", human.Attainment(q.Attainment) + " in the worst quarter of an hour, from " + human.Clock(q.StartMs)})
 	}
-	return fmt.Sprintf("%s of %s are %s.", human.Attainment(lowest.share), lowest.of, lowest.within), rows
+	sentence = fmt.Sprintf("%s of %s are %s.", human.Attainment(lowest.share), lowest.of, lowest.within)
+	isAssumedRate := s.Load != nil && s.Load.Assumed != nil && s.Load.Rate != nil
+	saturated := s.Saturation.State != nil && *s.Saturation.State
+	if isAssumedRate && saturated && lowest.share >= s.Goodput.SLA.Share() {
+		sentence = "The fleet cannot keep this rate up, so it misses the SLO. At first, " + sentence
+	}
+	return sentence, rows
 }

@@ -28,13 +28,20 @@ const (
 	mostFullCalls    = 400_000
 )
 
+// HasSteadyRate reports whether the load is a rate of assumed traffic without a last request. Any run shows only
+// the beginning of it.
+func (p *Plan) HasSteadyRate() bool {
+	return p.Assumed != nil && p.Arrival.Rate != nil && p.Limits.Requests == nil
+}
+
 // checkCapacity marks a run as saturated if its rate is too near the throughput of the full fleet.
 func (s *Simulation) checkCapacity(ctx context.Context, summary *metrics.Summary) error {
 	p := s.given.plan
 	isOpenLoop := p.Arrival.Mode == workload.ModeTrace && p.Arrival.Users == nil && s.ArrivalSpanMs() > 0
 	// The calls of agents wait for each other, so they have no rate of their own.
 	hasRate := p.Assumed != nil || s.trace.Report().Independent && s.options.Variation.Copies > 1
-	mayBeFull := summary.Findings.Has("overload") || s.observer.pressure.mayBeFull()
+	isBusy := s.observer.pressure.mayBeFull() && (s.options.Lasting || s.observer.pressure.isCrowded())
+	mayBeFull := summary.Findings.Has("overload") || isBusy
 	if !isOpenLoop || !hasRate || !mayBeFull || isSaturated(summary) || summary.Queue != nil {
 		return nil
 	}
@@ -45,6 +52,8 @@ func (s *Simulation) checkCapacity(ctx context.Context, summary *metrics.Summary
 	summary.Saturation.State = new(true)
 	summary.Saturation.Growth = max(0, 1-capacity)
 	summary.Saturation.Reason = fmt.Sprintf("the load is %.1f %% of what the fleet serves when it is full, and at most %.0f %% can be kept up", 100/capacity, 100*mostUtilization)
+	summary.Findings = slices.DeleteFunc(summary.Findings, func(f metrics.Finding) bool { return f.Code == "overload" })
+	summary.Findings.Add("overload", "A longer run would be slower, because %s: add instances or lower the load.", summary.Saturation.Reason)
 	return nil
 }
 

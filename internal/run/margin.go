@@ -174,6 +174,9 @@ type bucketPressure struct {
 	busyMs       float64 // the time for which the requests would occupy the whole bucket
 
 	allBusyMs float64 // the like, of all windows
+	heldMs    float64 // the part of it that is due to sequences and KV cache
+	waitMs    float64 // from arrival to admission, summed over the calls
+	prefillMs float64 // from admission to the first token, likewise
 }
 
 const pressureWindowMs, mostWindows = 30_000, 7 * 24 * 120
@@ -222,6 +225,9 @@ func (p *pressure) add(r *metrics.Row) {
 	busyMs := (r.FirstMs-r.AdmitMs)/b.prefillRanks + float64(held*(r.EndMs-r.AdmitMs))
 	b.busyMs += busyMs
 	b.allBusyMs += busyMs
+	b.heldMs += float64(held * (r.EndMs - r.AdmitMs))
+	b.waitMs += r.AdmitMs - r.ArrivalMs
+	b.prefillMs += r.FirstMs - r.AdmitMs
 	p.serviceMs += r.EndMs - r.AdmitMs
 	window := int(min((r.ArrivalMs-p.firstMs)/pressureWindowMs, mostWindows))
 	p.shares = append(p.shares, make([]float64, max(0, window+1-len(p.shares)))...)
@@ -247,6 +253,15 @@ func (p *pressure) light(factor float64) bool {
 func (p *pressure) mayBeFull() bool {
 	const share = 0.6
 	return slices.ContainsFunc(p.buckets, func(b bucketPressure) bool { return b.allBusyMs > share*max(0, b.toMs-p.firstMs) })
+}
+
+// isCrowded reports whether some bucket is short of more than prefill time, which prompts that share a pass count
+// several times. A lack of that time shows at once in the waits, whereas sequences and KV cache fill slowly.
+func (p *pressure) isCrowded() bool {
+	const share = 0.4
+	return slices.ContainsFunc(p.buckets, func(b bucketPressure) bool {
+		return b.heldMs > share*max(0, b.toMs-p.firstMs) || b.waitMs > 2*b.prefillMs
+	})
 }
 
 // hopeless reports whether a twentieth of the requests would still wait long if the whole run went

@@ -33,6 +33,8 @@ type Options struct {
 	// Lasting says that the load stands for one that never ends. Near the throughput of the full fleet, which a
 	// second run measures, it then counts as saturated.
 	Lasting bool
+	// Steady is Lasting for a short run, which the second one would far outlast. That needs clearer signs of a full fleet.
+	Steady bool
 	// Memory, if it is known, refuses a load that is sure to need more. A trial that may be aborted has none.
 	Memory memory.Limit
 

@@ -237,11 +237,16 @@ func (s *Simulation) Run(ctx context.Context) (r *Result, err error) {
 		if s.options.Margin && !r.Info.Interrupted {
 			s.measureInStep(ctx, r.Summary)
 		}
-		if s.options.Lasting && !r.Info.Interrupted {
-			err = cmp.Or(err, s.checkCapacity(ctx, r.Summary))
+		hasVerdict := !r.Info.Interrupted
+		if (s.options.Lasting || s.options.Steady) && hasVerdict {
+			if failure := s.checkCapacity(ctx, r.Summary); failure != nil && ctx.Err() != nil {
+				hasVerdict = false // the figures of the finished run are kept
+			} else {
+				err = cmp.Or(err, failure)
+			}
 		}
 		s.expect(ctx, r)
-		if !r.Info.Interrupted {
+		if hasVerdict {
 			r.Summary.Meets = meets(r.Summary, s.plan.SLA)
 		}
 	}

@@ -67,7 +67,11 @@ func (u *setup) result(q *question) g.Node {
 		verdict(style, text, h.Span(g.Text(p.Percentile+":")), latencyAt(p, "TTFT", p.TTFTMs, q.get(ttftField)), latencyAt(p, "TPOT", p.TPOTMs, q.get(tpotField))),
 		h.Div(h.Class("figures"), u.capacity(q), cost(p)),
 		g.Iff(style == bad && p.Attainment != nil, func() g.Node {
-			return paragraph("At your load, " + human.Attainment(*p.Attainment) + " of the requests are fast enough.")
+			share := human.Attainment(*p.Attainment) + " of the requests are fast enough."
+			if u.findings.Of(metrics.Caution).Has("overload") {
+				return paragraph("Your load overloads this fleet. At first, " + share)
+			}
+			return paragraph("At your load, " + share)
 		}),
 		g.Iff(u.refusal != nil, func() g.Node { return problem(u.refusal.Message) }),
 		u.memory(q), g.If(!overloaded, hint(page.RangeOf(p.Expected))),

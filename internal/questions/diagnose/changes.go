@@ -254,8 +254,11 @@ func (d *diagnoser) try(ctx context.Context, changes []*Change, earlier int) err
 		}
 	}
 	progress()
+	saturated := *cmp.Or(d.run.Summary.Saturation.State, new(false))
 	return d.lab.Runner.Each(ctx, len(changes), func(ctx context.Context, i int) error {
-		t, err := d.lab.Run(ctx, changes[i].point, false)
+		p := *changes[i].point
+		p.Steady = saturated && p.Plan.HasSteadyRate()
+		t, err := d.lab.Run(ctx, &p, false)
 		if err != nil {
 			return err
 		}

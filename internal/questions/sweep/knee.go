@@ -103,6 +103,10 @@ func rowFindings(r *study.Row, target *study.Target) metrics.Findings {
 	if r.Queue != nil && !r.Saturated {
 		found.Add("overload", "%v", r.Queue)
 	}
+	isGivenRate := r.Purpose == study.Given && r.Load != nil && r.Load.Assumed != nil && r.Load.Rate != nil
+	if attains := r.Lowest != nil && target.Reaches(*r.Lowest); isGivenRate && attains && r.Saturated {
+		found.Add("overload", "The fleet cannot keep this rate up, so it misses the SLO although enough requests of this short run are in time: add instances or lower the load.")
+	}
 	if r.FailsByStart(target) {
 		found.Join(r.Load.Start.Finding())
 	}

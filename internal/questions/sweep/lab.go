@@ -56,6 +56,8 @@ type Point struct {
 	Margin bool `json:",omitzero"`
 	// Longer is set if its traffic is a [Repetition], which stands for a load that never ends.
 	Longer bool `json:",omitzero"`
+	// Steady is set if it gets a verdict on a steady rate without a longer run, as in [run.Options].
+	Steady bool `json:",omitzero"`
 
 	resolved    config.Point
 	trace       trace.Trace
@@ -112,6 +114,7 @@ func (l *Lab) Run(ctx context.Context, p *Point, abort bool) (*study.Trial, erro
 // RunToday returns the trial of the fleet that wrote the trace, with the log's own attainment if that is known.
 func (l *Lab) RunToday(ctx context.Context, p *Point) (*study.Trial, error) {
 	p.Today = p.Plan.Assumed == nil && measured.Comparable(p.trace, p.Plan.Arrival)
+	p.Steady = p.Plan.HasSteadyRate()
 	return l.Run(ctx, p, false)
 }
 
@@ -121,7 +124,7 @@ func (l *Lab) runBy(ctx context.Context, outcome func(context.Context, trial.Spe
 		return Refusal(err), input.Unchanged()
 	}
 	target := l.Target
-	spec := trial.Spec{Plan: p.Plan, Trace: p.trace, Target: &target, Abort: abort, Today: p.Today, Margin: p.Margin, Lasting: p.Longer, Variation: p.Variation, Digest: digest,
+	spec := trial.Spec{Plan: p.Plan, Trace: p.trace, Target: &target, Abort: abort, Today: p.Today, Margin: p.Margin, Lasting: p.Longer, Steady: p.Steady, Variation: p.Variation, Digest: digest,
 		Explain: func(err error) string { return Reason(p.resolved.Explain(err)) }}
 	return outcome(ctx, spec)
 }

@@ -131,6 +131,7 @@ func (l *Lab) row(ctx context.Context, base *config.Base, g Grid, choice []int, 
 		return row, nil
 	}
 	p.Margin = a.margin
+	p.Steady = a.purpose == study.Given && !p.Longer && p.Plan.HasSteadyRate()
 	row.Trial, err = l.runBy(ctx, l.Runner.Outcome, p, false)
 	switch {
 	case errors.Is(err, context.Canceled):
