@@ -28,7 +28,8 @@ func TestTheTableIsReadAsWritten(t *testing.T) {
 	}
 }
 
-// One publisher has most of the values, so the test counts both by publisher and by value.
+// One publisher has most of the values, so the test counts both by publisher and by value. The ranges weigh
+// publishers equally, and that one's errors are small, so more than eight of ten values lie inside.
 func TestRangesHoldForNewPublishers(t *testing.T) {
 	held, _ := Ranged(committed(t))
 	for _, figure := range []string{calibration.TPOT, calibration.TTFT} {
@@ -36,7 +37,7 @@ func TestRangesHoldForNewPublishers(t *testing.T) {
 		for _, n := range counts {
 			all, inside, mean = all+n[0], inside+n[1], mean+float64(n[1])/float64(n[0]*len(counts))
 		}
-		if all < 1000 || 10*inside < 7*all || 10*inside > 9*all || mean < 0.7 || mean > 0.9 {
+		if all < 1000 || 10*inside < 7*all || 100*inside > 92*all || mean < 0.7 || mean > 0.9 {
 			t.Errorf("%s: %d of %d values, %.2f in the mean of the publishers", figure, inside, all, mean)
 		}
 	}
