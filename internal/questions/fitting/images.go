@@ -115,6 +115,10 @@ func (f *fitter) fitImageTime(ctx context.Context) error {
 	if telling == nil || f.plan.Pools[0].Latency.ImageMs != nil {
 		return nil
 	}
+	if !slices.ContainsFunc(telling, f.mayRefuteImageTime) {
+		f.servers = f.withImageMs(f.imageMs())
+		return nil
+	}
 	described := f.servers
 	for _, reach := range []float64{largestFactor, 1.5} {
 		if err := f.searchImageTime(ctx, telling, reach); err != nil {
@@ -133,6 +137,15 @@ func (f *fitter) fitImageTime(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// mayRefuteImageTime reports whether a load's TTFT can speak against the present host time. That of a rebuilt closed
+// loop depends on how its clients fall into step, so it jumps at small changes, and can even fall as the host time grows.
+func (f *fitter) mayRefuteImageTime(i int) bool {
+	const chance = 0.2
+	l := f.loads[i]
+	fallsIntoStep := l.Rebuilt && l.Pace.Concurrency > 1
+	return !fallsIntoStep || math.Abs(f.imageResidualMs(i)) > chance*l.Medians.TTFTMs
 }
 
 // slowerHost returns the host time of images that would explain a long TTFT, if there is one. CPUs differ far more
