@@ -55,7 +55,7 @@ func TestARecommendationFitsOneScreen(t *testing.T) {
 		counted string
 		most    int
 	}{
-		{"--gpu h200-sxm --price 3.20", `\n\S`, 10},                                   // the rows below the headline
+		{"--gpu h200-sxm --price 3.20", `\n\S`, 10 + 1},                               // the rows below the headline, and the server command
 		{"--gpu h200-sxm,h100-sxm --price h200-sxm=3.20,h100-sxm=2.50", `\n`, 24 - 2}, // --out adds two lines
 	} {
 		var out strings.Builder

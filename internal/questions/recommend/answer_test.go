@@ -24,8 +24,8 @@ func crowded(t *testing.T) ask {
 		set: []string{"sla.ttft_ms=3000", "latency={model: fixed, prefill_ms: 1050, decode_ms: 1050}", "engine={max_num_seqs: 1, block_size: 4096, num_gpu_blocks: 64, max_num_batched_tokens: 65536}"}}
 }
 
-// Ten requests a second of 2.1 s each need 21 instances, and 27 if those are a quarter slower. On this one
-// minute, fewer pass, because the queue has no time to grow.
+// Ten requests a second of 2.1 s each fill 21 instances, so a lasting rate needs 22, and 27 if those are a
+// quarter slower. On this one minute, fewer pass, because the queue has no time to grow.
 func TestABriefAnswerSizesSlowerServersOnCopiesIfTheTraceIsTooShort(t *testing.T) {
 	slow.Skip(t)
 	a := crowded(t)
@@ -36,7 +36,7 @@ func TestABriefAnswerSizesSlowerServersOnCopiesIfTheTraceIsTooShort(t *testing.T
 		q.ModelError = 0.25
 	}
 	_, got := a.answer(t)
-	if slower := got.Sensitivity.Slower; !got.Search.Brief || got.Best.GPUs != 21 || slower.GPUs < 25 {
+	if slower := got.Sensitivity.Slower; !got.Search.Brief || got.Best.GPUs != 22 || slower.GPUs < 25 {
 		t.Errorf("search %+v, %v GPUs, and %+v if slower", got.Search, got.Best.GPUs, slower)
 	}
 }

@@ -2,7 +2,7 @@ package servercmd
 
 // Row is a flag of a table that may change a result.
 type Row struct {
-	Name, Values string
+	Name, Values       string
 	IsToggle, IsNumber bool
 }
 
