@@ -119,7 +119,8 @@ func TestCalibrationsAgreeAtAllLengths(t *testing.T) {
 	})
 }
 
-// Weigh clamps factors to their floors, but the fitted terms should never need that.
+// Weigh clamps factors to their floors, but the fitted terms should never need that. The exception is the GEMMs of
+// GeForce cards: their law is that of the best kernel, so the terms of other cards must not speed it up.
 func TestNoFactorSitsOnItsFloor(t *testing.T) {
 	slow.Skip(t)
 	eachDeployment(func(model string, d latency.Deployment) {
@@ -131,7 +132,12 @@ func TestNoFactorSitsOnItsFloor(t *testing.T) {
 			for _, cells := range []bool{true, false} {
 				s.Calibrate(cells)
 				for g, floor := range s.Floors() {
-					if s.Factors[g] < 1.005*floor {
+					least := 1.005 * floor
+					isGeForce := strings.Contains(strings.Join(s.GPU.Aliases, " "), "geforce")
+					if isGeForce && roofline.Group(g) == roofline.Compute {
+						least = 1
+					}
+					if s.Factors[g] < least {
 						t.Errorf("%s, %+v: %v is %.3f, its floor %.3f", model, s.Scope(), roofline.Group(g), s.Factors[g], floor)
 					}
 				}
