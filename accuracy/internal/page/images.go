@@ -41,12 +41,7 @@ func (f *imageFigure) near() int {
 // imageFigures simulates the runs of images/runs.csv. With asText, their images are only tokens.
 func imageFigures(asText bool) ([]*imageFigure, error) {
 	path := filepath.Join(outside.Folder(outside.MeasurementsVariable), "images", "runs.csv")
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	t, err := table.Read(path, file)
+	t, err := readTable(path)
 	if err != nil {
 		return nil, err
 	}
@@ -148,4 +143,14 @@ func imageTable() (string, error) {
 			f.name, len(f.ratios), 100*f.medianError(), f.near(), slices.Min(f.ratios), slices.Max(f.ratios), 100*asText[i].medianError()))
 	}
 	return rows("| figure | runs | median error | within a factor of 1.5 | predicted / measured | median error with images as text |", lines), err
+}
+
+// readTable reads a file of published measurements.
+func readTable(path string) (*table.Table, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return table.Read(path, file)
 }

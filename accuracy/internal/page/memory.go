@@ -48,12 +48,7 @@ type plannedStart struct {
 // scoreMemory plans the servers of memory/startups.csv. With sizes, it is told those of their checkpoints.
 func scoreMemory(sizes bool) (*memoryScore, error) {
 	path := filepath.Join(outside.Folder(outside.MeasurementsVariable), "memory", "startups.csv")
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	t, err := table.Read(path, file)
+	t, err := readTable(path)
 	if err != nil {
 		return nil, err
 	}

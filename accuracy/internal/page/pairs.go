@@ -3,14 +3,12 @@ package main
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 
 	"github.com/spf13/pflag"
 	"github.com/tidwall/gjson"
 	"mvdan.cc/sh/v3/shell"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/files/table"
 )
 
 // pair is a figure of two published runs that differ in one thing, before and after that change.
@@ -23,12 +21,7 @@ type pair struct {
 // simulatePairs reads a table of pairs, and predicts both sides of each. A side is `reprise simulate` with the
 // arguments in the column load, and those in a or b.
 func simulatePairs(path string) (pairs []pair, err error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	t, err := table.Read(path, file)
+	t, err := readTable(path)
 	if err != nil {
 		return nil, err
 	}
