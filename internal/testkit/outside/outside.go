@@ -25,7 +25,7 @@ func Folder(variable string) string {
 	if dir == "" || filepath.IsAbs(dir) {
 		return dir
 	}
-	return filepath.Join(moduleRoot(), dir)
+	return filepath.Join(ModuleRoot(), dir)
 }
 
 // Data returns the path of a file or folder below REPRISE_DATA. It skips the test if the variable is
@@ -54,8 +54,8 @@ func ServerLogs(t testing.TB) string {
 	return dir
 }
 
-// moduleRoot returns the nearest folder with a go.mod, from the working directory upwards.
-func moduleRoot() string {
+// ModuleRoot returns the nearest folder with a go.mod, from the working directory upwards.
+func ModuleRoot() string {
 	dir, _ := os.Getwd() // without it, paths stay relative
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
