@@ -1,5 +1,7 @@
 package metrics
 
+import "github.com/reprise-sim/reprise/internal/text/human"
+
 // Deployment says what the instances of one pool ran.
 type Deployment struct {
 	Name      string `json:"name"`      // such as prefill or "short decode"; "" for the only pool
@@ -47,6 +49,19 @@ type Deployment struct {
 	// ContextThatFits is a context with which vLLM would start, if the KV cache is too small for the present one.
 	// It is a multiple of 1,024, and leaves 1 GB of an estimated cache spare.
 	ContextThatFits int `json:"context_that_fits,omitempty"`
+}
+
+// DescribeMemory gives the weights and the KV cache on one GPU, and how many requests of the run's mean length
+// the pool holds. It returns "" without a named GPU and model.
+func (d *Deployment) DescribeMemory() string {
+	if d.Memory == nil {
+		return ""
+	}
+	text := human.GB(d.Memory.Weights) + " weights, " + human.GB(d.Memory.Cache) + " KV cache per GPU"
+	if d.Holds != nil {
+		text += "; room for " + human.Counted(d.Holds.Requests, "request")
+	}
+	return human.Join(": ", d.Name, text)
 }
 
 // Memory is the use of the fullest GPU of an instance, in bytes. The fields from Weights on add up to Total,

@@ -77,10 +77,15 @@ func (v view) taskFacts() [][2]string {
 	return v.Tasks.facts()
 }
 
-// setup returns the rows on the fleet, the load and the cost.
+// setup returns the rows on the fleet, its memory, the load and the cost.
 func (v view) setup() (facts [][2]string) {
 	if v.System != "" {
 		facts = append(facts, [2]string{"fleet", v.System})
+	}
+	for i := range v.Deployments {
+		if memory := v.Deployments[i].DescribeMemory(); memory != "" {
+			facts = append(facts, [2]string{"memory", memory})
+		}
 	}
 	facts = append(facts, v.Load.facts()...)
 	if !v.hidesTasks() {
@@ -181,8 +186,12 @@ func preemptionLine(s *Summary) string {
 	if d.Instances*d.DataParallel > 1 {
 		which = "each"
 	}
+	line += fmt.Sprintf(": %s KV cache holds %s", which, human.Counted(d.CacheTokens, "token"))
+	if d.Holds != nil { // the row on memory counts the requests
+		return line
+	}
 	requests := math.Round(float64(d.CacheTokens) / ratio(float64(s.InputTokens+s.OutputTokens), float64(s.Accounting.Completed)))
-	return fmt.Sprintf("%s: %s KV cache holds %s, about %s", line, which, human.Counted(d.CacheTokens, "token"), human.Counted(int64(requests), "request"))
+	return line + ", about " + human.Counted(int64(requests), "request")
 }
 
 // background returns the lines on how the figures came about.

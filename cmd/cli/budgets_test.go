@@ -25,8 +25,8 @@ func TestScreensKeepTheirBudgets(t *testing.T) {
 		lines   int
 		want    string
 	}{
-		{"simulate " + assumed + "--users 20", 18, "20 users, assumed, no bursts"},
-		{"simulate " + assumed + "--rate 0.1 --cached 60% --arrival gamma --cv 3 --gpu h100-sxm", 18, "assumed, with bursts"},
+		{"simulate " + assumed + "--users 20", 19, "20 users, assumed, no bursts"},
+		{"simulate " + assumed + "--rate 0.1 --cached 60% --arrival gamma --cv 3 --gpu h100-sxm", 19, "assumed, with bursts"},
 		{"simulate " + logged + "--instances 4", 18, "your log      attains 99.7 %"},
 		{"sweep " + logged + "--attain 95% --vary instances=1,2 --vary scale=max", 10 + 2, "too much"},
 		{"sweep " + assumed + "--set metrics.window_s=600 --attain 90% --vary users=max", 10 + 1, "assumed, no bursts"},
@@ -55,7 +55,7 @@ func TestARecommendationFitsOneScreen(t *testing.T) {
 		counted string
 		most    int
 	}{
-		{"--gpu h200-sxm --price 3.20", `\n\S`, 10 + 1},                               // the rows below the headline, and the server command
+		{"--gpu h200-sxm --price 3.20", `\n\S`, 11 + 1},                               // the rows below the headline, and the server command
 		{"--gpu h200-sxm,h100-sxm --price h200-sxm=3.20,h100-sxm=2.50", `\n`, 24 - 2}, // --out adds two lines
 	} {
 		var out strings.Builder

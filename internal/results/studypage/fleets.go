@@ -118,7 +118,7 @@ func describePool(f *study.Fleet, d *metrics.Deployment) string {
 	return text
 }
 
-// addSetup adds the pools and the settings of a fleet, and its levers. Each of more than two pools has a row.
+// addSetup adds the pools and the settings of a fleet, its levers and its memory. Each of more than two pools has a row.
 func addSetup(t *page.Table, f *study.Fleet) {
 	switch pools := f.Deployments; len(pools) {
 	case 1:
@@ -132,6 +132,9 @@ func addSetup(t *page.Table, f *study.Fleet) {
 		t.AddText("settings", describeSettings(f))
 	}
 	t.AddText("needs", describeNeeds(f))
+	for i := range f.Deployments {
+		t.AddText("memory", f.Deployments[i].DescribeMemory())
+	}
 }
 
 // inFull describes the pools and the settings of a fleet in one line.

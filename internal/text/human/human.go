@@ -78,6 +78,9 @@ func Unit(text, unit string) string {
 	return text + " " + unit
 }
 
+// GB formats bytes in decimal gigabytes: 65.5 GB.
+func GB(bytes float64) string { return Unit(Number(bytes/1e9), "GB") }
+
 // Duration formats milliseconds: 36.3 ms, 18.2 s, 12.0 min, 72.0 h.
 func Duration(ms float64) string {
 	switch size := math.Abs(ms); {
