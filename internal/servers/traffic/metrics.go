@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
+	"github.com/reprise-sim/reprise/internal/lists"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
@@ -23,10 +24,15 @@ type labelValues map[model.LabelName][]string
 
 func (v labelValues) add(labels model.Metric, names []model.LabelName) {
 	for _, name := range names {
-		if value := string(labels[name]); value != "" && !slices.Contains(v[name], value) {
-			v[name] = append(v[name], value)
-			slices.Sort(v[name])
+		if labels[name] != "" {
+			v.addValue(name, labels[name])
 		}
+	}
+}
+
+func (v labelValues) addValue(name model.LabelName, value model.LabelValue) {
+	if i, found := slices.BinarySearch(v[name], string(value)); !found {
+		v[name] = slices.Insert(v[name], i, string(value))
 	}
 }
 
@@ -52,59 +58,105 @@ type fleet struct {
 	period          rebuilt.Span
 	servers         map[string]*server
 	series          map[model.Fingerprint]*series
+	queues          map[string]*queue
 	matched, others labelValues
-	requests        int
+	places          labelValues
+	onGauges        model.LabelSet // has each label that any gauge has
+	onCounters      model.LabelSet
+	nameStarts      map[string]bool // see [splitName]
 }
 
 func newFleet(s Selection, period rebuilt.Span) *fleet {
-	return &fleet{selection: s, period: period, servers: map[string]*server{}, series: map[model.Fingerprint]*series{}, matched: labelValues{}, others: labelValues{}}
+	return &fleet{
+		selection: s, period: period, servers: map[string]*server{}, series: map[model.Fingerprint]*series{}, queues: map[string]*queue{},
+		matched: labelValues{}, others: labelValues{}, places: labelValues{},
+		onGauges: model.LabelSet{}, onCounters: model.LabelSet{}, nameStarts: map[string]bool{},
+	}
 }
 
 // selects reports whether a series is read, and notes its labels.
 func (f *fleet) selects(labels model.Metric) bool {
-	if roleOf(labels) == unknown {
+	key, start := splitName(string(labels[model.MetricNameLabel]))
+	switch roles[key] {
+	case unknown:
 		return false
+	case held:
+		return f.selection.exclusions().matches(labels)
 	}
 	if !f.selection.matches(labels) {
 		f.others.add(labels, serviceLabels)
 		return false
 	}
 	f.matched.add(labels, serviceLabels)
+	f.places.add(labels, placeLabels)
+	f.nameStarts[start] = true
+	if roles[key].isGauge() {
+		maps.Copy(f.onGauges, labels)
+	} else {
+		maps.Copy(f.onCounters, labels)
+	}
 	return true
+}
+
+// selected returns the samples that are read. VictoriaMetrics writes NaN where a series ends (its issue 5806).
+func (f *fleet) selected(matrix model.Matrix) (kept model.Matrix, err error) {
+	const largest = 1 << 53 // up to here a float counts exactly
+	for _, stream := range matrix {
+		stream.Values = slices.DeleteFunc(stream.Values, func(v model.SamplePair) bool {
+			return math.IsNaN(float64(v.Value)) || int64(v.Timestamp) < f.period.FromMs || int64(v.Timestamp) > f.period.ToMs
+		})
+		if len(stream.Values) == 0 || !f.selects(stream.Metric) {
+			continue
+		}
+		for _, v := range stream.Values {
+			if v.Value < 0 || v.Value >= largest {
+				return nil, fmt.Errorf("%s at %s: %.6g: want a count", stream.Metric[model.MetricNameLabel], moment(int64(v.Timestamp)), float64(v.Value))
+			}
+		}
+		kept = append(kept, stream)
+	}
+	return kept, f.checkOneService()
 }
 
 // add reads samples that are not earlier than those before.
 func (f *fleet) add(matrix model.Matrix) error {
-	const largest = 1 << 53 // up to here a float counts exactly
+	matrix, err := f.selected(matrix)
+	if err != nil {
+		return err
+	}
 	for _, stream := range matrix {
-		values := slices.DeleteFunc(stream.Values, func(v model.SamplePair) bool {
-			return int64(v.Timestamp) < f.period.FromMs || int64(v.Timestamp) > f.period.ToMs
-		})
-		if len(values) == 0 || !f.selects(stream.Metric) {
+		if roleOf(stream.Metric) == held {
+			f.addQueue(stream)
 			continue
 		}
 		s := f.seriesOf(stream.Metric)
-		for _, v := range values {
+		for _, v := range stream.Values {
 			atMs := int64(v.Timestamp)
-			if !(v.Value >= 0 && v.Value < largest) {
-				return fmt.Errorf("%s at %s: %.6g: want a count", stream.Metric[model.MetricNameLabel], moment(atMs), float64(v.Value))
-			}
 			s.server.pending[atMs] = append(s.server.pending[atMs], sample{s, math.Round(float64(v.Value))})
 		}
 	}
-	if err := f.checkOneService(); err != nil {
-		return err
-	}
-	for _, key := range slices.Sorted(maps.Keys(f.servers)) {
-		if twice := f.servers[key].labels.list(2); twice != "" {
-			return advice.Errorf("a server is scraped more than once, as %s: %s", twice, matchOne)
+	byAddress := map[string]int{} // several scrapers may have counted the same requests
+	for _, s := range f.sorted() {
+		if err := s.flush(); err != nil {
+			return err
 		}
-		f.requests += f.servers[key].flush()
+		if s.keepsFalling() && s.requests > rebuilt.MaxRequests {
+			return s.check() // which has the cause of so many
+		}
+		byAddress[s.address] = max(byAddress[s.address], s.requests)
 	}
-	if f.requests > rebuilt.MaxRequests {
+	if lists.Sum(slices.Collect(maps.Values(byAddress))) > rebuilt.MaxRequests {
 		return rebuilt.ErrTooMany
 	}
 	return nil
+}
+
+// sorted returns the servers in an order that the scrapers' labels do not change.
+func (f *fleet) sorted() (all []*server) {
+	for _, key := range slices.Sorted(maps.Keys(f.servers)) {
+		all = append(all, f.servers[key])
+	}
+	return all
 }
 
 var matchOne = advice.On("trace.match", "want one of them as --match")
@@ -116,29 +168,41 @@ func (f *fleet) checkOneService() error {
 	return nil
 }
 
+// serverOf names a server by all labels but the engine's own. Those include any that only gauges or only counters have,
+// such as the labels of SGLang's clients (--tokenizer-metrics-allowed-custom-labels).
+func (f *fleet) serverOf(labels model.Metric) *server {
+	naming := model.LabelSet(labels.Clone())
+	maps.DeleteFunc(naming, func(name model.LabelName, _ model.LabelValue) bool {
+		lacks := func(seen model.LabelSet) bool { return len(seen) > 0 && seen[name] == "" }
+		return slices.Contains(engineLabels, name) || lacks(f.onGauges) || lacks(f.onCounters)
+	})
+	address := addressOf(labels)
+	key := address + naming.String()
+	if f.servers[key] == nil {
+		f.servers[key] = &server{labels: naming, address: address, pending: map[int64][]sample{}, isSGLang: isSGLang(labels)}
+	}
+	return f.servers[key]
+}
+
+// seriesOf returns the same series for all spellings of a name.
 func (f *fleet) seriesOf(labels model.Metric) *series {
+	name := nameOf(labels)
+	labels = labels.Clone()
+	labels[model.MetricNameLabel] = model.LabelValue(name)
 	if s := f.series[labels.Fingerprint()]; s != nil {
 		return s
 	}
-	key := keyOf(labels, serverLabels)
-	if f.servers[key] == nil {
-		f.servers[key] = &server{labels: labelValues{}, pending: map[int64][]sample{}, isSGLang: isSGLang(labels)}
-	}
-	own := f.servers[key]
-	own.labels.add(labels, scraperLabels)
-	family := labels.Clone()
-	delete(family, model.MetricNameLabel)
-	delete(family, model.BucketLabel)
-	s := &series{server: own, role: roleOf(labels), family: family.Fingerprint()}
+	own := f.serverOf(labels)
+	rank := keyOf(labels, rankLabels)
+	s := &series{server: own, role: roles[name], gauge: gaugeID{name: name, rank: rank}}
+	own.series = append(own.series, s)
 	own.has[s.role] = true
 	if bound, _ := strconv.ParseFloat(string(labels[model.BucketLabel]), 64); bound > 0 {
 		s.bound = math.Floor(bound)
 	}
-	rank := keyOf(labels, rankLabels)
 	if s.role.isGauge() && !slices.Contains(own.ranks, rank) {
 		own.ranks = append(own.ranks, rank)
 	}
-	s.rank = slices.Index(own.ranks, rank)
 	own.Ranks = max(1, len(own.ranks))
 	f.series[labels.Fingerprint()] = s
 	return s
@@ -158,19 +222,34 @@ func (f *fleet) observation() (*observation, error) {
 		return nil, f.noSeries()
 	}
 	o := &observation{source: "metrics"}
+	servers := f.sorted()
 	lacksGauges := false
-	for _, key := range slices.Sorted(maps.Keys(f.servers)) {
-		s := f.servers[key]
-		for _, r := range []role{finished, promptSum, outputSum} {
-			hasServed := s.has[finished] || s.has[promptSum] || s.has[outputSum]
-			if hasServed && !s.has[r] {
-				return nil, advice.Errorf("a server lacks %s: want all the engine's metrics, %s", strings.Join(namesOf(r), " or "), advice.On("", "and a --match on labels that all have"))
-			}
+	for _, s := range servers {
+		if err := s.check(); err != nil {
+			return nil, err
 		}
 		lacksGauges = lacksGauges || len(s.Steps) > 0 && !s.has[running]
 		o.servers = append(o.servers, s.Server)
 	}
 	stepMs := rebuilt.UsualStepMs(o.servers)
+	countNewServers(servers, f.period, stepMs)
+	copies, err := dropCopies(servers)
+	if err != nil {
+		return nil, err
+	}
+	for i, s := range servers {
+		o.servers[i] = s.Server
+	}
+	o.gateway, err = f.gateway(stepMs)
+	if err != nil {
+		return nil, err
+	}
+	if copies != "" {
+		o.notes = append(o.notes, "series with the same counts are read as one server, such as those with "+copies)
+	}
+	if o.gateway != nil {
+		o.notes = append(o.notes, "requests arrive when they enter the gateway's queue, all of which is taken to wait for these servers")
+	}
 	if lacksGauges {
 		o.notes = append(o.notes, "the metrics lack the running requests, so requests arrive when they really ended")
 	}
@@ -181,6 +260,20 @@ func (f *fleet) observation() (*observation, error) {
 		o.notes = append(o.notes, "gaps between a server's samples hide the peaks of "+human.Plural(n, "request"))
 	}
 	return o, nil
+}
+
+// check refuses a server whose samples give no requests, or those of several servers.
+func (s *server) check() error {
+	if s.keepsFalling() {
+		return s.notOneServer(human.Plural(s.falls, "time"))
+	}
+	hasServed := s.has[finished] || s.has[promptSum] || s.has[outputSum]
+	for _, r := range needed {
+		if hasServed && !s.has[r] {
+			return advice.Errorf("a server lacks %s: want all the engine's metrics, %s", strings.Join(namesOf(r), " or "), advice.On("", "and a --match on labels that all have"))
+		}
+	}
+	return nil
 }
 
 // coveredMs returns the time during which any server was scraped.

@@ -3,20 +3,20 @@ package traffic
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/prometheus/common/model"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/lists"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 	"github.com/reprise-sim/reprise/trace"
@@ -61,6 +61,14 @@ func vllm(labels string, counts ...int) (text string) {
 	return text
 }
 
+// late lets some series miss the first scrapes.
+func late(scrapes int, text string) (shifted string) {
+	for line := range strings.Lines(text) {
+		shifted += strings.Replace(line, " ", strings.Repeat(" _", scrapes)+" ", 1)
+	}
+	return shifted
+}
+
 func readTexts(t testing.TB, match, period string, texts ...string) (*rebuilt.Traffic, error) {
 	var paths []string
 	for _, text := range texts {
@@ -91,20 +99,50 @@ func TestSamplesGiveTheirRequests(t *testing.T) {
 		text, match, period, note string
 		want                      totals
 	}{
-		"the first sample is a base": {text: saved(vllm("pod=a", 70, 75, 80)), want: ten},
-		"a restart":                  {text: saved(vllm("pod=a", 70, 75, 2, 5)), want: ten},
-		"underscores":                {text: strings.ReplaceAll(saved(vllm("pod=a", 0, 10)), "vllm:", "vllm_"), want: ten},
-		"overlapping answers":        {text: saved(vllm("pod=a", 70, 75, 2, 5)) + saved(vllm("pod=a", 70, 75, 2)), want: ten},
-		"a match":                    {text: saved(vllm("job=a", 0, 10) + vllm("job=ab", 0, 7) + vllm("job=c", 0, 7)), match: `{job=~"a|c", job!=c}`, want: ten},
-		"a duration":                 {text: saved(vllm("pod=a", 0, 7, 12, 17)), period: "30s", want: ten},
-		"a range":                    {text: saved(vllm("pod=a", 0, 7, 17, 30)), period: "1970-01-01T00:00:15Z..1970-01-01T01:00:30+01:00", want: ten},
-		"a short retention":          {text: saved(vllm("pod=a", 0, 10)), period: "1h", want: ten, note: "cover only 15"},
+		"the first sample is a base":            {text: saved(vllm("pod=a", 70, 75, 80)), want: ten},
+		"a restart":                             {text: saved(vllm("pod=a", 70, 75, 2, 5)), want: ten},
+		"underscores":                           {text: strings.ReplaceAll(saved(vllm("pod=a", 0, 10)), "vllm:", "vllm_"), want: ten},
+		"overlapping answers":                   {text: saved(vllm("pod=a", 70, 75, 2, 5)) + saved(vllm("pod=a", 70, 75, 2)), want: ten},
+		"a match":                               {text: saved(vllm("job=a", 0, 10) + vllm("job=ab", 0, 7) + vllm("job=c", 0, 7)), match: `{job=~"a|c", job!=c}`, want: ten},
+		"a duration":                            {text: saved(vllm("pod=a", 0, 7, 12, 17)), period: "30s", want: ten},
+		"a range":                               {text: saved(vllm("pod=a", 0, 7, 17, 30)), period: "1970-01-01T00:00:15Z..1970-01-01T01:00:30+01:00", want: ten},
+		"a short retention":                     {text: saved(vllm("pod=a", 0, 10)), period: "1h", want: ten, note: "cover only 15"},
+		"a dip":                                 {text: saved(vllm("pod=a", 70, 75, 74, 80)), want: ten},
+		"a dip in the last scrape":              {text: saved(vllm("pod=a", 70, 80, 79)), want: ten},
+		"a restart soon after the start":        {text: saved(vllm("pod=a", 0, 6, 4, 4, 4, 4)), want: ten},
+		"a changed label":                       {text: saved(vllm("pod=a,v=1", 70, 75) + late(2, vllm("pod=a,v=2", 75, 80))), want: ten},
+		"a new pod":                             {text: saved(vllm("pod=a", 70, 75) + late(2, vllm("pod=b", 3, 5))), want: ten},
+		"a scraper that takes over":             {text: saved(vllm("x=a", 0, 2, 4) + late(1, vllm("x=b", 2, 4, 10))), want: ten, note: `one server*x="a", x="b"`},
+		"external hits":                         {text: strings.Replace(saved(vllm("pod=a", 0, 10)), ":prefix_cache_hits", ":external_prefix_cache_hits", 1), want: ten},
+		"a hand-over of all but the last token": {text: saved(vllm("pod=a", 0, 10) + "vllm:external_prefix_cache_hits_total,pod=a 0 490"), want: ten},
+		"pods under an even load": {
+			text: saved(vllm("pod=a", 0, 2, 5) + vllm("pod=b", 0, 2, 5)),
+			want: totals{servers: 2, ranks: 2, requests: 10, input: 1000, output: 100, hitPercent: 50},
+		},
+		"a gateway's queue, under two names": {
+			text:  saved(vllm("job=a", 0, 1) + pickerQueue + ",job=epp 1 10\ninference_extension_flow_control_queue_size,job=epp 1 10"),
+			match: "job=a", want: ten, note: "gateway's queue",
+		},
+		"a gateway's new queue":   {text: saved(vllm("job=a", 0, 1) + pickerQueue + " _ 9"), want: ten, note: "gateway's queue"},
+		"an excluded gateway":     {text: saved(vllm("job=a", 0, 10) + pickerQueue + ",job=epp 0 4"), match: "job!=epp", want: ten},
+		"another model's gateway": {text: saved(vllm("model_name=a", 0, 10) + pickerQueue + ",model_name=a,target_model_name=b 0 4"), want: ten},
+		"SGLang has several queues, and labels of its clients": {
+			text: saved(`sglang:num_requests_total,tenant=a 0 1
+				sglang:prompt_tokens_total,tenant=a 0 100
+				sglang:generation_tokens_total,tenant=a 0 10
+				sglang:cached_tokens_total,tenant=a 0 50
+				sglang:num_running_reqs 0 1
+				sglang:num_queue_reqs 0 1
+				sglang:num_decode_prealloc_queue_reqs 0 5
+				sglang:num_decode_transfer_queue_reqs 0 2`),
+			want: ten,
+		},
 		"engines and pods": {
 			text: saved(vllm("pod=a,engine=0", 0, 4) + vllm("pod=a,engine=1", 0, 4) + vllm("pod=b,engine=0", 0, 2)),
 			want: totals{servers: 2, ranks: 3, requests: 10, input: 1000, output: 100, hitPercent: 50},
 		},
 		"a restart that only one counter shows": {
-			text: saved("vllm:request_prompt_tokens_count 12 10\nvllm:request_prompt_tokens_sum 900 1000\nvllm:request_generation_tokens_sum 50 100"),
+			text: saved("vllm:request_prompt_tokens_count 21 10\nvllm:request_prompt_tokens_sum 900 1000\nvllm:request_generation_tokens_sum 50 100"),
 			want: totals{servers: 1, ranks: 1, requests: 10, input: 1000, output: 100}, note: "lack the running",
 		},
 		"SGLang creates counters late and repeats gauges": {
@@ -140,7 +178,12 @@ func TestBadMetricsAreRefusedWithTheirCause(t *testing.T) {
 	for _, c := range []struct{ text, match, period, want string }{
 		{text: saved(vllm("model_name=a", 0, 1) + vllm("model_name=b", 0, 1)), want: `model_name="a", model_name="b"*--match`},
 		{text: saved(vllm("job=a", 0, 1) + vllm("job=b", 0, 1)), want: `job="a", job="b"*--match`},
-		{text: saved(vllm("service=a", 0, 1) + vllm("service=b", 0, 1)), want: `more than once*service="b"`},
+		{text: saved(vllm("pod=a", 900, 930, 960, 946)), want: `cannot be assigned*pod="a"*00:00:45Z*load balancer`},
+		{text: saved(vllm("pod=a", 900, 30, 960, 90, 990, 120)), want: "cannot be assigned*fall 3 times"},
+		{text: saved(vllm("pod=a", 9e6, 30, 9e6, 90, 9e6, 120)), want: "cannot be assigned*fall 3 times"},
+		{text: saved(vllm("pod=a", 900, 899, 900, 899, 900, 899)), want: "cannot be assigned*fall 3 times"},
+		{text: saved(vllm("x=a", 0, 5, 10, 15) + vllm("x=b", 0, 5, 11, 15)), want: `cannot be assigned*x="a", x="b"*--match`},
+		{text: one + saved(pickerQueue+",inference_pool=a 0 0\n"+pickerQueue+",inference_pool=b 0 3"), want: `several pools*inference_pool="b"`},
 		{text: one, match: "job=b", want: `job="a"*--match`},
 		{text: one, match: `job="a"} or up{`, want: "label matchers"},
 		{text: one, period: "1y", want: "90 days"},
@@ -148,7 +191,7 @@ func TestBadMetricsAreRefusedWithTheirCause(t *testing.T) {
 		{text: saved(vllm("job=a", 5, 5)), want: "no request"},
 		{text: saved(vllm("job=a", 0, 5_000_001)), want: "5,000,000*--period"},
 		{text: saved("vllm:request_prompt_tokens_count 0 1"), want: "lacks*vllm:request_prompt_tokens_sum"},
-		{text: saved("vllm:request_prompt_tokens_count 0 NaN"), want: "00:00:15Z: NaN"},
+		{text: saved("vllm:request_prompt_tokens_count 0 -1"), want: "00:00:15Z: -1"},
 		{text: saved("vllm:request_prompt_tokens_count 0 9007199254740992"), want: "want a count"},
 		{text: saved(vllm("pod=d", 0, 30) + strings.Replace(vllm("pod=p", 0, 30), " 300\n", " 30\n", 1)), want: "decode pool"},
 		{text: answerOf(matrixOf(300, vllm("job=a", 0, 300, 900))), want: "--input 100 --output 10 --cached 50.0% --rate 2"},
@@ -175,22 +218,43 @@ func threeHours(perMinute int) model.Matrix {
 	return matrixOf(60, vllm("job=a", counts...))
 }
 
-// standIn answers queries on [threeHours] with both ends of each hour, as Prometheus 2 does. From a query on, it
-// leaves the answer to fail.
-func standIn(t *testing.T, perMinute int, failsFrom int32, fail http.HandlerFunc) (address string, s Selection) {
-	var queries atomic.Int32
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+// serving answers like a Prometheus that takes only exact names. It gives both ends of each hour, as version 2 does.
+func serving(all model.Matrix) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
 		endS, _ := strconv.ParseInt(r.FormValue("time"), 10, 64)
-		if queries.Add(1) >= failsFrom {
+		var names []string
+		var found model.Matrix
+		for _, s := range all {
+			name := strconv.Quote(string(s.Metric[model.MetricNameLabel]))
+			names = append(names, name)
+			if strings.HasPrefix(r.FormValue("query"), "{__name__="+name) {
+				values := lists.Where(s.Values, func(v model.SamplePair) bool { return v.Timestamp.Unix() >= endS-3600 && v.Timestamp.Unix() <= endS })
+				found = append(found, &model.SampleStream{Metric: s.Metric, Values: values})
+			}
+		}
+		if r.URL.Path == "/api/v1/label/__name__/values" {
+			fmt.Fprintf(w, `{"status":"success","data":[%s]}`, strings.Join(names, ","))
+		} else {
+			fmt.Fprint(w, answerOf(found))
+		}
+	}
+}
+
+const never = math.MaxInt
+
+// standIn answers queries on [threeHours], but lists no names. From an hour on, it leaves the answer to fail.
+func standIn(t *testing.T, perMinute, failsFrom int, fail http.HandlerFunc) (address string, s Selection) {
+	answer := serving(threeHours(perMinute))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		expect.Equal(t, "credentials", r.Header.Get("Authorization"), "Bearer SECRET-token")
+		switch endS, _ := strconv.Atoi(r.FormValue("time")); {
+		case endS/3600 >= failsFrom:
 			fail(w, r)
-			return
+		case r.URL.Path == "/api/v1/query":
+			answer(w, r)
+		default:
+			http.NotFound(w, r)
 		}
-		expect.Same(t, "request", r.URL.Path+" "+r.Header.Get("Authorization"), "/api/v1/query Bearer SECRET-token")
-		m := threeHours(perMinute)
-		for _, s := range m {
-			s.Values = slices.DeleteFunc(s.Values, func(v model.SamplePair) bool { return v.Timestamp.Unix() < endS-3600 || v.Timestamp.Unix() > endS })
-		}
-		fmt.Fprint(w, answerOf(m))
 	}))
 	t.Cleanup(server.Close)
 	t.Setenv(tokenVariable, "SECRET-token")
@@ -199,7 +263,7 @@ func standIn(t *testing.T, perMinute int, failsFrom int32, fail http.HandlerFunc
 }
 
 func TestAPrometheusAndItsSavedAnswerAgree(t *testing.T) {
-	address, s := standIn(t, 2, 7, http.NotFound)
+	address, s := standIn(t, 2, never, http.NotFound)
 	fetched, err := Fetch(address, s, 0)
 	expect.NoError(t, err)
 	read, err := readTexts(t, "", "", answerOf(threeHours(2)))
@@ -216,12 +280,15 @@ func TestAFailureMidwayGivesNoTrafficAndNoSecret(t *testing.T) {
 		{status: 401, want: tokenVariable},
 		{status: 403, want: tokenVariable},
 		{status: 307, want: "no redirect"},
-		{status: 503, want: "503"},
+		{status: 401, body: "no org id\n", want: "(no org id)*X-Scope-OrgID"},
+		{status: 429, body: "too many outstanding requests of SECRET-user with SECRET", want: "429 (too many outstanding requests"},
+		{status: 503, body: `{"status":"error","errorType":"timeout","error":"query timed out in queue"}`, want: "503 (query timed out in queue)"},
+		{status: 502, body: "<html>SECRET", want: "502 (Bad Gateway)"},
 		{status: 422, body: `{"status":"error","errorType":"execution","error":"too many for SECRET-token"}`, want: "too many"},
 		{status: 200, body: `{"status":"success","warnings":["a store is down"],"data":{"resultType":"matrix","result":[]}}`, want: "a store is down"},
 		{status: 200, body: `{"status":"success","data":{"resultType":"matrix","result":[`, want: "bad_response"},
 	} {
-		address, s := standIn(t, 2, 5, func(w http.ResponseWriter, _ *http.Request) {
+		address, s := standIn(t, 2, 2, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Location", "/elsewhere")
 			w.WriteHeader(c.status)
 			fmt.Fprint(w, c.body)
@@ -235,7 +302,7 @@ func TestAFailureMidwayGivesNoTrafficAndNoSecret(t *testing.T) {
 }
 
 func TestASilentPrometheusTimesOut(t *testing.T) {
-	address, s := standIn(t, 2, 1, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	address, s := standIn(t, 2, 0, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	_, err := fetch(address, s, 20*time.Millisecond)
 	expect.Says(t, "error", err, "timed out")
 }
@@ -248,6 +315,7 @@ func TestTooManyRequestsAreRefusedByTheFirstCounts(t *testing.T) {
 
 func FuzzRead(f *testing.F) {
 	f.Add(saved(vllm("pod=a", 7, 9, 2)+"vllm:request_prompt_tokens_bucket,pod=a,le=+Inf 7 9 2"), "pod=a")
+	f.Add(saved(cancelling+pickerQueue+" 0 9 2"), "")
 	f.Add("vllm:request_prompt_tokens_count 1\n", "")
 	f.Add(burst("0.17.0", true), "")
 	f.Fuzz(func(t *testing.T, text, match string) {
@@ -261,7 +329,7 @@ func FuzzRead(f *testing.F) {
 }
 
 func TestAConfinedProcessAsksNoPrometheus(t *testing.T) {
-	address, s := standIn(t, 2, 1, func(http.ResponseWriter, *http.Request) { t.Error("it was asked") })
+	address, s := standIn(t, 2, 0, func(http.ResponseWriter, *http.Request) { t.Error("it was asked") })
 	name, value, _ := strings.Cut(input.Confine("."), "=")
 	t.Setenv(name, value)
 	if _, err := Fetch(address, s, 0); err == nil || strings.Contains(err.Error(), "SECRET") {

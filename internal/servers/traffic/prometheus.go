@@ -1,9 +1,12 @@
 package traffic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
@@ -15,7 +18,11 @@ import (
 	"github.com/prometheus/client_golang/api"
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
+	"github.com/tidwall/gjson"
+	"golang.org/x/sync/errgroup"
 
+	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/lists"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 )
 
@@ -55,38 +62,57 @@ func parseURL(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// bearer is a transport that sends a token, if it is not empty, and follows no redirect.
-type bearer string
-
-func (token bearer) RoundTrip(r *http.Request) (*http.Response, error) {
-	if token != "" {
+// RoundTrip sends the token, if there is one, and follows no redirect. It keeps the server's reason for a failure.
+func (p *prometheus) RoundTrip(r *http.Request) (*http.Response, error) {
+	if p.token != "" {
 		r = r.Clone(r.Context())
-		r.Header.Set("Authorization", "Bearer "+string(token))
+		r.Header.Set("Authorization", "Bearer "+p.token)
 	}
 	response, err := api.DefaultRoundTripper.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}
-	var want string
-	switch status := response.StatusCode; {
-	case status == http.StatusUnauthorized, status == http.StatusForbidden && r.Method == http.MethodGet: // the client repeats a forbidden POST as a GET
-		want = "a valid bearer token in " + tokenVariable
-	case status == http.StatusNotFound:
-		want = "the address of a Prometheus, without /api/v1/query"
-	case status/100 == 3:
-		want = "the final address, because no redirect is followed"
-	default:
+	status := response.StatusCode
+	isRepeatedAsGet := r.Method == http.MethodPost && slices.Contains([]int{http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusNotImplemented}, status)
+	if status < 300 || isRepeatedAsGet {
 		return response, nil
 	}
-	response.Body.Close()
-	return nil, fmt.Errorf("status %d: want %s", response.StatusCode, want)
+	defer response.Body.Close()
+	reason := p.reasonOf(response.Body, r)
+	var want string
+	switch {
+	case strings.Contains(reason, "no org id"): // Mimir and Cortex
+		want = ": want the address of a proxy that names your tenant in the header X-Scope-OrgID"
+	case status == http.StatusUnauthorized, status == http.StatusForbidden:
+		want = ": want a valid bearer token in " + tokenVariable
+	case status == http.StatusNotFound:
+		want = ": want the address of a Prometheus, without /api/v1/query"
+	case status/100 == 3:
+		want = ": want the final address, because no redirect is followed"
+		reason = "" // it may repeat the URL
+	}
+	return nil, fmt.Errorf("status %d (%.250s)%s", status, cmp.Or(reason, http.StatusText(status)), want)
+}
+
+// reasonOf returns the text of a failure without the request's credentials, or "" for a web page.
+func (p *prometheus) reasonOf(body io.Reader, r *http.Request) string {
+	text, _ := io.ReadAll(io.LimitReader(body, 1<<16)) // a part is better than nothing
+	reason := strings.TrimSpace(cmp.Or(gjson.GetBytes(text, "error").Str, gjson.GetBytes(text, "error.message").Str, string(text)))
+	if strings.HasPrefix(reason, "<") {
+		return ""
+	}
+	_, credentials, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	reason = without(reason, slices.Concat([]string{credentials}, p.secrets, p.private))
+	return textfile.EscapeControls(strings.Join(strings.Fields(reason), " "))
 }
 
 // prometheus reads the raw samples of a period.
 type prometheus struct {
 	api     v1.API
 	period  rebuilt.Span
+	token   string
 	secrets []string
+	private []string // the URL's user and the values of its query, which may be too short to hide in every text
 }
 
 // fetch reads the counts of requests first. They are a small part of the samples, and decide most refusals.
@@ -96,10 +122,11 @@ func fetch(address string, s Selection, timeout time.Duration) (*observation, er
 		return nil, err
 	}
 	token := strings.TrimSpace(os.Getenv(tokenVariable))
-	web := &http.Client{Transport: bearer(token), Timeout: timeout}
 	nowMs := time.Now().UnixMilli()
 	password, _ := u.User.Password()
-	p := prometheus{period: s.span(rebuilt.Span{FromMs: nowMs - 24*hourMs, ToMs: nowMs}), secrets: []string{token, password, u.RawQuery}}
+	p := prometheus{period: s.span(rebuilt.Span{FromMs: nowMs - 24*hourMs, ToMs: nowMs}), token: token, secrets: []string{token, password, u.RawQuery}}
+	p.private = append(slices.Concat(slices.Collect(maps.Values(u.Query()))...), u.User.Username())
+	web := &http.Client{Transport: &p, Timeout: timeout}
 	if strings.HasSuffix(u.Path, "/metrics") {
 		response, err := web.Get(address)
 		if err != nil {
@@ -111,29 +138,57 @@ func fetch(address string, s Selection, timeout time.Duration) (*observation, er
 	client, _ := api.NewClient(api.Config{Address: address, Client: web}) // the address is valid
 	p.api = v1.NewAPI(client)
 
-	counts := newFleet(s, p.period)
-	if err := p.read(s.selector(patternOf(finished)), counts, false); err != nil {
+	names := p.names()
+	counters := lists.Where(names, func(name string) bool {
+		key, _ := splitName(name)
+		return roles[key] == finished
+	})
+	counted := newFleet(s, p.period)
+	if err := p.read(s, counters, counted, false); err != nil {
 		return nil, err
 	}
-	if len(counts.servers) == 0 {
-		_ = p.read(Selection{}.selector(patternOf(finished)), counts, false) // only for the message
-		return nil, counts.noSeries()
+	if len(counted.servers) == 0 {
+		_ = p.read(Selection{}, counters, counted, false) // only for the message
+		return nil, counted.noSeries()
 	}
+	names = lists.Where(names, func(name string) bool {
+		key, start := splitName(name)
+		return roles[key] == held || counted.nameStarts[start]
+	})
 	all := newFleet(s, p.period)
-	if err := p.read(s.selector(patternOf()), all, true); err != nil {
+	if err := p.read(s, names, all, true); err != nil {
 		return nil, err
 	}
 	return all.observation()
 }
 
+// names returns the metrics that have a role, as this Prometheus spells them. If it lists none, as behind a proxy that
+// allows only queries, it returns their usual spellings.
+func (p *prometheus) names() (names []string) {
+	listed, warnings, _, _ := p.api.LabelValues(context.Background(), model.MetricNameLabel, nil, time.UnixMilli(p.period.FromMs), time.UnixMilli(p.period.ToMs))
+	for _, name := range listed {
+		if key, _ := splitName(string(name)); roles[key] != unknown {
+			names = append(names, string(name))
+		}
+	}
+	if names == nil || len(warnings) > 0 {
+		for _, name := range namesOf() {
+			plain := strings.Replace(name, ":", "_", 1)
+			names = append(names, name, plain, strings.TrimSuffix(name, "_total"), strings.TrimSuffix(plain, "_total"))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // read asks hour by hour, which stays below the limits on a query's samples. Unless it is the last reading, it
 // counts as no progress.
-func (p *prometheus) read(selector string, into *fleet, isLast bool) error {
+func (p *prometheus) read(s Selection, names []string, into *fleet, isLast bool) error {
 	hours := int((p.period.Ms() + hourMs - 1) / hourMs)
 	done := 0
 	for left := hours - 1; left >= 0; left-- {
 		endMs := p.period.ToMs - int64(left)*hourMs
-		matrix, err := p.query(selector, endMs)
+		matrix, err := p.queryEach(s, names, endMs)
 		if err != nil {
 			return fmt.Errorf("the hour up to %s: %w", moment(endMs), p.withoutSecrets(err))
 		}
@@ -150,9 +205,25 @@ func (p *prometheus) read(selector string, into *fleet, isLast bool) error {
 	return nil
 }
 
+// queryEach asks for a few metrics at a time.
+func (p *prometheus) queryEach(s Selection, names []string, endMs int64) (model.Matrix, error) {
+	const atOnce = 4
+	parts := make([]model.Matrix, len(names))
+	group, ctx := errgroup.WithContext(context.Background())
+	group.SetLimit(atOnce)
+	for i, name := range names {
+		group.Go(func() (err error) {
+			parts[i], err = p.query(ctx, s.selector(name), endMs)
+			return err
+		})
+	}
+	err := group.Wait()
+	return slices.Concat(parts...), err
+}
+
 // query returns the samples of an hour. A range selector gives them as they were scraped, which query_range does not.
-func (p *prometheus) query(selector string, endMs int64) (model.Matrix, error) {
-	value, warnings, _, err := p.api.Query(context.Background(), selector+"[1h]", time.UnixMilli(endMs))
+func (p *prometheus) query(ctx context.Context, selector string, endMs int64) (model.Matrix, error) {
+	value, warnings, _, err := p.api.Query(ctx, selector+"[1h]", time.UnixMilli(endMs))
 	matrix, isMatrix := value.(model.Matrix)
 	switch {
 	case os.IsTimeout(err):
@@ -172,11 +243,15 @@ func (p *prometheus) withoutSecrets(err error) error {
 	if withURL, ok := errors.AsType[*url.Error](err); ok {
 		err = withURL.Err
 	}
-	text := err.Error()
-	for _, secret := range p.secrets {
+	return fmt.Errorf("%.400s", without(err.Error(), p.secrets))
+}
+
+// without hides the longer secrets first, since they may contain the shorter.
+func without(text string, secrets []string) string {
+	for _, secret := range slices.SortedFunc(slices.Values(secrets), func(a, b string) int { return len(b) - len(a) }) {
 		if secret != "" {
 			text = strings.ReplaceAll(text, secret, "***")
 		}
 	}
-	return fmt.Errorf("%.400s", text)
+	return text
 }

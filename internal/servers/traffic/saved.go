@@ -8,10 +8,10 @@ import (
 	"io"
 	"math"
 	"regexp"
-	"slices"
 
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
+	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/advice"
@@ -20,40 +20,103 @@ import (
 
 var (
 	answerStart = regexp.MustCompile(`^\{[^\[]*"(resultType"|errorType"|result"\s*:\s*\[\s*\{\s*"(metric|values)")|^\{\s*"status"\s*:\s*"success"\s*,\s*"(warnings|infos)"`)
-	pageLine    = regexp.MustCompile(`(?m)^(vllm|sglang)[:_]\w+(\{.*\})? +[-+.\deE]+( \d+)?\r?$`)
+	pageLine    = regexp.MustCompile(`(?m)^\w*(vllm|sglang)[:_]\w+(\{.*\})? +[-+.\deE]+( \d+)?\r?$`)
 
 	errNoMatrix = errors.New(`the answer has no samples over time: want that to a range selector, such as {__name__=~"(vllm|sglang):.*"}[1h]`)
 )
 
-// readAnswers reads the saved answers of /api/v1/query in a text.
+// readAnswers reads the saved answers of /api/v1/query in a text. One that is short enough to have been edited may have
+// comments and trailing commas.
 func readAnswers(r io.Reader) (all model.Matrix, err error) {
-	text, err := textfile.ReadAll(r)
+	const longestEdited = 16 << 20
+	head, err := io.ReadAll(io.LimitReader(r, longestEdited))
 	if err != nil {
 		return nil, err
 	}
-	for d := json.NewDecoder(bytes.NewReader(textfile.JSON(text))); ; {
-		var answer struct {
-			Error    string
-			Warnings []string
-			Data     struct {
-				ResultType string
-				Result     model.Matrix
-			}
-		}
-		switch err := d.Decode(&answer); {
-		case err == io.EOF:
+	if len(head) < longestEdited {
+		head = textfile.JSON(textfile.Clean(head))
+	}
+	for d := json.NewDecoder(io.MultiReader(bytes.NewReader(head), r)); ; {
+		var a answer
+		start, err := d.Token()
+		if err == io.EOF {
 			return all, nil
+		}
+		if start == json.Delim('{') {
+			err = a.readMembers(d)
+		}
+		switch {
 		case err != nil:
 			return nil, fmt.Errorf("%.200s: want a whole answer of Prometheus", err)
-		case answer.Error != "":
-			return nil, fmt.Errorf("the query has failed with %.200q: want an answer with samples", answer.Error)
-		case len(answer.Warnings) > 0:
-			return nil, fmt.Errorf("%w, but got %.200q", errWarned, answer.Warnings[0])
-		case answer.Data.ResultType != "matrix" || slices.Contains(answer.Data.Result, nil):
+		case a.failure != "":
+			return nil, fmt.Errorf("the query has failed with %.200q: want an answer with samples", a.failure)
+		case len(a.warnings) > 0:
+			return nil, fmt.Errorf("%w, but got %.200q", errWarned, a.warnings[0])
+		case a.resultType != "matrix":
 			return nil, errNoMatrix
 		}
-		all = append(all, answer.Data.Result...)
+		all = append(all, a.used...)
 	}
+}
+
+// answer is one saved answer. Most of its series have no role, so they are decoded one at a time.
+type answer struct {
+	failure, resultType string
+	warnings            []string
+	used                model.Matrix
+	hasData             bool
+}
+
+// readMembers reads the rest of the answer's object, or of its data.
+func (a *answer) readMembers(d *json.Decoder) error {
+	return untilEnd(d, func() error {
+		key, err := d.Token()
+		switch key {
+		case nil:
+			return err
+		case "error":
+			return d.Decode(&a.failure)
+		case "warnings":
+			return d.Decode(&a.warnings)
+		case "resultType":
+			return d.Decode(&a.resultType)
+		case "data", "result":
+			start, err := d.Token()
+			switch {
+			case start == json.Delim('{') && !a.hasData:
+				a.hasData = true
+				return a.readMembers(d)
+			case start == json.Delim('['):
+				return untilEnd(d, func() error { return a.readSeries(d) })
+			}
+			return err
+		}
+		return d.Decode(new(json.RawMessage))
+	})
+}
+
+func (a *answer) readSeries(d *json.Decoder) error {
+	var text json.RawMessage
+	if err := d.Decode(&text); err != nil {
+		return err
+	}
+	if key, _ := splitName(gjson.GetBytes(text, "metric.__name__").Str); roles[key] == unknown {
+		return nil
+	}
+	stream := &model.SampleStream{}
+	a.used = append(a.used, stream)
+	return json.Unmarshal(text, stream)
+}
+
+// untilEnd reads each element of an open array or object, and then its end.
+func untilEnd(d *json.Decoder, read func() error) error {
+	for d.More() {
+		if err := read(); err != nil {
+			return err
+		}
+	}
+	_, err := d.Token()
+	return err
 }
 
 // ofAnswers reads samples in any order. A period without an end counts back from the last one.
@@ -86,7 +149,7 @@ func refusePage(r io.Reader, s Selection) error {
 	}
 	d := expfmt.SampleDecoder{Dec: expfmt.NewDecoder(bytes.NewReader(lines), expfmt.NewFormat(expfmt.TypeTextPlain)), Opts: &expfmt.DecodeOptions{}}
 	f := newFleet(s, rebuilt.Span{})
-	var sums [numRoles]float64
+	var sums counts
 	for samples := (model.Vector{}); d.Decode(&samples) == nil; {
 		for _, one := range samples {
 			r := roleOf(one.Metric)
@@ -102,7 +165,7 @@ func refusePage(r io.Reader, s Selection) error {
 	if err := f.checkOneService(); err != nil || min(sums[finished], sums[promptSum], sums[outputSum]) < 1 {
 		return errors.Join(advice.Errorf(refusal, advice.On("trace.input", want)), err)
 	}
-	all := rebuilt.Step{Finished: int(sums[finished]), Hits: sums[hits], Queried: sums[queried]}
+	all := rebuilt.Step{Finished: int(sums[finished]), Hits: sums.reused(), Queried: sums[queried]}
 	all.Prompts.Sum = sums[promptSum]
 	all.Outputs.Sum = sums[outputSum]
 	return advice.Errorf(refusal, advice.On("trace.input", "%s, or your peak --rate with the page's means: %s", want, meanFlags(all)))

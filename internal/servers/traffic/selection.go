@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
+	"github.com/reprise-sim/reprise/internal/lists"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 	"github.com/reprise-sim/reprise/setting"
 )
@@ -86,9 +87,18 @@ func (s Selection) matches(labels model.Metric) bool {
 	return true
 }
 
-// selector returns the PromQL for the selected series whose names match a pattern.
-func (s Selection) selector(names string) string {
-	parts := []string{"__name__=~" + strconv.Quote(names)}
+// exclusions keeps the negated matchers. The others describe servers, and a gateway has another job and other pods.
+func (s Selection) exclusions() Selection {
+	s.matchers = lists.Where(s.matchers, func(m matcher) bool { return m.operator[0] == '!' && m.value != "" })
+	return s
+}
+
+// selector returns the PromQL for the selected series of a metric. Google's managed Prometheus takes no pattern as a name.
+func (s Selection) selector(name string) string {
+	if key, _ := splitName(name); roles[key] == held {
+		s = s.exclusions()
+	}
+	parts := []string{"__name__=" + strconv.Quote(name)}
 	for _, m := range s.matchers {
 		parts = append(parts, m.label+m.operator+strconv.Quote(m.value))
 	}

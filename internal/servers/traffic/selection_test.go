@@ -20,7 +20,8 @@ func TestAPeriodLastsFromASecondTo90Days(t *testing.T) {
 func TestAQueryNamesItsMetricsAndMatchers(t *testing.T) {
 	s, err := Select(`job=a,pod!~'b.*'`, "")
 	expect.NoError(t, err)
-	expect.Equal(t, "selector", s.selector(patternOf(waiting)), `{__name__=~"sglang[:_]num_queue_reqs|vllm[:_]num_requests_waiting",job="a",pod!~"b.*"}`)
+	expect.Equal(t, "a server", s.selector("vllm:num_requests_waiting"), `{__name__="vllm:num_requests_waiting",job="a",pod!~"b.*"}`)
+	expect.Equal(t, "a gateway", s.selector(pickerQueue), `{__name__="llm_d_epp_flow_control_queue_size",pod!~"b.*"}`)
 	expect.Equal(t, "all names", len(namesOf()), len(roles))
 }
 
@@ -50,7 +51,7 @@ func TestProgressCountsTheHoursOfTheSecondReading(t *testing.T) {
 	var heard [][2]int
 	Progress.Store(new(func(done, hours int) { heard = append(heard, [2]int{done, hours}) }))
 	defer Progress.Store(nil)
-	address, s := standIn(t, 2, 100, http.NotFound)
+	address, s := standIn(t, 2, never, http.NotFound)
 	s.length = 61 * time.Minute
 	_, err := Fetch(address, s, 0)
 	expect.NoError(t, err)
@@ -61,7 +62,7 @@ func TestProgressCountsTheHoursOfTheSecondReading(t *testing.T) {
 }
 
 func TestAServersOwnPageIsRefusedWithItsMeans(t *testing.T) {
-	address, s := standIn(t, 2, 1, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, strings.ReplaceAll(vllm("", 3), ",", "")) })
+	address, s := standIn(t, 2, 0, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, strings.ReplaceAll(vllm("", 3), ",", "")) })
 	_, err := Fetch(strings.Replace(address, "?", "/metrics?", 1), s, 0)
 	expect.Says(t, "error", err, "no rate*--input 100 --output 10")
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
+	"github.com/reprise-sim/reprise/internal/servers/tally"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 )
 
@@ -17,51 +18,80 @@ const longestStepMs = 121_000
 // server turns the scrapes of one server into steps.
 type server struct {
 	rebuilt.Server
-	labels   labelValues
+	labels   model.LabelSet // that name it
+	address  string
+	series   []*series
 	has      [numRoles]bool
 	ranks    []string
 	isSGLang bool
 
-	pending map[int64][]sample // by the time of their scrape
-	scraped bool
-	lastMs  int64
-	open    int // running and waiting requests at that time
+	pending   map[int64][]sample // by the time of their scrape
+	scrapedMs int64              // the time of the latest scrape
+	lastMs    int64              // and of the latest that was no dip
+	open      int                // running and waiting requests at that time
+	cancelled cancellations
+
+	first    rebuilt.Step // from the server's start to its first scrape
+	totals   []total      // at each scrape
+	requests int          // of all steps
+	busiest  int          // the most requests that have finished in a step
+	falls    int          // of its counters
 }
 
 // series is one time series of a server.
 type series struct {
 	server *server
 	role   role
-	rank   int
-	bound  float64           // of a bucket
-	family model.Fingerprint // of the labels without name and bound; a family restarts together
+	gauge  gaugeID
+	bound  float64 // of a bucket
 	known  bool
-	last   float64
+	last   float64 // for a counter, the highest since the server's start
+	lastMs int64
 }
+
+// gaugeID names the batch or a queue of a data-parallel rank.
+type gaugeID struct{ name, rank string }
 
 type sample struct {
 	*series
 	value float64
 }
 
-// flush reads the pending scrapes, and returns the requests that have finished. It drops those that it has seen, as at
-// the edge between two queries.
-func (s *server) flush() (requests int) {
+// flush reads the pending scrapes. It drops those that it has seen, as at the edge between two queries.
+func (s *server) flush() error {
 	for _, atMs := range slices.Sorted(maps.Keys(s.pending)) {
-		if s.scraped && atMs <= s.lastMs {
+		isFirst := s.totals == nil
+		sinceMs := atMs - s.scrapedMs
+		if !isFirst && sinceMs <= 0 {
 			continue
 		}
-		step := s.step(s.pending[atMs])
-		step.Span = rebuilt.Span{FromMs: s.lastMs, ToMs: atMs}
-		if s.scraped { // the first scrape is only a base
-			s.add(step)
-			requests += step.Finished
+		fell := s.fallOf(s.pending[atMs], sinceMs)
+		s.scrapedMs = atMs
+		if fell != noFall && sinceMs >= sameMomentMs {
+			s.falls++
 		}
-		s.scraped = true
+		switch fell {
+		case foreign:
+			return s.notOneServer("at " + moment(atMs) + " without a restart")
+		case dip:
+			continue
+		case restart:
+			s.cancelled = cancellations{hasBase: true}
+			for _, own := range s.series {
+				own.last = 0
+			}
+		}
+		step := s.step(s.pending[atMs], atMs)
+		if isFirst {
+			s.first = step
+		} else {
+			s.add(step)
+			s.requests += step.Finished
+		}
 		s.lastMs = atMs
 	}
 	clear(s.pending)
-	return requests
+	return nil
 }
 
 func (s *server) add(step rebuilt.Step) {
@@ -73,76 +103,88 @@ func (s *server) add(step rebuilt.Step) {
 	default:
 		s.Seen = append(s.Seen, step.Span)
 	}
-	isIdle := step.Finished+s.open == 0 && step.Growth == 0 && step.Prompts.Sum+step.Outputs.Sum+step.Queried == 0
-	if !isIdle {
+	if step.Ms() <= longestStepMs {
+		s.busiest = max(s.busiest, step.Finished)
+	}
+	if !isIdle(step) {
 		s.Steps = append(s.Steps, step)
 	}
 }
 
+func isIdle(s rebuilt.Step) bool {
+	return s.Finished+s.Running+s.Waiting == 0 && s.Growth == 0 && s.Prompts.Sum+s.Outputs.Sum+s.Queried == 0
+}
+
 // step returns what has changed up to a scrape.
-func (s *server) step(scrape []sample) (step rebuilt.Step) {
-	s.rebase(scrape)
-	var grown [numRoles]float64
+func (s *server) step(scrape []sample, atMs int64) rebuilt.Step {
+	// The first value of a late series is its base, but a running SGLang creates a counter when it first adds to it.
+	startsAtZero := s.totals == nil || s.isSGLang && slices.ContainsFunc(scrape, func(one sample) bool { return one.known })
+	var grown counts
 	var histograms [numRoles]histogram
 	for _, one := range scrape {
+		isLate := !one.known && !startsAtZero
+		if isLate || one.role.isGauge() {
+			one.last = one.value
+		}
+		if isLate {
+			s.cancelled = cancellations{}
+		}
 		growth := max(0, one.value-one.last)
-		one.last = one.value
+		one.last += growth
+		one.lastMs = atMs
+		one.known = true
 		grown[one.role] += growth
 		if one.role == promptBucket || one.role == outputBucket {
 			histograms[one.role] = append(histograms[one.role], rebuilt.Bucket{UpTo: one.bound, Count: count(growth)})
 		}
 	}
-	step.Finished = count(grown[finished])
-	step.Prompts = rebuilt.Lengths{Sum: grown[promptSum], Buckets: histograms[promptBucket].buckets()}
-	step.Outputs = rebuilt.Lengths{Sum: grown[outputSum], Buckets: histograms[outputBucket].buckets()}
-	step.Hits = grown[hits]
-	step.Queried = grown[queried]
+	now, isWhole := s.levels(atMs)
+	s.totals = append(s.totals, total{atMs: atMs, prompts: now[promptSum], outputs: now[outputSum]})
+	step := rebuilt.Step{
+		Span:     rebuilt.Span{FromMs: s.lastMs, ToMs: atMs},
+		Finished: count(grown[finished]), Running: count(now[running]), Waiting: count(now[waiting]),
+		Prompts: rebuilt.Lengths{Sum: grown[promptSum], Buckets: histograms[promptBucket].buckets()},
+		Outputs: rebuilt.Lengths{Sum: grown[outputSum], Buckets: histograms[outputBucket].buckets()},
+		Hits:    grown.reused(), Queried: grown[queried],
+	}
 	if s.isSGLang {
 		step.Queried = grown[promptSum]
 	}
-	if slices.ContainsFunc(scrape, func(one sample) bool { return one.role.isGauge() }) {
-		step.Running = s.gauge(scrape, running)
-		step.Waiting = s.gauge(scrape, waiting)
-		step.Growth = step.Running + step.Waiting - s.open
-		s.open += step.Growth
+	step.Growth = step.Running + step.Waiting - s.open
+	s.open += step.Growth
+	if isWhole && s.has[begun] && s.has[running] {
+		s.cancelled.addTo(&step, now)
 	}
 	return step
 }
 
-// rebase sets the value from which each counter has grown. One that falls has restarted, and so have the others of its
-// family. The first value of a series is its base, but a running SGLang creates a counter when it first adds to it.
-func (s *server) rebase(scrape []sample) {
-	var restarted []model.Fingerprint
-	createsCounters := false
-	for _, one := range scrape {
-		createsCounters = createsCounters || s.isSGLang && one.known
-		if one.value < one.last && !one.role.isGauge() {
-			restarted = append(restarted, one.family)
-		}
+// reused returns the tokens that were found in a cache. Some connectors leave a prompt's last token to compute.
+func (c counts) reused() float64 {
+	if tally.IsHandOver(c[queried]-max(c[begun], c[finished]), c[hits], c[external]) {
+		return c[hits]
 	}
-	for _, one := range scrape {
-		if slices.Contains(restarted, one.family) {
-			one.last = 0
-		} else if !one.known && !createsCounters {
-			one.last = one.value
-		}
-		one.known = true
-	}
+	return c[hits] + c[external]
 }
 
-// gauge adds up the data-parallel ranks. Within one, SGLang may repeat a gauge for each tensor-parallel rank, and list
-// each priority beside the total.
-func (s *server) gauge(scrape []sample, r role) (total int) {
-	ranks := make([]int, len(s.ranks))
-	for _, one := range scrape {
-		if one.role == r {
-			ranks[one.rank] = max(ranks[one.rank], count(one.value))
+// levels adds up the latest values of the series, and reports whether the counts of requests are all of one scrape.
+// SGLang may repeat a gauge for each tensor-parallel rank, and list each priority beside the total.
+func (s *server) levels(atMs int64) (now counts, isWhole bool) {
+	isWhole = true
+	highest := map[gaugeID]float64{}
+	for _, own := range s.series {
+		isLive := own.known && atMs-own.lastMs <= longestStepMs
+		countsRequests := own.role == begun || own.role == finished || own.role == running
+		if isLive && countsRequests && own.lastMs != atMs {
+			isWhole = false
+		}
+		if !own.role.isGauge() {
+			now[own.role] += own.last
+		} else if isLive && own.last > highest[own.gauge] {
+			now[own.role] += own.last - highest[own.gauge]
+			highest[own.gauge] = own.last
 		}
 	}
-	for _, n := range ranks {
-		total += n
-	}
-	return total
+	return now, isWhole
 }
 
 // count returns a number of requests. Sums of such numbers cannot overflow.

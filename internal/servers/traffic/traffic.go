@@ -132,6 +132,7 @@ func named(name string, err error) error {
 type observation struct {
 	source  string
 	servers []rebuilt.Server
+	gateway []rebuilt.Step // of the queues before them
 	notes   []string
 	context int // the longest that a server has logged, or 0
 }
@@ -155,7 +156,7 @@ func (o *observation) rebuild(context int) (*rebuilt.Traffic, error) {
 	if all.Outputs.Sum > 2*float64(all.Finished) && slices.ContainsFunc(o.servers, onlyPrefills) {
 		return nil, advice.Errorf("some servers only prefill, so each request is counted twice: want only the decode pool, %s", advice.On("trace.match", "by --match or by its logs"))
 	}
-	t, err := rebuilt.From(o.servers, cmp.Or(min(context, o.context), context, o.context))
+	t, err := rebuilt.From(o.servers, cmp.Or(min(context, o.context), context, o.context), o.gateway...)
 	if err != nil {
 		return nil, err
 	}

@@ -79,3 +79,49 @@ func (r rate) arrivals(steps []Step, counts []int, random *arrival.Rand) (timesM
 	slices.Sort(timesMs)
 	return timesMs
 }
+
+// arriveAt turns the arrivals at the servers into those at their gateway. While its queue grows, that many more arrive.
+// While it shrinks, that many of the servers' arrivals are not new. The requests keep their order.
+func (t *Traffic) arriveAt(gateway []Step, random *arrival.Rand) error {
+	if len(gateway) == 0 {
+		return nil
+	}
+	var timesMs []int64
+	for _, r := range t.requests {
+		timesMs = append(timesMs, r.atMs)
+	}
+	for _, s := range gateway {
+		if len(timesMs)+s.Growth > MaxRequests {
+			return ErrTooMany
+		}
+		for range s.Growth {
+			timesMs = append(timesMs, s.FromMs+int64(random.Float64()*float64(s.Ms())))
+		}
+	}
+	slices.Sort(timesMs)
+	isOld := make([]bool, len(timesMs))
+	for _, s := range gateway {
+		first, _ := slices.BinarySearch(timesMs, s.FromMs)
+		end, _ := slices.BinarySearch(timesMs, s.ToMs)
+		released := -s.Growth
+		for i := first; released > 0 && i < len(timesMs); i++ { // what the step lacks is taken from the next arrivals
+			if !isOld[i] && int(random.Below(uint64(max(1, end-i)))) < released {
+				isOld[i] = true
+				released--
+			}
+		}
+	}
+	newMs := timesMs[:0]
+	for i, atMs := range timesMs {
+		if !isOld[i] {
+			newMs = append(newMs, atMs)
+		}
+	}
+	if len(newMs) == 0 {
+		return errNoArrival
+	}
+	served := t.requests
+	t.requests = nil
+	t.deal(newMs, served, random)
+	return nil
+}

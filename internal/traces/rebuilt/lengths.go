@@ -23,6 +23,21 @@ type Bucket struct {
 
 func (l Lengths) mean(requests int) int32 { return tokens(l.Sum / float64(requests)) }
 
+// Extend adds more lengths, of which only the sum is known, to those of some requests. They get the same histogram,
+// with bounds that are widened towards their own mean.
+func (l *Lengths) Extend(requests, more int, sum float64) {
+	ratio := sum * float64(requests) / max(1, l.Sum*float64(more))
+	l.Sum += sum
+	var seen, given int
+	for _, b := range l.Buckets {
+		seen += b.Count
+		if n := (seen*more+requests/2)/max(1, requests) - given; n > 0 {
+			l.Buckets = append(l.Buckets, Bucket{Above: math.Floor(b.Above * min(1, ratio)), UpTo: math.Ceil(b.UpTo * max(1, ratio)), Count: n})
+			given += n
+		}
+	}
+}
+
 func tokens(length float64) int32 { return int32(max(1, min(math.Round(length), maxTokens))) }
 
 // finishedRequests returns the requests that a server has finished, without their times.

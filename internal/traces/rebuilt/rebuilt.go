@@ -27,6 +27,8 @@ const (
 // ErrTooMany refuses more than [MaxRequests].
 var ErrTooMany = advice.Errorf("over %s requests: %s", human.Count(MaxRequests), advice.On("trace.period", "want a shorter --period, such as the busiest hours"))
 
+var errNoArrival = errors.New("no request has arrived: want a period with traffic")
+
 // Span is a stretch of time, in Unix milliseconds.
 type Span struct{ FromMs, ToMs int64 }
 
@@ -79,12 +81,14 @@ type request struct {
 }
 
 // From rebuilds the requests of the servers. No drawn request exceeds a context above 0, unless the counts say so.
-func From(servers []Server, context int) (*Traffic, error) {
+// gateway has the steps of any queues before the servers, with only their waiting requests and their growth.
+func From(servers []Server, context int, gateway ...Step) (*Traffic, error) {
 	all := Total(servers)
+	withGateway := append(slices.Clip(servers), Server{Steps: gateway})
 	switch {
 	case all.Finished == 0:
 		return nil, errors.New("no request has finished: want a period with traffic")
-	case !within(all.Ms(), 0, maxSpanMs):
+	case !within(Total(withGateway).Ms(), 0, maxSpanMs):
 		return nil, advice.Errorf("the samples span over %d days: %s", MaxDays, advice.On("trace.period", "want a shorter --period"))
 	}
 	counts, total := arrivalCounts(servers)
@@ -92,7 +96,7 @@ func From(servers []Server, context int) (*Traffic, error) {
 		return nil, ErrTooMany
 	}
 	if total == 0 {
-		return nil, errors.New("no request has arrived: want a period with traffic")
+		return nil, errNoArrival
 	}
 	t := &Traffic{StepMs: UsualStepMs(servers), Queried: all.Queried > 0, requests: make([]request, 0, total)}
 	t.Servers, t.Ranks = mostAtOnce(servers)
@@ -106,11 +110,14 @@ func From(servers []Server, context int) (*Traffic, error) {
 		t.deal(rate.arrivals(servers[i].Steps, counts[i], random), finished, random)
 	}
 	slices.SortStableFunc(t.requests, func(a, b request) int { return cmp.Compare(a.atMs, b.atMs) })
+	if err := t.arriveAt(gateway, random); err != nil {
+		return nil, err
+	}
 	originMs := t.requests[0].atMs
 	for i := range t.requests {
 		t.requests[i].atMs -= originMs
 	}
-	t.measureTimes(servers, originMs, all.Outputs.Sum)
+	t.measureTimes(withGateway, originMs, all.Outputs.Sum)
 	return t, nil
 }
 

@@ -1,0 +1,151 @@
+package traffic
+
+import (
+	"fmt"
+	"math"
+	"net/http/httptest"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/common/model"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/loggers"
+	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
+)
+
+// logDeliveries rewrite a whole log, whose lines have kubectl's prefix if it is of several pods.
+var logDeliveries = map[string]func(log string) string{
+	"CRLF": func(log string) string { return strings.ReplaceAll(log, "\n", "\r\n") },
+}
+
+// change rewrites one series.
+type change func(s *model.SampleStream)
+
+func unchanged(*model.SampleStream) {}
+
+func renamed(prefix string, pairs ...string) change {
+	return func(s *model.SampleStream) {
+		s.Metric["__name__"] = model.LabelValue(prefix + strings.NewReplacer(pairs...).Replace(string(s.Metric["__name__"])))
+	}
+}
+
+func labelled(name model.LabelName, value model.LabelValue) change {
+	return func(s *model.SampleStream) { s.Metric[name] = value }
+}
+
+func byProcess(s *model.SampleStream) {
+	if roleOf(s.Metric).isGauge() {
+		s.Metric["pid"] = "7"
+	}
+}
+
+// relayed gives a series the address of a relay, and keeps its own under another label.
+func relayed(relay model.LabelValue, label model.LabelName) change {
+	return func(s *model.SampleStream) {
+		s.Metric[label] = s.Metric["instance"]
+		s.Metric["instance"] = relay
+	}
+}
+
+// inserted adds a sample some time after the last but two.
+func inserted(afterMs model.Time, value func(before float64) float64) change {
+	return func(s *model.SampleStream) {
+		if i := len(s.Values) - 3; i >= 0 {
+			added := model.SamplePair{Timestamp: s.Values[i].Timestamp + afterMs, Value: model.SampleValue(value(float64(s.Values[i].Value)))}
+			s.Values = slices.Insert(s.Values, i+1, added)
+		}
+	}
+}
+
+// halfway is a second scraper, which comes between the scrapes of the first.
+func halfway(s *model.SampleStream) {
+	s.Metric["monitor"] = "b"
+	for i, next := range s.Values[1:] {
+		s.Values[i] = model.SamplePair{Timestamp: (s.Values[i].Timestamp + next.Timestamp) / 2, Value: (s.Values[i].Value + next.Value) / 2}
+	}
+	s.Values = s.Values[:len(s.Values)-1]
+}
+
+// metricDeliveries have a change for each copy of a series.
+var metricDeliveries = map[string][]change{
+	"KServe":                      {renamed("kserve_")},
+	"Ray":                         {renamed("ray_", ":", "_")},
+	"no _total":                   {renamed("", "_total", "")},
+	"with and without _total":     {unchanged, renamed("", "_total", "")},
+	"another label":               {labelled("zone", "a")},
+	"a gateway's page":            {relayed("gateway:29000", "worker_addr")},
+	"two scrapers":                {labelled("monitor", "a"), labelled("monitor", "b")},
+	"two scrapers at other times": {unchanged, halfway},
+	"two collectors":              {relayed("a:9090", "exported_instance"), relayed("b:9090", "exported_instance")},
+	"two gateways":                {relayed("a:29000", "worker_addr"), relayed("b:29000", "worker_addr")},
+	"a label on gauges":           {byProcess},
+	"NaN":                         {inserted(5000, func(float64) float64 { return math.NaN() })},
+	"a dip":                       {inserted(75, func(before float64) float64 { return max(0, before-1) })},
+}
+
+func delivered(all model.Matrix, changes []change) (m model.Matrix) {
+	for _, apply := range changes {
+		for _, s := range all {
+			m = append(m, &model.SampleStream{Metric: s.Metric.Clone(), Values: slices.Clone(s.Values)})
+			apply(m[len(m)-1])
+		}
+	}
+	return m
+}
+
+// fetched reads all samples from a Prometheus.
+func fetched(m model.Matrix) (*rebuilt.Traffic, error) {
+	server := httptest.NewServer(serving(m))
+	defer server.Close()
+	end := m[0].Values[len(m[0].Values)-1].Timestamp.Time()
+	return Fetch(server.URL, Selection{end: end, length: time.Hour}, 0)
+}
+
+func TestEveryDeliveryOfARunGivesTheSameTraffic(t *testing.T) {
+	for _, s := range loggers.All(t) {
+		if !slices.Contains([]string{"pods", "cancelled", "prefix"}, s.Name) {
+			continue
+		}
+		// sameAs returns a check that wants the very same requests as a text gives.
+		sameAs := func(original string) func(string, *rebuilt.Traffic, error) {
+			want, err := readTexts(t, "", "", original)
+			expect.NoError(t, err)
+			return func(delivery string, got *rebuilt.Traffic, err error) {
+				name := fmt.Sprintf("%s/%s, %s", s.Engine, s.Name, delivery)
+				if err != nil {
+					t.Errorf("%s: %v", name, err)
+					return
+				}
+				got.Notes = want.Notes
+				if !reflect.DeepEqual(got, want) {
+					t.Errorf("%s: other requests, with %+v for %+v", name, totalsOf(got), totalsOf(want))
+				}
+			}
+		}
+		answer := contentOf(t, s.Metrics)
+		all, err := readAnswers(strings.NewReader(answer))
+		expect.NoError(t, err)
+		check := sameAs(answer)
+		for name, changes := range metricDeliveries {
+			got, err := readTexts(t, "", "", answerOf(delivered(all, changes)))
+			check(name, got, err)
+			if s.Name == "cancelled" {
+				got, err = fetched(delivered(all, changes))
+				check(name+", fetched", got, err)
+			}
+		}
+		if s.Engine != "vllm" { // SGLang's log gives no traffic
+			continue
+		}
+		log := contentOf(t, s.Log)
+		check = sameAs(log)
+		for name, deliver := range logDeliveries {
+			got, err := readTexts(t, "", "", deliver(log))
+			check(name, got, err)
+		}
+	}
+}
