@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"slices"
 	"strings"
 
@@ -24,9 +25,20 @@ func (c *Case) plan(more ...string) (*run.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	host, err := c.writeHost()
+	if host != "" {
+		defer os.Remove(host) // the plan keeps what it has read
+		set = append(set, "latency.gpu="+host)
+	}
+	if err != nil {
+		return nil, err
+	}
 	resolved, err := config.Load(config.Sources{Set: append(set, more...), Traceless: true})
 	if err != nil {
 		first, _, _ := strings.Cut(err.Error(), "\n")
+		if host != "" {
+			first = strings.ReplaceAll(first, host, c.Hardware)
+		}
 		if errors.As(err, new(*capacity.Shortage)) {
 			return nil, memoryError{errors.New(first)}
 		}

@@ -167,3 +167,12 @@ func FuzzReadDescriptions(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyNVIDIAsOwnServersHaveTheFullSlot(t *testing.T) {
+	for source, want := range map[string]float64{"trtllm-performance": 32e9, "cloudrift": 16e9} {
+		s, err := Deploy(&Case{Source: source, Hardware: "l40s", Model: "llama-3.1-8b", Engine: "trtllm", TP: 2})
+		if err != nil || s.GPU.Link != want {
+			t.Errorf("%s: a link of %v, %v; want %v", source, s.GPU.Link, err, want)
+		}
+	}
+}

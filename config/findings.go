@@ -5,7 +5,6 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/tunable"
-	gpus "github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -42,8 +41,8 @@ func keptPrice(c *Config) (found metrics.Findings) {
 	if c.pricedGPU == "" || price == nil || slices.Contains(c.reading.Overrides(), tunable.Price) {
 		return nil
 	}
-	was, errWas := gpus.Find(c.pricedGPU)
-	now, errNow := gpus.Find(c.Latency.GPU)
+	was, errWas := c.loader.GPU(c.pricedGPU)
+	now, errNow := c.loader.GPU(c.Latency.GPU)
 	if errWas == nil && errNow == nil && was.Name != now.Name {
 		found.Add("kept_price", "The cost on %s uses the price of %s, $%g an hour, which your configuration or earlier run gives: %s.", now.Name, was.Name, *price, advice.On("cluster.usd_per_gpu_hour", "add --price"))
 	}

@@ -43,6 +43,8 @@ type Deployment struct {
 	CacheOrigin string `json:"cache_origin,omitempty"`
 	// CalibratedAs names the engine whose published measurements correct its passes; "" if none do.
 	CalibratedAs string `json:"calibrated_as,omitempty"`
+	// LinkStated is set if a GPU file replaces the PCIe link that the catalogue assumes for this GPU.
+	LinkStated bool `json:"link_stated,omitempty"`
 
 	Memory *Memory `json:"memory,omitempty"`      // nil without a named GPU and model
 	Holds  *Holds  `json:"cache_holds,omitempty"` // nil also without a completed request

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/pcie"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
@@ -86,7 +87,11 @@ func (d *Deployment) Images() *latency.Images {
 		GPUs: gpus, WholeImages: d.Latency.EncoderMode == "data", Largest: int32(w.Largest),
 	}
 	if gpus > 1 && d.GPU.Link > 0 { // a ring sends all but its own part twice
-		m.SendMs = 2 * w.Reduced * float64(gpus-1) / float64(gpus) / (encoderLinkShare * d.GPU.Link / 1000 * speedup)
+		share := encoderLinkShare
+		if pcie.Joins(d.GPU) {
+			share = pcie.Share
+		}
+		m.SendMs = 2 * w.Reduced * float64(gpus-1) / float64(gpus) / (share * d.GPU.Link / 1000 * speedup)
 	}
 	if d.Engine.Backend == "vllm" { // it starts an API server for each data-parallel rank
 		m.Queues = max(1, d.Engine.DPSize)

@@ -3,21 +3,19 @@ package deploy
 import (
 	"fmt"
 
-	"github.com/reprise-sim/reprise/latency/hardware"
+	"github.com/reprise-sim/reprise/internal/pcie"
 )
 
-// AssumedLink names the PCIe bandwidth between the GPUs of an instance, which depends on the machine's slots. It is ""
-// for a single GPU, for other links, and for a GPU that a file describes.
+// AssumedLink names the PCIe bandwidth between the GPUs of an instance, which depends on the host. It is ""
+// for a single GPU, for other links, and for a link that a GPU file has changed.
 func (d *Deployment) AssumedLink() string {
-	if d.GPU == nil || d.Sharded == nil {
+	if d.GPU == nil || d.Sharded == nil || d.GPUs() == 1 || !pcie.IsAssumed(d.GPU) {
 		return ""
 	}
-	overPCIe := d.Sharded.Layout.GPUs() > 1 && d.GPU.Domain > 1 && d.GPU.Link <= d.GPU.Host
-	if !overPCIe {
-		return ""
-	}
-	if _, err := hardware.Find(d.Latency.GPU); err != nil {
-		return ""
-	}
-	return fmt.Sprintf("PCIe at %.0f GB/s is assumed between the GPUs, and a narrow slot has less (link_gbps in a GPU file).", d.GPU.Link/1e9)
+	return fmt.Sprintf("PCIe at %.0f GB/s is assumed between the GPUs, and your host may be faster or slower (link_gbps in a GPU file).", d.GPU.Link/1e9)
+}
+
+// StatesLink reports whether a GPU file replaces the PCIe link that the catalogue assumes for its name.
+func (d *Deployment) StatesLink() bool {
+	return d.GPU != nil && pcie.IsCard(d.GPU.Name) && !pcie.IsAssumed(d.GPU)
 }

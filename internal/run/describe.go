@@ -21,7 +21,7 @@ func (p *Plan) Deployments() (list []metrics.Deployment) {
 			TensorParallel: l.TP, DataParallel: l.DP, PipelineParallel: l.PP, ExpertParallel: l.ExpertEP, DecodeContextParallel: pool.Server().DecodeContextParallel, Layout: l.String(),
 			Rules: pool.Engine.Rules, Blocks: pool.Engine.NumGPUBlocks, BlockSize: pool.Engine.BlockSize, Router: pool.Router.Mode,
 			Correction: pool.correctionFactor(), CorrectionAssumed: pool.Corrected() && pool.Correction().Assumed,
-			CacheTokens: pool.cacheTokens(), CalibratedAs: pool.calibratedAs(),
+			CacheTokens: pool.cacheTokens(), CalibratedAs: pool.calibratedAs(), LinkStated: pool.StatesLink(),
 			Engine: pool.Engine.Backend, Weights: pool.WeightFormats(), Memory: pool.MemoryUse(), ContextThatFits: pool.ContextThatFits(),
 		})
 		pool.DescribeLimits(&list[i])

@@ -222,7 +222,7 @@ func TestRangesCoverOnlyPoolsWithTheCalibratedRoofline(t *testing.T) {
 }
 
 func TestOnlyALinkOverPCIeIsNamedAsAssumed(t *testing.T) {
-	expect.Says(t, "two cards", textOf(Unmeasured(Of(named(t, "vllm 3090 llama-3.1-8b 2")), 1000)), "PCIe at 32 GB/s*link_gbps")
+	expect.Says(t, "two cards", textOf(Unmeasured(Of(named(t, "vllm 3090 llama-3.1-8b 2")), 1000)), "PCIe at 16 GB/s*link_gbps")
 	for _, other := range []string{"vllm 3090 llama-3.1-8b 1", "vllm h100-sxm llama-3.1-8b 2"} {
 		expect.Same(t, other, new(named(t, other)).AssumedLink(), "")
 	}

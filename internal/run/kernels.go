@@ -2,6 +2,7 @@ package run
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/files/calibration"
@@ -16,7 +17,7 @@ func peakFindings(p *Pool, found *metrics.Findings) {
 	if p.GPU == nil || !p.UsesRoofline() {
 		return
 	}
-	if _, err := hardware.Find(p.Latency.GPU); err == nil {
+	if listed, _ := hardware.Find(p.GPU.Name); reflect.DeepEqual(listed, *p.GPU) {
 		return
 	}
 	peaks := map[precision.Unit]float64{precision.FP8Unit: p.GPU.FP8, precision.FP4Unit: p.GPU.FP4, precision.INT8Unit: p.GPU.INT8}

@@ -40,7 +40,7 @@ type GPU struct {
 //go:embed gpus.csv
 var builtIn []byte
 
-var catalogue = table.Embedded("gpus.csv", builtIn, ReadCSV)
+var catalogue = table.Embedded("gpus.csv", builtIn, readRows)
 
 // All returns the built-in GPUs in file order.
 func All() []GPU { return slices.Clone(catalogue()) }
@@ -58,8 +58,18 @@ func Generations() []string {
 
 // ReadCSV parses GPUs in the format of gpus.csv. Comments start with # and empty cells mean unknown.
 // The columns name, generation, bf16_tflops, hbm_gbps and memory_bytes are required. file is used in
-// errors.
+// errors. A GPU that keeps a name of the catalogue keeps that GPU's aliases, which tell a GeForce card.
 func ReadCSV(file string, text []byte) ([]GPU, error) {
+	gpus, err := readRows(file, text)
+	for i, g := range gpus {
+		if at := slices.IndexFunc(catalogue(), func(listed GPU) bool { return listed.Name == g.Name }); at >= 0 {
+			gpus[i].Aliases = append(g.Aliases, catalogue()[at].Aliases...)
+		}
+	}
+	return gpus, err
+}
+
+func readRows(file string, text []byte) ([]GPU, error) {
 	t, err := table.Read(file, bytes.NewReader(text))
 	if err != nil {
 		return nil, err

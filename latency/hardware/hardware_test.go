@@ -71,7 +71,6 @@ func TestWrittenGPUsAreReadBack(t *testing.T) {
 		t.Fatal(len(got), err)
 	}
 	for i := range want {
-		want[i].Aliases = got[i].Aliases
 		if !reflect.DeepEqual(got[i], want[i]) {
 			t.Errorf("%+v, want %+v", got[i], want[i])
 		}

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/precision"
 	"github.com/reprise-sim/reprise/latency/work"
@@ -131,13 +132,14 @@ func TestCollectiveTimeDependsOnTheLink(t *testing.T) {
 			Ranks:   rapid.SampledFrom([]int{2, 4, 8}).Draw(t, "ranks"),
 			Message: rapid.Float64Range(1, 1e9).Draw(t, "bytes"),
 		}
+		custom := rapid.Bool().Draw(t, "the engine's own kernel")
 		known := map[float64]float64{}
 		for i := range gpus {
 			g := &gpus[i]
-			if g.Domain < o.Ranks || isGeForce(g) { // its messages pass through the host
+			if g.Domain < o.Ranks || custom && isGeForce(g) { // it cannot run that kernel
 				continue
 			}
-			m, err := BuiltIn().Message(o.Class, g, o.Ranks, true)
+			m, err := BuiltIn().Message(o.Class, g, o.Ranks, custom)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -150,11 +152,16 @@ func TestCollectiveTimeDependsOnTheLink(t *testing.T) {
 	})
 }
 
-func TestOnlyGeForceCardsTakeTheTablesOfTheSlowServer(t *testing.T) {
-	for _, g := range hardware.All() {
-		m, err := BuiltIn().Message(work.AllReduce, &g, 8, true)
-		if err != nil || strings.HasPrefix(m.Source, "l40s_nccl") != isGeForce(&g) || strings.HasPrefix(m.Source, "l40s_vllm") {
-			t.Errorf("%s: %s, %v", g.Name, m.Source, err)
+func TestEveryCollectiveOverPCIeReachesAQuarterOfTheSlot(t *testing.T) {
+	for name, gbps := range map[string]float64{"t4": 4, "a40": 8, "l40s": 8, "rtx-4090": 8, "rtx-5090": 16, "rtx-pro-6000": 16, "h100-pcie": 16} {
+		for _, class := range []work.Class{work.AllReduce, work.AllGather, work.ReduceScatter, work.AllToAll} {
+			for _, ranks := range []int{2, 4, 8, 16} {
+				o := work.Op{Class: class, Ranks: ranks, Message: 1e9}
+				m, err := BuiltIn().Collective(&o, gpu(t, name), true)
+				expect.NoError(t, err)
+				expect.Near(t, []any{name, class, ranks}, Wire(&o)/1e6/(m.Ms(&o, gpu(t, name))-m.LaunchMs), gbps)
+				expect.Says(t, name, m.Source, "rtx_pro_6000")
+			}
 		}
 	}
 }

@@ -145,7 +145,7 @@ func (m *Message) Launch(o *work.Op) float64 {
 // MessageLimits returns a collective's times at full bandwidth, in ms: of its wire bytes, and of those
 // that a dispatch or combine sends over the network meanwhile.
 func MessageLimits(o *work.Op, g *hardware.GPU) (linkMs, networkMs float64) {
-	bandwidth := g.Between(o.Ranks)
+	bandwidth := min(g.Link, g.Between(o.Ranks))
 	switch o.Class {
 	case work.Dispatch, work.Combine:
 		bandwidth = g.Link

@@ -4,12 +4,12 @@ import (
 	"bytes"
 	_ "embed"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/pcie"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/precision"
 	"github.com/reprise-sim/reprise/latency/work"
@@ -107,7 +107,7 @@ func readMessages(file string, text []byte) ([]messageRow, error) {
 		}
 		method, _ := work.FindExchange(r.Text("kernel"))
 		rows = append(rows, messageRow{
-			class: readClass(r), method: method, gpu: gpu, custom: r.Text("kernel") == "custom", ranks: r.Int("ranks"),
+			class: readClass(r), method: method, gpu: pcie.AtFullSlot(gpu), custom: r.Text("kernel") == "custom", ranks: r.Int("ranks"),
 			law: Message{LaunchMs: r.Number("launch_us") / 1e3, Efficiency: fraction(r, "efficiency"), Source: r.Text("source")},
 		})
 	}
@@ -304,7 +304,7 @@ func familyDistance(a, b string) float64 {
 // Message returns the law of a collective over ranks GPUs. If custom is set, it prefers the
 // engine's own kernel. Efficiency depends on the interconnect, so an unmeasured GPU borrows from
 // the GPU with the closest link bandwidth. ranks is rounded up to the next measured count. Beyond
-// the largest count, launch time grows with each doubling.
+// the largest count, launch time grows with each doubling. Over PCIe, only the launch time is borrowed.
 func (t *Tables) Message(class work.Class, g *hardware.GPU, ranks int, custom bool) (Message, error) {
 	return t.Collective(&work.Op{Class: class, Ranks: ranks}, g, custom)
 }
@@ -313,7 +313,7 @@ func (t *Tables) Message(class work.Class, g *hardware.GPU, ranks int, custom bo
 // all GPUs at once, so its launch time does not grow.
 func (t *Tables) Collective(o *work.Op, g *hardware.GPU, custom bool) (Message, error) {
 	class, ranks := standIn(o.Class), o.Ranks
-	custom = custom && !isGeForce(g)
+	custom = custom && !isGeForce(g) // it needs peer-to-peer transfers
 	var best *messageRow
 	for i := range t.messages {
 		r := &t.messages[i]
@@ -332,8 +332,11 @@ func (t *Tables) Collective(o *work.Op, g *hardware.GPU, custom bool) (Message, 
 	for n := best.ranks; n < ranks && o.Method == work.Gather; n *= 2 {
 		law.LaunchMs *= 1.5 // the growth from 4 to 8 ranks
 	}
-	overPCIe := g.Link <= g.Host && g.Domain <= 2*socketGPUs
-	if crossesSockets := overPCIe && ranks > socketGPUs; crossesSockets && class == work.AllReduce {
+	if pcie.Joins(g) && o.Method == work.Gather {
+		law.Efficiency = pcie.Share
+	}
+	passesCPUs := g.Link <= g.Host && g.Domain <= 2*socketGPUs
+	if crossesSockets := passesCPUs && ranks > socketGPUs; crossesSockets && class == work.AllReduce {
 		ringSteps := float64(2 * (ranks - 1))
 		law.LaunchMs = max(law.LaunchMs, ringSteps*socketStepMs)
 	}
@@ -346,19 +349,11 @@ func (t *Tables) Collective(o *work.Op, g *hardware.GPU, custom bool) (Message, 
 // laws: two of them in a layer add 36 µs to a published step with context parallelism on such a server.
 const socketGPUs, socketStepMs = 4, 0.0035
 
-// GeForce cards cannot write to each other's memory, so their messages pass through the host's, and never
-// through an engine's own kernel. They borrow from throughHost, whose tables show the low bandwidth of that
-// path. No other card does, not even the L40S: at the 1.5 GB/s of these tables, eight of them would reach a
-// fifth of the throughput in TensorRT-LLM 0.12's performance overview.
-const throughHost = "l40s"
-
-// linkDistance returns the ratio between the link bandwidths of g and the row's GPU, or 0 if the row is
-// g's own.
+// linkDistance returns the ratio between the link bandwidths of g and the row's GPU. It is 0 if both are PCIe,
+// and for g's own row of another link.
 func (r *messageRow) linkDistance(g *hardware.GPU) float64 {
-	switch {
-	case r.gpu.Name == throughHost && !isGeForce(g):
-		return math.Inf(1)
-	case r.gpu.Name == throughHost, r.gpu.Name == g.Name:
+	overPCIe := pcie.Joins(g)
+	if overPCIe && pcie.Joins(&r.gpu) || !overPCIe && r.gpu.Name == g.Name {
 		return 0
 	}
 	return max(r.gpu.Link/g.Link, g.Link/r.gpu.Link)

@@ -58,12 +58,6 @@ func noBetter(a, b *hardware.GPU) bool {
 		a.Bandwidth <= b.Bandwidth && a.Link <= b.Link
 }
 
-// throughTheHost is the one exception between GPUs. GeForce cards cannot write to each other's memory, and
-// l40s_nccl_2.27.3_nccl measures 5 GB/s over four cards on that path, where rtx_pro_6000_server_nccl_2.29.2_nccl has 25.
-func throughTheHost(g *hardware.GPU, tp int) bool {
-	return tp > 1 && isGeForce(g)
-}
-
 func isGeForce(g *hardware.GPU) bool {
 	return slices.ContainsFunc(g.Aliases, func(a string) bool { return strings.HasPrefix(a, "geforce") })
 }
@@ -85,7 +79,7 @@ func TestALesserGPUIsNeverClearlyFaster(t *testing.T) {
 				}
 				for a := range gpus {
 					for b := range gpus {
-						if times[a] == nil || times[b] == nil || !noBetter(&gpus[a], &gpus[b]) || throughTheHost(&gpus[b], tp) {
+						if times[a] == nil || times[b] == nil || !noBetter(&gpus[a], &gpus[b]) {
 							continue
 						}
 						pairs++

@@ -1,10 +1,13 @@
 package compare
 
 import (
+	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/pcie"
 	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -12,6 +15,10 @@ import (
 // leastKernelChange is the smallest predicted change that gets a verdict if two simulations differ in hardware or
 // kernels. In published pairs of runs, a smaller gain was real less than half the time (docs/results.md).
 const leastKernelChange = 0.1
+
+// kernelFactor is the error of a predicted ratio of throughputs in eight of ten published pairs. linkFactor takes its
+// place, and is also the least factor for a verdict, if the ratio depends on an assumed PCIe link.
+const kernelFactor, linkFactor = 1.25, 1.5
 
 // kernelKeys choose speculation, CUDA graphs and kernels.
 var kernelKeys = []string{
@@ -35,22 +42,35 @@ func (c *comparison) weighKernels() {
 	if c.Method != Paired && c.Method != Stretches {
 		return
 	}
-	c.otherKernels = c.changesPools() || slices.ContainsFunc(kernelKeys, c.changesKey)
+	c.otherKernels = slices.ContainsFunc(slices.Collect(maps.Keys(poolTraits)), c.changesPools) || slices.ContainsFunc(kernelKeys, c.changesKey)
+	otherHardware := c.changesPools(tunable.GPU) || c.changesPools(tunable.TensorParallel)
+	c.assumesLink = otherHardware && slices.ContainsFunc(c.allPools(), reducesOverAssumedLink)
 	switch {
 	case c.otherKernels:
 		if rules := c.commonRules(); rules != "" { // another version can reverse a gain
 			c.Assumption += "; the servers behave like " + rules + " (engine.rules)"
 		}
-		c.Assumption += "; in eight of ten measured cases, the real ratio of throughputs is within a factor of 1.25 of the predicted one"
+		factor := kernelFactor
+		if c.assumesLink {
+			factor = linkFactor
+		}
+		c.Assumption += fmt.Sprintf("; in eight of ten measured cases, the real ratio of throughputs is within a factor of %v of the predicted one", factor)
 	case c.changesKey(tunable.Model):
 		c.Assumption += "; the latency model's error, which no interval covers, is the same for both models"
 	}
 }
 
+func reducesOverAssumedLink(d metrics.Deployment) bool {
+	return d.TensorParallel > 1 && pcie.IsCard(d.GPU) && !d.LinkStated
+}
+
+func (c *comparison) allPools() []metrics.Deployment {
+	return slices.Concat(c.sides[0][0].Deployments(), c.sides[1][0].Deployments())
+}
+
 // commonRules returns the rule set that all pools of both sides have, or "".
 func (c *comparison) commonRules() string {
-	pools := slices.Concat(c.sides[0][0].Deployments(), c.sides[1][0].Deployments())
-	if rules := traitsOf(pools, func(d *metrics.Deployment) string { return d.Rules }); len(rules) == 1 {
+	if rules := traitsOf(c.allPools(), func(d *metrics.Deployment) string { return d.Rules }); len(rules) == 1 {
 		return rules[0]
 	}
 	return ""
@@ -63,21 +83,13 @@ func (c *comparison) changesKey(key string) bool {
 
 // changesPools reports whether the sides differ in one of the [poolTraits]. Pools that are alike may be divided
 // or joined.
-func (c *comparison) changesPools() bool {
-	base := c.sides[0][0].Deployments()
-	changed := c.sides[1][0].Deployments()
-	for key, trait := range poolTraits {
-		was := traitsOf(base, trait)
-		is := traitsOf(changed, trait)
-		differs := !slices.Equal(was, is)
-		if slices.Contains(was, "") || slices.Contains(is, "") {
-			differs = c.changesKey(key)
-		}
-		if differs {
-			return true
-		}
+func (c *comparison) changesPools(key string) bool {
+	was := traitsOf(c.sides[0][0].Deployments(), poolTraits[key])
+	is := traitsOf(c.sides[1][0].Deployments(), poolTraits[key])
+	if slices.Contains(was, "") || slices.Contains(is, "") {
+		return c.changesKey(key)
 	}
-	return false
+	return !slices.Equal(was, is)
 }
 
 // traitsOf lists a trait of the pools in their order, without direct repeats.
@@ -91,7 +103,11 @@ func traitsOf(pools []metrics.Deployment, trait func(*metrics.Deployment) string
 // WithinModelError reports whether a figure changes by less than the latency model can tell for these sides.
 func (r *Result) WithinModelError(f *Figure) bool {
 	isCount := f.isTokens() || f.Key == cacheHits
-	return r.otherKernels && !isCount && math.Abs(float64(f.Ratio)-1) < leastKernelChange
+	isSmall := math.Abs(float64(f.Ratio)-1) < leastKernelChange
+	if r.assumesLink {
+		isSmall = max(f.Ratio, 1/f.Ratio) < linkFactor
+	}
+	return r.otherKernels && !isCount && isSmall
 }
 
 // withholdSmall takes back the verdict on such a figure. No further run would give one.
@@ -99,5 +115,8 @@ func (c *comparison) withholdSmall(f *Figure) {
 	if f.Verdict != Withheld && c.WithinModelError(f) {
 		f.Verdict = Withheld
 		f.Reason = "with other hardware, kernels or speculation, a predicted change under 10 % was real less than half the time"
+		if c.assumesLink {
+			f.Reason = "with tensor parallelism over PCIe, your host can reverse a change under a factor of 1.5: state its link_gbps in a GPU file"
+		}
 	}
 }

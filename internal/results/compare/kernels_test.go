@@ -48,3 +48,34 @@ func TestASmallChangeBetweenOtherKernelsGetsNoVerdict(t *testing.T) {
 		}
 	}
 }
+
+func TestAChangeOverAnAssumedPCIeLinkNeedsALargerFactor(t *testing.T) {
+	const two = `"layout": "TP2", "tensor_parallel_size": 2`
+	for _, c := range []struct {
+		name, base, changed string
+		scale               float64
+		want                Verdict
+		factor              string
+	}{
+		{name: "a second card", changed: two, scale: 0.67, want: Withheld, factor: "1.5"},
+		{name: "a large gain", changed: two, scale: 0.66, want: Faster, factor: "1.5"},
+		{name: "a card less", base: two, scale: 1.49, want: Withheld, factor: "1.5"},
+		{name: "a large loss", base: two, scale: 1.51, want: Slower, factor: "1.5"},
+		{name: "other GPUs", base: two, changed: two + `, "gpu": "h100-sxm"`, scale: 0.8, want: Withheld, factor: "1.5"},
+		{name: "other weights", base: two, changed: two + `, "weights": "fp8"`, scale: 0.8, want: Faster, factor: "1.25"},
+		{name: "a stated link", changed: two + `, "link_stated": true`, scale: 0.8, want: Faster, factor: "1.25"},
+		{name: "the user's GPU", changed: two + `, "gpu": "mine"`, scale: 0.8, want: Faster, factor: "1.25"},
+		{name: "NVLink", changed: two + `, "gpu": "h100-sxm"`, scale: 0.8, want: Faster, factor: "1.25"},
+		{name: "a pipeline", changed: `"layout": "TP1 PP2"`, scale: 0.8, want: Faster, factor: "1.25"},
+	} {
+		side := func(fields string, scale float64) []fixture {
+			pool := metrics.Deployment{GPU: "a40", Weights: "bf16", Layout: "TP1", TensorParallel: 1}
+			expect.NoError(t, json.Unmarshal([]byte("{"+fields+"}"), &pool))
+			return []fixture{{pool: &pool, scale: scale}}
+		}
+		r, err := compareFixtures(t, side(c.base, 1), side(c.changed, c.scale), Options{Primary: []string{"p90_ttft"}})
+		expect.NoError(t, err)
+		expect.Same(t, c.name, r.Figures[0].Verdict, c.want)
+		expect.Says(t, c.name, r.Assumption, "a factor of "+c.factor)
+	}
+}

@@ -100,6 +100,7 @@ type Result struct {
 	Unchecked   []string         `json:"unchecked_gates,omitempty"` // gates that these runs can neither pass nor fail
 
 	otherKernels bool // the sides are simulations of different hardware or kernels
+	assumesLink  bool // their ratios depend on an assumed PCIe link
 	// Interrupted names the repetitions that were left out.
 	Interrupted []string `json:"-"`
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/deploy"
-	"github.com/reprise-sim/reprise/latency/hardware"
+	"github.com/reprise-sim/reprise/latency/predict"
 )
 
 // The keys of the cache tiers that several flags decide.
@@ -137,7 +137,7 @@ const gpuKey = "latency.gpu"
 // rankSpansNodes reports whether one node is too small for the GPUs of a data-parallel rank.
 func (c *composition) rankSpansNodes() bool {
 	node := deploy.NodeGPUs(nil)
-	if gpu, err := hardware.Find(c.peek(gpuKey)); err == nil {
+	if gpu, err := predict.GPU(c.peek(gpuKey)); err == nil {
 		node = deploy.NodeGPUs(&gpu)
 	}
 	return c.count("engine.tensor_parallel_size")*c.count("latency.pipeline_parallel_size") > node

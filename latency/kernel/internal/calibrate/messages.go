@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/pcie"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/kernel"
 	"github.com/reprise-sim/reprise/latency/precision"
@@ -23,7 +24,6 @@ type collectives struct {
 var messageTables = func() (list []collectives) {
 	for _, g := range []struct{ gpu, nccl, custom string }{
 		{"a100-sxm-80", "a100_sxm_nccl_2.27.3", "a100_sxm_vllm_0.14.0"},
-		{"l40s", "l40s_nccl_2.27.3", "l40s_vllm_0.14.0"},
 		{"h100-sxm", "h100_sxm_nccl_2.29.2", "h100_sxm_vllm_0.24.0"},
 		{"h200-sxm", "h200_sxm_nccl_2.29.2", "h200_sxm_vllm_0.24.0"},
 		{"b200-sxm", "b200_sxm_nccl_2.29.2", "b200_sxm_vllm_0.24.0"},
@@ -81,7 +81,7 @@ func (t *collectives) fit(folder string) ([]string, error) {
 	}
 	var lines []string
 	for _, k := range order {
-		if line, ok := fitMessage(gpu, k, t.kernel, t.file, samples[k]); ok {
+		if line, ok := fitMessage(pcie.AtFullSlot(gpu), k, t.kernel, t.file, samples[k]); ok {
 			lines = append(lines, line)
 		}
 	}

@@ -1,0 +1,25 @@
+package accuracy
+
+import (
+	"errors"
+	"os"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/pcie"
+	"github.com/reprise-sim/reprise/latency/hardware"
+)
+
+// writeHost writes a temporary GPU file for a run on PCIe cards in NVIDIA's own servers, whose links are fast.
+// The path is "" for other runs.
+func (c *Case) writeHost() (path string, err error) {
+	gpu, unknown := hardware.Find(c.Hardware)
+	byNVIDIA := c.Origin() == "trtllm" || c.Origin() == "aiconfigurator" || strings.HasPrefix(c.Source, "nvidia-")
+	if unknown != nil || !byNVIDIA || !pcie.Joins(&gpu) {
+		return "", nil
+	}
+	f, err := os.CreateTemp("", "reprise-*.csv")
+	if err != nil {
+		return "", err
+	}
+	return f.Name(), errors.Join(hardware.WriteCSV(f, []hardware.GPU{pcie.AtFullSlot(gpu)}), f.Close())
+}

@@ -1,0 +1,26 @@
+package deploy_test
+
+import (
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+func TestAPCIeLinkIsAssumedUntilAFileChangesIt(t *testing.T) {
+	for _, c := range []struct {
+		gpu             string
+		link            float64
+		assumed, stated bool
+	}{
+		{gpu: "a40", link: 16e9, assumed: true},
+		{gpu: "a40", link: 30e9, stated: true},
+		{gpu: "a40", link: 56e9, stated: true},
+		{gpu: "h100-sxm", link: 450e9},
+		{gpu: "gh200", link: 450e9},
+	} {
+		d := start(t, "vllm "+c.gpu+" llama-3.1-8b 2", nil)
+		d.GPU.Link = c.link
+		expect.Same(t, c, d.AssumedLink() != "", c.assumed)
+		expect.Same(t, c, d.StatesLink(), c.stated)
+	}
+}
