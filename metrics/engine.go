@@ -50,8 +50,13 @@ func engineFacts(s *Summary) (facts [][2]string) {
 			p.Routing, p.Queue, p.Prefill, p.Reserve, p.Transfer, p.DecodeQueue, p.FirstStep)})
 	}
 	if p := s.Speculation; p != nil {
-		facts = append(facts, [2]string{"speculation", fmt.Sprintf("mean acceptance length %s; %d of %d draft tokens accepted",
-			figure(s.AcceptanceLength), p.Accepted, p.Drafted)})
+		origin := fmt.Sprintf("%d of %d draft tokens accepted", p.Accepted, p.Drafted)
+		if s.Findings.Has("assumed_acceptance") {
+			origin = "the acceptance rate is assumed"
+		} else if s.Findings.Has("acceptance_missing") {
+			origin = "the acceptance rate is assumed where none was recorded"
+		}
+		facts = append(facts, [2]string{"speculation", fmt.Sprintf("mean acceptance length %s; %s", figure(s.AcceptanceLength), origin)})
 	}
 	if w := s.RankWait; w != nil {
 		line := fmt.Sprintf("waited %s s for the slowest one, %s %% of their time in steps", figure(w.Ms/1000), figure(100*w.Share))

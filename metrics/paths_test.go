@@ -95,6 +95,10 @@ func TestSpeculationAndWaitingRanksAreSummed(t *testing.T) {
 	s := summaryOf(t, Setup{}, []Use{{Ranks: 4, BusyMs: 2000, RankWaitMs: 2000}, {Instance: 1, Ranks: 1, BusyMs: 999}}, r, r)
 	expect.Same(t, "facts", listed(engineFacts(s)), "speculation: mean acceptance length 2.500; 12 of 24 draft tokens accepted|"+
 		"DP ranks: waited 2.000 s for the slowest one, 25.00 % of their time in steps|")
+	for code, want := range map[string]string{"assumed_acceptance": "is assumed", "acceptance_missing": "is assumed where none was recorded"} {
+		s.Findings = Findings{{Code: code}}
+		expect.Same(t, code, engineFacts(s)[0][1], "mean acceptance length 2.500; the acceptance rate "+want)
+	}
 }
 
 func TestAClientSeesOnlyWhatServersReport(t *testing.T) {
