@@ -72,7 +72,7 @@ func newFrontier(ctx context.Context, lab *sweep.Lab, c space.Constraints) (*fro
 	}
 	held := scope.UsualValues()
 	maps.DeleteFunc(held, func(axis, _ string) bool {
-		return slices.Contains(scope.UserAxes().Names(), axis) || axis == tunable.Router && !scope.SearchesDefaults()
+		return slices.Contains(scope.UserAxes().Names(), axis) || axis == tunable.Router && scope.Base.Deployment() != nil
 	})
 	f.space, err = scope.List(ctx, held)
 	return f, err

@@ -30,9 +30,7 @@ func (sel *Selection) otherShapes(fleet *Outcome, onlyLayouts bool) []*space.Sha
 		switch {
 		case h == fleet.Shape || h.GPU != fleet.GPU:
 			return false
-		case sel.scope.Axes != nil:
-			return true
-		case onlyLayouts:
+		case onlyLayouts && sel.scope.Axes == nil:
 			return sel.scope.HasHeldValues(h, held, "")
 		}
 		return h.IsInitial() || h.Has(tunable.Router, held[tunable.Router])

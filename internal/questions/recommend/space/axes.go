@@ -144,6 +144,7 @@ func (s *Scope) fleetGrids(b *config.Base) []fleetGrid {
 	var f fleetGrid
 	switch {
 	case s.Axes != nil:
+		f = s.unsearchedGrid(b)
 	case s.Base.Deployment() != nil:
 		f = s.editableGrid(b)
 	case isPair(b):
@@ -189,7 +190,7 @@ func (s *Scope) NotSearched() []string {
 	varies := func(keys ...string) bool {
 		return slices.ContainsFunc(keys, func(key string) bool { return own.Sets(s.Fixed, key) })
 	}
-	if !varies(tunable.Router) {
+	if !varies(tunable.Router) && len(s.openRouters(s.Fixed)) < 2 {
 		names = append(names, s.routers(s.Fixed).Names()...)
 	}
 	if !varies(tunable.TensorParallel, tunable.DataParallel) && !s.Fixed.Fixes(tunable.TensorParallel) {

@@ -46,6 +46,7 @@ func (s *Scope) newSpace(ctx context.Context, leverSets [][]*lever, held Labels)
 			}
 		}
 	}
+	b.space.axes = slices.DeleteFunc(b.space.axes, func(a keys.Axis) bool { return a.Name == "" }) // it only sets keys
 	b.space.today = s.todaysLabels()
 	b.fillGaps()
 	for _, h := range slices.Concat(b.space.shapes, b.space.advisory, b.space.between()) {
@@ -204,7 +205,7 @@ func (b *builder) isInitialRouter(router choice) bool {
 // isOtherRouter reports whether a choice is a default router other than that of the initial shapes, and does
 // nothing but pick a rank. With a single rank, all such routers give the same run.
 func (b *builder) isOtherRouter(router choice) bool {
-	return b.scope.SearchesDefaults() && !b.isInitialRouter(router) && fleetcmd.HasPolicy(router.labels[tunable.Router])
+	return b.scope.Base.Deployment() == nil && !b.isInitialRouter(router) && fleetcmd.HasPolicy(router.labels[tunable.Router])
 }
 
 // addPairs adds a shape for each prefill part with each decode part.

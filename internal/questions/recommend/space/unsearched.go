@@ -1,0 +1,69 @@
+package space
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// unsearchedGrid stands for the default axes that the user's have replaced. Each that is not given takes the value
+// that the default search tries first. For the engine's settings and the pools, that is their default.
+func (s *Scope) unsearchedGrid(b *config.Base) (f fleetGrid) {
+	switch routers := s.openRouters(b); {
+	case len(routers) > 1:
+		f.routers = sweep.Grid{{Name: tunable.Router, Values: routers}}
+	case len(routers) == 1:
+		f.common = sweep.Grid{{Values: []keys.Value{{Set: routers[0].Set}}}}
+	}
+	switch {
+	case s.Base.Fleet() != nil: // today's servers give the layout
+	case isPair(b):
+		f.prefill = s.firstLayout(b, PrefillSection)
+		f.decode = s.firstLayout(b, DecodeSection)
+	default:
+		f.common = append(f.common, s.firstLayout(b, allPools)...)
+	}
+	return f
+}
+
+// openRouters returns the routers for the user's own axes, or nil if one is given. If prompts share prefixes, only
+// trials show whether cache hits or an even load save more GPUs, so there are several.
+func (s *Scope) openRouters(b *config.Base) []keys.Value {
+	if today := s.Base.Fleet(); b.Fixes(tunable.Router) || today != nil && today.Router != nil {
+		return nil
+	}
+	return lists.Where(s.routers(b)[0].Values, func(v keys.Value) bool {
+		isLikely := slices.Contains([]string{"least_loaded", "cache_aware", s.likeliestRouter()}, v.Label)
+		return isLikely && !s.isAdvisory(b, choice{Labels{tunable.Router: v.Label}, v.Set}, nil)
+	})
+}
+
+// firstLayout returns an axis with the first layout in which a pool starts, if it is too small as it is.
+func (s *Scope) firstLayout(b *config.Base, section string) sweep.Grid {
+	role := roleOf[section]
+	start := func(layout ...keys.Assignment) *startUp {
+		own, _ := b.With(layout...) // valid assignments
+		if role != metrics.Aggregated {
+			own = mirrored(own, section)
+		}
+		return s.startUp(own, role)
+	}
+	hasOwnAxis := s.UserAxes().Sets(s.Fixed, section+".engine") // b lacks the values of one pool's axes
+	if hasOwnAxis || !errors.As(start().err, new(*tooSmall)) {
+		return nil
+	}
+	for _, axis := range s.layouts(b, role) {
+		for _, v := range axis.Values {
+			if f := start(v.Set...); f.err == nil && int(f.pool(role).GPUs()) <= s.MaxGPUs {
+				return sweep.Grid{{Name: axis.Name, Values: []keys.Value{v}}}
+			}
+		}
+	}
+	return nil
+}
