@@ -102,6 +102,9 @@ func load(t *testing.T, text json.RawMessage, input, out string) (*config.Config
 	if strings.Contains(string(text), `"bucket_score"`) {
 		set = append(set, "cluster.global_router.distance=width")
 	}
+	if strings.Contains(string(text), `"global_router"`) {
+		set = append(set, "cluster.global_router.load_basis=slots")
+	}
 	return config.Load(config.Sources{File: file, Trace: []string{input}, Out: out, Set: set})
 }
 

@@ -105,7 +105,7 @@ func LengthPenalty(inputTokens int32, b *Bucket) float64 {
 // seqsWithoutLimit stands for max_num_seqs where there is no limit.
 const seqsWithoutLimit = 256
 
-// BucketLoad returns the load of a bucket:
+// BucketLoad returns the load of a bucket under load_basis: slots, which ignores its KV cache:
 //
 //	active_requests ÷ (num_instances × max_num_seqs)    no limit on sequences: 256
 //

@@ -4,7 +4,8 @@ func init() {
 	RegisterGlobal(GlobalPolicy{
 		Mode: "least_loaded",
 		Doc:  "the bucket with the smallest load, whatever the input length",
-		New:  func(GlobalSettings) GlobalRouter { return BucketLeastLoaded{} },
+		Keys: []string{"load_basis"},
+		New:  func(s GlobalSettings) GlobalRouter { return loadRouter{BucketLeastLoaded{}, s.loadRule()} },
 	})
 }
 
@@ -16,10 +17,14 @@ type BucketLeastLoaded struct{}
 func (BucketLeastLoaded) Needs() Needs { return Views }
 
 // RouteBucket implements [GlobalRouter].
-func (BucketLeastLoaded) RouteBucket(_ *Request, buckets []BucketView) (BucketChoice, error) {
+func (p BucketLeastLoaded) RouteBucket(r *Request, buckets []BucketView) (BucketChoice, error) {
+	return p.routeBy(BucketLoad, r, buckets)
+}
+
+func (BucketLeastLoaded) routeBy(loadOf loadRule, _ *Request, buckets []BucketView) (BucketChoice, error) {
 	best, lowest := int32(0), 0.0
 	for i, v := range buckets {
-		if load := BucketLoad(v); i == 0 || load < lowest {
+		if load := loadOf(v); i == 0 || load < lowest {
 			best, lowest = v.Bucket().ID, load
 		}
 	}

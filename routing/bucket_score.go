@@ -9,13 +9,13 @@ func init() {
 	RegisterGlobal(GlobalPolicy{
 		Mode: "bucket_score",
 		Doc:  "the smallest weighted sum of distance to the range, load and prompt to compute",
-		Keys: []string{"length_penalty_weight", "load_weight", "cache_weight", "distance"},
+		Keys: []string{"length_penalty_weight", "load_weight", "cache_weight", "distance", "load_basis"},
 		New: func(s GlobalSettings) GlobalRouter {
 			weights := BucketScore{s.LengthPenaltyWeight, s.LoadWeight, s.CacheWeight}
 			if s.Distance == ratioDistance {
-				return ratioScore{weights}
+				return loadRouter{ratioScore{weights}, s.loadRule()}
 			}
-			return weights
+			return loadRouter{weights, s.loadRule()}
 		},
 	})
 }
@@ -32,7 +32,7 @@ func init() {
 //	  the other one, idle          0.5 + 0     = 0.5   <- here
 //
 // With ranges that cover all lengths, BucketScore{Length: 1} equals [StrictInputLength].
-// It is the policy with distance: width. [NewGlobal] also builds the one with distance: ratio.
+// It is the policy with distance: width and load_basis: slots. [NewGlobal] also builds the others.
 type BucketScore struct{ Length, Load, Cache float64 }
 
 // Needs implements [GlobalRouter].
@@ -45,15 +45,18 @@ func (p BucketScore) Needs() Needs {
 
 // RouteBucket implements [GlobalRouter].
 func (p BucketScore) RouteBucket(r *Request, buckets []BucketView) (BucketChoice, error) {
-	return p.route(r, buckets, LengthPenalty), nil
+	return p.routeBy(BucketLoad, r, buckets)
+}
+
+func (p BucketScore) routeBy(load loadRule, r *Request, buckets []BucketView) (BucketChoice, error) {
+	return p.route(r, buckets, LengthPenalty, load), nil
 }
 
 // ratioScore is a [BucketScore] whose length_penalty is [ratioPenalty].
 type ratioScore struct{ BucketScore }
 
-// RouteBucket implements [GlobalRouter].
-func (p ratioScore) RouteBucket(r *Request, buckets []BucketView) (BucketChoice, error) {
-	return p.route(r, buckets, ratioPenalty), nil
+func (p ratioScore) routeBy(load loadRule, r *Request, buckets []BucketView) (BucketChoice, error) {
+	return p.route(r, buckets, ratioPenalty, load), nil
 }
 
 // ratioPenalty is |log₂(length ÷ nearest border)| outside a bucket's range, and 0 inside. A length or
@@ -85,10 +88,10 @@ func log2(x float64) float64 {
 	return math.Ldexp(float64(bits), -places)
 }
 
-func (p BucketScore) route(r *Request, buckets []BucketView, penalty func(int32, *Bucket) float64) BucketChoice {
+func (p BucketScore) route(r *Request, buckets []BucketView, penalty func(int32, *Bucket) float64, load loadRule) BucketChoice {
 	var best scoredBucket
 	for i, v := range buckets {
-		b := p.weigh(r, v, penalty(r.InputTokens, v.Bucket()))
+		b := p.weigh(r, v, penalty(r.InputTokens, v.Bucket()), load(v))
 		if r.Decision != nil {
 			r.Decision.Buckets[b.id].LengthPenalty = b.penalty
 		}
@@ -106,8 +109,8 @@ type scoredBucket struct {
 	id                   int32
 }
 
-func (p BucketScore) weigh(r *Request, v BucketView, penalty float64) scoredBucket {
-	w := scoredBucket{penalty: penalty, load: BucketLoad(v), id: v.Bucket().ID}
+func (p BucketScore) weigh(r *Request, v BucketView, penalty, load float64) scoredBucket {
+	w := scoredBucket{penalty: penalty, load: load, id: v.Bucket().ID}
 	w.score = float64(p.Length * w.penalty)
 	if p.Load > 0 {
 		w.score += float64(p.Load * w.load)

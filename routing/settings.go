@@ -108,6 +108,8 @@ type GlobalSettings struct {
 	CacheWeight         float64 `yaml:"cache_weight" json:"cache_weight" doc:"bucket_score: weight of the miss rate"`
 	// Distance is width if it is empty, as in settings that were stored without it.
 	Distance string `yaml:"distance" json:"distance" doc:"bucket_score: the distance to a range is the log₂ of the ratio to its nearest border, or a share of its width" enum:"ratio,width"`
+	// LoadBasis is slots if it is empty, for the same reason.
+	LoadBasis string `yaml:"load_basis" json:"load_basis" doc:"a bucket's load is its requests divided by those that fit both its KV cache and max_num_seqs, or by max_num_seqs alone" enum:"capacity,slots"`
 
 	SpillLoad   float64 `yaml:"spill_load" json:"spill_load" doc:"spill: load above which requests go to the next larger bucket"`
 	ViewDelayMs float64 `yaml:"view_delay_ms" json:"view_delay_ms" doc:"age of the policy's view of the buckets"`
@@ -118,7 +120,7 @@ type GlobalSettings struct {
 // GlobalDefaults returns the default settings.
 func GlobalDefaults() GlobalSettings {
 	return GlobalSettings{
-		Mode: "strict_input_length", LengthPenaltyWeight: 1, LoadWeight: 1, CacheWeight: 1, Distance: ratioDistance, SpillLoad: 1,
+		Mode: "strict_input_length", LengthPenaltyWeight: 1, LoadWeight: 1, CacheWeight: 1, Distance: ratioDistance, LoadBasis: capacityBasis, SpillLoad: 1,
 	}
 }
 
@@ -133,6 +135,7 @@ func (s GlobalSettings) Validate() error {
 	p.Check(s.Mode != "bucket_score" || !weightless, "length_penalty_weight", s.LengthPenaltyWeight,
 		"a number above 0 here, in load_weight or in cache_weight: bucket_score needs one of them")
 	checkChoice(&p, "distance", s.Distance, ratioDistance, widthDistance)
+	checkChoice(&p, "load_basis", s.LoadBasis, capacityBasis, slotsBasis)
 	checkNotNegative(&p, "spill_load", s.SpillLoad)
 	checkNotNegative(&p, "view_delay_ms", s.ViewDelayMs)
 	return p.Err()

@@ -4,8 +4,8 @@ func init() {
 	RegisterGlobal(GlobalPolicy{
 		Mode: "spill",
 		Doc:  "the bucket whose range holds the input length or, when that is too busy, the next larger one",
-		Keys: []string{"spill_load"},
-		New:  func(s GlobalSettings) GlobalRouter { return Spill{s.SpillLoad} },
+		Keys: []string{"spill_load", "load_basis"},
+		New:  func(s GlobalSettings) GlobalRouter { return spillRouter{loadRouter{Spill{s.SpillLoad}, s.loadRule()}} },
 	})
 }
 
@@ -26,13 +26,23 @@ func (Spill) Homebound() {}
 
 // RouteBucket implements [GlobalRouter].
 func (p Spill) RouteBucket(r *Request, buckets []BucketView) (BucketChoice, error) {
+	return p.routeBy(BucketLoad, r, buckets)
+}
+
+func (p Spill) routeBy(load loadRule, r *Request, buckets []BucketView) (BucketChoice, error) {
 	home, err := Home(r.InputTokens, buckets)
 	if err != nil || home < 0 {
 		return noBucket, err
 	}
 	next := home + 1
-	if int(next) < len(buckets) && BucketLoad(buckets[home]) > p.Load && BucketLoad(buckets[next]) < p.Load {
+	if int(next) < len(buckets) && load(buckets[home]) > p.Load && load(buckets[next]) < p.Load {
 		return BucketChoice{next, "spilled"}, nil
 	}
 	return BucketChoice{home, "home_bucket"}, nil
 }
+
+// spillRouter is a [Spill] with the rule of load_basis.
+type spillRouter struct{ loadRouter }
+
+// Homebound implements [Homebound].
+func (spillRouter) Homebound() {}

@@ -14,7 +14,6 @@ arrival:
 
 engine:
   block_size: 64                      # tokens in a KV block
-  max_num_seqs: 64                    # also the scale of a bucket's load
   max_num_batched_tokens: 8192
 
 latency:                              # these also decide the size of the KV cache

@@ -14,6 +14,8 @@ variant:
       - {name: long, input_length_min: 49153, input_length_max: null, num_instances: 2}
   score: {cluster.global_router.mode: bucket_score}
   score, no cache: {cluster.global_router.mode: bucket_score, cluster.global_router.cache_weight: 0}
+  score by slots: {cluster.global_router.mode: bucket_score, cluster.global_router.load_basis: slots}
+  spill: {cluster.global_router.mode: spill}
   round robin: {cluster.router.mode: round_robin}
   affinity: {cluster.router.mode: cache_affinity}
   longer key: {cluster.router.mode: cache_affinity, cluster.router.prefix_k: 16}
