@@ -251,8 +251,7 @@ func (t *Traffic) Describe(asked *workload.Settings, s *metrics.Summary) {
 	}
 	s.Findings.Join(t.Finding(asked, s.FirstReuse))
 	if t.Spread == DefaultSpread && missesByItsTail(s) && !s.Findings.Of(metrics.Caution).Has("images") {
-		prompt, _ := t.limits()
-		s.Findings.Add("long_prompts", "The assumed prompts have up to %s tokens, and the longest may cause these misses. %s", human.Count(float64(prompt)), SpreadAdvice)
+		s.Findings.Add("long_prompts", "The assumed prompts have up to %s tokens, and the longest may cause these misses. %s", human.Count(float64(t.prompts[1])), SpreadAdvice)
 	}
 }
 

@@ -93,9 +93,11 @@ func TestLengthsAreCutAtEightMeansOrAtTheContext(t *testing.T) {
 
 func TestARunSaysWhatWasAssumedAndWhatThatMayHaveCaused(t *testing.T) {
 	for want, load := range map[string]func(*workload.Settings){
-		"at once": slots, "think time of 30 s": users, "without bursts*up to 8,000 tokens*50 % of the tokens repeat": steady, "from the start": atOnce,
+		"at once": slots, "think time of 30 s": users, "without bursts*30 to 7,000 tokens*50 % of the tokens repeat": steady, "from the start": atOnce,
 	} {
-		expect.Says(t, want, chats().Finding(loadOf(load), 0.5).Text, want)
+		traffic := chats()
+		traffic.prompts = [2]int{30, 7000}
+		expect.Says(t, want, traffic.Finding(loadOf(load), 0.5).Text, want)
 	}
 	for ttft, want := range map[metrics.Distribution]bool{{Median: 99, P99: 101}: true, {Median: 100, P99: 101}: false, {Median: 99, P99: 100}: false} {
 		s := &metrics.Summary{Load: &metrics.Load{}, Goodput: &metrics.Goodput{SLA: metrics.SLA{TTFTMs: new(100.0)}}, Measured: metrics.Measurement{Calls: 10, Good: 9}}

@@ -142,8 +142,7 @@ func (t *Traffic) Finding(a *workload.Settings, reused float64) metrics.Finding 
 		lengths = fmt.Sprintf("Lengths vary by %.6g times their mean", t.Spread)
 	}
 	if t.Spread > 0 {
-		prompt, _ := t.limits()
-		lengths += ", with prompts of up to " + human.Count(float64(prompt+t.ImageTokens)) + " tokens"
+		lengths += fmt.Sprintf(", with prompts of %s to %s tokens", human.Count(float64(t.prompts[0])), human.Count(float64(t.prompts[1])))
 	}
 	pause := fmt.Sprintf(" of %s s before", human.Short(t.PauseS))
 	process := a.DrawnArrivals()

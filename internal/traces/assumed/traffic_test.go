@@ -43,7 +43,7 @@ func TestTheFindingDividesTheCachedTokensByTheirSource(t *testing.T) {
 		reused  float64
 	}{
 		"Lengths are fixed, and arrivals are random*No prompts share tokens.": {Traffic{Input: 100}, 0},
-		"vary by 2 times their mean, with prompts of up to 1,000 tokens,":     {Traffic{Input: 100, ImageTokens: 200, Spread: 2}, 0},
+		"vary by 2 times their mean, with prompts of 210 to 640 tokens,":      {Traffic{Input: 100, ImageTokens: 200, Spread: 2, prompts: [2]int{210, 640}}, 0},
 		"as much as their mean*. 20 % of the tokens are a system prompt. A":   {Traffic{Input: 100, Spread: 1, SystemPrompt: 20, Cached: 0.2}, math.NaN()},
 		"20 % of the tokens are a system prompt, and 50 % of the tokens repeat a conversation's turn of 9 s before; this fleet reused 60 %.": {
 			Traffic{Input: 100, SystemPrompt: 20, Cached: 0.7, PauseS: 9}, 0.6},
