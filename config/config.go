@@ -140,6 +140,9 @@ func (c *Config) Resolve() error {
 	}
 	p.Add(invalid.In("trace", c.Trace.checkImages()))
 	c.Arrival.ImplyMode()
+	if c.repeatsThinkTimes() {
+		c.Arrival.ThinkSpread = cmp.Or(c.Arrival.ThinkSpread, new(defaultThinkSpread))
+	}
 	p.Add(invalid.In("arrival", c.Arrival.Validate()))
 	engineErr := c.servers().blameUnreadFlags(c.resolveEngines())
 	p.Add(engineErr)
@@ -160,6 +163,12 @@ func (c *Config) Resolve() error {
 	}
 	return cmp.Or(c.checkEncoders(), c.checkTraffic(), c.checkSizes())
 }
+
+// defaultThinkSpread turns a think time of 20 s into 10 to 30 s.
+const defaultThinkSpread = 0.5
+
+// repeatsThinkTimes reports whether users play copies of a trace's tasks. Assumed traffic draws each think time itself.
+func (c *Config) repeatsThinkTimes() bool { return c.Arrival.Users != nil && !c.Trace.assumed() }
 
 // Validate reports every invalid setting as a [setting.Error].
 func (t *Trace) Validate() error {

@@ -71,9 +71,7 @@ func (c *Config) readRun(s *Sources, text []byte, d *keys.Document) error {
 	if !c.Cluster.paired() { // it transferred nothing
 		c.reading.Forget(transferModeKey)
 	}
-	if g := &c.Cluster.GlobalRouter; g.Mode == "bucket_score" && !c.reading.Wrote("cluster.global_router.distance") {
-		g.Distance = "width" // the only rule of the version that wrote it
-	}
+	c.keepEarlierRules()
 	c.keepPickerUnfiltered()
 	if !info.CacheGroups {
 		e.ungrouped = map[string]*ungrouped{}
@@ -101,6 +99,20 @@ func (c *Config) readRun(s *Sources, text []byte, d *keys.Document) error {
 	}
 	e.leaves = c.reading.Leaves()
 	return nil
+}
+
+// keepEarlierRules selects the only rule that a version had, where the run depends on a key that it did not know.
+func (c *Config) keepEarlierRules() {
+	g := &c.Cluster.GlobalRouter
+	if g.Mode == "bucket_score" && !c.reading.Wrote("cluster.global_router.distance") {
+		g.Distance = "width"
+	}
+	if c.Cluster.globalRouterReads("load_basis") && !c.reading.Wrote("cluster.global_router.load_basis") {
+		g.LoadBasis = "slots"
+	}
+	if c.repeatsThinkTimes() && !c.reading.Wrote("arrival.think_spread") {
+		c.Arrival.ThinkSpread = new(0.0)
+	}
 }
 
 func (e *earlier) origin() keys.Origin {

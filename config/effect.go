@@ -105,7 +105,8 @@ func (p *pool) unread(key string) string {
 	case "transfer":
 		return when(first == "mode" && p.Cluster.Transfer.GBps == nil && !predict.Hardware(p.Latency), "without cluster.transfer.gbps or a named GPU the size of a KV transfer does not matter")
 	case "arrival", "limits":
-		return when(p.served, "a server takes its calls as they come")
+		return cmp.Or(when(p.served, "a server takes its calls as they come"),
+			when(first == "think_spread" && p.Arrival.Users == nil, "think times vary only under --users"))
 	case "trace":
 		return when(p.served && first != "path", "a server reads no trace")
 	case "output":
@@ -224,9 +225,13 @@ func (p *pool) unreadOfBuckets(name string) string {
 	case name == "" || name == "mode" || name == "view_delay_ms" && k.watchesBuckets():
 		return ""
 	}
+	return when(!k.globalRouterReads(name), "the router "+k.GlobalRouter.Mode+" does not read it")
+}
+
+// globalRouterReads reports whether the global router reads a key of its section.
+func (k *Cluster) globalRouterReads(name string) bool {
 	mode := k.GlobalRouter.Mode
-	reads := slices.ContainsFunc(routing.GlobalPolicies(), func(p routing.GlobalPolicy) bool { return p.Mode == mode && slices.Contains(p.Keys, name) })
-	return when(!reads, "the router "+mode+" does not read it")
+	return slices.ContainsFunc(routing.GlobalPolicies(), func(p routing.GlobalPolicy) bool { return p.Mode == mode && slices.Contains(p.Keys, name) })
 }
 
 // watchesBuckets reports whether the global router looks at the state of buckets.

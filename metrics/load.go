@@ -33,6 +33,8 @@ type Load struct {
 	// pause that they keep.
 	Repeats  *int     `json:"repeats,omitempty"`
 	IdleCapS *float64 `json:"idle_cap_s,omitempty"`
+	// ThinkSpread is the share by which the think times of users vary around those of the trace.
+	ThinkSpread float64 `json:"think_spread,omitempty"`
 
 	WarmUpS *float64 `json:"warm_up_s"` // from the end of any priming calls to the window
 	WindowS *float64 `json:"window_s"`  // measured time
@@ -119,7 +121,11 @@ func (l *Load) facts() (facts [][2]string) {
 func (l *Load) String() string {
 	parts := l.given()
 	if l.Users != nil && l.IdleCapS != nil && l.Assumed == nil {
-		parts = append(parts, "think times above "+human.Short(*l.IdleCapS)+" s are cut")
+		subject := "think times"
+		if l.ThinkSpread > 0 {
+			subject += " vary by up to " + human.Short(100*l.ThinkSpread) + " %, and those"
+		}
+		parts = append(parts, subject+" above "+human.Short(*l.IdleCapS)+" s are cut")
 	}
 	if l.Users != nil && l.Assumed == nil && l.WindowS != nil && l.WarmUpS != nil {
 		parts = append(parts, fmt.Sprintf("measured for %s after %s", minutes(*l.WindowS), minutes(*l.WarmUpS)))

@@ -98,6 +98,7 @@ func (m *meter) describeWindow(l *metrics.Load, measured *metrics.Measurement) {
 	if d.profile != nil {
 		l.Repeats = new(d.trace.Report().Tasks)
 		l.IdleCapS = d.caps.TaskS
+		l.ThinkSpread = d.profile.think.share
 	}
 }
 

@@ -9,7 +9,7 @@ type Option func(*Driver)
 // so its later calls can still be sent.
 func GoOnAfterFailure() Option { return func(d *Driver) { d.continueOnFailure = true } }
 
-// Seed seeds the durations of [PaceDrawn], and the places at which [Settings].Users start.
+// Seed seeds the durations of [PaceDrawn], and the starting places and think times of [Settings].Users.
 func Seed(seed uint64) Option { return func(d *Driver) { d.seed = seed } }
 
 // RunTools hands the selected tools and waits to the loop, which runs them and reports

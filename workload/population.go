@@ -25,7 +25,7 @@ type population struct {
 // userStart is the place at which a user enters the run.
 type userStart struct {
 	task, round int
-	cutMs       float64 // on the task's timeline
+	afterMs     float64 // from the start of the task, with its pauses capped
 	primeMs     float64 // when the user's priming calls begin
 }
 
@@ -58,7 +58,7 @@ func newPopulation(t trace.Trace, users int, capMs float64, seed uint64) (*popul
 			round = 0
 		}
 		task := p.order[next]
-		p.starts = append(p.starts, userStart{task, round, all.each[task].uncapped(atMs - beforeMs), r.Float64() * primeOverMs})
+		p.starts = append(p.starts, userStart{task, round, atMs - beforeMs, r.Float64() * primeOverMs})
 		round++
 		p.rounds = max(p.rounds, round)
 	}
@@ -79,11 +79,18 @@ func (p *population) position(n int) int {
 func (d *Driver) populate(p *population) {
 	for user, s := range p.starts {
 		t := d.source.peek(user)
-		line := p.timelines.each[s.task].line
+		capped := p.timelines.each[s.task]
+		if think := d.profile.think; think.share > 0 && capped.ms > 0 { // the copy has its own length
+			own := newCappedTimeline(t, think.capMs)
+			s.afterMs = float64(s.afterMs * (own.ms / capped.ms))
+			capped = own
+		}
+		line := capped.line
+		cutMs := capped.uncapped(s.afterMs)
 		d.counts.InTrace += t.Calls()
-		d.resume(user, line.resume(t, s.cutMs), resumePoint{recordedRelease(t) + s.cutMs, line.busyMs(t, s.cutMs)})
+		d.resume(user, line.resume(t, cutMs), resumePoint{recordedRelease(t) + cutMs, line.busyMs(t, cutMs)})
 		shareNothing := func(node int) bool { return t.Nodes[node].Input == nil }
-		if open := slices.DeleteFunc(line.openSessions(t, s.cutMs), shareNothing); len(open) > 0 {
+		if open := slices.DeleteFunc(line.openSessions(t, cutMs), shareNothing); len(open) > 0 {
 			priming := primingTask(t, open)
 			priming.Nodes[0].NotBeforeMs = s.primeMs
 			d.prime(user, priming)

@@ -85,6 +85,7 @@ type profile struct {
 	pool     *transform.Pool
 	slots    int
 	users    *population // nil without [Settings].Users
+	think    thinkSpread // zero unless users have think times that vary
 	once     bool        // see [tasks.Once]
 
 	roundMs float64 // when the latest round began
@@ -111,6 +112,9 @@ func (d *Driver) openProfile(s Settings, once bool) (trace.Source, error) {
 	if err != nil {
 		return nil, err
 	}
+	if s.Users != nil && s.ThinkSpread != nil {
+		p.think = d.newThinkSpread(*s.ThinkSpread, pool)
+	}
 	p.Rounds = 1
 	p.Unsettled = new(int64)
 	p.begin(0)
@@ -133,7 +137,9 @@ func (p *profile) source(count int) trace.Source {
 			position = p.users.position(next)
 		}
 		next++
-		return p.pool.Repeated(position), nil
+		t := p.pool.Repeated(position)
+		p.think.vary(t)
+		return t, nil
 	})
 }
 

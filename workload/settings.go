@@ -45,6 +45,8 @@ type Settings struct {
 
 	// Users selects mode concurrency. [Steady] chooses the rest of its settings.
 	Users *int `yaml:"users,omitempty" json:"users,omitempty" doc:"keep N users busy with the trace's tasks, in a steady state; profile and metrics then default to a warm-up and a window that suit the trace"`
+	// ThinkSpread is 0 if it is nil, as in a live replay. The configuration of a simulation fills it in.
+	ThinkSpread *float64 `yaml:"think_spread,omitempty" json:"think_spread,omitempty" doc:"with users: each think time of a trace is drawn evenly within this share of its length, from 0 to 1" null:"0.5"`
 
 	Tools        string    `yaml:"tools,omitempty" json:"tools,omitempty" doc:"tool times: recorded, none, scaled:FACTOR, fixed:MS or drawn" empty:"recorded"`
 	Think        string    `yaml:"think,omitempty" json:"think,omitempty" doc:"human and idle waits; values as for tools" empty:"recorded"`

@@ -21,6 +21,9 @@ func (s Settings) checkTasks(p *setting.Problems) {
 		p.Check(ok, k[0], k[1], "one of recorded, none, scaled:FACTOR, fixed:MS, drawn; numbers are at least 0")
 		p.Check(!ok || waits || pace.kind == PaceRecorded, k[0], k[1], "recorded"+fixedStarts)
 	}
+	if v := s.ThinkSpread; v != nil {
+		p.Check(*v >= 0 && *v <= 1, "think_spread", *v, "a share from 0 to 1, such as 0.5")
+	}
 	p.Check(s.GraphRules == "" || s.GraphRules == GraphReprise || s.GraphRules == GraphAISimulate, "graph_rules", s.GraphRules, "one of reprise, aisimulate")
 	if s.SnapshotSeed != nil {
 		p.Check(closed, "snapshot_seed", *s.SnapshotSeed, "nothing unless mode is concurrency")

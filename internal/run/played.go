@@ -6,14 +6,13 @@ import (
 	"errors"
 
 	"github.com/reprise-sim/reprise/trace"
-	"github.com/reprise-sim/reprise/workload"
 )
 
 // Playing is what a run makes of its trace.
 type Playing struct {
-	Trace trace.Trace        // with drawn traffic, copies and rounds, under the names that the run's rows have
-	Alone workload.Makespans // nil unless the slowdown has a bound
-	Runs  int                // the simulations that it took to find out
+	Trace trace.Trace               // with drawn traffic, copies and rounds, under the names that the run's rows have
+	Alone func(task string) float64 // its unloaded makespan in ms; nil unless the slowdown has a bound
+	Runs  int                       // the simulations that it took to find out
 }
 
 // Play returns what a run of the plan plays. It simulates only if the slowdown has a bound, or if the
@@ -25,7 +24,7 @@ func Play(ctx context.Context, p *Plan, t trace.Trace) (played Playing, err erro
 	}
 	if p.SLA != nil && p.SLA.Slowdown != nil {
 		err = s.measureAlone(ctx)
-		played.Alone = s.alone
+		played.Alone = s.driver.Unloaded(s.alone)
 		played.Runs++
 	}
 	if err == nil && s.driver.Profile() != nil {

@@ -89,5 +89,5 @@ func TestOnlyTasksWithinTheLimitRunAlone(t *testing.T) {
 	plan.Limits.Requests = new(2)
 	played, err := Play(t.Context(), plan, logOf(evenCalls(5, 1000)...))
 	expect.NoError(t, err)
-	expect.Same(t, "tasks within the limit", len(played.Alone), 2)
+	expect.Same(t, "tasks within the limit", tasksAlone(t, played), 2)
 }

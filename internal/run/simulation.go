@@ -116,6 +116,9 @@ func (s *Simulation) prepare(ctx context.Context, t trace.Trace) (err error) {
 		return err
 	}
 	s.cleanup = append(s.cleanup, s.driver.Close)
+	if p.SLA.BoundsTasks() {
+		tasks.Judge(p.SLA, s.driver.Unloaded(s.alone))
+	}
 	if s.options.Variation.Continued { // it has given the calls content
 		t = s.trace
 	}
@@ -177,7 +180,6 @@ func (s *Simulation) newTasks(derivedWindow bool) (*metrics.Tasks, error) {
 	}
 	tasks := metrics.NewTasks(p.Window, write)
 	s.alone = workload.Makespans{}
-	tasks.Judge(p.SLA, s.alone.Of)
 	tasks.DerivedWindow = derivedWindow
 	tasks.OnJudged = s.options.Task
 	s.cleanup = append(s.cleanup, tasks.Close)

@@ -75,7 +75,7 @@ func TestASlowdownIsMeasuredAgainstEachTaskAlone(t *testing.T) {
 		expect.Same(t, slowdown, good, 2*want)
 		played, err := Play(t.Context(), plan, calls)
 		expect.NoError(t, err)
-		expect.Same(t, "runs and tasks alone", fmt.Sprint(played.Runs, len(played.Alone)), "1 3")
+		expect.Same(t, "runs and tasks alone", fmt.Sprint(played.Runs, tasksAlone(t, played)), "1 3")
 	}
 	played, err := Play(t.Context(), Of(plain(t, 1)), logOf(evenCalls(3, 0)...))
 	expect.NoError(t, err)

@@ -164,13 +164,10 @@ func (d *diagnoser) findCause(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var aloneMs func(string) float64
-	if played.Alone != nil {
-		aloneMs = played.Alone.Of
-	} else if r.Target.Slowdown != nil {
+	if played.Alone == nil && r.Target.Slowdown != nil {
 		d.note("The slowdown SLO was left out, because the tasks' times alone are unknown.")
 	}
-	if err := r.JudgeTasks(aloneMs); err != nil {
+	if err := r.JudgeTasks(played.Alone); err != nil {
 		return err
 	}
 	if err := d.findRepeats(&played); err != nil {

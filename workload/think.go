@@ -1,0 +1,103 @@
+package workload
+
+import (
+	"strings"
+
+	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/internal/traces/transform"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// thinkSpread gives each copy of a task its own think times. Exact copies would keep a common beat, and send
+// their calls in waves that independent people do not make.
+type thinkSpread struct {
+	share float64 // see [Settings].ThinkSpread
+	capMs float64 // the idle cap
+	seed  uint64
+
+	delaysHoldTools bool // the trace adds tool times to the delays of its edges
+}
+
+// newThinkSpread returns the spread of a pool's tasks. It is zero if none has a think time that varies.
+func (d *Driver) newThinkSpread(share float64, pool *transform.Pool) thinkSpread {
+	s := thinkSpread{share: share, capMs: capMs(d.caps.TaskS), seed: d.seed}
+	s.delaysHoldTools = d.trace.Header().Source.Format == "agentic-mooncake"
+	for i := 0; share > 0 && i < pool.Len(); i++ {
+		if s.vary(pool.Repeated(i)) {
+			return s
+		}
+	}
+	return thinkSpread{}
+}
+
+// thinkMs returns the part of an edge's delay that is think time: the pause between two calls of a session.
+func (s thinkSpread) thinkMs(from, to *trace.Node, e trace.Edge) float64 {
+	joinsTurns := from.Kind == trace.LLM && to.Kind == trace.LLM && from.Session == to.Session
+	switch {
+	case !joinsTurns || s.delaysHoldTools:
+		return 0
+	case e.Trigger == trace.Completion:
+		return e.DelayMs
+	case e.Trigger == trace.Dispatch:
+		return e.DelayMs - expectedMs(from)
+	}
+	return 0
+}
+
+// reachMs returns by how much a think time may grow or shrink. It stays within the idle cap, which would
+// otherwise cut the long draws and so lower the mean.
+func (s thinkSpread) reachMs(thinkMs float64) float64 {
+	return max(0, min(s.share*thinkMs, s.capMs-thinkMs))
+}
+
+// vary draws the think times of a copy, and reports whether it has any that vary. The copy must own its nodes,
+// but may share their edges. A draw depends only on the seed and the copy, so every fleet gets the same.
+func (s thinkSpread) vary(t *trace.Task) (varies bool) {
+	if s.share == 0 {
+		return false
+	}
+	r := arrival.NewRand(s.seed, "workload.think\x00"+t.ID)
+	changeMs := func(thinkMs float64) float64 {
+		reachMs := s.reachMs(thinkMs)
+		varies = varies || reachMs > 0
+		return float64(reachMs * (float64(2*r.Float64()) - 1))
+	}
+	edges := make([]trace.Edge, 0, len(t.Nodes))
+	for i := range t.Nodes {
+		n := &t.Nodes[i]
+		if n.Kind == trace.Think {
+			n.DurationMs += changeMs(n.DurationMs)
+		}
+		first := len(edges)
+		for _, e := range n.After {
+			e.DelayMs += changeMs(s.thinkMs(&t.Nodes[e.From], n, e))
+			edges = append(edges, e)
+		}
+		n.After = edges[first:len(edges):len(edges)]
+	}
+	return varies
+}
+
+// Unloaded returns how long each task of this run takes alone, given the makespans of a run under [Alone].
+// It allows for the think times that a user's copy has drawn, which are no slowdown.
+func (d *Driver) Unloaded(alone Makespans) func(task string) float64 {
+	p := d.profile
+	if p == nil || p.think.share == 0 {
+		return alone.Of
+	}
+	positions := make(map[string]int, p.pool.Len())
+	for i := range p.pool.Len() {
+		positions[p.pool.Repeated(i).ID] = i
+	}
+	return func(task string) float64 {
+		i, isOriginal := positions[task]
+		if mark := strings.LastIndex(task, tasks.RoundMark); !isOriginal && mark >= 0 {
+			i = positions[task[:mark]]
+		}
+		t := p.pool.Repeated(i)
+		t.ID = task
+		p.think.vary(t)
+		return alone.Of(task) + newCappedTimeline(t, p.think.capMs).ms - p.users.timelines.each[i].ms
+	}
+}
