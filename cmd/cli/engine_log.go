@@ -9,7 +9,6 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/questions/measured"
 	"github.com/reprise-sim/reprise/internal/questions/verdict"
@@ -20,7 +19,7 @@ import (
 )
 
 // isEngineLog reports whether an argument is the log of vLLM or SGLang, without a benchmark's result.
-func isEngineLog(path string) bool { return enginelog.IsAlone(input.Peek(path)) }
+func isEngineLog(path string) bool { return enginelog.KindOf(path) == enginelog.Alone }
 
 // openEngineLog reads the log that the arguments name, and what the flags say of its server. It names the flags
 // that a log has no use for.

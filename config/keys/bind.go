@@ -95,7 +95,11 @@ func (r *Reading) optional(s source, n ast.Node, v reflect.Value, path string) {
 // section applies a mapping to a struct.
 func (r *Reading) section(s source, n ast.Node, v reflect.Value, path string) {
 	if !isMapping(n) {
-		r.add(s.at(n), path, fmt.Sprintf("%s: want keys and values", found(n)))
+		shown := found(n)
+		if _, isText := n.(*ast.StringNode); isText && path == "" { // it may be a script with secrets
+			shown = "plain text"
+		}
+		r.add(s.at(n), path, shown+": want keys and values")
 		return
 	}
 	if s.seen == nil {

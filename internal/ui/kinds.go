@@ -130,14 +130,14 @@ func (s *Server) identifyByProgram(ctx context.Context, u *upload, text []byte) 
 	}
 	err := s.program.ask(ctx, c.with("trace", "validate", u.path), &log, nil)
 	isRebuilt := err != nil || log.Format == rebuilt.Format
-	switch {
-	case isRebuilt && enginelog.IsAlone(text):
+	switch kind := enginelog.KindOf(u.path); {
+	case isRebuilt && kind == enginelog.Alone:
 		u.kind = logExcerpt
 		if hasStartUp(u.path) {
 			u.kind = engineLog
 		}
 		u.hasRequests = err == nil
-	case isRebuilt && enginelog.Is(text):
+	case isRebuilt && kind == enginelog.WithResult:
 		u.kind = benchmarkFile
 	case err == nil && !slices.Contains(benchmarkFormats, log.Format):
 		u.kind = logFile

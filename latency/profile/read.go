@@ -101,7 +101,7 @@ func (p *Operators) read(file string, r io.Reader, kinds []kind) error {
 	for _, k := range kinds {
 		known = append(known, strings.Join(k.columns, ","))
 	}
-	return fmt.Errorf("%s: columns %s: want one of the kinds %s", file, strings.Join(t.Header(), ","), strings.Join(known, "; "))
+	return fmt.Errorf("%s: columns %s: want one of the kinds %s", file, strings.Join(t.ShownHeader(), ","), strings.Join(known, "; "))
 }
 
 // addLayer adds one part of a layer. GEMMs extrapolate with their speed-of-light time, other parts

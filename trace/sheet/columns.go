@@ -297,7 +297,7 @@ func (c *columns) list() string {
 			names = append(names, name)
 		}
 	}
-	return reading.Brief(names, string(c.Separator))
+	return reading.Brief(table.Shown(names), string(c.Separator))
 }
 
 // Sniff reports whether head, the start of a file, is a table that names two of

@@ -251,7 +251,7 @@ func (c *columns) firstValues(head []byte) []string {
 // line break. It returns "" for fewer than two columns.
 func Found(head []byte) string {
 	c := findColumns(head, &Options{}, nil)
-	if c == nil || len(c.Names) < 2 {
+	if c == nil || len(table.Shown(c.Names)) < 2 {
 		return ""
 	}
 	advice := "in a request log, name them timestamp, input_tokens and output_tokens"

@@ -46,6 +46,18 @@ func Key(name string) string {
 	}, norm.NFKC.String(name))
 }
 
+// notAName matches an assignment, a flag, a field with its value, or a URL.
+var notAName = regexp.MustCompile(`=|(^|[\s"'\[])--?[A-Za-z]|:(\s+\S|["'/])`)
+
+// Shown returns the cells of a header that a message may quote. A line of a script or a log may pass for a header and
+// hold a secret, so they end at the first cell that is no name: the next may be the rest of its value.
+func Shown(names []string) []string {
+	if i := slices.IndexFunc(names, notAName.MatchString); i >= 0 {
+		return append(names[:i:i], "…")
+	}
+	return names
+}
+
 // FindHeader finds the header in the start of a table, below any titles, comments
 // and Excel's "sep=" line. It takes the first record with the most keys that known
 // accepts; a nil known accepts all. It returns nil if no record has such a key.

@@ -117,6 +117,9 @@ func Embedded[T any](file string, text []byte, read func(file string, text []byt
 // Header lists the columns in order.
 func (t *Table) Header() []string { return t.header }
 
+// ShownHeader returns the column names for a message.
+func (t *Table) ShownHeader() []string { return Shown(t.layout.Names) }
+
 // Has reports whether the column exists.
 func (t *Table) Has(column string) bool { return t.index(column) >= 0 }
 
@@ -150,7 +153,7 @@ func (r *Row) Line() int { return r.t.lines[r.i] }
 func (r *Row) Text(column string) string {
 	i := r.t.index(column)
 	if i < 0 {
-		r.Fail(column, "no such column", "it beside "+strings.Join(r.t.header, ", "))
+		r.Fail(column, "no such column", "it beside "+strings.Join(r.t.ShownHeader(), ", "))
 		r.t.absent[column] = true
 		return ""
 	}

@@ -68,6 +68,7 @@ var (
 type printedBlock struct {
 	values map[string]any
 	fault  error
+	offset int
 	// commanded is set if the benchmark's command stands before the block, and paced if that may limit its load.
 	commanded, paced bool
 }
@@ -84,7 +85,9 @@ func readPrinted(text []byte) (all []result) {
 			b = printedBlock{values: map[string]any{}}
 		}
 	}
-	for i, line := range strings.Split(string(text), "\n") {
+	offset := 0
+	for i, line := range strings.SplitAfter(string(text), "\n") {
+		offset += len(line)
 		line = strings.Join(strings.Fields(decoration.ReplaceAllString(line, "")), " ")
 		if printedCommand.MatchString(line) {
 			endBlock()
@@ -119,6 +122,7 @@ func readPrinted(text []byte) (all []result) {
 			b.values[key] = m[2]
 		case key != "" && b.values[key] == nil: // SGLang's steady-state block repeats a label
 			b.setFigure(key, m[1], m[2], i+1)
+			b.offset = cmp.Or(b.offset, offset)
 		}
 	}
 	endBlock()
@@ -170,5 +174,6 @@ func (b *printedBlock) result() result {
 	text, _ := json.Marshal(v) // it holds only texts
 	r := ofServingBenchmark(gjson.ParseBytes(text))
 	r.fault = b.fault
+	r.offset = b.offset
 	return r
 }

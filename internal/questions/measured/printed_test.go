@@ -76,3 +76,25 @@ func TestASummaryHasNoFigureThatItLacks(t *testing.T) {
 		}
 	}
 }
+
+func TestAResultWithinALogHasTheServerThatStartedBeforeIt(t *testing.T) {
+	start := func(model string) string {
+		return "INFO 03-02 09:00:00 [utils.py:1] non-default args: {'model': 'org/" + model + "'}\n"
+	}
+	for name, c := range map[string]struct{ text, models string }{
+		"restarted":     {text: start("a") + printedByVLLM + printedByVLLM + start("b") + printedByVLLM + start("c"), models: "org/a org/a org/b"},
+		"pasted after":  {text: printedByVLLM + start("a"), models: "org/a"},
+		"other servers": {text: "x | " + start("a") + "y | " + start("b") + printedByVLLM},
+	} {
+		loads, err := read(t, c.text, Options{})
+		var models []string
+		for _, l := range loads {
+			if l.Server.Log != nil {
+				models = append(models, l.Server.Log.Model())
+			}
+		}
+		if err != nil || strings.Join(models, " ") != c.models {
+			t.Errorf("%s: %v, %v, want %s", name, models, err, c.models)
+		}
+	}
+}

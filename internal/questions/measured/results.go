@@ -26,6 +26,7 @@ type result struct {
 	// counted is set if the benchmark sent a fixed number of requests, however long they took.
 	counted bool
 	server  serverinfo.Report
+	offset  int  // of the figures of a printed block in its file
 	pace    Pace // zero if the file does not say
 	// sampled is set if the file lists only some of the requests.
 	sampled bool

@@ -1,6 +1,7 @@
 package measured
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"errors"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -155,6 +157,9 @@ func (r *Reader) ofStream(name string, from io.Reader) ([]*Source, error) {
 }
 
 func (r *Reader) ofFile(name, path string) ([]*Source, error) {
+	if enginelog.KindOf(path) == enginelog.WithResult {
+		return r.ofServerAndClient(name, path)
+	}
 	t, unreadable := r.Open(path, false)
 	if unreadable == nil && t.Header().Format == "mooncake" && t.Report().Measured == 0 {
 		if log, err := r.Open(path, true); err == nil { // the detected format ignores the measured times of sessions
@@ -175,8 +180,8 @@ func (r *Reader) ofFile(name, path string) ([]*Source, error) {
 	if results == nil {
 		return []*Source{{Name: name, Trace: t}}, cmp.Or(unread(name, text), unreadable)
 	}
-	if i := slices.IndexFunc(results, func(r result) bool { return r.textless }); i >= 0 {
-		return nil, fmt.Errorf("%s: %w", runName(name, i, len(results)), errNoText)
+	if err := checkText(name, results); err != nil {
+		return nil, err
 	}
 	for i := range results {
 		if one := &results[i]; one.readSettings != nil {
@@ -194,7 +199,47 @@ func (r *Reader) ofFile(name, path string) ([]*Source, error) {
 		}
 		return []*Source{{Name: name, Trace: t, summary: results[0]}}, nil
 	}
-	return r.ofResults(name, fmt.Sprintf("sha256:%x", sha256.Sum256(text)), results, timed)
+	return r.ofResults(name, text, results, timed)
+}
+
+// ofServerAndClient reads the results within an engine's log. Each was measured on the server that started last
+// before it, or else on that of the whole file. Of servers that differ and ran side by side, none is taken.
+func (r *Reader) ofServerAndClient(name, path string) ([]*Source, error) {
+	text, err := textfile.ReadFile(path)
+	results := readPrinted(text)
+	if results == nil {
+		return nil, cmp.Or(err, unread(name, text))
+	}
+	var server serverinfo.Report
+	readStart := func(part []byte) {
+		log, err := enginelog.Read(name, bytes.NewReader(part), nil)
+		switch {
+		case err != nil || log.Others > 0:
+			server = serverinfo.Report{}
+		case log.Model() != "":
+			server = *serverinfo.OfLog(log)
+		}
+	}
+	readStart(text)
+	from := 0
+	for i := range results {
+		one := &results[i]
+		readStart(text[from:one.offset])
+		from = one.offset
+		if !server.IsEmpty() {
+			one.server = server
+		}
+	}
+	all, err := r.ofResults(name, text, results, false)
+	return all, cmp.Or(checkText(name, results), err)
+}
+
+// checkText refuses a run whose answers were empty.
+func checkText(name string, results []result) error {
+	if i := slices.IndexFunc(results, func(r result) bool { return r.textless }); i >= 0 {
+		return fmt.Errorf("%s: %w", runName(name, i, len(results)), errNoText)
+	}
+	return nil
 }
 
 var errNoText = errors.New("its successful requests received no text, or hardly any, so its figures say nothing of the server's speed: " +
@@ -209,7 +254,8 @@ func runName(file string, i, runs int) string {
 }
 
 // ofResults returns a source for each run of a file. timed says that they list their requests with starts.
-func (r *Reader) ofResults(name, digest string, results []result, timed bool) (all []*Source, err error) {
+func (r *Reader) ofResults(name string, text []byte, results []result, timed bool) (all []*Source, err error) {
+	digest := fmt.Sprintf("sha256:%x", sha256.Sum256(text))
 	for i, one := range results {
 		s := &Source{Name: runName(name, i, len(results)), summary: one, digest: digest}
 		err := one.fault

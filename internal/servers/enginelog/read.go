@@ -25,11 +25,6 @@ const (
 // tableHeader matches the first line of a table, whose cells may hold pasted logs.
 var tableHeader = regexp.MustCompile(`^"?\w[\w." -]*([,;\t]"?\w[\w." -]*)+\r?\n`)
 
-// IsAlone is [Is] for a file without a benchmark's result. A terminal's text often has both, and the result tells more.
-func IsAlone(head []byte) bool {
-	return Is(head) && !bytes.Contains(head, []byte("Serving Benchmark Result"))
-}
-
 // Is reports whether the start of a file, which may be compressed, has a line that only an engine logs.
 func Is(head []byte) bool {
 	const mostBytes = 4 << 20

@@ -66,8 +66,6 @@ func TestAFileWithoutALineOfAnEngineIsRefused(t *testing.T) {
 		expect.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 		_, err := Open(path)
 		expect.Says(t, "error", err, want)
-		expect.Equal(t, "alone", IsAlone([]byte(text)), true)
-		expect.Equal(t, "with a result", IsAlone([]byte(text+"\nServing Benchmark Result")), false)
 	}
 }
 

@@ -45,7 +45,7 @@ func (v *Variables) Required() (list []Variable) {
 var (
 	camelCase  = regexp.MustCompile(`([a-z0-9])([A-Z])`)
 	separators = regexp.MustCompile(`[^A-Za-z0-9]+`)
-	secretPart = regexp.MustCompile(`(?:^|_)(?:(?:API|ACCESS|SECRET)?KEYS?|SECRETS?|PASSW(?:OR)?D|PASSPHRASE|CREDENTIALS?|AUTHORIZATION)(?:_|$)|(?:TOKEN|(?:^|_)(?:AUTH|PAT|PASS|SAS)|_PWD)$`)
+	secretPart = regexp.MustCompile(`PASSW(?:OR)?D|PASSPHRASE|SECRET|(?:API|ACCESS)_?KEY|(?:^|_)(?:KEYS?|CREDENTIALS?|AUTHORIZATION)(?:_|$)|(?:TOKEN|(?:^|_)(?:AUTH|PAT|PASS|SAS)|_PWD)$`)
 	shellName  = regexp.MustCompile(`^[A-Za-z_]\w*$`)
 )
 

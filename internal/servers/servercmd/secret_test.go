@@ -27,6 +27,7 @@ func TestSecretsBecomeVariables(t *testing.T) {
 	for text, want := range map[string]string{
 		"vllm serve M --api-key PLANTED PLANTED2":                                    `--api-key "$API_KEY" "$API_KEY_2"`,
 		"vllm serve M --api_k=PLANTED --hf-token PLANTED":                            `--api_k "$API_KEY" --hf-token "$HF_TOKEN"`,
+		"export PGPASSWORD=2048 MYAPIKEY=/PLANTED JWTSECRET2=1; vllm serve M":        `JWTSECRET2="$JWTSECRET2" MYAPIKEY="$MYAPIKEY" PGPASSWORD="$PGPASSWORD" vllm`,
 		"vllm serve M --api-key=-PLANTED":                                            `--api-key="$API_KEY"`,
 		"vllm serve M --api-key ${K:-PLANTED}":                                       `--api-key "$API_KEY"`,
 		"vllm serve M --api-key $MINE --chat-template $(cat PLANTED)":                `--api-key "$MINE" --chat-template "$CHAT_TEMPLATE"`,

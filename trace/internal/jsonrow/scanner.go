@@ -2,6 +2,7 @@ package jsonrow
 
 import (
 	"bytes"
+	"unicode"
 	"unicode/utf8"
 )
 
@@ -204,7 +205,17 @@ func (s *Scanner) found() string {
 	if end <= 0 || end > len(rest) {
 		end = len(rest)
 	}
-	return Excerpt(rest[:end])
+	return s.excerpt(rest[:end])
+}
+
+// excerpt is [Excerpt] for a part of the row. A row of words that is no object is not quoted, since it may be a line
+// of a script with a secret.
+func (s *Scanner) excerpt(part []byte) string {
+	isObject := bytes.HasPrefix(bytes.TrimLeft(s.line, "[ \t\r\n"), []byte("{"))
+	if !isObject && bytes.ContainsFunc(part, unicode.IsLetter) {
+		return "plain text"
+	}
+	return Excerpt(part)
 }
 
 // Excerpt formats text for an error message. It truncates long text and replaces control characters.

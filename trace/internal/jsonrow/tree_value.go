@@ -81,7 +81,7 @@ func (v Value) IsList() bool   { return v.first() == '[' }
 func (v Value) IsText() bool   { return v.first() == '"' }
 
 // Fail records that want was expected in place of the value.
-func (v Value) Fail(want string) { v.Found(cmp.Or(Excerpt(v.Raw()), "nothing"), want) }
+func (v Value) Fail(want string) { v.Found(cmp.Or(v.tree.scan.excerpt(v.Raw()), "nothing"), want) }
 
 // Found is [Value.Fail] with a description in place of the value's text.
 func (v Value) Found(found, want string) {

@@ -38,7 +38,7 @@ func (f *Format[R]) OpenTable(inputs []*trace.Input, needed []string, parse func
 		h := cmp.Or(findHeader(head, needed), &table.Header{Line: 1})
 		for _, name := range needed {
 			if len(head) > 0 && h.Column(name) < 0 {
-				return nil, trace.Place{File: in, Line: skipped + int32(h.Line)}.Fault("header", fmt.Sprintf("%q", h.Names), "a column "+name)
+				return nil, trace.Place{File: in, Line: skipped + int32(h.Line)}.Fault("header", fmt.Sprintf("%q", table.Shown(h.Names)), "a column "+name)
 			}
 		}
 		t.files[in] = layout{h, skipped + int32(h.LastLine), needed}
