@@ -39,7 +39,14 @@ func (f *fitFlags) openEngineLog(cmd *cobra.Command, args []string) (log *engine
 			unused.Join(metrics.NoEffect(key, "an engine's log shows the load of each server"))
 		}
 	}
-	log, err = enginelog.Open(args[0])
+	var version string
+	if fleet := base.Fleet(); fleet != nil {
+		version = fleet.Pools[0].Command().Version
+	}
+	log, err = enginelog.OpenAs(args[0], version)
+	if err == nil && log.Mixed != nil {
+		err = fmt.Errorf("%s: %w", log.Name, log.Mixed)
+	}
 	return log, base.Without("trace", "arrival"), unused, err
 }
 

@@ -37,7 +37,8 @@ var errFewLines = errors.New("too few of its periodic lines are usable: want two
 type batch struct {
 	*enginelog.Sample
 	held             float64 // the contexts of its requests together
-	prompt, computed float64 // tokens per second, with and without cache hits
+	computed         float64 // prompt tokens per second
+	steady           bool    // in the cache of the described server
 	promptsPerOutput float64 // computed tokens, in the surrounding minute
 	outputAround     float64 // the mean of the rates before and after its moment
 }
@@ -53,7 +54,8 @@ func (s *servers) logSpeed(log *enginelog.Log) (*LogSpeed, error) {
 	for i := range log.Recent {
 		b := &batch{Sample: &log.Recent[i]}
 		b.held = cmp.Or(b.Held, b.Usage*cache)
-		b.prompt, b.computed = b.Prompts(cmp.Or(log.Version, pool.Facts.Version))
+		b.computed = b.Prompt - b.Cached
+		b.steady = b.IsSteady(cache, float64(pool.Engine.BlockSize))
 		batches[i] = b
 	}
 	p := &passes{model: pool.Model}
@@ -116,7 +118,7 @@ func steadyPassMs(s *enginelog.Sample) float64 { return 1000 * s.Running / s.Out
 // steadySpeed returns the median of the samples that each time one decode pass, or nil for too few.
 func (p *passes) steadySpeed(all []*batch) *LogSpeed {
 	var timesMs, factors, contexts []float64
-	for _, b := range lists.Where(all, func(b *batch) bool { return b.Steady }) {
+	for _, b := range lists.Where(all, func(b *batch) bool { return b.steady }) {
 		timesMs = append(timesMs, steadyPassMs(b.Sample))
 		factors = append(factors, steadyPassMs(b.Sample)/p.ms(b.Running, b.held, 0, 0))
 		contexts = append(contexts, b.held/b.Running)
@@ -194,7 +196,7 @@ func surround(all []*batch) {
 			output := sumOf(minute, func(n *batch) float64 { return n.Output })
 			b.promptsPerOutput = sumOf(minute, func(n *batch) float64 { return n.computed }) / max(output, 0.1)
 			if requests := sumOf(minute, func(n *batch) float64 { return n.Requests }); requests >= fewRequests {
-				b.held = max(b.held, b.Running*sumOf(minute, func(n *batch) float64 { return n.prompt * n.Seconds })/requests)
+				b.held = max(b.held, b.Running*sumOf(minute, func(n *batch) float64 { return n.Prompt * n.Seconds })/requests)
 			}
 			next := slices.IndexFunc(own[i+1:end], func(n *batch) bool { return n.Rank == b.Rank })
 			b.outputAround = (b.Output + own[i+1+next].Output) / 2 // without a next one, it is b itself

@@ -10,7 +10,7 @@ import (
 func TestCountsSumUpSamplesAndServers(t *testing.T) {
 	one := Counts{Sources: 1, Seconds: 30, Posts: 9}
 	for _, s := range []Sample{
-		{Running: 2, Waiting: 2, Usage: 0.5, Requests: 4, Finished: true},
+		{Running: 2, Waiting: 2, Usage: 0.5, Requests: 4, served: 4, Finished: true},
 		{Running: 7, Usage: 0.125, Requests: 50, Steady: true},
 		{Running: 1, Waiting: 5, Usage: 0.25},
 		{},
@@ -24,9 +24,6 @@ func TestCountsSumUpSamplesAndServers(t *testing.T) {
 		Sources: 2, Seconds: 30, Samples: 8, Busy: 6, Steady: 2, Queued: 4, Posts: 18, Finished: 8,
 		MostRunning: 7, MostWaiting: 5, QueuedRunning: 6, QueuedUsage: 1.5,
 	})
-	for c, want := range map[Counts]bool{{}: false, {Queued: 2, Busy: 8}: true, {Queued: 2, Busy: 9}: false} {
-		expect.Equal(t, c, c.HasQueue(), want)
-	}
 }
 
 func TestALongGapIsCoveredOnlyIfItRepeats(t *testing.T) {
@@ -38,7 +35,7 @@ func TestALongGapIsCoveredOnlyIfItRepeats(t *testing.T) {
 		{gap: 0, tokens: 1, want: 5},
 		{gap: 20, want: 5}, // it was idle
 	} {
-		from := source{gap: c.before, last: Sample{At: 1000, Seconds: 5, Output: c.tokens, prompt: c.tokens}}
+		from := Source{gap: c.before, last: Sample{At: 1000, Seconds: 5, Output: c.tokens, prompt: c.tokens}}
 		expect.Equal(t, c, from.covered(1000+c.gap), c.want)
 	}
 }
@@ -64,14 +61,6 @@ func TestTheClockKnowsLeapYearsAndSkipsOtherText(t *testing.T) {
 func TestAFieldIsANumberBelowTenBillion(t *testing.T) {
 	for text, want := range map[string]float64{"a=9.5.": 9.5, "a=x b=0": 0, "a=1.2.3": -1, "a=10000000000": -1, "": -1} {
 		expect.Equal(t, text, field(text, "a=", "b="), want)
-	}
-}
-
-func TestAServerIsNamedByThePrefixOfItsLines(t *testing.T) {
-	for before, want := range map[string]string{
-		"[pod/a/b] INFO": "[pod/a/b]", "a-1  | INFO": "a-1", "(Replica pid=7) INFO": "Replica pid=7", "(EngineCore pid=7) INFO": "", "INFO (main)": "",
-	} {
-		expect.Equal(t, before, serverName(before), want)
 	}
 }
 

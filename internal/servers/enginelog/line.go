@@ -2,8 +2,9 @@ package enginelog
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,7 +23,8 @@ func eachLine(text io.Reader, read func(string) error) error {
 	var begun string
 	for {
 		stored, err := buffered.ReadSlice('\n')
-		part, continues := unwrap(string(stored))
+		prefix, part := unwrap(string(stored))
+		continues := bytes.HasPrefix(stored, []byte(`{"log"`)) && len(part) >= dockerPart && !strings.HasSuffix(part, "\n")
 		for err == bufio.ErrBufferFull {
 			_, err = buffered.ReadSlice('\n')
 		}
@@ -30,9 +32,15 @@ func eachLine(text io.Reader, read func(string) error) error {
 		if continues && err == nil && len(begun) < longestLine {
 			continue
 		}
-		plain := strings.ReplaceAll(withoutColours(begun), "\u00a0", " ") // as pasted from a web page
-		if refusal := read(strings.TrimSpace(plain)); refusal != nil || err == io.EOF {
-			return refusal
+		inner, message := unwrap(begun) // a collector's record may hold one of the engine
+		for part := range strings.Lines(message) {
+			plain := strings.ReplaceAll(withoutColours(prefix+inner+part), "\u00a0", " ") // as pasted from a web page
+			if refusal := read(strings.TrimLeft(strings.TrimRight(plain, " \t\r\n"), " \t")); refusal != nil {
+				return refusal
+			}
+		}
+		if err == io.EOF {
+			return nil
 		}
 		if err != nil {
 			return err
@@ -41,15 +49,33 @@ func eachLine(text io.Reader, read func(string) error) error {
 	}
 }
 
-// unwrap returns the text in a record of Docker or journald, and any other line as it is.
-func unwrap(record string) (text string, continues bool) {
-	if !strings.HasPrefix(record, "{") {
-		return record, false
+// unwrap returns the text in a JSON record, and what a plain log would have before each of its lines. It returns any
+// other line as it is.
+func unwrap(stored string) (prefix, text string) {
+	at := strings.IndexByte(stored, '{')
+	if at < 0 || !gjson.Valid(stored[at:]) {
+		return "", stored
 	}
-	if text := gjson.Get(record, "log").Str; text != "" {
-		return text, len(text) >= dockerPart && !strings.HasSuffix(text, "\n")
+	record := gjson.Parse(stored[at:]).Map()
+	first := func(names ...string) (value string) {
+		for _, name := range names {
+			value = cmp.Or(value, record[name].Str)
+		}
+		return value
 	}
-	return gjson.Get(record, "MESSAGE").Str, false
+	server := cmp.Or(record["kubernetes"].Get("pod_name").Str, first("pod", "podName", "pod_name", "container_name", "CONTAINER_NAME", "_HOSTNAME", "host"))
+	prefix = stored[:at] + " " + server + " "
+	if text := first("log", "MESSAGE"); text != "" { // of Docker or journald
+		return prefix, text
+	}
+	switch text := first("message"); {
+	case text == "":
+	case first("levelname", "level", "severity") != "":
+		return prefix + "INFO " + first("asctime", "time", "timestamp") + " [] ", text + "\n" + first("exc_info")
+	case !strings.Contains(strings.TrimSpace(text), "\n"): // several lines are rather a prompt with a pasted log
+		return prefix, text
+	}
+	return "", stored
 }
 
 // withoutColours is many times as fast as a regular expression, which would take most of the time of reading.
@@ -72,28 +98,13 @@ type line struct {
 	before, text, rest string
 }
 
-// isQuoting reports whether the start of a line opens a quotation or a comment.
+// isQuoting reports whether the start of a line opens a quotation or a comment. Labels, such as Loki's {pod="a"}, do not.
 func isQuoting(before string) bool {
+	if labels, rest, found := strings.Cut(before, `"} `); found && strings.Count(labels, `"`)+1 == 2*strings.Count(labels, `="`) {
+		before = rest
+	}
 	hasQuote := strings.Contains(before, `"`) || strings.Count(before, "'") > strings.Count(before, "model's")
 	return hasQuote || strings.HasPrefix(before, "# ")
-}
-
-// ownProcesses begin the names of the processes of one vLLM, which it prints as Ray does those of its actors.
-var ownProcesses = []string{"APIServer", "ApiServer", "EngineCore", "Worker", "VllmWorker", "RayWorker", "DPEngineCore", "DPMoEEngineCore"}
-
-// serverName returns the prefix of kubectl logs --prefix, of docker compose logs, or of Ray.
-func serverName(before string) string {
-	first, rest, _ := strings.Cut(before, " ")
-	if strings.HasPrefix(first, "[pod/") || strings.HasPrefix(strings.TrimLeft(rest, " "), "|") {
-		return first
-	}
-	_, process, _ := strings.Cut(before, "(")
-	process, _, _ = strings.Cut(process, ")")
-	isOwn := slices.ContainsFunc(ownProcesses, func(name string) bool { return strings.HasPrefix(process, name) })
-	if !isOwn && strings.Contains(process, " pid=") {
-		return process
-	}
-	return ""
 }
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }

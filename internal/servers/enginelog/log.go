@@ -2,6 +2,8 @@
 //
 // [Is] recognizes such a log, and [Read] turns it into a [Log]: the last start of each [Server], and the [Sample] of
 // each periodic line. Logs hold prompts and keys, so only numbers and arguments are kept, and no error quotes a line.
+// A line is first assigned to its server (prefix.go) and to a start (start.go), and then becomes the counts of its
+// interval (interval.go), which traffic, speed and queues (queue.go) all read.
 // The package knows no configuration key and no latency model.
 package enginelog
 
@@ -11,6 +13,8 @@ import (
 	"strings"
 
 	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/servers/tally"
 )
 
 // The engines, by their names in a configuration.
@@ -31,6 +35,19 @@ type Log struct {
 	Recent []Sample
 	// Deduplicated reports that Ray has dropped lines, so the counts are too low.
 	Deduplicated bool
+
+	Engines []*Source // of the servers that it stands for, by name and rank
+	Deaths  []Death   // of any server and start, by name
+	// Mixed is an error if the samples cannot be assigned to servers. The settings hold even then.
+	Mixed error
+}
+
+// Death is a start that has ended with a fatal error or a lack of memory.
+type Death struct {
+	Server    string
+	Memory    Memory
+	Served    bool // before that
+	Restarted bool
 }
 
 // Start is what a server logs as it starts. Zero values are unknown.
@@ -49,7 +66,18 @@ type Start struct {
 	Ready           bool    // it has begun to serve
 	Drafts          bool    // it uses speculative decoding
 	Aggregated      bool    // a sample is the sum of several engines
+	Silent          bool    // it has several API servers, and so logs no periodic lines
 	Memory          Memory
+
+	reached []float64 // in proportion, the drafts of which at least 0, 1, 2… tokens were accepted
+}
+
+// Acceptance returns the logged probability that each draft token is accepted if those before it were, or nil.
+func (s *Start) Acceptance() (rates []float64) {
+	for i := 1; i < len(s.reached); i++ {
+		rates = append(rates, min(1, s.reached[i]/cmp.Or(s.reached[i-1], 1)))
+	}
+	return rates
 }
 
 // Release returns the version whose rules apply, or "" for the newest. SGLang logs none, but printed its arguments
@@ -93,20 +121,28 @@ type Memory struct {
 
 // Server is one start of a server.
 type Server struct {
-	Name string // the pod, compose service or Ray actor before its lines, or ""
+	Name string // the text before the engine's own start of line, without times
 	Start
 	Counts
+	FromStart bool // the log has all its requests
 
-	printed string // its arguments, in Python's syntax
-	stated  string // likewise, those of other lines, each between a space and a comma
-	sources map[int]*source
-	posts   int // since its last sample
-	clock   clock
+	stated         string // the arguments in other lines, in Python's syntax, each between a space and a comma
+	announced      string // the version of its next start
+	onlyTransfers  bool   // its connector stores no KV
+	overlaps       bool   // it began while another start under its name was in progress
+	stopping, died bool
+	sources        map[int]*Source
+	clock          clock
+
+	posts, finished      int // since they were last counted
+	ends                 tally.Ends
+	postsOfRound, lastAt float64 // of the latest lines, which its engines log together
 }
 
 // Sample is a periodic line. Its counts are of one moment, and its rates are means since the line before.
 type Sample struct {
 	Server *Server
+	Source *Source
 	Rank   int // the data-parallel engine
 	// At counts the seconds from the start of the year of the server's first line. It is 0 if the line has no time.
 	At float64
@@ -117,46 +153,59 @@ type Sample struct {
 	Usage            float64 // the used share of the KV cache
 	Held             float64 // its tokens; only SGLang logs them
 	Output           float64 // tokens per second
-	prompt, hitRate  float64
+	// Prompt is vLLM's prompt tokens per second, and Cached those of them that it has reused.
+	Prompt, Cached float64
+	// HandedOver reports that a prefill server has computed them. They are 0 if the size of the cache is unknown.
+	HandedOver bool
 	// Hits is the share of recent prompt tokens that any cache has held. It is negative if the log does not say.
 	Hits float64
 
-	// Requests counts those that the engine has Finished since the line before. If it does not log that, they are the
-	// access lines of its whole server since any sample. A streamed answer gets that line when it begins.
+	// Requests counts those that have ended since the line before, if the engine logs how many have Finished. Otherwise
+	// they are the access lines of its whole server since any sample. A streamed answer gets that line when it begins.
 	Requests float64
 	Finished bool
-	// Steady reports that the same requests were decoded since the line before, and nothing else was done.
+	Unserved float64 // further requests, whose clients have left the queue
+	Delayed  bool    // requests wait long, or for an unknown time
+	// Steady is [Sample.IsSteady] as far as the log alone tells.
 	Steady bool
+	// Interrupted reports that several requests have run all that time, beside a prompt that is still in work.
+	Interrupted bool
 	// Blocked reports that requests have waited all that time, although no prompt was computed.
 	Blocked bool
 	// Recounted reports that the hit rate has moved meanwhile. Before its pull request 48860, vLLM counted each
 	// attempt to admit a request, and it makes none at max_num_seqs.
 	Recounted bool
+
+	prompt, hitRate float64 // as logged
+	deferred        float64 // the waiting requests that load their KV
+	served          float64 // the requests of this engine alone
+	growth          float64 // of vLLM's usage
+	sameBatch       bool    // no request has ended or had its first token
 }
 
-// countsHits matches the versions before 0.16.
-var countsHits = regexp.MustCompile(`^0\.(\d|1[0-5])(\.\d|$)`)
+// IsSteady reports whether the same requests were decoded since the line before, and nothing else was done.
+func (s *Sample) IsSteady(cacheTokens, blockSize float64) bool {
+	return s.sameBatch && !s.hasPromptInWork(cacheTokens, blockSize)
+}
 
-// Prompts returns the prompt tokens per second under a version of vLLM, with and without cache hits. Its line
-// includes the hits up to 0.15 (LoggingStatLogger._track_iteration_stats).
-func (s *Sample) Prompts(version string) (all, computed float64) {
-	missed := max(0.01, 1-s.hitRate)
-	if countsHits.MatchString(version) {
-		return s.prompt, float64(s.prompt * missed)
-	}
-	return s.prompt / missed, s.prompt
+// hasPromptInWork reports whether the cache has grown by more than decoding explains. vLLM counts a prompt only at its
+// first token, so a long one shows in no other way.
+func (s *Sample) hasPromptInWork(cacheTokens, blockSize float64) bool {
+	const rounding = 0.001
+	return (s.growth-rounding)*cacheTokens > float64(2*s.Output*s.Seconds)+float64(s.Running*blockSize)
 }
 
 // Counts sums up all samples and access lines.
 type Counts struct {
-	Sources  int     `json:"sources"` // the engines that have samples
-	Seconds  float64 `json:"seconds"` // the longest that one server's samples span
-	Samples  int     `json:"samples"`
-	Busy     int     `json:"busy_samples"` // with a request
-	Steady   int     `json:"steady_samples"`
-	Queued   int     `json:"queued_samples"` // with a waiting request
-	Posts    int     `json:"answered_posts"`
-	Finished float64 `json:"finished_requests,omitempty"`
+	Sources   int     `json:"sources"` // the engines that have samples
+	Seconds   float64 `json:"seconds"` // the longest that one server's samples span
+	Samples   int     `json:"samples"`
+	Busy      int     `json:"busy_samples"` // with a request
+	Steady    int     `json:"steady_samples"`
+	Queued    int     `json:"queued_samples"` // with a waiting request
+	Posts     int     `json:"answered_posts"`
+	Finished  float64 `json:"finished_requests,omitempty"`
+	cancelled float64
 
 	MostRunning float64 `json:"most_running"`
 	MostWaiting float64 `json:"most_waiting"`
@@ -164,11 +213,8 @@ type Counts struct {
 	QueuedRunning, QueuedUsage float64 `json:"-"`
 }
 
-// Requests returns the finished requests, or else the answered ones.
-func (c *Counts) Requests() int { return cmp.Or(int(c.Finished), c.Posts) }
-
-// HasQueue reports whether requests wait in a quarter of the busy samples.
-func (c *Counts) HasQueue() bool { return c.Queued > 0 && 4*c.Queued >= c.Busy }
+// Requests returns the ended requests, or else the answered ones.
+func (c *Counts) Requests() int { return cmp.Or(int(c.Finished+c.cancelled), c.Posts) }
 
 func (c *Counts) count(s *Sample) {
 	c.Samples++
@@ -181,7 +227,8 @@ func (c *Counts) count(s *Sample) {
 		c.Steady++
 	}
 	if s.Finished {
-		c.Finished += s.Requests
+		c.Finished += s.served
+		c.cancelled += s.Requests + s.Unserved - s.served
 	}
 	if s.Waiting > 0 {
 		c.Queued++
@@ -199,6 +246,7 @@ func (c *Counts) add(other *Counts) {
 	c.Queued += other.Queued
 	c.Posts += other.Posts
 	c.Finished += other.Finished
+	c.cancelled += other.cancelled
 	c.MostRunning = max(c.MostRunning, other.MostRunning)
 	c.MostWaiting = max(c.MostWaiting, other.MostWaiting)
 	c.QueuedRunning += other.QueuedRunning

@@ -19,21 +19,24 @@ var messages = []struct {
 	{"Prefill batch", (*reader).prefillBatch},
 	{"] Received request ", func(_ *reader, l line) { l.server.Engine = VLLM }},
 	{"] Receive: obj=", func(_ *reader, l line) { l.server.Engine = SGLang }},
-	{"SpecDecoding metrics", func(_ *reader, l line) { l.server.Drafts = true }},
+	{"SpecDecoding metrics", (*reader).acceptance},
 	{"Speculative metrics", func(_ *reader, l line) { l.server.Drafts = true }},
 
 	{"non-default args: ", func(r *reader, l line) { r.arguments(l, VLLM, false) }},
 	{"] args: Namespace", func(r *reader, l line) { r.arguments(l, VLLM, true) }},
 	{"] server_args=", func(r *reader, l line) { r.arguments(l, SGLang, true) }},
-	{"vLLM API server version ", (*reader).version},
-	{"█  version ", (*reader).version},
-	{"LLM engine (v", (*reader).version},
-	{"LLM engine with config: ", (*reader).version},
+	{"vLLM API server version ", (*reader).banner},
+	{"vLLM server version ", (*reader).banner},
+	{"█  version ", (*reader).banner},
+	{"LLM engine (v", (*reader).config},
+	{"LLM engine with config: ", (*reader).config},
 	{"Checkpoint size: ", (*reader).checkpoint},
 	{"KV cache size: ", (*reader).cache},
 	{"max_total_num_tokens=", (*reader).cache},
 	{"Available KV cache memory: ", (*reader).cacheMemory},
-	{"Application startup complete", func(_ *reader, l line) { l.server.serve() }},
+	{"Extended KV cache to ", (*reader).extendedCache},
+	{"disabling stats logging", func(_ *reader, l line) { l.server.Silent = true }},
+	{"Application startup complete", (*reader).ready},
 
 	{"To serve at least one request", smallCache(VLLM)},
 	{"tokens that can be stored in KV cache", smallCache(VLLM)},
@@ -44,7 +47,21 @@ var messages = []struct {
 	{"leave no GPU memory for the KV cache", smallCache(SGLang)},
 	{"out of memory. Try to lower your batch size", smallCache(SGLang)},
 	{"Error: Free memory on device", (*reader).fullGPU},
+
+	{"EngineCore encountered a", (*reader).engineDead},
+	{"EngineDeadError: ", (*reader).fatal},
+	{"EngineCore failed to start", (*reader).fatal},
+	{"hit an exception", (*reader).fatal},
+	{"Watchdog timeout", (*reader).fatal},
+	{"watchdog timeout", (*reader).fatal},
+	{"Fatal Python error: ", (*reader).fatal},
 	{"out of memory", (*reader).fullGPU},
+
+	{"Shutting down FastAPI", (*reader).stop},
+	{"Shutdown initiated", (*reader).stop},
+	{"API server: shutdown triggered", (*reader).stop},
+	{"SIGTERM received", (*reader).stop},
+	{"Shutting down", func(_ *reader, l line) { l.server.stopping = l.server.stopping || l.rest == "" }}, // of Uvicorn
 }
 
 const gib = 1 << 30
@@ -63,30 +80,24 @@ func (r *reader) access(l line) {
 	}
 }
 
-func (s *Server) serve() {
-	s.Ready = true
-	s.Memory.Lacking = false
-}
-
-func (r *reader) arguments(l line, engine string, hasDefaults bool) {
-	s := r.restart(l.server, engine)
-	s.HasDefaults = hasDefaults
-	s.printed, s.isDataclass = strings.CutPrefix(l.rest, "ServerArgs")
-}
-
-var versionForm = regexp.MustCompile(`^\d+\.\d[\w.+]{0,60}`)
-
-func (r *reader) version(l line) {
+// acceptance reads the shares of drafts that reached each position (SpecDecodingLogging.log).
+func (r *reader) acceptance(l line) {
 	s := l.server
-	if s.Samples > 0 { // a program that embeds the engine logs no arguments
-		s = r.restart(s, VLLM)
+	s.Drafts = true
+	_, list, _ := strings.Cut(l.rest, "Per-position acceptance rate: ")
+	list, _, _ = strings.Cut(list, ", Avg")
+	shares := strings.Split("1, "+list, ", ")
+	drafted := field(l.rest, "Drafted: ")
+	if drafted <= 0 || slices.ContainsFunc(shares, func(share string) bool { return field(share, "") < 0 }) {
+		return
 	}
-	s.Engine = VLLM
-	s.Version = strings.Clone(versionForm.FindString(l.rest))
-	s.Drafts = s.Drafts || strings.Contains(l.rest, "SpeculativeConfig(")
-	s.stated = ""
-	for _, m := range configField.FindAllStringSubmatch(l.rest, -1) {
-		s.state(strings.Replace(m[1], "max_seq_len", "max_model_len", 1), m[2])
+	if len(shares) > len(s.reached) {
+		s.reached = make([]float64, len(shares))
+	}
+	if len(shares) == len(s.reached) { // a shorter list is cut
+		for i, share := range shares {
+			s.reached[i] += float64(drafted * field(share, ""))
+		}
 	}
 }
 
@@ -128,6 +139,12 @@ func (r *reader) cacheMemory(l line) {
 	l.server.Memory.CacheBytes = &bytes
 }
 
+// extendedCache reads the final size of the cache, which vLLM 0.34 and later enlarge after the warm-up.
+func (r *reader) extendedCache(l line) {
+	_, l.rest, _ = strings.Cut(l.rest, "(")
+	r.cacheMemory(l)
+}
+
 // isException tells an exception from a warning, which may also speak of running out of memory.
 func (l *line) isException() bool {
 	return strings.Contains(l.before+l.text, "Error: ") || strings.Contains(l.before, "Exception: ")
@@ -135,28 +152,35 @@ func (l *line) isException() bool {
 
 // smallCache reads an engine's exception for a cache with too little room. The log may be only its traceback.
 func smallCache(engine string) func(*reader, line) {
-	return func(_ *reader, l line) {
+	const mostLines = 6
+	return func(r *reader, l line) {
 		if !l.isException() {
 			return
 		}
 		l.server.Engine = cmp.Or(l.server.Engine, engine)
-		m := &l.server.Memory
-		m.Lacking = true
-		m.InCache = true
-		m.Context = max(m.Context, field(l.text, "estimated maximum model length is ", "stored in KV cache ("))
-		m.Sequences = max(m.Sequences, field(l.text, "Mamba cache blocks ("))
-		m.LeastShare = max(m.LeastShare, field(l.text, "--mem-fraction-static above "))
-		if sizes := cacheSizes.FindStringSubmatch(l.text); sizes != nil {
-			m.NeededBytes = field(sizes[1], "") * gib
-			m.CacheBytes = new(field(sizes[2], "") * gib)
-		}
-		if context := field(l.before+l.text, "max seq len ("); context > 0 {
-			l.server.state("max_model_len", strconv.Itoa(int(context)))
-		}
+		r.exception = l
+		r.toJoin = mostLines
+		l.readShortage()
 	}
 }
 
-var cacheSizes = regexp.MustCompile(`([\d.]+) GiB KV cache is needed.* memory \(([\d.]+) GiB`)
+func (l *line) readShortage() {
+	m := &l.server.Memory
+	m.Lacking = true
+	m.InCache = true
+	m.Context = max(m.Context, field(l.text, "estimated maximum model length is ", "stored in KV cache ("))
+	m.Sequences = max(m.Sequences, field(l.text, "Mamba cache blocks ("))
+	m.LeastShare = max(m.LeastShare, field(l.text, "--mem-fraction-static above "))
+	if sizes := cacheSizes.FindStringSubmatch(l.text); sizes != nil {
+		m.NeededBytes = field(sizes[1], "") * gib
+		m.CacheBytes = new(field(sizes[2], "") * gib)
+	}
+	if context := field(l.before+l.text, "max seq len ("); context > 0 {
+		l.server.state("max_model_len", strconv.Itoa(int(context)))
+	}
+}
+
+var cacheSizes = regexp.MustCompile(`([\d.]+) GiB KV cache is needed.*? available\D*?([\d.]+) GiB`)
 
 // fullGPU reads an exception for memory that the GPU does not have.
 func (r *reader) fullGPU(l line) {

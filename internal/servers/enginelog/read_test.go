@@ -47,7 +47,9 @@ func read(t *testing.T, text string) *Log {
 	expect.NoError(t, err)
 	for i := range l.Recent {
 		l.Recent[i].Server = nil
+		l.Recent[i].Source = nil
 	}
+	l.Engines = nil
 	return l
 }
 
@@ -62,14 +64,22 @@ func TestFieldsAreTakenByName(t *testing.T) {
 	l := read(t, plain+strings.Replace(periodic("03-01 09:00:25", 0, 1), "GPU KV", "Finished: 7 reqs, Preemptions: 1, CPU KV", 1))
 	expect.Same(t, "start", []any{l.Engine, l.Version, l.CacheTokens, l.CheckpointBytes}, []any{VLLM, "0.12.0", 1030384.0, 2.5 * gib})
 	const march = 59*86400 + 9*3600
-	expect.Same(t, "samples", l.Recent, []Sample{
-		{At: march + 10, Seconds: 10, Running: 2, Waiting: 3, Usage: 0.125, Output: 100, prompt: 100, hitRate: 0.75, Hits: 0.75, Requests: 2},
-		{At: march + 20, Seconds: 10, Running: 2, Waiting: 3, Usage: 0.125, Output: 100, hitRate: 0.75, Hits: 0.75, Steady: true, Blocked: true},
-		{At: march + 25, Seconds: 5, Running: 1, Waiting: 3, Usage: 0.125, Output: 50, hitRate: 0.75, Hits: 0.75, Requests: 7, Finished: true},
-	})
-	for version, want := range map[string][2]float64{"0.9.2": {100, 25}, "0.15.1": {100, 25}, "0.16.0": {400, 100}, "0.1.dev7": {400, 100}, "": {400, 100}} {
-		all, computed := l.Recent[0].Prompts(version)
-		expect.Same(t, version, [2]float64{all, computed}, want)
+	type fields struct {
+		at, seconds, running, output, requests float64
+		steady, blocked, finished              bool
+	}
+	for i, want := range []fields{
+		{at: march + 10, seconds: 10, running: 2, output: 100, requests: 2},
+		{at: march + 20, seconds: 10, running: 2, output: 100, steady: true, blocked: true},
+		{at: march + 25, seconds: 5, running: 1, output: 50, requests: 7, finished: true},
+	} {
+		s := l.Recent[i]
+		expect.Equal(t, i, fields{s.At, s.Seconds, s.Running, s.Output, s.Requests, s.Steady, s.Blocked, s.Finished}, want)
+		expect.Equal(t, i, []float64{s.Waiting, s.Usage, s.Hits}, []float64{3, 0.125, 0.75})
+	}
+	for version, want := range map[string][2]float64{"0.9.2": {100, 75}, "0.15.1": {100, 75}, "0.16.0": {400, 300}, "0.1.dev7": {400, 300}, "": {400, 300}} {
+		s := read(t, strings.Replace(plain, "0.12.0", version, 1)).Recent[0]
+		expect.Equal(t, version, [2]float64{s.Prompt, s.Cached}, want)
 	}
 }
 

@@ -5,85 +5,120 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"github.com/reprise-sim/reprise/internal/servers/tally"
 )
 
-// source is an engine of a server.
-type source struct {
+// UsualSeconds is the default of VLLM_LOG_STATS_INTERVAL.
+const UsualSeconds = 10
+
+// Source is an engine of a server.
+type Source struct {
+	Server *Server
+	Rank   int
+	Counts // of its samples
+
 	last      Sample
 	firstAt   float64
 	gap       float64 // before the last sample
 	disturbed bool    // since then, it has computed a prompt or lost a line
+	early     int     // the samples that came out of turn
+	queue     queue
 
+	window           window
+	context, unsized float64 // of a decode server: the tokens of a request, and the requests before that was known
 	cached, computed float64 // the prompt tokens of SGLang so far
 }
 
-// source returns the engine that wrote a line, and its rank.
-func (l *line) source() (*source, int) {
+// source returns the engine that wrote a line.
+func (l *line) source() *Source {
 	const mostRanks = 1024
 	rank := int(min(max(0, field(l.before, " Engine ", " DP")), mostRanks))
 	if l.server.sources[rank] == nil {
-		l.server.sources[rank] = &source{}
+		l.server.sources[rank] = &Source{Server: l.server, Rank: rank, window: window{isUnknown: !l.server.FromStart}}
 	}
-	return l.server.sources[rank], rank
+	return l.server.sources[rank]
 }
 
 // throughput reads the periodic line of vLLM (LoggingStatLogger.log).
 func (r *reader) throughput(l line) {
-	from, rank := l.source()
+	from := l.source()
 	s := Sample{
-		Server: l.server, Rank: rank, At: l.server.clock.read(l.before),
+		Server: l.server, Source: from, Rank: from.Rank, At: l.server.clock.read(l.before),
 		prompt: field(l.rest, ""), Output: field(l.rest, "generation throughput: "),
-		Running: field(l.rest, "Running: "), Waiting: field(l.rest, "Waiting: ", "Pending: "),
-		Usage: field(l.rest, "KV cache usage: ") / 100, hitRate: max(0, field(l.rest, "Prefix cache hit rate: ")) / 100,
+		Running: field(l.rest, "Running: "), Waiting: field(l.rest, "Waiting: ", "Pending: "), deferred: max(0, field(l.rest, "Deferred: ")),
+		Usage: field(l.rest, "KV cache usage: ") / 100, Hits: field(l.rest, "Prefix cache hit rate: ") / 100,
 		Requests: field(l.rest, "Finished: "),
 	}
-	s.Finished = s.Requests >= 0
-	s.Seconds = from.covered(s.At)
-	s.Steady = s.prompt == 0 && s.Usage >= from.last.Usage
-	s.Hits = field(l.rest, "Prefix cache hit rate: ") / 100
-	if external := field(l.rest, "External prefix cache hit rate: ") / 100; external >= 0 { // of what the GPU lacks
-		s.Hits = s.hitRate + float64((1-s.hitRate)*external)
+	if s.At < from.last.At { // the log of another pod follows
+		from.window = window{isUnknown: true}
+		from.disturbed = true
+		l.server.ends = tally.Ends{}
 	}
-	// A prompt counts only at its first token, so a long one shows as growth of the cache.
-	const decodeGrowth = 0.01
-	s.Blocked = s.Usage-from.last.Usage < decodeGrowth && s.Waiting > field(l.rest, "Deferred: ")
-	l.server.Aggregated = strings.Contains(l.before, "Engines Aggregated")
+	if from.isEarly(s.At) && !strings.Contains(l.rest, "Pending: ") { // the engine V0 logged at uneven times
+		from.early++
+	}
+	s.Seconds = from.covered(s.At)
 	isWhole := strings.Count(l.rest, "%") >= 2 || strings.HasSuffix(l.rest, "%")
-	r.keep(from, s, VLLM, isWhole)
+	if !isWhole || s.isGarbled() {
+		from.disturbed = true
+		return
+	}
+	s.Finished = s.Requests >= 0
+	s.hitRate = max(0, s.Hits)
+	s.growth = s.Usage - from.last.Usage
+	s.sameBatch = s.prompt == 0 && s.growth >= 0 && s.Requests <= 0
+	admitted := l.server.countRequests(&s)
+	from.countPrompts(&s, r.assumed, admitted, field(l.rest, "External prefix cache hit rate: ")/100)
+	l.server.Aggregated = strings.Contains(l.before, "Engines Aggregated")
+	r.keep(s, VLLM)
+}
+
+// isEarly reports whether a line of vLLM comes sooner than usual, and a shorter interval does not explain that.
+func (from *Source) isEarly(at float64) bool {
+	gap := at - from.last.At
+	isSoon := at > 0 && gap >= 0 && gap < UsualSeconds-1
+	isUneven := gap != from.gap && from.gap <= UsualSeconds
+	return isSoon && (gap == 0 || isUneven || from.Server.overlaps)
 }
 
 // covered returns the seconds of a sample of vLLM. A long gap is idle time or a loss of lines, unless it repeats.
-func (from *source) covered(at float64) float64 {
-	const usual, longest = 10, 60
+func (from *Source) covered(at float64) float64 {
+	const longest = 60
 	gap := at - from.last.At
 	isRegular := gap <= longest || math.Abs(gap-from.gap) <= 1
 	from.gap = gap
 	if wasBusy := from.last.Output+from.last.prompt > 0; wasBusy && gap > 0 && isRegular {
 		return gap
 	}
-	return cmp.Or(from.last.Seconds, usual)
+	return cmp.Or(from.last.Seconds, UsualSeconds)
 }
 
 // decodeBatch reads the line that SGLang logs every 40 decode passes. Its rate covers prefills and idle time too.
 func (r *reader) decodeBatch(l line) {
-	from, rank := l.source()
+	from := l.source()
 	s := Sample{
-		Server: l.server, Rank: rank, At: l.server.clock.read(l.before),
+		Server: l.server, Source: from, Rank: from.Rank, At: l.server.clock.read(l.before),
 		Running: field(l.rest, "#running-req: "), Waiting: field(l.rest, "#queue-req: "),
 		Held: field(l.rest, "#token: ", "#full token: "), Usage: field(l.rest, "usage: "), Output: field(l.rest, "gen throughput (token/s): "),
 	}
-	s.Steady = s.Held > from.last.Held
-	s.Blocked = s.Steady
+	if s.isGarbled() {
+		from.disturbed = true
+		return
+	}
+	// A decode server has further queues for room in its cache. Those in #transfer-req have theirs.
+	s.Waiting += max(0, field(l.rest, "#prealloc-req: ")) + max(0, field(l.rest, "#retracted-req: "))
+	s.sameBatch = s.Held > from.last.Held
 	s.Hits = -1
 	if from.computed > 0 {
 		s.Hits = from.cached / (from.cached + from.computed)
 	}
 	l.server.Drafts = l.server.Drafts || strings.Contains(l.rest, "accept len")
-	r.keep(from, s, SGLang, true)
+	r.keep(s, SGLang)
 }
 
 func (r *reader) prefillBatch(l line) {
-	from, _ := l.source()
+	from := l.source()
 	from.disturbed = true
 	if cached := field(l.rest, "#cached-token: "); cached >= 0 {
 		from.cached += cached
@@ -95,21 +130,24 @@ func (r *reader) prefillBatch(l line) {
 	}
 }
 
-// keep completes and counts a sample, unless its line is cut or garbled.
-func (r *reader) keep(from *source, s Sample, engine string, isWhole bool) {
+func (s *Sample) isGarbled() bool {
 	const mostRunning = 1 << 16
-	if !isWhole || min(s.prompt, s.Output, s.Running, s.Waiting, s.Usage, s.Held) < 0 || s.Running > mostRunning {
-		from.disturbed = true
-		return
-	}
-	server := s.Server
-	sameBatch := s.Running == from.last.Running && s.Running > 0 && s.Output > 0
-	s.Steady = s.Steady && sameBatch && !from.disturbed && !r.log.Deduplicated
-	s.Blocked = s.Blocked && s.Steady && min(s.Waiting, from.last.Waiting) > 0
+	return min(s.prompt, s.Output, s.Running, s.Waiting, s.Usage, s.Held) < 0 || s.Running > mostRunning
+}
+
+// keep compares a sample with the one before, and counts it.
+func (r *reader) keep(s Sample, engine string) {
+	const smallCache, largeBlock = 20_000, 64 // tokens; in doubt, decoding explains a growth
+	server, from := s.Server, s.Source
+	cache := cmp.Or(server.CacheTokens, smallCache)
+	follows := !from.disturbed && !r.log.Deduplicated
+	s.sameBatch = s.sameBatch && follows && s.Running == from.last.Running && s.Running > 0 && s.Output > 0
+	s.Steady = s.IsSteady(cache, largeBlock)
+	s.Interrupted = follows && s.prompt == 0 && !s.HandedOver && min(s.Running, from.last.Running) > 1 && s.hasPromptInWork(cache, largeBlock)
+	s.Blocked = s.Steady && min(s.Waiting-s.deferred, from.last.Waiting) > 0
 	s.Recounted = s.Blocked && s.hitRate != from.last.hitRate
-	if !s.Finished {
-		s.Requests = float64(server.posts)
-	}
+	from.queue.add(&s)
+	from.count(&s)
 	if from.last.Server == nil {
 		server.Sources++
 	}
@@ -118,7 +156,6 @@ func (r *reader) keep(from *source, s Sample, engine string, isWhole bool) {
 	from.disturbed = false
 
 	server.Engine = engine
-	server.posts = 0
 	server.Seconds = max(server.Seconds, s.At-from.firstAt)
 	server.count(&s)
 	server.serve()

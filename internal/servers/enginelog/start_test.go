@@ -24,7 +24,7 @@ func TestEachMessageAddsItsFacts(t *testing.T) {
 		tooLong: {Engine: VLLM, Memory: Memory{Lacking: true, InCache: true, NeededBytes: 4 << 30, CacheBytes: new(1.5 * (1 << 30))}},
 	} {
 		expect.Equal(t, text, read(t, text).Start, want)
-		expect.Equal(t, text, Is([]byte(text)), want != Start{})
+		expect.Equal(t, text, Is([]byte(text)), want.Engine != "" || want.Memory.Lacking)
 	}
 }
 
@@ -35,13 +35,13 @@ func TestALogStandsForTheServersLikeItsLastStart(t *testing.T) {
 		ready, lacking, drafts bool
 	}
 	line := periodic("03-01 09:00:10", 0, 2)
-	const failure, modelA, modelB = "Error: out of memory\n", "LLM engine (v0.12.0) model='a',\n", "LLM engine (v0.12.0) model='b',\n"
+	const failure, modelA, modelB = "Error: out of memory\n", "Initializing a V1 LLM engine (v0.12.0) model='a',\n", "Initializing a V1 LLM engine (v0.12.0) model='b',\n"
 	for name, c := range map[string]struct {
 		a, b string
 		want facts
 	}{
 		"a starting replica":      {a: plain, b: start(8), want: facts{sequences: 8, servers: 2, ready: true}},
-		"a failing replica":       {a: plain, b: start(8) + failure, want: facts{sequences: 8, servers: 2, lacking: true}},
+		"a failing replica":       {a: plain, b: start(8) + failure, want: facts{sequences: 8, servers: 2, ready: true}},
 		"other settings":          {a: plain, b: start(9), want: facts{sequences: 9, servers: 1, others: 1}},
 		"no start-up lines":       {a: plain, b: line + "SpecDecoding metrics", want: facts{sequences: 8, servers: 2, ready: true, drafts: true}},
 		"no arguments":            {a: plain, b: modelA, want: facts{sequences: 8, servers: 2, ready: true}},
@@ -49,7 +49,7 @@ func TestALogStandsForTheServersLikeItsLastStart(t *testing.T) {
 		"another engine":          {a: plain, b: decode(0, 1, 1), want: facts{sequences: 8, servers: 1, others: 1, ready: true}},
 		"the same stated model":   {a: modelA, b: modelA, want: facts{servers: 2}},
 		"another stated model":    {a: modelA, b: modelB, want: facts{servers: 1, others: 1}},
-		"only one states a model": {a: line, b: modelB, want: facts{servers: 2}},
+		"only one states a model": {a: line, b: modelB, want: facts{servers: 2, ready: true}},
 		"an embedded restart":     {a: line + modelA, want: facts{servers: 1}},
 		"arguments, then version": {a: start(8) + modelA, want: facts{sequences: 8, servers: 1}},
 	} {
@@ -86,4 +86,50 @@ func TestPythonLiteralsNest32Deep(t *testing.T) {
 			expect.Equal(t, text, pythonObject(text) != "", want)
 		}
 	}
+}
+
+func TestOnlyAFatalLineEndsAStart(t *testing.T) {
+	const dump = "ERROR Dumping input data for V1 LLM engine (v0.12.0) with config: model='a/b',\n"
+	const dead = "ERROR EngineDeadError: EngineCore encountered an issue.\n"
+	const full = "torch.OutOfMemoryError: CUDA out of memory.\n"
+	died := []Death{{Server: "a", Served: true}}
+	lacked := []Death{{Server: "a", Served: true, Memory: Memory{Lacking: true}}}
+	for end, want := range map[string][]Death{
+		dump + dead:                                      died,
+		dump + full:                                      lacked,
+		dead + full + periodic(stamp(30), 0, 2):          lacked,
+		"Scheduler hit an exception: " + full:            lacked,
+		"Watchdog timeout (self.watchdog_timeout=300)\n": died,
+		"Scheduler watchdog timeout (self.soft=False)\n": died,
+		"Scheduler watchdog timeout (self.soft=True)\n":  nil,
+		"ERROR ValueError: the prompt is too long\n":     nil,
+		"INFO:     Shutting down\n" + dead:               nil,
+		"INFO vLLM server version 0.36.0\n":              nil,
+		dead + plain:                                     {{Server: "a", Served: true, Restarted: true}},
+	} {
+		a, b := prefixed("a | ", plain+end), prefixed("b | ", plain)
+		for _, text := range []string{a + b, b + a} {
+			l := read(t, text)
+			expect.Equal(t, end, l.Deaths, want)
+			expect.Equal(t, end+"keeps its lines", l.Ready && l.Samples >= 4, true)
+		}
+	}
+}
+
+func TestAnExceptionMayBeBrokenAtAnySpace(t *testing.T) {
+	const rest = " with the model's max seq len (9000), 4.00 GiB KV cache is needed, larger than available 1.50 GiB. So the estimated maximum model length is 512."
+	for i, c := range rest {
+		if c == ' ' {
+			text := "ValueError: To serve at least one request" + rest[:i] + "\n" + rest[i+1:]
+			expect.Equal(t, text, read(t, text).Memory, Memory{Lacking: true, InCache: true, NeededBytes: 4 * gib, CacheBytes: new(1.5 * gib), Context: 512})
+		}
+	}
+}
+
+func TestALogStatesItsCacheAndItsAcceptance(t *testing.T) {
+	const drafts = "SpecDecoding metrics: Drafted: %d tokens, Per-position acceptance rate: %s, Avg Draft acceptance rate: 1%%\n"
+	l := read(t, plain+"Available KV cache memory: 1.00 GiB\nExtended KV cache to 9 blocks (2.00 GiB).\n"+
+		fmt.Sprintf(drafts, 300, "1.000, 0.500")+fmt.Sprintf(drafts, 100, "0.000, 0.000")+fmt.Sprintf(drafts, 9, "nan, nan"))
+	expect.Equal(t, "cache", *l.Memory.CacheBytes, 2*gib)
+	expect.Equal(t, "acceptance", l.Acceptance(), []float64{0.75, 0.5})
 }

@@ -19,32 +19,48 @@ var wantMeans = ": " + giveMeans
 // logged holds the periodic lines of one start of a vLLM as steps. Until [logged.server], their tokens are those
 // that were computed during the step, and not those of its finished requests.
 type logged struct {
-	steps     []rebuilt.Step
-	latest    map[int]enginelog.Sample // of each engine
-	fromStart bool                     // no request was open before the first line
-	byAccess  bool                     // access lines count the requests
+	steps      []rebuilt.Step
+	latest     map[int]enginelog.Sample // of each engine
+	fromStart  bool                     // no request was open before the first line
+	byAccess   bool                     // access lines count the requests
+	handedOver bool                     // another server has computed its prompts
+	unserved   map[int]int              // by step, the requests that have left the queue without a token
+}
+
+// logs collects the samples of all starts.
+type logs struct {
+	all     []*logged
+	current map[*enginelog.Server]*logged
+}
+
+func (c *logs) add(s enginelog.Sample) error {
+	if s.Server.Engine != enginelog.VLLM || s.At == 0 {
+		return nil
+	}
+	l := c.current[s.Server]
+	if l == nil || s.At < l.latest[s.Rank].At { // the log of another pod follows
+		l = &logged{latest: map[int]enginelog.Sample{}, unserved: map[int]int{}, fromStart: l == nil && s.Server.FromStart, byAccess: !s.Finished}
+		c.current[s.Server] = l
+		c.all = append(c.all, l)
+	}
+	l.add(s)
+	return nil
 }
 
 // readLog adds the servers of a log.
 func (o *observation) readLog(name string, r io.Reader) error {
-	var all []*logged
-	current := map[*enginelog.Server]*logged{}
-	log, err := enginelog.Read(name, r, func(s enginelog.Sample) error {
-		if s.Server.Engine != enginelog.VLLM || s.At == 0 {
-			return nil
-		}
-		l := current[s.Server]
-		if l == nil || s.At < l.latest[s.Rank].At { // the log of another pod follows
-			l = &logged{latest: map[int]enginelog.Sample{}, fromStart: l == nil && s.Server.Version != "", byAccess: !s.Finished}
-			current[s.Server] = l
-			all = append(all, l)
-		}
-		l.add(s)
-		return nil
-	})
-	switch {
-	case err != nil:
+	c := logs{current: map[*enginelog.Server]*logged{}}
+	log, err := enginelog.Read(name, r, c.add)
+	if err != nil {
 		return errors.Unwrap(err) // the caller names the file
+	}
+	return o.addLog(log, c.all)
+}
+
+func (o *observation) addLog(log *enginelog.Log, all []*logged) error {
+	switch {
+	case log.Mixed != nil:
+		return log.Mixed
 	case log.Engine == enginelog.SGLang:
 		return errors.New("SGLang's log has no reliable counts of requests" + wantMeans)
 	case log.Deduplicated:
@@ -58,6 +74,9 @@ func (o *observation) readLog(name string, r io.Reader) error {
 		return errors.New("the log counts no requests of a server, for which it needs access lines or the field Finished" + wantMeans)
 	}
 	for _, l := range all {
+		if l.handedOver && l.total().Prompts.Sum == 0 {
+			return errors.New("a decode server's prompts show only in its used KV cache, for which the log needs its start-up lines and running requests" + wantMeans)
+		}
 		o.servers = append(o.servers, l.server())
 	}
 	o.context = max(o.context, int(gjson.Get(log.Arguments, "max_model_len").Int()))
@@ -78,6 +97,9 @@ func (o *observation) noteLog(log *enginelog.Log) {
 	if log.Others > 0 {
 		o.notes = append(o.notes, "the traffic includes that of "+human.Plural(log.Others, "server")+" with other settings; give the log of one service")
 	}
+	if ms := rebuilt.UsualStepMs(o.servers); ms < 1000*(enginelog.UsualSeconds-1) {
+		o.notes = append(o.notes, "the periodic lines are only "+human.Bound(float64(ms))+" apart, and are taken for one server's; if they are of several, start each line with its server's name")
+	}
 	if log.Version == "" && rebuilt.Total(o.servers).Hits > 0 {
 		o.notes = append(o.notes, "the log lacks vLLM's version, so cache hits are added to its prompt throughput, which is right from 0.16 on; give its start-up lines too")
 	}
@@ -91,11 +113,12 @@ func (l *logged) add(s enginelog.Sample) {
 		l.steps = append(l.steps, rebuilt.Step{Span: span})
 	}
 	step := &l.steps[len(l.steps)-1]
-	all, computed := s.Prompts(s.Server.Version)
+	l.handedOver = l.handedOver || s.HandedOver
+	l.unserved[len(l.steps)-1] += count(s.Unserved)
 	step.Finished += count(s.Requests)
-	step.Prompts.Sum += float64(all * s.Seconds)
+	step.Prompts.Sum += float64(s.Prompt * s.Seconds)
 	step.Outputs.Sum += float64(s.Output * s.Seconds)
-	step.Hits += float64((all - computed) * s.Seconds)
+	step.Hits += float64(s.Cached * s.Seconds)
 	step.Queried = step.Prompts.Sum
 	step.Running += count(s.Running)
 	step.Waiting += count(s.Waiting)
@@ -157,6 +180,7 @@ func (l *logged) poolTokens() {
 		output := 2 * pool.Outputs.Sum / max(1, begun+float64(pool.Finished))
 		for ; first <= i; first++ {
 			own := &l.steps[first]
+			own.Finished += l.unserved[first] // they are taken to be like the others
 			own.Prompts.Sum = math.Round(prompt * float64(own.Finished))
 			own.Outputs.Sum = math.Round(output * float64(own.Finished))
 		}

@@ -1,0 +1,100 @@
+package enginelog
+
+import (
+	"errors"
+	"regexp"
+	"strings"
+)
+
+// What an engine writes before a message is known, so any other text there names the server. These patterns match
+// text in which each digit is 0.
+const (
+	// vLLM prints its processes as Ray does its actors.
+	ownProcess = `\((?:APIServer|ApiServer|MainProcess|(?:DP|DPMoE)?EngineCore|(?:Vllm|Ray)?Worker|DPSupervisor|DPCoordinator)[^()]*\)`
+	ownStart   = ownProcess + `|(?:INFO|DEBUG|WARNING|WARN|ERROR|CRITICAL)\b|\[0000-00-00 00:00:00[0.,]*(?: [A-Z_]+0+)*\]|\[rank0+\]`
+
+	date      = `(?:[A-Z][a-z]{2},? +)+0+,? (?:0000,? (?:@ )?)?|(?:0000[/.-])?00?[/.-]00?(?:[/.-]0000)?,?[ T]`
+	timestamp = `(?:` + date + `)?00?:00:00(?:[.,]0+)?(?:Z|[+-]00:?00| [AP]M)?|(?:^|[\s\[])(?:0{10,}(?:\.0+)?|0+\.0{3,}s?)(?:[\s\]]|$)`
+	// The stream, the process id of syslog and the name of a Python logger differ between the lines of one server.
+	channel     = `\bstd(?:out|err)\b(?: [FP] )?|\b\[0+\]:|(?:^|[ \[])(?:vllm|sglang|uvicorn)(?:\.[a-z]\w*)+[ :\]]`
+	progressBar = `(?:\r[^\r]*?|[A-Z][a-z]+ [^|\]\r]*: +)?0+%\|.*?\[0+:00.*?\]`
+)
+
+var (
+	startOfLine = regexp.MustCompile(ownStart)
+	// startOfMessage is for lines that lack the former, as those of a traceback do.
+	startOfMessage = regexp.MustCompile(`Engine 0+:|0+ Engines |Initializing |Dumping |[CG]PU $|[\w.]*(?:Error|Exception): |[\w.]+$`)
+	namesNoServer  = regexp.MustCompile(strings.Join([]string{progressBar, `\r.*`, ownStart, timestamp, channel, `[][()|]`}, "|"))
+)
+
+// layout says where the server's name is, in all lines that differ only in their digits.
+type layout struct {
+	mask     string // has a space for each byte that is not part of it
+	hasStart bool   // the engine's own start of line ends it
+}
+
+func layoutOf(shape string) (l layout) {
+	if starts := startOfLine.FindAllStringIndex(shape, -1); starts != nil {
+		l.hasStart = true
+		shape = shape[:starts[len(starts)-1][0]] // a collector may put a level or a time before the name
+	} else if start := startOfMessage.FindStringIndex(shape); start != nil {
+		shape = shape[:start[0]]
+	}
+	l.mask = namesNoServer.ReplaceAllStringFunc(shape, func(part string) string { return strings.Repeat(" ", len(part)) })
+	return l
+}
+
+// serverName returns the name in the text before a message. Layouts are kept, because matching the patterns on each
+// line would take most of the time of reading.
+func (r *reader) serverName(before string) string {
+	const longest, mostLayouts = 512, 4096
+	text := []byte(before[:min(len(before), longest)])
+	for i, c := range text {
+		if isDigit(c) {
+			text[i] = '0'
+		}
+	}
+	l, known := r.layouts[string(text)]
+	if !known {
+		if len(r.layouts) == mostLayouts {
+			clear(r.layouts)
+		}
+		l = layoutOf(string(text))
+		r.layouts[string(text)] = l
+	}
+	text = append(text[:0], l.mask...)
+	for i, c := range text {
+		if c == '0' {
+			text[i] = before[i]
+		}
+	}
+	name := strings.Join(strings.Fields(string(text)), " ")
+	const separators = " :,.-"
+	// Without a start of line, the name may run on into the message.
+	for end := len(name); !l.hasStart && end >= 0; end-- {
+		endsWord := end == 0 || end == len(name) || name[end] == ' '
+		if s := r.named[strings.Trim(name[:end], separators)]; endsWord && s != nil {
+			return s.Name
+		}
+	}
+	return strings.Trim(name, separators)
+}
+
+const wantNames = "want each line to start with its server's name, as kubectl logs --prefix writes it"
+
+var (
+	errMixed   = errors.New("its lines cannot be assigned to servers, because the periodic lines of several are mixed without their names: " + wantNames)
+	errUnnamed = errors.New("its lines cannot be assigned to servers, because each starts with other text, such as a line number: " + wantNames)
+)
+
+// namesEachLine reports whether no name recurs, although a server would have logged again meanwhile.
+func (r *reader) namesEachLine() bool {
+	all := r.log.Recent
+	return r.lines == len(r.servers) && len(all) > 2 && all[len(all)-1].At-all[0].At > UsualSeconds
+}
+
+// isMixed reports whether many lines have come sooner than one engine writes them.
+func (from *Source) isMixed() bool {
+	const chance = 3 // times are rounded to seconds
+	return from.early > chance && 3*from.early > from.Samples
+}
