@@ -135,13 +135,18 @@ func (w *window) add(now lookups, perToken, limit float64) (hits float64) {
 	}
 	w.lines = w.lines[first:]
 	w.isAssumed = w.isAssumed && first == 0
-	// A rate that moves faster than that of a full window can belongs to a server that has just started.
-	const mostPerToken = 50
-	if w.isAssumed && math.Abs(hits/now.tokens-perToken) > mostPerToken {
+	if w.isAssumed && isFarFrom(w.lines[0], (hits+now.tokens)/now.requests) {
 		*w = window{lines: w.lines[1:]}
 		return w.add(now, perToken, limit)
 	}
 	now.hits = min(max(0, hits), limit)
 	w.lines = append(w.lines, now)
 	return now.hits
+}
+
+// isFarFrom reports whether a line's mean prompt refutes the assumed requests. The rate of a server that has just
+// started moves so fast that a full window would need huge or negative prompts.
+func isFarFrom(assumed lookups, prompt float64) bool {
+	const times = 20
+	return math.Abs(prompt) > times*(assumed.tokens+assumed.hits)/assumed.requests
 }

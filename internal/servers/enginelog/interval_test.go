@@ -93,6 +93,8 @@ func TestAQueueIsALongWaitOfEnoughRequests(t *testing.T) {
 		"retraction":            {withQueue("#retracted-req"), true},
 		"transfer":              {withQueue("#transfer-req"), false},
 	} {
-		expect.Equal(t, name, read(t, c.text).HasQueue(), c.want)
+		l, err := Read("", strings.NewReader(c.text), nil)
+		expect.NoError(t, err)
+		expect.Equal(t, name, l.HasQueue(), c.want)
 	}
 }

@@ -131,6 +131,7 @@ type Server struct {
 	onlyTransfers  bool   // its connector stores no KV
 	overlaps       bool   // it began while another start under its name was in progress
 	stopping, died bool
+	workerFailed   bool // in a call, which vLLM survives unless that was a forward pass
 	sources        map[int]*Source
 	clock          clock
 

@@ -17,7 +17,7 @@ var messages = []struct {
 	{"Decode batch", (*reader).decodeBatch},
 	{"Avg prompt throughput: ", (*reader).throughput},
 	{"Prefill batch", (*reader).prefillBatch},
-	{"] Received request ", func(_ *reader, l line) { l.server.Engine = VLLM }},
+	{"] Received request ", func(_ *reader, l line) { l.server.Engine = cmp.Or(l.server.Engine, VLLM) }},
 	{"] Receive: obj=", func(_ *reader, l line) { l.server.Engine = SGLang }},
 	{"SpecDecoding metrics", (*reader).acceptance},
 	{"Speculative metrics", func(_ *reader, l line) { l.server.Drafts = true }},
@@ -41,7 +41,7 @@ var messages = []struct {
 	{"To serve at least one request", smallCache(VLLM)},
 	{"tokens that can be stored in KV cache", smallCache(VLLM)},
 	{"No available memory for the cache blocks", smallCache(VLLM)},
-	{"exceeds available Mamba cache blocks", smallCache(VLLM)},
+	{"exceeds available Mamba cache", smallCache(VLLM)},
 	{"Error: Not enough memory", smallCache(SGLang)},
 	{"Error: Not enough GPU memory", smallCache(SGLang)},
 	{"leave no GPU memory for the KV cache", smallCache(SGLang)},
@@ -60,6 +60,7 @@ var messages = []struct {
 	{"Shutting down FastAPI", (*reader).stop},
 	{"Shutdown initiated", (*reader).stop},
 	{"API server: shutdown triggered", (*reader).stop},
+	{"EngineCore: trigger received signal", (*reader).stop},
 	{"SIGTERM received", (*reader).stop},
 	{"Shutting down", func(_ *reader, l line) { l.server.stopping = l.server.stopping || l.rest == "" }}, // of Uvicorn
 }

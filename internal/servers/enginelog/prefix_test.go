@@ -19,7 +19,6 @@ func TestAServerIsNamedByTheTextBeforeTheEnginesOwn(t *testing.T) {
 		"(Replica pid=7, ip=192.0.2.100) ":                              "Replica pid=7, ip=192.0.2.100",
 		"2026-07-07T01:02:03.123+02:00 stderr F ":                       "",
 		"Jul  7 01:02:03 node1 vllm[12]: ":                              "node1 vllm",
-		"[2026-07-07 01:02:03] INFO a-1 ":                               "a-1",
 		"1790000000123\ta-1\t":                                          "a-1",
 		"[  12.345678] a-1 ":                                            "a-1",
 		"2026-07-07 01:02:03,123 - vllm.v1.engine.core - ":              "",
@@ -35,6 +34,7 @@ func TestAServerIsNamedByTheTextBeforeTheEnginesOwn(t *testing.T) {
 			expect.Equal(t, prefix+own, r.server(r.serverName(prefix+own)).Name, want)
 		}
 	}
+	expect.Equal(t, "a collector's time and level", newReader("").serverName("[2026-07-07 01:02:03] INFO a-1 INFO: "), "a-1")
 }
 
 func TestLinesThatCannotBeAssignedToServersAreNoticed(t *testing.T) {

@@ -61,6 +61,7 @@ func (r *reader) ready(l line) {
 // serve notes a sign of life. The API server may still log after its engine has died.
 func (s *Server) serve() {
 	s.Ready = true
+	s.workerFailed = false
 	s.Memory.Lacking = s.Memory.Lacking && s.died
 }
 
@@ -73,7 +74,11 @@ func (r *reader) fatal(l line) {
 	if s.stopping || strings.Contains(l.rest, "soft=True") {
 		return
 	}
-	s.died = true
+	if strings.HasSuffix(l.before, "WorkerProc ") {
+		s.workerFailed = true
+	} else {
+		s.died = true
+	}
 	if strings.HasSuffix(l.before, "] Scheduler ") {
 		s.Engine = SGLang
 	}
@@ -91,7 +96,7 @@ func (r *reader) engineDead(l line) {
 	r.fatal(l)
 }
 
-func (s *Server) hasFailed() bool { return s.died || s.Memory.Lacking }
+func (s *Server) hasFailed() bool { return s.died || s.workerFailed || s.Memory.Lacking }
 
 // end records the faults of a start that gets no further lines.
 func (r *reader) end(s *Server, restarted bool) {

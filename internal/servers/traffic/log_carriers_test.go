@@ -30,7 +30,7 @@ func carried(t *testing.T, carry carrier) string {
 		prefix, line, _ := strings.Cut(lines[n], " ")
 		lines[n] = carry(n, strings.Split(prefix, "/")[1], line)
 	}
-	return strings.Join(lines, "\n")
+	return "a first line\n" + strings.Join(lines, "\n")
 }
 
 func withPrefix(form string) carrier {
