@@ -85,9 +85,6 @@ func (f *folder) begin(c *Config, o *Options) (*run.Plan, run.Options, error) {
 		return nil, options, err
 	}
 	plan := c.Plan()
-	if plan.SLA != nil && plan.HasSteadyRate() {
-		options.CapacityCheck = run.IfCrowded
-	}
 	return plan, options, plan.BuildModels()
 }
 

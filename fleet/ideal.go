@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	judge "github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -19,6 +20,7 @@ type Attainment struct {
 	WindowMs float64
 	Overflow bool // a request arrived after the last window
 	windows  []tallies
+	queues   metrics.Queues
 }
 
 type tally struct{ requests, good int64 }
@@ -54,12 +56,15 @@ func (ts tallies) lowest() (requests int64, share *float64) {
 	return requests, share
 }
 
-// Row counts an ended request. An incomplete request misses the SLA, but a request cut short by the
+// Row counts an ended request. An incomplete or clipped request misses the SLA, but a request cut short by the
 // run's time limit is ignored.
 func (a *Attainment) Row(r *metrics.Row) {
 	a.Overflow = a.Overflow || r.ArrivalMs/a.WindowMs >= MaxWindows
 	if r.Reason != metrics.TimeCap {
-		a.count(r.Class, r.ArrivalMs, r.Status == metrics.Completed && a.SLA.Good(r))
+		a.count(r.Class, r.ArrivalMs, r.Status == metrics.Completed && r.Reason != metrics.ContextClipped && a.SLA.Good(r))
+	}
+	if !a.Overflow {
+		a.queues.Add(int(r.ArrivalMs/a.WindowMs), r, a.SLA)
 	}
 }
 
@@ -85,14 +90,15 @@ func (a *Attainment) count(class string, atMs float64, good bool) {
 	a.windows[i].add(class, one)
 }
 
-// meets reports whether at least a share of the window's requests met the SLA in every class.
-func (a *Attainment) meets(window int, share float64) bool {
-	const rounding = 1e-12
+// misses judges a window of a run by its lowest class and its queue. The requests of a batch job are meant to wait.
+func (s *Study) misses(a *Attainment, window int) bool {
 	if window >= len(a.windows) {
-		return true
+		return false
 	}
 	_, lowest := a.windows[window].lowest()
-	return lowest == nil || *lowest >= share-rounding
+	isJob := s.Configured != nil && s.Configured.Load.IsJob()
+	facts := judge.Facts{Overloaded: !isJob && a.queues.Stands(window), Lowest: *cmp.Or(lowest, new(math.NaN()))}
+	return facts.Judge(s.Attain).Misses()
 }
 
 // Trial is a run with a fixed number of instances.
@@ -163,6 +169,7 @@ type Window struct {
 	Had      float64  `json:"had"`        // mean number of ready instances
 	Within   *float64 `json:"within_sla"` // share of the requests, in the run as configured
 	TooFew   bool     `json:"too_few"`
+	Missed   bool     `json:"missed"` // the run as configured missed the SLO here
 }
 
 // Ideal takes, for each window, the smallest size whose trial met the SLA there.
@@ -173,7 +180,7 @@ func (s *Study) Ideal() *Ideal {
 	}
 	all := tallies{}
 	for i, t := range s.Actual.windows {
-		w := Window{StartMs: float64(float64(i) * d.WindowMs)}
+		w := Window{StartMs: float64(float64(i) * d.WindowMs), Missed: s.misses(&s.Actual, i)}
 		w.Requests, w.Within = t.lowest()
 		endMs := min(w.StartMs+d.WindowMs, max(s.EndMs, w.StartMs+1))
 		ready := s.Sizes.InstanceMs(func(p metrics.PoolSize) int { return p.Ready }, w.StartMs, endMs)
@@ -207,8 +214,7 @@ func (s *Study) Ideal() *Ideal {
 	if c := s.Configured; c != nil {
 		d.System = c.System
 		d.Load = c.Load
-		// The windows say where the configured fleet was too small.
-		d.Findings.Join(slices.DeleteFunc(slices.Clone(c.Findings), func(f metrics.Finding) bool { return f.Code == "overload" })...)
+		d.Findings.Join(c.Findings...)
 		d.Configured = new(*c)
 		d.Configured.Findings = d.Findings
 		d.NotRead = c.NotRead
@@ -219,7 +225,7 @@ func (s *Study) Ideal() *Ideal {
 // needed returns the smallest trial that met the SLA in a window, or else the largest.
 func (s *Study) needed(window int) (t *Trial, met bool) {
 	for i := range s.Trials {
-		if t := &s.Trials[i]; t.meets(window, s.Attain) {
+		if t := &s.Trials[i]; !s.misses(&t.Attainment, window) {
 			return t, true
 		}
 	}

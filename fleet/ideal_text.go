@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/lists"
+	judge "github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/metrics"
@@ -104,23 +106,31 @@ func (d *Ideal) cells(w *Window) windowCells {
 	if w.Needed != nil {
 		c.needed = fmt.Sprint(*w.Needed)
 	}
-	switch missed := w.Within != nil && *w.Within < d.Attain; {
-	case w.TooFew && missed:
+	switch {
+	case w.TooFew && w.Missed:
 		c.remark = "← too few"
 	case w.TooFew:
 		c.remark = "← fewer, but enough"
-	case missed:
+	case w.Missed:
 		c.remark = "← missed"
 	}
 	return c
 }
 
-// balance sets the GPU time of the fleet beside what the traffic needed.
+// balance sets the GPU time of the fleet beside what the traffic needed, after the verdict on the whole run.
 func (d *Ideal) balance() string {
 	if d.NeededGPUHours == 0 {
 		return ""
 	}
-	text := "Your fleet used " + human.Number(d.HadGPUHours) + " GPU-hours, "
+	missed := len(lists.Where(d.Windows, func(w Window) bool { return w.Missed }))
+	reason := ""
+	if d.Configured != nil {
+		reason = human.Sentence(judge.Of(d.Configured).Judge(d.Attain).Reason())
+	}
+	if reason != "" && missed == 0 {
+		return reason + " No single window shows that, so the sizes below may be too small."
+	}
+	text := human.Join(" ", reason, "Your fleet used ") + human.Number(d.HadGPUHours) + " GPU-hours, "
 	needed := human.Number(d.NeededGPUHours)
 	switch excess := math.Round(100 * (d.HadGPUHours/d.NeededGPUHours - 1)); {
 	case d.Unmet > 0:
@@ -131,12 +141,6 @@ func (d *Ideal) balance() string {
 		text += fmt.Sprintf("%.0f %% less than the %s that the traffic needed.", -excess, needed)
 	default:
 		text += "which is what the traffic needed."
-	}
-	missed := 0
-	for _, w := range d.Windows {
-		if w.Within != nil && *w.Within < d.Attain {
-			missed++
-		}
 	}
 	windows := human.Counted(len(d.Windows), "window")
 	if missed == 0 {

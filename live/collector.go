@@ -55,7 +55,7 @@ func newCollector(s *Settings, f *files, classes map[string]int) *collector {
 		liveCalls: map[int32]*rundir.LiveCall{}, tokens: map[int32]rundir.CallTokens{}, gaps: make([]metrics.Gaps, len(s.Targets)),
 	}
 	b.tasks = metrics.NewTasks(s.Metrics, b.task)
-	b.tally = metrics.NewTally(metrics.Setup{Buckets: []string{bucket}, SLA: s.SLA, ClosedLoop: s.Arrival.Mode == workload.ModeConcurrency, Tasks: b.tasks, Classes: classes})
+	b.tally = metrics.NewTally(metrics.Setup{Buckets: []string{bucket}, SLA: s.SLA, ClosedLoop: s.Arrival.Mode == workload.ModeConcurrency && s.Arrival.Rate == nil, Tasks: b.tasks, Classes: classes})
 	return b
 }
 

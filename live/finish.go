@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/linelog"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/live/probe"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -194,10 +195,18 @@ func (h *history) rebuild(f *files) (*Repetition, error) {
 	if i := slices.IndexFunc(h.events, func(e entry) bool { return e.Load != nil }); i >= 0 {
 		one.Summary.SetLoad(h.events[i].Load.Load)
 		one.Summary.Findings.Join(h.events[i].Load.Findings...)
+		judgeSLO(one.Summary)
 	} else {
 		h.describeCutLoad(one.Summary)
 	}
 	return one, b.err
+}
+
+// judgeSLO gives a replay its verdict, unless a finding voids it.
+func judgeSLO(s *metrics.Summary) {
+	if s.Findings.Of(metrics.Void) == nil {
+		slo.Record(s)
+	}
 }
 
 // describeCutLoad says which load a run had that was killed before its driver could judge it. Such a

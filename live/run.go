@@ -209,6 +209,7 @@ func (r *Replay) measure(ctx context.Context, l *loop, p plan, draft *rundir.Dra
 	earlier := len(one.Summary.Findings)
 	l.driver.Describe(one.Summary)
 	b.tally.DescribeStart(one.Summary)
+	judgeSLO(one.Summary)
 	b.journal.add(entry{Load: &loadRun{one.Summary.Load, slices.Clone(one.Summary.Findings[earlier:])}})
 	return one, c, nil
 }

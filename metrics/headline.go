@@ -66,10 +66,9 @@ func headline(s *Summary) (sentence string, rows [][2]string) {
 		rows = append(rows, [2]string{"attainment", human.Attainment(q.Attainment) + " in the worst quarter of an hour, from " + human.Clock(q.StartMs)})
 	}
 	sentence = fmt.Sprintf("%s of %s are %s.", human.Attainment(lowest.share), lowest.of, lowest.within)
-	isAssumedRate := s.Load != nil && s.Load.Assumed != nil && s.Load.Rate != nil
-	saturated := s.Saturation.State != nil && *s.Saturation.State
-	if isAssumedRate && saturated && lowest.share >= s.Goodput.SLA.Share() {
-		sentence = "The fleet cannot keep this rate up, so it misses the SLO. At first, " + sentence
+	missesAnyway := s.Meets != nil && !*s.Meets && lowest.share >= s.Goodput.SLA.Share()
+	if missesAnyway && s.Findings.Has("overload") { // a server that would not start has opened the screen already
+		sentence = human.Sentence(human.CannotKeepUp) + " In this run, " + sentence
 	}
 	return sentence, rows
 }

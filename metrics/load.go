@@ -23,6 +23,8 @@ type Load struct {
 	SpanS     float64 `json:"span_s"`               // from the first of these starts to the last
 	PeakTasks *int    `json:"peak_tasks,omitempty"` // the most slots of a closed loop that had a task
 	HeldTasks *int    `json:"held_tasks,omitempty"` // drawn arrivals that waited for a slot
+	// SlotWaitMs is the mean wait for a slot, over all arrivals at a rate. No latency includes it.
+	SlotWaitMs float64 `json:"mean_slot_wait_ms,omitempty"`
 	// Level is the share of the load that was present while the measured calls ran.
 	Level float64 `json:"level"`
 	// Reached says that the load was present, and steady, for long enough to judge a fleet by it.

@@ -28,6 +28,23 @@ func (s *Summary) SetLoad(l *Load) {
 	if s.Queue != nil && s.Goodput != nil {
 		s.Findings.Add("overload", "%v", s.Queue)
 	}
+	if s.Queue == nil && l != nil && l.SlotWaitMs > 0 {
+		s.countSlotWait()
+	}
+	s.openWaitMs = 0
+}
+
+// countSlotWait applies the rule of a [Queue] to arrivals that wait for a slot, since no SLO limits that wait.
+func (s *Summary) countSlotWait() {
+	w := waits{calls: 1, waitMs: s.Load.SlotWaitMs + s.openWaitMs, e2eMs: s.Load.SlotWaitMs + s.Latencies.E2E.Mean}
+	if !s.Load.SingleCalls && s.Tasks != nil && s.Tasks.Makespan.N > 0 { // a task keeps its slot between its calls
+		w.e2eMs = s.Load.SlotWaitMs + s.Tasks.Makespan.Mean
+	}
+	s.Queue = w.queue()
+	if q := s.Queue; q != nil {
+		s.Findings.Add("overload", "The load fails, because arrivals wait %s on average under the cap of %d and are served for only %s: add instances, raise the cap or lower the rate.",
+			human.Duration(q.WaitMs), *s.Load.Concurrency, human.Duration(q.ServiceMs))
+	}
 }
 
 // leavesWaitOpen reports whether a request would meet its SLO after any wait. s may be nil. A class without

@@ -56,6 +56,7 @@ func (t *Tally) Summary(run Run) (*Summary, error) {
 		DecodeFleet:  run.DecodeFleet,
 		Preemptions:  t.preemptions,
 		Queue:        t.waits.queue(),
+		openWaitMs:   t.waits.waitMs / max(1, float64(t.measured.Calls)),
 		PerBucket:    []BucketSummary{},
 		PerInstance:  []InstanceSummary{},
 	}

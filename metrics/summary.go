@@ -56,11 +56,13 @@ type Summary struct {
 	PerClass         []ClassSummary // by name
 	WorstQuarter     *Quarter       // set if the run has a target and its arrivals span more than a quarter of an hour
 	Expected         *Expected      // set in a simulation whose latency model has known errors
-	Meets            *bool          // set in a simulation with an SLA: it reaches its share, and no queue grows or stands
+	Meets            *bool          // set in a whole run with an SLA: it reaches its share, and no queue grows or stands
 	Logged           *Logged        // set if a log with measured times is simulated at its own load
 
 	// KnowsPrefixes reports that the trace says which prompts share a prefix. It is false in a summary that was read.
 	KnowsPrefixes bool
+
+	openWaitMs float64 // the mean wait in the servers that the SLO does not limit, until [Summary.SetLoad]
 }
 
 // Accounting counts every request of the trace by outcome:

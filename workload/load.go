@@ -198,13 +198,16 @@ func (m *meter) judgeProfile(slots int, s *metrics.Summary) (found metrics.Findi
 }
 
 // judgeArrivals sets the level of an open loop, and returns what kept it from its load. A burst has no
-// rate to sustain, and a queue that keeps growing is the fleet's doing.
+// rate to sustain, and a queue that keeps growing or a wait for a slot is the fleet's doing.
 func (m *meter) judgeArrivals(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
 	d := m.driver
 	w := &s.Measured
 	if c, ok := d.starts.(*cappedArrivals); ok {
 		l.HeldTasks = &c.held
-		found = d.Findings()
+		s.Findings.Join(d.Findings()...)
+		if l.Rate != nil {
+			l.SlotWaitMs = c.waitMs / float64(max(1, c.started))
+		}
 	}
 	burst := m.asked.DrawnArrivals() != nil && m.asked.Rate == nil
 	measuredNothing := d.counts.Offered == 0 || math.IsNaN(w.EndMs) || w.EndMs <= w.StartMs
@@ -219,7 +222,7 @@ func (m *meter) judgeArrivals(l *metrics.Load, s *metrics.Summary) (found metric
 	}
 	if l.Level >= leastLevel {
 		drawn := float64(l.Tasks-1) / l.SpanS
-		if len(found) == 0 && l.Rate != nil && drawn < leastLevel**l.Rate {
+		if d.Findings() == nil && l.Rate != nil && drawn < leastLevel**l.Rate {
 			found.Add("load_not_reached", "The %s are too few to average out, and arrived at only %s per second: %s.",
 				human.Plural(l.Tasks, m.task()), human.Short(drawn), m.advise(m.sustainAdvice(spanMs, 2*spanMs)))
 		}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -26,34 +27,48 @@ const (
 	leastFullCalls   = 1000
 	leastAssumedFull = 20_000
 	mostFullCalls    = 400_000
+
+	// fullSeed is fixed, so that a run and its confirmation with another seed find the same capacity.
+	fullSeed = 43
 )
 
 // CapacityCheck says when a second run measures the throughput of the full fleet. A rate near that counts as saturated.
 type CapacityCheck uint8
 
-// By default there is no check. Either of these also checks a run with the finding overload.
+// The first two also check a run with the finding overload or concurrency_cap.
 const (
-	IfCrowded CapacityCheck = iota + 1 // on clear signs of a full fleet: for a short run, which the second would far outlast
-	IfBusy                             // whenever the fleet may be full
+	IfCrowded CapacityCheck = iota // on clear signs of a full fleet: for a short run, which the second would far outlast
+	IfBusy                         // whenever the fleet may be full: for repeated traffic, which stands for an endless load
+	Never                          // for the inner trials of a search, whose answer is confirmed later
 )
 
-// HasSteadyRate reports whether the load is a rate of assumed traffic without a last request. Any run shows only
-// the beginning of it.
-func (p *Plan) HasSteadyRate() bool {
-	return p.Assumed != nil && p.Arrival.Rate != nil && p.Limits.Requests == nil
+// hasLastingRate reports whether the run shows only the beginning of a load that goes on at a rate.
+func (s *Simulation) hasLastingRate() bool {
+	p := s.given.plan
+	// The calls of agents wait for each other, so they have no rate of their own.
+	isIndependent := p.Assumed != nil || s.trace.Report().Independent
+	switch {
+	case s.options.CapacityCheck == Never, !isIndependent, !(s.ArrivalSpanMs() > 0):
+		return false
+	case s.options.CapacityCheck == IfBusy:
+		return p.Arrival.Rate != nil || p.Arrival.Mode == workload.ModeTrace && s.options.Variation.Copies > 1
+	}
+	return p.Arrival.Rate != nil && !s.endedByLimit()
+}
+
+// endedByLimit reports whether a limit on requests or time has kept calls from being sent.
+func (s *Simulation) endedByLimit() bool {
+	unsent := s.driver.NotReleased()
+	return unsent[metrics.Limit]+unsent[metrics.TimeCap] > 0
 }
 
 // checkCapacity marks a run as saturated if its rate is too near the throughput of the full fleet.
 func (s *Simulation) checkCapacity(ctx context.Context, summary *metrics.Summary) error {
-	p := s.given.plan
-	isOpenLoop := p.Arrival.Mode == workload.ModeTrace && p.Arrival.Users == nil && s.ArrivalSpanMs() > 0
-	// The calls of agents wait for each other, so they have no rate of their own.
-	hasRate := p.Assumed != nil || s.trace.Report().Independent && s.options.Variation.Copies > 1
 	load := s.observer.pressure
 	needsNoCrowd := s.options.CapacityCheck == IfBusy && !load.hasSlack()
 	isBusy := load.mayBeFull() && (needsNoCrowd || load.isCrowded())
-	mayBeFull := summary.Findings.Has("overload") || isBusy
-	if !isOpenLoop || !hasRate || !mayBeFull || isSaturated(summary) || summary.Queue != nil {
+	mayBeFull := summary.Findings.Has("overload") || summary.Findings.Has("concurrency_cap") || isBusy
+	if !mayBeFull || slo.Of(summary).Overloaded {
 		return nil
 	}
 	capacity, err := s.capacity(ctx, summary)
@@ -74,6 +89,7 @@ func (s *Simulation) capacity(ctx context.Context, summary *metrics.Summary) (fl
 	p.Limits = workload.Limits{}
 	p.Window = metrics.Window{}
 	p.Faults = nil
+	p.Seed = fullSeed
 	p.SLA = withoutTaskBounds(p.SLA)
 	variation := s.options.Variation
 	if a := &p.Arrival; a.Rate != nil { // even arrivals leave less to chance
@@ -88,14 +104,19 @@ func (s *Simulation) capacity(ctx context.Context, summary *metrics.Summary) (fl
 	inService := s.observer.pressure.serviceMs / s.ArrivalSpanMs() // calls, by Little's law
 	wanted := max(leastFullCalls, min(fullServices*inService, mostFullCalls))
 	if p.Assumed == nil {
-		variation.Copies = max(3, int(math.Ceil(wanted*float64(variation.Copies)/float64(s.Calls()))))
+		variation.Copies = max(3, int(math.Ceil(wanted*float64(max(1, variation.Copies))/float64(s.Calls()))))
 		calls, err := s.passagesOf(ctx, &p, variation)
 		if err != nil {
 			return 0, err
 		}
 		// Whole copies are measured, so that both ends have the same place in the log's peaks.
 		early := len(calls) * (variation.Copies / 3) / variation.Copies
-		share, _ := servedShare(calls, len(p.Buckets), calls[max(0, early-1)].arrivalMs, calls[len(calls)-1].arrivalMs)
+		fromMs := calls[max(0, early-1)].arrivalMs
+		toMs := calls[len(calls)-1].arrivalMs
+		share, arrived := servedShare(calls, len(p.Buckets), fromMs, toMs)
+		if p.Arrival.Capped() { // calls that wait for a slot arrive late
+			return share * float64(arrived) / (*summary.Load.Rate * (toMs - fromMs) / 1000), nil
+		}
 		return fillFactor * share, nil
 	}
 	rate := *summary.Load.Rate

@@ -36,7 +36,7 @@ func TestARateLastsUpTo98PercentOfTheFullFleet(t *testing.T) {
 	} {
 		p := onePerSecond(t)
 		calls := logOf(evenCalls(100, 1000/c.rate)...)
-		o := Options{Workers: 1, Variation: Variation{Copies: 3}}
+		o := Options{Workers: 1, CapacityCheck: Never, Variation: Variation{Copies: 3}}
 		if c.traffic != "log" {
 			p.Arrival.Rate = &c.rate
 		}

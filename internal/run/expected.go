@@ -68,24 +68,6 @@ func outputRange(s *metrics.Summary, passes calibration.Range) *metrics.Interval
 
 func isSaturated(s *metrics.Summary) bool { return s.Saturation.State != nil && *s.Saturation.State }
 
-// meets returns whether a whole run meets its SLA, by the rule of a sweep's rows. It is nil without an SLA, and
-// for a run that passes without having had its load.
-func meets(s *metrics.Summary, sla *metrics.SLA) *bool {
-	const rounding = 1e-12
-	if s.Goodput == nil {
-		return nil
-	}
-	fails := isSaturated(s) || s.Queue != nil || s.Findings.Has("would_not_start")
-	lowest := s.LowestAttainment()
-	if fails || lowest < sla.Share()-rounding {
-		return new(false)
-	}
-	if math.IsNaN(lowest) || s.Findings.Has("load_not_reached") || s.Findings.Has("not_steady") {
-		return nil
-	}
-	return new(true)
-}
-
 // describeCaches says how many requests of the run's mean length each pool's cache holds.
 func describeCaches(p *Plan, s *metrics.Summary) {
 	for i := range p.Pools {

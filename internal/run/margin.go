@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -126,7 +127,7 @@ func (s *Simulation) repeat(ctx context.Context, whole *metrics.Summary, factor 
 		pool.Model = nil
 		pool.Latency.Speedup = cmp.Or(pool.Latency.Speedup, 1) / factor
 	}
-	again, err := New(&p, s.given.trace, Options{Workers: s.options.Workers, Variation: part, NoSources: true, NoGaps: true, NoPartialSummary: true})
+	again, err := New(&p, s.given.trace, Options{Workers: s.options.Workers, Variation: part, NoSources: true, NoGaps: true, NoPartialSummary: true, CapacityCheck: Never})
 	if err != nil {
 		return 0, err
 	}
@@ -146,7 +147,7 @@ func (s *Simulation) repeat(ctx context.Context, whole *metrics.Summary, factor 
 		return fallsBehind, nil
 	case !r.Summary.Findings.Has("overload"):
 		return keepsUp, nil
-	case isSaturated(r.Summary), r.Summary.Queue != nil, tally.Overloads(whole):
+	case slo.Of(r.Summary).Overloaded, tally.Overloads(whole):
 		return fallsBehind, nil
 	}
 	return smallPeak, nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/workload"
 )
@@ -31,7 +32,8 @@ func (s *Simulation) measureTurn(ctx context.Context) float64 {
 	hasDuration := p.Arrival.Profile != nil && p.Arrival.Profile.DurationS != nil
 	hasWindow := p.Window.WarmUp != nil && p.Window.Seconds != nil
 	// A later window could lie beyond a limit, or beyond the faults that it is meant to show.
-	hasFixedTimes := p.Limits.MaxSimTimeMs != nil || p.Limits.Requests != nil || len(p.Faults) > 0
+	endsEarly := p.Limits.Requests != nil && (p.Arrival.Users == nil || *p.Limits.Requests < assumed.LeastClosedCalls(slots))
+	hasFixedTimes := p.Limits.MaxSimTimeMs != nil || endsEarly || len(p.Faults) > 0
 	if slots == 0 || hasDuration || hasWindow || hasFixedTimes {
 		return 0
 	}

@@ -30,7 +30,7 @@ type Options struct {
 	// Margin repeats a run that may be near its capacity with other pass times, to tell whether its ranges apply.
 	// Without it, they are marked as unchecked. It also allows the run behind [metrics.RankWait].InStepRate.
 	Margin bool
-	// CapacityCheck is for a load that stands for one that never ends.
+	// CapacityCheck is left at its zero value, except by searches.
 	CapacityCheck CapacityCheck
 	// Memory, if it is known, refuses a load that is sure to need more. A trial that may be aborted has none.
 	Memory memory.Limit
@@ -123,7 +123,7 @@ func (s *service) start(files output.Setup, tasks *metrics.Tasks, classes map[st
 		return err
 	}
 	if !s.options.rowsOnly {
-		closedLoop := files.Trace != nil && p.Arrival.Mode == workload.ModeConcurrency
+		closedLoop := files.Trace != nil && p.Arrival.Mode == workload.ModeConcurrency && p.Arrival.Rate == nil
 		s.observer.tally = metrics.NewTally(metrics.Setup{Buckets: files.Routing.Buckets, SLA: p.SLA, ClosedLoop: closedLoop, Tasks: tasks, Classes: classes})
 		s.cleanup = append(s.cleanup, s.observer.tally.Close)
 	}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/run/output"
 	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/metrics"
@@ -88,7 +89,9 @@ func (s *Simulation) prepare(ctx context.Context, t trace.Trace) (err error) {
 	if err := s.countExperts(t); err != nil {
 		return err
 	}
-	t, err = workload.Drawn(t, p.Arrival.DrawnArrivals(), p.Seed)
+	if hasArrivals := p.Assumed != nil && s.asked.Rate != nil; !hasArrivals {
+		t, err = workload.Drawn(t, p.Arrival.DrawnArrivals(), p.Seed)
+	}
 	if err != nil {
 		return err
 	}
@@ -149,8 +152,16 @@ func (p *Plan) drawAssumed(turnS float64) (trace.Trace, error) {
 	if assumed.IsJob(&p.Arrival) || assumed.IsBenchmark(&p.Arrival, p.Window, p.Limits) {
 		return p.Assumed.Job(*p.Limits.Requests, uint64(p.Seed))
 	}
-	p.Window.WarmUp = cmp.Or(p.Window.WarmUp, p.Assumed.WarmUpWithin(&p.Arrival, p.Limits))
-	return p.Assumed.Load(&p.Arrival, &p.Window, uint64(p.Seed), p.SLA.BoundsTasks())
+	p.Window.WarmUp = cmp.Or(p.Window.WarmUp, p.Assumed.WarmUpWithin(&p.Arrival, p.Window, p.Limits))
+	isOpenEnded := p.Arrival.Rate != nil && p.Window.Seconds == nil
+	t, err := p.Assumed.Load(&p.Arrival, &p.Window, uint64(p.Seed), p.SLA.BoundsTasks())
+	if err != nil {
+		return nil, err
+	}
+	if limit := p.Limits.Requests; isOpenEnded && limit != nil && *limit < t.Report().Calls {
+		p.Window.Seconds = new(float64(trace.MaxMs) / 1000) // the limit ends the run, which is measured to that end
+	}
+	return t, nil
 }
 
 func (s *Simulation) driverOptions(tasks *metrics.Tasks) []workload.Option {
@@ -234,7 +245,7 @@ func (s *Simulation) Run(ctx context.Context) (r *Result, err error) {
 		s.observer.tally.DescribeStart(r.Summary)
 		if t := s.plan.Assumed; t != nil {
 			t.Describe(&s.asked, r.Summary)
-			if s.plan.Limits == (workload.Limits{}) && !r.Info.Interrupted {
+			if !s.endedByLimit() && !r.Info.Interrupted {
 				assumed.ExplainShortfall(r.Summary)
 			}
 		}
@@ -243,7 +254,7 @@ func (s *Simulation) Run(ctx context.Context) (r *Result, err error) {
 			s.measureInStep(ctx, r.Summary)
 		}
 		hasVerdict := !r.Info.Interrupted
-		if s.options.CapacityCheck != 0 && hasVerdict {
+		if hasVerdict && s.hasLastingRate() {
 			if failure := s.checkCapacity(ctx, r.Summary); failure != nil && ctx.Err() != nil {
 				hasVerdict = false // the figures of the finished run are kept
 			} else {
@@ -252,7 +263,7 @@ func (s *Simulation) Run(ctx context.Context) (r *Result, err error) {
 		}
 		s.expect(ctx, r)
 		if hasVerdict {
-			r.Summary.Meets = meets(r.Summary, s.plan.SLA)
+			slo.Record(r.Summary)
 		}
 	}
 	return r, err

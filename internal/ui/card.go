@@ -73,7 +73,7 @@ func (u *setup) result(q *question) g.Node {
 		h.Div(h.Class("figures"), u.capacity(q), cost(p)), u.tokens(p), u.reversals(q),
 		g.Iff(style == bad && p.Attainment != nil, func() g.Node {
 			share := human.Attainment(*p.Attainment) + " of the requests are fast enough."
-			if u.findings.Of(metrics.Caution).Has("overload") {
+			if p.Overloaded {
 				return paragraph("Your load overloads this fleet. At first, " + share)
 			}
 			return paragraph("At your load, " + share)

@@ -241,9 +241,6 @@ func (o *outcome) setbacks() (nodes g.Group) {
 func (w *winner) detail() string {
 	r := &w.search.found
 	detail := r.Best.System + "."
-	if w.added > 0 {
-		return "The search found " + detail + " Its card needs " + human.Plural(w.added, "more replica") + "."
-	}
 	if w.knee != nil && w.knee.Meets != nil {
 		detail += " It can take " + w.asked.loadText(*w.knee.Meets) + "."
 	}

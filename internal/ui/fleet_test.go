@@ -40,7 +40,6 @@ func TestTheCheapestFleetIsTheCheapestThatACardAccepts(t *testing.T) {
 		{"a dearer winner", map[string]string{"--instances=3": swept(6, true)}, "4 GPUs for $10.00 an hour That is setup A", 0},
 		{"the card itself", nil, "That is setup A. Three.", 0},
 		{"a rejected winner", map[string]string{"--tp=2": swept(3, false)}, "That is setup A. A search found Three, but its card does not confirm", 0},
-		{"a winner that is too small", map[string]string{"--instances=3": swept(2, false), "--instances=4": swept(3, true)}, "needs 1 more replica", 1},
 		{"nothing passes", map[string]string{"sweep": swept(3, false)}, "No fleet was found", 0},
 	} {
 		got := open(t, searching(threeReplicas, c.cards)).post("/fleet")["fleet"]

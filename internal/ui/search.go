@@ -18,9 +18,6 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// maxAddedReplicas bounds what a winner gets if its card, which tests it in another way, rejects it.
-const maxAddedReplicas = 2
-
 var (
 	// keptFields are those of a setup that the search for a fleet keeps. It chooses the others.
 	keptFields = []field{engineField, versionField, weightsField, cacheField, contextField, ropeField, seqsField, memoryField, workloadField}
@@ -173,32 +170,24 @@ type winner struct {
 	search *search
 	card   values
 	asked  *question // with that card
-	added  int       // replicas beyond those that the search has found
 }
 
-// confirm runs the card of a search's best fleet, and adds replicas while that misses the SLO.
+// confirm runs the card of a search's best fleet.
 func (s *Server) confirm(ctx context.Context, one *search) *winner {
 	x := one.from.nextLetter()
 	w := &winner{search: one, card: s.cardOf(one, one.found.Best)}
-	for {
-		v := maps.Clone(one.from.values)
-		maps.Copy(v, w.card)
-		v.set(lineField.of(x), one.from.line(one.letter))
-		q, refused := s.read(ctx, v)
-		if refused != nil {
-			w.setup = &setup{letter: x, refusal: refused}
-			return w
-		}
-		q.rebuilt = one.from.rebuilt
-		w.asked = q
-		w.setup = s.simulate(ctx, q, x)
-		replicas := toNumber(q.get(instancesField.of(x)))
-		if w.meets() || !w.ran() || replicas == 0 || w.added == maxAddedReplicas {
-			return w
-		}
-		w.added++
-		w.card.set(instancesField.of(x), decimal(replicas+1))
+	v := maps.Clone(one.from.values)
+	maps.Copy(v, w.card)
+	v.set(lineField.of(x), one.from.line(one.letter))
+	q, refused := s.read(ctx, v)
+	if refused != nil {
+		w.setup = &setup{letter: x, refusal: refused}
+		return w
 	}
+	q.rebuilt = one.from.rebuilt
+	w.asked = q
+	w.setup = s.simulate(ctx, q, x)
+	return w
 }
 
 // simulate returns the result of a card. Its command is that of [Server.answer], so they share the cache.

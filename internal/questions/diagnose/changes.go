@@ -10,6 +10,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -32,6 +33,7 @@ type Change struct {
 	candidate // as it was proposed, before any repair
 	point     *sweep.Point
 	tried     bool
+	verdict   slo.Verdict
 }
 
 // tryChanges tries each single change. If none meets the target, it tries pairs of the best.
@@ -54,7 +56,7 @@ func (d *diagnoser) tryChanges(ctx context.Context) (err error) {
 		d.note("Priority scheduling may help without more GPUs. To have it tried, give the requests a priority: a log needs a column of that name.")
 	}
 	lacksSLO := d.options.setup != nil && !d.options.setup.hasSLO
-	if err != nil || lacksSLO || len(d.Changes) == 0 || d.Changes[0].Meets {
+	if err != nil || lacksSLO || len(d.Changes) == 0 || !d.Changes[0].verdict.Misses() {
 		return err
 	}
 	pairs := d.deployable(d.pairs())
@@ -254,11 +256,8 @@ func (d *diagnoser) try(ctx context.Context, changes []*Change, earlier int) err
 		}
 	}
 	progress()
-	saturated := *cmp.Or(d.run.Summary.Saturation.State, new(false))
 	return d.lab.Runner.Each(ctx, len(changes), func(ctx context.Context, i int) error {
-		p := *changes[i].point
-		p.Steady = saturated && p.Plan.HasSteadyRate()
-		t, err := d.lab.Run(ctx, &p, false)
+		t, err := d.lab.Run(ctx, changes[i].point, false)
 		if err != nil {
 			return err
 		}
@@ -283,7 +282,8 @@ func (c *Change) record(t *study.Trial, target *study.Target) {
 	c.USDPerHour = t.USDPerHour
 	c.Attainment = *t.Attainment
 	c.Lowest = *cmp.Or(t.Lowest, t.Attainment)
-	c.Meets = t.Meets(target)
+	c.verdict = t.Verdict(target)
+	c.Meets = c.verdict == slo.Met
 }
 
 // ranked returns the changes that were tried, the best first. Those that meet the target come first, the fewest

@@ -15,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/questions/trial"
 	"github.com/reprise-sim/reprise/internal/results/misses"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
@@ -45,6 +46,7 @@ type Diagnosis struct {
 	*misses.Explanation
 	Target     *metrics.SLA `json:"sla"`
 	Attain     float64      `json:"attain"`
+	Meets      *bool        `json:"meets"` // nil without an SLO, or if the run does not tell
 	GPUs       *float64     `json:"gpus"`
 	USDPerHour *float64     `json:"usd_per_hour"`
 
@@ -108,11 +110,29 @@ func Run(ctx context.Context, dir string, o Options) (*Diagnosis, error) {
 		err = d.tryChanges(ctx)
 		d.preferSameGPUs()
 	}
+	d.judge()
 	d.Interrupted = ctx.Err() != nil
 	if d.Interrupted && errors.Is(err, context.Canceled) {
 		err = nil
 	}
 	return d.Diagnosis, err
+}
+
+// judge gives the verdict on an SLO of the user, and opens with its reason.
+func (d *diagnoser) judge() {
+	if s := d.options.setup; d.run.Assumed() || s != nil && !s.hasSLO {
+		return
+	}
+	facts := slo.Of(&d.run.Summary)
+	facts.Lowest = *cmp.Or(d.Lowest, d.Attainment, new(math.NaN()))
+	verdict := facts.Judge(d.Attain)
+	if isPartial := d.run.Unjudged() > 0 || d.run.Info.Interrupted; !isPartial {
+		d.Meets = verdict.Meets()
+	}
+	if verdict.Misses() && d.Missed == 0 && d.Measured > 0 {
+		d.Text = "The latencies of this run are within their limits."
+	}
+	d.Text = human.Join(" ", human.Sentence(verdict.Reason()), d.Text)
 }
 
 // preferSameGPUs opens with a change that passes on the run's GPUs, if the cause would suggest buying more.
@@ -184,11 +204,8 @@ func (d *diagnoser) findCause(ctx context.Context) error {
 	return nil
 }
 
-// noteState adds the notes that qualify the verdict, such as a queue that keeps growing.
+// noteState adds the notes that qualify the verdict.
 func (d *diagnoser) noteState() {
-	if state := d.run.Summary.Saturation.State; state != nil && *state {
-		d.note("The queue keeps growing, so a longer trace would attain less.")
-	}
 	target := study.Target{Attain: d.Attain}
 	if d.Cause != nil && target.Reaches(*d.Attainment) && !d.run.Assumed() && d.Target.OwnTargets() == nil {
 		d.note("The run attains %s, and the SLO asks for %.6g %%.", human.Attainment(*d.Attainment), 100*d.Attain)

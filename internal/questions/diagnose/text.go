@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/results/misses"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
@@ -83,11 +84,13 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 		meets := "no"
 		if c.Meets {
 			meets = "yes"
+		} else if c.verdict == slo.Unreached {
+			meets = "unreached"
 		}
 		t.Rows = append(t.Rows, Row{c, append(cells, fmt.Sprintf("%.1f %%", human.Attained(c.Lowest)), meets)})
 	}
-	if slices.ContainsFunc(changes, func(c *Change) bool { return !c.Meets && c.Lowest >= d.Attain }) {
-		t.Notes = append(t.Notes, "A change also misses if its queue keeps growing.")
+	if slices.ContainsFunc(changes, func(c *Change) bool { return !c.Meets && c.verdict != slo.Unreached && c.Lowest >= d.Attain }) {
+		t.Notes = append(t.Notes, "A change also misses if the fleet cannot keep up with the load.")
 	}
 	return t
 }
@@ -97,7 +100,7 @@ func (d *Diagnosis) table(heading string, changes []*Change) Table {
 func (d *Diagnosis) Advice(dir string) (text, command string) {
 	inputs := servercmd.Quote(dir) + d.inputFlags
 	search := "reprise recommend " + inputs + d.attainFlag
-	best := slices.IndexFunc(slices.Concat(d.Changes, d.Pairs), func(c *Change) bool { return c.Meets })
+	best := slices.IndexFunc(slices.Concat(d.Changes, d.Pairs), func(c *Change) bool { return c.Meets || c.verdict == slo.Unreached })
 	switch {
 	case len(d.Changes) == 0 || d.Interrupted || dir == "":
 		return "", ""

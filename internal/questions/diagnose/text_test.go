@@ -41,7 +41,7 @@ func TestTablesShowThreeHelpfulChangesAndTwoBetterPairs(t *testing.T) {
 		"a[]xy[]": {[]*Change{short("a", 0.6)}, []*Change{short("x", 0.7), short("y", 0.62), short("z", 0.62)}},
 		"b[]x[]":  {[]*Change{short("b", 0.6)}, []*Change{short("x", 0.61), short("y", 0.609)}},
 		"c[]x[]":  {[]*Change{short("c", 0.6)}, []*Change{meets("x"), short("y", 0.7)}},
-		"d[A change also misses if its queue keeps growing.]": {changes: []*Change{short("d", 0.75)}},
+		"d[A change also misses if the fleet cannot keep up with the load.]": {changes: []*Change{short("d", 0.75)}},
 	} {
 		d := halfMissed(c.changes...)
 		d.Pairs = c.pairs

@@ -121,7 +121,7 @@ func (s *Study) describe(ctx context.Context, sel *search.Selection, best *searc
 		a.Comparisons = sel.Comparisons()
 	}
 	steps := []step{func(ctx context.Context) (metrics.Findings, error) {
-		return baseline(sweep.For(ctx, study.OfBaseline), sel.Space(), a)
+		return baseline(sweep.For(ctx, study.OfBaseline), sel.Space(), sel, a)
 	}}
 	if leversMayHelp := !isVoid || a.Refuted(); leversMayHelp && !a.Search.Brief {
 		steps = append(steps, func(ctx context.Context) (_ metrics.Findings, err error) {

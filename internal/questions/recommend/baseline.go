@@ -24,7 +24,7 @@ import (
 var ofToday = []string{"would_not_start", "log_differs", "times_in_doubt", "deployment_reading", "instant_startup"}
 
 // baseline runs the configuration as it was given, if it says how many instances there are.
-func baseline(ctx context.Context, sp *space.Space, a *Answer) (found metrics.Findings, err error) {
+func baseline(ctx context.Context, sp *space.Space, sel *search.Selection, a *Answer) (found metrics.Findings, err error) {
 	s := sp.Scope()
 	if !slices.ContainsFunc(s.Base.Leaves(), func(l keys.Leaf) bool { return space.IsCount(l.Path) && string(l.Value) != "null" }) {
 		return nil, nil
@@ -47,8 +47,10 @@ func baseline(ctx context.Context, sp *space.Space, a *Answer) (found metrics.Fi
 		return found, nil
 	}
 	o.Base = o.Point.Base
-	o.Passed = o.Meets(&s.Lab.Target)
-	a.Baseline = search.FleetOf(s, o)
+	a.Baseline, err = sel.Judged(ctx, o)
+	if err != nil {
+		return nil, err
+	}
 	a.Baseline.Unscaled = lacksAutoscaler(s.Base, o.Point.Plan)
 	for _, l := range today.Leaves() {
 		common := strings.TrimPrefix(strings.TrimPrefix(l.Path, space.PrefillSection+"."), space.DecodeSection+".")

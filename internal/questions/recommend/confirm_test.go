@@ -27,7 +27,7 @@ func TestAFleetThatPassesOnlyBecauseTheTraceEndsIsReplaced(t *testing.T) {
 	a := overloaded(t)
 	_, got := a.answer(t)
 	c := got.Confirmation
-	if got.Best.GPUs != 2 || !c.Holds || c.SpanMs != 1200e3 || c.Replaced == nil || c.Replaced.GPUs != 1 || !c.Replaced.Meets || got.Search.Proven {
+	if got.Best.GPUs != 2 || !c.Holds || c.SpanMs != 1200e3 || c.Replaced == nil || c.Replaced.GPUs != 1 || c.Replaced.Meets || got.Search.Proven {
 		t.Fatalf("best %+v, confirmation %+v", got.Best, c)
 	}
 	if got.OneFewer.Meets || got.Comparisons[0].Fleet.GPUs != 2 {

@@ -72,7 +72,7 @@ func (s *Study) sizeFairly(ctx context.Context) (*Answer, error) {
 	if ranked.Best != nil {
 		won := ranked.best.Plan.Pools
 		if !hasCovered(won) {
-			_, err := baseline(ctx, whole, ranked) // today's fleet may be the measured one
+			_, err := baseline(ctx, whole, s.current, ranked) // today's fleet may be the measured one
 			return ranked, err
 		}
 		s.only = func(h *space.Shape) bool { return slices.EqualFunc(h.Pools(), won, sameServers) }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"math"
 
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/workload"
@@ -85,7 +86,7 @@ func (l *Lab) tellCandidate(ctx context.Context, p *Point, t *study.Trial) {
 	default:
 		row.Purpose = cmp.Or(row.Purpose, study.Searching)
 	}
-	if t.Findings().Has("would_not_start") {
+	if t.Verdict(&l.Target) == slo.NoStart {
 		row.Trial = new(*t)
 		row.Reason = study.WouldNotStart
 	}

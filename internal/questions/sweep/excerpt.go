@@ -39,6 +39,9 @@ func (l *Lab) Thinning(t trace.Trace, c *config.Config) int {
 		calls = float64(*cmp.Or(limits.Requests, new(0)))
 		limits.Requests = nil
 	}
+	if n := limits.Requests; n != nil && !assumed.IsJob(&a) && float64(*n) >= float64(r.Calls)*math.Ceil(*cmp.Or(a.Scale, new(1.0))) {
+		limits.Requests = nil // it is never reached
+	}
 	isWhole := limits == workload.Limits{} && c.Metrics == metrics.Window{} && a.Profile == nil
 	isOpenLoop := a.Mode == workload.ModeTrace && a.Users == nil && !a.Capped()
 	spanMs := (r.LastMs - r.FirstMs) / a.Speedup

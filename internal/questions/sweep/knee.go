@@ -3,6 +3,7 @@ package sweep
 import (
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -15,14 +16,23 @@ func unreached(axes []string, t *study.Trial) bool {
 	if t.Status != study.OK || t.Load == nil {
 		return false
 	}
-	if held := t.Load.HeldTasks; held != nil && slices.Contains(axes, Concurrency) {
-		return *held == 0 // slots that cap a rate are full only if arrivals wait
-	}
-	if slices.ContainsFunc(axes, IsLoad) {
-		return !t.Reached()
-	}
-	found := t.Findings()
-	return found.Has("load_not_reached") || found.Has("not_steady")
+	return slo.OfFindings(t.Findings()...).Unreached || slices.ContainsFunc(axes, IsLoad) && !t.Reached()
+}
+
+// variesCap reports whether the load of a series is a number of slots that cap drawn arrivals.
+func variesCap(axes []string, r *study.Row) bool {
+	return len(axes) > 0 && axes[len(axes)-1] == Concurrency && r.Load != nil && r.Load.HeldTasks != nil
+}
+
+// hasIdleSlots reports whether no arrival waited for such a cap. The row then has a verdict, but is no knee.
+func hasIdleSlots(axes []string, r *study.Row) bool {
+	return variesCap(axes, r) && *r.Load.HeldTasks == 0
+}
+
+// lacksSlots reports whether a row misses only by the wait for such a cap, so that a higher one may pass.
+func lacksSlots(axes []string, r *study.Row, target *study.Target) bool {
+	f := r.Facts(target)
+	return variesCap(axes, r) && *r.Load.HeldTasks > 0 && f.Overloaded && target.Reaches(f.Lowest)
 }
 
 // knees returns the knee of each series: the rows that differ only in the last axis. It also checks their ranges.
@@ -71,11 +81,13 @@ func kneeOf(axes []string, rows []study.Row, target *study.Target) (knee study.K
 	})
 	sortByLoad(series)
 	hasLonger := slices.ContainsFunc(series, func(r study.Row) bool { return r.Longer })
+	passes := func(r study.Row) bool { return r.Meets(target) }
 	for i := range series {
 		switch row := &series[i]; {
 		case row.Reason == study.WouldNotStart:
 			return study.Knee{WouldNotStart: true}
-		case row.Unreached && !row.MissesAnyway(target):
+		case knee.Meets == nil && lacksSlots(axes, row, target) && slices.ContainsFunc(series[i:], passes):
+		case (row.Unreached || hasIdleSlots(axes, row)) && !row.MissesAnyway(target):
 			knee.Unreached = new(row.AtLoad)
 			return knee
 		case !row.Meets(target):
@@ -98,15 +110,14 @@ func isTooHigh(r *study.Row, target *study.Target) bool {
 }
 
 // rowFindings returns the findings of a row. Its run did not know the share that the target asks for,
-// nor that its load is compared with others. Overload is left out where the row's figures show it.
+// nor that its load is compared with others. A peak that has passed is left out, and so is the growing queue
+// at a load that a search has chosen in order to find the limit.
 func rowFindings(r *study.Row, target *study.Target) metrics.Findings {
-	found := slices.DeleteFunc(r.Findings(), func(f metrics.Finding) bool { return f.Code == "common_start" || f.Code == "overload" })
-	if r.Queue != nil && !r.Saturated {
+	isProbe := r.Purpose != study.Given && r.Saturated
+	overloaded := r.Facts(target).Overloaded && !isProbe
+	found := slices.DeleteFunc(r.Findings(), func(f metrics.Finding) bool { return f.Code == "common_start" || f.Code == "overload" && !overloaded })
+	if overloaded && r.Queue != nil && !found.Has("overload") { // a run without an SLO does not judge its own queue
 		found.Add("overload", "%v", r.Queue)
-	}
-	isGivenRate := r.Purpose == study.Given && r.Load != nil && r.Load.Assumed != nil && r.Load.Rate != nil
-	if attains := r.Lowest != nil && target.Reaches(*r.Lowest); isGivenRate && attains && r.Saturated {
-		found.Add("overload", "The fleet cannot keep this rate up, so it misses the SLO although enough requests of this short run are in time: add instances or lower the load.")
 	}
 	if r.FailsByStart(target) {
 		found.Join(r.Load.Start.Finding())
@@ -123,13 +134,9 @@ func rowFindings(r *study.Row, target *study.Target) metrics.Findings {
 
 // Shortfall returns why a trial did not reach its load: its own findings, or else a new one.
 func Shortfall(t *study.Trial) metrics.Findings {
-	found := slices.DeleteFunc(t.Findings(), func(f metrics.Finding) bool {
-		return !slices.Contains([]string{"load_not_reached", "not_steady", "concurrency_cap", "empty_window"}, f.Code)
-	})
+	found := slices.DeleteFunc(t.Findings(), func(f metrics.Finding) bool { return !slo.OfFindings(f).Unreached && f.Code != "empty_window" })
 	switch l := t.Load; {
 	case len(found) > 0:
-	case l.HeldTasks != nil:
-		found.Add("load_not_reached", "No arrival waited for one of the %d slots, so they were not the load: leave out --rate to keep them busy.", *l.Concurrency)
 	case l.SpanS == 0:
 		found.Add("load_not_reached", "No %s of the trace starts later than the first, so it is one batch and not a steady load: %s.", human.Task(l.SingleCalls),
 			advice.On("arrival.users", "ask for a steady population with --users N"))

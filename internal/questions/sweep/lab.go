@@ -58,8 +58,8 @@ type Point struct {
 	Margin bool `json:",omitzero"`
 	// Longer is set if its traffic is a [Repetition], which stands for a load that never ends.
 	Longer bool `json:",omitzero"`
-	// Steady is set if it gets a verdict on a steady rate without a longer run, by [run.IfCrowded].
-	Steady bool `json:",omitzero"`
+	// Inner is set if it skips the check of its rate against the capacity. See [Point.asInner].
+	Inner bool `json:",omitzero"`
 	// NoGaps is set if its summary needs no inter-token latencies.
 	NoGaps bool `json:",omitzero"`
 
@@ -98,6 +98,9 @@ func (l *Lab) Point(b *config.Base) (*Point, error) {
 	return l.Point(b)
 }
 
+// asInner makes a point an inner trial of a search. Without a rate that changes nothing, so its digest stays.
+func (p *Point) asInner() { p.Inner = p.Plan.Arrival.Rate != nil && !p.Longer }
+
 // Check builds the point's simulation without running it. An error means that it cannot run on the trace.
 func (p *Point) Check() error {
 	s, err := run.New(p.Plan, p.trace, run.Options{Workers: 1})
@@ -118,7 +121,6 @@ func (l *Lab) Run(ctx context.Context, p *Point, abort bool) (*study.Trial, erro
 // RunToday returns the trial of the fleet that wrote the trace, with the log's own attainment if that is known.
 func (l *Lab) RunToday(ctx context.Context, p *Point) (*study.Trial, error) {
 	p.Today = p.Plan.Assumed == nil && measured.Comparable(p.trace, p.Plan.Arrival)
-	p.Steady = p.Plan.HasSteadyRate()
 	return l.Run(ctx, p, false)
 }
 
@@ -132,8 +134,8 @@ func (l *Lab) runBy(ctx context.Context, outcome func(context.Context, trial.Spe
 		NoGaps: p.NoGaps, Explain: func(err error) string { return Reason(p.resolved.Explain(err)) }}
 	if p.Longer {
 		spec.CapacityCheck = run.IfBusy
-	} else if p.Steady {
-		spec.CapacityCheck = run.IfCrowded
+	} else if p.Inner {
+		spec.CapacityCheck = run.Never
 	}
 	return outcome(ctx, spec)
 }

@@ -218,10 +218,10 @@ func climb(axes []string, first, missed float64, target *study.Target, try func(
 		if err != nil || row.Status != study.OK || row.Undecided() || row.Reason == study.WouldNotStart {
 			return Unknown, err
 		}
-		if row.Meets(target) && unreached(axes, row.Trial) {
+		if row.Meets(target) && (unreached(axes, row.Trial) || hasIdleSlots(axes, &row)) {
 			return Unknown, nil
 		}
-		return VerdictOf(row.Meets(target) && load < missed), nil
+		return VerdictOf(row.Meets(target) && load < missed || lacksSlots(axes, &row, target)), nil
 	})
 	sortByLoad(rows)
 	return rows, err

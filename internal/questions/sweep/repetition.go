@@ -166,8 +166,10 @@ func (r Repetition) Scaled(factor float64) Repetition {
 // Exempts reports whether a trial on the given traffic has shown that no queue outlasts its busiest period. That
 // is so if the trace spans over an hour, its calls arrive by the clock, and the fleet has caught up as
 // [study.Trial.Drained] describes. A log of several hours with more calls than copies may have is its own longer run.
+// A drawn rate of single calls is never exempt, because its longer run checks it against the capacity.
 func (r Repetition) Exempts(t *study.Trial) bool {
 	const hourMs = 3600e3
 	isLonger := t.Calls > mostCalls && t.SpanMs > LeastCopies*max(hourMs, t.SettledMs())
-	return (t.Drained || isLonger) && t.SpanMs > hourMs && t.Reached() && r.Clocked
+	isRate := t.Load != nil && t.Load.Rate != nil && t.Load.SingleCalls
+	return (t.Drained || isLonger) && t.SpanMs > hourMs && t.Reached() && r.Clocked && !isRate
 }

@@ -42,7 +42,9 @@ func (s *series) run(ctx context.Context, load float64, purpose study.Purpose, r
 }
 
 // holds reports whether a row has had its load and meets the target.
-func (s *series) holds(row *study.Row) bool { return row.Meets(&s.lab.Target) && !row.Unreached }
+func (s *series) holds(row *study.Row) bool {
+	return row.Meets(&s.lab.Target) && !row.Unreached && !hasIdleSlots(s.grid.Names(), row)
+}
 
 // runAll runs the series, and then the slower one if the lab asks for that.
 func (s *series) runAll(ctx context.Context) error {
@@ -67,7 +69,7 @@ func (s *series) search(ctx context.Context) error {
 			return err
 		}
 		s.rows = append(s.rows, row)
-		if isTooHigh(&row, &s.lab.Target) {
+		if isTooHigh(&row, &s.lab.Target) && !lacksSlots(s.grid.Names(), &row, &s.lab.Target) {
 			missed = min(missed, load)
 		}
 	}
@@ -202,6 +204,7 @@ func (s *series) tryOpposites(ctx context.Context, p *Point, held float64, longe
 			if err != nil {
 				return Refusal(err), nil
 			}
+			p.asInner()
 			t, err := s.lab.runBy(ctx, s.lab.Runner.Outcome, p, true)
 			if err == nil {
 				s.lab.tellCandidate(ctx, p, t)

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/questions/trial"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
@@ -131,14 +132,16 @@ func (l *Lab) row(ctx context.Context, base *config.Base, g Grid, choice []int, 
 		return row, nil
 	}
 	p.Margin = a.margin
-	p.Steady = a.purpose == study.Given && !p.Longer && p.Plan.HasSteadyRate()
+	if a.purpose != study.Given {
+		p.asInner()
+	}
 	row.Trial, err = l.runBy(ctx, l.Runner.Outcome, p, false)
 	switch {
 	case errors.Is(err, context.Canceled):
 		return row, err
 	case err != nil:
 		return row, fmt.Errorf("with %s: %w", describe(g.Names(), row.Labels), err)
-	case row.Findings().Has("would_not_start"):
+	case row.Verdict(&l.Target) == slo.NoStart:
 		row.Reason = study.WouldNotStart
 	}
 	row.Unreached = unreached(g.Names(), row.Trial)
@@ -196,6 +199,9 @@ func Conclude(axes []string, rows []study.Row, target study.Target) *study.Sweep
 		s.Points = points(&s.Rows, false)
 	}
 	s.Findings = gather(&s.Rows)
+	if i := slices.IndexFunc(rows, func(r study.Row) bool { return hasIdleSlots(axes, &r) }); i >= 0 {
+		s.Findings.AddAtMost(metrics.Caution, "load_not_reached", "No arrival waited for one of the %d slots, so they were not the load: leave out --rate to keep them busy.", *rows[i].Load.Concurrency)
+	}
 	var pools []metrics.Deployment
 	for i := range rows {
 		pools = append(pools, rows[i].Deployments()...)
@@ -319,7 +325,7 @@ func Rising(g Grid, target study.Target, try func(label string) (*study.Trial, e
 		switch {
 		case err != nil:
 			row.Trial = &study.Trial{Status: study.Skipped, Reason: "the sweep ended early"}
-		case row.Meets(&target):
+		case row.Meets(&target), lacksSlots(g.Names(), row, &target):
 			failures = 0
 		default:
 			failures++

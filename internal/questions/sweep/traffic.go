@@ -27,6 +27,7 @@ func (t Traffic) Run(ctx context.Context, l *Lab, b *config.Base, abort bool) (*
 	}
 	p.Variation.AnswerTokens = t.AnswerTokens
 	p.NoGaps = t.NoGaps
+	p.asInner()
 	result, err := l.RunExcerpt(ctx, p, t.Every, abort)
 	return result, p, err
 }

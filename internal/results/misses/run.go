@@ -106,8 +106,12 @@ func Read(dir string, target *metrics.SLA) (*Run, error) {
 			r.Target.E2EMs, r.tail = tailOf(times.E2E, "E2E")
 		}
 	}
-	if err := r.readCalls(); err != nil {
+	var queues metrics.Queues
+	if err := r.readCalls(&queues); err != nil {
 		return nil, err
+	}
+	if target != nil && !r.Logged() {
+		queues.Restate(&r.Summary)
 	}
 	r.faults, err = readFaults(dir)
 	return r, err
@@ -139,7 +143,7 @@ func (r *Run) measurement() metrics.Measurement {
 	return s.Accounting.WholeRun(-1, s.DurationMs, s.Tasks != nil && s.Tasks.Profile != nil)
 }
 
-func (r *Run) readCalls() error {
+func (r *Run) readCalls(queues *metrics.Queues) error {
 	rows, err := r.Requests()
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%s: no %s: want a run with output.per_request: true\nTo repeat this one with it: reprise simulate %s --set output.per_request=true --out DIR",
@@ -164,6 +168,9 @@ func (r *Run) readCalls() error {
 		}
 		if byClass[row.Class] == nil {
 			byClass[row.Class] = new(r.Target.For(row.Class))
+		}
+		if window.Contains(row.EndMs) {
+			queues.Add(0, &row.Row, r.Target)
 		}
 		c := r.newCall(&row)
 		c.targets = byClass[row.Class]

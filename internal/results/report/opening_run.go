@@ -10,6 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -188,25 +189,21 @@ func (r *run) judged() string {
 // required words the share of the requests that must meet the bounds.
 func (r *run) required() string { return fmt.Sprintf("%.6g %%", 100*r.target.Attain) }
 
-// meets judges a run as a sweep judges a trial.
-func (r *run) meets() bool { return r.attains() && !r.fellShort() }
-
-// fellShort reports whether the run did not have the load that it was given.
-func (r *run) fellShort() bool {
-	found := r.Findings()
-	return found.Has("load_not_reached") || found.Has("not_steady")
-}
-
-// attains reports whether the load that ran met the target.
-func (r *run) attains() bool {
-	lowest := r.attainment()
-	if r.Targets().OwnTargets() != nil {
-		_, lowest = r.weakestClass()
+// verdict judges the stored summary. One that cannot be read has measured nothing.
+func (r *run) verdict() slo.Verdict {
+	var s metrics.Summary
+	if json.Unmarshal([]byte(r.Summary.Raw), &s) != nil {
+		return slo.Unmeasured
 	}
-	return r.target.Reaches(lowest) && !r.saturated() && !r.Summary.Get(summarykey.StandingQueue).Exists()
+	return slo.Of(&s).Judge(r.target.Attain)
 }
 
-// answer judges the run. diagnosed reports that a [Why] follows, which has the state of the queue.
+func (r *run) meets() bool { return r.verdict() == slo.Met }
+
+// missed reports whether the run has an attainment, and misses its SLO.
+func (r *run) missed() bool { return r.verdict().Misses() && !math.IsNaN(r.attainment()) }
+
+// answer judges the run. diagnosed reports that a [Why] follows, which opens with the reason.
 func (r *run) answer(diagnosed bool) (a page.Answer) {
 	share := r.attainment()
 	lost := float64(r.Measured().Lost)
@@ -217,7 +214,7 @@ func (r *run) answer(diagnosed bool) (a page.Answer) {
 		a = page.Answer{Headline: "SLO met in the simulation, but missed in your log"}
 	case r.meets():
 		a = page.Answer{Headline: "SLO met", Style: page.Good}
-	case r.attains():
+	case r.verdict() == slo.Unreached:
 		a = page.Answer{Headline: "SLO met, but the load was not reached", Style: page.Bad}
 	case !math.IsNaN(share):
 		a = page.Answer{Headline: "SLO missed", Style: page.Bad}
@@ -231,6 +228,9 @@ func (r *run) answer(diagnosed bool) (a page.Answer) {
 		a = page.Answer{Headline: "No SLO was set"}
 	}
 	var text []string
+	if r.missed() && r.verdict() != slo.TooSlow && !diagnosed {
+		text = append(text, human.Sentence(r.verdict().Reason()))
+	}
 	if !math.IsNaN(share) {
 		text = append(text, fmt.Sprintf("%s of the %s stayed within %s.", page.Attained(&share), r.judged(), targets))
 		if class, lowest := r.weakestClass(); class != "" {
@@ -241,7 +241,7 @@ func (r *run) answer(diagnosed bool) (a page.Answer) {
 			text = append(text, fmt.Sprintf("By its own times, your log attains %s%s.", page.Attained(&logged), human.InClass(r.Summary.Get(summarykey.LoggedAttainmentClass).Str)))
 		}
 	}
-	if r.saturated() && !diagnosed && !r.Findings().Has("saturated") {
+	if r.saturated() && !r.missed() && !r.Findings().Has("saturated") {
 		text = append(text, "The queue keeps growing.")
 	}
 	if lost > 0 {

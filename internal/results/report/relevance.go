@@ -45,7 +45,7 @@ func (rep *Report) bearingOnVerdict() map[string]float64 {
 	weights := map[string]float64{}
 	raise := func(key string, weight float64) { weights[key] = max(weights[key], weight) }
 	for _, r := range rep.runs {
-		missed := !math.IsNaN(r.attainment()) && !r.attains()
+		missed := r.missed()
 		above := map[*compare.Latency]float64{}
 		for _, l := range rep.judgedLatencies() {
 			above[l] = r.shareAbove(l)

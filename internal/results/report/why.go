@@ -30,7 +30,7 @@ type Change struct {
 
 // Missed returns the report's only run if that missed its target, or else nil.
 func (rep *Report) Missed() *runs.Run {
-	if r := rep.runs[0]; !rep.several() && r.attainment() >= 0 && !r.attains() {
+	if r := rep.runs[0]; !rep.several() && r.missed() {
 		return r.Run
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -38,6 +39,7 @@ type Point struct {
 	Reason  string   `json:"reason,omitempty"`
 	// Meets is nil for a trial that is refused, or that has not missed the target but did not reach its load.
 	Meets      *bool    `json:"meets"`
+	Overloaded bool     `json:"overloaded,omitempty"` // it misses at any attainment
 	Attainment *float64 `json:"attainment"`
 	Latency
 	GPUs          *float64          `json:"gpus"`
@@ -61,7 +63,8 @@ func (r *Row) Point(target *Target) Point {
 	}
 	return Point{
 		Purpose: r.Purpose, Status: r.Status, Reason: r.Reason, Meets: r.verdict(target), Attainment: r.Attainment, Latency: r.LatencyAt(target),
-		GPUs: r.GPUs, USDPerHour: r.USDPerHour, USDPerMillion: usdPerMillion, OutputPerS: Known(rate), Expected: r.Expected(), Job: job,
+		Overloaded: r.Verdict(target) == slo.Overloaded,
+		GPUs:       r.GPUs, USDPerHour: r.USDPerHour, USDPerMillion: usdPerMillion, OutputPerS: Known(rate), Expected: r.Expected(), Job: job,
 	}
 }
 

@@ -78,6 +78,9 @@ type Fleet struct {
 
 	Expected *metrics.Expected `json:"expected,omitempty"`
 
+	// Reason says why the fleet does not meet the SLO, unless its attainment alone does.
+	Reason string `json:"reason,omitempty"`
+
 	// Estimated reports that the figures are those of an excerpt of the traffic, or of a part of the fleet.
 	Estimated bool `json:"estimated,omitempty"`
 

@@ -96,16 +96,14 @@ type Row struct {
 // WouldNotStart is the reason in the row of a trial that ran, but whose servers would not start.
 const WouldNotStart = "would not start"
 
-// Meets is [Trial.Meets] for servers that start.
-func (r *Row) Meets(target *Target) bool { return r.Reason != WouldNotStart && r.Trial.Meets(target) }
-
 // verdict returns whether a row meets a target, which may be nil, or nil if its trial does not tell.
 func (r *Row) verdict(target *Target) *bool {
-	hasRun := r.Status == OK || r.Status == Aborted
-	if target == nil || !hasRun || r.Unreached && (r.Meets(target) || r.Undecided()) {
+	if target == nil {
 		return nil
 	}
-	return new(r.Meets(target))
+	f := r.Facts(target)
+	f.Unreached = f.Unreached || r.Unreached
+	return f.Judge(target.Attain).Meets()
 }
 
 // LongerColumn is true in the rows that have [Row].Longer. Results without such rows lack it.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -24,8 +25,7 @@ type Target struct {
 
 // Reaches reports whether an attainment is enough.
 func (t *Target) Reaches(attainment float64) bool {
-	const rounding = 1e-12
-	return attainment >= t.Attain-rounding
+	return slo.Facts{Lowest: attainment}.Judge(t.Attain) == slo.Met
 }
 
 // LowestOf says what an attainment below the mean can be that of, or returns "" if the mean decides.
@@ -123,17 +123,27 @@ type Misses struct {
 	Tasks        int64 `json:"tasks,omitempty"` // no calls, but the tasks that missed their bounds
 }
 
-// Meets reports whether the trial ran whole, reached the target, and had no growing or standing queue.
-// Without an SLA, it must instead have served every call.
-func (t *Trial) Meets(target *Target) bool {
-	if t.Status != OK || t.Saturated || t.Queue != nil {
-		return false
+// Facts returns what the verdict on a trial depends on. Without an SLA, it must have served every call.
+func (t *Trial) Facts(target *Target) slo.Facts {
+	f := slo.OfFindings(t.Findings()...)
+	f.Overloaded = t.Saturated || t.Queue != nil
+	f.Lowest = math.NaN()
+	switch lowest := cmp.Or(t.Lowest, t.Attainment); {
+	case t.Status == OK && lowest != nil:
+		f.Lowest = *lowest
+	case t.Status == Aborted, t.Misses.NotCompleted > 0:
+		f.Lowest = math.Inf(-1)
+	case t.Status == OK && target.SLA == nil:
+		f.Lowest = 1
 	}
-	if t.Lowest == nil {
-		return target.SLA == nil && t.Misses.NotCompleted == 0
-	}
-	return target.Reaches(*t.Lowest)
+	return f
 }
+
+// Verdict judges a trial.
+func (t *Trial) Verdict(target *Target) slo.Verdict { return t.Facts(target).Judge(target.Attain) }
+
+// Meets reports whether a search may go on with a trial. If it has lacked its load, a longer run decides.
+func (t *Trial) Meets(target *Target) bool { return t.Verdict(target) >= slo.Unreached }
 
 // Reached reports whether a trial that ran had the load that was asked for.
 func (t *Trial) Reached() bool { return t.Load == nil || t.Load.Reached }

@@ -3,6 +3,7 @@ package study
 import (
 	"cmp"
 
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -14,7 +15,7 @@ import (
 func (r *Recommendation) ApplyVerdict() {
 	var weighed metrics.Findings
 	for _, f := range r.Findings {
-		weighed.Join(f.AtMost(r.heaviest(f.Code)))
+		weighed.Join(f.AtMost(r.heaviest(slo.OfFindings(f))))
 	}
 	r.Findings = weighed
 	if r.Best == nil {
@@ -42,13 +43,12 @@ func (r *Recommendation) ApplyVerdict() {
 // Refuted reports whether the winner has failed on the traffic repeated, and no other fleet holds.
 func (r *Recommendation) Refuted() bool { return r.Confirmation != nil && !r.Confirmation.Holds }
 
-// heaviest returns the most that a finding can weigh in this recommendation.
-func (r *Recommendation) heaviest(code string) metrics.Weight {
-	isAboutLoad := code == "load_not_reached" || code == "not_steady"
+// heaviest returns the most that a finding can weigh in this recommendation, given what it states.
+func (r *Recommendation) heaviest(stated slo.Facts) metrics.Weight {
 	switch {
-	case code == "would_not_start" && r.Baseline != nil: // the search itself tries no such fleet
+	case stated.NoStart && r.Baseline != nil: // the search itself tries no such fleet
 		return metrics.Caution
-	case !isAboutLoad || r.Best == nil:
+	case !stated.Unreached || r.Best == nil:
 		return metrics.Void
 	case r.Best.Load == nil || r.Best.Load.Reached: // so it concerns a higher load, such as the margin's
 		return metrics.Caution

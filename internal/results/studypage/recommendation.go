@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
@@ -148,8 +149,8 @@ func verdict(f *study.Fleet, t *study.Target) string {
 		return text + " at that fixed size, without the autoscaler"
 	case f.Meets:
 		return text
-	case f.Saturated:
-		return text + " with a growing queue"
+	case f.Reason != "", f.Saturated: // results up to version 0.8.0 have no reason
+		return text + "; " + cmp.Or(f.Reason, slo.Overloaded.Reason())
 	}
 	return text + ", which misses the SLO"
 }
@@ -331,7 +332,7 @@ func maximized(r *study.Recommendation) string {
 
 // loadFellShort reports whether some run did not have the load that it was given.
 func loadFellShort(r *study.Recommendation) bool {
-	return r.Findings.Has("load_not_reached") || r.Findings.Has("not_steady") || r.Findings.Has("concurrency_cap")
+	return slo.OfFindings(r.Findings...).Unreached
 }
 
 // tokenCost gives the prices of a million tokens on the best fleet, or is "".

@@ -174,3 +174,14 @@ func InClass(name string) string {
 func Join(separator string, parts ...string) string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(parts), func(part string) bool { return part == "" }), separator)
 }
+
+// CannotKeepUp is the reason that every command gives for an overloaded fleet.
+const CannotKeepUp = "the fleet cannot keep up with this load, so it misses the SLO"
+
+// Sentence gives a clause a capital and a full stop. An empty one stays empty.
+func Sentence(clause string) string {
+	if clause == "" {
+		return ""
+	}
+	return strings.ToUpper(clause[:1]) + clause[1:] + "."
+}

@@ -29,6 +29,9 @@ const (
 	leastSlowCalls = leastCalls / 2
 )
 
+// LeastClosedCalls returns the fewest calls for which a closed loop is measured.
+func LeastClosedCalls(slots float64) int { return int(max(leastTurns*slots, leastSlowCalls)) }
+
 // usersWarmUpS is the warm-up that a population chooses for itself, which is one idle cap.
 const usersWarmUpS = 300
 
@@ -131,7 +134,7 @@ func fill(w *metrics.Window, conversationS, windowS float64) (endS float64) {
 // atRate is [Traffic.Load] for so many calls per second.
 func (t *Traffic) atRate(rate float64, a *workload.Settings, w *metrics.Window, seed uint64, whole bool) (trace.Trace, error) {
 	when := timing{pauses: !withoutPauses(a), untilMs: math.Inf(1)}
-	endS := fill(w, t.conversationS(a), math.Ceil(max(leastWindowS, leastCalls/rate)))
+	endS := t.fillAtRate(w, a, rate)
 	if calls := rate * endS; calls > mostCalls || endS*1000 > trace.MaxMs {
 		return nil, &setting.Error{Field: "arrival.rate", Value: *a.Rate, Want: fmt.Sprintf(
 			"a load of at most %d requests: %.6g a second for %s are %.0f; a part of the traffic on a part of the fleet gives the same answer",
@@ -145,10 +148,6 @@ func (t *Traffic) atRate(rate float64, a *workload.Settings, w *metrics.Window, 
 	process := a.DrawnArrivals()
 	process.Rate = new(float64(s.tasks) / endS)
 	a.Scale = new(1.0)
-	if a.Capped() { // the driver's own arrivals wait for the slots
-		a.Rate = process.Rate
-		return s.trace(when), nil
-	}
 	when.startsMs, err = s.starts(process, endS-*w.Seconds, endS, seed)
 	if err != nil {
 		return nil, invalid.In("arrival", err)
@@ -156,11 +155,20 @@ func (t *Traffic) atRate(rate float64, a *workload.Settings, w *metrics.Window, 
 	if !whole {
 		when.untilMs = 1000 * endS
 	}
+	if a.Capped() { // the rate tells the driver that these arrivals wait for the slots
+		a.Rate = process.Rate
+		return s.trace(when), nil
+	}
 	a.Process = ""
 	a.Rate = nil
 	a.CV = nil
 	a.Smoothness = nil
 	return s.trace(when), nil
+}
+
+// fillAtRate is [fill] for so many calls per second.
+func (t *Traffic) fillAtRate(w *metrics.Window, a *workload.Settings, rate float64) (endS float64) {
+	return fill(w, t.conversationS(a), math.Ceil(max(leastWindowS, leastCalls/rate)))
 }
 
 // conversationS returns the time of a conversation from which the warm-up at a rate follows.
@@ -173,13 +181,14 @@ func (t *Traffic) conversationS(a *workload.Settings) float64 {
 }
 
 // WarmUpWithin returns a warm-up of 0 s if the default one at a rate would take over a quarter of a limited number of
-// requests, since mostly the end of the run would be measured. Otherwise it returns nil.
-func (t *Traffic) WarmUpWithin(a *workload.Settings, limits workload.Limits) *metrics.WarmUp {
+// requests, since mostly the end of the run would be measured. Otherwise, and if the run never reaches the limit, it returns nil.
+func (t *Traffic) WarmUpWithin(a *workload.Settings, w metrics.Window, limits workload.Limits) *metrics.WarmUp {
 	if a.Rate == nil || limits.Requests == nil {
 		return nil
 	}
 	rate := *a.Rate * *cmp.Or(a.Scale, new(1.0))
-	if rate*warmUpConversations*t.conversationS(a) <= float64(*limits.Requests)/4 {
+	isIdle := rate*t.fillAtRate(&w, a, rate) <= float64(*limits.Requests)
+	if isIdle || rate*warmUpConversations*t.conversationS(a) <= float64(*limits.Requests)/4 {
 		return nil
 	}
 	return &metrics.WarmUp{Seconds: new(0.0)}
@@ -260,8 +269,7 @@ func (t *Traffic) Describe(asked *workload.Settings, s *metrics.Summary) {
 // Otherwise its calls take far longer than the warm-up allows for.
 func ExplainShortfall(s *metrics.Summary) {
 	l := s.Load
-	isOpenLoop := l.Rate != nil && l.Concurrency == nil
-	if l.Reached || l.Level == 0 || !isOpenLoop {
+	if l.Reached || l.Level == 0 || l.Rate == nil {
 		return
 	}
 	s.Findings = slices.DeleteFunc(s.Findings, func(f metrics.Finding) bool { return f.Code == "load_not_reached" })

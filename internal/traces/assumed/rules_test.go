@@ -66,8 +66,10 @@ func TestARunWarmsUpForThreeConversations(t *testing.T) {
 	}
 	// The warm-up has 385.2 calls.
 	for requests, want := range map[int]bool{1540: true, 1541: false} {
-		expect.Same(t, requests, chats().WarmUpWithin(loadOf(steady), workload.Limits{Requests: &requests}) != nil, want)
+		expect.Same(t, requests, chats().WarmUpWithin(loadOf(steady), metrics.Window{}, workload.Limits{Requests: &requests}) != nil, want)
 	}
+	short := metrics.Window{Seconds: new(1.0)}
+	expect.Same(t, "a limit that is never reached", chats().WarmUpWithin(loadOf(steady), short, workload.Limits{Requests: new(1540)}) != nil, false)
 	when := timing{startsMs: []float64{10}, pauses: true, untilMs: 15}
 	expect.Same(t, "calls that can start in time", len(when.sent(0, []call{{pauseMs: 5}, {pauseMs: 1}, {}})), 2)
 }

@@ -148,6 +148,8 @@ func (sel *Selection) conclude(ctx context.Context, best *Outcome, a *study.Reco
 	a.Confirmation.USDPerMillion, a.Confirmation.USDPerMillionTokens = steadyPrices(long, last.traffic.Copies)
 	if sel.isRefuted(winner) {
 		a.Confirmation.Replaced = FleetOf(sel.scope, winner)
+		a.Confirmation.Replaced.Meets = false
+		a.Confirmation.Replaced.Reason = failsWhenRepeated
 	}
 	return best, nil
 }

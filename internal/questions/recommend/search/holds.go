@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/results/slo"
+	"github.com/reprise-sim/reprise/internal/results/study"
 )
 
 // HoldsWith reports whether the best fleet, with a change to its servers, starts and passes the runs that made it the
@@ -11,7 +13,7 @@ import (
 func (sel *Selection) HoldsWith(ctx context.Context, best *Outcome, change []keys.Assignment) (bool, error) {
 	c := best.AuxiliaryWith(change...).WithCounts(best.Counts...)
 	o, err := sel.given.Try(ctx, c)
-	if err != nil || !o.Passed || o.Findings().Has("would_not_start") {
+	if err != nil || !o.Passed {
 		return false, err
 	}
 	if sel.stages == nil || sel.needsNoCopies(o) {
@@ -19,4 +21,33 @@ func (sel *Selection) HoldsWith(ctx context.Context, best *Outcome, change []key
 	}
 	o, err = sel.after(len(sel.stages)).Try(ctx, c)
 	return err == nil && o.Passed, err
+}
+
+// failsWhenRepeated is the reason of a fleet that passes only on the given traffic.
+const failsWhenRepeated = "the fleet misses the SLO when the traffic goes on"
+
+// Judged describes a whole run of a fleet that is no candidate. So that an answer has one verdict on each fleet, it
+// must also pass the stages that have refuted a candidate, and all stages if its own run has lacked the load.
+func (sel *Selection) Judged(ctx context.Context, o *Outcome) (*study.Fleet, error) {
+	lab := sel.scope.Lab
+	f := FleetOf(sel.scope, o)
+	verdict := o.Verdict(&lab.Target)
+	for i, stage := range sel.stages {
+		if verdict.Misses() || verdict == slo.Met && i >= sel.refuted {
+			break
+		}
+		t, _, err := stage.traffic.Run(ctx, lab, o.Base, true)
+		if err != nil {
+			return nil, err
+		}
+		if longer := t.Verdict(&lab.Target); longer.Misses() {
+			f.Reason = failsWhenRepeated
+			return f, nil
+		} else if longer == slo.Met {
+			verdict = longer
+		}
+	}
+	f.Meets = verdict == slo.Met
+	f.Reason = verdict.Reason()
+	return f, nil
 }

@@ -82,6 +82,9 @@ func FleetOf(s *space.Scope, o *Outcome) *study.Fleet {
 		Attainment: o.Attainment, Meets: o.Passed, Saturated: o.Saturated, WorstWindow: o.WorstWindow, LongPrompts: o.LongPrompts, Misses: o.Misses, Digest: o.Digest,
 		Load: o.Load, Lowest: o.Lowest, MissedPeak: o.MissedPeak, Logged: o.Logged, Job: o.Job(), Latency: o.LatencyAt(&s.Lab.Target), Expected: o.Expected(),
 	}
+	if !o.Passed {
+		f.Reason = o.Verdict(&s.Lab.Target).Reason()
+	}
 	isPart := 0 < o.share && o.share < 1
 	f.Estimated = isPart || o.onExcerpt
 	if f.Estimated {

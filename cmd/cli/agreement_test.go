@@ -1,0 +1,145 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/slow"
+	"github.com/reprise-sim/reprise/internal/ui"
+)
+
+// fixedServer has 20 sequences and passes of 5 s. A request of 3 output tokens holds its sequence for 4 passes, since
+// the scheduler runs one pass ahead. So it serves one request a second.
+const fixedServer = "--set latency.model=fixed --set latency.prefill_ms=0 --set latency.decode_ms=5000 --set engine.max_num_seqs=20"
+
+// answerTo runs a command that accepts its input, and returns its output on one line and whether its status is 0.
+func answerTo(t *testing.T, parts ...string) (output string, passes bool) {
+	t.Helper()
+	var stdout, stderr bytes.Buffer
+	line := strings.Join(parts, " ")
+	status := run(strings.Fields(line), strings.NewReader(""), &stdout, &stderr)
+	if status != 0 && status != regressed {
+		t.Fatalf("%s: status %d: %s", line, status, &stderr)
+	}
+	return strings.Join(strings.Fields(stdout.String()), " "), status == 0
+}
+
+func jsonAnswer(t *testing.T, parts ...string) gjson.Result {
+	t.Helper()
+	output, _ := answerTo(t, append(parts, "--json")...)
+	return gjson.Parse(output)
+}
+
+// requestLog writes a log with a request each second, and returns its path.
+func requestLog(t *testing.T, rows int, lengths func(row int) (prompt, output int)) string {
+	text := []byte("timestamp,prompt_tokens,completion_tokens\n")
+	for i := range rows {
+		prompt, output := lengths(i)
+		text = fmt.Appendf(text, "%d,%d,%d\n", i, prompt, output)
+	}
+	path := filepath.Join(t.TempDir(), "log.csv")
+	expect.NoError(t, os.WriteFile(path, text, 0o600))
+	return path
+}
+
+// cardOf returns what the page of "reprise ui" makes of the sweep behind a card.
+func cardOf(t *testing.T, sweep, rate string) string {
+	ctx, stop := context.WithCancel(t.Context())
+	server, err := ui.Listen(ctx, ui.Options{Run: func(_ context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) (err error) {
+		if args[0] == "sweep" {
+			_, err = io.WriteString(stdout, sweep)
+		} else {
+			run(args, stdin, stdout, stderr)
+		}
+		return err
+	}})
+	expect.NoError(t, err)
+	defer server.Close()
+	defer stop()
+	go server.Serve(ctx)
+	address, token, _ := strings.Cut(server.Address(), "#")
+	request, err := http.NewRequest("POST", address+"answer", strings.NewReader("load="+rate))
+	expect.NoError(t, err)
+	request.Header.Set("X-Token", token)
+	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	response, err := http.DefaultClient.Do(request)
+	expect.NoError(t, err)
+	defer response.Body.Close()
+	page, err := io.ReadAll(response.Body)
+	expect.NoError(t, err)
+	return string(page)
+}
+
+// sameQuestion is put to every command that accepts it.
+type sameQuestion struct {
+	setup, rate, slo string
+	byWindows        bool // fleet is asked too
+	meets            bool
+}
+
+func (q sameQuestion) check(t *testing.T) {
+	says := func(command string, meets any) {
+		t.Helper()
+		if meets != q.meets {
+			t.Errorf("%s says %v, want %v", command, meets, q.meets)
+		}
+	}
+	const gate = "--fail-on attainment<99%,overload,would_not_start"
+	setup := q.setup + " --slo " + q.slo
+	dir := filepath.Join(t.TempDir(), "run")
+	screen, passes := answerTo(t, "simulate", setup, "--rate", q.rate, gate, "--out", dir)
+	says("simulate", gjson.Get(textIn(t, filepath.Join(dir, "summary.json")), "meets").Value())
+	says("the first line of simulate", strings.HasPrefix(screen, "100.0 %"))
+	says("the gate of simulate", passes)
+	screen, _ = answerTo(t, "report", dir)
+	says("report", strings.Contains(screen, "SLO met"))
+	explained := jsonAnswer(t, "explain", dir)
+	says("explain", explained.Get("meets").Value())
+	says("the first sentence of explain", strings.HasPrefix(explained.Get("text").Str, "None of"))
+
+	listed := jsonAnswer(t, "sweep", setup, "--vary rate="+q.rate)
+	says("a sweep of the rate", listed.Get("rows.0.meets").Value())
+	says("the findings of a sweep", !strings.Contains(listed.Get("findings.#.code").Raw, "overload") && !listed.Get("knees.0.would_not_start").Bool())
+	says("a sweep of the fleet", jsonAnswer(t, "sweep", setup, "--rate", q.rate, "--vary instances=1").Get("rows.0.meets").Value())
+	searched := jsonAnswer(t, "sweep", setup, "--vary rate="+q.rate+",max")
+	for _, meets := range searched.Get(`points.#(purpose=="given")#.meets`).Array() {
+		says("a sweep with max", meets.Value())
+	}
+	says("the card", strings.Contains(cardOf(t, searched.Raw, q.rate), "Meets the SLO"))
+
+	if strings.Contains(q.slo, "ttft") {
+		says("today", jsonAnswer(t, "recommend", setup, "--rate", q.rate, "--instances 1 --max-gpus 1 --vary router=round_robin").Get("baseline.meets").Value())
+	}
+	if q.byWindows {
+		screen, passes = answerTo(t, "fleet", setup, "--rate", q.rate, "--instances 1,3 --window 200s", gate)
+		says("fleet", strings.Contains(screen, "met the SLO in every window"))
+		says("the sizes of fleet", strings.Contains(screen, "which is what the traffic needed"))
+		says("the gate of fleet", passes)
+	}
+}
+
+func TestAllCommandsAgree(t *testing.T) {
+	slow.Skip(t)
+	const means = "--input 16 --output 3 --set trace.spread=0 --set metrics.window_s=400"
+	log := requestLog(t, 400, func(int) (int, int) { return 16, 3 })
+	for name, traffic := range map[string]string{"means": means, "idle limit": means + " --limit 100000", "log": log, "cap": log + " --concurrency 30"} {
+		for _, slo := range []string{"ttft<=40s", "ttft<=10h", "tpot<=10s"} {
+			for _, rate := range []string{"0.8", "1.015", "2"} {
+				q := sameQuestion{setup: traffic + " " + fixedServer, rate: rate, slo: slo, byWindows: name == "log", meets: rate == "0.8"}
+				t.Run(name+" "+slo+" "+rate, q.check)
+			}
+		}
+	}
+	const tooLongAContext = " --gpu l4 --model llama-3.1-8b --set engine.max_model_len=131072"
+	t.Run("would not start", sameQuestion{setup: log + tooLongAContext, rate: "1", slo: "ttft<=5s", byWindows: true}.check)
+}

@@ -1,0 +1,139 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strconv"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+// drawnQuestion is a small question whose load is near the capacity of its fleet, where verdicts turn easily.
+type drawnQuestion struct {
+	traffic, server, fleet, slo string
+	gpu, otherGPU               string
+	rate                        float64
+	hasTurns                    bool
+}
+
+const twoBuckets = `cluster:
+  buckets:
+    - {name: short, input_length_min: 0, input_length_max: 130, num_instances: 1}
+    - {name: long, input_length_min: 131, input_length_max: null, num_instances: 1}
+`
+
+func oneAmong[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
+
+// drawQuestion pins the KV cache, which max_num_seqs would otherwise change by the memory of its activations. The
+// cache holds at most 48 requests, and bucket routers read max_num_seqs only below that.
+// The passes are slowed, so that the 20 minutes of a confirmation have few requests.
+func drawQuestion(t *testing.T, r *rand.Rand) (q drawnQuestion) {
+	gpus := []string{"4090", "l40s", "a100-sxm-80", "h100-sxm"}
+	order := r.Perm(len(gpus))
+	q.gpu = gpus[order[0]]
+	q.otherGPU = gpus[order[1]]
+	q.server = fmt.Sprint("--model llama-3.1-8b --set engine.num_gpu_blocks=48 --set engine.max_model_len=700 --set latency.speedup=0.005 --seed ", r.IntN(100))
+	const means = "--input 100 --output 4 --set trace.spread=0.3 --set metrics.window_s=900"
+	switch r.IntN(12) {
+	case 0:
+		q.traffic = means
+	case 1:
+		q.traffic = means + " --cached 40%"
+		q.hasTurns = true
+	default:
+		q.traffic = requestLog(t, 150+r.IntN(150), func(int) (int, int) { return 20 + r.IntN(160), 2 + r.IntN(5) })
+	}
+	q.fleet = fmt.Sprint("--instances ", 1+r.IntN(2))
+	if r.IntN(4) == 0 {
+		path := filepath.Join(t.TempDir(), "buckets.yaml")
+		expect.NoError(t, os.WriteFile(path, []byte(twoBuckets), 0o600))
+		q.fleet = path + " --set cluster.global_router.mode=" + oneAmong(r, "bucket_score", "least_loaded", "spill")
+	}
+	job := jsonAnswer(t, "simulate --input 100 --output 4 --arrival burst --limit 100 --gpu", q.gpu, q.server, q.fleet)
+	q.rate = job.Get("request_throughput_rps").Num * (0.5 + 0.7*r.Float64())
+	q.slo = "--attain 90% --slo " + oneAmong(r, "ttft<=20s", "ttft<=40s,tpot<=10s", "ttft<=1h", "e2e<=60s")
+	return q
+}
+
+// exportedGPU writes a GPU of the catalogue to a file, and returns its path.
+func exportedGPU(t *testing.T, gpu string) string {
+	var table bytes.Buffer
+	expect.Same(t, "status", run([]string{"catalog", "gpus", gpu, "--csv"}, nil, &table, io.Discard), 0)
+	path := filepath.Join(t.TempDir(), "mine.csv")
+	expect.NoError(t, os.WriteFile(path, table.Bytes(), 0o600))
+	return path
+}
+
+// idleSettings returns the ways to name the question's GPU together with something that cannot matter.
+func (q *drawnQuestion) idleSettings(t *testing.T) []string {
+	gpu := "--gpu " + q.gpu
+	settings := []string{gpu + " --limit 1000000", gpu + " --set engine.max_num_seqs=64", "--gpu " + exportedGPU(t, q.gpu)}
+	if !q.hasTurns { // --concurrency also means that assumed conversations have no think times
+		settings = append(settings, gpu+" --concurrency 100000")
+	}
+	return settings
+}
+
+func (q *drawnQuestion) checkVerdicts(t *testing.T, r *rand.Rand) {
+	setup := fmt.Sprint(q.traffic, " ", q.server, " ", q.fleet, " ", q.slo)
+	rate := fmt.Sprintf("%.3g", q.rate)
+	want := jsonAnswer(t, "simulate", setup, "--rate", rate, "--gpu", q.gpu).Get("meets").Value()
+	t.Logf("%s --rate %s --gpu %s: %v", setup, rate, q.gpu, want)
+	for _, idle := range q.idleSettings(t) {
+		expect.Same(t, idle, jsonAnswer(t, "simulate", setup, "--rate", rate, idle).Get("meets").Value(), want)
+	}
+	axes := []string{"--vary rate=" + rate, "--vary rate=" + rate + ",0.01", "--rate " + rate + " --vary tp=1", "--rate " + rate + " --vary tp=1,2"}
+	if !q.hasTurns {
+		axes = append(axes, "--rate "+rate+" --vary concurrency=100000")
+	}
+	axis := oneAmong(r, axes...)
+	expect.Same(t, axis, jsonAnswer(t, "sweep", setup, "--gpu", q.gpu, axis).Get("rows.0.meets").Value(), want)
+	// Beside max, a rate that is unreached or passes above the highest load also gets a longer run with another
+	// seed. That is further evidence in a row of its own, so only the run on the given traffic must agree.
+	if want != nil && r.IntN(3) == 0 {
+		searched := jsonAnswer(t, "sweep", setup, "--gpu", q.gpu, "--vary rate="+rate+",max")
+		expect.Same(t, "beside max", searched.Get(`points.#(purpose=="given").meets`).Value(), want)
+	}
+}
+
+// checkSize compares the recommendations of one pair, since a search costs as much as all the verdicts.
+func (q *drawnQuestion) checkSize(t *testing.T, r *rand.Rand) {
+	const narrow = " --vary tp=1 --vary router=least_loaded"
+	const pinned = "--set cluster.topology=aggregated --set engine.max_num_batched_tokens=512"
+	gpu := "--gpu " + q.gpu
+	pairs := [][2]string{
+		{gpu + "," + q.otherGPU + narrow, "--gpu " + q.otherGPU + "," + q.gpu + narrow},
+		// --vary replaces the default layouts and token budgets, so both sides have them pinned.
+		{gpu + " --tp 1 " + pinned, gpu + " --vary tp=1 " + pinned},
+	}
+	for _, idle := range q.idleSettings(t) {
+		pairs = append(pairs, [2]string{gpu + narrow, idle + narrow})
+	}
+	size := func(flags string) float64 {
+		return jsonAnswer(t, "recommend --price 1 --max-gpus 3", q.traffic, q.server, q.slo, fmt.Sprintf("--rate %.3g", q.rate), flags).Get("best.gpus").Num
+	}
+	pair := oneAmong(r, pairs...)
+	want := size(pair[0])
+	t.Logf("%s: %v GPUs", pair[0], want)
+	expect.Same(t, pair[1], size(pair[1]), want)
+}
+
+// REPRISE_IDLE_DRAWS sets the number of questions.
+func TestASettingThatCannotMatterChangesNoAnswer(t *testing.T) {
+	draws, err := strconv.Atoi(cmp.Or(os.Getenv("REPRISE_IDLE_DRAWS"), "3"))
+	expect.NoError(t, err)
+	for seed := range uint64(draws) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			r := rand.New(rand.NewPCG(seed, 0))
+			q := drawQuestion(t, r)
+			q.checkVerdicts(t, r)
+			q.checkSize(t, r)
+		})
+	}
+}

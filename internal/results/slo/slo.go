@@ -1,0 +1,88 @@
+// Package slo decides whether a run meets its SLO. Every command gathers the [Facts] of a run, a trial or a window,
+// and leaves the [Verdict] to [Facts.Judge], so that no two can disagree. It knows nothing of searches or screens.
+package slo
+
+import (
+	"math"
+
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// Verdict is the first of these that applies.
+type Verdict uint8
+
+const (
+	NoStart    Verdict = iota // the server would not start
+	Overloaded                // its queue grows or stands, or its rate is not sustainable
+	TooSlow                   // the lowest attainment is below the share
+	Unmeasured                // no request was held against an SLO
+	Unreached                 // it passes, but lacked the load that was asked for
+	Met
+)
+
+// Facts is all that a verdict depends on.
+type Facts struct {
+	NoStart, Overloaded, Unreached bool
+	Lowest                         float64 // attainment; NaN if nothing was measured
+}
+
+// Of returns the facts of a run, also of a stored one.
+func Of(s *metrics.Summary) Facts {
+	f := OfFindings(s.Findings...)
+	f.Overloaded = s.Queue != nil || s.Saturation.State != nil && *s.Saturation.State
+	f.Lowest = s.LowestAttainment()
+	return f
+}
+
+// OfFindings returns the facts that findings state. Overloaded is not among them, because the finding overload
+// also tells of a peak that has passed.
+func OfFindings(list ...metrics.Finding) Facts {
+	found := metrics.Findings(list)
+	return Facts{NoStart: found.Has("would_not_start"), Unreached: found.Has("load_not_reached") || found.Has("not_steady")}
+}
+
+// Record gives the summary of a whole run the verdict on its own SLO, if it has one.
+func Record(s *metrics.Summary) {
+	if s.Goodput != nil {
+		s.Meets = Of(s).Judge(s.Goodput.SLA.Share()).Meets()
+	}
+}
+
+// Judge returns the verdict if a share of the requests must be within the SLO.
+func (f Facts) Judge(attain float64) Verdict {
+	const rounding = 1e-12
+	switch {
+	case f.NoStart:
+		return NoStart
+	case f.Overloaded:
+		return Overloaded
+	case f.Lowest < attain-rounding:
+		return TooSlow
+	case math.IsNaN(f.Lowest):
+		return Unmeasured
+	case f.Unreached:
+		return Unreached
+	}
+	return Met
+}
+
+// Misses reports whether the run shows that the SLO is missed.
+func (v Verdict) Misses() bool { return v <= TooSlow }
+
+// Meets returns the JSON field of that name, which is nil if the run does not tell.
+func (v Verdict) Meets() *bool {
+	if v == Unreached || v == Unmeasured {
+		return nil
+	}
+	return new(v == Met)
+}
+
+// Reason returns a clause that says what the attainment does not show, or "" if that tells all.
+func (v Verdict) Reason() string {
+	return map[Verdict]string{
+		NoStart:    "the servers would not start, so the fleet misses the SLO",
+		Overloaded: human.CannotKeepUp,
+		Unreached:  "the run did not reach its load, so it does not show that the SLO is met",
+	}[v]
+}
