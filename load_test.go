@@ -131,7 +131,7 @@ func TestTheLoadOfTheSummaryIsThatOfTheRequests(t *testing.T) {
 		case l.Rate != nil && l.Reached && r.Summary.Saturation.State == nil && float64(len(lives)-1) < 0.75**l.Rate*l.SpanS:
 			t.Fatalf("%d tasks in %v s count as %v a second", len(lives), l.SpanS, *l.Rate)
 		}
-		said := r.Findings.Has("load_not_reached") || r.Findings.Has("not_steady") || r.Findings.Has("concurrency_cap")
+		said := r.Findings.Has("load_not_reached") || r.Findings.Has("not_steady")
 		if said == l.Reached {
 			t.Fatalf("reached is %t with the findings %v", l.Reached, r.Findings)
 		}

@@ -76,3 +76,42 @@ func TestAStandingQueueFailsALoadWithAnSLOUnlessAllArrivesAtOnce(t *testing.T) {
 		expect.Says(t, i, told(s.Findings), c.finding)
 	}
 }
+
+func TestTheWaitForASlotCountsAsAQueue(t *testing.T) {
+	for _, c := range []struct {
+		slotMs, openMs float64
+		want           *Queue
+	}{
+		{slotMs: 100},
+		{slotMs: 101, want: &Queue{WaitMs: 101, ServiceMs: 100}},
+		{slotMs: 50, openMs: 30, want: &Queue{WaitMs: 80, ServiceMs: 70}},
+	} {
+		s := &Summary{openWaitMs: c.openMs}
+		s.Latencies.E2E.Mean = 100
+		s.SetLoad(&Load{Concurrency: new(2), SlotWaitMs: c.slotMs})
+		expect.Equal(t, "queue", s.Queue, c.want)
+		expect.Same(t, c, s.Findings.Has("overload"), c.want != nil)
+	}
+}
+
+// A request arrives each second and is served for 10 s. Those of window 0 do not wait.
+func TestAWindowsQueueStandsIfNoSLOLimitsItOrTheRunIsSaturated(t *testing.T) {
+	for name, c := range map[string]struct {
+		sla      SLA
+		growthMs float64
+		stands   bool
+	}{
+		"an open wait":    {sla: SLA{ITLMs: new(1.0)}, stands: true},
+		"an allowed wait": {sla: SLA{TTFTMs: new(1e9)}},
+		"a growing wait":  {sla: SLA{TTFTMs: new(1e9)}, growthMs: 1000, stands: true},
+	} {
+		var q Queues
+		for i := range 400 {
+			window := min(1, i/20)
+			atMs := 1000 * float64(i)
+			admitMs := atMs + float64(window)*(11_000+c.growthMs*float64(i))
+			q.Add(window, &Row{Status: Completed, ArrivalMs: atMs, AdmitMs: admitMs, FirstMs: admitMs, EndMs: admitMs + 10_000, OutputTokens: 2}, &c.sla)
+		}
+		expect.Equal(t, name, []bool{q.Stands(0), q.Stands(1), q.Stands(2)}, []bool{false, c.stands, false})
+	}
+}

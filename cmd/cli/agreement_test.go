@@ -18,9 +18,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/ui"
 )
 
-// fixedServer has 20 sequences and passes of 5 s. A request of 3 output tokens holds its sequence for 4 passes, since
-// the scheduler runs one pass ahead. So it serves one request a second.
-const fixedServer = "--set latency.model=fixed --set latency.prefill_ms=0 --set latency.decode_ms=5000 --set engine.max_num_seqs=20"
+// fixedServer has 20 sequences and passes of 0.5 s. A request of 3 output tokens holds its sequence for 4 passes, since
+// the scheduler runs one pass ahead. So it serves 10 requests a second.
+const fixedServer = "--set latency.model=fixed --set latency.prefill_ms=0 --set latency.decode_ms=500 --set engine.max_num_seqs=20"
 
 // answerTo runs a command that accepts its input, and returns its output on one line and whether its status is 0.
 func answerTo(t *testing.T, parts ...string) (output string, passes bool) {
@@ -121,22 +121,28 @@ func (q sameQuestion) check(t *testing.T) {
 		says("today", jsonAnswer(t, "recommend", setup, "--rate", q.rate, "--instances 1 --max-gpus 1 --vary router=round_robin").Get("baseline.meets").Value())
 	}
 	if q.byWindows {
-		screen, passes = answerTo(t, "fleet", setup, "--rate", q.rate, "--instances 1,3 --window 200s", gate)
+		screen, passes = answerTo(t, "fleet", setup, "--rate", q.rate, "--instances 1,3 --window 30s", gate)
 		says("fleet", strings.Contains(screen, "met the SLO in every window"))
 		says("the sizes of fleet", strings.Contains(screen, "which is what the traffic needed"))
 		says("the gate of fleet", passes)
 	}
 }
 
+// Unless REPRISE_ALL_VERDICTS is set, a third of the combinations runs, which still has every pair of values.
 func TestAllCommandsAgree(t *testing.T) {
 	slow.Skip(t)
-	const means = "--input 16 --output 3 --set trace.spread=0 --set metrics.window_s=400"
-	log := requestLog(t, 400, func(int) (int, int) { return 16, 3 })
-	for name, traffic := range map[string]string{"means": means, "idle limit": means + " --limit 100000", "log": log, "cap": log + " --concurrency 30"} {
-		for _, slo := range []string{"ttft<=40s", "ttft<=10h", "tpot<=10s"} {
-			for _, rate := range []string{"0.8", "1.015", "2"} {
-				q := sameQuestion{setup: traffic + " " + fixedServer, rate: rate, slo: slo, byWindows: name == "log", meets: rate == "0.8"}
-				t.Run(name+" "+slo+" "+rate, q.check)
+	const means = "--input 16 --output 3 --set trace.spread=0 --set metrics.window_s=60"
+	log := requestLog(t, 600, func(int) (int, int) { return 16, 3 })
+	for i, load := range []struct{ name, flags string }{
+		{name: "log", flags: log}, {name: "means", flags: means}, {name: "cap", flags: log + " --concurrency 30"}, {name: "idle limit", flags: means + " --limit 100000"},
+	} {
+		for j, slo := range []string{"tpot<=1s", "ttft<=1h", "ttft<=5s"} {
+			for k, rate := range []string{"8", "10.15", "20"} {
+				if (i+j)%3 != k && os.Getenv("REPRISE_ALL_VERDICTS") == "" {
+					continue
+				}
+				q := sameQuestion{setup: load.flags + " " + fixedServer, rate: rate, slo: slo, byWindows: load.name == "log", meets: rate == "8"}
+				t.Run(load.name+" "+slo+" "+rate, q.check)
 			}
 		}
 	}

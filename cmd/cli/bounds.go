@@ -76,7 +76,7 @@ type failOn []bound.Condition
 
 func (f *failOn) add(cmd *cobra.Command) {
 	defer beginGroup(cmd, resultGroup)()
-	cmd.Flags().Func("fail-on", "exit with 3 if one of the `CONDITIONS` holds, such as \"p99_ttft>800ms,attainment<99%\" or the code of a finding", func(list string) error {
+	cmd.Flags().Func("fail-on", "exit with 3 if one of the `CONDITIONS` holds, such as \"p99_ttft>800ms,attainment<99%,overload\", where a word is the code of a finding", func(list string) error {
 		conditions, err := bound.ParseConditions(list)
 		for _, c := range conditions {
 			if _, known := metrics.WeightOf(c.Code()); c.Code() != "" && !known {

@@ -40,14 +40,14 @@ func drawQuestion(t *testing.T, r *rand.Rand) (q drawnQuestion) {
 	q.otherGPU = gpus[order[1]]
 	q.server = fmt.Sprint("--model llama-3.1-8b --set engine.num_gpu_blocks=48 --set engine.max_model_len=700 --set latency.speedup=0.005 --seed ", r.IntN(100))
 	const means = "--input 100 --output 4 --set trace.spread=0.3 --set metrics.window_s=900"
-	switch r.IntN(12) {
+	switch r.IntN(20) {
 	case 0:
 		q.traffic = means
 	case 1:
 		q.traffic = means + " --cached 40%"
 		q.hasTurns = true
 	default:
-		q.traffic = requestLog(t, 150+r.IntN(150), func(int) (int, int) { return 20 + r.IntN(160), 2 + r.IntN(5) })
+		q.traffic = requestLog(t, 110+r.IntN(60), func(int) (int, int) { return 20 + r.IntN(160), 2 + r.IntN(5) })
 	}
 	q.fleet = fmt.Sprint("--instances ", 1+r.IntN(2))
 	if r.IntN(4) == 0 {
@@ -55,7 +55,7 @@ func drawQuestion(t *testing.T, r *rand.Rand) (q drawnQuestion) {
 		expect.NoError(t, os.WriteFile(path, []byte(twoBuckets), 0o600))
 		q.fleet = path + " --set cluster.global_router.mode=" + oneAmong(r, "bucket_score", "least_loaded", "spill")
 	}
-	job := jsonAnswer(t, "simulate --input 100 --output 4 --arrival burst --limit 100 --gpu", q.gpu, q.server, q.fleet)
+	job := jsonAnswer(t, "simulate --input 100 --output 4 --arrival burst --limit 60 --gpu", q.gpu, q.server, q.fleet)
 	q.rate = job.Get("request_throughput_rps").Num * (0.5 + 0.7*r.Float64())
 	q.slo = "--attain 90% --slo " + oneAmong(r, "ttft<=20s", "ttft<=40s,tpot<=10s", "ttft<=1h", "e2e<=60s")
 	return q
@@ -70,14 +70,13 @@ func exportedGPU(t *testing.T, gpu string) string {
 	return path
 }
 
-// idleSettings returns the ways to name the question's GPU together with something that cannot matter.
-func (q *drawnQuestion) idleSettings(t *testing.T) []string {
-	gpu := "--gpu " + q.gpu
-	settings := []string{gpu + " --limit 1000000", gpu + " --set engine.max_num_seqs=64", "--gpu " + exportedGPU(t, q.gpu)}
+// idleSettings names the question's GPU, and draws several settings that cannot matter.
+func (q *drawnQuestion) idleSettings(t *testing.T, r *rand.Rand) string {
+	flags := "--gpu " + exportedGPU(t, q.gpu) + oneAmong(r, "", " --limit 1000000") + oneAmong(r, "", " --set engine.max_num_seqs=64")
 	if !q.hasTurns { // --concurrency also means that assumed conversations have no think times
-		settings = append(settings, gpu+" --concurrency 100000")
+		flags += oneAmong(r, "", " --concurrency 100000")
 	}
-	return settings
+	return flags
 }
 
 func (q *drawnQuestion) checkVerdicts(t *testing.T, r *rand.Rand) {
@@ -85,9 +84,8 @@ func (q *drawnQuestion) checkVerdicts(t *testing.T, r *rand.Rand) {
 	rate := fmt.Sprintf("%.3g", q.rate)
 	want := jsonAnswer(t, "simulate", setup, "--rate", rate, "--gpu", q.gpu).Get("meets").Value()
 	t.Logf("%s --rate %s --gpu %s: %v", setup, rate, q.gpu, want)
-	for _, idle := range q.idleSettings(t) {
-		expect.Same(t, idle, jsonAnswer(t, "simulate", setup, "--rate", rate, idle).Get("meets").Value(), want)
-	}
+	idle := q.idleSettings(t, r)
+	expect.Same(t, idle, jsonAnswer(t, "simulate", setup, "--rate", rate, idle).Get("meets").Value(), want)
 	axes := []string{"--vary rate=" + rate, "--vary rate=" + rate + ",0.01", "--rate " + rate + " --vary tp=1", "--rate " + rate + " --vary tp=1,2"}
 	if !q.hasTurns {
 		axes = append(axes, "--rate "+rate+" --vary concurrency=100000")
@@ -96,27 +94,26 @@ func (q *drawnQuestion) checkVerdicts(t *testing.T, r *rand.Rand) {
 	expect.Same(t, axis, jsonAnswer(t, "sweep", setup, "--gpu", q.gpu, axis).Get("rows.0.meets").Value(), want)
 	// Beside max, a rate that is unreached or passes above the highest load also gets a longer run with another
 	// seed. That is further evidence in a row of its own, so only the run on the given traffic must agree.
-	if want != nil && r.IntN(3) == 0 {
+	if want != nil && r.IntN(5) == 0 {
 		searched := jsonAnswer(t, "sweep", setup, "--gpu", q.gpu, "--vary rate="+rate+",max")
 		expect.Same(t, "beside max", searched.Get(`points.#(purpose=="given").meets`).Value(), want)
 	}
 }
 
-// checkSize compares the recommendations of one pair, since a search costs as much as all the verdicts.
+// checkSize compares the recommendations of one pair.
 func (q *drawnQuestion) checkSize(t *testing.T, r *rand.Rand) {
 	const narrow = " --vary tp=1 --vary router=least_loaded"
 	const pinned = "--set cluster.topology=aggregated --set engine.max_num_batched_tokens=512"
 	gpu := "--gpu " + q.gpu
+	prices := fmt.Sprintf(" --price %s=1,%s=2", q.gpu, q.otherGPU)
 	pairs := [][2]string{
-		{gpu + "," + q.otherGPU + narrow, "--gpu " + q.otherGPU + "," + q.gpu + narrow},
+		{gpu + "," + q.otherGPU + prices + narrow, "--gpu " + q.otherGPU + "," + q.gpu + prices + narrow},
 		// --vary replaces the default layouts and token budgets, so both sides have them pinned.
 		{gpu + " --tp 1 " + pinned, gpu + " --vary tp=1 " + pinned},
-	}
-	for _, idle := range q.idleSettings(t) {
-		pairs = append(pairs, [2]string{gpu + narrow, idle + narrow})
+		{gpu + narrow, q.idleSettings(t, r) + narrow},
 	}
 	size := func(flags string) float64 {
-		return jsonAnswer(t, "recommend --price 1 --max-gpus 3", q.traffic, q.server, q.slo, fmt.Sprintf("--rate %.3g", q.rate), flags).Get("best.gpus").Num
+		return jsonAnswer(t, "recommend --max-gpus 3", q.traffic, q.server, q.slo, fmt.Sprintf("--rate %.3g", q.rate), flags).Get("best.gpus").Num
 	}
 	pair := oneAmong(r, pairs...)
 	want := size(pair[0])
@@ -133,7 +130,9 @@ func TestASettingThatCannotMatterChangesNoAnswer(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 0))
 			q := drawQuestion(t, r)
 			q.checkVerdicts(t, r)
-			q.checkSize(t, r)
+			if seed%5 == 0 { // its searches cost as much as the verdicts of several questions
+				q.checkSize(t, r)
+			}
 		})
 	}
 }

@@ -78,3 +78,22 @@ func TestWorkThatIsPutOffLowersTheServedShare(t *testing.T) {
 		expect.Same(t, name, arrivals, 3000)
 	}
 }
+
+func TestARateIsCheckedUnlessALimitEndsTheRun(t *testing.T) {
+	for limit, saturated := range map[int]bool{99: false, 100: true, 1000: true} {
+		p := onePerSecond(t)
+		p.Arrival.Rate = new(1.01)
+		p.Arrival.Process = "constant"
+		p.Limits.Requests = &limit
+		expect.Same(t, limit, isSaturated(simulated(t, p, logOf(evenCalls(100, 1)...), Options{}).Summary), saturated)
+	}
+}
+
+// The last of 400 requests ends after 400 s, and the window of an endless rate after 300 s.
+func TestARunThatItsLimitEndsIsMeasuredToItsEnd(t *testing.T) {
+	p := onePerSecond(t)
+	p.Assumed = &assumed.Traffic{Input: 32, Output: 1}
+	p.Arrival.Rate = new(10.0)
+	p.Limits.Requests = new(400)
+	expect.Same(t, "measured", simulated(t, p, logOf(evenCalls(1, 1)...), Options{}).Summary.Measured.Calls, 400)
+}

@@ -180,3 +180,14 @@ func TestAFleetThatFailsGivesWayToOneOfEqualCost(t *testing.T) {
 	}
 	t.Error("the results lack the longer run")
 }
+
+func TestTodaysFleetFailsIfTheConfirmationHasRejectedIt(t *testing.T) {
+	for instances, meets := range map[string]bool{"1": false, "2": true} {
+		a := overloaded(t)
+		a.set = append(a.set, "cluster.num_instances="+instances)
+		_, got := a.answer(t)
+		if today := got.Baseline; *today.Attainment != 1 || today.Meets != meets || (today.Reason == "") != meets {
+			t.Errorf("%s instances: %+v", instances, today)
+		}
+	}
+}

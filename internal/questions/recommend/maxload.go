@@ -70,6 +70,7 @@ func (s *Study) mostTraffic(ctx context.Context) (*Answer, error) {
 		final = fits
 		maxLoad = &fits.load
 	}
+	s.current = final.selection
 	a, err := s.answer(ctx, final.selection, final.guess, maxLoad)
 	if err != nil {
 		return nil, err

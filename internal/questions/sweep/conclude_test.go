@@ -47,8 +47,8 @@ func TestALoadCountsAsUnreachedOnlyWhereItWasAskedFor(t *testing.T) {
 	}{
 		{Rate, under(rowWith("1", 1, 1), metrics.Load{}), true},
 		{Rate, under(rowWith("1", 1, 1), metrics.Load{Reached: true, HeldTasks: new(0)}), false},
-		{Concurrency, under(rowWith("1", 1, 1), metrics.Load{Reached: true, HeldTasks: new(0)}), true},
-		{Concurrency, under(rowWith("1", 1, 1), metrics.Load{HeldTasks: new(1)}), false},
+		{Concurrency, under(rowWith("1", 1, 1), metrics.Load{Reached: true, HeldTasks: new(0)}), false},
+		{Concurrency, under(rowWith("1", 1, 1, "not_steady"), metrics.Load{Reached: true}), true},
 		{"seed", under(rowWith("1", 1, 1), metrics.Load{}), false},
 		{"seed", under(rowWith("1", 1, 1, "not_steady"), metrics.Load{}), true},
 		{"seed", under(rowWith("1", 1, 1, "load_not_reached"), metrics.Load{}), true},
@@ -60,7 +60,6 @@ func TestALoadCountsAsUnreachedOnlyWhereItWasAskedFor(t *testing.T) {
 func TestAShortfallIsExplainedByItsCause(t *testing.T) {
 	for want, row := range map[string]study.Row{
 		"not_steady*It happened.":           under(rowWith("1", 1, 1, "rejected", "not_steady"), metrics.Load{}),
-		"one of the 8 slots":                under(rowWith("1", 1, 1, "rejected"), metrics.Load{HeldTasks: new(0), Concurrency: new(8)}),
 		"one batch":                         under(rowWith("1", 1, 1), metrics.Load{}),
 		"start within 30.0 s*only 25 % of ": under(rowWith("1", 1, 1), metrics.Load{SpanS: 30, Level: 0.25}),
 	} {
@@ -70,14 +69,16 @@ func TestAShortfallIsExplainedByItsCause(t *testing.T) {
 	}
 }
 
-func TestARowNamesOverloadOnlyWhereItsFiguresHideIt(t *testing.T) {
+func TestARowKeepsItsOverloadUnlessASearchSoughtIt(t *testing.T) {
 	row := rowWith("1", 0.5, 1, "overload", "common_start", "rejected")
 	codes := func() []string { return rowFindings(&row, &ninetyPercent).Codes() }
 	expect.Same(t, "plain", codes(), []string{"rejected"})
 	row.Queue = &metrics.Queue{WaitMs: 9000, ServiceMs: 100}
 	expect.Same(t, "a standing queue", slices.Contains(codes(), "overload"), true)
 	row.Saturated = true
-	expect.Same(t, "a growing one", codes(), []string{"rejected"})
+	expect.Same(t, "a growing one in a search", codes(), []string{"rejected"})
+	row.Purpose = study.Given
+	expect.Same(t, "at a given load", codes(), []string{"overload", "rejected"})
 	row.Load = &metrics.Load{Start: &metrics.Start{}}
 	expect.Same(t, "it fails by its start", slices.Contains(codes(), "common_start"), true)
 }
@@ -193,4 +194,16 @@ func TestALiveSearchEndsAtItsKneeOrAtAnError(t *testing.T) {
 		return under(rowWith(label, 1, 1), metrics.Load{Reached: label == "8"}).Trial, nil
 	})
 	expect.Same(t, "a load that was not reached", fmt.Sprint(loadsOf(s.Knees[0]), " ", len(s.Rows.Rows)), "8 0 16 2")
+}
+
+func TestTheKneeOfACapLiesBetweenTooFewSlotsAndIdleOnes(t *testing.T) {
+	capped := func(slots, held int) study.Row {
+		return under(rowWith(fmt.Sprint(slots), 1, 1), metrics.Load{Reached: true, Concurrency: &slots, HeldTasks: &held})
+	}
+	tooFew := capped(2, 90)
+	tooFew.Queue = &metrics.Queue{}
+	s := Conclude([]string{Concurrency}, []study.Row{tooFew, capped(4, 5), capped(8, 0)}, ninetyPercent)
+	expect.Same(t, "knee", loadsOf(s.Knees[0]), "4 0 8")
+	expect.Says(t, "findings", textOf(s.Findings), "one of the 8 slots")
+	expect.Same(t, "no cap suffices", loadsOf(Conclude([]string{Concurrency}, []study.Row{tooFew}, ninetyPercent).Knees[0]), "0 2 0")
 }

@@ -197,9 +197,9 @@ func TestThePageHasTheSummarysTaskTime(t *testing.T) {
 
 func TestAGrowingQueueIsNamedOnce(t *testing.T) {
 	rep := reportOf(t, simulate(t, "slow", "mooncake.yaml", "limits.requests=300", "engine.max_num_seqs=1", "cluster.num_instances=1", "sla={ttft_ms: 1}"))
-	const growing = "The queue keeps growing"
+	const growing = "The fleet cannot keep up"
 	wantAll(t, fmt.Sprint(rep.opening().Answer), growing)
-	rep.Explain(&Why{Notes: []string{growing + ", so a longer trace would attain less."}})
+	rep.Explain(&Why{Notes: []string{growing + "."}})
 	wantNone(t, fmt.Sprint(rep.opening().Answer), growing)
 }
 

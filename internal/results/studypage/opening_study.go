@@ -22,7 +22,7 @@ func studyOrigin(live bool, system string, w page.Hardware) string {
 }
 
 func recommendationOpening(r *study.Recommendation, records []study.Record) *page.Opening {
-	o := &page.Opening{Origin: page.OriginOf(false), Title: "A recommendation", Findings: withoutOverload(r),
+	o := &page.Opening{Origin: page.OriginOf(false), Title: "A recommendation", Findings: r.Findings,
 		Answer: page.Answer{Headline: "No fleet meets the SLO", Style: page.Bad, Reasons: []string{"The SLO is " + describeTarget(&r.Target, shownLoad(r)) + "."}}}
 	f := cmp.Or(r.Best, r.Closest)
 	if f == nil {

@@ -179,7 +179,7 @@ func RecommendationTables(r *study.Recommendation, dir string) []page.Table {
 	if len(r.Frontier) > 0 {
 		tables = append(tables, frontierTables(r)...)
 	}
-	tables = append(tables, page.Table{Findings: withoutOverload(r)})
+	tables = append(tables, page.Table{Findings: r.Findings})
 	tables = append(tables, page.Table{Command: r.ServerCommand})
 	if r.Best != nil && dir != "" {
 		step := " and measure that server:"
@@ -203,12 +203,6 @@ func startOne(r *study.Recommendation, dir string) string {
 		return `start one instance with the settings of "` + filepath.Join(dir, study.ConfigFile) + `"`
 	}
 	return `run "` + filepath.Join(dir, study.LaunchFile) + ` one"`
-}
-
-// withoutOverload returns the findings of an answer without the advice to add instances: the closest fleet
-// has all that it may have.
-func withoutOverload(r *study.Recommendation) metrics.Findings {
-	return slices.DeleteFunc(slices.Clone(r.Findings), func(f metrics.Finding) bool { return f.Code == "overload" })
 }
 
 // isVoid reports whether a finding has taken the place of the answer.

@@ -89,9 +89,9 @@ func TestPausesLengthenAWarmUpOnlyInConversations(t *testing.T) {
 
 	a := loadOf(func(a *workload.Settings) { a.Rate, a.Scale = new(1.0), new(2.0) })
 	for requests, want := range map[int]bool{4 * 180: false, 4*180 - 1: true} { // 2 a second for 3 × 30 s
-		expect.Same(t, requests, long.WarmUpWithin(a, workload.Limits{Requests: &requests}) != nil, want)
+		expect.Same(t, requests, long.WarmUpWithin(a, metrics.Window{}, workload.Limits{Requests: &requests}) != nil, want)
 	}
-	expect.Same(t, "no limit, or no rate", long.WarmUpWithin(a, workload.Limits{}) == nil && long.WarmUpWithin(loadOf(slots), workload.Limits{Requests: new(1)}) == nil, true)
+	expect.Same(t, "no limit, or no rate", long.WarmUpWithin(a, metrics.Window{}, workload.Limits{}) == nil && long.WarmUpWithin(loadOf(slots), metrics.Window{}, workload.Limits{Requests: new(1)}) == nil, true)
 }
 
 func TestSlotsOpenAtOnceWithoutAProfileOrWithAWarmUpOfTasks(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // finisher runs the steps that follow the first confirmation, and that may still change the fleet.
@@ -83,7 +84,8 @@ func (f *finisher) findClosest(ctx context.Context) error {
 	f.closest = o
 	f.answer.Closest = FleetOf(f.scope, o)
 	f.answer.Trace = o.Trace()
-	f.answer.Findings = o.Findings()
+	overloaded := o.Facts(&f.scope.Lab.Target).Overloaded // else its attainment shows the peak
+	f.answer.Findings = slices.DeleteFunc(o.Findings(), func(f metrics.Finding) bool { return f.Code == "overload" && !overloaded })
 	return nil
 }
 
