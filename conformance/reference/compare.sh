@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
 # compare.sh FOLDER [SEED]: lets AISimulate and the schedulers of vLLM and SGLang decide random
 # workloads, and names the cases that Reprise decides differently. It also checks the flags of
-# --server-command against both servers' argument parsers. Packages and cases stay in FOLDER.
+# --server-command against both servers' argument parsers, and the readers of logs and metrics against
+# both engines' loggers. Packages and cases stay in FOLDER.
 #
 #   VERSIONS  newest (default): vLLM and SGLang as the package index has them today, 1,000 cases of each kind
+#             and all scenarios of testdata/loggers
 #             pinned: the versions that the newest rule sets follow, and few cases
 #   VLLM, SGLANG  one version instead, such as 0.5.23
 #   CASES     another number of cases
@@ -13,9 +15,13 @@
 # A package that cannot be installed is skipped with a one-line notice.
 set -euo pipefail
 
+declare -A scenarios=([vllm]= [sglang]=)
 case ${VERSIONS:-newest} in
 newest) replays=1000 vllm_cases=1000 sglang_cases=1000 ;;
-pinned) replays=100 vllm_cases=40 sglang_cases=20 VLLM=${VLLM:-0.36.0} SGLANG=${SGLANG:-1.0.1} ;;
+pinned)
+	replays=100 vllm_cases=40 sglang_cases=20 VLLM=${VLLM:-0.36.0} SGLANG=${SGLANG:-1.0.1}
+	scenarios=([vllm]="cancelled chat compute" [sglang]=cancelled)
+	;;
 *)
 	echo "reference: VERSIONS: $VERSIONS: want newest or pinned" >&2
 	exit 2
@@ -54,9 +60,9 @@ scheduler() {
 		echo "reference: skipped: $1 needs the environment of make e2e"
 	elif ! install "$1" --no-deps --only-binary :all: "$1${2:+==$2}" "${@:4}"; then
 		echo "reference: skipped: $1 $2 cannot be installed"
-	elif ! PYTHONPATH=$folder/$1/lib/python3.11/site-packages "$torch" "$1_scheduler.py" "$cases/$1" "${CASES:-$3}" "$seed" 2>"$folder/$1.log"; then
+	elif ! PYTHONPATH=$folder/$1/lib/python3.11/site-packages "$torch" draw.py "$1" "$folder" "${CASES:-$3}" "$seed" ${scenarios[$1]} 2>"$folder/$1.log"; then
 		tail -n 30 "$folder/$1.log" >&2
-		echo "reference: $1_scheduler.py cannot drive this version of $1; see $folder/$1.log" >&2
+		echo "reference: draw.py cannot drive this version of $1; see $folder/$1.log" >&2
 		status=1
 	elif ! PYTHONPATH=$folder/$1/lib/python3.11/site-packages "$torch" server_flags.py "$1" "$cases/flags-$1.json" 2>"$folder/$1.log"; then
 		tail -n 30 "$folder/$1.log" >&2
@@ -65,7 +71,13 @@ scheduler() {
 	fi
 }
 
-rm -rf "$cases"
+# readers: tests them on the new scenarios, and their marks on the engines' sources.
+readers() {
+	[ ! -d "$folder/loggers" ] || REPRISE_LOGGERS=$folder/loggers REPRISE_ENGINES=$folder go test -count=1 -run 'TestLoggers|TestMarks' \
+		../../internal/servers/{traffic,enginelog} ../../internal/questions/verdict
+}
+
+rm -rf "$cases" "$folder/loggers"
 mkdir "$cases"
 status=0
 for part in ${ONLY:-aisimulate vllm sglang}; do
@@ -85,6 +97,11 @@ if REPRISE_ORACLE=$cases go test -count=1 -timeout 1h .. ../../internal/servers/
 else
 	grep -e '--- FAIL' "$folder/differences.txt" || cat "$folder/differences.txt"
 	echo "reference: cases differ; see $folder/differences.txt, and CONTRIBUTING.md for how to add a version" >&2
+	status=1
+fi
+if ! readers >"$folder/misread.txt" 2>&1; then
+	cat "$folder/misread.txt"
+	echo "reference: logs or metrics are misread; they are in $folder/loggers" >&2
 	status=1
 fi
 exit $status

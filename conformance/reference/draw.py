@@ -1,0 +1,31 @@
+"""Draws cases for an engine's scheduler, and scenarios for its loggers. One process does both, since imports are slow.
+
+    python draw.py vllm|sglang FOLDER COUNT SEED [SCENARIO...]
+
+The cases go to FOLDER/cases, and the named scenarios, or else all, to FOLDER/loggers.
+"""
+
+import sys
+import tempfile
+from importlib import import_module
+from importlib.metadata import version
+from pathlib import Path
+
+from scenarios import draw_scenarios
+
+OLDEST_LOGGERS = {"vllm": (0, 36), "sglang": (1, 0)}
+
+
+def main(engine: str, folder: str, count: str, seed: str, *names: str) -> None:
+    cases = Path(folder, "cases", engine)
+    import_module(f"{engine}_scheduler").main(cases, int(count), int(seed))
+    if tuple(map(int, version(engine).split(".")[:2])) < OLDEST_LOGGERS[engine]:
+        print(f"reference: skipped: the loggers of {engine} {version(engine)} are too old for their driver")
+        return
+    server = import_module(f"{engine}_loggers").Server
+    draw_scenarios(server, str(cases / "model"), Path(folder, "loggers", engine), int(seed), names)
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as tempfile.tempdir:  # for SGLang's sockets
+        main(*sys.argv[1:])
