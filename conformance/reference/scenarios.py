@@ -4,6 +4,7 @@ A scenario gives NAME.log.gz, NAME.json.gz (a saved answer of Prometheus) and NA
 All answers are streamed, and the server is not drained at the end.
 """
 
+import gc
 import gzip
 import heapq
 import itertools
@@ -210,6 +211,7 @@ def run_pod(kind: Callable[..., Pod], *arguments: Any) -> Record:
 def write_scenarios(kind: type[Pod], model: str, folder: Path, names: Iterable[str] = ()) -> None:
     """Runs the named scenarios of FOLDER/scenarios.json, or all."""
     scenarios = json.loads((folder / "scenarios.json").read_text())
+    gc.freeze()  # or each child scans all of the engine's objects
     for name in names or scenarios:
         scenario = Scenario(**scenarios[name])
         write(folder, name, [in_child(300, run_pod, kind, model, scenario, number) for number in range(len(scenario.factors))])
