@@ -95,7 +95,8 @@ func (r *expertWriter) add(n *trace.Node, c *graph.Call) {
 	from := min(r.known[c.Extends], n.Keep)
 	r.known[c.Seq] = from
 	own, err := r.rows(c, int(from), experts.Positions(n))
-	if err == nil && own != nil {
+	hasIDs := own != nil && (from > 0 || own.Known() > 0)
+	if hasIDs {
 		err = r.out.Add(n.ID, own)
 	}
 	if err != nil {
@@ -113,6 +114,9 @@ func (r *expertWriter) add(n *trace.Node, c *graph.Call) {
 		dropped = int(c.Experts.Impossible)
 	}
 	r.impossible += min(dropped, own.Rows-own.Known()) // earlier calls may have supplied the others
+	if !hasIDs {
+		return
+	}
 	holes := own.Holes(from)
 	r.nodes[n.ID] = &trace.Experts{Key: n.ID, From: from, Holes: holes}
 	r.known[c.Seq] += int32(own.Rows)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/experts"
@@ -152,4 +153,41 @@ func TestNoExpertFileIsWrittenWithoutExperts(t *testing.T) {
 			t.Errorf("%+v, %v", result, err)
 		}
 	})
+}
+
+// recordTables records one call whose route table has the same ids at every position but the first, which was cached.
+func recordTables(t *testing.T, topK int, row []uint16) (*trace.Task, *record.Result, string) {
+	dir := t.TempDir()
+	s := start(t, &upstream{answer: "hi", describes: true, kept: func(id string, in, out []int) {
+		table := experts.NewTable(len(in)+len(out)-1, len(row)/topK, topK)
+		for i := 1; i < table.Rows; i++ {
+			copy(table.Row(i), row)
+		}
+		expect.NoError(t, os.WriteFile(filepath.Join(dir, id+".npy"), table.AppendNPY(nil), 0o600))
+	}})
+	s.routes = dir
+	s.post(chatPath, fmt.Sprintf(hello, ""))
+	tasks, result, path := s.finish()
+	return tasks[0], result, path
+}
+
+func TestADenseLayerMayHoldZerosOrHoles(t *testing.T) {
+	for _, choice := range [][]uint16{{3, 1}, {3}, {0}} {
+		var files [2][]byte
+		for i, filler := range []uint16{0, experts.Hole} {
+			dense := slices.Repeat([]uint16{filler}, len(choice))
+			task, result, path := recordTables(t, len(choice), slices.Concat(dense, choice, dense))
+			expect.Equal(t, "calls with ids, and impossible rows", [2]int{result.Experts, result.ImpossibleExperts}, [2]int{1, 0})
+			expect.Equal(t, "holes", task.Nodes[0].Details.Experts.Holes, [][2]int32{{0, 1}})
+			files[i], _ = os.ReadFile(experts.Path(path))
+		}
+		expect.Equal(t, "the file of experts", files[1], files[0])
+	}
+}
+
+func TestACallWithoutAKnownPositionHasNoExpertIDs(t *testing.T) {
+	task, result, _ := recordTables(t, 2, []uint16{experts.Hole, experts.Hole, 5, 5})
+	if n := &task.Nodes[0]; result.Experts != 0 || n.Details.Experts != nil || result.ImpossibleExperts != experts.Positions(n)-1 {
+		t.Errorf("%+v", result)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/reprise-sim/reprise/internal/files/linelog"
 	"github.com/reprise-sim/reprise/record/internal/journal"
@@ -67,10 +68,17 @@ func (c *call) table(prompt, output int) (*experts.Table, error) {
 }
 
 // dropImpossible turns the choices that no router can make into holes. It returns how many rows from
-// a position on were whole and no longer are.
-func dropImpossible(t *experts.Table, from int) int {
-	counted := t.Slice(from, t.Rows)
-	before := counted.Known()
+// a position on have lost an id.
+func dropImpossible(t *experts.Table, from int) (rows int) {
+	after := t.Slice(from, t.Rows)
+	before := *after
+	before.IDs = slices.Clone(after.IDs)
 	t.DropImpossible()
-	return before - counted.Known()
+	kept := func(was, is uint16) bool { return was == is || was == experts.Hole }
+	for i := range after.Rows {
+		if !slices.EqualFunc(before.Row(i), after.Row(i), kept) {
+			rows++
+		}
+	}
+	return rows
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/files/draft"
+	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/internal/traces/moe"
 	"github.com/reprise-sim/reprise/trace/experts"
@@ -55,6 +56,9 @@ func (f *expertsFlags) run(cmd *cobra.Command, args []string) error {
 	r, err := moe.Open(t)
 	if err != nil {
 		return err
+	}
+	if r == nil && input.Exists(experts.Find(args[0])) {
+		return fmt.Errorf("%s: no expert ids: it marks every position in %s as unknown: want a new recording", args[0], experts.Find(args[0]))
 	}
 	if r == nil {
 		return fmt.Errorf("%s: no expert ids: want %s beside it, as reprise record writes it", args[0], experts.Path(args[0]))

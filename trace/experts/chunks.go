@@ -56,8 +56,9 @@ func Join(chunks []Chunk, first, prompt int) (*Table, error) {
 
 // DropImpossible turns top-k choices with a duplicate expert into holes. Routers never produce these,
 // but servers return zeros for positions that they did not compute. An all-zero layer is kept as a
-// dense layer if other layers have real choices.
+// dense layer if other layers have real choices, and so is a layer with nothing but holes.
 func (t *Table) DropImpossible() {
+	t.zeroEmptyLayers()
 	routed := make([]bool, t.Layers)
 	for i, id := range t.IDs {
 		if id != 0 && id != Hole {
@@ -72,6 +73,25 @@ func (t *Table) DropImpossible() {
 			}
 		}
 		n++
+	}
+}
+
+// zeroEmptyLayers writes zeros into the layers in which no position has an id. Positions without any id stay
+// holes: they were cached.
+func (t *Table) zeroEmptyLayers() {
+	hasID := make([]bool, t.Layers)
+	for i, id := range t.IDs {
+		if id != Hole {
+			hasID[i/t.TopK%t.Layers] = true
+		}
+	}
+	for row := range slices.Chunk(t.IDs, max(1, t.rowLen())) {
+		computed := slices.Min(row) != Hole
+		for layer := range t.Layers {
+			if computed && !hasID[layer] {
+				clear(row[layer*t.TopK:][:t.TopK])
+			}
+		}
 	}
 }
 
