@@ -19,7 +19,8 @@ import (
 )
 
 // Player serves recorded responses in place of a server. Identical requests get their responses in
-// recorded order. Any other request gets an error that says how it differs.
+// recorded order. Outside tool results, a date within a day of the recording equals one within a day of
+// now. Any other request gets an error that says how it differs.
 type Player struct {
 	// Pauses reproduces each chunk's recorded delay since the request.
 	Pauses bool
@@ -166,7 +167,7 @@ func (p *Player) find(req *http.Request, api wire.API, session string) (*cassett
 	if q.Broken {
 		return nil, errors.New("the request is not a JSON object")
 	}
-	return p.cassette.Take(q, cmp.Or(session, q.Session), p.Tolerant)
+	return p.cassette.Take(q, cmp.Or(session, q.Session), p.Tolerant, time.Now())
 }
 
 // refuse sends an error that the OpenAI and Anthropic clients display and do not retry.

@@ -155,3 +155,42 @@ func TestStrictPlaybackComparesAnEnginesOwnParameters(t *testing.T) {
 		}
 	}
 }
+
+func TestARecordingPlaysOnAnotherDayUnlessAToolReturnsTheDate(t *testing.T) {
+	for _, c := range []struct {
+		path, members string
+		refused       bool
+	}{
+		{path: chatPath, members: `"messages":[{"role":"system","content":"<env>\nDATE"},{"role":"user","content":"DATE"}]`},
+		{path: chatPath, members: `"messages":[{"role":"user","content":"a"},{"role":"assistant","content":"It is DATE."},{"role":"user","content":"b"}]`},
+		{path: chatPath, members: `"messages":[{"role":"user","content":"a"}],"tools":[{"description":"Today:\nDATE"}]`},
+		{path: "/v1/completions", members: `"prompt":"DATE"`},
+		{path: "/v1/messages", members: `"system":[{"cache_control":{"ttl":"ID"},"type":"text","text":"DATE"}],"messages":[{"role":"user","content":"a"}]`},
+		{path: "/v1/messages", members: `"messages":[{"role":"user","content":[{"type":"tool_result","tool_use_id":"c","content":"a"},{"type":"text","text":"DATE"}]}]`},
+		{path: "/v1/responses", members: `"instructions":"DATE","input":[{"id":"ID","role":"user","content":[{"type":"input_text","text":"DATE"}]}]`},
+		{path: "/v1/responses", members: `"input":"DATE"`},
+		{refused: true, path: chatPath, members: `"messages":[{"role":"user","name":"ID","content":"DATE"}]`},
+		{refused: true, path: chatPath, members: `"messages":[{"role":"tool","tool_call_id":"c","content":"DATE"}]`},
+		{refused: true, path: chatPath, members: `"messages":[{"role":"function","name":"f","content":"DATE"}]`},
+		{refused: true, path: "/v1/messages", members: `"messages":[{"role":"user","content":[{"type":"tool_result","tool_use_id":"c","content":"DATE"}]}]`},
+		{refused: true, path: "/v1/responses", members: `"input":[{"type":"function_call_output","call_id":"c","output":"DATE"}]`},
+	} {
+		request := func(id string) string {
+			return strings.NewReplacer("DATE", time.Now().Format("Monday, January 2, 2006"), "ID", id).Replace(`{"model":"m",` + c.members + "}")
+		}
+		s := start(t, script(`{"choices":[{"text":"b","message":{"content":"b"}}],"content":[{"type":"text","text":"b"}],
+			"output":[{"type":"message","content":[{"text":"b"}]}],`+counted+"}"))
+		s.post(c.path, request("old"))
+		_, _, path := s.finish()
+		for _, source := range []string{"call log", "trace"} {
+			p, w := player(t, path), httptest.NewRecorder()
+			synctest.Test(t, func(*testing.T) { // its clock starts in 2000
+				p.ServeHTTP(w, httptest.NewRequest(http.MethodPost, c.path, strings.NewReader(request("new"))))
+			})
+			if (w.Code != http.StatusOK) != c.refused {
+				t.Errorf("%s of %s: %s", source, c.members, w.Body)
+			}
+			os.Remove(path + record.CallsSuffix)
+		}
+	}
+}

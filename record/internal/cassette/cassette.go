@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/record/internal/journal"
@@ -32,6 +33,7 @@ type Cassette struct {
 	byContent, byPosition map[uint64][]*call
 	told                  map[[2]uint64]bool // differences that a match has reported
 	fields                map[string]bool    // the names of those that some call has
+	dates                 recordedDates
 	// FromTrace is set if the answers are rebuilt from a trace's text.
 	FromTrace bool
 	// Altered says how a call log differs from what the recorder wrote, if it does.
@@ -109,7 +111,8 @@ type Match struct {
 
 // Take returns an unplayed response to a request. If tolerant is set, any call at the same position in a
 // conversation will do, and the response gets the request's volatile words in place of the recorded ones.
-func (c *Cassette) Take(q *wire.Request, session string, tolerant bool) (*Match, error) {
+// In either mode, dates around now match those around the recording.
+func (c *Cassette) Take(q *wire.Request, session string, tolerant bool, now time.Time) (*Match, error) {
 	asked := requestOf(q, c.FromTrace)
 	if q.Model == "" { // the recording took the model from the response
 		asked.fields["model"] = c.calls[0].fields["model"]
@@ -122,8 +125,16 @@ func (c *Cassette) Take(q *wire.Request, session string, tolerant bool) (*Match,
 	same := slices.DeleteFunc(slices.Clone(c.byContent[k.content]), samplesOtherwise)
 	alike := same
 	one, differences := closest(alike, &asked, k.ids, session)
+	days := calendar{c.dates, now, q.API}
 	if one == nil {
 		alike = c.byPosition[k.position]
+		candidates := alike
+		if q.Prompt != "" { // its dates are part of its position
+			candidates = c.calls
+		}
+		one = days.firstMatch(unplayed(candidates, k.ids, session), &asked)
+	}
+	if one == nil {
 		one, differences = closest(alike, &asked, k.ids, session)
 	}
 	isOwn := one != nil && session != "" && one.session == session
@@ -135,16 +146,16 @@ func (c *Cassette) Take(q *wire.Request, session string, tolerant bool) (*Match,
 	case len(same) > 0:
 		return nil, fmt.Errorf("the recording has this request %s (call %s), and every response has been played", human.Plural(len(same), "time"), same[0].name)
 	case one != nil:
-		return nil, fmt.Errorf("%w; --tolerant accepts that", describe(one, differences))
+		return nil, fmt.Errorf("%w; --tolerant accepts that", describe(one, days.remainders(differences)))
 	case tolerant && len(c.byPosition[k.position]) > 0:
 		return nil, fmt.Errorf("the request is at the position of call %s, and every response there has been played", c.byPosition[k.position][0].name)
 	default:
-		return nil, c.explain(&asked)
+		return nil, c.explain(&asked, days)
 	}
 	close(one.asked)
 	m := &Match{Answer: one.answer}
 	if tolerant {
-		c.tolerate(m, one, differences)
+		c.tolerate(m, one, asked.differences(&one.request))
 	}
 	return m, nil
 }
@@ -161,22 +172,29 @@ func (c *Cassette) dropUnrecordedState(asked *request) (dropped bool) {
 	return dropped
 }
 
+// unplayed returns the calls that are left: first those with these tool call ids, then those of the session.
+func unplayed(calls []*call, ids uint64, session string) []*call {
+	calls = slices.DeleteFunc(slices.Clone(calls), (*call).played)
+	slices.SortStableFunc(calls, func(a, b *call) int {
+		return cmp.Or(count(a.ids != ids)-count(b.ids != ids), count(a.session != session)-count(b.session != session))
+	})
+	return calls
+}
+
+func count(differs bool) int {
+	if differs {
+		return 1
+	}
+	return 0
+}
+
 // closest returns the unplayed call that is most like a request: one with its tool call ids, then one with
 // the fewest differences, then one of its session, then the first.
 func closest(calls []*call, asked *request, ids uint64, session string) (best *call, differences []difference) {
 	const enough = 64 // calls to compare
 	var least []int
-	unplayed := slices.DeleteFunc(slices.Clone(calls), (*call).played)
-	count := func(differs bool) int {
-		if differs {
-			return 1
-		}
-		return 0
-	}
-	slices.SortStableFunc(unplayed, func(a, b *call) int {
-		return cmp.Or(count(a.ids != ids)-count(b.ids != ids), count(a.session != session)-count(b.session != session))
-	})
-	for _, one := range unplayed[:min(enough, len(unplayed))] {
+	calls = unplayed(calls, ids, session)
+	for _, one := range calls[:min(enough, len(calls))] {
 		d, bytes := asked.differences(&one.request), 0
 		for _, each := range d {
 			bytes += each.size()
@@ -216,12 +234,12 @@ func (c *Cassette) tolerate(m *Match, one *call, differences []difference) {
 }
 
 // explain says how a request differs from the closest call.
-func (c *Cassette) explain(asked *request) error {
+func (c *Cassette) explain(asked *request, days calendar) error {
 	var closest *call
 	var least []difference
 	best := math.MinInt
 	for _, one := range c.calls {
-		d := asked.differences(&one.request)
+		d := days.remainders(asked.differences(&one.request))
 		score := -len(d) << 32 // fewest differences, then the longest common prefix in the first
 		if len(d) > 0 {
 			score += d[0].common()
@@ -231,6 +249,9 @@ func (c *Cassette) explain(asked *request) error {
 			least = d
 			best = score
 		}
+	}
+	if least == nil {
+		return fmt.Errorf("the recording has this request with another date (call %s), and every response has been played", closest.name)
 	}
 	return describe(closest, least)
 }

@@ -14,7 +14,7 @@ func FuzzFromCalls(f *testing.F) {
 		if err != nil || c.Len() == 0 {
 			return
 		}
-		if a, err := c.Take(wire.ParseRequest(wire.Chat, []byte(request), 0), "", true); err == nil {
+		if a, err := c.Take(wire.ParseRequest(wire.Chat, []byte(request), 0), "", true, playedAt); err == nil {
 			for _, piece := range a.Tape.All {
 				if len(piece) > 3*len(calls)*(1+len(request)) {
 					t.Fatalf("a piece of %d bytes", len(piece))
@@ -32,7 +32,7 @@ func TestACallIsComparedInTheParametersThatItsRecorderKept(t *testing.T) {
 	}
 	for prompt, plays := range map[string]bool{"old": true, "new": false} {
 		q := wire.ParseRequest(wire.Completions, []byte(`{"grammar":"g","prompt":"`+prompt+`"}`), 0)
-		if _, err := c.Take(q, "", false); (err == nil) != plays {
+		if _, err := c.Take(q, "", false, playedAt); (err == nil) != plays {
 			t.Errorf("%s: %v", prompt, err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/tidwall/gjson"
 
@@ -81,7 +82,8 @@ type row struct {
 	StartMs                   float64 `json:"start_ms"`
 	EndMs                     float64 `json:"end_ms"`
 	Status                    int
-	Rows                      int // in the first line
+	Rows                      int    // in the first line
+	Started                   string // in the first line
 	Exchange                  *exchange
 	messages                  []message
 }
@@ -99,6 +101,7 @@ func FromCalls(in io.Reader) (*Cassette, error) {
 	system := map[uint64][]message{}
 	offered := map[uint64]value{}
 	var check seal.Check
+	var started time.Time
 	for d, line := json.NewDecoder(in), 1; ; line++ {
 		var text json.RawMessage
 		r, err := new(row), d.Decode(&text)
@@ -111,6 +114,9 @@ func FromCalls(in io.Reader) (*Cassette, error) {
 		}
 		check.Add(text)
 		check.Rows = cmp.Or(check.Rows, r.Rows)
+		if line == 1 {
+			started, _ = time.Parse(time.RFC3339, r.Started) // zero if unknown
+		}
 		x := r.Exchange
 		if x == nil {
 			continue
@@ -138,6 +144,7 @@ func FromCalls(in io.Reader) (*Cassette, error) {
 			c.add(&call{name: cmp.Or(r.Node, fmt.Sprint(r.Seq)), session: x.Session, request: q, answer: Answer{r.Status, r.StartMs, r.EndMs, x.Answer}})
 		}
 	}
+	c.dates = datesOf(started, c.calls)
 	return c, nil
 }
 
@@ -172,7 +179,8 @@ func FromTrace(t trace.Trace) (*Cassette, error) {
 		return nil
 	})
 	slices.SortStableFunc(calls, func(a, b *call) int { return cmp.Compare(a.answer.StartMs, b.answer.StartMs) })
-	c := &Cassette{FromTrace: true}
+	started, _ := time.Parse(time.DateOnly, t.Header().Date) // zero if unknown
+	c := &Cassette{FromTrace: true, dates: datesOf(started, calls)}
 	for _, one := range calls {
 		c.add(one)
 	}

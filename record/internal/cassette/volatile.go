@@ -18,10 +18,14 @@ var word = regexp.MustCompile(`[\w./-]*\w`)
 // volatile reports whether a word may change from run to run.
 func volatile(word string) bool { return strings.ContainsAny(word, "0123456789/") }
 
-// gist hashes a text without its volatile words.
+// calendarName matches the name of a weekday or a month, whole or in three letters.
+var calendarName = regexp.MustCompile(`^((Mon|Fri|Sun)(day)?|Tue(sday)?|Wed(nesday)?|Thu(rsday)?|Sat(urday)?|` +
+	`Jan(uary)?|Feb(ruary)?|Mar(ch)?|Apr(il)?|May|June?|July?|Aug(ust)?|Sep(tember)?|Oct(ober)?|(Nov|Dec)(ember)?)$`)
+
+// gist hashes a text without its volatile words and its dates.
 func gist(text string) uint64 {
 	return xxh3.HashString(word.ReplaceAllStringFunc(text, func(w string) string {
-		if volatile(w) {
+		if volatile(w) || calendarName.MatchString(w) {
 			return "0"
 		}
 		return w
