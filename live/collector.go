@@ -39,8 +39,9 @@ type collector struct {
 	tasks    *metrics.Tasks
 	results  []*Task
 
-	recordedHits []recordedHit
-	observers    observers
+	cachedPositions int64 // of the completed calls
+	recordedHits    []recordedHit
+	observers       observers
 
 	ended, received int // calls, output tokens
 	tickMs          float64
@@ -98,8 +99,9 @@ func (b *collector) end(task *trace.Task, e *outcome) metrics.Status {
 		b.outputs[e.Target] += int64(max(0, a.Tokens()-1))
 		b.warm.Calls += int(min(1, e.WarmTokens))
 		b.warm.Tokens += e.WarmTokens
+		b.cachedPositions += int64(e.CachedPositions)
 		if cached := e.Release.RecordedCached; cached != nil {
-			b.recordedHits = append(b.recordedHits, recordedHit{r.EndMs, *cached, e.Release.Input})
+			b.recordedHits = append(b.recordedHits, recordedHit{r.EndMs, hit{*cached, e.Release.Input}, hit{r.CachedTokens, r.InputTokens}})
 		}
 	case metrics.Failed:
 		b.failures.count(e)

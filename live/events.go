@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/live/wire"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
+	"github.com/reprise-sim/reprise/trace/experts"
 )
 
 // The events below are the collector's only input. The loop emits them and the journal stores them,
@@ -57,6 +58,8 @@ type outcome struct {
 	Verdict rundir.Verdict
 	// Counts of a completed call.
 	VerifiedTokens, ForcedExperts, VerifiedExperts, WarmTokens int64 `json:",omitempty"`
+	// CachedPositions counts the prompt tokens that the counts of experts leave out.
+	CachedPositions int `json:",omitempty"`
 }
 
 // answer rebuilds the response from the fields that the line stores.
@@ -90,11 +93,12 @@ func (l *loop) outcomeOf(f *activeCall, a *wire.Answer) *outcome {
 	}
 	if cached, known := a.Usage.Cached(); known {
 		e.WarmTokens = int64(l.sent.unexplained(s.prefixes, len(s.call.Prompt), cached))
+		e.CachedPositions = min(int(cached), len(s.call.Prompt), experts.Positions(f.n))
 	}
 	e.Line.Differences = mode.Differences(s.call, a)
 	if s.table != nil {
-		verified, wrong := compareExperts(s.table, a)
-		e.ForcedExperts = countChoices(s.table)
+		verified, wrong := compareExperts(s.table, e.CachedPositions, a)
+		e.ForcedExperts = countChoices(s.table.Slice(e.CachedPositions, s.table.Rows))
 		e.VerifiedExperts = verified
 		e.Line.Differences = append(e.Line.Differences, wrong...)
 	}

@@ -134,9 +134,10 @@ func countChoices(t *experts.Table) (n int64) {
 	return n
 }
 
-// compareExperts compares the experts that a server reports with the forced ones. verified counts
-// equal choices. A server that reports none shows no difference.
-func compareExperts(want *experts.Table, a *wire.Answer) (verified int64, d []force.Difference) {
+// compareExperts compares the experts that a server reports with the forced ones, after the cached
+// positions, which another call computed. verified counts equal choices. A server that reports none shows no
+// difference.
+func compareExperts(want *experts.Table, cached int, a *wire.Answer) (verified int64, d []force.Difference) {
 	var (
 		got *experts.Table
 		err error
@@ -156,11 +157,11 @@ func compareExperts(want *experts.Table, a *wire.Answer) (verified int64, d []fo
 		shape := func(t *experts.Table) string { return fmt.Sprint([]int{t.Rows, t.Layers, t.TopK}) }
 		return 0, []force.Difference{{What: "shape of experts", Position: -1, Want: shape(want), Got: shape(got)}}
 	}
-	for i := 0; i < len(want.IDs); i += want.TopK {
+	for i := cached * want.Layers * want.TopK; i < len(want.IDs); i += want.TopK {
 		w, g := want.IDs[i:i+want.TopK], got.IDs[i:i+want.TopK]
 		switch {
 		case slices.Contains(w, experts.Hole):
-		case slices.Equal(w, g):
+		case sameExperts(w, g):
 			verified++
 		case slices.Contains(g, experts.Hole): // not reported by the server
 		case d == nil:
@@ -169,4 +170,9 @@ func compareExperts(want *experts.Table, a *wire.Answer) (verified int64, d []fo
 		}
 	}
 	return verified, d
+}
+
+// sameExperts compares two choices as sets, since each engine lists a token's experts in its own order.
+func sameExperts(a, b []uint16) bool {
+	return slices.Equal(a, b) || slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }

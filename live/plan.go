@@ -81,10 +81,14 @@ func (p plan) summarize(b *collector, s *Settings, notReleased map[metrics.Reaso
 		v.PlannedTokens = b.released.outputs
 		v.PlannedExperts = b.released.positions * p.Layers
 	}
+	b.fidelity.PlannedExperts -= b.cachedPositions * p.Layers
+	if p.Layers > 0 && summary.Accounting.Completed > 0 && b.fidelity.ForcedExperts == 0 {
+		p.Astray = append(p.Astray, "no expert was forced, because the recording has none for the tokens that the server computed; record it again")
+	}
 	summary.Outside(preemptions)
 	summary.Trace = p.Trace
 	summary.Findings.Join(append(olderNotes(p.Notes), p.Findings...)...)
-	summary.RecordedReuse = b.recordedReuse(&summary.Measured)
+	b.compareReuse(summary)
 	if !b.cached {
 		summary.ReuseRatio, summary.FirstReuse = math.NaN(), math.NaN()
 	}

@@ -5,10 +5,13 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// recordedHit is what the recording says of the prompt of a call that was completed at endMs.
+// hit is the cached part of a prompt.
+type hit struct{ cached, input int32 }
+
+// recordedHit is a call that was completed at endMs, and whose cached tokens the recording has.
 type recordedHit struct {
-	endMs         float64
-	cached, input int32
+	endMs              float64
+	recorded, replayed hit
 }
 
 func recordedCached(n *trace.Node) *int32 {
@@ -21,14 +24,28 @@ func recordedCached(n *trace.Node) *int32 {
 	return nil
 }
 
-// recordedReuse returns the share of the measured calls' prompts that was cached in the recording, or nil.
-func (b *collector) recordedReuse(m *metrics.Measurement) *float64 {
-	var cached, input float64
-	for _, hit := range b.recordedHits {
-		if m.Contains(hit.endMs) {
-			cached += float64(hit.cached)
-			input += float64(hit.input)
+// compareReuse adds the share of the measured calls' prompts that was cached in the recording. If the recording
+// has that of only some calls, it adds the replay's share of the same calls.
+func (b *collector) compareReuse(s *metrics.Summary) {
+	var recorded, replayed []hit
+	for _, call := range b.recordedHits {
+		if s.Measured.Contains(call.endMs) {
+			recorded = append(recorded, call.recorded)
+			replayed = append(replayed, call.replayed)
 		}
+	}
+	s.RecordedReuse = reuseOf(recorded)
+	if b.cached && int64(len(b.recordedHits)) < s.Accounting.Completed {
+		s.ReplayedReuse = reuseOf(replayed)
+	}
+}
+
+// reuseOf returns the cached share of the prompts, or nil.
+func reuseOf(hits []hit) *float64 {
+	var cached, input float64
+	for _, h := range hits {
+		cached += float64(max(0, h.cached))
+		input += float64(h.input)
 	}
 	if input == 0 {
 		return nil

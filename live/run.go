@@ -33,7 +33,7 @@ type Repetition struct {
 	Tools    ToolRuns
 	Lag      Lag
 	Tasks    []*Task
-	Astray   []string // forcing failures that servers reported
+	Astray   []string // forcing failures that belong to no single call
 	Dir      string   // output folder; "" if no files were written
 	Warm     WarmCache
 	Client   Client

@@ -25,8 +25,9 @@ type Fidelity struct {
 	PlannedTokens  int64 `json:"tokens_planned"`
 	ForcedTokens   int64 `json:"tokens_forced"`   // received from complete calls whose ids were forced
 	VerifiedTokens int64 `json:"tokens_verified"` // matched the recorded id
-	// Expert counts are choices (positions × layers). Choices missing from the recording are
-	// planned but not forced. Choices that the server does not report are not verified.
+	// Expert counts are choices (positions × layers), without the positions that the server reports as
+	// cached. Choices missing from the recording are planned but not forced.
+	// Choices that the server does not report are not verified.
 	PlannedExperts  int64 `json:"experts_planned"`
 	ForcedExperts   int64 `json:"experts_forced"`
 	VerifiedExperts int64 `json:"experts_verified"`

@@ -121,6 +121,7 @@ func (s *Summary) reuseFields() []field {
 		{"prefix_cache_reused_ratio", &s.ReuseRatio},
 		{"first_admission_prefix_cache_reused_ratio", &s.FirstReuse},
 		{"recorded_prefix_cache_reused_ratio", ifSet{&s.RecordedReuse}},
+		{"replayed_prefix_cache_reused_ratio", ifSet{&s.ReplayedReuse}},
 	}
 }
 

@@ -34,6 +34,8 @@ type Summary struct {
 	FirstReuse   float64  // the same, taking its first admission
 	// RecordedReuse is that share in the recording of a replay's calls; nil if it has no cached tokens.
 	RecordedReuse *float64
+	// ReplayedReuse is the replay's share in the calls that RecordedReuse covers; nil if it covers all.
+	ReplayedReuse *float64
 	Latencies     Latencies
 	Preemptions   int64 // summed over all requests
 	Saturation    Saturation

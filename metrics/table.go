@@ -150,6 +150,9 @@ func (v view) facts() (facts [][2]string) {
 	if s.RecordedReuse != nil {
 		reuse += "; " + figure(100*(*s.RecordedReuse)) + " % in the recording"
 	}
+	if s.ReplayedReuse != nil {
+		reuse += " and " + figure(100*(*s.ReplayedReuse)) + " % here for the calls whose hits were recorded"
+	}
 	// Assumed traffic has the reuse that the user gave it, so none is no news.
 	if !v.brief || s.FirstReuse > 0 || s.RecordedReuse != nil || s.KnowsPrefixes && s.Load.Assumed == nil {
 		facts = append(facts, [2]string{"prefix reuse", reuse})

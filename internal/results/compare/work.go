@@ -117,9 +117,13 @@ func (c *comparison) work(r *run) ([]fact, error) {
 		count("requests with other token counts", r.otherLengths(first))
 	}
 	for _, f := range []fact{{"forced tokens", "fidelity.tokens_forced"}, {"verified tokens", "fidelity.tokens_verified"},
-		{"forced experts", "fidelity.experts_forced"}, {"verified experts", "fidelity.experts_verified"},
 		{"executed tools", "tools.run"}, {"failed tools", "tools.failed"}} {
 		count(f.what, runs.Number(r.Live.Get(f.value)))
+	}
+	if forced := r.Live.Get("fidelity.experts_forced"); forced.Exists() { // its size depends on the cache hits, which are a result
+		verified := r.Live.Get("fidelity.experts_verified").Int()
+		answer := map[bool]string{false: "no", true: "yes"}
+		facts = append(facts, fact{"forced experts", answer[forced.Int() > 0]}, fact{"verified experts", answer[verified > 0 && verified == forced.Int()]})
 	}
 	calls, ms, err := r.Tools()
 	count("tool calls", calls)

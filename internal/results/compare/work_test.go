@@ -247,3 +247,18 @@ func TestTheQuickestRequestsOfLogsAreAveragedOverASide(t *testing.T) {
 	expect.Same(t, "a simulation is no log", fmt.Sprint(len(c.Findings), c.NoVerdict), "0")
 	expect.Says(t, "one server and no classes", (&run{Run: folder(t, "", `"per_instance":[{}]`)}).traffic(), "{servers one, or not named} {classes none}")
 }
+
+func TestOtherCacheHitsLeaveForcedExpertsTheSameWork(t *testing.T) {
+	factsOf := func(forced, verified string) []fact {
+		sides := bare(1)
+		r := sides.all[1]
+		r.Dir = t.TempDir()
+		r.Live = gjson.Parse(`{"fidelity":{"experts_forced":` + forced + `,"experts_verified":` + verified + `}}`)
+		facts, err := sides.work(r)
+		expect.NoError(t, err)
+		return facts
+	}
+	expect.Equal(t, "more hits", slices.Equal(factsOf("80", "80"), factsOf("40", "40")), true)
+	expect.Equal(t, "a wrong expert", slices.Equal(factsOf("80", "80"), factsOf("80", "79")), false)
+	expect.Equal(t, "none forced", slices.Equal(factsOf("80", "0"), factsOf("0", "0")), false)
+}
