@@ -120,6 +120,11 @@ func TestACauseIsWordedByWhatItsMissesShow(t *testing.T) {
 		{"slow_store", func(v *verdict) { v.all[0].tier = tier.Store }, "slow to load from"},
 		{"burst", nil, "they arrived in a burst"},
 		{"burst", scaled, "before the autoscaler"},
+		{"load", func(v *verdict) {
+			for _, d := range v.all {
+				d.early, d.times[unreported] = true, 1
+			}
+		}, "something that the replay does not show"},
 		{"load", scaled, "had not yet grown"},
 		{"load", crashed(math.Inf(1)), "too small for the load after an instance had crashed"},
 		{"load", crashed(9), "too small for the load."},

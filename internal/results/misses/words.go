@@ -119,6 +119,9 @@ func (v *verdict) because(r *Reason, own delays, p *pool) string {
 	if v.Logged() {
 		return "they met something that the log does not show, such as a queue or a stall"
 	}
+	if unseen, _ := commonest(own, func(d *delay) bool { return d.early && d.times[unreported] > 0 }); unseen {
+		return "they met something that the replay does not show, such as a queue or a stall"
+	}
 	if v.lostForGood(own) {
 		return cmp.Or(r.where(), "the fleet") + " is too small for the load after " + v.faultWords("")
 	}
