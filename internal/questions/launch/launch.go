@@ -38,6 +38,7 @@ type Fleet struct {
 	InFlight float64          // the mean number of requests
 	// LongestCall is the most tokens of a prompt and its output.
 	LongestCall int
+	CallsTools  bool // the traffic has tool calls
 	// HoldsAtUsualShare reports that it also meets its SLO with [AtUsualShare], so that no share need be written.
 	HoldsAtUsualShare bool
 }
@@ -107,6 +108,7 @@ func Write(f Fleet) Script {
 		if slices.ContainsFunc(w.instances, func(in instance) bool { return in.pool == i && in.nodes > 1 }) {
 			line.Spread()
 		}
+		line.Notes = append(line.Notes, w.toolNotes(i)...)
 		w.lines = append(w.lines, line)
 		w.miss(line.Missing...)
 		if other := f.Pools[i].Checkpoint; other != "" && !w.published(i) {

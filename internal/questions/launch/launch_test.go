@@ -11,6 +11,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/trace"
 )
 
 const (
@@ -247,6 +248,33 @@ func TestTheScriptAndTheCommandNameTheImageOfADockerLine(t *testing.T) {
 		s := Write(deployedAs(t, fleetOf(t, ""), own))
 		if got := strings.Count(string(s.Text)+s.Single, comment); got != want {
 			t.Errorf("%s: %d comments: want %d", own, got, want)
+		}
+	}
+}
+
+func TestToolCallsGetTheirFlagsUnlessTheServerIsDescribed(t *testing.T) {
+	for _, c := range []struct {
+		keys, own, want string
+		noTools, report bool
+	}{
+		{want: "add --enable-auto-tool-choice --tool-call-parser PARSER"},
+		{keys: pair, want: "add --enable-auto-tool-choice"},
+		{keys: "engine.backend=sglang", want: "add --tool-call-parser PARSER"},
+		{keys: "engine.backend=sglang", own: "vllm serve M", want: "add --tool-call-parser PARSER"},
+		{own: "vllm serve M"},
+		{report: true, want: "add --enable-auto-tool-choice"},
+		{noTools: true},
+	} {
+		f := deployedAs(t, fleetOf(t, c.keys), c.own)
+		if c.report {
+			reported, _, err := servercmd.Reported(&trace.Server{Engine: "vllm"})
+			must(t, err)
+			f.Pools[0].Own.Command = reported
+		}
+		f.CallsTools = !c.noTools
+		text := string(Write(f).Text)
+		if n := strings.Count(text, "\n# The trace has tool calls, so "+c.want); n != min(1, len(c.want)) {
+			t.Errorf("%+v: %d comments in\n%s", c, n, text)
 		}
 	}
 }

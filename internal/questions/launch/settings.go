@@ -104,3 +104,26 @@ func withoutTiers(p *run.Pool, ownRole string, settings map[string]json.RawMessa
 		}
 	}
 }
+
+// toolFlags turn on an engine's tool calling. Without them, vLLM refuses a request with tools and the default
+// tool_choice, and SGLang returns the calls as text.
+var toolFlags = map[string]string{
+	"vllm":   "--enable-auto-tool-choice --tool-call-parser PARSER",
+	"sglang": "--tool-call-parser PARSER",
+}
+
+// toolNotes names the flags that a pool needs for tool calls, unless its command starts from the user's.
+func (w *writer) toolNotes(pool int) []string {
+	backend, own := w.Plan.Pools[pool].Engine.Backend, w.Pools[pool].Own.Command
+	described := own != nil && own.Engine() == backend && showsToolFlags(own)
+	if !w.CallsTools || described || toolFlags[backend] == "" {
+		return nil
+	}
+	return []string{"The trace has tool calls, so add " + toolFlags[backend] + " to the server's command, with the parser that the model's card names."}
+}
+
+// showsToolFlags reports whether a command tells if its server parses tool calls. One that was made from a server's
+// report has no first word, and only the flags that Reprise models.
+func showsToolFlags(c *servercmd.Command) bool {
+	return c.Start().Text() != "" || c.IsLogged || c.Value("tool-call-parser") != ""
+}

@@ -105,7 +105,7 @@ func writeScript(s *space.Scope, best *search.Outcome, a *Answer) (found metrics
 
 func fleetToLaunch(s *space.Scope, p *sweep.Point, title string, inFlight float64) launch.Fleet {
 	b := s.Base
-	f := launch.Fleet{Title: title, Plan: p.Plan, InFlight: inFlight, LongestCall: s.Traffic.LongestCall()}
+	f := launch.Fleet{Title: title, Plan: p.Plan, InFlight: inFlight, LongestCall: s.Traffic.LongestCall(), CallsTools: s.Traffic.CallsTools}
 	for i, section := range p.Sections {
 		settings := space.PoolSettings(p.Base, section)
 		for _, key := range s.AtEngineDefault(p, i) { // only the user's own setting needs a flag then

@@ -28,6 +28,7 @@ type Traffic struct {
 	ClosedLoop bool
 	MultiStep  bool // some tasks have several steps
 	Assumed    bool
+	CallsTools bool
 	// FixedTasks reports that a number of users or slots limits the tasks that are active.
 	FixedTasks   bool
 	Calls, Tasks float64 // about as many as a run of a log has
@@ -63,6 +64,7 @@ func readTraffic(t trace.Trace, c *config.Config) (*Traffic, error) {
 	}
 	err := trace.Each(t, func(task *trace.Task) error {
 		for i := 0; i < len(task.Nodes) && (len(f.prompts) < limit || !r.Independent); i++ {
+			f.CallsTools = f.CallsTools || showsToolCall(&task.Nodes[i])
 			if n := &task.Nodes[i]; n.Kind == trace.LLM {
 				f.prompts = append(f.prompts, n.InputTokens)
 				f.longestCall, f.longestOutput = max(f.longestCall, int(n.InputTokens)+int(n.OutputTokens)), max(f.longestOutput, int(n.OutputTokens))
@@ -79,6 +81,11 @@ func readTraffic(t trace.Trace, c *config.Config) (*Traffic, error) {
 		f.longestCall = f.PromptQuantile(1) + f.longestOutput
 	}
 	return f, err
+}
+
+// showsToolCall reports whether a node is a tool run, or a call that asked for one in OpenAI's or Anthropic's API.
+func showsToolCall(n *trace.Node) bool {
+	return n.Kind == trace.Tool || n.Details != nil && slices.Contains([]string{"tool_calls", "tool_use"}, n.Details.Finish)
 }
 
 // Released returns the number of calls that were read.

@@ -145,3 +145,17 @@ func TestRoutersFollowWhatTheTrafficHas(t *testing.T) {
 		expect.Same(t, has, s.likeliestRouter()+": "+labelsOf(s.routers(baseWith(t))[0]), want)
 	}
 }
+
+func TestToolCallsShowInToolRunsAndFinishReasons(t *testing.T) {
+	for _, c := range []struct {
+		kind   trace.Kind
+		finish string
+		want   bool
+	}{{finish: "stop"}, {finish: "tool_calls", want: true}, {finish: "tool_use", want: true}, {kind: trace.Tool, want: true}} {
+		task := taskAt(0, 10, 10, 10, 10)
+		task.Nodes[1].Kind, task.Nodes[1].Details = c.kind, &trace.Details{Finish: c.finish}
+		f, err := readTraffic(trace.Of(trace.Header{Depth: trace.Lengths}, task, taskAt(1000, 10, 10)), baseWith(t).Written())
+		expect.NoError(t, err)
+		expect.Equal(t, fmt.Sprint(c), f.CallsTools, c.want)
+	}
+}
