@@ -49,8 +49,8 @@ func modelName(name string) string {
 // preset returns the engine preset of a case.
 func (c *Case) preset() (roofline.Engine, error) { return roofline.FindEngine(c.engine()) }
 
-// engine names the preset. The Splitwise profile of 2023 ran without CUDA graphs, and vLLM
-// scheduled synchronously up to 0.12. Sources that give no version of vLLM date from before that.
+// engine names the preset. The Splitwise profile of 2023 ran without CUDA graphs. The preset vllm-0.12 has the
+// host time of synchronous scheduling. Sources that give no version of vLLM date from before 0.13.
 // NIM 1.8 and builds that are named after a day of 2025 predate TensorRT-LLM 1.1.
 func (c *Case) engine() string {
 	switch {
@@ -70,6 +70,17 @@ func (c *Case) engine() string {
 		return "vllm-0.12"
 	}
 	return c.Engine
+}
+
+// vllmVersion returns the version of vLLM that a case ran or is simulated as, or "".
+func (c *Case) vllmVersion() string {
+	switch {
+	case c.Source == "splitwise-sim-profile", c.Engine == "transformers":
+		return "0.2" // of 2023
+	case c.Source == sweptSource && c.Mode == "disagg": // the version is Dynamo's
+		return ""
+	}
+	return c.Version
 }
 
 // before reports whether the case states an engine version that is older than major.minor.

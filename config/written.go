@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/deploy"
 )
 
 // derivable lists the keys that Resolve fills in unless the user sets them. Beyond these, a pool's
@@ -117,6 +118,9 @@ func (c *Config) unset(key string) {
 // remember records the outcome of Resolve, given the configuration as it was before derivation.
 func (c *Config) remember(written *Config) {
 	derived := c.unmentioned()
+	if !c.wrote(deploy.AsyncKey) { // unlike the other derivable keys, it can be set to its zero value
+		derived = append(derived, deploy.AsyncKey)
+	}
 	for _, key := range slices.Concat(derivable, keys.Diff(written, c)) {
 		v, ok := keys.Lookup(written, key)
 		unset := !ok || v.IsZero() || !c.wrote(key)

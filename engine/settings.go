@@ -66,7 +66,7 @@ type AttentionDP struct {
 
 // VLLM holds the settings of the vLLM rule sets, named as in vLLM's SchedulerConfig.
 type VLLM struct {
-	AsyncScheduling           bool    `yaml:"async_scheduling" json:"async_scheduling" doc:"schedule the next forward pass while the current one runs"`
+	AsyncScheduling           bool    `yaml:"async_scheduling" json:"async_scheduling" doc:"schedule the next forward pass while the current one runs; off by default before vLLM 0.14"`
 	Policy                    string  `yaml:"policy" json:"policy" doc:"order of waiting requests and of preemption" enum:"fcfs,priority"`
 	Watermark                 float64 `yaml:"watermark" json:"watermark" doc:"fraction of blocks kept free at admission"`
 	ReserveFullISL            bool    `yaml:"scheduler_reserve_full_isl" json:"scheduler_reserve_full_isl" doc:"admit a request only if all its known tokens fit"`

@@ -46,6 +46,7 @@ func Resolve(loader *predict.Loader, e engine.Settings, l latency.Settings, job 
 func (f Facts) Resolve(loader *predict.Loader, e engine.Settings, l latency.Settings, job metrics.Pool, set func(key string) bool) (Deployment, Notes, error) {
 	r := resolver{Deployment: Deployment{Facts: f, Engine: e, Latency: l, loader: loader, job: job}, set: set}
 	r.statesSequences = set("engine.max_num_seqs") || e.MaxNumSeqs != engine.Defaults().MaxNumSeqs
+	r.followVersion()
 	var p setting.Problems
 	p.Add(r.deriveCache())
 	p.Add(r.validate())

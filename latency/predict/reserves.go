@@ -2,9 +2,8 @@ package predict
 
 import (
 	"cmp"
-	"fmt"
-	"strings"
 
+	"github.com/reprise-sim/reprise/internal/release"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/hardware"
@@ -19,17 +18,6 @@ const (
 	excludesCompileSince = 36 // monitor_torch_compile
 )
 
-// release returns the minor version of vLLM: the server's own, or else that of an old preset or of the rules.
-func (v *server) release(s latency.Settings, d latency.Deployment) int {
-	assumed := v.rules
-	if v.old(s) {
-		assumed = s.Engine
-	}
-	var major, minor int
-	_, _ = fmt.Sscanf(cmp.Or(d.Version, strings.TrimPrefix(assumed, "vllm-")), "%d.%d", &major, &minor) // all are numbers
-	return 1000*major + minor
-}
-
 // reserve fills in how the server divides the memory of a GPU. It plans for a first start, since a new container
 // has no compile cache.
 func (v *server) reserve(m *capacity.Settings, s latency.Settings, d latency.Deployment, w *work.Deployment, g *hardware.GPU) {
@@ -37,10 +25,10 @@ func (v *server) reserve(m *capacity.Settings, s latency.Settings, d latency.Dep
 	m.Scheme = v.scheme
 	m.MarginBytes = v.margin(g)
 	isVLLM := v.backend == "vllm"
-	release := v.release(s, d)
+	version := cmp.Or(release.VLLM(d.Version, s.Engine), release.VLLM("", v.rules))
 	eager := s.GraphTokens != nil && *s.GraphTokens == 0 || s.Engine == "vllm-eager"
 	takesImages := w.Model.Vision.Hidden > 0 // its embedding runs outside the compiled graph
-	m.Fused = isVLLM && release >= fusesSince
-	m.Compiles = m.Fused && release < excludesCompileSince && !eager && !takesImages
-	m.Graphs = isVLLM && release >= countsGraphsSince && !eager
+	m.Fused = isVLLM && version >= fusesSince
+	m.Compiles = m.Fused && version < excludesCompileSince && !eager && !takesImages
+	m.Graphs = isVLLM && version >= countsGraphsSince && !eager
 }

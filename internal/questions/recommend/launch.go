@@ -37,7 +37,7 @@ func (a *Answer) Config(dir string) []byte {
 	if f := a.best.Plan.Pools[0].Facts; f.MaxImages != nil || f.DefaultPriority != nil {
 		text += launch.Comment("No key holds the server's limit on images or its default priority: to simulate them, give --server-command again.")
 	}
-	base, _ := withoutOverridden(a.best).With(space.Assign(sweep.Attain, a.Target.Attain)) // a valid assignment
+	base, _ := withScheduling(withoutOverridden(a.best), a.best).With(space.Assign(sweep.Attain, a.Target.Attain)) // a valid assignment
 	if set, key := cacheSettings(base, a.best); set != nil {
 		text += launch.Comment("The server's version, attention backend or report gave the answer another KV cache than these keys would. So " + key +
 			" is set here to give that cache on this GPU and layout. Start servers with the flags in " + study.LaunchFile + ", not with this value.")
