@@ -80,6 +80,7 @@ func (c *Case) load() (*load, error) {
 		l.Kind, l.Output = sharedPrefix, c.lengths(c.meanOutput())
 		l.Groups, l.Prefix = max(1, int(c.extra("unique_prompts"))), int(c.extra("shared_system_prompt"))
 		l.Question = c.Input - l.Prefix
+		l.PerGroup = int(c.extra("users_per_prompt")) // inference-perf cycles through one list of prompts
 		l.Stages, err = c.stages()
 	case c.counted() && c.Arrival == "poisson":
 		l.Rate, err = c.rate(c.Rate)

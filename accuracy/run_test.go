@@ -176,3 +176,16 @@ func TestOnlyNVIDIAsOwnServersHaveTheFullSlot(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatedPromptsAndAnInferredCacheAreSimulated(t *testing.T) {
+	cases, err := Read("m.csv", strings.NewReader(`source,hardware,model,engine,mode,arrival,isl,osl,rate_rps,num_requests,extra,metric,stat,value,unit
+blis-sim-to-real,h100,llama-3.1-8b,vllm,agg,poisson (inference-perf stages),500,10,5,100,unique_prompts=9;users_per_prompt=5;shared_system_prompt=100;stage_seconds=60,ttft,mean,9,ms
+nvidia-nim-docs,h100,llama-3.1-8b,trtllm,agg,closed-loop,500,10,,,,ttft,mean,9,ms
+`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if l, err := cases[0].load(); err != nil || l.Groups*l.PerGroup != 45 || cases[1].Cache != "fp8" {
+		t.Errorf("%+v, %v, a cache in %q: want 45 prompts and fp8", l, err, cases[1].Cache)
+	}
+}

@@ -110,6 +110,8 @@ func (c *Case) completeOthers() {
 		c.FirstDoubt = warmCache
 	case c.Origin() == "inferencex" && c.Engine == "trtllm" && c.Mode == "agg" && c.DP > 1:
 		c.Extra["engine.trtllm.attention_dp_config"] = "{enable_balance: true, timeout_iters: 60}"
+	case c.Source == "nvidia-nim-docs": // inferred: the 85 requests that ran at once do not fit in BF16
+		c.Cache = "fp8"
 	case c.Source == "lmsys-large-ep":
 		c.Extra["latency.two_batch_overlap"] = "true"
 	}

@@ -5,28 +5,32 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/accuracy"
 	"github.com/reprise-sim/reprise/accuracy/internal/results"
 	"github.com/reprise-sim/reprise/internal/files/calibration"
 )
 
-// tpotTargets are the SLOs, in ms, for which the capacity of each deployment is asked.
-var tpotTargets = []float64{10, 15, 20, 25, 30, 40, 50, 60, 80, 100}
+// capacityTargets are the SLOs, in ms, for which the capacity of each deployment is asked.
+var capacityTargets = map[string][]float64{
+	calibration.TPOT: {10, 15, 20, 25, 30, 40, 50, 60, 80, 100},
+	calibration.TTFT: {500, 1000, 2000, 5000},
+}
 
 // slower is the factor on pass times behind the row "if slower" of a recommendation.
 const slower = 1.25
 
-// capacity is the highest throughput of a deployment within a TPOT target, in any unit. It is 0 if even the
+// capacity is the highest throughput of a deployment within a target, in any unit. It is 0 if even the
 // lightest measured load misses the target.
 type capacity struct{ measured, predicted, ifSlower float64 }
 
 func (c capacity) relativeError() float64 { return math.Abs(c.measured/c.predicted - 1) }
 
 // capacities answers each target that the predicted curve of a deployment crosses. In a closed loop, slower
-// passes multiply TPOT and divide the throughput, so nothing is simulated.
-func (c candidate) capacities() (list []capacity) {
-	for _, ms := range tpotTargets {
+// passes multiply the latencies and divide the throughput, so nothing is simulated.
+func (c candidate) capacities(figure string) (list []capacity) {
+	for _, ms := range capacityTargets[figure] {
 		speed := 1000 / ms
 		predicted := 1 / c.predicted.cost(speed)
 		binds := slices.ContainsFunc(c.predicted, func(p point) bool { return p.speed < speed })
@@ -51,16 +55,19 @@ func capacityErrors(byPublisher map[string][]capacity) (median, belowSlower floa
 }
 
 // loopTimes sums the times of repeated runs of a closed loop, in ms.
-type loopTimes struct{ runs, tpot, perToken float64 } // perToken includes a token's part of TTFT
+type loopTimes struct{ runs, tpot, ttft, perToken float64 } // perToken includes a token's part of TTFT
 
-func (t *loopTimes) add(tpot, ttftPerToken float64) {
+func (t *loopTimes) add(tpot, ttft float64, tokens int) {
 	t.runs++
 	t.tpot += tpot
-	t.perToken += tpot + ttftPerToken
+	t.ttft += ttft
+	t.perToken += tpot + ttft/float64(tokens)
 }
 
-func (t *loopTimes) point(clients int) point {
-	return point{1000 * t.runs / t.tpot, t.perToken / t.runs / float64(clients)}
+// point has the inverse of a figure as its speed.
+func (t *loopTimes) point(clients int, figure string) point {
+	ms := map[string]float64{calibration.TPOT: t.tpot, calibration.TTFT: t.ttft}[figure]
+	return point{1000 * t.runs / ms, t.perToken / t.runs / float64(clients)}
 }
 
 // figureOf returns the measured and the held-out value of a figure of a run, with its row, or zeros.
@@ -74,9 +81,9 @@ func figureOf(c *accuracy.Case, index map[string]*results.Row, figure string) (m
 }
 
 // closedLoops returns the plain servers whose TPOT was measured with three or more numbers of clients. Unlike
-// [candidates], they need neither a price nor a TTFT. The table of AMD's GPUs has to be made separately, and
+// [candidates], they need no price, and a TTFT only if that is the figure. The table of AMD's GPUs has to be made separately, and
 // is left out so that the figures do not depend on whether it is there.
-func closedLoops(cases []*accuracy.Case, all []results.Row) (list []candidate) {
+func closedLoops(cases []*accuracy.Case, all []results.Row, figure string) (list []candidate) {
 	index := byID(results.Held(all))
 	loops := map[contest]map[int][2]loopTimes{} // by clients: measured and predicted
 	for _, c := range cases {
@@ -86,21 +93,24 @@ func closedLoops(cases []*accuracy.Case, all []results.Row) (list []candidate) {
 			continue
 		}
 		ttft, predictedTTFT, _ := figureOf(c, index, calibration.TTFT)
+		if figure == calibration.TTFT && ttft == 0 {
+			continue
+		}
 		at := contest{workload{r.Source, c.Model, c.Input, c.Output}, stack{r.GPU, c.Engine + c.Version, c.Weights + c.Cache}, fmt.Sprint(c.GPUs, c.TP, c.PP, c.DP, c.ExpertEP)}
 		if loops[at] == nil {
 			loops[at] = map[int][2]loopTimes{}
 		}
 		times := loops[at][c.Concurrency]
-		times[0].add(tpot, ttft/float64(c.Output))
-		times[1].add(predictedTPOT, predictedTTFT/float64(c.Output))
+		times[0].add(tpot, ttft, c.Output)
+		times[1].add(predictedTPOT, predictedTTFT, c.Output)
 		loops[at][c.Concurrency] = times
 	}
 	for at, loop := range loops { // the figures do not depend on the order
 		one := candidate{contest: at}
 		for _, clients := range slices.Sorted(maps.Keys(loop)) {
 			times := loop[clients]
-			one.measured = append(one.measured, times[0].point(clients))
-			one.predicted = append(one.predicted, times[1].point(clients))
+			one.measured = append(one.measured, times[0].point(clients, figure))
+			one.predicted = append(one.predicted, times[1].point(clients, figure))
 		}
 		if len(loop) >= 3 {
 			list = append(list, one)
@@ -110,17 +120,18 @@ func closedLoops(cases []*accuracy.Case, all []results.Row) (list []candidate) {
 }
 
 // addCapacity adds the figures on the error of a capacity, with the publisher left out.
-func addCapacity(p map[string]string, cases []*accuracy.Case, all []results.Row) {
+func addCapacity(p map[string]string, cases []*accuracy.Case, all []results.Row, figure string) {
 	byPublisher := map[string][]capacity{}
 	questions := 0
-	for _, one := range closedLoops(cases, all) {
-		for _, c := range one.capacities() {
+	for _, one := range closedLoops(cases, all, figure) {
+		for _, c := range one.capacities(figure) {
 			byPublisher[one.publisher] = append(byPublisher[one.publisher], c)
 			questions++
 		}
 	}
 	median, belowSlower := capacityErrors(byPublisher)
-	p["Capacity"] = percent(median)
-	p["BelowSlower"] = percent(belowSlower)
-	p["CapacityQuestions"] = fmt.Sprintf("%d questions of %d benchmark sources", questions, len(byPublisher))
+	name := strings.ToUpper(figure)
+	p[name+"Capacity"] = percent(median)
+	p[name+"BelowSlower"] = percent(belowSlower)
+	p[name+"Questions"] = fmt.Sprintf("%d questions of %d benchmark sources", questions, len(byPublisher))
 }

@@ -87,10 +87,16 @@ func addChanges(p map[string]string) error {
 	for _, kind := range slices.Sorted(maps.Keys(byKind)) {
 		lines = append(lines, scoreChanges(byKind[kind]).row(cmp.Or(kindNames[kind], kind)))
 	}
-	all := scoreChanges(speeds)
-	lines = append(lines, all.row("**all**"), scoreChanges(ttfts).row("all, by TTFT"))
+	lines = append(lines, scoreChanges(speeds).row("**all**"), scoreChanges(ttfts).row("all, by TTFT"))
+	pairs, err = simulatePairs(filepath.Join(outside.Folder(outside.HeldOutVariable), "pairs.csv"))
+	if err != nil {
+		return err
+	}
+	speeds, _ = splitFigures(pairs)
+	held := scoreChanges(speeds)
+	lines = append(lines, held.row("**held-out pairs**"))
 	p["Changes"] = rows("| what changed | pairs | sources | right direction | ratio: median error | ratio: P90 | one run: median error |", lines)
-	p["ChangeDirection"] = percent(all.direction)
-	p["ChangeError"] = percent(all.median)
+	p["ChangeDirection"] = percent(held.direction)
+	p["ChangeError"] = percent(held.median)
 	return nil
 }

@@ -94,8 +94,8 @@ func heldOutTable(list []results.Row, header string, name func(*results.Row) str
 // summaryTable formats the errors by figure, also with each publisher counted once.
 func summaryTable(list []results.Row) string {
 	return rows("| figure | "+heldOutColumns+" | each source once |", grouped(list, kindOf, func(some []*results.Row) string {
-		median, publishers := byPublisher(some)
-		return fmt.Sprintf("%s | **%.0f %%** (of %d)", heldOutCells(some), median, publishers)
+		medians := publisherMedians(some)
+		return fmt.Sprintf("%s | **%.0f %%** (of %d)", heldOutCells(some), fit.Median(medians), len(medians))
 	}))
 }
 

@@ -6,7 +6,7 @@
 //
 // The check simulates a sample of the runs. It names the runs that are neither bundled nor under
 // REPRISE_MEASUREMENTS, and their errors stand as they are. Two recorded runs come from REPRISE_DATA.
-// Without both variables, the check skips the pages and writing fails.
+// REPRISE_HELD_OUT and REPRISE_TIMED_RUNS hold further sets. Without all four, the check skips the pages and writing fails.
 package main
 
 import (
@@ -18,6 +18,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/reprise-sim/reprise/accuracy"
 	"github.com/reprise-sim/reprise/accuracy/internal/results"
@@ -51,8 +52,9 @@ func run(dir string, check bool) error {
 			return err
 		}
 	}
-	if outside.Folder(outside.DataVariable) == "" || outside.Folder(outside.MeasurementsVariable) == "" {
-		const why = "the page needs two recorded runs and the published ones: set " + outside.DataVariable + " and " + outside.MeasurementsVariable + " to their folders"
+	variables := []string{outside.DataVariable, outside.MeasurementsVariable, outside.HeldOutVariable, outside.TimedRunsVariable}
+	if unset := slices.DeleteFunc(variables, func(name string) bool { return outside.Folder(name) != "" }); len(unset) > 0 {
+		why := "the page needs the folders of published runs: set " + strings.Join(unset, ", ")
 		if !check {
 			return errors.New(why)
 		}
@@ -171,7 +173,9 @@ func files(docs string, rows []results.Row) ([]file, error) {
 	if err != nil {
 		return nil, err
 	}
-	addCapacity(p, published, rows)
+	for figure := range capacityTargets {
+		addCapacity(p, published, rows, figure)
+	}
 	if err := errors.Join(addFitted(p), addChanges(p), addMemory(p)); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -45,9 +46,9 @@ type plannedStart struct {
 	weights, cache, tokens float64
 }
 
-// scoreMemory plans the servers of memory/startups.csv. With sizes, it is told those of their checkpoints.
-func scoreMemory(sizes bool) (*memoryScore, error) {
-	path := filepath.Join(outside.Folder(outside.MeasurementsVariable), "memory", "startups.csv")
+// scoreMemory plans the servers of a folder's startups.csv. With sizes, it is told those of their checkpoints.
+func scoreMemory(folder string, sizes bool) (*memoryScore, error) {
+	path := filepath.Join(folder, "startups.csv")
 	t, err := readTable(path)
 	if err != nil {
 		return nil, err
@@ -141,18 +142,19 @@ func (s *memoryScore) line(given string) string {
 
 // addMemory adds the parts on the memory plan.
 func addMemory(p map[string]string) error {
-	named, err := scoreMemory(false)
-	if err != nil {
-		return err
-	}
-	sized, err := scoreMemory(true)
-	if err != nil {
+	folder := filepath.Join(outside.Folder(outside.MeasurementsVariable), "memory")
+	named, errNamed := scoreMemory(folder, false)
+	sized, errSized := scoreMemory(folder, true)
+	held, errHeld := scoreMemory(outside.Folder(outside.HeldOutVariable), false)
+	if err := cmp.Or(errNamed, errSized, errHeld); err != nil {
 		return err
 	}
 	p["Memory"] = rows("| given | weights, % | cache, GiB | cache, % | caches below 10 GiB, % | tokens, % | false starts | false refusals |",
-		[]string{named.line("the model's name"), sized.line("also its size, where logged")})
+		[]string{named.line("the model's name"), sized.line("also its size, where logged"), held.line("**held-out starts**, the model's name")})
 	p["Starts"] = fmt.Sprintf("%d starts from %d publishers", named.servers, len(named.publishers))
-	p["Cache"] = fmt.Sprintf("%.0f %%", fit.Quantile(named.cache, 0.5))
-	p["SmallCache"] = fmt.Sprintf("%.0f %%", fit.Quantile(named.smallCache, 0.5))
+	p["HeldStarts"] = fmt.Sprintf("%d starts from %d publishers", held.servers, len(held.publishers))
+	p["Cache"] = fmt.Sprintf("%.0f %%", fit.Quantile(held.cache, 0.5))
+	p["CacheP90"] = fmt.Sprintf("%.0f %%", fit.Quantile(held.cache, 0.9))
+	p["FalseStarts"] = fmt.Sprintf("%d of the %d", held.falseStarts, held.failed)
 	return nil
 }

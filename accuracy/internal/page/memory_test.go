@@ -1,6 +1,7 @@
 package main
 
 import (
+	"path/filepath"
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
@@ -15,7 +16,7 @@ func TestTheMemoryPlanAgreesWithRealStarts(t *testing.T) {
 		t.Skip("needs " + outside.MeasurementsVariable)
 	}
 	for _, sizes := range []bool{false, true} {
-		s, err := scoreMemory(sizes)
+		s, err := scoreMemory(filepath.Join(outside.Folder(outside.MeasurementsVariable), "memory"), sizes)
 		expect.NoError(t, err)
 		t.Log(s.line("errors"))
 		for _, c := range []struct {

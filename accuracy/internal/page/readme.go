@@ -12,20 +12,16 @@ import (
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 
-// byPublisher returns the median of the publishers' median errors in percent, each left out of the fit,
-// and their number.
-func byPublisher(list []*results.Row) (median float64, publishers int) {
+// publisherMedians returns the publishers' median errors in percent, each left out of the fit, in no order.
+func publisherMedians(list []*results.Row) (medians []float64) {
 	own := map[string][]*results.Row{}
 	for _, r := range list {
 		own[r.Source] = append(own[r.Source], r)
 	}
-	var medians []float64
 	for some := range maps.Values(own) {
 		medians = append(medians, errorsOf(some, results.WithoutPublisher).Median)
 	}
-	slices.Sort(medians)
-	n := len(medians)
-	return (medians[(n-1)/2] + medians[n/2]) / 2, n
+	return medians
 }
 
 // selected returns the rows that keep accepts.
@@ -40,16 +36,10 @@ func selected(list []results.Row, keep func(*results.Row) bool) (some []*results
 
 // addHeadlines adds the figures that the texts quote, from the held-out runs without a feature.
 func addHeadlines(p map[string]string, plain []results.Row) {
-	publishers := map[string]bool{}
-	for _, name := range []string{"TPOT, dense", "TPOT, MoE", "TTFT, dense", "TTFT, MoE"} {
+	for _, name := range []string{"TPOT, dense", "TPOT, MoE"} {
 		some := selected(plain, func(r *results.Row) bool { return kindOf(r) == name })
-		median, _ := byPublisher(some)
-		p[name] = fmt.Sprintf("%.0f %%", median)
-		for _, r := range some {
-			publishers[r.Source] = true
-		}
+		p[name] = fmt.Sprintf("%.0f %%", fit.Median(publisherMedians(some)))
 	}
-	p["Publishers"] = fmt.Sprint(len(publishers))
 	after := calibration.Corrected(false)
 	p["Corrected"] = fmt.Sprintf("%.2f to %.2f", after.Low, after.High)
 	for name, source := range map[string]string{"LongSpotChecks": "vllm-spot-checks", "LongGPUStack": "gpustack"} {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/reprise-sim/reprise/accuracy"
 	"github.com/reprise-sim/reprise/accuracy/internal/results"
+	"github.com/reprise-sim/reprise/latency/fit"
 )
 
 func TestRegretIsTheRealExtraCostOfThePredictedBest(t *testing.T) {
@@ -62,7 +63,8 @@ func TestEveryPublisherCountsOnce(t *testing.T) {
 			list = append(list, r)
 		}
 	}
-	if median, n := byPublisher(list); median != 25 || n != 3 {
+	medians := publisherMedians(list)
+	if median, n := fit.Median(medians), len(medians); median != 25 || n != 3 {
 		t.Errorf("%v %% of %d publishers", median, n)
 	}
 }

@@ -51,6 +51,9 @@ func parts(all []results.Row, outcomes []accuracy.Outcome) (map[string]string, e
 		"Totals": totalTable(r.Totals), "LeftOut": leftOutTable(r.LeftOut),
 	}
 	addHeadlines(p, plain)
+	if err := addTTFT(p, plain); err != nil {
+		return nil, err
+	}
 	for name, folder := range map[string]string{"RTX4090": "rtx4090-llama-3.1-8b", "RTXPRO6000": "rtxpro6000-qwen3-32b-tp2"} {
 		outcomes, err := accuracy.Recorded(filepath.Join(outside.Folder(outside.DataVariable), "accuracy", "testdata", folder))
 		if err != nil {

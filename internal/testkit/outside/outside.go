@@ -17,6 +17,8 @@ const (
 
 	MeasurementsVariable = "REPRISE_MEASUREMENTS" // published serving runs that are not bundled
 	BenchmarksVariable   = "REPRISE_BENCHMARKS"   // the requests of published benchmark runs
+	TimedRunsVariable    = "REPRISE_TIMED_RUNS"   // published runs with their requests, on which TTFT is scored
+	HeldOutVariable      = "REPRISE_HELD_OUT"     // published starts and pairs of runs on which no rule was chosen
 )
 
 // Folder returns the folder that a variable names, or "" if it is not set.

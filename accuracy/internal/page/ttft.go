@@ -1,0 +1,93 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"path/filepath"
+	"slices"
+
+	"github.com/reprise-sim/reprise/accuracy/internal/results"
+	"github.com/reprise-sim/reprise/arrival"
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/latency/fit"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// addTTFT adds one error of TTFT for all models. The sources differ too much for a finer figure.
+func addTTFT(p map[string]string, plain []results.Row) error {
+	timed, err := timedErrors(outside.Folder(outside.TimedRunsVariable))
+	if err != nil {
+		return err
+	}
+	medians := publisherMedians(selected(plain, func(r *results.Row) bool {
+		return r.Figure == calibration.TTFT && r.Prompt <= calibration.LongPrompt
+	}))
+	for _, errors := range timed {
+		medians = append(medians, fit.Median(errors))
+	}
+	rounded := func(percent float64) float64 { return 5 * math.Round(percent/5) }
+	low, high := medianInterval(medians)
+	p["TTFT"] = fmt.Sprintf("about %.0f %%", rounded(fit.Median(medians)))
+	p["TTFTInterval"] = fmt.Sprintf("%.0f to %.0f %%", rounded(low), rounded(high))
+	p["TTFTSources"] = fmt.Sprint(len(medians))
+	return nil
+}
+
+// medianInterval returns the 90 % bootstrap interval of a median.
+func medianInterval(values []float64) (low, high float64) {
+	values = slices.Sorted(slices.Values(values))
+	random := arrival.NewRand(1, "bootstrap")
+	medians := make([]float64, 10_000)
+	drawn := make([]float64, len(values))
+	for i := range medians {
+		for k := range drawn {
+			drawn[k] = values[random.Below(uint64(len(values)))]
+		}
+		medians[i] = fit.Median(drawn)
+	}
+	return fit.Quantile(medians, 0.05), fit.Quantile(medians, 0.95)
+}
+
+// timedErrors simulates the runs whose single requests were published. It returns the errors of their median TTFTs
+// in percent, by source.
+func timedErrors(folder string) (map[string][]float64, error) {
+	requests, err := timedRequests(filepath.Join(folder, "requests.csv.gz"))
+	if err != nil {
+		return nil, err
+	}
+	path := filepath.Join(folder, "runs.csv")
+	t, err := readTable(path)
+	if err != nil {
+		return nil, err
+	}
+	errors := map[string][]float64{}
+	for r := range t.Rows() {
+		sources := config.Sources{ServerCommand: r.Text("server_command"), Set: []string{"latency.gpu=" + r.Text("gpu"), "engine.rules=vllm-0.32"}, Traceless: true}
+		if clients := r.Word("clients"); clients != "" {
+			sources.Set = append(sources.Set, "arrival.mode=concurrency", "arrival.concurrency="+clients)
+		}
+		summary, err := summaryOf(sources, trace.Of(trace.Header{}, requests[r.Text("run")]...))
+		if err != nil {
+			return nil, fmt.Errorf("%s:%d: %w", path, r.Line(), err)
+		}
+		source := r.Text("source")
+		errors[source] = append(errors[source], 100*math.Abs(summary.Latencies.TTFT.Median/r.Number("median_ttft_ms")-1))
+	}
+	return errors, t.Err()
+}
+
+// timedRequests reads the requests of each run.
+func timedRequests(path string) (map[string][]*trace.Task, error) {
+	t, err := readTable(path)
+	if err != nil {
+		return nil, err
+	}
+	runs := map[string][]*trace.Task{}
+	for r := range t.Rows() {
+		n := trace.Node{ID: fmt.Sprint(r.Line()), InputTokens: int32(r.Int("input")), OutputTokens: int32(r.Int("output")), Extends: -1}
+		runs[r.Text("run")] = append(runs[r.Text("run")], &trace.Task{ID: n.ID, ReleaseMs: r.Optional("start_ms"), Nodes: []trace.Node{n}})
+	}
+	return runs, t.Err()
+}
