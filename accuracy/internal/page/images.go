@@ -84,16 +84,16 @@ func simulateImages(r *table.Row, asText bool) (*metrics.Summary, error) {
 			set = append(set, k[1]+"="+value)
 		}
 	}
-	return summaryOf(config.Sources{Set: set, Traceless: true}, imageRequests(r, asText))
+	return summaryOf(config.Sources{Set: set, Traceless: true}, imageRequests(r, asText), nil)
 }
 
 // summaryOf simulates a configuration on a trace, or on its own if that is nil.
-func summaryOf(sources config.Sources, t trace.Trace) (*metrics.Summary, error) {
+func summaryOf(sources config.Sources, t trace.Trace, row func(*metrics.Row)) (*metrics.Summary, error) {
 	c, err := config.Load(sources)
 	if err != nil {
 		return nil, err
 	}
-	s, err := config.Prepare(context.Background(), c, config.Options{Trace: t, Workers: 1})
+	s, err := config.Prepare(context.Background(), c, config.Options{Trace: t, Workers: 1, Row: row})
 	if err != nil {
 		return nil, err
 	}

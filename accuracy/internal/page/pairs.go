@@ -87,7 +87,7 @@ func simulateArguments(args string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	summary, err := summaryOf(sources, nil)
+	summary, err := summaryOf(sources, nil, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/calibration"
 	"github.com/reprise-sim/reprise/internal/testkit/outside"
 	"github.com/reprise-sim/reprise/latency/fit"
+	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -68,12 +69,14 @@ func timedErrors(folder string) (map[string][]float64, error) {
 		if clients := r.Word("clients"); clients != "" {
 			sources.Set = append(sources.Set, "arrival.mode=concurrency", "arrival.concurrency="+clients)
 		}
-		summary, err := summaryOf(sources, trace.Of(trace.Header{}, requests[r.Text("run")]...))
+		var ttfts []float64 // the published medians are interpolated, unlike the summary's
+		keep := func(row *metrics.Row) { ttfts = append(ttfts, row.TTFTMs()) }
+		_, err := summaryOf(sources, trace.Of(trace.Header{}, requests[r.Text("run")]...), keep)
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", path, r.Line(), err)
 		}
 		source := r.Text("source")
-		errors[source] = append(errors[source], 100*math.Abs(summary.Latencies.TTFT.Median/r.Number("median_ttft_ms")-1))
+		errors[source] = append(errors[source], 100*math.Abs(fit.Median(ttfts)/r.Number("median_ttft_ms")-1))
 	}
 	return errors, t.Err()
 }
