@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/servers/tally"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
@@ -12,11 +13,11 @@ import (
 // the queue stands, where that of a burst drains.
 const (
 	stretchMs  = 10_000
-	longWaitMs = 2_000
+	longWaitMs = tally.LongWaitMs
 	// A client sees no admission, and its wait for the first token includes the prefill.
 	longTTFTMs = 10_000
 	// Periods of overload count if they delay this many requests, and 1 % of all.
-	leastDelayed = 20
+	leastDelayed = tally.LeastDelayed
 )
 
 // period is a time of arrivals.

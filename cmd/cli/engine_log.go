@@ -61,7 +61,12 @@ func (f *explainFlags) explainEngineLog(cmd *cobra.Command, args []string) error
 	if !slices.ContainsFunc(f.describing, cmd.Flags().Changed) {
 		base = nil
 	}
-	health, err := verdict.OfEngineLog(base, log)
+	ctx, stop := untilInterrupt(cmd)
+	defer stop()
+	health, err := verdict.OfEngineLog(ctx, base, log)
+	if ctx.Err() != nil {
+		return errInterrupted
+	}
 	if err != nil {
 		return err
 	}

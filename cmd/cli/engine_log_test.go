@@ -28,11 +28,13 @@ type loggedRun struct {
 	passes   []gjson.Result
 	requests [][]string
 	cache    float64
+	summary  gjson.Result
 }
 
 func simulateForLog(t *testing.T, flags string, factor float64) (r loggedRun) {
 	dir := filepath.Join(t.TempDir(), "run")
 	quietly(t, fmt.Sprintf("simulate --gpu h100-sxm --model qwen3-8b --set output.passes=true --set latency.speedup=%v --out %s %s", 1/factor, dir, flags))
+	r.summary = gjson.Parse(textIn(t, dir+"/summary.json"))
 	engine := gjson.Get(textIn(t, dir+"/run.json"), "config.engine")
 	r.cache = engine.Get("num_gpu_blocks").Num * engine.Get("block_size").Num
 	for line := range strings.Lines(textIn(t, dir+"/passes.jsonl")) {
@@ -135,6 +137,44 @@ func TestAPlantedFactorIsFoundInEachFormOfLog(t *testing.T) {
 		if math.Abs(factor/plantedFactor-1) > 0.1 {
 			t.Errorf("%s: a factor of %.2f, want %.2f", form, factor, plantedFactor)
 		}
+	}
+}
+
+func TestALogAgreesWithItsRun(t *testing.T) {
+	slow.Skip(t)
+	const chat, long = " --input 1000 --output 100 --limit 400", " --input 6000 --output 30 --limit 400"
+	pod := func(name, log string) string {
+		return name + strings.ReplaceAll(strings.TrimSpace(log), "\n", "\n"+name) + "\n"
+	}
+	for name, c := range map[string]struct {
+		slots                int
+		factor               float64
+		flags, limit, lifted string
+	}{
+		"healthy":                         {slots: 256, factor: 1, flags: "--rate 3" + chat},
+		"short waits":                     {slots: 4, factor: 1, flags: "--rate 3" + chat},
+		"few slots":                       {slots: 2, factor: 1, flags: "--rate 3.5" + chat, limit: "max_num_seqs", lifted: "max_num_seqs=64"},
+		"a small cache":                   {slots: 256, factor: 1.2, flags: "--rate 4 --input 4000 --output 100 --limit 400 --set trace.spread=0 --set engine.block_size=64 --set engine.num_gpu_blocks=250", limit: "kv_cache", lifted: "num_gpu_blocks=500"},
+		"too much load":                   {slots: 256, factor: 1, flags: "--rate 8" + long, limit: "load"},
+		"a slow pod that fills its slots": {slots: 32, factor: 2, flags: "--rate 4" + long, limit: "load"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			slots := fmt.Sprintf("--set engine.max_num_seqs=%d ", c.slots)
+			r := simulateForLog(t, slots+c.flags, c.factor)
+			expect.Equal(t, "overloaded", r.summary.Get(`findings.#(code=="overload")`).Exists(), c.limit != "")
+			log := r.vllmLog("0.36.0", fmt.Sprint(", 'max_num_seqs': ", c.slots))
+			start := strings.Join(strings.SplitAfter(log, "\n")[:3], "")
+			a, b := pod("a ", log), pod("b ", start+"INFO: Application startup complete.")
+			answer := quietly(t, "explain --gpu h100-sxm --json", logFile(t, a+b))
+			text := answer.Get("text").Str
+			expect.Equal(t, text, answer.Get("log.limit").Str, c.limit)
+			expect.Equal(t, text, answer.Get("limits").Exists(), c.limit != "")
+			expect.Equal(t, "in another order", quietly(t, "explain --gpu h100-sxm --json", logFile(t, b+a)).Get("text").Str, text)
+			if c.lifted != "" {
+				lifted := simulateForLog(t, slots+c.flags+" --set engine."+c.lifted, c.factor)
+				expect.Equal(t, "lifting halves the TTFT", 2*lifted.summary.Get("mean_ttft_ms").Num < r.summary.Get("mean_ttft_ms").Num, true)
+			}
+		})
 	}
 }
 

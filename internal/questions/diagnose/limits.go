@@ -124,6 +124,12 @@ func (l *Limits) WriteText(w io.Writer) error {
 		lines = append(lines, "", "All but the quickest requests take "+human.Duration(l.E2E.MeanMs)+" on average:")
 		lines = append(lines, parts[1:]...)
 	}
+	_, err := fmt.Fprintf(w, "%s\n\n", strings.Join(lines, "\n"))
+	return cmp.Or(err, l.WriteChanges(w))
+}
+
+// WriteChanges prints the table of changes alone.
+func (l *Limits) WriteChanges(w io.Writer) error {
 	table := []string{"No single change that was tried makes requests 5 % faster."}
 	if len(l.Changes) > 0 {
 		t := Table{Head: []string{"one change", "GPUs", "TTFT", "TPOT", "throughput"}}
@@ -132,8 +138,8 @@ func (l *Limits) WriteText(w io.Writer) error {
 		for _, c := range append([]*Change{&none}, l.Changes[:min(len(l.Changes), shown+1)]...) {
 			t.Rows = append(t.Rows, Row{c, []string{human.Short(c.GPUs), human.Duration(c.TTFTMs), human.Duration(cmp.Or(c.TPOTMs, math.NaN())), human.Change(c.OutputRate / none.OutputRate)}})
 		}
-		table = t.lines(width)
+		table = t.lines(screen.Within(screen.Fit(w), screen.Standard))
 	}
-	_, err := fmt.Fprintf(w, "%s\n\n%s\n", strings.Join(lines, "\n"), strings.Join(table, "\n"))
+	_, err := fmt.Fprintln(w, strings.Join(table, "\n"))
 	return err
 }

@@ -1,11 +1,13 @@
 package fitting
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"slices"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/files/calibration"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
@@ -60,7 +62,8 @@ func AlsoLacking(log *enginelog.Log) string {
 	return ""
 }
 
-// ReadLog holds an engine's log against its server, of which base says what the log does not.
+// ReadLog holds an engine's log against its server, of which base says what the log does not. It classifies
+// the samples by that server's cache.
 func ReadLog(base *config.Base, log *enginelog.Log) (*Logged, error) {
 	base, err := CompletedByLog(base, log)
 	if err != nil {
@@ -77,6 +80,7 @@ func ReadLog(base *config.Base, log *enginelog.Log) (*Logged, error) {
 		l.Findings.Add("description_in_doubt", "%s shows %.0f running requests, but the description allows %d: %s.",
 			log.Name, log.MostRunning, limit, advice.On(tunable.Sequences, "check the GPU, and set engine.max_num_seqs"))
 	}
+	log.Classify(cmp.Or(log.CacheTokens, float64(l.Pool().Longest())), float64(l.Pool().Engine.BlockSize))
 	l.Speed, l.NoSpeed = s.logSpeed(log)
 	return l, err
 }
@@ -101,19 +105,29 @@ func LogFindings(log *enginelog.Log) (found metrics.Findings) {
 // Pool returns the server as it was understood.
 func (l *Logged) Pool() *run.Pool { return &l.servers.plan.Pools[0] }
 
-// Check judges the TPOT. It has no load if the log does not show the speed.
+// Alone describes the server of one engine, at its logged speed if that is known.
+func (l *Logged) Alone(engine *enginelog.Source) (*config.Base, error) {
+	speedup := cmp.Or(l.Pool().Latency.Speedup, 1)
+	if l.Speed != nil {
+		speedup /= l.Speed.Of(engine).Factor
+	}
+	base := l.servers.base.Without("trace", "arrival", "limits", "metrics", "output", "sla", "seed", "cluster.faults", "cluster.scaling", "cluster.router")
+	return base.With(keys.Assign("the log", tunable.Instances, "1"), keys.Assign("the log", "latency.speedup", fmt.Sprint(speedup)))
+}
+
+// Check judges the TPOT, of any engine that is [Logged.Slowest]. It has no load if the log does not show the speed.
 func (l *Logged) Check() (*Check, error) {
 	c := &Check{Server: l.Pool().Describe() + ", " + l.Pool().Engine.Rules, Loads: []*Speed{}, Alternatives: []Alternative{}, Findings: l.Findings}
 	if l.Speed == nil {
 		return c, nil
 	}
-	speed := l.judge(l.servers, l.Speed)
+	speed := l.judge(l.servers, l.Speed.Of(l.Slowest()))
 	if speed == nil {
 		return nil, errNoRange
 	}
 	c.Loads = append(c.Loads, speed)
 	c.Findings.Join(run.Unmeasured(l.servers.plan, int64(l.Speed.context))...)
-	if speed.TPOT.is(Within) {
+	if speed.TPOT.is(Within) || l.Slowest() != nil { // no other description explains a single slow engine
 		return c, nil
 	}
 	for _, n := range l.neighbours() {

@@ -20,7 +20,8 @@ type LogSpeed struct {
 	// Steady reports that TPOTMs is the median of passes without prompts, and not the mean of all.
 	Steady bool `json:"steady"`
 
-	context float64 // the mean tokens of a running request
+	context float64                         // the mean tokens of a running request
+	engines map[*enginelog.Source]*LogSpeed // of each that shows its own, if there are several
 }
 
 // Name says what TPOTMs is.
@@ -38,35 +39,69 @@ type batch struct {
 	*enginelog.Sample
 	held             float64 // the contexts of its requests together
 	computed         float64 // prompt tokens per second
-	steady           bool    // in the cache of the described server
 	promptsPerOutput float64 // computed tokens, in the surrounding minute
 	outputAround     float64 // the mean of the rates before and after its moment
 }
 
 // logSpeed compares the samples of a log with the latency model.
 func (s *servers) logSpeed(log *enginelog.Log) (*LogSpeed, error) {
+	if log.Samples == 0 {
+		return nil, errors.New("the log has no periodic lines: " + log.WhyNoSamples())
+	}
 	if feature := s.hidesSpeed(log); feature != "" {
 		return nil, errors.New(feature + " hides the time of a forward pass: want a benchmark's result or a request log")
 	}
 	pool := &s.plan.Pools[0]
 	cache := cmp.Or(log.CacheTokens, float64(pool.Longest()))
 	batches := make([]*batch, len(log.Recent))
+	byEngine := map[*enginelog.Source][]*batch{}
 	for i := range log.Recent {
 		b := &batch{Sample: &log.Recent[i]}
 		b.held = cmp.Or(b.Held, b.Usage*cache)
 		b.computed = b.Prompt - b.Cached
-		b.steady = b.IsSteady(cache, float64(pool.Engine.BlockSize))
 		batches[i] = b
+		byEngine[b.Source] = append(byEngine[b.Source], b)
 	}
 	p := &passes{model: pool.Model}
-	speed := p.steadySpeed(batches)
-	if log.Engine == enginelog.VLLM {
-		speed = cmp.Or(p.meanSpeed(batches), speed)
-	}
-	if speed == nil || p.err != nil {
+	speed := p.speed(batches, log.Engine)
+	if speed == nil {
 		return nil, cmp.Or(p.err, errFewLines)
 	}
+	if len(byEngine) > 1 {
+		speed.engines = map[*enginelog.Source]*LogSpeed{}
+		for _, engine := range log.Engines {
+			if own := p.speed(byEngine[engine], log.Engine); own != nil && own.Steady == speed.Steady {
+				speed.engines[engine] = own
+			}
+		}
+	}
+	if p.err != nil {
+		return nil, p.err
+	}
 	return speed, nil
+}
+
+func (p *passes) speed(all []*batch, engine string) *LogSpeed {
+	steady := p.steadySpeed(all)
+	if engine == enginelog.VLLM {
+		return cmp.Or(p.meanSpeed(all), steady)
+	}
+	return steady
+}
+
+// Of returns the speed of one engine, or that of all if its own lines are too few.
+func (s *LogSpeed) Of(engine *enginelog.Source) *LogSpeed { return cmp.Or(s.engines[engine], s) }
+
+// Slowest returns the slowest engine if its factor exceeds the pooled one by 10 %, or else nil. Speed must be known.
+func (l *Logged) Slowest() (slowest *enginelog.Source) {
+	factor := 1.1 * l.Speed.Factor
+	for _, engine := range l.log.Engines {
+		if own := l.Speed.Of(engine); own.Factor > factor {
+			slowest = engine
+			factor = own.Factor
+		}
+	}
+	return slowest
 }
 
 // hidesSpeed names the feature under which a pass does not give one token to each running request of a sample, or
@@ -118,7 +153,7 @@ func steadyPassMs(s *enginelog.Sample) float64 { return 1000 * s.Running / s.Out
 // steadySpeed returns the median of the samples that each time one decode pass, or nil for too few.
 func (p *passes) steadySpeed(all []*batch) *LogSpeed {
 	var timesMs, factors, contexts []float64
-	for _, b := range lists.Where(all, func(b *batch) bool { return b.steady }) {
+	for _, b := range lists.Where(all, func(b *batch) bool { return b.Steady }) {
 		timesMs = append(timesMs, steadyPassMs(b.Sample))
 		factors = append(factors, steadyPassMs(b.Sample)/p.ms(b.Running, b.held, 0, 0))
 		contexts = append(contexts, b.held/b.Running)

@@ -2,10 +2,12 @@ package verdict
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/diagnose"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
@@ -19,6 +21,8 @@ type Health struct {
 	*fitting.Check
 	Log      LogFacts `json:"log"`
 	WouldFit []Remedy `json:"would_fit,omitempty"`
+	// Limits has the changes that help in a simulation of an overloaded server.
+	Limits *diagnose.Limits `json:"limits,omitempty"`
 
 	facts page.Table
 }
@@ -36,11 +40,11 @@ type LogFacts struct {
 
 // OfEngineLog judges the server of a log. base says what the log does not, and is nil if the user says nothing.
 // An error ends in what the log alone shows.
-func OfEngineLog(base *config.Base, log *enginelog.Log) (*Health, error) {
-	h, err := newHealth(base, log, statedLimits(base, log))
+func OfEngineLog(ctx context.Context, base *config.Base, log *enginelog.Log) (*Health, error) {
+	h, err := newHealth(ctx, base, log, statedLimits(base, log))
 	switch {
 	case err != nil:
-		h, _ = newHealth(nil, log, statedLimits(base, log)) // only a description can fail
+		h, _ = newHealth(ctx, nil, log, statedLimits(base, log)) // only a description can fail
 		for _, r := range h.WouldFit {
 			h.Text += " It would fit with " + r.Flags + "."
 		}
@@ -53,7 +57,7 @@ func OfEngineLog(base *config.Base, log *enginelog.Log) (*Health, error) {
 	return h, nil
 }
 
-func newHealth(base *config.Base, log *enginelog.Log, stated limits) (h *Health, err error) {
+func newHealth(ctx context.Context, base *config.Base, log *enginelog.Log, stated limits) (h *Health, err error) {
 	h = &Health{
 		Check: &fitting.Check{Loads: []*fitting.Speed{}, Alternatives: []fitting.Alternative{}, Findings: fitting.LogFindings(log)},
 		Log:   LogFacts{Engine: log.Engine, Version: log.Version, CacheTokens: log.CacheTokens, HitRate: hitRate(log), Counts: log.Counts},
@@ -63,21 +67,18 @@ func newHealth(base *config.Base, log *enginelog.Log, stated limits) (h *Health,
 	case !log.Ready:
 		err = h.explainStart(base, log)
 	case base == nil:
-		h.Text = h.queue(log, stated) + steadyPace(log)
+		h.Text = human.Join(" ", h.queue(log, stated), h.hitsAdvice(log), steadyPace(log))
 	default:
-		err = h.judge(base, log)
+		err = h.judge(ctx, base, log)
 	}
-	if log.Memory.Lacking && log.Ready {
-		h.Log.Limit = "memory"
-		h.Text = "The server ran out of memory while it served. " + shortage(log) + " " + h.Text
-	}
+	h.Text = human.Join(" ", h.deaths(log), h.stalls(log), h.Text)
 	if h.Log.Limit != "" {
 		h.Normal = new(false)
 	}
 	return h, err
 }
 
-func (h *Health) judge(base *config.Base, log *enginelog.Log) error {
+func (h *Health) judge(ctx context.Context, base *config.Base, log *enginelog.Log) error {
 	server, err := fitting.ReadLog(base, log)
 	if err == nil {
 		h.Check, err = server.Check()
@@ -86,27 +87,43 @@ func (h *Health) judge(base *config.Base, log *enginelog.Log) error {
 		return err
 	}
 	h.facts = LogTable(log, server)
-	h.Log.Speed = server.Speed
-	h.Text = h.queue(log, limitsOf(server.Pool(), statedLimits(base, log)))
-	switch {
-	case log.Samples == 0:
-	case server.Speed == nil:
-		h.Text += steadyPace(log) + fmt.Sprintf(" The log does not show whether the speed is normal, because %v.", server.NoSpeed)
-	case h.Loads[0].TPOT.Position == fitting.Within:
-		h.Normal = new(true)
-		h.Text += " The forward passes are as fast as expected."
-	default:
-		h.Normal = new(false)
-		h.Text += fmt.Sprintf(" The forward passes take %s times as long as predicted, which is %s the range expected of real servers.",
-			fitting.Factor(server.Speed.Factor), h.Loads[0].TPOT.Position)
+	h.Text = h.queue(log, limitsOf(server.Pool()))
+	if overloaded := log.Overloaded(); len(overloaded) > 0 {
+		cause, err := h.testLimit(ctx, server, log, overloaded[0])
+		if err != nil {
+			cause = fmt.Sprintf("The cause is not tested, because %v.", err)
+		}
+		h.Text = human.Join(" ", h.Text, cause, h.hitsAdvice(log))
+	}
+	if log.Samples > 0 {
+		h.Text += " " + h.speed(server, log)
 	}
 	return nil
 }
 
-// steadyPace returns a further sentence on the time per token, if the log alone shows that.
+// speed says whether the forward passes are as fast as expected, on the slowest engine if one stands out.
+func (h *Health) speed(server *fitting.Logged, log *enginelog.Log) string {
+	if server.Speed == nil {
+		return human.Join(" ", steadyPace(log), fmt.Sprintf("The log does not show whether the speed is normal, because %v.", server.NoSpeed))
+	}
+	slowest := server.Slowest()
+	position := h.Loads[0].TPOT.Position
+	h.Log.Speed = server.Speed.Of(slowest)
+	h.Normal = new(position == fitting.Within)
+	took := fmt.Sprintf("take %s times as long as predicted, which is %s the range expected of real servers.", fitting.Factor(h.Log.Speed.Factor), position)
+	switch {
+	case slowest != nil:
+		return fmt.Sprintf("The forward passes%s %s All engines together take %s times as long.", on(log.NameOf(slowest)), took, fitting.Factor(server.Speed.Factor))
+	case position == fitting.Within:
+		return "The forward passes are as fast as expected."
+	}
+	return "The forward passes " + took
+}
+
+// steadyPace returns a sentence on the time per token, if the log alone shows that.
 func steadyPace(log *enginelog.Log) string {
 	if ms := fitting.SteadyTPOT(log); ms > 0 {
-		return fmt.Sprintf(" Between prompts, a request took about %s per token.", human.Duration(ms))
+		return fmt.Sprintf("Between prompts, a request took about %s per token.", human.Duration(ms))
 	}
 	return ""
 }
@@ -129,10 +146,6 @@ func LogTable(log *enginelog.Log, server *fitting.Logged) (t page.Table) {
 	}
 	if server != nil {
 		described = server.Pool().Describe()
-		e := &server.Pool().Engine
-		if cache != "" && e.NumGPUBlocks != int(log.CacheTokens)/e.BlockSize {
-			cache += "; simulations derive their own"
-		}
 		cache = cmp.Or(cache, human.Count(float64(server.Pool().Longest()))+" tokens, as predicted")
 	}
 	if n := log.Requests(); n > 0 {
@@ -171,5 +184,10 @@ func (h *Health) WriteText(w io.Writer) error {
 		t.Note += speedAdvice[s.TPOT.Position]
 		tables = append(tables, t)
 	}
-	return cmp.Or(writeParagraph(w, h.Text), page.WriteText(w, append(tables, page.Table{Findings: h.Findings}), false))
+	err := writeParagraph(w, h.Text)
+	if h.Limits != nil {
+		err = cmp.Or(err, h.Limits.WriteChanges(w))
+		fmt.Fprintln(w)
+	}
+	return cmp.Or(err, page.WriteText(w, append(tables, page.Table{Findings: h.Findings}), false))
 }

@@ -1,13 +1,19 @@
 package verdict
 
 import (
+	"cmp"
 	"fmt"
+	"math"
+	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/loggers"
+	"github.com/reprise-sim/reprise/internal/testkit/slow"
 )
 
 // healthOf judges a log of vLLM on a GPU of 24 GiB.
@@ -23,11 +29,11 @@ func explainLog(t *testing.T, text string, set ...string) (*Health, error) {
 	log, err := enginelog.Read("a.log", strings.NewReader(text), nil)
 	expect.NoError(t, err)
 	if set == nil {
-		return OfEngineLog(nil, log)
+		return OfEngineLog(t.Context(), nil, log)
 	}
 	base, err := config.LoadBase(config.Sources{Traceless: true, Set: set})
 	expect.NoError(t, err)
-	return OfEngineLog(base, log)
+	return OfEngineLog(t.Context(), base, log)
 }
 
 const smallServer = "'model': 'Qwen/Qwen3-8B', 'max_model_len': 8192, 'max_num_seqs': 20"
@@ -106,8 +112,8 @@ func TestWhatALogAloneShowsIsAlwaysSaid(t *testing.T) {
 		{"ValueError: Loaded weights leave no GPU memory for the KV cache. Raise --mem-fraction-static above 0.812 (", "share above 0.812"},
 		{"Prefill batch, #new-seq: 1\nRuntimeError: Decode out of memory. Try to lower your batch size.", "a higher memory share"},
 		{"Exception: Capture cuda graph failed: CUDA out of memory.", "a lower memory share"},
-		{periodicLines(1, 1, 5, 77), "Make room"},
-		{periodicLines(1, 8, 5, 9), "Raise max_num_seqs if it is 8"},
+		{periodicLines(1, 1, 5, 77), "had no room for the next"},
+		{periodicLines(1, 8, 5, 9), "8 requests, which may be its max_num_seqs"},
 		{strings.ReplaceAll(periodicLines(3, 8, 0, 5), "9.0", "0.0"), "20.0 ms per token"},
 	} {
 		h, err := explainLog(t, c.lines)
@@ -149,8 +155,8 @@ func TestAWaitWithFreeSlotsAndNoPrefillIsForTheCache(t *testing.T) {
 	for _, c := range []struct{ name, lines, want string }{
 		{"a request may exceed the rest", start(31000) + steady, "kv_cache"},
 		{"any request fits", start(29000) + steady, "load"},
-		{"a long prompt is in work", start(90000) + decodeLines(60, 65, 70), "load"},
-		{"it is deferred", start(90000) + strings.ReplaceAll(steady, "GPU", "Deferred: 1 reqs, GPU"), "load"},
+		{"a long prompt is in work", start(90000) + decodeLines(50, 60, 70), "load"},
+		{"it is deferred", start(90000) + strings.ReplaceAll(steady, "GPU", "Deferred: 1 reqs, GPU"), ""},
 		{"the slots are unknown", steady, "load"},
 		{"more ran at another time", steady + periodicLines(1, 8, 0, 20), "kv_cache"},
 		{"the scheduler tries to admit it", withHits(steady, "8.0%") + withHits(steady, "6.0%"), "kv_cache"},
@@ -167,27 +173,76 @@ func TestAdviceAgreesWithWhatIsKnown(t *testing.T) {
 	const sglang = "Prefill batch, #new-seq: 1, #new-token: 95, #cached-token: 5,\n" +
 		"Decode batch, #running-req: 4, #token: 9, token usage: 0.95, gen throughput (token/s): 9, #queue-req: 5\n"
 	for _, c := range []struct{ lines, set, want string }{
-		{withHits(loaded, "2.0%"), "engine.max_num_seqs=32", "hit rate is only 2 %.*Add servers*given --input"},
-		{withHits(loaded, "2.0%, External prefix cache hit rate: 50.0%"), "engine.max_num_seqs=32", "waited. Add servers"},
-		{loaded, "engine.max_num_seqs=4", "behind max_num_seqs 4"},
-		{loaded + periodicLines(1, 8, 0, 9), "seed=1", "waited. Add servers"},
-		{full, "latency.kv_cache_dtype=fp8", "memory share or more GPUs"},
-		{sglang, "seed=1", "hit rate is only 5 %*an FP8 cache"},
+		{withHits(loaded, "2.0%"), "engine.max_num_seqs=32", "hit rate is only 2 %."},
+		{withHits(loaded, "2.0%, External prefix cache hit rate: 50.0%"), "engine.max_num_seqs=32", "9 % full with 4 requests."},
+		{loaded, "engine.max_num_seqs=4", "full at max_num_seqs 4"},
+		{loaded + periodicLines(1, 8, 0, 9), "seed=1", "with 4 requests."},
+		{full, "seed=1", "95 % full"},
+		{sglang, "seed=1", "hit rate is only 5 %"},
 	} {
 		_, err := explainLog(t, c.lines, c.set) // it lacks the GPU
 		expect.Says(t, c.lines, fmt.Sprint(err), c.want)
 	}
-	expect.Says(t, "described", healthOf(t, smallServer+", 'kv_cache_dtype': 'fp8'", full).Text, "memory share or more GPUs")
+	expect.Says(t, "described", healthOf(t, smallServer+", 'kv_cache_dtype': 'fp8'", full).Text, "The cause is not tested")
 }
 
-func TestAdviceLeavesOutWhatAServerHasUsedUp(t *testing.T) {
-	for server, want := range map[limits]string{
-		{share: 0.9}:                    "a higher memory share, an FP8 cache or more GPUs",
-		{share: 0.95}:                   "an FP8 cache or more GPUs",
-		{share: 0.95, smallCache: true}: "more GPUs",
+func ofPod(name, text string) (all string) {
+	for line := range strings.Lines(text) {
+		all += name + " | " + line
+	}
+	return all
+}
+
+func TestTheWorstPodIsNamedFirstInAnyOrder(t *testing.T) {
+	const start = "non-default args: {" + smallServer + "}\n"
+	const full = "torch.OutOfMemoryError: CUDA out of memory.\n"
+	calm := start + periodicLines(12, 8, 0, 9)
+	stalled := strings.ReplaceAll(decodeLines(50, 52, 54), "400.0", "3.2")
+	for _, c := range []struct {
+		lines, want, limit string
+		normal             bool
+	}{
+		{lines: calm + full, want: "The server a ran out of memory while it served. *as fast as expected", limit: "memory"},
+		{lines: calm + full + calm, want: "The server a ran out of memory while it served, and was restarted", limit: "memory"},
+		{lines: calm + "ERROR EngineCore encountered a fatal error.\n", want: "The server a died while it served. *no queue"},
+		{lines: start + full, want: "The server a ran out of memory as it started.", limit: "memory"},
+		{lines: start + full + calm, want: "The server a ran out of memory as it started, and was restarted", normal: true},
+		{lines: start + periodicLines(2, 20, 9, 9), want: "Requests queue on a: up to 9", limit: "max_num_seqs"},
+		{lines: strings.ReplaceAll(calm, "400.0", "250.0"), want: "passes on a take*above the range"},
+		{lines: start + strings.ReplaceAll(stalled, "Waiting: 1", "Waiting: 0"), want: "Long prompts interrupted the decoding of other requests on a, which got 0.8 tokens/s"},
 	} {
-		if got := server.makeRoom(); got != "Make room with "+want+"." {
-			t.Errorf("%+v: %s", server, got)
+		a, b := ofPod("a", c.lines), ofPod("b", calm)
+		for _, text := range []string{a + b, b + a} {
+			h, err := explainLog(t, text, "latency.gpu=rtx-4090")
+			expect.NoError(t, err)
+			expect.Says(t, "text", h.Text, c.want)
+			expect.Equal(t, c.want, h.Log.Limit, c.limit)
+			expect.Equal(t, c.want, h.Normal, &c.normal)
 		}
+	}
+	expect.Equal(t, "the speed of stalled lines", healthOf(t, smallServer, stalled).Log.Speed, nil)
+}
+
+func TestLoggersShowThePlantedLimitAndSpeed(t *testing.T) {
+	slow.Skip(t)
+	for _, s := range loggers.All(t) {
+		t.Run(s.Engine+"/"+s.Name, func(t *testing.T) {
+			text, err := os.ReadFile(s.Log)
+			expect.NoError(t, err)
+			h, err := explainLog(t, string(text), "latency.gpu=h100-sxm")
+			expect.NoError(t, err)
+			expect.Equal(t, h.Text, h.Log.Limit, s.Cause)
+			planted := slices.Max(append(s.Factors, 1))
+			if s.Cause != "" || planted >= 1.5 || planted <= 1.1 { // others are near the end of the range
+				expect.Equal(t, h.Text, *cmp.Or(h.Normal, new(true)), s.Cause == "" && planted < 1.5)
+			}
+			tolerance := 0.12
+			if s.Name == "impatient" || os.Getenv("REPRISE_LOGGERS") != "" { // 30 lines are a small sample
+				tolerance = 0.2
+			}
+			if speed := h.Log.Speed; speed != nil && math.Abs(speed.Factor/planted-1) > tolerance {
+				t.Errorf("a factor of %.2f, want %.2f", speed.Factor, planted)
+			}
+		})
 	}
 }

@@ -52,8 +52,8 @@ func (h *Health) explainStart(base *config.Base, log *enginelog.Log) error {
 	h.Normal = new(false)
 	h.Text = "The server did not start within this log, which shows no lack of memory."
 	if m.Lacking {
-		h.Log.Limit = "memory"
-		h.Text = "The server did not start for lack of memory. " + shortage(log)
+		h.Log.Limit = memoryLimit
+		h.Text = "The server did not start for lack of memory. " + shortage(m, false)
 	}
 	if m.Context > 0 {
 		h.addRemedy("logged", change{tunable.Context, int(m.Context)})
@@ -84,12 +84,12 @@ func (h *Health) explainStart(base *config.Base, log *enginelog.Log) error {
 }
 
 // shortage says which memory was lacking, and so which way to move the memory share.
-func shortage(log *enginelog.Log) string {
+func shortage(m *enginelog.Memory, served bool) string {
 	const gib = 1 << 30
-	switch m := &log.Memory; {
+	switch {
 	case m.FreeShare > 0:
 		return fmt.Sprintf("Only %s of the GPU's memory was free, so stop what else uses it.", human.Percent(m.FreeShare))
-	case !m.InCache && log.Ready:
+	case !m.InCache && served:
 		return "The GPU was full: lower the memory share or the token budget."
 	case !m.InCache:
 		return "The GPU was full: if the weights fit, a lower memory share leaves more room for CUDA graphs."

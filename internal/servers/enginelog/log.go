@@ -9,11 +9,13 @@ package enginelog
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"strings"
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/lists"
 	"github.com/reprise-sim/reprise/internal/servers/tally"
 )
 
@@ -40,6 +42,33 @@ type Log struct {
 	Deaths  []Death   // of any server and start, by name
 	// Mixed is an error if the samples cannot be assigned to servers. The settings hold even then.
 	Mixed error
+}
+
+// Of returns the part of the log that one engine has written.
+func (l *Log) Of(engine *Source) *Log {
+	own := *l
+	own.Counts = engine.Counts
+	own.Recent = lists.Where(l.Recent, func(s Sample) bool { return s.Source == engine })
+	return &own
+}
+
+// NameOf returns what tells an engine from the others of the log, or "" if there are none.
+func (l *Log) NameOf(engine *Source) (name string) {
+	if l.Servers+l.Others > 1 {
+		name = engine.Server.Name
+	}
+	if engine.Server.Sources > 1 {
+		name += fmt.Sprint(" engine ", engine.Rank)
+	}
+	return strings.TrimSpace(name)
+}
+
+// WhyNoSamples explains a log without periodic lines.
+func (l *Log) WhyNoSamples() string {
+	if l.Silent || l.Engine == VLLM && l.Argument("api_server_count", "data_parallel_size").Num > 1 {
+		return "vLLM does not log its statistics with several API servers, which data parallelism has by default"
+	}
+	return "the server was idle, or it does not log its statistics"
 }
 
 // Death is a start that has ended with a fatal error or a lack of memory.
@@ -167,7 +196,7 @@ type Sample struct {
 	Finished bool
 	Unserved float64 // further requests, whose clients have left the queue
 	Delayed  bool    // requests wait long, or for an unknown time
-	// Steady is [Sample.IsSteady] as far as the log alone tells.
+	// Steady reports that the same requests were decoded since the line before, and nothing else was done.
 	Steady bool
 	// Interrupted reports that several requests have run all that time, beside a prompt that is still in work.
 	Interrupted bool
@@ -182,18 +211,23 @@ type Sample struct {
 	served          float64 // the requests of this engine alone
 	growth          float64 // of vLLM's usage
 	sameBatch       bool    // no request has ended or had its first token
+	keptRunning     bool    // several have run all the time, and none has had its first token
 }
 
-// IsSteady reports whether the same requests were decoded since the line before, and nothing else was done.
-func (s *Sample) IsSteady(cacheTokens, blockSize float64) bool {
-	return s.sameBatch && !s.hasPromptInWork(cacheTokens, blockSize)
+// Classify decides anew which recent samples are steady or interrupted, once the server's KV cache is known.
+func (l *Log) Classify(cacheTokens, blockSize float64) {
+	for i := range l.Recent {
+		l.Recent[i].classify(cacheTokens, blockSize)
+	}
 }
 
-// hasPromptInWork reports whether the cache has grown by more than decoding explains. vLLM counts a prompt only at its
-// first token, so a long one shows in no other way.
-func (s *Sample) hasPromptInWork(cacheTokens, blockSize float64) bool {
+// classify finds a prompt in work if the cache has grown by more than decoding explains. vLLM counts a prompt only at
+// its first token, so a long one shows in no other way.
+func (s *Sample) classify(cacheTokens, blockSize float64) {
 	const rounding = 0.001
-	return (s.growth-rounding)*cacheTokens > float64(2*s.Output*s.Seconds)+float64(s.Running*blockSize)
+	hasPrompt := (s.growth-rounding)*cacheTokens > float64(2*s.Output*s.Seconds)+float64(s.Running*blockSize)
+	s.Steady = s.sameBatch && !hasPrompt
+	s.Interrupted = s.keptRunning && hasPrompt
 }
 
 // Counts sums up all samples and access lines.

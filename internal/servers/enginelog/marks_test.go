@@ -54,13 +54,14 @@ func TestMarksMatchOnlyTheKnownPlacesOfTheEnginesSource(t *testing.T) {
 }
 
 func countMarks(source string, found map[string]int) {
-	for line := range strings.Lines(source) {
-		if !strings.Contains(line, `"`) || strings.Contains(line, `"""`) {
+	for _, m := range messages {
+		mark := strings.TrimPrefix(strings.TrimPrefix(m.mark, "] "), "Error: ") // Python adds these
+		if !strings.Contains(source, mark) {
 			continue
 		}
-		for _, m := range messages {
-			mark := strings.TrimPrefix(strings.TrimPrefix(m.mark, "] "), "Error: ") // Python adds these
-			if before, _, has := strings.Cut(line, mark); has && strings.Count(before, `"`)%2 == 1 {
+		for line := range strings.Lines(source) {
+			before, _, has := strings.Cut(line, mark)
+			if has && strings.Count(before, `"`)%2 == 1 && !strings.Contains(line, `"""`) {
 				found[mark]++
 			}
 		}

@@ -5,15 +5,11 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/lists"
-)
-
-const (
-	longWaitMs   = 2000
-	leastDelayed = 20
+	"github.com/reprise-sim/reprise/internal/servers/tally"
 )
 
 // waitsLong applies Little's law: the wait is the waiting requests divided by the rate of served ones.
-func (s *Sample) waitsLong() bool { return 1000*s.Waiting*s.Seconds > longWaitMs*s.served }
+func (s *Sample) waitsLong() bool { return 1000*s.Waiting*s.Seconds > tally.LongWaitMs*s.served }
 
 // queue finds an engine's periods of overload, by the limits that hold for a run.
 type queue struct {
@@ -41,7 +37,7 @@ func (q *queue) add(s *Sample) {
 
 // allDelayed counts the requests of all periods of overload, if the latest has some more.
 func (q *queue) allDelayed(more float64) float64 {
-	if q.period+more < leastDelayed {
+	if q.period+more < tally.LeastDelayed {
 		return q.delayed
 	}
 	return q.delayed + q.period + more

@@ -218,6 +218,8 @@ func TestRealLogsGiveTheirCountsAndSettings(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	f.Add(strings.ReplaceAll(plain, "xx", ""))
 	f.Add("[1] server_args=ServerArgs(a=<B.C: 'd'>, e={1: [None]})\n" + decode(1, 2, 3))
+	f.Add(prefixed("a \r", newStart+written(interval{posts: 2, computed: 9, hits: 5}, interval{running: 1, external: 100})))
+	f.Add(`{"levelname": "ERROR", "message": "EngineCore encountered a fatal error."}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		l, err := Read("", strings.NewReader(text), nil)
 		if err == nil && l.Arguments != "" && !json.Valid([]byte(l.Arguments)) {

@@ -139,11 +139,10 @@ func (s *Sample) isGarbled() bool {
 func (r *reader) keep(s Sample, engine string) {
 	const smallCache, largeBlock = 20_000, 64 // tokens; in doubt, decoding explains a growth
 	server, from := s.Server, s.Source
-	cache := cmp.Or(server.CacheTokens, smallCache)
 	follows := !from.disturbed && !r.log.Deduplicated
 	s.sameBatch = s.sameBatch && follows && s.Running == from.last.Running && s.Running > 0 && s.Output > 0
-	s.Steady = s.IsSteady(cache, largeBlock)
-	s.Interrupted = follows && s.prompt == 0 && !s.HandedOver && min(s.Running, from.last.Running) > 1 && s.hasPromptInWork(cache, largeBlock)
+	s.keptRunning = follows && s.prompt == 0 && !s.HandedOver && min(s.Running, from.last.Running) > 1
+	s.classify(cmp.Or(server.CacheTokens, smallCache), largeBlock)
 	s.Blocked = s.Steady && min(s.Waiting-s.deferred, from.last.Waiting) > 0
 	s.Recounted = s.Blocked && s.hitRate != from.last.hitRate
 	from.queue.add(&s)

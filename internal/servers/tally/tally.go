@@ -28,3 +28,9 @@ func IsHandOver(prompt, gpuHits, external float64) bool {
 	const nearlyAll = 0.999 // a log rounds its hit rates to 0.1 %
 	return external > 0 && gpuHits+external >= nearlyAll*prompt
 }
+
+// Periods of overload count, in a run and in a log, if they delay LeastDelayed requests and 1 % of all by over LongWaitMs.
+const (
+	LongWaitMs   = 2_000
+	LeastDelayed = 20
+)

@@ -17,11 +17,6 @@ import (
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 )
 
-// logDeliveries rewrite a whole log, whose lines have kubectl's prefix if it is of several pods.
-var logDeliveries = map[string]func(log string) string{
-	"CRLF": func(log string) string { return strings.ReplaceAll(log, "\n", "\r\n") },
-}
-
 // change rewrites one series.
 type change func(s *model.SampleStream)
 
@@ -143,8 +138,8 @@ func TestEveryDeliveryOfARunGivesTheSameTraffic(t *testing.T) {
 		}
 		log := contentOf(t, s.Log)
 		check = sameAs(log)
-		for name, deliver := range logDeliveries {
-			got, err := readTexts(t, "", "", deliver(log))
+		for name, carry := range logCarriers {
+			got, err := readTexts(t, "", "", carried(log, carry))
 			check(name, got, err)
 		}
 	}

@@ -57,6 +57,19 @@ func (o *observation) readLog(name string, r io.Reader) error {
 	return o.addLog(log, c.all)
 }
 
+// OfSamples rebuilds the traffic of some samples of a log. context is as for [rebuilt.From].
+func OfSamples(log *enginelog.Log, samples []enginelog.Sample, context int) (*rebuilt.Traffic, error) {
+	c := logs{current: map[*enginelog.Server]*logged{}}
+	for _, s := range samples {
+		_ = c.add(s) // it refuses none
+	}
+	o := &observation{source: "log"}
+	if err := o.addLog(log, c.all); err != nil {
+		return nil, err
+	}
+	return o.rebuild(context)
+}
+
 func (o *observation) addLog(log *enginelog.Log, all []*logged) error {
 	switch {
 	case log.Mixed != nil:

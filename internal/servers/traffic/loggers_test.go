@@ -82,3 +82,19 @@ func TestLoggersMetricsGiveTheTrueTraffic(t *testing.T) {
 		})
 	}
 }
+
+func TestLoggersLogsGiveTheTrueTraffic(t *testing.T) {
+	for _, s := range lists.Where(loggers.All(t), func(s loggers.Scenario) bool { return s.Engine == "vllm" }) {
+		t.Run(s.Name, func(t *testing.T) {
+			got, err := readTexts(t, "", "", contentOf(t, s.Log))
+			expect.NoError(t, err)
+			expect.Equal(t, "servers", got.Servers, max(1, len(s.Factors)))
+			share := 0.05
+			if s.Name == "impatient" || s.Connector == "decode" { // the log does not count these tokens
+				share = 0.15
+			}
+			wantTraffic(t, got, s.Requests, share)
+			wantLongEnough(t, got, contentOf(t, s.Log))
+		})
+	}
+}

@@ -354,7 +354,7 @@ await step('a pasted engine’s log fills a card, is judged, and is traffic', as
   await says('#headline', /Which GPU/)
   await change(() => field('a.gpu').fill('H100'))
   await change(() => button('Use its traffic').click())
-  await says('#explained', /Requests queue behind max_num_seqs/)
+  await says('#explained', /Requests queue.*max_num_seqs/)
   await says('#headline', /^1 × H100-SXM .* the traffic of the log.*Qwen3-8B/s)
   await namesNoFlag()
 })
