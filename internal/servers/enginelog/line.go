@@ -53,7 +53,7 @@ func eachLine(text io.Reader, read func(string) error) error {
 // other line as it is.
 func unwrap(stored string) (prefix, text string) {
 	at := strings.IndexByte(stored, '{')
-	if at < 0 || !gjson.Valid(stored[at:]) {
+	if at < 0 || !strings.HasPrefix(strings.TrimLeft(stored[at+1:], " "), `"`) {
 		return "", stored
 	}
 	record := gjson.Parse(stored[at:]).Map()
