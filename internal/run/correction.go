@@ -20,7 +20,7 @@ import (
 var fitDoubts = []string{"description_in_doubt", "times_in_doubt", "reuse_differs", "ttft_unexplained", "thin_evidence", "rows_left_out"}
 
 // CorrectionFindings says where a pool's correction does not apply or is only assumed, and repeats the
-// first doubt of each kind that its fit had.
+// doubts of its fit.
 func (p *Pool) CorrectionFindings() (found metrics.Findings) {
 	c := p.Correction()
 	if c == nil {
@@ -35,9 +35,23 @@ func (p *Pool) CorrectionFindings() (found metrics.Findings) {
 		found.Add("fit_assumed", "%s measured %s. Other GPUs and engines are assumed to be as much %s than predicted, and keep their wider range: measure the one that you choose.",
 			c.File, c.For, direction(c))
 	}
-	for _, f := range c.Card.Findings {
-		if slices.Contains(fitDoubts, f.Code) && !found.Has(f.Code) {
-			found.Add(f.Code, "The fit of %s, with its factor of %.2f, is in doubt. %s", c.File, c.Card.Weights[0], f.Text)
+	return append(found, doubtsOf(c)...)
+}
+
+// doubtsOf returns the doubts of a fit under one opening sentence. Those of one code share a finding, because
+// summaries of many runs keep one finding of each code.
+func doubtsOf(c *predict.Correction) (found metrics.Findings) {
+	opening := fmt.Sprintf("The fit of %s, with its factor of %.2f, is in doubt.", c.File, c.Card.Weights[0])
+	for _, code := range fitDoubts {
+		var texts []string
+		for _, f := range c.Card.Findings {
+			if f.Code == code {
+				texts = append(texts, f.Text)
+			}
+		}
+		if texts != nil {
+			found.Add(code, "%s %s", opening, strings.Join(texts, " "))
+			opening = "Also for " + c.File + ":"
 		}
 	}
 	return found

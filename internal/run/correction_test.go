@@ -58,14 +58,15 @@ func TestACorrectionSaysHowFarItApplies(t *testing.T) {
 	expect.Says(t, "system", DescribeSystem(Of(named(t, llama, slower))), "; corrected by mine.json")
 }
 
-func TestTheFirstDoubtOfEachKindIsRepeated(t *testing.T) {
+func TestEveryDoubtIsRepeatedUnderOneOpening(t *testing.T) {
 	doubts := func(c *fit.Card) {
-		c.Findings = []fit.Finding{{Code: "thin_evidence", Text: "First."}, {Code: "thin_evidence", Text: "Second."}, {Code: "no_effect", Text: "Other."}}
+		c.Findings = []fit.Finding{{Code: "thin_evidence", Text: "First."}, {Code: "rows_left_out", Text: "Third."}, {Code: "thin_evidence", Text: "Second."}, {Code: "no_effect", Text: "Other."}}
 	}
 	pool := named(t, llama, fittedOn(t, named(t, llama), doubts, 1.25))
 	found := pool.CorrectionFindings()
-	expect.Same(t, "findings", len(found), 1)
-	expect.Says(t, "doubt", textOf(found), "factor of 1.25, is in doubt. First.")
+	expect.Same(t, "findings", len(found), 2)
+	expect.Says(t, "doubt", found[0].Text, "factor of 1.25, is in doubt. First. Second.")
+	expect.Same(t, "another kind", found[1].Text, "Also for mine.json: Third.")
 }
 
 func TestOnlyWhatTheUserMeasuredCountsAsCorrected(t *testing.T) {

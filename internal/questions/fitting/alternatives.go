@@ -3,11 +3,15 @@ package fitting
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/reprise-sim/reprise/internal/questions/measured"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // Alternative is a description that differs in one setting, and whose simulation fits the measurement.
@@ -24,23 +28,61 @@ type Alternative struct {
 // olderPresets lists the values of latency.engine for the slower, older versions of each engine.
 var olderPresets = map[string][]string{"vllm": {"vllm-0.12", "vllm-0.8"}, "sglang": {"sglang-0.4"}, "trtllm": {"trtllm-1.0"}}
 
-// older returns the descriptions with those versions.
-func (s *servers) older() (all []neighbour) {
-	for _, preset := range olderPresets[s.plan.Pools[0].Engine.Backend] {
+// suspects returns the descriptions that are easily mistaken for the given one, and the usual reasons for a slow
+// server. Fits and checks both try them. An engine's log has no loads.
+func (s *servers) suspects(loads []*measured.Load) []neighbour {
+	e := &s.plan.Pools[0].Engine
+	all := append(s.nearby(), neighbour{name: "no CUDA graphs", key: "latency.max_cudagraph_capture_size", value: 0})
+	for _, preset := range olderPresets[e.Backend] {
 		all = append(all, neighbour{name: preset + " or older", key: "latency.engine", value: preset})
+	}
+	if n := s.stated; n > 1 && !s.pooled {
+		all = append(all, neighbour{name: human.Plural(n/2, "instance"), key: tunable.Instances, value: n / 2})
+	}
+	if e.EnablePrefixCaching && assumesHits(loads) {
+		all = append(all, neighbour{name: "no prefix caching", key: "engine.enable_prefix_caching", value: false})
 	}
 	return all
 }
 
-// findAlternatives tries the descriptions that are easily mistaken for the given one, and the usual reasons for a
-// slow server. Of the values of max_num_seqs, it keeps the closest. A slower host for images comes first, because
-// that time is only assumed, whereas the others contradict the description.
-func (c *Check) findAlternatives(ctx context.Context) {
-	suspects := append(c.servers.nearby(), neighbour{name: "no CUDA graphs", key: "latency.max_cudagraph_capture_size", value: 0})
-	suspects = append(suspects, c.servers.older()...)
-	if n := c.servers.stated; n > 1 && !c.servers.pooled {
-		suspects = append(suspects, neighbour{name: human.Plural(n/2, "instance"), key: tunable.Instances, value: n / 2})
+// assumesHits reports whether the simulated prompts share prefixes, although no hit was measured.
+func assumesHits(loads []*measured.Load) bool {
+	shares := slices.ContainsFunc(loads, func(l *measured.Load) bool { return l.Shares })
+	return shares && !slices.ContainsFunc(loads, func(l *measured.Load) bool { return l.Cached > 0 })
+}
+
+// nameAlternatives gives a fit the explanations of a [Check] for what a factor cannot show: images, and a TTFT that
+// stays off. Prompts of equal length that miss the cache pass for time outside the engine, so that is checked too.
+func (f *fitter) nameAlternatives(ctx context.Context, o *Outcome) {
+	doubtsTTFT := o.Findings.Has("ttft_unexplained") || assumesHits(f.loads) && f.at.requestMs > usualScatterMs
+	doubtsSpeed := o.Refusal != nil || o.Findings.Has("description_in_doubt")
+	mayLackImages := f.plan.Pools[0].Vision().Hidden > 0 && slices.ContainsFunc(f.loads, func(l *measured.Load) bool { return l.Rebuilt })
+	if !doubtsTTFT && !(doubtsSpeed && mayLackImages) {
+		return
 	}
+	c, err := f.check(ctx, f.loads, nil)
+	var first metrics.Findings
+	switch {
+	case err != nil: // the fit's own verdict stands
+	case c.ImageAdvice() != "" && o.Refusal != nil:
+		o.Refusal = errors.New(c.ImageAdvice())
+		o.Findings = nil // they blame the server for the same misfit
+	case c.ImageAdvice() != "":
+		first.Add("description_in_doubt", "%s", c.ImageAdvice())
+	case doubtsTTFT && len(c.Alternatives) > 0:
+		var names []string
+		for _, a := range c.Alternatives {
+			names = append(names, fmt.Sprintf("%s (%s)", a.Name, a.Setting))
+		}
+		first.Add("description_in_doubt", "The measured times are normal for a server with %s: if yours is one, add that to its description and fit again.", strings.Join(names, ", or with "))
+	}
+	o.Findings = append(first, o.Findings...)
+}
+
+// findAlternatives tries the suspects, and the limits and images that the loads suggest. Of the values of
+// max_num_seqs, it keeps the closest. A slower host for images comes first, because that time is only assumed, whereas
+// the others contradict the description.
+func (c *Check) findAlternatives(ctx context.Context, suspects []neighbour) {
 	limits := c.fitting(ctx, c.batchLimits())
 	c.Alternatives = append(append(c.Alternatives, limits[:min(1, len(limits))]...), c.fitting(ctx, suspects)...)
 	c.Alternatives = append(c.Alternatives, c.unstatedImages(ctx)...)

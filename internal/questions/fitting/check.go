@@ -56,7 +56,7 @@ func (s *servers) check(ctx context.Context, loads []*measured.Load, found metri
 	}
 	slices.SortStableFunc(c.Loads, func(a, b *Speed) int { return a.Load.Pace.Load().Compare(b.Load.Pace.Load()) })
 	if !c.Normal && !c.Focus().Stalled { // no description explains a pause
-		c.findAlternatives(ctx)
+		c.findAlternatives(ctx, s.suspects(loads))
 	}
 	return c, ctx.Err()
 }

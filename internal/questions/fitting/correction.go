@@ -38,7 +38,7 @@ func (c *Correction) Solve(ctx context.Context) (*Outcome, error) {
 	}
 	o := &Outcome{Loads: c.loads, RandomRouting: slices.ContainsFunc(c.loads, f.routesAtRandom)}
 	o.Findings, o.Refusal = f.judge(ctx)
-	f.suspectImages(ctx, o)
+	f.nameAlternatives(ctx, o)
 	o.Findings.Join(c.Findings...)
 	o.Card = f.card(before)
 	if err := f.predictAsText(ctx, o.Card); err != nil {
@@ -234,7 +234,7 @@ func (f *fitter) searchFactor(ctx context.Context, tolerance float64) error {
 // factor is fitted. That is so if the user has stated the time, or if each load has one of these faults:
 //   - It has no usable TTFT, as when its answers were not streamed.
 //   - Its requests mostly queued, so that the time is lost in the wait.
-//   - Its TTFTs scatter about the simulated ones by more than both the residual and 50 ms.
+//   - Its residual is not about constant: it scatters by more than half a second, or than both itself and 50 ms.
 //   - It is a summary whose residual exceeds half a second.
 //   - Its median TTFT stays more than 30 % off, although its TPOT matches.
 func (f *fitter) estimateRequestTime(ctx context.Context) (mostMs float64, err error) {
@@ -244,7 +244,7 @@ func (f *fitter) estimateRequestTime(ctx context.Context) (mostMs float64, err e
 		queued := f.current[i].queued()
 		// In a rebuilt load, the time in a queue depends more on the random arrivals than on the passes.
 		f.withTTFT[i] = l.Medians.TTFTMs > 0 && primaryMetric(l).name != e2e.name && !(queued && l.Rebuilt)
-		noisy := f.current[i].scatterMs(l) > max(usualScatterMs, f.residualMs(i))
+		noisy := f.current[i].scatterMs(l) > max(usualScatterMs, min(f.residualMs(i), longestFrontMs))
 		hidesQueue := l.Times == nil && f.residualMs(i) > longestFrontMs
 		if f.withTTFT[i] && !queued && !noisy && !hidesQueue {
 			informative = append(informative, i)

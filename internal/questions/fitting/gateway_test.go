@@ -1,10 +1,12 @@
 package fitting
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -92,6 +94,34 @@ func TestManyRowsWithoutCountsPutAFitInDoubt(t *testing.T) {
 		repeated := simulate(t, logOf(t, requests[:20]), nil, small(fittedBy(t, o)...)...).Findings.Has("rows_left_out")
 		if codesOf(o.Findings) != c.codes || repeated != (c.codes != "") {
 			t.Errorf("one row in %d: %v; repeated: %v", c.every, o.Findings, repeated)
+		}
+	}
+}
+
+func TestACacheThatIsOffIsNoSlowGateway(t *testing.T) {
+	slow.Skip(t)
+	for name, c := range map[string]struct {
+		server                string
+		growth                int // of the prompt in each turn
+		namesCache, isOutside bool
+	}{
+		"growing prompts": {server: "engine.enable_prefix_caching=false", growth: 1200, namesCache: true},
+		"equal prompts":   {server: "engine.enable_prefix_caching=false", growth: 30, namesCache: true, isOutside: true},
+		"a slow gateway":  {server: "latency.request_us=5000000", growth: 1200, isOutside: true},
+	} {
+		const columns = "timestamp_ms,session_id,input_tokens,output_tokens"
+		row := func(i int) string { return fmt.Sprintf("\n%d,a,%d,20", 20000*i, 14000+c.growth*i) }
+		sent := columns
+		for i := range 40 {
+			sent += row(i)
+		}
+		timed := columns + ",ttft_ms,latency_ms"
+		simulate(t, file(t, "sent.csv", sent), func(r *metrics.Row) {
+			timed += fmt.Sprint(row(int(r.Line-2)), ",", r.TTFTMs(), ",", r.E2EMs())
+		}, small(c.server)...)
+		o := mustCorrect(t, file(t, "log.csv", timed), small())
+		if strings.Contains(fmt.Sprint(o.Findings), "no prefix caching") != c.namesCache || o.Card.Requests.Knobs[1].Told != c.isOutside {
+			t.Errorf("%s: %v µs outside the engine, %v", name, o.Card.Requests.RequestUs, o.Findings)
 		}
 	}
 }

@@ -275,20 +275,20 @@ func (s *servers) nearby() (all []neighbour) {
 	return all
 }
 
-// neighbours fits each nearby description, and names the nearer ones.
+// neighbours fits each suspect, and names the nearer ones.
 func (f *fitter) neighbours(ctx context.Context) string {
 	const tolerance = 0.03
-	return namedFactors(f.nearer(f.at.factor, func(other *servers) (float64, bool) {
+	return namedFactors(f.nearer(f.loads, f.at.factor, func(other *servers) (float64, bool) {
 		trial := &fitter{servers: other, loads: f.loads}
 		fits := trial.moveTo(ctx, onlyFactor(1).withFront(f.at.requestMs, f.at.tokenUs)) == nil && trial.searchFactor(ctx, tolerance) == nil
 		return trial.at.factor, fits
 	}))
 }
 
-// nearer returns the nearby descriptions that need a correction at least 1.1 times smaller, the best first.
-func (s *servers) nearer(factor float64, factorOf func(*servers) (float64, bool)) (better []neighbour) {
+// nearer returns the suspects that need a correction at least 1.1 times smaller, the best first.
+func (s *servers) nearer(loads []*measured.Load, factor float64, factorOf func(*servers) (float64, bool)) (better []neighbour) {
 	const gain = 1.1
-	for _, n := range append(s.nearby(), s.older()...) {
+	for _, n := range s.suspects(loads) {
 		other, err := s.with(n.assignment())
 		if err != nil { // the model does not fit it
 			continue

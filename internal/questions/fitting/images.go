@@ -3,7 +3,6 @@ package fitting
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -54,25 +53,6 @@ func (c *Check) ImageAdvice() string {
 	}
 	return fmt.Sprintf("Images would explain %s: its speed is normal with %s in each request, and the result does not say whether it had any. "+
 		"Give --images and --image-size, or --images 0 if it had none.", c.Focus().Name, c.Alternatives[0].Name)
-}
-
-// suspectImages asks for images first, where they explain why a fit is refused or in doubt.
-func (f *fitter) suspectImages(ctx context.Context, o *Outcome) {
-	doubted := o.Refusal != nil || o.Findings.Has("description_in_doubt") || o.Findings.Has("ttft_unexplained")
-	rebuilt := slices.ContainsFunc(f.loads, func(l *measured.Load) bool { return l.Rebuilt })
-	if !doubted || !rebuilt || f.plan.Pools[0].Vision().Hidden == 0 {
-		return
-	}
-	switch c, err := f.check(ctx, f.loads, nil); {
-	case err != nil || c.ImageAdvice() == "": // the fit's own verdict stands
-	case o.Refusal != nil:
-		o.Refusal = errors.New(c.ImageAdvice())
-		o.Findings = nil // they blame the server for the same misfit
-	default:
-		var first metrics.Findings
-		first.Add("description_in_doubt", "%s", c.ImageAdvice())
-		o.Findings = append(first, o.Findings...)
-	}
 }
 
 // imageWaitMs returns how long a request waited for the images of others.

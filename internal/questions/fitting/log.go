@@ -155,7 +155,7 @@ func (l *Logged) judge(s *servers, shown *LogSpeed) *Speed {
 
 // neighbours returns the nearby descriptions that explain the speed better, and that the log does not rule out.
 func (l *Logged) neighbours() []neighbour {
-	return l.servers.nearer(l.Speed.Factor, func(other *servers) (float64, bool) {
+	return l.servers.nearer(nil, l.Speed.Factor, func(other *servers) (float64, bool) {
 		speed, err := other.logSpeed(l.log)
 		isLogged := l.log.Model() != "" && other.plan.Pools[0].GPU.Name == l.Pool().GPU.Name
 		if err != nil || isLogged {
