@@ -25,13 +25,19 @@ import (
 type llama struct {
 	engine
 	vocabularyType int
+	unloaded       bool           // until its first call
 	grammars       []gjson.Result // the requests that had one
 }
 
 func (l *llama) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	q := gjson.ParseBytes(body)
+	if r.Method == http.MethodPost && l.unloaded {
+		l.unloaded = false
+	}
 	switch path := r.URL.Path; {
+	case path == "/v1/models" && l.unloaded:
+		fmt.Fprint(w, `{"data":[{"id":"tiny","owned_by":"llamacpp","status":{"value":"unloaded"}}]}`)
 	case path == "/v1/models":
 		fmt.Fprintf(w, `{"data":[{"id":"tiny","owned_by":"llamacpp","meta":{"n_vocab":1000,"vocab_type":%d}}]}`, l.vocabularyType)
 	case path == "/tokenize":
@@ -123,4 +129,9 @@ func TestACallWithoutIDsLeavesTheOthersTheirGrammar(t *testing.T) {
 	server := &llama{vocabularyType: 2}
 	expect.Says(t, "the refusal", server.replayCalls(t, "exact", live.Auto, known, unknown), "--tokens auto --force native")
 	expect.Says(t, "its remedy", server.replayCalls(t, "auto", "native", known, unknown), "2 forced and 2 verified of 5 planned; calls: 2 faithful")
+}
+
+func TestAModelThatLoadsOnDemandGetsItsGrammar(t *testing.T) {
+	server := &llama{vocabularyType: 2, unloaded: true}
+	expect.Says(t, "result", server.replay(t, "exact", 'a'), "2 forced and 2 verified")
 }

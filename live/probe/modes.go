@@ -33,6 +33,7 @@ func mode(name string) force.Mode {
 func (p *Prober) tryModes(ctx context.Context, c *Capabilities) {
 	length := p.tryEach(ctx, c, force.Length, func(d *dialect.Dialect) []*dialect.Endpoint { return d.Plain })
 	c.Ways = []Way{length}
+	p.describeLoaded(ctx, c)
 	native := p.tryNative(ctx, c)
 	plugin := p.tryEach(ctx, c, force.Plugin, func(d *dialect.Dialect) []*dialect.Endpoint { return d.Plugin })
 	if c.Dialect.ByGrammar != nil {

@@ -54,11 +54,26 @@ func (p *Prober) Describe(ctx context.Context) (*Capabilities, error) {
 	}
 	p.identify(ctx, c, &about)
 	c.Server = about.Version
-	c.MaxModelLen = about.Context
-	c.MaxPrompt = about.Prompt
+	c.takeLimits(about)
+	return c, p.plugin(ctx, c)
+}
+
+// takeLimits keeps what a server says of its model.
+func (c *Capabilities) takeLimits(about dialect.About) {
+	c.MaxModelLen = cmp.Or(about.Context, c.MaxModelLen)
+	c.MaxPrompt = cmp.Or(about.Prompt, c.MaxPrompt)
 	c.Vocabulary = about.Vocabulary
 	c.spellsBytes = about.SpellsBytes
-	return c, p.plugin(ctx, c)
+}
+
+// describeLoaded asks llama.cpp for the model again. With --models-dir, it describes one only once a call has loaded it.
+func (p *Prober) describeLoaded(ctx context.Context, c *Capabilities) {
+	if c.Dialect != dialect.LlamaCpp || c.Vocabulary > 0 {
+		return
+	}
+	if about, err := p.model(ctx, &Capabilities{}); err == nil {
+		c.takeLimits(about)
+	}
 }
 
 // identify reads the first page that describes the server. It reveals a server that /v1/models did not.
