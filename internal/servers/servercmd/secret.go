@@ -15,8 +15,11 @@ import (
 // user's own environment knows, by variables that the script's caller sets. All else stays text.
 type Variables struct {
 	known       []Variable
-	used        []string
+	used        []string // with repeats
 	checkpoints []Checkpoint
+
+	names    map[string]map[string]string // of the known ones, by their name without a number and their value
+	repeated *strings.Replacer            // of their values; nil after a new one
 }
 
 // Variable is a value that a script does not hold.
@@ -24,20 +27,24 @@ type Variable struct {
 	Name string
 	For  string // the flag or variable whose value it is, or is part of
 
-	wanted, value string // its name without a number, and the secret
+	value string // the secret
 }
 
 // Required lists the variables that the quoted words refer to, other than [Variables.Checkpoints].
 func (v *Variables) Required() (list []Variable) {
+	meanings := map[string]string{}
+	for _, k := range slices.Backward(v.known) {
+		meanings[k.Name] = k.For
+	}
+	listed := map[string]bool{"HOME": true}
+	for _, c := range v.checkpoints {
+		listed[c.Name] = true
+	}
 	for _, name := range v.used {
-		if slices.ContainsFunc(v.checkpoints, func(c Checkpoint) bool { return c.Name == name }) {
-			continue
+		if !listed[name] {
+			list = append(list, Variable{Name: name, For: meanings[name]})
 		}
-		one := Variable{Name: name}
-		if i := slices.IndexFunc(v.known, func(k Variable) bool { return k.Name == name }); i >= 0 {
-			one.For = v.known[i].For
-		}
-		list = append(list, one)
+		listed[name] = true
 	}
 	return list
 }
@@ -63,22 +70,23 @@ func isSecret(name string) bool { return secretPart.MatchString(variableName(nam
 
 // standIn returns the mark of the variable for a value. Other values of the same name get numbers.
 func (v *Variables) standIn(name, meaning, value string) string {
-	wanted := variableName(name)
-	one := Variable{Name: wanted, For: meaning, wanted: wanted, value: value}
-	namesakes := 0
-	for _, k := range v.known {
-		if k.wanted == wanted && k.value == value {
-			return script.Unknown(k.Name).Text()
-		}
-		if k.wanted == wanted {
-			namesakes++
-		}
+	name = variableName(name)
+	if v.names == nil {
+		v.names = map[string]map[string]string{}
 	}
-	if namesakes > 0 {
-		one.Name = fmt.Sprint(wanted, "_", namesakes+1)
+	if v.names[name] == nil {
+		v.names[name] = map[string]string{}
 	}
-	v.known = append(v.known, one)
-	return script.Unknown(one.Name).Text()
+	namesakes := v.names[name]
+	if namesakes[value] == "" {
+		if len(namesakes) > 0 {
+			name = fmt.Sprint(name, "_", len(namesakes)+1)
+		}
+		namesakes[value] = name
+		v.known = append(v.known, Variable{Name: name, For: meaning, value: value})
+		v.repeated = nil
+	}
+	return script.Unknown(namesakes[value]).Text()
 }
 
 // Hide returns the value of a flag or a variable with marks in place of its secrets. meaning is its
@@ -186,20 +194,22 @@ const shortestRepeated = 8
 
 // hideRepeated hides the known secrets in a text that no name marks as secret.
 func (v *Variables) hideRepeated(text string) string {
-	longestFirst := slices.SortedStableFunc(slices.Values(v.known), func(a, b Variable) int { return cmp.Compare(len(b.value), len(a.value)) })
-	var pairs []string
-	for _, k := range longestFirst {
-		if len(k.value) >= shortestRepeated && script.Variables(k.value) == nil {
-			pairs = append(pairs, k.value, script.Unknown(k.Name).Text())
+	if v.repeated == nil {
+		longestFirst := slices.SortedStableFunc(slices.Values(v.known), func(a, b Variable) int { return cmp.Compare(len(b.value), len(a.value)) })
+		var pairs []string
+		for _, k := range longestFirst {
+			if len(k.value) >= shortestRepeated && script.Variables(k.value) == nil {
+				pairs = append(pairs, k.value, script.Unknown(k.Name).Text())
+			}
 		}
+		v.repeated = strings.NewReplacer(pairs...)
 	}
-	replacer := strings.NewReplacer(pairs...)
 	var done strings.Builder
 	for _, part := range script.Parts(text) {
 		if part.Variable {
 			done.WriteString(script.Unknown(part.Text).Text())
 		} else {
-			done.WriteString(replacer.Replace(part.Text))
+			done.WriteString(v.repeated.Replace(part.Text))
 		}
 	}
 	return done.String()
@@ -215,9 +225,7 @@ func (v *Variables) Word(text string) string {
 		}
 		name := cmp.Or(part.Text, "VALUE")
 		word.WriteString(`"$` + name + `"`)
-		if name != "HOME" && !slices.Contains(v.used, name) {
-			v.used = append(v.used, name)
-		}
+		v.used = append(v.used, name)
 	}
 	return cmp.Or(word.String(), "''")
 }

@@ -28,11 +28,12 @@ func (v *Variables) Store(c *Command) Stored {
 	}
 	l := Line{variables: v}
 	for _, a := range c.arguments {
-		for _, word := range l.argument(c, a).words {
-			s.Arguments = append(s.Arguments, v.StoredWord(word))
-		}
+		s.Arguments = append(s.Arguments, l.argument(c, a).words...)
 	}
 	l.takeEnvironment(c)
+	for i, word := range s.Arguments {
+		s.Arguments[i] = v.StoredWord(word)
+	}
 	for _, e := range l.environment {
 		s.Environment[e[0]] = v.StoredWord(e[1])
 	}
