@@ -245,6 +245,7 @@ func TestEveryInputGivesTheSamePools(t *testing.T) {
 func TestLoggedArgumentsBecomeTheUsersFlags(t *testing.T) {
 	for line, want := range map[string]string{
 		"non-default args: {'model_tag': '/a', 'served_model_name': ['b', 'c'], 'api_key': ['-xyz'], 'allowed_origins': ['d'], 'new_flag': False}":           `--model /a --served-model-name b c --api-key=${API_KEY} --allowed-origins ["d"] --no-new-flag`,
+		"non-default args: {'model': '/a', 'middleware': ['b.c', 'd.e'], 'watermark_config': '***'}":                                                         "--model /a --middleware b.c --middleware d.e --watermark-config ${WATERMARK_CONFIG}",
 		"non-default args: {'kv_transfer_config': KVTransferConfig(kv_connector='A', engine_id='1-2', kv_rank=None)}":                                        `--kv-transfer-config {"kv_connector":"A"}`,
 		"a.py:1] args: Namespace(subparser='serve', model_tag='/a', model='b/c', seed=0, dtype='auto', cpu_offload_gb=4, max_num_seqs=8, enable_lora=False)": "--model /a --max-num-seqs 8 --cpu-offload-gb 4",
 		"[1] server_args={'model_path': '/a', 'served_model_name': '/a', 'mem_fraction_static': 0.875, 'trust_remote_code': True}":                           "--model-path /a --mem-fraction-static 0.875 --trust-remote-code",

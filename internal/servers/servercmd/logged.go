@@ -9,6 +9,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
+	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 )
 
@@ -80,6 +81,14 @@ func loggedWords(name string, f *flag, value gjson.Result) []string {
 		return []string{"--" + name}
 	case value.Type == gjson.False:
 		return []string{"--no-" + name}
+	case value.Str == "***": // vLLM has hidden a secret
+		return optionWith("--"+name, script.Unknown(variableName(name)).Text())
+	case value.IsArray() && name == "middleware": // its action in argparse is "append"
+		var words []string
+		for _, item := range value.Array() {
+			words = append(words, optionWith("--"+name, item.String())...)
+		}
+		return words
 	case value.IsArray() && f.kind == list:
 		var items []string
 		for _, item := range value.Array() {

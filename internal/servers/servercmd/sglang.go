@@ -218,6 +218,9 @@ func exchangeSGLang(t *translation, gpus, ranks int) {
 	}
 }
 
+// cachePolicies look at the radix cache. Without one, SGLang runs fcfs in their place (_validate_and_adjust_policy).
+var cachePolicies = []string{"lpm", "dfs-weight", "hrrn", "shortest-prefill-first"}
+
 // scheduleSGLang applies the adjustments that SGLang makes to its scheduler's arguments.
 func scheduleSGLang(t *translation, ranks, stages int) {
 	if most := int(t.peek("max-running-requests", 0)); most > 0 {
@@ -226,6 +229,9 @@ func scheduleSGLang(t *translation, ranks, stages int) {
 	const prefillTokens = 16384 // the default
 	if chunk := int(t.peek("chunked-prefill-size", 0)) / ranks; chunk > int(t.peek("max-prefill-tokens", prefillTokens)) {
 		t.set("max-prefill-tokens", "engine.sglang.max_prefill_tokens", chunk)
+	}
+	if t.left["disable-radix-cache"] == "true" && slices.Contains(cachePolicies, t.left["schedule-policy"]) {
+		t.take("schedule-policy")
 	}
 	if stages > 1 {
 		t.left["disable-overlap-schedule"] = "true"
