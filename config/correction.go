@@ -170,6 +170,11 @@ func (c *Config) bearingOf(d *description, section string, hasCommand bool) *des
 	if isOld && hasCommand && !c.wrote(rulesKey) && !c.wrote(bytesKey) && !c.wrote(tunable.Blocks) {
 		part.keys[share.Key] = json.RawMessage(share.Value)
 	}
+	model, _ := c.loader.Model(named) // Resolve reports an unknown one
+	caching, isOff := servercmd.EarlierCaching(d.text.Engine, d.text.Version, model)
+	if isOff && hasCommand && !c.wrote(rulesKey) && !c.states("cluster.cache") && d.keys[caching.Key] != nil {
+		part.keys[caching.Key] = json.RawMessage(caching.Value)
+	}
 	return part
 }
 
@@ -184,7 +189,6 @@ func (c *Config) statedDrafts() (method string, tokens int) {
 // adaptAcceptance fits the acceptance rates in a part of a description to the stated drafts. They do not hold for
 // another method, and further draft tokens get the last rate.
 func (c *Config) adaptAcceptance(part, whole *description) {
-	const most = 256 // more draft tokens are refused later
 	method, tokens := c.statedDrafts()
 	for key, value := range part.keys {
 		var rates []float64
@@ -193,11 +197,17 @@ func (c *Config) adaptAcceptance(part, whole *description) {
 		case !isRates || json.Unmarshal(value, &rates) != nil || len(rates) == 0:
 		case method != "" && method != gjson.ParseBytes(whole.keys[section+".method"]).Str:
 			delete(part.keys, key)
-		case tokens > 0 && tokens < most && int64(tokens) != gjson.ParseBytes(whole.keys[section+".num_speculative_tokens"]).Int():
-			rates = append(rates, slices.Repeat(rates[len(rates)-1:], tokens)...)
-			part.keys[key], _ = json.Marshal(rates[:tokens])
+		case tokens > 0 && int64(tokens) != gjson.ParseBytes(whole.keys[section+".num_speculative_tokens"]).Int():
+			part.keys[key] = ratesFor(tokens, rates)
 		}
 	}
+}
+
+// ratesFor cuts or extends acceptance rates to a number of draft tokens.
+func ratesFor(tokens int, rates []float64) json.RawMessage {
+	tokens = min(tokens, 256) // so many are refused later
+	text, _ := json.Marshal(slices.Concat(rates, slices.Repeat(rates[len(rates)-1:], tokens))[:tokens])
+	return text
 }
 
 // adoptEarlierCorrection fills in what a correction without a description supplies, as up to version 0.7. That

@@ -20,6 +20,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/modelname"
 	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/latency/arch"
 	gpus "github.com/reprise-sim/reprise/latency/hardware"
 )
 
@@ -149,9 +150,9 @@ func (r *fleetReader) readSite(i int, site *manifest.Site) {
 	}
 }
 
-// readVersion gives a pool the rules for the version of its engine. It returns the memory share of an old
-// version, unless something else sizes the KV cache.
-func (r *fleetReader) readVersion(i int) (defaults []servercmd.Setting) {
+// readVersion gives a pool the rules for the version of its engine. It returns the defaults of an old version: its
+// memory share, unless something else sizes the KV cache, and its prefix caching, unless a cache tier needs that.
+func (r *fleetReader) readVersion(i int, model *arch.Model) (defaults []servercmd.Setting) {
 	command := r.fleet.Pools[i].Command()
 	backend := command.Engine()
 	source := cmp.Or(when(command.IsLogged, "log"), when(command.Image != "" || r.flag == deploymentFlag, "image"))
@@ -177,10 +178,16 @@ func (r *fleetReader) readVersion(i int) (defaults []servercmd.Setting) {
 		except := when(isOld && !isSized, ", except for the "+source+"'s default memory share of "+share.Value)
 		r.remark("", "The %s has %s %s, and the run follows the rules and defaults of %s%s: write out the flags whose defaults differ.", source, backend, command.Version, rules, except)
 	}
-	if !isOld || isSized || !r.final.namesGPU() {
-		return nil
+	if isOld && !isSized && r.final.namesGPU() {
+		defaults = append(defaults, share)
 	}
-	return []servercmd.Setting{share}
+	caching, isOff := servercmd.EarlierCaching(backend, command.Version, model)
+	hasTier := r.setsCache(i) || r.final.states("cluster.cache")
+	if isOff && !hasTier && r.isOpen(i, caching.Key) && !command.Resolved.Get("enable_prefix_caching").Bool() {
+		r.remark(caching.Key, "Prefix caching is off, as it is by default for models with Mamba layers before vLLM 0.28.")
+		defaults = append(defaults, caching)
+	}
+	return defaults
 }
 
 // rulesFor returns the newest rules of an engine that are not newer than a version, or else the oldest,

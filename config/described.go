@@ -27,6 +27,7 @@ type description struct {
 	whole  bool
 	// cacheDoubts says why the KV cache of a report may not be that of the described servers.
 	cacheDoubts metrics.Findings
+	drafts      *loggedDrafts
 }
 
 // descriptions are the inputs that rank below a configuration file. Later ones win:
@@ -36,8 +37,9 @@ type description struct {
 // The later inputs name them and decide whether they apply, so they fill in what those have left open.
 type descriptions struct {
 	report     *description
-	correction *description // it stays if latency.path is taken away, as for a new fit
-	appliedFor string       // what their keys depended on
+	correction *description  // it stays if latency.path is taken away, as for a new fit
+	drafts     *loggedDrafts // of a log, also if that is the deployment
+	appliedFor string        // what their keys depended on
 }
 
 // applyDescriptions sets the keys of the report and of the corrections, and does so anew once the user names
@@ -45,7 +47,7 @@ type descriptions struct {
 func (c *Config) applyDescriptions() {
 	d := &c.described
 	paths := c.correctionPaths()
-	if len(paths) == 0 && d.report == nil && d.correction == nil {
+	if len(paths) == 0 && d.report == nil && d.correction == nil && d.drafts == nil {
 		return
 	}
 	isPaired := c.states("cluster.prefill") || c.states("cluster.decode")
@@ -67,6 +69,7 @@ func (c *Config) applyDescriptions() {
 	if d.report != nil {
 		c.supply(d.report.inPools(!isSingle), "")
 	}
+	c.supplyAcceptance()
 	for _, section := range slices.Backward(slices.Sorted(maps.Keys(paths))) {
 		if section != "" {
 			c.supply(c.bearingOf(c.readCorrection(paths[section]).inPools(false), section, hasCommand), section)

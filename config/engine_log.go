@@ -7,6 +7,7 @@ import (
 	"math"
 	"path/filepath"
 
+	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/checkpoint"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
@@ -14,6 +15,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 
@@ -47,6 +49,7 @@ func (s servers) applyLog(given *Sources, path string) error {
 	r.fleet = d.text.fleet
 	r.noteLog(report, d)
 	s.Cache = d.text.Cache
+	s.c.described.drafts = d.drafts
 	return r.apply()
 }
 
@@ -84,7 +87,10 @@ func (r *fleetReader) noteLog(report *serverinfo.Report, d *description) {
 		r.note("", "%s", doubt.Text)
 	}
 	if log.CacheTokens > 0 && d.text.Cache == nil && d.cacheDoubts == nil {
-		r.remark("", "The run does not use the logged KV cache of %s tokens: that takes a GPU, a model with full attention in all layers, and no flag that sizes the cache.", human.Count(log.CacheTokens))
+		r.remark("", "The run does not use the logged KV cache of %s tokens: that takes a GPU, no flag that sizes the cache, and for a model with sliding windows or Mamba layers, its logged size in bytes.", human.Count(log.CacheTokens))
+	}
+	if log.Acceptance() != nil && d.drafts == nil {
+		r.remark("", "The run does not use the logged acceptance rates: that takes the logged model with a simulated drafter other than ngram, whose rates count only the passes with a draft.")
 	}
 	if log.Servers > 1 && !r.final.wrote(countKey) {
 		r.note("", "%s has lines of %d servers, but does not tell how many ran at once: %s.", d.name, log.Servers, countServers)
@@ -94,10 +100,44 @@ func (r *fleetReader) noteLog(report *serverinfo.Report, d *description) {
 	}
 }
 
-// readCheckpoint takes the logged size of a checkpoint, unless the run has another. model may be nil.
+// loggedDrafts are the acceptance rates that a log states for a method of speculative decoding.
+type loggedDrafts struct {
+	name, method string
+	rates        []float64
+}
+
+// draftsOf returns those of a log, whose server has a configuration, or nil.
+func draftsOf(log *enginelog.Log, server *Config) *loggedDrafts {
+	s := server.Engine.Speculative
+	if s == nil || !s.HasDraftModel() || log.Acceptance() == nil {
+		return nil
+	}
+	d := &loggedDrafts{name: filepath.Base(log.Name), method: s.Method}
+	for _, rate := range log.Acceptance() {
+		d.rates = append(d.rates, math.Round(1000*rate)/1000) // as many digits as the log has
+	}
+	return d
+}
+
+// supplyAcceptance gives the logged rates to drafts of that method, however many tokens those have by now.
+func (c *Config) supplyAcceptance() {
+	const key = tunable.Drafts + ".acceptance"
+	d := c.described.drafts
+	s := c.Engine.Speculative
+	isLogged := d != nil && s != nil && s.Method == d.method && s.NumTokens > 0
+	if isLogged && !c.reading.Mentions(key) {
+		c.reading.SetAs(keys.Described, d.name, key+"="+string(ratesFor(s.NumTokens, d.rates)))
+	}
+}
+
+// readCheckpoint takes what a log states of its checkpoint, unless the run has another. model may be nil.
 func (r *fleetReader) readCheckpoint(command *servercmd.Command, model *arch.Model, t *servercmd.Translation) {
+	if !command.IsLogged || model == nil || !r.final.runsCheckpointOf(command) {
+		return
+	}
+	t.Defaults = append(t.Defaults, command.CheckpointDefaults(model)...)
 	size := command.CheckpointBytes
-	if size == 0 || model == nil || !r.final.runsCheckpointOf(command) {
+	if size == 0 {
 		return
 	}
 	if least, most := checkpoint.Sizes(model); size < least || size > most {

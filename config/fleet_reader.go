@@ -192,7 +192,7 @@ func (r *fleetReader) readPool(i int) error {
 			r.record.Unmodelled = append(r.record.Unmodelled, s.Flag)
 		}
 	}
-	r.readDefaults(i, append(t.Defaults, r.readVersion(i)...))
+	r.readDefaults(i, append(t.Defaults, r.readVersion(i, model)...))
 	r.readCount(i, t.Replicas)
 	r.readRouter(i, t.Replicas)
 	return nil
@@ -203,7 +203,7 @@ func (r *fleetReader) readDefaults(i int, defaults []servercmd.Setting) {
 	command := r.fleet.Pools[i].Command()
 	var assumed []string
 	for _, s := range defaults {
-		if r.final.Engine.Backend == command.Engine() && r.final.takes(s.Key, command.Engine()) && !r.final.reading.Mentions(s.Key) {
+		if r.final.Engine.Backend == command.Engine() && r.final.takes(s.Key, command.Engine()) && r.isOpen(i, s.Key) {
 			r.add(i, command.Start(), s)
 			assumed = append(assumed, s.Key+"="+s.Value)
 		}
@@ -211,6 +211,11 @@ func (r *fleetReader) readDefaults(i int, defaults []servercmd.Setting) {
 	if assumed != nil && command.UnreadOptions() {
 		r.note("", "The run assumes the server's defaults, although its unread options may change them: %s. "+giveOptions+".", strings.Join(assumed, ", "))
 	}
+}
+
+// isOpen reports whether neither the user nor the servers of a pool set a key.
+func (r *fleetReader) isOpen(i int, key string) bool {
+	return !r.final.reading.Mentions(key) && !slices.ContainsFunc(r.settings[i], func(s servercmd.Setting) bool { return s.Key == key })
 }
 
 // linksNodes reports whether the run takes a tensor-parallel group on several nodes for one on a single node.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math"
 	"path"
 	"path/filepath"
 	"reflect"
@@ -15,6 +16,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
@@ -190,6 +192,8 @@ func (c *Config) readReport(report *serverinfo.Report) (*description, *Config, e
 	}
 	if r.HasCommand() && !c.runsCheckpointOf(r.fleet.Pools[0].Command()) {
 		delete(d.keys, checkpointKey)
+	} else if r.HasCommand() {
+		d.drafts = draftsOf(r.Log, alone)
 	}
 	return d, alone, nil
 }
@@ -212,6 +216,7 @@ func (c *Config) applyReport(r *serverinfo.Report, isMeasured bool) error {
 	c.retractDescriptions()
 	c.serverText.Cache = nil
 	c.described.report = d
+	c.described.drafts = cmp.Or(d.drafts, c.described.drafts)
 	if isMeasured {
 		replaced := slices.DeleteFunc(slices.Clone(d.spoken), func(key string) bool { return key == tunable.Weights }) // a method need not tell their format
 		point, _ := (&Base{c}).Without(replaced...).Resolve()                                                          // as in reportReader.resolve
@@ -222,33 +227,47 @@ func (c *Config) applyReport(r *serverinfo.Report, isMeasured bool) error {
 	return nil
 }
 
+// cacheOf returns the simulated blocks that the KV cache of a report holds, or 0, and a function that words a number
+// of them. Tokens are exact, but engines count them in their own ways beside windows and states, so bytes stand in.
+func cacheOf(r *serverinfo.Report, m *deploy.Deployment) (blocks int, size func(blocks float64) string) {
+	inTokens := func(blocks float64) string {
+		return human.Count(blocks*float64(cmp.Or(r.BlockSize, m.Engine.BlockSize))) + " tokens"
+	}
+	inBytes := func(blocks float64) string { return fmt.Sprintf("%.1f GiB", m.Memory.Bytes(int(blocks))/(1<<30)) }
+	switch log := r.Log; {
+	case m.Memory == nil:
+	case log == nil && r.BlockSize > 0 && !m.Approximated():
+		return r.NumBlocks, inTokens
+	case log != nil && log.CacheTokens > 0 && !capacity.Hybrid(m.Sharded):
+		return int(log.CacheTokens) / max(1, m.Engine.BlockSize), inTokens
+	case log != nil && log.Memory.CacheBytes != nil && (log.Ready || !log.Memory.Lacking):
+		return int(min((*log.Memory.CacheBytes-m.Memory.States)/m.Memory.BlockBytes, math.MaxInt32)), inBytes
+	}
+	return 0, nil
+}
+
 // observeCache takes the KV cache of a report as that of some resolved servers. The silence of a command means the
 // default share.
 func (d *description) observeCache(r *serverinfo.Report, servers *Config, hasCommand bool) {
 	pools := servers.pools()
 	m := pools[0].deployment()
-	blocks := r.NumBlocks
-	tokens := r.BlockSize * blocks
-	if r.Log != nil && m.Sharded != nil && !capacity.Hybrid(m.Sharded) { // for those, engines log no count of slots
-		tokens = int(r.Log.CacheTokens)
-		blocks = tokens / max(1, m.Engine.BlockSize)
-	}
-	if len(pools) > 1 || tokens == 0 {
+	blocks, size := cacheOf(r, m)
+	if len(pools) > 1 || blocks <= 0 {
 		return
 	}
 	knowsShare := hasCommand || slices.Contains(d.spoken, tunable.MemoryShare) || pools[0].wrote(tunable.MemoryShare)
 	d.text.Cache = m.Observe(d.name, blocks, knowsShare)
 	if seen := d.text.Cache; seen != nil && seen.Inferred {
-		d.cacheDoubts.Add("description_in_doubt", "%s reports no memory share, and a KV cache of only %s tokens, so a share of %.2f is assumed for it: %s.",
-			d.name, human.Count(float64(tokens)), seen.MemoryShare, checkOrDescribe)
+		d.cacheDoubts.Add("description_in_doubt", "%s reports no memory share, and a KV cache of only %s, so a share of %.2f is assumed for it: %s.",
+			d.name, size(float64(blocks)), seen.MemoryShare, checkOrDescribe)
 	}
-	if d.text.Cache == nil && m.Memory != nil && !m.Approximated() && blocks > max(m.Engine.NumGPUBlocks, m.Memory.Blocks) {
-		d.cacheDoubts.Add("description_in_doubt", "%s reports a KV cache of %s tokens, which %s has no room for, so the cache is estimated: %s.",
-			d.name, human.Count(float64(tokens)), m.Describe(), checkLayout)
+	if d.text.Cache == nil && blocks > max(m.Engine.NumGPUBlocks, m.Memory.Blocks) {
+		d.cacheDoubts.Add("description_in_doubt", "%s reports a KV cache of %s, which %s has no room for, so the cache is estimated: %s.",
+			d.name, size(float64(blocks)), m.Describe(), checkLayout)
 	}
 	if seen := d.text.Cache; r.Log != nil && seen != nil && seen.IsFarOff() {
-		d.cacheDoubts.Add("description_in_doubt", "%s has a KV cache of %s tokens, which is used, but about %s are expected of %s: check that this is the GPU and the model of the log.",
-			d.name, human.Count(float64(tokens)), human.Count(float64(tokens)*seen.EstimatedBytes/seen.CacheBytes), m.Describe())
+		d.cacheDoubts.Add("description_in_doubt", "%s has a KV cache of %s, which is used, but about %s are expected of %s: check that this is the GPU and the model of the log.",
+			d.name, size(float64(blocks)), size(float64(blocks)*seen.EstimatedBytes/seen.CacheBytes), m.Describe())
 	}
 }
 

@@ -35,10 +35,11 @@ func (d *Deployment) cacheOwner() string {
 	return fmt.Sprintf("%s on %s %s, %s weights, %s KV cache, %s, %d drafts", w.Model.Name, d.GPUName(), w.Layout, w.Weights, w.Cache.Name, d.Server().Rules, d.Server().Draft.Tokens)
 }
 
-// Observe returns the cache of a server that reports so many blocks, or nil if they cannot correct the estimate.
+// Observe returns the cache of a server with so many simulated blocks, or nil if its memory share did not size them,
+// or they do not fit beside the weights.
 // Unless its memory share is known, a far smaller cache is put down to a lower share, and not to the estimate.
 func (d *Deployment) Observe(source string, blocks int, knowsShare bool) *Observed {
-	if d.Memory == nil || d.Approximated() || !d.CanTakeCache(MemoryOf(d.Memory, blocks).Cache) {
+	if !d.derivesCache() || d.Memory.Weights+d.Memory.Bytes(blocks) > d.Memory.Total {
 		return nil
 	}
 	seen := &Observed{Source: source, Of: d.cacheOwner()}
@@ -130,15 +131,4 @@ func (d *Deployment) CacheOrigin() string {
 		return "extrapolated"
 	}
 	return ""
-}
-
-// CanTakeCache reports whether the blocks that a server reports can correct the estimate: its memory share sized
-// them, they are blocks of the simulated kind, and they fit beside the weights.
-func (d *Deployment) CanTakeCache(bytes float64) bool {
-	if !d.derivesCache() {
-		return false
-	}
-	m := d.Memory
-	approximate := m.Layout == nil && (m.States > 0 || capacity.Grouped.For(d.Sharded) == capacity.Grouped)
-	return !approximate && m.Weights+m.States+bytes <= m.Total
 }

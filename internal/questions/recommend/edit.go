@@ -120,6 +120,9 @@ func (e *editor) target(i int) (manifest.Target, error) {
 	if share, differs := servercmd.EarlierShare(p.Engine.Backend, own.Command().Version); differs && string(settings[share.Key]) == share.Value {
 		atDefault = append(atDefault, share.Key)
 	}
+	if caching, isOff := servercmd.EarlierCaching(p.Engine.Backend, own.Command().Version, model); isOff && !p.Engine.EnablePrefixCaching {
+		atDefault = append(atDefault, caching.Key)
+	}
 	for _, key := range atDefault { // the files need no new flag for these
 		if !slices.ContainsFunc(has.Settings, func(s servercmd.Setting) bool { return s.Key == key }) {
 			delete(settings, key)

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tidwall/gjson"
+
 	"github.com/reprise-sim/reprise/internal/hub"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 )
@@ -24,6 +26,8 @@ type Command struct {
 	// IsLogged reports that it comes from the engine's log, which may also give the size of the checkpoint.
 	IsLogged        bool
 	CheckpointBytes int64
+	// Resolved is a JSON object of the settings that such a log states beside its arguments.
+	Resolved gjson.Result
 
 	server    *server
 	start     script.Word // the last word before the arguments

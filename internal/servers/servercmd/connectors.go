@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"github.com/tidwall/gjson"
-
-	"github.com/reprise-sim/reprise/latency/arch"
 )
 
 const (
@@ -169,9 +167,8 @@ func offloadVLLM(t *translation, ranks float64) {
 // simulated tiers are filled from it. A decode pool needs none, and Mooncake's store needs it for recurrent states.
 func (o *offloader) keepPrefixCache(list []connector) {
 	hasTier := o.host || o.store
-	recurrent := o.model != nil && slices.ContainsFunc(o.model.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
 	staysOff := slices.ContainsFunc(list, func(k connector) bool {
-		return k.handsOff() && k.role == "kv_consumer" || k.name == mooncakeStore && recurrent
+		return k.handsOff() && k.role == "kv_consumer" || k.name == mooncakeStore && isRecurrent(o.model)
 	})
 	if hasTier && !staysOff && o.left[prefixFlag] == "false" {
 		o.take(prefixFlag)

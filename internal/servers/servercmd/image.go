@@ -2,8 +2,11 @@ package servercmd
 
 import (
 	"regexp"
+	"slices"
 
+	"github.com/reprise-sim/reprise/internal/release"
 	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/latency/arch"
 )
 
 // releaseImages match the engines' own images. The tags of others need not be an engine's version.
@@ -20,15 +23,28 @@ func ImageVersion(engine, image string) string {
 	return ""
 }
 
-var before020 = regexp.MustCompile(`^0\.1?\d(\.|$)`)
-
 // EarlierShare returns the default memory share of a version, if it differs from that of the oldest rules.
 // vLLM's CacheConfig has 0.9 up to version 0.19.1, and 0.92 in 0.20.0.
 func EarlierShare(engine, version string) (share Setting, differs bool) {
-	if engine != "vllm" || !before020.MatchString(version) {
+	if !isVLLMBefore(20, engine, version) {
 		return Setting{}, false
 	}
 	return Setting{Key: "engine.gpu_memory_utilization", Value: "0.9"}, true
+}
+
+// EarlierCaching is [EarlierShare] for prefix caching. Before 0.28, vLLM leaves that off for a model with Mamba
+// layers (its pull request 50991). m may be nil.
+func EarlierCaching(engine, version string, m *arch.Model) (caching Setting, differs bool) {
+	return Setting{Key: "engine.enable_prefix_caching", Value: "false"}, isVLLMBefore(28, engine, version) && isRecurrent(m)
+}
+
+func isVLLMBefore(minor int, engine, version string) bool {
+	number := release.VLLM(version, "")
+	return engine == "vllm" && number > 0 && number < minor
+}
+
+func isRecurrent(m *arch.Model) bool {
+	return m != nil && slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return l.Attention.Linear != nil })
 }
 
 var (

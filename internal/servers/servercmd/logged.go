@@ -11,6 +11,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/precision"
 )
 
 // Logged is [Reported] for a log with arguments, which also has the user's model and unmodelled flags.
@@ -38,12 +41,32 @@ func Logged(r *serverinfo.Report) (c *Command, spoken []string, err error) {
 			words = append(words, plainWords(loggedWords(name, f, value)...)...)
 		}
 	}
+	c.Resolved = gjson.Parse(r.Log.Stated)
+	for _, s := range [][2]string{{"enable_prefix_caching", "false"}, {"enforce_eager", "true"}} { // vLLM may choose these itself
+		if value := c.Resolved.Get(s[0]); value.Raw == s[1] && arguments.Get(s[0]).Raw != s[1] {
+			words = append(words, plainWords(loggedWords(strings.ReplaceAll(s[0], "_", "-"), &flag{}, value)...)...)
+		}
+	}
 	for _, f := range c.server.flags { // silence means the default
 		if key := c.server.keyOf(f.name()); strings.HasPrefix(key, "engine.") || key == graphKey {
 			spoken = append(spoken, key)
 		}
 	}
 	return c, spoken, c.parse(words)
+}
+
+// CheckpointDefaults returns what the logged engine took from its checkpoint, where model m would give another value.
+func (c *Command) CheckpointDefaults(m *arch.Model) (defaults []Setting) {
+	if f, err := precision.Find(c.Resolved.Get("kv_cache_dtype").Str); err == nil {
+		defaults = append(defaults, Setting{Key: tunable.KVCache, Value: f.Name})
+	}
+	if f, known := quantizations[c.Resolved.Get("quantization").Str]; known && m.Weights[arch.Experts].Bytes >= 2 {
+		defaults = append(defaults, Setting{Key: tunable.Weights, Value: f.Name})
+	}
+	if n := c.Resolved.Get("max_model_len"); n.Int() > 0 && n.Int() < int64(m.Positions) && c.Value("max-model-len") == "" {
+		defaults = append(defaults, Setting{Key: tunable.Context, Value: n.Raw})
+	}
+	return defaults
 }
 
 // notFlags are the arguments that name the model or the subcommand, and the file whose flags are among the others.

@@ -218,7 +218,7 @@ func exchangeSGLang(t *translation, gpus, ranks int) {
 	}
 }
 
-// cachePolicies look at the radix cache. Without one, SGLang runs fcfs in their place (_validate_and_adjust_policy).
+// cachePolicies look at the radix cache. Without one, SGLang runs fcfs in their place (SchedulePlanner).
 var cachePolicies = []string{"lpm", "dfs-weight", "hrrn", "shortest-prefill-first"}
 
 // scheduleSGLang applies the adjustments that SGLang makes to its scheduler's arguments.

@@ -1,0 +1,116 @@
+package config
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/servers/enginelog"
+	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+)
+
+const mambaModel = "Qwen/Qwen3.6-35B-A3B-FP8"
+
+// startLog is the start of a vLLM.
+type startLog struct{ model, version, arguments, resolved, more string }
+
+// routes returns its server on an H100, with the log as a deployment and as a report.
+func (l startLog) routes(t *testing.T, set string) []*Base {
+	path := filepath.Join(t.TempDir(), "a.log")
+	text := fmt.Sprintf("non-default args: {%s'model': '%s'}\nInitializing a V1 LLM engine (v%s) with config: %s\n%s\n", l.arguments, l.model, l.version, l.resolved, l.more)
+	expect.NoError(t, os.WriteFile(path, []byte(text), 0o666))
+	log, err := enginelog.Open(path)
+	expect.NoError(t, err)
+	given := strings.Fields("latency.gpu=h100-sxm " + set)
+	reported, err := baseFrom(t, Sources{Set: given}).WithReport(serverinfo.OfLog(log))
+	expect.NoError(t, err)
+	return []*Base{baseFrom(t, Sources{Deployments: []string{path}, Set: given}), reported}
+}
+
+func TestAFlagBeatsALogsStatementWhichBeatsTheDefault(t *testing.T) {
+	for _, c := range []struct{ model, resolved, key, stated, flag string }{
+		{model: "Qwen/Qwen3-8B", resolved: "enable_prefix_caching=False,", key: "engine.enable_prefix_caching", stated: "false", flag: "true"},
+		{model: mambaModel, resolved: "enable_prefix_caching=True,", key: "engine.enable_prefix_caching", stated: "true", flag: "false"},
+		{model: "Qwen/Qwen3-8B", resolved: "kv_cache_dtype=fp8_e4m3,", key: "latency.kv_cache_dtype", stated: "fp8", flag: "bf16"},
+		{model: "Qwen/Qwen3-8B", resolved: "quantization=awq_marlin,", key: "latency.weights", stated: "int4", flag: "fp8"},
+		{model: "Qwen/Qwen3-8B", resolved: "max_seq_len=4096,", key: "engine.max_model_len", stated: "4096", flag: "8192"},
+		{model: "Qwen/Qwen3-8B", resolved: "enforce_eager=True,", key: graphKey, stated: "0", flag: "64"},
+	} {
+		log := startLog{model: c.model, version: "0.25.1", resolved: c.resolved}
+		for set, want := range map[string]string{"": c.stated, c.key + "=" + c.flag: c.flag} {
+			for _, b := range log.routes(t, set) {
+				point, err := b.Resolve()
+				expect.NoError(t, err)
+				expect.Same(t, c.resolved+set, point.pools()[0].value(c.key), want)
+			}
+		}
+	}
+}
+
+func TestTheLoggedBytesOfACacheHoldForEveryModel(t *testing.T) {
+	for _, model := range []string{"Qwen/Qwen3-8B", "openai/gpt-oss-20b", mambaModel} {
+		for _, version := range []string{"0.25.1", "0.36.0"} {
+			for _, b := range (startLog{model: model, version: version, more: "Available KV cache memory: 30.00 GiB"}).routes(t, "") {
+				p := lastPool(t, b)
+				if got := p.Memory.Bytes(p.Engine.NumGPUBlocks); math.Abs(got-30<<30) > p.Memory.BlockBytes || p.CacheOrigin() != "measured" {
+					t.Errorf("%s under %s: %.2f GiB, %q", model, version, got/(1<<30), p.CacheOrigin())
+				}
+			}
+		}
+	}
+}
+
+func TestLoggedAcceptanceRatesFollowTheDrafts(t *testing.T) {
+	for _, c := range []struct{ method, change, want string }{
+		{method: "eagle", change: "seed=1", want: "[0.8 0.5]"},
+		{method: "eagle", change: "num_speculative_tokens=1", want: "[0.8]"},
+		{method: "eagle", change: "num_speculative_tokens=3", want: "[0.8 0.5 0.5]"},
+		{method: "eagle", change: "acceptance=[0.1]", want: "[0.1]"},
+		{method: "eagle", change: "method=ngram", want: "[]"},
+		{method: "ngram", change: "seed=1", want: "[]"},
+	} {
+		log := startLog{
+			model: "Qwen/Qwen3-8B", version: "0.36.0", arguments: "'speculative_config': {'method': '" + c.method + "', 'num_speculative_tokens': 2}, ",
+			more: "SpecDecoding metrics: Accepted: 120 tokens, Drafted: 200 tokens, Per-position acceptance rate: 0.800, 0.400, Avg Draft acceptance rate: 60.0%",
+		}
+		key, value, _ := strings.Cut("engine.speculative."+c.change, "=")
+		varied, err := log.routes(t, "")[0].With(keys.Assign("a sweep", key, value))
+		expect.NoError(t, err)
+		for _, b := range append(log.routes(t, key+"="+value), varied) {
+			expect.Same(t, c.method+" "+c.change, fmt.Sprint(lastPool(t, b).Engine.Speculative.Acceptance.Rates), c.want)
+		}
+	}
+}
+
+func TestAnOldVLLMCachesNoPrefixOfAMambaModel(t *testing.T) {
+	const image = "docker run vllm/vllm-openai:"
+	const old = image + "v0.27.1 " + mambaModel
+	for _, c := range []struct {
+		command, set string
+		caches       bool
+	}{
+		{command: old},
+		{command: "vllm serve " + mambaModel, set: "latency.model=fitted latency.path=" + correctionFor(t, old)},
+		{command: old + " --enable-prefix-caching", caches: true},
+		{command: old + " --kv-offloading-size 200", caches: true},
+		{command: old, set: "engine.enable_prefix_caching=true", caches: true},
+		{command: old, set: "cluster.cache.l1_gib=200", caches: true},
+		{command: image + "v0.28.0 " + mambaModel, caches: true},
+		{command: image + "v0.27.1 openai/gpt-oss-20b", caches: true},
+	} {
+		b := baseFrom(t, Sources{ServerCommand: c.command, Set: strings.Fields("latency.gpu=h100-sxm " + c.set)})
+		expect.Same(t, c.command+" "+c.set, lastPool(t, b).Engine.EnablePrefixCaching, c.caches)
+	}
+}
+
+func TestSGLangRunsFCFSWithoutItsCache(t *testing.T) {
+	for flag, want := range map[string]string{"": "lpm", "--disable-radix-cache": "fcfs"} {
+		b := baseFrom(t, Sources{ServerCommand: "sglang serve qwen3-8b --schedule-policy lpm " + flag})
+		expect.Same(t, flag, lastPool(t, b).Engine.SGLang.SchedulePolicy, want)
+	}
+}
