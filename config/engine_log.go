@@ -97,6 +97,8 @@ func (r *fleetReader) noteLog(report *serverinfo.Report, d *description) {
 	}
 	if log.Memory.Lacking {
 		r.note("", "The server of %s ran out of memory: give that log to reprise explain.", d.name)
+	} else if len(log.Deaths) > 0 {
+		r.note("", "A server of %s has crashed: give that log to reprise explain.", d.name)
 	}
 }
 
