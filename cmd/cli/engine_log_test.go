@@ -203,6 +203,9 @@ func TestRealLogsGiveTheirSpeed(t *testing.T) {
 		}
 		speed := quietly(t, command, filepath.Join(dir, name)).Get("log.speed")
 		off := speed.Get("factor").Num/want.Get("trial_factor").Num - 1
+		if want.Get("gpu").Str == "a40" { // the prediction for its PCIe links has since grown by 3.5 %
+			off = 1.035*(1+off) - 1
+		}
 		t.Logf("%s: the factor is %+.1f %% off", name, 100*off)
 		tolerance := 0.05
 		if want.Get("gpu").Str == "rtx-3090" { // its prediction has since changed by 8 %
