@@ -5,7 +5,7 @@
 # both engines' loggers. Packages and cases stay in FOLDER.
 #
 #   VERSIONS  newest (default): vLLM and SGLang as the package index has them today, 1,000 cases of each kind
-#             and all scenarios of testdata/loggers
+#             and all recorded scenarios of testdata/loggers
 #             pinned: the versions that the newest rule sets follow, and few cases
 #   VLLM, SGLANG  one version instead, such as 0.5.23
 #   CASES     another number of cases

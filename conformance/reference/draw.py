@@ -2,7 +2,7 @@
 
     python draw.py vllm|sglang FOLDER COUNT SEED [SCENARIO...]
 
-The cases go to FOLDER/cases, and the named scenarios, or else all, to FOLDER/loggers.
+The cases go to FOLDER/cases, and the named scenarios, or else all recorded ones, to FOLDER/loggers.
 """
 
 import sys

@@ -218,9 +218,10 @@ def write_scenarios(kind: type[Pod], model: str, folder: Path, names: Iterable[s
 
 
 def draw_scenarios(kind: type[Pod], model: str, folder: Path, seed: int, names: Iterable[str]) -> None:
-    """Runs the named scenarios of the repository, or all, with other arrivals and lengths."""
+    """Runs the named scenarios of the repository, or the recorded ones, with other arrivals and lengths."""
     known = json.loads((RECORDED / kind.job / "scenarios.json").read_text())
-    drawn = {name: known[name] | {"seed": known[name]["seed"] + 1000 * (seed + 1)} for name in names or known}
+    recorded = [name for name in known if (RECORDED / kind.job / f"{name}.log.gz").exists()]
+    drawn = {name: known[name] | {"seed": known[name]["seed"] + 1000 * (seed + 1)} for name in names or recorded}
     folder.mkdir(parents=True, exist_ok=True)
     (folder / "scenarios.json").write_text(json.dumps(drawn))
     write_scenarios(kind, model, folder)
