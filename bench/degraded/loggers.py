@@ -13,7 +13,7 @@ from main import Program, digest
 QUESTION = "--gpu h100-sxm --slo ttft<=2s,tpot<=30ms --attain 95% --router least_loaded".split()
 GPUS = 8
 # So many times a scenario's traffic needs about that many.
-SCALES = {"cache": 7.5, "compute": 3.8, "prefix": 18, "cancelled": 13, "impatient": 4, "store": 12, "decode": 2.7, "pods": 19}
+SCALES = {"cache": 7.5, "compute": 3.8, "prefix": 18, "cancelled": 13, "impatient": 4, "store": 5.5, "decode": 2.7, "pods": 19}
 TOLERANCE = 0.25
 MOST_WRONG = 2
 
