@@ -74,6 +74,7 @@ func sizeVariants(ctx context.Context, sel *search.Selection, best *search.Outco
 	sequences := p.Plan.Pools[0].Engine.MaxNumSeqs
 	isCapped := sequences < usualSequences && scope.Base.Mentions(tunable.Sequences) && !scope.IsOwnAxis(tunable.Sequences)
 	var uncapped *study.Fleet
+	var slower *search.Outcome
 	anySize := search.UpTo(oversize * scope.MaxGPUs)
 	variants := slices.DeleteFunc([]variant{
 		{true, sel.Uses().Hints, faster(y.Factor), 1 / y.Factor, anySize, &y.Faster},
@@ -89,12 +90,20 @@ func sizeVariants(ctx context.Context, sel *search.Selection, best *search.Outco
 		}
 		*v.into = search.FleetOf(scope, o)
 		if v.into == &y.Slower {
-			y.SlowerChanges = search.Changes(o.Shape, best.Shape)
+			slower = o
 		}
 		return err
 	})
-	if isCalibrated {
+	if err != nil {
+		return nil, err
+	}
+	if isCalibrated { // it compares sizes on the best fleet's GPU type
 		found = calibrationFinding(a)
+	}
+	slower, err = sel.OnAnyGPU(ctx, best, slower, faster(1/y.Factor), y.Factor, anySize)
+	if slower != nil {
+		y.Slower = search.FleetOf(scope, slower)
+		y.SlowerChanges = search.Changes(slower.Shape, best.Shape)
 	}
 	if uncapped != nil {
 		found.Add("sequence_cap", "Your limit of %s for a forward pass decides this answer, because with %d the fleet needs only %s: %s.",

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -21,29 +22,40 @@ func ifSlower(r *study.Recommendation) string {
 	case s.Slower == nil:
 		return "every fleet that was tried fails if servers are " + wholePercent(s.Factor-1) + " slower"
 	case len(s.SlowerChanges) > 0:
-		return gpusOf(s.Slower) + withChanges(s.SlowerChanges) + condition
+		return slowerSize(s) + condition
 	case s.Slower.GPUs == r.Best.GPUs:
 		return "still " + gpusOf(s.Slower) + condition
 	}
 	return gpusOf(s.Slower) + " in this layout" + condition
 }
 
+// slowerSize describes the fleet of slower servers. On another GPU type, only its price compares it with the best one.
+func slowerSize(s *study.Sensitivity) string {
+	text := gpusOf(s.Slower) + withChanges(s.SlowerChanges)
+	if usd := s.Slower.USDPerHour; usd != nil && s.SlowerChanges[tunable.GPU] != "" {
+		text += " (" + page.Dollars(*usd) + "/h)"
+	}
+	return text
+}
+
 // sensitivity says which size the best fleet needs if the latency model errs.
 func sensitivity(r *study.Recommendation) string {
-	size := func(f *study.Fleet) string {
-		if f == nil {
-			return "more GPUs than were tried"
-		}
-		return gpusOf(f)
-	}
+	const untried = "more GPUs than were tried"
 	s := &r.Sensitivity
+	slower, faster := untried, untried
+	if s.Slower != nil {
+		slower = slowerSize(s)
+	}
+	if s.Faster != nil {
+		faster = gpusOf(s.Faster)
+	}
 	if s.Slower == nil && s.Faster != nil {
-		return fmt.Sprintf("%s if real GPUs are %.4g times faster than predicted; if that much slower, every fleet that was tried fails", size(s.Faster), s.Factor)
+		return fmt.Sprintf("%s if real GPUs are %.4g times faster than predicted; if that much slower, every fleet that was tried fails", faster, s.Factor)
 	}
-	if size(s.Slower) == size(s.Faster) {
-		return fmt.Sprintf("%s even if real GPUs are %.4g times slower or faster than predicted", size(s.Slower), s.Factor)
+	if slower == faster {
+		return fmt.Sprintf("%s even if real GPUs are %.4g times slower or faster than predicted", slower, s.Factor)
 	}
-	return fmt.Sprintf("%s if real GPUs are %.4g times slower than predicted, %s if that much faster", size(s.Slower), s.Factor, size(s.Faster))
+	return fmt.Sprintf("%s if real GPUs are %.4g times slower than predicted, %s if that much faster", slower, s.Factor, faster)
 }
 
 // margin says how near the best fleet is to failing. It is "" for the most traffic, which has none.

@@ -113,6 +113,23 @@ func (sel *Selection) SizeWith(ctx context.Context, s *Search, best *Outcome, ch
 	})
 }
 
+// OnAnyGPU returns the cheapest fleet of any GPU type with a change that cannot save GPUs, or nil. o is the result of
+// [Selection.SizeWith] for the best fleet. A type that costs as much as that even without the change needs no trial.
+func (sel *Selection) OnAnyGPU(ctx context.Context, best, o *Outcome, change func(*sweep.Point) []keys.Assignment, size float64, l Limit) (*Outcome, error) {
+	for _, at := range sel.space.Cells() {
+		rival := sel.cheapestWith(inCell(at))
+		if at.GPU == best.GPU || !costsMore(o, rival) {
+			continue
+		}
+		other, err := sel.SizeWith(ctx, sel.Uses().Checks, rival, change, size, l.Below(o))
+		if err != nil {
+			return nil, err
+		}
+		o = better(o, other)
+	}
+	return o, nil
+}
+
 // Moves tests the size of a fleet against an opposite. If that changes by more than [sweep.Tolerance], the new size is
 // found to a tenth. If the fleet is no answer, any size within the limit moves the answer. Moves returns nil if the
 // opposite cannot run.
