@@ -103,10 +103,7 @@ func routesByProgram(h *space.Shape) bool {
 // fragile warns if the best fleet fails with one more instance in each pool. It then passes by a
 // coincidence, such as a router that keeps in step with the traffic.
 func fragile(ctx context.Context, s *search.Search, best *search.Outcome) (found metrics.Findings, err error) {
-	larger := best.AuxiliaryWith().WithCounts(slices.Clone(best.Counts)...)
-	for pool := range larger.Counts {
-		larger.Counts[pool]++
-	}
+	larger := best.AuxiliaryWith().WithCounts(best.Counts...).WithOneMore()
 	o, err := s.Run(ctx, larger, false)
 	if err == nil && o.Status == study.OK && !o.Passed {
 		found.Add("fragile", "With one more instance in each pool the fleet misses the SLO: %s. So it meets it by a coincidence: try another router, or more traffic.", failure(o))

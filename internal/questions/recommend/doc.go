@@ -60,8 +60,8 @@
 // on 9, and on enough for 20 minutes, all with another seed.
 // Suppose that 3 × TP2 fails on 9 copies. It now needs at least 8 GPUs, so
 // 7 × TP1 is tested next. If that holds, it is the answer, and it "replaces" the first leader. Its cost has risen
-// by more than 10 %, so all shapes are first searched once more on the copies, below 7 GPUs. An answer that costs
-// more than the leader on the given traffic is never called proven.
+// by more than 10 %, so the shapes are first searched once more on the copies, below 7 GPUs (search/replacement.go).
+// An answer that costs more than the leader on the given traffic is never called proven.
 //
 // # Where an axis goes
 //

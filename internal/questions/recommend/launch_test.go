@@ -174,7 +174,8 @@ func TestWrittenScripts(t *testing.T) {
 		"sglang": {ask{set: []string{"latency.gpu=h200-sxm", tunable.Router + "=cache_aware"},
 			command: `python3 -m sglang.launch_server --model-path deepseek-ai/DeepSeek-V3 --tp 16 --attn-dp-size 16 --moe-a2a-backend deepep --api-key=PLANTED
 				--enable-two-batch-overlap --mem-fraction-static 0.8 --nnodes 2 --node-rank 0 --dist-init-addr node0:5000`}, []int{1}},
-		"sglang-pools": {ask{set: []string{"latency={gpu: h100-sxm, model_name: Qwen/Qwen3-8B}", "engine.backend=sglang", "cluster={prefill: {}, decode: {router: {mode: least_loaded}}}"}}, []int{2, 1}},
+		"sglang-pools": {ask{set: []string{"latency={gpu: h100-sxm, model_name: Qwen/Qwen3-8B}", "engine.backend=sglang",
+			"cluster={router: {mode: round_robin}, prefill: {}, decode: {router: {mode: least_loaded}}}"}}, []int{2, 1}},
 	} {
 		_, script := launched(t, c.ask, c.instances...)
 		if script.Missing != nil || strings.Contains(string(script.Text), "PLANTED") {

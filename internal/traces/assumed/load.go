@@ -87,6 +87,9 @@ func (t *Traffic) Load(a *workload.Settings, w *metrics.Window, seed uint64, who
 		turnS += t.PauseS
 	}
 	windowS := math.Ceil(max(leastWindowS, leastCalls*turnS/slots, t.TurnS*max(leastTurns, leastSlowCalls/slots)))
+	if slots == 1 && t.TurnS > 0 { // nothing queues, so more calls would only repeat the same times
+		windowS = math.Ceil(max(leastWindowS, t.TurnS*leastSlowCalls))
+	}
 	profile := *cmp.Or(a.Profile, &workload.Profile{})
 	switch {
 	case profile.DurationS != nil:

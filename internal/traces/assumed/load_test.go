@@ -146,3 +146,15 @@ func TestOnlyAnOpenLoopThatFellShortGetsAnExplanation(t *testing.T) {
 	ExplainShortfall(s)
 	expect.Same(t, "other findings stay", s.Findings.Has("overload"), true)
 }
+
+func TestOneSlotIsMeasuredFor1500CallsAtItsOwnPace(t *testing.T) {
+	for slots, want := range map[int]float64{1: 1500 * 2, 2: 3000 * 11 / 2} { // a call is assumed to take 11 s, and takes 2 s
+		traffic := chats()
+		traffic.Input, traffic.Output = 10_000, 400
+		traffic.TurnS = 2
+		var w metrics.Window
+		_, err := traffic.Load(loadOf(func(a *workload.Settings) { a.Mode, a.Concurrency = workload.ModeConcurrency, &slots }), &w, 1, true)
+		expect.NoError(t, err)
+		expect.Near(t, "window", *w.Seconds, want)
+	}
+}

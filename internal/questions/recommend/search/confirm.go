@@ -93,29 +93,6 @@ func (sel *Selection) confirm(ctx context.Context) (*Outcome, error) {
 	return sel.cheapestWith(canWin), nil
 }
 
-// cheapestHolding is [Selection.confirm]. If the copies need a much dearer fleet than the given traffic,
-// the shapes were compared at the wrong size, so it searches below that cost once more, on the copies.
-// A smaller rise bounds what that could save.
-func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
-	const muchDearer = 1.1
-	best, err := sel.confirm(ctx)
-	if err != nil || sel.refuted == 0 || sel.searchedAgain || !sel.given.takes(secondSearch) {
-		return best, err
-	}
-	if best != nil && best.Cost() <= muchDearer*sel.given.Leader().Cost() {
-		return best, nil
-	}
-	sel.searchedAgain = true
-	o, err := sel.after(sel.rivalStages()).find(ctx, sel.space.Likely(), UpTo(sel.scope.MaxGPUs).Below(best), cmp.Or(best, sel.given.Leader()))
-	if err != nil {
-		return nil, err
-	}
-	if o != nil {
-		sel.addFinalist(sel.given.tried.get(o.Candidate), sel.rivalStages())
-	}
-	return sel.confirm(ctx)
-}
-
 // TestRivals confirms the fleets that are shown beside the best one, so that the comparison is fair. One that
 // fails on its stages grows until it holds.
 func (sel *Selection) TestRivals(ctx context.Context) error {
@@ -174,15 +151,17 @@ func steadyPrices(o *Outcome, r sweep.Repetition) (output, all *float64) {
 
 // Size finds the cheapest size of a shape that also passes the stages of the rivals. For a brief answer it finds
 // only a rough size on the given traffic, unless the copies have shown that this traffic is too short to size a fleet.
+// Once they have raised the answer by over a tenth, only hints are rough.
 // like is a guess of the size. It returns the run of s, which is [Uses.Checks] or [Uses.Hints], or nil.
 func (sel *Selection) Size(ctx context.Context, s *Search, h *space.Shape, like space.Candidate, l Limit) (*Outcome, error) {
 	z := s.newSizer(l)
 	uses := sel.Uses()
-	if uses.isRough {
+	isRough := uses.isRough && !(sel.searchedAgain && s == uses.Checks)
+	if isRough {
 		z.roughAbove = 0
 	}
 	o, err := z.from(ctx, h, like)
-	if err != nil || o == nil || uses.Rivals == nil || uses.isRough {
+	if err != nil || o == nil || uses.Rivals == nil || isRough {
 		return o, err
 	}
 	o, err = uses.Rivals.Resize(ctx, h, o.Candidate, l)

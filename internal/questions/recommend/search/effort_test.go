@@ -49,7 +49,7 @@ func TestABriefSideQuestionLeavesTheTokenBudgetOnlyIfItHasNoFleet(t *testing.T) 
 		{brief: false, hasFleet: true, want: true},
 	} {
 		sel := NewSelection(sp, Effort{})
-		sel.searchedAgain = true
+		sel.isTooShort = true
 		sel.roughSides = c.brief
 		var own *Outcome
 		if c.hasFleet {

@@ -111,7 +111,15 @@ func (sel *Selection) OneFewer(ctx context.Context, best *Outcome) (*Outcome, er
 			return o, err
 		}
 	}
-	return sel.Uses().Decisive.MostAttaining(ctx, withOneFewer(best.Candidate))
+	list := withOneFewer(best.Candidate)
+	if sel.refuted > 0 && len(list) > 1 { // the given traffic shows the pool at a fraction of the cost
+		o, err := sel.given.MostAttaining(ctx, list)
+		if err != nil {
+			return nil, err
+		}
+		list = []space.Candidate{o.Candidate}
+	}
+	return sel.Uses().Decisive.MostAttaining(ctx, list)
 }
 
 func withOneFewer(c space.Candidate) (list []space.Candidate) {

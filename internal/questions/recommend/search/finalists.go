@@ -136,7 +136,15 @@ func (sel *Selection) advance(ctx context.Context, k *finalist) error {
 		k.passed += space.OneIf(o.Passed)
 		return nil
 	}
-	o, err := stage.Resize(ctx, k.Shape, k.Candidate, UpTo(sel.scope.MaxGPUs))
+	like := k.Candidate
+	if miss := stage.tried.get(like); k.Kind == space.PairedPools && miss != nil { // mostly only one pool is too small
+		pool := space.Prefill
+		if miss.MostlyTPOT {
+			pool = space.Decode
+		}
+		like = like.With(pool, like.Counts[pool]+1)
+	}
+	o, err := stage.Resize(ctx, k.Shape, like, UpTo(sel.scope.MaxGPUs))
 	if err != nil || o == nil {
 		k.Outcome = nil
 		return err

@@ -36,7 +36,7 @@ func (l Limit) less(c space.Candidate) Limit {
 
 func (l Limit) admits(c space.Candidate) bool {
 	gpus, cost := c.Size()
-	return gpus <= l.gpus && cost <= l.cost
+	return gpus <= l.gpus && cost <= l.cost && !c.HasIdleInstances()
 }
 
 // most returns the most instances that one pool of a candidate can have; 0 if not even one is admitted.

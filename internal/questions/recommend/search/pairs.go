@@ -52,7 +52,7 @@ func (s *Search) cheapestPair(ctx context.Context, pairs []*space.Shape, l Limit
 // find returns the cheapest pair that it finds, or nil. gpus is a guess of the size of each pool.
 func (p *pairSearch) find(ctx context.Context, gpus [2]int) (_ *Outcome, err error) {
 	p.alone[space.Decode] = p.search.scope.Isolate(p.pairs, space.Decode, nil)
-	p.minima[space.Decode], err = p.apart().cheapest(ctx, p.alone[space.Decode], p.limit, gpus[space.Decode])
+	p.minima[space.Decode], err = p.search.apart().cheapest(ctx, p.alone[space.Decode], p.limit, gpus[space.Decode])
 	if p.minima[space.Decode] == nil || err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func (p *pairSearch) find(ctx context.Context, gpus [2]int) (_ *Outcome, err err
 		room = room.less(p.minima[space.Decode].Candidate)
 		room.cost *= partRoom
 	}
-	p.minima[space.Prefill], err = p.apart().cheapest(ctx, p.alone[space.Prefill], room, gpus[space.Prefill])
+	p.minima[space.Prefill], err = p.search.apart().cheapest(ctx, p.alone[space.Prefill], room, gpus[space.Prefill])
 	if p.minima[space.Prefill] == nil || err != nil {
 		return nil, err
 	}
@@ -70,7 +70,7 @@ func (p *pairSearch) find(ctx context.Context, gpus [2]int) (_ *Outcome, err err
 }
 
 // apart returns the search in which a pool runs alone. Its size there is only a guess of that in a pair.
-func (p *pairSearch) apart() *Search { return cmp.Or(p.search.screening, p.search) }
+func (s *Search) apart() *Search { return cmp.Or(s.ofPools, s.screening, s) }
 
 // walk goes upwards in cost from the sum of the two minima. At each cost it runs the pairs whose parts missed
 // least when they ran alone, and it shrinks the best one that passes. If none passes at the first few costs, the
@@ -191,7 +191,7 @@ func (p *pairSearch) passingAt(ctx context.Context, pool int, cost float64) ([]*
 			list = append(list, c)
 		}
 	}
-	outcomes, err := Each(ctx, p.search.scope.Lab, list, p.apart().Try)
+	outcomes, err := Each(ctx, p.search.scope.Lab, list, p.search.apart().Try)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package search
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 
@@ -20,6 +21,8 @@ type Search struct {
 	tried *record
 	// screening, if set, compares shapes for this search: on a part of each pool, or on an excerpt.
 	screening *Search
+	// ofPools, if set, sizes each pool of a pair alone for this search.
+	ofPools *Search
 	// onSized, if set, gets each fleet that could not be made smaller.
 	onSized func(*Outcome)
 }
@@ -202,6 +205,9 @@ func (s *Search) Run(ctx context.Context, c space.Candidate, abort bool) (*Outco
 // Scaled runs a configuration with a multiple of its conversations. A limit on calls grows with them, so that
 // the run covers the same part of the trace. Only a run under an opposite may be aborted.
 func (s *Search) Scaled(ctx context.Context, b *config.Base, factor float64) (*study.Trial, error) {
+	if s.scope.HasOneClient() { // each step of its headroom is the same run of two
+		factor = math.Ceil(factor)
+	}
 	b, err := b.With(space.Scaling(b, factor)...)
 	if err != nil {
 		return nil, err

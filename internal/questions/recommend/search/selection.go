@@ -48,6 +48,7 @@ type Selection struct {
 	failedCost    float64  // cost of the last would-be winner that has failed
 	closest       *Outcome // if no fleet passes
 	searchedAgain bool     // the shapes have been searched on the copies too
+	isTooShort    bool     // the copies need over a tenth more than the given traffic, and over one instance more in each pool
 	nothingHolds  bool     // every finalist has failed on the copies
 }
 

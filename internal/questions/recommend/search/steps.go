@@ -35,8 +35,11 @@ func (f *finisher) briefSteps() []step {
 }
 
 // exploreDearerSplits searches splits up to [splitAllowance] times the cost of the best single pool.
-func (f *finisher) exploreDearerSplits(ctx context.Context) (err error) {
-	f.reach, err = f.given.explore(ctx, f.gpus, Limit.forSplits, noGuess)
+func (f *finisher) exploreDearerSplits(ctx context.Context) error {
+	reach, err := f.given.explore(ctx, f.gpus, Limit.forSplits, noGuess)
+	for at, gpus := range reach {
+		f.reach[at] = max(f.reach[at], gpus)
+	}
 	return err
 }
 

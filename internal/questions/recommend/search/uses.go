@@ -24,7 +24,7 @@ type Uses struct {
 
 // Uses returns the traffic for each figure, as far as the fleets have been confirmed.
 func (sel *Selection) Uses() Uses {
-	u := Uses{Decisive: sel.after(sel.refuted), Checks: sel.given, isRough: sel.roughSides && !sel.searchedAgain}
+	u := Uses{Decisive: sel.after(sel.refuted), Checks: sel.given, isRough: sel.roughSides && !sel.isTooShort}
 	if sel.excerpt != nil && sel.refuted == 0 {
 		u.Checks = sel.excerpt
 	}

@@ -153,7 +153,7 @@ func (s *Scope) fleetGrids(b *config.Base) []fleetGrid {
 	default:
 		f = fleetGrid{routers: s.routers(b), common: slices.Concat(s.layouts(b, metrics.Aggregated), engineGrid(b))}
 	}
-	splits := s.SearchesDefaults() && maySplit(b)
+	splits := s.SearchesDefaults() && maySplit(b) && !s.HasOneClient()
 	if splits || s.buckets != nil {
 		f.common = append(f.common, keys.Axis{Name: PoolsAxis, Values: append([]keys.Value{{Label: study.OnePool}}, s.buckets...)})
 	}

@@ -48,6 +48,7 @@ func (s *Scope) newSpace(ctx context.Context, leverSets [][]*lever, held Labels)
 	}
 	b.space.axes = slices.DeleteFunc(b.space.axes, func(a keys.Axis) bool { return a.Name == "" }) // it only sets keys
 	b.space.today = s.todaysLabels()
+	b.space.trimForOneClient()
 	b.fillGaps()
 	for _, h := range slices.Concat(b.space.shapes, b.space.advisory, b.space.between()) {
 		for axis := range h.labels {
@@ -274,7 +275,7 @@ func (b *builder) add(h *Shape, base *config.Base, router choice, assignments []
 		return
 	}
 	err := cmp.Or(b.scope.keepsPods(h.pools), checkHandOff(h))
-	if gpus, _ := Smallest(h).Size(); err == nil && gpus > b.scope.MaxGPUs {
+	if Smallest(h).NumGPUs() > b.scope.MaxGPUs {
 		err = &tooSmall{kind: tooManyGPUs, text: fmt.Sprintf("Its smallest fleet has more GPUs than --max-gpus, %d.", b.scope.MaxGPUs)}
 	}
 	if err != nil {

@@ -57,11 +57,19 @@ func (c Candidate) With(pool, n int) Candidate {
 	return c
 }
 
+// WithOneMore returns the candidate with one more instance in each pool.
+func (c Candidate) WithOneMore() Candidate {
+	for pool, n := range c.Counts {
+		c = c.With(pool, n+1)
+	}
+	return c
+}
+
 // IsRedundant reports whether a candidate need not run, because the one with the usual router gives the same run.
-// That is so if each pool has a single rank, which leaves a router nothing to choose.
+// That is so if each pool has a single rank, which leaves a router nothing to choose, or if all ranks are idle.
 func (c Candidate) IsRedundant() bool {
 	for pool, p := range c.pools {
-		if c.Counts[pool]*p.Engine.DPSize > 1 {
+		if c.Counts[pool]*p.Engine.DPSize > 1 && !c.oneClient {
 			return false
 		}
 	}

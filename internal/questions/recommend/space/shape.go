@@ -51,8 +51,9 @@ type Shape struct {
 	// other one stands for it.
 	otherRouter bool
 	// byChance marks a router that draws at random, which rarely beats one that knows the loads.
-	byChance bool
-	uncached bool // see [Shape.DropsPrefixCaching]
+	byChance  bool
+	oneClient bool // see [Space.trimForOneClient]
+	uncached  bool // see [Shape.DropsPrefixCaching]
 	// The methods of these names explain them.
 	initial, measured, advisory, auxiliary bool
 }

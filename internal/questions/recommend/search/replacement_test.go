@@ -1,0 +1,60 @@
+package search
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+	"github.com/reprise-sim/reprise/internal/questions/sweep"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/tunable"
+)
+
+// A single pool needs more instances on the copies than on the given traffic. The search has tried splits only below
+// the smaller number, and none passes, because only the single pool has planted outcomes.
+func TestAfterAReplacementSplitsAreTriedUpToTheFinalSize(t *testing.T) {
+	var rows []string
+	for i := range 10 {
+		rows = append(rows, fmt.Sprintf("%d,1000,2", 1000*i))
+	}
+	sp := spaceOf(t, rows, nil, "latency={gpu: h100-sxm, model_name: llama-3.1-8b}", "sla.e2e_ms=1",
+		tunable.TensorParallel+"=1", tunable.Router+"=round_robin", "engine.max_num_batched_tokens=8192")
+	single, pair := space.OfKind(sp.Shapes(), space.OnePool)[0], space.OfKind(sp.Shapes(), space.PairedPools)[0]
+	for _, c := range []struct {
+		first, final              int
+		searchedAgain, isTooShort bool
+	}{
+		{first: 22, final: 24},
+		{first: 6, final: 7, searchedAgain: true},
+		{first: 8, final: 14, searchedAgain: true, isTooShort: true},
+	} {
+		sel := NewSelection(sp, Effort{})
+		needing(sel.given, single, c.first)
+		copies := sel.given.on(sweep.Traffic{Copies: sweep.Repetition{Copies: 3}})
+		sel.stages = []*Search{needing(copies, single, c.final)}
+		expect.NoError(t, sel.explore(t.Context(), 0))
+		expect.Same(t, "reach before", sel.reach[pair.Cell], c.first)
+		trials := sel.given.trials()
+		best, err := sel.cheapestHolding(t.Context())
+		expect.NoError(t, err)
+		expect.Same(t, "larger pools have run", sel.given.trials() > trials, true)
+		expect.Same(t, "answer and reach", []int{best.NumGPUs(), sel.reach[pair.Cell]}, []int{c.final, c.final})
+		expect.Same(t, c, []bool{sel.searchedAgain, sel.isTooShort}, []bool{c.searchedAgain, c.isTooShort})
+		expect.NoError(t, (&finisher{Selection: sel}).exploreDearerSplits(t.Context()))
+		expect.Same(t, "reach of a full answer", sel.reach[pair.Cell] >= c.final, true)
+	}
+}
+
+// Prompts of 10 s come every 9.5 s, which one prefill instance serves in time only at first.
+func TestAPairThatLacksOneInstanceIsReplacedInTwoLongerRuns(t *testing.T) {
+	sp := gridSpace(t, nil, 6, 9500, "latency.prefill_ms=10000", "sla.ttft_ms=15000", tunable.Sequences+"=1", "engine.max_num_batched_tokens=8192",
+		"cluster.prefill.num_instances=1", "cluster.decode.num_instances=1")
+	sel := NewSelection(sp, Effort{Large: true})
+	best, _ := selected(t, sel)
+	expect.Same(t, "answer", best.Counts, []int{2, 1})
+	expect.Same(t, "fleets on the copies", triedBy(sel.stages[0]), "[1 1][2 1]")
+	expect.Same(t, "and no pool alone", sel.stages[0].trials(), 2)
+	slower, err := sel.Size(t.Context(), sel.Uses().Checks, best.Shape, best.Candidate, UpTo(4))
+	expect.NoError(t, err)
+	expect.Same(t, "the fleet to plan with holds on them too", slower.Counts, best.Counts)
+}

@@ -1,0 +1,31 @@
+package recommend
+
+import (
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/testkit/slow"
+	"github.com/reprise-sim/reprise/internal/tunable"
+)
+
+func TestAnAxisWithOneValueSizesChatsAsThatValueDoes(t *testing.T) {
+	slow.Skip(t)
+	gpus := func(given, varied []string) int {
+		set := append(given, "latency.gpu=h200-sxm", "latency.model_name=qwen3-32b", "arrival.scale=2", "sla={ttft_ms: 3000, tpot_ms: 50}")
+		s, err := ask{trace: "../../../examples/gateway.csv", set: set, vary: varied, attain: 0.95}.prepare(t)
+		expect.NoError(t, err)
+		best, err := search.NewSelection(s.space, search.Effort{Large: true}).Run(t.Context(), 0, &study.Recommendation{})
+		expect.NoError(t, err)
+		return best.NumGPUs()
+	}
+	tp := []string{tunable.TensorParallel + "=1"}
+	expect.Same(t, "GPUs", gpus(nil, tp), gpus(tp, nil))
+}
+
+func TestOneClientIsNeverTriedOnASecondInstance(t *testing.T) {
+	set := []string{"latency={model: fixed, prefill_ms: 100, decode_ms: 1}", "arrival={mode: concurrency, concurrency: 1}", "sla.ttft_ms=50"}
+	_, a := ask{trace: varied(t, 1, 20, 1000, 100), set: set}.answer(t)
+	expect.Same(t, "instances of the closest fleet", a.Closest.Instances, 1)
+}
