@@ -110,6 +110,17 @@ func searches(chat source) []workload {
 	}
 }
 
+// defaultSearches size one client on two cards, and a load whose first winner fails the longer run. Like
+// [agentSizing], they have two jobs.
+func defaultSearches() []workload {
+	return []workload{
+		{name: "ask-one-client", mayFindNone: true, command: words("recommend --input 86785 --output 500 --concurrency 1 " +
+			"--model Qwen3.6-35B-A3B-int4 --gpu 2x5090 --slo ttft<=8s,tpot<=10ms --jobs 2")},
+		{name: "ask-replaced", command: words("recommend --input 3000 --output 300 --cached 40% --rate 20 " +
+			"--model qwen3-32b --gpu a100-sxm-80 --slo ttft<=2s,tpot<=40ms --attain 95% --jobs 2")},
+	}
+}
+
 // agentSizing is a default search for 50 coding agents. It has two jobs on any machine, since more would add guessed trials.
 func agentSizing() []workload {
 	agents := wekaFiles()

@@ -97,7 +97,8 @@ func (j *job) process(args []string, out string, checks bool) (result, error) {
 	started := time.Now()
 	output, err := cmd.CombinedOutput()
 	wall := time.Since(started)
-	if err != nil {
+	isAnswer := j.mayFindNone && cmd.ProcessState.ExitCode() == 3
+	if err != nil && !isAnswer {
 		return result{}, fmt.Errorf("%w: %s", err, output)
 	}
 	r := result{

@@ -28,6 +28,8 @@ type workload struct {
 	// command, if set, is the whole command line, which prints its result and writes no folder. {trace}
 	// stands for the trace, if the workload has one.
 	command []string
+	// mayFindNone accepts a search in which no fleet meets the SLO.
+	mayFindNone bool
 }
 
 // figures are AISimulate's results, which show that the work is the same. 0 is not checked.
@@ -86,7 +88,7 @@ func allWorkloads() []workload {
 	return slices.Concat([]workload{
 		{name: "chat", trace: chat, settings: pool(reference, 8), want: chatFigures, peers: true},
 		{name: "uniform-10k", trace: uniform(10_000, 512, 512, 5), settings: pool(reference, 8), want: figures{70660.53450800032, 6561.707295156094, 0}, peers: true},
-	}, likeNVIDIA(chat, chatFigures != figures{}), deployments(chat), large(chat), searches(chat), agentSizing(), hybrids(chat), growth(), depth(), scales(chat), populations(), longOutputs())
+	}, likeNVIDIA(chat, chatFigures != figures{}), deployments(chat), large(chat), searches(chat), defaultSearches(), agentSizing(), hybrids(chat), growth(), depth(), scales(chat), populations(), longOutputs())
 }
 
 // deployments are what users simulate: named GPUs and models behind real routers.
