@@ -13,6 +13,7 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/testkit/outside"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
 	memory "github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
@@ -36,7 +37,7 @@ type memoryScore struct {
 	weights, cacheGiB, cache, smallCache, tokens []float64
 
 	publishers                 map[string]bool
-	servers, failed            int
+	servers, failed, unknown   int
 	falseStarts, falseRefusals int
 }
 
@@ -64,6 +65,10 @@ func scoreMemory(folder string, sizes bool) (*memoryScore, error) {
 	s := &memoryScore{publishers: map[string]bool{}}
 	for r := range t.Rows() {
 		planned, err := planStart(r, dir, sizes)
+		if errors.As(err, new(*invalid.Name)) { // the catalogue lacks its model
+			s.unknown++
+			continue
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", path, r.Line(), err)
 		}
@@ -153,6 +158,7 @@ func addMemory(p map[string]string) error {
 		[]string{named.line("the model's name"), sized.line("also its size, where logged"), held.line("**held-out starts**, the model's name")})
 	p["Starts"] = fmt.Sprintf("%d starts from %d publishers", named.servers, len(named.publishers))
 	p["HeldStarts"] = fmt.Sprintf("%d starts from %d publishers", held.servers, len(held.publishers))
+	p["UnknownStarts"] = fmt.Sprint(named.unknown + held.unknown)
 	p["Cache"] = fmt.Sprintf("%.0f %%", fit.Quantile(held.cache, 0.5))
 	p["CacheP90"] = fmt.Sprintf("%.0f %%", fit.Quantile(held.cache, 0.9))
 	p["FalseStarts"] = fmt.Sprintf("%d of the %d", held.falseStarts, held.failed)
