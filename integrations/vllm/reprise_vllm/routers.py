@@ -47,6 +47,17 @@ def is_modular(layer: Any) -> bool:
     return isinstance(layer.router, BaseRouter) and not layer._quant_method.is_monolithic
 
 
+def refuse_fused_decode(config: Any, model: Any) -> None:
+    """Reject the decode paths of vLLM 0.36 that skip a modular layer's router, which a graph's replay would hide.
+
+    Their kernels take the gate's weights (``models/deepseek_v41/amd/mono_decode.py``, ``models/minimax_m3/amd/glue``).
+    """
+    if getattr(getattr(config, "kernel_config", None), "monokernel", False):
+        raise gate.UnsupportedServer("--monokernel routes inside its decode kernels; start without it to force experts")
+    if any(getattr(module, "m3_glue", None) is not None for module in model.modules()):
+        raise gate.UnsupportedServer("MiniMax M3 routes inside its decode kernels on this GPU; start without REPRISE_ROUTES_DIR")
+
+
 def bind(
     layers: list[Any], hidden_size: int, dtype: Any, device: Any, forced: ForcedRoutes, seen: SeenRoutes | None, graphs: bool
 ) -> BoundRouters:
@@ -59,7 +70,7 @@ def bind(
         if not is_modular(layer):
             raise gate.UnsupportedServer(
                 f"layer {layer.layer_id} routes inside its kernel ({type(layer._quant_method).__name__}); "
-                "choose a modular MoE backend to force experts"
+                "choose another --moe-backend to force experts"
             )
         gate.require_parameters(layer.router._compute_routing, "hidden_states", "router_logits", "indices_type")
         rules.append(rule_for(layer.router))
@@ -68,6 +79,9 @@ def bind(
     if error > max(1e-5, 4 * torch.finfo(dtype).eps):
         raise gate.UnsupportedServer(f"the routers' own weights differ from the stated rule by {error:.3g}")
     bound = BoundRouters([int(x.layer_id) for x in layers], type(layers[0].router).__name__, rules[0], error)
+    if seen is not None:
+        dense = [layer for layer in range(seen.buffer.shape[1]) if layer not in bound.layers]
+        seen.buffer[:, dense] = 0
     for layer, rule in zip(layers, rules):
         wrap(layer.router, int(layer.layer_id), rule, bound, forced, seen, graphs)
     return bound

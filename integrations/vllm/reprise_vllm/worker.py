@@ -72,6 +72,7 @@ class Worker:
                 f"experts cannot be forced with {', '.join(name for name, on in regrouped.items() if on)}: "
                 "token rows are regrouped before they are routed; start without REPRISE_ROUTES_DIR"
             )
+        routers.refuse_fused_decode(config, runner.get_model())
         if self.graphs and runner.device.type == "cpu":
             # On a CPU, unlike a GPU, routers are compiled with the model, and vLLM's compile cache
             # could bring back unwrapped routers.

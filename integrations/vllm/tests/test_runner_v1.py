@@ -17,7 +17,9 @@ from fake_vllm import scheduled  # noqa: E402
 from stubs import routes  # noqa: E402
 
 from reprise_vllm import attach, gate, passlog, status  # noqa: E402
+from reprise_vllm.batch import Batch  # noqa: E402
 from reprise_vllm.runner_v1 import RunnerV1  # noqa: E402
+from reprise_vllm.worker import Worker  # noqa: E402
 
 
 @pytest.fixture
@@ -74,6 +76,28 @@ def test_routes_are_forced_recorded_and_kept(folder: Path) -> None:
         "calls_forced": 1, "tokens_forced": 3, "tokens_verified": 3,
         "calls_routed": 1, "experts_forced": 12, "calls_recorded": 1, "passes": 3,
     }
+
+
+def test_a_dense_layer_is_recorded_as_zeros_and_a_cached_position_as_unknown(folder: Path) -> None:
+    runner = fake_vllm.Runner()
+    del runner.layers[1]
+    worker = Worker(runner, "v1")
+    worker.begin(scheduled(1, {"a": {"reprise_record": "kept"}}))
+    runner._model_forward([0])
+    worker.computed(Batch(["a"], np.array([0, 1]), np.array([1]), 1))
+    worker.begin(scheduled(0, finished=("a",)))
+    assert np.load(folder / "kept.npy").tolist() == [[[-1, -1], [-1, -1]], [[0, 0], [3, 2]]]
+
+
+def test_decode_kernels_that_skip_the_router_are_refused(folder: Path) -> None:
+    runner = fake_vllm.Runner()
+    runner.vllm_config.kernel_config = SimpleNamespace(monokernel=True)
+    with pytest.raises(gate.UnsupportedServer, match="--monokernel"):
+        Worker(runner, "v1")
+    runner.vllm_config.kernel_config.monokernel = False
+    runner.layers[0].m3_glue = object()
+    with pytest.raises(gate.UnsupportedServer, match="MiniMax M3"):
+        Worker(runner, "v1")
 
 
 def test_a_bypassed_router_is_noticed(folder: Path) -> None:
