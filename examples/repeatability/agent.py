@@ -1,8 +1,8 @@
 """An agent whose work depends on what the model samples.
 
-It asks for two JSON objects. A tool validates each output, and the agent sends the error back, up to three times.
+It asks for up to ten JSON objects. A tool validates each output, and the agent sends the error back, up to three times.
 
-usage: PYTHONPATH=integrations/agent python3 agent.py RECORDER_URL MODEL
+usage: PYTHONPATH=integrations/agent python3 agent.py RECORDER_URL MODEL [OBJECTS]
 """
 
 import json
@@ -16,16 +16,14 @@ from reprise_agent import Agent
 
 ATTEMPTS = 3
 SALT = uuid.uuid4().hex
-GOALS = [
-    'Write a JSON object with the keys "host" and "port" for a web server.',
-    'Now write a JSON object with the keys "name" and "age" for a person.',
-]
+EXAMPLE = [{"role": "user", "content": "A fruit as JSON."}, {"role": "assistant", "content": '{"fruit": "pear"}'}]
+GOALS = [f"A {thing} as JSON." for thing in "city color tree sport metal bird river drink tool planet".split()]
 
 
 def ask(agent: Agent, model: str, messages: list[dict[str, str]], call: str, after: list[str]) -> str:
     # Each run starts with a cold cache, as a replay does. llama.cpp takes no salt.
-    cold = {"cache_salt": SALT, "cache_prompt": len(messages) > 1}
-    body = json.dumps({"model": model, "messages": messages, "max_tokens": 40, "temperature": 0.8, **cold})
+    cold = {"cache_salt": SALT, "cache_prompt": len(messages) > len(EXAMPLE) + 1}
+    body = json.dumps({"model": model, "messages": messages, "max_tokens": 16, "temperature": 0.8, **cold})
     headers = {"Content-Type": "application/json", **agent.headers(call, after)}
     request = urllib.request.Request(agent.base_url + "/v1/chat/completions", body.encode(), headers)
     with urllib.request.urlopen(request, timeout=900) as answer:
@@ -38,11 +36,11 @@ def validate(text: str) -> str:
     return subprocess.run(command, input=text, capture_output=True, text=True, check=False).stderr.strip()
 
 
-def main(url: str, model: str) -> None:
+def main(url: str, model: str, objects: str = "2") -> None:
     agent = Agent(url, session="json")
-    messages: list[dict[str, str]] = []
+    messages = list(EXAMPLE)
     after: list[str] = []
-    for goal in GOALS:
+    for goal in GOALS[: int(objects)]:
         prompt = goal
         for _ in range(ATTEMPTS):
             call = f"call-{len(messages) // 2}"
@@ -60,4 +58,4 @@ def main(url: str, model: str) -> None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], sys.argv[2])
+    main(*sys.argv[1:])

@@ -14,6 +14,8 @@ import sys
 import tempfile
 import time
 import urllib.request
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -28,20 +30,32 @@ def reprise(*args: object) -> str:
     return done.stdout
 
 
-def record(server: str, model: str, path: Path) -> Path:
-    """Runs the agent once behind a recorder."""
+def served_model(server: str) -> str:
+    with urllib.request.urlopen(server + "/v1/models", timeout=60) as page:
+        return str(json.load(page)["data"][0]["id"])
+
+
+@contextmanager
+def recorder(server: str, path: Path, *flags: str) -> Iterator[str]:
+    """Records the calls to the URL that it yields."""
     with socket.create_server(("127.0.0.1", 0)) as unused:
         port = unused.getsockname()[1]
-    with subprocess.Popen(["reprise", "record", "--upstream", server, "--listen", f"127.0.0.1:{port}", "--out", path]) as recorder:
+    with subprocess.Popen(["reprise", "record", "--upstream", server, "--listen", f"127.0.0.1:{port}", "--out", path, *flags]) as process:
         try:
-            while recorder.poll() is None and not listens(port):
+            while process.poll() is None and not listens(port):
                 time.sleep(0.05)
-            env = {**os.environ, "PYTHONPATH": str(HERE.parents[1] / "integrations" / "agent")}
-            subprocess.run([sys.executable, HERE / "agent.py", f"http://127.0.0.1:{port}", model], env=env, check=True)
+            yield f"http://127.0.0.1:{port}"
         finally:
-            recorder.send_signal(signal.SIGINT)
-    if recorder.returncode != 0:
-        sys.exit(recorder.returncode)
+            process.send_signal(signal.SIGINT)
+    if process.returncode != 0:
+        sys.exit(process.returncode)
+
+
+def record(server: str, model: str, objects: int, path: Path) -> Path:
+    """Runs the agent once behind a recorder."""
+    env = {**os.environ, "PYTHONPATH": str(HERE.parents[1] / "integrations" / "agent")}
+    with recorder(server, path) as url:
+        subprocess.run([sys.executable, HERE / "agent.py", url, model, str(objects)], env=env, check=True)
     return path
 
 
@@ -67,11 +81,10 @@ def row(name: str, variation: str, side: str, prompts: list[tuple[int, int]], ru
     return "| " + " | ".join([name, *(cv[key] for key in VARIED), computed]) + " |"
 
 
-def experiment(server: str, runs: int, out: Path) -> None:
-    with urllib.request.urlopen(server + "/v1/models", timeout=60) as page:
-        model = json.load(page)["data"][0]["id"]
-    record(server, model, out / "warm-up.jsonl")
-    free = [record(server, model, out / f"free-{i + 1}.jsonl") for i in range(runs)]
+def experiment(server: str, runs: int, objects: int, out: Path) -> None:
+    model = served_model(server)
+    record(server, model, 1, out / "warm-up.jsonl")
+    free = [record(server, model, objects, out / f"free-{i + 1}.jsonl") for i in range(runs)]
     chosen = max(free, key=has_ids)
     recorded = [(call["prompt_tokens"], call["cached_tokens"]) for call in calls_of(chosen)]
     rows = []
@@ -84,13 +97,14 @@ def experiment(server: str, runs: int, out: Path) -> None:
         rows.append(row("replay by " + name, variation, "replayed_cv", prompts, runs))
     print("| | CV of input tokens | CV of output tokens | CV of model time | prompt tokens computed |\n|---|--:|--:|--:|--:|")
     print(row("free running", variation, "free_cv", recorded, 1), *rows, sep="\n")
-    print(f"\nEach row has {runs} runs. The last column describes {chosen.name} and its replays.")
+    print(f"\nEach row has {runs} runs. The last column describes {chosen.name}, of {len(recorded)} calls, and its replays.")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("server", help="its URL, such as http://localhost:8000")
     parser.add_argument("-n", type=int, default=10, help="runs of each kind (default 10)")
+    parser.add_argument("--objects", type=int, default=2, choices=range(1, 11), metavar="N", help="JSON objects to ask for (default 2)")
     parser.add_argument("--out", type=Path, help="a new folder that keeps the runs")
     args = parser.parse_args()
     if args.n < 2:
@@ -99,7 +113,7 @@ def main() -> None:
         out = args.out or Path(scratch, "runs")
         try:
             out.mkdir()
-            experiment(args.server.rstrip("/").removesuffix("/v1"), args.n, out)
+            experiment(args.server.rstrip("/").removesuffix("/v1"), args.n, args.objects, out)
         except (OSError, subprocess.CalledProcessError) as error:
             sys.exit(f"{parser.prog}: {error}")
 
