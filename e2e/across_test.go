@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
@@ -47,7 +48,7 @@ func replayCrowd(t *testing.T, path string, said map[string][]int, s *Server, ev
 	run := replayOf(t, path, s, "--experts", "exact", "--routes-dir", s.Routes)
 	checkSaid(t, run, said)
 	f := run.Fidelity
-	if want := expertsOf(t, path); run.Force != "plugin" || f.VerifiedTokens != f.PlannedTokens || f.ForcedExperts != want {
+	if want := expertsOf(t, path, run); run.Force != "plugin" || f.VerifiedTokens != f.PlannedTokens || f.ForcedExperts != want {
 		t.Errorf("force %s, %+v, want %d experts", run.Force, f, want)
 	}
 	if s.metric(t, evictions) == before {
@@ -93,6 +94,29 @@ func TestRecordedOnVLLMForcedOnSGLang(t *testing.T) {
 	if f.VerifiedExperts != f.PlannedExperts {
 		t.Errorf("SGLang returned %d of the %d recorded choices of experts", f.VerifiedExperts, f.PlannedExperts)
 	}
+}
+
+// Under overlap scheduling, SGLang computes and caches the last token of a turn that ends before its limit. That
+// position is beyond the turn's table, so the next turn finds it cached with the model's own experts.
+func TestATurnThatEndsBeforeItsLimitIsFaithfulOnSGLang(t *testing.T) {
+	vllm := start(t, MoEV1)
+	prompt := seeded(41).ids(40)
+	free := vllm.call(t, completions, fields{"prompt": prompt, "max_tokens": 6, "temperature": 0, "cache_salt": "early-trial"})
+	r := startRecorder(t, vllm, "--routes-dir", vllm.Routes)
+	first := r.call(t, "/s/a"+completions, fields{"prompt": prompt, "max_tokens": 30, "temperature": 0, "cache_salt": "early",
+		"stop_token_ids": free.ids[len(free.ids)-1:]})
+	next := routedCall{slices.Concat(prompt, first.ids, seeded(42).ids(10)), seeded(43).output(4)}
+	expect.NoError(t, write(vllm, "early", next.randomRoutes()))
+	r.call(t, "/s/a"+completions, fields{"prompt": next.prompt, "max_tokens": len(next.output), "cache_salt": "early",
+		"vllm_xargs": fields{"reprise_tokens": next.output, "reprise_routes": "early"}})
+	r.end(t, syscall.SIGINT)
+
+	s := start(t, SGLang)
+	run := replayOf(t, r.out, s, "--experts", "exact", "--routes-dir", s.Routes)
+	expect.Equal(t, "cached tokens", run.calls["a/1"].Cached, len(prompt)+len(first.ids))
+	f, want := run.Fidelity, (next.positions()-1)*moeLayers
+	expect.Equal(t, "planned, forced, verified, and counted by the plug-in",
+		[]int{f.PlannedExperts, f.ForcedExperts, f.VerifiedExperts, run.Servers[0].Counters["experts_forced"]}, []int{want, want, want, want})
 }
 
 func TestRecordedOnSGLangForcedOnVLLM(t *testing.T) {

@@ -34,8 +34,8 @@ func (d drawn) output(n int) []int {
 	return ids
 }
 
-// routes draws distinct experts for every position and layer; a share of the rows
-// is left to the model.
+// routes draws distinct experts for every position and every layer but the first, which is dense;
+// a share of the choices is left to the model.
 func (d drawn) routes(positions, layers, topK, count int, native float64) *experts.Table {
 	t := experts.NewTable(positions, layers, topK)
 	for one := range t.Choices() {
@@ -45,6 +45,9 @@ func (d drawn) routes(positions, layers, topK, count int, native float64) *exper
 		for i, expert := range d.Perm(count)[:topK] {
 			one[i] = uint16(expert)
 		}
+	}
+	for p := range positions {
+		clear(choice(t, p, 0))
 	}
 	return t
 }

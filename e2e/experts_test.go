@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 
@@ -12,7 +13,7 @@ import (
 
 // The routing shape of tiny-moe.
 const (
-	moeLayers = 4
+	moeLayers = 4 // the first one is dense
 	moeTopK   = 4
 	moeCount  = 16
 )
@@ -73,14 +74,14 @@ func byServer(s *Server, c routedCall, routes, label string) (*result, *experts.
 func TestExpertsOnV1(t *testing.T) { testExperts(t, MoEV1, byPlugin) }
 func TestExpertsOnV2(t *testing.T) { testExperts(t, MoEV2, byServer) }
 
-// testExperts records routes, forces them, and forces random ones, several calls in
-// flight and prompts in chunks.
+// testExperts records routes, forces them, and forces random ones, with prompts in chunks. Calls whose logprobs
+// must be equal run alone, because the last bit depends on the batch.
 func testExperts(t *testing.T, s *Server, ask way) {
 	start(t, s)
 	calls := routedCalls(6)
 	native := make([]*experts.Table, len(calls))
 	plain := make([]*result, len(calls))
-	each(t, len(calls), 4, func(i int) (err error) {
+	each(t, len(calls), 1, func(i int) (err error) {
 		if plain[i], native[i], err = ask(s, calls[i], "", fmt.Sprintf("native%d", i)); err != nil {
 			return err
 		}
@@ -102,7 +103,7 @@ func testExperts(t *testing.T, s *Server, ask way) {
 			forced[i] = seeded(uint64(i)).punch(native[i], 0.3*float64(i%2))
 			want += choices(forced[i])
 		}
-		each(t, len(calls), 3, func(i int) error {
+		each(t, len(calls), 1, func(i int) error {
 			name := fmt.Sprintf("recorded%d", i)
 			if err := write(s, name, forced[i]); err != nil {
 				return err
@@ -127,7 +128,8 @@ func testExperts(t *testing.T, s *Server, ask way) {
 	t.Run("random routes are used in every position, native ones elsewhere", func(t *testing.T) {
 		each(t, len(calls), 4, func(i int) error {
 			r, err := forceRandom(s, ask, calls[i], fmt.Sprintf("random%d", i))
-			if err == nil && slices.Equal(r.logprobs, plain[i].logprobs) {
+			near := func(a, b float64) bool { return math.Abs(a-b) < 1e-4 }
+			if err == nil && slices.EqualFunc(r.logprobs, plain[i].logprobs, near) {
 				err = fmt.Errorf("call %d: other experts, yet the same logprobs", i)
 			}
 			return err

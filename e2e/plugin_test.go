@@ -12,12 +12,12 @@ import (
 
 // A server logs its forcing capabilities after probing them.
 func TestServersSayWhatIsArmed(t *testing.T) {
-	const moe = "experts of 4 layers, top 4 of 16 (CPURouter, softmax, weights checked to 0); route recording; pass log\n"
+	const moe = "experts of 3 layers, top 4 of 16 (CPURouter, sigmoid, weights checked to 0); route recording; pass log\n"
 	for s, armed := range map[*Server]string{
 		DenseV1: " on rank 0, v1 runner: tokens; pass log\n",
 		MoEV1:   " on rank 0, v1 runner: tokens; " + moe,
 		MoEV2:   " on rank 0, v2 runner: tokens by vLLM itself (trace_decode_token_ids); " + moe,
-		SGLang:  ": tokens; experts of 4 layers, top 4 of 16 (softmax, weights checked to ",
+		SGLang:  ": tokens; experts of 3 layers, top 4 of 16 (sigmoid, weights checked to ",
 	} {
 		text, err := os.ReadFile(start(t, s).log)
 		if err != nil {

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/record"
 )
 
@@ -188,15 +189,25 @@ func TestRecordedExpertsAreForced(t *testing.T) {
 			if c.verified {
 				verified = f.ForcedExperts
 			}
-			if want := expertsOf(t, r.out); f.PlannedExperts != want || f.ForcedExperts != want || f.VerifiedExperts != verified {
+			if want := expertsOf(t, r.out, run); f.PlannedExperts != want || f.ForcedExperts != want || f.VerifiedExperts != verified {
 				t.Errorf("experts: %+v, want %d of them", f, want)
 			}
+			expect.Equal(t, "the plug-in's own count", run.Servers[0].Counters["experts_forced"], f.ForcedExperts)
+			checkSimulatedByIDs(t, r.out)
 		})
 	}
 }
 
-// expertsOf counts a recording's expert choices: computed positions × layers.
-func expertsOf(t *testing.T, path string) int {
+// checkSimulatedByIDs checks that a recording of tiny-moe has no holes, and that a simulation counts its ids.
+func checkSimulatedByIDs(t *testing.T, path string) {
+	t.Helper()
+	expect.Says(t, "trace experts", must(t, "trace", "experts", path).stdout, "positions with ids, 0 without")
+	o := must(t, "simulate", path, "--gpu", "l4", "--model", filepath.Join(folder, "models", "tiny-moe"), "--set", "latency.experts.ids=true", "-v")
+	expect.Says(t, "simulate", o.stdout+o.stderr, "recorded*ids")
+}
+
+// expertsOf counts the expert choices in a replay of a recording: computed positions × layers.
+func expertsOf(t *testing.T, path string, run replayed) int {
 	t.Helper()
 	var about struct {
 		Calls  int `json:"calls"`
@@ -205,6 +216,9 @@ func expertsOf(t *testing.T, path string) int {
 	}
 	if err := json.Unmarshal([]byte(must(t, "trace", "info", path, "--json").stdout), &about); err != nil {
 		t.Fatal(err)
+	}
+	for _, call := range run.calls {
+		about.Input -= call.Cached
 	}
 	return (about.Input + about.Output - about.Calls) * moeLayers
 }

@@ -141,22 +141,22 @@ func TestSGLangComputesWithWhatIsForced(t *testing.T) {
 	if err != nil || !equal(own, prefilled.routes) {
 		t.Errorf("the experts differ from those of the same tokens as a prompt: %v", err)
 	}
-	// Only layer 0 is forced: to its own experts, and then to others.
+	// Only layer 1 is forced: to its own experts, and then to others.
 	for shift := range uint16(2) {
 		first := experts.NewTable(own.Rows, moeLayers, moeTopK)
 		for p := range own.Rows {
-			for k, expert := range choice(own, p, 0) {
-				choice(first, p, 0)[k] = (expert + shift) % moeCount
+			for k, expert := range choice(own, p, 1) {
+				choice(first, p, 1)[k] = (expert + shift) % moeCount
 			}
 		}
 		used, changed := force(first, fmt.Sprint("shift", shift)), 0
 		for p := range own.Rows {
-			if !slices.Equal(used.Row(p)[moeTopK:], own.Row(p)[moeTopK:]) {
+			if !slices.Equal(used.Row(p)[2*moeTopK:], own.Row(p)[2*moeTopK:]) {
 				changed++
 			}
 		}
 		if shift == 0 && changed > 0 || shift == 1 && changed < own.Rows/2 {
-			t.Errorf("layer 0 shifted by %d: later layers changed at %d of %d positions", shift, changed, own.Rows)
+			t.Errorf("layer 1 shifted by %d: later layers changed at %d of %d positions", shift, changed, own.Rows)
 		}
 	}
 }

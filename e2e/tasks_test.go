@@ -86,7 +86,7 @@ func TestARetokenizedTaskGetsTheExpertsOfItsNewModel(t *testing.T) {
 	r.end(t, syscall.SIGINT)
 	must(t, "trace", "convert", small, "--experts-from", r.out, "--out", routed)
 	second := replayOf(t, routed, s, "--concurrency", "2", "--experts", "exact", "--routes-dir", s.Routes)
-	f, want := second.Fidelity, expertsOf(t, small)
+	f, want := second.Fidelity, expertsOf(t, small, second)
 	if !second.Faithful || want == 0 || f.ForcedExperts != want || !slices.Equal(outputs(first), outputs(second)) {
 		t.Errorf("faithful %v, %+v, want %d choices of experts", second.Faithful, f, want)
 	}

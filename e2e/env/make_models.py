@@ -53,14 +53,15 @@ BASE: dict[str, Any] = {
 MODELS: dict[str, dict[str, Any]] = {
     "tiny-dense": {"architectures": ["Qwen3ForCausalLM"], "model_type": "qwen3"},
     "tiny-moe": {
-        "architectures": ["Qwen3MoeForCausalLM"],
-        "model_type": "qwen3_moe",
+        "architectures": ["Glm4MoeForCausalLM"],
+        "model_type": "glm4_moe",
         "moe_intermediate_size": 64,
-        "num_experts": 16,
+        "n_routed_experts": 16,
+        "n_shared_experts": 1,
         "num_experts_per_tok": 4,
         "norm_topk_prob": True,
-        "decoder_sparse_step": 1,
-        "mlp_only_layers": [],
+        "first_k_dense_replace": 1,
+        "use_qk_norm": True,
     },
 }
 
@@ -127,10 +128,11 @@ def weights(config: dict[str, Any]) -> dict[str, Any]:
             at + "self_attn.k_norm.weight": ones(head),
         }
         width, parts = config["intermediate_size"], [at + "mlp."]
-        if "num_experts" in config:
-            tensors[at + "mlp.gate.weight"] = matrix(config["num_experts"], hidden, 1.5)
+        if "n_routed_experts" in config and layer >= config["first_k_dense_replace"]:
+            tensors[at + "mlp.gate.weight"] = matrix(config["n_routed_experts"], hidden, 1.5)
+            tensors[at + "mlp.gate.e_score_correction_bias"] = matrix(1, config["n_routed_experts"], 0.1)[0]
             width = config["moe_intermediate_size"]
-            parts = [f"{at}mlp.experts.{e}." for e in range(config["num_experts"])]
+            parts = [f"{at}mlp.experts.{e}." for e in range(config["n_routed_experts"])] + [at + "mlp.shared_experts."]
         for part in parts:
             tensors[part + "gate_proj.weight"] = matrix(width, hidden)
             tensors[part + "up_proj.weight"] = matrix(width, hidden)

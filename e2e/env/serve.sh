@@ -3,8 +3,8 @@
 #
 #   dense    V1 runner, a KV pool for about one long request and a half, so that requests are preempted;
 #            it schedules by priority, and by arrival among equal ones
-#   moe      V1 runner that schedules ahead as on a GPU (async_cpu), 4 layers with 16 experts, top 4; a KV pool
-#            for four long requests
+#   moe      V1 runner that schedules ahead as on a GPU (async_cpu), a dense layer and 3 with 16 experts, top 4;
+#            a KV pool for four long requests
 #   moe-v2   the same model on Model Runner V2 in Triton's interpreter, with vLLM's own trace replay and
 #            returned routes; NEWER_VLLM may name a folder in which pip has installed a release for CUDA
 #   sglang   the same model on SGLang, with overlap scheduling, mixed chunks, returned experts, and a KV pool

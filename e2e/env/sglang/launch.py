@@ -7,12 +7,12 @@ import sys
 
 import without_gpu  # noqa: F401
 from sglang.srt.mem_cache.pool_host import common
-from sglang.srt.models.qwen3_moe import Qwen3MoeForCausalLM
+from sglang.srt.models.glm4_moe import Glm4MoeForCausalLM
 from sglang.srt.models.registry import ModelRegistry
 from sglang.srt.plugins import load_plugins
 
 common._cuda_host_register = lambda *_, **__: None  # returned experts ask for pinned memory
-ModelRegistry.models["Qwen3MoeForCausalLM"] = Qwen3MoeForCausalLM  # importing all models takes long
+ModelRegistry.models["Glm4MoeForCausalLM"] = Glm4MoeForCausalLM  # importing all models takes long
 
 if __name__ == "__main__":
     from sglang.launch_server import run_server
