@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
@@ -54,7 +55,8 @@ func TestARunMeetsItsSLOWithItsShareItsLoadAndNoQueue(t *testing.T) {
 			s := &metrics.Summary{Goodput: &metrics.Goodput{}, Measured: metrics.Measurement{Calls: 100, Good: 99}}
 			change(s)
 			got := "unknown"
-			if verdict := meets(s, nil); verdict != nil {
+			slo.Record(s)
+			if verdict := s.Meets; verdict != nil {
 				got = fmt.Sprint(*verdict)
 			}
 			expect.Same(t, i, got, want)

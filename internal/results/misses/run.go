@@ -110,7 +110,7 @@ func Read(dir string, target *metrics.SLA) (*Run, error) {
 	if err := r.readCalls(&queues); err != nil {
 		return nil, err
 	}
-	if target != nil && !r.Logged() {
+	if target != nil {
 		queues.Restate(&r.Summary)
 	}
 	r.faults, err = readFaults(dir)

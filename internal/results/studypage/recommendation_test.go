@@ -77,15 +77,14 @@ func TestTheMostTrafficComesFirstWithItsLevers(t *testing.T) {
 	wantAll(t, page, "0.9 times the given load", "more could not be tried", "do not serve all")
 }
 
-func TestTheClosestFleetHasItsRepairsAndGetsNoMoreInstances(t *testing.T) {
+func TestTheClosestFleetHasItsRepairsAndItsOverload(t *testing.T) {
 	r := &study.Recommendation{Closest: fleetOf(t, `{"latency.weights": "fp8"}`, "")}
 	r.Closest.Repairs = []study.Repair{{Key: tunable.Context, Value: 48128}}
 	r.Findings.Add("overload", "Too slow: add instances.")
 	screen, page := screenAndPage(t, r)
 	opening, _, _ := strings.Cut(page, "<main")
 	for _, text := range []string{screen, opening} {
-		wantAll(t, text, "context lowered to 48,128", "FP8 weights")
-		wantNone(t, text, "add instances")
+		wantAll(t, text, "context lowered to 48,128", "FP8 weights", "Too slow")
 	}
 }
 
