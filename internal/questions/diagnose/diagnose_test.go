@@ -12,7 +12,7 @@ import (
 )
 
 func TestAnInterruptKeepsTheCause(t *testing.T) {
-	p := planted{rows: sessions(10, 10, 100), keys: "engine.enable_prefix_caching=false" + slo(200, 30)}
+	p := planted{rows: sessions(10, 10, 100), keys: "engine.enable_prefix_caching=false" + sloKeys(200, 30)}
 	dir := p.plant(t, 0)
 	for _, after := range []int{-1, 0} { // trials
 		ctx, interrupt := context.WithCancel(context.Background())
@@ -31,8 +31,8 @@ func TestAnInterruptKeepsTheCause(t *testing.T) {
 func TestMissesAreThoseOfTheSummary(t *testing.T) {
 	rows := agents(6, 10)
 	for _, keys := range []string{
-		"metrics={warm_up: {seconds: 5}, window_s: 12};engine.max_model_len=16000" + slo(60, 9),
-		"arrival.users=4;arrival.profile.duration_s=60;metrics={warm_up: {seconds: 10}, window_s: 50}" + slo(60, 9),
+		"metrics={warm_up: {seconds: 5}, window_s: 12};engine.max_model_len=16000" + sloKeys(60, 9),
+		"arrival.users=4;arrival.profile.duration_s=60;metrics={warm_up: {seconds: 10}, window_s: 50}" + sloKeys(60, 9),
 		"arrival.users=4;arrival.profile.duration_s=60;metrics={warm_up: {seconds: 10}, window_s: 50};sla={slowdown: 1.02}",
 		"limits.max_sim_time_ms=15000;sla={e2e_ms: 600}",
 	} {
@@ -56,7 +56,7 @@ func TestTheAdviceCanBeFollowed(t *testing.T) {
 	}{
 		{"sla={ttft_ms: 9000, attain: 0.9}", strict, []string{"reprise recommend run --slo 'ttft<=1ms' --attain 90%"}},
 		{"limits.requests=9;sla={makespan_ms: 900000}", Options{}, []string{"because the run ended before they did", "repeat it without a limit"}},
-		{"latency.max_position_embeddings=12000" + slo(1, 99), Options{}, []string{"beyond the model's context of 12,000"}},
+		{"latency.max_position_embeddings=12000" + sloKeys(1, 99), Options{}, []string{"beyond the model's context of 12,000"}},
 	} {
 		d, err := Run(context.Background(), (&planted{rows: agents(2, 1), keys: c.keys}).plant(t, 0), c.options)
 		must(t, err)

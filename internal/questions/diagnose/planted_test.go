@@ -135,7 +135,7 @@ type planted struct {
 	quickly bool   // its changes are tried in every test run
 }
 
-func slo(ttftMs, tpotMs int) string {
+func sloKeys(ttftMs, tpotMs int) string {
 	return fmt.Sprintf(";sla={ttft_ms: %d, itl_ms: %d}", ttftMs, tpotMs)
 }
 
@@ -154,46 +154,46 @@ const (
 )
 
 var plantedRuns = []planted{
-	{name: "too few instances", rows: chat{rate: 42, seconds: 20}.draw, keys: instances(2, "least_tokens") + slo(500, 30), causes: "load", remedy: "--instances 4"},
-	{name: "router scatters sessions", rows: sessions(80, 10, 140), keys: instances(8, "round_robin") + slo(300, 20), causes: "cache_elsewhere", remedy: "--router cache_aware"},
-	{name: "router overloads one instance", rows: tenants, keys: instances(4, "prefix_affinity") + ";cluster.router.prefix_k=1" + slo(700, 30), causes: "uneven", remedy: "--router"},
-	{name: "router leaves an instance idle", rows: threeTenants, keys: instances(4, "prefix_affinity") + ";cluster.router.prefix_k=1;" + smallCache + slo(700, 30), causes: "uneven"},
-	{name: "cache too small", rows: sessions(35, 20, 400), keys: instances(1, "round_robin") + slo(700, 30), causes: "cache_too_small", remedy: "l1_ratio|fp8"},
-	{name: "running requests fill the cache", rows: longOutputs, keys: "engine.sglang.max_total_tokens=32768" + sglang + slo(2000, 30), causes: "held_back", says: "a full KV cache", remedy: "max_total_tokens", quickly: true},
-	{name: "prefix caching off", rows: sessions(10, 10, 120), keys: "engine.enable_prefix_caching=false" + slo(300, 30), causes: "cache_too_small", remedy: "enable_prefix_caching=true", quickly: true},
-	{name: "budget too large", rows: chat{rate: 3, prompt: 6000, answer: 12, seconds: 120}.draw, keys: "engine.max_num_batched_tokens=32768" + slo(5000, 35), causes: "interrupted", remedy: "max_num_batched_tokens=512"},
-	{name: "budget too small", rows: chat{rate: 5, prompt: 3000, answer: 100, seconds: 60}.draw, keys: "engine.max_num_batched_tokens=128" + slo(1000, 50), causes: "held_back", remedy: "max_num_batched_tokens"},
-	{name: "few sequences", rows: chat{rate: 5, seconds: 30}.draw, keys: "engine.max_num_seqs=4" + slo(1000, 50), causes: "held_back", remedy: "max_num_seqs=256", quickly: true},
-	{name: "giant prompts", rows: chat{rate: 8, prompt: 1000, giants: 0.02, seconds: 90}.draw, keys: instances(2, "round_robin") + slo(1000, 100), causes: "long_prompts"},
-	{name: "a burst", rows: chat{rate: 6, peak: 8, seconds: 100}.draw, keys: instances(2, "least_tokens") + slo(500, 30), causes: "burst", remedy: "--instances 4"},
-	{name: "target below a lone call", rows: chat{rate: 2, seconds: 40}.draw, keys: instances(4, "least_tokens") + slo(1000, 6), causes: "alone", remedy: "--tp 2", quickly: true},
-	{name: "calls beyond the context", rows: chat{rate: 4, seconds: 60}.draw, keys: instances(2, "round_robin") + ";engine.max_model_len=4096" + slo(1000, 50), causes: "lost", remedy: "max_model_len=null"},
+	{name: "too few instances", rows: chat{rate: 42, seconds: 20}.draw, keys: instances(2, "least_tokens") + sloKeys(500, 30), causes: "load", remedy: "--instances 4"},
+	{name: "router scatters sessions", rows: sessions(80, 10, 140), keys: instances(8, "round_robin") + sloKeys(300, 20), causes: "cache_elsewhere", remedy: "--router cache_aware"},
+	{name: "router overloads one instance", rows: tenants, keys: instances(4, "prefix_affinity") + ";cluster.router.prefix_k=1" + sloKeys(700, 30), causes: "uneven", remedy: "--router"},
+	{name: "router leaves an instance idle", rows: threeTenants, keys: instances(4, "prefix_affinity") + ";cluster.router.prefix_k=1;" + smallCache + sloKeys(700, 30), causes: "uneven"},
+	{name: "cache too small", rows: sessions(35, 20, 400), keys: instances(1, "round_robin") + sloKeys(700, 30), causes: "cache_too_small", remedy: "l1_ratio|fp8"},
+	{name: "running requests fill the cache", rows: longOutputs, keys: "engine.sglang.max_total_tokens=32768" + sglang + sloKeys(2000, 30), causes: "held_back", says: "a full KV cache", remedy: "max_total_tokens", quickly: true},
+	{name: "prefix caching off", rows: sessions(10, 10, 120), keys: "engine.enable_prefix_caching=false" + sloKeys(300, 30), causes: "cache_too_small", remedy: "enable_prefix_caching=true", quickly: true},
+	{name: "budget too large", rows: chat{rate: 3, prompt: 6000, answer: 12, seconds: 120}.draw, keys: "engine.max_num_batched_tokens=32768" + sloKeys(5000, 35), causes: "interrupted", remedy: "max_num_batched_tokens=512"},
+	{name: "budget too small", rows: chat{rate: 5, prompt: 3000, answer: 100, seconds: 60}.draw, keys: "engine.max_num_batched_tokens=128" + sloKeys(1000, 50), causes: "held_back", remedy: "max_num_batched_tokens"},
+	{name: "few sequences", rows: chat{rate: 5, seconds: 30}.draw, keys: "engine.max_num_seqs=4" + sloKeys(1000, 50), causes: "held_back", remedy: "max_num_seqs=256", quickly: true},
+	{name: "giant prompts", rows: chat{rate: 8, prompt: 1000, giants: 0.02, seconds: 90}.draw, keys: instances(2, "round_robin") + sloKeys(1000, 100), causes: "long_prompts"},
+	{name: "a burst", rows: chat{rate: 6, peak: 8, seconds: 100}.draw, keys: instances(2, "least_tokens") + sloKeys(500, 30), causes: "burst", remedy: "--instances 4"},
+	{name: "target below a lone call", rows: chat{rate: 2, seconds: 40}.draw, keys: instances(4, "least_tokens") + sloKeys(1000, 6), causes: "alone", remedy: "--tp 2", quickly: true},
+	{name: "calls beyond the context", rows: chat{rate: 4, seconds: 60}.draw, keys: instances(2, "round_robin") + ";engine.max_model_len=4096" + sloKeys(1000, 50), causes: "lost", remedy: "max_model_len=null"},
 
-	{name: "prefill pool short", rows: chat{rate: 14, prompt: 4000, seconds: 30}.draw, keys: pair(1, 3) + slo(1000, 30), causes: "load@prefill", remedy: "prefill.num_instances=2 --set cluster.decode.num_instances=2", quickly: true},
-	{name: "decode pool short", rows: chat{rate: 14, answer: 600, seconds: 30}.draw, keys: pair(3, 1) + slo(1000, 12), causes: "load@decode", remedy: "cluster.decode.num_instances=2"},
-	{name: "decode pool out of blocks", rows: chat{rate: 14, answer: 400, seconds: 40}.draw, keys: pair(2, 1) + ";engine.max_model_len=16384;cluster.decode.engine.num_gpu_blocks=1000" + slo(1000, 50), causes: "load@decode", remedy: "cluster.decode"},
-	{name: "SGLang's prefill pool short", rows: chat{rate: 14, prompt: 4000, seconds: 30}.draw, keys: pair(1, 3) + sglang + slo(1000, 30), causes: "load@prefill", remedy: "prefill.num_instances=2"},
-	{name: "SGLang's decode pool out of blocks", rows: chat{rate: 14, answer: 400, seconds: 40}.draw, keys: pair(2, 1) + sglang + ";cluster.decode.engine.num_gpu_blocks=64000" + slo(1000, 50), causes: "load@decode", remedy: "cluster.decode"},
-	{name: "slow link", rows: chat{rate: 6, seconds: 40}.draw, keys: pair(1, 1) + ";cluster.transfer.gbps=1.2" + slo(1000, 30), causes: "slow_transfer", remedy: "transfer.gbps|fp8"},
-	{name: "one bucket short", rows: chat{rate: 36, seconds: 25}.draw, keys: twoBuckets + slo(700, 30), causes: "load@long", remedy: "buckets.1.num_instances=2"},
-	{name: "slow host memory", rows: sessions(20, 20, 240), keys: smallCache + ";cluster.cache={l1_gib: 500, l1_gbps: 1.5, l1_store_gbps: .inf}" + slo(700, 30), causes: "slow_store"},
-	{name: "SGLang's slow host memory", rows: sessions(20, 20, 240), keys: "engine.num_gpu_blocks=128000;cluster.cache={l1_gib: 500, l1_gbps: 1.5}" + sglang + slo(700, 30), causes: "slow_store"},
-	{name: "slow shared store", rows: sessions(20, 10, 100), keys: instances(4, "round_robin") + ";cluster.cache.storage={gib: 1000, gbps: 1}" + slo(600, 30), causes: "slow_store", remedy: "--router cache_aware|storage"},
-	{name: "busy store behind host memory", rows: sessions(30, 10, 100), keys: instances(4, "round_robin") + ";cluster.cache={l1_ratio: 1, storage: {gib: 1000, total_gbps: 1}}" + slo(600, 30), causes: "slow_store", remedy: "--router cache_aware|storage"},
-	{name: "slow stores", rows: chat{rate: 5, seconds: 40}.draw, keys: "cluster.cache={l1_gib: 100, l1_store_gbps: 1.5}" + slo(500, 30), causes: "slow_store", remedy: "l1_"},
-	{name: "a slow instance", rows: chat{rate: 8, seconds: 90}.draw, keys: instances(2, "round_robin") + ";cluster.faults=[{at_ms: 60000, kind: slow, instance: 0, factor: 5}]" + slo(500, 30), causes: "fault"},
+	{name: "prefill pool short", rows: chat{rate: 14, prompt: 4000, seconds: 30}.draw, keys: pair(1, 3) + sloKeys(1000, 30), causes: "load@prefill", remedy: "prefill.num_instances=2 --set cluster.decode.num_instances=2", quickly: true},
+	{name: "decode pool short", rows: chat{rate: 14, answer: 600, seconds: 30}.draw, keys: pair(3, 1) + sloKeys(1000, 12), causes: "load@decode", remedy: "cluster.decode.num_instances=2"},
+	{name: "decode pool out of blocks", rows: chat{rate: 14, answer: 400, seconds: 40}.draw, keys: pair(2, 1) + ";engine.max_model_len=16384;cluster.decode.engine.num_gpu_blocks=1000" + sloKeys(1000, 50), causes: "load@decode", remedy: "cluster.decode"},
+	{name: "SGLang's prefill pool short", rows: chat{rate: 14, prompt: 4000, seconds: 30}.draw, keys: pair(1, 3) + sglang + sloKeys(1000, 30), causes: "load@prefill", remedy: "prefill.num_instances=2"},
+	{name: "SGLang's decode pool out of blocks", rows: chat{rate: 14, answer: 400, seconds: 40}.draw, keys: pair(2, 1) + sglang + ";cluster.decode.engine.num_gpu_blocks=64000" + sloKeys(1000, 50), causes: "load@decode", remedy: "cluster.decode"},
+	{name: "slow link", rows: chat{rate: 6, seconds: 40}.draw, keys: pair(1, 1) + ";cluster.transfer.gbps=1.2" + sloKeys(1000, 30), causes: "slow_transfer", remedy: "transfer.gbps|fp8"},
+	{name: "one bucket short", rows: chat{rate: 36, seconds: 25}.draw, keys: twoBuckets + sloKeys(700, 30), causes: "load@long", remedy: "buckets.1.num_instances=2"},
+	{name: "slow host memory", rows: sessions(20, 20, 240), keys: smallCache + ";cluster.cache={l1_gib: 500, l1_gbps: 1.5, l1_store_gbps: .inf}" + sloKeys(700, 30), causes: "slow_store"},
+	{name: "SGLang's slow host memory", rows: sessions(20, 20, 240), keys: "engine.num_gpu_blocks=128000;cluster.cache={l1_gib: 500, l1_gbps: 1.5}" + sglang + sloKeys(700, 30), causes: "slow_store"},
+	{name: "slow shared store", rows: sessions(20, 10, 100), keys: instances(4, "round_robin") + ";cluster.cache.storage={gib: 1000, gbps: 1}" + sloKeys(600, 30), causes: "slow_store", remedy: "--router cache_aware|storage"},
+	{name: "busy store behind host memory", rows: sessions(30, 10, 100), keys: instances(4, "round_robin") + ";cluster.cache={l1_ratio: 1, storage: {gib: 1000, total_gbps: 1}}" + sloKeys(600, 30), causes: "slow_store", remedy: "--router cache_aware|storage"},
+	{name: "slow stores", rows: chat{rate: 5, seconds: 40}.draw, keys: "cluster.cache={l1_gib: 100, l1_store_gbps: 1.5}" + sloKeys(500, 30), causes: "slow_store", remedy: "l1_"},
+	{name: "a slow instance", rows: chat{rate: 8, seconds: 90}.draw, keys: instances(2, "round_robin") + ";cluster.faults=[{at_ms: 60000, kind: slow, instance: 0, factor: 5}]" + sloKeys(500, 30), causes: "fault"},
 
-	{name: "a burst before the autoscaler", rows: chat{rate: 6, peak: 8, seconds: 200}.draw, keys: instances(2, "least_tokens") + ";cluster.scaling={policy: queue, startup_ms: 3000, min: 2, max: 4}" + slo(500, 30), causes: "burst", says: "before the autoscaler"},
-	{name: "late autoscaler", rows: chat{rate: 30, seconds: 50}.draw, keys: instances(1, "least_tokens") + ";cluster.scaling={policy: queue, startup_ms: 15000, max: 4}" + slo(1000, 50), causes: "load", remedy: "scaling.min"},
+	{name: "a burst before the autoscaler", rows: chat{rate: 6, peak: 8, seconds: 200}.draw, keys: instances(2, "least_tokens") + ";cluster.scaling={policy: queue, startup_ms: 3000, min: 2, max: 4}" + sloKeys(500, 30), causes: "burst", says: "before the autoscaler"},
+	{name: "late autoscaler", rows: chat{rate: 30, seconds: 50}.draw, keys: instances(1, "least_tokens") + ";cluster.scaling={policy: queue, startup_ms: 15000, max: 4}" + sloKeys(1000, 50), causes: "load", remedy: "scaling.min"},
 
 	{name: "agents scattered", rows: agents(60, 40), keys: instances(8, "round_robin") + ";sla={makespan_ms: 21000}", causes: "cache_elsewhere", remedy: "--router cache_aware|--tp"},
 	{name: "agents' pauses too long", rows: agents(10, 40), keys: "sla={makespan_ms: 10000}", causes: "tools"},
 	{name: "agents slow each other", rows: agents(24, 24), keys: "sla={slowdown: 1.15}", causes: "load"},
 
-	{name: "rejected calls and a burst", rows: chat{rate: 6, peak: 8, seconds: 160}.draw, keys: instances(2, "least_tokens") + ";engine.max_model_len=3500" + slo(200, 15), causes: "burst lost"},
-	{name: "scattered sessions and few sequences", rows: sessions(60, 10, 80), keys: instances(4, "round_robin") + ";engine.max_num_seqs=1" + slo(1000, 30), causes: "cache_elsewhere held_back"},
-	{name: "both pools short", rows: chat{rate: 11, prompt: 4000, answer: 500, seconds: 40}.draw, keys: pair(1, 1) + slo(1000, 14), causes: "load@prefill load@decode"},
-	{name: "few sequences and rejected calls", rows: chat{rate: 5, seconds: 40}.draw, keys: "engine.max_num_seqs=3;engine.max_model_len=2400" + slo(1000, 50), causes: "held_back lost", remedy: "max_num_seqs=256 --set engine.max_model_len=null", quickly: true},
+	{name: "rejected calls and a burst", rows: chat{rate: 6, peak: 8, seconds: 160}.draw, keys: instances(2, "least_tokens") + ";engine.max_model_len=3500" + sloKeys(200, 15), causes: "burst lost"},
+	{name: "scattered sessions and few sequences", rows: sessions(60, 10, 80), keys: instances(4, "round_robin") + ";engine.max_num_seqs=1" + sloKeys(1000, 30), causes: "cache_elsewhere held_back"},
+	{name: "both pools short", rows: chat{rate: 11, prompt: 4000, answer: 500, seconds: 40}.draw, keys: pair(1, 1) + sloKeys(1000, 14), causes: "load@prefill load@decode"},
+	{name: "few sequences and rejected calls", rows: chat{rate: 5, seconds: 40}.draw, keys: "engine.max_num_seqs=3;engine.max_model_len=2400" + sloKeys(1000, 50), causes: "held_back lost", remedy: "max_num_seqs=256 --set engine.max_model_len=null", quickly: true},
 }
 
 // plant simulates a planted run, and returns its folder.

@@ -24,7 +24,7 @@ func TestAnExcerptKeepsAnHourAnd15000Calls(t *testing.T) {
 		{slo + "arrival.speedup=2", 1e6, 10, 5},
 		{slo + "arrival.scale=0.5", 120_000, 10, 4}, {slo + "arrival.scale=2", 120_000, 10, 8},
 		{"", 1e6, 10, 0},
-		{slo + "limits.requests=1000000", 1e6, 10, 0}, {slo + "metrics.window_s=9", 1e6, 10, 0},
+		{slo + "limits.requests=999999", 1e6, 10, 0}, {slo + "limits.requests=1000000", 1e6, 10, 10}, {slo + "metrics.window_s=9", 1e6, 10, 0},
 		{slo + "arrival.users=9", 1e6, 10, 0}, {slo + "arrival.rate=9", 1e6, 10, 0},
 		{slo + "arrival.mode=concurrency arrival.concurrency=9", 1e6, 10, 0},
 		{job + "sla.e2e_ms=3600000", 1e6, 0, 12}, {job + slo, 1e6, 10, 0}, // five minutes of an hour
