@@ -148,6 +148,9 @@ func (f *fields) family() string {
 	if strings.Contains(string(f.values["architectures"]), `"Longcat`) { // these configs lack a model_type
 		return "longcat_flash"
 	}
+	if kind == "qwen4_moe" { // as in vLLM 0.36, transformers_utils/config.py
+		return "qwen4_exp"
+	}
 	return kind
 }
 

@@ -86,13 +86,19 @@ func advise(name string) string {
 
 // suffix matches a trailing fine-tuning suffix or number format. It captures only the format.
 var suffix = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`-(?:instruct|it|chat|base|hf|pt|thinking|qat|smoothquant|(?:quantized\.)?(bf16|(?:mx)?fp8(?:-dynamic|-block|-static|-kv|-w8a8)?|(?:nv|mx)?fp4(?:-v2|-w4a4|-qad|-fp8)?|w8a8(?:-int8)?|w[48]a16(?:-ct)?|int[48]|bnb-[48]bit|(?:awq|gptq)(?:-[48]bit|-int[48]|-w4a16)?))$`)
+	return regexp.MustCompile(`-(?:instruct|it|chat|base|hf|pt|thinking|qat|smoothquant|(?:quantized\.)?(bf16|(?:mx)?fp8(?:-dynamic|-block|-static|-kv|-w8a8)?|(?:nv|mx)?fp4(?:-v2|-w4a4|-qad|-fp8|-preview)?|w8a8(?:-int8)?|w[48]a16(?:-ct)?|int[48]|bnb-[48]bit|(?:awq|gptq)(?:-[48]bit|-int[48]|-w4a16)?))$`)
 })
+
+// widthFirst matches the width of a format before its method. Read as a suffix of its own, the method would mean 4 bits.
+var widthFirst = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(-int[48]|-w[48]a16)(-awq|-gptq)$`) })
 
 // derive looks a name up, stripping suffixes until it matches. It returns a copy, or nil.
 func derive(name string) *Model {
 	if m := builtInRows().model(name); m != nil {
 		return m
+	}
+	if usual := widthFirst().ReplaceAllString(name, "$2$1"); usual != name {
+		return derive(usual)
 	}
 	last := suffix().FindStringSubmatch(name)
 	if last == nil {

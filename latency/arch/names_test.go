@@ -2,6 +2,7 @@ package arch
 
 import (
 	"math/rand/v2"
+	"os"
 	"strings"
 	"testing"
 )
@@ -98,4 +99,37 @@ func FuzzMatch(f *testing.F) {
 			t.Error(err)
 		}
 	})
+}
+
+func TestTheOrderOfANamesEndingsDoesNotMatter(t *testing.T) {
+	for text, usual := range map[string]string{
+		"Intel/Qwen3.6-35B-A3B-int4-AutoRound": "qwen3.6-35b-a3b-int4",
+		"Qwen3.8-27B-W4A16-AutoRound":          "qwen3.8-27b-w4a16",
+		"Qwen3-8B-Int8-GPTQ":                   "qwen3-8b-gptq-int8",
+		"Qwen3.5-27B-Int4-GPTQ":                "qwen3.5-27b-gptq-int4",
+		"Qwen3-8B-8bit-AWQ":                    "qwen3-8b-awq-8bit",
+		"Qwen3-8B-Dynamic-FP8":                 "qwen3-8b-fp8-dynamic",
+		"AWQ-Qwen2.5-Instruct-7B":              "qwen2.5-7b-instruct-awq",
+		"Qwen3-30B-A3B-FP8-2507-Instruct":      "qwen3-30b-a3b-instruct-2507-fp8",
+		"DeepSeek-R1-0528-Qwen3-8B-4bit-bnb":   "deepseek-r1-0528-qwen3-8b-bnb-4bit",
+		"amd/DeepSeek-R1-0528-MXFP4-Preview":   "deepseek-r1-0528-mxfp4",
+	} {
+		name, whole := Match(text)
+		got, err := Find(name)
+		want, _ := Find(usual)
+		if err != nil || !whole || !got.SameShape(want) || got.Weights != want.Weights {
+			t.Errorf("%s: %q: want the model of %s", text, name, usual)
+		}
+	}
+}
+
+func TestQwen4MoEIsReadAsQwen4Exp(t *testing.T) {
+	text, err := os.ReadFile("testdata/invented/qwen4_exp.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := ReadConfig("config.json", "m", strings.NewReader(strings.Replace(string(text), "qwen4_exp", "qwen4_moe", 1)))
+	if err != nil || m.Type != "qwen4_exp" {
+		t.Errorf("%v, %v", m, err)
+	}
 }

@@ -28,7 +28,7 @@ var (
 	// quantized matches a number format below 16 bits, or a tool that writes one.
 	quantized = lazy(`awq|gptq|bnb|bitsandbytes|quant|marlin|autoround|hqq|aqlm|exl\d|mlx|fp[468]|nf4|int[2-8]|w\da\d+|\b\d-?bits?\b`)
 	// recipe matches a way to quantize, and captures the format after it, which alone decides size and speed.
-	recipe = lazy(`-(?:smoothquant|autoround)(-(?:int\d|w\da\d))`)
+	recipe = lazy(`-(?:smoothquant|autoround)(-(?:int\d|w\da\d|awq|gptq|(?:nv|mx)?fp[48]))`)
 	// routine matches what training, building and caching add to a path.
 	routine = lazy(`\b((checkpoint|ckpt|step|epoch|iter)-?\d+|(tp|pp|bs?|in|out)\d+|kv(fp|bf)16|[0-9a-f]{40})\b`)
 )
@@ -143,14 +143,14 @@ func (x *Index) respell(name string) string {
 const maxName = 255
 
 // Match returns the catalogue's spelling of the model that a name or a path means, or "". whole reports
-// that only separators differ. Otherwise words were left out, and the match is an assumption.
+// that only separators and the order of the endings differ. Otherwise words were left out, and the match is an assumption.
 func (x *Index) Match(text string) (name string, whole bool) {
 	parts := folders(text)
 	for i, part := range slices.Backward(parts) {
 		if len(part) > maxName {
 			break
 		}
-		name = x.respell(recipe().ReplaceAllString(part, "$1"))
+		name = x.inAnyOrder(part)
 		whole = name != "" && i == len(parts)-1
 		if name == "" {
 			name = x.inside(part)
@@ -253,7 +253,7 @@ func (x *Index) Nearest(text string) []string {
 }
 
 var (
-	gguf      = lazy(`gguf|ggml|\bi?q\d(-[k01]|-xs|$)`)
+	gguf      = lazy(`gguf|ggml|\bi?q\d(-[k01]|-x+s|-(nl|[sm])\b|$)`)
 	ollamaTag = lazy(`^[\w./-]{2,}:[\w.-]+$`)
 	pooling   = lazy(`embed|rerank|minilm|\b(bge|gte|e5|bert)\b`)
 )

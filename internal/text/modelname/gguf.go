@@ -1,0 +1,51 @@
+package modelname
+
+import (
+	"path"
+	"strings"
+)
+
+var (
+	// ggufType matches a quantization type of llama.cpp, and captures the letter of the I-quants and the nominal bits.
+	ggufType = lazy(`\b(i?)q(\d)(?:-(?:[k01smlp]|x+[sl]|nl))*\b`)
+	// packaging matches what converters and registries add to a name.
+	packaging = lazy(`[-.](gguf|ggml|ud|i1|imatrix|latest|\d{5}-of-\d{5})\b`)
+)
+
+// ggufBits holds the mean bits of a weight with its scales. Q3 to Q6 agree with the table for Llama 2 7B in the
+// README of llama.cpp's quantize tool.
+var ggufBits = map[string]float64{"2": 3, "3": 3.9, "4": 4.85, "5": 5.7, "6": 6.6, "8": 8.5}
+
+// iQuantSaving is how many bits fewer a type such as IQ4_XS has.
+const iQuantSaving = 0.55
+
+// GGUF is what the name of a GGUF checkpoint, or a tag of Ollama, says.
+type GGUF struct {
+	Model string  // the rest of the name
+	Type  string  // such as Q4_K_M; "" if Model states another number format
+	Bits  float64 // of a weight; 0 without a Type
+}
+
+// ReadGGUF takes such a name apart. Without a number format it assumes Q4_K_M, which is Ollama's default. It
+// reports false for other names, and for a type of unknown size.
+func ReadGGUF(name string) (GGUF, bool) {
+	text := dashed(strings.ReplaceAll(path.Base(strings.ReplaceAll(name, `\`, "/")), ":", "-"))
+	if !gguf().MatchString(text) && !ollamaTag().MatchString(name) {
+		return GGUF{}, false
+	}
+	text = strings.NewReplacer("-f16", "-bf16", ".f16", "-bf16").Replace(packaging().ReplaceAllString(text, ""))
+	stated := ggufType().FindStringSubmatch(text)
+	switch {
+	case stated != nil:
+	case Quantized(text) || strings.Contains(text, "bf16"):
+		return GGUF{Model: strings.TrimSuffix(text, "-moe")}, true // as in MXFP4_MOE
+	default:
+		return GGUF{Model: text, Type: "Q4_K_M", Bits: ggufBits["4"]}, true
+	}
+	bits, known := ggufBits[stated[2]]
+	if stated[1] != "" {
+		bits -= iQuantSaving
+	}
+	before, after, _ := strings.Cut(text, stated[0])
+	return GGUF{Model: strings.TrimRight(before, "-.") + after, Type: strings.ToUpper(strings.ReplaceAll(stated[0], "-", "_")), Bits: bits}, known
+}
