@@ -189,6 +189,10 @@ func (p *pool) unreadOfLatency(name string) string {
 		if w := p.deployment().Sharded; w != nil {
 			return predict.NoAllToAll(w, p.Engine.Backend)
 		}
+	case "mamba_ssm_cache_dtype":
+		format := p.deployment().StateFormat()
+		isIgnored := format == "float32" && p.Latency.StateCache != format
+		return when(format == "" || isIgnored, "the model has no Mamba states whose format the engine can change")
 	case "checkpoint_bytes":
 		return when(!predict.Hardware(p.Latency), "memory is planned only for a named GPU and model")
 	case "moe_backend":

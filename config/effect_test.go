@@ -91,6 +91,7 @@ var probeHints = map[string]string{
 	"engine.sglang.mamba_full_memory_ratio":                  "0.1|" + hybrid + "qwen3.5-9b",
 	"engine.sglang.max_mamba_cache_size":                     "10|" + hybrid + "qwen3.5-9b",
 	"engine.sglang.mamba_track_interval":                     "64|" + hybrid + "qwen3.5-9b trace.path=testdata/two-turns.jsonl",
+	"latency.mamba_ssm_cache_dtype":                          "bfloat16|" + hybrid + "qwen3.5-9b",
 	"latency.image_ms":                                       "1|" + images,
 	"latency.mm_encoder_tp_mode":                             "data|" + images + " engine.tensor_parallel_size=2",
 	"latency.mm_feature_transport":                           "cuda_ipc|" + images + " engine.backend=sglang",

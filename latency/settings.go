@@ -44,6 +44,8 @@ type Settings struct {
 
 	CheckpointBytes int64 `yaml:"checkpoint_bytes,omitempty" json:"checkpoint_bytes,omitempty" doc:"size of the weight files of model_name; it corrects their memory if the estimate is over 5 % off, unless weights changes the format" empty:"that of the files beside its config.json, or the estimate"`
 
+	StateCache string `yaml:"mamba_ssm_cache_dtype,omitempty" json:"mamba_ssm_cache_dtype,omitempty" doc:"format of the states of Mamba and linear-attention layers: float32, float16 or bfloat16" empty:"the checkpoint's"`
+
 	Positions int  `yaml:"max_position_embeddings,omitempty" json:"max_position_embeddings,omitempty" doc:"context of model_name, if the server extends it by RoPE scaling" empty:"the checkpoint's"`
 	TextOnly  bool `yaml:"language_model_only,omitempty" json:"language_model_only,omitempty" doc:"the server takes no images or videos, and keeps no memory for them"`
 
@@ -80,6 +82,7 @@ func (s Settings) Validate() error {
 	if ms := s.ImageMs; ms != nil {
 		p.Check(*ms >= 0 && *ms <= 1e6, "image_ms", *ms, "a number from 0 to 1e+06")
 	}
+	p.Check(slices.Contains([]string{"", "float32", "float16", "bfloat16"}, s.StateCache), "mamba_ssm_cache_dtype", s.StateCache, "float32, float16 or bfloat16")
 	p.Check(slices.Contains([]string{"", "weights", "data"}, s.EncoderMode), "mm_encoder_tp_mode", s.EncoderMode, "weights or data")
 	p.Check(slices.Contains([]string{"", "cpu", "cuda_ipc", "cuda_vmm"}, s.FeatureTransport), "mm_feature_transport", s.FeatureTransport, "cpu, cuda_ipc or cuda_vmm")
 	p.Check(isSpeedup(s.Speedup*s.DecodeSpeedup) || p.Err() != nil,

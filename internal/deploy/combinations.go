@@ -22,6 +22,7 @@ var combinations = map[string][]combination{
 		refusedBy("ModelConfig.verify_with_parallel_config", model("inkling2 inkling2_loop mistral_large4"), stages),
 		refusedBy("SpeculativeConfig.__post_init__", model("deepseek_v41"), drafts("mtp")),
 		refusedBy("VllmConfig._resolve_and_verify_engram_config", model("deepseek_v41 hy_v4_flash"), twoBatches),
+		refusedBy("MambaStateDtypeCalculator.kda_state_dtype", model("glm5_next kimi_k31 kimi_linear"), halfStates),
 		refusedBy("MooncakeStoreConnector._validate_kv_cache_config", store, states, noPrefixCache),
 		refusedBy("deep_ep.Buffer", deepEP, severalNodes, beforeHopper),
 		refusedBy("deep_ep.Buffer.low_latency_dispatch", lowLatencyKernels, manyActiveExperts),

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/latency/arch"
 )
 
 // InEffect returns the value that a server reports for a key which may be empty or have several spellings. It is
@@ -22,6 +23,7 @@ func (d *Deployment) InEffect(key string) any {
 		values[tunable.GPU] = d.GPU.Name
 		values[tunable.Weights] = w.Weights
 		values[tunable.KVCache] = w.Cache.Name
+		values["latency.mamba_ssm_cache_dtype"] = d.StateFormat()
 		values[tunable.ExpertParallel] = w.Layout.ExpertEP
 		values[tunable.AllExpertParallel] = w.Layout.ExpertEP > 1
 		values["latency.all2all_backend"] = w.Exchange
@@ -30,6 +32,17 @@ func (d *Deployment) InEffect(key string) any {
 		}
 	}
 	return values[key]
+}
+
+// StateFormat names the width of the model's recurrent states, or returns "" if it has none.
+func (d *Deployment) StateFormat() string {
+	switch {
+	case d.Sharded == nil || !states.holds(d):
+		return ""
+	case anyAttention(d.Sharded.Model, func(a *arch.Attention) bool { return a.Linear != nil && a.Linear.BF16 }):
+		return "16 bits"
+	}
+	return "float32"
 }
 
 // usualGraph returns the tokens of the largest CUDA graph by default. vLLM captures up to twice its largest batch

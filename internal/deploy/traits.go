@@ -42,6 +42,7 @@ var (
 	anyDrafts      = own("speculative decoding", func(d *Deployment) bool { return d.draftMethod() != "" })
 
 	noPrefixCache   = own("engine.enable_prefix_caching=false", func(d *Deployment) bool { return !d.Engine.EnablePrefixCaching })
+	halfStates      = own("latency.mamba_ssm_cache_dtype=float16", func(d *Deployment) bool { return d.Latency.StateCache == "float16" })
 	textOnly        = own("latency.language_model_only", func(d *Deployment) bool { return d.Latency.TextOnly })
 	delayedPrefills = own("engine.sglang.min_free_slots_delay", func(d *Deployment) bool { return d.Engine.SGLang.MinFreeSlotsDelay != nil })
 	cappedRequests  = own("engine.sglang.max_running_requests_cap", func(d *Deployment) bool { return d.Engine.SGLang.MaxRunningCap != nil })

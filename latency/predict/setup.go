@@ -53,6 +53,9 @@ func (l *Loader) Deployment(s latency.Settings, d latency.Deployment) (*work.Dep
 	if err := checkSize(m, s); err != nil {
 		return nil, err
 	}
+	if d.Backend == "vllm" && m.Type == "bailing_hybrid" { // bailing_moe_v3.py of vLLM 0.36 does not read the flag
+		s.StateCache = ""
+	}
 	spread := work.Deployment{Model: served(m, s), Layout: layout(s, d), Weights: m.Weights}
 	if s.Weights != "" {
 		spread.Weights, err = arch.ParseWeights(s.Weights)
@@ -99,7 +102,7 @@ func checkSize(m *arch.Model, s latency.Settings) error {
 
 // served returns the model as the server's flags change it.
 func served(m *arch.Model, s latency.Settings) *arch.Model {
-	if s.Positions == 0 && !s.TextOnly && s.CheckpointBytes == 0 {
+	if s.Positions == 0 && !s.TextOnly && s.CheckpointBytes == 0 && s.StateCache == "" {
 		return m
 	}
 	changed := *m
@@ -111,6 +114,13 @@ func served(m *arch.Model, s latency.Settings) *arch.Model {
 		changed.Others = max(0, m.Others-m.Vision.Params())
 		changed.CheckpointBytes = max(0, changed.CheckpointBytes-2*(m.Others-changed.Others))
 		changed.Vision = arch.Vision{}
+	}
+	changed.Layers = slices.Clone(m.Layers)
+	for i := range changed.Layers {
+		if a := &changed.Layers[i].Attention; a.Linear != nil && s.StateCache != "" {
+			a.Linear = new(*a.Linear)
+			a.Linear.BF16 = s.StateCache != "float32"
+		}
 	}
 	return &changed
 }

@@ -54,6 +54,7 @@ var samples = map[string]string{
 	"moe-a2a-backend": "deepep tp-size=2", "deepep-mode": "normal" + deepEP, "enable-two-batch-overlap": "true" + deepEP, "ep-num-redundant-experts": "2" + deepEP,
 	"hicache-ratio": "3" + hiCache, "hicache-size": "200" + hiCache, "hicache-write-policy": "write_back" + hiCache,
 	"hicache-storage-backend": "file" + hiCache, "hicache-storage-prefetch-policy": "best_effort hicache-storage-backend=file" + hiCache,
+	"mamba-ssm-cache-dtype": "bfloat16", "mamba-ssm-dtype": "bfloat16",
 	"mamba-radix-cache-strategy": "no_buffer", "mamba-track-interval": "512", "chunked-prefill-size": "2048", "max-prefill-tokens": "32768",
 	"retraction-policy": "priority" + priorities, "schedule-low-priority-values-first": "true" + priorities, "default-priority-value": "2" + priorities,
 	"shortest-prefill-aging-factor": "0.7 schedule-policy=shortest-prefill-first",

@@ -36,6 +36,7 @@ var sglang = &server{
 		{names: "cuda-graph-max-bs-decode cuda-graph-max-bs", kind: integer, key: graphKey},
 		{names: "moe-runner-backend", neutral: "auto"},
 		{names: "kv-cache-dtype", key: "latency.kv_cache_dtype", neutral: "auto"},
+		{names: "mamba-ssm-dtype", key: "latency.mamba_ssm_cache_dtype", values: "float32 float16 bfloat16", neutral: "None"},
 		{names: "context-length", kind: size, key: "engine.max_model_len"},
 		{names: "json-model-override-args", kind: object},
 		{names: "language-model-only", kind: toggle, key: textOnlyKey, neutral: "false"},

@@ -27,6 +27,7 @@ var vllm = &server{
 		{names: "model", key: "latency.model_name"},
 		{names: "quantization -q", key: "latency.weights", neutral: "None"},
 		{names: "kv-cache-dtype", key: "latency.kv_cache_dtype", neutral: "auto"},
+		{names: "mamba-ssm-cache-dtype", key: "latency.mamba_ssm_cache_dtype", values: "float32 float16 bfloat16", neutral: "auto"},
 		{names: "max-model-len", kind: size, key: "engine.max_model_len", neutral: "-1 auto"},
 		{names: "hf-overrides", kind: object},
 		{names: ropeScaling, kind: object},
