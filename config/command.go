@@ -222,30 +222,22 @@ func (s servers) yieldTo(assigned string, inPools bool) {
 	s.resizeHostCache(assigned)
 }
 
-// blameUnreadFlags adds to a lack of memory the flags of the server command that save some on the real
-// server, but that the run does not model.
+// blameUnreadFlags adds to a lack of memory all flags of the server command that the run does not model, since
+// any of them may save memory on the real server.
 func (s servers) blameUnreadFlags(err error) error {
-	if _, short := errors.AsType[*capacity.Shortage](err); !short || s.command == nil {
+	if !lacksMemory(err) || s.command == nil {
 		return err
 	}
-	var hint string
-	for _, name := range slices.Concat(s.command.Unmodelled, s.command.OfImages) {
-		switch {
-		case name == "--quantization" && s.c.Latency.Weights == "":
-			hint += "; this --quantization is not modelled, " + stateWeights
-		case name == "--cpu-offload-gb", name == "--offload-group-size":
-			hint += "; weights in host memory (" + name + ") are not modelled"
-		case name == "--skip-mm-profiling", name == "--mm-processor-kwargs":
-			hint += "; the encoder's memory that " + name + " saves is not modelled"
-		}
-	}
-	if hint == "" {
+	names := sortedSet(slices.Concat(s.command.Unmodelled, s.command.OfImages))
+	if len(names) == 0 {
 		return err
 	}
+	hint := "; the real server may need less, because these flags are not modelled: " + strings.Join(names, ", ")
 	var p setting.Problems
 	for _, e := range setting.All(err) {
-		if _, short := errors.AsType[*capacity.Shortage](e); short {
+		if short, ok := errors.AsType[*capacity.Shortage](e); ok {
 			e.Want += hint
+			short.Text += hint // a search reports only the cause
 		}
 		p.Add(e)
 	}
@@ -326,5 +318,3 @@ func (s servers) countSearched() bool {
 		return strings.HasSuffix(key, ".num_instances") && o.Kind == keys.Searched
 	})
 }
-
-var stateWeights = advice.Declare("latency.weights", "so state its format, as in latency.weights=int4")

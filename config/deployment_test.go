@@ -77,8 +77,10 @@ func TestALackOfMemoryKeepsItsTypeInEveryPool(t *testing.T) {
 
 func TestFlagsWithoutKeysAreNamedWhereTheyDecide(t *testing.T) {
 	for _, c := range []struct{ gpu, command, want string }{
-		{"rtx-4090", "qwen3-32b --cpu-offload-gb 50", "(--cpu-offload-gb) are not modelled"},
+		{"rtx-4090", "qwen3-32b --cpu-offload-gb 50 --novel-flag 3", "not modelled: --cpu-offload-gb, --novel-flag"},
 		{"rtx-4090", "qwen3-32b --quantization bitsandbytes", "latency.weights=int4"},
+		{"h100-sxm", "qwen3-8b --mamba-ssm-cache-dtype float16", "no Mamba states"},
+		{"h100-sxm", "qwen3.5-9b --mamba-ssm-cache-dtype int8", "does not model --mamba-ssm-cache-dtype"},
 		{"t4", "gemma-3-4b", "in float32"},
 		{"t4", "qwen2.5-3b --dtype bfloat16", "does not start with --dtype bfloat16"},
 		{"h100-sxm", "gemma-3-4b --dtype half", "does not start gemma-3-4b"},

@@ -83,7 +83,7 @@ func (c *Config) resolveEngine(d *derivation, stored *engine.Settings, repeated 
 		d.Deployment, err = d.Repeat(*stored)
 	}
 	*e = d.Stated()
-	return err
+	return c.sizeRefused(err)
 }
 
 // chooseModel selects the hardware latency model if the configuration names hardware but no latency

@@ -120,7 +120,7 @@ func (r *fleetReader) apply() error {
 		}
 	}
 	if err := r.gapError(); err != nil {
-		return err
+		return r.sizeGaps(err)
 	}
 	if r.final.namesGPU() && r.final.Latency.ModelName == "" {
 		return r.located(r.fleet.Pools[0].Command().Start(), errors.New("it names no model, or only by a variable: "+nameModel))

@@ -95,7 +95,7 @@ func read(s Sources) (*Config, error) {
 		c.reading.Give("--on-unroutable", "cluster.on_unroutable", s.OnUnroutable)
 	}
 	if err := c.servers().apply(&s); err != nil {
-		return nil, err
+		return nil, c.sizeOtherEngine(err, &s)
 	}
 	c.assignRoles()
 	c.applyArguments(&s)

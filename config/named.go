@@ -8,7 +8,6 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/checkpoint"
-	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
@@ -118,18 +117,6 @@ func (c *Config) checkOwnedGPUs() error {
 func (c *Config) mentionsLayout() bool {
 	layout := []string{tunable.TensorParallel, tunable.DataParallel, "latency.pipeline_parallel_size", countKey, "cluster.buckets", "cluster.prefill", "cluster.scaling"}
 	return slices.ContainsFunc(layout, c.reading.Mentions)
-}
-
-// requireLayout refuses several GPUs if nothing says how they are used. A server's command always does, if only by
-// its defaults. This comes before all other checks of the layout, since the model need not fit one GPU.
-func (c *Config) requireLayout() error {
-	if c.serverText.gpus < 2 || c.mentionsLayout() || c.serverText.command != nil || c.serverText.fleet != nil {
-		return nil
-	}
-	if _, err := c.loader.GPU(c.Latency.GPU); err != nil { // Resolve reports it
-		return nil
-	}
-	return fmt.Errorf("--gpu: %w", &deploy.NoLayoutError{GPUs: c.serverText.gpus})
 }
 
 // askByFlag lets the problem of a missing GPU or model name its flag, if a flag gave the other of the two.

@@ -35,7 +35,7 @@ func (c *Config) With(set ...string) (*Config, error) {
 
 // resolveRead resolves the configuration, and reports its problems with those of reading it.
 func (c *Config) resolveRead() error {
-	if err := c.requireLayout(); err != nil {
+	if err := c.implyLayout(); err != nil {
 		return cmp.Or(c.reading.Err(), err)
 	}
 	err := c.Resolve()

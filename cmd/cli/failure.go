@@ -14,6 +14,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/footprint"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
@@ -53,7 +54,8 @@ func (w *watchedWriter) Write(p []byte) (int, error) {
 
 // failureOf describes the error that has ended a command with an exit code.
 func failureOf(err error, code int) study.Failure {
-	f := study.Failure{Schema: study.FailureSchema, Version: study.Version, ExitCode: code, Message: human.HideKeys(err.Error())}
+	f := study.Failure{Schema: study.FailureSchema, Version: study.Version, ExitCode: code, Message: human.HideKeys(withSize(err).Error())}
+	f.Size = sizeIn(err)
 	f.Problems = problemsOf(err)
 	if f.Problems == nil {
 		f.Problems = []study.Problem{{Text: err.Error()}}
@@ -67,6 +69,22 @@ func failureOf(err error, code int) study.Failure {
 		f.Shortage = shortageOf(short)
 	}
 	return f
+}
+
+// withSize adds a line with the size of the model to an error, if [sizeIn] finds one.
+func withSize(err error) error {
+	if size := sizeIn(err); size != nil {
+		return fmt.Errorf("%w\n%s", err, size.Text)
+	}
+	return err
+}
+
+// sizeIn returns the size of the model whose hardware or checkpoint an error refuses, or nil.
+func sizeIn(err error) *study.ModelSize {
+	if refusal, ok := errors.AsType[*footprint.Refusal](err); ok {
+		return refusal.Size()
+	}
+	return nil
 }
 
 // problemsOf returns the outermost errors inside err that name a key or a flag.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -13,28 +14,28 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 )
 
-// takeGPUCount removes the counts from the GPUs of recommend, and makes them its --max-gpus.
-func takeGPUCount(flags *pflag.FlagSet, gpus []string, most *int) error {
-	owned := 0
+// takeGPUCount removes the counts from the GPUs of recommend, and makes them its --max-gpus. It returns that
+// limit, or 0 if neither flag gives one.
+func takeGPUCount(flags *pflag.FlagSet, gpus []string, most *int) (owned int, err error) {
 	for i, text := range gpus {
 		name, count := deploy.CutCount(text)
 		if i > 0 && count != owned {
-			return invalid.At("--gpu", "%s: want the same count for each GPU, because one limit holds for all; or ask once for each", text)
+			return 0, invalid.At("--gpu", "%s: want the same count for each GPU, because one limit holds for all; or ask once for each", text)
 		}
 		gpus[i] = name
 		owned = count
 	}
 	switch {
-	case owned == 0:
 	case !flags.Changed("max-gpus"):
-		*most = owned
-	case *most > owned:
-		return invalid.At("--max-gpus", "%d: want at most the %d GPUs of --gpu", *most, owned)
+		*most = cmp.Or(owned, *most)
+		return owned, nil
+	case owned > 0 && *most > owned:
+		return 0, invalid.At("--max-gpus", "%d: want at most the %d GPUs of --gpu", *most, owned)
 	}
-	return nil
+	return *most, nil
 }
 
-// offerLayouts completes the refusal of GPUs without a layout by the two obvious commands.
+// offerLayouts completes the refusal of GPUs without a layout by a command for each offer.
 func offerLayouts(err error, args []string) error {
 	open, ok := errors.AsType[*deploy.NoLayoutError](err)
 	if !ok {
@@ -51,5 +52,9 @@ func offerLayouts(err error, args []string) error {
 		}
 		command += " " + servercmd.Quote(arg)
 	}
-	return fmt.Errorf("%w:\n  %s --tp %d\n  %[2]s --instances %[3]d", err, command, open.GPUs)
+	var commands string
+	for _, offer := range open.Offers {
+		commands += "\n  " + command + " " + offer.Flags
+	}
+	return fmt.Errorf("%w:%s", err, commands)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/footprint"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/latency"
@@ -20,6 +21,7 @@ import (
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/latency/roofline"
 	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/setting"
 )
 
 // showFlags are the flags of `reprise latency show`.
@@ -153,12 +155,12 @@ func (f *showFlags) run(cmd *cobra.Command) error {
 	f.deployment.Backend, _, _ = strings.Cut(cmp.Or(f.settings.Engine, "vllm"), "-")
 	f.deployment.Draft.Tokens = int(f.drafts)
 	if err := f.check(cmd.Flags().Changed); err != nil {
-		return byFlag(cmd.Flags(), err)
+		return f.refuse(cmd, err)
 	}
 	loader := new(predict.Loader)
 	setup, err := loader.Setup(f.settings, f.deployment)
 	if err != nil {
-		return byFlag(cmd.Flags(), err)
+		return f.refuse(cmd, err)
 	}
 	m, err := roofline.New(setup)
 	if err != nil {
@@ -191,6 +193,15 @@ func (f *showFlags) run(cmd *cobra.Command) error {
 		return fail(printJSON(w, s))
 	}
 	return fail(f.print(w, &s))
+}
+
+// refuse names the flags at fault. If those are the GPU or the model, the error leads to the model's size.
+func (f *showFlags) refuse(cmd *cobra.Command, err error) error {
+	named := byFlag(cmd.Flags(), err)
+	if !slices.ContainsFunc(setting.All(err), func(e *setting.Error) bool { return e.Field == "gpu" || e.Field == "model_name" }) {
+		return named
+	}
+	return &footprint.Refusal{Cause: named, Question: footprint.Question{Latency: f.settings, GPUs: []string{f.settings.GPU}}}
 }
 
 // passes prices all prompts and decodes as one pass, or separately if --decodes is repeated.

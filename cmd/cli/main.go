@@ -35,7 +35,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		root.SetOut(result)
 	}
 	err := offerLayouts(root.ExecuteContext(context.Background()), args)
-	code := report(err, stderr)
+	code := report(withSize(err), stderr)
 	if err != nil && result != nil && !result.written {
 		_ = printJSON(stdout, failureOf(err, code)) // standard error has told of it
 	}

@@ -32,7 +32,7 @@ func TestScripts(t *testing.T) {
 
 // slowScripts are those that "make test" leaves out. The others still run the main path of each command.
 var slowScripts = []string{
-	"buckets-rules", "classes", "commands", "deciding", "deployment", "fit-requests", "given", "hidden-changes", "lasting", "launch", "like-tasks", "loads", "one-verdict", "policy", "policy-queue",
+	"buckets-rules", "classes", "commands", "deciding", "deployment", "does-it-fit", "fit-requests", "given", "hidden-changes", "lasting", "launch", "like-tasks", "loads", "one-verdict", "policy", "policy-queue",
 	"pools", "rebuilt", "replay-against", "same-work", "screen-rows", "seeds", "servers-own", "sweep", "threads", "users", "verdicts", "vocabulary", "void", "why",
 }
 

@@ -13,16 +13,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/questions/recommend"
+	"github.com/reprise-sim/reprise/internal/questions/smallest"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/studypage"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/tunable"
-	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -34,6 +33,7 @@ type recommendFlags struct {
 	borders    []string
 	modelError string
 	edited     editedFile
+	owned      int // the GPUs that --gpu or --max-gpus count, or 0
 }
 
 func newRecommend() *cobra.Command {
@@ -48,6 +48,7 @@ axis; --also adds one, or allows an opt-in optimization such as FP8; --vary and 
 default axes. An SLO on tpot needs one on ttft or e2e too.
 --scale max finds the most traffic that --max-gpus serve; --users, --concurrency and --rate take max too.
 --frontier needs no SLO: it shows what a token costs on each GPU at each speed for a user.
+With only --model, it gives the size of the model, and the fewest GPUs of each type on which it starts.
 
 The result gives the predicted TTFT and TPOT, the headroom for more traffic, and the fleet that slower
 servers would need. It compares the GPU types and says what else was tried. A large search reports only
@@ -58,11 +59,13 @@ router and pools, and --deployment-out returns the file with the new values.
 the script that starts it as launch.sh, and lets the same command go on after Ctrl-C.
 
 Exit codes: 0 success, 1 a trial failed, 2 bad command line, configuration or trace,
-3 no fleet holds under the load that was asked for, or a condition of --fail-on holds, 130 interrupted.`,
-		Example: `  reprise recommend examples/gateway.csv --model llama-3.1-8b --gpu h100 --price 2.50 --slo 'ttft<=3s,tpot<=60ms'
+3 no fleet holds under the load that was asked for, the model does not fit, or a condition of
+--fail-on holds, 130 interrupted.`,
+		Example: `  reprise recommend --model qwen3-32b
+  reprise recommend examples/gateway.csv --model llama-3.1-8b --gpu h100 --price 2.50 --slo 'ttft<=3s,tpot<=60ms'
   reprise recommend --input 1000 --output 200 --rate 2 --model Qwen/Qwen3-8B --gpu 2xH100 --slo 'ttft<=2s,tpot<=50ms'
   reprise recommend examples/gateway.csv --deployment examples/deployments/kubernetes.yaml --slo 'ttft<=3s,tpot<=60ms' --attain 95%`,
-		RunE: f.run,
+		RunE: func(cmd *cobra.Command, args []string) error { return f.onOwnGPUs(f.run(cmd, args)) },
 	}
 	q, flags := &f.question, cmd.Flags()
 	flags.StringSliceVar(&q.GPUs, "gpu", nil, "`GPUS` to choose from, separated by commas; several need --price; 8xH200 sets --max-gpus")
@@ -94,7 +97,8 @@ const (
 
 func (f *recommendFlags) parse(cmd *cobra.Command) (err error) {
 	q := &f.question
-	if err := takeGPUCount(cmd.Flags(), q.GPUs, &q.MaxGPUs); err != nil {
+	f.owned, err = takeGPUCount(cmd.Flags(), q.GPUs, &q.MaxGPUs)
+	if err != nil {
 		return err
 	}
 	switch {
@@ -109,9 +113,6 @@ func (f *recommendFlags) parse(cmd *cobra.Command) (err error) {
 	}
 	for i := range q.GPUs {
 		q.GPUs[i] = strings.TrimSpace(q.GPUs[i])
-		if _, err := predict.GPU(q.GPUs[i]); err != nil {
-			return invalid.At("--gpu", "%s: %w", q.GPUs[i], err)
-		}
 	}
 	q.AutoBorders = slices.Equal(f.borders, []string{"auto"})
 	for _, text := range f.borders {
@@ -189,13 +190,11 @@ func (f *recommendFlags) run(cmd *cobra.Command, args []string) (err error) {
 	if err := f.edited.check(cmd, &f.runFlags); err != nil {
 		return err
 	}
-	first := firstGPU(slices.Concat(f.question.Axes, f.question.Also))
-	if gpus := f.question.GPUs; gpus != nil {
-		first = []config.Short{{Flag: "--gpu", Set: "latency.gpu=" + strconv.Quote(gpus[0])}}
-	}
-	f.question.Base, err = f.base(cmd, args, first...)
-	if err != nil {
+	if err := f.readBase(cmd, args); err != nil {
 		return err
+	}
+	if !f.question.Frontier && smallest.IsAsked(f.question.Base) {
+		return f.sizeModel(ctx, cmd)
 	}
 	if f.edited.path != "" && f.question.Base.Deployment() == nil {
 		return errors.New("--deployment-out: a script or a log cannot be edited: want a manifest or a compose file as --deployment, or --out for a new launch.sh")

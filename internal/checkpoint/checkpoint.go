@@ -5,6 +5,7 @@ package checkpoint
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -58,6 +59,15 @@ func Matched(name string, m *arch.Model) (spelling string, whole bool) {
 		return "", false
 	}
 	return spelling, whole
+}
+
+// Title returns the name for people of a model that was loaded by a name or a path.
+func Title(name string, m *arch.Model) string {
+	if alias, err := arch.Find(name); err == nil && alias.Name == m.Name { // several checkpoints share a catalogue entry
+		return filepath.Base(name)
+	}
+	spelling, _ := Matched(name, m)
+	return cmp.Or(spelling, m.Name)
 }
 
 // Inferred reports whether a server's model was found by a loose match or by its repository. A --model beside it

@@ -272,9 +272,12 @@ func NodeGPUs(gpu *hardware.GPU) int {
 	return min(usual, gpu.Domain)
 }
 
+// IsNVIDIA reports whether a GPU is of one of NVIDIA's generations.
+func IsNVIDIA(gpu *hardware.GPU) bool { return capabilities[gpu.Generation] > 0 }
+
 // HasCUDAIndices reports whether CUDA_VISIBLE_DEVICES selects GPUs of a type, as it does under CUDA and ROCm.
 func HasCUDAIndices(gpu *hardware.GPU) bool {
-	return capabilities[gpu.Generation] > 0 || strings.HasPrefix(gpu.Generation, "cdna")
+	return IsNVIDIA(gpu) || strings.HasPrefix(gpu.Generation, "cdna")
 }
 
 // TokenBudget returns the setting that limits the tokens of a pass. It is negative for SGLang without
@@ -319,12 +322,7 @@ func (d *Deployment) ModelName() string {
 	if d.Sharded == nil {
 		return ""
 	}
-	name := d.Sharded.Model.Name
-	if alias, err := arch.Find(d.Latency.ModelName); err == nil && alias.Name == name { // several checkpoints share a catalogue entry
-		return path.Base(d.Latency.ModelName)
-	}
-	spelling, _ := checkpoint.Matched(d.Latency.ModelName, d.Sharded.Model)
-	return cmp.Or(spelling, name)
+	return checkpoint.Title(d.Latency.ModelName, d.Sharded.Model)
 }
 
 // Describe names the model, the GPU, the layout and the formats that the user chose. It returns ""

@@ -67,8 +67,29 @@ func number(text string) int {
 }
 
 // NoLayoutError refuses several GPUs of which nothing says how they are used.
-type NoLayoutError struct{ GPUs int }
+type NoLayoutError struct {
+	GPUs   int
+	Offers []Offer
+}
 
 func (e *NoLayoutError) Error() string {
-	return fmt.Sprintf("%d GPUs, but no layout: want --tp %[1]d to shard one model over them, or --instances %[1]d for a replica on each", e.GPUs)
+	var ways []string
+	for _, offer := range e.Offers {
+		ways = append(ways, offer.Flags+" "+offer.Purpose)
+	}
+	return fmt.Sprintf("%d GPUs, but no layout: want %s", e.GPUs, strings.Join(ways, ", or "))
+}
+
+// Offer is a way to use the GPUs with which the server starts.
+type Offer struct{ Flags, Purpose string }
+
+// OfferOf fills some GPUs with instances of a tensor-parallel size.
+func OfferOf(gpus, tp int) Offer {
+	switch tp {
+	case gpus:
+		return Offer{fmt.Sprint("--tp ", tp), "to shard one model over them"}
+	case 1:
+		return Offer{fmt.Sprint("--instances ", gpus), "for a replica on each"}
+	}
+	return Offer{fmt.Sprintf("--tp %d --instances %d", tp, gpus/tp), fmt.Sprintf("to shard each replica over %d of them", tp)}
 }

@@ -117,6 +117,9 @@ func (q *question) failure(x string, r *refusal) (nodes g.Group) {
 		}
 		nodes = append(nodes, q.finding(x, "problem", metrics.Finding{Text: text, Advice: p.Advice}), g.If(hasField, faulty(f.name)))
 	}
+	if r.Size != nil {
+		nodes = append(nodes, paragraph(r.Size.Text+"."))
+	}
 	return append(nodes, g.If(r.Problems == nil, problem(r.Message)))
 }
 

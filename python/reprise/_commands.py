@@ -79,6 +79,19 @@ def _shown(command: str, options: Mapping[str, object]) -> Shown:
     return "at the end" if quiet else "all"
 
 
+def _recommend(line: Sequence[str | Document], folder: Path, shown: Shown) -> CheckFailed | None:
+    """Fills a temporary folder. Only the program can tell whether the inputs hold nothing but a model, and it then refuses --out."""
+    try:
+        return call([*line, "--json", f"--out={folder}"], shown)[1]
+    except InputError as error:
+        if [problem.get("flag") for problem in error.summary.get("problems", [])] != ["--out"]:
+            raise
+    printed, failed = call([*line, "--json"], shown)
+    _session.write(folder / Recommendation.file, printed.encode())
+    _session.write(folder / "results.csv", b"digest\n")  # no trial has run
+    return failed
+
+
 def _store(command: str, kind: type[_Stored], declared: type, inputs: Sequence[Input], out: PathLike | None, options: Mapping[str, object]) -> _Stored:
     if "shard" in options:
         raise InputError("shard: a shard has no results: want the command line for it", 2)
@@ -94,7 +107,11 @@ def _store(command: str, kind: type[_Stored], declared: type, inputs: Sequence[I
         return path_argument(_save(one, folder, made, labels) if isinstance(one, Frame) else one, _INPUT)
 
     try:
-        _, failed = call([command, *map(argument, inputs), *given, f"--out={os.fspath(folder if out is None else out)}"], shown)
+        line = [command, *map(argument, inputs), *given]
+        if kind is Recommendation and out is None:
+            failed = _recommend(line, folder, shown)
+        else:
+            _, failed = call([*line, f"--out={os.fspath(folder if out is None else out)}"], shown)
         result = kind(folder)
     except BaseException as error:
         if out is None:
@@ -126,6 +143,7 @@ def recommend(*inputs: Input, out: PathLike | None = None, **options: Unpack[Rec
     """Finds the cheapest fleet that meets `slo`, as `reprise recommend` does. It raises CheckFailed if none does, or if a finding voids the answer.
 
     With frontier=True it needs no `slo`, and finds what a token costs at each speed.
+    With only a `model`, it finds `model_size` and the `smallest` instance on each GPU type, and raises CheckFailed if the given GPUs are too few.
     """
     return _store("recommend", Recommendation, RecommendOptions, inputs, out, options)
 

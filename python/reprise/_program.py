@@ -1,5 +1,6 @@
 """Runs the program."""
 
+import json
 import os
 import shutil
 import subprocess
@@ -30,6 +31,13 @@ class Error(Exception):
 
 class InputError(Error, ValueError):
     """An option, the configuration or the trace was refused, and nothing has run."""
+
+    _printed = "{}"
+
+    @property
+    def summary(self) -> dict[str, Any]:
+        """What `recommend` prints of the refusal with --json: its "problems", and the "model_size" if only the hardware is at fault."""
+        return dict(json.loads(self._printed))
 
 
 class CheckFailed(Error):
@@ -109,4 +117,7 @@ def call(arguments: Iterable[str | Document], shown: Shown = "at the end") -> tu
     if before:
         message += "\nThe output before that:\n" + "".join(before).rstrip("\n")
     kind = InputError if status == 2 else Error
-    raise kind(message or f"the program ended with status {status}", status)
+    error = kind(message or f"the program ended with status {status}", status)
+    if isinstance(error, InputError) and printed.startswith("{"):
+        error._printed = printed
+    raise error

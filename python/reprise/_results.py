@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeAlias
 from reprise import _session
 from reprise._arguments import PathLike, flags, path_argument
 from reprise._options import ReportOptions
-from reprise._program import FindingWarning, call
+from reprise._program import FindingWarning, InputError, call
 
 if TYPE_CHECKING:
     import pandas
@@ -275,7 +275,25 @@ class Recommendation(Trials):
         """With "max" as scale, users, concurrency or rate, the most traffic that `max_gpus` serve."""
         return self.summary.get("max_load")
 
+    @property
+    def model_size(self) -> dict[str, Any] | None:
+        """If only a model was given, the bytes of its "weights", and of the "kv_cache" for one request of "context" tokens."""
+        return self.summary.get("model_size")
+
+    @property
+    def smallest(self) -> Table:
+        """If only a model was given, the fewest "gpus" of each "gpu" on which it starts, with the "longest_context" and one user's "tokens_per_s"."""
+        return list(self.summary.get("smallest") or [])
+
+    def report(self, html: PathLike, **options: Unpack[ReportOptions]) -> None:
+        """Writes the page of `reprise report`."""
+        if self.model_size:
+            raise InputError("report: a model alone has no page: want a recommendation with traffic and an SLO", 2)
+        super().report(html, **options)
+
     def _describe(self) -> str:
+        if self.model_size:
+            return str(self.model_size["text"])
         if self.frontier and not self.summary["target"]["sla"]:
             return f"a frontier of {len(self.frontier)} runs"
         return str(self.best["system"]) if self.best else "no fleet meets the SLO"

@@ -104,6 +104,21 @@ def test_a_recommendation_or_the_closest_fleet(log):
     assert failed.value.result.summary["closest"]["gpus"] == 2
 
 
+def test_a_model_alone_gets_its_size_and_the_fewest_gpus():
+    answer = reprise.recommend({"latency": {"model_name": "qwen3-32b"}})
+    assert answer.best is None and answer.trials == [] and "65.5 GB" in repr(answer)
+    assert answer.model_size["kv_cache"] == 2**31
+    assert {row["gpu"]: row["gpus"] for row in answer.smallest}["h100-sxm"] == 1
+    with pytest.raises(reprise.CheckFailed) as failed:
+        reprise.recommend(model="qwen3-32b", gpu="2x4090")
+    assert failed.value.result.smallest[0]["quantized"]["fp8"]["gpus"] == 2
+    with pytest.raises(reprise.InputError, match="--out"):
+        reprise.recommend(model="qwen3-32b", out="best")
+    with pytest.raises(reprise.InputError) as refused:
+        reprise.recommend(model="qwen3:32b")
+    assert refused.value.summary["model_size"]["gguf"] == "Q4_K_M"
+
+
 def test_also_takes_axes_as_vary_does(log):
     question = {"set": FIXED, "slo": "ttft<=50ms", "vary": {"seed": [1]}, "max_gpus": 4}
     for also in ({"engine.block_size": [16, 32]}, ["fp8", {"engine.block_size": (16, 32)}]):

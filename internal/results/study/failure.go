@@ -18,6 +18,8 @@ type Failure struct {
 	Message  string    `json:"message"` // as on standard error
 	Problems []Problem `json:"problems"`
 	Shortage *Shortage `json:"shortage,omitempty"`
+	// Size is set if the model is known, and its GPU or its checkpoint is not simulated.
+	Size *ModelSize `json:"model_size,omitempty"`
 }
 
 // Problem is one cause of a failure, with the key and the flag at fault if those are known.

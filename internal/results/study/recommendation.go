@@ -20,6 +20,10 @@ type Recommendation struct {
 	Baseline     *Fleet `json:"baseline"`      // today's fleet
 	Closest      *Fleet `json:"closest"`       // if there is no Best
 
+	// These are the whole answer to a question without traffic, a load or an SLO.
+	Size     *ModelSize `json:"model_size,omitempty"`
+	Smallest []Smallest `json:"smallest,omitempty"`
+
 	Coverage *Coverage `json:"coverage,omitempty"` // nil unless a measured curve covers only some of the fleets
 
 	Router string `json:"router,omitempty"` // the real one that launch.sh starts before Best

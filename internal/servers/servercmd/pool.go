@@ -2,8 +2,6 @@ package servercmd
 
 import (
 	"errors"
-	"fmt"
-	"regexp"
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/servers/script"
@@ -107,9 +105,6 @@ func poolFor(pools *[]Pool, c *Command) *Pool {
 	return p
 }
 
-// otherEngine matches the programs of engines that Reprise does not simulate.
-var otherEngine = regexp.MustCompile(`\b(ollama|llama[-_.](server|cli|cpp)|lmdeploy|mlx_lm|text-(generation|embeddings)-\w+)\b`)
-
 // ParsePools reads a pasted command line or script, which starts one pool, or a prefill and a decode pool.
 // read returns the file that --config names. isRouter sees each call first, and those that it takes are no servers.
 func ParsePools(text string, read func(path string) ([]byte, error), isRouter func(script.Call) bool) ([]Pool, error) {
@@ -126,7 +121,7 @@ func ParsePools(text string, read func(path string) ([]byte, error), isRouter fu
 	case len(pools) == 0 && yamlLine.MatchString(text):
 		return nil, ErrYAML
 	case len(pools) == 0 && otherEngine.MatchString(text):
-		return nil, fmt.Errorf("%s is not covered: want a command of vLLM, SGLang or TensorRT-LLM", otherEngine.FindString(text))
+		return nil, refuseOtherEngine(otherEngine.FindString(text), calls)
 	case len(pools) == 0:
 		return nil, errors.New("it starts no known server: want vllm serve, python -m vllm.entrypoints.openai.api_server, " +
 			"sglang serve, python -m sglang.launch_server or trtllm-serve, in quotes with its arguments; for a script that wraps one of these, write that in its place")

@@ -1,0 +1,64 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/footprint"
+	"github.com/reprise-sim/reprise/internal/servers/servercmd"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/setting"
+)
+
+// withSize lets a refusal lead to the size of the model.
+func (c *Config) withSize(err error) error {
+	return &footprint.Refusal{Cause: err, Question: footprint.Question{
+		Loader: c.loader, Latency: c.Latency, Context: c.Engine.MaxModelLen, GPUs: []string{c.Latency.GPU}, Count: c.serverText.gpus,
+	}}
+}
+
+func namesHardware(key string) bool { return key == tunable.GPU || key == tunable.Model }
+
+func lacksMemory(err error) bool { return errors.As(err, new(*capacity.Shortage)) }
+
+// sizeRefused applies [Config.withSize] to the problems of the GPU and the model. A lack of memory has its own figures.
+func (c *Config) sizeRefused(err error) error {
+	var p setting.Problems
+	for _, e := range setting.All(err) {
+		if namesHardware(e.Field) && !lacksMemory(e) {
+			e.Cause = c.withSize(cmp.Or(e.Cause, errors.New(e.Want)))
+		}
+		p.Add(e)
+	}
+	return cmp.Or(p.Err(), err)
+}
+
+// sizeOtherEngine applies [Config.withSize] if err refuses the command of an engine that is not simulated.
+func (c *Config) sizeOtherEngine(err error, s *Sources) error {
+	other, ok := errors.AsType[*servercmd.OtherEngineError](err)
+	if !ok {
+		return err
+	}
+	c.Latency.ModelName = cmp.Or(other.Model, c.Latency.ModelName)
+	c.Engine.MaxModelLen = cmp.Or(other.Context, c.Engine.MaxModelLen)
+	c.applyArguments(s)
+	return c.withSize(err)
+}
+
+// sizeGaps applies [Config.withSize] if the GPU or the model is among the settings that cannot be read.
+func (r *fleetReader) sizeGaps(err error) error {
+	model, _ := r.c.loader.Model(r.final.Latency.ModelName)
+	t, unreadable := r.fleet.Pools[0].Translate(model)
+	if unreadable != nil || !slices.ContainsFunc(r.gaps, func(g servercmd.Gap) bool { return namesHardware(g.Key) }) {
+		return err
+	}
+	for _, s := range t.Settings {
+		if s.Key != tunable.Model && !r.overridden(s.Key) {
+			r.final.reading.SetAs(keys.Server, r.flag, s.Key+"="+s.Value)
+		}
+	}
+	return r.final.withSize(err)
+}

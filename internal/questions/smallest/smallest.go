@@ -1,0 +1,143 @@
+// Package smallest answers what it takes to run a model at all, when no traffic, load or SLO is given.
+//
+// For each GPU type it finds the fewest GPUs on which the server starts. Every candidate is resolved as the
+// configuration of a simulation, so the package has no rules of its own on memory or speed.
+package smallest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/footprint"
+	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// CommonGPUs are shown if the user names none. They have from 24 to 192 GB.
+var CommonGPUs = []string{"rtx-4090", "rtx-5090", "l40s", "h100-sxm", "h200-sxm", "b200-sxm"}
+
+// The tokens of the request whose speed is stated.
+const prompt, answer = 1000, 200
+
+// HasWork reports whether a configuration gives traffic, a load or an SLO.
+func HasWork(b *config.Base) bool {
+	return slices.ContainsFunc([]string{"trace", "arrival", "limits", "sla"}, b.Mentions)
+}
+
+// IsAsked reports whether a configuration has a model in one pool, and nothing to size a fleet for.
+func IsAsked(b *config.Base) bool { return !HasWork(b) && space.IsRoofline(b) && !space.HasOwnPools(b) }
+
+// SizeOf asks for the size of a configuration's model.
+func SizeOf(b *config.Base) footprint.Question {
+	c := b.Written()
+	return footprint.Question{Loader: b.Loader(), Latency: c.Latency, Context: c.Engine.MaxModelLen}
+}
+
+// Find returns a recommendation without a fleet. owned is the number of GPUs that the user has, or 0.
+func Find(ctx context.Context, b *config.Base, gpus []string, owned int) (*study.Recommendation, error) {
+	r := &study.Recommendation{Schema: study.RecommendationSchema, Version: study.Version, Size: SizeOf(b).Size(), Findings: metrics.Findings{}}
+	r.Search.MaxGPUs = owned
+	b = b.Without("cluster", "metrics")
+	if _, unknown := b.Loader().Model(b.Written().Latency.ModelName); unknown != nil || r.Size == nil {
+		_, err := with(withOneRequest(b, prompt), tunable.GPU, strconv.Quote(gpus[0])).Resolve()
+		if refusal, ok := errors.AsType[*footprint.Refusal](err); ok {
+			refusal.GPUs = []string{b.Written().Latency.GPU} // the user may have named none
+		}
+		return nil, cmp.Or(err, errors.New("--model: not set: want a language model"))
+	}
+	b = withOneRequest(b, r.Size.Context)
+	if b.Written().Engine.MaxModelLen == nil {
+		b = with(b, tunable.Context, r.Size.Context)
+	}
+	for _, gpu := range gpus {
+		if err := addGPU(ctx, r, with(b, tunable.GPU, strconv.Quote(gpu))); err != nil {
+			return nil, err
+		}
+	}
+	return r, nil
+}
+
+// with returns a configuration with a valid value for a key.
+func with(b *config.Base, key string, value any) *config.Base {
+	next, _ := b.With(keys.Assign("recommend", key, fmt.Sprint(value)))
+	return next
+}
+
+// withOneRequest adds the traffic of a single short request that fits a context.
+func withOneRequest(b *config.Base, context int) *config.Base {
+	half := max(1, context/2)
+	b = with(b, "trace", fmt.Sprintf("{input: %d, output: %d, spread: 0}", min(prompt, half), min(answer, half)))
+	return with(with(b, "arrival", "{mode: concurrency, concurrency: 1}"), "limits.requests", 1)
+}
+
+// addGPU adds the row of a configuration's GPU type.
+func addGPU(ctx context.Context, r *study.Recommendation, b *config.Base) error {
+	own, err := fewest(b, r.Size.Weights, r.Search.MaxGPUs)
+	if err != nil {
+		return err
+	}
+	if owned := r.Search.MaxGPUs; b.Fixes(tunable.TensorParallel) && owned > 0 && own.GPUs > owned {
+		return invalid.At("--tp", "the layout %s takes %d GPUs: want at most your %d", own.Layout, own.GPUs, owned)
+	}
+	gpu, _ := b.Loader().GPU(b.Written().Latency.GPU) // fewest has checked it
+	row := study.Smallest{GPU: gpu.Name, Memory: gpu.Memory, Instance: own.Instance, Quantized: map[string]study.Instance{}}
+	for format, weights := range r.Size.Quantized {
+		quantized, err := fewest(with(b, tunable.Weights, format), weights, r.Search.MaxGPUs)
+		if err != nil {
+			quantized.Reason = err.Error()
+		}
+		row.Quantized[format] = quantized.Instance
+	}
+	if own.pool == nil {
+		r.Findings.Add("would_not_start", "No layout starts on %s: %s.", gpu.Name, own.Reason)
+	} else {
+		summary, err := own.simulate(ctx)
+		if err != nil {
+			return err
+		}
+		if summary.Latencies.TPOT.Mean > 0 {
+			row.TokensPerS = 1000 / summary.Latencies.TPOT.Mean
+		}
+		row.Tight = summary.Findings.Has("tight_memory")
+		row.LongestContext = own.longestContext()
+		r.Findings.Join(own.point.Plan().Findings...)
+		r.Findings.Join(doubts(summary, gpu.Name)...)
+	}
+	r.Smallest = append(r.Smallest, row)
+	return nil
+}
+
+// doubts returns the findings of a run that bear on a row's figures. Those on one GPU type become notes.
+func doubts(s *metrics.Summary, gpu string) (found metrics.Findings) {
+	for _, f := range s.Findings {
+		switch f.Code {
+		case "assumed_weights":
+			found.Join(f)
+		case "tight_memory", "unmeasured":
+			f.Text = gpu + ": " + f.Text
+			found.Join(f.AtMost(metrics.Note))
+		}
+	}
+	return found
+}
+
+func (s *server) simulate(ctx context.Context) (*metrics.Summary, error) {
+	simulation, err := config.Prepare(ctx, s.point.Config, config.Options{})
+	if err != nil {
+		return nil, err
+	}
+	result, err := simulation.Run(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return result.Summary, nil
+}

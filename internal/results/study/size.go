@@ -1,0 +1,38 @@
+package study
+
+// ModelSize is the memory that a model needs on any hardware. Sizes are bytes.
+type ModelSize struct {
+	Model   string  `json:"model"`
+	Weights float64 `json:"weights"`
+	// Quantized holds the weights in fp8 and int4, where those formats are smaller than the checkpoint's.
+	Quantized map[string]float64 `json:"quantized_weights,omitempty"`
+	Context   int                `json:"context"`
+	Cache     float64            `json:"kv_cache"` // of one request with Context tokens
+
+	GGUF string `json:"gguf,omitempty"` // the quantization of a GGUF checkpoint, such as Q4_K_M
+	// Speeds holds the output tokens per second of one request to that checkpoint, by the name of the GPU.
+	Speeds map[string]float64 `json:"tokens_per_s,omitempty"`
+
+	Text string `json:"text"` // all of this for people
+}
+
+// Smallest holds the smallest instances of a model on one GPU type.
+type Smallest struct {
+	GPU    string  `json:"gpu"`
+	Memory float64 `json:"memory"` // bytes of one GPU
+
+	Instance
+	LongestContext int     `json:"longest_context,omitempty"`
+	TokensPerS     float64 `json:"tokens_per_s,omitempty"` // of output, for a single user
+	Tight          bool    `json:"tight_memory,omitempty"` // the error of the estimate matters to its KV cache
+	// Quantized has the formats of [ModelSize].Quantized.
+	Quantized map[string]Instance `json:"quantized,omitempty"`
+}
+
+// Instance is the smallest layout with which a server starts. If there is none, only Reason is set.
+type Instance struct {
+	GPUs     int            `json:"gpus,omitempty"`
+	Layout   string         `json:"layout,omitempty"`
+	Settings map[string]int `json:"settings,omitempty"` // the keys of the layout, and engine.max_num_seqs if it had to be lowered
+	Reason   string         `json:"reason,omitempty"`
+}
