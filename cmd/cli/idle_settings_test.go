@@ -53,7 +53,7 @@ func drawQuestion(t *testing.T, r *rand.Rand) (q drawnQuestion) {
 	if r.IntN(4) == 0 {
 		path := filepath.Join(t.TempDir(), "buckets.yaml")
 		expect.NoError(t, os.WriteFile(path, []byte(twoBuckets), 0o600))
-		q.fleet = path + " --set cluster.global_router.mode=" + oneAmong(r, "bucket_score", "least_loaded", "spill")
+		q.fleet = path + " --set cluster.global_router.mode=" + oneAmong(r, "bucket_score --set cluster.global_router.cache_weight=0", "least_loaded", "spill")
 	}
 	job := jsonAnswer(t, "simulate --input 100 --output 4 --arrival burst --limit 60 --gpu", q.gpu, q.server, q.fleet)
 	q.rate = job.Get("request_throughput_rps").Num * (0.5 + 0.7*r.Float64())
