@@ -140,9 +140,14 @@ func (s *memoryScore) add(r *table.Row, p plannedStart) {
 func (s *memoryScore) line(given string) string {
 	text := "| " + given
 	for _, sizes := range [][]float64{s.weights, s.cacheGiB, s.cache, s.smallCache, s.tokens} {
-		text += fmt.Sprintf(" | %.2g / %.2g", fit.Quantile(sizes, 0.5), fit.Quantile(sizes, 0.9))
+		text += fmt.Sprintf(" | %v / %v", twoDigits(fit.Quantile(sizes, 0.5)), twoDigits(fit.Quantile(sizes, 0.9)))
 	}
 	return text + fmt.Sprintf(" | %d of %d | %d of %d |", s.falseStarts, s.failed, s.falseRefusals, s.servers-s.failed)
+}
+
+func twoDigits(v float64) float64 {
+	rounded, _ := strconv.ParseFloat(fmt.Sprintf("%.2g", v), 64) // a number
+	return rounded
 }
 
 // addMemory adds the parts on the memory plan.
@@ -160,7 +165,7 @@ func addMemory(p map[string]string) error {
 	p["HeldStarts"] = fmt.Sprintf("%d starts from %d publishers", held.servers, len(held.publishers))
 	p["UnknownStarts"] = fmt.Sprint(named.unknown + held.unknown)
 	p["Cache"] = fmt.Sprintf("%.0f %%", fit.Quantile(held.cache, 0.5))
-	p["CacheP90"] = fmt.Sprintf("%.0f %%", fit.Quantile(held.cache, 0.9))
+	p["SmallCache"] = fmt.Sprintf("%.0f %%", fit.Quantile(held.smallCache, 0.5))
 	p["FalseStarts"] = fmt.Sprintf("%d of the %d", held.falseStarts, held.failed)
 	return nil
 }
