@@ -104,6 +104,9 @@ func sizeVariants(ctx context.Context, sel *search.Selection, best *search.Outco
 	if slower != nil {
 		y.Slower = search.FleetOf(scope, slower)
 		y.SlowerChanges = search.Changes(slower.Shape, best.Shape)
+		if hasOneRank := slices.Equal(slower.Counts, []int{1}) && slower.Pools()[0].Engine.DPSize == 1; hasOneRank { // nothing is routed
+			delete(y.SlowerChanges, tunable.Router)
+		}
 	}
 	if uncapped != nil {
 		found.Add("sequence_cap", "Your limit of %s for a forward pass decides this answer, because with %d the fleet needs only %s: %s.",
