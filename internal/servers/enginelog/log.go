@@ -40,7 +40,7 @@ type Log struct {
 
 	Engines []*Source // of the servers that it stands for, by name and rank
 	Deaths  []Death   // of any server and start, by name
-	// Mixed is an error if the samples cannot be assigned to servers. The settings hold even then.
+	// Mixed is an error if the samples cannot be assigned to servers, or are in reverse order. The settings hold even then.
 	Mixed error
 }
 

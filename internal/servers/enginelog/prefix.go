@@ -98,3 +98,8 @@ func (from *Source) isMixed() bool {
 	const chance = 3 // times are rounded to seconds
 	return from.early > chance && 3*from.early > from.Samples
 }
+
+var errReversed = errors.New("its newest lines come first: want the oldest first, so reverse it with tac")
+
+// isReversed reports whether time mostly runs backwards. It does so once where the log of another pod follows.
+func (from *Source) isReversed() bool { return from.backward > 1 }

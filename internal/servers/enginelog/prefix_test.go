@@ -65,3 +65,19 @@ func TestLinesThatCannotBeAssignedToServersAreNoticed(t *testing.T) {
 	_, err := Read("a.log", strings.NewReader(numbered), nil)
 	expect.Says(t, "line numbers", err, "a.log: its lines cannot be assigned to servers")
 }
+
+func TestALogWithItsNewestLinesFirstIsNoticed(t *testing.T) {
+	for _, c := range []struct {
+		seconds []int
+		want    error
+	}{
+		{seconds: []int{30, 20, 10}, want: errReversed},
+		{seconds: []int{100, 110, 50, 60, 10, 20}},
+	} {
+		text := ""
+		for _, second := range c.seconds {
+			text += periodic(stamp(second), 1, 1)
+		}
+		expect.Same(t, c.seconds, read(t, text).Mixed, c.want)
+	}
+}

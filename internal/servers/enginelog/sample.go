@@ -23,6 +23,7 @@ type Source struct {
 	gap       float64 // before the last sample
 	disturbed bool    // since then, it has computed a prompt or lost a line
 	early     int     // the samples that came out of turn
+	backward  int     // the samples that are older than the one before, less those that are newer
 	queue     queue
 
 	window           window
@@ -149,6 +150,8 @@ func (r *reader) keep(s Sample, engine string) {
 	from.count(&s)
 	if from.last.Server == nil {
 		server.Sources++
+	} else {
+		from.backward += cmp.Compare(from.last.At, s.At)
 	}
 	from.firstAt = cmp.Or(from.firstAt, s.At)
 	from.last = s

@@ -108,6 +108,9 @@ func (r *reader) end(s *Server, restarted bool) {
 		if from.isMixed() {
 			r.log.Mixed = errMixed
 		}
+		if from.isReversed() {
+			r.log.Mixed = errReversed
+		}
 	}
 }
 
