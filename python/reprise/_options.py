@@ -29,7 +29,7 @@ class SimulateOptions(TypedDict, total=False):
     engine: Annotated[Scalar, "ENGINE"]
     "ENGINE to simulate: vllm, sglang or trtllm (engine.backend)"
     fail_on: Annotated[Option, "CONDITIONS"]
-    "exit with 3 if one of the CONDITIONS holds, such as \"p99_ttft>800ms,attainment<99%\" or the code of a finding"
+    "exit with 3 if one of the CONDITIONS holds, such as \"p99_ttft>800ms,attainment<99%,overload\", where a word is the code of a finding"
     fitted: Annotated[Scalar, "FILE"]
     "take forward-pass times from the FILE that reprise fit wrote (latency.model=fitted, latency.path)"
     format: Annotated[Scalar, "string"]
@@ -160,7 +160,7 @@ class SweepOptions(TypedDict, total=False):
     experts: Annotated[Scalar, "exact|native"]
     "force the recorded experts, or let the model choose: exact|native"
     fail_on: Annotated[Option, "CONDITIONS"]
-    "exit with 3 if one of the CONDITIONS holds, such as \"p99_ttft>800ms,attainment<99%\" or the code of a finding"
+    "exit with 3 if one of the CONDITIONS holds, such as \"p99_ttft>800ms,attainment<99%,overload\", where a word is the code of a finding"
     fail_on_regression: Annotated[Option, "FIGURE=PERCENT"]
     "exit with 3 on a regression above FIGURE=PERCENT, such as p90_ttft=5%, or if the new side does less of the work"
     fitted: Annotated[Scalar, "FILE"]
@@ -379,7 +379,7 @@ class RecommendOptions(TypedDict, total=False):
     engine: Annotated[Scalar, "ENGINE"]
     "ENGINE to simulate: vllm, sglang or trtllm (engine.backend)"
     fail_on: Annotated[Option, "CONDITIONS"]
-    "exit with 3 if one of the CONDITIONS holds, such as \"p99_ttft>800ms,attainment<99%\" or the code of a finding"
+    "exit with 3 if one of the CONDITIONS holds, such as \"p99_ttft>800ms,attainment<99%,overload\", where a word is the code of a finding"
     fitted: Annotated[Scalar, "FILE"]
     "take forward-pass times from the FILE that reprise fit wrote (latency.model=fitted, latency.path)"
     format: Annotated[Scalar, "string"]

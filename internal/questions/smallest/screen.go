@@ -70,7 +70,7 @@ func shortfall(r *study.Recommendation) string {
 	lead := fmt.Sprint(r.Size.Model, " does not fit on ", owned, " × ")
 	switch {
 	case short != nil && len(r.Smallest) == 1:
-		return fmt.Sprint(lead, short[0], ": it needs ", r.Smallest[0].GPUs, ".")
+		return fmt.Sprint(lead, short[0], ". It fits on ", r.Smallest[0].GPUs, ".")
 	case short != nil && !Fits(r):
 		return lead + "any of these GPUs."
 	case short != nil:
