@@ -67,12 +67,12 @@ func TestAPlanIsToldWhereItDiffersFromRealServers(t *testing.T) {
 func TestAGPUFileThatLacksThePeakOfItsGenerationIsNamed(t *testing.T) {
 	for _, c := range [][3]string{{"h100", "fp8", "has no fp8_tflops"}, {"h100", "bf16", ""}, {"a100", "fp8", ""}} {
 		p := named(t, "vllm "+c[0]+" llama-3.1-8b 1", func(p *Pool) { p.Latency.Weights = c[1] })
-		p.GPU = new(*p.GPU)
-		p.GPU.FP8 = 0
 		var found metrics.Findings
 		peakFindings(&p, &found)
 		expect.Says(t, "of the catalogue", textOf(found), "")
 		p.Latency.GPU = "mine.csv"
+		p.GPU = new(*p.GPU)
+		p.GPU.FP8 = 0
 		peakFindings(&p, &found)
 		expect.Says(t, c, textOf(found), c[2])
 	}

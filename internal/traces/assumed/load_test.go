@@ -51,7 +51,7 @@ func TestARateIsRefusedBeyondFiveMillionCallsOrTheLongestTrace(t *testing.T) {
 	}
 }
 
-func TestARateBecomesTimesUnlessSlotsCapIt(t *testing.T) {
+func TestARateBecomesTimesEvenIfSlotsCapIt(t *testing.T) {
 	window := func() *metrics.Window {
 		return &metrics.Window{WarmUp: &metrics.WarmUp{Seconds: new(10.0)}, Seconds: new(40.0)}
 	}
@@ -69,7 +69,8 @@ func TestARateBecomesTimesUnlessSlotsCapIt(t *testing.T) {
 	a := loadOf(func(a *workload.Settings) { slots(a); steady(a) })
 	made, err := chats().Load(a, window(), 1, true)
 	expect.NoError(t, err)
-	expect.Near(t, "conversations a second", *a.Rate, float64(made.Report().Untimed)/50)
+	expect.Near(t, "conversations a second", *a.Rate, float64(made.Report().Tasks)/50)
+	expect.Same(t, "untimed under a cap", made.Report().Untimed, 0)
 }
 
 func TestTheWarmUpAndTheWindowEachHaveTheirShareOfTheStarts(t *testing.T) {
@@ -136,7 +137,7 @@ func TestLongPromptsAreBlamedOnlyIfARunThatKeepsUpMissesItsTTFT(t *testing.T) {
 }
 
 func TestOnlyAnOpenLoopThatFellShortGetsAnExplanation(t *testing.T) {
-	for _, l := range []metrics.Load{{Rate: new(1.0), Level: 0.5, Reached: true}, {Rate: new(1.0)}, {Level: 0.5}, {Rate: new(1.0), Level: 0.5, Concurrency: new(1)}} {
+	for _, l := range []metrics.Load{{Rate: new(1.0), Level: 0.5, Reached: true}, {Rate: new(1.0)}, {Level: 0.5}, {Level: 0.5, Concurrency: new(1)}} {
 		s := &metrics.Summary{Load: &l}
 		ExplainShortfall(s)
 		expect.Same(t, l, len(s.Findings), 0)
