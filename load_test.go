@@ -128,6 +128,7 @@ func TestTheLoadOfTheSummaryIsThatOfTheRequests(t *testing.T) {
 			t.Fatalf("%d tasks are not %v times %v", len(lives), scale, tasks)
 		case peak > *cmp.Or(l.Concurrency, new(math.MaxInt)):
 			t.Fatalf("%d tasks ran at once under a cap of %d", peak, *l.Concurrency)
+		case l.SlotWaitMs > 0 && r.Summary.Queue != nil: // the cap lowers the rate, and the load fails
 		case l.Rate != nil && l.Reached && r.Summary.Saturation.State == nil && float64(len(lives)-1) < 0.75**l.Rate*l.SpanS:
 			t.Fatalf("%d tasks in %v s count as %v a second", len(lives), l.SpanS, *l.Rate)
 		}

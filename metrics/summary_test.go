@@ -25,12 +25,12 @@ type request struct {
 // tallied summarises requests and fails the test on error.
 func tallied(t *testing.T, setup Setup, run Run, requests ...request) *Summary {
 	t.Helper()
-	s, err := tally(setup, run, requests...)
+	s, err := tryTally(setup, run, requests...)
 	must(t, err)
 	return s
 }
 
-func tally(setup Setup, run Run, requests ...request) (*Summary, error) {
+func tryTally(setup Setup, run Run, requests ...request) (*Summary, error) {
 	if setup.Buckets == nil {
 		setup.Buckets = []string{"default"}
 	}
@@ -206,7 +206,7 @@ func TestInconsistentAccountingIsAnError(t *testing.T) {
 		{"instance not listed", Run{Uses: []Use{{Instance: 4}}}, request{status: Failed, reason: TimeCap}, "1 requests were sent to instances, 0 of them"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			_, err := tally(Setup{}, c.run, c.request)
+			_, err := tryTally(Setup{}, c.run, c.request)
 			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%v, want %s", err, c.want)
 			}
@@ -245,7 +245,7 @@ func TestBucketsSumToTheWhole(t *testing.T) {
 }
 
 func FuzzReadSummary(f *testing.F) {
-	s, err := tally(Setup{SLA: bounds(3, 4, 0)}, Run{}, request{tokens: []float64{1, 2, 4}})
+	s, err := tryTally(Setup{SLA: bounds(3, 4, 0)}, Run{}, request{tokens: []float64{1, 2, 4}})
 	must(f, err)
 	text, err := json.Marshal(s)
 	must(f, err)

@@ -222,7 +222,7 @@ func (m *meter) judgeArrivals(l *metrics.Load, s *metrics.Summary) (found metric
 	}
 	if l.Level >= leastLevel {
 		drawn := float64(l.Tasks-1) / l.SpanS
-		if d.Findings() == nil && l.Rate != nil && drawn < leastLevel**l.Rate {
+		if l.Rate != nil && drawn < leastLevel**l.Rate && !queuesForSlots(l, *s) {
 			found.Add("load_not_reached", "The %s are too few to average out, and arrived at only %s per second: %s.",
 				human.Plural(l.Tasks, m.task()), human.Short(drawn), m.advise(m.sustainAdvice(spanMs, 2*spanMs)))
 		}
@@ -236,6 +236,13 @@ func (m *meter) judgeArrivals(l *metrics.Load, s *metrics.Summary) (found metric
 	found.Add("load_not_reached", "The %s started within %s, but one goes on for up to %s, so the measured requests met only %.0f %% of the load that these arrivals build up: %s.",
 		human.Plural(l.Tasks, m.task()), human.Duration(spanMs), human.Duration(buildUpMs), 100*l.Level, m.advise(m.sustainAdvice(spanMs, buildUpMs)))
 	return found
+}
+
+// queuesForSlots reports whether the wait for a slot fails the load, by trying that on a copy of the summary.
+func queuesForSlots(l *metrics.Load, s metrics.Summary) bool {
+	s.Findings = nil
+	s.SetLoad(l)
+	return l.SlotWaitMs > 0 && s.Queue != nil
 }
 
 // sustainAdvice says how to keep arrivals up until their load is steady.
