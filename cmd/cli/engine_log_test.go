@@ -198,7 +198,7 @@ func TestRealLogsGiveTheirSpeed(t *testing.T) {
 			continue
 		}
 		command := "explain --json --gpu " + want.Get("gpu").Str
-		if want.Get("arguments.async_scheduling").Exists() {
+		if strings.HasPrefix(name, "vllm") {
 			command += " --set engine.vllm.async_scheduling=true"
 		}
 		speed := quietly(t, command, filepath.Join(dir, name)).Get("log.speed")
