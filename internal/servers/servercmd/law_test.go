@@ -79,8 +79,16 @@ func flagsOf(engine string, row servercmd.Row) string {
 
 const checkpoint = "Qwen/Qwen3-30B-A3B"
 
+// checkpointFor returns a model on which the flags have an effect, since a report's other values are left out.
+func checkpointFor(flags string) string {
+	if strings.Contains(flags, "mamba-ssm") {
+		return "Qwen/Qwen3.5-9B"
+	}
+	return checkpoint
+}
+
 func commandOf(engine, flags string) string {
-	text := map[string]string{"vllm": "vllm serve ", "sglang": "sglang serve --model-path ", "trtllm": "trtllm-serve "}[engine] + checkpoint
+	text := map[string]string{"vllm": "vllm serve ", "sglang": "sglang serve --model-path ", "trtllm": "trtllm-serve "}[engine] + checkpointFor(flags)
 	for flag := range strings.FieldsSeq(flags) {
 		text += " " + servercmd.Quote("--"+flag)
 	}
@@ -89,7 +97,7 @@ func commandOf(engine, flags string) string {
 
 // pageOf returns the /server_info of a server with some flags.
 func pageOf(engine, flags string) string {
-	arguments := map[string]any{"model": checkpoint}
+	arguments := map[string]any{"model": checkpointFor(flags)}
 	if engine == "sglang" {
 		arguments["tp_size"] = 1
 	}
@@ -180,7 +188,7 @@ func holdLaw(t *testing.T, command, page string) (want []string) {
 	stored := config.Sources{File: filepath.Join(dir, "run", "run.json")}
 	routes := map[string]*config.Base{
 		"a correction":               load(t, config.Sources{}, "latency.model=fitted", "latency.path="+correction),
-		"a correction and its model": load(t, config.Sources{}, "latency.model=fitted", "latency.path="+correction, "latency.model_name=qwen3-30b-a3b"),
+		"a correction and its model": load(t, config.Sources{}, "latency.model=fitted", "latency.path="+correction, "latency.model_name="+pool.Sharded.Model.Name),
 		"run.json":                   load(t, stored),
 		"run.json, derived again":    load(t, stored, "latency.speedup=1"),
 	}
