@@ -24,9 +24,9 @@ FUZZTIME ?= 10s
 TARGETS  ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 MUTANTS  ?= 200
 # The code that turns inputs into figures.
-FOLDERS  ?= internal/questions internal/run internal/deploy internal/traces internal/results/compare internal/results/misses trace/sheet metrics latency cluster kvcache record/internal/graph
+FOLDERS  ?= internal/questions internal/run internal/traces internal/results/compare internal/results/misses trace/sheet metrics latency cluster kvcache record/internal/graph
 COMMIT   := $(shell git describe --always --abbrev=40 --dirty --exclude '*' 2>/dev/null)
-CONCURRENT = . ./cluster/... ./simulate/... ./trace/... ./record/... ./keepalive ./live/... ./rundir/... ./serve/... ./internal/results/compare ./internal/results/runs ./internal/results/telemetry ./internal/questions/trial ./internal/ui
+CONCURRENT = . ./cluster/... ./simulate/... ./trace/... ./record/... ./keepalive ./live/... ./rundir/... ./serve/... ./internal/results/compare ./internal/results/runs ./internal/show/telemetry ./internal/trial ./internal/show/ui
 # Long computations that start no goroutines beyond those of the other tests.
 NOT_RACED = TestStreamingUsesBoundedMemory
 # Most tests of config and of the commands run one simulation. These have servers, signals or parallel work.
@@ -105,7 +105,7 @@ clients:
 	REPRISE_CLIENTS=$${REPRISE_CLIENTS:-$${XDG_CACHE_HOME:-$$HOME/.cache}/reprise/clients} $(GO) test -count=1 -v -timeout 30m -p 1 -run 'CodingAgentsRunUnchanged|FrameworksReplay|MatchesHuggingFace' ./record ./tokenize
 
 report:
-	internal/results/report/check.sh bin/report
+	internal/show/report/check.sh bin/report
 
 conformance:
 	$(GO) test -count=1 ./conformance/...

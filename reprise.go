@@ -1,6 +1,22 @@
-// Package reprise simulates recorded LLM serving workloads. It is the entry point of the library:
-// [Load] a configuration, [ReadTrace] once, and [Simulate] as often and on as many goroutines as you
-// like. Package config has further options, and package live replays on real servers.
+// Package reprise simulates LLM serving clusters, replays recorded workloads on real servers, and plans capacity. This is
+// the map of the module, in which no package imports from a later row:
+//
+//	part                          public packages                                  folders of internal
+//	basics                        token setting sse keepalive config/keys          base text files testkit
+//	                              examples integrations/agent
+//	workloads, hardware, figures  trace arrival tokenize synth workload latency    models traces
+//	                              metrics rundir
+//	facts of runs                                                                  results
+//	SIMULATE                      kvcache engine routing fleet cluster simulate    run
+//	what real servers say                                                          servers
+//	REPLAY                        live record serve
+//	configure                     config explain reprise                           trial
+//	PLAN                          accuracy                                         questions
+//	show                                                                           show
+//	flags                         cmd
+//
+// This package is the entry point of the library: [Load] a configuration, [ReadTrace] once, and [Simulate] as often and
+// on as many goroutines as you like. Package config has further options, and package live replays on real servers.
 package reprise
 
 import (

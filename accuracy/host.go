@@ -5,7 +5,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/pcie"
+	"github.com/reprise-sim/reprise/internal/models/support"
 	"github.com/reprise-sim/reprise/latency/hardware"
 )
 
@@ -14,12 +14,12 @@ import (
 func (c *Case) writeHost() (path string, err error) {
 	gpu, unknown := hardware.Find(c.Hardware)
 	byNVIDIA := c.Origin() == "trtllm" || c.Origin() == "aiconfigurator" || strings.HasPrefix(c.Source, "nvidia-")
-	if unknown != nil || !byNVIDIA || !pcie.Joins(&gpu) {
+	if unknown != nil || !byNVIDIA || !support.JoinedByPCIe(&gpu) {
 		return "", nil
 	}
 	f, err := os.CreateTemp("", "reprise-*.csv")
 	if err != nil {
 		return "", err
 	}
-	return f.Name(), errors.Join(hardware.WriteCSV(f, []hardware.GPU{pcie.AtFullSlot(gpu)}), f.Close())
+	return f.Name(), errors.Join(hardware.WriteCSV(f, []hardware.GPU{support.AtFullSlot(gpu)}), f.Close())
 }

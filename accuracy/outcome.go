@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/reprise-sim/reprise/cluster"
-	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/roofline"

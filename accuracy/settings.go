@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/release"
+	"github.com/reprise-sim/reprise/internal/models/support"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
 )
@@ -121,7 +121,7 @@ func (c *Case) server(s *settings) error {
 			rules = "vllm-0.35" // which allows it for a single rank
 		}
 		s.set("engine.rules", rules)
-		s.set("engine.vllm.async_scheduling", c.Async || !release.IsSerial(c.vllmVersion(), preset.Name))
+		s.set("engine.vllm.async_scheduling", c.Async || !support.IsSerial(c.vllmVersion(), preset.Name))
 	}
 	s.set("engine.backend", backend)
 	if preset.Name != backend {

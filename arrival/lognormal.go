@@ -5,7 +5,7 @@ import (
 
 	"github.com/reprise-sim/reprise/setting"
 
-	"github.com/reprise-sim/reprise/internal/elementary"
+	"github.com/reprise-sim/reprise/internal/base/elementary"
 )
 
 func init() {

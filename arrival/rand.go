@@ -6,7 +6,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/reprise-sim/reprise/internal/elementary"
+	"github.com/reprise-sim/reprise/internal/base/elementary"
 )
 
 // Rand is a SplitMix64 generator, with period 2^64. It is not safe for concurrent use.

@@ -1,6 +1,6 @@
 package arrival
 
-import "github.com/reprise-sim/reprise/internal/elementary"
+import "github.com/reprise-sim/reprise/internal/base/elementary"
 
 // Softmax picks index i with a probability proportional to e^logits[i], given a uniform
 // number u in [0, 1). Logits are at most 0, and one is 0; they are overwritten. The

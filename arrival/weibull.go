@@ -1,6 +1,6 @@
 package arrival
 
-import "github.com/reprise-sim/reprise/internal/elementary"
+import "github.com/reprise-sim/reprise/internal/base/elementary"
 
 // Weibull draws from the Weibull distribution with a shape above 0 and scale 1.
 func (r *Rand) Weibull(shape float64) float64 {

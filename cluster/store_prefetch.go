@@ -5,7 +5,7 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster/internal/fetch"
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/tier"
+	"github.com/reprise-sim/reprise/internal/base/tier"
 	"github.com/reprise-sim/reprise/kvcache"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"

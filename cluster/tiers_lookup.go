@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/cluster/internal/fetch"
-	"github.com/reprise-sim/reprise/internal/tier"
+	"github.com/reprise-sim/reprise/internal/base/tier"
 	"github.com/reprise-sim/reprise/kvcache"
 )
 

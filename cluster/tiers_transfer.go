@@ -2,7 +2,7 @@ package cluster
 
 import (
 	"github.com/reprise-sim/reprise/cluster/internal/fetch"
-	"github.com/reprise-sim/reprise/internal/tier"
+	"github.com/reprise-sim/reprise/internal/base/tier"
 	"github.com/reprise-sim/reprise/kvcache"
 )
 

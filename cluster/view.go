@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/tier"
+	"github.com/reprise-sim/reprise/internal/base/tier"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/token"
 )

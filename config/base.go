@@ -8,11 +8,11 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/files/input"
-	"github.com/reprise-sim/reprise/internal/release"
+	"github.com/reprise-sim/reprise/internal/models/support"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/trace"
 )
@@ -160,7 +160,7 @@ func (b *Base) Leaves() []keys.Leaf {
 	return slices.DeleteFunc(b.c.reading.Leaves(), func(l keys.Leaf) bool {
 		unset, known := keys.Lookup(new(Defaults()), l.Path)
 		replacesFlag := slices.ContainsFunc(b.c.serverText.Overridden, func(key string) bool { return keys.Within(key, l.Path) })
-		replacesVersion := l.Path == deploy.AsyncKey && (release.IsSerial(b.c.serverText.Version, "") || release.IsSerial("", b.c.Latency.Engine))
+		replacesVersion := l.Path == deploy.AsyncKey && (support.IsSerial(b.c.serverText.Version, "") || support.IsSerial("", b.c.Latency.Engine))
 		if b.c.earlier == nil || !known || replacesFlag || replacesVersion || slices.Contains(derivable, l.Path) || b.c.isHostRate(l.Path) {
 			return false
 		}

@@ -7,9 +7,9 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 )
 
 func TestAFactorOfOneKeepsEveryFlagOfTheServer(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/parameter"
-	"github.com/reprise-sim/reprise/internal/policy"
+	"github.com/reprise-sim/reprise/internal/base/parameter"
+	"github.com/reprise-sim/reprise/internal/run/policy"
 	"github.com/reprise-sim/reprise/internal/servers/traffic"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/latency"

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/metrics"
 )

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/checkpoint"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/models/checkpoint"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/routing"
 )
 

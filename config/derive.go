@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
 )

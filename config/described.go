@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/deploy"
-	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
-	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -212,7 +212,7 @@ func (c *Config) sourceLines() (lines []string) {
 		if d := c.pools()[0].deployment(); d.CacheOrigin() != "" && d.ObservedCache().Source == name {
 			text += "; KV cache as " + d.CacheOrigin()
 		}
-		lines = append(lines, textfile.Printable("from "+name+": "+text))
+		lines = append(lines, human.Printable("from "+name+": "+text))
 	}
 	return lines
 }

@@ -9,9 +9,9 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/fleet"
-	"github.com/reprise-sim/reprise/internal/checkpoint"
+	"github.com/reprise-sim/reprise/internal/base/parameter"
 	"github.com/reprise-sim/reprise/internal/files/input"
-	"github.com/reprise-sim/reprise/internal/parameter"
+	"github.com/reprise-sim/reprise/internal/models/checkpoint"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/metrics"

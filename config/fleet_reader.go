@@ -8,15 +8,15 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/deploy"
-	"github.com/reprise-sim/reprise/internal/half"
-	"github.com/reprise-sim/reprise/internal/policy"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/models/support"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
+	"github.com/reprise-sim/reprise/internal/run/policy"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -236,11 +236,11 @@ func (r *fleetReader) checkDtype(command *servercmd.Command, model *arch.Model) 
 	}
 	switch dtype := command.Value("dtype"); dtype {
 	case "bfloat16":
-		if gpu, err := r.c.loader.GPU(r.final.Latency.GPU); err == nil && half.OnlyFloat16(&gpu) {
+		if gpu, err := r.c.loader.GPU(r.final.Latency.GPU); err == nil && support.OnlyFloat16(&gpu) {
 			r.note("", "vLLM does not start with --dtype bfloat16 on %s, which lacks that format, so the run assumes --dtype auto: leave the flag out.", gpu.Name)
 		}
 	case "half", "float16":
-		if model != nil && half.Overflows(model) {
+		if model != nil && support.OverflowsFloat16(model) {
 			r.note("", "vLLM does not start %s with --dtype %s, in which it overflows, so the run assumes --dtype auto: leave the flag out.", model.Name, dtype)
 		}
 	}

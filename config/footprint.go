@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/footprint"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/run/footprint"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/setting"
 )

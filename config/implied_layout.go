@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/deploy"
-	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 )
 
 // implyLayout deals with several GPUs of which nothing says how they are used. A server's command always does, if

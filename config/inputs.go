@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/checkpoint"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/hub"
+	"github.com/reprise-sim/reprise/internal/models/checkpoint"
+	"github.com/reprise-sim/reprise/internal/models/hub"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/predict"

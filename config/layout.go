@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/predict"
 )

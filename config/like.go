@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/trace"
 )
 

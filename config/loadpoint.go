@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"

@@ -3,8 +3,8 @@ package config
 import (
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/questions/measured"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/metrics"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/parameter"
 	"github.com/reprise-sim/reprise/internal/files/input"
-	"github.com/reprise-sim/reprise/internal/parameter"
 	"github.com/reprise-sim/reprise/internal/servers/traffic"
 	"github.com/reprise-sim/reprise/latency"
 )

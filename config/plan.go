@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/fleet"
-	"github.com/reprise-sim/reprise/internal/parameter"
+	"github.com/reprise-sim/reprise/internal/base/parameter"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/run/output"
 	"github.com/reprise-sim/reprise/metrics"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/fleet"
-	"github.com/reprise-sim/reprise/internal/parameter"
-	"github.com/reprise-sim/reprise/internal/policy"
+	"github.com/reprise-sim/reprise/internal/base/parameter"
+	"github.com/reprise-sim/reprise/internal/run/policy"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/rundir"

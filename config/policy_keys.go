@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/fleet"
-	"github.com/reprise-sim/reprise/internal/parameter"
+	"github.com/reprise-sim/reprise/internal/base/parameter"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/setting"
 )

@@ -11,9 +11,9 @@ import (
 
 	"github.com/reprise-sim/reprise/fleet"
 	"github.com/reprise-sim/reprise/internal/files/input"
-	"github.com/reprise-sim/reprise/internal/questions/trial"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
+	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/setting"

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 )
 
 // derivable lists the keys that Resolve fills in unless the user sets them. Beyond these, a pool's

@@ -6,51 +6,95 @@ import (
 	"os"
 	"path"
 	"regexp"
-	"strconv"
+	"slices"
 	"strings"
 	"testing"
 )
 
 const module = "github.com/reprise-sim/reprise/"
 
-// place is a package's layer and group.
-type place struct {
-	layer int
-	group string
+// publicOrder is finer than the map. A public package imports only those of earlier lines, so that a scheduler, for
+// example, knows no workload, and a replay no recorder.
+var publicOrder = [][]string{
+	{"token", "setting", "sse", "keepalive", "examples", "integrations/agent"},
+	{"config/keys", "trace", "arrival", "tokenize", "kvcache", "latency", "metrics"},
+	{"workload", "synth", "engine", "fleet", "rundir"},
+	{"routing"},
+	{"cluster"},
+	{"simulate"},
+	{"live", "record", "serve"},
+	{"config", "explain"},
+	{"reprise.go", "accuracy"},
+	{"cmd"},
 }
 
-// layers reads the place of each package from the table in architecture.md.
-func layers(t *testing.T) map[string]place {
-	layers := map[string]place{}
-	for _, row := range regexp.MustCompile(`(?m)^\| (\d+) \| .+? \| (.+) \|`).FindAllStringSubmatch(page(t, "architecture.md"), -1) {
-		layer, _ := strconv.Atoi(row[1])
-		for group := range strings.SplitSeq(strings.ReplaceAll(row[2], "`", ""), "; ") {
-			for name := range strings.SplitSeq(group, ", ") {
-				layers[name] = place{layer, group}
-				if _, err := os.Stat("../" + name); err != nil {
-					t.Errorf("architecture.md: %v", err)
-				}
+// checksAndExamples may import anything, and nothing in the map imports them.
+var checksAndExamples = []string{"bench", "conformance", "docs", "e2e", "examples/policies"}
+
+// place is where a folder stands in the map.
+type place struct {
+	name       string
+	row        int
+	isInternal bool
+	rank       int // among the folders of internal, or else in publicOrder
+}
+
+// mayImport reports whether the packages at p may import those at another place.
+func (p place) mayImport(other place) bool {
+	if p == other || slices.Contains(checksAndExamples, p.name) {
+		return true
+	}
+	areOfOneKind := p.isInternal == other.isInternal
+	return other.row <= p.row && (!areOfOneKind || other.rank < p.rank)
+}
+
+// readMap returns the places of the first table in architecture.md, in its order.
+func readMap(t *testing.T) []place {
+	var places []place
+	table := regexp.MustCompile(`(?m)(^\|.*\n)+`).FindString(page(t, "architecture.md"))
+	names := func(cell string) []string { return strings.Fields(strings.NewReplacer("`", "", ",", "").Replace(cell)) }
+	for row, line := range slices.Collect(strings.Lines(table))[2:] {
+		cells := strings.Split(line, "|")
+		for _, name := range names(cells[2]) {
+			rank := slices.IndexFunc(publicOrder, func(peers []string) bool { return slices.Contains(peers, name) })
+			if rank < 0 {
+				t.Errorf("publicOrder lacks %s", name)
 			}
+			places = append(places, place{name: name, row: row, rank: rank})
+		}
+		for _, name := range names(cells[3]) {
+			places = append(places, place{name: "internal/" + name, row: row, isInternal: true, rank: len(places)})
 		}
 	}
-	return layers
+	return places
 }
 
-// A package imports only from its own group and lower layers. Tests may import anything.
-func TestImportsGoToLowerLayers(t *testing.T) {
-	layers := layers(t)
-	listed := func(name string) string {
-		for _, ok := layers[name]; !ok && name != "."; _, ok = layers[name] {
-			name = path.Dir(name)
+// Tests may import anything.
+func TestImportsFollowTheMap(t *testing.T) {
+	places := map[string]place{}
+	for _, p := range readMap(t) {
+		places[p.name] = p
+		if _, err := os.Stat("../" + p.name); err != nil {
+			t.Errorf("architecture.md: %v", err)
 		}
-		return name
+	}
+	for _, name := range checksAndExamples {
+		places[name] = place{name: name, row: len(places)}
+	}
+	find := func(name string) place {
+		for ; name != "."; name = path.Dir(name) {
+			if p, ok := places[name]; ok {
+				return p
+			}
+		}
+		return places["reprise.go"]
 	}
 	for _, name := range repository(t) {
 		if path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || strings.Contains(name, "testdata/") {
 			continue
 		}
-		from := listed(name)
-		if from == "." {
+		from := find(name)
+		if from.name == "reprise.go" && path.Dir(name) != "." {
 			t.Errorf("architecture.md does not list the package of %s", name)
 			continue
 		}
@@ -59,10 +103,23 @@ func TestImportsGoToLowerLayers(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, i := range file.Imports {
-			imported, ours := strings.CutPrefix(strings.Trim(i.Path.Value, `"`), module)
-			if to := listed(imported); ours && layers[to] != layers[from] && layers[to].layer >= layers[from].layer {
-				t.Errorf("%s in layer %d imports %s in layer %d", name, layers[from].layer, imported, layers[to].layer)
+			imported, isOurs := strings.CutPrefix(strings.Trim(i.Path.Value, `"`)+"/", module)
+			if to := find(path.Clean(imported)); isOurs && !from.mayImport(to) {
+				t.Errorf("%s imports %s, but %s does not come before %s", name, imported, to.name, from.name)
 			}
+		}
+	}
+}
+
+func TestTheRootPackageShowsTheMap(t *testing.T) {
+	file, err := parser.ParseFile(token.NewFileSet(), "../reprise.go", nil, parser.PackageClauseOnly|parser.ParseComments)
+	if err != nil {
+		t.Fatal(err)
+	}
+	words := strings.Fields(file.Doc.Text())
+	for _, p := range readMap(t) {
+		if name := strings.TrimSuffix(strings.TrimPrefix(p.name, "internal/"), ".go"); !slices.Contains(words, name) {
+			t.Errorf("the comment of reprise.go lacks %s", name)
 		}
 	}
 }

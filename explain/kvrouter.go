@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/routing"
 )
@@ -34,7 +34,7 @@ func hasCosts(d *routing.Decision) bool {
 func queueing(b *page, d *routing.Decision) {
 	queue := "the router's queue"
 	if d.Class != "" {
-		queue += " of class " + textfile.Printable(d.Class)
+		queue += " of class " + human.Printable(d.Class)
 	}
 	switch q := d.Queue; {
 	case d.ChosenInstance == nil && d.LocalReason != nil:

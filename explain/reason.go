@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/routing"
 )
 
@@ -127,7 +127,7 @@ func why[C any](reasons map[string]reason[C], mode, name string) reason[C] {
 	case name == routing.Program:
 		return reason[C]{words: "it was the program's choice"}
 	default:
-		return reason[C]{words: `the program says "` + textfile.Printable(name) + `"`}
+		return reason[C]{words: `the program says "` + human.Printable(name) + `"`}
 	}
 	if r, ok := reasons[name]; ok {
 		return r

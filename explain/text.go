@@ -8,11 +8,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/base/tier"
 	"github.com/reprise-sim/reprise/internal/results/misses"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
-	"github.com/reprise-sim/reprise/internal/tier"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )
@@ -30,9 +29,9 @@ func (s *Story) WriteText(w io.Writer) error {
 // arrival describes the request and its arrival.
 func (s *Story) arrival(b *page) {
 	d := &s.Decision
-	say(b, "Request %s arrived at %s ms with %s%s.", textfile.Printable(d.RequestID), exact(d.TimeMs), human.Plural(d.InputLength, "prompt token"), s.inBlocks())
+	say(b, "Request %s arrived at %s ms with %s%s.", human.Printable(d.RequestID), exact(d.TimeMs), human.Plural(d.InputLength, "prompt token"), s.inBlocks())
 	if d.SessionID != "" && d.SessionID != d.RequestID {
-		say(b, "It belongs to session %s.", textfile.Printable(d.SessionID))
+		say(b, "It belongs to session %s.", human.Printable(d.SessionID))
 	}
 }
 

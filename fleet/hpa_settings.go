@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/reprise-sim/reprise/internal/optional"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/setting"
 )
 

@@ -10,7 +10,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/parameter"
+	"github.com/reprise-sim/reprise/internal/base/parameter"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/setting"
 )

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/table"
-	"github.com/reprise-sim/reprise/internal/optional"
 	"github.com/reprise-sim/reprise/setting"
 )
 

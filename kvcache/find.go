@@ -1,6 +1,6 @@
 package kvcache
 
-import "github.com/reprise-sim/reprise/internal/tier"
+import "github.com/reprise-sim/reprise/internal/base/tier"
 
 // Tier is a level of the KV cache.
 type Tier = tier.Tier

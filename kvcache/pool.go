@@ -3,7 +3,7 @@ package kvcache
 import (
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
 // Pool is a fixed number of KV blocks, like vLLM's BlockPool. Each is free, active (referenced) or

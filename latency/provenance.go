@@ -1,6 +1,6 @@
 package latency
 
-import "github.com/reprise-sim/reprise/internal/lists"
+import "github.com/reprise-sim/reprise/internal/base/lists"
 
 // Provenance is the origin of a price or part of a price.
 type Provenance uint8

@@ -10,7 +10,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/policy"
+	"github.com/reprise-sim/reprise/internal/run/policy"
 	"github.com/reprise-sim/reprise/live/probe"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/rundir"

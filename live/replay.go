@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/reprise-sim/reprise/internal/policy"
+	"github.com/reprise-sim/reprise/internal/run/policy"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/live/probe"

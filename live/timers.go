@@ -3,7 +3,7 @@ package live
 import (
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/minheap"
+	"github.com/reprise-sim/reprise/internal/base/minheap"
 )
 
 // timerQueue is the event loop's heap of timers. The driver keeps its own deadlines.

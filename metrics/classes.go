@@ -7,7 +7,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 )
@@ -23,7 +22,7 @@ type ClassSummary struct {
 }
 
 // ClassName formats the name of a class for people.
-func ClassName(name string) string { return cmp.Or(textfile.Printable(name), "(no class)") }
+func ClassName(name string) string { return cmp.Or(human.Printable(name), "(no class)") }
 
 // MarshalJSON implements [json.Marshaler].
 func (c *ClassSummary) MarshalJSON() ([]byte, error) { return writeFields(c.fields()) }

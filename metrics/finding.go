@@ -7,8 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
@@ -164,14 +163,14 @@ func (f Findings) Closing(width int, source string) []string {
 	}
 	var gists []string
 	for _, code := range notes.Codes() {
-		gists = append(gists, human.Join(" ", findingKinds[code].gist, "("+textfile.EscapeControls(code)+")"))
+		gists = append(gists, human.Join(" ", findingKinds[code].gist, "("+human.EscapeControls(code)+")"))
 	}
 	return append(lines, human.Hang(label, strings.Join(gists, "; ")+"; "+source+" explains", min(width, TableWidth))...)
 }
 
 func (f Findings) paragraphs(mark string, width int) (lines []string) {
 	for _, one := range f {
-		lines = append(lines, human.Hang(mark, textfile.EscapeControls(one.Text+" ["+one.Code+"]"), min(width, TableWidth))...)
+		lines = append(lines, human.Hang(mark, human.EscapeControls(one.Text+" ["+one.Code+"]"), min(width, TableWidth))...)
 	}
 	return lines
 }

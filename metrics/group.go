@@ -3,7 +3,7 @@ package metrics
 import (
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/tier"
+	"github.com/reprise-sim/reprise/internal/base/tier"
 	"github.com/reprise-sim/reprise/metrics/column"
 )
 

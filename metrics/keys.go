@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/tier"
+	"github.com/reprise-sim/reprise/internal/base/tier"
 )
 
 // MarshalJSON writes the keys of summary.json, always in the same order.

@@ -5,20 +5,23 @@ import (
 	"math"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/optional"
-	"github.com/reprise-sim/reprise/internal/servers/tally"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // A stretch of arrivals is overloaded if most of its requests or prompt tokens wait long for a scheduler:
 // the queue stands, where that of a burst drains.
 const (
-	stretchMs  = 10_000
-	longWaitMs = tally.LongWaitMs
+	stretchMs = 10_000
 	// A client sees no admission, and its wait for the first token includes the prefill.
 	longTTFTMs = 10_000
-	// Periods of overload count if they delay this many requests, and 1 % of all.
-	leastDelayed = tally.LeastDelayed
+)
+
+// Periods of overload count, in a run and in an engine's log, if they delay LeastDelayed requests and 1 % of all by over
+// LongWaitMs.
+const (
+	LongWaitMs   = 2_000
+	LeastDelayed = 20
 )
 
 // period is a time of arrivals.
@@ -95,7 +98,7 @@ func (r *Row) waitMs() (ms float64, long bool) {
 		ms = until(h.DecodeAdmitMs) - h.HeldMs
 	}
 	ms += r.AdmitMs - r.ArrivalMs
-	return ms, ms > longWaitMs
+	return ms, ms > LongWaitMs
 }
 
 func (o *overload) endStretch() {
@@ -108,7 +111,7 @@ func (o *overload) endStretch() {
 }
 
 func (o *overload) endPeriod() {
-	if o.open.delayed >= leastDelayed {
+	if o.open.delayed >= LeastDelayed {
 		o.periods, o.delayed = o.periods+1, o.delayed+o.open.delayed
 		if o.open.delayed > o.worst.delayed {
 			o.worst = o.open
@@ -120,7 +123,7 @@ func (o *overload) endPeriod() {
 // countsAmong reports whether the periods delay enough of so many requests.
 func (o *overload) countsAmong(requests int64) bool {
 	delayed := o.delayed
-	if o.open.delayed >= leastDelayed {
+	if o.open.delayed >= LeastDelayed {
 		delayed += o.open.delayed
 	}
 	return delayed > 0 && 100*delayed >= requests

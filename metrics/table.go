@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 )
@@ -48,7 +47,7 @@ func (v view) write(w io.Writer, more [][2]string, notesIn string) error {
 		closing = nil
 	}
 	blocks := [][]string{
-		slices.Concat(s.Findings.Opening(width), human.Wrap(textfile.EscapeControls(sentence), width), labelled(append(attainments, v.setup()...), width)),
+		slices.Concat(s.Findings.Opening(width), human.Wrap(human.EscapeControls(sentence), width), labelled(append(attainments, v.setup()...), width)),
 		v.latencyTable(width), classTable(s, width), bucketLatencies(s, width), v.bucketShares(width), poolTable(s, width),
 		rows, closing,
 	}
@@ -134,7 +133,7 @@ func (v view) latencyTable(width int) []string {
 // labelled renders lines of a label and a text. A row without a text is left out.
 func labelled(facts [][2]string, width int) (lines []string) {
 	for _, f := range facts {
-		lines = append(lines, human.Hang(fmt.Sprintf("%-12s  ", f[0]), textfile.EscapeControls(f[1]), width)...)
+		lines = append(lines, human.Hang(fmt.Sprintf("%-12s  ", f[0]), human.EscapeControls(f[1]), width)...)
 	}
 	return lines
 }

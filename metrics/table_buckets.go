@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/tier"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
-	"github.com/reprise-sim/reprise/internal/tier"
 )
 
 // bucketLatencies renders a row for each of several buckets, and one for the requests that reached none.

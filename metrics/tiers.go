@@ -3,7 +3,7 @@ package metrics
 import (
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/tier"
+	"github.com/reprise-sim/reprise/internal/base/tier"
 )
 
 // StorageSummary describes the shared stores of a bucket, all together.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/optional"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 )
 
 // Decision is one routing decision with all its inputs: a line of routing_log.jsonl. Pointers are

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/arrival"
-	"github.com/reprise-sim/reprise/internal/parameter"
+	"github.com/reprise-sim/reprise/internal/base/parameter"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/setting"
 )

@@ -1,6 +1,6 @@
 package rundir
 
-import "github.com/reprise-sim/reprise/internal/tier"
+import "github.com/reprise-sim/reprise/internal/base/tier"
 
 // RequestParts is where a simulated request spent its time in the engine, in ms. The values
 // are NaN unless the request completed.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/tier"
+	"github.com/reprise-sim/reprise/internal/base/tier"
 	"github.com/reprise-sim/reprise/metrics"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/optional"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/simulate"
 	"github.com/reprise-sim/reprise/token"

@@ -1,6 +1,6 @@
 package serve
 
-import "github.com/reprise-sim/reprise/internal/optional"
+import "github.com/reprise-sim/reprise/internal/base/optional"
 
 // usage counts the tokens of a call.
 type usage struct {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/policy"
+	"github.com/reprise-sim/reprise/internal/run/policy"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/trace"

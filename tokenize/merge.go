@@ -1,6 +1,6 @@
 package tokenize
 
-import "github.com/reprise-sim/reprise/internal/minheap"
+import "github.com/reprise-sim/reprise/internal/base/minheap"
 
 // pair is two adjacent tokens.
 type pair [2]uint32

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // Fault describes an error in one row.
@@ -22,7 +22,7 @@ func (f *Fault) Error() string {
 	if field == "" {
 		field = "row"
 	}
-	return fmt.Sprintf("%s:%d: %s: found %s, expected %s", f.File, f.Line, textfile.Printable(field), textfile.Printable(f.Value), f.Want)
+	return fmt.Sprintf("%s:%d: %s: found %s, expected %s", f.File, f.Line, human.Printable(field), human.Printable(f.Value), f.Want)
 }
 
 // asFault converts err to a Fault, located at p unless it already has a location.

@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/ui"
+	"github.com/reprise-sim/reprise/internal/show/ui"
 )
 
 var (

@@ -13,9 +13,9 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/show/ui"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
-	"github.com/reprise-sim/reprise/internal/ui"
 )
 
 // fixedServer has 20 sequences and passes of 0.5 s. A request of 3 output tokens holds its sequence for 4 passes, since

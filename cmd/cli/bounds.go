@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/reprise-sim/reprise/internal/text/bound"
+	"github.com/reprise-sim/reprise/internal/results/gate"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -24,10 +24,10 @@ func addSLO(cmd *cobra.Command, sla **metrics.SLA) {
 	cmd.Flags().Func("slo", "latency `SLO` for goodput, such as \"ttft<=800ms,tpot<=40ms\", \"batch:e2e<=10m\" for one class, or \"makespan<=20m\" and \"slowdown<=1.5\" for the time of whole tasks", func(list string) (err error) {
 		class := ""
 		for target := range strings.SplitSeq(list, ",") {
-			named, rest := bound.CutClass(target)
+			named, rest := gate.CutClass(target)
 			class = cmp.Or(named, class)
 			byClass[class] = append(byClass[class], rest)
-			if bound.NamesITL(rest) {
+			if gate.NamesITL(rest) {
 				_ = cmd.Flags().SetAnnotation("slo", itlAnnotation, []string{strings.TrimSpace(target)}) // the flag exists
 			}
 		}
@@ -51,7 +51,7 @@ func sloFindings(flags *pflag.FlagSet) (found metrics.Findings) {
 func slaOf(byClass map[string][]string) (*metrics.SLA, error) {
 	sla := &metrics.SLA{}
 	for _, class := range slices.Sorted(maps.Keys(byClass)) {
-		targets, err := bound.ParseSLO(strings.Join(byClass[class], ","))
+		targets, err := gate.ParseSLO(strings.Join(byClass[class], ","))
 		if err != nil {
 			return nil, err
 		}
@@ -72,12 +72,12 @@ func slaOf(byClass map[string][]string) (*metrics.SLA, error) {
 }
 
 // failOn holds the conditions of --fail-on.
-type failOn []bound.Condition
+type failOn []gate.Condition
 
 func (f *failOn) add(cmd *cobra.Command) {
 	defer beginGroup(cmd, resultGroup)()
 	cmd.Flags().Func("fail-on", "exit with 3 if one of the `CONDITIONS` holds, such as \"p99_ttft>800ms,attainment<99%,overload\", where a word is the code of a finding", func(list string) error {
-		conditions, err := bound.ParseConditions(list)
+		conditions, err := gate.ParseConditions(list)
 		for _, c := range conditions {
 			if _, known := metrics.WeightOf(c.Code()); c.Code() != "" && !known {
 				return fmt.Errorf("%q: want the code of a finding, such as overload, or a comparison such as \"p99_ttft>800ms\"", c.Code())
@@ -112,7 +112,7 @@ func (f failOn) check(s *metrics.Summary) error {
 
 // checkJSON is check for a summary.json.
 func (f failOn) checkJSON(summary []byte) (err error) {
-	for _, held := range bound.Check(f, summary) {
+	for _, held := range gate.Check(f, summary) {
 		err = errors.Join(err, fmt.Errorf("--fail-on %w", held))
 	}
 	if err != nil {

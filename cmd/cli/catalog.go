@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/hardware"

@@ -13,12 +13,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/checkpoint"
 	"github.com/reprise-sim/reprise/internal/files/table"
-	"github.com/reprise-sim/reprise/internal/hub"
+	"github.com/reprise-sim/reprise/internal/models/checkpoint"
+	"github.com/reprise-sim/reprise/internal/models/hub"
+	"github.com/reprise-sim/reprise/internal/models/modelname"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/internal/text/modelname"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/precision"
 	"github.com/reprise-sim/reprise/latency/predict"

@@ -14,12 +14,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/questions/logruns"
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/results/page"
-	reports "github.com/reprise-sim/reprise/internal/results/report"
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	reports "github.com/reprise-sim/reprise/internal/show/report"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // verdictFlags are the flags that compare and report share.
@@ -217,9 +217,9 @@ func (f *compareFlags) compare(cmd *cobra.Command, paths [][]string, o compare.O
 	}
 	for _, r := range results {
 		if f.strict && r.Interrupted != nil {
-			return fmt.Errorf("--strict: %s was interrupted: complete it with replay --resume", textfile.Printable(r.Interrupted[0]))
+			return fmt.Errorf("--strict: %s was interrupted: complete it with replay --resume", human.Printable(r.Interrupted[0]))
 		}
-		differs := "work differs: " + textfile.Printable(reports.Differences(r.Work...))
+		differs := "work differs: " + human.Printable(reports.Differences(r.Work...))
 		if !r.SameWork && f.strict {
 			return errors.New("--strict: " + differs)
 		} else if !r.SameWork && f.csv {

@@ -10,10 +10,10 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
-	"github.com/reprise-sim/reprise/internal/questions/measured"
-	"github.com/reprise-sim/reprise/internal/questions/verdict"
+	"github.com/reprise-sim/reprise/internal/questions/health"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )
@@ -63,15 +63,15 @@ func (f *explainFlags) explainEngineLog(cmd *cobra.Command, args []string) error
 	}
 	ctx, stop := untilInterrupt(cmd)
 	defer stop()
-	health, err := verdict.OfEngineLog(ctx, base, log)
+	verdict, err := health.OfEngineLog(ctx, base, log)
 	if ctx.Err() != nil {
 		return errInterrupted
 	}
 	if err != nil {
 		return err
 	}
-	health.Findings.Join(unused...)
-	return f.print(cmd, health)
+	verdict.Findings.Join(unused...)
+	return f.print(cmd, verdict)
 }
 
 func (f *fitFlags) runEngineLog(cmd *cobra.Command, args []string) error {
@@ -95,5 +95,5 @@ func (f *fitFlags) runEngineLog(cmd *cobra.Command, args []string) error {
 	table := page.Table{Head: page.Cells("of "+human.Plural(speed.Samples, "logging interval"), "measured", "predicted before")}
 	table.Add(page.Cells(speed.Name(), human.Duration(speed.TPOTMs), human.Duration(speed.TPOTMs/speed.Factor))...)
 	table.Note = "An engine's log has no TTFT, so the predicted TTFT stays as uncertain as before."
-	return f.conclude(cmd, o, table, verdict.LogTable(log, server), f.howToUse(o), closingTable(o))
+	return f.conclude(cmd, o, table, health.LogTable(log, server), f.howToUse(o), closingTable(o))
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/questions/diagnose"
+	"github.com/reprise-sim/reprise/internal/questions/health"
 	"github.com/reprise-sim/reprise/internal/questions/logruns"
-	"github.com/reprise-sim/reprise/internal/questions/verdict"
 )
 
 // explainSpeed holds a measurement against the described servers. flag is one of those that describe them.
@@ -30,7 +30,7 @@ func (f *explainFlags) explainSpeed(cmd *cobra.Command, args []string, flag stri
 	}
 	ctx, stop := untilInterrupt(cmd)
 	defer stop()
-	x, err := verdict.OfSpeed(ctx, base, paths, pace, f.options)
+	x, err := health.OfSpeed(ctx, base, paths, pace, f.options)
 	if ctx.Err() != nil {
 		return errInterrupted
 	}
@@ -45,7 +45,7 @@ func (f *explainFlags) explainSpeed(cmd *cobra.Command, args []string, flag stri
 func (f *explainFlags) explainLog(ctx context.Context, cmd *cobra.Command, path string) error {
 	logs := logruns.Set{Tool: tool()}
 	defer logs.Close()
-	x, err := verdict.OfLog(&logs, path, f.options, func(dir string, o diagnose.Options) (*diagnose.Diagnosis, error) {
+	x, err := health.OfLog(&logs, path, f.options, func(dir string, o diagnose.Options) (*diagnose.Diagnosis, error) {
 		d, err := diagnoseRun(ctx, cmd, dir, o, f.quiet)
 		if err == nil {
 			d.Findings.Join(sloFindings(cmd.Flags())...)

@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
-	"github.com/reprise-sim/reprise/internal/questions/measured"
 	"github.com/reprise-sim/reprise/internal/results/page"
-	"github.com/reprise-sim/reprise/internal/terms"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/latency/fit"
 )

@@ -14,11 +14,11 @@ import (
 
 	"github.com/reprise-sim/reprise/arrival"
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/deploy"
-	"github.com/reprise-sim/reprise/internal/policy"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
+	"github.com/reprise-sim/reprise/internal/run/policy"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 

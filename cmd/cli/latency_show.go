@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/deploy"
-	"github.com/reprise-sim/reprise/internal/footprint"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
+	"github.com/reprise-sim/reprise/internal/run/footprint"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/latency"

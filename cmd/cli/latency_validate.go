@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/accuracy"
-	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 )
 
@@ -185,13 +185,13 @@ func printCompared(w io.Writer, list []comparedValue) error {
 	var text strings.Builder
 	for i, v := range list {
 		if i == 0 || v.Line != list[i-1].Line {
-			fmt.Fprintf(&text, "line %d: %s\n", v.Line, textfile.EscapeControls(strings.Join(v.Settings, ", ")))
+			fmt.Fprintf(&text, "line %d: %s\n", v.Line, human.EscapeControls(strings.Join(v.Settings, ", ")))
 		}
 		result := "left out: " + v.LeftOut
 		if v.LeftOut == "" {
 			result = fmt.Sprintf("predicted %.5g (%+.1f %%)", v.Predicted, 100*(v.Predicted/v.Measured-1))
 		}
-		fmt.Fprintln(&text, " ", textfile.EscapeControls(fmt.Sprintf("%s: measured %.5g %s, %s", v.Metric, v.Measured, v.Unit, result)))
+		fmt.Fprintln(&text, " ", human.EscapeControls(fmt.Sprintf("%s: measured %.5g %s, %s", v.Metric, v.Measured, v.Unit, result)))
 	}
 	_, err := io.WriteString(w, text.String())
 	return err

@@ -7,7 +7,7 @@ import (
 	"runtime/metrics"
 	"time"
 
-	"github.com/reprise-sim/reprise/internal/memory"
+	"github.com/reprise-sim/reprise/internal/base/memory"
 )
 
 // Of the memory that there is, the collector keeps the heap below one share, and live data may take another.

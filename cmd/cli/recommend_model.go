@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/footprint"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/smallest"
+	"github.com/reprise-sim/reprise/internal/run/footprint"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 	"github.com/reprise-sim/reprise/internal/text/screen"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/record"
 )
@@ -61,7 +60,7 @@ func (f *playFlags) run(cmd *cobra.Command, path string) error {
 	if f.quiet {
 		remarks = io.Discard
 	}
-	p.Pauses, p.Log = f.pauses, func(line string) { remark(cmd.ErrOrStderr(), textfile.Printable(line)) }
+	p.Pauses, p.Log = f.pauses, func(line string) { remark(cmd.ErrOrStderr(), human.Printable(line)) }
 	p.Tolerant = f.tolerant
 	ctx, stop := signal.NotifyContext(cmd.Context(), stopSignals()...)
 	defer stop()
@@ -78,7 +77,7 @@ func (f *playFlags) run(cmd *cobra.Command, path string) error {
 	answers, played, missed := p.Counts()
 	remark(remarks, fmt.Sprintf("%d of %s played", played, human.Plural(answers, "response")))
 	if first := p.FirstUnplayed(); first != "" {
-		remark(cmd.ErrOrStderr(), fmt.Sprintf("%s not played; the first is call %s", human.Plural(answers-played, "recorded call"), textfile.Printable(first)))
+		remark(cmd.ErrOrStderr(), fmt.Sprintf("%s not played; the first is call %s", human.Plural(answers-played, "recorded call"), human.Printable(first)))
 	}
 	if n := p.Tolerated(); n > 0 {
 		remark(cmd.ErrOrStderr(), human.Plural(n, "request")+" differed from the recording")

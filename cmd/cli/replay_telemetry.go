@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/results/telemetry"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
+	"github.com/reprise-sim/reprise/internal/show/telemetry"
 	"github.com/reprise-sim/reprise/live"
 )
 

@@ -16,11 +16,11 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/logruns"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/parquet"
-	reports "github.com/reprise-sim/reprise/internal/results/report"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/results/studypage"
 	"github.com/reprise-sim/reprise/internal/results/timeline"
+	reports "github.com/reprise-sim/reprise/internal/show/report"
+	"github.com/reprise-sim/reprise/internal/show/studypage"
 	"github.com/reprise-sim/reprise/rundir"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/internal/questions/diagnose"
-	reports "github.com/reprise-sim/reprise/internal/results/report"
+	reports "github.com/reprise-sim/reprise/internal/show/report"
 )
 
 // reportedCalls is the size of a run up to which its page tries changes, each of which costs a simulation.

@@ -17,7 +17,7 @@ import (
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/checkpoint"
+	"github.com/reprise-sim/reprise/internal/models/checkpoint"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/serve"

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/metrics"
@@ -214,7 +213,7 @@ func printJSON(w io.Writer, v any) error {
 // remark prints diagnostics with control characters escaped and keys in URLs hidden.
 func remark(w io.Writer, lines ...string) {
 	for _, line := range lines {
-		fmt.Fprintf(w, "reprise: %s\n", textfile.EscapeControls(human.HideKeys(line)))
+		fmt.Fprintf(w, "reprise: %s\n", human.EscapeControls(human.HideKeys(line)))
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/results/page"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/results/studypage"
+	"github.com/reprise-sim/reprise/internal/show/studypage"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 )

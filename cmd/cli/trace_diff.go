@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/servers/traffic"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
@@ -64,7 +63,7 @@ func printDifference(w io.Writer, d *transform.Difference, a, b string) {
 func printSome[T any](w io.Writer, items []T, line func(T) string) {
 	const most = 20
 	for _, item := range items[:min(most, len(items))] {
-		fmt.Fprintln(w, textfile.Printable(line(item)))
+		fmt.Fprintln(w, human.Printable(line(item)))
 	}
 	if len(items) > most {
 		fmt.Fprintf(w, "  and %d more\n", len(items)-most)

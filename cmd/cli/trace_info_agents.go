@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/trace/stats"
@@ -21,7 +20,7 @@ func printAgents(w screen.Writer, s *stats.Stats) {
 		{"ms of critical path", a.CriticalPath}, {"ms of serial time", a.Serial},
 	}
 	for _, name := range sortedKeys(a.Tools) {
-		rows = append(rows, distributionRow{"ms of tool " + textfile.Printable(cmp.Or(name, "(unnamed)")), a.Tools[name]})
+		rows = append(rows, distributionRow{"ms of tool " + human.Printable(cmp.Or(name, "(unnamed)")), a.Tools[name]})
 	}
 	printDistributions(w, rows)
 	if a.UntimedCalls > 0 {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/reprise-sim/reprise/internal/ui"
+	"github.com/reprise-sim/reprise/internal/show/ui"
 )
 
 func newUI() *cobra.Command {

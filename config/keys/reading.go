@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/setting"
 )
 

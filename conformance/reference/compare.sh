@@ -89,7 +89,7 @@ decisions() {
 # readers: tests them on the new scenarios, and their marks on the engines' sources.
 readers() {
 	[ ! -d "$folder/loggers" ] || REPRISE_LOGGERS=$folder/loggers REPRISE_ENGINES=$folder/engines go test -count=1 -run 'TestLoggers|TestMarks' \
-		../../internal/servers/{traffic,enginelog} ../../internal/questions/verdict
+		../../internal/servers/{traffic,enginelog} ../../internal/questions/health
 }
 
 rm -rf "$cases" "$folder/loggers" "$folder/engines"

@@ -3,7 +3,7 @@ package paged
 import (
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/minheap"
+	"github.com/reprise-sim/reprise/internal/base/minheap"
 )
 
 // queue holds the waiting requests in admission order.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/optional"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/kvcache"
 	"github.com/reprise-sim/reprise/setting"
 )

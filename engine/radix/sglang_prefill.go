@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/optional"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 )
 
 // admission is a prefill batch under construction, with its budgets (SGLang's PrefillAdder). Pages are

@@ -1,8 +1,8 @@
 package run
 
 import (
-	"github.com/reprise-sim/reprise/internal/checkpoint"
-	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
+	"github.com/reprise-sim/reprise/internal/models/checkpoint"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"

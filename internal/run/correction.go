@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/terms"
+	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/latency/fit"

@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/fleet"
-	"github.com/reprise-sim/reprise/internal/memory"
+	"github.com/reprise-sim/reprise/internal/base/memory"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/metrics"

@@ -3,7 +3,7 @@ package run
 import (
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/optional"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"

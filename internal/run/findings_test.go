@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 	"github.com/reprise-sim/reprise/engine/radix"
 	"github.com/reprise-sim/reprise/fleet"
-	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/precision"

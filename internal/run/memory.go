@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"github.com/reprise-sim/reprise/fleet"
-	"github.com/reprise-sim/reprise/internal/memory"
+	"github.com/reprise-sim/reprise/internal/base/memory"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/trace"

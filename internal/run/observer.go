@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/cluster"
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/run/output"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"

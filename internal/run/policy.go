@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/fleet"
-	"github.com/reprise-sim/reprise/internal/policy"
+	"github.com/reprise-sim/reprise/internal/run/policy"
 	"github.com/reprise-sim/reprise/routing"
 	"github.com/reprise-sim/reprise/setting"
 )

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/policy"
+	"github.com/reprise-sim/reprise/internal/run/policy"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"

@@ -5,7 +5,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/metrics"

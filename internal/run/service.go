@@ -9,9 +9,9 @@ import (
 
 	"github.com/reprise-sim/reprise/cluster"
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/memory"
-	"github.com/reprise-sim/reprise/internal/policy"
+	"github.com/reprise-sim/reprise/internal/base/memory"
 	"github.com/reprise-sim/reprise/internal/run/output"
+	"github.com/reprise-sim/reprise/internal/run/policy"
 	"github.com/reprise-sim/reprise/internal/traces/moe"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/cluster"
-	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/traces/assumed"
 	"github.com/reprise-sim/reprise/metrics"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/hub"
+	"github.com/reprise-sim/reprise/internal/models/hub"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 

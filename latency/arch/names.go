@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/reprise-sim/reprise/internal/hub"
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/models/hub"
+	"github.com/reprise-sim/reprise/internal/models/modelname"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
-	"github.com/reprise-sim/reprise/internal/text/modelname"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 

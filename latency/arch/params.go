@@ -3,7 +3,7 @@ package arch
 import (
 	"cmp"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/latency/precision"
 )
 

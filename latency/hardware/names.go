@@ -10,8 +10,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/files/table"
-	"github.com/reprise-sim/reprise/internal/lists"
 	"github.com/reprise-sim/reprise/internal/text/invalid"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
-	"github.com/reprise-sim/reprise/internal/pcie"
+	"github.com/reprise-sim/reprise/internal/models/support"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/precision"
 	"github.com/reprise-sim/reprise/latency/work"
@@ -107,7 +107,7 @@ func readMessages(file string, text []byte) ([]messageRow, error) {
 		}
 		method, _ := work.FindExchange(r.Text("kernel"))
 		rows = append(rows, messageRow{
-			class: readClass(r), method: method, gpu: pcie.AtFullSlot(gpu), custom: r.Text("kernel") == "custom", ranks: r.Int("ranks"),
+			class: readClass(r), method: method, gpu: support.AtFullSlot(gpu), custom: r.Text("kernel") == "custom", ranks: r.Int("ranks"),
 			law: Message{LaunchMs: r.Number("launch_us") / 1e3, Efficiency: fraction(r, "efficiency"), Source: r.Text("source")},
 		})
 	}
@@ -332,8 +332,8 @@ func (t *Tables) Collective(o *work.Op, g *hardware.GPU, custom bool) (Message, 
 	for n := best.ranks; n < ranks && o.Method == work.Gather; n *= 2 {
 		law.LaunchMs *= 1.5 // the growth from 4 to 8 ranks
 	}
-	if pcie.Joins(g) && o.Method == work.Gather {
-		law.Efficiency = pcie.Share
+	if support.JoinedByPCIe(g) && o.Method == work.Gather {
+		law.Efficiency = support.PCIeShare
 	}
 	passesCPUs := g.Link <= g.Host && g.Domain <= 2*socketGPUs
 	if crossesSockets := passesCPUs && ranks > socketGPUs; crossesSockets && class == work.AllReduce {
@@ -352,8 +352,8 @@ const socketGPUs, socketStepMs = 4, 0.0035
 // linkDistance returns the ratio between the link bandwidths of g and the row's GPU. It is 0 if both are PCIe,
 // and for g's own row of another link.
 func (r *messageRow) linkDistance(g *hardware.GPU) float64 {
-	overPCIe := pcie.Joins(g)
-	if overPCIe && pcie.Joins(&r.gpu) || !overPCIe && r.gpu.Name == g.Name {
+	overPCIe := support.JoinedByPCIe(g)
+	if overPCIe && support.JoinedByPCIe(&r.gpu) || !overPCIe && r.gpu.Name == g.Name {
 		return 0
 	}
 	return max(r.gpu.Link/g.Link, g.Link/r.gpu.Link)

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/models/modelname"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/text/modelname"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/capacity"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/deepep"
+	"github.com/reprise-sim/reprise/internal/models/support"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
@@ -70,7 +70,7 @@ func chooseExchange(w *work.Deployment, s latency.Settings, d latency.Deployment
 		// Before Hopper it works only within a node, as its README says.
 		beforeHopper := slices.Contains([]string{"volta", "turing", "ampere", "ada"}, g.Generation)
 		w.Exchange = serverExchange(w, d, g)
-		if w.Exchange == work.Gather && n > nodeGPUs && !beforeHopper && deepep.Takes(w.Model, d.Backend) {
+		if w.Exchange == work.Gather && n > nodeGPUs && !beforeHopper && support.FitsDeepEP(w.Model, d.Backend) {
 			w.Exchange = work.DeepEP
 		}
 	}

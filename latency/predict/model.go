@@ -12,11 +12,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/checkpoint"
 	"github.com/reprise-sim/reprise/internal/files/input"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/hub"
-	"github.com/reprise-sim/reprise/internal/text/modelname"
+	"github.com/reprise-sim/reprise/internal/models/checkpoint"
+	"github.com/reprise-sim/reprise/internal/models/hub"
+	"github.com/reprise-sim/reprise/internal/models/modelname"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 

@@ -3,7 +3,7 @@ package predict
 import (
 	"cmp"
 
-	"github.com/reprise-sim/reprise/internal/release"
+	"github.com/reprise-sim/reprise/internal/models/support"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/capacity"
 	"github.com/reprise-sim/reprise/latency/hardware"
@@ -25,7 +25,7 @@ func (v *server) reserve(m *capacity.Settings, s latency.Settings, d latency.Dep
 	m.Scheme = v.scheme
 	m.MarginBytes = v.margin(g)
 	isVLLM := v.backend == "vllm"
-	version := cmp.Or(release.VLLM(d.Version, s.Engine), release.VLLM("", v.rules))
+	version := cmp.Or(support.VLLMVersion(d.Version, s.Engine), support.VLLMVersion("", v.rules))
 	eager := s.GraphTokens != nil && *s.GraphTokens == 0 || s.Engine == "vllm-eager"
 	takesImages := w.Model.Vision.Hidden > 0 // its embedding runs outside the compiled graph
 	m.Fused = isVLLM && version >= fusesSince

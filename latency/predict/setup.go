@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/checkpoint"
 	"github.com/reprise-sim/reprise/internal/files/input"
-	"github.com/reprise-sim/reprise/internal/half"
+	"github.com/reprise-sim/reprise/internal/models/checkpoint"
+	"github.com/reprise-sim/reprise/internal/models/support"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
@@ -72,7 +72,7 @@ func (l *Loader) Deployment(s latency.Settings, d latency.Deployment) (*work.Dep
 	if err != nil {
 		return nil, settingError("kv_cache_dtype", s.KVCache, err)
 	}
-	if half.Unusable(d.Backend, m, &gpu) {
+	if support.NeedsFloat32(d.Backend, m, &gpu) {
 		widen(&spread)
 	}
 	spread.Routing = routings[s.Routing]

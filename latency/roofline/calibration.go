@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/latency/arch"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/precision"

@@ -1,6 +1,6 @@
 package roofline
 
-import "github.com/reprise-sim/reprise/internal/lists"
+import "github.com/reprise-sim/reprise/internal/base/lists"
 
 // Group is a part of a pass with its own calibration factor.
 type Group uint8

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
-	"github.com/reprise-sim/reprise/internal/servers/usage"
+	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace/experts"
 )

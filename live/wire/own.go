@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/optional"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
-	"github.com/reprise-sim/reprise/internal/servers/usage"
+	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/metrics"
 )
 

@@ -1,6 +1,6 @@
 package wire
 
-import "github.com/reprise-sim/reprise/internal/servers/usage"
+import "github.com/reprise-sim/reprise/internal/traces/usage"
 
 // Usage holds the token counts that a server reports.
 type Usage struct {

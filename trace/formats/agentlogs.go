@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/readers/agentlog"
@@ -56,7 +55,7 @@ func openAgentFolders(inputs []*trace.Input, given []string, o Options) (trace.T
 		if slices.Contains(given, in.Path()) || isAgentLog(in) || !isSideFile(in) {
 			kept = append(kept, in)
 		} else {
-			skipped = append(skipped, textfile.Printable(filepath.Base(in.Path())))
+			skipped = append(skipped, human.Printable(filepath.Base(in.Path())))
 		}
 	}
 	if len(skipped) == 0 {

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
@@ -79,7 +78,7 @@ func outside(skipped []string) string {
 	if skipped == nil {
 		return ""
 	}
-	return " outside hidden folders such as " + textfile.Printable(filepath.Base(skipped[0]))
+	return " outside hidden folders such as " + human.Printable(filepath.Base(skipped[0]))
 }
 
 // noteFolders notes the folders that were skipped, and the models in the names of folders. A request
@@ -87,7 +86,7 @@ func outside(skipped []string) string {
 func noteFolders(t trace.Trace, skipped []string) {
 	r := t.Report()
 	if skipped != nil {
-		note := fmt.Sprintf("%s skipped, such as %s", human.Plural(len(skipped), "hidden or temporary folder"), textfile.Printable(filepath.Base(skipped[0])))
+		note := fmt.Sprintf("%s skipped, such as %s", human.Plural(len(skipped), "hidden or temporary folder"), human.Printable(filepath.Base(skipped[0])))
 		r.AddNote(trace.Note{Text: note, Minor: true})
 	}
 	if r.Summary != "" {

@@ -5,10 +5,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/servers/usage"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
@@ -177,7 +176,7 @@ func (c *census) describeEvidence(report *trace.Report) {
 		}
 		whose := "the log"
 		if name != "" {
-			whose = "the model " + textfile.Printable(name)
+			whose = "the model " + human.Printable(name)
 		}
 		if !e.Sure() {
 			lesser = nil

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
-	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/servers/usage"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/mooncaketable"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
@@ -287,7 +287,7 @@ func (c *columns) rank(r role, column int) int {
 
 func (c *columns) has(r role) bool    { return len(c.fits[r]) > 0 }
 func (c *columns) at(r role) int      { return c.fits[r][0] }
-func (c *columns) name(r role) string { return textfile.Printable(c.Names[c.at(r)]) }
+func (c *columns) name(r role) string { return human.Printable(c.Names[c.at(r)]) }
 
 // list formats the column names for a message.
 func (c *columns) list() string {
@@ -355,6 +355,6 @@ func (f *file) noteChoices(report *trace.Report) {
 		if rivals := role(r) == arrival && f.origins[fits[0]] == f.origins[fits[1]]; f.exporter == general && (rivals || f.disputed[r]) {
 			lesser = nil
 		}
-		addNote(report, lesser, fmt.Sprintf("%s come from column %s, not from %s", what[r], f.name(role(r)), textfile.Printable(f.Names[fits[1]])))
+		addNote(report, lesser, fmt.Sprintf("%s come from column %s, not from %s", what[r], f.name(role(r)), human.Printable(f.Names[fits[1]])))
 	}
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/servers/usage"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
@@ -236,7 +236,7 @@ func (r *reader) largest(f *file, what role) string {
 		return n
 	}
 	column := slices.MaxFunc(slices.Concat(f.fits[what][:1], f.parts[what], others[what]), func(a, b int) int { return cmp.Compare(size(a), size(b)) })
-	return textfile.Printable(f.Names[column])
+	return human.Printable(f.Names[column])
 }
 
 // findThousands gives a table that shows no decimal mark one way to write numbers. The mark in a count such as
@@ -278,5 +278,5 @@ func (r *reader) tokens(f *file, column int, at trace.Place) (int32, error) {
 	if mark := strings.LastIndexAny(text, ".,"); mark > 0 && mark == len(text)-4 {
 		want += ", without a thousands separator"
 	}
-	return 0, at.Fault(textfile.Printable(f.Names[column]), quote(text), want)
+	return 0, at.Fault(human.Printable(f.Names[column]), quote(text), want)
 }

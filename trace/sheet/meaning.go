@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -145,7 +145,7 @@ func (c *columns) uses(m meaning, o *Options) bool {
 }
 
 func (c *columns) says(m meaning) bool     { return len(c.means[m]) > 0 }
-func (c *columns) nameOf(m meaning) string { return textfile.Printable(c.Names[c.means[m][0]]) }
+func (c *columns) nameOf(m meaning) string { return human.Printable(c.Names[c.means[m][0]]) }
 
 // textOf returns the first cell of a meaning that is not empty.
 func (c *columns) textOf(m meaning, cells []string) string {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -381,7 +382,7 @@ func (f *file) noteMeasures(report *trace.Report) {
 		if !m.has(what) {
 			continue
 		}
-		name := textfile.Printable(f.Names[m.columns[what][0]])
+		name := human.Printable(f.Names[m.columns[what][0]])
 		if slices.Contains(m.guessed, what) {
 			name += fmt.Sprintf(" (without a unit: read as %s)", m.units[what].words[0])
 		}

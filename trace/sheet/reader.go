@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/servers/usage"
+	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"

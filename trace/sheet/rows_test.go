@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/servers/usage"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
+	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/tracetest"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
-	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
 )
@@ -141,7 +141,7 @@ func (f *file) noteDoubts(report *trace.Report) {
 	for _, one := range slices.Concat(f.ownFields, f.fields) {
 		if one.broken > 0 && (one.hasWanted || one.brokenCounts) && !f.options.Plain {
 			at := trace.Place{File: f.header.File, Line: one.broken}
-			addNote(report, nil, fmt.Sprintf("%v: %s is no whole JSON object, so what it says of such rows may be lost", at, textfile.Printable(one.name)))
+			addNote(report, nil, fmt.Sprintf("%v: %s is no whole JSON object, so what it says of such rows may be lost", at, human.Printable(one.name)))
 		}
 	}
 }

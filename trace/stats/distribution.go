@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
 // Distribution summarises one or more values. Percentile p of n sorted values is the value at index

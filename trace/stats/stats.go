@@ -5,7 +5,7 @@ import (
 	"io"
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/minheap"
+	"github.com/reprise-sim/reprise/internal/base/minheap"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 )

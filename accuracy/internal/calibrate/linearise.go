@@ -3,7 +3,7 @@ package main
 import (
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/linear"
+	"github.com/reprise-sim/reprise/internal/base/linear"
 )
 
 // slopes holds the derivatives of a residual with respect to ln(factor) of each group in a cell.

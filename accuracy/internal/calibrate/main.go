@@ -17,12 +17,12 @@ import (
 
 	"github.com/reprise-sim/reprise/accuracy"
 	"github.com/reprise-sim/reprise/accuracy/internal/results"
-	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 )
 
 const (
 	priorsFile = "accuracy/internal/calibrate/priors.csv"
-	folder     = "internal/files/calibration/"
+	folder     = "internal/models/calibration/"
 	termsFile  = folder + "terms.csv"
 )
 

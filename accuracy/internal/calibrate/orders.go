@@ -1,7 +1,7 @@
 package main
 
 import (
-	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/predict"
 	"github.com/reprise-sim/reprise/latency/roofline"

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/files/calibration"
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 )
 
 // prior is the width of the terms of a group at one level.

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 )
 
 func TestATermOfOnePublisherStaysWithIt(t *testing.T) {

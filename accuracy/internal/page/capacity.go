@@ -9,7 +9,7 @@ import (
 
 	"github.com/reprise-sim/reprise/accuracy"
 	"github.com/reprise-sim/reprise/accuracy/internal/results"
-	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 )
 
 // capacityTargets are the SLOs, in ms, for which the capacity of each deployment is asked.

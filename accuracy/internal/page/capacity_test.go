@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 )
 
 func TestAnErrorOfTPOTGrowsInACapacity(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/accuracy/internal/results"
-	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 

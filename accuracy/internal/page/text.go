@@ -14,7 +14,7 @@ import (
 
 	"github.com/reprise-sim/reprise/accuracy"
 	"github.com/reprise-sim/reprise/accuracy/internal/results"
-	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/testkit/outside"
 	"github.com/reprise-sim/reprise/latency/fit"
 )

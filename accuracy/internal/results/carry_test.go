@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/accuracy"
-	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/testkit/outside"
 )
 

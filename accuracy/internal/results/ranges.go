@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/latency/fit"
 )
 

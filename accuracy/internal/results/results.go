@@ -15,8 +15,8 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/accuracy"
-	"github.com/reprise-sim/reprise/internal/files/calibration"
 	"github.com/reprise-sim/reprise/internal/files/table"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/testkit/outside"
 )
 

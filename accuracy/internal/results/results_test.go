@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/accuracy"
-	"github.com/reprise-sim/reprise/internal/files/calibration"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 )
 
 func committed(t *testing.T) []Row {

@@ -9,7 +9,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/tier"
+	"github.com/reprise-sim/reprise/internal/base/tier"
 	"github.com/reprise-sim/reprise/kvcache"
 )
 

@@ -62,9 +62,10 @@ func TestEveryChangeOfAWatchedFileIsNamed(t *testing.T) {
 // A file that a run opened by itself could differ from the one in the digest of its trial.
 func TestRunsOpenNoFileByThemselves(t *testing.T) {
 	direct := regexp.MustCompile(`\bos\.(Open|ReadFile|ReadDir|Stat)\(`)
-	for _, dir := range []string{"latency", "fleet", "engine", "routing", "cluster", "workload", "tokenize", "internal/run", "internal/deploy"} {
+	for _, dir := range []string{"latency", "fleet", "engine", "routing", "cluster", "workload", "tokenize", "internal/run"} {
 		_ = filepath.WalkDir(filepath.Join("../../..", dir), func(path string, e fs.DirEntry, err error) error {
-			if err != nil || e.Name() == "calibrate" { // a tool that makes the built-in tables
+			// The tool calibrate makes the built-in tables, and package policy digests the files that other programs open.
+			if err != nil || e.Name() == "calibrate" || e.Name() == "policy" {
 				return fs.SkipDir
 			}
 			if filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {

@@ -49,14 +49,6 @@ func TestBinaryFilesAreNamed(t *testing.T) {
 	}
 }
 
-func TestControlCharactersAreQuoted(t *testing.T) {
-	for text, want := range map[string]string{"Zoë 表": "Zoë 表", "\x1b[31m": `"\x1b[31m"`, "a\u202eb": `"a\u202eb"`, "\x9b": `"\x9b"`} {
-		if got := Printable(text); got != want {
-			t.Errorf("%q: %s", text, got)
-		}
-	}
-}
-
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte("\xff\xfea\x00\r\x00b\x00"))
 	f.Add([]byte("```\n{/* \xe9 */}\n```"))

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/results/misses"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
@@ -109,7 +108,7 @@ func (d *Diagnosis) WriteText(w io.Writer) error {
 	width := screen.Within(screen.Fit(w), screen.Standard)
 	wrap := func(texts ...string) (lines []string) {
 		for _, text := range texts {
-			lines = append(lines, human.Wrap(textfile.EscapeControls(text), width)...)
+			lines = append(lines, human.Wrap(human.EscapeControls(text), width)...)
 		}
 		return lines
 	}
@@ -127,7 +126,7 @@ func (d *Diagnosis) WriteText(w io.Writer) error {
 	advice, command := d.Advice(d.dir)
 	last := wrap(strings.TrimSpace(advice + " " + command))
 	if len(last) > 1 && command != "" {
-		last = append(wrap(advice), "  "+textfile.EscapeControls(command))
+		last = append(wrap(advice), "  "+human.EscapeControls(command))
 	}
 	blocks = append(blocks, d.Findings.Of(metrics.Caution).Wrap(width), append(wrap(d.Notes...), last...))
 	var texts []string

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/questions/measured"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 

@@ -11,11 +11,11 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/files/calibration"
-	"github.com/reprise-sim/reprise/internal/questions/measured"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"
 )

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/files/calibration"
-	"github.com/reprise-sim/reprise/internal/questions/measured"
+	"github.com/reprise-sim/reprise/internal/models/calibration"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
 	want "github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/latency/fit"

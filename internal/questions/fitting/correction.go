@@ -7,9 +7,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/questions/measured"
+	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/results/stats"
-	"github.com/reprise-sim/reprise/internal/terms"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/questions/measured"
-	"github.com/reprise-sim/reprise/internal/terms"
+	"github.com/reprise-sim/reprise/internal/models/terms"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
 	want "github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"

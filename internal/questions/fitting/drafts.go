@@ -9,9 +9,9 @@ import (
 
 	"github.com/reprise-sim/reprise/config/keys"
 	"github.com/reprise-sim/reprise/engine"
-	"github.com/reprise-sim/reprise/internal/questions/measured"
 	"github.com/reprise-sim/reprise/internal/results/stats"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/metrics"
 )
 

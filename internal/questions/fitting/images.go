@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/questions/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/metrics"
 )

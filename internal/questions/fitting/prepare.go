@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/questions/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/trace"

@@ -3,8 +3,8 @@ package fitting
 import (
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/elementary"
-	"github.com/reprise-sim/reprise/internal/questions/measured"
+	"github.com/reprise-sim/reprise/internal/base/elementary"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/metrics"
 )
 

@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/questions/measured"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
 )
 
 // The expected request waits 20 ms and then takes 10 ms for each of 1,000 tokens.

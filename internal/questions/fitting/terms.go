@@ -6,11 +6,11 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/elementary"
-	"github.com/reprise-sim/reprise/internal/linear"
-	"github.com/reprise-sim/reprise/internal/questions/measured"
+	"github.com/reprise-sim/reprise/internal/base/elementary"
+	"github.com/reprise-sim/reprise/internal/base/linear"
+	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/terms"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
 )
 
 // The standard deviations of a fit of the terms. All but the last are of logarithms.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 )
 
 // instance is a server with its place in the fleet.

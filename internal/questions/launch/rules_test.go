@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 func TestEachInstanceHasItsOwnPortsAndEachBucketItsOwnRouter(t *testing.T) {

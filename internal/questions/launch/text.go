@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
@@ -16,7 +15,7 @@ import (
 // Comment returns a text as comment lines of a script or of YAML, which no name in it can break out of.
 func Comment(text string) string {
 	var lines strings.Builder
-	for _, line := range human.Wrap(textfile.EscapeControls(strings.Join(strings.Fields(text), " ")), 98) {
+	for _, line := range human.Wrap(human.EscapeControls(strings.Join(strings.Fields(text), " ")), 98) {
 		lines.WriteString("# " + line + "\n")
 	}
 	return lines.String()
@@ -225,7 +224,7 @@ func (w *writer) writeNotes(p *page) {
 		p.line("\n# By hand:")
 	}
 	for _, sentence := range w.Missing {
-		p.line(`printf '%%s: %%s\n' "$0" %s >&2`, servercmd.Quote(textfile.EscapeControls(sentence)))
+		p.line(`printf '%%s: %%s\n' "$0" %s >&2`, servercmd.Quote(human.EscapeControls(sentence)))
 	}
 }
 

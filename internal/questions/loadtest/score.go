@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
-	"github.com/reprise-sim/reprise/internal/questions/trial"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/live/force"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"

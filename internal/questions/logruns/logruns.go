@@ -12,8 +12,8 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
-	"github.com/reprise-sim/reprise/internal/questions/measured"
 	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
 	"github.com/reprise-sim/reprise/record"
 	"github.com/reprise-sim/reprise/rundir"
 )

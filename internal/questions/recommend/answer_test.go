@@ -12,10 +12,10 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // Twenty minutes of long prompts that each hold an instance for over two seconds, five in a second.

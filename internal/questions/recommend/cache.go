@@ -5,11 +5,11 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // heldCacheSizes returns the user's keys that keep the caches of a fleet small. No lever raises them, because only

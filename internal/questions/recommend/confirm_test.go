@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // A call every 10 s holds an instance for a little longer, so that one instance falls behind slowly.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // A call arrives every 10 s and has an instance to itself. Its prompt takes two forward passes with the default

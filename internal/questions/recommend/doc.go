@@ -66,7 +66,7 @@
 // # Where an axis goes
 //
 // For a whole-number setting of the engine, add a row to engineAxes in space/engine_axes.go, and its key and names
-// to internal/tunable. The search, results.csv and the edited deployment follow from the row. Remove the key from the
+// to internal/base/tunable. The search, results.csv and the edited deployment follow from the row. Remove the key from the
 // unsearched ones in agreement_test.go. Then look for other code that sets the key: a lever that assigns it fixes the
 // axis for its shapes, space/repair.go never lowers a value of an axis, and assumptions.go assumes that max_num_seqs is
 // not searched.
@@ -77,9 +77,9 @@
 // # Where a lever goes
 //
 // A lever saves GPUs on a condition that Reprise cannot check, such as the quality of fp8 weights. Add its name, key
-// and condition to internal/tunable/levers.go. Then add a row to levers in space/levers.go, whose function returns
+// and condition to internal/base/tunable/levers.go. Then add a row to levers in space/levers.go, whose function returns
 // the assignments, or why the lever does not apply. --also then admits it, and a row of the answer prices it.
-// Add a line to needsOf in internal/results/studypage/levers.go, so that a fleet that uses the lever names it. Of
+// Add a line to needsOf in internal/show/studypage/levers.go, so that a fleet that uses the lever names it. Of
 // two levers with the same key, the later row is the one that is combined with the other levers. Last, "make docs"
 // updates the list of levers in the Python package.
 //

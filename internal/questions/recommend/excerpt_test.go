@@ -15,8 +15,8 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
-	"github.com/reprise-sim/reprise/internal/questions/trial"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
+	"github.com/reprise-sim/reprise/internal/trial"
 )
 
 // longLog is four hours of calls, which is just enough for an excerpt.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"

@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 const (

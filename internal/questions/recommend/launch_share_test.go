@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 )
 
 // Beside Qwen3-32B, an H100 has room for about 55,000 tokens at vLLM's default share, and 30,000 at 0.9.

@@ -15,11 +15,11 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/launch"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 const chats = "../../../examples/gateway.csv"

@@ -7,9 +7,9 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/launch"
-	"github.com/reprise-sim/reprise/internal/questions/trial"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/trial"
 )
 
 // purchase rounds a fleet up to whole nodes, without and with a spare instance in each pool. Neither is searched

@@ -2,18 +2,18 @@ package recommend
 
 import (
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/models/support"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
-	"github.com/reprise-sim/reprise/internal/release"
-	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 )
 
 // withScheduling states in a file the scheduling that follows from a server's version, which no key holds.
 func withScheduling(file *config.Base, p *sweep.Point) *config.Base {
 	for i, section := range p.Sections {
 		pool := &p.Plan.Pools[i]
-		versionDecides := release.IsSerial(pool.Facts.Version, pool.Latency.Engine) != release.IsSerial("", pool.Latency.Engine)
+		versionDecides := support.IsSerial(pool.Facts.Version, pool.Latency.Engine) != support.IsSerial("", pool.Latency.Engine)
 		if versionDecides && pool.Engine.Backend == "vllm" {
 			file, _ = file.With(space.Assign(tunable.In(section, deploy.AsyncKey), pool.Engine.VLLM.AsyncScheduling)) // a valid assignment
 		}

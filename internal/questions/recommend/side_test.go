@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // One H100 reads the model's 16 GB in about 7 ms, so 100 tokens take 0.7 s there, however many instances run.

@@ -3,11 +3,11 @@ package recommend
 import (
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/search"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 func TestAnAxisWithOneValueSizesChatsAsThatValueDoes(t *testing.T) {

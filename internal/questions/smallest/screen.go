@@ -6,11 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -25,7 +24,7 @@ const mostLines = 15
 
 // Lines renders an answer of [Find] within a width. It leaves out the findings.
 func Lines(r *study.Recommendation, width int) []string {
-	wrap := func(text string) []string { return human.Wrap(textfile.Printable(text), width) }
+	wrap := func(text string) []string { return human.Wrap(human.Printable(text), width) }
 	table, footnote := tableOf(r)
 	flags := "--input 1000 --output 200 --rate 2 --slo 'ttft<=2s,tpot<=50ms'"
 	if len(r.Smallest) > 1 {

@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	_ "github.com/reprise-sim/reprise/internal/testkit/nohub"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/internal/text/screen"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 

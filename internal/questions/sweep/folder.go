@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/internal/files/draft"
-	"github.com/reprise-sim/reprise/internal/questions/trial"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/rundir"
 )
 

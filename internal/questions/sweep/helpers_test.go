@@ -10,9 +10,9 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/questions/trial"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/trial"
 	"github.com/reprise-sim/reprise/metrics"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/memory"
+	"github.com/reprise-sim/reprise/internal/base/memory"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"

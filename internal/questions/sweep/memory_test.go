@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config"
-	"github.com/reprise-sim/reprise/internal/memory"
+	"github.com/reprise-sim/reprise/internal/base/memory"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
 )

@@ -3,8 +3,8 @@ package sweep
 import (
 	"sort"
 
-	"github.com/reprise-sim/reprise/internal/deploy"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 )
 
 // ContextStep is the unit in which a [Repair] lowers the context.

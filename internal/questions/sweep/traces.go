@@ -7,8 +7,8 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/memory"
 	"github.com/reprise-sim/reprise/internal/files/input"
-	"github.com/reprise-sim/reprise/internal/memory"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 	"github.com/reprise-sim/reprise/internal/traces/transform"
 	"github.com/reprise-sim/reprise/rundir"

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/pcie"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/models/support"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 )
 
@@ -69,7 +69,7 @@ func (c *comparison) weighKernels() {
 }
 
 func reducesOverAssumedLink(d metrics.Deployment) bool {
-	return d.TensorParallel > 1 && pcie.IsCard(d.GPU) && !d.LinkStated
+	return d.TensorParallel > 1 && support.IsPCIeCard(d.GPU) && !d.LinkStated
 }
 
 func (c *comparison) allPools() []metrics.Deployment {

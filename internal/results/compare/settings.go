@@ -9,8 +9,8 @@ import (
 
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/runs"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // Settings flattens a run's configuration to dotted keys. It omits null values and keys that cannot

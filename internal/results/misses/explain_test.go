@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/base/tier"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/tier"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 )

@@ -5,8 +5,8 @@ import (
 	"math"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/base/tier"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/tier"
 	"github.com/reprise-sim/reprise/metrics"
 )
 

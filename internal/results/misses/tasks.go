@@ -5,8 +5,8 @@ import (
 	"math"
 	"strings"
 
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/files/table"
-	"github.com/reprise-sim/reprise/internal/optional"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"

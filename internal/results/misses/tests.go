@@ -4,9 +4,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/lists"
-	"github.com/reprise-sim/reprise/internal/optional"
-	"github.com/reprise-sim/reprise/internal/tier"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/base/tier"
 )
 
 // Cause is the code of a cause, as in docs/results.md.

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/tier"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/internal/tier"
 	"github.com/reprise-sim/reprise/metrics"
 )
 

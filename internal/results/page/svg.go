@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 )
@@ -40,7 +39,7 @@ const letterWidth, lineHeight, phoneWidth = 7.0, 18.0, 250.0
 
 const bandOpacity = 0.2
 
-func escape(text string) string { return html.EscapeString(textfile.Printable(text)) }
+func escape(text string) string { return html.EscapeString(human.Printable(text)) }
 
 func (c *canvas) printf(format string, args ...any) { fmt.Fprintf(c, format, args...) }
 

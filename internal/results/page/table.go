@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
 	"github.com/reprise-sim/reprise/metrics"
@@ -83,7 +82,7 @@ var markdown = strings.NewReplacer(`\`, `\\`, "|", `\|`, "*", `\*`, "`", "\\`", 
 	" _", ` \_`, "<", "&lt;", "&", "&amp;", "@", "@&#8203;")
 
 func escapeMarkdown(s string) string {
-	return strings.TrimSpace(markdown.Replace(" " + textfile.Printable(s)))
+	return strings.TrimSpace(markdown.Replace(" " + human.Printable(s)))
 }
 
 // WriteMarkdown prints tables for a pull request.

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/results/compare"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/text/screen"
@@ -45,8 +44,8 @@ func (t *Table) lines(width int, colour bool) []string {
 	for _, row := range t.Rows {
 		grid.Rows = append(grid.Rows, onScreen(row))
 	}
-	wrap := func(text string) []string { return human.Wrap(textfile.Printable(text), width) }
-	return slices.Concat(wrap(t.Title), grid.Lines(width), wrap(t.Note), screen.Command(textfile.EscapeControls(t.Command), width))
+	wrap := func(text string) []string { return human.Wrap(human.Printable(text), width) }
+	return slices.Concat(wrap(t.Title), grid.Lines(width), wrap(t.Note), screen.Command(human.EscapeControls(t.Command), width))
 }
 
 func onScreen(row []Cell) (shown []screen.Cell) {

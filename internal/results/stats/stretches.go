@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
 const (

@@ -3,7 +3,7 @@ package study
 import (
 	"encoding/json"
 
-	"github.com/reprise-sim/reprise/internal/optional"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/metrics"
 )

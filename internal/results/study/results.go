@@ -16,6 +16,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/files/table"
 	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // Member is a member of a JSON object.
@@ -200,7 +201,7 @@ func (r *Results) WriteCSV(to io.Writer) error {
 		for _, m := range r.object(&r.Rows[i]) {
 			cell := cellOf(m.Value)
 			if bytes.HasPrefix(m.Value, []byte(`"`)) {
-				cell = table.EscapeFormula(textfile.EscapeControls(cell))
+				cell = table.EscapeFormula(human.EscapeControls(cell))
 			}
 			cells[column[m.Key]] = cell
 		}

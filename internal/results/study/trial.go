@@ -10,7 +10,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/optional"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/internal/results/slo"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/metrics"

@@ -1,6 +1,6 @@
 package timeline
 
-import "github.com/reprise-sim/reprise/internal/minheap"
+import "github.com/reprise-sim/reprise/internal/base/minheap"
 
 // Lanes assigns each interval to the first free lane, so the lane count equals the peak overlap. The
 // zero value is ready to use.

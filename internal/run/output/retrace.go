@@ -5,7 +5,7 @@ import (
 	"io"
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/optional"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/rundir"
 	"github.com/reprise-sim/reprise/token"

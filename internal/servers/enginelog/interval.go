@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"math"
 	"regexp"
-
-	"github.com/reprise-sim/reprise/internal/servers/tally"
 )
 
 // countRequests completes the requests of a sample of vLLM, and returns how many its engine has admitted.
@@ -64,7 +62,7 @@ var countsHits = regexp.MustCompile(`^0\.(\d|1[0-5])(\.\d|$)`)
 func (from *Source) countPrompts(s *Sample, version string, admitted, external float64) {
 	server := s.Server
 	external = float64((1 - s.hitRate) * external)
-	s.HandedOver = tally.IsHandOver(1, s.hitRate, external) || external > 0 && server.onlyTransfers
+	s.HandedOver = IsHandOver(1, s.hitRate, external) || external > 0 && server.onlyTransfers
 	if external >= 0 && !s.HandedOver {
 		s.Hits = s.hitRate + external
 	}

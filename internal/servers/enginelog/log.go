@@ -15,8 +15,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/lists"
-	"github.com/reprise-sim/reprise/internal/servers/tally"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
 // The engines, by their names in a configuration.
@@ -165,7 +164,7 @@ type Server struct {
 	clock          clock
 
 	posts, finished      int // since they were last counted
-	ends                 tally.Ends
+	ends                 Ends
 	postsOfRound, lastAt float64 // of the latest lines, which its engines log together
 }
 

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/lists"
-	"github.com/reprise-sim/reprise/internal/servers/tally"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/metrics"
 )
 
 // waitsLong applies Little's law: the wait is the waiting requests divided by the rate of served ones.
-func (s *Sample) waitsLong() bool { return 1000*s.Waiting*s.Seconds > tally.LongWaitMs*s.served }
+func (s *Sample) waitsLong() bool { return 1000*s.Waiting*s.Seconds > metrics.LongWaitMs*s.served }
 
 // backlog follows a queue since it was last empty. Clients that wait for their answers keep the queue of a saturated
 // server short, while the same arrivals at fixed times would make it grow.
@@ -63,7 +63,7 @@ func (q *queue) add(s *Sample) {
 
 // allDelayed counts the requests of all periods of overload, if the latest has some more.
 func (q *queue) allDelayed(more float64) float64 {
-	if q.period+more < tally.LeastDelayed {
+	if q.period+more < metrics.LeastDelayed {
 		return q.delayed
 	}
 	return q.delayed + q.period + more

@@ -5,8 +5,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-
-	"github.com/reprise-sim/reprise/internal/servers/tally"
 )
 
 // UsualSeconds is the default of VLLM_LOG_STATS_INTERVAL.
@@ -54,7 +52,7 @@ func (r *reader) throughput(l line) {
 	if s.At < from.last.At { // the log of another pod follows
 		from.window = window{isUnknown: true}
 		from.disturbed = true
-		l.server.ends = tally.Ends{}
+		l.server.ends = Ends{}
 	}
 	if from.isEarly(s.At) && !strings.Contains(l.rest, "Pending: ") { // the engine V0 logged at uneven times
 		from.early++

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"

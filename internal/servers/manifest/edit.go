@@ -9,9 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/deploy"
-	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/internal/servers/servercmd"
@@ -417,7 +416,7 @@ func (s *source) finish(text string, byHand []string) []byte {
 	}
 	var head strings.Builder
 	for _, step := range byHand {
-		head.WriteString(stepComment + textfile.EscapeControls(strings.Join(strings.Fields(step), " ")) + "\n")
+		head.WriteString(stepComment + human.EscapeControls(strings.Join(strings.Fields(step), " ")) + "\n")
 	}
 	text = head.String() + text
 	if s.crlf {

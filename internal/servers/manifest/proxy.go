@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/servers/fleetcmd"
 )
 

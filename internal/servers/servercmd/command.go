@@ -11,7 +11,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/hub"
+	"github.com/reprise-sim/reprise/internal/models/hub"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/latency/arch"
 )

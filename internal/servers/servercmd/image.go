@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/release"
+	"github.com/reprise-sim/reprise/internal/models/support"
 	"github.com/reprise-sim/reprise/internal/servers/script"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
@@ -40,7 +40,7 @@ func EarlierCaching(engine, version string, m *arch.Model) (caching Setting, dif
 }
 
 func isVLLMBefore(minor int, engine, version string) bool {
-	number := release.VLLM(version, "")
+	number := support.VLLMVersion(version, "")
 	return engine == "vllm" && number > 0 && number < minor
 }
 

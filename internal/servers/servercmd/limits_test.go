@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/reprise-sim/reprise/internal/optional"
+	"github.com/reprise-sim/reprise/internal/base/optional"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 

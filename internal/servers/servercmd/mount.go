@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/input"
-	"github.com/reprise-sim/reprise/internal/text/modelname"
+	"github.com/reprise-sim/reprise/internal/models/modelname"
 	"github.com/reprise-sim/reprise/latency/arch"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/latency/predict"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/servers/script"
+	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
 // flagForm matches an option, the field of an object after it, and the value after "=".
@@ -190,7 +190,7 @@ var wants = map[kind]string{
 
 // shown formats a value for a message.
 func shown(value string) string {
-	return textfile.Printable(strconv.Quote(script.Show(value)))
+	return human.Printable(strconv.Quote(script.Show(value)))
 }
 
 var sizeForm = regexp.MustCompile(`^(\d+(?:\.\d+)?)([A-Za-z]+)$`)

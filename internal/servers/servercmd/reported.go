@@ -10,7 +10,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/hub"
+	"github.com/reprise-sim/reprise/internal/models/hub"
 	"github.com/reprise-sim/reprise/internal/servers/dialect"
 	"github.com/reprise-sim/reprise/trace"
 )

@@ -3,8 +3,8 @@ package serverinfo
 import (
 	"github.com/tidwall/gjson"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/servers/enginelog"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/trace"
 )
 

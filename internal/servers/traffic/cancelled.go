@@ -3,13 +3,13 @@ package traffic
 import (
 	"math"
 
-	"github.com/reprise-sim/reprise/internal/servers/tally"
+	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 )
 
 // cancellations finds the requests of one start of a vLLM that had a first token, and never finished.
 type cancellations struct {
-	ends             tally.Ends
+	ends             enginelog.Ends
 	last             counts
 	prompts, outputs float64 // the tokens of those that were found
 	hasBase          bool    // those from before the period are behind

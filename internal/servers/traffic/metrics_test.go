@@ -15,8 +15,8 @@ import (
 
 	"github.com/prometheus/common/model"
 
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/files/input"
-	"github.com/reprise-sim/reprise/internal/lists"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 	"github.com/reprise-sim/reprise/trace"

@@ -21,8 +21,8 @@ import (
 	"github.com/tidwall/gjson"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 )
 
@@ -103,7 +103,7 @@ func (p *prometheus) reasonOf(body io.Reader, r *http.Request) string {
 	}
 	_, credentials, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	reason = without(reason, slices.Concat([]string{credentials}, p.secrets, p.private))
-	return textfile.EscapeControls(strings.Join(strings.Fields(reason), " "))
+	return human.EscapeControls(strings.Join(strings.Fields(reason), " "))
 }
 
 // prometheus reads the raw samples of a period.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 	"github.com/reprise-sim/reprise/setting"
 )

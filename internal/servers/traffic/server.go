@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/common/model"
 
-	"github.com/reprise-sim/reprise/internal/servers/tally"
+	"github.com/reprise-sim/reprise/internal/servers/enginelog"
 	"github.com/reprise-sim/reprise/internal/traces/rebuilt"
 )
 
@@ -160,7 +160,7 @@ func (s *server) step(scrape []sample, atMs int64) rebuilt.Step {
 
 // reused returns the tokens that were found in a cache. Some connectors leave a prompt's last token to compute.
 func (c counts) reused() float64 {
-	if tally.IsHandOver(c[queried]-max(c[begun], c[finished]), c[hits], c[external]) {
+	if enginelog.IsHandOver(c[queried]-max(c[begun], c[finished]), c[hits], c[external]) {
 		return c[hits]
 	}
 	return c[hits] + c[external]

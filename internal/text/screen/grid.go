@@ -8,7 +8,6 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/text"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
@@ -40,7 +39,7 @@ func newGrid(t *Table, width int) *grid {
 	printable := func(row []Cell) []Cell {
 		row = slices.Clone(row)
 		for i := range row {
-			row[i].Text = textfile.Printable(row[i].Text)
+			row[i].Text = human.Printable(row[i].Text)
 		}
 		return row
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/arrival"
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
 // arrivalCounts returns the arrivals in each step of each server: the finished requests plus the growth of the open

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/arrival"
-	"github.com/reprise-sim/reprise/internal/elementary"
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/elementary"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
 // Lengths describes the prompts or the outputs of some requests.

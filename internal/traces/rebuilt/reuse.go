@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/arrival"
-	"github.com/reprise-sim/reprise/internal/minheap"
+	"github.com/reprise-sim/reprise/internal/base/minheap"
 )
 
 // link says where the first blocks of a prompt come from.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
 	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/trace"
@@ -124,7 +123,7 @@ func (r *Result) refusal() error {
 				others++
 			}
 			if f.Reason == Context || others <= shown {
-				fmt.Fprintln(&lines, textfile.Printable(fmt.Sprintf("%s%d: call %s: %s: %s", place, f.Line, f.Call, f.Reason, f.Detail)))
+				fmt.Fprintln(&lines, human.Printable(fmt.Sprintf("%s%d: call %s: %s: %s", place, f.Line, f.Call, f.Reason, f.Detail)))
 			}
 		}
 	}

@@ -3,7 +3,7 @@ package tasks
 import (
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
 // Trie is a radix tree of prompts. Each run of blocks that has so far always been used

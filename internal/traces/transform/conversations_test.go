@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/arrival"
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/internal/traces/transform"

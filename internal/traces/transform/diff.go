@@ -9,7 +9,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"

@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"github.com/reprise-sim/reprise/arrival"
-	"github.com/reprise-sim/reprise/internal/minheap"
+	"github.com/reprise-sim/reprise/internal/base/minheap"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/token"
 	"github.com/reprise-sim/reprise/trace"

@@ -5,7 +5,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/traces/tasks"
 	"github.com/reprise-sim/reprise/record/internal/wire"
 	"github.com/reprise-sim/reprise/token"

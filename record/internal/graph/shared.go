@@ -3,7 +3,7 @@ package graph
 import (
 	"strings"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/tidwall/gjson"
 
 	servers "github.com/reprise-sim/reprise/internal/servers/dialect"
-	"github.com/reprise-sim/reprise/internal/servers/usage"
+	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 

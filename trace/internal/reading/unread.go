@@ -12,7 +12,7 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
+	"github.com/reprise-sim/reprise/internal/text/human"
 	"github.com/reprise-sim/reprise/trace"
 )
 
@@ -146,7 +146,7 @@ func Brief(names []string, separator string) string {
 	if len(text) > most {
 		text = append(text[:most], '…')
 	}
-	return textfile.Printable(string(text))
+	return human.Printable(string(text))
 }
 
 // Unread collects the fields that a format with fixed names skips, although they look as if they
@@ -274,7 +274,7 @@ func (u *Unread) Names() []string {
 // NoteNotRead adds the columns of a log that were not read to its report, once all are known.
 func NoteNotRead(r *trace.Report, names []string) {
 	for _, name := range names {
-		r.NotRead = append(r.NotRead, textfile.Printable(name))
+		r.NotRead = append(r.NotRead, human.Printable(name))
 	}
 	if r.NotRead != nil {
 		note := "not read: " + Brief(names, ", ")

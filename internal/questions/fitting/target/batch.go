@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/runs"
 	"github.com/reprise-sim/reprise/internal/servers/serverinfo"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // vLLM reports its limit on the running requests only in its development mode, so bursts of small requests find it.

@@ -23,8 +23,8 @@ import (
 	"github.com/tidwall/gjson"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/models/terms"
 	"github.com/reprise-sim/reprise/internal/questions/fitting"
-	"github.com/reprise-sim/reprise/internal/terms"
 	"github.com/reprise-sim/reprise/internal/testkit/slow"
 	"github.com/reprise-sim/reprise/live"
 	"github.com/reprise-sim/reprise/live/livetest"

@@ -5,9 +5,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // sizeAlternatives sizes a fleet for each wanted group. Without a proof one of them may be cheaper than the best. It

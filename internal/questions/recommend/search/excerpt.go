@@ -6,8 +6,8 @@ import (
 
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
-	"github.com/reprise-sim/reprise/internal/questions/trial"
 	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/trial"
 )
 
 // explore is [Search.Explore] for the given traffic. A long log or a large batch job is searched on its excerpt,

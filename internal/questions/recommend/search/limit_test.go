@@ -6,12 +6,12 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/latency"
 	"github.com/reprise-sim/reprise/metrics"
 )

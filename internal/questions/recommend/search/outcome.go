@@ -8,10 +8,10 @@ import (
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
-	"github.com/reprise-sim/reprise/internal/questions/trial"
 	"github.com/reprise-sim/reprise/internal/results/study"
 	"github.com/reprise-sim/reprise/internal/results/summarykey"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/trial"
 )
 
 // Outcome is a candidate with its trial. It has passed if the run was whole and met the target.

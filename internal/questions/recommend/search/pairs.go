@@ -6,9 +6,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
-	"github.com/reprise-sim/reprise/internal/questions/trial"
+	"github.com/reprise-sim/reprise/internal/trial"
 )
 
 const (

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // A single pool needs more instances on the copies than on the given traffic. The search has tried splits only below

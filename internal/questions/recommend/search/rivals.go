@@ -5,9 +5,9 @@ import (
 	"context"
 	"slices"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // value is a value of an axis.

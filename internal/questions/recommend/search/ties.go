@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/recommend/space"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // neighbours returns the candidates that cost as much as a fleet, and differ from it on one axis.

@@ -9,12 +9,12 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/deploy"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
 	"github.com/reprise-sim/reprise/internal/servers/manifest"
 	"github.com/reprise-sim/reprise/internal/text/advice"
 	"github.com/reprise-sim/reprise/internal/text/human"
-	"github.com/reprise-sim/reprise/internal/tunable"
 	"github.com/reprise-sim/reprise/metrics"
 	"github.com/reprise-sim/reprise/routing"
 )

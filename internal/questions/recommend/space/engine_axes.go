@@ -9,10 +9,10 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // engineAxis is a setting of the engine that the default search varies. "Where an axis goes" in package

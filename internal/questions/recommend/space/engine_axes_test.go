@@ -10,8 +10,8 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
-	"github.com/reprise-sim/reprise/internal/lists"
-	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 )
 
 func TestDefaultBudgetsCountForEachRankAndTheUsersStayAsWritten(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/results/study"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // UsualValues returns the values to hold constant if no fleet is known: the router that usually needs the fewest

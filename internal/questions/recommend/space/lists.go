@@ -3,7 +3,7 @@ package space
 import (
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
 // GroupBy divides a list by a key. Groups are in the order of their first members.

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/tunable"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 )
 
 // HasOneClient reports whether the fleet is sized for one call at a time. Nothing then queues or delays that call, so

@@ -3,7 +3,7 @@ package space
 import (
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
 // Only returns the space with those of its shapes that keep accepts.

@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/questions/sweep"
 	"github.com/reprise-sim/reprise/internal/run"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // poolOn returns a pool whose instances have tp × dp GPUs. usd may be nil.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/reprise-sim/reprise/config"
 	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/run"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 // The pools of a pair, by their place in a shape.

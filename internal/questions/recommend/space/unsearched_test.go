@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/reprise-sim/reprise/internal/base/tunable"
 	"github.com/reprise-sim/reprise/internal/testkit/expect"
-	"github.com/reprise-sim/reprise/internal/tunable"
 )
 
 func TestAnAxisThatIsNeitherGivenNorSearchedTakesItsFirstValue(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/reprise-sim/reprise/internal/linear"
+	"github.com/reprise-sim/reprise/internal/base/linear"
 	"github.com/reprise-sim/reprise/latency/fit"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/kernel"

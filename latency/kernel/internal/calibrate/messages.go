@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/reprise-sim/reprise/internal/files/table"
-	"github.com/reprise-sim/reprise/internal/pcie"
+	"github.com/reprise-sim/reprise/internal/models/support"
 	"github.com/reprise-sim/reprise/latency/hardware"
 	"github.com/reprise-sim/reprise/latency/kernel"
 	"github.com/reprise-sim/reprise/latency/precision"
@@ -81,7 +81,7 @@ func (t *collectives) fit(folder string) ([]string, error) {
 	}
 	var lines []string
 	for _, k := range order {
-		if line, ok := fitMessage(pcie.AtFullSlot(gpu), k, t.kernel, t.file, samples[k]); ok {
+		if line, ok := fitMessage(support.AtFullSlot(gpu), k, t.kernel, t.file, samples[k]); ok {
 			lines = append(lines, line)
 		}
 	}

@@ -26,9 +26,8 @@ import (
 
 	"github.com/tidwall/gjson"
 
-	"github.com/reprise-sim/reprise/internal/files/textfile"
-	"github.com/reprise-sim/reprise/internal/servers/usage"
 	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/trace"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 	"github.com/reprise-sim/reprise/trace/internal/reading"
@@ -333,7 +332,7 @@ func (l *log) remarks() {
 	for i, kind := range slices.Sorted(maps.Keys(l.unknown)) {
 		rows += l.unknown[kind]
 		if i < mostTypes {
-			names = append(names, textfile.Printable(jsonrow.Excerpt([]byte(kind))))
+			names = append(names, human.Printable(jsonrow.Excerpt([]byte(kind))))
 		} else if i == mostTypes {
 			names = append(names, "…")
 		}

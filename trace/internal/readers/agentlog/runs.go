@@ -3,7 +3,7 @@ package agentlog
 import (
 	"cmp"
 
-	"github.com/reprise-sim/reprise/internal/servers/usage"
+	"github.com/reprise-sim/reprise/internal/traces/usage"
 	"github.com/reprise-sim/reprise/trace/internal/jsonrow"
 )
 

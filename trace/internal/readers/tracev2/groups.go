@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/reprise-sim/reprise/internal/lists"
+	"github.com/reprise-sim/reprise/internal/base/lists"
 )
 
 // member is a session or a single request. BLIS gives each at most one prefix group, and

@@ -1,0 +1,162 @@
+// Package checkpoint connects the catalogue's models with real checkpoints.
+//
+// It reads a model from the files of a repository, and names the checkpoint that a server can load for a model.
+package checkpoint
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/models/hub"
+	"github.com/reprise-sim/reprise/internal/models/modelname"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/precision"
+)
+
+// Read returns the model of a Hugging Face repository. family is as for [arch.ReadConfigAs].
+func Read(id, family string, files *hub.Files) (*arch.Model, error) {
+	text, err := files.Read("config.json")
+	if err != nil {
+		return nil, err
+	}
+	m, err := arch.ReadConfigAs(hub.Scheme+id, id, strings.ToLower(family), bytes.NewReader(text))
+	if err != nil {
+		return nil, err
+	}
+	if err := Quantize(m, id, files); err != nil {
+		return nil, err
+	}
+	Measure(m, text, files)
+	return m, nil
+}
+
+// ID returns the repository from which a model was read, or "".
+func ID(m *arch.Model) string {
+	if id, ok := strings.CutPrefix(m.Source, hub.Scheme); ok {
+		return id
+	}
+	return ""
+}
+
+// Matched returns the result of [arch.Match] if that is how a name led to the model m, which may be nil. Otherwise it returns "".
+func Matched(name string, m *arch.Model) (spelling string, whole bool) {
+	if m == nil || m.Name == name {
+		return "", false
+	}
+	spelling, whole = arch.Match(name)
+	if spelling == "" || strings.EqualFold(spelling, filepath.Base(name)) {
+		return "", false
+	}
+	if found, err := arch.Find(spelling); err != nil || found.Name != m.Name || found.Source != m.Source {
+		return "", false
+	}
+	return spelling, whole
+}
+
+// Title returns the name for people of a model that was loaded by a name or a path.
+func Title(name string, m *arch.Model) string {
+	if alias, err := arch.Find(name); err == nil && alias.Name == m.Name { // several checkpoints share a catalogue entry
+		return filepath.Base(name)
+	}
+	spelling, _ := Matched(name, m)
+	return cmp.Or(spelling, m.Name)
+}
+
+// Inferred reports whether a server's model was found by a loose match or by its repository. A --model beside it
+// may then describe that checkpoint instead of replacing it.
+func Inferred(name string, m *arch.Model) bool {
+	spelling, _ := Matched(name, m)
+	return spelling != "" || ID(m) != ""
+}
+
+// LacksFormat reports whether the id of a model states a number format that its files do not.
+func LacksFormat(m *arch.Model) bool {
+	return m.Weights == arch.Uniform(precision.BF16) && modelname.Quantized(filepath.Base(ID(m)))
+}
+
+// QuantizationFiles are the files in which ModelOpt, AutoGPTQ and AutoAWQ state the number formats.
+var QuantizationFiles = []string{"hf_quant_config.json", "quantize_config.json", "quant_config.json"}
+
+// Quantize applies a separate quantization config to a model whose config.json has none. dir is used in errors.
+func Quantize(m *arch.Model, dir string, files *hub.Files) error {
+	if m.Weights != arch.Uniform(precision.BF16) {
+		return nil
+	}
+	for _, name := range QuantizationFiles {
+		text, err := files.Read(name)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if name != QuantizationFiles[0] {
+			text = integerConfig(text)
+		}
+		if text != nil {
+			return m.Quantize(filepath.Join(dir, name), text)
+		}
+	}
+	return nil
+}
+
+// integerConfig rewrites a file of AutoGPTQ or AutoAWQ for [arch.Model.Quantize]. It returns nil for
+// another tool's file of the same name.
+func integerConfig(text []byte) []byte {
+	renamed := strings.NewReplacer(`"w_bit"`, `"bits"`, `"q_group_size"`, `"group_size"`).Replace(string(text))
+	if json.Valid(text) && !strings.Contains(renamed, `"bits"`) {
+		return nil
+	}
+	return fmt.Appendf(nil, "{\"quantization\": %s\n}", strings.Replace(renamed, "{", `{"quant_method": "gptq",`, 1))
+}
+
+// Given returns the checkpoint that a value of latency.model_name names, or "" if it only describes a model.
+// m is that model, or nil.
+func Given(name string, m *arch.Model) string {
+	info, err := input.Stat(name)
+	switch {
+	case err == nil && info.IsDir():
+		return name
+	case filepath.Base(name) == "config.json" && holdsWeights(filepath.Dir(name)):
+		return filepath.Dir(name)
+	case err != nil && strings.Contains(name, "/"):
+		return name
+	case m != nil:
+		return ID(m)
+	}
+	return ""
+}
+
+func holdsWeights(dir string) bool {
+	entries, _ := filepath.Glob(filepath.Join(dir, "*.*")) // without them, the script asks for the checkpoint
+	return slices.ContainsFunc(entries, func(name string) bool {
+		return slices.Contains([]string{".safetensors", ".bin", ".pt", ".pth"}, filepath.Ext(name))
+	})
+}
+
+// Published returns the Hugging Face id of the catalogue's model m, which the user called name, with its
+// weights in some formats. It is "" if no such checkpoint is known.
+func Published(name string, m *arch.Model, weights arch.Weights) string {
+	spelling, whole := arch.Match(name)
+	if !whole { // such as a fine-tuned copy
+		return ""
+	}
+	for _, format := range []string{"", "-bf16", "-fp8", "-nvfp4", "-mxfp4", "-awq", "-gptq-int4"} {
+		id := hub.IDFor(spelling + format)
+		if id == "" {
+			continue
+		}
+		if found, err := arch.Find(id); err == nil && found.SameShape(m) && found.Weights == weights {
+			return id
+		}
+	}
+	return ""
+}

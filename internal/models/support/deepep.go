@@ -1,0 +1,24 @@
+package support
+
+import (
+	"slices"
+
+	"github.com/reprise-sim/reprise/latency/arch"
+)
+
+// DeepEP is the all-to-all library for expert parallelism.
+
+// mostActiveExperts is kNumMaxTopK in DeepEP's internode_ll.cu.
+const mostActiveExperts = 11
+
+// hiddenSizes holds the cases of DeepEP's SWITCH_HIDDEN.
+var hiddenSizes = []int{2048, 2560, 3072, 4096, 5120, 6144, 7168, 8192}
+
+// FitsDeepEP reports whether the low-latency kernels run a model with experts under an engine. vLLM pads the hidden
+// size to the next that they have (maybe_roundup_layer_hidden_size), and 3,072 is there for the padded gpt-oss.
+func FitsDeepEP(m *arch.Model, backend string) bool {
+	f := m.Routed()
+	next, exact := slices.BinarySearch(hiddenSizes, f.ExpertInput(m.Hidden))
+	pads := backend != "sglang" || m.Type == "gpt_oss"
+	return f.TopK <= mostActiveExperts && (exact || pads && next < len(hiddenSizes))
+}

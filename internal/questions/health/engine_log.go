@@ -1,0 +1,189 @@
+package health
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/diagnose"
+	"github.com/reprise-sim/reprise/internal/questions/fitting"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/servers/enginelog"
+	"github.com/reprise-sim/reprise/internal/text/human"
+)
+
+// Health is the answer to "is the server of this log healthy, and what limits it?". It has the fields of a [Speed].
+type Health struct {
+	Text   string `json:"text"`
+	Normal *bool  `json:"normal"` // nil if the log shows neither a fault nor the speed
+	*fitting.Check
+	Log      LogFacts `json:"log"`
+	WouldFit []Remedy `json:"would_fit,omitempty"`
+	// Limits has the changes that help in a simulation of an overloaded server.
+	Limits *diagnose.Limits `json:"limits,omitempty"`
+
+	facts page.Table
+}
+
+// LogFacts are the figures of an engine's log.
+type LogFacts struct {
+	Engine      string   `json:"engine"`
+	Version     string   `json:"version,omitempty"`
+	CacheTokens float64  `json:"kv_cache_tokens,omitempty"`
+	HitRate     *float64 `json:"prefix_hit_rate,omitempty"` // the median of the busy lines
+	enginelog.Counts
+	Limit string            `json:"limit,omitempty"` // max_num_seqs, kv_cache, load or memory
+	Speed *fitting.LogSpeed `json:"speed,omitempty"`
+}
+
+// OfEngineLog judges the server of a log. base says what the log does not, and is nil if the user says nothing.
+// An error ends in what the log alone shows.
+func OfEngineLog(ctx context.Context, base *config.Base, log *enginelog.Log) (*Health, error) {
+	stated := statedLimits(base, log)
+	h, err := newHealth(ctx, base, log, stated)
+	switch {
+	case err != nil:
+		h, _ = newHealth(ctx, nil, log, stated) // only a description can fail
+		for _, r := range h.WouldFit {
+			h.Text += " It would fit with " + r.Flags + "."
+		}
+		return nil, fmt.Errorf("%w\n%s", err, h.Text)
+	case base == nil && log.Ready:
+		h.Text += " To learn whether its speed is normal, add --gpu" + fitting.AlsoLacking(log) + "."
+	case base == nil:
+		h.Text += " For estimates of what would fit, add --gpu" + fitting.AlsoLacking(log) + "."
+	}
+	return h, nil
+}
+
+func newHealth(ctx context.Context, base *config.Base, log *enginelog.Log, stated limits) (h *Health, err error) {
+	h = &Health{
+		Check: &fitting.Check{Loads: []*fitting.Speed{}, Alternatives: []fitting.Alternative{}, Findings: fitting.LogFindings(log)},
+		Log:   LogFacts{Engine: log.Engine, Version: log.Version, CacheTokens: log.CacheTokens, HitRate: hitRate(log), Counts: log.Counts},
+		facts: LogTable(log, nil),
+	}
+	switch {
+	case !log.Ready:
+		err = h.explainStart(base, log)
+	case base == nil:
+		h.Text = human.Join(" ", h.queue(log, stated), h.hitsAdvice(log), steadyPace(log))
+	default:
+		err = h.judge(ctx, base, log)
+	}
+	h.Text = human.Join(" ", h.deaths(log), h.stalls(log), h.Text)
+	if h.Log.Limit != "" {
+		h.Normal = new(false)
+	}
+	return h, err
+}
+
+func (h *Health) judge(ctx context.Context, base *config.Base, log *enginelog.Log) error {
+	server, err := fitting.ReadLog(base, log)
+	if err == nil {
+		h.Check, err = server.Check()
+	}
+	if err != nil {
+		return err
+	}
+	h.facts = LogTable(log, server)
+	h.Text = h.queue(log, limitsOf(server.Pool()))
+	if overloaded := log.Overloaded(); len(overloaded) > 0 {
+		cause, err := h.testLimit(ctx, server, log, overloaded[0])
+		if err != nil {
+			cause = fmt.Sprintf("The cause is not tested, because %v.", err)
+		}
+		h.Text = human.Join(" ", h.Text, cause, h.hitsAdvice(log))
+	}
+	if log.Samples > 0 {
+		h.Text += " " + h.speed(server, log)
+	}
+	return nil
+}
+
+// speed says whether the forward passes are as fast as expected, on the slowest engine if one stands out.
+func (h *Health) speed(server *fitting.Logged, log *enginelog.Log) string {
+	if server.Speed == nil {
+		return human.Join(" ", steadyPace(log), fmt.Sprintf("The log does not show whether the speed is normal, because %v.", server.NoSpeed))
+	}
+	slowest := server.Slowest()
+	position := h.Loads[0].TPOT.Position
+	h.Log.Speed = server.Speed.Of(slowest)
+	h.Normal = new(position == fitting.Within)
+	took := fmt.Sprintf("take %s times as long as predicted, which is %s the range expected of real servers.", fitting.Factor(h.Log.Speed.Factor), position)
+	switch {
+	case slowest != nil:
+		return fmt.Sprintf("The forward passes%s %s All engines together take %s times as long.", on(log.NameOf(slowest)), took, fitting.Factor(server.Speed.Factor))
+	case position == fitting.Within:
+		return "The forward passes are as fast as expected."
+	}
+	return "The forward passes " + took
+}
+
+// steadyPace returns a sentence on the time per token, if the log alone shows that.
+func steadyPace(log *enginelog.Log) string {
+	if ms := fitting.SteadyTPOT(log); ms > 0 {
+		return fmt.Sprintf("While no prefill ran, a request took about %s per token.", human.Duration(ms))
+	}
+	return ""
+}
+
+var engineWords = map[string]struct{ name, sequences, memory, budget string }{
+	enginelog.VLLM:   {"vLLM", "max_num_seqs", "--gpu-memory-utilization", "--max-num-batched-tokens"},
+	enginelog.SGLang: {"SGLang", "max_running_requests", "--mem-fraction-static", "--chunked-prefill-size"},
+}
+
+// LogTable says what a log was taken for. server is nil without a description.
+func LogTable(log *enginelog.Log, server *fitting.Logged) (t page.Table) {
+	var described, cache, requests, engines string
+	if log.CacheTokens > 0 {
+		cache = human.Count(log.CacheTokens) + " tokens, as logged"
+	}
+	if server != nil {
+		described = server.Pool().Describe()
+		cache = cmp.Or(cache, human.Count(float64(server.Pool().Longest()))+" tokens, as predicted")
+	}
+	if n := log.Requests(); n > 0 {
+		requests = human.Counted(n, "request")
+	}
+	if log.Sources > 1 {
+		engines = human.Plural(log.Sources, "engine")
+	}
+	t.AddText("server", human.Join("; ", described, human.Join(" ", engineWords[log.Engine].name, log.Version)))
+	if rate := hitRate(log); rate != nil {
+		cache = human.Join("; ", cache, "prefix cache hit rate "+human.Percent(*rate))
+	}
+	t.AddText("KV cache", cache)
+	if log.Seconds > 0 {
+		t.AddText("log", human.Join(", ", human.Duration(1000*log.Seconds), requests, engines))
+	}
+	return t
+}
+
+var speedAdvice = map[fitting.Position]string{
+	fitting.Above: "Check the GPU that you stated, and then the server's GPU clocks, its CPU and any links between its GPUs.",
+	fitting.Below: "Check the GPU that you stated. If it is right, reprise fit corrects the prediction.",
+}
+
+// WriteText prints the answer.
+func (h *Health) WriteText(w io.Writer) error {
+	tables := []page.Table{h.facts}
+	if h.WouldFit != nil {
+		tables = append(tables, remediesTable(h.WouldFit))
+	}
+	for _, s := range h.Loads {
+		t := expectationsTable(speedRow{h.Log.Speed.Name(), s.TPOT, human.Duration})
+		for _, a := range h.Alternatives {
+			t.Note += fmt.Sprintf("With %s, %s would be expected. ", a.Name, human.Duration(a.Speed.TPOT.Expected))
+		}
+		t.Note += speedAdvice[s.TPOT.Position]
+		tables = append(tables, t)
+	}
+	err := writeParagraph(w, h.Text)
+	if h.Limits != nil {
+		err = cmp.Or(err, h.Limits.WriteChanges(w))
+		fmt.Fprintln(w)
+	}
+	return cmp.Or(err, page.WriteText(w, append(tables, page.Table{Findings: h.Findings}), false))
+}

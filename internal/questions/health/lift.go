@@ -1,0 +1,159 @@
+package health
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/questions/diagnose"
+	"github.com/reprise-sim/reprise/internal/questions/fitting"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/enginelog"
+	"github.com/reprise-sim/reprise/internal/servers/traffic"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// testLimit simulates the server of an overloaded engine under its logged traffic, and makes a setting the limit only
+// if lifting it helps. An error says why the limit stays untested.
+func (h *Health) testLimit(ctx context.Context, server *fitting.Logged, log *enginelog.Log, engine *enginelog.Source) (string, error) {
+	samples := aroundPeak(log, engine)
+	if log.HandsOver() || slices.ContainsFunc(samples, func(s enginelog.Sample) bool { return s.HandedOver }) {
+		return "", errors.New("a prefill or decode server cannot be simulated alone")
+	}
+	pool := server.Pool()
+	longest := int(pool.Longest())
+	found, err := traffic.OfSamples(log, samples, min(longest, *cmp.Or(pool.Engine.MaxModelLen, &longest)))
+	if err != nil {
+		return "", errors.New("the log does not give the traffic for a simulation")
+	}
+	base, err := server.Alone(engine)
+	if err != nil {
+		return "", err
+	}
+	point, err := base.Resolve()
+	if err != nil {
+		return "", err
+	}
+	err = found.Check(func(t trace.Trace, row func(*metrics.Row) bool) error { // it decides where the cache hits lie
+		_, err := run.Rows(ctx, point.Plan(), t, run.Options{Workers: 1, Row: func(r *metrics.Row) { row(r) }})
+		return err
+	})
+	if err != nil {
+		return "", err
+	}
+	t := found.Trace(log.Name)
+	limit, text, err := findLimit(ctx, base, t, pool.Engine.MaxNumSeqs)
+	if err != nil {
+		return "", err
+	}
+	d, err := diagnose.Setup(ctx, base, t, diagnose.Options{})
+	if err != nil {
+		return "", err
+	}
+	h.Log.Limit = limit
+	if d.Cause != nil {
+		h.Limits = d.Limits()
+		h.Limits.Text = "" // the answer names the limit itself
+	}
+	text += " The simulated traffic is rebuilt from the log's averages"
+	if server.Speed == nil {
+		text += ", and runs at the predicted speed"
+	}
+	return text + ".", nil
+}
+
+// aroundPeak returns the samples of an engine's server around its longest queue, so that a long log is quick too.
+func aroundPeak(log *enginelog.Log, engine *enginelog.Source) []enginelog.Sample {
+	const mostRequests = 2500 // on each side
+	all := lists.Where(log.Recent, func(s enginelog.Sample) bool { return s.Server == engine.Server })
+	peak := 0
+	for i, s := range all {
+		if s.Waiting > all[peak].Waiting {
+			peak = i
+		}
+	}
+	first, end := peak, peak
+	for n := 0.0; first > 0 && n < mostRequests; first-- {
+		n += all[first].Requests
+	}
+	for n := 0.0; end < len(all) && n < mostRequests; end++ {
+		n += all[end].Requests
+	}
+	return all[first:end]
+}
+
+// findLimit lifts the limit on running requests, and doubles the blocks of the KV cache. An FP8 cache would not test
+// its size, because it also shortens the passes.
+func findLimit(ctx context.Context, base *config.Base, t trace.Trace, slots int) (limit, text string, err error) {
+	const usualSlots = 256
+	now, err := simulated(ctx, base, t, slots, 1)
+	if err != nil {
+		return "", "", err
+	}
+	if now.longestWaitMs < metrics.LongWaitMs/2 {
+		return "", "", errors.New("a simulation of the logged traffic has no such queue")
+	}
+	lifted := max(usualSlots, 2*slots)
+	withSlots, slotsErr := simulated(ctx, base, t, lifted, 1)
+	withCache, cacheErr := simulated(ctx, base, t, slots, 2)
+	switch err := cmp.Or(slotsErr, cacheErr); {
+	case err != nil:
+		return "", "", err
+	case withCache.helps(now) && (withCache.ttftMs < withSlots.ttftMs || !withSlots.helps(now)):
+		return cacheLimit, "The limit is the KV cache: in a simulation, doubling it " + withCache.gain(now), nil
+	case withSlots.helps(now):
+		return slotsLimit, fmt.Sprintf("The limit is max_num_seqs: in a simulation, raising it to %d %s", lifted, withSlots.gain(now)), nil
+	}
+	return loadLimit, "The limit is the load: in a simulation, neither a higher max_num_seqs nor twice the KV cache helps. Add servers: reprise recommend says how many.", nil
+}
+
+// outcome holds the mean TTFT and the output tokens per ms of a simulation.
+type outcome struct{ ttftMs, throughput, longestWaitMs float64 }
+
+// gain says how an outcome is better than an earlier one, or returns "" if it is not clearly so.
+func (o outcome) gain(before outcome) string {
+	switch {
+	case 2*o.ttftMs <= before.ttftMs:
+		return fmt.Sprintf("cuts the mean TTFT from %s to %s.", human.Duration(before.ttftMs), human.Duration(o.ttftMs))
+	case o.throughput >= 1.05*before.throughput:
+		return "changes the throughput by " + human.Change(o.throughput/before.throughput) + "."
+	}
+	return ""
+}
+
+func (o outcome) helps(before outcome) bool { return o.gain(before) != "" }
+
+// simulated runs a server with some slots and a multiple of its cache, whether or not its GPU has room for that.
+func simulated(ctx context.Context, base *config.Base, t trace.Trace, slots, caches int) (o outcome, err error) {
+	base, _ = base.With(keys.Assign("the log", tunable.Sequences, fmt.Sprint(slots))) // Resolve reports a problem
+	point, err := base.Resolve()
+	if err != nil {
+		return o, fmt.Errorf("the server cannot be simulated with max_num_seqs %d", slots)
+	}
+	plan := point.Plan()
+	if len(plan.Pools) > 1 {
+		return o, errors.New("the configuration has several pools")
+	}
+	plan.Pools[0].Engine.NumGPUBlocks *= caches
+	var requests, tokens, endMs float64
+	_, err = run.Rows(ctx, plan, t, run.Options{Workers: 1, Row: func(r *metrics.Row) {
+		if r.Status == metrics.Completed && r.OutputTokens > 0 {
+			requests++
+			tokens += float64(r.OutputTokens)
+			endMs = max(endMs, r.EndMs)
+			o.ttftMs += r.FirstMs - r.ArrivalMs
+			o.longestWaitMs = max(o.longestWaitMs, r.AdmitMs-r.ArrivalMs)
+		}
+	}})
+	o.ttftMs /= requests
+	o.throughput = tokens / endMs
+	return o, err
+}

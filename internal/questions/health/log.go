@@ -1,0 +1,123 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/questions/diagnose"
+	"github.com/reprise-sim/reprise/internal/questions/logruns"
+	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/screen"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// Log is the explanation of one load whose servers are not described. A result without the starts of its requests
+// has no Diagnosis.
+type Log struct {
+	Name string `json:"name,omitempty"` // set if there are several
+	*diagnose.Diagnosis
+	Text     string           `json:"text"`
+	Findings metrics.Findings `json:"findings"`
+	Others   []*Log           `json:"others,omitempty"` // the later loads of the same file or folder
+}
+
+// Diagnoser diagnoses the run in a folder, as [diagnose.Run] does.
+type Diagnoser func(dir string, o diagnose.Options) (*diagnose.Diagnosis, error)
+
+// OfLog explains each load of a log or a result.
+func OfLog(logs *logruns.Set, path string, o diagnose.Options, diagnoseRun Diagnoser) (*Log, error) {
+	sources, err := logs.Sources(path, nil)
+	if err != nil {
+		return nil, err
+	}
+	var all []*Log
+	for _, s := range sources {
+		dir, err := logs.Write(s)
+		if err != nil {
+			return nil, err
+		}
+		one := &Log{}
+		all = append(all, one)
+		if len(sources) > 1 {
+			one.Name = loadName(s.Name, s.Load())
+		}
+		if s.Trace == nil {
+			figures := s.Figures()
+			one.Text = strings.Join(summarize(figures, s.Load(), o.Target), " ")
+			one.Findings = figures.Findings()
+			continue
+		}
+		o.Log = s.Trace
+		one.Diagnosis, err = diagnoseRun(dir, o)
+		if err != nil {
+			return nil, err
+		}
+		one.Text = one.Diagnosis.Text
+		one.Findings = one.Diagnosis.Findings
+	}
+	all[0].Others = all[1:]
+	return all[0], nil
+}
+
+func loadName(name string, load runs.Load) string {
+	return human.Join(" at ", name, load.String())
+}
+
+// summarize says what a benchmark's summary shows by itself.
+func summarize(m measured.Figures, load runs.Load, slo *metrics.SLA) (sentences []string) {
+	const longPrefillMs = 5000 // without a description, a TTFT must be twice this to show a queue
+	if o := m.Overload(measured.Pace{Rate: load.Rate, Concurrency: load.Concurrency}, longPrefillMs); o != nil {
+		sentences = append(sentences, overloaded(o, ""))
+	}
+	sentences = append(sentences, fmt.Sprintf("%d of %s completed.", m.Completed, human.Plural(m.Completed+m.Failed, "request")))
+	for i, d := range []metrics.Distribution{m.TTFT, m.TPOT, m.E2E} {
+		name := []string{"TTFT", "TPOT", "E2E"}[i]
+		if d.Median > 0 {
+			sentences = append(sentences, fmt.Sprintf("The median %s is %s.", name, human.Duration(d.Median)))
+		} else if d.Mean > 0 {
+			sentences = append(sentences, fmt.Sprintf("The mean %s is %s.", name, human.Duration(d.Mean)))
+		}
+	}
+	if slo != nil {
+		sentences = append(sentences, m.Judge(slo)...)
+	}
+	return sentences
+}
+
+// WriteText prints the explanations. A note that the last one has too appears only there.
+func (l *Log) WriteText(w io.Writer) (err error) {
+	all := append([]*Log{l}, l.Others...)
+	last := all[len(all)-1]
+	for _, one := range all {
+		if one.Name != "" {
+			fmt.Fprintf(w, "%s:\n", human.Printable(one.Name))
+		}
+		if one.Diagnosis == nil {
+			err = cmp.Or(err, writeParagraph(w, one.Text))
+			continue
+		}
+		if one != last && last.Diagnosis != nil {
+			one.Notes = slices.DeleteFunc(one.Notes, func(note string) bool { return slices.Contains(last.Notes, note) })
+		}
+		err = cmp.Or(err, one.Diagnosis.WriteText(w))
+		if one != last {
+			fmt.Fprintln(w)
+		}
+	}
+	if last.Diagnosis == nil && err == nil {
+		_, err = fmt.Fprintln(w, "To learn whether that is normal, add --gpu and --server-command or --model.")
+	}
+	return err
+}
+
+// writeParagraph prints sentences within 80 columns, and an empty line.
+func writeParagraph(w io.Writer, sentences ...string) error {
+	lines := human.Wrap(human.EscapeControls(strings.Join(sentences, " ")), screen.Within(screen.Fit(w), screen.Standard))
+	_, err := fmt.Fprintf(w, "%s\n\n", strings.Join(lines, "\n"))
+	return err
+}

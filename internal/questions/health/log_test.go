@@ -1,0 +1,52 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/questions/diagnose"
+	"github.com/reprise-sim/reprise/internal/questions/logruns"
+	"github.com/reprise-sim/reprise/internal/results/misses"
+	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+func TestASummaryShowsItsMediansOrElseItsMeans(t *testing.T) {
+	m := measured.Figures{Completed: 100, Failed: 20, OutputTokens: 10, OutputRate: 20}
+	m.TTFT = metrics.Distribution{Median: 11_000, Mean: 1}
+	m.TPOT.Mean = 12
+	want := []string{"Overloaded: 9 requests a second were sent, and it serves 2.", "100 of 120 requests completed.", "The median TTFT is 11.0 s.", "The mean TPOT is 12.0 ms."}
+	expect.Same(t, "too many", summarize(m, runs.Load{Rate: 9}, nil), want)
+	expect.Same(t, "few enough", summarize(m, runs.Load{Rate: 2}, nil), want[1:])
+	expect.Same(t, "with an SLO", len(summarize(m, runs.Load{}, &metrics.SLA{TTFTMs: new(1.0)})), 4)
+}
+
+func TestOnlyALoadWithItsRequestsIsDiagnosed(t *testing.T) {
+	explained := func(path string) *Log {
+		var logs logruns.Set
+		defer logs.Close()
+		l, err := OfLog(&logs, path, diagnose.Options{}, func(_ string, o diagnose.Options) (*diagnose.Diagnosis, error) {
+			return &diagnose.Diagnosis{Explanation: &misses.Explanation{Text: fmt.Sprint(o.Log.Report().Calls, " diagnosed.")}}, nil
+		})
+		expect.NoError(t, err)
+		return l
+	}
+	l := explained(written(t, "log.csv", "timestamp_ms,input_tokens,output_tokens,ttft_ms,latency_ms\n0,9,9,50,150\n900,9,9,50,150\n"))
+	expect.Same(t, "a log", l.Name+printed(t, l.WriteText), "2 diagnosed.")
+	l = explained(written(t, "results.jsonl", summary+"\n"+strings.Replace(summary, `"max_concurrency": 1`, `"max_concurrency": 2`, 1)+"\n"))
+	expect.Says(t, "two summaries", printed(t, l.WriteText), " at concurrency 1: 4 of 4 requests completed.* at concurrency 2: 4 of 4*add --gpu")
+}
+
+func TestANoteOfSeveralLoadsAppearsAtTheLast(t *testing.T) {
+	load := func(name string, notes ...string) *Log {
+		return &Log{Name: name, Diagnosis: &diagnose.Diagnosis{Explanation: &misses.Explanation{Text: "Text."}, Notes: notes}}
+	}
+	l := load("a", "Common.", "Own.")
+	l.Others = []*Log{load("b", "Common.")}
+	var text strings.Builder
+	expect.NoError(t, l.WriteText(&text))
+	expect.Same(t, "text", text.String(), "a:\nText.\n\nOwn.\n\nb:\nText.\n\nCommon.\n")
+}

@@ -1,0 +1,236 @@
+// Package health words what explain says about measured servers.
+//
+// A [Speed] holds measurements against described servers: package fitting finds the expected ranges, and package
+// diagnose the causes and the changes. A [Log] says what a measurement shows by itself, and a [Health] what an engine's
+// log does. All print as text, and marshal to the JSON that docs/outputs.md defines. The package knows no flags.
+package health
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config"
+	"github.com/reprise-sim/reprise/internal/questions/diagnose"
+	"github.com/reprise-sim/reprise/internal/questions/fitting"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// Speed is the answer to "is this server as fast as it should be?".
+type Speed struct {
+	Text string `json:"text"`
+	*fitting.Check
+	SLO []string `json:"slo,omitempty"`
+	// A simulation at the measured speed gives the Limits, or with an SLO the Diagnosis.
+	Limits    *diagnose.Limits    `json:"limits,omitempty"`
+	Diagnosis *diagnose.Diagnosis `json:"diagnosis,omitempty"`
+
+	like      *fitting.Likeness // nil if no simulation behaves like the measurement
+	simulated *metrics.Summary  // of that simulation
+}
+
+// OfSpeed holds measurements against the servers that base describes. pace is as in [fitting.CheckSpeed].
+func OfSpeed(ctx context.Context, base *config.Base, paths []string, pace measured.Pace, o diagnose.Options) (*Speed, error) {
+	check, err := fitting.CheckSpeed(ctx, base, paths, pace)
+	if err != nil {
+		return nil, err
+	}
+	x := &Speed{Text: speedVerdict(check), Check: check}
+	x.like, err = check.Likeness(ctx)
+	if err == nil && x.like != nil {
+		x.Diagnosis, err = diagnose.Setup(ctx, x.like.Base, x.like.Trace, o)
+	}
+	if err := cmp.Or(ctx.Err(), err); err != nil {
+		return nil, err
+	}
+	if x.like != nil {
+		x.simulated = x.Diagnosis.Simulated
+	}
+	if o.Target != nil {
+		x.SLO = x.Focus().Load.Figures.Judge(o.Target)
+	} else if x.like != nil {
+		x.Limits = x.Diagnosis.Limits()
+		x.Diagnosis = nil
+	}
+	return x, nil
+}
+
+// speedVerdict opens the answer: with the lightest load that was too much, if there is one, and then with the speed.
+func speedVerdict(c *fitting.Check) string {
+	s := c.Focus()
+	word, text := "Normal", judged(c)
+	if _, e := s.Primary(); s.Queued || s.Stalled || e.Position == fitting.Above {
+		word = "Slow"
+	} else if !s.Normal {
+		word = "Fast"
+	}
+	if advice := c.ImageAdvice(); advice != "" {
+		return advice + " For text alone, " + text
+	}
+	i := slices.IndexFunc(c.Loads, func(s *fitting.Speed) bool { return s.Overload != nil })
+	if i < 0 {
+		return word + ": " + text
+	}
+	where := ""
+	if len(c.Loads) > 1 {
+		where = " in " + c.Loads[i].Name
+	}
+	return fmt.Sprintf("%s The server is %s: %s", overloaded(c.Loads[i].Overload, where), speeds[word], text)
+}
+
+// speeds has the words of a verdict that follows an overload.
+var speeds = map[string]string{"Normal": "as fast as it should be", "Slow": "also slow", "Fast": "faster than expected"}
+
+func overloaded(o *measured.Overload, where string) string {
+	return fmt.Sprintf("Overloaded%s: %s requests a second were sent, and it serves %s.", where, human.Short(o.Sent), human.Short(o.Served))
+}
+
+// judged says where the primary latency lies, and which other figure overrules it.
+func judged(c *fitting.Check) string {
+	s := c.Focus()
+	name, e := s.Primary()
+	text := fmt.Sprintf("the measured %s is %s the range expected of real servers", name, e.Position)
+	if len(c.Loads) > 1 && c.Normal {
+		text += fmt.Sprintf(" in all %d runs", len(c.Loads))
+	} else if len(c.Loads) > 1 {
+		text += " in " + loadName(s.Name, s.Load.Pace.Load())
+	}
+	switch {
+	case s.Queued && e.Position != fitting.Above:
+		text += fmt.Sprintf(", but requests wait %s times as long as expected for their first token", human.Short(s.TTFT.Measured/s.TTFT.Expected))
+	case e.Position != fitting.Within:
+		text += fmt.Sprintf(". It is %s times the prediction", fitting.Factor(e.Measured/e.Expected))
+	case s.Outran():
+		text += fmt.Sprintf(", but the throughput is %s times the prediction", fitting.Factor(s.Throughput.Measured/s.Throughput.Expected))
+	case s.Early():
+		text += fmt.Sprintf(", but the TTFT is %s times the prediction", fitting.Factor(s.TTFT.Measured/s.TTFT.Expected))
+	case s.Stalled:
+		return text + ", but the run" + stalled(s)
+	}
+	if s.Queued && s.Decoding() > 0 {
+		text += fmt.Sprintf(". On average, %.1f requests were decoded at a time", s.Decoding())
+	}
+	if s.Stalled {
+		return text + ". The run" + stalled(s)
+	}
+	return text + "."
+}
+
+func stalled(s *fitting.Speed) string {
+	return fmt.Sprintf(" lasted %s times as long as its requests explain: a few of them stalled or were very long, or the client paused.", human.Count(s.Stretch()))
+}
+
+// likeness says how far the simulation behind the advice is like the measurement.
+func (x *Speed) likeness() string {
+	const mostApart, noticeableMs = 1.3, 100
+	text := human.Join(", with ", "This setup was simulated at the measured speed", x.like.With)
+	e := x.Focus().TTFT
+	simulatedMs := x.simulated.Latencies.TTFT.Median
+	if x.Focus().Load.Statistic() == "mean" {
+		simulatedMs = x.simulated.Latencies.TTFT.Mean
+	}
+	if e != nil && max(e.Measured/simulatedMs, simulatedMs/e.Measured) > mostApart && math.Abs(e.Measured-simulatedMs) > noticeableMs {
+		text += fmt.Sprintf(", but its TTFT is %s, not %s", human.Duration(simulatedMs), human.Duration(e.Measured))
+	}
+	return text + "."
+}
+
+// WriteText prints the answer.
+func (x *Speed) WriteText(w io.Writer) error {
+	var tables []page.Table
+	for _, s := range x.Loads {
+		tables = append(tables, speedTable(s))
+	}
+	last := &tables[len(tables)-1]
+	last.Note = "Expected of " + x.Server + "."
+	if l := x.Focus().Load; l.Times == nil {
+		last.Note += " The requests were generated from the mean lengths; uneven lengths lower a real run's throughput."
+	}
+	if x.Focus().Load.DerivedTPOT {
+		last.Note += " The measured TPOT follows from the E2E, the TTFT and the output length."
+	}
+	if !x.Normal && !x.Focus().Stalled {
+		tables = append(tables, alternativesTable(x.Alternatives))
+	}
+	err := cmp.Or(writeParagraph(w, x.Text), page.WriteText(w, append(tables, page.Table{Findings: x.Findings}), false))
+	var sentences []string
+	if len(x.Loads) > 1 {
+		sentences = append(sentences, "The rest is about "+x.Focus().Name+".")
+	}
+	sentences = append(sentences, x.SLO...)
+	fmt.Fprintln(w)
+	if x.Focus().Stalled {
+		return cmp.Or(err, writeParagraph(w, append(sentences, "The throughput of this run does not show the server's capacity, so no change was tried. Look at its slowest requests, and measure again.")...))
+	}
+	if x.like == nil {
+		return cmp.Or(err, writeParagraph(w, append(sentences, "No simulation reproduces the wait, so no change was tried. Look for a small KV cache, other traffic, or a queue in front of the server.")...))
+	}
+	sentences = append(sentences, x.likeness())
+	if x.Limits != nil {
+		x.Limits.Text = human.EscapeControls(strings.Join(append(sentences, x.Limits.Text), " "))
+		return cmp.Or(err, x.Limits.WriteText(w))
+	}
+	x.Diagnosis.Text = strings.Join(append(sentences, "There,", strings.ToLower(x.Diagnosis.Text[:1])+x.Diagnosis.Text[1:]), " ")
+	return cmp.Or(err, x.Diagnosis.WriteText(w))
+}
+
+// speedRow is a figure of a load.
+type speedRow struct {
+	name string
+	*fitting.Expectation
+	format func(float64) string
+}
+
+// speedRows lists the figures that were measured.
+func speedRows(s *fitting.Speed) []speedRow {
+	named := func(time string) string { return s.Load.StatisticOf(time) + " " + time }
+	rows := []speedRow{{named("TTFT"), s.TTFT, human.Duration}, {named("TPOT"), s.TPOT, human.Duration},
+		{named("E2E"), s.E2E, human.Duration}, {"output tokens/s", s.Throughput, human.Number}}
+	return slices.DeleteFunc(rows, func(r speedRow) bool { return r.Expectation == nil })
+}
+
+func speedTable(s *fitting.Speed) page.Table {
+	m := &s.Load.Figures
+	t := expectationsTable(speedRows(s)...)
+	t.Title = fmt.Sprintf("%s: %s, %s tokens in and %s out", loadName(s.Name, s.Load.Pace.Load()),
+		human.Plural(m.Completed, "request"), human.Count(m.InputTokens), human.Count(m.OutputTokens))
+	if s.Load.HasImages() {
+		t.Title += ", with images"
+	}
+	return t
+}
+
+func expectationsTable(rows ...speedRow) page.Table {
+	t := page.Table{Head: append(page.Cells("", "measured", "expected", "real servers"), page.Cell{Style: page.Words})}
+	for _, r := range rows {
+		cells := page.Cells(r.name, r.format(r.Measured), r.format(r.Expected), r.format(r.Low)+" to "+r.format(r.High))
+		t.Add(append(cells, page.Cell{Text: string(r.Position), Style: page.Words})...)
+	}
+	return t
+}
+
+func alternativesTable(all []fitting.Alternative) page.Table {
+	const opening = "The server may not run as you stated. "
+	if len(all) == 0 {
+		return page.Table{Note: opening + "No similar configuration matches the measurement, so check the GPU, the model and the load that you stated, and then the server's log, its GPU clocks and its CPU."}
+	}
+	t := page.Table{Title: opening + "These settings match the measurement:", Head: page.Cells("expected with")}
+	for _, r := range speedRows(all[0].Speed) {
+		t.Head = append(t.Head, page.Cell{Text: r.name})
+	}
+	for _, a := range all {
+		cells := []string{a.Name}
+		for _, r := range speedRows(a.Speed) {
+			cells = append(cells, r.format(r.Expected))
+		}
+		t.Add(page.Cells(cells...)...)
+	}
+	return t
+}

@@ -1,0 +1,137 @@
+// Package gate parses user-supplied limits: latency targets per request ("ttft<=800ms") and
+// failure conditions for a whole run ("p99_ttft>800ms").
+package gate
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// term is one comparison of a comma-separated list.
+type term struct{ text, name, operator, number, unit string }
+
+var termForm = regexp.MustCompile(`^([a-z][\w.]*) *(<=|>=|<|>|=|:) *(\d+\.?\d*|\.\d+) *([a-zµ%/]*)$`)
+
+var operators = strings.NewReplacer("≤", "<=", "≥", ">=")
+
+// terms splits a list. example is shown if a part is not a comparison.
+func terms(list, example string) ([]term, error) {
+	var all []term
+	for text := range strings.SplitSeq(operators.Replace(list), ",") {
+		text = strings.TrimSpace(text)
+		m := termForm.FindStringSubmatch(strings.ToLower(text))
+		if m == nil {
+			return nil, fmt.Errorf("%q: want comparisons like %q, in quotes so that the shell keeps < and >", text, example)
+		}
+		all = append(all, term{text, m[1], m[2], m[3], m[4]})
+	}
+	return all, nil
+}
+
+// scale maps the units of a quantity to powers of ten, and to factors where those do not suffice.
+type scale struct {
+	exponents map[string]string
+	factors   map[string]float64
+	want      string
+}
+
+var (
+	times = scale{map[string]string{"": "", "ms": "", "s": "e3", "us": "e-3", "µs": "e-3", "m": "e4", "min": "e4", "h": "e5"},
+		map[string]float64{"m": 6, "min": 6, "h": 36}, "a time in us, ms, s, m or h"}
+	shares  = scale{map[string]string{"": "", "%": "e-2"}, nil, "a share such as 0.99 or 99%"}
+	factors = scale{map[string]string{"": "", "x": ""}, nil, "a factor such as 1.5"}
+	plain   = scale{map[string]string{"": "", "/s": ""}, nil, "a number without a unit"}
+)
+
+// value returns the term's number in the scale's base unit.
+func (t term) value(s scale) (float64, error) {
+	exponent, known := s.exponents[t.unit]
+	v, err := strconv.ParseFloat(t.number+exponent, 64)
+	if !known || err != nil || s.want == shares.want && v > 1 {
+		return 0, fmt.Errorf("%q: want %s", t.text, s.want)
+	}
+	return v * cmp.Or(s.factors[t.unit], 1), nil
+}
+
+// slaKeys maps the names of latencies to keys of the sla section. itl_ms bounds a
+// request's mean gap between tokens, which is its TPOT.
+var slaKeys = map[string]string{"ttft": "ttft_ms", "tpot": "itl_ms", "itl": "itl_ms", "e2e": "e2e_ms", "e2el": "e2e_ms", "e2e_latency": "e2e_ms",
+	"makespan": "makespan_ms", "slowdown": "slowdown"}
+
+// CutClass splits a target like "batch:e2e<=10m" into its class and the rest. The class is "" if it
+// names none, and may contain colons.
+func CutClass(target string) (class, rest string) {
+	for i, r := range target {
+		if r == ':' && termForm.MatchString(strings.ToLower(operators.Replace(strings.TrimSpace(target[i+1:])))) {
+			return strings.TrimSpace(target[:i]), target[i+1:]
+		}
+	}
+	return "", target
+}
+
+// ParseSLO parses targets like "ttft<=800ms,tpot<=40ms" into milliseconds, or a factor, keyed as in the sla
+// section. vLLM's spelling "ttft:800" works too.
+func ParseSLO(list string) (map[string]*float64, error) {
+	all, err := terms(list, "ttft<=800ms,tpot<=40ms")
+	if err != nil {
+		return nil, err
+	}
+	targets := map[string]*float64{}
+	for _, t := range all {
+		key := slaKeys[strings.TrimSuffix(t.name, "_ms")]
+		unit := times
+		if key == "slowdown" {
+			unit = factors
+		}
+		ms, err := t.value(unit)
+		switch {
+		case key == "" && asAttainment(all) != "":
+			return nil, fmt.Errorf("%q: a percentile is the share of requests that meet the SLO: want %s (--fail-on checks the percentiles of a result)", t.text, asAttainment(all))
+		case key == "":
+			return nil, fmt.Errorf("%q: want ttft, tpot or e2e, which apply to each request, or makespan or slowdown for each task (--fail-on takes percentiles)", t.text)
+		case t.operator[0] == '>':
+			return nil, fmt.Errorf("%q: want an upper limit, with <=", t.text)
+		case targets[key] != nil:
+			return nil, fmt.Errorf("%q: want one SLO for each latency", t.text)
+		case err != nil:
+			return nil, err
+		}
+		targets[key] = &ms
+	}
+	return targets, nil
+}
+
+// percentileName matches the percentile before or after the name of a latency.
+var percentileName = regexp.MustCompile(`^p(\d\d)\.?(\d*)_|_p(\d\d)\.?(\d*)$`)
+
+// asAttainment rewrites targets such as p99_ttft<=2s as the flags that ask for the same, or returns "". One
+// share holds for all targets together, so it is the highest. A percentile of ITL counts gaps, and has no such flags.
+func asAttainment(all []term) string {
+	var targets []string
+	highest := 0.0
+	for _, t := range all {
+		name := strings.Replace(strings.TrimSuffix(t.name, "_ms"), "median", "p50", 1)
+		if m := percentileName.FindStringSubmatch(name); m != nil && !strings.Contains(name, "itl") {
+			percent, _ := strconv.ParseFloat(m[1]+m[3]+"."+m[2]+m[4], 64) // the pattern matches only digits
+			if strings.Contains(name, "p100") {
+				percent = 100
+			}
+			highest = max(highest, percent)
+			name = strings.Replace(name, m[0], "", 1)
+		}
+		if slaKeys[name] == "" || t.operator[0] == '>' {
+			return ""
+		}
+		targets = append(targets, name+"<="+t.number+t.unit)
+	}
+	return fmt.Sprintf("--slo '%s' --attain %g%%", strings.Join(targets, ","), highest)
+}
+
+// NamesITL reports whether a single target calls its latency itl.
+func NamesITL(target string) bool {
+	all, err := terms(target, "")
+	return err == nil && strings.TrimSuffix(all[0].name, "_ms") == "itl"
+}

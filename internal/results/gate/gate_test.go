@@ -1,0 +1,81 @@
+package gate
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestTargetsInAnySpelling(t *testing.T) {
+	for _, list := range []string{"ttft<=800ms,tpot<=40ms", "TTFT ≤ 0.8 s, itl<40", "tpot:40000us,ttft_ms=800"} {
+		if got, err := ParseSLO(list); err != nil || *got["ttft_ms"] != 800 || *got["itl_ms"] != 40 {
+			t.Errorf("%s: %v, %v", list, got, err)
+		}
+	}
+	for list, want := range map[string]string{
+		"ttft": "in quotes", "ttft>1": "upper limit", "p99_ttft<1": "--fail-on", "tpot<1,itl<2": "one SLO", "e2e<1%": "a time",
+	} {
+		if _, err := ParseSLO(list); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v", list, err)
+		}
+	}
+}
+
+func TestATargetMayNameAClassAndTakeMinutes(t *testing.T) {
+	for target, want := range map[string]string{
+		"e2e<=10m": "", "e2e:600s": "", "Batch:e2e<=10min": "Batch", " a:b c : E2E ≤ 10 m": "a:b c", "ttft:e2e:600000": "ttft",
+	} {
+		class, rest := CutClass(target)
+		got, err := ParseSLO(rest)
+		if class != want || err != nil || *got["e2e_ms"] != 600_000 {
+			t.Errorf("%s: class %q, %v, %v", target, class, got, err)
+		}
+	}
+}
+
+func TestConditionsFailARunIfTheyHold(t *testing.T) {
+	summary := []byte(`{"p99_ttft_ms":800,"median_e2e_latency_ms":2500,"mean_tpot_ms":null,"attainment":0.99,"findings":[{"code":"overload"}]}`)
+	for text, want := range map[string]string{
+		"p99_ttft>800ms": "<nil>", "p99_ttft_ms>=800": "is 800 ms", "p50_e2e>2s": "is 2500 ms", "mean_tpot>1": "the run has no mean_tpot",
+		"attainment<99%": "<nil>", "attainment<0.995": "is 0.99", "attainment<99": "want a share", "p98_ttft>1": "such as p99_ttft", "failed=1": "want >",
+		"findings>0": "is 1 (overload)", "findings>1": "<nil>",
+	} {
+		conditions, err := ParseConditions(text)
+		if err == nil {
+			err = errors.Join(Check(conditions, summary)...)
+		}
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v, want %s", text, err, want)
+		}
+	}
+}
+
+func TestLostCallsDoNotPassACondition(t *testing.T) {
+	const figures = `"median_ttft_ms":10,"median_ttft_with_failures_ms":12,"p99_ttft_ms":20,"p99_ttft_with_failures_ms":null,
+		"p90_e2e_latency_ms":50,"mean_ttft_ms":11,"output_throughput_tok_s":100,"attainment":0.95`
+	for _, c := range []struct {
+		lost, clipped    int
+		conditions, want string
+	}{
+		{5, 0, "p99_ttft>1s", "is infinite: 5 of 100 calls"},
+		{5, 0, "p99_ttft>1s,lost>10%", "is infinite"},
+		{5, 0, "p50_ttft>11ms", "is 12 ms with lost calls"},
+		{5, 0, "p50_ttft>12ms,p99_ttft<1ms,output_throughput>200", "<nil>"},
+		{5, 0, "mean_ttft>1s", "cannot account for the 5 of 100"},
+		{5, 0, "output_throughput<1", "cannot account"},
+		{5, 0, "mean_ttft>1s,lost>5", "<nil>"},
+		{5, 0, "mean_ttft>1s,attainment<95%", "<nil>"},
+		{3, 2, "mean_ttft>1s,lost>4%", "lost is 0.05"},
+		{0, 2, "p90_e2e>1s", "cannot account for the 2 of 100"},
+		{0, 2, "p99_ttft>1s", "<nil>"},
+	} {
+		conditions, err := ParseConditions(c.conditions)
+		if err == nil {
+			err = errors.Join(Check(conditions, fmt.Appendf(nil, `{%s,"measured":{"calls":100,"lost":%d,"clipped":%d}}`, figures, c.lost, c.clipped))...)
+		}
+		if !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

@@ -1,0 +1,349 @@
+package deploy
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/engine/paged"
+	"github.com/reprise-sim/reprise/internal/models/checkpoint"
+	"github.com/reprise-sim/reprise/internal/text/invalid"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/latency/hardware"
+	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/latency/roofline"
+	"github.com/reprise-sim/reprise/latency/work"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/setting"
+)
+
+// Deployment is one instance as its real server would start. Copies share what its fields point to,
+// so that is never modified: [Deployment.With] makes another one. A Deployment with only Engine and
+// Latency set stands for no hardware.
+type Deployment struct {
+	Engine  engine.Settings // with all defaults, as the scheduler sees them; see [Deployment.Stated]
+	Latency latency.Settings
+	Facts   Facts
+
+	Sharded *work.Deployment    // the language model as it lies on the GPUs; nil without a named model
+	GPU     *hardware.GPU       // nil without a named GPU
+	Memory  *capacity.Breakdown // memory use of one rank; nil unless GPU and model are known
+	// Shortage is the error of a model that does not fit, or nil. Its cause is a [*capacity.Shortage].
+	Shortage error
+
+	loader *predict.Loader
+	job    metrics.Pool // for which its defaults were derived
+
+	statesSequences bool // engine.max_num_seqs is not a default
+	askedSequences  int  // its value before [Deployment.fitReservedStates] lowered it, or 0
+	serverSequences int  // the server's default, if only the simulation has a lower one; otherwise 0
+	use             Use
+	prefill         *Deployment // the partner of a decode pool, or nil
+}
+
+// Behaviour is what a server's command says of how it treats requests.
+type Behaviour struct {
+	MaxImages       *int32 `json:",omitempty"` // in a prompt; nil: no limit
+	DefaultPriority *int32 `json:",omitempty"` // of a request without one; nil: the engine's rule
+	Unpadded        bool   `json:",omitempty"` // see [latency.Deployment]
+}
+
+// Facts is what the inputs say of a real server that no key holds.
+type Facts struct {
+	Behaviour
+
+	Version string // of the engine, such as 0.19.0; "" if only its rules are known
+	// AttentionBackend is the one that its command names, or "".
+	AttentionBackend string
+	Cache            *Observed
+}
+
+// Use is what a pool's servers do besides serving. It narrows the settings with which they start.
+type Use struct {
+	HandOff bool // it is a prefill or a decode pool
+	Decode  bool // it is a decode pool
+	Host    bool // it keeps KV in host memory or a store
+	Store   bool // it keeps KV in a store
+	// OtherConnector reports that the user's pools of vLLM have another connector than NIXL's usual one.
+	OtherConnector bool
+	// NoFullGraphs reports that the user's command of vLLM captures at most piecewise CUDA graphs.
+	NoFullGraphs bool
+	// NamesAllToAll reports that the user's command chooses an all-to-all, which the settings may not know.
+	NamesAllToAll bool
+	// ShardsTokens reports that the user's command of SGLang has MegaMoE or sequence parallelism. Their
+	// all-to-all has the times of the one-sided one, but needs no attention data parallelism.
+	ShardsTokens bool
+}
+
+func (u Use) onlyPrefills() bool { return u.HandOff && !u.Decode }
+
+// For returns the deployment of a pool with a use. A decode server of SGLang turns its radix cache off, and so
+// needs only one recurrent state for each request (handle_pd_disaggregation).
+func (d Deployment) For(use Use) Deployment {
+	d.use = use
+	hasStatePool := d.Engine.Layout != nil && d.Engine.Layout.States > 0
+	if use.Decode && hasStatePool && d.Engine.SGLang.SchedulePolicy == "fcfs" {
+		d.Engine.EnablePrefixCaching = false
+	}
+	return d
+}
+
+// After returns the deployment of a decode pool that gets its KV from a prefill pool. Its refusals include
+// those of the pair.
+func (d Deployment) After(prefill Deployment) Deployment {
+	d.prefill = nil
+	if prefill.Sharded != nil {
+		d.prefill = &prefill
+	}
+	return d
+}
+
+// With returns the deployment with changed settings. It derives none of them again. change must assign
+// new values to fields that are pointers, not write through them.
+func (d Deployment) With(change func(*engine.Settings, *latency.Settings)) (Deployment, error) {
+	d.Engine = d.Stated()
+	sequences := d.Engine.MaxNumSeqs
+	change(&d.Engine, &d.Latency)
+	if d.Engine.MaxNumSeqs != sequences {
+		d.serverSequences = 0
+	}
+	err := d.load()
+	if err == nil {
+		d.planMemory()
+	}
+	d.spanBlocks()
+	return d, err
+}
+
+// load looks up the GPU and the language model. One without the other only labels a latency model
+// that needs neither, so it may be unknown.
+func (d *Deployment) load() (err error) {
+	d.Sharded = nil
+	d.GPU = nil
+	d.Memory = nil
+	d.Shortage = nil
+	if err := d.CheckDCP(Use{}); err != nil {
+		return err
+	}
+	if d.Latency.GPU != "" {
+		if gpu, unknown := d.loader.GPU(d.Latency.GPU); unknown == nil {
+			d.GPU = &gpu
+		}
+	}
+	if d.Latency.ModelName != "" {
+		d.Sharded, err = d.loader.Deployment(d.Latency, d.Server())
+	}
+	if !predict.Hardware(d.Latency) {
+		return nil
+	}
+	if size, ok := errors.AsType[*invalid.Layout](err); ok {
+		return &setting.Error{Field: size.Key, Cause: fmt.Errorf("%s: %w", path.Base(d.Latency.ModelName), size)}
+	}
+	if err == nil && d.GPU == nil {
+		_, err = d.loader.Memory(d.Latency, d.Server(), capacity.Settings{}) // it names the key at fault
+	}
+	return invalid.In("latency", err)
+}
+
+// planMemory fills in Memory and Shortage, while Engine has the stated block size.
+func (d *Deployment) planMemory() {
+	if d.Sharded == nil || d.GPU == nil {
+		return
+	}
+	wasLowered := d.askedSequences > 0
+	d.askedSequences = 0 // the settings have their stated value again
+	d.estimateMemory()
+	if wasLowered {
+		d.fitReservedStates()
+	}
+}
+
+func (d *Deployment) estimateMemory() {
+	memory, err := d.MemoryUnder(d.Engine)
+	d.Memory = &memory
+	d.Shortage = err
+}
+
+// MemoryUnder returns the memory of one rank under other engine settings, with the stated block size. If
+// the model does not fit, it returns an error as well.
+func (d *Deployment) MemoryUnder(e engine.Settings) (capacity.Breakdown, error) {
+	if independentRanks(&e, d.Sharded) {
+		e.DPSize = 1
+	}
+	s := capacity.Settings{
+		Utilization: e.GPUMemoryUtilization, BlockSize: e.BlockSize, MaxTokens: *tokenBudget(&e), MaxSeqs: e.MaxNumSeqs,
+		Pools: separatePools(&e), Workspace: d.workspace(), Connector: d.job != metrics.Aggregated,
+	}
+	if e.MaxNumSeqs == d.Engine.MaxNumSeqs {
+		s.SampledSeqs = d.ServerSequences()
+	}
+	server := Server(e)
+	server.Version = d.Facts.Version
+	b, err := d.loader.Memory(d.Latency, server, s)
+	// vLLM measures a larger buffer as it starts, and keeps its safety margin beside it.
+	if more := d.dispatchBuffer(e.MaxNumBatchedTokens - usualDispatchBudget); more > 0 && b.Total > 0 {
+		const least = 0.01 // 0 would stand for the default
+		s.Utilization = max(least, (b.Usable-min(more, largestDispatchBuffer))/b.Total)
+		b, err = d.loader.Memory(d.Latency, server, s)
+	}
+	if err != nil {
+		return b, err
+	}
+	return d.correctCache(b)
+}
+
+// Server returns the engine settings that a latency model needs.
+func (d *Deployment) Server() latency.Deployment {
+	server := Server(d.Engine)
+	server.Unpadded = d.Facts.Unpadded
+	return server
+}
+
+// Server returns the engine settings that a latency model needs.
+func Server(e engine.Settings) latency.Deployment {
+	_ = engine.Resolve(&e) // for the full name of the rules; errors are reported under engine
+	d := latency.Deployment{Backend: e.Backend, Rules: e.Rules, TensorParallel: e.TensorParallelSize, DataParallel: e.DPSize}
+	d.Serial = e.SGLang.DisableOverlap && strings.HasPrefix(e.Rules, "sglang") || !e.VLLM.AsyncScheduling && strings.HasPrefix(e.Rules, "vllm")
+	d.Unchunked = e.Backend == "sglang" && e.SGLang.ChunkedPrefillSize < 0
+	if n := e.DCP(); n > 1 {
+		d.DecodeContextParallel = n
+	}
+	if s := e.Speculative; s != nil {
+		d.Draft = latency.Draft{Method: s.Method, Tokens: s.NumTokens}
+	}
+	return d
+}
+
+// NewModel builds the latency model that prices the passes.
+func (d *Deployment) NewModel() (latency.Model, error) { return d.loader.NewFor(d.Latency, d.Server()) }
+
+// Roofline returns the inputs of the deployment's roofline model.
+func (d *Deployment) Roofline() (roofline.Setup, error) { return d.loader.Setup(d.Latency, d.Server()) }
+
+// Correction returns how a correction from reprise fit bears on the deployment, or nil if it has none.
+func (d *Deployment) Correction() *predict.Correction {
+	return d.loader.Correction(d.Latency, d.Server())
+}
+
+// Corrected reports whether a correction applies to the deployment.
+func (d *Deployment) Corrected() bool {
+	c := d.Correction()
+	return c != nil && c.Applies
+}
+
+// UsesRoofline reports whether the roofline prices the passes, with or without a correction.
+func (d *Deployment) UsesRoofline() bool {
+	return d.Latency.Model == "roofline" || d.loader.CorrectionOf(d.Latency) != nil
+}
+
+// AssumesDeepEP reports whether tokens reach the experts by DeepEP, although the settings do not ask for
+// it and the server needs a flag for it.
+func (d *Deployment) AssumesDeepEP() bool {
+	return d.Sharded != nil && d.Sharded.Exchange == work.DeepEP && d.loader.AssumesDeepEP(d.Latency, d.Server())
+}
+
+// Layout returns the parallel sizes. Those of the experts are known only for a named model.
+func (d *Deployment) Layout() work.Layout {
+	if d.Sharded != nil {
+		return d.Sharded.Layout
+	}
+	return work.Layout{TP: d.Engine.TensorParallelSize, DP: d.Engine.DPSize, PP: max(1, d.Latency.Pipeline), ExpertEP: 1, DCP: d.Engine.DCP()}
+}
+
+// GPUs returns the number of GPUs.
+func (d *Deployment) GPUs() int64 { return int64(d.Layout().GPUs()) }
+
+// NodeGPUs returns how many GPUs of a type a usual node has. The type may be nil.
+func NodeGPUs(gpu *hardware.GPU) int {
+	const usual = 8
+	switch {
+	case gpu == nil:
+		return usual
+	case gpu.Node > 0:
+		return gpu.Node
+	case gpu.Domain > usual && gpu.Generation == "blackwell": // a compute tray of an NVL72 rack, in a table without that column
+		return 4
+	}
+	return min(usual, gpu.Domain)
+}
+
+// IsNVIDIA reports whether a GPU is of one of NVIDIA's generations.
+func IsNVIDIA(gpu *hardware.GPU) bool { return capabilities[gpu.Generation] > 0 }
+
+// HasCUDAIndices reports whether CUDA_VISIBLE_DEVICES selects GPUs of a type, as it does under CUDA and ROCm.
+func HasCUDAIndices(gpu *hardware.GPU) bool {
+	return IsNVIDIA(gpu) || strings.HasPrefix(gpu.Generation, "cdna")
+}
+
+// TokenBudget returns the setting that limits the tokens of a pass. It is negative for SGLang without
+// chunks.
+func (d *Deployment) TokenBudget() int { return *tokenBudget(&d.Engine) }
+
+func tokenBudget(e *engine.Settings) *int {
+	if e.Backend == "sglang" {
+		return &e.SGLang.ChunkedPrefillSize
+	}
+	return &e.MaxNumBatchedTokens
+}
+
+// Longest returns the tokens of the longest request that the KV cache of a rank holds.
+func (d *Deployment) Longest() int {
+	e := &d.Engine
+	if e.Layout.Grouped() {
+		return paged.Longest(e)
+	}
+	return (e.NumGPUBlocks - 1) * e.BlockSize // one block is reserved
+}
+
+// GPUName returns the name of the GPU in its catalogue or file, or "".
+func (d *Deployment) GPUName() string {
+	if d.GPU == nil {
+		return ""
+	}
+	return d.GPU.Name
+}
+
+// Checkpoint returns the language model before the server's flags change it, or nil without a named model.
+func (d *Deployment) Checkpoint() *arch.Model {
+	if d.Sharded == nil {
+		return nil
+	}
+	m, _ := d.loader.Model(d.Latency.ModelName) // it has been loaded
+	return cmp.Or(m, d.Sharded.Model)
+}
+
+// ModelName returns the name of the language model for people, or "".
+func (d *Deployment) ModelName() string {
+	if d.Sharded == nil {
+		return ""
+	}
+	return checkpoint.Title(d.Latency.ModelName, d.Sharded.Model)
+}
+
+// Describe names the model, the GPU, the layout and the formats that the user chose. It returns ""
+// without a named GPU and model.
+func (d *Deployment) Describe() string {
+	w := d.Sharded
+	if w == nil || d.GPU == nil {
+		return ""
+	}
+	text := fmt.Sprintf("%s on %s %s", d.ModelName(), d.GPU.Name, w.Layout)
+	if w.Exchanging() {
+		text += " by " + w.Exchange.String()
+	}
+	if d.Latency.TwoBatches && w.Exchange != work.Gather {
+		text += " with two-batch overlap"
+	}
+	if d.Latency.Weights != "" {
+		text += fmt.Sprintf(", %s weights", w.Weights)
+	}
+	if w.Cache.Name != "bf16" {
+		text += fmt.Sprintf(", %s KV cache", w.Cache.Name)
+	}
+	return text
+}

@@ -1,0 +1,98 @@
+package deploy
+
+import (
+	"cmp"
+
+	"github.com/reprise-sim/reprise/internal/models/checkpoint"
+	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/precision"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// reserveError is the usual error of the estimate of the memory beside the cache, in bytes.
+const reserveError = 1e9
+
+// doubtMemory adds findings where the derived size of the cache may be far from the server's.
+func (d *Deployment) doubtMemory(found *metrics.Findings) {
+	m := d.Memory
+	if d.weightsAssumed() {
+		found.Add("assumed_weights", "The weights of %s may be larger and slower than simulated, because %s: %s.",
+			d.ModelName(), d.Sharded.Model.Assumed,
+			advice.On("latency.model_name", "give --model its config.json, or set latency.checkpoint_bytes to the size of its files, or latency.weights, such as 'int4 attention=bf16'"))
+	}
+	if d.askedSequences > 0 {
+		found.Add("approximate_cache", "Unlike the server, Reprise reserves this model's Mamba states for every sequence, so this run has at most %d on a DP rank instead of %d.",
+			d.Engine.MaxNumSeqs, d.askedSequences)
+	}
+	if !d.hasUncertainCache() {
+		return
+	}
+	logged := `the size after "Extended KV cache to", or without that line "Available KV cache memory",`
+	switch d.Engine.Backend {
+	case "sglang":
+		logged = `the sizes after "KV Cache is allocated"`
+	case "trtllm":
+		logged = `the memory "for max tokens in paged KV cache"`
+	}
+	switch cache := m.Bytes(m.Blocks); {
+	case d.repacksExperts() && m.Weights >= cache:
+		found.Add("tight_memory", "Only %.1f GB are left for the KV cache, and on this GPU the server repacks MXFP4 experts, which has added a quarter to such weights (%.1f GB): %s.",
+			cache/1e9, m.Weights/1e9, advice.On("engine.kv_cache_memory_bytes", "set engine.kv_cache_memory_bytes to %s in its start-up log", logged))
+	case cache <= tightBytes:
+		found.Add("tight_memory", "Only %.1f GB are left for the KV cache, so one GB more or less would change it by %.0f %%%s: %s.",
+			cache/1e9, 100*reserveError/cache, d.riskAtStart(), advice.On("engine.kv_cache_memory_bytes", "set engine.kv_cache_memory_bytes to %s in the server's start-up log", logged))
+	}
+}
+
+// derivesCache reports whether the size of the KV cache is estimated from the GPU's memory.
+func (d *Deployment) derivesCache() bool {
+	return d.Memory != nil && d.Shortage == nil && d.Engine.KVCacheMemoryBytes == 0 && d.Engine.NumGPUBlocks == d.Memory.Blocks
+}
+
+// hasUncertainCache reports whether the size of the KV cache is an estimate that no server has confirmed.
+func (d *Deployment) hasUncertainCache() bool { return d.derivesCache() && !d.hasMeasuredCache() }
+
+// SurelyHeld is [Deployment.Longest] for a cache that is smaller by the usual error of its estimate.
+func (d *Deployment) SurelyHeld() int {
+	if !d.hasUncertainCache() {
+		return d.Longest()
+	}
+	left := 1 - reserveError/d.Memory.Bytes(d.Memory.Blocks)
+	return int(float64(d.Longest()) * max(0, left))
+}
+
+// LoweredContext returns the longest context up to a limit that is surely held, in steps of [ContextStep].
+func (d *Deployment) LoweredContext(limit int) int {
+	return min(d.SurelyHeld(), limit) / ContextStep * ContextStep
+}
+
+// riskAtStart continues a finding if vLLM would refuse a cache that is smaller by [reserveError], since one
+// request of the whole context would no longer fit. Otherwise it is "".
+func (d *Deployment) riskAtStart() string {
+	context, _ := d.context()
+	if !d.UnderVLLM() || d.fitsContext() || context <= d.SurelyHeld() {
+		return ""
+	}
+	return ", and with less the server may not start with this context length"
+}
+
+// weightsAssumed reports whether the formats of the weights are a guess. Checkpoints in 8 bits seldom
+// spare more than the usual modules, so their names are trusted.
+func (d *Deployment) weightsAssumed() bool {
+	w := d.Sharded
+	if w == nil || w.Model.Assumed == "" || d.Latency.Weights != "" || w.Model.CheckpointBytes > 0 {
+		return false
+	}
+	spelling, _ := checkpoint.Matched(d.Latency.ModelName, w.Model)
+	_, err := arch.Find(cmp.Or(spelling, d.Latency.ModelName))
+	return err != nil || w.Weights[arch.Experts].Bytes < 1
+}
+
+// repacksExperts reports whether MXFP4 experts take an unknown amount of memory: the GPU has no such
+// format, and only gpt-oss's padding has been checked. DeepSeek V4 Pro has 108 GB for each of 8 GPUs, and
+// SGLang loaded 135 on H200s (InferenceX issue 2128).
+func (d *Deployment) repacksExperts() bool {
+	w := d.Sharded
+	return w.Model.MoE() && w.Weights[arch.Experts] == precision.MXFP4 && d.GPU.FP4 == 0 && w.Model.Type != "gpt_oss"
+}

@@ -1,0 +1,60 @@
+package deploy
+
+import (
+	"cmp"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/latency/arch"
+)
+
+// InEffect returns the value that a server reports for a key which may be empty or have several spellings. It is
+// nil for other keys. The numbers are the defaults of vLLM's SchedulerConfig.
+func (d *Deployment) InEffect(key string) any {
+	v := &d.Engine.VLLM
+	context, _ := d.context()
+	values := map[string]any{
+		tunable.Context: context, tunable.PipelineParallel: d.Layout().PP, DCPKey: d.Engine.DCP(),
+		"engine.vllm.async_scheduling_depth":          *cmp.Or(v.AsyncDepth, new(2)),
+		"engine.vllm.cache_aware_admission_threshold": *cmp.Or(v.CacheAwareThreshold, new(0.5)),
+		"engine.vllm.pp_microbatch_min_tokens":        *cmp.Or(v.MicrobatchMinTokens, new(4096)),
+		"engine.vllm.max_num_scheduled_tokens":        *cmp.Or(v.MaxNumScheduledTokens, &d.Engine.MaxNumBatchedTokens),
+	}
+	if w := d.Sharded; w != nil && d.GPU != nil {
+		values[tunable.GPU] = d.GPU.Name
+		values[tunable.Weights] = w.Weights
+		values[tunable.KVCache] = w.Cache.Name
+		values["latency.mamba_ssm_cache_dtype"] = d.StateFormat()
+		values[tunable.ExpertParallel] = w.Layout.ExpertEP
+		values[tunable.AllExpertParallel] = w.Layout.ExpertEP > 1
+		values["latency.all2all_backend"] = w.Exchange
+		if key == "latency.max_cudagraph_capture_size" && d.Latency.GraphTokens == nil {
+			return d.usualGraph()
+		}
+	}
+	return values[key]
+}
+
+// StateFormat names the width of the model's recurrent states, or returns "" if it has none.
+func (d *Deployment) StateFormat() string {
+	switch {
+	case d.Sharded == nil || !states.holds(d):
+		return ""
+	case anyAttention(d.Sharded.Model, func(a *arch.Attention) bool { return a.Linear != nil && a.Linear.BF16 }):
+		return "16 bits"
+	}
+	return "float32"
+}
+
+// usualGraph returns the tokens of the largest CUDA graph by default. vLLM captures up to twice its largest batch
+// (VllmConfig._set_cudagraph_sizes).
+func (d *Deployment) usualGraph() int {
+	setup, _ := d.Roofline() // building the model reports an error
+	tokens := setup.Engine.GraphTokens
+	if d.GPU.Generation == "blackwell" {
+		tokens = cmp.Or(setup.Engine.BlackwellGraphTokens, tokens)
+	}
+	if d.Engine.Backend == "vllm" {
+		return min(tokens, 2*d.Engine.MaxNumSeqs*(1+d.Server().Draft.Tokens))
+	}
+	return tokens
+}

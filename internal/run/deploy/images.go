@@ -1,0 +1,100 @@
+package deploy
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/models/support"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/arch"
+)
+
+// Host times for a megapixel, in ms. They were chosen on published runs of September 2025 to June 2026
+// (accuracy/errors.md, "Images").
+const (
+	vllmImageMs    = 70
+	sglangImageMs  = 40
+	sglangUnpackMs = 30 // on the scheduler's thread
+	cudaIPCImageMs = 15
+)
+
+// What an encoder reaches of the peaks of a GPU and its link, and the time to launch the kernels of a layer.
+const (
+	encoderComputeShare = 0.45
+	encoderLinkShare    = 0.6
+	encoderLayerMs      = 0.4
+)
+
+// Vision returns the image encoder of the model as it is served. It is zero if there is none.
+func (d *Deployment) Vision() arch.Vision {
+	if d.Sharded == nil {
+		return arch.Vision{}
+	}
+	return d.Sharded.Model.Vision
+}
+
+// FeaturesStayOnGPU reports whether SGLang hands preprocessed images to its scheduler in GPU memory. Since 1.0 it
+// does so by default for Qwen3-VL on one node of large Hopper GPUs (_qwen3vl_hopper_serving_overrides).
+func (d *Deployment) FeaturesStayOnGPU() bool {
+	if transport := d.Latency.FeatureTransport; transport != "" || d.Sharded == nil || d.GPU == nil {
+		return d.Engine.Backend == "sglang" && strings.HasPrefix(transport, "cuda")
+	}
+	largeHopper := d.GPU.Generation == "hopper" && d.GPU.Memory >= 60<<30 && d.GPUs() <= int64(NodeGPUs(d.GPU))
+	current := strings.HasPrefix(d.Engine.Rules, "sglang") && !strings.HasPrefix(d.Engine.Rules, "sglang-0")
+	return current && largeHopper && strings.HasPrefix(d.Sharded.Model.Type, "qwen3_vl")
+}
+
+// ImageMs returns the host times for a megapixel: in the queue before the engine, and on the scheduler's thread.
+func (d *Deployment) ImageMs() (queueMs, unpackMs float64) {
+	switch {
+	case d.FeaturesStayOnGPU():
+		queueMs = cudaIPCImageMs
+	case d.Engine.Backend == "sglang":
+		queueMs = sglangImageMs
+		unpackMs = sglangUnpackMs
+	default:
+		queueMs = vllmImageMs
+	}
+	return *cmp.Or(d.KnownImageMs(), &queueMs), unpackMs
+}
+
+// KnownImageMs returns the time in the queue that the user has stated, or else fitted under the same engine and
+// transport. It is nil if there is neither.
+func (d *Deployment) KnownImageMs() *float64 {
+	c := d.Correction()
+	if c == nil || !c.Applies || c.Card.Deployment.Backend != d.Engine.Backend || c.Card.Settings.FeatureTransport != d.Latency.FeatureTransport {
+		return d.Latency.ImageMs
+	}
+	return cmp.Or(d.Latency.ImageMs, c.Card.Settings.ImageMs)
+}
+
+// Images returns the prices of images, or nil without a named GPU and a model with an encoder.
+func (d *Deployment) Images() *latency.Images {
+	v := d.Vision()
+	if v.Hidden == 0 || d.GPU == nil {
+		return nil
+	}
+	w, gpus := v.Work(), d.Layout().TP
+	speedup := cmp.Or(d.Latency.Speedup, 1)
+	if c := d.Correction(); c != nil && c.Applies { // its fit took the encoder as a part of the passes
+		speedup /= c.Card.Weights[0]
+	}
+	flopsPerMs := encoderComputeShare * d.GPU.BF16 / 1000 * speedup
+	queueMs, unpackMs := d.ImageMs()
+	m := &latency.Images{
+		QueueMs: queueMs * w.Megapixels / cmp.Or(d.Latency.Speedup, 1), UnpackMs: unpackMs * w.Megapixels / speedup, Queues: 1,
+		TokenMs: w.FLOPs / flopsPerMs, PairMs: w.PairFLOPs / flopsPerMs, LaunchMs: encoderLayerMs * float64(v.Layers) / speedup,
+		GPUs: gpus, WholeImages: d.Latency.EncoderMode == "data", Largest: int32(w.Largest),
+	}
+	if gpus > 1 && d.GPU.Link > 0 { // a ring sends all but its own part twice
+		share := encoderLinkShare
+		if support.JoinedByPCIe(d.GPU) {
+			share = support.PCIeShare
+		}
+		m.SendMs = 2 * w.Reduced * float64(gpus-1) / float64(gpus) / (share * d.GPU.Link / 1000 * speedup)
+	}
+	if d.Engine.Backend == "vllm" { // it starts an API server for each data-parallel rank
+		m.Queues = max(1, d.Engine.DPSize)
+	}
+	return m
+}

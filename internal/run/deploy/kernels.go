@@ -1,0 +1,126 @@
+package deploy
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/models/support"
+	"github.com/reprise-sim/reprise/internal/text/advice"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/latency/precision"
+)
+
+// NVIDIA's compute capabilities, times ten.
+const (
+	volta     = 70
+	turing    = 75
+	ampere    = 80
+	ada       = 89
+	hopper    = 90
+	blackwell = 100
+)
+
+// capabilities holds the least compute capability of each of NVIDIA's generations.
+var capabilities = map[string]int{
+	"volta": volta, "turing": turing, "ampere": ampere, "ada": ada, "hopper": hopper, "blackwell": blackwell, "blackwell-consumer": 120,
+}
+
+var generationNames = map[int]string{turing: "Turing", ampere: "Ampere", ada: "Ada", hopper: "Hopper", blackwell: "Blackwell"}
+
+// kernels holds the least compute capability that an engine needs.
+type kernels struct {
+	name    string
+	least   int
+	weights map[string]int // by number format
+}
+
+// engineKernels is keyed by backend. Sources: get_min_capability of the quantization methods in vLLM 0.35
+// and SGLang 1.0, SGLang's maybe_downgrade_dtype_for_legacy_gpu, and the hardware matrix on TensorRT-LLM's
+// page on quantization. That matrix lacks MXFP4 on Hopper, on which gpt-oss has been measured.
+var engineKernels = map[string]kernels{
+	"vllm":   {"vLLM", volta, map[string]int{"int4": turing, "int8": turing, "w8a8": turing, "fp8": turing, "fp8-block": turing, "nvfp4": turing, "mxfp4": ampere, "mxfp4-fp8": ampere}},
+	"sglang": {"SGLang", turing, map[string]int{"fp8": ampere, "fp8-block": ampere, "nvfp4": ampere, "mxfp4": ampere, "mxfp4-fp8": ampere}},
+	"trtllm": {"TensorRT-LLM", ampere, map[string]int{"fp8": ada, "fp8-block": hopper, "nvfp4": blackwell, "mxfp4": hopper, "mxfp4-fp8": blackwell}},
+}
+
+// checkKernels finds the first thing for which the engine has no kernel on the GPU. Of other makers'
+// devices it knows only that TensorRT-LLM does not run there.
+func (d *Deployment) checkKernels(list *refusals) {
+	k, known := engineKernels[d.Engine.Backend]
+	if d.GPU == nil || d.GPU.Generation == "" || !known {
+		return
+	}
+	has, nvidia := capabilities[d.GPU.Generation]
+	if !nvidia {
+		if d.Engine.Backend == "trtllm" {
+			list.add(NoKernel, "TensorRT-LLM runs only on NVIDIA's GPUs, not on %s", d.GPU.Name)
+		}
+		return
+	}
+	for _, n := range d.needs(k) {
+		if has < n.capability {
+			list.add(NoKernel, "%s has "+n.what+" only from %s on, not on %s", k.name, generationNames[n.capability], d.GPU.Name)
+			return
+		}
+	}
+	// Every attention backend of vLLM for CUDA takes multiples of 16; for states, vLLM raises the size itself.
+	if block := d.Stated().BlockSize; d.UnderVLLM() && block%16 != 0 && !d.Engine.Layout.Has(capacity.State) {
+		list.add(NoKernel, "vLLM has no attention kernel for blocks of %d tokens; %s", block, advice.On("engine.block_size", "set engine.block_size to a multiple of 16"))
+	}
+}
+
+// need is a kind of kernel, and the least compute capability for which an engine has it.
+type need struct {
+	what       string
+	capability int
+}
+
+// needs lists the kernels of the deployment.
+func (d *Deployment) needs(k kernels) []need {
+	w := d.Sharded
+	list := []need{{"kernels", k.least}}
+	if anyAttention(w.Model, isSparseLatent) && !d.hasAmpereKernels() { // supports_compute_capability of vLLM's sparse MLA backends; DeepGEMM's indexer
+		list = append(list, need{"kernels for sparse MLA", hopper})
+	}
+	gptq := strings.Contains(strings.ToLower(d.Latency.ModelName+d.Latency.Weights), "gptq") // unlike AWQ, it runs on Volta
+	for c, params := range w.Model.Params() {
+		if f := w.Weights[c]; params > 0 && !(gptq && strings.HasPrefix(f.Name, "int")) {
+			list = append(list, need{"kernels for " + f.Name + " weights", k.weights[f.Name]})
+		}
+	}
+	if d.Engine.Backend == "vllm" && w.Cache.Name == precision.FP8.Name && d.onlyTriton() {
+		list = append(list, need{"kernels for this model with an FP8 KV cache", ada})
+	}
+	if d.inFloat32() && w.Weights[arch.MLP] != precision.FP32 { // get_supported_act_dtypes of the quantization methods
+		list = append(list, need{"kernels for quantized weights of this model, which overflows in float16,", ampere})
+	}
+	return list
+}
+
+// inFloat32 reports whether the server computes in float32, for want of a 16-bit format.
+func (d *Deployment) inFloat32() bool {
+	return d.Sharded != nil && d.GPU != nil && support.NeedsFloat32(d.Engine.Backend, d.Sharded.Model, d.GPU)
+}
+
+// hasAmpereKernels reports whether vLLM 0.35 runs DeepSeek V4.1 with its kernels for compute capability 8.0.
+func (d *Deployment) hasAmpereKernels() bool {
+	sm80 := strings.HasPrefix(d.GPU.Name, "a100") || strings.HasPrefix(d.GPU.Name, "a800") || d.GPU.Name == "a30"
+	return sm80 && d.Sharded.Model.Type == "deepseek_v41" && d.Engine.Backend == "vllm" && d.Engine.Rules != "vllm-0.32"
+}
+
+// onlyTriton reports whether vLLM has only Triton's attention for the model before Ada, which cannot read
+// fp8 there: for latent attention, for Gemma 4's two sizes of heads, and on Volta.
+func (d *Deployment) onlyTriton() bool {
+	m := d.Sharded.Model
+	latent := anyAttention(m, func(a *arch.Attention) bool { return a.Latent != nil && !isSparseLatent(a) })
+	return latent && !anyAttention(m, isSparseLatent) || strings.HasPrefix(m.Type, "gemma4") || d.GPU.Generation == "volta"
+}
+
+func isSparseLatent(a *arch.Attention) bool {
+	return a.Latent != nil && (a.Index != nil || a.Compression.Ratio > 0)
+}
+
+func anyAttention(m *arch.Model, is func(*arch.Attention) bool) bool {
+	return slices.ContainsFunc(m.Layers, func(l arch.Layer) bool { return is(&l.Attention) })
+}

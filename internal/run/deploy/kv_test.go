@@ -1,0 +1,125 @@
+package deploy_test
+
+import (
+	"fmt"
+	"math"
+	"testing"
+
+	"github.com/reprise-sim/reprise/engine"
+	"github.com/reprise-sim/reprise/internal/models/checkpoint"
+	"github.com/reprise-sim/reprise/internal/run/deploy"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/hardware"
+)
+
+const (
+	llamaBytes    = 32 * 8 * 128 * 2 * 2 // layers × KV heads × head size × key and value × 16 bits
+	deepSeekBytes = 61 * (512 + 64) * 2  // layers × latent and RoPE parts × 16 bits
+)
+
+func TestATokensBytesCoverAllLayers(t *testing.T) {
+	llama := with(t, "vllm h100 llama-3.1-8b 2", alone)
+	expect.Near(t, "Llama", llama.TokenBytes(), llamaBytes)
+	expect.Near(t, "a prompt", llama.PromptBytes(100), 100*llamaBytes)
+	expect.Same(t, "stored", fmt.Sprint(llama.StoredBytes()), fmt.Sprint(llamaBytes, 0))
+	latent := with(t, "vllm h200 deepseek-v3 8", alone)
+	expect.Near(t, "DeepSeek", latent.TokenBytes(), deepSeekBytes)
+	// Each layer's indexer adds a key of 128 bytes and its scale of 4.
+	sparse := with(t, "vllm h200 deepseek-v3.2 8 cache=bf16", alone)
+	expect.Near(t, "sparse attention", sparse.TokenBytes(), deepSeekBytes+61*132)
+
+	// Twelve layers keep every token, and twelve a window of 128.
+	const half = 12 * 8 * 64 * 2 * 2
+	windows := with(t, "vllm h100 gpt-oss-20b 1", alone)
+	token, resume := windows.StoredBytes()
+	expect.Near(t, "full layers", token, half)
+	expect.Near(t, "windows", resume, 128*half)
+	expect.Same(t, "exact", windows.Approximated() || llama.Approximated(), false)
+	older := start(t, "vllm h100 gpt-oss-20b 1", func(s *server) { s.Rules = "vllm-0.32" })
+	expect.Same(t, "approximated", older.Approximated(), true)
+	onlyWindows := with(t, "vllm h100 mistral-7b-v0.1 1", alone)
+	expect.Same(t, "only windows", fmt.Sprint(onlyWindows.StoredBytes()), fmt.Sprint(llamaBytes, 0))
+}
+
+func TestWhatGPUsReplicateIsStoredAndMovedAgain(t *testing.T) {
+	// The GPUs have 64 GB/s to their host, of which copies reach 75 %, and 50 to the network.
+	for _, c := range []struct {
+		what                  string
+		copies, perGPU, links float64
+	}{
+		{"vllm h200 llama-3.1-8b 4", 1, 1, 4},
+		{"vllm h200 llama-3.1-8b 16", 2, 2, 8},
+		{"vllm h200 deepseek-v3 8", 1, 8, 1},
+		{"vllm h200 deepseek-v3 16", 2, 16, 1},
+		{"vllm h200 deepseek-v3 8 pp=2", 8, 8, 2},
+		{"vllm h200 deepseek-v3 8 dcp=2", 4, 4, 2},
+		{"sglang h200 deepseek-v3 8", 8, 8, 1},
+		{"vllm mi300x deepseek-v3 8", 8, 8, 1},
+	} {
+		d := with(t, c.what, alone)
+		expect.Same(t, c.what, fmt.Sprint(d.HostCopies(false), d.HostCopies(true), d.HostGBps(), d.NetworkGBps()), fmt.Sprint(c.copies, c.perGPU, 48*c.links, 50*c.links))
+	}
+	var none deploy.Deployment
+	expect.Same(t, "no hardware", fmt.Sprint(none.HostCopies(false), none.HostGBps(), none.NetworkGBps(), none.TokenBytes()), "1 0 0 0")
+}
+
+func TestNodesAndIndicesFollowTheGPU(t *testing.T) {
+	for gpu, want := range map[*hardware.GPU]int{
+		nil: 8, {Node: 2, Domain: 72}: 2, {Domain: 72, Generation: "blackwell"}: 4, {Domain: 8, Generation: "blackwell"}: 8, {Domain: 72}: 8, {Domain: 2}: 2,
+	} {
+		expect.Same(t, gpu, deploy.NodeGPUs(gpu), want)
+	}
+	for generation, want := range map[string]bool{"volta": true, "cdna3": true, "gaudi": false} {
+		expect.Same(t, generation, deploy.HasCUDAIndices(&hardware.GPU{Generation: generation}), want)
+	}
+	for model, want := range map[*arch.Model]bool{{Type: "qwen3_5_text"}: true, {Type: "deepseek_v3", Name: "Kimi-K2"}: false, {Type: "llama"}: false} {
+		expect.Same(t, model.Type, checkpoint.HasOwnDrafts(model), want)
+	}
+}
+
+func TestADeploymentNamesWhatTheUserChose(t *testing.T) {
+	for what, want := range map[string]string{
+		"vllm h100 llama-3.1-8b 2 pp=2":       "llama-3.1-8b on h100-sxm TP2 PP2",
+		"vllm h100 llama-3.1-8b 1 cache=fp8":  "llama-3.1-8b on h100-sxm TP1, fp8 KV cache",
+		"vllm h100 meta-llama/Llama-3.1-8B 1": "Llama-3.1-8B on h100-sxm TP1",
+		"sglang h200 deepseek-v3 1 dp=16":     "deepseek-v3 on h200-sxm DP16 EP16 by deepep",
+	} {
+		d := with(t, what, alone)
+		expect.Same(t, what, d.Describe(), want)
+	}
+	overlapped := func(_ *engine.Settings, l *latency.Settings) { l.TwoBatches, l.Weights = true, "fp8" }
+	d, err := with(t, "sglang h200 deepseek-v3 1 dp=16", alone).With(overlapped)
+	expect.NoError(t, err)
+	expect.Says(t, "overlap", d.Describe(), " with two-batch overlap, fp8* weights")
+	expect.Same(t, "GPUs, GPU, checkpoint, DeepEP", fmt.Sprintln(d.GPUs(), d.GPUName(), d.Checkpoint().Name, d.AssumesDeepEP(), d.UsesRoofline(), d.Corrected()), "16 h200-sxm deepseek-v3 false true false\n")
+
+	wide := with(t, "vllm h200 deepseek-v3 1 dp=16", alone)
+	expect.Same(t, "vLLM needs a flag for DeepEP", wide.AssumesDeepEP(), true)
+
+	none := deploy.Deployment{Engine: engine.Settings{TensorParallelSize: 2, DPSize: 3}}
+	expect.Same(t, "no hardware", fmt.Sprintf("%d %q %v %v", none.GPUs(), none.Describe()+none.GPUName()+none.ModelName(), none.Checkpoint(), none.AssumesDeepEP()), `6 "" <nil> false`)
+	expect.Same(t, "no context", none.LongestRequest(), math.MaxInt32)
+	expect.Same(t, "a context", d.LongestRequest(), 4096)
+}
+
+func TestALatencyModelLearnsHowTheEngineSchedules(t *testing.T) {
+	for _, c := range []struct {
+		backend string
+		change  func(*engine.Settings)
+		want    string // serial, unchunked, DCP
+	}{
+		{"vllm", func(e *engine.Settings) { e.SGLang.DisableOverlap, e.SGLang.ChunkedPrefillSize = true, -1 }, "false false 0"},
+		{"vllm", func(e *engine.Settings) { e.VLLM.AsyncScheduling = false }, "true false 0"},
+		{"sglang", func(e *engine.Settings) { e.VLLM.AsyncScheduling = false }, "false false 0"},
+		{"sglang", func(e *engine.Settings) { e.SGLang.DisableOverlap, e.SGLang.ChunkedPrefillSize = true, -1 }, "true true 0"},
+		{"vllm", func(e *engine.Settings) { e.TensorParallelSize, e.DecodeContextParallelSize = 2, new(2) }, "false false 2"},
+	} {
+		e := engine.Defaults()
+		e.Backend = c.backend
+		c.change(&e)
+		s := deploy.Server(e)
+		expect.Same(t, c.backend, fmt.Sprint(s.Serial, s.Unchunked, s.DecodeContextParallel), c.want)
+	}
+}

@@ -1,0 +1,23 @@
+package deploy
+
+import (
+	"fmt"
+
+	"github.com/reprise-sim/reprise/internal/models/support"
+	"github.com/reprise-sim/reprise/internal/text/advice"
+)
+
+// AssumedLink names the PCIe bandwidth between the GPUs of an instance, which depends on the host. Both results are empty
+// for a single GPU, for other links, and for a link that a GPU file has changed.
+func (d *Deployment) AssumedLink() (sentence string, remedy advice.Advice) {
+	if d.GPU == nil || d.Sharded == nil || d.GPUs() == 1 || !support.HasAssumedPCIe(d.GPU) {
+		return "", remedy
+	}
+	return fmt.Sprintf("PCIe at %.0f GB/s is assumed between the GPUs, and your host may be faster or slower.", d.GPU.Link/1e9),
+		advice.On("", "You can state its bandwidth as link_gbps in a GPU file.")
+}
+
+// StatesLink reports whether a GPU file replaces the PCIe link that the catalogue assumes for its name.
+func (d *Deployment) StatesLink() bool {
+	return d.GPU != nil && support.IsPCIeCard(d.GPU.Name) && !support.HasAssumedPCIe(d.GPU)
+}

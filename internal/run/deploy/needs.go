@@ -1,0 +1,133 @@
+package deploy
+
+import (
+	"strconv"
+
+	"github.com/reprise-sim/reprise/internal/models/support"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/precision"
+	"github.com/reprise-sim/reprise/latency/predict"
+	"github.com/reprise-sim/reprise/latency/work"
+)
+
+// Need is an environment variable or a flag that no setting stands for, but without which a server
+// does not start.
+type Need struct {
+	Variable, Value string // a number is a minimum
+	Flag            string // a toggle, without dashes
+}
+
+// Needs lists what the features of the deployment need.
+func (d *Deployment) Needs() (list []Need) {
+	if d.Sharded == nil {
+		return nil
+	}
+	switch d.Engine.Backend {
+	case "vllm":
+		if d.use.HandOff && states.holds(d) { // NixlBaseConnectorWorker.__init__
+			list = append(list, Need{Variable: "VLLM_SSM_CONV_STATE_LAYOUT", Value: "DS"})
+		}
+		const usualDepth = 1024 // deep_ep.Buffer.low_latency_dispatch; SGLang raises it by itself
+		if depth := 2 * (d.Engine.MaxNumBatchedTokens + 1); d.Sharded.Exchange == work.LowLatency && depth > usualDepth {
+			list = append(list, Need{Variable: "NVSHMEM_QP_DEPTH", Value: strconv.Itoa(depth)})
+		}
+	case "sglang":
+		requests := d.Engine.MaxNumSeqs
+		if !d.statesSequences {
+			requests = d.largestGraph()
+		}
+		if tokens := min(d.dispatchedTokens(requests), mostDispatchedTokens); tokens > usualDispatchedTokens {
+			list = append(list, Need{Variable: "SGLANG_DEEPEP_NUM_MAX_DISPATCH_TOKENS_PER_RANK", Value: strconv.Itoa(tokens)})
+		}
+		if drafts("dflash dspark").holds(d) && attentionRanks.holds(d) { // _handle_dflash, _handle_dspark
+			list = append(list, Need{Flag: "enable-dp-lm-head"})
+		}
+		if model("step5").holds(d) { // _step5_overrides
+			list = append(list, Need{Flag: "language-model-only"})
+		}
+	}
+	return list
+}
+
+// The tokens that a GPU sends at once with DeepEP's low-latency kernels under SGLang (srt/environ.py and
+// layers/moe/token_dispatcher/deepep.py).
+const (
+	usualDispatchedTokens = 128
+	mostDispatchedTokens  = 1024
+	// advisedRequests is the largest decode batch that this file of SGLang advises.
+	advisedRequests = 256
+)
+
+func (d *Deployment) usesDeepEP() bool {
+	if d.use.NamesAllToAll && d.Latency.AllToAll == "" { // DeepEP only stands in for its times
+		return false
+	}
+	x := d.Sharded.Exchange
+	return x == work.DeepEP || x == work.LowLatency || x == work.HighThroughput
+}
+
+// GainsByDeepEP reports whether DeepEP, which the deployment lacks, would run on its GPUs and move its experts
+// from Triton's kernel to DeepGEMM's (SGLang's is_deepgemm_moe_runner_backend_enabled).
+func (d *Deployment) GainsByDeepEP() bool {
+	w := d.Sharded
+	if w == nil || d.GPU == nil || w.Exchange != work.Gather || predict.NoAllToAll(w, d.Engine.Backend) != "" {
+		return false
+	}
+	linkedHopper := d.GPU.Generation == "hopper" && d.GPU.Link > d.GPU.Host
+	return linkedHopper && w.Weights[arch.Experts] == precision.FP8Block && support.FitsDeepEP(w.Model, d.Engine.Backend)
+}
+
+// dispatchedTokens returns the tokens that a rank of SGLang hands to DeepEP's low-latency kernels in a decode
+// pass of so many requests. It is 0 if the rank does not use them.
+func (d *Deployment) dispatchedTokens(requests int) int {
+	if d.Engine.Backend != "sglang" || !d.usesDeepEP() || d.Sharded.Exchange == work.HighThroughput || d.use.onlyPrefills() {
+		return 0
+	}
+	return requests * (1 + d.Server().Draft.Tokens)
+}
+
+// largestGraph returns the requests in the largest decode pass that SGLang captures as it starts, or a bound
+// on them (handle_gpu_memory_settings).
+func (d *Deployment) largestGraph() int {
+	const largestDefault = 512
+	switch {
+	case d.Latency.GraphTokens != nil:
+		return min(d.Engine.MaxNumSeqs, *d.Latency.GraphTokens)
+	case d.statesSequences:
+		return d.Engine.MaxNumSeqs
+	}
+	return min(d.Engine.MaxNumSeqs, largestDefault)
+}
+
+// SequenceLimit returns the engine.max_num_seqs that SGLang must be given so that no decode pass overflows
+// DeepEP's buffer. It is 0 if none is needed, or the settings state one.
+func (d *Deployment) SequenceLimit() int {
+	if d.Sharded == nil || d.statesSequences || d.dispatchedTokens(d.Engine.MaxNumSeqs) <= usualDispatchedTokens {
+		return 0
+	}
+	return max(1, min(d.Engine.MaxNumSeqs, advisedRequests, mostDispatchedTokens/d.dispatchedTokens(1)))
+}
+
+const (
+	// largestDispatchBuffer is the limit in DeepEP's Buffer::Buffer, which counts units of 16 bytes in an int.
+	largestDispatchBuffer = 1 << 35
+	// usualDispatchBudget is vLLM's token budget under deepep_low_latency.
+	usualDispatchBudget = 256
+)
+
+// dispatchBuffer returns the bytes that each GPU of vLLM gives DeepEP's low-latency kernels for a token
+// budget, or 0. Two buffers to send and two to receive each hold all tokens for every expert, in 16 bits
+// (DeepEPLLAll2AllManager._make_all2all_kwargs, and DeepEP's LowLatencyLayout).
+func (d *Deployment) dispatchBuffer(tokens int) float64 {
+	if d.Sharded == nil || d.Engine.Backend != "vllm" || d.Sharded.Exchange != work.LowLatency {
+		return 0
+	}
+	m, widest := d.Sharded.Model, 0
+	for i := range m.Layers {
+		if f := &m.Layers[i].FFN; f.Experts > 0 {
+			widest = max(widest, (f.Experts+d.redundantExperts())*f.ExpertInput(m.Hidden))
+		}
+	}
+	const withScales = 1 + 1.0/64
+	return 4 * 2 * withScales * float64(widest) * float64(tokens)
+}

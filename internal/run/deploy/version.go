@@ -1,0 +1,29 @@
+package deploy
+
+import (
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/models/support"
+)
+
+// AsyncKey is the key whose default depends on the version of vLLM.
+const AsyncKey = "engine.vllm.async_scheduling"
+
+// followVersion gives an old vLLM its default scheduling, unless a fit of that server assumed the other.
+func (r *resolver) followVersion() {
+	isOld := support.IsSerial(r.Facts.Version, r.Latency.Engine) && strings.HasPrefix(r.Server().Rules, "vllm")
+	if !isOld || r.set(AsyncKey) || r.wasFittedAsAsync() {
+		return
+	}
+	r.Engine.VLLM.AsyncScheduling = false
+	r.notes.Lines = append(r.notes.Lines, AsyncKey+": false, the default before vLLM 0.14")
+}
+
+func (r *resolver) wasFittedAsAsync() bool {
+	c := r.Correction()
+	if c == nil || !c.Applies {
+		return false
+	}
+	sameEngine := c.Card.Deployment.Backend == r.Engine.Backend && c.Card.Settings.Engine == r.Latency.Engine
+	return sameEngine && !c.Card.Deployment.Serial
+}

@@ -1,0 +1,110 @@
+// Package footprint states the memory that a model needs on any hardware.
+//
+// A [Question] holds the settings that name the model. A [Refusal] carries one along with the error of a GPU or
+// a checkpoint that cannot be simulated, so that a command can still give the size. The figures come from the
+// code of the memory plan.
+package footprint
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/models/checkpoint"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/latency"
+	"github.com/reprise-sim/reprise/latency/arch"
+	"github.com/reprise-sim/reprise/latency/capacity"
+	"github.com/reprise-sim/reprise/latency/precision"
+	"github.com/reprise-sim/reprise/latency/predict"
+)
+
+// usualContext is the length of a request, unless the user states a context or the model's is shorter.
+const usualContext = 8192
+
+// oneGPU is a server that holds the whole model once.
+var oneGPU = latency.Deployment{Backend: "vllm", TensorParallel: 1, DataParallel: 1}
+
+// Question asks for the size of a model.
+type Question struct {
+	Loader  *predict.Loader
+	Latency latency.Settings // only the model and its number formats count
+	Context *int             // nil unless the user has stated one
+
+	// The user's GPU types, and how many there are of each (0 means 1), serve only for the speed of a GGUF checkpoint.
+	GPUs  []string
+	Count int
+}
+
+// Refusal is an error that does not keep a model's size from being known. Its text is that of the cause.
+type Refusal struct {
+	Cause error
+	Question
+}
+
+func (r *Refusal) Error() string { return r.Cause.Error() }
+
+// Unwrap returns the cause.
+func (r *Refusal) Unwrap() error { return r.Cause }
+
+// Size returns the answer, or nil if the model is unknown or its settings are invalid.
+func (q Question) Size() *study.ModelSize {
+	size := q.ofCheckpoint()
+	if size == nil {
+		size = q.ofGGUF()
+	}
+	if size != nil {
+		size.Text = describe(size)
+	}
+	return size
+}
+
+func (q Question) ofCheckpoint() *study.ModelSize {
+	l := &q.Latency
+	whole, err := q.Loader.Deployment(latency.Settings{
+		ModelName: l.ModelName, Weights: l.Weights, KVCache: l.KVCache, StateCache: l.StateCache,
+		CheckpointBytes: l.CheckpointBytes, Positions: l.Positions, TextOnly: l.TextOnly,
+	}, oneGPU)
+	if err != nil {
+		return nil
+	}
+	size := &study.ModelSize{
+		Model: checkpoint.Title(l.ModelName, whole.Model), Weights: capacity.Weights(whole), Quantized: map[string]float64{},
+		Context: min(usualContext, cmp.Or(whole.Model.Positions, usualContext)),
+	}
+	if q.Context != nil && *q.Context > 0 {
+		size.Context = *q.Context
+	}
+	size.Cache = capacity.RequestBytes(whole, size.Context, 1)
+	for _, format := range []precision.Format{precision.FP8, precision.INT4} {
+		// Formats of the same width differ by their scales, which take less than a tenth.
+		if format.Bytes < 0.9*whole.Weights[arch.Experts].Bytes {
+			smaller := *whole
+			smaller.Weights = arch.Uniform(format)
+			size.Quantized[format.Name] = capacity.Weights(&smaller)
+		}
+	}
+	return size
+}
+
+func describe(s *study.ModelSize) string {
+	var smaller, speeds []string
+	for _, format := range slices.Sorted(maps.Keys(s.Quantized)) {
+		smaller = append(smaller, human.GB(s.Quantized[format])+" in "+format)
+	}
+	for _, gpu := range slices.Sorted(maps.Keys(s.Speeds)) {
+		speeds = append(speeds, human.Count(s.Speeds[gpu])+" tok/s on "+gpu)
+	}
+	text := s.Model + " has " + human.Join(" in ", human.GB(s.Weights)+" of weights", s.GGUF)
+	if smaller != nil {
+		text += " (" + strings.Join(smaller, ", ") + ")"
+	}
+	text += fmt.Sprintf(", and needs %s of KV cache for a request of %s", human.GB(s.Cache), human.Counted(s.Context, "token"))
+	if speeds != nil {
+		text += "; with all layers in GPU memory, one short request gets about " + strings.Join(speeds, " and ")
+	}
+	return text
+}

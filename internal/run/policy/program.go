@@ -1,0 +1,183 @@
+package policy
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/reprise-sim/reprise/internal/base/parameter"
+	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/routing"
+)
+
+// protocol is the version of the messages. New fields do not change it.
+const protocol = 1
+
+// DefaultTimeout is how long a program may take to start, to answer or to exit.
+const DefaultTimeout = 20 * time.Second
+
+// The roles of a program.
+const (
+	Router       = "router"
+	BucketRouter = "bucket_router"
+	Scaler       = "scaler"
+)
+
+// needs maps what a program may declare to what the run must provide.
+var needs = map[string]routing.Needs{
+	"prefixes": routing.Prefixes, "overlap": routing.Overlap, "keys": routing.Keys, "probes": routing.Probes,
+	"prices": routing.Prices, "gauges": routing.Gauges, "events": routing.FirstToken | routing.Ends,
+	"hold": routing.FirstToken | routing.Ends, "priority": 0,
+}
+
+// keyTypes are the types that a key may have.
+var keyTypes = map[string]reflect.Type{
+	"number": reflect.TypeFor[float64](), "integer": reflect.TypeFor[int](), "boolean": reflect.TypeFor[bool](), "text": reflect.TypeFor[string](),
+}
+
+// word matches the names of keys, and the reasons of a scaler.
+var word = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_]{0,63}$`)
+
+// Program is a command that has answered the greeting. It is not modified afterwards.
+type Program struct {
+	command string
+	timeout time.Duration
+	files   []input.Stamp // those of the command that it does not write
+	declaration
+	keys []parameter.Parameter
+}
+
+// hello is the first message. Keys is nil if the program is only asked to describe itself.
+type hello struct {
+	Type     string `json:"type"`
+	Protocol int    `json:"protocol"`
+	Seed     int64  `json:"seed"`
+	Keys     any    `json:"keys"`
+}
+
+// declaration is the answer to hello.
+type declaration struct {
+	Protocol int      `json:"protocol"`
+	Name     string   `json:"name"`
+	Roles    []string `json:"roles"`
+	Needs    []string `json:"needs"`
+	Keys     []key    `json:"keys"`
+}
+
+type key struct {
+	Name    string          `json:"name"`
+	Type    string          `json:"type"`
+	Default json.RawMessage `json:"default"`
+}
+
+// Describe runs a shell command until it has said what it is. A timeout of 0 is [DefaultTimeout].
+func Describe(command string, timeout time.Duration) (*Program, error) {
+	p, err := describe(command, timeout)
+	if err == nil && slices.ContainsFunc(p.files, input.Stamp.Changed) { // an edit does not happen twice, but the program's own output does
+		p, err = describe(command, timeout)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p.files = slices.DeleteFunc(p.files, input.Stamp.Changed)
+	for _, f := range p.files {
+		f.Watch()
+	}
+	return p, nil
+}
+
+func describe(command string, timeout time.Duration) (*Program, error) {
+	p := &Program{command: command, timeout: cmp.Or(timeout, DefaultTimeout), files: filesOf(command)}
+	c, err := connect(context.Background(), p, nil)
+	if err != nil {
+		return nil, err
+	}
+	err = c.call(hello{Type: "hello", Protocol: protocol}, &p.declaration)
+	if err == nil {
+		err = p.check()
+	}
+	if err != nil {
+		return nil, c.fail(err)
+	}
+	p.Name = cmp.Or(p.Name, "policy")
+	return p, c.close()
+}
+
+// check validates the declaration and reads its keys.
+func (p *Program) check() (err error) {
+	if p.Protocol != protocol {
+		return fmt.Errorf("answered with protocol %d: want %d", p.Protocol, protocol)
+	}
+	roles := []string{Router, BucketRouter, Scaler}
+	if len(p.Roles) == 0 {
+		return errors.New("declared no roles: want any of " + strings.Join(roles, ", "))
+	}
+	if err := cmp.Or(known("role", roles, p.Roles...), known("need", slices.Sorted(maps.Keys(needs)), p.declaration.Needs...)); err != nil {
+		return err
+	}
+	p.keys, err = parametersOf(p.Keys)
+	return err
+}
+
+func known(what string, choices []string, values ...string) error {
+	for _, v := range values {
+		if !slices.Contains(choices, v) {
+			return fmt.Errorf("declared the %s %q: want one of %s", what, v, strings.Join(choices, ", "))
+		}
+	}
+	return nil
+}
+
+// parametersOf checks the declared keys, and returns them with their defaults.
+func parametersOf(keys []key) (list []parameter.Parameter, err error) {
+	for _, k := range keys {
+		if !word.MatchString(k.Name) || parameter.Find(list, k.Name) != nil {
+			return nil, fmt.Errorf("declared the key %q: want a name of its own, of letters, digits and underscores", k.Name)
+		}
+		if err := known("type of "+k.Name+" as", slices.Sorted(maps.Keys(keyTypes)), k.Type); err != nil {
+			return nil, err
+		}
+		value := reflect.New(keyTypes[k.Type])
+		if string(k.Default) == "null" || json.Unmarshal(k.Default, value.Interface()) != nil {
+			return nil, fmt.Errorf("declared the default of %s as %s: want a value of the type %s", k.Name, excerpt(k.Default), k.Type)
+		}
+		list = append(list, parameter.Parameter{Name: k.Name, Value: value.Elem().Interface()})
+	}
+	return list, nil
+}
+
+// Parameters lists the program's keys with their defaults.
+func (p *Program) Parameters() []parameter.Parameter { return slices.Clone(p.keys) }
+
+// DefaultKeys returns a pointer to a new struct that has the program's keys with their defaults.
+func (p *Program) DefaultKeys() any { return cmp.Or(parameter.Section(p.keys), any(&struct{}{})) }
+
+// Plays reports whether the program has a role.
+func (p *Program) Plays(role string) bool { return slices.Contains(p.Roles, role) }
+
+// Needs returns what the program's routers read. They always get the loads.
+func (p *Program) Needs() routing.Needs {
+	all := routing.Views
+	for _, name := range p.declaration.Needs {
+		all |= needs[name]
+	}
+	return all
+}
+
+// Lacks lists the declared needs that are among the missing ones.
+func (p *Program) Lacks(missing routing.Needs) []string {
+	return slices.DeleteFunc(slices.Clone(p.declaration.Needs), func(name string) bool { return needs[name]&missing == 0 })
+}
+
+// Prioritizes reports whether the program's router gives priorities, which an engine must then schedule by.
+func (p *Program) Prioritizes() bool { return p.declares("priority") }
+
+func (p *Program) declares(need string) bool { return slices.Contains(p.declaration.Needs, need) }

@@ -1,0 +1,119 @@
+package report
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/results/compare"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/runs"
+	"github.com/reprise-sim/reprise/internal/text/human"
+)
+
+// detailKey matches the keys that come with a choice, such as the thresholds of a scaling policy.
+var detailKey = regexp.MustCompile(`^(scaling|router|global_router|transfer|faults)\.|^(name|input_length_m..|topology)$`)
+
+// topicOf names what a key is about.
+func topicOf(key string) string {
+	bucket, pool, rest := tunable.Split(key)
+	section, _, _ := strings.Cut(rest, ".")
+	switch {
+	case rest == "num_instances" && pool != "" || section == "transfer" || section == "topology":
+		return "P/D disaggregation"
+	case bucket != "" && (rest == "num_instances" || section == "name" || strings.HasPrefix(section, "input_length")) || section == "global_router":
+		return "buckets"
+	case detailKey.MatchString(rest):
+		return section
+	}
+	return cmp.Or(tunable.Of(rest).Topic, page.PlainSection.ReplaceAllString(rest, ""))
+}
+
+// phrase words a setting of the run. detail reports that another setting usually stands for it.
+func (r *run) phrase(key, value string) (text string, detail bool) {
+	bucket, pool, rest := tunable.Split(key)
+	if bucket != "" {
+		pool = strings.TrimSpace(r.Setting("cluster.buckets."+bucket+".name").Str + " " + pool)
+	}
+	if _, cents, _ := strings.Cut(value, "."); "cluster."+rest == tunable.Price && len(cents) == 1 {
+		value += "0"
+	}
+	text = strings.Replace(tunable.Of(rest).Phrase, "*", value, 1)
+	switch {
+	case rest == "num_instances":
+		n, _ := strconv.Atoi(value)
+		return human.Plural(n, strings.TrimSpace(pool+" instance")), false
+	case rest == "scaling.policy" && value == "none":
+		return "", false
+	case strings.HasPrefix(rest, "faults.") && strings.HasSuffix(key, ".kind"):
+		return "a " + faultName(value), false
+	case text == "":
+		text, detail = page.PlainSection.ReplaceAllString(rest, "")+" "+value, detailKey.MatchString(rest)
+	}
+	if pool != "" {
+		text = pool + ": " + text
+	}
+	return text, detail
+}
+
+// label holds the settings that tell a run from the others.
+type label struct{ main, faults, details []string }
+
+func (l label) String() string {
+	parts := l.main
+	if l.faults != nil {
+		parts = append(slices.Clone(parts), "with "+page.ListOf(l.faults))
+	}
+	return strings.Join(slices.Concat(parts, l.details), ", ")
+}
+
+// parts lists the settings as they stand after the word "with".
+func (l label) parts() []string {
+	return slices.Concat(l.main, page.AppendNew(nil, page.ListOf(l.faults)), l.details)
+}
+
+// labels words, for each run, the settings that its user chose and that vary between the runs. It
+// considers the keys that keep accepts. Details appear only where they alone tell two runs apart.
+func (rep *Report) labels(keep func(key string) bool) []label {
+	labels := make([]label, len(rep.runs))
+	details := make([][]string, len(rep.runs))
+	for i, choices := range compare.Choices(plainRuns(rep.runs)) {
+		r := rep.runs[i]
+		l := &labels[i]
+		if rep.anyRun(func(other *run) bool { return other.IsLive() != r.IsLive() }) {
+			l.main = []string{strings.ToLower(page.OriginOf(r.IsLive()))}
+		}
+		for _, key := range slices.Sorted(maps.Keys(choices)) {
+			text, detail := r.phrase(key, choices[key])
+			switch {
+			case key == "seed" || !keep(key) || text == "":
+			case detail:
+				details[i] = append(details[i], text)
+			case strings.Contains(key, ".faults."):
+				l.faults = append(l.faults, text)
+			default:
+				l.main = append(l.main, text)
+			}
+		}
+	}
+	for i := range labels {
+		l := &labels[i]
+		for k, other := range labels {
+			if slices.Equal(l.main, other.main) && slices.Equal(l.faults, other.faults) {
+				l.details = page.AppendNew(l.details, slices.DeleteFunc(slices.Clone(details[i]), func(text string) bool { return slices.Contains(details[k], text) })...)
+			}
+		}
+	}
+	return labels
+}
+
+func plainRuns(of []*run) (list []*runs.Run) {
+	for _, r := range of {
+		list = append(list, r.Run)
+	}
+	return list
+}

@@ -1,0 +1,265 @@
+package studypage
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	g "maragu.dev/gomponents"
+	h "maragu.dev/gomponents/html"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
+)
+
+// fleetBar is the cost of a fleet, with the reason why it is or is not the answer.
+type fleetBar struct {
+	name, remark string
+	fleet        *study.Fleet // nil if none was found
+	colour       string
+}
+
+// The colours of the bars.
+const (
+	chosenColour      = "good"
+	failingColour     = "bad"
+	conditionalColour = "queue"
+	dearerColour      = "rest"
+	todayColour       = "run0"
+)
+
+// fleetBars lists the recommended fleet among its rivals, the cheapest first. failed holds the cheaper
+// trials that missed the target.
+func fleetBars(r *study.Recommendation, failed []study.Record) []fleetBar {
+	var bars []fleetBar
+	if r.Best != nil {
+		bars = append(bars, fleetBar{"Recommended", "SLO attainment " + verdict(r.Best, &r.Target), r.Best, chosenColour})
+	}
+	if f := r.Closest; f != nil {
+		why := whyItFails(f, &r.Target)
+		if r.Refuted() {
+			why = "SLO attainment " + onRepetition(r.Confirmation)
+		} else if isVoid(r) {
+			why = "did not run under the load that was asked for"
+		}
+		bars = append(bars, fleetBar{"Closest", why, f, failingColour})
+	}
+	if f := r.Baseline; f != nil {
+		bars = append(bars, fleetBar{"Today", "SLO attainment " + verdict(f, &r.Target), f, todayColour})
+	}
+	if c := r.Confirmation; c != nil && c.Replaced != nil {
+		bars = append(bars, fleetBar{"Not sustainable", "misses the SLO on the traffic repeated", c.Replaced, failingColour})
+	}
+	if f := r.OneFewer; f != nil && !f.Meets {
+		bars = append(bars, fleetBar{"One instance fewer", whyItFails(f, &r.Target), f, failingColour})
+	} else if len(failed) > 0 {
+		bars = append(bars, dearestFailure(failed))
+	}
+	for _, s := range UsefulSavings(r.CheaperIf) {
+		var titles []string
+		for _, name := range s.Levers {
+			titles = append(titles, tunable.LeverNamed(name).Title)
+		}
+		bars = append(bars, fleetBar{"With " + page.ListOf(titles), "only if " + conditionsOf(s.Levers), s.Fleet, conditionalColour})
+	}
+	for _, b := range rivalBars(r) {
+		shown := func(other fleetBar) bool {
+			return b.fleet != nil && other.fleet != nil && other.fleet.Digest == b.fleet.Digest
+		}
+		if !slices.ContainsFunc(bars, shown) {
+			bars = append(bars, b)
+		}
+	}
+	slices.SortStableFunc(bars, func(a, b fleetBar) int { return cmp.Compare(a.amount(), b.amount()) })
+	return bars
+}
+
+// rivalBars lists the cheapest fleet of each GPU type and kind of pools, and of each value of the user's
+// axes. An earlier version has only the alternatives.
+func rivalBars(r *study.Recommendation) (bars []fleetBar) {
+	for _, c := range r.Comparisons {
+		b := fleetBar{name: "Aggregated", fleet: c.Fleet, colour: dearerColour}
+		if c.Pools == study.SplitPools {
+			b.name = "Disaggregated"
+		}
+		b.name = human.Join(" on ", b.name, c.GPU)
+		b.remark = describeComparison(&c, false)
+		if c.Fleet != nil {
+			b.remark = besideBest(c.Fleet, r)
+		}
+		bars = append(bars, b)
+	}
+	for _, a := range r.Alternatives {
+		wanted := r.Comparisons == nil || a.Asked || a.Border != nil
+		if a.Fleet == nil || r.Best == nil || !wanted && !isCheaper(a.Fleet, r.Best) {
+			continue
+		}
+		b := fleetBar{"With " + axisPhrase(a.Axis, valueOf(&a)), besideBest(a.Fleet, r), a.Fleet, dearerColour}
+		if how, lever := leverChange(&a, r.Best); how != "" {
+			b.name = human.Capital(how) + " " + lever
+		}
+		if a.Advisory && isCheaper(a.Fleet, r.Best) {
+			b.remark = "only if you supply that router"
+			b.colour = conditionalColour
+		}
+		bars = append(bars, b)
+	}
+	return bars
+}
+
+func isCheaper(a, b *study.Fleet) bool {
+	return priceOf(a) < priceOf(b)
+}
+
+// besideBest says how a fleet that meets the target compares with the recommended one.
+func besideBest(f *study.Fleet, r *study.Recommendation) string {
+	if r.Best == nil {
+		return "SLO attainment " + verdict(f, &r.Target)
+	}
+	own := priceOf(f)
+	best := priceOf(r.Best)
+	switch {
+	case f.Job != nil:
+		return "meets the SLO, " + describeJob(f)
+	case own > best:
+		return "meets the SLO, but costs " + wholePercent(own/best-1) + " more"
+	case own == best:
+		return "meets the SLO at the same cost"
+	}
+	return "meets the SLO on the given traffic, but was not confirmed"
+}
+
+// wholePercent formats a share, with decimals only below 1 %.
+func wholePercent(share float64) string {
+	if share < 0.01 {
+		return human.Percent(share)
+	}
+	return human.Unit(human.Count(100*share), "%")
+}
+
+func whyItFails(f *study.Fleet, t *study.Target) string {
+	return human.Join(": ", "SLO attainment only "+deciding(f, t), describeMisses(f))
+}
+
+// amount returns the length of a bar. One without a fleet is endless.
+func (b fleetBar) amount() float64 {
+	if b.fleet == nil {
+		return math.Inf(1)
+	}
+	return priceOf(b.fleet)
+}
+
+func (b fleetBar) render(longest float64) g.Node {
+	if b.fleet == nil {
+		return h.Div(h.Class("fleet"), h.Div(h.B(g.Text(b.name))), h.Div(h.Small(g.Text(b.remark))))
+	}
+	length := h.Style(fmt.Sprintf("width:calc((100%% - 8em)*%.4f);%s", b.amount()/longest, page.Background(b.colour)))
+	return h.Div(h.Class("fleet"), h.Div(h.B(g.Text(b.name)), h.Small(g.Text(sketch(b.fleet)))),
+		h.Div(h.P(h.I(length), h.B(g.Text(amountOf(b.fleet)))), h.Small(g.Text(b.remark))))
+}
+
+// cheaperFailures returns the trials that cost less than the best fleet and missed the target.
+func cheaperFailures(best *study.Fleet, records []study.Record) []study.Record {
+	if best == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(records), func(t study.Record) bool { return t["meets"] != "false" || !isCheaper(fleetOfRecord(t), best) })
+}
+
+// fleetOfRecord returns the little that a row of results.csv says about its fleet.
+func fleetOfRecord(t study.Record) *study.Fleet {
+	f := &study.Fleet{GPUs: t.Number("gpus"), USDPerHour: study.Known(t.Number("usd_per_hour")), Attainment: study.Known(t.Number("attainment"))}
+	f.Attainment = cmp.Or(study.Known(t.Number(study.LowestColumn)), f.Attainment)
+	f.System = gpusOf(f)
+	if gpu := t[tunable.GPU]; gpu != "" {
+		f.System = human.Short(f.GPUs) + " × " + gpu
+	}
+	return f
+}
+
+// dearestFailure returns the bar of the dearest of some trials that missed the target.
+func dearestFailure(failed []study.Record) fleetBar {
+	bar := func(t study.Record) fleetBar {
+		return fleetBar{"Next cheaper", t["reason"], fleetOfRecord(t), failingColour}
+	}
+	b := bar(slices.MaxFunc(failed, func(a, b study.Record) int {
+		return cmp.Or(cmp.Compare(bar(a).amount(), bar(b).amount()), cmp.Compare(a.Number("attainment"), b.Number("attainment")))
+	}))
+	if b.fleet.Attainment != nil {
+		b.remark = "SLO attainment " + page.Attained(b.fleet.Attainment) + ", but misses the SLO"
+	}
+	return b
+}
+
+// fleetsSection shows why no cheaper fleet was chosen. It is nil if there is nothing to compare.
+func fleetsSection(r *study.Recommendation, records []study.Record) g.Node {
+	failed := cheaperFailures(r.Best, records)
+	bars := fleetBars(r, failed)
+	longest, note := 0.0, "A bar is the size of a fleet."
+	for _, b := range bars {
+		if b.fleet == nil {
+			continue
+		}
+		longest = max(longest, b.amount())
+		if b.fleet.USDPerHour != nil {
+			note = "A bar is the cost of a fleet for an hour."
+		}
+	}
+	if len(bars) < 2 || longest == 0 {
+		return nil
+	}
+	if len(failed) > 0 {
+		note += " " + human.Plural(len(failed), "cheaper fleet") + " ran and missed the SLO."
+	}
+	if len(failed) > 1 {
+		note += " The bars are a selection, and results.csv lists them all."
+	}
+	title := "What was tried"
+	switch {
+	case r.Best == nil:
+	case r.Search.Proven:
+		title = "Why no cheaper fleet was chosen"
+		note += " There is " + describeSearch(r) + ": all other fleets of them cost at least as much, and so needed no run. Not searched: " + leftOut(r) + "."
+	default:
+		title = "Why no cheaper fleet was chosen"
+		note += " This is the cheapest fleet found, without a proof."
+	}
+	return page.Section("fleets", title, page.Paragraph("note", note), g.Map(bars, func(b fleetBar) g.Node { return b.render(longest) }))
+}
+
+// savingAnswer compares the recommended fleet with today's, in a headline and its reason.
+func savingAnswer(best, today *study.Fleet, t *study.Target) (headline, reason string) {
+	amount := func(v float64) string { return page.Dollars(v) + " an hour" }
+	before, after := page.OrNaN(today.USDPerHour), page.OrNaN(best.USDPerHour)
+	priced := before > 0 && after > 0
+	if !priced {
+		amount = func(v float64) string { return human.Short(v) + page.Plural(v, " GPU") }
+		before = today.GPUs
+		after = best.GPUs
+	}
+	reason = fmt.Sprintf("Today's fleet takes %s, with an SLO attainment of %s. The recommended one takes %s, with %s.", amount(before), verdict(today, t), amount(after), verdict(best, t))
+	switch {
+	case today.LogDiffers(): // a saving would rest on the simulation that the log contradicts
+		headline = "Your log contradicts the simulation of today's fleet"
+	case today.Unscaled:
+		headline = "SLO met; today's fleet ran without its autoscaler, and is not judged"
+	case after < before:
+		headline = fmt.Sprintf("Saves %s (%s) against today's fleet", amount(before-after), wholePercent(1-after/before))
+		if priced {
+			const hoursAYear = 365 * 24
+			reason += " That saves $" + human.Count(hoursAYear*(before-after)) + " a year."
+		}
+	case today.Meets && after == before:
+		headline = "No saving: the search found no cheaper fleet than today's"
+	case today.Meets:
+		headline = "Today's fleet meets the SLO on this traffic, but the recommended one takes " + amount(after-before) + " more"
+	case after == before:
+		headline = "Today's fleet misses the SLO; this one meets it at the same cost"
+	default:
+		headline = "Today's fleet misses the SLO; meeting it takes " + amount(after-before) + " more"
+	}
+	return headline, reason
+}

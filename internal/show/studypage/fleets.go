@@ -1,0 +1,385 @@
+package studypage
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/slo"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// gpuTypes lists the GPUs of a fleet by type, such as "10 × h100-sxm". It is "" without a named GPU.
+func gpuTypes(f *study.Fleet) string {
+	var names, parts []string
+	gpus := map[string]int{}
+	for _, d := range f.Deployments {
+		if d.GPU == "" {
+			return ""
+		}
+		names = page.AppendNew(names, d.GPU)
+		gpus[d.GPU] += d.Instances * d.TensorParallel * d.DataParallel * d.PipelineParallel
+	}
+	for _, name := range names {
+		parts = append(parts, fmt.Sprintf("%d × %s", gpus[name], name))
+	}
+	return strings.Join(parts, " and ")
+}
+
+// headline says in a sentence what serves which model, and for how much. A fleet of an earlier version
+// does not list its pools, and gets its description.
+func headline(f *study.Fleet) string {
+	if f.Deployments == nil {
+		return f.System
+	}
+	subject, one := gpuTypes(f), f.GPUs == 1
+	if subject == "" {
+		subject = human.Plural(f.Instances, "instance")
+		one = f.Instances == 1
+	}
+	verb := " serve "
+	if one {
+		verb = " serves "
+	}
+	return subject + verb + cmp.Or(f.Deployments[0].Model, "the traffic") + forAnHour(f) + "."
+}
+
+// instancesOf describes a pool, such as "3 × TP2".
+func instancesOf(d *metrics.Deployment) string { return fmt.Sprintf("%d × %s", d.Instances, d.Layout) }
+
+// poolsOf describes the pools of a fleet, such as "3 × TP2 + 1 × TP4".
+func poolsOf(f *study.Fleet) string {
+	var parts []string
+	for i := range f.Deployments {
+		parts = append(parts, instancesOf(&f.Deployments[i]))
+	}
+	return strings.Join(parts, " + ")
+}
+
+// namedPools is [poolsOf] where no heading tells a split from buckets.
+func namedPools(f *study.Fleet) string {
+	if len(f.Deployments) == 1 {
+		return human.Plural(f.Deployments[0].Instances, "instance") + " with " + f.Deployments[0].Layout
+	}
+	var parts []string
+	for i := range f.Deployments {
+		parts = append(parts, f.Deployments[i].Name+" "+instancesOf(&f.Deployments[i]))
+	}
+	if len(f.Deployments) == 2 && f.Deployments[0].Name == metrics.PrefillPool.String() {
+		return strings.Join(parts, ", ")
+	}
+	return "buckets " + strings.Join(parts, ", ")
+}
+
+// sketch describes a fleet by its GPUs, its pools and its levers.
+func sketch(f *study.Fleet) string {
+	if f.Deployments == nil {
+		return f.System
+	}
+	text := namedPools(f)
+	if gpus := gpuTypes(f); gpus != "" {
+		text = gpus + ": " + text
+	} else if len(f.Deployments) == 1 { // the layout stands for no GPU
+		text = human.Plural(f.Instances, "instance")
+	}
+	return human.Join("; ", text, strings.Join(leversOf(f), ", "))
+}
+
+// describePool describes a pool of a fleet, with what was lowered so that its servers start.
+func describePool(f *study.Fleet, d *metrics.Deployment) string {
+	text := instancesOf(d)
+	if slices.ContainsFunc(f.Deployments, func(other metrics.Deployment) bool { return other.GPU != d.GPU }) {
+		text += " on " + d.GPU
+	}
+	var lowered []string
+	for _, r := range f.Repairs {
+		isOwn := func(other study.Repair) bool { return other.Key == r.Key && other.Pool == d.Name }
+		switch value := human.Count(float64(r.Value)); {
+		case r.Pool != d.Name && (r.Pool != "" || slices.ContainsFunc(f.Repairs, isOwn)):
+		case r.Key == tunable.Context:
+			lowered = append(lowered, "the context lowered to "+value+" tokens")
+		default:
+			lowered = append(lowered, "the batch lowered to "+value+page.Plural(float64(r.Value), " sequence"))
+		}
+	}
+	return human.Join(", with ", text, strings.Join(lowered, " and "))
+}
+
+// addSetup adds the pools and the settings of a fleet, its levers and its memory. Each of more than two pools has a row.
+func addSetup(t *page.Table, f *study.Fleet) {
+	switch pools := f.Deployments; len(pools) {
+	case 1:
+		t.AddText("run as", human.Join("; ", describePool(f, &pools[0]), describeSettings(f)))
+	case 2:
+		t.AddText("run as", describePools(f))
+	default:
+		for i := range pools {
+			t.AddText(pools[i].Name, describePool(f, &pools[i]))
+		}
+		t.AddText("settings", describeSettings(f))
+	}
+	t.AddText("needs", describeNeeds(f))
+	for i := range f.Deployments {
+		t.AddText("memory", f.Deployments[i].DescribeMemory())
+	}
+}
+
+// inFull describes the pools and the settings of a fleet in one line.
+func inFull(f *study.Fleet) string {
+	if gpuTypes(f) == "" {
+		return f.System
+	}
+	return describePools(f)
+}
+
+func describePools(f *study.Fleet) string {
+	var parts []string
+	for i := range f.Deployments {
+		d := &f.Deployments[i]
+		parts = append(parts, cmp.Or(d.Name, "one pool of")+" "+describePool(f, d))
+	}
+	return strings.Join(append(parts, describeSettings(f)), "; ")
+}
+
+// describeSettings lists the engine, the routers and the other settings of a fleet.
+func describeSettings(f *study.Fleet) string {
+	var rules, routers []string
+	for _, d := range f.Deployments {
+		rules = append(rules, d.Rules)
+		if d.Instances*d.DataParallel > 1 {
+			routers = append(routers, d.Router)
+		}
+	}
+	parts := slices.Compact(rules)
+	if routers != nil {
+		parts = append(parts, "router "+strings.Join(slices.Compact(routers), " + "))
+	}
+	parts = append(parts, f.Features...)
+	if text := plainSettings(f); text != "" {
+		parts = append(parts, text)
+	}
+	if slices.ContainsFunc(f.Deployments, func(d metrics.Deployment) bool { return d.CorrectionAssumed }) {
+		parts = append(parts, "times assumed to be off as much as those that you measured")
+	} else if isCorrected(f) {
+		parts = append(parts, "times corrected by your measurements")
+	}
+	for _, d := range f.Deployments {
+		if text := "KV cache " + d.CacheOrigin; d.CacheOrigin != "" && !slices.Contains(parts, text) {
+			parts = append(parts, text)
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// amountOf returns the price of a fleet's hour, or its GPUs if it has none.
+func amountOf(f *study.Fleet) string {
+	if f.USDPerHour == nil {
+		return gpusOf(f)
+	}
+	return page.Dollars(*f.USDPerHour) + "/h"
+}
+
+// comparedGPUs returns the GPU types that were searched.
+func comparedGPUs(r *study.Recommendation) (gpus []string) {
+	for _, c := range r.Comparisons {
+		gpus = page.AppendNew(gpus, c.GPU)
+	}
+	return gpus
+}
+
+// comparisonTable has a row for each GPU type, and a column for each kind of pools. It is empty unless there
+// are several GPU types.
+func comparisonTable(r *study.Recommendation) (t page.Table) {
+	all := r.Comparisons
+	if len(comparedGPUs(r)) < 2 || !slices.ContainsFunc(all, func(c study.Comparison) bool { return c.Fleet != nil }) {
+		return t
+	}
+	kinds := slices.DeleteFunc([]string{study.OnePool, study.SplitPools}, func(kind string) bool {
+		return !slices.ContainsFunc(all, func(c study.Comparison) bool { return c.Pools == kind })
+	})
+	t.Head = page.Cells("")
+	for _, kind := range kinds {
+		t.Head = append(t.Head, page.Cell{Text: map[string]string{study.OnePool: "aggregated", study.SplitPools: "disaggregated (prefill + decode)"}[kind], Style: page.Words})
+	}
+	for i, c := range all {
+		if i == 0 || all[i-1].GPU != c.GPU {
+			t.Add(append(page.Cells(cmp.Or(c.GPU, "cheapest")), slices.Repeat([]page.Cell{{Style: page.Words}}, len(kinds))...)...)
+		}
+		t.Rows[len(t.Rows)-1][1+slices.Index(kinds, c.Pools)].Text = describeComparison(&c, r.Findings.Has("fit_not_applied"))
+	}
+	return t
+}
+
+func describeComparison(c *study.Comparison, partlyCorrected bool) string {
+	switch {
+	case c.Fleet != nil && partlyCorrected && !isCorrected(c.Fleet):
+		return amountOf(c.Fleet) + "  " + poolsOf(c.Fleet) + " (not corrected)"
+	case c.Fleet != nil && c.Fleet.Job != nil && c.Fleet.Job.USD != nil:
+		return amountOf(c.Fleet) + "  " + poolsOf(c.Fleet) + " (" + page.Dollars(*c.Fleet.Job.USD) + " in all)"
+	case c.Fleet != nil:
+		return amountOf(c.Fleet) + "  " + poolsOf(c.Fleet)
+	case c.MaxGPUs == 0:
+		return "cannot run"
+	}
+	return noneFound(c.MaxGPUs)
+}
+
+// noneFound claims no more than a search without a proof knows.
+func noneFound(gpus int) string { return "none found up to " + human.Plural(gpus, "GPU") }
+
+// UsefulSavings returns the few savings that no other matches with some of its levers, fewest levers first.
+func UsefulSavings(all []study.Saving) []study.Saving {
+	const most = 3
+	useful := slices.DeleteFunc(slices.Clone(all), func(s study.Saving) bool {
+		return slices.ContainsFunc(all, func(other study.Saving) bool {
+			milder := slices.Equal(other.Levers, []string{tunable.FP8.Name}) && slices.Equal(s.Levers, []string{tunable.FP4.Name})
+			fewer := len(other.Levers) < len(s.Levers)
+			return priceOf(other.Fleet) <= priceOf(s.Fleet) && (fewer || milder)
+		})
+	})
+	useful = useful[:min(most, len(useful))]
+	slices.SortStableFunc(useful, func(a, b study.Saving) int { return cmp.Compare(len(a.Levers), len(b.Levers)) })
+	return useful
+}
+
+// addSavings adds a row for each of the most useful opt-in optimizations. Beside a table of GPU types, only
+// the first has room.
+func addSavings(t *page.Table, r *study.Recommendation) {
+	savings := UsefulSavings(r.CheaperIf)
+	comparesGPUs := len(comparedGPUs(r)) > 1
+	if comparesGPUs && len(savings) > 1 {
+		savings = savings[:1]
+	}
+	for _, s := range savings {
+		text := gpusOf(s.Fleet)
+		if comparesGPUs {
+			text = gpuTypes(s.Fleet)
+		}
+		if s.Fleet.USDPerHour != nil {
+			text += ", " + amountOf(s.Fleet)
+		}
+		if r.Best == nil {
+			text = "the SLO is met on " + text
+		}
+		label := "with " + tunable.LeverNamed(s.Levers[0]).Title
+		if len(s.Levers) > 1 {
+			label = "optimized"
+		}
+		t.AddText(label, fmt.Sprintf("%s, if %s (--also %s)", text, conditionsOf(s.Levers), strings.Join(s.Levers, ",")))
+	}
+}
+
+func gpusOf(f *study.Fleet) string { return human.Short(f.GPUs) + page.Plural(f.GPUs, " GPU") }
+
+// Brief describes a fleet in one line.
+func Brief(f *study.Fleet) string {
+	if f.USDPerHour == nil {
+		return f.System
+	}
+	return fmt.Sprintf("%s; %s/h", f.System, page.Dollars(*f.USDPerHour))
+}
+
+// poolSection shortens the keys of a pool.
+var poolSection = strings.NewReplacer(".latency.", " ", ".engine.", " ", ".router.gateway", " gateway")
+
+// plainSettings lists the settings of a fleet that its description leaves out.
+func plainSettings(f *study.Fleet) string {
+	shown := []string{"gpu", "tensor_parallel_size", "dp_size", "expert_parallel_size", "num_instances", "mode", "name", "input_length_min", "backend",
+		"pipeline_parallel_size", "decode_context_parallel_size"}
+	var parts, ofLevers []string
+	for _, n := range needsOf(f) {
+		ofLevers = append(ofLevers, n.keys...)
+	}
+	for _, m := range f.Settings {
+		name, value := m.Key[strings.LastIndexByte(m.Key, '.')+1:], strings.Trim(string(m.Value), `"`)
+		switch {
+		case slices.ContainsFunc(f.Repairs, func(r study.Repair) bool { return strings.HasSuffix(m.Key, r.Key) }):
+		case slices.Contains(ofLevers, m.Key):
+		case name == "input_length_max":
+			parts = append(parts, "border at "+value+" tokens")
+		case !slices.Contains(shown, name):
+			parts = append(parts, poolSection.Replace(page.PlainSection.ReplaceAllString(m.Key, ""))+" "+value)
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// deciding formats the attainment that the target is held against, and says so if that is not the mean.
+func deciding(f *study.Fleet, t *study.Target) string {
+	share, of := f.Deciding(t)
+	if of == "" {
+		return page.Attained(share)
+	}
+	return page.Attained(share) + " (" + of + ")"
+}
+
+// missedPeak continues an attainment with the quarter of an hour that is far worse, or is "".
+func missedPeak(f *study.Fleet) string {
+	if f.MissedPeak == nil {
+		return ""
+	}
+	return fmt.Sprintf("but %s in the quarter of an hour from %s", page.Attained(&f.MissedPeak.Attainment), human.Clock(f.MissedPeak.StartMs))
+}
+
+// describePrediction gives the SLO attainment of a fleet, a remark on that, and its latencies.
+func describePrediction(f *study.Fleet, t *study.Target, remark string) string {
+	var latencies []string
+	add := func(name string, ms *float64) {
+		if ms != nil {
+			latencies = append(latencies, f.Latency.Percentile+" "+name+" "+human.Duration(*ms))
+		}
+	}
+	add("TTFT", f.Latency.TTFTMs)
+	add("TPOT", f.Latency.TPOTMs)
+	if t.SLA != nil && t.SLA.E2EMs != nil {
+		add("E2E", f.Latency.E2EMs)
+	}
+	text := human.Join(", ", deciding(f, t)+" meet the SLO", missedPeak(f)) + remark
+	return human.Join("; ", text, strings.Join(latencies, ", "))
+}
+
+func describeAttainment(f *study.Fleet, t *study.Target) string {
+	text := describePrediction(f, t, "")
+	if f.LongPrompts != nil {
+		text += "; longest 5 % of prompts: " + page.Attained(f.LongPrompts)
+	}
+	return text
+}
+
+func describeMisses(f *study.Fleet) string {
+	var parts []string
+	for i, n := range []int64{f.Misses.TTFT, f.Misses.TPOT, f.Misses.E2E, f.Misses.NotCompleted} {
+		if n > 0 {
+			parts = append(parts, human.Count(float64(n))+page.Plural(float64(n), " "+requestWord(f.Load))+" "+[...]string{"missed TTFT", "missed TPOT", "missed E2E", "did not complete"}[i])
+		}
+	}
+	if n := f.Misses.Tasks; n > 0 {
+		parts = append(parts, human.Count(float64(n))+page.Plural(float64(n), " task")+" missed the SLO for tasks")
+	}
+	if f.Saturated {
+		parts = append(parts, "its queue keeps growing")
+	}
+	return strings.Join(parts, ", ")
+}
+
+// verdict says how a fleet did beside the best one.
+func verdict(f *study.Fleet, t *study.Target) string {
+	text := human.Join(", ", deciding(f, t), missedPeak(f))
+	switch {
+	case f.LogDiffers():
+		p := f.Logged.Attainment
+		return fmt.Sprintf("%s%s in the simulation, but %s in your log", page.Attained(&p.Simulated), human.InClass(p.Class), page.Attained(&p.Measured))
+	case f.Unscaled:
+		return text + " at that fixed size, without the autoscaler"
+	case f.Meets:
+		return text
+	case f.Reason != "", f.Saturated: // results up to version 0.8.0 have no reason
+		return text + "; " + cmp.Or(f.Reason, slo.Overloaded.Reason())
+	}
+	return text + ", which misses the SLO"
+}

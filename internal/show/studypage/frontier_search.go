@@ -1,0 +1,205 @@
+package studypage
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/internal/text/screen"
+)
+
+// frontierTradeoff returns a curve for each GPU type and kind of pools.
+func frontierTradeoff(points []study.FrontierPoint) *tradeoff {
+	t := &tradeoff{priced: true}
+	var gpus []string
+	for _, p := range points {
+		gpus = page.AppendNew(gpus, p.GPU)
+		split := p.Pools == study.SplitPools
+		i := slices.IndexFunc(t.curves, func(c curve) bool { return c.name == p.GPU && c.split == split })
+		if i < 0 {
+			i = len(t.curves)
+			t.curves = append(t.curves, curve{name: p.GPU, colour: 1 + slices.Index(gpus, p.GPU), split: split})
+		}
+		t.curves[i].points = append(t.curves[i].points, operatingPoint{p.Label, p.Layout, p.PerUser, p.PerGPU, page.OrNaN(p.USDPerMillion)})
+		t.priced = t.priced && p.USDPerMillion != nil
+	}
+	return t
+}
+
+// byPools returns the curves that decide the answer, and the splits beside them. Splits decide only if
+// there is no single pool.
+func (t *tradeoff) byPools() (deciding, splits []curve) {
+	deciding = lists.Where(t.curves, func(c curve) bool { return !c.split })
+	splits = lists.Where(t.curves, func(c curve) bool { return c.split })
+	if deciding == nil {
+		return splits, nil
+	}
+	return deciding, splits
+}
+
+const noFrontier = "No layout can run"
+
+// frontierHeadline says on which GPU the model costs least, without a full stop.
+func frontierHeadline(r *study.Recommendation) string {
+	points := r.Frontier
+	if len(points) == 0 {
+		return noFrontier
+	}
+	t := frontierTradeoff(points)
+	deciding, _ := t.byPools()
+	t.modelError = max(0, r.Sensitivity.Factor-1)
+	text := t.headline("Of the loads that ran, "+cmp.Or(points[0].Model, "the model"), deciding)
+	if slices.ContainsFunc(t.speeds(), func(speed float64) bool { return len(t.equalAt(deciding, speed)) > 1 }) {
+		text += ". Costs within the model's error of " + wholePercent(t.modelError) + " count as equal"
+	}
+	return text
+}
+
+// frontierUnit says what the figures of a frontier are, and under which load.
+func frontierUnit(points []study.FrontierPoint) string {
+	unit := "Output tokens/s per GPU"
+	if points[0].USDPerMillion != nil {
+		unit = "US$ per million output tokens"
+	}
+	if points[0].Pauses {
+		return unit + ", with a steady number of users" + promptsOf(points)
+	}
+	return unit + ", with every instance always busy" + promptsOf(points)
+}
+
+// promptsOf continues [frontierUnit] with the prompt tokens that an output token pays for, as the medians
+// of the points. It is "" for the points of an earlier version.
+func promptsOf(points []study.FrontierPoint) string {
+	var ratios, cached []float64
+	for _, p := range points {
+		if p.InputPerOutput != nil && p.CachedShare != nil {
+			ratios = append(ratios, *p.InputPerOutput)
+			cached = append(cached, *p.CachedShare)
+		}
+	}
+	if ratios == nil {
+		return ""
+	}
+	slices.Sort(ratios)
+	slices.Sort(cached)
+	middle := len(ratios) / 2
+	return fmt.Sprintf(". Each output token comes with %s prompt tokens, of which %.0f %% are cached", human.Short(ratios[middle]), 100*cached[middle])
+}
+
+// frontierTables returns the cheapest run of each GPU type at some speeds.
+func frontierTables(r *study.Recommendation) []page.Table {
+	points := r.Frontier
+	tables := []page.Table{{Note: frontierHeadline(r) + "."}}
+	if len(points) == 0 {
+		return tables
+	}
+	t := frontierTradeoff(points)
+	deciding, splits := t.byPools()
+	return slices.Concat(tables, t.tables(frontierUnit(points)+":", deciding, nil),
+		t.tables("Prefill/decode (P/D) disaggregation, where it costs less:", splits, deciding))
+}
+
+// tables have a row for each speed and a column for each curve. They leave out the points that cost no less
+// than those of the rival with the same name. A column that would not fit a small screen begins a new table,
+// because a screen wraps the words of a last column.
+func (t *tradeoff) tables(title string, curves, rivals []curve) (list []page.Table) {
+	const head, gap, screenWidth = "tokens/s per user", 2, 80
+	used := 0
+	for _, c := range curves {
+		column := t.column(&c, rivals)
+		if !slices.ContainsFunc(column, hasFigure) {
+			continue
+		}
+		width := screen.Columns(c.name)
+		for _, cell := range column {
+			width = max(width, screen.Columns(cell.Text))
+		}
+		if list == nil || used+gap+width > screenWidth {
+			list = append(list, page.Table{Title: title, Head: page.Cells(head)})
+			for _, speed := range t.speeds() {
+				list[len(list)-1].Add(page.Cells(human.Short(speed))...)
+			}
+			title = ""
+			used = len(head)
+		}
+		used += gap + width
+		table := &list[len(list)-1]
+		table.Head = append(table.Head, page.Cell{Text: c.name, Style: page.Words})
+		for i, cell := range column {
+			table.Rows[i] = append(table.Rows[i], cell)
+		}
+	}
+	for i := range list {
+		list[i].Rows = slices.DeleteFunc(list[i].Rows, func(row []page.Cell) bool { return !slices.ContainsFunc(row[1:], hasFigure) })
+	}
+	return list
+}
+
+func hasFigure(c page.Cell) bool { return c.Text != human.Missing }
+
+// column returns a curve's cells in [tradeoff.tables], with their amounts aligned.
+func (t *tradeoff) column(c *curve, rivals []curve) (column []page.Cell) {
+	rivals = slices.DeleteFunc(slices.Clone(rivals), func(other curve) bool { return other.name != c.name })
+	var points []*operatingPoint
+	width := 0
+	for _, speed := range t.speeds() {
+		p := t.cheapestAt(c, speed)
+		if _, rival := t.leaderAt(rivals, speed); p != nil && rival != nil && t.cost(*rival) <= t.cost(*p) {
+			p = nil
+		}
+		if p != nil {
+			width = max(width, len(t.amount(p)))
+		}
+		points = append(points, p)
+	}
+	for _, p := range points {
+		cell := page.Cell{Text: human.Missing, Style: page.Words}
+		if p != nil {
+			cell.Text = fmt.Sprintf("%-*s  %s", width, t.amount(p), p.label)
+		}
+		column = append(column, cell)
+	}
+	return column
+}
+
+// onlyFrontier reports whether a search was asked for its frontier, and for no fleet.
+func onlyFrontier(r *study.Recommendation) bool { return r.Frontier != nil && r.Target.SLA == nil }
+
+const idleRoom = "Real traffic needs spare capacity: size a fleet with --slo."
+
+// frontierAnswer is [RecommendationTables] for a search without a target.
+func frontierAnswer(r *study.Recommendation) []page.Table {
+	tables := frontierTables(r)
+	var rest page.Table
+	if len(r.Frontier) == 0 {
+		addExclusions(&rest, &r.Search)
+	}
+	rest.AddText("trace", r.Trace)
+	rest.AddText("not read", human.Names(r.NotRead))
+	tables = append(tables, rest, page.Table{Findings: r.Findings})
+	if len(r.Frontier) > 0 {
+		tables = append(tables, page.Table{Note: idleRoom})
+	}
+	return tables
+}
+
+func frontierOpening(r *study.Recommendation) *page.Opening {
+	o := &page.Opening{Origin: page.OriginOf(false), Title: "Cost against speed", Findings: r.Findings, Answer: page.Answer{Headline: frontierHeadline(r), Style: page.Bad}}
+	if len(r.Frontier) == 0 {
+		return o
+	}
+	var w page.Hardware
+	for _, p := range r.Frontier {
+		w.Add(p.Model, p.GPU)
+	}
+	o.Title = cmp.Or(w.Title(math.NaN()), o.Title)
+	o.Lead = frontierUnit(r.Frontier) + "."
+	o.Answer.Style = ""
+	o.Answer.Reasons = []string{idleRoom}
+	return o
+}

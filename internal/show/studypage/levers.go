@@ -1,0 +1,99 @@
+package studypage
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/study"
+)
+
+func conditionsOf(names []string) string {
+	var list []string
+	for _, name := range names {
+		list = page.AppendNew(list, tunable.LeverNamed(name).Condition)
+	}
+	return page.ListOf(list)
+}
+
+// need is a lever as a fleet has it.
+type need struct {
+	lever string
+	text  string
+	keys  []string // keys of the settings that the text stands for
+}
+
+// needsOf finds the levers among the settings that the search gave a fleet.
+func needsOf(f *study.Fleet) (needs []need) {
+	const (
+		weights, cache = tunable.Weights, tunable.KVCache
+		method, drafts = tunable.Drafts + ".method", tunable.Drafts + ".num_speculative_tokens"
+		gib, ratio     = tunable.HostGiB, tunable.HostRatio
+		store          = tunable.Store + ".gib_per_gpu"
+	)
+	set := map[string]string{}
+	for _, m := range f.Settings {
+		if value := strings.Trim(string(m.Value), `"`); value != "0" && value != "null" {
+			set[m.Key] = value
+		}
+	}
+	add := func(has bool, lever tunable.Lever, text string, keys ...string) {
+		if has {
+			needs = append(needs, need{lever.Name, text, keys})
+		}
+	}
+	add(set[weights] == "fp8", tunable.FP8, "FP8 weights", weights)
+	add(set[weights] == "nvfp4" || set[weights] == "mxfp4", tunable.FP4, strings.ToUpper(set[weights])+" weights", weights)
+	add(set[cache] == "fp8", tunable.FP8Cache, "an FP8 KV cache", cache)
+	add(set[method] == tunable.MTP.Name && set[drafts] == "2", tunable.MTP, "MTP with 2 draft tokens", method, drafts)
+	add(set[gib] != "" && set[ratio] == "", tunable.HostCache, "CPU offload of "+set[gib]+" GiB for each instance", gib, ratio)
+	add(set[ratio] != "" && set[gib] == "", tunable.HostCache, "CPU offload of "+set[ratio]+" times the KV cache", gib, ratio)
+	add(set[store] != "", tunable.SharedStore, "a shared KV store of "+set[store]+" GiB for each GPU", store)
+	return needs
+}
+
+// describeNeeds lists the levers of a fleet, or is "".
+func describeNeeds(f *study.Fleet) string {
+	var texts []string
+	for _, n := range needsOf(f) {
+		texts = append(texts, n.text)
+	}
+	if last := len(texts) - 1; last > 0 {
+		return strings.Join(texts[:last], ", ") + " and " + texts[last]
+	}
+	return strings.Join(texts, "")
+}
+
+// leversOf names the levers of a fleet, which may be nil.
+func leversOf(f *study.Fleet) (names []string) {
+	for _, n := range needsOf(cmp.Or(f, &study.Fleet{})) {
+		names = append(names, n.lever)
+	}
+	return names
+}
+
+// otherLevers continues the price of a fleet, which may be nil, with its levers but one.
+func otherLevers(f *study.Fleet, except string) string {
+	names := slices.DeleteFunc(leversOf(f), func(name string) bool { return name == except })
+	if len(names) == 0 {
+		return ""
+	}
+	return " (with " + strings.Join(names, ", ") + ")"
+}
+
+// leverChange says whether an alternative is "with" a lever or "without" one of the best fleet's, and names
+// that. Both are "" for any other alternative.
+func leverChange(a *study.Alternative, best *study.Fleet) (how, name string) {
+	value := valueOf(a)
+	if tunable.LeverNamed(value).Key == a.Axis {
+		return "with", value
+	}
+	for _, n := range needsOf(best) {
+		if value == "default" && tunable.LeverNamed(n.lever).Key == a.Axis {
+			return "without", n.lever
+		}
+	}
+	return "", ""
+}

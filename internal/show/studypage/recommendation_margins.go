@@ -1,0 +1,114 @@
+package studypage
+
+import (
+	"fmt"
+	"maps"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// ifSlower says which fleet is needed if real servers are slower than predicted, or is "".
+func ifSlower(r *study.Recommendation) string {
+	s := &r.Sensitivity
+	if s.Slower == nil && s.Faster == nil {
+		return ""
+	}
+	condition := fmt.Sprintf(" if servers are %s slower than predicted", wholePercent(s.Factor-1))
+	switch {
+	case s.Slower == nil:
+		return "every fleet that was tried fails if servers are " + wholePercent(s.Factor-1) + " slower"
+	case len(s.SlowerChanges) > 0:
+		return "use " + slowerSize(s) + condition
+	case s.Slower.GPUs == r.Best.GPUs:
+		return "still " + gpusOf(s.Slower) + condition
+	}
+	return gpusOf(s.Slower) + " in this layout" + condition
+}
+
+// slowerSize describes the fleet of slower servers. On another GPU type, only its price compares it with the best one.
+func slowerSize(s *study.Sensitivity) string {
+	text := gpusOf(s.Slower)
+	changes := maps.Clone(s.SlowerChanges)
+	if usd := s.Slower.USDPerHour; usd != nil && changes[tunable.GPU] != "" {
+		text = fmt.Sprintf("%s × %s (%s/h)", human.Short(s.Slower.GPUs), changes[tunable.GPU], page.Dollars(*usd))
+		delete(changes, tunable.GPU)
+	}
+	return text + withChanges(changes)
+}
+
+// sensitivity says which size the best fleet needs if the latency model errs.
+func sensitivity(r *study.Recommendation) string {
+	text := ifSlower(r)
+	if f := r.Sensitivity.Faster; f != nil {
+		text += "; " + gpusOf(f) + " if they are that much faster"
+	}
+	return text
+}
+
+// margin says how near the best fleet is to failing. It is "" for the most traffic, which has none.
+func margin(r *study.Recommendation) string {
+	f := r.OneFewer
+	if f == nil || r.MaxLoad != nil {
+		return headroom(r)
+	}
+	text := "with one instance fewer, SLO attainment is " + deciding(f, &r.Target)
+	if f.Saturated {
+		text += " and the queue grows"
+	}
+	return human.Join("; ", headroom(r), text)
+}
+
+// onExcerpt adds to a margin, which may be "", that it was not found on all of the traffic.
+func onExcerpt(r *study.Recommendation, margin string) string {
+	if margin == "" || !r.Search.Excerpt {
+		return margin
+	}
+	return margin + ", estimated from an excerpt"
+}
+
+// headroom says how much more traffic the best fleet takes, or is "".
+func headroom(r *study.Recommendation) string {
+	allMeet := len(r.Loads) > 0 && r.Loads[len(r.Loads)-1].Meets
+	what := growing(shownLoad(r))
+	switch h := r.Headroom; {
+	case r.MaxLoad != nil:
+		return ""
+	case h == nil && loadFellShort(r):
+		return "unknown, since a higher load was not reached"
+	case h == nil:
+		return ""
+	case *h == 1:
+		return "less than 5 % more " + what
+	case *h < 2 && allMeet:
+		return fmt.Sprintf("at least %.0f %% more %s; a higher load could not be tried", 100*(*h-1), what)
+	case allMeet:
+		return "at least 100 % more " + what
+	default:
+		return fmt.Sprintf("%.0f %% more %s", 100*(*h-1), what)
+	}
+}
+
+// describeJob says when a fleet, which may be nil, ends a fixed amount of work and what that costs, or is "".
+func describeJob(f *study.Fleet) string {
+	if f == nil || f.Job == nil {
+		return ""
+	}
+	cost := human.Number(f.Job.GPUHours) + " GPU-hours"
+	if f.Job.USD != nil {
+		cost = page.Dollars(*f.Job.USD)
+	}
+	text := "ends after " + human.Duration(f.Job.EndMs) + ", and costs " + cost + " in all"
+	return human.Join("; on real servers, expect ", text, study.EndRange(f.Job.EndMs, f.Expected))
+}
+
+// growing names what a margin multiplies. More slots in a closed loop need not be more throughput.
+func growing(l *metrics.Load) string {
+	if l != nil && l.Concurrency != nil && l.Rate == nil {
+		return "concurrency"
+	}
+	return "traffic"
+}

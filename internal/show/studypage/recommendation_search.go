@@ -1,0 +1,132 @@
+package studypage
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
+)
+
+// describeSearch says how far the search reaches.
+func describeSearch(r *study.Recommendation) string {
+	s := &r.Search
+	combinations := human.Plural(s.Shapes, "configuration")
+	effort := human.Plural(s.Trials, "trial") + " of " + combinations
+	switch c := r.Confirmation; {
+	case s.Shapes == 0:
+		remedy := "name other GPUs, or other layouts with --also"
+		for _, e := range s.Excluded {
+			remedy = cmp.Or(e.Remedy, remedy)
+		}
+		return "no configuration can run; " + remedy
+	case s.Proven && r.Best == nil:
+		return fmt.Sprintf("no fleet of up to %s meets the SLO, among %s", human.Plural(s.MaxGPUs, "GPU"), combinations)
+	case s.Proven:
+		return "no cheaper fleet among " + combinations
+	case r.Best == nil:
+		return fmt.Sprintf("none found up to %s in %s; a higher --max-trials tries all", human.Plural(s.MaxGPUs, "GPU"), effort)
+	case s.Brief, c != nil && c.Replaced != nil:
+		return "nothing cheaper found"
+	}
+	return "nothing cheaper in " + effort + "; a higher --max-trials tries every cheaper fleet"
+}
+
+// leftOut names what the search did not try, and what may therefore be cheaper.
+func leftOut(r *study.Recommendation) string {
+	var names []string
+	ofVLLM, _ := tunable.TokenBudget("vllm")
+	ofSGLang, _ := tunable.TokenBudget("sglang")
+	for _, axis := range r.Search.NotSearched {
+		switch axis {
+		case ofVLLM, ofSGLang:
+		case tunable.Router:
+			names = append(names, "routers")
+		case tunable.HostGiB, tunable.HostRatio, tunable.MemoryShare:
+			names = append(names, "a higher "+axis)
+		default:
+			names = append(names, study.ShortAxis(axis))
+		}
+	}
+	if r.Target.SLA.OwnTargets() != nil {
+		names = append(names, "class priorities")
+	}
+	text := page.ListOf(append(names, "other engine settings")) + " (--also)"
+	if r.Search.Skipped != nil {
+		text += ", " + skipped(r.Search.Skipped)
+	}
+	if len(comparedGPUs(r)) > 1 {
+		text += ", mixed GPU types"
+	}
+	return text
+}
+
+// skipped words the axes and the opt-in optimizations that a brief answer lacks.
+func skipped(names []string) string {
+	var parts []string
+	for _, name := range names {
+		switch name {
+		case tunable.Router:
+			parts = append(parts, "routers")
+		case "pools":
+			parts = append(parts, "P/D sizes")
+		default:
+			parts = page.AppendNew(parts, "optimizations")
+		}
+	}
+	return page.ListOf(parts) + " (--thorough)"
+}
+
+// InterruptedTable shows the best fleet of a search that did not end.
+func InterruptedTable(f *study.Fleet, target *study.Target, confirmed bool) page.Table {
+	t := page.Table{Title: "Interrupted: the best fleet so far is not confirmed, and others may cost less."}
+	if confirmed {
+		t.Title = "Interrupted: this fleet is the answer, but its headroom and its warnings are missing."
+	}
+	t.AddText("best so far", Brief(f))
+	t.AddText("settings", plainSettings(f))
+	t.AddText("load", describeLoad(&study.Recommendation{Best: f}))
+	t.AddText("SLO", describeTarget(target, f.Load))
+	t.AddText("predicted", describePrediction(f, target, ""))
+	return t
+}
+
+// addSearch says what was searched, and why shapes were excluded if no fleet passes.
+// It adds nothing if a finding has made the whole answer void.
+func addSearch(t *page.Table, r *study.Recommendation) {
+	if isVoid(r) {
+		return
+	}
+	s := &r.Search
+	label := "search"
+	text := describeSearch(r)
+	if r.Best != nil && noCheaper(r) != "" {
+		label = "also tried"
+		text = noCheaper(r) + "; " + text
+	}
+	if s.Shapes > 0 {
+		text += "; untried: " + leftOut(r)
+	}
+	t.AddText(label, text)
+	if r.Best == nil {
+		addExclusions(t, s)
+	}
+}
+
+// addExclusions says why shapes cannot run.
+func addExclusions(t *page.Table, s *study.Search) {
+	shown, label := 4, "excluded"
+	for _, e := range s.Excluded[:min(shown, len(s.Excluded))] {
+		t.AddText(label, fmt.Sprintf("%s: %s", human.Plural(e.Shapes, "configuration"), e.Reason))
+		label = ""
+	}
+	rest := 0
+	for _, e := range s.Excluded[min(shown, len(s.Excluded)):] {
+		rest += e.Shapes
+	}
+	if rest > 0 {
+		t.AddText("", fmt.Sprintf("%d more for other reasons, which --json lists", rest))
+	}
+}

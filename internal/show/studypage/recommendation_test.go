@@ -1,0 +1,215 @@
+package studypage
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantAll(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("want %q in %.2000s", part, text)
+		}
+	}
+}
+
+func wantNone(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if strings.Contains(text, part) {
+			t.Errorf("want no %q in %.2000s", part, text)
+		}
+	}
+}
+
+// fleetOf returns a fleet with some settings and two TP2 instances in each pool.
+func fleetOf(t *testing.T, settings string, pools ...string) *study.Fleet {
+	f := &study.Fleet{GPUs: float64(4 * len(pools)), Attainment: new(0.99), Digest: fmt.Sprint(settings, pools)}
+	check(t, f.Settings.UnmarshalJSON([]byte(settings)))
+	for _, name := range pools {
+		f.Deployments = append(f.Deployments, metrics.Deployment{
+			Name: name, Instances: 2, Model: "m", GPU: "h100", TensorParallel: 2, DataParallel: 1, PipelineParallel: 1, Layout: "TP2", Rules: "vllm", Router: "random",
+		})
+	}
+	return f
+}
+
+// screenAndPage returns the text of an answer on one line, and its HTML.
+func screenAndPage(t *testing.T, r *study.Recommendation) (string, string) {
+	var text, html strings.Builder
+	r.ApplyVerdict()
+	s := ofRecommendation(r, nil)
+	check(t, page.WriteText(&text, s.Tables(), false))
+	check(t, s.WriteHTML(&html))
+	return strings.Join(strings.Fields(strings.ReplaceAll(text.String(), "\u00a0", " ")), " "), html.String()
+}
+
+func TestTheMostTrafficComesFirstWithItsLevers(t *testing.T) {
+	r := &study.Recommendation{Best: fleetOf(t, `{"cluster.cache.l1_gib": 393, "cluster.cache.l1_ratio": 0}`, ""), MaxLoad: new(85.0), Search: study.Search{MaxGPUs: 4}}
+	r.Best.Load = &metrics.Load{Users: new(85), Scale: 1, Speedup: 1, Reached: true}
+	r.OneFewer = fleetOf(t, `{}`, "")
+	r.Alternatives = []study.Alternative{
+		{Axis: "cluster.cache.l1_ratio", Value: study.Literal("default")},
+		{Axis: "cluster.cache.storage", Value: study.Literal("store"), Fleet: fleetOf(t, `{"cluster.cache.storage.gib_per_gpu": 140}`, "")},
+	}
+	screen, page := screenAndPage(t, r)
+	wantAll(t, screen, "serve m. most traffic 85 users", "needs CPU offload of 393 GiB", "without host-cache: none found up to 4 GPUs", "with store: 4 GPUs")
+	wantAll(t, page, "<strong>The most traffic: 85 users on at most 4 GPUs", "The fleet needs CPU offload of 393 GiB", "With store")
+	wantNone(t, screen+page, "l1_", "Margin", "with one instance fewer")
+
+	r.MaxLoad = new(0.9)
+	r.Findings.Add("load_not_reached", "No more.")
+	_, page = screenAndPage(t, r)
+	wantAll(t, page, "0.9 times the given load", "more could not be tried", "do not serve all")
+}
+
+func TestTheClosestFleetHasItsRepairsAndItsOverload(t *testing.T) {
+	r := &study.Recommendation{Closest: fleetOf(t, `{"latency.weights": "fp8"}`, "")}
+	r.Closest.Repairs = []study.Repair{{Key: tunable.Context, Value: 48128}}
+	r.Findings.Add("overload", "Too slow: add instances.")
+	screen, page := screenAndPage(t, r)
+	opening, _, _ := strings.Cut(page, "<main")
+	for _, text := range []string{screen, opening} {
+		wantAll(t, text, "context lowered to 48,128", "FP8 weights", "Too slow")
+	}
+}
+
+func TestAFleetThatDoesNotHoldNeitherServesNorHasAMargin(t *testing.T) {
+	r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), Headroom: new(1.1), Confirmation: &study.Confirmation{SpanMs: 1e5, Attainment: new(0.75)},
+		CheaperIf: []study.Saving{{Levers: []string{"fp8"}, Fleet: fleetOf(t, `{}`, "")}}}
+	r.Findings.Add("not_confirmed", "No fleet holds.")
+	screen, page := screenAndPage(t, r)
+	wantAll(t, screen, "No fleet holds. [not_confirmed] closest", "75.0 % meet the SLO on the traffic repeated for 100 s", "with FP8 the SLO is met on 4 GPUs")
+	wantNone(t, screen+page, "more traffic", "with FP8 4 GPUs")
+}
+
+func TestABarTellsSplitsFromBuckets(t *testing.T) {
+	for want, f := range map[string]*study.Fleet{
+		"4 × h100: 2 instances with TP2":                           fleetOf(t, `{}`, ""),
+		"8 × h100: prefill 2 × TP2, decode 2 × TP2":                fleetOf(t, `{}`, "prefill", "decode"),
+		"8 × h100: buckets short 2 × TP2, long 2 × TP2; fp8-cache": fleetOf(t, `{"latency.kv_cache_dtype": "fp8"}`, "short", "long"),
+	} {
+		if got := sketch(f); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+func TestBucketsPayOnlyIfTheyCostLess(t *testing.T) {
+	of := func(value string, gpus float64) (a study.Alternative) {
+		a.Axis, a.Value = "pools", study.Literal(value)
+		if gpus > 0 {
+			a.Fleet = &study.Fleet{GPUs: gpus}
+		}
+		return a
+	}
+	for want, all := range map[string][]study.Alternative{
+		"": {of("prefill + decode", 8)},
+		"pay: 4 GPUs with buckets, 8 GPUs with one pool":        {of("one", 8), of("buckets at 1, strict", 12), of("buckets at 1, scored", 4)},
+		"do not pay: 8 GPUs with buckets, 8 GPUs with one pool": {of("one", 8), of("buckets at 1, strict", 8)},
+		"do not pay: no fleet with buckets was found":           {of("one", 8), of("buckets at 1, strict", 0)},
+	} {
+		(&study.Recommendation{Alternatives: all}).RestoreBorders()
+		if got := bucketsPay(all); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+// A border has no routing in its label if the user has set the bucket router.
+func TestAlternativesNameTheirBorders(t *testing.T) {
+	for label, want := range map[string]string{
+		"buckets at 8192":         "buckets at 8192: 2 GPUs",
+		"buckets at 8192, strict": "buckets at 8192 (strict): 2 GPUs",
+	} {
+		var table page.Table
+		stored := &study.Recommendation{Alternatives: []study.Alternative{{Axis: "pools", Value: study.Literal(label), Fleet: &study.Fleet{GPUs: 2}}}, Best: new(study.Fleet)}
+		stored.RestoreBorders()
+		addAlternatives(&table, stored)
+		if got := table.Rows[0][1].Text; got != want {
+			t.Errorf("%s: %q, want %q", label, got, want)
+		}
+	}
+}
+
+func TestWholeNodesAreOfferedOnlyForServers(t *testing.T) {
+	node := study.Nodes{Nodes: 1, GPUs: 8, USDPerHour: new(16.0)}
+	for gpu, offered := range map[string]bool{"h100-sxm": true, "rtx-pro-6000": true, "rtx-4090": false, "rtx-a6000": false, "rtx-pro-6000-workstation": false, "arc-pro-b60": false} {
+		r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), ToBuy: &study.Purchase{Whole: node, WithSpare: node}, Search: study.Search{MaxGPUs: 64}}
+		r.Best.Deployments[0].GPU = gpu
+		screen, html := screenAndPage(t, r)
+		if offered {
+			wantAll(t, screen, "whole nodes rounds up to 1 node (8 GPUs), $16.00/h, including a spare instance")
+		} else {
+			wantNone(t, screen+html, "whole node", "a spare")
+		}
+	}
+}
+
+func TestThePredictionHasLatenciesAndTheRepetitionIfItDiffers(t *testing.T) {
+	for repeated, want := range map[float64]string{
+		0.99: "predicted 99.0 % meet the SLO; p95 TTFT 1.50 s, p95 TPOT 33.3 ms",
+		0.97: "predicted 99.0 % meet the SLO (97.0 % on the traffic repeated for 100 s); p95 TTFT",
+	} {
+		r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), Confirmation: &study.Confirmation{Holds: true, SpanMs: 1e5, Attainment: &repeated}}
+		r.Best.Latency = study.Latency{Percentile: "p95", TTFTMs: new(1500.0), TPOTMs: new(33.3)}
+		screen, _ := screenAndPage(t, r)
+		wantAll(t, screen, want)
+	}
+}
+
+func TestTheHeadroomOfAPlotMeetsTheSLO(t *testing.T) {
+	r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), Headroom: new(1.05)}
+	for _, factor := range []float64{1, 1.05, 1.1} {
+		r.Loads = append(r.Loads, study.Load{Factor: factor, Meets: factor < 1.1, Latency: study.Latency{TTFTMs: &factor}})
+	}
+	var knees []float64
+	for _, p := range ofRecommendation(r, nil).plots {
+		for _, s := range p.Series {
+			for _, m := range s.Marks {
+				if m.Name == "headroom" {
+					knees = append(knees, m.At[0])
+				}
+			}
+		}
+	}
+	if len(knees) != 1 || knees[0] != 1.05 {
+		t.Errorf("knees at %v, want one at 1.05", knees)
+	}
+}
+
+func TestARecommendationOpensWithItsPriceItsRangeAndItsCommand(t *testing.T) {
+	r := &study.Recommendation{Best: fleetOf(t, `{}`, ""), Command: "vllm serve <m>"}
+	_, old := screenAndPage(t, r)
+	wantAll(t, old, "launch.sh")
+	wantNone(t, old, `id="memory"`, `class="price"`, "reason range")
+
+	r.Best.USDPerHour = new(12.5)
+	r.Best.Expected = &metrics.Expected{TPOT: &metrics.Interval{Predicted: 20, Low: 15, High: 31}}
+	r.Best.Deployments[0].Memory = &metrics.Memory{Total: 80e9, Weights: 30e9, Activations: 1e9, Runtime: 2e9, Positions: 0.5e9, States: 4e9, Cache: 35e9}
+	r.Best.Deployments[0].Holds = &metrics.Holds{Tokens: 1200, Requests: 412}
+	_, html := screenAndPage(t, r)
+	answer, rest, _ := strings.Cut(html, `<div class="tiles">`)
+	wantAll(t, answer, "$12.50 an hour", "a mean TPOT of 15.0\u00a0ms to 31.0\u00a0ms")
+	wantAll(t, rest, "<code>vllm serve &lt;m&gt;</code>", "runtime 7.5", "room for 412 requests of 1,200 tokens")
+
+	r.Baseline = fleetOf(t, `{}`, "today")
+	r.Baseline.USDPerHour = new(20.0)
+	if got := recommendedAnswer(r).Price; got != "$20.00 → $12.50 an hour" {
+		t.Error(got)
+	}
+}

@@ -1,0 +1,315 @@
+package studypage
+
+import (
+	"cmp"
+	"encoding/json"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/gjson"
+	g "maragu.dev/gomponents"
+	h "maragu.dev/gomponents/html"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// Study is the report of a sweep or a recommendation.
+type Study struct {
+	opening     *page.Opening
+	tables      []page.Table
+	plots       []page.Plot
+	frontier    []page.Plot // the first opens the page
+	listsTrials bool        // its tables with a head hold trials
+	memory      g.Node      // nil without a memory plan
+}
+
+// OpenStudy reads the folder of a sweep or a recommendation, or its JSON file. It returns nil for any other path.
+func OpenStudy(path string) (*Study, error) {
+	dir := path
+	if name := filepath.Base(path); name == study.SweepFile || name == study.RecommendationFile {
+		dir = filepath.Dir(path)
+	}
+	has := func(name string) bool {
+		_, err := os.Stat(filepath.Join(dir, name))
+		return err == nil
+	}
+	recommends := has(study.RecommendationFile)
+	if !recommends && !has(study.SweepFile) {
+		if has(study.TrialsDir) {
+			return nil, study.Unfinished(dir)
+		}
+		return nil, nil
+	}
+	records, err := study.ReadRecords(filepath.Join(dir, study.ResultsFile))
+	if err != nil {
+		return nil, err
+	}
+	if recommends {
+		var r study.Recommendation
+		err = study.Read(filepath.Join(dir, study.RecommendationFile), study.RecommendationSchema, &r)
+		r.RestoreBorders()
+		r.ApplyVerdict()
+		return ofRecommendation(&r, slices.DeleteFunc(records, isLonger)), err
+	}
+	var s struct {
+		study.Sweep
+		Rows json.RawMessage `json:"rows"`
+	}
+	err = study.Read(filepath.Join(dir, study.SweepFile), study.SweepSchema, &s)
+	return ofSweep(&s.Sweep, records, rangesOf(s.Rows)), err
+}
+
+// ranges holds what real servers would show in place of each trial's means, by its digest.
+type ranges map[string]*metrics.Expected
+
+func rangesOf(rows []byte) ranges {
+	all := ranges{}
+	for _, row := range gjson.ParseBytes(rows).Array() {
+		var e *metrics.Expected
+		if json.Unmarshal([]byte(row.Get(summarykey.Expected).Raw), &e) == nil {
+			all[row.Get("digest").Str] = e
+		}
+	}
+	return all
+}
+
+func ofRecommendation(r *study.Recommendation, records []study.Record) *Study {
+	s := &Study{tables: RecommendationTables(r, "")}
+	if len(r.Frontier) > 0 {
+		s.frontier = frontierTradeoff(r.Frontier).plots()
+	}
+	if onlyFrontier(r) {
+		s.opening = frontierOpening(r)
+		s.opening.First = s.frontierSection("")
+		return s
+	}
+	s.opening = recommendationOpening(r, records)
+	s.opening.First = g.Group{launchSection(r), s.frontierSection(frontierHeadline(r) + "."), fleetsSection(r, records)}
+	s.memory = page.MemorySection("", page.MemoryBars("", 1, cmp.Or(r.Best, r.Closest, &study.Fleet{}).Deployments))
+	s.plots = []page.Plot{recommendedCosts(r, records)}
+	s.plots = append(s.plots, headroomPlots(r)...)
+	return s
+}
+
+// launchSection says how to start the best fleet. It is nil without one.
+func launchSection(r *study.Recommendation) g.Node {
+	if r.Best == nil {
+		return nil
+	}
+	text := study.LaunchFile + ", in the folder of this result, starts " + page.ListOf(page.AppendNew(nil, "the fleet", r.Router)) + "."
+	if r.Findings.Has("not_launched") {
+		text = study.LaunchFile + ", in the folder of this result, lacks what the cautions above name."
+	}
+	if r.Command != "" {
+		text += " A single instance starts with:"
+	}
+	return page.Section("launch", "Launch", page.Paragraph("note", text), g.If(r.Command != "", h.Pre(h.Code(g.Text(r.Command)))))
+}
+
+// recommendedCosts plots the fleets that were tried, and singles out the answer. It leaves out the far
+// dearer fleets with which a search begins, because they would crowd the others into a corner.
+func recommendedCosts(r *study.Recommendation, records []study.Record) page.Plot {
+	const dearest = 4
+	unnamed := func(study.Record) string { return "" }
+	if r.Best == nil {
+		return costPlot(records, &r.Target, unnamed)
+	}
+	p := costPlot(slices.DeleteFunc(slices.Clone(records), func(t study.Record) bool {
+		return t.Number("gpus") > dearest*r.Best.GPUs && !(t.Number("usd_per_hour") <= dearest*page.OrNaN(r.Best.USDPerHour))
+	}), &r.Target, unnamed)
+	p.Help = "A point is a fleet. Those that failed early, or cost over four times the answer, are left out."
+	at := [2]float64{page.OrNaN(r.Best.USDPerHour), page.OrNaN(r.Best.Attainment)}
+	if p.X.Unit == "count" {
+		at[0] = r.Best.GPUs
+	}
+	if p.Series != nil && !math.IsNaN(at[0]+at[1]) {
+		p.Series = setCheaperApart(p.Series, at[0])
+		p.Series = append(p.Series, page.Series{Name: "the recommended fleet", Colour: 1, Marks: []page.Mark{{Name: "recommended", At: at}}})
+	}
+	return p
+}
+
+// setCheaperApart moves the fleets that passed for less than the answer's cost to a series of their own.
+func setCheaperApart(all []page.Series, cost float64) []page.Series {
+	apart := page.Series{Name: "cheaper, but not sustainable or with a condition", Colour: 2}
+	for i := range all {
+		if all[i].Name != meetsTarget {
+			continue
+		}
+		all[i].Marks = slices.DeleteFunc(all[i].Marks, func(m page.Mark) bool {
+			const rounding = 1e-6 // precision of results.csv
+			cheaper := m.At[0] < cost*(1-rounding)
+			if cheaper {
+				apart.Marks = append(apart.Marks, m)
+			}
+			return cheaper
+		})
+	}
+	if apart.Marks == nil {
+		return all
+	}
+	return append(all, apart)
+}
+
+// meetsTarget names the series of the trials that pass.
+const meetsTarget = "meets the SLO"
+
+// loadAxes labels the axes that set the load.
+var loadAxes = map[string]string{"arrival.rate": "arrivals per second", "arrival.speedup": "multiple of the trace's load", "arrival.concurrency": "concurrent tasks",
+	"arrival.scale": "multiple of the trace's users", "arrival.users": "users"}
+
+// mostNamed is the number of trials up to which a plot names each.
+const mostNamed = 12
+
+func ofSweep(w *study.Sweep, records []study.Record, expected ranges) *Study {
+	s := &Study{opening: sweepOpening(w, records, expected), tables: sweepTables(w, records, true), listsTrials: true}
+	s.memory = page.MemorySection("This is the first trial: "+w.System+".", page.MemoryBars("", 1, w.Deployments))
+	records = withoutSuperseded(w, records)
+	if t := sweepTradeoff(w.Axes, records); t != nil {
+		s.frontier = t.plots()
+		s.opening.First = s.frontierSection("Each point is labelled with its " + study.ShortAxis(sweepLoad(w.Axes, records)) + ".")
+		if headline := t.sweepHeadline(w, records); headline != "" {
+			leadWith(s.opening, headline, w.Target.SLA != nil)
+			s.opening.Answer.Price = "" // the headline is about no single fleet
+		}
+	}
+	if isSearched(w) && kneeHeadline(w) != "" {
+		leadWith(s.opening, kneeHeadline(w), true)
+		s.opening.Answer.Reasons = append(s.opening.Answer.Reasons, sentences(loadShifts(w.DependsOn, w.Axes, w.Knees))...)
+	}
+	name := func(r study.Record) string {
+		if len(records) > mostNamed {
+			return ""
+		}
+		return trialLabel(w.Axes, r)
+	}
+	if p := costPlot(records, &w.Target, name); p.Series != nil {
+		s.plots = append(s.plots, p)
+	}
+	s.plots = append(sweepPlots(w, records, expected), s.plots...)
+	return s
+}
+
+// costPlot shows cost against attainment for the trials that ran whole. name labels a trial, or returns "".
+func costPlot(records []study.Record, target *study.Target, name func(study.Record) string) page.Plot {
+	p := page.Plot{Key: "cost", Title: "requests within the SLO, by cost", X: page.Axis{Label: "US$ an hour"}, Y: page.Axis{Unit: "share", From: target.Attain},
+		Help: "A point is a trial that ran to its end.", Empty: "No trial with an SLO ran to its end."}
+	cost := "usd_per_hour"
+	if slices.ContainsFunc(records, func(r study.Record) bool { return r["status"] == string(study.OK) && math.IsNaN(r.Number(cost)) }) {
+		cost, p.X = "gpus", page.Axis{Label: "GPUs", Unit: "count"}
+	}
+	attainment := attainmentColumn(target, records).key
+	meets, misses := page.Series{Name: meetsTarget, Colour: 3}, page.Series{Name: "misses the SLO", Colour: 7}
+	for _, r := range records {
+		m := page.Mark{Name: name(r), At: [2]float64{r.Number(cost), r.Number(attainment)}}
+		switch {
+		case math.IsNaN(m.At[0] + m.At[1]):
+			continue
+		case r["meets"] == "true":
+			meets.Marks = append(meets.Marks, m)
+		default:
+			misses.Marks = append(misses.Marks, m)
+		}
+		p.Y.From = min(p.Y.From, m.At[1])
+	}
+	p.Series = lists.Where([]page.Series{misses, meets}, func(s page.Series) bool { return s.Marks != nil })
+	if p.Series == nil {
+		return p
+	}
+	_, dearest := p.Extent(0)
+	p.Series = append(p.Series, page.TargetLine(0, dearest, target.Attain))
+	return p
+}
+
+// Tables lists the tables, for a terminal or Markdown.
+func (s *Study) Tables() []page.Table { return s.tables }
+
+// Plots lists all plots.
+func (s *Study) Plots() []page.Plot { return slices.Concat(s.plots, s.frontier) }
+
+// studyPlot renders a plot with its axis and its legend.
+func studyPlot(p page.Plot, width, height float64) g.Node {
+	key := func(s page.Series) g.Node {
+		if s.Line == nil && s.Band != nil {
+			return page.BandKey(s.ColourName(), s.Name)
+		}
+		return g.If(!s.Dashed, page.LegendKey(s.ColourName(), g.Text(s.Name)))
+	}
+	return page.HTMLPlot(p, width, height, page.Paragraph("axis", p.X.Label), page.Toolbar(g.Map(p.Series, key)))
+}
+
+// frontierSection shows the first plot of the frontier at full width. It is nil without one.
+func (s *Study) frontierSection(note string) g.Node {
+	if s.frontier == nil {
+		return nil
+	}
+	return page.Section("frontier", "Cost against speed", page.Paragraph("note", note), studyPlot(s.frontier[0], 800, 340))
+}
+
+// furtherPlots returns the plots that follow the opening, with attainment against load first.
+func (s *Study) furtherPlots() []page.Plot {
+	plots := slices.Clone(s.plots)
+	if len(plots) > 1 || !s.listsTrials { // a plot over cost says nothing if all trials cost the same
+		plots = slices.DeleteFunc(plots, hasOneX)
+	}
+	if i := slices.IndexFunc(plots, func(p page.Plot) bool { return p.Key == attainmentPlot }); i > 0 {
+		plots = slices.Concat(plots[i:i+1], plots[:i], plots[i+1:])
+	}
+	if len(s.frontier) > 1 {
+		plots = append(plots, s.frontier[1:]...)
+	}
+	return plots
+}
+
+// WriteHTML writes one self-contained page, which has no script.
+func (s *Study) WriteHTML(w io.Writer) error {
+	plot := func(p page.Plot) g.Node { return studyPlot(p, 440, 240) }
+	table := func(t page.Table) g.Node {
+		if t.Head == nil {
+			t.Title = "" // the opening has the title and the findings
+		}
+		return page.HTMLTable(t)
+	}
+	holdsTrials := func(t page.Table) bool { return s.listsTrials && t.Head != nil }
+	filled := lists.Where(s.tables, func(t page.Table) bool { return t.Rows != nil })
+	rows := lists.Where(filled, holdsTrials)
+	first := slices.DeleteFunc(filled, holdsTrials)
+	plots := s.furtherPlots()
+	body := h.Body(s.opening.Render(),
+		h.Main(g.If(len(plots) > 0, page.Section("plots", titleOfPlots(plots), h.Div(h.Class("plots two"), g.Map(plots, plot)))), s.memory,
+			g.If(len(first) > 0, page.Section("details", "In detail", g.Map(first, table))),
+			g.If(len(rows) > 0, page.Section("trials", "Trials", g.Map(rows, table)))),
+		h.Footer(g.Text("Made by Reprise. This file loads nothing.")))
+	return h.Doctype(h.HTML(h.Lang("en"), page.Head(s.opening.Title), body)).Render(w)
+}
+
+// titleOfPlots names what some plots have on their axes.
+func titleOfPlots(plots []page.Plot) string {
+	overLoad := func(p page.Plot) bool { return strings.HasPrefix(p.Key, loadPlot) }
+	switch {
+	case page.All(plots, overLoad):
+		return "As the load grows"
+	case slices.ContainsFunc(plots, overLoad):
+		return "Cost and load"
+	}
+	return "Cost"
+}
+
+// hasOneX reports whether a plot has several points, and all lie above each other.
+func hasOneX(p page.Plot) bool {
+	var xs []float64
+	for _, s := range p.Series {
+		for _, m := range s.Marks {
+			xs = append(xs, m.At[0])
+		}
+	}
+	return len(xs) > 1 && slices.Min(xs) == slices.Max(xs)
+}

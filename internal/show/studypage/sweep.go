@@ -1,0 +1,304 @@
+package studypage
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/results/summarykey"
+	"github.com/reprise-sim/reprise/internal/text/human"
+)
+
+// SweepScreen returns what the command prints. all adds the trials of a search, and every column.
+func SweepScreen(s *study.Sweep, all bool) []page.Table { return sweepTables(s, SweepRecords(s), all) }
+
+// sweepTables returns the answer of a sweep, its trials, what they assume, and its findings. A search of simulated
+// loads lists its trials only on demand, since it chose them to find the answer.
+func sweepTables(s *study.Sweep, records []study.Record, all bool) []page.Table {
+	answer := kneeTable(s)
+	answer.Title = countMeeting(s, records) + "."
+	columns := trialColumns(s, records)
+	if isSearched(s) {
+		answer = searchedKnees(s, records)
+	} else if t := sweepTradeoff(s.Axes, records); t != nil {
+		answer.Title = human.Join(". ", countMeeting(s, records), t.sweepHeadline(s, records)) + "."
+		columns = slices.DeleteFunc(append(columns, tokenColumns()...), func(c trialColumn) bool { return !all && t.repeats(c.key) })
+	} else if meeting := lists.Where(records, meetsSLO); hasSLO(s) && len(s.Knees) == 0 && len(meeting) > 1 {
+		best, _ := bestTrial(nil, meeting)
+		answer.Title += " Ranked by cost and then by attainment, none of those beats " + recordName(s.Axes, best) + "."
+	}
+	var trials page.Table
+	onlyAnswer := isSearched(s) && !s.Live && !all
+	if !onlyAnswer {
+		trials = trialTable(s, columns, records)
+	}
+	return []page.Table{answer, trials, notRun(s.Axes, records), sweepConditions(s, records, onlyAnswer), {Findings: s.Findings}}
+}
+
+// repeats reports whether a column follows from the GPUs and the cost of a token, or gives that cost in another unit.
+func (t *tradeoff) repeats(key string) bool {
+	return key == summarykey.OutputThroughput || key == "usd_per_hour" || t.priced && key == study.PerGPUColumn
+}
+
+// countMeeting says how many trials meet the target, without a full stop.
+func countMeeting(s *study.Sweep, records []study.Record) string {
+	count := fmt.Sprintf("%d of %s", len(lists.Where(records, meetsSLO)), human.Plural(len(records), "trial"))
+	text := "SLO met in " + count
+	if !hasSLO(s) {
+		text = "No SLO was set; " + count + " served every request without overload"
+	}
+	if open := lists.Where(records, func(r study.Record) bool { return r["meets"] == "" || r["status"] != string(study.OK) }); len(open) > 0 {
+		text += fmt.Sprintf("; no verdict for %d", len(open))
+	}
+	return text
+}
+
+// sweepConditions says what a sweep ran, and what could change its answer.
+func sweepConditions(s *study.Sweep, records []study.Record, onlyAnswer bool) (t page.Table) {
+	if onlyAnswer {
+		addGivenLoads(&t, s)
+	}
+	addSlowerKnees(&t, s)
+	addShifts(&t, loadShifts(s.DependsOn, s.Axes, s.Knees))
+	fleet, load := "first trial", "its load"
+	if onlyAnswer && hasOneFleet(s) {
+		fleet, load = "fleet", "load"
+	}
+	t.AddText(fleet, s.System)
+	t.AddText(load, loadOfSweep(s))
+	t.AddText("SLO", targetOfSweep(s))
+	if onlyAnswer {
+		t.AddText("trials", searchEffort(records))
+	} else {
+		t.AddText("trace", s.Trace)
+	}
+	t.AddText("not read", human.Names(s.NotRead))
+	return t
+}
+
+// loadOfSweep describes the load of the first trial, or what the loads of all trials assume.
+func loadOfSweep(s *study.Sweep) string {
+	switch {
+	case s.Load != nil:
+		return s.Load.String()
+	case s.Assumed != nil:
+		return s.Assumed.String()
+	}
+	return ""
+}
+
+func targetOfSweep(s *study.Sweep) string {
+	if variesBounds(s) {
+		return fmt.Sprintf("%.6g %% of the requests within the SLO of their trial", 100*s.Target.Attain)
+	}
+	load := s.Load
+	if rows := s.Rows.Rows; load == nil && len(rows) > 0 {
+		load = rows[0].Load
+	}
+	return describeTarget(&s.Target, load)
+}
+
+// sweepHeadline says where a token costs least. It is "" unless every series ran the same listed loads,
+// because a series could otherwise lose by a load that it was never given.
+func (t *tradeoff) sweepHeadline(s *study.Sweep, records []study.Record) string {
+	load := sweepLoad(s.Axes, records)
+	others := slices.DeleteFunc(slices.Clone(s.Axes), func(axis string) bool { return axis == load })
+	loads := map[string]string{} // the load of each series that ran
+	for _, r := range records {
+		if r["status"] == string(study.OK) {
+			loads[trialLabel(others, r)] += r[load] + " "
+		}
+	}
+	if isSearched(s) || len(slices.Compact(slices.Sorted(maps.Values(loads)))) > 1 {
+		return ""
+	}
+	if len(t.curves) == 1 {
+		return t.headline(t.curves[0].name, []curve{{points: t.curves[0].points}})
+	}
+	return t.headline("Of these trials, a token", t.curves)
+}
+
+// SweepRecords returns the rows of a sweep with the figures that [SweepScreen] shows.
+func SweepRecords(s *study.Sweep) []study.Record {
+	keys := []string{study.LowestColumn, study.ReuseColumn, study.LongerColumn}
+	for _, c := range slices.Concat(trialColumns(s, nil), tokenColumns()) {
+		keys = append(keys, c.key)
+	}
+	return s.Rows.Records(keys...)
+}
+
+// trialColumn is a figure in the table of trials.
+type trialColumn struct {
+	key, name string
+	format    func(float64) string // gives human.Missing for NaN
+}
+
+func (c *trialColumn) knownIn(records []study.Record) bool {
+	return slices.ContainsFunc(records, func(r study.Record) bool { return !math.IsNaN(r.Number(c.key)) })
+}
+
+func (c *trialColumn) cell(r study.Record) page.Cell {
+	return page.Cell{Text: c.format(r.Number(c.key))}
+}
+
+// attainmentColumn is the attainment that decides: the mean, unless a class or a window is lower in some trial.
+func attainmentColumn(target *study.Target, records []study.Record) trialColumn {
+	if slices.ContainsFunc(records, func(r study.Record) bool { return r.Number(study.LowestColumn) < r.Number("attainment") }) {
+		return trialColumn{study.LowestColumn, cmp.Or(target.LowestOf(), "lowest class"), human.Attainment}
+	}
+	return trialColumn{"attainment", "attainment", human.Attainment}
+}
+
+func trialColumns(s *study.Sweep, records []study.Record) []trialColumn {
+	target := &s.Target
+	percentile := target.Percentile()
+	columns := []trialColumn{
+		{"gpus", "GPUs", human.Short}, {"usd_per_hour", "$/h", func(v float64) string { return human.Fixed(v, 2) }},
+		attainmentColumn(target, records),
+		{target.FigureOf("ttft"), percentile + " TTFT", human.Duration}, {target.FigureOf("tpot"), percentile + " TPOT", human.Duration},
+		{summarykey.OutputThroughput, "output tok/s", human.Count},
+	}
+	if target.SLA == nil && !s.Job { // no percentile decides, and the order of a queue mostly moves the mean
+		columns = slices.Insert(columns, 3, trialColumn{summarykey.MeanTTFTMs, "mean TTFT", human.Duration})
+	}
+	if differInReuse(records) || slices.ContainsFunc(s.Axes, isCacheAxis) {
+		columns = append(columns, trialColumn{study.ReuseColumn, "cache hits", human.Percent})
+	}
+	if s.Job {
+		columns = append(columns, trialColumn{"duration_ms", "job ends", human.Duration})
+	}
+	return columns
+}
+
+// isCacheAxis reports whether a key sets what the prefix cache keeps.
+func isCacheAxis(key string) bool {
+	return slices.ContainsFunc([]string{".cache.", "prefix_cach", "radix_"}, func(part string) bool { return strings.Contains(key, part) })
+}
+
+// differInReuse reports whether two trials are four points apart in their cache hits.
+func differInReuse(records []study.Record) bool {
+	var shares []float64
+	for _, r := range records {
+		if share := r.Number(study.ReuseColumn); !math.IsNaN(share) {
+			shares = append(shares, share)
+		}
+	}
+	return len(shares) > 1 && slices.Max(shares)-slices.Min(shares) >= 0.04
+}
+
+// tokenColumns are the figures by which systems compare across loads.
+func tokenColumns() []trialColumn {
+	return []trialColumn{
+		{study.PerUserColumn, "tok/s per user", human.Number}, {study.PerGPUColumn, "tok/s per GPU", human.Number},
+		{study.PriceColumn, "$/M tok", page.Amount},
+	}
+}
+
+// trialTable has a row for each trial that ran whole. It leaves out the figures that none has, and
+// the verdict on batch jobs that have no target and did not fail.
+func trialTable(s *study.Sweep, columns []trialColumn, records []study.Record) (t page.Table) {
+	records = slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool { return r["status"] != string(study.OK) })
+	columns = slices.DeleteFunc(columns, func(c trialColumn) bool { return !c.knownIn(records) })
+	if len(records) == 0 {
+		return t
+	}
+	t.Head = axisHeads(s.Axes)
+	for _, c := range columns {
+		t.Head = append(t.Head, page.Cell{Text: c.name})
+	}
+	if !s.Job || hasSLO(s) || !page.All(records, meetsSLO) {
+		t.Head = append(t.Head, page.Cell{Text: "meets", Style: page.Words})
+	}
+	for _, r := range records {
+		var row []page.Cell
+		for _, axis := range s.Axes {
+			row = append(row, page.Cell{Text: r[axis], Style: page.Words})
+		}
+		for _, c := range columns {
+			row = append(row, c.cell(r))
+		}
+		t.Add(append(row, verdictCell(r))[:len(t.Head)]...)
+	}
+	return t
+}
+
+// verdictCell says whether a trial meets the target.
+func verdictCell(r study.Record) page.Cell {
+	cell := page.Cell{Text: "no", Style: page.Bad}
+	switch {
+	case r["reason"] == study.WouldNotStart:
+		cell.Text = study.WouldNotStart
+	case r["meets"] == "true":
+		cell = page.Cell{Text: "yes", Style: page.Good}
+	case r["meets"] == "":
+		cell.Text = "load not reached"
+	}
+	if isLonger(r) {
+		cell.Text += ", in the longer run"
+	}
+	return cell
+}
+
+func meetsSLO(r study.Record) bool { return r["meets"] == "true" }
+
+func isLonger(r study.Record) bool { return r[study.LongerColumn] == "true" }
+
+func axisHeads(axes []string) (heads []page.Cell) {
+	for _, axis := range axes {
+		heads = append(heads, page.Cell{Text: study.ShortAxis(axis), Help: axis, Style: page.Words})
+	}
+	return heads
+}
+
+func recordName(axes []string, r study.Record) string {
+	return study.PointName(axes, func(i int) string { return r[axes[i]] })
+}
+
+// notRun gives the reasons for which trials were refused or skipped, each with its first trial.
+func notRun(axes []string, records []study.Record) (t page.Table) {
+	var first []study.Record
+	count := map[string]int{}
+	for _, r := range records {
+		if r["status"] != string(study.OK) {
+			if count[r["reason"]] == 0 {
+				first = append(first, r)
+			}
+			count[r["reason"]]++
+		}
+	}
+	for _, r := range first {
+		name := recordName(axes, r)
+		if n := count[r["reason"]]; n > 1 {
+			name += fmt.Sprintf(" and %d more", n-1)
+		}
+		t.AddText(r["status"], name+": "+r["reason"])
+	}
+	return t
+}
+
+func kneeTable(s *study.Sweep) (t page.Table) {
+	label := "knee"
+	for _, k := range s.Knees {
+		if len(k.Labels) != len(s.Axes)-1 {
+			continue
+		}
+		text := describeKnee(&k, s.Axes[len(k.Labels)], hasSLO(s))
+		name := study.PointName(s.Axes[:len(k.Labels)], func(i int) string { return k.Labels[i] })
+		t.AddText(label, human.Join(": ", name, text))
+		label = ""
+	}
+	return t
+}
+
+func hasSLO(s *study.Sweep) bool { return s.Target.SLA != nil || variesBounds(s) }
+
+// variesBounds reports whether the trials have latency bounds of their own.
+func variesBounds(s *study.Sweep) bool {
+	return slices.ContainsFunc(s.Axes, func(axis string) bool { return strings.HasPrefix(axis, "sla") })
+}

@@ -1,0 +1,67 @@
+package studypage
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+func TestASweepOpensWithTheCheapestTrialAtTheHighestLoad(t *testing.T) {
+	s := &study.Sweep{System: "1 × m on g TP1", Axes: []string{"latency.gpu", "arrival.rate"}}
+	var records []study.Record
+	for row := range slices.Chunk(strings.Fields("a 1 1 true  a 10 1 false  b 10 5 true  c 10 3 true"), 4) {
+		records = append(records, study.Record{"latency.gpu": row[0], "arrival.rate": row[1], "usd_per_hour": row[2], "meets": row[3]})
+	}
+	wantAll(t, fmt.Sprint(*sweepOpening(s, records, nil)), "m with a, b or c, and 1 or 10 arrivals/s", "3 of 4 trials", "c, 10 arrivals/s", "$3.00")
+}
+
+func TestASweepOfVariantsIsNamedAfterThem(t *testing.T) {
+	s := &study.Sweep{System: "1 × m on g TP1", Axes: []string{"change"}}
+	if got := sweepTitle(s, []study.Record{{"change": "today"}, {"change": "fp8"}}); got != "Which does best: today or fp8?" {
+		t.Error(got)
+	}
+}
+
+func TestTiedValuesNameTheirKeyOnce(t *testing.T) {
+	wantAll(t, fmt.Sprint(withKeyOnce([]string{"policy a", "policy b"})), "[policy a b]")
+	wantAll(t, fmt.Sprint(withKeyOnce([]string{"TP1, policy a", "TP2, policy b"})), "[TP1, policy a TP2, policy b]")
+}
+
+func TestASweepOpensWithItsAnswer(t *testing.T) {
+	for _, c := range []struct {
+		name, want string
+		axes       []string
+		rows       string // TP, concurrency, tokens/s per user, tokens/s per GPU, meets
+	}{
+		{name: "one layout meets the SLO", axes: []string{tunable.TensorParallel, "arrival.concurrency"}, rows: "1,8,36,281,false 1,32,23,736,false 2,8,61,237,true 2,32,39,621,true",
+			want: "SLO met in 2 of 4 trials. TP2 gives 621 output tokens/s per GPU if each user needs 30 tokens/s, and 237 if each needs 60."},
+		{name: "no load varies", axes: []string{tunable.TensorParallel}, rows: "1,,,,false 4,,,,true 2,,,,true",
+			want: "SLO met in 2 of 3 trials. Ranked by cost and then by attainment, none of those beats TP 2."},
+		{name: "a load is not reached", axes: []string{tunable.TensorParallel}, rows: "1,,,,false 2,,,,", want: "SLO met in 0 of 2 trials; no verdict for 1."},
+	} {
+		var records []study.Record
+		for row := range strings.FieldsSeq(c.rows) {
+			v := strings.Split(row, ",")
+			records = append(records, study.Record{"status": "ok", tunable.TensorParallel: v[0], "gpus": v[0], "arrival.concurrency": v[1],
+				study.PerUserColumn: v[2], study.PerGPUColumn: v[3], "meets": v[4]})
+		}
+		s := &study.Sweep{Axes: c.axes, Target: study.Target{SLA: &metrics.SLA{TTFTMs: new(1.0)}, Attain: 0.9}}
+		if got := sweepTables(s, records, false)[0].Title; got != c.want {
+			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestASearchListsItsTrialsOnlyOnDemand(t *testing.T) {
+	s, records := searched()
+	for all, want := range map[bool]int{false: 0, true: len(records)} {
+		if got := len(sweepTables(s, records, all)[1].Rows); got != want {
+			t.Errorf("all %v: %d rows, want %d", all, got, want)
+		}
+	}
+}

@@ -1,0 +1,286 @@
+package studypage
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
+)
+
+// tradeoff compares what tokens cost on some systems with how fast a user gets them.
+type tradeoff struct {
+	curves []curve
+	missed []operatingPoint // runs that miss their target
+	priced bool             // every point has a price; else GPUs are counted
+	// modelError is the share by which costs must differ for one curve to lead. It is 0 if none is known.
+	modelError float64
+}
+
+// curve is a system under several loads.
+type curve struct {
+	name   string
+	colour int
+	split  bool // it has prefill and decode pools, whose prediction is less certain
+	points []operatingPoint
+}
+
+// operatingPoint is a system under one load.
+type operatingPoint struct {
+	label, mark            string  // in a table and in a plot
+	perUser, perGPU, price float64 // tokens per second, and US$ per million or NaN
+}
+
+func (t *tradeoff) cost(p operatingPoint) float64 {
+	if t.priced {
+		return p.price
+	}
+	return 1 / p.perGPU
+}
+
+// cheapestAt returns the cheapest point of a curve that is at least so fast, or nil.
+func (t *tradeoff) cheapestAt(c *curve, speed float64) (best *operatingPoint) {
+	for i, p := range c.points {
+		if p.perUser >= speed && (best == nil || t.cost(p) < t.cost(*best)) {
+			best = &c.points[i]
+		}
+	}
+	return best
+}
+
+// leaderAt returns the curve with the cheapest point that is at least so fast, and that point, or nil.
+func (t *tradeoff) leaderAt(curves []curve, speed float64) (leader *curve, best *operatingPoint) {
+	for i := range curves {
+		if p := t.cheapestAt(&curves[i], speed); p != nil && (best == nil || t.cost(*p) < t.cost(*best)) {
+			leader = &curves[i]
+			best = p
+		}
+	}
+	return leader, best
+}
+
+// speeds returns round speeds at which the curves have different points, the slowest first.
+func (t *tradeoff) speeds() []float64 {
+	fastest := 0.0
+	for _, c := range t.curves {
+		for _, p := range c.points {
+			fastest = max(fastest, p.perUser)
+		}
+	}
+	list := study.RoundSpeeds(fastest)
+	var distinct []float64
+	for i, speed := range list {
+		changes := func(c curve) bool { return t.cheapestAt(&c, speed) != t.cheapestAt(&c, list[i+1]) }
+		if i == len(list)-1 || slices.ContainsFunc(t.curves, changes) {
+			distinct = append(distinct, speed)
+		}
+	}
+	return distinct[max(0, len(distinct)-study.ComparedSpeeds):]
+}
+
+// isNear reports whether a point, which may be nil, costs too little more than the best to tell them apart.
+func (t *tradeoff) isNear(p, best *operatingPoint) bool {
+	const near = 1.01
+	return p != nil && t.cost(*p) <= near*t.cost(*best)
+}
+
+// equalAt names the curves whose cost at a speed is near the least, or within the model's error of it.
+func (t *tradeoff) equalAt(curves []curve, speed float64) (names []string) {
+	_, best := t.leaderAt(curves, speed)
+	for i := range curves {
+		p := t.cheapestAt(&curves[i], speed)
+		if withinError := p != nil && t.cost(*p) < (1+t.modelError)*t.cost(*best); withinError || t.isNear(p, best) {
+			names = append(names, curves[i].name)
+		}
+	}
+	return names
+}
+
+// withKeyOnce shortens names such as "policy a" and "policy b" to "policy a" and "b", if all differ only in their last word.
+func withKeyOnce(names []string) []string {
+	key := names[0][:strings.LastIndexByte(names[0], ' ')+1]
+	short := []string{names[0]}
+	for _, name := range names[1:] {
+		value, shares := strings.CutPrefix(name, key)
+		if !shares || strings.Contains(value, " ") {
+			return names
+		}
+		short = append(short, value)
+	}
+	return short
+}
+
+// leaders says which of some curves is the cheapest at which speeds, in words that follow "costs least".
+func (t *tradeoff) leaders(curves []curve) string {
+	const mostStretches = 3
+	type stretch struct {
+		name     string
+		from, to float64
+	}
+	var all []stretch
+	for _, speed := range t.speeds() {
+		leader, _ := t.leaderAt(curves, speed)
+		if leader == nil {
+			continue
+		}
+		name := leader.name
+		if equal := t.equalAt(curves, speed); len(equal) > 1 {
+			name = page.ListOf(withKeyOnce(equal)) + " equally"
+		}
+		if all == nil || all[len(all)-1].name != name {
+			all = append(all, stretch{name: name, from: speed})
+		}
+		all[len(all)-1].to = speed
+	}
+	if last := len(all) - 1; last >= mostStretches {
+		return fmt.Sprintf("on %s from %s tokens/s per user; below that the lead changes %d times", all[last].name, human.Short(all[last].from), last-1)
+	}
+	var parts []string
+	for i, s := range all {
+		from, to := human.Short(s.from), human.Short(s.to)
+		switch {
+		case len(all) == 1:
+			parts = append(parts, fmt.Sprintf("on %s at every speed, up to %s tokens/s per user", s.name, to))
+		case i == 0:
+			parts = append(parts, fmt.Sprintf("on %s at %s tokens/s per user or less", s.name, to))
+		case i == len(all)-1:
+			parts = append(parts, fmt.Sprintf("and on %s from %s", s.name, from))
+		case from == to:
+			parts = append(parts, fmt.Sprintf("on %s at %s", s.name, from))
+		default:
+			parts = append(parts, fmt.Sprintf("on %s from %s to %s", s.name, from, to))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// headline says where a token costs least, without a full stop. It is "" if the curves have no point.
+func (t *tradeoff) headline(subject string, curves []curve) string {
+	where := t.leaders(curves)
+	switch {
+	case where == "":
+		return ""
+	case len(curves) > 1 && t.priced:
+		return subject + " costs least " + where
+	case len(curves) > 1:
+		return subject + " needs the least GPU time " + where
+	}
+	speeds := slices.DeleteFunc(t.speeds(), func(speed float64) bool { return t.cheapestAt(&curves[0], speed) == nil })
+	slow, fast := speeds[0], speeds[len(speeds)-1]
+	amount := func(speed float64) string { return t.amount(t.cheapestAt(&curves[0], speed)) }
+	text := fmt.Sprintf("%s gives %s output tokens/s per GPU", subject, amount(slow))
+	if t.priced {
+		text = fmt.Sprintf("%s costs %s per million output tokens", subject, amount(slow))
+	}
+	text = human.Join(" on ", text, curves[0].name)
+	text += " if each user needs " + human.Short(slow) + " tokens/s"
+	if fast > slow {
+		text += fmt.Sprintf(", and %s if each needs %s", amount(fast), human.Short(fast))
+	}
+	return text
+}
+
+// amount formats the price of a point, or else its tokens per GPU.
+func (t *tradeoff) amount(p *operatingPoint) string {
+	if t.priced {
+		return page.Dollars(p.price)
+	}
+	return human.Short(p.perGPU)
+}
+
+// plots returns cost against speed: in dollars if there are prices, and in GPUs.
+func (t *tradeoff) plots() (plots []page.Plot) {
+	if t.priced {
+		plots = append(plots, t.plot("frontier-price", "US$ per million output tokens", func(p operatingPoint) float64 { return p.price }))
+		p := &plots[0]
+		low, high := p.Extent(1)
+		p.Y = page.Axis{Unit: page.USD, Log: high > 10*low}
+	}
+	return append(plots, t.plot("frontier", "output tokens per second per GPU", func(p operatingPoint) float64 { return p.perGPU }))
+}
+
+// plot draws a figure against speed.
+func (t *tradeoff) plot(key, title string, figure func(operatingPoint) float64) page.Plot {
+	p := page.Plot{Key: key, Title: title, X: page.Axis{Label: "tokens per second for each user (1000 ÷ mean TPOT)"},
+		Help: "A point is a run. A line joins the runs that no other beats in both speed and cost."}
+	marks := func(points []operatingPoint) (list []page.Mark) {
+		for i, point := range points {
+			list = append(list, page.Mark{At: [2]float64{point.perUser, figure(point)}})
+			if i == 0 || points[i-1].mark != point.mark {
+				list[i].Name = point.mark
+			}
+		}
+		return list
+	}
+	for _, c := range t.curves {
+		s := page.Series{Name: cmp.Or(c.name, "the fleet"), Colour: c.colour, Marks: marks(c.points), Uncertain: c.split}
+		for _, m := range marks(study.Pareto(c.points, func(p operatingPoint) (speed, cost float64) { return p.perUser, t.cost(p) })) {
+			s.Line = append(s.Line, m.At)
+		}
+		if c.split {
+			s.Name = human.Join(", ", c.name, "P/D disaggregation (dashed)")
+		}
+		p.Series = append(p.Series, s)
+	}
+	if t.missed != nil {
+		p.Series = append(p.Series, page.Series{Name: "misses the SLO", Marks: marks(t.missed)})
+	}
+	return p
+}
+
+// sweepLoad returns the axis of the load, if a sweep tries several systems under several loads. Else it is "".
+func sweepLoad(axes []string, records []study.Record) string {
+	varies := func(axis string) bool {
+		return slices.ContainsFunc(records, func(r study.Record) bool { return r[axis] != records[0][axis] })
+	}
+	load := slices.IndexFunc(axes, func(axis string) bool { return loadAxes[axis] != "" && varies(axis) })
+	namesSystems := func(axis string) bool {
+		ofTheQuestion := axis == "seed" || strings.HasPrefix(axis, "sla") || strings.HasPrefix(axis, "metrics")
+		return !page.IsLoad(axis) && !ofTheQuestion && varies(axis)
+	}
+	if load < 0 || !slices.ContainsFunc(axes, namesSystems) {
+		return ""
+	}
+	return axes[load]
+}
+
+// sweepTradeoff returns a curve for each system of a sweep over systems and loads. It returns nil for any
+// other sweep, and for one that names no GPUs.
+func sweepTradeoff(axes []string, records []study.Record) *tradeoff {
+	load := sweepLoad(axes, records)
+	if load == "" {
+		return nil
+	}
+	others := slices.DeleteFunc(slices.Clone(axes), func(axis string) bool { return axis == load })
+	t := &tradeoff{priced: true}
+	for _, r := range records {
+		p := operatingPoint{perUser: r.Number(study.PerUserColumn), perGPU: r.Number(study.PerGPUColumn), price: r.Number(study.PriceColumn)}
+		if !(p.perUser > 0 && p.perGPU > 0) {
+			continue
+		}
+		t.priced = t.priced && p.price > 0
+		if r["meets"] != "true" {
+			t.missed = append(t.missed, p)
+			continue
+		}
+		p.mark = r[load]
+		name := trialLabel(others, r)
+		if len(others) == 1 && (namesVariants(others[0]) || others[0] == tunable.GPU) {
+			name = r[others[0]]
+		}
+		i := slices.IndexFunc(t.curves, func(c curve) bool { return c.name == name })
+		if i < 0 {
+			i = len(t.curves)
+			t.curves = append(t.curves, curve{name: name, colour: i + 1})
+		}
+		t.curves[i].points = append(t.curves[i].points, p)
+	}
+	if t.curves == nil && t.missed == nil {
+		return nil
+	}
+	return t
+}

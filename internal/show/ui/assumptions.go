@@ -1,0 +1,133 @@
+package ui
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	g "maragu.dev/gomponents"
+	h "maragu.dev/gomponents/html"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/optional"
+	"github.com/reprise-sim/reprise/internal/results/page"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+// aboutLoad are the findings on how servers bore their load, which say nothing of a setup that would not start.
+var aboutLoad = []string{
+	"long_prompts", "overload", "saturated", "not_completed", "short_window", "thin_evidence", "fragile", "idle_instances", "unbalanced_ranks",
+}
+
+// otherFindings returns the findings of the whole sweep, and the cautions that only other loads than the user's have,
+// since those bear on the capacity.
+func (u *setup) otherFindings(q *question) (found metrics.Findings) {
+	for _, f := range u.sweep.Findings {
+		own, p := u.trialWith(f)
+		isShown := u.voids.Has(f.Code) || u.findings.Of(metrics.Caution).Has(f.Code)
+		if p == nil {
+			found.Join(f)
+		} else if f.Weight != metrics.Note && !isShown && p.Load != nil {
+			found.Join(f.Reworded("At %s: %s", q.loadText(*p.Load), own.Text))
+		}
+	}
+	return found
+}
+
+// trialWith returns the trial nearest to the capacity that has a finding of the same kind, and its finding, or nil.
+func (u *setup) trialWith(f metrics.Finding) (own metrics.Finding, nearest *study.Point) {
+	capacity := optional.Or(cmp.Or(u.knee, &study.Knee{}).Meets, 0)
+	distance := func(p *study.Point) float64 { return math.Abs(optional.Or(p.Load, 0) - capacity) }
+	for _, p := range u.points {
+		i := slices.IndexFunc(p.Findings, func(other metrics.Finding) bool { return other.Code == f.Code && other.Setting == f.Setting })
+		if i >= 0 && (nearest == nil || distance(&p) < distance(nearest)) {
+			own = p.Findings[i]
+			nearest = &p
+		}
+	}
+	return own, nearest
+}
+
+// scenarios returns the other assumptions under which the capacity differs. Slower servers are one of them.
+func (u *setup) scenarios() []study.Dependence {
+	if u.sweep == nil || u.knee == nil || !u.ran() {
+		return nil
+	}
+	list := lists.Where(u.sweep.DependsOn, func(d study.Dependence) bool { return d.Moves })
+	if k := u.knee.Slower; k != nil && u.knee.Meets != nil && k.Fails != nil {
+		list = append(list, study.Dependence{Condition: "if the servers are " + slowerLabel, Harder: true, Load: k.Meets})
+	}
+	return list
+}
+
+// capacityRange spans the capacity and those of all scenarios, or is "" if they are equal.
+func (u *setup) capacityRange() string {
+	loads := []float64{optional.Or(u.knee.Meets, 0)}
+	for _, d := range u.scenarios() {
+		loads = append(loads, optional.Or(d.Load, 0))
+	}
+	if slices.Min(loads) == slices.Max(loads) {
+		return ""
+	}
+	return figure(slices.Min(loads)) + " to " + figure(slices.Max(loads)) + " under other assumptions"
+}
+
+// reversal names the scenarios that would change the verdict.
+func (u *setup) reversal(q *question) g.Node {
+	var conditions []string
+	for _, d := range u.scenarios() {
+		if suffices := optional.Or(d.Load, 0) >= q.load(); d.Harder == u.meets() && suffices != u.meets() {
+			conditions = append(conditions, d.Condition)
+		}
+	}
+	verb := map[bool]string{true: "miss", false: "meet"}[u.meets()]
+	return g.If(conditions != nil, h.P(h.Class("caution"), g.Textf("It may %s the SLO %s.", verb, strings.Join(conditions, ", or "))))
+}
+
+// cautions shows what may change the decision, and so stays in view.
+func (u *setup) cautions(q *question) g.Node {
+	list := g.Map(u.repairs, func(r study.Repair) g.Node {
+		f, _ := setupField(r.Key)
+		return h.P(h.Class("caution"), g.Textf("“%s” was lowered to %s, because the server would not start with its default. Set the same limit on your server.",
+			f.label, human.Count(float64(r.Value))))
+	})
+	if u.sweep != nil && u.sweep.NotRead != nil {
+		list = append(list, hint("These columns of the log were not read: "+strings.Join(u.sweep.NotRead, ", ")+"."))
+	}
+	return g.Group{list, q.weighty(u.letter, lists.Where(u.findings, func(f metrics.Finding) bool {
+		if u.failsToStart() { // its verdict has the voids
+			return !slices.Contains(aboutLoad, f.Code) && !slices.Contains(u.voids, f)
+		}
+		return !q.isBatch() || f.Code != "overload" // a batch waits by design
+	}))}
+}
+
+// assumptions is the control behind which a card has its scenarios and its notes.
+func (u *setup) assumptions(q *question) g.Node {
+	if !u.ran() {
+		return nil
+	}
+	var list g.Group
+	for _, d := range u.scenarios() {
+		list = append(list, h.P(g.Textf("The capacity is %s %s. ", q.loadText(optional.Or(d.Load, 0)), d.Condition), q.change(u.letter, d.Settings)))
+	}
+	p := u.given()
+	isOverloaded := !u.meets() && p.Expected != nil && p.Expected.NearCapacity // "near capacity" would contradict the verdict
+	list = append(list, g.If(!isOverloaded && !q.isBatch(), hint(page.RangeOf(p.Expected))))
+	for _, f := range u.findings.Of(metrics.Note) {
+		list = append(list, q.finding(u.letter, "hint", f))
+		if canFit := u.letter == letters[0] && q.files[fittedFile] == nil && q.files[benchmarkFile] == nil; canFit && f.Code == "unmeasured" {
+			list = append(list, h.P(pickFile("Add a benchmark of your server")))
+		}
+	}
+	if q.rebuilt != nil && q.rebuilt.today != "" {
+		list = append(list, hint("The traffic is rebuilt from the server’s counters, assuming that setup "+strings.ToUpper(q.rebuilt.today)+" is that server."))
+	}
+	if u.sweep != nil && u.sweep.Trace != "" {
+		list = append(list, hint("The log: "+u.sweep.Trace+"."))
+	}
+	return h.Details(h.Class("assumed"), h.Summary(g.Text("Assumptions")), list)
+}

@@ -1,0 +1,197 @@
+package ui
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/text/human"
+)
+
+// field is a control of the form, and the only way in which a value reaches a command line.
+type field struct {
+	name        string
+	label, unit string
+	help        string
+	example     string // the value with which the page opens
+	needed      bool   // it cannot be empty; other fields then leave the choice to the program
+	options     []option
+	takesOthers bool           // any number is allowed besides the options
+	form        *regexp.Regexp // of a typed value; nil for a number
+
+	key      string // the configuration key that it sets, if any
+	flag     string // the flag that gives it; "" for --set
+	suffix   string // follows the value there
+	inGiB    bool   // the key takes bytes
+	otherKey string // a second key that it stands for
+	column   string // what the chosen column of a log holds
+	binaryK  bool   // K means 1,024, as in vLLM's flags
+}
+
+type option struct{ value, text, group string }
+
+// listed returns options whose texts are their values.
+func listed(values ...string) (options []option) {
+	for _, v := range values {
+		options = append(options, option{value: v, text: v})
+	}
+	return options
+}
+
+var imageSize = regexp.MustCompile(`^\d{1,6}(x\d{1,6})?$`)
+
+var modelField = field{name: "model", label: "Model", example: "llama-3.1-70b", key: "latency.model_name", flag: "model"}
+
+// The fields of assumed traffic, for which a log stands in.
+var (
+	inputField   = field{name: "input", label: "Prompt", unit: "tokens", example: "1000", needed: true, key: "trace.input", flag: "input", help: "The mean length of a prompt, with the conversation so far"}
+	outputField  = field{name: "output", label: "Output", unit: "tokens", example: "200", needed: true, key: "trace.output", flag: "output", help: "The mean length of an answer"}
+	spreadField  = field{name: "spread", label: "Length spread", key: "trace.spread", takesOthers: true, options: []option{{value: "", text: "wide (1)"}, {value: "0.5", text: "medium (0.5)"}, {value: "0", text: "all equal"}}, help: "Real lengths vary about as much as their mean; those of benchmarks are often equal. The number is their coefficient of variation"}
+	prefixField  = field{name: "prefix", label: "System prompt", unit: "tokens", key: "trace.shared_prefix", flag: "shared-prefix", help: "The part of the prompt with which all requests begin"}
+	cachedField  = field{name: "cached", label: "Earlier turns", unit: "%", key: "trace.cached", flag: "cached", suffix: "%", help: "The share of the prompts that repeats their own conversation. Only a replica that has served it can reuse it"}
+	pauseField   = field{name: "pause", label: "Think time", unit: "s", example: "30", needed: true, key: "trace.pause_s", help: "The mean time between an answer and the user’s next request"}
+	contentField = field{name: "content", label: "Prompt content", key: "latency.routing", options: []option{{value: "", text: "real text"}, {value: "random", text: "random tokens"}}, help: "In an MoE model, the random tokens of a benchmark choose other experts than text does"}
+	imageFields  = []field{
+		{name: "images", label: "Images per request", key: "trace.images", flag: "images", help: "The images of a request, besides its prompt"},
+		{name: "size", label: "Image size", unit: "px", form: imageSize, key: "trace.image_size", flag: "image-size", help: "Pixels such as 1280x720, or tokens"},
+	}
+)
+
+// The fields of the load.
+var (
+	loadField = field{name: "load", label: "Your peak load", example: "4", needed: true}
+	axisField = field{name: "axis", label: "Counted as", example: byRate, needed: true, options: []option{
+		{value: byRate, text: "requests/s"}, {value: byConcurrency, text: "at once"}, {value: byUsers, text: "users, agents"}, {value: byScale, text: "× a log"}, {value: byBatch, text: "a batch"}}}
+	burstsField = field{name: "bursts", label: "Bursts", key: "arrival.cv", flag: "cv", takesOthers: true, help: "The coefficient of variation of the gaps between requests", options: []option{{value: "", text: "Poisson (1)"}, {value: "2", text: "moderate (2)"}, {value: "6", text: "heavy (6)"}}}
+	scaleField  = field{name: "scale", label: "Your peak load", unit: "× the log", example: "1", needed: true, key: "arrival.scale"}
+	countField  = field{name: "count", label: "Requests", example: "10000", needed: true, key: "limits.requests", flag: "limit"}
+	copiesField = field{name: "copies", label: "Batch", unit: "× the log", example: "1", needed: true, key: "arrival.scale", flag: "scale"}
+)
+
+var matchField = field{name: "match", label: "Labels", form: regexp.MustCompile(`^[{ ]*\w+ *[=!].*$`), key: "trace.match", flag: "match", help: `The labels of one service, such as model_name="chat"`}
+
+// logFields say how the logs are read.
+var logFields = append(slices.Clip(columnFields), matchField)
+
+const timeColumn = "time"
+
+// columnFields name the columns of a log that its reader does not know.
+var columnFields = []field{columnField(timeColumn, "Column of the arrival time"), columnField("input", "Column of the prompt tokens"), columnField("output", "Column of the output tokens")}
+
+func columnField(column, label string) field {
+	return field{name: "column-" + column, label: label, column: column, key: "trace.column." + column, flag: "column", options: []option{{text: "by its name"}}}
+}
+
+// The kinds of load. All but a batch are flags, which the curves vary.
+const (
+	byRate        = "rate"
+	byConcurrency = "concurrency"
+	byScale       = "scale"
+	byUsers       = "users"
+	byBatch       = "batch"
+)
+
+// The fields of the SLO.
+var (
+	ttftField     = field{name: "ttft", label: "First token (TTFT)", unit: "ms", example: "2000", key: "sla.ttft_ms", help: "Time to first token: how long a user waits for the answer to begin"}
+	tpotField     = field{name: "tpot", label: "Per token (TPOT)", unit: "ms", example: "50", key: "sla.itl_ms", otherKey: "sla.tpot_ms", help: "Time per output token: how fast the answer then appears"}
+	deadlineField = field{name: "deadline", label: "Deadline", unit: "h", help: "The time in which the whole batch must end"}
+	attainField   = field{name: "attain", label: "Met by", example: "95", needed: true, key: "sla.attain", flag: "attain", suffix: "%", options: []option{
+		{value: "50", text: "half of the requests"}, {value: "90", text: "90 % of the requests"}, {value: "95", text: "95 % of the requests"}, {value: "99", text: "99 % of the requests"}}}
+)
+
+// The fields of a setup. Their names in the form begin with its letter, as in a.gpu.
+var (
+	gpuField       = field{name: "gpu", label: "GPU", example: "h100-sxm", key: "latency.gpu", flag: "gpu"}
+	tpField        = field{name: "tp", label: "Tensor parallel", example: "4", key: "engine.tensor_parallel_size", flag: "tp", options: listed("", "1", "2", "3", "4", "6", "8", "16", "32", "64"), help: "TP: the GPUs among which each layer is divided. A replica has TP × DP × PP GPUs"}
+	instancesField = field{name: "instances", label: "Replicas", example: "1", key: "cluster.num_instances", flag: "instances", help: "Copies of the server, each on its own GPUs"}
+	priceField     = field{name: "price", label: "$/GPU-hour", example: "2.50", key: "cluster.usd_per_gpu_hour", flag: "price", help: "What you pay for one GPU; the first value is only an example"}
+	engineField    = field{name: "engine", label: "Engine", key: "engine.backend", flag: "engine", options: listed("")}
+	versionField   = field{name: "version", label: "Version", key: "engine.rules", options: listed(""), help: "The version whose rules and defaults apply. For an older one, take the oldest, and enter its GPU memory utilization"}
+	weightsField   = field{name: "weights", label: "Weights", key: "latency.weights", options: listed("", "bf16", "fp8", "int8", "nvfp4", "mxfp4", "int4"), help: "Quantization; AWQ and GPTQ are int4. The default is the format in which the model is published"}
+	cacheField     = field{name: "kv", label: "KV cache", key: "latency.kv_cache_dtype", options: listed("", "bf16", "fp8"), help: "The number format of the KV cache"}
+	dpField        = field{name: "dp", label: "DP ranks", key: "engine.dp_size", help: "Data-parallel attention: a replica has DP × TP GPUs"}
+	epField        = field{name: "ep", label: "EP ranks", key: "latency.expert_parallel_size", help: "Expert parallelism: the GPUs among which the experts are divided, usually DP × TP"}
+	ppField        = field{name: "pp", label: "PP stages", key: "latency.pipeline_parallel_size", help: "Pipeline parallelism"}
+	contextField   = field{name: "context", label: "Max context", key: "engine.max_model_len", binaryK: true, help: "max_model_len: the most tokens of a prompt and its output"}
+	seqsField      = field{name: "seqs", label: "Max batch", key: "engine.max_num_seqs", help: "max_num_seqs: the most requests that run at once"}
+	budgetField    = field{name: "budget", label: "Token budget", key: "engine.max_num_batched_tokens", otherKey: "engine.sglang.chunked_prefill_size", binaryK: true, help: "max_num_batched_tokens, or SGLang’s chunked_prefill_size: the most tokens of a forward pass"}
+	memoryField    = field{name: "memory", label: "GPU mem. util.", key: "engine.gpu_memory_utilization", help: "GPU memory utilization, such as 0.95: --gpu-memory-utilization, or SGLang’s --mem-fraction-static"}
+	cacheSizeField = field{name: "kvsize", label: "KV cache size", unit: "GiB", inGiB: true, key: "engine.kv_cache_memory_bytes", help: "kv_cache_memory_bytes: “Extended KV cache to”, or else “Available KV cache memory”, in the start-up log of this very setup"}
+	ropeField      = field{name: "rope", label: "Scaled context", key: "latency.max_position_embeddings", binaryK: true, help: "max_position_embeddings: the model’s context if the server extends it by RoPE scaling, such as YaRN"}
+	routerField    = field{name: "router", label: "Router", key: "cluster.router.mode", flag: "router", options: listed(""), help: "How a request finds its replica"}
+	workloadField  = field{name: "workload", label: "Server in the files", form: regexp.MustCompile(`^\w[\w./-]*$`), flag: "workload", help: "The name of a service or workload, if the files hold several"}
+
+	mainFields  = []field{tpField, instancesField, priceField, engineField, versionField, memoryField, weightsField, cacheField, contextField}
+	moreFields  = []field{dpField, epField, ppField, seqsField, budgetField, cacheSizeField, ropeField}
+	setupFields = slices.Concat([]field{gpuField}, mainFields, moreFields, []field{routerField, workloadField})
+
+	// lineField never comes from a URL: it may hold keys, and it names folders that the program reads.
+	lineField = field{name: "line", label: "Launch line", flag: "server-command"}
+	// renameField says that the launch line serves the model of modelField, as one with a local path may.
+	renameField = field{name: "rename", label: "It serves the model named under “Model”"}
+	// unfittedField keeps the fitted model away from a setup.
+	unfittedField = field{name: "unfitted", label: "Predict without the measured speed"}
+	// lineIDField stands for the launch line in the address.
+	lineIDField = field{name: "lineid"}
+
+	sourceFields = []field{lineField, lineIDField, renameField, unfittedField, serverSlot.field, settingsSlot.field}
+)
+
+var letters = []string{"a", "b", "c"}
+
+// of returns a field of the setup with a letter.
+func (f field) of(letter string) field {
+	f.name = letter + "." + f.name
+	return f
+}
+
+// argument spells a value as one word, so that it cannot become a flag of its own.
+func (f field) argument(value string) string {
+	if f.inGiB {
+		value = strconv.FormatFloat(toNumber(value)*(1<<30), 'f', 0, 64)
+	}
+	if f.flag == "" {
+		return "--set=" + f.key + "=" + value
+	}
+	return "--" + f.flag + "=" + human.Join("=", f.column, value) + f.suffix
+}
+
+// shown returns the value of a key in the unit of its field.
+func (f field) shown(value string) string {
+	switch {
+	case f.key == cacheField.key:
+		return strings.TrimSuffix(value, "_e4m3")
+	case !number.MatchString(value):
+		return value
+	case f.inGiB:
+		return decimal(toNumber(value) / (1 << 30))
+	case f.suffix == "%":
+		return decimal(100 * toNumber(value))
+	}
+	return value
+}
+
+func (f field) sets(key string) bool { return key != "" && (f.key == key || f.otherKey == key) }
+
+// isName reports whether the field takes a name of the catalogue.
+func (f field) isName() bool { return f.key == modelField.key || f.key == gpuField.key }
+
+func includes(fields []field, f field) bool {
+	return slices.ContainsFunc(fields, func(other field) bool { return other.name == f.name })
+}
+
+func except(fields []field, omitted ...field) []field {
+	return lists.Where(fields, func(f field) bool { return !includes(omitted, f) })
+}
+
+// setupField returns the field of a setup that sets a key.
+func setupField(key string) (f field, ok bool) {
+	i := slices.IndexFunc(setupFields, func(f field) bool { return f.sets(key) })
+	if i < 0 {
+		return f, false
+	}
+	return setupFields[i], true
+}

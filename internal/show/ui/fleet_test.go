@@ -1,0 +1,102 @@
+package ui
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/reprise-sim/reprise/internal/base/lists"
+)
+
+// searching is a program whose searches give an answer. A sweep gives that of its last argument in cards, or else passes on 4 GPUs.
+func searching(answer string, cards map[string]string) Runner {
+	return func(_ context.Context, args []string, _ io.Reader, stdout, _ io.Writer) error {
+		text := swept(4, true)
+		for _, arg := range args {
+			text = cmp.Or(cards[arg], text)
+		}
+		if args[0] == "recommend" {
+			text = answer
+		}
+		_, err := io.WriteString(stdout, text)
+		return err
+	}
+}
+
+const threeReplicas = `{"best":{"system":"Three","settings":{"latency.gpu":"l4","engine.tensor_parallel_size":2,"cluster.num_instances":3},"repairs":[{"key":"engine.max_model_len","value":9000}]}}`
+
+func TestTheCheapestFleetIsTheCheapestThatACardAccepts(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		cards   map[string]string
+		want    string
+		buttons int
+	}{
+		{"a cheaper winner", map[string]string{"--instances=3": swept(3, true)}, "3 GPUs for $7.50 an hour Three. It can take 1,234.5 requests/s", 1},
+		{"a dearer winner", map[string]string{"--instances=3": swept(6, true)}, "4 GPUs for $10.00 an hour That is setup A", 0},
+		{"the card itself", nil, "That is setup A. Three.", 0},
+		{"a rejected winner", map[string]string{"--tp=2": swept(3, false)}, "That is setup A. A search found Three, but a simulation of that setup does not confirm", 0},
+		{"nothing passes", map[string]string{"sweep": swept(3, false)}, "No fleet was found", 0},
+	} {
+		got := open(t, searching(threeReplicas, c.cards)).post("/fleet")["fleet"]
+		if !strings.Contains(visible(got), c.want) || len(sets(got)) != c.buttons {
+			t.Errorf("%s: want %q and %d buttons: %s", c.name, c.want, c.buttons, visible(got))
+		}
+	}
+}
+
+func TestEachSetupIsSearchedWithItsOwnSettings(t *testing.T) {
+	for _, c := range []struct{ form, want []string }{
+		{[]string{"b.gpu", "l4", "b.price", "0.8"}, []string{"--rate=4 --gpu=h100-sxm,l4 --price=h100-sxm=2.50,l4=0.8"}},
+		{[]string{"b.gpu", "l4", "b.weights", "int4"}, []string{"70b --input.*--gpu=h100-sxm ", "weights=int4 .*--gpu=l4 "}},
+		{[]string{"a.kvsize", "1"}, []string{"--tp=4 --set=engine.kv_cache_memory_bytes=1073741824", "70b --input.*--vary=tp=1,2,8"}},
+		{[]string{"b.gpu", "l4", "b.price", ""}, nil},
+	} {
+		s := open(t, searching("{}", map[string]string{"sweep": `{"deployments":[{"tensor_parallel_size":4}]}`}))
+		s.post("/fleet", c.form...)
+		searches := lists.Where(s.taken(), func(c call) bool { return c.args[0] == "recommend" })
+		if !slices.EqualFunc(searches, c.want, func(c call, want string) bool { return regexp.MustCompile(want).MatchString(strings.Join(c.args, " ")) }) {
+			t.Errorf("%q: ran %q", c.form, searches)
+		}
+	}
+}
+
+func TestEveryWinnerGoesIntoACard(t *testing.T) {
+	s := open(t, searching(threeReplicas, map[string]string{"--instances=3": swept(3, true)}))
+	set := sets(s.post("/fleet", "a.weights", "fp8", "a.budget", "512", "a.version", "vllm-0.32", "b.gpu", "l4", "b.price", "0.8")["fleet"])[0]
+	for name, want := range map[string]string{"gpu": "l4", "price": "0.8", "tp": "2", "instances": "3", "context": "9000", "weights": "fp8", "budget": "", "version": "vllm-0.32", "kvsize": ""} {
+		if got := set["c."+name]; !slices.Equal(got, []string{want}) {
+			t.Errorf("%s: %q, want %q", name, got, want)
+		}
+	}
+	const pools = `{"best":{"settings":{"cluster.prefill.num_instances":2},"repairs":[{"pool":"decode","key":"engine.max_num_seqs","value":9}]}}`
+	s = open(t, searching(pools, map[string]string{"--set=cluster.prefill.num_instances=2": swept(3, true)}))
+	got := s.post("/answer", pairsOf(sets(s.post("/fleet")["fleet"])[0])...)
+	wantIn(t, visible(got["commands"]), "--set cluster.prefill.num_instances=2 --set cluster.decode.engine.max_num_seqs=9 --gpu h100-sxm --price")
+}
+
+func TestTheSearchKeepsAFilledRouterOverThatOfTheFilesAndOffersACheaperOne(t *testing.T) {
+	const found = `{"best":{"gpus":7,"usd_per_hour":7},"alternatives":[{"axis":"cluster.router.mode","value":"least_loaded","fleet":{"gpus":5,"usd_per_hour":5,"meets":true}}]}`
+	s := open(t, searching(found, nil))
+	form := s.dropped("a.gpu=l4&a.price=1", compose)
+	wantIn(t, visible(s.post("/fleet", form...)["fleet"]), "keeps the router of the files", `With the router "least_loaded": 5 GPUs`)
+	wantIn(t, visible(s.post("/fleet", append(form, "a.router", "least_loaded")...)["fleet"]),
+		"keeps the router least_loaded", "recommend --deployment file0 --router least_loaded")
+}
+
+// Setup A meets the SLO for $10 an hour.
+func TestASearchIsHeldAgainstTheCheapestFleetOfAll(t *testing.T) {
+	s := open(t, func(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) error {
+		io.WriteString(stderr, `{"event":"best","trials":1,"fleet":{"gpus":2,"usd_per_hour":20}}`+"\n")
+		return searching("{}", nil)(ctx, args, stdin, stdout, stderr)
+	})
+	got := s.post("/fleet", "b.gpu", "l4", "b.weights", "int4", "b.price", "11")
+	wantIn(t, got["trials"], "for setup A")
+	wantIn(t, got["fleet"], "Setup B needed no search", "Search report for setup A")
+	got = s.post("/fleet", "b.gpu", "l4", "b.weights", "int4", "b.price", "10")
+	wantIn(t, visible(got["trials"]), "for setup B; the cheapest so far has 4 GPUs for $10.00")
+}

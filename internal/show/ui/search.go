@@ -1,0 +1,212 @@
+package ui
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/reprise-sim/reprise/config/keys"
+	"github.com/reprise-sim/reprise/internal/base/lists"
+	"github.com/reprise-sim/reprise/internal/base/tunable"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/text/human"
+	"github.com/reprise-sim/reprise/metrics"
+)
+
+var (
+	// keptFields are those of a setup that the search for a fleet keeps. It chooses the others.
+	keptFields = []field{engineField, versionField, weightsField, cacheField, contextField, ropeField, seqsField, memoryField, workloadField}
+	// measuredFields are kept too if the size of the cache is given, because that holds for one layout on one GPU.
+	measuredFields = []field{tpField, dpField, epField, ppField, cacheSizeField}
+)
+
+// search is a run of "recommend" with the settings of a setup, on the GPUs of all setups that have those.
+type search struct {
+	from   *question
+	letter string
+	kept   []field
+	base   command
+	gpus   []string
+	prices map[string]string // the lowest that a setup gives each GPU, or ""
+
+	id    string // of its report
+	found study.Recommendation
+	err   error
+}
+
+func (one *search) command() command {
+	c := one.base.with(gpuField.argument(strings.Join(one.gpus, ",")))
+	var list []string
+	for _, gpu := range one.gpus {
+		if price := one.prices[gpu]; price != "" {
+			list = append(list, gpu+"="+price)
+		}
+	}
+	if list != nil {
+		c = c.with(priceField.argument(strings.Join(list, ",")))
+	}
+	return c
+}
+
+// costsMoreThan reports whether a single GPU of any of its types exceeds an hourly price. A dear GPU may still end
+// a batch for less.
+func (one *search) costsMoreThan(usd float64) bool {
+	return !one.from.isBatch() && !slices.ContainsFunc(one.gpus, func(gpu string) bool { return toNumber(one.prices[gpu]) <= usd })
+}
+
+// prices returns the GPUs of the setups, each with the lowest price that they give it, or with "".
+func (q *question) prices(setups []*setup) map[string]string {
+	prices := map[string]string{}
+	for _, u := range setups {
+		gpu, price := u.gpu(q), q.get(priceField.of(u.letter))
+		if prices[gpu] == "" || price != "" && toNumber(price) < toNumber(prices[gpu]) {
+			prices[gpu] = price
+		}
+	}
+	return prices
+}
+
+// unsearched returns the question without the pools that an earlier search has given a setup.
+func (q *question) unsearched(x string) *question {
+	plain := *q
+	plain.values = maps.Clone(q.values)
+	plain.files = maps.Clone(q.files)
+	name := settingsSlot.of(x).name
+	for _, file := range ofKind(q.files[name], fleetSettings) {
+		file.settings = lists.Where(file.settings, func(m study.Member) bool {
+			return !keys.Within(m.Key, "cluster.prefill") && !keys.Within(m.Key, "cluster.decode")
+		})
+		plain.files[name] = []upload{file}
+	}
+	return &plain
+}
+
+// isDeployed reports whether a setup has a compose file or a manifest.
+func (q *question) isDeployed(x string) bool {
+	return ofKind(q.files[serverSlot.of(x).name], deploymentFile) != nil
+}
+
+// searches returns one search for each setup's own settings, so that the order of the cards decides nothing.
+func (q *question) searches(setups []*setup) (all []*search) {
+	for _, u := range setups {
+		x := u.letter
+		from := q.unsearched(x)
+		add := func(kept []field, args ...string) {
+			if q.isDeployed(x) { // or the router of the files would stay
+				kept = append(slices.Clip(kept), routerField)
+			}
+			base := from.recommend(x, kept).with(args...)
+			i := slices.IndexFunc(all, func(other *search) bool { return other.base.key() == base.key() })
+			if i < 0 {
+				all = append(all, &search{from: from, letter: x, kept: kept, base: base, gpus: []string{u.gpu(q)}, prices: q.prices(setups)})
+			} else if !slices.Contains(all[i].gpus, u.gpu(q)) {
+				all[i].gpus = append(all[i].gpus, u.gpu(q))
+			}
+		}
+		if q.get(cacheSizeField.of(x)) == "" || len(u.deployments) == 0 {
+			add(keptFields)
+			continue
+		}
+		tp := strconv.Itoa(u.deployments[0].TensorParallel)
+		from.set(tpField.of(x), tp)
+		add(slices.Concat(keptFields, measuredFields))
+		others := lists.Where([]string{"1", "2", "4", "8"}, func(other string) bool { return other != tp })
+		add(keptFields, "--vary=tp="+strings.Join(others, ","))
+	}
+	return all
+}
+
+func (s *Server) search(ctx context.Context, one *search, each func(study.Event)) {
+	one.id = rand.Text()
+	dir := filepath.Join(s.dir, one.id)
+	c := one.command().with("--out=" + dir)
+	c.out = dir
+	one.err = s.program.ask(ctx, c, &one.found, each)
+	if one.err != nil {
+		os.RemoveAll(dir)
+		return
+	}
+	s.searches.put(one.id, dir, 1)
+}
+
+func (one *search) hasWinner() bool {
+	return one.err == nil && one.found.Best != nil && one.found.Findings.Of(metrics.Void) == nil
+}
+
+// cardOf returns the fields of the next card with a fleet of a search.
+func (s *Server) cardOf(one *search, fleet *study.Fleet) values {
+	q := one.from
+	x := q.nextLetter()
+	v := values{}
+	for _, f := range setupFields {
+		v.set(f.of(x), "")
+	}
+	for _, f := range slices.Concat(one.kept, sourceFields) {
+		v.set(f.of(x), q.get(f.of(one.letter)))
+	}
+	delete(v, lineField.of(x).name) // the browser has it under its id
+	v.set(gpuField.of(x), one.gpus[0])
+	var settings study.Object
+	for _, file := range q.files[settingsSlot.of(one.letter).name] {
+		settings = append(settings, file.settings...)
+	}
+	settings = append(settings, fleet.Settings...)
+	for _, repair := range fleet.Repairs {
+		settings.Add(tunable.In(human.Join(".", "cluster", repair.Pool), repair.Key), repair.Value)
+	}
+	s.assign(v, x, upload{kind: fleetSettings, name: fleet.System, settings: settings})
+	v.set(priceField.of(x), one.prices[v.get(gpuField.of(x))])
+	return v
+}
+
+// winner is the best fleet of a search, as a card shows it.
+type winner struct {
+	*setup
+	search *search
+	card   values
+	asked  *question // with that card
+}
+
+// confirm runs the card of a search's best fleet.
+func (s *Server) confirm(ctx context.Context, one *search) *winner {
+	x := one.from.nextLetter()
+	w := &winner{search: one, card: s.cardOf(one, one.found.Best)}
+	v := maps.Clone(one.from.values)
+	maps.Copy(v, w.card)
+	v.set(lineField.of(x), one.from.line(one.letter))
+	q, refused := s.read(ctx, v)
+	if refused != nil {
+		w.setup = &setup{letter: x, refusal: refused}
+		return w
+	}
+	q.rebuilt = one.from.rebuilt
+	w.asked = q
+	w.setup = s.simulated(ctx, q, x)
+	return w
+}
+
+// simulated returns the result of a card. Its commands are those of [Server.answer], so they share the cache.
+func (s *Server) simulated(ctx context.Context, q *question, x string) *setup {
+	u := &setup{letter: x}
+	s.simulate(ctx, q, u, func(change func()) { change() })
+	return u
+}
+
+// isSameFleet reports whether two setups that ran have the same servers at the same price.
+func isSameFleet(a, b *setup) bool {
+	essence := func(d metrics.Deployment) metrics.Deployment {
+		d.Memory = nil
+		d.Holds = nil
+		if d.Instances*d.DataParallel <= 1 {
+			d.Router = ""
+		}
+		return d
+	}
+	return cmp.Or(a.cost()) == cmp.Or(b.cost()) && slices.EqualFunc(a.deployments, b.deployments, func(x, y metrics.Deployment) bool { return essence(x) == essence(y) })
+}

@@ -1,0 +1,265 @@
+// Package trial runs many simulations side by side, scores each against a target, and keeps the
+// results so that no run is made twice.
+//
+// A [Runner] takes resolved plans. Which ones to try is the business of sweep, recommend and fleet.
+package trial
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/reprise-sim/reprise/cluster"
+	"github.com/reprise-sim/reprise/internal/base/memory"
+	"github.com/reprise-sim/reprise/internal/files/input"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/servers/measured"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/trace"
+)
+
+// Runner runs trials, each on one core. Goroutines may share it.
+type Runner struct {
+	// Progress, if set, is called after each trial with the number of trials so far, one call at a time.
+	Progress func(done int)
+
+	jobs   int
+	ranks  *semaphore.Weighted // limits both the running trials and their memory
+	store  *Store
+	memory memory.Limit
+	ahead  *lookahead // nil outside [Runner.LookAhead]
+
+	calls atomic.Int64 // see [Runner.Calls]
+
+	mu    sync.Mutex
+	done  int
+	known map[string]func() (*study.Trial, error) // by digest
+}
+
+// NewRunner returns a runner of so many trials at once, or of one for each core if jobs is 0. store may be nil.
+func NewRunner(jobs int, store *Store) *Runner {
+	jobs = cmp.Or(jobs, runtime.GOMAXPROCS(0))
+	return &Runner{jobs: jobs, ranks: semaphore.NewWeighted(cluster.MaxRanks), store: store, memory: memory.Available(), known: map[string]func() (*study.Trial, error){}}
+}
+
+// Each calls work for 0 to n − 1, in that order and side by side. The first error ends all calls.
+func (r *Runner) Each(ctx context.Context, n int, work func(ctx context.Context, i int) error) error {
+	group, inner := errgroup.WithContext(ctx)
+	group.SetLimit(2 * r.jobs) // so that a core does not idle while a call prepares or stores its trial
+	for i := 0; i < n && inner.Err() == nil; i++ {
+		group.Go(func() error { return work(inner, i) })
+	}
+	return cmp.Or(group.Wait(), ctx.Err())
+}
+
+// admit waits until a trial may run, and returns the function that ends its turn. A guess does not wait.
+func (r *Runner) admit(ctx context.Context, s *Spec) (release func(), err error) {
+	weight := r.weigh(s)
+	if !IsGuess(ctx) {
+		err = r.ranks.Acquire(ctx, weight)
+	} else if 2*weight > cluster.MaxRanks || !r.ranks.TryAcquire(weight) {
+		err = errBusy
+	}
+	return func() { r.ranks.Release(weight) }, err
+}
+
+// weigh returns a trial's share of the ranks, of the jobs or of the memory, whichever is largest, in ranks.
+func (r *Runner) weigh(s *Spec) int64 {
+	const trialsShare = 0.5 // share of the memory; the traces and the collector need the rest
+	p := s.Plan
+	ranks := int64(0)
+	for i := range p.Pools {
+		ranks += int64(p.Pools[i].Instances) * int64(p.Pools[i].Engine.DPSize)
+	}
+	if r.memory.Bytes > 0 {
+		share := p.LikelyBytes(s.Trace, s.Variation) / (trialsShare * r.memory.Bytes)
+		ranks = max(ranks, int64(min(1, share)*cluster.MaxRanks))
+	}
+	return min(max(ranks, int64(cluster.MaxRanks/r.jobs)), cluster.MaxRanks)
+}
+
+// Count tells Progress of one more trial.
+func (r *Runner) Count() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.done++
+	if r.Progress != nil {
+		r.Progress(r.done)
+	}
+}
+
+// Rows runs a plan only to show its requests to row and its judged tasks to task, and returns the time of its last event.
+func (r *Runner) Rows(ctx context.Context, p *run.Plan, t trace.Trace, row func(*metrics.Row), task func(startMs float64, good bool)) (float64, error) {
+	release, err := r.admit(ctx, &Spec{Plan: p, Trace: t})
+	if err != nil {
+		return 0, err
+	}
+	defer release()
+	defer r.Count()
+	end, err := run.Rows(ctx, p, t, run.Options{Workers: 1, Row: row, Task: task})
+	return end.ClockMs, cmp.Or(ctx.Err(), input.Unchanged(), err)
+}
+
+// Spec describes a trial.
+type Spec struct {
+	Plan       *run.Plan
+	Trace      trace.Trace
+	Target     *study.Target // its SLA is not read: that of the plan counts
+	Abort      bool          // stop as soon as the target is out of reach
+	Today      bool          // the plan is the fleet that wrote the trace, whose measured times are set beside its own
+	RangeCheck bool          // as in [run.Options]
+
+	CapacityCheck run.CapacityCheck // likewise
+	NoGaps        bool              // likewise
+
+	Variation run.Variation // how the traffic is changed
+	// Digest is equal for trials with equal outcomes.
+	Digest string
+	// Explain turns the error of a plan that cannot run into the reason of a refused trial.
+	Explain func(error) string
+	// Ended, if set, hears of the trial once it has run or was found in the store.
+	Ended func(*study.Trial)
+}
+
+// Run is [Runner.Outcome] for a search that may ask for a trial again: it remembers each by its digest.
+// The caller must not modify the result.
+func (r *Runner) Run(ctx context.Context, s Spec) (*study.Trial, error) {
+	if IsGuess(ctx) {
+		return r.guessed(ctx, &s)
+	}
+	r.mu.Lock()
+	outcome := r.known[s.Digest]
+	if outcome == nil {
+		outcome = sync.OnceValues(func() (*study.Trial, error) {
+			t, err := r.Outcome(ctx, s)
+			if err == nil {
+				r.calls.Add(int64(t.Calls))
+			}
+			return t, err
+		})
+		r.known[s.Digest] = outcome
+	}
+	r.mu.Unlock()
+	return outcome()
+}
+
+// Calls returns the calls of the distinct trials of [Runner.Run], whether they were stored or not.
+func (r *Runner) Calls() int { return int(r.calls.Load()) }
+
+// Outcome returns a trial from the store, or else runs and stores it. An error means that the trial was
+// interrupted, failed or could not be stored, or that one of the study's files has changed.
+func (r *Runner) Outcome(ctx context.Context, s Spec) (*study.Trial, error) {
+	defer r.Count()
+	t, err := r.outcome(ctx, &s)
+	if err == nil && s.Ended != nil {
+		s.Ended(t)
+	}
+	return t, err
+}
+
+func (r *Runner) outcome(ctx context.Context, s *Spec) (*study.Trial, error) {
+	if t := r.store.Get(s.Digest); t != nil {
+		return t, input.Unchanged()
+	}
+	t, err := r.simulateOnce(ctx, s)
+	if err := cmp.Or(input.Unchanged(), err); err != nil { // a change is the cause of any other error
+		return nil, err
+	}
+	if t.Status == study.Refused { // a missing file may be there next time
+		return t, nil
+	}
+	return t, r.store.Put(t, s.Plan.Program != nil)
+}
+
+// Reused returns how many trials came from earlier commands, and how many there were in all.
+func (r *Runner) Reused() (reused, all int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.store.Reused(), r.done
+}
+
+func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
+	release, err := r.admit(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	running, abort := context.WithCancel(ctx)
+	defer abort()
+	scorer := NewScorer(s.Plan.SLA, s.Target)
+	options := run.Options{Workers: 1, Row: scorer.Add, Task: scorer.Task, NoSources: true, RangeCheck: s.RangeCheck, CapacityCheck: s.CapacityCheck}
+	options.Variation = s.Variation
+	options.NoGaps = s.NoGaps
+	options.NoPartialSummary = true
+	budget := newBudget(s, abort)
+	if budget != nil {
+		options.Review = budget.review
+		options.Row = func(r *metrics.Row) {
+			scorer.Add(r)
+			budget.row(r)
+		}
+	}
+	if s.Today {
+		scorer.log, err = measured.NewSample(s.Trace, s.Plan.SLA)
+		if err != nil {
+			return nil, err
+		}
+	}
+	t := &study.Trial{Digest: s.Digest, Status: study.Refused}
+	simulation, err := run.NewContext(ctx, s.Plan, s.Trace, options)
+	if errors.As(err, new(*input.ChangedError)) {
+		return nil, err
+	}
+	if err != nil {
+		t.Reason = s.Explain(err)
+		return t, nil
+	}
+	if budget != nil {
+		budget.begin(simulation)
+	}
+	simulation.AbandonWith(ctx)
+	result, err := simulation.Run(running)
+	switch {
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	case errors.As(err, new(cluster.EngineCrash)):
+		t.Reason = err.Error()
+		return t, nil
+	case err != nil:
+		return nil, err
+	case result.Info.Interrupted:
+		t.Status, t.Reason = study.Aborted, fmt.Sprintf("more than %.4g %% of the requests missed the SLO", 100*(1-s.Target.Attain))
+		t.Calls = len(scorer.calls)
+		t.MostlyTPOT = budget != nil && budget.mostlyTPOT
+	default:
+		t, err = scorer.Trial(s.Digest, result.Summary)
+	}
+	if err == nil {
+		t.GPUs, t.USDPerHour = cost(s.Plan, result)
+	}
+	return t, err
+}
+
+// cost returns the GPUs of a run and their price, which is nil unless every pool has one. If the
+// fleet changed, they are means over time.
+func cost(p *run.Plan, r *run.Result) (gpus, usdPerHour *float64) {
+	if r.Summary == nil {
+		return Cost(p.Pools)
+	}
+	if s := r.Summary.Scaling; s.Started+s.Stopped > 0 {
+		hours := r.ClockMs / 3.6e6
+		if s.USD != nil {
+			usdPerHour = study.Known(Round(*s.USD / hours))
+		}
+		return study.Known(Round(s.GPUHours / hours)), usdPerHour
+	}
+	return Cost(p.Pools)
+}

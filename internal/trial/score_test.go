@@ -1,0 +1,83 @@
+package trial
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/reprise-sim/reprise/cluster"
+	"github.com/reprise-sim/reprise/internal/results/study"
+	"github.com/reprise-sim/reprise/internal/run"
+	"github.com/reprise-sim/reprise/internal/run/policy"
+	"github.com/reprise-sim/reprise/internal/testkit/expect"
+	"github.com/reprise-sim/reprise/internal/traces/assumed"
+	"github.com/reprise-sim/reprise/metrics"
+	"github.com/reprise-sim/reprise/workload"
+)
+
+func TestTheWorstWindowFollowsTheTargetAndTheSpan(t *testing.T) {
+	quarter := &metrics.Quarter{StartMs: 7, LengthMs: 900e3, Attainment: 0.5}
+	for _, c := range []struct {
+		spanMs   float64
+		windowMs *float64
+		want     string
+	}{
+		{3600e3, nil, "&{0 900000 1} 1"}, // the earliest of its four quarters
+		{3601e3, nil, "&{7 900000 0.5} 1"},
+		{3601e3, new(1e9), "&{0 1e+09 0.75} 0.75"}, // that of the tasks
+	} {
+		s := NewScorer(&metrics.SLA{TTFTMs: new(100.0)}, &study.Target{WindowMs: c.windowMs})
+		for i := range WindowCalls {
+			at := c.spanMs * float64(i) / (WindowCalls - 1)
+			s.Add(&metrics.Row{Status: metrics.Completed, ArrivalMs: at, FirstMs: at, LastMs: at, EndMs: at, OutputTokens: 1})
+			s.Task(at, i%4 > 0)
+		}
+		got, err := s.Trial("d", &metrics.Summary{Measured: metrics.Measurement{Calls: 100, Good: 100}, WorstQuarter: quarter})
+		expect.NoError(t, err)
+		expect.Same(t, c.spanMs, fmt.Sprint(got.WorstWindow, *got.Lowest), c.want)
+		expect.Same(t, "no misses", got.MostlyTPOT, false)
+	}
+}
+
+func TestLostAndClippedCallsAndLateTasksAreCountedAsMisses(t *testing.T) {
+	summary := &metrics.Summary{Measured: metrics.Measurement{Calls: 9, Lost: 2, Clipped: 3}, Tasks: &metrics.TaskSummary{Targets: &metrics.TaskTargets{Tasks: 5, Good: 4}}}
+	summary.Saturation.State = new(false)
+	got, err := NewScorer(nil, &study.Target{}).Trial("d", summary)
+	expect.NoError(t, err)
+	expect.Same(t, "misses, saturation and span", fmt.Sprint(got.Misses, got.Saturated, got.SpanMs), fmt.Sprint(study.Misses{NotCompleted: 5, Tasks: 1}, false, 0))
+	expect.Same(t, "a clipped call", missOf(nil, &metrics.Row{Status: metrics.Completed, Reason: metrics.ContextClipped}), notCompleted)
+	expect.Near(t, "prices to nine digits", Round(1.0000000014), 1.000000001)
+}
+
+func TestATrialWeighsAtLeastItsRanks(t *testing.T) {
+	pool := run.Pool{Instances: cluster.MaxRanks / 16}
+	pool.Engine.DPSize = 2
+	r := NewRunner(8, nil)
+	r.memory.Bytes = 0
+	for pools, want := range map[int]int{0: cluster.MaxRanks / 8, 2: cluster.MaxRanks / 4, 9: cluster.MaxRanks} {
+		expect.Same(t, pools, r.weigh(&Spec{Plan: &run.Plan{Pools: slices.Repeat([]run.Pool{pool}, pools)}}), want)
+	}
+}
+
+func TestOnlyAssumedPoissonArrivalsAreSmooth(t *testing.T) {
+	for i, change := range []func(*run.Plan){
+		func(*run.Plan) {}, func(p *run.Plan) { p.Assumed = nil }, func(p *run.Plan) { p.Arrival.Rate = nil },
+		func(p *run.Plan) { p.Arrival.CV = new(2.0) }, func(p *run.Plan) { p.Arrival.Smoothness = new(2.0) },
+		func(p *run.Plan) { p.Arrival.Mode, p.Arrival.Concurrency = workload.ModeConcurrency, new(1) },
+		func(p *run.Plan) { p.Window.WarmUp = &metrics.WarmUp{} },
+	} {
+		plan := &run.Plan{Assumed: &assumed.Traffic{}, SLA: &metrics.SLA{E2EMs: new(500.0), Classes: &[]metrics.ClassSLA{{Name: "chat", TTFTMs: new(90.0)}}}}
+		plan.Arrival.Rate = new(1.0)
+		change(plan)
+		b := newBudget(&Spec{Abort: true, Plan: plan}, nil)
+		expect.Same(t, i, b.smooth, i == 0)
+		expect.Near(t, "the shortest deadline", b.dueMs, 90)
+	}
+}
+
+func TestAGuessStartsNoPolicyProgram(t *testing.T) {
+	guess := context.WithValue(t.Context(), guessKey{}, true)
+	_, err := NewRunner(4, nil).Run(guess, Spec{Plan: &run.Plan{Program: &policy.Program{}}})
+	expect.Same(t, "error", err, errBusy)
+}
