@@ -11,8 +11,14 @@ import (
 // exists. It is the fallback for "go run" and builds without VCS stamping, and ignores uncommitted
 // changes.
 func checkoutCommit() string {
-	_, file, _, ok := runtime.Caller(0)
-	if !ok || !filepath.IsAbs(file) {
+	_, file, _, _ := runtime.Caller(0)
+	return commitAround(file)
+}
+
+// commitAround returns HEAD of the checkout that holds a file. With -trimpath the compiler records
+// no absolute path, and the result is "".
+func commitAround(file string) string {
+	if !filepath.IsAbs(file) {
 		return ""
 	}
 	for dir := filepath.Dir(file); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {

@@ -3,7 +3,6 @@ package cli
 import (
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -11,14 +10,18 @@ import (
 
 // An unstamped binary reports the commit of its checkout.
 func TestUnstampedBuildsReportTheCheckout(t *testing.T) {
-	if _, file, _, _ := runtime.Caller(0); !filepath.IsAbs(file) {
-		t.Skip("-trimpath hides the checkout")
+	if got := commitAround("github.com/reprise-sim/reprise/cmd/cli/checkout.go"); got != "" {
+		t.Errorf("a trimmed path gives the commit %s of the working folder", got)
+	}
+	file, err := filepath.Abs("checkout.go")
+	if err != nil {
+		t.Fatal(err)
 	}
 	want, err := exec.Command("git", "rev-parse", "HEAD").Output()
 	if err != nil {
 		t.Skip("needs git and a checkout: ", err)
 	}
-	if got := checkoutCommit(); got != strings.TrimSpace(string(want)) {
+	if got := commitAround(file); got != strings.TrimSpace(string(want)) {
 		t.Errorf("commit %s, git says %s", got, want)
 	}
 }
