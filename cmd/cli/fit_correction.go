@@ -175,7 +175,8 @@ func closingTable(o *fitting.Outcome) page.Table {
 	closing := page.Table{Findings: o.Findings}
 	var notRead []string
 	for _, l := range o.Loads {
-		notRead = append(notRead, slices.DeleteFunc(slices.Clone(l.NotRead), func(name string) bool { return slices.Contains(notRead, name) })...)
+		isListed := func(name string) bool { return slices.Contains(notRead, name) }
+		notRead = append(notRead, slices.DeleteFunc(slices.Clone(l.NotRead), isListed)...)
 	}
 	closing.AddText("not read", human.Names(notRead))
 	return closing
@@ -188,7 +189,7 @@ func cardNotes(c *fit.Card) []string {
 	if t := terms.Of(c); t != terms.None {
 		notes[0] = fmt.Sprintf("On your servers, %s. Other GPUs, engines, layouts and number formats get one factor, %s.", t.Times(factor), fitting.Factor(factor))
 	}
-	if request := r.Knobs[1]; request.Told {
+	if !r.KeptRequestTime() {
 		notes = append(notes, fmt.Sprintf("Each request takes %s outside the engine, with your network and gateway.", human.Duration(r.RequestUs/1000)))
 	} else {
 		notes = append(notes, fmt.Sprintf("The time outside the engine is not fitted, and stays %s for each request.", human.Duration(r.RequestUs/1000)))

@@ -1,5 +1,7 @@
 package fit
 
+import "slices"
+
 // RequestCard describes a model that was fitted to request times.
 type RequestCard struct {
 	Points []PointCard `json:"points"`
@@ -12,6 +14,12 @@ type RequestCard struct {
 	HeldOut  Errors `json:"held_out"`
 	InSample Errors `json:"in_sample"`
 	Runs     int    `json:"runs"` // simulations of each load point
+}
+
+// KeptRequestTime reports whether the fit left the time per request outside the engine as it was assumed, so that
+// RequestUs is no measurement. It is false for a card without the knob "request".
+func (r *RequestCard) KeptRequestTime() bool {
+	return slices.ContainsFunc(r.Knobs, func(k KnobCard) bool { return k.Name == "request" && !k.Told })
 }
 
 // PointCard is a load point.

@@ -120,7 +120,9 @@ func TestACacheThatIsOffIsNoSlowGateway(t *testing.T) {
 			timed += fmt.Sprint(row(int(r.Line-2)), ",", r.TTFTMs(), ",", r.E2EMs())
 		}, small(c.server)...)
 		o := mustCorrect(t, file(t, "log.csv", timed), small())
-		if strings.Contains(fmt.Sprint(o.Findings), "no prefix caching") != c.namesCache || o.Card.Requests.Knobs[1].Told != c.isOutside {
+		namesCache := strings.Contains(fmt.Sprint(o.Findings), "no prefix caching")
+		isOutside := !o.Card.Requests.KeptRequestTime()
+		if namesCache != c.namesCache || isOutside != c.isOutside {
 			t.Errorf("%s: %v µs outside the engine, %v", name, o.Card.Requests.RequestUs, o.Findings)
 		}
 	}
