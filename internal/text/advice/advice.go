@@ -31,6 +31,9 @@ var declared []Advice
 
 // Declare returns the text of advice for a message that is stored or passed on as a plain string, such as a reader's
 // note. Call it only to initialize a package's variable. The text may be a format with one %v amid fixed words.
+//
+// Add no further call: pass an [Advice] as an argument instead. [Among] recognizes declared advice only by searching
+// each string for its words, so rewording a message around them silently changes what a front end shows.
 func Declare(key, text string) string {
 	declared = append(declared, Advice{Key: key, Text: text})
 	return text

@@ -2,6 +2,9 @@ package advice
 
 import (
 	"fmt"
+	"io/fs"
+	"os"
+	"strings"
 	"testing"
 )
 
@@ -23,5 +26,32 @@ func TestAMessageWithoutItsAdviceIsASentence(t *testing.T) {
 		if got := a.RemoveFrom(fmt.Sprintf(c.format, c.arg)); got != c.want || a.Key != c.key {
 			t.Errorf("%q on %q, want %q on %q", got, a.Key, c.want, c.key)
 		}
+	}
+}
+
+// The comment of [Declare] says why. Lower the limit when a call goes.
+func TestNoFurtherAdviceIsDeclared(t *testing.T) {
+	const limit = 62
+	module := os.DirFS("../../..")
+	calls := 0
+	err := fs.WalkDir(module, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if isHidden := name != "." && strings.HasPrefix(entry.Name(), "."); isHidden && entry.IsDir() {
+			return fs.SkipDir
+		}
+		if !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
+			return nil
+		}
+		source, err := fs.ReadFile(module, name)
+		calls += strings.Count(string(source), "advice.Declare(")
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if calls == 0 || calls > limit {
+		t.Errorf("%d calls of Declare: want 1 to %d; pass an Advice as an argument of the message instead", calls, limit)
 	}
 }
