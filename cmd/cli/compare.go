@@ -236,7 +236,7 @@ func (f *compareFlags) compare(cmd *cobra.Command, paths [][]string, o compare.O
 			*compare.Result
 			Others []*compare.Result `json:"others,omitempty"`
 		}{results[0], results[1:]}
-		err = f.print(cmd.OutOrStdout(), first, reports.Comparisons(results, f.all)...)
+		err = printResult(cmd.OutOrStdout(), f.json, f.md, first, reports.Comparisons(results, f.all)...)
 	}
 	return cmp.Or(fail(err), f.gateError(results))
 }
@@ -251,7 +251,8 @@ func (f *compareFlags) gateError(results []*compare.Result) error {
 		}
 		if len(r.Regressions) > 0 {
 			regressions = append(regressions, "regression: "+pair+strings.Join(r.Regressions, "; "))
-			if r.NoVerdict != "" && r.Load == "" && (f.json || f.csv || f.md) { // the text output has just said it
+			isText := !f.json && !f.csv && !f.md
+			if r.NoVerdict != "" && r.Load == "" && !isText { // the text output has just said it
 				regressions = append(regressions, "no verdict: "+pair+r.NoVerdict)
 			}
 		}
@@ -268,11 +269,12 @@ func (f *compareFlags) gateError(results []*compare.Result) error {
 	return nil
 }
 
-func (f *compareFlags) print(w io.Writer, value any, tables ...page.Table) error {
+// printResult prints value as JSON, or else the tables as Markdown or as text.
+func printResult(w io.Writer, asJSON, asMarkdown bool, value any, tables ...page.Table) error {
 	switch {
-	case f.json:
+	case asJSON:
 		return printJSON(w, value)
-	case f.md:
+	case asMarkdown:
 		return page.WriteMarkdown(w, tables)
 	}
 	file, ok := w.(*os.File)
@@ -303,7 +305,7 @@ func (f *compareFlags) vary(w, stderr io.Writer, paths [][]string) error {
 	if f.csv {
 		return fail(reports.WriteVariationCSV(w, v))
 	}
-	return fail(f.print(w, v, reports.Variation(v)))
+	return fail(printResult(w, f.json, f.md, v, reports.Variation(v)))
 }
 
 // totalsOf returns the totals of each repetition in a run folder, or of a recording.

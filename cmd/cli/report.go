@@ -94,6 +94,11 @@ func (f *reportFlags) check() (err error) {
 	return err
 }
 
+// exportsOneRun reports whether the flags ask for an export that describes a single run.
+func (f *reportFlags) exportsOneRun() bool {
+	return f.timeline != "" || f.parquet != "" || f.format == benchmarkReport
+}
+
 func (f *reportFlags) run(cmd *cobra.Command, args []string) error {
 	writing, stop := whilePreparing(cmd.Context())
 	defer stop()
@@ -121,8 +126,8 @@ func (f *reportFlags) run(cmd *cobra.Command, args []string) error {
 	}
 	f.explainMiss(cmd, rep)
 	printed := func(w io.Writer) error {
-		printer := compareFlags{json: f.format == benchmarkReport, md: f.format == "md"}
-		return printer.print(w, benchmark, append(rep.Tables(), page.Table{NotesIn: "--html"})...)
+		tables := append(rep.Tables(), page.Table{NotesIn: "--html"})
+		return printResult(w, f.format == benchmarkReport, f.format == "md", benchmark, tables...)
 	}
 	if err := cmp.Or(files.Add(f.html, rep.WriteHTML), files.Add(f.out, printed)); err != nil {
 		return err
@@ -152,7 +157,7 @@ func (f *reportFlags) open(paths [][]string, files *page.Files) (rep presentable
 		switch s, err := studypage.OpenStudy(path); {
 		case err != nil:
 			return nil, nil, err
-		case s != nil && (len(all) > 1 || f.timeline != "" || f.parquet != "" || f.format == benchmarkReport):
+		case s != nil && (len(all) > 1 || f.exportsOneRun()):
 			return nil, nil, fmt.Errorf("%s: holds many trials: want it alone, and as a page, plots or tables; %s", path, study.HowToRun(path))
 		case s != nil && f.report.Attain > 0:
 			return nil, nil, fmt.Errorf("--attain: %s was judged when it ran: want the share on that command, which reuses its trials", path)
@@ -164,7 +169,7 @@ func (f *reportFlags) open(paths [][]string, files *page.Files) (rep presentable
 		}
 	}
 	f.logs.Tool = tool()
-	f.logs.Whole = f.timeline != "" || f.parquet != "" || f.format == benchmarkReport
+	f.logs.Whole = f.exportsOneRun()
 	groups, err := f.logs.Open(paths, reports.Columns)
 	if err == nil {
 		rep, err = reports.New(groups, f.report)
@@ -198,7 +203,7 @@ func (f *reportFlags) addPlots(files *page.Files, plots []page.Plot) (err error)
 
 // addExports adds the files that describe a single run.
 func (f *reportFlags) addExports(files *page.Files, all []*runs.Run) error {
-	if len(all) > 1 && (f.timeline != "" || f.parquet != "" || f.format == benchmarkReport) {
+	if len(all) > 1 && f.exportsOneRun() {
 		return fmt.Errorf("%d runs: want one for --timeline, --parquet and --format %s, such as %s", len(all), benchmarkReport, all[0].Dir)
 	}
 	if all[0].IsSummary() && (f.timeline != "" || f.parquet != "") {
