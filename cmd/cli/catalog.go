@@ -199,7 +199,8 @@ func gpus() (list []entry) {
 			return err == nil && found.Name == g.Name
 		}
 		facts := &study.GPUFacts{
-			Generation: g.Generation, Memory: g.Memory, Bandwidth: g.Bandwidth, Link: g.Link, BF16: g.BF16, FP8: g.FP8, FP4: g.FP4, NodeGPUs: deploy.NodeGPUs(&g),
+			Generation: g.Generation, Memory: g.Memory, Bandwidth: g.Bandwidth, Link: g.Link,
+			BF16: g.BF16, FP8: g.FP8, FP4: g.FP4, NodeGPUs: deploy.NodeGPUs(&g),
 		}
 		list = append(list, entry{Name: g.Name, About: about, GPUFacts: facts, known: known, cells: []string{
 			fmt.Sprintf("%.1f", g.Memory/1e9), whole(g.Bandwidth / 1e9), whole(g.Link / 1e9),

@@ -149,7 +149,8 @@ func modelCells(m *arch.Model) []string {
 		}
 		return human.Short(float64(n)/1e9) + "B"
 	}
-	return []string{billions(m.Total()), billions(m.Active()), fmt.Sprint(m.Depth()), fmt.Sprintf("%.4g", m.KVBytesPerToken(precision.BF16)/1024), format}
+	kibPerToken := m.KVBytesPerToken(precision.BF16) / 1024
+	return []string{billions(m.Total()), billions(m.Active()), fmt.Sprint(m.Depth()), fmt.Sprintf("%.4g", kibPerToken), format}
 }
 
 func aboutModel(m *arch.Model) string {

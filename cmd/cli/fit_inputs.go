@@ -35,7 +35,8 @@ var passField = regexp.MustCompile(`(?i)\bt_(start|end)_ns|decode_reqs`)
 // holdsRequests reports whether an argument of fit is a request log or a benchmark's result, and no pass log.
 func holdsRequests(path string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return path == "-" || traffic.IsURL(path) || err == nil && info.IsDir() && logruns.IsLog(path)
+		isFolder := err == nil && info.IsDir()
+		return path == "-" || traffic.IsURL(path) || isFolder && logruns.IsLog(path)
 	}
 	in, err := trace.OpenInput(path)
 	if err != nil {

@@ -34,7 +34,8 @@ func (f *fitFlags) runTarget(cmd *cobra.Command, args []string) error {
 	var abort aborter
 	ctx, stop := onInterrupt(cmd.Context(), &abort)
 	defer stop()
-	o := target.Options{WhileBusy: f.whileBusy, Live: live.Options{Tool: tool(), Key: strings.TrimSpace(os.Getenv(keyVariable)), Begun: abort.arm}}
+	key := strings.TrimSpace(os.Getenv(keyVariable))
+	o := target.Options{WhileBusy: f.whileBusy, Live: live.Options{Tool: tool(), Key: key, Begun: abort.arm}}
 	if err := f.checkTarget(cmd, args, o.Live.Key); err != nil {
 		return err
 	}
@@ -148,7 +149,10 @@ func curveTable(probe *target.Probe, o *fitting.Outcome) page.Table {
 	}
 	for i, p := range slices.Concat(o.Card.Requests.Points, o.HeldOut) {
 		row := []string{probe.Loads[i].Name, fmt.Sprint(probe.Loads[i].Clients)}
-		for _, ms := range []float64{p.Measured.TPOTMs, p.Before.TPOTMs, p.Predicted.TPOTMs, p.Measured.TTFTMs, p.Before.TTFTMs, p.Predicted.TTFTMs} {
+		for _, ms := range []float64{
+			p.Measured.TPOTMs, p.Before.TPOTMs, p.Predicted.TPOTMs,
+			p.Measured.TTFTMs, p.Before.TTFTMs, p.Predicted.TTFTMs,
+		} {
 			row = append(row, human.Duration(ms))
 		}
 		t.Add(page.Cells(row...)...)

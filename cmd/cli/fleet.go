@@ -87,7 +87,9 @@ func (f *fleetFlags) run(cmd *cobra.Command, args []string) error {
 	defer guardMemory(&abort)()
 	bar := newProgress(cmd.ErrOrStderr(), f.quiet)
 	defer bar.stop()
-	study, err := config.PrepareStudy(ctx, c, f.sizing, config.Options{Tool: tool(), Overwrite: f.overwrite, Begun: abort.arm, Progress: bar.update})
+	study, err := config.PrepareStudy(ctx, c, f.sizing, config.Options{
+		Tool: tool(), Overwrite: f.overwrite, Begun: abort.arm, Progress: bar.update,
+	})
 	if err != nil {
 		return suggestOverwrite(err)
 	}

@@ -121,7 +121,8 @@ func (f *showFlags) check(set func(flag string) bool) error {
 		flag  string
 		value int
 	}{
-		{"tp", f.deployment.TensorParallel}, {"dcp", f.deployment.DecodeContextParallel}, {"dp", f.deployment.DataParallel}, {"block-size", f.memory.BlockSize},
+		{"tp", f.deployment.TensorParallel}, {"dcp", f.deployment.DecodeContextParallel},
+		{"dp", f.deployment.DataParallel}, {"block-size", f.memory.BlockSize},
 		{"max-num-batched-tokens", f.memory.MaxTokens}, {"max-num-seqs", f.memory.MaxSeqs},
 	} {
 		if c.value < 1 && set(c.flag) {

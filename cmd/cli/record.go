@@ -116,7 +116,8 @@ func (f *recordFlags) checkOut() error {
 
 // options validates the flags and converts them to recorder options.
 func (f *recordFlags) options(stderr io.Writer) (record.Options, error) {
-	o := record.Options{Journal: f.out + ".journal", Ask: f.ask, IDs: f.ids, Redact: f.redact, MaxCallBytes: f.maxCallMiB << 20, DescribeServer: true,
+	o := record.Options{Journal: f.out + ".journal", Ask: f.ask, IDs: f.ids, Redact: f.redact,
+		MaxCallBytes: f.maxCallMiB << 20, DescribeServer: true,
 		PauseTool: f.pauseTool, ExpertsPerToken: f.topK}
 	if f.maxCallMiB < 1 || f.maxCallMiB > 255 {
 		return o, fmt.Errorf("--max-call-mib: %d: want a number from 1 to 255", f.maxCallMiB)
@@ -232,7 +233,8 @@ func loopsBack(u *url.URL, l net.Listener) bool {
 			n, ok := a.(*net.IPNet)
 			return ok && n.IP.Equal(ip)
 		})
-		return here && (at.IP.IsUnspecified() || ip.IsUnspecified() || at.IP.Equal(ip))
+		reachesListener := at.IP.IsUnspecified() || ip.IsUnspecified() || at.IP.Equal(ip)
+		return here && reachesListener
 	})
 }
 

@@ -234,7 +234,9 @@ func (f *serveFlags) publisher(ctx context.Context, ranks []int, blockSize int) 
 }
 
 // serve answers requests until the server is stopped.
-func (f *serveFlags) serve(cmd *cobra.Command, listener net.Listener, tokenizer serve.Tokenizer, v *config.Serving, events *serve.KVEvents) (simulate.End, error) {
+func (f *serveFlags) serve(
+	cmd *cobra.Command, listener net.Listener, tokenizer serve.Tokenizer, v *config.Serving, events *serve.KVEvents,
+) (simulate.End, error) {
 	closing, now, stop := f.stopContexts(cmd.Context())
 	defer stop()
 	c, e := v.Config(), v.Engine()
@@ -257,7 +259,8 @@ func (f *serveFlags) serve(cmd *cobra.Command, listener net.Listener, tokenizer 
 		Model: f.model, Tokenizer: tokenizer, Vocabulary: f.vocabulary, ContextTokens: v.ContextTokens(), OutputTokens: f.output,
 		Seed: uint64(c.Seed), Version: build().String(), ImageTokens: imageTokens,
 		Checkpoint: checkpoint.Given(first.Latency.ModelName, first.Checkpoint()), MemoryShare: share,
-		BlockSize: e.BlockSize, Blocks: e.NumGPUBlocks, Caching: e.EnablePrefixCaching, Tiered: c.Cluster.Cache.Host() || c.Cluster.Cache.Store.On(), Events: events,
+		BlockSize: e.BlockSize, Blocks: e.NumGPUBlocks, Caching: e.EnablePrefixCaching,
+		Tiered: c.Cluster.Cache.Host() || c.Cluster.Cache.Store.On(), Events: events,
 		CacheTokens: e.Layout.Tokens(e.NumGPUBlocks, e.BlockSize),
 		Speculates:  speculates, LargestPriorityFirst: e.Backend == "sglang" && e.SGLang.Priorities && !e.SGLang.LowValuesFirst,
 	})

@@ -135,7 +135,8 @@ func (l *liveSweep) checkLoads(axis *keys.Axis) error {
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(axis.Values[:i], func(other keys.Value) bool { return sweep.ParseLoad(other.Label) == sweep.ParseLoad(v.Label) }) {
+		isSame := func(other keys.Value) bool { return sweep.ParseLoad(other.Label) == sweep.ParseLoad(v.Label) }
+		if slices.ContainsFunc(axis.Values[:i], isSame) {
 			return fmt.Errorf("%s: %s is given twice: want each value once", axis.At, v.Label)
 		}
 	}

@@ -153,7 +153,9 @@ func (f *generateFlags) generate(cmd *cobra.Command, spec synth.Spec) (trace.Tra
 		remark(cmd.ErrOrStderr(), "by default, one task a second arrives at random; --rate changes that, and --set arrival.process=burst makes a batch job")
 	}
 	mean := float64(r.InputTokens) / float64(r.Calls)
-	if cmd.Flags().Changed("input") && spec.Input.Value != nil && math.Abs(mean-*spec.Input.Value-float64(spec.Images*spec.TokensPerImage)) >= 1 {
+	hasInput := cmd.Flags().Changed("input") && spec.Input.Value != nil
+	imageTokens := float64(spec.Images * spec.TokensPerImage)
+	if hasInput && math.Abs(mean-*spec.Input.Value-imageTokens) >= 1 {
 		remark(cmd.ErrOrStderr(), fmt.Sprintf("prompts have %s tokens on average, because --input counts only what a call adds; with --cached it is the mean of the whole prompt", human.Count(math.Round(mean))))
 	}
 	return t, nil
@@ -178,7 +180,10 @@ func (f *generateFlags) assume(cmd *cobra.Command, spec synth.Spec) (trace.Trace
 	} else if !percent {
 		return nil, fmt.Errorf("--cached: %q: want a share such as 60%% or 0.6", f.cached)
 	}
-	traffic := assumed.Traffic{Input: *spec.Input.Value, Output: *spec.Output.Value, Cached: share, Spread: assumed.DefaultSpread, PauseS: assumed.DefaultPauseS}
+	traffic := assumed.Traffic{
+		Input: *spec.Input.Value, Output: *spec.Output.Value, Cached: share,
+		Spread: assumed.DefaultSpread, PauseS: assumed.DefaultPauseS,
+	}
 	traffic.Images = spec.Images
 	traffic.ImageTokens = spec.Images * spec.TokensPerImage
 	if spec.Think != nil {

@@ -75,7 +75,8 @@ func (f *retokenizeFlags) convert(cmd *cobra.Command, paths []string) (*retokeni
 	if err != nil {
 		return nil, err
 	}
-	target, err := retokenize.Open(f.in.settings.Tokenizer, f.template, retokenize.Day(f.date, source.Header().Date, time.Now().Format(time.DateOnly)))
+	day := retokenize.Day(f.date, source.Header().Date, time.Now().Format(time.DateOnly))
+	target, err := retokenize.Open(f.in.settings.Tokenizer, f.template, day)
 	if err != nil {
 		return nil, err
 	}

@@ -88,7 +88,9 @@ without a session form a conversation if their prompts continue each other.
 // cutFactor takes the factor from either end of the arguments.
 func cutFactor(args []string) (factor float64, files []string, err error) {
 	for _, i := range []int{0, len(args) - 1} {
-		if factor, err := strconv.ParseFloat(strings.TrimSuffix(args[i], "x"), 64); err == nil && factor > 0 && !math.IsInf(factor, 0) && len(args) > 1 {
+		factor, err := strconv.ParseFloat(strings.TrimSuffix(args[i], "x"), 64)
+		isFactor := err == nil && factor > 0 && !math.IsInf(factor, 0)
+		if isFactor && len(args) > 1 {
 			return factor, slices.Concat(args[:i], args[i+1:]), nil
 		}
 	}
