@@ -39,7 +39,8 @@ func (d *diagnoser) runAlone(sample []*misses.Miss) error {
 		}
 		idle, err := idlePlan(plan, bucket)
 		if err == nil {
-			_, err = run.Rows(context.Background(), idle, trace.Of(trace.Header{Depth: trace.Blocks}, tasks...), run.Options{Workers: 1, Row: func(r *metrics.Row) {
+			lone := trace.Of(trace.Header{Depth: trace.Blocks}, tasks...)
+			_, err = run.Rows(context.Background(), idle, lone, run.Options{Workers: 1, Row: func(r *metrics.Row) {
 				if m := byID[r.Request]; m != nil && r.Status == metrics.Completed {
 					m.LoneTTFTMs = r.TTFTMs()
 					m.LoneTPOTMs = r.TPOTMs()
@@ -61,13 +62,19 @@ func (d *diagnoser) runAlone(sample []*misses.Miss) error {
 func loneTask(id string, m *misses.Miss) *trace.Task {
 	const settleMs = 100 // so that no pass of an earlier call is in flight
 	prompt, onRank := token.Stream(token.Identity(id), int(m.Input)), &trace.Details{DPRank: new(int32(0))}
-	call := trace.Node{ID: id, Input: prompt, InputTokens: m.Input, OutputTokens: max(m.Output, 1), Extends: -1, NotBeforeMs: settleMs, Details: onRank}
+	call := trace.Node{
+		ID: id, Input: prompt, InputTokens: m.Input, OutputTokens: max(m.Output, 1),
+		Extends: -1, NotBeforeMs: settleMs, Details: onRank,
+	}
 	if m.Images != nil {
 		call.Details = &trace.Details{DPRank: onRank.DPRank, Images: m.Images.Count, ImageTokens: m.Images.Tokens}
 	}
 	t := &trace.Task{ID: id, ReleaseMs: trace.Untimed()}
 	if n := m.Reusable(); n > 0 && n < m.Input {
-		t.Nodes = []trace.Node{{ID: "before " + id, Input: prompt.Extend(int(n)+1, nil), InputTokens: n + 1, OutputTokens: 1, Extends: -1, Details: onRank}}
+		t.Nodes = []trace.Node{{
+			ID: "before " + id, Input: prompt.Extend(int(n)+1, nil), InputTokens: n + 1, OutputTokens: 1,
+			Extends: -1, Details: onRank,
+		}}
 		call.After = []trace.Edge{{From: 0, DelayMs: settleMs}}
 	}
 	t.Nodes = append(t.Nodes, call)

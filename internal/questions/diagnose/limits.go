@@ -136,7 +136,10 @@ func (l *Limits) WriteChanges(w io.Writer) error {
 		none := *l.Unchanged
 		none.Flags = "none"
 		for _, c := range append([]*Change{&none}, l.Changes[:min(len(l.Changes), shown+1)]...) {
-			t.Rows = append(t.Rows, Row{c, []string{human.Short(c.GPUs), human.Duration(c.TTFTMs), human.Duration(cmp.Or(c.TPOTMs, math.NaN())), human.Change(c.OutputRate / none.OutputRate)}})
+			t.Rows = append(t.Rows, Row{c, []string{
+				human.Short(c.GPUs), human.Duration(c.TTFTMs), human.Duration(cmp.Or(c.TPOTMs, math.NaN())),
+				human.Change(c.OutputRate / none.OutputRate),
+			}})
 		}
 		table = t.lines(screen.Within(screen.Fit(w), screen.Standard))
 	}

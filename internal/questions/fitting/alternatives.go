@@ -148,7 +148,10 @@ func (a *Alternative) fits(ctx context.Context, c *Check) bool {
 		tooLate := s.TTFT != nil && s.TTFT.Measured > s.TTFT.High+usualScatterMs
 		_, before := given.Primary()
 		noCloser := given == c.Focus() && gain*distance(ratio) > distance(before.Measured/before.Expected)
-		if tooLate || !c.Focus().otherBatch() && (noCloser || beyond(ratio, closeBy)) {
+		// If the batch is in doubt, the alternative is to explain that, and need not explain the speed.
+		mustExplainSpeed := !c.Focus().otherBatch()
+		missesSpeed := noCloser || beyond(ratio, closeBy)
+		if tooLate || mustExplainSpeed && missesSpeed {
 			return false
 		}
 		// The other figures count as far as the speed of the passes leaves them unexplained.

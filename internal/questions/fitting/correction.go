@@ -362,7 +362,9 @@ func (f *fitter) observe(i int, list []measured.Times) fit.Medians {
 func (f *fitter) refine(ctx context.Context, mostMs float64) error {
 	const reach = 1.5
 	rough := f.at
-	loop := fit.Loop{TTFTWeight: ttftWeight, Knobs: []fit.Knob{{Name: "passes", Prior: rough.factor, Low: rough.factor / reach, High: rough.factor * reach}}}
+	loop := fit.Loop{TTFTWeight: ttftWeight, Knobs: []fit.Knob{
+		{Name: "passes", Prior: rough.factor, Low: rough.factor / reach, High: rough.factor * reach},
+	}}
 	if mostMs > 0 {
 		loop.Knobs = append(loop.Knobs, fit.Knob{Name: "request", Prior: rough.requestMs / requestUnitMs, High: mostMs / requestUnitMs})
 	}

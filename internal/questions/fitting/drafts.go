@@ -111,7 +111,8 @@ func withAcceptance(pools []run.Pool, d measured.Drafts) []run.Pool {
 			continue
 		}
 		s := *described
-		s.Acceptance = engine.AcceptanceRates{Rates: slices.Repeat([]float64{acceptanceRate(acceptanceLength(described, d), s.NumTokens)}, s.NumTokens)}
+		rate := acceptanceRate(acceptanceLength(described, d), s.NumTokens)
+		s.Acceptance = engine.AcceptanceRates{Rates: slices.Repeat([]float64{rate}, s.NumTokens)}
 		s.Fallback = nil
 		pools[i].Engine.Speculative = &s
 	}

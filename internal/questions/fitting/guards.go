@@ -204,7 +204,8 @@ func (f *fitter) judgeLoad(i int, found *metrics.Findings) {
 	} else if rate := l.Figures.OutputRate; now.queued() && f.ratio(i, ttft) > 1+maxTTFTError && now.outputRate > (1+maxMedianError)*rate {
 		found.Add("ttft_unexplained", "%s has %s output tokens/s and a TTFT of %s, but the corrected simulation %s and %s, so it overstates the capacity. "+
 			"Your servers decoded about %.0f requests at a time: check their KV cache size and their limits on a batch.",
-			l.Name, human.Number(rate), human.Duration(l.Medians.TTFTMs), human.Number(now.outputRate), human.Duration(now.medians.TTFTMs), rate*l.Medians.TPOTMs/1000)
+			l.Name, human.Number(rate), human.Duration(l.Medians.TTFTMs),
+			human.Number(now.outputRate), human.Duration(now.medians.TTFTMs), rate*l.Medians.TPOTMs/1000)
 	} else if math.Abs(1/f.ratio(i, ttft)-1) > maxTTFTError {
 		remedy := "check for shared prefixes, speculative decoding, and the server's limits on a batch"
 		if slices.Contains(f.ambiguous, i) {
@@ -222,7 +223,10 @@ func (s *servers) compareServer(l *measured.Load, found *metrics.Findings) {
 		found.Add("description_in_doubt", "The configuration could not be checked against %v.", err)
 	}
 	if drafts := s.speculation(); drafts != nil && l.Drafts.Tokens > 0 && l.Drafts.Tokens != drafts.NumTokens {
-		differences = append(differences, serverinfo.Difference{Key: tunable.Drafts + ".num_speculative_tokens", Reported: fmt.Sprint(l.Drafts.Tokens), Described: fmt.Sprint(drafts.NumTokens)})
+		differences = append(differences, serverinfo.Difference{
+			Key:      tunable.Drafts + ".num_speculative_tokens",
+			Reported: fmt.Sprint(l.Drafts.Tokens), Described: fmt.Sprint(drafts.NumTokens),
+		})
 	}
 	Doubt(l.Name, differences, found)
 }

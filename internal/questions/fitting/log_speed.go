@@ -161,7 +161,10 @@ func (p *passes) steadySpeed(all []*batch) *LogSpeed {
 	if len(timesMs) < fewestSteady {
 		return nil
 	}
-	return &LogSpeed{Factor: fit.Median(factors), TPOTMs: fit.Median(timesMs), Samples: len(factors), DecodeOnly: true, context: fit.Median(contexts)}
+	return &LogSpeed{
+		Factor: fit.Median(factors), TPOTMs: fit.Median(timesMs), Samples: len(factors),
+		DecodeOnly: true, context: fit.Median(contexts),
+	}
 }
 
 // SteadyTPOT returns the median time per token of the steady samples in ms, which takes no latency model. It is 0 for
@@ -227,7 +230,8 @@ func surround(all []*batch) {
 	for server, own := range byServer {
 		for i, b := range own {
 			end := min(len(own), i+(after+1)*server.Sources)
-			minute := lists.Where(own[max(0, i-before*server.Sources):end], func(n *batch) bool { return math.Abs(n.At-b.At) <= (after+0.5)*b.Seconds })
+			nearby := own[max(0, i-before*server.Sources):end]
+			minute := lists.Where(nearby, func(n *batch) bool { return math.Abs(n.At-b.At) <= (after+0.5)*b.Seconds })
 			output := sumOf(minute, func(n *batch) float64 { return n.Output })
 			b.promptsPerOutput = sumOf(minute, func(n *batch) float64 { return n.computed }) / max(output, 0.1)
 			if requests := sumOf(minute, func(n *batch) float64 { return n.Requests }); requests >= fewRequests {

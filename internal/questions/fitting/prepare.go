@@ -50,7 +50,10 @@ func prepare(base *config.Base, paths []string, pace measured.Pace, rerun bool) 
 	c := &Correction{}
 	var s *servers
 	reported := false
-	o := measured.Options{Pace: pace, SharedPrefix: written.Trace.SharedPrefix, Window: written.Metrics, Open: Opener(written.Trace), Rerun: rerun, Spread: spread}
+	o := measured.Options{
+		Pace: pace, SharedPrefix: written.Trace.SharedPrefix, Window: written.Metrics,
+		Open: Opener(written.Trace), Rerun: rerun, Spread: spread,
+	}
 	// The first report completes the description. The others are only compared with it.
 	o.Complete = func(report *serverinfo.Report, o *measured.Options) (err error) {
 		if s == nil || !reported && !report.IsEmpty() {

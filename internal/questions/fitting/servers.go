@@ -58,7 +58,10 @@ func describedWith(base *config.Base, report *serverinfo.Report) (*servers, erro
 	if err != nil {
 		return nil, err
 	}
-	if l := &base.Written().Latency; l.GPU == "" && l.ModelName == "" && base.Written().Cluster.Buckets == nil && base.Written().Cluster.Prefill == nil {
+	written := base.Written()
+	namesHardware := written.Latency.GPU != "" || written.Latency.ModelName != ""
+	hasOwnPools := written.Cluster.Buckets != nil || written.Cluster.Prefill != nil
+	if !namesHardware && !hasOwnPools {
 		return nil, errors.New("--gpu, --model: not set: want those of the measured servers, here or by --server-command or --config")
 	}
 	point, err := base.Resolve()
@@ -90,7 +93,8 @@ func StatesInstances(base *config.Base) bool {
 	cluster := &base.Written().Cluster
 	if written := base.Fleet(); written != nil {
 		pool := &written.Pools[0]
-		return base.Fixes("cluster.num_instances") || cluster.Buckets != nil || pool.Servers > 0 && !pool.Uncounted
+		isCounted := pool.Servers > 0 && !pool.Uncounted
+		return base.Fixes("cluster.num_instances") || cluster.Buckets != nil || isCounted
 	}
 	return cluster.NumInstances != nil || cluster.Buckets != nil
 }

@@ -96,7 +96,10 @@ type curveFit struct {
 // uncorrected simulations.
 func (f *fitter) fitTerms(ctx context.Context, before []simulated) error {
 	const reach = 2 // no term goes beyond e² or below its inverse
-	c := &curveFit{fitter: f, start: f.at, requestMs: f.front().Ms, lowest: point{-reach, -reach, -reach}, highest: point{reach, reach, reach}}
+	c := &curveFit{
+		fitter: f, start: f.at, requestMs: f.front().Ms,
+		lowest: point{-reach, -reach, -reach}, highest: point{reach, reach, reach},
+	}
 	longestMs := math.Inf(1)
 	for i, l := range f.loads {
 		if primaryMetric(l).name != tpot.name {
@@ -268,7 +271,9 @@ func (c *curveFit) step(ctx context.Context, from estimate, noise float64) ([]fl
 	}
 	for i, x := range from.at {
 		normal[i][i] += ridge
-		if pushesOut := x == c.lowest[i] && right[i] > 0 || x == c.highest[i] && right[i] < 0; pushesOut {
+		pushesBelow := x == c.lowest[i] && right[i] > 0
+		pushesAbove := x == c.highest[i] && right[i] < 0
+		if pushesBelow || pushesAbove {
 			normal[i][i] += 1 / ridge
 		}
 	}

@@ -305,7 +305,9 @@ func (w *writer) missDevices() {
 		if n := p.GPU.Devices; n > 1 {
 			w.miss(fmt.Sprintf("A server sees each %s as %d devices, and the script counts it as one: multiply the tensor-parallel size and the devices by %[2]d.", p.GPU.Name, n))
 		}
-		if from := w.Plan.Pools[max(0, i-1)].GPU; p.Role == metrics.DecodePool && p.UnderVLLM() && from != nil && from.Generation != p.GPU.Generation {
+		from := w.Plan.Pools[max(0, i-1)].GPU
+		mixesGenerations := from != nil && from.Generation != p.GPU.Generation
+		if p.Role == metrics.DecodePool && p.UnderVLLM() && mixesGenerations {
 			w.miss("vLLM chooses its attention kernels by the GPU, and pairs only servers with the same: give both pools one --attention-backend.")
 		}
 	}

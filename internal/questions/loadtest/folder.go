@@ -211,7 +211,9 @@ func (f *Folder) Close() {
 // Conclude writes the results of a sweep of which at least the first load has run. Those of an unfinished
 // one replace no finished ones, and then it returns false.
 func (f *Folder) Conclude(s *study.Sweep) (written bool, err error) {
-	if earlier := resultsIn(f.dir); f.dir == "" || s.Unfinished && earlier != nil && !earlier.Unfinished {
+	earlier := resultsIn(f.dir)
+	hasFinished := earlier != nil && !earlier.Unfinished
+	if f.dir == "" || s.Unfinished && hasFinished {
 		return false, nil
 	}
 	if err := writeResults(f.dir, s); err != nil {

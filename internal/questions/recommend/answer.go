@@ -137,13 +137,15 @@ func (s *Study) describe(ctx context.Context, sel *search.Selection, best *searc
 		a.Findings.Join(acrossEngines(a)...)
 		steps = append(steps, s.checks(sel, best, a)...)
 	}
-	found, err := search.Each(sweep.For(ctx, study.Checking), s.lab, steps, func(ctx context.Context, do step) (metrics.Findings, error) { return do(ctx) })
+	take := func(ctx context.Context, do step) (metrics.Findings, error) { return do(ctx) }
+	found, err := search.Each(sweep.For(ctx, study.Checking), s.lab, steps, take)
 	if err != nil {
 		return err
 	}
 	if a.Best != nil {
 		a.ToBuy = purchase(scope.Base, best.Point.Plan)
-		found = append(found, editDeployment(scope, best, a), writeScript(scope, best, a), longPrompts(scope, best), cheaperJob(a), scope.ExtendedContext(best.Point))
+		found = append(found, editDeployment(scope, best, a), writeScript(scope, best, a), longPrompts(scope, best),
+			cheaperJob(a), scope.ExtendedContext(best.Point))
 		found = append(found, best.CachingFindings())
 	}
 	a.Findings.Join(slices.Concat(found...)...)

@@ -70,7 +70,9 @@ func sizeVariants(ctx context.Context, sel *search.Selection, best *search.Outco
 	faster := func(factor float64) func(*sweep.Point) []keys.Assignment {
 		return inPools("latency.speedup", func(pool *run.Pool) any { return cmp.Or(pool.Latency.Speedup, 1) * factor })
 	}
-	isCalibrated := slices.ContainsFunc(p.Plan.Pools, func(p run.Pool) bool { return p.UsesRoofline() && !p.Corrected() && p.Latency.Calibration != "off" })
+	isCalibrated := slices.ContainsFunc(p.Plan.Pools, func(p run.Pool) bool {
+		return p.UsesRoofline() && !p.Corrected() && p.Latency.Calibration != "off"
+	})
 	sequences := p.Plan.Pools[0].Engine.MaxNumSeqs
 	isCapped := sequences < usualSequences && scope.Base.Mentions(tunable.Sequences) && !scope.IsOwnAxis(tunable.Sequences)
 	var uncapped *study.Fleet
@@ -80,7 +82,8 @@ func sizeVariants(ctx context.Context, sel *search.Selection, best *search.Outco
 		{true, sel.Uses().Hints, faster(y.Factor), 1 / y.Factor, anySize, &y.Faster},
 		{true, sel.Uses().Checks, faster(1 / y.Factor), y.Factor, anySize, &y.Slower},
 		{isCalibrated, sel.Uses().Hints, inPools("latency.calibration", func(*run.Pool) any { return `"off"` }), 1, anySize, &y.Uncalibrated},
-		{isCapped, sel.Uses().Checks, inPools(tunable.Sequences, func(*run.Pool) any { return usualSequences }), 1, search.UpTo(scope.MaxGPUs).Below(best), &uncapped},
+		{isCapped, sel.Uses().Checks, inPools(tunable.Sequences, func(*run.Pool) any { return usualSequences }), 1,
+			search.UpTo(scope.MaxGPUs).Below(best), &uncapped},
 	}, func(v variant) bool { return !v.applies })
 	err = scope.Lab.Runner.Each(ctx, len(variants), func(ctx context.Context, i int) error {
 		v := variants[i]

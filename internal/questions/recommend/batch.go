@@ -12,6 +12,7 @@ import (
 // the user has named a share.
 func (s *Study) admitBatch() (err error) {
 	t, c := s.lab.Trace(s.Base), s.Base.Written()
+	// The bound on E2E is a deadline for tasks only if each task is a single call.
 	hasDeadline := c.SLA != nil && (c.SLA.MakespanMs != nil || c.SLA.E2EMs != nil && t.Report().Calls == t.Report().Tasks)
 	isBurst := c.Arrival.Process == "burst" && !c.Arrival.Capped()
 	startsTogether := isBurst || space.StartsAtOnce(t, c)

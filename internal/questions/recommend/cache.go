@@ -33,12 +33,15 @@ func heldCacheSizes(s *space.Scope, best *search.Outcome) []string {
 // share to a size, which would stay the same if the file is run with another GPU or layout.
 func cacheSettings(file *config.Base, p *sweep.Point) (set []keys.Assignment, key string) {
 	agrees := func(set []keys.Assignment) bool {
-		return slices.EqualFunc(poolsOfKeys(file, set), p.Plan.Pools, func(a, b run.Pool) bool { return a.Engine.NumGPUBlocks == b.Engine.NumGPUBlocks })
+		return slices.EqualFunc(poolsOfKeys(file, set), p.Plan.Pools, func(a, b run.Pool) bool {
+			return a.Engine.NumGPUBlocks == b.Engine.NumGPUBlocks
+		})
 	}
 	var sizes, shares []keys.Assignment
 	for i, section := range p.Sections {
 		e := p.Plan.Pools[i].Stated()
-		sizes = append(sizes, space.Assign(tunable.In(section, tunable.Blocks), e.NumGPUBlocks), space.Assign(tunable.In(section, tunable.BlockSize), e.BlockSize))
+		sizes = append(sizes, space.Assign(tunable.In(section, tunable.Blocks), e.NumGPUBlocks),
+			space.Assign(tunable.In(section, tunable.BlockSize), e.BlockSize))
 	}
 	if agrees(nil) || !agrees(sizes) {
 		return nil, ""

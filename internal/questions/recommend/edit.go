@@ -66,7 +66,10 @@ func editDeployment(s *space.Scope, best *search.Outcome, a *Answer) (found metr
 	if a.NotEdited == nil {
 		a.Edited = edit.Text
 	}
-	a.Deployment = &study.Edit{Files: e.files.Files(), Lines: edit.Lines, Changes: append([]string{}, edit.Changes...), ByHand: append([]string{}, edit.ByHand...)}
+	a.Deployment = &study.Edit{
+		Files: e.files.Files(), Lines: edit.Lines,
+		Changes: append([]string{}, edit.Changes...), ByHand: append([]string{}, edit.ByHand...),
+	}
 	a.Deployment.KeepsRouter = e.files.Router != nil && e.sameKind() && !e.replacesRouter
 	if n := len(edit.ByHand); n > 0 {
 		found.Add("edit_by_hand", "Changing values is not enough to turn your deployment into the recommended fleet: take the %s by hand too.", human.Plural(n, "step"))
@@ -130,7 +133,9 @@ func (e *editor) target(i int) (manifest.Target, error) {
 	revision, err := own.Command().Changes(model, settings, engines)
 	t.Changes = revision.Changes
 	for _, key := range revision.Flagless {
-		describesRun := strings.HasPrefix(key, "latency.") && !slices.Concat(e.scope.Axes, e.scope.Also).Sets(e.scope.Fixed, key) || key == tunable.GPU || strings.HasPrefix(key, "engine.speculative.acceptance")
+		// Some keys only describe the servers to the simulator, so the user has nothing to set for them.
+		isFixedLatency := strings.HasPrefix(key, "latency.") && !slices.Concat(e.scope.Axes, e.scope.Also).Sets(e.scope.Fixed, key)
+		describesRun := isFixedLatency || key == tunable.GPU || strings.HasPrefix(key, "engine.speculative.acceptance")
 		if !describesRun && string(settings[key]) != "0" && !e.hasToday(i, key, settings[key]) {
 			e.step("give the servers what %s=%s stands for, since no flag sets it", key, space.Unquoted(settings[key]))
 		}

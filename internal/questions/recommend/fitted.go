@@ -27,7 +27,10 @@ func asFitted(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, err
 	if len(gpus) > 1 && !axes.Sets(b, "latency.path") {
 		return nil, fmt.Errorf("--gpu: %s was measured on one GPU type: want one", l.Path)
 	}
-	for _, key := range []string{tunable.GPU, tunable.Model, tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel} {
+	for _, key := range []string{
+		tunable.GPU, tunable.Model,
+		tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel,
+	} {
 		for _, axis := range axes {
 			if one := (sweep.Grid{axis}); one.Sets(b, key) && !one.Sets(b, "latency.path") {
 				return nil, fmt.Errorf("%s: %s: the times of %s do not depend on it: want variants that each set latency.path too", axis.At, key, l.Path)
@@ -41,7 +44,8 @@ func asFitted(b *config.Base, gpus []string, axes sweep.Grid) (*config.Base, err
 	}
 	was, d := card.Settings, card.Deployment
 	return supply(b, []keyValue{
-		{tunable.GPU, was.GPU}, {tunable.Model, was.ModelName}, {tunable.Engine, d.Backend}, {tunable.TensorParallel, d.TensorParallel}, {tunable.DataParallel, d.DataParallel},
+		{tunable.GPU, was.GPU}, {tunable.Model, was.ModelName}, {tunable.Engine, d.Backend},
+		{tunable.TensorParallel, d.TensorParallel}, {tunable.DataParallel, d.DataParallel},
 		{tunable.PipelineParallel, was.Pipeline}, {tunable.ExpertParallel, was.ExpertGPUs}, {tunable.AllExpertParallel, was.AllExpertGPUs},
 		{tunable.Weights, was.Weights}, {tunable.KVCache, was.KVCache},
 	})

@@ -175,7 +175,8 @@ func (f *frontier) findingsOf(r *loadPoint) metrics.Findings {
 func (f *frontier) describe(r *loadPoint) study.FrontierPoint {
 	fleet := search.FleetOf(f.scope, r.Outcome)
 	p := study.FrontierPoint{
-		GPU: r.GPU, Pools: study.OnePool, Model: fleet.Deployments[0].Model, Layout: f.label(r, false), Label: f.label(r, r.Kind != space.OnePool), Settings: fleet.Settings, GPUs: fleet.GPUs,
+		GPU: r.GPU, Pools: study.OnePool, Model: fleet.Deployments[0].Model,
+		Layout: f.label(r, false), Label: f.label(r, r.Kind != space.OnePool), Settings: fleet.Settings, GPUs: fleet.GPUs,
 		Concurrency: r.slots, Pauses: f.scope.Traffic.MultiStep, PerUser: r.speed(), PerGPU: r.tokensPerS / fleet.GPUs,
 		MeanTTFTMs: study.Known(r.Figure(summarykey.MeanTTFTMs)), Digest: r.Digest,
 		InputPerOutput: study.Known(r.Figure(summarykey.TotalInputTokens) / r.Figure(summarykey.TotalOutputTokens)),
@@ -201,7 +202,8 @@ func (f *frontier) label(r *loadPoint, withCounts bool) string {
 	}
 	parts := append([]string{strings.Join(pools, " + ")}, r.Levers()...)
 	for _, axis := range f.scope.UserAxes().Names() {
-		shown := slices.ContainsFunc([]string{tunable.GPU, tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel}, func(key string) bool { return strings.HasSuffix(axis, key) })
+		inLayout := []string{tunable.GPU, tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel}
+		shown := slices.ContainsFunc(inLayout, func(key string) bool { return strings.HasSuffix(axis, key) })
 		if label := r.Labels()[axis]; label != "" && label != space.DefaultValue && !shown {
 			if _, err := strconv.ParseFloat(label, 64); err == nil || label == "true" || label == "false" {
 				label = axis[strings.LastIndexByte(axis, '.')+1:] + " " + label

@@ -70,7 +70,8 @@ func (f *frontier) matches(ctx context.Context, pairs []*space.Shape) (list []ma
 			prefillCost = min(prefillCost, r.Cost()/(prefillLoad*r.callsPerS))
 		}
 	}
-	sweeps, err = search.Each(ctx, f.scope.Lab, f.scope.Isolate(pairs, space.Decode, nil), func(ctx context.Context, h *space.Shape) ([]*loadPoint, error) {
+	decodes := f.scope.Isolate(pairs, space.Decode, nil)
+	sweeps, err = search.Each(ctx, f.scope.Lab, decodes, func(ctx context.Context, h *space.Shape) ([]*loadPoint, error) {
 		return f.sweepUntil(ctx, h, func(last, r *loadPoint) bool {
 			unfed := r.callsPerS > perGPU*float64(f.scope.MaxGPUs-r.NumGPUs())
 			gain := (prefillCost + last.Cost()/last.callsPerS) / (prefillCost + r.Cost()/r.callsPerS)

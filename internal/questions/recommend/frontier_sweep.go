@@ -43,17 +43,20 @@ func (f *frontier) sweepUntil(ctx context.Context, h *space.Shape, enough func(l
 			return nil, err
 		}
 		points = append(append(points, before...), r)
-		if r.Status != study.OK || r.tokensPerS == 0 && (last != nil || !f.scope.Traffic.MultiStep) {
+		mayAllPause := last == nil && f.scope.Traffic.MultiStep // so few users may all have paused
+		if r.Status != study.OK || r.tokensPerS == 0 && !mayAllPause {
 			break
 		}
-		if r.tokensPerS == 0 { // so few users may all have paused
+		if r.tokensPerS == 0 {
 			continue
 		}
 		saturated := last != nil && r.tokensPerS < leastGain*last.tokensPerS && r.callS() > crowding*last.callS()
 		if last == nil {
 			slowest = min(leastSpeed, r.speed()/4)
 		}
-		if saturated || r.speed() < slowest && !h.IsAuxiliary() || last != nil && enough != nil && enough(last, r) {
+		tooSlow := r.speed() < slowest && !h.IsAuxiliary()
+		canAsk := last != nil && enough != nil
+		if saturated || tooSlow || canAsk && enough(last, r) {
 			break
 		}
 		last = r
@@ -141,7 +144,8 @@ func (f *frontier) atRoundSpeeds(ctx context.Context, sweeps [][]*loadPoint) ([]
 	if known == nil {
 		return nil, nil
 	}
-	runs, err := search.Each(ctx, f.scope.Lab, study.RoundSpeeds(known[len(known)-1].speed()), func(ctx context.Context, speed float64) ([]*loadPoint, error) {
+	speeds := study.RoundSpeeds(known[len(known)-1].speed())
+	runs, err := search.Each(ctx, f.scope.Lab, speeds, func(ctx context.Context, speed float64) ([]*loadPoint, error) {
 		cheapest := known[slices.IndexFunc(known, func(r *loadPoint) bool { return r.speed() >= speed })]
 		if b, found := promising(sweeps, speed, cheapest.tokenCost()); found {
 			return f.narrow(ctx, b, speed)

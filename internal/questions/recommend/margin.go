@@ -125,7 +125,9 @@ func untried(t *study.Trial, target *study.Target) (why metrics.Findings) {
 // addLoad records the trial of the best fleet under a multiple of the load.
 func (a *Answer) addLoad(factor float64, t *study.Trial, target *study.Target) {
 	meets := t.Meets(target)
-	a.Loads = append(a.Loads, study.Load{Factor: factor, Attainment: t.Attainment, Lowest: t.Lowest, Meets: meets, Latency: t.LatencyAt(target)})
+	a.Loads = append(a.Loads, study.Load{
+		Factor: factor, Attainment: t.Attainment, Lowest: t.Lowest, Meets: meets, Latency: t.LatencyAt(target),
+	})
 	if meets {
 		a.Headroom = &factor
 	}
@@ -145,7 +147,9 @@ func commonStart(ctx context.Context, s *search.Search, best *search.Outcome) (f
 			list = append(list, h.AuxiliaryWith().WithCounts(sizes[0].Counts...))
 		}
 	}
-	outcomes, err := search.Each(ctx, scope.Lab, list, func(ctx context.Context, c space.Candidate) (*search.Outcome, error) { return s.Run(ctx, c, false) })
+	outcomes, err := search.Each(ctx, scope.Lab, list, func(ctx context.Context, c space.Candidate) (*search.Outcome, error) {
+		return s.Run(ctx, c, false)
+	})
 	if err != nil {
 		return nil, err
 	}

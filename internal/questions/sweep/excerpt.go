@@ -109,7 +109,8 @@ func (l *Lab) RunExcerpt(ctx context.Context, p *Point, every int, abort bool) (
 	var overall, lowest misses
 	for i, part := range []transform.Part{sample: e.Sample, peak: e.Peak, spikes: e.Bursts} {
 		hasFailed := !l.Target.Reaches(1 - lowest[sample])
-		if i != sample && part.Share == 0 || i == peak && hasFailed {
+		isEmpty := i != sample && part.Share == 0
+		if isEmpty || i == peak && hasFailed { // the peak can only lower the estimate of the sample
 			continue
 		}
 		own := *p

@@ -76,7 +76,8 @@ func checkRanges(rows []study.Row) {
 func kneeOf(axes []string, rows []study.Row, target *study.Target) (knee study.Knee) {
 	searched := slices.ContainsFunc(rows, func(r study.Row) bool { return r.Purpose == study.Searching })
 	series := slices.DeleteFunc(slices.Clone(rows), func(r study.Row) bool {
-		isBeside := r.Purpose == study.OnCurve || searched && r.Purpose == study.Given && !isTooHigh(&r, target)
+		isGivenBesideSearch := searched && r.Purpose == study.Given
+		isBeside := r.Purpose == study.OnCurve || isGivenBesideSearch && !isTooHigh(&r, target)
 		return r.Status != study.OK || isBeside
 	})
 	sortByLoad(series)

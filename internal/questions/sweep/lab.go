@@ -83,7 +83,8 @@ func (l *Lab) Point(b *config.Base) (*Point, error) {
 			continue
 		}
 		section := p.Sections[i]
-		if pool.USDPerGPUHour == nil && !slices.ContainsFunc(p.Plan.Pools, func(other run.Pool) bool { return other.Latency.GPU != pool.Latency.GPU }) {
+		hasOtherGPU := func(other run.Pool) bool { return other.Latency.GPU != pool.Latency.GPU }
+		if pool.USDPerGPUHour == nil && !slices.ContainsFunc(p.Plan.Pools, hasOtherGPU) {
 			section = "cluster"
 		}
 		prices = append(prices, keys.Assign("--price", section+".usd_per_gpu_hour", fmt.Sprint(usd)))
@@ -124,13 +125,16 @@ func (l *Lab) RunToday(ctx context.Context, p *Point) (*study.Trial, error) {
 	return l.Run(ctx, p, false)
 }
 
-func (l *Lab) runBy(ctx context.Context, outcome func(context.Context, trial.Spec) (*study.Trial, error), p *Point, abort bool) (*study.Trial, error) {
+func (l *Lab) runBy(
+	ctx context.Context, outcome func(context.Context, trial.Spec) (*study.Trial, error), p *Point, abort bool,
+) (*study.Trial, error) {
 	digest, err := l.Digest(p, abort)
 	if err != nil {
 		return Refusal(err), input.Unchanged()
 	}
 	target := l.Target
-	spec := trial.Spec{Plan: p.Plan, Trace: p.trace, Target: &target, Abort: abort, Today: p.Today, RangeCheck: p.RangeCheck, Variation: p.Variation, Digest: digest,
+	spec := trial.Spec{Plan: p.Plan, Trace: p.trace, Target: &target, Abort: abort, Today: p.Today,
+		RangeCheck: p.RangeCheck, Variation: p.Variation, Digest: digest,
 		NoGaps: p.NoGaps, Explain: func(err error) string { return Reason(p.resolved.Explain(err)) }}
 	if p.Longer {
 		spec.CapacityCheck = run.IfBusy

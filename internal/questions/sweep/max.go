@@ -66,7 +66,8 @@ func givenLoads(a keys.Axis) (loads []float64) {
 // hasPlainLoads reports whether an axis has [Max] once, and otherwise distinct loads that it can take.
 func hasPlainLoads(a keys.Axis) bool {
 	loads := slices.DeleteFunc(givenLoads(a), func(load float64) bool {
-		return !(load > 0) || math.IsInf(load, 1) || CountsSlots(a.Name) && load != math.Trunc(load)
+		isPartOfSlot := CountsSlots(a.Name) && load != math.Trunc(load)
+		return !(load > 0) || math.IsInf(load, 1) || isPartOfSlot
 	})
 	slices.Sort(loads)
 	return len(slices.Compact(loads)) == len(a.Values)-1
@@ -90,7 +91,10 @@ func ParseLoad(label string) float64 {
 
 // liveRow returns the row of a load on a real server, without its trial.
 func liveRow(axis, label string, purpose study.Purpose) study.Row {
-	return study.Row{Purpose: purpose, Labels: []string{label}, AtLoad: ParseLoad(label), Settings: study.Object{{Key: axis, Value: study.Literal(label)}}}
+	return study.Row{
+		Purpose: purpose, Labels: []string{label}, AtLoad: ParseLoad(label),
+		Settings: study.Object{{Key: axis, Value: study.Literal(label)}},
+	}
 }
 
 // Trials returns the number of trials of a shard, or 0 if a search decides it.
@@ -189,7 +193,8 @@ func gatherAtKnees(s *study.Sweep) metrics.Findings {
 	shown.Rows = slices.DeleteFunc(slices.Clone(shown.Rows), func(r study.Row) bool {
 		isLoad := func(v *float64) bool { return v != nil && *v == r.AtLoad }
 		return r.Purpose != study.Given && !slices.ContainsFunc(s.Knees, func(k study.Knee) bool {
-			return slices.Equal(k.Labels, r.Labels[:len(k.Labels)]) && (isLoad(k.Meets) || isLoad(k.Fails) || isLoad(k.Unreached))
+			endsAtKnee := isLoad(k.Meets) || isLoad(k.Fails) || isLoad(k.Unreached)
+			return slices.Equal(k.Labels, r.Labels[:len(k.Labels)]) && endsAtKnee
 		})
 	})
 	found := gather(&shown)

@@ -171,5 +171,6 @@ func (r Repetition) Exempts(t *study.Trial) bool {
 	const hourMs = 3600e3
 	isLonger := t.Calls > mostCalls && t.SpanMs > LeastCopies*max(hourMs, t.SettledMs())
 	isRate := t.Load != nil && t.Load.Rate != nil && t.Load.SingleCalls
-	return (t.Drained || isLonger) && t.SpanMs > hourMs && t.Reached() && r.Clocked && !isRate
+	showsCatchUp := t.Drained || isLonger
+	return showsCatchUp && t.SpanMs > hourMs && t.Reached() && r.Clocked && !isRate
 }

@@ -79,7 +79,8 @@ func (s *series) search(ctx context.Context) error {
 			instances += p.Plan.Pools[i].Instances
 		}
 	}
-	tried, err := climb(s.grid.Names(), firstLoad(s.axis(), max(1, instances)), missed, &s.lab.Target, func(load float64) (study.Row, error) {
+	first := firstLoad(s.axis(), max(1, instances))
+	tried, err := climb(s.grid.Names(), first, missed, &s.lab.Target, func(load float64) (study.Row, error) {
 		if i := slices.Index(s.given, load); i >= 0 {
 			row := s.rows[i]
 			row.Purpose = study.Searching

@@ -286,7 +286,13 @@ func gather(results *study.Results) (found metrics.Findings) {
 		var seen []*kind
 		for _, f := range rowFindings(&results.Rows[i], results.Target) {
 			at := slices.IndexFunc(kinds, func(k *kind) bool {
-				return k.Finding == f || k.Code == f.Code && k.Weight == f.Weight && k.row != i && f.Code != "no_effect" && !slices.Contains(seen, k)
+				if k.Finding == f {
+					return true
+				}
+				// A finding with other words joins a kind only if it is from another trial, and never for no_effect,
+				// whose words name the setting that is ignored.
+				isSimilar := k.Code == f.Code && k.Weight == f.Weight && f.Code != "no_effect"
+				return isSimilar && k.row != i && !slices.Contains(seen, k)
 			})
 			if at < 0 {
 				at, kinds = len(kinds), append(kinds, &kind{Finding: f, row: i, alike: true})

@@ -39,7 +39,9 @@ func (p *Probe) describe(given *config.Base) (err error) {
 		checkpoint := cmp.Or(gjson.ParseBytes(report.Args["model"]).Str, p.Server.Model)
 		return fmt.Errorf("--model: not given, and the server's %q is not in the catalogue: want its name there, or its config.json", checkpoint)
 	}
-	if share := fmt.Sprint(given.Written().Engine.GPUMemoryUtilization); given.Mentions(tunable.MemoryShare) && cmp.Or(like[tunable.MemoryShare], share) != share {
+	share := fmt.Sprint(given.Written().Engine.GPUMemoryUtilization)
+	reportsOtherShare := cmp.Or(like[tunable.MemoryShare], share) != share
+	if given.Mentions(tunable.MemoryShare) && reportsOtherShare {
 		p.findings.Add("no_effect", "The server reports a GPU memory utilization of %s, which replaces the configured %s.", like[tunable.MemoryShare], share)
 		given = given.Without(tunable.MemoryShare) // the reported cache belongs to the reported share
 	}

@@ -57,7 +57,10 @@ func New(base *config.Base, s *Server, dir string, peak int) (p *Probe, err erro
 // limit replaces that too.
 func (p *Probe) complete(found batch) error {
 	describe := func(s *Server) error {
-		*p = Probe{Server: s, Loads: p.Loads, dir: p.dir, index: p.index, reported: p.reported, given: p.given, peak: p.peak, predictedMs: p.predictedMs}
+		*p = Probe{
+			Server: s, Loads: p.Loads, dir: p.dir, index: p.index,
+			reported: p.reported, given: p.given, peak: p.peak, predictedMs: p.predictedMs,
+		}
 		return p.describe(p.given)
 	}
 	s := p.reported

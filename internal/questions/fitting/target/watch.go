@@ -113,7 +113,9 @@ func slack(tokens int64) int64 { return 32 + tokens/100 }
 // otherTraffic compares the server's counters since an earlier reading with the tokens of a load. It returns a clause
 // on what else the server did, or "", and the last reading. If the counters lack tokens, the URL leads to several
 // servers, and that is an error.
-func (p *Probe) otherTraffic(ctx context.Context, server *pages, before serverinfo.Activity, prompts, outputs int64) (clause string, now serverinfo.Activity, err error) {
+func (p *Probe) otherTraffic(
+	ctx context.Context, server *pages, before serverinfo.Activity, prompts, outputs int64,
+) (clause string, now serverinfo.Activity, err error) {
 	hasAll := func(a serverinfo.Activity) bool { return a.Outputs-before.Outputs >= outputs-slack(outputs) }
 	now = server.settled(ctx, func(a serverinfo.Activity) bool { return hasAll(a) && !a.Busy })
 	now = server.pastStaleGauge(ctx, now)

@@ -15,14 +15,18 @@ import (
 func (sel *Selection) sizeAlternatives(ctx context.Context, wanted func(*alternativeSearch) []rivalGroup) (*Outcome, error) {
 	for before := (*Outcome)(nil); ; {
 		best, err := sel.cheapestHolding(ctx)
-		if err != nil || best == nil || before != nil && best.Key() == before.Key() {
+		if err != nil || best == nil {
 			return best, err
+		}
+		if keptLead := before != nil && best.Key() == before.Key(); keptLead {
+			return best, nil
 		}
 		before = best
 		w := alternativeSearch{Selection: sel, best: best, held: sel.HeldValues(best)}
 		w.single = sel.cheapestWith(func(o *Outcome) bool { return o.Kind == space.OnePool && canWin(o) })
 		all := wanted(&w)
-		if err := sel.scope.Lab.Runner.Each(ctx, len(all), func(ctx context.Context, i int) error { return w.size(ctx, all[i]) }); err != nil {
+		sizeGroup := func(ctx context.Context, i int) error { return w.size(ctx, all[i]) }
+		if err := sel.scope.Lab.Runner.Each(ctx, len(all), sizeGroup); err != nil {
 			return nil, err
 		}
 	}
@@ -33,7 +37,8 @@ func (sel *Selection) sizeAlternatives(ctx context.Context, wanted func(*alterna
 func (w *alternativeSearch) ofOtherValues() (all []rivalGroup) {
 	for _, v := range w.otherValues(w.best) {
 		has := w.given.tried.best(func(o *Outcome) bool { return o.Has(v.axis, v.label) }) != nil
-		explored := v.axis == tunable.GPU || has && (v.axis == space.PoolsAxis || !w.isShown(v.axis))
+		anyFleetWillDo := v.axis == space.PoolsAxis || !w.isShown(v.axis)
+		explored := v.axis == tunable.GPU || has && anyFleetWillDo
 		if !explored {
 			shapes := slices.Concat(w.space.ShapesWith(v.axis, v.label), w.space.Beside(w.best.Shape, v.axis, v.label))
 			all = append(all, rivalGroup{shapes: shapes, axis: v.axis, shown: w.isShown(v.axis), asked: w.scope.IsOwnAxis(v.axis)})
@@ -87,7 +92,9 @@ func (w *alternativeSearch) size(ctx context.Context, want rivalGroup) (err erro
 		if !want.shown {
 			z.roughAbove = muchMore * w.best.Cost()
 		}
-		nearest := slices.MinFunc(some, func(a, b *space.Shape) int { return cmp.Compare(a.Differences(like.Shape), b.Differences(like.Shape)) })
+		nearest := slices.MinFunc(some, func(a, b *space.Shape) int {
+			return cmp.Compare(a.Differences(like.Shape), b.Differences(like.Shape))
+		})
 		o, err = z.from(ctx, nearest, like.Candidate)
 		if err != nil {
 			return err

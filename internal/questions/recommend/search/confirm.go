@@ -121,7 +121,10 @@ func (sel *Selection) conclude(ctx context.Context, best *Outcome, a *study.Reco
 	if err != nil {
 		return nil, err
 	}
-	a.Confirmation = &study.Confirmation{Holds: true, SpanMs: last.traffic.Copies.LastsMs(), Attainment: long.Attainment, Lowest: long.Lowest, LoadReached: long.Reached()}
+	a.Confirmation = &study.Confirmation{
+		Holds: true, SpanMs: last.traffic.Copies.LastsMs(),
+		Attainment: long.Attainment, Lowest: long.Lowest, LoadReached: long.Reached(),
+	}
 	a.Confirmation.USDPerMillion, a.Confirmation.USDPerMillionTokens = steadyPrices(long, last.traffic.Copies)
 	if sel.isRefuted(winner) {
 		a.Confirmation.Replaced = FleetOf(sel.scope, winner)
@@ -190,7 +193,9 @@ func (sel *Selection) refute(ctx context.Context, winner *Outcome, a *study.Reco
 		if o.Passed {
 			continue
 		}
-		a.Confirmation = &study.Confirmation{SpanMs: stage.traffic.Copies.LastsMs(), Attainment: o.Attainment, Lowest: o.Lowest, Saturated: o.Saturated}
+		a.Confirmation = &study.Confirmation{
+			SpanMs: stage.traffic.Copies.LastsMs(), Attainment: o.Attainment, Lowest: o.Lowest, Saturated: o.Saturated,
+		}
 		a.Findings.Add("not_confirmed", "No fleet of up to %s meets the SLO under sustained traffic: %s.", human.Plural(sel.scope.MaxGPUs, "GPU"), advice.On("", "raise --max-gpus, or relax the SLO"))
 		break
 	}

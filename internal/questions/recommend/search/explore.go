@@ -64,7 +64,9 @@ func (s *Search) exploreGPU(ctx context.Context, shapes []*space.Shape, gpus int
 		return l, err
 	}
 	borders := space.GroupBy(space.OfKind(shapes, space.SeveralBuckets), func(h *space.Shape) string { return h.Labels()[space.PoolsAxis] })
-	_, err = Each(ctx, s.scope.Lab, borders, func(ctx context.Context, own []*space.Shape) (*Outcome, error) { return s.cheapest(ctx, own, l, gpus) })
+	_, err = Each(ctx, s.scope.Lab, borders, func(ctx context.Context, own []*space.Shape) (*Outcome, error) {
+		return s.cheapest(ctx, own, l, gpus)
+	})
 	return splits, err
 }
 
@@ -75,7 +77,8 @@ func (l Limit) forSplits(one *Outcome, pairs []*space.Shape) Limit {
 		return l
 	}
 	gpus := float64(one.NumGPUs())
-	least := space.Smallest(slices.MinFunc(pairs, func(a, b *space.Shape) int { return cmp.Compare(space.Smallest(a).Cost(), space.Smallest(b).Cost()) }))
+	bySmallestCost := func(a, b *space.Shape) int { return cmp.Compare(space.Smallest(a).Cost(), space.Smallest(b).Cost()) }
+	least := space.Smallest(slices.MinFunc(pairs, bySmallestCost))
 	l.cost = max(math.Ceil(splitAllowance*gpus)*one.Cost()/gpus+rounding, least.Cost())
 	return l
 }

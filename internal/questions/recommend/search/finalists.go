@@ -89,7 +89,8 @@ func (sel *Selection) settle(ctx context.Context, demands ...demand) error {
 		if open == nil {
 			return nil
 		}
-		if err := sel.scope.Lab.Runner.Each(ctx, len(open), func(ctx context.Context, i int) error { return sel.advance(ctx, open[i]) }); err != nil {
+		advance := func(ctx context.Context, i int) error { return sel.advance(ctx, open[i]) }
+		if err := sel.scope.Lab.Runner.Each(ctx, len(open), advance); err != nil {
 			return err
 		}
 	}

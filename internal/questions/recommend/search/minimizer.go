@@ -133,7 +133,10 @@ func (m *minimizer) likelyAfter(round []space.Candidate, next []*space.Shape, l 
 
 // largestCheaper returns the largest candidates of a shape that would be cheaper, and that may pass.
 func (m *minimizer) largestCheaper(h *space.Shape, l Limit) []space.Candidate {
-	return slices.DeleteFunc(l.Below(m.best).Largest(h, m.best), func(c space.Candidate) bool { return c.Counts[0] <= m.mostFailed(h) || m.hasUsual && c.IsRedundant() })
+	return slices.DeleteFunc(l.Below(m.best).Largest(h, m.best), func(c space.Candidate) bool {
+		isTooSmall := c.Counts[0] <= m.mostFailed(h)
+		return isTooSmall || m.hasUsual && c.IsRedundant()
+	})
 }
 
 // take records a miss, or shrinks a candidate that has passed and makes it the best. Another shape of the same

@@ -54,7 +54,10 @@ func better(a, b *Outcome) *Outcome {
 	if a != nil && !a.Passed {
 		a = nil
 	}
-	if b == nil || !b.Passed || a != nil && inOrderOfMerit(a, b) <= 0 {
+	if b == nil || !b.Passed {
+		return a
+	}
+	if a != nil && inOrderOfMerit(a, b) <= 0 {
 		return a
 	}
 	return b
@@ -78,9 +81,12 @@ func FleetOf(s *space.Scope, o *Outcome) *study.Fleet {
 	}
 	f := &study.Fleet{
 		System: o.System(), Deployments: o.Deployments(), GPUs: *cmp.Or(o.GPUs, new(0.0)), USDPerHour: o.USDPerHour,
-		USDPerMillion: study.Known(o.Figure(summarykey.USDPerMillionOutputTokens)), USDPerMillionTokens: study.Known(o.Figure(summarykey.USDPerMillionTokens)),
-		Attainment: o.Attainment, Meets: o.Passed, Saturated: o.Saturated, WorstWindow: o.WorstWindow, LongPrompts: o.LongPrompts, Misses: o.Misses, Digest: o.Digest,
-		Load: o.Load, Lowest: o.Lowest, MissedPeak: o.MissedPeak, Logged: o.Logged, Job: o.Job(), Latency: o.LatencyAt(&s.Lab.Target), Expected: o.Expected(),
+		USDPerMillion:       study.Known(o.Figure(summarykey.USDPerMillionOutputTokens)),
+		USDPerMillionTokens: study.Known(o.Figure(summarykey.USDPerMillionTokens)),
+		Attainment:          o.Attainment, Meets: o.Passed, Saturated: o.Saturated, WorstWindow: o.WorstWindow,
+		LongPrompts: o.LongPrompts, Misses: o.Misses, Digest: o.Digest,
+		Load: o.Load, Lowest: o.Lowest, MissedPeak: o.MissedPeak, Logged: o.Logged,
+		Job: o.Job(), Latency: o.LatencyAt(&s.Lab.Target), Expected: o.Expected(),
 	}
 	if !o.Passed {
 		f.Reason = o.Verdict(&s.Lab.Target).Reason()

@@ -27,7 +27,9 @@ func (sel *Selection) cheapestHolding(ctx context.Context) (*Outcome, error) {
 	var open []*space.Shape
 	for _, own := range cells {
 		hasPassed := costsMore(best, sel.given.tried.best(inCell(own[0].Cell)))
-		if isMuchDearer && !sel.searchedAgain && hasPassed || sel.reach[own[0].Cell] < l.reach(own) {
+		deservesSecondSearch := isMuchDearer && !sel.searchedAgain && hasPassed
+		hasUntriedSizes := sel.reach[own[0].Cell] < l.reach(own)
+		if deservesSecondSearch || hasUntriedSizes {
 			open = append(open, own...)
 		}
 	}

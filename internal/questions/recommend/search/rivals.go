@@ -19,7 +19,8 @@ func (sel *Selection) otherValues(o *Outcome) (list []value) {
 	for _, axis := range sel.space.Axes() {
 		for _, v := range axis.Values {
 			isWanted := slices.Contains(sel.compared, axis.Name)
-			if isWanted && !o.Has(axis.Name, v.Label) || axis.Name == space.PoolsAxis && sel.scope.HasBorders() {
+			comparesBuckets := axis.Name == space.PoolsAxis && sel.scope.HasBorders()
+			if isWanted && !o.Has(axis.Name, v.Label) || comparesBuckets {
 				list = append(list, value{axis.Name, v.Label})
 			}
 		}
@@ -66,8 +67,11 @@ func (sel *Selection) Alternatives(best *Outcome) []study.Alternative {
 	list := []study.Alternative{}
 	for _, v := range sel.otherValues(best) {
 		o := sel.cheapestWith(sel.given.withValue(v))
-		list = append(list, study.Alternative{Axis: v.axis, Value: study.Literal(v.label), Fleet: FleetOf(sel.scope, o), Border: sel.scope.Border(v.label),
-			Excluded: sel.space.ShapesWith(v.axis, v.label) == nil, Advisory: o != nil && o.IsAdvisory(), Asked: sel.scope.IsOwnAxis(v.axis)})
+		list = append(list, study.Alternative{
+			Axis: v.axis, Value: study.Literal(v.label), Fleet: FleetOf(sel.scope, o), Border: sel.scope.Border(v.label),
+			Excluded: sel.space.ShapesWith(v.axis, v.label) == nil, Advisory: o != nil && o.IsAdvisory(),
+			Asked: sel.scope.IsOwnAxis(v.axis),
+		})
 	}
 	return list
 }
@@ -97,7 +101,12 @@ func (s *Search) MostAttaining(ctx context.Context, list []space.Candidate) (*Ou
 		return nil, err
 	}
 	return slices.MinFunc(outcomes, func(a, b *Outcome) int {
-		return cmp.Or(cmp.Compare(space.OneIf(!a.Passed), space.OneIf(!b.Passed)), cmp.Compare(b.Attained(), a.Attained()), cmp.Compare(a.Cost(), b.Cost()), space.InGridOrder(a.Candidate, b.Candidate))
+		return cmp.Or(
+			cmp.Compare(space.OneIf(!a.Passed), space.OneIf(!b.Passed)),
+			cmp.Compare(b.Attained(), a.Attained()),
+			cmp.Compare(a.Cost(), b.Cost()),
+			space.InGridOrder(a.Candidate, b.Candidate),
+		)
 	}), nil
 }
 

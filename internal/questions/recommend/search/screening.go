@@ -56,7 +56,8 @@ func (s *Search) scaledDown(c space.Candidate) (counts []int, share float64) {
 	if users := s.users(); users > 0 {
 		some = max(some, int(math.Ceil(leastPartUsers/users*float64(n))))
 	} else if !s.scope.Traffic.Assumed {
-		leastShare := min(1, float64(max(1, s.traffic.Every))*max(leastPartCalls/s.scope.Traffic.Calls, leastPartTasks/s.scope.Traffic.Tasks))
+		leastOfTraffic := max(leastPartCalls/s.scope.Traffic.Calls, leastPartTasks/s.scope.Traffic.Tasks)
+		leastShare := min(1, float64(max(1, s.traffic.Every))*leastOfTraffic)
 		some = max(some, int(math.Ceil(leastShare*float64(n))))
 	}
 	if 3*some > 2*n { // the part would save too little work

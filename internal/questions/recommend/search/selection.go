@@ -88,7 +88,8 @@ func (sel *Selection) Run(ctx context.Context, gpus int, a *study.Recommendation
 	sel.large = sel.effort.Large || isLarge(sel.scope) || sel.excerpt != nil
 	f := &finisher{Selection: sel, gpus: gpus, answer: a}
 	steps := f.fullSteps()
-	if hasLead := best != nil || sel.excerpt != nil; sel.large && hasLead && !sel.effort.Thorough {
+	hasLead := best != nil || sel.excerpt != nil
+	if sel.large && hasLead && !sel.effort.Thorough {
 		steps = f.briefSteps()
 	}
 	for _, do := range steps {

@@ -81,7 +81,9 @@ func Changes(h, other *space.Shape) (changes map[string]string) {
 
 // SizeWith returns the cheapest fleet with a change to its servers, or nil. s and l are as for [Selection.Size].
 // size guesses the result as a multiple of the best fleet. Above 1, the change cannot save GPUs.
-func (sel *Selection) SizeWith(ctx context.Context, s *Search, best *Outcome, change func(*sweep.Point) []keys.Assignment, size float64, l Limit) (*Outcome, error) {
+func (sel *Selection) SizeWith(
+	ctx context.Context, s *Search, best *Outcome, change func(*sweep.Point) []keys.Assignment, size float64, l Limit,
+) (*Outcome, error) {
 	changed := func(h *space.Shape) *space.Shape {
 		b, _, err := space.Smallest(h).Configure()
 		if err != nil {
@@ -115,7 +117,9 @@ func (sel *Selection) SizeWith(ctx context.Context, s *Search, best *Outcome, ch
 
 // OnAnyGPU returns the cheapest fleet of any GPU type with a change that cannot save GPUs, or nil. o is the result of
 // [Selection.SizeWith] for the best fleet. A type that costs as much as that even without the change needs no trial.
-func (sel *Selection) OnAnyGPU(ctx context.Context, best, o *Outcome, change func(*sweep.Point) []keys.Assignment, size float64, l Limit) (*Outcome, error) {
+func (sel *Selection) OnAnyGPU(
+	ctx context.Context, best, o *Outcome, change func(*sweep.Point) []keys.Assignment, size float64, l Limit,
+) (*Outcome, error) {
 	for _, at := range sel.space.Cells() {
 		rival := sel.cheapestWith(inCell(at))
 		if at.GPU == best.GPU || !costsMore(o, rival) {
@@ -165,7 +169,9 @@ func (sel *Selection) Moves(ctx context.Context, opposite *sweep.Opposite, fleet
 			return nil, err
 		}
 	}
-	o, err := sel.undercut(fleet, own, l, func(c space.Candidate, l Limit) (*Outcome, error) { return s.newTenthSizer(l).from(ctx, c.Shape, c) })
+	o, err := sel.undercut(fleet, own, l, func(c space.Candidate, l Limit) (*Outcome, error) {
+		return s.newTenthSizer(l).from(ctx, c.Shape, c)
+	})
 	d.Trials = s.trials()
 	switch {
 	case o == nil:
@@ -214,11 +220,14 @@ func tolerated(c space.Candidate, above bool) space.Candidate {
 
 // LoadUnder is [sweep.Lab.LoadUnder] for the largest fleet of each layout. fleet has run at the load ran, which is
 // the answer, unless that is 0.
-func (sel *Selection) LoadUnder(ctx context.Context, opposite *sweep.Opposite, fleet *Outcome, axis string, ran, answer float64) (*study.Dependence, error) {
+func (sel *Selection) LoadUnder(
+	ctx context.Context, opposite *sweep.Opposite, fleet *Outcome, axis string, ran, answer float64,
+) (*study.Dependence, error) {
 	s := sel.Under(opposite, fleet)
 	l := UpTo(sel.scope.MaxGPUs)
 	left := []space.Candidate{fleet.Candidate}
-	left = append(left, slices.DeleteFunc(l.Largest(fleet.Shape, fleet), func(c space.Candidate) bool { return c.Cost() <= fleet.Cost() })...)
+	isNoLarger := func(c space.Candidate) bool { return c.Cost() <= fleet.Cost() }
+	left = append(left, slices.DeleteFunc(l.Largest(fleet.Shape, fleet), isNoLarger)...)
 	for _, h := range sel.otherShapes(fleet, true) {
 		left = append(left, l.Largest(h, nil)...)
 	}

@@ -50,7 +50,9 @@ func (f *finisher) skipLosers(context.Context) error {
 	s := &f.answer.Search
 	s.Brief = true
 	for _, axis := range f.space.Axes() {
-		if (axis.Name == tunable.Router || axis.Name == space.PoolsAxis && f.scope.SearchesDefaults()) && !f.scope.IsOwnAxis(axis.Name) {
+		isDefaultPools := axis.Name == space.PoolsAxis && f.scope.SearchesDefaults()
+		isSkippable := axis.Name == tunable.Router || isDefaultPools
+		if isSkippable && !f.scope.IsOwnAxis(axis.Name) {
 			s.Skipped = append(s.Skipped, axis.Name)
 		}
 	}

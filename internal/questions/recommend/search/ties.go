@@ -29,7 +29,9 @@ func (s *Search) neighbours(o *Outcome) (list []space.Candidate) {
 // ties returns the neighbours of the best fleet that may replace it by their headroom.
 func (s *Search) ties(best *Outcome) []space.Candidate {
 	router := best.Labels()[tunable.Router] // a full answer has sized the other routers, and a brief one leaves them out
-	return slices.DeleteFunc(s.neighbours(best), func(c space.Candidate) bool { return !c.Has(tunable.Router, router) || !s.mayReplace(c.Shape, best) })
+	return slices.DeleteFunc(s.neighbours(best), func(c space.Candidate) bool {
+		return !c.Has(tunable.Router, router) || !s.mayReplace(c.Shape, best)
+	})
 }
 
 // nearTies is [Search.ties] without the many that change both pools.

@@ -162,7 +162,9 @@ func (s *Scope) fleetGrids(b *config.Base) []fleetGrid {
 	}
 	split := s.pairGrid(b)
 	split.common = sweep.Grid{{Name: PoolsAxis, Values: []keys.Value{{Label: splitPools, Set: []keys.Assignment{
-		Assign(tunable.In(PrefillSection, tunable.Instances), 1), Assign(tunable.In(DecodeSection, tunable.Instances), 1), Assign(tunable.In(DecodeSection, tunable.Router), "least_loaded"),
+		Assign(tunable.In(PrefillSection, tunable.Instances), 1),
+		Assign(tunable.In(DecodeSection, tunable.Instances), 1),
+		Assign(tunable.In(DecodeSection, tunable.Router), "least_loaded"),
 	}}}}}
 	for _, key := range engineGrid(b).Names() {
 		split.common = append(split.common, keys.Axis{Name: key, Values: []keys.Value{{Label: DefaultValue}}})

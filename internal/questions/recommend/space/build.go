@@ -219,7 +219,10 @@ func (b *builder) addPairs(f *commonChoice, routers, prefills, decodes []choice)
 			p.otherRouter = b.isOtherRouter(router)
 			for _, d := range others {
 				both := p.and(d.choice)
-				h := &Shape{labels: f.and(both).labels, parts: [2]*Part{&p, d}, pools: []*run.Pool{p.pool, d.pool}, repairs: slices.Concat(p.repair, d.repair)}
+				h := &Shape{
+					labels: f.and(both).labels, parts: [2]*Part{&p, d},
+					pools: []*run.Pool{p.pool, d.pool}, repairs: slices.Concat(p.repair, d.repair),
+				}
 				h.Kind = PairedPools
 				h.otherRouter = p.otherRouter
 				h.initial = p.initial && (!b.scope.SearchesDefaults() || p.pool.Layout() == d.pool.Layout())

@@ -135,7 +135,11 @@ func PoolSettings(b *config.Base, section string) map[string]json.RawMessage {
 // the user has asked for is not checked.
 func (s *Scope) keepsPods(pools []*run.Pool) error {
 	d := s.Base.Deployment()
-	if d == nil || s.Axes != nil || s.Fixed.Fixes(tunable.TensorParallel) || s.Also.Sets(s.Fixed, tunable.TensorParallel) || len(pools) != len(d.Pools) {
+	if d == nil || len(pools) != len(d.Pools) {
+		return nil
+	}
+	isAskedFor := s.Axes != nil || s.Fixed.Fixes(tunable.TensorParallel) || s.Also.Sets(s.Fixed, tunable.TensorParallel)
+	if isAskedFor {
 		return nil
 	}
 	for i, site := range d.Sites {

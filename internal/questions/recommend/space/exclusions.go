@@ -34,9 +34,13 @@ func (s *Scope) check(ctx context.Context, sp *Space) error {
 	}
 	if s.Axes != nil {
 		_ = s.Lab.Runner.Each(ctx, len(errs), try) // only ctx can fail
-	}
-	for i := 0; s.Axes == nil && i < len(errs) && (i == 0 || errs[i-1] != nil) && ctx.Err() == nil; i++ {
-		_ = try(ctx, i)
+	} else {
+		for i := 0; i < len(errs) && ctx.Err() == nil; i++ {
+			_ = try(ctx, i)
+			if errs[i] == nil {
+				break
+			}
+		}
 	}
 	if ctx.Err() != nil {
 		return ctx.Err()

@@ -57,9 +57,10 @@ func (l layout) label(axis string) string {
 
 // assignments returns the layout's keys for the pool of a section.
 func (l layout) assignments(section string) (list []keys.Assignment) {
+	names := []string{tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel, deploy.DCPKey}
 	for i, size := range []int{l.tp, l.dp, l.ep, l.pp, l.dcp} {
 		if size > 0 {
-			list = append(list, Assign(tunable.In(section, []string{tunable.TensorParallel, tunable.DataParallel, tunable.ExpertParallel, tunable.PipelineParallel, deploy.DCPKey}[i]), size))
+			list = append(list, Assign(tunable.In(section, names[i]), size))
 		}
 	}
 	if l.deepEP {
@@ -221,5 +222,9 @@ func (y *layoutSearch) withContextParallelism(plain []layout) (list []layout) {
 // IsRoofline reports whether passes are priced from the hardware, so that any GPU and layout has times.
 func IsRoofline(b *config.Base) bool {
 	l := &b.Written().Latency
-	return l.Model == "roofline" || b.Loader().CorrectionOf(*l) != nil || !b.Mentions("latency.model") && l.Path == "" && l.ModelName != ""
+	if l.Model == "roofline" || b.Loader().CorrectionOf(*l) != nil {
+		return true
+	}
+	// Without a latency model or a file of times, the name of a model implies the roofline.
+	return !b.Mentions("latency.model") && l.Path == "" && l.ModelName != ""
 }

@@ -205,7 +205,8 @@ func (s *Scope) guard(plan *run.Plan, role metrics.Pool) error {
 		if refusals := p.Refusals(); slices.ContainsFunc(refusals, stops) {
 			first := slices.IndexFunc(refusals, stops)
 			shorter, err := p.With(func(e *engine.Settings, _ *latency.Settings) { e.MaxModelLen = &longest })
-			return &tooSmall{kind: p.Name + refusals[first].Rule, text: p.StartUp(p.Name)[first].Text, context: err == nil && !slices.ContainsFunc(shorter.Refusals(), stops)}
+			fitsShorterContext := err == nil && !slices.ContainsFunc(shorter.Refusals(), stops)
+			return &tooSmall{kind: p.Name + refusals[first].Rule, text: p.StartUp(p.Name)[first].Text, context: fitsShorterContext}
 		}
 	}
 	return nil

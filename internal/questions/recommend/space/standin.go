@@ -45,11 +45,15 @@ func (s *Scope) Isolate(pairs []*Shape, pool int, decodePool *Candidate) (alone 
 // partner has its real speed and twice the GPUs of decodePool.
 func (s *Scope) beside(pairs []*Shape, pool int, decodePool *Candidate) (u *setup, err error) {
 	other := 1 - pool
-	answers := pool == Prefill && (s.Traffic.MultiStep || s.Traffic.FixedTasks) && decodePool != nil
+	callsWait := s.Traffic.MultiStep || s.Traffic.FixedTasks
+	answers := pool == Prefill && callsWait && decodePool != nil
 	room := func(h *Shape) []int {
 		partner := h.parts[other]
 		wasFound := answers && partner == decodePool.parts[Decode]
-		return []int{OneIf(wasFound), OneIf(partner.initial), -partner.pool.Engine.DPSize, OneIf(partner.pool.GPUs() <= 8), partner.pool.Longest()}
+		return []int{
+			OneIf(wasFound), OneIf(partner.initial), -partner.pool.Engine.DPSize,
+			OneIf(partner.pool.GPUs() <= 8), partner.pool.Longest(),
+		}
 	}
 	pairs = slices.Clone(pairs)
 	slices.SortStableFunc(pairs, func(a, b *Shape) int { return slices.Compare(room(b), room(a)) })

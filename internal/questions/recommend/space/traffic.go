@@ -54,7 +54,8 @@ func readTraffic(t trace.Trace, c *config.Config) (*Traffic, error) {
 func readCalls(t trace.Trace, c *config.Config) (*Traffic, error) {
 	r, a := t.Report(), c.Arrival
 	a.ImplyMode()
-	f := &Traffic{sharesPrefixes: !run.LengthsOnly(t), ClosedLoop: a.Mode == workload.ModeConcurrency || !r.Independent && a.Turns != workload.TurnsRecorded}
+	waitsForAnswers := !r.Independent && a.Turns != workload.TurnsRecorded
+	f := &Traffic{sharesPrefixes: !run.LengthsOnly(t), ClosedLoop: a.Mode == workload.ModeConcurrency || waitsForAnswers}
 	f.MultiStep = !r.Independent
 	f.FixedTasks = a.Mode == workload.ModeConcurrency || a.Capped()
 	f.Assumed = t.Header().Format == assumed.Format
@@ -72,7 +73,8 @@ func readCalls(t trace.Trace, c *config.Config) (*Traffic, error) {
 			f.CallsTools = f.CallsTools || showsToolCall(&task.Nodes[i])
 			if n := &task.Nodes[i]; n.Kind == trace.LLM {
 				f.prompts = append(f.prompts, n.InputTokens)
-				f.longestCall, f.longestOutput = max(f.longestCall, int(n.InputTokens)+int(n.OutputTokens)), max(f.longestOutput, int(n.OutputTokens))
+				f.longestCall = max(f.longestCall, int(n.InputTokens)+int(n.OutputTokens))
+				f.longestOutput = max(f.longestOutput, int(n.OutputTokens))
 				f.sessions = f.sessions || n.Turn > 0 || task.Calls() > 1
 			}
 		}
