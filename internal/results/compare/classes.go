@@ -28,7 +28,8 @@ func (c *comparison) classes() (groups []Group) {
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		g := Group{Name: name}
 		for _, m := range c.groupMeasures() {
-			g.Figures = append(g.Figures, GroupFigure{m.Key, m.Label, m.Unit, valuesOf(meanOf(found[name][0], &m), meanOf(found[name][1], &m))})
+			values := valuesOf(meanOf(found[name][0], &m), meanOf(found[name][1], &m))
+			g.Figures = append(g.Figures, GroupFigure{m.Key, m.Label, m.Unit, values})
 		}
 		groups = append(groups, g)
 	}

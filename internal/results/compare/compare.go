@@ -250,7 +250,8 @@ func (c *comparison) chooseFigures() {
 		case slices.Contains(primary, m.Key):
 			c.Figures = append(c.Figures, Figure{Measure: m, Primary: true})
 		case c.applies(&m):
-			m.Common = m.Common || m.Key == cacheHits && c.reuseMatters() || m.perUnit && c.shared.onlyTasks
+			mattersHere := m.Key == cacheHits && c.reuseMatters() || m.perUnit && c.shared.onlyTasks
+			m.Common = m.Common || mattersHere
 			others = append(others, Figure{Measure: m})
 		}
 	}
@@ -303,7 +304,8 @@ func (c *comparison) defaultPrimary() []string {
 	}
 	// In an open loop below saturation the arrivals decide the throughput.
 	if slices.ContainsFunc(c.all, func(r *run) bool {
-		return r.Setting("arrival.mode").Str == "concurrency" || r.IsLog() && math.IsInf(r.Load().Rate, 1) || r.Summary.Get(summarykey.Saturated).Bool()
+		isLogOfBurst := r.IsLog() && math.IsInf(r.Load().Rate, 1)
+		return r.Setting("arrival.mode").Str == "concurrency" || isLogOfBurst || r.Summary.Get(summarykey.Saturated).Bool()
 	}) {
 		keys = append(keys, outputThroughput)
 	}

@@ -123,7 +123,8 @@ func (c *comparison) warnOfSalt() {
 		mine, other := list[0], c.sides[1-side][0]
 		if mine.cacheSalt() == "task" && other.cacheSalt() != "task" {
 			c.Findings.Add("cache_salt_differs", "Tasks share cached prefixes in %s, but in %s each has its own cache salt: the cache hit ratios are %s and %s; "+
-				"replay with --cache-salt run.", sideNames[1-side], sideNames[side], human.Percent(other.Figure(cacheHitsPath)), human.Percent(mine.Figure(cacheHitsPath)))
+				"replay with --cache-salt run.", sideNames[1-side], sideNames[side],
+				human.Percent(other.Figure(cacheHitsPath)), human.Percent(mine.Figure(cacheHitsPath)))
 		}
 	}
 }
@@ -134,7 +135,10 @@ func (c *comparison) warnOfSalt() {
 func (c *comparison) warnOfOneTrace() {
 	base := c.sides[0][0].Info.Policy
 	changed := c.sides[1][0].Info.Policy
-	samePolicy := base == nil && changed == nil || base != nil && changed != nil && *base == *changed && !c.changed("policy.")
+	samePolicy := base == nil && changed == nil
+	if base != nil && changed != nil {
+		samePolicy = *base == *changed && !c.changed("policy.")
+	}
 	if c.Method == Stretches && c.NoVerdict == "" && !samePolicy {
 		c.Findings.Add("one_trace", "The verdicts may not hold on other traffic, because a policy program can settle early into a state that lasts for the whole run: "+
 			"run both sides on five traces from reprise trace resample, and compare all ten runs.")

@@ -108,7 +108,8 @@ func (c *comparison) figure(key string) *Figure {
 // cached tokens of one recording on each side.
 func (c *comparison) isCounted(f *Figure) bool {
 	twoRecordings := len(c.all) == 2 && c.all[0].trace().Recording && c.all[1].trace().Recording
-	return f.isTokens() || f.dependsOnCache() && twoRecordings && c.Base.Live && c.New.Live
+	bothLive := c.Base.Live && c.New.Live
+	return f.isTokens() || f.dependsOnCache() && twoRecordings && bothLive
 }
 
 func (c *comparison) check(g Gate, across evidence) {

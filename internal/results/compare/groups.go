@@ -32,7 +32,8 @@ func ParseGrouping(text string) (g Grouping, err error) {
 	}
 	for limit := range strings.SplitSeq(limits, ",") {
 		n, err := strconv.ParseUint(strings.TrimSpace(limit), 10, 31)
-		if err != nil || n == 0 || g.Limits != nil && float64(n) <= slices.Max(g.Limits) {
+		isAscending := g.Limits == nil || float64(n) > slices.Max(g.Limits)
+		if err != nil || n == 0 || !isAscending {
 			return g, fmt.Errorf("%q: want ascending numbers of tokens, as in prompt-length=4096,32768", text)
 		}
 		g.Limits = append(g.Limits, float64(n))
@@ -114,7 +115,8 @@ func (c *comparison) groupMeasures() []Measure {
 	}
 	for _, f := range c.Figures {
 		perRequest := f.latency != nil && f.latency.Column != ""
-		if perRequest && (f.Primary || f.quantile == 0.9) || f.Key == attainment {
+		isShownLatency := perRequest && (f.Primary || f.quantile == 0.9)
+		if isShownLatency || f.Key == attainment {
 			list = append(list, f.Measure)
 		}
 	}

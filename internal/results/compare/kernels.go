@@ -43,7 +43,8 @@ func (c *comparison) weighKernels() {
 	if c.Method != Paired && c.Method != Stretches {
 		return
 	}
-	c.otherKernels = slices.ContainsFunc(slices.Collect(maps.Keys(poolTraits)), c.changesPools) || slices.ContainsFunc(kernelKeys, c.changesKey)
+	otherPools := slices.ContainsFunc(slices.Collect(maps.Keys(poolTraits)), c.changesPools)
+	c.otherKernels = otherPools || slices.ContainsFunc(kernelKeys, c.changesKey)
 	otherHardware := c.changesPools(tunable.GPU) || c.changesPools(tunable.TensorParallel)
 	c.assumesLink = otherHardware && slices.ContainsFunc(c.allPools(), reducesOverAssumedLink)
 	if c.otherKernels {

@@ -110,8 +110,10 @@ func measures() (all []Measure) {
 		{"p90", "p90", 0.9, true}, {"p95", "p95", 0.95, false}, {"p99", "p99", 0.99, true}}
 	for _, l := range Latencies {
 		for _, s := range statistics {
-			isCommon := s.common && (l == TTFT || l == TPOT) || s.name == "p90" && l != ITL
-			all = append(all, Measure{Key: s.name + "_" + l.Key, Label: s.name + " " + l.Label, subject: l.Label, Unit: "ms", Definition: l.Definition,
+			isMain := l == TTFT || l == TPOT
+			isCommon := s.common && isMain || s.name == "p90" && l != ITL
+			all = append(all, Measure{Key: s.name + "_" + l.Key, Label: s.name + " " + l.Label, subject: l.Label,
+				Unit: "ms", Definition: l.Definition,
 				Summary: fmt.Sprintf(l.Summary, s.summary), Common: isCommon, latency: l, quantile: s.quantile})
 		}
 	}
@@ -132,5 +134,8 @@ func Key(name string) (string, error) {
 		return all[i].Key, nil
 	}
 	return "", fmt.Errorf("%q: want mean, p50, p75, p90, p95 or p99 of e2e, ttft, tpot, itl or makespan, such as p90_ttft, or one of %s",
-		name, strings.Join([]string{attainment, cost, gpuHours, outputThroughput, requestThroughput, goodput, cacheHits, inputTokens, uncachedTokens, outputTokens, modelTime}, ", "))
+		name, strings.Join([]string{
+			attainment, cost, gpuHours, outputThroughput, requestThroughput, goodput,
+			cacheHits, inputTokens, uncachedTokens, outputTokens, modelTime,
+		}, ", "))
 }

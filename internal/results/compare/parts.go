@@ -261,7 +261,9 @@ func (c *comparison) breakdown() *Breakdown {
 		}
 	}
 	total := PartName{"e2e", "mean " + E2E.Label, E2E.Definition}
-	b := &Breakdown{Note: detail.Note(), Total: Part{total, total.Label, common[0].Total(), common[1].Total(), slowest[0].Total(), slowest[1].Total()}}
+	b := &Breakdown{Note: detail.Note(), Total: Part{
+		total, total.Label, common[0].Total(), common[1].Total(), slowest[0].Total(), slowest[1].Total(),
+	}}
 	for k, name := range PartNamesOf(all...) {
 		b.Parts = append(b.Parts, Part{PartNames[k], name.Label, common[0][k], common[1][k], slowest[0][k], slowest[1][k]})
 	}
@@ -295,7 +297,9 @@ func (c *comparison) commonRows() [][]int32 {
 	}
 	for k, r := range c.all {
 		first := c.reference(r)
-		rows[k] = slices.DeleteFunc(rows[k], func(i int32) bool { return r.inFirst[i] < 0 || completed[first][r.inFirst[i]] < users[first] })
+		rows[k] = slices.DeleteFunc(rows[k], func(i int32) bool {
+			return r.inFirst[i] < 0 || completed[first][r.inFirst[i]] < users[first]
+		})
 	}
 	return rows
 }

@@ -104,7 +104,9 @@ func (c *comparison) knows(r *run, key string) bool {
 		section = section[:strings.LastIndexByte(section, '.')]
 		found = r.Setting(section)
 	}
-	if key == policyKey || found.Exists() && (section == key || !found.IsObject()) { // the key itself, an unset section or a shorter list
+	// The run has the key itself, an unset section or a shorter list.
+	isStated := found.Exists() && (section == key || !found.IsObject())
+	if key == policyKey || isStated {
 		return true
 	}
 	return slices.ContainsFunc(c.all, func(other *run) bool {

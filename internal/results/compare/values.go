@@ -148,8 +148,9 @@ func (r *run) withinTargets() []bool {
 	good := make([]bool, r.Requests.Len)
 	for i := range good {
 		most := sla.For(classes.At(i))
-		misses := above(ttft[i], most.TTFTMs) || above(tpot[i], most.ITLMs) || above(e2e[i], most.E2EMs) || r.Clipped > 0 && output[i] < wanted[i]
-		good[i] = r.served[i] && !misses
+		isLate := above(ttft[i], most.TTFTMs) || above(tpot[i], most.ITLMs) || above(e2e[i], most.E2EMs)
+		isCutShort := r.Clipped > 0 && output[i] < wanted[i]
+		good[i] = r.served[i] && !isLate && !isCutShort
 	}
 	return good
 }

@@ -133,10 +133,11 @@ func (r *run) scales() bool {
 func (c *comparison) change(f *Figure, e *Estimate, drawn [2][]stats.Drawn) (_ stats.Change, reason string) {
 	base, new := e.values[0], e.values[1]
 	untested := stats.Untested(math.Log(float64(e.Ratio)))
+	hasLiveRepeats := c.Base.Live && len(base) > 1 || c.New.Live && len(new) > 1
 	switch {
 	case c.Method == Repeats && f.Primary:
 		return stats.Repeats(base, new, seed), ""
-	case c.Method == Repeats, c.Method == Crossed && (c.Base.Live && len(base) > 1 || c.New.Live && len(new) > 1):
+	case c.Method == Repeats, c.Method == Crossed && hasLiveRepeats:
 		return stats.Welch(base, new), ""
 	case c.draws == nil, f.perUnit, f.isCost() && !f.Primary && !slices.ContainsFunc(c.all, (*run).scales):
 		return untested, ""

@@ -139,7 +139,9 @@ func Check(conditions []Condition, summary []byte) (held []error) {
 	r.lost = r.Get(summarykey.MeasuredLost).Num
 	r.clipped = r.Get(summarykey.MeasuredClipped).Num
 	r.tolerant = slices.ContainsFunc(conditions, func(c Condition) bool {
-		return c.path == figures[lost].path && c.operator[0] == '>' || c.path == attainment && c.operator[0] == '<'
+		boundsLost := c.path == figures[lost].path && c.operator[0] == '>'
+		boundsAttainment := c.path == attainment && c.operator[0] == '<'
+		return boundsLost || boundsAttainment
 	})
 	for _, c := range conditions {
 		if why := c.check(&r); why != "" {
@@ -189,7 +191,9 @@ func (c Condition) check(r *run) string {
 }
 
 func (c Condition) holdsFor(v float64) bool {
-	return c.operator[0] == '>' && v > c.limit || c.operator[0] == '<' && v < c.limit || len(c.operator) == 2 && v == c.limit
+	isBeyond := c.operator[0] == '>' && v > c.limit || c.operator[0] == '<' && v < c.limit
+	includesLimit := len(c.operator) == 2 // <= or >=
+	return isBeyond || includesLimit && v == c.limit
 }
 
 // checkClasses names the classes that miss a lower limit on attainment, or returns "".

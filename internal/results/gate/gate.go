@@ -50,7 +50,8 @@ var (
 func (t term) value(s scale) (float64, error) {
 	exponent, known := s.exponents[t.unit]
 	v, err := strconv.ParseFloat(t.number+exponent, 64)
-	if !known || err != nil || s.want == shares.want && v > 1 {
+	exceedsWhole := s.want == shares.want && v > 1
+	if !known || err != nil || exceedsWhole {
 		return 0, fmt.Errorf("%q: want %s", t.text, s.want)
 	}
 	return v * cmp.Or(s.factors[t.unit], 1), nil

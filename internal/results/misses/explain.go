@@ -141,7 +141,8 @@ type verdict struct {
 func (r *Run) Explain(sample []*Miss) *Explanation {
 	n, ofTasks := r.judged()
 	x := &Explanation{
-		Causes: []Reason{}, Evidence: map[Cause]float64{}, Judged: "calls", Measured: n.all, Missed: n.missed, Lost: n.lost, Attainment: study.Known(n.attainment()),
+		Causes: []Reason{}, Evidence: map[Cause]float64{}, Judged: "calls",
+		Measured: n.all, Missed: n.missed, Lost: n.lost, Attainment: study.Known(n.attainment()),
 		TTFT: r.latency(ttft), TPOT: r.latency(tpot), Makespan: r.makespan(), shares: map[place]float64{},
 	}
 	if ofTasks {

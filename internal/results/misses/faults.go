@@ -64,6 +64,7 @@ func (r *Run) faultsMatter(misses func(*Call) bool) bool {
 // faultWords names the faults of the run. in says where they delayed calls.
 func (r *Run) faultWords(in string) string {
 	f := r.Summary.Faults
+	// The words name the kind of fault only if the run had nothing but crashes, or nothing but hangs.
 	switch {
 	case f == nil || f.Slowdowns+f.Restarts > 0 || f.Crashes > 0 && f.Hangs > 0:
 		return "an instance" + in + " had failed, slowed down or was restarting"

@@ -206,7 +206,8 @@ func (r *Run) Unjudged() int { return r.unjudged }
 
 func (r *Run) newCall(row *rundir.Record) *Call {
 	c := &Call{
-		ID: row.Request, Task: row.Task, class: row.Class, Bucket: max(row.Bucket, 0), Input: row.InputTokens, Output: row.OutputTokens, cached: row.CachedTokens,
+		ID: row.Request, Task: row.Task, class: row.Class, Bucket: max(row.Bucket, 0),
+		Input: row.InputTokens, Output: row.OutputTokens, cached: row.CachedTokens,
 		arrivalMs: row.ArrivalMs, firstMs: optional.IfNaN(row.FirstMs, row.EndMs), endMs: optional.IfNaN(row.LastMs, row.EndMs),
 		admitMs: optional.IfNaN(row.AdmitMs, row.ArrivalMs), times: divide(row), interrupted: row.Loss != nil, Images: row.Images,
 	}
@@ -309,7 +310,8 @@ func (r *Run) judged() (n count, ofTasks bool) {
 		return n, false
 	}
 	onlyTasks := r.Target.For("") == metrics.SLA{} && r.Target.Classes == nil
-	if onlyTasks && n.missed == 0 || n.all == 0 || t.attainment() < n.attainment() {
+	onlyTasksMatter := onlyTasks && n.missed == 0 || n.all == 0
+	if onlyTasksMatter || t.attainment() < n.attainment() {
 		return t.count, true
 	}
 	return n, false

@@ -68,7 +68,10 @@ func (r *Run) JudgeTasks(aloneMs func(task string) float64) error {
 			}
 		case ms*(1-rounding) > allowedMs:
 			r.tasks.missed++
-			r.tasks.late[id] = &task{limitMs: limitMs, inModelMs: optional.IfNaN(inModel[i], 0), toolsMs: optional.IfNaN(inTools[i], 0), pausesMs: optional.IfNaN(waiting[i], 0)}
+			r.tasks.late[id] = &task{
+				limitMs: limitMs, inModelMs: optional.IfNaN(inModel[i], 0),
+				toolsMs: optional.IfNaN(inTools[i], 0), pausesMs: optional.IfNaN(waiting[i], 0),
+			}
 		}
 	}
 	for _, c := range r.calls {

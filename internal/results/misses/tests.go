@@ -32,7 +32,10 @@ const (
 	Load           Cause = "load"
 )
 
-var causes = []Cause{Lost, Tools, ClientLag, SlowTransfer, Alone, Fault, SlowStore, ImageQueue, LongPrompts, Burst, CacheTooSmall, CacheElsewhere, Uneven, HeldBack, Interrupted, Load}
+var causes = []Cause{
+	Lost, Tools, ClientLag, SlowTransfer, Alone, Fault, SlowStore, ImageQueue, LongPrompts,
+	Burst, CacheTooSmall, CacheElsewhere, Uneven, HeldBack, Interrupted, Load,
+}
 
 const (
 	giantFactor = 4       // times the 90th percentile makes a prompt unusually long
@@ -58,7 +61,7 @@ const mostMisses = 1000
 // Misses returns the misses that completed, or an even sample of them.
 func (r *Run) Misses() []*Miss {
 	n, ofTasks := r.judged()
-	all := lists.Where(r.calls, func(c *Call) bool { return ofTasks && r.tasks.late[c.Task] != nil || !ofTasks && c.misses() })
+	all := lists.Where(r.calls, func(c *Call) bool { return r.isMiss(c, ofTasks) })
 	sample := make([]*Miss, min(len(all), mostMisses))
 	total := 0.0
 	for i := range sample {
@@ -77,6 +80,14 @@ func (r *Run) Misses() []*Miss {
 		m.weight *= float64(n.missed-n.lost) / total
 	}
 	return sample
+}
+
+// isMiss reports whether a call missed its own bounds or, if tasks are judged, belongs to a late task.
+func (r *Run) isMiss(c *Call, ofTasks bool) bool {
+	if ofTasks {
+		return r.tasks.late[c.Task] != nil
+	}
+	return c.misses()
 }
 
 func (m *Miss) loneE2EMs() float64 {
@@ -120,7 +131,7 @@ func (r *Run) newExaminer(sample []*Miss, ofTasks bool) *examiner {
 	const enoughTokens = 8
 	r.survey()
 	e := &examiner{Run: r, quickestTPOTMs: math.Inf(1)}
-	e.faultsMatter = r.faultsMatter(func(c *Call) bool { return ofTasks && r.tasks.late[c.Task] != nil || !ofTasks && c.misses() })
+	e.faultsMatter = r.faultsMatter(func(c *Call) bool { return r.isMiss(c, ofTasks) })
 	for _, m := range sample {
 		if m.task != nil && !math.IsNaN(m.LoneTTFTMs) {
 			m.task.sampledMs += m.endMs - m.arrivalMs
@@ -151,7 +162,11 @@ func (c *Call) soloUntil(atMs float64) bool {
 // delays examines each way in which a call was late.
 func (e *examiner) delays(m *Miss) (all []*delay) {
 	for b := range bounds {
-		if m.task == nil && m.missed[b] || m.task != nil && b == e2e {
+		isLate := m.missed[b]
+		if m.task != nil { // a call delays its task by its whole latency
+			isLate = b == e2e
+		}
+		if isLate {
 			all = append(all, e.locate(m, b)...)
 		}
 	}
@@ -287,7 +302,9 @@ func (e *examiner) alone(d *delay) bool {
 // slowStore tests whether loads took half of the TTFT or a third that decided the miss, or whether
 // passes spent half of their prefill on loads or a third on stores.
 func (d *delay) slowStore() bool {
-	if ms := d.times[loads]; d.early && (ms >= d.ttftMs()/2 || ms >= d.ttftMs()/3 && d.ttftMs()-ms <= d.limitMs(ttft)) {
+	loadsMs := d.times[loads]
+	decidedMiss := loadsMs >= d.ttftMs()/3 && d.ttftMs()-loadsMs <= d.limitMs(ttft)
+	if d.early && (loadsMs >= d.ttftMs()/2 || decidedMiss) {
 		d.tier = d.source
 		return true
 	}

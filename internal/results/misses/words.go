@@ -152,7 +152,8 @@ func (v *verdict) whyLost() string {
 	outcomes := v.Summary.Accounting.Reasons
 	for _, status := range slices.Sorted(maps.Keys(outcomes)) {
 		for _, why := range slices.Sorted(maps.Keys(outcomes[status])) {
-			if n := outcomes[status][why]; n > most && why != metrics.Limit && why != metrics.BeforeSnapshot && why != metrics.PredecessorFailed {
+			isOwnReason := why != metrics.Limit && why != metrics.BeforeSnapshot && why != metrics.PredecessorFailed
+			if n := outcomes[status][why]; n > most && isOwnReason {
 				most = n
 				text = fmt.Sprintf("requests %s (%s)", cmp.Or(outcomeWords[status], "were never sent"), why)
 			}

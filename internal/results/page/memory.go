@@ -22,7 +22,8 @@ type Memory struct {
 
 // MemoryOf returns the bar of a memory plan. All that is neither weights nor KV blocks counts as runtime.
 func MemoryOf(m *metrics.Memory) Memory {
-	return Memory{Total: m.Total, Usable: m.Usable, Weights: m.Weights, Runtime: m.Activations + m.Runtime + m.Positions + m.States, Cache: m.Cache}
+	runtime := m.Activations + m.Runtime + m.Positions + m.States
+	return Memory{Total: m.Total, Usable: m.Usable, Weights: m.Weights, Runtime: runtime, Cache: m.Cache}
 }
 
 // PoolMemory returns the bar of a pool that has a memory plan, and says how many requests its cache holds.

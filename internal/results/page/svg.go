@@ -247,7 +247,8 @@ func (c *canvas) marks(series []Series) {
 		for _, m := range s.Marks {
 			at := dot(m, c.width)
 			c.printf(`<svg class="mark" data-run="%d" x="%.2f%%" y="%.2f%%" overflow="visible"><circle r="%g" fill="%s"><title>%s at %s</title></circle>`,
-				m.Run, 100*at.x/c.width, 100*at.y/c.height, m.radius(), c.colour(s.ColourName()), human.Join(": ", escape(m.Name), human.Number(m.At[1])), human.Number(m.At[0]))
+				m.Run, 100*at.x/c.width, 100*at.y/c.height, m.radius(), c.colour(s.ColourName()),
+				human.Join(": ", escape(m.Name), human.Number(m.At[1])), human.Number(m.At[0]))
 			if m.Letter != "" {
 				c.printf(`<text class="letter" y="3.7" text-anchor="middle" font-size="10.5" font-weight="bold" pointer-events="none" fill="%s">%s</text>`, c.colour("bg"), escape(m.Letter))
 			}

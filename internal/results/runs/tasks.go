@@ -107,7 +107,8 @@ func (r *Run) Tasks() ([]Task, error) {
 		t.MakespanMs, t.Completed = ms, table.Truth(complete.At(i)) == "true"
 		resumed := table.Truth(file.Texts("resumed").At(i)) == "true"
 		partial := users && resumed
-		leftOut := t.Completed && (outlasted || partial || table.Truth(measured.At(i)) == "false")
+		isUnmeasured := outlasted || partial || table.Truth(measured.At(i)) == "false"
+		leftOut := t.Completed && isUnmeasured
 		if hasSLO { // the column of older folders marks other tasks
 			t.Judged = !resumed && StartsInside(window, &summary, file.Numbers("start_ms")[i])
 			leftOut = !t.Judged

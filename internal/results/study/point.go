@@ -63,9 +63,11 @@ func (r *Row) Point(target *Target) Point {
 		job = nil
 	}
 	return Point{
-		Purpose: r.Purpose, Status: r.Status, Reason: r.Reason, Meets: r.verdict(target), Attainment: r.Attainment, Latency: r.LatencyAt(target),
+		Purpose: r.Purpose, Status: r.Status, Reason: r.Reason, Meets: r.verdict(target),
+		Attainment: r.Attainment, Latency: r.LatencyAt(target),
 		Overloaded: r.Verdict(target) == slo.Overloaded,
-		GPUs:       r.GPUs, USDPerHour: r.USDPerHour, USDPerMillion: usdPerMillion, OutputPerS: Known(rate), Expected: r.Expected(), Job: job,
+		GPUs:       r.GPUs, USDPerHour: r.USDPerHour, USDPerMillion: usdPerMillion,
+		OutputPerS: Known(rate), Expected: r.Expected(), Job: job,
 	}
 }
 

@@ -62,7 +62,9 @@ func (o *Object) UnmarshalJSON(text []byte) error {
 
 // Literal returns the label of a value as JSON: a number or a truth value as it is, and all else as text.
 func Literal(label string) json.RawMessage {
-	if kind := gjson.Parse(label).Type; json.Valid([]byte(label)) && (kind == gjson.Number || kind == gjson.True || kind == gjson.False) {
+	kind := gjson.Parse(label).Type
+	needsNoQuotes := kind == gjson.Number || kind == gjson.True || kind == gjson.False
+	if json.Valid([]byte(label)) && needsNoQuotes {
 		return json.RawMessage(label)
 	}
 	text, _ := json.Marshal(label) // a string cannot fail
@@ -129,7 +131,8 @@ func (r *Results) object(row *Row) (o Object) {
 	}
 	own := o[:len(o):len(o)]
 	gjson.ParseBytes(row.Summary).ForEach(func(key, value gjson.Result) bool {
-		if (value.Type == gjson.Number || value.Type == gjson.Null) && !slices.ContainsFunc(own, func(m Member) bool { return m.Key == key.Str }) {
+		isFigure := value.Type == gjson.Number || value.Type == gjson.Null
+		if isFigure && !slices.ContainsFunc(own, func(m Member) bool { return m.Key == key.Str }) {
 			o = append(o, Member{key.Str, json.RawMessage(value.Raw)})
 		}
 		return true

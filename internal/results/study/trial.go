@@ -174,7 +174,8 @@ func (t *Trial) FailsByStart(target *Target) bool {
 
 // SacrificesLongPrompts reports whether the trial spends the misses that the target allows on its longest prompts.
 func (t *Trial) SacrificesLongPrompts(target *Target) bool {
-	return t.LongPrompts != nil && t.Attainment != nil && sacrifices(*t.LongPrompts, *t.Attainment, target.Attain, t.Figure(summarykey.NumRequests))
+	return t.LongPrompts != nil && t.Attainment != nil &&
+		sacrifices(*t.LongPrompts, *t.Attainment, target.Attain, t.Figure(summarykey.NumRequests))
 }
 
 // sacrifices judges the attainment of the longest twentieth of some calls. They are sacrificed if they

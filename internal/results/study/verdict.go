@@ -31,7 +31,8 @@ func (r *Recommendation) ApplyVerdict() {
 		Schema: r.Schema, Version: r.Version, Target: r.Target, Trace: r.Trace, NotRead: r.NotRead,
 		Closest: &closest, Baseline: r.Baseline, Confirmation: r.Confirmation,
 		Comparisons: []Comparison{}, CheaperIf: []Saving{}, Loads: []Load{}, Alternatives: []Alternative{},
-		Sensitivity: Sensitivity{Factor: r.Sensitivity.Factor}, DependsOn: r.DependsOn, Frontier: r.Frontier, Search: r.Search, Findings: r.Findings,
+		Sensitivity: Sensitivity{Factor: r.Sensitivity.Factor}, DependsOn: r.DependsOn,
+		Frontier: r.Frontier, Search: r.Search, Findings: r.Findings,
 	}
 	void.Search.Proven = false
 	if r.Refuted() && r.CheaperIf != nil { // a lever can make a fleet hold, but cannot build up a load
