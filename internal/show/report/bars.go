@@ -111,7 +111,8 @@ func (rep *Report) taskTimes() (bars []bar) {
 		}
 		for _, p := range taskParts {
 			if ms := r.Figure("tasks.mean_" + p.Key + "_ms"); ms > 0 {
-				b.Segments = append(b.Segments, segment{p.Key, fmt.Sprintf("%s: %s (%s)", p.Label, human.Duration(ms), human.Percent(ms/total)), fmt.Sprintf("%.2f", 100*ms/longest)})
+				title := fmt.Sprintf("%s: %s (%s)", p.Label, human.Duration(ms), human.Percent(ms/total))
+				b.Segments = append(b.Segments, segment{p.Key, title, fmt.Sprintf("%.2f", 100*ms/longest)})
 			}
 		}
 		if b.Segments != nil && r.tasks != nil {

@@ -221,7 +221,8 @@ func figureTable(r *compare.Result, all bool) page.Table {
 		if i > 0 && r.Figures[i-1].Primary && !f.Primary {
 			t.Add()
 		}
-		isTelling := f.Common && (f.Base.Known() || f.New.Known() || f.Unit != "ms")
+		isUnmeasuredTime := f.Unit == "ms" && !f.Base.Known() && !f.New.Known()
+		isTelling := f.Common && !isUnmeasuredTime
 		if !all && !f.Primary && !isTelling {
 			continue
 		}
@@ -232,7 +233,8 @@ func figureTable(r *compare.Result, all bool) page.Table {
 			f.BaseSpread = compare.Number(math.NaN())
 			f.NewSpread = f.BaseSpread
 		}
-		row := page.Cells(f.Label, withSpread(f.Base, f.BaseSpread, f.Unit), withSpread(f.New, f.NewSpread, f.Unit), human.Change(float64(f.Ratio)))
+		row := page.Cells(f.Label, withSpread(f.Base, f.BaseSpread, f.Unit), withSpread(f.New, f.NewSpread, f.Unit),
+			human.Change(float64(f.Ratio)))
 		row[0].Help = f.Definition
 		if intervals {
 			row = append(row, intervalCell(&f.Estimate))
@@ -364,7 +366,8 @@ func apportion(parts []float64) (total float64) {
 func pairsTable(p *compare.Pairs) page.Table {
 	signed := func(ms float64) string { return human.Signed(human.Duration(ms)) }
 	t := page.Table{Title: fmt.Sprintf("The same requests, paired: %s took longer to the last token, %s were faster, %s were equal; differences p5 %s, p50 %s, p95 %s",
-		human.Count(float64(p.Slower)), human.Count(float64(p.Faster)), human.Count(float64(p.Equal)), signed(p.P5), signed(p.P50), signed(p.P95))}
+		human.Count(float64(p.Slower)), human.Count(float64(p.Faster)), human.Count(float64(p.Equal)),
+		signed(p.P5), signed(p.P50), signed(p.P95))}
 	for _, lost := range p.Lost {
 		t.Head = page.Cells("slowed most", "base", "new", "change")
 		t.Add(page.Cells(lost.Request, human.Duration(lost.Base), human.Duration(lost.New), signed(lost.New-lost.Base))...)
@@ -390,7 +393,8 @@ func Variation(v *compare.Variation) page.Table {
 		if strings.HasSuffix(s.Key, "_ms") {
 			mean = human.Duration
 		}
-		t.Add(page.Cells(s.Label, mean(float64(s.FreeMean)), cv(s.Free), mean(float64(s.ReplayedMean)), cv(s.Replayed), quantity(float64(s.Factor), "×"))...)
+		t.Add(page.Cells(s.Label, mean(float64(s.FreeMean)), cv(s.Free),
+			mean(float64(s.ReplayedMean)), cv(s.Replayed), quantity(float64(s.Factor), "×"))...)
 	}
 	return t
 }

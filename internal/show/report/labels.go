@@ -22,10 +22,12 @@ var detailKey = regexp.MustCompile(`^(scaling|router|global_router|transfer|faul
 func topicOf(key string) string {
 	bucket, pool, rest := tunable.Split(key)
 	section, _, _ := strings.Cut(rest, ".")
+	isCount := rest == "num_instances"
+	definesBucket := isCount || section == "name" || strings.HasPrefix(section, "input_length")
 	switch {
-	case rest == "num_instances" && pool != "" || section == "transfer" || section == "topology":
+	case pool != "" && isCount, section == "transfer", section == "topology":
 		return "P/D disaggregation"
-	case bucket != "" && (rest == "num_instances" || section == "name" || strings.HasPrefix(section, "input_length")) || section == "global_router":
+	case bucket != "" && definesBucket, section == "global_router":
 		return "buckets"
 	case detailKey.MatchString(rest):
 		return section
@@ -104,7 +106,8 @@ func (rep *Report) labels(keep func(key string) bool) []label {
 		l := &labels[i]
 		for k, other := range labels {
 			if slices.Equal(l.main, other.main) && slices.Equal(l.faults, other.faults) {
-				l.details = page.AppendNew(l.details, slices.DeleteFunc(slices.Clone(details[i]), func(text string) bool { return slices.Contains(details[k], text) })...)
+				isShared := func(text string) bool { return slices.Contains(details[k], text) }
+				l.details = page.AppendNew(l.details, slices.DeleteFunc(slices.Clone(details[i]), isShared)...)
 			}
 		}
 	}

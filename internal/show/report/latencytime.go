@@ -18,7 +18,8 @@ import (
 // latencyPlots shows the judged latencies over an axis of time, with their targets.
 func (rep *Report) latencyPlots(x page.Axis) (plots []page.Plot) {
 	for _, l := range rep.judgedLatencies() {
-		p := page.Plot{Key: l.Key + "-time", Title: fmt.Sprintf("%.0fth percentile of the %s", 100*rep.tailQuantile(), l.Label), X: x, Y: page.Axis{Unit: "ms"}, Empty: rep.runs[0].whyEmpty(),
+		p := page.Plot{Key: l.Key + "-time", Title: fmt.Sprintf("%.0fth percentile of the %s", 100*rep.tailQuantile(), l.Label),
+			X: x, Y: page.Axis{Unit: "ms"}, Empty: rep.runs[0].whyEmpty(),
 			Help: strings.ToUpper(l.Key) + " of the completed requests, by the time of their arrival"}
 		p = rep.overlay(p, func(r *run) page.Series {
 			line, band := tails(r.Requests.Numbers("arrival_ms"), r.OfCompleted(l.Column, math.NaN()), rep.tailQuantile(), x.From, x.To)

@@ -143,7 +143,8 @@ func largestEffect(c *compare.Result) *compare.Figure {
 	simulated := !c.Base.Live && !c.New.Live
 	happened := isExact(c) || simulated && changesLoad(c)
 	for _, f := range bySize(c) {
-		if shown := happened || f.Verdict.Better() || f.Verdict.Worse(); f.Primary && shown && !c.WithinModelError(&f) && hasMoved(c, &f) {
+		shown := happened || f.Verdict.Better() || f.Verdict.Worse()
+		if f.Primary && shown && !c.WithinModelError(&f) && hasMoved(c, &f) {
 			return &f
 		}
 	}
@@ -203,7 +204,8 @@ func (rep *Report) ranges() string {
 			}
 		}
 		if values != nil {
-			parts = append(parts, rep.tail()+" "+strings.ToUpper(l.Key)+" is "+between(human.Duration(slices.Min(values)), human.Duration(slices.Max(values))))
+			span := between(human.Duration(slices.Min(values)), human.Duration(slices.Max(values)))
+			parts = append(parts, rep.tail()+" "+strings.ToUpper(l.Key)+" is "+span)
 		}
 	}
 	if parts == nil {
@@ -222,7 +224,8 @@ func between(low, high string) string {
 // decidingFigures returns the primary figures that were measured, except for changes within the model's error.
 func decidingFigures(c *compare.Result) []compare.Figure {
 	return slices.DeleteFunc(slices.Clone(c.Figures), func(f compare.Figure) bool {
-		return !f.Primary || f.Verdict == compare.NotMeasured || f.Verdict != compare.Same && c.WithinModelError(&f)
+		isMeasuredPrimary := f.Primary && f.Verdict != compare.NotMeasured
+		return !isMeasuredPrimary || f.Verdict != compare.Same && c.WithinModelError(&f)
 	})
 }
 

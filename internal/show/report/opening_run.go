@@ -22,7 +22,9 @@ func (rep *Report) opening() *page.Opening {
 		return rep.openingOfSeveral()
 	}
 	r := rep.runs[0]
-	o := &page.Opening{Origin: r.origin(), Lead: r.lead(), Answer: r.answer(rep.why != nil), Tiles: rep.tiles(rep.runs), Findings: rep.findings()}
+	o := &page.Opening{
+		Origin: r.origin(), Lead: r.lead(), Answer: r.answer(rep.why != nil), Tiles: rep.tiles(rep.runs), Findings: rep.findings(),
+	}
 	o.Title = r.hardware().Title(rep.namedGPUs(r))
 	switch {
 	case o.Title == "" && r.IsLog():

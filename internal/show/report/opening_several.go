@@ -39,7 +39,8 @@ func (rep *Report) bySystem() (list []system) {
 	for i, settings := range rep.labels(func(string) bool { return true }) {
 		r := rep.runs[i]
 		k := slices.IndexFunc(list, func(s system) bool {
-			return s.settings.String() == settings.String() && s.runs[0].group == r.group && (!r.IsLog() || runs.SameLoad(s.runs[0].Run, r.Run))
+			isAlike := s.settings.String() == settings.String() && s.runs[0].group == r.group
+			return isAlike && (!r.IsLog() || runs.SameLoad(s.runs[0].Run, r.Run))
 		})
 		if k < 0 {
 			k, list = len(list), append(list, system{name: r.Name, settings: settings})
@@ -207,7 +208,10 @@ func (rep *Report) targetAnswer(systems []system) (a page.Answer, picksOne bool)
 	var judged, meeting []system
 	for _, s := range systems {
 		if !math.IsNaN(s.runs[0].attainment()) {
-			judged, targets = append(judged, s), page.AppendNew(targets, s.runs[0].required()+" of the "+page.JudgedBy(s.runs[0].Targets(), "requests")+" within "+s.runs[0].Targets().String())
+			judged = append(judged, s)
+			first := s.runs[0]
+			target := first.required() + " of the " + page.JudgedBy(first.Targets(), "requests") + " within " + first.Targets().String()
+			targets = page.AppendNew(targets, target)
 		}
 		if page.All(s.runs, (*run).meets) {
 			meeting, names = append(meeting, s), append(names, s.name)

@@ -65,7 +65,9 @@ func (rep *Report) overview() page.Table {
 			t.Rows[i] = append(t.Rows[i], c)
 		}
 	}
-	add(page.Cell{Text: "settings", Style: page.Words}, func(s *system) page.Cell { return page.Cell{Text: s.settings.String(), Style: page.Words} })
+	add(page.Cell{Text: "settings", Style: page.Words}, func(s *system) page.Cell {
+		return page.Cell{Text: s.settings.String(), Style: page.Words}
+	})
 	for _, c := range rep.overviewColumns() {
 		add(page.Cell{Text: c.name}, func(s *system) page.Cell {
 			if v := c.value(s.runs); !math.IsNaN(v) && !math.IsInf(v, 0) {
@@ -99,7 +101,8 @@ func (rep *Report) overviewTables() []page.Table {
 // changes and verdicts.
 func changesTable(results []*compare.Result) page.Table {
 	t := page.Table{Head: []page.Cell{{Text: "", Style: page.Words}}, Note: "--all gives each comparison in full, with its intervals and the parts of its time."}
-	if i := slices.IndexFunc(results, func(r *compare.Result) bool { return r.NoVerdict != "" && (r.Load == "" || len(r.Regressions) == 0) }); i >= 0 {
+	lacksVerdict := func(r *compare.Result) bool { return r.NoVerdict != "" && (r.Load == "" || len(r.Regressions) == 0) }
+	if i := slices.IndexFunc(results, lacksVerdict); i >= 0 {
 		subject := "any of them"
 		if slices.ContainsFunc(results, func(r *compare.Result) bool { return r.NoVerdict != results[i].NoVerdict }) {
 			subject = results[i].New.Name

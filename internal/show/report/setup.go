@@ -83,7 +83,8 @@ func (r *run) setup() [][2]string {
 		})
 		accuracy = cmp.Or(r.Info.LatencySource, "these times are not a prediction for a GPU")
 	}
-	return [][2]string{{"trace", strings.Join(traces, "; ")}, {"not read", human.Names(r.NotRead())}, {"arrivals", arrivals}, {"fleet", strings.Join(fleet, ", ")}, {"faults", r.faults()},
+	return [][2]string{{"trace", strings.Join(traces, "; ")}, {"not read", human.Names(r.NotRead())},
+		{"arrivals", arrivals}, {"fleet", strings.Join(fleet, ", ")}, {"faults", r.faults()},
 		{"engine", engine}, {"latency model", r.Info.LatencyModel}, {"accuracy", accuracy}, {"expected", strings.Join(r.Info.Expected, "; ")},
 		{"program", fmt.Sprintf("reprise %s (%.7s), seed %d", r.Info.Tool.Version, r.Info.Tool.Commit, r.Info.Seed)}}
 }

@@ -197,7 +197,8 @@ func (rep *Report) differing() page.Table {
 	t := rep.byRun()
 	t.Note = "Time to the last token of the same request in each run."
 	for _, i := range worst(apart) {
-		t.Add(rep.across(page.Cell{Text: first.Requests.Texts("request_id").At(i)}, func(r *run) page.Cell { return page.Cell{Text: human.Duration(e2e[r][i])} })...)
+		e2eOf := func(r *run) page.Cell { return page.Cell{Text: human.Duration(e2e[r][i])} }
+		t.Add(rep.across(page.Cell{Text: first.Requests.Texts("request_id").At(i)}, e2eOf)...)
 	}
 	if t.Rows == nil {
 		return page.Table{Note: "No request completed in two runs with different times."}

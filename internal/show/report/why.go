@@ -45,7 +45,8 @@ func explain(o *page.Opening, w *Why) {
 		return
 	}
 	o.Answer.Reasons = append([]string{w.Cause}, o.Answer.Reasons...)
-	o.Changes = h.Div(h.ID("changes"), g.Map(w.Changes, Changes.render), g.Map(w.Notes, func(text string) g.Node { return page.Paragraph("note", text) }))
+	o.Changes = h.Div(h.ID("changes"), g.Map(w.Changes, Changes.render),
+		g.Map(w.Notes, func(text string) g.Node { return page.Paragraph("note", text) }))
 }
 
 func (t Changes) render() g.Node {
@@ -56,7 +57,8 @@ func (t Changes) render() g.Node {
 			style = page.Good
 		}
 		return h.Tr(h.Th(h.Scope("row"), h.Code(g.Text(c.Flags)), g.If(c.Price != "", h.Small(g.Text("Trade-off: "+c.Price+".")))),
-			g.Map(c.Cells[:last], func(text string) g.Node { return page.HTMLCell(page.Cell{Text: text}) }), page.HTMLCell(page.Cell{Text: c.Cells[last], Style: style}))
+			g.Map(c.Cells[:last], func(text string) g.Node { return page.HTMLCell(page.Cell{Text: text}) }),
+			page.HTMLCell(page.Cell{Text: c.Cells[last], Style: style}))
 	}
 	head := func(text string) g.Node { return h.Th(h.Scope("col"), page.Prose(text)) }
 	return h.Table(h.THead(h.Tr(g.Map(t.Head, head))), h.TBody(g.Map(t.Rows, row)))

@@ -27,7 +27,8 @@ func worthShowing(r *study.Recommendation) []study.Alternative {
 	return slices.DeleteFunc(slices.Clone(r.Alternatives), func(a study.Alternative) bool {
 		compared := a.Axis == tunable.GPU && len(r.Comparisons) > 1
 		shown := a.Asked && !compared || a.Axis == tunable.Router || a.Border != nil
-		return r.Comparisons != nil && !shown || isDearerRouter(&a, r.Best)
+		isCovered := r.Comparisons != nil && !shown
+		return isCovered || isDearerRouter(&a, r.Best)
 	})
 }
 

@@ -94,7 +94,10 @@ func rivalBars(r *study.Recommendation) (bars []fleetBar) {
 	}
 	for _, a := range r.Alternatives {
 		wanted := r.Comparisons == nil || a.Asked || a.Border != nil
-		if a.Fleet == nil || r.Best == nil || !wanted && !isCheaper(a.Fleet, r.Best) {
+		if a.Fleet == nil || r.Best == nil {
+			continue
+		}
+		if !wanted && !isCheaper(a.Fleet, r.Best) {
 			continue
 		}
 		b := fleetBar{"With " + axisPhrase(a.Axis, valueOf(&a)), besideBest(a.Fleet, r), a.Fleet, dearerColour}

@@ -189,7 +189,10 @@ func frontierAnswer(r *study.Recommendation) []page.Table {
 }
 
 func frontierOpening(r *study.Recommendation) *page.Opening {
-	o := &page.Opening{Origin: page.OriginOf(false), Title: "Cost against speed", Findings: r.Findings, Answer: page.Answer{Headline: frontierHeadline(r), Style: page.Bad}}
+	o := &page.Opening{
+		Origin: page.OriginOf(false), Title: "Cost against speed", Findings: r.Findings,
+		Answer: page.Answer{Headline: frontierHeadline(r), Style: page.Bad},
+	}
 	if len(r.Frontier) == 0 {
 		return o
 	}

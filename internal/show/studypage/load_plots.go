@@ -193,7 +193,9 @@ func (c *loadChart) rangePlot() []page.Plot {
 			return part(p.expected.TPOT)
 		})
 	}
-	band := c.withBand(nil, "real servers, in 8 of 10 cases", of(func(r *metrics.Interval) float64 { return r.Low }), of(func(r *metrics.Interval) float64 { return r.High }))
+	low := of(func(r *metrics.Interval) float64 { return r.Low })
+	high := of(func(r *metrics.Interval) float64 { return r.High })
+	band := c.withBand(nil, "real servers, in 8 of 10 cases", low, high)
 	if band == nil {
 		return nil
 	}

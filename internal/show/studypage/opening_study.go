@@ -116,7 +116,10 @@ func trialLatencies(trial study.Record, target *study.Target) []page.Tile {
 	if sla.OwnTargets() != nil {
 		sla = &metrics.SLA{}
 	}
-	tiles := []page.Tile{page.LatencyTile(p+" TTFT", trial.Number(target.FigureOf("ttft")), sla.TTFTMs), page.LatencyTile(p+" TPOT", trial.Number(target.FigureOf("tpot")), sla.ITLMs)}
+	tiles := []page.Tile{
+		page.LatencyTile(p+" TTFT", trial.Number(target.FigureOf("ttft")), sla.TTFTMs),
+		page.LatencyTile(p+" TPOT", trial.Number(target.FigureOf("tpot")), sla.ITLMs),
+	}
 	if sla.E2EMs != nil {
 		tiles = append(tiles, page.LatencyTile(p+" E2E", trial.Number(target.FigureOf("e2e_latency")), sla.E2EMs))
 	}
@@ -124,7 +127,8 @@ func trialLatencies(trial study.Record, target *study.Target) []page.Tile {
 }
 
 func sweepOpening(s *study.Sweep, records []study.Record, expected ranges) *page.Opening {
-	o := &page.Opening{Origin: studyOrigin(s.Live, s.System, hardwareOfStudy(s.Deployments, s.System)), Title: sweepTitle(s, records), Findings: s.Findings}
+	origin := studyOrigin(s.Live, s.System, hardwareOfStudy(s.Deployments, s.System))
+	o := &page.Opening{Origin: origin, Title: sweepTitle(s, records), Findings: s.Findings}
 	meeting := slices.DeleteFunc(slices.Clone(records), func(r study.Record) bool { return r["meets"] != "true" })
 	o.Lead = human.Plural(len(records), "trial") + "."
 	if len(records) > 0 && page.All(records, func(r study.Record) bool {
@@ -202,7 +206,11 @@ func bestTrial(axes []string, meeting []study.Record) (best study.Record, how st
 		cost = "gpus"
 	}
 	best = slices.MinFunc(meeting, func(a, b study.Record) int {
-		return cmp.Or(cmp.Compare(b.Number(load), a.Number(load)), cmp.Compare(a.Number(cost), b.Number(cost)), cmp.Compare(b.Number("attainment"), a.Number("attainment")))
+		return cmp.Or(
+			cmp.Compare(b.Number(load), a.Number(load)),
+			cmp.Compare(a.Number(cost), b.Number(cost)),
+			cmp.Compare(b.Number("attainment"), a.Number("attainment")),
+		)
 	})
 	switch {
 	case math.IsNaN(best.Number(cost)):

@@ -124,7 +124,8 @@ func answerTable(r *study.Recommendation) (t page.Table) {
 	t.AddText("headroom", onExcerpt(r, cmp.Or(headroom(r), margin(r))))
 	t.AddText("if slower", ifSlower(r))
 	addShifts(&t, recommendationShifts(r))
-	if f := r.BestMeasured; f != nil && !slices.ContainsFunc(r.Comparisons, func(c study.Comparison) bool { return c.Fleet != nil && c.Fleet.Digest == f.Digest }) {
+	showsMeasured := func(c study.Comparison) bool { return c.Fleet != nil && c.Fleet.Digest == r.BestMeasured.Digest }
+	if f := r.BestMeasured; f != nil && !slices.ContainsFunc(r.Comparisons, showsMeasured) {
 		t.AddText("best measured", Brief(f))
 	}
 	return t

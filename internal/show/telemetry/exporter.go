@@ -54,7 +54,8 @@ type Exporter struct {
 // value of [HeadersVariable].
 func NewExporter(endpoint, headers string) (*Exporter, error) {
 	u, err := url.Parse(endpoint)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" {
 		return nil, errors.New("want the URL of a collector's OTLP/HTTP port, such as http://localhost:4318")
 	}
 	if strings.HasSuffix(u.Host, ":") {

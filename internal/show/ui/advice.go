@@ -125,7 +125,8 @@ func (q *question) failure(x string, r *refusal) (nodes g.Group) {
 
 func (q *question) fieldAtFault(x string, p study.Problem) (f field, ok bool) {
 	for _, f := range slices.Concat([]field{lineField.of(x)}, q.fieldsOf(x)) {
-		if f.sets(p.Key) || f.flag != "" && p.Flag == "--"+f.flag && f.column == "" {
+		isItsFlag := f.flag != "" && p.Flag == "--"+f.flag && f.column == ""
+		if f.sets(p.Key) || isItsFlag {
 			return f, true
 		}
 	}

@@ -77,13 +77,20 @@ func (u *setup) capacityRange() string {
 
 // reversal names the scenarios that would change the verdict.
 func (u *setup) reversal(q *question) g.Node {
+	meets := u.meets()
 	var conditions []string
 	for _, d := range u.scenarios() {
-		if suffices := optional.Or(d.Load, 0) >= q.load(); d.Harder == u.meets() && suffices != u.meets() {
+		suffices := optional.Or(d.Load, 0) >= q.load()
+		wouldMiss := meets && d.Harder && !suffices
+		wouldMeet := !meets && !d.Harder && suffices
+		if wouldMiss || wouldMeet {
 			conditions = append(conditions, d.Condition)
 		}
 	}
-	verb := map[bool]string{true: "miss", false: "meet"}[u.meets()]
+	verb := "meet"
+	if meets {
+		verb = "miss"
+	}
 	return g.If(conditions != nil, h.P(h.Class("caution"), g.Textf("It may %s the SLO %s.", verb, strings.Join(conditions, ", or "))))
 }
 

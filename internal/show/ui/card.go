@@ -60,7 +60,8 @@ func (u *setup) outcome(q *question) g.Node {
 	case u.failsToStart():
 		return u.wouldNotStart(q)
 	case u.refusesLoad():
-		return g.Group{verdict(unknown, "No verdict"), h.Div(h.Class("figures"), u.capacity(q)), problem(q.inOwnWords(p.Reason, advice.Advice{})), faulty(q.loadField().name)}
+		return g.Group{verdict(unknown, "No verdict"), h.Div(h.Class("figures"), u.capacity(q)),
+			problem(q.inOwnWords(p.Reason, advice.Advice{})), faulty(q.loadField().name)}
 	case !u.ran():
 		return g.Group{verdict(bad, "Cannot run"), problem(q.inOwnWords(p.Reason, advice.Advice{}))}
 	case q.isBatch() && p.Job != nil:
@@ -73,7 +74,8 @@ func (u *setup) outcome(q *question) g.Node {
 		style, text = good, "Meets the SLO"
 	}
 	return g.Group{
-		verdict(style, text, h.Span(g.Text(p.Percentile+":")), latencyAt(p, "TTFT", p.TTFTMs, q.get(ttftField)), latencyAt(p, "TPOT", p.TPOTMs, q.get(tpotField))),
+		verdict(style, text, h.Span(g.Text(p.Percentile+":")),
+			latencyAt(p, "TTFT", p.TTFTMs, q.get(ttftField)), latencyAt(p, "TPOT", p.TPOTMs, q.get(tpotField))),
 		h.Div(h.Class("figures"), u.capacity(q), cost(p)), u.tokens(p),
 		g.Iff(style == bad && p.Attainment != nil, func() g.Node {
 			if p.Overloaded {
@@ -123,7 +125,8 @@ func (u *setup) batch(q *question, p *study.Point) g.Node {
 	if p.Job.USD != nil {
 		price = tile("cost", "Cost", page.Dollars(*p.Job.USD), "in all", perMillion(p)+" output tokens")
 	}
-	return g.Group{mark, h.Div(h.Class("figures"), tile("duration", "Duration", human.Duration(p.Job.EndMs), "on "+figure(*p.GPUs)+" "+page.Plural(*p.GPUs, "GPU"), tokensPerS(p)), price),
+	duration := tile("duration", "Duration", human.Duration(p.Job.EndMs), "on "+figure(*p.GPUs)+" "+page.Plural(*p.GPUs, "GPU"), tokensPerS(p))
+	return g.Group{mark, h.Div(h.Class("figures"), duration, price),
 		g.If(end != "", hint("On real servers, expect it to end after "+end+"."))}
 }
 
@@ -207,7 +210,10 @@ func (u *setup) memory(q *question) (nodes g.Group) {
 		return nodes
 	}
 	d := u.deployments[0]
-	used := url.Values{gpuField.name: {d.GPU}, engineField.name: {d.Engine}, weightsField.name: {d.Weights}, routerField.name: {d.Router}, versionField.name: {d.Rules}, cacheField.name: {d.KVCacheDtype}}
+	used := url.Values{
+		gpuField.name: {d.GPU}, engineField.name: {d.Engine}, weightsField.name: {d.Weights},
+		routerField.name: {d.Router}, versionField.name: {d.Rules}, cacheField.name: {d.KVCacheDtype},
+	}
 	if d.MemoryShare > 0 {
 		used.Set(memoryField.name, figure(d.MemoryShare))
 	}

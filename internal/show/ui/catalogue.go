@@ -88,7 +88,8 @@ func (c *catalogue) family(text string) (names []string) {
 func (c *catalogue) isSameModel(a, b string) bool {
 	first, errA := arch.Find(c.modelNamed(a))
 	second, errB := arch.Find(c.modelNamed(b))
-	return a == b || errA == nil && errB == nil && first.SameShape(second)
+	areKnown := errA == nil && errB == nil
+	return a == b || areKnown && first.SameShape(second)
 }
 
 // gpuNamed returns the catalogue's name for a text such as "DGX Spark" or "4090", or "".

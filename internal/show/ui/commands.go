@@ -70,7 +70,10 @@ func (q *question) withSetup(c command, x string, fields []field) command {
 			if q.needsRebuilding() && keys.Within(m.Key, "trace") { // see [question.rebuilding]
 				continue
 			}
-			if f, hasField := q.fieldOf(x, m.Key); !hasField || q.get(f) == "" || f.needed && q.get(f) == f.example {
+			// A field overrides the file, unless it is empty, or cannot be empty and still has its first value.
+			f, hasField := q.fieldOf(x, m.Key)
+			isUntouched := q.get(f) == "" || f.needed && q.get(f) == f.example
+			if !hasField || isUntouched {
 				c = c.with("--set=" + m.Key + "=" + string(m.Value))
 			}
 		}

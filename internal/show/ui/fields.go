@@ -46,9 +46,11 @@ var modelField = field{name: "model", label: "Model", example: "llama-3.1-70b", 
 
 // The fields of assumed traffic, for which a log stands in.
 var (
-	inputField   = field{name: "input", label: "Prompt", unit: "tokens", example: "1000", needed: true, key: "trace.input", flag: "input", help: "The mean length of a prompt, with the conversation so far"}
-	outputField  = field{name: "output", label: "Output", unit: "tokens", example: "200", needed: true, key: "trace.output", flag: "output", help: "The mean length of an answer"}
-	spreadField  = field{name: "spread", label: "Length spread", key: "trace.spread", takesOthers: true, options: []option{{value: "", text: "wide (1)"}, {value: "0.5", text: "medium (0.5)"}, {value: "0", text: "all equal"}}, help: "Real lengths vary about as much as their mean; those of benchmarks are often equal. The number is their coefficient of variation"}
+	inputField  = field{name: "input", label: "Prompt", unit: "tokens", example: "1000", needed: true, key: "trace.input", flag: "input", help: "The mean length of a prompt, with the conversation so far"}
+	outputField = field{name: "output", label: "Output", unit: "tokens", example: "200", needed: true, key: "trace.output", flag: "output", help: "The mean length of an answer"}
+	spreadField = field{name: "spread", label: "Length spread", key: "trace.spread", takesOthers: true,
+		options: []option{{value: "", text: "wide (1)"}, {value: "0.5", text: "medium (0.5)"}, {value: "0", text: "all equal"}},
+		help:    "Real lengths vary about as much as their mean; those of benchmarks are often equal. The number is their coefficient of variation"}
 	prefixField  = field{name: "prefix", label: "System prompt", unit: "tokens", key: "trace.shared_prefix", flag: "shared-prefix", help: "The part of the prompt with which all requests begin"}
 	cachedField  = field{name: "cached", label: "Earlier turns", unit: "%", key: "trace.cached", flag: "cached", suffix: "%", help: "The share of the prompts that repeats their own conversation. Only a replica that has served it can reuse it"}
 	pauseField   = field{name: "pause", label: "Think time", unit: "s", example: "30", needed: true, key: "trace.pause_s", help: "The mean time between an answer and the user’s next request"}
@@ -63,8 +65,11 @@ var (
 var (
 	loadField = field{name: "load", label: "Your peak load", example: "4", needed: true}
 	axisField = field{name: "axis", label: "Counted as", example: byRate, needed: true, options: []option{
-		{value: byRate, text: "requests/s"}, {value: byConcurrency, text: "at once"}, {value: byUsers, text: "users, agents"}, {value: byScale, text: "× a log"}, {value: byBatch, text: "a batch"}}}
-	burstsField = field{name: "bursts", label: "Bursts", key: "arrival.cv", flag: "cv", takesOthers: true, help: "The coefficient of variation of the gaps between requests", options: []option{{value: "", text: "Poisson (1)"}, {value: "2", text: "moderate (2)"}, {value: "6", text: "heavy (6)"}}}
+		{value: byRate, text: "requests/s"}, {value: byConcurrency, text: "at once"}, {value: byUsers, text: "users, agents"},
+		{value: byScale, text: "× a log"}, {value: byBatch, text: "a batch"}}}
+	burstsField = field{name: "bursts", label: "Bursts", key: "arrival.cv", flag: "cv", takesOthers: true,
+		help:    "The coefficient of variation of the gaps between requests",
+		options: []option{{value: "", text: "Poisson (1)"}, {value: "2", text: "moderate (2)"}, {value: "6", text: "heavy (6)"}}}
 	scaleField  = field{name: "scale", label: "Your peak load", unit: "× the log", example: "1", needed: true, key: "arrival.scale"}
 	countField  = field{name: "count", label: "Requests", example: "10000", needed: true, key: "limits.requests", flag: "limit"}
 	copiesField = field{name: "copies", label: "Batch", unit: "× the log", example: "1", needed: true, key: "arrival.scale", flag: "scale"}
@@ -104,8 +109,10 @@ var (
 
 // The fields of a setup. Their names in the form begin with its letter, as in a.gpu.
 var (
-	gpuField       = field{name: "gpu", label: "GPU", example: "h100-sxm", key: "latency.gpu", flag: "gpu"}
-	tpField        = field{name: "tp", label: "Tensor parallel", example: "4", key: "engine.tensor_parallel_size", flag: "tp", options: listed("", "1", "2", "3", "4", "6", "8", "16", "32", "64"), help: "TP: the GPUs among which each layer is divided. A replica has TP × DP × PP GPUs"}
+	gpuField = field{name: "gpu", label: "GPU", example: "h100-sxm", key: "latency.gpu", flag: "gpu"}
+	tpField  = field{name: "tp", label: "Tensor parallel", example: "4", key: "engine.tensor_parallel_size", flag: "tp",
+		options: listed("", "1", "2", "3", "4", "6", "8", "16", "32", "64"),
+		help:    "TP: the GPUs among which each layer is divided. A replica has TP × DP × PP GPUs"}
 	instancesField = field{name: "instances", label: "Replicas", example: "1", key: "cluster.num_instances", flag: "instances", help: "Copies of the server, each on its own GPUs"}
 	priceField     = field{name: "price", label: "$/GPU-hour", example: "2.50", key: "cluster.usd_per_gpu_hour", flag: "price", help: "What you pay for one GPU; the first value is only an example"}
 	engineField    = field{name: "engine", label: "Engine", key: "engine.backend", flag: "engine", options: listed("")}

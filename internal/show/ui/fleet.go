@@ -214,7 +214,9 @@ func (o *outcome) setbacks() (nodes g.Group) {
 		if one.err != nil {
 			nodes = append(nodes, paragraph(subject+" gave no answer."), o.failure(one.letter, asRefusal(one.err)))
 		} else if !one.hasWinner() {
-			var why g.Node = g.Map(r.Search.Excluded, func(e study.Exclusion) g.Node { return paragraph(o.inOwnWords(e.Reason, advice.Among(e.Reason))) })
+			var why g.Node = g.Map(r.Search.Excluded, func(e study.Exclusion) g.Node {
+				return paragraph(o.inOwnWords(e.Reason, advice.Among(e.Reason)))
+			})
 			if closest := cmp.Or(r.Closest, r.Best); closest != nil {
 				why = paragraph("The closest is " + closest.System + ".")
 			}

@@ -40,7 +40,8 @@ func (s *Server) document(v values) g.Node {
 
 func (f form) model() g.Node {
 	return section("Model",
-		h.Input(h.Name(modelField.name), h.Aria("label", modelField.label), h.List("models"), h.Data("example", modelField.example), h.Value(f.get(modelField)), h.Placeholder("a name or a Hugging Face id")),
+		h.Input(h.Name(modelField.name), h.Aria("label", modelField.label), h.List("models"),
+			h.Data("example", modelField.example), h.Value(f.get(modelField)), h.Placeholder("a name or a Hugging Face id")),
 		h.DataList(h.ID("models"), g.Map(f.catalogue.modelNames(), func(name string) g.Node { return h.Option(h.Value(name)) })),
 		h.Div(h.ID("about"), h.Class("hint")),
 		modelSlot.place(), fittedSlot.place())
@@ -51,7 +52,8 @@ func (f form) traffic() g.Node {
 		logSlot.place(),
 		h.Div(h.ID("columns"), f.grid(columnFields, "")),
 		h.Div(h.ID("labels"), f.control(matchField, "")),
-		f.grid([]field{loadField, scaleField, countField, copiesField, axisField, inputField, outputField, prefixField, cachedField, spreadField, burstsField, pauseField}, ""),
+		f.grid([]field{loadField, scaleField, countField, copiesField, axisField,
+			inputField, outputField, prefixField, cachedField, spreadField, burstsField, pauseField}, ""),
 		h.Div(h.ID("users"), h.Data("when", "concurrency log-concurrency"), h.Hidden(""), hint("Requests at once are a steady load, not a burst: each follows as soon as another has ended.")),
 		h.Div(h.Data("when", "log-users"), h.Hidden(""), hint("Each user or agent repeats the tasks of the log, with their pauses.")),
 		h.Details(f.when(imageFields[0]), h.Summary(g.Text("Images and random tokens")), f.grid(imageFields, ""), f.control(contentField, "")),
@@ -143,7 +145,8 @@ func menu(options []option, value string) (nodes g.Group) {
 		if members[o.group] == nil {
 			groups = append(groups, o.group)
 		}
-		members[o.group] = append(members[o.group], h.Option(h.Value(o.value), g.If(o.value == value, h.Selected()), g.Text(cmp.Or(o.text, "default"))))
+		item := h.Option(h.Value(o.value), g.If(o.value == value, h.Selected()), g.Text(cmp.Or(o.text, "default")))
+		members[o.group] = append(members[o.group], item)
 	}
 	for _, name := range groups {
 		if name == "" {

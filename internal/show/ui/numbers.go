@@ -27,7 +27,8 @@ func (f field) plainNumber(text string) (plain string, ok bool) {
 		plain = separator.ReplaceAllString(plain, "")
 	}
 	isFactor := f.key == scaleField.key && (unit == "x" || unit == "X" || unit == "×")
-	if unit == "" || unit == f.unit || isFactor || unit == "$" && f.key == priceField.key {
+	isPrice := f.key == priceField.key && unit == "$"
+	if unit == "" || unit == f.unit || isFactor || isPrice {
 		return plain, number.MatchString(plain)
 	}
 	factor := multiples[unit]

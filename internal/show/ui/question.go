@@ -163,7 +163,10 @@ func (s *Server) readFields(q *question) *refusal {
 		hasServer := q.isCorrected() || q.files[serverSlot.of(x).name] != nil
 		for _, f := range q.fieldsOf(x) {
 			delete(unread, f.name)
-			if _, isOfSetup := setupField(f.key); isOfSetup && hasServer || f.name == modelField.name && q.isCorrected() {
+			// A field that is missing must not fall back on its example if a file describes the same thing.
+			_, isOfSetup := setupField(f.key)
+			isCorrectedModel := f.name == modelField.name && q.isCorrected()
+			if isOfSetup && hasServer || isCorrectedModel {
 				f.example = ""
 			}
 			if f.column != "" {
@@ -270,7 +273,10 @@ func (s *Server) readEngine(ctx context.Context, q *question, x string) {
 	ofVersion, _, _ := strings.Cut(q.get(versionField.of(x)), "-")
 	q.engines[x] = cmp.Or(q.get(engineField.of(x)), ofVersion)
 	q.set(engineField.of(x), q.engines[x])
-	if q.engines[x] != "" || q.get(budgetField.of(x)) == "" || !q.described(x) && !q.isCorrected() {
+	if q.engines[x] != "" || q.get(budgetField.of(x)) == "" {
+		return
+	}
+	if mayNameEngine := q.described(x) || q.isCorrected(); !mayNameEngine {
 		return
 	}
 	var run struct{ Deployments []metrics.Deployment }

@@ -208,5 +208,6 @@ func isSameFleet(a, b *setup) bool {
 		}
 		return d
 	}
-	return cmp.Or(a.cost()) == cmp.Or(b.cost()) && slices.EqualFunc(a.deployments, b.deployments, func(x, y metrics.Deployment) bool { return essence(x) == essence(y) })
+	isSamePool := func(x, y metrics.Deployment) bool { return essence(x) == essence(y) }
+	return cmp.Or(a.cost()) == cmp.Or(b.cost()) && slices.EqualFunc(a.deployments, b.deployments, isSamePool)
 }

@@ -31,7 +31,8 @@ func (q *question) unit() string {
 	if slices.ContainsFunc(q.files[logFile], func(u upload) bool { return u.calls > u.tasks }) {
 		things = "tasks"
 	}
-	return cmp.Or(q.loadField().unit, map[string]string{byRate: things + "/s", byConcurrency: things + " at once", byUsers: "users", byBatch: things}[q.axis()])
+	ofAxis := map[string]string{byRate: things + "/s", byConcurrency: things + " at once", byUsers: "users", byBatch: things}
+	return cmp.Or(q.loadField().unit, ofAxis[q.axis()])
 }
 
 // goal says what a setup has to do.
