@@ -95,6 +95,7 @@ func (b *budget) add(c *counts, r *metrics.Row) {
 	if how&slowTokens != 0 {
 		c.slow++
 	}
+	isInWindow := r.ArrivalMs > b.startMs && r.EndMs < b.endMs
 	switch {
 	case r.EndMs < b.startMs:
 		if missed {
@@ -103,7 +104,7 @@ func (b *budget) add(c *counts, r *metrics.Row) {
 		if r.Status == metrics.Completed {
 			c.earlyCompleted++
 		}
-	case missed && (b.whole || r.ArrivalMs > b.startMs && r.EndMs < b.endMs):
+	case missed && (b.whole || isInWindow):
 		c.missed++
 	}
 }

@@ -47,7 +47,10 @@ type Runner struct {
 // NewRunner returns a runner of so many trials at once, or of one for each core if jobs is 0. store may be nil.
 func NewRunner(jobs int, store *Store) *Runner {
 	jobs = cmp.Or(jobs, runtime.GOMAXPROCS(0))
-	return &Runner{jobs: jobs, ranks: semaphore.NewWeighted(cluster.MaxRanks), store: store, memory: memory.Available(), known: map[string]func() (*study.Trial, error){}}
+	return &Runner{
+		jobs: jobs, ranks: semaphore.NewWeighted(cluster.MaxRanks), store: store, memory: memory.Available(),
+		known: map[string]func() (*study.Trial, error){},
+	}
 }
 
 // Each calls work for 0 to n − 1, in that order and side by side. The first error ends all calls.
@@ -195,7 +198,10 @@ func (r *Runner) simulate(ctx context.Context, s *Spec) (*study.Trial, error) {
 	running, abort := context.WithCancel(ctx)
 	defer abort()
 	scorer := NewScorer(s.Plan.SLA, s.Target)
-	options := run.Options{Workers: 1, Row: scorer.Add, Task: scorer.Task, NoSources: true, RangeCheck: s.RangeCheck, CapacityCheck: s.CapacityCheck}
+	options := run.Options{
+		Workers: 1, Row: scorer.Add, Task: scorer.Task, NoSources: true,
+		RangeCheck: s.RangeCheck, CapacityCheck: s.CapacityCheck,
+	}
 	options.Variation = s.Variation
 	options.NoGaps = s.NoGaps
 	options.NoPartialSummary = true

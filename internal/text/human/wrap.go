@@ -15,7 +15,10 @@ func Wrap(s string, width int) (lines []string) {
 	var pieces []string
 	previous := ""
 	for word := range strings.FieldsSeq(s) {
-		if last, _ := utf8.DecodeLastRuneInString(previous); unicode.IsDigit(last) && isUnit(word) || isStatistic(previous) && strings.ContainsAny(word[:1], "-0123456789") {
+		last, _ := utf8.DecodeLastRuneInString(previous)
+		isUnitOfNumber := unicode.IsDigit(last) && isUnit(word)
+		isValueOfStatistic := isStatistic(previous) && strings.ContainsAny(word[:1], "-0123456789")
+		if isUnitOfNumber || isValueOfStatistic {
 			pieces[len(pieces)-1] += " " + word
 		} else {
 			pieces = append(pieces, word)
