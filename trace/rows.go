@@ -67,7 +67,8 @@ func (p Place) AppendNodeID(dst []byte) []byte { return p.AppendTaskID(dst) }
 // for line 12, to "request_12". It returns any other id unchanged.
 func CurrentID(id string) string {
 	file, digits, old := strings.Cut(id, "line:")
-	if !old || file != "" && !(strings.HasPrefix(file, "file") && strings.HasSuffix(file, ":")) {
+	namesFile := strings.HasPrefix(file, "file") && strings.HasSuffix(file, ":")
+	if !old || file != "" && !namesFile {
 		return id
 	}
 	line, err := strconv.ParseUint(digits, 10, 31)

@@ -14,7 +14,9 @@ func DecodeFlat(text string, rows, topK int) (*Table, error) {
 	if err != nil {
 		return nil, fmt.Errorf("experts: %w", err)
 	}
-	if rows <= 0 || topK < 0 || len(data) == 0 || len(data)%width != 0 || len(data)/width%rows != 0 || len(data)/width/rows%max(1, topK) != 0 {
+	count := len(data) / width
+	hasWholeIDs := len(data) > 0 && len(data)%width == 0
+	if rows <= 0 || topK < 0 || !hasWholeIDs || count%rows != 0 || count/rows%max(1, topK) != 0 {
 		return nil, fmt.Errorf("experts: %d bytes, expected %d positions with whole layers", len(data), rows)
 	}
 	t := &Table{Rows: rows, TopK: topK}

@@ -145,7 +145,8 @@ func open(inputs []*trace.Input, paths []string, o Options) (trace.Trace, error)
 
 // openAs reads the inputs in a format, or in the variant of it that the options ask for.
 func openAs(f *Format, inputs []*trace.Input, o Options) (t trace.Trace, err error) {
-	if f.Name == mooncake.Name && o.Prompts == trace.PromptsAdded || f.Name == aiperf.Name && hasLengths(inputs[0]) {
+	statesAddedPrompts := f.Name == mooncake.Name && o.Prompts == trace.PromptsAdded
+	if statesAddedPrompts || f.Name == aiperf.Name && hasLengths(inputs[0]) {
 		f, _ = named(delta.Name)
 	}
 	if f.Name == mooncake.Name && o.readsAsLog(inputs) {

@@ -77,7 +77,12 @@ func candidates(head []byte, s *signs) (alike []*Format) {
 		return slices.DeleteFunc(slices.Clone(alike), beaten) // the general formats need not parse the head
 	}
 	for i := range all {
-		if f := &all[i]; (f.signs == nil || f.table) && !slices.Contains(alike, f) && !beaten(f) && !(isJSON && f.table) && f.Sniff(head) {
+		f := &all[i]
+		needsSniff := f.signs == nil
+		if f.table {
+			needsSniff = !isJSON
+		}
+		if needsSniff && !slices.Contains(alike, f) && !beaten(f) && f.Sniff(head) {
 			alike = append(alike, f)
 		}
 	}

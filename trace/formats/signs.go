@@ -76,7 +76,10 @@ func (s *signs) scan(row []byte) {
 				fields = s.top
 			}
 			value, isKey := bytes.CutPrefix(bytes.TrimSpace(row), []byte(":"))
-			if _, seen := fields[string(key)]; isKey && (!seen || fields[string(key)] == reading.WholeTurns) && !bytes.HasPrefix(bytes.TrimSpace(value), []byte("null")) {
+			// A field keeps its first value that is not null, except that any later one replaces reading.WholeTurns.
+			earlier, seen := fields[string(key)]
+			isOpen := !seen || earlier == reading.WholeTurns
+			if isKey && isOpen && !bytes.HasPrefix(bytes.TrimSpace(value), []byte("null")) {
 				text, _ := cutText(bytes.TrimSpace(value))
 				fields[string(key)] = string(text)
 			}

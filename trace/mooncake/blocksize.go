@@ -57,7 +57,8 @@ func (s *sizeFit) add(tokens, ids int64) {
 // best returns the likeliest size and the blocks that ids then cover; 0 if no size fits.
 func (s *sizeFit) best() (size int64, cover string) {
 	started, full := s.started.best(), s.full.best()
-	if full > 0 && (started == 0 || full&(full-1) == 0 && started&(started-1) != 0) {
+	onlyFullIsPowerOfTwo := full&(full-1) == 0 && started&(started-1) != 0
+	if full > 0 && (started == 0 || onlyFullIsPowerOfTwo) {
 		return full, trace.CoverFull
 	}
 	return started, trace.CoverStarted

@@ -83,7 +83,8 @@ func readTimes(inputs []*trace.Input, o Options, report *trace.Report) (rows tim
 	err = trace.Each(log, func(task *trace.Task) error {
 		n := &task.Nodes[0]
 		if r := tasks.Recorded(n); r != nil {
-			rows = append(rows, timedRow{n.Line, r.CachedTokens, r.StartMs, served{r.FirstTokenMs - r.StartMs, r.EndMs - r.StartMs, r.Instance, n.Details.Finish}})
+			times := served{r.FirstTokenMs - r.StartMs, r.EndMs - r.StartMs, r.Instance, n.Details.Finish}
+			rows = append(rows, timedRow{n.Line, r.CachedTokens, r.StartMs, times})
 		}
 		return nil
 	})
@@ -109,7 +110,10 @@ func (rows timedRows) attach(task *trace.Task, several bool) {
 		if n.Details == nil {
 			n.Details = &trace.Details{}
 		}
-		n.Details.Recorded = &trace.Recorded{StartMs: startMs, FirstTokenMs: startMs + r.ttftMs, EndMs: startMs + r.latencyMs, Instance: r.instance, CachedTokens: r.cached}
+		n.Details.Recorded = &trace.Recorded{
+			StartMs: startMs, FirstTokenMs: startMs + r.ttftMs, EndMs: startMs + r.latencyMs,
+			Instance: r.instance, CachedTokens: r.cached,
+		}
 		n.Details.Finish = r.finish
 		return
 	}

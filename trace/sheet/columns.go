@@ -341,7 +341,8 @@ func (f *file) noteChoices(report *trace.Report) {
 	what := [roles]string{"arrival times", "input tokens", "output tokens"}
 	switch {
 	case f.has(arrival):
-		if rank := f.rank(arrival, f.at(arrival)); rank < len(strings.Fields(sentNames)) && !f.isNamed("time") && !namesEnd(f.Keys[f.at(arrival)]) {
+		hasSentName := f.rank(arrival, f.at(arrival)) < len(strings.Fields(sentNames))
+		if hasSentName && !f.isNamed("time") && !namesEnd(f.Keys[f.at(arrival)]) {
 			what[arrival] = "arrival times are the real send times: they"
 		}
 	case !f.isNamed("time"):
@@ -352,7 +353,8 @@ func (f *file) noteChoices(report *trace.Report) {
 			continue
 		}
 		lesser := &report.Minor
-		if rivals := role(r) == arrival && f.origins[fits[0]] == f.origins[fits[1]]; f.exporter == general && (rivals || f.disputed[r]) {
+		rivals := role(r) == arrival && f.origins[fits[0]] == f.origins[fits[1]]
+		if f.exporter == general && (rivals || f.disputed[r]) {
 			lesser = nil
 		}
 		addNote(report, lesser, fmt.Sprintf("%s come from column %s, not from %s", what[r], f.name(role(r)), human.Printable(f.Names[fits[1]])))

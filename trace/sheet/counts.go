@@ -235,7 +235,8 @@ func (r *reader) largest(f *file, what role) string {
 		n, _ := f.Whole(r.cells[i], i)
 		return n
 	}
-	column := slices.MaxFunc(slices.Concat(f.fits[what][:1], f.parts[what], others[what]), func(a, b int) int { return cmp.Compare(size(a), size(b)) })
+	bySize := func(a, b int) int { return cmp.Compare(size(a), size(b)) }
+	column := slices.MaxFunc(slices.Concat(f.fits[what][:1], f.parts[what], others[what]), bySize)
 	return human.Printable(f.Names[column])
 }
 

@@ -78,7 +78,8 @@ func (f *format) findCopies(all exports) {
 		for _, earlier := range files[:i] {
 			lines := later.common(earlier)
 			// Under another NAME=VALUE the same text means other rows, and a file that is named twice is meant twice.
-			if lines == nil || later.file.Path() == earlier.file.Path() || fmt.Sprint(f.files[later.file].constants) != fmt.Sprint(f.files[earlier.file].constants) {
+			if lines == nil || later.file.Path() == earlier.file.Path() ||
+				fmt.Sprint(f.files[later.file].constants) != fmt.Sprint(f.files[earlier.file].constants) {
 				continue
 			}
 			for _, line := range lines {

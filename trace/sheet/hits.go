@@ -174,7 +174,7 @@ func (all *tips) take(cached, step int32, nowMs float64, oldest bool) (best *tip
 		if oldest {
 			t = e.tips[0]
 		}
-		isBetter := best == nil || oldest && t.id < best.id || !oldest && t.id > best.id
+		isBetter := best == nil || (oldest && t.id < best.id) || (!oldest && t.id > best.id)
 		if isBetter {
 			best = t
 		}

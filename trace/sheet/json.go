@@ -33,7 +33,14 @@ func SniffJSON(head []byte) bool {
 		return false
 	}
 	k := c.detectClock(head).clock
-	return k.date || !has("session_id", "output_token_ids") && (!has("timestamp", "created_time") || k.unix && k.unit != milliseconds && has("input_tokens", ""))
+	switch {
+	case k.date:
+		return true
+	case has("session_id", "output_token_ids"):
+		return false
+	}
+	hasOtherUnit := k.unix && k.unit != milliseconds
+	return !has("timestamp", "created_time") || hasOtherUnit && has("input_tokens", "")
 }
 
 // SniffLog reports whether head holds Mooncake rows that are also a request log, because they have

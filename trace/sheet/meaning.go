@@ -96,7 +96,8 @@ func (c *columns) candidates(m meaning) []int {
 	}
 	found := c.ranked(func(i int) int {
 		its, rank := meaningOf(c.Keys[i])
-		if its != m || c.origins[i] == inPath && m != session && m != model && m != warmUp {
+		folderMaySay := m == session || m == model || m == warmUp
+		if its != m || c.origins[i] == inPath && !folderMaySay {
 			return -1
 		}
 		return rank

@@ -353,7 +353,10 @@ func (w *row) record(n *trace.Node, isTimed bool, slab *trace.Slab) {
 		return
 	}
 	s, r := &w.served, slab.Recorded()
-	*r = trace.Recorded{StartMs: w.timeMs, FirstTokenMs: w.timeMs + s.ttftMs, EndMs: w.timeMs + s.latencyMs, Instance: s.instance, CachedTokens: max(0, min(w.cached, w.input))}
+	*r = trace.Recorded{
+		StartMs: w.timeMs, FirstTokenMs: w.timeMs + s.ttftMs, EndMs: w.timeMs + s.latencyMs,
+		Instance: s.instance, CachedTokens: max(0, min(w.cached, w.input)),
+	}
 	n.Details.Recorded = r
 }
 

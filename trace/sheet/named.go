@@ -85,7 +85,8 @@ func sameName(name, given string) bool {
 
 // names reports whether the user named a column.
 func (o *Options) names(column string) bool {
-	return sameName(column, o.ClassColumn) || slices.ContainsFunc(o.Columns.things(), func(t thing) bool { return sameName(column, t.name) })
+	return sameName(column, o.ClassColumn) ||
+		slices.ContainsFunc(o.Columns.things(), func(t thing) bool { return sameName(column, t.name) })
 }
 
 // lookUp returns the column that the user means by a name, or -1.
@@ -147,7 +148,9 @@ func (f *file) checkNamed(found func(name string) bool) error {
 	var p setting.Problems
 	for _, t := range f.options.Columns.things() {
 		i, required := f.named[t.word], t.word == roleWords[input] || t.word == roleWords[output]
-		lacking := i < 0 && (t.name != NoColumn || required) || i >= 0 && t.name != "" && f.origins[i] == awaited && !found(t.name)
+		isAbsent := i < 0 && (t.name != NoColumn || required)
+		neverTurnedUp := i >= 0 && t.name != "" && f.origins[i] == awaited && !found(t.name)
+		lacking := isAbsent || neverTurnedUp
 		p.Check(!lacking, "column."+t.word, t.name, "one of the columns of "+f.header.File.Name()+": "+f.list())
 	}
 	return p.Err()

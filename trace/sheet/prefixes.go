@@ -125,7 +125,10 @@ func (r *rebuilder) call(n *trace.Node, atMs float64) {
 	}
 	r.opening.mark(n, int(r.lastID))
 	r.lastID++
-	c := &context{atMs: atMs, parent: from, id: r.lastID, kept: keep / blockSize, input: n.InputTokens, length: max(n.InputTokens, n.InputTokens+n.OutputTokens)}
+	c := &context{
+		atMs: atMs, parent: from, id: r.lastID, kept: keep / blockSize, input: n.InputTokens,
+		length: max(n.InputTokens, n.InputTokens+n.OutputTokens),
+	}
 	for c.parent != nil && c.parent.kept >= c.kept { // it adds nothing to the kept blocks
 		c.parent = c.parent.parent
 	}

@@ -290,7 +290,11 @@ func (r *reader) Build(rows []row, t *trace.Task, slab *trace.Slab) error {
 		return nil
 	}
 	for i, run := range w.runs { // each waits for the one before
-		one := row{at: w.at, timeMs: w.timeMs, session: w.session, class: w.class, priority: w.priority, hasPriority: w.hasPriority, model: run.Model, input: run.Prompt, output: run.Output, cached: run.Cached, images: w.images}
+		one := row{
+			at: w.at, timeMs: w.timeMs, session: w.session, class: w.class, priority: w.priority,
+			hasPriority: w.hasPriority, model: run.Model, input: run.Prompt, output: run.Output, cached: run.Cached,
+			images: w.images,
+		}
 		if i == 0 {
 			one.identity = w.identity
 			r.node(&one, t.ID, &t.Nodes[i], slab)

@@ -56,7 +56,10 @@ func (r *reader) isSpanCall(f *file, w *row) error {
 		id = f.spanID(r.cells[f.ownID], r.cells)
 	}
 	if !r.format.checked {
-		s.byID[id] = &node{parent: f.spanID(f.textOf(parentID, r.cells), r.cells), input: w.input, output: w.output, isCall: isCall, alwaysSums: f.exporter.parentsSum}
+		s.byID[id] = &node{
+			parent: f.spanID(f.textOf(parentID, r.cells), r.cells), input: w.input,
+			output: w.output, isCall: isCall, alwaysSums: f.exporter.parentsSum,
+		}
 	}
 	switch {
 	case w.output == 0 && (!isCall || s.sums[id]):

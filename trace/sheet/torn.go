@@ -19,7 +19,8 @@ func (f *file) isTorn(line []byte) bool {
 	}
 	cells, closed := table.Split(line, f.Separator, nil)
 	holdsOtherRows := !closed && bytes.Contains(bytes.TrimSpace(line), []byte("\n"))
-	return !holdsOtherRows && (len(cells) < len(f.ownFields) || !closed && len(cells) == len(f.ownFields))
+	endsEarly := len(cells) < len(f.ownFields) || !closed && len(cells) == len(f.ownFields)
+	return !holdsOtherRows && endsEarly
 }
 
 // endsInTornDate reports whether a row whose date cannot be read ends with the beginning of one.

@@ -19,7 +19,10 @@ type suspicion struct {
 }
 
 // answers holds the meaning that a column of each look would have.
-var answers = map[reading.Look]meaning{reading.LikeCached: cacheRead, reading.LikeReasoning: reasoning, reading.LikeModel: model, reading.LikeSession: session}
+var answers = map[reading.Look]meaning{
+	reading.LikeCached: cacheRead, reading.LikeReasoning: reasoning,
+	reading.LikeModel: model, reading.LikeSession: session,
+}
 
 // isPromising reports whether the reader may have a use for a field, or a doubt about it.
 func (c *columns) isPromising(name string) bool {
@@ -27,7 +30,8 @@ func (c *columns) isPromising(name string) bool {
 	_, rank := meaningOf(key)
 	what, measureRank, _ := measureOf(key)
 	isOutcome := measureRank >= 0 && what >= instance
-	return rank >= 0 || isOutcome || known(key) || c.exporter.knows(key) || c.options.names(name) || reading.LookOf(name) != reading.LikeNothing
+	return rank >= 0 || isOutcome || known(key) || c.exporter.knows(key) || c.options.names(name) ||
+		reading.LookOf(name) != reading.LikeNothing
 }
 
 // suspect makes validation watch the values of an unread column, if its name gives a reason.
@@ -54,7 +58,9 @@ func (c *columns) suspect(column int) {
 func (c *columns) isCopy(column int) bool {
 	key := leaf(c.Names[column])
 	m, rank := meaningOf(key)
-	return key != c.Keys[column] && (known(key) && c.origins[column] == inCell || rank >= 0 && m == total)
+	isNested := key != c.Keys[column]
+	isTotal := rank >= 0 && m == total
+	return isNested && (known(key) && c.origins[column] == inCell || isTotal)
 }
 
 // watch looks at the unread cells of a row, during validation.

@@ -55,7 +55,8 @@ func (r *reader) isUnsized(f *file, w *row, line []byte) bool {
 	case wasAnswered:
 		return true
 	}
-	isOtherLine := f.root != nil && w.model == "" && !bytes.Contains(bytes.ToLower(line), []byte("token")) && !f.measuring.mentions(r.cells, latency, end)
+	isOtherLine := f.root != nil && w.model == "" &&
+		!bytes.Contains(bytes.ToLower(line), []byte("token")) && !f.measuring.mentions(r.cells, latency, end)
 	return isBlank(input) && (w.output > 0 || !isOtherLine)
 }
 

@@ -83,6 +83,7 @@ func (s *Scanner) Uint64(want string) uint64 {
 		n = n*10 + d
 		at++
 	}
+	// JSON allows no leading zero.
 	if s.fault != nil || at == s.at || s.line[s.at] == '0' && at > s.at+1 {
 		s.want(want)
 		return 0
@@ -123,6 +124,7 @@ func (s *Scanner) plainIDs(dst []uint64) []uint64 {
 			at++
 		}
 		digits := at - from
+		// Up to 19 digits cannot overflow. Longer numbers and leading zeros are left to the slow path.
 		if digits == 0 || digits > 19 || digits > 1 && b[from] == '0' || at == len(b) || b[at] != ',' {
 			return dst
 		}

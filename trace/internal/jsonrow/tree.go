@@ -104,6 +104,7 @@ func (t *Tree) integers(list int32) bool {
 			ids, at = append(ids, n), at+1
 			continue
 		}
+		// The largest uint64 has 20 digits, and numbers of one length compare like their texts.
 		if digits == 0 || digits > 20 || digits == 20 && string(b[from:at]) > "18446744073709551615" {
 			return false
 		}

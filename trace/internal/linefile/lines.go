@@ -156,7 +156,8 @@ func trimEnd(text []byte) []byte {
 // Blank reports whether a line holds no row: it has only spaces, a Markdown code
 // fence or a // comment.
 func Blank(text []byte) bool {
-	return len(text) == 0 || text[0] <= ' ' && len(bytes.TrimSpace(text)) == 0 || textfile.IsFence(text) || bytes.HasPrefix(text, []byte("// "))
+	onlySpaces := len(text) == 0 || text[0] <= ' ' && len(bytes.TrimSpace(text)) == 0
+	return onlySpaces || textfile.IsFence(text) || bytes.HasPrefix(text, []byte("// "))
 }
 
 // Window reads single lines at known offsets. Its read-ahead grows while access is sequential.

@@ -38,7 +38,8 @@ type Thread struct {
 // Add sets the text of n. reply is nil if the format has no responses.
 func (t *Thread) Add(p *reading.Pass, n *trace.Node, prompt []*Message, tools json.RawMessage, reply *Message) {
 	c := Call{API: "chat", Tools: tools, Reply: reply}
-	for c.Keep < min(len(prompt), len(t.prompt)) && (prompt[c.Keep] == t.prompt[c.Keep] || reflect.DeepEqual(prompt[c.Keep], t.prompt[c.Keep])) {
+	for c.Keep < min(len(prompt), len(t.prompt)) &&
+		(prompt[c.Keep] == t.prompt[c.Keep] || reflect.DeepEqual(prompt[c.Keep], t.prompt[c.Keep])) {
 		c.Keep++
 	}
 	c.Messages = prompt[c.Keep:]

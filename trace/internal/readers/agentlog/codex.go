@@ -195,7 +195,8 @@ func (c *codex) item(p jsonrow.Value, ms float64, inherited bool) {
 		c.notify(ms)
 	case kind == "message" && role != "assistant":
 		c.input(p.Opt("content"), ms, role == "user")
-	case inherited || kind != "message" && kind != "reasoning" && !strings.HasSuffix(kind, "_call"):
+	case inherited: // the call belongs to the rollout that this one copies
+	case kind != "message" && kind != "reasoning" && !strings.HasSuffix(kind, "_call"): // no output of the model
 	default:
 		writer := c.open
 		if writer == nil && c.last != nil && c.last.bare && c.next.startMs == 0 {

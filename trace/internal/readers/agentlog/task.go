@@ -101,7 +101,8 @@ func newTrace(h trace.Header, r trace.Report, sessions []*session) trace.Trace {
 			n := &t.Nodes[i]
 			r.InputTokens, r.OutputTokens = r.InputTokens+int64(n.InputTokens), r.OutputTokens+int64(n.OutputTokens)
 			h.Extended = h.Extended || n.Keep > 0
-			if n.Keep == 0 && n.Input != nil && slices.ContainsFunc(tasks.Pieces(nil, n.Input, 0), func(l token.Leaf) bool { return l.BlockIDs != nil }) {
+			hasBlocks := func(l token.Leaf) bool { return l.BlockIDs != nil }
+			if n.Keep == 0 && n.Input != nil && slices.ContainsFunc(tasks.Pieces(nil, n.Input, 0), hasBlocks) {
 				h.Depth = trace.Blocks
 				h.BlockSize = blockSize
 				h.IDs = trace.IDsGlobal

@@ -104,7 +104,10 @@ func (w *dagWriter) turn(n *trace.Node, earlier map[string]*dagTurn) (*dagTurn, 
 	if text.Keep < 0 || text.Keep > len(base.prompt) {
 		return nil, fmt.Errorf("node %s: messages.keep: found %d, expected 0 to %d", n.ID, text.Keep, len(base.prompt))
 	}
-	t := &dagTurn{Tools: base.Tools, Model: n.Details.Model, MaxTokens: n.OutputTokens, system: base.system, prompt: slices.Concat(base.prompt[:text.Keep], text.Messages)}
+	t := &dagTurn{
+		Tools: base.Tools, Model: n.Details.Model, MaxTokens: n.OutputTokens, system: base.system,
+		prompt: slices.Concat(base.prompt[:text.Keep], text.Messages),
+	}
 	if text.System != nil {
 		t.system = text.System
 	}

@@ -116,7 +116,10 @@ func (y *play) connect(s *session) {
 	}
 	if n := &y.task.Nodes[first.node]; source != nil {
 		n.NotBeforeMs = 0
-		n.After = append(n.After, trace.Edge{From: source.node, Trigger: trace.Dispatch, DelayMs: weave.Gap(source.startMs, first.startMs), Inferred: !stated})
+		n.After = append(n.After, trace.Edge{
+			From: source.node, Trigger: trace.Dispatch, DelayMs: weave.Gap(source.startMs, first.startMs),
+			Inferred: !stated,
+		})
 	}
 	consumer, stated := y.requests[s.spawn.consumer]
 	i := sort.Search(len(parent), func(i int) bool { return parent[i].startMs >= last.endMs && parent[i].startMs > first.startMs })
