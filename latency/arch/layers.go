@@ -91,7 +91,8 @@ func (f *fields) setKinds(s *shape, types []string) {
 		if t == "deepseek_sparse_attention" || t == "indexed_attention" {
 			ok = s.index != nil
 		}
-		if !ok || k == windowed && s.window == 0 || k == linear && s.linear == nil {
+		isUndescribed := k == windowed && s.window == 0 || k == linear && s.linear == nil
+		if !ok || isUndescribed {
 			f.fail("layer_types", fmt.Sprintf("%q", t), "full_attention, or a kind that the configuration describes")
 			return
 		}

@@ -162,7 +162,8 @@ func (s *modules) assign(name string, f precision.Format) bool {
 func (s *modules) assignIfPresent(o *module, layer int, f precision.Format) {
 	share := 1 / float64(s.depth)
 	routed := o.component == Experts || o.component == SharedExperts
-	if routed || s.moe && !s.beside && o.component == MLP {
+	onlyInDenseLayers := s.moe && !s.beside && o.component == MLP
+	if routed || onlyInDenseLayers {
 		if routed == (layer < s.dense) {
 			return
 		}

@@ -94,7 +94,8 @@ func (r *row) stack() error {
 	if min(fulls, r.windowLayers, r.linearLayers, r.indexSharedLayers, r.layers-r.indexSharedLayers) < 0 || r.layers > maxLayers {
 		return fmt.Errorf("layers: %d: want at most %d, and no fewer than the layers of each kind", r.layers, maxLayers)
 	}
-	r.kinds = slices.Concat(slices.Repeat([]kind{windowed}, r.windowLayers), slices.Repeat([]kind{linear}, r.linearLayers), make([]kind, fulls))
+	r.kinds = slices.Concat(slices.Repeat([]kind{windowed}, r.windowLayers),
+		slices.Repeat([]kind{linear}, r.linearLayers), make([]kind, fulls))
 	r.override(func(_ int, l *Layer) {
 		a := &l.Attention
 		a.SharedKV = r.sharedKV
@@ -110,7 +111,8 @@ func (r *row) stack() error {
 		r.linear = &r.state
 	}
 	if k := r.indexer.TopK; k > 0 {
-		r.indexes = append(slices.Repeat([]*Index{&r.indexer}, r.layers-r.indexSharedLayers), slices.Repeat([]*Index{{TopK: k}}, r.indexSharedLayers)...)
+		r.indexes = append(slices.Repeat([]*Index{&r.indexer}, r.layers-r.indexSharedLayers),
+			slices.Repeat([]*Index{{TopK: k}}, r.indexSharedLayers)...)
 	}
 	return nil
 }
@@ -123,7 +125,10 @@ func (m *Model) Rows() (header []string, rows [][]string) {
 	}
 	others := strconv.FormatFloat(float64(m.Others)/1e9, 'g', -1, 64)
 	for _, l := range m.Layers {
-		r := row{shape: shape{family: m.Type, layers: l.Count, hidden: m.Hidden, vocab: m.Vocab, positions: m.Positions, tied: m.TiedHead, vision: m.Vision}}
+		r := row{shape: shape{
+			family: m.Type, layers: l.Count, hidden: m.Hidden, vocab: m.Vocab,
+			positions: m.Positions, tied: m.TiedHead, vision: m.Vision,
+		}}
 		r.looped, r.tiedExperts = l.Looped, l.TiedExperts
 		r.checkpointBytes = int(m.CheckpointBytes)
 		r.setAttention(l.Attention)

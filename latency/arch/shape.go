@@ -101,7 +101,8 @@ func (s *shape) model() (*Model, error) {
 // add merges a layer into the group of identical layers, or starts a new group.
 func (m *Model) add(layer Layer) {
 	for i := range m.Layers {
-		if l := &m.Layers[i]; l.Attention.equal(layer.Attention) && l.FFN == layer.FFN && l.Looped == layer.Looped && l.TiedExperts == layer.TiedExperts {
+		if l := &m.Layers[i]; l.Attention.equal(layer.Attention) && l.FFN == layer.FFN &&
+			l.Looped == layer.Looped && l.TiedExperts == layer.TiedExperts {
 			l.Count += layer.Count
 			return
 		}
@@ -147,14 +148,18 @@ func (s *shape) ffn(i int) FFN {
 	if i >= s.layers-s.bare {
 		return FFN{}
 	}
-	if s.experts == 0 || i < s.denseLayers || s.moeEvery > 1 && (i+1)%s.moeEvery != 0 {
+	isBetweenMoELayers := s.moeEvery > 1 && (i+1)%s.moeEvery != 0
+	if s.experts == 0 || i < s.denseLayers || isBetweenMoELayers {
 		width := s.mlp
 		if s.experts > 0 && s.denseMLP > 0 {
 			width = s.denseMLP
 		}
 		return FFN{Width: width, Matrices: s.matrices}
 	}
-	f := FFN{Matrices: s.matrices, Experts: s.experts, TopK: s.topK, ExpertWidth: s.expertWidth, SharedWidth: s.sharedWidth, ExpertHidden: s.expertHidden}
+	f := FFN{
+		Matrices: s.matrices, Experts: s.experts, TopK: s.topK, ExpertWidth: s.expertWidth,
+		SharedWidth: s.sharedWidth, ExpertHidden: s.expertHidden,
+	}
 	if s.beside {
 		f.Width = s.mlp
 	}

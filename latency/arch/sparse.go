@@ -93,7 +93,8 @@ func minimaxM3(f *fields, s *shape) {
 	f.get("sparse_attention_config", &c, "the sizes of the indexer")
 	index, types := &Index{Heads: c.Heads, Dim: c.Dim, TopK: c.Blocks * c.Block}, byLayer[string](f, s, "layer_types")
 	s.override(func(i int, l *Layer) {
-		if i < len(c.Layers) && c.Layers[i] != 0 || types != nil && types[i] != "full_attention" {
+		isListed := i < len(c.Layers) && c.Layers[i] != 0
+		if isListed || types != nil && types[i] != "full_attention" {
 			l.Attention.Index = index
 		}
 	})

@@ -127,8 +127,9 @@ func (f *fields) vision() Vision {
 		return Vision{}
 	}
 	v := Vision{
-		Layers: cmp.Or(c.KimiLayers, c.Layers, c.Depth, c.StepLayers, 24), Hidden: cmp.Or(c.KimiHidden, c.Embed, c.Hidden, c.StepHidden, 1024),
-		MLP: cmp.Or(c.KimiMLP, c.MLP),
+		Layers: cmp.Or(c.KimiLayers, c.Layers, c.Depth, c.StepLayers, 24),
+		Hidden: cmp.Or(c.KimiHidden, c.Embed, c.Hidden, c.StepHidden, 1024),
+		MLP:    cmp.Or(c.KimiMLP, c.MLP),
 	}.withFamily(c.Type)
 	switch {
 	case c.KimiHidden > 0:

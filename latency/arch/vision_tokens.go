@@ -58,7 +58,8 @@ func internVLTokens(width, height float64) float64 {
 		for columns := 1; columns <= tiles; columns++ {
 			distance := math.Abs(width/height - float64(columns)/float64(tiles/columns))
 			fills := 2*width*height > float64(side*side*tiles)
-			if tiles%columns == 0 && (distance < nearest || distance == nearest && fills) {
+			isBetter := distance < nearest || distance == nearest && fills
+			if tiles%columns == 0 && isBetter {
 				best = tiles
 				nearest = distance
 			}

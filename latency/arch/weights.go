@@ -29,7 +29,8 @@ func ParseWeights(text string) (Weights, error) {
 		name, format, _ := strings.Cut(word, "=")
 		c := slices.Index(componentNames[:], strings.ReplaceAll(name, "-", " "))
 		if c < 0 {
-			return Weights{}, &invalid.Name{Kind: "weights", Name: word, Want: "component=format with one of " + strings.ReplaceAll(strings.Join(componentNames[:], ", "), "shared experts", "shared-experts")}
+			components := strings.ReplaceAll(strings.Join(componentNames[:], ", "), "shared experts", "shared-experts")
+			return Weights{}, &invalid.Name{Kind: "weights", Name: word, Want: "component=format with one of " + components}
 		}
 		w[c], err = precision.Find(format)
 		if err != nil {

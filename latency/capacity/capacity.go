@@ -138,7 +138,8 @@ func reserved(d *work.Deployment, g *hardware.GPU, s Settings) Breakdown {
 func allocate(d *work.Deployment, g *hardware.GPU, s Settings, aside func(*arch.Attention) bool, seqs int) Breakdown {
 	b := Breakdown{
 		Total: g.Memory, Usable: s.Utilization * (1 - s.Workspace) * g.Memory,
-		Weights: weights(d, s.expertPadding(d, g)) + s.draftWeights(d), States: states(d, s.BlockSize, seqs, aside), TokenBytes: tokenBytes(d, aside),
+		Weights: weights(d, s.expertPadding(d, g)) + s.draftWeights(d), States: states(d, s.BlockSize, seqs, aside),
+		TokenBytes: tokenBytes(d, aside),
 	}
 	b.Weights += s.encoderCopies(d)
 	if b.TokenBytes > 0 {

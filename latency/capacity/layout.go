@@ -134,7 +134,9 @@ func Hybrid(d *work.Deployment) bool {
 func Packed(d *work.Deployment) bool {
 	for i := range d.Model.Layers {
 		l := &d.Model.Layers[i]
-		if l.Attention.Compression.Ratio+l.Attention.Compression.Recent > 0 || l.Attention.Index != nil || d.Model.Type == "kimi_linear" && l.FFN.ExpertHidden > 0 {
+		isCompressed := l.Attention.Compression.Ratio+l.Attention.Compression.Recent > 0
+		isKimiK3 := d.Model.Type == "kimi_linear" && l.FFN.ExpertHidden > 0
+		if isCompressed || l.Attention.Index != nil || isKimiK3 {
 			return true
 		}
 	}

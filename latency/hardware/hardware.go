@@ -108,8 +108,9 @@ func WriteCSV(w io.Writer, gpus []GPU) error {
 	rows := [][]string{strings.Fields("name generation bf16_tflops fp8_tflops fp4_tflops int8_tops hbm_gbps memory_bytes link_gbps pcie_gbps rdma_gbps domain source node devices")}
 	for _, g := range gpus {
 		rows = append(rows, []string{
-			g.Name, g.Generation, in(g.BF16, 1e12), in(g.FP8, 1e12), in(g.FP4, 1e12), in(g.INT8, 1e12), in(g.Bandwidth, 1e9), in(g.Memory, 1e9) + "e9",
-			in(g.Link, 1e9), in(g.Host, 1e9), in(g.RDMA, 1e9), strconv.Itoa(g.Domain), g.Source, in(float64(g.Node), 1), in(float64(g.Devices), 1),
+			g.Name, g.Generation, in(g.BF16, 1e12), in(g.FP8, 1e12), in(g.FP4, 1e12), in(g.INT8, 1e12),
+			in(g.Bandwidth, 1e9), in(g.Memory, 1e9) + "e9", in(g.Link, 1e9), in(g.Host, 1e9), in(g.RDMA, 1e9),
+			strconv.Itoa(g.Domain), g.Source, in(float64(g.Node), 1), in(float64(g.Devices), 1),
 		})
 	}
 	return csv.NewWriter(w).WriteAll(rows)

@@ -151,7 +151,9 @@ func advise(name, product string) string {
 		}
 		own := c.names[0].product
 		number := digits.FindString(own)
-		if number != "" && strings.Contains(product, own) || len(number) == 4 && strings.Contains(product, number) {
+		hasProduct := number != "" && strings.Contains(product, own)
+		hasModelNumber := len(number) == 4 && strings.Contains(product, number)
+		if hasProduct || hasModelNumber {
 			related = append(related, c.Name)
 		}
 	}

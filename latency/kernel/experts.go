@@ -34,7 +34,8 @@ func (r *lawRow) on(g *hardware.GPU, format precision.Format, usual Law) Law {
 	law.Borrowed = r.gpu != g.Name || r.format != format.Name
 	from, unknownGPU := hardware.Find(r.gpu)
 	measured, unknownFormat := precision.Find(r.format)
-	if unknownGPU != nil || unknownFormat != nil || from.Generation == g.Generation && measured == format {
+	isUnknown := unknownGPU != nil || unknownFormat != nil
+	if isUnknown || from.Generation == g.Generation && measured == format {
 		return law
 	}
 	bandwidth := from.Bandwidth / g.Bandwidth

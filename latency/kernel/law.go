@@ -77,13 +77,16 @@ func (l *Law) Terms(o *work.Op, g *hardware.GPU) Terms {
 	c, m := Limits(o, g)
 	switch s := &o.Shape; {
 	case o.Class == work.DecodeAttention:
-		m = float64(m) + float64(l.ExtraKeys(s.Pairs, s.Seqs, s.Deepest, 1/float64(max(s.KVHeads, 1)))*float64(2*s.KVHeads*s.HeadDim)*o.Format.Bytes/g.Bandwidth*1e3)
+		extraKeys := l.ExtraKeys(s.Pairs, s.Seqs, s.Deepest, 1/float64(max(s.KVHeads, 1)))
+		extraBytes := extraKeys * float64(2*s.KVHeads*s.HeadDim) * o.Format.Bytes
+		m = float64(m) + float64(extraBytes/g.Bandwidth*1e3)
 	case s.Pairs > 0 && o.Class != work.LatentDecode:
 		c *= l.Pairs(s.Pairs, s.Seqs*s.New, s.Deepest, s.Heads) / s.Pairs
 	}
 	t := Terms{Launch: l.LaunchMs, Compute: atEfficiency(c, l.Compute), Memory: atEfficiency(m, l.Memory)}
 	t.Side = atEfficiency(o.Side/g.Bandwidth*1e3, l.Side)
-	if unsplit := float64(l.UnsplitMs * float64(o.Shape.HeadDim) * o.Shape.Deepest); o.Shape.New > 1 && unsplit > Overlap(t.Compute, t.Memory) {
+	unsplit := float64(l.UnsplitMs * float64(o.Shape.HeadDim) * o.Shape.Deepest)
+	if o.Shape.New > 1 && unsplit > Overlap(t.Compute, t.Memory) {
 		t.Compute = unsplit
 		t.Memory = 0
 	}

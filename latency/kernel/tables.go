@@ -193,7 +193,8 @@ func (t *Tables) Law(class work.Class, g *hardware.GPU, format precision.Format,
 		for _, f := range formats {
 			var best *lawRow
 			for _, name := range gpus {
-				if row := t.find(class, name, f, family); row != nil && (best == nil || familyDistance(row.family, family) < familyDistance(best.family, family)) {
+				row := t.find(class, name, f, family)
+				if row != nil && (best == nil || familyDistance(row.family, family) < familyDistance(best.family, family)) {
 					best = row
 				}
 			}
@@ -272,7 +273,10 @@ func (t *Tables) find(class work.Class, gpu, format, family string) *lawRow {
 	general := General(family)
 	for i := range t.laws {
 		r := &t.laws[i]
-		if r.class != class || r.gpu != gpu && r.gpu != "*" || r.format != format && r.format != "*" || r.engine != "" && r.engine != t.engine {
+		if r.class != class ||
+			r.gpu != gpu && r.gpu != "*" ||
+			r.format != format && r.format != "*" ||
+			r.engine != "" && r.engine != t.engine {
 			continue
 		}
 		if r.family == family || r.family == general || r.gpu == "*" {
@@ -320,7 +324,9 @@ func (t *Tables) Collective(o *work.Op, g *hardware.GPU, custom bool) (Message, 
 		if r.class != class || r.method != o.Method || r.custom && !custom {
 			continue
 		}
-		if best == nil || r.linkDistance(g) < best.linkDistance(g) || r.gpu.Name == best.gpu.Name && closer(r, best, ranks, custom) {
+		// The most similar link wins. Among the rows of one GPU, closer decides.
+		if best == nil || r.linkDistance(g) < best.linkDistance(g) ||
+			r.gpu.Name == best.gpu.Name && closer(r, best, ranks, custom) {
 			best = r
 		}
 	}

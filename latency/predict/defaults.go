@@ -135,8 +135,10 @@ func (l *Loader) Choose(s latency.Settings, d latency.Deployment, set capacity.S
 	if v.backend == "sglang" {
 		block = sglangPage(spread.Model, &gpu)
 	}
-	if v.backend == "vllm" { // a pass must have a token for every sequence
-		t.tokens, block = max(t.tokens, set.MaxSeqs), capacity.HybridBlock(spread, max(attentionBlock(block, spread, &gpu), sparseBlock(spread.Model, gpu.Generation == "hopper")))
+	if v.backend == "vllm" {
+		t.tokens = max(t.tokens, set.MaxSeqs) // a pass must have a token for every sequence
+		ofAttention := max(attentionBlock(block, spread, &gpu), sparseBlock(spread.Model, gpu.Generation == "hopper"))
+		block = capacity.HybridBlock(spread, ofAttention)
 		t.seqs = min(t.seqs, cmp.Or(set.MaxTokens, t.tokens))
 	}
 	c.BlockSize = cmp.Or(set.BlockSize, block)

@@ -39,7 +39,8 @@ func applyCurrentSGLang(s latency.Settings, d latency.Deployment, made *roofline
 	// All passes of the draft model run in one CUDA graph, which the host prepares while the GPU verifies
 	// (EAGLEDraftCudaGraphRunner). So only the verification pays the host's time.
 	eager := s.GraphTokens != nil && *s.GraphTokens == 0
-	if isEagle := d.Draft.Method == "eagle" || d.Draft.Method == "mtp"; isEagle && !eager && !d.Serial {
+	isEagle := d.Draft.Method == "eagle" || d.Draft.Method == "mtp"
+	if isEagle && !eager && !d.Serial {
 		f[roofline.Drafting] /= float64(1 + d.Draft.Tokens)
 	}
 	// Triton's kernel has tuned down projections with TMA there, and sums the experts in CUDA

@@ -17,7 +17,9 @@ import (
 // VllmConfig._resolve_extensible_kv_cache).
 func (v server) on(g *hardware.GPU, connector bool) *server {
 	rack := g.Generation == "blackwell" && g.Domain > nodeGPUs
-	if v.rule == capacity.Measured && (connector && !rack || slices.Contains([]string{"tpu", "gaudi", "xe2"}, g.Generation)) {
+	lacksIMEX := connector && !rack
+	lacksCUDAOrROCm := slices.Contains([]string{"tpu", "gaudi", "xe2"}, g.Generation)
+	if v.rule == capacity.Measured && (lacksIMEX || lacksCUDAOrROCm) {
 		v.rule, v.utilization = capacity.OfAll, vllmUtilization
 	}
 	return &v

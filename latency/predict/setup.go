@@ -153,7 +153,10 @@ func layout(s latency.Settings, d latency.Deployment) work.Layout {
 
 // Setup is [Setup] on the loaded GPU and model.
 func (l *Loader) Setup(s latency.Settings, d latency.Deployment) (roofline.Setup, error) {
-	made := roofline.Setup{Tables: kernel.BuiltIn(), Factors: roofline.Unit(), Draft: d.Draft, TwoBatches: s.TwoBatches, Serial: d.Serial && s.HostUs == 0}
+	made := roofline.Setup{
+		Tables: kernel.BuiltIn(), Factors: roofline.Unit(), Draft: d.Draft,
+		TwoBatches: s.TwoBatches, Serial: d.Serial && s.HostUs == 0,
+	}
 	made.GraphTokens = s.GraphTokens
 	made.Unpadded = d.Unpadded
 	made.MoEBackend = strings.TrimSuffix(s.MoEBackend, "_mxfp8")

@@ -58,7 +58,8 @@ func addKernel(p *Operators, r *table.Row) {
 // kernelAttention returns the mean attention time per layer. ok is false if any kernel of the pass
 // was not measured.
 func (p *Operators) kernelAttention(s *work.Sums) (ms float64, from latency.Provenance, ok bool) {
-	if len(p.kernels) == 0 || p.d.UnpackedDecode && s.PrefillNew > 0 && s.DecodeNew > 0 {
+	isMixed := s.PrefillNew > 0 && s.DecodeNew > 0
+	if len(p.kernels) == 0 || p.d.UnpackedDecode && isMixed {
 		return 0, 0, false // the tables have no mixed batches
 	}
 	us := 0.0

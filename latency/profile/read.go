@@ -45,8 +45,10 @@ func ReadOperators(folder string, d *work.Deployment, g *hardware.GPU) (*Operato
 	for _, f := range files {
 		name := strings.TrimSuffix(strings.ToLower(f.Name()), ".gz")
 		stem, isParquet := strings.CutSuffix(name, ".parquet")
-		if f.Name()[0] != '.' && (strings.HasSuffix(name, ".csv") || isParquet && !hasCSV[stem]) {
-			paths, hasCSV[strings.TrimSuffix(name, ".csv")] = append(paths, filepath.Join(folder, f.Name())), true
+		isTable := strings.HasSuffix(name, ".csv") || isParquet && !hasCSV[stem]
+		if f.Name()[0] != '.' && isTable {
+			paths = append(paths, filepath.Join(folder, f.Name()))
+			hasCSV[strings.TrimSuffix(name, ".csv")] = true
 		}
 	}
 	slices.Sort(paths)
@@ -181,7 +183,10 @@ func addSkew(p *Operators, r *table.Row) {
 
 // attentionPeakUs returns the per-layer speed-of-light time of prefill plus decode attention.
 func (p *Operators) attentionPeakUs(point []float64) float64 {
-	s := work.Sums{PrefillNew: point[0], PrefillBefore: point[1], DecodeSeqs: point[2], DecodeNew: point[2], DecodeContext: point[2] * (point[3] + 1)}
+	s := work.Sums{
+		PrefillNew: point[0], PrefillBefore: point[1], DecodeSeqs: point[2],
+		DecodeNew: point[2], DecodeContext: point[2] * (point[3] + 1),
+	}
 	if point[0] > 0 {
 		s.PrefillSeqs = 1
 		s.PrefillPairs = float64(point[0]*point[1]) + float64(point[0]*(point[0]+1)/2)

@@ -44,7 +44,10 @@ func newDrafter(s Setup) (*drafter, error) {
 func draftPasses(p *latency.Pass) (first, later latency.Pass) {
 	first = *p
 	first.Padded, first.Routed = 0, nil
-	later = latency.Pass{DecodeSeqs: p.Sampled, DecodeNew: p.Sampled, DecodeContext: p.DecodeContext, DecodeLongest: p.DecodeLongest, Sampled: p.Sampled}
+	later = latency.Pass{
+		DecodeSeqs: p.Sampled, DecodeNew: p.Sampled, DecodeContext: p.DecodeContext,
+		DecodeLongest: p.DecodeLongest, Sampled: p.Sampled,
+	}
 	if p.Sampled > p.DecodeSeqs {
 		later.DecodeContext += p.PrefillBefore + p.PrefillNew
 	}

@@ -82,7 +82,8 @@ var Widths = Extend([]float64{1.25, 1.25, 1.25, 1.25, 1.6, 1.8, 1.6, 1.8, 3, 3, 
 
 // splitFrom maps each newer group to the group that includes it in older model files.
 var splitFrom = [Groups]Group{
-	ExpertReads: Experts, LatentContext: Context, LatentDecode: Decode, States: Decode, MessageBytes: Messages, Activations: Rest, Launches: Rest,
+	ExpertReads: Experts, LatentContext: Context, LatentDecode: Decode, States: Decode,
+	MessageBytes: Messages, Activations: Rest, Launches: Rest,
 	ExpertSorting: Experts, LatentSetup: LatentDecode, Drafting: Step, Scheduler: Step,
 }
 

@@ -64,7 +64,9 @@ func (m *Model) arrange(st *step, fewest, mean int64) {
 	if m.splits(st, fewest) {
 		st.batches = 2
 	}
-	st.pads = m.captured(st) || m.vllm && st.batches > 1 || m.sglang && !st.prompts && 2*mean >= st.largest
+	vllmPads := m.vllm && st.batches > 1
+	sglangPads := m.sglang && !st.prompts && 2*mean >= st.largest
+	st.pads = m.captured(st) || vllmPads || sglangPads
 }
 
 // captured reports whether a step runs in CUDA graphs, whole or piecewise.

@@ -28,7 +28,8 @@ func Of(p *latency.Pass, n int) Sums {
 	s := Sums{
 		PrefillSeqs: float64(p.PrefillSeqs), PrefillNew: float64(p.PrefillNew),
 		PrefillBefore: float64(p.PrefillBefore), PrefillPairs: float64(p.PrefillPairs),
-		DecodeSeqs: float64(p.DecodeSeqs), DecodeNew: float64(p.DecodeNew), DecodeContext: float64(p.DecodeContext), DecodeLongest: float64(p.DecodeLongest),
+		DecodeSeqs: float64(p.DecodeSeqs), DecodeNew: float64(p.DecodeNew),
+		DecodeContext: float64(p.DecodeContext), DecodeLongest: float64(p.DecodeLongest),
 		Sampled: float64(p.Logits()),
 		window:  int(p.Window), windowPairs: float64(p.WindowPairs),
 		windowPrefill: float64(p.WindowPrefill), windowDecodes: float64(p.WindowDecodes),

@@ -85,7 +85,8 @@ func gemmRow(r *table.Row) (measured, bool) {
 	k := r.Number("k")
 	format, err := precision.Find(r.Text("gemm_dtype"))
 	ms := r.Number("latency")
-	if err != nil || n < 1024 || k < 1024 || m > 16384 || format == precision.FP8Block && ms < 0.6 {
+	measuresLaunch := format == precision.FP8Block && ms < 0.6
+	if err != nil || n < 1024 || k < 1024 || m > 16384 || measuresLaunch {
 		return measured{}, false
 	}
 	return measured{op: work.GEMMOp(format, m, n, k), ms: ms}, true
@@ -104,7 +105,9 @@ func contextRow(r *table.Row) (measured, bool) {
 func decodeRow(r *table.Row) (measured, bool) {
 	m := attention(r, work.DecodeAttention)
 	s := &m.op.Shape
-	return m, s.Window == 0 && s.New+s.Before >= 256 && (m.op.Cache <= 1e6 || m.op.Cache >= 200e6 || s.Before >= 8191)
+	avoidsL2 := m.op.Cache <= 1e6 || m.op.Cache >= 200e6
+	isLong := s.Before >= 8191
+	return m, s.Window == 0 && s.New+s.Before >= 256 && (avoidsL2 || isLong)
 }
 
 // expertRow skips expert-parallel rows, which time only the busiest GPU.
