@@ -72,6 +72,10 @@ func isConfiguration(path string) bool {
 
 func startsLikeConfiguration(text []byte) bool {
 	m := firstKey.FindSubmatch(text)
-	return m != nil && (len(m[1]) == 0 || strings.Contains(string(text), `"`+rundir.InfoSchema+`"`) ||
-		slices.ContainsFunc(keys.Walk(Defaults()), func(k keys.Key) bool { return k.Path == string(m[1]) }))
+	if m == nil {
+		return false
+	}
+	isFirstKey := func(k keys.Key) bool { return k.Path == string(m[1]) }
+	return len(m[1]) == 0 || strings.Contains(string(text), `"`+rundir.InfoSchema+`"`) ||
+		slices.ContainsFunc(keys.Walk(Defaults()), isFirstKey)
 }

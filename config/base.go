@@ -160,7 +160,8 @@ func (b *Base) Leaves() []keys.Leaf {
 	return slices.DeleteFunc(b.c.reading.Leaves(), func(l keys.Leaf) bool {
 		unset, known := keys.Lookup(new(Defaults()), l.Path)
 		replacesFlag := slices.ContainsFunc(b.c.serverText.Overridden, func(key string) bool { return keys.Within(key, l.Path) })
-		replacesVersion := l.Path == deploy.AsyncKey && (support.IsSerial(b.c.serverText.Version, "") || support.IsSerial("", b.c.Latency.Engine))
+		replacesVersion := l.Path == deploy.AsyncKey &&
+			(support.IsSerial(b.c.serverText.Version, "") || support.IsSerial("", b.c.Latency.Engine))
 		if b.c.earlier == nil || !known || replacesFlag || replacesVersion || slices.Contains(derivable, l.Path) || b.c.isHostRate(l.Path) {
 			return false
 		}

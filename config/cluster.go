@@ -42,7 +42,8 @@ const soleBucket = "default"
 func clusterDefaults() Cluster {
 	return Cluster{
 		Topology: aggregated, Transfer: cluster.TransferDefaults(), Router: routing.Defaults(), GlobalRouter: routing.GlobalDefaults(),
-		MetaStore: cluster.MetaStoreDefaults(), Cache: cluster.CacheDefaults(), OnUnroutable: unroutableRefuse, Scaling: Scaling{Policy: fleet.None, Settings: fleet.Defaults()},
+		MetaStore: cluster.MetaStoreDefaults(), Cache: cluster.CacheDefaults(), OnUnroutable: unroutableRefuse,
+		Scaling: Scaling{Policy: fleet.None, Settings: fleet.Defaults()},
 	}
 }
 

@@ -152,7 +152,10 @@ func (c *Config) takes(key, engine string) bool {
 	case section == "cluster" && name == "cache": // loads are priced by the bytes of a token
 		return c.namesGPU() || c.Engine.KVCacheBytesPerToken != nil
 	}
-	return section != "latency" || c.namesGPU() && (!c.wrote("latency.model") || c.loader.Takes(c.Latency, name))
+	if section != "latency" {
+		return true
+	}
+	return c.namesGPU() && (!c.wrote("latency.model") || c.loader.Takes(c.Latency, name))
 }
 
 // undo takes back the keys that the server command of an earlier run set, since a new

@@ -39,7 +39,9 @@ func describesServers(key string) bool {
 	common := inCommon(key)
 	isCount := slices.ContainsFunc(poolRoles, func(role string) bool { return key == poolKey(role, countKey) })
 	isSection := !strings.Contains(common, ".")
-	return isCount || withinAny(common, "engine", "latency", "cluster.cache", "cluster.router") && !isSection && !withinAny(common, "latency.model", "latency.path")
+	isOfServers := withinAny(common, "engine", "latency", "cluster.cache", "cluster.router")
+	choosesLatencyModel := withinAny(common, "latency.model", "latency.path")
+	return isCount || isOfServers && !isSection && !choosesLatencyModel
 }
 
 // StoreIn gives a correction the description of the servers, without secrets. That is one server, or a prefill and
@@ -63,7 +65,8 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 			}
 		}
 		o, _ := c.reading.Written(l.Path)
-		isOfFleet := key == countKey || keys.Within(inCommon(key), "cluster.router") && !(hasRouter && c.ofServer(key))
+		isOfRouter := keys.Within(inCommon(key), "cluster.router")
+		isOfFleet := key == countKey || isOfRouter && !(hasRouter && c.ofServer(key))
 		if describesServers(key) && !isOfFleet && o.Kind != keys.Searched {
 			d.Keys[key] = l.Value
 		}
@@ -84,7 +87,10 @@ func (b *Base) StoreIn(card *fit.Card) (err error) {
 		s.fleet = &fleetcmd.Fleet{Pools: []servercmd.Pool{{Commands: s.fleet.Pools[0].Commands}}, Router: s.fleet.Router}
 	}
 	limits := card.Server
-	for key, field := range map[string]any{tunable.MemoryShare: &limits.MemoryShare, tunable.Sequences: &limits.Sequences, budgetKey: &limits.BatchedTokens, tunable.Context: &limits.Context} {
+	for key, field := range map[string]any{
+		tunable.MemoryShare: &limits.MemoryShare, tunable.Sequences: &limits.Sequences,
+		budgetKey: &limits.BatchedTokens, tunable.Context: &limits.Context,
+	} {
 		_ = json.Unmarshal(d.Keys[key], field) // it stays zero unless it is stated
 	}
 	d.Command = s.stored()
@@ -164,7 +170,9 @@ func (c *Config) bearingOf(d *description, section string, hasCommand bool) *des
 	c.adaptAcceptance(part, d)
 	part.text = d.text
 	part.text.fleet = d.text.fleet.Without(func(_, flag, key string) bool {
-		return isReplaced(key) || report.whole && key != "" && key != tunable.Model || !sameCheckpoint && flag == "revision"
+		isLeftToReport := report.whole && key != "" && key != tunable.Model
+		isOfOtherCheckpoint := !sameCheckpoint && flag == "revision"
+		return isReplaced(key) || isLeftToReport || isOfOtherCheckpoint
 	})
 	share, isOld := servercmd.EarlierShare(d.text.Engine, d.text.Version)
 	if isOld && hasCommand && !c.wrote(rulesKey) && !c.wrote(bytesKey) && !c.wrote(tunable.Blocks) {
@@ -221,7 +229,8 @@ func (c *Config) adoptEarlierCorrection() (adopted []string) {
 	limits := cmp.Or(card.Server, &fit.ServerCard{})
 	was := keys.Copy(Config{Latency: *card.Settings, Engine: engine.Settings{
 		Backend: server.Backend, Rules: server.Rules, TensorParallelSize: server.TensorParallel, DPSize: server.DataParallel,
-		DecodeContextParallelSize: &server.DecodeContextParallel, MaxNumSeqs: limits.Sequences, MaxNumBatchedTokens: limits.BatchedTokens, MaxModelLen: limits.Context,
+		DecodeContextParallelSize: &server.DecodeContextParallel, MaxNumSeqs: limits.Sequences,
+		MaxNumBatchedTokens: limits.BatchedTokens, MaxModelLen: limits.Context,
 	}})
 	adopt := func(applies bool, section, names string) {
 		for name := range strings.FieldsSeq(when(applies, names)) {

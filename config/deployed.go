@@ -48,7 +48,8 @@ func (b *Base) AsDeployed() (*Base, error) {
 		err = c.servers().newFleetReader(&kept, commandFlag, c.serverText.fleet).apply()
 	case c.serverText.origin == keys.File:
 		for _, l := range c.earlier.leaves {
-			if withinAny(inCommon(l.Path), given...) || withinAny(l.Path, given...) || !c.wrote(l.Path) && c.ofServer(l.Path) {
+			isGiven := withinAny(inCommon(l.Path), given...) || withinAny(l.Path, given...)
+			if isGiven || !c.wrote(l.Path) && c.ofServer(l.Path) {
 				c.reading.SetAs(keys.Server, c.earlier.file, l.Path+"="+string(l.Value))
 			}
 		}

@@ -51,10 +51,12 @@ func (c *Config) applyDescriptions() {
 		return
 	}
 	isPaired := c.states("cluster.prefill") || c.states("cluster.decode")
-	isSingle := !isPaired && (c.states(countKey) || c.states("cluster.buckets") || c.states("cluster.topology") && c.Cluster.Topology == aggregated)
+	statesAggregated := c.states("cluster.topology") && c.Cluster.Topology == aggregated
+	isSingle := !isPaired && (c.states(countKey) || c.states("cluster.buckets") || statesAggregated)
 	basis := func() string {
 		method, tokens := c.statedDrafts()
-		return fmt.Sprint(paths, method, tokens, c.stated(tunable.Model), c.stated(tunable.Engine), isSingle && (d.report.hasPools() || d.correction.hasPools()))
+		overridesPools := isSingle && (d.report.hasPools() || d.correction.hasPools())
+		return fmt.Sprint(paths, method, tokens, c.stated(tunable.Model), c.stated(tunable.Engine), overridesPools)
 	}
 	if d.appliedFor == basis() {
 		return
@@ -65,7 +67,8 @@ func (c *Config) applyDescriptions() {
 	}
 	d.appliedFor = basis()
 	hasCommand := c.serverText.fleet != nil
-	isSingle = isSingle || !isPaired && c.earlier != nil || hasCommand && len(c.serverText.fleet.Pools) == 1
+	commandHasOnePool := hasCommand && len(c.serverText.fleet.Pools) == 1
+	isSingle = isSingle || !isPaired && c.earlier != nil || commandHasOnePool
 	if d.report != nil {
 		c.supply(d.report.inPools(!isSingle), "")
 	}
@@ -109,7 +112,10 @@ func (c *Config) retractDescriptions() {
 func (c *Config) supply(d *description, section string) {
 	leaves := (&Base{c}).Leaves()
 	if c.earlier != nil && c.states(tunable.Model) { // a run.json does not say which defaults were chosen, but its layout stands
-		for _, key := range []string{tunable.Engine, tunable.TensorParallel, tunable.DataParallel, tunable.PipelineParallel, tunable.ExpertParallel, tunable.AllExpertParallel, deploy.DCPKey} {
+		for _, key := range []string{
+			tunable.Engine, tunable.TensorParallel, tunable.DataParallel, tunable.PipelineParallel,
+			tunable.ExpertParallel, tunable.AllExpertParallel, deploy.DCPKey,
+		} {
 			leaves = append(leaves, keys.Leaf{Path: key})
 		}
 	}

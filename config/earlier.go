@@ -39,7 +39,10 @@ func (c *Config) readRun(s *Sources, text []byte, d *keys.Document) error {
 	if err := json.Unmarshal(text, &info); err != nil {
 		return fmt.Errorf("%s: %w", s.File, err)
 	}
-	e := &earlier{file: s.File, traces: info.Traces, inputs: info.Inputs, policy: info.Policy, opaque: info.Derived == nil, stale: info.KeptDerived, engines: map[string]engine.Settings{}}
+	e := &earlier{
+		file: s.File, traces: info.Traces, inputs: info.Inputs, policy: info.Policy, opaque: info.Derived == nil,
+		stale: info.KeptDerived, engines: map[string]engine.Settings{},
+	}
 	switch {
 	case info.Version != rundir.InfoVersion:
 		return fmt.Errorf("%s: version: %d: want %d", e.file, info.Version, rundir.InfoVersion)

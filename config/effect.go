@@ -80,8 +80,11 @@ func (c *Config) chose(key string) bool {
 // ofServer reports whether a key stands for a flag of the user's servers. A search may supersede it.
 func (c *Config) ofServer(key string) bool {
 	o, _ := c.reading.Written(key)
+	if o.Kind == keys.Described && c.wrote(key) {
+		return true
+	}
 	command := c.serverText.command
-	return o.Kind == keys.Described && c.wrote(key) || command != nil && slices.Contains(command.Keys, key) && !c.servers().isOverridden(key)
+	return command != nil && slices.Contains(command.Keys, key) && !c.servers().isOverridden(key)
 }
 
 // unread says why the pool does not read a key of the common sections, or returns "" if it does.
@@ -131,7 +134,8 @@ func (p *pool) unreadOfEngine(name string) string {
 	hardware := predict.Hardware(p.Latency)
 	switch name {
 	case "vllm.pp_microbatch_min_tokens":
-		return when(p.Latency.Pipeline <= 1 || !e.EnableChunkedPrefill || e.Layout.Has(capacity.State) && e.EnablePrefixCaching,
+		cachesStates := e.Layout.Has(capacity.State) && e.EnablePrefixCaching
+		return when(p.Latency.Pipeline <= 1 || !e.EnableChunkedPrefill || cachesStates,
 			"it needs pipeline stages, and prompts that can be cut anywhere")
 	case "vllm.async_scheduling_depth":
 		return when(!e.VLLM.AsyncScheduling, "engine.vllm.async_scheduling is off")
@@ -203,7 +207,8 @@ func (p *pool) unreadOfLatency(name string) string {
 		return when(!predict.Hardware(p.Latency), "memory is planned only for a named GPU and model")
 	case "moe_backend":
 		d := p.deployment()
-		applies := d.Sharded == nil || d.GPU == nil || d.Sharded.Model.MoE() && d.GPU.Generation == "blackwell"
+		isUnknown := d.Sharded == nil || d.GPU == nil
+		applies := isUnknown || d.Sharded.Model.MoE() && d.GPU.Generation == "blackwell"
 		return when(!applies, "only the experts' kernels on data-centre Blackwell are told apart")
 	case "outside":
 		info, err := input.Stat(p.Latency.Path)
@@ -232,7 +237,7 @@ func (p *pool) unreadOfBuckets(name string) string {
 	switch {
 	case k.Buckets == nil:
 		return "there are no buckets"
-	case name == "" || name == "mode" || name == "view_delay_ms" && k.watchesBuckets():
+	case name == "", name == "mode", name == "view_delay_ms" && k.watchesBuckets():
 		return ""
 	}
 	return when(!k.globalRouterReads(name), "the router "+k.GlobalRouter.Mode+" does not read it")
@@ -241,7 +246,9 @@ func (p *pool) unreadOfBuckets(name string) string {
 // globalRouterReads reports whether the global router reads a key of its section.
 func (k *Cluster) globalRouterReads(name string) bool {
 	mode := k.GlobalRouter.Mode
-	return slices.ContainsFunc(routing.GlobalPolicies(), func(p routing.GlobalPolicy) bool { return p.Mode == mode && slices.Contains(p.Keys, name) })
+	return slices.ContainsFunc(routing.GlobalPolicies(), func(p routing.GlobalPolicy) bool {
+		return p.Mode == mode && slices.Contains(p.Keys, name)
+	})
 }
 
 // watchesBuckets reports whether the global router looks at the state of buckets.
@@ -257,7 +264,7 @@ func (p *pool) unreadOfScaling(name string) string {
 		return b.Name == policy && (ofPool || b.Keys == nil || slices.Contains(b.Keys, name))
 	})
 	switch {
-	case reads || name == "policy" || name == "startup_ms" && len(p.Cluster.Faults) > 0: // restarts take that time
+	case reads, name == "policy", name == "startup_ms" && len(p.Cluster.Faults) > 0: // restarts take that time
 		return ""
 	case policy == fleet.None:
 		return "cluster.scaling.policy is none"

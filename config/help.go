@@ -24,7 +24,8 @@ func Help(key string) (string, error) {
 		for _, k := range all {
 			path := strings.ReplaceAll(k.Path, "[]", "")
 			paths = append(paths, path)
-			shown := inside && !hasOneValue(k) || strings.HasSuffix("."+path, wanted) || path == other
+			isAskedFor := strings.HasSuffix("."+path, wanted) || path == other
+			shown := inside && !hasOneValue(k) || isAskedFor
 			if shown {
 				describeKey(&b, &k)
 			}

@@ -116,7 +116,9 @@ func (c *Config) checkInputs() error {
 	}
 	now := c.inputs()
 	namedAnew := func(in rundir.Input) bool {
-		return slices.ContainsFunc(c.reading.Overrides(), func(key string) bool { return keys.Within(in.Key, key) || strings.HasSuffix(in.Key, "."+key) })
+		return slices.ContainsFunc(c.reading.Overrides(), func(key string) bool {
+			return keys.Within(in.Key, key) || strings.HasSuffix(in.Key, "."+key)
+		})
 	}
 	for _, is := range now {
 		wasRead := slices.ContainsFunc(c.earlier.inputs, func(was rundir.Input) bool { return was.Key == is.Key })

@@ -35,10 +35,11 @@ func (u *ungrouped) bytes(now *deploy.Deployment) float64 {
 // old is the engine of such a run, or nil.
 func (c *Config) fitBlocks(d *derivation, old *ungrouped, repeated bool) {
 	e := &c.Engine
-	if e.Layout == nil || !c.wrote("engine.num_gpu_blocks") && (old == nil || !repeated) {
+	repeatsUngrouped := old != nil && repeated
+	if e.Layout == nil || !c.wrote("engine.num_gpu_blocks") && !repeatsUngrouped {
 		return
 	}
-	if old != nil && repeated && e.Rules == "sglang-0.5" { // the run keeps the approximation that these rules had
+	if repeatsUngrouped && e.Rules == "sglang-0.5" { // the run keeps the approximation that these rules had
 		e.Layout = nil
 		d.Engine.Layout = nil
 		d.Memory = cmp.Or(d.Memory.Reserved, d.Memory)

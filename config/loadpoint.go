@@ -171,7 +171,8 @@ func (p *LoadPoint) simulate(ctx context.Context, m latency.Model, adjust func(*
 			lost = fmt.Errorf("request %s completed in the run but not in the simulation: %s", r.Request, r.Reason)
 		}
 		requests = append(requests, fit.Request{
-			TTFTMs: r.TTFTMs(), TPOTMs: r.TPOTMs(), E2EMs: r.E2EMs(), ID: token.Identity(r.Request), Prompt: r.InputTokens, QueueMs: r.QueueMs(),
+			TTFTMs: r.TTFTMs(), TPOTMs: r.TPOTMs(), E2EMs: r.E2EMs(), ID: token.Identity(r.Request),
+			Prompt: r.InputTokens, QueueMs: r.QueueMs(),
 		})
 		seen.add(true, r.CachedTokens, r.InputTokens)
 	}})

@@ -119,7 +119,8 @@ func (c *Config) portable() (json.RawMessage, error) {
 // files returns the settings that name a file or a folder to read.
 func (c *Config) files() []file {
 	files := slices.DeleteFunc(c.latencyFiles(), func(f file) bool { return !f.isPath("") })
-	return append(files, slices.DeleteFunc(c.inputFiles(), func(f file) bool { return *f.path == "" || *f.path == "-" || traffic.IsURL(*f.path) })...)
+	isNoFile := func(f file) bool { return *f.path == "" || *f.path == "-" || traffic.IsURL(*f.path) }
+	return append(files, slices.DeleteFunc(c.inputFiles(), isNoFile)...)
 }
 
 // relocate makes the paths of those relative to dir.

@@ -17,7 +17,8 @@ func (c *Config) Plan() *run.Plan {
 	pools, k := c.pools(), &c.Cluster
 	plan := &run.Plan{
 		GlobalRouter: k.GlobalRouter, LocalRouter: k.Router, RejectUnroutable: k.OnUnroutable == unroutableReject,
-		Cache: k.Cache, DerivesHostGBps: k.Cache.Host() && !c.wrote(hostRateKey), MetaStore: k.MetaStore, Transfer: k.Transfer, Faults: k.Faults,
+		Cache: k.Cache, DerivesHostGBps: k.Cache.Host() && !c.wrote(hostRateKey),
+		MetaStore: k.MetaStore, Transfer: k.Transfer, Faults: k.Faults,
 		Assumed: c.traffic(), Arrival: c.Arrival, Limits: c.Limits, SLA: c.SLA, Window: c.Metrics, Seed: c.Seed,
 		Tasks: c.Output.Tasks, Output: output.Settings{Settings: c.Output.Settings, Passes: c.Output.Passes, Trace: c.Output.Trace},
 		Findings: c.findings(), Program: c.program,
@@ -28,7 +29,8 @@ func (c *Config) Plan() *run.Plan {
 	}
 	for i, p := range pools {
 		use := run.Use(p.job, &k.Cache)
-		use.OtherConnector = c.serverText.fleet != nil && c.serverText.fleet.Pools[0].Role != "" && c.serverText.fleet.Pools[0].Command().HasOtherConnector()
+		use.OtherConnector = c.serverText.fleet != nil && c.serverText.fleet.Pools[0].Role != "" &&
+			c.serverText.fleet.Pools[0].Command().HasOtherConnector()
 		if f := c.serverText.fleet; f != nil {
 			command := f.Pools[min(i, len(f.Pools)-1)].Command()
 			use.NoFullGraphs = command.LacksFullGraphs()
@@ -54,7 +56,10 @@ func (c *Config) Plan() *run.Plan {
 
 // describe adds the configuration to the plan's run.json.
 func (c *Config) describe(plan *run.Plan, tool rundir.Tool) (err error) {
-	plan.Info = rundir.Info{Tool: tool, KeptDerived: c.earlier.keepsDerived(c.reading), ServerCommand: c.servers().stored(), Inputs: c.inputs()}
+	plan.Info = rundir.Info{
+		Tool: tool, KeptDerived: c.earlier.keepsDerived(c.reading),
+		ServerCommand: c.servers().stored(), Inputs: c.inputs(),
+	}
 	plan.Info.CacheGroups = slices.ContainsFunc(plan.Pools, func(p run.Pool) bool { return p.Engine.Layout != nil })
 	if c.earlier == nil || !c.earlier.opaque {
 		plan.Info.Derived = append([]string{}, c.derived...)

@@ -157,7 +157,9 @@ func rowOf(k *keys.Key, parent string) referenceRow {
 // defaultInWords returns what a key means if it is unset by default and its tag says so, or else "".
 func defaultInWords(k *keys.Key) string {
 	v := defaultOf(k)
-	if isUnset := v == nil && !isPlainSection(k) || fmt.Sprint(v) == "0" && !k.Optional(); isUnset {
+	isNull := v == nil && !isPlainSection(k)
+	zeroMeansUnset := fmt.Sprint(v) == "0" && !k.Optional()
+	if isNull || zeroMeansUnset {
 		return cmp.Or(k.Tag.Get("null"), k.Tag.Get("empty"))
 	}
 	return ""

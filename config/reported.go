@@ -128,7 +128,8 @@ func (r *reportReader) withoutDefaults(c *Config) *Config {
 	}
 	for _, p := range c.serverText.fleet.Pools {
 		for _, a := range slices.Backward(p.Command().Arguments()) {
-			if !servercmd.IsReported(a.Name) || servercmd.IsOfDrafts(a.Name) || servercmd.Key(p.Command().Engine(), a.Name) == tunable.Model {
+			if !servercmd.IsReported(a.Name) || servercmd.IsOfDrafts(a.Name) ||
+				servercmd.Key(p.Command().Engine(), a.Name) == tunable.Model {
 				continue
 			}
 			fewer, err := r.resolve(c.serverText.fleet.Without(func(role, flag, _ string) bool { return role == p.Role && flag == a.Name }))
@@ -150,7 +151,8 @@ func runsAlike(a, b *Config) bool {
 		facts.AttentionBackend = q.deployment().Facts.AttentionBackend // it counts only if it changes the blocks
 		return reflect.DeepEqual(facts, q.deployment().Facts) && !slices.ContainsFunc(compared, func(key string) bool {
 			key = inCommon(key)
-			return p.value(key) != q.value(key) || !a.namesGPU() && slices.Contains(derivable, key) && p.wrote(key) != q.wrote(key)
+			hasUnknownDefault := !a.namesGPU() && slices.Contains(derivable, key)
+			return p.value(key) != q.value(key) || hasUnknownDefault && p.wrote(key) != q.wrote(key)
 		})
 	})
 }
@@ -180,7 +182,8 @@ func (c *Config) readReport(report *serverinfo.Report) (*description, *Config, e
 	d := &description{name: filepath.Base(r.Name), keys: map[string]json.RawMessage{}, text: alone.serverText, reportedKeys: r.reportedKeys}
 	// Only the page with all arguments tells of both.
 	isExcerpt := r.Log != nil && !r.HasCommand()
-	d.whole = r.Engine != "" && !isExcerpt && slices.Contains(r.reportedKeys, tunable.TensorParallel) && slices.Contains(r.reportedKeys, graphKey)
+	d.whole = r.Engine != "" && !isExcerpt &&
+		slices.Contains(r.reportedKeys, tunable.TensorParallel) && slices.Contains(r.reportedKeys, graphKey)
 	hasFlags := len(r.reportedKeys) > 0 || r.fleet.Pools[0].Command().MaxImages() != nil
 	if r.Engine == "" || !hasFlags {
 		d.text.fleet = nil
@@ -313,8 +316,11 @@ func (p Point) Differences(report *serverinfo.Report) (found []serverinfo.Differ
 			compared = append(compared, inCommon(key))
 		}
 		for _, key := range sortedSet(compared) {
-			isUnread := slices.ContainsFunc(reported.serverText.command.Unmodelled, func(flag string) bool { return servercmd.Key(r.Engine, strings.TrimLeft(flag, "-")) == key })
-			isComparable := withinAny(key, "engine", "latency", tunable.HostGiB, tunable.HostRatio) && key != tunable.Model && key != tunable.Drafts && !isUnread
+			isUnread := slices.ContainsFunc(reported.serverText.command.Unmodelled, func(flag string) bool {
+				return servercmd.Key(r.Engine, strings.TrimLeft(flag, "-")) == key
+			})
+			isComparable := withinAny(key, "engine", "latency", tunable.HostGiB, tunable.HostRatio) &&
+				key != tunable.Model && key != tunable.Drafts && !isUnread
 			countsReplicas := key == tunable.DataParallel && own.size > 1 // they were compared above
 			if isComparable && !countsReplicas && described.reading.States(key) && own.value(key) != described.value(key) {
 				found = append(found, differs(key)...)

@@ -70,7 +70,8 @@ func (f *folder) abort() error {
 // begin resolves c and does all that needs no trace: it starts the run's folder and builds the plan.
 func (f *folder) begin(c *Config, o *Options) (*run.Plan, run.Options, error) {
 	options := run.Options{
-		Started: time.Now(), Workers: o.Workers, Stepwise: o.Stepwise, Row: o.Row, Transfers: o.Transfers, Blocks: o.Blocks, Progress: o.Progress,
+		Started: time.Now(), Workers: o.Workers, Stepwise: o.Stepwise, Row: o.Row,
+		Transfers: o.Transfers, Blocks: o.Blocks, Progress: o.Progress,
 		PolicyLog: o.PolicyLog, Task: o.task, RangeCheck: true, Memory: memory.Available(),
 	}
 	if o.Begun != nil {

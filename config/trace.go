@@ -59,8 +59,11 @@ func (t *Trace) open(context int) (trace.Trace, error) {
 	if slices.ContainsFunc(t.Path, traffic.IsURL) {
 		return t.rebuild(nil, context)
 	}
-	o := formats.Options{Format: t.Format, IDs: t.IDs, IDsCover: t.IDsCover, Prompts: t.Prompts, Sessions: t.Sessions, OutputTokens: t.OutputTokens,
-		Rows: t.Rows, TimeUnit: t.TimeUnit, Sharing: t.Sharing, SharedPrefix: t.SharedPrefix, OnlyModel: t.OnlyModel, ClassColumn: t.ClassColumn, Columns: t.Column}
+	o := formats.Options{
+		Format: t.Format, IDs: t.IDs, IDsCover: t.IDsCover, Prompts: t.Prompts, Sessions: t.Sessions,
+		OutputTokens: t.OutputTokens, Rows: t.Rows, TimeUnit: t.TimeUnit, Sharing: t.Sharing,
+		SharedPrefix: t.SharedPrefix, OnlyModel: t.OnlyModel, ClassColumn: t.ClassColumn, Columns: t.Column,
+	}
 	if t.BlockSize != nil {
 		o.BlockSize = *t.BlockSize
 	}

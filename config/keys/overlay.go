@@ -22,7 +22,8 @@ func (r *Reading) Inherit(path, commonPath string, own, common any, argumentsWin
 }
 
 func inherit(key string, own, common reflect.Value, keeps func(key string) bool) {
-	if !isSection(own.Type()) || own.Kind() == reflect.Pointer && (own.IsNil() || common.IsNil()) {
+	hasNilSide := own.Kind() == reflect.Pointer && (own.IsNil() || common.IsNil())
+	if !isSection(own.Type()) || hasNilSide {
 		if !keeps(key) {
 			own.Set(common)
 		}
@@ -79,7 +80,10 @@ func (r *Reading) Blame(missing, requiredBy string) {
 
 // Fork returns a copy of r that decodes into another struct of the same type.
 func (r *Reading) Fork(into any) *Reading {
-	return &Reading{Help: r.Help, into: reflect.ValueOf(into).Elem(), planned: r.planned, problems: slices.Clip(r.problems), origins: maps.Clone(r.origins)}
+	return &Reading{
+		Help: r.Help, into: reflect.ValueOf(into).Elem(), planned: r.planned,
+		problems: slices.Clip(r.problems), origins: maps.Clone(r.origins),
+	}
 }
 
 // Reads reports whether r decodes into the struct that into points to.

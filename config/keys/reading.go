@@ -260,7 +260,8 @@ func plain(v any) any {
 func (r *Reading) below(section string) (o Origin, ok bool) {
 	first := ""
 	for path, origin := range r.origins {
-		if len(path) > len(section) && Within(path, section) && (!ok || path < first) {
+		isBelow := len(path) > len(section) && Within(path, section)
+		if isBelow && (!ok || path < first) {
 			first = path
 			o = origin
 			ok = true
