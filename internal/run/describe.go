@@ -18,7 +18,8 @@ func (p *Plan) Deployments() (list []metrics.Deployment) {
 		l := pool.Layout()
 		list = append(list, metrics.Deployment{
 			Name: pool.Name, Instances: pool.Instances, Model: pool.ModelName(), GPU: pool.GPUName(),
-			TensorParallel: l.TP, DataParallel: l.DP, PipelineParallel: l.PP, ExpertParallel: l.ExpertEP, DecodeContextParallel: pool.Server().DecodeContextParallel, Layout: l.String(),
+			TensorParallel: l.TP, DataParallel: l.DP, PipelineParallel: l.PP, ExpertParallel: l.ExpertEP,
+			DecodeContextParallel: pool.Server().DecodeContextParallel, Layout: l.String(),
 			Rules: pool.Engine.Rules, Blocks: pool.Engine.NumGPUBlocks, BlockSize: pool.Engine.BlockSize, Router: pool.Router.Mode,
 			Correction: pool.correctionFactor(), CorrectionAssumed: pool.Corrected() && pool.Correction().Assumed,
 			CacheTokens: pool.cacheTokens(), CalibratedAs: pool.calibratedAs(), LinkStated: pool.StatesLink(),

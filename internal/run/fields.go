@@ -30,7 +30,9 @@ func fieldFindings(p *Plan, t trace.Trace, found *metrics.Findings) error {
 				ranking = &p.Pools[i]
 			}
 		}
-		if order := e.SGLang.SchedulePolicy; sglang && (order == "lpm" || order == "dfs-weight") && LengthsOnly(t) {
+		order := e.SGLang.SchedulePolicy
+		ordersByPrefix := sglang && (order == "lpm" || order == "dfs-weight")
+		if ordersByPrefix && LengthsOnly(t) {
 			found.Join(metrics.NoEffect("engine.sglang.schedule_policy="+order, "this trace has lengths only, so no prompts share a prefix"))
 		}
 	}

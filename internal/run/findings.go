@@ -148,7 +148,9 @@ func (s *service) runFindings(summary *metrics.Summary, t trace.Trace) {
 	found.Join(s.fleet.findings()...)
 	for i := range plan.Pools {
 		p := &plan.Pools[i]
-		if started := summary.Scaling.Pools[i].Started; started > 0 && p.Scaling.Policy != fleet.None && p.Scaling.StartupMs == 0 && latency.Predicts(p.Model) != "" {
+		started := summary.Scaling.Pools[i].Started
+		scalesInstantly := p.Scaling.Policy != fleet.None && p.Scaling.StartupMs == 0
+		if started > 0 && scalesInstantly && latency.Predicts(p.Model) != "" {
 			found.Add("instant_startup", "Scaling started %s in no time, while real ones load for a minute or more: %s.", human.Plural(started, "instance"),
 				advice.On("cluster.scaling.startup_ms", "set cluster.scaling.startup_ms"))
 		}

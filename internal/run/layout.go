@@ -38,10 +38,11 @@ func (p *Pool) uncheckedTiers(cache *cluster.CacheSettings) string {
 // layoutFindings says how the cache of a model with windows or states differs from the real one.
 func layoutFindings(plan *Plan, p *Pool, found *metrics.Findings) {
 	e, d := &p.Engine, p.Sharded
+	readsPrefixes := func() bool { return (routing.New(p.router(), 0).Needs()|plan.programNeeds(p))&routing.Prefixes != 0 }
 	switch grouped := e.Layout.Grouped() && e.EnablePrefixCaching; {
 	case p.Approximated():
 		reservedFinding(p, found)
-	case grouped && !e.Layout.Has(capacity.Full) && (plan.Cache.Tiered() || (routing.New(p.router(), 0).Needs()|plan.programNeeds(p))&routing.Prefixes != 0):
+	case grouped && !e.Layout.Has(capacity.Full) && (plan.Cache.Tiered() || readsPrefixes()):
 		found.Add("approximate_cache", "%s has no full attention, so cache tiers and the meta store follow its sliding-window or Mamba layers, and miss a prefix whose beginning is not cached: the prefix cache hit rate may be too low.", d.Model.Name)
 	case grouped && plan.Cache.Remote():
 		found.Add("approximate_cache", "An instance is assumed to keep the sliding-window or Mamba caches of %s for other instances as long as the blocks before them: the remote hit rate may be too high.", d.Model.Name)

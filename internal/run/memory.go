@@ -64,7 +64,8 @@ func backlog(p *Plan, r *trace.Report) float64 {
 	var slots float64
 	for i := range p.Pools {
 		pool := &p.Pools[i]
-		mayBeFaster := pool.Sharded == nil || pool.Scaling.Policy != fleet.None || pool.Engine.Speculative != nil || pool.Latency.Speedup > 1
+		mayBeFaster := pool.Sharded == nil || pool.Scaling.Policy != fleet.None ||
+			pool.Engine.Speculative != nil || pool.Latency.Speedup > 1
 		if mayBeFaster {
 			return 0
 		}

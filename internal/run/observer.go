@@ -45,7 +45,9 @@ func (o *observer) Row(n int32, r *metrics.Row) error {
 	if o.options.Row != nil {
 		o.options.Row(r)
 	}
-	if ended := int(n) + 1; o.options.Progress != nil && o.due > 0 && (ended%reportEvery == 0 || ended == o.due) {
+	ended := int(n) + 1
+	reportsProgress := o.options.Progress != nil && o.due > 0
+	if reportsProgress && (ended%reportEvery == 0 || ended == o.due) {
 		o.options.Progress(ended, o.due)
 	}
 	return o.files.Row(r)

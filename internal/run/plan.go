@@ -89,7 +89,10 @@ func Of(pools ...Pool) *Plan {
 
 // Fixed returns a pool of n instances behind the default router.
 func Fixed(n int, e engine.Settings, m latency.Model) Pool {
-	return Pool{Instances: n, Deployment: deploy.Deployment{Engine: e}, Model: m, Router: routing.Defaults(), Scaling: fleet.Scaling{Policy: fleet.None}}
+	return Pool{
+		Instances: n, Deployment: deploy.Deployment{Engine: e}, Model: m, Router: routing.Defaults(),
+		Scaling: fleet.Scaling{Policy: fleet.None},
+	}
 }
 
 // Sized gives each bucket the limits of its engine. In a pair, the requests of the decode pool count, and

@@ -38,7 +38,8 @@ func (s *service) scalingPolicy(name string, setup fleet.Setup) (fleet.Policy, e
 
 // RoutesByProgram reports whether a policy program picks buckets, or the instances of any pool.
 func (p *Plan) RoutesByProgram() bool {
-	return p.GlobalRouter.Mode == routing.Program || slices.ContainsFunc(p.Pools, func(pool Pool) bool { return pool.Router.Mode == routing.Program })
+	return p.GlobalRouter.Mode == routing.Program ||
+		slices.ContainsFunc(p.Pools, func(pool Pool) bool { return pool.Router.Mode == routing.Program })
 }
 
 // programNeeds returns what the policy program reads when it routes requests to a pool.

@@ -114,5 +114,8 @@ func (s *service) result(end simulate.End, t trace.Trace, tasks int, facts metri
 		info.ExpectedInBrief = "may have a mean TTFT of " + inBrief(ttftError, ttftMs) + ", and TPOT of " + inBrief(passError, tpotMs)
 	}
 	wall.Started = s.options.Started
-	return &Result{Summary: summary, Info: &info, ClockMs: end.ClockMs, passError: passError, ttftError: ttftError, draft: s.options.Draft, wall: wall}, o.files.Finish()
+	return &Result{
+		Summary: summary, Info: &info, ClockMs: end.ClockMs, passError: passError,
+		ttftError: ttftError, draft: s.options.Draft, wall: wall,
+	}, o.files.Finish()
 }

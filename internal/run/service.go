@@ -113,7 +113,8 @@ func (s *service) start(files output.Setup, tasks *metrics.Tasks, classes map[st
 	}
 	files.Routing = rundir.Routing{
 		Buckets: p.bucketNames(), BucketPolicy: p.GlobalRouter.Mode, LocalPolicies: p.localPolicies(),
-		Handoffs: p.any((*Pool).prefills), Speculation: p.any((*Pool).speculates), Parts: true, Fleet: true, Faults: len(s.fleet.faults) > 0,
+		Handoffs: p.any((*Pool).prefills), Speculation: p.any((*Pool).speculates),
+		Parts: true, Fleet: true, Faults: len(s.fleet.faults) > 0,
 		Tiers: p.Cache.Tiered(), Store: p.Cache.Store.On(), Classes: classes != nil,
 		Images: withImages,
 	}
@@ -124,7 +125,9 @@ func (s *service) start(files output.Setup, tasks *metrics.Tasks, classes map[st
 	}
 	if !s.options.rowsOnly {
 		closedLoop := files.Trace != nil && p.Arrival.Mode == workload.ModeConcurrency && p.Arrival.Rate == nil
-		s.observer.tally = metrics.NewTally(metrics.Setup{Buckets: files.Routing.Buckets, SLA: p.SLA, ClosedLoop: closedLoop, Tasks: tasks, Classes: classes})
+		s.observer.tally = metrics.NewTally(metrics.Setup{
+			Buckets: files.Routing.Buckets, SLA: p.SLA, ClosedLoop: closedLoop, Tasks: tasks, Classes: classes,
+		})
 		s.cleanup = append(s.cleanup, s.observer.tally.Close)
 	}
 	served := files.Trace == nil
@@ -182,8 +185,9 @@ func (s *service) newCluster(p *Pool, shared *cluster.ServiceSetup) (*cluster.Cl
 	router := p.router()
 	setup := cluster.Setup{
 		Placement: s.placement(p), Router: &router,
-		BlockSize: p.Engine.BlockSize, Ledger: s.ledger, Price: p.price(), Environment: cluster.Environment(&p.Engine, p.Model, uint64(s.plan.Seed)),
-		Transfers: s.options.Transfers, Blocks: s.options.Blocks, Images: p.images(), DefaultPriority: p.Facts.DefaultPriority,
+		BlockSize: p.Engine.BlockSize, Ledger: s.ledger, Price: p.price(),
+		Environment: cluster.Environment(&p.Engine, p.Model, uint64(s.plan.Seed)),
+		Transfers:   s.options.Transfers, Blocks: s.options.Blocks, Images: p.images(), DefaultPriority: p.Facts.DefaultPriority,
 	}
 	if _, ok := setup.Placement.(routing.Scheduler); ok {
 		s.scheduled = true
@@ -209,7 +213,8 @@ func (s *service) newInstance(p *Pool, id int32) *cluster.Instance {
 	settings.Stages, settings.PricedWindow = p.Latency.Pipeline, latency.Window(p.Model)
 	e := cluster.Equipment{
 		Rank: engine.NewInstance(&settings, int(id)), BlockSize: p.Engine.BlockSize, Model: p.Model, HostMs: p.Latency.HostUs / 1000,
-		Ledger: s.ledger, Pool: p.Role, PricesOwnPhase: rules.PricesOwnPhase, ChainsFreePasses: rules.ChainsFreePasses, Stages: settings.Stages,
+		Ledger: s.ledger, Pool: p.Role, PricesOwnPhase: rules.PricesOwnPhase,
+		ChainsFreePasses: rules.ChainsFreePasses, Stages: settings.Stages,
 		StoreMs: p.storeMs(s.plan), FreesInStretch: p.Engine.Layout != nil, Images: p.images(), MaxImages: p.Facts.MaxImages,
 	}
 	if s.options.Engine != nil {

@@ -246,7 +246,8 @@ func (s *Simulation) Run(ctx context.Context) (r *Result, err error) {
 		return &Result{Info: &rundir.Info{Interrupted: true}, ClockMs: end.ClockMs}, nil
 	}
 	wall := rundir.Wall{LoopMs: milliseconds(time.Since(began) - writing), OutputMs: milliseconds(writing)}
-	r, err = s.result(end, s.trace, s.driver.Counts().Tasks, metrics.Run{InTrace: int64(s.driver.Counts().InTrace), NotReleased: s.driver.NotReleased()}, wall)
+	released := metrics.Run{InTrace: int64(s.driver.Counts().InTrace), NotReleased: s.driver.NotReleased()}
+	r, err = s.result(end, s.trace, s.driver.Counts().Tasks, released, wall)
 	if r != nil {
 		s.driver.Describe(r.Summary)
 		s.observer.tally.DescribeStart(r.Summary)

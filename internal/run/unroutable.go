@@ -111,7 +111,8 @@ func misfits(p *Plan, t trace.Trace, gaps []routing.Bucket) (found int, first []
 	err = workload.EachInReach(t, p.Arrival, p.Limits, func(task *trace.Task, reached []bool) error {
 		for i := range task.Nodes {
 			n := &task.Nodes[i]
-			if reached[i] && n.Kind == trace.LLM && certain(n.ID) && slices.ContainsFunc(gaps, func(g routing.Bucket) bool { return g.Holds(n.InputTokens) }) {
+			if reached[i] && n.Kind == trace.LLM && certain(n.ID) &&
+				slices.ContainsFunc(gaps, func(g routing.Bucket) bool { return g.Holds(n.InputTokens) }) {
 				found++
 				first = keepFirst(first, misfit{n.ID, n.Line, n.InputTokens})
 			}

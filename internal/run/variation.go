@@ -47,7 +47,9 @@ func (v Variation) scaled(t trace.Trace, p *Plan) (_ trace.Trace, err error) {
 	asLogged := a.Mode == workload.ModeTrace && a.DrawnArrivals() == nil
 	isWhole := v.Tasks == 0 && v.SpanMs == 0
 	if isSample && asLogged && isWhole && v.Copies > 1 {
-		t, err = transform.Variant(t, fmt.Sprint(v.Copies, " copies"), func(t trace.Trace) (trace.Trace, error) { return transform.EndToEnd(t, v.Copies) })
+		t, err = transform.Variant(t, fmt.Sprint(v.Copies, " copies"), func(t trace.Trace) (trace.Trace, error) {
+			return transform.EndToEnd(t, v.Copies)
+		})
 		v.Copies = 0
 	}
 	if err == nil {
@@ -127,7 +129,9 @@ func (v Variation) part(t trace.Trace, speedup float64) (trace.Trace, error) {
 	seen, firstMs := 0, t.Report().FirstMs
 	err := trace.Each(t, func(task *trace.Task) error {
 		atMs := (task.ReleaseMs - firstMs) / speedup
-		if v.Tasks > 0 && seen >= v.Tasks || v.SpanMs > 0 && atMs > v.SpanMs {
+		hasEnoughTasks := v.Tasks > 0 && seen >= v.Tasks
+		isPastSpan := v.SpanMs > 0 && atMs > v.SpanMs
+		if hasEnoughTasks || isPastSpan {
 			return errLate
 		}
 		if atMs >= v.FromMs {

@@ -208,7 +208,9 @@ func (d *Deployment) Server() latency.Deployment {
 func Server(e engine.Settings) latency.Deployment {
 	_ = engine.Resolve(&e) // for the full name of the rules; errors are reported under engine
 	d := latency.Deployment{Backend: e.Backend, Rules: e.Rules, TensorParallel: e.TensorParallelSize, DataParallel: e.DPSize}
-	d.Serial = e.SGLang.DisableOverlap && strings.HasPrefix(e.Rules, "sglang") || !e.VLLM.AsyncScheduling && strings.HasPrefix(e.Rules, "vllm")
+	serialSGLang := e.SGLang.DisableOverlap && strings.HasPrefix(e.Rules, "sglang")
+	serialVLLM := !e.VLLM.AsyncScheduling && strings.HasPrefix(e.Rules, "vllm")
+	d.Serial = serialSGLang || serialVLLM
 	d.Unchunked = e.Backend == "sglang" && e.SGLang.ChunkedPrefillSize < 0
 	if n := e.DCP(); n > 1 {
 		d.DecodeContextParallel = n

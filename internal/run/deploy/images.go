@@ -62,7 +62,8 @@ func (d *Deployment) ImageMs() (queueMs, unpackMs float64) {
 // transport. It is nil if there is neither.
 func (d *Deployment) KnownImageMs() *float64 {
 	c := d.Correction()
-	if c == nil || !c.Applies || c.Card.Deployment.Backend != d.Engine.Backend || c.Card.Settings.FeatureTransport != d.Latency.FeatureTransport {
+	if c == nil || !c.Applies || c.Card.Deployment.Backend != d.Engine.Backend ||
+		c.Card.Settings.FeatureTransport != d.Latency.FeatureTransport {
 		return d.Latency.ImageMs
 	}
 	return cmp.Or(d.Latency.ImageMs, c.Card.Settings.ImageMs)

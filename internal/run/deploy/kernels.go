@@ -114,7 +114,8 @@ func (d *Deployment) hasAmpereKernels() bool {
 func (d *Deployment) onlyTriton() bool {
 	m := d.Sharded.Model
 	latent := anyAttention(m, func(a *arch.Attention) bool { return a.Latent != nil && !isSparseLatent(a) })
-	return latent && !anyAttention(m, isSparseLatent) || strings.HasPrefix(m.Type, "gemma4") || d.GPU.Generation == "volta"
+	onlyDenseLatent := latent && !anyAttention(m, isSparseLatent)
+	return onlyDenseLatent || strings.HasPrefix(m.Type, "gemma4") || d.GPU.Generation == "volta"
 }
 
 func isSparseLatent(a *arch.Attention) bool {

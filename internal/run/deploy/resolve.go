@@ -234,7 +234,8 @@ func (r *resolver) choose(server latency.Deployment, set capacity.Settings) (pre
 		chosen.MaxTokens = max(chosen.MaxTokens, r.wholeItemTokens())
 	}
 	// SGLang would refuse a page that does not divide its chunks, but stored configurations have such chunks.
-	unevenChunks := r.Engine.Backend == "sglang" && r.job != metrics.DecodePool && set.MaxTokens > 0 && set.MaxTokens%max(1, chosen.BlockSize) != 0
+	unevenChunks := r.Engine.Backend == "sglang" && r.job != metrics.DecodePool &&
+		set.MaxTokens > 0 && set.MaxTokens%max(1, chosen.BlockSize) != 0
 	if set.BlockSize == 0 && (r.countsPages() || unevenChunks) {
 		chosen.BlockSize = r.Engine.BlockSize
 	}

@@ -65,7 +65,8 @@ func (g *bucketRouter) describe(v routing.BucketView) bucket {
 	is, has := v.Bucket(), v.Counts()
 	b := bucket{
 		ID: is.ID, Name: is.Name, Min: is.Min, Max: is.Max, MaxSeqs: is.MaxSeqs, BlockSize: is.BlockSize, AgeMs: v.AgeMs(),
-		Instances: has.Instances, Waiting: has.QueueSum, MostWaiting: has.QueueMax, Active: has.Active, BlocksUsed: has.BlocksUsed, BlocksTotal: has.BlocksTotal,
+		Instances: has.Instances, Waiting: has.QueueSum, MostWaiting: has.QueueMax, Active: has.Active,
+		BlocksUsed: has.BlocksUsed, BlocksTotal: has.BlocksTotal,
 	}
 	if g.process.program.declares("prefixes") {
 		b.Predicted = new(v.Predicted())
