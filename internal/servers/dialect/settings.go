@@ -60,7 +60,8 @@ func kept(v gjson.Result, depth int) string {
 	if strings.HasPrefix(strings.TrimSpace(v.Str), "{") { // SGLang reports some objects as text
 		v = gjson.Parse(v.Str)
 	}
-	if v.Type == gjson.Null || secretURL.MatchString(v.Str) || depth == 0 || v.Type != gjson.JSON && !gjson.Valid(v.Raw) {
+	isMalformed := v.Type != gjson.JSON && !gjson.Valid(v.Raw)
+	if v.Type == gjson.Null || secretURL.MatchString(v.Str) || depth == 0 || isMalformed {
 		return ""
 	}
 	if v.Type != gjson.JSON {

@@ -227,7 +227,10 @@ func (r *Router) Translate(role string) (t servercmd.Translation, gap *servercmd
 		if !r.has(flag) {
 			at = r.start
 		}
-		return t, &servercmd.Gap{Key: servercmd.RouterKey, Subject: "--" + flag + " of " + p.name, Variables: script.Variables(policy.Text()), Cause: "a policy that Reprise does not model", Word: at}
+		return t, &servercmd.Gap{
+			Key: servercmd.RouterKey, Subject: "--" + flag + " of " + p.name, Variables: script.Variables(policy.Text()),
+			Cause: "a policy that Reprise does not model", Word: at,
+		}
 	}
 	if threshold, _ := strconv.ParseFloat(r.value("cache-threshold").Text(), 64); mode == "cache_aware" && threshold >= 1 {
 		mode = "least_loaded" // no match exceeds it

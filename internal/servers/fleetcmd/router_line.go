@@ -128,7 +128,8 @@ func NewRouterLine(v *servercmd.Variables, routes []Route, own *Router) (r Route
 	words := slices.Concat([]string{gateways[name].command}, policies, ranks)
 	// vllm-router passes a client's key on. Its own serves to ask for ranks, and that of the others to register servers.
 	key := cmp.Or(keyOf(v, own), routes[0].Key)
-	if key != "" && (ranks != nil || name != routing.VLLMRouter || r.KeepsOwn && own.has(servercmd.KeyFlag)) {
+	needsKey := ranks != nil || name != routing.VLLMRouter
+	if key != "" && (needsKey || r.KeepsOwn && own.has(servercmd.KeyFlag)) {
 		words = append(words, "--"+servercmd.KeyFlag, v.Word(key))
 	}
 	if r.KeepsOwn {

@@ -73,7 +73,10 @@ func (f *Fleet) UnmarshalJSON(text []byte) error {
 	if r := s.Router; r != nil {
 		f.Router = Proxy(r.Name, r.Mode, script.Word{})
 		if i := slices.IndexFunc(routerPrograms, func(p *routerProgram) bool { return p.name == r.Name }); i >= 0 {
-			f.Router = &Router{program: routerPrograms[i], flags: map[string][]script.Word{}, workers: map[string][]script.Word{}, guardedByVariable: r.Guarded}
+			f.Router = &Router{
+				program: routerPrograms[i], flags: map[string][]script.Word{}, workers: map[string][]script.Word{},
+				guardedByVariable: r.Guarded,
+			}
 			f.Router.parse(servercmd.RestoredWords(r.Arguments...))
 		}
 	}

@@ -70,7 +70,8 @@ func mayStartServer(p *place) bool {
 	if !slices.ContainsFunc(commandKeys, has) {
 		return false
 	}
-	return slices.ContainsFunc(commandKeys, mentions) || slices.ContainsFunc([]string{"image", "env", "environment"}, mentions) || p.get("image").matches(pickerImage)
+	return slices.ContainsFunc(commandKeys, mentions) || slices.ContainsFunc([]string{"image", "env", "environment"}, mentions) ||
+		p.get("image").matches(pickerImage)
 }
 
 // isFrontend reports whether a place is the frontend of a DynamoGraphDeployment whose command the operator supplies.
@@ -199,7 +200,8 @@ func (c *container) entryPoint(words []script.Word) []script.Word {
 	}
 	ofVLLM := strings.Contains(c.image, "vllm")
 	positional := !isFlag(0) && isFlag(1) && !has(modelFlag) && (len(words) > 1 || strings.Contains(words[0].Text(), "/"))
-	if namesModel := isFlag(0) && has(modelFlag) || positional && ofVLLM; namesModel && (ofVLLM || has(sizeFlag)) {
+	namesModel := isFlag(0) && has(modelFlag) || positional && ofVLLM
+	if namesModel && (ofVLLM || has(sizeFlag)) {
 		return program("vllm", "serve")
 	}
 	return nil

@@ -206,7 +206,8 @@ func (d *Deployment) newPool(workloads []*workload) (servercmd.Pool, *Site) {
 			site.Autoscaled = true
 			site.Autoscaler = a
 			servers = a.start(servers)
-			known = known || servers > 0 && len(w.replicas) == 1 && w.replicas[0].n == 0
+			statesZeroReplicas := len(w.replicas) == 1 && w.replicas[0].n == 0
+			known = known || servers > 0 && statesZeroReplicas
 		}
 		pool.Servers += servers
 		pool.Uncounted = pool.Uncounted || !known

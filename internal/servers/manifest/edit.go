@@ -254,7 +254,9 @@ func homeless(w script.Word) bool { return w.Home.To == 0 }
 // insertionPoint returns the word before or behind which a command gets new flags: its first flag that
 // stays, or else its last word. If the branches of a script share a flag, it serves them all.
 func insertionPoint(c *servercmd.Command, branches []*servercmd.Command, removed []string) (neighbour script.Word, behind bool) {
-	staying := lists.Where(c.Arguments(), func(a servercmd.Argument) bool { return !slices.Contains(removed, a.Name) && !homeless(a.Words[0]) })
+	staying := lists.Where(c.Arguments(), func(a servercmd.Argument) bool {
+		return !slices.Contains(removed, a.Name) && !homeless(a.Words[0])
+	})
 	flags := lists.Where(staying, servercmd.Argument.IsFlag)
 	shared := lists.Where(flags, func(a servercmd.Argument) bool {
 		lacks := func(other *servercmd.Command) bool {
@@ -297,7 +299,9 @@ func (e *editor) count(pool *servercmd.Pool, site *Site, want int) int {
 		e.step(at, "run %s", servers(want, pool.Role))
 	default:
 		e.setCount(w.replicas[0], want/factor*w.podsPerServer())
-		if c := w.leader(); c.object.compose && want > 1 && (c.get("container_name").exists() || c.get("ports").exists()) {
+		c := w.leader()
+		replicatesService := c.object.compose && want > 1
+		if replicatesService && (c.get("container_name").exists() || c.get("ports").exists()) {
 			e.step(c.offset(), "give each replica its own GPUs, port and container name")
 		}
 		return want

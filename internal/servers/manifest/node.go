@@ -117,7 +117,8 @@ func (n node) matches(pattern *regexp.Regexp) bool {
 	if n.yaml == nil {
 		return false
 	}
-	return pattern.MatchString(n.text()) || slices.ContainsFunc(n.yaml.Content, func(child *yaml.Node) bool { return n.doc.node(child).matches(pattern) })
+	return pattern.MatchString(n.text()) ||
+		slices.ContainsFunc(n.yaml.Content, func(child *yaml.Node) bool { return n.doc.node(child).matches(pattern) })
 }
 
 var (

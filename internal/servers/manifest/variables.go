@@ -106,7 +106,8 @@ func (e *expander) interpolateWithin(w script.Word, depth int) script.Word {
 		end := closingBrace(text)
 		e.spend(end)
 		value, set := e.Values[name]
-		set = set && !e.compose && (value.Text() != "" || m[2][0] != ':') // compose looks on the host
+		emptyCountsAsUnset := m[2][0] == ':'
+		set = set && !e.compose && (value.Text() != "" || !emptyCountsAsUnset) // compose looks on the host
 		switch operand := rest.Slice(len(m[0]), end); {
 		case end == len(text), depth == maxNesting, e.Open && !e.compose && !set:
 			return script.Unknown(name), min(end+1, len(text))

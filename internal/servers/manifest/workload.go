@@ -163,7 +163,9 @@ func selected(servers []*container, names string) (chosen []*container, err erro
 		outer, inner, nested := strings.Cut(want, "/")
 		exact := lists.Where(servers, func(c *container) bool {
 			if nested {
-				return c.object.name == outer && slices.Contains(c.names(), inner) || c.object.namespace == outer && c.object.name == inner
+				isPartOfObject := c.object.name == outer && slices.Contains(c.names(), inner)
+				isInNamespace := c.object.namespace == outer && c.object.name == inner
+				return isPartOfObject || isInNamespace
 			}
 			return c.object.name == want
 		})

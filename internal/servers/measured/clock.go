@@ -98,8 +98,9 @@ func (c coarseness) doubt(medians Times) Doubt {
 		lost = "requests this short"
 	}
 	left := c.usable(medians)
+	onlyTTFT := left.TTFTMs > 0 && math.IsNaN(medians.E2EMs)
 	return Doubt{
 		Text:   fmt.Sprintf("the times come in steps of %s, and that clock is too coarse for %s: export them in milliseconds", human.Duration(c.stepMs), lost),
-		Coarse: true, Impossible: !(left.TPOTMs > 0 || left.E2EMs > 0 || left.TTFTMs > 0 && math.IsNaN(medians.E2EMs)),
+		Coarse: true, Impossible: !(left.TPOTMs > 0 || left.E2EMs > 0 || onlyTTFT),
 	}
 }

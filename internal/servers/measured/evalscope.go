@@ -65,7 +65,9 @@ func ofEvalScope(v gjson.Result) result {
 func readEvalScopeSettings(r *result, path string) error {
 	args, err := settingsBeside(path, "benchmark_args.json")
 	prefix := args.Get("prefix_length")
-	if tokens := number(prefix, "@this"); prefix.Exists() && !isZero(prefix) && (tokens == 0 || tokens > longestCall) {
+	tokens := number(prefix, "@this")
+	statesPrefix := prefix.Exists() && !isZero(prefix)
+	if statesPrefix && (tokens == 0 || tokens > longestCall) {
 		return fmt.Errorf("benchmark_args.json: prefix_length: %s: want a number of tokens", prefix.Raw)
 	}
 	r.counted = number(args, "duration") == 0

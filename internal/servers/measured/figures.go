@@ -152,7 +152,9 @@ func (f *Figures) within(l latency, boundMs float64) (low, high float64) {
 		return share, share
 	}
 	d := l.statistics
-	for _, p := range []struct{ share, ms float64 }{{0, d.Min}, {0.5, d.Median}, {0.75, d.P75}, {0.9, d.P90}, {0.95, d.P95}, {0.99, d.P99}, {1, d.Max}} {
+	for _, p := range []struct{ share, ms float64 }{
+		{0, d.Min}, {0.5, d.Median}, {0.75, d.P75}, {0.9, d.P90}, {0.95, d.P95}, {0.99, d.P99}, {1, d.Max},
+	} {
 		if p.ms > boundMs {
 			return low, p.share
 		}

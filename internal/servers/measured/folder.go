@@ -48,7 +48,10 @@ func (s *Source) WriteRun(dir string, tool rundir.Tool) error {
 		return errors.Join(err, draft.Abort())
 	}
 	config := runs.LogConfig(s.Load(), !about.Recording && s.coversPeriod())
-	return draft.Close(&rundir.Info{Kind: rundir.KindLive, Tool: tool, LatencyModel: metrics.Measured, Traces: []rundir.Trace{about}, Config: config}, summary)
+	return draft.Close(&rundir.Info{
+		Kind: rundir.KindLive, Tool: tool, LatencyModel: metrics.Measured,
+		Traces: []rundir.Trace{about}, Config: config,
+	}, summary)
 }
 
 // coversPeriod reports whether the source holds whatever came in some time, and not a fixed amount of work.
@@ -62,7 +65,9 @@ func (s *Source) coversPeriod() bool {
 // statedSummary returns the summary of a source without a Trace.
 func (s *Source) statedSummary() (*metrics.Summary, error) {
 	f := s.Figures()
-	if timed := f.TTFT.Median > 0 || f.TPOT.Median > 0 || f.E2E.Median > 0 || f.OutputRate > 0; !timed && (f.Completed > 0 || f.Failed == 0) {
+	timed := f.TTFT.Median > 0 || f.TPOT.Median > 0 || f.E2E.Median > 0 || f.OutputRate > 0
+	// Only a result in which every request failed may lack times.
+	if !timed && (f.Completed > 0 || f.Failed == 0) {
 		return nil, errors.New("no measured times: want a result with the median of TTFT, TPOT or E2E, or with its throughput")
 	}
 	tally := metrics.NewTally(metrics.Setup{Buckets: []string{"default"}})

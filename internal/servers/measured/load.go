@@ -251,7 +251,10 @@ func ofTrace(path string, t trace.Trace, summary result, o Options) (*Load, erro
 	if err != nil {
 		return nil, err
 	}
-	l := &Load{Name: path, Digest: rundir.Digest(t), Benchmark: IsBenchmark(t), NotRead: t.Report().NotRead, LeftOut: map[string]int{}, byID: map[string]Times{}}
+	l := &Load{
+		Name: path, Digest: rundir.Digest(t), Benchmark: IsBenchmark(t), NotRead: t.Report().NotRead,
+		LeftOut: map[string]int{}, byID: map[string]Times{},
+	}
 	l.Drafts = summary.drafts
 	l.RandomTokens = summary.randomTokens
 	l.takeReport(t, o)
@@ -293,7 +296,10 @@ func ofTrace(path string, t trace.Trace, summary result, o Options) (*Load, erro
 }
 
 // noLoad lists the reasons for leaving out a row that put no load on the servers.
-var noLoad = []string{trace.Duplicate, trace.ResponseCache, trace.WarmUp, trace.SumOfRows, trace.OtherModel, trace.NoCall, tasks.NeverBegun, tasks.ClientError}
+var noLoad = []string{
+	trace.Duplicate, trace.ResponseCache, trace.WarmUp, trace.SumOfRows,
+	trace.OtherModel, trace.NoCall, tasks.NeverBegun, tasks.ClientError,
+}
 
 // takeReport counts the rows that the reader left out, and keeps its findings. Rows that cannot be simulated, such
 // as those without token counts, make the load too light and the servers look slow. Up to 5 % of them change the

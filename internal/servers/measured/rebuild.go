@@ -160,7 +160,8 @@ func (l *Load) drawParts(r *result, reuse reuse, rerun bool) (err error) {
 // reports whether it did. Held against the E2E alone, a long wait would pass for slow decoding, or hide in it.
 func (r *result) deriveTPOT() bool {
 	t := &r.latencies
-	if r.requests != nil || t.TPOT.Median > 0 || t.TPOT.Mean > 0 && !r.medians.known() || r.output.mean < 2 {
+	statesTPOT := t.TPOT.Median > 0 || t.TPOT.Mean > 0 && !r.medians.known()
+	if r.requests != nil || statesTPOT || r.output.mean < 2 {
 		return false
 	}
 	tokenMs := (t.E2E.Mean - t.TTFT.Mean) / (r.output.mean - 1)
@@ -223,7 +224,8 @@ func (r *result) outputDeviation(pace Pace, rounds float64) (tokens float64) {
 // has ended. That needs all measured durations. Otherwise the part stays a closed loop, in which the simulated
 // durations decide.
 func (p Pace) withStarts(part Part, requests []request, seed int64) (Part, error) {
-	if p.Concurrency == 0 || slices.ContainsFunc(requests, func(r request) bool { return !(r.e2eMs > r.ttftMs || r.e2eMs > 0 && r.output == 1) }) {
+	lacksDuration := func(r request) bool { return !(r.e2eMs > r.ttftMs || r.e2eMs > 0 && r.output == 1) }
+	if p.Concurrency == 0 || slices.ContainsFunc(requests, lacksDuration) {
 		return part, nil
 	}
 	drawn, err := workload.Drawn(part.Trace, cmp.Or(part.Arrival.DrawnArrivals(), &arrival.ProcessSettings{Process: "burst"}), seed)

@@ -276,7 +276,10 @@ func (r *result) readRequests(v gjson.Result) {
 	r.failed = 0
 	empty := 0 // requests without an error, a first token or any text
 	for i := range inputs {
-		one := request{input: int32(count(inputs[i], "@this")), output: int32(count(outputs[i], "@this")), ttftMs: 1000 * ttfts[i].Num, e2eMs: 1000 * latencies[i].Num}
+		one := request{
+			input: int32(count(inputs[i], "@this")), output: int32(count(outputs[i], "@this")),
+			ttftMs: 1000 * ttfts[i].Num, e2eMs: 1000 * latencies[i].Num,
+		}
 		one.cached = int32(count(cached[i], "@this"))
 		if faults[i].Str != "" || one.input == 0 || one.output == 0 {
 			r.failed++

@@ -113,7 +113,9 @@ func (r *Reader) Sources(path string) (all []*Source, err error) {
 	if path == "-" {
 		name = "standard input"
 	}
-	if info, err := os.Stat(path); path == "-" || err == nil && !info.Mode().IsRegular() && !info.IsDir() {
+	info, statErr := os.Stat(path)
+	isPipe := statErr == nil && !info.Mode().IsRegular() && !info.IsDir()
+	if path == "-" || isPipe {
 		pipe, err := input.Stream(path)
 		if err != nil {
 			return nil, err

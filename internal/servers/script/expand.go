@@ -117,7 +117,8 @@ func allItems(p *syntax.ParamExp) bool {
 
 // transforms reports whether an expansion computes something from its variable.
 func transforms(p *syntax.ParamExp) bool {
-	return p.Param == nil || p.Excl || p.Length || p.Width || p.Slice != nil || p.Repl != nil || p.Names != 0 || p.Index != nil && !allItems(p)
+	hasSubscript := p.Index != nil && !allItems(p)
+	return p.Param == nil || p.Excl || p.Length || p.Width || p.Slice != nil || p.Repl != nil || p.Names != 0 || hasSubscript
 }
 
 // value expands a word without dividing it, as in an assignment. The word may be nil.

@@ -277,7 +277,10 @@ func (r *reader) call(words []Word) {
 	}
 	i := Index(words)
 	if i < 0 {
-		r.calls = append(r.calls, Call{Words: words, Variables: r.snapshot(), Exported: r.exported, Repeated: r.repeated, Launcher: r.launcher, arms: slices.Clone(r.arms), background: r.background})
+		r.calls = append(r.calls, Call{
+			Words: words, Variables: r.snapshot(), Exported: r.exported, Repeated: r.repeated,
+			Launcher: r.launcher, arms: slices.Clone(r.arms), background: r.background,
+		})
 		return
 	}
 	outer := r.launcher

@@ -188,8 +188,9 @@ func (w Word) place(i, j int) Span {
 		return Span{}
 	}
 	first, last := w.from[i], w.from[j-1]
-	carried := i > 0 && w.from[i-1].used == first.used || j < len(w.text) && w.from[j].used == last.used
-	if carried {
+	carriedWithPrevious := i > 0 && w.from[i-1].used == first.used
+	carriedWithNext := j < len(w.text) && w.from[j].used == last.used
+	if carriedWithPrevious || carriedWithNext {
 		return spanning(first.written, last.written)
 	}
 	return spanning(first.used, last.used)

@@ -241,7 +241,9 @@ func (c *Command) obsolete(want map[string]json.RawMessage, engines int) (change
 		}
 	}
 	const local = "data-parallel-size-local"
-	if ranks := max(engines, layout.count("engine.dp_size")); c.values[local] != "" && c.count(local) == c.count(c.server.replicas) && ranks != c.count(local) {
+	ranks := max(engines, layout.count("engine.dp_size"))
+	allRanksAreLocal := c.values[local] != "" && c.count(local) == c.count(c.server.replicas)
+	if allRanksAreLocal && ranks != c.count(local) {
 		changes = append(changes, Change{local, "--" + local, strconv.Itoa(ranks)})
 	}
 	return changes

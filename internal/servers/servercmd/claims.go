@@ -37,7 +37,8 @@ func (l *Line) findClaims(c *Command) {
 		}
 	}
 	opens := func(name, value string) bool {
-		return ownName.MatchString(name) && !otherName.MatchString(name) && value != "0" || boundAddress.MatchString(value)
+		namesOwn := ownName.MatchString(name) && !otherName.MatchString(name)
+		return namesOwn && value != "0" || boundAddress.MatchString(value)
 	}
 	for _, e := range l.environment {
 		claim(opens(e[0], e[1]), e[0], e[1])

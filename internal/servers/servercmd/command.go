@@ -77,8 +77,10 @@ func (c *Command) parse(args []script.Word) error {
 		neutral := name == "VLLM_USE_V1" && script.Join(c.variables[name]...).Text() == "1" // the only engine since 0.11
 		abortsRequests := name == "SGLANG_REQ_WAITING_TIMEOUT" || name == "SGLANG_REQ_RUNNING_TIMEOUT"
 		value := script.Join(c.variables[name]...).Text()
-		slowsPasses := name == "CUDA_LAUNCH_BLOCKING" && value == "1" || name == "CUDA_MPS_ACTIVE_THREAD_PERCENTAGE" && value != "100"
-		if abortsRequests || slowsPasses || c.server.variables.MatchString(name) && !harmlessVariable.MatchString(name) && !neutral {
+		slowsPasses := name == "CUDA_LAUNCH_BLOCKING" && value == "1" ||
+			name == "CUDA_MPS_ACTIVE_THREAD_PERCENTAGE" && value != "100"
+		configuresEngine := c.server.variables.MatchString(name) && !harmlessVariable.MatchString(name) && !neutral
+		if abortsRequests || slowsPasses || configuresEngine {
 			c.unknown = append(c.unknown, name)
 		}
 	}

@@ -168,7 +168,8 @@ func offloadVLLM(t *translation, ranks float64) {
 func (o *offloader) keepPrefixCache(list []connector) {
 	hasTier := o.host || o.store
 	staysOff := slices.ContainsFunc(list, func(k connector) bool {
-		return k.handsOff() && k.role == "kv_consumer" || k.name == mooncakeStore && isRecurrent(o.model)
+		isOfDecodePool := k.handsOff() && k.role == "kv_consumer"
+		return isOfDecodePool || k.name == mooncakeStore && isRecurrent(o.model)
 	})
 	if hasTier && !staysOff && o.left[prefixFlag] == "false" {
 		o.take(prefixFlag)

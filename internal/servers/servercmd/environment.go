@@ -31,7 +31,9 @@ func (l *Line) takeEnvironment(c *Command) {
 		passed := slices.ContainsFunc(c.arguments, func(a Argument) bool { return value != "" && a.Value.Text() == value })
 		hidden := l.variables.Hide(name, value)
 		known := script.Variables(value) == nil || c.restored
-		switch wanted := isSecret(name) && !passed || serverVariable.MatchString(name) && (known || isSecret(name)); {
+		isUnpassedSecret := isSecret(name) && !passed
+		configuresServer := serverVariable.MatchString(name) && (known || isSecret(name))
+		switch wanted := isUnpassedSecret || configuresServer; {
 		case placedVariable.MatchString(name):
 		case wanted && shellName.MatchString(name) && !hubToken.MatchString(name):
 			if !isHarmless(name, value) && !script.IsUnknown(hidden) {

@@ -300,7 +300,8 @@ func (l *Line) At(p Place) (environment []string, command string) {
 	headless := l.server == vllm && p.Rank > 0
 	words := []string{l.server.name, "serve"}
 	for _, a := range l.withOwnEvents(p.FirstGPU) {
-		if !(p.Nodes > 1 && a.is(executorFlag) || headless && a.is("api-server-count")) { // vLLM refuses these
+		vllmRefuses := p.Nodes > 1 && a.is(executorFlag) || headless && a.is("api-server-count")
+		if !vllmRefuses {
 			words = append(words, l.quoted(a)...)
 		}
 	}

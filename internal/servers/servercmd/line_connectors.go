@@ -19,7 +19,8 @@ func (l *Line) keepOffloading(c *Command, handOff, kvRole string) bool {
 		return false
 	}
 	if kvRole != "" {
-		l.arguments[at].words = []string{"--" + transferFlag, joinConnectors(kvRole, connectorJSON(handOff, kvRole, ""), l.arguments[at].value())}
+		joined := joinConnectors(kvRole, connectorJSON(handOff, kvRole, ""), l.arguments[at].value())
+		l.arguments[at].words = []string{"--" + transferFlag, joined}
 		l.Connector = multi
 	}
 	return true
@@ -34,7 +35,8 @@ func (l *Line) connect(c *Command, s Server) {
 	}
 	own := c.values[transferFlag+".kv_connector"]
 	transfers := s.OwnRole != "" || c.Role() != "" || own == nixl
-	stays := l.has(transferFlag) && s.Role == s.OwnRole && (s.Role != "" || c.Role() == "")
+	keepsRole := s.Role == s.OwnRole && (s.Role != "" || c.Role() == "")
+	stays := l.has(transferFlag) && keepsRole
 	if stays || s.Role == "" && !transfers {
 		l.Connector = own
 	} else {

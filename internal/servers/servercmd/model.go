@@ -80,7 +80,9 @@ func (l *Line) modelWord(c *Command, s Server) string {
 		given = "./" + given
 	}
 	hasVariable := slices.ContainsFunc(script.Variables(given), func(name string) bool { return name != "HOME" })
-	nameTaken := slices.ContainsFunc(c.arguments, func(a Argument) bool { return slices.Contains(script.Variables(a.Value.Text()), modelVariable) })
+	nameTaken := slices.ContainsFunc(c.arguments, func(a Argument) bool {
+		return slices.Contains(script.Variables(a.Value.Text()), modelVariable)
+	})
 	if hasVariable || nameTaken && given != "" {
 		return given
 	}

@@ -18,7 +18,8 @@ func (c *Command) Meets(n deploy.Need) bool {
 	value := c.Variables()[n.Variable].Text()
 	least, notANumber := strconv.Atoi(n.Value)
 	has, _ := strconv.Atoi(value) // any other text counts as 0
-	return value == n.Value || script.IsUnknown(value) || notANumber == nil && has >= least
+	reachesMinimum := notANumber == nil && has >= least
+	return value == n.Value || script.IsUnknown(value) || reachesMinimum
 }
 
 // supply adds the variables and flags that the features need, in place of the user's if those fall short.

@@ -46,7 +46,8 @@ func (p Pool) Translate(m *arch.Model) (*Translation, error) {
 	}
 	t.Tuning = slices.DeleteFunc(sorted(t.Tuning), func(name string) bool { return slices.Contains(roleFlags, name) })
 	t.Unmodelled = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(t.Unmodelled))), func(name string) bool {
-		return p.Role != "" && (slices.Contains(roleFlags, name) || name == "--kv-transfer-config" && t.onlyHandOffsLeft)
+		onlyHandsOff := name == "--kv-transfer-config" && t.onlyHandOffsLeft
+		return p.Role != "" && (slices.Contains(roleFlags, name) || onlyHandsOff)
 	})
 	return t, nil
 }

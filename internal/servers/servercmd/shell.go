@@ -78,7 +78,8 @@ func start(words []script.Word) (*server, int) {
 			}
 		}
 	}
-	if i := slices.IndexFunc(words, func(w script.Word) bool { return vllmImage.MatchString(w.Text()) }); i >= 0 && !slices.ContainsFunc(words[:i], fetchesImage) {
+	isImage := func(w script.Word) bool { return vllmImage.MatchString(w.Text()) }
+	if i := slices.IndexFunc(words, isImage); i >= 0 && !slices.ContainsFunc(words[:i], fetchesImage) {
 		return vllm, i + 1
 	}
 	return nil, 0

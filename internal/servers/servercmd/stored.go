@@ -23,7 +23,10 @@ type Stored struct {
 
 // Store returns a command without the secrets that v knows or finds in it.
 func (v *Variables) Store(c *Command) Stored {
-	s := Stored{Program: "serve", Engine: c.Engine(), Version: c.Version, Environment: map[string]string{}, UnreadVariables: c.UnreadVariables, InContainer: !c.pasted}
+	s := Stored{
+		Program: "serve", Engine: c.Engine(), Version: c.Version, Environment: map[string]string{},
+		UnreadVariables: c.UnreadVariables, InContainer: !c.pasted,
+	}
 	s.ModelSource = c.modelSource
 	if c.IsDynamo() {
 		s.Program = "dynamo." + c.Engine()

@@ -160,7 +160,10 @@ func (t *translation) formats() {
 	case f == precision.W8A8 && stored == precision.INT8: // a name that ends in INT8 does not tell the activations
 		t.set("quantization", "latency.weights", f.Name)
 	case int4Tool(method) != "" && stored == precision.INT8: // the method has no width of its own
-	case known && math.Abs(f.Bytes-stored.Bytes) < 0.25, t.model != nil && hasFP4Experts(t.model, method), slices.Contains(loaders, method) && stored.Bytes < 2: // the checkpoint's own
+	case known && math.Abs(f.Bytes-stored.Bytes) < 0.25,
+		t.model != nil && hasFP4Experts(t.model, method),
+		slices.Contains(loaders, method) && stored.Bytes < 2:
+		// The method is the checkpoint's own.
 	case known:
 		t.set("quantization", "latency.weights", f.Name)
 	default:

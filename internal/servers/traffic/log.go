@@ -40,7 +40,10 @@ func (c *logs) add(s enginelog.Sample) error {
 	}
 	l := c.current[s.Server]
 	if l == nil || s.At < l.latest[s.Rank].At { // the log of another pod follows
-		l = &logged{start: &s.Server.Start, latest: map[int]enginelog.Sample{}, unserved: map[int]int{}, fromStart: l == nil && s.Server.FromStart, byAccess: !s.Finished}
+		l = &logged{
+			start: &s.Server.Start, latest: map[int]enginelog.Sample{}, unserved: map[int]int{},
+			fromStart: l == nil && s.Server.FromStart, byAccess: !s.Finished,
+		}
 		c.current[s.Server] = l
 		c.all = append(c.all, l)
 	}

@@ -73,7 +73,8 @@ func (p *prometheus) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	status := response.StatusCode
-	isRepeatedAsGet := r.Method == http.MethodPost && slices.Contains([]int{http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusNotImplemented}, status)
+	isRepeatedAsGet := r.Method == http.MethodPost &&
+		slices.Contains([]int{http.StatusForbidden, http.StatusMethodNotAllowed, http.StatusNotImplemented}, status)
 	if status < 300 || isRepeatedAsGet {
 		return response, nil
 	}
@@ -124,7 +125,10 @@ func fetch(address string, s Selection, timeout time.Duration) (*observation, er
 	token := strings.TrimSpace(os.Getenv(tokenVariable))
 	nowMs := time.Now().UnixMilli()
 	password, _ := u.User.Password()
-	p := prometheus{period: s.span(rebuilt.Span{FromMs: nowMs - 24*hourMs, ToMs: nowMs}), token: token, secrets: []string{token, password, u.RawQuery}}
+	p := prometheus{
+		period: s.span(rebuilt.Span{FromMs: nowMs - 24*hourMs, ToMs: nowMs}),
+		token:  token, secrets: []string{token, password, u.RawQuery},
+	}
 	p.private = append(slices.Concat(slices.Collect(maps.Values(u.Query()))...), u.User.Username())
 	web := &http.Client{Transport: &p, Timeout: timeout}
 	if strings.HasSuffix(u.Path, "/metrics") {
@@ -165,7 +169,8 @@ func fetch(address string, s Selection, timeout time.Duration) (*observation, er
 // names returns the metrics that have a role, as this Prometheus spells them. If it lists none, as behind a proxy that
 // allows only queries, it returns their usual spellings.
 func (p *prometheus) names() (names []string) {
-	listed, warnings, _, _ := p.api.LabelValues(context.Background(), model.MetricNameLabel, nil, time.UnixMilli(p.period.FromMs), time.UnixMilli(p.period.ToMs))
+	listed, warnings, _, _ := p.api.LabelValues(context.Background(), model.MetricNameLabel, nil,
+		time.UnixMilli(p.period.FromMs), time.UnixMilli(p.period.ToMs))
 	for _, name := range listed {
 		if key, _ := splitName(string(name)); roles[key] != unknown {
 			names = append(names, string(name))
