@@ -244,7 +244,10 @@ func (s *sample) starts(settings *arrival.ProcessSettings, warmUpS, endS float64
 // adds the finding that states the assumptions.
 func (t *Traffic) Describe(asked *workload.Settings, s *metrics.Summary) {
 	l := s.Load
-	l.Assumed = &metrics.Assumed{Input: t.Input, Output: t.Output, Cached: t.Cached, EqualLengths: t.Spread == 0, Images: t.Images, ImageTokens: t.ImageTokens}
+	l.Assumed = &metrics.Assumed{
+		Input: t.Input, Output: t.Output, Cached: t.Cached, EqualLengths: t.Spread == 0,
+		Images: t.Images, ImageTokens: t.ImageTokens,
+	}
 	l.Assumed.FromTurns = t.SystemPrompt == 0 && t.repeated() > 0
 	if t.Spread > 0 {
 		l.Assumed.InputRange = t.prompts

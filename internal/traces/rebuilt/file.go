@@ -84,5 +84,6 @@ func (h *header) isValid() bool {
 }
 
 func isRequest(row []int64, lastMs int64) bool {
-	return len(row) == 4 && within(row[0], lastMs, maxSpanMs) && within(row[1], 1, maxTokens) && within(row[2], 1, maxTokens) && within(row[3], 0, row[1])
+	return len(row) == 4 && within(row[0], lastMs, maxSpanMs) &&
+		within(row[1], 1, maxTokens) && within(row[2], 1, maxTokens) && within(row[3], 0, row[1])
 }

@@ -168,7 +168,10 @@ func (t *Trace) describeVerdict() {
 	default:
 		note := fmt.Sprintf("the servers had %s, and the assumed conversations repeat %s of the prompt tokens; %s", hits, human.Percent(t.repeated()), remedy)
 		r.AddNote(trace.Note{Text: note})
-		r.Assumptions = append(r.Assumptions, trace.Assumption{Name: tasks.AssumedConversations, Note: note, Opposite: t.opposite(func(other *Traffic) { other.Prefixes = 1 })})
+		r.Assumptions = append(r.Assumptions, trace.Assumption{
+			Name: tasks.AssumedConversations, Note: note,
+			Opposite: t.opposite(func(other *Traffic) { other.Prefixes = 1 }),
+		})
 		if t.Verdict == Unchecked {
 			r.AddNote(trace.Note{Text: "the assumed conversations were not checked against the real servers' queues, because that check needs one pool with your current GPU, model and layout, " + withoutPolicy})
 		}

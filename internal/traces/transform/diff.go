@@ -68,7 +68,9 @@ func Diff(a, b trace.Trace) (*Difference, error) {
 // headerChanges compares two headers, ignoring Source.
 func headerChanges(a, b trace.Header) []Change {
 	a.Source, b.Source = trace.Origin{}, trace.Origin{}
-	return append([]Change{}, changes("", gjson.Parse(newPrinter(a, false).text.String()), gjson.Parse(newPrinter(b, false).text.String()))...)
+	before := gjson.Parse(newPrinter(a, false).text.String())
+	after := gjson.Parse(newPrinter(b, false).text.String())
+	return append([]Change{}, changes("", before, after)...)
 }
 
 func (d *Difference) compare(task string, a, b []string) {

@@ -98,8 +98,10 @@ func (m *mixture) header(labels []string) error {
 			continue
 		}
 		blocks, withBlocks = cmp.Or(blocks, &o), withBlocks+1
-		m.Apart = m.Apart || cmp.Or(o.IDs, trace.IDsGlobal) != trace.IDsGlobal || o.BlockSize != blocks.BlockSize || o.Tokenizer != blocks.Tokenizer ||
+		hasLocalIDs := cmp.Or(o.IDs, trace.IDsGlobal) != trace.IDsGlobal
+		hasOtherBlocks := o.BlockSize != blocks.BlockSize || o.Tokenizer != blocks.Tokenizer ||
 			(o.IDsCover == trace.CoverFull) != (blocks.IDsCover == trace.CoverFull)
+		m.Apart = m.Apart || hasLocalIDs || hasOtherBlocks
 		for size := o.BlockSize; size > 0; { // Euclid's algorithm
 			h.BlockSize, size = size, h.BlockSize%size
 		}

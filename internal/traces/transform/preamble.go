@@ -285,7 +285,8 @@ var errHasPreamble = errors.New("a call has a preamble")
 func HidesPreambles(t trace.Trace) (bool, error) {
 	h := t.Header()
 	showsSharing := t.Report().Tasks > 1 && (h.Depth != trace.Blocks || h.IDs != trace.IDsSession)
-	if showsSharing || h.Depth == trace.Lengths && !h.Extended && h.Source.Format != "record" {
+	isPlainLengths := h.Depth == trace.Lengths && !h.Extended && h.Source.Format != "record"
+	if showsSharing || isPlainLengths {
 		return false, nil
 	}
 	err := trace.Each(t, func(task *trace.Task) error {

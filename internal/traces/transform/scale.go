@@ -58,7 +58,10 @@ func (p *Pool) checkFactor(factor float64) error {
 
 func (p *Pool) scale(all []conversation, factor float64, seed uint64, blockMs float64) (*Scaled, error) {
 	l := p.timeline(all, blockMs)
-	s := &Scaled{pool: p, factor: factor, seed: seed, all: all, rank: p.ranks(all), loose: l.loose, stretches: l.stretches(p, all), endMs: l.edgeMs(len(l.blocks))}
+	s := &Scaled{
+		pool: p, factor: factor, seed: seed, all: all, rank: p.ranks(all), loose: l.loose,
+		stretches: l.stretches(p, all), endMs: l.edgeMs(len(l.blocks)),
+	}
 	phase := s.phase(0)
 	for c := range all {
 		if s.has(c, 0, phase) {

@@ -33,14 +33,18 @@ func (r *Report) Add(object gjson.Result) {
 	for count := range counts {
 		for i := range providers {
 			p := &providers[i]
-			if v := object.Get(p.paths[count]); v.Type == gjson.Number && v.Num >= 0 && v.Num <= math.MaxInt32 && (part.from[count] == nil || part.n[count] == 0 && v.Num > 0) {
+			v := object.Get(p.paths[count])
+			isCount := v.Type == gjson.Number && v.Num >= 0 && v.Num <= math.MaxInt32
+			// The first provider's field that is present counts, unless it is 0 and a later one is not.
+			if isCount && (part.from[count] == nil || part.n[count] == 0 && v.Num > 0) {
 				part.n[count], part.from[count] = int64(v.Num), p
 			}
 		}
 	}
 	allCached := part.n[cacheRead]+part.n[cacheWrite] > 0 // an input count of 0 is then real
 	for count, p := range part.from {
-		if p != nil && (part.n[count] > 0 || r.from[count] == nil || count == input && allCached) {
+		acceptsZero := r.from[count] == nil || count == input && allCached
+		if p != nil && (part.n[count] > 0 || acceptsZero) {
 			r.n[count], r.from[count] = part.n[count], p
 		}
 	}
@@ -76,7 +80,10 @@ func (r *Report) Tokens() Tokens {
 	cache := n[cacheRead] + n[cacheWrite]
 	rest := func() int64 { return n[total] - n[input] - n[output] }
 	beside := r.CacheApart || r.excluded(cacheRead) || r.excluded(cacheWrite)
-	corrected := !beside && r.from[input] != nil && cache > 0 && (cache > n[input] || rest() == cache && rest() != n[reasoning])
+	// An input count that should include the cached tokens evidently does not if it is smaller than they are, or if
+	// they, and not the reasoning tokens, are what the total has left over.
+	inputLacksCache := cache > n[input] || rest() == cache && rest() != n[reasoning]
+	corrected := !beside && r.from[input] != nil && cache > 0 && inputLacksCache
 	if beside || corrected {
 		n[input] += cache
 	}
@@ -87,7 +94,8 @@ func (r *Report) Tokens() Tokens {
 		n[output] += rest()
 	}
 	known := func(count int) int32 {
-		if r.from[count] == nil && n[count] == 0 || count == input && r.from[input] == nil {
+		// Cached tokens alone do not tell the length of the prompt.
+		if r.from[count] == nil && (n[count] == 0 || count == input) {
 			return -1
 		}
 		return int32(min(n[count], math.MaxInt32))
