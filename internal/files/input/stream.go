@@ -38,7 +38,9 @@ func Peek(path string) []byte {
 		return nil
 	}
 	head, _ := io.ReadAll(io.LimitReader(f, 1<<20)) // the next reader meets the error again
-	if info, err := Stat(path); path != "-" && err == nil && (info.Mode().IsRegular() || info.IsDir()) {
+	info, err := Stat(path)
+	canReopen := path != "-" && err == nil && (info.Mode().IsRegular() || info.IsDir())
+	if canReopen {
 		f.Close()
 		return head
 	}

@@ -123,7 +123,8 @@ func appendFloat(text []byte, f float64, bits int) []byte {
 func appendText(text, cell []byte) []byte {
 	plain := true
 	for _, c := range cell {
-		plain = plain && (c|0x20-'a' < 26 || c-'0' < 10 || c == '_' || c == '-' || c == '.')
+		isLetter := (c|0x20)-'a' < 26 // the bit makes it lower case, and a byte below 'a' wraps around
+		plain = plain && (isLetter || c-'0' < 10 || c == '_' || c == '-' || c == '.')
 	}
 	if plain {
 		return append(text, cell...)

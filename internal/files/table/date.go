@@ -60,10 +60,12 @@ func Date(cell string, order DateOrder) (time.Time, bool) {
 	hour := atoi(m[2])
 	minute := atoi(m[3])
 	second := atoi(m[4])
-	if !ok || hour > 23 || minute > 59 || second > 60 || m[6] != "" && hour > 12 || atoi(m[8]) > 14 {
+	hasAMPM, offsetHours := m[6] != "", atoi(m[8])
+	isTimeOfDay := hour <= 23 && minute <= 59 && second <= 60 // 60 is a leap second
+	if !ok || !isTimeOfDay || hasAMPM && hour > 12 || offsetHours > 14 {
 		return time.Time{}, false
 	}
-	if m[6] != "" {
+	if hasAMPM {
 		hour %= 12
 		if strings.EqualFold(m[6], "PM") {
 			hour += 12

@@ -71,14 +71,16 @@ func FindHeader(head []byte, known func(key string) bool) *Header {
 		}
 		if !comment {
 			seen++
-			if seen > maxPreamble || best != nil && (most > 1 || len(best.Names) == 1) && best.isData(record) {
+			isConvincing := best != nil && (most > 1 || len(best.Names) == 1)
+			if seen > maxPreamble || isConvincing && best.isData(record) {
 				break
 			}
 		}
 		for _, separator := range []byte(separators) {
 			h := newHeader(record, line, separator)
 			n := h.score(known)
-			if n > most || n > 0 && n == most && strings.HasPrefix(best.Names[0], "#") && h.Line > best.Line {
+			isTie := n > 0 && n == most // in a tie, a header in a comment yields to a later line
+			if n > most || isTie && strings.HasPrefix(best.Names[0], "#") && h.Line > best.Line {
 				best, most = h, n
 			}
 		}
@@ -95,7 +97,8 @@ func FindHeader(head []byte, known func(key string) bool) *Header {
 func Unnamed(text []byte, names ...string) *Header {
 	for line, record := range Records(text) {
 		for _, separator := range []byte(separators) {
-			if cells, _ := Split(record, separator, nil); len(cells) >= len(names) && slices.ContainsFunc(cells, numeric) && record[0] != '#' {
+			cells, _ := Split(record, separator, nil)
+			if len(cells) >= len(names) && slices.ContainsFunc(cells, numeric) && record[0] != '#' {
 				h := &Header{LastLine: line - 1, Separator: separator, Names: names}
 				h.findDecimal(text)
 				return h
@@ -199,7 +202,11 @@ func (h *Header) Cells(record []byte, dst []string) ([]string, *Mismatch) {
 // row whose first cell is text, such as a prompt with a Markdown heading, is data.
 func isComment(record []byte, cells []string, columns int) bool {
 	text, marked := bytes.CutPrefix(record, []byte("# "))
-	return marked && (len(cells) != columns || !slices.ContainsFunc(cells, numeric) || len(text) > 0 && text[0]-'0' <= 9)
+	if !marked {
+		return false
+	}
+	startsWithDigit := len(text) > 0 && text[0]-'0' <= 9
+	return len(cells) != columns || !slices.ContainsFunc(cells, numeric) || startsWithDigit
 }
 
 // decoration matches the rules and footers that psql, mysql and sqlcmd print.

@@ -26,7 +26,8 @@ func numeric(cell string) bool {
 // decimal mark or a thousands separator. It returns 0 for any other text.
 func ambiguous(cell string) byte {
 	at := len(cell) - 4
-	if at < 1 || at > 3 || cell[0] == '0' || cell[at] != '.' && cell[at] != ',' || !allDigits(cell[:at]) || !allDigits(cell[at+1:]) {
+	hasMark := at >= 1 && at <= 3 && (cell[at] == '.' || cell[at] == ',')
+	if !hasMark || cell[0] == '0' || !allDigits(cell[:at]) || !allDigits(cell[at+1:]) {
 		return 0
 	}
 	return cell[at]
@@ -83,7 +84,10 @@ func (h *Header) findDecimal(head []byte) {
 // show a point. [Header.Number] reads an ambiguous cell as a fraction.
 func (h *Header) Ambiguous(cell string, column int) bool {
 	mark := ambiguous(cell)
-	return mark != 0 && h.Decimal == 0 || mark == '.' && h.Decimal == '.' && h.Separator == ';' && !h.fractions[column]
+	if h.Decimal == 0 {
+		return mark != 0
+	}
+	return mark == '.' && h.Decimal == '.' && h.Separator == ';' && !h.fractions[column]
 }
 
 // grouped matches a number with thousands separators: the whole part, its first
