@@ -62,7 +62,15 @@ func (s Scope) Covers(d Scope) bool {
 	is := func(want, have string) bool { return want == "" || want == have }
 	return is(s.Source, d.Source) && is(s.Vendor, d.Vendor) && is(s.Generation, d.Generation) && is(s.GPU, d.GPU) &&
 		is(s.Format, d.Format) && is(s.Kind, d.Kind) && is(s.Layout, d.Layout) &&
-		(is(s.Engine, d.Engine) || s.Engine == d.Family() || s.Family() == d.Family() && 0 < d.Version() && d.Version() < s.Version())
+		s.coversEngine(d)
+}
+
+// coversEngine reports whether the scope names no engine, or the deployment's, its family or a later version of it.
+func (s Scope) coversEngine(d Scope) bool {
+	if s.Engine == "" || s.Engine == d.Engine || s.Engine == d.Family() {
+		return true
+	}
+	return s.Family() == d.Family() && 0 < d.Version() && d.Version() < s.Version()
 }
 
 // H20 is the generation of that GPU alone. It runs Hopper's kernels, so it has Hopper's terms too.

@@ -47,5 +47,6 @@ func ReadGGUF(name string) (GGUF, bool) {
 		bits -= iQuantSaving
 	}
 	before, after, _ := strings.Cut(text, stated[0])
-	return GGUF{Model: strings.TrimRight(before, "-.") + after, Type: strings.ToUpper(strings.ReplaceAll(stated[0], "-", "_")), Bits: bits}, known
+	quantization := strings.ToUpper(strings.ReplaceAll(stated[0], "-", "_"))
+	return GGUF{Model: strings.TrimRight(before, "-.") + after, Type: quantization, Bits: bits}, known
 }

@@ -117,8 +117,9 @@ func squash(name string) (letters, joints string) {
 func (s spelling) accepts(joints string) bool {
 	for i, given := range []byte(joints) {
 		own := s.joints[i]
-		same := given == own || given == dash && own != nothing || given == nothing && own == versionDot
-		if !same {
+		dashStandsIn := given == dash && own != nothing
+		versionLostDot := given == nothing && own == versionDot
+		if given != own && !dashStandsIn && !versionLostDot {
 			return false
 		}
 	}
@@ -213,7 +214,8 @@ func foldersAgree(parts []string, name string) bool {
 	own := tokens(name + " " + strings.ReplaceAll(name, ".", "-"))
 	otherSize := func(s string) bool { return strings.HasSuffix(s, "b") && !slices.Contains(own, s) } // 4t is a disk
 	otherFormat := func(f string) bool { return !Quantized(name) || isDigit(f[len(f)-1]) && !strings.Contains(name, f) }
-	return !slices.ContainsFunc(size().FindAllString(text, -1), otherSize) && !slices.ContainsFunc(quantized().FindAllString(text, -1), otherFormat)
+	return !slices.ContainsFunc(size().FindAllString(text, -1), otherSize) &&
+		!slices.ContainsFunc(quantized().FindAllString(text, -1), otherFormat)
 }
 
 // Agrees reports whether a path may hold the model of a name: it states no other family, size, version or format.
