@@ -44,7 +44,8 @@ func (in *Instance) AdvanceTo(tMs float64) error {
 	return in.err
 }
 
-// instantRounds is the latest instant of a pool that had several rounds.
+// instantRounds is the latest instant of a pool that had several rounds. A round is one turn of Settle, arrivals and
+// Start, and an instant has another if that turn makes more happen at the same time.
 type instantRounds struct {
 	atMs float64
 	n    int // counts all rounds but the first of an instant
@@ -77,8 +78,10 @@ func (in *Instance) catchUp() {
 	}
 }
 
-// Start runs the scheduler at tMs. The instance must have been advanced to tMs. Whether its blocks are
-// merely watched, as for a routing log, must not change when it schedules.
+// Start runs the scheduler at tMs. The instance must have been advanced to tMs.
+//
+// Under some rules a pass that takes no time completes at once, and the next is scheduled. Only tiers that can load
+// blocks prevent that: a routing log, which merely watches the blocks, must not change when it schedules.
 func (in *Instance) Start(tMs float64) error {
 	t := &in.timeline
 	if !t.due {
@@ -135,6 +138,8 @@ func (in *Instance) NextMs() float64 {
 	if !passEnds || watchedEachPass || t.zeroLengthPass() {
 		return eventMs
 	}
+	// Nobody needs each pass. So skip to the pass in flight that has something to report, or else to the end of the
+	// plan. An instance that queries the tiers must still be visited whenever its scheduler decides.
 	if pass, ok := in.rank.NextEffect(in.subscribed&routing.FirstToken != 0); ok {
 		if in.queriesTiers() {
 			return eventMs
@@ -165,7 +170,7 @@ func (in *Instance) nextEventMs() (ms float64, passEnds bool) {
 // completePasses applies the results of the n oldest passes.
 func (in *Instance) completePasses(n int) {
 	t := &in.timeline
-	if g, ok := in.rank.(*engine.Group); ok && in.inbound.inbox.nextMs() < t.nowMs {
+	if g, ok := in.rank.(*engine.Group); ok && in.inbound.inbox.nextMs() < t.nowMs { // a request arrived during the pass
 		g.Expect()
 	}
 	t.completed += n

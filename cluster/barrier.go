@@ -5,8 +5,8 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// barrier prices the steps of an instance with several ranks, and sums up how long the
-// ranks wait for the slowest one.
+// barrier prices the steps of an instance with several data-parallel ranks. They run each step together, so it also
+// sums up how long the ranks wait for the slowest one.
 type barrier struct {
 	waitMs  float64        // total over all ranks and scheduled steps
 	planned []float64      // the wait of each planned step
@@ -51,13 +51,15 @@ func (b *barrier) cost(pricer latency.Pricer, ranks []latency.Pass) (latency.Dur
 	return step, nil
 }
 
-// decodes prices the steps of a stretch. The results are bit-identical to cost's.
+// decodes writes the duration of each step of a stretch to dst, and keeps the ranks' waits until commit. The results
+// are bit-identical to cost's.
 func (b *barrier) decodes(m latency.Model, s *engine.Stretch, dst []float64) error {
 	ranks := b.rankPasses(&s.First, s.Peers)
 	own := b.own[:len(dst)]
 	sums := b.waits[:len(dst)]
 	clear(dst)
 	clear(sums)
+	// Price each rank alone. For each step, dst gets the longest of these times and sums their total.
 	for r := range ranks {
 		if ranks[r].Idle() {
 			continue
@@ -72,7 +74,7 @@ func (b *barrier) decodes(m latency.Model, s *engine.Stretch, dst []float64) err
 			}
 		}
 	}
-	slowest := own
+	slowest := own // the buffer is free again
 	copy(slowest, dst)
 	if _, grouped := m.(latency.Grouped); grouped {
 		if err := latency.StepDecodes(m, ranks, dst); err != nil {
@@ -86,8 +88,10 @@ func (b *barrier) decodes(m latency.Model, s *engine.Stretch, dst []float64) err
 	return nil
 }
 
-// waitMs returns how long all ranks wait in a step, given the longest and the sum of their times alone. A time alone
-// has the expert layers of a group in which all ranks have that work. The step can thus be shorter, and the wait with it.
+// waitMs returns how long all ranks together wait in a step, given the longest and the sum of their times alone.
+//
+// A rank's time alone prices the expert layers as if all ranks had its work. The real step can thus be shorter than
+// the slowest rank alone, and the wait then shrinks in proportion.
 func waitMs(ranks int, slowestMs, sumMs, stepMs float64) float64 {
 	ms := max(0, float64(float64(ranks)*slowestMs)-sumMs)
 	if stepMs < slowestMs {

@@ -20,7 +20,7 @@ func (k *bucket) resetFor(r *routing.Request, nowMs float64) {
 // bucketView is the current state of a bucket.
 type bucketView struct {
 	b       *bucket
-	counted bool
+	counted bool // counts and tokens are those of this decision
 	counts  routing.Counts
 	tokens  int64 // prefill tokens left to compute
 }
@@ -89,15 +89,16 @@ func (k *bucket) drainMs(tokens int64) (float64, bool) {
 type pastView struct {
 	b          *bucket
 	delayMs    float64
-	atMs       float64 // the past time that the view shows
-	history    []pastState
+	atMs       float64            // the past time that the view shows
+	history    []pastState        // oldest first
 	store      *kvcache.Directory // the delayed copy of the meta store
 	changes    []kvcache.Change   // not applied yet, in time order
-	prefix     []int32
+	prefix     []int32            // scratch
 	hasLongest bool
-	longest    int32
+	longest    int32 // the result of Predicted for this decision, if hasLongest
 }
 
+// pastState is a bucket at the end of the instant ms.
 type pastState struct {
 	ms     float64
 	counts routing.Counts

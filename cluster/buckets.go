@@ -12,13 +12,14 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// Buckets is the bucketed service: a global router over clusters that share nothing. A pool without
-// buckets is a service with one bucket.
+// Buckets is the bucketed service: a global router over clusters that share nothing. A bucket is a pool or a pair
+// that is meant for a range of prompt lengths. A request stays in the bucket that it was routed to, even for a retry.
+// A pool without buckets is a service with one bucket.
 type Buckets struct {
 	buckets   []*bucket
 	views     []routing.BucketView
 	declared  []routing.BucketView // the part of views that the router may read
-	err       error                // the router has read more
+	err       error                // the router has read something that it did not declare
 	router    routing.GlobalRouter
 	instances []*Instance
 	ledger    *metrics.Ledger
@@ -165,7 +166,7 @@ func (b *Buckets) Place(r *routing.Request, e *engine.Request, nowMs float64) er
 	return b.placeIn(b.buckets[to.Bucket], home, r, e, nowMs)
 }
 
-// placeIn places a request in its chosen bucket.
+// placeIn places a request in its chosen bucket. home is the bucket whose range holds its length, or −1.
 func (b *Buckets) placeIn(k *bucket, home int32, r *routing.Request, e *engine.Request, nowMs float64) error {
 	row := b.ledger.Row(e.Row)
 	row.Bucket = k.ID

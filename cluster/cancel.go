@@ -4,6 +4,7 @@ import "github.com/reprise-sim/reprise/metrics"
 
 // Cancel implements [Service]. With status Open, it removes the request without ending it.
 func (c *Cluster) Cancel(row int32, status metrics.Status, reason string, nowMs float64) error {
+	// The request waits in the router, is on its way to an instance, or has reached one.
 	if c.drop(row) {
 		if status != metrics.Open {
 			c.ledger.Row(row).End(status, reason, nowMs, nil, nil, false)

@@ -41,37 +41,46 @@ type Service interface {
 
 // Cluster is a pool of identical instances behind one placement. A bucket holds one pool or a
 // [Pair].
+//
+// It owns the instances, the requests that have not reached one yet, and what it has cached about each: its next
+// event and its loads. An event costs time only for the instances that it concerns, so whoever changes an instance
+// must call touch. An id is never given to another instance.
 type Cluster struct {
-	instances        []*Instance // by id; nil after removal
-	live             []*Instance // the non-nil instances
-	ready            []int32     // targets that the placement may choose, ascending
-	role             metrics.Pool
-	ranks            int               // per instance
-	pair             *Pair             // set for a prefill pool
-	router           *routing.Settings // see [Setup]
-	placement        routing.Placement
-	scheduler        routing.Scheduler // the placement, if it is one
-	submitted        int               // requests that a scheduler has sent to instances
-	tiers            *tiers            // nil if cached blocks are not tracked
-	nextMs           timeTree          // cached next event of each instance
-	stale            idSet             // nextMs must be recomputed
-	touched          idSet             // the instance may need scheduling or have events to report
-	unpolled         idSet             // the same, for the pool's pair
-	leastLoaded      leastLoaded
-	totals           loadTotals
-	rounds           instantRounds
-	loads            []engine.Load // cached, by target
-	loadsUntilMs     []float64     // by instance: when the cached loads expire
-	relaxed          bool
-	estimates        *Estimates // nil: NextMs returns only the times of events
-	startedMs        float64    // time of the last Start
+	instances []*Instance // by id; nil after removal
+	live      []*Instance // the non-nil instances
+	ready     []int32     // targets that the placement may choose, ascending
+	role      metrics.Pool
+	ranks     int               // per instance
+	pair      *Pair             // set for a prefill pool
+	router    *routing.Settings // see [Setup]
+	placement routing.Placement
+	scheduler routing.Scheduler // the placement, if it is one
+	submitted int               // requests that a scheduler has sent to instances
+	tiers     *tiers            // nil if cached blocks are not tracked
+
+	// Which instances need a visit, and what is cached about them.
+	nextMs       timeTree // cached next event of each instance
+	stale        idSet    // nextMs must be recomputed
+	touched      idSet    // the instance may need scheduling or have events to report
+	unpolled     idSet    // the same, for the pool's pair
+	leastLoaded  leastLoaded
+	totals       loadTotals
+	rounds       instantRounds
+	loads        []engine.Load // cached, by target
+	loadsUntilMs []float64     // by instance: when the cached loads expire
+
+	relaxed   bool       // instances may lag; see [Service].Relax
+	estimates *Estimates // nil: NextMs returns only the times of events
+	startedMs float64    // time of the last Start
+
+	// Routing, and the way from the router to an instance.
 	view             view
 	declared         routing.View     // the part of view that the placement may read
 	queued           map[int32]queued // requests queued in the placement
-	released         []routing.Choice
+	released         []routing.Choice // buffer for the placement's answers
 	inTransit        transitQueue
-	ahead            bool // see [PlaceAhead]
-	front            *latency.Front
+	ahead            bool           // see [PlaceAhead]
+	front            *latency.Front // see [Setup]
 	frontMs          float64
 	images           *latency.Images // nil: images count as text
 	defaultPriority  *int32
@@ -126,7 +135,8 @@ func NewBucket(instances []*Instance, s Setup) (*Cluster, error) {
 	n := len(instances)
 	c := &Cluster{
 		placement: s.Placement, defaultPriority: s.DefaultPriority,
-		queued: map[int32]queued{}, startedMs: math.Inf(-1), frontMs: s.FrontMs, front: s.Front, images: s.Images, ranks: 1, router: s.Router,
+		frontMs: s.FrontMs, front: s.Front, images: s.Images, router: s.Router,
+		queued: map[int32]queued{}, startedMs: math.Inf(-1), ranks: 1,
 	}
 	if s.Price == nil {
 		s.Price = func(int64) (float64, bool) { return 0, false }
@@ -144,8 +154,8 @@ func NewBucket(instances []*Instance, s Setup) (*Cluster, error) {
 		c.ready = append(c.ready, in.targets()...)
 	}
 	events := newEventIndex(s.Placement)
-	unlisted := s.Tiers == nil
-	if events != nil && unlisted {
+	withoutTiers := s.Tiers == nil
+	if events != nil && withoutTiers { // KV events come through the tiers, so empty ones are needed
 		s.Tiers = &TierSettings{BlockSize: s.BlockSize}
 	}
 	if s.Tiers != nil {
@@ -155,7 +165,7 @@ func NewBucket(instances []*Instance, s Setup) (*Cluster, error) {
 		}
 		c.tiers = t
 		t.events = events
-		t.eventsOnly = unlisted
+		t.eventsOnly = withoutTiers
 		if events != nil {
 			t.share(events.dir)
 		}
@@ -203,7 +213,8 @@ func (c *Cluster) isReady(id int) bool {
 	return c.instances[id] != nil && !c.instances[id].life.draining
 }
 
-// submit hands a placed request to its instance.
+// submit hands a placed request to its instance. If the router, the front end, its images or a prefetch from the
+// store delay it, it is in transit until then, and already counts as waiting there.
 func (c *Cluster) submit(choice routing.Choice, r *routing.Request, e *engine.Request, nowMs float64) {
 	i := choice.Target / int32(c.ranks)
 	e.Rank = choice.Target % int32(c.ranks)
@@ -231,8 +242,9 @@ func (c *Cluster) submit(choice routing.Choice, r *routing.Request, e *engine.Re
 		frontMs = c.front.For(e.Tokenized).At(e.Row, in.inbound.burst.join(e.InputTokens, nowMs))
 	}
 	delayMs := choice.DelayMs + frontMs + c.preprocess(in, e, nowMs+choice.DelayMs)
-	if reads := c.tiers.prefetch(in, r, e, delayMs, nowMs); reads || delayMs > 0 {
-		if !reads {
+	prefetches := c.tiers.prefetch(in, r, e, delayMs, nowMs)
+	if prefetches || delayMs > 0 {
+		if !prefetches { // otherwise the end of the prefetch sends it on
 			c.inTransit.push(delayedRequest{dueMs: nowMs + delayMs, instance: i, request: *e})
 		}
 		in.assign(e)
@@ -264,7 +276,8 @@ func (c *Cluster) arrive(nowMs float64) (lastMs float64) {
 	return lastMs
 }
 
-// touch records that an instance has changed.
+// touch records that an instance has changed: what is cached about it is void, and the next Settle and Start visit
+// it.
 func (c *Cluster) touch(i int) {
 	if c.instances[i] == nil { // it has left
 		return
@@ -275,7 +288,8 @@ func (c *Cluster) touch(i int) {
 	c.revisit(i)
 }
 
-// revisit makes all that remember something about an instance look at it again.
+// revisit makes the pair, the routers' indexes of loads and the tiers read an instance again. Unlike touch, it does
+// not make Settle or Start visit it.
 func (c *Cluster) revisit(i int) {
 	c.unpolled.add(i)
 	c.leastLoaded.changed.add(i)
@@ -292,7 +306,8 @@ func (c *Cluster) refresh() {
 	}
 }
 
-// next returns the time of the next event of instance i.
+// next returns when instance i needs its next visit, from the cache unless that is stale. An instance that may lag
+// needs none.
 func (c *Cluster) next(i int) (ms float64) {
 	if !c.stale.has(i) {
 		return c.nextMs.at(i)
@@ -356,13 +371,14 @@ func (c *Cluster) NextMs() float64 {
 	return min(next, c.nextMs.earliest())
 }
 
-// Settle implements [Service].
+// Settle implements [Service]. It visits the instances that are due or were touched, then ends the transfers between
+// tiers, and last submits the requests whose transit is over.
 func (c *Cluster) Settle(nowMs float64, ended func(Ended)) error {
 	for _, e := range c.ended {
 		ended(e)
 	}
 	c.ended = c.ended[:0]
-	if c.startedMs == nowMs {
+	if c.startedMs == nowMs { // another round of the same instant; see [Instance.catchUp]
 		c.rounds = instantRounds{nowMs, c.rounds.n + 1}
 	}
 	c.refresh()
@@ -391,7 +407,8 @@ func (c *Cluster) Settle(nowMs float64, ended func(Ended)) error {
 	return nil
 }
 
-// Start implements [Service].
+// Start implements [Service]. The placement releases what is due, the touched instances schedule in the order of
+// their ids, and then the transfers start that they have queued.
 func (c *Cluster) Start(nowMs float64) error {
 	if c.releaseMs() <= nowMs {
 		if err := c.releaseDue(nowMs); err != nil {
@@ -411,7 +428,7 @@ func (c *Cluster) Start(nowMs float64) error {
 			return err
 		}
 		c.stale.add(i)
-		if len(in.ended) == 0 {
+		if len(in.ended) == 0 { // else the next Settle must report those ends
 			c.touched.remove(i)
 		}
 		if in.timeline.nowMs == nowMs { // it may have scheduled

@@ -9,7 +9,10 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// lose records in its row that a request is on a dead instance.
+// A crash has two steps. kill replaces the engine at once, but the router may go on sending requests to the dead
+// instance. deregister follows when the router notices, and retries or fails all that were lost until then.
+
+// lose records in row n that its request is on a dead instance. resumes says whether it will be retried.
 func (in *Instance) lose(n int32, resumes bool, nowMs float64) {
 	row := in.ledger.Row(n)
 	row.Lose(in.id, nowMs, resumes, &in.timeline.log, in.wantedGaps(), in.ledger.KeepTokens)
@@ -32,7 +35,7 @@ func (p *managedPool) kill(in *Instance, resumes bool) {
 	in.timeline.log.Fold(in.wantedGaps(), true)
 	fresh := p.New(in.id)
 	fresh.takeOver(in, nowMs)
-	*in = *fresh
+	*in = *fresh // in place, because the pool and its timers point to the instance
 	p.connect(in)
 	for i := range in.faults.lost {
 		in.inbound.expect(&in.faults.lost[i].request, 1)
@@ -133,7 +136,8 @@ func (p *managedPool) retry(c *routedRequest, row *metrics.Row) error {
 	return k.pair.retry(c, nowMs)
 }
 
-// resume moves the first n output tokens of a call into its prompt.
+// resume moves the first n output tokens of a call into its prompt. The client has them already, so a retry prefills
+// them and generates only the rest.
 func (c *routedRequest) resume(n int32) {
 	if n == 0 {
 		return
@@ -150,6 +154,7 @@ func (c *routedRequest) resume(n int32) {
 	e.InputTokens = e.InputTokens + n
 	e.MaxTokens = e.MaxTokens - n
 	e.ClientLimit = max(e.ClientLimit-n, 0)
+	// Skip those tokens in the recorded steps of speculative decoding too. The last may end inside a step.
 	for ; len(e.Accepted) > 0 && e.Accepted[0] <= n; e.Accepted = e.Accepted[1:] {
 		n -= e.Accepted[0]
 	}

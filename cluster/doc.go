@@ -8,6 +8,14 @@
 // An event loop drives any of the first three as a [Service]. In each instant it calls Settle, places the
 // arrivals and calls Start. It repeats such rounds until nothing more happens at that time.
 //
+// # Words
+//
+//   - A rank is one scheduler with its KV cache. A target is its index in the pool: instance × ranks + rank.
+//   - A row is a request's index in the [metrics.Ledger], and identifies it everywhere.
+//   - A placement is the router of a pool. A notice tells it of a request's admission, first token or end.
+//   - The meta store is a pool's index of which target holds which KV blocks.
+//   - To price a pass (a forward pass) is to ask the latency model for its duration.
+//
 // # An instance
 //
 // An [Instance] gives an engine, which has no clock, a timeline. Passes are numbered, and up to

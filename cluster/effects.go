@@ -6,7 +6,8 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// applyEffects records the engine's effects in the requests' rows.
+// applyEffects passes on what the engine has just reported in in.effects: block events go to the tiers, and the
+// events of requests into their rows and to the placement.
 func (in *Instance) applyEffects(nowMs float64) {
 	for i := range in.effects.Blocks {
 		e := &in.effects.Blocks[i]
@@ -49,7 +50,8 @@ func (in *Instance) applyEffects(nowMs float64) {
 	}
 }
 
-// end closes the row of a request.
+// end closes row n and reports the end to the placement, the scaling policies and the client. With status Open the
+// request only leaves this instance, and only the placement is told.
 func (in *Instance) end(n int32, status metrics.Status, reason string, atMs float64) {
 	in.tiers.creditStore(n, nil)
 	row := in.ledger.Row(n)

@@ -65,7 +65,8 @@ func (p *managedPool) find(id int) *Instance {
 	return p.instances[id]
 }
 
-// inject begins a fault.
+// inject begins a fault, and sets the timer that ends it. A fault is reported as missed if its instance is gone, or
+// has another fault and is not to be restarted.
 func (p *managedPool) inject(fault *fleet.Fault) {
 	if fault.LengthMs() == 0 {
 		return
@@ -99,7 +100,7 @@ func (p *managedPool) inject(fault *fleet.Fault) {
 	p.after(in, fault, fault.LengthMs(), func() { p.recover(in, why) })
 }
 
-// after sets a timer that fires only while the fault is in effect.
+// after calls do in ms from now, if the fault is still in effect on the instance then.
 func (p *managedPool) after(in *Instance, fault *fleet.Fault, ms float64, do func()) {
 	p.at(p.fleet.nowMs+ms, faultEnds, func() {
 		if in.faults.active == fault {
@@ -183,7 +184,7 @@ func (p *managedPool) crash(in *Instance, fault *fleet.Fault, why fleet.Order) {
 			p.setState(in, fleet.Gone, fleet.Leave, why)
 		}
 	}
-	delayMs := min(fault.UnnoticedMs(), fault.LengthMs())
+	delayMs := min(fault.UnnoticedMs(), fault.LengthMs()) // the router notices at the restart at the latest
 	p.after(in, fault, delayMs, func() {
 		if delayMs > 0 {
 			p.order(fleet.Detect, in.id, why)

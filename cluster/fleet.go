@@ -14,6 +14,9 @@ import (
 // Fleet starts and drains the instances of a service and injects faults. In each instant, package
 // simulate calls Act after [Service.Settle], Reap after the last round, and Tick after sampling.
 // Each call advances only the affected instances.
+//
+// It owns the timers of faults and start-ups, and the state of each instance (life.go). Every change is reported as a
+// [fleet.Order]. The first error is kept, and stops the timers.
 type Fleet struct {
 	service *Buckets
 	pools   []*managedPool
@@ -22,13 +25,13 @@ type Fleet struct {
 	orders  func(*fleet.Order) error
 
 	nowMs    float64
-	timers   []timer     // latest first
-	due      int         // timers that begin a fault
-	draining []*Instance // in the order of their drain orders
-	retired  []*Instance // removed instances whose token gaps are not collected yet
-	past     []metrics.Use
-	version  int
-	listens  bool
+	timers   []timer       // latest first
+	due      int           // timers that begin a fault
+	draining []*Instance   // in the order of their drain orders
+	retired  []*Instance   // removed instances whose token gaps are not collected yet
+	past     []metrics.Use // the totals of removed instances that have been collected
+	version  int           // see [Fleet.Version]
+	listens  bool          // see [Fleet.Listen]
 	err      error
 }
 
@@ -55,7 +58,7 @@ type managedPool struct {
 	FleetPool
 	*Cluster
 	fleet    *Fleet
-	index    int32
+	index    int32 // in Fleet.pools
 	bucket   *bucket
 	spare    freeRequests
 	gauge    fleet.Gauge
@@ -73,6 +76,7 @@ type timer struct {
 	do    func()
 }
 
+// phase orders the timers of one time.
 type phase uint8
 
 const (

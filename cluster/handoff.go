@@ -62,7 +62,11 @@ func (in *Instance) reserve(r *engine.Request, nowMs float64) {
 	in.changeRank(r.Rank, nowMs, func(engine.Rank) { destination.Reserve(r, &in.effects) })
 }
 
-// changeRank changes a rank outside of a pass, at nowMs. do reports to in.effects.
+// changeRank changes a rank outside of a pass, at nowMs, as a hand-off does when it reserves or frees blocks. do
+// reports to in.effects.
+//
+// Block events normally take their times from their passes. These have none, so the earlier events are collected
+// first, and the new ones are dated nowMs.
 func (in *Instance) changeRank(rank int32, nowMs float64, do func(engine.Rank)) {
 	in.tiers.collect(in)
 	if len(in.blocks.outbox.events) > 0 {
@@ -84,8 +88,9 @@ func (in *Instance) changeRank(rank int32, nowMs float64, do func(engine.Rank)) 
 	in.timeline.wake(nowMs)
 }
 
-// applyHandoff records the milestones of a hand-off. It returns false for the tokens of a prefill
-// instance, which the client never sees.
+// applyHandoff records the milestones of a hand-off. Held means that a prefill instance has computed the prompt and
+// keeps its blocks, and Reserved that a decode instance has allocated blocks for it. It returns false for the tokens
+// of a prefill instance, which the client never sees.
 func (in *Instance) applyHandoff(e *engine.Event, h *metrics.Handoff, nowMs float64) bool {
 	switch e.Kind {
 	case engine.Admitted:

@@ -25,7 +25,8 @@ func (q *imageQueues) join(queue int, workMs, atMs float64) float64 {
 // they hold it back. Every image pays, even one whose tokens are cached. A pool without an encoder takes
 // them for text.
 func (c *Cluster) preprocess(in *Instance, e *engine.Request, atMs float64) (delayMs float64) {
-	if e.Images == 0 && e.ImageTokens == 0 || c.role == metrics.DecodePool {
+	textOnly := e.Images == 0 && e.ImageTokens == 0
+	if textOnly || c.role == metrics.DecodePool {
 		return 0
 	}
 	row := c.ledger.Row(e.Row)

@@ -72,7 +72,7 @@ type submission struct {
 // inbox holds submissions in order of time.
 type inbox struct {
 	list []submission
-	head int
+	head int                              // the entries before it have been popped
 	sums []struct{ requests, tokens int } // by rank
 }
 
@@ -104,7 +104,7 @@ func (b *inbox) count(r *engine.Request, n int) {
 
 // arrived counts the requests for ranks [from, to) that have arrived by nowMs, and their prompt tokens.
 func (b *inbox) arrived(from, to int32, nowMs float64) (requests, tokens int) {
-	if n := b.len(); n > 0 && b.at(n-1).atMs <= nowMs {
+	if n := b.len(); n > 0 && b.at(n-1).atMs <= nowMs { // all have arrived, so the sums answer
 		for rank := int(from); rank < min(int(to), len(b.sums)); rank++ {
 			requests = requests + b.sums[rank].requests
 			tokens = tokens + b.sums[rank].tokens
@@ -127,6 +127,7 @@ func (b *inbox) nextMs() float64 {
 	return b.list[b.head].atMs
 }
 
+// pop removes the first submission. The result is valid until the next push.
 func (b *inbox) pop() *submission {
 	s := &b.list[b.head]
 	b.count(&s.request, -1)

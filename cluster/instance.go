@@ -39,7 +39,7 @@ type Instance struct {
 	life     life
 	faults   faultState
 
-	// Catching up.
+	// Ways to run many passes at once, and so to catch up with the pool.
 	plan     plan
 	repeater *repeater // nil if it has no steady rounds
 	rounds   roundCursor
@@ -57,7 +57,7 @@ type Instance struct {
 	ended      []Ended
 	subscribed routing.Needs // the notices that the placement needs
 	notices    []routing.Notice
-	err        error
+	err        error // once set, the instance stops, and AdvanceTo and Start return it
 }
 
 // Ended reports the outcome of a request to the client.

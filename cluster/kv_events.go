@@ -15,8 +15,8 @@ import (
 type eventIndex struct {
 	dir      *kvcache.Directory // by target
 	lagMs    float64
-	overlap  []int32
-	withHost []int32
+	overlap  []int32 // by target: the last result of Overlap
+	withHost []int32 // the same for OverlapWithHost
 }
 
 // indexedAtMs is the time at which the index stores every block. Its entries never expire, and with equal
@@ -104,7 +104,8 @@ func (x *eventIndex) flush(in *Instance, nowMs float64) {
 	}
 }
 
-// receive applies the events of an instance that have arrived by nowMs.
+// receive sends the events of an instance's completed passes, and applies those that have arrived by nowMs.
+// Neighbouring events are merged first, which saves walks through the index.
 func (x *eventIndex) receive(in *Instance, nowMs float64) {
 	o := &in.blocks.outbox
 	for ; o.sent < len(o.events) && o.events[o.sent].Pass < in.timeline.completed; o.sent++ {

@@ -43,13 +43,15 @@ func (v *view) Lowest(order routing.Order) (target int, ok bool) {
 	if v.r.Rank >= 0 || logReadAllLoads {
 		return 0, false
 	}
-	if k.order != order || 2*v.Len() > len(k.tree) {
+	outgrown := 2*v.Len() > len(k.tree)
+	if k.order != order || outgrown {
 		k.reset(order, v.Len())
 		for _, in := range c.live {
 			k.changed.add(int(in.id))
 		}
 	}
 	k.update(v.nowMs, v.enterLoads)
+	// The root holds the lowest bound. Read its target's current load, until that target stays at the root.
 	for read := -1; k.tree[1].target != read; {
 		read = k.tree[1].target
 		i, _ := v.split(read)
@@ -85,6 +87,8 @@ func (k *leastLoaded) reset(order routing.Order, targets int) {
 	}
 }
 
+// set gives a target its key, and replays its matches up the tree until a winner stays the same. Node n^1 is the
+// sibling of n.
 func (k *leastLoaded) set(target int, s loadKey) {
 	for n := len(k.tree)/2 + target; n > 0 && k.tree[n] != s; n /= 2 {
 		k.tree[n] = s

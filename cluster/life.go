@@ -49,7 +49,7 @@ func (l *life) announce(s routing.State) (news bool) {
 // State returns the lifecycle state of the instance.
 func (in *Instance) State() fleet.State { return in.life.state }
 
-// setState changes the state of an instance and reports it.
+// setState changes the state of an instance, and reports that as an order of the given kind.
 func (p *managedPool) setState(in *Instance, s fleet.State, kind fleet.OrderKind, why fleet.Order) {
 	f := p.fleet
 	if in.life.state == fleet.Draining {
@@ -75,6 +75,7 @@ func without(list []*Instance, in *Instance) []*Instance {
 func (p *managedPool) start(startupMs float64, why fleet.Order) {
 	nowMs := p.fleet.nowMs
 	in := p.New(int32(len(p.instances)))
+	// It comes from Gone, and the placement must not choose it before it is announced as ready.
 	in.life = life{pool: p, state: fleet.Gone, fromMs: nowMs, draining: true}
 	in.sampled.atMs = nowMs
 	p.addInstance(in)
@@ -110,7 +111,7 @@ func (p *managedPool) connect(in *Instance) {
 func (p *managedPool) readyAt(in *Instance, ms float64) {
 	in.life.readyMs = ms
 	p.at(ms, startupEnds, func() {
-		if in.life.state == fleet.Starting && in.life.readyMs == ms {
+		if in.life.state == fleet.Starting && in.life.readyMs == ms { // else it was stopped or rescheduled
 			in.scaling.busy.read(&in.timeline, ms) // its first window begins now
 			p.setState(in, fleet.Ready, fleet.Join, fleet.Order{})
 			p.announce(in, routing.Ready)

@@ -5,7 +5,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Run is N consecutive output tokens, one per pass, starting at pass From.
+// Run is N consecutive output tokens, one per pass, starting at pass From. An engine reports a request's tokens only
+// when such a run ends, so whoever streams them must also ask for the open runs.
 type Run struct {
 	From int
 	N    int32

@@ -49,6 +49,7 @@ func (v *view) loadTotals() *loadTotals {
 	return s
 }
 
+// replace swaps a target's part of the totals for its current load.
 func (s *loadTotals) replace(target int, l engine.Load, weight float64) {
 	old := &s.counted[target]
 	s.sum.Waiting += l.Waiting - old.Waiting
@@ -76,7 +77,7 @@ type loggedView struct{ *view }
 func (v loggedView) Lightest(n int) []int32 {
 	s := v.loadTotals()
 	best := s.lightest[:0]
-	limit := math.Inf(1)
+	limit := math.Inf(1) // the weight to beat, once best has n targets
 	for target, weight := range s.weights {
 		if weight >= limit {
 			continue

@@ -14,11 +14,15 @@ import (
 
 // Pair is a disaggregated service: a prefill pool and a decode pool with a hand-off
 // between them (docs/pools.md).
+//
+// It owns each hand-off from the request's arrival until the prefill instance has freed its blocks. The pools never
+// call the pair. It polls their instances for events, gives these to the hand-off's state machine, and carries out
+// the resulting actions in Start.
 type Pair struct {
 	PairSetup
 	prefill, decode *Cluster
 	instances       []*Instance
-	links           [2]links
+	links           [2]links // of the prefill and of the decode pool
 	nowMs           float64
 
 	handoffs map[int32]*pendingHandoff // by row
@@ -206,6 +210,7 @@ func (p *Pair) poll() error {
 	return nil
 }
 
+// pollPools collects the ends and hand-off events of the instances that have changed since the last call.
 func (p *Pair) pollPools() {
 	for _, c := range p.pools() {
 		for _, e := range c.ended {
@@ -221,6 +226,7 @@ func (p *Pair) pollPools() {
 	}
 }
 
+// pollInstance takes an instance's ends and events, and its postponed actions if its pass has ended.
 func (p *Pair) pollInstance(c *Cluster, in *Instance) {
 	if in.timeline.betweenPasses(p.nowMs) {
 		p.actions = in.handoff.takeDeferred(p.actions)

@@ -103,12 +103,14 @@ func (p *Pair) runBetweenPasses(c *Cluster, action handoffAction, do func(*pendi
 	return nil
 }
 
+// activate lets the decode rank admit a request whose KV has arrived.
 func (p *Pair) activate(h *pendingHandoff, rank engine.Rank, fx *engine.Effects) {
 	rank.(engine.Destination).Activate(h.request.Row, fx)
 	h.row.Handoff.ActivatedMs = p.nowMs
 	p.record(h, handoff.Activated)
 }
 
+// release frees the blocks that the prefill rank has held for the transfer.
 func (p *Pair) release(h *pendingHandoff, rank engine.Rank, fx *engine.Effects) {
 	rank.(engine.Source).Release(h.request.Row, fx)
 	if h.Reached(handoff.Activated) {

@@ -21,7 +21,8 @@ func (p *managedPool) pollPair() {
 // involves reports whether an instance is the source or the destination of a hand-off.
 func (h *pendingHandoff) involves(in *Instance) bool {
 	id, _ := h.row.Seat(in.role)
-	return *id == in.id && !(h.sourceLost && in.role == metrics.PrefillPool)
+	diedSince := h.sourceLost && in.role == metrics.PrefillPool // a restarted instance has the same id
+	return *id == in.id && !diedSince
 }
 
 // uses reports whether an open hand-off needs an instance.
@@ -74,12 +75,13 @@ func (p *Pair) abortHandoffs(in *Instance) (lost []retryCopy, err error) {
 	return lost, cmp.Or(err, p.poll())
 }
 
-// abort removes a request from the pool that does not contain dead. The request stays open.
+// abort ends a hand-off of which one instance is dead, by removing the request from the other pool. The request stays
+// open, so that it can be retried.
 func (p *Pair) abort(h *pendingHandoff, dead *Instance) (err error) {
 	h.aborted = true
 	p.transfers = slices.DeleteFunc(p.transfers, func(m *pendingHandoff) bool { return m == h })
-	c := p.decode
-	inside := h.inDecode
+	c := p.decode        // the surviving pool
+	inside := h.inDecode // the request is in c
 	if dead.role == metrics.DecodePool {
 		c = p.prefill
 		inside = h.inPrefill && !h.sourceLost
@@ -92,7 +94,7 @@ func (p *Pair) abort(h *pendingHandoff, dead *Instance) (err error) {
 	}
 	switch row := h.request.Row; {
 	case !inside:
-	case c == p.prefill && h.Reached(handoff.Held):
+	case c == p.prefill && h.Reached(handoff.Held): // the prefill is done, and only its blocks are left
 		in := c.instances[*id]
 		if !h.Reached(handoff.Released) {
 			in.changeRank(*rank, p.nowMs, func(r engine.Rank) { p.release(h, r, &in.effects) })

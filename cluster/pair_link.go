@@ -13,6 +13,7 @@ type links struct {
 	all   []link
 }
 
+// link holds when its last queued transfer ends, and the total time of its transfers.
 type link struct{ freeMs, busyMs float64 }
 
 func newLinks(l Link, ranks int) links {

@@ -13,7 +13,8 @@ type routedRequest struct {
 	request engine.Request
 }
 
-// queued is a request that waits in the placement, or for an instance to be ready.
+// queued is a request that has no instance yet. Either the placement has chosen to keep it, or it is parked: the pool
+// keeps it, without asking the placement, until an instance is ready.
 type queued struct {
 	routedRequest
 	sinceMs float64

@@ -8,13 +8,13 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// partsMeter fills in the [metrics.Parts] of an instance's requests.
+// partsMeter fills in the [metrics.Parts] of an instance's requests, which split a request's latency by cause.
 //
-// Prefill interference is the duration of a pass minus its duration without the other requests'
-// prompts. It is the same for all decoding requests, so the meter keeps one running sum and charges
-// each request the difference of two readings. Decode-only passes need no work.
+// Prefill interference is the duration of a pass minus its duration without the other requests' prompts. It is the
+// same for all decoding requests, so the meter keeps one running sum and charges each request the difference of two
+// readings. Decode-only passes need no work.
 type partsMeter struct {
-	prefillNs int64
+	prefillNs int64    // the running sum
 	inFlight  []charge // passes with prefill that may not be complete
 	preempted []pendingPreemption
 	chunks    []engine.Share
@@ -32,7 +32,7 @@ type charge struct {
 type pendingPreemption struct {
 	row    int32
 	atMs   float64
-	before metrics.Parts
+	before metrics.Parts // restored if the preemption never takes effect
 }
 
 // MeasureParts makes the instance fill in [metrics.Row].Parts. No other result changes.
@@ -57,7 +57,7 @@ func (m *partsMeter) meterEvent(t *timeline, e *engine.Event, row *metrics.Row, 
 		m.revoke(e.Row, &row.Parts, t.log.End(e.Pass))
 		at := m.mark(t.log.End(e.Pass))
 		for _, c := range m.inFlight {
-			if c.pass > e.Pass {
+			if c.pass > e.Pass { // already in the sum, but after the request's end
 				at.PrefillNs -= c.ns
 			}
 		}
@@ -75,11 +75,13 @@ func (m *partsMeter) revoke(row int32, parts *metrics.Parts, atMs float64) {
 	}
 }
 
+// mark returns a reading of the running sum, dated ms.
 func (m *partsMeter) mark(ms float64) metrics.Mark {
 	return metrics.Mark{AtNs: metrics.Nanoseconds(ms), PrefillNs: m.prefillNs}
 }
 
-// meterPass accounts for the pass just scheduled.
+// meterPass accounts for the pass just scheduled. Decoding requests are charged what its prompts add. Each prompt's
+// time is split into what it would take beside the decodes alone, and what the other prompts add.
 func (m *partsMeter) meterPass(in *Instance, startMs float64) {
 	ns := metrics.Nanoseconds(in.timeline.endMs) - metrics.Nanoseconds(startMs)
 	prompts := in.pass.Cost.PrefillSeqs
@@ -87,7 +89,8 @@ func (m *partsMeter) meterPass(in *Instance, startMs float64) {
 		prompts += in.pass.Peers[i].PrefillSeqs
 	}
 	if prompts > 0 {
-		m.charge(charge{in.timeline.scheduled - 1, ns - m.priceAlone(in, engine.Share{}, ns)}, in.timeline.depth)
+		decodesNs := m.priceAlone(in, engine.Share{}, ns)
+		m.charge(charge{pass: in.timeline.scheduled - 1, ns: ns - decodesNs}, in.timeline.depth)
 	}
 	if rank, ok := in.rank.(engine.ChunkLister); ok {
 		m.chunks = rank.Chunks(m.chunks[:0])

@@ -14,7 +14,7 @@ func (p *pipeline) add(atMs, ms, lastMs float64) (endMs float64) {
 	endMs = atMs
 	for i, early := range p.earlyMs {
 		endMs = max(endMs, lastMs-early) + each
-		p.earlyMs[i] = endMs
+		p.earlyMs[i] = endMs // an absolute time, until the end of the pass is known
 	}
 	for i, free := range p.earlyMs {
 		p.earlyMs[i] = endMs - free

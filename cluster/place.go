@@ -25,12 +25,13 @@ func (c *Cluster) Place(r *routing.Request, e *engine.Request, nowMs float64) er
 	return c.place(r, e, func() int32 { return slices.Max(c.view.Prefix()) }, nowMs)
 }
 
-// place calls the placement. The view must have been reset for r. bestPrefix is for the log.
+// place asks the placement where a request goes, and sends it there unless the placement queues it. The view must
+// have been reset for r. bestPrefix returns the longest cached prefix anywhere, and is called only for the log.
 func (c *Cluster) place(r *routing.Request, e *engine.Request, bestPrefix func() int32, nowMs float64) error {
 	if int(r.Rank) >= c.ranks {
 		return fmt.Errorf("request row %d: it asks for data-parallel rank %d of %d", r.Row, r.Rank, c.ranks)
 	}
-	if len(c.ready) == 0 || len(c.parked) > 0 {
+	if len(c.ready) == 0 || len(c.parked) > 0 { // it must not overtake parked requests
 		c.parked = append(c.parked, enqueue(r, e, nowMs))
 		return nil
 	}

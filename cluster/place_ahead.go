@@ -5,9 +5,11 @@ import (
 	"slices"
 )
 
-// Ahead lets an event loop place requests ahead of time although a front end delays them. If routing reads
-// no state, an instance depends only on the order and times in which its requests reach it, and these are
-// known once all that are placed by then have been.
+// Ahead lets an event loop place requests before the instances have reached their arrival times, even if a front end
+// (the API server, which tokenizes) delays each by a different time.
+//
+// If routing reads no state, an instance depends only on when its requests reach it. All that reach it by some time
+// are known once the arrivals up to that time have been placed, so Arrive can submit them in order.
 type Ahead struct{ pools []*Cluster }
 
 // PlaceAhead prepares a service for calls of Place ahead of time. It returns nil if that is impossible: routing

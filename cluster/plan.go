@@ -66,6 +66,7 @@ func (p *plan) passesBefore(t *timeline, untilMs float64) int {
 	for n < min(len(p.ends), t.depth) && t.scheduledAtMs(t.scheduled+n) < untilMs {
 		n++
 	}
+	// Each pass after the first depth ones is scheduled when the planned pass depth before it ends.
 	if n < t.depth {
 		return n
 	}

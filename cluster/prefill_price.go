@@ -41,6 +41,7 @@ func Environment(s *engine.Settings, m latency.Model, seed uint64) routing.Envir
 	}
 }
 
+// prefillMs prices the chunked prefill of tokens that follow a prefix of length before, alone on an instance.
 func prefillMs(m latency.Model, budget int, tokens, before int64) (ms float64, ok bool) {
 	for end := before + tokens; before < end; {
 		n := min(end-before, int64(budget))

@@ -114,6 +114,7 @@ func keepPhase(p *latency.Pass, role metrics.Pool) {
 	}
 }
 
+// removePrefill leaves only the decodes of a pass.
 func removePrefill(p *latency.Pass) {
 	p.PrefillSeqs = 0
 	p.PrefillNew = 0

@@ -16,7 +16,7 @@ type retryCopy struct {
 	resumes bool // set when the instance dies
 }
 
-// freeRequests is a free list.
+// freeRequests is a free list of copies. Every request to an instance that may crash needs one, so they are reused.
 type freeRequests []*routedRequest
 
 func (o *freeRequests) take() *routedRequest {

@@ -16,6 +16,7 @@ type Scaler struct {
 	Pools  []int // pool indexes, all in one bucket; a pool has at most one scaler
 }
 
+// scaler runs a [Scaler]. Its snapshot collects the bucket's traffic from one tick to the next.
 type scaler struct {
 	Scaler
 	pools    []*managedPool
@@ -27,6 +28,7 @@ type scaler struct {
 // maxIdleTicks limits how many ticks requests without an instance wait for a policy to start one.
 const maxIdleTicks = 1000
 
+// addScaler starts to collect traffic for a policy, unless it never ticks.
 func (f *Fleet) addScaler(one Scaler) {
 	s := &scaler{Scaler: one}
 	for _, i := range one.Pools {
@@ -41,6 +43,7 @@ func (f *Fleet) addScaler(one Scaler) {
 	}
 }
 
+// pending reports whether requests wait for an instance that a later tick may start.
 func (s *scaler) pending() bool {
 	ticksAgain := s.idle < maxIdleTicks && !math.IsInf(s.nextMs, 1)
 	return ticksAgain && slices.ContainsFunc(s.pools, func(p *managedPool) bool { return p.Kept() > 0 })
@@ -74,6 +77,8 @@ func (f *Fleet) Tick(nowMs float64) error {
 	return f.settle()
 }
 
+// tick shows the policy its snapshot, resizes the pools to its targets, and begins the next window of traffic. A
+// policy whose next tick is not in the future has ended.
 func (s *scaler) tick(nowMs float64) error {
 	var targets []int
 	for _, p := range s.pools {
@@ -146,7 +151,8 @@ func (p *managedPool) size() int {
 // instances, then ready ones, each from the highest id down.
 func (p *managedPool) resize(why fleet.Order) error {
 	surplus := p.size() - why.Target
-	if why.Target < 0 || surplus < 0 && why.Target > fleet.MaxTarget {
+	growsTooLarge := surplus < 0 && why.Target > fleet.MaxTarget
+	if why.Target < 0 || growsTooLarge {
 		return fmt.Errorf("target: %d: want a number of instances, from 0 to %d", why.Target, fleet.MaxTarget)
 	}
 	for ; surplus < 0; surplus++ {

@@ -56,7 +56,8 @@ func CheckBuckets(buckets []BucketSettings) error {
 	for i := range buckets {
 		b := &buckets[i]
 		at := fmt.Sprintf("buckets.%d.", i)
-		p.Check(bucketName.MatchString(b.Name) && strings.Trim(b.Name, ".") != "", at+"name", fmt.Sprintf("%q", b.Name), "a name of letters, digits, -, _ and ., not of . alone")
+		safeName := bucketName.MatchString(b.Name) && strings.Trim(b.Name, ".") != ""
+		p.Check(safeName, at+"name", fmt.Sprintf("%q", b.Name), "a name of letters, digits, -, _ and ., not of . alone")
 		if first, twice := named[b.Name]; twice {
 			p.Check(false, at+"name", b.Name, fmt.Sprintf("a name of its own: buckets[%d] has this one", first))
 		}
@@ -113,7 +114,9 @@ func (b *BucketSettings) bucket() routing.Bucket {
 
 // ByLength sorts valid buckets by input length, which gives their ids, and returns their ranges.
 func ByLength(buckets []BucketSettings) ([]BucketSettings, []routing.Bucket) {
-	sorted := slices.SortedFunc(slices.Values(buckets), func(a, b BucketSettings) int { return cmp.Compare(a.InputLengthMin, b.InputLengthMin) })
+	sorted := slices.SortedFunc(slices.Values(buckets), func(a, b BucketSettings) int {
+		return cmp.Compare(a.InputLengthMin, b.InputLengthMin)
+	})
 	ranges := make([]routing.Bucket, len(sorted))
 	for i := range sorted {
 		ranges[i] = sorted[i].bucket()
@@ -190,7 +193,8 @@ func (s *CacheSettings) Validate() error {
 	p.Check(s.L1Blocks >= 0 && s.L1Blocks <= math.MaxInt32, "l1_blocks", s.L1Blocks, "a number of blocks, or 0")
 	p.Check(s.L1GiB >= 0 && s.L1GiB <= math.MaxFloat64, "l1_gib", s.L1GiB, "a finite number, at least 0")
 	p.Check(s.L1Ratio >= 0 && s.L1Ratio <= math.MaxFloat64, "l1_ratio", s.L1Ratio, "a finite number, at least 0")
-	p.Check(s.L1Blocks == 0 || s.L1GiB == 0 && s.L1Ratio == 0, "l1_blocks", s.L1Blocks, "0 beside l1_gib or l1_ratio: the CPU offload cache has one size")
+	noOtherSize := s.L1GiB == 0 && s.L1Ratio == 0
+	p.Check(s.L1Blocks == 0 || noOtherSize, "l1_blocks", s.L1Blocks, "0 beside l1_gib or l1_ratio: the CPU offload cache has one size")
 	p.Check(s.L1GiB == 0 || s.L1Ratio == 0, "l1_ratio", s.L1Ratio, "0 beside l1_gib: the CPU offload cache has one size")
 	p.Check(s.L1GBps >= 0, "l1_gbps", s.L1GBps, "a number, at least 0")
 	p.Check(s.L1StoreGBps == 0 || s.L1StoreGBps >= 1e-9, "l1_store_gbps", s.L1StoreGBps, "a number above 0, or .inf")
@@ -206,10 +210,13 @@ func (s *CacheSettings) Validate() error {
 	return p.Err()
 }
 
-// Host and Remote report whether each tier is enabled.
+// Host reports whether the CPU offload cache is enabled.
 func (s *CacheSettings) Host() bool {
-	return (s.L1Blocks > 0 || s.L1GiB > 0 || s.L1Ratio > 0) && s.L1GBps > 0
+	hasSize := s.L1Blocks > 0 || s.L1GiB > 0 || s.L1Ratio > 0
+	return hasSize && s.L1GBps > 0
 }
+
+// Remote reports whether instances fetch blocks from one another.
 func (s *CacheSettings) Remote() bool { return s.RemoteGBps > 0 }
 
 // WritesBack reports whether blocks reach the host memory only when the GPU evicts them.

@@ -15,12 +15,15 @@ import (
 func (p *managedPool) profile() *fleet.Profile {
 	in := p.live[0]
 	return &fleet.Profile{
-		Model: in.pricing.model, HostMs: in.timeline.passOverheadMs, Ranks: len(in.ranks), Stages: max(p.Stages, 1), Drafts: int64(p.Drafts),
-		BatchTokens: int64(cmp.Or(p.BatchTokens, math.MaxInt32)), KVTokens: int64(in.ranks[0].Load().BlocksTotal) * int64(in.blockSize),
+		Model: in.pricing.model, HostMs: in.timeline.passOverheadMs,
+		Ranks: len(in.ranks), Stages: max(p.Stages, 1), Drafts: int64(p.Drafts),
+		BatchTokens: int64(cmp.Or(p.BatchTokens, math.MaxInt32)),
+		KVTokens:    int64(in.ranks[0].Load().BlocksTotal) * int64(in.blockSize),
 	}
 }
 
-// takeSnapshot completes the snapshot of a scaler.
+// takeSnapshot fills in what a scaling policy sees at a tick: the requests that have ended since the last one, and
+// each of its pools at the end of this instant.
 func (f *Fleet) takeSnapshot(s *scaler) {
 	for _, in := range s.pools[0].bucket.service.Instances() {
 		f.check(in.Finish(f.nowMs))
@@ -33,7 +36,7 @@ func (f *Fleet) takeSnapshot(s *scaler) {
 		seen.Queued = p.Kept()
 		seen.Instances = seen.Instances[:0]
 		incoming := p.incoming()
-		slowdown := 0.0
+		slowdown := 0.0 // the mean share by which faults lengthen the passes of the ready instances
 		for _, in := range p.live {
 			if in.life.state != fleet.Gone {
 				seen.Instances = append(seen.Instances, p.snapshot(in, incoming[in.id]))
@@ -137,8 +140,10 @@ func (p *managedPool) measureDelays(r *metrics.Row, c *fleet.Completion, alone b
 	prefillAlone := alone
 	waitMs := r.RouterQueueMs
 	if h := r.Handoff; h != nil {
-		prefill = p.fleet.pools[p.index-1]
+		prefill = p.fleet.pools[p.index-1] // a decode pool follows its prefill pool
 		prefillAlone = h.PrefillAlone
+		// The wait for decode blocks belongs to the hand-off. RouterQueueMs covers both pools, so waitMs is capped by
+		// the time that passed on the way to the prefill instance.
 		reserveMs := h.ReservedMs - h.HeldMs
 		if p.bucket.pair.DestinationFirst {
 			reserveMs = h.ReservedMs - r.ArrivalMs

@@ -6,8 +6,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// repeater runs the steady rounds of an instance; see [engine.Repeater]. They are to speculation and
-// pipelines what a [plan] is to plain decoding.
+// repeater runs the steady rounds of an instance; see [engine.Repeater]. In such a round the oldest pass completes
+// and the same requests are scheduled again, so the full scheduler need not run. They are to speculation and
+// pipelines what a [plan] is to plain decoding, but each pass is priced on its own.
 type repeater struct {
 	engine.Repeater
 	work       []latency.Pass // by rank
@@ -95,8 +96,8 @@ const (
 	roundingShare = 1e-9
 )
 
-// nextVisitMs is [Instance.NextMs], but during steady rounds it may be a later time at which nothing
-// happens: the earliest at which they can end.
+// nextVisitMs is [Instance.NextMs], but does not stop at each of the steady rounds. Their passes are not priced yet,
+// so it returns the earliest time at which they can end. Nothing may happen at that time.
 func (in *Instance) nextVisitMs() float64 {
 	t := &in.timeline
 	midPass := !t.due && t.inFlight() > 0 && !t.zeroLengthPass()
@@ -125,6 +126,7 @@ func (r *repeater) earliestEndMs(t *timeline, pricer latency.Pricer, rounds int)
 		passes = rounds / inFlight
 	}
 	leastMs := pricer.Least(r.work).Ms() + t.passOverheadMs
+	// The product rounds otherwise than the sum of the passes, so it is lowered a little to remain a bound.
 	ms := float64((fromMs + float64(float64(min(passes, maxEstimated))*leastMs)) * (1 - roundingShare))
 	if ms <= fromMs {
 		return fromMs
@@ -144,6 +146,7 @@ func Estimate(s Service) *Estimates {
 	return e
 }
 
+// attach gives the estimates to every pool that decodes. A prefill pool has no steady rounds.
 func (e *Estimates) attach(s Service) {
 	switch s := s.(type) {
 	case *Cluster:

@@ -42,13 +42,13 @@ type StoreUse struct {
 	SlowPrefetches int
 }
 
-// write is blocks [from, to) of hashes on their way to a store, or the windows and states after them.
+// write is blocks [from, to) of hashes on their way to a store.
 type write struct {
 	atMs     float64
 	instance int32
 	hashes   []uint64
 	from, to int32
-	resumes  bool
+	resumes  bool // it is the sliding windows and Mamba states at block to, with which a hit can end there
 	fills    bool // only the blocks that the store lacks, from the first on
 }
 
@@ -62,7 +62,7 @@ func newStores(s *StoreSetup) *stores {
 // seat gives the next instance its store. pool lists the instances by id, with nil for those that have left,
 // or is nil if none has.
 func (s *stores) seat(pool []*Instance, ranks int32) {
-	seat := len(s.seats)
+	seat := len(s.seats) // a new one, unless an instance has left its own
 	if pool != nil {
 		seat = slices.IndexFunc(s.seats, func(id int32) bool { return pool[id] == nil })
 	}
@@ -111,6 +111,8 @@ func (t *tiers) syncSharedStores(nowMs float64, asker *Instance) {
 	t.applyWrites(nowMs)
 }
 
+// applyWrites puts the writes up to untilMs into the stores. It sorts them by time and instance, so that a store's
+// evictions do not depend on the order in which the instances were advanced.
 func (t *tiers) applyWrites(untilMs float64) {
 	s := t.stores
 	slices.SortStableFunc(s.writes, func(a, b write) int {
@@ -144,7 +146,8 @@ func (t *tiers) findStored(target int32, hashes []uint64, from, limit int32) kvc
 	return found
 }
 
-// findResumable is findStored, up to the last windows and states if the model has such.
+// findResumable is findStored, but in a model with sliding windows or Mamba states the hit ends at the last block for
+// which the store has those too.
 func (t *tiers) findResumable(target int32, hashes []uint64, from, limit int32) kvcache.Source {
 	found := t.findStored(target, hashes, from, limit)
 	if found.Blocks > 0 && t.Wires.ResumeBlocks > 0 {

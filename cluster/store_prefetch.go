@@ -39,7 +39,7 @@ func (t *tiers) prefetch(in *Instance, r *routing.Request, e *engine.Request, de
 		return false
 	}
 	hashes := v.blockHashes()
-	if !t.packed {
+	if !t.packed { // packed hashes are not one for each block, so they cannot be cut by index
 		hashes = hashes[:source.From+source.Blocks]
 	}
 	l := &fetch.Load{
@@ -106,8 +106,8 @@ func (t *tiers) cancelPrefetch(row int32) (u delayedRequest, ok bool) {
 	return u, ok
 }
 
-// creditStore counts the blocks that a request has loaded from the host memory after its own prefetch as the
-// store's. counts is nil if it has ended, or was admitted before.
+// creditStore corrects the tier counts of a request at its first admission. Blocks that its own prefetch has read
+// reach the GPU from the host memory, but are hits of the store. With nil counts it only forgets the prefetch.
 func (t *tiers) creditStore(row int32, counts *metrics.Tiers) {
 	if t == nil || t.stores == nil {
 		return
@@ -117,6 +117,7 @@ func (t *tiers) creditStore(row int32, counts *metrics.Tiers) {
 	if counts == nil {
 		return
 	}
+	// The host hits lie in blocks [L0, Found). Count those that the prefetch has read.
 	n := min(counts.L1, min(read.From+read.Blocks, counts.Found())-max(read.From, counts.L0))
 	if n > 0 {
 		counts.L1 -= n

@@ -33,11 +33,15 @@ type TierSettings struct {
 // canLoad reports whether requests may wait for loads.
 func (s *TierSettings) canLoad() bool { return s.HostBlocks > 0 || s.Store != nil || s.Remote }
 
-// tiers holds a bucket's shared cache state: the meta store, host memories, stores and transfer lanes.
+// tiers holds a pool's cache state beyond the engines: the meta store, which says what each target holds in its GPU
+// and host memory, the shared stores, and the transfers between them.
+//
+// It learns of the GPU caches from the engines' block events. Instances advance lazily, so a reader must first sync
+// those that matter to it (tiers_sync.go).
 type tiers struct {
 	TierSettings
-	dir                   *kvcache.Directory
-	stores                *stores // nil without a store
+	dir                   *kvcache.Directory // the meta store, with the host memories
+	stores                *stores            // nil without a store
 	net                   *fetch.Network
 	pool                  *Cluster
 	ranks                 int32 // per instance; the directory and the lanes are indexed by target
@@ -101,7 +105,8 @@ func (t *tiers) attach(in *Instance) error {
 	return nil
 }
 
-// pack notes that block hashes are a [token.Packed], before any directory has one.
+// pack switches all indexes from one hash for each block to the shorter [token.Packed] form, which the engine uses.
+// It must be called before any of them holds a block.
 func (t *tiers) pack() {
 	t.packed = true
 	t.dir.Pack()
@@ -156,7 +161,8 @@ func (t *tiers) ignoresEvictionTimes() bool {
 	return t.blocks == nil && !seenLate
 }
 
-// applyEvent applies a block event of an instance.
+// applyEvent passes a block event of an instance on to the observer, the router's index of KV events, the meta store,
+// the host memory and the shared store.
 func (t *tiers) applyEvent(in *Instance, e *engine.BlockEvent, atMs float64) {
 	if e.Kind == engine.Resumable {
 		t.markResumable(in.target(e.Rank), e.Words, e.To, atMs)
@@ -213,7 +219,8 @@ func (t *tiers) hostUsed(target int32) int32 {
 	return int32(float64(used) / max(1, t.Split))
 }
 
-// markResumable notes that a target has the windows and states after the leading blocks of hashes.
+// markResumable notes that a target has the sliding windows and Mamba states after the leading blocks of hashes. In a
+// model with such layers, a hit can end only at such a point.
 func (t *tiers) markResumable(target int32, hashes []uint64, blocks int32, atMs float64) {
 	if t.Wires.ResumeBlocks > 0 && t.canLoad() && blocks > 0 {
 		t.dir.Resume(target, hashes, blocks, t.Wires.ResumeBlocks, atMs)

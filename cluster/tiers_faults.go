@@ -35,7 +35,7 @@ func (t *tiers) forget(in *Instance, nowMs float64) {
 	}
 }
 
-// TL__hangEndMs returns when the last hang of a target's instance ends.
+// hangEndMs returns when the last hang of a target's instance ends.
 func (t *tiers) hangEndMs(target int32) float64 {
 	if in := t.pool.instances[target/t.ranks]; in != nil {
 		return in.timeline.hangEndMs

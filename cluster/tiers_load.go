@@ -10,6 +10,9 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
+// A load brings cached blocks from a lower tier into a rank's GPU memory while its request waits outside the batch.
+// A request's row counts its blocks by where they were found: L0 is the GPU memory, and L1 the host memory.
+
 // begin queues a load. Its blocks in the host memory cannot be evicted until it ends.
 func (t *tiers) begin(l *fetch.Load, nowMs float64) {
 	t.loads[l.Row] = l
@@ -135,6 +138,7 @@ func (t *tiers) alreadyArrived(l *fetch.Load, s kvcache.Source, nowMs float64, d
 	return t.dir.Arrived(l.Target, l.Hashes, s, l.BeganMs, t.Wires.ResumeBlocks > 0)
 }
 
+// pin keeps the host memory from evicting the blocks that a load reads from it.
 func (t *tiers) pin(l *fetch.Load) {
 	for _, s := range l.Sources {
 		if s.Tier() == tier.Host {

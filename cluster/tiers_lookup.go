@@ -21,10 +21,11 @@ type lowerTiers struct {
 	// The result of the last Find.
 	sources     []kvcache.Source
 	found       *fetch.Load
-	unresumable int32
+	unresumable int32 // see [engine.Brancher]
 }
 
-// Find implements [engine.Lower].
+// Find implements [engine.Lower]. It lists the sources of the blocks after the GPU hit, and then shortens the list to
+// what the model can resume from and what the load policy finds worth loading.
 func (l *lowerTiers) Find(row int32, hashes []uint64, from, limit int32) int32 {
 	if !l.t.canLoad() {
 		return 0
@@ -48,6 +49,7 @@ func (l *lowerTiers) Find(row int32, hashes []uint64, from, limit int32) int32 {
 		l.in.err = l.t.err
 		return 0
 	}
+	// With sliding windows or Mamba states, a hit can end only where these are cached too.
 	if all := endOf(l.sources); l.t.Wires.ResumeBlocks > 0 {
 		l.keepResumable(hashes)
 		l.resumeFromStore(hashes, max(from, endOf(l.sources)), limit)
@@ -72,8 +74,8 @@ func (l *lowerTiers) Find(row int32, hashes []uint64, from, limit int32) int32 {
 // freshLookupMs is for how long after its submission the lookup of a request's prefetch stands.
 const freshLookupMs = 1000
 
-// asksStore reports whether an admission looks at the store. It need not if a prefetch has just done so, and
-// the instance still has all that was found then.
+// asksStore reports whether an admission looks at the store. It need not if a prefetch has just done so, and the
+// instance still has all that was found then. With windows, states or fetches from other instances it always does.
 func (l *lowerTiers) asksStore(row, from int32) bool {
 	t := l.t
 	if t.stores == nil {

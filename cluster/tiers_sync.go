@@ -162,6 +162,8 @@ func (t *tiers) longestPrefix(prefix []int32, hashes []uint64, limit int32, nowM
 	if all == 0 {
 		return 0
 	}
+	// Without fetches between instances, only the best holder counts. Syncing can only shorten the prefixes now, so
+	// if the holder still has its own, the other instances need no sync.
 	if !t.Remote {
 		longest := slices.Max(prefix)
 		holder := slices.Index(prefix, longest)

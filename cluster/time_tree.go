@@ -5,7 +5,7 @@ import (
 	"math/bits"
 )
 
-// idSet is a set of instance ids.
+// idSet is a set of instance ids, as a bitmap: id i is bit i&63 of word i>>6.
 type idSet []uint64
 
 func (s *idSet) add(i int) {
@@ -25,10 +25,12 @@ func (s idSet) remove(i int) {
 
 // from returns the first member that is at least i, or −1. So a loop sees the members that it adds ahead.
 func (s idSet) from(i int) int {
-	for mask := ^uint64(0) << (i & 63); i>>6 < len(s); i, mask = i+64, ^uint64(0) {
-		if bitset := s[i>>6] & mask; bitset != 0 {
-			return i&^63 + bits.TrailingZeros64(bitset)
+	mask := ^uint64(0) << (i & 63) // hides the ids below i in the first word
+	for word := i >> 6; word < len(s); word++ {
+		if members := s[word] & mask; members != 0 {
+			return word<<6 + bits.TrailingZeros64(members)
 		}
+		mask = ^uint64(0)
 	}
 	return -1
 }
@@ -51,6 +53,8 @@ func (a timeTree) earliest() float64 {
 	return a[1]
 }
 
+// set gives instance i its time, and updates the nodes above it until one stays the same. Node n^1 is the sibling of
+// n.
 func (a *timeTree) set(i int, ms float64) {
 	if i >= len(*a)/2 {
 		a.grow(i)

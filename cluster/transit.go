@@ -8,10 +8,11 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// transitQueue holds routed requests that probing or the front end still delays. It is a binary heap
-// by (due time, row).
+// transitQueue holds routed requests that the router's probes or the front end still delay. It is a binary heap by
+// (due time, row).
 type transitQueue []delayedRequest
 
+// delayedRequest is a request that reaches its instance at dueMs.
 type delayedRequest struct {
 	dueMs    float64
 	instance int32
@@ -32,6 +33,7 @@ func (o *transitQueue) push(u delayedRequest) {
 	*o = q
 }
 
+// pop removes the earliest request. The last one takes its place, and sinks to where it belongs.
 func (o *transitQueue) pop() delayedRequest {
 	q := *o
 	i := 0

@@ -9,7 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// view exposes a cluster to its placement for one decision. Reading an instance advances it.
+// view exposes a cluster to its placement for one decision. Reading an instance advances it, which may fail. The
+// methods of a [routing.View] return no error, so the first is kept in err for the caller of the placement.
 type view struct {
 	c         *Cluster
 	blockSize int
@@ -54,13 +55,16 @@ func (v *view) split(target int) (instance, rank int) {
 // Draining implements [routing.View]. If the request names a rank, all other ranks appear draining.
 func (v *view) Draining(target int) bool {
 	i, rank := v.split(target)
-	return !v.c.isReady(i) || v.r.Rank >= 0 && rank != int(v.r.Rank)
+	if !v.c.isReady(i) {
+		return true
+	}
+	return v.r.Rank >= 0 && rank != int(v.r.Rank)
 }
 
 // Ready implements [routing.Sparse].
 func (v *view) Ready() ([]int32, bool) { return v.c.ready, v.r.Rank < 0 }
 
-// Load implements [routing.View].
+// Load implements [routing.View]. A load is cached for as long as the instance cannot change it.
 func (v *view) Load(target int) engine.Load {
 	if i, _ := v.split(target); v.nowMs >= v.c.loadsUntilMs[i] {
 		in := v.advance(i)

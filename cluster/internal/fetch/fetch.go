@@ -97,7 +97,7 @@ type Network struct {
 
 	lanes   [][tier.Count]lane // by target
 	outside lane               // stands for the far end of a [Route.Link]; nobody waits for it
-	asked   int
+	asked   int                // moves ever queued
 	running []*Move
 	waiting []int32 // targets whose lanes may have a queue, ascending
 }
@@ -182,6 +182,7 @@ func (n *Network) Start(nowMs float64) {
 	})
 }
 
+// oldestReady returns the oldest move that is first in its queue and has both ends free, or nil.
 func (n *Network) oldestReady() (oldest *Move) {
 	for _, target := range n.waiting {
 		for t := range tier.Count {
@@ -276,6 +277,7 @@ func (n *Network) Finish(nowMs float64, over func(*Load)) {
 	}
 }
 
+// endMove counts a move as finished, and reports the load after its last one.
 func (l *Load) endMove(over func(*Load)) {
 	l.left--
 	if l.left == 0 {

@@ -42,8 +42,8 @@ type pass struct {
 // chunk is a request's share of a pass.
 type chunk struct {
 	q         *request
-	n, before int
-	yields    bool
+	n, before int  // tokens computed in this pass, and before it
+	yields    bool // the pass samples a token for it
 }
 
 // stored lists a request's blocks that were registered when a pass was scheduled.
@@ -101,6 +101,7 @@ func newInstance(s *Settings, b *bucket, id int) *instance {
 	return in
 }
 
+// ceil returns how many blocks hold so many tokens.
 func (in *instance) ceil(tokens int) int {
 	return (tokens + in.s.Engine.BlockSize - 1) / in.s.Engine.BlockSize
 }
@@ -244,6 +245,7 @@ func (in *instance) wait(q *request, at int) {
 	in.waiting = slices.Insert(in.waiting, at, q)
 }
 
+// urgency is negative if q goes before the other request in a priority queue.
 func (q *request) urgency(than *request) int {
 	a := q.call
 	b := than.call
@@ -350,6 +352,7 @@ func (in *instance) first(p *pass, q *request, cached int) (n int, ok bool) {
 	return min(n, p.left), true
 }
 
+// admit makes a request run, with a first chunk of n tokens after its cached ones.
 func (in *instance) admit(p *pass, q *request, cached, n int) {
 	in.running = append(in.running, q)
 	q.computed = cached

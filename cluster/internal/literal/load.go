@@ -101,7 +101,9 @@ func (in *instance) owner(hashes []string) (owner, longest int) {
 		for n < len(hashes) && b.store.visible(hashes[n], o.id, b.nowMs) && !(in.s.hostOn() && in.host.has(hashes[n])) {
 			n++
 		}
-		if backlog := b.backlog(o.id); n > longest || n == longest && n > 0 && backlog < least {
+		backlog := b.backlog(o.id)
+		winsTie := n == longest && n > 0 && backlog < least
+		if n > longest || winsTie {
 			owner = o.id
 			longest = n
 			least = backlog
@@ -132,6 +134,7 @@ func (in *instance) owed() int {
 	return n
 }
 
+// beginLoad allocates the blocks that a request will load, queues its runs, and pins those in the host memory.
 func (in *instance) beginLoad(q *request, hits []*block, runs []*run) {
 	b := in.bucket
 	last := runs[len(runs)-1]
@@ -156,7 +159,8 @@ func (in *instance) beginLoad(q *request, hits []*block, runs []*run) {
 	in.loading = append(in.loading, l)
 }
 
-// loaded ends a load.
+// loaded ends a load: its blocks enter the prefix cache and the meta store, and those from other instances the host
+// memory too. If some had arrived with another load, the request shares those and frees its own.
 func (l *load) loaded() {
 	in := l.in
 	b := l.in.bucket
@@ -226,12 +230,14 @@ func (b *bucket) startTransfers() bool {
 // mayStart reports whether a run is first in its lane and its lanes are free.
 func (b *bucket) mayStart(r *run) bool {
 	for _, o := range b.runs {
+		sameReceivingLane := o.host == r.host && o.load.in == r.load.in
+		sameSendingLane := !o.host && !r.host && o.owner == r.owner
 		switch {
 		case o == r || o.state == over:
-		case o.host == r.host && o.load.in == r.load.in && (o.state == moving || o.seq < r.seq):
-			return false // the same host or ingress lane
-		case !o.host && !r.host && o.owner == r.owner && o.state == moving:
-			return false // the same egress lane
+		case sameReceivingLane && (o.state == moving || o.seq < r.seq):
+			return false
+		case sameSendingLane && o.state == moving:
+			return false
 		}
 	}
 	return true
@@ -249,6 +255,8 @@ func (b *bucket) reached(r *run) (n int) {
 	return n
 }
 
+// startTransfer starts a run, without the blocks that have arrived meanwhile. If the owner has lost a block, the load
+// ends before it.
 func (b *bucket) startTransfer(r *run) {
 	r.skipped = b.reached(r)
 	from := r.from + r.skipped

@@ -14,7 +14,8 @@ func (v *Service) place(c *Call) error {
 	nan := math.NaN()
 	*row = Row{Bucket: -1, Instance: -1, SubmitMs: nan, AdmitMs: nan, EndMs: nan, Predicted: -1, L0: -1, L1: -1, Remote: -1, Miss: -1}
 	d := &routing.Decision{
-		TimeMs: v.nowMs, RequestID: c.ID, SessionID: c.Session, InputLength: int32(c.Prompt), GlobalMode: v.s.Global.Mode, LocalMode: v.s.Local.Mode,
+		TimeMs: v.nowMs, RequestID: c.ID, SessionID: c.Session, InputLength: int32(c.Prompt),
+		GlobalMode: v.s.Global.Mode, LocalMode: v.s.Local.Mode,
 	}
 	r := &routing.Request{Row: int32(c.Row), InputTokens: int32(c.Prompt), Session: c.Session, Prompt: c.Content, Rank: -1, Decision: d}
 	q := v.s.request(c, row)
@@ -68,7 +69,8 @@ func (v *Service) placeIn(b *bucket, seen routing.BucketView, r *routing.Request
 	return nil
 }
 
-// request names the blocks of a call.
+// request names the blocks of a call. A name spells out all tokens through its block, and a token that is unknown
+// gets a text that no other call has.
 func (s *Settings) request(c *Call, row *Row) *request {
 	q := &request{row: row, call: c, limit: c.Output}
 	if m := s.Engine.MaxModelLen; m != nil {
