@@ -28,7 +28,8 @@ func (b *Best) Offer(target int, score float64) {
 		b.hasLoad = false
 	case score == b.score:
 		if !b.hasLoad {
-			b.load, b.hasLoad = Load(b.view.Load(b.target), b.loadAlpha), true
+			b.load = Load(b.view.Load(b.target), b.loadAlpha)
+			b.hasLoad = true
 		}
 		load := Load(b.view.Load(target), b.loadAlpha)
 		if load < b.load || load == b.load && target < b.target {

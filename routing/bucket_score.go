@@ -71,7 +71,8 @@ func ratioPenalty(inputTokens int32, b *Bucket) float64 {
 	return 0
 }
 
-// log2 finds 40 binary places by squaring. The last bits of math.Log2 differ between processors.
+// log2 returns log₂ x with the same bits on every processor, which math.Log2 does not. Squaring a number doubles its
+// logarithm, so each squaring of the fraction gives the next binary place.
 func log2(x float64) float64 {
 	fraction, exponent := math.Frexp(x) // from ½ to 1
 	const places = 40
@@ -109,6 +110,8 @@ type scoredBucket struct {
 	id                   int32
 }
 
+// weigh scores a bucket. A term with weight 0 is left out: a load may be infinite, and the miss may be read only if
+// Needs has declared it.
 func (p BucketScore) weigh(r *Request, v BucketView, penalty, load float64) scoredBucket {
 	w := scoredBucket{penalty: penalty, load: load, id: v.Bucket().ID}
 	w.score = float64(p.Length * w.penalty)

@@ -8,7 +8,8 @@ func init() {
 		Doc:  "the lowest cache_score among the owners of the prompt's first blocks; adds owners while they are congested",
 		Keys: []string{"prefix_k", "affinity_fan_out", "load_alpha", "score_alpha", "score_beta"},
 		New: func(s Settings, _ *arrival.Rand) Placement {
-			return Immediate(NewCacheAffinity(s.PrefixK, s.AffinityFanOut, CacheScore{s.LoadAlpha, s.ScoreAlpha, s.ScoreBeta}), Views|Keys|Prefixes)
+			score := CacheScore{s.LoadAlpha, s.ScoreAlpha, s.ScoreBeta}
+			return Immediate(NewCacheAffinity(s.PrefixK, s.AffinityFanOut, score), Views|Keys|Prefixes)
 		},
 	})
 }

@@ -37,6 +37,7 @@ type cacheAware struct {
 	intervalMs float64 // between evictions
 	evictions  float64 // intervals that had passed at the last eviction
 
+	// Scratch: the least loaded targets, those with the best match, and the least loaded of the latter.
 	least, holders, among tied
 }
 
@@ -81,17 +82,20 @@ func (p *cacheAware) RouteInstance(r *Request, v View, nowMs float64) (Choice, e
 		sum = sum + load
 		n = n + 1
 		p.least.offer(i, load)
-		p.holders.offer(i, -p.index.share(i))
+		p.holders.offer(i, -p.index.share(i)) // negated, because the lowest offer wins
 		r.Decision.Observe(i, Observed{Match: p.index.share(i)})
 	}
 	if n == 0 {
 		return Choice{}, noTargetError(r)
 	}
-	c, fewest := Choice{Row: r.Row}, p.least.value
+	c := Choice{Row: r.Row}
+	fewest := p.least.value
+	bestMatch := -p.holders.value
+	imbalanced := most-fewest > float64(p.BalanceAbsThreshold) && most > p.BalanceRelThreshold*fewest
 	switch {
-	case p.Gateway != SMG && most-fewest > float64(p.BalanceAbsThreshold) && most > p.BalanceRelThreshold*fewest:
+	case p.Gateway != SMG && imbalanced:
 		c.Target, c.Reason = p.leastLoaded(), "load_imbalance"
-	case -p.holders.value <= p.CacheThreshold:
+	case bestMatch <= p.CacheThreshold:
 		c.Target, c.Reason = p.leastLoaded(), "prefix_miss"
 	case p.Gateway == SGLangRouter:
 		c.Target, c.Reason = p.firstHolder(), "first_holder"
@@ -144,7 +148,8 @@ func (p *cacheAware) spills(load, mean float64) bool {
 	return load > p.BalanceRelThreshold*mean && load > mean+margin
 }
 
-// evict trims the tree if an interval has ended. The tree has not changed since.
+// evict trims the tree if an interval has ended. The gateways do so on a timer. Doing it at the next request gives
+// the same result, because only requests add to the tree.
 func (p *cacheAware) evict(nowMs float64) {
 	if p.intervalMs == 0 || math.Floor(nowMs/p.intervalMs) <= p.evictions {
 		return

@@ -268,9 +268,9 @@ func (d *Decision) cutInstances(chosen int32) {
 	d.Considered = d.Considered[:min(len(d.Considered), bestCandidates)]
 }
 
-// cut keeps the chosen candidate and the best ones, in their order.
+// cut keeps the chosen candidate and the bestCandidates best ones, in the order of the list, which it overwrites.
 func cut[C any](list []C, chosen func(*C) bool, better func(a, b *C) int) []C {
-	keep := make([]int, 0, bestCandidates+1)
+	keep := make([]int, 0, bestCandidates+1) // indexes into list, best first
 	for i := range list {
 		at := len(keep)
 		for at > 0 && better(&list[i], &list[keep[at-1]]) < 0 {

@@ -177,13 +177,18 @@ func (j *object) optionalBool(key string, v *bool) {
 func (j *object) text(key, v string) {
 	j.key(key)
 	for i := range len(v) {
-		if c := v[i]; c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
+		if mayNeedEscape(v[i]) {
 			text, _ := json.Marshal(v) // marshalling a string cannot fail
 			j.b = append(j.b, text...)
 			return
 		}
 	}
 	j.b = append(append(append(j.b, '"'), v...), '"')
+}
+
+// mayNeedEscape reports whether [json.Marshal] may escape or replace a byte of a string.
+func mayNeedEscape(c byte) bool {
+	return c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&'
 }
 
 func (j *object) optionalText(key string, v *string) {

@@ -47,10 +47,10 @@ func (d *Decision) Classify(class string) {
 	}
 }
 
-// instance returns the record of a target. It adds one for a target that became ready while the
-// request was queued.
+// instance returns the record of a target. It adds one if the target has not been read yet (see [Decision.SeeLater]),
+// or became ready while the request was queued.
 func (d *Decision) instance(target int) *InstanceCandidate {
-	if len(d.Instances) > maxCandidates {
+	if len(d.Instances) > maxCandidates { // the router names many, so read them all at once
 		d.seeAll()
 	}
 	at, ok := slices.BinarySearchFunc(d.Instances, target, func(c InstanceCandidate, id int) int { return int(c.ID) - id })

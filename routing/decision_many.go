@@ -2,6 +2,9 @@ package routing
 
 import "slices"
 
+// The log keeps only a few candidates of a large pool, and reading them all would make the cost of a decision grow
+// with the pool. So they stay unseen until the router has answered.
+
 // Weighed is a view that finds its least loaded candidates without reading every load.
 type Weighed interface {
 	View
@@ -41,7 +44,7 @@ func (d *Decision) Seen(c Choice, queued bool) {
 	for _, targets := range [...][]int32{v.Lightest(bestCandidates), d.Considered, {c.Target}} {
 		for _, target := range targets {
 			if _, ok := slices.BinarySearch(ready, target); ok {
-				d.instance(int(target))
+				d.instance(int(target)) // reads it into the record
 			}
 		}
 	}

@@ -11,6 +11,9 @@ import (
 //
 // It is one radix tree for all targets. Lengths are in tokens and are multiples of unit. A prompt
 // costs one step per branch and trace block, not per token.
+//
+// A decision calls match, reads each target's share, and calls add for the chosen target. add relies on the path that
+// match has left, so no other match or trim may come between.
 type dispatched struct {
 	unit     int
 	together bool // all targets share one size limit
@@ -76,8 +79,10 @@ func (x *dispatched) match(prompt *token.Seq, most, n int) {
 	x.reach = slices.Grow(x.reach[:0], n)[:n]
 	clear(x.reach)
 	x.path, x.known = x.path[:0], 0
-	same := 0 // leading tokens that the prompt shares with that of s
-	for s := (*segment)(nil); x.known < x.length && (s == nil || x.known == s.to); {
+	same := 0      // leading tokens that the prompt shares with that of s
+	var s *segment // nil is the root
+	// Descend for as long as the prompt goes on and has matched the whole of s.
+	for x.known < x.length && (s == nil || x.known == s.to) {
 		if x.known < same && s.leadsOn() { // so a session's earlier turns take one comparison in all
 			s = s.next
 		} else {
@@ -97,7 +102,8 @@ func (x *dispatched) match(prompt *token.Seq, most, n int) {
 	}
 }
 
-// leadsOn reports whether the prompt of s is also that of a child, s.next.
+// leadsOn reports whether the prompt of s is also that of s.next, and that is still its child in the tree. A
+// comparison with that prompt then holds for the child too.
 func (s *segment) leadsOn() bool {
 	return s.next != nil && s.next.parent == s && s.next.prompt == s.prompt && len(s.next.holds) > 0
 }
@@ -107,6 +113,7 @@ func (x *dispatched) share(target int) float64 {
 	return float64(x.reach[target].tokens) / float64(max(x.length, 1))
 }
 
+// branch returns the key of the child of parent that a prompt enters at position at.
 func (x *dispatched) branch(parent *segment, prompt *token.Seq, at int) branch {
 	x.runs[0].Set(prompt, 0)
 	return branch{parent, x.runs[0].Hash(at, at+x.unit)}
@@ -122,16 +129,20 @@ func (x *dispatched) add(target int32) {
 	}
 	if x.known < x.length {
 		s := &segment{branch: x.branch(last, x.prompt, x.known), from: x.known, to: x.length}
-		x.children[s.branch], x.path = s, append(x.path, s)
+		x.children[s.branch] = s
+		x.path = append(x.path, s)
 	}
-	list, next := x.list(target), (*segment)(nil)
+	// The target holds the whole path. Its holds become the newest, the root's last, so that ends are trimmed first.
+	list := x.list(target)
+	var next *segment
 	for _, s := range slices.Backward(x.path) {
 		s.prompt = x.prompt
 		s.next = next
 		next = s
 		at := slices.IndexFunc(s.holds, func(h *hold) bool { return h.target == target })
 		if at < 0 {
-			at, s.holds = len(s.holds), append(s.holds, &hold{segment: s, target: target, to: s.from, since: x.sent})
+			at = len(s.holds)
+			s.holds = append(s.holds, &hold{segment: s, target: target, to: s.from, since: x.sent})
 		} else {
 			s.holds[at].unlink()
 		}
@@ -149,9 +160,11 @@ func (x *dispatched) split(s *segment, at int) *segment {
 	}
 	head := &segment{branch: s.branch, prompt: s.prompt, from: s.from, to: at}
 	x.children[head.branch] = head
+	// A hold that ends within the head moves there. A longer one stays, and gets a second hold on the head.
 	s.holds = slices.DeleteFunc(s.holds, func(h *hold) bool {
 		if h.to <= at {
-			h.segment, head.holds = head, append(head.holds, h)
+			h.segment = head
+			head.holds = append(head.holds, h)
 			return true
 		}
 		first := &hold{segment: head, target: h.target, to: at, since: h.since}
@@ -160,7 +173,8 @@ func (x *dispatched) split(s *segment, at int) *segment {
 		return false
 	})
 	if len(s.holds) > 0 {
-		s.branch, s.from = x.branch(head, s.prompt, at), at
+		s.branch = x.branch(head, s.prompt, at)
+		s.from = at
 		x.children[s.branch] = s
 	}
 	return head

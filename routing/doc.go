@@ -7,6 +7,9 @@
 // cannot provide them is refused before it starts. A [Decision] optionally records the candidates
 // and their scores. Each policy has its own file and registers itself by name.
 //
+// A bucket is a pool of instances that is meant for a range of prompt lengths. Its meta store is its index of
+// which target holds which KV blocks. A row is the number that identifies a request in a run.
+//
 // # Writing a router
 //
 // Implement [LocalRouter], wrap it with [Immediate] and pass it to [Register] in an init function,

@@ -59,6 +59,7 @@ func (p *picker) Worker(c Change) {
 	}
 }
 
+// match begins a decision: it looks the prompt up in the index, which is built once a view gives the block size.
 func (p *picker) match(r *Request, v View) {
 	if p.index == nil {
 		p.index = newDispatched(max(v.BlockSize(), minIndexBlock), false)
@@ -67,6 +68,7 @@ func (p *picker) match(r *Request, v View) {
 	p.best.reset()
 }
 
+// keepAll makes all candidates eligible, as they are before any filter.
 func (p *picker) keepAll(v View) {
 	p.kept = p.kept[:0]
 	for i := range Candidates(v) {
@@ -83,7 +85,8 @@ func (p *picker) pick(r *Request, v View, reason string) (Choice, error) {
 	target := p.draw(p.best.targets)
 	blocks := cmp.Or(v.Load(int(target)).BlocksTotal, defaultIndexBlocks)
 	p.index.add(target)
-	p.index.trim(p.index.list(target), min(*cmp.Or(p.LRUCapacityPerServer, &blocks), math.MaxInt32)*p.index.unit)
+	entries := min(*cmp.Or(p.LRUCapacityPerServer, &blocks), math.MaxInt32)
+	p.index.trim(p.index.list(target), entries*p.index.unit)
 	return Choice{Row: r.Row, Target: target, Reason: reason}, nil
 }
 
@@ -197,11 +200,12 @@ func (p *baselineProfile) unmatched(r *Request, target int) int64 {
 // filter sets the targets to choose from and returns why.
 func (p *baselineProfile) filter(v View) (reason string) {
 	p.kept = p.kept[:0]
-	stickyMs, otherMs := math.Inf(1), math.Inf(1)
+	stickyMs, otherMs := math.Inf(1), math.Inf(1) // the shortest wait with and without affinity
 	for i := range Candidates(v) {
 		waitMs := float64(float64(p.tokens[i]) / p.PeakPrefillThroughput * 1000)
 		if p.AffinityThreshold > 0 && p.index.share(i) >= p.AffinityThreshold {
-			p.kept, stickyMs = append(p.kept, int32(i)), min(stickyMs, waitMs)
+			p.kept = append(p.kept, int32(i))
+			stickyMs = min(stickyMs, waitMs)
 		} else {
 			otherMs = min(otherMs, waitMs)
 		}

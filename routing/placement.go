@@ -65,8 +65,8 @@ const (
 	Content = Keys | Prefixes | Probes | Overlap
 )
 
-// describe names the missing needs for a message. A run may have block keys without access to the
-// instances' caches.
+// describe names n, the needs of a router that a run cannot meet, for a message. missing is all that the run lacks,
+// which tells a run without the content of prompts from one that only cannot see into the caches.
 func (n Needs) describe(missing Needs) string {
 	var words []string
 	switch {

@@ -34,6 +34,7 @@ type RoundRobin struct {
 	flat bool
 }
 
+// worker is an instance that takes requests.
 type worker struct {
 	id      int32
 	targets []int32

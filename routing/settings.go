@@ -71,7 +71,7 @@ func (s Settings) Without(missing Needs) error {
 	needs := func(p *LocalPolicy) Needs { return newLocal(p, s, nil).Needs() }
 	err := locals.without(s.Mode, missing, needs)
 	if refused, ok := err.(*setting.Error); ok {
-		s.Profile = OptimizedBaseline
+		s.Profile = OptimizedBaseline // try again with the profile of llm_d that needs no gauges
 		if needs(locals.mustFind(s.Mode))&missing == 0 {
 			refused.Want += "; or profile=" + OptimizedBaseline
 		}
@@ -146,7 +146,7 @@ func (s GlobalSettings) Without(missing Needs) error {
 	needs := func(p *GlobalPolicy) Needs { return newGlobal(p, s).Needs() }
 	err := globals.without(s.Mode, missing, needs)
 	if refused, ok := err.(*setting.Error); ok {
-		s.CacheWeight = 0
+		s.CacheWeight = 0 // try again without the term of bucket_score that reads prefixes
 		if needs(globals.mustFind(s.Mode))&missing == 0 {
 			refused.Want += "; or a cache_weight of 0"
 		}

@@ -86,7 +86,8 @@ func (s LLMDSettings) checkLLMD(p *setting.Problems, used bool) {
 	p.Check(s.QueueDepthThreshold >= 0, "queue_depth_threshold", s.QueueDepthThreshold, "a number of requests, at least 0")
 	checkShare(p, "kv_cache_util_threshold", s.KVCacheUtilThreshold)
 	rate, tokens := s.PeakPrefillThroughput, s.MaxPrefixTokensToMatch
-	p.Check(rate > 0 && rate <= math.MaxFloat64 || rate == 0 && !used, "peak_prefill_throughput", rate, "a finite number above 0")
+	validRate := rate > 0 && rate <= math.MaxFloat64
+	p.Check(validRate || rate == 0 && !used, "peak_prefill_throughput", rate, "a finite number above 0")
 	p.Check(tokens >= 1 || tokens == 0 && !used, "max_prefix_tokens_to_match", tokens, "a number of tokens, at least 1")
 	if n := s.LRUCapacityPerServer; n != nil {
 		p.Check(*n >= 1 && *n <= math.MaxInt32, "lru_capacity_per_server", *n, "a number of blocks from 1 to 2147483647, or null")

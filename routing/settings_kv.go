@@ -66,7 +66,8 @@ func (s KVSettings) Classes() []Class {
 
 // ForPrefill derives the router of a prefill pool: kv_router counts no decode blocks.
 func (s Settings) ForPrefill() Settings {
-	s.TrackActiveBlocks, s.paired = false, true
+	s.TrackActiveBlocks = false
+	s.paired = true
 	return s
 }
 
@@ -77,7 +78,8 @@ func (s Settings) ForDecode() Settings {
 	s.AssumeKVReuse = false
 	s.TrackPrefillTokens = false
 	s.PrefillLoadModel = "none"
-	s.HostCacheHitWeight, s.paired = 0, true
+	s.HostCacheHitWeight = 0
+	s.paired = true
 	return s
 }
 

@@ -14,7 +14,8 @@ func (t *tied) reset() { t.targets = t.targets[:0] }
 func (t *tied) offer(target int, value float64) {
 	switch {
 	case len(t.targets) == 0 || value < t.value:
-		t.targets, t.value = append(t.targets[:0], int32(target)), value
+		t.targets = append(t.targets[:0], int32(target))
+		t.value = value
 	case value == t.value:
 		t.targets = append(t.targets, int32(target))
 	}

@@ -32,7 +32,7 @@ type View interface {
 	// [MaxPrefix].
 	Predicted() int32
 	// Resident returns how many leading tokens of the prompt the target really holds, in
-	// L0 and then in L1.
+	// GPU memory (L0) and then in host memory (L1).
 	Resident(target int, prompt *token.Seq) int
 
 	// PrefillMs returns price(tokens), the time to prefill that many tokens of one prompt without a
@@ -50,7 +50,7 @@ type Sparse interface {
 	Ready() (targets []int32, ok bool)
 }
 
-// Gauged is a view that tells a target's load from what its server would report.
+// Gauged is a view that can also give a target's load as its server's metrics would report it.
 type Gauged interface {
 	// Gauges is like [View.Load], but Waiting counts only requests that the scheduler has seen: not
 	// those on their way, or that arrived during the current pass.
@@ -99,7 +99,8 @@ func lowest(r *Request, v View, order Order, reason string) (Choice, error) {
 	return best.Choice(r, reason)
 }
 
-// Candidates returns the targets that take requests, in ascending order.
+// Candidates returns the targets that take requests, in ascending order. It follows the list of a [Sparse] view, and
+// otherwise asks for each target whether it is draining.
 func Candidates(v View) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		var ready []int32

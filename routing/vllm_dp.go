@@ -41,9 +41,9 @@ func init() {
 // request of the interval. Until the next report, an API server counts each request that it sends as
 // one waiting request of every API server. Ties go to the first rank from a start that rotates.
 type rankBalancer struct {
-	Placement // adapts this type's RouteInstance
-	perServer int32
-	clients   int
+	Placement       // adapts this type's RouteInstance
+	perServer int32 // instances of one server
+	clients   int   // API servers of one server; 0: one for each rank
 	draws     *arrival.Rand
 
 	servers map[int32]*dpServer
@@ -61,6 +61,7 @@ type dpServer struct {
 	reported float64     // the interval of the last report
 }
 
+// dpRank is a rank, with its load at the last report.
 type dpRank struct {
 	target           int32
 	waiting, running int
@@ -73,7 +74,7 @@ type dpClient struct{ open, sinceReport int }
 
 // Worker implements [Follower].
 func (b *rankBalancer) Worker(c Change) {
-	if b.perServer == 0 {
+	if b.perServer == 0 { // by default an instance with several ranks is a server, and otherwise all form one
 		b.perServer = math.MaxInt32
 		if len(c.Targets) > 1 {
 			b.perServer = 1
@@ -95,7 +96,7 @@ func (b *rankBalancer) Worker(c Change) {
 	if len(s.ranks) == 0 {
 		delete(b.servers, id)
 	}
-	b.ready = nil
+	b.ready = nil // the next request lists them again
 }
 
 // RouteInstance implements [LocalRouter].
@@ -135,6 +136,7 @@ func (b *rankBalancer) Tell(n Notice, _ float64, released []Choice) []Choice {
 	return released
 }
 
+// release stops counting a request as open at the API server that sent it.
 func (b *rankBalancer) release(row int32) {
 	if count := b.open[row]; count != nil {
 		*count--

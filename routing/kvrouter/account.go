@@ -57,6 +57,7 @@ func (k *router) book(q *request, a *account, nowMs float64) {
 	}
 }
 
+// unbook takes all that is left of a request's load off its account.
 func (k *router) unbook(q *request, nowMs float64) {
 	a := q.account
 	a.endPrefill(q, nowMs)
@@ -65,6 +66,7 @@ func (k *router) unbook(q *request, nowMs float64) {
 	k.blocks.release(q.path, a)
 }
 
+// endPrefill takes a request's prompt tokens off the account. A second call changes nothing.
 func (a *account) endPrefill(q *request, nowMs float64) {
 	if q.prefillNs > 0 {
 		at := slices.Index(a.timed, q)
@@ -84,8 +86,9 @@ func (a *account) prefillTokens(nowMs float64) int64 {
 		return a.prefill
 	}
 	oldest := a.timed[0]
+	// done = the oldest prefill's tokens × elapsed time ÷ its estimated time, with a product of 128 bits.
 	hi, lo := bits.Mul64(uint64(oldest.prefill), nanoseconds(nowMs-a.anchorMs))
-	if hi >= oldest.prefillNs {
+	if hi >= oldest.prefillNs { // the quotient would overflow
 		return 0
 	}
 	done, _ := bits.Div64(hi, lo, oldest.prefillNs)

@@ -6,8 +6,10 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// blockTree holds the prompts of active requests on all ranks as one radix tree, so that a prompt
-// costs one node per branch, not a map entry per block.
+// blockTree holds the prompts of active requests on all ranks as one radix tree, so that a prompt costs one node per
+// branch, not a map entry per block. Words are the hashes of a prompt's blocks; see [token.Packed].
+//
+// An account counts a block once, however many of its requests share it. A run leaves the tree with its last holder.
 type blockTree struct {
 	children map[edge]*run
 	spare    []*run
@@ -27,6 +29,7 @@ type run struct {
 	holders []holder
 }
 
+// holder counts the requests of one account whose prompts contain a run.
 type holder struct {
 	account  *account
 	requests int32

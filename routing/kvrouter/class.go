@@ -11,7 +11,7 @@ import (
 // class is the queue of one traffic class.
 type class struct {
 	routing.Class
-	quantum   int64
+	quantum   int64   // tokens that each turn adds to the deficit
 	busyAbove float64 // active prefill tokens; +Inf: the class never queues
 
 	waiting        requestHeap
@@ -19,7 +19,8 @@ type class struct {
 	deficit        int64 // tokens that the class may still dispatch
 }
 
-// newClasses returns the configured classes and the default one.
+// newClasses returns the configured classes and the default one. A class without a busy threshold of its own takes
+// the router's, and of two thresholds the lower holds.
 func newClasses(s *routing.KVSettings, batchTokens int) []*class {
 	all := s.Classes()
 	if !slices.ContainsFunc(all, func(c routing.Class) bool { return c.Name == routing.DefaultClass }) {

@@ -17,7 +17,8 @@ func (k *router) choose(q *request, nowMs float64) (*account, string) {
 	candidates := k.candidates(q.rank)
 	least := int64(math.MaxInt64)
 	for _, a := range candidates {
-		a.shared, least = 0, min(least, a.prefillTokens(nowMs))
+		a.shared = 0 // match sets it only where blocks are shared
+		least = min(least, a.prefillTokens(nowMs))
 	}
 	k.blocks.match(k.words)
 	k.costs = k.costs[:0]
@@ -50,7 +51,8 @@ func (k *router) terms(q *request, a *account, active, least int64) routing.Term
 	}
 	decay := 1.0
 	if k.OverlapScoreCreditDecay > 0 && t.Overlap > 0 {
-		excess := float64(active-least) / float64(size) / float64((q.tokens+size-1)/size)
+		promptBlocks := (q.tokens + size - 1) / size
+		excess := float64(active-least) / float64(size) / float64(promptBlocks)
 		decay = 1 / (1 + float64(k.OverlapScoreCreditDecay*excess))
 	}
 	t.HostOverlap = q.hostOverlapOn(a)
@@ -86,7 +88,8 @@ func (k *router) sample() int {
 			k.costs[i] = (low - cost) / (high - low) / k.Temperature
 		}
 	}
-	return arrival.Softmax(k.costs, float64(k.draws.next()>>11)/(1<<53))
+	uniform := float64(k.draws.next()>>11) / (1 << 53) // in [0, 1)
+	return arrival.Softmax(k.costs, uniform)
 }
 
 // wyrand is the generator of the Rust crate fastrand, with which Dynamo breaks ties.

@@ -15,17 +15,17 @@ type queue struct {
 	cursor  int   // class whose turn is next
 	n       int   // waiting requests
 	pushed  int64 // requests ever queued
-	open    []int // scratch space for pop
+	open    []int // scratch for pop: the classes that have room but too small a deficit
 }
 
 // ticket is a request's position in the queue.
 type ticket struct {
-	class        *class // nil: not queued
-	index        int    // in the class's heap
-	number       int64
-	strict       int32
-	score        float64
-	cost, cached int64 // tokens
+	class        *class  // nil: not queued
+	index        int     // in the class's heap
+	number       int64   // order of arrival, which breaks ties
+	strict       int32   // strict priority, which goes before the score
+	score        float64 // see [class.score]
+	cost, cached int64   // uncached and cached prompt tokens, on arrival
 }
 
 // class returns the named class, or the default class.
@@ -45,7 +45,8 @@ func (u *queue) push(c *class, q *request, r *routing.Request, cached int64, now
 		strict: r.StrictPriority, score: c.score(r.Priority, cost, nowMs), cost: cost, cached: cached,
 	}
 	heap.Push(&c.waiting, q)
-	c.tokens, c.cached = c.tokens+q.tokens, c.cached+cached
+	c.tokens += q.tokens
+	c.cached += cached
 	u.n++
 	u.pushed++
 }
@@ -53,7 +54,8 @@ func (u *queue) push(c *class, q *request, r *routing.Request, cached int64, now
 func (u *queue) remove(q *request) {
 	c := q.class
 	heap.Remove(&c.waiting, q.index)
-	c.tokens, c.cached = c.tokens-q.tokens, c.cached-q.cached
+	c.tokens -= q.tokens
+	c.cached -= q.cached
 	if len(c.waiting) == 0 {
 		c.deficit = 0
 	}
@@ -79,7 +81,8 @@ func (u *queue) pop(hasRoom func(*class) bool) *request {
 			return u.serve(i)
 		}
 		u.open = append(u.open, i)
-		rounds = min(rounds, (c.waiting[0].cost-c.deficit+c.quantum-1)/c.quantum)
+		lacking := c.waiting[0].cost - c.deficit
+		rounds = min(rounds, (lacking+c.quantum-1)/c.quantum)
 	}
 	if len(u.open) == 0 {
 		return nil
@@ -87,7 +90,8 @@ func (u *queue) pop(hasRoom func(*class) bool) *request {
 	for _, i := range u.open {
 		u.classes[i].deficit += rounds * u.classes[i].quantum
 	}
-	return u.serve(u.open[slices.IndexFunc(u.open, func(i int) bool { return u.classes[i].affords() })])
+	first := slices.IndexFunc(u.open, func(i int) bool { return u.classes[i].affords() })
+	return u.serve(u.open[first])
 }
 
 // serve dequeues the first request of class i, which keeps its turn while its deficit lasts.

@@ -39,6 +39,9 @@ func init() {
 	})
 }
 
+// router is the placement of kv_router. It owns a record of each request from Place until its end, and an account of
+// the load on each rank. A request is either in the queue or booked on one account, and an account is the sum of its
+// bookings.
 type router struct {
 	routing.KVSettings
 	env   routing.Environment
@@ -129,7 +132,8 @@ func (k *router) Place(r *routing.Request, v routing.View, nowMs float64) (routi
 	if len(k.candidates(r.Rank)) == 0 {
 		return routing.Choice{}, false, fmt.Errorf("request %d: no instance takes requests", r.Row)
 	}
-	q, c := k.open(r, v), k.queue.class(r.Class)
+	q := k.open(r, v)
+	c := k.queue.class(r.Class)
 	if k.PolicyClasses != nil {
 		r.Decision.Classify(c.Name)
 	}
@@ -233,7 +237,8 @@ func (k *router) admit(q *request, nowMs float64) routing.Choice {
 	return routing.Choice{Row: q.row, Target: a.target, Reason: reason}
 }
 
-// Tell implements [routing.Placement].
+// Tell implements [routing.Placement]. A first token or an end lowers a rank's load, which may release queued
+// requests.
 func (k *router) Tell(n routing.Notice, nowMs float64, released []routing.Choice) []routing.Choice {
 	switch q := k.requests[n.Row]; {
 	case q == nil || q.account == nil:
