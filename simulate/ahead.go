@@ -37,6 +37,7 @@ func (l *Loop) ahead(ctx context.Context) (workload.Reason, error) {
 	if ctx.Err() != nil {
 		return workload.Interrupted, nil
 	}
+	// All calls up to the cap are placed. Run the instances until they are idle or reach it.
 	l.nowMs = max(l.nowMs, l.early.Arrive(l.CapMs))
 	for l.busy() && a.nowMs < l.CapMs {
 		if err := a.to(min(a.nowMs+a.windowMs, l.CapMs)); err != nil {
@@ -52,7 +53,7 @@ func (l *Loop) ahead(ctx context.Context) (workload.Reason, error) {
 			return "", err
 		}
 	}
-	if l.busy() || l.early.InTransit() || !math.IsInf(l.Driver.Next(), 1) || l.fleet != nil && l.fleet.Pending() {
+	if l.workRemains() {
 		if err := a.flushSamples(math.Nextafter(l.CapMs, 0)); err != nil {
 			return "", err
 		}
@@ -67,15 +68,25 @@ func (l *Loop) ahead(ctx context.Context) (workload.Reason, error) {
 	return l.outcome()
 }
 
-// placeAll places all calls up to the cap, and runs the fleet's events while work remains.
+// workRemains reports whether a request runs, is in a front end, is still to arrive, or waits for the fleet.
+func (l *Loop) workRemains() bool {
+	if l.busy() || l.early.InTransit() || !math.IsInf(l.Driver.Next(), 1) {
+		return true
+	}
+	return l.fleet != nil && l.fleet.Pending()
+}
+
+// placeAll places all calls up to the cap, batch by batch, and lets the instances catch up after each. A batch
+// stops before the fleet's next event, which may change the instances that a call can go to.
 func (a *advance) placeAll(ctx context.Context) error {
 	l := a.loop
 	for ctx.Err() == nil {
 		t := l.fleetMs()
 		placed, err := l.placeAhead(min(math.Nextafter(t, -1), l.CapMs))
+		fleetIsNext := placed < l.batch && t <= l.CapMs && !math.IsInf(t, 1)
 		switch {
 		case err != nil:
-		case placed < l.batch && t <= l.CapMs && !math.IsInf(t, 1):
+		case fleetIsNext:
 			if alive, err := a.runFleetAt(t); err != nil || !alive {
 				return err
 			}
@@ -118,9 +129,9 @@ type advance struct {
 	loop     *Loop
 	samplers *samplers
 	nowMs    float64 // all instances have been advanced to here
-	windowMs float64
-	widestMs float64
-	passes   int64 // scheduled so far
+	windowMs float64 // adapts, so that a window has about passesAhead passes
+	widestMs float64 // keeps a window within samplesAhead samples
+	passes   int64   // scheduled so far
 }
 
 func newAdvance(l *Loop) *advance {
@@ -155,8 +166,10 @@ func (a *advance) window(untilMs float64) error {
 	if err != nil {
 		return err
 	}
-	before, full := a.passes, untilMs >= a.nowMs+a.windowMs
-	a.nowMs, a.passes = untilMs, 0
+	before := a.passes
+	wholeWindow := untilMs >= a.nowMs+a.windowMs
+	a.nowMs = untilMs
+	a.passes = 0
 	for _, in := range l.Service.Instances() {
 		l.nowMs = max(l.nowMs, in.NowMs())
 		a.passes += in.Use().Passes
@@ -165,7 +178,7 @@ func (a *advance) window(untilMs float64) error {
 	switch done := a.passes - before; {
 	case done > 2*passesAhead:
 		a.windowMs /= 2
-	case done < passesAhead/2 && full:
+	case done < passesAhead/2 && wholeWindow:
 		a.windowMs = min(2*a.windowMs, a.widestMs)
 	}
 	if err := a.flushSamples(min(l.nowMs, math.Nextafter(untilMs, 0))); err != nil {
@@ -206,7 +219,8 @@ func (a *advance) flushSamples(untilMs float64) error {
 	return nil
 }
 
-// each calls f for all instances in parallel.
+// each calls f for all instances in parallel. It returns the error of the first instance that has one, so the result
+// does not depend on the order in which the goroutines run.
 func (l *Loop) each(f func(i int, in *cluster.Instance) error) error {
 	instances := l.Service.Instances()
 	errs := make([]error, len(instances))

@@ -5,4 +5,7 @@
 // due, and lets the instances schedule. It repeats these steps until nothing changes. If no call
 // waits for another and routing reads no state, it places calls ahead of time and runs the
 // instances in parallel, with the same results.
+//
+// An instant is one value of the clock, and a round is one turn through those steps. [Loop] plays a workload to its
+// end (loop.go, or ahead.go in parallel). [Stepper] leaves the clock and the arrivals to its caller.
 package simulate

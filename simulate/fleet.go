@@ -22,9 +22,10 @@ func (l *Loop) act(t float64) error {
 	return l.fleet.Act(t)
 }
 
-// withFleet merges the fleet's next event into t, the next event of the driver and the service. If
-// the current instant is over, it first reaps drained instances or runs a tick due by untilMs;
-// again then tells the caller to recompute t. Fleet events alone do not keep a run alive.
+// withFleet returns the time of the next event, given t, the next event of the driver and the service.
+//
+// If the current instant is over, the fleet first removes the instances that have drained, or runs a scaling tick
+// that is due by untilMs. Either may change t, so again then tells the caller to recompute it and call once more.
 func (l *Loop) withFleet(t, untilMs float64) (next float64, again bool, err error) {
 	f := l.fleet
 	if f == nil || t <= l.nowMs {
@@ -35,8 +36,10 @@ func (l *Loop) withFleet(t, untilMs float64) (next float64, again bool, err erro
 		return t, true, err
 	}
 	next = max(l.nowMs, min(t, f.NextMs()))
+	// Fleet events alone do not keep a run alive. A Stepper, which has no driver, may always get more requests.
+	workloadOver := math.IsInf(t, 1) && l.Driver != nil
 	switch tick := f.TickMs(); {
-	case next > l.nowMs && math.IsInf(t, 1) && l.Driver != nil && !f.Pending():
+	case next > l.nowMs && workloadOver && !f.Pending():
 		return t, false, nil
 	case tick < next && tick <= untilMs:
 		return t, true, l.tick(tick)
@@ -88,7 +91,7 @@ func (l *Loop) fleetMs() float64 {
 // have been placed. It returns false if the run ends before t.
 func (a *advance) runFleetAt(t float64) (bool, error) {
 	l := a.loop
-	acts := l.fleet.NextMs() <= t
+	acts := l.fleet.NextMs() <= t // otherwise only a tick is due, which need not move the clock
 	if err := a.approach(t); err != nil {
 		return false, err
 	}
@@ -105,6 +108,7 @@ func (a *advance) runFleetAt(t float64) (bool, error) {
 	if err := l.rounds(t); err != nil || l.fleet.TickMs() > t {
 		return true, err
 	}
+	// A scaling tick sees the end of the instant, and what it orders may be due at once.
 	if alive, err := l.alive(t, (*cluster.Instance).Finish); err != nil || !alive {
 		return false, err
 	}
@@ -118,7 +122,8 @@ func (a *advance) runFleetAt(t float64) (bool, error) {
 // more than a window. Otherwise the fleet advances only those that it changes.
 func (a *advance) approach(t float64) error {
 	l := a.loop
-	if !l.sampleDue(math.Nextafter(t, -1)) && l.fleet.TickMs() > t && t-a.nowMs <= a.windowMs {
+	nobodyReads := !l.sampleDue(math.Nextafter(t, -1)) && l.fleet.TickMs() > t
+	if nobodyReads && t-a.nowMs <= a.windowMs {
 		return nil
 	}
 	for a.nowMs < t && l.busy() {
@@ -196,7 +201,8 @@ func (s *Stepper) next(untilMs float64) (float64, error) {
 // syncFleet invalidates the cached instance positions after a fleet change.
 func (s *Stepper) syncFleet() {
 	if f := s.loop.fleet; f != nil && f.Version() != s.version {
-		s.version, s.seen = f.Version(), make([]passCursor, len(s.Instances()))
+		s.version = f.Version()
+		s.seen = make([]passCursor, len(s.Instances()))
 		for i := range s.open {
 			s.open[i].at = -1
 		}

@@ -30,7 +30,10 @@ type Observer interface {
 	Sample(s metrics.Sample) error
 }
 
-// Loop is one run. All fields but the optional ones must be set.
+// Loop is one run. It owns the virtual clock. The driver says when calls arrive, the service when they end, and the
+// ledger keeps a row for each until the observer has seen it.
+//
+// All fields but the optional ones must be set.
 type Loop struct {
 	Driver   *workload.Driver
 	Service  cluster.Service
@@ -60,7 +63,7 @@ type Loop struct {
 	routed     routing.Request // the call that is being placed
 	request    engine.Request
 	early      *cluster.Ahead // nil unless calls are placed ahead of time
-	folded     *metrics.Gaps  // the last that the observer got
+	folded     *metrics.Gaps  // the last that the observer got; the next instance reuses their buffer
 	progress   progress
 	fleet      *cluster.Fleet // nil if the instances never change
 	watchdog   policy.Watchdog
@@ -109,9 +112,11 @@ func (l *Loop) Run(ctx context.Context) (End, error) {
 // maxRounds limits the rounds of one instant, to detect an engine that makes no progress.
 const maxRounds = 1 << 20
 
-// stepwise processes one instant at a time.
+// stepwise processes one instant at a time. In an open-loop workload nothing waits for a request to end, so the
+// service is relaxed: its instances may lag behind the clock until somebody reads them.
 func (l *Loop) stepwise(ctx context.Context) (workload.Reason, error) {
-	rounds, flushed := 0, 0
+	rounds := 0    // at the current instant
+	flushedAt := 0 // the value of n, which counts all rounds, at the last flush
 	relaxed := l.Driver.Independent() && !l.Stepwise
 	l.Service.Relax(relaxed)
 	clock := eventClock{estimates: cluster.Estimate(l.Service)}
@@ -132,7 +137,7 @@ func (l *Loop) stepwise(ctx context.Context) (workload.Reason, error) {
 			return "", err
 		case again && ctx.Err() != nil:
 			return workload.Interrupted, nil
-		case again:
+		case again: // the fleet has acted, which is no round
 			n--
 			continue
 		}
@@ -157,8 +162,9 @@ func (l *Loop) stepwise(ctx context.Context) (workload.Reason, error) {
 		if err := l.instant(t); err != nil {
 			return "", err
 		}
-		if n-flushed >= max(256, flushEvery*len(l.Service.Instances())) || n%256 == 0 && ctx.Err() != nil {
-			flushed = n
+		flushDue := n-flushedAt >= max(checkEvery, flushEvery*len(l.Service.Instances()))
+		if flushDue || n%checkEvery == 0 && ctx.Err() != nil {
+			flushedAt = n
 			if err := l.gather(relaxed); err != nil {
 				return "", err
 			}
@@ -173,7 +179,7 @@ func (l *Loop) stepwise(ctx context.Context) (workload.Reason, error) {
 // nextMs returns the time of the next event. It fails if only a router's timer has kept the run alive for long.
 func (l *Loop) nextMs() (float64, error) {
 	arrivalMs, serviceMs := l.Driver.Next(), l.Service.NextMs()
-	stalled := 0
+	stalled := 0 // requests that the router holds while nothing runs or is still to arrive
 	if l.Scheduled && math.IsInf(arrivalMs, 1) && !math.IsInf(serviceMs, 1) {
 		stalled = l.Service.Kept()
 	}
@@ -183,7 +189,8 @@ func (l *Loop) nextMs() (float64, error) {
 	return max(l.nowMs, min(arrivalMs, serviceMs)), l.watchdog.Check(stalled, l.nowMs)
 }
 
-// eventClock tells the instants of events from those at which an instance was only looked at.
+// eventClock remembers the time of the last real event. The loop also stops at times that are only
+// [cluster.Estimates], and the clock that a run reports must not depend on those.
 type eventClock struct {
 	estimates *cluster.Estimates
 	eventMs   float64
@@ -205,6 +212,9 @@ func (l *Loop) review(nowMs float64) {
 
 // flushEvery is the number of rounds between two flushes of results, per instance: a flush visits them all.
 const flushEvery = 16
+
+// checkEvery is the number of rounds between two checks for an interrupt, and the fewest between two flushes.
+const checkEvery = 256
 
 // gather flushes the results, for which lagging instances must catch up.
 func (l *Loop) gather(relaxed bool) error {
@@ -299,7 +309,7 @@ func (l *Loop) checkDrained() error {
 	}
 	l.Ledger.OpenRows(func(_ int32, r *metrics.Row) {
 		switch {
-		case len(err.Error()) >= 400:
+		case len(err.Error()) >= 400: // the message lists enough
 		case r.Instance < 0:
 			err = fmt.Errorf("%w; %s arrived at %v ms", err, r.Request, r.ArrivalMs)
 		default:
@@ -341,13 +351,14 @@ func (l *Loop) flush(all bool) error {
 	return l.Output(func() error { return l.flushResults(all) })
 }
 
+// flushResults hands out the ended rows and each instance's token gaps, so that a long run need not keep them.
 func (l *Loop) flushResults(all bool) error {
 	if all {
 		l.Ledger.EndHandoffs()
 	}
 	var err error
 	l.Ledger.HandOut(func(n int32, r *metrics.Row) {
-		if l.early != nil {
+		if l.early != nil { // such a run never calls Settle, so the driver learns of the end only here
 			l.Driver.Done(n, workload.Outcome{Status: r.Status, OutputTokens: r.OutputTokens}, r.EndMs)
 		}
 		if err == nil {
@@ -385,13 +396,20 @@ func (l *Loop) close(reason workload.Reason) error {
 
 // abandon marks the requests open at atMs as unfinished and flushes the results.
 func (l *Loop) abandon(reason workload.Reason, atMs float64) error {
+	profile := l.profile()
+	unsettled := int64(0)
 	for _, in := range l.Service.Instances() {
 		if err := in.Finish(atMs); err != nil {
 			return err
 		}
 		l.nowMs = max(l.nowMs, in.NowMs())
-		l.drain(in, atMs)
+		if profile != nil {
+			unsettled += unsettledCalls(in, atMs, profile.DrainEndMs)
+		}
 		in.Abandon(metrics.Unfinished, string(reason), atMs)
+	}
+	if profile != nil {
+		profile.Unsettled = new(min(unsettled, profile.Cancelled))
 	}
 	l.Ledger.OpenRows(func(_ int32, r *metrics.Row) {
 		r.End(metrics.Unfinished, string(reason), atMs, nil, nil, false)

@@ -1,14 +1,27 @@
 package simulate
 
-import "github.com/reprise-sim/reprise/cluster"
+import (
+	"github.com/reprise-sim/reprise/cluster"
+	"github.com/reprise-sim/reprise/metrics"
+)
 
-// drain counts the calls of an instance that are cancelled at atMs and outlast the drain time of
-// a profile. An engine drops a running request only when its passes in flight have ended.
-func (l *Loop) drain(in *cluster.Instance, atMs float64) {
+// A load profile cancels the calls that are still in flight when its grace period ends, and gives the service
+// until DrainEndMs to drop them. A call that the service still works on then is unsettled; see
+// [metrics.Profile].Unsettled.
+
+// profile returns the report of the run's load profile, or nil if it has none. A [Stepper] has no driver.
+func (l *Loop) profile() *metrics.Profile {
 	if l.Driver == nil {
-		return
+		return nil
 	}
-	if p := l.Driver.Profile(); p != nil && in.BusyUntilMs() > p.DrainEndMs {
-		*p.Unsettled = min(p.Cancelled, *p.Unsettled+int64(in.Load(atMs).Running))
+	return l.Driver.Profile()
+}
+
+// unsettledCalls counts the calls that an instance still works on at drainEndMs if they are cancelled at cancelMs.
+// An engine drops a running request only when its passes in flight have ended.
+func unsettledCalls(in *cluster.Instance, cancelMs, drainEndMs float64) int64 {
+	if in.BusyUntilMs() > drainEndMs {
+		return int64(in.Load(cancelMs).Running)
 	}
+	return 0
 }

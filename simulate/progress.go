@@ -7,20 +7,25 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// progress tracks calls whose partial output a node waits for, such as a tool that starts while the
-// model still writes. From the first such call on, the loop stops after every pass.
+// progress tracks calls whose partial output another node of their task waits for, such as a tool that starts while
+// the model still writes. From the first such call on, the loop stops after every pass.
 type progress struct {
 	calls  []followed
 	runs   map[int32]cluster.Run // nil until the first such call
 	looked []*cluster.Instance   // instances already collected into runs
-	ms     []float64
+	ms     []float64             // scratch: the times of a call's new tokens
 }
 
 // followed is a call whose tokens are counted.
 type followed struct {
 	row            int32
-	on             *cluster.Instance
-	passes, tokens int // at the last update
+	on             *cluster.Instance // where it was last seen; nil: nowhere yet
+	passes, tokens int               // the instance's completed passes and the call's tokens, at the last update
+}
+
+// hasMoved reports whether the row names another instance than c.on, as it may after a retry.
+func (c *followed) hasMoved(row *metrics.Row) bool {
+	return c.on.ID() != row.Instance || c.on.Bucket() != row.Bucket || c.on.Pool() != row.Pool()
 }
 
 // listen makes all current and future instances stop after each pass.
@@ -59,7 +64,7 @@ func (l *Loop) reportProgress(nowMs float64) {
 	for i := range p.calls {
 		c := &p.calls[i]
 		row := l.Ledger.Row(c.row)
-		if c.on == nil || c.on.ID() != row.Instance || c.on.Bucket() != row.Bucket || c.on.Pool() != row.Pool() {
+		if c.on == nil || c.hasMoved(row) {
 			at := l.position(row)
 			if at < 0 {
 				continue
@@ -74,7 +79,8 @@ func (l *Loop) reportProgress(nowMs float64) {
 			p.looked = append(p.looked, c.on)
 		}
 		p.ms = c.on.TokenMs(p.ms[:0], c.row, p.runs[c.row], c.tokens)
-		c.passes, c.tokens = c.on.Complete(), c.tokens+len(p.ms)
+		c.passes = c.on.Complete()
+		c.tokens += len(p.ms)
 		l.Driver.Progress(c.row, int32(c.tokens), nowMs)
 	}
 }

@@ -46,11 +46,11 @@ type News struct {
 type Stepper struct {
 	loop    Loop
 	onNews  func(News)
-	open    []offered    // in order of rows
-	seen    []passCursor // by instance
-	runs    map[int32]cluster.Run
-	ms      []float64
-	version int // fleet version for which seen is valid
+	open    []offered             // in order of rows
+	seen    []passCursor          // by instance
+	runs    map[int32]cluster.Run // scratch: by row, the tokens that are not in the row yet
+	ms      []float64             // scratch: the times of an offer's new tokens
+	version int                   // fleet version for which seen is valid
 }
 
 // offered is an offer that has not ended.
@@ -176,9 +176,9 @@ func (s *Stepper) Submit(o *Offer) (row int32, err error) {
 		Task:    cmp.Or(o.Label.Session, o.Label.Request), LastOfTask: o.Label.Session == "", // a server sees no tasks but sessions
 	}
 	l.request = engine.Request{
-		Images: o.Images, ImageTokens: o.ImageTokens,
-		Row: row, ID: o.Label.Request, Prompt: o.Prompt, Output: o.Output,
-		InputTokens: input, MaxTokens: o.MaxTokens, Priority: o.Priority, NoPriority: o.NoPriority, Arrival: float64(row), Tokenized: o.Tokenized,
+		Row: row, ID: o.Label.Request, Prompt: o.Prompt, Output: o.Output, Tokenized: o.Tokenized,
+		InputTokens: input, MaxTokens: o.MaxTokens, Images: o.Images, ImageTokens: o.ImageTokens,
+		Priority: o.Priority, NoPriority: o.NoPriority, Arrival: float64(row),
 	}
 	return row, s.withTime(l.Service.Place(&l.routed, &l.request, l.nowMs))
 }
