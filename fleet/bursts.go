@@ -17,13 +17,17 @@ const fadeMs = 1_800_000
 // floor returns the size below which the pool should not shrink, given the size that it needs now.
 func (b *bursts) floor(s *Snapshot, need, have int) int {
 	now, before := float64(s.Traffic.Offered), b.offered
-	// A jump doubles or halves the arrivals, and is beyond chance by 3.5 standard errors.
-	jumped := s.AtMs > s.WindowMs && max(now, before) > 2*min(now, before) && math.Abs(math.Sqrt(now)-math.Sqrt(before)) > 2.5
-	if jumped && (b.jumpsMs[2] == 0 || b.rising != (now > before)) {
-		b.rising, b.jumpsMs = now > before, [3]float64{b.jumpsMs[1], b.jumpsMs[2], s.AtMs}
+	doubledOrHalved := max(now, before) > 2*min(now, before)
+	beyondChance := math.Abs(math.Sqrt(now)-math.Sqrt(before)) > 2.5 // 3.5 standard errors for two Poisson counts
+	jumped := s.AtMs > s.WindowMs && doubledOrHalved && beyondChance
+	alternates := b.jumpsMs[2] == 0 || b.rising != (now > before)
+	if jumped && alternates {
+		b.rising = now > before
+		b.jumpsMs = [3]float64{b.jumpsMs[1], b.jumpsMs[2], s.AtMs}
 	}
 	b.offered = now
-	if b.jumpsMs[0] == 0 || s.AtMs-b.jumpsMs[0] > memoryMs {
+	notBursty := b.jumpsMs[0] == 0 || s.AtMs-b.jumpsMs[0] > memoryMs // fewer than three recent jumps
+	if notBursty {
 		b.kept = float64(have)
 		return 0
 	}

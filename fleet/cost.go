@@ -46,12 +46,14 @@ func (s Sizes) extent(u *metrics.FleetUse, endMs float64) {
 	}
 }
 
-// Bill computes the cost of a fleet from its orders.
+// Bill computes the cost of a fleet from its orders. It keeps the history of each pool's size, from time 0, and
+// integrates that over the run at the end.
 type Bill struct {
 	pools []billed
 	total Sizes // all pools; Ready counts every billed instance
 }
 
+// billed is one pool's part of a [Bill].
 type billed struct {
 	PoolInfo
 	sizes            Sizes
@@ -91,12 +93,14 @@ func (b *Bill) Order(o *Order) {
 	}
 	was := p.sizes[len(p.sizes)-1]
 	is := metrics.PoolSize{TimeMs: o.AtMs, Ready: o.Sizes[Ready], Starting: o.Sizes[Starting], Draining: o.Sizes[Draining]}
+	// A pool without scaling goes on paying for an instance that a fault has removed, until a new one takes its place.
 	missing := max(0, p.Initial-is.Paid())
 	is.Failed = min(was.Failed, missing)
-	if byFault := o.Cause == string(Crash) || o.Cause == string(Hang); byFault && p.kept && o.Kind == Leave {
+	byFault := o.Cause == string(Crash) || o.Cause == string(Hang)
+	if byFault && p.kept && o.Kind == Leave {
 		is.Failed = min(was.Failed+1, missing)
 	}
-	was.TimeMs = o.AtMs
+	was.TimeMs = o.AtMs // so that only the counts are compared
 	if is != was {
 		p.sizes.set(is)
 		b.total.set(metrics.PoolSize{TimeMs: o.AtMs, Ready: b.total[len(b.total)-1].Ready + is.Paid() - was.Paid()})
@@ -133,6 +137,8 @@ func (b *Bill) Close(run *metrics.Summary, tasks int64, busyMs []float64, endMs 
 	return s
 }
 
+// use returns the pool's GPU time and cost until endMs. Idle time is what is paid for, but is not spent starting,
+// failed or in forward passes.
 func (p *billed) use(busyMs, endMs float64) metrics.PoolUse {
 	u := metrics.PoolUse{Bucket: p.Bucket, Pool: string(p.Job), Sizes: p.sizes}
 	p.sizes.extent(&u.FleetUse, endMs)

@@ -5,7 +5,13 @@ import (
 	"slices"
 )
 
-// Gauge estimates [Pool.Demand] from the snapshots of a pool (docs/design/scaling.md).
+// Gauge estimates [Pool.Demand] from the snapshots of one pool, which it must get in order (docs/design/scaling.md,
+// section 1):
+//
+//	demand = prompt tokens per ms × ms per prompt token + requests per ms × ms per output
+//
+// The rates come from the recent arrivals. The times come from the [Profile], for requests like those that completed
+// recently.
 type Gauge struct {
 	Profile *Profile
 
@@ -35,11 +41,12 @@ type arrivals struct{ ms, requests, tokens float64 }
 
 // mix holds decaying sums over completed requests.
 type mix struct {
-	requests, input, squares float64
+	requests, input, squares float64 // requests, their prompt lengths, and the squares of those
 	computed, attended       float64 // uncached prompt tokens, and the sum of their contexts
 	passes, context          float64 // decode passes, and the sum of their contexts
 }
 
+// add takes in a request, and lets the earlier ones fade so that about sampleSize of them count.
 func (m *mix) add(c *Completion) {
 	in := float64(c.InputTokens)
 	computed := float64(max(c.InputTokens-c.CachedTokens, 1))
@@ -60,7 +67,7 @@ func (g *Gauge) Demand(s *Snapshot, p *Pool, slowdown float64) float64 {
 	g.observe(s, p)
 	ready, l := float64(p.Count(Ready)), p.Load()
 	demand := float64(slowdown * g.offered(p))
-	if math.IsNaN(demand) {
+	if math.IsNaN(demand) { // the latency model cannot time a full batch
 		demand = float64(ready * l.Busy)
 	}
 	if len(s.Traffic.Completed) == 0 && p.Job != Prefill { // the outputs may be longer than any seen so far
@@ -70,6 +77,7 @@ func (g *Gauge) Demand(s *Snapshot, p *Pool, slowdown float64) float64 {
 	return demand * (1 + g.shortfall)
 }
 
+// observe adds the window's arrivals, its completions and the present KV usage to the gauge's memory.
 func (g *Gauge) observe(s *Snapshot, p *Pool) {
 	t := &s.Traffic
 	if len(g.windows) == mostWindows {
@@ -83,7 +91,8 @@ func (g *Gauge) observe(s *Snapshot, p *Pool) {
 	g.kvShares, g.holders = float64(decay*g.kvShares), float64(decay*g.holders)
 	for _, in := range p.Instances {
 		if in.State == Ready && in.Running > 0 {
-			g.kvShares, g.holders = g.kvShares+in.KVUsage, g.holders+float64(in.Running+in.Reserved)
+			g.kvShares += in.KVUsage
+			g.holders += float64(in.Running + in.Reserved)
 		}
 	}
 }
@@ -92,9 +101,9 @@ func (g *Gauge) observe(s *Snapshot, p *Pool) {
 func (g *Gauge) slots(p *Pool) float64 {
 	slots := float64(p.MaxSeqs)
 	switch {
-	case g.holders >= 1:
+	case g.holders >= 1: // measured on the ready instances
 		slots = min(slots, g.holders/g.kvShares)
-	case g.mix.passes > 0:
+	case g.mix.passes > 0: // derived from the mean context of a decode
 		slots = min(slots, float64(g.Profile.KVTokens)*float64(g.Profile.Ranks)*g.mix.passes/g.mix.context)
 	}
 	return max(slots, 1)
@@ -104,7 +113,7 @@ func (g *Gauge) slots(p *Pool) float64 {
 // late, so it is kept within two standard errors of the means over the last 1, 2, 4, … windows.
 func (g *Gauge) offered(p *Pool) float64 {
 	var all arrivals
-	var recent []arrivals
+	var recent []arrivals // sums over the last 1, 2, 4, … windows
 	for i, w := range slices.Backward(g.windows) {
 		all = arrivals{all.ms + w.ms, all.requests + w.requests, all.tokens + w.tokens}
 		if all.requests >= sampleSize || all.ms >= memoryMs {
@@ -122,7 +131,8 @@ func (g *Gauge) offered(p *Pool) float64 {
 	if workMs(all) == 0 {
 		return 0
 	}
-	// Unequal prompts make work vary as fewer, larger requests would.
+	// Unequal prompts make work vary as fewer, larger requests would. Such a lump is worth this many mean requests: 1 +
+	// the squared coefficient of variation of a request's work.
 	lump := 1.0
 	if m, share := &g.mix, all.tokens*tokenMs/workMs(all); m.input > 0 {
 		lump += float64(share * share * (m.squares*m.requests/(m.input*m.input) - 1))
@@ -142,8 +152,8 @@ func (g *Gauge) offered(p *Pool) float64 {
 // on the output of a request. input is the mean length of the prompts.
 func (g *Gauge) prices(p *Pool, input float64) (tokenMs, requestMs float64) {
 	f, m := g.Profile, &g.mix
-	lanes := float64(f.Ranks * f.Stages) // batches that an instance works on at once
-	together := float64(p.MaxSeqs) / lanes
+	lanes := float64(f.Ranks * f.Stages)   // batches that an instance works on at once
+	together := float64(p.MaxSeqs) / lanes // most prompts in one pass
 	if p.Job != Prefill && m.passes > 0 {
 		batch := max(g.slots(p)/lanes, 1)
 		passMs := f.passMs(f.decodes(int64(math.Round(batch)), int64(m.context/m.passes)), f.Ranks)
@@ -153,10 +163,12 @@ func (g *Gauge) prices(p *Pool, input float64) (tokenMs, requestMs float64) {
 	if p.Job == Decode {
 		return 0, requestMs
 	}
+	// uncached is the share of a prompt that is computed, and depth the mean position of a computed token.
 	uncached, depth := 1.0, input/2
 	if m.input > 0 {
 		uncached, depth = m.computed/m.input, m.attended/m.computed
 	}
+	// A full prefill batch has n chunks of this length.
 	chunk := min(max(int64(uncached*input), 1), f.BatchTokens)
 	n := max(min(f.BatchTokens/chunk, int64(together)), 1)
 	passMs := f.passMs(f.prompts(n, chunk, max(int64(depth)-chunk/2, 0)), f.Ranks)
@@ -168,15 +180,21 @@ func (g *Gauge) prices(p *Pool, input float64) (tokenMs, requestMs float64) {
 func (g *Gauge) calibrate(s *Snapshot, p *Pool, demand float64) {
 	g.shortfall = float64(g.shortfall * max(0, 1-s.WindowMs/memoryMs))
 	ready, waiting := p.Count(Ready), p.backlog()
-	jammed := len(s.Traffic.Completed) > 0 && !slices.ContainsFunc(p.Instances, func(in Instance) bool {
-		return in.State == Ready && (in.backlog()+p.Queued == 0 || p.blocked(&in) || in.Busy < saturated)
-	})
+	hasRoom := func(in Instance) bool {
+		noQueue := in.backlog()+p.Queued == 0
+		hasSpareTime := in.Busy < saturated
+		return in.State == Ready && (noQueue || p.blocked(&in) || hasSpareTime)
+	}
+	jammed := len(s.Traffic.Completed) > 0 && !slices.ContainsFunc(p.Instances, hasRoom)
 	if jammed && ready == g.jam.ready {
 		if s.AtMs-g.jam.atMs < jamMs {
 			return
 		}
 		// The growth must stand out from the few requests that always wait for the next pass.
-		if grown := waiting - g.jam.waiting; demand > 0 && float64(grown) > float64(0.02*jamMs/s.WindowMs*float64(s.Traffic.Offered))+float64(2*ready) {
+		// The threshold is 2 % of the arrivals in jamMs, and two requests for each instance.
+		grown := float64(waiting - g.jam.waiting)
+		noise := float64(0.02*jamMs/s.WindowMs*float64(s.Traffic.Offered)) + float64(2*ready)
+		if demand > 0 && grown > noise {
 			g.shortfall = max(g.shortfall, min(float64(ready)/demand, 4)-1)
 		}
 	}

@@ -63,6 +63,7 @@ func (f *Fault) Locate(pools []PoolInfo) (int, error) {
 	return FindPool(pools, f.Bucket, f.Pool)
 }
 
+// checkKeysOfKind demands the keys that the kind of fault needs, and refuses the numbers that it would ignore.
 func (f *Fault) checkKeysOfKind(p *setting.Problems) {
 	unused := func(key string, v *float64) {
 		if v != nil {

@@ -26,12 +26,13 @@ type hpa struct {
 	up, down          direction
 	fullQueue, fullKV float64 // what saturates an instance
 
-	syncMs, pollMs float64 // the next turns of the controller and of KEDA
-	activeMs       float64 // when KEDA last saw a trigger active
-	recommended    []sizeAt
+	syncMs, pollMs float64  // the next turns of the controller and of KEDA
+	activeMs       float64  // when KEDA last saw a trigger active
+	recommended    []sizeAt // what the triggers asked for, within the stabilization windows
 	changes        []sizeAt // by how much the controller resized the pool
 }
 
+// sizeAt is a number of instances, or a change of it, with its time.
 type sizeAt struct {
 	atMs float64
 	n    int
@@ -39,12 +40,13 @@ type sizeAt struct {
 
 // direction is a [ScalingRules] with its defaults filled in.
 type direction struct {
-	sign                int
+	sign                int // 1 for scaling up, −1 for scaling down
 	windowMs, tolerance float64
 	limits              []RateLimit
-	choice              string
+	choice              string // selectPolicy
 }
 
+// newHPA builds the policy for one pool. KEDA polls only with min 0, since it then has an empty pool to wake.
 func newHPA(s Setup) (Policy, error) {
 	if s.Min == 0 && !slices.ContainsFunc(s.HPA.triggers(), func(t Trigger) bool { return t.Metric == "waiting" }) {
 		return nil, &setting.Error{Field: "min", Value: "0", Want: "at least 1, or a trigger on waiting requests: no other metric can wake a pool without instances"}
@@ -59,10 +61,17 @@ func newHPA(s Setup) (Policy, error) {
 		h.pollMs = float64(1000 * h.PollingInterval)
 	}
 	fill := func(sign int, r ScalingRules, windowSeconds float64, limits []RateLimit) direction {
-		return direction{sign, 1000 * optional.Or(r.StabilizationWindowSeconds, windowSeconds), optional.Or(r.Tolerance, h.Tolerance), optional.Or(r.Policies, limits), optional.Or(r.SelectPolicy, "Max")}
+		return direction{
+			sign:      sign,
+			windowMs:  1000 * optional.Or(r.StabilizationWindowSeconds, windowSeconds),
+			tolerance: optional.Or(r.Tolerance, h.Tolerance),
+			limits:    optional.Or(r.Policies, limits),
+			choice:    optional.Or(r.SelectPolicy, "Max"),
+		}
 	}
 	b := optional.Or(h.Behavior, Behavior{})
-	h.up, h.down = fill(1, b.ScaleUp, 0, defaultUpLimits), fill(-1, b.ScaleDown, h.DownscaleStabilizationSeconds, defaultDownLimits)
+	h.up = fill(1, b.ScaleUp, 0, defaultUpLimits)
+	h.down = fill(-1, b.ScaleDown, h.DownscaleStabilizationSeconds, defaultDownLimits)
 	return h, nil
 }
 
@@ -73,10 +82,12 @@ func (h *hpa) FirstMs() float64 { return min(h.syncMs, h.pollMs) }
 func (h *hpa) Tick(s *Snapshot, targets []int) float64 {
 	p := &s.Pools[0]
 	if s.AtMs >= h.syncMs {
-		targets[0], h.syncMs = h.sync(s.AtMs, p, targets[0]), s.AtMs+float64(1000*h.SyncPeriodSeconds)
+		targets[0] = h.sync(s.AtMs, p, targets[0])
+		h.syncMs = s.AtMs + float64(1000*h.SyncPeriodSeconds)
 	}
 	if s.AtMs >= h.pollMs {
-		targets[0], h.pollMs = h.poll(s.AtMs, p, targets[0]), s.AtMs+float64(1000*h.PollingInterval)
+		targets[0] = h.poll(s.AtMs, p, targets[0])
+		h.pollMs = s.AtMs + float64(1000*h.PollingInterval)
 	}
 	return h.FirstMs()
 }
@@ -99,7 +110,7 @@ func (h *hpa) sync(nowMs float64, p *Pool, size int) int {
 		return 0
 	}
 	next := min(max(size, h.least), h.most)
-	if next == size {
+	if next == size { // a size outside the bounds is corrected without a look at the metrics
 		wanted := 0
 		for _, t := range h.triggers() {
 			wanted = max(wanted, h.replicas(&t, p, size))
@@ -147,6 +158,8 @@ func (h *hpa) saturation(p *Pool) float64 {
 	return sum / float64(ready)
 }
 
+// ofReady reports whether the threshold applies to the mean of the ready instances. Otherwise the metric's sum is
+// divided among all instances, including those that are starting.
 func (t *Trigger) ofReady() bool { return optional.Or(t.MetricType, "") == "Value" }
 
 // replicas returns the size that a trigger asks for: GetExternalPerPodMetricReplicas, or for the type

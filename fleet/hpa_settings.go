@@ -54,7 +54,10 @@ type RateLimit struct {
 // From Kubernetes 1.37 (podautoscaler/config/v1alpha1/defaults.go, apis/autoscaling/v2/defaults.go) and
 // KEDA 2 (withtriggers_types.go, scale_executor.go, scaledobject_types.go).
 var (
-	defaultHPA        = HPA{SyncPeriodSeconds: 15, Tolerance: 0.1, DownscaleStabilizationSeconds: 300, PollingInterval: 30, CooldownPeriod: 300}
+	defaultHPA = HPA{
+		SyncPeriodSeconds: 15, Tolerance: 0.1, DownscaleStabilizationSeconds: 300,
+		PollingInterval: 30, CooldownPeriod: 300,
+	}
 	defaultUpLimits   = []RateLimit{{"Pods", 4, 15}, {"Percent", 100, 15}}
 	defaultDownLimits = []RateLimit{{"Percent", 100, 15}}
 	// KEDA has no default trigger. This is the one of vLLM's production stack.

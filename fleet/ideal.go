@@ -23,6 +23,7 @@ type Attainment struct {
 	queues   metrics.Queues
 }
 
+// tally counts requests, and those of them that met the SLA.
 type tally struct{ requests, good int64 }
 
 // share returns good ÷ requests, or nil without requests.
@@ -75,6 +76,7 @@ func (a *Attainment) Task(startMs float64, good bool) {
 	a.count(ofTasks, startMs, good)
 }
 
+// count adds one request or task to the window that holds atMs.
 func (a *Attainment) count(class string, atMs float64, good bool) {
 	if a.Overflow {
 		return
@@ -108,7 +110,8 @@ type Trial struct {
 	EndMs float64 // when its last request ended; 0: as in the configured run
 }
 
-// Study holds the results of the configured run and of the fixed-size trials.
+// Study holds several runs of one workload: the one that the user configured, and trials with fixed numbers of
+// instances. There must be at least one trial, and all runs must have the same windows.
 type Study struct {
 	Pool   PoolInfo
 	Attain float64 // share of each window's requests that must meet the SLA
@@ -134,8 +137,8 @@ type Ideal struct {
 	NeededGPUHours float64      `json:"needed_gpu_hours"`
 	HadGPUHours    float64      `json:"had_gpu_hours"`              // with starting and draining instances
 	USDPerGPUHour  *float64     `json:"usd_per_gpu_hour,omitempty"` // nil without a price
-	Below          int          `json:"windows_below"`
-	Unmet          int          `json:"windows_unmet"`
+	Below          int          `json:"windows_below"`              // windows with TooFew
+	Unmet          int          `json:"windows_unmet"`              // windows that no size met
 	Note           string       `json:"note"`
 	Windows        []Window     `json:"windows"`
 	Classes        []ClassShare `json:"per_class,omitempty"` // with these, each Within is that of the lowest class
@@ -175,13 +178,15 @@ type Window struct {
 // Ideal takes, for each window, the smallest size whose trial met the SLA there.
 func (s *Study) Ideal() *Ideal {
 	d := &Ideal{
-		USDPerGPUHour: s.Pool.USDPerGPUHour, WindowMs: s.Actual.WindowMs, Attain: s.Attain, Largest: s.Trials[len(s.Trials)-1].Instances, Windows: []Window{},
+		USDPerGPUHour: s.Pool.USDPerGPUHour, WindowMs: s.Actual.WindowMs, Attain: s.Attain,
+		Largest: s.Trials[len(s.Trials)-1].Instances, Windows: []Window{},
 		Note: `"needed" is the fewest instances that met the SLO in that window without autoscaling. It is an estimate, because a small fleet may still have a backlog from earlier windows.`,
 	}
 	all := tallies{}
 	for i, t := range s.Actual.windows {
 		w := Window{StartMs: float64(float64(i) * d.WindowMs), Missed: s.misses(&s.Actual, i)}
 		w.Requests, w.Within = t.lowest()
+		// The last window ends with the run, but lasts at least 1 ms.
 		endMs := min(w.StartMs+d.WindowMs, max(s.EndMs, w.StartMs+1))
 		ready := s.Sizes.InstanceMs(func(p metrics.PoolSize) int { return p.Ready }, w.StartMs, endMs)
 		w.Had = math.Round(ready/(endMs-w.StartMs)*1e6) / 1e6

@@ -73,7 +73,8 @@ func (d *Ideal) classLines(width int) []string {
 	}
 	lines := []string{"Each attainment is that of the worst class. Over all windows:"}
 	for _, c := range d.Classes {
-		lines = append(lines, human.Hang("  ", fmt.Sprintf("%s: %s of %s", metrics.ClassName(c.Name), percent(c.Within), human.Plural(c.Requests, "request")), width)...)
+		line := fmt.Sprintf("%s: %s of %s", metrics.ClassName(c.Name), percent(c.Within), human.Plural(c.Requests, "request"))
+		lines = append(lines, human.Hang("  ", line, width)...)
 	}
 	return lines
 }

@@ -51,6 +51,8 @@ func (m *Impact) Row(r *metrics.Row) {
 	if r.Reason == metrics.InstanceLost {
 		m.faults.Failed++
 	}
+	// Take the first fault that is at most impactMs older than the request. The TTFT counts as after it if the fault
+	// came before the first token, and as before it if the fault came within impactMs of the arrival.
 	next, _ := slices.BinarySearch(m.plannedMs, r.ArrivalMs-impactMs)
 	switch {
 	case next == len(m.plannedMs) || math.IsNaN(r.FirstMs):

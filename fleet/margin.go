@@ -18,6 +18,7 @@ type margin struct {
 }
 
 const (
+	// The limit starts at highestLoad, and the safe load stays between these two.
 	highestLoad = 0.85
 	lowestLoad  = 0.02
 	// catchUpLoad leaves an instance 30 % of its time for a backlog. It also bounds a step of the limit.
@@ -44,13 +45,16 @@ func loadFor(load, factor float64) float64 {
 	return odds / (1 + odds)
 }
 
-// watch follows the pool's backlog, and reports whether the window counts as evidence.
+// watch follows the pool's backlog, and reports whether the window counts as evidence: whether its queues and latencies
+// tell of the present load, and not of an earlier overload.
 func (m *margin) watch(s *Snapshot) bool {
 	p := &s.Pools[0]
-	was := len(m.behind) > 0
-	if p.load() > 1 || slices.ContainsFunc(p.Instances, func(in Instance) bool { return p.blocked(&in) && lags(s, &in) }) {
+	wasBehind := len(m.behind) > 0
+	heldUpByOtherPool := func(in Instance) bool { return p.blocked(&in) && lags(s, &in) }
+	if p.load() > 1 || slices.ContainsFunc(p.Instances, heldUpByOtherPool) {
 		m.markBehind(s)
 	}
+	// Forget the instances that are gone or have caught up.
 	m.behind = slices.DeleteFunc(m.behind, func(id int32) bool {
 		i, found := slices.BinarySearchFunc(p.Instances, id, func(in Instance, id int32) int { return int(in.ID - id) })
 		return !found || !lags(s, &p.Instances[i])
@@ -58,7 +62,7 @@ func (m *margin) watch(s *Snapshot) bool {
 	if len(m.behind) > 0 {
 		m.limit = min(m.limit, catchUpLoad)
 	}
-	if was || len(m.behind) > 0 || p.Count(Ready) == 0 {
+	if wasBehind || len(m.behind) > 0 || p.Count(Ready) == 0 {
 		m.sinceMs = s.AtMs
 	}
 	return m.sinceMs < s.AtMs
@@ -78,7 +82,9 @@ func (m *margin) markBehind(s *Snapshot) {
 func lags(s *Snapshot, in *Instance) bool {
 	p := &s.Pools[0]
 	n := float64(len(p.Instances))
-	return in.State == Ready && float64(in.backlog())+float64(p.Queued)/n > max(2, 1000*float64(s.Traffic.Offered)/s.WindowMs/n)
+	waiting := float64(in.backlog()) + float64(p.Queued)/n // with its share of the router's queue
+	arrivalsPerS := 1000 * float64(s.Traffic.Offered) / s.WindowMs / n
+	return in.State == Ready && waiting > max(2, arrivalsPerS)
 }
 
 // learn takes in evidence: at the given load the target was met or missed, and it would just be met at
@@ -96,7 +102,8 @@ func (m *margin) learn(s *Snapshot, load, safe float64, missed bool) {
 	m.learnMs = s.AtMs
 }
 
-// size returns the instances that the demand needs.
+// size returns the instances that the demand needs at the limit. It keeps more of those that the pool has if the load
+// would otherwise exceed the safe one.
 func (m *margin) size(s *Setup, p *Pool, have int) int {
 	return max(s.sized(p.Demand/m.limit, have), min(instances(p.Demand/m.safe), have))
 }

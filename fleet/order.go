@@ -24,7 +24,8 @@ const (
 	Restart OrderKind = "restart"
 )
 
-// Order is one change to one instance: a line of fleet.csv.
+// Order is one change to one instance: a line of fleet.csv. A policy or a fault causes it, and the orders of a run are
+// the history from which its [Bill] and its [Impact] are computed.
 type Order struct {
 	Kind           OrderKind
 	Pool, Instance int32   // Pool is an index into the service's pools

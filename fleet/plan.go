@@ -44,6 +44,8 @@ func Plan(list []Fault, pools []PoolInfo) ([]Fault, error) {
 	return faults, p.err()
 }
 
+// planner collects the faults of a [Plan] with all their problems. Those of the configuration's items go to problems,
+// and those of a file's rows stay in its table.
 type planner struct {
 	pools    []PoolInfo
 	faults   []planned
@@ -56,7 +58,7 @@ type planned struct {
 	Fault
 	pool   int
 	name   string
-	report func(error)
+	report func(error) // files a problem under the fault's item or row; nil is no problem
 }
 
 func (p *planner) err() error {
@@ -121,7 +123,7 @@ func (p *planner) read(path string) error {
 // that overlap on one instance. Each restart may add an id to its pool.
 func (p *planner) checkInstances() {
 	restarts := make([]int, len(p.pools))
-	last := map[[2]int]*planned{}
+	last := map[[2]int]*planned{} // the latest fault, by pool and instance
 	for i := range p.faults {
 		f := &p.faults[i]
 		pool := &p.pools[f.pool]

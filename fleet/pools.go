@@ -34,8 +34,9 @@ type PoolInfo struct {
 // aggregated pool also matches "decode" and the name of its bucket.
 func (p *PoolInfo) is(bucket, pool string) bool {
 	job := Job(strings.ToLower(pool))
-	return (bucket == "" || bucket == p.Bucket) &&
-		(pool == "" || job == p.Job || p.Job == Aggregated && (job == Decode || pool == p.Bucket))
+	inBucket := bucket == "" || bucket == p.Bucket
+	isAlias := p.Job == Aggregated && (job == Decode || pool == p.Bucket)
+	return inBucket && (pool == "" || job == p.Job || isAlias)
 }
 
 // FindPool returns the index of the only pool that matches the names, or a [setting.Error].
@@ -58,7 +59,7 @@ func FindPool(pools []PoolInfo, bucket, pool string) (int, error) {
 	switch n := len(found); {
 	case n == 1:
 		return found[0], nil
-	case jobs == nil, n > 1 && buckets[found[0]] != buckets[found[n-1]]:
+	case jobs == nil, n > 1 && buckets[found[0]] != buckets[found[n-1]]: // no such bucket, or several fit
 		return wrong("bucket", bucket, buckets)
 	}
 	return wrong("pool", pool, jobs)

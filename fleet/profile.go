@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// Profile prices passes that never ran on an instance of a pool. It stands for the benchmarks that
-// an operator takes of an instance before deployment. A price that the model lacks is NaN.
+// Profile predicts the time (the price) of forward passes that never ran on an instance of a pool. It stands for the
+// benchmarks that an operator takes of an instance before deployment. A price that the latency model lacks is NaN.
 type Profile struct {
 	Model  latency.Model
 	HostMs float64 // added to each pass
@@ -47,7 +47,9 @@ func (p *Profile) passMs(pass latency.Pass, busy int) float64 {
 func (p *Profile) prompts(n, tokens, before int64) latency.Pass {
 	pass := p.emptyPass()
 	pass.AddPrefill(tokens, before)
-	for _, sum := range []*int64{&pass.PrefillSeqs, &pass.PrefillNew, &pass.PrefillBefore, &pass.PrefillPairs, &pass.WindowPairs, &pass.WindowPrefill} {
+	for _, sum := range []*int64{
+		&pass.PrefillSeqs, &pass.PrefillNew, &pass.PrefillBefore, &pass.PrefillPairs, &pass.WindowPairs, &pass.WindowPrefill,
+	} {
 		*sum *= n
 	}
 	pass.Sampled = n
@@ -61,7 +63,8 @@ func (p *Profile) decodes(n, context int64) latency.Pass {
 	for _, sum := range []*int64{&pass.DecodeSeqs, &pass.DecodeNew, &pass.DecodeContext, &pass.WindowDecodes, &pass.WindowOpen} {
 		*sum *= n
 	}
-	pass.Sampled, pass.PoolTokens = n, max(pass.PoolTokens, pass.DecodeContext) // shared prefixes count for each request
+	pass.Sampled = n
+	pass.PoolTokens = max(pass.PoolTokens, pass.DecodeContext) // shared prefixes count for each request
 	return pass
 }
 

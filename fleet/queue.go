@@ -23,29 +23,34 @@ type queue struct {
 // queueSamples is the number of queue lengths whose mean is evidence.
 const queueSamples = 6
 
+// wanted is the policy's rule. The pressure is the queue of a ready instance ÷ its target. Its mean moves the load
+// limit of the [margin], which turns the demand into a size (docs/design/scaling.md, section 3).
 func (q *queue) wanted(s *Snapshot, have int) int {
 	p := &s.Pools[0]
 	pressure := float64(p.backlog()) / float64(max(p.Count(Ready), 1)) / q.WaitingPerInstance
 	if q.watch(s) {
-		q.ticks = q.ticks + 1
-		q.pressures = q.pressures + pressure
-		q.loads = q.loads + p.load()
+		q.ticks++
+		q.pressures += pressure
+		q.loads += p.load()
 	} else {
-		q.ticks = 0
-		q.pressures = 0
-		q.loads = 0
+		q.dropEvidence()
 	}
 	if q.ticks == queueSamples {
 		mean, load := q.pressures/q.ticks, q.loads/q.ticks
 		q.learn(s, load, loadFor(load, 1/mean), mean > 1+q.Hysteresis)
-		q.ticks = 0
-		q.pressures = 0
-		q.loads = 0
+		q.dropEvidence()
 	}
 	n := q.size(&q.Setup, p, have)
 	// Where decode blocks are reserved first, the queue of an overloaded prefill pool forms in the decode pool.
-	if pressure > 1+q.Hysteresis || p.Job == Prefill && p.load() > 1 && p.Load().Busy >= saturated {
+	overloadedPrefill := p.Job == Prefill && p.load() > 1 && p.Load().Busy >= saturated
+	if pressure > 1+q.Hysteresis || overloadedPrefill {
 		return n
 	}
 	return min(n, have)
+}
+
+func (q *queue) dropEvidence() {
+	q.ticks = 0
+	q.pressures = 0
+	q.loads = 0
 }

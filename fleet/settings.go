@@ -72,7 +72,7 @@ func (s Settings) Validate(policy string) error {
 	if !known {
 		p.Check(false, "policy", policy, "one of "+strings.Join(setting.Nearest(policy, names), ", "))
 	}
-	s.Parameters = nil
+	s.Parameters = nil // only the common keys are compared with the zero value
 	if s == (Settings{}) && policy == None {
 		return nil
 	}

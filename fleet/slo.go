@@ -18,14 +18,17 @@ func init() {
 	})
 }
 
-// slo sizes a pool for the highest load at which its part of the latencies stays within the bounds.
+// slo sizes a pool for the highest load at which its part of the latencies stays within the bounds
+// (docs/design/scaling.md, section 4). Completed requests are the evidence from which the [margin] learns that load,
+// and the [tracker] applies the size that follows from it.
 type slo struct {
 	tracker
 	margin
 	goals  []goal
 	bursts bursts
 
-	history  []loadUntil
+	history []loadUntil
+	// evidence covers the requests that have completed since fromMs. loads is the sum of the loads that they saw.
 	evidence struct {
 		fromMs, loads float64
 		safe          []float64 // for each request, the load at which it would just meet its goals
@@ -49,6 +52,7 @@ type goal struct {
 	beyondMs     float64 // the sum of the latter's latencies there
 }
 
+// splitTTFT and the next two functions are the split of the goal for each latency.
 func splitTTFT(c *Completion) (ms, prefill, decode float64) {
 	return c.TTFTMs, c.PrefillDelayMs, c.HandoffDelayMs
 }
@@ -67,8 +71,9 @@ func newSLO(s Setup) (Policy, error) {
 	}
 	o := &slo{tracker: tracker{Setup: s}, margin: newMargin(), history: []loadUntil{{}}}
 	o.rule = o.wanted
-	// A pool that shrinks too early misses its targets for a start-up. So it also waits for one, which is
-	// capped except at first, when only the short outputs have ended and the demand looks too low.
+	// A pool that has shrunk too early misses its targets for as long as an instance takes to start. So its cooldown is
+	// longer by that time, but at most doubled. The first cooldown is longer by all of it, because only the short
+	// outputs have ended then, and the demand looks too low.
 	capped := min(s.StartupMs, s.CooldownMs)
 	o.CooldownMs, o.neededMs = s.CooldownMs+capped, s.StartupMs-capped
 	add := func(applies bool, g goal, bound *float64) {
@@ -92,6 +97,8 @@ func newSLO(s Setup) (Policy, error) {
 	return o, nil
 }
 
+// wanted is the policy's rule. It collects the window's requests as evidence, learns from that once there is enough,
+// and returns the size that the demand and the recent bursts need.
 func (o *slo) wanted(s *Snapshot, have int) int {
 	p, e := &s.Pools[0], &o.evidence
 	o.record(s)
@@ -102,7 +109,8 @@ func (o *slo) wanted(s *Snapshot, have int) int {
 		c := &s.Traffic.Completed[i]
 		if factor, spanMs := o.slack(c); c.ArrivalMs >= o.sinceMs {
 			load := o.meanLoad(c.ArrivalMs, c.ArrivalMs+spanMs)
-			e.safe, e.loads = append(e.safe, loadFor(load, factor)), e.loads+load
+			e.safe = append(e.safe, loadFor(load, factor))
+			e.loads += load
 			if factor < 1 {
 				e.missed++
 			}
@@ -112,8 +120,10 @@ func (o *slo) wanted(s *Snapshot, have int) int {
 	// exceed that share by a standard error.
 	n := float64(len(e.safe))
 	tail := n * (100 - o.Percentile) / 100
-	if tail >= 10 || n >= 5 && s.AtMs-e.fromMs >= 120_000 {
-		o.learn(s, e.loads/n, percentile(e.safe, 100-o.Percentile), float64(e.missed) > tail+math.Sqrt(tail))
+	overdue := n >= 5 && s.AtMs-e.fromMs >= 120_000
+	if tail >= 10 || overdue {
+		missed := float64(e.missed) > tail+math.Sqrt(tail)
+		o.learn(s, e.loads/n, percentile(e.safe, 100-o.Percentile), missed)
 		o.dropEvidence(s.AtMs)
 	}
 	need := o.size(&o.Setup, p, have)
@@ -142,9 +152,11 @@ func (o *slo) slack(c *Completion) (factor, spanMs float64) {
 		}
 		g.seen++
 		if idleMs > g.boundMs {
-			g.beyond, g.beyondMs = g.beyond+1, g.beyondMs+idleMs
+			g.beyond++
+			g.beyondMs += idleMs
 			continue
 		}
+		// own is the delay of the pool that prefills so far. Make it this pool's.
 		switch o.Pool.Job {
 		case Aggregated:
 			own, other = own+other, 0
@@ -175,6 +187,7 @@ func (o *slo) record(s *Snapshot) {
 // meanLoad returns the mean load of the windows that overlap a period.
 func (o *slo) meanLoad(fromMs, toMs float64) float64 {
 	h := o.history
+	// end finds the entry that closes the window of a time, or else the first or the last window.
 	end := func(ms float64) int { return 1 + sort.Search(len(h)-2, func(i int) bool { return h[i+1].atMs >= ms }) }
 	from, to := h[end(fromMs)-1], h[end(toMs)]
 	return (to.loadMs - from.loadMs) / (to.atMs - from.atMs)

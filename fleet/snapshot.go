@@ -73,7 +73,9 @@ const saturated = 0.9
 // blocked reports whether a queue at an instance is the other pool's doing: a prefill instance idles
 // because its prompts are not taken over, or a decode instance keeps its blocks for prompts that are late.
 func (p *Pool) blocked(in *Instance) bool {
-	return p.Job == Prefill && in.Busy < saturated || in.Incoming > in.Running
+	prefillIdles := p.Job == Prefill && in.Busy < saturated
+	awaitsPrompts := in.Incoming > in.Running
+	return prefillIdles || awaitsPrompts
 }
 
 // Load is the load of a pool's ready instances.

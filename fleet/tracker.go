@@ -36,7 +36,8 @@ func (t *tracker) Tick(s *Snapshot, targets []int) float64 {
 	return s.AtMs + t.IntervalMs
 }
 
-// wanted returns the desired size before the cooldown applies.
+// wanted returns the desired size before the cooldown applies. Whatever the rule says, a pool does not shrink while no
+// instance is ready, and keeps one while it has work.
 func (t *tracker) wanted(s *Snapshot, have int) int {
 	p := &s.Pools[0]
 	n := t.rule(s, have)
