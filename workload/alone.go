@@ -21,7 +21,8 @@ func (m Makespans) Of(task string) float64 {
 	return math.NaN()
 }
 
-// alone follows a run of one task at a time.
+// alone measures each task's makespan, its time from start to end, in a run of one task at a time. That is the baseline
+// of a task's slowdown under load.
 type alone struct {
 	makespans Makespans
 	capMs     float64 // the idle cap of the run that this one is compared with
@@ -69,7 +70,7 @@ func (a *alone) skip(sinceMs float64, g gap) {
 	}
 }
 
-// end enters a task that is over.
+// end records the makespan of a task that is over, unless it failed.
 func (a *alone) end(p *taskRun) {
 	if a != nil && !p.failed {
 		a.makespans[strings.Clone(p.task.ID)] = p.endMs - a.startMs + a.skippedMs

@@ -7,12 +7,13 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// cappedArrivals starts a task once it has arrived and a slot is free. Its latencies begin then.
+// cappedArrivals is the [startPolicy] for a request rate with a concurrency limit. It starts a task once it has arrived
+// and a slot is free. Its latencies begin then, so the wait for the slot is counted here.
 type cappedArrivals struct {
 	*slots
 	times *timetable
 
-	started, held int
+	started, held int     // tasks, and those of them that waited for a slot
 	waitMs        float64 // total wait of all held tasks
 }
 
@@ -56,7 +57,8 @@ func (d *Driver) slots() *slots {
 func (d *Driver) Findings() (f metrics.Findings) {
 	if c, ok := d.starts.(*cappedArrivals); ok && c.held > 0 && 100*c.held >= c.started {
 		f.Add("concurrency_cap", "The concurrency limit of %d held back %s of the arrivals for %s on average, which no latency includes: %s.",
-			c.used+c.unused, human.Percent(float64(c.held)/float64(c.started)), human.Duration(c.waitMs/float64(c.held)), advice.On("arrival.concurrency", "raise --concurrency to offer the whole rate"))
+			c.used+c.unused, human.Percent(float64(c.held)/float64(c.started)), human.Duration(c.waitMs/float64(c.held)),
+			advice.On("arrival.concurrency", "raise --concurrency to offer the whole rate"))
 	}
 	return f
 }

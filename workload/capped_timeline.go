@@ -16,7 +16,8 @@ const (
 	assumedOutputTokenMs = 25
 )
 
-// cappedTimeline is how a task runs at its recorded pace under an idle cap.
+// cappedTimeline is how a task runs at its recorded pace under an idle cap: the limit on a pause between its calls
+// ([IdleCaps]). It predicts the task's length without running it.
 type cappedTimeline struct {
 	line    timeline // without the cap
 	removed []gap    // the beginnings of the pauses that exceed the cap, in order
@@ -47,6 +48,8 @@ func newCappedTimeline(t *trace.Task, capMs float64) *cappedTimeline {
 	}
 	slices.SortStableFunc(calls, func(a, b metrics.Span) int { return cmp.Compare(a.StartMs, b.StartMs) })
 	c.ms = endMs
+	// Walk the pauses between the calls. idleMs is when all earlier calls have ended, and an empty call at the task's
+	// end closes the last pause.
 	idleMs := 0.0
 	for _, s := range append(calls, metrics.Span{StartMs: endMs}) {
 		c.pauseMs = max(c.pauseMs, min(s.StartMs-idleMs, capMs))

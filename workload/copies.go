@@ -7,7 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// CopyFindings says so if a run copies the tasks of t, and cannot tell what real users would do or share.
+// CopyFindings returns the warnings for a run that repeats or multiplies the tasks of t. They say where the copies may
+// behave otherwise than more real users would, above all in the prefixes that they share.
 func CopyFindings(t trace.Trace, s Settings) (found metrics.Findings, err error) {
 	repeats := s.Users != nil || s.Profile != nil
 	scalesUp := s.scale() > 1 && (s.Mode == ModeTrace || s.Capped())
@@ -44,6 +45,7 @@ func addReuseFinding(t trace.Trace, s Settings, found *metrics.Findings) (err er
 		}
 	}
 	c, err := transform.CompareCopies(t, s.Users == nil && s.Profile == nil)
+	// These are prefix cache hit rates, so 1 − rate is the share of the prompt tokens that is computed.
 	expected := c.Recorded + c.Explained
 	isFarMore := c.Copied-expected >= 0.1 && 1-c.Copied < (1-expected)/2
 	if err != nil || !isFarMore {

@@ -17,6 +17,7 @@ func accumulates(h trace.Header) bool {
 // accumulate rebuilds the next turn's prompt from call i's actual input and output. These are shorter
 // than planned after a rejected call or a clipped output.
 func (p *taskRun) accumulate(i, emitted int32) {
+	// The task is copied at its first short output. Until then, its prompts are right as they were read.
 	if p.planned == nil {
 		if emitted >= p.task.Nodes[i].OutputTokens {
 			return

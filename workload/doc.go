@@ -6,6 +6,10 @@
 // due. The driver has no clock and no goroutine, and its draws do not depend on the order
 // of events, so simulations and live replays share it.
 //
+// A task is a graph of nodes, such as one conversation or one job of an agent. A node is a call (a request to the
+// model), a tool or a wait, and its edges say what it waits for. A slot is the place of one concurrent task in a closed
+// loop, like one client of a benchmark.
+//
 // # How a call is released
 //
 //	trace ──▶ nextTask ──startPolicy──▶ taskRun ──edges fire──▶ queue ──Release──▶ rows

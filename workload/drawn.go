@@ -66,6 +66,7 @@ func Drawn(t trace.Trace, s *arrival.ProcessSettings, seed int64) (trace.Trace, 
 	return d, nil
 }
 
+// drawn is a trace whose tasks arrive at sampled times. Every pass over it gets the same times.
 type drawn struct {
 	trace.Trace
 	report  trace.Report
@@ -98,6 +99,7 @@ func Hastened(t trace.Trace, factor float64) trace.Trace {
 	return h
 }
 
+// hastened is a trace whose arrival times are divided by a factor.
 type hastened struct {
 	trace.Trace
 	report trace.Report
@@ -114,6 +116,7 @@ func (h *hastened) Tasks() (trace.Source, error) {
 	return movedSource{source, func(ms float64) float64 { return ms / h.factor }}, nil
 }
 
+// movedSource gives the tasks of a source other arrival times. It calls arrival once for each task, in order.
 type movedSource struct {
 	trace.Source
 	arrival func(recordedMs float64) float64

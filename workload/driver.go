@@ -46,9 +46,9 @@ type Driver struct {
 	starts startPolicy
 	// recordedTurns is set if all calls start at recorded times.
 	recordedTurns     *timetable
-	speedup           float64 // divides pauses
-	limit             int     // maximum number of calls to release
-	independent       bool
+	speedup           float64                // divides pauses
+	limit             int                    // maximum number of calls to release
+	independent       bool                   // see [Driver.Independent]
 	continueOnFailure bool                   // see [GoOnAfterFailure]
 	runsTool          func(*trace.Node) bool // see [RunTools]
 	lateFeedback      bool                   // see [LateFeedback]
@@ -73,14 +73,14 @@ type Driver struct {
 	nowMs     float64
 	nextTask  *trace.Task // next task to start; nil after the last one
 	nextOrder int64       // its position in the trace
-	queue     heap
-	rows      rows
+	queue     heap        // calls whose dependencies are met, by due time
+	rows      rows        // calls in flight
 
 	meter   meter
 	counts  Counts
-	waiting int // unreleased calls and executed tools of started tasks
-	running int // released calls and tools that have not ended
-	stopped Reason
+	waiting int    // unreleased calls and executed tools of started tasks
+	running int    // released calls and tools that have not ended
+	stopped Reason // why no more calls are released; "" until [Driver.Stop]
 	err     error
 }
 
@@ -207,7 +207,7 @@ func (d *Driver) Release(nowMs float64, buf []Call) []Call {
 		queued := d.queueMs()
 		opens := d.nextStartMs(nowMs)
 		switch {
-		case min(queued, opens) > nowMs:
+		case min(queued, opens) > nowMs: // nothing is due, unless an idle cap brings calls forward
 			if !d.capGlobalIdle() {
 				return buf
 			}
@@ -241,7 +241,7 @@ func (d *Driver) Done(row int32, o Outcome, nowMs float64) {
 		}
 	}
 	d.idleMs = max(d.idleMs, nowMs)
-	if f.run == nil {
+	if f.run == nil { // nothing depends on the call
 		d.starts.taskEnds(nowMs)
 		return
 	}

@@ -39,8 +39,8 @@ func (h *heap) pop() queuedCall {
 	return top
 }
 
-// bringForward removes a gap from the times of an idle task's elements. They were mostly pushed last and
-// are due late, so the search from the end is short.
+// bringForward makes the queued calls of an idle task due earlier, by removing a gap from their times. They were mostly
+// pushed last and are due late, so the search from the end is short.
 func (h heap) bringForward(p *taskRun, g gap) {
 	var found []int
 	for i := len(h) - 1; len(found) < max(1, p.queued); i-- { // a trailing pause is not counted in queued

@@ -81,7 +81,7 @@ func (p *taskRun) nextMs() float64 {
 	return ms
 }
 
-// capGlobalIdle shortens the pauses of all tasks while nothing is in flight.
+// capGlobalIdle shortens the pauses of all tasks while nothing is in flight, and reports whether it did.
 func (d *Driver) capGlobalIdle() bool {
 	if d.caps == nil || d.running > 0 || len(d.queue) == 0 {
 		return false
@@ -110,6 +110,7 @@ func (d *Driver) removeGapFromAll(g gap) {
 	}
 }
 
+// removeGap moves the times of the task's nodes, tools and end. The caller moves its entries in the queue.
 func (p *taskRun) removeGap(g gap) {
 	p.endMs = g.moved(p.endMs)
 	for i := range p.nodes {

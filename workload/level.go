@@ -14,6 +14,7 @@ type ages struct{ sent, ended histogram }
 type histogram []struct{ count, us float64 }
 
 func (h *histogram) add(ms float64) {
+	// A float's exponent and the first 3 of its 52 mantissa bits number the bins, eight for each power of two.
 	const drop = 52 - 3
 	us := math.Round(max(0, ms) * 1000)
 	bin := int(math.Float64bits(1+us)>>drop - math.Float64bits(1)>>drop)
@@ -61,7 +62,8 @@ func (a *ages) buildUpMs() float64 {
 // level returns the level between two times, which count from the first task. Tasks start for spanMs.
 //
 // At time t, the tasks have ages from t − spanMs to t. So the load is the share L(t) of the work that
-// is done between these ages, and the calls see ∫L² ÷ ∫L on average.
+// is done between these ages, and the calls see ∫L² ÷ ∫L on average. The midpoint rule gives both integrals,
+// separately before and after the last task has started.
 func (a *ages) level(spanMs, fromMs, toMs float64) float64 {
 	const steps = 64
 	all := a.work(oldestMs)

@@ -9,7 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// leastLevel is the level from which a load counts as reached.
+// leastLevel is the level from which a load counts as reached. The level is the share of the load that was present
+// while the measured calls ran (level.go).
 const leastLevel = 0.75
 
 // Asked returns the load that the run is to offer, without anything that only the run can show.
@@ -46,7 +47,7 @@ func (d *Driver) Describe(s *metrics.Summary) {
 	l.SpanS = (m.lastMs - m.firstMs) / 1000
 	l.Level = 1
 	m.describeWindow(l, &s.Measured)
-	var short metrics.Findings
+	var short metrics.Findings // why the run fell short of its load
 	switch {
 	case a.Users != nil:
 		short = m.judgeUsers(l, s)
@@ -66,7 +67,8 @@ func (d *Driver) Describe(s *metrics.Summary) {
 	if !a.asRecorded() {
 		s.Findings.Join(short...)
 	}
-	if copies := a.Mode == ModeTrace && a.DrawnArrivals() == nil && l.Scale != 1; copies && d.stopped == Limit {
+	scalesRecorded := a.Mode == ModeTrace && a.DrawnArrivals() == nil && l.Scale != 1
+	if scalesRecorded && d.stopped == Limit {
 		s.Findings.Add("limit_counts_copies", "--limit also counts the copies that --scale adds, so each scale runs a different part of the trace, here its first %s, and may leave out a peak: cut the trace first, with reprise trace slice.",
 			human.Duration(1000*l.SpanS*l.Speedup))
 	}
@@ -117,9 +119,11 @@ func (m *meter) judgeSlots(l *metrics.Load, s *metrics.Summary) (found metrics.F
 	l.Level = min(m.occupancy.level(slots, s.Measured.StartMs, toMs), float64(used)/float64(slots))
 	switch {
 	case used < slots:
-		found.Add("load_not_reached", "Only %s ran at once, so %d of the %d clients stayed idle: %s.", human.Plural(used, m.task()), slots-used, slots, m.advise(m.fillAdvice(slots)))
+		found.Add("load_not_reached", "Only %s ran at once, so %d of the %d clients stayed idle: %s.",
+			human.Plural(used, m.task()), slots-used, slots, m.advise(m.fillAdvice(slots)))
 	case l.Level < leastLevel:
-		found.Add("load_not_reached", "Only %s of the %d clients were busy on average while requests ran: %s.", human.Short(l.Level*float64(slots)), slots, m.advise(m.fillAdvice(slots)))
+		found.Add("load_not_reached", "Only %s of the %d clients were busy on average while requests ran: %s.",
+			human.Short(l.Level*float64(slots)), slots, m.advise(m.fillAdvice(slots)))
 	case m.driver.profile != nil:
 		return m.judgeProfile(slots, s)
 	}
@@ -163,7 +167,7 @@ func (m *meter) judgeProfile(slots int, s *metrics.Summary) (found metrics.Findi
 	d := m.driver
 	const leastWoken = 5
 	woken := m.burstCalls
-	isBurst := woken >= leastWoken && 20*woken >= slots
+	isBurst := woken >= leastWoken && 20*woken >= slots // at least 5 % of the slots
 	if isBurst && s.Measured.Contains(m.wakeMs()) {
 		found.Add("not_steady", "%d requests of the %d clients arrived in one burst, %s after the start, because the limit on think times ended their pauses together: %s.",
 			woken, slots, human.Duration(capMs(d.caps.TaskS)), advice.On("arrival.users", "--users %d has no such burst", slots))
@@ -230,11 +234,13 @@ func (m *meter) judgeArrivals(l *metrics.Load, s *metrics.Summary) (found metric
 	}
 	buildUpMs := m.ages.buildUpMs()
 	if spanMs == 0 {
-		found.Add("load_not_reached", "No %s started later than the first, so the run is one batch and not a steady load: %s.", m.task(), m.advise(m.sustainAdvice(spanMs, buildUpMs)))
+		found.Add("load_not_reached", "No %s started later than the first, so the run is one batch and not a steady load: %s.",
+			m.task(), m.advise(m.sustainAdvice(spanMs, buildUpMs)))
 		return found
 	}
 	found.Add("load_not_reached", "The %s started within %s, but one goes on for up to %s, so the load reached only %.0f %% of its steady-state level: %s.",
-		human.Plural(l.Tasks, m.task()), human.Duration(spanMs), human.Duration(buildUpMs), 100*l.Level, m.advise(m.sustainAdvice(spanMs, buildUpMs)))
+		human.Plural(l.Tasks, m.task()), human.Duration(spanMs), human.Duration(buildUpMs), 100*l.Level,
+		m.advise(m.sustainAdvice(spanMs, buildUpMs)))
 	return found
 }
 
@@ -260,6 +266,7 @@ func (m *meter) sustainAdvice(spanMs, buildUpMs float64) string {
 	case a.Rate != nil && spanMs > 0 && !a.Capped():
 		const enoughRequests = 500 // to meet the bursts that chance makes
 		r := m.driver.trace.Report()
+		// So many times the tasks, at the same total rate, arrive for so many times as long.
 		times := 2.0
 		for times*spanMs < needMs || r.Independent && times*float64(r.Tasks) < enoughRequests {
 			times *= 2

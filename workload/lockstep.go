@@ -26,8 +26,9 @@ func variesLittle(outputs *metrics.Moments) bool {
 	return outputs.Std() < leastVariation*outputs.Mean
 }
 
-// judgeLockStep says so if the users of like tasks start them together far more often than independent
-// users would. The measure is Ripley's K function of the starts, divided by its value for random ones.
+// judgeLockStep returns a finding if users whose tasks are alike start them together far more often than independent
+// users would. It counts the pairs of starts that are near each other, and divides by the count for random starts
+// (Ripley's K function).
 func (m *meter) judgeLockStep(s *metrics.Summary) (found metrics.Findings) {
 	const (
 		near       = 0.02 // as a share of the task time

@@ -79,6 +79,7 @@ func (d *Driver) announceStart(t *trace.Task, startMs float64) {
 
 // sortTasks reads all tasks ahead and puts them in AISimulate's order.
 func (e *peekSource) sortTasks() {
+	// Each peek buffers one more task.
 	for e.peek(len(e.buffered)) != nil {
 	}
 	slices.SortStableFunc(e.buffered, byOrdinal)

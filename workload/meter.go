@@ -84,7 +84,8 @@ func (m *meter) recordSend(dueMs float64) {
 	}
 }
 
-// wakeMs returns when the tasks go on that began a profile with a pause above the idle cap.
+// wakeMs returns the end of the first idle cap of a profile. All tasks that began the profile in a longer pause send
+// their next call at that instant.
 func (m *meter) wakeMs() float64 { return m.driver.profile.StartMs + capMs(m.driver.caps.TaskS) }
 
 // recordEnd records the end of a call. Only completed ones count, since a loop need not report those

@@ -15,7 +15,7 @@ import (
 
 // taskFlow holds two counts of the tasks of a window, which agree in a steady state.
 type taskFlow struct {
-	ended  float64
+	ended  float64 // tasks that ended
 	served float64 // completed calls ÷ the mean calls of a task
 	chance float64 // the standard deviation of their difference, roughly
 }
@@ -38,8 +38,9 @@ func (f taskFlow) differs(factor, deviations float64) bool {
 	return more > factor*fewer && more-fewer > deviations*f.chance
 }
 
-// correctForMix derives a population's rate of tasks from its calls if the mix of tasks was still moving. Latencies
-// have no such law, so it returns a finding if the mix moved fast.
+// correctForMix derives a population's rate of tasks from its calls if the mix of tasks was still moving, and
+// overwrites the rates in t and the task time in l. Latencies have no such law, so it returns a finding if the mix
+// moved fast.
 func (c *cappedTimelines) correctForMix(l *metrics.Load, t *metrics.TaskSummary) (found metrics.Findings) {
 	const (
 		slowPace           = 1.5 // task time ÷ the recorded one
@@ -64,7 +65,8 @@ func (c *cappedTimelines) correctForMix(l *metrics.Load, t *metrics.TaskSummary)
 		longestS := float64(c.mostCalls) * userMs / float64(t.Calls) / 1000
 		warmUpS := float64(hourS * math.Ceil(max(longestS, t.EndMs/1000)/hourS))
 		found.Add("not_steady", "The mix of tasks was still changing, as %s ended while the fleet served enough calls for %.0f, so latencies and throughput will change too: %s.",
-			human.Plural(t.Measured, "task"), f.served, advice.On("metrics.window_s", "run for longer than the longest task, with metrics.warm_up.seconds=%.0f and metrics.window_s=%.0f", warmUpS, 2*warmUpS))
+			human.Plural(t.Measured, "task"), f.served,
+			advice.On("metrics.window_s", "run for longer than the longest task, with metrics.warm_up.seconds=%.0f and metrics.window_s=%.0f", warmUpS, 2*warmUpS))
 	}
 	return found
 }

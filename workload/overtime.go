@@ -4,7 +4,8 @@ package workload
 // it have ended. Tasks that a snapshot or a population resumes are not waited for.
 func FinishTasks() Option { return func(d *Driver) { d.overtime = &overtime{} } }
 
-// overtime counts the tasks that a profile waits for.
+// overtime counts the running tasks that started within a profile's duration. While there is one, the profile goes on
+// starting tasks, so that each of them ends under the full load.
 type overtime struct{ awaited int }
 
 // await makes the profile wait for a task that starts at startMs, if it has to.

@@ -109,6 +109,7 @@ func Paced(t trace.Trace, s Settings, seed uint64) (trace.Trace, error) {
 	}}, nil
 }
 
+// pacedSource gives the tools and waits of a source the durations of their paces.
 type pacedSource struct {
 	trace.Source
 	paces []pace // by kind of node

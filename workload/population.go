@@ -48,6 +48,8 @@ func newPopulation(t trace.Trace, users int, capMs float64, seed uint64) (*popul
 	}
 	// Priming calls come at the pace of the users' own. Routers would place a single burst blindly.
 	primeOverMs := min(all.callEveryMs(), capMs)
+	// next is the place in p.order that the users have reached. Users who start in the same task each get a copy of
+	// their own, which round numbers.
 	var next, round int
 	var beforeMs float64 // length of the tasks before next
 	for user := range users {
@@ -65,7 +67,8 @@ func newPopulation(t trace.Trace, users int, capMs float64, seed uint64) (*popul
 	return p, nil
 }
 
-// position maps the n-th task of the run to its position in the repeated trace.
+// position maps the n-th task of the run to its position in the repeated trace. The users' first tasks come first, and
+// then whole rounds in shuffled order, with copies that no start has used.
 func (p *population) position(n int) int {
 	tasks := len(p.order)
 	if n < len(p.starts) {
@@ -90,7 +93,8 @@ func (d *Driver) populate(p *population) {
 		d.counts.InTrace += t.Calls()
 		d.resume(user, line.resume(t, cutMs), resumePoint{recordedRelease(t) + cutMs, line.busyMs(t, cutMs)})
 		shareNothing := func(node int) bool { return t.Nodes[node].Input == nil }
-		if open := slices.DeleteFunc(line.openSessions(t, cutMs), shareNothing); len(open) > 0 {
+		open := slices.DeleteFunc(line.openSessions(t, cutMs), shareNothing)
+		if len(open) > 0 {
 			priming := primingTask(t, open)
 			priming.Nodes[0].NotBeforeMs = s.primeMs
 			d.prime(user, priming)

@@ -60,8 +60,8 @@ func CheckCopies(r *trace.Report, s Settings, l Limits) error {
 	if l.Requests != nil && s.startsInOrder() { // else all slots are filled before the first call
 		filled = min(filled, *l.Requests)
 	}
-	calls := max(1, (r.Calls+r.Tasks-1)/r.Tasks)
-	most := max(r.Tasks, min(maxProfileSlots, maxProfileCalls/calls))
+	callsPerTask := max(1, (r.Calls+r.Tasks-1)/r.Tasks)
+	most := max(r.Tasks, min(maxProfileSlots, maxProfileCalls/callsPerTask))
 	if filled <= most {
 		return nil
 	}
@@ -78,7 +78,8 @@ func CheckCopies(r *trace.Report, s Settings, l Limits) error {
 		most, maxProfileSlots, maxProfileCalls)}
 }
 
-// profile is the state of a run with a [Profile].
+// profile is the state of a run with a [Profile]. It holds the whole trace in pool and repeats it; a round is one pass
+// over it. Its clock starts when the last priming call has ended.
 type profile struct {
 	metrics.Profile
 	settings Profile
@@ -230,6 +231,7 @@ func (d *Driver) countProfileStart(t *trace.Task, order int, startMs float64) {
 	if p.Cursor > 0 {
 		return
 	}
+	// This task is the last of its round.
 	if p.once {
 		p.cutOffAt(startMs)
 	}

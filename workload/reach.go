@@ -18,7 +18,7 @@ func (s Settings) startsInOrder() bool {
 // marks their reachable nodes. This is exact for single calls and for one conversation. Where the
 // server's speed decides the order, it includes every candidate.
 func EachInReach(t trace.Trace, s Settings, l Limits, visit func(task *trace.Task, reached []bool) error) error {
-	left := math.MaxInt
+	left := math.MaxInt // calls that the limit may still allow when the task starts
 	if l.Requests != nil && s.startsInOrder() {
 		left = *l.Requests
 	}

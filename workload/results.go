@@ -50,6 +50,7 @@ func (d *Driver) reportSend(q queuedCall) {
 	if d.tasks == nil || n.Kind != trace.LLM {
 		return
 	}
+	// movedMs is how much later in its task the call is sent than in the recording.
 	movedMs := math.NaN()
 	if p.result != nil {
 		movedMs = (q.atMs - p.result.StartMs) - (recordedStart(n) - p.recordedMs)
@@ -60,6 +61,7 @@ func (d *Driver) reportSend(q queuedCall) {
 	}
 }
 
+// reportEnd closes the result of a task run, if it has one.
 func (d *Driver) reportEnd(p *taskRun) {
 	if p.result != nil {
 		d.tasks.End(p.result, p.endMs)

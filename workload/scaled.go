@@ -57,7 +57,8 @@ func Scaled(t trace.Trace, s Settings, l Limits, seed int64) (trace.Trace, error
 	if err != nil {
 		return nil, blameScale(err)
 	}
-	return &tasks.Derived{Head: t.Header(), Counts: scaled.Report(t.Report()), Open: func() (trace.Source, error) { return scaled.Source(), nil }}, nil
+	open := func() (trace.Source, error) { return scaled.Source(), nil }
+	return &tasks.Derived{Head: t.Header(), Counts: scaled.Report(t.Report()), Open: open}, nil
 }
 
 // loadForCopies reads a trace of which a multiple is to be made.
@@ -92,6 +93,7 @@ func (d *drawn) scaled(factor float64, l Limits) (trace.Trace, error) {
 		return nil, blameScale(err)
 	}
 	gapMs := d.gaps()
+	// times restarts the arrivals of all copies, for each pass over the result.
 	times := func() *arrival.Times {
 		if cycle, ok := d.process.(arrival.Diurnal); ok { // its gaps depend on the time of day
 			cycle.PerSecond *= factor
@@ -115,8 +117,9 @@ func (d *drawn) scaled(factor float64, l Limits) (trace.Trace, error) {
 	}}, nil
 }
 
-// gaps returns the gap that precedes a copy of a task at the given rate. It belongs to that copy at any
-// factor, and the originals keep theirs, so a slightly larger factor has the same bursts.
+// gaps returns a function that gives the time between a copy of a task and the arrival before it, at the unscaled rate.
+// Copy number 0 is the original. A copy has the same gap at any factor, and the originals keep theirs, so a slightly
+// larger factor has the same bursts.
 func (d *drawn) gaps() func(task, number int) float64 {
 	originalMs := make([]float64, d.report.Tasks)
 	times := d.times()

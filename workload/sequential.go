@@ -10,8 +10,9 @@ import (
 // sequential starts a task at its recorded time, but not before the previous one has ended.
 type sequential struct{ cappedArrivals }
 
-// keepSequence keeps a live replay from overlapping the calls of a client that waited for each answer, if
-// the recorder had no names by which to join them into one task.
+// keepSequence makes a live replay run its tasks one at a time if they seem to be the calls of one client that waited
+// for each answer. The recorder makes separate tasks of those if it has no names by which to join them, and on a slower
+// server they would overlap.
 func (d *Driver) keepSequence(s *Settings) error {
 	times, isTimed := d.starts.(*timetable)
 	mayWait := isTimed && s.asRecorded() && s.Turns != TurnsRecorded

@@ -142,7 +142,8 @@ func (l timeline) primingNodes(t *trace.Task, cutMs float64) []int {
 func (l timeline) firstCall(t *trace.Task, cutMs float64) int {
 	first := none
 	for i, s := range l {
-		if t.Nodes[i].Kind == trace.LLM && s.StartMs >= cutMs && (first == none || s.StartMs < l[first].StartMs) {
+		isLaterCall := t.Nodes[i].Kind == trace.LLM && s.StartMs >= cutMs
+		if isLaterCall && (first == none || s.StartMs < l[first].StartMs) {
 			first = i
 		}
 	}
@@ -157,7 +158,8 @@ func primingTask(t *trace.Task, nodes []int) *trace.Task {
 		from := &t.Nodes[i]
 		n := trace.Node{
 			ID: fmt.Sprintf("%s%s%d", from.ID, tasks.PrimeMark, k), Session: from.Session, Turn: from.Turn, Line: from.Line,
-			Input: from.Input, InputTokens: from.InputTokens, OutputTokens: 1, Priority: from.Priority, NoPriority: from.NoPriority, Extends: none,
+			Input: from.Input, InputTokens: from.InputTokens, OutputTokens: 1,
+			Priority: from.Priority, NoPriority: from.NoPriority, Extends: none,
 		}
 		if from.Output.Len() > 0 {
 			n.Output = from.Output.Extend(1, nil)

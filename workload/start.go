@@ -85,11 +85,11 @@ func (d *Driver) send(q queuedCall, buf []Call) []Call {
 		d.finishIfDone(q.run, q.atMs)
 		return buf
 	}
-	waits := q.run
+	waiter := q.run // the task run that is told of the call's end
 	if d.independent {
-		waits = nil
+		waiter = nil
 	}
-	c := d.call(q.run.task, sentCall{run: waits, node: q.node, sentMs: q.atMs, taskMs: q.run.startMs})
+	c := d.call(q.run.task, sentCall{run: waiter, node: q.node, sentMs: q.atMs, taskMs: q.run.startMs})
 	q.run.release(q.node, c.DueMs)
 	c.Last = q.run.calls == 0
 	d.reportSend(q)

@@ -20,8 +20,9 @@ type startPolicy interface {
 	// predictStart returns the start of t, which is offset positions after the next task. It returns
 	// +Inf if a running task must end first.
 	predictStart(t *trace.Task, offset int) float64
-	// taskStarts starts the expected task. leave records that a task ends at atMs, which may be in the future.
+	// taskStarts records that the next task starts.
 	taskStarts()
+	// taskEnds records that a task ends at atMs, which may be in the future.
 	taskEnds(atMs float64)
 	// arrivalMs returns the arrival time of a call that was due at dueMs and is released at nowMs.
 	arrivalMs(dueMs, nowMs float64) float64
@@ -70,7 +71,8 @@ func (tt *timetable) taskStarts()                        {}
 func (tt *timetable) taskEnds(float64)                   {}
 func (tt *timetable) arrivalMs(dueMs, _ float64) float64 { return dueMs }
 
-// slots runs a fixed number of concurrent tasks and ignores recorded times.
+// slots runs a fixed number of concurrent tasks and ignores recorded times. unused + used is that number. A used slot
+// enters freeMs once the end of its task is known, and leaves it when the next task starts there.
 type slots struct {
 	unused       int     // slots that never had a task
 	used         int     // slots that had one
@@ -102,7 +104,7 @@ func (s *slots) opensMs() float64 {
 
 func (s *slots) earliest(nowMs float64) float64 {
 	opens := s.nextStartMs(nowMs)
-	if s.used > len(s.freeMs) {
+	if s.used > len(s.freeMs) { // some task has no known end
 		return min(nowMs, opens)
 	}
 	return opens

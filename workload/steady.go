@@ -106,7 +106,7 @@ func (s *Settings) schedule(all *cappedTimelines, w *metrics.Window) error {
 	case warmUpS == nil && durationS == nil:
 		return &setting.Error{Field: "metrics.warm_up.tasks", Value: *w.WarmUp.Tasks,
 			Want: "a warm-up in seconds, or a duration of the run as well: users need to know when the run ends"}
-	case warmUpS == nil:
+	case warmUpS == nil: // a warm-up in tasks, within a set duration, leaves nothing to derive
 	case durationS == nil:
 		callsS := math.Ceil(windowCalls * all.callEveryMs() / 1000 / float64(s.slots()))
 		w.Seconds = cmp.Or(w.Seconds, new(min(max(shortestWindowS, callsS), longestWindowS)))
@@ -119,8 +119,9 @@ func (s *Settings) schedule(all *cappedTimelines, w *metrics.Window) error {
 	return nil
 }
 
-// warmUpS returns one idle cap, in which every user has sent a call, or what a set duration leaves.
-// A cap above the default counts only as far as the trace has such pauses.
+// warmUpS returns the default warm-up of a population. It lasts for one idle cap, the longest pause of a task, so that
+// every user has sent a call. A cap above the default counts only as far as the trace has such pauses, and a duration
+// that the user has set may shorten the warm-up.
 func (s *Settings) warmUpS(all *cappedTimelines, windowS *float64) float64 {
 	seconds := min(*s.idleCaps().TaskS, max(defaultTaskIdleS, math.Ceil(all.pauseMs/1000)))
 	switch durationS := s.Profile.DurationS; {
@@ -170,7 +171,8 @@ func (m *meter) judgeUsers(l *metrics.Load, s *metrics.Summary) (found metrics.F
 	endedEarly := d.nowMs < p.CutOffMs-p.OvertimeMs
 	switch {
 	case l.Level == 0, endedEarly && *l.WindowS*1000 < neededMs/warmUpShare:
-		found.Add("load_not_reached", "The run ended before the %s had been measured in their steady state: %s.", human.Plural(p.Users, "user"), m.advise(m.fillAdvice(p.Users)))
+		found.Add("load_not_reached", "The run ended before the %s had been measured in their steady state: %s.",
+			human.Plural(p.Users, "user"), m.advise(m.fillAdvice(p.Users)))
 	case *l.WarmUpS < seconds(neededMs):
 		found.Add("not_steady", "The warm-up of %s is shorter than the %s that this traffic needs to fill queues and caches, so an overloaded fleet may seem to meet the SLO: %s.",
 			human.Duration(*l.WarmUpS*1000), human.Duration(neededMs),

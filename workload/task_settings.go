@@ -16,10 +16,10 @@ func (s Settings) checkTasks(p *setting.Problems) {
 	const fixedStarts = " with turns: recorded, where calls start at their recorded times"
 	waits := s.Turns != TurnsRecorded
 	closed := s.Mode == ModeConcurrency
-	for _, k := range [][2]string{{"tools", s.Tools}, {"think", s.Think}} {
-		pace, ok := parsePace(k[1])
-		p.Check(ok, k[0], k[1], "one of recorded, none, scaled:FACTOR, fixed:MS, drawn; numbers are at least 0")
-		p.Check(!ok || waits || pace.kind == PaceRecorded, k[0], k[1], "recorded"+fixedStarts)
+	for _, k := range []struct{ key, value string }{{"tools", s.Tools}, {"think", s.Think}} {
+		pace, ok := parsePace(k.value)
+		p.Check(ok, k.key, k.value, "one of recorded, none, scaled:FACTOR, fixed:MS, drawn; numbers are at least 0")
+		p.Check(!ok || waits || pace.kind == PaceRecorded, k.key, k.value, "recorded"+fixedStarts)
 	}
 	if v := s.ThinkSpread; v != nil {
 		p.Check(*v >= 0 && *v <= 1, "think_spread", *v, "a share from 0 to 1, such as 0.5")

@@ -58,6 +58,7 @@ type outEdge struct {
 	fired bool
 }
 
+// none stands for no node or edge, where an index is expected.
 const none = -1
 
 // queuedCall is a call whose dependencies are met. The queue is ordered by (time, line, task, node).
@@ -74,6 +75,7 @@ func (d *queuedCall) before(o *queuedCall) bool {
 	return d.atMs < o.atMs || d.atMs == o.atMs && d.winsTie(o)
 }
 
+// winsTie orders two calls that are due at the same time, so that every run releases them alike.
 func (d *queuedCall) winsTie(o *queuedCall) bool {
 	switch {
 	case d.run != nil && d.run.byID && d.id() != o.id():
@@ -277,7 +279,9 @@ func (p *taskRun) awaitedOutput(i int32) int32 {
 		return 0
 	}
 	for k := p.nodes[i].out; k != none; k = p.edges[k].next {
-		if e := &p.edges[k]; e.Trigger == trace.Output && !e.fired && (at == 0 || e.AtOutput < at) {
+		e := &p.edges[k]
+		awaitsOutput := e.Trigger == trace.Output && !e.fired
+		if awaitsOutput && (at == 0 || e.AtOutput < at) {
 			at = e.AtOutput
 		}
 	}

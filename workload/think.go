@@ -98,6 +98,7 @@ func (d *Driver) Unloaded(alone Makespans) func(task string) float64 {
 		t := p.pool.Repeated(i)
 		t.ID = task
 		p.think.vary(t)
+		// Add by how much the drawn think times make this copy longer than its original.
 		return alone.Of(task) + newCappedTimeline(t, p.think.capMs).ms - p.users.timelines.each[i].ms
 	}
 }
