@@ -8,7 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// targetNotes says how the bounds for tasks make a replay longer.
+// targetNotes tells the user how the SLOs for whole tasks make a replay longer.
 func (s *Settings) targetNotes() (notes []string) {
 	if s.SLA != nil && s.SLA.Slowdown != nil {
 		notes = append(notes, "for the slowdown, each task first runs alone; its long think times are counted, but not waited for")
@@ -19,7 +19,8 @@ func (s *Settings) targetNotes() (notes []string) {
 	return notes
 }
 
-// measureAlone replays the tasks one at a time under a salt of their own, if their slowdown has a bound.
+// measureAlone replays the tasks one at a time, if the SLO bounds their slowdown: a task's time under load ÷ its time
+// alone. They get a cache salt of their own, so that the measured run cannot hit their prefixes.
 func (r *Replay) measureAlone(ctx context.Context) (err error) {
 	s, played := r.settings, r.trace
 	if s.SLA == nil || s.SLA.Slowdown == nil || ctx.Err() != nil {

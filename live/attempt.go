@@ -18,7 +18,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// activeCall is a call between its release and its end.
+// activeCall is a call between its release and its end. The loop's goroutine owns it. The goroutine of an attempt reads
+// what it sends, and changes only wants.
 type activeCall struct {
 	workload.Call
 	n       *trace.Node
@@ -47,7 +48,8 @@ type attempt struct {
 	Detail string         `json:"detail"`
 }
 
-// launch starts an attempt.
+// launch starts an attempt in its own goroutine, which waits for the encoded body and posts the outcome to the loop. It
+// posts a token count only when the loop wants it, so most tokens cost the loop nothing.
 func (l *loop) launch(f *activeCall) {
 	f.attempts++
 	mode := f.payload.modes[f.at]
@@ -123,7 +125,7 @@ func (l *loop) retry(f *activeCall, a *wire.Answer) bool {
 		return false
 	}
 	f.failures = append(f.failures, attempt{number(a.SendMs), number(a.LastByteMs), failure.Kind, failure.Status, failure.Detail})
-	wait := math.Ldexp(l.RetryDelayMs, int(min(f.attempts-1, 20)))
+	wait := math.Ldexp(l.RetryDelayMs, int(min(f.attempts-1, 20))) // exponential backoff
 	wait = max(wait, float64(failure.RetryAfter.Microseconds())/1000)
 	l.timers.add(a.LastByteMs+wait, func() { l.launch(f) })
 	return true
@@ -148,7 +150,8 @@ func (l *loop) headerOf(f *activeCall) http.Header {
 func nameOf(id string) string {
 	const most = 100
 	name := safeName(id)
-	if len(name) <= most && name == strings.ReplaceAll(id, "/", "_") && !strings.Contains(id, "_") {
+	reversible := name == strings.ReplaceAll(id, "/", "_") && !strings.Contains(id, "_")
+	if len(name) <= most && reversible {
 		return name
 	}
 	return fmt.Sprintf("%s-%016x", name[:min(len(name), most)], token.Identity(id))

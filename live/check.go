@@ -22,6 +22,7 @@ func (r *Replay) check(ctx context.Context, servers []*probe.Capabilities) error
 	r.limits = r.settings.limits(servers)
 	r.limits.FoldIDs = r.limits.FoldIDs || r.asText()
 	err := r.scanTrace(ctx)
+	// If no server has told its vocabulary size, the first scan finds the largest id to ask them about.
 	if err == nil && r.limits.Vocabulary == 0 {
 		r.limits.Vocabulary = r.vocabulary(ctx, servers)
 		if r.limits.Vocabulary > 0 {
@@ -83,6 +84,7 @@ func (r *Replay) refuse() error {
 	return sent.err()
 }
 
+// refuse records that a call cannot be sent as recorded.
 func (f *findings) refuse(id string, r *force.Refusal) {
 	f.refused[id], f.order = r, append(f.order, id)
 	if len(f.first) < maxListed {
@@ -119,16 +121,16 @@ type findings struct {
 	refused    map[string]*force.Refusal // by invocation
 	grammars   map[string]bool           // those that only their output constraint keeps from being sent
 	order      []string                  // keys of refused, in trace order
-	first      []error
-	unknown    map[string]bool // sampling parameters that Reprise does not know
-	models     map[string]bool // models named by calls
-	tools      map[string]bool // by name
-	largest    int64           // largest token id
-	synthetic  int             // calls with synthetic prompt ids
-	calls      int             // calls to send
-	lengthOnly int             // calls forced by length only, because they lack ids
-	sampling   force.Sampling  // one value of each parameter that shapes a distribution
-	unlimited  int             // calls without a recorded limit on their output
+	first      []error                   // the first maxListed refusals
+	unknown    map[string]bool           // sampling parameters that Reprise does not know
+	models     map[string]bool           // models named by calls
+	tools      map[string]bool           // by name
+	largest    int64                     // largest token id
+	synthetic  int                       // calls with synthetic prompt ids
+	calls      int                       // calls to send
+	lengthOnly int                       // calls forced by length only, because they lack ids
+	sampling   force.Sampling            // one value of each parameter that shapes a distribution
+	unlimited  int                       // calls without a recorded limit on their output
 	samples    []*promptSample
 	mismatch   string // describes a tokenizer mismatch, if any
 
@@ -138,8 +140,10 @@ type findings struct {
 
 // check validates every call that can be sent within the limits.
 func check(ctx context.Context, t trace.Trace, s *Settings, m force.Mix, l force.Limits, byGrammar forcers) (*findings, error) {
-	f := &findings{refused: map[string]*force.Refusal{}, grammars: map[string]bool{}, unknown: map[string]bool{}, models: map[string]bool{}, tools: map[string]bool{},
-		largest: -1, firstBlocks: map[token.Key]string{}}
+	f := &findings{
+		refused: map[string]*force.Refusal{}, grammars: map[string]bool{}, unknown: map[string]bool{},
+		models: map[string]bool{}, tools: map[string]bool{}, largest: -1, firstBlocks: map[token.Key]string{},
+	}
 	err := workload.EachInReach(t, s.Arrival, s.Limits, func(task *trace.Task, reached []bool) error {
 		if err := workload.CheckTask(task, s.Arrival); err != nil {
 			return err
@@ -188,6 +192,7 @@ func (f *findings) addFirstBlocks(t *trace.Task) {
 	}
 }
 
+// call checks one call, and counts it as refused or as one to send. Only a check that cannot be made is an error.
 func (f *findings) call(ctx context.Context, m force.Mix, n *trace.Node, l force.Limits, byGrammar forcers) error {
 	f.largest = max(f.largest, force.Largest(n))
 	if n.Details != nil && n.Details.Model != "" {
@@ -205,7 +210,7 @@ func (f *findings) call(ctx context.Context, m force.Mix, n *trace.Node, l force
 	err := byGrammar.refuse(ctx, m.Of(n), n, l)
 	if r, refused := errors.AsType[*force.Refusal](err); refused {
 		f.refuse(n.ID, r)
-		l.IgnoreGrammar = true
+		l.IgnoreGrammar = true // to learn whether --ignore-grammar would help
 		f.grammars[n.ID] = byGrammar.refuse(ctx, m.Of(n), n, l) == nil
 		return nil
 	}

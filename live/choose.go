@@ -65,7 +65,11 @@ func (s *Settings) choose(servers []*probe.Capabilities, h trace.Header) (choice
 }
 
 // levelsOf lists the levels that each value of Settings.Tokens accepts, except auto.
-var levelsOf = map[string][]force.Level{TokensExact: {force.Tokens}, TokensLength: {force.Lengths, force.Texts}, TokensNone: {force.Floating}}
+var levelsOf = map[string][]force.Level{
+	TokensExact:  {force.Tokens},
+	TokensLength: {force.Lengths, force.Texts},
+	TokensNone:   {force.Floating},
+}
 
 // accepts reports whether the tokens setting allows a level.
 func (s *Settings) accepts(l force.Level) bool {
@@ -93,7 +97,7 @@ func (s *Settings) addFallbacks(modes []force.Mix, servers []*probe.Capabilities
 
 // strongest returns the modes of the strongest level, up to most, that works on every server.
 func (s *Settings) strongest(servers []*probe.Capabilities, most force.Level) (choice, error) {
-	var weaker []string
+	var weaker []string // why the stronger levels do not work
 	for level := most; level >= force.Floating && s.accepts(level); level-- {
 		modes, missing := modesAt(servers, level)
 		weaker = append(weaker, missing...)
@@ -125,9 +129,10 @@ func modesAt(servers []*probe.Capabilities, level force.Level) (modes []force.Mo
 		var working []force.Mode
 		for i, c := range servers {
 			switch w := c.Way(m); {
-			case w == nil:
+			case w == nil: // not probed
 			case w.Works:
-				modes[i], working = cmp.Or(modes[i], w.Mode), append(working, w.Mode)
+				modes[i] = cmp.Or(modes[i], w.Mode)
+				working = append(working, w.Mode)
 			default:
 				why[i] = append(why[i], fmt.Sprintf("%s: %s: %s", c.URL, m.Name(), whyNot(w)))
 			}

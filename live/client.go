@@ -32,6 +32,7 @@ const (
 	ampleFiles = 10_000
 )
 
+// clientOf describes this process, which has used cpu during a repetition of wallMs.
 func clientOf(cpu time.Duration, wallMs float64) Client {
 	c := Client{Cores: runtime.GOMAXPROCS(0), OpenFiles: openFilesLimit()}
 	if wallMs >= 500 { // startup and shutdown dominate shorter runs
@@ -73,11 +74,13 @@ func (r *Replay) tasksAtOnce(n int) (most int, err error) {
 		return n, nil
 	}
 	if a.Mode == workload.ModeConcurrency && a.Concurrency != nil {
-		return int(min(math.Ceil(float64(*a.Concurrency)**cmp.Or(a.Scale, new(1.0))), float64(min(r.trace.Report().Tasks, n)))), nil
+		slots := math.Ceil(float64(*a.Concurrency) * *cmp.Or(a.Scale, new(1.0)))
+		return int(min(slots, float64(min(r.trace.Report().Tasks, n)))), nil
 	}
-	var window []float64
+	var window []float64 // the releases within burstMs of the latest
 	err = trace.Each(&head{r.trace, n, *r.trace.Report()}, func(t *trace.Task) error {
-		for window = append(window, t.ReleaseMs); t.ReleaseMs-window[0] > burstMs*a.Speedup; {
+		window = append(window, t.ReleaseMs)
+		for t.ReleaseMs-window[0] > burstMs*a.Speedup {
 			window = window[1:]
 		}
 		most = max(most, len(window))

@@ -14,6 +14,9 @@ import (
 
 // collector accumulates the results of a repetition: the rows and statistics that a simulation also
 // has, plus the live-only columns. Only the loop's goroutine may use it.
+//
+// A call gets its row in arrive and its outcome in end. Calls end in any order, and flush counts and writes their
+// rows in the order of arrival. The same events come from a running loop or from a journal.
 type collector struct {
 	stream  bool     // responses are streamed
 	journal *journal // nil if no files are written
@@ -43,10 +46,10 @@ type collector struct {
 	recordedHits    []recordedHit
 	observers       observers
 
-	ended, received int // calls, output tokens
-	tickMs          float64
-	tickTokens      int
-	tickLagMs       float64
+	ended, received int     // calls, output tokens
+	tickMs          float64 // time of the last progress report
+	tickTokens      int     // tokens received by then
+	tickLagMs       float64 // largest lag since then
 	err             error
 }
 
@@ -56,7 +59,10 @@ func newCollector(s *Settings, f *files, classes map[string]int) *collector {
 		liveCalls: map[int32]*rundir.LiveCall{}, tokens: map[int32]rundir.CallTokens{}, gaps: make([]metrics.Gaps, len(s.Targets)),
 	}
 	b.tasks = metrics.NewTasks(s.Metrics, b.task)
-	b.tally = metrics.NewTally(metrics.Setup{Buckets: []string{bucket}, SLA: s.SLA, ClosedLoop: s.Arrival.Mode == workload.ModeConcurrency && s.Arrival.Rate == nil, Tasks: b.tasks, Classes: classes})
+	closedLoop := s.Arrival.Mode == workload.ModeConcurrency && s.Arrival.Rate == nil
+	b.tally = metrics.NewTally(metrics.Setup{
+		Buckets: []string{bucket}, SLA: s.SLA, ClosedLoop: closedLoop, Tasks: b.tasks, Classes: classes,
+	})
 	return b
 }
 
@@ -73,7 +79,10 @@ func (b *collector) arrive(c *release) {
 	c.Of, c.MovedMs = stateOf(task), number(movedMs)
 	b.journal.add(entry{Release: c})
 	nan := math.NaN()
-	b.liveCalls[c.Row] = &rundir.LiveCall{LagMs: nan, WrittenMs: nan, FirstByteMs: nan, ServerQueueMs: nan, ServerPrefillMs: nan, ServerDecodeMs: nan, ModelMs: nan}
+	b.liveCalls[c.Row] = &rundir.LiveCall{
+		LagMs: nan, WrittenMs: nan, FirstByteMs: nan,
+		ServerQueueMs: nan, ServerPrefillMs: nan, ServerDecodeMs: nan, ModelMs: nan,
+	}
 }
 
 // end records a call's outcome. task is only passed to the observers.
@@ -154,8 +163,8 @@ func (b *collector) setTimes(r *metrics.Row, target int32, a *wire.Answer) {
 		return // the time of the first token is unknown
 	}
 	r.FirstMs = a.Chunks[0].AtMs
-	first := float64(a.Chunks[0].N)
-	if first == 0 { // assume that chunks without ids have equal sizes
+	first := float64(a.Chunks[0].N) // tokens in the first chunk
+	if first == 0 {                 // assume that chunks without ids have equal sizes
 		first = float64(r.OutputTokens) / float64(len(a.Chunks))
 	}
 	if last > 0 && math.Round(first) <= 1 {
@@ -251,7 +260,10 @@ func (b *collector) setErr(err error) {
 
 // snapshot returns the current progress and starts a new reporting interval.
 func (b *collector) snapshot(nowMs float64) Progress {
-	p := Progress{Ended: b.ended, Faithful: b.fidelity.Faithful, Unfaithful: b.fidelity.Unfaithful, Failed: b.failures.Calls, LagMs: b.tickLagMs}
+	p := Progress{
+		Ended: b.ended, Faithful: b.fidelity.Faithful, Unfaithful: b.fidelity.Unfaithful,
+		Failed: b.failures.Calls, LagMs: b.tickLagMs,
+	}
 	if nowMs > b.tickMs {
 		p.TokensPerS = float64(b.received-b.tickTokens) / (nowMs - b.tickMs) * 1000
 	}

@@ -23,6 +23,14 @@ func (r *Replay) watched() []*probe.Capabilities {
 // hidesWorkers reports whether a gateway has more workers than the watched servers can speak for.
 func (r *Replay) hidesWorkers(c *probe.Capabilities) bool { return c.Workers > max(1, len(r.workers)) }
 
+// hasUnwatchedPeers reports whether watched server i may share its calls with workers that nobody watches.
+func (r *Replay) hasUnwatchedPeers(i int) bool {
+	if r.workers == nil {
+		return r.hidesWorkers(r.servers[i])
+	}
+	return slices.ContainsFunc(r.servers, r.hidesWorkers)
+}
+
 // counts holds each watched server's counters, which cover all of its clients.
 type counts struct {
 	plugin []*probe.Counters // nil for a server without the plug-in
@@ -66,7 +74,9 @@ func (r *Replay) countSince(ctx context.Context, before counts, b *collector) (c
 			if r.workers != nil { // any of them may have had a target's calls
 				counted, received = total(c.outputs), total(slices.Collect(maps.Values(b.outputs)))
 			}
-			c.partial[i] = counted >= 0 && counted < received || counted == fell && b.failures.Calls == 0 // else it was restarted
+			missesTokens := counted >= 0 && counted < received
+			fellWithoutRestart := counted == fell && b.failures.Calls == 0 // a restart would have failed calls
+			c.partial[i] = missesTokens || fellWithoutRestart
 		}
 		if try == tries || !slices.Contains(c.partial, true) {
 			break
@@ -74,8 +84,10 @@ func (r *Replay) countSince(ctx context.Context, before counts, b *collector) (c
 		time.Sleep(pause)
 	}
 	for i := range c.partial {
-		hidden := r.workers == nil && r.hidesWorkers(r.servers[i]) || r.workers != nil && slices.ContainsFunc(r.servers, r.hidesWorkers)
-		c.partial[i] = c.partial[i] || hidden && max(c.outputs[i], c.preemptions[i]) >= 0
+		hasMetrics := max(c.outputs[i], c.preemptions[i]) >= 0
+		if hasMetrics && r.hasUnwatchedPeers(i) {
+			c.partial[i] = true
+		}
 		if c.partial[i] || c.preemptions[i] < 0 {
 			c.preemptions[i] = -1
 		}
@@ -160,7 +172,8 @@ func (c counts) since(before counts) counts {
 			meanwhile := now.Since(*then)
 			c.plugin[i] = &meanwhile
 		}
-		c.preemptions[i], c.outputs[i] = change(c.preemptions[i], before.preemptions[i]), change(c.outputs[i], before.outputs[i])
+		c.preemptions[i] = change(c.preemptions[i], before.preemptions[i])
+		c.outputs[i] = change(c.outputs[i], before.outputs[i])
 	}
 	return c
 }

@@ -4,4 +4,12 @@
 // that a server would silently truncate. [Replay.Run] sends each call when it is due (live/wire),
 // verifies the response against the recording, and writes the same run folder as a simulation. One
 // goroutine owns the driver and all timers.
+//
+// To force a call is to make the server generate the recorded output, or at least as many tokens. A call is faithful if
+// its response matches the recording as far as it was forced. A repetition is one pass over the trace, and a target is
+// a server that gets calls.
+//
+// A call passes through these files: loop.go takes it from the driver, encoder.go has built its body ahead of time,
+// route.go picks its target, attempt.go sends it, events.go verifies the response, and collector.go counts it.
+// journal.go logs the events, from which finish.go rebuilds the results of a replay that was killed.
 package live

@@ -47,7 +47,10 @@ type payload struct {
 }
 
 func newEncoder(modes []force.Mix, write func(nodeRef, *payload) error) *encoder {
-	return &encoder{build: write, modes: modes, payloads: map[nodeRef]*payload{}, dropped: map[*trace.Task]bool{}, busy: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1))}
+	return &encoder{
+		build: write, modes: modes, payloads: map[nodeRef]*payload{}, dropped: map[*trace.Task]bool{},
+		busy: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1)),
+	}
 }
 
 // begin starts encoding a call's body, unless it has already started.
@@ -79,7 +82,8 @@ func (s *payload) encode() {
 		if first := slices.Index(s.modes, m); first < i {
 			s.bodies = append(s.bodies, s.bodies[first])
 		} else {
-			s.bodies = append(s.bodies, m.Append(make([]byte, 0, 1000+digits*(len(s.call.Prompt)+len(s.call.Output))), s.call))
+			size := 1000 + digits*(len(s.call.Prompt)+len(s.call.Output))
+			s.bodies = append(s.bodies, m.Append(make([]byte, 0, size), s.call))
 		}
 	}
 }

@@ -20,7 +20,7 @@ type release struct {
 	DueMs         float64
 	Input, Output int32
 	Of            *taskState `json:",omitempty"` // nil for a call that only primes the cache
-	MovedMs       number
+	MovedMs       number     // how much later in its task it is due than in the recording
 	// RecordedCached counts the prompt tokens that the recorded server had cached; nil if it did not say.
 	RecordedCached *int32 `json:",omitempty"`
 }
@@ -65,18 +65,24 @@ type outcome struct {
 // answer rebuilds the response from the fields that the line stores.
 func (e *outcome) answer() *wire.Answer {
 	l := &e.Line
-	return &wire.Answer{SendMs: float64(l.SendMs), WrittenMs: float64(l.WrittenMs), FirstByteMs: float64(l.FirstByteMs), LastByteMs: float64(l.LastByteMs),
-		Chunks: l.Chunks, IDs: l.IDs, Usage: l.Usage, Times: l.Server}
+	return &wire.Answer{
+		SendMs: float64(l.SendMs), WrittenMs: float64(l.WrittenMs),
+		FirstByteMs: float64(l.FirstByteMs), LastByteMs: float64(l.LastByteMs),
+		Chunks: l.Chunks, IDs: l.IDs, Usage: l.Usage, Times: l.Server,
+	}
 }
 
 // unanswered returns the outcome of a call that has no response.
 func unanswered(r *release, status metrics.Status, reason, detail string, atMs float64) *outcome {
 	nan := number(math.NaN())
-	return &outcome{Release: r, Target: -1, SentMs: nan, Line: callLine{Request: r.Request, Task: r.Task, Status: status.String(), Reason: reason, Detail: detail,
-		DueMs: number(r.DueMs), SendMs: nan, WrittenMs: nan, FirstByteMs: nan, LastByteMs: number(atMs), IDs: []int32{}}}
+	return &outcome{Release: r, Target: -1, SentMs: nan, Line: callLine{
+		Request: r.Request, Task: r.Task, Status: status.String(), Reason: reason, Detail: detail,
+		DueMs: number(r.DueMs), SendMs: nan, WrittenMs: nan, FirstByteMs: nan, LastByteMs: number(atMs), IDs: []int32{},
+	}}
 }
 
-// outcomeOf verifies the last attempt of a call.
+// outcomeOf compares the last attempt of a call with the recording. A call gets no verdict if it failed, or if nothing
+// of its output was forced and nothing differs.
 func (l *loop) outcomeOf(f *activeCall, a *wire.Answer) *outcome {
 	status, reason := statusOf(a, l.ended)
 	e := &outcome{Release: f.release, Line: lineOf(f, a, status, reason, l.targets.list[f.at].url), Target: f.at, SentMs: number(f.sentMs)}

@@ -16,8 +16,9 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// routeTables forces recorded experts. It writes one table per call into a folder that the servers
-// read, and each request names its table.
+// routeTables makes a mixture-of-experts model route each token to its recorded experts. It writes one table of expert
+// ids per call into a folder that the servers read, and each request names its table. A hole in a table is a choice
+// that was not recorded, which the model makes itself.
 type routeTables struct {
 	file *experts.File
 	dir  string
@@ -164,9 +165,10 @@ func compareExperts(want *experts.Table, cached int, a *wire.Answer) (verified i
 		case sameExperts(w, g):
 			verified++
 		case slices.Contains(g, experts.Hole): // not reported by the server
-		case d == nil:
+		case d == nil: // only the first difference is listed
 			choice := i / want.TopK
-			d = []force.Difference{{What: fmt.Sprintf("experts of layer %d at", choice%want.Layers), Position: choice / want.Layers, Want: fmt.Sprint(w), Got: fmt.Sprint(g)}}
+			what := fmt.Sprintf("experts of layer %d at", choice%want.Layers)
+			d = []force.Difference{{What: what, Position: choice / want.Layers, Want: fmt.Sprint(w), Got: fmt.Sprint(g)}}
 		}
 	}
 	return verified, d

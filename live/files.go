@@ -25,7 +25,9 @@ func newFiles(d *rundir.Draft, router string, logsRouting, classes bool) (*files
 	}
 	var f files
 	var errs [6]error
-	f.requests, errs[0] = d.LiveRequests(rundir.Routing{Buckets: []string{bucket}, LocalPolicy: router, Classes: classes, Fleet: router == routing.Program})
+	f.requests, errs[0] = d.LiveRequests(rundir.Routing{
+		Buckets: []string{bucket}, LocalPolicy: router, Classes: classes, Fleet: router == routing.Program,
+	})
 	f.calls, errs[1] = rundir.NewLines(d, rundir.CallsFile, appendLine[callLine])
 	f.tools, errs[2] = rundir.NewLines(d, rundir.ToolsFile, appendLine[toolLine])
 	f.tokens, errs[3] = d.LiveTokens()

@@ -27,7 +27,8 @@ func (r *Replay) find(code, format string, args ...any) {
 	}
 }
 
-// examine adds the findings about the servers and the client to the summary, and fills in the notes.
+// examine adds the findings about the servers and the client to the summary. A finding is a warning with a stable code
+// and a remedy (docs/findings.md). Those that have no field in live.json are also copied to the notes.
 func (r *Repetition) examine() {
 	f := &r.Summary.Findings
 	if err := r.Outage(); err != nil {
@@ -37,7 +38,8 @@ func (r *Repetition) examine() {
 		f.Add("invalid_run", "The run is invalid: %s; lower the load or give the client more resources.", why)
 	}
 	if lag := &r.Lag; lag.stalledOften() {
-		f.Add("client_lag", "The client stalled for up to %s while it read %s, and their latencies include that; replay from a less busy machine.", human.Duration(lag.StallMs), calls(lag.Stalled))
+		f.Add("client_lag", "The client stalled for up to %s while it read %s, and their latencies include that; replay from a less busy machine.",
+			human.Duration(lag.StallMs), calls(lag.Stalled))
 	} else if lag.Degraded && !f.Has("invalid_run") {
 		advice := "replay from a less busy machine"
 		if lag.PolicyMs > 0 {
@@ -46,7 +48,8 @@ func (r *Repetition) examine() {
 		f.Add("client_lag", "The client sent calls late, by %s at p99, and the latencies include that; %s.", human.Duration(float64(r.Lag.P99)), advice)
 	}
 	if c := &r.Client; c.CPUShare >= busyShare {
-		f.Add("client_busy", "The client used %.0f %% of its %s, so the latencies may include its own delays; give it more cores.", 100*c.CPUShare, human.Plural(c.Cores, "CPU core"))
+		f.Add("client_busy", "The client used %.0f %% of its %s, so the latencies may include its own delays; give it more cores.",
+			100*c.CPUShare, human.Plural(c.Cores, "CPU core"))
 	}
 	if r.Warm.Calls > 0 {
 		advice := "use a cache salt and a new --run-id, or restart the server"
@@ -61,7 +64,8 @@ func (r *Repetition) examine() {
 		f.Add("text_prompts", "The prompts of %s were sent as text, and %s; only a server that takes token ids gets exact prompts.", calls(t.Calls), t)
 	}
 	if n := r.Fidelity.Unfaithful - r.Fidelity.WithImages; n > 0 {
-		f.Add("unfaithful", "The outputs of %d of %s differ from the recording, so the server did different work; check that it can force the recorded output.", n, calls(int(r.Summary.Accounting.Completed)))
+		f.Add("unfaithful", "The outputs of %d of %s differ from the recording, so the server did different work; check that it can force the recorded output.",
+			n, calls(int(r.Summary.Accounting.Completed)))
 	} else if len(r.Astray) > 0 {
 		f.Add("unfaithful", "The run is not faithful: %s.", r.Astray[0])
 	} else if n := r.Fidelity.WithImages; n > 0 {
@@ -99,7 +103,8 @@ func (r *Repetition) warnings() (texts []string) {
 func (r *Result) findings() (all metrics.Findings) {
 	for i, one := range r.Repetitions {
 		for _, f := range one.Summary.Findings {
-			if slices.ContainsFunc(r.Repetitions, func(other *Repetition) bool { return !slices.Contains(other.Summary.Findings, f) }) {
+			lacksIt := func(other *Repetition) bool { return !slices.Contains(other.Summary.Findings, f) }
+			if slices.ContainsFunc(r.Repetitions, lacksIt) {
 				f.Text = fmt.Sprintf("repetition %d: %s", i+1, f.Text)
 			}
 			all.Join(f)

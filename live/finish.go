@@ -118,7 +118,7 @@ type history struct {
 	settings Settings
 	releases map[int32]*release
 	events   []entry
-	lastMs   float64
+	lastMs   float64 // the latest time at which the replay is known to have run
 	damage   linelog.Damage
 }
 
@@ -134,9 +134,13 @@ func readHistory(r io.Reader) (h *history, err error) {
 	return h, json.Unmarshal(h.plan.Info.Config, &h.settings)
 }
 
+// take adds a line of the journal, and reports whether it was usable. verified says that its checksum is right.
 func (h *history) take(line []byte, verified bool) bool {
 	var e entry
-	if !verified || json.Unmarshal(line, &e) != nil || e.End != nil && e.End.Release == nil {
+	if !verified || json.Unmarshal(line, &e) != nil {
+		return false
+	}
+	if e.End != nil && e.End.Release == nil {
 		return false
 	}
 	if e.End != nil { // an end repeats its release, in case that line is damaged
@@ -146,7 +150,8 @@ func (h *history) take(line []byte, verified bool) bool {
 		}
 	}
 	if c := e.Release; c != nil {
-		h.releases[c.Row], h.lastMs = c, max(h.lastMs, c.DueMs)
+		h.releases[c.Row] = c
+		h.lastMs = max(h.lastMs, c.DueMs)
 	}
 	h.plan = cmp.Or(h.plan, e.Plan)
 	h.lastMs = max(h.lastMs, e.AliveMs)
@@ -161,7 +166,7 @@ func (h *history) rebuild(f *files) (*Repetition, error) {
 	b.fidelity = p.Planned
 	b.tasks.Judge(h.settings.SLA, p.Alone.Of)
 	open := h.release(b)
-	gone := map[string]bool{}
+	gone := map[string]bool{} // by URL: the server's last call found it unreachable
 	for _, e := range h.events {
 		if e.Tool != nil {
 			b.tool(nil, *e.Tool, e.Stopped)
@@ -232,7 +237,8 @@ func (h *history) describeCutLoad(s *metrics.Summary) {
 
 // valid reports whether the outcome is possible in a run with this number of servers.
 func (e *outcome) valid(servers int) bool {
-	return int(e.Target) < servers && (e.Target >= 0 || len(e.Line.Chunks) == 0) && e.Verdict <= rundir.Unfaithful
+	chunksHaveServer := e.Target >= 0 || len(e.Line.Chunks) == 0
+	return int(e.Target) < servers && chunksHaveServer && e.Verdict <= rundir.Unfaithful
 }
 
 func byRow(a, b *release) int { return cmp.Compare(a.Row, b.Row) }

@@ -39,6 +39,7 @@ func newFolders(o *Options, repetitions int) (*folders, error) {
 	if later := rundir.Later(f.dir); o.Resume && later != "" {
 		return nil, fmt.Errorf("--resume: %s holds a later run than %s: want --out %[1]s to continue that one, or remove it", later, f.dir)
 	}
+	// An earlier run that is not resumed stays as it is until this one is finished; see [folders.conclude].
 	if at := rundir.Written(f.dir); !at.IsZero() && (!o.Resume || replacing(f.of(1))) {
 		beside, err := rundir.Beside(f.dir)
 		if err != nil {
@@ -111,7 +112,8 @@ func (f *folders) begin(repetition int) (d *rundir.Draft, err error) {
 func (r *Result) finished(repetitions int) bool {
 	for _, one := range r.Repetitions {
 		a := &one.Summary.Accounting
-		if one.Dir == "" || one.Info.Interrupted || one.Outage() != nil || one.Failures.Kinds[metrics.Unreachable] > 0 || a.Completed <= a.Failed {
+		lostServer := one.Outage() != nil || one.Failures.Kinds[metrics.Unreachable] > 0
+		if one.Dir == "" || one.Info.Interrupted || lostServer || a.Completed <= a.Failed {
 			return false
 		}
 	}
@@ -144,7 +146,7 @@ func (f *folders) conclude(r *Result, finished bool) error {
 	return nil
 }
 
-// abort deletes the files of the current repetition.
+// abort deletes the draft of the current repetition: its files that are not yet complete.
 func (f *folders) abort() (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

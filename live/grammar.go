@@ -13,7 +13,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// forcers belong to the servers that are forced with a grammar. Compared sides share them, and so refuse the same calls.
+// forcers has one member for each llama.cpp server whose output is forced with a grammar of token ids, and is nil
+// otherwise. Compared [Sides] share the list, and so refuse the same calls.
 type forcers []*llamacpp.Forcer
 
 func (sides Sides) forcers() (all forcers) {

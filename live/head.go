@@ -9,6 +9,7 @@ type head struct {
 	report trace.Report
 }
 
+// newHead returns the first tasks of t. It reads them to count their calls; the rest of the report stays that of t.
 func newHead(t trace.Trace, tasks int) (*head, error) {
 	f := &head{t, tasks, *t.Report()}
 	f.report.Calls = 0

@@ -18,7 +18,7 @@ func Interleave(ctx context.Context, a, b *Replay) (results [2]*Result, err erro
 		}
 	}
 	for turn := 0; err == nil && turn < 2*a.settings.Repetitions && ctx.Err() == nil; turn++ {
-		side := (turn + 1) / 2 % 2
+		side := (turn + 1) / 2 % 2 // 0, 1, 1, 0, 0, 1, …
 		var one *Repetition
 		one, err = sides[side].repeat(ctx, turn/2+1)
 		if one != nil {

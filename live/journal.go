@@ -58,7 +58,7 @@ func newJournal(dir string) (*journal, error) {
 		defer close(j.done)
 		defer file.Close()
 		for e := range j.entries {
-			if j.failure() != nil {
+			if j.failure() != nil { // keep emptying the channel, or add would block
 				continue
 			}
 			if err := file.Append(linelog.Seal(appendLine(nil, &e))); err != nil {

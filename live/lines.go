@@ -75,8 +75,10 @@ func appendLine[T any](text []byte, item *T) []byte {
 // lineOf returns the line of a call that has ended.
 func lineOf(f *activeCall, a *wire.Answer, status metrics.Status, reason string, target string) callLine {
 	line := callLine{
-		Request: f.n.ID, Task: f.Task.ID, Status: status.String(), Reason: reason, Attempts: f.attempts, Failures: f.failures, Target: target,
-		DueMs: number(f.ReadyMs), SendMs: number(a.SendMs), WrittenMs: number(a.WrittenMs), FirstByteMs: number(a.FirstByteMs), LastByteMs: number(a.LastByteMs),
+		Request: f.n.ID, Task: f.Task.ID, Status: status.String(), Reason: reason,
+		Attempts: f.attempts, Failures: f.failures, Target: target,
+		DueMs: number(f.ReadyMs), SendMs: number(a.SendMs), WrittenMs: number(a.WrittenMs),
+		FirstByteMs: number(a.FirstByteMs), LastByteMs: number(a.LastByteMs),
 		Reused: a.Reused, Chunks: a.Chunks, IDs: a.IDs, Finish: a.Finish, Usage: a.Usage, Server: a.Times,
 	}
 	if line.IDs == nil {

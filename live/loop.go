@@ -19,6 +19,9 @@ import (
 
 // loop is the event loop of one repetition. The goroutine that calls run owns its state, including
 // the driver. Goroutines that send calls or run tools post closures to events.
+//
+// Every call or tool that the driver releases counts in open until it is reported with [workload.Driver.Done],
+// exactly once. Stopping the run only cancels them, so each still gets its result.
 type loop struct {
 	*Settings
 	header     http.Header
@@ -54,7 +57,7 @@ type loop struct {
 	open    int             // calls and tools that have been released and have not ended
 	lookMs  float64         // when to look ahead again
 	err     error
-	calls   []workload.Call
+	calls   []workload.Call // buffer for the driver's releases
 }
 
 // encodeFirst encodes the first request bodies before the clock starts.
@@ -94,7 +97,7 @@ func (l *loop) run(ctx context.Context) error {
 			l.collector.journal.alive(l.clock.now())
 			l.tick(l.snapshot())
 		case <-cancelled:
-			cancelled = nil
+			cancelled = nil // a closed channel would be selected again and again
 			if l.ended == "" {
 				l.interrupt(workload.Interrupted)
 			}
@@ -186,7 +189,7 @@ func (l *loop) fail(err error, f *activeCall) {
 		Failure: &wire.Failure{Kind: metrics.Interrupted, Detail: err.Error()}})
 }
 
-// start starts a released call or tool.
+// start starts a released call or tool. A call that cannot be sent as recorded ends at once, as rejected.
 func (l *loop) start(c workload.Call) {
 	n := &c.Task.Nodes[c.Node]
 	l.open++
@@ -195,8 +198,10 @@ func (l *loop) start(c workload.Call) {
 		return
 	}
 	f := &activeCall{Call: c, n: n, sentMs: math.NaN()}
-	f.release = &release{Label: metrics.Label{Request: n.ID, Task: c.Task.ID, Session: n.Session, Turn: n.Turn, Line: n.Line, Class: n.Class()},
-		DueMs: c.ReadyMs, Input: n.InputTokens, Output: n.OutputTokens, RecordedCached: recordedCached(n)}
+	f.release = &release{
+		Label: metrics.Label{Request: n.ID, Task: c.Task.ID, Session: n.Session, Turn: n.Turn, Line: n.Line, Class: n.Class()},
+		DueMs: c.ReadyMs, Input: n.InputTokens, Output: n.OutputTokens, RecordedCached: recordedCached(n),
+	}
 	l.collector.arrive(f.release)
 	f.row = f.release.Row
 	if refusal := l.refusalOf(n); refusal != nil {

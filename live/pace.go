@@ -40,9 +40,9 @@ func ParsePace(text string) (Pace, error) {
 		}
 		p.X = x
 	}
-	takes := kind == PaceScaled || kind == PaceFixed
-	known := takes || kind == PaceRecorded || kind == PaceNone || kind == PaceDrawn || kind == PaceExecute
-	if !known || takes != has {
+	takesNumber := kind == PaceScaled || kind == PaceFixed
+	known := takesNumber || kind == PaceRecorded || kind == PaceNone || kind == PaceDrawn || kind == PaceExecute
+	if !known || takesNumber != has {
 		return p, fmt.Errorf("%q: want one of recorded, none, scaled:FACTOR, fixed:MS, drawn, execute", text)
 	}
 	return p, nil

@@ -19,10 +19,10 @@ type plan struct {
 	Classes  map[string]int     `json:",omitempty"`
 	Alone    workload.Makespans `json:",omitempty"`
 	Planned  Fidelity
-	Layers   int64 `json:",omitempty"` // with forced experts
-	Exact    string
+	Layers   int64  `json:",omitempty"` // with forced experts
+	Exact    string // the fidelity level, if no call differs
 	Servers  []liveView
-	Astray   []string
+	Astray   []string         // see [Repetition]
 	ColdFlag string           `json:",omitempty"` // the flag that a server needs for a cold cache
 	Trace    string           `json:",omitempty"` // how a request log was read
 	Load     *metrics.Load    `json:",omitempty"` // the load that was asked for
@@ -34,6 +34,7 @@ type plan struct {
 
 const journalVersion = 1
 
+// plan returns what is known of a repetition before its first call.
 func (r *Replay) plan(l *loop) (plan, error) {
 	info, err := r.info(l.repetition)
 	if err != nil {
@@ -41,12 +42,15 @@ func (r *Replay) plan(l *loop) (plan, error) {
 	}
 	report := r.trace.Report()
 	priming := int64(max(0, l.driver.Counts().InTrace-report.Calls)) // calls of a snapshot, one token each
-	p := plan{Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.exact().String(), Findings: r.findings, Classes: r.classes, Alone: r.alone,
-		Planned: Fidelity{PlannedCalls: int64(report.Calls) + priming, PlannedTokens: report.OutputTokens + priming}}
+	p := plan{
+		Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.exact().String(),
+		Findings: r.findings, Classes: r.classes, Alone: r.alone,
+		Planned: Fidelity{PlannedCalls: int64(report.Calls) + priming, PlannedTokens: report.OutputTokens + priming},
+	}
 	p.Trace = report.Summary
 	p.Load = l.driver.Asked()
 	if r.routes != nil {
-		positions := report.InputTokens + report.OutputTokens - int64(report.Calls)
+		positions := report.InputTokens + report.OutputTokens - int64(report.Calls) // no pass computes a call's last token
 		p.Layers = int64(r.servers[0].Package.MoE.HiddenLayers)
 		p.Planned.PlannedExperts = positions * p.Layers
 	}
@@ -76,8 +80,10 @@ func (p plan) summarize(b *collector, s *Settings, notReleased map[metrics.Reaso
 	if err := errors.Join(b.summarizeTasks(summary, s.GPUs), summary.SetUserRates(b.userRates(&summary.Measured))); err != nil {
 		return nil, err
 	}
-	if v, beyond := &b.fidelity, notReleased[metrics.Limit]; beyond > 0 && s.Arrival.Users == nil { // only now is it known which calls the limit admits
-		v.PlannedCalls = v.PlannedCalls - beyond
+	// The calls beyond the request limit are not planned work. Which those are is known only after the run.
+	if beyond := notReleased[metrics.Limit]; beyond > 0 && s.Arrival.Users == nil {
+		v := &b.fidelity
+		v.PlannedCalls -= beyond
 		v.PlannedTokens = b.released.outputs
 		v.PlannedExperts = b.released.positions * p.Layers
 	}

@@ -36,7 +36,8 @@ func (s *Settings) withProcess(a workload.Settings) workload.Settings {
 	return a
 }
 
-// populate chooses the duration and the window for users, and says how long they will run.
+// populate prepares a run with --users: it chooses the duration and the measured window, and adds notes on how long the
+// users will run.
 func (r *Replay) populate() error {
 	s := &r.settings
 	r.derivesWindow = s.Metrics.Seconds == nil
@@ -57,8 +58,9 @@ func (r *Replay) populate() error {
 // drainPoll is the polling interval while servers still work on cancelled calls.
 const drainPoll = 100 * time.Millisecond
 
-// endProfile adds the rounds of a profile to the planned work. It then waits until the servers
-// have dropped the cancelled calls, or the drain time is over.
+// endProfile ends a run of fixed duration (a [workload.Profile]). Its planned work is known only at its end, from the
+// number of rounds over the trace. It then waits until the servers have dropped the cancelled calls, or the drain time
+// is over.
 func (r *Replay) endProfile(ctx context.Context, l *loop) {
 	p := l.driver.Profile()
 	if p == nil {
@@ -74,7 +76,8 @@ func (r *Replay) endProfile(ctx context.Context, l *loop) {
 	if p.Cancelled == 0 {
 		return
 	}
-	for untilMs := min(r.clock.now(), p.GraceEndMs) + p.DrainEndMs - p.GraceEndMs; ; {
+	untilMs := min(r.clock.now(), p.GraceEndMs) + p.DrainEndMs - p.GraceEndMs
+	for {
 		open, known := r.openRequests(ctx)
 		if !known {
 			p.Unsettled = nil

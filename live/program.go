@@ -18,7 +18,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// checkRouter refuses a router that needs what a client cannot know.
+// checkRouter refuses a router that needs what a client cannot know. If a policy program routes (the user's own
+// process, from --policy), it also selects that router in the settings and keeps the program's digest.
 func (r *Replay) checkRouter() error {
 	s, program := &r.settings, r.options.Program
 	if program == nil {
@@ -90,6 +91,7 @@ func (r *Replay) learnPriorityOrder(ctx context.Context) error {
 	return nil
 }
 
+// priorityOrderOf reads from a server's description whether it serves the largest priority first.
 func (r *Replay) priorityOrderOf(ctx context.Context, c *probe.Capabilities) (largestFirst bool, err error) {
 	if c.Dialect.PriorityOrder == nil {
 		return false, errors.New("is not known to schedule by them: want vLLM or SGLang, and --worker if they are behind a gateway")

@@ -52,6 +52,9 @@ type Options struct {
 }
 
 // Replay is a prepared live run. The caller must either run it once or abort it.
+//
+// It holds what all repetitions share: the settings, the trace, the HTTP client, the output folders, and what the
+// probes and the check of the trace have found. Each repetition gets its own event loop, driver and router.
 type Replay struct {
 	settings Settings
 	options  Options
@@ -67,7 +70,7 @@ type Replay struct {
 	forcers  forcers
 	limits   force.Limits
 	filler   force.Filler
-	found    *findings
+	found    *findings // what the check of the trace has found
 	notes    []string
 	findings metrics.Findings   // findings of the preparation
 	routes   *routeTables       // nil unless experts are forced
@@ -114,7 +117,8 @@ func newReplay(s Settings, t trace.Trace, o Options) *Replay {
 	return r
 }
 
-// survey validates the settings and probes the servers.
+// survey is the first half of the preparation, which needs no other side. It validates the settings, derives the trace
+// to play, opens the output folder and probes the servers.
 func (r *Replay) survey(ctx context.Context) error {
 	s := &r.settings
 	if err := s.Validate(); err != nil {

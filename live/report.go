@@ -40,7 +40,8 @@ type liveView struct {
 	Counters *probe.Counters `json:"counters"` // plug-in counts during the run; null without the plug-in
 }
 
-// write completes the files of a repetition, which replace its journal.
+// write adds live.json to the draft and completes the repetition's files. Only then does it remove the journal, so a
+// kill at any moment leaves one of the two.
 func (r *Repetition) write(d *rundir.Draft, dir string, p plan, counters []*probe.Counters) error {
 	out := liveFile{Schema: LiveSchema, Version: LiveVersion, Faithful: r.Faithful(), Force: p.Info.Live.Force, Exact: p.Exact,
 		Fidelity: r.Fidelity, Failures: r.Failures, Tools: r.Tools, Lag: r.Lag,

@@ -73,6 +73,7 @@ func (r *Replay) sameWork(earlier *Repetition) error {
 		return err
 	}
 	readingKnown := earlier.Info.Live.Reading != nil && now.Live.Reading != nil
+	// facts returns what must be equal in both runs, by the name that an error gives it.
 	facts := func(info *rundir.Info) map[string]string {
 		all := map[string]string{"forcing": info.Live.Force}
 		for name, v := range gjson.GetBytes(info.Config, "@ugly").ForEach {
@@ -101,7 +102,9 @@ func (r *Replay) sameWork(earlier *Repetition) error {
 		return all
 	}
 	was, is := facts(earlier.Info), facts(now)
-	for _, name := range slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(was)), maps.Keys(is)))) {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(was)), maps.Keys(is))
+	slices.Sort(names)
+	for _, name := range names {
 		if was[name] != is[name] {
 			return fmt.Errorf("%s: %s: want %s as in %s", name, cmp.Or(is[name], "not set"), cmp.Or(was[name], "none"), earlier.Dir)
 		}

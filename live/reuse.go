@@ -14,6 +14,7 @@ type recordedHit struct {
 	recorded, replayed hit
 }
 
+// recordedCached returns the prompt tokens that the recorded server had cached, or nil if it did not say.
 func recordedCached(n *trace.Node) *int32 {
 	if n.Details == nil || n.Details.Recorded == nil {
 		return nil

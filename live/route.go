@@ -14,7 +14,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// route asks the router about a call that is due, and sends or holds it.
+// route asks the router about a call that is due. The call is sent at once, unless the router holds it: it then
+// waits in the client until [loop.releaseHeld].
 func (l *loop) route(f *activeCall) {
 	if l.ended != "" && l.program != nil {
 		l.abandon(f)
@@ -87,7 +88,8 @@ func (l *loop) dispatch(f *activeCall, c routing.Choice) {
 	f.wants.Store(l.wanted(f))
 	// SGLang serves a request without a priority last (Scheduler._set_or_validate_priority), so 0 is sent, and none stays none.
 	hasPriority := c.Priority != nil || !f.n.NoPriority
-	if l.Priority && hasPriority && (l.prioritizes || f.n.Priority == 0) {
+	notYetInBody := l.prioritizes || f.n.Priority == 0
+	if l.Priority && hasPriority && notYetInBody {
 		priority := *cmp.Or(c.Priority, &f.n.Priority)
 		f.added = append(f.added, dialect.Member{Name: "priority", Value: strconv.Itoa(int(priority))})
 	}

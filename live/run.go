@@ -183,7 +183,7 @@ func (r *Replay) measure(ctx context.Context, l *loop, p plan, draft *rundir.Dra
 	ctx = context.WithoutCancel(ctx)
 	c = r.countSince(ctx, before, b)
 	b.setErr(scrapes.write(c.partial))
-	if b.failures.Calls > b.failures.Kinds[metrics.ClientLimit] {
+	if b.failures.Calls > b.failures.Kinds[metrics.ClientLimit] { // some failures are not the client's own
 		b.failures.Gone = r.unreachable(ctx)
 	}
 	p.Info.Interrupted = l.ended == workload.Interrupted
@@ -206,6 +206,7 @@ func (r *Replay) measure(ctx context.Context, l *loop, p plan, draft *rundir.Dra
 	r.addCounts(one.Summary, c)
 	scrapes.examine(&one.Summary.Findings)
 	one.examine()
+	// A journal's events cannot give the driver's findings, so those are logged as well.
 	earlier := len(one.Summary.Findings)
 	l.driver.Describe(one.Summary)
 	b.tally.DescribeStart(one.Summary)

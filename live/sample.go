@@ -10,7 +10,7 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// page is a server's /metrics.
+// page is one scrape of a server's Prometheus /metrics, by metric name.
 type page map[string]*dto.MetricFamily
 
 // names returns the metric names of the server that wrote the page, which a gateway may pass on.
@@ -33,7 +33,8 @@ func sampleOf(p page) (s metrics.Sample, ok bool) {
 	if each := p.blocksOfEngine(names); each >= 0 && p[names.Usage] != nil {
 		s.KVUsed, s.KVTotal = 0, 0
 		for _, share := range p.engines(names.Usage, names.Copies) {
-			s.KVUsed, s.KVTotal = s.KVUsed+int32(math.Round(share*float64(each))), s.KVTotal+int32(each)
+			s.KVUsed += int32(math.Round(share * float64(each)))
+			s.KVTotal += int32(each)
 		}
 	}
 	return s, s.KVTotal >= 0 || s.Queue >= 0 || s.Running >= 0

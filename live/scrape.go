@@ -201,9 +201,11 @@ func valuesOf(f *dto.MetricFamily) (list []value) {
 		case m.Untyped != nil:
 			list = append(list, value{name, labels, m.Untyped.GetValue()})
 		case m.Histogram != nil:
-			list = append(list, value{name + "_count", labels, float64(m.Histogram.GetSampleCount())}, value{name + "_sum", labels, m.Histogram.GetSampleSum()})
+			list = append(list, value{name + "_count", labels, float64(m.Histogram.GetSampleCount())})
+			list = append(list, value{name + "_sum", labels, m.Histogram.GetSampleSum()})
 		case m.Summary != nil:
-			list = append(list, value{name + "_count", labels, float64(m.Summary.GetSampleCount())}, value{name + "_sum", labels, m.Summary.GetSampleSum()})
+			list = append(list, value{name + "_count", labels, float64(m.Summary.GetSampleCount())})
+			list = append(list, value{name + "_sum", labels, m.Summary.GetSampleSum()})
 		}
 	}
 	return list

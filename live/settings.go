@@ -173,11 +173,17 @@ func checkURL(p *setting.Problems, field, target string) {
 		p.Check(false, field, target, "a port after the colon")
 	case err == nil && u.User != nil:
 		p.Check(false, field, target, "no user and password in it: the files of the run would show them (REPRISE_API_KEY)")
-	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "":
+	case err != nil || !isBaseURL(u):
 		p.Check(false, field, target, "the URL of a server, such as http://localhost:8000")
 	case strings.HasSuffix(u.Path, "/v1"):
 		p.Check(false, field, target, strings.TrimSuffix(target, "/v1")+": Reprise appends the API path")
 	}
+}
+
+// isBaseURL reports whether u names an HTTP server, and a path can be appended to it.
+func isBaseURL(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return isHTTP && u.Host != "" && u.RawQuery == "" && u.Fragment == ""
 }
 
 // checkPaces rejects paces that would have no effect.

@@ -27,7 +27,8 @@ func (r *Replay) newLoopWith(s *Settings, t trace.Trace, repetition int, d *rund
 	if l.tick == nil {
 		l.tick = func(Progress) {}
 	}
-	files, err := newFiles(d, s.Router.Mode, len(r.servers) > 1 || r.policy != nil, r.classes != nil)
+	logsRouting := len(r.servers) > 1 || r.policy != nil
+	files, err := newFiles(d, s.Router.Mode, logsRouting, r.classes != nil)
 	if err != nil {
 		return nil, err
 	}
@@ -49,6 +50,8 @@ func (r *Replay) newLoopWith(s *Settings, t trace.Trace, repetition int, d *rund
 	return l, nil
 }
 
+// driverOptions translates the settings for the workload driver. On the wall clock, the loop learns of every event some
+// time after it has happened, so feedback is always late.
 func (s *Settings) driverOptions() []workload.Option {
 	options := []workload.Option{workload.LateFeedback(), workload.Seed(uint64(s.Seed))}
 	if s.SLA.BoundsTasks() {
@@ -66,12 +69,14 @@ func (s *Settings) driverOptions() []workload.Option {
 	return options
 }
 
+// close waits for the bodies that are still being encoded, and then frees what the loop holds.
 func (l *loop) close() error {
 	l.encoder.pending.Wait()
 	return errors.Join(l.closeProgram(), l.driver.Close(), l.collector.close())
 }
 
-// buildCall fills in a payload's call, prefix hashes and route table.
+// buildCall fills in a payload's call, prefix hashes and route table. It runs in a goroutine of the encoder, so it must
+// not read what the loop changes.
 func (r *Replay) buildCall(l *loop, p nodeRef, s *payload) error {
 	n := &p.task.Nodes[p.node]
 	if refusal := l.refusalOf(n); refusal != nil {

@@ -42,6 +42,7 @@ func (sides Sides) Abort() (err error) {
 	return err
 }
 
+// prepare probes the servers of all sides, chooses what all of them can do, and only then checks the trace.
 func (sides Sides) prepare(ctx context.Context) (failed int, err error) {
 	var all []*probe.Capabilities
 	for i, r := range sides {
@@ -137,22 +138,24 @@ func (sides Sides) alignPrompts(text force.Mode) error {
 	return nil
 }
 
-// alignOutputs makes all servers detokenize if one must. None is asked for ids that are not forced if a
-// compared one cannot return them, or if the field might change a gateway's routing.
+// alignOutputs gives all servers the same work on their outputs. If one must detokenize, all do. Where the tokens are
+// not forced, no server is asked for their ids if a compared one cannot return them, or if that field might change a
+// gateway's routing.
 func (sides Sides) alignOutputs() {
-	detokenize, silent := false, false
+	detokenize, omitIDs := false, false
 	for c, m := range sides.modes {
 		if (*m).Level() >= force.Tokens {
 			detokenize = detokenize || force.StyleOf(*m).Endpoint.Detokenize == ""
 		} else {
-			silent = silent || len(sides) > 1 && !c.Way(*m).IDs || c.Workers > 1
+			comparedWithoutIDs := len(sides) > 1 && !c.Way(*m).IDs
+			omitIDs = omitIDs || comparedWithoutIDs || c.Workers > 1
 		}
 	}
 	for _, m := range sides.modes {
 		style := force.StyleOf(*m)
 		style.Detokenize = detokenize
 		*m = force.In(*m, style)
-		if silent && (*m).Level() < force.Tokens {
+		if omitIDs && (*m).Level() < force.Tokens {
 			*m = force.Without(*m, dialect.ReturnTokenIDs)
 		}
 	}
@@ -191,7 +194,8 @@ func (sides Sides) dropRefusedSampling(ctx context.Context) {
 		before := force.StyleOf(*m).Omitted()
 		for _, name := range force.StyleOf(sides[0].prober(c.URL).Accepting(ctx, c, *m, sampling)).Omitted() {
 			if !slices.Contains(before, name) {
-				refused, urls = append(refused, name), append(urls, c.URL)
+				refused = append(refused, name)
+				urls = append(urls, c.URL)
 			}
 		}
 	}

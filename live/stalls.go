@@ -14,7 +14,8 @@ const (
 	stalledMs = 100
 )
 
-// stallWatch notices when the client gets no CPU. It then reads no answers, whose times include that.
+// stallWatch notices when the client gets no CPU, by a heartbeat that comes late. During such a stall the client reads
+// no responses, so their latencies look longer than they were.
 type stallWatch struct {
 	mu     sync.Mutex
 	dueMs  float64 // time of the next beat

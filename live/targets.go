@@ -25,8 +25,8 @@ type target struct {
 	prefill    int // prompt tokens of calls without a first token
 }
 
-// targets holds the servers and their router. It cannot give the router server-side state, such as
-// KV blocks and cache contents.
+// targets holds the servers and their router, and is that router's [routing.View]. The load of a server is what this
+// client has sent it and not yet got back. Server-side state, such as KV blocks and cache contents, is unknown.
 type targets struct {
 	list      []*target
 	placement routing.Placement
@@ -189,6 +189,8 @@ func (t *targets) Overlap() []int32 {
 	return make([]int32, len(t.list))
 }
 
+// Prefix and the following methods would tell of the servers' state. A router that needs it is refused before the
+// replay; see [unobservable].
 func (t *targets) Prefix() []int32                 { return make([]int32, len(t.list)) }
 func (t *targets) Predicted() int32                { return 0 }
 func (t *targets) Resident(int, *token.Seq) int    { return 0 }

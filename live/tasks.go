@@ -44,7 +44,9 @@ func (b *collector) task(t *metrics.Task) error {
 // would duplicate the request statistics.
 func (b *collector) summarizeTasks(summary *metrics.Summary, gpus int) error {
 	tasks, err := b.tasks.Summary(float64(gpus))
-	if tasks.Windowed || tasks.Targets != nil || gpus > 0 || slices.ContainsFunc(b.results, func(t *Task) bool { return t.Calls > 1 || t.ToolMs > 0 }) {
+	askedFor := tasks.Windowed || tasks.Targets != nil || gpus > 0
+	isMoreThanACall := func(t *Task) bool { return t.Calls > 1 || t.ToolMs > 0 }
+	if askedFor || slices.ContainsFunc(b.results, isMoreThanACall) {
 		summary.SetTasks(tasks)
 	}
 	return err

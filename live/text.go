@@ -218,8 +218,11 @@ func (r *Result) MarshalJSON() ([]byte, error) {
 		Variation   *Variation   `json:"variation"`
 	}{Faithful: r.Faithful(), Interrupted: r.Interrupted, Repetitions: []repetition{}, Variation: r.Variation()}
 	for _, one := range r.Repetitions {
-		out.Repetitions = append(out.Repetitions, repetition{one.Faithful(), one.Summary, one.Fidelity, one.Failures, one.Tools, one.Lag, one.Dir,
-			one.Invalid() == nil, one.Client, one.Warm, one.warnings()})
+		out.Repetitions = append(out.Repetitions, repetition{
+			Faithful: one.Faithful(), Summary: one.Summary, Fidelity: one.Fidelity, Failures: one.Failures,
+			Tools: one.Tools, Lag: one.Lag, Dir: one.Dir, Valid: one.Invalid() == nil,
+			Client: one.Client, Warm: one.Warm, Warnings: one.warnings(),
+		})
 	}
 	return json.Marshal(out)
 }

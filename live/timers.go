@@ -12,6 +12,7 @@ type timerQueue struct {
 	added int64
 }
 
+// item is a timer: a function that the loop calls once atMs has come.
 type item struct {
 	atMs  float64
 	order int64 // breaks ties in insertion order

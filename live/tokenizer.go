@@ -32,7 +32,8 @@ func promptSampleOf(n *trace.Node) *promptSample {
 		return nil
 	}
 	texts := textsOf(gjson.ParseBytes(d.Messages))
-	if len(texts) == 0 && (d.Recorded == nil || d.Recorded.IDs == "" || strings.HasPrefix(d.Recorded.IDs, "client")) {
+	idsFromTokenizer := d.Recorded != nil && d.Recorded.IDs != "" && !strings.HasPrefix(d.Recorded.IDs, "client")
+	if len(texts) == 0 && !idsFromTokenizer {
 		return nil
 	}
 	return &promptSample{n, texts}
@@ -84,7 +85,8 @@ func (r *Replay) checkTokenizer(ctx context.Context) error {
 			if r.settings.Tokens == TokensExact {
 				return &setting.Error{Field: "tokens", Value: TokensExact, Want: "ids of the server's tokenizer: " + wrong}
 			}
-			r.notes, r.found.mismatch = append(r.notes, wrong), wrong
+			r.notes = append(r.notes, wrong)
+			r.found.mismatch = wrong
 			break
 		}
 	}
@@ -93,7 +95,7 @@ func (r *Replay) checkTokenizer(ctx context.Context) error {
 
 // fits reports whether the server's tokenizer could have produced the prompt. The decoded ids must
 // contain one of the texts. If the model name differs, re-encoding must also give nearly the same
-// ids; that test needs no text, so it works for redacted recordings.
+// ids; that test needs no text, so it works for redacted recordings. checked is false if no test was possible.
 func (w *promptSample) fits(ctx context.Context, p *probe.Prober, c *probe.Capabilities, renamed bool) (fits, checked bool) {
 	if len(w.texts) == 0 && !renamed {
 		return true, false
@@ -132,7 +134,8 @@ func mostlyIn(ids, others []uint32, share float64) bool {
 // lengthsOnly reports whether the settings ask for less than exact tokens.
 func (s *Settings) lengthsOnly() bool {
 	m, err := force.Find(s.Force)
-	return s.Tokens == TokensLength || s.Tokens == TokensNone || err == nil && m.Level() < force.Tokens
+	namesWeakerMode := err == nil && m.Level() < force.Tokens
+	return s.Tokens == TokensLength || s.Tokens == TokensNone || namesWeakerMode
 }
 
 // TokenizerMismatch returns an error if the trace's ids come from another tokenizer and the

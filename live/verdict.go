@@ -49,7 +49,8 @@ type TextPrompts struct {
 func (t *TextPrompts) add(planned int32, u *wire.Usage) {
 	t.Calls++
 	if u != nil && u.PromptTokens > 0 {
-		t.Planned, t.Counted = t.Planned+int64(planned), t.Counted+int64(u.PromptTokens)
+		t.Planned += int64(planned)
+		t.Counted += int64(u.PromptTokens)
 		t.Largest = max(t.Largest, planned-u.PromptTokens, u.PromptTokens-planned)
 	}
 }
@@ -176,4 +177,5 @@ func lagOf(lags, stalls []float64, limitMs float64) Lag {
 	return l
 }
 
+// stalledOften reports whether the client stalled during at least 1 % of the calls.
 func (l *Lag) stalledOften() bool { return l.Stalled > 0 && 100*int64(l.Stalled) >= l.N }

@@ -47,7 +47,7 @@ func prefixesOf(c *force.Call) (all []prefix) {
 // sentPrefixes tracks which prefixes were sent more than once. It is safe for concurrent use.
 type sentPrefixes struct {
 	mu    sync.Mutex
-	again map[uint64]bool
+	again map[uint64]bool // by hash; false for a prefix that only one call has sent
 }
 
 func (s *sentPrefixes) add(prefixes []prefix) {
@@ -70,6 +70,7 @@ func (s *sentPrefixes) unexplained(prefixes []prefix, promptTokens int, cached i
 	defer s.mu.Unlock()
 	for _, p := range prefixes {
 		if p.tokens >= least && !s.again[p.hash] {
+			// No other call had this prefix, so this run explains a hit of at most p.tokens − 1.
 			return max(0, cached-p.tokens+1)
 		}
 	}

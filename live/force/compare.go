@@ -58,7 +58,7 @@ func (m mode) compareTokens(c *Call, a *wire.Answer) []Difference {
 // firstWrong returns the first index within both slices at which they differ, or −1.
 func (m mode) firstWrong(want []uint32, got []int32) int {
 	for i := range min(len(want), len(got)) {
-		omitted := m.Forcer != nil && got[i] < 0
+		omitted := m.Forcer != nil && got[i] < 0 // llama.cpp streams no id that ends inside a character
 		if !omitted && int64(want[i]) != int64(got[i]) {
 			return i
 		}

@@ -35,7 +35,7 @@ func Largest(n *trace.Node) int64 {
 			largest = max(largest, int64(slices.Max(ids)))
 		}
 	}
-	own := int(n.InputTokens - n.Keep)
+	own := int(n.InputTokens - n.Keep) // prompt tokens still to look at, from the end
 	if n.Extends < 0 {
 		own = int(n.InputTokens)
 	}
@@ -55,7 +55,7 @@ func Largest(n *trace.Node) int64 {
 // ids wherever they appear, and all other ids are pseudo-random, so a server's prefix cache sees
 // the sharing that the trace describes.
 type Filler struct {
-	from, n uint64
+	from, n uint64 // it generates ids in [from, from+n)
 }
 
 // NewFiller returns a Filler for a vocabulary size (0 if unknown). It avoids both ends of the
@@ -118,7 +118,8 @@ func mix(z uint64) uint64 {
 	return z ^ z>>31
 }
 
-// eachLeaf visits the leaves of s in order, with the number of tokens that s uses from each.
+// eachLeaf visits the leaves of s in order, with the number of tokens that s uses from each. A sequence is a prefix of
+// its parent followed by one leaf of its own, so the leaves are found last to first.
 func eachLeaf(s *token.Seq, visit func(l token.Leaf, n int)) {
 	type part struct {
 		leaf token.Leaf

@@ -66,7 +66,8 @@ func Refuse(m Mode, n *trace.Node, l Limits) error {
 	return nil
 }
 
-// lengthAdvice says how to keep a mode for the calls that have ids. A grammar is only sent on demand.
+// lengthAdvice names the flags that force only the length of calls without ids, and keep m for the others. On llama.cpp
+// that takes --force native, because a grammar is only sent on demand.
 func lengthAdvice(m Mode) string {
 	if StyleOf(m).Forcer != nil {
 		return "llama.cpp returns none, and hides stop words; --tokens auto --force native forces the length of such calls"

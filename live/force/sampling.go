@@ -153,11 +153,13 @@ func (s *Sampling) refuseForced() string {
 // refuseFree refuses parameters that a completion request cannot express.
 func (s *Sampling) refuseFree() string {
 	for _, name := range s.names {
+		notInCompletions := name == "tool_choice" || name == "text"
 		value := s.values[name]
 		switch u := parameters[name]; {
-		case u == extraOutput && !isNeutral(name, value), (name == "tool_choice" || name == "text") && !isNeutral(name, value):
+		case (u == extraOutput || notInCompletions) && !isNeutral(name, value):
 			return fmt.Sprintf("sampling.%s: %s: want %s", name, short(value), neutralValue(name))
-		case u&(shape|seed) != 0 && !isNumeric(name, value), u&(end|grammar) != 0 && isRedacted(value):
+		case u&(shape|seed) != 0 && !isNumeric(name, value),
+			u&(end|grammar) != 0 && isRedacted(value):
 			return fmt.Sprintf("sampling.%s: %s: want what was recorded", name, short(value))
 		}
 	}

@@ -46,6 +46,7 @@ func Decoded(m *tokenize.Model) *Spelling {
 	return s
 }
 
+// of returns the text of a call's prompt.
 func (s *Spelling) of(c *Call) string {
 	text := make([]byte, 0, 5*len(c.Prompt))
 	for _, id := range c.Prompt {

@@ -70,8 +70,9 @@ func Optional(m Mode, c *Call) []string {
 	return w.optional
 }
 
-// TellsLength reports whether the limit of a request is its output length, which the recorded request
-// could not know. limited says whether a limit was recorded.
+// TellsLength reports whether the max_tokens of a request gives away its output length, which the recorded request
+// could not know. A scheduler that reserves memory by max_tokens then behaves differently. limited says whether a limit
+// was recorded.
 func TellsLength(m Mode, limited bool) bool {
 	if style := StyleOf(m); m.Name() == Plugin && style.Endpoint.OpenLimit {
 		return !limited && style.Context == 0

@@ -145,7 +145,8 @@ func (s *Server) generateJob(q *generateRequest, f Faults) (*job, *refusal) {
 	if p.Trace != nil && !s.options.TraceReplay {
 		return nil, bad("trace_decode_token_ids is set but trace replay is not enabled. Start the server with --enable-trace-replay.")
 	}
-	if p.Trace != nil && (len(p.Trace) == 0 || len(p.BadWords) > 0 || p.N != nil && *p.N != 1) {
+	conflictsWithTrace := len(p.BadWords) > 0 || p.N != nil && *p.N != 1
+	if p.Trace != nil && (len(p.Trace) == 0 || conflictsWithTrace) {
 		return nil, &refusal{http.StatusInternalServerError, ""}
 	}
 	j := &job{prompt: q.TokenIDs, maxTokens: s.options.MaxModelLen - len(q.TokenIDs), stream: q.Stream,

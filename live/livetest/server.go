@@ -203,7 +203,8 @@ vllm:e2e_request_latency_seconds_sum{model_name=%q} 1.5
 vllm:e2e_request_latency_seconds_count{model_name=%q} %d
 # TYPE python_gc_objects_collected_total counter
 python_gc_objects_collected_total{generation="0"} 4811
-`, s.options.Model, s.running, s.options.Model, s.options.Model, s.options.Model, s.preempted, s.options.Model, s.counters.Passes, s.options.Model, len(s.received), s.options.Model, s.options.Model, len(s.received))
+`, s.options.Model, s.running, s.options.Model, s.options.Model, s.options.Model, s.preempted,
+		s.options.Model, s.counters.Passes, s.options.Model, len(s.received), s.options.Model, s.options.Model, len(s.received))
 }
 
 func (s *Server) status(w http.ResponseWriter, _ *http.Request) {

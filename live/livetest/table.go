@@ -53,6 +53,7 @@ func (s *Server) used(j *job, written int) *table {
 // npy encodes the table as a .npy file with one byte per expert.
 func (t *table) npy() []byte {
 	header := fmt.Sprintf("{'descr': '|u1', 'fortran_order': False, 'shape': (%d, %d, %d), }", t.shape[0], t.shape[1], t.shape[2])
+	// With the 10 bytes before it, the header fills a multiple of 64 bytes.
 	header += strings.Repeat(" ", 63-(len(header)+10)%64) + "\n"
 	out := append([]byte("\x93NUMPY\x01\x00"), byte(len(header)), byte(len(header)>>8))
 	out = append(out, header...)

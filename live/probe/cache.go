@@ -17,7 +17,8 @@ func patterned(n int) (prompt []uint32) {
 	return prompt
 }
 
-// cacheTrial returns the length of a prompt that is longer than any block, if the context allows.
+// cacheTrial returns the prompt length with which to test the prefix cache. It is longer than any KV block, if the
+// context allows, because only full blocks are cached.
 func (c *Capabilities) cacheTrial() int {
 	longer := 300
 	if c.Dialect == dialect.LlamaCpp { // it has no blocks, and often runs on a CPU

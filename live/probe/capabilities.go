@@ -18,9 +18,9 @@ type Capabilities struct {
 	URL         string
 	Server      string // version; "" if not reported
 	Model       string
-	MaxModelLen int // 0 if unknown
-	Vocabulary  int // 0 if unknown
-	Ways        []Way
+	MaxModelLen int   // 0 if unknown
+	Vocabulary  int   // 0 if unknown
+	Ways        []Way // one for each forcing mode that was probed, strongest first
 	// CachedTokens is set if the server reports cached prompt tokens, and PrefixCache if a repeated
 	// prompt hit the cache.
 	CachedTokens, PrefixCache bool
@@ -54,8 +54,10 @@ func (c *Capabilities) inherit(workers []*Capabilities) {
 		if c.Dialect == dialect.OpenAI {
 			c.Dialect = w.Dialect
 		}
-		c.Server, c.Package = cmp.Or(c.Server, w.Server), cmp.Or(c.Package, w.Package)
-		c.MaxModelLen, c.MaxPrompt = Smaller(c.MaxModelLen, w.MaxModelLen), Smaller(c.MaxPrompt, w.MaxPrompt)
+		c.Server = cmp.Or(c.Server, w.Server)
+		c.Package = cmp.Or(c.Package, w.Package)
+		c.MaxModelLen = Smaller(c.MaxModelLen, w.MaxModelLen)
+		c.MaxPrompt = Smaller(c.MaxPrompt, w.MaxPrompt)
 		c.Vocabulary = Smaller(c.Vocabulary, w.Vocabulary)
 	}
 }

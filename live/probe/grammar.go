@@ -12,8 +12,8 @@ import (
 	"github.com/reprise-sim/reprise/live/wire"
 )
 
-// tryNative tries the server's own way to force tokens. A grammar is sent only on demand, and only if
-// the server has described its vocabulary.
+// tryNative tries the server's own way to force tokens. On llama.cpp that is a grammar, which can abort the server. So
+// it is sent only if the user demands every token, and the server has described its vocabulary.
 func (p *Prober) tryNative(ctx context.Context, c *Capabilities) Way {
 	m := mode(force.Native)
 	switch {

@@ -20,6 +20,7 @@ var (
 	trialOutput = []uint32{31, 22, 27}
 )
 
+// mode returns the forcing mode that a constant of package force names.
 func mode(name string) force.Mode {
 	m, err := force.Find(name)
 	if err != nil {
@@ -39,7 +40,7 @@ func (p *Prober) tryModes(ctx context.Context, c *Capabilities) {
 	if c.Dialect.ByGrammar != nil {
 		plugin.Why = c.Dialect.Name + " needs none"
 	}
-	none := length
+	none := length // a server that takes a forced length also takes a free one
 	none.Mode = force.In(mode(force.None), force.StyleOf(length.Mode))
 	if !length.Works {
 		none, _ = p.try(ctx, c, none.Mode)
@@ -48,6 +49,7 @@ func (p *Prober) tryModes(ctx context.Context, c *Capabilities) {
 	if length.Works {
 		return
 	}
+	// The server may take no token ids at all, so try text.
 	text := *p.TryText(ctx, c)
 	if none := c.Way(none.Mode); !none.Works {
 		if asText, _ := p.try(ctx, c, force.In(none.Mode, force.StyleOf(text.Mode))); asText.Works {
@@ -126,11 +128,10 @@ func advice(d *dialect.Dialect, name string, a *wire.Answer) string {
 		return "no token ids come back, so forcing cannot be verified"
 	}
 	for _, r := range d.Advice.Remedies {
-		switch {
-		case r.Mode != name:
-		case f == nil && r.Status == 0 && r.Text == "":
-			return r.Advice
-		case f != nil && (r.Status == 0 || r.Status == f.Status) && strings.Contains(f.Detail, r.Text):
+		fitsWrongAnswer := f == nil && r.Status == 0 && r.Text == ""
+		fitsStatus := f != nil && (r.Status == 0 || r.Status == f.Status)
+		fitsFailure := fitsStatus && strings.Contains(f.Detail, r.Text)
+		if r.Mode == name && (fitsWrongAnswer || fitsFailure) {
 			return r.Advice
 		}
 	}
@@ -149,7 +150,7 @@ func (p *Prober) TryText(ctx context.Context, c *Capabilities) *Way {
 	least := math.Inf(1)
 	for _, style.Text = range force.Spellings {
 		w, a := p.try(ctx, c, force.In(m, style))
-		off := math.MaxFloat64
+		off := math.MaxFloat64 // relative distance from one token for each id
 		if a.Usage != nil {
 			off = math.Abs(math.Log(float64(a.Usage.PromptTokens) / textTrial))
 		}

@@ -26,8 +26,8 @@ type Routing struct {
 // ones. vllm-router 0.1.17 ignores caches for a salt, and for any field of a completion that it does not
 // know. Nothing is asked of what appears to be a single server.
 func (p *Prober) Routing(ctx context.Context, c *Capabilities, m force.Mode, salted bool) (r Routing) {
-	single := c.Workers == 1 || c.Workers == 0 && c.PrefixCache && c.Dialect != dialect.OpenAI
-	if single || !c.CachedTokens {
+	looksLikeEngine := c.Workers == 0 && c.PrefixCache && c.Dialect != dialect.OpenAI
+	if c.Workers == 1 || looksLikeEngine || !c.CachedTokens {
 		return r
 	}
 	plain, salt := force.Without(c.weakest(), dialect.ReturnTokenIDs), ""
@@ -39,8 +39,8 @@ func (p *Prober) Routing(ctx context.Context, c *Capabilities, m force.Mode, sal
 	}
 	n := p.misses(ctx, c, m, salt)
 	switch {
-	case n < 2 || p.misses(ctx, c, plain, "") > 0:
-	case salted:
+	case n < 2 || p.misses(ctx, c, plain, "") > 0: // too few to tell, or plain requests miss too
+	case salted: // try the salt and the fields apart
 		r.BySalt, r.ByFields = p.misses(ctx, c, plain, salt), p.misses(ctx, c, m, "")
 	default:
 		r.ByFields = n

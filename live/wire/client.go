@@ -130,6 +130,8 @@ func (c *Client) Do(ctx context.Context, q *Request) *Answer {
 	return a
 }
 
+// do fills in a, and returns the call's failure or nil. After [DONE] it returns at once and leaves the rest of the body
+// to a goroutine, so that the wait for EOF is no part of the call's latency.
 func (c *Client) do(ctx context.Context, q *Request, a *Answer) *Failure {
 	ctx, watch, stop := c.limit(ctx)
 	followed, trip := keepalive.Follow(ctx, c.options.Now)

@@ -16,8 +16,9 @@ type completion struct {
 // maxOmitted bounds the ids that a stream may omit in a row.
 const maxOmitted = 1 << 12
 
-// addCompletion makes a choice of those members, given the number of earlier ids. A stream omits
-// each id that ends inside a character, and −1 takes its place.
+// addCompletion turns llama.cpp's members into an OpenAI choice, so that the rest of the package reads both alike.
+// earlier counts the ids of earlier chunks. A stream omits each id that ends inside a character, and −1 takes its
+// place.
 func (m *message) addCompletion(earlier int) error {
 	own := &m.completion
 	if own.predicted <= 0 || len(m.Choices) > 0 {

@@ -41,6 +41,7 @@ func newWatchdog(limit time.Duration, expire func()) *watchdog {
 	if limit <= 0 {
 		return w
 	}
+	// The timer is armed only once w.timer is set, because its function reads that field.
 	w.timer = time.AfterFunc(math.MaxInt64, func() {
 		if left := limit - (time.Since(w.began) - time.Duration(w.touched.Load())); left > 0 {
 			w.timer.Reset(left)

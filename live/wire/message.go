@@ -47,6 +47,8 @@ func (m *message) read(text []byte) error {
 	return nil
 }
 
+// walk resets m and reads the members of one JSON object. gjson only says whether a text is valid, so encoding/json
+// words the error.
 func (m *message) walk(text []byte) (err error) {
 	*m = message{Choices: m.Choices[:0]}
 	if !jsondepth.OK(text) {
@@ -145,7 +147,8 @@ func (c *choice) member(name string, v gjson.Result) (err error) {
 	case "text":
 		c.HasText = c.HasText || v.Str != ""
 	case "delta", "message": // chat API
-		c.HasText = c.HasText || v.Get("content").Str != "" || v.Get("reasoning_content").Str != "" || len(v.Get("tool_calls").Raw) > len("null")
+		c.HasText = c.HasText || v.Get("content").Str != "" || v.Get("reasoning_content").Str != "" ||
+			len(v.Get("tool_calls").Raw) > len("null")
 	case "finish_reason":
 		c.FinishReason = v.Str
 	case "routed_experts":

@@ -11,8 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// takeOwn adds what a message says in a server's own members. bare is set if it has no choices, so
-// that those members hold its tokens.
+// takeOwn adds what a message says in a server's own members: JSON fields that OpenAI's API does not have. bare is set
+// if it has no choices, so that those members hold its tokens.
 func (a *Answer) takeOwn(r *dialect.Reply, bare bool, atMs float64) *Failure {
 	a.From = r.From
 	if r.Failure != "" {
@@ -37,7 +37,9 @@ func (a *Answer) takeOwn(r *dialect.Reply, bare bool, atMs float64) *Failure {
 		a.FlatExperts = r.Experts
 	}
 	if r.Timed {
-		a.Times = &ServerTimes{QueueMs: optional.Finite(r.QueueMs), PrefillMs: optional.Finite(r.PrefillMs), DecodeMs: optional.Finite(r.DecodeMs)}
+		a.Times = &ServerTimes{
+			QueueMs: optional.Finite(r.QueueMs), PrefillMs: optional.Finite(r.PrefillMs), DecodeMs: optional.Finite(r.DecodeMs),
+		}
 	}
 	return nil
 }

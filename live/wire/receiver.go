@@ -25,6 +25,7 @@ type receiver struct {
 // errMalformed marks a response that cannot be parsed.
 var errMalformed = errors.New("the response makes no sense")
 
+// receive reads a response into the answer, as a stream or whole by its Content-Type, and returns its failure or nil.
 func (r *receiver) receive(ctx context.Context, response *http.Response) *Failure {
 	r.answer.Status = response.StatusCode
 	if response.StatusCode != http.StatusOK {

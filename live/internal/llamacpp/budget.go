@@ -18,8 +18,9 @@ func budgetOf(startTag, endTag string) map[string]any {
 		"reasoning_budget_start_tag": startTag, "reasoning_budget_end_tag": endTag}
 }
 
-// budget returns the members that dictate all of an output but its first sampled tokens, or nil.
-// The grammar then checks one token at each step, and not the whole vocabulary.
+// budget returns the request members that make the server dictate most of an output, or nil. The output's first tokens,
+// sampled in number, become the start tag of a reasoning budget of 0, and the rest its end tag. The grammar then checks
+// one token at each step, and not the whole vocabulary.
 func (f *Forcer) budget(ctx context.Context, tokens []token) (members map[string]any, sampled int, err error) {
 	text := textOf(tokens)
 	for n := 1; f.hasBudget && n < len(tokens) && n <= maxStartTag; n++ {

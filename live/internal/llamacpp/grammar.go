@@ -35,8 +35,8 @@ type run struct {
 
 // splitRuns finds the runs of an output. Each ends between two characters, and before a token that is safe to name.
 func splitRuns(tokens []token) (runs []run) {
-	pending := "" // the first bytes of a character
-	isOpen := false
+	pending := ""   // the first bytes of a character
+	isOpen := false // the last run may take more tokens
 	for i, t := range tokens {
 		completed, rest := cutCharacters(pending + t.piece)
 		if isOpen {

@@ -42,6 +42,7 @@ func (v *vocabulary) tokens(ctx context.Context, ids []uint32) (tokens []token, 
 			return nil, Refusal(fmt.Sprintf("with the id %d, which is outside the vocabulary", id))
 		}
 	}
+	// A round trip through the text teaches most pieces at once. The loop below asks singly for the others.
 	if slices.ContainsFunc(ids, v.lacks) {
 		text, err := v.detokenize(ctx, ids...)
 		if err != nil {
