@@ -3,6 +3,7 @@ package journal
 import (
 	"bytes"
 	"iter"
+	"unicode"
 
 	"github.com/reprise-sim/reprise/internal/files/jsondepth"
 )
@@ -10,15 +11,23 @@ import (
 // bulk holds the members of a line that make up nearly all of its bytes, as slices of the line.
 // They are cut out before the rest is decoded, because encoding/json would take ten times as long.
 type bulk struct {
-	own, output, messages, tape, chunkMs []byte
+	own, output, messages, tape, chunkMs located
 }
 
-// strip appends object to dst, without the bulk. in is the name of the member that holds object.
-func (b *bulk) strip(dst, object []byte, in string) []byte {
+// located is a JSON value and its offset in its line.
+type located struct {
+	text []byte
+	at   int
+}
+
+// strip appends object to dst, and moves its bulk into b instead. in says what the object is: "call", "ids", "talk", or
+// "" for the whole line.
+func (b *bulk) strip(dst []byte, object located, in string) []byte {
 	dst = append(dst, '{')
+	mayNest := in == "" || in == "call"
 	for key, value := range elements(object) {
-		var part *[]byte
-		inner := ""
+		var part *located
+		inner := "" // what the value is, if it may have bulk of its own
 		switch name := string(key); {
 		case name == `"own"` && in == "ids":
 			part = &b.own
@@ -45,10 +54,10 @@ func (b *bulk) strip(dst, object []byte, in string) []byte {
 			dst = append(dst, ',')
 		}
 		dst = append(append(dst, key...), ':')
-		if inner != "" && value[0] == '{' && (in == "" || in == "call") {
+		if inner != "" && mayNest && value.text[0] == '{' {
 			dst = b.strip(dst, value, inner)
 		} else {
-			dst = append(dst, value...)
+			dst = append(dst, value.text...)
 		}
 	}
 	return append(dst, '}')
@@ -56,8 +65,9 @@ func (b *bulk) strip(dst, object []byte, in string) []byte {
 
 // elements yields the members of a JSON object with their quoted names, or the items of an array
 // without names. It does not validate the text.
-func elements(text []byte) iter.Seq2[[]byte, []byte] {
-	return func(yield func(key, value []byte) bool) {
+func elements(of located) iter.Seq2[[]byte, located] {
+	text := of.text
+	return func(yield func(key []byte, value located) bool) {
 		var key []byte
 		depth, from := 0, 0
 		for i := 0; i < len(text); i++ {
@@ -75,8 +85,9 @@ func elements(text []byte) iter.Seq2[[]byte, []byte] {
 				}
 			case ',', '}', ']':
 				if depth == 1 {
-					value := bytes.TrimSpace(text[from:i])
-					if len(value) > 0 && !yield(key, value) {
+					rest := bytes.TrimLeftFunc(text[from:i], unicode.IsSpace)
+					value := located{text: bytes.TrimSpace(rest), at: of.at + i - len(rest)}
+					if len(value.text) > 0 && !yield(key, value) {
 						return
 					}
 					from = i + 1

@@ -35,6 +35,7 @@ func (t *Talk) Len() int {
 	return t.Keep + len(t.Roles)
 }
 
+// answers returns the number of tool results, including those that were cut.
 func (t *Talk) answers() int {
 	if t.base == nil {
 		return len(t.Answers)
@@ -61,6 +62,7 @@ func (t *Talk) Joined() *Talk {
 	whole.Chain = make([]uint64, t.Len())
 	whole.Answers = make([]string, t.answers())
 	messages, answers := len(roles), len(whole.Answers)
+	// Fill the lists from their ends: each conversation has its own last part, and its base has what comes before.
 	for part := t; part != nil && messages+answers > 0; part = part.base {
 		from, answered := min(part.Len()-len(part.Roles), messages), min(part.answers()-len(part.Answers), answers)
 		copy(whole.Chain[from:messages], part.Chain)

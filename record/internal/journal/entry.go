@@ -76,7 +76,10 @@ type Spare struct {
 
 // call returns what remains of a call whose own line is damaged.
 func (s *Spare) call() *Call {
-	return &Call{Seq: s.Of, Outcome: Failed, Reason: Damaged, Input: -1, Output: -1, Cached: -1, Talk: s.Talk, Experts: s.Experts, line: s.line}
+	return &Call{
+		Seq: s.Of, Outcome: Failed, Reason: Damaged, Input: -1, Output: -1, Cached: -1,
+		Talk: s.Talk, Experts: s.Experts, line: s.line,
+	}
 }
 
 // Waiting locates the request and response of a call in the blob file, for a lookup of its ids.
@@ -179,8 +182,8 @@ type IDs struct {
 	own, output packed // in an outline, instead of Own and Output
 }
 
-// Talk is a request's conversation. Digests use a salt that is never stored, so they reveal only
-// whether messages are equal.
+// Talk is a request's conversation. Digests use a salt that is never stored, so they reveal only whether messages are
+// equal. They let package graph find which call continues or quotes which, even without the text.
 type Talk struct {
 	// System holds the leading system messages, and Offered the tool definitions.
 	System  Shared `json:"system,omitzero"`

@@ -30,6 +30,7 @@ func (l *Loader) Err() error { return l.err }
 
 var errChanged = errors.New("it has changed")
 
+// check remembers the first error, and reports whether err is nil.
 func (l *Loader) check(err error) bool {
 	if err != nil && l.err == nil {
 		l.err = fmt.Errorf("reading the journal again: %w", err)
@@ -67,12 +68,14 @@ func (l *Loader) Text(c *Call) *Call {
 func (l *Loader) Whole(c *Call) (whole *Call, tape json.RawMessage) {
 	whole, b := l.call(c)
 	b.addMessages(whole, slices.Clip)
-	if b.chunkMs != nil {
-		l.check(json.Unmarshal(b.chunkMs, &whole.ChunkMs))
+	if b.chunkMs.text != nil {
+		l.check(json.Unmarshal(b.chunkMs.text, &whole.ChunkMs))
 	}
-	return whole, validUTF8(b.tape)
+	return whole, validUTF8(b.tape.text)
 }
 
+// call reads the line of an outline again, and returns the whole call with its bulk apart. It returns c itself if that
+// was never in a file, or if the line has changed.
 func (l *Loader) call(c *Call) (*Call, bulk) {
 	if c.line.size == 0 {
 		return c, bulk{}
@@ -92,9 +95,10 @@ func (l *Loader) call(c *Call) (*Call, bulk) {
 	return whole, b
 }
 
+// addMessages gives a call its messages. keep decides whether they are a copy or refer to the loader's buffer.
 func (b *bulk) addMessages(c *Call, keep func([]byte) []byte) {
-	for _, m := range elements(keep(validUTF8(b.messages))) {
-		c.Talk.Messages = append(c.Talk.Messages, m)
+	for _, m := range elements(located{text: keep(validUTF8(b.messages.text))}) {
+		c.Talk.Messages = append(c.Talk.Messages, m.text)
 	}
 }
 
@@ -118,6 +122,8 @@ func (l *Loader) Own(dst []uint32, i *IDs, from int) { l.unpack(dst, i.Own, i.ow
 // Output is like [Loader.Own] for the output.
 func (l *Loader) Output(dst []uint32, i *IDs, from int) { l.unpack(dst, i.Output, i.output, from) }
 
+// unpack fills dst with ids from position from on. They are in the journal at p, or else in memory, in ids. Only the
+// part of the base64 text that covers them is read.
 func (l *Loader) unpack(dst []uint32, ids []byte, p packed, from int) {
 	if len(dst) == 0 {
 		return

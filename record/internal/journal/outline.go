@@ -10,6 +10,9 @@ import (
 	"github.com/tidwall/gjson"
 )
 
+// An outline is an entry without the parts that grow with a call's size: ids, text, tape and chunk times. It keeps
+// their places in the file, so a journal's index takes memory by its number of calls. A [Loader] reads the rest.
+
 // span is a range of the journal's bytes. It is zero for an entry that exists only in memory.
 type span struct {
 	at   int64
@@ -37,14 +40,18 @@ func wellFormed(line []byte, verified bool) bool {
 	return json.Unmarshal(line, new(Entry)) == nil && (verified || len(gjson.ParseBytes(line).Map()) == 1)
 }
 
-// decode parses a line, except for its bulk.
+// decode parses a line, except for its bulk. ok is false unless the entry has exactly one member.
 func (d *decoder) decode(line []byte) (e Entry, b bulk, ok bool) {
-	d.rest = b.strip(d.rest[:0], line, "")
+	d.rest = b.strip(d.rest[:0], located{text: line}, "")
 	if json.Unmarshal(validUTF8(d.rest), &e) != nil {
 		return e, b, false
 	}
+	members := []bool{
+		e.Start != nil, e.Begin != nil, e.Call != nil, e.IDs != nil, e.Mark != nil,
+		e.Lost != nil, e.End != nil, e.Server != nil, e.Spare != nil, e.Waiting != nil,
+	}
 	n := 0
-	for _, set := range []bool{e.Start != nil, e.Begin != nil, e.Call != nil, e.IDs != nil, e.Mark != nil, e.Lost != nil, e.End != nil, e.Server != nil, e.Spare != nil, e.Waiting != nil} {
+	for _, set := range members {
 		if set {
 			n++
 		}
@@ -78,7 +85,8 @@ func (d *decoder) outline(line []byte, at int64) (e Entry, ok bool) {
 		c.Metrics = nil
 		c.Other = nil
 		c.Error = ""
-		if last := bytes.Trim(b.chunkMs[bytes.LastIndexByte(b.chunkMs, ',')+1:], "[] "); len(last) > 0 {
+		times := b.chunkMs.text // only the last is kept, which tells when all content had arrived
+		if last := bytes.Trim(times[bytes.LastIndexByte(times, ',')+1:], "[] "); len(last) > 0 {
 			c.ChunkMs = []float64{gjson.ParseBytes(last).Num}
 		}
 	case e.Spare != nil:
@@ -90,19 +98,20 @@ func (d *decoder) outline(line []byte, at int64) (e Entry, ok bool) {
 		e.Mark.line = here
 	}
 	if ids != nil {
-		ids.own, ids.output = locate(b.own, line, at), locate(b.output, line, at)
+		ids.own, ids.output = locate(b.own, at), locate(b.output, at)
 	}
 	return e, true
 }
 
-// locate returns the place of quoted ids, which are a slice of the line at an offset.
-func locate(quoted, line []byte, at int64) packed {
+// locate returns the place in the journal of a string of ids, whose line starts at lineAt.
+func locate(ids located, lineAt int64) packed {
+	quoted := ids.text
 	if len(quoted) < 2 || quoted[0] != '"' {
 		return packed{}
 	}
 	text := quoted[1 : len(quoted)-1]
 	size := base64.RawStdEncoding.DecodedLen(len(bytes.TrimRight(text, "=")))
-	return packed{at + int64(cap(line)-cap(text)), int32(len(text)), int32(size / 4)}
+	return packed{at: lineAt + int64(ids.at+len(`"`)), size: int32(len(text)), tokens: int32(size / 4)}
 }
 
 // outline drops a conversation's text. A shared text that the line has becomes empty, but not nil.

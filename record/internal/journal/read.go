@@ -63,7 +63,8 @@ func Read(r io.ReaderAt, reached func(at int64)) (*Journal, error) {
 	sum := xxh3.New() // SHA-256 would take longer than all the rest
 	j := reader{Journal: &Journal{file: r}, calls: map[int64]*Call{}, ids: map[int64]bool{}}
 	var err error
-	j.Damage, err = linelog.Scan(io.TeeReader(io.NewSectionReader(r, 0, math.MaxInt64), sum), func(line []byte, at int64, verified bool) bool {
+	all := io.TeeReader(io.NewSectionReader(r, 0, math.MaxInt64), sum)
+	j.Damage, err = linelog.Scan(all, func(line []byte, at int64, verified bool) bool {
 		reached(at)
 		return j.take(line, at, verified)
 	})
@@ -89,6 +90,7 @@ type reader struct {
 	ids      map[int64]bool // calls that have a line of ids
 }
 
+// take indexes the line at an offset, and reports whether it is intact. verified is set if its checksum matches.
 func (j *reader) take(line []byte, at int64, verified bool) bool {
 	if !wellFormed(line, verified) {
 		return false
@@ -105,7 +107,7 @@ func (j *reader) take(line []byte, at int64, verified bool) bool {
 		j.Server = e.Server
 	case e.Spare != nil:
 		j.restore(e.Spare)
-	case e.Lost == nil || e.Lost.Entries > 0:
+	case e.Lost == nil || e.Lost.Entries > 0: // every journal has a line for losses, even without any
 		j.add(e)
 	}
 	return true

@@ -34,6 +34,7 @@ func (t *Tape) Add(ms float64, piece []byte) {
 	if !utf8.Valid(piece) {
 		piece = bytes.ToValidUTF8(piece, []byte("\ufffd"))
 	}
+	// Find the start and the end that it shares with the last piece, and cut both at whole characters.
 	head := 0
 	tail := 0
 	both := min(len(piece), len(t.last))
@@ -63,7 +64,10 @@ func (t *Tape) All(yield func(ms float64, piece []byte) bool) {
 	within := func(n int) int { return min(max(n, 0), len(last)) }
 	for _, p := range t.Pieces {
 		head := within(p.Head)
-		next = append(append(append(next[:0], last[:head]...), p.Text...), last[max(head, len(last)-within(p.Tail)):]...)
+		tailFrom := max(head, len(last)-within(p.Tail))
+		next = append(next[:0], last[:head]...)
+		next = append(next, p.Text...)
+		next = append(next, last[tailFrom:]...)
 		if !yield(p.Ms, next) {
 			return
 		}
