@@ -12,7 +12,11 @@ import (
 	"github.com/reprise-sim/reprise/sse"
 )
 
-// call is a request and response being recorded.
+// call is a request and response being recorded. It owns their buffers, which count against the recorder's memory
+// budget until it finishes.
+//
+// [Recorder.begin] starts a goroutine that parses the request, so body and request may be read only after parsed is
+// closed. However the exchange ends, [call.finish] runs exactly once, and writes the call to the journal.
 type call struct {
 	r        *Recorder
 	api      wire.API
@@ -39,16 +43,16 @@ type call struct {
 	hides   bool   // the stream has an event that only the recorder asked for
 	coding  string // Content-Encoding
 	events  *sse.Parser
-	whole   [][]byte // a buffered non-streaming or compressed response
-	untaped bool     // a chunk was too large for the tape
-	tape    journal.Tape
-	held    int // bytes reserved for the response
-	tooBig  bool
-	pending []byte // forwarded but not yet parsed
-	atMs    float64
-	lastMs  float64 // time of the last byte
-	broken  string  // reason code if the response ended early
-	done    bool    // the body reached EOF
+	whole   [][]byte     // a buffered non-streaming or compressed response
+	untaped bool         // a chunk was too large for the tape
+	tape    journal.Tape // the response as it was sent, for a Player
+	held    int          // bytes reserved for the response
+	tooBig  bool         // the call exceeded the memory limit, and passes unrecorded
+	pending []byte       // forwarded but not yet parsed
+	atMs    float64      // when pending arrived
+	lastMs  float64      // time of the last byte
+	broken  string       // reason code if the response ended early
+	done    bool         // the body reached EOF
 }
 
 // begin registers a call before it is forwarded. The request is parsed while the server works.

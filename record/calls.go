@@ -78,7 +78,8 @@ func writeCalls(path string, j *journal.Journal, g *graph.Recording, r *Result, 
 	loader := j.NewLoader()
 	err = e.Encode(callsHead{
 		Schema: "reprise.calls", Version: 1, Upstream: start.Upstream, Started: start.Started, Redacted: start.Redacted,
-		Complete: len(r.Incomplete) == 0, Incomplete: r.Incomplete, LeftOut: r.LeftOut, Unrecorded: g.Unrecorded, Notes: r.Notes, Rows: sealer.Rows,
+		Complete: len(r.Incomplete) == 0, Incomplete: r.Incomplete, LeftOut: r.LeftOut, Unrecorded: g.Unrecorded,
+		Notes: r.Notes, Rows: sealer.Rows,
 		TasksLeftOut: g.TasksLeftOut,
 	})
 	if err == nil {
@@ -96,6 +97,7 @@ func writeCalls(path string, j *journal.Journal, g *graph.Recording, r *Result, 
 		}
 		line = append(line[:0], text.Bytes()...)
 		if !start.Redacted {
+			// The exchange is most of the log and is JSON already, so it is spliced into the encoded row.
 			line = append(line[:len(line)-len("}\n")], `,"exchange":`...)
 			line = append(cassette.Append(line, c.Call, tape), "}\n"...)
 		}

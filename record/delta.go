@@ -16,9 +16,9 @@ import (
 // messages and experts. It only learns of successful writes. It is safe for concurrent use.
 type deltaEncoder struct {
 	mu    sync.Mutex
-	tree  *lineage.Tree
-	spill *scratch
-	talks *talk.Book
+	tree  *lineage.Tree // the token ids of the calls
+	spill *scratch      // the part of tree that is not in memory
+	talks *talk.Book    // their messages
 	// routed maps each call to the length of its prefix that has expert ids.
 	routed map[int64]int
 	// images has the images of the conversations that the server may hold, by the ids of responses and conversations.
@@ -32,7 +32,10 @@ const residentTokens = 8 << 20
 // newDeltaEncoder returns an encoder whose scratch file is in dir.
 func newDeltaEncoder(dir string, redacted bool) *deltaEncoder {
 	spill := &scratch{dir: dir}
-	return &deltaEncoder{tree: lineage.New(residentTokens, spill), spill: spill, talks: talk.New(redacted), routed: map[int64]int{}, images: map[string][]uint64{}}
+	return &deltaEncoder{
+		tree: lineage.New(residentTokens, spill), spill: spill, talks: talk.New(redacted),
+		routed: map[int64]int{}, images: map[string][]uint64{},
+	}
 }
 
 // close frees the memory and the scratch file.

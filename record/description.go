@@ -42,9 +42,9 @@ type description struct {
 
 // capabilities lists the fields that ask for token ids and experts, and the APIs with a render endpoint.
 type capabilities struct {
-	asks    map[requestKind][]string
-	renders map[wire.API]bool
-	pending bool // the fetch is still running
+	asks    map[requestKind][]string // the request fields that make the server return ids and experts
+	renders map[wire.API]bool        // the APIs whose prompts the server can render as token ids
+	pending bool                     // the fetch is still running
 }
 
 // read returns the server's capabilities, which are empty until known. It waits for a running fetch
@@ -148,6 +148,7 @@ func capabilitiesOf(doc gjson.Result) *capabilities {
 			return true
 		}
 		lacks := func(field string) bool { return !hasField(schema, field, schemas, 8) }
+		// Take the longest list of fields, among those of all known servers, that the schema has in full.
 		for _, kind := range []requestKind{{api, false}, {api, true}} {
 			for _, d := range dialect.All {
 				if fields := kind.fields(d); len(fields) > len(a.asks[kind]) && !slices.ContainsFunc(fields, lacks) {

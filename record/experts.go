@@ -15,7 +15,9 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// expertWriter writes a recording's expert ids to the trace's sidecar file.
+// expertWriter writes a recording's expert ids to the trace's sidecar file. A row holds the experts that a MoE model
+// chose for one token position, in all layers; a hole is a position whose experts are unknown. Each call stores only
+// the rows that it does not inherit from the call that it extends.
 type expertWriter struct {
 	blobPath string
 	blobs    *os.File // the journal's blob file; nil if no response had ids
@@ -175,7 +177,9 @@ func (r *expertWriter) returned(e *journal.Experts) (*experts.Table, error) {
 		return nil, err
 	}
 	size, rowLen := info.Size(), int64(e.Layers)*int64(e.TopK)
-	if e.From < 0 || e.Rows < 0 || rowLen <= 0 || rowLen > size || e.Offset < 0 || int64(e.Rows) > (size-e.Offset)/2/rowLen {
+	// The sizes come from the journal, which may be damaged, so they are checked before anything is allocated.
+	hasShape := e.From >= 0 && e.Rows >= 0 && rowLen > 0 && rowLen <= size
+	if !hasShape || e.Offset < 0 || int64(e.Rows) > (size-e.Offset)/2/rowLen {
 		return nil, errors.New("they are not in the file beside the journal")
 	}
 	packed := make([]byte, 2*int64(e.Rows)*rowLen)

@@ -15,7 +15,8 @@ import (
 // fallback resends the client's original request if the server rejects the added fields.
 type fallback struct{ next http.RoundTripper }
 
-// RoundTrip implements [http.RoundTripper].
+// RoundTrip implements [http.RoundTripper]. A refusal may also come with status 200, as a short body or as the first
+// event of a stream, so successful responses are inspected too until the server has accepted the fields once.
 func (f fallback) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := f.next.RoundTrip(req)
 	c := callOf(req.Context())
@@ -28,7 +29,8 @@ func (f fallback) RoundTrip(req *http.Request) (*http.Response, error) {
 		case c.added.proven:
 			return resp, nil
 		case resp.ContentLength < 0:
-			resp.Body = &trial{ReadCloser: resp.Body, added: c.added, resend: func() (*http.Response, error) { return f.resend(c, req, nil) }}
+			resend := func() (*http.Response, error) { return f.resend(c, req, nil) }
+			resp.Body = &trial{ReadCloser: resp.Body, added: c.added, resend: resend}
 			return resp, nil
 		case resp.ContentLength > longestRefusal || isStream(resp):
 			return resp, nil
@@ -46,7 +48,8 @@ func (f fallback) RoundTrip(req *http.Request) (*http.Response, error) {
 // refused reports whether a response may be a rejection of the added field.
 func (a *addition) refused(status int, body []byte) bool {
 	switch status {
-	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
+	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden,
+		http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
 		if !a.proven { // strict schemas and signed bodies refuse the field without naming it
 			return true
 		}
@@ -94,6 +97,8 @@ type trial struct {
 	resend func() (*http.Response, error) // nil after the first event
 }
 
+// Read passes the stream on. If its first event rejects the added fields, the client gets the response to a second
+// request instead.
 func (t *trial) Read(p []byte) (int, error) {
 	n, err := t.ReadCloser.Read(p)
 	resend := t.resend

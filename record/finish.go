@@ -97,7 +97,8 @@ func summarize(g *graph.Recording) *Result {
 	r := &Result{
 		Tasks: g.Size.Tasks, Calls: g.Size.Calls, Tools: g.Size.Tools, WithIDs: g.Size.WithIDs,
 		LeftOut: map[string]int{}, Incomplete: g.Incomplete(), Notes: slices.Clone(g.Notes),
-		Lost: g.Lost, Damaged: len(g.Damage.Lines), Missing: g.Missing(), PlayOnly: g.PlayOnly, Partial: g.Unsettled, Waiting: len(g.Waiting),
+		Lost: g.Lost, Damaged: len(g.Damage.Lines), Missing: g.Missing(), PlayOnly: g.PlayOnly,
+		Partial: g.Unsettled, Waiting: len(g.Waiting),
 	}
 	several := 0
 	corrected := 0

@@ -20,9 +20,9 @@ type promptImages struct {
 // idRun is a range of a prompt in which one id repeats.
 type idRun struct{ from, to int }
 
-// mark returns a prompt in which different images have different ids, and the number of its placeholders. If its
-// runs of placeholders and its images do not pair, as with tiles, the first run stands for all images. Without any
-// run, the start of the prompt does.
+// mark returns a copy of a prompt in which different images have different ids, and the number of its placeholders.
+// Normally each image has one run of placeholders. If the numbers differ, as when images are cut into tiles, the first
+// run gets a digest of all images. Without any run, the start of the prompt gets it.
 func (p promptImages) mark(prompt []uint32) (marked []uint32, placeholders int32) {
 	if len(p.Digests) == 0 || len(prompt) == 0 {
 		return prompt, 0

@@ -45,6 +45,8 @@ func (l llamaLookup) output() []uint32 {
 	if ids := l.closed(c.Text, end); ids != nil || end == "" {
 		return ids
 	}
+	// The text alone does not match, as with tool calls or reasoning. Render the conversation with the response, and
+	// cut out what lies between the prompt and the end token.
 	prompt := l.render(wire.TokenizePrompt(c.API, c.Body, false))
 	for _, reply := range c.Replies {
 		whole := wire.TokenizeWhole(c.API, c.Body, reply, false)
@@ -98,7 +100,8 @@ func (l llamaLookup) endOfText() string {
 	return eos
 }
 
-// endOfTurn returns the special token with which the template ends a response, or "".
+// endOfTurn returns the special token with which the template ends a response, or "". It renders a sample conversation
+// and takes the first token after the response. That is special if parse_special changes it.
 func (l llamaLookup) endOfTurn() string {
 	const turns = `[{"role":"user","content":"a"},{"role":"assistant","content":"REPLY"},{"role":"user","content":"b"}]`
 	_, after, _ := strings.Cut(l.ask(templatePath, map[string]any{"messages": json.RawMessage(turns)}).Get("prompt").Str, "REPLY")

@@ -9,7 +9,8 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// lookup is what it takes to find the missing ids of a finished call. It can wait in the journal.
+// lookup is what it takes to find the missing ids of a finished call. It can wait in the journal. A lookup is needed if
+// the response had no token ids: the server's /tokenize or the local tokenizer then supplies them.
 type lookup struct {
 	Seq   int64           `json:"seq"`
 	API   wire.API        `json:"api"`
@@ -39,7 +40,8 @@ func newLookup(c *call, e *journal.Call, found ids) *lookup {
 	a := c.reply
 	l := &lookup{
 		Seq: c.seq, API: c.api, Path: c.path, Model: c.request.Model, Body: c.body, AtLimit: a.AtLimit(),
-		PromptTokens: a.PromptTokens, OutputTokens: a.OutputTokens, Prompt: found.input, Images: found.images, header: credentials(c.header),
+		PromptTokens: a.PromptTokens, OutputTokens: a.OutputTokens,
+		Prompt: found.input, Images: found.images, header: credentials(c.header),
 		Vital: found.lacksLength(e.Input, e.Output),
 	}
 	if e.IDs != nil {

@@ -58,8 +58,9 @@ type Options struct {
 // Validate returns an error for the first invalid option.
 func (o *Options) Validate() error {
 	shown := human.URL(fmt.Sprint(o.Upstream))
+	isHTTP := o.Upstream != nil && (o.Upstream.Scheme == "http" || o.Upstream.Scheme == "https")
 	switch {
-	case o.Upstream == nil || o.Upstream.Host == "" || o.Upstream.Scheme != "http" && o.Upstream.Scheme != "https":
+	case !isHTTP || o.Upstream.Host == "":
 		return fmt.Errorf("upstream: %s: want a URL such as http://localhost:8000", shown)
 	case strings.HasSuffix(o.Upstream.Host, ":"):
 		return fmt.Errorf("upstream: %s: want a port after the colon", shown)

@@ -46,7 +46,8 @@ func (o Output) Finish(ctx context.Context, journalPath string) (*Result, error)
 	defer j.Close()
 	j.Start.PauseTool = cmp.Or(o.PauseTool, j.Start.PauseTool)
 	return o.write(j, graph.Build(j), Format, &expertWriter{
-		blobPath: journal.BlobPath(journalPath), tables: tables{dir: o.RoutesDir, began: time.Now(), cancel: ctx.Done(), impossible: map[string]int{}},
+		blobPath: journal.BlobPath(journalPath),
+		tables:   tables{dir: o.RoutesDir, began: time.Now(), cancel: ctx.Done(), impossible: map[string]int{}},
 	})
 }
 
@@ -81,6 +82,7 @@ func (o Output) write(j *journal.Journal, g *graph.Recording, format string, rou
 	return r, nil
 }
 
+// notWritten makes an error match [ErrNotWritten] without changing its message.
 type notWritten struct{ error }
 
 func (e notWritten) Unwrap() []error { return []error{e.error, ErrNotWritten} }
@@ -133,10 +135,13 @@ func writeTrace(path string, g *graph.Recording, h trace.Header, complete func(*
 	return os.Chmod(path, 0o600)
 }
 
-// place returns the path that a recording gets.
+// place returns the path that a recording gets: see [Output.Protect].
 func (o Output) place(r *Result) string {
-	_, err := os.Stat(o.Path)
-	if o.Protect && err == nil && (r.Calls == 0 || len(r.Incomplete) > 0 && !isIncomplete(o.Path)) {
+	if _, err := os.Stat(o.Path); !o.Protect || err != nil {
+		return o.Path
+	}
+	wouldLoseData := r.Calls == 0 || len(r.Incomplete) > 0 && !isIncomplete(o.Path)
+	if wouldLoseData {
 		return draft.Beside(o.Path)
 	}
 	return o.Path

@@ -103,6 +103,7 @@ func (p *Player) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
+// call answers an inference request with its recorded response, or with an error that says why there is none.
 func (p *Player) call(w http.ResponseWriter, req *http.Request, api wire.API, session string) {
 	began := time.Now()
 	a, err := p.find(req, api, session)
@@ -154,6 +155,7 @@ func (p *Player) log(line string) {
 	}
 }
 
+// find takes the recorded response to a request. The request's secrets are masked first, as they were in the recording.
 func (p *Player) find(req *http.Request, api wire.API, session string) (*cassette.Match, error) {
 	const most = inFlightShare * DefaultMaxCallBytes
 	body, err := io.ReadAll(http.MaxBytesReader(nil, req.Body, most))

@@ -20,6 +20,9 @@ import (
 )
 
 // Recorder forwards requests to a server and records them. It is safe for concurrent use.
+//
+// It owns the journal, the memory budget of the calls in flight, and the background lookups of token ids. A failure to
+// record, such as a full disk or a panic, is logged and counted, and the traffic passes as before.
 type Recorder struct {
 	opts       Options
 	proxy      *httputil.ReverseProxy
@@ -29,18 +32,18 @@ type Recorder struct {
 	seq        atomic.Int64
 	ctx        context.Context // for the recorder's own requests to the server
 	stop       context.CancelFunc
-	server     *description
-	ids        *resolver
-	deltas     *deltaEncoder
-	mu         sync.Mutex // guards counts
+	server     *description  // which fields and endpoints for token ids the server has
+	ids        *resolver     // looks up the token ids that responses lack
+	deltas     *deltaEncoder // reduces a call to what the journal does not have yet
+	mu         sync.Mutex    // guards counts
 	counts     Counts
 	calls      sync.WaitGroup                  // in flight
 	memory     budget                          // shared by the calls in flight
 	accepts    sync.Map                        // by ask: whether the server accepts the added fields
 	speaks     atomic.Pointer[dialect.Dialect] // the server that its responses have revealed, or nil
 	topK       atomic.Int64                    // experts per token, once inferred
-	survey     *survey
-	traffic    context.Context // ends the calls in flight
+	survey     *survey                         // reads the server's configuration for the trace's header
+	traffic    context.Context                 // ends the calls in flight
 	hangUp     context.CancelFunc
 	large      sync.Mutex // held while a large call is written
 	lossLogged sync.Once
@@ -70,7 +73,10 @@ func New(o Options) (*Recorder, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	start := &journal.Start{Upstream: public(o.Upstream), Started: time.Now().UTC().Format(time.RFC3339), Redacted: o.Redact, PauseTool: o.PauseTool}
+	start := &journal.Start{
+		Upstream: public(o.Upstream), Started: time.Now().UTC().Format(time.RFC3339),
+		Redacted: o.Redact, PauseTool: o.PauseTool,
+	}
 	if o.Tokenizer != nil {
 		start.Tokenizer, start.Template = o.Tokenizer.Digest(), o.Tokenizer.TemplateDigest()
 	}

@@ -16,7 +16,9 @@ const (
 	resolverWorkers, closingWorkers = 2, 8
 )
 
-// resolver finds token ids in the background for calls whose responses had none.
+// resolver finds token ids in the background for calls whose responses had none. It owns the queue of lookups and their
+// workers. To bound memory, further lookups are "parked" in the journal's blob file, where [LookUp] also finds them
+// after the recorder has ended. A lookup is vital if the trace cannot have the call without it.
 type resolver struct {
 	r       *Recorder
 	tokens  *tokenizers
@@ -83,7 +85,8 @@ func (s *resolver) resolve(l *lookup) {
 func (s *resolver) reserve(l *lookup) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed || s.resident == residentLookups || s.memory+l.size() > queuedShare*s.r.opts.MaxCallBytes {
+	isFull := s.resident == residentLookups || s.memory+l.size() > queuedShare*s.r.opts.MaxCallBytes
+	if s.closed || isFull {
 		return false
 	}
 	s.resident, s.memory = s.resident+1, s.memory+l.size()
@@ -105,6 +108,7 @@ func (s *resolver) next() (t turn, ok bool) {
 	return t, true
 }
 
+// work runs lookups until the resolver is closed. One that does not settle its call is parked for another attempt.
 func (s *resolver) work() {
 	for t, ok := s.next(); ok; t, ok = s.next() {
 		settled := false
@@ -189,7 +193,10 @@ func (s *resolver) tellLoss() {
 
 // find returns a call's ids, and whether any of them are new.
 func (s *resolver) find(l *lookup) (found ids, fresh bool) {
-	found = ids{input: l.Prompt, output: journal.Unpack(l.Known.Output), inputFrom: l.Known.InputFrom, outputFrom: l.Known.OutputFrom, images: l.Images}
+	found = ids{
+		input: l.Prompt, output: journal.Unpack(l.Known.Output),
+		inputFrom: l.Known.InputFrom, outputFrom: l.Known.OutputFrom, images: l.Images,
+	}
 	if found.inputFrom == "" {
 		if prompt, from := s.tokens.prompt(l); agrees(prompt, l.PromptTokens) {
 			found.input = prompt

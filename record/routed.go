@@ -14,7 +14,8 @@ import (
 // experts stores the returned expert ids in the blob file, skipping positions before from, which
 // other calls have stored. routed is the length of the prefix that now has ids.
 func (c *call) experts(from, prompt, output int) (stored *journal.Experts, routed int) {
-	if len(c.reply.Experts) == 0 && c.reply.FlatExperts == "" || c.request == nil {
+	hasExperts := len(c.reply.Experts) > 0 || c.reply.FlatExperts != ""
+	if !hasExperts || c.request == nil {
 		return nil, from
 	}
 	t, err := c.table(prompt, output)
@@ -44,7 +45,7 @@ func (c *call) experts(from, prompt, output int) (stored *journal.Experts, route
 // table returns the expert ids of a response, with holes before the first position that it covers.
 func (c *call) table(prompt, output int) (*experts.Table, error) {
 	first := min(c.request.ExpertsFrom, prompt)
-	if first < 0 {
+	if first < 0 { // the client asked for the prompt's last position
 		first = max(0, prompt-1)
 	}
 	if c.reply.FlatExperts == "" {
@@ -52,6 +53,7 @@ func (c *call) table(prompt, output int) (*experts.Table, error) {
 	}
 	r := c.r
 	known := cmp.Or(r.opts.ExpertsPerToken, int(r.topK.Load()))
+	// The last output token never passes through the model, so it has no experts.
 	rest, err := experts.DecodeFlat(c.reply.FlatExperts, prompt+output-1-first, known)
 	if err != nil {
 		return nil, err

@@ -32,7 +32,7 @@ type tables struct {
 	impossible map[string]int
 }
 
-// of returns the table for a response id, or nil.
+// of returns the table for a response id. It polls for the file, and returns nil if that does not come in time.
 func (t *tables) of(response string) (*experts.Table, error) {
 	if t.dir == "" || response == "" {
 		return nil, nil
@@ -75,7 +75,9 @@ func (t *tables) of(response string) (*experts.Table, error) {
 func tableName(request string) string {
 	name := []rune(request)
 	for i, c := range name {
-		if !strings.ContainsRune("_.-", c) && !('0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z') {
+		isDigit := '0' <= c && c <= '9'
+		isLetter := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
+		if !isDigit && !isLetter && !strings.ContainsRune("_.-", c) {
 			name[i] = '_'
 		}
 	}

@@ -34,7 +34,8 @@ func (k requestKind) widest() (most []string) {
 	return most
 }
 
-// ask is a set of such fields in one kind of request.
+// ask is a set of the fields that ask for ids and experts, in one kind of request. The recorder remembers for each
+// whether the server accepts it.
 type ask struct {
 	requestKind
 	names string
@@ -65,10 +66,12 @@ func (c *call) requestIDs(req *http.Request, body []byte) []byte {
 	if likely == nil && speaks == nil { // the description is missing or late, and no response has shown the server
 		likely = kind.widest()
 	}
+	// Take the first set of fields that the server has not refused, from the most to the least specific.
 	for _, fields := range [][]string{likely, kind.fields(cmp.Or(speaks, dialect.OpenAI)), kind.fields(dialect.OpenAI)} {
 		one := ask{kind, strings.Join(fields, ", ")}
 		accepted, tried := r.accepts.Load(one)
-		if fields == nil || tried && !accepted.(bool) || slices.Contains(c.refused, one) {
+		wasRefused := tried && !accepted.(bool) || slices.Contains(c.refused, one)
+		if fields == nil || wasRefused {
 			continue
 		}
 		asked, added := withFields(body, fields)
@@ -97,7 +100,7 @@ func withFields(body []byte, fields []string) (asked []byte, added []string) {
 		return body, nil
 	}
 	if !bytes.HasPrefix(bytes.TrimLeft(body[open+1:], spaces), []byte("}")) {
-		members = append(members, "")
+		members = append(members, "") // for a comma before the client's first member
 	}
 	return slices.Concat(body[:open+1], []byte(strings.Join(members, ",")), body[open+1:]), added
 }
@@ -109,9 +112,12 @@ func has(body []byte, field string) bool {
 
 // causesEvent reports whether only the added fields make a stream end with [dialect.Extension].
 func (a *addition) causesEvent() bool {
-	return a != nil &&
-		slices.ContainsFunc(dialect.ExtensionFields, func(field string) bool { return slices.Contains(a.fields, field) }) &&
-		!slices.ContainsFunc(dialect.ExtensionFields, func(field string) bool { return has(a.original, field) && gjson.GetBytes(a.original, field).Bool() })
+	if a == nil {
+		return false
+	}
+	wasAdded := func(field string) bool { return slices.Contains(a.fields, field) }
+	clientAsked := func(field string) bool { return has(a.original, field) && gjson.GetBytes(a.original, field).Bool() }
+	return slices.ContainsFunc(dialect.ExtensionFields, wasAdded) && !slices.ContainsFunc(dialect.ExtensionFields, clientAsked)
 }
 
 // isExtension reports whether text starts the event that has [dialect.Extension] and no choices, or what
@@ -119,10 +125,14 @@ func (a *addition) causesEvent() bool {
 func (c *call) isExtension(text []byte) bool {
 	text = text[:min(len(text), 1<<10)]
 	holds := func(member string) bool { return bytes.Contains(text, []byte(`"`+member+`":{`)) }
-	return bytes.Contains(text, []byte(`"choices":[]`)) && (holds(dialect.Extension) || c.lossy && !holds("usage"))
+	if !bytes.Contains(text, []byte(`"choices":[]`)) {
+		return false
+	}
+	return holds(dialect.Extension) || c.lossy && !holds("usage")
 }
 
-// eventFilter removes that event from a stream: a client that expects a choice in every event would fail.
+// eventFilter removes from a stream the event that only the recorder asked for. That event has no choices, and a client
+// that expects a choice in every event would fail.
 type eventFilter struct {
 	in       *bufio.Reader
 	removes  func(line []byte) bool

@@ -11,7 +11,8 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// write appends a finished call to the journal.
+// write appends a finished call to the journal, with only the tokens, messages and experts that no earlier call has. It
+// then learns from the response what the server supports, and queues a lookup if token ids are missing.
 func (c *call) write() {
 	if c.held+len(c.body) > largeCall {
 		c.r.large.Lock()
@@ -36,7 +37,9 @@ func (c *call) write() {
 		c.r.journal.Hide(c.request.Secrets()...)
 		e.Talk = k.talk(c.request, c.reply)
 	}
-	stored, routed := c.experts(k.routes(e.IDs), max(int(e.Input), len(found.input)), cmp.Or(len(found.output), int(e.Output)))
+	promptTokens := max(int(e.Input), len(found.input))
+	outputTokens := cmp.Or(len(found.output), int(e.Output))
+	stored, routed := c.experts(k.routes(e.IDs), promptTokens, outputTokens)
 	e.Experts = stored
 	c.r.journal.Hide(c.secrets...) // other calls may have evicted them since
 	written := c.r.append(&journal.Entry{Call: e})
@@ -59,7 +62,10 @@ func (c *call) write() {
 		}
 	}
 	answered := e.Outcome == journal.Done || e.Outcome == journal.Cancelled && e.FirstMs != nil
-	if q := c.request; written && answered && !found.whole() && c.r.opts.IDs != IDsAnswer && q != nil && !q.Broken && !q.Batched {
+	q := c.request
+	hasOnePrompt := q != nil && !q.Broken && !q.Batched
+	wantsIDs := !found.whole() && c.r.opts.IDs != IDsAnswer
+	if written && answered && wantsIDs && hasOnePrompt {
 		c.r.ids.resolve(newLookup(c, e, found))
 	} else if why := c.whyLost(e, found); why != "" {
 		c.r.lose(why)

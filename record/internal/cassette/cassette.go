@@ -25,7 +25,11 @@ type Answer struct {
 	Tape           *journal.Tape
 }
 
-// Cassette holds the calls of a recording. Take is safe for concurrent use.
+// Cassette holds the calls of a recording, and hands out each response at most once. Take is safe for concurrent use.
+//
+// It finds a call by its content, which is all that the model sees, or by its position, which is only how far a
+// conversation has come: see [keys]. A tolerant match needs only the position. Volatile words, such as ids and paths,
+// change from run to run and are no part of it.
 type Cassette struct {
 	mu    sync.Mutex
 	calls []*call
@@ -40,6 +44,7 @@ type Cassette struct {
 	Altered string
 }
 
+// call is a recorded request with its response.
 type call struct {
 	name, session string
 	request
@@ -117,10 +122,12 @@ func (c *Cassette) Take(q *wire.Request, session string, tolerant bool, now time
 	if q.Model == "" { // the recording took the model from the response
 		asked.fields["model"] = c.calls[0].fields["model"]
 	}
+	// isBlind is set if the request continues a conversation on the server, but the recording does not say which.
 	isBlind := c.dropUnrecordedState(&asked) && (q.Previous != "" || q.Conversation != "")
 	k := asked.keys()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// Try the calls with the same content, then those that differ only in dates, then any at the same position.
 	samplesOtherwise := func(one *call) bool { return one.samplingVersion > 0 && one.sampling != k.sampling }
 	same := slices.DeleteFunc(slices.Clone(c.byContent[k.content]), samplesOtherwise)
 	alike := same
@@ -142,7 +149,7 @@ func (c *Cassette) Take(q *wire.Request, session string, tolerant bool, now time
 		return nil, fmt.Errorf("the recording does not say which of %d conversations on the server such a request continues: record it again", len(alike))
 	}
 	switch {
-	case one != nil && (tolerant || len(differences) == 0):
+	case one != nil && (tolerant || len(differences) == 0): // a match; the other cases explain why there is none
 	case len(same) > 0:
 		return nil, fmt.Errorf("the recording has this request %s (call %s), and every response has been played", human.Plural(len(same), "time"), same[0].name)
 	case one != nil:
@@ -181,6 +188,7 @@ func unplayed(calls []*call, ids uint64, session string) []*call {
 	return calls
 }
 
+// count turns a difference into a sort key, so that equal calls come first.
 func count(differs bool) int {
 	if differs {
 		return 1
@@ -211,7 +219,8 @@ func closest(calls []*call, asked *request, ids uint64, session string) (best *c
 	return best, differences
 }
 
-// tolerate completes a tolerant match with a call.
+// tolerate completes a tolerant match. It lists the differences not yet reported, puts the request's ids and paths into
+// the response, and names the unplayed calls that ran at the same time.
 func (c *Cassette) tolerate(m *Match, one *call, differences []difference) {
 	m.Inexact = len(differences) > 0
 	for _, d := range differences {

@@ -38,6 +38,7 @@ var (
 	goesOn = regexp.MustCompile(`^([\da-z]|\.?,? \d{4})`)
 )
 
+// spell formats a day in one of the dateLayouts.
 func spell(day time.Time, layout string) string {
 	return strings.Replace(day.Format(layout), "#", cmp.Or(ordinalSuffixes[day.Day()], "th"), 1)
 }
@@ -71,7 +72,8 @@ func datesOf(started time.Time, calls []*call) recordedDates {
 	return dates
 }
 
-// around returns the longest of the dates that holds a position of a text or ends there, and its start.
+// around returns the longest recorded date in a text that covers position at or ends there, and where it starts. It
+// returns "" if there is none.
 func (dates recordedDates) around(text string, at int) (date string, start int) {
 	const longest = len("Wednesday, the 22nd of September, 2027")
 	for from := max(0, at-longest); from <= at; from++ {

@@ -17,9 +17,10 @@ import (
 // difference is a part of a request that does not match the recording.
 type difference struct {
 	what, got, recorded string
-	parts               [2]*part // nil for a field, and for a part that one side lacks
+	parts               [2]*part // the request's and the recorded one; nil for a field, and for a part that one side lacks
 }
 
+// differences compares a request with a recorded one: first its fields, by name, and then its messages.
 func (r *request) differences(recorded *request) (all []difference) {
 	names := maps.Clone(r.fields)
 	maps.Copy(names, recorded.fields)
@@ -53,7 +54,10 @@ func listDifferences(name string, got, recorded []placed) (all []difference) {
 
 // before reports whether p has no counterpart in a conversation that goes on with other.
 func (p placed) before(other placed) bool {
-	return p.turn < other.turn || p.turn == other.turn && p.answers == 0 && other.answers != 0
+	if p.turn != other.turn {
+		return p.turn < other.turn
+	}
+	return p.answers == 0 && other.answers != 0 // p is no tool result, and other is one
 }
 
 func (p placed) json() string {

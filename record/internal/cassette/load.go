@@ -91,7 +91,8 @@ type row struct {
 // playable reports whether the client received the taped response and acted on it. Error responses
 // are played; broken connections are not.
 func (r *row) playable() bool {
-	return r.Exchange.Answer != nil && (r.Outcome == journal.Done || r.Status >= 400 || r.LeftOut != "retried")
+	reachedClient := r.Outcome == journal.Done || r.Status >= 400 || r.LeftOut != "retried"
+	return r.Exchange.Answer != nil && reachedClient
 }
 
 // FromCalls loads a call log. Redacted and older logs have no responses.
@@ -141,7 +142,10 @@ func FromCalls(in io.Reader) (*Cassette, error) {
 			q.system = system[x.System.Digest]
 			q.fields["tools"] = offered[x.Tools.Digest]
 			q.messages = r.conversation(bySeq)
-			c.add(&call{name: cmp.Or(r.Node, fmt.Sprint(r.Seq)), session: x.Session, request: q, answer: Answer{r.Status, r.StartMs, r.EndMs, x.Answer}})
+			c.add(&call{
+				name: cmp.Or(r.Node, fmt.Sprint(r.Seq)), session: x.Session, request: q,
+				answer: Answer{r.Status, r.StartMs, r.EndMs, x.Answer},
+			})
 		}
 	}
 	c.dates = datesOf(started, c.calls)

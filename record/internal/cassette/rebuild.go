@@ -63,6 +63,7 @@ func with(o, changes object) object {
 	return o
 }
 
+// completion builds a response of OpenAI's completions or chat API, both whole and as the events of a stream.
 func completion(c *journal.Call, reply gjson.Result) (whole object, events []object) {
 	choice := object{"index": 0, "finish_reason": cmp.Or(c.Finish, "stop")}
 	whole = object{"id": c.Response, "object": "text_completion", "created": 0, "model": c.Model, "choices": []object{choice}}
@@ -87,6 +88,7 @@ func completion(c *journal.Call, reply gjson.Result) (whole object, events []obj
 	return whole, []object{whole}
 }
 
+// anthropicMessage is like completion for Anthropic's messages API.
 func anthropicMessage(c *journal.Call, reply gjson.Result) (whole object, events []object) {
 	counts, blocks := object{"input_tokens": c.Input, "output_tokens": c.Output}, []object{}
 	empty := object{"id": c.Response, "type": "message", "role": "assistant", "model": c.Model, "content": blocks, "usage": counts}
@@ -109,6 +111,7 @@ func anthropicMessage(c *journal.Call, reply gjson.Result) (whole object, events
 	return with(empty, object{"content": blocks, "stop_reason": c.Finish}), events
 }
 
+// response is like completion for OpenAI's Responses API.
 func response(c *journal.Call, reply gjson.Result) (whole object, events []object) {
 	items := []object{}
 	empty := object{"id": c.Response, "object": "response", "created_at": 0, "model": c.Model, "status": "in_progress", "output": items}
@@ -118,7 +121,8 @@ func response(c *journal.Call, reply gjson.Result) (whole object, events []objec
 	send("created", object{"response": empty})
 	if text := reply.Get("content").Str; text != "" {
 		item := object{"type": "message", "id": "msg_0", "role": "assistant", "status": "completed", "content": []object{}}
-		part, at := object{"type": "output_text", "text": "", "annotations": []object{}}, object{"item_id": "msg_0", "output_index": 0, "content_index": 0}
+		part := object{"type": "output_text", "text": "", "annotations": []object{}}
+		at := object{"item_id": "msg_0", "output_index": 0, "content_index": 0}
 		items = append(items, with(item, object{"content": []object{with(part, object{"text": text})}}))
 		send("output_item.added", object{"output_index": 0, "item": item})
 		send("content_part.added", with(at, object{"part": part}))
@@ -126,12 +130,16 @@ func response(c *journal.Call, reply gjson.Result) (whole object, events []objec
 		send("output_item.done", object{"output_index": 0, "item": items[0]})
 	}
 	for _, t := range reply.Get("tool_calls").Array() {
-		item := object{"type": "function_call", "call_id": t.Get("id").Str, "name": t.Get("function.name").Str, "arguments": t.Get("function.arguments").Str}
+		item := object{
+			"type": "function_call", "call_id": t.Get("id").Str,
+			"name": t.Get("function.name").Str, "arguments": t.Get("function.arguments").Str,
+		}
 		send("output_item.added", object{"output_index": len(items), "item": item})
 		send("output_item.done", object{"output_index": len(items), "item": item})
 		items = append(items, item)
 	}
-	whole = with(empty, object{"status": "completed", "output": items, "usage": object{"input_tokens": c.Input, "output_tokens": c.Output, "total_tokens": c.Input + c.Output}})
+	usage := object{"input_tokens": c.Input, "output_tokens": c.Output, "total_tokens": c.Input + c.Output}
+	whole = with(empty, object{"status": "completed", "output": items, "usage": usage})
 	send("completed", object{"response": whole})
 	return whole, events
 }

@@ -90,6 +90,7 @@ func tools(list string) value {
 	return plain(list)
 }
 
+// newMessage splits the JSON of a message into its parts, and gives each its gist.
 func newMessage(api, raw string) (m message) {
 	for _, p := range wire.Parts(wire.API(api), raw) {
 		one := &part{Part: p}
@@ -163,6 +164,7 @@ type keys struct {
 // positionFields are the fields that even a tolerant match compares.
 var positionFields = []string{"api", "model", "stream", "prompt", "token_ids", "previous_response_id", "conversation", "thread", previousField}
 
+// keys hashes a request. For its position, the task is the last user message before the model's first answer.
 func (r *request) keys() keys {
 	var content, sampling, position, ids []byte
 	add := binary.LittleEndian.AppendUint64

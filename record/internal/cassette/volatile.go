@@ -47,7 +47,9 @@ func names(text string) (after map[string][]string, order []string) {
 		}
 		number := strings.Trim(w, "0123456789.-") == ""
 		labelled := strings.HasSuffix(strings.ToLower(before), "id") && len(after[before]) == 0
-		if len(w) >= shortest && !number || len(w) >= shortestID && labelled {
+		looksLikeName := len(w) >= shortest && !number
+		isLabelledID := len(w) >= shortestID && labelled
+		if looksLikeName || isLabelledID {
 			if after[before] == nil {
 				order = append(order, before)
 			}
@@ -95,6 +97,7 @@ type piece struct {
 	delta            bool
 }
 
+// newPiece splits a stream event around its delta. Any other data stays whole, in text.
 func newPiece(ms float64, data []byte) piece {
 	text := string(data)
 	at := bytes.Index(data, []byte("data: ")) + len("data: ")
@@ -136,6 +139,7 @@ func substitute(tape *journal.Tape, all []alias) (*journal.Tape, []alias) {
 	return changed, r.used
 }
 
+// replacer applies aliases, and remembers which of them it has used.
 type replacer struct{ all, used []alias }
 
 // replace replaces the aliases in the text that fragments make up. An alias that spans several goes into the
@@ -173,8 +177,16 @@ func (r *replacer) replace(fragments []*string) {
 // standsAt reports whether JSON text has a name at a position, not as part of a longer word.
 func standsAt(text string, at int, name string) bool {
 	inWord := func(i int) bool {
-		return i >= 0 && i < len(text) && ('0' <= text[i] && text[i] <= '9' || 'a' <= text[i]|0x20 && text[i]|0x20 <= 'z')
+		if i < 0 || i >= len(text) {
+			return false
+		}
+		c, lower := text[i], text[i]|0x20
+		return '0' <= c && c <= '9' || 'a' <= lower && lower <= 'z'
 	}
-	afterEscape := at >= 2 && text[at-2] == '\\'
-	return strings.HasPrefix(text[at:], name) && (afterEscape || !inWord(at-1)) && !inWord(at+len(name))
+	if !strings.HasPrefix(text[at:], name) {
+		return false
+	}
+	afterEscape := at >= 2 && text[at-2] == '\\' // the n of \n is no letter of a word
+	startsWord := afterEscape || !inWord(at-1)
+	return startsWord && !inWord(at+len(name))
 }

@@ -38,17 +38,20 @@ func (it *item) dependency() *item {
 	return it.after[0].from.source()
 }
 
-// enlist finds the agent of a call that follows before, which may be nil.
+// enlist assigns the call it to an agent: that of the conversation that it continues, or else a new one. before is the
+// call that it follows, or nil.
 func (b *builder) enlist(it, before *item) {
 	switch {
 	case it.continues != nil && !b.forks(it):
 		it.agent = it.continues.agent
 	case it.origin != nil && it.origin.asked != nil && it.origin.asked.by.family == it.family:
+		// A tool call of the same task asked for this sub-agent.
 		d := it.origin.asked
 		it.agent = &agent{parent: d.by.agent, starter: d.by, via: d.tool, first: it}
 	case before == nil:
 		it.agent = &agent{first: it}
 	case before.session == it.session && b.future.isLast(before) && preambleOf(it).system == preambleOf(before).system:
+		// The same agent starts over with a new history, as after a compaction.
 		it.agent = before.agent
 	default:
 		it.agent = &agent{parent: before.agent, starter: before, first: it}
@@ -56,7 +59,8 @@ func (b *builder) enlist(it, before *item) {
 	}
 }
 
-// announce tells later calls what a call offers: prompts for sub-agents, or an answer for the agents above.
+// announce makes a placed call known to later ones. Its tool arguments may become the prompts of sub-agents. If it is
+// its agent's final call, it becomes a report for which each ancestor may wait.
 func (b *builder) announce(it *item) {
 	it.agent.last = it
 	if it.call.Talk != nil {

@@ -6,9 +6,9 @@ import (
 	"github.com/reprise-sim/reprise/internal/text/human"
 )
 
-// continued finds the call whose conversation a request continues. Sliding windows, edits and
-// compaction change the start of a conversation, but the model's responses are repeated verbatim.
-// So the author of the last assistant message wins over the longest known prefix.
+// continued finds the call whose conversation a request continues. Sliding windows, edits and compaction change the
+// start of a conversation, but the model's responses are repeated verbatim. So the author of the last assistant message
+// wins over the longest known prefix. It returns nil if there is no such call, and considers only those that fit.
 func (x *index) continued(it *item, fits func(*item) bool) (*item, string) {
 	t := it.call.Talk
 	known, evidence := x.byMessages(t.Chain, t.Roles, fits)
@@ -23,7 +23,9 @@ func (x *index) continued(it *item, fits func(*item) bool) (*item, string) {
 		if author == nil {
 			continue
 		}
-		if it.ambiguous || author == known || known != nil && len(said) < len(t.Said) && known.start > author.start {
+		// An author that had to be sought further back loses to a prefix match with a more recent call.
+		knownIsNewer := known != nil && len(said) < len(t.Said) && known.start > author.start
+		if it.ambiguous || author == known || knownIsNewer {
 			break
 		}
 		return author, Repeated
@@ -75,10 +77,12 @@ func (b *builder) noteUncertain() {
 		}
 	}
 	if len(orphans) > 0 {
-		b.note("%s with assistant messages but no known predecessor (first: %s): each starts a new task at a fixed time", human.Plural(len(orphans), "call"), orphans[0])
+		b.note("%s with assistant messages but no known predecessor (first: %s): each starts a new task at a fixed time",
+			human.Plural(len(orphans), "call"), orphans[0])
 	}
 	if len(guessed) > 0 {
-		b.note("%s with an uncertain predecessor (first: %s): several calls gave the same outputs", human.Plural(len(guessed), "call"), guessed[0])
+		b.note("%s with an uncertain predecessor (first: %s): several calls gave the same outputs",
+			human.Plural(len(guessed), "call"), guessed[0])
 	}
 	if len(orphans)+len(guessed) > 0 {
 		b.note(`to settle the order, send the header X-Reprise-Session: OpenAI(default_headers={"X-Reprise-Session": name})`)

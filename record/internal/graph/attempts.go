@@ -15,9 +15,10 @@ const backoffMs = 120_000
 // spanAttempts makes each task last from its first attempt to its last, although the trace leaves some out.
 // The time of those in its middle is already part of a gap.
 func (b *builder) spanAttempts() {
-	next := map[*item]*item{}
+	next := map[*item]*item{} // maps an unanswered call to its next attempt
 	b.linkAttempts(next, true)
 	b.linkAttempts(next, false)
+	// A left-out call belongs to the family of its next attempt, so the calls are visited from last to first.
 	attempts := map[*family][]*item{}
 	owners := map[*item]*family{}
 	var families []*family
@@ -46,8 +47,9 @@ func (b *builder) spanAttempts() {
 	}
 }
 
-// linkAttempts enters in next the call that repeats the messages of each unanswered call without a name, to any
-// model. A numbered retry follows the oldest attempt with the number before, and any other call the latest.
+// linkAttempts sets next[c] for each unanswered call c that no header names: it is the later call that repeats c's
+// messages, to any model. If numbered is set, it links the retries that the client has numbered, each to the oldest
+// attempt with the preceding number. Otherwise it links the other calls, each to the latest attempt.
 func (b *builder) linkAttempts(next map[*item]*item, numbered bool) {
 	unanswered := map[uint64][]*item{}
 	for _, it := range b.all {

@@ -2,8 +2,9 @@ package graph
 
 import "slices"
 
-// openBranches returns the final calls of its family that had ended when it started, for which nothing waits,
-// and whose answers no later call quotes. Sub-agents of a known tool call report to their own parent instead.
+// openBranches returns the parallel conversations that the call it may have waited for, each by its final call. Such a
+// call is in the same family and had ended when it started, nothing waits for it yet, and no later call quotes its
+// answer. Sub-agents of a known tool call are left out, because they report to their own parent.
 func (b *builder) openBranches(it *item) (ended []*item) {
 	f := it.family
 	f.branches = slices.DeleteFunc(f.branches, func(o *item) bool { return !o.open || o.agent.via != "" })
@@ -15,7 +16,8 @@ func (b *builder) openBranches(it *item) (ended []*item) {
 	return ended
 }
 
-// areRelated reports whether o is of the session of it, of a child or of a sibling.
+// areRelated reports whether o's session is that of the call it, a child of it or a sibling. In a family that no header
+// names, all calls are related.
 func (b *builder) areRelated(it, o *item) bool {
 	parent := b.families.parents[o.session]
 	return it.family.unnamed || o.session == it.session || parent == it.session || parent == b.families.parents[it.session]

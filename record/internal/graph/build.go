@@ -104,22 +104,23 @@ func Build(j *journal.Journal) *Recording {
 	return r
 }
 
-// builder holds the state of Build.
+// builder holds the state of Build. It owns the items and the indexes with which a call finds its dependencies. Calls
+// are placed in the order of their starts: index knows only the calls placed so far, whereas future knows all.
 type builder struct {
 	journal   *journal.Journal
 	recording *Recording
 	*content
-	all       []*item          // all calls, including those left out, by start time
-	calls     []*item          // calls that become nodes, by start time
-	tools     []*item          // marked tool runs, in the order of their marks
-	items     []*item          // all that become nodes
-	waiting   []*item          // tool runs not yet placed, by start time
-	gaps      []*gap           // those with inferred waits
-	out       map[*item]string // why calls are left out
-	parked    map[int64]*journal.Waiting
-	unsettled map[int64]bool // parked calls without a later line of ids
-	lookedUp  bool           // the recorder had the time for all its lookups
-	noted     map[string]bool
+	all       []*item                    // all calls, including those left out, by start time
+	calls     []*item                    // calls that become nodes, by start time
+	tools     []*item                    // marked tool runs, in the order of their marks
+	items     []*item                    // all that become nodes
+	waiting   []*item                    // tool runs not yet placed, by start time
+	gaps      []*gap                     // those with inferred waits
+	out       map[*item]string           // why calls are left out
+	parked    map[int64]*journal.Waiting // lookups of token ids that were put off, by seq
+	unsettled map[int64]bool             // parked calls without a later line of ids
+	lookedUp  bool                       // the recorder had the time for all its lookups
+	noted     map[string]bool            // the notes given so far
 	families  families
 	names     map[string][]*item // by the names that marks and headers may use
 	unplaced  map[string]*item   // calls not yet placed, by name
@@ -171,7 +172,10 @@ func (b *builder) decode() {
 		case e.Call != nil:
 			c := e.Call
 			delete(open, c.Seq)
-			it := &item{kind: trace.LLM, call: c, start: c.StartMs, end: max(c.EndMs, c.StartMs), attempt: c.Retry, open: true, loader: b.loader}
+			it := &item{
+				kind: trace.LLM, call: c, start: c.StartMs, end: max(c.EndMs, c.StartMs),
+				attempt: c.Retry, open: true, loader: b.loader,
+			}
 			b.bySeq[c.Seq] = it
 			b.all = append(b.all, it)
 			if c.IDs != nil {
@@ -211,7 +215,7 @@ func byStart(a, b *item) int {
 
 func byEnd(a, b *item) int { return cmp.Compare(a.end, b.end) }
 
-// choose picks the calls that become nodes.
+// choose picks the calls that become nodes, and enters in b.out why each of the others is left out.
 func (b *builder) choose() {
 	again := map[uint64]*item{} // the next call with the same request
 	for _, it := range slices.Backward(b.all) {

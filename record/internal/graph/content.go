@@ -21,7 +21,10 @@ type content struct {
 }
 
 func newContent(j *journal.Journal) *content {
-	return &content{loader: j.NewLoader(), bySeq: map[int64]*item{}, holders: map[uint64]*journal.Call{}, recent: map[uint64]json.RawMessage{}}
+	return &content{
+		loader: j.NewLoader(), bySeq: map[int64]*item{},
+		holders: map[uint64]*journal.Call{}, recent: map[uint64]json.RawMessage{},
+	}
 }
 
 // Fill adds the tokens and the text to n, a copy of node i. They are valid until the next call. The
@@ -48,6 +51,7 @@ func (t *Task) Fill(i int, n *trace.Node) (err error) {
 	return c.loader.Err()
 }
 
+// fillCall adds the prompt, the output, the sampling parameters and the messages of a model call to its node.
 func (c *content) fillCall(n *trace.Node, it *item) (err error) {
 	if it.prompt == hasIDs {
 		c.input = it.context(c.input, n.Keep, n.InputTokens)
@@ -86,7 +90,8 @@ func (c *content) toolUse(u *toolUse) (args, result json.RawMessage) {
 	return tool.Args, result
 }
 
-// share notes which of the texts that many calls repeat are in a call's line.
+// share notes that a call's line in the journal has the text of its system prompt or tool list. Later calls with the
+// same text store only its digest.
 func (c *content) share(call *journal.Call) {
 	for _, s := range []journal.Shared{call.Talk.System, call.Talk.Offered} {
 		if s.Text != nil {

@@ -14,6 +14,13 @@
 //	span      the time range of related calls without identifying HTTP headers
 //	preamble  the model, system prompt and tool definitions of a request
 //	opening   a prompt that extends no earlier call
+//	mark      an event that the agent reports itself, such as the start of a tool run
+//	placed    said of an item once its family and dependencies are known
+//	open      said of an item for which nothing waits yet
+//	talk      a call's conversation in the journal; its Roles have a letter for each message: s, u, a or t (tool)
+//
+// Throughout, the variable it is the item being placed, o is another item, and before is the call that it follows.
+// Where a comment says "it", it usually means that variable.
 //
 // # The stages
 //

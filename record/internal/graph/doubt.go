@@ -28,6 +28,7 @@ func (r *Recording) doubt() string {
 			if len(f.calls) == 1 {
 				single++
 			}
+			// The task ran into the next one, or an earlier task ran into it.
 			if !last.answeredBy(nextMs) || latest != nil && !latest.answeredBy(first.start) {
 				overlapping++
 			}

@@ -12,10 +12,10 @@ import (
 type span struct {
 	first      *item
 	start, end float64
-	placed     int     // placement order of its last node
-	roots      []*item // the calls that wait for nothing
-	leaves     []*item // the calls for which nothing waits
-	kind       preamble
+	placed     int      // placement order of its last node
+	roots      []*item  // the calls that wait for nothing
+	leaves     []*item  // the calls for which nothing waits
+	kind       preamble // equal for the conversations of one kind of agent
 }
 
 // spans returns the unnamed families by start time.
@@ -43,6 +43,7 @@ func (b *builder) spans() (all []*span) {
 	}
 	for _, s := range all {
 		if count[s.kind] == 1 { // its system prompt may hold the text of one job
+			// Any constant will do: it makes one kind of those that differ only in the system prompt.
 			s.kind.system = 1
 		}
 	}
@@ -56,6 +57,7 @@ func (b *builder) spans() (all []*span) {
 // So conversations are adopted only if most of their kind fit.
 func (b *builder) adoptEnclosed() {
 	spans := b.spans()
+	// First find the conversations that fit a wait, then let each kind vote, and then adopt the kinds that win.
 	inside := enclosures(b.gaps, spans)
 	fits, waited := map[*span]bool{}, map[*family]bool{}
 	for _, g := range b.gaps {
@@ -129,6 +131,7 @@ func (g *gap) awaits(inside []*span) (awaited []*span) {
 	if len(inside) == 0 || !slices.ContainsFunc(inside, endsLast) && g.hiddenUntil() == 0 {
 		return nil
 	}
+	// starts is a work list of times. A span that adjoins one of them is awaited, and adds its own start.
 	rest := slices.Clone(inside)
 	for starts := []float64{g.it.start, g.before.end}; len(starts) > 0; starts = starts[1:] {
 		at := starts[0]
@@ -174,7 +177,8 @@ func (b *builder) nest(g *gap, awaited []*span) {
 	g.it.wait(true, leaves...)
 }
 
-// lastEnded returns the last of calls to end before it starts and those that ran beside that one, or else first.
+// lastEnded returns what the item it waits for among calls: the last one to end before it starts, and those that ran
+// beside that one. If none had ended, it returns first.
 func lastEnded(calls []*item, it, first *item) []*item {
 	ended := slices.DeleteFunc(slices.Clone(calls), func(o *item) bool { return o.end > it.start || o.placed > it.placed })
 	if len(ended) == 0 {

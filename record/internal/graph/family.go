@@ -33,7 +33,7 @@ type families struct {
 	bySession map[string]*family
 	byTask    map[string]*family
 	parents   map[string]string // session → parent session
-	unnamed   int
+	unnamed   int               // the number of session names generated so far
 }
 
 func newFamilies() families {
@@ -84,7 +84,8 @@ func (f *families) anonymous(parent string) (string, *family) {
 	}
 }
 
-// join finds the session and the family of a call.
+// join finds the session and the family of a call. A name from a header or mark decides. Without one, the call joins
+// the conversation that it continues, or the family of the calls that it quotes, or else starts a task.
 func (b *builder) join(it *item) {
 	who := b.who(it)
 	if who.Session == "" && who.Task != "" {

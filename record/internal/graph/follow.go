@@ -7,15 +7,16 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
-// index finds the call that a request continues.
+// index finds the call that a request continues. It holds the calls placed so far, under each key by which a later
+// request may refer to them. Its lists are in the order of the calls' starts.
 type index struct {
 	byResponse map[string]*item
-	byStored   map[string]*item // the latest call of each conversation that the server holds
-	byTool     map[string]*item
+	byStored   map[string]*item   // the latest call of each conversation that the server holds
+	byTool     map[string]*item   // by the id of a tool call in the response
 	byNext     map[uint64][]*item // by conversation digest, including the response
 	byTalk     map[uint64][]*item // by conversation digest, excluding the response
-	byAnswer   map[uint64][]*item
-	reused     map[string]bool // tool call ids used in several responses
+	byAnswer   map[uint64][]*item // by the digest of the response alone
+	reused     map[string]bool    // tool call ids used in several responses
 }
 
 func newIndex() index {
@@ -73,7 +74,8 @@ func (x *index) predecessor(it *item, within func(*item) bool) (*item, string) {
 		if n := len(t.Answers); n > 0 {
 			asked = x.byTool[t.Answers[n-1]]
 		}
-		if fits(asked) && !x.reused[t.Answers[len(t.Answers)-1]] && strings.LastIndexByte(t.Roles, 't') >= strings.LastIndexByte(t.Roles, 'a') {
+		// The id is strong evidence only if it is unique, and no assistant message follows the last tool result.
+		if fits(asked) && !x.reused[t.Answers[len(t.Answers)-1]] && !answersAfterLastResult(t.Roles) {
 			return asked, ToolIDs
 		}
 		if o, evidence := x.continued(it, fits); o != nil {
@@ -85,6 +87,11 @@ func (x *index) predecessor(it *item, within func(*item) bool) (*item, string) {
 		}
 	}
 	return x.prefix(it, fits)
+}
+
+// answersAfterLastResult reports whether a conversation has an assistant message and no tool result after it.
+func answersAfterLastResult(roles string) bool {
+	return strings.LastIndexByte(roles, 'a') > strings.LastIndexByte(roles, 't')
 }
 
 // dropped returns the call whose request t repeats with more user messages and without its response,

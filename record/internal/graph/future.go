@@ -6,7 +6,9 @@ import (
 	"strings"
 )
 
-// future knows what later calls bring, while earlier ones are being placed.
+// future indexes all calls of the recording before any is placed. While a call is being placed, it tells what later
+// calls will do: whether they bring the results of its tool calls, quote its answer or continue it. It does not change
+// once it is built.
 type future struct {
 	results map[string][]*item   // the calls that bring the result of a tool call id, by start time
 	hearers map[response][]*item // the calls that quote a response in an ongoing conversation, by start time
@@ -54,6 +56,7 @@ func newFuture(calls []*item, bySeq map[int64]*item) future {
 		for _, word := range t.Prompts {
 			f.prompts[word] = true
 		}
+		// "au" is an assistant message that a user message follows.
 		if i := strings.LastIndex(t.Roles, "au"); i >= 0 && i < len(t.Chain) {
 			f.resumed[t.Chain[i]] = true
 		}
@@ -147,6 +150,7 @@ func (f *future) likeliest(first *item, all []*delegation) *delegation {
 	}
 	best := all[0]
 	for _, d := range all {
+		// Prefer the earliest result that was sent after the sub-agent had ended.
 		if d.dueMs >= last.end && (best.dueMs < last.end || d.dueMs < best.dueMs) {
 			best = d
 		}

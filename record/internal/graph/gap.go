@@ -2,7 +2,12 @@ package graph
 
 import "slices"
 
-// gap is the time between a call and the one before it, and what the agent waited for in it.
+// gap is the time between the call before and the next call of its agent, it. It collects what the agent waited for in
+// that time.
+//
+// At first, each tool result in the request is taken for a tool run. If a sub-agent produced the result, the sub-agent
+// "stands for" that tool call: the call leaves results, and the sub-agent's final call enters ends. That matters in a
+// replay, where a faster server shortens a sub-agent but not a tool run.
 type gap struct {
 	it, before *item
 	prompted   bool    // the request has a new user message
@@ -33,6 +38,8 @@ func (b *builder) awaited(it, before *item) *gap {
 			b.replace(g, g.toolID(i), o)
 		}
 	}
+	// Go through the final calls of the agent's descendants. A report is deleted once it is settled, and stays if a
+	// later call of the agent may still wait for it.
 	var unnamed []*item // sub-agents of before whose tool call is unknown
 	it.agent.reports = slices.DeleteFunc(it.agent.reports, func(r report) bool {
 		if r.call.end > it.start {
@@ -42,9 +49,9 @@ func (b *builder) awaited(it, before *item) *gap {
 			return true
 		}
 		switch {
-		case r.call.agent.last != r.call || b.future.idles(r.call):
+		case r.call.agent.last != r.call || b.future.idles(r.call): // the sub-agent goes on, so this was not its answer
 			return true
-		case b.future.heardAfter(r.call, it):
+		case b.future.heardAfter(r.call, it): // a later call quotes the answer
 			return false
 		case r.child.starter == before && r.child.via == "":
 			if r.call.open {
@@ -60,6 +67,7 @@ func (b *builder) awaited(it, before *item) *gap {
 	return g
 }
 
+// newGap notes what the request of it brings: a user message, results of before's tool calls, and quoted responses.
 func (b *builder) newGap(it, before *item) *gap {
 	g := &gap{it: it, before: before}
 	t := it.call.Talk
@@ -85,8 +93,9 @@ func (b *builder) newGap(it, before *item) *gap {
 
 func (g *gap) toolID(i int) string { return g.before.call.Talk.Tools[i].ID }
 
-// reactionMs returns the time before its end in which the gap counts as ending just after one of so many
-// conversations.
+// reactionMs returns how soon after the end of a conversation the gap must end to count as a reaction to it. That is a
+// tenth of the gap, between quickMs and slowMs. It shrinks with the number of conversations in the gap, because one of
+// many ends near the gap's end by chance.
 func (g *gap) reactionMs(conversations int) float64 {
 	all := g.it.start - g.before.end
 	return min(max(quickMs, all/10), slowMs, all/float64(4*max(1, conversations)))
@@ -151,7 +160,8 @@ func (b *builder) guess(g *gap, r report) bool {
 	}
 	isLastChance := b.future.ends(g.it)
 	noticed := g.prompted && (len(g.results) > 0 || g.it.start-max(o.end, g.before.end) <= noticeMs)
-	if noticed || isLastChance || g.it.call.Talk == nil || g.waitedMs > 0 && o.end > g.before.end {
+	endedInGap := g.waitedMs > 0 && o.end > g.before.end // and the agent is known to have waited for a sub-agent
+	if noticed || isLastChance || g.it.call.Talk == nil || endedInGap {
 		g.join(o)
 	}
 	return slices.Contains(g.ends, o)
@@ -184,7 +194,9 @@ func (b *builder) others(g *gap, brought bool) {
 		for i, q := range slices.Concat(t.Quotes, t.Parts) {
 			isPart := i >= len(t.Quotes)
 			said := b.bySeq[q.Of].said()
-			if q.Arg != "" || isPart && q.Result == "" || slices.ContainsFunc(g.ends, func(o *item) bool { return o.said() == said }) {
+			isPartInMessage := isPart && q.Result == "" // left to adoptQuoted
+			saidIt := func(o *item) bool { return o.said() == said }
+			if q.Arg != "" || isPartInMessage || slices.ContainsFunc(g.ends, saidIt) {
 				continue
 			}
 			ready := func(o *item) bool { return o.open && o != g.before && o.end <= it.start }
@@ -201,10 +213,20 @@ func (b *builder) others(g *gap, brought bool) {
 	}
 	for _, o := range it.family.since(g.before.end) { // agents that take turns
 		ready := o != g.before && o.open && o.end <= it.start && b.future.isLast(o)
-		if ready && (o.agent.parent == nil || o.agent.above(it.agent) || it.agent.starter == g.before && g.before.agent.above(o.agent)) {
+		if ready && g.takesTurnsWith(o.agent) {
 			g.join(o)
 		}
 	}
+}
+
+// takesTurnsWith reports whether the gap's agent may follow another one without having started it. That is a main
+// agent, an ancestor, or another descendant of the agent whose call before started the gap's agent.
+func (g *gap) takesTurnsWith(other *agent) bool {
+	own := g.it.agent
+	if other.parent == nil || other.above(own) {
+		return true
+	}
+	return own.starter == g.before && g.before.agent.above(other)
 }
 
 // message joins the call of another agent whose tool call sent the new prompt.
@@ -228,7 +250,8 @@ func (b *builder) message(g *gap) {
 func (g *gap) encloses(a *agent) bool {
 	first := a.first
 	unassigned := first.family == g.it.family || first.family.unnamed
-	return a.parent == nil && len(first.after) == 0 && first.start >= g.before.end && first.placed > g.before.placed && unassigned
+	beganInGap := first.start >= g.before.end && first.placed > g.before.placed
+	return a.parent == nil && len(first.after) == 0 && beganInGap && unassigned
 }
 
 // adopt makes a conversation whose answer is a tool's result a sub-agent of that tool call. Frameworks that

@@ -1,6 +1,7 @@
 package graph
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,7 +12,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// infer finds the dependencies of a call that states none.
+// infer finds the dependencies of a call that states none. The call follows the one whose conversation it continues, or
+// those that started it as a sub-agent, or else the latest call that had ended. It also waits for whatever explains the
+// gap: sub-agents, tool runs or think time.
 func (b *builder) infer(it *item) {
 	before := it.continues
 	it.evidence = it.matchedBy
@@ -42,6 +45,7 @@ func (b *builder) infer(it *item) {
 		w.heard = nil
 		b.gaps = append(b.gaps, w)
 	}
+	// An edge from before is needed only if no other dependency leads to it.
 	others := slices.Concat(w.ends, runs)
 	if !slices.ContainsFunc(others, func(o *item) bool { return o.dependsOn(before, map[*item]bool{}) }) {
 		others = append(others, before)
@@ -89,7 +93,10 @@ func (b *builder) latest(it *item) (found *item) {
 		if found != nil && rank(found) == 2 && o.start+it.family.longestMs < found.end {
 			break // no earlier call ended later
 		}
-		if o.end <= it.start && (found == nil || rank(o) > rank(found) || rank(o) == rank(found) && o.end > found.end) {
+		if o.end > it.start {
+			continue
+		}
+		if found == nil || cmp.Or(cmp.Compare(rank(o), rank(found)), cmp.Compare(o.end, found.end)) > 0 {
 			found = o
 		}
 	}
@@ -99,7 +106,9 @@ func (b *builder) latest(it *item) (found *item) {
 // markedRuns returns the tool runs that the agent marked between two calls, and for which nothing waits yet.
 func markedRuns(it, before *item) (runs []*item) {
 	it.family.openTools = slices.DeleteFunc(it.family.openTools, func(o *item) bool { return !o.open || o.endMark == nil })
-	return lists.Where(it.family.openTools, func(o *item) bool { return o.session == it.session && o.start >= before.start && o.end <= it.start })
+	return lists.Where(it.family.openTools, func(o *item) bool {
+		return o.session == it.session && o.start >= before.start && o.end <= it.start
+	})
 }
 
 // between infers the tool runs and waits between two calls. It adds one run for each new tool result
@@ -148,8 +157,10 @@ func (b *builder) run(g *gap, i int) *item {
 		return r
 	}
 	r := &item{
-		kind: trace.Tool, id: fmt.Sprintf("%s/t%d", before.id, i), name: before.call.Talk.Tools[i].Name, session: it.session, family: it.family,
-		start: before.end, end: it.start, inferred: &toolUse{asker: before, user: it, index: i, unseenMs: g.hiddenUntil(), mayDelegate: g.unassigned},
+		kind: trace.Tool, id: fmt.Sprintf("%s/t%d", before.id, i), name: before.call.Talk.Tools[i].Name,
+		session: it.session, family: it.family,
+		start: before.end, end: it.start,
+		inferred: &toolUse{asker: before, user: it, index: i, unseenMs: g.hiddenUntil(), mayDelegate: g.unassigned},
 	}
 	if r.inferred.unseenMs > 0 {
 		r.end = r.start

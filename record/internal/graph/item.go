@@ -10,6 +10,9 @@ import (
 )
 
 // item is a future node: a call, a tool run or a wait. Times are ms from the start of the recording.
+//
+// after holds its edges, which lead only to items that were placed earlier. An item is placed once its family and its
+// dependencies are known, and it is open until another item waits for it.
 type item struct {
 	kind       trace.Kind
 	call       *journal.Call // nil unless it is a call
@@ -43,7 +46,7 @@ type item struct {
 	base         *item // the call whose first ids.Keep tokens start the prompt in the journal
 	inputTokens  int32
 	outputTokens int32
-	extends      *item
+	extends      *item // the call whose first keep tokens start the prompt in the trace
 	keep         int32
 	repeated     bool     // its request starts with all of that of the call that it extends
 	opening      *opening // set if its prompt has no ids and extends no call
@@ -112,7 +115,8 @@ func (it *item) written(at float64) (tokens int32, lastMs float64, exact bool) {
 // at the finish reason, before the usage and the end of the stream.
 func (it *item) answeredBy(at float64) bool {
 	chunks := it.call.ChunkMs
-	return it.end <= at || it.call.Outcome == journal.Done && len(chunks) > 0 && chunks[len(chunks)-1] <= at
+	hasAllChunks := it.call.Outcome == journal.Done && len(chunks) > 0 && chunks[len(chunks)-1] <= at
+	return it.end <= at || hasAllChunks
 }
 
 // wait adds dependencies on others. The edge that fired last carries the remaining delay, so a
@@ -151,7 +155,8 @@ func (it *item) source() *item {
 // dependsOn reports whether it depends on o, directly or not. seen caches the items that do not.
 func (it *item) dependsOn(o *item, seen map[*item]bool) bool {
 	for _, l := range it.after {
-		if l.from == o || l.from.start >= o.start && !seen[l.from] && l.from.dependsOn(o, seen) {
+		mayLeadThere := l.from.start >= o.start && !seen[l.from] // an item cannot wait for one that starts later
+		if l.from == o || mayLeadThere && l.from.dependsOn(o, seen) {
 			return true
 		}
 	}

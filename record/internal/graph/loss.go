@@ -10,7 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/journal"
 )
 
-// account counts a call that was answered, but is not in the trace or lacks its ids.
+// account counts a call that was answered, but is not in the trace or lacks its ids. If the lookup of its ids is still
+// readable in the journal, it also lists that in Waiting.
 func (b *builder) account(it *item) {
 	r := b.recording
 	c := it.call

@@ -121,7 +121,8 @@ func (b *builder) lastOf(it *item, session string) (found *item) {
 		return nil
 	}
 	for _, o := range slices.Concat(fam.calls, fam.tools) {
-		if o.session == session && o.end <= it.start && (found == nil || o.end >= found.end) {
+		hadEnded := o.session == session && o.end <= it.start
+		if hadEnded && (found == nil || o.end >= found.end) {
 			found = o
 		}
 	}
@@ -138,6 +139,7 @@ func (b *builder) placeTools(at float64) {
 			b.placeTool(it)
 		}
 	}
+	// A placed run has a family. The blocked ones stay at the front of the queue.
 	left := slices.DeleteFunc(b.waiting[:n], func(it *item) bool { return it.family != nil })
 	b.waiting = b.waiting[n-len(left):]
 	copy(b.waiting, left)

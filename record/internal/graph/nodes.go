@@ -70,13 +70,19 @@ func (r *Recording) Tasks(yield func(*Task) bool) {
 // task converts a family's items to a task.
 func (r *Recording) task(items []*item) *Task {
 	release := items[0].start
-	t := &Task{trace.Task{ID: items[0].family.task, ReleaseMs: round(release - r.origin), Nodes: make([]trace.Node, len(items))}, items, r.content}
+	t := &Task{
+		Task:    trace.Task{ID: items[0].family.task, ReleaseMs: round(release - r.origin), Nodes: make([]trace.Node, len(items))},
+		items:   items,
+		content: r.content,
+	}
 	turns := map[string]int32{}
 	for i, it := range items {
 		n := &t.Nodes[i]
 		*n = trace.Node{ID: it.id, Session: it.session, Name: it.name, Kind: it.kind, Extends: -1}
 		for _, l := range it.after {
-			n.After = append(n.After, trace.Edge{From: l.from.index, Trigger: l.trigger, AtOutput: l.atOutput, DelayMs: l.delayMs, Inferred: l.inferred})
+			n.After = append(n.After, trace.Edge{
+				From: l.from.index, Trigger: l.trigger, AtOutput: l.atOutput, DelayMs: l.delayMs, Inferred: l.inferred,
+			})
 		}
 		if len(it.after) == 0 {
 			n.NotBeforeMs = round(it.start - release)

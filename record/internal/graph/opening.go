@@ -43,8 +43,11 @@ func (it *item) inherit() {
 	it.held = &preamble{own.model, cmp.Or(own.system, before.system), cmp.Or(own.tools, before.tools)}
 }
 
-// opening is a prompt that extends no call, described by block ids. These show what it shares with other
-// sessions although the recording has no token ids.
+// opening is a prompt that extends no call, described by block ids. These show what it shares with other sessions
+// although the recording has no token ids.
+//
+// Without token ids, a trace can state a shared prefix in two ways. Within a task, a call extends an earlier one and
+// keeps some of its tokens. Between tasks, prompts have equal block ids, which the prefix cache takes for equal blocks.
 type opening struct {
 	tokens int32
 	runs   []blockRun
@@ -136,6 +139,7 @@ func (s *openings) add(it *item, texts *content) {
 		length = it.tokensIn(it.call.Talk.Preamble)
 		s.preambleTokens[key] = length
 	}
+	// The match is estimated from bytes, so correct it by the server's count of cached tokens.
 	switch cached := min(it.call.Cached, it.inputTokens); {
 	case m.with == nil:
 	case known && (m.messages > 0 || !texts.hitsOwnHistory(it)):
@@ -144,10 +148,11 @@ func (s *openings) add(it *item, texts *content) {
 		m.tokens = min(cached, m.with.inputTokens)
 	}
 	switch {
-	case it.prompt == hasIDs:
+	case it.prompt == hasIDs: // its ids show what it shares
 	case known || !s.blocks:
 		s.share(it, m)
 	case it.keep < blockSize && (it.keep == 0 || key != preambleOf(it.extends)):
+		// This is the first prompt with its preamble, whose block ids later prompts will share.
 		s.open(it, extendRuns(s.blocksOf(m.with, m.tokens), length, texts.preambleScope(it)))
 	}
 }
@@ -160,6 +165,7 @@ func (s *openings) share(it *item, m match) {
 		it.extends, it.keep = m.with, m.tokens
 	case s.blocks:
 		tokens := min(m.tokens, m.with.inputTokens)
+		// Stop at the blocks that exist if further ones would gain no more reuse than they cost.
 		if reach, cost := m.with.blocksReach(tokens); tokens-max(reach, it.keep) <= cost+blockSize {
 			tokens = reach
 		}

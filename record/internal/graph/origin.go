@@ -61,7 +61,9 @@ func (b *builder) origin(it *item) *origin {
 			return o.end <= it.start && (home == nil || o.family == home) && !slices.Contains(from.calls, o)
 		}
 		o := b.quoted(q, func(o *item) bool { return o.open && fits(o) })
-		if o == nil && !q.Again && !slices.ContainsFunc(from.calls, func(c *item) bool { return c.said() == b.bySeq[q.Of].said() }) {
+		// A response for which something waits already counts only if the quote is new and has no source yet.
+		saidIt := func(c *item) bool { return c.said() == b.bySeq[q.Of].said() }
+		if o == nil && !q.Again && !slices.ContainsFunc(from.calls, saidIt) {
 			o = b.quoted(q, fits)
 		}
 		if o != nil {

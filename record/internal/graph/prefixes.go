@@ -13,8 +13,8 @@ import (
 
 // The parts of a prompt are its model, its tools, its system prompt and each of its messages.
 const (
-	systemPart    = 2
-	preambleParts = 3
+	systemPart    = 2 // the index of the system prompt
+	preambleParts = 3 // the number of parts before the first message
 )
 
 // pieceBytes is the length of the pieces in which the text of a part is indexed. They take about one block.
@@ -39,6 +39,7 @@ func (x prefixIndex) enter(it *item, keysOf func(*item) []uint64) (with *item, c
 		common = max(known, lists.Common(own, theirs))
 		goesOn = common < len(theirs)
 		if goesOn {
+			// Index the earlier prompt one key past the fork, so that a third prompt can tell the two apart.
 			x[theirs[common]] = cmp.Or(x[theirs[common]], with)
 		}
 	}

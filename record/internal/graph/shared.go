@@ -9,12 +9,13 @@ import (
 
 // match is what a prompt has in common with an earlier one.
 type match struct {
-	with     *item
-	messages int // leading ones
-	tokens   int32
+	with     *item // the earlier call; nil if nothing is shared
+	messages int   // the number of equal leading messages
+	tokens   int32 // the estimated length of the common prefix
 }
 
-// runsOf returns the digest of each run of leading messages. A prompt without messages is one run.
+// runsOf returns a digest for each prefix of a conversation: element i covers messages 0 to i. A prompt without
+// messages has one digest, that of the whole request.
 func runsOf(it *item) []uint64 {
 	if chain := it.call.Talk.Joined().Chain; len(chain) > 0 || it.call.Body == 0 {
 		return chain
@@ -46,8 +47,8 @@ func (s *openings) longest(it *item, texts *content) (best match) {
 	return best
 }
 
-// measure estimates the tokens with which two prompts start that have so many equal parts. It returns no match if the
-// prompt's own conversation has as much, since that count is exact.
+// measure estimates the common prefix of the prompts of it and o, whose first parts are equal: see [partKeys]. It
+// returns no match if the call's own conversation shares as much, since that count is exact.
 func (s *openings) measure(it, o *item, parts int, texts *content) match {
 	m := match{with: o, messages: max(0, parts-preambleParts)}
 	var within int32 // tokens of the next part
@@ -61,7 +62,7 @@ func (s *openings) measure(it, o *item, parts int, texts *content) match {
 	}
 	m.tokens = min(m.tokens, it.inputTokens, o.inputTokens)
 	if it.keep > 0 && it.repeated {
-		further := m.messages - it.extends.call.Talk.Len() - 1
+		further := m.messages - it.extends.call.Talk.Len() - 1 // messages beyond the extended call's request and response
 		if further < 0 || further == 0 && within <= blockSize {
 			return match{}
 		}
@@ -85,8 +86,8 @@ func (it *item) tokensIn(bytes int) int32 {
 	return int32(float64(it.inputTokens) * float64(min(bytes, total)) / float64(total))
 }
 
-// commonTokens estimates the tokens with which two prompts start that have so many equal parts. It includes those
-// within the next part, unless the recording is redacted.
+// commonTokens estimates the tokens in the common prefix of two prompts whose first parts are equal. within counts
+// those of them that lie in the first differing part, and is 0 in a redacted recording, which has no text.
 func (c *content) commonTokens(it, o *item, parts int) (all, within int32) {
 	t := it.call.Talk
 	own := wire.Weighed(c.part(it, parts), t.ImageBytes)

@@ -38,7 +38,8 @@ type text struct {
 // predecessor in its task, which may differ from its base in the journal. call is it with its text.
 func (c *content) text(it *item, call *journal.Call) (json.RawMessage, error) {
 	t := call.Talk
-	if t == nil || len(t.Messages) == 0 && t.Prompt == "" && t.Reply == nil {
+	hasText := t != nil && (len(t.Messages) > 0 || t.Prompt != "" || t.Reply != nil)
+	if !hasText {
 		return nil, nil
 	}
 	kept := text{API: call.API, Prompt: t.Prompt, Reply: t.Reply, Hidden: call.Hidden, Conversation: call.Who.Conversation}
@@ -101,7 +102,8 @@ func (c *content) messages(it *item, call *journal.Call, first int) []json.RawMe
 	return all[first:]
 }
 
-// resultOf returns the result of a tool call in messages, or nil.
+// resultOf returns the result of a tool call in messages, or nil. It knows the forms of the chat, Responses and
+// Anthropic APIs.
 func resultOf(messages []json.RawMessage, id string) json.RawMessage {
 	for _, m := range slices.Backward(messages) {
 		v := gjson.ParseBytes(m)

@@ -86,7 +86,8 @@ func (it *item) sources() (input, output string) {
 	return input, output
 }
 
-// context reads the positions [from, to) of a call's context into buffer, following its bases.
+// context reads the positions [from, to) of a call's context into buffer, following its bases. A context is the base's
+// first tokens, the prompt's own ids and the output, and it is filled from its end.
 func (it *item) context(buffer []uint32, from, to int32) []uint32 {
 	ids := slices.Grow(buffer[:0], int(to-from)+1)[:to-from] // never nil
 	for o := it; to > from; o = o.base {
@@ -134,7 +135,8 @@ func (it *item) followed() (found *item) {
 	}
 	for _, l := range it.after {
 		o := l.from.source()
-		if o != nil && o.session == it.session && (found == nil || o.end > found.end) {
+		inSession := o != nil && o.session == it.session
+		if inSession && (found == nil || o.end > found.end) {
 			found = o
 		}
 	}

@@ -56,6 +56,7 @@ func (s *store) admit(r *run, tokens []uint32) {
 	s.resident = append(s.resident, r)
 }
 
+// evict frees a run's tokens, after writing them to the file unless they are there. If that fails, they are lost.
 func (s *store) evict(r *run) {
 	if r.offset < 0 {
 		s.buffer = s.buffer[:0]

@@ -39,7 +39,8 @@ func (s *Span) normalize() {
 		s.setDefault(name, s.text(others...))
 	}
 	kind := strings.ToLower(s.text("openinference.span.kind", "llm.request.type", "ai.operationId", "traceloop.span.kind"))
-	if kind == "" && s.text("gen_ai.request.model", "gen_ai.latency.time_to_first_token", "gen_ai.latency.e2e") != "" && s.text("gen_ai.usage.output_tokens") != "" {
+	describesRequest := s.text("gen_ai.request.model", "gen_ai.latency.time_to_first_token", "gen_ai.latency.e2e") != ""
+	if kind == "" && describesRequest && s.text("gen_ai.usage.output_tokens") != "" {
 		kind = "llm" // conventions before 1.27 have no operation name, and vLLM's llm_request spans no model either
 	}
 	s.setDefault("gen_ai.operation.name", operations[kind[strings.LastIndexByte(kind, '.')+1:]])

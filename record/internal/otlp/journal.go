@@ -119,7 +119,8 @@ func (w *writer) call(s *Span) {
 		Seq: w.seq, API: string(wire.Chat), Model: cmp.Or(q.Model, a.Model), Stream: q.Stream,
 		Who:     journal.Who{Task: p.task, Session: p.session, Parent: p.parent, From: p.from},
 		StartMs: w.ms(s.StartNs), EndMs: w.ms(s.EndNs), Outcome: journal.Done, Response: cmp.Or(a.ID, s.ID), Finish: a.Finish,
-		Input: a.PromptTokens, Output: a.OutputTokens, Cached: a.Cached, Sampling: q.Sampling, Corrected: a.Corrected, EndUnknown: s.endless,
+		Input: a.PromptTokens, Output: a.OutputTokens, Cached: a.Cached,
+		Sampling: q.Sampling, Corrected: a.Corrected, EndUnknown: s.endless,
 	}
 	c.Images = int32(len(q.Images))
 	if q.Choices != 1 {

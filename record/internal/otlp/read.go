@@ -111,6 +111,7 @@ func (t *Telemetry) readValue(text []byte) error {
 	return nil
 }
 
+// readFramed parses messages that each follow their length, in four big-endian bytes.
 func (t *Telemetry) readFramed(text []byte) error {
 	for n := 1; len(text) > 0; n++ {
 		if len(text) < 4 || uint64(binary.BigEndian.Uint32(text)) > uint64(len(text)-4) {

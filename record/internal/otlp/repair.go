@@ -60,7 +60,9 @@ func (f forest) nested(spans []*Span) map[*Span]bool {
 
 // overlaps reports whether two spans could describe the same call. Services' clocks may disagree.
 func (s *Span) overlaps(other *Span) bool {
-	return s.service != other.service || (other.endless || s.StartNs < other.EndNs) && (s.endless || other.StartNs < s.EndNs)
+	startsInTime := other.endless || s.StartNs < other.EndNs
+	endsInTime := s.endless || other.StartNs < s.EndNs
+	return s.service != other.service || startsInTime && endsInTime
 }
 
 // callAbove returns the enclosing inference span, unless a tool run or agent lies between.

@@ -7,7 +7,8 @@ type place struct {
 	sub                   *Span  // span that started the session; nil for the task's main session
 }
 
-// forest indexes spans by trace and span id.
+// forest indexes spans by trace and span id. Parent links come from a file and may form a cycle, so every walk towards
+// the root stops after as many steps as there are spans.
 type forest map[string]*Span
 
 // newForest indexes spans. The first span with an id wins.

@@ -41,7 +41,8 @@ func spanOf(s ptrace.Span) Span {
 	return Span{
 		Trace: s.TraceID().String(), ID: s.SpanID().String(), Parent: s.ParentSpanID().String(),
 		StartNs: uint64(s.StartTimestamp()), EndNs: max(uint64(s.EndTimestamp()), uint64(s.StartTimestamp())),
-		Failed: s.Status().Code() == ptrace.StatusCodeError, attributes: all, events: events, endless: s.EndTimestamp() < s.StartTimestamp(),
+		Failed: s.Status().Code() == ptrace.StatusCodeError, attributes: all, events: events,
+		endless: s.EndTimestamp() < s.StartTimestamp(),
 	}
 }
 

@@ -9,7 +9,9 @@ import (
 	"github.com/reprise-sim/reprise/record/internal/wire"
 )
 
-// Book indexes the conversations in a journal. It is not safe for concurrent use.
+// Book indexes the conversations in a journal: their prefixes, their system prompts and tool lists, and recent
+// responses. [Book.Entry] does not change it. The caller passes an entry to [Book.Learn] only once it is written, so no
+// entry refers to a call that the journal lacks. It is not safe for concurrent use.
 type Book struct {
 	redacted bool
 	talks    map[uint64]prefix // by prefix digest
@@ -32,7 +34,10 @@ type prefix struct {
 
 // New returns an empty Book. If redacted is set, its entries contain no text.
 func New(redacted bool) *Book {
-	return &Book{redacted: redacted, talks: map[uint64]prefix{}, shared: map[uint64]bool{}, outputs: newOutputIndex(), results: newOutputIndex()}
+	return &Book{
+		redacted: redacted, talks: map[uint64]prefix{}, shared: map[uint64]bool{},
+		outputs: newOutputIndex(), results: newOutputIndex(),
+	}
 }
 
 // Entry encodes a request and its response. It returns nil without messages or a text prompt.

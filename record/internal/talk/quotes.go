@@ -22,7 +22,8 @@ const (
 	maxSubstringLen = 1 << 17 // longer responses only match exactly
 )
 
-// outputIndex holds recent responses.
+// outputIndex holds recent responses, to find those that a later request quotes. It keeps many as digests, for a
+// message that equals a response, and a few as text, for a message that contains one.
 type outputIndex struct {
 	exact   map[uint64]int64 // the latest call with a response, by text digest
 	order   []uint64         // keys of exact, oldest first

@@ -101,5 +101,6 @@ func hasReasoning(message gjson.Result) bool {
 		}
 		parts = message.Get("content")
 	}
-	return parts.IsArray() && slices.ContainsFunc(parts.Array(), func(p gjson.Result) bool { return slices.Contains(reasoningKinds, p.Get("type").Str) })
+	isReasoning := func(p gjson.Result) bool { return slices.Contains(reasoningKinds, p.Get("type").Str) }
+	return parts.IsArray() && slices.ContainsFunc(parts.Array(), isReasoning)
 }

@@ -14,10 +14,12 @@ import (
 // additions to the first (vllm/entrypoints/chat_utils.py).
 var imageKinds = []string{"image_url", "input_image", "computer_screenshot", "image", "image_embeds"}
 
-// isImage also knows vLLM's parts without a type, and those of OpenTelemetry's GenAI conventions.
+// isImage reports whether a content part is an image. It also knows vLLM's parts without a type, and those of
+// OpenTelemetry's GenAI conventions.
 func isImage(part gjson.Result) bool {
 	kind := part.Get("type").Str
-	return slices.Contains(imageKinds, kind) || kind == "" && part.Get("image_url").Exists() || part.Get("modality").Str == "image"
+	isUntypedImage := kind == "" && part.Get("image_url").Exists()
+	return slices.Contains(imageKinds, kind) || isUntypedImage || part.Get("modality").Str == "image"
 }
 
 // imagesIn returns the images of a message in their order, with those of its tool results.
@@ -76,7 +78,8 @@ func (r *Request) ImageBytes(a *Reply) int {
 	return int(min(max(0, all/float64(len(r.Images))), longest))
 }
 
-// Weighed returns a message in which each image is replaced by about so many bytes that identify it.
+// Weighed returns a message in which each image is replaced by about imageBytes bytes that identify it. The lengths of
+// such texts are then roughly in proportion to their tokens.
 func Weighed(message string, imageBytes int) (text []byte) {
 	const longest = 1 << 20
 	for _, image := range imagesIn(message) {

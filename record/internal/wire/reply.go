@@ -14,7 +14,8 @@ import (
 	"github.com/reprise-sim/reprise/trace/experts"
 )
 
-// Reply accumulates a response.
+// Reply accumulates a response of any API, from one call of [Reply.Whole] or a call of [Reply.Event] for each event. It
+// keeps only the first choice. It is not safe for concurrent use.
 type Reply struct {
 	ID, Model string
 	Finish    string
@@ -135,7 +136,9 @@ func (a *Reply) take(ms float64, read func()) {
 	a.content = false
 	a.untimed = false
 	read()
-	if n := len(a.OutputIDs) - before; a.content || n > 0 && !a.Ended && (!a.untimed || a.ChunkMs == nil) {
+	n := len(a.OutputIDs) - before
+	idsTellTime := !a.Ended && (!a.untimed || a.ChunkMs == nil)
+	if a.content || n > 0 && idsTellTime {
 		a.ChunkMs = append(a.ChunkMs, ms)
 		a.ChunkIDs = append(a.ChunkIDs, int32(n))
 	}
@@ -223,7 +226,9 @@ func (a *Reply) addUsage(objects ...gjson.Result) {
 // new id with a name starts a new call.
 func (a *Reply) tool(index int64, id, name, args gjson.Result) *ToolCall {
 	i, ok := a.open[index]
-	if !ok || name.Str != "" && id.Str != "" && a.Tools[i].ID != "" && id.Str != a.Tools[i].ID {
+	namesCall := name.Str != "" && id.Str != ""
+	isOtherCall := ok && namesCall && a.Tools[i].ID != "" && id.Str != a.Tools[i].ID
+	if !ok || isOtherCall {
 		i = len(a.Tools)
 		a.open[index] = i
 		a.Tools = append(a.Tools, ToolCall{written: new(strings.Builder)})
@@ -256,7 +261,7 @@ func (a *Reply) Hidden() int32 {
 		}
 		tokens = int(a.OutputTokens) - (visible+usualBytes-1)/usualBytes
 	}
-	if a.reasoning.Len() >= fewestBytes*tokens {
+	if a.reasoning.Len() >= fewestBytes*tokens { // the reasoning that is shown accounts for them
 		return 0
 	}
 	return int32(tokens)

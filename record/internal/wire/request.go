@@ -8,7 +8,8 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Request is a parsed request.
+// Request is a parsed request, in a form that is the same for all APIs. The digests of its body and its messages depend
+// on the salt given to [ParseRequest], so they can be compared only within one recording.
 type Request struct {
 	API     API
 	Model   string
@@ -81,7 +82,8 @@ func ParseRequest(api API, body []byte, salt uint64) *Request {
 	dialects[api].request(root, r)
 	r.Sampling = sampling(root)
 	r.Other = others(root, r)
-	r.ExpertsFrom = int(max(0, root.get("routed_experts_prompt_start").Int(), root.get("sampling_params").Get("routed_experts_prompt_start").Int()))
+	const promptStart = "routed_experts_prompt_start"
+	r.ExpertsFrom = int(max(0, root.get(promptStart).Int(), root.get("sampling_params").Get(promptStart).Int()))
 	if from := int(root.get("routed_experts_start_len").Int()); from != 0 { // SGLang
 		r.ExpertsFrom = from
 	}

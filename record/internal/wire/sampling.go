@@ -136,6 +136,7 @@ func SchemaOrder(tools []byte) string {
 	return keys.String()
 }
 
+// copyPublic writes v to b without its secretFields.
 func copyPublic(b *bytes.Buffer, v gjson.Result) {
 	first := true
 	comma := func() {

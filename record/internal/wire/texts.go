@@ -5,7 +5,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// Heard is a text in a non-assistant message.
+// Heard is a text that the model is given rather than one that it wrote: a text of a system, user or tool message.
 type Heard struct {
 	Text   string
 	Result string // tool call id if the text is part of a tool result

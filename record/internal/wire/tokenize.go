@@ -50,6 +50,8 @@ func TokenizeAnswer(model, text string) []byte {
 	})
 }
 
+// tokenize builds the /tokenize request for a call, with reply as a last message unless that is nil. It returns nil if
+// the call cannot be expressed so.
 func tokenize(api API, body []byte, reply json.RawMessage, systemFirst bool) []byte {
 	root, ok := object(nil).parse(body)
 	if !ok {
