@@ -94,11 +94,12 @@ func TestTheWaitForASlotCountsAsAQueue(t *testing.T) {
 	}
 }
 
-// A request arrives each second and is served for 10 s. Those of window 0 do not wait.
+// A request arrives each second and is served for 10 s. The first 20 are in window 0 and do not wait. The others are in
+// window 1 and wait longer than they are served. Window 2 has none.
 func TestAWindowsQueueStandsIfNoSLOLimitsItOrTheRunIsSaturated(t *testing.T) {
 	for name, c := range map[string]struct {
 		sla      SLA
-		growthMs float64
+		growthMs float64 // how much longer each request waits than the one before
 		stands   bool
 	}{
 		"an open wait":    {sla: SLA{ITLMs: new(1.0)}, stands: true},
@@ -106,12 +107,21 @@ func TestAWindowsQueueStandsIfNoSLOLimitsItOrTheRunIsSaturated(t *testing.T) {
 		"a growing wait":  {sla: SLA{TTFTMs: new(1e9)}, growthMs: 1000, stands: true},
 	} {
 		var q Queues
-		for i := range 400 {
-			window := min(1, i/20)
+		const requests, unqueued = 400, 20
+		const serviceMs, leastWaitMs = 10_000, 11_000
+		for i := range requests {
+			window, waitMs := 0, 0.0
+			if i >= unqueued {
+				window = 1
+				waitMs = leastWaitMs + float64(c.growthMs*float64(i))
+			}
 			atMs := 1000 * float64(i)
-			admitMs := atMs + float64(window)*(11_000+c.growthMs*float64(i))
-			q.Add(window, &Row{Status: Completed, ArrivalMs: atMs, AdmitMs: admitMs, FirstMs: admitMs, EndMs: admitMs + 10_000, OutputTokens: 2}, &c.sla)
+			admitMs := atMs + waitMs
+			row := Row{Status: Completed, ArrivalMs: atMs, AdmitMs: admitMs, FirstMs: admitMs, EndMs: admitMs + serviceMs, OutputTokens: 2}
+			q.Add(window, &row, &c.sla)
 		}
-		expect.Equal(t, name, []bool{q.Stands(0), q.Stands(1), q.Stands(2)}, []bool{false, c.stands, false})
+		expect.Same(t, name+", the window without waits", q.Stands(0), false)
+		expect.Same(t, name+", the window with waits", q.Stands(1), c.stands)
+		expect.Same(t, name+", the window without requests", q.Stands(2), false)
 	}
 }

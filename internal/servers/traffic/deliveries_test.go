@@ -100,47 +100,67 @@ func fetched(m model.Matrix) (*rebuilt.Traffic, error) {
 	return Fetch(server.URL, Selection{end: end, length: time.Hour}, 0)
 }
 
-func TestEveryDeliveryOfARunGivesTheSameTraffic(t *testing.T) {
-	for _, s := range loggers.All(t) {
-		if !slices.Contains([]string{"pods", "cancelled", "prefix"}, s.Name) {
-			continue
-		}
-		// sameAs returns a check that wants the very same requests as a text gives.
-		sameAs := func(original string) func(string, *rebuilt.Traffic, error) {
-			want, err := readTexts(t, "", "", original)
-			expect.NoError(t, err)
-			return func(delivery string, got *rebuilt.Traffic, err error) {
-				name := fmt.Sprintf("%s/%s, %s", s.Engine, s.Name, delivery)
-				if err != nil {
-					t.Errorf("%s: %v", name, err)
-					return
-				}
-				got.Notes = want.Notes
-				if !reflect.DeepEqual(got, want) {
-					t.Errorf("%s: other requests, with %+v for %+v", name, totalsOf(got), totalsOf(want))
-				}
-			}
-		}
-		answer := contentOf(t, s.Metrics)
-		all, err := readAnswers(strings.NewReader(answer))
-		expect.NoError(t, err)
-		check := sameAs(answer)
+// scenariosNamed returns the recorded scenarios of all engines that have one of the names.
+func scenariosNamed(t *testing.T, names ...string) []loggers.Scenario {
+	return slices.DeleteFunc(loggers.All(t), func(s loggers.Scenario) bool { return !slices.Contains(names, s.Name) })
+}
+
+// expectSameTraffic fails unless a delivery of a scenario was read, and gave the very same requests as the original.
+func expectSameTraffic(t *testing.T, s loggers.Scenario, delivery string, got, want *rebuilt.Traffic, err error) {
+	t.Helper()
+	name := fmt.Sprintf("%s/%s, %s", s.Engine, s.Name, delivery)
+	if err != nil {
+		t.Errorf("%s: %v", name, err)
+		return
+	}
+	got.Notes = want.Notes
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("%s: other requests, with %+v for %+v", name, totalsOf(got), totalsOf(want))
+	}
+}
+
+// originalMetrics returns the series of a scenario, and the traffic that they give.
+func originalMetrics(t *testing.T, s loggers.Scenario) (model.Matrix, *rebuilt.Traffic) {
+	t.Helper()
+	answer := contentOf(t, s.Metrics)
+	all, err := readAnswers(strings.NewReader(answer))
+	expect.NoError(t, err)
+	traffic, err := readTexts(t, "", "", answer)
+	expect.NoError(t, err)
+	return all, traffic
+}
+
+func TestEveryDeliveryOfMetricsGivesTheSameTraffic(t *testing.T) {
+	for _, s := range scenariosNamed(t, "pods", "cancelled", "prefix") {
+		all, want := originalMetrics(t, s)
 		for name, changes := range metricDeliveries {
 			got, err := readTexts(t, "", "", answerOf(delivered(all, changes)))
-			check(name, got, err)
-			if s.Name == "cancelled" {
-				got, err = fetched(delivered(all, changes))
-				check(name+", fetched", got, err)
-			}
+			expectSameTraffic(t, s, name, got, want, err)
 		}
+	}
+}
+
+func TestEveryDeliveryFetchedFromPrometheusGivesTheSameTraffic(t *testing.T) {
+	for _, s := range scenariosNamed(t, "cancelled") {
+		all, want := originalMetrics(t, s)
+		for name, changes := range metricDeliveries {
+			got, err := fetched(delivered(all, changes))
+			expectSameTraffic(t, s, name, got, want, err)
+		}
+	}
+}
+
+func TestEveryDeliveryOfALogGivesTheSameTraffic(t *testing.T) {
+	for _, s := range scenariosNamed(t, "pods", "cancelled", "prefix") {
 		if s.Engine != "vllm" { // SGLang's log gives no traffic
 			continue
 		}
 		log := contentOf(t, s.Log)
-		check = sameAs(log)
+		want, err := readTexts(t, "", "", log)
+		expect.NoError(t, err)
 		for name, carry := range logCarriers {
 			got, err := readTexts(t, "", "", carried(log, carry))
-			check(name, got, err)
+			expectSameTraffic(t, s, name, got, want, err)
 		}
 	}
 }
