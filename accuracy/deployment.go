@@ -87,7 +87,8 @@ func (c *Case) vllmVersion() string {
 func (c *Case) before(major, minor int) bool {
 	var a, b int
 	n, _ := fmt.Sscanf(strings.TrimPrefix(c.Version, "v"), "%d.%d", &a, &b)
-	return n == 2 && (a < major || a == major && b < minor)
+	isOlder := a < major || a == major && b < minor
+	return n == 2 && isOlder
 }
 
 // Price builds the latency model of a setup, with or without the built-in calibration.

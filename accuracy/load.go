@@ -22,7 +22,8 @@ func (c *Case) open() bool { return c.online() && c.Arrival == "poisson (inferen
 
 // counted reports whether a given number of requests arrives, at once or at a rate.
 func (c *Case) counted() bool {
-	return c.online() && (c.Arrival == "all-at-once" || c.Arrival == "poisson") && c.Requests > 0 && c.Input > 0
+	knownArrivals := c.Arrival == "all-at-once" || c.Arrival == "poisson"
+	return c.online() && knownArrivals && c.Requests > 0 && c.Input > 0
 }
 
 // singleRate names the metric (prompt + output tokens) / latency of one request.
@@ -33,7 +34,8 @@ func (c *Case) single() bool { return c.batched() && c.Batch == 1 && c.measured(
 
 // batched reports whether a batch starts and ends together.
 func (c *Case) batched() bool {
-	return c.Batch > 0 && c.Input > 0 && (c.Mode == "static-batch" && c.Output > 0 || c.Mode == "forward-step")
+	isStatic := c.Mode == "static-batch" && c.Output > 0
+	return c.Batch > 0 && c.Input > 0 && (isStatic || c.Mode == "forward-step")
 }
 
 // static reports whether the case times passes without a scheduler.

@@ -154,8 +154,12 @@ func (t *trial) run(ctx context.Context, set ...string) (err error) {
 		return err
 	}
 	t.figures, err = t.send(ctx, requests, t.passes)
-	if err != nil || len(t.plan.Pools) == 1 && requests.Rate == 0 && requests.Stages == nil {
+	if err != nil {
 		return err
+	}
+	hasNoRate := requests.Rate == 0 && requests.Stages == nil
+	if len(t.plan.Pools) == 1 && hasNoRate {
+		return nil
 	}
 	first := &t.plan.Pools[0]
 	first.Model, err = latency.Scale(t.passes.pools[0].model, cmp.Or(first.Latency.Speedup, 1)/nudge, first.Latency.DecodeSpeedup)

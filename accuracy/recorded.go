@@ -55,7 +55,9 @@ func Recorded(folder string) ([]Outcome, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := latency.NewFor(r.Latency, latency.Deployment{Backend: r.Engine.Backend, TensorParallel: r.Engine.TensorParallelSize, DataParallel: r.Engine.DPSize})
+	m, err := latency.NewFor(r.Latency, latency.Deployment{
+		Backend: r.Engine.Backend, TensorParallel: r.Engine.TensorParallelSize, DataParallel: r.Engine.DPSize,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", folder, err)
 	}
@@ -70,7 +72,8 @@ func Recorded(folder string) ([]Outcome, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", folder, err)
 	}
-	return compare(&Case{Source: r.Name, Hardware: r.Latency.GPU, Model: r.Latency.ModelName, Engine: r.Engine.Backend, Trust: "A"}, measured, served.all()), nil
+	c := &Case{Source: r.Name, Hardware: r.Latency.GPU, Model: r.Latency.ModelName, Engine: r.Engine.Backend, Trust: "A"}
+	return compare(c, measured, served.all()), nil
 }
 
 // compare compares the figures of two runs of the same requests.

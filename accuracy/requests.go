@@ -102,7 +102,7 @@ func (l *load) check() error {
 		return fmt.Errorf("%.0f requests: want 1 to %d", calls, mostCalls)
 	case shortest < 1 || l.Output.least() < 1 || l.longest() > mostTokens:
 		return fmt.Errorf("lengths: want prompts and outputs of 1 to %d tokens", mostTokens)
-	case l.Rate < 0 || l.ToolMs < 0 || l.Process != "" && l.Process != "constant" && l.Process != "poisson":
+	case l.Rate < 0 || l.ToolMs < 0 || !slices.Contains([]string{"", "constant", "poisson"}, l.Process):
 		return errors.New("arrivals: want no negative rate or time, and the process poisson or constant")
 	}
 	return nil
@@ -255,7 +255,10 @@ func (l *load) sessionTasks(r *arrival.Rand) (tasks []*trace.Task) {
 		outputs := l.Output.draw(1+len(l.Added), r)
 		var context *token.Seq
 		for turn, added := range append([]int{l.First}, shuffled(slices.Clone(l.Added), r)...) {
-			n := trace.Node{ID: fmt.Sprint(s, "/", turn), Session: t.ID, Kind: trace.LLM, Turn: int32(turn), Extends: int32(turn - 1), OutputTokens: outputs[turn]}
+			n := trace.Node{
+				ID: fmt.Sprint(s, "/", turn), Session: t.ID, Kind: trace.LLM,
+				Turn: int32(turn), Extends: int32(turn - 1), OutputTokens: outputs[turn],
+			}
 			n.Input, n.Output = trace.PrivatePrompt(n.ID, added), trace.Generated(n.ID, int(n.OutputTokens))
 			if turn > 0 {
 				n.Input, n.Keep = context.Extend(context.Len(), n.Input), int32(context.Len())

@@ -84,7 +84,8 @@ func serve(ctx context.Context, plan *run.Plan, t trace.Trace, passes cluster.Pa
 		}
 		c := call{
 			arrivalMs: r.ArrivalMs, ttftMs: r.TTFTMs(), tpotMs: r.TPOTMs(), e2eMs: r.E2EMs(), frontMs: r.SubmitMs - r.ArrivalMs,
-			input: r.InputTokens, output: r.OutputTokens, cached: r.CachedTokens, task: r.Task, first: place{0, r.Instance}, last: place{0, r.Instance},
+			input: r.InputTokens, output: r.OutputTokens, cached: r.CachedTokens, task: r.Task,
+			first: place{0, r.Instance}, last: place{0, r.Instance},
 		}
 		if h := r.Handoff; h != nil {
 			c.first.instance, c.last.pool = h.PrefillInstance, 1

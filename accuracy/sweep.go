@@ -57,7 +57,8 @@ func readSweeps(file string, text []byte) ([]sweep, error) {
 			engine: r.Text("engine"), gpu: r.Text("gpu"), model: r.Text("model"), weights: r.Text("weights"),
 			version: r.Text("version"), origin: r.Text("origin"), since: r.Text("since"), until: r.Text("until"),
 			tp: r.OptionalInt("tp"), ep: r.OptionalInt("ep"), from: r.OptionalInt("from"), doubt: r.Text("doubt"),
-			seqs: r.OptionalInt("seqs"), graphs: r.OptionalInt("graphs"), tokens: r.OptionalInt("tokens"), perInput: r.OptionalInt("per_input"), perSlot: r.OptionalInt("per_slot"),
+			seqs: r.OptionalInt("seqs"), graphs: r.OptionalInt("graphs"), tokens: r.OptionalInt("tokens"),
+			perInput: r.OptionalInt("per_input"), perSlot: r.OptionalInt("per_slot"),
 			cache: r.Text("cache"), moeBackend: r.Text("moe_backend"), utilization: r.Optional("utilization"), async: r.Text("async") == "yes", late: r.Text("late") == "yes",
 		})
 	}
@@ -68,10 +69,11 @@ func readSweeps(file string, text []byte) ([]sweep, error) {
 func (s *sweep) covers(c *Case, gpu, model string) bool {
 	same := func(condition, value string) bool { return condition == "" || condition == value }
 	group := func(condition, value int) bool { return condition == 0 || condition == max(value, 1) }
-	return same(s.engine, c.Engine) && same(s.gpu, gpu) && same(s.model, model) && same(s.weights, c.Weights) &&
-		strings.HasPrefix(c.Version, s.version) && strings.HasPrefix(c.Extra["origin"], s.origin) &&
-		s.since <= c.Day && (s.until == "" || c.Day < s.until) &&
-		group(s.tp, c.TP) && group(s.ep, c.ExpertEP) && s.from <= c.Concurrency
+	sameStack := same(s.engine, c.Engine) && same(s.gpu, gpu) && same(s.model, model) && same(s.weights, c.Weights)
+	sameSource := strings.HasPrefix(c.Version, s.version) && strings.HasPrefix(c.Extra["origin"], s.origin)
+	inPeriod := s.since <= c.Day && (s.until == "" || c.Day < s.until)
+	sameLayout := group(s.tp, c.TP) && group(s.ep, c.ExpertEP)
+	return sameStack && sameSource && inPeriod && sameLayout && s.from <= c.Concurrency
 }
 
 // complete fills in missing settings from the case's sweep.

@@ -51,7 +51,9 @@ func CompareKernels(file string, r io.Reader, g *hardware.GPU, engine string) ([
 	}
 	var list []TableErrors
 	for _, format := range slices.Sorted(maps.Keys(all)) {
-		list = append(list, TableErrors{format, fit.SumUp(shapes[format]), fit.SumUp(points[format]), fit.SumUp(all[format]), fit.SumUp(long[format])})
+		list = append(list, TableErrors{
+			format, fit.SumUp(shapes[format]), fit.SumUp(points[format]), fit.SumUp(all[format]), fit.SumUp(long[format]),
+		})
 	}
 	return list, nil
 }

@@ -127,14 +127,18 @@ func (d *data) moved(cases []*accuracy.Case, p *problem) []*accuracy.Case {
 		far[d.Rows[s.Row].ID] = s.Sigma > 0 && math.Abs(math.Log(p.predict(s, true)/s.SimulatedMs)) > recordedWithin
 	}
 	return slices.DeleteFunc(slices.Clone(cases), func(c *accuracy.Case) bool {
-		return c.Saturated() || c.Concurrency > mostClients || !slices.ContainsFunc(c.Values, func(v accuracy.Value) bool { return far[v.ID] })
+		isFar := func(v accuracy.Value) bool { return far[v.ID] }
+		return c.Saturated() || c.Concurrency > mostClients || !slices.ContainsFunc(c.Values, isFar)
 	})
 }
 
 // add adds the sample of a row.
 func (d *data) add(row int, o *accuracy.Outcome) {
 	split, figure := o.Split, d.Rows[row].Figure
-	s := sample{Row: row, Value: o.Value.Value, SimulatedMs: split.FrontMs + split.OtherMs + split.PassMs, OtherMs: split.OtherMs, PassMs: split.PassMs}
+	s := sample{
+		Row: row, Value: o.Value.Value,
+		SimulatedMs: split.FrontMs + split.OtherMs + split.PassMs, OtherMs: split.OtherMs, PassMs: split.PassMs,
+	}
 	s.Ms = s.SimulatedMs / o.Slower()
 	for _, pool := range split.Pools {
 		parts, scope := pool.Parts, pool.Setup.Scope()

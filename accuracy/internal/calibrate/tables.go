@@ -65,7 +65,8 @@ func errorTable(held []results.Row) []byte {
 		var byDeployment, byPublisher []float64
 		deployments := map[string]bool{}
 		for _, r := range classes[key] {
-			byDeployment, byPublisher = append(byDeployment, r.Ratios[results.WithoutDeployment]-1), append(byPublisher, r.Ratios[results.WithoutPublisher]-1)
+			byDeployment = append(byDeployment, r.Ratios[results.WithoutDeployment]-1)
+			byPublisher = append(byPublisher, r.Ratios[results.WithoutPublisher]-1)
 			deployments[r.Group] = true
 		}
 		d, s := fit.SumUp(byDeployment), fit.SumUp(byPublisher)

@@ -30,8 +30,10 @@ type result struct {
 // wanted selects the runs of 2026 without speculation or pools. Those with long outputs take long to
 // simulate, so two loads stand for them.
 func (r *result) wanted() bool {
-	return strings.HasPrefix(r.Hardware, "mi") && r.Framework == "sglang" && r.Model == "dsr1" && r.Speculation == "none" && !r.Disagg &&
-		r.Date >= "2026-02" && (r.OSL <= 1024 || r.Conc == 4 || r.Conc == 32)
+	isStack := strings.HasPrefix(r.Hardware, "mi") && r.Framework == "sglang" && r.Model == "dsr1"
+	isPlain := r.Speculation == "none" && !r.Disagg
+	isSampled := r.OSL <= 1024 || r.Conc == 4 || r.Conc == 32
+	return isStack && isPlain && r.Date >= "2026-02" && isSampled
 }
 
 const header = "id,group,source,trust,hardware,n_gpus,model,engine,engine_version,mode,weight_dtype,kv_dtype,tp,pp,attn_dp,moe_ep," +

@@ -96,7 +96,11 @@ func closedLoops(cases []*accuracy.Case, all []results.Row, figure string) (list
 		if figure == calibration.TTFT && ttft == 0 {
 			continue
 		}
-		at := contest{workload{r.Source, c.Model, c.Input, c.Output}, stack{r.GPU, c.Engine + c.Version, c.Weights + c.Cache}, fmt.Sprint(c.GPUs, c.TP, c.PP, c.DP, c.ExpertEP)}
+		at := contest{
+			workload{r.Source, c.Model, c.Input, c.Output},
+			stack{r.GPU, c.Engine + c.Version, c.Weights + c.Cache},
+			fmt.Sprint(c.GPUs, c.TP, c.PP, c.DP, c.ExpertEP),
+		}
 		if loops[at] == nil {
 			loops[at] = map[int][2]loopTimes{}
 		}

@@ -99,7 +99,8 @@ func candidates(cases []*accuracy.Case, all []results.Row, way int) []candidate 
 			latest[one.contest] = one
 		}
 	}
-	return slices.SortedFunc(maps.Values(latest), func(a, b candidate) int { return cmp.Compare(fmt.Sprint(a.contest), fmt.Sprint(b.contest)) })
+	byContest := func(a, b candidate) int { return cmp.Compare(fmt.Sprint(a.contest), fmt.Sprint(b.contest)) }
+	return slices.SortedFunc(maps.Values(latest), byContest)
 }
 
 // sweep holds the runs of a candidate by their number of clients.
@@ -116,7 +117,11 @@ func sweepsOf(cases []*accuracy.Case, index map[string]*results.Row) map[string]
 		if r == nil || prices[r.GPU] == 0 || c.Mode != "agg" || c.Arrival != "closed-loop" {
 			continue
 		}
-		at := contest{workload{r.Source, c.Model, c.Input, c.Output}, stack{r.GPU, c.Engine, c.Weights}, fmt.Sprint(c.GPUs, c.TP, c.PP, c.DP, c.ExpertEP)}
+		at := contest{
+			workload{r.Source, c.Model, c.Input, c.Output},
+			stack{r.GPU, c.Engine, c.Weights},
+			fmt.Sprint(c.GPUs, c.TP, c.PP, c.DP, c.ExpertEP),
+		}
 		key := fmt.Sprint(at, c.Version)
 		if sweeps[key] == nil {
 			sweeps[key] = &sweep{candidate{contest: at, version: c.Version}, map[int][]*accuracy.Case{}}

@@ -26,7 +26,10 @@ func bundledOutcomes(cases []*accuracy.Case, rows []results.Row) (list []accurac
 	for _, c := range cases {
 		for _, v := range c.Values {
 			if r := index[v.ID]; r != nil {
-				list = append(list, accuracy.Outcome{Case: c, Value: v, Predicted: r.Ratios[results.Shipped] * v.Value, Experts: r.Kind == calibration.Mixture, LeftOut: r.LeftOut})
+				list = append(list, accuracy.Outcome{
+					Case: c, Value: v, Predicted: r.Ratios[results.Shipped] * v.Value,
+					Experts: r.Kind == calibration.Mixture, LeftOut: r.LeftOut,
+				})
 			}
 		}
 	}

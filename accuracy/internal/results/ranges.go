@@ -12,7 +12,8 @@ import (
 // be slow as a whole, so only runs of features count among those.
 func Held(rows []Row) []Row {
 	return slices.DeleteFunc(slices.Clone(rows), func(r Row) bool {
-		return r.Figure == "" || r.Ratios[WithoutPublisher] == 0 || r.Trust == "C" && r.Feature == ""
+		mayBeSlow := r.Trust == "C" && r.Feature == ""
+		return r.Figure == "" || r.Ratios[WithoutPublisher] == 0 || mayBeSlow
 	})
 }
 
@@ -99,7 +100,8 @@ func OutsideRange(rows []Row, figure string) calibration.Range {
 // tells reports whether a row's error counts for a figure. TPOT decides the time of a whole run, unless
 // that is at saturation or tests a feature such as a router.
 func (r *Row) tells(figure string) bool {
-	return r.Figure == figure || figure == calibration.TPOT && r.Figure == calibration.Run && r.Feature == ""
+	followsTPOT := r.Figure == calibration.Run && r.Feature == ""
+	return r.Figure == figure || figure == calibration.TPOT && followsTPOT
 }
 
 func within(c, wider calibration.Class) bool {

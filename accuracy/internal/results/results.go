@@ -117,7 +117,10 @@ func Of(outcomes []accuracy.Outcome) []Row {
 		o := &outcomes[i]
 		c := outcomes[i].Case
 		r := &rows[i]
-		*r = Row{ID: o.Value.ID, Table: c.Source, Group: c.Group, Metric: o.Value.Name(), Trust: c.Trust, Feature: c.Feature, LeftOut: o.LeftOut}
+		*r = Row{
+			ID: o.Value.ID, Table: c.Source, Group: c.Group, Metric: o.Value.Name(),
+			Trust: c.Trust, Feature: c.Feature, LeftOut: o.LeftOut,
+		}
 		if o.LeftOut != "" {
 			continue
 		}
@@ -250,7 +253,8 @@ func Read(path string) (rows []Row, err error) {
 	}
 	for r := range t.Rows() {
 		row := Row{
-			ID: r.Text("id"), Table: r.Text("table"), Group: r.Text("group"), Metric: r.Text("metric"), Trust: r.Text("trust"), Deployment: calibration.ReadDeployment(r),
+			ID: r.Text("id"), Table: r.Text("table"), Group: r.Text("group"), Metric: r.Text("metric"),
+			Trust: r.Text("trust"), Deployment: calibration.ReadDeployment(r),
 			Figure: r.Text("figure"), Feature: r.Text("feature"), Baseline: r.Text("baseline"), LeftOut: r.Text("left_out"),
 		}
 		for way, name := range wayColumns {
