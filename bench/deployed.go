@@ -25,9 +25,12 @@ func drafts(method, rates string) string {
 func likeNVIDIA(chat source, mooncake bool) []workload {
 	mtp, ranks := drafts("mtp", eagleRates), "engine.dp_size=8"
 	list := []workload{
-		{name: "chat-drafts", settings: pool(reference, 8, mtp), replay: []string{"8", "{out}", "1", eagleRates}, want: figures{3538823.546516999, 322.21800659686625, 0.07623043422232176}},
-		{name: "chat-ranks", settings: pool(reference, 1, ranks), replay: []string{"1", "{out}", "8"}, want: figures{3543578.075315004, 399.40849042711335, 0.08174890167793968}},
-		{name: "chat-ranks-drafts", settings: pool(reference, 1, ranks, mtp), replay: []string{"1", "{out}", "8", eagleRates}, want: figures{3538841.2518939935, 393.1690374727668, 0.07623043422232176}},
+		{name: "chat-drafts", settings: pool(reference, 8, mtp), replay: []string{"8", "{out}", "1", eagleRates},
+			want: figures{3538823.546516999, 322.21800659686625, 0.07623043422232176}},
+		{name: "chat-ranks", settings: pool(reference, 1, ranks), replay: []string{"1", "{out}", "8"},
+			want: figures{3543578.075315004, 399.40849042711335, 0.08174890167793968}},
+		{name: "chat-ranks-drafts", settings: pool(reference, 1, ranks, mtp), replay: []string{"1", "{out}", "8", eagleRates},
+			want: figures{3538841.2518939935, 393.1690374727668, 0.07623043422232176}},
 	}
 	for i := range list {
 		list[i].trace = chat

@@ -38,7 +38,8 @@ type figures struct{ durationMs, meanTTFTMs, reuse float64 }
 // agree allows for another order of summation.
 func (f figures) agree(got figures) bool {
 	near := func(want, got float64) bool { return want == 0 || math.Abs(got-want) <= 1e-12*want }
-	return (f.durationMs == 0 || got.durationMs == f.durationMs) && near(f.meanTTFTMs, got.meanTTFTMs) && near(f.reuse, got.reuse)
+	sameDuration := f.durationMs == 0 || got.durationMs == f.durationMs
+	return sameDuration && near(f.meanTTFTMs, got.meanTTFTMs) && near(f.reuse, got.reuse)
 }
 
 const (
@@ -87,8 +88,10 @@ func allWorkloads() []workload {
 	chat, chatFigures := hourOfChat()
 	return slices.Concat([]workload{
 		{name: "chat", trace: chat, settings: pool(reference, 8), want: chatFigures, peers: true},
-		{name: "uniform-10k", trace: uniform(10_000, 512, 512, 5), settings: pool(reference, 8), want: figures{70660.53450800032, 6561.707295156094, 0}, peers: true},
-	}, likeNVIDIA(chat, chatFigures != figures{}), deployments(chat), large(chat), searches(chat), defaultSearches(), agentSizing(), hybrids(chat), growth(), depth(), scales(chat), populations(), longOutputs())
+		{name: "uniform-10k", trace: uniform(10_000, 512, 512, 5), settings: pool(reference, 8),
+			want: figures{70660.53450800032, 6561.707295156094, 0}, peers: true},
+	}, likeNVIDIA(chat, chatFigures != figures{}), deployments(chat), large(chat), searches(chat), defaultSearches(),
+		agentSizing(), hybrids(chat), growth(), depth(), scales(chat), populations(), longOutputs())
 }
 
 // deployments are what users simulate: named GPUs and models behind real routers.
@@ -161,14 +164,17 @@ func growth() []workload {
 		{name: "uniform-10k-vllm", trace: short, settings: pool(real, 8), against: "uniform-10k"},
 		{name: "uniform-10k-ranks", trace: short, settings: pool(reference, 1, "engine.dp_size=8"), against: "uniform-10k"},
 		{name: "uniform-100k", trace: large, settings: pool(reference, 64), want: figures{87990.30067900053, 8743.233021406422, 0}, against: "uniform-10k"},
-		{name: "uniform-100k-one-thread", trace: large, settings: pool(reference, 64), env: []string{"GOMAXPROCS=1"}, want: figures{87990.30067900053, 8743.233021406422, 0}, against: "uniform-100k"},
+		{name: "uniform-100k-one-thread", trace: large, settings: pool(reference, 64), env: []string{"GOMAXPROCS=1"},
+			want: figures{87990.30067900053, 8743.233021406422, 0}, against: "uniform-100k"},
 		{name: "uniform-100k-faults", trace: large, settings: faults("faults.csv.gz"), against: "uniform-100k"},
 		{name: "uniform-100k-10-crashes", trace: large, settings: faults("few-crashes.csv.gz"), against: "uniform-100k"},
 		{name: "uniform-100k-334-crashes", trace: large, settings: faults("crashes.csv.gz"), against: "uniform-100k"},
 		{name: "uniform-1m", trace: uniform(1_000_000, 512, 512, 1), settings: pool(reference, 64), against: "uniform-100k"},
-		{name: "closed-loop", trace: uniform(1000, 1024, 128, 0), settings: pool(reference, 1, "arrival.mode=concurrency", "arrival.concurrency=16"), want: figures{74834.50896799992, 143.60551515299932, 0}},
+		{name: "closed-loop", trace: uniform(1000, 1024, 128, 0), settings: pool(reference, 1, "arrival.mode=concurrency", "arrival.concurrency=16"),
+			want: figures{74834.50896799992, 143.60551515299932, 0}},
 		{name: "outputs-64", trace: uniform(1000, 512, 64, 40), settings: pool(reference, 1), want: figures{durationMs: 40380.64532499993}},
-		{name: "outputs-4096", trace: uniform(1000, 512, 4096, 40), settings: pool(reference, 1), want: figures{durationMs: 479208.2456779982}, against: "outputs-64"},
+		{name: "outputs-4096", trace: uniform(1000, 512, 4096, 40), settings: pool(reference, 1),
+			want: figures{durationMs: 479208.2456779982}, against: "outputs-64"},
 		{name: "instances-10", trace: few, settings: llama("cluster.num_instances=10")},
 		{name: "instances-1000", trace: few, settings: llama("cluster.num_instances=1000"), against: "instances-10"},
 		{name: "instances-10-offload", trace: few, settings: llama("cluster.num_instances=10", "cluster.cache.l1_gib=64")},

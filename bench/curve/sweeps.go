@@ -83,7 +83,8 @@ func loadOf(c *accuracy.Case) *load {
 		figure := max(tpot, slices.Index(figureNames[:], v.Metric))
 		l.ms[figure], l.statistics[figure] = v.Value*cmp.Or(map[string]float64{"s": 1000}[v.Unit], 1), v.Stat
 	}
-	if l.ms[tpot] == 0 || l.requests == 0 || l.clients == 0 && l.rate == 0 {
+	hasArrivals := l.clients != 0 || l.rate != 0
+	if l.ms[tpot] == 0 || l.requests == 0 || !hasArrivals {
 		return nil
 	}
 	return l
@@ -106,7 +107,8 @@ func benchmarkLoads(path string) (loads []*load) {
 		}
 		l := &load{publisher: "vllm-bench", server: r.Text("server"), input: r.Number("isl"), output: r.Number("osl"), clients: r.Int("clients"), rate: r.Number("rate")}
 		l.set = []string{"latency.gpu=" + s[0], "latency.model_name=" + s[1], "latency.weights=" + s[2], "engine.tensor_parallel_size=" + s[3], "latency.engine=vllm-0.8"}
-		if n := len(loads); n > 0 && loads[n-1].server == l.server && loads[n-1].lengths() == l.lengths() && loads[n-1].clients == l.clients {
+		if n := len(loads); n > 0 && loads[n-1].server == l.server &&
+			loads[n-1].lengths() == l.lengths() && loads[n-1].clients == l.clients {
 			l = loads[n-1]
 		} else {
 			loads = append(loads, l)
@@ -160,12 +162,18 @@ func sweeps() (all []sweep) {
 func sweepOf(loads []*load) (s sweep) {
 	const fewest, mostOthers = 3, 4
 	order := func(a, b *load) int {
-		return cmp.Or(cmp.Compare(a.input, b.input), cmp.Compare(a.output, b.output), cmp.Compare(a.clients, b.clients), cmp.Compare(a.rate, b.rate))
+		return cmp.Or(
+			cmp.Compare(a.input, b.input), cmp.Compare(a.output, b.output),
+			cmp.Compare(a.clients, b.clients), cmp.Compare(a.rate, b.rate),
+		)
 	}
 	slices.SortStableFunc(loads, order)
 	loads = slices.CompactFunc(loads, func(a, b *load) bool { return order(a, b) == 0 })
 	for _, first := range loads {
-		s.loads = slices.DeleteFunc(slices.Clone(loads), func(l *load) bool { return l.lengths() != first.lengths() || l.clients > 0 != (first.clients > 0) })
+		s.loads = slices.DeleteFunc(slices.Clone(loads), func(l *load) bool {
+			sameLoop := (l.clients > 0) == (first.clients > 0) // both closed or both open
+			return l.lengths() != first.lengths() || !sameLoop
+		})
 		if len(s.loads) < fewest {
 			continue
 		}

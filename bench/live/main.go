@@ -128,8 +128,10 @@ func (l load) task(i int, waits *arrival.Rand) *trace.Task {
 		if k > 0 {
 			tool.After = []trace.Edge{{From: int32(2*k - 1)}}
 		}
-		call := trace.Node{ID: fmt.Sprintf("t%d/%d", i, k), Kind: trace.LLM, Extends: -1, Turn: int32(k), After: []trace.Edge{{From: int32(2 * k)}},
-			InputTokens: int32(l.prompt), Input: token.IDs(ids(l.prompt, k)), OutputTokens: int32(l.tokens), Output: token.IDs(ids(l.tokens, 3*k))}
+		call := trace.Node{ID: fmt.Sprintf("t%d/%d", i, k), Kind: trace.LLM, Extends: -1, Turn: int32(k),
+			After:       []trace.Edge{{From: int32(2 * k)}},
+			InputTokens: int32(l.prompt), Input: token.IDs(ids(l.prompt, k)),
+			OutputTokens: int32(l.tokens), Output: token.IDs(ids(l.tokens, 3*k))}
 		t.Nodes = append(t.Nodes, tool, call)
 	}
 	return t

@@ -99,7 +99,10 @@ func (s *server) RoundTrip(req *http.Request) (*http.Response, error) {
 		fmt.Fprintf(&body, `data: {"choices":[{"text":"x","token_ids":[%d]}]}`+"\n\n", id)
 	}
 	body.WriteString("data: [DONE]\n\n")
-	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {"text/event-stream"}}, Body: io.NopCloser(&body), ContentLength: -1, Request: req}, nil
+	return &http.Response{
+		StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {"text/event-stream"}},
+		Body: io.NopCloser(&body), ContentLength: -1, Request: req,
+	}, nil
 }
 
 func recordCalls(calls int) error {
