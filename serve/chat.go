@@ -79,7 +79,10 @@ func (d chatDialect) begin(c *call) any {
 }
 
 func (d chatDialect) chunk(c *call, p *piece) any {
-	choice := chatChoice{Index: c.choice, Delta: &chatMessage{Content: &p.text}, FinishReason: p.finish, StopReason: c.stopReason(p), Logprobs: c.logprobs.chat(p.ids)}
+	choice := chatChoice{
+		Index: c.choice, Delta: &chatMessage{Content: &p.text},
+		FinishReason: p.finish, StopReason: c.stopReason(p), Logprobs: c.logprobs.chat(p.ids),
+	}
 	if c.returnIDs {
 		choice.TokenIDs = p.ids
 	}
@@ -100,7 +103,10 @@ func (d chatDialect) whole(calls []*call, pieces []piece, states []State) any {
 	f.Object = "chat.completion"
 	for i, c := range calls {
 		p := &pieces[i]
-		choice := chatChoice{Index: c.choice, Message: &chatMessage{"assistant", &p.text}, FinishReason: p.finish, StopReason: c.stopReason(p), Logprobs: c.logprobs.chat(p.ids)}
+		choice := chatChoice{
+			Index: c.choice, Message: &chatMessage{"assistant", &p.text},
+			FinishReason: p.finish, StopReason: c.stopReason(p), Logprobs: c.logprobs.chat(p.ids),
+		}
 		if c.returnIDs {
 			choice.TokenIDs, f.PromptIDs = p.ids, c.prompt
 		}

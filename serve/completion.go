@@ -162,7 +162,10 @@ func (d completionDialect) chunk(c *call, p *piece) any {
 }
 
 func (completionDialect) choice(c *call, p *piece) completionChoice {
-	choice := completionChoice{Index: c.choice, Text: p.text, FinishReason: p.finish, StopReason: c.stopReason(p), Logprobs: c.logprobs.completion(p.ids)}
+	choice := completionChoice{
+		Index: c.choice, Text: p.text,
+		FinishReason: p.finish, StopReason: c.stopReason(p), Logprobs: c.logprobs.completion(p.ids),
+	}
 	if c.returnIDs {
 		choice.TokenIDs = p.ids
 		if p.first {

@@ -38,7 +38,9 @@ func (s *Server) chatPrompt(q *conversation, images []promptImage) ([]uint32, *f
 	case q.Special != nil && bool(*q.Special):
 		return nil, refuse("add_special_tokens", "add_special_tokens is not supported for messages: the template adds them")
 	}
-	ids, err := s.options.Tokenizer.Chat(q.Messages, q.Tools, translate.Arguments(q.Arguments, q.Effort, q.Documents), q.Generate == nil || bool(*q.Generate))
+	addsGenerationPrompt := q.Generate == nil || bool(*q.Generate)
+	arguments := translate.Arguments(q.Arguments, q.Effort, q.Documents)
+	ids, err := s.options.Tokenizer.Chat(q.Messages, q.Tools, arguments, addsGenerationPrompt)
 	if err != nil {
 		return nil, refuse("messages", "%v", err)
 	}

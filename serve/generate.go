@@ -73,7 +73,10 @@ func (d generateDialect) chunk(c *call, p *piece) any {
 }
 
 func (generateDialect) choice(c *call, p *piece) generatedChoice {
-	return generatedChoice{Index: c.choice, FinishReason: p.finish, StopReason: c.stopReason(p), TokenIDs: p.ids, Logprobs: c.logprobs.generated(p.ids)}
+	return generatedChoice{
+		Index: c.choice, FinishReason: p.finish, StopReason: c.stopReason(p),
+		TokenIDs: p.ids, Logprobs: c.logprobs.generated(p.ids),
+	}
 }
 
 func (generateDialect) finalUsage(calls []*call, states []State) any {

@@ -20,7 +20,10 @@ type messagesRequest struct {
 
 // sampling returns the fields shared with other APIs.
 func (q *messagesRequest) sampling() *sampling {
-	return &sampling{MaxTokens: q.MaxTokens, Stop: q.Stop, logitParams: logitParams{Temperature: q.Temperature, TopP: q.TopP, TopK: q.TopK}, Xargs: q.Xargs}
+	return &sampling{
+		MaxTokens: q.MaxTokens, Stop: q.Stop,
+		logitParams: logitParams{Temperature: q.Temperature, TopP: q.TopP, TopK: q.TopK}, Xargs: q.Xargs,
+	}
 }
 
 func (s *Server) messages(c *call, r *http.Request, body []byte) ([]*call, dialect, *failure) {

@@ -206,7 +206,8 @@ func (m *meters) Collect(to chan<- prometheus.Metric) {
 	m.backend.Look(func(in *cluster.Instance, nowMs float64) {
 		l, e := in.Load(nowMs), m.engine(instanceKey{in.Bucket(), in.ID(), in.Pool()})
 		add := func(what *prometheus.Desc, value float64, labels ...string) {
-			found = append(found, prometheus.MustNewConstMetric(what, prometheus.GaugeValue, value, append([]string{e.label}, labels...)...))
+			labels = append([]string{e.label}, labels...)
+			found = append(found, prometheus.MustNewConstMetric(what, prometheus.GaugeValue, value, labels...))
 		}
 		add(m.running, float64(l.Running))
 		add(m.waiting, float64(l.Waiting))

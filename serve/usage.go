@@ -60,5 +60,8 @@ func timesOf(states []State) *times {
 	s := &states[0]
 	t := &s.Times
 	rate := float64(s.Tokens) * 1000 / (t.PrefillMs + t.DecodeMs)
-	return &times{optional.Finite(t.QueueMs), optional.Finite(t.PrefillMs), optional.Finite(t.DecodeMs), optional.Finite(t.MeanITLMs), optional.Finite(rate)}
+	return &times{
+		optional.Finite(t.QueueMs), optional.Finite(t.PrefillMs), optional.Finite(t.DecodeMs),
+		optional.Finite(t.MeanITLMs), optional.Finite(rate),
+	}
 }
