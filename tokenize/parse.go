@@ -32,7 +32,8 @@ func parse(text []byte) (*Model, error) {
 func (m *Model) readVocabulary(f *file) error {
 	b := &f.Model
 	old := b.Type == "" && len(b.Merges) > 0 // GPT-2's file does not name its type
-	if b.Type != "BPE" && !old || b.Prefix != "" || b.Suffix != "" || b.Dropout != 0 {
+	isBPE := b.Type == "BPE" || old
+	if !isBPE || b.Prefix != "" || b.Suffix != "" || b.Dropout != 0 {
 		return fmt.Errorf("model: %s, expected BPE without prefix, suffix and dropout", b.Type)
 	}
 	n := f.size()
@@ -85,7 +86,8 @@ func (m *Model) readMerges(list []mergeRule, vocab map[string]uint32) error {
 func (m *Model) readNormalizer(text json.RawMessage) error {
 	list, err := parts(text)
 	for _, p := range list {
-		marksSpaces := p.Type == "Prepend" || p.Type == "Replace" && p.Pattern["String"] == " " && p.Content == spaceMark
+		replacesSpaces := p.Type == "Replace" && p.Pattern["String"] == " " && p.Content == spaceMark
+		marksSpaces := p.Type == "Prepend" || replacesSpaces
 		if p.Type != "NFC" && (m.characters == nil || !marksSpaces) {
 			return fmt.Errorf("normalizer: %s, expected NFC or none; with byte_fallback also Prepend, and Replace of a space by %s", p.Type, spaceMark)
 		}

@@ -138,7 +138,9 @@ func (b *budget) growth(name string, e extent, args []jinja.Value, o options) in
 		}
 		return times(e.bytes, itemBytes)
 	case "fromjson", "from_json":
-		return e.bytes + times(strings.Count(text(0), "{"), scopeBytes) + times(strings.Count(text(0), ",")+strings.Count(text(0), "["), objectBytes)
+		objects := strings.Count(text(0), "{")
+		items := strings.Count(text(0), ",") + strings.Count(text(0), "[")
+		return e.bytes + times(objects, scopeBytes) + times(items, objectBytes)
 	case "items", "dictsort", "batch":
 		return sizeOf(args[0])
 	}
