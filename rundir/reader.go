@@ -64,7 +64,8 @@ func NewRequestReader(r io.Reader, name string, buckets []string) (*RequestReade
 			in.columns[at], in.parts = &partColumns[i], true
 		}
 	}
-	for _, c := range slices.Concat(handoffColumns, speculationColumns, fleetColumns, faultColumns, tierColumns, storeColumns, imageColumns, classColumns) {
+	for _, c := range slices.Concat(handoffColumns, speculationColumns, fleetColumns, faultColumns,
+		tierColumns, storeColumns, imageColumns, classColumns) {
 		if at := t.Column(c.name); at >= 0 {
 			in.columns[at] = &c
 		}

@@ -71,14 +71,18 @@ func HasJournal(dir string) bool { return !lastWritten(dir, JournalFile).IsZero(
 // finished reports whether a run may replace a result. A server has no trace and always ends by a
 // signal, so it is finished unless that cut off a request.
 func finished(info *Info, a *metrics.Accounting) bool {
-	return a.Offered > 0 && (!info.Interrupted || len(info.Traces) == 0 && a.Unfinished == 0)
+	isIdleServer := len(info.Traces) == 0 && a.Unfinished == 0
+	return a.Offered > 0 && (!info.Interrupted || isIdleServer)
 }
 
 // holdsRequests reports whether dir has a run with a request, or a journal that may have one.
 func holdsRequests(dir string) bool {
+	if HasJournal(dir) {
+		return true
+	}
 	var summary struct{ Accounting struct{ Offered int64 } }
 	_, err := os.Stat(filepath.Join(dir, InfoFile))
-	return HasJournal(dir) || err == nil && readJSON(filepath.Join(dir, SummaryFile), &summary) == nil && summary.Accounting.Offered > 0
+	return err == nil && readJSON(filepath.Join(dir, SummaryFile), &summary) == nil && summary.Accounting.Offered > 0
 }
 
 // places returns where the nth unfinished run of dir may be: beside dir, or inside.
