@@ -61,13 +61,19 @@ func Find(dir, request string) (*Story, error) {
 	s := &Story{}
 	if err := s.findDecision(run, request); err != nil {
 		missing := s.findRecord(run, request)
-		if noLog := errors.Is(err, errNoLog); noLog && missing != nil {
+		noLog := errors.Is(err, errNoLog)
+		if noLog && missing != nil {
 			return nil, missing
-		} else if missing != nil || s.Record == nil || !noLog && !eventful(s.Record) {
+		}
+		// Where there is a log, a record stands in for a decision only if it has more to tell than a placement.
+		hasRecord := missing == nil && s.Record != nil
+		recordSuffices := hasRecord && (noLog || eventful(s.Record))
+		if !recordSuffices {
 			return nil, err
 		}
 		r := s.Record
-		s.Decision, s.unlogged = routing.Decision{RequestID: r.Request, SessionID: r.Session, TimeMs: r.ArrivalMs, InputLength: r.InputTokens}, true
+		s.Decision = routing.Decision{RequestID: r.Request, SessionID: r.Session, TimeMs: r.ArrivalMs, InputLength: r.InputTokens}
+		s.unlogged = true
 	}
 	s.Decision.Outside = run.Info.Kind == rundir.KindLive
 	if err := json.Unmarshal(run.Info.Config, &s.settings); err != nil {

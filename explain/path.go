@@ -49,7 +49,11 @@ func (s *Story) blockSize() int32 {
 
 // eventful reports whether the record shows more than a single, immediate placement.
 func eventful(r *rundir.Record) bool {
-	return r != nil && (r.Handoff != nil || r.Loss != nil || r.RouterQueueMs > 0 || r.Instance < 0 && r.BucketName != "")
+	if r == nil {
+		return false
+	}
+	hasNoInstance := r.Instance < 0 && r.BucketName != ""
+	return r.Handoff != nil || r.Loss != nil || r.RouterQueueMs > 0 || hasNoInstance
 }
 
 // findLater reads the decisions after the first: the second pool of a pair, and retries.
@@ -65,7 +69,8 @@ func (s *Story) findLater(run *rundir.Run) error {
 	name, _ := json.Marshal(s.Decision.RequestID)
 	_, err = findLine(f, func(line []byte) (bool, error) {
 		var d routing.Decision
-		if bytes.Contains(line, name) && !bytes.Equal(line, s.line) && json.Unmarshal(line, &d) == nil && d.RequestID == s.Decision.RequestID {
+		mayBeAnother := bytes.Contains(line, name) && !bytes.Equal(line, s.line)
+		if mayBeAnother && json.Unmarshal(line, &d) == nil && d.RequestID == s.Decision.RequestID {
 			s.Later, s.laterLines = append(s.Later, d), append(s.laterLines, line)
 		}
 		return false, nil

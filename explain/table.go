@@ -30,7 +30,8 @@ func instanceTable(b *page, d *routing.Decision) {
 			probed = fmt.Sprint(*c.Probed)
 		}
 		t.Addf("%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s",
-			mark(d.ChosenInstance, c.ID), target(d, c.ID), serverCount(d, c.Queue), c.Running, serverCount(d, c.BlocksUsed), number(c.Load), serverCount(d, c.Prefix), optional(c.Score), probed)
+			mark(d.ChosenInstance, c.ID), target(d, c.ID), serverCount(d, c.Queue), c.Running,
+			serverCount(d, c.BlocksUsed), number(c.Load), serverCount(d, c.Prefix), optional(c.Score), probed)
 	}
 	b.table(t)
 	noteTruncated(b, len(d.Instances), d.InstancesTotal)

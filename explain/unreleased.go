@@ -90,7 +90,13 @@ func (u *Unreleased) narrow(records []*rundir.Record, later map[string]bool) {
 		u.Reasons = []metrics.Reason{metrics.PredecessorFailed}
 	}
 	u.Reasons = slices.DeleteFunc(u.Reasons, func(why metrics.Reason) bool {
-		return why == metrics.BeforeSnapshot && !primed || why == metrics.PredecessorFailed && u.Lost == nil
+		switch why {
+		case metrics.BeforeSnapshot:
+			return !primed
+		case metrics.PredecessorFailed:
+			return u.Lost == nil
+		}
+		return false
 	})
 }
 
