@@ -112,7 +112,8 @@ func (s *Summary) lowestClass() *ClassSummary {
 	if len(classes) < 2 {
 		return nil
 	}
-	return new(slices.MinFunc(classes, func(a, b ClassSummary) int { return cmp.Compare(a.Measured.Attainment(), b.Measured.Attainment()) }))
+	byAttainment := func(a, b ClassSummary) int { return cmp.Compare(a.Measured.Attainment(), b.Measured.Attainment()) }
+	return new(slices.MinFunc(classes, byAttainment))
 }
 
 // judgesClasses reports whether each class must reach the target by itself.
@@ -133,7 +134,10 @@ func classTable(s *Summary, width int) []string {
 		if c.Measured.Calls > 0 {
 			met = fmt.Sprint(human.Attained(c.Measured.Attainment()))
 		}
-		row := []any{ClassName(c.Name), c.Measured.Calls, c.Measured.Lost, figure(c.TTFT.Median), figure(c.TTFT.P99), figure(c.TPOT.P99), figure(c.E2E.P99), met}
+		row := []any{
+			ClassName(c.Name), c.Measured.Calls, c.Measured.Lost,
+			figure(c.TTFT.Median), figure(c.TTFT.P99), figure(c.TPOT.P99), figure(c.E2E.P99), met,
+		}
 		t.Add(row[:len(header)]...)
 	}
 	return t.Lines(width)

@@ -83,8 +83,11 @@ func (r *Row) Retry() {
 // Resumed reports whether the request continued after a crash. It did not if its only retry found
 // no instance.
 func (r *Row) Resumed() bool {
+	if r.Loss == nil {
+		return false
+	}
 	stranded := r.Reason == NoInstance && r.Instance < 0
-	return r.Loss != nil && (r.Loss.Retries > 1 || r.Loss.Retries == 1 && !stranded)
+	return r.Loss.Retries > 1 || r.Loss.Retries == 1 && !stranded
 }
 
 // close ends the current interval of lost time.

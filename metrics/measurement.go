@@ -134,7 +134,8 @@ func (t *Tally) measureGaps(bucket int32, g *Gaps) error {
 	if !m.waits() {
 		return g.moveTo(t.groups[bucket].gaps, m.window)
 	}
-	m.gaps = append(m.gaps, bucketGaps{bucket, Gaps{values: slices.Clone(g.values), endsMs: slices.Clone(g.endsMs), runs: slices.Clone(g.runs)}})
+	copied := Gaps{values: slices.Clone(g.values), endsMs: slices.Clone(g.endsMs), runs: slices.Clone(g.runs)}
+	m.gaps = append(m.gaps, bucketGaps{bucket, copied})
 	g.Discard()
 	return nil
 }
@@ -223,7 +224,12 @@ func (m *measuring) lose(r *Row) {
 
 // isCutOff reports whether a call was still open at the planned end of the run.
 func (m *measuring) isCutOff(r *Row) bool {
-	return r.Reason == TimeCap && (m.timed != nil && r.EndMs >= m.timed.CutOffMs || m.window != nil && r.EndMs >= m.window.endMs())
+	if r.Reason != TimeCap {
+		return false
+	}
+	pastCutOff := m.timed != nil && r.EndMs >= m.timed.CutOffMs
+	pastWindow := m.window != nil && r.EndMs >= m.window.endMs()
+	return pastCutOff || pastWindow
 }
 
 // complete counts a call that completed inside the window.

@@ -76,7 +76,8 @@ func (q *quarters) describe(s *Summary, closedLoop bool) {
 			advice.On("metrics.window_s", "measure for hours, as with --set metrics.window_s=10800, or take a lower load"))
 	case hidden:
 		s.Findings.Add("peak_missed", "In the 15 minutes from %s, only %s of the %s requests meet the SLO, against %s in the whole run: %s.",
-			human.Clock(q.worst.StartMs), human.Attainment(q.worst.Attainment), human.Count(float64(q.worst.Requests)), human.Attainment(mean),
+			human.Clock(q.worst.StartMs), human.Attainment(q.worst.Attainment),
+			human.Count(float64(q.worst.Requests)), human.Attainment(mean),
 			advice.On("", "to meet the SLO in every such period, give sweep or recommend --window 15m"))
 	}
 }

@@ -47,7 +47,11 @@ func (v view) write(w io.Writer, more [][2]string, notesIn string) error {
 		closing = nil
 	}
 	blocks := [][]string{
-		slices.Concat(s.Findings.Opening(width), human.Wrap(human.EscapeControls(sentence), width), labelled(append(attainments, v.setup()...), width)),
+		slices.Concat(
+			s.Findings.Opening(width),
+			human.Wrap(human.EscapeControls(sentence), width),
+			labelled(append(attainments, v.setup()...), width),
+		),
 		v.latencyTable(width), classTable(s, width), bucketLatencies(s, width), v.bucketShares(width), poolTable(s, width),
 		rows, closing,
 	}
@@ -69,7 +73,10 @@ type view struct {
 
 // taskFacts returns the rows on tasks, unless they would only repeat those on requests.
 func (v view) taskFacts() [][2]string {
-	if v.Tasks == nil || v.brief && v.Load.plain() && v.taskTargets() == nil {
+	if v.Tasks == nil {
+		return nil
+	}
+	if v.brief && v.Load.plain() && v.taskTargets() == nil {
 		return nil
 	}
 	return v.Tasks.facts(v.Load, v.brief)
@@ -81,7 +88,8 @@ func (v view) hasGroups() bool { return len(v.PerClass) > 0 || len(v.PerBucket) 
 // setup returns the rows on the fleet, its memory, the load and the cost.
 func (v view) setup() (facts [][2]string) {
 	facts = append(facts, [2]string{"fleet", v.System})
-	showsMemory := !v.brief || len(v.Deployments) == 1 && !v.hasGroups() || v.Preemptions > 0
+	isOneGroup := len(v.Deployments) == 1 && !v.hasGroups()
+	showsMemory := !v.brief || isOneGroup || v.Preemptions > 0
 	for i := range v.Deployments {
 		if showsMemory {
 			facts = append(facts, [2]string{"memory", v.Deployments[i].DescribeMemory()})

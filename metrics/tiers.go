@@ -30,7 +30,10 @@ func (t *Tiers) From(source tier.Tier) *int32 {
 
 // from returns the field that sums the blocks from a tier.
 func (b *BucketSummary) from(source tier.Tier) *float64 {
-	return [tier.Count]*float64{tier.Device: &b.L0Blocks, tier.Host: &b.L1Blocks, tier.Store: &b.StorageBlocks, tier.Remote: &b.RemoteBlocks}[source]
+	return [tier.Count]*float64{
+		tier.Device: &b.L0Blocks, tier.Host: &b.L1Blocks,
+		tier.Store: &b.StorageBlocks, tier.Remote: &b.RemoteBlocks,
+	}[source]
 }
 
 // Found returns the blocks from all tiers together. They must be known.
