@@ -36,7 +36,8 @@ func (r *Rank) admit(st *step, fx *engine.Effects) {
 	}
 }
 
-// admitNext handles the next request. It returns false if admission ends for this step.
+// admitNext handles the next request: a prompt received from a prefill pool first, then a request that has loaded from
+// a lower tier, then the head of the queue. It returns false if admission ends for this step.
 func (r *Rank) admitNext(st *step, fx *engine.Effects) bool {
 	switch received := r.handoffs.nextReceived(); {
 	case st.budgetLeft == 0 && !r.admitsAtZeroBudget:
@@ -46,7 +47,7 @@ func (r *Rank) admitNext(st *step, fx *engine.Effects) bool {
 		return r.admitReceived(received, st, fx)
 	case len(r.loads.ready) > 0:
 		return r.admitLoaded(st, fx)
-	case r.reservesSingly && len(r.handoffs.pending) > 0:
+	case r.reservesSingly && len(r.handoffs.pending) > 0: // the queue waits behind hand-offs that have no blocks yet
 		r.waiting.blocked = true
 		return false
 	case r.tokensOnCompletion && r.spec.skipsStale(r.waiting.head(), r.done):
@@ -71,11 +72,13 @@ func (r *Rank) refuseHead(st *step) bool {
 	return reason != ""
 }
 
-// admitHead tries to admit the head of the queue.
+// admitHead tries to admit the head of the queue, or starts its load if a lower tier has more of its prefix than the
+// pool. It reports whether admission goes on.
 func (r *Rank) admitHead(st *step, fx *engine.Effects) bool {
 	s := r.waiting.head()
 	q := r.requests[s]
-	if q.history > 0 && r.caching && !q.admittedBefore && r.admitWithHistory(s, st, fx) {
+	hasHistory := q.history > 0 && r.caching && !q.admittedBefore
+	if hasHistory && r.admitWithHistory(s, st, fx) {
 		return true
 	}
 	hit, maxHitBlocks := r.kv.lookUp(q)
@@ -110,7 +113,8 @@ func (r *Rank) admitHead(st *step, fx *engine.Effects) bool {
 	return n > 0 || st.budgetLeft > 0
 }
 
-// admitWithHistory admits the head of the queue as after a load of its history that took no time, if it fits.
+// admitWithHistory admits a request whose first tokens were cached before the simulation began (Request.History), as if
+// they had been loaded in no time. It returns false if that does not fit, or the pool has as much anyway.
 func (r *Rank) admitWithHistory(s int32, st *step, fx *engine.Effects) bool {
 	q := r.requests[s]
 	cached := r.kv.usable(min(q.history, q.prompt-1) / r.blockSize)
@@ -139,8 +143,9 @@ func (r *Rank) sameChunkNextPass(st *step) bool {
 	return st.onlyDecodes() && !r.adaptive && r.loads.lower == nil
 }
 
-// shortOf returns how many blocks are missing for the head of the queue to take its hit and newBlocks
-// more.
+// shortOf returns how many blocks are missing for the head of the queue to take its hit and newBlocks more; 0 or less
+// means that it fits. The evictable (idle) blocks of the hit count as demand, because they are available until it takes
+// them. whole is as in [Rank.required].
 func (r *Rank) shortOf(q *request, hit prefix, newBlocks int32, whole bool) int32 {
 	return r.required(q, hit.tokens, hit.Blocks, newBlocks, whole) + hit.Idle + r.kv.owedToLoads - r.kv.available()
 }

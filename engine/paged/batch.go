@@ -6,8 +6,11 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// batch keeps the books of the running requests: what each wants, has computed and has in flight. It
-// carries out and describes the steps that the scheduler decides, and decides nothing itself.
+// batch keeps the books of the running requests: what each wants, has computed and has in flight. It carries out and
+// describes the steps that the scheduler decides, and decides nothing itself.
+//
+// Between steps, a running request with work left is either in the decode set, which gets one token per pass and is
+// kept as sums, or in partials, which are scheduled singly.
 type batch struct {
 	*rules
 	*roster
@@ -43,7 +46,7 @@ func (b *batch) join(s int32, p int) {
 	}
 }
 
-// leave removes a member. The sums must be as of the start of pass p, and the member's own counts
+// leave removes a request from the decode set. The sums must be as of the start of pass p, and the request's own counts
 // are updated to that point. The caller sets its new state.
 func (b *batch) leave(s int32, p int) {
 	q := b.requests[s]
@@ -110,7 +113,10 @@ func (b *batch) prefilling() int {
 }
 
 func (b *batch) inPrefill(q *request) bool {
-	return q.state == partial && !q.pastPrefill && (b.recomputeIsPrefill || q.computed < q.prompt)
+	if q.state != partial || q.pastPrefill {
+		return false
+	}
+	return b.recomputeIsPrefill || q.computed < q.prompt
 }
 
 // wanted returns the number of tokens that a running request would get from an unlimited budget.
@@ -139,6 +145,7 @@ func (b *batch) compute(s int32, n int32, st *step) {
 	q.computed += n
 	q.lastWasDecoded = false
 	if b.tokensOnCompletion {
+		// Whatever lies beyond the known tokens and those in flight is drafts.
 		st.chunks[len(st.chunks)-1].drafts = max(0, q.computed-q.numTokens()-b.spec.slots[s].inFlight)
 	}
 	b.kv.scheduled(q, n)

@@ -7,18 +7,18 @@ import (
 )
 
 // Speculation as AISimulate 0.13 models it (emit_speculative_ready_tokens): drafts use no budget,
-// and a pass's tokens are drawn when it is scheduled.
+// and a pass's tokens are drawn when it is scheduled. The tokens that a request gets in one pass are its burst.
 
 // reserveBursts allocates blocks for the longest burst of every request that yields in this pass.
 // If they do not fit, it preempts; the victim may have just been admitted.
 func (r *Rank) reserveBursts(st *step, fx *engine.Effects) {
-	r.walks++
+	r.walks++ // so that preempt takes back the chunk of a victim, as it does in a walk
 	for i := range st.chunks {
 		k := &st.chunks[i]
 		q := r.requests[k.slot]
 		q.servedInWalk = r.walks
 		switch {
-		case q.computed < q.numTokens():
+		case q.computed < q.numTokens(): // its prefill goes on, so it verifies nothing
 		case q.maxOutputs == 0: // finish it first to free its blocks
 			r.removeFinished(k.slot, r.pass)
 		case !q.holdsKV:
@@ -45,7 +45,7 @@ func (b *batch) burstBlocks(st *step) (n int32) {
 	return n
 }
 
-// burst gives a request its tokens of pass p.
+// burst gives a request its tokens of pass p. The blocks that it keeps for them are no longer spare.
 func (b *batch) burst(k *chunk, p int) {
 	o := outcome{pass: p, slot: k.slot, drafts: k.drafts}
 	b.step.spare -= b.draw(&o)

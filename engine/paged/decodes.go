@@ -13,18 +13,20 @@ type decodes struct {
 	all     *roster
 	n       int   // members
 	context int64 // sum of their known tokens at the start of the next pass
-	ends    marks
+	ends    marks // the members by the pass of their last token
 	// starts orders members by request.start. All grow by one token per pass, so the first is the
 	// longest. Stale entries are removed lazily.
 	starts marks
-	short  []mark // the starts of the members that did not fill the priced window when last seen
+	// short has the starts of the members that were shorter than the latency model's sliding window when last seen.
+	// Only they still cost more with each pass in the sliding-window layers.
+	short []mark
 }
 
 // mark is a heap entry that ties a member to a pass, such as its last one. Stale entries are
 // dropped when they reach the top.
 type mark struct {
 	pass  int
-	order int
+	order int // request.order; it tells a member from a later user of the same slot
 	slot  int32
 }
 
@@ -52,6 +54,7 @@ func (d *decodes) noteStart(s int32) {
 	d.starts.push(mark{d.all.requests[s].start(), d.all.requests[s].order, s})
 }
 
+// isStart reports whether an entry of starts is still valid.
 func (d *decodes) isStart(e mark) bool {
 	q := d.all.requests[e.slot]
 	return e.isOf(q) && q.start() == e.pass

@@ -17,7 +17,7 @@ func (r *Rank) Complete(n int, fx *engine.Effects) {
 
 // apply reports a pass's result for a request, and releases the request if it has ended.
 func (r *Rank) apply(o *outcome, fx *engine.Effects) {
-	if o.slot == none {
+	if o.slot == none { // see outcomes.forget
 		return
 	}
 	q := r.requests[o.slot]
@@ -26,7 +26,7 @@ func (r *Rank) apply(o *outcome, fx *engine.Effects) {
 		r.drop(o.slot)
 		return
 	}
-	if o.planned > 0 {
+	if o.planned > 0 { // its tokens are known only now
 		r.batch.verify(o)
 	}
 	if o.first {
@@ -114,8 +114,8 @@ func (r *Rank) Cancel(row int32, fx *engine.Effects) bool {
 	case holding:
 		r.takeRow(&r.handoffs.held, row)
 		r.release(r.requests[s], finished, r.pass, r.done-1)
-	case retired:
-	default:
+	case retired: // it holds nothing
+	default: // it is running
 		r.kv.registerPending(r.pass-1, afterAll)
 		r.release(q, cancelled, r.pass, r.done-1)
 		switch q.state {

@@ -26,7 +26,7 @@ func (f *frontEnd) Refuse(e *engine.Request) string {
 	reason := f.Hopeless(e)
 	switch {
 	case reason != "" && f.refusesInPass && reason == f.unservable(e.InputTokens, f.maxOutputs(e)):
-		return ""
+		return "" // the scheduler will reject it, once it heads the queue
 	case reason == "" && !f.chunking && e.InputTokens > f.budget:
 		return fmt.Sprintf("needs_budget: %d of %d", e.InputTokens, f.budget)
 	}
@@ -46,7 +46,8 @@ func (f *frontEnd) Hopeless(e *engine.Request) string {
 	return cmp.Or(f.overlong(e.InputTokens), f.oversized(int32(peak)))
 }
 
-// unservable returns the rejection reason under the refusesInPass rule, or "".
+// unservable returns why the scheduler rejects a request with the given prompt length and output limit, or "". Only
+// AISimulate's rules reject there (refusesInPass).
 func (f *frontEnd) unservable(prompt, limit int32) string {
 	tokens := prompt
 	if f.cutsOutput {

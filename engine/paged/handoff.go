@@ -6,8 +6,9 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// handoffs holds the requests in transit to or from another pool, and reserves blocks for those that
-// come.
+// handoffs holds the requests whose KV is in transit between a prefill pool and a decode pool. An outgoing request
+// stays in held until it is released. An incoming one moves from pending to receiving to received, and is in exactly
+// one of the three until it is admitted.
 type handoffs struct {
 	*rules
 	*roster
@@ -21,7 +22,8 @@ type handoffs struct {
 	// sharedQueue is the queue that received and preempted requests share in AISimulate.
 	sharedQueue []int32
 	// tried: the first pending request did not fit, and no blocks were freed since.
-	tried     bool
+	tried bool
+	// unstalled: see [handoffs.Unstalled].
 	unstalled bool
 }
 
@@ -45,11 +47,14 @@ func (h *handoffs) reserveBetweenPasses(fx *engine.Effects) {
 	}
 }
 
-// reservationDue reports whether the first pending request should be tried now.
+// reservationDue reports whether the first pending request should be tried now. Under vLLM's rules it waits until the
+// waiting queue is empty.
 func (h *handoffs) reservationDue() bool {
-	return len(h.pending) > 0 && !h.tried && (h.reservesSingly || h.waiting.len() == 0)
+	mayFit := len(h.pending) > 0 && !h.tried
+	return mayFit && (h.reservesSingly || h.waiting.len() == 0)
 }
 
+// reservePending gives pending requests their blocks, in order, until one does not fit.
 func (h *handoffs) reservePending(fx *engine.Effects) {
 	for h.reservationDue() {
 		s := h.pending[0]
@@ -85,7 +90,8 @@ func (h *handoffs) reserve(s int32, fx *engine.Effects) bool {
 		limit = 0
 	}
 	hit := h.kv.lookUpFull(q, limit, h.pass-1)
-	if room-hit.Blocks+hit.Idle+h.kv.owedToLoads > h.kv.available() {
+	need := room - hit.Blocks + hit.Idle // evictable blocks of the hit count as available until it takes them
+	if need+h.kv.owedToLoads > h.kv.available() {
 		return false
 	}
 	h.kv.reserve(q, hit, q.prompt-1, slots)

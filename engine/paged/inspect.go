@@ -16,9 +16,10 @@ func (b *batch) Shares(dst []engine.Share) []engine.Share {
 		q := b.requests[s]
 		i := slices.IndexFunc(b.step.chunks, func(k chunk) bool { return k.slot == s })
 		switch {
-		case i >= 0:
+		case i >= 0: // it got a chunk
 			dst = append(dst, b.share(b.step.chunks[i]))
 		case q.state == decoding && q.joinPass <= p, q.state == finishing && q.lastToken == p:
+			// It decoded in pass p as part of the decode set, perhaps for the last time.
 			dst = append(dst, engine.Share{Row: q.row, New: 1, Before: q.computedAt(p+1) - 1, Yields: true})
 		}
 	}

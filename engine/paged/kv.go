@@ -91,7 +91,8 @@ func (c *cache) outgrows(q *request, n int32) bool {
 	return int64(q.computed)+int64(n+c.lookahead) > int64(q.reserved)*int64(c.blockSize)
 }
 
-// tokensBeforeShortage returns how many more tokens each of n running requests is sure to get blocks for.
+// tokensBeforeShortage returns how many more tokens each of n running requests is sure to get blocks for. It divides
+// the available blocks evenly, and keeps one in each KV cache group as a margin.
 func (m *manager) tokensBeforeShortage(n int) int64 {
 	tokens, groups := m.steadyGrowth()
 	return int64(int(m.available())/(n*groups)-1) * int64(tokens)

@@ -88,7 +88,8 @@ type decodeAllocation interface {
 	// allocateForAll gives all decoding requests their next token's blocks, and partials[i] those of wants[i]
 	// tokens, after which it calls compute for that request. need is the sum of their demands.
 	allocateForAll(need int32, partials, wants []int32, compute func(s, n int32))
-	// allocateRound gives the requests of some outcomes the blocks for n more tokens each, if it can do so at once.
+	// allocateRound gives the requests of some outcomes the blocks for n more tokens each. ok is false if it cannot do
+	// so at once, and took says whether they needed any.
 	allocateRound(list []outcome, n int32) (took, ok bool)
 	// allocateStretch allocates the blocks of the next n passes, in which only members requests decode.
 	allocateStretch(n, members int)
@@ -98,13 +99,12 @@ type decodeAllocation interface {
 	beforeGrowth(limit int) int
 }
 
-// blockCaching makes computed blocks available to lookups. The last four methods concern one coordinator
-// each, and are described there.
+// blockCaching makes computed blocks available to lookups, which the code calls registering them.
 type blockCaching interface {
 	// register caches the full blocks among q's first n tokens. Generated blocks are included only if
 	// another request may look them up (vLLM cache_blocks).
 	register(q *request, n int32, pass int)
-	// registerKnown caches the blocks of up to n tokens, as far as their identity is known.
+	// registerKnown is register for n tokens that may include drafts. It stops at the last known token.
 	registerKnown(q *request, n int32, pass int)
 	// scheduled caches the n tokens that a request computes in the next pass.
 	scheduled(q *request, n int32)
@@ -113,8 +113,9 @@ type blockCaching interface {
 	loaded(q *request)
 	watchEvictions() // the log learns of them from now on
 
-	registerPending(pass, order int)
-	align(q *request, computed, n int32) int32
-	markJunction(q *request, lower engine.Lower)
-	completed(partials []int32)
+	// Each of these matters to one coordinator only.
+	registerPending(pass, order int)             // catches up on decoded blocks; see [unitary.registerPending]
+	align(q *request, computed, n int32) int32   // cuts a chunk at a Mamba state; see [hybrid.align]
+	markJunction(q *request, lower engine.Lower) // see [hybrid.markJunction]
+	completed(partials []int32)                  // passes have completed; see [hybrid.completed]
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/kvcache"
 )
 
-// blockLog holds the block events that have not been reported yet.
+// blockLog holds the KV cache events that have not been reported yet. The pool caches a block when its pass is
+// scheduled, but routers and lower tiers may learn of it only once that pass has completed.
 type blockLog struct {
 	pool      *kvcache.Pool
 	passes    *roster // only its counts of passes are read
@@ -59,6 +60,7 @@ func (l *blockLog) dropEvicted(hashes []uint64, lo, hi int32) {
 		e := l.stored[i]
 		from := max(lo, e.From)
 		to := min(hi, e.To)
+		// The two sequences have the same blocks only up to their first different hash.
 		for n := int32(0); n < to; n++ {
 			if hashes[n] != e.Words[n] {
 				to = n
@@ -67,6 +69,7 @@ func (l *blockLog) dropEvicted(hashes []uint64, lo, hi int32) {
 		if from >= to {
 			continue
 		}
+		// Cut [from, to) out of the event, which may leave a part on either side.
 		l.stored[i].To = from
 		e.From = to
 		if e.From < e.To {
@@ -93,7 +96,9 @@ func (l *blockLog) emitStored(fx *engine.Effects) {
 func (l *blockLog) emitUsed(q *request, hits, found int32, fx *engine.Effects) {
 	if l.on && found > 0 {
 		l.emitStored(fx) // it may have hit blocks that are not reported yet
-		fx.Blocks = append(fx.Blocks, engine.BlockEvent{Kind: engine.Used, Words: q.lease.Words, To: hits, Found: found, Pass: l.passes.pass})
+		fx.Blocks = append(fx.Blocks, engine.BlockEvent{
+			Kind: engine.Used, Words: q.lease.Words, To: hits, Found: found, Pass: l.passes.pass,
+		})
 	}
 }
 

@@ -27,8 +27,8 @@ func (h *blockHasher) hashableTokens(q *request) int32 {
 	return q.numTokens()
 }
 
-// hashBlocks ensures that the hashes of q's first full blocks are known. Content that the trace
-// does not identify is unique to q.
+// hashBlocks ensures that q.lease.Words has the hashes of at least the given number of blocks. Content that the trace
+// does not identify is unique to q, and gets hashes from a token stream that its row seeds.
 func (h *blockHasher) hashBlocks(q *request, full int32) {
 	if q.lease.Words == nil {
 		seq := q.promptSeq
@@ -62,7 +62,7 @@ func (h *blockHasher) hashAllBlocks(q *request, retained bool) (public int) {
 		hashes = h.blockHashes(hashes, seq)
 	}
 	public = max(len(hashes), int(q.prompt/h.blockSize))
-	for i := len(hashes); i < all; i++ { // unique to q
+	for i := len(hashes); i < all; i++ { // unique to q: its row and the block's index, mixed by an odd multiplier
 		hashes = append(hashes, (uint64(q.row+1)<<32|uint64(i))*0x9E3779B97F4A7C15)
 	}
 	q.lease.Words = hashes

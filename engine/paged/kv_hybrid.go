@@ -9,14 +9,16 @@ import (
 	"github.com/reprise-sim/reprise/latency/capacity"
 )
 
-// hybrid is the [coordinator] for a model with windows or states (vLLM HybridKVCacheCoordinator;
-// docs/design/hybrid.md). Each request has a block table for each KV cache group.
+// hybrid is the [coordinator] for a model with sliding-window or Mamba layers, "windows or states" for short (vLLM
+// HybridKVCacheCoordinator; docs/design/hybrid.md). Each request has a block table for each KV cache group.
+// [kvcache.Groups] has the rules for those. This type tells it each request's progress, and knows in which pass a
+// decoding request needs it next. The interfaces in kv_coordinator.go describe the methods.
 type hybrid struct {
 	*cache
 	groups *kvcache.Groups
 	due    marks      // the next pass in which the tables of each decoding request change
 	now    []*request // those that are due in the pass being scheduled
-	spare  []*tables
+	spare  []*tables  // of requests that have left, for reuse
 }
 
 // tables are the block tables of a request.
@@ -86,7 +88,8 @@ func (h *hybrid) forget(q *request) {
 }
 
 func prefixOf(p kvcache.GroupHit) prefix {
-	return prefix{Hit: kvcache.Hit{Blocks: p.Blocks, Idle: p.Idle, Growing: p.Growing}, tokens: int32(p.Tokens), loose: p.Loose, statePending: p.Fresh}
+	hit := kvcache.Hit{Blocks: p.Blocks, Idle: p.Idle, Growing: p.Growing}
+	return prefix{Hit: hit, tokens: int32(p.Tokens), loose: p.Loose, statePending: p.Fresh}
 }
 
 func (h *hybrid) longestHit(q *request, limit int32) (prefix, int32) {
@@ -136,8 +139,9 @@ func (h *hybrid) receiving(from, to int32) int32 {
 	return int32(h.groups.Receiving(int(from), int(to)))
 }
 
-// staysShort reports whether a request that is short of the given number of blocks stays so until a running
-// request leaves.
+// staysShort reports whether a request that is short of the given number of blocks stays so until a running request
+// leaves. It assumes the best: that its demand falls as far as evictions can lower it, and that every running request
+// returns all the blocks that it can.
 func (h *hybrid) staysShort(short int32, hit prefix) bool {
 	short -= hit.loose
 	for s := h.running.head; s != none && short > 0; s = h.requests[s].next {
@@ -177,7 +181,8 @@ func (q *request) completedTokens(p, done int) int {
 // noteInFlight notes that a request computes n tokens in pass p.
 func (h *hybrid) noteInFlight(q *request, p int, n int32) {
 	t := q.tables
-	t.inFlight = append(slices.DeleteFunc(t.inFlight, func(f chunkInFlight) bool { return f.pass < h.done }), chunkInFlight{p, n})
+	t.inFlight = slices.DeleteFunc(t.inFlight, func(f chunkInFlight) bool { return f.pass < h.done })
+	t.inFlight = append(t.inFlight, chunkInFlight{p, n})
 }
 
 func (h *hybrid) start(q *request) { q.tables.inFlight = q.tables.inFlight[:0] }
@@ -211,7 +216,7 @@ func (h *hybrid) free(q *request, why freeReason, heldAt, storedIn int) {
 	if why == finished {
 		done = heldAt
 	}
-	settled := q.completedTokens(h.pass, done)
+	settled := q.completedTokens(h.pass, done) // computed, and not in flight
 	hashable := math.MaxInt
 	if h.tokensOnCompletion {
 		hashable = int(h.hasher.hashableTokens(q))

@@ -12,6 +12,7 @@ func (h *hybrid) join(s int32) {
 	h.visitAt(q, q.joinPass)
 }
 
+// leave notes the tokens that the request may still have in flight, which nobody tracked while it decoded.
 func (h *hybrid) leave(q *request, p int) {
 	for pass := max(q.joinPass, p-h.depth); pass < p; pass++ {
 		h.noteInFlight(q, pass, 1)
@@ -33,6 +34,7 @@ func (h *hybrid) decode(q *request, p int) {
 	h.visitAt(q, next)
 }
 
+// visitAt makes p the pass in which a request is due. Its earlier mark in the heap becomes stale.
 func (h *hybrid) visitAt(q *request, p int) {
 	if t := q.tables; t.due != p {
 		t.due = p
@@ -51,21 +53,22 @@ func (h *hybrid) nextDue() *request {
 	return nil
 }
 
-// drained reports whether fewer passes are in flight than the marks assume.
+// drained reports whether fewer passes are in flight than decode assumed when it worked out the due passes. Tokens have
+// then completed sooner, so the tables of any request may change now.
 func (h *hybrid) drained() bool { return h.pass-h.done < h.depth-1 }
 
 // decodeDemand lists the requests that are due in the next pass, and returns how many blocks they may
 // take. Unless they are served by decodeBefore, a walk must visit all decoding requests.
 func (h *hybrid) decodeDemand() (blocks int32) {
 	if h.drained() {
-		return h.size() + 1
+		return h.size() + 1 // more than can be available, which forces a walk
 	}
 	for q := h.nextDue(); q != nil && q.tables.due == h.pass; q = h.nextDue() {
 		q.tables.due = -1
 		h.now = append(h.now, q)
 		blocks += h.blocksToAllocate(q, q.computedAt(h.pass), 1)
 	}
-	slices.Reverse(h.now)
+	slices.Reverse(h.now) // decodeBefore takes them from the end
 	return blocks
 }
 
@@ -99,7 +102,8 @@ func (h *hybrid) allocateStretch(n, _ int) {
 	h.pool.At(h.pass + n - 1)
 }
 
-// beforeShortage is a lower bound: it counts no returned blocks.
+// beforeShortage is a lower bound: it counts no returned blocks. Either the available blocks last, divided evenly, or
+// no request is due yet.
 func (h *hybrid) beforeShortage(limit, members int) int {
 	if h.drained() {
 		return 0

@@ -4,6 +4,7 @@ import "github.com/reprise-sim/reprise/engine"
 
 // unitary is the [coordinator] for a model whose layers are all full attention (vLLM UnitaryKVCacheCoordinator).
 // A running request only takes blocks, and their number follows from its tokens, so it needs no block table.
+// The interfaces in kv_coordinator.go describe the methods.
 type unitary struct {
 	*cache
 	demandByPass  []int32 // at r: decoding requests that take a block in passes congruent to r modulo the block size
@@ -82,6 +83,7 @@ func (u *unitary) allocateRound(list []outcome, n int32) (took, ok bool) {
 	return need > 0, true
 }
 
+// share releases the blocks of a loading request and takes as many again, this time with its current hit.
 func (u *unitary) share(q *request, blocks int32) {
 	u.unreserve(q)
 	hit := u.lookUpFull(q, blocks, u.pass-1)

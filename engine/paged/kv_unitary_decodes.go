@@ -16,6 +16,8 @@ func (u *unitary) allocateForAll(need int32, partials, wants []int32, compute fu
 	}
 }
 
+// allocateStretch allocates for n passes. In each whole cycle of blockSize passes, every member takes one block, so
+// only the remaining passes have to be looked up.
 func (u *unitary) allocateStretch(n, members int) {
 	bs := len(u.demandByPass)
 	if u.log.on { // pass by pass, so that evictions can be reported with their times
@@ -46,7 +48,8 @@ func (u *unitary) allocateStretch(n, members int) {
 func (u *unitary) beforeShortage(limit, members int) int {
 	bs := len(u.demandByPass)
 	free := int(u.pool.Available())
-	if members*((limit+bs-1)/bs) <= free {
+	mostPerMember := (limit + bs - 1) / bs
+	if members*mostPerMember <= free {
 		return limit
 	}
 	at := u.pass % bs
@@ -73,7 +76,8 @@ func (u *unitary) beforeGrowth(limit int) (n int) {
 	return n
 }
 
-// residue returns the pass number, modulo the block size, at which a member needs a new block.
+// residue returns the pass number, modulo the block size, at which a decoding request needs a new block: its computed
+// tokens then fill whole blocks.
 func (u *unitary) residue(q *request) int {
 	bs := int(u.blockSize)
 	return ((q.joinPass-int(q.computed))%bs + bs) % bs

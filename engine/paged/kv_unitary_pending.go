@@ -55,12 +55,13 @@ func (u *unitary) appendPending(list []pendingBlock, s int32, pass, order int) [
 	q := u.requests[s]
 	for b := q.lease.Registered(); int(b) < len(q.lease.Words); b++ {
 		last := q.joinPass + int((b+1)*u.blockSize-q.computed) - 1
-		if q.state != decoding && last >= q.joinPass {
+		if q.state != decoding && last >= q.joinPass { // it stopped decoding before it filled the block
 			break
 		}
-		at := last + u.depth - 1
+		at := last + u.depth - 1 // the step that knows the block's last token
 		served := q.state == decoding || at <= q.lastToken
-		due := at < pass || at == pass && q.order < order && served
+		earlierInStep := at == pass && q.order < order && served
+		due := at < pass || earlierInStep
 		if !due {
 			break
 		}

@@ -9,7 +9,8 @@ import (
 // A request that hits in a lower cache tier, such as host memory, leaves the queue. Until its load completes,
 // it holds blocks but no running slot (vLLM's WAITING_FOR_REMOTE_KVS).
 
-// loads tracks the requests in the loading and loaded states.
+// loads tracks the requests in the loading and loaded states. For each of them, manager.owedToLoads includes the blocks
+// that it needs (blocksOf) beyond those that it holds (request.reserved).
 type loads struct {
 	*rules
 	*roster

@@ -27,6 +27,7 @@ type outcome struct {
 	burst            int32 // actual new tokens
 }
 
+// promptChunk is the n prompt tokens that a request computes in a pass.
 type promptChunk struct {
 	pass int
 	slot int32
@@ -72,7 +73,8 @@ func (b *batch) endDecodes(p int) (ended bool) {
 	}
 }
 
-// advanceChunk advances a request that got a chunk in pass p.
+// advanceChunk decides what follows the chunk that a request got in pass p: a verification, a further chunk, its end, a
+// burst, or plain decoding.
 func (b *batch) advanceChunk(k *chunk, p int) {
 	q := b.requests[k.slot]
 	if n := k.promptTokens(q); n > 0 {
@@ -81,7 +83,7 @@ func (b *batch) advanceChunk(k *chunk, p int) {
 	switch {
 	case b.tokensOnCompletion:
 		b.noteVerification(k, p)
-	case q.computed < q.numTokens():
+	case q.computed < q.numTokens(): // its prefill goes on
 		b.addPartial(k.slot)
 	case q.outputs == q.maxOutputs: // no output requested
 		b.removePartial(k.slot)
@@ -96,7 +98,8 @@ func (b *batch) advanceChunk(k *chunk, p int) {
 	}
 }
 
-// beginRun gives a request a token in pass p, and one in each pass after it.
+// beginRun gives a request a token in pass p. Unless that is its last, it joins the decode set, and gets one in each
+// pass after it.
 func (b *batch) beginRun(s int32, p int) {
 	q := b.requests[s]
 	b.removePartial(s)

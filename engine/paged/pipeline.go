@@ -42,6 +42,7 @@ func (b *batch) shareStages(st *step, prompts int64) {
 			prompts += int64(q.numTokens() - q.computed)
 		}
 	}
+	// The turn goes to the first decoding requests that have no pass in flight, up to a stage's share.
 	st.lastTurn = math.MaxInt
 	turns := (decoding + b.stages - 1) / b.stages
 	for _, s := range b.partials {
@@ -55,6 +56,7 @@ func (b *batch) shareStages(st *step, prompts int64) {
 	}
 	if b.leastChunk > 0 && prompts > 0 {
 		chunk := max(int64(b.leastChunk), (prompts+int64(b.stages)-1)/int64(b.stages))
-		st.budgetLeft = int32(min(int64(st.budgetLeft), chunk+int64(decoding)*int64(1+b.drafts)))
+		decodeTokens := int64(decoding) * int64(1+b.drafts)
+		st.budgetLeft = int32(min(int64(st.budgetLeft), chunk+decodeTokens))
 	}
 }

@@ -5,7 +5,8 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// price describes a pass to the latency model (docs/design/schedulers.md 9).
+// price describes a pass to the latency model (docs/design/schedulers.md 9). The decode set comes from its sums. Each
+// chunk then counts as a prefill, as a decode, or under AISimulate's rules as both.
 func (b *batch) price(st *step, p *engine.Pass) {
 	c := &p.Cost
 	b.decodePass(st.decoded, c)
@@ -24,10 +25,13 @@ func (b *batch) price(st *step, p *engine.Pass) {
 			c.Sampled++
 		}
 		prefills := b.addPrefill(k, c)
+		// Under AISimulate's rules, a chunk that samples is a decode, unless it is the prefill that yields the first
+		// token. Where recomputation costs prefill time, as in vLLM, any work that is no prefill is a decode.
 		decodes := yields && (!prefills || q.outputs > 0)
 		if b.recomputeIsPrefill {
 			decodes = !prefills && (yields || k.n > 0)
 		}
+		// AISimulate's speculation verifies drafts even in the pass that ends a prefill.
 		if decodes || yields && b.tokensOnSchedule {
 			c.AddVerify(int64(1+k.drafts), int64(k.before+k.n))
 		}

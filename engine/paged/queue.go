@@ -6,7 +6,7 @@ import (
 	"github.com/reprise-sim/reprise/internal/base/minheap"
 )
 
-// queue holds the waiting requests in admission order.
+// queue holds the slots of the waiting requests in admission order (vLLM RequestQueue).
 type queue interface {
 	push(s int32)    // a new request
 	restore(s int32) // a preempted one

@@ -64,7 +64,7 @@ func New(s *engine.Settings) *Rank {
 func (r *Rank) Submit(e *engine.Request) {
 	s := r.newRequest(e)
 	r.waiting.add(s)
-	if r.byPriority && r.waiting.head() == s {
+	if r.byPriority && r.waiting.head() == s { // the new head may fit where the old one did not
 		r.waiting.blocked = false
 	}
 }
@@ -77,10 +77,13 @@ func (r *Rank) newRequest(e *engine.Request) int32 {
 	s := r.allocSlot()
 	q := r.requests[s]
 	*q = request{
-		row: e.Row, prompt: e.InputTokens, history: e.History, maxOutputs: r.frontEnd.maxOutputs(e), priority: e.Priority, arrival: e.Arrival, id: e.ID,
+		row: e.Row, id: e.ID, priority: e.Priority, arrival: e.Arrival,
+		prompt: e.InputTokens, history: e.History, maxOutputs: r.frontEnd.maxOutputs(e),
 		images: e.Images, imageTokens: e.ImageTokens,
-		promptSeq: e.Prompt, outputSeq: e.Output, state: waiting, prev: none, next: none, lastToken: -1, holdsKV: e.Hold, mayReturn: e.MayReturn,
+		promptSeq: e.Prompt, outputSeq: e.Output, holdsKV: e.Hold, mayReturn: e.MayReturn,
+		state: waiting, prev: none, next: none, lastToken: -1,
 	}
+	// Only the decode set registers its generated blocks lazily.
 	q.lease.Grows = e.Output != nil && r.caching && !r.oneByOne()
 	if r.oneByOne() {
 		r.spec.open(s, e)
@@ -105,7 +108,8 @@ func (r *Rank) Depth() int { return r.depth }
 // Rest implements [engine.Rester].
 func (r *Rank) Rest(n int) { r.pass += n }
 
-// Quiet implements [engine.Rank].
+// Quiet implements [engine.Rank]. An arrival changes nothing if no running slot is free, or if it would queue behind a
+// request that is blocked.
 func (r *Rank) Quiet() bool {
 	if r.sortWindow > 0 || r.interval > 1 { // the queue matters even while no request is admitted
 		return false
@@ -167,7 +171,7 @@ func (r *Rank) Words(dst []uint64, seq *token.Seq) []uint64 {
 	return r.kv.hasher.blockHashes(dst, seq)
 }
 
-// Secure implements [engine.Tiered].
+// Secure implements [engine.Tiered]: all requests run, and would fit at their full lengths together.
 func (r *Rank) Secure() bool {
 	if r.waiting.len()+r.loads.n+r.handoffs.incoming()+len(r.handoffs.held) > 0 {
 		return false

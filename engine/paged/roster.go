@@ -7,7 +7,7 @@ import "slices"
 type roster struct {
 	requests []*request          // by slot
 	slabs    []*[slabLen]request // backing storage, so that growth never copies a request
-	unused   []int32
+	unused   []int32             // free slots
 	running  list
 	orders   int // running-list positions assigned so far
 
@@ -42,6 +42,7 @@ type list struct {
 // none is the null slot.
 const none int32 = -1
 
+// append puts a request at the end of the running list, and unlink takes it out.
 func (r *roster) append(s int32) {
 	q := r.requests[s]
 	r.orders++

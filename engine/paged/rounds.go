@@ -8,8 +8,10 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// In steady rounds (docs/design/schedulers.md 10), the outcomes in flight stay in their places, and each
-// pass that is scheduled takes over those of the one that has completed.
+// Steady rounds are the fast path for decoding under speculation or in a pipeline (docs/design/schedulers.md 10).
+// A round completes the oldest pass and schedules the same requests again, without the scheduler and without
+// token events. The outcomes in flight serve as a ring: they stay in their places, and each pass that is
+// scheduled takes over those of the one that has completed. EndRounds restores their order.
 
 var _ engine.Repeater = (*Rank)(nil)
 
@@ -21,7 +23,8 @@ type rounds struct {
 	turn         int          // index of the oldest pass's micro-batch
 }
 
-// SteadyRounds implements [engine.Repeater].
+// SteadyRounds implements [engine.Repeater]. It counts the rounds in which no request can end or lack a block, even if
+// all drafts are accepted.
 func (r *Rank) SteadyRounds(work []latency.Pass) int {
 	mayAdmit := r.admissible() > 0 && r.running.n < r.maxRunning
 	if !r.oneByOne() || len(r.inFlight.prompts) > 0 || mayAdmit || r.queueMoves() {
@@ -30,7 +33,7 @@ func (r *Rank) SteadyRounds(work []latency.Pass) int {
 	if r.running.n+len(r.inFlight.list) == 0 {
 		return engine.Resting
 	}
-	each := 1 + r.drafts
+	each := 1 + r.drafts // tokens of one request in one pass
 	if !r.repeatable(each) {
 		return 0
 	}
@@ -62,24 +65,28 @@ func (b *batch) passesEach() int {
 	return b.depth
 }
 
-// repeatable reports whether all running requests may be in flight, and would be served in full with so
-// many tokens each.
+// repeatable reports whether the passes in flight can be scheduled again as they are: they have all running requests,
+// and the budget allows all of them the given number of tokens each.
 func (b *batch) repeatable(each int32) bool {
 	n := b.running.n
 	depthReached := b.stages > 1 || b.pass-b.done == b.depth
 	inFlight := len(b.partials) == n && len(b.inFlight.list) == n*b.passesEach() && depthReached
-	capped := int64(n)*int64(each) > int64(b.budget) || b.chunkCap > 0 && b.chunkCap < each
-	return inFlight && !capped && b.spec.drafter == nil && (b.tokensOnCompletion || b.kv.onlyGrows())
+	overBudget := int64(n)*int64(each) > int64(b.budget)
+	overCap := b.chunkCap > 0 && b.chunkCap < each
+	if !inFlight || overBudget || overCap || b.spec.drafter != nil {
+		return false
+	}
+	return b.tokensOnCompletion || b.kv.onlyGrows() // burstAgain cannot release windows or states
 }
 
 // steadyTokens returns how many tokens every request can get before one of them may end, and the requests
 // in the oldest pass. It returns 0 unless each pass in flight only decodes, with all its drafts.
 func (b *batch) steadyTokens(each int32) (tokens int32, first int) {
 	stages := max(1, b.stages)
-	share := (b.running.n + stages - 1) / stages
+	share := (b.running.n + stages - 1) / stages // the most requests that one pass takes
 	passes := int32(b.passesEach())
 	pass := b.done
-	size := 0
+	size := 0 // outcomes of that pass so far
 	tokens = math.MaxInt32
 	for i := range b.inFlight.list {
 		o := &b.inFlight.list[i]
@@ -103,7 +110,7 @@ func (b *batch) steadyTokens(each int32) (tokens int32, first int) {
 			return 0, 0
 		}
 	}
-	if pass != b.pass-1 {
+	if pass != b.pass-1 { // a pass in flight has no outcome
 		return 0, 0
 	}
 	return tokens, first
@@ -157,7 +164,8 @@ func (r *Rank) rotatePast(list []outcome) {
 	}
 }
 
-// fullRound is [Rank.Round] for each outcome of the oldest pass in turn.
+// fullRound is [Rank.Round] for each outcome of the oldest pass in turn. It describes the new pass in c, and reports
+// whether there may be block events to look at.
 func (r *Rank) fullRound(list []outcome, c *latency.Pass, fx *engine.Effects) (looks bool) {
 	r.rotatePast(list)
 	r.completeRound(list)
@@ -194,7 +202,7 @@ func (b *batch) completeRound(list []outcome) {
 			}
 			q.outputs += o.burst
 			q.runBase = q.outputs
-			q.computed -= o.planned - o.burst
+			q.computed -= o.planned - o.burst // the rejected drafts
 			if b.registersOnUpdate && q.numTokens()-1-q.registered >= b.kv.registerStep {
 				b.kv.registerKnown(q, q.numTokens()-1, b.pass-1)
 			}
@@ -233,7 +241,8 @@ func (b *batch) verifyAgain(list []outcome, c *latency.Pass) (took bool) {
 	return took || !allocated
 }
 
-// burstAgain is verifyAgain under tokensOnSchedule.
+// burstAgain is verifyAgain under tokensOnSchedule. It allocates for the longest bursts, draws the tokens, and returns
+// the blocks that stay unused.
 func (b *batch) burstAgain(list []outcome, c *latency.Pass) (took bool) {
 	each := 1 + b.drafts
 	m := b.kv
@@ -259,7 +268,7 @@ func (b *batch) burstAgain(list []outcome, c *latency.Pass) (took bool) {
 
 // EndRounds implements [engine.Repeater].
 func (r *Rank) EndRounds(n int, dst []engine.Yield) []engine.Yield {
-	if r.running.n == 0 {
+	if r.running.n == 0 { // it has rested while others of its group computed
 		r.pass += n
 		r.done += n
 		r.kv.pool.At(r.pass - 1)
@@ -280,7 +289,9 @@ func (r *Rank) EndRounds(n int, dst []engine.Yield) []engine.Yield {
 	stride := int32(r.turns())
 	for _, s := range r.partials {
 		if u := &r.spec.slots[s].unreported; u.passes > 0 {
-			dst = append(dst, engine.Yield{Row: r.requests[s].row, Pass: u.from, Passes: u.passes, Stride: stride, Tokens: u.tokens, Drafts: r.drafts})
+			dst = append(dst, engine.Yield{
+				Row: r.requests[s].row, Pass: u.from, Passes: u.passes, Stride: stride, Tokens: u.tokens, Drafts: r.drafts,
+			})
 			*u = unreported{}
 		}
 	}

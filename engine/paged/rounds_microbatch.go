@@ -46,6 +46,7 @@ func (r *Rank) microBatchRound(c *latency.Pass, fx *engine.Effects) (took bool) 
 	}
 	mb := &s.microBatches[s.turn]
 	s.turn++
+	// A round that may take, fill or report a block needs the requests themselves.
 	if mb.lag >= mb.mayLag || len(r.kv.log.stored) > 0 {
 		r.catchUpMicroBatch(mb)
 		list := r.oldestPass()

@@ -13,12 +13,12 @@ import (
 type rules struct {
 	blockSize   int32
 	maxModelLen int32 // 0: no limit
-	chunking    bool
-	caching     bool
+	chunking    bool  // enable_chunked_prefill
+	caching     bool  // enable_prefix_caching
 
 	pricedWindow int64 // as in [engine.Settings]
 
-	maxRunning int
+	maxRunning int   // requests
 	budget     int32 // tokens per pass
 	depth      int   // maximum passes in flight
 	nullBlocks int32 // blocks that are never allocated
@@ -74,7 +74,7 @@ type rules struct {
 
 // speculationRules are all zero for plain decoding at a depth of 1 or 2.
 type speculationRules struct {
-	drafts int32
+	drafts int32 // num_speculative_tokens
 	// tokensOnSchedule: a pass's tokens are drawn when it is scheduled, as in AISimulate (burst.go).
 	tokensOnSchedule bool
 	// tokensOnCompletion: they are known only when it completes (verify.go). This holds for vLLM's
@@ -99,7 +99,8 @@ const (
 	worstRunning // largest (priority, arrival)
 )
 
-// peakTokens returns the maximum KV slots that a request needs to make progress when running alone.
+// peakTokens returns the most KV slots that a request with a prompt and an output limit needs to make progress when it
+// runs alone.
 func (r *rules) peakTokens(prompt, limit int32) int64 {
 	n := int64(prompt) + int64(limit)
 	if !r.tokensOnSchedule && limit > 0 { // the last token is never computed

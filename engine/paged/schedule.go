@@ -15,7 +15,7 @@ type step struct {
 	served        int     // leading chunks that belong to already running requests
 	wasted        []chunk // computed, but then preempted to make room for drafts
 	spare         int32   // unused draft blocks
-	refused       []int32
+	refused       []int32 // slots of the requests that this pass rejects
 	skipped       []int32 // taken off the queue for this step
 	wants         []int32 // scratch space for serveAtOnce
 }
@@ -41,16 +41,19 @@ func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 	}
 	if !st.preempted && r.admissible() > 0 {
 		r.admit(st, fx)
+		// The group holds prompts for this pass only, so that is no lasting refusal.
 		r.waiting.blocked = r.waiting.blocked && !p.HoldsPrompts
 	}
 	r.kv.end()
 	if !st.deferPrefills && !st.preempted {
+		// Requests that admission has set aside (see skipsStale) do not count as left waiting.
 		r.capacityBound = r.waiting.len()+len(r.handoffs.received) > r.spec.skipped
 	}
 	if r.tokensOnSchedule {
 		r.reserveBursts(st, fx)
 	}
-	if st.decoded+len(st.chunks)+len(st.wasted)+len(st.refused) == 0 {
+	nothingToRun := st.decoded+len(st.chunks)+len(st.wasted)+len(st.refused) == 0
+	if nothingToRun {
 		if st.preempted {
 			r.handoffs.reserveBetweenPasses(fx)
 			return engine.Changed
@@ -64,7 +67,7 @@ func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 	return engine.Decided
 }
 
-// begin sets up a step.
+// begin resets the step and works out its limits. throttled says that the prefill cadence wants no prefill now.
 func (r *Rank) begin(throttled bool) *step {
 	st := &r.step
 	r.kv.begin()
@@ -119,7 +122,8 @@ func (r *Rank) serveAtOnce(st *step) bool {
 	}
 	for _, s := range r.partials {
 		q := r.requests[s]
-		want := r.kv.align(q, q.computed, max(0, min(r.batch.wanted(s, st), st.budgetLeft-q.decodesAhead-given)))
+		budgetAtTurn := st.budgetLeft - q.decodesAhead - given // what a walk in order would leave for it
+		want := r.kv.align(q, q.computed, max(0, min(r.batch.wanted(s, st), budgetAtTurn)))
 		st.wants = append(st.wants, want)
 		given += want
 		need += r.kv.blocksToAllocate(q, q.computed, want)

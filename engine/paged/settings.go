@@ -68,6 +68,7 @@ func Resolve(s *engine.Settings) error {
 
 const maxUtilization = "max_utilization"
 
+// trtllmReference returns AISimulate's rule set, and names the TensorRT-LLM settings that its replays do not cover.
 func trtllmReference() engine.RuleSet {
 	set := engine.Reference
 	set.Unchecked = func(s *engine.Settings) string {
@@ -99,6 +100,7 @@ func checkAISimulate(p *setting.Problems, s *engine.Settings) {
 	p.Check(mode == "lifo" || mode == "fifo", "aisimulate.preemption_mode", mode, "lifo or fifo")
 }
 
+// checkGroupCadence is for the rule sets in which only a data-parallel group has a prefill cadence.
 func checkGroupCadence(p *setting.Problems, s *engine.Settings) {
 	p.Check(s.PrefillScheduleInterval <= 1 || s.DPSize > 1, "prefill_schedule_interval", s.PrefillScheduleInterval, "1 without attention data parallelism")
 }

@@ -14,12 +14,12 @@ type speculation struct {
 
 // drafting is a request's speculation state. Except for call and unreported, its fields serve tokensOnCompletion.
 type drafting struct {
-	offered  int32 // drafts for its next pass
-	inFlight int32 // maximum tokens that its in-flight passes can yield
-	passes   int32 // in-flight passes
-	lastPass int   // last pass that scheduled it
-	skipped  bool  // skipped in the queue since it last ran
-	call     engine.Request
+	offered  int32          // drafts for its next pass
+	inFlight int32          // maximum tokens that its in-flight passes can yield
+	passes   int32          // in-flight passes
+	lastPass int            // last pass that scheduled it
+	skipped  bool           // skipped in the queue since it last ran
+	call     engine.Request // the copy that acceptance and drafter always get
 
 	unreported unreported
 }

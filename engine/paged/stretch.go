@@ -33,7 +33,8 @@ func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
 	return true
 }
 
-// queueMoves reports whether the next pass may change anything about waiting requests.
+// queueMoves reports whether the next pass may change anything about waiting requests: admit one, reserve blocks for
+// one, reorder them, or change whether they suspend the prefill cadence.
 func (r *Rank) queueMoves() bool {
 	n := r.admissible()
 	mayAdmit := n > 0 && !r.waiting.blocked && r.running.n < r.maxRunning

@@ -13,8 +13,8 @@ func (b *batch) wantedToVerify(s int32, st *step) int32 {
 	if d.passes > 0 && q.outputs+d.passes >= d.call.MaxTokens { // it ends even if all drafts fail
 		return 0
 	}
-	waitsForTurn := b.stages > 1 && q.pastPrefill && (d.passes > 0 || q.order > st.lastTurn)
-	if waitsForTurn {
+	decodesInPipeline := b.stages > 1 && q.pastPrefill
+	if decodesInPipeline && (d.passes > 0 || q.order > st.lastTurn) { // its token is in flight, or it is not its turn
 		return 0
 	}
 	want := st.capped(q.numTokens() + d.inFlight + d.offered - q.computed)
@@ -65,12 +65,13 @@ func (b *batch) verify(o *outcome) {
 	if q.state != partial {
 		return
 	}
-	q.computed -= o.planned - o.burst
+	q.computed -= o.planned - o.burst // the rejected drafts
 	d.inFlight -= o.planned
 	d.passes--
 	if b.registersOnUpdate {
 		b.kv.registerKnown(q, q.numTokens()-1, b.pass-1)
 	}
+	// A drafter can size its offer only if the request's next pass is not scheduled yet.
 	if b.spec.drafter != nil && b.depth <= max(1, b.stages) {
 		d.offered = b.spec.drafter.Drafts(&d.call, b.drafts)
 	}

@@ -27,6 +27,7 @@ func (r *Rank) walk(st *step, fx *engine.Effects) {
 		}
 		s = r.passOver(r.serve(s, want, st), st, fx)
 	}
+	// The walk has not reached these requests, so they miss this pass.
 	for ; s != none; s = r.requests[s].next {
 		if r.requests[s].state == decoding {
 			r.starve(s, fx)
@@ -153,7 +154,8 @@ func (r *Rank) preempt(s int32, st *step, fx *engine.Effects) {
 	fx.Add(engine.Event{Kind: engine.Preempted, Row: q.row})
 }
 
-// starve moves a request that gets no token in this pass from the decode set to partials.
+// starve moves a request that gets no token in this pass from the decode set, whose sums assume one in every pass, to
+// partials. It joins again with its next token.
 func (r *Rank) starve(s int32, fx *engine.Effects) {
 	q := r.requests[s]
 	r.batch.leave(s, r.pass)
