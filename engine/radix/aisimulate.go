@@ -13,8 +13,8 @@ import (
 // partially prefilled request stays in the queue.
 type aisimulate struct {
 	*Rank
-	longestPrefix bool
-	deferred      bool // the interval held prefills back in the last plan
+	longestPrefix bool // schedule_policy is lpm
+	deferred      bool // prefill_decode_interval held prefills back in the last plan
 	stalls        int  // consecutive empty plans
 	inBatch       inBatchPrefixes
 	filled        []*request // scratch space for afterPasses
@@ -78,6 +78,8 @@ func (p *aisimulate) cacheRequest(q *request, tokens, pass int) {
 	}
 }
 
+// plan builds a prefill batch if it can, and otherwise a decode batch. No waiting request is admitted while a hand-off
+// waits for pages or for a slot.
 func (p *aisimulate) plan(b *batch, fx *engine.Effects) (retry bool) {
 	p.running = slices.DeleteFunc(p.running, hasStopped)
 	p.admitPrebuilt(p.maxRunning-len(p.running), fx)
@@ -133,6 +135,7 @@ func (p *aisimulate) retries(ratio float64, fx *engine.Effects) (changed bool) {
 	return changed
 }
 
+// stepped resets the new-token ratio after a step in which prefills were held back and no rank computed.
 func (p *aisimulate) stepped(_, computes bool) {
 	if computes {
 		p.stalls = 0
@@ -207,6 +210,7 @@ func (p *aisimulate) stretchLimit(limit int) int {
 func (p *aisimulate) afterPasses(n int) {
 	p.intervalLeft = max(0, p.intervalLeft-n)
 	p.stalls = 0
+	// cached is the end of a request's full pages. Its last output token never enters the tree.
 	cached := func(q *request) int { return p.pool.Down(min(q.kvLen, q.promptLen+q.outputLen-1)) }
 	p.filled = p.filled[:0]
 	for _, q := range p.running {
@@ -214,6 +218,7 @@ func (p *aisimulate) afterPasses(n int) {
 			p.filled = append(p.filled, q)
 		}
 	}
+	// The more tokens a request has beyond its last full page, the earlier it filled that page.
 	slices.SortStableFunc(p.filled, func(a, b *request) int { return b.kvLen - cached(b) - (a.kvLen - cached(a)) })
 	for _, q := range p.filled {
 		p.cache.insert(q, cached(q), p.passes.scheduled-1)

@@ -7,6 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
+// sorts reports whether the lpm policy applies. A long queue stays in its order.
 func (p *aisimulate) sorts() bool { return p.longestPrefix && len(p.waiting) <= longQueue }
 
 // sort applies the lpm policy. Its lookups leave the tree unchanged.
@@ -22,7 +23,8 @@ func (p *aisimulate) sort() {
 	slices.SortStableFunc(p.waiting, func(a, b *request) int { return cmp.Or(deprioritizedLast(a, b), b.hit-a.hit) })
 }
 
-// prefill admits waiting requests in order until one does not fit.
+// prefill admits waiting requests in order until one does not fit. A request needs room for its chunk and, if that is
+// its last, for its output, beyond what the running requests are expected to generate.
 func (p *aisimulate) prefill(b *batch, fx *engine.Effects) {
 	if len(p.waiting) == 0 {
 		return
@@ -32,14 +34,14 @@ func (p *aisimulate) prefill(b *batch, fx *engine.Effects) {
 		expected += float64(float64(min(q.outputsLeft(), p.outputClip)) * p.ratio.now)
 	}
 	room := float64(p.pool.Available()) - expected
-	spent := 0
+	spent := 0 // tokens of the chunk budget
 	seen := 0
 	for ; seen < len(p.waiting) && len(p.running)+len(b.entries) < p.maxRunning && spent < p.chunkSize; seen++ {
 		q := p.waiting[seen]
 		start := p.chunkStart(q)
 		n := q.seqLen() - start
 		output := min(q.outputsLeft(), p.outputClip)
-		if n > p.chunkSize-spent {
+		if n > p.chunkSize-spent { // only a part fits, which is cut to whole pages
 			n = p.pool.Down(p.chunkSize - spent)
 			output = 0
 			if n == 0 {
@@ -59,6 +61,7 @@ func (p *aisimulate) prefill(b *batch, fx *engine.Effects) {
 		room -= float64(charge + output)
 		spent += charge
 	}
+	// Of the requests that were seen, only the partly prefilled ones stay in the queue.
 	p.waiting = dequeue(p.waiting, seen, func(q *request) bool { return q.state == running && q.kvLen < q.seqLen() })
 }
 

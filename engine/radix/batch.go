@@ -22,24 +22,26 @@ type batchEntry struct {
 	before, tokens int32 // computes tokens [before, before+tokens)
 	outputs        int32 // output tokens
 	accepted       int32 // accepted drafts
-	verified       bool
-	partial        bool // more chunks follow
+	verified       bool  // the pass verifies drafts for it
+	partial        bool  // a prefill chunk that is not the prompt's last
 }
 
 // addChunk adds the next n tokens of a sequence to the batch.
 func (b *batch) addChunk(q *request, n int) {
-	b.entries = append(b.entries, batchEntry{request: q, before: int32(q.kvLen), tokens: int32(n), partial: q.kvLen+n < q.seqLen()})
+	moreFollow := q.kvLen+n < q.seqLen()
+	b.entries = append(b.entries, batchEntry{request: q, before: int32(q.kvLen), tokens: int32(n), partial: moreFollow})
 	b.prefills++
 	b.cost.AddPrefill(int64(n), int64(q.kvLen))
 	b.cost.AddImages(int64(n), int64(q.kvLen), q.Images, q.ImageTokens, q.InputTokens)
-	if q.lastPass < 0 {
+	if q.lastPass < 0 { // its first chunk ever
 		b.cost.ImageUnpacked += int64(q.ImageTokens)
 	}
 	q.kvLen += n
 	q.lastPass = b.from
 }
 
-// extendRun adds the batch's token to the open run of q, or begins a new run with it.
+// extendRun adds the batch's token to the open run of q, or begins a new run with it. A run is a request's tokens of
+// consecutive passes, which are reported as one event.
 func (b *batch) extendRun(q *request, fx *engine.Effects) {
 	if q.continues(b.from) {
 		q.runTo++

@@ -7,8 +7,9 @@ import (
 	"github.com/reprise-sim/reprise/kvcache"
 )
 
-// handoff holds the requests whose KV goes to another pool or comes from one (SGLang's prefill/decode
-// disaggregation). Each list has the requests in the state of its name.
+// handoff holds the requests whose KV goes to another pool or comes from one (SGLang's prefill/decode disaggregation).
+// Each list has the requests in the state of its name. An outgoing request is held until its pages are released. An
+// incoming one waits for pages (reserving), for its KV (reserved), and for a running slot (prebuilt).
 type handoff struct {
 	held      []*request
 	reserving []*request // first come, first served
@@ -111,8 +112,9 @@ func (r *Rank) reserveHead(headroom int, fx *engine.Effects) {
 	q := h.reserving[0]
 	r.pool.Lock(&q.claim, r.pool.Match(q.claim.Content, q.promptLen))
 	missing := r.pool.Missing(&q.claim, q.promptLen)
-	h.due = missing+headroom <= r.pool.Available() && r.allocateReceived(q, q.promptLen, r.recurrent.own)
-	if !h.due {
+	fits := missing+headroom <= r.pool.Available() && r.allocateReceived(q, q.promptLen, r.recurrent.own)
+	h.due = fits // the next request is worth trying only after a success
+	if !fits {
 		r.pool.Release(&q.claim)
 		return
 	}
@@ -144,7 +146,7 @@ func (r *Rank) Activate(row int32, fx *engine.Effects) {
 	r.planner.cacheRequest(q, q.promptLen, r.passes.done-1)
 	r.requests.move(q, prebuilt)
 	r.handoff.prebuilt = append(r.handoff.prebuilt, q)
-	r.handoff.due = r.handoff.due || r.pool.Free() > before
+	r.handoff.due = r.handoff.due || r.pool.Free() > before // the insert frees pages that the tree already had
 	r.cache.emitStored(fx)
 	r.reserveIfIdle(fx)
 }

@@ -30,11 +30,11 @@ func (r *Rank) OpenRuns(visit func(row int32, from int, n int32)) {
 // SGLang. Requests are named by their ids.
 type State struct {
 	Running, Waiting        []string
-	Chunked                 string // partially prefilled; in neither list
-	Full                    bool   // admission waits until a request leaves Running
-	Ratio                   float64
-	Free, Evictable, Locked int // tokens
-	SideFree, SideEvictable int // window tokens or states of a hybrid model
+	Chunked                 string  // partially prefilled; in neither list
+	Full                    bool    // admission waits until a request leaves Running
+	Ratio                   float64 // the new-token ratio
+	Free, Evictable, Locked int     // tokens
+	SideFree, SideEvictable int     // window tokens or states of a hybrid model
 }
 
 // State returns the current state.

@@ -13,7 +13,8 @@ func (r *Rank) newBatch(passes int) *batch {
 	return b
 }
 
-// Schedule implements [engine.Rank].
+// Schedule implements [engine.Rank]. The planner fills a batch, which becomes the next pass unless it is empty.
+// Rejections are reported when a pass completes, so they get an empty pass if none is in flight.
 func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 	if planner, isSGLang := r.planner.(*sglang); isSGLang && r.grouped && planner.empty() {
 		return planner.rest()
@@ -71,7 +72,7 @@ func (r *Rank) Stepped(prefills, computes bool) {
 	r.planner.stepped(prefills, computes)
 }
 
-// Rest implements [engine.Rester].
+// Rest implements [engine.Rester]. Within a step, the plan has already accounted for the pass.
 func (r *Rank) Rest(n int) {
 	r.passes.scheduled += n
 	if !r.inStep {
@@ -135,6 +136,7 @@ func (r *Rank) processResult(b *batch, end int, fx *engine.Effects) {
 	b.from = end
 }
 
+// finish reports the end of a request. It caches and frees the pages, unless a hand-off still needs them.
 func (r *Rank) finish(q *request, pass int, fx *engine.Effects) {
 	q.flushTokens(fx)
 	switch {

@@ -38,7 +38,7 @@ func (c *prefixCache) hitLen(prompt *token.Seq) int {
 func (c *prefixCache) blockHashes(q *request) []uint64 {
 	content := q.claim.Content
 	switch {
-	case content.Words != nil:
+	case content.Words != nil: // hashed before
 	case c.packed:
 		c.hashes = q.Prompt.Pack(&c.hasher, c.hashes, c.pageSize)
 		content.Words = append([]uint64{}, c.hashes...)
@@ -56,6 +56,7 @@ func (c *prefixCache) hashCount(hashes []uint64) int {
 	return len(hashes)
 }
 
+// stored is a Stored event that waits for its pass to complete, with the request that computed the pages.
 type stored struct {
 	engine.BlockEvent
 	by *request
@@ -63,7 +64,8 @@ type stored struct {
 
 // blockEvent describes the pages among tokens [from, to) that have a hash.
 func (c *prefixCache) blockEvent(kind engine.BlockKind, hashes []uint64, from, to, pass int) engine.BlockEvent {
-	return engine.BlockEvent{Kind: kind, Words: hashes, From: int32(from / c.pageSize), To: int32(min(to/c.pageSize, c.hashCount(hashes))), Pass: pass}
+	end := min(to/c.pageSize, c.hashCount(hashes))
+	return engine.BlockEvent{Kind: kind, Words: hashes, From: int32(from / c.pageSize), To: int32(end), Pass: pass}
 }
 
 // insert adds the first tokens of q, computed in pass, to the tree.

@@ -36,6 +36,7 @@ func (h inBatchPrefixes) repeats(q *request, n int) bool {
 	return seen
 }
 
+// deprioritizedLast orders the requests that wait for another's prefill behind all others.
 func deprioritizedLast(a, b *request) int { return falseFirst(a.deprioritized, b.deprioritized) }
 
 func falseFirst(a, b bool) int {

@@ -11,9 +11,10 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// Rank is one scheduler with its pages. It implements [engine.Rank].
+// Rank is one SGLang scheduler with its KV pages. It implements [engine.Rank].
 //
-// Its methods move requests between the parts below. What runs in a pass is up to the planner.
+// It owns the requests and the pool, and its methods move requests between the parts below. What runs in a pass is up
+// to the planner. Every live request is in requests, whichever other list it is in.
 type Rank struct {
 	planner planner
 
@@ -86,6 +87,7 @@ type planner interface {
 	reserve(fx *engine.Effects)
 }
 
+// unlimited stands for no limit. It leaves room for additions without overflow.
 const unlimited = math.MaxInt / 2
 
 var (
@@ -156,7 +158,7 @@ func (r *Rank) Submit(e *engine.Request) {
 // pages until its next result, and is cached then.
 func (r *Rank) Cancel(row int32, fx *engine.Effects) bool {
 	q := r.requests.find(row)
-	if q == nil {
+	if q == nil { // it may have been rejected, with the event still to come
 		n := len(r.rejections.Events)
 		r.rejections.Events = slices.DeleteFunc(r.rejections.Events, func(e engine.Event) bool { return e.Row == row })
 		return len(r.rejections.Events) < n
@@ -194,7 +196,8 @@ func (r *Rank) Abandon(fx *engine.Effects) {
 	}
 }
 
-// Stuck implements [engine.Rank].
+// Stuck implements [engine.Rank]. The reason names what the request lacks: the prefill budget, the pool of the sliding
+// windows, or else pages.
 func (r *Rank) Stuck() (row int32, reason string, ok bool) {
 	if r.crash != "" {
 		return r.requests.all[0].Row, r.crash, true
@@ -209,7 +212,8 @@ func (r *Rank) Stuck() (row int32, reason string, ok bool) {
 		return q.Row, fmt.Sprintf("needs_budget: %d of %d", n, r.maxPrefill), true
 	}
 	if fitsPool && r.sliding.enabled() {
-		return q.Row, r.sliding.shortage(max(r.sliding.need(q.seqLen(), q.outputsLeft(), r.chunkSize), r.pool.Side().Size()+1)), true
+		windows := r.sliding.need(q.seqLen(), q.outputsLeft(), r.chunkSize)
+		return q.Row, r.sliding.shortage(max(windows, r.pool.Side().Size()+1)), true
 	}
 	return q.Row, r.needsPages(max(need, r.pool.Size()+1)), true
 }

@@ -12,8 +12,10 @@ const (
 
 // newTokenRatio is the new-token ratio: the share of their remaining outputs that admission
 // expects running requests to generate.
+// It starts at initial and falls by step with each decode pass, down to lowest. A retraction sets it anew.
 type newTokenRatio struct{ now, initial, lowest, step float64 }
 
+// newRatio returns the ratio of a new rank, which starts no higher than most.
 func newRatio(s *engine.Settings, most float64) newTokenRatio {
 	scale := s.SGLang.Conservativeness
 	if s.DPSize > 1 {

@@ -8,6 +8,7 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
+// state is where a request is in its life; the package comment draws the transitions.
 type state uint8
 
 const (
@@ -19,13 +20,13 @@ const (
 	prebuilt        // its hand-off is complete; waits for a slot
 	running         // admitted, from its first chunk to its last result
 	held            // done; keeps its pages for a hand-off
-	states
+	states          // their number
 )
 
 // request is a call from its submission to its end. All lengths are in tokens.
 type request struct {
-	claim    kvcache.Claim
-	priority int // the client's, or the one that stands for none
+	claim    kvcache.Claim // its locked prefix in the tree and its private pages
+	priority int           // the client's, or the one that stands for none
 
 	promptLen      int
 	maxNew         int // output limit that the scheduler sees: max_new_tokens
@@ -76,7 +77,7 @@ func (r *Rank) newRequest(e *engine.Request, s state) *request {
 	}
 	r.requests.add(q)
 	r.planner.setLengths(q)
-	owner := uint64(e.Row)*2 + 1
+	owner := uint64(e.Row)*2 + 1 // seeds the tokens that are unique to it
 	switch {
 	case q.Prompt == nil:
 		q.Prompt = token.Stream(owner, q.promptLen)
@@ -105,6 +106,7 @@ func (r *Rank) admit(q *request, cached int, fx *engine.Effects) {
 // tree, so it later computes again whatever was not cached before. It keeps its output, except for tokens
 // in flight: [request.validIn] makes their batches ignore it. The caller moves it between the lists.
 func (r *Rank) retract(q *request, fx *engine.Effects) {
+	// Take back the tokens in flight. All but the first of a run have been counted in Pass.Continued.
 	for q.runTo > max(q.runFrom, r.passes.done) {
 		q.runTo--
 		if q.runTo > q.runFrom {
@@ -119,6 +121,7 @@ func (r *Rank) retract(q *request, fx *engine.Effects) {
 	q.outputsPlanned = q.outputsDone
 }
 
+// free releases the pages of a request without caching them.
 func (r *Rank) free(q *request) {
 	r.pool.Release(&q.claim)
 	q.kvLen = 0
@@ -138,6 +141,7 @@ func (r *Rank) reject(q *request, reason string) {
 	r.remove(q)
 }
 
+// emit reports an event of q, unless its client is gone.
 func (q *request) emit(fx *engine.Effects, e engine.Event) {
 	if !q.cancelled {
 		e.Row = q.Row
@@ -145,6 +149,7 @@ func (q *request) emit(fx *engine.Effects, e engine.Event) {
 	}
 }
 
+// flushTokens reports the open run of tokens as one event, and leaves an empty run.
 func (q *request) flushTokens(fx *engine.Effects) {
 	if q.runTo > q.runFrom {
 		q.emit(fx, engine.Event{Kind: engine.Tokens, Pass: q.runFrom, N: int32(q.runTo - q.runFrom)})

@@ -5,9 +5,9 @@ import "slices"
 // requestTable holds every request of a rank, whichever list it is in. All changes of a request's state
 // go through it, which keeps the sums right.
 type requestTable struct {
-	all     []*request // in no particular order
-	count   [states]int
-	backlog int // prompt tokens that are not computed yet
+	all     []*request  // in no particular order
+	count   [states]int // requests by state
+	backlog int         // prompt tokens that are not computed yet
 }
 
 func (t *requestTable) add(q *request) {
@@ -41,6 +41,7 @@ func (t *requestTable) setComputed(q *request, tokens int) {
 // find returns the request of a row, nil if there is none.
 func (t *requestTable) find(row int32) *request { return findIn(t.all, row) }
 
+// findIn returns the request of a row in a list, or nil. It skips cancelled requests, which may linger.
 func findIn(list []*request, row int32) *request {
 	for _, q := range list {
 		if q.Row == row && !q.cancelled {

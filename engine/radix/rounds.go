@@ -5,12 +5,14 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// In steady rounds (docs/design/schedulers.md 10), the batch that has completed is scheduled again. Only
-// SGLang's own rules have them.
+// Steady rounds are the fast path for decoding under speculation or in a pipeline (docs/design/schedulers.md 10).
+// A round completes the oldest batch and schedules it again, without the planner. The tokens add up in
+// request.unreported until EndRounds. Only SGLang's own rules have rounds.
 
 var _ engine.Repeater = (*Rank)(nil)
 
-// SteadyRounds implements [engine.Repeater].
+// SteadyRounds implements [engine.Repeater]. It counts the rounds in which no request can be admitted, end or lack a
+// page, even if all drafts are accepted.
 func (r *Rank) SteadyRounds(work []latency.Pass) int {
 	p, isSGLang := r.planner.(*sglang)
 	if !isSGLang {
@@ -38,7 +40,10 @@ func (r *Rank) SteadyRounds(work []latency.Pass) int {
 		return 0
 	}
 	seqs := int64(len(r.passes.batches[0].entries))
-	work[0] = latency.Pass{DecodeSeqs: seqs, DecodeNew: seqs * int64(each), Sampled: seqs, PoolTokens: int64(r.pool.Size()), Window: r.pricedWindow}
+	work[0] = latency.Pass{
+		DecodeSeqs: seqs, DecodeNew: seqs * int64(each), Sampled: seqs,
+		PoolTokens: int64(r.pool.Size()), Window: r.pricedWindow,
+	}
 	return n * p.stride()
 }
 
@@ -52,10 +57,12 @@ func (p *sglang) stride() int {
 
 // batchIsStable reports whether no request is about to join the decode batch, and nothing waits to be reported.
 func (p *sglang) batchIsStable() bool {
-	joins := len(p.lastBatch) > 0 || len(p.running) != p.requests.count[running] || p.handoff.joins(p.maxRunning-len(p.running))
+	needsMerge := len(p.lastBatch) > 0 || len(p.running) != p.requests.count[running]
+	joins := needsMerge || p.handoff.joins(p.maxRunning-len(p.running))
 	reports := len(p.rejections.Events)+len(p.cache.stored) > 0 || p.handoff.pending()
-	// A pipeline also counts down in the steps that schedule nothing.
-	waits := p.awaitsResult || p.awaitsPrefill() || p.micro.stages > 1 && p.intervalLeft > 0
+	// A pipeline also counts the prefill interval down in the steps that schedule nothing.
+	countsDown := p.micro.stages > 1 && p.intervalLeft > 0
+	waits := p.awaitsResult || p.awaitsPrefill() || countsDown
 	return !joins && !reports && !waits
 }
 
@@ -70,14 +77,15 @@ func (p *sglang) steadyTokens() (tokens int) {
 		return 0
 	}
 	share := (len(p.running) + stages - 1) / stages
-	rest := p.running
+	rest := p.running // the requests that the remaining batches must have, in this order
 	tokens = unlimited
 	for _, b := range p.passes.batches {
 		if stages == 1 {
 			rest = p.running
 		}
 		n := len(b.entries)
-		isShare := n > 0 && n <= min(share, len(rest)) && (stages > 1 || n == share)
+		withinShare := n > 0 && n <= min(share, len(rest))
+		isShare := withinShare && (stages > 1 || n == share) // without a pipeline, a pass has the whole batch
 		if b.prefills > 0 || !isShare {
 			return 0
 		}
@@ -184,6 +192,7 @@ func (p *sglang) decodeAgain(b *batch, grows bool, c *latency.Pass, fx *engine.E
 		q.lastPass = p.passes.scheduled
 	}
 	drafts := int64(p.sampler.drafts)
+	// AddDecode has counted one token for each request. The drafts come on top.
 	c.Sampled = c.DecodeSeqs
 	c.DecodeNew += drafts * c.DecodeSeqs
 	c.DecodeContext += drafts * c.DecodeSeqs
@@ -213,11 +222,13 @@ func (r *Rank) EndRounds(n int, dst []engine.Yield) []engine.Yield {
 	yields := r.sampler.drafts > 0 || stride > 1 // otherwise the open runs hold the tokens
 	for _, q := range r.running {
 		u := q.unreported
-		if r.sampler.drafts == 0 { // the first token ended a run, and without turns all are part of one
+		if r.sampler.drafts == 0 { // its first token is in a run that decodeAgain has reported, or left open
 			u = unreported{from: u.from + int(stride), passes: u.passes - 1, tokens: u.tokens - 1}
 		}
 		if yields && u.passes > 0 {
-			dst = append(dst, engine.Yield{Row: q.Row, Pass: u.from, Passes: u.passes, Stride: stride, Tokens: u.tokens, Drafts: int32(r.sampler.drafts)})
+			dst = append(dst, engine.Yield{
+				Row: q.Row, Pass: u.from, Passes: u.passes, Stride: stride, Tokens: u.tokens, Drafts: int32(r.sampler.drafts),
+			})
 		}
 		q.unreported = unreported{}
 	}

@@ -43,13 +43,14 @@ const (
 	maxFactor   = 1_000_000
 )
 
+// chunks reports whether chunked prefill is on. Either of two settings can switch it off.
 func chunks(s *engine.Settings) bool {
 	return s.EnableChunkedPrefill && s.SGLang.ChunkedPrefillSize > 0
 }
 
 // Resolve checks the settings of a rank and fills in the full name of the rule set.
 func Resolve(s *engine.Settings) error {
-	var top, own setting.Problems
+	var top, own setting.Problems // with the keys of engine, and of engine.sglang
 	common := s.ResolveCommon()
 	checkValues(&own, &s.SGLang)
 	if common == nil && own.Err() == nil {
@@ -117,6 +118,7 @@ func checkChunk(p *setting.Problems, s *engine.Settings) {
 	}
 }
 
+// checkSGLang checks the combinations of settings under an SGLang release. It also renames the policy fifo to fcfs.
 func checkSGLang(p *setting.Problems, s *engine.Settings, v version) {
 	g := &s.SGLang
 	if g.SchedulePolicy == "fifo" {

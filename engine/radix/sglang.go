@@ -8,7 +8,9 @@ import (
 	"github.com/reprise-sim/reprise/kvcache"
 )
 
-// sglang plans as SGLang's Scheduler.get_next_batch_to_run does.
+// sglang is the [planner] that decides as SGLang's Scheduler.get_next_batch_to_run does. Its fields are what that
+// scheduler remembers from one iteration of its event loop to the next. A prefilled request joins the decode batch
+// (Rank.running) only at the start of the next plan, by way of lastBatch.
 type sglang struct {
 	*Rank
 	version
@@ -21,7 +23,7 @@ type sglang struct {
 	chunkUncached bool       // its latest chunk is not in the tree yet
 	lastBatch     []*request // the requests of the previous plan, if it was a prefill
 	batchIsFull   bool       // batch_is_full: no request is admitted until one leaves the decode batch
-	prefillOnly   bool       // no batch merged into the decode batch asked for output, so it never runs
+	prefillOnly   bool       // none of the batches merged into the decode batch wants output, so it does not run
 
 	hasResult    bool // the current event-loop iteration has a result to process
 	awaitsResult bool // the current iteration waits for the result before it plans
@@ -62,7 +64,10 @@ func newSGLang(r *Rank, s *engine.Settings, v version) *sglang {
 		mixed: g.MixedChunk && chunks(s), preempts: g.Priorities && !g.DisablePreemption,
 		minFree: minFree, lastPrefill: -1, micro: microBatches{stages: s.Stages},
 	}
-	p.sorter = queueSorter{policy: policies[g.SchedulePolicy], settings: &p.settings, version: &p.version, pool: r.pool, inBatch: inBatchPrefixes{}}
+	p.sorter = queueSorter{
+		policy: policies[g.SchedulePolicy], settings: &p.settings, version: &p.version,
+		pool: r.pool, inBatch: inBatchPrefixes{},
+	}
 	return p
 }
 
@@ -88,7 +93,8 @@ func (p *sglang) plan(b *batch, fx *engine.Effects) (retry bool) {
 		p.decode(b, fx)
 		p.running = p.micro.putBack(p.running)
 	}
-	return waited || deferred || p.requests.count[running] < before
+	freedMemory := p.requests.count[running] < before // by a retraction or a rejection
+	return waited || deferred || freedMemory
 }
 
 // empty reports whether the rank has no request but those in a hand-off, and nothing left to do for one.
@@ -172,6 +178,7 @@ func (p *sglang) countDown(n, decoding int) bool {
 // mayPrefill reports whether it is worth sorting the queue and building a prefill batch (the early
 // returns of Scheduler._get_new_batch_prefill_raw).
 func (p *sglang) mayPrefill() bool {
+	// In these cases SGLang tries admission again in every pass.
 	if p.preempts || p.sliding.enabled() || len(p.running) == 0 {
 		p.batchIsFull = false
 	}
@@ -213,7 +220,8 @@ func (p *sglang) wake() {
 }
 
 func (p *sglang) cacheRequest(q *request, tokens, pass int) {
-	p.cacheTokens(q, tokens, pass, q.state != reserved)
+	final := q.state != reserved // a prompt that has just been received goes on to decode
+	p.cacheTokens(q, tokens, pass, final)
 }
 
 func (p *sglang) prefilled(q *request, tokens, pass int) { p.cacheTokens(q, tokens, pass, false) }

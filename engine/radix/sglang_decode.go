@@ -7,7 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// decode fills a decode batch (Scheduler.update_running_batch).
+// decode fills a decode batch (Scheduler.update_running_batch). If its pages do not fit, it waits for requests that are
+// about to end, or else retracts some.
 func (p *sglang) decode(b *batch, fx *engine.Effects) {
 	finishing := p.filterBatch(p.finishes)
 	p.running = p.micro.take(p.running, p.passes.done)
@@ -77,7 +78,7 @@ func (p *sglang) mixWithRunning(b *batch, fx *engine.Effects) {
 	for _, q := range p.running {
 		q.matchedLen = q.seqLen()
 	}
-	p.running = p.running[:0]
+	p.running = p.running[:0] // they return through lastBatch, with the prefills
 }
 
 // retractUntilFit preempts requests until the rest of the decode batch has its pages
@@ -90,7 +91,9 @@ func (p *sglang) mixWithRunning(b *batch, fx *engine.Effects) {
 // SGLang aborts a last request that does not fit. Here it is retracted too if loads, hand-offs or other
 // micro-batches hold the pages.
 func (p *sglang) retractUntilFit(fx *engine.Effects) {
-	slices.SortStableFunc(p.running, func(a, b *request) int { return cmp.Or(b.outputsDone-a.outputsDone, a.promptLen-b.promptLen) })
+	slices.SortStableFunc(p.running, func(a, b *request) int {
+		return cmp.Or(b.outputsDone-a.outputsDone, a.promptLen-b.promptLen)
+	})
 	if p.settings.RetractionPolicy == "priority" {
 		slices.SortStableFunc(p.running, func(a, b *request) int { return p.sorter.priority(a) - p.sorter.priority(b) })
 	}

@@ -8,8 +8,9 @@ import (
 	"github.com/reprise-sim/reprise/setting"
 )
 
-// secondPool returns the window or the number of states of the model's second pool. Both are 0 for
-// full attention. SGLang's window leaves out the token itself.
+// secondPool describes the pool that a hybrid model has beside its pages. It returns the window of its sliding-window
+// layers in tokens, or the number of its Mamba states. Both are 0 for full attention. SGLang's window leaves out the
+// token itself.
 func secondPool(s *engine.Settings) (window, states int) {
 	if s.Layout == nil {
 		return 0, 0
@@ -52,7 +53,8 @@ func Holds(s *engine.Settings, tokens int) int {
 	holds := s.NumGPUBlocks * s.BlockSize / up(tokens)
 	switch window, states := secondPool(s); {
 	case window > 0:
-		return min(holds, windowTokens(s)/up(min(tokens, up(window)+retireInterval)))
+		windowsEach := up(min(tokens, up(window)+retireInterval))
+		return min(holds, windowTokens(s)/windowsEach)
 	case states > 0:
 		return min(holds, StateCap(s))
 	}
@@ -69,7 +71,8 @@ func checkSecondPool(top, own *setting.Problems, s *engine.Settings) {
 		own.Check(StateCap(s) > 0, "max_mamba_cache_size", states*s.DPSize,
 			fmt.Sprintf("at least %d, the Mamba states of one request per DP rank: set it, or raise mamba_full_memory_ratio", statesPerRequest(s)*s.DPSize))
 		chunk := s.Layout.StateChunk
-		top.Check(!newStateRules(s).buffered() || max(chunk, s.BlockSize)%min(chunk, s.BlockSize) == 0, "block_size", s.BlockSize,
+		fitsGrid := !newStateRules(s).buffered() || max(chunk, s.BlockSize)%min(chunk, s.BlockSize) == 0
+		top.Check(fitsGrid, "block_size", s.BlockSize,
 			fmt.Sprintf("a divisor or a multiple of %d, the grid on which SGLang saves Mamba states", chunk))
 	}
 }

@@ -42,13 +42,15 @@ func (p *sglang) setLengths(q *request) {
 	if !q.IgnoreEOS && !q.Hold {
 		asked = max(asked, int(q.ClientLimit), optional.Or(p.settings.MaxNewTokens, 0))
 	}
-	q.maxNew = max(0, min(asked, longest-q.promptLen-p.outputMargin, size-p.pool.Up(q.promptLen)-p.pageSize-1))
+	roomInContext := longest - q.promptLen - p.outputMargin
+	roomInPool := size - p.pool.Up(q.promptLen) - p.pageSize - 1
+	q.maxNew = max(0, min(asked, roomInContext, roomInPool))
 	q.outputLen = max(1, min(q.maxNew, int(q.MaxTokens)))
 	switch most := longest - p.refusalMargin; {
 	case q.promptLen <= most:
 	case p.settings.AutoTruncate:
 		q.promptLen = p.truncatedLen()
-	default:
+	default: // it runs as a placeholder, and is rejected when that ends
 		q.refusal = tooLong(q.promptLen, most)
 		if size < p.contextLen {
 			q.refusal = p.needsPages(q.promptLen + p.refusalMargin)

@@ -1,5 +1,6 @@
 package radix
 
+// loadResult says what became of a request that looked for its prefix in the lower cache tiers.
 type loadResult uint8
 
 const (
@@ -15,7 +16,7 @@ const (
 // tree at once, the request is matched again and joins this batch, and the lower tier lengthens the pass if
 // the copy takes longer. Pages from farther away must arrive before the request is admitted.
 func (a *admission) loadBack(q *request) loadResult {
-	if a.windowsLeft() < a.sliding.kept {
+	if a.windowsLeft() < a.sliding.kept { // no room for the sliding window that comes with a prefix
 		return nothingToLoad
 	}
 	if a.restoreHistory(q) {

@@ -8,9 +8,10 @@ const (
 	longPrefix    = 4096 // shared tokens that make a prefix worth protecting
 )
 
-// lpmWindow returns how many leading requests of a long queue lpm ranks until all of them are
-// admitted, or 0 if no window is open. A window opens if arrival order would evict shared prefixes
-// totalling 1.5 times the pool before they are reused.
+// lpmWindow returns how many leading requests of a long queue the lpm policy ranks, or 0 if no window is open.
+//
+// lpm leaves a long queue in arrival order. If that order would evict shared prefixes totalling 1.5 times the pool
+// before they are reused, a window opens over the first requests, and stays until all of them are admitted.
 func (s *queueSorter) lpmWindow(queue []*request) (n int) {
 	if s.windowed {
 		for n < len(queue) && (queue[n].inWindow || queue[n].loaded) {
@@ -31,8 +32,8 @@ func (s *queueSorter) lpmWindow(queue []*request) (n int) {
 	return n
 }
 
-// atRisk adds up the long prefixes that do not fit into the pool together with the
-// requests between one use and the next.
+// atRisk adds up the long shared prefixes that would be evicted if the list ran in its order: those that do not fit
+// into the pool together with the requests between one use and the next.
 func (s *queueSorter) atRisk(list []*request) (tokens int) {
 	for i, q := range list {
 		behind := list[i+1:]
@@ -42,7 +43,7 @@ func (s *queueSorter) atRisk(list []*request) (tokens int) {
 		}
 		prefix := commonPrefix(q, behind[next])
 		between := behind[:next]
-		distinct := prefix - longestCommonPrefix(q, between)
+		distinct := prefix - longestCommonPrefix(q, between) // tokens to keep meanwhile, shared ones counted once
 		for j, o := range between {
 			distinct += o.seqLen() - longestCommonPrefix(o, between[:j])
 		}

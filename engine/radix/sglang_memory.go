@@ -16,11 +16,13 @@ func (a *admission) fits(q *request) bool {
 	case q.IgnoreEOS && a.projectsDecodes:
 		return a.fitsProjected(q)
 	}
-	return float64(q.seqLen()-q.hit+min(max(q.outputsLeft(), 0), a.outputClip)+a.pageSize) < a.remaining()
+	input := q.seqLen() - q.hit
+	output := min(max(q.outputsLeft(), 0), a.outputClip)
+	return float64(input+output+a.pageSize) < a.remaining()
 }
 
-// fitsProjected projects all requests of known length to completion and checks their peak memory
-// (SGLang 1.0 DecodeProjection).
+// fitsProjected reports whether the peak memory fits if q is admitted (SGLang 1.0 DecodeProjection). Requests with
+// ignore_eos have a known length, and are projected to completion. The others count with estimated outputs.
 func (a *admission) fitsProjected(q *request) bool {
 	input := a.pool.Up(q.seqLen()-q.hit) + a.pageSize
 	expected := 0.0
@@ -40,7 +42,7 @@ func (a *admission) fitsProjected(q *request) bool {
 		return float64(input)+(expected+float64(outputs)+float64(peak)) < float64(a.current())
 	}
 	all := append(a.members(), q)
-	bound := 0
+	bound := 0 // no less than the peak, and much cheaper to find
 	for _, o := range all {
 		bound += o.outputsLeft() + 1
 	}
@@ -76,6 +78,7 @@ func (a *admission) peak(all []*request) (tokens int) {
 	}
 	shared := a.pool.LastUse(claims)
 	freed := 0
+	// Memory peaks just before a request ends. By then, it and those that end later have all grown alike.
 	for i, q := range all[:ending] {
 		tokens = max(tokens, (q.outputsLeft()+1)*(ending-i)-freed)
 		freed += q.seqLen() - q.claim.Shared() + shared[i]
@@ -102,7 +105,8 @@ func (a *admission) ending(q *request) ending {
 	return ending{outputs - float64(q.outputsDone), q.seqLen()}
 }
 
-// fitsUncached reports whether a token per request stays free at each expected completion.
+// fitsUncached is the test for an ignore_eos request without a prefix cache. It goes through the expected completions
+// in order, and reports whether more than a token for each request still running is free at each.
 func (a *admission) fitsUncached(q *request) bool {
 	need := a.pool.Up(q.seqLen()) + a.pageSize
 	if need > a.current() || float64(need) > a.remaining() {
@@ -111,7 +115,7 @@ func (a *admission) fitsUncached(q *request) bool {
 	a.noteEnding(q)
 	free := a.current() - need
 	for i, e := range a.endings {
-		n := float64(len(a.endings) - i)
+		n := float64(len(a.endings) - i) // the requests that run until then
 		if float64(free)-float64(e.steps*n) <= n {
 			return false
 		}

@@ -3,8 +3,8 @@ package radix
 // microBatches splits the decode batch of a rank with pipeline stages (SchedulerPPMixin.event_loop_pp;
 // docs/design/schedulers.md 11). A request decodes only when its last token has left the last stage.
 type microBatches struct {
-	stages int // 0 or 1: no pipeline
-	others []*request
+	stages int        // 0 or 1: no pipeline
+	others []*request // the rest of the decode batch, between take and putBack
 }
 
 // take reduces the decode batch to one stage's share of it: the requests that have waited longest

@@ -37,7 +37,7 @@ type queueSorter struct {
 	clock     int  // prompt tokens computed so far; waiting requests age by it
 	enqueued  int  // requests that have entered the queue
 	sorted    bool // no request has entered since the last cache-independent sort
-	refreshes int  // sorts that did not match every prefix
+	refreshes int  // calls of refresh that were not skipped; every recheckEvery-th takes effect
 	longSorts int  // sorts of a long queue without a window
 	windowed  bool // see lpmWindow
 	inBatch   inBatchPrefixes
@@ -103,8 +103,9 @@ func (s *queueSorter) sortOnce(queue []*request, order func(a, b *request) int) 
 	}
 }
 
-// refresh periodically marks as used the prefixes that the policy does not look up, in reverse list
-// order. It returns the length of the list.
+// refresh keeps the cached prefixes of waiting requests from being evicted, where the policy does not look them up. Now
+// and then it marks them as used, from back to front, so that the head's prefix is evicted last. It returns the length
+// of the list.
 func (s *queueSorter) refresh(list []*request) int {
 	if len(list) > 0 && s.refreshesPrefixes() {
 		s.refreshes++
@@ -121,6 +122,7 @@ func (s *queueSorter) refreshesPrefixes() bool {
 	return s.settings.RefreshWaiting && s.pool.Eviction == kvcache.LRU
 }
 
+// matchPrefixes looks up each request's hit, which also marks it as used.
 func (s *queueSorter) matchPrefixes(list []*request) {
 	for _, q := range list {
 		q.hit = s.pool.Match(q.claim.Content, q.seqLen()).Len()
@@ -136,6 +138,8 @@ func (s *queueSorter) deprioritizeDuplicates(list []*request) {
 	}
 }
 
+// longestPrefix is lpm: the longest cached prefix first. Of a long queue it ranks only the most urgent requests, an
+// open window (see lpmWindow), or none.
 func (s *queueSorter) longestPrefix(queue []*request) int {
 	ranked := len(queue)
 	candidates := len(queue)
@@ -156,11 +160,14 @@ func (s *queueSorter) longestPrefix(queue []*request) int {
 		if a.deprioritized && b.deprioritized && !s.settings.Priorities {
 			return 0
 		}
-		return cmp.Or(s.priority(a)-s.priority(b), deprioritizedLast(a, b), b.seqLen()-b.uncachedLen()-(a.seqLen()-a.uncachedLen()))
+		cachedA := a.seqLen() - a.uncachedLen()
+		cachedB := b.seqLen() - b.uncachedLen()
+		return cmp.Or(s.priority(a)-s.priority(b), deprioritizedLast(a, b), cachedB-cachedA)
 	})
 	return candidates
 }
 
+// dfsWeight is dfs-weight: requests under one subtree of the cache run together, the most popular subtree first.
 func (s *queueSorter) dfsWeight(queue []*request) int {
 	before := slices.Clone(queue)
 	tips := make([]*kvcache.Prefix, len(queue))
@@ -173,6 +180,7 @@ func (s *queueSorter) dfsWeight(queue []*request) int {
 	return len(queue)
 }
 
+// highestResponseRatio is hrrn: the longest wait per uncached token first. A long queue stays in its order.
 func (s *queueSorter) highestResponseRatio(queue []*request) int {
 	if len(queue) > longQueue {
 		return s.refresh(queue)
@@ -193,10 +201,13 @@ func (s *queueSorter) highestResponseRatio(queue []*request) int {
 	return len(queue)
 }
 
+// shortestPrefill is shortest-prefill-first: the fewest uncached tokens first, less a credit for waiting.
 func (s *queueSorter) shortestPrefill(queue []*request) int {
 	s.matchPrefixes(queue)
 	if s.version.shortestLeads {
-		slices.SortStableFunc(queue, func(a, b *request) int { return cmp.Or(s.priority(a)-s.priority(b), a.uncachedLen()-b.uncachedLen()) })
+		slices.SortStableFunc(queue, func(a, b *request) int {
+			return cmp.Or(s.priority(a)-s.priority(b), a.uncachedLen()-b.uncachedLen())
+		})
 	}
 	s.deprioritizeDuplicates(queue)
 	slices.SortFunc(queue, func(a, b *request) int {

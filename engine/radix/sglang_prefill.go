@@ -21,7 +21,7 @@ type admission struct {
 	b  *batch
 	fx *engine.Effects
 
-	inputLeft, chunkLeft int
+	inputLeft, chunkLeft int     // what is left of max_prefill_tokens and of chunked_prefill_size
 	reservedTokens       float64 // tokens for this pass and for expected outputs
 	passTokens           int     // tokens for this pass
 	reservedWindows      int     // window tokens for the requests of this pass
@@ -38,7 +38,10 @@ func (p *sglang) prefill(b *batch, fx *engine.Effects) {
 		decodes = len(p.running)
 	}
 	a := &p.admission
-	*a = admission{sglang: p, b: b, fx: fx, inputLeft: p.maxPrefill - decodes, chunkLeft: p.chunkSize - decodes, passTokens: decodes}
+	*a = admission{
+		sglang: p, b: b, fx: fx,
+		inputLeft: p.maxPrefill - decodes, chunkLeft: p.chunkSize - decodes, passTokens: decodes,
+	}
 	for _, q := range p.running {
 		a.reservedTokens += p.expectedOutput(q)
 	}
@@ -115,7 +118,7 @@ func (a *admission) addChunked() bool {
 		if a.parksChunk || a.chunkLeft <= 0 {
 			return false
 		}
-		limit = a.chunkLeft
+		limit = a.chunkLeft // SGLang 0.5 goes on without the memory, and may crash; see allocatePrefill
 	}
 	kept := a.roomForShorter()
 	if kept > 0 {
@@ -169,7 +172,7 @@ func (a *admission) addOne(q *request) bool {
 		case loadStarted:
 			return true
 		case loadedInPass:
-			return a.addOne(q)
+			return a.addOne(q) // again, with the longer hit
 		}
 		n, cut = a.firstChunk(q, limit)
 	}
@@ -244,6 +247,7 @@ func (a *admission) preemptFor(q *request) bool {
 	}
 	slices.SortFunc(victims, func(x, y *request) int { return a.sorter.byPriority(y, x) })
 	need := float64(q.matchedLen-q.hit+a.reservedOutput(q)) - a.remaining()
+	// enough is the index of the last victim needed. It is -1 if all together are too few, and none is retracted.
 	enough := slices.IndexFunc(victims, func(v *request) bool {
 		need -= a.expectedOutput(v)
 		return need <= 0

@@ -100,17 +100,19 @@ func (w *slidingWindows) cacheTokens(q *request, tokens, pass int, final bool) {
 func (w *slidingWindows) need(input, output, chunk int) int {
 	input = w.pool.Up(input)
 	window := w.window
+	// The part of a chunk that exceeds the window, the window itself as far as it fills, and a spare page.
 	return max(0, min(input, chunk)-window) + min(input+output, window) + w.pageSize
 }
 
-// retireThrough has the effect of retireDecoding on q at each position from first to last.
+// retireThrough has the effect of retireDecoding on q at each position from first to last. After the first retirement
+// the others follow at a fixed period, so only the first and the last are carried out.
 func (w *slidingWindows) retireThrough(q *request, first, last int) {
 	first = max(first, q.claim.Retired()+retireInterval+w.window)
 	if first > last {
 		return
 	}
 	w.retire(q, first, retireInterval)
-	gap := max(retireInterval+w.window, w.pageSize+w.kept)
+	gap := max(retireInterval+w.window, w.pageSize+w.kept) // from the retired position to the next retirement
 	period := w.pool.Down(gap - w.kept)
 	if next := q.claim.Retired() + gap; next <= last {
 		w.retire(q, last-(last-next)%period, retireInterval)

@@ -2,8 +2,9 @@ package radix
 
 import "sort"
 
-// slidingStretchLimit is [sglang.stretchLimit] for a model with windows. SGLang then tries admission in every
-// pass, so a stretch lasts only while the first waiting request is sure to be refused.
+// slidingStretchLimit returns how many of the next passes, at most limit, only decode in a model with sliding windows,
+// so that they can advance at once as a stretch. SGLang tries admission in every pass for such a model, so a stretch
+// lasts only while the first waiting request is sure to be refused.
 func (p *sglang) slidingStretchLimit(limit int) int {
 	switch {
 	case p.passes.inFlight() != p.depth-1: // windows are freed as results arrive

@@ -6,7 +6,9 @@ import (
 )
 
 // recurrentStates applies the rules for a model's recurrent (Mamba) layers. Their states have a pool of
-// their own, and a prefix is a hit only up to a position at which a state was saved.
+// their own, and a prefix is a hit only up to a position at which a state was saved. A request's branching
+// point is where its prompt leaves the tree, if no state is cached there. It tries to save one at that point,
+// for later requests with the same prefix.
 type recurrentStates struct {
 	pool       *kvcache.Radix
 	cache      *prefixCache
@@ -21,6 +23,7 @@ type stateRules struct {
 	grid, interval int
 }
 
+// buffered reports whether a request can save a state while its current one moves on (extra_buffer).
 func (s stateRules) buffered() bool { return s.own > 1 }
 
 // hybridProgress is a request's progress towards positions at which later requests can resume.
@@ -36,7 +39,7 @@ type hybridProgress struct {
 func newStateRules(s *engine.Settings) stateRules {
 	rules := stateRules{own: 1, grid: max(s.Layout.StateChunk, s.BlockSize)}
 	rules.interval = s.SGLang.TrackInterval
-	for rules.interval%rules.grid != 0 {
+	for rules.interval%rules.grid != 0 { // up to the least common multiple
 		rules.interval += s.SGLang.TrackInterval
 	}
 	switch {

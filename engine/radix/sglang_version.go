@@ -1,6 +1,7 @@
 package radix
 
-// version holds the differences between SGLang releases. The cited sources are from 1.0.1.
+// version holds the differences between SGLang releases, as one field for each. The names in parentheses are where
+// SGLang 1.0.1 has the rule.
 type version struct {
 	// The margins below the context and pool sizes, for the prompt and for prompt plus output
 	// (validate_input_length, Scheduler.init_req_max_new_tokens).

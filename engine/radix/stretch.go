@@ -19,7 +19,7 @@ func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
 	}
 	*s = engine.Stretch{Continued: n, Peers: s.Peers[:0]}
 	s.First.Window = r.pricedWindow
-	toEnd := unlimited
+	toEnd := unlimited // passes until the first request ends
 	for _, q := range r.running {
 		if !q.continues(r.passes.scheduled) {
 			return false
@@ -31,6 +31,7 @@ func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
 		}
 	}
 	limit = r.planner.stretchLimit(min(limit, toEnd))
+	// Search for the last pass that fits only if the requests' greatest possible growth does not.
 	if _, room := r.capacity(); n*r.pool.Up(limit) > room {
 		limit = sort.Search(limit, func(i int) bool { return r.decodeGrowth(i+1) > room })
 	}

@@ -76,6 +76,7 @@ func (r *Rank) Loaded(row int32, blocks int32) {
 	}
 	r.cache.lockLoaded(q, int(blocks)*r.pageSize)
 	r.requests.move(q, waiting)
+	// It goes behind the requests that have loaded before it.
 	at := 0
 	for at < len(r.waiting) && r.waiting[at].claim.Held() > 0 {
 		at++
