@@ -32,7 +32,7 @@ func (s *Speculative) NewAcceptance(stream int) Acceptance {
 	for i, p := range s.rates() {
 		a.bounds[i] = certain
 		if p < 1 {
-			a.bounds[i] = uint64(p * (1 << 64))
+			a.bounds[i] = uint64(p * (1 << 64)) // a uniform uint64 is below this with probability p
 		}
 	}
 	if s.Acceptance.Recorded {
@@ -71,6 +71,7 @@ type recordCursor struct {
 	started     bool
 }
 
+// Tokens returns what is left of the recorded pass that covers the next output, or 1 outside the record.
 func (a recorded) Tokens(r *Request, outputs, drafts int32) int32 {
 	if r.Accepted == nil {
 		return a.fallback.Tokens(r, outputs, drafts)

@@ -11,18 +11,22 @@ type Balanced interface {
 // balance holds prompts back until all ranks have one, so that they share the steps that prompts slow
 // down (TensorRT-LLM 1.2 PyExecutor._balance_adp_requests). Its counters run whether a prompt waits or not.
 type balance struct {
-	timeout, batching int
-	waited, batched   int // steps
+	timeout, batching int // timeout_iters and batching_wait_iters
+	waited            int // consecutive steps in which some rank had no prompt, modulo timeout
+	batched           int // steps in which all ranks had one, modulo batching + 1
 }
 
 // balanceBy turns balancing on if the settings ask for it. The ranks must then be [Balanced].
 func (g *Group) balanceBy(s *AttentionDP) {
 	if s.EnableBalance {
-		g.balance = &balance{timeout: max(1, *cmp.Or(s.TimeoutIters, new(50))), batching: *cmp.Or(s.BatchingWaitIters, new(10))}
+		timeout := *cmp.Or(s.TimeoutIters, new(50))
+		batching := *cmp.Or(s.BatchingWaitIters, new(10))
+		g.balance = &balance{timeout: max(1, timeout), batching: batching}
 	}
 }
 
-// holds counts a step and reports whether it holds its prompts back.
+// holds counts a step and reports whether it holds its prompts back. It does so only while all ranks have something to
+// decode, and lets the prompts go whenever the counter in use wraps around to 0.
 func (b *balance) holds(members []member) bool {
 	allPrompts := true
 	allDecode := true

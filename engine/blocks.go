@@ -18,12 +18,13 @@ const (
 	Resumable
 )
 
-// BlockEvent is a cache event for blocks [From, To) of a sequence (see token.Seq.Words).
+// BlockEvent is a KV cache event for blocks [From, To) of a sequence. Routers and lower cache tiers learn from these
+// events what a rank's pool holds.
 type BlockEvent struct {
 	Kind          BlockKind
-	Words         []uint64 // the block hashes of the sequence
+	Words         []uint64 // the block hashes of the sequence; see token.Seq.Words
 	From, To      int32
-	Prompt, Found int32
+	Prompt, Found int32 // in blocks; see [Stored] and [Used]
 	Pass          int
 	Rank          int32 // within a [Group]
 }

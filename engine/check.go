@@ -58,9 +58,11 @@ func (s *Settings) checkSections(set RuleSet) error {
 		{"trtllm", "trtllm", "", s.TRTLLM, d.TRTLLM},
 		{"sglang", "sglang", "", s.SGLang, d.SGLang},
 	} {
+		ofOtherBackend := section.backend != s.Backend
 		switch {
-		case reflect.DeepEqual(section.value, section.unset), reflect.ValueOf(section.value).IsZero() && section.backend != s.Backend:
-		case section.backend != s.Backend:
+		case reflect.DeepEqual(section.value, section.unset): // left at its defaults
+		case ofOtherBackend && reflect.ValueOf(section.value).IsZero(): // never filled in
+		case ofOtherBackend:
 			key, value := firstChange(section.value, section.unset)
 			p.Check(false, section.key+"."+key, value, fmt.Sprintf("no setting of backend %s: engine.backend is %s", section.backend, s.Backend))
 		default:

@@ -23,22 +23,26 @@ type Coupled interface {
 
 // Group is an instance with attention data parallelism: ranks with their own queues
 // and caches that start and end every step together. It implements [Rank].
+//
+// A rank that has no work while another computes rests: it counts the pass and computes nothing. So all members always
+// have the same numbers of scheduled and of completed passes.
 type Group struct {
 	members  []member
-	interval int      // prefills start in every interval-th step
-	pads     bool     // see [RuleSet]
-	wave     int      // steps since all ranks were last empty
-	expects  bool     // see Expect
-	dead     Rank     // the rank that returned Died
-	balance  *balance // nil: prompts run as they come
-	pass     Pass     // scratch
-	stretch  Stretch
-	work     [1]latency.Pass
+	interval int             // prefills start in every interval-th step
+	pads     bool            // see [RuleSet]
+	wave     int             // steps since all ranks were last empty; the prefill cadence counts by it
+	expects  bool            // see Expect
+	dead     Rank            // the rank that returned Died
+	balance  *balance        // nil: prompts run as they come
+	pass     Pass            // scratch
+	stretch  Stretch         // scratch
+	work     [1]latency.Pass // scratch for staysIdle
 
-	repeating []int // the ranks that have work in steady rounds
+	repeating []int // the ranks that have work in steady rounds; see [Repeater]
 	unsteady  int   // the rank that last ruled them out, and is asked first
 }
 
+// member is a rank of a group, with its optional interfaces looked up once.
 type member struct {
 	Rank
 	rester   Rester
@@ -116,7 +120,7 @@ func (g *Group) Schedule(p *Pass, fx *Effects) Decision {
 			g.dead = m.Rank
 			return d
 		}
-		decision = max(decision, d)
+		decision = max(decision, d) // Decided outranks Changed, which outranks Idle
 		m.rests = d != Decided
 		if m.rests {
 			*workOf(i, &p.Cost, p.Peers) = latency.Pass{}
@@ -198,7 +202,7 @@ func (g *Group) Expect() { g.expects = true }
 
 func (l Load) empty() bool { return l.Waiting+l.Running == 0 }
 
-// NextEffect implements [Rank].
+// NextEffect implements [Rank]: the earliest effect of any rank.
 func (g *Group) NextEffect(first bool) (pass int, ok bool) {
 	for i := range g.members {
 		if p, has := g.members[i].NextEffect(first); has && (!ok || p < pass) {
@@ -226,7 +230,8 @@ func (g *Group) Stretch(limit int, s *Stretch) bool {
 			continue
 		}
 		found = true
-		s.Ends = one.Ends || s.Ends && one.Passes == s.Passes
+		keepsLength := one.Passes == s.Passes // a shorter stretch stops before the ends of earlier ranks
+		s.Ends = one.Ends || s.Ends && keepsLength
 		s.Passes = one.Passes
 		s.Continued += one.Continued
 		*workOf(i, &s.First, s.Peers) = one.First

@@ -5,7 +5,7 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// Request is a call as an engine sees it.
+// Request is one call to the model, as an engine sees it.
 type Request struct {
 	Row         int32      // the request id in events and in all calls of a rank
 	ID          string     // breaks ties of the priority policy
@@ -101,12 +101,12 @@ func (fx *Effects) MarkRank(from, rank int) {
 // Reset removes all events and keeps the storage.
 func (fx *Effects) Reset() { fx.Events, fx.Blocks = fx.Events[:0], fx.Blocks[:0] }
 
-// Pass is a scheduled forward pass.
+// Pass is a scheduled forward pass. [Rank.Schedule] fills it in, except for the two inputs, which a [Group] sets.
 type Pass struct {
-	Index     int // per rank, from 0
-	Cost      latency.Pass
-	Tokens    int // tokens scheduled
-	Continued int // output tokens whose request also got one in the previous pass
+	Index     int          // per rank, from 0
+	Cost      latency.Pass // the work that the latency model times
+	Tokens    int          // tokens scheduled
+	Continued int          // output tokens whose request also got one in the previous pass
 
 	// Throttled is an input: prefills may not start in this pass (attention data
 	// parallelism).
@@ -127,7 +127,8 @@ const (
 	Died                    // the real engine would have crashed; Stuck says why, and the run ends
 )
 
-// Stretch describes consecutive passes that decode the same requests.
+// Stretch describes consecutive passes that decode the same requests. The caller can time them and commit them with
+// [Rank.Skip] without scheduling each, so that a simulation's cost follows events and not tokens.
 type Stretch struct {
 	First     latency.Pass   // DecodeContext grows by DecodeNew per pass
 	Passes    int            // guaranteed number of passes

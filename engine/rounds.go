@@ -46,6 +46,7 @@ var _ Repeater = (*Group)(nil)
 // SteadyRounds implements [Repeater]: the fewest of any rank.
 func (g *Group) SteadyRounds(work []latency.Pass) int {
 	balancesStages := g.balance != nil && g.Depth() > 1 // it also counts the steps that schedule nothing
+	// Asking the rank that refused last time first usually saves asking the others.
 	if balancesStages || g.members[g.unsteady].steadyRounds(work[g.unsteady:]) == 0 {
 		return 0
 	}
@@ -67,7 +68,7 @@ func (g *Group) SteadyRounds(work []latency.Pass) int {
 	return rounds
 }
 
-// steadyRounds asks a member, whose work is the first.
+// steadyRounds is [Repeater.SteadyRounds] for one member, which describes its pass in work[0].
 func (m *member) steadyRounds(work []latency.Pass) int {
 	if m.repeater == nil {
 		return 0
@@ -86,7 +87,7 @@ func (g *Group) Round(work []latency.Pass, fx *Effects) (continued int, looks bo
 		looks = looks || has
 		largest = max(largest, work[i].DecodeNew)
 	}
-	if largest != work[0].Padded {
+	if largest != work[0].Padded { // otherwise the padding of the last round still holds
 		g.pad(&work[0], work[1:])
 	}
 	return continued, looks

@@ -8,9 +8,9 @@ import "math/bits"
 // Stream is a seeded stream of random numbers. It is not safe for concurrent use.
 type Stream struct {
 	key     [8]uint32
-	counter uint64
+	counter uint64 // number of the next block
 	block   [8]uint64
-	used    int
+	used    int // numbers of block that have been returned
 }
 
 // New expands a seed into a key with PCG32, as SeedableRng::seed_from_u64 does.
@@ -35,6 +35,7 @@ func (s *Stream) Uint64() uint64 {
 // The words of "expand 32-byte k" (RFC 8439, section 2.3).
 const c0, c1, c2, c3 uint32 = 0x61707865, 0x3320646e, 0x79622d32, 0x6b206574
 
+// refill computes the next block of the key stream.
 func (s *Stream) refill() {
 	k := &s.key
 	low := uint32(s.counter)
@@ -55,7 +56,7 @@ func (s *Stream) refill() {
 	x13 := high
 	x14 := uint32(0)
 	x15 := uint32(0)
-	for range 6 {
+	for range 6 { // double rounds: the columns of the 4×4 state, then its diagonals
 		x0, x4, x8, x12 = quarterRound(x0, x4, x8, x12)
 		x1, x5, x9, x13 = quarterRound(x1, x5, x9, x13)
 		x2, x6, x10, x14 = quarterRound(x2, x6, x10, x14)
