@@ -10,7 +10,7 @@ import "math"
 // uses and evictions with their times, which must not decrease for any one instance.
 type Directory struct {
 	tree[holding]
-	hosts   []host
+	hosts   []host // by instance
 	rules   Visibility
 	scratch []int32
 	swept   int // live nodes after the last sweep
@@ -28,15 +28,16 @@ type Visibility struct {
 	WithdrawMs float64 // delay after its owner evicts it; +Inf: until it expires
 }
 
-// holding is one instance's state for a run of blocks.
+// holding is one instance's state for a run of blocks. device and host say what the instance really has, and published
+// and withdrawn what the others see. So an entry can outlive its last copy.
 type holding struct {
 	instance    int32
-	device      bool  // a fully computed copy in L0
-	host        bool  // a copy in L1
-	resumes     bool  // see [Directory.Resume]: the device has had the windows and states after the last block
-	stateBlocks int32 // blocks that they take in L1
-	pins        int32 // loads that pin the host copy
-	published   float64
+	device      bool    // a fully computed copy on the GPU (L0)
+	host        bool    // a copy in host memory (L1)
+	resumes     bool    // see [Directory.Resume]: the device has had the windows and states after the last block
+	stateBlocks int32   // blocks that they take in L1
+	pins        int32   // loads that pin the host copy
+	published   float64 // time of the last publication; -Inf: never
 	withdrawn   float64 // time of withdrawal; +Inf: not withdrawn
 }
 
@@ -189,7 +190,7 @@ func (d *Directory) span(hashes []uint64, from, to int32, create bool) []int32 {
 	at := d.tailAt(hashes, from)
 	for b := d.nodes[at].hi; b < to; b = d.nodes[at].hi {
 		end := to
-		if b < from {
+		if b < from { // stop at from first, so that a node begins there
 			end = from
 		}
 		k, same := d.follow(at, hashes, end)
@@ -218,6 +219,7 @@ func (d *Directory) span(hashes []uint64, from, to int32, create bool) []int32 {
 	return nodes
 }
 
+// tailSlot returns the place in tails for a node that ends after so many blocks. Collisions overwrite it.
 func (d *Directory) tailSlot(hashes []uint64, blocks int32) *int32 {
 	return &d.tails[d.hashAt(hashes, blocks-1)%tailSlots]
 }
@@ -231,6 +233,7 @@ func (d *Directory) tailAt(hashes []uint64, blocks int32) int32 {
 	n := *d.tailSlot(hashes, blocks)
 	nd := &d.nodes[n]
 	isLastBlock := nd.hi == blocks && nd.len() == 1 && nd.children == 0
+	// The same backing array means the same request, so no hashes need to be compared.
 	if isLastBlock && &nd.hashes[0] == &hashes[0] {
 		return n
 	}
@@ -256,11 +259,12 @@ func (d *Directory) merge(parent, child int32) bool {
 		h := d.entries[high].data
 		h.resumes = false
 		h.stateBlocks = 0
+		// The entries must be equal, and host copies must be neighbours in the LRU order.
 		if h != d.entries[low].data || h.host && d.entries[high].newer != low {
 			return false
 		}
 	}
-	if low != high {
+	if low != high { // one node has more entries
 		return false
 	}
 	for e := d.nodes[parent].first; e != none; e = d.entries[e].next {

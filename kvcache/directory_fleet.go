@@ -2,6 +2,8 @@ package kvcache
 
 import "math"
 
+// These methods follow the changes of a fleet: instances are added, lose their memory, or leave.
+
 // Grow adds n instances, each with hostBlocks blocks of host memory.
 func (d *Directory) Grow(n, hostBlocks int) {
 	for range n {

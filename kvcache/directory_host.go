@@ -1,8 +1,8 @@
 package kvcache
 
-// ExtendInHost stores in extended each instance's prefix of hashes, in blocks, plus the blocks that follow
-// it in the instance's host memory. The first of them must have left the device: if it has not, the
-// given prefix is merely out of date.
+// ExtendInHost lengthens each instance's cached prefix of hashes by the blocks that follow it in the instance's host
+// memory. prefix and extended are block counts by instance, and the result goes to extended. The first added block must
+// have left the device: if it has not, the given prefix is merely out of date.
 func (d *Directory) ExtendInHost(prefix, extended []int32, hashes []uint64) {
 	copy(extended, prefix)
 	var stack [16]piece
@@ -11,7 +11,7 @@ func (d *Directory) ExtendInHost(prefix, extended []int32, hashes []uint64) {
 			h := &d.entries[e].data
 			at := extended[h.instance]
 			continues := h.host && p.lo <= at && at < p.hi
-			if continues && (!h.device || at > prefix[h.instance]) {
+			if continues && (!h.device || at > prefix[h.instance]) { // only the first added block must have left
 				extended[h.instance] = p.hi
 			}
 		}
@@ -33,7 +33,7 @@ func (d *Directory) Arrived(instance int32, hashes []uint64, s Source, sinceMs f
 			break
 		}
 		at = p.hi
-		if !resumable || h.resumes && at == d.nodes[p.node].hi {
+		if !resumable || h.resumes && at == d.nodes[p.node].hi { // states lie only at the end of a node
 			blocks = at - s.From
 		}
 	}

@@ -1,6 +1,6 @@
 package kvcache
 
-// A model with windows or states can go on from a prefix only if they were stored with it. vLLM 0.35's
+// A model with sliding windows or Mamba states can go on from a prefix only if they were stored with it. vLLM 0.35's
 // OffloadingConnector stores them at the same few positions as the GPU's cache
 // (offloading/store_triggers/candidates.py).
 
@@ -13,6 +13,7 @@ func (d *Directory) Resume(instance int32, hashes []uint64, blocks, size int32, 
 
 // resume is [Directory.Resume]. It returns the blocks of room that it took in host memory.
 func (d *Directory) resume(instance int32, hashes []uint64, blocks, size int32, atMs float64) (added int32) {
+	// last returns the instance's holding on the last of the blocks, or a blank one if it has none.
 	last := func() *holding {
 		if nodes := d.span(hashes, blocks-1, blocks, false); len(nodes) > 0 {
 			if e := d.findEntry(nodes[0], instance); e != none {

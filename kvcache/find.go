@@ -65,7 +65,7 @@ func (d *Directory) pieces(buf []piece, hashes []uint64, from, limit int32) []pi
 	return buf
 }
 
-// Prefix stores in dst, by instance, how many leading blocks of hashes the meta store lists at atMs,
+// Prefix stores in dst, by instance, how many leading blocks of hashes the meta store (the global index) lists at atMs,
 // up to limit. It returns the length of the longest prefix in which every block has some owner.
 func (d *Directory) Prefix(dst []int32, hashes []uint64, limit int32, atMs float64) (any int32) {
 	clear(dst)
@@ -82,7 +82,7 @@ func (d *Directory) Prefix(dst []int32, hashes []uint64, limit int32, atMs float
 				continue
 			}
 			any = end
-			if dst[h.instance] == b {
+			if dst[h.instance] == b { // it has all blocks before this node
 				dst[h.instance] = end
 			}
 		}
@@ -142,6 +142,7 @@ func (d *Directory) Find(dst []Source, f *Finder, hashes []uint64, from, limit i
 	return dst
 }
 
+// end returns the block after the last source.
 func end(found []Source) int32 {
 	last := found[len(found)-1]
 	return last.From + last.Blocks
@@ -164,7 +165,8 @@ func (d *Directory) bestOwner(pieces []piece, f *Finder, atMs float64) (best int
 		n := d.piecesHeldBy(pieces, o, f, atMs)
 		b := f.Backlog(o)
 		winsTie := b < backlog || b == backlog && o < best
-		if n > most || n > 0 && n == most && winsTie {
+		ties := n > 0 && n == most
+		if n > most || ties && winsTie {
 			best = o
 			most = n
 			backlog = b

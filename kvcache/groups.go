@@ -18,7 +18,8 @@ type Group struct {
 type GroupRules struct {
 	Groups   []Group
 	WordSize int // tokens per block hash; it divides all block sizes
-	// Retention is the distance of extra resume points, in tokens: 0 for none, negative for all.
+	// Retention is the distance in tokens between periodic resume points, the positions at which windows and states are
+	// cached so that a hit can end there: 0 for none, negative for all.
 	Retention int
 	Drafts    int // blocks that a state group keeps for draft tokens
 	Lookahead int // slots of attention groups beyond the tokens of a pass
@@ -38,23 +39,23 @@ type Groups struct {
 	GroupRules
 	pool                  *Pool
 	specs                 []groupSpec
-	unit                  int // least common multiple of the block sizes
-	aligns                bool
-	resume                resumeBlocks
-	evictable             [2]evictableQueue
-	marks                 int32 // see newMark
-	step                  int   // counts calls of Begin
-	growing               int   // tables that hold blocks and have Grows set
+	unit                  int               // least common multiple of the block sizes
+	aligns                bool              // states are cached, so chunks must end at block boundaries; see Cut
+	resume                resumeBlocks      // the cached blocks of windows and states
+	evictable             [2]evictableQueue // the queues released and deprioritized
+	marks                 int32             // see newMark
+	step                  int               // counts calls of Begin
+	growing               int               // tables that hold blocks and have Grows set
 	watcher               watcher
-	firstFull, firstOther int // specs of full attention and of another kind; -1: none
-	probe                 Table
+	firstFull, firstOther int   // specs of full attention and of another kind; -1: none
+	probe                 Table // scratch for Resident
 }
 
 // groupSpec stands for consecutive window or state groups with the same KV cache spec, whose tables
 // always have the same shape, or for a single full group.
 type groupSpec struct {
-	size   int
-	groups int
+	size   int // tokens per block
+	groups int // how many it stands for
 	full   bool
 	state  bool
 	reach  int    // tokens before a position that are needed to go on from it
@@ -76,12 +77,13 @@ func NewGroups(p *Pool, r GroupRules) *Groups {
 		g.MaxLen = unbounded
 	}
 	for i, group := range r.Groups {
-		spec := groupSpec{size: group.BlockSize, groups: 1, state: group.State, reach: group.Window - 1, full: !group.State && group.Window == 0}
+		full := !group.State && group.Window == 0
+		spec := groupSpec{size: group.BlockSize, groups: 1, state: group.State, reach: group.Window - 1, full: full}
 		if !spec.full && i > 0 && group == r.Groups[i-1] {
 			g.specs[len(g.specs)-1].groups++
 			continue
 		}
-		for step := g.unit; g.unit%spec.size != 0; {
+		for step := g.unit; g.unit%spec.size != 0; { // up to the least common multiple
 			g.unit += step
 		}
 		if spec.state {
@@ -187,18 +189,19 @@ func (g *Groups) Steady() (tokens, groups int) {
 // Unchanged returns how many more tokens a decoding request can compute before it takes, releases or
 // registers a block. lag of its computed tokens are always in flight.
 func (g *Groups) Unchanged(computed, lag int) int {
+	// until returns the distance from a position to the next multiple of size, 0 if it is one.
 	until := func(position, size int) int {
 		if position < 0 {
 			return -position % size
 		}
 		return ceil(position, size)*size - position
 	}
-	n := until(computed+1-lag, g.unit)
+	n := until(computed+1-lag, g.unit) // it registers blocks
 	for i := range g.specs {
 		spec := &g.specs[i]
-		n = min(n, until(computed, spec.size))
+		n = min(n, until(computed, spec.size)) // it takes a block
 		if !spec.full {
-			n = min(n, until(computed-lag-spec.reach, spec.size))
+			n = min(n, until(computed-lag-spec.reach, spec.size)) // it releases one
 		}
 		if spec.state { // the decode state moves on
 			n = min(n, until(computed-lag, spec.size))

@@ -2,17 +2,19 @@ package kvcache
 
 import "slices"
 
-// A checkpoint is a state that the kernel saves inside a chunk. In vLLM 0.35 it is an entry of the request's
+// A checkpoint is a Mamba state that the kernel saves inside a chunk. In vLLM 0.35 it is an entry of the request's
 // table. Since 0.36 it is detached: its blocks are in no table, and become evictable as soon as the pass is
 // scheduled (MambaManager.prepare_prefill_checkpoint).
 
 // detachedCheckpoint is a checkpoint of the pass being scheduled.
 type detachedCheckpoint struct {
 	owner *Table
-	set   int32
+	set   int32 // its copies in [resumeBlocks]
 }
 
-// checkpoint returns the position of a chunk's checkpoint, or 0.
+// checkpoint returns the position of a chunk's checkpoint, or 0. Only a chunk that starts at a block boundary can have
+// one. It lies at the last boundary inside the chunk or, under vLLM 0.36 without a retention interval, inside the
+// prompt (docs/design/hybrid.md 4).
 func (g *Groups) checkpoint(spec *groupSpec, t *Table, c Chunk) int {
 	at := (c.End - 1) / spec.size * spec.size
 	wanted := c.End >= c.Last || g.Retention != 0

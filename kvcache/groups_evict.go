@@ -16,10 +16,11 @@ const (
 	deprioritized        // before all else, oldest first
 )
 
-// evictableCopy is a place in a queue. It is void once the copy's uses no longer hold the mark, so a hit
-// need not search the queue.
+// evictableCopy is a place in a queue. A release writes a fresh negative mark both here and into the copy's
+// resumeBlocks.uses. A hit overwrites the latter, which makes the place void without a search of the queue.
 type evictableCopy struct{ copy, mark int32 }
 
+// evictableQueue is a first-in, first-out queue. The places before head have been passed.
 type evictableQueue struct {
 	copies []evictableCopy
 	head   int
@@ -74,12 +75,14 @@ func (g *Groups) queueForEviction(queue uint32, n int) {
 	switch {
 	case n == 0:
 	case e != none && p.entries[e].node == resumeNode && p.entries[e].data.lease == queue:
+		// The entry at that end of the order stands for this queue already.
 		p.entries[e].data.blocks += int32(n)
 	case queue == deprioritized:
 		p.pushFront(&p.evictionQueue, p.newEntry(resumeNode, blockCopy{lease: queue, blocks: int32(n)}))
 	default:
 		p.push(&p.evictionQueue, p.newEntry(resumeNode, blockCopy{lease: queue, blocks: int32(n)}))
 	}
+	// A copy has at most one valid place, so most places of a queue this long are void.
 	if q := &g.evictable[queue]; len(q.copies)-q.head > 2*len(g.resume.uses)+len(p.entries)/2 {
 		g.compact(queue)
 	}
@@ -94,13 +97,13 @@ func (g *Groups) evict(e, n int32) {
 	r := &g.resume
 	uses := r.uses
 	sets := r.sets
-	shift := r.shift & 31
+	shift := r.shift & 31 // the mask spares the loop a check for oversized shifts
 	watched := len(g.watcher.blocks) > 0
 	passed := 0
 	left := n
 	for ; left > 0 && passed < len(places); passed++ {
 		c := places[passed]
-		if uses[c.copy] != c.mark {
+		if uses[c.copy] != c.mark { // a void place
 			continue
 		}
 		uses[c.copy] = 0
@@ -151,10 +154,11 @@ func (g *Groups) compact(queue uint32) {
 	q.head = 0
 }
 
-// These marks of a lineage are even, unlike keys.
+// A lineage links the states of a conversation, each to the one before it (see groupSpec.lineage). These values
+// stand in for such a link. They are even, unlike keys.
 const (
-	rootState     = 0
-	extendedState = 2
+	rootState     = 0 // the state begins a conversation or a branch
+	extendedState = 2 // a request has already gone on from the state
 )
 
 // supersede notes that a request went on from the state origin and left the state tip. The state

@@ -13,8 +13,11 @@ type GroupHit struct {
 	Fresh bool
 }
 
-// Find returns the longest prefix, of at most limit tokens, from which every group can go on. t must
-// hold nothing; [Groups.Demand] then counts from the hit, and [Groups.Take] takes it.
+// Find returns the longest prefix, of at most limit tokens, from which every group can go on. t must hold nothing;
+// [Groups.Demand] then counts from the hit, and [Groups.Take] takes it.
+//
+// If full attention alone reaches further, that position becomes the table's junction. The request will cache its
+// windows and states there, for the next one with the same prefix.
 func (g *Groups) Find(t *Table, limit int) GroupHit {
 	longest, growing := g.longest(t, limit)
 	if g.firstFull < 0 { // the first spec leads the search instead
@@ -38,7 +41,7 @@ func (g *Groups) Find(t *Table, limit int) GroupHit {
 			for _, c := range g.resume.appendOldest(stack[:0], spec.key(t, lo), spec.groups) {
 				p.Fresh = p.Fresh || spec.state && g.resume.sets[c>>g.resume.shift].step == g.step
 				p.Blocks++
-				if g.resume.uses[c] < 0 {
+				if g.resume.uses[c] < 0 { // evictable
 					p.Idle++
 					p.Loose++
 				}
@@ -96,13 +99,13 @@ func (g *Groups) resumable(t *Table, hit int, specs []groupSpec) int {
 		}
 		if lo < hi { // every position between that block and hit needs it too
 			hit = g.floor(lo * spec.size)
-			i = -1
+			i = -1 // check all specs again at the shorter hit
 		}
 	}
 	return hit
 }
 
-// fullPrefix seats a table at a hit and describes its blocks in the full groups.
+// fullPrefix makes the rows of a table start at a hit, and counts the hit's blocks in the full groups.
 func (g *Groups) fullPrefix(t *Table, hit int) GroupHit {
 	p := GroupHit{Tokens: hit}
 	pool := g.pool
@@ -116,6 +119,7 @@ func (g *Groups) fullPrefix(t *Table, hit int) GroupHit {
 		h := pool.Match(r.lease.Words, int32(r.length))
 		p.Blocks = p.Blocks + h.Blocks
 		p.Idle = p.Idle + h.Idle
+		// If an evictable copy goes, the hit moves to the next copy, which may be referenced and so cost nothing.
 		for n := h.node; n != root; n = pool.nodes[n].parent {
 			if first := &pool.entries[pool.nodes[n].first]; first.data.refs == 0 && first.next != none {
 				p.Loose += pool.nodes[n].len()
@@ -147,6 +151,7 @@ func (g *Groups) Take(t *Table, hit int) {
 	}
 }
 
+// takeFull refers to the blocks of the table's hit in the full groups.
 func (g *Groups) takeFull(t *Table) {
 	t.holds = true
 	if t.grows {

@@ -5,9 +5,9 @@ import "slices"
 // Chunk is the tokens [Start, End) that a request computes in one pass. Its prefill ends at Last.
 type Chunk struct{ Start, End, Last int }
 
-// Cut returns where a chunk must end so that its states can be cached: at a block's end, and at the
-// first point from which another request may resume. known is the request's length, and widest the
-// largest chunk that the settings allow (vLLM 0.35 Scheduler._mamba_block_aligned_split).
+// Cut returns where a chunk must end so that its Mamba states can be cached: at a block's end, and at the first point
+// from which another request may resume. known is the request's length, and widest the largest chunk that the settings
+// allow (vLLM 0.35 Scheduler._mamba_block_aligned_split; docs/design/hybrid.md 5).
 func (g *Groups) Cut(t *Table, c Chunk, known, widest int) int {
 	if !g.aligns || c.Start >= c.Last {
 		return c.End
@@ -37,7 +37,7 @@ func (g *Groups) demand(spec *groupSpec, t *Table, r *row, c Chunk) int {
 	if !spec.state {
 		return max(0, ceil(min(c.End+g.Lookahead, g.MaxLen), spec.size)-r.length)
 	}
-	most := 1 + min(1, g.checkpoint(spec, t, c))
+	most := 1 + min(1, g.checkpoint(spec, t, c)) // the running state, and a checkpoint if there is one
 	if !r.drafting {
 		most += g.Drafts
 	}
@@ -89,7 +89,9 @@ func (g *Groups) Grow(t *Table, c Chunk) {
 	g.pool.Grow(int32(total))
 }
 
-// growState adds the running state and a checkpoint after a gap. Draft blocks move along at the end.
+// growState adds a chunk's entries to the row of a state group: one for the state at the chunk's end, one before it for
+// a checkpoint that the request holds, and the draft blocks, which move along behind them. The entries that the chunk
+// passes over stay gaps without a block.
 func (g *Groups) growState(spec *groupSpec, t *Table, r *row, c Chunk) {
 	r.checkpoint = g.checkpoint(spec, t, c)
 	top := ceil(c.End, spec.size)
@@ -109,8 +111,8 @@ func (g *Groups) growState(spec *groupSpec, t *Table, r *row, c Chunk) {
 	r.drafting = true
 }
 
-// decodeState returns the entry of the last state that decoding has completed, if the request keeps
-// it until it leaves, and otherwise -1.
+// decodeState returns the entry of the last state that decoding has completed within the settled tokens (see
+// [Groups.Trim]), if the request keeps it until it leaves, and otherwise -1.
 func (g *Groups) decodeState(spec *groupSpec, t *Table, settled int) int {
 	if !spec.state || !g.aligns || g.Retention < 0 {
 		return -1
@@ -134,7 +136,7 @@ func (g *Groups) Trim(t *Table, settled int) {
 		switch {
 		case below < 0:
 			below, _ = spec.needed(settled)
-		case !g.DetachedCheckpoints:
+		case !g.DetachedCheckpoints: // vLLM 0.35 releases all before the decode state
 		case r.has(below):
 			r.keepsFirst = true
 		case r.keepsFirst: // a chunk has passed over that state (vLLM 0.36 _decode_resume_blocks)
@@ -154,7 +156,7 @@ func (g *Groups) Register(t *Table, tokens, hashable int) {
 	tokens = min(g.floor(tokens), hashable)
 	for i := range g.specs {
 		switch spec, r := &g.specs[i], &t.rows[i]; {
-		case tokens < (r.considered+1)*spec.size:
+		case tokens < (r.considered+1)*spec.size: // no further block is full
 		case spec.full:
 			r.considered = quo(tokens, spec.size)
 			if i == g.firstFull && g.watched() {
@@ -167,7 +169,9 @@ func (g *Groups) Register(t *Table, tokens, hashable int) {
 	}
 }
 
-// registerResumable considers the entries of a spec before upTo.
+// registerResumable caches those new entries of a window or state, before upTo, that a resume point needs. Such points
+// lie at the last boundary inside the prompt, at the junction, at the last boundary up to the prompt's end, and at each
+// multiple of Retention (docs/design/hybrid.md 3).
 func (g *Groups) registerResumable(specIndex int, t *Table, upTo int) {
 	spec := &g.specs[specIndex]
 	r := &t.rows[specIndex]
@@ -176,10 +180,10 @@ func (g *Groups) registerResumable(specIndex int, t *Table, upTo int) {
 	if r.checkpoint > 0 && g.DetachedCheckpoints {
 		g.cacheDetached(specIndex, t)
 	}
-	if g.Retention == 0 && from*spec.size >= max(t.prompt, t.junction) {
+	if g.Retention == 0 && from*spec.size >= max(t.prompt, t.junction) { // all points are behind it
 		return
 	}
-	var points [3]span
+	var points [3]span // the entries that each of the first three points needs
 	for i, position := range [...]int{t.prompt - 1, t.junction, t.prompt} {
 		points[i].lo, points[i].hi = spec.needed(g.floor(position))
 	}
@@ -203,7 +207,8 @@ func (g *Groups) registerResumable(specIndex int, t *Table, upTo int) {
 			}
 			if set := g.cache(specIndex, t, i); g.watched() {
 				periodic := g.Retention != 0 && (i+1)*spec.size%max(g.Retention, g.unit) == 0
-				g.noteResumable(specIndex, t, i, set, periodic || slices.ContainsFunc(points[:], func(p span) bool { return p.hi == i+1 }))
+				endsPoint := periodic || slices.ContainsFunc(points[:], func(p span) bool { return p.hi == i+1 })
+				g.noteResumable(specIndex, t, i, set, endsPoint)
 			}
 		}
 	}
@@ -215,7 +220,8 @@ func (g *Groups) retained(spec *groupSpec, i int) bool {
 		return false
 	}
 	every := max(g.Retention, g.unit)
-	lo, hi := spec.needed(g.floor(ceil((i+1)*spec.size, every) * every))
+	nextPoint := ceil((i+1)*spec.size, every) * every
+	lo, hi := spec.needed(g.floor(nextPoint))
 	return lo <= i && i < hi
 }
 

@@ -2,15 +2,16 @@ package kvcache
 
 import "slices"
 
-// resumeBlocks are the cached blocks of all windows and states, found by the key of their prefix. A
-// spec registers a block in all its groups at once, as one set of copies. Content that is computed
-// twice has two sets, and a lookup takes each group's oldest copy.
+// resumeBlocks is a hash table of the cached blocks of all sliding windows and Mamba states, by the key of their
+// prefix. A [groupSpec] registers a block in all its groups at once, as one set with a copy for each group. The copies
+// are evicted singly, and the set goes with the last. Content that is computed twice has two sets, and a lookup takes
+// each group's oldest copy.
 type resumeBlocks struct {
 	sets    []copySet
 	shift   int     // copy i of set s has the number s<<shift + i
 	uses    []int32 // by copy: its references; 0: evicted; below 0: evictable, see [evictableCopy]
 	buckets []int32 // hash chains of sets, newest first; the length is a power of two
-	unused  []int32 // sets
+	unused  []int32 // free sets
 }
 
 // copySet is one registration of the block that ends a prefix.
@@ -134,6 +135,7 @@ func (r *resumeBlocks) complete(key uint64, groups int) bool {
 		}
 		left += int(r.sets[s].left)
 	}
+	// No set is whole, but several together may still have a copy for each group.
 	var stack [8]int32
 	return left >= groups && !slices.Contains(r.appendOldest(stack[:0], key, groups), none)
 }
@@ -174,7 +176,7 @@ func (g *Groups) cache(specIndex int, t *Table, i int) (set int32) {
 	return set
 }
 
-// refer adds a reference to a copy.
+// refer adds a reference to a copy, and makes it active if it was evictable.
 func (g *Groups) refer(c int32) {
 	uses := &g.resume.uses[c]
 	if *uses < 0 {
@@ -194,7 +196,7 @@ func (g *Groups) release(spec *groupSpec, r *row, below int) {
 	for cached < len(r.cached) && r.cached[cached] < below {
 		cached++
 	}
-	g.pool.Shrink(int32(spec.groups * (n - cached)))
+	g.pool.Shrink(int32(spec.groups * (n - cached))) // blocks that are not cached are free at once
 	if cached == 0 {
 		return
 	}

@@ -7,14 +7,16 @@ type Table struct {
 	hashes       []uint64
 	public       int      // leading hashes that a watcher may learn of
 	prefixHashes []uint64 // at i, the hash of hashes[:i+1]; filled on demand
-	prompt       int
-	junction     int // where the full groups' hit ended, if the others' was shorter; otherwise 0
-	grows        bool
-	holds        bool
-	rows         []row // by spec
+	prompt       int      // tokens
+	junction     int      // where the full groups' hit ended, if the others' was shorter; otherwise 0
+	grows        bool     // others may look up what it generates
+	holds        bool     // it has taken its hit, and is not released yet
+	rows         []row    // by spec
 }
 
-// row is a request's block table in the groups of one spec.
+// row is a request's block table in the groups of one spec. Entry i stands for the tokens of block i. A full group has
+// a block for every entry, held through lease. A window or state has blocks only for the entries in held; the others
+// are gaps, which vLLM fills with its null block.
 type row struct {
 	length     int   // entries, including gaps
 	considered int   // entries that Register has passed
@@ -23,7 +25,7 @@ type row struct {
 	held   []span  // ascending
 	cached []int   // the held entries that are in the cache, ascending
 	copies []int32 // for each of those, its copy in each group of the spec
-	// The storage of both, whose beginning they leave as a window slides.
+	// cached and copies lose their front as a window slides. These keep the whole arrays for reuse.
 	allCached []int
 	allCopies []int32
 

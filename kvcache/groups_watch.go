@@ -1,7 +1,8 @@
 package kvcache
 
-// Routers and cache tiers learn of the blocks of one group, in hashes: the first of full attention, or
-// without one the first of all. They learn only of public hashes; see [Groups.Open].
+// Routers and cache tiers know nothing of KV cache groups. So they are told of the blocks of one group only: the
+// first of full attention, or without one the first of all. Positions are converted to the request's own block
+// hashes, and end with the public ones: those of the prompt, and of an output that others may look up.
 
 // watcher is the state of a [Groups] that reports its blocks.
 type watcher struct {
@@ -52,10 +53,10 @@ func (g *Groups) noteBlocks(spec *groupSpec, t *Table, lo, hi int) {
 	n := News{Lo: int32(lo * spec.stride), Hi: int32(min(hi*spec.stride, t.public))}
 	switch {
 	case n.Lo >= n.Hi:
-	case len(w.news) > 0 && w.news[0].Resumes:
+	case len(w.news) > 0 && w.news[0].Resumes: // blocks go before resume points
 		w.news = append(w.news, w.news[0])
 		w.news[0] = n
-	case len(w.news) > 0 && w.news[len(w.news)-1].Hi == n.Lo:
+	case len(w.news) > 0 && w.news[len(w.news)-1].Hi == n.Lo: // it continues the last range
 		w.news[len(w.news)-1].Hi = n.Hi
 	default:
 		w.news = append(w.news, n)
@@ -69,8 +70,8 @@ func (g *Groups) noteResumable(specIndex int, t *Table, i int, set int32, resume
 	w := &g.watcher
 	end := int32((i + 1) * spec.stride)
 	switch {
-	case specIndex != g.firstOther || int(end) > t.public:
-	case g.firstFull < 0:
+	case specIndex != g.firstOther || int(end) > t.public: // not reported
+	case g.firstFull < 0: // this spec is the watched one
 		g.noteBlocks(spec, t, i, i+1)
 		w.blocks = append(w.blocks, make([]watchedBlock, len(g.resume.sets)-len(w.blocks))...)
 		w.blocks[set] = watchedBlock{t.hashes[:t.public], end - int32(spec.stride), end}

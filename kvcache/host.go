@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// host is one instance's host memory, an LRU cache of blocks.
+// host is one instance's host memory, an LRU cache of blocks. Its content is the directory's entries of that instance
+// that have holding.host set. Exactly those are in recent, and used counts their blocks and states.
 type host struct {
 	recent list
 	used   int64 // a store can hold more blocks of one token than 32 bits count
@@ -107,7 +108,7 @@ func (d *Directory) Put(instance int32, hashes []uint64, from, to int32, atMs fl
 			h.withdrawn = math.Inf(1)
 			d.notify(Change{AtMs: atMs, Instance: instance, Words: hashes, Lo: to, Hi: d.nodes[kept].hi, Publish: true})
 		}
-		if kept != n && !was.device && !d.visible(&was, atMs) {
+		if kept != n && !was.device && !d.visible(&was, atMs) { // the part that did not fit needs no entry
 			d.forget(n, d.findEntry(n, instance))
 		}
 	}
@@ -142,7 +143,7 @@ func (d *Directory) evictFromHost(instance, n int32, atMs float64) {
 		next := d.entries[e].newer
 		if d.entries[e].data.pins == 0 {
 			nd := d.entries[e].node
-			extra := d.entries[e].data.stateBlocks
+			extra := d.entries[e].data.stateBlocks // they leave with the node's last block
 			if most := max(1, n-extra); d.nodes[nd].len() > most {
 				d.cut(nd, d.nodes[nd].hi-most) // e keeps the tail
 			}

@@ -21,9 +21,10 @@ type Pool struct {
 	tree[blockCopy]
 	evictionQueue list // unreferenced copies, in eviction order
 
+	// With a watcher, each deferred eviction must be reported with the step, or forward pass, that caused it.
 	evicted     func(hashes []uint64, lo, hi int32, step int)
 	step        int
-	allocations []allocation
+	allocations []allocation // those whose evictions are still deferred
 
 	evictResume func(entry, n int32) // drops blocks of windows or states; see [Groups]
 }
@@ -152,6 +153,7 @@ func (p *Pool) Take(l *Lease, h Hit, newBlocks int32) {
 	if h.Blocks < p.nodes[h.node].hi {
 		h.node = p.cut(h.node, h.Blocks)
 	}
+	// Refer to the oldest copy of each node up to the root, and join the nodes that no longer differ.
 	for n, below := h.node, root; n != root; n = p.nodes[n].parent {
 		c := p.nodes[n].first
 		if p.entries[c].data.refs == 0 {
@@ -214,7 +216,7 @@ func (p *Pool) Register(l *Lease, upTo int32) {
 	for b := l.registered; b < upTo; b = p.nodes[tip].hi {
 		k := p.find(tip, l.Words[b])
 		switch {
-		case k != 0:
+		case k != 0: // the content is cached already, and gets another copy
 			nd := &p.nodes[k]
 			if end := b + common(nd.hashes[b:nd.hi], l.Words[b:upTo]); end < nd.hi {
 				k = p.cut(k, end)
@@ -310,7 +312,7 @@ func (p *Pool) evict(n int32) {
 		p.evictResume(c, n)
 		return
 	}
-	if nd == none {
+	if nd == none { // blocks of unknown content
 		data := &p.entries[c].data
 		n = min(n, data.blocks)
 		data.blocks -= n
@@ -327,7 +329,7 @@ func (p *Pool) evict(n int32) {
 	switch {
 	case n == node.len():
 		p.removeCopy(nd, c)
-	case p.entries[c].next == none && node.first == c:
+	case p.entries[c].next == none && node.first == c: // the only copy, so the node just gets shorter
 		node.hi -= n
 		p.notify(node, node.hi, node.hi+n)
 	default: // another copy stays whole

@@ -6,6 +6,9 @@ import "github.com/reprise-sim/reprise/token"
 // [Claim], or in the tree, where it is locked or evictable. The tree deduplicates content. All
 // sizes are in tokens. The cost of an operation depends on the number of nodes and content runs,
 // not on the page size.
+//
+// free, evictable, locked and the claims' private pages always add up to size. A node is locked while the path of some
+// claim includes it, and only unlocked leaves are evicted.
 type Radix struct {
 	RadixRules
 	page, size              int
@@ -16,11 +19,11 @@ type Radix struct {
 	leaves      leaves
 	spare       *Prefix // removed nodes, linked through parent
 	spareChains []*chain
-	clock       int
+	clock       int // logical time: it advances with every use and every new node
 	evicted     func(c *Content, from, to int)
 
-	side    *Side
-	windows bool // side holds windows
+	side    *Side // nil for a model with full attention only
+	windows bool  // side holds windows
 }
 
 // RadixRules configures a tree. The zero value is SGLang's UnifiedRadixCache with LRU eviction;
@@ -65,9 +68,10 @@ type Claim struct {
 	Content  *Content
 	Priority int // priority of the nodes it inserts, see [ByPriority]
 
-	tip            *Prefix
-	held, inserted int
-	side           sideClaim
+	tip      *Prefix // the node at which its locked path ends; nil: none
+	held     int     // see Held
+	inserted int     // the end of its path after its last insert
+	side     sideClaim
 }
 
 // Held returns the token capacity of the claim's pages, including shared pages.
@@ -110,7 +114,7 @@ func (t *Radix) Available() int { return t.free + t.evictable }
 
 // Down rounds tokens down to whole pages.
 func (t *Radix) Down(tokens int) int {
-	if mask := t.page - 1; t.page&mask == 0 {
+	if mask := t.page - 1; t.page&mask == 0 { // a power of two needs no division
 		return tokens &^ mask
 	}
 	return tokens - tokens%t.page
@@ -179,7 +183,7 @@ type Bookmark struct {
 // arguments, it does not read the sequence again unless the tree has changed at the bookmark.
 func (t *Radix) Refresh(c *Content, limit int, b *Bookmark) {
 	n := b.node
-	known := n != nil && n.salt == b.salt
+	known := n != nil && n.salt == b.salt // a removed or reused node has another salt
 	if !known || t.children[b.salt+b.next] != nil {
 		if !known {
 			n = &t.root
@@ -285,6 +289,8 @@ func (t *Radix) Insert(c *Claim, tokens int) (from int) {
 	return from
 }
 
+// insertPages is [Radix.Insert] without the side pool. It moves the claim's lock to the end of what the tree already
+// has, and then adds the rest.
 func (t *Radix) insertPages(c *Claim, tokens int) (from int) {
 	end := t.Down(tokens)
 	at, from := t.descend(c.tip, c.Content, end)
@@ -292,10 +298,10 @@ func (t *Radix) insertPages(c *Claim, tokens int) (from int) {
 	if cut {
 		at = t.split(at, from)
 	}
-	t.free += from - c.tip.to
+	t.free += from - c.tip.to // the claim's own copies of what the tree has
 	t.lockPath(c, at)
 	switch {
-	case from >= end:
+	case from >= end: // nothing is new
 	case t.Extends && c.Alone():
 		t.addLock(at, -1)
 		at.content = c.Content
@@ -317,7 +323,7 @@ func (t *Radix) insertPages(c *Claim, tokens int) (from int) {
 	return from
 }
 
-// countInsert credits the nodes that c has added to its path since its last insert.
+// countInsert counts a hit, for LFU and SLRU, on the nodes that c has added to its path since its last insert.
 func (c *Claim) countInsert() {
 	c.tip.priority = max(c.tip.priority, c.Priority)
 	if c.inserted == 0 {
@@ -360,6 +366,7 @@ func (t *Radix) child(at *Prefix, c *Content, limit int) (next *Prefix, end int)
 	return next, t.Down(c.Mismatch(&next.content.Runs, at.to+t.page, min(next.to, limit)))
 }
 
+// key returns the key in children of the node with which c would go on after parent.
 func (t *Radix) key(parent *Prefix, c *Content) uint64 {
 	return parent.salt + c.Hash(parent.to, parent.to+t.page)
 }

@@ -12,6 +12,7 @@ type chain struct {
 	locks []lockEnd
 }
 
+// lockEnd counts the locks that end at one position of a chain.
 type lockEnd struct{ at, count int }
 
 // lockedTo returns the end of the chain's locked nodes, or its start if there are none.
@@ -53,6 +54,8 @@ func (t *Radix) addLock(n *Prefix, by int) {
 		now := s.lockedTo()
 		t.locked += now - was
 		t.evictable -= now - was
+		// A chain with any lock holds one lock on the path above it. So go up only if it has just got its first lock or
+		// lost its last.
 		if (was == start) == (now == start) || s.above == &t.root {
 			return
 		}
@@ -75,7 +78,8 @@ func (t *Radix) lockedAbove(n *Prefix) int {
 // turn does not repeat.
 const maxDisplaced = 4
 
-// joinChain puts a new leaf on the chain of its parent, or else on a new one.
+// joinChain puts a new leaf on the chain of its parent if at most maxDisplaced nodes follow the parent there, all
+// unlocked. Those move to a chain of their own. Otherwise the leaf starts a new chain.
 func (t *Radix) joinChain(leaf *Prefix) {
 	parent := leaf.parent
 	s := leaf.parent.chain

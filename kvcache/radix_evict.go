@@ -19,6 +19,7 @@ type usage struct {
 	pathUsed, pathHits, priority int // these cover this node and its ancestors
 }
 
+// inherit takes over what an evicted child has noted for its whole path.
 func (u *usage) inherit(child *usage) {
 	u.used = max(u.used, child.pathUsed)
 	u.pathUsed = max(u.pathUsed, child.pathUsed)
@@ -26,6 +27,7 @@ func (u *usage) inherit(child *usage) {
 	u.priority = max(u.priority, child.priority)
 }
 
+// rank returns a leaf's first sort key: the lowest goes first. Under SLRU it is 1 from the second hit on.
 func (e Eviction) rank(n *Prefix) int {
 	switch e {
 	case LFU:
@@ -48,6 +50,7 @@ func (t *Radix) MakeRoom(tokens int) bool {
 	return (!t.windows || t.makeSideRoom(tokens)) && fits
 }
 
+// makePageRoom is [Radix.MakeRoom] for the pages alone.
 func (t *Radix) makePageRoom(tokens int) bool {
 	for t.free < tokens && t.evictable > 0 {
 		n := t.leaves.victims[0].node
@@ -76,6 +79,7 @@ func (t *Radix) evict(n *Prefix, from int) {
 	}
 }
 
+// removeLeaf takes an emptied leaf out of the tree and keeps it for reuse. Its parent may become the next victim.
 func (t *Radix) removeLeaf(n *Prefix) {
 	t.leaves.set(victim{place: &n.heapPos}, false)
 	t.leaveChain(n)

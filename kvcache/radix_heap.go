@@ -4,6 +4,7 @@ package kvcache
 // comparing reads no node.
 type victims []victim
 
+// victim is a node with its sort keys. The smallest major goes first, and minor breaks ties.
 type victim struct {
 	major, minor int
 	node         *Prefix

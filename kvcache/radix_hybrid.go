@@ -17,6 +17,7 @@ func (c *Claim) Retired() int { return c.side.retired }
 // Retire frees the private window pages of c that end at or before a position. If c has no pages
 // there yet, it will take them without windows.
 func (t *Radix) Retire(c *Claim, before int) {
+	// Return all that c owns, and take back what it still owns afterwards.
 	t.side.free += t.side.Owned(c)
 	c.side.retired = max(c.side.retired, c.Shared(), t.Down(max(0, before)))
 	t.side.free -= t.side.Owned(c)
@@ -38,9 +39,9 @@ func (t *Radix) HoldStates(c *Claim, n int) bool {
 	return true
 }
 
-// insertShares completes an insert that has extended the path of c from position shared on. A node
-// takes the claim's window, or the last node one of its states, unless the tree has them already.
-// The first new page is at position firstNew.
+// insertShares gives the nodes of an insert their shares of the [Side] pool. The insert has extended the path of c from
+// position shared on, and its first new page is at firstNew. Each node takes over the claim's window tokens, or the
+// last node one of its states, unless the tree has them already.
 func (t *Radix) insertShares(c *Claim, shared, firstNew int) {
 	switch tip := c.tip; {
 	case t.windows:

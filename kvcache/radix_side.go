@@ -13,15 +13,16 @@ type Side struct {
 type share struct {
 	used           int   // on the tree's clock
 	locks, heapPos int32 // heapPos: 1-based; 0: absent
-	held           bool
+	held           bool  // the node has its window tokens, or the state at its end
 }
 
 // sideClaim is what a [Claim] has in the [Side] pool.
 type sideClaim struct {
-	anchor     *Prefix // the claim locks the shares from here up
-	lockedFrom int     // to the node that starts here
-	retired    int     // leading tokens that need no private window
-	states     int     // private
+	// The claim locks the shares of anchor and of those ancestors that end after position lockedFrom.
+	anchor     *Prefix
+	lockedFrom int
+	retired    int // leading tokens that need no private window
+	states     int // private
 }
 
 // Side returns the second pool, or nil for a model with full attention only.
@@ -75,10 +76,11 @@ func (t *Radix) ResumableLocked(c *Content, limit int) (tokens, locked int) {
 // and its node. Node n holds the token before end.
 func (t *Radix) resumePoint(n *Prefix, end int) (*Prefix, int) {
 	s := t.side
-	if s.window == 0 && end < n.to {
+	if s.window == 0 && end < n.to { // a node's state lies at its end
 		end = n.from
 		n = n.parent
 	}
+	// A node within reach that has lost its share moves the point up to before that node.
 	for at := n; at != &t.root && at.to > end-s.reach(); at = at.parent {
 		if !at.side.held {
 			n = at.parent
@@ -136,6 +138,7 @@ func (s *Side) drop(n *Prefix) {
 	}
 }
 
+// change sets the state of a node's share, and keeps the heap and the evictable count in step with it.
 func (s *Side) change(n *Prefix, held bool, locks int32) {
 	if n.side.heapPos > 0 {
 		s.evictable -= s.weight(n)

@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// HeaviestFirst orders the indexes of tips by a depth-first walk. Subtrees with more tips
-// come first, older ones on a tie, and a node's children come before its own tips.
+// HeaviestFirst orders the indexes of tips, the nodes at which waiting requests' hits end, by a depth-first walk
+// (SGLang's dfs-weight policy). Subtrees with more tips come first, older ones on a tie, and a node's children come
+// before its own tips.
 func (t *Radix) HeaviestFirst(tips []*Prefix) []int {
 	weight := map[*Prefix]int{}
 	below := map[*Prefix][]*Prefix{}

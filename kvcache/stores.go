@@ -12,7 +12,7 @@ import (
 type Stores struct {
 	dir    *Directory
 	listed int64 // blocks that have an entry, held or not
-	held   int64
+	held   int64 // blocks in all stores
 }
 
 // NewStores returns a set without stores.
@@ -48,7 +48,7 @@ func (s *Stores) Write(store int32, hashes []uint64, from, to int32) (added, aga
 	added, again = d.Put(store, hashes, from, to, 0)
 	s.held += d.hosts[store].used - before
 	s.listed += int64(added - again)
-	if d.packed { // let go of the shorter prompts of earlier turns
+	if d.packed { // point the path at these hashes, so that those of a session's earlier turns can be collected
 		var stack [16]piece
 		for _, p := range d.pieces(stack[:0], hashes, 0, to) {
 			if p.hi == d.nodes[p.node].hi {
@@ -90,6 +90,7 @@ const (
 	leastEvicted   = 1 << 20
 )
 
+// forgetEvicted drops the entries of all evicted blocks once there are too many, which bounds the memory.
 func (s *Stores) forgetEvicted() {
 	if s.listed-s.held <= evictedPerHeld*s.held+leastEvicted {
 		return

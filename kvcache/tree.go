@@ -9,6 +9,9 @@ import (
 // tree is a prefix tree in which each node is a run of blocks that follows its parent's. A node has
 // entries, each covering all its blocks: physical copies in a [Pool], or holdings of instances in a
 // [Directory]. An operation on part of a run splits the node and its entries.
+//
+// Nodes and entries are indexes into slices, so a pointer to one is valid only until the next is added. Of the
+// two parts of a split run, low has the earlier blocks and is the parent of high.
 type tree[E any] struct {
 	nodes       []node
 	freeNodes   []int32

@@ -62,6 +62,7 @@ func (t *tree[E]) remove(n int32) {
 	mask := uint32(len(slots) - 1)
 	i := t.slotOf(n)
 	for j := (i + 1) & mask; slots[j].node != 0; j = (j + 1) & mask {
+		// Move a later slot into the gap at i, unless that would put it before its home position.
 		if (j-slots[j].hash)&mask >= (j-i)&mask {
 			slots[i] = slots[j]
 			i = j
