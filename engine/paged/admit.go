@@ -6,31 +6,36 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
+// Admission starts waiting requests with the budget and blocks that the running ones have left. Each refusal also sets
+// waiting.blocked, which promises that the refusal will repeat until a running request leaves. Decode passes can then
+// advance in bulk without looking at the queue. If the next pass might admit the request, blocked must be false.
+
 // admissible counts the requests that are ready for admission.
 func (r *Rank) admissible() int {
 	return r.waiting.len() + len(r.loads.ready) + len(r.handoffs.received)
 }
 
-// admit starts waiting requests in order until one does not fit. Only the cases below overtake it
-// (the second loop of vLLM's Scheduler.schedule; docs/design/schedulers.md 4).
+// admit starts waiting requests in order until one does not fit (the second loop of vLLM's Scheduler.schedule;
+// docs/design/schedulers.md 4).
 //
 // A request comes by one of four ways: admitHead, admitWithHistory, admitLoaded or admitReceived. Each asks
 // firstChunk and ends in startRunning, so a rule for all admissions belongs in those two.
 func (r *Rank) admit(st *step, fx *engine.Effects) {
 	st.served = len(st.chunks)
 	if r.loads.lower != nil {
-		r.kv.registerPending(r.pass, afterAll) // register running requests' blocks before a new request looks them up
+		r.kv.registerPending(r.pass, afterAll) // a lookup in a lower tier must see the running requests' blocks
 	}
-	if r.sortWindow > 0 && !st.deferPrefills {
+	if r.sortWindow > 0 && !st.deferPrefills { // cache_aware_admission_window
 		r.waiting.sortByCachedPrefix(r.kv)
 	}
 	for more := true; more && r.admissible() > 0 && r.running.n < r.maxRunning; {
 		more = r.admitNext(st, fx)
 	}
-	for _, s := range slices.Backward(st.skipped) {
+	for _, s := range slices.Backward(st.skipped) { // return the requests that admitNext set aside
 		r.waiting.restore(s)
 	}
-	if r.running.n == 0 && len(r.handoffs.received) > 0 { // it holds the blocks that the head waits for
+	// If nothing runs, a received prompt goes out of turn: it holds the blocks for which the head of the queue waits.
+	if r.running.n == 0 && len(r.handoffs.received) > 0 {
 		r.handoffs.unstalled = true
 		r.admitReceived(r.handoffs.received[0], st, fx)
 	}
@@ -40,20 +45,20 @@ func (r *Rank) admit(st *step, fx *engine.Effects) {
 // a lower tier, then the head of the queue. It returns false if admission ends for this step.
 func (r *Rank) admitNext(st *step, fx *engine.Effects) bool {
 	switch received := r.handoffs.nextReceived(); {
-	case st.budgetLeft == 0 && !r.admitsAtZeroBudget:
-		r.waiting.blocked = st.onlyDecodes() // they will spend the whole budget again
+	case st.budgetLeft == 0 && !r.admitsAtZeroBudget: // AISimulate's rules still admit requests that need no token
+		r.waiting.blocked = st.onlyDecodes() // the same decodes will spend the whole budget again
 		return false
 	case received != none:
 		return r.admitReceived(received, st, fx)
 	case len(r.loads.ready) > 0:
 		return r.admitLoaded(st, fx)
-	case r.reservesSingly && len(r.handoffs.pending) > 0: // the queue waits behind hand-offs that have no blocks yet
+	case r.reservesSingly && len(r.handoffs.pending) > 0: // AISimulate: hand-offs without blocks hold up the queue
 		r.waiting.blocked = true
 		return false
-	case r.tokensOnCompletion && r.spec.skipsStale(r.waiting.head(), r.done):
+	case r.tokensOnCompletion && r.spec.skipsStale(r.waiting.head(), r.done): // preempted, with a pass still in flight
 		st.skipped = append(st.skipped, r.waiting.pop())
-		return !r.reservesSingly // there, received prompts wait behind it
-	case r.refusesInPass && r.refuseHead(st):
+		return !r.reservesSingly // under AISimulate's rules, received prompts wait behind this request
+	case r.refusesInPass && r.refuseHead(st): // AISimulate rejects in the scheduler, not in the front end
 		return true
 	}
 	return r.admitHead(st, fx)
@@ -77,30 +82,32 @@ func (r *Rank) refuseHead(st *step) bool {
 func (r *Rank) admitHead(st *step, fx *engine.Effects) bool {
 	s := r.waiting.head()
 	q := r.requests[s]
-	hasHistory := q.history > 0 && r.caching && !q.admittedBefore
+	hasHistory := q.history > 0 && r.caching && !q.admittedBefore // a part of its prompt was cached before the run
 	if hasHistory && r.admitWithHistory(s, st, fx) {
 		return true
 	}
 	hit, maxHitBlocks := r.kv.lookUp(q)
 	if from := hit.tokens / r.blockSize; r.loads.lower != nil && maxHitBlocks > from {
 		n := r.loads.lower.Find(q.row, q.lease.Words, from, min(maxHitBlocks, int32(len(q.lease.Words))))
-		r.kv.markJunction(q, r.loads.lower)
+		r.kv.markJunction(q, r.loads.lower) // matters only with sliding windows or Mamba states
 		if r.kv.usable(from+n) > hit.tokens {
 			return r.beginLoad(s, hit, from+n, st, fx)
 		}
 	}
-	if r.dropsHitBlock && hit.Blocks > 0 && q.outputs < q.maxOutputs {
+	if r.dropsHitBlock && hit.Blocks > 0 && q.outputs < q.maxOutputs { // the draft model needs the last block recomputed
 		hit = r.kv.lookUpFull(q, hit.Blocks-1, r.pass)
 	}
 	n, ok := r.firstChunk(q, hit.tokens, st)
 	if !ok || hit.statePending {
-		// A growing hit gets longer while others decode, and a pending state exists after this pass.
+		// The hit may differ in the next pass: it is Growing if a decoding request is extending that prefix, and
+		// statePending if it needs a Mamba state that this pass has yet to compute.
 		hitMayChange := hit.Growing || hit.statePending
 		r.waiting.blocked = r.sameChunkNextPass(st) && !hitMayChange
 		return false
 	}
 	if r.shortOf(q, hit, r.kv.blocksToAllocate(q, hit.tokens, n), r.reserveFullISL) > 0 {
-		// The demand is for all known tokens, or else for the first chunk, which must then not shrink.
+		// The shortage lasts only if the demand stays the same. With scheduler_reserve_full_isl the demand is for all
+		// known tokens. Otherwise it is for the first chunk, which may be shorter in the next pass.
 		sameDemand := r.reserveFullISL || r.sameChunkNextPass(st)
 		r.waiting.blocked = sameDemand && r.staysShort(q, hit, st)
 		return false
@@ -110,11 +117,11 @@ func (r *Rank) admitHead(st *step, fx *engine.Effects) bool {
 	r.kv.log.emitUsed(q, hit.tokens/r.blockSize, hit.tokens/r.blockSize, fx)
 	r.startRunning(s, hit.tokens, n, st, fx)
 	r.waiting.blocked = false
-	return n > 0 || st.budgetLeft > 0
+	return n > 0 || st.budgetLeft > 0 // a request that was admitted without any budget ends admission
 }
 
 // admitWithHistory admits a request whose first tokens were cached before the simulation began (Request.History), as if
-// they had been loaded in no time. It returns false if that does not fit, or the pool has as much anyway.
+// they had been loaded in no time. It returns false if the request does not fit, or the pool's own hit is as long.
 func (r *Rank) admitWithHistory(s int32, st *step, fx *engine.Effects) bool {
 	q := r.requests[s]
 	cached := r.kv.usable(min(q.history, q.prompt-1) / r.blockSize)
@@ -132,8 +139,8 @@ func (r *Rank) admitWithHistory(s int32, st *step, fx *engine.Effects) bool {
 	return true
 }
 
-// onlyDecodes reports whether all that is scheduled so far belongs to the decode set. The next pass then
-// leaves the same budget.
+// onlyDecodes reports whether the step has scheduled only the decode set so far. The next pass will then leave the same
+// budget for admission.
 func (st *step) onlyDecodes() bool { return len(st.chunks) == 0 }
 
 // sameChunkNextPass reports whether the head of the queue, with the same hit in the pool, would get the
@@ -143,9 +150,9 @@ func (r *Rank) sameChunkNextPass(st *step) bool {
 	return st.onlyDecodes() && !r.adaptive && r.loads.lower == nil
 }
 
-// shortOf returns how many blocks are missing for the head of the queue to take its hit and newBlocks more; 0 or less
-// means that it fits. The evictable (idle) blocks of the hit count as demand, because they are available until it takes
-// them. whole is as in [Rank.required].
+// shortOf returns how many blocks are missing for q to take its hit and newBlocks more; 0 or less means that q fits.
+// The hit's evictable (Idle) blocks count as demand, because available() includes them until q takes them. The blocks
+// that are promised to loading requests are off limits. whole is as in [Rank.required].
 func (r *Rank) shortOf(q *request, hit prefix, newBlocks int32, whole bool) int32 {
 	return r.required(q, hit.tokens, hit.Blocks, newBlocks, whole) + hit.Idle + r.kv.owedToLoads - r.kv.available()
 }
@@ -160,7 +167,8 @@ func (r *Rank) staysShort(q *request, hit prefix, st *step) bool {
 	case !isHybrid: // running requests only take blocks
 		return true
 	}
-	// With windows or states they also return some, which is bounded only while they decode.
+	// With sliding windows or Mamba states, running requests also return blocks. How many is bounded only while all of
+	// them decode.
 	return r.reserveFullISL && st.onlyDecodes() && h.staysShort(r.shortOf(q, hit, 0, true), hit)
 }
 
@@ -168,11 +176,11 @@ func (r *Rank) staysShort(q *request, hit prefix, st *step) bool {
 // and blocks, with newBlocks more. If whole is set, all its known tokens must fit
 // (full_sequence_must_fit and the watermark in vLLM's allocate_slots).
 func (r *Rank) required(q *request, computed, owned, newBlocks int32, whole bool) int32 {
-	if r.reservesOutput {
+	if r.reservesOutput { // TensorRT-LLM's guaranteed_no_evict: all outputs must fit, the others' too
 		return r.kv.peakBlocks(q.prompt+q.maxOutputs) + r.handoffs.promised(r.pass+1) - owned
 	}
-	// Transfers and loads free their blocks only as time advances. Until then, a request that
-	// preempts itself would loop through zero-duration passes.
+	// A request thrashes if it preempts itself again without a new token. Transfers and loads free their blocks only as
+	// time advances, so it would loop through passes of zero duration. It must therefore have room for its next token.
 	inTransit := r.handoffs.incoming()+len(r.handoffs.held)+r.loads.n > 0
 	if q.thrashes && inTransit {
 		forNextPass := r.peakTokens(q.numTokens(), min(1+r.drafts, q.maxOutputs-q.outputs))
@@ -194,10 +202,10 @@ func (r *Rank) startRunning(s int32, cached, n int32, st *step, fx *engine.Effec
 	r.handoffs.leaveSharedQueue(q)
 	r.kv.start(q)
 	if r.tokensOnCompletion {
-		r.spec.restart(s)
+		r.spec.restart(s) // forget the drafts and passes of its previous admission
 	}
 	admitted := engine.Event{Kind: engine.Admitted, Row: q.row, N: cached, Again: q.admittedBefore}
-	q.pastPrefill = q.state == incoming
+	q.pastPrefill = q.state == incoming // another pool has computed its prompt
 	if q.pastPrefill {
 		admitted.N = 0 // a transfer is not a cache hit
 	}
@@ -213,26 +221,26 @@ func (r *Rank) startRunning(s int32, cached, n int32, st *step, fx *engine.Effec
 // the request cannot be admitted in this step.
 func (r *Rank) firstChunk(q *request, cached int32, st *step) (n int32, ok bool) {
 	rest := q.numTokens() - cached
-	if st.deferPrefills && rest > 1 {
+	if st.deferPrefills && rest > 1 { // no prefill runs in this pass, but a single token counts as a decode
 		return 0, false
 	}
 	if r.tokensOnCompletion && rest == 1 {
-		rest += r.batch.padding(cached, st)
+		rest += r.batch.padding(cached, st) // dummy drafts, so that it looks like the other decodes
 		if rest > st.budgetLeft {
 			return 0, false
 		}
 	}
 	n = st.capped(rest)
-	if !r.chunking {
+	if !r.chunking { // without chunked prefill, the request must fit the budget in one piece
 		whole := n
-		if !r.unchunkedWhole {
+		if !r.unchunkedWhole { // AISimulate tests only the prompt; vLLM also the output that is recomputed
 			whole = q.prompt - cached
 		}
 		if whole > st.budgetLeft {
 			return 0, false
 		}
 	}
-	n = r.kv.align(q, cached, min(n, st.budgetLeft))
+	n = r.kv.align(q, cached, min(n, st.budgetLeft)) // a chunk may have to end where a Mamba state is cached
 	return n, n > 0 || rest == 0
 }
 
@@ -240,7 +248,8 @@ func (r *Rank) firstChunk(q *request, cached int32, st *step) (n int32, ok bool)
 func (r *Rank) admitReceived(s int32, st *step, fx *engine.Effects) bool {
 	q := r.requests[s]
 	cached := q.prompt
-	if !r.reservesSingly { // vLLM _update_waiting_for_remote_kv: sampling needs the last token's logits
+	// vLLM recomputes the last token, since sampling needs its logits (_update_waiting_for_remote_kv).
+	if !r.reservesSingly { // AISimulate's rules compute no prompt token here
 		cached--
 	}
 	n, ok := r.firstChunk(q, cached, st)
@@ -253,8 +262,8 @@ func (r *Rank) admitReceived(s int32, st *step, fx *engine.Effects) bool {
 	return n > 0 || st.budgetLeft > 0
 }
 
-// beginLoad allocates the blocks to load after a hit, up to block found. Under every rule set, it
-// returns false unless all known tokens fit.
+// beginLoad starts to load the blocks after the pool's hit, up to block found, from a lower tier. Under every rule set,
+// it returns false unless all known tokens of the request fit.
 func (r *Rank) beginLoad(s int32, hit prefix, found int32, st *step, fx *engine.Effects) bool {
 	q := r.requests[s]
 	whole := r.loads.blocksOf(q)
@@ -262,7 +271,8 @@ func (r *Rank) beginLoad(s int32, hit prefix, found int32, st *step, fx *engine.
 	toToken := r.kv.usable(found)
 	kept := r.kv.keptByLoad(q, hit)
 	if r.shortOf(q, kept, whole-kept.Blocks, true) > 0 {
-		r.waiting.blocked = r.reserveFullISL && r.staysShort(q, hit, st) // otherwise it may fit once the tier evicts the hit
+		// Without scheduler_reserve_full_isl, the first chunk alone may fit once the tier has evicted these blocks.
+		r.waiting.blocked = r.reserveFullISL && r.staysShort(q, hit, st)
 		return false
 	}
 	r.kv.reserve(q, kept, toToken, toToken) // it computes nothing while it loads
@@ -283,7 +293,7 @@ func (r *Rank) admitLoaded(st *step, fx *engine.Effects) bool {
 	}
 	newBlocks := r.kv.blocksToAllocate(q, q.computed, n)
 	if r.required(q, q.computed, q.reserved, newBlocks, r.reserveFullISL) > r.kv.available() {
-		// Its hit is fixed. Its demand is too if it covers all known tokens.
+		// The refusal lasts if the demand is for all known tokens, and running requests return no blocks.
 		r.waiting.blocked = r.reserveFullISL && r.kv.onlyGrows()
 		return false
 	}

@@ -9,8 +9,9 @@ import (
 // batch keeps the books of the running requests: what each wants, has computed and has in flight. It carries out and
 // describes the steps that the scheduler decides, and decides nothing itself.
 //
-// Between steps, a running request with work left is either in the decode set, which gets one token per pass and is
-// kept as sums, or in partials, which are scheduled singly.
+// Between steps, a running request with work left is in the decode set or in partials. Members of the decode set all
+// get one token per pass, so a pass updates only sums over them and visits none. join and leave move a request's own
+// counts into those sums and out again. The requests in partials, such as prefills, are scheduled singly.
 type batch struct {
 	*rules
 	*roster
@@ -23,8 +24,8 @@ type batch struct {
 	spec     speculation
 }
 
-// join adds a running request to the decode set, starting at pass p+1. By then, all its known
-// tokens except the newest are computed.
+// join adds a running request to the decode set, starting at pass p+1. By then, all its known tokens except the newest
+// are computed. q.computed and q.outputs then stand still, and later values follow from q.joinPass.
 func (b *batch) join(s int32, p int) {
 	q := b.requests[s]
 	q.state = decoding
@@ -32,13 +33,14 @@ func (b *batch) join(s int32, p int) {
 	q.pastPrefill = false
 	q.computed = q.numTokens() - 1
 	b.decodes.n++
-	b.decodes.context += int64(q.numTokens())
-	b.kv.join(s)
-	b.decodes.noteStart(s)
-	if int64(q.numTokens()) < b.pricedWindow {
+	b.decodes.context += int64(q.numTokens())  // the context that the latency model prices
+	b.kv.join(s)                               // the KV manager allocates the set's blocks in bulk
+	b.decodes.noteStart(s)                     // to find the longest member
+	if int64(q.numTokens()) < b.pricedWindow { // it has yet to fill the latency model's sliding window
 		b.decodes.short = append(b.decodes.short, mark{q.start(), q.order, s})
 	}
-	b.decodes.ends.push(mark{q.lastDecode(), q.order, s})
+	b.decodes.ends.push(mark{q.lastDecode(), q.order, s}) // to find the member that finishes first
+	// A partial request gets only the budget that the decodes ahead of it leave, so it keeps their count.
 	for _, t := range b.partials {
 		if o := b.requests[t]; o.order > q.order {
 			o.decodesAhead++
@@ -46,14 +48,14 @@ func (b *batch) join(s int32, p int) {
 	}
 }
 
-// leave removes a request from the decode set. The sums must be as of the start of pass p, and the request's own counts
-// are updated to that point. The caller sets its new state.
+// leave undoes join: it removes a request from the decode set and brings the request's own counts up to the start of
+// pass p. The sums must be as of that point too. The caller sets the new state, which voids the entries in the heaps.
 func (b *batch) leave(s int32, p int) {
 	q := b.requests[s]
 	b.kv.leave(q, p)
 	q.outputs = q.outputsAt(p)
 	q.computed = q.computedAt(p)
-	q.lastWasDecoded = p > q.joinPass
+	q.lastWasDecoded = p > q.joinPass // whether it has decoded at all since it joined
 	q.lastToken = p - 1
 	q.joinPass = p
 	b.decodes.n--
@@ -79,7 +81,7 @@ func (b *batch) addPartial(s int32) {
 		i--
 	}
 	b.partials = slices.Insert(b.partials, i, s)
-	q.decodesAhead = int32(b.decodes.n)
+	q.decodesAhead = int32(b.decodes.n) // start from all members, and subtract those behind it
 	if b.decodes.n == 0 {
 		return
 	}
@@ -116,7 +118,7 @@ func (b *batch) inPrefill(q *request) bool {
 	if q.state != partial || q.pastPrefill {
 		return false
 	}
-	return b.recomputeIsPrefill || q.computed < q.prompt
+	return b.recomputeIsPrefill || q.computed < q.prompt // vLLM counts recomputed output as prefill too
 }
 
 // wanted returns the number of tokens that a running request would get from an unlimited budget.
@@ -140,12 +142,12 @@ func (b *batch) wanted(s int32, st *step) int32 {
 // compute schedules n tokens for a partial request whose blocks are allocated.
 func (b *batch) compute(s int32, n int32, st *step) {
 	q := b.requests[s]
-	b.kv.registerPending(b.pass, q.order)
+	b.kv.registerPending(b.pass, q.order) // blocks that earlier requests have decoded enter the cache first
 	st.chunks = append(st.chunks, chunk{slot: s, n: n, before: q.computed})
 	q.computed += n
 	q.lastWasDecoded = false
-	if b.tokensOnCompletion {
-		// Whatever lies beyond the known tokens and those in flight is drafts.
+	if b.tokensOnCompletion { // under speculation or in a pipeline
+		// Any tokens beyond the known ones and those in flight are drafts.
 		st.chunks[len(st.chunks)-1].drafts = max(0, q.computed-q.numTokens()-b.spec.slots[s].inFlight)
 	}
 	b.kv.scheduled(q, n)

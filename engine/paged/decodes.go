@@ -14,11 +14,11 @@ type decodes struct {
 	n       int   // members
 	context int64 // sum of their known tokens at the start of the next pass
 	ends    marks // the members by the pass of their last token
-	// starts orders members by request.start. All grow by one token per pass, so the first is the
-	// longest. Stale entries are removed lazily.
+	// starts orders the members by request.start. All grow by one token per pass, so the order never changes and the
+	// first is the longest. Entries of former members are removed lazily.
 	starts marks
-	// short has the starts of the members that were shorter than the latency model's sliding window when last seen.
-	// Only they still cost more with each pass in the sliding-window layers.
+	// short has the starts of the members that were shorter than the latency model's sliding window when last seen. In
+	// the sliding-window layers, only these members get more expensive with each pass.
 	short []mark
 }
 
@@ -37,12 +37,12 @@ func (a mark) before(b mark) bool {
 // isOf reports whether q, the request in the mark's slot, still decodes in the admission that was marked.
 func (a mark) isOf(q *request) bool { return q.state == decoding && q.order == a.order }
 
-// start extrapolates backwards to the pass at which the member's length would be 0.
+// start returns the pass at which a member's length would have been 0. Its length in pass p is p − start.
 func (q *request) start() int { return q.joinPass - int(q.numTokens()) }
 
 // noteStart pushes a new member onto starts, and compacts the heap if it is mostly stale.
 func (d *decodes) noteStart(s int32) {
-	if len(d.starts) > 2*d.n+16 {
+	if len(d.starts) > 2*d.n+16 { // a small heap is not worth compacting
 		old := d.starts
 		d.starts = old[:0]
 		for _, e := range old {
@@ -71,8 +71,8 @@ func (d *decodes) longest() int64 {
 	return int64(d.all.pass - d.starts[0].pass)
 }
 
-// sumWindows fills in the window sums of a pass of all members. It returns for how many passes they
-// grow evenly, which is until the next member fills the window.
+// sumWindows fills in the tokens that the sliding-window layers read in a pass of all members: a whole window each,
+// less what the short members lack. It returns the passes until the next member fills its window.
 func (d *decodes) sumWindows(c *latency.Pass) (passes int) {
 	passes = math.MaxInt
 	c.WindowDecodes = int64(d.n) * c.Window

@@ -24,6 +24,12 @@
 //	           └──────preempt───────│──┴───────────┘
 //	Reserve ─▶ incoming ────────────┘
 //
+// The code calls a request q and its slot in the roster s; q.order is its place in the running list. Its known tokens
+// are its prompt and its output so far. To register blocks is to enter them in the prefix cache. Two rules recur:
+//   - tokensOnCompletion: a pass's output tokens are known only when it completes (vLLM's speculation, pipelines,
+//     and more than two passes in flight).
+//   - tokensOnSchedule: they are drawn when the pass is scheduled (AISimulate's speculation).
+//
 // Requests in the state decoding, the decode set, all compute one token per pass. The rank keeps sums
 // over them and derives a member's counts when it needs them (computedAt, outputsAt). Any other running
 // request with work left is partial and is scheduled singly, as a chunk. That covers prefills, a decode

@@ -6,6 +6,9 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
+// When a request's last pass completes, finish takes the request off the running list, frees its blocks and reports its
+// end. drop then frees its slot. A prefill for another pool (holdsKV) keeps its blocks and its slot until Release.
+
 // Complete implements [engine.Rank] (vLLM Scheduler.update_from_output).
 func (r *Rank) Complete(n int, fx *engine.Effects) {
 	r.done += n
@@ -17,7 +20,7 @@ func (r *Rank) Complete(n int, fx *engine.Effects) {
 
 // apply reports a pass's result for a request, and releases the request if it has ended.
 func (r *Rank) apply(o *outcome, fx *engine.Effects) {
-	if o.slot == none { // see outcomes.forget
+	if o.slot == none { // the request was cancelled or has ended; see outcomes.forget
 		return
 	}
 	q := r.requests[o.slot]
@@ -26,7 +29,7 @@ func (r *Rank) apply(o *outcome, fx *engine.Effects) {
 		r.drop(o.slot)
 		return
 	}
-	if o.planned > 0 { // its tokens are known only now
+	if o.planned > 0 { // tokensOnCompletion: the accepted tokens are drawn only now
 		r.batch.verify(o)
 	}
 	if o.first {
@@ -46,16 +49,16 @@ func (r *Rank) finish(s int32, pass int, fx *engine.Effects) {
 	q.flushTokens(fx)
 	r.waiting.blocked = false
 	switch q.state {
-	case waiting, preemptedFinishing:
+	case waiting, preemptedFinishing: // it was preempted while its last token was in flight
 		r.waiting.withdraw(s)
 	case partial, finishing:
-		r.kv.registerPending(r.pass-1, afterAll)
+		r.kv.registerPending(r.pass-1, afterAll) // cache all decoded blocks before any are released
 		r.removeFinished(s, pass)
 	}
 	if r.tokensOnCompletion { // passes scheduled beyond its end yield nothing
 		r.inFlight.forget(s)
 	}
-	if q.holdsKV {
+	if q.holdsKV { // a prefill whose KV another pool will fetch
 		fx.Add(engine.Event{Kind: engine.Held, Row: q.row, Pass: pass})
 		return
 	}
@@ -79,11 +82,11 @@ func (r *Rank) removeFinished(s int32, pass int) {
 	q.state = retired
 }
 
-// release frees the blocks of a request; see [blockAllocation].
+// release frees the blocks that a request holds at the start of pass heldAt; see blockAllocation.free.
 func (r *Rank) release(q *request, why freeReason, heldAt, storedIn int) {
 	r.kv.free(q, why, heldAt, storedIn)
-	r.waiting.blocked = false
-	r.handoffs.tried = false
+	r.waiting.blocked = false // with more free blocks, the head of the queue may fit
+	r.handoffs.tried = false  // and so may a pending hand-off
 }
 
 // Release implements [engine.Source]. A request that is not done yet will end normally.

@@ -14,13 +14,13 @@ type frontEnd struct {
 	kv *manager
 }
 
-// Refuse implements [engine.Rank]. It refuses requests that would wait or preempt themselves
-// forever, except those that the rules reject during a pass.
+// Refuse implements [engine.Rank]. It refuses requests that would wait or preempt themselves forever, except those that
+// AISimulate's scheduler rejects in a pass (refusesInPass).
 func (f *frontEnd) Refuse(e *engine.Request) string {
 	if e.InputTokens == 0 {
 		return "empty_prompt"
 	}
-	if e.MaxTokens == 0 && !f.endsWithoutTokens {
+	if e.MaxTokens == 0 && !f.endsWithoutTokens { // only AISimulate's rules run a request without output
 		return "empty_output"
 	}
 	reason := f.Hopeless(e)
@@ -46,11 +46,10 @@ func (f *frontEnd) Hopeless(e *engine.Request) string {
 	return cmp.Or(f.overlong(e.InputTokens), f.oversized(int32(peak)))
 }
 
-// unservable returns why the scheduler rejects a request with the given prompt length and output limit, or "". Only
-// AISimulate's rules reject there (refusesInPass).
+// unservable returns why AISimulate's scheduler rejects a request with the given prompt length and output limit, or "".
 func (f *frontEnd) unservable(prompt, limit int32) string {
 	tokens := prompt
-	if f.cutsOutput {
+	if f.cutsOutput { // TensorRT-LLM counts the output too
 		tokens += limit
 	}
 	return cmp.Or(f.overlong(prompt), f.oversized(tokens))
@@ -72,7 +71,8 @@ func (f *frontEnd) oversized(tokens int32) string {
 	return ""
 }
 
-// maxOutputs returns how many tokens a request may generate.
+// maxOutputs returns how many tokens a request may generate: its own limit, cut to max_model_len and, under
+// TensorRT-LLM (cutsOutput), to what the whole pool holds beside the prompt.
 func (f *frontEnd) maxOutputs(e *engine.Request) int32 {
 	n := e.MaxTokens
 	if f.maxModelLen > 0 {

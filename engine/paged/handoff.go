@@ -9,6 +9,9 @@ import (
 // handoffs holds the requests whose KV is in transit between a prefill pool and a decode pool. An outgoing request
 // stays in held until it is released. An incoming one moves from pending to receiving to received, and is in exactly
 // one of the three until it is admitted.
+//
+// The rule reservesSingly selects AISimulate's order: one reservation per event, even if requests are waiting. vLLM
+// reserves for all prompts that fit, but only while the waiting queue is empty.
 type handoffs struct {
 	*rules
 	*roster
@@ -19,7 +22,7 @@ type handoffs struct {
 	pending   []int32 // wait for blocks, first come, first served
 	receiving []int32 // have blocks and wait for the transfer
 	received  []int32 // wait for admission, in the order of Reserve
-	// sharedQueue is the queue that received and preempted requests share in AISimulate.
+	// sharedQueue holds the received and the preempted hand-offs, which wait in one queue in AISimulate.
 	sharedQueue []int32
 	// tried: the first pending request did not fit, and no blocks were freed since.
 	tried bool
@@ -79,18 +82,18 @@ func (h *handoffs) reserve(s int32, fx *engine.Effects) bool {
 	}
 	q := h.requests[s]
 	h.kv.begin()
-	slots := q.prompt
-	limit := h.kv.hasher.hashableTokens(q) / h.blockSize
-	if h.tokensOnCompletion {
+	slots := q.prompt                                    // KV slots to reserve
+	limit := h.kv.hasher.hashableTokens(q) / h.blockSize // the longest possible hit, in blocks
+	if h.tokensOnCompletion {                            // add room for the drafts
 		slots = int32(h.peakTokens(q.prompt, 1))
 	}
 	room := h.kv.receiving(q.prompt-1, slots)
-	if h.reservesOutput { // this policy does not reuse a cached prefix at the destination
+	if h.reservesOutput { // guaranteed_no_evict: room for the whole output, and no cache hit here
 		room = h.kv.peakBlocks(q.prompt+q.maxOutputs) + h.promised(h.pass)
 		limit = 0
 	}
 	hit := h.kv.lookUpFull(q, limit, h.pass-1)
-	need := room - hit.Blocks + hit.Idle // evictable blocks of the hit count as available until it takes them
+	need := room - hit.Blocks + hit.Idle // available() includes the hit's evictable (Idle) blocks
 	if need+h.kv.owedToLoads > h.kv.available() {
 		return false
 	}
@@ -120,16 +123,16 @@ func (h *handoffs) Activate(row int32, fx *engine.Effects) {
 func (h *handoffs) nextReceived() int32 {
 	switch {
 	case len(h.received) == 0:
-	case !h.reservesSingly || len(h.pending) > 0:
+	case !h.reservesSingly || len(h.pending) > 0: // always in vLLM; in AISimulate while a reservation waits
 		return h.received[0]
-	case h.requests[h.sharedQueue[0]].state == incoming:
+	case h.requests[h.sharedQueue[0]].state == incoming: // otherwise only if no preempted request is ahead
 		return h.sharedQueue[0]
 	}
 	return none
 }
 
-// Unstalled reports whether a received prompt has ever overtaken a preempted request that
-// needed its blocks. AISimulate idles in that state until another reservation waits.
+// Unstalled reports whether a received prompt has ever overtaken a preempted request that was waiting for the prompt's
+// blocks. AISimulate idles in that state until another reservation waits.
 func (h *handoffs) Unstalled() bool { return h.unstalled }
 
 // requeue puts a preempted request at the front of the shared queue, if it came from another pool.
@@ -157,8 +160,8 @@ func (h *handoffs) cancel(q *request) {
 	h.kv.unreserve(q)
 }
 
-// promised returns how many blocks the running and incoming requests may still allocate, starting
-// at pass p.
+// promised returns how many more blocks the running and incoming requests need from pass p on to finish their outputs.
+// guaranteed_no_evict keeps that many free.
 func (h *handoffs) promised(p int) (n int32) {
 	add := func(q *request) { n += h.kv.blocks(q.prompt+q.maxOutputs) - h.kv.held(q, q.computedAt(p)) }
 	for s := h.running.head; s != none; s = h.requests[s].next {

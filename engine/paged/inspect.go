@@ -9,7 +9,7 @@ import (
 // Shares implements [engine.Inspector]. Call it directly after Schedule.
 func (b *batch) Shares(dst []engine.Share) []engine.Share {
 	p := b.pass - 1
-	if b.oneByOne() {
+	if b.oneByOne() { // there is no decode set, so the chunks are the whole pass
 		return b.Chunks(dst)
 	}
 	for s := b.running.head; s != none; s = b.requests[s].next {

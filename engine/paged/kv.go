@@ -14,7 +14,8 @@ import (
 type manager struct {
 	cache
 	coordinator
-	// registerStep is how many tokens beyond q.registered a request needs before registerKnown has any effect.
+	// registerStep is how many tokens a request must have beyond q.registered before registerKnown can cache another
+	// block. It lets callers skip that call. It is 0 for a hybrid model, which is always asked.
 	registerStep int32
 	// owedToLoads counts the blocks that loading requests still need for their known tokens. Keeping them free
 	// prevents a deadlock between loads (vLLM _inflight_prefill_reserved_blocks).
@@ -61,7 +62,7 @@ func Holds(s *engine.Settings, prompt, tokens int) int {
 func (c *cache) size() int32      { return c.pool.Size() }
 func (c *cache) available() int32 { return c.pool.Available() }
 
-// poolTokens returns the capacity of the pool as the latency model sees it.
+// poolTokens returns the capacity of the pool as the latency model sees it, including vLLM's null block.
 func (c *cache) poolTokens() int64 { return int64(c.size()+c.nullBlocks) * int64(c.blockSize) }
 
 // blocks returns how many blocks n tokens need.
@@ -69,8 +70,8 @@ func (c *cache) blocks(n int32) int32 {
 	return int32((uint32(n) + uint32(c.blockSize) - 1) / uint32(c.blockSize))
 }
 
-// held returns how many blocks a running request holds when n of its tokens are
-// computed.
+// held returns how many blocks a running request holds when n of its tokens are computed: those that the tokens need,
+// or q.reserved if it has set more aside for a load, a transfer or drafts.
 func (c *cache) held(q *request, n int32) int32 {
 	if int64(n) <= int64(q.reserved)*int64(c.blockSize) {
 		return q.reserved
@@ -78,7 +79,7 @@ func (c *cache) held(q *request, n int32) int32 {
 	return c.blocks(n)
 }
 
-// withLookahead returns how many KV slots a request needs when n tokens are computed.
+// withLookahead returns how many KV slots a request needs when n tokens are computed, with those of the draft model.
 func (c *cache) withLookahead(n int32) int32 {
 	if c.lookahead > 0 && c.maxModelLen > 0 {
 		return min(n+c.lookahead, c.maxModelLen)
@@ -102,7 +103,7 @@ func (m *manager) tokensBeforeShortage(n int) int64 {
 type prefix struct {
 	kvcache.Hit
 	tokens       int32
-	loose        int32 // see [kvcache.GroupHit]
+	loose        int32 // evictable blocks whose eviction can lower the request's demand
 	statePending bool  // the pass being scheduled has yet to compute one of its recurrent states
 }
 
@@ -111,7 +112,7 @@ type prefix struct {
 func (m *manager) lookUp(q *request) (hit prefix, maxHitBlocks int32) {
 	samples := q.outputs < q.maxOutputs
 	maxHitBlocks = q.numTokens() / m.blockSize
-	if samples && !m.usesFullHit { // the last known token has to be computed
+	if samples && !m.usesFullHit { // the last token is computed for its logits, except in TensorRT-LLM
 		maxHitBlocks = (q.numTokens() - 1) / m.blockSize
 	}
 	return m.longestHit(q, maxHitBlocks)

@@ -18,9 +18,9 @@ type blockLookup interface {
 	longestHit(q *request, limit int32) (hit prefix, maxHitBlocks int32)
 	// lookUpFull returns a request's hit in the layers of full attention in pass p, up to limit blocks of blockSize.
 	lookUpFull(q *request, limit int32, p int) prefix
-	// keptByLoad returns the part of a hit that is still of use after a load of the blocks behind it.
+	// keptByLoad returns the part of a pool hit that a request keeps if it loads further blocks from a lower tier.
 	keptByLoad(q *request, hit prefix) prefix
-	// usable returns the tokens of the longest hit within n blocks of blockSize.
+	// usable converts n blocks of blockSize to tokens, rounded down to a position at which a hit can end.
 	usable(n int32) int32
 	// residentTokens is [manager.resident] within limit tokens.
 	residentTokens(hashes []uint64, limit int) int
@@ -37,29 +37,29 @@ type blockDemand interface {
 	peakBlocks(tokens int32) int32
 	// decodingBlocks returns how many blocks a decoding request holds when so many tokens are computed.
 	decodingBlocks(prompt, tokens int) int
-	// receiving returns how many blocks a request holds after reserve.
+	// receiving returns how many blocks a request holds after blockAllocation.reserve with the same positions.
 	receiving(from, to int32) int32
 	// steadyGrowth bounds the growth of a decoding request: within so many tokens, it takes at most so many blocks.
 	steadyGrowth() (tokens, blocks int)
-	// onlyGrows reports whether a running request returns no block, so that its blocks follow from its tokens.
+	// onlyGrows reports whether running requests never return blocks, so that their blocks follow from their lengths.
 	onlyGrows() bool
 }
 
 // blockAllocation gives single requests their blocks and takes them back.
 type blockAllocation interface {
 	begin()            // the scheduling of a pass starts
-	end()              // the scheduling of a pass that may have chunks of prefills ends
-	start(q *request)  // it runs from now on
-	forget(q *request) // it leaves the rank
+	end()              // the scheduling of a pass ends; steady rounds, which have no prefills, omit it
+	start(q *request)  // the request is admitted
+	forget(q *request) // the request leaves the rank
 	// allocateWithHit gives a waiting request the hit of its last lookup, and blocks for n tokens after it.
 	allocateWithHit(q *request, hit prefix, n int32)
 	// allocateSlots gives a request the blocks for n tokens after the computed ones (vLLM allocate_slots).
 	allocateSlots(q *request, computed, n int32)
-	// reserve gives a request that does not run yet the hit of lookUpFull, and the other blocks with
-	// which it can compute from one position to another. A load or a transfer will fill them.
+	// reserve gives a request that does not run yet the hit of lookUpFull, and the further blocks that it needs to
+	// compute tokens [from, to). The KV of the earlier tokens will come from a load or a transfer.
 	reserve(q *request, hit prefix, from, to int32)
 	unreserve(q *request)
-	share(q *request, blocks int32) // see [loads.Share]
+	share(q *request, blocks int32) // swaps a loading request's own blocks for cached ones; see [loads.Share]
 	// removeSkippedBlocks releases the blocks that a running request no longer needs, such as those
 	// before its window (vLLM remove_skipped_blocks).
 	removeSkippedBlocks(q *request)
@@ -85,13 +85,13 @@ type decodeAllocation interface {
 	leave(q *request, p int) // it stops decoding at the start of pass p
 	// decodeDemand returns how many blocks the decoding requests take in the next pass.
 	decodeDemand() int32
-	// allocateForAll gives all decoding requests their next token's blocks, and partials[i] those of wants[i]
-	// tokens, after which it calls compute for that request. need is the sum of their demands.
+	// allocateForAll gives all decoding requests the blocks for their next token, and each request partials[i] those
+	// for wants[i] tokens. It calls compute for each of the latter. need is the total number of blocks.
 	allocateForAll(need int32, partials, wants []int32, compute func(s, n int32))
-	// allocateRound gives the requests of some outcomes the blocks for n more tokens each. ok is false if it cannot do
-	// so at once, and took says whether they needed any.
+	// allocateRound gives the outcomes' requests the blocks for n more tokens each, in one allocation. took says
+	// whether any block was needed. If ok is false, nothing was done and the caller must allocate for each request.
 	allocateRound(list []outcome, n int32) (took, ok bool)
-	// allocateStretch allocates the blocks of the next n passes, in which only members requests decode.
+	// allocateStretch allocates the blocks of the next n passes, which only decode. members is the decode set's size.
 	allocateStretch(n, members int)
 	// beforeShortage counts upcoming passes, up to limit, for which enough blocks are sure to be available.
 	beforeShortage(limit, members int) int
@@ -111,7 +111,7 @@ type blockCaching interface {
 	// loaded caches what a load has brought, up to q.computed. That may be less than was reserved, so
 	// q.reserved may fall.
 	loaded(q *request)
-	watchEvictions() // the log learns of them from now on
+	watchEvictions() // reports evictions to the block log from now on
 
 	// Each of these matters to one coordinator only.
 	registerPending(pass, order int)             // catches up on decoded blocks; see [unitary.registerPending]

@@ -20,7 +20,7 @@ type blockLog struct {
 	evictions []engine.BlockEvent
 }
 
-// evicted notes that the last copy of blocks has left the pool.
+// evicted notes that the last copy of blocks [lo, hi) of a sequence has left the pool.
 func (l *blockLog) evicted(hashes []uint64, lo, hi int32, pass int) {
 	l.dropEvicted(hashes, lo, hi)
 	l.evictions = append(l.evictions, engine.BlockEvent{Kind: engine.Evicted, Words: hashes, From: lo, To: hi, Pass: pass})
@@ -35,7 +35,7 @@ func (m *manager) watch(on bool) {
 // report emits all pending block events.
 func (m *manager) report(fx *engine.Effects) {
 	m.registerPending(m.pass-1, afterAll)
-	m.pool.Settle()
+	m.pool.Settle() // the pool evicts lazily
 	if len(m.log.stored)+len(m.log.evictions) == 0 {
 		return
 	}
@@ -92,18 +92,18 @@ func (l *blockLog) emitStored(fx *engine.Effects) {
 	})
 }
 
-// emitUsed emits the Used event of an admission or a load.
+// emitUsed emits the Used event of an admission or a load: blocks [0, hits) are in the pool, [hits, found) below it.
 func (l *blockLog) emitUsed(q *request, hits, found int32, fx *engine.Effects) {
 	if l.on && found > 0 {
-		l.emitStored(fx) // it may have hit blocks that are not reported yet
+		l.emitStored(fx) // the request may have hit blocks that are not reported yet
 		fx.Blocks = append(fx.Blocks, engine.BlockEvent{
 			Kind: engine.Used, Words: q.lease.Words, To: hits, Found: found, Pass: l.passes.pass,
 		})
 	}
 }
 
-// offloadBlocks returns how many blocks of a prompt are cached even if their content is unique to the
-// request: for the tiers below the pool, or for the request's return.
+// offloadBlocks returns how many prompt blocks must get a hash even if no other request shares their content. That is
+// all of them if lower tiers store blocks or the request may be submitted again, and otherwise none.
 func (c *cache) offloadBlocks(q *request) int32 {
 	if !c.log.on && !q.mayReturn {
 		return 0

@@ -2,12 +2,13 @@ package paged
 
 import "github.com/reprise-sim/reprise/token"
 
-// blockHasher gives requests their block hashes, as vLLM's get_request_block_hasher does.
+// blockHasher gives requests their block hashes, as vLLM's get_request_block_hasher does. A trace may leave a request's
+// tokens unknown. If such blocks must be cached anyway, they get made-up hashes that only this request has.
 type blockHasher struct {
 	blockSize       int32
-	hashesNextToken bool // as in [speculationRules]
+	hashesNextToken bool // a block's hash includes the token after it (vLLM 0.35 with a draft model)
 
-	arena   []uint64 // for the hashes of future requests
+	arena   []uint64 // unused rest of the array from which allocHashes cuts
 	scratch token.Scratch
 }
 
@@ -19,7 +20,7 @@ func (h *blockHasher) blockHashes(dst []uint64, seq *token.Seq) []uint64 {
 	return seq.WordsWith(&h.scratch, dst, int(h.blockSize))
 }
 
-// hashableTokens returns how many tokens of q can be part of a block whose identity is known.
+// hashableTokens returns how many tokens of q can lie in hashed blocks. A hash may need the token after its block.
 func (h *blockHasher) hashableTokens(q *request) int32 {
 	if h.hashesNextToken {
 		return q.numTokens() - 1
@@ -45,9 +46,9 @@ func (h *blockHasher) hashBlocks(q *request, full int32) {
 	}
 }
 
-// hashAllBlocks gives hashes to all blocks that q can reach. It returns how many of them routers and cache
-// tiers learn of: those of the prompt, and of an output that others may look up. retained says that the
-// pool may refer to the hashes after q has left, so that their storage cannot be reused.
+// hashAllBlocks, for a hybrid model, gives hashes to all blocks that q can reach. It returns how many of them are
+// public, which means that routers and cache tiers learn of them: the prompt's, and the output's if others may look it
+// up. retained says that the pool may refer to the hashes after q has left, so their array cannot be reused.
 func (h *blockHasher) hashAllBlocks(q *request, retained bool) (public int) {
 	all := int((q.prompt + q.maxOutputs) / h.blockSize)
 	seq := q.promptSeq

@@ -10,14 +10,15 @@ import (
 )
 
 // hybrid is the [coordinator] for a model with sliding-window or Mamba layers, "windows or states" for short (vLLM
-// HybridKVCacheCoordinator; docs/design/hybrid.md). Each request has a block table for each KV cache group.
-// [kvcache.Groups] has the rules for those. This type tells it each request's progress, and knows in which pass a
-// decoding request needs it next. The interfaces in kv_coordinator.go describe the methods.
+// HybridKVCacheCoordinator; docs/design/hybrid.md). Each request has a block table for each KV cache group, and
+// [kvcache.Groups] has the rules for these tables. hybrid translates the scheduler's requests into token positions for
+// Groups. It tracks the tokens in flight, because a window or state may be released only behind tokens whose pass has
+// completed. The interfaces in kv_coordinator.go describe the methods.
 type hybrid struct {
 	*cache
 	groups *kvcache.Groups
 	due    marks      // the next pass in which the tables of each decoding request change
-	now    []*request // those that are due in the pass being scheduled
+	now    []*request // the decoding requests whose tables change in the pass being scheduled
 	spare  []*tables  // of requests that have left, for reuse
 }
 
@@ -26,7 +27,7 @@ type tables struct {
 	kvcache.Table
 	hashes   []uint64 // storage for the next request, unless the pool retains it
 	slot     int32
-	due      int             // pass of its valid mark, or -1
+	due      int             // the next pass in which the tables change while it decodes, or -1
 	inFlight []chunkInFlight // its latest chunks, oldest first
 }
 
@@ -101,7 +102,7 @@ func (h *hybrid) lookUpFull(q *request, limit int32, _ int) prefix {
 	return prefixOf(h.groups.FindFull(h.tablesOf(q), int(limit*h.blockSize)))
 }
 
-// keptByLoad leaves out the windows and states.
+// keptByLoad keeps only the blocks of full attention. The load brings the windows and states for its own end.
 func (h *hybrid) keptByLoad(q *request, hit prefix) prefix {
 	return h.lookUpFull(q, hit.tokens/h.blockSize, h.pass)
 }
@@ -139,9 +140,9 @@ func (h *hybrid) receiving(from, to int32) int32 {
 	return int32(h.groups.Receiving(int(from), int(to)))
 }
 
-// staysShort reports whether a request that is short of the given number of blocks stays so until a running request
-// leaves. It assumes the best: that its demand falls as far as evictions can lower it, and that every running request
-// returns all the blocks that it can.
+// staysShort reports whether a waiting request that lacks short blocks will still lack some until a running request
+// leaves. It assumes the best case: evictions lower the demand by all of hit.loose, and every running request returns
+// all the window and state blocks that it can.
 func (h *hybrid) staysShort(short int32, hit prefix) bool {
 	short -= hit.loose
 	for s := h.running.head; s != none && short > 0; s = h.requests[s].next {
@@ -156,18 +157,18 @@ func (h *hybrid) align(q *request, computed, n int32) int32 {
 	if n == 0 || q.state == decoding {
 		return n
 	}
-	widest := h.budget
+	widest := h.budget // the largest chunk that the settings allow
 	if h.chunkCap > 0 {
 		widest = min(widest, h.chunkCap)
 	}
 	return int32(h.groups.Cut(&q.tables.Table, q.chunk(computed, n), int(q.numTokens()), int(widest))) - computed
 }
 
-// completedTokens returns how many tokens of a request are computed at the start of pass p, not counting
-// those of passes from done on.
+// completedTokens returns how many tokens of a request are computed at the start of pass p and not in flight. Passes
+// from done on are in flight.
 func (q *request) completedTokens(p, done int) int {
 	n := int(q.computedAt(p))
-	if q.state == decoding {
+	if q.state == decoding { // one token in each of its decode passes in flight
 		n -= p - max(q.joinPass, done)
 	}
 	for _, f := range q.tables.inFlight {
@@ -213,19 +214,19 @@ func (h *hybrid) removeSkippedBlocks(q *request) {
 
 func (h *hybrid) free(q *request, why freeReason, heldAt, storedIn int) {
 	done := h.done
-	if why == finished {
+	if why == finished { // none of a finished request's tokens counts as in flight
 		done = heldAt
 	}
 	settled := q.completedTokens(h.pass, done) // computed, and not in flight
 	hashable := math.MaxInt
-	if h.tokensOnCompletion {
+	if h.tokensOnCompletion { // drafts may lie beyond the known tokens, and must not be cached
 		hashable = int(h.hasher.hashableTokens(q))
 	}
 	h.registerGroups(q, settled, storedIn)
 	h.groups.Release(&q.tables.Table, settled, hashable, why == finished)
 }
 
-// registerGroups is both register and registerKnown. It leaves no block pending.
+// registerGroups caches the blocks among q's first n tokens at once, and queues their block events.
 func (h *hybrid) registerGroups(q *request, n int, pass int) {
 	t := &q.tables.Table
 	hashable := math.MaxInt
@@ -260,15 +261,16 @@ func (h *hybrid) loaded(q *request) {
 	q.reserved = int32(h.groups.Held(t))
 }
 
-// markJunction makes a request cache the windows and states where its full hit in a lower tier ends
-// (vLLM 0.35 _maybe_register_shared_prefix_junction).
+// markJunction notes where a lower tier's hit in full attention ends, if the tier lacks the windows and states there.
+// The request will cache them at that position, its junction (vLLM 0.35 _maybe_register_shared_prefix_junction).
 func (h *hybrid) markJunction(q *request, lower engine.Lower) {
 	if b, ok := lower.(engine.Brancher); ok {
 		h.groups.Branch(&q.tables.Table, int(b.Unresumable()*h.blockSize))
 	}
 }
 
-// completed caches the newest token of a request that was passed over while that token was in flight.
+// completed caches the newest token of each decoding request that has missed a pass, and is therefore partial. That
+// token was still in flight when the request last registered its blocks.
 func (h *hybrid) completed(partials []int32) {
 	if h.tokensOnCompletion {
 		return

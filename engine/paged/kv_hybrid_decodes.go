@@ -2,8 +2,9 @@ package paged
 
 import "slices"
 
-// The decoding requests of a [hybrid] also return blocks, and the order of taking and returning decides what is
-// evicted. So each is visited in the few passes in which its tables change, in running order.
+// With sliding windows or Mamba states, decoding requests return blocks as well as take them, and the order of the two
+// decides what is evicted. Sums cannot capture that order. So a [hybrid] works out the next pass in which each
+// request's block tables change, where the request is "due", and visits it only then, in running order.
 
 func (h *hybrid) join(s int32) {
 	q := h.requests[s]
@@ -12,7 +13,7 @@ func (h *hybrid) join(s int32) {
 	h.visitAt(q, q.joinPass)
 }
 
-// leave notes the tokens that the request may still have in flight, which nobody tracked while it decoded.
+// leave notes the tokens that the request may still have in flight. They are not tracked while it is in the decode set.
 func (h *hybrid) leave(q *request, p int) {
 	for pass := max(q.joinPass, p-h.depth); pass < p; pass++ {
 		h.noteInFlight(q, pass, 1)
@@ -22,13 +23,13 @@ func (h *hybrid) leave(q *request, p int) {
 // decode updates the tables of a decoding request for pass p, and notes when they change next.
 func (h *hybrid) decode(q *request, p int) {
 	t := q.tables
-	done := max(h.done, p-h.depth+1)
+	done := max(h.done, p-h.depth+1) // passes complete by then, if as many as possible are in flight
 	computed := q.computedAt(p)
 	h.groups.Trim(&t.Table, q.completedTokens(p, done))
 	h.groups.Grow(&t.Table, q.chunk(computed, 1))
 	h.registerGroups(q, int(computed)+1-(p-done), p) // a token in flight is not known yet
 	next := p + 1
-	if p > q.joinPass || h.depth == 1 { // otherwise its last chunk is still in flight
+	if p > q.joinPass || h.depth == 1 { // otherwise its last chunk is in flight, so visit it in the next pass
 		next += h.groups.Unchanged(int(computed)+1, h.depth-1)
 	}
 	h.visitAt(q, next)
@@ -57,8 +58,8 @@ func (h *hybrid) nextDue() *request {
 // then completed sooner, so the tables of any request may change now.
 func (h *hybrid) drained() bool { return h.pass-h.done < h.depth-1 }
 
-// decodeDemand lists the requests that are due in the next pass, and returns how many blocks they may
-// take. Unless they are served by decodeBefore, a walk must visit all decoding requests.
+// decodeDemand moves the requests that are due in the next pass to h.now, and returns how many blocks they may take.
+// The caller must then serve them: by allocateForAll, or by a walk, which visits every running request.
 func (h *hybrid) decodeDemand() (blocks int32) {
 	if h.drained() {
 		return h.size() + 1 // more than can be available, which forces a walk
@@ -72,7 +73,7 @@ func (h *hybrid) decodeDemand() (blocks int32) {
 	return blocks
 }
 
-// decodeBefore serves the collected requests that precede a place in the running list.
+// decodeBefore serves the requests in h.now that precede a place in the running list.
 func (h *hybrid) decodeBefore(order int) {
 	for n := len(h.now); n > 0 && h.now[n-1].order < order; n-- {
 		h.decode(h.now[n-1], h.pass)
@@ -102,13 +103,13 @@ func (h *hybrid) allocateStretch(n, _ int) {
 	h.pool.At(h.pass + n - 1)
 }
 
-// beforeShortage is a lower bound: it counts no returned blocks. Either the available blocks last, divided evenly, or
-// no request is due yet.
+// beforeShortage returns a lower bound, since it counts no returned blocks. It takes the better of two: the passes for
+// which each member's even share of the available blocks lasts, and the passes until the first request is due.
 func (h *hybrid) beforeShortage(limit, members int) int {
 	if h.drained() {
 		return 0
 	}
-	tokens, groups := h.groups.Steady()
+	tokens, groups := h.groups.Steady() // a member takes at most groups blocks in that many tokens
 	return min(limit, max(int(h.available())/(members*groups)*tokens, h.nextDue().tables.due-h.pass))
 }
 

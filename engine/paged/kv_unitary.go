@@ -4,10 +4,11 @@ import "github.com/reprise-sim/reprise/engine"
 
 // unitary is the [coordinator] for a model whose layers are all full attention (vLLM UnitaryKVCacheCoordinator).
 // A running request only takes blocks, and their number follows from its tokens, so it needs no block table.
+// The request's lease covers the blocks that it has registered; its other blocks are only a count in the pool.
 // The interfaces in kv_coordinator.go describe the methods.
 type unitary struct {
 	*cache
-	demandByPass  []int32 // at r: decoding requests that take a block in passes congruent to r modulo the block size
+	demandByPass  []int32 // decoding requests that take a block, by pass number modulo the block size
 	growing       int     // running requests whose generated blocks others may look up
 	pendingBlocks []pendingBlock
 }
@@ -35,7 +36,7 @@ func (u *unitary) longestHit(q *request, limit int32) (prefix, int32) {
 
 func (u *unitary) lookUpFull(q *request, limit int32, p int) prefix {
 	if u.caching {
-		u.hasher.hashBlocks(q, u.offloadBlocks(q))
+		u.hasher.hashBlocks(q, u.offloadBlocks(q)) // hash the known content, and unknown content only where needed
 	}
 	hit := u.match(q.lease.Words, limit, p)
 	return prefix{Hit: hit, tokens: hit.Blocks * u.blockSize}
@@ -59,7 +60,7 @@ func (u *unitary) decodingBlocks(_, tokens int) int {
 
 func (u *unitary) start(q *request) {
 	q.registered = 0
-	if q.lease.Grows {
+	if q.lease.Grows { // others may look up the blocks that it generates
 		u.growing++
 	}
 }
@@ -99,13 +100,13 @@ func (u *unitary) unreserve(q *request) { u.pool.Release(&q.lease, q.reserved, q
 func (u *unitary) loaded(q *request)    { u.pool.Register(&q.lease, q.computed/u.blockSize) }
 
 func (u *unitary) free(q *request, why freeReason, heldAt, storedIn int) {
-	held := u.held(q, q.computedAt(heldAt))
-	full := u.cacheableAt(q, heldAt) / u.blockSize
-	if why == preempted && u.caching { // cache its private blocks too, so that it can hit them when it resumes
+	held := u.held(q, q.computedAt(heldAt))        // all its blocks
+	full := u.cacheableAt(q, heldAt) / u.blockSize // those that stay in the cache
+	if why == preempted && u.caching {             // cache its private blocks too, so that it can hit them when it resumes
 		u.hasher.hashBlocks(q, full)
 		u.pool.Register(&q.lease, full)
 	}
-	if q.outputSeq != nil && u.caching {
+	if q.outputSeq != nil && u.caching { // others may hit its output, so report those blocks
 		u.register(q, full*u.blockSize, storedIn)
 	}
 	if q.lease.Grows {
@@ -116,7 +117,7 @@ func (u *unitary) free(q *request, why freeReason, heldAt, storedIn int) {
 
 func (u *unitary) register(q *request, n int32, pass int) {
 	full := n / u.blockSize
-	if q.outputSeq == nil {
+	if q.outputSeq == nil { // nobody can look up its output, which therefore has no hashes
 		full = min(full, int32(len(q.lease.Words)))
 	}
 	from := q.lease.Registered()
@@ -126,7 +127,7 @@ func (u *unitary) register(q *request, n int32, pass int) {
 
 func (u *unitary) registerKnown(q *request, n int32, pass int) {
 	n = min(n, u.hasher.hashableTokens(q))
-	if n-q.registered >= u.blockSize {
+	if n-q.registered >= u.blockSize { // at least one more block is full
 		q.registered = n - n%u.blockSize
 		u.register(q, n, pass)
 	}

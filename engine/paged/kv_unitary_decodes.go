@@ -20,7 +20,7 @@ func (u *unitary) allocateForAll(need int32, partials, wants []int32, compute fu
 // only the remaining passes have to be looked up.
 func (u *unitary) allocateStretch(n, members int) {
 	bs := len(u.demandByPass)
-	if u.log.on { // pass by pass, so that evictions can be reported with their times
+	if u.log.on { // block events are on, so each eviction must be tied to its own pass
 		for p, at := u.pass, u.pass%bs; p < u.pass+n; p, at = p+1, at+1 {
 			if at == bs {
 				at = 0
@@ -48,7 +48,7 @@ func (u *unitary) allocateStretch(n, members int) {
 func (u *unitary) beforeShortage(limit, members int) int {
 	bs := len(u.demandByPass)
 	free := int(u.pool.Available())
-	mostPerMember := (limit + bs - 1) / bs
+	mostPerMember := (limit + bs - 1) / bs // one block in each cycle of bs passes, rounded up
 	if members*mostPerMember <= free {
 		return limit
 	}

@@ -9,8 +9,9 @@ import (
 	"github.com/reprise-sim/reprise/kvcache"
 )
 
-// Generated blocks that other requests may look up (Request.Output) count as cached from the step
-// that schedules their last token. They are registered lazily, only when a lookup could see them.
+// Generated blocks that other requests may look up (Request.Output) count as cached from the step that schedules their
+// last token. The decode set is not visited in each pass, so such blocks stay pending until a lookup could see them.
+// They are then registered in the order in which a scheduler that visits every request would have cached them.
 
 // pendingBlock is a generated block that counts as cached but is not registered yet.
 type pendingBlock struct {
@@ -25,7 +26,7 @@ const afterAll = math.MaxInt
 // registerPending registers, in order, the generated blocks that count as cached by the time the request at
 // position order is scheduled for pass.
 func (u *unitary) registerPending(pass, order int) {
-	if u.growing == 0 {
+	if u.growing == 0 { // no running request has an output that others may look up
 		return
 	}
 	list := u.pendingBlocks[:0]
@@ -47,19 +48,18 @@ func (u *unitary) registerPending(pass, order int) {
 	u.pendingBlocks = list
 }
 
-// appendPending appends one request's pending blocks. A decoding request computes the last token of
-// block b in joinPass + (b+1)·size − computed − 1. Under asynchronous scheduling, the next step
-// learns that token. If the request has stopped decoding, that step does not schedule it, and the
-// block counts from the end of the step.
+// appendPending appends the blocks of the request in slot s that count as cached by (pass, order). Under asynchronous
+// scheduling, a block's last token is known only one step after the pass that computes it. The block is cached when
+// that step serves the request, or at the end of that step if the request has stopped decoding.
 func (u *unitary) appendPending(list []pendingBlock, s int32, pass, order int) []pendingBlock {
 	q := u.requests[s]
 	for b := q.lease.Registered(); int(b) < len(q.lease.Words); b++ {
-		last := q.joinPass + int((b+1)*u.blockSize-q.computed) - 1
-		if q.state != decoding && last >= q.joinPass { // it stopped decoding before it filled the block
+		last := q.joinPass + int((b+1)*u.blockSize-q.computed) - 1 // the pass that computes the block's last token
+		if q.state != decoding && last >= q.joinPass {             // it stopped decoding before it filled the block
 			break
 		}
-		at := last + u.depth - 1 // the step that knows the block's last token
-		served := q.state == decoding || at <= q.lastToken
+		at := last + u.depth - 1                           // the step that knows the block's last token
+		served := q.state == decoding || at <= q.lastToken // that step schedules the request
 		earlierInStep := at == pass && q.order < order && served
 		due := at < pass || earlierInStep
 		if !due {
@@ -74,7 +74,7 @@ func (u *unitary) appendPending(list []pendingBlock, s int32, pass, order int) [
 // been scheduled.
 func (u *unitary) match(hashes []uint64, limit int32, p int) kvcache.Hit {
 	hit := u.pool.Match(hashes, limit)
-	if !hit.Growing {
+	if !hit.Growing { // no decoding request is extending this prefix
 		return hit
 	}
 	u.registerPending(p, afterAll)
@@ -86,7 +86,7 @@ func (u *unitary) match(hashes []uint64, limit int32, p int) kvcache.Hit {
 // token is still unknown when the pass that computes its KV is scheduled, so its block becomes
 // cacheable only when that pass completes.
 func (u *unitary) cacheableAt(q *request, p int) int32 {
-	if u.tokensOnCompletion {
+	if u.tokensOnCompletion { // such requests register as they go, and leave nothing pending
 		return q.registered
 	}
 	decoded := q.lastWasDecoded
@@ -96,7 +96,7 @@ func (u *unitary) cacheableAt(q *request, p int) int32 {
 		last = p - 1
 	}
 	n := q.computedAt(p)
-	newestUnknown := u.depth > 1 && decoded && last >= u.done
+	newestUnknown := u.depth > 1 && decoded && last >= u.done // the pass that samples it is still in flight
 	if newestUnknown {
 		n--
 	}

@@ -30,16 +30,16 @@ func (l *loads) Attach(lower engine.Lower) {
 
 // begin starts the load of the head of the queue, whose blocks are reserved.
 func (l *loads) begin() {
-	q := l.requests[l.waiting.pop()] // its prompt still counts as not computed
+	q := l.requests[l.waiting.pop()] // unlike take, pop leaves the prompt in waiting.promptTokens
 	q.state = loading
 	l.n++
 	l.kv.owedToLoads += l.blocksOf(q) - q.reserved
 	l.lower.Begin(q.row)
 }
 
-// blocksOf returns how many blocks a loading request holds or is owed.
+// blocksOf returns how many blocks a loading request holds or is owed: enough for its known tokens and first output.
 func (l *loads) blocksOf(q *request) int32 {
-	if l.reservesOutput {
+	if l.reservesOutput { // guaranteed_no_evict: for its whole output
 		return l.kv.peakBlocks(q.prompt + q.maxOutputs)
 	}
 	return l.kv.peakBlocks(int32(l.peakTokens(q.numTokens(), min(1, q.maxOutputs))))
@@ -50,8 +50,9 @@ func (l *loads) slot(row int32) int {
 	return slices.IndexFunc(l.requests, func(q *request) bool { return q.state == loading && q.row == row })
 }
 
-// Share makes a loading request give up its own copies of those among its first blocks that are cached by
-// now. vLLM lets such a request wait for the other load, and then hit (OffloadingConnectorScheduler).
+// Share makes a loading request swap its own copies of its first blocks for any that have been cached meanwhile, as by
+// another request's load of the same prefix. vLLM lets such a request wait for the other load, and then hit
+// (OffloadingConnectorScheduler).
 func (l *loads) Share(row, blocks int32) { l.kv.share(l.requests[l.slot(row)], blocks) }
 
 // Loaded implements [engine.Tiered] (vLLM _update_waiting_for_remote_kv).
@@ -62,7 +63,7 @@ func (l *loads) Loaded(row int32, blocks int32) {
 	q.computed = l.kv.usable(blocks)
 	had := q.reserved
 	l.kv.loaded(q)
-	l.kv.owedToLoads += had - q.reserved // it is owed again what it has returned
+	l.kv.owedToLoads += had - q.reserved // a load that ended early may return blocks, which it is owed again
 	l.ready = append(l.ready, int32(s))
 	l.waiting.blocked = false
 }

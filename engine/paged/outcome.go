@@ -5,6 +5,9 @@ import (
 	"slices"
 )
 
+// A pass is booked when it is scheduled, but its results may be reported only when it completes. So advance updates the
+// requests at once, and leaves an outcome for each result that [Rank.Complete] will have to report.
+
 // outcomes holds the reportable results of passes in flight, by pass and then in running order.
 type outcomes struct {
 	list []outcome
@@ -16,12 +19,12 @@ type outcomes struct {
 type outcome struct {
 	pass    int
 	slot    int32
-	order   int
+	order   int  // the request's place in the running list
 	first   bool // its first token
 	ends    bool // its last token
-	refused bool
+	refused bool // the scheduler rejects the request in this pass
 
-	// The remaining fields apply to individually scheduled requests; see speculation.
+	// The remaining fields are used only under speculation or in a pipeline, where there is no decode set.
 	planned          int32 // maximum new tokens; 0 if the count is already known
 	drafts, accepted int32
 	burst            int32 // actual new tokens
@@ -34,9 +37,9 @@ type promptChunk struct {
 	n    int32
 }
 
-// advance commits the scheduled pass. It counts tokens, moves requests that finished their prefill
-// to decoding, and stops those that get their last token. It reports whether any decoding request does.
-// It follows vLLM's _update_after_schedule.
+// advance commits the scheduled pass, as vLLM's _update_after_schedule does. It counts tokens, moves requests that
+// finish their prefill to the decode set, and takes out those that get their last token. ended reports whether any
+// request left the decode set in that way.
 func (b *batch) advance(st *step) (ended bool) {
 	p := b.pass
 	b.pass++
@@ -46,10 +49,10 @@ func (b *batch) advance(st *step) (ended bool) {
 	for i := range st.chunks {
 		b.advanceChunk(&st.chunks[i], p)
 	}
-	if st.spare > 0 {
+	if st.spare > 0 { // blocks that were reserved for drafts and not used
 		b.kv.pool.Shrink(st.spare)
 	}
-	if news := b.inFlight.list[from:]; len(news) > 1 && !b.oneByOne() {
+	if news := b.inFlight.list[from:]; len(news) > 1 && !b.oneByOne() { // restore the running order
 		slices.SortFunc(news, func(a, b outcome) int { return cmp.Compare(a.order, b.order) })
 	}
 	for _, s := range st.refused {
@@ -81,7 +84,7 @@ func (b *batch) advanceChunk(k *chunk, p int) {
 		b.inFlight.prompts = append(b.inFlight.prompts, promptChunk{p, k.slot, n})
 	}
 	switch {
-	case b.tokensOnCompletion:
+	case b.tokensOnCompletion: // its tokens are drawn when the pass completes
 		b.noteVerification(k, p)
 	case q.computed < q.numTokens(): // its prefill goes on
 		b.addPartial(k.slot)
@@ -91,15 +94,15 @@ func (b *batch) advanceChunk(k *chunk, p int) {
 			q.state = finishing
 		}
 		b.inFlight.list = append(b.inFlight.list, outcome{pass: p, slot: k.slot, order: q.order, ends: true})
-	case b.tokensOnSchedule:
+	case b.tokensOnSchedule: // its tokens are drawn now
 		b.burst(k, p)
 	default:
 		b.beginRun(k.slot, p)
 	}
 }
 
-// beginRun gives a request a token in pass p. Unless that is its last, it joins the decode set, and gets one in each
-// pass after it.
+// beginRun gives a request the token that its chunk samples in pass p. Unless that token is the last, the request joins
+// the decode set. Its tokens from p on form a run, which a single Tokens event will report.
 func (b *batch) beginRun(s int32, p int) {
 	q := b.requests[s]
 	b.removePartial(s)
@@ -122,7 +125,7 @@ func (b *batch) beginRun(s int32, p int) {
 func (b *batch) NextEffect(first bool) (pass int, ok bool) {
 	for i := range b.inFlight.list {
 		o := &b.inFlight.list[i]
-		mayEnd := o.ends || o.refused || o.planned > 0
+		mayEnd := o.ends || o.refused || o.planned > 0 // a pass whose tokens are not drawn yet may be the last
 		if mayEnd || first && o.first {
 			return o.pass, true
 		}

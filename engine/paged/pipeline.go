@@ -23,7 +23,7 @@ func (r *rules) addStages(s *engine.Settings) {
 	}
 	r.stages = s.Stages
 	r.depth = s.Stages
-	r.tokensOnSchedule = false
+	r.tokensOnSchedule = false // there is no decode set: a token is known only when it leaves the last stage
 	r.tokensOnCompletion = true
 	r.registersOnUpdate = true
 	if s.Backend == "trtllm" { // max_batch_size limits one micro-batch
@@ -31,8 +31,8 @@ func (r *rules) addStages(s *engine.Settings) {
 	}
 }
 
-// shareStages limits a step to one stage's share of the decoding requests and of the prompt tokens.
-// prompts are those of the waiting requests.
+// shareStages limits a step to one stage's share of the decoding requests and of the prompt tokens, so that all stages
+// have work. prompts counts the prompt tokens of the waiting requests.
 func (b *batch) shareStages(st *step, prompts int64) {
 	decoding := 0
 	for _, s := range b.partials {
@@ -54,7 +54,7 @@ func (b *batch) shareStages(st *step, prompts int64) {
 			}
 		}
 	}
-	if b.leastChunk > 0 && prompts > 0 {
+	if b.leastChunk > 0 && prompts > 0 { // pp_microbatch_min_tokens is on
 		chunk := max(int64(b.leastChunk), (prompts+int64(b.stages)-1)/int64(b.stages))
 		decodeTokens := int64(decoding) * int64(1+b.drafts)
 		st.budgetLeft = int32(min(int64(st.budgetLeft), chunk+decodeTokens))

@@ -13,20 +13,20 @@ func (b *batch) price(st *step, p *engine.Pass) {
 	p.Index = b.pass
 	p.Continued = st.decoded
 	p.Tokens = st.decoded
-	for i := range st.wasted {
+	for i := range st.wasted { // chunks of requests that were then preempted to make room for drafts
 		b.addPrefill(&st.wasted[i], c)
 	}
 	for i := range st.chunks {
 		k := &st.chunks[i]
 		q := b.requests[k.slot]
 		p.Tokens += int(k.n)
-		yields := q.yields()
+		yields := q.yields() // the chunk samples an output token
 		if yields {
 			c.Sampled++
 		}
 		prefills := b.addPrefill(k, c)
 		// Under AISimulate's rules, a chunk that samples is a decode, unless it is the prefill that yields the first
-		// token. Where recomputation costs prefill time, as in vLLM, any work that is no prefill is a decode.
+		// token. Under vLLM's rules (recomputeIsPrefill), any work that is not a prefill is a decode.
 		decodes := yields && (!prefills || q.outputs > 0)
 		if b.recomputeIsPrefill {
 			decodes = !prefills && (yields || k.n > 0)
@@ -45,9 +45,9 @@ func (b *batch) addPrefill(k *chunk, c *latency.Pass) bool {
 	verifiesDrafts := b.tokensOnCompletion && k.drafts > 0
 	oneOutputToken := n == 1 && k.before >= q.prompt
 	switch {
-	case !b.recomputeIsPrefill:
+	case !b.recomputeIsPrefill: // AISimulate charges only prompt tokens, and recomputes output for free
 		n = k.promptTokens(q)
-	case q.pastPrefill, verifiesDrafts, oneOutputToken:
+	case q.pastPrefill, verifiesDrafts, oneOutputToken: // these are decodes that were scheduled as chunks
 		n = 0
 	}
 	if n > 0 {
@@ -57,8 +57,8 @@ func (b *batch) addPrefill(k *chunk, c *latency.Pass) bool {
 	return n > 0
 }
 
-// decodePass describes a pass in which n requests decode and nothing else happens. It returns for
-// how many passes [latency.Pass.Advance] holds.
+// decodePass describes a pass in which n requests decode and nothing else happens. It returns for how many passes
+// [latency.Pass.Advance] can extrapolate that description: until the next request fills its sliding window.
 func (b *batch) decodePass(n int, c *latency.Pass) (passes int) {
 	*c = latency.Pass{Window: b.pricedWindow}
 	c.DecodeSeqs = int64(n)

@@ -9,8 +9,8 @@ import (
 
 // Rank is one scheduler with its pool. It implements [engine.Rank].
 //
-// Its own methods decide who runs, waits and is preempted. Its parts keep their own state and know
-// nothing of it. The package comment lists them.
+// Rank's own methods decide who runs, waits and is preempted. The embedded parts, which the package comment lists, keep
+// their own state and never call back into Rank.
 type Rank struct {
 	rules
 	roster  // requests, running, pass, done
@@ -24,7 +24,7 @@ type Rank struct {
 	// computeInStep is batch.compute for the current step. It is made once, so that a pass allocates no closure.
 	computeInStep func(s, n int32)
 
-	interval int // prefill cadence; 1: off
+	interval int // prefill_schedule_interval, the prefill cadence; 1: off
 	walks    int // times that the running requests were served one by one
 	// capacityBound: the last step that could admit left requests waiting. This suspends the prefill
 	// cadence (vLLM prefill_capacity_bound).
@@ -83,7 +83,8 @@ func (r *Rank) newRequest(e *engine.Request) int32 {
 		promptSeq: e.Prompt, outputSeq: e.Output, holdsKV: e.Hold, mayReturn: e.MayReturn,
 		state: waiting, prev: none, next: none, lastToken: -1,
 	}
-	// Only the decode set registers its generated blocks lazily.
+	// A lease Grows if others may look up the output and the request will be in the decode set, which registers its
+	// generated blocks lazily. Under speculation or in a pipeline (oneByOne) there is no decode set.
 	q.lease.Grows = e.Output != nil && r.caching && !r.oneByOne()
 	if r.oneByOne() {
 		r.spec.open(s, e)
@@ -111,13 +112,13 @@ func (r *Rank) Rest(n int) { r.pass += n }
 // Quiet implements [engine.Rank]. An arrival changes nothing if no running slot is free, or if it would queue behind a
 // request that is blocked.
 func (r *Rank) Quiet() bool {
-	if r.sortWindow > 0 || r.interval > 1 { // the queue matters even while no request is admitted
+	if r.sortWindow > 0 || r.interval > 1 { // cache-aware admission and the prefill cadence always read the queue
 		return false
 	}
 	if r.running.n >= r.maxRunning {
 		return true
 	}
-	return r.waiting.blocked && !r.byPriority && r.admissible() > 0
+	return r.waiting.blocked && !r.byPriority && r.admissible() > 0 // under priorities, an arrival may overtake
 }
 
 // Stuck implements [engine.Rank].
@@ -179,6 +180,7 @@ func (r *Rank) Secure() bool {
 	left := r.kv.size()
 	for s := r.running.head; s != none && left >= 0; s = r.requests[s].next {
 		q := r.requests[s]
+		// Its full length includes the drafts of all passes in flight, and the KV slots of the draft model.
 		left -= r.kv.peakBlocks(q.prompt + q.maxOutputs + int32(r.depth)*r.drafts + r.lookahead)
 	}
 	return left >= 0

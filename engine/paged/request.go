@@ -44,7 +44,7 @@ type request struct {
 
 	state          state
 	admittedBefore bool
-	pastPrefill    bool // partial but only decoding, due to speculation or an exhausted budget
+	pastPrefill    bool // partial but only decoding: it speculates, is in a pipeline, or has missed a pass
 	inPartials     bool
 	thrashes       bool  // preempted again while running alone, with no new token
 	preemptedAt    int32 // known tokens at the last preemption
@@ -56,7 +56,7 @@ type request struct {
 	outputs        int32 // tokens generated
 	joinPass       int   // pass at which it joined the decode set, or left it
 	order          int   // position in the running list; increases with each admission
-	decodesAhead   int32 // partial: decoding requests that come before it
+	decodesAhead   int32 // if partial: members of the decode set that precede it in the running list
 	reserveOrder   int   // order of Reserve, from 1; 0 if it was submitted
 	servedInWalk   int   // the last walk that served it; see Rank.walks
 

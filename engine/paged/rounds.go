@@ -8,10 +8,12 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// Steady rounds are the fast path for decoding under speculation or in a pipeline (docs/design/schedulers.md 10).
-// A round completes the oldest pass and schedules the same requests again, without the scheduler and without
-// token events. The outcomes in flight serve as a ring: they stay in their places, and each pass that is
-// scheduled takes over those of the one that has completed. EndRounds restores their order.
+// Steady rounds are the fast path for decoding under speculation or in a pipeline (docs/design/schedulers.md 10). A
+// round completes the oldest pass and schedules the same requests again, without the scheduler and without token
+// events.
+//
+// inFlight.list has one outcome for each request and pass in flight. During rounds the list serves as a ring: the new
+// pass overwrites the outcomes of the pass that has just completed. EndRounds sorts the list by pass again.
 
 var _ engine.Repeater = (*Rank)(nil)
 
@@ -27,7 +29,7 @@ type rounds struct {
 // all drafts are accepted.
 func (r *Rank) SteadyRounds(work []latency.Pass) int {
 	mayAdmit := r.admissible() > 0 && r.running.n < r.maxRunning
-	if !r.oneByOne() || len(r.inFlight.prompts) > 0 || mayAdmit || r.queueMoves() {
+	if !r.oneByOne() || len(r.inFlight.prompts) > 0 || mayAdmit || r.queueMoves() { // oneByOne: there is no decode set
 		return 0
 	}
 	if r.running.n+len(r.inFlight.list) == 0 {
@@ -37,7 +39,7 @@ func (r *Rank) SteadyRounds(work []latency.Pass) int {
 	if !r.repeatable(each) {
 		return 0
 	}
-	tokens, first := r.steadyTokens(each)
+	tokens, first := r.steadyTokens(each) // first: the requests of the oldest pass
 	n := int(min(int64(tokens), r.kv.tokensBeforeShortage(r.running.n)) / int64(each))
 	if n <= 0 {
 		return 0
@@ -46,7 +48,7 @@ func (r *Rank) SteadyRounds(work []latency.Pass) int {
 		DecodeSeqs: int64(first), DecodeNew: int64(first) * int64(each), Sampled: int64(first),
 		PoolTokens: r.kv.poolTokens(), Window: r.pricedWindow,
 	}
-	return n * r.turns()
+	return n * r.turns() // n counts the passes of one request
 }
 
 // turns returns after how many passes a request is scheduled again.
@@ -65,22 +67,23 @@ func (b *batch) passesEach() int {
 	return b.depth
 }
 
-// repeatable reports whether the passes in flight can be scheduled again as they are: they have all running requests,
-// and the budget allows all of them the given number of tokens each.
+// repeatable reports whether the passes in flight can be scheduled again as they are. They must cover all running
+// requests, and the budget and the cap on chunks must leave room for all of them. each is the tokens of one request in
+// one pass.
 func (b *batch) repeatable(each int32) bool {
 	n := b.running.n
 	depthReached := b.stages > 1 || b.pass-b.done == b.depth
 	inFlight := len(b.partials) == n && len(b.inFlight.list) == n*b.passesEach() && depthReached
 	overBudget := int64(n)*int64(each) > int64(b.budget)
 	overCap := b.chunkCap > 0 && b.chunkCap < each
-	if !inFlight || overBudget || overCap || b.spec.drafter != nil {
+	if !inFlight || overBudget || overCap || b.spec.drafter != nil { // a drafter varies the number of drafts
 		return false
 	}
-	return b.tokensOnCompletion || b.kv.onlyGrows() // burstAgain cannot release windows or states
+	return b.tokensOnCompletion || b.kv.onlyGrows() // AISimulate's rounds cannot release windows or states
 }
 
-// steadyTokens returns how many tokens every request can get before one of them may end, and the requests
-// in the oldest pass. It returns 0 unless each pass in flight only decodes, with all its drafts.
+// steadyTokens returns how many tokens every request can get before one of them may end, and the number of requests in
+// the oldest pass. It returns 0 unless each pass in flight only decodes, with all its drafts.
 func (b *batch) steadyTokens(each int32) (tokens int32, first int) {
 	stages := max(1, b.stages)
 	share := (b.running.n + stages - 1) / stages // the most requests that one pass takes
@@ -90,7 +93,7 @@ func (b *batch) steadyTokens(each int32) (tokens int32, first int) {
 	tokens = math.MaxInt32
 	for i := range b.inFlight.list {
 		o := &b.inFlight.list[i]
-		if o.pass == pass+1 && size > 0 {
+		if o.pass == pass+1 && size > 0 { // the outcomes of the next pass begin
 			pass++
 			size = 0
 		}
@@ -102,7 +105,7 @@ func (b *batch) steadyTokens(each int32) (tokens int32, first int) {
 			first = size
 		}
 		q := b.requests[o.slot]
-		tokens = min(tokens, q.maxOutputs-q.outputs-passes)
+		tokens = min(tokens, q.maxOutputs-q.outputs-passes) // keep back a token for each pass in flight
 		if b.tokensOnCompletion && b.maxModelLen > 0 {
 			tokens = min(tokens, b.maxModelLen-1-q.computed)
 		}
@@ -116,8 +119,8 @@ func (b *batch) steadyTokens(each int32) (tokens int32, first int) {
 	return tokens, first
 }
 
-// decodesInFull reports whether an outcome verifies all drafts of a request that has had its first token,
-// has so many passes in flight, and will ask for all drafts again.
+// decodesInFull reports whether an outcome is a steady decode: it verifies all drafts, and its request has had its
+// first token, has the given number of passes in flight, and will ask for all drafts again.
 func (b *batch) decodesInFull(o *outcome, passes int32) bool {
 	if o.slot == none || o.refused || o.first || o.drafts != b.drafts {
 		return false
@@ -131,7 +134,7 @@ func (b *batch) decodesInFull(o *outcome, passes int32) bool {
 		return q.computed == q.numTokens()-1
 	}
 	allDrafts := o.planned == 1+b.drafts && d.offered == b.drafts
-	onlyNewestLeft := q.numTokens()+d.inFlight == q.computed+1
+	onlyNewestLeft := q.numTokens()+d.inFlight == q.computed+1 // nothing is being recomputed
 	return allDrafts && d.passes == passes && onlyNewestLeft
 }
 
@@ -164,8 +167,8 @@ func (r *Rank) rotatePast(list []outcome) {
 	}
 }
 
-// fullRound is [Rank.Round] for each outcome of the oldest pass in turn. It describes the new pass in c, and reports
-// whether there may be block events to look at.
+// fullRound runs one round request by request; list has the outcomes of the oldest pass. It describes the new pass in
+// c, and reports whether there may be block events for [engine.Tiered.Look].
 func (r *Rank) fullRound(list []outcome, c *latency.Pass, fx *engine.Effects) (looks bool) {
 	r.rotatePast(list)
 	r.completeRound(list)
@@ -202,8 +205,8 @@ func (b *batch) completeRound(list []outcome) {
 			}
 			q.outputs += o.burst
 			q.runBase = q.outputs
-			q.computed -= o.planned - o.burst // the rejected drafts
-			if b.registersOnUpdate && q.numTokens()-1-q.registered >= b.kv.registerStep {
+			q.computed -= o.planned - o.burst                                             // the rejected drafts
+			if b.registersOnUpdate && q.numTokens()-1-q.registered >= b.kv.registerStep { // a further block may be full
 				b.kv.registerKnown(q, q.numTokens()-1, b.pass-1)
 			}
 		}
@@ -216,7 +219,7 @@ func (b *batch) completeRound(list []outcome) {
 	b.done++
 }
 
-// verifyAgain schedules the requests of the outcomes under tokensOnCompletion, and adds them to c. It
+// verifyAgain schedules the outcomes' requests for another pass under tokensOnCompletion, and adds their work to c. It
 // reports whether they may have taken blocks.
 func (b *batch) verifyAgain(list []outcome, c *latency.Pass) (took bool) {
 	each := 1 + b.drafts
@@ -225,12 +228,12 @@ func (b *batch) verifyAgain(list []outcome, c *latency.Pass) (took bool) {
 	for i := range list {
 		o := &list[i]
 		q := b.requests[o.slot]
-		if !allocated {
+		if !allocated { // a hybrid model allocates request by request
 			m.removeSkippedBlocks(q)
 			m.allocateSlots(q, q.computed, each)
 		}
 		q.computed += each
-		if took || q.numTokens()-q.registered >= m.registerStep {
+		if took || q.numTokens()-q.registered >= m.registerStep { // otherwise there is nothing to reserve or cache
 			m.scheduled(q, each)
 		}
 		o.pass = b.pass
@@ -241,8 +244,8 @@ func (b *batch) verifyAgain(list []outcome, c *latency.Pass) (took bool) {
 	return took || !allocated
 }
 
-// burstAgain is verifyAgain under tokensOnSchedule. It allocates for the longest bursts, draws the tokens, and returns
-// the blocks that stay unused.
+// burstAgain is verifyAgain for AISimulate's speculation (tokensOnSchedule). It allocates blocks as if all drafts were
+// accepted, draws the tokens, and frees the blocks that stay unused.
 func (b *batch) burstAgain(list []outcome, c *latency.Pass) (took bool) {
 	each := 1 + b.drafts
 	m := b.kv
@@ -280,7 +283,7 @@ func (r *Rank) EndRounds(n int, dst []engine.Yield) []engine.Yield {
 	r.rounds.microBatches = r.rounds.microBatches[:0]
 	list := r.inFlight.list
 	oldest := r.rounds.oldest
-	if oldest > 0 { // rotate it to the front
+	if oldest > 0 { // three reversals rotate the oldest pass to the front
 		slices.Reverse(list[:oldest])
 		slices.Reverse(list[oldest:])
 		slices.Reverse(list)

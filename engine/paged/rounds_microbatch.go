@@ -7,13 +7,14 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// microBatch sums the requests of one pass of a pipeline, during steady rounds. Without drafts, each round gives each
-// of them one token. So until one fills a block, the rounds advance only the sums, and the requests lag behind.
+// microBatch sums up the requests of one pass of a pipeline during steady rounds (rounds.go). Without drafts, a round
+// gives each request exactly one token. So until some request takes or fills a block, a round need only advance these
+// sums. The requests' own counts lag behind, and catchUpMicroBatch updates them later.
 type microBatch struct {
 	list             []outcome
-	context, longest int64 // as in [latency.Pass]
+	context, longest int64 // the sum and the maximum of the requests' context lengths
 	mayLag           int32 // rounds in which no request takes or fills a block
-	lag              int32 // rounds that the requests have yet to get
+	lag              int32 // rounds that the sums include, but the requests' counts do not
 }
 
 // sumMicroBatch returns the sums of the outcomes that have just been scheduled as the pass c.
@@ -22,6 +23,7 @@ func (b *batch) sumMicroBatch(list []outcome, c *latency.Pass) microBatch {
 	rounds := int64(math.MaxInt32)
 	for i := range list {
 		q := b.requests[list[i].slot]
+		// A request may lag until it runs out of KV slots, or has a further full block to cache.
 		freeSlots := int64(q.reserved)*int64(m.blockSize) - int64(q.computed) - int64(m.lookahead)
 		untilFull := m.registerStep - (q.numTokens() - q.registered)
 		rounds = min(rounds, freeSlots, int64(untilFull-1))
@@ -29,7 +31,8 @@ func (b *batch) sumMicroBatch(list []outcome, c *latency.Pass) microBatch {
 	return microBatch{list: list, context: c.DecodeContext, longest: c.DecodeLongest, mayLag: int32(rounds)}
 }
 
-// sumsMicroBatches reports whether the rounds of a rank may advance by [microBatch].
+// sumsMicroBatches reports whether rounds may advance by [microBatch]: in a pipeline without drafts, for a model with
+// full attention only.
 func (b *batch) sumsMicroBatches() bool {
 	isPlainPipeline := b.stages > 1 && b.drafts == 0 && b.tokensOnCompletion
 	return isPlainPipeline && b.pricedWindow == 0 && b.kv.onlyGrows()
@@ -38,7 +41,7 @@ func (b *batch) sumsMicroBatches() bool {
 // microBatchRound is [Rank.Round] for a rank that sums its micro-batches. It reports whether blocks were taken.
 func (r *Rank) microBatchRound(c *latency.Pass, fx *engine.Effects) (took bool) {
 	s := &r.rounds
-	if s.oldest == 0 {
+	if s.oldest == 0 { // the ring of passes in flight has come round to its start
 		s.turn = 0
 	}
 	if s.turn == len(s.microBatches) {

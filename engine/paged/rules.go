@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/latency/capacity"
 )
 
-// rules is a rule set as data: the differences between the schedulers, and the settings that only
-// some of them have. docs/design/schedulers.md names the sources.
+// rules is a rule set as data: the differences between the schedulers, and the settings that only some of them have.
+// The functions at the end of this file show which engine sets each field. docs/design/schedulers.md names the sources.
 type rules struct {
 	blockSize   int32
 	maxModelLen int32 // 0: no limit
@@ -49,11 +49,11 @@ type rules struct {
 	// sortUsage; 0 disables sorting.
 	sortWindow int
 	sortUsage  float64
-	// chunkCap caps the tokens of one request in a pass, 0 for no cap. If adaptive, it
-	// is at least fairShare divided by the number of requests.
+	// chunkCap is long_prefill_token_threshold, the most tokens of one request in a pass; 0: no cap. If adaptive is
+	// set, the cap is at least fairShare divided by the number of requests.
 	chunkCap, fairShare int32
 	adaptive            bool
-	// ownCadence: the rank counts the steps of the prefill cadence, not its group.
+	// ownCadence: the rank counts the steps of prefill_schedule_interval itself, because it is in no [engine.Group].
 	ownCadence bool
 	// detachedCheckpoints: a request does not hold the Mamba state that is saved inside its chunk.
 	detachedCheckpoints bool
@@ -66,9 +66,9 @@ type rules struct {
 
 	speculationRules
 	pipeline
-	// reservesSingly: a destination makes one reservation at a time, ahead of preempted requests, and
-	// computes no prompt token. Otherwise it reserves for all requests that fit once the queue is
-	// empty, and recomputes the last prompt token.
+	// reservesSingly selects AISimulate's hand-offs: a decode pool makes one reservation at a time, ahead of preempted
+	// requests, and computes no prompt token. vLLM instead reserves for all requests that fit once the queue is empty,
+	// and recomputes the last prompt token.
 	reservesSingly bool
 }
 
@@ -77,8 +77,8 @@ type speculationRules struct {
 	drafts int32 // num_speculative_tokens
 	// tokensOnSchedule: a pass's tokens are drawn when it is scheduled, as in AISimulate (burst.go).
 	tokensOnSchedule bool
-	// tokensOnCompletion: they are known only when it completes (verify.go). This holds for vLLM's
-	// speculation, and without drafts for pipelines and depths above 2.
+	// tokensOnCompletion: a pass's tokens are known only when it completes (verify.go). This holds for vLLM's
+	// speculation, and even without drafts for pipelines and for depths above 2.
 	tokensOnCompletion bool
 	lookahead          int32 // KV slots for the draft model, beyond the tokens of a pass
 	// dropsHitBlock: the last block of a cache hit is computed again for the draft model.
@@ -202,7 +202,7 @@ func vllm035(s *engine.Settings) rules {
 	v := &s.VLLM
 	r.selfEndsWalk = !r.byPriority
 	r.ownCadence = s.DPSize == 1 && s.PrefillScheduleInterval > 1
-	r.hashesNextToken = r.dropsHitBlock
+	r.hashesNextToken = r.dropsHitBlock // with a draft model, hashing the next token replaces dropping a block
 	r.dropsHitBlock = false
 	if v.AsyncScheduling {
 		r.depth = optional.Or(v.AsyncDepth, 2)

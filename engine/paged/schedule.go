@@ -9,7 +9,7 @@ type step struct {
 	deferPrefills bool  // no prefill runs in this pass
 	preempted     bool
 	decoded       int // scheduled decoding requests
-	passedOver    int // running requests that lose their turn, see [Rank.passOver]
+	passedOver    int // running requests that the walk must skip after a preemption; see [Rank.passOver]
 	lastTurn      int // in a pipeline, decoding requests of a later order wait for the next pass
 	chunks        []chunk
 	served        int     // leading chunks that belong to already running requests
@@ -33,10 +33,10 @@ func (k *chunk) promptTokens(q *request) int32 { return max(0, min(k.n, q.prompt
 // Schedule implements [engine.Rank]: running requests first, then, if none was preempted, waiting
 // ones (vLLM Scheduler.schedule; docs/design/schedulers.md 2 to 4).
 func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
-	offCadence := r.ownCadence && r.pass%r.interval != 0
+	offCadence := r.ownCadence && r.pass%r.interval != 0 // prefill_schedule_interval, outside a group
 	st := r.begin(p.Throttled || offCadence)
 	st.deferPrefills = st.deferPrefills || p.HoldsPrompts
-	if !r.serveAtOnce(st) {
+	if !r.serveAtOnce(st) { // budget or blocks may be short, so the order of the requests matters
 		r.walk(st, fx)
 	}
 	if !st.preempted && r.admissible() > 0 {
@@ -46,7 +46,7 @@ func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 	}
 	r.kv.end()
 	if !st.deferPrefills && !st.preempted {
-		// Requests that admission has set aside (see skipsStale) do not count as left waiting.
+		// Requests left waiting suspend the prefill cadence. Those that wait only for a pass in flight do not count.
 		r.capacityBound = r.waiting.len()+len(r.handoffs.received) > r.spec.skipped
 	}
 	if r.tokensOnSchedule {
@@ -61,7 +61,7 @@ func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 		return engine.Idle
 	}
 	r.batch.price(st, p)
-	if r.batch.advance(st) {
+	if r.batch.advance(st) { // a request has got its last token, which frees a slot and blocks
 		r.waiting.blocked = false
 	}
 	return engine.Decided
@@ -80,7 +80,7 @@ func (r *Rank) begin(throttled bool) *step {
 	st.refused = st.refused[:0]
 	st.skipped = st.skipped[:0]
 	st.wants = st.wants[:0]
-	if r.chunkCap > 0 && r.running.n+r.waiting.len() > 1 {
+	if r.chunkCap > 0 && r.running.n+r.waiting.len() > 1 { // long_prefill_token_threshold spares a lone request
 		st.chunkCap = r.chunkCap
 		if r.adaptive {
 			st.chunkCap = max(st.chunkCap, r.fairShare/int32(r.running.n+r.waiting.len()))
@@ -89,7 +89,8 @@ func (r *Rank) begin(throttled bool) *step {
 	if r.stages > 1 {
 		r.batch.shareStages(st, r.waiting.promptTokens)
 	}
-	st.deferPrefills = throttled && !r.capacityBound && r.running.n > r.batch.prefilling() // vLLM defer_prefills
+	// Prefills wait only if something decodes and no backlog has suspended the cadence (vLLM defer_prefills).
+	st.deferPrefills = throttled && !r.capacityBound && r.running.n > r.batch.prefilling()
 	return st
 }
 
@@ -116,13 +117,13 @@ func (st *step) capped(n int32) int32 {
 // returns false.
 func (r *Rank) serveAtOnce(st *step) bool {
 	members := int32(r.decodes.n)
-	var need, given int32
+	var need, given int32 // blocks for all requests; tokens for the partial ones
 	if members > 0 {
 		need = r.kv.decodeDemand()
 	}
 	for _, s := range r.partials {
 		q := r.requests[s]
-		budgetAtTurn := st.budgetLeft - q.decodesAhead - given // what a walk in order would leave for it
+		budgetAtTurn := st.budgetLeft - q.decodesAhead - given // the decodes and chunks ahead of it are served first
 		want := r.kv.align(q, q.computed, max(0, min(r.batch.wanted(s, st), budgetAtTurn)))
 		st.wants = append(st.wants, want)
 		given += want

@@ -12,13 +12,13 @@ type speculation struct {
 	skipped    int            // waiting requests with drafting.skipped
 }
 
-// drafting is a request's speculation state. Except for call and unreported, its fields serve tokensOnCompletion.
+// drafting is a request's speculation state. AISimulate's speculation uses only call and unreported.
 type drafting struct {
 	offered  int32          // drafts for its next pass
 	inFlight int32          // maximum tokens that its in-flight passes can yield
 	passes   int32          // in-flight passes
 	lastPass int            // last pass that scheduled it
-	skipped  bool           // skipped in the queue since it last ran
+	skipped  bool           // admission has skipped it since it last ran, because of a pass in flight
 	call     engine.Request // the copy that acceptance and drafter always get
 
 	unreported unreported
@@ -53,6 +53,6 @@ func (sp *speculation) emit(q *request, o *outcome) {
 	o.burst = min(1+o.accepted, q.maxOutputs-q.outputs)
 	o.first = q.outputs == 0 && o.burst > 0
 	q.outputs += o.burst
-	q.runBase = q.outputs
+	q.runBase = q.outputs // leave no open run: a Burst event reports these tokens
 	o.ends = q.outputs == q.maxOutputs
 }

@@ -13,7 +13,7 @@ func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
 	}
 	last, _ := r.decodes.nextEnding()
 	limit = min(limit, last-r.pass+1)
-	if len(r.inFlight.list) > 0 { // a request that ends in flight leaves depth passes later
+	if len(r.inFlight.list) > 0 { // a request whose last token is in flight frees its slot depth passes later
 		for i := range r.inFlight.list {
 			if o := &r.inFlight.list[i]; o.ends {
 				limit = min(limit, o.pass+r.depth-r.pass)
@@ -25,7 +25,7 @@ func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
 	if limit <= 0 {
 		return false
 	}
-	limit = min(limit, r.batch.decodePass(r.decodes.n, &s.First))
+	limit = min(limit, r.batch.decodePass(r.decodes.n, &s.First)) // also stop where a sliding window fills
 	s.Passes = limit
 	s.Continued = r.decodes.n
 	s.Ends = r.pass+limit > last
@@ -38,8 +38,8 @@ func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
 func (r *Rank) queueMoves() bool {
 	n := r.admissible()
 	mayAdmit := n > 0 && !r.waiting.blocked && r.running.n < r.maxRunning
-	cadenceMatters := r.interval > 1 && (n > 0 || r.capacityBound)
-	maySort := r.sortWindow > 0 && n > 1
+	cadenceMatters := r.interval > 1 && (n > 0 || r.capacityBound) // prefill_schedule_interval
+	maySort := r.sortWindow > 0 && n > 1                           // cache_aware_admission_window
 	return mayAdmit || cadenceMatters || maySort || r.handoffs.reservationDue()
 }
 

@@ -6,11 +6,12 @@ import "slices"
 // drafts use the token budget, and a pass's tokens are known only when it completes.
 // Passes after it are planned as if all drafts were accepted.
 
-// wantedToVerify returns how many tokens a running request asks for.
+// wantedToVerify returns how many tokens a running request asks for: its known tokens, those that its passes in flight
+// may yield and its next drafts, less what is computed. d is the request's [drafting] state throughout this file.
 func (b *batch) wantedToVerify(s int32, st *step) int32 {
 	q := b.requests[s]
 	d := &b.spec.slots[s]
-	if d.passes > 0 && q.outputs+d.passes >= d.call.MaxTokens { // it ends even if all drafts fail
+	if d.passes > 0 && q.outputs+d.passes >= d.call.MaxTokens { // the passes in flight end it even if all drafts fail
 		return 0
 	}
 	decodesInPipeline := b.stages > 1 && q.pastPrefill
@@ -24,8 +25,8 @@ func (b *batch) wantedToVerify(s int32, st *step) int32 {
 	return max(0, want)
 }
 
-// padding returns the number of dummy drafts for a request admitted with one token left to compute.
-// They keep a decode batch uniform and are never accepted (vLLM pad_spec_decode).
+// padding returns the number of dummy drafts for a request admitted with one token left to compute. They give it the
+// same length as the other decodes, and are never accepted (vLLM pad_spec_decode). A pass with a prefill gets none.
 func (b *batch) padding(cached int32, st *step) int32 {
 	running := st.chunks[:st.served]
 	prefills := slices.ContainsFunc(running, func(k chunk) bool { return !b.requests[k.slot].pastPrefill })
@@ -46,7 +47,7 @@ func (b *batch) noteVerification(k *chunk, p int) {
 	d.offered = 0
 	d.lastPass = p
 	q.pastPrefill = q.computed >= q.numTokens()+d.inFlight
-	if !q.pastPrefill {
+	if !q.pastPrefill { // the prefill goes on, so the pass yields no token
 		return
 	}
 	q.lastToken = p
@@ -62,13 +63,13 @@ func (b *batch) verify(o *outcome) {
 	q := b.requests[o.slot]
 	d := &b.spec.slots[o.slot]
 	b.spec.emit(q, o)
-	if q.state != partial {
+	if q.state != partial { // preempted, which has reset the counts below
 		return
 	}
 	q.computed -= o.planned - o.burst // the rejected drafts
 	d.inFlight -= o.planned
 	d.passes--
-	if b.registersOnUpdate {
+	if b.registersOnUpdate { // cache the accepted tokens now, not when the next pass is scheduled
 		b.kv.registerKnown(q, q.numTokens()-1, b.pass-1)
 	}
 	// A drafter can size its offer only if the request's next pass is not scheduled yet.
@@ -77,8 +78,8 @@ func (b *batch) verify(o *outcome) {
 	}
 }
 
-// skipsStale reports whether a waiting request is set aside for this step: it was preempted, and one
-// of its passes is not done.
+// skipsStale reports whether admission must skip a waiting request in this step, because it was preempted and one of
+// its passes is still in flight. done counts the completed passes.
 func (sp *speculation) skipsStale(s int32, done int) bool {
 	d := &sp.slots[s]
 	if d.lastPass < done {

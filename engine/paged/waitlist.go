@@ -42,8 +42,8 @@ func (w *waitlist) withdraw(s int32) {
 // candidate is a waiting request and its number of cached tokens.
 type candidate struct{ slot, hit int32 }
 
-// sortByCachedPrefix orders the first waiting requests by cached prefix, longest first.
-// Preempted ones keep their places (vLLM 0.35 _reorder_waiting_by_cached_prefix).
+// sortByCachedPrefix orders the first kv.sortWindow waiting requests by cached prefix, longest first, once KV usage
+// reaches kv.sortUsage. Preempted requests keep their places (vLLM 0.35 _reorder_waiting_by_cached_prefix).
 func (w *waitlist) sortByCachedPrefix(kv *manager) {
 	usage := 1 - float64(kv.available())/float64(kv.size())
 	if w.len() < 2 || usage < kv.sortUsage {

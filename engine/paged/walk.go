@@ -13,14 +13,15 @@ func (r *Rank) walk(st *step, fx *engine.Effects) {
 	s := r.running.head
 	for s != none && st.budgetLeft > 0 {
 		q := r.requests[s]
+		// align shortens a chunk only for a model with Mamba layers.
 		want := r.kv.align(q, q.computedAt(r.pass), min(r.batch.wanted(s, st), st.budgetLeft))
 		if want == 0 {
 			s = q.next
 			continue
 		}
-		if next, ok := r.makeRoom(s, want, st, fx); !ok {
+		if next, ok := r.makeRoom(s, want, st, fx); !ok { // the request has preempted itself
 			s = r.passOver(next, st, fx)
-			if r.selfEndsWalk {
+			if r.selfEndsWalk { // vLLM then serves no further running request
 				break
 			}
 			continue
@@ -57,22 +58,22 @@ func (r *Rank) makeRoom(s int32, want int32, st *step, fx *engine.Effects) (next
 	newBlocks := r.kv.blocksToAllocate(q, q.computedAt(r.pass), want)
 	for newBlocks > r.kv.available() {
 		v := r.pickVictim()
-		r.kv.registerPending(r.pass, q.order)
+		r.kv.registerPending(r.pass, q.order) // cache the blocks decoded so far, before the victim's are freed
 		next = q.next
 		r.preempt(v, st, fx)
 		if v == s {
 			return next, false
 		}
-		if r.victim == firstRunning {
+		if r.victim == firstRunning { // AISimulate's fifo mode; see passOver
 			st.passedOver++
 		}
 	}
 	return none, true
 }
 
-// passOver skips one running request, starting at s, for each preempted request earlier in the
-// list, and returns the next to serve. AISimulate iterates by index and does not adjust it after a
-// removal.
+// passOver reproduces a quirk of AISimulate's fifo preemption, which iterates by index and does not adjust the index
+// when it removes an earlier request. Each such victim makes the walk skip one running request, starting at s. passOver
+// returns the next request to serve.
 func (r *Rank) passOver(s int32, st *step, fx *engine.Effects) int32 {
 	for ; st.passedOver > 0; st.passedOver-- {
 		if s == none {
@@ -107,18 +108,18 @@ func (r *Rank) pickVictim() int32 {
 	return worst
 }
 
-// preempt frees a running request's blocks and requeues it (vLLM Scheduler._preempt_request). The
-// request keeps its output, including a token in flight, unless holdsKV is set. Any work scheduled for it in
-// this step is undone, but blocks registered for it stay.
+// preempt frees a running request's blocks and requeues it (vLLM Scheduler._preempt_request). The request keeps its
+// output, including a token in flight, unless it is a prefill for another pool (holdsKV). Any work scheduled for it in
+// this step is undone, but blocks that were already registered for that work stay cached.
 func (r *Rank) preempt(s int32, st *step, fx *engine.Effects) {
 	q := r.requests[s]
 	st.preempted = true
-	served := q.servedInWalk == r.walks
+	served := q.servedInWalk == r.walks // the current walk has already scheduled it
 	heldAt := r.pass
 	if served && q.state == decoding {
 		st.budgetLeft++
 		st.decoded--
-		heldAt++ // its block is allocated, but its token is undone
+		heldAt++ // release the block of this pass too: it is allocated, although the token is undone
 	}
 	r.release(q, preempted, heldAt, r.done-1)
 	switch q.state {
@@ -147,15 +148,15 @@ func (r *Rank) preempt(s int32, st *step, fx *engine.Effects) {
 	}
 	q.computed = 0
 	q.reserved = 0
-	q.thrashes = r.running.n == 0 && q.preemptedAt == q.numTokens()
+	q.thrashes = r.running.n == 0 && q.preemptedAt == q.numTokens() // alone, and no token since the last time
 	q.preemptedAt = q.numTokens()
 	r.waiting.requeue(s)
 	r.handoffs.requeue(s)
 	fx.Add(engine.Event{Kind: engine.Preempted, Row: q.row})
 }
 
-// starve moves a request that gets no token in this pass from the decode set, whose sums assume one in every pass, to
-// partials. It joins again with its next token.
+// starve handles a decoding request that gets no token in this pass. The sums of the decode set assume a token in every
+// pass, so the request moves to partials. It joins the set again with its next token.
 func (r *Rank) starve(s int32, fx *engine.Effects) {
 	q := r.requests[s]
 	r.batch.leave(s, r.pass)
