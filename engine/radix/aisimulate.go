@@ -9,8 +9,8 @@ import (
 )
 
 // aisimulate plans as the SGLang core of AISimulate 0.13 does (docs/design/sglang.md 12). Every
-// output token takes its slot at once, and full pages enter the tree in the pass that fills them. A
-// partially prefilled request stays in the queue.
+// output token takes its KV slot at once, and full pages enter the tree in the pass that fills them. A partially
+// prefilled request has the state running, but stays in the queue. The [planner] interface describes the methods.
 type aisimulate struct {
 	*Rank
 	longestPrefix bool // schedule_policy is lpm
@@ -32,7 +32,7 @@ func newAISimulate(r *Rank, s *engine.Settings) *aisimulate {
 // refuse rejects requests that exceed the pool. AISimulate would stop with an error.
 func (p *aisimulate) refuse(e *engine.Request) string {
 	tokens := int(e.InputTokens)
-	if out := min(int(e.MaxTokens), p.contextLen-tokens); out > 1 {
+	if out := min(int(e.MaxTokens), p.contextLen-tokens); out > 1 { // a single output token takes no KV slot
 		tokens += out
 	}
 	if int(e.InputTokens) < p.contextLen && tokens > p.pool.Size() {
@@ -61,7 +61,7 @@ func (p *aisimulate) defersAbort() bool      { return false }
 func (p *aisimulate) wake()                  {}
 func (p *aisimulate) decodeDemand(n int) int { return p.decodeGrowth(n) }
 
-// prefilled reports the pages of a hand-off, which enter the tree only at its release.
+// prefilled announces the pages of a prefill for another pool. They enter the tree only when that pool releases them.
 func (p *aisimulate) prefilled(q *request, tokens, pass int) {
 	if q.Hold {
 		p.cache.announce(q, q.claim.Shared(), tokens, pass)
@@ -83,7 +83,7 @@ func (p *aisimulate) cacheRequest(q *request, tokens, pass int) {
 func (p *aisimulate) plan(b *batch, fx *engine.Effects) (retry bool) {
 	p.running = slices.DeleteFunc(p.running, hasStopped)
 	p.admitPrebuilt(p.maxRunning-len(p.running), fx)
-	p.deferred = p.intervalLeft > 0
+	p.deferred = p.intervalLeft > 0 // prefill_decode_interval
 	if p.deferred {
 		p.intervalLeft--
 	}
@@ -101,7 +101,7 @@ func (p *aisimulate) plan(b *batch, fx *engine.Effects) (retry bool) {
 	before := p.ratio.now
 	retracted := p.decode(b, fx)
 	onlyWaited := p.deferred && len(b.entries) == 0
-	if !retracted && !onlyWaited {
+	if !retracted && !onlyWaited { // the new-token ratio falls, so admission reserves less for outputs
 		p.ratio.decay(1)
 	}
 	return len(b.entries) > 0 || p.deferred || retracted || p.retries(before, fx)
@@ -110,11 +110,11 @@ func (p *aisimulate) plan(b *batch, fx *engine.Effects) (retry bool) {
 // maxRetries exceeds the number of steps from the initial to the lowest ratio.
 const maxRetries = 1024
 
-// retries reports whether to plan again after an empty plan. Each retry lowers the ratio and may
-// admit a request. If that fails, AISimulate gives up. Reprise instead retracts partially prefilled
-// requests in favour of the last running request or the head of the queue.
+// retries reports whether to plan again after an empty plan; ratio is the new-token ratio before that plan. Each retry
+// lowers the ratio, which may let a request in. Once the ratio stops falling, AISimulate gives up. Reprise instead
+// retracts the partially prefilled requests, to free pages for the last running request or else the head of the queue.
 func (p *aisimulate) retries(ratio float64, fx *engine.Effects) (changed bool) {
-	if p.handoff.pending() && !p.grouped { // as at the end of any pass; in a group, a peer may still prolong this one
+	if p.handoff.pending() && !p.grouped { // reserve as after any pass; in a group, the step may not be over yet
 		p.reserve(fx)
 		return true
 	}
@@ -130,7 +130,7 @@ func (p *aisimulate) retries(ratio float64, fx *engine.Effects) (changed bool) {
 		}
 	}
 	if changed && len(p.running) > 0 {
-		p.intervalLeft = first.outputsLeft()
+		p.intervalLeft = first.outputsLeft() // no prefill takes the pages back until that request has finished
 	}
 	return changed
 }
@@ -185,19 +185,20 @@ func (p *aisimulate) allocateOutputs(q *request, n int) {
 	if q.outputsPlanned < q.outputLen {
 		p.cacheRequest(q, q.kvLen, p.passes.scheduled)
 	} else {
-		p.cacheRequest(q, q.kvLen-1, p.passes.scheduled)
+		p.cacheRequest(q, q.kvLen-1, p.passes.scheduled) // the last output token never enters the tree
 	}
 }
 
-// stretchLimit ends a stretch before it fills a page that may already be in the tree or needs an event.
+// stretchLimit allows no stretch while the queue is read in every pass. It also ends a stretch before a request fills a
+// page whose insertion cannot be put off: one that another request may share, or that needs a block event.
 func (p *aisimulate) stretchLimit(limit int) int {
 	readsQueue := len(p.running) < p.maxRunning || p.sorts()
 	if len(p.waiting) > 0 && readsQueue {
 		return 0
 	}
 	for _, q := range p.running {
-		next := q.claim.Shared() + p.pageSize
-		knownContent := !p.pool.Disabled && next <= q.Prompt.Len()
+		next := q.claim.Shared() + p.pageSize                      // where the request's next page is full
+		knownContent := !p.pool.Disabled && next <= q.Prompt.Len() // the trace identifies that page's tokens
 		if knownContent && (p.cache.reportsEvents || !q.claim.Alone()) {
 			limit = min(limit, next-q.kvLen-1)
 		}

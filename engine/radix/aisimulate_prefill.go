@@ -7,7 +7,7 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// sorts reports whether the lpm policy applies. A long queue stays in its order.
+// sorts reports whether the queue is sorted by longest cached prefix (lpm). A long queue stays in its order.
 func (p *aisimulate) sorts() bool { return p.longestPrefix && len(p.waiting) <= longQueue }
 
 // sort applies the lpm policy. Its lookups leave the tree unchanged.
@@ -18,7 +18,7 @@ func (p *aisimulate) sort() {
 	clear(p.inBatch)
 	for _, q := range p.waiting {
 		q.hit = p.pool.Peek(q.claim.Content, q.seqLen())
-		q.deprioritized = p.inBatch.repeats(q, p.pool.Up(inBatchThreshold))
+		q.deprioritized = p.inBatch.repeats(q, p.pool.Up(inBatchThreshold)) // an earlier request has the same start
 	}
 	slices.SortStableFunc(p.waiting, func(a, b *request) int { return cmp.Or(deprioritizedLast(a, b), b.hit-a.hit) })
 }
@@ -29,13 +29,13 @@ func (p *aisimulate) prefill(b *batch, fx *engine.Effects) {
 	if len(p.waiting) == 0 {
 		return
 	}
-	expected := 0.0
+	expected := 0.0 // output that running requests will still generate, scaled by the new-token ratio
 	for _, q := range p.running {
 		expected += float64(float64(min(q.outputsLeft(), p.outputClip)) * p.ratio.now)
 	}
 	room := float64(p.pool.Available()) - expected
 	spent := 0 // tokens of the chunk budget
-	seen := 0
+	seen := 0  // requests at the front of the queue that have been handled
 	for ; seen < len(p.waiting) && len(p.running)+len(b.entries) < p.maxRunning && spent < p.chunkSize; seen++ {
 		q := p.waiting[seen]
 		start := p.chunkStart(q)
@@ -53,7 +53,7 @@ func (p *aisimulate) prefill(b *batch, fx *engine.Effects) {
 		if !fits || !p.allocateChunk(q, start, n, fx) {
 			break
 		}
-		if q.state == loading {
+		if q.state == loading { // it has taken pages for a load from a lower tier, and computes nothing yet
 			room -= float64(q.claim.Held() - start)
 			continue
 		}
@@ -68,13 +68,13 @@ func (p *aisimulate) prefill(b *batch, fx *engine.Effects) {
 // chunkStart returns where the next chunk of q begins. The last token is always computed, unless
 // the request asks for no output.
 func (p *aisimulate) chunkStart(q *request) int {
-	if q.state == running {
+	if q.state == running { // partially prefilled
 		return q.kvLen
 	}
 	return p.pool.Peek(q.claim.Content, q.seqLen()-min(1, q.maxNew))
 }
 
-// allocateChunk allocates a chunk, or starts a load instead.
+// allocateChunk gives q the pages for n tokens from start, or starts a load instead. It returns false if neither fits.
 func (p *aisimulate) allocateChunk(q *request, start, n int, fx *engine.Effects) bool {
 	if q.state == running {
 		return p.pool.Allocate(&q.claim, start+n)
@@ -101,8 +101,9 @@ func (p *aisimulate) loadAndWait(q *request, fx *engine.Effects) bool {
 	return true
 }
 
-// firstTokens ends a prefill pass. A first token needs a slot unless it is also the last.
-// If the slots of the batch do not fit, those tokens wait for the next decode pass.
+// firstTokens ends a prefill pass by sampling the first token of each finished prompt. That token needs a KV slot
+// unless it is also the last. If the KV slots of the whole batch do not fit, those tokens wait for the next decode
+// pass.
 func (p *aisimulate) firstTokens(b *batch, fx *engine.Effects) {
 	need := 0
 	for i := range b.entries {

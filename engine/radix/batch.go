@@ -63,7 +63,7 @@ func (entry *batchEntry) burst(pass int) engine.Event {
 	return e
 }
 
-// validIn reports whether the request still runs on the pages that b computed.
+// validIn reports whether the results of b still count for the request: it has neither ended nor been retracted since.
 func (q *request) validIn(b *batch) bool { return q.state == running && q.admittedIn <= b.from }
 
 // passQueue numbers a rank's passes and holds the batches of those in flight. A pass in which the rank
@@ -137,14 +137,14 @@ func (s *sampler) addDecode(b *batch, q *request, drafts int, fx *engine.Effects
 	return int(entry.outputs)
 }
 
-// sample assigns an entry its output tokens. One past the end of the output gets none: the overlap
-// scheduler sees the end one pass late.
+// sample assigns an entry its output tokens. An entry beyond the end of the output gets none. Such entries exist
+// because the overlap scheduler sees the end one pass late.
 func (s *sampler) sample(b *batch, entry *batchEntry, fx *engine.Effects) {
 	q := entry.request
 	entry.outputs = min(1+entry.accepted, int32(q.outputLen-q.outputsPlanned))
 	q.outputsPlanned += int(entry.outputs)
 	b.cost.Sampled++
-	if entry.outputs > 0 && s.drafts == 0 && !q.cancelled {
+	if entry.outputs > 0 && s.drafts == 0 && !q.cancelled { // with drafts, Burst events report the tokens instead
 		b.extendRun(q, fx)
 	}
 }

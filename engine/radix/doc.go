@@ -10,6 +10,10 @@
 //   - slidingWindows, recurrentStates: the second pool of a hybrid model ([kvcache.Side])
 //   - handoff: the requests whose KV goes to another pool or comes from one
 //
+// The code calls a request q. It holds pages through q.claim: Shared is the length of its locked prefix in the tree,
+// and Held adds its private pages. The pool counts in tokens, and its Up and Down round to whole pages. A KV slot is
+// room for one token; any other slot is a place among the running requests.
+//
 // # The life of a request
 //
 //	              loading

@@ -25,7 +25,7 @@ func (h *handoff) pending() bool { return h.due && len(h.reserving) > 0 }
 func (h *handoff) joins(freeSlots int) bool { return len(h.prebuilt) > 0 && freeSlots > 0 }
 
 func (h *handoff) enqueue(q *request) {
-	h.due = h.due || len(h.reserving) == 0
+	h.due = h.due || len(h.reserving) == 0 // a new head has not been tried yet
 	h.reserving = append(h.reserving, q)
 }
 
@@ -50,7 +50,7 @@ func (h *handoff) dropGone() {
 	h.prebuilt = slices.DeleteFunc(h.prebuilt, isGone)
 }
 
-// heldPrefix returns how many of the first tokens of c, at most limit, an outgoing request still holds.
+// heldPrefix returns the longest prefix of c, at most limit tokens, that some outgoing request still holds.
 func (h *handoff) heldPrefix(c *kvcache.Content, limit int) (tokens int) {
 	for _, q := range h.held {
 		tokens = max(tokens, c.Mismatch(&q.claim.Content.Runs, 0, min(limit, q.promptLen)))
@@ -105,8 +105,8 @@ func (r *Rank) reserveIfIdle(fx *engine.Effects) {
 	}
 }
 
-// reserveHead gives the first hand-off the pages of its prompt, if headroom tokens stay
-// available.
+// reserveHead gives the first incoming request the pages of its prompt, if headroom tokens stay available after that.
+// The request shares whatever prefix the tree has, and needs pages only for the rest.
 func (r *Rank) reserveHead(headroom int, fx *engine.Effects) {
 	h := &r.handoff
 	q := h.reserving[0]
@@ -125,11 +125,11 @@ func (r *Rank) reserveHead(headroom int, fx *engine.Effects) {
 	q.emit(fx, engine.Event{Kind: engine.Reserved, N: int32(missing)})
 }
 
-// allocateReceived gives q pages for tokens that were computed elsewhere. A hybrid model also gets their
-// last window, or a number of states. It reports whether eviction could free all that.
+// allocateReceived gives q pages for tokens that were computed elsewhere. In a hybrid model q also gets the last
+// sliding window of those tokens, or the given number of Mamba states. It returns false if eviction cannot free enough.
 func (r *Rank) allocateReceived(q *request, tokens, states int) bool {
 	if r.sliding.enabled() {
-		r.pool.Retire(&q.claim, tokens-r.sliding.kept)
+		r.pool.Retire(&q.claim, tokens-r.sliding.kept) // take no window pages for the earlier tokens
 	}
 	if r.recurrent.enabled() && !r.pool.HoldStates(&q.claim, states) {
 		return false
@@ -146,7 +146,7 @@ func (r *Rank) Activate(row int32, fx *engine.Effects) {
 	r.planner.cacheRequest(q, q.promptLen, r.passes.done-1)
 	r.requests.move(q, prebuilt)
 	r.handoff.prebuilt = append(r.handoff.prebuilt, q)
-	r.handoff.due = r.handoff.due || r.pool.Free() > before // the insert frees pages that the tree already had
+	r.handoff.due = r.handoff.due || r.pool.Free() > before // caching frees duplicate pages, so a reservation may fit
 	r.cache.emitStored(fx)
 	r.reserveIfIdle(fx)
 }

@@ -17,7 +17,7 @@ func (r *Rank) newBatch(passes int) *batch {
 // Rejections are reported when a pass completes, so they get an empty pass if none is in flight.
 func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 	if planner, isSGLang := r.planner.(*sglang); isSGLang && r.grouped && planner.empty() {
-		return planner.rest()
+		return planner.rest() // a shortcut, since most ranks of a large group are empty
 	}
 	b := r.newBatch(1)
 	retry := r.planner.plan(b, fx)
@@ -41,14 +41,14 @@ func (r *Rank) Schedule(p *engine.Pass, fx *engine.Effects) engine.Decision {
 		}
 	}
 	r.inStep = true
-	if !r.grouped {
+	if !r.grouped { // otherwise the group calls Stepped, once all its ranks have planned
 		r.Stepped(b.cost.PrefillNew > 0, tokens > 0)
 	}
 	return decision
 }
 
-// unblock is the last resort of a rank that has requests and nothing to compute. It
-// reports whether it has changed anything.
+// unblock is the last resort of a rank that has requests and nothing to compute. It drops a cancelled request, or else
+// releases the prefixes that loads have locked. It reports whether it did either.
 func (r *Rank) unblock(fx *engine.Effects) bool {
 	q := r.stuckRequest()
 	switch {
@@ -67,12 +67,12 @@ func (r *Rank) unblock(fx *engine.Effects) bool {
 func (r *Rank) Stepped(prefills, computes bool) {
 	r.inStep = false
 	if prefills {
-		r.intervalLeft = r.prefillInterval
+		r.intervalLeft = r.prefillInterval // prefill_decode_interval starts anew
 	}
 	r.planner.stepped(prefills, computes)
 }
 
-// Rest implements [engine.Rester]. Within a step, the plan has already accounted for the pass.
+// Rest implements [engine.Rester]. Between Schedule and Stepped (inStep), the plan has already accounted for the pass.
 func (r *Rank) Rest(n int) {
 	r.passes.scheduled += n
 	if !r.inStep {
@@ -102,7 +102,8 @@ func (r *Rank) Complete(n int, fx *engine.Effects) {
 	}
 }
 
-// processResult applies the results of a batch's passes before end (Scheduler.process_batch_result).
+// processResult applies the results of passes [b.from, end) (Scheduler.process_batch_result). A batch from a stretch
+// stands for many passes, and may be completed in parts.
 func (r *Rank) processResult(b *batch, end int, fx *engine.Effects) {
 	pass := end - 1
 	for i := range b.entries {
@@ -119,12 +120,12 @@ func (r *Rank) processResult(b *batch, end int, fx *engine.Effects) {
 		}
 		q.outputsDone += int(entry.outputs) * (end - b.from)
 		ends := !entry.partial && (q.outputsDone >= q.outputLen || q.cancelled)
-		if r.recurrent.buffered() && b.prefills == 0 {
+		if r.recurrent.buffered() && b.prefills == 0 { // a decoding request saves Mamba states at intervals
 			r.recurrent.trackDecodes(q, int(entry.outputs)*(end-b.from))
 		}
 		if i < b.prefills {
 			r.requests.setComputed(q, int(entry.before+entry.tokens))
-			keepsPages := !ends || q.Hold
+			keepsPages := !ends || q.Hold // Hold: another pool will fetch the KV
 			if !entry.partial && keepsPages {
 				r.planner.prefilled(q, int(entry.before+entry.tokens), pass)
 			}
@@ -140,7 +141,7 @@ func (r *Rank) processResult(b *batch, end int, fx *engine.Effects) {
 func (r *Rank) finish(q *request, pass int, fx *engine.Effects) {
 	q.flushTokens(fx)
 	switch {
-	case q.refusal != "":
+	case q.refusal != "": // it ran only as a placeholder for an overlong prompt
 		q.emit(fx, engine.Event{Kind: engine.Rejected, Pass: pass, Reason: q.refusal})
 		q.outputsDone = 1 // the client gets no token, but the cache may
 	case q.Hold:
@@ -159,7 +160,7 @@ func hasStopped(q *request) bool { return q.state != running }
 
 // NextEffect implements [engine.Rank].
 func (r *Rank) NextEffect(first bool) (pass int, ok bool) {
-	if len(r.rejections.Events) > 0 || r.handoff.pending() {
+	if len(r.rejections.Events) > 0 || r.handoff.pending() { // Complete handles both at the end of the oldest pass
 		return r.passes.done, r.passes.inFlight() > 0
 	}
 	for _, b := range r.passes.batches {
@@ -168,8 +169,8 @@ func (r *Rank) NextEffect(first bool) (pass int, ok bool) {
 			if !entry.validIn(b) || entry.partial {
 				continue
 			}
-			// Under overlap, the last token may belong to the next batch. Returning this batch's pass is
-			// then safe and only costs an extra call.
+			// outputsPlanned covers all batches in flight, so the last token may belong to a later batch. Returning too
+			// early a pass is safe, and only costs an extra call.
 			ends := entry.outputsPlanned >= entry.outputLen || entry.cancelled
 			if ends || first && entry.outputsDone == 0 {
 				return b.to - 1, true

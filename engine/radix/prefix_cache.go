@@ -17,10 +17,10 @@ type prefixCache struct {
 	passes   *passQueue
 
 	reportsEvents bool // someone listens; otherwise no page is ever hashed
-	packed        bool // see [engine.Packer]
+	packed        bool // hashes are a [token.Packed], since pages may be single tokens
 	stored        []stored
 	evicted       []engine.BlockEvent
-	ahead         int // within a stretch, evictions belong to the pass this far after the next one
+	ahead         int // while a stretch evicts: how many passes after the next one the evictions belong to
 
 	// Scratch space.
 	hasher token.Scratch
@@ -125,7 +125,7 @@ func (c *prefixCache) flush(fx *engine.Effects) {
 		if s.Pass >= c.passes.done {
 			return false
 		}
-		if s.by.claim.Held() == 0 { // its pages may have been evicted meanwhile
+		if s.by.claim.Held() == 0 { // the request has released its pages, so some may have been evicted
 			s.To = int32(c.pool.Peek(s.by.claim.Content, int(s.To)*c.pageSize) / c.pageSize)
 		}
 		if s.From < s.To {

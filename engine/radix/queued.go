@@ -14,7 +14,7 @@ type queued struct {
 	enqueueClock  int              // queueSorter.clock at that time
 	hit           int              // cached tokens at the latest lookup
 	matchedLen    int              // sequence length at the last admission attempt
-	deprioritized bool             // another waiting request will compute its first tokens
+	deprioritized bool             // it goes last, because another waiting request will compute its first tokens
 	inWindow      bool             // see queueSorter.lpmWindow
 	bookmark      kvcache.Bookmark // where the latest refresh ended in the radix tree
 }
@@ -25,7 +25,8 @@ func (q *request) uncachedLen() int { return max(1, q.seqLen()-q.hit) }
 // inBatchPrefixes holds hashes of the leading tokens of waiting requests with little or no cache hit.
 type inBatchPrefixes map[uint64]bool
 
-// repeats records the first n tokens of q and reports whether they were seen before.
+// repeats reports whether an earlier waiting request begins with the same n tokens as q, and records those of q. It
+// ignores a request with a long cache hit.
 func (h inBatchPrefixes) repeats(q *request, n int) bool {
 	if q.hit > inBatchThreshold || q.seqLen() < n {
 		return false

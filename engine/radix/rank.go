@@ -22,7 +22,7 @@ type Rank struct {
 	pageSize        int
 	contextLen      int // maximum sequence length
 	maxRunning      int
-	chunkSize       int   // token budget of a prefill pass, or unlimited
+	chunkSize       int   // token budget of a prefill pass (chunked_prefill_size), or unlimited
 	maxPrefill      int   // max_prefill_tokens
 	outputClip      int   // cap on a request's output estimate at admission
 	prefillInterval int   // prefill-free passes after each prefill
@@ -56,10 +56,10 @@ type Rank struct {
 type planner interface {
 	// refuse returns why a non-empty prompt can never be served, or "".
 	refuse(e *engine.Request) string
-	// setLengths sets the lengths of a new request.
+	// setLengths sets a new request's output limit and length, and its refusal if it is too long.
 	setLengths(q *request)
 	enqueue(q *request)
-	// defersAbort reports whether a cancelled running request stays until the planner ends it.
+	// defersAbort reports whether a cancelled running request keeps its pages until its next result.
 	defersAbort() bool
 	// wake signals an external change to the queue or the pool.
 	wake()
@@ -80,7 +80,7 @@ type planner interface {
 	decodeDemand(n int) int
 	// evictAhead performs the evictions of n such passes.
 	evictAhead(n int)
-	// afterPasses accounts for n passes that were scheduled without a plan.
+	// afterPasses updates the planner's counters for n passes that were scheduled in bulk, or in which the rank rested.
 	afterPasses(n int)
 
 	// reserve allocates pages for the hand-offs at the front of the queue.
@@ -206,7 +206,7 @@ func (r *Rank) Stuck() (row int32, reason string, ok bool) {
 	if q == nil {
 		return 0, "", false
 	}
-	need := r.pool.Up(q.seqLen()) + min(q.outputsLeft(), r.outputClip) + 1
+	need := r.pool.Up(q.seqLen()) + min(q.outputsLeft(), r.outputClip) + 1 // tokens that admission asks for
 	fitsPool := need+r.pageSize < r.pool.Size()
 	if n := min(r.pool.Up(q.seqLen()), r.chunkSize); fitsPool && n > r.maxPrefill {
 		return q.Row, fmt.Sprintf("needs_budget: %d of %d", n, r.maxPrefill), true
@@ -218,7 +218,7 @@ func (r *Rank) Stuck() (row int32, reason string, ok bool) {
 	return q.Row, r.needsPages(max(need, r.pool.Size()+1)), true
 }
 
-// stuckRequest returns the request to abandon after an empty plan, or nil if pages may still be freed.
+// stuckRequest returns the request to give up after an empty plan, or nil if a pass or a transfer may still free pages.
 func (r *Rank) stuckRequest() *request {
 	transfers := r.requests.count[loading] + r.requests.count[reserved] + r.requests.count[held]
 	if r.passes.inFlight() > 0 || transfers > 0 {
@@ -247,7 +247,8 @@ func (r *Rank) Load() engine.Load {
 // Resident implements [engine.Rank].
 func (r *Rank) Resident(prompt *token.Seq) int { return r.cache.hitLen(prompt) }
 
-// capacity returns how many tokens fit both the pages and the windows, and how many more do now.
+// capacity returns the total and the available tokens of the pool. With sliding windows every token needs room in the
+// window pool too, so the smaller figures of the two pools count.
 func (r *Rank) capacity() (size, available int) {
 	size = r.pool.Size()
 	available = r.pool.Available()

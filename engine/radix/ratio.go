@@ -40,10 +40,10 @@ func (r *newTokenRatio) floor(n int) float64 {
 	return min(r.now, max(r.lowest, r.now-float64(float64(n+1)*r.step)))
 }
 
-// estimate sets the ratio from the requests that survive a retraction.
+// estimate sets the ratio after a retraction: the survivors' outputs so far, plus retractSteps each, over their limits.
 func (r *newTokenRatio) estimate(survivors []*request) {
 	generated := 0
-	asked := 1
+	asked := 1 // avoids a division by zero
 	for _, q := range survivors {
 		generated += q.outputsDone + retractSteps
 		asked += q.maxNew

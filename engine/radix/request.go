@@ -26,7 +26,7 @@ const (
 // request is a call from its submission to its end. All lengths are in tokens.
 type request struct {
 	claim    kvcache.Claim // its locked prefix in the tree and its private pages
-	priority int           // the client's, or the one that stands for none
+	priority int           // the client's priority, or Rank.missingPriority
 
 	promptLen      int
 	maxNew         int // output limit that the scheduler sees: max_new_tokens
@@ -82,7 +82,7 @@ func (r *Rank) newRequest(e *engine.Request, s state) *request {
 	case q.Prompt == nil:
 		q.Prompt = token.Stream(owner, q.promptLen)
 	case q.Output != nil || q.promptLen < q.Prompt.Len():
-		q.Prompt = q.Prompt.Extend(q.promptLen, q.Output)
+		q.Prompt = q.Prompt.Extend(q.promptLen, q.Output) // from here on, Prompt includes the output tokens
 	}
 	q.claim = kvcache.Claim{Content: new(kvcache.Content), Priority: q.priority}
 	q.claim.Content.Set(q.Prompt, owner)
@@ -93,7 +93,7 @@ func (r *Rank) newRequest(e *engine.Request, s state) *request {
 func (r *Rank) admit(q *request, cached int, fx *engine.Effects) {
 	r.requests.move(q, running)
 	r.requests.setComputed(q, q.kvLen)
-	if !q.loaded {
+	if !q.loaded { // a load has already reported its hit
 		r.cache.emitUsed(q, cached, cached, fx)
 	}
 	q.emit(fx, engine.Event{Kind: engine.Admitted, N: int32(cached), Again: q.wasAdmitted})
@@ -106,7 +106,8 @@ func (r *Rank) admit(q *request, cached int, fx *engine.Effects) {
 // tree, so it later computes again whatever was not cached before. It keeps its output, except for tokens
 // in flight: [request.validIn] makes their batches ignore it. The caller moves it between the lists.
 func (r *Rank) retract(q *request, fx *engine.Effects) {
-	// Take back the tokens in flight. All but the first of a run have been counted in Pass.Continued.
+	// Take back the tokens in flight. Pass.Continued has counted all but the first token of a run, so each of those
+	// needs a Discarded event.
 	for q.runTo > max(q.runFrom, r.passes.done) {
 		q.runTo--
 		if q.runTo > q.runFrom {
@@ -126,7 +127,7 @@ func (r *Rank) free(q *request) {
 	r.pool.Release(&q.claim)
 	q.kvLen = 0
 	q.hybrid = hybridProgress{}
-	r.handoff.due = true
+	r.handoff.due = true // the freed pages may let a hand-off reserve
 }
 
 // remove ends a request. Batches may still list it.
@@ -160,8 +161,8 @@ func (q *request) flushTokens(fx *engine.Effects) {
 // continues reports whether a token in the given pass would lengthen the open run.
 func (q *request) continues(pass int) bool { return q.runTo == pass && q.runFrom < pass }
 
-// dequeue filters the first n waiting requests, keeping those for which stays is true. Its cost
-// does not depend on the queue length.
+// dequeue removes those of the first n waiting requests for which stays is false. It moves the others towards the back
+// and cuts off the front, so its cost does not depend on the queue's length.
 func dequeue(queue []*request, n int, stays func(*request) bool) []*request {
 	first := n
 	for _, q := range slices.Backward(queue[:n]) {

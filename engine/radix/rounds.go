@@ -18,23 +18,23 @@ func (r *Rank) SteadyRounds(work []latency.Pass) int {
 	if !isSGLang {
 		return 0
 	}
-	usesStretches := r.sampler.drafts == 0 && p.micro.stages <= 1 && len(r.running) > 0
+	usesStretches := r.sampler.drafts == 0 && p.micro.stages <= 1 && len(r.running) > 0 // plain decoding has a faster path
 	if usesStretches || !p.batchIsStable() {
 		return 0
 	}
-	if len(r.running) == 0 {
+	if len(r.running) == 0 { // only a rank with nothing at all to do can rest
 		if len(r.passes.batches)+len(r.waiting) > 0 || p.batchIsFull {
 			return 0
 		}
 		return engine.Resting
 	}
-	reopens := p.batchIsFull && (p.preempts || p.sliding.enabled()) // see mayPrefill
+	reopens := p.batchIsFull && (p.preempts || p.sliding.enabled()) // these retry admission in every pass
 	if p.prefillOnly || !p.admissionClosed() || reopens {
 		return 0
 	}
 	_, room := r.capacity()
 	each := 1 + r.sampler.drafts
-	margin := 2 * r.pageSize // a request rounds up to a page, and each pass frees a spare one for it
+	margin := 2 * r.pageSize // tokens per request: a page of rounding, and the spare page that each pass frees
 	n := min(p.steadyTokens(), room/len(r.running)-margin) / each
 	if n <= 0 {
 		return 0
@@ -44,7 +44,7 @@ func (r *Rank) SteadyRounds(work []latency.Pass) int {
 		DecodeSeqs: seqs, DecodeNew: seqs * int64(each), Sampled: seqs,
 		PoolTokens: int64(r.pool.Size()), Window: r.pricedWindow,
 	}
-	return n * p.stride()
+	return n * p.stride() // n counts the passes of one request
 }
 
 // stride returns after how many passes a request is scheduled again.
@@ -57,7 +57,7 @@ func (p *sglang) stride() int {
 
 // batchIsStable reports whether no request is about to join the decode batch, and nothing waits to be reported.
 func (p *sglang) batchIsStable() bool {
-	needsMerge := len(p.lastBatch) > 0 || len(p.running) != p.requests.count[running]
+	needsMerge := len(p.lastBatch) > 0 || len(p.running) != p.requests.count[running] // a prefill has yet to join
 	joins := needsMerge || p.handoff.joins(p.maxRunning-len(p.running))
 	reports := len(p.rejections.Events)+len(p.cache.stored) > 0 || p.handoff.pending()
 	// A pipeline also counts the prefill interval down in the steps that schedule nothing.
@@ -66,8 +66,8 @@ func (p *sglang) batchIsStable() bool {
 	return !joins && !reports && !waits
 }
 
-// steadyTokens returns how many tokens every request can get before one of them may end. It returns 0
-// unless the passes in flight are the decode batch, or in a pipeline its shares in their order.
+// steadyTokens returns how many tokens every request can get before one of them may end. It returns 0 unless each pass
+// in flight decodes the whole running list or, in a pipeline, the passes divide that list among them in its order.
 func (p *sglang) steadyTokens() (tokens int) {
 	stages := max(1, p.micro.stages)
 	each := int32(1 + p.sampler.drafts)
@@ -92,6 +92,7 @@ func (p *sglang) steadyTokens() (tokens int) {
 		for i := range b.entries {
 			entry := &b.entries[i]
 			q := rest[i]
+			// Stop before the last token of maxNew, at which [sglang.finishes] takes the request out of the batch.
 			tokens = min(tokens, min(q.outputLen, q.maxNew-1)-q.outputsPlanned)
 			repeats := entry.request == q && entry.tokens == each && q.validIn(b)
 			mayHaveEvent := q.cancelled || q.outputsDone == 0 || tokens < int(each)
@@ -142,7 +143,8 @@ func (p *sglang) completeRound(b *batch) (need int) {
 	return need
 }
 
-// makeRoomAgain evicts and retires as [sglang.decodesFit] and [sglang.addDecodes] do.
+// makeRoomAgain evicts pages and frees old sliding windows, as [sglang.decodesFit] and [sglang.addDecodes] do in a
+// planned pass: first for the need, then for a spare page per request.
 func (p *sglang) makeRoomAgain(b *batch, need int) {
 	spare := p.pageSize * len(b.entries)
 	if !p.sliding.enabled() && p.pool.Free() >= max(need, spare) {
@@ -181,9 +183,9 @@ func (p *sglang) decodeAgain(b *batch, grows bool, c *latency.Pass, fx *engine.E
 		case p.sampler.drafts > 0:
 			entry.outputs = p.sampler.acceptance.Tokens(&q.Request, int32(q.outputsPlanned), int32(p.sampler.drafts))
 			entry.accepted = entry.outputs - 1
-		case q.unreported.passes == 1 || len(p.passes.batches) == 1:
+		case q.unreported.passes == 1 || len(p.passes.batches) == 1: // its first round, or it decodes in every pass
 			b.extendRun(q, fx)
-		default: // EndRounds reports the run that this ends
+		default: // in a pipeline each token is a run of its own, and EndRounds reports the previous one
 			q.runFrom = b.from
 			q.runTo = b.to
 		}
@@ -210,7 +212,7 @@ func (r *Rank) EndRounds(n int, dst []engine.Yield) []engine.Yield {
 	}
 	p.afterPasses(n)
 	r.ratio.decay(n)
-	if p.micro.stages > 1 { // the shares have taken turns
+	if p.micro.stages > 1 { // the micro-batches have taken turns, so restore the running list from their order
 		r.running = r.running[:0]
 		for _, b := range r.passes.batches {
 			for i := range b.entries {
@@ -222,7 +224,7 @@ func (r *Rank) EndRounds(n int, dst []engine.Yield) []engine.Yield {
 	yields := r.sampler.drafts > 0 || stride > 1 // otherwise the open runs hold the tokens
 	for _, q := range r.running {
 		u := q.unreported
-		if r.sampler.drafts == 0 { // its first token is in a run that decodeAgain has reported, or left open
+		if r.sampler.drafts == 0 { // decodeAgain has dealt with the first round's token, as part of a run
 			u = unreported{from: u.from + int(stride), passes: u.passes - 1, tokens: u.tokens - 1}
 		}
 		if yields && u.passes > 0 {

@@ -50,7 +50,7 @@ func chunks(s *engine.Settings) bool {
 
 // Resolve checks the settings of a rank and fills in the full name of the rule set.
 func Resolve(s *engine.Settings) error {
-	var top, own setting.Problems // with the keys of engine, and of engine.sglang
+	var top, own setting.Problems // problems with keys directly under engine, and under engine.sglang
 	common := s.ResolveCommon()
 	checkValues(&own, &s.SGLang)
 	if common == nil && own.Err() == nil {

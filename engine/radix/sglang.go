@@ -9,8 +9,9 @@ import (
 )
 
 // sglang is the [planner] that decides as SGLang's Scheduler.get_next_batch_to_run does. Its fields are what that
-// scheduler remembers from one iteration of its event loop to the next. A prefilled request joins the decode batch
-// (Rank.running) only at the start of the next plan, by way of lastBatch.
+// scheduler remembers from one iteration of its event loop to the next, and the embedded [version] has the differences
+// between releases. A prefilled request joins the decode batch (Rank.running) only at the start of the next plan, by
+// way of lastBatch. The planner interface describes the methods that have no comment here.
 type sglang struct {
 	*Rank
 	version
@@ -23,7 +24,7 @@ type sglang struct {
 	chunkUncached bool       // its latest chunk is not in the tree yet
 	lastBatch     []*request // the requests of the previous plan, if it was a prefill
 	batchIsFull   bool       // batch_is_full: no request is admitted until one leaves the decode batch
-	prefillOnly   bool       // none of the batches merged into the decode batch wants output, so it does not run
+	prefillOnly   bool       // no request that has joined the decode batch wants output, so that batch does not run
 
 	hasResult    bool // the current event-loop iteration has a result to process
 	awaitsResult bool // the current iteration waits for the result before it plans
@@ -51,11 +52,11 @@ func newSGLang(r *Rank, s *engine.Settings, v version) *sglang {
 	if s.Stages > 1 { // a pipeline has no overlap scheduler
 		r.depth = s.Stages
 	}
-	if v.raisesMaxPrefill && chunks(s) {
+	if v.raisesMaxPrefill && chunks(s) { // since SGLang 1.0
 		r.maxPrefill = max(r.maxPrefill, r.chunkSize)
 	}
 	minFree := min(optional.Or(g.MinFreeSlotsDelay, 0), r.maxRunning)
-	if minFree == r.maxRunning && v.neverDrains {
+	if minFree == r.maxRunning && v.neverDrains { // SGLang 1.0 ignores a delay until all slots are free
 		minFree = 0
 	}
 	r.missingPriority = missingPriority(&g)
@@ -74,31 +75,31 @@ func newSGLang(r *Rank, s *engine.Settings, v version) *sglang {
 // plan builds a prefill batch if it can, and otherwise a decode batch.
 func (p *sglang) plan(b *batch, fx *engine.Effects) (retry bool) {
 	waited := p.awaitsResult
-	p.hasResult = p.passes.inFlight() > 0 || waited
+	p.hasResult = p.passes.inFlight() > 0 || waited // under overlap, a result is processed after the next plan
 	p.awaitsResult = p.awaitsPrefill()
 	if p.awaitsResult {
 		return false
 	}
 	p.mergeLastBatch()
-	for _, q := range p.admitPrebuilt(p.maxRunning-p.requests.count[running], fx) {
+	for _, q := range p.admitPrebuilt(p.maxRunning-p.requests.count[running], fx) { // prompts from a prefill pool
 		q.kvLen-- // its first pass computes the last token of the prompt again
 		p.prefillOnly = false
 	}
 	before := p.requests.count[running]
-	deferred := p.countDown(1, len(p.running))
+	deferred := p.countDown(1, len(p.running)) // prefill_decode_interval
 	if !deferred && p.mayPrefill() {
 		p.prefill(b, fx)
 	}
 	if len(b.entries) == 0 && len(p.running) > 0 && !p.prefillOnly {
 		p.decode(b, fx)
-		p.running = p.micro.putBack(p.running)
+		p.running = p.micro.putBack(p.running) // in a pipeline, decode has taken only one stage's share
 	}
 	freedMemory := p.requests.count[running] < before // by a retraction or a rejection
 	return waited || deferred || freedMemory
 }
 
-// empty reports whether the rank has no request but those in a hand-off, and nothing left to do for one.
-// Most ranks of a large group are empty in most steps.
+// empty reports whether the rank has nothing to plan: it has no requests, except ones that wait for a KV transfer. Most
+// ranks of a large group are empty in most steps.
 func (p *sglang) empty() bool {
 	inHandoff := p.requests.count[reserved] + p.requests.count[held]
 	listed := len(p.requests.all) - inHandoff + len(p.running) + len(p.lastBatch) + len(p.rejections.Events)
@@ -129,13 +130,13 @@ func (p *sglang) mergeLastBatch() {
 	case q.cancelled:
 		p.remove(q)
 		p.chunked = nil
-	case p.chunkUncached:
+	case p.chunkUncached: // the previous chunk enters the tree before the next is planned
 		p.cacheTokens(q, q.kvLen, q.lastPass, false)
 	}
 	p.chunkUncached = false
 	generates := slices.ContainsFunc(p.lastBatch, func(q *request) bool { return q.maxNew > 0 })
 	for _, q := range p.lastBatch {
-		if hasStopped(q) || q == p.chunked {
+		if hasStopped(q) || q == p.chunked { // it does not join, so a slot may be free
 			p.batchIsFull = false
 			continue
 		}
@@ -162,11 +163,11 @@ func (p *sglang) filterBatch(leaves func(*request) bool) bool {
 	return true
 }
 
-// countDown advances the prefill interval by n passes and reports whether the first of them defers
-// prefills (Scheduler._should_defer_prefill).
+// countDown advances prefill_decode_interval by n passes, and reports whether the first of them defers prefills
+// (Scheduler._should_defer_prefill). decoding is the size of the decode batch.
 func (p *sglang) countDown(n, decoding int) bool {
 	nothingDecodes := decoding == 0 || p.prefillOnly
-	endsEarly := nothingDecodes && p.idleEndsInterval && !p.grouped
+	endsEarly := nothingDecodes && p.idleEndsInterval && !p.grouped // in SGLang 1.0, the interval ends with the decodes
 	if endsEarly || decoding < p.settings.IntervalMinBatch {
 		p.intervalLeft = 0
 	}
@@ -178,7 +179,7 @@ func (p *sglang) countDown(n, decoding int) bool {
 // mayPrefill reports whether it is worth sorting the queue and building a prefill batch (the early
 // returns of Scheduler._get_new_batch_prefill_raw).
 func (p *sglang) mayPrefill() bool {
-	// In these cases SGLang tries admission again in every pass.
+	// With priority preemption, with sliding windows, or with nothing running, SGLang tries admission in every pass.
 	if p.preempts || p.sliding.enabled() || len(p.running) == 0 {
 		p.batchIsFull = false
 	}
@@ -197,7 +198,7 @@ func (p *sglang) admissionClosed() bool {
 	return p.batchIsFull || len(p.waiting) == 0 || p.awaitsFreeSlots()
 }
 
-// awaitsFreeSlots reports whether prefills wait for more free slots.
+// awaitsFreeSlots reports whether min_free_slots_delay holds prefills back.
 func (p *sglang) awaitsFreeSlots() bool {
 	n := len(p.running)
 	return p.minFree > 1 && n > 0 && p.maxRunning-n < p.minFree
@@ -207,7 +208,7 @@ func (p *sglang) stepped(prefills, computes bool) {
 	if prefills {
 		p.lastPrefill = p.passes.scheduled - 1
 	}
-	if !computes && len(p.requests.all) == 0 && !p.hasResult {
+	if !computes && len(p.requests.all) == 0 && !p.hasResult { // the engine is idle
 		p.ratio.reset()
 	}
 }
@@ -228,7 +229,7 @@ func (p *sglang) prefilled(q *request, tokens, pass int) { p.cacheTokens(q, toke
 
 func (p *sglang) stretchLimit(limit int) int {
 	prefillUnderWay := len(p.lastBatch) > 0 || p.awaitsPrefill()
-	mayAdmit := !p.admissionClosed() || p.preempts && p.batchIsFull
+	mayAdmit := !p.admissionClosed() || p.preempts && p.batchIsFull // priority preemption is tried in every pass
 	switch {
 	case p.micro.stages > 1 || prefillUnderWay || mayAdmit:
 		return 0
@@ -238,21 +239,21 @@ func (p *sglang) stretchLimit(limit int) int {
 	return limit
 }
 
-// decodeDemand includes the page per request that each decode pass frees, needed or not.
+// decodeDemand includes a whole page per request for the last pass, since SGLang frees that much, needed or not.
 func (p *sglang) decodeDemand(n int) int { return p.decodeGrowth(n-1) + p.pageSize*len(p.running) }
 
 func (p *sglang) afterPasses(n int) {
 	if p.requests.count[running] == 0 {
 		p.mergeLastBatch()
-	} else if p.decodesAge {
+	} else if p.decodesAge { // SGLang 0.5: decode passes count as waiting time for the queue's policy
 		p.sorter.clock += n * p.decodeAging
 	}
 	p.awaitsResult = false
 	p.countDown(n, len(p.running))
 }
 
-// reserve accepts prompts while each request keeps some room to decode. Retracted
-// requests go first (SGLang 1.0 DecodePreallocQueue).
+// reserve gives incoming prompts their pages, as long as num_reserved_decode_tokens stay free for each request. It
+// waits until the queue is empty, so that retracted requests go first (SGLang 1.0 DecodePreallocQueue).
 func (p *sglang) reserve(fx *engine.Effects) {
 	if len(p.waiting) > 0 || p.chunked != nil {
 		return

@@ -11,11 +11,11 @@ import (
 // about to end, or else retracts some.
 func (p *sglang) decode(b *batch, fx *engine.Effects) {
 	finishing := p.filterBatch(p.finishes)
-	p.running = p.micro.take(p.running, p.passes.done)
+	p.running = p.micro.take(p.running, p.passes.done) // in a pipeline, only one stage's share decodes
 	switch {
 	case len(p.running) == 0:
 	case p.decodesFit():
-		p.ratio.decay(1)
+		p.ratio.decay(1) // each pass that fits lowers the share of outputs that admission reserves
 	case finishing: // the next result frees their pages
 		return
 	default:
@@ -25,7 +25,7 @@ func (p *sglang) decode(b *batch, fx *engine.Effects) {
 		return
 	}
 	p.addDecodes(b, p.sampler.drafts, fx)
-	if p.decodesAge {
+	if p.decodesAge { // SGLang 0.5: the pass counts as waiting time for the queue's policy
 		p.sorter.clock += p.decodeAging
 	}
 }
@@ -35,7 +35,8 @@ func (p *sglang) finishes(q *request) bool {
 	return q.outputsLeft() <= 1 && q.lastPass >= p.passes.done
 }
 
-// allocTarget returns how many tokens of q need a slot in the next decode pass (decode_alloc_targets).
+// allocTarget returns how many tokens of q need a KV slot in the next decode pass (decode_alloc_targets). Under
+// speculation that is its sequence without the newest token, plus room for two verifications.
 func (p *sglang) allocTarget(q *request) int {
 	if p.sampler.drafts == 0 {
 		return q.kvLen + 1
@@ -55,9 +56,9 @@ func (p *sglang) decodesFit() bool {
 // addDecodes allocates for the decode batch and adds it to b (ScheduleBatch.prepare_for_decode).
 func (p *sglang) addDecodes(b *batch, drafts int, fx *engine.Effects) {
 	if p.sliding.enabled() {
-		p.sliding.retireDecoding(p.running)
+		p.sliding.retireDecoding(p.running) // free the window pages that have slid out of reach
 	}
-	p.pool.MakeRoom(p.pageSize * len(p.running))
+	p.pool.MakeRoom(p.pageSize * len(p.running)) // SGLang frees a page per request, needed or not
 	for _, q := range p.running {
 		p.pool.Grow(&q.claim, p.allocTarget(q))
 		q.kvLen += max(1, p.sampler.addDecode(b, q, drafts, fx))
@@ -84,12 +85,12 @@ func (p *sglang) mixWithRunning(b *batch, fx *engine.Effects) {
 // retractUntilFit preempts requests until the rest of the decode batch has its pages
 // (ScheduleBatch.retract_decode).
 //
-// The batch is sorted by progress, and stays so. Victims are taken from its end: the fewest outputs first,
-// and among equals the longest prompt. Each goes to the back of the queue. The new-token ratio is then
-// estimated from the survivors, so that admission does not overfill the pool again at once.
+// The batch is sorted by progress, and keeps that order afterwards. Victims are taken from its end: the fewest outputs
+// first, and among equals the longest prompt. Each goes to the back of the queue. The new-token ratio is then estimated
+// from the survivors, so that admission does not overfill the pool again at once.
 //
-// SGLang aborts a last request that does not fit. Here it is retracted too if loads, hand-offs or other
-// micro-batches hold the pages.
+// SGLang aborts a last request that does not fit. Here that request is retracted instead if loads, hand-offs or other
+// micro-batches hold pages, since those will be freed.
 func (p *sglang) retractUntilFit(fx *engine.Effects) {
 	slices.SortStableFunc(p.running, func(a, b *request) int {
 		return cmp.Or(b.outputsDone-a.outputsDone, a.promptLen-b.promptLen)
@@ -124,7 +125,7 @@ func (p *sglang) retractAndMakeRoom(q *request, rest int, fx *engine.Effects) {
 
 // outgrownReason returns why a request that runs alone cannot go on.
 func (p *sglang) outgrownReason() string {
-	if size, _ := p.capacity(); size < p.pool.Size() {
+	if size, _ := p.capacity(); size < p.pool.Size() { // the pool of sliding windows is the smaller one
 		return p.sliding.shortage(size + 1)
 	}
 	return p.needsPages(p.pool.Size() + 1)

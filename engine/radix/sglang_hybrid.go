@@ -61,7 +61,8 @@ func Holds(s *engine.Settings, tokens int) int {
 	return holds
 }
 
-// checkSecondPool refuses the pools with which SGLang does not start.
+// checkSecondPool refuses settings with which SGLang does not start: a second pool that is too small for one request,
+// or a page size that does not suit the Mamba states. top takes problems of engine's keys, own those of engine.sglang.
 func checkSecondPool(top, own *setting.Problems, s *engine.Settings) {
 	switch window, states := secondPool(s); {
 	case window > 0:
@@ -77,8 +78,8 @@ func checkSecondPool(top, own *setting.Problems, s *engine.Settings) {
 	}
 }
 
-// cacheTokens inserts the first tokens of q into the tree. final: the request has ended. With full attention
-// it splits the node at the end of the prompt, so that the output can be evicted separately.
+// cacheTokens inserts the first tokens of q into the tree; final says that the request has ended. With full attention
+// it splits the node at the end of the prompt (Favor), so that the output can be evicted separately.
 func (p *sglang) cacheTokens(q *request, tokens, pass int, final bool) {
 	switch {
 	case p.pool.Disabled:
@@ -92,7 +93,7 @@ func (p *sglang) cacheTokens(q *request, tokens, pass int, final bool) {
 	}
 }
 
-// unchecked returns what no recorded decision covers in a model with a second pool.
+// unchecked names the chosen settings for which no test compares the decisions with real SGLang, or returns "".
 func unchecked(s *engine.Settings) string {
 	if window, states := secondPool(s); window+states > 0 && s.Speculative != nil {
 		return "sliding-window or Mamba layers under speculative decoding"

@@ -32,18 +32,18 @@ func (p *sglang) refuse(e *engine.Request) string {
 
 func (p *sglang) truncatedLen() int { return max(1, min(p.contextLen, p.pool.Size())-promptMargin) }
 
-// setLengths truncates the output to fit the context and the pool (Scheduler.init_req_max_new_tokens),
-// and handles overlong prompts.
+// setLengths sets the output limit that the scheduler sees (maxNew) and the true output length (outputLen). It cuts
+// both to fit the context and the pool (Scheduler.init_req_max_new_tokens), and handles overlong prompts.
 func (p *sglang) setLengths(q *request) {
 	size := p.pool.Size()
 	asked := int(q.MaxTokens)
 	longest := min(p.contextLen, size)
 	q.IgnoreEOS = q.IgnoreEOS || p.settings.IgnoreEOS
-	if !q.IgnoreEOS && !q.Hold {
+	if !q.IgnoreEOS && !q.Hold { // the client may ask for more tokens than a stop token lets it get
 		asked = max(asked, int(q.ClientLimit), optional.Or(p.settings.MaxNewTokens, 0))
 	}
-	roomInContext := longest - q.promptLen - p.outputMargin
-	roomInPool := size - p.pool.Up(q.promptLen) - p.pageSize - 1
+	roomInContext := longest - q.promptLen - p.outputMargin      // the margins depend on the version of SGLang
+	roomInPool := size - p.pool.Up(q.promptLen) - p.pageSize - 1 // a page and a token stay free
 	q.maxNew = max(0, min(asked, roomInContext, roomInPool))
 	q.outputLen = max(1, min(q.maxNew, int(q.MaxTokens)))
 	switch most := longest - p.refusalMargin; {

@@ -34,7 +34,8 @@ func (a *admission) loadBack(q *request) loadResult {
 	return loadStarted
 }
 
-// restoreHistory puts what a request had cached before the run into the tree, and reports whether it did.
+// restoreHistory puts the prefix that a request had cached before the run (Request.History) into the tree, and reports
+// whether it did. That happens only before the first admission, and only if the tree's own hit is shorter.
 func (a *admission) restoreHistory(q *request) bool {
 	hit := q.claim.Shared()
 	tokens := min(int(q.History), q.promptLen-1) / a.pageSize * a.pageSize
@@ -42,7 +43,7 @@ func (a *admission) restoreHistory(q *request) bool {
 		return false
 	}
 	if !a.allocateReceived(q, tokens, statesOfLoad) {
-		a.pool.Shrink(&q.claim)
+		a.pool.Shrink(&q.claim) // give back whatever was allocated
 		return false
 	}
 	a.cache.lockLoaded(q, tokens)

@@ -10,10 +10,11 @@ const (
 
 // lpmWindow returns how many leading requests of a long queue the lpm policy ranks, or 0 if no window is open.
 //
-// lpm leaves a long queue in arrival order. If that order would evict shared prefixes totalling 1.5 times the pool
-// before they are reused, a window opens over the first requests, and stays until all of them are admitted.
+// lpm (longest prefix match) leaves a long queue in arrival order. If that order would evict shared prefixes totalling
+// 1.5 times the pool before they are reused, SGLang 1.0 opens a window over the first requests. Only those are then
+// ranked and admitted, until none of them is left.
 func (s *queueSorter) lpmWindow(queue []*request) (n int) {
-	if s.windowed {
+	if s.windowed { // count what is left of the open window; requests return from a load to the front
 		for n < len(queue) && (queue[n].inWindow || queue[n].loaded) {
 			n++
 		}
@@ -21,7 +22,7 @@ func (s *queueSorter) lpmWindow(queue []*request) (n int) {
 	if n == 0 && s.version.windowsLongQueue && len(queue) > longQueue {
 		first := queue[:lpmWindowSize]
 		s.longSorts++
-		if s.longSorts%recheckEvery == 1 && 2*s.atRisk(first) >= 3*s.pool.Size() {
+		if s.longSorts%recheckEvery == 1 && 2*s.atRisk(first) >= 3*s.pool.Size() { // checked only now and then
 			for _, q := range first {
 				q.inWindow = true
 			}
@@ -32,8 +33,8 @@ func (s *queueSorter) lpmWindow(queue []*request) (n int) {
 	return n
 }
 
-// atRisk adds up the long shared prefixes that would be evicted if the list ran in its order: those that do not fit
-// into the pool together with the requests between one use and the next.
+// atRisk adds up the long shared prefixes that would be evicted if the list ran in its order. A prefix is at risk if
+// the pool cannot hold it together with all requests that come between one use of it and the next.
 func (s *queueSorter) atRisk(list []*request) (tokens int) {
 	for i, q := range list {
 		behind := list[i+1:]

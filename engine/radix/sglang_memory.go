@@ -7,26 +7,29 @@ import (
 	"github.com/reprise-sim/reprise/kvcache"
 )
 
+// Admission has three tests of memory. The usual one sets an estimate of each request's output aside. A request with
+// ignore_eos has a known length, so two further tests look ahead to when requests end and free their pages.
+
 // fits reports whether there is memory for a waiting request whose cached prefix is locked. It
 // counts the whole remaining prompt, even if only one chunk will run.
 func (a *admission) fits(q *request) bool {
 	switch {
-	case a.ignoresEOSUncached(q):
+	case a.ignoresEOSUncached(q): // SGLang 0.5 without a prefix cache
 		return a.fitsUncached(q)
-	case q.IgnoreEOS && a.projectsDecodes:
+	case q.IgnoreEOS && a.projectsDecodes: // SGLang 1.0
 		return a.fitsProjected(q)
 	}
 	input := q.seqLen() - q.hit
 	output := min(max(q.outputsLeft(), 0), a.outputClip)
-	return float64(input+output+a.pageSize) < a.remaining()
+	return float64(input+output+a.pageSize) < a.remaining() // remaining: available, less the expected outputs
 }
 
 // fitsProjected reports whether the peak memory fits if q is admitted (SGLang 1.0 DecodeProjection). Requests with
 // ignore_eos have a known length, and are projected to completion. The others count with estimated outputs.
 func (a *admission) fitsProjected(q *request) bool {
-	input := a.pool.Up(q.seqLen()-q.hit) + a.pageSize
-	expected := 0.0
-	outputs := 0
+	input := a.pool.Up(q.seqLen()-q.hit) + a.pageSize // prompt tokens still to allocate: of q, and of this batch
+	expected := 0.0                                   // estimated outputs of the running requests of unknown length
+	outputs := 0                                      // outputs reserved for such requests in this batch
 	for _, o := range a.running {
 		if !o.IgnoreEOS {
 			expected += a.expectedOutput(o)
@@ -58,8 +61,8 @@ func (a *admission) members() []*request {
 	return all
 }
 
-// peak returns the peak additional memory of the requests of known length. A finishing request
-// frees its private tokens and any nodes that it is the last to hold.
+// peak returns the most additional tokens that the requests of known length hold at any time, if all decode in step. A
+// finishing request frees its private tokens and any tree nodes that it is the last to hold.
 func (a *admission) peak(all []*request) (tokens int) {
 	steps := func(q *request) int {
 		if q.IgnoreEOS && q.outputsLeft() > 0 {
@@ -69,7 +72,7 @@ func (a *admission) peak(all []*request) (tokens int) {
 	}
 	slices.SortStableFunc(all, func(x, y *request) int { return steps(x) - steps(y) })
 	claims := make([]*kvcache.Claim, len(all))
-	ending := 0
+	ending := 0 // requests of known length, which the sort has put first
 	for i, q := range all {
 		claims[i] = &q.claim
 		if steps(q) < unlimited {
@@ -78,7 +81,7 @@ func (a *admission) peak(all []*request) (tokens int) {
 	}
 	shared := a.pool.LastUse(claims)
 	freed := 0
-	// Memory peaks just before a request ends. By then, it and those that end later have all grown alike.
+	// Memory peaks just before a request ends. By then, it and all that end later have each grown by its outputs left.
 	for i, q := range all[:ending] {
 		tokens = max(tokens, (q.outputsLeft()+1)*(ending-i)-freed)
 		freed += q.seqLen() - q.claim.Shared() + shared[i]
@@ -106,7 +109,7 @@ func (a *admission) ending(q *request) ending {
 }
 
 // fitsUncached is the test for an ignore_eos request without a prefix cache. It goes through the expected completions
-// in order, and reports whether more than a token for each request still running is free at each.
+// in order. Just before each, more than one token must still be free for every request that runs until then.
 func (a *admission) fitsUncached(q *request) bool {
 	need := a.pool.Up(q.seqLen()) + a.pageSize
 	if need > a.current() || float64(need) > a.remaining() {

@@ -7,8 +7,8 @@ type microBatches struct {
 	others []*request // the rest of the decode batch, between take and putBack
 }
 
-// take reduces the decode batch to one stage's share of it: the requests that have waited longest
-// since their last pass, which is before done.
+// take reduces the decode batch to one stage's share: the first requests that have no pass in flight. done counts the
+// completed passes. putBack moves the share to the end, so the requests take turns.
 func (m *microBatches) take(running []*request, done int) []*request {
 	if m.stages <= 1 {
 		return running

@@ -14,7 +14,7 @@ type policy struct {
 	// sort orders the queue and returns how many of its first requests may be admitted.
 	sort       func(s *queueSorter, queue []*request) int
 	needsCache bool
-	byWork     bool // short prompts may overtake an unfinished one
+	byWork     bool // short prompts may take budget from a partially prefilled one
 }
 
 var policies = map[string]policy{
@@ -27,7 +27,8 @@ var policies = map[string]policy{
 	"shortest-prefill-first": {sort: (*queueSorter).shortestPrefill, needsCache: true, byWork: true},
 }
 
-// queueSorter orders the waiting queue before each prefill batch (SchedulePlanner.calc_priority).
+// queueSorter orders the waiting queue before each prefill batch (SchedulePlanner.calc_priority). A lookup in the radix
+// tree counts as a use, so a policy also decides which prefixes are evicted first.
 type queueSorter struct {
 	policy   policy
 	settings *engine.SGLang
@@ -36,10 +37,10 @@ type queueSorter struct {
 
 	clock     int  // prompt tokens computed so far; waiting requests age by it
 	enqueued  int  // requests that have entered the queue
-	sorted    bool // no request has entered since the last cache-independent sort
+	sorted    bool // no request has entered since sortOnce last sorted
 	refreshes int  // calls of refresh that were not skipped; every recheckEvery-th takes effect
-	longSorts int  // sorts of a long queue without a window
-	windowed  bool // see lpmWindow
+	longSorts int  // sorts of a long queue under lpm without a window; see lpmWindow
+	windowed  bool // lpm ranks only a window at the front of the queue
 	inBatch   inBatchPrefixes
 }
 
@@ -50,7 +51,7 @@ func (s *queueSorter) enter(q *request) {
 	q.queued = queued{enqueueSeq: s.enqueued, enqueueClock: s.clock, matchedLen: q.matchedLen}
 }
 
-// recheckEvery is the number of sorts between refreshes, and between window checks.
+// recheckEvery is how many sorts pass between two refreshes of prefixes, and between two checks for an lpm window.
 const recheckEvery = 32
 
 func (s *queueSorter) sort(queue []*request) int { return s.policy.sort(s, queue) }
@@ -103,9 +104,9 @@ func (s *queueSorter) sortOnce(queue []*request, order func(a, b *request) int) 
 	}
 }
 
-// refresh keeps the cached prefixes of waiting requests from being evicted, where the policy does not look them up. Now
-// and then it marks them as used, from back to front, so that the head's prefix is evicted last. It returns the length
-// of the list.
+// refresh keeps the cached prefixes of waiting requests from being evicted, where the policy does not look them up. At
+// every recheckEvery-th call it marks those prefixes as used, from back to front, so that the head's prefix is evicted
+// last. It returns len(list), for the policies to pass on.
 func (s *queueSorter) refresh(list []*request) int {
 	if len(list) > 0 && s.refreshesPrefixes() {
 		s.refreshes++
@@ -129,8 +130,8 @@ func (s *queueSorter) matchPrefixes(list []*request) {
 	}
 }
 
-// deprioritizeDuplicates marks each request that shares its first, uncached tokens with an earlier
-// one, so that it can hit them later (in-batch prefix caching).
+// deprioritizeDuplicates marks each request that shares its first, uncached tokens with an earlier request. The marked
+// one goes last, so that it can hit those tokens once they are computed (in-batch prefix caching).
 func (s *queueSorter) deprioritizeDuplicates(list []*request) {
 	clear(s.inBatch)
 	for _, q := range list {
@@ -141,8 +142,8 @@ func (s *queueSorter) deprioritizeDuplicates(list []*request) {
 // longestPrefix is lpm: the longest cached prefix first. Of a long queue it ranks only the most urgent requests, an
 // open window (see lpmWindow), or none.
 func (s *queueSorter) longestPrefix(queue []*request) int {
-	ranked := len(queue)
-	candidates := len(queue)
+	ranked := len(queue)     // leading requests that are sorted by their hits
+	candidates := len(queue) // leading requests that may be admitted
 	if s.settings.Priorities {
 		slices.SortFunc(queue, s.byPriority)
 		ranked = min(ranked, longQueue)
@@ -157,7 +158,7 @@ func (s *queueSorter) longestPrefix(queue []*request) int {
 	s.matchPrefixes(list)
 	s.deprioritizeDuplicates(list)
 	slices.SortStableFunc(list, func(a, b *request) int {
-		if a.deprioritized && b.deprioritized && !s.settings.Priorities {
+		if a.deprioritized && b.deprioritized && !s.settings.Priorities { // duplicates keep their order
 			return 0
 		}
 		cachedA := a.seqLen() - a.uncachedLen()
@@ -188,7 +189,7 @@ func (s *queueSorter) highestResponseRatio(queue []*request) int {
 	s.matchPrefixes(queue)
 	s.deprioritizeDuplicates(queue)
 	ratio := func(q *request) float64 {
-		uncached := q.uncachedLen() - q.outputsDone
+		uncached := q.uncachedLen() - q.outputsDone // of the prompt alone
 		switch {
 		case q.deprioritized:
 			return math.Inf(-1)
@@ -204,7 +205,7 @@ func (s *queueSorter) highestResponseRatio(queue []*request) int {
 // shortestPrefill is shortest-prefill-first: the fewest uncached tokens first, less a credit for waiting.
 func (s *queueSorter) shortestPrefill(queue []*request) int {
 	s.matchPrefixes(queue)
-	if s.version.shortestLeads {
+	if s.version.shortestLeads { // SGLang 1.0: of the requests with the same start, the shortest goes first
 		slices.SortStableFunc(queue, func(a, b *request) int {
 			return cmp.Or(s.priority(a)-s.priority(b), a.uncachedLen()-b.uncachedLen())
 		})
@@ -217,7 +218,7 @@ func (s *queueSorter) shortestPrefill(queue []*request) int {
 	return len(queue)
 }
 
-// aged returns a request's work minus its credit for waiting.
+// aged returns a request's uncached tokens (work) less its credit for waiting, by shortest_prefill_aging_factor.
 func (s *queueSorter) aged(q *request, work int) float64 {
 	return float64(work) - float64(s.settings.AgingFactor*float64(s.clock-q.enqueueClock))
 }

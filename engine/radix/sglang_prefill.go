@@ -10,7 +10,8 @@ import (
 )
 
 // admission is a prefill batch under construction, with its budgets (SGLang's PrefillAdder). Pages are
-// allocated only when the batch is complete, so until then the budgets stand in for them.
+// allocated only when the batch is complete, so until then the budgets stand in for them. Through the embedded planner
+// it also reaches the [Rank] and the rules of SGLang's [version].
 //
 // Every waiting request is admitted by addOne, and a new rule of admission goes into room. Only requests
 // from a prefill pool bypass both ([Rank.admitPrebuilt]). A refusal that holds until a running request
@@ -22,9 +23,9 @@ type admission struct {
 	fx *engine.Effects
 
 	inputLeft, chunkLeft int     // what is left of max_prefill_tokens and of chunked_prefill_size
-	reservedTokens       float64 // tokens for this pass and for expected outputs
+	reservedTokens       float64 // tokens for this pass and for the outputs that requests are expected to generate
 	passTokens           int     // tokens for this pass
-	reservedWindows      int     // window tokens for the requests of this pass
+	reservedWindows      int     // tokens of the sliding-window pool for the requests of this pass
 	preempted            []*request
 	endings              []ending // see fitsUncached
 }
@@ -34,7 +35,7 @@ type admission struct {
 func (p *sglang) prefill(b *batch, fx *engine.Effects) {
 	candidates := p.sorter.sort(p.waiting)
 	decodes := 0
-	if p.mixed {
+	if p.mixed { // enable_mixed_chunk: each running request takes a token of the budgets
 		decodes = len(p.running)
 	}
 	a := &p.admission
@@ -68,7 +69,7 @@ func (p *sglang) expectedOutput(q *request) float64 {
 	if q.IgnoreEOS {
 		return tokens
 	}
-	return float64(tokens * p.ratio.now)
+	return float64(tokens * p.ratio.now) // the new-token ratio: a stop token may end the output early
 }
 
 // reservedOutput returns the output tokens reserved for a request in the pass that admits it.
@@ -87,13 +88,13 @@ func (a *admission) outOfMemory() bool {
 
 func (a *admission) outOfBudget() bool { return a.inputLeft <= 0 || a.chunkLeft <= 0 }
 
-// add puts n tokens of q into the batch and charges them, with one spare page. If the chunk was
-// cut although the budget allows more, the rest of the request is reserved too.
+// add puts n tokens of q into the batch and charges them to the budgets, with one spare page. cut says that the chunk
+// was shortened although the budget allows more. Memory is then reserved for the rest of the request too.
 func (a *admission) add(q *request, n int, cut bool) {
 	a.b.addChunk(q, n)
 	n = a.pool.Up(n)
 	output := a.reservedOutput(q)
-	if q.kvLen < q.seqLen() {
+	if q.kvLen < q.seqLen() { // the prompt stays unfinished, so its output is not reserved yet
 		a.chunked = q
 		a.chunkUncached = true
 		output = 0
@@ -115,7 +116,7 @@ func (a *admission) addChunked() bool {
 	q := a.chunked
 	limit := min(a.chunkLeft, int(a.remaining()), a.windowsLeft()-a.pageSize)
 	if limit <= 0 {
-		if a.parksChunk || a.chunkLeft <= 0 {
+		if a.parksChunk || a.chunkLeft <= 0 { // SGLang 1.0 lets the prompt wait for memory
 			return false
 		}
 		limit = a.chunkLeft // SGLang 0.5 goes on without the memory, and may crash; see allocatePrefill
@@ -125,14 +126,14 @@ func (a *admission) addChunked() bool {
 		limit = min(limit, a.pool.Down(a.chunkLeft-kept))
 	}
 	a.chunked = nil
-	cut := a.recurrent.branchCut(q, q.kvLen, limit)
-	overtaken := kept > 0 && a.reservesRest
+	cut := a.recurrent.branchCut(q, q.kvLen, limit) // above 0: end there, to save a Mamba state for others
+	overtaken := kept > 0 && a.reservesRest         // SGLang 1.0 then reserves the rest of the prompt
 	a.add(q, cmp.Or(cut, min(limit, q.seqLen()-q.kvLen)), cut > 0 || overtaken)
 	return true
 }
 
-// roomForShorter returns the budget that shortest-prefill-first takes from the unfinished prompt
-// for waiting requests that rank before it.
+// roomForShorter returns how much of the chunk budget the unfinished prompt must leave to waiting requests that rank
+// before it. That happens only under shortest-prefill-first, and the unfinished prompt keeps at least a page.
 func (a *admission) roomForShorter() (tokens int) {
 	if !a.sorter.policy.byWork {
 		return 0
@@ -153,7 +154,7 @@ func (a *admission) roomForShorter() (tokens int) {
 
 // addOne tries to admit a waiting request and reports whether to try the next one (PrefillAdder.add_one_req).
 func (a *admission) addOne(q *request) bool {
-	if a.outOfBudget() && !a.outOfMemory() {
+	if a.outOfBudget() && !a.outOfMemory() { // if memory is out too, go on: a refusal for memory sets batchIsFull
 		return false
 	}
 	a.batchIsFull = a.batchIsFull || len(a.running)+len(a.b.entries) >= a.maxRunning
@@ -163,12 +164,12 @@ func (a *admission) addOne(q *request) bool {
 	prefix := a.pool.Match(q.claim.Content, q.seqLen()-1)
 	q.hit = prefix.Len()
 	q.matchedLen = q.seqLen()
-	pinned := q.claim.Held() > 0 // by a load
+	pinned := q.claim.Held() > 0 // an earlier load from a lower tier has locked its prefix
 	a.pool.Lock(&q.claim, prefix)
 	n := 0
 	cut := false
 	if limit, fits := a.room(q); fits {
-		switch a.loadBack(q) {
+		switch a.loadBack(q) { // a lower tier may have more of the prefix
 		case loadStarted:
 			return true
 		case loadedInPass:
@@ -177,7 +178,8 @@ func (a *admission) addOne(q *request) bool {
 		n, cut = a.firstChunk(q, limit)
 	}
 	if n <= 0 {
-		// A loaded prefix stays locked, unless it has grown into memory that this batch needs.
+		// The request is refused. A loaded prefix stays locked, unless the new, longer lock takes memory that this
+		// batch needs. current() has charged a spare page per entry, which the batch can do without.
 		batchFits := a.current()+a.pageSize*len(a.b.entries) >= 0 && a.windowsLeft() >= 0
 		if pinned && batchFits {
 			a.pool.Shrink(&q.claim)
@@ -201,7 +203,7 @@ func (a *admission) room(q *request) (limit int, fits bool) {
 	if len(a.b.entries) >= optional.Or(a.settings.PrefillMaxRequests, unlimited) {
 		return 0, false
 	}
-	if a.pool.Side() != nil {
+	if a.pool.Side() != nil { // a hybrid model: note where the tree has pages but no window or state
 		a.noteBranch(q)
 	}
 	if a.sliding.enabled() {
@@ -209,20 +211,21 @@ func (a *admission) room(q *request) (limit int, fits bool) {
 		fits = limit > 0
 	}
 	if !fits || !a.fits(q) {
-		a.batchIsFull = len(a.b.entries)+len(a.running) > 0
+		a.batchIsFull = len(a.b.entries)+len(a.running) > 0 // full only if some request can leave and free memory
 		return 0, false
 	}
 	return limit, true
 }
 
-// firstChunk returns how many tokens the budgets allow such a request; 0 or less: none. cut: the chunk
-// ends at the request's branching point.
+// firstChunk returns the length of a waiting request's first chunk, at most limit; 0 or less refuses the request. cut
+// says that the chunk ends early, at the branching point, where a Mamba state is saved for later requests.
 func (a *admission) firstChunk(q *request, limit int) (n int, cut bool) {
 	rest := q.seqLen() - q.hit
 	toBranch := a.recurrent.branchCut(q, q.hit, limit)
+	// Without chunking, max_prefill_tokens closes the batch, but never refuses its first request.
 	exceedsMaxPrefill := a.chunkSize == unlimited && len(a.b.entries) > 0 && a.pool.Up(rest) >= a.inputLeft
 	switch {
-	case a.ignoresEOSUncached(q):
+	case a.ignoresEOSUncached(q): // SGLang 0.5 does not round such a chunk to pages
 		return min(rest, limit), false
 	case exceedsMaxPrefill:
 		return 0, false
@@ -236,8 +239,8 @@ func (a *admission) firstChunk(q *request, limit int) (n int, cut bool) {
 	return a.pool.Down(limit), false
 }
 
-// preemptFor retracts much less urgent requests if their reserved output makes room for q
-// (PrefillAdder.preempt_to_schedule). It uses q's previous prefix match, if any.
+// preemptFor retracts much less urgent requests if the output reserved for them makes room for q
+// (PrefillAdder.preempt_to_schedule). q's uncached tokens are those of its previous prefix match, if it had one.
 func (a *admission) preemptFor(q *request) bool {
 	var victims []*request
 	for _, v := range a.running {
@@ -298,5 +301,5 @@ func (p *sglang) allocatePrefill(b *batch, fx *engine.Effects) {
 		p.lastBatch = append(p.lastBatch, b.entries[i].request)
 	}
 	p.lastBatchTokens = int(b.cost.PrefillNew + b.cost.DecodeNew)
-	p.sorter.clock += p.lastBatchTokens
+	p.sorter.clock += p.lastBatchTokens // the waiting requests age by these tokens
 }

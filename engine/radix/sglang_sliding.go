@@ -19,7 +19,7 @@ type slidingWindows struct {
 	cache    *prefixCache
 
 	window int // earlier tokens that a token attends to; 0 for a model without such layers
-	kept   int // tokens whose windows stay when older ones are freed
+	kept   int // the window, rounded up to pages under prefix caching: what retiring leaves
 }
 
 // windowTokens returns the size of the window pool (SGLang 1.0 HybridSWAPoolConfigurator).
@@ -39,15 +39,15 @@ func (w *slidingWindows) enable(s *engine.Settings, window int) {
 
 func (w *slidingWindows) enabled() bool { return w.window > 0 }
 
-// retire frees the windows that q no longer needs at a position, once they amount to least tokens
-// (retire_window_rows).
+// retire frees the window pages that q no longer needs at a position, but only once they amount to at least the given
+// number of tokens (retire_window_rows).
 func (w *slidingWindows) retire(q *request, position, least int) {
 	if position-w.window >= q.claim.Retired()+least {
 		w.pool.Retire(&q.claim, position-w.kept)
 	}
 }
 
-// retireDecoding runs before a decode pass allocates. It spares a request's first one.
+// retireDecoding runs before a decode pass allocates. It skips a request in that request's first decode pass.
 func (w *slidingWindows) retireDecoding(decoding []*request) {
 	for _, q := range decoding {
 		if q.hybrid.decodes {
@@ -57,8 +57,8 @@ func (w *slidingWindows) retireDecoding(decoding []*request) {
 	}
 }
 
-// retireUncached runs before a prefill pass allocates, if no insert will free the windows. Under
-// overlap it spares the chunk in flight (ScheduleBatch.maybe_evict_swa).
+// retireUncached frees old windows before a prefill pass allocates, when there is no prefix cache whose inserts would
+// free them. Under overlap (depth above 1) it spares the chunk in flight (ScheduleBatch.maybe_evict_swa).
 func (w *slidingWindows) retireUncached(b *batch, depth, chunkSize int) {
 	for _, entry := range b.entries {
 		position := int(entry.before)
@@ -75,8 +75,9 @@ func (w *slidingWindows) retireUncached(b *batch, depth, chunkSize int) {
 	}
 }
 
-// cacheTokens inserts the first tokens of q. It first inserts those up to the branching point, so
-// that the window before that point is cached too (SWAComponent.prepare_for_caching_req).
+// cacheTokens inserts the first tokens of q into the tree; final says that q has ended. If q has a branching point, up
+// to which the tree had pages but no window, the tokens before that point are inserted first. Their window is then
+// cached for later requests with the same prefix (SWAComponent.prepare_for_caching_req).
 func (w *slidingWindows) cacheTokens(q *request, tokens, pass int, final bool) {
 	if branch := q.hybrid.branch; branch > q.claim.Shared() && branch <= tokens {
 		q.hybrid.branch = 0
@@ -85,7 +86,7 @@ func (w *slidingWindows) cacheTokens(q *request, tokens, pass int, final bool) {
 			w.retire(q, tokens-1, 1)
 		}
 		midPrefill := !final && tokens < q.promptLen
-		if branch == tokens || midPrefill {
+		if branch == tokens || midPrefill { // the tokens after the branching point wait for a later insert
 			return
 		}
 	}
@@ -104,8 +105,8 @@ func (w *slidingWindows) need(input, output, chunk int) int {
 	return max(0, min(input, chunk)-window) + min(input+output, window) + w.pageSize
 }
 
-// retireThrough has the effect of retireDecoding on q at each position from first to last. After the first retirement
-// the others follow at a fixed period, so only the first and the last are carried out.
+// retireThrough has the effect of retireDecoding on q at each position from first to last, for a stretch. After the
+// first retirement the others follow at a fixed period, so only the first and the last are carried out.
 func (w *slidingWindows) retireThrough(q *request, first, last int) {
 	first = max(first, q.claim.Retired()+retireInterval+w.window)
 	if first > last {
@@ -113,7 +114,7 @@ func (w *slidingWindows) retireThrough(q *request, first, last int) {
 	}
 	w.retire(q, first, retireInterval)
 	gap := max(retireInterval+w.window, w.pageSize+w.kept) // from the retired position to the next retirement
-	period := w.pool.Down(gap - w.kept)
+	period := w.pool.Down(gap - w.kept)                    // tokens that each later retirement frees
 	if next := q.claim.Retired() + gap; next <= last {
 		w.retire(q, last-(last-next)%period, retireInterval)
 	}
@@ -132,8 +133,8 @@ func (a *admission) windowsLeft() int {
 	return a.pool.Side().Available() - a.reservedWindows
 }
 
-// windowLimit returns the chunk limit under which the windows of a waiting request fit, or 0. It is
-// below the budget only if even an empty pool would be too small (SWAPrefillBudget.check_prefill).
+// windowLimit returns the longest chunk for which the windows of a waiting request fit, or 0 if it must wait. The chunk
+// is cut below the budget only if even an empty window pool would be too small (SWAPrefillBudget.check_prefill).
 func (a *admission) windowLimit(q *request) int {
 	output := min(max(q.outputsLeft(), 0), a.outputClip)
 	switch need := a.sliding.need(q.seqLen()-q.hit, output, a.chunkLeft); {

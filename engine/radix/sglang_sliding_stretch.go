@@ -7,7 +7,7 @@ import "sort"
 // lasts only while the first waiting request is sure to be refused.
 func (p *sglang) slidingStretchLimit(limit int) int {
 	switch {
-	case p.passes.inFlight() != p.depth-1: // windows are freed as results arrive
+	case p.passes.inFlight() != p.depth-1: // windows are freed as results arrive, so their delay must be the usual one
 		return 0
 	case !p.batchIsFull: // stretchLimit has found admission closed for another reason
 		return limit
@@ -19,7 +19,7 @@ func (p *sglang) slidingStretchLimit(limit int) int {
 	// refusedFor and failAdmissions assume that every pass tries the same request, with the whole chunk budget
 	// and no prefix that a load has locked.
 	byArrival := !p.settings.Priorities && p.settings.SchedulePolicy == "fcfs"
-	headStays := !p.sorter.policy.needsCache && (p.sorter.sorted || byArrival)
+	headStays := !p.sorter.policy.needsCache && (p.sorter.sorted || byArrival) // no sort reorders the queue
 	sameAttempts := !p.mixed && p.intervalLeft <= 0 && p.waiting[0].claim.Held() == 0
 	if !headStays || !sameAttempts {
 		return 0
@@ -30,15 +30,16 @@ func (p *sglang) slidingStretchLimit(limit int) int {
 // retriesAdmission reports whether each pass of a stretch tries to admit a request.
 func (p *sglang) retriesAdmission() bool { return p.batchIsFull && len(p.running) < p.maxRunning }
 
-// refusedFor returns for how many of the next decode passes, at most limit, q is sure not to fit. Its
-// hit can only shrink during them, and memory is freed only where windows are retired.
+// refusedFor returns for how many of the next decode passes, at most limit, the waiting request q is sure not to fit.
+// During those passes its hit can only shrink, and memory is freed only when running requests retire old windows.
 //
-// Each bound takes the case that favours q, so it may end a stretch too early but never too late.
+// Each of the three tests assumes the best case for q, so it may end a stretch too early but never too late.
 func (p *sglang) refusedFor(q *request, limit int) int {
 	hit, locked := p.pool.ResumableLocked(q.claim.Content, q.seqLen()-1)
 	output := min(max(q.outputsLeft(), 0), p.outputClip)
 
-	// The test of [admission.windowLimit]: at best q keeps its hit, and the running requests retire all they may.
+	// First, the window pool, as in [admission.windowLimit]. At best q keeps its hit, and the running requests retire
+	// all the windows that they may.
 	side := p.pool.Side()
 	windows := side.Available()
 	for _, o := range p.running {
@@ -50,16 +51,16 @@ func (p *sglang) refusedFor(q *request, limit int) int {
 		return limit
 	}
 
-	// The test of [admission.fits], without any output. Only the locked part of the hit costs nothing:
-	// the rest counts as available until q locks it. Decoding never adds to the available tokens.
+	// Second, the pages, as in [admission.fits] but without any output. Only the part of the hit that is already locked
+	// is free of cost: the rest counts as available until q locks it. Decoding never adds to the available tokens.
 	spare := p.pool.Available() - (q.seqLen() - locked + p.pageSize)
 	if spare <= 0 {
 		return limit
 	}
 
-	// The same test with the expected outputs. They and their ratio fall with each pass, so a refusal in the
-	// last pass holds for all, and a shorter stretch may have one. The extra token covers rounding, since
-	// admission sums in another order. A request that ignores EOS may take another test.
+	// Third, the pages with the running requests' expected outputs. That expectation falls with each pass, so if q is
+	// refused in the last pass, it is refused in all. Otherwise try a stretch of half the length. The extra token
+	// covers rounding, since admission sums in another order. A request with ignore_eos may face a different test.
 	for ; limit > 0 && !q.IgnoreEOS; limit /= 2 {
 		expected := 0
 		for _, o := range p.running {
@@ -72,12 +73,13 @@ func (p *sglang) refusedFor(q *request, limit int) int {
 	return 0
 }
 
-// failAdmissions has the effects of n failed admissions between which nothing is evicted. Each looks up the
-// first waiting request, and some refresh the queue. Refreshes after the second change nothing.
+// failAdmissions has the side effects of n failed admissions between which nothing is evicted. They matter for the
+// eviction order: each attempt looks up the first waiting request, and every recheckEvery-th marks the prefixes of the
+// whole queue as used (a refresh). Refreshes after the second change nothing, so they are only counted.
 func (p *sglang) failAdmissions(n int) {
 	q := p.waiting[0]
 	for refreshed := 0; n > 0; {
-		if (p.sorter.refreshes+1)%recheckEvery == 1 {
+		if (p.sorter.refreshes+1)%recheckEvery == 1 { // the next sort refreshes
 			refreshed++
 		}
 		p.sorter.sort(p.waiting)
@@ -92,8 +94,8 @@ func (p *sglang) failAdmissions(n int) {
 	}
 }
 
-// evictAhead is [Rank.evictAhead], except with windows. An eviction from either pool then changes the
-// other, so each one happens in its own pass. The passes between allocate and retire at once.
+// evictAhead performs the evictions of the next n decode passes. With sliding windows, an eviction from one pool
+// changes the other, so each pass that evicts is carried out singly. The passes between those advance together.
 func (p *sglang) evictAhead(n int) {
 	if !p.sliding.enabled() {
 		p.Rank.evictAhead(n)
@@ -105,7 +107,7 @@ func (p *sglang) evictAhead(n int) {
 		if p.retriesAdmission() {
 			p.failAdmissions(passes)
 		}
-		p.cache.ahead = done
+		p.cache.ahead = done // block events name the pass that evicts
 		if withoutEviction == 0 {
 			p.pool.MakeRoom(p.decodeGrowth(done + 1))
 		}
@@ -122,8 +124,8 @@ func (p *sglang) evictAhead(n int) {
 	p.cache.ahead = 0
 }
 
-// passesWithoutEviction returns how many passes of a stretch, after those done and at most limit, evict nothing
-// even if no window is retired.
+// passesWithoutEviction returns how many further passes of a stretch, at most limit, evict nothing even if no window is
+// retired. done counts the passes of the stretch that are already carried out.
 //
 // In n passes a request demands at least n tokens. It demands at most 2·(pageSize − 1) more: its growth is
 // rounded up to a page, and the last pass asks for a whole page (decodeDemand). So only that range is searched.

@@ -18,7 +18,7 @@ type recurrentStates struct {
 // stateRules says how many states a request holds, and when it saves one.
 type stateRules struct {
 	own int // states of a running request: its current one, and buffers for saved ones
-	// A request with buffers saves a state every grid tokens of a prefill, and every interval
+	// A request with buffers saves a state at multiples of grid tokens in a prefill, and at multiples of interval
 	// tokens while it decodes.
 	grid, interval int
 }
@@ -44,7 +44,7 @@ func newStateRules(s *engine.Settings) stateRules {
 	}
 	switch {
 	case !s.EnablePrefixCaching:
-	case !s.SGLang.DisableOverlap:
+	case !s.SGLang.DisableOverlap: // two buffers under overlap
 		rules.own += 2
 	case s.BlockSize > 1:
 		rules.own++
@@ -63,7 +63,7 @@ func statesPerRequest(s *engine.Settings) int {
 
 func (s *recurrentStates) enabled() bool { return s.own > 0 }
 
-// noteBranch records how far the tree has the pages of q beyond its hit.
+// noteBranch records the branching point of q: how far the tree has its pages, if that is beyond the resumable hit.
 func (a *admission) noteBranch(q *request) {
 	branch := a.pool.Peek(q.claim.Content, q.seqLen()-1)
 	if a.recurrent.enabled() {
@@ -75,8 +75,9 @@ func (a *admission) noteBranch(q *request) {
 	}
 }
 
-// statesFit reports whether there are states for one more request, and copies the state that q has
-// hit. The cap on running requests guarantees them, unless hand-offs or loads hold some.
+// statesFit reports whether the state pool has room for q beside the requests of this batch. If q has a hit, it takes
+// one state at once, for its copy of the cached one. The cap on running requests guarantees the room, unless hand-offs
+// or loads hold states.
 func (a *admission) statesFit(q *request) bool {
 	need := a.recurrent.own
 	for _, entry := range a.b.entries {
@@ -85,8 +86,9 @@ func (a *admission) statesFit(q *request) bool {
 	return need <= a.pool.Side().Available() && a.pool.HoldStates(&q.claim, min(q.hit, 1))
 }
 
-// branchCut returns the length of a chunk that ends at the branching point, if a chunk of up to limit
-// tokens would otherwise be the last one to save a state. If not, it returns 0 (_mamba_branch_cut).
+// branchCut returns the length of a chunk from position from to the branching point, or 0 if no cut is needed
+// (_mamba_branch_cut). A chunk saves only one state. If no chunk after this one, of up to limit tokens, would save
+// another, this one must save its last state. The state at the branching point then needs a chunk of its own.
 func (s *recurrentStates) branchCut(q *request, from, limit int) int {
 	if !s.buffered() {
 		return 0
@@ -101,8 +103,8 @@ func (s *recurrentStates) branchCut(q *request, from, limit int) int {
 	return 0
 }
 
-// startChunks gives the requests of a prefill batch their states, and notes which state each will
-// save: the last on the grid, or that at the branching point if a later chunk saves another.
+// startChunks gives the requests of a prefill batch their states, and notes which state each chunk will save. That is
+// the last one on the grid, or the one at the branching point if a later chunk will save a further state.
 func (s *recurrentStates) startChunks(b *batch) {
 	grid := s.grid
 	for _, entry := range b.entries {
@@ -123,13 +125,13 @@ func (s *recurrentStates) startChunks(b *batch) {
 // trackDecodes notes the last state that q has saved while it decoded its latest n tokens.
 func (s *recurrentStates) trackDecodes(q *request, n int) {
 	computed := q.seqLen() - 1
-	if past := computed % s.interval; past < n {
+	if past := computed % s.interval; past < n { // these n tokens have crossed a multiple of interval
 		q.hybrid.saved = computed - past
 	}
 }
 
-// cacheTokens inserts the tokens of q up to its saved state: at its end, at its branching point, or
-// before a hand-off (hybrid_cache_checkpoints_level 2). Without a buffer, that is its current state.
+// cacheTokens inserts the tokens of q up to its saved state, which without a buffer is its current state. It does so
+// only when q has ended (final), at its branching point, or before a hand-off (hybrid_cache_checkpoints_level 2).
 func (s *recurrentStates) cacheTokens(q *request, tokens, pass int, final bool) {
 	saved := q.hybrid.saved
 	if !s.buffered() {
@@ -141,7 +143,7 @@ func (s *recurrentStates) cacheTokens(q *request, tokens, pass int, final bool) 
 		s.cache.insert(q, max(saved, q.claim.Shared()), pass)
 	case saved > 0 && (saved == q.hybrid.branch || beforeHandoff):
 		q.hybrid.saved = 0
-		if s.pool.HoldStates(&q.claim, s.own+1) {
+		if s.pool.HoldStates(&q.claim, s.own+1) { // the tree takes one state over, so q needs an extra one
 			s.cache.insert(q, saved, pass)
 			s.pool.HoldStates(&q.claim, s.own)
 		}

@@ -3,7 +3,7 @@ package radix
 // version holds the differences between SGLang releases, as one field for each. The names in parentheses are where
 // SGLang 1.0.1 has the rule.
 type version struct {
-	// The margins below the context and pool sizes, for the prompt and for prompt plus output
+	// How many tokens the prompt, and the prompt plus output, must stay below the context and pool sizes
 	// (validate_input_length, Scheduler.init_req_max_new_tokens).
 	refusalMargin, outputMargin int
 
@@ -11,8 +11,8 @@ type version struct {
 	idleEndsInterval bool // no prefill waits while nothing decodes (_should_defer_prefill)
 	projectsDecodes  bool // ignore_eos admission projects completions (DecodeProjection)
 	parksChunk       bool // an unfinished prompt waits for memory (add_chunked_req)
-	reservesRest     bool // an overtaken prompt reserves its remainder (PrefillBudget.reserve)
-	shortestLeads    bool // the shortest prompt computes a shared head (ShortestPrefillFirstRanker)
+	reservesRest     bool // a prompt that yields budget to shorter ones reserves its rest (PrefillBudget.reserve)
+	shortestLeads    bool // of prompts with the same start, the shortest goes first (ShortestPrefillFirstRanker)
 	windowsLongQueue bool // lpm may rank a part of a long queue (BoundedLpmAdmission)
 	neverDrains      bool // a delay until all slots are free is ignored (resolve_min_free_slots)
 	// decodesAge: a decode pass ages waiting requests by the size of the prefill batch that became

@@ -26,12 +26,13 @@ func (r *Rank) Stretch(limit int, s *engine.Stretch) bool {
 		}
 		toEnd = min(toEnd, q.outputLen-q.outputsPlanned)
 		s.First.AddDecode(int64(q.promptLen + q.outputsPlanned))
-		if missing := int(r.pricedWindow) - q.promptLen - q.outputsPlanned; missing > 0 { // see [latency.Pass.Advance]
+		// The cost of a pass grows evenly only until a request fills the latency model's sliding window.
+		if missing := int(r.pricedWindow) - q.promptLen - q.outputsPlanned; missing > 0 {
 			limit = min(limit, missing)
 		}
 	}
 	limit = r.planner.stretchLimit(min(limit, toEnd))
-	// Search for the last pass that fits only if the requests' greatest possible growth does not.
+	// End the stretch where pages run out. The search is needed only if the greatest possible growth does not fit.
 	if _, room := r.capacity(); n*r.pool.Up(limit) > room {
 		limit = sort.Search(limit, func(i int) bool { return r.decodeGrowth(i+1) > room })
 	}
@@ -72,8 +73,8 @@ func (r *Rank) Skip(n int) {
 	r.planner.afterPasses(n)
 }
 
-// evictAhead performs the evictions of the next n decode passes. The eviction order is fixed during
-// a stretch, so it goes pass by pass only if evictions are reported.
+// evictAhead performs the evictions of the next n decode passes. The eviction order is fixed during a stretch, so one
+// call of MakeRoom suffices. Only block events need the pass of each eviction, which the loop puts in cache.ahead.
 func (r *Rank) evictAhead(n int) {
 	all := r.planner.decodeDemand(n)
 	for r.cache.reportsEvents && r.pool.Free() < all && r.pool.Evictable() > 0 {

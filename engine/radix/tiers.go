@@ -7,6 +7,9 @@ import (
 	"github.com/reprise-sim/reprise/kvcache"
 )
 
+// A load from a lower cache tier has three steps. reserveLoad finds the blocks and allocates their pages, awaitLoad
+// starts the transfer, and Loaded puts the pages into the tree. They stay locked there until the request is admitted.
+
 var _ engine.Tiered = (*Rank)(nil)
 
 // Attach implements [engine.Tiered].
@@ -14,8 +17,8 @@ func (r *Rank) Attach(l engine.Lower) {
 	r.lower = l
 	r.cache.reportsEvents = !r.pool.Disabled
 	r.pool.Watch(func(c *kvcache.Content, from, to int) {
-		// Pages that a hand-off holds enter the tree again at its release, so their eviction is not
-		// reported. With recurrent states, those after the saved state never do.
+		// Pages that an outgoing hand-off holds enter the tree again at its release, so their eviction is not reported.
+		// That does not hold with Mamba states, where the pages after the saved state never enter the tree.
 		if !r.recurrent.enabled() {
 			from = max(from, r.handoff.heldPrefix(c, to))
 		}
@@ -44,7 +47,7 @@ func (r *Rank) reserveLoad(q *request, fx *engine.Effects) (found int) {
 	}
 	hit := q.claim.Shared()
 	hashes := r.cache.blockHashes(q)
-	limit := min((q.seqLen()-1)/r.pageSize, r.cache.hashCount(hashes))
+	limit := min((q.seqLen()-1)/r.pageSize, r.cache.hashCount(hashes)) // the last token is always computed
 	if hit/r.pageSize >= limit {
 		return 0
 	}
@@ -53,7 +56,7 @@ func (r *Rank) reserveLoad(q *request, fx *engine.Effects) (found int) {
 		return 0
 	}
 	if !r.allocateReceived(q, found, statesOfLoad) {
-		r.pool.Shrink(&q.claim)
+		r.pool.Shrink(&q.claim) // give back whatever was allocated
 		return 0
 	}
 	r.cache.emitUsed(q, hit, found, fx)
@@ -70,13 +73,13 @@ func (r *Rank) awaitLoad(q *request) {
 // returns to the front of the queue.
 func (r *Rank) Loaded(row int32, blocks int32) {
 	q := r.requests.find(row)
-	if r.sliding.enabled() { // a load that ends early needs an earlier window
+	if r.sliding.enabled() { // the load may have ended early, so allocate again for the window before its true end
 		r.pool.Shrink(&q.claim)
 		r.allocateReceived(q, int(blocks)*r.pageSize, statesOfLoad)
 	}
 	r.cache.lockLoaded(q, int(blocks)*r.pageSize)
 	r.requests.move(q, waiting)
-	// It goes behind the requests that have loaded before it.
+	// The request goes behind those that have loaded before it, which are the ones that hold pages.
 	at := 0
 	for at < len(r.waiting) && r.waiting[at].claim.Held() > 0 {
 		at++
@@ -85,7 +88,8 @@ func (r *Rank) Loaded(row int32, blocks int32) {
 	r.planner.wake()
 }
 
-// unlockLoaded releases loaded prefixes to break a deadlock between their requests.
+// unlockLoaded releases the prefixes that waiting requests have loaded and locked. Together those can fill the pool, so
+// that none of the requests can be admitted.
 func (r *Rank) unlockLoaded() (unlocked bool) {
 	for _, q := range r.waiting {
 		if q.state == waiting && q.claim.Held() > 0 {
