@@ -61,11 +61,11 @@ func (a *rates) Tokens(_ *Request, _, drafts int32) int32 {
 	return n
 }
 
-// recorded replays recorded acceptance lengths. It indexes them by output position, so that a
-// preemption, a truncated burst or a different batch does not shift later entries.
+// recorded replays a trace's acceptance lengths, the tokens that each pass yielded. It looks them up by output
+// position, so that a preemption, a truncated burst or a different batch does not shift later entries.
 type recorded struct{ fallback *rates }
 
-// recordCursor is the entry of [Request.Accepted] that starts at output position from.
+// recordCursor is a place in [Request.Accepted]: the index of an entry, and the output position at which it starts.
 type recordCursor struct {
 	entry, from int32
 	started     bool
@@ -77,7 +77,7 @@ func (a recorded) Tokens(r *Request, outputs, drafts int32) int32 {
 		return a.fallback.Tokens(r, outputs, drafts)
 	}
 	c := &r.cursor
-	if !c.started || outputs < c.from {
+	if !c.started || outputs < c.from { // the first call, or the request has started over
 		*c = recordCursor{from: r.recordStart(), started: true}
 	}
 	for int(c.entry) < len(r.Accepted) && r.Accepted[c.entry] <= outputs-c.from {

@@ -32,7 +32,7 @@ type RuleSet struct {
 	Checked string // the reference that its decisions are tested against
 	// Unchecked returns the chosen settings that those tests do not cover. It may be nil.
 	Unchecked func(*Settings) string
-	// Pads: outside attention, all ranks of a group compute as many tokens as the largest.
+	// Pads: outside attention, each rank of a [Group] is padded to the token count of the busiest rank.
 	Pads bool
 	// PricesOwnPhase: a prefill pool pays no decode time, a decode pool no prefill time.
 	PricesOwnPhase bool

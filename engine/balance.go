@@ -8,12 +8,13 @@ type Balanced interface {
 	Pending() (prompt, decodes bool)
 }
 
-// balance holds prompts back until all ranks have one, so that they share the steps that prompts slow
-// down (TensorRT-LLM 1.2 PyExecutor._balance_adp_requests). Its counters run whether a prompt waits or not.
+// balance holds prompts back until every rank of a group has one (TensorRT-LLM 1.2 PyExecutor._balance_adp_requests). A
+// prompt on any rank slows the step of all ranks, so it is cheaper to compute the ranks' prompts in the same step. The
+// counters advance in steps without a waiting prompt too.
 type balance struct {
 	timeout, batching int // timeout_iters and batching_wait_iters
 	waited            int // consecutive steps in which some rank had no prompt, modulo timeout
-	batched           int // steps in which all ranks had one, modulo batching + 1
+	batched           int // steps in which every rank had a prompt, modulo batching + 1
 }
 
 // balanceBy turns balancing on if the settings ask for it. The ranks must then be [Balanced].
@@ -25,8 +26,8 @@ func (g *Group) balanceBy(s *AttentionDP) {
 	}
 }
 
-// holds counts a step and reports whether it holds its prompts back. It does so only while all ranks have something to
-// decode, and lets the prompts go whenever the counter in use wraps around to 0.
+// holds counts a step and reports whether that step must compute no prompt. Prompts wait only while all ranks have
+// something to decode, and are let go whenever the counter of the case at hand wraps around to 0.
 func (b *balance) holds(members []member) bool {
 	allPrompts := true
 	allDecode := true
@@ -40,14 +41,14 @@ func (b *balance) holds(members []member) bool {
 	switch {
 	case empty:
 		return false
-	case !allDecode:
+	case !allDecode: // a rank has only a prompt, and would idle if it waited
 		b.waited = 0
 		return false
-	case allPrompts:
+	case allPrompts: // wait a few more steps, so that further prompts can gather
 		b.waited, b.batched = 0, (b.batched+1)%(b.batching+1)
 		return b.batched > 0
 	}
-	b.skip(1)
+	b.skip(1) // only some ranks have a prompt, or none has
 	return b.waited > 0
 }
 

@@ -14,7 +14,7 @@ const (
 	// Used: an admission or a load found blocks [0, To) in the pool, and those up to Found in lower
 	// tiers.
 	Used
-	// Resumable: with the blocks before To, the windows and states that follow them are stored.
+	// Resumable: the sliding windows and Mamba states at the end of block To-1 are stored, so a hit can end there.
 	Resumable
 )
 
@@ -47,9 +47,9 @@ type Lower interface {
 	Forget(row int32)
 }
 
-// Brancher is a [Lower] that finds a prefix only up to a [Resumable] event.
+// Brancher is a [Lower] for a hybrid model, whose Find cuts a hit back to the last [Resumable] position.
 type Brancher interface {
-	// Unresumable returns the end of the blocks that the last Find saw beyond its result, or 0.
+	// Unresumable returns where the last hit ended before that cut, in blocks, or 0 if nothing was cut.
 	Unresumable() int32
 }
 

@@ -30,8 +30,8 @@ type Group struct {
 	members  []member
 	interval int             // prefills start in every interval-th step
 	pads     bool            // see [RuleSet]
-	wave     int             // steps since all ranks were last empty; the prefill cadence counts by it
-	expects  bool            // see Expect
+	wave     int             // steps since all ranks were last empty; prefills start when it is a multiple of interval
+	expects  bool            // a request is about to be submitted; see Expect
 	dead     Rank            // the rank that returned Died
 	balance  *balance        // nil: prompts run as they come
 	pass     Pass            // scratch
@@ -39,7 +39,7 @@ type Group struct {
 	work     [1]latency.Pass // scratch for staysIdle
 
 	repeating []int // the ranks that have work in steady rounds; see [Repeater]
-	unsteady  int   // the rank that last ruled them out, and is asked first
+	unsteady  int   // the rank that last ruled steady rounds out, and is asked first
 }
 
 // member is a rank of a group, with its optional interfaces looked up once.
@@ -163,7 +163,7 @@ func workOf(rank int, first *latency.Pass, peers []latency.Pass) *latency.Pass {
 	return &peers[rank-1]
 }
 
-// pad gives every rank the token count of the largest (vLLM 0.35
+// pad gives every rank the token count of the busiest rank, if the rule set pads (vLLM 0.35
 // coordinate_batch_across_dp).
 func (g *Group) pad(first *latency.Pass, peers []latency.Pass) {
 	if !g.pads {
@@ -214,7 +214,7 @@ func (g *Group) NextEffect(first bool) (pass int, ok bool) {
 
 // Stretch implements [Rank]: the shortest stretch of the ranks that have work.
 func (g *Group) Stretch(limit int, s *Stretch) bool {
-	if g.balance != nil && g.promptPending() {
+	if g.balance != nil && g.promptPending() { // the balancer must decide pass by pass when that prompt runs
 		return false
 	}
 	*s = Stretch{Passes: limit, Peers: g.sizePeers(s.Peers)}
@@ -230,7 +230,7 @@ func (g *Group) Stretch(limit int, s *Stretch) bool {
 			continue
 		}
 		found = true
-		keepsLength := one.Passes == s.Passes // a shorter stretch stops before the ends of earlier ranks
+		keepsLength := one.Passes == s.Passes // a shorter stretch stops before the earlier ranks' requests end
 		s.Ends = one.Ends || s.Ends && keepsLength
 		s.Passes = one.Passes
 		s.Continued += one.Continued
@@ -240,7 +240,7 @@ func (g *Group) Stretch(limit int, s *Stretch) bool {
 	return found
 }
 
-// staysIdle reports whether a member has no requests, or only such as wait for a transfer.
+// staysIdle reports whether a member has no requests, or only requests that wait for a transfer.
 func (g *Group) staysIdle(m *member) bool {
 	load := m.Load()
 	return load.empty() || load.Running == 0 && m.steadyRounds(g.work[:]) == Resting
@@ -268,7 +268,7 @@ func (g *Group) Quiet() bool {
 			return false
 		}
 	}
-	return g.balance == nil
+	return g.balance == nil // under balancing, an arrival on one rank can release the prompts of others
 }
 
 // Stuck implements [Rank].

@@ -16,7 +16,7 @@ type Request struct {
 	Priority    int32   // smaller is more urgent
 	Arrival     float64 // orders requests; ties go by id
 
-	// History counts the leading prompt tokens that were cached before the run. They are a hit at its first admission.
+	// History counts the leading prompt tokens that were cached before the run. The first admission hits them.
 	History int32
 
 	// Images counts the images of the prompt, and ImageTokens their tokens, which are part of InputTokens.
@@ -56,7 +56,7 @@ const (
 	// Rejected: the rank rejected the request in pass Pass for the given Reason.
 	Rejected
 	// Burst: the request got N tokens, all in pass Pass, which is complete. Bursts do
-	// not count in [Pass.Continued].
+	// not count in [Pass.Continued]. Speculative decoding reports its tokens this way.
 	Burst
 	// Held: the request is done in pass Pass and keeps its blocks; see [Source].
 	Held

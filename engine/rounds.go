@@ -9,43 +9,44 @@ import (
 // Repeater is a rank that can run steady rounds. A round completes the oldest pass in flight and schedules
 // the same requests again, with the effect of [Rank.Complete] and [Rank.Schedule].
 //
-// Rounds serve speculation and pipelines, where a [Stretch] cannot be planned: the tokens of a pass are
-// drawn, or its requests take turns. So they run only when they are due, and are never undone.
+// Rounds are the fast path for speculation and pipelines. A [Stretch] cannot be planned there, because the accepted
+// drafts are drawn at random, or the requests take turns. So a round runs only when its time has come, and is never
+// undone.
 //
 // work has one element for each rank. Between SteadyRounds and EndRounds, only Round and
 // [Tiered.Look] may be called.
 type Repeater interface {
-	// SteadyRounds returns how many rounds are sure to bring nothing but tokens, unless the rank is changed
-	// from outside. In a pipeline, that is a multiple of the passes in flight. If there are any, it describes
-	// the first one's pass in work, apart from its contexts. It changes nothing that can be observed.
+	// SteadyRounds returns how many rounds are sure only to generate tokens, unless the rank is changed from outside.
+	// In a pipeline, the count is a multiple of the passes in flight. If the count is above 0, work describes the first
+	// round's pass, except for its context lengths. The call has no observable effect.
 	SteadyRounds(work []latency.Pass) int
-	// Round runs one round, and updates work to the pass that it has scheduled. It returns that pass's
-	// [Pass.Continued], and whether Look may have events.
+	// Round runs one round, and updates work to the newly scheduled pass. continued is that pass's [Pass.Continued],
+	// and looks says that [Tiered.Look] may have block events to report.
 	Round(work []latency.Pass, fx *Effects) (continued int, looks bool)
-	// EndRounds follows n rounds, and appends the tokens that they have not reported as events.
+	// EndRounds is called after n rounds. It appends the tokens that those rounds have not reported as events.
 	EndRounds(n int, dst []Yield) []Yield
 }
 
-// Resting is the [Repeater.SteadyRounds] of a rank that has nothing to do. In a [Group] it then gets
-// EndRounds without Round.
+// Resting is what [Repeater.SteadyRounds] returns for a rank that has nothing to do. A [Group] then calls EndRounds on
+// that rank, but never Round.
 const Resting = math.MaxInt
 
-// Yield stands for the [Burst] or [Tokens] events of one request in successive rounds. None has its first
-// token.
+// Yield stands for the [Burst] or [Tokens] events of one request in successive rounds. It never includes the request's
+// first token.
 type Yield struct {
 	Row    int32
 	Pass   int   // the first pass
-	Passes int32 // how many there were
-	Stride int32 // the distance from each to the next
-	Tokens int32 // in all
-	Drafts int32 // verified in each
+	Passes int32 // the number of passes
+	Stride int32 // the difference between the numbers of two successive passes
+	Tokens int32 // generated in all those passes
+	Drafts int32 // verified in each pass
 }
 
 var _ Repeater = (*Group)(nil)
 
-// SteadyRounds implements [Repeater]: the fewest of any rank.
+// SteadyRounds implements [Repeater]: the smallest count of any rank.
 func (g *Group) SteadyRounds(work []latency.Pass) int {
-	balancesStages := g.balance != nil && g.Depth() > 1 // it also counts the steps that schedule nothing
+	balancesStages := g.balance != nil && g.Depth() > 1 // the balancer also counts steps that schedule nothing
 	// Asking the rank that refused last time first usually saves asking the others.
 	if balancesStages || g.members[g.unsteady].steadyRounds(work[g.unsteady:]) == 0 {
 		return 0
