@@ -15,8 +15,8 @@ type Directory struct {
 	scratch []int32
 	swept   int // live nodes after the last sweep
 	changes func(Change)
-	// tails are nodes that were stored last, by the hash of their last block. A request stores its output
-	// block by block, each with its own time and thus in its own node, and must not walk them all each time.
+	// tails is a shortcut to recently added nodes, by the hash of their last block. A request stores its output block
+	// by block, each with its own time and thus in its own node. Without tails, each store would walk all those nodes.
 	tails [tailSlots]int32
 }
 
@@ -28,14 +28,14 @@ type Visibility struct {
 	WithdrawMs float64 // delay after its owner evicts it; +Inf: until it expires
 }
 
-// holding is one instance's state for a run of blocks. device and host say what the instance really has, and published
-// and withdrawn what the others see. So an entry can outlive its last copy.
+// holding is one instance's state for a run of blocks. The fields device and host say what the instance really has. The
+// times published and withdrawn say what other instances see, so an entry can outlive its last copy.
 type holding struct {
 	instance    int32
 	device      bool    // a fully computed copy on the GPU (L0)
 	host        bool    // a copy in host memory (L1)
-	resumes     bool    // see [Directory.Resume]: the device has had the windows and states after the last block
-	stateBlocks int32   // blocks that they take in L1
+	resumes     bool    // the device has stored the sliding windows and Mamba states after the last block
+	stateBlocks int32   // blocks that those windows and states take in L1
 	pins        int32   // loads that pin the host copy
 	published   float64 // time of the last publication; -Inf: never
 	withdrawn   float64 // time of withdrawal; +Inf: not withdrawn
@@ -142,7 +142,7 @@ func (d *Directory) withdrawEntry(n, e int32, atMs float64) {
 	}
 }
 
-// forget drops an entry, and the node and its ancestors if they are unused.
+// forget drops entry e of node n. It then removes the node and its ancestors as far as they are left empty.
 func (d *Directory) forget(n, e int32) {
 	d.removeEntry(n, e)
 	for n != root && d.nodes[n].first == none && d.nodes[n].children == 0 {
@@ -182,22 +182,22 @@ func (d *Directory) ensureEntry(n, instance int32) *holding {
 	return &d.entries[e].data
 }
 
-// span returns the nodes that cover exactly blocks [from, to) of hashes, splitting at both ends. It
-// creates missing nodes if create is set, and otherwise stops at the first one. On its way it merges
-// nodes that no longer differ.
+// span returns the nodes that cover exactly blocks [from, to) of hashes, splitting nodes at both ends. It creates
+// missing nodes if create is set, and otherwise stops at the first gap. On its way it merges nodes that no longer
+// differ, which keeps paths short.
 func (d *Directory) span(hashes []uint64, from, to int32, create bool) []int32 {
 	nodes := d.scratch[:0]
 	at := d.tailAt(hashes, from)
-	for b := d.nodes[at].hi; b < to; b = d.nodes[at].hi {
+	for b := d.nodes[at].hi; b < to; b = d.nodes[at].hi { // each step goes on from node at, which ends before block b
 		end := to
 		if b < from { // stop at from first, so that a node begins there
 			end = from
 		}
-		k, same := d.follow(at, hashes, end)
+		k, same := d.follow(at, hashes, end) // the child k, or 0, matches the hashes up to block same
 		switch {
 		case k != 0:
-			mayMerge := b != from && at != root && d.nodes[at].children == 1
-			if mayMerge && d.merge(at, k) && b > from { // at is now part of k
+			mayMerge := b != from && at != root && d.nodes[at].children == 1 // the boundary at from must stay
+			if mayMerge && d.merge(at, k) && b > from {                      // node at has become part of node k
 				nodes = nodes[:len(nodes)-1]
 			}
 			if same < d.nodes[k].hi {
@@ -224,8 +224,8 @@ func (d *Directory) tailSlot(hashes []uint64, blocks int32) *int32 {
 	return &d.tails[d.hashAt(hashes, blocks-1)%tailSlots]
 }
 
-// tailAt returns the node that ends after the leading blocks of hashes, if the same request has just added it
-// as a single block. Otherwise it returns the root, from which a walk also merges nodes.
+// tailAt returns the node from which a walk to the given block can start. That is the node that ends there, if the same
+// request has just added it as a single block. Otherwise it is the root.
 func (d *Directory) tailAt(hashes []uint64, blocks int32) int32 {
 	if blocks == 0 || d.trimmed {
 		return root
@@ -240,7 +240,8 @@ func (d *Directory) tailAt(hashes []uint64, blocks int32) int32 {
 	return root
 }
 
-// cut splits node n at block m. The end of a run is dropped before its beginning.
+// cut splits node n at block m, and returns the new node for the blocks before m. Windows and states stay with the
+// later part. The earlier part counts as more recently used, so that the end of a run is evicted before its beginning.
 func (d *Directory) cut(n, m int32) int32 {
 	return d.split(n, m, func(high, low int32) {
 		d.entries[low].data.resumes = false
@@ -278,7 +279,7 @@ func (d *Directory) merge(parent, child int32) bool {
 
 // sweep drops expired and withdrawn entries whenever the tree has doubled since the last sweep.
 func (d *Directory) sweep(atMs float64) {
-	if live := len(d.nodes) - len(d.freeNodes); live < 2*d.swept+1024 {
+	if live := len(d.nodes) - len(d.freeNodes); live < 2*d.swept+1024 { // a small tree is not worth a sweep
 		return
 	}
 	for n := range d.nodes {

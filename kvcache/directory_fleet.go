@@ -13,8 +13,8 @@ func (d *Directory) Grow(n, hostBlocks int) {
 	}
 }
 
-// Wipe clears the device and host memory of instances [from, to). Their entries stay visible until
-// [Directory.Withdraw].
+// Wipe clears the device and host memory of instances [from, to), as in a crash. The other instances still see their
+// entries until [Directory.Withdraw].
 func (d *Directory) Wipe(from, to int32) {
 	d.entriesOf(from, to, func(_, e int32) {
 		h := &d.entries[e].data
@@ -33,7 +33,7 @@ func (d *Directory) Wipe(from, to int32) {
 // Withdraw removes all entries of instances [from, to), which must have no host copies.
 func (d *Directory) Withdraw(from, to int32, atMs float64) {
 	d.entriesOf(from, to, func(n, e int32) {
-		d.entries[e].data.withdrawn = math.Inf(-1)
+		d.entries[e].data.withdrawn = math.Inf(-1) // invisible at once, without the usual delay
 		d.withdrawEntry(n, e, atMs)
 	})
 }

@@ -28,7 +28,10 @@
 //   - Each unreferenced copy is in the eviction queue once, in order of release, a request's last block first.
 //
 // [Groups] shares a pool among KV cache groups: full attention, sliding windows and recurrent states. A hit
-// must end at a resume point, where the windows and states are cached as well.
+// must end at a resume point, where the windows and states are cached as well. A spec stands for one full-attention
+// group, or for consecutive equal window or state groups. A request's table has a row for each spec, with an entry for
+// each block's worth of tokens. A cached block of a window or state is a set, which has one copy for each group of its
+// spec.
 //
 // # The radix cache
 //

@@ -32,8 +32,7 @@ func (s Source) Tier() Tier {
 	return RemoteTier
 }
 
-// Holder returns the instance that holds the blocks which were found for finder, or finder itself if no
-// other instance is involved.
+// Holder returns the instance that holds the blocks: the remote owner, or else finder, which looked for them.
 func (s Source) Holder(finder int32) int32 {
 	if s.Host || s.Store {
 		return finder
@@ -44,7 +43,7 @@ func (s Source) Holder(finder int32) int32 {
 // piece is the part of a block sequence that lies on one node.
 type piece struct{ node, lo, hi int32 }
 
-// pieces returns the existing nodes along blocks [from, limit) of hashes, without splitting any.
+// pieces returns the existing nodes along blocks [from, limit) of hashes, without splitting any. It appends to buf.
 func (d *Directory) pieces(buf []piece, hashes []uint64, from, limit int32) []piece {
 	at := root
 	for b := int32(0); b < limit; {
@@ -70,7 +69,7 @@ func (d *Directory) pieces(buf []piece, hashes []uint64, from, limit int32) []pi
 func (d *Directory) Prefix(dst []int32, hashes []uint64, limit int32, atMs float64) (any int32) {
 	clear(dst)
 	at := root
-	for b := int32(0); b < limit && any == b; {
+	for b := int32(0); b < limit && any == b; { // any falls behind b at a node without a visible owner
 		k, end := d.follow(at, hashes, limit)
 		if k == 0 {
 			break
@@ -82,7 +81,7 @@ func (d *Directory) Prefix(dst []int32, hashes []uint64, limit int32, atMs float
 				continue
 			}
 			any = end
-			if dst[h.instance] == b { // it has all blocks before this node
+			if dst[h.instance] == b { // this instance has all blocks before the node
 				dst[h.instance] = end
 			}
 		}
@@ -118,7 +117,7 @@ func (d *Directory) Find(dst []Source, f *Finder, hashes []uint64, from, limit i
 		if len(dst) > 0 {
 			next = end(dst)
 		}
-		if pieces[i].lo != next {
+		if pieces[i].lo != next { // a gap after the last source
 			break
 		}
 		n := 0 // pieces of this source
@@ -175,7 +174,7 @@ func (d *Directory) bestOwner(pieces []piece, f *Finder, atMs float64) (best int
 	return best, most
 }
 
-// piecesHeldBy counts the consecutive leading pieces that an owner has.
+// piecesHeldBy counts the leading pieces that the meta store lists for an owner, up to one in the finder's host memory.
 func (d *Directory) piecesHeldBy(pieces []piece, owner int32, f *Finder, atMs float64) int {
 	for i, p := range pieces {
 		e := d.findEntry(p.node, owner)

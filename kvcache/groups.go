@@ -11,7 +11,7 @@ import (
 type Group struct {
 	BlockSize int  // tokens
 	Window    int  // tokens of a sliding window
-	State     bool // block i is the recurrent state after (i+1)·BlockSize tokens, or on the way there
+	State     bool // Mamba layers: block i is the state after (i+1)·BlockSize tokens, once that many are computed
 }
 
 // GroupRules configure [Groups].
@@ -25,16 +25,16 @@ type GroupRules struct {
 	Lookahead int // slots of attention groups beyond the tokens of a pass
 	MaxLen    int // tokens of a request; 0: no limit
 	InFlight  int // tokens that all passes in flight can have
-	// DetachedCheckpoints selects the checkpoints of vLLM 0.36, which need [Groups.End].
+	// DetachedCheckpoints: a state saved inside a chunk is in no table, as in vLLM 0.36. It needs [Groups.End].
 	DetachedCheckpoints bool
 }
 
 // Groups shares a [Pool] among full attention, sliding windows and recurrent states, as vLLM's
 // HybridKVCacheCoordinator does (docs/design/hybrid.md). A request holds its blocks through a [Table].
 //
-// Full groups keep their runs in the pool's tree. The others cache only the few blocks from which a
-// request can resume. Those can outlive the blocks before them, so they are found by a hash of the
-// whole prefix. Positions are in tokens.
+// Full-attention groups keep their blocks in the pool's prefix tree. Window and state groups cache only the few blocks
+// from which a request can resume. Such a block can outlive the blocks before it, so it is found by a hash of its whole
+// prefix instead of a path in the tree. Positions are in tokens.
 type Groups struct {
 	GroupRules
 	pool                  *Pool
@@ -42,12 +42,12 @@ type Groups struct {
 	unit                  int               // least common multiple of the block sizes
 	aligns                bool              // states are cached, so chunks must end at block boundaries; see Cut
 	resume                resumeBlocks      // the cached blocks of windows and states
-	evictable             [2]evictableQueue // the queues released and deprioritized
-	marks                 int32             // see newMark
+	evictable             [2]evictableQueue // evictable window and state blocks: released ones, and those to evict first
+	marks                 int32             // the last number that newMark has used
 	step                  int               // counts calls of Begin
-	growing               int               // tables that hold blocks and have Grows set
+	growing               int               // tables that hold blocks, and whose output others may look up
 	watcher               watcher
-	firstFull, firstOther int   // specs of full attention and of another kind; -1: none
+	firstFull, firstOther int   // indexes of the first spec of full attention and of another kind; -1: none
 	probe                 Table // scratch for Resident
 }
 
@@ -60,9 +60,9 @@ type groupSpec struct {
 	state  bool
 	reach  int    // tokens before a position that are needed to go on from it
 	stride int    // hashes per block
-	salt   uint64 // even; sets its keys apart from those of other specs
-	// lineage maps, for each group, the key of a state to rootState, extendedState, or the key of its
-	// predecessor.
+	salt   uint64 // added to its hashes, to set them apart from those of other specs; even
+	// lineage links the states of a conversation, for each group: it maps the key of a state to that of the previous
+	// turn's state, or to rootState or extendedState. See [Groups.supersede].
 	lineage  []map[uint64]uint64
 	detached []detachedCheckpoint
 }
@@ -90,7 +90,7 @@ func NewGroups(p *Pool, r GroupRules) *Groups {
 			spec.reach = 1
 			g.aligns = p.caching
 		}
-		if spec.state && !p.caching { // one running state
+		if spec.state && !p.caching { // a request then has a single state, however long it gets
 			spec.size = unbounded
 		}
 		spec.stride = spec.size / g.WordSize
@@ -98,7 +98,7 @@ func NewGroups(p *Pool, r GroupRules) *Groups {
 		g.specs = append(g.specs, spec)
 	}
 	for i := range g.specs {
-		g.resume.shift = max(g.resume.shift, bits.Len(uint(g.specs[i].groups-1)))
+		g.resume.shift = max(g.resume.shift, bits.Len(uint(g.specs[i].groups-1))) // bits that number the groups of a spec
 	}
 	g.resume.grow()
 	g.firstFull = slices.IndexFunc(g.specs, func(spec groupSpec) bool { return spec.full })
@@ -126,13 +126,13 @@ func ceil(a, b int) int { return quo(a+b-1, b) }
 // floor rounds a position down to the unit.
 func (g *Groups) floor(position int) int { return quo(position, g.unit) * g.unit }
 
-// needed returns the blocks [lo, hi) of a window or state from which a request can go on at a position.
+// needed returns the blocks [lo, hi) of a window or state that a request needs in order to go on from a position.
 func (spec *groupSpec) needed(position int) (lo, hi int) {
 	return quo(max(position-spec.reach, 0), spec.size), quo(position, spec.size)
 }
 
-// widest returns how many blocks a window can hold for a request of the given length: its own tokens
-// and those in flight, at any offset (SlidingWindowSpec.max_memory_usage_bytes).
+// widest returns how many blocks a window can hold for a request of the given length: the window and the tokens in
+// flight, plus a block because they may start in the middle of one (SlidingWindowSpec.max_memory_usage_bytes).
 func (g *Groups) widest(spec *groupSpec, tokens int) int {
 	return ceil(min(spec.reach+g.InFlight, tokens), spec.size) + 1
 }
@@ -154,8 +154,8 @@ func (g *Groups) Most(tokens int) (n int) {
 	return n
 }
 
-// Decoding returns how many blocks a request with a prompt holds in the pass that computes its first tokens up to
-// a position. Unlike [Groups.Most], it counts no chunk of a prefill.
+// Decoding returns how many blocks a decoding request holds in the pass that brings its computed tokens to position.
+// Unlike [Groups.Most], it leaves no room for the chunks of a prefill.
 func (g *Groups) Decoding(prompt, position int) (n int) {
 	t := Table{prompt: prompt}
 	for i := range g.specs {
@@ -167,7 +167,7 @@ func (g *Groups) Decoding(prompt, position int) (n int) {
 		case !spec.state:
 			lo, _ := spec.needed(position - 1)
 			n += spec.groups * (ceil(position+g.Lookahead, spec.size) - lo)
-		case g.decodeState(spec, &t, (top-1)*spec.size) >= 0:
+		case g.decodeState(spec, &t, (top-1)*spec.size) >= 0: // it keeps its last completed state beside the running one
 			n += spec.groups * (2 + g.Drafts)
 		default:
 			n += spec.groups * (1 + g.Drafts)
@@ -186,8 +186,8 @@ func (g *Groups) Steady() (tokens, groups int) {
 	return tokens, len(g.Groups)
 }
 
-// Unchanged returns how many more tokens a decoding request can compute before it takes, releases or
-// registers a block. lag of its computed tokens are always in flight.
+// Unchanged returns how many more tokens a decoding request can compute before it takes, releases or registers a block.
+// lag is how many of its computed tokens are in flight at any time; releasing and registering trail by that many.
 func (g *Groups) Unchanged(computed, lag int) int {
 	// until returns the distance from a position to the next multiple of size, 0 if it is one.
 	until := func(position, size int) int {
@@ -203,7 +203,7 @@ func (g *Groups) Unchanged(computed, lag int) int {
 		if !spec.full {
 			n = min(n, until(computed-lag-spec.reach, spec.size)) // it releases one
 		}
-		if spec.state { // the decode state moves on
+		if spec.state { // it completes a state, which replaces the one that it keeps
 			n = min(n, until(computed-lag, spec.size))
 		}
 	}

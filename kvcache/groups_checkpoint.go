@@ -12,17 +12,17 @@ type detachedCheckpoint struct {
 	set   int32 // its copies in [resumeBlocks]
 }
 
-// checkpoint returns the position of a chunk's checkpoint, or 0. Only a chunk that starts at a block boundary can have
-// one. It lies at the last boundary inside the chunk or, under vLLM 0.36 without a retention interval, inside the
-// prompt (docs/design/hybrid.md 4).
+// checkpoint returns the position of a chunk's checkpoint, or 0 if it has none. Only a chunk that starts at a block
+// boundary can have one. The position is the last boundary inside the chunk or, under vLLM 0.36 without a retention
+// interval, the last boundary inside the prompt (docs/design/hybrid.md 4).
 func (g *Groups) checkpoint(spec *groupSpec, t *Table, c Chunk) int {
 	at := (c.End - 1) / spec.size * spec.size
-	wanted := c.End >= c.Last || g.Retention != 0
-	if g.DetachedCheckpoints { // MambaManager._select_prefill_checkpoint
+	wanted := c.End >= c.Last || g.Retention != 0 // 0.35: the last chunk of a prefill, or any under a retention interval
+	if g.DetachedCheckpoints {                    // MambaManager._select_prefill_checkpoint
 		if g.Retention == 0 {
 			at = (t.prompt - 1) / spec.size * spec.size
 		}
-		wanted = at < c.End && c.Start+1 < c.Last
+		wanted = at < c.End && c.Start+1 < c.Last // the chunk covers it, and more than one token is left to prefill
 	}
 	if wanted && at > c.Start && c.Start%spec.size == 0 {
 		return at
@@ -51,7 +51,7 @@ func (g *Groups) dropDetached(spec *groupSpec, t *Table) {
 	}
 	set := spec.detached[i].set
 	spec.detached = slices.Delete(spec.detached, i, i+1)
-	first := set << g.resume.shift
+	first := set << g.resume.shift // the number of the set's first copy
 	clear(g.resume.uses[first:][:spec.groups])
 	g.resume.unlink(set)
 	g.noteDropped(first)

@@ -5,9 +5,10 @@ import (
 	"math"
 )
 
-// Evictable copies of windows and states wait for eviction in two queues. The pool's eviction order has one
-// entry for each run of them between its other blocks. Such an entry has the node resumeNode; its lease
-// field is the queue, and its blocks field the number of that queue's items.
+// Window and state blocks share the pool's eviction order with the blocks of full attention, but are not in its tree.
+// Their evictable copies wait in two queues of their own. In the pool's order, one placeholder entry stands for each
+// run of consecutive places of a queue. A placeholder has the node resumeNode, and reuses the fields of [blockCopy]:
+// lease says which queue it stands for, and blocks for how many places.
 
 const resumeNode int32 = -2
 
@@ -16,8 +17,9 @@ const (
 	deprioritized        // before all else, oldest first
 )
 
-// evictableCopy is a place in a queue. A release writes a fresh negative mark both here and into the copy's
-// resumeBlocks.uses. A hit overwrites the latter, which makes the place void without a search of the queue.
+// evictableCopy is a place in a queue. A release writes a fresh negative mark both here and into resumeBlocks.uses of
+// the copy. A hit overwrites the mark in uses. The two then differ, which voids the place without a search of the
+// queue.
 type evictableCopy struct{ copy, mark int32 }
 
 // evictableQueue is a first-in, first-out queue. The places before head have been passed.
@@ -26,8 +28,8 @@ type evictableQueue struct {
 	head   int
 }
 
-// release drops a reference to the copies of some entries, group by group and last entry first. It
-// appends those that become evictable, and returns their number.
+// release drops one reference to each of the copies, which are listed entry by entry with one for each group. It goes
+// group by group, last entry first. It queues the copies that lose their last reference, and returns their number.
 func (q *evictableQueue) release(copies []int32, groups int, uses []int32, mark int32) (n int) {
 	if cap(q.copies)-len(q.copies) < len(copies) {
 		q.makeRoom(len(copies))
@@ -48,7 +50,7 @@ func (q *evictableQueue) release(copies []int32, groups int, uses []int32, mark 
 	return n
 }
 
-// makeRoom drops the places before the head, and leaves room for n more and half of those that stay.
+// makeRoom drops the places before the head. It leaves room for n new places, plus half as many as remain.
 func (q *evictableQueue) makeRoom(n int) {
 	left := q.copies[q.head:]
 	to := q.copies[:0]
@@ -82,13 +84,13 @@ func (g *Groups) queueForEviction(queue uint32, n int) {
 	default:
 		p.push(&p.evictionQueue, p.newEntry(resumeNode, blockCopy{lease: queue, blocks: int32(n)}))
 	}
-	// A copy has at most one valid place, so most places of a queue this long are void.
+	// A copy has at most one valid place. So once the queue is over twice as long as there are copies, most are void.
 	if q := &g.evictable[queue]; len(q.copies)-q.head > 2*len(g.resume.uses)+len(p.entries)/2 {
 		g.compact(queue)
 	}
 }
 
-// evict drops at most n evictable copies of the pool's oldest entry.
+// evict drops at most n of the copies for which e, a placeholder at the front of the pool's eviction order, stands.
 func (g *Groups) evict(e, n int32) {
 	p := g.pool
 	data := &g.pool.entries[e].data
@@ -161,9 +163,9 @@ const (
 	extendedState = 2 // a request has already gone on from the state
 )
 
-// supersede notes that a request went on from the state origin and left the state tip. The state
-// before origin is then evicted first, unless it began the conversation or requests branch there
-// (vLLM 0.35 _deprioritize_superseded_state).
+// supersede notes that a request went on from the state origin and left the state tip; all three arguments are keys.
+// The conversation is unlikely to return to the state before origin, so that state is evicted first. It is spared if it
+// is a junction or if requests have branched there (vLLM 0.35 _deprioritize_superseded_state).
 func (g *Groups) supersede(spec *groupSpec, origin, tip, junction uint64) {
 	g.pool.evictDeferred()
 	for len(spec.lineage) < spec.groups {
@@ -176,18 +178,18 @@ func (g *Groups) supersede(spec *groupSpec, origin, tip, junction uint64) {
 		if tip == 0 || tip == origin || tip == junction {
 			continue
 		}
-		if older, known := lineage[origin]; !known || older == extendedState {
+		if older, known := lineage[origin]; !known || older == extendedState { // a new conversation, or a branch
 			delete(lineage, origin)
 			lineage[tip] = rootState
 		} else {
 			lineage[origin] = extendedState
 			lineage[tip] = origin
-			if lineage[older] != rootState {
+			if lineage[older] != rootState { // a spared state has been deleted from the map, and so reads as rootState
 				g.deprioritize(g.resume.oldest(older, group))
 			}
 			delete(lineage, older)
 		}
-		if len(lineage) > int(g.pool.size)+1 { // vLLM counts its null block
+		if len(lineage) > int(g.pool.size)+1 { // forget evicted states; the 1 is vLLM's null block
 			maps.DeleteFunc(lineage, func(key, _ uint64) bool { return g.resume.oldest(key, group) == none })
 		}
 	}
@@ -198,6 +200,6 @@ func (g *Groups) deprioritize(c int32) {
 	if c == none || g.resume.uses[c] > 0 {
 		return
 	}
-	g.resume.uses[c] = 1
+	g.resume.uses[c] = 1 // take a reference, and release it into the other queue
 	g.queueForEviction(deprioritized, g.evictable[deprioritized].release([]int32{c}, 1, g.resume.uses, g.newMark()))
 }

@@ -1,5 +1,8 @@
 package kvcache
 
+// A lookup has two steps. The full-attention groups give the longest prefix that is in the pool's tree. That prefix is
+// then shortened until every window and state group has the blocks that a request needs to go on from its end.
+
 // GroupHit is the result of a lookup in [Groups].
 type GroupHit struct {
 	Tokens int
@@ -13,14 +16,14 @@ type GroupHit struct {
 	Fresh bool
 }
 
-// Find returns the longest prefix, of at most limit tokens, from which every group can go on. t must hold nothing;
-// [Groups.Demand] then counts from the hit, and [Groups.Take] takes it.
+// Find returns the longest prefix, of at most limit tokens, from which every group can go on. The table t must hold no
+// blocks. [Groups.Demand] then counts from the hit, and [Groups.Take] takes the hit.
 //
 // If full attention alone reaches further, that position becomes the table's junction. The request will cache its
 // windows and states there, for the next one with the same prefix.
 func (g *Groups) Find(t *Table, limit int) GroupHit {
 	longest, growing := g.longest(t, limit)
-	if g.firstFull < 0 { // the first spec leads the search instead
+	if g.firstFull < 0 { // no full attention: the first spec's hit takes its place
 		longest = g.resumable(t, longest, g.specs[:1])
 	}
 	hit := g.resumable(t, longest, g.specs)
@@ -29,7 +32,7 @@ func (g *Groups) Find(t *Table, limit int) GroupHit {
 		t.junction = longest
 	}
 	p := g.fullPrefix(t, hit)
-	p.Growing = growing || g.Retention != 0 && g.growing > 0
+	p.Growing = growing || g.Retention != 0 && g.growing > 0 // decodes also cache periodic resume points
 	for i := range g.specs {
 		spec := &g.specs[i]
 		if spec.full {
@@ -39,6 +42,7 @@ func (g *Groups) Find(t *Table, limit int) GroupHit {
 		for ; lo < hi; lo++ {
 			var stack [8]int32
 			for _, c := range g.resume.appendOldest(stack[:0], spec.key(t, lo), spec.groups) {
+				// A state that this step has registered is not computed yet.
 				p.Fresh = p.Fresh || spec.state && g.resume.sets[c>>g.resume.shift].step == g.step
 				p.Blocks++
 				if g.resume.uses[c] < 0 { // evictable
@@ -97,7 +101,7 @@ func (g *Groups) resumable(t *Table, hit int, specs []groupSpec) int {
 		for lo < hi && g.resume.complete(spec.key(t, lo), spec.groups) {
 			lo++
 		}
-		if lo < hi { // every position between that block and hit needs it too
+		if lo < hi { // block lo is missing, and every position between its end and hit needs it
 			hit = g.floor(lo * spec.size)
 			i = -1 // check all specs again at the shorter hit
 		}
@@ -105,7 +109,7 @@ func (g *Groups) resumable(t *Table, hit int, specs []groupSpec) int {
 	return hit
 }
 
-// fullPrefix makes the rows of a table start at a hit, and counts the hit's blocks in the full groups.
+// fullPrefix resets the rows of a table to start at a hit, and counts the hit's blocks in the full groups.
 func (g *Groups) fullPrefix(t *Table, hit int) GroupHit {
 	p := GroupHit{Tokens: hit}
 	pool := g.pool
@@ -119,7 +123,9 @@ func (g *Groups) fullPrefix(t *Table, hit int) GroupHit {
 		h := pool.Match(r.lease.Words, int32(r.length))
 		p.Blocks = p.Blocks + h.Blocks
 		p.Idle = p.Idle + h.Idle
-		// If an evictable copy goes, the hit moves to the next copy, which may be referenced and so cost nothing.
+		// Count the Loose blocks, which are evictable and have a second copy. If the first copy is evicted, the hit
+		// moves to the second. Another request may already hold that one, in which case the hit costs no available
+		// block.
 		for n := h.node; n != root; n = pool.nodes[n].parent {
 			if first := &pool.entries[pool.nodes[n].first]; first.data.refs == 0 && first.next != none {
 				p.Loose += pool.nodes[n].len()
@@ -129,7 +135,7 @@ func (g *Groups) fullPrefix(t *Table, hit int) GroupHit {
 	return p
 }
 
-// Take refers to the blocks of the hit that [Groups.Find] has just returned for t.
+// Take makes t hold the blocks of the hit that [Groups.Find] has just returned for it.
 func (g *Groups) Take(t *Table, hit int) {
 	g.takeFull(t)
 	for i := range g.specs {
@@ -151,7 +157,7 @@ func (g *Groups) Take(t *Table, hit int) {
 	}
 }
 
-// takeFull refers to the blocks of the table's hit in the full groups.
+// takeFull makes the table hold the blocks of its hit in the full groups.
 func (g *Groups) takeFull(t *Table) {
 	t.holds = true
 	if t.grows {
@@ -164,8 +170,7 @@ func (g *Groups) takeFull(t *Table) {
 	}
 }
 
-// received returns the entries of a window or state that let a request compute from one position to
-// another.
+// received returns the entries [lo, hi) of a window or state that a request needs to compute tokens [from, to).
 func (g *Groups) received(spec *groupSpec, from, to int) (lo, hi int) {
 	lo, _ = spec.needed(from)
 	if spec.state {
@@ -187,9 +192,9 @@ func (g *Groups) Receiving(from, to int) (n int) {
 	return n
 }
 
-// Receive takes the hit of [Groups.FindFull], and new blocks for all else that a request needs to
-// compute from one position to another. Before anything is registered, a second call may move the
-// windows and states to an earlier position.
+// Receive prepares a table for KV that a load or a transfer will deliver. It takes the hit of [Groups.FindFull], and
+// new blocks for all else that the request needs to compute tokens [from, to). If less arrives, a second call, before
+// anything is registered, moves the windows and states to the earlier position.
 func (g *Groups) Receive(t *Table, from, to int) {
 	if !t.holds {
 		g.takeFull(t)
@@ -202,7 +207,7 @@ func (g *Groups) Receive(t *Table, from, to int) {
 			r.length = max(r.length, ceil(to, spec.size))
 			continue
 		}
-		g.release(spec, r, unbounded)
+		g.release(spec, r, unbounded) // what a first call has taken
 		lo, hi := g.received(spec, from, to)
 		r.add(lo, hi)
 		r.length = hi

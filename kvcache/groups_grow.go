@@ -2,18 +2,23 @@ package kvcache
 
 import "slices"
 
+// For each pass of a request, the scheduler calls Trim to release the windows and states that are behind it, Grow to
+// take blocks for its chunk, and Register to cache them. Full attention caches every block. Windows and states are
+// cached only at the few positions at which a later request is likely to resume.
+
 // Chunk is the tokens [Start, End) that a request computes in one pass. Its prefill ends at Last.
 type Chunk struct{ Start, End, Last int }
 
-// Cut returns where a chunk must end so that its Mamba states can be cached: at a block's end, and at the first point
+// Cut returns where a chunk must end so that its Mamba states can be cached. A pass leaves only the state at the
+// chunk's end and at most one checkpoint inside. So a chunk ends at a block boundary, and does not run past a point
 // from which another request may resume. known is the request's length, and widest the largest chunk that the settings
 // allow (vLLM 0.35 Scheduler._mamba_block_aligned_split; docs/design/hybrid.md 5).
 func (g *Groups) Cut(t *Table, c Chunk, known, widest int) int {
-	if !g.aligns || c.Start >= c.Last {
+	if !g.aligns || c.Start >= c.Last { // no states are cached, or the request only decodes
 		return c.End
 	}
 	end := c.End
-	canAlign := g.floor(end) > c.Start || g.unit <= widest
+	canAlign := g.floor(end) > c.Start || g.unit <= widest // false if chunks are too small ever to span a block
 	if end < c.Last && canAlign {
 		end = g.floor(end)
 	}
@@ -22,12 +27,12 @@ func (g *Groups) Cut(t *Table, c Chunk, known, widest int) int {
 			end = min(end, position)
 		}
 	}
-	stopAt(t.junction)
-	stopAt(ceil(c.Start, g.unit) * g.unit)
+	stopAt(t.junction)                     // where the request's hit in full attention ended
+	stopAt(ceil(c.Start, g.unit) * g.unit) // the next boundary, if the chunk starts between two
 	longEnough := g.DetachedCheckpoints || c.Last-c.Start > g.unit
 	checkpointSavesLast := c.End >= c.Last && c.Start%g.unit == 0 && longEnough
 	if !checkpointSavesLast {
-		stopAt(g.floor(known - 1))
+		stopAt(g.floor(known - 1)) // the last boundary that a request with the same tokens could hit
 	}
 	return max(end, c.Start)
 }
@@ -38,7 +43,7 @@ func (g *Groups) demand(spec *groupSpec, t *Table, r *row, c Chunk) int {
 		return max(0, ceil(min(c.End+g.Lookahead, g.MaxLen), spec.size)-r.length)
 	}
 	most := 1 + min(1, g.checkpoint(spec, t, c)) // the running state, and a checkpoint if there is one
-	if !r.drafting {
+	if !r.drafting {                             // the blocks for drafts are taken once, and then move along
 		most += g.Drafts
 	}
 	return max(0, min(ceil(c.End, spec.size)+g.Drafts-r.length, most))
@@ -52,8 +57,8 @@ func (g *Groups) Demand(t *Table, c Chunk) (n int) {
 	return n
 }
 
-// WholeDemand returns the new blocks that admission asks for if c is all that is left of a request's
-// known tokens.
+// WholeDemand returns the new blocks that admission asks for under scheduler_reserve_full_isl. c must be all that is
+// left of the request's known tokens. A window asks for no more than its widest extent, and a state for one chunk.
 func (g *Groups) WholeDemand(t *Table, c Chunk) (n int) {
 	for i := range g.specs {
 		switch spec, r := &g.specs[i], &t.rows[i]; {
@@ -89,16 +94,15 @@ func (g *Groups) Grow(t *Table, c Chunk) {
 	g.pool.Grow(int32(total))
 }
 
-// growState adds a chunk's entries to the row of a state group: one for the state at the chunk's end, one before it for
-// a checkpoint that the request holds, and the draft blocks, which move along behind them. The entries that the chunk
-// passes over stay gaps without a block.
+// growState adds a chunk's entries to the row of a state group: one for the state at the chunk's end, one before it if
+// the request holds a checkpoint, and after it the draft blocks. The other entries that the chunk covers get no block.
 func (g *Groups) growState(spec *groupSpec, t *Table, r *row, c Chunk) {
 	r.checkpoint = g.checkpoint(spec, t, c)
 	top := ceil(c.End, spec.size)
 	if top+g.Drafts <= r.length {
 		return
 	}
-	if r.drafting && g.Drafts > 0 {
+	if r.drafting && g.Drafts > 0 { // move the draft blocks from their old entries to the new end
 		r.length -= g.Drafts
 		r.dropFrom(r.length)
 	}
@@ -111,8 +115,9 @@ func (g *Groups) growState(spec *groupSpec, t *Table, r *row, c Chunk) {
 	r.drafting = true
 }
 
-// decodeState returns the entry of the last state that decoding has completed within the settled tokens (see
-// [Groups.Trim]), if the request keeps it until it leaves, and otherwise -1.
+// decodeState returns the entry of the decode state, or -1 if there is none. That is the last state which decoding has
+// completed within the settled tokens (see [Groups.Trim]). A request keeps it, and caches it when it leaves, for the
+// conversation's next turn. With a negative Retention every state is cached anyway.
 func (g *Groups) decodeState(spec *groupSpec, t *Table, settled int) int {
 	if !spec.state || !g.aligns || g.Retention < 0 {
 		return -1
@@ -132,14 +137,14 @@ func (g *Groups) Trim(t *Table, settled int) {
 			continue
 		}
 		r := &t.rows[i]
-		below := g.decodeState(spec, t, settled)
+		below := g.decodeState(spec, t, settled) // entries before this one are released
 		switch {
-		case below < 0:
+		case below < 0: // no decode state: keep only what the next token needs
 			below, _ = spec.needed(settled)
 		case !g.DetachedCheckpoints: // vLLM 0.35 releases all before the decode state
-		case r.has(below):
+		case r.has(below): // vLLM 0.36 does so only if the request has a block for that state
 			r.keepsFirst = true
-		case r.keepsFirst: // a chunk has passed over that state (vLLM 0.36 _decode_resume_blocks)
+		case r.keepsFirst: // it has none, so the older decode state stays (vLLM 0.36 _decode_resume_blocks)
 			continue
 		}
 		g.release(spec, r, below)
@@ -169,9 +174,9 @@ func (g *Groups) Register(t *Table, tokens, hashable int) {
 	}
 }
 
-// registerResumable caches those new entries of a window or state, before upTo, that a resume point needs. Such points
-// lie at the last boundary inside the prompt, at the junction, at the last boundary up to the prompt's end, and at each
-// multiple of Retention (docs/design/hybrid.md 3).
+// registerResumable caches those new entries of a window or state, before entry upTo, that a later request needs in
+// order to resume. The resume points are the last boundary before the prompt's end, the junction (where the hit in full
+// attention ended), the last boundary up to the prompt's end, and each multiple of Retention (docs/design/hybrid.md 3).
 func (g *Groups) registerResumable(specIndex int, t *Table, upTo int) {
 	spec := &g.specs[specIndex]
 	r := &t.rows[specIndex]
@@ -180,14 +185,14 @@ func (g *Groups) registerResumable(specIndex int, t *Table, upTo int) {
 	if r.checkpoint > 0 && g.DetachedCheckpoints {
 		g.cacheDetached(specIndex, t)
 	}
-	if g.Retention == 0 && from*spec.size >= max(t.prompt, t.junction) { // all points are behind it
+	if g.Retention == 0 && from*spec.size >= max(t.prompt, t.junction) { // all points lie before the new entries
 		return
 	}
 	var points [3]span // the entries that each of the first three points needs
 	for i, position := range [...]int{t.prompt - 1, t.junction, t.prompt} {
 		points[i].lo, points[i].hi = spec.needed(g.floor(position))
 	}
-	if spec.state && r.checkpoint == g.floor(t.prompt) { // the checkpoint of a resumed request does not count
+	if spec.state && r.checkpoint == g.floor(t.prompt) { // the checkpoint of a preempted and resumed request does not count
 		points[2] = span{}
 	}
 	if g.Retention == 0 { // skip the blocks of a long chunk that come before all points
@@ -205,7 +210,7 @@ func (g *Groups) registerResumable(specIndex int, t *Table, upTo int) {
 			if !atPoint && !g.retained(spec, i) {
 				continue
 			}
-			if set := g.cache(specIndex, t, i); g.watched() {
+			if set := g.cache(specIndex, t, i); g.watched() { // routers and tiers learn of a point with its last entry
 				periodic := g.Retention != 0 && (i+1)*spec.size%max(g.Retention, g.unit) == 0
 				endsPoint := periodic || slices.ContainsFunc(points[:], func(p span) bool { return p.hi == i+1 })
 				g.noteResumable(specIndex, t, i, set, endsPoint)
@@ -225,8 +230,8 @@ func (g *Groups) retained(spec *groupSpec, i int) bool {
 	return lo <= i && i < hi
 }
 
-// Release frees all blocks of a table, group by group and last block first. It caches the decode
-// state. If the request has finished normally, its state supersedes older ones of its conversation.
+// Release frees all blocks of a table, group by group and last block first. It first caches the decode state (see
+// decodeState). If the request has finished normally, an older state of its conversation is marked for early eviction.
 func (g *Groups) Release(t *Table, settled, hashable int, finished bool) {
 	for i := range g.specs {
 		spec := &g.specs[i]

@@ -2,10 +2,10 @@ package kvcache
 
 import "slices"
 
-// resumeBlocks is a hash table of the cached blocks of all sliding windows and Mamba states, by the key of their
-// prefix. A [groupSpec] registers a block in all its groups at once, as one set with a copy for each group. The copies
-// are evicted singly, and the set goes with the last. Content that is computed twice has two sets, and a lookup takes
-// each group's oldest copy.
+// resumeBlocks is a hash table of the cached blocks of all sliding windows and Mamba states. A block's key is the hash
+// of the prefix that it ends. A [groupSpec] registers a block in all its groups at once, as one set with a copy for
+// each group. The copies are evicted one by one, and the set is removed with its last copy. Content that is computed
+// twice has two sets, and a lookup takes each group's oldest copy.
 type resumeBlocks struct {
 	sets    []copySet
 	shift   int     // copy i of set s has the number s<<shift + i
@@ -17,14 +17,14 @@ type resumeBlocks struct {
 // copySet is one registration of the block that ends a prefix.
 type copySet struct {
 	key        uint64
-	prev, next int32 // in its bucket
+	prev, next int32 // neighbours in its bucket's chain; 0: none
 	left       int32 // copies that are not evicted
-	step       int   // for a state, the last step in which it cannot be hit
+	step       int   // the step that registered it; a state cannot be hit in that step
 }
 
 func (r *resumeBlocks) bucket(key uint64) *int32 { return &r.buckets[int(key>>32)&(len(r.buckets)-1)] }
 
-// add registers a set, each of whose copies has one reference, and returns the first copy.
+// add registers a set, each of whose copies has one reference, and returns the number of its first copy.
 func (r *resumeBlocks) add(key uint64, groups int) int32 {
 	if len(r.unused) == 0 {
 		r.grow()
@@ -40,8 +40,8 @@ func (r *resumeBlocks) add(key uint64, groups int) int32 {
 	return s << r.shift
 }
 
-// link makes a set the first of its bucket. Set 0 ends all chains, so neither this nor unlink has to
-// wait for a bucket, which is rarely in the processor's cache.
+// link makes a set the first of its bucket. Set 0 is a dummy that ends all chains, so link and unlink need not test for
+// the end. Such a test would wait for the bucket, which is rarely in the processor's cache.
 func (r *resumeBlocks) link(s int32) {
 	set := &r.sets[s]
 	head := r.bucket(set.key)
@@ -75,7 +75,7 @@ func (r *resumeBlocks) grow() {
 		r.unused = append(r.unused, int32(s))
 	}
 	r.buckets = make([]int32, 2*len(r.sets))
-	for _, s := range old {
+	for _, s := range old { // rehash each chain from its end, which keeps sets of the same key in order
 		for r.sets[s].next != 0 {
 			s = r.sets[s].next
 		}
@@ -147,7 +147,7 @@ func (g *Groups) addSet(specIndex int, t *Table, i int) (set int32) {
 	key := spec.key(t, i)
 	set = g.resume.add(key, spec.groups) >> g.resume.shift
 	g.resume.sets[set].step = g.step
-	if spec.state && !g.DetachedCheckpoints { // vLLM 0.35 lets nobody hit the older copies either
+	if spec.state && !g.DetachedCheckpoints { // in vLLM 0.35, older copies cannot be hit in this step either
 		for s := range g.resume.with(key) {
 			g.resume.sets[s].step = g.step
 		}
@@ -166,7 +166,8 @@ func (g *Groups) cache(specIndex int, t *Table, i int) (set int32) {
 	for group := range int32(spec.groups) {
 		r.copies = append(r.copies, first+group)
 	}
-	for at := len(r.cached) - 1; at > 0 && r.cached[at-1] > i; at-- { // a decode state can lie before a periodic one
+	// Keep cached and copies in ascending order. A decode state is cached late, and can lie before a periodic one.
+	for at := len(r.cached) - 1; at > 0 && r.cached[at-1] > i; at-- {
 		r.cached[at] = r.cached[at-1]
 		r.cached[at-1] = i
 		for k := at * spec.groups; k < (at+1)*spec.groups; k++ {
@@ -186,7 +187,7 @@ func (g *Groups) refer(c int32) {
 	*uses++
 }
 
-// release frees the entries of a row before the given one, group by group and last block first.
+// release frees the blocks of a row's entries before entry below. Cached ones become evictable, last block first.
 func (g *Groups) release(spec *groupSpec, r *row, below int) {
 	n := r.dropBelow(below)
 	if n == 0 {
@@ -206,7 +207,7 @@ func (g *Groups) release(spec *groupSpec, r *row, below int) {
 	r.copies = r.copies[cached*spec.groups:]
 }
 
-// releaseCopies drops a reference to the copies of some entries.
+// releaseCopies drops one reference to each of the copies, and queues those that become evictable.
 func (g *Groups) releaseCopies(copies []int32, groups int) {
 	evictable := g.evictable[released].release(copies, groups, g.resume.uses, g.newMark())
 	g.pool.activate(int32(-evictable))

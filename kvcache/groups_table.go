@@ -5,10 +5,10 @@ import "slices"
 // Table holds the blocks of one request in all groups. Its storage can be reused through [Groups.Open].
 type Table struct {
 	hashes       []uint64
-	public       int      // leading hashes that a watcher may learn of
+	public       int      // leading hashes that routers and cache tiers may learn of
 	prefixHashes []uint64 // at i, the hash of hashes[:i+1]; filled on demand
 	prompt       int      // tokens
-	junction     int      // where the full groups' hit ended, if the others' was shorter; otherwise 0
+	junction     int      // where the hit in full attention ended, if windows or states cut it shorter; otherwise 0
 	grows        bool     // others may look up what it generates
 	holds        bool     // it has taken its hit, and is not released yet
 	rows         []row    // by spec
@@ -19,18 +19,18 @@ type Table struct {
 // are gaps, which vLLM fills with its null block.
 type row struct {
 	length     int   // entries, including gaps
-	considered int   // entries that Register has passed
+	considered int   // entries that Register has already cached or skipped
 	lease      Lease // the blocks held in a full-attention group
 
 	held   []span  // ascending
 	cached []int   // the held entries that are in the cache, ascending
-	copies []int32 // for each of those, its copy in each group of the spec
-	// cached and copies lose their front as a window slides. These keep the whole arrays for reuse.
+	copies []int32 // for each cached entry, the number of its copy in each group of the spec
+	// cached and copies are cut at the front as a window slides. These two keep the whole arrays for reuse.
 	allCached []int
 	allCopies []int32
 
 	drafting    bool // it has its draft blocks
-	keepsFirst  bool // its first entry is a decode state, which only a later one replaces
+	keepsFirst  bool // its first entry is a state saved in decode, which stays until a later one replaces it
 	checkpoint  int  // position of the last chunk's checkpoint, or 0
 	origin, tip int  // positions of the state that it hit and of the deepest that it registered
 }
@@ -38,8 +38,8 @@ type row struct {
 // span is the entries [lo, hi) of a table.
 type span struct{ lo, hi int }
 
-// Open prepares t, which holds nothing, for a request. With caching, hashes must cover all tokens that
-// it can reach. grows means that others may look up what it generates.
+// Open prepares t, which holds nothing, for a request. With caching, hashes must cover all tokens that the request can
+// reach. public, prompt and grows are as in [Table].
 func (g *Groups) Open(t *Table, hashes []uint64, public, prompt int, grows bool) {
 	*t = Table{hashes: hashes, public: public, prefixHashes: t.prefixHashes[:0], prompt: prompt, grows: grows, rows: t.rows}
 	if t.rows == nil {
@@ -55,12 +55,13 @@ func (g *Groups) Open(t *Table, hashes []uint64, public, prompt int, grows bool)
 
 // Retains reports whether the pool may refer to the hashes of a table after its request has left.
 func (g *Groups) Retains() bool {
+	// With one hash per block, the tree uses the table's own hashes; see groupHashes.
 	return g.watched() || g.firstFull >= 0 && g.specs[g.firstFull].stride == 1
 }
 
-// groupHashes returns one hash for each block of a full group. All full groups share the pool's tree, so
-// their hashes differ. For a watcher, the public hashes follow in the spare capacity of the first
-// group's hashes, which the tree keeps as they are.
+// groupHashes returns one hash for each block of a full group. All full groups share the pool's tree, so each adds its
+// own salt. If evictions are watched, the first group's slice carries the request's public hashes in its spare
+// capacity. The tree hands that slice back at an eviction, and [Groups.Watch] recovers the public hashes from it.
 func (g *Groups) groupHashes(t *Table, specIndex int) []uint64 {
 	size := g.specs[specIndex].size
 	first := specIndex == g.firstFull
@@ -87,7 +88,7 @@ func (g *Groups) groupHashes(t *Table, specIndex int) []uint64 {
 	return ofGroup
 }
 
-// key identifies entry i of a spec by the prefix that ends with it. It is odd.
+// key identifies entry i of a spec by the prefix that ends with it. A key is odd, so even values can serve as markers.
 func (spec *groupSpec) key(t *Table, i int) uint64 {
 	n := (i + 1) * spec.stride
 	if n > len(t.prefixHashes) {
@@ -120,8 +121,7 @@ func (t *Table) hashPrefixes(n int) {
 	}
 }
 
-// startAtHit makes the row that of a request with a hit of the given number of entries, which it does not
-// hold yet.
+// startAtHit resets the row for a request whose hit has the given number of entries. The row holds no block yet.
 func (r *row) startAtHit(length int) {
 	r.keepStorage()
 	*r = row{length: length, considered: length, lease: r.lease, held: r.held[:0], cached: r.allCached[:0], copies: r.allCopies[:0]}
@@ -194,8 +194,8 @@ func (g *Groups) Held(t *Table) (n int) {
 	return n
 }
 
-// Spare bounds how many blocks fewer a decoding request can hold after any later pass is scheduled. A
-// window then covers its reach, the lag tokens in flight and the new token.
+// Spare returns the most blocks that a decoding request can give back, net, in later passes. It keeps at least one
+// state in each state group. A window keeps its reach, the lag tokens that are in flight, and the new token.
 func (g *Groups) Spare(t *Table, lag int) (n int) {
 	for i := range g.specs {
 		switch spec := &g.specs[i]; {

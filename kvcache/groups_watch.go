@@ -1,17 +1,18 @@
 package kvcache
 
-// Routers and cache tiers know nothing of KV cache groups. So they are told of the blocks of one group only: the
-// first of full attention, or without one the first of all. Positions are converted to the request's own block
-// hashes, and end with the public ones: those of the prompt, and of an output that others may look up.
+// Routers and cache tiers know nothing of KV cache groups. So they are told of the blocks of one group only, the
+// watched one: the first of full attention, or else the first of all. A group's block may span several of the request's
+// hashes (its stride), so reports are converted to ranges of those hashes. They cover only the public hashes: those of
+// the prompt, and of an output that others may look up.
 
 // watcher is the state of a [Groups] that reports its blocks.
 type watcher struct {
 	evicted func(hashes []uint64, lo, hi int32, step int)
 	news    []News
-	blocks  []watchedBlock // by set, in a model without full attention
+	blocks  []watchedBlock // what to report when a set is evicted; only in a model without full attention
 }
 
-// watchedBlock is hashes[lo:hi]. It is zero for the sets of other specs.
+// watchedBlock is the range hashes[lo:hi] that a set covers. It is zero for the sets of specs that are not watched.
 type watchedBlock struct {
 	hashes []uint64
 	lo, hi int32
@@ -33,7 +34,7 @@ func (g *Groups) Watch(evicted func(hashes []uint64, lo, hi int32, step int)) {
 	}
 	stride := int32(g.specs[g.firstFull].stride)
 	g.pool.Watch(func(ofGroup []uint64, lo, hi int32, step int) {
-		hashes := ofGroup[len(ofGroup):cap(ofGroup)] // see Groups.groupHashes
+		hashes := ofGroup[len(ofGroup):cap(ofGroup)] // groupHashes has put the public hashes in the spare capacity
 		lo = lo * stride
 		hi = min(hi*stride, int32(len(hashes)))
 		if lo < hi {
@@ -63,8 +64,8 @@ func (g *Groups) noteBlocks(spec *groupSpec, t *Table, lo, hi int) {
 	}
 }
 
-// noteResumable notes that entry i of a window or state is cached as a set, and whether it is the last
-// that a resume point needs.
+// noteResumable notes that entry i of a window or state is cached as a set. resumes says that the entry is the last one
+// that a resume point needs, so that the point can be reported.
 func (g *Groups) noteResumable(specIndex int, t *Table, i int, set int32, resumes bool) {
 	spec := &g.specs[specIndex]
 	w := &g.watcher
@@ -80,7 +81,7 @@ func (g *Groups) noteResumable(specIndex int, t *Table, i int, set int32, resume
 	}
 }
 
-// noteDropped reports an evicted copy if it was the last of a watched block in the first group.
+// noteDropped reports the eviction of copy c, if it was the last copy of a watched block in the spec's first group.
 func (g *Groups) noteDropped(c int32) {
 	w := &g.watcher
 	set := c >> g.resume.shift

@@ -27,15 +27,15 @@ func (d *Directory) Keep(instance int32, hashes []uint64, from, to int32, atMs f
 		return
 	}
 	for to > from {
-		nodes := d.span(hashes, from, to, false) // eviction may have split nodes
+		nodes := d.span(hashes, from, to, false) // look again each time, since eviction may split nodes
 		n := nodes[len(nodes)-1]
 		to = d.nodes[n].lo
 		d.keep(instance, n, atMs)
 	}
 }
 
-// Offer is [Directory.Keep] for the first n blocks of hashes, of which the device need not have all. It
-// calls copied for each run that the host memory lacked.
+// Offer is [Directory.Keep] for the first n blocks of hashes, but skips those that the device does not have. It calls
+// copied for each run that the host memory lacked.
 func (d *Directory) Offer(instance int32, hashes []uint64, n int32, atMs float64, copied func(from, to int32)) {
 	h := &d.hosts[instance]
 	if h.size == 0 {
@@ -55,13 +55,13 @@ func (d *Directory) Offer(instance int32, hashes []uint64, n int32, atMs float64
 		d.Keep(instance, hashes, run[0], run[1], atMs)
 		copied(run[0], run[1])
 	}
-	if lacking != nil { // tails are evicted first
+	if lacking != nil { // restore the order, in which the end of a prefix is evicted first
 		d.touch(instance, hashes, n)
 	}
 }
 
-// keep is Keep for a node on which the instance has an entry. If only its head fits, n is then the tail.
-// It returns the node with the copy, or none.
+// keep copies the blocks of node n, on which the instance has an entry, to its host memory. It returns the node that
+// has the copy, or none. If only the first blocks fit, they are split off as that node, and n keeps the rest.
 func (d *Directory) keep(instance, n int32, atMs float64) (kept int32) {
 	h := &d.hosts[instance]
 	e := d.findEntry(n, instance)
@@ -77,7 +77,7 @@ func (d *Directory) keep(instance, n int32, atMs float64) (kept int32) {
 	if room == 0 {
 		return none
 	}
-	if room < blocks { // keep the head: LRU would evict the run's own tail first
+	if room < blocks { // keep the first blocks, since LRU would evict the run's own end first
 		n = d.cut(n, d.nodes[n].lo+int32(room))
 		e = d.findEntry(n, instance)
 	}
@@ -87,14 +87,14 @@ func (d *Directory) keep(instance, n int32, atMs float64) (kept int32) {
 	return n
 }
 
-// Put is [Directory.Keep] for blocks that need not be on the device, and publishes those that are not. It
-// returns how many of them it has added, and how many of these were still listed after an eviction.
+// Put is [Directory.Keep] for blocks that need not be on the device; those that are not get published. added counts the
+// blocks that were new to the host memory. again counts those among them that had been evicted, but were still listed.
 func (d *Directory) Put(instance int32, hashes []uint64, from, to int32, atMs float64) (added, again int32) {
 	for to > from {
 		nodes := d.span(hashes, from, to, true)
 		n := nodes[len(nodes)-1]
 		to = d.nodes[n].lo
-		was := *d.ensureEntry(n, instance)
+		was := *d.ensureEntry(n, instance) // the state before the copy
 		kept := d.keep(instance, n, atMs)
 		if kept != none && !was.host {
 			added += d.nodes[kept].len()
@@ -143,9 +143,9 @@ func (d *Directory) evictFromHost(instance, n int32, atMs float64) {
 		next := d.entries[e].newer
 		if d.entries[e].data.pins == 0 {
 			nd := d.entries[e].node
-			extra := d.entries[e].data.stateBlocks // they leave with the node's last block
+			extra := d.entries[e].data.stateBlocks // windows and states leave with the node's last block
 			if most := max(1, n-extra); d.nodes[nd].len() > most {
-				d.cut(nd, d.nodes[nd].hi-most) // e keeps the tail
+				d.cut(nd, d.nodes[nd].hi-most) // evict only the end of the run, which stays node nd with entry e
 			}
 			n -= d.nodes[nd].len() + extra
 			h.used -= int64(d.nodes[nd].len() + extra)

@@ -9,8 +9,11 @@ import (
 // Pool is a fixed number of KV blocks, like vLLM's BlockPool. Each is free, active (referenced) or
 // evictable (unreferenced but still cached). Exported names call an evictable block idle.
 //
-// Eviction is lazy: allocation raises the active count at once, and the displaced runs are dropped at
-// the next lookup. Callers cannot observe the delay.
+// Cached content lies in a prefix [tree]. A node is a run of blocks, and each of its entries is one physical copy of
+// that run.
+//
+// Eviction is lazy: allocation raises the active count at once, and the displaced runs are dropped at the next lookup.
+// Callers cannot observe the delay.
 type Pool struct {
 	size      int32
 	active    int32
@@ -67,7 +70,7 @@ func (p *Pool) Size() int32 { return p.size }
 func (p *Pool) Active() int32 { return p.active }
 
 // Idle returns the number of evictable blocks: those that are unreferenced but still cached.
-func (p *Pool) Idle() int32 { return min(p.evictable, p.size-p.active) }
+func (p *Pool) Idle() int32 { return min(p.evictable, p.size-p.active) } // deferred evictions count as done
 
 // Available returns the number of blocks that can be allocated: the free and the evictable ones.
 func (p *Pool) Available() int32 { return p.size - p.active }
@@ -76,8 +79,8 @@ func (p *Pool) Available() int32 { return p.size - p.active }
 // allocation caused the eviction; see [Pool.At].
 func (p *Pool) Watch(evicted func(hashes []uint64, lo, hi int32, step int)) { p.evicted = evicted }
 
-// At sets the step of subsequent allocations and registrations. The step may decrease; allocations
-// of later steps then see the newly registered blocks.
+// At sets the step, or forward pass, of subsequent allocations and registrations. A caller that registers blocks late
+// may go back to an earlier step. The deferred evictions of later steps then take those blocks into account.
 func (p *Pool) At(step int) { p.step = step }
 
 // Settle performs and reports the deferred evictions.
@@ -104,8 +107,8 @@ func (l *Lease) Registered() int32 { return l.registered }
 type Hit struct {
 	Blocks int32 // leading blocks that are in the pool
 	Idle   int32 // evictable blocks among them; taking these reduces Available
-	// Growing means that a growing lease ends within the hit. The hit may get longer once that lease
-	// registers its computed blocks.
+	// Growing means that the hit reaches the end of a lease with Grows set. The hit may get longer once that lease
+	// registers the blocks that it has generated.
 	Growing bool
 
 	node int32 // node in which the run ends
@@ -131,7 +134,7 @@ func (p *Pool) Match(hashes []uint64, limit int32) Hit {
 		}
 		nd := &p.nodes[k]
 		n := common(nd.hashes[nd.lo:nd.hi], hashes[nd.lo:limit])
-		if p.entries[nd.first].data.refs == 0 {
+		if p.entries[nd.first].data.refs == 0 { // the hit uses the oldest copy, which is evictable
 			h.Idle += n
 		}
 		h.Blocks += n
@@ -150,10 +153,10 @@ func (p *Pool) Take(l *Lease, h Hit, newBlocks int32) {
 	if h.Idle+newBlocks > p.Available() {
 		panic("kvcache: not enough available blocks")
 	}
-	if h.Blocks < p.nodes[h.node].hi {
+	if h.Blocks < p.nodes[h.node].hi { // the hit ends inside a node, and a lease can refer only to whole nodes
 		h.node = p.cut(h.node, h.Blocks)
 	}
-	// Refer to the oldest copy of each node up to the root, and join the nodes that no longer differ.
+	// Take a reference to the oldest copy of each node up to the root, and join the nodes that no longer differ.
 	for n, below := h.node, root; n != root; n = p.nodes[n].parent {
 		c := p.nodes[n].first
 		if p.entries[c].data.refs == 0 {
@@ -239,7 +242,7 @@ func (p *Pool) Register(l *Lease, upTo int32) {
 	l.registered = upTo
 }
 
-// Release frees the held blocks of l, last block first. Blocks [0, full) stay until evicted.
+// Release frees the blocks of l, whose number is held, last block first. Blocks [0, full) stay until they are evicted.
 // Unregistered blocks among them occupy space but cannot be hit (vLLM BlockPool.free_blocks).
 func (p *Pool) Release(l *Lease, held, full int32) {
 	if !p.caching {
@@ -248,7 +251,7 @@ func (p *Pool) Release(l *Lease, held, full int32) {
 	}
 	p.evictDeferred()
 	full = max(full, l.registered)
-	p.active -= held - full
+	p.active -= held - full // blocks that are not full are free at once
 	if n := full - l.registered; n > 0 {
 		p.activate(-n)
 		p.push(&p.evictionQueue, p.newEntry(none, blockCopy{blocks: n}))
@@ -280,8 +283,8 @@ func (p *Pool) activate(n int32) {
 	p.evictable -= n
 }
 
-// evictDeferred performs the deferred evictions. With a watcher, it does so step by step up to the current
-// step.
+// evictDeferred performs the deferred evictions. With a watcher, it replays the allocations up to the current step, so
+// that each eviction is reported with the step that caused it.
 func (p *Pool) evictDeferred() {
 	step := p.step
 	n := 0
@@ -308,7 +311,7 @@ func (p *Pool) shrinkTo(n int32) {
 func (p *Pool) evict(n int32) {
 	c := p.evictionQueue.oldest
 	nd := p.entries[c].node
-	if nd == resumeNode {
+	if nd == resumeNode { // a placeholder for blocks of windows or states
 		p.evictResume(c, n)
 		return
 	}
@@ -332,7 +335,7 @@ func (p *Pool) evict(n int32) {
 	case p.entries[c].next == none && node.first == c: // the only copy, so the node just gets shorter
 		node.hi -= n
 		p.notify(node, node.hi, node.hi+n)
-	default: // another copy stays whole
+	default: // another copy stays whole, so split the node; nd keeps the end of the run
 		p.cut(nd, node.hi-n)
 		p.removeCopy(nd, c)
 	}
@@ -355,7 +358,8 @@ func (p *Pool) notify(n *node, lo, hi int32) {
 	}
 }
 
-// cut splits node n at block m. The end of a run is evicted before its beginning.
+// cut splits node n at block m, and returns the new node for the blocks before m. An evictable copy of those is queued
+// right after the rest, so that the end of a run is evicted before its beginning.
 func (p *Pool) cut(n, m int32) int32 {
 	return p.split(n, m, func(high, low int32) {
 		if p.entries[high].data.refs == 0 {

@@ -8,7 +8,8 @@ import "github.com/reprise-sim/reprise/token"
 // not on the page size.
 //
 // free, evictable, locked and the claims' private pages always add up to size. A node is locked while the path of some
-// claim includes it, and only unlocked leaves are evicted.
+// claim includes it, and only unlocked leaves are evicted. Of the two parts of a split node, the upper one has the
+// earlier tokens and is nearer to the root.
 type Radix struct {
 	RadixRules
 	page, size              int
@@ -23,7 +24,7 @@ type Radix struct {
 	evicted     func(c *Content, from, to int)
 
 	side    *Side // nil for a model with full attention only
-	windows bool  // side holds windows
+	windows bool  // side holds sliding windows, not Mamba states
 }
 
 // RadixRules configures a tree. The zero value is SGLang's UnifiedRadixCache with LRU eviction;
@@ -47,15 +48,16 @@ type Prefix struct {
 	content  *Content
 	parent   *Prefix
 	from, to int
-	// key is the hash of the first page plus the parent's salt. A split hands the key to
-	// the upper part and leaves the salt with the lower one, so children keep their keys.
+	// key finds the node in Radix.children: it is the hash of the first page plus the parent's salt, which is unique to
+	// the parent. A split hands the key to the upper part and leaves the salt with the lower one, so children keep
+	// their keys.
 	key, salt uint64
 
-	chain   *chain
-	created int // on the tree's clock
+	chain   *chain // the run of nodes along which locks and lookups move in one step
+	created int    // on the tree's clock
 	usage
 	children int32
-	claims   int32 // whose paths end here
+	claims   int32 // claims whose paths end here
 	heapPos  int32 // 1-based position in the leaf heap; 0: absent
 	side     share
 }
@@ -154,7 +156,7 @@ func (t *Radix) Match(c *Content, limit int) *Prefix {
 	n, end := t.descend(&t.root, c, limit)
 	if end < n.to {
 		n = t.split(n, end)
-		if t.QuietSplit {
+		if t.QuietSplit { // both parts keep their access time, so mark only the nodes above them
 			t.touchPath(n.parent)
 			return n
 		}
@@ -162,7 +164,8 @@ func (t *Radix) Match(c *Content, limit int) *Prefix {
 	return t.use(n)
 }
 
-// use marks the path to the last resume point up to the end of n as used, and returns that point.
+// use marks the path to n as used, and returns n. In a hybrid model it first backs up to the last node at which a
+// request can resume, and returns that node.
 func (t *Radix) use(n *Prefix) *Prefix {
 	if t.side != nil {
 		n, _ = t.resumePoint(n, n.to)
@@ -173,7 +176,7 @@ func (t *Radix) use(n *Prefix) *Prefix {
 	return n
 }
 
-// Bookmark remembers where a sequence left the tree. The zero value remembers nothing.
+// Bookmark remembers the node at which a sequence's cached prefix ended. The zero value remembers nothing.
 type Bookmark struct {
 	node       *Prefix
 	salt, next uint64 // the salt of the node, and the hash of the sequence's page after it
@@ -183,8 +186,8 @@ type Bookmark struct {
 // arguments, it does not read the sequence again unless the tree has changed at the bookmark.
 func (t *Radix) Refresh(c *Content, limit int, b *Bookmark) {
 	n := b.node
-	known := n != nil && n.salt == b.salt // a removed or reused node has another salt
-	if !known || t.children[b.salt+b.next] != nil {
+	known := n != nil && n.salt == b.salt           // a removed or reused node has another salt
+	if !known || t.children[b.salt+b.next] != nil { // a child with that key would continue the prefix
 		if !known {
 			n = &t.root
 		}
@@ -272,8 +275,8 @@ func (t *Radix) Release(c *Claim) {
 }
 
 // Insert adds the full pages among the leading tokens of c to the tree and extends c's path over
-// them. It frees duplicate pages and returns the position of the first new page. c must already
-// have a locked path. In a tree of states it must own the state after these tokens.
+// them. It frees duplicate pages and returns the position of the first new page. c must already have a locked path. In
+// a tree of Mamba states, c must own a state for the end of these tokens, which the tree takes over.
 func (t *Radix) Insert(c *Claim, tokens int) (from int) {
 	if t.Disabled {
 		return 0
@@ -285,6 +288,7 @@ func (t *Radix) Insert(c *Claim, tokens int) (from int) {
 	owned := t.side.Owned(c)
 	from = t.insertPages(c, tokens)
 	t.insertShares(c, shared, from)
+	// Free what c has ceased to own. The nodes that took a part of it over have already been charged for that part.
 	t.side.free += owned - t.side.Owned(c)
 	return from
 }
@@ -302,7 +306,7 @@ func (t *Radix) insertPages(c *Claim, tokens int) (from int) {
 	t.lockPath(c, at)
 	switch {
 	case from >= end: // nothing is new
-	case t.Extends && c.Alone():
+	case t.Extends && c.Alone(): // lengthen the leaf in place, unlocked meanwhile to keep the counts right
 		t.addLock(at, -1)
 		at.content = c.Content
 		at.to = end
@@ -326,7 +330,7 @@ func (t *Radix) insertPages(c *Claim, tokens int) (from int) {
 // countInsert counts a hit, for LFU and SLRU, on the nodes that c has added to its path since its last insert.
 func (c *Claim) countInsert() {
 	c.tip.priority = max(c.tip.priority, c.Priority)
-	if c.inserted == 0 {
+	if c.inserted == 0 { // the first insert covers the whole path, which one note at its end records
 		c.tip.pathHits++
 	} else {
 		for n := c.tip; n.to > c.inserted; n = n.parent {
@@ -382,8 +386,8 @@ func (t *Radix) addLeaf(parent *Prefix, c *Claim, end int) *Prefix {
 	return n
 }
 
-// split cuts n at a page boundary and returns the upper part, which takes n's place
-// among its siblings.
+// split cuts n at a page boundary and returns the upper part, a new node that takes n's place among its siblings. n
+// becomes the lower part, and so keeps its children and claims.
 func (t *Radix) split(n *Prefix, at int) *Prefix {
 	upper := t.add(*n)
 	upper.to = at
@@ -421,8 +425,8 @@ func (t *Radix) add(node Prefix) *Prefix {
 	return n
 }
 
-// touchPath marks n and its ancestors as used. They can share a timestamp, because two nodes of a
-// path are never leaves together.
+// touchPath marks n and its ancestors as used. It writes only to n: an ancestor inherits pathUsed when its child is
+// evicted. The nodes of a path can share a timestamp, because no two of them are leaves at the same time.
 func (t *Radix) touchPath(n *Prefix) {
 	t.clock++
 	n.used = t.clock

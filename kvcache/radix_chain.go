@@ -2,13 +2,14 @@ package kvcache
 
 import "slices"
 
-// chain is a path of a [Radix], each of whose nodes is a child of the one before. Every node lies on
-// one. The turns of a session lengthen one chain, so that finding or locking its prefix takes a step
-// per chain instead of one per node.
+// chain is a downward path in a [Radix]: each of its nodes is a child of the one before. Every node lies on exactly one
+// chain. A long session adds a node with each turn, and all of them lengthen the same chain. So finding or locking its
+// prefix takes one step per chain instead of one per node.
 type chain struct {
 	above *Prefix // parent of its first node
 	tail  *Prefix
-	// locks are the positions up to which claims and the chains below lock it, ascending.
+	// locks are the positions at which locks end, ascending. A lock is that of a claim, or of a chain that branches
+	// off.
 	locks []lockEnd
 }
 
@@ -54,8 +55,8 @@ func (t *Radix) addLock(n *Prefix, by int) {
 		now := s.lockedTo()
 		t.locked += now - was
 		t.evictable -= now - was
-		// A chain with any lock holds one lock on the path above it. So go up only if it has just got its first lock or
-		// lost its last.
+		// A chain with any lock holds one lock on the path above it. A chain is unlocked if lockedTo is its start. So
+		// go up only if the chain has just got its first lock or lost its last.
 		if (was == start) == (now == start) || s.above == &t.root {
 			return
 		}
@@ -83,7 +84,7 @@ const maxDisplaced = 4
 func (t *Radix) joinChain(leaf *Prefix) {
 	parent := leaf.parent
 	s := leaf.parent.chain
-	free := s != nil && s.lockedTo() <= parent.to
+	free := s != nil && s.lockedTo() <= parent.to // s is nil if the parent is the root
 	if free {
 		n := s.tail
 		for i := 0; i < maxDisplaced && n != parent; i++ {
@@ -127,9 +128,9 @@ func (t *Radix) leaveChain(leaf *Prefix) {
 	}
 }
 
-// followChain follows c down the chain of n, all of which c matches. The content of a chain's tail has the
-// tokens of all its nodes, so one comparison suffices. It returns n itself if the match ends nearer to
-// n than to the tail.
+// followChain matches c further down the chain of node n, which c matches in full. The content of a chain's tail has
+// the tokens of all its nodes, so one comparison finds the end of the match. The node there is found by climbing from
+// the tail. If the match ends nearer to n, followChain returns n itself, and the caller descends node by node.
 func (t *Radix) followChain(n *Prefix, c *Content, limit int) (last *Prefix, end int) {
 	last = n.chain.tail
 	end = t.Down(c.Mismatch(&last.content.Runs, n.to, min(last.to, limit)))

@@ -11,9 +11,8 @@ const (
 	ByPriority          // lowest priority; a node has the highest priority inserted through it
 )
 
-// usage is what decides a node's place in the eviction order. That matters only once the node is a
-// leaf. So what holds for a whole path is noted at its end, and a leaf hands it to its parent when it
-// is evicted.
+// usage decides a node's place in the eviction order, which matters only once the node is a leaf. So a use of a whole
+// path is noted only at the path's last node. When a leaf is evicted, its parent inherits those notes.
 type usage struct {
 	used, hits                   int // last use and hit count of this node; used is on the tree's clock
 	pathUsed, pathHits, priority int // these cover this node and its ancestors
@@ -43,8 +42,8 @@ func (e Eviction) rank(n *Prefix) int {
 // Watch makes the tree report the tokens that it evicts.
 func (t *Radix) Watch(evicted func(c *Content, from, to int)) { t.evicted = evicted }
 
-// MakeRoom evicts until the given number of tokens is free, also among the windows. If that is
-// impossible, it evicts all it can and returns false.
+// MakeRoom evicts until the given number of tokens is free, in the pool of sliding windows too if there is one. If that
+// is impossible, it evicts all it can and returns false.
 func (t *Radix) MakeRoom(tokens int) bool {
 	fits := t.makePageRoom(tokens)
 	return (!t.windows || t.makeSideRoom(tokens)) && fits
@@ -55,7 +54,7 @@ func (t *Radix) makePageRoom(tokens int) bool {
 	for t.free < tokens && t.evictable > 0 {
 		n := t.leaves.victims[0].node
 		from := n.from
-		if t.Trims {
+		if t.Trims { // AISimulate takes only the pages that it needs from the leaf's end
 			from = max(from, n.to-t.Up(tokens-t.free))
 		}
 		t.evict(n, from)
@@ -81,7 +80,7 @@ func (t *Radix) evict(n *Prefix, from int) {
 
 // removeLeaf takes an emptied leaf out of the tree and keeps it for reuse. Its parent may become the next victim.
 func (t *Radix) removeLeaf(n *Prefix) {
-	t.leaves.set(victim{place: &n.heapPos}, false)
+	t.leaves.set(victim{place: &n.heapPos}, false) // takes the leaf out of the heap
 	t.leaveChain(n)
 	n.parent.inherit(&n.usage)
 	delete(t.children, n.key)

@@ -1,5 +1,9 @@
 package kvcache
 
+// In a hybrid model, a node has a share of the [Side] pool beside its pages: the sliding-window KV of its tokens, or
+// the Mamba state at its end. A claim owns its windows and states privately until an insert hands them to the nodes. To
+// retire windows is to free those that have slid out of a request's reach.
+
 // AddWindows gives an empty tree a [Side] pool of the given size for layers that look back over
 // window tokens. Every new page then takes a page of that pool too.
 func (t *Radix) AddWindows(window, tokens int) {
@@ -39,9 +43,9 @@ func (t *Radix) HoldStates(c *Claim, n int) bool {
 	return true
 }
 
-// insertShares gives the nodes of an insert their shares of the [Side] pool. The insert has extended the path of c from
-// position shared on, and its first new page is at firstNew. Each node takes over the claim's window tokens, or the
-// last node one of its states, unless the tree has them already.
+// insertShares gives the nodes of an insert their shares of the [Side] pool. The insert has extended the path of c
+// beyond position shared, and its first new page is at firstNew. With windows, each node takes over the claim's window
+// tokens. With states, the last node takes one of the claim's states. A node that has its share (side.held) keeps it.
 func (t *Radix) insertShares(c *Claim, shared, firstNew int) {
 	switch tip := c.tip; {
 	case t.windows:
@@ -55,8 +59,11 @@ func (t *Radix) insertShares(c *Claim, shared, firstNew int) {
 	t.lockShares(c, c.tip)
 }
 
-// insertWindows splits nodes where the claim's windows begin. It also splits the last window off a
-// new leaf, so that a lock covers no more. SGLang counts the insert only for the lowest part.
+// insertWindows gives window tokens to the nodes from where the claim's own windows begin, and splits a node there. It
+// also splits the last window off a new leaf, so that the claim's lock covers no more than that window.
+//
+// split returns the upper part, with the earlier tokens. SGLang counts the insert as a hit (for LFU and SLRU) only on
+// the lowest part, so each upper part gives one hit back.
 func (t *Radix) insertWindows(c *Claim, shared, firstNew int) {
 	from := max(shared, c.side.retired)
 	now := t.clock
@@ -69,13 +76,13 @@ func (t *Radix) insertWindows(c *Claim, shared, firstNew int) {
 		}
 		t.side.give(n, now)
 	}
-	if tail := c.tip.to - t.Up(t.side.window); tail > max(from, firstNew) {
+	if tail := c.tip.to - t.Up(t.side.window); tail > max(from, firstNew) { // where the last window begins
 		t.split(c.tip, tail).hits--
 	}
 }
 
-// dropEarlierStates keeps one state per path, besides locked ones and those at forks
-// (SGLang 1.0 MambaComponent._evict_excess_path_states).
+// dropEarlierStates frees the states of tip's ancestors, except locked ones and those at forks (SGLang 1.0
+// MambaComponent._evict_excess_path_states).
 func (t *Radix) dropEarlierStates(tip *Prefix) {
 	for n := tip.parent; n != &t.root; n = n.parent {
 		if n.side.locks == 0 && n.children == 1 {

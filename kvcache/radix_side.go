@@ -1,8 +1,8 @@
 package kvcache
 
-// Side is the second pool of a hybrid model's [Radix]: it holds the tokens of the sliding-window
-// layers, or recurrent states (SGLang 1.0 SWAComponent and MambaComponent). A node can lose its share
-// of this pool and keep its pages. A sequence can then no longer be resumed there.
+// Side is the second pool of a hybrid model's [Radix]: it holds the tokens of the sliding-window layers, or recurrent
+// states (SGLang 1.0 SWAComponent and MambaComponent). A node's part of this pool is its share, which has its own locks
+// and LRU order. A node can lose its share and keep its pages, but a request can then not resume there.
 type Side struct {
 	window                int // tokens that a resumed sequence needs before it; 0: the pool holds states
 	size, free, evictable int // window tokens, or states
@@ -21,8 +21,8 @@ type sideClaim struct {
 	// The claim locks the shares of anchor and of those ancestors that end after position lockedFrom.
 	anchor     *Prefix
 	lockedFrom int
-	retired    int // leading tokens that need no private window
-	states     int // private
+	retired    int // leading tokens whose windows the claim has freed or never had
+	states     int // states that the claim owns outside the tree
 }
 
 // Side returns the second pool, or nil for a model with full attention only.
@@ -72,15 +72,15 @@ func (t *Radix) ResumableLocked(c *Content, limit int) (tokens, locked int) {
 	return end, min(end, t.lockedAbove(n))
 }
 
-// resumePoint returns the last position up to end that has a state, or a whole window before it,
-// and its node. Node n holds the token before end.
+// resumePoint returns the last position up to end at which a request can resume, and the node there. Such a position
+// has a state, or a whole window before it. Node n must hold the token before end.
 func (t *Radix) resumePoint(n *Prefix, end int) (*Prefix, int) {
 	s := t.side
 	if s.window == 0 && end < n.to { // a node's state lies at its end
 		end = n.from
 		n = n.parent
 	}
-	// A node within reach that has lost its share moves the point up to before that node.
+	// If a node within reach has lost its share, the point moves back to that node's start, and the search goes on.
 	for at := n; at != &t.root && at.to > end-s.reach(); at = at.parent {
 		if !at.side.held {
 			n = at.parent
@@ -114,7 +114,7 @@ func (t *Radix) lockShares(c *Claim, tip *Prefix) {
 		t.side.addLock(n, 1)
 		c.side.lockedFrom = n.from
 	}
-	if t.side.window == 0 { // the upper part of a split node has no state to unlock
+	if t.side.window == 0 { // lock tip alone: if it is split later, the upper part has no state to unlock
 		c.side.lockedFrom = max(0, tip.to-1)
 	}
 }
@@ -123,7 +123,7 @@ func (s *Side) addLock(n *Prefix, locks int32) {
 	s.change(n, n.side.held, n.side.locks+locks)
 }
 
-// give hands a node its share, which a claim has owned.
+// give hands a node its share. The room is taken from the free count, to which [Radix.Insert] returns the claim's own.
 func (s *Side) give(n *Prefix, now int) {
 	n.side.used = now
 	s.free -= s.weight(n)
@@ -151,7 +151,8 @@ func (s *Side) change(n *Prefix, held bool, locks int32) {
 	}
 }
 
-// divide shares out a split node: both parts keep their windows, and the lower part keeps the state.
+// divide fixes the share of the new upper part of a split node, which begins as a copy of the lower part. Both parts
+// keep their windows, but a state lies at the node's end and so stays with the lower part.
 func (s *Side) divide(upper *Prefix) {
 	upper.side.heapPos = 0
 	if s.window == 0 {
@@ -160,12 +161,12 @@ func (s *Side) divide(upper *Prefix) {
 	s.unlocked.update(upper)
 }
 
-// makeSideRoom evicts the least recently used shares until n is free. A leaf loses its pages too.
+// makeSideRoom evicts the least recently used shares until n window tokens or states are free.
 func (t *Radix) makeSideRoom(n int) bool {
 	s := t.side
 	for s.free < n && s.evictable > 0 {
 		next := s.unlocked.victims[0].node
-		if next.heapPos > 0 {
+		if next.heapPos > 0 { // an unlocked leaf loses its pages too; an inner node keeps them
 			t.evict(next, next.from)
 		} else {
 			s.drop(next)

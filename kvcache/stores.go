@@ -5,10 +5,11 @@ import (
 	"slices"
 )
 
-// Stores holds the shared stores of a bucket. Each is an LRU cache with one copy of a block: a holder in a
-// [Directory] that has only host memory. Their memory follows their content, not their size.
+// Stores holds the shared stores of a bucket. Each store is an LRU cache with one copy of a block. It is modelled as an
+// instance of a private [Directory] that has only host memory. The simulator's memory use follows the stores' content,
+// not their capacity.
 //
-// Evicted blocks stay listed for a while, so that a store can tell which of them it is given again.
+// An evicted block keeps its entry for a while, so that a store can count the blocks that are written to it again.
 type Stores struct {
 	dir    *Directory
 	listed int64 // blocks that have an entry, held or not
@@ -18,7 +19,7 @@ type Stores struct {
 // NewStores returns a set without stores.
 func NewStores() *Stores {
 	d := NewDirectory(0, 0, Visibility{TTLMs: math.Inf(1), WithdrawMs: math.Inf(1)})
-	d.trimmed = true
+	d.trimmed = true // nodes copy their own hashes, and so keep no whole prompt in memory
 	return &Stores{dir: d}
 }
 
@@ -40,15 +41,16 @@ func (s *Stores) Blocks(store int32) (used, size int64) {
 	return s.dir.hosts[store].used, s.dir.hosts[store].size
 }
 
-// Write adds blocks [from, to) of hashes to a store, or renews them. It returns how many were not there, and
-// how many of these it had evicted.
+// Write adds blocks [from, to) of hashes to a store, or marks them as used. added counts the blocks that were not
+// there, and again counts those among them that the store had evicted before.
 func (s *Stores) Write(store int32, hashes []uint64, from, to int32) (added, again int32) {
 	d := s.dir
 	before := d.hosts[store].used
 	added, again = d.Put(store, hashes, from, to, 0)
 	s.held += d.hosts[store].used - before
 	s.listed += int64(added - again)
-	if d.packed { // point the path at these hashes, so that those of a session's earlier turns can be collected
+	// Packed hashes cannot be trimmed. Point the path at these, so that the arrays of earlier turns can be collected.
+	if d.packed {
 		var stack [16]piece
 		for _, p := range d.pieces(stack[:0], hashes, 0, to) {
 			if p.hi == d.nodes[p.node].hi {
@@ -65,7 +67,7 @@ func (s *Stores) Fill(store int32, hashes []uint64, n int32) (added int32) {
 	var stack [16]piece
 	holder := Finder{Instance: store, Host: true}
 	gapEnd := n
-	var gaps [][2]int32 // the last one first
+	var gaps [][2]int32 // ranges that the store lacks, the last one first
 	for _, p := range slices.Backward(s.dir.pieces(stack[:0], hashes, 0, n)) {
 		if s.dir.inHost(p.node, &holder) {
 			if p.hi < gapEnd {
@@ -84,7 +86,7 @@ func (s *Stores) Fill(store int32, hashes []uint64, n int32) (added int32) {
 	return added
 }
 
-// Evicted blocks are forgotten when they are so many times the held ones, plus a constant.
+// Evicted blocks are forgotten once they exceed evictedPerHeld times the held blocks, plus leastEvicted.
 const (
 	evictedPerHeld = 4
 	leastEvicted   = 1 << 20

@@ -84,7 +84,7 @@ func (t *tree[E]) follow(at int32, hashes []uint64, limit int32) (child, end int
 	switch {
 	case t.trimmed:
 		return child, b + common(nd.hashes[:limit-b], hashes[b:limit])
-	case &nd.hashes[0] == &hashes[0]: // an event of the request that stored the node
+	case &nd.hashes[0] == &hashes[0]: // the same array, so the same request: no need to compare
 		return child, limit
 	case t.packed:
 		return child, int32(token.Packed(nd.hashes).Mismatch(hashes, int(b), int(limit)))
@@ -123,15 +123,14 @@ func (t *tree[E]) newNode(nd node) int32 {
 	return int32(len(t.nodes) - 1)
 }
 
-// split splits node n at block m and returns a new node for the part before m. n keeps the rest, so
-// the leases and children at its end stay valid. Entries are duplicated, and twin is called for
-// each pair.
+// split splits node n at block m and returns a new node for the part before m. n keeps the rest, so the leases and
+// children at its end stay valid. Each entry is duplicated, and twin is called with the original and its duplicate.
 func (t *tree[E]) split(n, m int32, twin func(high, low int32)) int32 {
 	low := t.newNode(node{})
 	high := &t.nodes[n]
 	t.nodes[low] = node{hashes: high.hashes, firstHash: high.firstHash, parent: high.parent, lo: high.lo, hi: m, first: none, children: 1}
-	t.rename(n, low)
-	first := m // where the rest begins in high.hashes
+	t.rename(n, low) // low takes n's place in the table of children
+	first := m       // where the rest begins in high.hashes
 	if t.trimmed {
 		t.nodes[low].hashes = high.hashes[:m-high.lo]
 		high.hashes = high.hashes[m-high.lo:]
@@ -155,9 +154,9 @@ func (t *tree[E]) split(n, m int32, twin func(high, low int32)) int32 {
 	return low
 }
 
-// join undoes a split: node n takes over the blocks of its parent, whose only child it must be. The
-// parent goes with its entries, which must be in no list. Without it, a long session would leave a node
-// for each turn, and every later turn would visit them all.
+// join undoes a split: node n takes over the blocks of its parent, whose only child it must be. The parent is deleted
+// with its entries, which must be in no list. Without joins, a long session would leave a node for each turn, and every
+// later turn would visit them all.
 func (t *tree[E]) join(n int32) {
 	high := &t.nodes[n]
 	p := high.parent
