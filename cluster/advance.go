@@ -15,13 +15,13 @@ type EngineCrash string
 
 func (c EngineCrash) Error() string { return string(c) }
 
-// AdvanceTo completes the passes that end by tMs and runs the scheduler at all earlier times. tMs
-// must not decrease.
+// AdvanceTo completes the passes that end by tMs and runs the scheduler at all earlier times. The scheduling at tMs is
+// left to Start, so that it sees the arrivals at tMs. tMs must not decrease.
 func (in *Instance) AdvanceTo(tMs float64) error {
 	in.catchUp()
 	t := &in.timeline
 	for in.err == nil {
-		if t.due {
+		if t.due { // the scheduler must run at t.nowMs
 			if t.nowMs >= tMs {
 				break
 			}
@@ -32,7 +32,7 @@ func (in *Instance) AdvanceTo(tMs float64) error {
 		if eventMs > tMs || eventMs == tMs && !passEnds { // a submission at tMs waits for Start
 			break
 		}
-		if passEnds && in.runSteadyRounds(tMs) {
+		if passEnds && in.runSteadyRounds(tMs) { // decodes with speculation or a pipeline, without the full scheduler
 			continue
 		}
 		t.nowMs = eventMs
@@ -45,7 +45,7 @@ func (in *Instance) AdvanceTo(tMs float64) error {
 }
 
 // instantRounds is the latest instant of a pool that had several rounds. A round is one turn of Settle, arrivals and
-// Start, and an instant has another if that turn makes more happen at the same time.
+// Start. An instant has another round if a turn causes more events at the same time, such as a pass of zero length.
 type instantRounds struct {
 	atMs float64
 	n    int // counts all rounds but the first of an instant
@@ -66,8 +66,8 @@ func (c *roundCursor) behind() bool {
 	return true
 }
 
-// catchUp makes a lagging instance take part in the finished rounds of an instant. Had it been on time, it
-// would have scheduled in the first round, so that pass must not take a request from a later one.
+// catchUp runs a lagging instance through the first round of an instant, once its pool has begun another round. An
+// instance that was on time would have scheduled a pass then, without the requests that arrive in later rounds.
 func (in *Instance) catchUp() {
 	if !in.rounds.behind() {
 		return
@@ -80,8 +80,9 @@ func (in *Instance) catchUp() {
 
 // Start runs the scheduler at tMs. The instance must have been advanced to tMs.
 //
-// Under some rules a pass that takes no time completes at once, and the next is scheduled. Only tiers that can load
-// blocks prevent that: a routing log, which merely watches the blocks, must not change when it schedules.
+// Under AISimulate's rules (chainsFreePasses), a pass that takes no time completes at once and the next is scheduled,
+// unless the pool has cache tiers that can load blocks. Tiers that only track blocks, as for a routing log, do not
+// count, because logging must not change when an instance schedules.
 func (in *Instance) Start(tMs float64) error {
 	t := &in.timeline
 	if !t.due {
@@ -126,20 +127,22 @@ func (in *Instance) Idle() bool {
 // NowMs returns the time of the instance's last event.
 func (in *Instance) NowMs() float64 { return in.timeline.nowMs }
 
-// NextMs returns when the instance next needs attention, which is no later than its next reportable
-// effect. It returns +Inf if nothing will happen.
+// NextMs returns when the instance must next be advanced: no later than the next event that a client, the placement or
+// the pair must learn of on time. Decode passes before that time can run later, all at once. It returns +Inf if nothing
+// will happen.
 func (in *Instance) NextMs() float64 {
 	t := &in.timeline
 	if t.due {
 		return t.nowMs
 	}
 	eventMs, passEnds := in.nextEventMs()
+	// Any pass may concern a caller that streams tokens, a pending hand-off, or a placement that is told of admissions.
 	watchedEachPass := in.stopsEachPass || in.handoff.needsPolling() || in.subscribed&routing.Admission != 0
 	if !passEnds || watchedEachPass || t.zeroLengthPass() {
 		return eventMs
 	}
 	// Nobody needs each pass. So skip to the pass in flight that has something to report, or else to the end of the
-	// plan. An instance that queries the tiers must still be visited whenever its scheduler decides.
+	// plan. An instance that can load from the cache tiers must still be visited whenever its scheduler decides.
 	if pass, ok := in.rank.NextEffect(in.subscribed&routing.FirstToken != 0); ok {
 		if in.queriesTiers() {
 			return eventMs
@@ -151,12 +154,14 @@ func (in *Instance) NextMs() float64 {
 		if in.queriesTiers() {
 			lastMs = in.plan.nextDecisionMs(t)
 		}
+		// A submission may cut the plan short, but the scheduler sees it only once the oldest pass has ended.
 		return min(lastMs, max(eventMs, in.inbound.inbox.nextMs()))
 	}
 	return eventMs
 }
 
-// queriesTiers reports whether scheduling may query other instances' caches, and so must happen on time.
+// queriesTiers reports whether an admission may look up blocks in the host memory, a shared store or other instances.
+// The answer depends on the time of the lookup, so the scheduler of such an instance must not run late.
 func (in *Instance) queriesTiers() bool { return in.tiers != nil && in.tiers.canLoad() }
 
 // nextEventMs returns the end of the oldest pass in flight, or else the time of the next submission.
@@ -171,7 +176,7 @@ func (in *Instance) nextEventMs() (ms float64, passEnds bool) {
 func (in *Instance) completePasses(n int) {
 	t := &in.timeline
 	if g, ok := in.rank.(*engine.Group); ok && in.inbound.inbox.nextMs() < t.nowMs { // a request arrived during the pass
-		g.Expect()
+		g.Expect() // keeps the prefill cadence of the data-parallel ranks going
 	}
 	t.completed += n
 	in.effects.Reset()
@@ -179,8 +184,8 @@ func (in *Instance) completePasses(n int) {
 	in.applyEffects(t.nowMs)
 }
 
-// runScheduler schedules passes now until the timeline is full, as vLLM's EngineCore.step_with_batch_queue
-// fills its batch queue. Stretches carry it on to untilMs.
+// runScheduler schedules passes now until the timeline is full, as vLLM's EngineCore.step_with_batch_queue fills its
+// batch queue. If only decode passes follow, it commits them as a stretch, which moves the clock toward untilMs.
 func (in *Instance) runScheduler(untilMs float64) {
 	t := &in.timeline
 	t.due = false
@@ -199,7 +204,7 @@ func (in *Instance) runScheduler(untilMs float64) {
 	if t.inFlight() > 0 || in.err != nil {
 		return
 	}
-	// A request that even an idle engine cannot admit fails. Those behind it are scheduled at this instant.
+	// A request that even an idle engine cannot admit fails. Cancel wakes the scheduler for the requests behind it.
 	if row, reason, stuck := in.rank.Stuck(); stuck {
 		in.Cancel(row, metrics.Failed, reason, t.nowMs)
 	}
@@ -219,8 +224,8 @@ func (in *Instance) scheduleStep() bool {
 		in.fail(EngineCrash(reason))
 	}
 	if decision != engine.Decided {
-		// In step_with_batch_queue an empty step joins the batch queue too, and the engine then waits for the
-		// pass before it. So only an idle engine tries again at once.
+		// The step has produced no pass. In step_with_batch_queue an empty step joins the batch queue too, and the
+		// engine then waits for the pass in flight. So only an idle engine whose state has changed tries again at once.
 		return decision == engine.Changed && t.inFlight() == 0
 	}
 	cost, err := in.pricing.pass(&in.pass)
@@ -229,7 +234,7 @@ func (in *Instance) scheduleStep() bool {
 		return false
 	}
 	startMs := t.addPass(cost, in.pass.Continued)
-	if in.parts != nil {
+	if in.parts != nil { // the run splits each request's latency by cause
 		in.parts.meterPass(in, startMs)
 	}
 	in.reporter.reportPass(in, &in.pass.Cost, in.pass.Peers, startMs)
@@ -246,8 +251,9 @@ func (in *Instance) fail(err error) {
 	in.err = fmt.Errorf("bucket %d, %sinstance %d at %v ms: %w", in.bucket, pool, in.id, in.timeline.nowMs, err)
 }
 
-// What has been read of an instance holds for a while, unless the instance is changed from outside. The next
-// three methods say for how long. Each later one allows more to change, so its time is no earlier.
+// Routers and cache indexes keep what they have read of an instance. The next three methods say until when such a
+// reading stays valid, unless the instance is changed from outside. Each method tolerates more change than the one
+// before it, so its time is no earlier.
 
 // unchangedUntilMs returns the earliest time at which anything may change.
 func (in *Instance) unchangedUntilMs() float64 {
@@ -258,7 +264,8 @@ func (in *Instance) unchangedUntilMs() float64 {
 	return eventMs
 }
 
-// sameBlocksUntilMs returns until when its requests and its blocks stay as they are.
+// sameBlocksUntilMs returns until when the instance's requests and KV blocks stay as they are. While it only decodes,
+// that is until it schedules the first planned pass in which a request needs another block.
 func (in *Instance) sameBlocksUntilMs() float64 {
 	r, ok := in.rank.(engine.Blockwise)
 	if ok && r.PassesWithinBlocks(1) > 0 && in.onlyDecodes() {
@@ -275,15 +282,14 @@ func (in *Instance) sameBatchUntilMs() float64 {
 	return in.unchangedUntilMs()
 }
 
-// onlyDecodes reports whether all passes in flight and those of a plan decode the same requests, and free no
-// block. The timeline must be full: only then is each planned pass scheduled when the one depth before it
-// ends, which is what the plan's times assume.
+// onlyDecodes reports whether all passes in flight and those of a plan decode the same requests, and free no block. The
+// timeline must be full, because the plan's times assume that pass i + depth is scheduled when pass i ends.
 func (in *Instance) onlyDecodes() bool {
 	t := &in.timeline
-	if t.due || !t.full() || in.freesInStretch {
+	if t.due || !t.full() || in.freesInStretch { // freesInStretch: a model with sliding windows or Mamba states
 		return false
 	}
-	singlePassInFlight := t.afterLastSingle > t.completed // it may compute a prompt
+	singlePassInFlight := t.afterLastSingle > t.completed // a pass outside a stretch may compute a prompt
 	expectsWork := in.inbound.inbox.len() > 0 || in.handoff.needsPolling()
 	if singlePassInFlight || expectsWork {
 		return false

@@ -17,10 +17,10 @@ func (k *bucket) resetFor(r *routing.Request, nowMs float64) {
 	}
 }
 
-// bucketView is the current state of a bucket.
+// bucketView is the current state of a bucket, as the global router sees it.
 type bucketView struct {
 	b       *bucket
-	counted bool // counts and tokens are those of this decision
+	counted bool // counts and tokens have been summed for the current decision
 	counts  routing.Counts
 	tokens  int64 // prefill tokens left to compute
 }
@@ -57,7 +57,7 @@ func (v *bucketView) count() {
 	for _, c := range v.b.pools {
 		v.add(c)
 	}
-	if p := v.b.pair; p != nil {
+	if p := v.b.pair; p != nil { // add the requests that the pair has accepted, but not yet given to a pool
 		v.counts.QueueSum += int32(len(p.arrivals))
 		v.counts.Active += int32(len(p.arrivals))
 	}
@@ -67,7 +67,7 @@ func (v *bucketView) count() {
 func (v *bucketView) add(c *Cluster) {
 	c.view.nowMs = v.b.view.nowMs
 	v.counts.Instances += int32(len(c.ready) / c.ranks)
-	v.counts.QueueSum += int32(c.Kept())
+	v.counts.QueueSum += int32(c.Kept()) // requests that still wait in the router
 	v.counts.Active += int32(c.Kept())
 	s := c.view.loadTotals()
 	v.counts.QueueSum += int32(s.sum.Waiting)
@@ -78,14 +78,14 @@ func (v *bucketView) add(c *Cluster) {
 	v.tokens += int64(s.sum.PrefillTokens)
 }
 
-// drainMs returns the time that a rank needs for its share of the prefill tokens.
+// drainMs estimates how long a bucket needs for so many prefill tokens, if its ready ranks share them equally.
 func (k *bucket) drainMs(tokens int64) (float64, bool) {
 	n := int64(max(len(k.ready), 1))
 	return k.view.price((tokens + n - 1) / n)
 }
 
-// pastView is a bucket as it was delayMs ago. Counts are saved after each instant, and the meta
-// store is rebuilt by applying its changes with the same delay.
+// pastView is a bucket as it was delayMs ago, for a global router with view_delay_ms. The counts are saved after each
+// instant, and a copy of the meta store gets the real one's changes with the same delay.
 type pastView struct {
 	b          *bucket
 	delayMs    float64
@@ -108,7 +108,7 @@ type pastState struct {
 func newPastView(b *bucket, delayMs float64) *pastView {
 	p := &pastView{b: b, delayMs: delayMs}
 	for _, in := range b.service.Instances() {
-		in.stopsEachPass = true
+		in.stopsEachPass = true // the counts change with every pass, and must be saved each time
 	}
 	if t := b.tiers; t != nil {
 		p.store = kvcache.NewDirectory(b.view.Len(), 0, t.Visibility)
@@ -119,7 +119,7 @@ func newPastView(b *bucket, delayMs float64) *pastView {
 	return p
 }
 
-// change queues a change of the meta store.
+// change queues a change of the meta store. Lagging instances report late, so the change is inserted by its time.
 func (p *pastView) change(c kvcache.Change) {
 	at := len(p.changes)
 	for at > 0 && p.changes[at-1].AtMs > c.AtMs {
@@ -193,9 +193,9 @@ func (p *pastView) Predicted() int32 {
 	p.changes = p.changes[n:]
 	v := &p.b.view
 	p.prefix = slices.Grow(p.prefix[:0], v.Len())[:v.Len()]
-	all := p.store.Prefix(p.prefix, v.blockHashes(), v.maxHit(), p.atMs)
+	all := p.store.Prefix(p.prefix, v.blockHashes(), v.maxHit(), p.atMs) // the blocks may be on different instances
 	p.longest = all
-	if !p.b.tiers.Remote {
+	if !p.b.tiers.Remote { // without fetches between instances, one of them must hold the whole prefix
 		p.longest = slices.Max(p.prefix)
 	}
 	return p.longest

@@ -27,7 +27,7 @@ type Buckets struct {
 
 	log      func(*routing.Decision) error // nil if decisions are not logged
 	decision *routing.Decision
-	modes    [2]string // global, local
+	modes    [2]string // names of the global and the local policy, for the log
 	delayMs  float64   // age of the global router's view
 	fleet    *Fleet    // nil: the instances never change
 }
@@ -40,7 +40,7 @@ type bucket struct {
 	pools    []*Cluster
 	now      bucketView
 	past     *pastView        // nil unless the global router's view is delayed
-	windows  []*fleet.Traffic // one per scaling policy
+	windows  []*fleet.Traffic // the traffic since the last tick, for each scaling policy of the bucket
 }
 
 // ServiceSetup configures a bucketed service.
@@ -180,7 +180,7 @@ func (b *Buckets) placeIn(k *bucket, home int32, r *routing.Request, e *engine.R
 			row.Tiers.LengthMatch = metrics.Matched
 		}
 	}
-	if k.tiers != nil && !k.tiers.eventsOnly {
+	if k.tiers != nil && !k.tiers.eventsOnly { // with eventsOnly, the meta store is not kept
 		row.Tiers.PredictedPrefix = b.views[k.ID].Predicted()
 	}
 	if k.pair != nil {
@@ -194,7 +194,7 @@ func (b *Buckets) beginDecision(r *routing.Request, e *engine.Request, nowMs flo
 	if b.log == nil {
 		return nil
 	}
-	if b.decision == nil || b.decision.Queue != nil { // a queued request owns the last record
+	if b.decision == nil || b.decision.Queue != nil { // a request in a router's queue still owns the last record
 		b.decision = new(routing.Decision)
 	}
 	d := b.decision

@@ -4,7 +4,8 @@ import "github.com/reprise-sim/reprise/metrics"
 
 // Cancel implements [Service]. With status Open, it removes the request without ending it.
 func (c *Cluster) Cancel(row int32, status metrics.Status, reason string, nowMs float64) error {
-	// The request waits in the router, is on its way to an instance, or has reached one.
+	// The request is in one of three places: it waits in the router, is on its way to an instance (a prefetch from the
+	// shared store, or a delay in transit), or has reached the instance.
 	if c.drop(row) {
 		if status != metrics.Open {
 			c.ledger.Row(row).End(status, reason, nowMs, nil, nil, false)
@@ -16,7 +17,7 @@ func (c *Cluster) Cancel(row int32, status metrics.Status, reason string, nowMs 
 		u, delayed = c.inTransit.remove(row)
 	}
 	if delayed {
-		c.instances[u.instance].inbound.expect(&u.request, -1)
+		c.instances[u.instance].inbound.expect(&u.request, -1) // routers stop counting it as waiting there
 		c.instances[u.instance].end(row, status, reason, nowMs)
 		c.touch(int(u.instance))
 		return nil

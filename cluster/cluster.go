@@ -24,11 +24,11 @@ type Service interface {
 	Start(nowMs float64) error
 	// Cancel ends an open request, wherever it is. Call it between Settle and Start of nowMs.
 	Cancel(row int32, status metrics.Status, reason string, nowMs float64) error
-	// Kept returns the number of requests queued in the placement.
+	// Kept returns the number of requests that wait in the router, and so have no instance yet.
 	Kept() int
 
-	// Relax(true) declares that nothing waits for requests to end, so instances may lag until they
-	// are inspected. Gather brings all instances to the end of the instant nowMs.
+	// Relax(true) declares that nothing waits for requests to end, so instances may lag behind the clock until they are
+	// read. Gather brings all instances to the end of the instant nowMs.
 	Relax(on bool)
 	Gather(nowMs float64) error
 
@@ -42,9 +42,9 @@ type Service interface {
 // Cluster is a pool of identical instances behind one placement. A bucket holds one pool or a
 // [Pair].
 //
-// It owns the instances, the requests that have not reached one yet, and what it has cached about each: its next
-// event and its loads. An event costs time only for the instances that it concerns, so whoever changes an instance
-// must call touch. An id is never given to another instance.
+// It owns the instances and the requests that have not reached one yet. It caches each instance's next event and loads,
+// so that an event costs time only for the instances that it concerns. Whoever changes an instance must therefore call
+// touch. An instance's id is never reused.
 type Cluster struct {
 	instances []*Instance // by id; nil after removal
 	live      []*Instance // the non-nil instances
@@ -54,15 +54,15 @@ type Cluster struct {
 	pair      *Pair             // set for a prefill pool
 	router    *routing.Settings // see [Setup]
 	placement routing.Placement
-	scheduler routing.Scheduler // the placement, if it is one
-	submitted int               // requests that a scheduler has sent to instances
+	scheduler routing.Scheduler // the placement, if it releases queued requests on timers of its own
+	submitted int               // requests that this scheduler has sent to instances
 	tiers     *tiers            // nil if cached blocks are not tracked
 
 	// Which instances need a visit, and what is cached about them.
 	nextMs       timeTree // cached next event of each instance
-	stale        idSet    // nextMs must be recomputed
-	touched      idSet    // the instance may need scheduling or have events to report
-	unpolled     idSet    // the same, for the pool's pair
+	stale        idSet    // instances whose entry in nextMs must be recomputed
+	touched      idSet    // instances that may need scheduling or have events to report
+	unpolled     idSet    // instances that may have ends or hand-off events for the pool's pair
 	leastLoaded  leastLoaded
 	totals       loadTotals
 	rounds       instantRounds
@@ -70,7 +70,7 @@ type Cluster struct {
 	loadsUntilMs []float64     // by instance: when the cached loads expire
 
 	relaxed   bool       // instances may lag; see [Service].Relax
-	estimates *Estimates // nil: NextMs returns only the times of events
+	estimates *Estimates // if set, NextMs may return a lower bound instead of an event's time
 	startedMs float64    // time of the last Start
 
 	// Routing, and the way from the router to an instance.
@@ -79,9 +79,9 @@ type Cluster struct {
 	queued           map[int32]queued // requests queued in the placement
 	released         []routing.Choice // buffer for the placement's answers
 	inTransit        transitQueue
-	ahead            bool           // see [PlaceAhead]
-	front            *latency.Front // see [Setup]
-	frontMs          float64
+	ahead            bool            // requests are placed before the instances reach their time; see [PlaceAhead]
+	front            *latency.Front  // the front end (HTTP, tokenizing), if its time varies by request
+	frontMs          float64         // otherwise, its fixed time
 	images           *latency.Images // nil: images count as text
 	defaultPriority  *int32
 	ledger           *metrics.Ledger
@@ -102,8 +102,8 @@ type Setup struct {
 	Ledger *metrics.Ledger
 	// Price returns the time of a prefill. It is nil if the latency model cannot give one.
 	Price func(tokens int64) (float64, bool)
-	// FrontMs is the delay of every request between routing and its instance, on top of the
-	// router's own delay.
+	// FrontMs is the time of the front end (HTTP, tokenizing): the delay of every request between routing and its
+	// instance, on top of the router's own delay.
 	FrontMs float64
 	// Blocks, if set, receives the instances' block events. It needs Tiers, which may be empty.
 	Blocks BlockObserver
@@ -167,7 +167,7 @@ func NewBucket(instances []*Instance, s Setup) (*Cluster, error) {
 		t.events = events
 		t.eventsOnly = withoutTiers
 		if events != nil {
-			t.share(events.dir)
+			t.share(events.dir) // both indexes must use the same form of block hashes
 		}
 	}
 	p := s.Placement
@@ -186,8 +186,8 @@ func NewBucket(instances []*Instance, s Setup) (*Cluster, error) {
 // Instances implements [Service].
 func (c *Cluster) Instances() []*Instance { return c.live }
 
-// Blind implements [Service]. A front-end delay rules it out, because each delayed submission is an
-// event; see [PlaceAhead].
+// Blind implements [Service]. A pool with a front-end delay is not blind, because each delayed submission is an event.
+// [PlaceAhead] handles that case.
 func (c *Cluster) Blind() bool {
 	return c.routesStatelessly() && c.frontMs == 0 && c.front == nil && c.images == nil
 }
@@ -213,13 +213,13 @@ func (c *Cluster) isReady(id int) bool {
 	return c.instances[id] != nil && !c.instances[id].life.draining
 }
 
-// submit hands a placed request to its instance. If the router, the front end, its images or a prefetch from the
-// store delay it, it is in transit until then, and already counts as waiting there.
+// submit hands a placed request to its instance. The router's probes, the front end, image preprocessing or a prefetch
+// from the shared store may delay the request. It is then in transit, and already counts as waiting on the instance.
 func (c *Cluster) submit(choice routing.Choice, r *routing.Request, e *engine.Request, nowMs float64) {
 	i := choice.Target / int32(c.ranks)
 	e.Rank = choice.Target % int32(c.ranks)
 	in := c.instances[i]
-	if c.keepsRetryCopies && c.role == metrics.Aggregated {
+	if c.keepsRetryCopies && c.role == metrics.Aggregated { // a pair keeps its own copy until the hand-off ends
 		in.life.pool.keepForRetry(in, r, e)
 	}
 	priority := choice.Priority
@@ -230,12 +230,12 @@ func (c *Cluster) submit(choice routing.Choice, r *routing.Request, e *engine.Re
 		e.Priority = *priority
 		e.NoPriority = false
 	}
-	if c.scheduler != nil { // an engine breaks ties by when it got a request
+	if c.scheduler != nil { // the router may have reordered requests, and an engine breaks ties by when it got them
 		e.Arrival = float64(c.submitted)
 		c.submitted++
 	}
 	if e.Output != nil && c.tiers != nil {
-		c.tiers.knownOutputs = true
+		c.tiers.knownOutputs = true // later prompts may hit generated blocks
 	}
 	frontMs := c.frontMs
 	if c.front != nil {
@@ -248,7 +248,7 @@ func (c *Cluster) submit(choice routing.Choice, r *routing.Request, e *engine.Re
 			c.inTransit.push(delayedRequest{dueMs: nowMs + delayMs, instance: i, request: *e})
 		}
 		in.assign(e)
-		if c.ahead {
+		if c.ahead { // no router reads the load; only samples need to know when the request was in transit
 			in.inbound.transitTimes.add(nowMs, nowMs+delayMs, in.timeline.nowMs)
 			return
 		}
@@ -261,7 +261,7 @@ func (c *Cluster) submit(choice routing.Choice, r *routing.Request, e *engine.Re
 	c.touch(int(i))
 }
 
-// arrive submits the in-transit requests that are due by nowMs. It returns when the last was, or −Inf.
+// arrive submits the in-transit requests that are due by nowMs. It returns the time of the last submission, or −Inf.
 func (c *Cluster) arrive(nowMs float64) (lastMs float64) {
 	lastMs = math.Inf(-1)
 	for len(c.inTransit) > 0 && c.inTransit.nextMs() <= nowMs {
@@ -276,8 +276,8 @@ func (c *Cluster) arrive(nowMs float64) (lastMs float64) {
 	return lastMs
 }
 
-// touch records that an instance has changed: what is cached about it is void, and the next Settle and Start visit
-// it.
+// touch records that an instance has changed. Its cached loads and next event become invalid, and the next Settle and
+// Start visit it.
 func (c *Cluster) touch(i int) {
 	if c.instances[i] == nil { // it has left
 		return
@@ -288,8 +288,8 @@ func (c *Cluster) touch(i int) {
 	c.revisit(i)
 }
 
-// revisit makes the pair, the routers' indexes of loads and the tiers read an instance again. Unlike touch, it does
-// not make Settle or Start visit it.
+// revisit makes the pair, the routers' indexes of loads and the tiers read an instance again. Unlike touch, revisit
+// does not make Settle or Start visit the instance.
 func (c *Cluster) revisit(i int) {
 	c.unpolled.add(i)
 	c.leastLoaded.changed.add(i)
@@ -306,8 +306,8 @@ func (c *Cluster) refresh() {
 	}
 }
 
-// next returns when instance i needs its next visit, from the cache unless that is stale. An instance that may lag
-// needs none.
+// next returns when instance i needs its next visit, from the cache unless that is stale. An instance that was removed
+// or may lag needs no visit.
 func (c *Cluster) next(i int) (ms float64) {
 	if !c.stale.has(i) {
 		return c.nextMs.at(i)
@@ -315,7 +315,7 @@ func (c *Cluster) next(i int) (ms float64) {
 	switch in := c.instances[i]; {
 	case in == nil, c.relaxed && c.independent(in):
 		ms = math.Inf(1)
-	case len(in.ended) > 0 && !c.relaxed: // ended requests are unreported
+	case len(in.ended) > 0 && !c.relaxed: // the instance has ended requests to report
 		ms = in.timeline.nowMs
 	case c.estimates != nil:
 		ms = in.nextVisitMs()
@@ -327,8 +327,8 @@ func (c *Cluster) next(i int) (ms float64) {
 	return ms
 }
 
-// independent reports whether an instance is independent of the others, and has nothing to report, until
-// its next submission.
+// independent reports whether an instance can lag behind the clock until its next submission, without a change in any
+// result. With cache tiers, it must not look up blocks meanwhile: no request waits, and none can be preempted.
 func (c *Cluster) independent(in *Instance) bool {
 	if !in.queriesTiers() {
 		return true
@@ -336,7 +336,7 @@ func (c *Cluster) independent(in *Instance) bool {
 	return in.inbound.inbox.len() == 0 && in.blocks.needsNoTiers() && !in.timeline.zeroLengthPass()
 }
 
-// Relax implements [Service].
+// Relax implements [Service]. Instances must not lag if the placement needs their notices on time.
 func (c *Cluster) Relax(on bool) {
 	needs := c.placement.Needs()
 	needsTimelyNotices := needs&(routing.Ends|routing.FirstToken|routing.Admission) != 0 && needs&routing.Lazily == 0
@@ -407,8 +407,8 @@ func (c *Cluster) Settle(nowMs float64, ended func(Ended)) error {
 	return nil
 }
 
-// Start implements [Service]. The placement releases what is due, the touched instances schedule in the order of
-// their ids, and then the transfers start that they have queued.
+// Start implements [Service]. First the placement releases the queued requests that are due. Then the touched instances
+// schedule, in the order of their ids. Last, the transfers that those instances have queued start.
 func (c *Cluster) Start(nowMs float64) error {
 	if c.releaseMs() <= nowMs {
 		if err := c.releaseDue(nowMs); err != nil {
@@ -428,7 +428,7 @@ func (c *Cluster) Start(nowMs float64) error {
 			return err
 		}
 		c.stale.add(i)
-		if len(in.ended) == 0 { // else the next Settle must report those ends
+		if len(in.ended) == 0 { // else it stays touched, so that the next Settle reports the ended requests
 			c.touched.remove(i)
 		}
 		if in.timeline.nowMs == nowMs { // it may have scheduled

@@ -9,8 +9,9 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// A crash has two steps. kill replaces the engine at once, but the router may go on sending requests to the dead
-// instance. deregister follows when the router notices, and retries or fails all that were lost until then.
+// A crash has two steps. The first, kill, replaces the engine at once, but the router may go on sending requests to the
+// dead instance. The second, deregister, follows when the router notices, and retries or fails the requests lost so
+// far.
 
 // lose records in row n that its request is on a dead instance. resumes says whether it will be retried.
 func (in *Instance) lose(n int32, resumes bool, nowMs float64) {
@@ -32,18 +33,19 @@ func (p *managedPool) kill(in *Instance, resumes bool) {
 		p.tiers.wipe(in, nowMs)
 	}
 	p.loseRequests(in, resumes)
-	in.timeline.log.Fold(in.wantedGaps(), true)
+	in.timeline.log.Fold(in.wantedGaps(), true) // collect the inter-token gaps before the log of passes is dropped
 	fresh := p.New(in.id)
 	fresh.takeOver(in, nowMs)
 	*in = *fresh // in place, because the pool and its timers point to the instance
 	p.connect(in)
-	for i := range in.faults.lost {
+	for i := range in.faults.lost { // until the router notices, it counts the lost requests as waiting here
 		in.inbound.expect(&in.faults.lost[i].request, 1)
 	}
 	p.touch(int(in.id))
 }
 
-// takeOver gives a new instance all that outlasts the crash of another, and its buffers.
+// takeOver gives a new instance the state that outlasts a crash, such as statistics and unreported events, and the dead
+// instance's buffers for reuse.
 func (in *Instance) takeOver(dead *Instance, nowMs float64) {
 	in.timeline.takeOver(&dead.timeline, nowMs)
 	in.life = dead.life
@@ -71,7 +73,7 @@ func (in *Instance) takeOver(dead *Instance, nowMs float64) {
 
 // loseRequests marks as lost all requests on a dead instance or in transit to it.
 func (p *managedPool) loseRequests(in *Instance, resumes bool) {
-	in.faults.sent = p.stillOpen(in.faults.sent)
+	in.faults.sent = p.stillOpen(in.faults.sent) // the copies that were kept for retries
 	calls := in.faults.sent
 	if pair := p.bucket.pair; pair != nil {
 		var err error
@@ -97,7 +99,7 @@ func (p *managedPool) deregister(in *Instance) {
 		return
 	}
 	p.pollPair()
-	p.loseRequests(in, true)
+	p.loseRequests(in, true) // adds the requests that were sent here after the crash
 	lost := in.faults.detect(p)
 	in.timeline.nowMs = f.nowMs
 	in.inbound.forgetLost()
@@ -105,10 +107,10 @@ func (p *managedPool) deregister(in *Instance) {
 		switch row := p.ledger.Row(c.row); {
 		case row.OutputTokens > 0 && row.OutputTokens >= row.RequestedTokens: // all tokens were delivered
 			in.end(c.row, metrics.Completed, "", f.nowMs)
-		case !c.resumes:
+		case !c.resumes: // the fault's on_crash is "fail"
 			in.end(c.row, metrics.Failed, metrics.InstanceLost, f.nowMs)
 		default:
-			in.notify(routing.Ends, engine.Finished, c.row)
+			in.notify(routing.Ends, engine.Finished, c.row) // the placement must take the request off this instance
 			f.check(p.deliverNotices(int(in.id), f.nowMs))
 			f.check(p.retry(c.routedRequest, row))
 		}
@@ -136,14 +138,14 @@ func (p *managedPool) retry(c *routedRequest, row *metrics.Row) error {
 	return k.pair.retry(c, nowMs)
 }
 
-// resume moves the first n output tokens of a call into its prompt. The client has them already, so a retry prefills
-// them and generates only the rest.
+// resume moves the first n output tokens of a request into its prompt. The client already has those tokens, so a retry
+// prefills them and generates only the rest.
 func (c *routedRequest) resume(n int32) {
 	if n == 0 {
 		return
 	}
 	e := &c.request
-	if e.Prompt != nil && e.Prompt.Len() >= int(e.InputTokens) {
+	if e.Prompt != nil && e.Prompt.Len() >= int(e.InputTokens) { // the prompt's content is known
 		generated := token.Stream(token.Identity(e.ID), int(n)) // no later prompt contains these tokens
 		if e.Output.Len() >= int(n) {
 			generated = e.Output.Extend(int(n), nil)
@@ -154,7 +156,8 @@ func (c *routedRequest) resume(n int32) {
 	e.InputTokens = e.InputTokens + n
 	e.MaxTokens = e.MaxTokens - n
 	e.ClientLimit = max(e.ClientLimit-n, 0)
-	// Skip those tokens in the recorded steps of speculative decoding too. The last may end inside a step.
+	// e.Accepted lists the recorded tokens of each step of speculative decoding. Drop the steps that have produced the
+	// n tokens, and shorten the step in which they end.
 	for ; len(e.Accepted) > 0 && e.Accepted[0] <= n; e.Accepted = e.Accepted[1:] {
 		n -= e.Accepted[0]
 	}

@@ -8,11 +8,12 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// A router's needs decide whether cached prefixes are tracked, and whether it is called ahead of
-// time. A routing log or a cache tier turns on the first and turns off the second, so a read that the
-// router did not declare would be right in some runs and wrong in others. These views refuse it in all.
+// A router declares what it reads ([routing.Needs]). Cached prefixes are tracked only if it needs them, and a router
+// without needs is called ahead of time. But a routing log or a cache tier also turns tracking on and calls ahead of
+// time off. An undeclared read would thus be right in some runs and wrong in others, so these views refuse it in all
+// runs.
 
-// undeclared keeps the first error for a read that needs a declaration.
+// undeclared records that the router has called a method without declaring its need, unless *err is already set.
 func undeclared(err *error, method, need string) {
 	if *err == nil {
 		*err = fmt.Errorf("the router calls %s but does not declare routing.%s: add it to the router's needs", method, need)
@@ -45,7 +46,7 @@ func (v noPrefixView) Predicted() int32 {
 	return 0
 }
 
-// statelessView is also without the state of the instances.
+// statelessView is a view without the meta store and without the state of the instances.
 type statelessView struct{ noPrefixView }
 
 // Load implements [routing.View].

@@ -5,8 +5,8 @@
 //	 Fleet scales pools         └ tiers: host memories, shared stores, the meta store
 //	 and injects faults
 //
-// An event loop drives any of the first three as a [Service]. In each instant it calls Settle, places the
-// arrivals and calls Start. It repeats such rounds until nothing more happens at that time.
+// An event loop drives a [Buckets], a [Cluster] or a [Pair] as a [Service]. In each instant (one value of the virtual
+// clock) it calls Settle, places the arrivals and calls Start. It repeats such rounds until nothing more happens then.
 //
 // # Words
 //
@@ -25,9 +25,9 @@
 //	──────────────────┼───────────────────┼────────────────────────────────────▶ pass number
 //	         timeline.completed  timeline.scheduled
 //
-// Instances advance lazily, when they have something to report or somebody reads them (advance.go).
-// Advancing to t completes the passes that end by t and runs the scheduler before t. The scheduling at t
-// waits for Start(t), so that it sees the arrivals at t. These hold between any two calls:
+// Instances advance lazily, when they have something to report or somebody reads them (advance.go). Advancing to t
+// completes the passes that end by t and runs the scheduler before t. The scheduling at t waits for Start(t), so that
+// it sees the arrivals at t. These invariants hold between any two calls:
 //   - completed ≤ scheduled ≤ completed + depth, and the instance's time never goes back.
 //   - An instance is never advanced past a possible arrival, or past an effect that must be reported on time.
 //   - How often it is advanced or read changes no result.
@@ -35,12 +35,12 @@
 //
 // # How a run of decode passes advances at once
 //
-// When the scheduler is due, the instance first asks the engine for a stretch: passes that only decode the
-// same requests. It prices them in one call and sums them into end times, the plan. It then commits those
-// that are scheduled before the target time, with one [engine.Rank.Skip] and one Complete (plan.go).
-// Speculation and pipelines cannot be planned; they run as steady rounds (steady_rounds.go). Any other pass
-// goes through [engine.Rank.Schedule]. Admission and preemption are decided there, in engine/paged and
-// engine/radix; this package only records their effects (effects.go).
+// When the scheduler is due, the instance first asks the engine for a stretch: passes that only decode the same
+// requests. The instance prices the stretch in one call and sums the durations into end times, the plan. It then
+// commits the planned passes that are scheduled before the target time, with one [engine.Rank.Skip] and one Complete
+// (plan.go). Speculation and pipelines cannot be planned; they run as steady rounds (steady_rounds.go). Any other pass
+// goes through [engine.Rank.Schedule]. Admission and preemption are decided there, in engine/paged and engine/radix;
+// this package only records their effects (effects.go).
 //
 // # How a host hit is loaded
 //

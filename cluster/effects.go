@@ -12,7 +12,7 @@ func (in *Instance) applyEffects(nowMs float64) {
 	for i := range in.effects.Blocks {
 		e := &in.effects.Blocks[i]
 		at := nowMs
-		if e.Kind == engine.Stored {
+		if e.Kind == engine.Stored { // blocks are cached when the pass that computes them ends
 			at = in.timeline.log.End(e.Pass)
 		}
 		in.tiers.applyEvent(in, e, at)
@@ -20,10 +20,10 @@ func (in *Instance) applyEffects(nowMs float64) {
 	for i := range in.effects.Events {
 		e := &in.effects.Events[i]
 		row := in.ledger.Row(e.Row)
-		if in.parts != nil {
+		if in.parts != nil { // the run splits each request's latency by cause
 			in.parts.meterEvent(&in.timeline, e, row, nowMs)
 		}
-		if in.role != metrics.Aggregated && !in.applyHandoff(e, row.Handoff, nowMs) {
+		if in.role != metrics.Aggregated && !in.applyHandoff(e, row.Handoff, nowMs) { // skips a prefill pool's tokens
 			continue
 		}
 		switch e.Kind {
@@ -36,9 +36,9 @@ func (in *Instance) applyEffects(nowMs float64) {
 		case engine.First:
 			row.First(e.Pass, &in.timeline.log)
 			in.notify(routing.FirstToken, e.Kind, e.Row)
-		case engine.Tokens:
+		case engine.Tokens: // N tokens, one in each pass
 			row.Tokens(e.Pass, e.N)
-		case engine.Burst:
+		case engine.Burst: // N tokens in one pass, as with speculative decoding
 			row.Burst(e.Pass, e.N, e.Drafted, e.Accepted, &in.timeline.log, in.ledger.KeepTokens)
 		case engine.Discarded:
 			in.timeline.log.Discard(e.Pass)
@@ -53,9 +53,9 @@ func (in *Instance) applyEffects(nowMs float64) {
 // end closes row n and reports the end to the placement, the scaling policies and the client. With status Open the
 // request only leaves this instance, and only the placement is told.
 func (in *Instance) end(n int32, status metrics.Status, reason string, atMs float64) {
-	in.tiers.creditStore(n, nil)
+	in.tiers.creditStore(n, nil) // forget its prefetch from the shared store
 	row := in.ledger.Row(n)
-	if row.Status != metrics.Open || status == metrics.Open { // ended in the other pool, or being moved
+	if row.Status != metrics.Open || status == metrics.Open { // it has ended in the pair's other pool, or will be retried
 		in.notify(routing.Ends, engine.Finished, n)
 		return
 	}
@@ -84,7 +84,7 @@ func (in *Instance) noticeOf(kind engine.Kind, row int32) routing.Notice {
 	if r.Admissions == 0 {
 		n.CachedTokens = -1
 	}
-	if kind == engine.First { // a row counts its tokens when it ends
+	if kind == engine.First { // the row counts a run of tokens only when the run ends
 		n.OutputTokens++
 	}
 	return n

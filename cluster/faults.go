@@ -13,7 +13,7 @@ import (
 
 // scheduleFaults sets a timer for each scheduled fault.
 func (f *Fleet) scheduleFaults(faults []fleet.Fault) {
-	for _, fault := range slices.Backward(faults) {
+	for _, fault := range slices.Backward(faults) { // timers fire from the end of the list, so ties keep the given order
 		i, err := fault.Locate(f.infos)
 		f.check(err)
 		if err != nil || fault.LengthMs() == 0 {
@@ -30,7 +30,7 @@ func (f *Fleet) scheduleFaults(faults []fleet.Fault) {
 	slices.SortStableFunc(f.timers, func(a, b timer) int { return cmp.Compare(b.atMs, a.atMs) })
 }
 
-// fatal reports whether a fault loses the requests of its instance.
+// fatal reports whether a fault loses the requests of its instance: a crash, or a hang that never ends.
 func fatal(f *fleet.Fault) bool {
 	return f.Kind == fleet.Crash || f.Kind == fleet.Hang && f.ForMs == nil
 }
@@ -65,8 +65,8 @@ func (p *managedPool) find(id int) *Instance {
 	return p.instances[id]
 }
 
-// inject begins a fault, and sets the timer that ends it. A fault is reported as missed if its instance is gone, or
-// has another fault and is not to be restarted.
+// inject begins a fault, and sets the timer that ends it. The fault is reported as missed if its instance is gone. So
+// is any fault but a restart if the instance already has a fault.
 func (p *managedPool) inject(fault *fleet.Fault) {
 	if fault.LengthMs() == 0 {
 		return
@@ -100,7 +100,7 @@ func (p *managedPool) inject(fault *fleet.Fault) {
 	p.after(in, fault, fault.LengthMs(), func() { p.recover(in, why) })
 }
 
-// after calls do in ms from now, if the fault is still in effect on the instance then.
+// after calls do in ms from now, unless the instance's fault has ended or been replaced by then.
 func (p *managedPool) after(in *Instance, fault *fleet.Fault, ms float64, do func()) {
 	p.at(p.fleet.nowMs+ms, faultEnds, func() {
 		if in.faults.active == fault {
@@ -143,7 +143,7 @@ func (p *managedPool) rollingRestart(fault fleet.Fault) {
 func (p *managedPool) restart(in *Instance, startupMs float64, why fleet.Order) {
 	p.order(fleet.Restart, in.id, why)
 	if in.life.state != fleet.Draining {
-		in.life.successorMs = &startupMs
+		in.life.successorMs = &startupMs // remove starts the replacement once the instance has drained
 		p.stop(in, why)
 	}
 }
@@ -163,7 +163,7 @@ func (p *managedPool) hang(in *Instance, fault *fleet.Fault, why fleet.Order) {
 		pair.delay(in, ms)
 	}
 	p.order(fleet.Hang, in.id, why)
-	p.after(in, fault, fault.UnnoticedMs(), func() {
+	p.after(in, fault, fault.UnnoticedMs(), func() { // the router notices the hang, and stops sending requests
 		p.order(fleet.Detect, in.id, why)
 		p.announce(in, routing.Draining)
 	})
@@ -173,7 +173,7 @@ func (p *managedPool) hang(in *Instance, fault *fleet.Fault, why fleet.Order) {
 // unless it was draining. A permanently hung instance is billed until the router detects it.
 func (p *managedPool) crash(in *Instance, fault *fleet.Fault, why fleet.Order) {
 	p.kill(in, fault.OnCrash != "fail")
-	returns := fault.ForMs != nil && in.life.state != fleet.Draining
+	returns := fault.ForMs != nil && in.life.state != fleet.Draining // the instance restarts
 	if returns {
 		p.setState(in, fleet.Starting, fleet.Crash, why)
 		p.readyAt(in, max(in.life.readyMs, p.fleet.nowMs+*fault.ForMs))

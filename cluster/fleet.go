@@ -16,7 +16,7 @@ import (
 // Each call advances only the affected instances.
 //
 // It owns the timers of faults and start-ups, and the state of each instance (life.go). Every change is reported as a
-// [fleet.Order]. The first error is kept, and stops the timers.
+// [fleet.Order], an entry in the fleet's log. The first error is kept, and stops the timers.
 type Fleet struct {
 	service *Buckets
 	pools   []*managedPool
@@ -26,12 +26,12 @@ type Fleet struct {
 
 	nowMs    float64
 	timers   []timer       // latest first
-	due      int           // timers that begin a fault
+	due      int           // the number of timers that begin a fault
 	draining []*Instance   // in the order of their drain orders
 	retired  []*Instance   // removed instances whose token gaps are not collected yet
 	past     []metrics.Use // the totals of removed instances that have been collected
 	version  int           // see [Fleet.Version]
-	listens  bool          // see [Fleet.Listen]
+	listens  bool          // instances stop after each pass, and Fail may be called; see [Fleet.Listen]
 	err      error
 }
 
@@ -60,8 +60,8 @@ type managedPool struct {
 	fleet    *Fleet
 	index    int32 // in Fleet.pools
 	bucket   *bucket
-	spare    freeRequests
-	gauge    fleet.Gauge
+	spare    freeRequests        // unused copies of requests, for retries
+	gauge    fleet.Gauge         // measures the pool's demand for scaling policies
 	mayCrash map[int32]bool      // ids with a scheduled fault that loses requests
 	sizes    [fleet.Gone + 1]int // instances by state
 	changed  bool                // the placement got a topology change and awaits Settled
@@ -121,8 +121,8 @@ func FleetOf(s Service) *Fleet {
 	return nil
 }
 
-// Listen prepares for an external clock: new instances listen (see [Instance.Listen]), and
-// [Fleet.Fail] may be called. It must precede the first request.
+// Listen prepares for an external clock: new instances stop after each pass (see [Instance.Listen]), and [Fleet.Fail]
+// may be called. Listen must precede the first request.
 func (f *Fleet) Listen() {
 	f.listens = true
 	for _, p := range f.pools {
@@ -166,7 +166,7 @@ func (f *Fleet) Reap(nowMs float64) error {
 		}
 		if p := in.life.pool; p.empty(in) {
 			p.remove(in, fleet.Order{})
-			i--
+			i-- // remove has taken the instance out of f.draining
 		}
 	}
 	return f.settle()
@@ -193,7 +193,8 @@ func (f *Fleet) Pending() bool {
 	return slices.ContainsFunc(f.scalers, (*scaler).pending)
 }
 
-// Collect passes on the remaining token gaps of removed instances, then frees all but their totals.
+// Collect passes the remaining inter-token gaps of removed instances to take. It then keeps only each instance's
+// totals, and frees the rest.
 func (f *Fleet) Collect(take func(*Instance, *metrics.Gaps) error) (err error) {
 	for _, in := range f.retired {
 		err = cmp.Or(err, take(in, in.Fold(true)))
@@ -237,8 +238,8 @@ func (p *managedPool) at(ms float64, ph phase, do func()) {
 	f.timers = slices.Insert(f.timers, i, timer{ms, ph, p, do})
 }
 
-// settle ends a batch of topology changes. Placements may release queued requests, and parked
-// requests are routed again.
+// settle ends a batch of topology changes. Placements may release queued requests, and the requests that were parked
+// because no instance was ready are routed again.
 func (f *Fleet) settle() error {
 	for _, p := range f.pools {
 		if p.changed && f.err == nil {
@@ -258,7 +259,7 @@ func (f *Fleet) check(err error) {
 	}
 }
 
-// order reports a change to an instance. why supplies the cause.
+// order reports a change to an instance. why supplies the cause, and the other fields are filled in here.
 func (p *managedPool) order(kind fleet.OrderKind, id int32, why fleet.Order) {
 	f := p.fleet
 	f.version++

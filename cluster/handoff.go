@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// handoffQueue is an instance's side of the hand-offs of its [Pair]: what it has to tell the pair, and what the
-// pair wants done when the current pass ends.
+// handoffQueue is an instance's side of the hand-offs (P/D KV transfers) of its [Pair]: the events that the instance
+// has to report, and the actions that the pair wants done when the current pass ends.
 type handoffQueue struct {
 	events    []engine.Event  // Held and Reserved events for the pair to collect
 	deferred  []handoffAction // waiting for the end of a pass, ordered by rank
@@ -32,7 +32,7 @@ func (q *handoffQueue) post(e *engine.Event) {
 	q.events = append(q.events, *e)
 }
 
-// postpone keeps an action until the pass ends, behind the others of its rank.
+// postpone keeps an action until the pass ends, behind the other actions for the same rank.
 func (q *handoffQueue) postpone(a handoffAction) {
 	at := sort.Search(len(q.deferred), func(i int) bool { return q.deferred[i].rank > a.rank })
 	q.deferred = slices.Insert(q.deferred, at, a)
@@ -62,14 +62,14 @@ func (in *Instance) reserve(r *engine.Request, nowMs float64) {
 	in.changeRank(r.Rank, nowMs, func(engine.Rank) { destination.Reserve(r, &in.effects) })
 }
 
-// changeRank changes a rank outside of a pass, at nowMs, as a hand-off does when it reserves or frees blocks. do
-// reports to in.effects.
+// changeRank calls do to change a rank outside of a pass, at nowMs, as a hand-off does when it reserves or frees
+// blocks. The function do must report its effects to in.effects.
 //
-// Block events normally take their times from their passes. These have none, so the earlier events are collected
-// first, and the new ones are dated nowMs.
+// Block events normally take their times from their passes, but the events of this change have no pass. So the earlier
+// events are collected first, and all new ones are dated nowMs.
 func (in *Instance) changeRank(rank int32, nowMs float64, do func(engine.Rank)) {
 	in.tiers.collect(in)
-	if len(in.blocks.outbox.events) > 0 {
+	if len(in.blocks.outbox.events) > 0 { // KV events for the router's index
 		in.tiers.events.receive(in, nowMs)
 	}
 	in.effects.Reset()
@@ -81,7 +81,7 @@ func (in *Instance) changeRank(rank int32, nowMs float64, do func(engine.Rank)) 
 	in.effects.Blocks = in.effects.Blocks[:0]
 	in.applyEffects(nowMs)
 	in.tiers.collectSince(in, in.timeline.scheduled, nowMs)
-	if len(in.blocks.outbox.events) > 0 && in.timeline.inFlight() == 0 {
+	if len(in.blocks.outbox.events) > 0 && in.timeline.inFlight() == 0 { // no pass will end and send these KV events
 		in.tiers.events.flush(in, nowMs)
 	}
 	in.plan.drop()
@@ -89,8 +89,8 @@ func (in *Instance) changeRank(rank int32, nowMs float64, do func(engine.Rank)) 
 }
 
 // applyHandoff records the milestones of a hand-off. Held means that a prefill instance has computed the prompt and
-// keeps its blocks, and Reserved that a decode instance has allocated blocks for it. It returns false for the tokens
-// of a prefill instance, which the client never sees.
+// keeps its blocks. Reserved means that a decode instance has allocated blocks for the prompt. The result is false for
+// the tokens of a prefill instance, which the client never sees.
 func (in *Instance) applyHandoff(e *engine.Event, h *metrics.Handoff, nowMs float64) bool {
 	switch e.Kind {
 	case engine.Admitted:
@@ -103,6 +103,7 @@ func (in *Instance) applyHandoff(e *engine.Event, h *metrics.Handoff, nowMs floa
 		return in.role == metrics.DecodePool
 	case engine.Held:
 		h.HeldMs = in.timeline.log.End(e.Pass)
+		// A scaling policy needs to know whether the prefill had the instance to itself.
 		h.PrefillAlone = in.life.hasScaler() && in.scaling.leavesAlone(in.hasCompany(e.Row), in.ledger.Row(e.Row).AdmitMs, h.HeldMs)
 		in.notify(routing.FirstToken, engine.First, e.Row)
 		in.handoff.post(e)
@@ -114,7 +115,7 @@ func (in *Instance) applyHandoff(e *engine.Event, h *metrics.Handoff, nowMs floa
 	return true
 }
 
-// withPoolName adds the name of the pool to a reason that has a detail.
+// withPoolName adds the name of a prefill or decode pool to the reason for a request's end, unless it is a bare code.
 func (in *Instance) withPoolName(reason string) string {
 	if code, _ := metrics.Code(reason); in.role == metrics.Aggregated || code == reason {
 		return reason

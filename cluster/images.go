@@ -7,11 +7,11 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// imageQueues holds when each of an instance's threads that preprocess images is free. Each serves its requests
-// in order of arrival, and requests without images pass it by.
+// imageQueues holds, for each of an instance's threads that preprocess images, when the thread becomes free. A thread
+// serves its requests in order of arrival. Requests without images do not wait for it.
 type imageQueues []float64
 
-// join adds a request's work at atMs, and returns after how long it leaves.
+// join queues a request's work at atMs, and returns the time from atMs until that work is done.
 func (q *imageQueues) join(queue int, workMs, atMs float64) float64 {
 	for queue >= len(*q) {
 		*q = append(*q, 0)
@@ -21,9 +21,9 @@ func (q *imageQueues) join(queue int, workMs, atMs float64) float64 {
 	return waitMs + workMs
 }
 
-// preprocess completes and records the images of a request that reaches an instance at atMs, and returns how long
-// they hold it back. Every image pays, even one whose tokens are cached. A pool without an encoder takes
-// them for text.
+// preprocess returns how long the images of a request delay it, if it reaches an instance at atMs. It derives the count
+// or the tokens of the images if one is missing, and records both. Every image takes time, even if its tokens are
+// cached. A pool without an image encoder treats the tokens as text.
 func (c *Cluster) preprocess(in *Instance, e *engine.Request, atMs float64) (delayMs float64) {
 	textOnly := e.Images == 0 && e.ImageTokens == 0
 	if textOnly || c.role == metrics.DecodePool {
@@ -42,7 +42,7 @@ func (c *Cluster) preprocess(in *Instance, e *engine.Request, atMs float64) (del
 	}
 	row.Images.Count = e.Images
 	row.Images.Tokens = e.ImageTokens
-	if row.Admissions == 0 { // else it resumes after a crash, and the delay is lost time
+	if row.Admissions == 0 { // else it resumes after a crash, and the delay counts as time lost to the fault
 		row.Images.QueueMs = delayMs
 	}
 	return delayMs

@@ -11,8 +11,8 @@ import (
 // them as waiting there.
 type inbound struct {
 	inbox        inbox         // submitted; the engine gets them when its scheduler next runs
-	inTransit    []engine.Load // by rank: the load of those that the pool still delays
-	transitTimes transitTimes  // instead of that, if requests are placed ahead of time
+	inTransit    []engine.Load // by rank: the load of the requests that the pool still delays
+	transitTimes transitTimes  // replaces inTransit if requests are placed ahead of time
 	// sentWhileDown holds requests sent to the dead instance. They count as in transit from their arrival,
 	// which may be in the future.
 	sentWhileDown inbox
@@ -27,7 +27,8 @@ type burst struct {
 	longestPrompt int32
 }
 
-// join adds a prompt, and returns the length of the longest one for whose tokenizing it waits, which may be its own.
+// join adds a prompt to the burst. It returns the length of the longest prompt so far, whose tokenizing the new prompt
+// must wait for.
 func (b *burst) join(promptTokens int32, nowMs float64) int32 {
 	if nowMs != b.atMs {
 		*b = burst{atMs: nowMs}
@@ -42,7 +43,7 @@ func (b *inbound) expect(r *engine.Request, n int) {
 	b.inTransit[r.Rank].PrefillTokens += n * int(r.InputTokens)
 }
 
-// addTo adds the requests for ranks [from, to) to the engine's load.
+// addTo adds to an engine's load l the inbound requests for ranks [from, to) that have arrived by nowMs.
 func (b *inbound) addTo(l engine.Load, from, to int32, nowMs float64) engine.Load {
 	for b.sentWhileDown.len() > 0 && b.sentWhileDown.nextMs() <= nowMs {
 		b.expect(&b.sentWhileDown.pop().request, 1)

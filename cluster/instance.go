@@ -14,8 +14,8 @@ import (
 // Instance is one replica: an engine, whose ranks share a timeline. It is not safe for concurrent use, but
 // different instances may run in parallel.
 //
-// Its parts keep their own state and do not point back to it. Its methods pass requests and passes between
-// them and the engine.
+// Its components (timeline, pricing, inbound and so on) keep their own state and do not point back to the instance. The
+// instance's methods pass requests and passes between the components and the engine.
 type Instance struct {
 	bucket, id int32
 	role       metrics.Pool
@@ -26,8 +26,8 @@ type Instance struct {
 	ledger     *metrics.Ledger
 	tiers      *tiers // shared by the pool; may be nil
 
-	chainsFreePasses bool // see [engine.RuleSet.ChainsFreePasses]
-	freesInStretch   bool // see [Equipment]
+	chainsFreePasses bool // AISimulate's rules: a pass of zero length completes at once
+	freesInStretch   bool // decoding may free blocks, as with sliding windows or Mamba states
 	noStretches      bool // each pass goes through the scheduler
 	stopsEachPass    bool // a listener inspects the instance after each pass
 
@@ -39,17 +39,17 @@ type Instance struct {
 	life     life
 	faults   faultState
 
-	// Ways to run many passes at once, and so to catch up with the pool.
+	// Ways to run many passes at once, with which a lagging instance catches up with the pool.
 	plan     plan
 	repeater *repeater // nil if it has no steady rounds
 	rounds   roundCursor
 
 	// Measuring.
 	reporter passReporter
-	parts    *partsMeter // nil unless MeasureParts was called
-	scaling  scalingMeter
-	sampled  busyMeter
-	gaps     metrics.Gaps
+	parts    *partsMeter  // splits latencies by cause; nil unless MeasureParts was called
+	scaling  scalingMeter // what scaling policies see
+	sampled  busyMeter    // busy time since the last sample
+	gaps     metrics.Gaps // inter-token latencies
 
 	// What the engine has reported last, and what waits to be passed on.
 	pass       engine.Pass
@@ -81,12 +81,12 @@ type Equipment struct {
 	Singly bool
 
 	Pool             metrics.Pool // aggregated, prefill or decode
-	PricesOwnPhase   bool         // see [engine.RuleSet]
-	ChainsFreePasses bool         // likewise
+	PricesOwnPhase   bool         // a prefill pool pays no decode time, and a decode pool no prefill time
+	ChainsFreePasses bool         // a pass of zero length completes at once; see [engine.RuleSet]
 
 	Stages  int     // pipeline stages, as in the engine's settings; 0 means 1
 	StoreMs float64 // a pass waits this long for each of its prompt tokens to reach the host memory
-	// FreesInStretch: decoding requests may give blocks back, as with windows or states.
+	// FreesInStretch says that decoding requests may free blocks, as with sliding windows or Mamba states.
 	FreesInStretch bool
 	// Images prices the images of a pass. If nil, they count as text.
 	Images *latency.Images
@@ -148,7 +148,7 @@ func (in *Instance) assign(r *engine.Request) *metrics.Row {
 func (in *Instance) Submit(r *engine.Request, atMs float64) {
 	in.catchUp()
 	row := in.assign(r)
-	if in.faults.down {
+	if in.faults.down { // the instance has crashed, and the router has not noticed
 		in.inbound.sentWhileDown.push(r, atMs)
 		in.lose(r.Row, true, atMs)
 		return
@@ -163,6 +163,7 @@ func (in *Instance) Submit(r *engine.Request, atMs float64) {
 	}
 	if row.Admissions == 0 { // else it resumes after a crash
 		row.SubmitMs = atMs
+		// Any earlier load but a prefetch ran on an instance that crashed, and is no part of the queue time.
 		row.Tiers.ReloadWaitMs = max(0, row.Tiers.LoadWaitMs-row.Tiers.PrefetchMs)
 	}
 	in.inbound.inbox.push(r, atMs)
@@ -180,7 +181,7 @@ func (in *Instance) Cancel(row int32, status metrics.Status, reason string, nowM
 	if !in.inbound.inbox.remove(row) && !in.rank.Cancel(row, &in.effects) {
 		return false
 	}
-	if in.role == metrics.DecodePool && math.IsNaN(in.ledger.Row(row).Handoff.ReservedMs) {
+	if in.role == metrics.DecodePool && math.IsNaN(in.ledger.Row(row).Handoff.ReservedMs) { // the request still waited for blocks
 		in.handoff.reserving--
 	}
 	in.plan.drop()
@@ -195,6 +196,7 @@ func (in *Instance) Cancel(row int32, status metrics.Status, reason string, nowM
 func (in *Instance) Abandon(status metrics.Status, reason string, nowMs float64) {
 	in.halt(nowMs)
 	in.ledger.OpenRows(func(n int32, r *metrics.Row) {
+		// In a pair, r.Instance is the decode instance, so a prefill instance must not take it for its own id.
 		if r.Bucket == in.bucket && r.Instance == in.id && in.role != metrics.PrefillPool {
 			in.end(n, status, reason, nowMs)
 		}
@@ -271,9 +273,10 @@ func (in *Instance) Sample(nowMs float64) (metrics.Sample, error) {
 func (in *Instance) Bucket() int32 { return in.bucket }
 func (in *Instance) ID() int32     { return in.id }
 
-// Fold drops the passes that no open request refers to; see [metrics.PassLog.Fold].
+// Fold returns the instance's inter-token gaps, after adding those of the passes that no open request refers to. It
+// drops these passes from the log; see [metrics.PassLog.Fold].
 func (in *Instance) Fold(all bool) *metrics.Gaps {
-	if len(in.blocks.outbox.events) > 0 { // pending events need the end times of their passes
+	if len(in.blocks.outbox.events) > 0 { // pending KV events need the end times of their passes
 		in.tiers.events.receive(in, in.timeline.nowMs)
 	}
 	in.timeline.log.Fold(in.wantedGaps(), all)

@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// eventIndex is a placement's index of device caches, built from KV events. An instance sends a
-// pass's events, including evictions, when the pass ends. They arrive lagMs later.
+// eventIndex is a placement's index of GPU caches, built from KV events as in Dynamo's KV router. An instance sends a
+// pass's events, including evictions, when the pass ends. The events reach the index lagMs later.
 type eventIndex struct {
 	dir      *kvcache.Directory // by target
 	lagMs    float64
@@ -19,8 +19,8 @@ type eventIndex struct {
 	withHost []int32 // the same for OverlapWithHost
 }
 
-// indexedAtMs is the time at which the index stores every block. Its entries never expire, and with equal
-// times the directory joins the chunks of a prompt into one node.
+// indexedAtMs is the time that the index records for every block. The real time is not needed, because entries never
+// expire, and equal times let the directory join the chunks of a prompt into one node.
 const indexedAtMs = 0
 
 // outbox holds an instance's undelivered KV events in pass order.
@@ -34,15 +34,16 @@ type kvEvent struct {
 	dueMs float64 // delivery time, set when sent
 }
 
-// extendsEviction reports whether e extends the eviction before toward the start of the prompt. Decodes
-// evict a prompt block by block from its end, and merging the events saves index walks.
+// extendsEviction reports whether e evicts the blocks just ahead of those that the earlier event, before, has evicted.
+// Decodes evict a cached prompt block by block from its end, and merging such events saves walks through an index.
 func extendsEviction(e, before *engine.BlockEvent) bool {
 	bothEvict := e.Kind == engine.Evicted && before.Kind == engine.Evicted
 	adjacent := e.Rank == before.Rank && e.To == before.From && e.To > 0
 	return bothEvict && adjacent && sameSlice(e.Words, before.Words)
 }
 
-// absorb widens e by the event before it, if one event can say both. It reports whether it has.
+// absorb merges the earlier event, before, into e if both store or both evict adjacent blocks of one sequence. It
+// reports whether it has merged them.
 func absorb(e, before *engine.BlockEvent) bool {
 	bothStore := e.Kind == engine.Stored && before.Kind == engine.Stored
 	follows := e.Rank == before.Rank && e.From == before.To && e.From > 0
@@ -57,7 +58,7 @@ func absorb(e, before *engine.BlockEvent) bool {
 	return true
 }
 
-// sameSlice reports whether two lists of block hashes, which must not be empty, are one in memory.
+// sameSlice reports whether two lists of block hashes are the same slice in memory. They must not be empty.
 func sameSlice(a, b []uint64) bool {
 	return len(a) == len(b) && &a[0] == &b[0]
 }
@@ -80,7 +81,7 @@ func newEventIndex(p routing.Placement) *eventIndex {
 
 // post puts an event into the instance's outbox.
 func (x *eventIndex) post(in *Instance, e *engine.BlockEvent) {
-	if x == nil || e.Kind == engine.Used {
+	if x == nil || e.Kind == engine.Used { // a cache hit changes nothing in this index
 		return
 	}
 	o := &in.blocks.outbox
@@ -89,13 +90,13 @@ func (x *eventIndex) post(in *Instance, e *engine.BlockEvent) {
 		at--
 	}
 	o.events = slices.Insert(o.events, at, kvEvent{BlockEvent: *e})
-	if at < o.sent { // engines report the blocks of decodes lazily
+	if at < o.sent { // its pass has already ended, because engines report the blocks of decodes lazily
 		o.events[at].dueMs = in.timeline.log.End(e.Pass) + x.lagMs
 		o.sent++
 	}
 }
 
-// flush immediately sends the events of a command that ran between passes.
+// flush immediately sends the events of a change that was made between passes, such as a step of a hand-off.
 func (x *eventIndex) flush(in *Instance, nowMs float64) {
 	for o := &in.blocks.outbox; o.sent < len(o.events); o.sent++ {
 		e := &o.events[o.sent]
@@ -131,7 +132,8 @@ func (x *eventIndex) receive(in *Instance, nowMs float64) {
 	}
 }
 
-// receiveAndPeek is receive, and returns when the next event that has been sent arrives. x may be nil.
+// receiveAndPeek calls receive, and returns when the next event that is already sent will arrive, or +Inf. x may be
+// nil.
 func (x *eventIndex) receiveAndPeek(in *Instance, nowMs float64) (nextMs float64) {
 	if x != nil {
 		x.receive(in, nowMs)
@@ -142,7 +144,7 @@ func (x *eventIndex) receiveAndPeek(in *Instance, nowMs float64) (nextMs float64
 	return in.blocks.outbox.events[0].dueMs
 }
 
-// Overlap implements [routing.Overlapping]. It is empty for a [routing.Subscriber] that has declined.
+// Overlap implements [routing.Overlapping]. It is empty for a [routing.Subscriber] that has declined KV events.
 func (v *view) Overlap() []int32 {
 	t := v.c.tiers
 	if t == nil || t.events == nil {

@@ -7,14 +7,15 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// leastLoaded finds the least loaded target without reading the others. It rests on one law: while an
-// instance only decodes the same requests, its requests and prompt tokens stay as they are and its blocks
-// do not get fewer. So a load that was read earlier is a lower bound, and if the lowest bound is the
-// current load of its target, that target wins.
+// leastLoaded finds the least loaded target without reading all the others. While an instance only decodes the same
+// requests, its counts of requests and prompt tokens stay the same and its used blocks can only grow. A load that was
+// read earlier is thus a lower bound of the current load. If the target with the lowest bound still has that load, no
+// other target can be less loaded.
 type leastLoaded struct {
 	staleTracker
 	order routing.Order
-	// tree is a tournament: its second half holds the targets, and every other node the winner below it.
+	// tree is a tournament in an array. Its second half holds the targets' keys, and every other node n holds the lower
+	// key of nodes 2n and 2n+1. The root is tree[1].
 	tree []loadKey
 }
 
@@ -40,7 +41,7 @@ func (v *view) Lowest(order routing.Order) (target int, ok bool) {
 	c := v.c
 	k := &v.c.leastLoaded
 	logReadAllLoads := v.r.Decision != nil && len(v.r.Decision.Instances) > 0
-	if v.r.Rank >= 0 || logReadAllLoads {
+	if v.r.Rank >= 0 || logReadAllLoads { // only one rank is eligible, or all loads have been read anyway
 		return 0, false
 	}
 	outgrown := 2*v.Len() > len(k.tree)
@@ -51,7 +52,8 @@ func (v *view) Lowest(order routing.Order) (target int, ok bool) {
 		}
 	}
 	k.update(v.nowMs, v.enterLoads)
-	// The root holds the lowest bound. Read its target's current load, until that target stays at the root.
+	// The root holds the lowest bound. Replace it by its target's current load, until the same target stays at the
+	// root.
 	for read := -1; k.tree[1].target != read; {
 		read = k.tree[1].target
 		i, _ := v.split(read)
@@ -81,14 +83,13 @@ func (v *view) enterLoads(i int) (untilMs float64) {
 // reset empties the tournament and makes room for so many targets.
 func (k *leastLoaded) reset(order routing.Order, targets int) {
 	k.order = order
-	k.tree = make([]loadKey, 2<<bits.Len(uint(max(targets, 1)-1)))
+	k.tree = make([]loadKey, 2<<bits.Len(uint(max(targets, 1)-1))) // twice the next power of two
 	for n := range k.tree {
 		k.tree[n] = notReady
 	}
 }
 
-// set gives a target its key, and replays its matches up the tree until a winner stays the same. Node n^1 is the
-// sibling of n.
+// set gives a target its key, and updates the winners above it until one stays the same. Node n^1 is the sibling of n.
 func (k *leastLoaded) set(target int, s loadKey) {
 	for n := len(k.tree)/2 + target; n > 0 && k.tree[n] != s; n /= 2 {
 		k.tree[n] = s

@@ -9,13 +9,13 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// life is an instance's place in its fleet. Only this file changes the field state.
+// life is an instance's lifecycle state in its fleet. Only this file changes the field state.
 //
 //	Starting ──▶ Ready ──▶ Draining ──▶ Gone
 //	    ▲──crash───┘
 //
 // A crash without a restart leads to Gone from any state, and so does stopping an instance that is starting.
-// The placement learns of faults late, so what it knows is kept apart from the state.
+// The placement learns of faults late, so the fields known and draining keep its belief apart from the true state.
 type life struct {
 	pool    *managedPool // nil without a fleet
 	state   fleet.State
@@ -32,7 +32,7 @@ type life struct {
 // hasScaler reports whether a scaling policy watches the instance's bucket.
 func (l *life) hasScaler() bool { return l.pool != nil && len(l.pool.bucket.windows) > 0 }
 
-// announce notes a routing state, and reports whether it is news to the placement.
+// announce records the state that the placement is to be told, and reports whether the placement believed otherwise.
 func (l *life) announce(s routing.State) (news bool) {
 	if s == routing.Removed {
 		news = l.known
@@ -75,7 +75,8 @@ func without(list []*Instance, in *Instance) []*Instance {
 func (p *managedPool) start(startupMs float64, why fleet.Order) {
 	nowMs := p.fleet.nowMs
 	in := p.New(int32(len(p.instances)))
-	// It comes from Gone, and the placement must not choose it before it is announced as ready.
+	// The instance begins as Gone, which setState changes below. It counts as draining until it is announced as ready,
+	// so that the placement does not choose it.
 	in.life = life{pool: p, state: fleet.Gone, fromMs: nowMs, draining: true}
 	in.sampled.atMs = nowMs
 	p.addInstance(in)
@@ -112,7 +113,7 @@ func (p *managedPool) readyAt(in *Instance, ms float64) {
 	in.life.readyMs = ms
 	p.at(ms, startupEnds, func() {
 		if in.life.state == fleet.Starting && in.life.readyMs == ms { // else it was stopped or rescheduled
-			in.scaling.busy.read(&in.timeline, ms) // its first window begins now
+			in.scaling.busy.read(&in.timeline, ms) // scaling policies measure its busy share from now on
 			p.setState(in, fleet.Ready, fleet.Join, fleet.Order{})
 			p.announce(in, routing.Ready)
 		}
@@ -177,18 +178,18 @@ func (p *managedPool) remove(in *Instance, why fleet.Order) {
 		p.setState(in, fleet.Gone, fleet.Leave, why)
 	}
 	p.deregister(in)
-	p.report(in)
+	p.report(in) // hands its last completions to the scaling policies
 	p.ended = append(p.ended, in.ended...)
 	p.instances[in.id] = nil
 	p.live = without(p.live, in)
-	p.loadsUntilMs[in.id] = math.Inf(1)
+	p.loadsUntilMs[in.id] = math.Inf(1) // its cached loads, cleared below, never expire
 	p.touched.remove(int(in.id))
 	p.stale.add(int(in.id))
 	clear(p.loads[in.target(0):][:p.ranks])
 	f.retired = append(f.retired, in)
 	f.service.relist()
 	in.faults.active = nil
-	if in.life.successorMs != nil {
+	if in.life.successorMs != nil { // the instance was drained for a restart
 		p.start(*in.life.successorMs, fleet.Order{Cause: string(fleet.Restart)})
 	}
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // Run is N consecutive output tokens, one per pass, starting at pass From. An engine reports a request's tokens only
-// when such a run ends, so whoever streams them must also ask for the open runs.
+// when such a run ends, so a caller that streams tokens must also ask for the unfinished runs ([Instance.OpenRuns]).
 type Run struct {
 	From int
 	N    int32
@@ -27,14 +27,14 @@ func (in *Instance) OpenRuns(runs map[int32]Run) {
 	}
 }
 
-// TokenMs appends the times of an open request's tokens from completed passes, omitting the first
-// skip. open is the request's unfinished run, if any.
+// TokenMs appends the times of an open request's tokens from completed passes, except for its first skip tokens. open
+// is the request's unfinished run, if any.
 func (in *Instance) TokenMs(dst []float64, row int32, open Run, skip int) []float64 {
 	earlier := in.ledger.Row(row).TokenMs // from an instance that crashed
 	dst = append(dst, earlier[min(skip, len(earlier)):]...)
 	skip = max(skip-len(earlier), 0)
 	add := func(from int, n int32) {
-		end := max(from, min(from+int(n), in.timeline.completed))
+		end := max(from, min(from+int(n), in.timeline.completed)) // leaves out the passes in flight
 		skipped := min(skip, end-from)
 		skip -= skipped
 		for p := from + skipped; p < end; p++ {

@@ -8,11 +8,12 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// loadTotals keeps the sums over a pool's ready targets. It reads only the instances that may have changed.
+// loadTotals keeps the sum of the loads of a pool's ready targets, for the global router and the routing log. An update
+// reads only the instances that may have changed.
 type loadTotals struct {
 	staleTracker
 	sum      engine.Load
-	counted  []engine.Load // by target: its part of sum
+	counted  []engine.Load // by target: the load that sum includes for it
 	waiting  []int32       // by target
 	weights  []float64     // by target: its [routing.Load] as the log has it, or +Inf if it is not ready
 	lightest []int32       // scratch
@@ -22,13 +23,13 @@ type loadTotals struct {
 func (v *view) loadTotals() *loadTotals {
 	c := v.c
 	s := &v.c.totals
-	for len(s.counted) < v.Len() {
+	for len(s.counted) < v.Len() { // make room for new targets
 		s.changed.add(len(s.counted) / c.ranks)
 		s.counted = append(s.counted, engine.Load{})
 		s.waiting = append(s.waiting, 0)
 		s.weights = append(s.weights, 0)
 	}
-	s.update(v.nowMs, func(i int) float64 {
+	s.update(v.nowMs, func(i int) float64 { // reads instance i, and returns until when that reading holds
 		ready := c.isReady(i)
 		for target := i * c.ranks; target < (i+1)*c.ranks; target++ {
 			l := engine.Load{}
@@ -73,7 +74,7 @@ func (s *loadTotals) longestQueue() int32 {
 // loggedView is the view from which a routing log is filled.
 type loggedView struct{ *view }
 
-// Lightest implements [routing.Weighed].
+// Lightest implements [routing.Weighed]. It keeps the n lowest weights in a sorted list, by insertion.
 func (v loggedView) Lightest(n int) []int32 {
 	s := v.loadTotals()
 	best := s.lightest[:0]

@@ -5,8 +5,8 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// PassObserver receives an instance's passes in scheduling order. With several ranks, it gets the
-// rank that computes the most tokens.
+// PassObserver receives an instance's passes in scheduling order. With several ranks, it gets the work of the rank that
+// computes the most tokens.
 type PassObserver interface {
 	// Passes reports back-to-back passes: the work and start of the first, and the end of each. The
 	// later ones decode the same requests ([latency.Pass.Advance]). The observer must keep neither
@@ -14,7 +14,7 @@ type PassObserver interface {
 	Passes(in *Instance, first *latency.Pass, startMs float64, ends []float64)
 }
 
-// passReporter passes an instance's passes on to its observer.
+// passReporter reports an instance's passes to its observer.
 type passReporter struct {
 	observer  PassObserver // may be nil
 	preempted int          // requests preempted since the last pass

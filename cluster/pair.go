@@ -15,9 +15,9 @@ import (
 // Pair is a disaggregated service: a prefill pool and a decode pool with a hand-off
 // between them (docs/pools.md).
 //
-// It owns each hand-off from the request's arrival until the prefill instance has freed its blocks. The pools never
-// call the pair. It polls their instances for events, gives these to the hand-off's state machine, and carries out
-// the resulting actions in Start.
+// The pair owns each hand-off from the request's arrival until the prefill instance has freed the request's blocks. The
+// pools never call the pair. The pair polls their instances for events, gives the events to the hand-off's state
+// machine (package handoff), and carries out the resulting actions in Start.
 type Pair struct {
 	PairSetup
 	prefill, decode *Cluster
@@ -38,10 +38,10 @@ type Pair struct {
 type PairSetup struct {
 	Transfer   TransferSettings
 	TokenBytes float64 // KV bytes per token; needed with Transfer.GBps
-	// Layout and TensorParallel size the transfers of a model with windows or states. Layout may be nil.
+	// Layout and TensorParallel size the transfers of a model with sliding windows or Mamba states. Layout may be nil.
 	Layout         *capacity.Layout
 	TensorParallel int
-	// DestinationFirst reserves decode blocks before the prefill; see [engine.Builder].
+	// DestinationFirst reserves decode blocks before the prefill, as SGLang does; see [engine.Builder].
 	DestinationFirst bool
 	// Links are those of the prefill and of the decode pool. If both are zero, each transfer has
 	// Transfer.GBps to itself.
@@ -58,7 +58,7 @@ type pendingHandoff struct {
 	transferEndMs float64
 	// Whether the request is in each pool: queued, in transit or on an instance.
 	inPrefill, inDecode bool
-	sourceLost          bool // the prefill instance died when only the release was left
+	sourceLost          bool // the prefill instance died when it only had to free the blocks
 	aborted             bool // an instance died, and the request will begin another hand-off
 }
 
@@ -146,10 +146,10 @@ func (p *Pair) Settle(nowMs float64, ended func(Ended)) error {
 	return err
 }
 
-// Start implements [Service]: actions, then prefill passes, then decode passes.
+// Start implements [Service]. It runs the queued actions, and then lets the prefill and the decode pool schedule.
 func (p *Pair) Start(nowMs float64) error {
 	p.nowMs = nowMs
-	for i := 0; i < len(p.actions); i++ {
+	for i := 0; i < len(p.actions); i++ { // an action may queue further ones
 		if err := cmp.Or(p.run(p.actions[i]), p.poll()); err != nil {
 			return err
 		}
@@ -169,10 +169,10 @@ func (p *Pair) Cancel(row int32, status metrics.Status, reason string, nowMs flo
 	if h == nil && p.decode.ledger.Row(row).Instance < 0 { // it waits on a dead prefill instance
 		return cmp.Or(p.prefill.Cancel(row, status, reason, nowMs), p.poll())
 	}
-	if h == nil || h.Reached(handoff.Activated) {
+	if h == nil || h.Reached(handoff.Activated) { // the request is activated, and so belongs to the decode pool
 		return cmp.Or(p.decode.Cancel(row, status, reason, nowMs), p.poll())
 	}
-	if h.row.Status == metrics.Open {
+	if h.row.Status == metrics.Open { // in mid hand-off: end the row here, and poll withdraws the request
 		h.row.End(status, reason, nowMs, nil, nil, false)
 		p.ended = append(p.ended, Ended{Row: row, Status: status, AtMs: nowMs})
 	}
@@ -195,8 +195,8 @@ func (p *Pair) end(c *Cluster, e Ended) {
 	}
 }
 
-// poll collects the pools' events, and withdraws the requests that have ended before their
-// activation.
+// poll collects the pools' events. A request that has ended before its activation, the step that lets the decode rank
+// admit it, is withdrawn from both pools.
 func (p *Pair) poll() error {
 	p.pollPools()
 	for ; p.processed < len(p.ended); p.processed++ {
@@ -234,7 +234,7 @@ func (p *Pair) pollInstance(c *Cluster, in *Instance) {
 	for _, e := range in.handoff.events {
 		if h := p.handoffs[e.Row]; e.Kind == engine.Held {
 			p.record(h, handoff.Held)
-		} else {
+		} else { // engine.Reserved
 			h.missing = e.N
 			p.record(h, handoff.Reserved)
 		}
@@ -243,7 +243,8 @@ func (p *Pair) pollInstance(c *Cluster, in *Instance) {
 	in.Ended(func(e Ended) { p.end(c, e) })
 }
 
-// withdraw removes an ended request from both pools. The Release action frees held prefill blocks.
+// withdraw removes an ended request from both pools. If the prefill instance already holds the computed prompt, the
+// event Lost leads to a Release action, which frees those blocks.
 func (p *Pair) withdraw(h *pendingHandoff) (err error) {
 	if h.inDecode {
 		err = p.decode.Cancel(h.request.Row, h.row.Status, h.row.Reason, p.nowMs)

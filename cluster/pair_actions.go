@@ -24,13 +24,13 @@ func (p *Pair) run(action handoffAction) error {
 		return nil
 	}
 	switch action.kind {
-	case handoff.Prefill: // one token, which the client never sees
+	case handoff.Prefill: // the prefill pool generates one token, which the client never sees
 		prompt := h.request
 		prompt.MaxTokens = min(prompt.MaxTokens, 1)
 		prompt.ClientLimit = 0
 		prompt.Output = nil
-		prompt.Hold = true
-		prompt.MayReturn = p.prefill.keepsRetryCopies // its decode instance may crash
+		prompt.Hold = true                            // keep the blocks after that token, for the transfer
+		prompt.MayReturn = p.prefill.keepsRetryCopies // if its decode instance crashes, it is prefilled again
 		h.inPrefill = true
 		return p.place(p.prefill, h, prompt)
 	case handoff.Reserve:
@@ -41,7 +41,7 @@ func (p *Pair) run(action handoffAction) error {
 	case handoff.Activate:
 		return p.runBetweenPasses(p.decode, action, p.activate)
 	case handoff.Release:
-		if h.sourceLost {
+		if h.sourceLost { // the prefill instance has crashed, so there are no blocks to free
 			p.record(h, handoff.Released)
 			return nil
 		}
@@ -63,7 +63,7 @@ func (p *Pair) place(c *Cluster, h *pendingHandoff, e engine.Request) error {
 	if err := c.Place(&r, &e, p.nowMs); err != nil {
 		return err
 	}
-	if i, _ := h.row.Seat(c.role); *i >= 0 { // it may have been refused
+	if i, _ := h.row.Seat(c.role); *i >= 0 { // else the request is queued or rejected
 		return c.deliverNotices(int(*i), p.nowMs)
 	}
 	return nil
@@ -113,7 +113,7 @@ func (p *Pair) activate(h *pendingHandoff, rank engine.Rank, fx *engine.Effects)
 // release frees the blocks that the prefill rank has held for the transfer.
 func (p *Pair) release(h *pendingHandoff, rank engine.Rank, fx *engine.Effects) {
 	rank.(engine.Source).Release(h.request.Row, fx)
-	if h.Reached(handoff.Activated) {
+	if h.Reached(handoff.Activated) { // else the hand-off was cut short, and has no release time
 		h.row.Handoff.ReleasedMs = p.nowMs
 	}
 	p.record(h, handoff.Released)
@@ -122,13 +122,13 @@ func (p *Pair) release(h *pendingHandoff, rank engine.Rank, fx *engine.Effects) 
 // finish closes a hand-off. Only now does the prefill placement learn that the request has left.
 func (p *Pair) finish(h *pendingHandoff) error {
 	delete(p.handoffs, h.request.Row)
-	if p.prefill.keepsRetryCopies && h.row.Status == metrics.Open {
+	if p.prefill.keepsRetryCopies && h.row.Status == metrics.Open { // a crash of the decode instance needs a copy
 		in := p.decode.instances[h.row.Instance]
 		in.life.pool.keepForRetry(in, &h.routed, &h.request)
 	}
 	times := h.row.Handoff
-	times.Pending = false
-	if h.sourceLost || !h.Reached(handoff.Held) {
+	times.Pending = false                         // the ledger may now hand out the row once it has ended
+	if h.sourceLost || !h.Reached(handoff.Held) { // the request has left the prefill pool, or never entered it
 		return nil
 	}
 	p.prefill.instances[times.PrefillInstance].notify(routing.Ends, engine.Finished, h.request.Row)

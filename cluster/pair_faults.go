@@ -21,7 +21,7 @@ func (p *managedPool) pollPair() {
 // involves reports whether an instance is the source or the destination of a hand-off.
 func (h *pendingHandoff) involves(in *Instance) bool {
 	id, _ := h.row.Seat(in.role)
-	diedSince := h.sourceLost && in.role == metrics.PrefillPool // a restarted instance has the same id
+	diedSince := h.sourceLost && in.role == metrics.PrefillPool // a restart keeps the crashed source's id
 	return *id == in.id && !diedSince
 }
 
@@ -51,7 +51,7 @@ func (p *Pair) delay(in *Instance, ms float64) {
 func (p *Pair) abortHandoffs(in *Instance) (lost []retryCopy, err error) {
 	p.actions = in.handoff.takeDeferred(p.actions)
 	in.handoff = handoffQueue{}
-	p.linksOf(in).reschedule(in.id, func(float64) float64 { return 0 })
+	p.linksOf(in).reschedule(in.id, func(float64) float64 { return 0 }) // its links become free
 	lost = in.faults.sent
 	var affected []*pendingHandoff
 	for _, h := range p.handoffs {
@@ -59,16 +59,17 @@ func (p *Pair) abortHandoffs(in *Instance) (lost []retryCopy, err error) {
 			affected = append(affected, h)
 		}
 	}
+	// Sort the hand-offs, so that the order of the map does not reach the results.
 	slices.SortFunc(affected, func(a, b *pendingHandoff) int { return cmp.Compare(a.request.Row, b.request.Row) })
 	for _, h := range affected {
 		source := in.role == metrics.PrefillPool
 		kvHasLeft := source && h.Reached(handoff.Transferred)
 		switch {
-		case h.row.Status == metrics.Open && !kvHasLeft:
+		case h.row.Status == metrics.Open && !kvHasLeft: // the request must start over
 			lost = append(lost, in.life.pool.spare.copyOf(&h.routed, &h.request))
 			err = cmp.Or(err, p.abort(h, in))
-		case source && h.Reached(handoff.Held): // only the release is left to do
-			h.sourceLost = true
+		case source && h.Reached(handoff.Held): // only the release was left, and the crash has freed the blocks
+			h.sourceLost = true // so the Release action is skipped
 			in.notify(routing.Ends, engine.Finished, h.request.Row)
 		}
 	}
@@ -81,13 +82,13 @@ func (p *Pair) abort(h *pendingHandoff, dead *Instance) (err error) {
 	h.aborted = true
 	p.transfers = slices.DeleteFunc(p.transfers, func(m *pendingHandoff) bool { return m == h })
 	c := p.decode        // the surviving pool
-	inside := h.inDecode // the request is in c
+	inside := h.inDecode // whether the request is in that pool
 	if dead.role == metrics.DecodePool {
 		c = p.prefill
 		inside = h.inPrefill && !h.sourceLost
 	}
 	id, rank := h.row.Seat(c.role)
-	if inside && *id >= 0 {
+	if inside && *id >= 0 { // the request's instance there may lag, so collect its events first
 		err = c.instances[*id].AdvanceTo(p.nowMs)
 		c.unpolled.add(int(*id))
 		p.pollPools()
@@ -102,21 +103,21 @@ func (p *Pair) abort(h *pendingHandoff, dead *Instance) (err error) {
 		in.notify(routing.Ends, engine.Finished, row)
 		c.touch(int(*id))
 	default:
-		err = cmp.Or(err, c.Cancel(row, metrics.Open, "", p.nowMs))
+		err = cmp.Or(err, c.Cancel(row, metrics.Open, "", p.nowMs)) // the status Open removes the request without ending it
 	}
 	if inside && *id >= 0 {
 		err = cmp.Or(err, c.deliverNotices(int(*id), p.nowMs))
 	}
 	p.pollPools()
 	if c == p.decode {
-		*id = -1
+		*id = -1 // the retry chooses a decode instance anew
 	}
 	h.row.Handoff.Pending = false
 	delete(p.handoffs, h.request.Row)
 	return err
 }
 
-// retry begins a new hand-off for a lost request.
+// retry begins a new hand-off for a lost request. Unlike an arrival, it does not wait for the next round.
 func (p *Pair) retry(c *routedRequest, nowMs float64) error {
 	err := p.Place(&c.routed, &c.request, nowMs)
 	last := len(p.arrivals) - 1

@@ -1,8 +1,8 @@
 package cluster
 
-// Link describes what the hand-offs from or to an instance share.
+// Link describes the network link that the KV transfers from or to an instance share.
 type Link struct {
-	GBps    float64 // 0: they share nothing
+	GBps    float64 // 0: the transfers do not wait for one another
 	PerRank bool    // each rank has such a link, not each instance
 }
 
@@ -72,7 +72,7 @@ func (p *Pair) queueTransfer(h *pendingHandoff, startMs float64) float64 {
 	if p.Layout != nil {
 		bytes = p.Layout.TransferBytes(int(prompt), int(sent), p.TensorParallel, p.TokenBytes)
 	}
-	if p.Links == [2]Link{} {
+	if p.Links == [2]Link{} { // no shared links, so the transfer waits for no other
 		return startMs + p.Transfer.moveMs(bytes)
 	}
 	endMs := startMs

@@ -13,8 +13,8 @@ type routedRequest struct {
 	request engine.Request
 }
 
-// queued is a request that has no instance yet. Either the placement has chosen to keep it, or it is parked: the pool
-// keeps it, without asking the placement, until an instance is ready.
+// queued is a request that has no instance yet. Either the placement has put it in its own queue, or it is parked: no
+// instance was ready, so the pool keeps the request without asking the placement.
 type queued struct {
 	routedRequest
 	sinceMs float64

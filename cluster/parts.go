@@ -10,9 +10,9 @@ import (
 
 // partsMeter fills in the [metrics.Parts] of an instance's requests, which split a request's latency by cause.
 //
-// Prefill interference is the duration of a pass minus its duration without the other requests' prompts. It is the
-// same for all decoding requests, so the meter keeps one running sum and charges each request the difference of two
-// readings. Decode-only passes need no work.
+// Prefill interference is the duration of a pass minus its duration without the other requests' prompts. It is the same
+// for all decoding requests, so the meter keeps one running sum of it. A request is charged the difference between two
+// readings (marks) of that sum. Decode-only passes add nothing, and so cost the meter no work.
 type partsMeter struct {
 	prefillNs int64    // the running sum
 	inFlight  []charge // passes with prefill that may not be complete
@@ -27,8 +27,8 @@ type charge struct {
 	ns   int64
 }
 
-// pendingPreemption is a preemption that takes effect when the passes in flight end. The request may
-// finish in one of them.
+// pendingPreemption is a preemption that takes effect only when the passes in flight end. If the request finishes in
+// one of those passes, the preemption never takes effect.
 type pendingPreemption struct {
 	row    int32
 	atMs   float64
@@ -48,7 +48,7 @@ func (m *partsMeter) meterEvent(t *timeline, e *engine.Event, row *metrics.Row, 
 	switch e.Kind {
 	case engine.Admitted:
 		row.Parts.Admit(m.mark(nowMs))
-	case engine.Preempted: // it still takes part in the passes in flight
+	case engine.Preempted: // the request still takes part in the passes in flight
 		atMs := max(nowMs, t.endMs)
 		m.preempted = slices.DeleteFunc(m.preempted, func(p pendingPreemption) bool { return p.atMs <= nowMs })
 		m.preempted = append(m.preempted, pendingPreemption{e.Row, atMs, row.Parts})
@@ -80,8 +80,8 @@ func (m *partsMeter) mark(ms float64) metrics.Mark {
 	return metrics.Mark{AtNs: metrics.Nanoseconds(ms), PrefillNs: m.prefillNs}
 }
 
-// meterPass accounts for the pass just scheduled. Decoding requests are charged what its prompts add. Each prompt's
-// time is split into what it would take beside the decodes alone, and what the other prompts add.
+// meterPass accounts for the pass just scheduled. Decoding requests are charged the time that the pass's prompts add.
+// For each prompt, the pass is split into the time with only that prompt and the decodes, and what other prompts add.
 func (m *partsMeter) meterPass(in *Instance, startMs float64) {
 	ns := metrics.Nanoseconds(in.timeline.endMs) - metrics.Nanoseconds(startMs)
 	prompts := in.pass.Cost.PrefillSeqs
@@ -89,7 +89,7 @@ func (m *partsMeter) meterPass(in *Instance, startMs float64) {
 		prompts += in.pass.Peers[i].PrefillSeqs
 	}
 	if prompts > 0 {
-		decodesNs := m.priceAlone(in, engine.Share{}, ns)
+		decodesNs := m.priceAlone(in, engine.Share{}, ns) // the pass without any prompt
 		m.charge(charge{pass: in.timeline.scheduled - 1, ns: ns - decodesNs}, in.timeline.depth)
 	}
 	if rank, ok := in.rank.(engine.ChunkLister); ok {
@@ -111,7 +111,7 @@ func (m *partsMeter) meterPass(in *Instance, startMs float64) {
 	}
 }
 
-// charge adds to the running sum and remembers the last depth charges.
+// charge adds a pass's delay to the running sum. It remembers the last depth charges, whose passes may be in flight.
 func (m *partsMeter) charge(c charge, depth int) {
 	if len(m.inFlight) == depth {
 		m.inFlight = append(m.inFlight[:0], m.inFlight[1:]...)
@@ -126,7 +126,7 @@ func addImages(p *latency.Pass, chunk engine.Share, r *metrics.Row) {
 		return
 	}
 	p.AddImages(int64(chunk.New), int64(chunk.Before), r.Images.Count, r.Images.Tokens, r.InputTokens)
-	if chunk.Before == r.CachedTokens {
+	if chunk.Before == r.CachedTokens { // the scheduler unpacks all images with the first chunk
 		p.ImageUnpacked = int64(r.Images.Tokens)
 	}
 }
@@ -139,7 +139,7 @@ func (m *partsMeter) priceAlone(in *Instance, chunk engine.Share, wholeNs int64)
 	for i := range m.ranks {
 		p := &m.ranks[i]
 		removePrefill(p)
-		p.Sampled = min(p.Sampled, p.DecodeNew)
+		p.Sampled = min(p.Sampled, p.DecodeNew) // only the decodes still yield tokens
 		if chunk.New > 0 && i == int(chunk.Rank) {
 			p.AddPrefill(int64(chunk.New), int64(chunk.Before))
 			addImages(p, chunk, in.ledger.Row(chunk.Row))
@@ -152,11 +152,11 @@ func (m *partsMeter) priceAlone(in *Instance, chunk engine.Share, wholeNs int64)
 	if largest == 0 {
 		return 0
 	}
-	for i := range m.ranks {
+	for i := range m.ranks { // ranks are padded to the largest one, which may have shrunk
 		m.ranks[i].Padded = min(m.ranks[i].Padded, largest)
 	}
 	cost, err := in.pricing.hypothetical(m.ranks)
-	if err != nil { // a table may lack this shape; a pass that never ran must not end the run
+	if err != nil { // a latency table may lack this shape; a pass that never ran must not end the run
 		return wholeNs
 	}
 	return min(wholeNs, metrics.Nanoseconds(in.timeline.passEndMs(0, cost)))

@@ -1,7 +1,7 @@
 package cluster
 
-// pipeline is the timeline of an instance with several stages. A pass visits them in turn, each for an
-// equal part of its time, and a stage works on one pass at a time.
+// pipeline times the passes of an instance with pipeline parallelism. A pass visits the stages in turn, each for an
+// equal part of its duration, and a stage works on one pass at a time.
 type pipeline struct {
 	// earlyMs holds, for each stage, how long before the end of the last pass it becomes free.
 	earlyMs []float64
@@ -13,8 +13,8 @@ func (p *pipeline) add(atMs, ms, lastMs float64) (endMs float64) {
 	each := ms / float64(len(p.earlyMs))
 	endMs = atMs
 	for i, early := range p.earlyMs {
-		endMs = max(endMs, lastMs-early) + each
-		p.earlyMs[i] = endMs // an absolute time, until the end of the pass is known
+		endMs = max(endMs, lastMs-early) + each // the pass must have left the previous stage, and this one be free
+		p.earlyMs[i] = endMs                    // an absolute time, until the end of the pass is known
 	}
 	for i, free := range p.earlyMs {
 		p.earlyMs[i] = endMs - free

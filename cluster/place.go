@@ -18,8 +18,8 @@ type decisionLog struct {
 	loadAlpha float64
 }
 
-// Place implements [Service]. If the request is queued, its Decision gets a Queue and
-// belongs to the pool from then on.
+// Place implements [Service]. If the request is queued, its log record (r.Decision) gets a Queue and belongs to the
+// pool from then on, so the caller must not reuse that record.
 func (c *Cluster) Place(r *routing.Request, e *engine.Request, nowMs float64) error {
 	c.view.resetFor(r, nowMs)
 	return c.place(r, e, func() int32 { return slices.Max(c.view.Prefix()) }, nowMs)
@@ -31,7 +31,7 @@ func (c *Cluster) place(r *routing.Request, e *engine.Request, bestPrefix func()
 	if int(r.Rank) >= c.ranks {
 		return fmt.Errorf("request row %d: it asks for data-parallel rank %d of %d", r.Row, r.Rank, c.ranks)
 	}
-	if len(c.ready) == 0 || len(c.parked) > 0 { // it must not overtake parked requests
+	if len(c.ready) == 0 || len(c.parked) > 0 { // a new request must not overtake those that wait for a ready instance
 		c.parked = append(c.parked, enqueue(r, e, nowMs))
 		return nil
 	}
@@ -54,7 +54,7 @@ func (c *Cluster) place(r *routing.Request, e *engine.Request, bestPrefix func()
 		return err
 	case c.view.err != nil:
 		return c.view.err
-	case later:
+	case later: // the placement has queued the request, and will release it
 		c.queued[e.Row] = enqueue(r, e, nowMs)
 		return nil
 	case choice.Row != r.Row:
@@ -93,7 +93,7 @@ func (c *Cluster) deliverNotices(i int, nowMs float64) error {
 	in := c.instances[i]
 	for k := 0; k < len(in.notices); k++ { // a released request may end at once and add a notice
 		n := in.notices[k]
-		n.Last = n.Kind == engine.First && !c.ledger.IsOpen(n.Row)
+		n.Last = n.Kind == engine.First && !c.ledger.IsOpen(n.Row) // the first token was also the last
 		if err := c.release(c.placement.Tell(n, nowMs, c.released[:0]), nowMs); err != nil {
 			return err
 		}
@@ -102,13 +102,14 @@ func (c *Cluster) deliverNotices(i int, nowMs float64) error {
 	return nil
 }
 
-// deliverLateNotices brings a placement that takes its notices lazily up to date.
+// deliverLateNotices delivers all instances' pending notices to a placement that has declared [routing.Lazily], and so
+// needs them only before its next decision.
 func (c *Cluster) deliverLateNotices(nowMs float64) error {
 	if c.placement.Needs()&routing.Lazily == 0 {
 		return nil
 	}
 	for _, in := range c.live {
-		c.view.Load(int(in.target(0))) // advances it if anything is due
+		c.view.Load(int(in.target(0))) // reading the load advances the instance if anything is due
 		if err := c.deliverNotices(int(in.id), nowMs); err != nil {
 			return err
 		}
@@ -124,10 +125,10 @@ func (c *Cluster) releaseMs() float64 {
 	return c.scheduler.NextMs()
 }
 
-// releaseDue dispatches what a [routing.Scheduler] releases now. A request that names its rank gets that rank of
-// the chosen instance.
+// releaseDue dispatches the queued requests that a [routing.Scheduler] releases now. A request that asks for a
+// data-parallel rank gets that rank of the chosen instance.
 func (c *Cluster) releaseDue(nowMs float64) error {
-	c.view.resetFor(&routing.Request{Row: -1, Rank: -1}, nowMs)
+	c.view.resetFor(&routing.Request{Row: -1, Rank: -1}, nowMs) // a view without a prompt
 	choices, err := c.scheduler.Release(c.declared, nowMs)
 	if err != nil || c.view.err != nil {
 		return cmp.Or(err, c.view.err)

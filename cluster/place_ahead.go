@@ -8,15 +8,15 @@ import (
 // Ahead lets an event loop place requests before the instances have reached their arrival times, even if a front end
 // (the API server, which tokenizes) delays each by a different time.
 //
-// If routing reads no state, an instance depends only on when its requests reach it. All that reach it by some time
-// are known once the arrivals up to that time have been placed, so Arrive can submit them in order.
+// If routing reads no state, an instance depends only on the times at which its requests reach it. Once the arrivals up
+// to a time t have been placed, all requests that reach an instance by t are known, so Arrive can submit them in order.
 type Ahead struct{ pools []*Cluster }
 
-// PlaceAhead prepares a service for calls of Place ahead of time. It returns nil if that is impossible: routing
-// reads state, or the service has front ends and a fleet, which acts on requests in transit.
+// PlaceAhead prepares a service for calls of Place ahead of time. It returns nil if routing reads state, if a bucket is
+// a prefill/decode pair, or if the service has both front ends and a [Fleet], which acts on requests in transit.
 func PlaceAhead(s Service) *Ahead {
 	a := new(Ahead)
-	if s.Blind() {
+	if s.Blind() { // stateless routing, and no front end: there is nothing to prepare
 		return a
 	}
 	switch s := s.(type) {
@@ -39,8 +39,8 @@ func PlaceAhead(s Service) *Ahead {
 	return a
 }
 
-// Arrive submits the requests that leave the front ends by untilMs, and returns when the last one does, or
-// −Inf. Call it before placing at that time; nothing may be placed earlier afterwards.
+// Arrive submits the requests that leave the front ends by untilMs, and returns the time of the last submission, or
+// −Inf. Call it before placing requests at untilMs. Afterwards, no request may be placed at an earlier time.
 func (a *Ahead) Arrive(untilMs float64) (lastMs float64) {
 	lastMs = math.Inf(-1)
 	for _, c := range a.pools {
@@ -54,8 +54,8 @@ func (a *Ahead) InTransit() bool {
 	return slices.ContainsFunc(a.pools, func(c *Cluster) bool { return len(c.inTransit) > 0 })
 }
 
-// transitTimes lists when the requests that were placed ahead of time are in transit to an instance, in the
-// order of their placement.
+// transitTimes lists the periods in which the requests that were placed ahead of time are in transit to an instance, in
+// the order of their placement. Samples use it to count those requests as waiting.
 type transitTimes []struct{ fromMs, toMs float64 }
 
 // add appends a request. nowMs is the time of the instance.

@@ -6,26 +6,27 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// plan is a stretch of decode passes that are priced but not yet committed. It lets a lagging instance catch
-// up many passes at a time, and tells when the instance next needs attention. The engine has only described
-// these passes, so dropping the plan undoes nothing.
+// plan is a stretch (passes that only decode the same requests) that is priced but not yet committed. It lets a lagging
+// instance catch up many passes at a time, and tells when the instance next needs attention. The engine has only
+// described these passes and not run them, so dropping the plan undoes nothing.
 type plan struct {
 	stretch engine.Stretch
 	ends    []float64 // end times of the remaining passes
 	buffer  []float64
 	stepMs  float64 // duration of the first priced pass, to guess how many are needed
-	// watched: somebody has asked when the plan ends, and comes back then. So plans must not be short.
+	// watched says that the event loop or a router has asked when a plan ends. Each end then costs a visit of the
+	// instance, so later plans are made longer.
 	watched bool
 }
 
 const (
 	// maxPlanned is the maximum number of passes priced at once.
 	maxPlanned = 256
-	// watchedPasses is the least length of a watched plan. A shorter one needs more visits, and of a longer
-	// one an arrival discards more.
+	// watchedPasses is the least number of passes that a watched plan asks for. Shorter plans need more visits, and
+	// with longer ones an arrival discards more priced passes.
 	watchedPasses = 100
-	// sparePasses are added to an estimate, for rounding and for the passes that are scheduled ahead of their
-	// start. Too few only cost another plan.
+	// sparePasses are added to an estimate, for rounding and for the passes that are scheduled ahead of their start. An
+	// estimate that is too low only costs another plan.
 	sparePasses = 4
 )
 
@@ -36,7 +37,8 @@ func (p *plan) lastMs() float64 { return p.ends[len(p.ends)-1] }
 // nextDecisionMs returns when the first pass after the plan is scheduled.
 func (p *plan) nextDecisionMs(t *timeline) float64 { return p.scheduledAtMs(t, len(p.ends)) }
 
-// scheduledAtMs returns when the pass after the first n planned ones is scheduled.
+// scheduledAtMs returns when the pass after the first n planned ones is scheduled: at the end of the pass t.depth
+// places before it, which is either in the plan or already on the timeline.
 func (p *plan) scheduledAtMs(t *timeline, n int) float64 {
 	if n >= t.depth {
 		return p.ends[n-t.depth]
@@ -62,11 +64,12 @@ func (p *plan) price(pricing *passPricer, t *timeline) error {
 
 // passesBefore returns how many planned passes are scheduled before untilMs, at least 1.
 func (p *plan) passesBefore(t *timeline, untilMs float64) int {
+	// The first t.depth planned passes are scheduled when passes that are already on the timeline end.
 	n := 1
 	for n < min(len(p.ends), t.depth) && t.scheduledAtMs(t.scheduled+n) < untilMs {
 		n++
 	}
-	// Each pass after the first depth ones is scheduled when the planned pass depth before it ends.
+	// Any later pass i is scheduled at p.ends[i−t.depth], so each end before untilMs adds one pass.
 	if n < t.depth {
 		return n
 	}
@@ -95,14 +98,16 @@ func (p *plan) moveTo(t *timeline, n int) {
 	}
 }
 
-// dropPlanForArrival drops the plan unless admission is blocked anyway.
+// dropPlanForArrival drops the plan, which a new request may change, unless the rank is quiet: unable to admit any
+// request before a running one ends.
 func (in *Instance) dropPlanForArrival() {
 	if !in.plan.empty() && !in.rank.Quiet() {
 		in.plan.drop()
 	}
 }
 
-// ensurePlan ensures that there is a plan. It returns false if the next pass needs the scheduler.
+// ensurePlan makes a plan if there is none, and marks it as watched. It returns false if the next pass needs the
+// scheduler.
 func (in *Instance) ensurePlan() bool {
 	in.plan.watched = true
 	return !in.plan.empty() || in.makePlan(watchedPasses)
@@ -123,7 +128,7 @@ func (in *Instance) makePlan(limit int) bool {
 // commitStretch schedules the planned pass that is due, and its successors up to untilMs or the next
 // arrival that could change them. It returns false if the next pass is not part of a stretch.
 func (in *Instance) commitStretch(untilMs float64) bool {
-	if arrivalMs := in.inbound.inbox.nextMs(); arrivalMs < untilMs && !in.rank.Quiet() {
+	if arrivalMs := in.inbound.inbox.nextMs(); arrivalMs < untilMs && !in.rank.Quiet() { // the arrival may be admitted
 		untilMs = arrivalMs
 	}
 	p := &in.plan
@@ -132,12 +137,12 @@ func (in *Instance) commitStretch(untilMs float64) bool {
 		return false
 	}
 	n := p.passesBefore(t, untilMs)
-	in.rank.Skip(n)
+	in.rank.Skip(n) // the engine's state changes as if it had scheduled n passes
 	in.reporter.report(in, &p.stretch.First, p.stretch.Peers, t.occupy(), p.ends[:n])
 	in.pricing.commit(n)
 	p.moveTo(t, n)
 	in.tiers.collectSince(in, t.scheduled-n, t.nowMs)
-	// The clock moves to when the last of them was scheduled. All but depth passes have ended by then.
+	// The clock moves to when the last of the n passes was scheduled. All but t.depth passes have ended by then.
 	if ended := t.inFlight() - t.depth; ended > 0 {
 		t.nowMs = t.scheduledAtMs(t.scheduled - 1)
 		in.completePasses(ended)

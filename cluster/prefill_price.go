@@ -8,11 +8,11 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// Price returns a function that prices the prefill of one uncached prompt, in passes of at most
-// budget tokens. It remembers the whole passes, so that its cost does not grow with the prompt.
+// Price returns a function that prices the prefill of one uncached prompt, in passes of at most budget tokens. The
+// function caches the times of the full passes, so that its cost does not grow with the prompt.
 func Price(m latency.Model, budget int) func(tokens int64) (float64, bool) {
 	var mutex sync.Mutex
-	whole := []float64{0} // the time of the first n whole passes
+	whole := []float64{0} // whole[n] is the total time of the first n full passes
 	return func(tokens int64) (float64, bool) {
 		mutex.Lock()
 		defer mutex.Unlock()

@@ -13,10 +13,10 @@ type passPricer struct {
 	model     latency.Model
 	pricer    latency.Pricer  // prices passes with model
 	barrier   *barrier        // nil with one rank
-	phase     metrics.Pool    // only the work of this role is priced; see [Equipment].PricesOwnPhase
-	storeMs   float64         // see [Equipment]
-	images    *latency.Images // likewise
-	hostLoads passLoads
+	phase     metrics.Pool    // under AISimulate's rules, the pool's role: only its work is priced
+	storeMs   float64         // time for each prompt token to be offloaded to the host memory
+	images    *latency.Images // nil: images count as text
+	hostLoads passLoads       // SGLang's loads from the host memory during the next pass
 }
 
 func newPassPricer(e *Equipment, ranks int) passPricer {
@@ -30,7 +30,7 @@ func newPassPricer(e *Equipment, ranks int) passPricer {
 	return p
 }
 
-// pass prices a pass that the scheduler has decided, with its loads and stores.
+// pass prices a pass that the scheduler has decided, with its loads from and stores to the host memory.
 func (p *passPricer) pass(pass *engine.Pass) (cost latency.Duration, err error) {
 	if p.phase != metrics.Aggregated {
 		keepPhase(&pass.Cost, p.phase)
@@ -67,7 +67,8 @@ func (p *passPricer) hypothetical(ranks []latency.Pass) (cost latency.Duration, 
 	return p.withPrompts(cost, &ranks[0], ranks[1:]), err
 }
 
-// withPrompts adds the time that the ranks, side by side, take to store their prompt tokens and to encode their images.
+// withPrompts adds the time to offload a pass's prompt tokens to the host memory, and to encode their images. The ranks
+// do both in parallel, so the slowest counts.
 func (p *passPricer) withPrompts(cost latency.Duration, first *latency.Pass, peers []latency.Pass) latency.Duration {
 	tokens := first.PrefillNew
 	for i := range peers {
@@ -130,7 +131,7 @@ func removePrefill(p *latency.Pass) {
 // passLoads holds for how long each rank loads from its host memory in the next pass.
 type passLoads []float64
 
-// add adds a load, and returns how long those before it take.
+// add queues a load on a rank, and returns how long the rank's earlier loads in this pass take.
 func (p *passLoads) add(rank int32, ms float64) (beforeMs float64) {
 	for int(rank) >= len(*p) {
 		*p = append(*p, 0)
@@ -140,8 +141,8 @@ func (p *passLoads) add(rank int32, ms float64) (beforeMs float64) {
 	return beforeMs
 }
 
-// stall lengthens a pass to its loads, and forgets them. Each layer waits only for its own KV, so loading
-// overlaps with computing (SGLang 1.0 LayerDoneCounter).
+// stall makes a pass last at least as long as any rank's loads, and clears the loads. The times do not add up: each
+// layer waits only for its own KV, so loading overlaps with computing (SGLang 1.0 LayerDoneCounter).
 func (p *passLoads) stall(cost latency.Duration) latency.Duration {
 	cost.PrefillMs += max(0, slices.Max(*p)-cost.Ms())
 	*p = (*p)[:0]

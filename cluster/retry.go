@@ -13,7 +13,7 @@ import (
 type retryCopy struct {
 	*routedRequest
 	row     int32
-	resumes bool // set when the instance dies
+	resumes bool // whether it is retried or fails; set when the instance dies
 }
 
 // freeRequests is a free list of copies. Every request to an instance that may crash needs one, so they are reused.
@@ -41,18 +41,18 @@ func (o *freeRequests) copyOf(r *routing.Request, e *engine.Request) retryCopy {
 	return retryCopy{routedRequest: kept, row: e.Row}
 }
 
-// keepForRetry remembers a request that goes to an instance, if a schedule or a caller may crash that.
+// keepForRetry copies a request that goes to an instance, if a scheduled fault or [Fleet.Fail] may crash the instance.
 func (p *managedPool) keepForRetry(in *Instance, r *routing.Request, e *engine.Request) {
 	if p.mayCrash[in.id] || p.fleet.listens {
 		in.faults.remember(p, r, e)
 	}
 }
 
-// faultState is what faults do to an instance, apart from its pass times, which the [timeline] keeps. It
-// outlasts a crash.
+// faultState holds the effects of faults on an instance, except those on pass times, which the [timeline] keeps. The
+// state outlasts a crash.
 //
-// A crash moves the open requests from sent to lost. They stay there while the instance is down, and are
-// retried or fail when the router detects the crash.
+// A crash moves the open requests from the list sent to the list lost. They stay there while the instance is down, and
+// are retried or fail when the router detects the crash.
 type faultState struct {
 	active        *fleet.Fault // nil: none
 	down          bool         // dead, but not yet detected
@@ -61,7 +61,8 @@ type faultState struct {
 	lost          []retryCopy
 }
 
-// remember adds a request to sent. Those that have ended are removed only when the list is full.
+// remember adds a request to f.sent. Ended requests are removed only when the list is full, and the list then grows by
+// a share of its length, so that the cost for each request stays constant.
 func (f *faultState) remember(p *managedPool, r *routing.Request, e *engine.Request) {
 	if len(f.sent) == cap(f.sent) {
 		f.sent = p.stillOpen(f.sent)
@@ -70,7 +71,7 @@ func (f *faultState) remember(p *managedPool, r *routing.Request, e *engine.Requ
 	f.sent = append(f.sent, p.spare.copyOf(r, e))
 }
 
-// markLost adds requests to lost, and empties sent.
+// markLost adds requests to f.lost, and empties f.sent.
 func (f *faultState) markLost(calls []retryCopy, resumes bool) {
 	f.lost = slices.Grow(f.lost, len(calls))
 	for _, c := range calls {
@@ -80,7 +81,8 @@ func (f *faultState) markLost(calls []retryCopy, resumes bool) {
 	f.sent = f.sent[:0]
 }
 
-// detect ends the time of being down, and returns the lost requests that are still open, in arrival order.
+// detect records that the router has noticed the crash. It returns the lost requests that are still open, in arrival
+// order.
 func (f *faultState) detect(p *managedPool) []retryCopy {
 	lost := p.stillOpen(f.lost)
 	slices.SortFunc(lost, func(a, b retryCopy) int { return cmp.Compare(a.row, b.row) })
@@ -89,7 +91,7 @@ func (f *faultState) detect(p *managedPool) []retryCopy {
 	return lost
 }
 
-// stillOpen removes the requests that have ended.
+// stillOpen removes the ended requests from a list, and returns their copies to the free list.
 func (p *managedPool) stillOpen(list []retryCopy) []retryCopy {
 	return slices.DeleteFunc(list, func(t retryCopy) bool {
 		ended := !p.ledger.IsOpen(t.row)

@@ -178,7 +178,7 @@ type CacheSettings struct {
 	RemoteLatencyUs float64        `yaml:"remote_latency_us" json:"remote_latency_us" doc:"latency per remote fetch"`
 	LoadPolicy      string         `yaml:"load_policy" json:"load_policy" doc:"cheaper loads blocks only if that beats recomputing" enum:"always,cheaper"`
 	Store           *StoreSettings `yaml:"storage" json:"storage" doc:"a store that instances share" null:"none"`
-	// Storage must be nil: the section storage fills Store.
+	// Storage must be nil. The key storage sets the field Store instead.
 	Storage *string `yaml:"-" json:"-"`
 }
 

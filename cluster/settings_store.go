@@ -16,7 +16,7 @@ type StoreSettings struct {
 	LatencyMs *float64      `yaml:"latency_ms" json:"latency_ms" doc:"time added to each read" null:"1"`
 }
 
-// Sizes returns the GiB of a store and those for each of its GPUs. At most one is above 0. s may be nil.
+// Sizes returns a store's fixed size and its size for each GPU, in GiB. At most one is above 0. s may be nil.
 func (s *StoreSettings) Sizes() (gib, gibPerGPU float64) {
 	if s != nil && s.GiB != nil {
 		gib = *s.GiB
@@ -60,7 +60,7 @@ func (s *StoreSettings) Validate() error {
 
 // StoreSetup describes the shared stores of a pool.
 type StoreSetup struct {
-	// A store holds Blocks, plus BlocksPerInstance for each instance that it has served at one time.
+	// A store holds Blocks, plus BlocksPerInstance times the most instances that have shared it at one time.
 	Blocks, BlocksPerInstance float64
 	SharedBy                  int     // instances; 0: all
 	GBps, TotalGBps           float64 // bandwidths of one rank and of one store; they may be +Inf

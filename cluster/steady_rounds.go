@@ -6,14 +6,15 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// repeater runs the steady rounds of an instance; see [engine.Repeater]. In such a round the oldest pass completes
-// and the same requests are scheduled again, so the full scheduler need not run. They are to speculation and
-// pipelines what a [plan] is to plain decoding, but each pass is priced on its own.
+// repeater runs the steady rounds of an instance; see [engine.Repeater]. In a steady round the oldest pass completes
+// and the same requests are scheduled again, so the full scheduler need not run. Speculative decoding and pipelines use
+// these rounds in place of a [plan], because their passes cannot be priced in advance. Steady rounds are unrelated to
+// the rounds of an instant.
 type repeater struct {
 	engine.Repeater
 	work       []latency.Pass // by rank
-	yields     []engine.Yield
-	estimateMs float64 // the last result of nextVisitMs that was only a bound
+	yields     []engine.Yield // buffer: the tokens of each request in the rounds
+	estimateMs float64        // the last result of nextVisitMs that was only a lower bound
 }
 
 // newRepeater returns nil if the instance must run every pass through its scheduler.
@@ -29,11 +30,11 @@ func newRepeater(e *Equipment, ranks int) *repeater {
 // flight, and the scheduler must not be due.
 func (in *Instance) steadyRounds() int {
 	r := in.repeater
-	needsEachPass := in.stopsEachPass || in.ledger.KeepTokens
-	if r == nil || needsEachPass || len(in.pricing.hostLoads) > 0 {
+	needsEachPass := in.stopsEachPass || in.ledger.KeepTokens       // tokens are streamed, or the time of each is kept
+	if r == nil || needsEachPass || len(in.pricing.hostLoads) > 0 { // a steady round would not price pending host loads
 		return 0
 	}
-	if n := r.SteadyRounds(r.work); n != engine.Resting {
+	if n := r.SteadyRounds(r.work); n != engine.Resting { // Resting: the engine has nothing to do
 		return n
 	}
 	return 0
@@ -67,7 +68,7 @@ func (in *Instance) runSteadyRounds(untilMs float64) bool {
 	return true
 }
 
-// runRound completes a pass at timeline.nowMs and schedules the next. It returns false if that has no price.
+// runRound completes a pass at timeline.nowMs and schedules the next. It returns false if the latency model fails.
 func (in *Instance) runRound(first bool) bool {
 	work := in.repeater.work
 	in.timeline.completed++
@@ -76,7 +77,7 @@ func (in *Instance) runRound(first bool) bool {
 		in.applyEffects(in.timeline.nowMs)
 		in.effects.Reset()
 	}
-	if hasBlockEvents || first { // the first also finds what was done between passes
+	if hasBlockEvents || first { // the first round also collects the block events from between passes
 		in.tiers.collect(in)
 	}
 	cost, err := in.pricing.decodePass(work)
@@ -89,15 +90,15 @@ func (in *Instance) runRound(first bool) bool {
 	return true
 }
 
-// maxEstimated limits the passes that a bound spans, so that their rounding errors stay below roundingShare
-// of the clock.
+// maxEstimated limits the passes that the lower bound of earliestEndMs spans. The rounding errors in their sum then
+// stay below roundingShare of the clock's value.
 const (
 	maxEstimated  = 1 << 12
 	roundingShare = 1e-9
 )
 
-// nextVisitMs is [Instance.NextMs], but does not stop at each of the steady rounds. Their passes are not priced yet,
-// so it returns the earliest time at which they can end. Nothing may happen at that time.
+// nextVisitMs is [Instance.NextMs], but does not stop at each steady round. The rounds' passes are not priced yet, so
+// it returns the earliest time at which the rounds can end. That time is only a lower bound, and need not be an event.
 func (in *Instance) nextVisitMs() float64 {
 	t := &in.timeline
 	midPass := !t.due && t.inFlight() > 0 && !t.zeroLengthPass()
@@ -112,21 +113,21 @@ func (in *Instance) nextVisitMs() float64 {
 	return in.repeater.earliestEndMs(t, in.pricing.pricer, rounds)
 }
 
-// earliestEndMs returns when the pass after so many steady rounds ends, if every pass that is not scheduled
-// yet takes the least that its shape can.
+// earliestEndMs returns a lower bound for the end of the pass that completes after so many steady rounds. It assumes
+// that each pass that is not scheduled yet takes the least time that the latency model allows for its batch.
 func (r *repeater) earliestEndMs(t *timeline, pricer latency.Pricer, rounds int) float64 {
 	inFlight := t.inFlight()
-	if rounds < inFlight {
+	if rounds < inFlight { // that pass is already scheduled, so its end is known
 		return t.log.End(t.completed + rounds)
 	}
 	fromMs := t.endMs
 	passes := rounds - inFlight + 1
-	if t.stages != nil { // only the passes of one micro-batch wait for each other
+	if t.stages != nil { // in a pipeline, passes overlap, and only those of one micro-batch wait for each other
 		fromMs = t.oldestEndMs()
 		passes = rounds / inFlight
 	}
 	leastMs := pricer.Least(r.work).Ms() + t.passOverheadMs
-	// The product rounds otherwise than the sum of the passes, so it is lowered a little to remain a bound.
+	// A product rounds differently from the clock's running sum, so the result is lowered a little to remain a bound.
 	ms := float64((fromMs + float64(float64(min(passes, maxEstimated))*leastMs)) * (1 - roundingShare))
 	if ms <= fromMs {
 		return fromMs
@@ -135,8 +136,8 @@ func (r *repeater) earliestEndMs(t *timeline, pricer latency.Pricer, rounds int)
 	return ms
 }
 
-// Estimates lets an event loop visit instances less often. [Service.NextMs] may then return a time at
-// which nothing happens, which is no part of the run's clock.
+// Estimates lets an event loop visit instances less often. [Service.NextMs] may then return a lower bound for the next
+// event. Nothing need happen at such a time, so the loop must not report it as the run's clock; see Visited.
 type Estimates struct{ visitedMs float64 }
 
 // Estimate switches estimates on for a service.

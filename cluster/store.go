@@ -10,21 +10,22 @@ import (
 	"github.com/reprise-sim/reprise/kvcache"
 )
 
-// stores is the tier of a pool's shared stores (docs/design/buckets.md 6.2).
+// stores is the tier of a pool's shared KV stores (docs/design/buckets.md 6.2).
 //
 // Each instance has a seat, and consecutive seats share a store. A new instance takes the first free seat,
 // so a successor finds what its predecessor has stored.
 type stores struct {
 	StoreSetup
 	blocks  *kvcache.Stores
-	seats   []int32      // the instance that had each seat last
-	of      []int32      // the store of each instance
+	seats   []int32      // by seat: the id of the instance that has or last had it
+	of      []int32      // by instance id: its store
 	links   links        // one for each store
 	writes  []write      // not applied yet
 	written staleTracker // tracks the instances that may have written more blocks
 
-	reading    map[int32]delayedRequest // by row; dueMs holds the delay that follows the read
-	prefetched map[int32]kvcache.Source // by row, until its admission: what it has read, after what its rank had
+	// Prefetches from a store into the host memory (store_prefetch.go).
+	reading    map[int32]delayedRequest // by row: requests in mid prefetch; dueMs is the delay that follows it
+	prefetched map[int32]kvcache.Source // by row, until admission: what was read, beyond the rank's own blocks
 	askedMs    float64                  // when a prefetch was queued that no Start has seen, or +Inf
 
 	uses     []StoreUse
@@ -48,8 +49,8 @@ type write struct {
 	instance int32
 	hashes   []uint64
 	from, to int32
-	resumes  bool // it is the sliding windows and Mamba states at block to, with which a hit can end there
-	fills    bool // only the blocks that the store lacks, from the first on
+	resumes  bool // the write holds no blocks, but the windows and Mamba states that let a hit end at block to
+	fills    bool // the write adds only those of blocks [0, to) that the store lacks, and renews none
 }
 
 func newStores(s *StoreSetup) *stores {
@@ -59,10 +60,10 @@ func newStores(s *StoreSetup) *stores {
 	}
 }
 
-// seat gives the next instance its store. pool lists the instances by id, with nil for those that have left,
-// or is nil if none has.
+// seat gives the next instance a seat, and so its store. pool lists the instances by id, with nil for those that have
+// left. pool itself is nil at the start, when no seat can be free.
 func (s *stores) seat(pool []*Instance, ranks int32) {
-	seat := len(s.seats) // a new one, unless an instance has left its own
+	seat := len(s.seats) // a new seat, unless one is free
 	if pool != nil {
 		seat = slices.IndexFunc(s.seats, func(id int32) bool { return pool[id] == nil })
 	}
@@ -74,7 +75,7 @@ func (s *stores) seat(pool []*Instance, ranks int32) {
 	sharedBy := cmp.Or(s.SharedBy, math.MaxInt)
 	store := seat / sharedBy
 	s.of = append(s.of, int32(store))
-	s.blocks.Enlarge(int32(store), s.size(seat%sharedBy+1))
+	s.blocks.Enlarge(int32(store), s.size(seat%sharedBy+1)) // a store grows with its taken seats, and never shrinks
 	if store == len(s.uses) {
 		s.uses = append(s.uses, StoreUse{})
 	}
@@ -92,18 +93,20 @@ func (t *tiers) offload(target int32, w write) {
 	}
 }
 
-// offloadHits gives a store without a host memory the GPU hits of a prompt. They may be an earlier output,
-// which the connectors store only as part of a prompt (vLLM 0.35 mooncake_store/worker.py).
+// offloadHits writes a prompt's GPU hits to the store, in a pool without a host memory. The hits may be the output of
+// an earlier request, which the connectors store only as part of a prompt (vLLM 0.35 mooncake_store/worker.py).
 func (t *tiers) offloadHits(target int32, e *engine.BlockEvent, atMs float64) {
-	if t.knownOutputs && !t.KeepsOutputs && t.HostBlocks == 0 {
+	if t.knownOutputs && !t.KeepsOutputs && t.HostBlocks == 0 { // with KeepsOutputs, the store already got that output
 		t.offload(target, write{atMs: atMs, hashes: e.Words, to: e.To, fills: true})
 	}
 }
 
-// syncSharedStores brings the stores to nowMs. asker is as in [tiers.syncAllBlocks]. Instances advance lazily, so their
-// writes are applied only now, by time and instance.
+// syncSharedStores brings the stores to nowMs. asker is the instance that is scheduling, or nil. Instances advance
+// lazily, so their writes are queued and applied only here, by time and instance.
 func (t *tiers) syncSharedStores(nowMs float64, asker *Instance) {
-	if t.knownOutputs { // the meta store follows each generated block, but a store gets none while its request decodes
+	// With known outputs, syncPromptBlocks would follow each generated block for the meta store. A store gets no blocks
+	// while a request decodes, so a tracker of its own can skip the instances that only decode.
+	if t.knownOutputs {
 		t.stores.written.update(nowMs, func(i int) float64 { return t.syncOnePrompts(i, nowMs, asker) })
 	} else {
 		t.syncPromptBlocks(nowMs, asker)
@@ -137,7 +140,8 @@ func (t *tiers) applyWrites(untilMs float64) {
 	s.writes = slices.Delete(s.writes, 0, n)
 }
 
-// findStored returns the blocks from one on that a target would read from its store, which may be none.
+// findStored returns the leading blocks among [from, limit) that a target would read from its store. A hit shorter than
+// MinBlocks counts as none.
 func (t *tiers) findStored(target int32, hashes []uint64, from, limit int32) kvcache.Source {
 	found := t.stores.blocks.Find(t.storeOf(target), hashes, from, limit)
 	if found.Blocks < t.stores.MinBlocks {
@@ -147,7 +151,7 @@ func (t *tiers) findStored(target int32, hashes []uint64, from, limit int32) kvc
 }
 
 // findResumable is findStored, but in a model with sliding windows or Mamba states the hit ends at the last block for
-// which the store has those too.
+// which the store also has the windows and states.
 func (t *tiers) findResumable(target int32, hashes []uint64, from, limit int32) kvcache.Source {
 	found := t.findStored(target, hashes, from, limit)
 	if found.Blocks > 0 && t.Wires.ResumeBlocks > 0 {
@@ -156,7 +160,7 @@ func (t *tiers) findResumable(target int32, hashes []uint64, from, limit int32) 
 	return found
 }
 
-// storeRoute returns the way from the stores into a rank.
+// storeRoute returns the route from the stores into a rank. Its Link also counts the reads for [StoreUse].
 func (t *tiers) storeRoute() fetch.Route {
 	s := t.stores
 	return fetch.Route{GBps: s.GBps, LatencyMs: s.LatencyMs, Holds: fetch.Pinned, Link: func(target int32, bytes, atMs float64) float64 {

@@ -11,12 +11,12 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// With a host memory, a request's blocks move there from the store before the engine gets the request. So it
-// holds no GPU blocks meanwhile, and others pass it, as in SGLang's HiCache (prefetch_from_storage) and vLLM's
-// secondary tiers.
+// In a pool with both a shared store and host memory (CPU offload), a request's blocks are prefetched from the store
+// into the host memory before the engine gets the request. The request holds no GPU blocks meanwhile, and other
+// requests overtake it, as in SGLang's HiCache (prefetch_from_storage) and vLLM's secondary tiers.
 
-// prefetch starts that read for a request that has just been routed, and reports whether there is one. The
-// request is submitted delayMs after its end.
+// prefetch starts the prefetch of a request that has just been routed, and reports whether there is anything to read.
+// If so, the request is submitted delayMs after the read ends.
 func (t *tiers) prefetch(in *Instance, r *routing.Request, e *engine.Request, delayMs, nowMs float64) bool {
 	prefetches := t != nil && t.stores != nil && t.HostBlocks > 0
 	if !prefetches || in.faults.down {
@@ -24,18 +24,18 @@ func (t *tiers) prefetch(in *Instance, r *routing.Request, e *engine.Request, de
 	}
 	delete(t.stores.prefetched, e.Row)
 	v := &t.pool.view
-	if v.r != r { // it has waited in the placement
+	if v.r != r { // the request has waited in the router's queue, so the pool's view shows another prompt
 		v = &view{c: t.pool, blockSize: v.blockSize, r: r}
 	}
 	if v.maxHit() == 0 {
 		return false
 	}
 	t.syncSharedStores(nowMs, nil)
-	t.synced.markFresh(int(in.id), t.syncOne(int(in.id), nowMs, nil))
+	t.synced.markFresh(int(in.id), t.syncOne(int(in.id), nowMs, nil)) // the instance's own blocks must be up to date too
 	target := in.target(e.Rank)
 	source := t.findPrefetch(target, v.blockHashes(), v.maxHit())
 	if source.Blocks == 0 || in.refuse(e) != "" {
-		t.stores.prefetched[e.Row] = kvcache.Source{From: source.From}
+		t.stores.prefetched[e.Row] = kvcache.Source{From: source.From} // lets the admission skip a second lookup
 		return false
 	}
 	hashes := v.blockHashes()
@@ -52,8 +52,8 @@ func (t *tiers) prefetch(in *Instance, r *routing.Request, e *engine.Request, de
 	return true
 }
 
-// findPrefetch returns what a target's store has after the blocks in its GPU and host memory, as far as the
-// host memory can take it.
+// findPrefetch returns the blocks that a target's store has after those in its GPU and host memory, up to the size of
+// the host memory. Under load_policy: cheaper, it returns none unless both hops together are faster than a prefill.
 func (t *tiers) findPrefetch(target int32, hashes []uint64, limit int32) kvcache.Source {
 	from := t.dir.Holds(target, hashes, 0, limit)
 	source := t.findResumable(target, hashes, from, int32(min(int(limit), int(from)+t.HostBlocks)))
@@ -63,20 +63,20 @@ func (t *tiers) findPrefetch(target int32, hashes []uint64, limit int32) kvcache
 	return source
 }
 
-// prefetched completes a prefetch, and sends its request on.
+// prefetched puts the blocks of a finished prefetch into the host memory, and sends the request on to its engine.
 func (t *tiers) prefetched(in *Instance, l *fetch.Load, nowMs float64) {
 	s := t.stores
 	t.collect(in)
-	t.dir.Use(l.Target, l.Hashes, 0, l.FromBlock, nowMs) // the new blocks must not evict those before them
+	t.dir.Use(l.Target, l.Hashes, 0, l.FromBlock, nowMs) // renew the prefix, so that the new blocks do not evict it
 	moved, _ := l.Got(0)
 	t.dir.Put(l.Target, l.Hashes, l.ToBlock-moved, l.ToBlock, nowMs)
-	if moved > 0 && t.Wires.ResumeBlocks > 0 {
+	if moved > 0 && t.Wires.ResumeBlocks > 0 { // a model with sliding windows or Mamba states
 		t.dir.Resume(l.Target, l.Hashes, l.ToBlock, t.Wires.ResumeBlocks, nowMs)
 	}
 	row := t.ledger.Row(l.Row)
 	waitMs := nowMs - l.BeganMs
 	row.Tiers.LoadWaitMs += waitMs
-	if row.Admissions > 0 {
+	if row.Admissions > 0 { // the request is retried after a crash
 		row.Tiers.ReloadWaitMs += waitMs
 	} else {
 		row.Tiers.PrefetchMs += waitMs
@@ -87,7 +87,7 @@ func (t *tiers) prefetched(in *Instance, l *fetch.Load, nowMs float64) {
 	}
 	u := s.reading[l.Row]
 	delete(s.reading, l.Row)
-	u.dueMs += nowMs
+	u.dueMs += nowMs // until here, dueMs was the delay that follows the read
 	t.pool.inTransit.push(u)
 }
 
@@ -106,8 +106,8 @@ func (t *tiers) cancelPrefetch(row int32) (u delayedRequest, ok bool) {
 	return u, ok
 }
 
-// creditStore corrects the tier counts of a request at its first admission. Blocks that its own prefetch has read
-// reach the GPU from the host memory, but are hits of the store. With nil counts it only forgets the prefetch.
+// creditStore corrects the tier counts of a request at its first admission. The blocks that the request has prefetched
+// reach the GPU from the host memory, but count as hits of the store. With nil counts it only forgets the prefetch.
 func (t *tiers) creditStore(row int32, counts *metrics.Tiers) {
 	if t == nil || t.stores == nil {
 		return
@@ -117,7 +117,8 @@ func (t *tiers) creditStore(row int32, counts *metrics.Tiers) {
 	if counts == nil {
 		return
 	}
-	// The host hits lie in blocks [L0, Found). Count those that the prefetch has read.
+	// Blocks [0, L0) were on the GPU, and the L1 hits in the host memory lie in [L0, Found). Count the overlap of that
+	// range with the prefetched blocks.
 	n := min(counts.L1, min(read.From+read.Blocks, counts.Found())-max(read.From, counts.L0))
 	if n > 0 {
 		counts.L1 -= n

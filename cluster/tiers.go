@@ -15,12 +15,13 @@ import (
 type TierSettings struct {
 	BlockSize  int
 	HostBlocks int // host memory of an instance; 0: none
-	// DeviceBlocks is the part of HostBlocks that stands for the GPU's cache, if the host does not
-	// duplicate it.
+	// DeviceBlocks is the part of HostBlocks that stands for the GPU's cache under l1_write: back. The host then does
+	// not duplicate the GPU's blocks, which is modelled as a host memory that is larger by the GPU's cache.
 	DeviceBlocks int
-	KeepsOutputs bool // the host memory takes generated blocks too
-	KeepsHits    bool // it takes them once a prompt hits them on the GPU
-	// Split is how many of these blocks fit into one that samples count; 0 means 1.
+	KeepsOutputs bool // the host memory and the store take generated blocks too, as in SGLang
+	KeepsHits    bool // they take generated blocks once a prompt hits them on the GPU, as in vLLM
+	// Split is how many of the tiers' blocks make one block in samples; 0 means 1. With sliding windows or Mamba
+	// states, a tier's block holds only the full-attention layers, and so is smaller.
 	Split  float64
 	Wires  Wires
 	Store  *StoreSetup // nil: none
@@ -36,8 +37,8 @@ func (s *TierSettings) canLoad() bool { return s.HostBlocks > 0 || s.Store != ni
 // tiers holds a pool's cache state beyond the engines: the meta store, which says what each target holds in its GPU
 // and host memory, the shared stores, and the transfers between them.
 //
-// It learns of the GPU caches from the engines' block events. Instances advance lazily, so a reader must first sync
-// those that matter to it (tiers_sync.go).
+// It learns of the GPU caches from the engines' block events. Instances advance lazily, so a reader must first sync the
+// instances that its answer depends on (tiers_sync.go).
 type tiers struct {
 	TierSettings
 	dir                   *kvcache.Directory // the meta store, with the host memories
@@ -50,13 +51,13 @@ type tiers struct {
 	loads                 map[int32]*fetch.Load // by row
 	blocks                BlockObserver         // may be nil
 	events                *eventIndex           // nil unless the placement subscribes to KV events
-	packed                bool                  // see pack
-	others                []*kvcache.Directory  // see share
-	synced, promptsSynced staleTracker          // see syncAllBlocks and syncPromptBlocks
+	packed                bool                  // block hashes are in the form [token.Packed]; see pack
+	others                []*kvcache.Directory  // further indexes that need the same form; see share
+	synced, promptsSynced staleTracker          // the instances that syncAllBlocks and syncPromptBlocks must visit
 	err                   error                 // an error that arose while an instance was synced
-	delayedView           bool                  // the global router sees the meta store as it was
-	knownOutputs          bool                  // the content of some output is known, so decoding may store blocks of other prompts
-	eventsOnly            bool                  // the meta store is unused; blocks are watched only for events
+	delayedView           bool                  // the global router sees the meta store with a delay
+	knownOutputs          bool                  // some output's tokens are known, so prompts may hit generated blocks
+	eventsOnly            bool                  // the meta store is unused; blocks are watched only for KV events
 }
 
 func newTiers(c *Cluster, s *Setup) (*tiers, error) {
@@ -82,14 +83,14 @@ func newTiers(c *Cluster, s *Setup) (*tiers, error) {
 	return t, nil
 }
 
-// attach connects each rank of an instance.
+// attach turns on the block events of each rank of an instance, and gives the rank its view of the lower tiers.
 func (t *tiers) attach(in *Instance) error {
 	for i, r := range in.ranks {
 		rank, ok := r.(engine.Tiered)
 		if !ok {
 			return fmt.Errorf("this engine has no tiers below its pool")
 		}
-		if p, ok := r.(engine.Packer); ok && t.blocks == nil { // an observer gets a hash for each block
+		if p, ok := r.(engine.Packer); ok && t.blocks == nil { // an observer needs one hash for each block
 			p.Pack()
 			t.pack()
 		}
@@ -105,8 +106,8 @@ func (t *tiers) attach(in *Instance) error {
 	return nil
 }
 
-// pack switches all indexes from one hash for each block to the shorter [token.Packed] form, which the engine uses.
-// It must be called before any of them holds a block.
+// pack switches all indexes from one hash for each block to the shorter [token.Packed] form. SGLang's engine uses that
+// form, because its blocks can be single tokens. pack must be called before any index holds a block.
 func (t *tiers) pack() {
 	t.packed = true
 	t.dir.Pack()
@@ -142,8 +143,8 @@ func (t *tiers) start(nowMs float64) {
 	}
 }
 
-// stillHolds counts the blocks that an owner still has when a transfer starts, which is after all
-// scheduling of that instant.
+// stillHolds counts the leading blocks among [from, to) that their owner still has when a transfer starts. Transfers
+// start after all scheduling of an instant, so the owner's evictions at nowMs count.
 func (t *tiers) stillHolds(owner int32, hashes []uint64, from, to int32, nowMs float64) int32 {
 	if in := t.pool.instances[owner/t.ranks]; in != nil {
 		t.syncBlocks(in, nowMs, true) // the instance keeps the error
@@ -152,9 +153,9 @@ func (t *tiers) stillHolds(owner int32, hashes []uint64, from, to int32, nowMs f
 	return t.dir.Holds(owner, hashes, from, to)
 }
 
-// ignoresEvictionTimes reports whether nobody can tell in which of the completed passes a block was evicted.
-// Only an observer of block events can, or an index that learns of evictions after a delay. Otherwise the
-// evictions of a stretch may be merged into one event.
+// ignoresEvictionTimes reports whether it makes no difference in which of the completed passes a block was evicted, so
+// that the evictions of a stretch may be merged into one event. The exact time matters only to an observer of block
+// events, and to an index that learns of evictions after a delay.
 func (t *tiers) ignoresEvictionTimes() bool {
 	eventsLag := t.events != nil && t.events.lagMs != 0
 	seenLate := t.delayedView || t.Visibility.WithdrawMs != 0 || eventsLag
@@ -164,7 +165,7 @@ func (t *tiers) ignoresEvictionTimes() bool {
 // applyEvent passes a block event of an instance on to the observer, the router's index of KV events, the meta store,
 // the host memory and the shared store.
 func (t *tiers) applyEvent(in *Instance, e *engine.BlockEvent, atMs float64) {
-	if e.Kind == engine.Resumable {
+	if e.Kind == engine.Resumable { // the sliding windows and Mamba states at block e.To are stored
 		t.markResumable(in.target(e.Rank), e.Words, e.To, atMs)
 		if t.Wires.ResumeBlocks > 0 {
 			t.offload(in.target(e.Rank), write{atMs: atMs, hashes: e.Words, to: e.To, resumes: true})
@@ -180,22 +181,24 @@ func (t *tiers) applyEvent(in *Instance, e *engine.BlockEvent, atMs float64) {
 	}
 	switch target := in.target(e.Rank); e.Kind {
 	case engine.Stored:
-		t.dir.Store(target, e.Words, e.From, e.To, atMs)
-		t.dir.Keep(target, e.Words, e.From, t.offloaded(e), atMs)
+		t.dir.Store(target, e.Words, e.From, e.To, atMs)          // the GPU has the blocks
+		t.dir.Keep(target, e.Words, e.From, t.offloaded(e), atMs) // the host memory gets a copy
 		t.offload(target, write{atMs: atMs, hashes: e.Words, from: e.From, to: t.offloaded(e)})
-		if end := t.offloaded(e); 0 < e.From && e.From < end { // the tail must not outlast the head
+		// A later chunk of a prompt renews the earlier ones, so that the host memory evicts the prompt from its end.
+		if end := t.offloaded(e); 0 < e.From && e.From < end {
 			t.offerHits(target, e.Words, end, atMs)
 		}
 	case engine.Evicted:
 		t.dir.Evict(target, e.Words, e.From, e.To, atMs)
-	case engine.Used:
+	case engine.Used: // a lookup has hit the blocks
 		t.dir.Use(target, e.Words, e.To, e.Found, atMs)
 		t.offerHits(target, e.Words, e.To, atMs)
 		t.offloadHits(target, e, atMs)
 	}
 }
 
-// offloaded returns the end of the blocks that the lower tiers take from a Stored event.
+// offloaded returns the end of the blocks that the lower tiers take from a Stored event: all blocks, or only the
+// prompt's.
 func (t *tiers) offloaded(e *engine.BlockEvent) int32 {
 	if t.KeepsOutputs {
 		return e.To
@@ -203,8 +206,9 @@ func (t *tiers) offloaded(e *engine.BlockEvent) int32 {
 	return min(e.To, e.Prompt)
 }
 
-// offerHits gives the host memory the first n blocks of a prompt that it lacks. They may be an earlier
-// output, which vLLM copies only as part of a prompt (offloading/store_triggers/on_compute.py).
+// offerHits copies to the host memory, and to the store, those of a prompt's first n blocks that the host lacks. These
+// may be the output of an earlier request, which vLLM offloads only as part of a prompt
+// (offloading/store_triggers/on_compute.py).
 func (t *tiers) offerHits(target int32, hashes []uint64, n int32, atMs float64) {
 	if t.KeepsHits && t.knownOutputs {
 		t.dir.Offer(target, hashes, n, atMs, func(from, to int32) {

@@ -9,7 +9,8 @@ func (t *tiers) grow() {
 	}
 }
 
-// wipe discards an instance's blocks and aborts its transfers. The indexes still list the blocks.
+// wipe discards an instance's blocks and aborts its transfers, as a crash does. The indexes go on listing the blocks
+// until forget is called, because the router has not noticed yet.
 func (t *tiers) wipe(in *Instance, nowMs float64) {
 	for row, l := range t.loads {
 		if in.has(l.Target) {
@@ -26,7 +27,7 @@ func (t *tiers) wipe(in *Instance, nowMs float64) {
 
 // forget removes an instance's blocks from the meta store and the KV router's index.
 func (t *tiers) forget(in *Instance, nowMs float64) {
-	if !in.faults.down {
+	if !in.faults.down { // a crashed instance has been wiped already
 		t.wipe(in, nowMs)
 	}
 	t.dir.Withdraw(in.target(0), in.target(t.ranks), nowMs)

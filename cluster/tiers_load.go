@@ -13,7 +13,8 @@ import (
 // A load brings cached blocks from a lower tier into a rank's GPU memory while its request waits outside the batch.
 // A request's row counts its blocks by where they were found: L0 is the GPU memory, and L1 the host memory.
 
-// begin queues a load. Its blocks in the host memory cannot be evicted until it ends.
+// begin queues a load. The blocks that it reads from the host memory are pinned until it ends, and those from a store
+// are marked as recently used.
 func (t *tiers) begin(l *fetch.Load, nowMs float64) {
 	t.loads[l.Row] = l
 	t.pin(l)
@@ -36,7 +37,8 @@ func (t *tiers) cancel(row int32) {
 	l.Cancelled = true
 }
 
-// sharer is a rank whose loading requests can give up their own blocks for equal ones in its pool.
+// sharer is a rank in which a loading request can free the blocks that it has allocated, and share copies that have
+// reached the GPU meanwhile.
 type sharer interface{ Share(row, blocks int32) }
 
 // loaded completes a load whose last transfer has ended, as vLLM's Scheduler._update_waiting_for_remote_kv
@@ -48,13 +50,13 @@ func (t *tiers) loaded(l *fetch.Load, nowMs float64) {
 	in := t.pool.instances[l.Target/t.ranks]
 	in.AdvanceTo(nowMs) // the instance keeps the error
 	delete(t.loads, l.Row)
-	if l.Prefetch {
+	if l.Prefetch { // a prefetch only fills the host memory, and the engine does not have the request yet
 		t.prefetched(in, l, nowMs)
 		return
 	}
 	t.unpin(l)
 	rank := in.blocks.ranks[l.Target%t.ranks]
-	if r, ok := rank.(sharer); ok && l.Skipped != nil {
+	if r, ok := rank.(sharer); ok && l.Skipped != nil { // some blocks were not moved, because the GPU had got them
 		r.Share(l.Row, l.ToBlock)
 	}
 	rank.Loaded(l.Row, l.ToBlock)
@@ -64,8 +66,8 @@ func (t *tiers) loaded(l *fetch.Load, nowMs float64) {
 	in.timeline.wake(nowMs)
 }
 
-// publishLoaded records that the blocks of a load are in an instance's pool. Those from beyond its host memory
-// enter that too, and those from other instances the store.
+// publishLoaded records that the blocks of a load are in an instance's GPU memory. Blocks from a store or another
+// instance also enter the host memory, and blocks from another instance also enter the store.
 func (t *tiers) publishLoaded(in *Instance, l *fetch.Load, nowMs float64) {
 	t.dir.Store(l.Target, l.Hashes, l.FromBlock, l.ToBlock, nowMs)
 	t.events.post(in, &engine.BlockEvent{
@@ -74,7 +76,7 @@ func (t *tiers) publishLoaded(in *Instance, l *fetch.Load, nowMs float64) {
 	})
 	for _, s := range slices.Backward(l.Sources) {
 		to := min(s.From+s.Blocks, l.ToBlock)
-		if s.Tier() > tier.Host {
+		if s.Tier() > tier.Host { // the tiers are ordered Device, Host, Store, Remote
 			t.dir.Keep(l.Target, l.Hashes, s.From, to, nowMs)
 		}
 		if s.Tier() > tier.Store {
@@ -89,7 +91,7 @@ func (t *tiers) recordLoad(l *fetch.Load, waitMs float64) {
 	row := t.ledger.Row(l.Row)
 	row.Tiers.RemoteStale += l.Stale
 	row.Tiers.LoadWaitMs += waitMs
-	if row.Admissions > 0 {
+	if row.Admissions > 0 { // a reload; the block counts describe only the first admission
 		row.Tiers.ReloadWaitMs += waitMs
 		return
 	}
@@ -108,7 +110,7 @@ func (t *tiers) recordAdmission(n int32, row *metrics.Row, blockSize int32) {
 		t.creditStore(n, nil)
 		return
 	}
-	if counts.L0 < 0 { // it did not wait for a load
+	if counts.L0 < 0 { // recordLoad has not set the counts, so all hits were on the GPU
 		countFound(counts, row.CachedTokens/blockSize)
 	}
 	t.creditStore(n, counts)
@@ -123,8 +125,9 @@ func countFound(t *metrics.Tiers, hits int32) {
 	t.L0 = hits
 }
 
-// alreadyArrived counts the leading blocks of a source that have come into a target's pool since a load began,
-// or for a prefetch also into its host memory. decided is as in [tiers.syncBlocks].
+// alreadyArrived counts the leading blocks of a source that need no transfer, because they have reached the target's
+// GPU since the load began. For a prefetch, the host memory counts too. decided says that the instances have scheduled
+// at nowMs.
 func (t *tiers) alreadyArrived(l *fetch.Load, s kvcache.Source, nowMs float64, decided bool) int32 {
 	if t.Wires.SeparateLoads {
 		return 0

@@ -21,23 +21,23 @@ type lowerTiers struct {
 	// The result of the last Find.
 	sources     []kvcache.Source
 	found       *fetch.Load
-	unresumable int32 // see [engine.Brancher]
+	unresumable int32 // the end of the hit before it was cut to a resume point, or 0
 }
 
-// Find implements [engine.Lower]. It lists the sources of the blocks after the GPU hit, and then shortens the list to
-// what the model can resume from and what the load policy finds worth loading.
+// Find implements [engine.Lower]. It lists the sources of the blocks after the GPU hit, and returns how many blocks
+// they supply. The list is cut to what the model can resume from, and to what the load policy finds worth loading.
 func (l *lowerTiers) Find(row int32, hashes []uint64, from, limit int32) int32 {
 	if !l.t.canLoad() {
 		return 0
 	}
 	l.t.collect(l.in)
-	if l.t.Remote { // otherwise only its own blocks matter
+	if l.t.Remote { // without fetches between instances, only this instance's blocks matter
 		l.t.syncPromptBlocks(l.in.timeline.nowMs, l.in)
 	}
 	l.sources = l.t.dir.Find(l.sources[:0], &l.finder, hashes, from, limit, l.in.timeline.nowMs)
 	if l.t.Remote && len(l.sources) > 0 {
-		// A miss was certain, but an instance that only decodes may have evicted the blocks of a hit. Updating
-		// all of those is costly, so it is done only now.
+		// syncPromptBlocks skips the instances that only decode. They add no blocks, so a miss is certain, but they may
+		// have evicted the blocks of a hit. Syncing them all is costly, so it is done only to confirm a hit.
 		l.t.syncAllBlocks(l.in.timeline.nowMs, l.in)
 		l.sources = l.t.dir.Find(l.sources[:0], &l.finder, hashes, from, limit, l.in.timeline.nowMs)
 	}
@@ -49,7 +49,7 @@ func (l *lowerTiers) Find(row int32, hashes []uint64, from, limit int32) int32 {
 		l.in.err = l.t.err
 		return 0
 	}
-	// With sliding windows or Mamba states, a hit can end only where these are cached too.
+	// With sliding windows or Mamba states, a hit can end only at a resume point, where those are cached too.
 	if all := endOf(l.sources); l.t.Wires.ResumeBlocks > 0 {
 		l.keepResumable(hashes)
 		l.resumeFromStore(hashes, max(from, endOf(l.sources)), limit)
@@ -58,7 +58,7 @@ func (l *lowerTiers) Find(row int32, hashes []uint64, from, limit int32) int32 {
 			l.unresumable = all
 		}
 	}
-	if l.t.Cheaper {
+	if l.t.Cheaper { // load_policy: cheaper
 		l.sources = l.sources[:l.cheaperRuns()]
 		if l.t.Wires.ResumeBlocks > 0 {
 			l.keepResumable(hashes)
@@ -71,11 +71,12 @@ func (l *lowerTiers) Find(row int32, hashes []uint64, from, limit int32) int32 {
 	return l.found.ToBlock - from
 }
 
-// freshLookupMs is for how long after its submission the lookup of a request's prefetch stands.
+// freshLookupMs is how long after a request's submission the store lookup of its prefetch is still trusted.
 const freshLookupMs = 1000
 
-// asksStore reports whether an admission looks at the store. It need not if a prefetch has just done so, and the
-// instance still has all that was found then. With windows, states or fetches from other instances it always does.
+// asksStore reports whether an admission must look at the shared store. It need not if the request's prefetch has just
+// looked, and the GPU and host memory still have all blocks that were found then. With sliding windows, Mamba states or
+// fetches from other instances, an admission always looks.
 func (l *lowerTiers) asksStore(row, from int32) bool {
 	t := l.t
 	if t.stores == nil {
@@ -90,8 +91,8 @@ func (l *lowerTiers) asksStore(row, from int32) bool {
 	return !fresh || lostBlocks || t.Wires.ResumeBlocks > 0 || t.Remote
 }
 
-// locate lists the sources of blocks [from, limit) of hashes, up to the first block that has none. Each
-// begins in the host memory if it can, then in the store, then on another instance.
+// locate lists the sources of blocks [from, limit) of hashes, up to the first block that has none. For each run of
+// blocks it prefers the host memory, then the store, then another instance.
 func (l *lowerTiers) locate(hashes []uint64, from, limit int32) {
 	t := l.t
 	l.sources = l.sources[:0]
@@ -113,14 +114,15 @@ func (l *lowerTiers) locate(hashes []uint64, from, limit int32) {
 	}
 }
 
-// keepResumable shortens the sources to the last block after which its source has the windows and states.
+// keepResumable cuts the list of sources back to the last resume point: a block whose source also has the sliding
+// windows and Mamba states at its end.
 func (l *lowerTiers) keepResumable(hashes []uint64) {
 	for last := len(l.sources) - 1; last >= 0; last-- {
 		s := &l.sources[last]
 		target := l.finder.Instance
 		if s.Store {
 			s.Blocks = l.t.stores.blocks.Resumable(l.t.storeOf(target), hashes, *s)
-		} else if len(l.t.dir.Resumable(l.sources[last:], target, hashes)) == 0 {
+		} else if len(l.t.dir.Resumable(l.sources[last:], target, hashes)) == 0 { // Resumable shortens *s in place
 			s.Blocks = 0
 		}
 		if s.Blocks > 0 {
@@ -130,8 +132,8 @@ func (l *lowerTiers) keepResumable(hashes []uint64) {
 	}
 }
 
-// resumeFromStore adds what the store has from one block on, up to its last windows and states. The host
-// memory may have those blocks too, but without them.
+// resumeFromStore appends the store's blocks among [from, limit), up to its last resume point. The host memory may have
+// the same blocks, but without the windows and states that make them usable.
 func (l *lowerTiers) resumeFromStore(hashes []uint64, from, limit int32) {
 	if l.t.stores == nil {
 		return
@@ -165,13 +167,14 @@ func (l *lowerTiers) cheaperRuns() int {
 // loadMs returns the time of a transfer on idle links.
 func (t *tiers) loadMs(s kvcache.Source) float64 {
 	ms := t.net.Ms(s.Tier(), s.Blocks)
-	if s.Store {
+	if s.Store { // a read must pass both the rank's link and the store's
 		return max(ms, t.stores.LatencyMs+t.net.Bytes(s.Blocks)/(t.stores.TotalGBps*1e6))
 	}
 	return ms
 }
 
-// beatsComputing reports whether a time is less than that of computing so many blocks, or that is unknown.
+// beatsComputing reports whether ms is less than the prefill time of so many blocks. It is true if that time is
+// unknown.
 func (t *tiers) beatsComputing(ms float64, blocks int32) bool {
 	compute, ok := t.price(int64(blocks) * int64(t.BlockSize))
 	return !ok || ms < compute
@@ -183,8 +186,8 @@ func (l *lowerTiers) Begin(int32) {
 	l.t.begin(l.found, l.in.timeline.nowMs)
 }
 
-// LoadInPass is Begin for an engine that loads from its host memory while it computes. If all that Find
-// has found is there, the pass that is being scheduled loads it, and the result is true.
+// LoadInPass is Begin for an engine that loads from its host memory while it computes, as SGLang does. If all blocks of
+// the last Find are in the host memory, the pass that is being scheduled loads them, and the result is true.
 func (l *lowerTiers) LoadInPass() bool {
 	if len(l.sources) > 1 || l.sources[0].Tier() != tier.Host {
 		return false
@@ -200,7 +203,7 @@ func (l *lowerTiers) LoadInPass() bool {
 		started(&move)
 	}
 	l.t.publishLoaded(in, f, in.timeline.nowMs)
-	l.t.recordLoad(f, 0)
+	l.t.recordLoad(f, 0) // the request has not waited outside the batch
 	return true
 }
 

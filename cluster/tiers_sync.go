@@ -8,8 +8,8 @@ import (
 	"github.com/reprise-sim/reprise/engine"
 )
 
-// Instances advance lazily, so the meta store lags behind them. A reader first brings up to date what its
-// answer depends on:
+// Instances advance lazily, so the meta store lags behind the clock. A reader first syncs the instances that its answer
+// depends on: it advances them and applies their block events. Each method syncs these instances:
 //
 //	syncBlocks        one instance
 //	syncPromptBlocks  those that may have cached new blocks; evictions by the others may be missing
@@ -20,10 +20,10 @@ import (
 type blockFeed struct {
 	ranks  []engine.Tiered // nil unless its blocks are watched
 	events engine.Effects  // buffer of its own, because events are also collected during Schedule
-	outbox outbox
+	outbox outbox          // KV events on their way to the router's index
 }
 
-// needsNoTiers reports whether [engine.Tiered.Secure] holds for all ranks.
+// needsNoTiers reports whether no rank will look up blocks before the next submission; see [engine.Tiered.Secure].
 func (f *blockFeed) needsNoTiers() bool {
 	for _, rank := range f.ranks {
 		if !rank.Secure() {
@@ -51,15 +51,16 @@ func (t *tiers) collect(in *Instance) {
 	}
 }
 
-// collectSince is collect if evictions are unreported since pass first, which was scheduled at firstMs. A
-// block is cached when its pass ends, and evicted when the pass that needs its room is scheduled.
+// collectSince applies the pending block events of an instance, and gives each its time. A block is cached when its
+// pass ends, and evicted when the pass that needs its room is scheduled. first is the earliest pass whose evictions may
+// be pending, and firstMs is when that pass was scheduled.
 func (t *tiers) collectSince(in *Instance, first int, firstMs float64) {
 	if t == nil {
 		return
 	}
 	events := in.blocks.flush()
 	merges := t.ignoresEvictionTimes()
-	completed := in.timeline.scheduled - in.timeline.depth
+	completed := in.timeline.scheduled - in.timeline.depth // the passes before this one have ended
 	for i := range events {
 		e := &events[i]
 		if merges && i+1 < len(events) {
@@ -80,17 +81,18 @@ func (t *tiers) collectSince(in *Instance, first int, firstMs float64) {
 	}
 }
 
-// syncAllBlocks updates all instances' blocks to nowMs. asker is the instance that is scheduling, or nil.
-// Instances before it have already made their decisions of that instant.
+// syncAllBlocks updates all instances' blocks to nowMs. asker is the instance that is scheduling, or nil. Instances
+// schedule in the order of their ids, so those with a lower id than asker have already scheduled at nowMs.
 func (t *tiers) syncAllBlocks(nowMs float64, asker *Instance) {
 	t.synced.update(nowMs, func(i int) float64 { return t.syncOne(i, nowMs, asker) })
 }
 
-// syncPromptBlocks is syncAllBlocks for the instances that may have stored blocks of prompts. The others only decode,
-// and can at most have evicted some. So the meta store then lists all that it should, and perhaps more.
+// syncPromptBlocks is syncAllBlocks for the instances that may have cached blocks that a prompt can hit. The other
+// instances only decode, which at most evicts such blocks. Afterwards the meta store lacks no block, but may still list
+// evicted ones.
 func (t *tiers) syncPromptBlocks(nowMs float64, asker *Instance) {
 	t.promptsSynced.update(nowMs, func(i int) float64 {
-		if !t.knownOutputs {
+		if !t.knownOutputs { // otherwise a prompt can hit generated blocks too, and no instance may be skipped
 			return t.syncOnePrompts(i, nowMs, asker)
 		}
 		untilMs := t.syncOne(i, nowMs, asker)
@@ -108,7 +110,7 @@ func (t *tiers) revisit(i int) {
 	}
 }
 
-// syncOnePrompts is syncOne, but returns until when the instance only decodes.
+// syncOnePrompts is syncOne, but returns a later time if the instance only decodes: when its batch may next change.
 func (t *tiers) syncOnePrompts(i int, nowMs float64, asker *Instance) (untilMs float64) {
 	untilMs = t.syncOne(i, nowMs, asker)
 	t.synced.markFresh(i, untilMs)
@@ -124,7 +126,7 @@ func (t *tiers) syncOne(i int, nowMs float64, asker *Instance) (untilMs float64)
 	switch in {
 	case nil:
 		return math.Inf(1)
-	case asker:
+	case asker: // the asker is in mid scheduling, and must be read again next time
 		return math.Inf(-1)
 	}
 	t.err = cmp.Or(t.err, t.syncBlocks(in, nowMs, asker != nil && in.id < asker.id))
@@ -133,15 +135,17 @@ func (t *tiers) syncOne(i int, nowMs float64, asker *Instance) (untilMs float64)
 		t.pool.touch(i)
 	}
 	untilMs = t.events.receiveAndPeek(in, nowMs)
+	// Any pass may change an index if prompts can hit generated blocks, or if KV events are pending. Otherwise only a
+	// pass that takes another block can.
 	if t.knownOutputs || len(in.blocks.outbox.events) > 0 {
 		return min(untilMs, in.unchangedUntilMs())
 	}
 	return in.sameBlocksUntilMs()
 }
 
-// syncBlocks collects an instance's block events up to nowMs, including those of its decisions at nowMs
-// if decided is set. An instance that has already made them is not advanced, because a zero-length
-// pass ends only in the instant's next round.
+// syncBlocks advances an instance to nowMs and collects its block events. If decided is set, it also lets the instance
+// schedule at nowMs. An instance that has already scheduled at nowMs is not advanced again: that would complete a pass
+// of zero length, which must end only in the instant's next round.
 func (t *tiers) syncBlocks(in *Instance, nowMs float64, decided bool) error {
 	var err error
 	if in.timeline.nowMs < nowMs || in.timeline.due {
@@ -154,16 +158,16 @@ func (t *tiers) syncBlocks(in *Instance, nowMs float64, decided bool) error {
 	return err
 }
 
-// longestPrefix returns what [view.Predicted] does, and updates only the instances on which that depends.
-// prefix is scratch space.
+// longestPrefix returns how many leading blocks of a prompt the pool can supply from its caches, and syncs only the
+// instances that this depends on. prefix is scratch space for each target's own prefix.
 func (t *tiers) longestPrefix(prefix []int32, hashes []uint64, limit int32, nowMs float64) int32 {
 	t.syncPromptBlocks(nowMs, nil)
-	all := t.dir.Prefix(prefix, hashes, limit, nowMs)
+	all := t.dir.Prefix(prefix, hashes, limit, nowMs) // these blocks may be on different instances
 	if all == 0 {
 		return 0
 	}
-	// Without fetches between instances, only the best holder counts. Syncing can only shorten the prefixes now, so
-	// if the holder still has its own, the other instances need no sync.
+	// Without fetches between instances, only the target with the longest prefix counts. A further sync can only reveal
+	// evictions and shorten prefixes. So if that target keeps its length, the other instances need no sync.
 	if !t.Remote {
 		longest := slices.Max(prefix)
 		holder := slices.Index(prefix, longest)

@@ -13,8 +13,9 @@ type Wires struct {
 	HostGBps    float64 // host memory to device, per rank
 	RemoteGBps  float64 // between two instances
 	RemoteLatMs float64 // per fetched run
-	// ResumeBlocks is the size of a model's windows and states, in blocks. If it is above 0, blocks hold
-	// only full attention, and a load also moves these and ends where they were stored.
+	// ResumeBlocks is the size of a model's sliding windows and Mamba states, in blocks. If it is above 0, blocks hold
+	// only the full-attention layers. A load then also moves the windows and states, and must end where they were
+	// stored.
 	ResumeBlocks int32
 	// SeparateLoads makes a transfer move even the blocks that have reached its receiver meanwhile.
 	SeparateLoads bool

@@ -23,7 +23,7 @@ func (s idSet) remove(i int) {
 	}
 }
 
-// from returns the first member that is at least i, or −1. So a loop sees the members that it adds ahead.
+// from returns the first member that is at least i, or −1. A loop over it also sees the higher ids that the loop adds.
 func (s idSet) from(i int) int {
 	mask := ^uint64(0) << (i & 63) // hides the ids below i in the first word
 	for word := i >> 6; word < len(s); word++ {
@@ -35,8 +35,8 @@ func (s idSet) from(i int) int {
 	return -1
 }
 
-// timeTree holds a time for each instance, +Inf until it is set. It is a binary tree in an array: the
-// second half holds the times, and every other node the earliest below it.
+// timeTree holds a time for each instance, +Inf until it is set, and finds the earliest. It is a binary tree in an
+// array: the second half holds the times, and every other node n the earlier of nodes 2n and 2n+1. The root is node 1.
 type timeTree []float64
 
 func (a timeTree) at(i int) float64 {
@@ -53,8 +53,7 @@ func (a timeTree) earliest() float64 {
 	return a[1]
 }
 
-// set gives instance i its time, and updates the nodes above it until one stays the same. Node n^1 is the sibling of
-// n.
+// set gives instance i its time, and updates the nodes above until one stays the same. Node n^1 is the sibling of n.
 func (a *timeTree) set(i int, ms float64) {
 	if i >= len(*a)/2 {
 		a.grow(i)
@@ -98,14 +97,14 @@ func (a timeTree) collectBelow(n int, ms float64, into *idSet) {
 	}
 }
 
-// staleTracker tells which instances have to be looked at again: those that were changed from outside, and
-// those that may have changed by themselves since the last look.
+// staleTracker tells a cache of readings which instances it must read again: those that were changed from outside, and
+// those whose last reading has expired.
 type staleTracker struct {
 	changed idSet
-	untilMs timeTree
+	untilMs timeTree // by instance: when its last reading expires
 }
 
-// update visits those instances in the order of their ids. look returns until when its result holds.
+// update calls look for each stale instance, in the order of their ids. look returns until when its reading holds.
 func (w *staleTracker) update(nowMs float64, look func(i int) (untilMs float64)) {
 	w.untilMs.collect(nowMs, &w.changed)
 	for i := w.changed.from(0); i >= 0; i = w.changed.from(i + 1) {

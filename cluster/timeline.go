@@ -18,13 +18,13 @@ type timeline struct {
 	depth           int // the most passes in flight
 	scheduled       int
 	completed       int
-	afterLastSingle int             // the passes from this one on were committed as stretches
+	afterLastSingle int             // the pass after the last one that was added singly; later ones are stretches
 	log             metrics.PassLog // the end of each scheduled pass
 	endMs           float64         // end of the last scheduled pass
-	stages          *pipeline       // nil with one stage
+	stages          *pipeline       // pipeline parallelism; nil with one stage
 
 	passOverheadMs float64 // CPU time that is added to each pass
-	slowdown       float64 // factor of a fault; 0: none
+	slowdown       float64 // the factor by which a fault lengthens passes; 0: none
 	hangEndMs      float64 // end of the last hang; no pass or transfer starts earlier
 
 	busyMs     float64 // total of the finished busy periods
@@ -51,8 +51,8 @@ func (t *timeline) oldestEndMs() float64 { return t.log.End(t.completed) }
 // scheduledAtMs returns when a pass is scheduled if the timeline stays full.
 func (t *timeline) scheduledAtMs(pass int) float64 { return t.log.End(pass - t.depth) }
 
-// zeroLengthPass reports whether the oldest pass in flight has zero length. It then ends in the instant's
-// next round, which other instances can observe.
+// zeroLengthPass reports whether the oldest pass in flight has zero length. Such a pass ends in the instant's next
+// round and not at once, and other instances can observe the difference.
 func (t *timeline) zeroLengthPass() bool { return t.inFlight() > 0 && t.oldestEndMs() <= t.nowMs }
 
 // betweenPasses reports whether the instance is idle, or has completed a pass at nowMs and not yet
@@ -72,7 +72,8 @@ func (t *timeline) wake(nowMs float64) {
 // nextStartMs returns when a pass that is scheduled now starts: at once, or after the passes in flight.
 func (t *timeline) nextStartMs() float64 { return max(t.nowMs, t.endMs, t.hangEndMs) }
 
-// occupy is nextStartMs for passes that are about to be added. An idle gap closes the busy period.
+// occupy returns the start of the passes that are about to be added, like nextStartMs. If the GPUs have been idle
+// before that start, it also closes the last busy period and begins a new one.
 func (t *timeline) occupy() (startMs float64) {
 	if atMs := max(t.nowMs, t.hangEndMs); atMs > t.endMs {
 		t.busyMs += t.endMs - t.busyFromMs
@@ -82,13 +83,14 @@ func (t *timeline) occupy() (startMs float64) {
 	return t.endMs
 }
 
-// addPass appends a pass that is scheduled now, and returns its start. continued is as in engine.Pass.
+// addPass appends a pass that is scheduled now, and returns its start. continued counts its output tokens whose request
+// also got one in the previous pass, from which the log derives inter-token latencies.
 func (t *timeline) addPass(cost latency.Duration, continued int) (startMs float64) {
 	lastMs := t.endMs
 	startMs = t.occupy()
 	if t.stages == nil {
 		t.endMs = t.passEndMs(startMs, cost)
-	} else { // observers see it from the end of the pass before it
+	} else { // passes overlap in a pipeline, but startMs shows each as starting no earlier than the end of the last
 		t.endMs = t.stages.add(max(t.nowMs, t.hangEndMs), t.passEndMs(0, cost), lastMs)
 	}
 	t.log.Append(t.endMs, int32(continued))

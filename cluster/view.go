@@ -84,7 +84,7 @@ func (v *view) Gauges(target int) engine.Load {
 		return v.Load(target)
 	}
 	l := in.rankLoad(int32(rank), in.timeline.nowMs)
-	l.Waiting -= in.inbound.inTransit[rank].Waiting
+	l.Waiting -= in.inbound.inTransit[rank].Waiting // the server's metrics do not show requests in transit
 	return l
 }
 
@@ -94,7 +94,7 @@ func (v *view) advance(i int) *Instance {
 	if err := in.AdvanceTo(v.nowMs); err != nil && v.err == nil {
 		v.err = err
 	}
-	if in.timeline.due || len(in.ended)+len(in.notices) > 0 {
+	if in.timeline.due || len(in.ended)+len(in.notices) > 0 { // the next Settle or Start must visit the instance
 		v.c.touch(i)
 	}
 	return in
@@ -115,8 +115,8 @@ func (v *view) Keys(most int) []token.Key {
 // blockHashes returns the hashes of the prompt's full blocks, or none if its content is unknown.
 func (v *view) blockHashes() []uint64 {
 	switch {
-	case v.hasHashes || v.r.Prompt == nil || len(v.c.live) == 0:
-	case v.c.tiers != nil && v.c.tiers.packed:
+	case v.hasHashes || v.r.Prompt == nil || len(v.c.live) == 0: // already known, or none can be known
+	case v.c.tiers != nil && v.c.tiers.packed: // the indexes use the shorter form of SGLang's engine
 		v.hashes = v.r.Prompt.Pack(&v.hashScratch, v.hashes, v.blockSize)
 	default:
 		v.hashes = v.c.live[0].Words(v.hashes, v.r.Prompt, v.blockSize)
@@ -170,7 +170,7 @@ func (v *view) Predicted() int32 {
 	return v.predicted
 }
 
-// Resident implements [routing.View].
+// Resident implements [routing.View]. It adds to the GPU hit the blocks that follow it in the host memory.
 func (v *view) Resident(target int, prompt *token.Seq) int {
 	i, rank := v.split(target)
 	tokens := v.advance(i).ranks[rank].Resident(prompt)

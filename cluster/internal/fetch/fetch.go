@@ -19,10 +19,10 @@ type Load struct {
 	Target    int32    // the receiving rank, counted over the whole pool: instance × ranks + rank
 	Hashes    []uint64 // content hashes of the prompt's blocks
 	FromBlock int32    // the blocks before it were found in device memory
-	ToBlock   int32    // it falls to the first stale block if a holder has lost some
+	ToBlock   int32    // lowered to the first missing block if a holder has evicted some
 	Sources   []kvcache.Source
 	Stale     int32   // blocks that their holder no longer had
-	Skipped   []int32 // by source: its leading blocks that were not moved, because they had arrived; nil: none
+	Skipped   []int32 // by source: leading blocks that the target had got meanwhile; nil: none
 	BeganMs   float64
 	Prefetch  bool // it fills the host memory before the engine gets the request
 	Cancelled bool // its request has been cancelled
@@ -67,8 +67,9 @@ func (m *Move) skip(blocks int32) {
 // Route is the way from one tier into device memory.
 type Route struct {
 	GBps, LatencyMs float64
-	// Link, if set, is a link that all targets of a store share, in place of a holder's lane. It queues
-	// bytes, and returns when they have passed. The latency of such a route passes while a move waits.
+	// Link, if set, is a link that all targets of a store share, in place of a holder's lane. It queues bytes, and
+	// returns when they have passed. On such a route, LatencyMs runs from when a move is queued, and so overlaps its
+	// wait.
 	Link func(target int32, bytes, atMs float64) (endMs float64)
 	// Holds returns how many of the blocks [from, to) a holder still has when their move starts.
 	Holds func(holder int32, hashes []uint64, from, to int32, nowMs float64) int32
@@ -88,11 +89,11 @@ type lane struct {
 type Network struct {
 	Routes     [tier.Count]Route
 	BlockBytes float64
-	Extra      int32                      // blocks that each move carries beside its own
+	Extra      int32                      // what each move also carries: windows and states, in blocks
 	HangEndMs  func(target int32) float64 // earliest time of a move from or to a target
 	Started    func(*Move)                // may be nil
-	// Arrived counts the leading blocks of a source that have come to a load's target in another way.
-	// decided says whether the instances have scheduled at nowMs.
+	// Arrived counts the leading blocks of a source that have reached a load's target meanwhile, as through another
+	// request's load. decided says whether the instances have scheduled at nowMs.
 	Arrived func(l *Load, s kvcache.Source, nowMs float64, decided bool) int32
 
 	lanes   [][tier.Count]lane // by target
@@ -126,7 +127,8 @@ func (n *Network) ends(m *Move) (from, to *lane) {
 	return &n.lanes[m.holder][t], &n.lanes[m.Load.Target][t]
 }
 
-// endMs returns when a move ends that may start at startMs.
+// endMs returns the end of a move that may start at startMs. With a shared link, the bytes must pass both the target's
+// lane and that link.
 func (n *Network) endMs(m *Move, startMs float64) float64 {
 	route := &n.Routes[m.Source.Tier()]
 	if route.Link == nil {
@@ -192,7 +194,7 @@ func (n *Network) oldestReady() (oldest *Move) {
 			}
 			m := to.queue[0]
 			from, _ := n.ends(m)
-			free := from.sending == nil || from == &n.outside
+			free := from.sending == nil || from == &n.outside // a store serves many moves at once
 			if free && (oldest == nil || m.seq < oldest.seq) {
 				oldest = m
 			}
@@ -201,8 +203,8 @@ func (n *Network) oldestReady() (oldest *Move) {
 	return oldest
 }
 
-// launch starts a move, without the blocks that have reached its target. If the holder no longer has a
-// block, the move ends before it, and the request's later blocks are not fetched.
+// launch starts a move, without the blocks that have reached its target meanwhile. If the holder has evicted a block,
+// the move ends before that block, and the request's later blocks are not fetched.
 func (n *Network) launch(m *Move, nowMs float64) {
 	l := m.Load
 	from, to := n.ends(m)
@@ -227,7 +229,7 @@ func (n *Network) launch(m *Move, nowMs float64) {
 	}
 }
 
-// cutShort ends a load after the blocks that a move carries, because more were lost.
+// cutShort ends a load after the blocks that a move carries. lost counts the further blocks that it was meant to carry.
 func (n *Network) cutShort(m *Move, lost int32) {
 	m.Load.Stale += lost
 	m.Load.ToBlock = min(m.Load.ToBlock, m.Source.From+m.Moved)
@@ -253,7 +255,7 @@ func (n *Network) NextMs() float64 {
 	return next
 }
 
-// Finish ends the moves that end at nowMs, by (target, row, submission), and reports completed loads.
+// Finish ends the moves that end at nowMs, by (target, row, submission), and calls over for each completed load.
 func (n *Network) Finish(nowMs float64, over func(*Load)) {
 	var ending []*Move
 	n.running = slices.DeleteFunc(n.running, func(m *Move) bool {
@@ -285,8 +287,8 @@ func (l *Load) endMove(over func(*Load)) {
 	}
 }
 
-// dropArrived ends the moves at the head of a lane whose blocks have all arrived, so that requests for
-// one prefix are ready together.
+// dropArrived ends the moves at the head of a lane whose blocks have all reached the target through other loads.
+// Requests for the same prefix thus become ready together.
 func (n *Network) dropArrived(to *lane, nowMs float64, over func(*Load)) {
 	for len(to.queue) > 0 {
 		m := to.queue[0]

@@ -83,5 +83,5 @@ func (s *State) Record(e Event) (Action, bool) {
 	return 0, false
 }
 
-// Obsolete reports whether an issued action is obsolete.
+// Obsolete reports whether an issued action must be skipped: once the request has ended, only the clean-up runs.
 func (s *State) Obsolete(a Action) bool { return s.Reached(Lost) && a != Release && a != Finish }

@@ -20,7 +20,7 @@ type request struct {
 	inFlight        int // tokens being computed by passes in flight
 	blocks          []*block
 	preempted       bool
-	gone            bool
+	gone            bool  // it has ended
 	load            *load // most recent
 }
 
@@ -76,12 +76,13 @@ type instance struct {
 }
 
 func newInstance(s *Settings, b *bucket, id int) *instance {
+	// As in vLLM, one block is the null block, which no request can use.
 	in := &instance{s: s, bucket: b, id: id, open: &pass{}, pool: newPool(s.Engine.NumGPUBlocks - 1), depth: 1, endMs: -inf}
 	if s.Engine.VLLM.AsyncScheduling {
 		in.depth = 2
 	}
 	in.host = host{size: s.HostBlocks, pins: map[string]int{}}
-	in.host.lost = func(name string) {
+	in.host.lost = func(name string) { // the meta store drops a block once neither the host nor the GPU has it
 		if !in.pool.holds(name) { // a copy that is still being computed does not count
 			b.store.withdraw(name, id, b.nowMs)
 		}
@@ -90,7 +91,7 @@ func newInstance(s *Settings, b *bucket, id int) *instance {
 		if !in.host.has(name) {
 			b.store.withdraw(name, id, b.nowMs)
 		}
-		for _, p := range append(slices.Clone(in.flight), in.open) {
+		for _, p := range append(slices.Clone(in.flight), in.open) { // no pass may publish the evicted block
 			for _, s := range p.stored {
 				if i := slices.Index(s.hashes, name); i >= 0 {
 					s.hashes[i] = ""
@@ -127,8 +128,8 @@ func (in *instance) threshold() int {
 	return v.LongPrefillTokenThreshold
 }
 
-// decide calls schedule until a pass starts that fills the device, or the call changes nothing. It
-// reports whether anything changed.
+// decide calls schedule until depth passes are in flight, a step is empty while a pass is in flight, or a step changes
+// nothing. It reports whether anything changed.
 func (in *instance) decide() bool {
 	changed := false
 	for in.due && !in.emptyStepQueued && len(in.flight) < in.depth {
@@ -294,12 +295,13 @@ func (in *instance) register(q *request, n int) stored {
 // docs/design/buckets.md 6.1). began reports whether it started a load instead.
 func (in *instance) admitHead(p *pass) (began, ok bool) {
 	q := in.waiting[0]
-	whole := in.ceil(q.known())
-	hashes := q.hashes[:(q.known()-1)/in.s.Engine.BlockSize]
+	whole := in.ceil(q.known())                              // the blocks of all its known tokens
+	hashes := q.hashes[:(q.known()-1)/in.s.Engine.BlockSize] // one token must be left to compute
 	var hits []*block
 	if in.s.Engine.EnablePrefixCaching {
 		hits = in.pool.find(hashes)
 	}
+	// An admission needs its new blocks, the hits that leave the free queue, the watermark, and what loads still need.
 	owed := in.owed()
 	if runs := in.lookFor(hashes, len(hits)); len(runs) > 0 {
 		if whole-len(hits)+idle(hits)+in.watermark()+owed > in.pool.free() {
@@ -325,7 +327,7 @@ func (in *instance) admitHead(p *pass) (began, ok bool) {
 	return false, true
 }
 
-// admitLoaded admits the first request that has loaded.
+// admitLoaded admits the first request whose load has ended.
 func (in *instance) admitLoaded(p *pass) bool {
 	l := in.loaded[0]
 	q := l.q

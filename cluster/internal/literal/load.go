@@ -9,11 +9,11 @@ import (
 type load struct {
 	q       *request
 	in      *instance
-	hits    int
+	hits    int      // leading blocks that were on the device
 	names   []string // cache keys of all blocks through the last one to load
 	runs    []*run
 	usable  int // leading blocks available after the load
-	stale   int
+	stale   int // blocks that their owner had evicted
 	beganMs float64
 }
 
@@ -25,7 +25,7 @@ type run struct {
 	from, n int
 	moved   int
 	skipped int // leading blocks that had reached the device
-	seq     int
+	seq     int // order of submission
 	askedMs float64
 	startMs float64
 	endMs   float64
@@ -112,8 +112,8 @@ func (in *instance) owner(hashes []string) (owner, longest int) {
 	return owner, longest
 }
 
-// use refreshes the meta store entries of computed hits, and touches the host copies of all found
-// blocks in reverse order.
+// use renews the meta store entries of the hits that are computed. It also marks the host copies of the request's first
+// found blocks as recently used, last block first.
 func (in *instance) use(q *request, hits []*block, found int) {
 	for _, b := range hits {
 		if in.pool.ready[b.name] {
@@ -159,8 +159,8 @@ func (in *instance) beginLoad(q *request, hits []*block, runs []*run) {
 	in.loading = append(in.loading, l)
 }
 
-// loaded ends a load: its blocks enter the prefix cache and the meta store, and those from other instances the host
-// memory too. If some had arrived with another load, the request shares those and frees its own.
+// loaded ends a load. Its blocks enter the prefix cache and the meta store, and blocks from other instances also enter
+// the host memory. If another load has brought some blocks meanwhile, the request shares those and frees its own.
 func (l *load) loaded() {
 	in := l.in
 	b := l.in.bucket
@@ -300,7 +300,7 @@ func (r *run) end() {
 	}
 }
 
-// dropReached ends the next runs in the lane of one that has ended, as long as all their blocks are there.
+// dropReached ends the queued runs behind one that has ended, as long as all their blocks have reached the device.
 func (b *bucket) dropReached(ended *run) {
 	for _, r := range b.runs {
 		if r.state != queued || r.host != ended.host || r.load.in != ended.load.in {

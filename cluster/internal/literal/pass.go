@@ -31,7 +31,7 @@ func (in *instance) start(p *pass) {
 	in.bucket.Passes[in.id] = append(in.bucket.Passes[in.id], p.endMs)
 }
 
-// finish ends the oldest pass: publish, write to host memory, tokens, completions
+// finish ends the oldest pass. It publishes the pass's blocks, copies them to the host memory, and delivers its tokens
 // (docs/design/buckets.md 7).
 func (in *instance) finish() {
 	p := in.flight[0]
@@ -73,7 +73,7 @@ func (in *instance) receive(q *request, atMs float64) {
 		q.outputsInFlight--
 		q.received++
 	}
-	if running >= 0 && in.depth > 1 { // its content is known from now on
+	if running >= 0 && in.depth > 1 { // with async scheduling, a token's content is known only from now on
 		in.publish(in.register(q, min(q.computed-q.outputsInFlight, q.known())))
 	}
 	if len(q.row.TokenMs) < q.limit {

@@ -69,8 +69,8 @@ func (v *Service) placeIn(b *bucket, seen routing.BucketView, r *routing.Request
 	return nil
 }
 
-// request names the blocks of a call. A name spells out all tokens through its block, and a token that is unknown
-// gets a text that no other call has.
+// request returns the request for a call, with a name for each of its blocks. A name spells out all tokens up to the
+// end of its block, and a token that is unknown gets a text that no other call has.
 func (s *Settings) request(c *Call, row *Row) *request {
 	q := &request{row: row, call: c, limit: c.Output}
 	if m := s.Engine.MaxModelLen; m != nil {

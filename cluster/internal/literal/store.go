@@ -8,7 +8,7 @@ type store struct {
 	entries           map[string]map[int]entry // by name and instance
 }
 
-type entry struct{ published, gone float64 }
+type entry struct{ published, gone float64 } // when the entry was last renewed, and when it is withdrawn
 
 func (s *store) publish(name string, instance int, nowMs float64) {
 	if s.entries[name] == nil {
