@@ -3,7 +3,7 @@ package routing
 // Values of load_basis.
 const capacityBasis, slotsBasis = "capacity", "slots"
 
-// loadRule returns the load of a bucket, which is 1 if it is just full.
+// loadRule returns the load of a bucket, where 1 means that the bucket is exactly full.
 type loadRule func(BucketView) float64
 
 // loadRule returns the rule that load_basis selects.
@@ -14,15 +14,15 @@ func (s GlobalSettings) loadRule() loadRule {
 	return BucketLoad
 }
 
-// capacityLoad divides the active requests by those that fit. That is the smaller of the batch slots, as in
-// [BucketLoad], and the requests that would fill the KV cache:
+// capacityLoad divides a bucket's active requests by the number that fit. That number is the smaller of the batch
+// slots, as in [BucketLoad], and the requests of the current mean size that would fill the KV cache:
 //
 //	running × kv_blocks_total ÷ kv_blocks_used
 func capacityLoad(v BucketView) float64 {
 	c := v.Counts()
 	running := c.Active - c.QueueSum
 	showsSizes := running > 0 && c.BlocksUsed > 0 && c.BlocksTotal > 0
-	if !showsSizes {
+	if !showsSizes { // the mean size of a request is unknown
 		return BucketLoad(v)
 	}
 	fitInCache := float64(running) * float64(c.BlocksTotal) / float64(c.BlocksUsed)
@@ -35,7 +35,7 @@ type loadPolicy interface {
 	routeBy(load loadRule, r *Request, buckets []BucketView) (BucketChoice, error)
 }
 
-// loadRouter runs a policy with one rule, and records the loads by that rule.
+// loadRouter runs a policy with one load rule, and overwrites the loads in the routing log with those of that rule.
 type loadRouter struct {
 	loadPolicy
 	load loadRule

@@ -32,7 +32,8 @@ func init() {
 //	  the other one, idle          0.5 + 0     = 0.5   <- here
 //
 // With ranges that cover all lengths, BucketScore{Length: 1} equals [StrictInputLength].
-// It is the policy with distance: width and load_basis: slots. [NewGlobal] also builds the others.
+// BucketScore is the policy with the settings distance: width and load_basis: slots. [NewGlobal] also builds the
+// variants for the other values of these keys.
 type BucketScore struct{ Length, Load, Cache float64 }
 
 // Needs implements [GlobalRouter].
@@ -110,8 +111,8 @@ type scoredBucket struct {
 	id                   int32
 }
 
-// weigh scores a bucket. A term with weight 0 is left out: a load may be infinite, and the miss may be read only if
-// Needs has declared it.
+// weigh scores a bucket. A term with weight 0 is left out, because an infinite load times 0 is NaN, and because Needs
+// declares the prefixes that the miss reads only if Cache is above 0.
 func (p BucketScore) weigh(r *Request, v BucketView, penalty, load float64) scoredBucket {
 	w := scoredBucket{penalty: penalty, load: load, id: v.Bucket().ID}
 	w.score = float64(p.Length * w.penalty)

@@ -73,7 +73,8 @@ func (p *CacheAffinity) anywhere(r *Request, v View, nowMs float64) (Choice, err
 	return c, err
 }
 
-// owners returns the leading part of ranked that forms the candidate set.
+// owners returns the leading part of ranked that forms the candidate set. The set doubles while all of its targets are
+// congested; each turn tests only the targets that the last turn has added.
 func (p *CacheAffinity) owners(v View, ranked []int32) []int32 {
 	queued := 0
 	for _, i := range ranked {

@@ -20,8 +20,8 @@ func init() {
 }
 
 // cacheAware is the policy of that name in vllm-router 0.1.17, sglang-router 0.3.2 and smg 1.13
-// (policies/cache_aware.rs in each). A target's load is its open requests. Its match is the longest
-// prefix of the prompt that was sent to it, as a share of the prompt; the holders have the best match.
+// (policies/cache_aware.rs in each). A target's load is its open requests. Its match is the longest prefix of the
+// prompt that was sent to the target before, as a share of the prompt. The holders are the targets with the best match.
 //
 //  1. If max − min load > balance_abs_threshold and max > balance_rel_threshold × min: the least
 //     loaded target. smg has no such step.
@@ -33,11 +33,11 @@ type cacheAware struct {
 	draw  func(targets []int32) int32
 	index *dispatched
 
-	treeTokens int     // tokens that an eviction leaves
+	treeTokens int     // tokens that stay in the tree after an eviction
 	intervalMs float64 // between evictions
 	evictions  float64 // intervals that had passed at the last eviction
 
-	// Scratch: the least loaded targets, those with the best match, and the least loaded of the latter.
+	// Scratch: the least loaded targets, the holders, and the least loaded among the holders.
 	least, holders, among tied
 }
 
@@ -50,7 +50,7 @@ const (
 
 func newCacheAware(s CacheAwareSettings, draw func([]int32) int32) *cacheAware {
 	s.Gateway = cmp.Or(s.Gateway, VLLMRouter)
-	seconds := 60.0
+	seconds := 60.0 // the gateways' defaults of eviction_interval_secs and max_tree_size
 	size := 1 << 26
 	chars := textTokenChars
 	if s.Gateway == VLLMRouter {
@@ -59,6 +59,7 @@ func newCacheAware(s CacheAwareSettings, draw func([]int32) int32) *cacheAware {
 		chars = encodedTokenChars
 	}
 	return &cacheAware{
+		// The tree matches single tokens. Under smg, all targets share one size limit.
 		CacheAwareSettings: s, draw: draw, index: newDispatched(1, s.Gateway == SMG),
 		treeTokens: *cmp.Or(s.MaxTreeSize, &size) / chars, intervalMs: *cmp.Or(s.EvictionIntervalSecs, &seconds) * 1000,
 	}
@@ -120,7 +121,7 @@ func openRequests(v View, target int) float64 {
 
 func (p *cacheAware) leastLoaded() int32 { return p.breakTie(p.least.targets) }
 
-// breakTie draws as smg does. The other gateways take the first, by Rust's min_by_key.
+// breakTie picks one of equally loaded targets. smg draws one; the other gateways take the first, by Rust's min_by_key.
 func (p *cacheAware) breakTie(targets []int32) int32 {
 	if p.Gateway == SMG {
 		return p.draw(targets)
@@ -142,14 +143,15 @@ func (p *cacheAware) leastLoadedHolder(v View) int32 {
 	return p.breakTie(p.among.targets)
 }
 
-// spills reports whether smg passes over a holder with that load.
+// spills reports whether smg passes over a holder with that load. The load must exceed the mean both by the relative
+// threshold and by a margin: 2√mean rounded up, but at least 4, and at most the absolute threshold.
 func (p *cacheAware) spills(load, mean float64) bool {
 	margin := min(float64(p.BalanceAbsThreshold), max(4, math.Ceil(2*math.Sqrt(mean))))
 	return load > p.BalanceRelThreshold*mean && load > mean+margin
 }
 
-// evict trims the tree if an interval has ended. The gateways do so on a timer. Doing it at the next request gives
-// the same result, because only requests add to the tree.
+// evict trims the tree if an interval has ended. The gateways trim on a timer. Trimming at the next request gives the
+// same result, because only requests add to the tree.
 func (p *cacheAware) evict(nowMs float64) {
 	if p.intervalMs == 0 || math.Floor(nowMs/p.intervalMs) <= p.evictions {
 		return

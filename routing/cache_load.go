@@ -35,7 +35,7 @@ func (p *CacheLoad) RouteInstance(r *Request, v View, _ float64) (Choice, error)
 	r.Decision.Consider(idle)
 	best, prefix := NewBest(v, p.LoadAlpha), v.Prefix()
 	for _, i := range idle {
-		best.Offer(int(i), -float64(prefix[i]))
+		best.Offer(int(i), -float64(prefix[i])) // negated, because the lowest offer wins
 	}
 	return best.Choice(r, "longest_prefix_of_least_loaded")
 }

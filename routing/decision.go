@@ -27,8 +27,8 @@ type Decision struct {
 	ChosenBucketName *string `json:"chosen_bucket_name"`
 	ChosenInstance   *int32  `json:"chosen_instance"`
 
-	// Candidates are sorted by id. Above 64, only the chosen one and the best 16 are kept, and the
-	// totals give the full count. Otherwise the totals are 0.
+	// The candidates are sorted by id. Of more than 64, only the chosen one and the best 16 are kept, and BucketsTotal
+	// or InstancesTotal gives the full count. Otherwise these totals are 0.
 	Buckets        []BucketCandidate   `json:"bucket_candidates"`
 	BucketsTotal   int                 `json:"bucket_candidates_total,omitempty"`
 	Instances      []InstanceCandidate `json:"instance_candidates"`
@@ -49,8 +49,8 @@ type Decision struct {
 	// policy considered all instances without ranking them.
 	Considered []int32 `json:"considered,omitempty"`
 
-	// Outside marks a decision among real servers. A client cannot see their queues, blocks,
-	// prefixes and prices, so those are null.
+	// Outside marks a decision in a live replay on real servers. A client cannot see their queues, blocks, prefixes and
+	// prices, so those fields are null.
 	Outside bool `json:"-"`
 
 	// Pool is prefill or decode in disaggregated serving, where each pool makes a decision.
@@ -63,7 +63,7 @@ type Decision struct {
 	// Priority is the one that a policy program gave. Smaller is more urgent, whatever the engine.
 	Priority *int32 `json:"priority,omitempty"`
 
-	unseen unseen
+	unseen unseen // the candidates that are still to be read; see [Decision.SeeLater]
 }
 
 // Clone returns a copy that stays valid when the record is reused.
@@ -220,7 +220,7 @@ func (d *Decision) ChooseInstance(c Choice, bestAvailable int32) {
 	d.ChosenInstance = ptr(c.Target)
 	d.LocalReason = ptr(c.Reason)
 	d.ProbeMs = c.DelayMs
-	if chosen := d.instance(int(c.Target)); chosen.Terms == nil {
+	if chosen := d.instance(int(c.Target)); chosen.Terms == nil { // else the KV router has recorded the regret
 		d.Overlaps(chosen.Prefix, bestAvailable)
 	}
 	d.cutInstances(c.Target)
@@ -251,7 +251,7 @@ func (d *Decision) cutBuckets(chosen int32) {
 // cutInstances trims a long list to the chosen instance and the best by score, the policy's order,
 // load and id.
 func (d *Decision) cutInstances(chosen int32) {
-	if d.InstancesTotal == 0 && len(d.Instances) <= maxCandidates {
+	if d.InstancesTotal == 0 && len(d.Instances) <= maxCandidates { // with a total, Seen has left some out
 		return
 	}
 	d.InstancesTotal = max(d.InstancesTotal, len(d.Instances))
@@ -268,7 +268,7 @@ func (d *Decision) cutInstances(chosen int32) {
 	d.Considered = d.Considered[:min(len(d.Considered), bestCandidates)]
 }
 
-// cut keeps the chosen candidate and the bestCandidates best ones, in the order of the list, which it overwrites.
+// cut keeps the chosen candidate and the bestCandidates best ones, in their original order. It overwrites list.
 func cut[C any](list []C, chosen func(*C) bool, better func(a, b *C) int) []C {
 	keep := make([]int, 0, bestCandidates+1) // indexes into list, best first
 	for i := range list {

@@ -83,7 +83,7 @@ func (c *InstanceCandidate) appendTo(j *object) {
 // object is a JSON object being encoded.
 type object struct {
 	b       []byte
-	outside bool // see [Decision]
+	outside bool // a decision among real servers, whose counts are unknown
 }
 
 // comma separates an element from the one before it.
@@ -109,7 +109,7 @@ func (j *object) integer(key string, v int64) {
 	j.b = strconv.AppendInt(j.b, v, 10)
 }
 
-// serverCount writes a count, or null in an Outside decision.
+// serverCount writes a count that only a server knows, or null in a decision among real servers.
 func (j *object) serverCount(key string, v int64) {
 	if j.outside {
 		j.null(key)

@@ -6,7 +6,8 @@ import "slices"
 // its bucket.
 const Retry = "retry"
 
-// Terms are the parts of a candidate's cost under the KV router.
+// Terms are the parts of a candidate's cost under the KV router. An overlap is the number of leading prompt blocks that
+// the candidate has cached.
 type Terms struct {
 	// Overlap is the overlap that earns credit: 0 if overlap_score_credit is 0.
 	Overlap       int32   `json:"overlap_blocks"`
@@ -15,7 +16,7 @@ type Terms struct {
 	Credit        float64 `json:"credit_blocks"`
 	DecodeBlocks  int64   `json:"decode_blocks"` // with this request
 	Requests      int32   `json:"active_requests"`
-	HostOverlap   int32   `json:"host_overlap_blocks,omitempty"` // follow Overlap in host memory
+	HostOverlap   int32   `json:"host_overlap_blocks,omitempty"` // further blocks in the host memory
 }
 
 // Wait is the time that a request spent in a placement's queue.
@@ -32,8 +33,8 @@ func (d *Decision) Weigh(target int, cost float64, t Terms) {
 	}
 }
 
-// Overlaps records the overlap of the chosen target and the best overlap. They replace
-// the prefixes of the meta store in the regret.
+// Overlaps records the cached prefix blocks of the chosen target and of the best one. The regret is their difference.
+// The KV router gives its own overlaps, in place of the meta store's prefixes.
 func (d *Decision) Overlaps(chosen, best int32) {
 	if d != nil {
 		d.BestAvailable, d.Regret = best, ptr(best-chosen)
@@ -47,8 +48,8 @@ func (d *Decision) Classify(class string) {
 	}
 }
 
-// instance returns the record of a target. It adds one if the target has not been read yet (see [Decision.SeeLater]),
-// or became ready while the request was queued.
+// instance returns the record of a target. It adds a record if the target has not been read yet (see
+// [Decision.SeeLater]), or became ready while the request was queued.
 func (d *Decision) instance(target int) *InstanceCandidate {
 	if len(d.Instances) > maxCandidates { // the router names many, so read them all at once
 		d.seeAll()
@@ -76,7 +77,8 @@ func (t *Terms) appendTo(j *object) {
 	j.b = append(j.b, '}')
 }
 
-// appendOptional writes the fields that only pairs, groups of ranks, queues and programs have.
+// appendOptional writes the fields that exist only with prefill/decode pools, data-parallel ranks, router queues or
+// policy programs.
 func (d *Decision) appendOptional(j *object) {
 	if d.Pool != "" {
 		j.text("pool", d.Pool)

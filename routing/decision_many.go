@@ -2,8 +2,8 @@ package routing
 
 import "slices"
 
-// The log keeps only a few candidates of a large pool, and reading them all would make the cost of a decision grow
-// with the pool. So they stay unseen until the router has answered.
+// The routing log keeps only a few candidates of a large pool, and reading all candidates would make the cost of a
+// decision grow with the pool. So they stay unread ("unseen") until the router has answered.
 
 // Weighed is a view that finds its least loaded candidates without reading every load.
 type Weighed interface {
@@ -13,14 +13,14 @@ type Weighed interface {
 	Lightest(n int) []int32
 }
 
-// unseen is the view from which a decision among many candidates still has to read them.
+// unseen holds the view of a large pool whose candidates a decision has not read yet.
 type unseen struct {
 	view      Weighed
 	loadAlpha float64
 }
 
-// SeeLater is [Decision.SeeInstances] for a view that stays as it is until [Decision.Seen]. Of many
-// candidates it reads only those that the log may keep: the lightest, and those that the router names.
+// SeeLater is [Decision.SeeInstances] for a view that stays unchanged until [Decision.Seen]. In a large pool, only the
+// candidates that the log may keep are read: the least loaded ones, and those that the router names.
 func (d *Decision) SeeLater(v Weighed, loadAlpha float64) {
 	ready, listed := v.Ready()
 	if !listed || len(ready) <= maxCandidates {
@@ -37,7 +37,7 @@ func (d *Decision) Seen(c Choice, queued bool) {
 	}
 	v := d.unseen.view
 	ready, _ := v.Ready()
-	if queued { // the router may name any of them later
+	if queued { // the router may choose any candidate later, when the view has changed
 		d.seeAll()
 		return
 	}

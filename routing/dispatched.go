@@ -6,17 +6,18 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
-// dispatched indexes the prompts that a router has sent to each target. Production routers keep such
-// an index in place of asking the caches, so it holds no outputs and knows of no eviction.
+// dispatched indexes the prompts that a router has sent to each target. Production routers keep such an index instead
+// of asking the engines' caches, so the index holds no outputs and does not learn of the engines' evictions.
 //
-// It is one radix tree for all targets. Lengths are in tokens and are multiples of unit. A prompt
-// costs one step per branch and trace block, not per token.
+// It is one radix tree for all targets. A node is a segment of tokens, and has a hold for each target that was sent
+// those tokens. The holds also form LRU lists, by which the index is trimmed. Lengths are in tokens and are multiples
+// of unit. A prompt costs one step per branch and trace block, not per token.
 //
 // A decision calls match, reads each target's share, and calls add for the chosen target. add relies on the path that
 // match has left, so no other match or trim may come between.
 type dispatched struct {
-	unit     int
-	together bool // all targets share one size limit
+	unit     int  // tokens that are matched as one block
+	together bool // all targets share one LRU list and size limit
 	children map[branch]*segment
 	lists    []*recency    // by target, or one for all
 	sent     int64         // prompts so far
@@ -30,13 +31,13 @@ type dispatched struct {
 	reach  []reach    // by target
 }
 
-// reach is how much of a prompt a target holds, and the number of the prompt that put the end there.
+// reach is how many leading tokens of a prompt a target holds. since is copied from the hold in which the match ends.
 type reach struct {
 	tokens int
 	since  int64
 }
 
-// branch leads from a segment, nil for the root, to the child that begins with a unit of that hash.
+// branch leads from a segment, nil for the root, to the child whose first unit of tokens has that hash.
 type branch struct {
 	parent *segment
 	hash   uint64
@@ -45,22 +46,22 @@ type branch struct {
 // segment is a node: the tokens [from, to) of a prompt.
 type segment struct {
 	branch
-	prompt   *token.Seq // the last that was sent through it
-	next     *segment   // the child that the prompt went on to, which may have gone since
+	prompt   *token.Seq // the last prompt that was sent through the segment
+	next     *segment   // the child in which that prompt continued; it may have been removed since
 	from, to int
 	holds    []*hold
 }
 
-// hold says that a target has a segment up to position to. It then has all of its ancestors.
+// hold says that a target has a segment up to position to. The target then has all of the segment's ancestors too.
 type hold struct {
 	segment      *segment
 	target       int32
 	to           int
-	since        int64
+	since        int64 // the number of the prompt that created the hold
 	older, newer *hold
 }
 
-// recency is a ring of holds by last use, and their size. Prompts are used from the end to the
+// recency is an LRU ring of holds, with the sum of their tokens. A prompt's holds are renewed from its end to its
 // beginning, so the oldest hold is always the end of a prefix.
 type recency struct {
 	ring   hold // ring.newer is the oldest
@@ -71,19 +72,19 @@ func newDispatched(unit int, together bool) *dispatched {
 	return &dispatched{unit: unit, together: together, children: map[branch]*segment{}}
 }
 
-// match looks up the first most tokens of a prompt, which may be nil, for targets below n. A partial
-// last unit counts as a whole one, and matches only the same partial unit.
+// match looks up a prompt, which may be nil, and sets the reach of the targets below n. It reads no more than most
+// tokens. A partial last unit counts as a whole one, and matches only the same partial unit.
 func (x *dispatched) match(prompt *token.Seq, most, n int) {
 	x.prompt = prompt
-	x.length = min((prompt.Len()+x.unit-1)/x.unit, most/x.unit) * x.unit
+	x.length = min((prompt.Len()+x.unit-1)/x.unit, most/x.unit) * x.unit // rounds the prompt up and the limit down
 	x.reach = slices.Grow(x.reach[:0], n)[:n]
 	clear(x.reach)
 	x.path, x.known = x.path[:0], 0
-	same := 0      // leading tokens that the prompt shares with that of s
+	same := 0      // leading tokens that the prompt shares with s.prompt
 	var s *segment // nil is the root
 	// Descend for as long as the prompt goes on and has matched the whole of s.
 	for x.known < x.length && (s == nil || x.known == s.to) {
-		if x.known < same && s.leadsOn() { // so a session's earlier turns take one comparison in all
+		if x.known < same && s.leadsOn() { // the last comparison covers the child, as for a session's earlier turns
 			s = s.next
 		} else {
 			s = x.children[x.branch(s, x.prompt, x.known)]
@@ -102,8 +103,8 @@ func (x *dispatched) match(prompt *token.Seq, most, n int) {
 	}
 }
 
-// leadsOn reports whether the prompt of s is also that of s.next, and that is still its child in the tree. A
-// comparison with that prompt then holds for the child too.
+// leadsOn reports whether s.next is still a child of s in the tree, and has the same prompt as s. A comparison with
+// that prompt then holds for the child too.
 func (s *segment) leadsOn() bool {
 	return s.next != nil && s.next.parent == s && s.next.prompt == s.prompt && len(s.next.holds) > 0
 }
@@ -132,7 +133,8 @@ func (x *dispatched) add(target int32) {
 		x.children[s.branch] = s
 		x.path = append(x.path, s)
 	}
-	// The target holds the whole path. Its holds become the newest, the root's last, so that ends are trimmed first.
+	// The target now holds the whole path. Renew its holds from the leaf to the root, so that the leaf is trimmed
+	// first.
 	list := x.list(target)
 	var next *segment
 	for _, s := range slices.Backward(x.path) {
@@ -153,14 +155,15 @@ func (x *dispatched) add(target int32) {
 	}
 }
 
-// split returns the part of s before position at, which becomes the parent of the rest.
+// split cuts s at position at and returns the first part, which becomes the parent. s keeps the rest.
 func (x *dispatched) split(s *segment, at int) *segment {
 	if at == s.to {
 		return s
 	}
 	head := &segment{branch: s.branch, prompt: s.prompt, from: s.from, to: at}
 	x.children[head.branch] = head
-	// A hold that ends within the head moves there. A longer one stays, and gets a second hold on the head.
+	// A hold that ends within the head moves there. A longer hold stays on s, and its target gets a new hold on the
+	// head.
 	s.holds = slices.DeleteFunc(s.holds, func(h *hold) bool {
 		if h.to <= at {
 			h.segment = head
@@ -201,7 +204,7 @@ func (x *dispatched) trim(list *recency, tokens int) {
 	}
 }
 
-// forget drops all that was sent to the targets of a worker that has left the pool.
+// forget drops the holds of a worker's targets, if the change says that the worker has left the pool.
 func (x *dispatched) forget(c Change) {
 	if c.State != Removed {
 		return
@@ -231,7 +234,7 @@ func (x *dispatched) shorten(list *recency, h *hold, to int) {
 	}
 }
 
-// unlink takes a hold out of its ring. Its own links stay, so a walk can go on from it.
+// unlink takes a hold out of its ring. The hold keeps its own links, so a walk through the ring can go on from it.
 func (h *hold) unlink() { h.older.newer, h.newer.older = h.newer, h.older }
 
 func (h *hold) linkAfter(older *hold) {

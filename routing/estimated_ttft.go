@@ -48,7 +48,7 @@ func (p EstimatedTTFT) RouteInstance(r *Request, v View, _ float64) (Choice, err
 	return best.Choice(r, "lowest_estimate")
 }
 
-// lastPrice is the price of the tokens that were missing on the last target. Most targets miss the same.
+// lastPrice caches the prefill time of the tokens that the previous target lacked. Most targets lack the same number.
 type lastPrice struct {
 	tokens int64
 	ms     float64

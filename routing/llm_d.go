@@ -40,8 +40,8 @@ const (
 	maxScoredTokens    = 4194304 // queueThresholdTokens
 )
 
-// picker is what llm-d's profiles share: an LRU index of the blocks sent to each target, the saturation filter,
-// and the choice of the best score. Ties go by the order of a Go map, so here by a draw.
+// picker is what llm-d's profiles share: an LRU index of the blocks sent to each target, the saturation filter, and the
+// choice of the best score. llm-d breaks ties by the order of a Go map, which a random draw stands for here.
 type picker struct {
 	LLMDSettings
 	draw  func(targets []int32) int32
@@ -76,8 +76,8 @@ func (p *picker) keepAll(v View) {
 	}
 }
 
-// pick sends the request to the best target. The index of a target has as many entries as its KV cache
-// has blocks, even if those are smaller.
+// pick sends the request to a target with the best score, and adds the prompt to that target's index. By default the
+// index has as many entries as the target's KV cache has blocks, even if a KV block is smaller than an entry.
 func (p *picker) pick(r *Request, v View, reason string) (Choice, error) {
 	if len(p.best.targets) == 0 {
 		return Choice{}, noTargetError(r)
@@ -105,7 +105,7 @@ func (p *defaultProfile) RouteInstance(r *Request, v View, nowMs float64) (Choic
 	p.keepAll(v)
 	candidates := len(p.kept)
 	p.dropSaturated(func(i int32) int { return p.scrapes[i].waiting })
-	if r.Decision != nil && len(p.kept) < candidates {
+	if r.Decision != nil && len(p.kept) < candidates { // log the dropped targets too, which get no score below
 		r.Decision.Consider(p.kept)
 		for i := range Candidates(v) {
 			r.Decision.Observe(i, Observed{Match: p.index.share(i), Waiting: int32(p.scrapes[i].waiting), KVUsage: p.scrapes[i].usage})
@@ -125,7 +125,7 @@ func (p *defaultProfile) RouteInstance(r *Request, v View, nowMs float64) (Choic
 			queue = float64(most-s.waiting) / float64(most-fewest)
 		}
 		score := float64(p.QueueWeight*queue) + float64(p.KVWeight*(1-s.usage)) + float64(p.PrefixWeight*match)
-		p.best.offer(i, -score)
+		p.best.offer(i, -score) // negated, because the lowest offer wins
 		r.Decision.Observe(i, Observed{Match: match, Waiting: int32(s.waiting), KVUsage: s.usage, Score: score})
 	}
 	return p.pick(r, v, "highest_score")
@@ -147,7 +147,7 @@ type baselineProfile struct {
 	open     map[int32]prefill // by row
 }
 
-// prefill is a request's part of a target's tokens.
+// prefill is what one request adds to its target's tokens.
 type prefill struct {
 	target int32
 	tokens int64
@@ -159,7 +159,7 @@ func (p *baselineProfile) RouteInstance(r *Request, v View, nowMs float64) (Choi
 	p.tokens = append(p.tokens, make([]int64, v.Len()-len(p.tokens))...)
 	p.inFlight = append(p.inFlight, make([]int, v.Len()-len(p.inFlight))...)
 	reason := p.filter(v)
-	_, gauged := v.(Gauged)
+	_, gauged := v.(Gauged) // a live replay has no gauges
 	if gauged {
 		p.scrape(v, nowMs)
 		p.dropSaturated(p.waiting)
@@ -186,7 +186,8 @@ func (p *baselineProfile) RouteInstance(r *Request, v View, nowMs float64) (Choi
 	return c, err
 }
 
-// waiting adds to a target's scraped queue the requests in flight that the scrape has not seen (Detector.queueDepth).
+// waiting returns a target's queue length: the scraped one or, if more, the requests in flight that were not running at
+// the scrape (Detector.queueDepth).
 func (p *baselineProfile) waiting(target int32) int {
 	s := &p.scrapes[target]
 	return max(s.waiting, p.inFlight[target]-s.running)
@@ -197,7 +198,7 @@ func (p *baselineProfile) unmatched(r *Request, target int) int64 {
 	return int64(max(int(r.InputTokens), p.index.length) - p.index.reach[target].tokens)
 }
 
-// filter sets the targets to choose from and returns why.
+// filter applies the prefix cache affinity filter (step 1). It sets p.kept, and returns the reason for the log.
 func (p *baselineProfile) filter(v View) (reason string) {
 	p.kept = p.kept[:0]
 	stickyMs, otherMs := math.Inf(1), math.Inf(1) // the shortest wait with and without affinity
@@ -230,7 +231,7 @@ func (p *baselineProfile) Tell(n Notice, _ float64, released []Choice) []Choice 
 	}
 	p.tokens[own.target] -= own.tokens
 	if n.Kind == engine.First {
-		p.open[n.Row] = prefill{target: own.target}
+		p.open[n.Row] = prefill{target: own.target} // the request stays in flight, without tokens
 	} else {
 		p.inFlight[own.target]--
 		delete(p.open, n.Row)

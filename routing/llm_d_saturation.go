@@ -5,22 +5,22 @@ import (
 	"slices"
 )
 
-// scrape is what the picker last read from a server's metrics.
+// scrape is what llm-d's endpoint picker last read from a server's metrics.
 type scrape struct {
 	untilMs          float64
 	waiting, running int
-	usage            float64
+	usage            float64 // of the KV cache, from 0 to 1
 }
 
-// scrape renews the gauges of the candidates. All requests of one interval see the same values, which are
-// read at the first of them.
+// scrape renews the gauges of the candidates. They are read at the first request of each refresh interval, and all
+// requests of that interval see the same values.
 func (p *picker) scrape(v View, nowMs float64) {
 	for len(p.scrapes) < v.Len() {
 		p.scrapes = append(p.scrapes, scrape{untilMs: math.Inf(-1)})
 	}
 	untilMs := nowMs
 	if every := p.RefreshMetricsIntervalMs; every > 0 {
-		untilMs = nowMs - math.Mod(nowMs, every) + every
+		untilMs = nowMs - math.Mod(nowMs, every) + every // the end of the current interval
 	}
 	for i := range Candidates(v) {
 		if nowMs >= p.scrapes[i].untilMs {

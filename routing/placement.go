@@ -65,8 +65,8 @@ const (
 	Content = Keys | Prefixes | Probes | Overlap
 )
 
-// describe names n, the needs of a router that a run cannot meet, for a message. missing is all that the run lacks,
-// which tells a run without the content of prompts from one that only cannot see into the caches.
+// describe words the needs n, which a run cannot meet, for a message. missing is everything that the run lacks. If it
+// includes Keys, the trace has no prompt content; otherwise the run only cannot see into the caches.
 func (n Needs) describe(missing Needs) string {
 	var words []string
 	switch {
@@ -92,8 +92,8 @@ type Notice struct {
 	Row    int32
 	Target int32
 	Last   bool // with First: the request ends with this token, and Finished follows
-	// CachedTokens is its hit in the prefix cache, or −1 if that is not known. OutputTokens counts what it
-	// has generated so far.
+	// CachedTokens is the request's hit in the prefix cache, or −1 if that is not known. OutputTokens counts the tokens
+	// that the request has generated so far.
 	CachedTokens, OutputTokens int32
 }
 
@@ -120,6 +120,7 @@ type Placement interface {
 	// Place decides where r goes. If queued is true, the placement keeps r and releases it from a
 	// later call.
 	Place(r *Request, v View, nowMs float64) (c Choice, queued bool, err error)
+	// Tell reports an event of a request, of the kinds that Needs declares.
 	Tell(n Notice, nowMs float64, released []Choice) []Choice
 	// Topology reports a change. Settled is called once after each group of changes.
 	Topology(c Change, nowMs float64, released []Choice) []Choice

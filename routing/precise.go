@@ -36,7 +36,7 @@ func (p *Precise) RouteInstance(r *Request, v View, _ float64) (Choice, error) {
 	for _, i := range asked {
 		blocks := min(int32(v.Resident(int(i), r.Prompt)/v.BlockSize()), longest)
 		r.Decision.Probe(int(i), blocks)
-		best.Offer(int(i), -float64(blocks))
+		best.Offer(int(i), -float64(blocks)) // negated, because the lowest offer wins
 	}
 	c, err := best.Choice(r, "longest_resident_prefix")
 	c.DelayMs = float64(len(asked)) * p.LatencyUs / 1000

@@ -6,9 +6,9 @@ import (
 	"github.com/reprise-sim/reprise/arrival"
 )
 
-// Program is the mode of a router that is a separate program. Settings never name a command, so [New]
-// and [NewGlobal] return a router that fails; whoever was given the command puts the real one in its
-// place. The mode is not among [Policies] and [GlobalPolicies].
+// Program is the mode of a router that is a separate program. Settings never name the program's command, so [New] and
+// [NewGlobal] return a stand-in that fails. The caller that has the command (--policy) replaces the stand-in. The mode
+// is not among [Policies] and [GlobalPolicies].
 const Program = "program"
 
 func init() {

@@ -73,7 +73,7 @@ func (g *registry[New]) add(p Policy[New]) {
 	if g.find(p.Mode) != nil {
 		panic("routing: duplicate policy " + p.Mode)
 	}
-	parameter.Of(p.Parameters) // it panics now rather than in a run
+	parameter.Of(p.Parameters) // panics on an invalid struct, now rather than in a run
 	*g = append(*g, p)
 	slices.SortFunc(*g, func(a, b Policy[New]) int { return cmp.Compare(a.Mode, b.Mode) })
 }
@@ -112,7 +112,7 @@ func (g registry[New]) check(mode string, p *setting.Problems) {
 	}
 }
 
-// without returns an error if the named policy has a need in missing.
+// without returns an error if the named policy needs something in missing. The error lists the policies that do not.
 func (g registry[New]) without(mode string, missing Needs, needs func(*Policy[New]) Needs) error {
 	lacks := needs(g.mustFind(mode)) & missing
 	if lacks == 0 {

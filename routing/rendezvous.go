@@ -18,7 +18,7 @@ const rendezvousSeed = 1337
 type rendezvous struct{ ranking[uint64] }
 
 func (o *rendezvous) of(v View, key uint64) []int32 {
-	return o.ranking.of(v, func(i int) uint64 { return ^weight(key, i) })
+	return o.ranking.of(v, func(i int) uint64 { return ^weight(key, i) }) // inverted, so that the largest sorts first
 }
 
 func weight(key uint64, target int) uint64 {

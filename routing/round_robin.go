@@ -14,7 +14,7 @@ func init() {
 		Doc:  "the next instance in turn, and the next DP rank in it",
 		New: func(s Settings, _ *arrival.Rand) Placement {
 			rr := NewRoundRobin()
-			rr.flat = s.paired
+			rr.flat = s.paired // in a prefill or decode pool
 			return Immediate(rr, 0)
 		},
 	})
@@ -29,8 +29,8 @@ type RoundRobin struct {
 	workers []worker
 	cursor  int
 	drained map[int32]int // rank cursors of draining workers
-	// flat: the cursor passes all ranks of a worker before the next worker, as in the
-	// prefill and decode pools of AISimulate 0.13.
+	// flat makes the cursor visit all ranks of a worker before the next worker, as in the prefill and decode pools of
+	// AISimulate 0.13. Otherwise each request goes to the next worker, and to that worker's next rank.
 	flat bool
 }
 
@@ -57,7 +57,7 @@ func (rr *RoundRobin) RouteInstance(r *Request, _ View, _ float64) (Choice, erro
 	at := rr.cursor % len(rr.workers)
 	w := &rr.workers[at]
 	rank := w.rank % len(w.targets)
-	if r.Rank >= 0 {
+	if r.Rank >= 0 { // the request asks for a rank, so the rank cursor stays
 		rank = int(r.Rank)
 		if rank >= len(w.targets) {
 			return Choice{}, fmt.Errorf("request %d: asks for data-parallel rank %d of %d", r.Row, rank, len(w.targets))

@@ -30,7 +30,8 @@ type Settings struct {
 	CacheAwareSettings `yaml:",inline"`
 	LLMDSettings       `yaml:",inline"`
 
-	// Parameters holds the section policy. The New of a [Policy] gets it in the type of its own Parameters.
+	// Parameters holds the section policy of the configuration. A [Policy]'s New gets it as a struct of the same type
+	// as that policy's own Parameters.
 	Parameters any `yaml:"-" json:"-"`
 
 	paired bool // the pool belongs to a prefill/decode pair
@@ -79,7 +80,7 @@ func (s Settings) Without(missing Needs) error {
 	return err
 }
 
-// profileOf names the profile of llm_d that reads a key, unless both do.
+// profileOf maps each key of llm_d that only one profile reads to that profile.
 var profileOf = map[string]string{
 	"queue_scorer_weight": DefaultProfile, "kv_cache_utilization_scorer_weight": DefaultProfile,
 	"prefix_cache_scorer_weight": DefaultProfile,

@@ -73,8 +73,8 @@ func (s CacheAwareSettings) checkCacheAware(p *setting.Problems) {
 	}
 }
 
-// checkLLMD accepts zero values unless the mode is llm_d, because settings that were stored before it
-// existed have them.
+// checkLLMD validates the keys of llm_d. used says that the mode is llm_d. Other modes accept zero values, because
+// settings that were stored before these keys existed have them.
 func (s LLMDSettings) checkLLMD(p *setting.Problems, used bool) {
 	checkChoice(p, "profile", s.Profile, DefaultProfile, OptimizedBaseline)
 	checkWeight(p, "queue_scorer_weight", s.QueueWeight)

@@ -26,7 +26,7 @@ type TTLAware struct {
 func (p TTLAware) RouteInstance(r *Request, v View, _ float64) (Choice, error) {
 	best, prefix := NewBest(v, p.LoadAlpha), v.Prefix()
 	for i := range Candidates(v) {
-		best.Offer(i, -float64(prefix[i]))
+		best.Offer(i, -float64(prefix[i])) // negated, because the lowest offer wins
 	}
 	return best.Choice(r, "longest_prefix")
 }

@@ -71,7 +71,7 @@ type Order struct {
 	PrefillTokens bool // the count is outstanding_prefill_tokens, not queue_len + running
 }
 
-// Count returns the first key of a target.
+// Count returns the count by which the order first compares a target with that load.
 func (o Order) Count(l engine.Load) int {
 	if o.PrefillTokens {
 		return l.PrefillTokens

@@ -31,15 +31,15 @@ func init() {
 }
 
 // rankBalancer is DPLBAsyncMPClient.get_core_engine_for_request of vLLM 0.32 and 0.35
-// (v1/engine/core_client.py). A request reaches a random server, and a random one of its API servers.
-// That one takes the rank with the lowest
+// (v1/engine/core_client.py). A request reaches a random server, and a random one of that server's API servers
+// (clients). The API server takes the rank with the lowest
 //
 //	score = max(API servers × its own open requests there, waiting + running)
 //	        + 6 × waiting × max(0, KV usage − 0.5)
 //
-// The coordinator reports waiting, running and KV usage every 100 ms; here they are read at the first
-// request of the interval. Until the next report, an API server counts each request that it sends as
-// one waiting request of every API server. Ties go to the first rank from a start that rotates.
+// The coordinator reports waiting, running and KV usage every 100 ms; here they are read at the first request of the
+// interval. Until the next report, an API server assumes that the others send as it does: each request that it sends to
+// a rank adds the number of API servers to waiting. Ties go to the first rank from a start that rotates.
 type rankBalancer struct {
 	Placement       // adapts this type's RouteInstance
 	perServer int32 // instances of one server
@@ -48,7 +48,7 @@ type rankBalancer struct {
 
 	servers map[int32]*dpServer
 	ready   []*dpServer    // those with a rank, by id
-	open    map[int32]*int // by row, the count of open requests that includes it
+	open    map[int32]*int // by row: the dpClient.open that counts the request
 }
 
 // statsIntervalMs is min_stats_update_interval_ms of vLLM's DPCoordinator.
@@ -69,7 +69,7 @@ type dpRank struct {
 	clients          []dpClient // by API server
 }
 
-// dpClient is what an API server has sent to a rank.
+// dpClient counts an API server's requests to a rank: those still open, and those sent since the last report.
 type dpClient struct{ open, sinceReport int }
 
 // Worker implements [Follower].
@@ -83,7 +83,7 @@ func (b *rankBalancer) Worker(c Change) {
 	id := c.Worker / b.perServer
 	s := cmp.Or(b.servers[id], &dpServer{starts: map[int]int{}})
 	b.servers[id] = s
-	s.reported = math.Inf(-1)
+	s.reported = math.Inf(-1) // the next request reads the loads again
 	for _, target := range c.Targets {
 		at, found := slices.BinarySearchFunc(s.ranks, target, func(r *dpRank, t int32) int { return cmp.Compare(r.target, t) })
 		switch {
@@ -122,7 +122,7 @@ func (b *rankBalancer) RouteInstance(r *Request, v View, nowMs float64) (Choice,
 	} else {
 		rank = s.balance(client, clients, r.Decision)
 	}
-	b.release(r.Row) // it is placed again after a fault
+	b.release(r.Row) // a retry after a fault must not count twice
 	rank.clients[client].open++
 	b.open[r.Row] = &rank.clients[client].open
 	return Choice{Row: r.Row, Target: rank.target, Reason: "lowest_rank_score"}, nil
@@ -168,7 +168,7 @@ func (s *dpServer) report(v View, nowMs float64, clients int) {
 // balance returns the rank that an API server picks.
 func (s *dpServer) balance(client, clients int, d *Decision) (best *dpRank) {
 	start, scanned := s.starts[client]
-	if !scanned {
+	if !scanned { // the API servers' first scans start at evenly spaced ranks
 		start = len(s.ranks) * client / clients
 	}
 	s.starts[client] = (start + 1) % len(s.ranks)

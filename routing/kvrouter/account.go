@@ -27,10 +27,10 @@ type booking struct {
 	prefill   int64
 	prefillNs uint64 // estimated duration; 0: none
 	path      *run   // end of its blocks in the tree
-	private   int64  // its blocks outside the tree
+	private   int64  // its blocks that are not in the tree, and so shared with no other request
 }
 
-// book adds a request, whose content is in k.words, to an account.
+// book adds a request's load to an account. k.words must hold the hashes of the prompt's blocks.
 func (k *router) book(q *request, a *account, nowMs float64) {
 	q.account = a
 	a.requests++
@@ -45,7 +45,7 @@ func (k *router) book(q *request, a *account, nowMs float64) {
 	cached := k.cachedTokens(q, a)
 	q.prefill = max(q.tokens-cached, 0)
 	a.prefill += q.prefill
-	if q.prefill == 0 || !k.decays() || k.env.PrefillMs == nil {
+	if q.prefill == 0 || !k.decays() || k.env.PrefillMs == nil { // no estimate by which the load could decay
 		return
 	}
 	if ms, ok := k.env.PrefillMs(q.prefill, cached); ok {
@@ -71,7 +71,7 @@ func (a *account) endPrefill(q *request, nowMs float64) {
 	if q.prefillNs > 0 {
 		at := slices.Index(a.timed, q)
 		a.timed = slices.Delete(a.timed, at, at+1)
-		if at == 0 {
+		if at == 0 { // the next prefill begins now
 			a.anchorMs = nowMs
 		}
 	}
@@ -79,8 +79,8 @@ func (a *account) endPrefill(q *request, nowMs float64) {
 	q.prefill, q.prefillNs = 0, 0
 }
 
-// prefillTokens returns the active prefill load. With estimates, the load decays at the rate of the
-// oldest prefill, even after that prefill's own tokens are used up.
+// prefillTokens returns the active prefill load. With prefill_load_model latency, the load falls at the estimated speed
+// of the oldest prefill, and goes on falling after that prefill's own tokens are used up.
 func (a *account) prefillTokens(nowMs float64) int64 {
 	if len(a.timed) == 0 {
 		return a.prefill

@@ -7,7 +7,8 @@ import (
 )
 
 // blockTree holds the prompts of active requests on all ranks as one radix tree, so that a prompt costs one node per
-// branch, not a map entry per block. Words are the hashes of a prompt's blocks; see [token.Packed].
+// branch, not a map entry per block. The tree tells how many of a prompt's blocks a rank already uses for other
+// requests. Words are the hashes of a prompt's blocks; see [token.Packed].
 //
 // An account counts a block once, however many of its requests share it. A run leaves the tree with its last holder.
 type blockTree struct {
@@ -24,7 +25,7 @@ type edge struct {
 // run is a node: consecutive blocks that the same requests hold.
 type run struct {
 	parent  *run
-	lo, hi  int // its blocks
+	lo, hi  int // it covers blocks [lo, hi) of the prompts
 	words   token.Packed
 	holders []holder
 }
@@ -37,7 +38,8 @@ type holder struct {
 
 func newBlockTree() blockTree { return blockTree{children: map[edge]*run{}} }
 
-// child returns the run below parent with which words go on at a block, and where the match ends.
+// child returns the child of parent in which a prompt continues at the given block, or nil, and the first block that
+// does not match that child.
 func (t *blockTree) child(parent *run, words token.Packed, block int) (r *run, end int) {
 	r = t.children[edge{parent, words.At(block)}]
 	if r == nil {
@@ -46,7 +48,7 @@ func (t *blockTree) child(parent *run, words token.Packed, block int) (r *run, e
 	return r, words.Mismatch(r.words, block, min(words.Len(), r.hi))
 }
 
-// match sets shared in every account that holds leading blocks of words.
+// match sets account.shared to the number of the prompt's leading blocks that the account holds, unless it holds none.
 func (t *blockTree) match(words token.Packed) {
 	var at *run
 	for depth := 0; depth < words.Len(); {
@@ -83,7 +85,7 @@ func (t *blockTree) hold(words token.Packed, a *account) (at *run) {
 	return at
 }
 
-// release undoes the hold that returned r.
+// release undoes the call of hold that returned r, from that run up to the root.
 func (t *blockTree) release(r *run, a *account) {
 	for ; r != nil; r = r.parent {
 		i := r.holder(a)

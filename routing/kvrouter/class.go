@@ -12,15 +12,15 @@ import (
 type class struct {
 	routing.Class
 	quantum   int64   // tokens that each turn adds to the deficit
-	busyAbove float64 // active prefill tokens; +Inf: the class never queues
+	busyAbove float64 // active prefill tokens above which a rank is busy; +Inf: the class never queues
 
 	waiting        requestHeap
-	tokens, cached int64 // sums over waiting
+	tokens, cached int64 // prompt tokens of the waiting requests, and the cached ones among them
 	deficit        int64 // tokens that the class may still dispatch
 }
 
-// newClasses returns the configured classes and the default one. A class without a busy threshold of its own takes
-// the router's, and of two thresholds the lower holds.
+// newClasses returns the configured classes and the default one. A class without a busy threshold of its own takes the
+// router's queue_threshold. If a class gives both tokens and a fraction of batchTokens, the lower threshold holds.
 func newClasses(s *routing.KVSettings, batchTokens int) []*class {
 	all := s.Classes()
 	if !slices.ContainsFunc(all, func(c routing.Class) bool { return c.Name == routing.DefaultClass }) {
@@ -46,14 +46,14 @@ func newClasses(s *routing.KVSettings, batchTokens int) []*class {
 	return classes
 }
 
-// full reports whether the class has reached a limit, before another request is added.
+// full reports whether the class's queue has reached one of its limits, which are per rank, and so rejects an arrival.
 func (c *class) full(ranks int) bool {
 	reached := func(limit *int, n int64) bool { return limit != nil && n >= int64(*limit)*int64(ranks) }
 	return reached(c.RequestLimit, int64(len(c.waiting))) || reached(c.TokenLimit, c.tokens) || reached(c.CachedTokenLimit, c.cached)
 }
 
-// score orders requests of equal strict priority, highest first. Under fcfs and lcfs a
-// priority is a head start in seconds; under wspt it is a weight.
+// score orders requests of equal strict priority, highest first. Under fcfs (oldest first) and lcfs (newest first), a
+// priority is a head start in seconds. Under wspt (fewest uncached tokens first), it is a weight.
 func (c *class) score(priority int32, cost int64, nowMs float64) float64 {
 	boost := float64(max(priority, 0))
 	switch c.QueuePolicy {

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/routing"
 )
 
-// choose picks the target of a request whose content is in k.words:
+// choose picks the target of a request, whose block hashes must be in k.words, by the cost
 //
 //	cost = prefill_load_scale × max(prefill blocks − credit, 0) + decode blocks
 //	       + decode_active_request_weight × active requests
@@ -44,13 +44,13 @@ func (k *router) terms(q *request, a *account, active, least int64) routing.Term
 		t.PrefillBlocks = float64(active+q.tokens) / float64(size)
 	}
 	if k.TrackActiveBlocks {
-		t.DecodeBlocks = a.blocks + q.tokens/size - a.shared
+		t.DecodeBlocks = a.blocks + q.tokens/size - a.shared // the rank's active blocks, plus the prompt's new ones
 	}
 	if k.OverlapScoreCredit > 0 {
 		t.Overlap = q.overlapOn(a)
 	}
 	decay := 1.0
-	if k.OverlapScoreCreditDecay > 0 && t.Overlap > 0 {
+	if k.OverlapScoreCreditDecay > 0 && t.Overlap > 0 { // a rank with a longer prefill backlog gets less credit
 		promptBlocks := (q.tokens + size - 1) / size
 		excess := float64(active-least) / float64(size) / float64(promptBlocks)
 		decay = 1 / (1 + float64(k.OverlapScoreCreditDecay*excess))
@@ -60,7 +60,8 @@ func (k *router) terms(q *request, a *account, active, least int64) routing.Term
 	return t
 }
 
-// lowest returns the index of the lowest cost. Ties are broken by reservoir sampling.
+// lowest returns the index of the lowest cost. Unless ties go to the lowest id, the n-th equal cost replaces the best
+// with probability 1/n (reservoir sampling), so that each is equally likely.
 func (k *router) lowest() int {
 	best := 0
 	ties := uint64(1)
@@ -98,8 +99,8 @@ type wyrand struct {
 	state uint64
 }
 
-// stateOffset maps the default seed, 42, to the state with which Dynamo's deterministic
-// replay begins. Other seeds give other states.
+// stateOffset maps the default seed, 42, to the generator state with which Dynamo's deterministic replay begins,
+// 0xD1A05EED. Other seeds give other states.
 var stateOffset = 0xD1A05EED ^ routing.Draws(42).Uint64()
 
 func (w *wyrand) next() uint64 {
@@ -115,6 +116,7 @@ func (w *wyrand) next() uint64 {
 // 2019).
 func (w *wyrand) below(n uint64) uint64 {
 	for {
+		// -n%n is 2⁶⁴ mod n. A draw with a lower lo would bias the result, and lo >= n only saves that division.
 		if hi, lo := bits.Mul64(w.next(), n); lo >= n || lo >= -n%n {
 			return hi
 		}

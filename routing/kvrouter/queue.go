@@ -63,8 +63,9 @@ func (u *queue) remove(q *request) {
 	u.n--
 }
 
-// pop dequeues the next request from the classes that have room, or returns nil. If one round of
-// quanta covers no request, it grants all the rounds needed at once.
+// pop dequeues the next request from the classes that have room, or returns nil. A class whose deficit does not cover
+// its first request gets one quantum. If no class can afford its request even then, pop adds at once as many rounds of
+// quanta as the first class to afford one needs, instead of looping.
 func (u *queue) pop(hasRoom func(*class) bool) *request {
 	u.open = u.open[:0]
 	rounds := int64(math.MaxInt64)

@@ -54,7 +54,7 @@ type router struct {
 
 	spare    []*request
 	scratch  token.Scratch
-	words    token.Packed // scratch: the prompt that is being admitted
+	words    token.Packed // scratch: the block hashes of the prompt that is being admitted
 	eligible []*account   // scratch space for candidates
 	costs    []float64    // scratch space for choose
 }
@@ -64,14 +64,14 @@ type request struct {
 	row, rank int32
 	tokens    int64
 	prompt    *token.Seq
-	overlap   []int32 // by target, at arrival
+	overlap   []int32 // by target: the prompt's leading blocks in its GPU cache, at arrival
 	withHost  []int32 // the same with the blocks that follow in host memory; empty without it
 	decision  *routing.Decision
 	ticket    // while it is queued
 	booking   // once it is placed
 }
 
-// overlapOn returns 0 for a target that started after the request arrived.
+// overlapOn returns the request's cached blocks on a target, or 0 if the target started after the request arrived.
 func (q *request) overlapOn(a *account) int32 {
 	if int(a.target) < len(q.overlap) {
 		return q.overlap[a.target]
@@ -109,6 +109,7 @@ func (k *router) Needs() routing.Needs {
 	return needs
 }
 
+// sharesBlocks reports whether a block that several active requests share counts once.
 func (k *router) sharesBlocks() bool { return k.TrackActiveBlocks && k.AssumeKVReuse }
 func (k *router) decays() bool       { return k.PrefillLoadModel == "latency" }
 
@@ -138,7 +139,7 @@ func (k *router) Place(r *routing.Request, v routing.View, nowMs float64) (routi
 		r.Decision.Classify(c.Name)
 	}
 	switch {
-	case len(c.waiting) == 0 && k.hasRoom(c, q, nowMs):
+	case len(c.waiting) == 0 && k.hasRoom(c, q, nowMs): // an arrival must not overtake its class's queue
 		return k.admit(q, nowMs), false, nil
 	case c.full(len(k.ready)):
 		k.forget(q, nowMs)
@@ -152,7 +153,8 @@ func (k *router) Place(r *routing.Request, v routing.View, nowMs float64) (routi
 	return routing.Choice{}, true, nil
 }
 
-// open records an arrival with its overlap, which is not refreshed while it waits.
+// open records an arriving request with its overlap on each target. The overlap is not refreshed while the request
+// waits.
 func (k *router) open(r *routing.Request, v routing.View) *request {
 	if k.env.BlockSize == 0 {
 		k.env.BlockSize = max(v.BlockSize(), 1)
@@ -245,7 +247,7 @@ func (k *router) Tell(n routing.Notice, nowMs float64, released []routing.Choice
 		return released
 	case n.Kind == engine.Finished:
 		k.forget(q, nowMs)
-	case n.Kind == engine.First && !n.Last:
+	case n.Kind == engine.First && !n.Last: // after a last token, wait for the Finished that follows
 		q.account.endPrefill(q, nowMs)
 	default:
 		return released
