@@ -21,13 +21,13 @@ const (
 	passesAhead = 1 << 16
 	// samplesAhead limits the samples of one window, over all instances.
 	samplesAhead = 1 << 16
-	// shortRun is how long a run keeps to one goroutine by default. More take a fifth more CPU time, and
-	// would save a short run no time that anybody notices.
+	// shortRun is how long a run keeps to one goroutine by default. Several goroutines take a fifth more CPU time, and
+	// would not noticeably speed up a short run.
 	shortRun = 500 * time.Millisecond
 )
 
-// ahead places calls ahead of time and advances the instances in parallel. It requires that no call
-// waits for another and that routing reads no state, so instances never interact.
+// ahead plays the run by placing calls ahead of time, in batches, and then advancing the instances in parallel. It
+// requires that no call waits for another and that routing reads no state, so that instances never interact.
 func (l *Loop) ahead(ctx context.Context) (workload.Reason, error) {
 	a := newAdvance(l)
 	l.batch = cmp.Or(l.batch, min(callsAhead*len(l.Service.Instances()), maxCallsAhead))
@@ -37,8 +37,8 @@ func (l *Loop) ahead(ctx context.Context) (workload.Reason, error) {
 	if ctx.Err() != nil {
 		return workload.Interrupted, nil
 	}
-	// All calls up to the cap are placed. Run the instances until they are idle or reach it.
-	l.nowMs = max(l.nowMs, l.early.Arrive(l.CapMs))
+	// All calls up to the time cap are placed. Run the instances until they are idle or reach the cap.
+	l.nowMs = max(l.nowMs, l.early.Arrive(l.CapMs)) // submits the requests that are still in a front end
 	for l.busy() && a.nowMs < l.CapMs {
 		if err := a.to(min(a.nowMs+a.windowMs, l.CapMs)); err != nil {
 			return "", err
@@ -48,7 +48,7 @@ func (l *Loop) ahead(ctx context.Context) (workload.Reason, error) {
 			return workload.Interrupted, nil
 		}
 	}
-	if a.nowMs == l.CapMs {
+	if a.nowMs == l.CapMs { // the events at the cap itself still belong to the run
 		if err := a.finish(); err != nil {
 			return "", err
 		}
@@ -76,14 +76,14 @@ func (l *Loop) workRemains() bool {
 	return l.fleet != nil && l.fleet.Pending()
 }
 
-// placeAll places all calls up to the cap, batch by batch, and lets the instances catch up after each. A batch
-// stops before the fleet's next event, which may change the instances that a call can go to.
+// placeAll places all calls up to the time cap, batch by batch, and lets the instances catch up after each batch. A
+// batch stops before the fleet's next event (a fault, start-up or scaling tick), which may change the ready instances.
 func (a *advance) placeAll(ctx context.Context) error {
 	l := a.loop
 	for ctx.Err() == nil {
 		t := l.fleetMs()
-		placed, err := l.placeAhead(min(math.Nextafter(t, -1), l.CapMs))
-		fleetIsNext := placed < l.batch && t <= l.CapMs && !math.IsInf(t, 1)
+		placed, err := l.placeAhead(min(math.Nextafter(t, -1), l.CapMs))     // strictly before t
+		fleetIsNext := placed < l.batch && t <= l.CapMs && !math.IsInf(t, 1) // all calls before t are placed
 		switch {
 		case err != nil:
 		case fleetIsNext:
@@ -111,7 +111,7 @@ func (l *Loop) placeAhead(untilMs float64) (int, error) {
 			break
 		}
 		l.nowMs = t
-		l.early.Arrive(t)
+		l.early.Arrive(t) // requests that leave a front end by t must reach their instances first
 		l.calls = l.Driver.Release(t, l.calls[:0])
 		for i := range l.calls {
 			if err := l.place(&l.calls[i], t); err != nil {
@@ -175,12 +175,13 @@ func (a *advance) window(untilMs float64) error {
 		a.passes += in.Use().Passes
 		in.Ended(func(cluster.Ended) {}) // nothing waits for these ends
 	}
-	switch done := a.passes - before; {
+	switch done := a.passes - before; { // steer the next window toward passesAhead passes
 	case done > 2*passesAhead:
 		a.windowMs /= 2
 	case done < passesAhead/2 && wholeWindow:
 		a.windowMs = min(2*a.windowMs, a.widestMs)
 	}
+	// The run may end at its last event, l.nowMs, and the instant untilMs is not over, so later samples must wait.
 	if err := a.flushSamples(min(l.nowMs, math.Nextafter(untilMs, 0))); err != nil {
 		return err
 	}
@@ -231,7 +232,7 @@ func (l *Loop) each(f func(i int, in *cluster.Instance) error) error {
 		}
 	}
 	var wg sync.WaitGroup
-	if time.Now().After(l.aloneUntil) {
+	if time.Now().After(l.aloneUntil) { // a run that is still short keeps to one goroutine
 		for range min(l.Workers, len(instances)) - 1 {
 			wg.Go(work)
 		}
@@ -267,7 +268,8 @@ func newSamplers(n int, everyMs float64) *samplers {
 	return &samplers{everyMs: everyMs, taken: make([][]metrics.Sample, n), count: make([]int, n)}
 }
 
-// sample samples instance i before untilMs. It stops once the instance is idle; see get.
+// sample takes the samples of instance i that are due before untilMs. It stops once the instance is idle, because the
+// run may end before the remaining samples. get takes those if they are needed.
 func (s *samplers) sample(i int, in *cluster.Instance, untilMs float64) error {
 	for s.everyMs > 0 && !in.Idle() && float64(s.count[i])*s.everyMs < untilMs {
 		if err := s.one(i, in); err != nil {
@@ -285,8 +287,8 @@ func (s *samplers) one(i int, in *cluster.Instance) error {
 	return err
 }
 
-// get returns the n-th buffered sample of instance i. If it is missing, the instance is idle and
-// can be sampled now.
+// get returns the n-th buffered sample of instance i. If that sample is missing, the instance has been idle since
+// before its time, so get can still take it.
 func (s *samplers) get(i int, in *cluster.Instance, n int) (metrics.Sample, error) {
 	if n == len(s.taken[i]) {
 		if err := s.one(i, in); err != nil {
@@ -303,7 +305,7 @@ func (s *samplers) drop(n int) {
 	}
 }
 
-// restart resumes at a sample index with n instances. The buffers must be empty.
+// restart continues at a sample index with n instances, after the fleet may have changed. The buffers must be empty.
 func (s *samplers) restart(n, sample int) {
 	if n != len(s.taken) {
 		*s = *newSamplers(n, s.everyMs)

@@ -24,32 +24,31 @@ func (l *Loop) act(t float64) error {
 
 // withFleet returns the time of the next event, given t, the next event of the driver and the service.
 //
-// If the current instant is over, the fleet first removes the instances that have drained, or runs a scaling tick
-// that is due by untilMs. Either may change t, so again then tells the caller to recompute it and call once more.
+// If the current instant is over, the fleet first removes the instances that have drained, or runs a scaling tick that
+// is due by untilMs. Either may change t. The result again then tells the caller to recompute t and call once more.
 func (l *Loop) withFleet(t, untilMs float64) (next float64, again bool, err error) {
 	f := l.fleet
 	if f == nil || t <= l.nowMs {
 		return t, false, nil
 	}
 	before := f.Version()
-	if err := f.Reap(l.nowMs); err != nil || f.Version() != before {
+	if err := f.Reap(l.nowMs); err != nil || f.Version() != before { // the version grows with every change to an instance
 		return t, true, err
 	}
 	next = max(l.nowMs, min(t, f.NextMs()))
 	// Fleet events alone do not keep a run alive. A Stepper, which has no driver, may always get more requests.
 	workloadOver := math.IsInf(t, 1) && l.Driver != nil
 	switch tick := f.TickMs(); {
-	case next > l.nowMs && workloadOver && !f.Pending():
+	case next > l.nowMs && workloadOver && !f.Pending(): // no waiting request needs the fleet's later events
 		return t, false, nil
-	case tick < next && tick <= untilMs:
+	case tick < next && tick <= untilMs: // a scaling tick comes before all other events
 		return t, true, l.tick(tick)
 	default:
 		return min(next, tick), false, nil
 	}
 }
 
-// tick takes the samples up to t and runs the policies. A tick that changes nothing does
-// not move the clock.
+// tick takes the samples up to t and runs the scaling policies. A tick that changes nothing does not move the clock.
 func (l *Loop) tick(t float64) error {
 	if err := l.samples(t); err != nil {
 		return err
@@ -101,14 +100,15 @@ func (a *advance) runFleetAt(t float64) (bool, error) {
 	if err := a.flushSamples(math.Nextafter(t, -1)); err != nil {
 		return false, err
 	}
-	defer func() { a.samplers.restart(len(l.Service.Instances()), l.sample) }()
+	defer func() { a.samplers.restart(len(l.Service.Instances()), l.sample) }() // the instances may change
 	if acts {
 		l.nowMs = t
 	}
 	if err := l.rounds(t); err != nil || l.fleet.TickMs() > t {
 		return true, err
 	}
-	// A scaling tick sees the end of the instant, and what it orders may be due at once.
+	// A scaling tick is due. It must see the end of the instant, and its orders may be due at once, so rounds run
+	// again.
 	if alive, err := l.alive(t, (*cluster.Instance).Finish); err != nil || !alive {
 		return false, err
 	}
@@ -118,8 +118,8 @@ func (a *advance) runFleetAt(t float64) (bool, error) {
 	return true, l.rounds(t)
 }
 
-// approach advances all instances to t if a sample or a policy needs them, or if they lag by
-// more than a window. Otherwise the fleet advances only those that it changes.
+// approach advances all instances to t if a sample or a scaling tick reads them by then, or if they lag by more than a
+// window. Otherwise they go on lagging, and the fleet advances only the instances that it changes.
 func (a *advance) approach(t float64) error {
 	l := a.loop
 	nobodyReads := !l.sampleDue(math.Nextafter(t, -1)) && l.fleet.TickMs() > t
@@ -135,7 +135,7 @@ func (a *advance) approach(t float64) error {
 	return nil
 }
 
-// rounds runs the fleet's timers and places the calls of the instant t.
+// rounds runs the fleet's timers and places the calls of the instant t, until the fleet has nothing more to do at t.
 func (l *Loop) rounds(t float64) error {
 	for {
 		if err := l.fleet.Act(t); err != nil {
@@ -147,13 +147,14 @@ func (l *Loop) rounds(t float64) error {
 			}
 		}
 		if err := l.fleet.Reap(t); err != nil || l.fleet.NextMs() > t {
-			l.fleet.DropEnded()
+			l.fleet.DropEnded() // a run that places calls in advance never calls Settle, which would report these ends
 			return err
 		}
 	}
 }
 
-// alive reports whether work is left once the instances have been brought to t.
+// alive reports whether the run has work left at t. If no call is still to arrive, it uses bring to advance the
+// instances to t, until it finds one that is not idle.
 func (l *Loop) alive(t float64, bring func(*cluster.Instance, float64) error) (bool, error) {
 	if !math.IsInf(l.Driver.Next(), 1) {
 		return true, nil
@@ -198,7 +199,7 @@ func (s *Stepper) next(untilMs float64) (float64, error) {
 	}
 }
 
-// syncFleet invalidates the cached instance positions after a fleet change.
+// syncFleet forgets the stepper's indexes into the list of instances after the fleet has changed.
 func (s *Stepper) syncFleet() {
 	if f := s.loop.fleet; f != nil && f.Version() != s.version {
 		s.version = f.Version()

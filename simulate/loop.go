@@ -30,8 +30,8 @@ type Observer interface {
 	Sample(s metrics.Sample) error
 }
 
-// Loop is one run. It owns the virtual clock. The driver says when calls arrive, the service when they end, and the
-// ledger keeps a row for each until the observer has seen it.
+// Loop is one run, and owns the virtual clock. The driver says when calls arrive, and the service says when they end.
+// The ledger keeps a row for each call until the observer has seen that row.
 //
 // All fields but the optional ones must be set.
 type Loop struct {
@@ -52,21 +52,22 @@ type Loop struct {
 	History func(*trace.Node) bool
 	// Stepwise disables placing calls in advance.
 	Stepwise bool
-	// Scheduled says that a placement is a [routing.Scheduler]. The run then fails if only its timer keeps it alive.
+	// Scheduled says that a placement is a [routing.Scheduler], which releases requests on a timer. The run then fails
+	// if that timer keeps firing without releasing a request while nothing else can happen.
 	Scheduled bool
 
-	aloneUntil time.Time // see shortRun
+	aloneUntil time.Time // the wall time until which one goroutine advances the instances; see shortRun
 	batch      int       // calls placed in advance per batch; 0: automatic
 	nowMs      float64
 	sample     int // number of the next sample
 	calls      []workload.Call
 	routed     routing.Request // the call that is being placed
 	request    engine.Request
-	early      *cluster.Ahead // nil unless calls are placed ahead of time
-	folded     *metrics.Gaps  // the last that the observer got; the next instance reuses their buffer
-	progress   progress
-	fleet      *cluster.Fleet // nil if the instances never change
-	watchdog   policy.Watchdog
+	early      *cluster.Ahead      // nil unless calls are placed ahead of time
+	folded     *metrics.Gaps       // the gaps that the observer got last; the next instance reuses their buffer
+	progress   progress            // the calls whose partial output something waits for
+	fleet      *cluster.Fleet      // nil if the instances never change
+	watchdog   policy.Watchdog     // detects a router whose timer alone keeps the run alive
 	onEnded    func(cluster.Ended) // [Loop.ended], which would otherwise be allocated at each instant
 }
 
@@ -86,7 +87,7 @@ func (l *Loop) Run(ctx context.Context) (End, error) {
 	}
 	l.fleet = cluster.FleetOf(l.Service)
 	run := l.stepwise
-	if l.Driver.Independent() && !l.Stepwise {
+	if l.Driver.Independent() && !l.Stepwise { // no call waits for the end of another
 		l.early = cluster.PlaceAhead(l.Service)
 	}
 	if l.early != nil {
@@ -97,10 +98,10 @@ func (l *Loop) Run(ctx context.Context) (End, error) {
 		err = l.Driver.Err()
 	}
 	if err != nil {
-		if !errors.As(err, new(cluster.EngineCrash)) {
+		if !errors.As(err, new(cluster.EngineCrash)) { // else the error already names its time
 			err = fmt.Errorf("at %v ms: %w", l.nowMs, err)
 		}
-		if also := l.flush(false); !errors.Is(err, also) { // an observer repeats its error
+		if also := l.flush(false); !errors.Is(err, also) { // a failed observer would return the same error again
 			err = errors.Join(err, also)
 		}
 		return End{ClockMs: l.nowMs}, err
@@ -112,8 +113,8 @@ func (l *Loop) Run(ctx context.Context) (End, error) {
 // maxRounds limits the rounds of one instant, to detect an engine that makes no progress.
 const maxRounds = 1 << 20
 
-// stepwise processes one instant at a time. In an open-loop workload nothing waits for a request to end, so the
-// service is relaxed: its instances may lag behind the clock until somebody reads them.
+// stepwise processes one instant at a time. In an open-loop workload nothing waits for a request to end, so the service
+// is relaxed: its instances may lag behind the clock until a router or a sample reads them.
 func (l *Loop) stepwise(ctx context.Context) (workload.Reason, error) {
 	rounds := 0    // at the current instant
 	flushedAt := 0 // the value of n, which counts all rounds, at the last flush
@@ -121,7 +122,7 @@ func (l *Loop) stepwise(ctx context.Context) (workload.Reason, error) {
 	l.Service.Relax(relaxed)
 	clock := eventClock{estimates: cluster.Estimate(l.Service)}
 	for n := 1; ; n++ {
-		l.CapMs = min(l.CapMs, l.Driver.DeadlineMs())
+		l.CapMs = min(l.CapMs, l.Driver.DeadlineMs()) // a load profile's deadline may become known during the run
 		t, err := l.nextMs()
 		if err != nil {
 			return "", err
@@ -137,7 +138,7 @@ func (l *Loop) stepwise(ctx context.Context) (workload.Reason, error) {
 			return "", err
 		case again && ctx.Err() != nil:
 			return workload.Interrupted, nil
-		case again: // the fleet has acted, which is no round
+		case again: // the fleet has changed the next event; that does not count as a round
 			n--
 			continue
 		}
@@ -155,7 +156,7 @@ func (l *Loop) stepwise(ctx context.Context) (workload.Reason, error) {
 		if rounds > maxRounds {
 			return "", fmt.Errorf("no progress: %d rounds at one instant", rounds)
 		}
-		if err := l.samples(math.Nextafter(t, math.Inf(-1))); err != nil {
+		if err := l.samples(math.Nextafter(t, math.Inf(-1))); err != nil { // the samples strictly before t
 			return "", err
 		}
 		clock.note(l.nowMs)
@@ -176,7 +177,7 @@ func (l *Loop) stepwise(ctx context.Context) (workload.Reason, error) {
 	}
 }
 
-// nextMs returns the time of the next event. It fails if only a router's timer has kept the run alive for long.
+// nextMs returns the time of the next event. It fails if only a router's timer has kept the run alive for too long.
 func (l *Loop) nextMs() (float64, error) {
 	arrivalMs, serviceMs := l.Driver.Next(), l.Service.NextMs()
 	stalled := 0 // requests that the router holds while nothing runs or is still to arrive
@@ -189,14 +190,14 @@ func (l *Loop) nextMs() (float64, error) {
 	return max(l.nowMs, min(arrivalMs, serviceMs)), l.watchdog.Check(stalled, l.nowMs)
 }
 
-// eventClock remembers the time of the last real event. The loop also stops at times that are only
-// [cluster.Estimates], and the clock that a run reports must not depend on those.
+// eventClock remembers the time of the last real event. The loop also stops at times that are only lower bounds for an
+// event ([cluster.Estimates]), and the clock that a run reports must not depend on those stops.
 type eventClock struct {
 	estimates *cluster.Estimates
 	eventMs   float64
 }
 
-// note takes the last instant, and returns the time of the last event.
+// note records the instant that has just ended, unless it was only an estimate, and returns the time of the last event.
 func (c *eventClock) note(nowMs float64) float64 {
 	if !c.estimates.Visited(nowMs) {
 		c.eventMs = nowMs
@@ -210,13 +211,14 @@ func (l *Loop) review(nowMs float64) {
 	}
 }
 
-// flushEvery is the number of rounds between two flushes of results, per instance: a flush visits them all.
+// flushEvery is the number of rounds between two flushes of results, per instance, because a flush visits every
+// instance.
 const flushEvery = 16
 
 // checkEvery is the number of rounds between two checks for an interrupt, and the fewest between two flushes.
 const checkEvery = 256
 
-// gather flushes the results, for which lagging instances must catch up.
+// gather flushes the results. In a relaxed service, it first lets the lagging instances catch up.
 func (l *Loop) gather(relaxed bool) error {
 	if relaxed {
 		if err := l.Service.Gather(l.nowMs); err != nil {
@@ -229,7 +231,7 @@ func (l *Loop) gather(relaxed bool) error {
 // ended tells the driver of a call that has ended.
 func (l *Loop) ended(e cluster.Ended) {
 	endMs := l.nowMs
-	if l.Driver.Independent() { // its instances may lag, and report an end later
+	if l.Driver.Independent() { // in an open loop, a lagging instance may report an end late
 		endMs = e.AtMs
 	}
 	l.Driver.Done(e.Row, workload.Outcome{Status: e.Status, OutputTokens: e.OutputTokens}, endMs)
@@ -249,7 +251,7 @@ func (l *Loop) instant(t float64) error {
 	if err != nil {
 		return err
 	}
-	l.reportProgress(t)
+	l.reportProgress(t) // before Release, because a call may wait for another's partial output
 	l.calls = l.Driver.Release(t, l.calls[:0])
 	for i := range l.calls {
 		l.follow(l.calls[i].Row)
@@ -288,7 +290,7 @@ func (l *Loop) place(c *workload.Call, nowMs float64) error {
 		l.request.Accepted = n.Details.Accepted
 		l.request.Images, l.request.ImageTokens = n.Images()
 		if h := n.Details.History; h != nil && l.History != nil && l.History(n) {
-			l.request.History = h.Tokens
+			l.request.History = h.Tokens // these prompt tokens were cached before the run
 		}
 	}
 	if err := l.Service.Place(&l.routed, &l.request, nowMs); err != nil {
@@ -358,7 +360,7 @@ func (l *Loop) flushResults(all bool) error {
 	}
 	var err error
 	l.Ledger.HandOut(func(n int32, r *metrics.Row) {
-		if l.early != nil { // such a run never calls Settle, so the driver learns of the end only here
+		if l.early != nil { // a run that places calls ahead never calls Settle, so the driver learns of the end here
 			l.Driver.Done(n, workload.Outcome{Status: r.Status, OutputTokens: r.OutputTokens}, r.EndMs)
 		}
 		if err == nil {
@@ -367,7 +369,7 @@ func (l *Loop) flushResults(all bool) error {
 	})
 	for _, in := range l.Service.Instances() {
 		if err == nil {
-			in.Use().Gaps.Inherit(l.folded)
+			in.Use().Gaps.Inherit(l.folded) // reuse the previous instance's buffer
 			l.folded = in.Fold(all)
 			err = l.Observer.Gaps(in, l.folded)
 		}
@@ -397,7 +399,7 @@ func (l *Loop) close(reason workload.Reason) error {
 // abandon marks the requests open at atMs as unfinished and flushes the results.
 func (l *Loop) abandon(reason workload.Reason, atMs float64) error {
 	profile := l.profile()
-	unsettled := int64(0)
+	unsettled := int64(0) // cancelled calls that outlast a load profile's drain period
 	for _, in := range l.Service.Instances() {
 		if err := in.Finish(atMs); err != nil {
 			return err

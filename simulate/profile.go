@@ -5,8 +5,8 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// A load profile cancels the calls that are still in flight when its grace period ends, and gives the service
-// until DrainEndMs to drop them. A call that the service still works on then is unsettled; see
+// A load profile (arrival.profile) cancels the calls that are still in flight when its grace period ends, and gives the
+// service until DrainEndMs to drop them. A call that the service still works on at that time is unsettled; see
 // [metrics.Profile].Unsettled.
 
 // profile returns the report of the run's load profile, or nil if it has none. A [Stepper] has no driver.

@@ -7,12 +7,12 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// progress tracks calls whose partial output another node of their task waits for, such as a tool that starts while
-// the model still writes. From the first such call on, the loop stops after every pass.
+// progress tracks calls whose partial output another node of their task waits for, such as a tool that starts while the
+// model still writes. From the first such call on, the loop stops after every pass, to count the tokens on time.
 type progress struct {
 	calls  []followed
-	runs   map[int32]cluster.Run // nil until the first such call
-	looked []*cluster.Instance   // instances already collected into runs
+	runs   map[int32]cluster.Run // by row: tokens that are not in the row yet; nil until the first such call
+	looked []*cluster.Instance   // the instances whose tokens this update has put into runs
 	ms     []float64             // scratch: the times of a call's new tokens
 }
 
@@ -71,7 +71,7 @@ func (l *Loop) reportProgress(nowMs float64) {
 			}
 			c.on, c.passes = l.Service.Instances()[at], 0
 		}
-		if c.on.Complete() == c.passes || row.Status != metrics.Open {
+		if c.on.Complete() == c.passes || row.Status != metrics.Open { // no pass has completed since the last update
 			continue
 		}
 		if !slices.Contains(p.looked, c.on) {

@@ -17,7 +17,7 @@ import (
 // Offer is a request submitted to a [Stepper].
 type Offer struct {
 	Label     metrics.Label // Request must be unique
-	Prompt    *token.Seq    // known content
+	Prompt    *token.Seq    // its content must be known
 	Output    *token.Seq    // the tokens that it will generate
 	MaxTokens int32
 	Priority  int32
@@ -27,7 +27,7 @@ type Offer struct {
 	Tokenized      bool // the client sent the prompt as token ids
 	// Images counts the images of the prompt, and ImageTokens those of its tokens that stand for them.
 	Images, ImageTokens int32
-	NoPriority          bool // it sent no priority
+	NoPriority          bool // the client sent no priority
 }
 
 // News reports the progress of an offer. TokenMs holds the times of its new output tokens. The
@@ -50,7 +50,7 @@ type Stepper struct {
 	seen    []passCursor          // by instance
 	runs    map[int32]cluster.Run // scratch: by row, the tokens that are not in the row yet
 	ms      []float64             // scratch: the times of an offer's new tokens
-	version int                   // fleet version for which seen is valid
+	version int                   // the fleet's version for which the indexes of instances are valid
 }
 
 // offered is an offer that has not ended.
@@ -92,7 +92,7 @@ func (s *Stepper) Advance(toMs float64) error {
 	l := &s.loop
 	rounds := 0
 	for {
-		t, err := s.next(math.Nextafter(toMs, -1))
+		t, err := s.next(math.Nextafter(toMs, -1)) // scaling ticks strictly before toMs
 		if err != nil {
 			return err
 		}
@@ -173,7 +173,7 @@ func (s *Stepper) Submit(o *Offer) (row int32, err error) {
 		Row: row, ID: o.Label.Request, InputTokens: input, Prompt: o.Prompt, Rank: -1,
 		Priority: o.Priority, StrictPriority: o.StrictPriority, Class: o.Class,
 		Session: cmp.Or(o.Label.Session, o.Label.Request),
-		Task:    cmp.Or(o.Label.Session, o.Label.Request), LastOfTask: o.Label.Session == "", // a server sees no tasks but sessions
+		Task:    cmp.Or(o.Label.Session, o.Label.Request), LastOfTask: o.Label.Session == "", // sessions stand for tasks
 	}
 	l.request = engine.Request{
 		Row: row, ID: o.Label.Request, Prompt: o.Prompt, Output: o.Output, Tokenized: o.Tokenized,
