@@ -181,7 +181,7 @@ func (in *Instance) Cancel(row int32, status metrics.Status, reason string, nowM
 	if !in.inbound.inbox.remove(row) && !in.rank.Cancel(row, &in.effects) {
 		return false
 	}
-	if in.role == metrics.DecodePool && math.IsNaN(in.ledger.Row(row).Handoff.ReservedMs) { // the request still waited for blocks
+	if in.role == metrics.DecodePool && math.IsNaN(in.ledger.Row(row).Handoff.ReservedMs) { // still waiting for blocks
 		in.handoff.reserving--
 	}
 	in.plan.drop()

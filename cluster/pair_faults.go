@@ -103,7 +103,7 @@ func (p *Pair) abort(h *pendingHandoff, dead *Instance) (err error) {
 		in.notify(routing.Ends, engine.Finished, row)
 		c.touch(int(*id))
 	default:
-		err = cmp.Or(err, c.Cancel(row, metrics.Open, "", p.nowMs)) // the status Open removes the request without ending it
+		err = cmp.Or(err, c.Cancel(row, metrics.Open, "", p.nowMs)) // removes the request without ending it
 	}
 	if inside && *id >= 0 {
 		err = cmp.Or(err, c.deliverNotices(int(*id), p.nowMs))
