@@ -13,10 +13,10 @@ const (
 	Interrupted       = metrics.Interrupted       // the user interrupted the run
 )
 
-// Counts tracks the calls of the trace: InTrace = Offered + Skipped + calls before a snapshot + calls
-// still to come.
+// Counts tracks the calls of the trace: InTrace = Offered + Skipped + calls before the point at which their task was
+// resumed + calls still to come.
 type Counts struct {
-	InTrace  int // includes snapshot priming calls and profile rounds
+	InTrace  int // includes the priming calls, and every round of a profile that has begun
 	Offered  int // released
 	InFlight int // released and not ended
 	Tasks    int // started, without those that prime a snapshot
@@ -48,7 +48,7 @@ func (d *Driver) Stop(why Reason) {
 	if d.halted() {
 		return
 	}
-	if d.awaits() {
+	if d.awaits() { // a profile was waiting for its last tasks ([FinishTasks]), and waits no longer
 		d.endOvertime()
 	}
 	d.stopped = why

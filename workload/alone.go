@@ -25,18 +25,18 @@ func (m Makespans) Of(task string) float64 {
 // of a task's slowdown under load.
 type alone struct {
 	makespans Makespans
-	capMs     float64 // the idle cap of the run that this one is compared with
+	capMs     float64 // the limit on a pause in the run under load, with which this run is compared
 
 	startMs   float64 // start of the current task
-	skippedMs float64 // its pauses that count, but were not waited for
+	skippedMs float64 // pause time of the current task that counts in its makespan, but was not waited for
 }
 
-// livePauseS is how much of a pause a lone task waits on the wall clock. It lets the server's state settle.
+// livePauseS is the longest pause that a lone task waits in a live replay. It lets the server's state settle.
 const livePauseS = 1.0
 
-// Alone returns the settings and the option of a driver that plays each task of a trace once, with no
-// other beside it. Tools and pauses are as under s. It enters each task that does not fail in makespans.
-// After [LateFeedback], long pauses are added to the makespan instead of being waited for.
+// Alone returns the settings and the option of a driver that plays each task of a trace once, one task at a time. Tools
+// and pauses last as long as under s. The driver stores the time of each task that does not fail in makespans. If the
+// option follows [LateFeedback], long pauses are added to the makespan instead of being waited for.
 func Alone(s Settings, makespans Makespans) (Settings, Option) {
 	one := Defaults()
 	one.Mode = ModeConcurrency
@@ -55,7 +55,8 @@ func Alone(s Settings, makespans Makespans) (Settings, Option) {
 	}
 }
 
-// begin records the start of a task. Like the other methods, it does nothing for nil.
+// begin records the start of a task. Like the other methods, it does nothing on a nil receiver, which is what an
+// ordinary run has.
 func (a *alone) begin(atMs float64) {
 	if a != nil {
 		a.startMs = atMs
@@ -63,7 +64,8 @@ func (a *alone) begin(atMs float64) {
 	}
 }
 
-// skip records that a gap was cut out of a pause that began at sinceMs.
+// skip records that a gap was cut out of a pause that began at sinceMs. Only the part of the gap that the run under
+// load would have waited for, which ends a.capMs into the pause, counts in the makespan.
 func (a *alone) skip(sinceMs float64, g gap) {
 	if a != nil {
 		a.skippedMs += min(g.toMs, sinceMs+a.capMs) - g.fromMs

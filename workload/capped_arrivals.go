@@ -8,12 +8,13 @@ import (
 )
 
 // cappedArrivals is the [startPolicy] for a request rate with a concurrency limit. It starts a task once it has arrived
-// and a slot is free. Its latencies begin then, so the wait for the slot is counted here.
+// and a slot is free. Latencies are measured from that start and so omit the wait for the slot, which is why this type
+// counts that wait.
 type cappedArrivals struct {
 	*slots
 	times *timetable
 
-	started, held int     // tasks, and those of them that waited for a slot
+	started, held int     // tasks that have started, and how many of them had to wait for a slot
 	waitMs        float64 // total wait of all held tasks
 }
 
@@ -33,7 +34,7 @@ func (c *cappedArrivals) predictStart(t *trace.Task, offset int) float64 {
 
 func (c *cappedArrivals) taskStarts() {
 	c.started++
-	if waitMs := c.opensMs() - c.times.nextStartMs(0); waitMs > 0 {
+	if waitMs := c.opensMs() - c.times.nextStartMs(0); waitMs > 0 { // the slot became free after the task arrived
 		c.held++
 		c.waitMs += waitMs
 	}

@@ -19,16 +19,16 @@ const (
 // cappedTimeline is how a task runs at its recorded pace under an idle cap: the limit on a pause between its calls
 // ([IdleCaps]). It predicts the task's length without running it.
 type cappedTimeline struct {
-	line    timeline // without the cap
-	removed []gap    // the beginnings of the pauses that exceed the cap, in order
-	ms      float64  // with the cap
+	line    timeline // start and duration of each node, without the cap
+	removed []gap    // what the cap cuts out, in order: the beginning of each pause that is too long
+	ms      float64  // the length of the task, with the cap
 	pauseMs float64  // the longest time without a call, with the cap
 
 	outputTokens int // summed over all calls
 }
 
-// newCappedTimeline runs each node as early as its edges allow. Recorded starts do not count, because they
-// contain the recorded tools and waits, which the settings may have changed.
+// newCappedTimeline runs each node as early as its edges allow. Recorded start times are ignored, because they include
+// the recorded durations of tools and waits, which the settings may have changed.
 func newCappedTimeline(t *trace.Task, capMs float64) *cappedTimeline {
 	c := &cappedTimeline{line: make(timeline, len(t.Nodes))}
 	var calls []metrics.Span
@@ -62,7 +62,8 @@ func newCappedTimeline(t *trace.Task, capMs float64) *cappedTimeline {
 	return c
 }
 
-// expectedMs returns the recorded duration of a node, or else an estimate.
+// expectedMs returns the recorded duration of a node. Without one, it estimates the time for the output and for the
+// prompt tokens that are new, which are all but the n.Keep tokens of earlier context.
 func expectedMs(n *trace.Node) float64 {
 	if ms, known := tasks.Duration(n); known && (ms > 0 || n.Kind != trace.LLM) {
 		return ms
@@ -70,7 +71,7 @@ func expectedMs(n *trace.Node) float64 {
 	return float64(assumedPromptTokenMs*float64(n.InputTokens-n.Keep)) + float64(assumedOutputTokenMs*float64(max(1, n.OutputTokens)))
 }
 
-// uncapped returns the moment of the timeline that the task reaches after ms under the cap.
+// uncapped converts a time since the task's start with the cap to the same moment in c.line, which has no cap.
 func (c *cappedTimeline) uncapped(ms float64) float64 {
 	for _, g := range c.removed {
 		if ms >= g.fromMs {
@@ -80,7 +81,7 @@ func (c *cappedTimeline) uncapped(ms float64) float64 {
 	return ms
 }
 
-// busyMs returns for how long the calls that run at a moment of the timeline go on.
+// busyMs returns how much longer the calls that are in flight at atMs keep running.
 func (l timeline) busyMs(t *trace.Task, atMs float64) (ms float64) {
 	for i, s := range l {
 		if t.Nodes[i].Kind == trace.LLM && s.StartMs < atMs {
@@ -90,14 +91,14 @@ func (l timeline) busyMs(t *trace.Task, atMs float64) (ms float64) {
 	return ms
 }
 
-// cappedTimelines are those of all tasks of a trace.
+// cappedTimelines holds the [cappedTimeline] of every task of a trace, and totals over them.
 type cappedTimelines struct {
 	each    []*cappedTimeline
 	ms      float64 // duration of all timelines, end to end
 	pauseMs float64 // the longest
 	calls   int
 
-	taskCalls metrics.Moments // the calls of each task
+	taskCalls metrics.Moments // mean and spread of the number of calls in a task
 	mostCalls int
 }
 

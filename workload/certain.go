@@ -22,7 +22,8 @@ func Certain(t trace.Trace, s Settings, l Limits) (func(id string) bool, error) 
 	return func(id string) bool { return fast[id] && slow[id] }, errors.Join(errFast, errSlow)
 }
 
-// releasedAt finds the first calls of a run in which every call takes callMs.
+// releasedAt plays the trace against an imaginary server on which every call takes callMs, and returns the ids of the
+// calls that are released within the limit.
 func releasedAt(callMs float64, t trace.Trace, s Settings, limit *int) (map[string]bool, error) {
 	d, err := New(t, s, Limits{Requests: limit})
 	if err != nil {

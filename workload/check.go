@@ -26,7 +26,7 @@ func Check(t trace.Trace, s Settings) error {
 			Want: fmt.Sprintf("a larger value: the last task would arrive at %v ms, more than %g", s.span(r), float64(trace.MaxMs))}
 	case s.Mode == ModeTrace && s.Turns == TurnsRecorded:
 		return checkRecordedStarts(t)
-	case s.Speedup < 1, strings.Contains(s.Tools+s.Think, ":"): // these, scaled:FACTOR and fixed:MS may lengthen pauses
+	case s.Speedup < 1, strings.Contains(s.Tools+s.Think, ":"): // these may lengthen pauses; ":" is in scaled:X and fixed:MS
 		return checkPauses(t, s)
 	}
 	return nil

@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// CopyFindings returns the warnings for a run that repeats or multiplies the tasks of t. They say where the copies may
-// behave otherwise than more real users would, above all in the prefixes that they share.
+// CopyFindings returns the warnings for a run that repeats or multiplies the tasks of t. The warnings say where copies
+// of a task may behave differently from more real users, above all in the prefixes that they share.
 func CopyFindings(t trace.Trace, s Settings) (found metrics.Findings, err error) {
 	repeats := s.Users != nil || s.Profile != nil
 	scalesUp := s.scale() > 1 && (s.Mode == ModeTrace || s.Capped())
@@ -18,7 +18,7 @@ func CopyFindings(t trace.Trace, s Settings) (found metrics.Findings, err error)
 	if why := t.Header().Doubt; why != "" {
 		found.Add("tasks_in_doubt", "The recorder had to guess the tasks: %s.", tasks.Doubt(why))
 	}
-	hidden, err := transform.HidesPreambles(t)
+	hidden, err := transform.HidesPreambles(t) // a preamble is the system prompt with the tool definitions
 	if hidden {
 		found.Add("copies_share_nothing", "The copies of a task share no prefix, because Reprise cannot tell from this trace which part is the system prompt and the tool definitions, "+
 			"so real users may need fewer GPUs: use a trace with the text of its messages, or with several sessions whose ids can be compared.")
@@ -29,23 +29,25 @@ func CopyFindings(t trace.Trace, s Settings) (found metrics.Findings, err error)
 	return found, addReuseFinding(t, s, &found)
 }
 
-// maxComparedCalls limits the traces, other than recordings, that are read once more to measure their copies.
+// maxComparedCalls is the size above which a trace is not read a second time to measure the cache reuse of its copies.
+// Reprise's own recordings are measured at any size.
 const maxComparedCalls = 2000
 
-// addReuseFinding says so if copies compute less than half of the prompt tokens that their originals did, and
-// that saves a tenth of all.
+// addReuseFinding warns if copies hit the prefix cache far more than their originals: the copies compute less than half
+// as many prompt tokens, and the saving is at least a tenth of all prompt tokens.
 func addReuseFinding(t trace.Trace, s Settings, found *metrics.Findings) (err error) {
 	if t.Report().Calls > maxComparedCalls && t.Header().Source.Format != "record" {
 		return nil
 	}
-	if s.Users != nil { // as in [Steady]
+	if s.Users != nil { // users repeat whole sessions, which [Steady] joins in the same way
 		t, err = transform.Variant(t, "sessions", transform.JoinSessions)
 		if err != nil {
 			return err
 		}
 	}
 	c, err := transform.CompareCopies(t, s.Users == nil && s.Profile == nil)
-	// These are prefix cache hit rates, so 1 − rate is the share of the prompt tokens that is computed.
+	// These are prefix cache hit rates, so 1 − rate is the share of the prompt tokens that is computed. Explained is
+	// the gain from preambles that several users had, which more real users would get too.
 	expected := c.Recorded + c.Explained
 	isFarMore := c.Copied-expected >= 0.1 && 1-c.Copied < (1-expected)/2
 	if err != nil || !isFarMore {

@@ -7,15 +7,15 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// accumulates reports whether prompts are deltas on the context produced at run time. AISimulate 0.13
-// defines its mooncake-delta format this way.
+// accumulates reports whether each prompt of the trace only adds to the context that the run has really produced so
+// far, so that a short output shortens the next prompt. AISimulate 0.13 defines its mooncake-delta format this way.
 func accumulates(h trace.Header) bool {
 	const format = "mooncake-delta"
 	return h.Format == format || h.Source.Format == format
 }
 
-// accumulate rebuilds the next turn's prompt from call i's actual input and output. These are shorter
-// than planned after a rejected call or a clipped output.
+// accumulate rebuilds the next turn's prompt from the actual input of call i and the tokens that the call emitted. Both
+// can be shorter than planned after a rejected call or a clipped output.
 func (p *taskRun) accumulate(i, emitted int32) {
 	// The task is copied at its first short output. Until then, its prompts are right as they were read.
 	if p.planned == nil {
@@ -32,6 +32,8 @@ func (p *taskRun) accumulate(i, emitted int32) {
 		return
 	}
 	next := &later[k]
+	// The next prompt starts with Keep tokens of the context of the call that it Extends: that call's prompt, and then
+	// some of its output. Only such a prompt is rebuilt, from the shorter context and its own added tokens.
 	keptOutput := next.Keep - p.planned.Nodes[i].InputTokens
 	if next.Extends != i || keptOutput < 0 {
 		return

@@ -1,10 +1,10 @@
 // Package workload decides when each call of a trace may start.
 //
-// A [Driver] reads tasks from a trace and starts them at their recorded times or in a
-// fixed number of slots ([Settings]). Inside a task it follows the dependencies. The loop
-// that owns it reports the time and the outcome of each call, and takes the calls that are
-// due. The driver has no clock and no goroutine, and its draws do not depend on the order
-// of events, so simulations and live replays share it.
+// A [Driver] reads tasks from a trace and starts them at their recorded times or in a fixed number of slots
+// ([Settings]). Inside a task the driver follows the dependencies. The event loop that owns the driver ("the loop", of
+// a simulation or a live replay) reports the time and the outcome of each call, and takes the calls that are due. The
+// driver has no clock and no goroutine, and its draws do not depend on the order of events, so simulations and live
+// replays share it.
 //
 // A task is a graph of nodes, such as one conversation or one job of an agent. A node is a call (a request to the
 // model), a tool or a wait, and its edges say what it waits for. A slot is the place of one concurrent task in a closed
@@ -31,10 +31,11 @@
 //
 // # Loads that repeat the trace
 //
-// A [Profile] repeats the trace for a fixed time. A snapshot or a population ([Settings].Users) resumes
-// each slot's first task in its middle, after priming calls have restored its cache. [IdleCaps] shorten
-// long pauses by moving queued calls forward. The driver meters the load that it really offers, and
-// [Driver.Describe] holds that against the load that was asked for.
+// A [Profile] repeats the trace for a fixed time, and each pass over the trace is a round. A snapshot
+// ([Settings].SnapshotSeed) or a population ([Settings].Users) resumes each slot's first task in its middle. Before
+// that, priming calls send the task's earlier prompts, to fill the server's prefix cache. [IdleCaps] shorten long
+// pauses by making queued calls due earlier. The driver meters the load that it really offers, and [Driver.Describe]
+// compares that load with the one that was asked for.
 //
 // All times are milliseconds from the start of the run.
 package workload

@@ -10,8 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// DrawnArrivals returns the process that replaces recorded times, nil if there is
-// none. A rate alone means Poisson arrivals.
+// DrawnArrivals returns the arrival process from which start times are sampled (drawn) in place of the recorded ones,
+// or nil if there is none. A rate alone means Poisson arrivals.
 func (s Settings) DrawnArrivals() *arrival.ProcessSettings {
 	if s.Process == "" && s.Rate == nil && s.CV == nil && s.Smoothness == nil {
 		return nil
@@ -26,7 +26,7 @@ func (s Settings) Capped() bool { return s.Mode == ModeConcurrency && s.DrawnArr
 // checkDrawn checks the process and refuses settings that need recorded times.
 func (s Settings) checkDrawn(p *setting.Problems) {
 	process := s.DrawnArrivals()
-	if process == nil || s.Users != nil { // users refuse it
+	if process == nil || s.Users != nil { // checkUsers refuses a process beside users
 		return
 	}
 	for _, e := range setting.All(process.Validate()) {
@@ -74,7 +74,7 @@ type drawn struct {
 	seed    uint64
 }
 
-// times restarts the arrival sequence. Renaming the stream would change the times for every seed.
+// times restarts the arrival sequence. The stream's name is part of the seed, so renaming it changes all times.
 func (d *drawn) times() *arrival.Times {
 	return arrival.NewTimes(d.process, arrival.NewRand(d.seed, "live.arrival"))
 }

@@ -33,42 +33,41 @@ type Outcome struct {
 
 // Driver releases the calls of a trace.
 //
-// The owning loop repeats three steps: wait until [Driver.Next] or until a call ends, report events
-// with [Driver.Done] and [Driver.Progress], and fetch due calls with [Driver.Release]. It must report
-// all events of an instant before it fetches that instant's calls. Times must not decrease. The
-// exception is a call that nothing depends on (every call, if [Driver.Independent]), whose end may be
-// reported later and in any order.
+// The owning loop repeats three steps: wait until [Driver.Next] or until a call ends, report events with [Driver.Done]
+// and [Driver.Progress], and fetch due calls with [Driver.Release]. The loop must report all events of an instant
+// before it fetches that instant's calls. Times must not decrease. The exception is a call that nothing depends on
+// (every call, if [Driver.Independent]), whose end may be reported later and in any order.
 //
 // The driver holds only the running tasks and one task of read-ahead. It is not safe for concurrent use.
 type Driver struct {
 	trace  trace.Trace
 	source *peekSource
 	starts startPolicy
-	// recordedTurns is set if all calls start at recorded times.
+	// recordedTurns is set with turns: recorded, where every call starts at its recorded time and ignores its edges.
 	recordedTurns     *timetable
 	speedup           float64                // divides pauses
 	limit             int                    // maximum number of calls to release
-	independent       bool                   // see [Driver.Independent]
-	continueOnFailure bool                   // see [GoOnAfterFailure]
-	runsTool          func(*trace.Node) bool // see [RunTools]
-	lateFeedback      bool                   // see [LateFeedback]
+	independent       bool                   // no release depends on the outcome of a call
+	continueOnFailure bool                   // a failed call does not end its task, see [GoOnAfterFailure]
+	runsTool          func(*trace.Node) bool // selects the tools that the loop really runs, see [RunTools]
+	lateFeedback      bool                   // live replay: events are reported after they happened
 	announce          func(t *trace.Task, node int32, dueMs float64)
 	seed              uint64
-	tasks             *metrics.Tasks // see [ReportTasks]; may be nil
+	tasks             *metrics.Tasks // collects the results of tasks ([ReportTasks]); may be nil
 
-	aisimulate bool     // see [GraphAISimulate]
-	accumulate bool     // prompts hold only the output that was emitted
+	aisimulate bool     // follow that simulator's order of calls and tasks, see [GraphAISimulate]
+	accumulate bool     // a short output shortens the next prompt (delta.go)
 	profile    *profile // nil without a [Profile]
 
-	overtime *overtime // see [FinishTasks]
-	alone    *alone    // see [Alone]
+	overtime *overtime // set if a profile runs on until its tasks have ended, see [FinishTasks]
+	alone    *alone    // set if the run measures each task's time without other load, see [Alone]
 
 	resumePoints      map[*trace.Task]resumePoint // where each resumed task continues, until it has started
-	callsBeforeResume int                         // those that resumed tasks leave out
-	primingSlots      int                         // slots that still send priming calls
+	callsBeforeResume int                         // calls that lie before those points, and are never sent
+	primingSlots      int                         // slots that still send priming calls; tasks start once it is 0
 
-	caps   *IdleCaps
-	idleMs float64 // when a call last ended
+	caps   *IdleCaps // limits on pauses; may be nil
+	idleMs float64   // when a call last ended
 
 	nowMs     float64
 	nextTask  *trace.Task // next task to start; nil after the last one
@@ -104,7 +103,7 @@ func New(t trace.Trace, s Settings, l Limits, options ...Option) (*Driver, error
 	for _, option := range options {
 		option(d)
 	}
-	_, once := t.(tasks.Once)
+	_, once := t.(tasks.Once) // marks a trace that a profile plays only once
 	t, err := Paced(t, s, d.seed)
 	if err != nil {
 		return nil, err
@@ -112,7 +111,7 @@ func New(t trace.Trace, s Settings, l Limits, options ...Option) (*Driver, error
 	if err := Check(t, s); err != nil {
 		return nil, err
 	}
-	// On the wall clock, every server must get the same prompts.
+	// A live replay (lateFeedback) never rebuilds prompts, because every server must get the same ones.
 	d.accumulate = accumulates(t.Header()) && !d.lateFeedback
 	d.trace = t
 	if err := d.keepSequence(&s); err != nil {
@@ -163,7 +162,7 @@ func newDriver(r *trace.Report, s Settings, l Limits) *Driver {
 // open reads the first tasks of the run.
 func (d *Driver) open(s Settings) error {
 	readsOnce := s.Mode == ModeConcurrency && d.profile == nil && !s.Capped()
-	if d.aisimulate && readsOnce {
+	if d.aisimulate && readsOnce { // openProfile sorts a repeated trace itself
 		d.source.sortTasks()
 	}
 	if s.SnapshotSeed != nil {
@@ -197,13 +196,14 @@ func (d *Driver) Next() float64 {
 // task, node). They count as sent.
 func (d *Driver) Release(nowMs float64, buf []Call) []Call {
 	d.advance(nowMs)
-	if d.meter.closedSlots() != nil && nowMs >= d.Next() { // no figure may depend on when else it is called
+	if d.meter.closedSlots() != nil && nowMs >= d.Next() { // an extra call of Release must change no figure
 		d.meter.recordTime(nowMs)
 	}
 	if nowMs >= d.cutOffMs() {
 		d.cutOff()
 	}
 	for !d.halted() {
+		// Take the earlier of two events: the first queued call is due, or the next task may start.
 		queued := d.queueMs()
 		opens := d.nextStartMs(nowMs)
 		switch {
@@ -221,12 +221,13 @@ func (d *Driver) Release(nowMs float64, buf []Call) []Call {
 	return buf
 }
 
-// inTaskOrder reports whether simultaneous calls are released in task order. If not, all tasks of an
-// instant must start before its first call is known.
+// inTaskOrder reports whether simultaneous calls are released in the order of their tasks. Recorded turns go by trace
+// line instead, and AISimulate's rules by call id. Under those orders, a task that has not started yet may have the
+// first call of an instant, so all tasks of the instant must start before any call is released.
 func (d *Driver) inTaskOrder() bool { return d.recordedTurns == nil && !d.aisimulate }
 
-// Done reports the end of a call. Its task continues if the call completed or was
-// rejected, since later inputs are recorded (but see [GraphAISimulate]). After a failure
+// Done reports the end of a call. Its task continues if the call completed or was rejected, since the later prompts
+// come from the trace and need no answer; only under [GraphAISimulate] does a rejection end the task. After a failure
 // the rest of the task is skipped, unless [GoOnAfterFailure] is set.
 func (d *Driver) Done(row int32, o Outcome, nowMs float64) {
 	f := *d.rows.get(row)
@@ -248,7 +249,7 @@ func (d *Driver) Done(row int32, o Outcome, nowMs float64) {
 	d.advanceToEvent(nowMs)
 	d.checkPrimed(f, o.Status)
 	cutShort := f.run.unreleased > 0 || o.Status == metrics.Unfinished
-	if d.halted() && cutShort {
+	if d.halted() && cutShort { // the run has stopped before this task could end, so the task stays open
 		return
 	}
 	if d.accumulate && !f.isTool() {
@@ -279,8 +280,8 @@ func (d *Driver) continues(row int32, s metrics.Status) bool {
 	panic(fmt.Sprintf("workload: row %d is done with status %v", row, s))
 }
 
-// WantsProgress returns the next output position of a call that another node waits for, or 0. Only
-// [Driver.Progress] changes it.
+// WantsProgress returns the number of output tokens of a running call at which the next edge to another node fires, or
+// 0 if no node waits for a part of the output. Only [Driver.Progress] changes the result.
 func (d *Driver) WantsProgress(row int32) int32 {
 	f := d.rows.get(row)
 	if f.run == nil || d.halted() {

@@ -2,8 +2,8 @@ package workload
 
 import "slices"
 
-// heap is a binary min-heap. It is not generic, so that comparisons are inlined: they dominate the
-// driver's cost per call.
+// heap is a binary min-heap of calls by due time. It is not generic, so that the compiler inlines the comparisons,
+// which dominate the driver's cost per call.
 type heap []queuedCall
 
 func (h *heap) push(x queuedCall) {
@@ -19,8 +19,8 @@ func (h heap) siftUp(i int, x queuedCall) {
 	h[i] = x
 }
 
-// pop removes and returns the smallest element; there must be one. The hole sinks to a leaf first,
-// which takes one comparison per level.
+// pop removes and returns the smallest element; there must be one. The hole at the root first sinks to a leaf, which
+// takes one comparison per level instead of two. The last element then fills the hole and moves up.
 func (h *heap) pop() queuedCall {
 	s := *h
 	hole := 0
@@ -39,16 +39,16 @@ func (h *heap) pop() queuedCall {
 	return top
 }
 
-// bringForward makes the queued calls of an idle task due earlier, by removing a gap from their times. They were mostly
-// pushed last and are due late, so the search from the end is short.
+// bringForward makes the queued calls of an idle task due earlier, by removing a gap from their times. Such calls were
+// usually pushed last and are due late, so they lie near the end of the heap, where the search begins.
 func (h heap) bringForward(p *taskRun, g gap) {
 	var found []int
-	for i := len(h) - 1; len(found) < max(1, p.queued); i-- { // a trailing pause is not counted in queued
+	for i := len(h) - 1; len(found) < max(1, p.queued); i-- { // a task in its last pause has one uncounted entry
 		if h[i].run == p {
 			found = append(found, i)
 		}
 	}
-	for _, i := range slices.Backward(found) { // sifting moves only elements before i
+	for _, i := range slices.Backward(found) { // lowest index first, as sifting moves only elements before i
 		x := h[i]
 		x.atMs = g.moved(x.atMs)
 		h.siftUp(i, x)

@@ -14,8 +14,8 @@ type IdleCaps struct {
 	GlobalS *float64 `yaml:"global_s,omitempty" json:"global_s,omitempty" doc:"mode concurrency: limit on each period in which no call is running"`
 }
 
-// idleCaps returns the caps that apply. A profile has AISimulate's defaults, and users have only that for
-// tasks, since a quiet moment is part of their load.
+// idleCaps returns the caps that apply. A profile gets AISimulate's defaults for both caps. A run with users gets only
+// the default cap for tasks, because a time in which no user sends a call is a real part of their load.
 func (s Settings) idleCaps() *IdleCaps {
 	caps := *cmp.Or(s.IdleCaps, &IdleCaps{})
 	if s.Profile != nil || s.Users != nil {
@@ -46,18 +46,19 @@ func (g gap) moved(ms float64) float64 {
 	return g.fromMs + max(0, ms-g.toMs)
 }
 
-// capTaskIdle shortens the pause of a task run that has been idle since sinceMs. A trailing pause is queued,
-// so that capGlobalIdle can shorten it too.
+// capTaskIdle applies the cap for tasks to a task run that has had no call in flight since sinceMs: whatever the task
+// does next is moved to at most one cap after that time.
 func (d *Driver) capTaskIdle(p *taskRun, sinceMs float64) {
 	if d.caps == nil || d.halted() || p.running > 0 {
 		return
 	}
+	// Only tools or waits are left. Their end is queued like a call, so that both caps can move it.
 	if p.finished() && p.endMs > sinceMs {
 		d.queue.push(queuedCall{atMs: p.endMs, order: p.order, run: p, node: none})
 		p.unreleased++
 		d.waiting++
 	}
-	sinceMs = max(sinceMs, p.busyMs)
+	sinceMs = max(sinceMs, p.busyMs) // a task that was resumed inside a call is idle only after that call
 	g := gap{sinceMs + capMs(d.caps.TaskS), p.nextMs()}
 	if g.toMs > g.fromMs && !p.finished() {
 		d.countShift(g, p)
@@ -81,13 +82,14 @@ func (p *taskRun) nextMs() float64 {
 	return ms
 }
 
-// capGlobalIdle shortens the pauses of all tasks while nothing is in flight, and reports whether it did.
+// capGlobalIdle applies the global cap: while nothing is in flight, it moves all tasks forward so that the first queued
+// call is due at most one cap after the last call ended. It reports whether it moved them.
 func (d *Driver) capGlobalIdle() bool {
 	if d.caps == nil || d.running > 0 || len(d.queue) == 0 {
 		return false
 	}
 	g := gap{max(d.nowMs, d.idleMs+capMs(d.caps.GlobalS)), d.queueMs()}
-	if g.toMs <= g.fromMs || d.nextStartMs(d.nowMs) <= g.fromMs {
+	if g.toMs <= g.fromMs || d.nextStartMs(d.nowMs) <= g.fromMs { // a queued call or a new task comes within the cap
 		return false
 	}
 	d.removeGapFromAll(g)

@@ -2,11 +2,14 @@ package workload
 
 import "math"
 
-// The level of a load is the share of it that was present while the measured calls ran. It is near 1
-// if the start and the end of the run are short beside the rest.
+// A run builds its load up at the start and lets it fall at the end, so the calls of a short run meet less load than
+// was asked for. The level is the share of the requested load that was present while the measured calls ran. It is near
+// 1 if the start and the end are short beside the rest. [ages] measures it in an open loop, and [occupancy] in a closed
+// loop (docs/design/loads.md, "A reached load").
 
-// ages records how old the tasks of an open loop were while their calls ran. That tells how much of
-// the load has built up at any time after the first task, whatever bursts the arrivals have.
+// ages records how old the tasks of an open loop were when each of their calls was sent and ended. A task's age is the
+// time since its start. The ages tell how much of the load has built up at any time after the first task, whatever
+// bursts the arrivals have.
 type ages struct{ sent, ended histogram }
 
 // histogram holds times in bins that grow by an eighth. Its sums are whole microseconds, so the order
@@ -39,7 +42,8 @@ func (a *ages) add(fromMs, toMs float64) {
 	a.ended.add(max(fromMs, toMs))
 }
 
-// work returns the time that calls ran before their tasks reached an age.
+// work returns the total time, in µs, that calls ran before their tasks reached an age. Each call contributes min(its
+// end, age) − min(its start, age).
 func (a *ages) work(ageMs float64) float64 {
 	ageMs = min(max(0, ageMs), oldestMs)
 	return max(0, a.ended.upTo(ageMs)-a.sent.upTo(ageMs))
@@ -59,11 +63,12 @@ func (a *ages) buildUpMs() float64 {
 	return ageMs
 }
 
-// level returns the level between two times, which count from the first task. Tasks start for spanMs.
+// level returns the level between two times, which count from the start of the first task. spanMs is the time from that
+// start to the start of the last task.
 //
-// At time t, the tasks have ages from t − spanMs to t. So the load is the share L(t) of the work that
-// is done between these ages, and the calls see ∫L² ÷ ∫L on average. The midpoint rule gives both integrals,
-// separately before and after the last task has started.
+// At time t, the tasks have ages from t − spanMs to t. So the load L(t) is the share of a task's work that is done
+// between these ages. More calls run when L is high, so the average over calls weights L by itself: ∫L² ÷ ∫L. The
+// midpoint rule gives both integrals, separately before and after the last task has started.
 func (a *ages) level(spanMs, fromMs, toMs float64) float64 {
 	const steps = 64
 	all := a.work(oldestMs)
@@ -97,10 +102,11 @@ type occupancy struct {
 type period struct {
 	fromMs, toMs float64
 	tasks        int
-	callMs       float64 // ∫ calls in flight
+	callMs       float64 // the calls in flight, integrated over the period
 }
 
-// advance records the time since the last event, in which so many tasks were open and calls in flight.
+// advance records the time from the last event to toMs, with the numbers of open tasks and of calls in flight during
+// it.
 func (o *occupancy) advance(toMs float64, tasks, calls int) {
 	if !(toMs > o.nowMs) {
 		return
@@ -114,7 +120,8 @@ func (o *occupancy) advance(toMs float64, tasks, calls int) {
 	o.nowMs = toMs
 }
 
-// level returns the level of so many slots between two times of the run, or 1 if no call ran then.
+// level returns the mean share of the slots that had a task between two times of the run, or 1 if no call ran then.
+// Each period is weighted by the time that calls ran in it.
 func (o *occupancy) level(slots int, fromMs, toMs float64) float64 {
 	var callMs, taskMs float64
 	for _, p := range o.periods {

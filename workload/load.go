@@ -9,6 +9,10 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
+// A run may fall short of the load that was asked for, because the trace runs out, a limit ends the run, or the run is
+// too short to settle. Its latencies then look better than they would be. The judge functions detect this for each kind
+// of load, and return findings with a remedy (docs/design/loads.md, "A reached load").
+
 // leastLevel is the level from which a load counts as reached. The level is the share of the load that was present
 // while the measured calls ran (level.go).
 const leastLevel = 0.75
@@ -37,8 +41,8 @@ func (m *meter) singleCalls() bool {
 // task returns the noun for a task of the trace.
 func (m *meter) task() string { return human.Task(m.singleCalls()) }
 
-// Describe gives the summary of a run that has ended its Load, and the findings that say why that is
-// not the load that was asked for. The summary must have its task figures.
+// Describe sets the Load in the summary of a run that has ended. If that load is not the one that was asked for, it
+// adds findings that say why. The summary must already hold its task figures.
 func (d *Driver) Describe(s *metrics.Summary) {
 	m := &d.meter
 	a := &m.asked
@@ -56,7 +60,7 @@ func (d *Driver) Describe(s *metrics.Summary) {
 	case m.closedSlots() != nil:
 		short = m.judgeSlots(l, s)
 		s.Findings.Join(m.judgeDrain(l, s)...)
-		if m.isStaggered() && s.Tasks != nil && variesLittle(&m.outputs) {
+		if m.isStaggered() && s.Tasks != nil && variesLittle(&m.outputs) { // clients that started apart may fall into step
 			s.Findings.Join(m.judgeLockStep(s)...)
 		}
 	default:
@@ -64,7 +68,7 @@ func (d *Driver) Describe(s *metrics.Summary) {
 	}
 	l.Reached = len(short) == 0
 	s.Findings.Join(d.sequenceFindings()...)
-	if !a.asRecorded() {
+	if !a.asRecorded() { // for a trace that plays as recorded, only l.Reached tells
 		s.Findings.Join(short...)
 	}
 	scalesRecorded := a.Mode == ModeTrace && a.DrawnArrivals() == nil && l.Scale != 1
@@ -86,12 +90,12 @@ func (m *meter) judgeEmptyWindow(l *metrics.Load) (found metrics.Findings) {
 	return found
 }
 
-// describeWindow says what a run repeated, and when it was measured.
+// describeWindow fills in the lengths of the warm-up and of the measured window, and what a profile repeated.
 func (m *meter) describeWindow(l *metrics.Load, measured *metrics.Measurement) {
 	d := m.driver
 	beganMs := 0.0
 	if free := d.slots(); free != nil {
-		beganMs = free.fromMs
+		beganMs = free.fromMs // the warm-up begins after the priming calls
 	}
 	if measured.Windowed && !math.IsNaN(measured.EndMs) {
 		l.WarmUpS = new(seconds(measured.StartMs - beganMs))
@@ -104,10 +108,10 @@ func (m *meter) describeWindow(l *metrics.Load, measured *metrics.Measurement) {
 	}
 }
 
-// seconds converts a difference of times, without its rounding error.
+// seconds converts a difference of times to seconds, rounded to 1 µs so that no floating-point error shows.
 func seconds(ms float64) float64 { return math.Round(max(0, ms)*1000) / 1e6 }
 
-// judgeSlots sets the level of a closed loop, and returns what kept it from its load.
+// judgeSlots sets the level of a closed loop, and returns the findings that say why the load was not reached, if any.
 func (m *meter) judgeSlots(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
 	slots := *l.Concurrency
 	used := m.closedSlots().used
@@ -130,8 +134,9 @@ func (m *meter) judgeSlots(l *metrics.Load, s *metrics.Summary) (found metrics.F
 	return found
 }
 
-// judgeDrain warns if a warm-up has left out the start of a closed loop, but much of the window is its end. The
-// last request of each slot ends while no new prompt interrupts it, so it is faster than under a steady load.
+// judgeDrain warns if much of the measured window is the drain: the end of a closed loop, in which the slots empty. The
+// last request of each slot ends while no new prompt interrupts it, so it is faster than under a steady load. The
+// warning is only for runs with a warm-up, whose window has left out the start.
 func (m *meter) judgeDrain(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
 	const leastRounds = 4 // measured requests for each slot
 	slots := *l.Concurrency
@@ -146,7 +151,7 @@ func (m *meter) judgeDrain(l *metrics.Load, s *metrics.Summary) (found metrics.F
 	return found
 }
 
-// fillAdvice says how to keep so many slots busy.
+// fillAdvice says how to keep the given number of slots busy.
 func (m *meter) fillAdvice(slots int) string {
 	d := m.driver
 	const profile = "a simulation's arrival.profile.duration_s or a replay's --duration"
@@ -166,7 +171,7 @@ func (m *meter) fillAdvice(slots int) string {
 func (m *meter) judgeProfile(slots int, s *metrics.Summary) (found metrics.Findings) {
 	d := m.driver
 	const leastWoken = 5
-	woken := m.burstCalls
+	woken := m.burstCalls                               // calls whose long pauses the idle cap ended at the same instant
 	isBurst := woken >= leastWoken && 20*woken >= slots // at least 5 % of the slots
 	if isBurst && s.Measured.Contains(m.wakeMs()) {
 		found.Add("not_steady", "%d requests of the %d clients arrived in one burst, %s after the start, because the limit on think times ended their pauses together: %s.",
@@ -187,10 +192,12 @@ func (m *meter) judgeProfile(slots int, s *metrics.Summary) (found metrics.Findi
 		found.Add("not_steady", "No whole %s ended in the measured part of %s, so the run shows only some of their stages: %s.", m.task(), human.Duration(durationMs), remedy(durationMs))
 		return found
 	}
-	// By Little's law, a task of a steady state takes the slots ÷ the rate at which tasks end.
+	// By Little's law, a task in a steady state takes slots ÷ the rate at which tasks end. If that is far above the
+	// measured mean, the long tasks were still running at the end, and the mean leaves them out. Measured counts only
+	// completed tasks, so the failed ones are added in proportion.
 	ended := float64(t.Measured) * float64(t.Completed+t.Failed) / float64(t.Completed)
 	taskMs := float64(slots) * (min(t.EndMs, d.profile.CutOffMs) - t.StartMs) / ended
-	switch startsTogether := d.resumePoints == nil; {
+	switch startsTogether := d.resumePoints == nil; { // no task was resumed in its middle
 	case taskMs > 1.5*t.Makespan.Mean:
 		found.Add("not_steady", "The mean time of %s counts only the short %ss, since each of the %d clients finishes only one every %s: %s.",
 			human.Duration(t.Makespan.Mean), m.task(), slots, human.Duration(taskMs), remedy(taskMs))
@@ -201,8 +208,9 @@ func (m *meter) judgeProfile(slots int, s *metrics.Summary) (found metrics.Findi
 	return found
 }
 
-// judgeArrivals sets the level of an open loop, and returns what kept it from its load. A burst has no
-// rate to sustain, and a queue that keeps growing or a wait for a slot is the fleet's doing.
+// judgeArrivals sets the level of an open loop, and returns the findings that say why the load was not reached, if any.
+// A burst gets none, because it has no rate to sustain. Nor does a queue that keeps growing or a long wait for a slot,
+// because the fleet causes those, and not the workload.
 func (m *meter) judgeArrivals(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
 	d := m.driver
 	w := &s.Measured
@@ -225,7 +233,7 @@ func (m *meter) judgeArrivals(l *metrics.Load, s *metrics.Summary) (found metric
 		return found
 	}
 	if l.Level >= leastLevel {
-		drawn := float64(l.Tasks-1) / l.SpanS
+		drawn := float64(l.Tasks-1) / l.SpanS // the rate at which the tasks really started
 		if l.Rate != nil && drawn < leastLevel**l.Rate && !queuesForSlots(l, *s) {
 			found.Add("load_not_reached", "The %s are too few to average out, and arrived at only %s per second: %s.",
 				human.Plural(l.Tasks, m.task()), human.Short(drawn), m.advise(m.sustainAdvice(spanMs, 2*spanMs)))
@@ -244,14 +252,16 @@ func (m *meter) judgeArrivals(l *metrics.Load, s *metrics.Summary) (found metric
 	return found
 }
 
-// queuesForSlots reports whether the wait for a slot fails the load, by trying that on a copy of the summary.
+// queuesForSlots reports whether arrivals wait so long for a slot that the run counts as overloaded. SetLoad holds that
+// rule, so it is applied to a copy of the summary.
 func queuesForSlots(l *metrics.Load, s metrics.Summary) bool {
 	s.Findings = nil
 	s.SetLoad(l)
 	return l.SlotWaitMs > 0 && s.Queue != nil
 }
 
-// sustainAdvice says how to keep arrivals up until their load is steady.
+// sustainAdvice says how to keep arrivals up until their load is steady. Tasks started over spanMs, and their load
+// takes buildUpMs to build up.
 func (m *meter) sustainAdvice(spanMs, buildUpMs float64) string {
 	a := &m.asked
 	needMs := 3 * buildUpMs
@@ -266,7 +276,8 @@ func (m *meter) sustainAdvice(spanMs, buildUpMs float64) string {
 	case a.Rate != nil && spanMs > 0 && !a.Capped():
 		const enoughRequests = 500 // to meet the bursts that chance makes
 		r := m.driver.trace.Report()
-		// So many times the tasks, at the same total rate, arrive for so many times as long.
+		// Multiplying the scale and dividing the rate by one factor keeps the total rate, and makes the arrivals last
+		// longer by that factor. Find the smallest power of two that suffices.
 		times := 2.0
 		for times*spanMs < needMs || r.Independent && times*float64(r.Tasks) < enoughRequests {
 			times *= 2
@@ -281,8 +292,8 @@ func (m *meter) sustainAdvice(spanMs, buildUpMs float64) string {
 	return remedy + ", or keep a constant number of users active with --users N"
 }
 
-// advise marks a remedy for a load that was not reached. Tasks of several calls reach it as users, and single
-// requests as more copies of the trace.
+// advise attaches a remedy to the setting that it concerns. A trace of single calls (Independent) reaches its load with
+// more copies, and a trace with longer tasks with a number of users.
 func (m *meter) advise(remedy string) advice.Advice {
 	if m.driver.trace.Report().Independent {
 		return advice.On("arrival.scale", "%s", remedy)

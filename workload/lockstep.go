@@ -8,9 +8,10 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// A pass that computes a prompt delays every answer in its batch. So a user who is ahead waits for
-// those behind, and answers of equal length then end together. Users who repeat like tasks thus gather
-// into a convoy, wherever they began. Answers that vary break it up again.
+// A forward pass that computes a prompt delays every answer in its batch. So a user who is ahead waits for those
+// behind, and answers of equal length then end together. Users who repeat similar tasks thus gather into a convoy (lock
+// step), wherever they began, whereas answers of varying length break a convoy up. This file detects convoys, because
+// their results may not hold for real users.
 
 // areAlike reports whether the output tokens of the tasks vary too little to break up a convoy.
 func (c *cappedTimelines) areAlike() bool {
@@ -34,6 +35,8 @@ func (m *meter) judgeLockStep(s *metrics.Summary) (found metrics.Findings) {
 		near       = 0.02 // as a share of the task time
 		leastPairs = 5    // pairs that chance would give, so that their count means something
 	)
+	// likeStarts holds the start times of the similar tasks. Each of the other slots starts one task per task time, so
+	// the chance that it starts one just before a given start equals the constant near.
 	starts := slices.DeleteFunc(slices.Clone(m.likeStarts), func(ms float64) bool { return !s.Measured.Contains(ms) })
 	byChance := float64(len(starts)) * float64(m.driver.profile.slots-1) * near
 	if byChance < leastPairs {
@@ -43,8 +46,9 @@ func (m *meter) judgeLockStep(s *metrics.Summary) (found metrics.Findings) {
 	nearMs := float64(near * s.Tasks.TaskTimeMs())
 	leastRatio := 4.0
 	if m.isStaggered() {
-		// The prompts of a large wave take much of the task time, which keeps its ratio low. But the ratio of
-		// many slots also varies little by chance, so four standard deviations above 1 suffice.
+		// These are clients that were ramped up one by one. The prompts of a large convoy take much of the task time,
+		// which spreads its starts and keeps the ratio low. But with many slots the ratio also varies little by chance,
+		// so four standard deviations above 1 suffice.
 		deviation := 1 / (float64(m.driver.profile.slots) * math.Sqrt(near))
 		leastRatio = min(leastRatio, max(1.4, 1+float64(4*deviation)))
 		nearMs = float64(near * s.Tasks.Makespan.Mean)

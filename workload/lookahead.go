@@ -47,13 +47,14 @@ func (e *peekSource) peek(i int) *trace.Task {
 	return e.buffered[i]
 }
 
-// LookAhead announces ([Announce]) the first calls of all tasks that are certain to start
-// by untilMs, and keeps these tasks in memory. Without it only the next task is announced.
-// It returns the start of the first task after them, +Inf if unknown.
+// LookAhead announces ([Announce]) the first calls of all tasks that are certain to start by untilMs, and keeps these
+// tasks in memory. Without a call of LookAhead, only the next task is announced. The result is the start of the first
+// task after untilMs, or +Inf if that is unknown.
 func (d *Driver) LookAhead(untilMs float64) (nextMs float64) {
 	if d.announce == nil || d.halted() || d.nextTask == nil {
 		return math.Inf(1)
 	}
+	// Count one call for d.nextTask and for each announced task, and stop where the request limit would.
 	for s := d.source; d.counts.Offered+s.announced+1 < d.limit; s.announced++ {
 		t := s.peek(s.announced)
 		if t == nil {
@@ -77,7 +78,8 @@ func (d *Driver) announceStart(t *trace.Task, startMs float64) {
 	}
 }
 
-// sortTasks reads all tasks ahead and puts them in AISimulate's order.
+// sortTasks reads all tasks ahead and puts them in AISimulate's order: by position in the source corpus, and then by
+// id.
 func (e *peekSource) sortTasks() {
 	// Each peek buffers one more task.
 	for e.peek(len(e.buffered)) != nil {

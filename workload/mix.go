@@ -8,10 +8,11 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// Users start where the recorded pace would put them. A much slower fleet, or a policy that favours some tasks,
-// moves them to other tasks and stages, which takes about as long as the longest task. Until then, more or fewer
-// tasks end than the fleet can sustain. But each task of the trace runs equally often, so in the long run tasks end
-// at the rate of calls ÷ the mean calls of a task: the forced flow law (Denning and Buzen, 1978).
+// Users start in the tasks and stages where the recorded pace would put them. A much slower fleet, or a policy that
+// favours some tasks, shifts this mix, and the shift takes about as long as the longest task. During the shift, more or
+// fewer tasks end than the fleet can sustain. But each task of the trace runs equally often, so in the long run tasks
+// end at the rate of calls ÷ the mean calls of a task: the forced flow law (Denning and Buzen, 1978). This file uses
+// the law to correct the measured rate of tasks.
 
 // taskFlow holds two counts of the tasks of a window, which agree in a steady state.
 type taskFlow struct {
@@ -23,15 +24,17 @@ type taskFlow struct {
 // flowOf counts the tasks of a window in both ways.
 func (c *cappedTimelines) flowOf(t *metrics.TaskSummary) taskFlow {
 	f := taskFlow{ended: float64(t.Measured), served: float64(t.Calls) / c.taskCalls.Mean}
-	// Whole rounds of the trace have exactly the mean length. The calls of half a round vary most, as much as those
-	// of a quarter as many independent tasks as the trace has.
+	// Chance has two parts: the Poisson noise of a count, and the luck of drawing long or short tasks. The second is
+	// bounded, because a whole round of the trace has exactly the mean length. It is largest for half a round, whose
+	// calls vary as much as those of N ÷ 4 independent tasks, where the trace has N.
 	drawn := min(max(f.ended, f.served), float64(len(c.each))/4)
 	spread := c.taskCalls.Std() / c.taskCalls.Mean
 	f.chance = math.Sqrt(f.served + float64(drawn*spread*spread))
 	return f
 }
 
-// differs reports whether the counts are further apart than a factor, and than so many standard deviations.
+// differs reports whether the two counts differ both by more than a factor and by more than a number of standard
+// deviations.
 func (f taskFlow) differs(factor, deviations float64) bool {
 	more := max(f.ended, f.served)
 	fewer := min(f.ended, f.served)
@@ -39,7 +42,7 @@ func (f taskFlow) differs(factor, deviations float64) bool {
 }
 
 // correctForMix derives a population's rate of tasks from its calls if the mix of tasks was still moving, and
-// overwrites the rates in t and the task time in l. Latencies have no such law, so it returns a finding if the mix
+// overwrites the rates in t and the task time in l. No law corrects the latencies, so it returns a finding if the mix
 // moved fast.
 func (c *cappedTimelines) correctForMix(l *metrics.Load, t *metrics.TaskSummary) (found metrics.Findings) {
 	const (
@@ -51,6 +54,8 @@ func (c *cappedTimelines) correctForMix(l *metrics.Load, t *metrics.TaskSummary)
 		return nil
 	}
 	f := c.flowOf(t)
+	// userMs ÷ a count of tasks is the mean task time (Little's law). The larger count gives the shorter time, so
+	// isSlowed holds only if both counts show a slowdown.
 	userMs := float64(*l.Users) * (t.EndMs - t.StartMs)
 	isSlowed := userMs/max(f.ended, f.served) > slowPace*c.ms/float64(len(c.each))
 	if !isSlowed || !f.differs(moving, likely) {
@@ -62,6 +67,7 @@ func (c *cappedTimelines) correctForMix(l *metrics.Load, t *metrics.TaskSummary)
 	l.TaskS = new(seconds(userMs / f.served))
 	if f.differs(movingFast, certain) {
 		const hourS = 3600
+		// Advise a warm-up, in whole hours, that outlasts both this run and the longest task at the measured pace.
 		longestS := float64(c.mostCalls) * userMs / float64(t.Calls) / 1000
 		warmUpS := float64(hourS * math.Ceil(max(longestS, t.EndMs/1000)/hourS))
 		found.Add("not_steady", "The mix of tasks was still changing, as %s ended while the fleet served enough calls for %.0f, so latencies and throughput will change too: %s.",

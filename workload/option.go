@@ -5,8 +5,8 @@ import "github.com/reprise-sim/reprise/trace"
 // Option configures a driver for the loop that owns it.
 type Option func(*Driver)
 
-// GoOnAfterFailure continues a task after a failed or cancelled call. Inputs are recorded,
-// so its later calls can still be sent.
+// GoOnAfterFailure continues a task after a failed or cancelled call. Prompts come from the trace, so the task's later
+// calls can still be sent.
 func GoOnAfterFailure() Option { return func(d *Driver) { d.continueOnFailure = true } }
 
 // Seed seeds the durations of [PaceDrawn], and the starting places and think times of [Settings].Users.

@@ -1,14 +1,14 @@
 package workload
 
-// FinishTasks keeps up the load of a [Profile] beyond its duration, until the tasks that started within
-// it have ended. Tasks that a snapshot or a population resumes are not waited for.
+// FinishTasks keeps up the load of a [Profile] beyond its duration, until all tasks that started within that duration
+// have ended. Tasks that a snapshot or a population resumes in their middle are not waited for.
 func FinishTasks() Option { return func(d *Driver) { d.overtime = &overtime{} } }
 
-// overtime counts the running tasks that started within a profile's duration. While there is one, the profile goes on
-// starting tasks, so that each of them ends under the full load.
+// overtime counts the awaited tasks: those that started within a profile's duration and are still running. While any is
+// left, the profile goes on starting further tasks, so that every awaited task ends under the full load.
 type overtime struct{ awaited int }
 
-// await makes the profile wait for a task that starts at startMs, if it has to.
+// await makes the profile wait for a task that starts at startMs, if [FinishTasks] applies to that task.
 func (d *Driver) await(p *taskRun, startMs float64) {
 	if d.overtime == nil || !d.profiling() {
 		return
@@ -22,7 +22,7 @@ func (d *Driver) await(p *taskRun, startMs float64) {
 // awaits reports whether the end of a profile depends on tasks that are still running.
 func (d *Driver) awaits() bool { return d.overtime != nil && d.overtime.awaited > 0 }
 
-// stopAwaiting records the end of a task.
+// stopAwaiting records the end of a task. The last awaited task ends the overtime.
 func (d *Driver) stopAwaiting(p *taskRun) {
 	if !p.awaited {
 		return

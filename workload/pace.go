@@ -19,13 +19,14 @@ const (
 	PaceDrawn    = "drawn"    // sampled from the recorded durations of the same name
 )
 
-// minSamples is the number of durations that a name needs for its own sampling pool.
+// minSamples is the number of durations that a name needs to be sampled from its own durations. Rarer names are sampled
+// from those of all names.
 const minSamples = 5
 
 // pace sets the durations of one kind of node.
 type pace struct {
 	kind string
-	x    float64
+	x    float64 // the factor of scaled, or the ms of fixed
 	// Recorded durations, sorted so that the order of the trace does not matter.
 	all    []float64
 	byName map[string][]float64

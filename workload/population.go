@@ -8,9 +8,10 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// A population is a profile that starts in its steady state. The tasks are laid end to end, with their
-// pauses capped, and user i starts at a random moment of the i-th of as many equal parts as there are
-// users. So each task has the share of the users that its length gives it in a long run, and their
+// A population is a fixed number of users who repeat the tasks of a trace ([Settings].Users). If all users began a task
+// at time 0, the run would take long to settle, so they start as if it had settled already. The tasks are laid end to
+// end, with their pauses capped, and that line is cut into one equal part for each user. User i starts at a random
+// moment of part i. So each task gets the share of the users that its length gives it in a long run, and the users'
 // pauses do not end together.
 
 // population says which task each user is in at the start, and which tasks follow.
@@ -18,13 +19,13 @@ type population struct {
 	timelines *cappedTimelines
 	order     []int       // indexes of the trace's tasks, shuffled so that any stretch is a sample of them
 	starts    []userStart // by user
-	rounds    int         // copies of a task that the starts may have used
-	alike     bool        // see [cappedTimelines.areAlike]
+	rounds    int         // the most users that start in one task, each in a copy from another round
+	alike     bool        // the tasks' outputs are so similar that users may fall into step (lockstep.go)
 }
 
 // userStart is the place at which a user enters the run.
 type userStart struct {
-	task, round int
+	task, round int     // the task's index in the trace, and which copy of it
 	afterMs     float64 // from the start of the task, with its pauses capped
 	primeMs     float64 // when the user's priming calls begin
 }
@@ -46,7 +47,8 @@ func newPopulation(t trace.Trace, users int, capMs float64, seed uint64) (*popul
 		p.order[i] = p.order[k]
 		p.order[k] = i
 	}
-	// Priming calls come at the pace of the users' own. Routers would place a single burst blindly.
+	// Spread the priming calls over the usual time between two calls of a user. A router would have to place a single
+	// burst of them blindly.
 	primeOverMs := min(all.callEveryMs(), capMs)
 	// next is the place in p.order that the users have reached. Users who start in the same task each get a copy of
 	// their own, which round numbers.
@@ -67,8 +69,9 @@ func newPopulation(t trace.Trace, users int, capMs float64, seed uint64) (*popul
 	return p, nil
 }
 
-// position maps the n-th task of the run to its position in the repeated trace. The users' first tasks come first, and
-// then whole rounds in shuffled order, with copies that no start has used.
+// position maps the n-th task of the run to its position in the repeated trace. That position is round × tasks + task.
+// The users' first tasks come first. Whole rounds in shuffled order follow, beginning with the first round from which
+// no user has taken a copy.
 func (p *population) position(n int) int {
 	tasks := len(p.order)
 	if n < len(p.starts) {
@@ -78,12 +81,13 @@ func (p *population) position(n int) int {
 	return (p.rounds+n/tasks)*tasks + p.order[n%tasks]
 }
 
-// populate cuts the first task of each user, and primes the cache once for each session that is open.
+// populate cuts each user's first task at the user's starting point, so that only the rest runs. For each session that
+// is under way there, a priming call puts the session's last prompt into the server's cache.
 func (d *Driver) populate(p *population) {
 	for user, s := range p.starts {
 		t := d.source.peek(user)
 		capped := p.timelines.each[s.task]
-		if think := d.profile.think; think.share > 0 && capped.ms > 0 { // the copy has its own length
+		if think := d.profile.think; think.share > 0 && capped.ms > 0 { // this copy's think times change its length
 			own := newCappedTimeline(t, think.capMs)
 			s.afterMs = float64(s.afterMs * (own.ms / capped.ms))
 			capped = own
@@ -92,7 +96,7 @@ func (d *Driver) populate(p *population) {
 		cutMs := capped.uncapped(s.afterMs)
 		d.counts.InTrace += t.Calls()
 		d.resume(user, line.resume(t, cutMs), resumePoint{recordedRelease(t) + cutMs, line.busyMs(t, cutMs)})
-		shareNothing := func(node int) bool { return t.Nodes[node].Input == nil }
+		shareNothing := func(node int) bool { return t.Nodes[node].Input == nil } // the prompt has only a length
 		open := slices.DeleteFunc(line.openSessions(t, cutMs), shareNothing)
 		if len(open) > 0 {
 			priming := primingTask(t, open)

@@ -57,7 +57,7 @@ func CheckCopies(r *trace.Report, s Settings, l Limits) error {
 		return nil
 	}
 	filled := s.slots()
-	if l.Requests != nil && s.startsInOrder() { // else all slots are filled before the first call
+	if l.Requests != nil && s.startsInOrder() { // otherwise all slots are filled before the first call
 		filled = min(filled, *l.Requests)
 	}
 	callsPerTask := max(1, (r.Calls+r.Tasks-1)/r.Tasks)
@@ -78,8 +78,8 @@ func CheckCopies(r *trace.Report, s Settings, l Limits) error {
 		most, maxProfileSlots, maxProfileCalls)}
 }
 
-// profile is the state of a run with a [Profile]. It holds the whole trace in pool and repeats it; a round is one pass
-// over it. Its clock starts when the last priming call has ended.
+// profile is the state of a run with a [Profile]. It holds the whole trace in memory (pool) and repeats it; a round is
+// one pass over the trace. The profile's clock starts when the last priming call has ended.
 type profile struct {
 	metrics.Profile
 	settings Profile
@@ -87,10 +87,10 @@ type profile struct {
 	slots    int
 	users    *population // nil without [Settings].Users
 	think    thinkSpread // zero unless users have think times that vary
-	once     bool        // see [tasks.Once]
+	once     bool        // play one round only, and end when its last task starts ([tasks.Once])
 
-	roundMs float64 // when the latest round began
-	stalled int     // rounds that began at that same instant
+	roundMs float64 // when the last task of the latest round started
+	stalled int     // rounds whose last task started at that same instant
 }
 
 // openProfile reads the trace into memory and returns a source that repeats it forever.
@@ -144,7 +144,7 @@ func (p *profile) source(count int) trace.Source {
 	})
 }
 
-// begin starts the clock.
+// begin starts the profile's duration at atMs.
 func (p *profile) begin(atMs float64) {
 	duration, _, _ := p.settings.seconds()
 	p.StartMs = atMs
@@ -159,10 +159,11 @@ func (p *profile) cutOffAt(atMs float64) {
 	p.DrainEndMs = p.GraceEndMs + float64(drain*1000)
 }
 
-// profiling reports whether a profile's clock is running.
+// profiling reports whether the run has a profile whose duration has begun, which it does after the priming calls.
 func (d *Driver) profiling() bool { return d.profile != nil && d.primingSlots == 0 }
 
-// cutOffMs returns when the driver stops releasing calls, +Inf if that is not known.
+// cutOffMs returns when the driver stops releasing calls, or +Inf if that is not known: without a profile, during the
+// priming calls, and while [FinishTasks] waits for tasks.
 func (d *Driver) cutOffMs() float64 {
 	if !d.profiling() || d.awaits() {
 		return math.Inf(1)
@@ -173,7 +174,7 @@ func (d *Driver) cutOffMs() float64 {
 // cutOff stops a profile whose time is up.
 func (d *Driver) cutOff() {
 	if d.profile.users != nil && !d.halted() {
-		d.profile.Reached = true
+		d.profile.Reached = true // the users were kept busy to the end
 	}
 	d.Stop(TimeCap)
 }
@@ -189,7 +190,8 @@ func (d *Driver) DeadlineMs() float64 {
 	return d.profile.GraceEndMs
 }
 
-// Profile returns the current profile report, or nil without a profile. The loop sets Unsettled.
+// Profile returns the current profile report, or nil without a profile. The event loop fills in Unsettled, the calls
+// that the service still works on at the end.
 func (d *Driver) Profile() *metrics.Profile {
 	if d.profile == nil {
 		return nil
@@ -209,7 +211,8 @@ func (d *Driver) Trace() trace.Trace {
 	}}
 }
 
-// countRound updates the counts if the task at this position begins a new round.
+// countRound updates the counts if the task at this position of the run begins a new round. The users' first tasks come
+// before the first round.
 func (d *Driver) countRound(order int) {
 	if p := d.profile; p != nil && order == p.Users+p.Rounds*p.pool.Len() {
 		p.Rounds++
@@ -217,14 +220,14 @@ func (d *Driver) countRound(order int) {
 	}
 }
 
-// countProfileStart records the start of the task at this position of the repeated trace. It also detects
-// endless loops: a round that takes time occupies a slot, so more rounds than slots at one instant
-// mean that time cannot advance.
+// countProfileStart records the start of the task at this position of the run. It also detects a run that would never
+// end. A round that takes any time keeps a slot busy, so only about one round for each slot can start at one instant.
+// Over twice as many mean that the tasks take no time.
 func (d *Driver) countProfileStart(t *trace.Task, order int, startMs float64) {
 	p := d.profile
 	d.countRound(order)
 	p.Unsent += int64(t.Calls())
-	if order < p.Users {
+	if order < p.Users { // a user's first task belongs to no round
 		return
 	}
 	p.Cursor = (order - p.Users + 1) % p.pool.Len()

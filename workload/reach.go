@@ -9,7 +9,8 @@ import (
 
 var errOutOfReach = errors.New("no later task can start")
 
-// startsInOrder reports whether tasks are read as they start, in the order of the trace.
+// startsInOrder reports whether tasks are read as they start, in the order of the trace. Users, a snapshot and
+// AISimulate's rules all read tasks ahead or reorder them.
 func (s Settings) startsInOrder() bool {
 	return s.Users == nil && s.SnapshotSeed == nil && s.GraphRules != GraphAISimulate
 }
@@ -39,7 +40,7 @@ func EachInReach(t trace.Trace, s Settings, l Limits, visit func(task *trace.Tas
 					before = max(before, depth[e.From])
 				}
 			}
-			reached = append(reached, before < left)
+			reached = append(reached, before < left) // the calls that must precede this node leave room for one more
 			depth = append(depth, before)
 			if n.Kind == trace.LLM {
 				depth[i]++

@@ -15,8 +15,8 @@ func recordedStart(n *trace.Node) float64 {
 	return n.Details.Recorded.StartMs
 }
 
-// recordedRelease returns a task's release on the recording's clock. It prefers the first node's
-// start, because drawn arrivals overwrite ReleaseMs.
+// recordedRelease returns a task's release on the recording's clock. It prefers the first node's start, because sampled
+// arrivals ([Drawn]) overwrite ReleaseMs.
 func recordedRelease(t *trace.Task) float64 {
 	if len(t.Nodes) > 0 && finite(recordedStart(&t.Nodes[0])) {
 		return recordedStart(&t.Nodes[0]) - t.Nodes[0].NotBeforeMs
@@ -27,8 +27,8 @@ func recordedRelease(t *trace.Task) float64 {
 // timeline holds the recorded span of each node, relative to the task's release.
 type timeline []metrics.Span
 
-// newTimeline fills gaps in the recording: a node without a start follows its
-// dependencies at once, and a call without an end takes no time.
+// newTimeline returns the recorded timeline of a task. Where the recording lacks times, a node without a start follows
+// its dependencies at once, and a call without an end takes no time.
 func newTimeline(t *trace.Task) timeline {
 	line := make(timeline, len(t.Nodes))
 	releaseMs := recordedRelease(t)
@@ -58,7 +58,7 @@ func newTimeline(t *trace.Task) timeline {
 
 // firedMs returns when an edge was satisfied, including its delay.
 func (l timeline) firedMs(e trace.Edge) float64 {
-	if e.Trigger == trace.Dispatch {
+	if e.Trigger == trace.Dispatch { // the edge waits only for the start of its source
 		return l[e.From].StartMs + e.DelayMs
 	}
 	return l[e.From].StartMs + l[e.From].Ms + e.DelayMs

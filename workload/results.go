@@ -7,8 +7,8 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// ReportTasks reports every task, call and tool that the driver releases to tasks. The loop adds
-// the rows of the calls.
+// ReportTasks reports every task, call and tool that the driver releases to tasks. The event loop must add each call's
+// row of results to tasks itself.
 func ReportTasks(tasks *metrics.Tasks) Option { return func(d *Driver) { d.tasks = tasks } }
 
 // reportSingleCall reports a task of one call.
@@ -22,7 +22,7 @@ func (d *Driver) reportSingleCall(t *trace.Task, startMs float64) {
 
 // reportStart opens the result of a task run.
 func (d *Driver) reportStart(p *taskRun, startMs float64) {
-	if d.tasks == nil || d.primingSlots > 0 {
+	if d.tasks == nil || d.primingSlots > 0 { // a task of priming calls has no result
 		return
 	}
 	p.result = d.tasks.Release(p.task.ID, p.calls, startMs)
@@ -35,10 +35,12 @@ func (d *Driver) reportStart(p *taskRun, startMs float64) {
 	if !p.resumed {
 		p.recordedMs = recordedRelease(p.task)
 	}
+	// With turns: recorded, calls start at their recorded times and no tool is played, so the tools are reported from
+	// the recording.
 	if d.recordedTurns == nil {
 		return
 	}
-	for i, s := range newTimeline(p.task) { // recorded starts contain the tools, so none is played
+	for i, s := range newTimeline(p.task) {
 		p.reportTool(i, startMs+s.StartMs/d.speedup, s.Ms/d.speedup)
 	}
 }
@@ -56,7 +58,7 @@ func (d *Driver) reportSend(q queuedCall) {
 		movedMs = (q.atMs - p.result.StartMs) - (recordedStart(n) - p.recordedMs)
 	}
 	d.tasks.Send(p.result, movedMs)
-	if d.independent && p.unreleased == 0 { // Done does not track independent tasks
+	if d.independent && p.unreleased == 0 { // Done ignores independent tasks, so the last release closes them
 		d.reportEnd(p)
 	}
 }

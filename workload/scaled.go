@@ -18,26 +18,25 @@ import (
 // scale returns the factor on the load.
 func (s Settings) scale() float64 { return *cmp.Or(s.Scale, new(1.0)) }
 
-// scaleSlots returns so many slots times the factor, rounded up.
+// scaleSlots multiplies a number of slots by the scale, and rounds up.
 func (s Settings) scaleSlots(slots int) int {
-	const rounding = 1e-9 // 20 × 1.1 is above 22
+	const rounding = 1e-9 // in floating point, a whole product can come out slightly too high
 	if s.Scale == nil {
 		return slots
 	}
 	return int(min(math.MaxInt32, max(1, math.Ceil(float64(float64(slots)**s.Scale)-rounding))))
 }
 
-// A fleet that falls behind holds every copy that has arrived, with a row and a request for each call
-// that waits.
+// A fleet that falls behind holds every copy that has arrived in memory. These are the limit for all copies, and the
+// estimated size of the row and the request of one waiting call.
 const (
 	maxCopyBytes     = 8e9
 	waitingCallBytes = 600
 )
 
-// Scaled returns t with [Settings].Scale times its conversations, and makes each copy when a pass
-// reaches it. It applies to the result of [Drawn], whose process then gives each copy an arrival of its
-// own, at that multiple of the rate. A closed loop gets t itself, because the driver multiplies its slots
-// instead.
+// Scaled returns t with [Settings].Scale times as many conversations. Each copy is made only when a reader reaches it.
+// If t comes from [Drawn], its arrival process gives each copy an arrival of its own, at Scale times the rate. A closed
+// loop gets t itself, because the driver multiplies its slots instead.
 func Scaled(t trace.Trace, s Settings, l Limits, seed int64) (trace.Trace, error) {
 	closedLoop := s.Users != nil || s.Mode == ModeConcurrency && !s.Capped()
 	if s.scale() == 1 || closedLoop {
@@ -46,7 +45,7 @@ func Scaled(t trace.Trace, s Settings, l Limits, seed int64) (trace.Trace, error
 	if err := Check(t, s); err != nil {
 		return nil, err
 	}
-	if d, ok := t.(*drawn); ok && !math.IsInf(d.process.Rate(), 1) {
+	if d, ok := t.(*drawn); ok && !math.IsInf(d.process.Rate(), 1) { // a burst has no rate to multiply
 		return d.scaled(s.scale(), l)
 	}
 	pool, err := loadForCopies(t, s.scale(), l)
@@ -80,6 +79,7 @@ func blameScale(err error) error {
 
 // scaled copies the tasks first, and then draws the arrivals of them all at a multiple of the rate.
 func (d *drawn) scaled(factor float64, l Limits) (trace.Trace, error) {
+	// Interleave orders the copies, and needs evenly spaced tasks for that. The real times are drawn below.
 	evenly, _ := transform.Variant(d.Trace, "evenly spaced", func(t trace.Trace) (trace.Trace, error) { // it cannot fail
 		return &drawn{Trace: t, report: *t.Report(), process: arrival.Constant{PerSecond: 1}}, nil
 	})
@@ -99,8 +99,8 @@ func (d *drawn) scaled(factor float64, l Limits) (trace.Trace, error) {
 			cycle.PerSecond *= factor
 			return (&drawn{process: cycle, seed: d.seed}).times()
 		}
-		origin := copies.Origins()
-		origin() // the first task has no gap before it
+		origin := copies.Origins() // yields the original task and the copy number of each arrival
+		origin()                   // the first task has no gap before it
 		return arrival.NewTimes(arrival.ProcessFunc(func(_ int64, previousMs float64, _ *arrival.Rand) float64 {
 			return previousMs + float64(gapMs(origin())/factor)
 		}), nil)
@@ -118,8 +118,8 @@ func (d *drawn) scaled(factor float64, l Limits) (trace.Trace, error) {
 }
 
 // gaps returns a function that gives the time between a copy of a task and the arrival before it, at the unscaled rate.
-// Copy number 0 is the original. A copy has the same gap at any factor, and the originals keep theirs, so a slightly
-// larger factor has the same bursts.
+// Copy number 0 is the original. A copy gets the same gap at any scale, and the originals keep the gaps of the unscaled
+// run, so that a slightly larger scale has the same bursts.
 func (d *drawn) gaps() func(task, number int) float64 {
 	originalMs := make([]float64, d.report.Tasks)
 	times := d.times()
@@ -141,7 +141,7 @@ func (d *drawn) gaps() func(task, number int) float64 {
 // checkScale refuses a factor whose copies may not fit in memory.
 func checkScale(pool *transform.Pool, r *trace.Report, factor float64, l Limits) error {
 	most := max(1, maxCopyBytes/(pool.CopyBytes()+float64(waitingCallBytes*float64(r.Tasks))))
-	started := factor // each task that starts releases a call
+	started := factor // copies of the trace that can start; each task uses up at least one request of the limit
 	if l.Requests != nil {
 		started = min(started, float64(*l.Requests)/float64(max(1, r.Tasks)))
 	}

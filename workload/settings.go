@@ -86,7 +86,7 @@ func (s Settings) Validate() error {
 	return p.Err()
 }
 
-// ImplyMode selects mode concurrency if Users is set, whose closed loop needs no other key.
+// ImplyMode selects mode concurrency if Users is set, because users are always a closed loop.
 func (s *Settings) ImplyMode() {
 	if s.Users != nil && s.Mode == ModeTrace {
 		s.Mode = ModeConcurrency

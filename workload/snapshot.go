@@ -12,9 +12,10 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// A snapshot starts each slot in the middle of a task, as AISimulate 0.13 does with
-// agentic_snapshot_seed: a run then has long contexts and a filled cache from its start.
-// Priming calls restore the cache, and all tasks start when the last of these has ended.
+// A snapshot starts each slot in the middle of a task, as AISimulate 0.13 does with agentic_snapshot_seed: a run then
+// has long contexts and a filled cache from its start. The point at which a task is resumed is its cut. Priming calls
+// first send prompts from before the cut, to fill the server's prefix cache, and all tasks start when the last priming
+// call has ended.
 
 // warmUpCalls is the number of extra priming calls per slot, after one for each session.
 const warmUpCalls = 10
@@ -43,7 +44,7 @@ func (d *Driver) takeSnapshot(slots int, seed uint64) error {
 // resumePoint is the place at which a task is resumed.
 type resumePoint struct {
 	recordedMs float64 // on the clock of the recording
-	busyMs     float64 // how long the calls that run there go on
+	busyMs     float64 // how much longer the calls that are in flight at that point would have run
 }
 
 // resume replaces the first task of a slot by its rest.
@@ -76,8 +77,9 @@ func (l timeline) snapshotMs(t *trace.Task, u float64) float64 {
 	return first + float64((0.25+float64(0.5*u))*(last-first))
 }
 
-// resume returns the rest of a task from cutMs on. Nodes keep their positions: a node that had started
-// becomes a wait, or stays a tool, for its remaining time, and an edge from it becomes a timer.
+// resume returns the rest of a task from cutMs on. Nodes keep their indexes, so that edges stay valid. A node that had
+// started before the cut lasts for its remaining time, and is not sent: a call becomes a wait. An edge from such a node
+// is replaced by an earliest start (NotBeforeMs) of the dependent node.
 func (l timeline) resume(t *trace.Task, cutMs float64) *trace.Task {
 	rest := new(*t)
 	rest.Nodes = slices.Clone(t.Nodes)
@@ -103,7 +105,8 @@ func (l timeline) resume(t *trace.Task, cutMs float64) *trace.Task {
 	return rest
 }
 
-// openSessions lists the last call before the cut of each session that continues, by session name.
+// openSessions finds the sessions that have calls both before and after the cut. It returns the last call before the
+// cut of each, in the order of the sessions' names.
 func (l timeline) openSessions(t *trace.Task, cutMs float64) (nodes []int) {
 	last := map[string]int{}
 	continues := map[string]bool{}
@@ -133,7 +136,7 @@ func (l timeline) primingNodes(t *trace.Task, cutMs float64) []int {
 		return slices.Repeat([]int{l.firstCall(t, cutMs)}, warmUpCalls)
 	}
 	for i := range warmUpCalls {
-		nodes = append(nodes, nodes[i])
+		nodes = append(nodes, nodes[i]) // nodes grows, so this cycles through the sessions
 	}
 	return nodes
 }
@@ -150,8 +153,8 @@ func (l timeline) firstCall(t *trace.Task, cutMs float64) int {
 	return first
 }
 
-// primingTask sends the prompts of some nodes one after the other, each for one token. It
-// has the id of t, so that affinity and cache salts treat both as one.
+// primingTask returns a task that sends the prompts of some nodes of t one after the other, each for one output token.
+// The task has the id of t, so that a router's affinity and the cache salts treat the two tasks as one.
 func primingTask(t *trace.Task, nodes []int) *trace.Task {
 	priming := &trace.Task{ID: t.ID}
 	for k, i := range nodes {
@@ -172,8 +175,8 @@ func primingTask(t *trace.Task, nodes []int) *trace.Task {
 	return priming
 }
 
-// checkPrimed fails a snapshot if a priming call was lost: the cache would be cold. A rejected prompt was
-// never in the cache, and the warm-up of a population makes up for any loss.
+// checkPrimed fails a snapshot if a priming call was lost, because the cache would be cold. Two losses are harmless: a
+// rejected prompt would not have been in the cache anyway, and a run with users has a warm-up that fills the cache.
 func (d *Driver) checkPrimed(f sentCall, status metrics.Status) {
 	hasWarmUp := d.profile != nil && d.profile.users != nil
 	harmless := status == metrics.Completed || status == metrics.Rejected || hasWarmUp
@@ -182,7 +185,7 @@ func (d *Driver) checkPrimed(f sentCall, status metrics.Status) {
 	}
 }
 
-// primed records that a slot's priming calls have ended, and opens all slots after the last.
+// primed records that a slot's priming calls have ended, and lets the tasks start once that holds for every slot.
 func (d *Driver) primed() {
 	d.primingSlots--
 	if d.primingSlots > 0 {

@@ -77,8 +77,8 @@ type slots struct {
 	unused       int     // slots that never had a task
 	used         int     // slots that had one
 	fromMs       float64 // when the first slot opens
-	everyMs      float64 // interval between slot openings, see [RampSlots]
-	lateFeedback bool    // a task starts when its slot became free, even in the past, see [LateFeedback]
+	everyMs      float64 // interval between slot openings ([RampSlots]); 0 opens all at once
+	lateFeedback bool    // live replay: a task is due when its slot became free, even if that is in the past
 	freeMs       heap    // known times at which used slots become free
 }
 
@@ -104,14 +104,14 @@ func (s *slots) opensMs() float64 {
 
 func (s *slots) earliest(nowMs float64) float64 {
 	opens := s.nextStartMs(nowMs)
-	if s.used > len(s.freeMs) { // some task has no known end
+	if s.used > len(s.freeMs) { // some task has no known end, and might end right now
 		return min(nowMs, opens)
 	}
 	return opens
 }
 
 func (s *slots) predictStart(_ *trace.Task, offset int) float64 {
-	if offset >= s.unused {
+	if offset >= s.unused { // only the opening of an unused slot is known in advance
 		return math.Inf(1)
 	}
 	return s.fromMs + float64(float64(s.used+offset)*s.everyMs)

@@ -13,6 +13,10 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
+// A population is a fixed number of users who each run one task after another ([Settings].Users). This file chooses the
+// warm-up, the measured window and the duration of such a run, and judges afterwards whether the run was steady
+// (docs/design/loads.md, "Users").
+
 // The window of a population lasts for windowCalls calls at the recorded pace, within these limits.
 const (
 	shortestWindowS = 1800
@@ -20,7 +24,7 @@ const (
 	windowCalls     = 5000
 )
 
-// warmUpShare is the most that the warm-up takes of a duration that the user has set.
+// warmUpShare is the largest share of an explicitly set duration that the default warm-up may take.
 const warmUpShare = 0.25
 
 // checkUsers checks the settings of a population.
@@ -43,9 +47,9 @@ func (s Settings) checkUsers(p *setting.Problems) {
 	}
 }
 
-// Steady prepares a run of [Settings].Users, and does nothing for other loads. It returns the tasks that
-// the users repeat, and fills in what s and w leave open of the duration, the warm-up and the window.
-// Both must be valid. seed is that of [Seed].
+// Steady prepares a run of [Settings].Users, and does nothing for other loads. It returns the tasks that the users
+// repeat, and fills in the duration in s and the warm-up and the window in w, where they are not set. s and w must be
+// valid. seed is that of [Seed].
 func Steady(t trace.Trace, s *Settings, w *metrics.Window, seed uint64) (trace.Trace, error) {
 	if s.Users == nil {
 		return t, nil
@@ -83,8 +87,8 @@ func (s Settings) timelinesOf(t trace.Trace, seed uint64) (*cappedTimelines, err
 	return all, nil
 }
 
-// checkRepeatable refuses a log of unrelated calls, which does not show what one user does. In a
-// recording, a single call is all that its user did.
+// checkRepeatable refuses a log of unrelated calls (Independent), which does not show what one user does. Reprise's own
+// recordings pass, because a single call in them is all that its user did.
 func checkRepeatable(t trace.Trace, users int) error {
 	r := t.Report()
 	timedLog := r.LastMs > r.FirstMs && t.Header().Source.Format != "record"
@@ -119,9 +123,9 @@ func (s *Settings) schedule(all *cappedTimelines, w *metrics.Window) error {
 	return nil
 }
 
-// warmUpS returns the default warm-up of a population. It lasts for one idle cap, the longest pause of a task, so that
-// every user has sent a call. A cap above the default counts only as far as the trace has such pauses, and a duration
-// that the user has set may shorten the warm-up.
+// warmUpS returns the default warm-up of a population. It lasts as long as the idle cap, the limit on a pause, so that
+// every user has sent a call by its end. A cap above the default counts only as far as the trace has such long pauses.
+// If the run's duration is set, the warm-up shrinks to leave room for the window.
 func (s *Settings) warmUpS(all *cappedTimelines, windowS *float64) float64 {
 	seconds := min(*s.idleCaps().TaskS, max(defaultTaskIdleS, math.Ceil(all.pauseMs/1000)))
 	switch durationS := s.Profile.DurationS; {
@@ -134,7 +138,8 @@ func (s *Settings) warmUpS(all *cappedTimelines, windowS *float64) float64 {
 	}
 }
 
-// settlingMs returns the warm-up that users need to fill queues and caches.
+// settlingMs returns the warm-up that users need to fill queues and caches: the longest pause or the time for a few
+// calls, whichever is longer, but no more than the idle cap or its default.
 func (c *cappedTimelines) settlingMs(caps *IdleCaps) float64 {
 	const settlingCalls = 3 // calls per user
 	return min(capMs(caps.TaskS), defaultTaskIdleS*1000, max(c.pauseMs, settlingCalls*c.callEveryMs()))
@@ -151,7 +156,7 @@ func Settling(t trace.Trace, s Settings, seed uint64) (warmUpS, durationS float6
 	return warmUpS, math.Ceil(warmUpS / warmUpShare), nil
 }
 
-// judgeUsers completes the load of a population, and returns what kept it from its steady state.
+// judgeUsers completes the load of a population, and returns the findings that say why the run was not steady, if any.
 func (m *meter) judgeUsers(l *metrics.Load, s *metrics.Summary) (found metrics.Findings) {
 	d := m.driver
 	p := d.profile
@@ -168,7 +173,7 @@ func (m *meter) judgeUsers(l *metrics.Load, s *metrics.Summary) (found metrics.F
 		l.Level = 0
 	}
 	neededMs := all.settlingMs(d.caps)
-	endedEarly := d.nowMs < p.CutOffMs-p.OvertimeMs
+	endedEarly := d.nowMs < p.CutOffMs-p.OvertimeMs // something stopped the run before its planned duration
 	switch {
 	case l.Level == 0, endedEarly && *l.WindowS*1000 < neededMs/warmUpShare:
 		found.Add("load_not_reached", "The run ended before the %s had been measured in their steady state: %s.",

@@ -14,7 +14,7 @@ import (
 // which a trailing tool may extend.
 type taskRun struct {
 	task     *trace.Task
-	planned  *trace.Task // the task as read, once accumulate has changed it
+	planned  *trace.Task // the task as read, once delta.go has shortened its prompts; otherwise nil
 	startMs  float64
 	order    int64   // position of the task in the trace
 	speedup  float64 // divides pauses
@@ -27,18 +27,18 @@ type taskRun struct {
 	result     *metrics.OpenTask // nil: not reported
 	recordedMs float64           // the start of the task run, on the clock of the recording
 
-	resumed bool    // it starts in its middle
-	busyMs  float64 // until then it counts as having a call running: the one in which it was resumed
-	awaited bool    // see [FinishTasks]
+	resumed bool    // the task starts in its middle, under a snapshot or a population
+	busyMs  float64 // when the call inside which the task was resumed would end; no idle cap applies before
+	awaited bool    // the profile lasts until this task has ended, see [FinishTasks]
 
 	nodes []nodeState // parallel to task.Nodes
 	edges []outEdge
 
-	unreleased int // calls and executed tools not yet released
-	calls      int // unreleased calls only
-	queued     int // unreleased nodes in the queue
-	running    int // in flight
-	endMs      float64
+	unreleased int     // calls, and tools that the loop runs, that are not yet released
+	calls      int     // unreleased calls only
+	queued     int     // unreleased nodes in the queue
+	running    int     // in flight
+	endMs      float64 // the latest end of a node that is known so far
 	failed     bool
 }
 
@@ -50,7 +50,7 @@ type nodeState struct {
 	queued  bool
 }
 
-// outEdge is an edge, seen from its source.
+// outEdge is an edge, seen from its source. The edges of one source form a linked list through next.
 type outEdge struct {
 	*trace.Edge
 	to    int // dependent node
@@ -95,7 +95,7 @@ func (d *queuedCall) id() string {
 	return d.run.task.Nodes[d.node].ID
 }
 
-// progress is a node's state: sent, k output tokens generated, or ended.
+// progress says how far a node has come: sent (0), k output tokens generated (k), or ended.
 type progress int32
 
 const (
@@ -103,8 +103,9 @@ const (
 	ended progress = math.MaxInt32
 )
 
-// fires reports whether an outgoing edge has fired at progress m. The end of a call fires all its
-// output edges, even if the output was shorter than planned.
+// fires reports whether an outgoing edge has fired at progress m. An edge waits for its source to be sent (Dispatch),
+// to reach an output token (Output), or to end. The end of a call fires all its Output edges, even if the output was
+// shorter than planned.
 func (m progress) fires(e *trace.Edge) bool {
 	switch e.Trigger {
 	case trace.Dispatch:
@@ -140,7 +141,8 @@ func newTaskRun(t *trace.Task, order int64, startMs, speedup float64, queue *hea
 	return p
 }
 
-// runsInLoop reports whether the driver hands a node to the loop. Other nodes end by themselves.
+// runsInLoop reports whether the driver hands a node to the loop. That loop is the event loop that owns the driver. Any
+// other node simply ends after its known duration.
 func (p *taskRun) runsInLoop(n *trace.Node) bool {
 	return n.Kind == trace.LLM || p.runsTool != nil && p.runsTool(n)
 }
@@ -158,7 +160,7 @@ func (p *taskRun) start() {
 // startRecorded ignores dependencies and queues each later call at its recorded start,
 // which already includes tools and waits.
 func (p *taskRun) startRecorded(tt *timetable) {
-	startMs := p.endMs
+	startMs := p.endMs // no node has run yet, so this is still the task's start
 	for i := range p.task.Nodes {
 		switch n := &p.task.Nodes[i]; {
 		case n.Kind != trace.LLM:
@@ -187,7 +189,8 @@ func (p *taskRun) linkEdges() {
 	}
 }
 
-// ready is called when all edges into a node have fired.
+// ready is called when all edges into a node have fired. It queues a node that the loop runs. Any other node has a
+// known duration, so its edges fire right away, with times that may lie in the future.
 func (p *taskRun) ready(i int) {
 	at := p.nodes[i].readyMs
 	n := &p.task.Nodes[i]

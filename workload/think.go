@@ -12,11 +12,11 @@ import (
 // thinkSpread gives each copy of a task its own think times. Exact copies would keep a common beat, and send
 // their calls in waves that independent people do not make.
 type thinkSpread struct {
-	share float64 // see [Settings].ThinkSpread
-	capMs float64 // the idle cap
+	share float64 // a think time varies by up to this share of its length
+	capMs float64 // the idle cap: the limit on a pause
 	seed  uint64
 
-	delaysHoldTools bool // the trace adds tool times to the delays of its edges
+	delaysHoldTools bool // the delays of the trace's edges include tool times, so they are not varied
 }
 
 // newThinkSpread returns the spread of a pool's tasks. It is zero if none has a think time that varies.
@@ -40,19 +40,20 @@ func (s thinkSpread) thinkMs(from, to *trace.Node, e trace.Edge) float64 {
 	case e.Trigger == trace.Completion:
 		return e.DelayMs
 	case e.Trigger == trace.Dispatch:
-		return e.DelayMs - expectedMs(from)
+		return e.DelayMs - expectedMs(from) // this delay counts from the start of the earlier call
 	}
 	return 0
 }
 
-// reachMs returns by how much a think time may grow or shrink. It stays within the idle cap, which would
-// otherwise cut the long draws and so lower the mean.
+// reachMs returns by how much a think time may grow or shrink. The varied time stays within the idle cap, because the
+// cap would cut the long draws and so lower the mean.
 func (s thinkSpread) reachMs(thinkMs float64) float64 {
 	return max(0, min(s.share*thinkMs, s.capMs-thinkMs))
 }
 
-// vary draws the think times of a copy, and reports whether it has any that vary. The copy must own its nodes,
-// but may share their edges. A draw depends only on the seed and the copy, so every fleet gets the same.
+// vary draws the think times of a copy, and reports whether it has any that vary. The nodes of t are changed in place,
+// so t must own them. Their edges may be shared, and are copied. A draw depends only on the seed and the copy, so every
+// fleet gets the same think times.
 func (s thinkSpread) vary(t *trace.Task) (varies bool) {
 	if s.share == 0 {
 		return false
@@ -79,8 +80,9 @@ func (s thinkSpread) vary(t *trace.Task) (varies bool) {
 	return varies
 }
 
-// Unloaded returns how long each task of this run takes alone, given the makespans of a run under [Alone].
-// It allows for the think times that a user's copy has drawn, which are no slowdown.
+// Unloaded returns how long each task of this run takes alone, given the makespans of a run under [Alone]. A user's
+// copy of a task has think times of its own, and the result includes their difference, so that longer think times do
+// not count as a slowdown.
 func (d *Driver) Unloaded(alone Makespans) func(task string) float64 {
 	p := d.profile
 	if p == nil || p.think.share == 0 {
@@ -93,7 +95,7 @@ func (d *Driver) Unloaded(alone Makespans) func(task string) float64 {
 	return func(task string) float64 {
 		i, isOriginal := positions[task]
 		if mark := strings.LastIndex(task, tasks.RoundMark); !isOriginal && mark >= 0 {
-			i = positions[task[:mark]]
+			i = positions[task[:mark]] // a copy has its original's name, with the round as a suffix
 		}
 		t := p.pool.Repeated(i)
 		t.ID = task
