@@ -2,24 +2,26 @@ package fleet
 
 import "math"
 
-// bursts keeps instances through the lulls of a load that comes in bursts. A burst is over before a
-// decision can help it, so only the instances that are already there count.
+// bursts keeps a pool from shrinking in the lulls of bursty traffic. A burst is over before a new instance can start,
+// so only the instances that are already there can serve it. Traffic counts as bursty after three recent jumps of the
+// arrivals in alternating directions (docs/design/scaling.md, section 4).
 type bursts struct {
 	offered float64    // arrivals in the previous window
 	rising  bool       // the direction of the latest jump
 	jumpsMs [3]float64 // times of the latest jumps, oldest first, which alternate in direction; 0: none
-	kept    float64    // instances
+	kept    float64    // the largest recent size, in instances, which fades while the traffic is bursty
 }
 
-// fadeMs is the time constant in which the size that a burst needed is given up.
+// fadeMs is the time constant with which the kept size decays.
 const fadeMs = 1_800_000
 
-// floor returns the size below which the pool should not shrink, given the size that it needs now.
+// floor returns the size below which the pool should not shrink, given the size that it needs now and the size that it
+// has. The floor never makes a pool grow.
 func (b *bursts) floor(s *Snapshot, need, have int) int {
 	now, before := float64(s.Traffic.Offered), b.offered
 	doubledOrHalved := max(now, before) > 2*min(now, before)
 	beyondChance := math.Abs(math.Sqrt(now)-math.Sqrt(before)) > 2.5 // 3.5 standard errors for two Poisson counts
-	jumped := s.AtMs > s.WindowMs && doubledOrHalved && beyondChance
+	jumped := s.AtMs > s.WindowMs && doubledOrHalved && beyondChance // the first window has none to compare with
 	alternates := b.jumpsMs[2] == 0 || b.rising != (now > before)
 	if jumped && alternates {
 		b.rising = now > before

@@ -58,7 +58,7 @@ type billed struct {
 	PoolInfo
 	sizes            Sizes
 	started, stopped int
-	kept             bool // see [Bill.Keep]
+	kept             bool // the pool has no autoscaler, see [Bill.Keep]
 }
 
 // NewBill returns a bill with the pools at their initial sizes.
@@ -71,8 +71,8 @@ func NewBill(pools []PoolInfo) *Bill {
 	return b
 }
 
-// Keep says that a pool has no scaling. Nobody then gives back the GPUs of an instance that is lost to a
-// fault, so they are paid for until the run ends.
+// Keep marks a pool that has no autoscaler. Such a pool does not give back the GPUs of an instance that is lost to a
+// fault, so those GPUs are paid for until the run ends.
 func (b *Bill) Keep(pool int) { b.pools[pool].kept = true }
 
 // FailedMs returns the time until endMs for which the lost instances of a pool are paid.
@@ -94,6 +94,7 @@ func (b *Bill) Order(o *Order) {
 	was := p.sizes[len(p.sizes)-1]
 	is := metrics.PoolSize{TimeMs: o.AtMs, Ready: o.Sizes[Ready], Starting: o.Sizes[Starting], Draining: o.Sizes[Draining]}
 	// A pool without scaling goes on paying for an instance that a fault has removed, until a new one takes its place.
+	// Failed counts such instances, and cannot exceed what the pool lacks of its initial size.
 	missing := max(0, p.Initial-is.Paid())
 	is.Failed = min(was.Failed, missing)
 	byFault := o.Cause == string(Crash) || o.Cause == string(Hang)

@@ -11,18 +11,19 @@ import (
 //	demand = prompt tokens per ms × ms per prompt token + requests per ms × ms per output
 //
 // The rates come from the recent arrivals. The times come from the [Profile], for requests like those that completed
-// recently.
+// recently. The demand is in instances: how many would be busy all the time if each ran full batches.
 type Gauge struct {
 	Profile *Profile
 
 	windows []arrivals // newest last
 	mix     mix
-	// Decaying sums over ticks of the instances' KV shares, and of the requests that held them.
+	// These are decaying sums over ticks, of the instances' KV usage and of the requests that held those blocks.
+	// holders ÷ kvShares is thus the number of requests that fill one instance's KV cache.
 	kvShares, holders float64
 
-	// shortfall is the share by which the estimate has proved too low.
+	// shortfall is the share by which the estimate has proved too low, see [Gauge.calibrate].
 	shortfall float64
-	// jam is the start of the period in which every ready instance has had a queue.
+	// jam holds the time and the pool's counts from when every ready instance began to have a queue.
 	jam struct {
 		atMs           float64
 		ready, waiting int
@@ -30,7 +31,7 @@ type Gauge struct {
 }
 
 const (
-	sampleSize  = 400     // requests that a mean is taken over; the error of their rate is 5 %
+	sampleSize  = 400     // requests in a mean; a rate from so many has a standard error of 5 %
 	memoryMs    = 600_000 // the oldest evidence that counts
 	mostWindows = 256
 	jamMs       = 60_000 // how long a queue must grow to prove the estimate wrong
@@ -39,10 +40,11 @@ const (
 // arrivals are the requests of one or more windows.
 type arrivals struct{ ms, requests, tokens float64 }
 
-// mix holds decaying sums over completed requests.
+// mix describes the recent requests by decaying sums over those that completed. The ratio of two sums is a mean:
+// context ÷ passes, for example, is the mean context length of a decode.
 type mix struct {
 	requests, input, squares float64 // requests, their prompt lengths, and the squares of those
-	computed, attended       float64 // uncached prompt tokens, and the sum of their contexts
+	computed, attended       float64 // uncached prompt tokens, and the sum of their positions in the prompt
 	passes, context          float64 // decode passes, and the sum of their contexts
 }
 
@@ -70,7 +72,9 @@ func (g *Gauge) Demand(s *Snapshot, p *Pool, slowdown float64) float64 {
 	if math.IsNaN(demand) { // the latency model cannot time a full batch
 		demand = float64(ready * l.Busy)
 	}
-	if len(s.Traffic.Completed) == 0 && p.Job != Prefill { // the outputs may be longer than any seen so far
+	// If nothing has completed, the outputs may be longer than any seen so far, and their cost is underestimated. The
+	// demand is then at least the instances that the running requests fill.
+	if len(s.Traffic.Completed) == 0 && p.Job != Prefill {
 		demand = max(demand, float64(l.Running)/g.slots(p))
 	}
 	g.calibrate(s, p, demand)
@@ -109,8 +113,9 @@ func (g *Gauge) slots(p *Pool) float64 {
 	return max(slots, 1)
 }
 
-// offered returns the instances that the arrivals fill. Its mean over many requests is exact but
-// late, so it is kept within two standard errors of the means over the last 1, 2, 4, … windows.
+// offered returns the demand of the arrivals. The mean over the last sampleSize requests is precise, but follows a
+// change late. So that mean is clamped to within two standard errors of the means over the last 1, 2, 4, … windows: a
+// real change moves the result at once, while chance hardly does.
 func (g *Gauge) offered(p *Pool) float64 {
 	var all arrivals
 	var recent []arrivals // sums over the last 1, 2, 4, … windows
@@ -131,15 +136,16 @@ func (g *Gauge) offered(p *Pool) float64 {
 	if workMs(all) == 0 {
 		return 0
 	}
-	// Unequal prompts make work vary as fewer, larger requests would. Such a lump is worth this many mean requests: 1 +
-	// the squared coefficient of variation of a request's work.
+	// The standard errors assume a Poisson count of equal pieces of work. With unequal prompts, work varies as if it
+	// came in fewer and larger pieces, called lumps. One lump is the work of 1 + CV² mean requests, where CV is the
+	// coefficient of variation of a request's work: that of the prompt length, times the prompts' share of the work.
 	lump := 1.0
 	if m, share := &g.mix, all.tokens*tokenMs/workMs(all); m.input > 0 {
 		lump += float64(share * share * (m.squares*m.requests/(m.input*m.input) - 1))
 	}
 	demand, lumpMs := workMs(all)/all.ms, lump*workMs(all)/all.requests
 	for _, a := range slices.Backward(recent) {
-		n := workMs(a) / lumpMs // the square root of a Poisson count has a standard error of ½
+		n := workMs(a) / lumpMs // a Poisson count, whose square root has a standard error of ½, so ±1 is two errors
 		low, high := max(math.Sqrt(n)-1, 0), math.Sqrt(n+1)+1
 		if a.ms > 0 {
 			demand = min(max(demand, low*low*lumpMs/a.ms), high*high*lumpMs/a.ms)
@@ -148,8 +154,8 @@ func (g *Gauge) offered(p *Pool) float64 {
 	return demand
 }
 
-// prices returns the time that an instance with full batches spends on an offered prompt token, and
-// on the output of a request. input is the mean length of the prompts.
+// prices returns the two costs of the formula at [Gauge]: the time that an instance with full batches spends on one
+// offered prompt token, and on the whole output of one request. input is the mean length of the prompts.
 func (g *Gauge) prices(p *Pool, input float64) (tokenMs, requestMs float64) {
 	f, m := g.Profile, &g.mix
 	lanes := float64(f.Ranks * f.Stages)   // batches that an instance works on at once
@@ -157,8 +163,8 @@ func (g *Gauge) prices(p *Pool, input float64) (tokenMs, requestMs float64) {
 	if p.Job != Prefill && m.passes > 0 {
 		batch := max(g.slots(p)/lanes, 1)
 		passMs := f.passMs(f.decodes(int64(math.Round(batch)), int64(m.context/m.passes)), f.Ranks)
-		requestMs = m.passes / m.requests * passMs / g.slots(p)
-		together = min(together, batch*m.requests/m.passes) // a prompt needs the slot of a request that ends
+		requestMs = m.passes / m.requests * passMs / g.slots(p) // all running requests share each pass
+		together = min(together, batch*m.requests/m.passes)     // a new prompt needs the place of a request that ends
 	}
 	if p.Job == Decode {
 		return 0, requestMs
@@ -175,15 +181,16 @@ func (g *Gauge) prices(p *Pool, input float64) (tokenMs, requestMs float64) {
 	return uncached * passMs / (float64(n*chunk) * lanes), requestMs
 }
 
-// calibrate corrects the estimate where the pool refutes it: if every ready instance has a queue
-// and the queues grow, the demand is above their number. The correction fades.
+// calibrate raises the estimate if the pool proves it too low. If every ready instance is busy and has a queue for
+// jamMs, and the queues grow, then the true demand is at least the number of ready instances. The correction is kept in
+// g.shortfall, is at most a factor of 4, and fades with the time constant memoryMs.
 func (g *Gauge) calibrate(s *Snapshot, p *Pool, demand float64) {
 	g.shortfall = float64(g.shortfall * max(0, 1-s.WindowMs/memoryMs))
 	ready, waiting := p.Count(Ready), p.backlog()
 	hasRoom := func(in Instance) bool {
 		noQueue := in.backlog()+p.Queued == 0
 		hasSpareTime := in.Busy < saturated
-		return in.State == Ready && (noQueue || p.blocked(&in) || hasSpareTime)
+		return in.State == Ready && (noQueue || p.blocked(&in) || hasSpareTime) // blocked: the other P/D pool causes the queue
 	}
 	jammed := len(s.Traffic.Completed) > 0 && !slices.ContainsFunc(p.Instances, hasRoom)
 	if jammed && ready == g.jam.ready {

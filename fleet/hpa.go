@@ -18,13 +18,14 @@ func init() {
 	})
 }
 
-// hpa follows the controller of Kubernetes 1.37 (pkg/controller/podautoscaler) on external metrics,
-// which is how KEDA feeds it. KEDA itself scales between 0 and 1.
+// hpa follows the controller of Kubernetes 1.37 (pkg/controller/podautoscaler) on external metrics, which is how KEDA
+// feeds it. KEDA itself scales between 0 and 1. The two take turns at intervals of their own: sync is a turn of the
+// controller, and poll one of KEDA (docs/design/scaling.md, section 5).
 type hpa struct {
 	HPA
 	least, most       int
 	up, down          direction
-	fullQueue, fullKV float64 // what saturates an instance
+	fullQueue, fullKV float64 // the waiting requests and the KV usage at which an instance is saturated
 
 	syncMs, pollMs float64  // the next turns of the controller and of KEDA
 	activeMs       float64  // when KEDA last saw a trigger active
@@ -92,7 +93,8 @@ func (h *hpa) Tick(s *Snapshot, targets []int) float64 {
 	return h.FirstMs()
 }
 
-// poll is KEDA's RequestScale for a pool that may be empty.
+// poll follows KEDA's RequestScale for a pool with min 0. An active trigger wakes an empty pool, and a cooldown period
+// without one empties the pool.
 func (h *hpa) poll(nowMs float64, p *Pool, size int) int {
 	switch {
 	case slices.ContainsFunc(h.triggers(), func(t Trigger) bool { return h.value(&t, p) > t.ActivationThreshold }):
@@ -104,13 +106,14 @@ func (h *hpa) poll(nowMs float64, p *Pool, size int) int {
 	return size
 }
 
-// sync is the controller's reconcileAutoscaler.
+// sync follows the controller's reconcileAutoscaler, and returns the new size. The trigger that asks for the most
+// instances wins.
 func (h *hpa) sync(nowMs float64, p *Pool, size int) int {
-	if size == 0 && !math.IsInf(h.pollMs, 1) { // the controller leaves an empty pool to KEDA
+	if size == 0 && !math.IsInf(h.pollMs, 1) { // with min 0 KEDA polls, and the controller leaves an empty pool to it
 		return 0
 	}
 	next := min(max(size, h.least), h.most)
-	if next == size { // a size outside the bounds is corrected without a look at the metrics
+	if next == size { // otherwise the size was out of bounds, and is corrected without a look at the metrics
 		wanted := 0
 		for _, t := range h.triggers() {
 			wanted = max(wanted, h.replicas(&t, p, size))
@@ -143,7 +146,8 @@ func (h *hpa) value(t *Trigger, p *Pool) float64 {
 	return sum
 }
 
-// saturation follows Detector.Saturation of llm-d-router 1.0.
+// saturation follows Detector.Saturation of llm-d-router 1.0: the mean over the ready instances of how full the queue
+// or the KV cache is, whichever is fuller.
 func (h *hpa) saturation(p *Pool) float64 {
 	ready := p.Count(Ready)
 	if ready == 0 {
@@ -162,8 +166,9 @@ func (h *hpa) saturation(p *Pool) float64 {
 // divided among all instances, including those that are starting.
 func (t *Trigger) ofReady() bool { return optional.Or(t.MetricType, "") == "Value" }
 
-// replicas returns the size that a trigger asks for: GetExternalPerPodMetricReplicas, or for the type
-// Value GetExternalMetricReplicas. Both count in thousandths.
+// replicas returns the size that a trigger asks for. It follows Kubernetes' GetExternalPerPodMetricReplicas, or for the
+// type Value GetExternalMetricReplicas. Both count in whole thousandths, and keep the size while the ratio of the
+// metric to its threshold is within the tolerance of 1.
 func (h *hpa) replicas(t *Trigger, p *Pool, size int) int {
 	value, threshold := math.Floor(1000*h.value(t, p)), math.Floor(1000*t.Threshold)
 	ratio, need := value/(threshold*float64(size)), value/threshold
@@ -176,7 +181,8 @@ func (h *hpa) replicas(t *Trigger, p *Pool, size int) int {
 	return int(math.Ceil(min(need, MaxTarget)))
 }
 
-// normalize applies the stabilization windows and the rate limits to a recommendation.
+// normalize applies the stabilization windows and the rate limits to a recommendation. With a behavior, the pool grows
+// only to the lowest recommendation of the scale-up window, and shrinks only to the highest of the scale-down window.
 func (h *hpa) normalize(nowMs float64, wanted, size int) int {
 	lowest, highest := wanted, wanted
 	for _, r := range since(h.recommended, nowMs-h.up.windowMs) {
@@ -187,7 +193,7 @@ func (h *hpa) normalize(nowMs float64, wanted, size int) int {
 	}
 	h.recommended = append(since(h.recommended, nowMs-max(h.up.windowMs, h.down.windowMs)), sizeAt{nowMs, wanted})
 	switch {
-	case h.Behavior == nil: // normalizeDesiredReplicas: an earlier recommendation also grows the pool
+	case h.Behavior == nil: // normalizeDesiredReplicas: the highest recent recommendation, but at most a doubling, or 4
 		return min(highest, max(2*size, 4))
 	case lowest > size:
 		return min(lowest, size+h.allowed(&h.up, nowMs, size))

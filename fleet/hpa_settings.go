@@ -60,7 +60,7 @@ var (
 	}
 	defaultUpLimits   = []RateLimit{{"Pods", 4, 15}, {"Percent", 100, 15}}
 	defaultDownLimits = []RateLimit{{"Percent", 100, 15}}
-	// KEDA has no default trigger. This is the one of vLLM's production stack.
+	// KEDA has no default trigger, so this is the trigger of vLLM's production stack.
 	defaultTriggers = []Trigger{{Metric: "waiting", Threshold: 5}}
 )
 

@@ -11,6 +11,10 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
+// This file finds the ideal fleet of a workload in hindsight. The workload runs once as configured, and once for each
+// of several fixed sizes (the trials). Requests are grouped into windows by their arrival, and each window needs the
+// smallest size whose trial met the SLO there.
+
 // MaxWindows limits the windows of an [Attainment].
 const MaxWindows = 100_000
 
@@ -20,7 +24,7 @@ type Attainment struct {
 	WindowMs float64
 	Overflow bool // a request arrived after the last window
 	windows  []tallies
-	queues   metrics.Queues
+	queues   metrics.Queues // the waits of each window, which show an overload
 }
 
 // tally counts requests, and those of them that met the SLA.
@@ -34,17 +38,18 @@ func (t tally) share() *float64 {
 	return new(float64(t.good) / float64(t.requests))
 }
 
-// tallies holds a tally for each class, and under "" that of the requests without one.
+// tallies holds a tally for each class of requests. The key "" stands for the requests without a class.
 type tallies map[string]tally
 
-// ofTasks is the key of the tally of the tasks that have a bound. No class has this name.
+// ofTasks is the key under which whole tasks are tallied, if the SLA has targets for them. No class has this name.
 const ofTasks = "\x00tasks"
 
 func (ts tallies) add(class string, t tally) {
 	ts[class] = tally{ts[class].requests + t.requests, ts[class].good + t.good}
 }
 
-// lowest returns the requests of all classes, and the lowest share of any, or nil without requests.
+// lowest returns the number of requests in all classes, and the lowest attainment of any class or of the tasks. The
+// share is nil without requests.
 func (ts tallies) lowest() (requests int64, share *float64) {
 	for class, t := range ts {
 		if class != ofTasks {
@@ -69,8 +74,8 @@ func (a *Attainment) Row(r *metrics.Row) {
 	}
 }
 
-// Task counts a task that was held against the bounds for tasks, in the window of its start. Like a
-// class, the tasks must reach the share by themselves.
+// Task counts a task in the window of its start. good says whether the task met the SLA's targets for tasks. The tasks
+// are judged like a class of their own, so good requests cannot make up for them.
 func (a *Attainment) Task(startMs float64, good bool) {
 	a.Overflow = a.Overflow || startMs/a.WindowMs >= MaxWindows
 	a.count(ofTasks, startMs, good)
@@ -92,7 +97,8 @@ func (a *Attainment) count(class string, atMs float64, good bool) {
 	a.windows[i].add(class, one)
 }
 
-// misses judges a window of a run by its lowest class and its queue. The requests of a batch job are meant to wait.
+// misses reports whether a window of a run misses the SLO, because its worst class is below s.Attain or because it has
+// a standing queue. A queue does not count against a batch job, whose requests are meant to wait.
 func (s *Study) misses(a *Attainment, window int) bool {
 	if window >= len(a.windows) {
 		return false
@@ -137,7 +143,7 @@ type Ideal struct {
 	NeededGPUHours float64      `json:"needed_gpu_hours"`
 	HadGPUHours    float64      `json:"had_gpu_hours"`              // with starting and draining instances
 	USDPerGPUHour  *float64     `json:"usd_per_gpu_hour,omitempty"` // nil without a price
-	Below          int          `json:"windows_below"`              // windows with TooFew
+	Below          int          `json:"windows_below"`              // windows in which the fleet was smaller than needed
 	Unmet          int          `json:"windows_unmet"`              // windows that no size met
 	Note           string       `json:"note"`
 	Windows        []Window     `json:"windows"`
@@ -201,7 +207,9 @@ func (s *Study) Ideal() *Ideal {
 		if w.TooFew {
 			d.Below++
 		}
-		neededMs := min(d.WindowMs, max(cmp.Or(trial.EndMs, s.EndMs)-w.StartMs, 1)) // without the configured fleet's backlog
+		// The needed fleet is paid only until its own trial ended. The configured run may have taken longer, to work
+		// off a backlog.
+		neededMs := min(d.WindowMs, max(cmp.Or(trial.EndMs, s.EndMs)-w.StartMs, 1))
 		d.NeededGPUHours += s.Pool.gpuHours(float64(size) * neededMs)
 		d.HadGPUHours += s.Pool.gpuHours(s.Sizes.InstanceMs(metrics.PoolSize.Paid, w.StartMs, endMs))
 		d.Windows = append(d.Windows, w)

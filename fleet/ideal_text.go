@@ -117,7 +117,7 @@ func (d *Ideal) cells(w *Window) windowCells {
 	return c
 }
 
-// balance sets the GPU time of the fleet beside what the traffic needed, after the verdict on the whole run.
+// balance returns the opening sentences: whether the run met the SLO, and its GPU time against the needed one.
 func (d *Ideal) balance() string {
 	if d.NeededGPUHours == 0 {
 		return ""

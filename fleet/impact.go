@@ -13,8 +13,8 @@ const impactMs = 60_000
 // Impact summarizes the effect of faults from a run's orders and requests.
 type Impact struct {
 	faults        metrics.Faults
-	plannedMs     []float64 // ascending
-	before, after []float64 // TTFT
+	plannedMs     []float64 // the times of the faults, ascending
+	before, after []float64 // the TTFTs of the requests just before and just after a fault
 }
 
 // NewImpact returns an Impact for faults sorted by time.
@@ -51,8 +51,9 @@ func (m *Impact) Row(r *metrics.Row) {
 	if r.Reason == metrics.InstanceLost {
 		m.faults.Failed++
 	}
-	// Take the first fault that is at most impactMs older than the request. The TTFT counts as after it if the fault
-	// came before the first token, and as before it if the fault came within impactMs of the arrival.
+	// Find the first fault that is at most impactMs before the request's arrival, or later. The request counts as after
+	// the fault if the fault came before its first token. Otherwise it counts as before the fault, if the fault came
+	// within impactMs of its arrival.
 	next, _ := slices.BinarySearch(m.plannedMs, r.ArrivalMs-impactMs)
 	switch {
 	case next == len(m.plannedMs) || math.IsNaN(r.FirstMs):

@@ -31,8 +31,9 @@ type Order struct {
 	Pool, Instance int32   // Pool is an index into the service's pools
 	Factor         float64 // for Slow
 	AtMs           float64
-	Cause          string    // a policy's name, a fault's kind, "call", or "" if it follows from another order
-	Sizes          [Gone]int // instances of the pool after the order, by state
+	// Cause is a policy's name, a fault's kind, "call" if a caller set the size, or "" if another order led here.
+	Cause string
+	Sizes [Gone]int // instances of the pool after the order, by state
 
 	// The input and the target of the policy that gave the order. Do not retain the pointers.
 	Snapshot *Snapshot

@@ -44,8 +44,8 @@ func Plan(list []Fault, pools []PoolInfo) ([]Fault, error) {
 	return faults, p.err()
 }
 
-// planner collects the faults of a [Plan] with all their problems. Those of the configuration's items go to problems,
-// and those of a file's rows stay in its table.
+// planner collects the faults of a [Plan] with all their problems. A problem with an item of the configuration goes to
+// the field problems, and a problem with a row of a file stays in that file's table.
 type planner struct {
 	pools    []PoolInfo
 	faults   []planned
@@ -127,7 +127,7 @@ func (p *planner) checkInstances() {
 	for i := range p.faults {
 		f := &p.faults[i]
 		pool := &p.pools[f.pool]
-		if f.Instance == nil {
+		if f.Instance == nil { // a rolling restart of the whole pool
 			restarts[f.pool] += pool.Initial
 			continue
 		}

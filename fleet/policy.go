@@ -1,9 +1,12 @@
 // Package fleet decides how many instances a pool has and which of them fail.
 //
-// A scaling [Policy] receives a [Snapshot] of the recent past and returns targets. A [Fault]
-// schedules a failure. [Ideal] holds the smallest fleet for each window of a trace. Package cluster
-// applies the decisions and reports each as an [Order]. This package has no access to instances,
-// routers or future requests.
+// A scaling [Policy] receives a [Snapshot] of the recent past and returns targets. A [Fault] schedules a failure.
+// [Ideal] holds the smallest fleet for each window of a trace. Package cluster applies the decisions and reports each
+// as an [Order]. This package has no access to instances, routers or future requests.
+//
+// A tick is one decision of a policy, and its window is the time since the previous tick. The policies utilization,
+// queue and slo size a pool by its demand: the instances that the arriving requests would keep busy with full batches.
+// The load of a pool is its demand ÷ its ready instances (docs/design/scaling.md).
 package fleet
 
 import (
@@ -43,8 +46,8 @@ const Never = -1
 // None is the name of the policy that keeps a pool at its initial size.
 const None = "none"
 
-// Program is the name of a policy that is a separate program. Settings never name a command, so [New]
-// refuses it; whoever was given the command builds the policy.
+// Program is the name of a policy that is a separate program. Settings never name a command, so [New] refuses this
+// name. The caller that got the command from --policy builds that policy itself.
 const Program = "program"
 
 // Setup holds the inputs for building a policy.
@@ -87,7 +90,7 @@ func Register(b Builder) {
 	if twice {
 		panic("fleet: two policies are called " + b.Name)
 	}
-	parameter.Of(b.Parameters) // it panics now rather than in a run
+	parameter.Of(b.Parameters) // panics on an invalid struct, which is better now than in a run
 	builders = slices.Insert(builders, at, b)
 }
 

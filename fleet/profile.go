@@ -7,11 +7,12 @@ import (
 	"github.com/reprise-sim/reprise/latency"
 )
 
-// Profile predicts the time (the price) of forward passes that never ran on an instance of a pool. It stands for the
-// benchmarks that an operator takes of an instance before deployment. A price that the latency model lacks is NaN.
+// Profile predicts the time (the price) of hypothetical forward passes on an instance of a pool, from the latency
+// model. It stands for the benchmarks that an operator runs on an instance before deployment. The price is NaN if the
+// latency model cannot time the pass.
 type Profile struct {
 	Model  latency.Model
-	HostMs float64 // added to each pass
+	HostMs float64 // CPU time that is added to each pass
 	Ranks  int     // attention data-parallel ranks
 	Stages int     // pipeline stages; each works on its own batch
 	// Of one rank:
@@ -24,7 +25,8 @@ func (p *Profile) emptyPass() latency.Pass {
 	return latency.Pass{Window: latency.Window(p.Model), PoolTokens: p.KVTokens}
 }
 
-// passMs prices a pass that the first busy ranks run while the others idle.
+// passMs returns the time of a step in which some data-parallel ranks each run the pass, while the others idle. busy is
+// the number of ranks that run it.
 func (p *Profile) passMs(pass latency.Pass, busy int) float64 {
 	var cost latency.Duration
 	var err error
@@ -43,7 +45,8 @@ func (p *Profile) passMs(pass latency.Pass, busy int) float64 {
 	return cost.Ms() + p.HostMs
 }
 
-// prompts returns a pass of n chunks of the given length, each at position before.
+// prompts returns a pass that prefills n equal chunks. tokens is the length of a chunk, and before is the context that
+// precedes it.
 func (p *Profile) prompts(n, tokens, before int64) latency.Pass {
 	pass := p.emptyPass()
 	pass.AddPrefill(tokens, before)
@@ -79,7 +82,8 @@ func (p *Profile) PrefillMs(c *Completion) float64 {
 	if rest > 0 {
 		restMs = p.passMs(p.prompts(1, rest, int64(c.CachedTokens)+tokens-rest), 1)
 	}
-	// The chunks of one prompt follow each other through the stages, at the pace of the longest.
+	// The chunks of one prompt follow each other through the stages, at the pace of the longest chunk. A pass's time
+	// covers all pipeline stages, so one stage takes that time ÷ stages.
 	stages := float64(p.Stages)
 	return (float64(float64(full)*chunkMs) + restMs + float64((stages-1)*max(chunkMs, restMs))) / stages
 }

@@ -18,9 +18,10 @@ func init() {
 	})
 }
 
-// slo sizes a pool for the highest load at which its part of the latencies stays within the bounds
-// (docs/design/scaling.md, section 4). Completed requests are the evidence from which the [margin] learns that load,
-// and the [tracker] applies the size that follows from it.
+// slo sizes a pool for the highest load at which the delays that this pool causes keep requests within the SLO
+// (docs/design/scaling.md, section 4). More instances only remove the delays that requests cause each other, so each
+// latency is split into those delays and the time on idle instances. From the completed requests, the [margin] learns
+// the highest load, and the [tracker] applies the size that follows from that load.
 type slo struct {
 	tracker
 	margin
@@ -36,23 +37,23 @@ type slo struct {
 	}
 }
 
-// loadUntil is the integral of the pool's load from the start of the run.
+// loadUntil is the integral of the pool's load from the start of the run to atMs. Two entries give a mean load.
 type loadUntil struct{ atMs, loadMs float64 }
 
 // goal is a bound of the SLA.
 type goal struct {
 	name    string
 	boundMs float64
-	early   bool // decided at the first token
+	early   bool // the latency is known at the first token, as TTFT is
 	// split returns the latency of a request, and how much of it the pool that prefills and the pool that
 	// decodes have added to its time on idle instances.
 	split func(*Completion) (ms, prefill, decode float64)
 
-	seen, beyond int     // requests, and those that miss the bound on idle instances
-	beyondMs     float64 // the sum of the latter's latencies there
+	seen, beyond int     // requests, and how many of them would miss the bound even on idle instances
+	beyondMs     float64 // the sum of the idle latencies of the requests that beyond counts
 }
 
-// splitTTFT and the next two functions are the split of the goal for each latency.
+// splitTTFT and the next two functions are the values of goal.split.
 func splitTTFT(c *Completion) (ms, prefill, decode float64) {
 	return c.TTFTMs, c.PrefillDelayMs, c.HandoffDelayMs
 }
@@ -71,9 +72,9 @@ func newSLO(s Setup) (Policy, error) {
 	}
 	o := &slo{tracker: tracker{Setup: s}, margin: newMargin(), history: []loadUntil{{}}}
 	o.rule = o.wanted
-	// A pool that has shrunk too early misses its targets for as long as an instance takes to start. So its cooldown is
-	// longer by that time, but at most doubled. The first cooldown is longer by all of it, because only the short
-	// outputs have ended then, and the demand looks too low.
+	// A pool that has shrunk too early misses its targets for as long as an instance takes to start. So the cooldown is
+	// extended by the start-up time, but at most doubled. The run's first cooldown is extended by the whole start-up
+	// time, by starting it later (neededMs), because only short outputs have ended then and demand looks too low.
 	capped := min(s.StartupMs, s.CooldownMs)
 	o.CooldownMs, o.neededMs = s.CooldownMs+capped, s.StartupMs-capped
 	add := func(applies bool, g goal, bound *float64) {
@@ -102,12 +103,12 @@ func newSLO(s Setup) (Policy, error) {
 func (o *slo) wanted(s *Snapshot, have int) int {
 	p, e := &s.Pools[0], &o.evidence
 	o.record(s)
-	if !o.watch(s) {
+	if !o.watch(s) { // the latencies still show an earlier backlog
 		o.dropEvidence(s.AtMs)
 	}
 	for i := range s.Traffic.Completed {
 		c := &s.Traffic.Completed[i]
-		if factor, spanMs := o.slack(c); c.ArrivalMs >= o.sinceMs {
+		if factor, spanMs := o.slack(c); c.ArrivalMs >= o.sinceMs { // skip requests that arrived during a backlog
 			load := o.meanLoad(c.ArrivalMs, c.ArrivalMs+spanMs)
 			e.safe = append(e.safe, loadFor(load, factor))
 			e.loads += load
@@ -116,8 +117,9 @@ func (o *slo) wanted(s *Snapshot, have int) int {
 			}
 		}
 	}
-	// Ten requests should lie beyond the percentile, unless that takes too long. Misses count if they
-	// exceed that share by a standard error.
+	// Learn once ten requests lie beyond the percentile (the tail), or else after two minutes with five requests. The
+	// target is missed if the misses exceed the tail by a standard error. The safe load is the one that the
+	// percentile's share of the requests tolerate, hence the low percentile of their safe loads.
 	n := float64(len(e.safe))
 	tail := n * (100 - o.Percentile) / 100
 	overdue := n >= 5 && s.AtMs-e.fromMs >= 120_000
@@ -138,9 +140,10 @@ func (o *slo) dropEvidence(nowMs float64) {
 	e.missed = 0
 }
 
-// slack returns the factor by which the pool's delays may grow before a request misses a goal. It is
-// infinite for goals that no size of this pool would meet. spanMs is the time from the arrival in which
-// the tightest goal was decided: a long output may end in a much larger pool than it has waited in.
+// slack returns the factor by which this pool's delays could grow before a request misses a goal; below 1, it has
+// missed one. Goals that no size of this pool would meet are ignored, and the factor is infinite if none is left.
+// spanMs is the time from the arrival until the tightest goal was decided. Only the load in that time matters, since a
+// long output may end in a much larger pool than the request waited in.
 func (o *slo) slack(c *Completion) (factor, spanMs float64) {
 	factor, spanMs = math.Inf(1), c.E2EMs
 	for i := range o.goals {
@@ -156,14 +159,15 @@ func (o *slo) slack(c *Completion) (factor, spanMs float64) {
 			g.beyondMs += idleMs
 			continue
 		}
-		// own is the delay of the pool that prefills so far. Make it this pool's.
+		// split has put the prefill delay in own and the decode delay in other. Make own the delay of this pool.
 		switch o.Pool.Job {
 		case Aggregated:
 			own, other = own+other, 0
 		case Decode:
 			own, other = other, own
 		}
-		// Each of two pools may use half of the room, and what the other leaves.
+		// room is the request's budget for delays. Under P/D disaggregation each pool may use half of it, plus what the
+		// other pool leaves of its half. If the other pool alone exceeds the budget, this pool cannot save the request.
 		room := float64((g.boundMs - idleMs) * (1 - o.Headroom))
 		if f := max(room-other, room/2) / own; own > 0 && other <= room && f < factor {
 			factor, spanMs = f, c.E2EMs
@@ -187,7 +191,8 @@ func (o *slo) record(s *Snapshot) {
 // meanLoad returns the mean load of the windows that overlap a period.
 func (o *slo) meanLoad(fromMs, toMs float64) float64 {
 	h := o.history
-	// end finds the entry that closes the window of a time, or else the first or the last window.
+	// end returns the index of the entry that ends the window around a time. A time outside the history gets the first
+	// or the last window.
 	end := func(ms float64) int { return 1 + sort.Search(len(h)-2, func(i int) bool { return h[i+1].atMs >= ms }) }
 	from, to := h[end(fromMs)-1], h[end(toMs)]
 	return (to.loadMs - from.loadMs) / (to.atMs - from.atMs)

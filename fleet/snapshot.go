@@ -38,8 +38,8 @@ type Instance struct {
 	Waiting, Running int     // requests
 	KVUsage          float64 // share of the KV blocks that requests hold
 	Busy             float64 // share of the window spent in passes, since it became ready
-	// Reserved counts the waiting requests that hold blocks of a decode instance, and Incoming those of
-	// them whose prompt has not arrived yet.
+	// Under P/D disaggregation, Reserved counts the waiting requests that already hold KV blocks of a decode instance.
+	// Incoming counts those of them whose KV cache has not yet arrived from the prefill pool.
 	Reserved, Incoming int
 }
 
@@ -53,7 +53,7 @@ func (p *Pool) Count(s State) (n int) {
 	return n
 }
 
-// backlog counts the requests that wait for this instance, not for their prompt.
+// backlog counts the requests that wait for this instance itself, without those that wait for the prefill pool.
 func (in *Instance) backlog() int { return in.Waiting - in.Incoming }
 
 // backlog counts the requests that wait for the ready instances.
@@ -70,8 +70,9 @@ func (p *Pool) backlog() int {
 // saturated is the share of busy time from which an instance has no time to spare.
 const saturated = 0.9
 
-// blocked reports whether a queue at an instance is the other pool's doing: a prefill instance idles
-// because its prompts are not taken over, or a decode instance keeps its blocks for prompts that are late.
+// blocked reports whether the other pool of a P/D pair causes the queue at an instance. A prefill instance is blocked
+// if it idles although requests wait, because the decode pool does not take them over. A decode instance is blocked if
+// more of its requests wait for their prefill than are running.
 func (p *Pool) blocked(in *Instance) bool {
 	prefillIdles := p.Job == Prefill && in.Busy < saturated
 	awaitsPrompts := in.Incoming > in.Running

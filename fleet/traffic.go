@@ -26,8 +26,9 @@ type Completion struct {
 	DecodeTokens, DecodePasses int32
 	TTFTMs, TPOTMs, E2EMs      float64
 	ArrivalMs                  float64
-	// The delays are the time that other requests have cost this one, and that more instances could save:
-	// until its prompt was computed, then in a decode pool until its first token, and after that token.
+	// The delays are the time that other requests have cost this one, and that more instances could save.
+	// PrefillDelayMs arose until the prompt was computed, HandoffDelayMs in a decode pool before the first token, and
+	// DecodeDelayMs after the first token.
 	PrefillDelayMs, HandoffDelayMs, DecodeDelayMs float64
 }
 

@@ -9,8 +9,8 @@ func init() {
 	})
 }
 
-// utilization asks for the capacity in use ÷ target_utilization. By default that is the demand. The
-// other metrics read the ready instances, and follow the rule of Kubernetes' autoscaler:
+// utilization asks for the capacity in use ÷ target_utilization. With the default metric, the capacity in use is the
+// demand. The metrics busy and occupancy read the ready instances, and follow the rule of Kubernetes' autoscaler:
 //
 //	occupancy = max(share of KV blocks in use, (running + waiting) ÷ batch slots)
 func (s *Setup) utilization(seen *Snapshot, have int) int {
