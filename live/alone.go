@@ -20,13 +20,14 @@ func (s *Settings) targetNotes() (notes []string) {
 }
 
 // measureAlone replays the tasks one at a time, if the SLO bounds their slowdown: a task's time under load ÷ its time
-// alone. They get a cache salt of their own, so that the measured run cannot hit their prefixes.
+// alone. This extra pass has its own run name and thus its own cache salts, so that the measured run cannot hit the
+// prefixes that it leaves in the cache.
 func (r *Replay) measureAlone(ctx context.Context) (err error) {
 	s, played := r.settings, r.trace
 	if s.SLA == nil || s.SLA.Slowdown == nil || ctx.Err() != nil {
 		return nil
 	}
-	if most := s.Limits.Requests; most != nil && s.Arrival.Users == nil { // later tasks cannot start
+	if most := s.Limits.Requests; most != nil && s.Arrival.Users == nil { // later tasks cannot start within the limit
 		played, err = newHead(played, *most)
 		if err != nil {
 			return err

@@ -18,25 +18,25 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// activeCall is a call between its release and its end. The loop's goroutine owns it. The goroutine of an attempt reads
-// what it sends, and changes only wants.
+// activeCall is a call between its release and its end. The loop's goroutine owns it. The goroutine of an attempt only
+// reads the request from it, and writes no field but wants.
 type activeCall struct {
 	workload.Call
 	n       *trace.Node
-	row     int32 // ledger row
+	row     int32 // the call's row in the collector; Call.Row is the driver's, which counts tools too
 	release *release
 	payload *payload
-	at      int32 // target index
+	at      int32 // index of the target that the router chose
 
 	decision            *routing.Decision // nil if decisions are not logged
-	added               []dialect.Member  // to its body, once its server is known
-	heldSinceMs, heldMs float64           // by a policy program
+	added               []dialect.Member  // JSON fields to add to the encoded body, which depend on the routing
+	heldSinceMs, heldMs float64           // since when, and for how long, the router has held the call back
 
 	attempts int32
 	failures []attempt    // failed attempts that were retried
 	sentMs   float64      // time of the first attempt; NaN until known
 	begun    bool         // the loop has seen the first token
-	wants    atomic.Int32 // see [loop.wanted]
+	wants    atomic.Int32 // the token count at which the loop wants its next report, see [loop.wanted]
 }
 
 // attempt describes a failed attempt.
@@ -48,8 +48,8 @@ type attempt struct {
 	Detail string         `json:"detail"`
 }
 
-// launch starts an attempt in its own goroutine, which waits for the encoded body and posts the outcome to the loop. It
-// posts a token count only when the loop wants it, so most tokens cost the loop nothing.
+// launch starts an attempt in its own goroutine, which waits for the encoded body and posts the outcome to the loop.
+// The goroutine posts a token count only when the count reaches f.wants, so most tokens cost the loop nothing.
 func (l *loop) launch(f *activeCall) {
 	f.attempts++
 	mode := f.payload.modes[f.at]
@@ -59,7 +59,7 @@ func (l *loop) launch(f *activeCall) {
 			if n < f.wants.Load() {
 				return
 			}
-			f.wants.Store(math.MaxInt32)
+			f.wants.Store(math.MaxInt32) // no more reports until the loop has handled this one
 			l.events <- func() { l.progress(f, n, atMs) }
 		},
 	}
@@ -74,7 +74,7 @@ func (l *loop) launch(f *activeCall) {
 			request.Body = member.AddTo(request.Body)
 		}
 		request.PromptTokens = len(f.payload.call.Prompt)
-		l.sent.add(f.payload.prefixes)
+		l.sent.add(f.payload.prefixes) // to tell later whether this run explains a cache hit (warm.go)
 		a := l.client.Do(l.sending, request)
 		l.events <- func() { l.attemptEnded(f, a) }
 	}()
@@ -89,8 +89,9 @@ func (l *loop) progress(f *activeCall, tokens int32, atMs float64) {
 	f.wants.Store(l.wanted(f))
 }
 
-// wanted returns the next output position that must be reported, or MaxInt32. A router needs the
-// first token, and the driver needs the positions at which other nodes start.
+// wanted returns the output token count at which the loop next needs a report, or MaxInt32 for none. A router needs the
+// first token, if there are several targets or a policy program. The driver needs the counts at which other nodes of
+// the task start.
 func (l *loop) wanted(f *activeCall) int32 {
 	if !f.begun && (len(l.targets.list) > 1 || l.program != nil) {
 		return 1
@@ -146,7 +147,8 @@ func (l *loop) headerOf(f *activeCall) http.Header {
 	return h
 }
 
-// nameOf maps a trace id to a distinct, header-safe name. Servers refuse duplicate request ids.
+// nameOf maps a trace id to a name that is safe in a header. Servers refuse duplicate request ids, so a hash of the id
+// is appended if shortening or replacing characters could give two ids the same name.
 func nameOf(id string) string {
 	const most = 100
 	name := safeName(id)
@@ -174,7 +176,8 @@ type saltUse struct {
 	salt   string
 }
 
-// coldStart makes the first call of each salt bypass the cache of a server that takes no salts.
+// coldStart imitates cache salts on a server that has none, which is llama.cpp. The first call of each salt on that
+// server gets a field (Endpoint.Cold) that makes it read nothing from the cache.
 func (l *loop) coldStart(f *activeCall) {
 	cold := force.StyleOf(f.payload.modes[f.at]).Endpoint.Cold
 	if cold == nil || l.CacheSalt == SaltNone {

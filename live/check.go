@@ -17,12 +17,17 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
+// A server may silently truncate a call that it cannot serve, which would falsify the measurement. So the whole trace
+// is checked against the servers' limits before any call is sent. A call that cannot be sent as recorded is "refused":
+// it stops the replay from starting, or with --on-refused reject it ends as rejected when it is due.
+
 // check finds calls that one of the servers would silently truncate or cannot serve.
 func (r *Replay) check(ctx context.Context, servers []*probe.Capabilities) error {
 	r.limits = r.settings.limits(servers)
-	r.limits.FoldIDs = r.limits.FoldIDs || r.asText()
+	r.limits.FoldIDs = r.limits.FoldIDs || r.asText() // as text, no server sees an id outside its vocabulary
 	err := r.scanTrace(ctx)
-	// If no server has told its vocabulary size, the first scan finds the largest id to ask them about.
+	// If no server has told its vocabulary size, ask whether they know the largest id that the scan has found. If they
+	// do not, find the size and scan again.
 	if err == nil && r.limits.Vocabulary == 0 {
 		r.limits.Vocabulary = r.vocabulary(ctx, servers)
 		if r.limits.Vocabulary > 0 {
@@ -116,10 +121,11 @@ func (r *Replay) vocabulary(ctx context.Context, servers []*probe.Capabilities) 
 	return size
 }
 
-// findings are the results of checking a trace before anything is sent.
+// findings are the results of checking a trace before anything is sent. They are raw facts, unlike the warnings of type
+// [metrics.Findings] that some of them lead to.
 type findings struct {
-	refused    map[string]*force.Refusal // by invocation
-	grammars   map[string]bool           // those that only their output constraint keeps from being sent
+	refused    map[string]*force.Refusal // by call id
+	grammars   map[string]bool           // by call id: the call is refused only for its output constraint
 	order      []string                  // keys of refused, in trace order
 	first      []error                   // the first maxListed refusals
 	unknown    map[string]bool           // sampling parameters that Reprise does not know
@@ -129,13 +135,13 @@ type findings struct {
 	synthetic  int                       // calls with synthetic prompt ids
 	calls      int                       // calls to send
 	lengthOnly int                       // calls forced by length only, because they lack ids
-	sampling   force.Sampling            // one value of each parameter that shapes a distribution
+	sampling   force.Sampling            // one example value of each sampling parameter, to try on the servers
 	unlimited  int                       // calls without a recorded limit on their output
-	samples    []*promptSample
-	mismatch   string // describes a tokenizer mismatch, if any
+	samples    []*promptSample           // prompts with which to check the tokenizer
+	mismatch   string                    // describes a tokenizer mismatch, if any
 
 	firstBlocks map[token.Key]string // first prompt block → task id
-	isolated    int                  // tasks whose salt hides a first block shared with an earlier task
+	isolated    int                  // tasks that begin like an earlier task, but whose own salt prevents the cache hit
 }
 
 // check validates every call that can be sent within the limits.
@@ -170,7 +176,8 @@ func check(ctx context.Context, t trace.Trace, s *Settings, m force.Mix, l force
 	return f, err
 }
 
-// addFirstBlocks indexes the first block of each prompt that does not extend another.
+// addFirstBlocks counts a task as isolated if one of its prompts begins with the same KV block as a prompt of an
+// earlier task. Prompts that extend another call of their task are skipped.
 func (f *findings) addFirstBlocks(t *trace.Task) {
 	const block = 16 // vLLM's block size in tokens
 	alike := false
@@ -218,7 +225,7 @@ func (f *findings) call(ctx context.Context, m force.Mix, n *trace.Node, l force
 		return err
 	}
 	f.calls++
-	if m.Of(n) != m.Mode {
+	if m.Of(n) != m.Mode { // the call lacks token ids, and gets the fallback mode
 		f.lengthOnly++
 	}
 	if !force.Known(n.Input) {

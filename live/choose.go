@@ -25,8 +25,9 @@ type choice struct {
 	notes []string
 }
 
-// choose picks the strongest level of forcing that works on every server. Less than the requested
-// level is an error; less than exact gets a note with advice.
+// choose picks a forcing mode for each server: the one that --force names, or else one of the strongest level that
+// works on every server. A level that --tokens does not accept is an error. If the level is accepted, but below what
+// the trace would allow, a note says how to get more.
 func (s *Settings) choose(servers []*probe.Capabilities, h trace.Header) (choice, error) {
 	if s.Force != Auto {
 		m, err := force.Find(s.Force)
@@ -44,7 +45,7 @@ func (s *Settings) choose(servers []*probe.Capabilities, h trace.Header) (choice
 			}
 			c.modes = append(c.modes, force.Mix{Mode: w.Mode})
 		}
-		if h.Depth == trace.Tokens {
+		if h.Depth == trace.Tokens { // the trace has token ids, though perhaps not for every call
 			s.addFallbacks(c.modes, servers)
 		}
 		return c, nil
@@ -84,7 +85,8 @@ func (s *Settings) checkMode(m force.Mode) error {
 	return nil
 }
 
-// addFallbacks lets modes that force tokens send a call without ids by its length, unless the settings demand more.
+// addFallbacks gives each mode that forces tokens a fallback, which forces only the length of the calls that have no
+// recorded ids. There is no fallback if the settings demand exact tokens or experts.
 func (s *Settings) addFallbacks(modes []force.Mix, servers []*probe.Capabilities) {
 	if modes[0].Level() != force.Tokens || s.Tokens != Auto || s.Experts == ExpertsExact {
 		return
@@ -117,8 +119,8 @@ func (s *Settings) strongest(servers []*probe.Capabilities, most force.Level) (c
 	return choice{}, &Unable{fmt.Errorf("no server can be made to repeat %s:\n  %s", most, strings.Join(weaker, "\n  "))}
 }
 
-// modesAt returns a mode of one level for each server: the same for all if possible. If a server has
-// none, it returns why.
+// modesAt returns a mode of one level for each server: the same for all if possible. If a server has no such mode,
+// modes is nil and missing says why.
 func modesAt(servers []*probe.Capabilities, level force.Level) (modes []force.Mode, missing []string) {
 	modes = make([]force.Mode, len(servers))
 	why := make([][]string, len(servers))

@@ -47,14 +47,14 @@ func (r *Replay) checkOpenFiles() error {
 	s := &r.settings
 	limit := openFilesLimit()
 	calls := r.found.calls
-	if users := s.Arrival.Users; users != nil { // they repeat the trace, and may all wait for a slow server
+	if users := s.Arrival.Users; users != nil { // users repeat the trace, and all may have a call open at once
 		calls = *users
 	}
 	if s.Limits.Requests != nil {
 		calls = min(calls, *s.Limits.Requests)
 	}
 	room := max(1, limit-reservedFiles)
-	if limit == 0 || s.HTTP2 || calls <= room {
+	if limit == 0 || s.HTTP2 || calls <= room { // HTTP/2 calls share a connection
 		return nil
 	}
 	need, err := r.tasksAtOnce(calls)

@@ -24,25 +24,25 @@ type collector struct {
 
 	ledger    metrics.Ledger
 	tally     *metrics.Tally
-	gaps      []metrics.Gaps  // by target
-	outputs   map[int32]int64 // by target: tokens of completed calls, without the first, which not all servers count
+	gaps      []metrics.Gaps  // inter-token latencies, by target
+	outputs   map[int32]int64 // by target: output tokens of completed calls, without each first one, which some servers omit
 	liveCalls map[int32]*rundir.LiveCall
 	tokens    map[int32]rundir.CallTokens // calls that have ended but are not yet flushed
 	files     *files                      // nil if no files are written
 
-	released struct{ outputs, positions int64 } // tokens of the calls that have arrived
+	released struct{ outputs, positions int64 } // of all arrived calls: output tokens, and tokens that passes compute
 	fidelity Fidelity
 	failures Failures
 	tools    ToolRuns
-	lags     []float64
-	stalls   []float64 // stall times of the calls that had one
+	lags     []float64 // how late each call was sent
+	stalls   []float64 // how long the client stood still, for the calls in which it did (stalls.go)
 	rates    []callRate
 	warm     WarmCache
 	cached   bool // some response reported cached tokens
 	tasks    *metrics.Tasks
 	results  []*Task
 
-	cachedPositions int64 // of the completed calls
+	cachedPositions int64 // cached prompt tokens of the completed calls, which the counts of experts leave out
 	recordedHits    []recordedHit
 	observers       observers
 
@@ -69,7 +69,8 @@ func newCollector(s *Settings, f *files, classes map[string]int) *collector {
 // bucket names the only bucket, as in a simulation that configures none.
 const bucket = "default"
 
-// arrive opens a call's row and fills in the rest of c. b.tasks must already know the call.
+// arrive opens the row of a call that has become due, and fills in the rest of c. The call must already have been
+// reported to b.tasks, which the driver does when it releases the call.
 func (b *collector) arrive(c *release) {
 	b.observers.offered()
 	b.released.outputs += int64(c.Output)
@@ -96,7 +97,7 @@ func (b *collector) end(task *trace.Task, e *outcome) metrics.Status {
 	r.RouterQueueMs = e.HeldMs
 	live.Faithful = e.Verdict
 	if r.Status != metrics.Rejected {
-		if e.AsText && a.Usage != nil && a.Usage.PromptTokens > 0 { // the figures describe what the server did
+		if e.AsText && a.Usage != nil && a.Usage.PromptTokens > 0 { // the server tokenized the text, so its count holds
 			r.InputTokens = a.Usage.PromptTokens
 		}
 		b.setTimes(r, e.Target, a)
@@ -156,7 +157,7 @@ func (b *collector) setTimes(r *metrics.Row, target int32, a *wire.Answer) {
 	if len(a.Chunks) == 0 {
 		return
 	}
-	r.AdmitMs = min(r.AdmitMs, a.Chunks[0].AtMs) // clocks differ a little
+	r.AdmitMs = min(r.AdmitMs, a.Chunks[0].AtMs) // the server's clock may differ a little from the client's
 	last := len(a.Chunks) - 1
 	r.LastMs = a.Chunks[last].AtMs
 	if !b.stream {
@@ -167,7 +168,7 @@ func (b *collector) setTimes(r *metrics.Row, target int32, a *wire.Answer) {
 	if first == 0 {                 // assume that chunks without ids have equal sizes
 		first = float64(r.OutputTokens) / float64(len(a.Chunks))
 	}
-	if last > 0 && math.Round(first) <= 1 {
+	if last > 0 && math.Round(first) <= 1 { // the second token has a time of its own only after a chunk of one
 		r.SecondMs = a.Chunks[1].AtMs
 	}
 	if r.Status != metrics.Completed {
@@ -240,7 +241,7 @@ func (b *collector) flush() {
 		if b.files == nil {
 			return
 		}
-		// Only the server knows these.
+		// Only the server knows these figures, so they are written as unknown.
 		r.Preemptions = -1
 		r.Tiers.RemoteStale = -1
 		r.Tiers.LoadWaitMs = math.NaN()

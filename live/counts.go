@@ -12,7 +12,12 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// watched returns the servers whose metrics and plug-ins describe the run.
+// Some figures, such as preemptions, exist only in a server's own counters. This file reads those counters before and
+// after a repetition, and reports the difference. Behind a gateway, /metrics may describe only one of several workers,
+// so counters that do not cover the whole run are marked as partial and left out.
+
+// watched returns the servers whose metrics and plug-ins describe the run: the workers that the user has named with
+// --worker, or else the targets.
 func (r *Replay) watched() []*probe.Capabilities {
 	if r.workers != nil {
 		return r.workers
@@ -20,7 +25,7 @@ func (r *Replay) watched() []*probe.Capabilities {
 	return r.servers
 }
 
-// hidesWorkers reports whether a gateway has more workers than the watched servers can speak for.
+// hidesWorkers reports whether c is a gateway to several workers, and has more of them than the user has named.
 func (r *Replay) hidesWorkers(c *probe.Capabilities) bool { return c.Workers > max(1, len(r.workers)) }
 
 // hasUnwatchedPeers reports whether watched server i may share its calls with workers that nobody watches.
@@ -34,12 +39,12 @@ func (r *Replay) hasUnwatchedPeers(i int) bool {
 // counts holds each watched server's counters, which cover all of its clients.
 type counts struct {
 	plugin []*probe.Counters // nil for a server without the plug-in
-	// From /metrics; negative if not reported, or if they fell.
+	// From /metrics. A value is −1 if it is not reported, and −2 ([fell]) if the counter has decreased.
 	preemptions, outputs []int64
 	partial              []bool // the metrics describe only some of the run
 }
 
-// fell marks a counter that is lower than before.
+// fell marks a counter that is lower than before: the server has restarted, or another worker has answered.
 const fell = -2
 
 // countTimeout bounds reading the counters, which delays the end of a run.
@@ -63,15 +68,16 @@ func (r *Replay) count(ctx context.Context) counts {
 	return c
 }
 
-// countSince returns what the servers have counted during a run, and marks the metrics that miss
-// tokens which b has received. A server may count a call a moment after its answer.
+// countSince returns what the servers have counted during a run. It marks a server's metrics as partial if they show
+// fewer output tokens than the collector has received. A server may count a call a moment after its answer, so such
+// metrics are read again a few times.
 func (r *Replay) countSince(ctx context.Context, before counts, b *collector) (c counts) {
 	const tries, pause = 5, 100 * time.Millisecond
 	for try := 1; ; try++ {
 		c = r.count(ctx).since(before)
 		for i := range c.partial {
 			counted, received := c.outputs[i], b.outputs[int32(i)]
-			if r.workers != nil { // any of them may have had a target's calls
+			if r.workers != nil { // it is unknown which worker served a call, so compare the totals
 				counted, received = total(c.outputs), total(slices.Collect(maps.Values(b.outputs)))
 			}
 			missesTokens := counted >= 0 && counted < received
@@ -95,7 +101,7 @@ func (r *Replay) countSince(ctx context.Context, before counts, b *collector) (c
 	return c
 }
 
-// total returns the sum of counts, or the lowest if one is unknown.
+// total returns the sum of counts. If any is unknown, which is negative, it returns the lowest of them.
 func total(counts []int64) (sum int64) {
 	for _, n := range counts {
 		if n < 0 {
@@ -140,8 +146,8 @@ func (r *Replay) deviations(c counts) (lines []string) {
 	return lines
 }
 
-// pluginCounts returns the plug-ins' counts for the servers and then the workers. Those that a gateway
-// has passed on from one of several workers are unknown.
+// pluginCounts returns the plug-ins' counters, first for the targets and then for the workers. An entry is nil if it is
+// unknown, as when a gateway has passed on the counters of only one of several workers.
 func (r *Replay) pluginCounts(c counts) []*probe.Counters {
 	if r.workers != nil {
 		return append(make([]*probe.Counters, len(r.servers)), c.plugin...)

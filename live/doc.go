@@ -7,7 +7,9 @@
 //
 // To force a call is to make the server generate the recorded output, or at least as many tokens. A call is faithful if
 // its response matches the recording as far as it was forced. A repetition is one pass over the trace, and a target is
-// a server that gets calls.
+// a server that gets calls. A target may be a gateway, and the servers behind it are its workers. A policy program is
+// the user's own router, which runs as a separate process (--policy). A cache salt is a request field that keeps the
+// server from sharing cached prefixes with requests that have another salt.
 //
 // A call passes through these files: loop.go takes it from the driver, encoder.go has built its body ahead of time,
 // route.go picks its target, attempt.go sends it, events.go verifies the response, and collector.go counts it.

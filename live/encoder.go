@@ -41,8 +41,8 @@ type payload struct {
 	modes    []force.Mode // forcing mode of each target; set from the start
 	call     *force.Call
 	table    *experts.Table // experts to force, or nil
-	prefixes []prefix
-	bodies   [][]byte // request body of each target; those with one mode share theirs
+	prefixes []prefix       // hashes with which to detect a warm cache (warm.go)
+	bodies   [][]byte       // request body of each target; targets with the same mode share one
 	err      error
 }
 

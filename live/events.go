@@ -20,7 +20,7 @@ type release struct {
 	DueMs         float64
 	Input, Output int32
 	Of            *taskState `json:",omitempty"` // nil for a call that only primes the cache
-	MovedMs       number     // how much later in its task it is due than in the recording
+	MovedMs       number     // how much later after its task's start the call is due than in the recording
 	// RecordedCached counts the prompt tokens that the recorded server had cached; nil if it did not say.
 	RecordedCached *int32 `json:",omitempty"`
 }
@@ -48,7 +48,7 @@ type outcome struct {
 	Line    callLine
 	Target  int32   // -1: none
 	SentMs  number  // first attempt
-	StallMs float64 `json:",omitempty"` // the longest time in which the client did not run during the call
+	StallMs float64 `json:",omitempty"` // the longest time in which the client got no CPU during the call
 	// HeldMs is how long a policy program held or delayed the call.
 	HeldMs float64 `json:",omitempty"`
 	HTTP   int     `json:",omitempty"` // status of a failure
@@ -56,9 +56,10 @@ type outcome struct {
 	// Forced holds the ids that the server was told to generate.
 	Forced  []uint32 `json:",omitempty"`
 	Verdict rundir.Verdict
-	// Counts of a completed call.
+	// These are counts of a completed call. WarmTokens are cached tokens that no call of this run explains.
 	VerifiedTokens, ForcedExperts, VerifiedExperts, WarmTokens int64 `json:",omitempty"`
-	// CachedPositions counts the prompt tokens that the counts of experts leave out.
+	// CachedPositions counts the cached prompt tokens. The server chose no experts for them in this call, so the counts
+	// of experts leave them out.
 	CachedPositions int `json:",omitempty"`
 }
 
@@ -102,7 +103,7 @@ func (l *loop) outcomeOf(f *activeCall, a *wire.Answer) *outcome {
 		e.CachedPositions = min(int(cached), len(s.call.Prompt), experts.Positions(f.n))
 	}
 	e.Line.Differences = mode.Differences(s.call, a)
-	if s.table != nil {
+	if s.table != nil { // the call's experts were forced
 		verified, wrong := compareExperts(s.table, e.CachedPositions, a)
 		e.ForcedExperts = countChoices(s.table.Slice(e.CachedPositions, s.table.Rows))
 		e.VerifiedExperts = verified
@@ -112,9 +113,9 @@ func (l *loop) outcomeOf(f *activeCall, a *wire.Answer) *outcome {
 		e.Line.Differences = append(e.Line.Differences, force.Difference{What: imagesDiffer, Position: -1, Want: "their pixels", Got: "their tokens as text"})
 	}
 	switch {
-	case len(e.Line.Differences) > 0 || l.foreignIDs:
+	case len(e.Line.Differences) > 0 || l.foreignIDs: // ids of another tokenizer are never faithful
 		e.Verdict = rundir.Unfaithful
-	case mode.Level() > force.Floating:
+	case mode.Level() > force.Floating: // at least the output length was forced
 		e.Verdict = rundir.Faithful
 	}
 	return e

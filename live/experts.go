@@ -37,7 +37,7 @@ func newRouteTables(paths []string, files []trace.File, s *Settings, m force.Mod
 			return nil, &Unable{fmt.Errorf("%s: experts: exact: want %s in the server; behind a gateway, name it with --worker", c.URL, c.PluginAdvice())}
 		case p.MoE == nil:
 			return nil, &Unable{fmt.Errorf("%s: experts: exact: the model has no experts", c.URL)}
-		case !p.Armed.Experts:
+		case !p.Armed.Experts: // the plug-in is installed, but not set up to force experts
 			return nil, &Unable{fmt.Errorf("%s: experts: exact: want the server started with REPRISE_ROUTES_DIR", c.URL)}
 		}
 	}
@@ -135,9 +135,9 @@ func countChoices(t *experts.Table) (n int64) {
 	return n
 }
 
-// compareExperts compares the experts that a server reports with the forced ones, after the cached
-// positions, which another call computed. verified counts equal choices. A server that reports none shows no
-// difference.
+// compareExperts compares the experts that a server reports with the forced ones. It skips the cached positions,
+// because another call computed those. verified counts the equal choices. If the server reports no experts, nothing is
+// verified and nothing differs.
 func compareExperts(want *experts.Table, cached int, a *wire.Answer) (verified int64, d []force.Difference) {
 	var (
 		got *experts.Table
@@ -158,6 +158,7 @@ func compareExperts(want *experts.Table, cached int, a *wire.Answer) (verified i
 		shape := func(t *experts.Table) string { return fmt.Sprint([]int{t.Rows, t.Layers, t.TopK}) }
 		return 0, []force.Difference{{What: "shape of experts", Position: -1, Want: shape(want), Got: shape(got)}}
 	}
+	// The ids are ordered by position and then by layer, with TopK ids for each choice.
 	for i := cached * want.Layers * want.TopK; i < len(want.IDs); i += want.TopK {
 		w, g := want.IDs[i:i+want.TopK], got.IDs[i:i+want.TopK]
 		switch {

@@ -18,7 +18,7 @@ type files struct {
 	tasks    *rundir.Lines[metrics.Task]
 }
 
-// newFiles creates the output files. It returns nil without a draft.
+// newFiles creates the output files. It returns nil without a draft, the folder of a run in progress.
 func newFiles(d *rundir.Draft, router string, logsRouting, classes bool) (*files, error) {
 	if d == nil {
 		return nil, nil

@@ -8,14 +8,14 @@ import (
 	"github.com/reprise-sim/reprise/metrics"
 )
 
-// The codes of the findings that have no other key in live.json than notes.
+// These are the codes of the findings that live.json shows only in its notes, because it has no field for them.
 const (
 	tokenizerUnchecked = "tokenizer_unchecked"
 	journalDamaged     = "journal_damaged"
 	olderNote          = "note" // the code for notes from a version without findings
 )
 
-// fromJournal is the note of a recovered run. It is no finding, since the figures are the same.
+// fromJournal is the note of a recovered run. It is not a warning, since recovery does not change the figures.
 const fromJournal = "made from the journal: server metrics and routing decisions are missing"
 
 // find records a finding of the preparation. Every repetition gets it, and [Replay.Notes] announces it.
@@ -55,7 +55,7 @@ func (r *Repetition) examine() {
 		advice := "use a cache salt and a new --run-id, or restart the server"
 		if f.Has(saltUnsupported) {
 			advice = "restart the server before each repetition"
-		} else if r.coldFlag != "" {
+		} else if r.coldFlag != "" { // without this flag, the server keeps earlier runs in its cache
 			advice = "use a cache salt and start the server with " + r.coldFlag + ", or restart it before each repetition"
 		}
 		f.Add("warm_cache", "The cache was warm: %s found at least %d cached tokens that this run had not sent; %s.", calls(r.Warm.Calls), r.Warm.Tokens, advice)
@@ -66,7 +66,7 @@ func (r *Repetition) examine() {
 	if n := r.Fidelity.Unfaithful - r.Fidelity.WithImages; n > 0 {
 		f.Add("unfaithful", "The outputs of %d of %s differ from the recording, so the server did different work; check that it can force the recorded output.",
 			n, calls(int(r.Summary.Accounting.Completed)))
-	} else if len(r.Astray) > 0 {
+	} else if len(r.Astray) > 0 { // forcing failed in a way that belongs to no single call
 		f.Add("unfaithful", "The run is not faithful: %s.", r.Astray[0])
 	} else if n := r.Fidelity.WithImages; n > 0 {
 		f.Add("unfaithful", "The images of %s were sent as text, so the server did less work; measure images with your own client.", calls(n))
@@ -99,7 +99,8 @@ func (r *Repetition) warnings() (texts []string) {
 	return append(texts, r.Astray...)
 }
 
-// findings lists the findings of all repetitions. One that only some have names its repetition.
+// findings lists the findings of all repetitions. A finding that not every repetition has is prefixed with the number
+// of its repetition.
 func (r *Result) findings() (all metrics.Findings) {
 	for i, one := range r.Repetitions {
 		for _, f := range one.Summary.Findings {

@@ -20,10 +20,10 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// Finish rebuilds the output files of a replay that was killed or could not write them, from the
-// journals in its folder. Open calls count as unfinished. The result includes repetitions that were
-// already complete. If only writing fails, Finish returns both the result and the error.
-// A run that was to overwrite the one in dir is rebuilt beside it.
+// Finish rebuilds the output files of a replay that was killed or could not write them, from the journals in its
+// folder. Open calls count as unfinished. The result includes repetitions that were already complete. If only writing
+// fails, Finish returns both the result and the error. If the killed run was meant to overwrite the run in dir, it is
+// rebuilt in its own folder beside dir, and dir stays unchanged.
 func Finish(dir string) (*Result, error) {
 	result := &Result{}
 	if err := separate(dir); err != nil {
@@ -54,7 +54,8 @@ func Finish(dir string) (*Result, error) {
 	return result, nil
 }
 
-// separate moves a journal that [replacing] finds in dir to a folder beside it.
+// separate handles a folder in which an earlier version has left the journal of a killed run among the files of the run
+// that it was overwriting ([replacing]). It moves that journal to a folder beside dir.
 func separate(dir string) error {
 	for _, inner := range []string{".", rundir.RepetitionDir("", 1)} {
 		if from := filepath.Join(dir, inner); replacing(from) && notRunning(from) == nil {
@@ -69,7 +70,7 @@ func separate(dir string) error {
 	return nil
 }
 
-// finish returns the repetition in dir, or nil.
+// finish returns the repetition in dir, which it rebuilds if a journal is left. It returns nil if dir holds none.
 func finish(dir string) (*Repetition, error) {
 	if err := notRunning(dir); err != nil {
 		return nil, err
@@ -143,7 +144,7 @@ func (h *history) take(line []byte, verified bool) bool {
 	if e.End != nil && e.End.Release == nil {
 		return false
 	}
-	if e.End != nil { // an end repeats its release, in case that line is damaged
+	if e.End != nil { // an end event repeats its release, in case the release's own line is damaged
 		e.Release = e.End.Release
 		if ms := float64(e.End.Line.LastByteMs); ms > h.lastMs {
 			h.lastMs = ms
@@ -207,15 +208,15 @@ func (h *history) rebuild(f *files) (*Repetition, error) {
 	return one, b.err
 }
 
-// judgeSLO gives a replay its verdict, unless a finding voids it.
+// judgeSLO records whether a replay met the SLO, unless a finding says that its result is void.
 func judgeSLO(s *metrics.Summary) {
 	if s.Findings.Of(metrics.Void) == nil {
 		slo.Record(s)
 	}
 }
 
-// describeCutLoad says which load a run had that was killed before its driver could judge it. Such a
-// load does not count as reached.
+// describeCutLoad describes the load of a run that was killed before its driver could judge that load. Such a load does
+// not count as reached.
 func (h *history) describeCutLoad(s *metrics.Summary) {
 	l := h.plan.Load
 	if l == nil || l.String() == "" { // the journal of an older version, or a trace as recorded

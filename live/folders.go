@@ -13,18 +13,19 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// folders manages the output folder, which has a subfolder per repetition if there are several. It
-// never mixes repetitions of two runs: one that is to overwrite another is written beside it.
+// folders manages the output folder, which has a subfolder per repetition if there are several. It never mixes the
+// repetitions of two runs. A run that is to overwrite another is written to a folder beside the old one, and replaces
+// the old one only once it is finished.
 type folders struct {
 	dir     string              // "": nothing is written
 	each    bool                // one subfolder per repetition
 	old     string              // the folder to replace once the run is finished; "" if there is none
-	oldAt   time.Time           // when its run was written
+	oldAt   time.Time           // when the run in old was written, to notice if another process replaces it
 	kept    map[int]*Repetition // complete repetitions of a resumed run
 	attempt string              // makes a resumed run's cache salts unique
 
-	mu   sync.Mutex // any goroutine may abort
-	open *rundir.Draft
+	mu   sync.Mutex    // any goroutine may abort
+	open *rundir.Draft // the incomplete files of the current repetition
 }
 
 // newFolders checks that all repetitions can be written, and starts the first.
@@ -53,7 +54,7 @@ func newFolders(o *Options, repetitions int) (*folders, error) {
 	return f, err
 }
 
-// check refuses a folder with other files than those of an earlier run that may be replaced.
+// check refuses a folder that is in use, or that holds anything but an earlier run which may be replaced.
 func (f *folders) check(repetitions int, overwrite bool) error {
 	for i := 1; i <= repetitions && input.Exists(f.of(i)); i++ {
 		if err := notRunning(f.of(i)); err != nil {
@@ -100,15 +101,15 @@ func (f *folders) begin(repetition int) (d *rundir.Draft, err error) {
 		return f.open, nil
 	case repetition == 1 || f.kept != nil:
 		d, err = rundir.Redo(f.of(repetition))
-	default: // files without a result are those of a killed process
+	default: // overwrite only a folder without a result, which a killed process has left
 		d, err = rundir.Create(f.of(repetition), rundir.Written(f.of(repetition)).IsZero())
 	}
 	f.open = d
 	return d, err
 }
 
-// finished reports whether a result may replace another. That takes all repetitions, each run to its
-// end on servers that were there throughout and answered most calls.
+// finished reports whether a result is good enough to replace an earlier run. All repetitions must have run to their
+// end, without losing a server, and with more completed than failed calls.
 func (r *Result) finished(repetitions int) bool {
 	for _, one := range r.Repetitions {
 		a := &one.Summary.Accounting

@@ -14,7 +14,7 @@ import (
 )
 
 // forcers has one member for each llama.cpp server whose output is forced with a grammar of token ids, and is nil
-// otherwise. Compared [Sides] share the list, and so refuse the same calls.
+// otherwise. Replays that are compared ([Sides]) share one list, so that all of them refuse the same calls.
 type forcers []*llamacpp.Forcer
 
 func (sides Sides) forcers() (all forcers) {
@@ -26,7 +26,8 @@ func (sides Sides) forcers() (all forcers) {
 	return all
 }
 
-// refuse is [force.Refuse], and also prepares the call's output. If a lookup fails, it returns an [*Unable].
+// refuse is [force.Refuse], and also builds the grammar for the call's output, which llama.cpp may be unable to follow.
+// If the server fails to look up a token, refuse returns an [*Unable].
 func (all forcers) refuse(ctx context.Context, m force.Mode, n *trace.Node, l force.Limits) error {
 	if err := force.Refuse(m, n, l); err != nil || all == nil || m.Level() < force.Tokens {
 		return err
@@ -48,8 +49,9 @@ func (all forcers) prepare(ctx context.Context, output []uint32) (err error) {
 	return err
 }
 
-// prepareCall prepares the outputs that the driver has derived from the trace's. The one token of a priming call
-// may be part of a character. It never enters the cache, so another can take its place.
+// prepareCall builds the grammar of a call that the driver has derived from the trace, and that the check of the trace
+// has therefore not seen. A priming call generates a single token, which may be only part of a character and then
+// cannot be forced. That token never enters the cache, so a token that is known to work takes its place.
 func (all forcers) prepareCall(m force.Mode, n *trace.Node, c *force.Call) error {
 	if all == nil || m.Level() < force.Tokens {
 		return nil

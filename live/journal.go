@@ -77,7 +77,7 @@ func notRunning(dir string) error {
 	return nil
 }
 
-// begin subscribes to task events and writes the plan twice, since recovery cannot do without it.
+// begin subscribes to task events. It writes the plan twice, so that one damaged line cannot prevent recovery.
 func (j *journal) begin(p plan, tasks *metrics.Tasks) {
 	j.add(entry{Plan: &p})
 	j.add(entry{Plan: &p})

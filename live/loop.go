@@ -20,20 +20,20 @@ import (
 // loop is the event loop of one repetition. The goroutine that calls run owns its state, including
 // the driver. Goroutines that send calls or run tools post closures to events.
 //
-// Every call or tool that the driver releases counts in open until it is reported with [workload.Driver.Done],
-// exactly once. Stopping the run only cancels them, so each still gets its result.
+// Every call or tool that the driver releases counts in open until it is reported with [workload.Driver.Done], exactly
+// once. Stopping the run cancels the open calls and tools but still waits for them, so each gets its result.
 type loop struct {
 	*Settings
 	header     http.Header
 	client     *wire.Client
 	clock      *clock
-	repetition int // from 1; 0 is the warm-up
-	refused    map[string]*force.Refusal
-	routes     *routeTables // nil: experts are not forced
-	salt       string       // prefix of every cache salt
-	foreignIDs bool         // the trace's ids come from another tokenizer
-	sent       sentPrefixes
-	salted     map[saltUse]bool // see [loop.coldStart]
+	repetition int                       // from 1; 0 is the warm-up
+	refused    map[string]*force.Refusal // by id: calls that cannot be sent as recorded (check.go)
+	routes     *routeTables              // nil: experts are not forced
+	salt       string                    // prefix of every cache salt
+	foreignIDs bool                      // the trace's ids come from another tokenizer
+	sent       sentPrefixes              // the prompts sent so far, to detect a warm cache (warm.go)
+	salted     map[saltUse]bool          // the salts that each server has seen, see [loop.coldStart]
 
 	driver    *workload.Driver
 	timers    timerQueue
@@ -45,17 +45,17 @@ type loop struct {
 	tick      func(Progress)
 
 	program     *policy.Process       // nil unless a policy program routes
-	programErr  error                 // why it has stopped the run
-	prioritizes bool                  // it gives the priorities
-	held        map[int32]*activeCall // the calls that it holds, by row
-	watchdog    policy.Watchdog
-	routingMs   float64 // time spent in the router
+	programErr  error                 // the program's failure, which has stopped the run
+	prioritizes bool                  // the program sets the calls' priorities
+	held        map[int32]*activeCall // calls that the router holds back in the client, by row
+	watchdog    policy.Watchdog       // ends a run that only the router's timer keeps alive
+	routingMs   float64               // time spent in the router
 
 	sending context.Context // shared by all calls; cancelled when the run is stopped
 	stop    context.CancelFunc
 	ended   workload.Reason // why the run was stopped; "" while it is running
 	open    int             // calls and tools that have been released and have not ended
-	lookMs  float64         // when to look ahead again
+	lookMs  float64         // when to ask the driver again for upcoming calls to encode
 	err     error
 	calls   []workload.Call // buffer for the driver's releases
 }
@@ -142,7 +142,7 @@ func (l *loop) waitMs() float64 {
 	if l.ended == "" {
 		next = min(next, l.capMs())
 	}
-	const tickMs = 1.5e-6 // a shorter wait becomes no nanosecond, and a test's clock would then never reach the deadline
+	const tickMs = 1.5e-6 // a shorter wait rounds to 0 ns, and a test's fake clock would never reach the deadline
 	if ms := next - l.clock.now(); ms > 0 {
 		return max(ms, tickMs)
 	}
@@ -220,7 +220,8 @@ func (l *loop) start(c workload.Call) {
 	l.route(f)
 }
 
-// refusalOf returns why a call, or the one that it repeats or primes, cannot be sent; nil if it can.
+// refusalOf returns why a call cannot be sent, or nil. A copy from a later round and a priming call have the id of a
+// trace's call with a suffix, and share that call's refusal.
 func (l *loop) refusalOf(n *trace.Node) *force.Refusal {
 	if refusal := l.refused[tasks.Original(n.ID)]; refusal != nil {
 		return refusal
@@ -251,6 +252,7 @@ func (l *loop) scheduleEncoding(t *trace.Task, node int32, dueMs float64) {
 		return
 	}
 	p := nodeRef{t, node}
+	// Round down to a multiple of batchMs, so that one wake-up serves many calls.
 	beginMs := math.Floor((dueMs-leadMs)/batchMs) * batchMs
 	if beginMs <= l.clock.now() {
 		l.encoder.offer(p)

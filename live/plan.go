@@ -17,12 +17,12 @@ type plan struct {
 	Info     rundir.Info        // includes the settings
 	InTrace  int64              // calls
 	Classes  map[string]int     `json:",omitempty"`
-	Alone    workload.Makespans `json:",omitempty"`
+	Alone    workload.Makespans `json:",omitempty"` // each task's time without other load, for its slowdown
 	Planned  Fidelity
-	Layers   int64  `json:",omitempty"` // with forced experts
+	Layers   int64  `json:",omitempty"` // the model's layers if experts are forced, otherwise 0
 	Exact    string // the fidelity level, if no call differs
 	Servers  []liveView
-	Astray   []string         // see [Repetition]
+	Astray   []string         // forcing failures that belong to no single call
 	ColdFlag string           `json:",omitempty"` // the flag that a server needs for a cold cache
 	Trace    string           `json:",omitempty"` // how a request log was read
 	Load     *metrics.Load    `json:",omitempty"` // the load that was asked for
@@ -41,7 +41,7 @@ func (r *Replay) plan(l *loop) (plan, error) {
 		return plan{}, err
 	}
 	report := r.trace.Report()
-	priming := int64(max(0, l.driver.Counts().InTrace-report.Calls)) // calls of a snapshot, one token each
+	priming := int64(max(0, l.driver.Counts().InTrace-report.Calls)) // calls that fill the cache, with one output token each
 	p := plan{
 		Version: journalVersion, Info: *info, InTrace: int64(l.driver.Counts().InTrace), Exact: r.exact().String(),
 		Findings: r.findings, Classes: r.classes, Alone: r.alone,
@@ -87,15 +87,15 @@ func (p plan) summarize(b *collector, s *Settings, notReleased map[metrics.Reaso
 		v.PlannedTokens = b.released.outputs
 		v.PlannedExperts = b.released.positions * p.Layers
 	}
-	b.fidelity.PlannedExperts -= b.cachedPositions * p.Layers
+	b.fidelity.PlannedExperts -= b.cachedPositions * p.Layers // no experts are chosen for cached tokens
 	if p.Layers > 0 && summary.Accounting.Completed > 0 && b.fidelity.ForcedExperts == 0 {
 		p.Astray = append(p.Astray, "no expert was forced, because the recording has none for the tokens that the server computed; record it again")
 	}
-	summary.Outside(preemptions)
+	summary.Outside(preemptions) // marks the figures that a client cannot observe as undefined
 	summary.Trace = p.Trace
 	summary.Findings.Join(append(olderNotes(p.Notes), p.Findings...)...)
 	b.compareReuse(summary)
-	if !b.cached {
+	if !b.cached { // no server reported its cache hits
 		summary.ReuseRatio, summary.FirstReuse = math.NaN(), math.NaN()
 	}
 	return &Repetition{Summary: summary, Info: &p.Info, Fidelity: b.fidelity, Failures: b.failures, Tools: b.tools,

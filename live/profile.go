@@ -10,7 +10,8 @@ import (
 	"github.com/reprise-sim/reprise/workload"
 )
 
-// arrivalOf returns a repetition's arrival settings. The warm-up (0) runs its tasks once.
+// arrivalOf returns a repetition's arrival settings. The warm-up, which is repetition 0, runs its tasks once instead of
+// for a duration, with as many slots as there are users.
 func (s *Settings) arrivalOf(repetition int) workload.Settings {
 	a := s.Arrival
 	a.ImplyMode()
@@ -19,7 +20,7 @@ func (s *Settings) arrivalOf(repetition int) workload.Settings {
 		a.Concurrency = cmp.Or(a.Concurrency, a.Users)
 		a.Users = nil
 	}
-	if a.Mode == workload.ModeConcurrency { // the slots cap drawn arrivals
+	if a.Mode == workload.ModeConcurrency { // with an arrival process, the concurrency only caps the arrivals
 		return s.withProcess(a)
 	}
 	return a
@@ -58,9 +59,9 @@ func (r *Replay) populate() error {
 // drainPoll is the polling interval while servers still work on cancelled calls.
 const drainPoll = 100 * time.Millisecond
 
-// endProfile ends a run of fixed duration (a [workload.Profile]). Its planned work is known only at its end, from the
-// number of rounds over the trace. It then waits until the servers have dropped the cancelled calls, or the drain time
-// is over.
+// endProfile ends a run of fixed duration (a [workload.Profile]). The planned work of such a run is known only at its
+// end, from the number of rounds over the trace. endProfile then waits until the servers have dropped the cancelled
+// calls, or the drain time is over.
 func (r *Replay) endProfile(ctx context.Context, l *loop) {
 	p := l.driver.Profile()
 	if p == nil {
@@ -68,15 +69,15 @@ func (r *Replay) endProfile(ctx context.Context, l *loop) {
 	}
 	report, v := r.source.Report(), &l.collector.fidelity
 	v.PlannedCalls = int64(l.driver.Counts().InTrace)
-	priming := v.PlannedCalls - int64(p.Rounds*report.Calls) // one token each
+	priming := v.PlannedCalls - int64(p.Rounds*report.Calls) // calls that fill the cache, with one output token each
 	v.PlannedTokens = int64(p.Rounds)*report.OutputTokens + priming
-	if p.Users > 0 { // their first tasks are partly skipped, and no round is meant to be whole
+	if p.Users > 0 { // users start and stop inside tasks, so only the released calls are planned
 		v.PlannedTokens = l.collector.released.outputs
 	}
 	if p.Cancelled == 0 {
 		return
 	}
-	untilMs := min(r.clock.now(), p.GraceEndMs) + p.DrainEndMs - p.GraceEndMs
+	untilMs := min(r.clock.now(), p.GraceEndMs) + p.DrainEndMs - p.GraceEndMs // the end of the drain time
 	for {
 		open, known := r.openRequests(ctx)
 		if !known {

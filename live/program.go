@@ -37,7 +37,7 @@ func (r *Replay) checkRouter() error {
 		return errors.New("--policy: the program is no router: a replay has no buckets and does not scale")
 	case len(hidden) > 0:
 		return fmt.Errorf("--policy: the program needs %s, which a client cannot know: want only events, hold, priority or keys", strings.Join(hidden, " and "))
-	case lengthsOnly && len(program.Lacks(routing.Keys)) > 0:
+	case lengthsOnly && len(program.Lacks(routing.Keys)) > 0: // keys are the hashes of a prompt's blocks
 		return errors.New("--policy: the program needs keys, but the trace has only lengths")
 	case program.Prioritizes() && !s.Priority:
 		return errors.New("--policy: the program gives priorities: want --priority, which asserts that the server schedules by them " +
@@ -65,7 +65,8 @@ func (r *Replay) prioritizes() bool {
 	return r.options.Program != nil && r.options.Program.Prioritizes()
 }
 
-// learnPriorityOrder finds out in which direction each target counts priorities. A gateway counts as its workers do.
+// learnPriorityOrder finds out whether each target serves the largest or the smallest priority first. A gateway has the
+// order of its workers.
 func (r *Replay) learnPriorityOrder(ctx context.Context) error {
 	if !r.prioritizes() {
 		return nil
@@ -106,7 +107,8 @@ func (r *Replay) priorityOrderOf(ctx context.Context, c *probe.Capabilities) (la
 	return c.Dialect.PriorityOrder(page)
 }
 
-// startRouter gives a loop its router. A policy program starts anew, before the clock does.
+// startRouter gives a loop its router. A policy program gets a new process for each loop, which starts before the run's
+// clock does.
 func (r *Replay) startRouter(l *loop) error {
 	if r.options.Program == nil {
 		l.targets = newTargets(r.servers, l.Router, routing.New(l.Router, uint64(l.Seed)))

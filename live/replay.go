@@ -43,10 +43,11 @@ type Options struct {
 	Tokenizer string
 	// Resume keeps the complete repetitions in Out and runs only the others.
 	Resume bool
-	// Reading is [rundir.Live].Reading. Resume refuses repetitions that have another.
+	// Reading holds the settings by which the trace was read ([rundir.Live].Reading). Resume refuses repetitions that
+	// were read with other settings.
 	Reading map[string]string
-	// Program, if set, is the router, with the keys in Settings.Policy. ProgramLog gets its error output; if that
-	// is nil, errors quote its end.
+	// Program, if set, is the router, with the keys in Settings.Policy. ProgramLog gets the program's error output. If
+	// ProgramLog is nil, errors quote the end of that output.
 	Program    *policy.Program
 	ProgramLog io.Writer
 }
@@ -67,18 +68,18 @@ type Replay struct {
 	servers  []*probe.Capabilities
 	workers  []*probe.Capabilities // behind the servers, if the user has named them
 	modes    []force.Mix           // forcing modes of each server; all have one level
-	forcers  forcers
+	forcers  forcers               // only for llama.cpp servers that are forced by a grammar
 	limits   force.Limits
-	filler   force.Filler
-	found    *findings // what the check of the trace has found
+	filler   force.Filler // makes up token ids where the trace has none
+	found    *findings    // what the check of the trace has found
 	notes    []string
 	findings metrics.Findings   // findings of the preparation
 	routes   *routeTables       // nil unless experts are forced
-	alone    workload.Makespans // nil unless the slowdown has a bound
+	alone    workload.Makespans // each task's time without other load; nil unless the SLO bounds the slowdown
 	classes  map[string]int     // see [metrics.Setup]
 
 	policy       *rundir.Policy // nil without a policy program
-	largestFirst []bool         // by server, if the program gives priorities
+	largestFirst []bool         // by server: it serves the largest priority first; only if the program gives priorities
 
 	folders *folders
 
@@ -117,8 +118,8 @@ func newReplay(s Settings, t trace.Trace, o Options) *Replay {
 	return r
 }
 
-// survey is the first half of the preparation, which needs no other side. It validates the settings, derives the trace
-// to play, opens the output folder and probes the servers.
+// survey is the first half of the preparation, which does not depend on the replays that this one is compared with
+// ([Sides]). It validates the settings, derives the trace to play, opens the output folder and probes the servers.
 func (r *Replay) survey(ctx context.Context) error {
 	s := &r.settings
 	if err := s.Validate(); err != nil {
@@ -129,7 +130,7 @@ func (r *Replay) survey(ctx context.Context) error {
 	}
 	if s.CacheSalt == Auto {
 		s.CacheSalt = SaltTask
-		if r.source.Report().Independent || s.Arrival.Users != nil {
+		if r.source.Report().Independent || s.Arrival.Users != nil { // single calls and users must share prefixes across tasks
 			s.CacheSalt = SaltRun
 		}
 	}
@@ -173,7 +174,8 @@ func (r *Replay) survey(ctx context.Context) error {
 	return r.probeServers(ctx)
 }
 
-// complete checks the trace against the servers of all sides, once the modes are chosen.
+// complete is the second half of the preparation, once the modes are chosen. It checks the trace against the servers of
+// all compared replays.
 func (r *Replay) complete(ctx context.Context, all []*probe.Capabilities) (err error) {
 	s := &r.settings
 	if err := r.check(ctx, all); err != nil {
@@ -211,7 +213,7 @@ func (r *Replay) forcing() string {
 
 // exact returns the fidelity that every call reaches if no response differs.
 func (r *Replay) exact() force.Level {
-	if r.found.lengthOnly > 0 {
+	if r.found.lengthOnly > 0 { // some calls lack ids, and get the weaker fallback mode
 		return r.modes[0].Lacking.Level()
 	}
 	return r.level()
@@ -265,7 +267,7 @@ func (r *Replay) probeServers(ctx context.Context) error {
 	return nil
 }
 
-// describeWorker reads a worker's description. One that has only metrics needs none.
+// describeWorker reads a worker's description. A worker that serves only /metrics is accepted without a description.
 func (r *Replay) describeWorker(ctx context.Context, url string) (*probe.Capabilities, error) {
 	p := r.prober(url)
 	p.Model, p.Workers = "", nil // a gateway may rename the model

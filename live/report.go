@@ -41,7 +41,7 @@ type liveView struct {
 }
 
 // write adds live.json to the draft and completes the repetition's files. Only then does it remove the journal, so a
-// kill at any moment leaves one of the two.
+// kill at any moment leaves either the journal or the complete files.
 func (r *Repetition) write(d *rundir.Draft, dir string, p plan, counters []*probe.Counters) error {
 	out := liveFile{Schema: LiveSchema, Version: LiveVersion, Faithful: r.Faithful(), Force: p.Info.Live.Force, Exact: p.Exact,
 		Fidelity: r.Fidelity, Failures: r.Failures, Tools: r.Tools, Lag: r.Lag,

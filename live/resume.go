@@ -28,7 +28,7 @@ import (
 func (r *Replay) resume() error {
 	f := r.folders
 	f.kept = map[int]*Repetition{}
-	// The server may still cache what an interrupted repetition sent under the same --run-id.
+	// New salts, since the server may still cache what an interrupted repetition sent under the same --run-id.
 	f.attempt = "+" + strconv.FormatInt(time.Now().UnixMilli(), 36)
 	if f.old != "" {
 		r.notes = append(r.notes, "resuming: no repetition is complete; those of the overwritten run are replaced")
@@ -65,8 +65,8 @@ func replacing(dir string) bool {
 	return err == nil && h.plan != nil && h.plan.Replaces
 }
 
-// sameWork refuses an earlier repetition that is not comparable to the new ones. A server that
-// was restarted may have another address.
+// sameWork refuses an earlier repetition that is not comparable to the new ones. The run name and the number of
+// repetitions may differ. So may the servers' addresses, which a restart can change.
 func (r *Replay) sameWork(earlier *Repetition) error {
 	now, err := r.info(0)
 	if err != nil {

@@ -25,8 +25,9 @@ func recordedCached(n *trace.Node) *int32 {
 	return nil
 }
 
-// compareReuse adds the share of the measured calls' prompts that was cached in the recording. If the recording
-// has that of only some calls, it adds the replay's share of the same calls.
+// compareReuse adds the share of the measured calls' prompts that was cached in the recording. If the recording has
+// cached counts for only some calls, compareReuse also adds the replay's share for just those calls, so that the two
+// figures are comparable.
 func (b *collector) compareReuse(s *metrics.Summary) {
 	var recorded, replayed []hit
 	for _, call := range b.recordedHits {

@@ -44,8 +44,8 @@ func (l *loop) releaseMs() float64 {
 	return l.targets.scheduler.NextMs()
 }
 
-// releaseHeld sends the held calls that the router lets go. A hold ends when its release was due, so the time that
-// the router then takes is lag.
+// releaseHeld sends the held calls that the router lets go. The hold of a call ends at the time for which the router
+// had set its timer, so the time that the router takes to answer counts as the client's lag.
 func (l *loop) releaseHeld() {
 	dueMs, askedMs := l.releaseMs(), l.clock.now()
 	if dueMs > askedMs {
@@ -75,7 +75,7 @@ func (l *loop) stalled() int {
 	return len(l.held)
 }
 
-// checkDeadEnd stops a run in which only held calls are left, and no timer.
+// checkDeadEnd stops a run that can never go on: only held calls are left, and the router has set no timer.
 func (l *loop) checkDeadEnd() {
 	if len(l.held) > 0 && l.stalled() > 0 && math.IsInf(l.releaseMs(), 1) {
 		l.routerFailed(policy.DeadEnd(len(l.held)))
@@ -86,7 +86,9 @@ func (l *loop) checkDeadEnd() {
 func (l *loop) dispatch(f *activeCall, c routing.Choice) {
 	l.collector.setErr(l.targets.assign(f, c))
 	f.wants.Store(l.wanted(f))
-	// SGLang serves a request without a priority last (Scheduler._set_or_validate_priority), so 0 is sent, and none stays none.
+	// The encoded body has a priority only if it is the trace's and is not 0. The others are added here: the one that a
+	// policy program has chosen, and an explicit 0, because SGLang serves a request without a priority last
+	// (Scheduler._set_or_validate_priority).
 	hasPriority := c.Priority != nil || !f.n.NoPriority
 	notYetInBody := l.prioritizes || f.n.Priority == 0
 	if l.Priority && hasPriority && notYetInBody {
@@ -94,7 +96,7 @@ func (l *loop) dispatch(f *activeCall, c routing.Choice) {
 		f.added = append(f.added, dialect.Member{Name: "priority", Value: strconv.Itoa(int(priority))})
 	}
 	l.coldStart(f)
-	if c.DelayMs == 0 || l.program == nil { // the delay of a built-in router stands for its own work
+	if c.DelayMs == 0 || l.program == nil { // a built-in router's delay models its own work, which is real here
 		l.launch(f)
 		return
 	}
@@ -124,7 +126,7 @@ func (l *loop) abandonHeld() {
 	clear(l.held)
 }
 
-// abandon ends a call that no server has got, as unfinished.
+// abandon ends a call that was never sent, as unfinished.
 func (l *loop) abandon(f *activeCall) {
 	l.open--
 	now := l.clock.now()

@@ -39,7 +39,7 @@ type Repetition struct {
 	Client   Client
 	Notes    []string // how the run was recovered, and the texts of the findings that no other field shows
 
-	coldFlag string // see [plan]
+	coldFlag string // the flag that a server needs for a cold cache, if any
 }
 
 // Faithful reports whether every offered call matched the recording.
@@ -82,7 +82,7 @@ func (r *Replay) Run(ctx context.Context) (*Result, error) {
 	return result, err
 }
 
-// leadIn does what precedes the first repetition, unless all repetitions are kept.
+// leadIn runs the warm-up and measures the tasks alone, unless --resume has found all repetitions complete.
 func (r *Replay) leadIn(ctx context.Context) error {
 	if len(r.folders.kept) == r.settings.Repetitions {
 		return nil
@@ -141,7 +141,7 @@ func (r *Replay) repeat(ctx context.Context, i int) (one *Repetition, err error)
 		return one, err
 	}
 	if err == nil {
-		err = rebuilt.Keep(r.source, draft)
+		err = rebuilt.Keep(r.source, draft) // saves a copy of a trace whose source will change
 	}
 	if err == nil {
 		err = one.write(draft, r.folders.of(i), p, r.pluginCounts(c))
@@ -190,14 +190,14 @@ func (r *Replay) measure(ctx context.Context, l *loop, p plan, draft *rundir.Dra
 	p.InTrace = int64(l.driver.Counts().InTrace)
 	p.Astray = slices.Concat(p.Astray, r.deviations(c))
 	preemptions := c.preemptions
-	if r.workers != nil {
+	if r.workers != nil { // the counts are by worker and not by target; addCounts adds their total
 		preemptions = slices.Repeat([]int64{-1}, len(r.servers))
 	}
 	one, err = p.summarize(b, &r.settings, l.driver.NotReleased(), preemptions)
 	if err != nil {
 		return nil, c, err
 	}
-	if r.options.Dial == nil { // else the server may be in this process
+	if r.options.Dial == nil { // with a custom dialer, the server may share this process and its CPU time
 		one.Client = clientOf(cpu, p.Info.Wall.LoopMs)
 	}
 	if l.program != nil {

@@ -44,14 +44,14 @@ func sampleOf(p page) (s metrics.Sample, ok bool) {
 func (p page) counters() (preemptions, outputs int64) {
 	names := p.names()
 	preemptions, outputs = p.sum(names.Preemptions, names.Copies), p.sum(names.Outputs, nil)
-	if names.Lazy {
+	if names.Lazy { // this server writes no line for a counter that is still 0
 		return max(0, preemptions), max(0, outputs)
 	}
 	return preemptions, outputs
 }
 
-// engines returns a metric's value for each engine of a server. Of lines that differ only in the
-// labels that mark copies, the largest counts.
+// engines returns a metric's value for each engine of a server. Some servers write several lines for one engine, which
+// differ only in the labels named by copies. The largest of those lines counts.
 func (p page) engines(name string, copies []string) map[string]float64 {
 	values := map[string]float64{}
 	for _, m := range p[name].GetMetric() {
@@ -72,9 +72,10 @@ func (p page) sum(name string, copies []string) (sum int64) {
 	return sum
 }
 
-// blocksOfEngine returns the KV blocks that an engine's usage is a share of, or −1. vLLM names them in
-// a label and keeps one back. With data parallelism, each engine's line holds the sum over all engines
-// (vLLM 0.32, v1/engine/core_client.py). A single line, as reprise serve writes, describes one engine.
+// blocksOfEngine returns the number of KV blocks to which one engine's usage refers, or −1. vLLM gives the number in a
+// label, and reserves one block, which is subtracted. With data parallelism, each engine's line holds the sum over all
+// engines (vLLM 0.32, v1/engine/core_client.py), so the number is divided by the lines. A single line, as reprise serve
+// writes, describes one engine.
 func (p page) blocksOfEngine(names *dialect.Metrics) int64 {
 	lines := p[names.Blocks].GetMetric()
 	if len(lines) == 0 {

@@ -26,9 +26,9 @@ import (
 	"github.com/reprise-sim/reprise/rundir"
 )
 
-// scrapes samples each server's /metrics in its own goroutine. All values go to
-// server_metrics.csv. The columns of a simulation go to instances.csv at the end, once it is known
-// whether they cover the run. A failed scrape writes no line.
+// scrapes samples each server's /metrics in its own goroutine. All values go to server_metrics.csv. The values that a
+// simulation also has are kept, and go to instances.csv at the end if they cover all workers of the run (counts.go). A
+// failed scrape writes no line.
 type scrapes struct {
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -41,7 +41,7 @@ type scrapes struct {
 	taken, missed atomic.Int64
 }
 
-// scrape starts the scrapers. It does nothing without a draft.
+// scrape starts the scrapers. It does nothing if no files are written (d is nil), or if scraping is off.
 func (r *Replay) scrape(ctx context.Context, d *rundir.Draft) (*scrapes, error) {
 	s := &scrapes{stop: func() {}}
 	if d == nil || r.settings.ScrapeMs == 0 {

@@ -32,9 +32,9 @@ const (
 	ExpertsNative = "native" // the model chooses
 )
 
-// Values of Settings.CacheSalt: which calls may share cached prefixes (vLLM 0.32). [Auto] means
-// SaltTask, or SaltRun if every task is a single call, since no calls could share otherwise, and for
-// users, who share their system prompt.
+// Values of Settings.CacheSalt: which calls may share cached prefixes (vLLM 0.32). [Auto] usually means SaltTask. It
+// means SaltRun if every task is a single call, since no two calls could share a prefix otherwise. It also means
+// SaltRun with users, who share their system prompt.
 const (
 	SaltTask = "task" // the calls of one copy of a task
 	SaltRun  = "run"  // all calls of one repetition
@@ -201,7 +201,7 @@ func (s *Settings) checkProcess(p *setting.Problems) {
 	if s.RampMs > 0 {
 		p.Check(s.Arrival.Mode == workload.ModeConcurrency, "ramp", s.RampMs, "0 unless concurrency is set")
 	}
-	if s.Process == nil || s.arrivalOf(1).Capped() { // then it was checked with the slots
+	if s.Process == nil || s.arrivalOf(1).Capped() { // a process under a concurrency limit is validated with Arrival
 		return
 	}
 	p.Under("arrival", s.Process.Validate())

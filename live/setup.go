@@ -92,16 +92,17 @@ func (r *Replay) buildCall(l *loop, p nodeRef, s *payload) error {
 	if force.Known(n.Output) {
 		c.Output = force.IDs(n.Output)
 	}
-	if l.Priority && !l.prioritizes { // else the router has the last word
+	if l.Priority && !l.prioritizes { // a policy program's priority is added only at dispatch
 		c.Priority = n.Priority
 	}
-	if r.limits.FoldIDs {
+	if r.limits.FoldIDs { // replace the ids outside the server's vocabulary
 		r.filler.Fold(c.Prompt, r.limits.Vocabulary)
 	}
 	s.call = c
 	if err := r.forcers.prepareCall(r.modes[0].Of(n), n, c); err != nil {
 		return err
 	}
+	// The hashes serve to detect a warm cache (warm.go). That needs a server that gets ids and reports its hits.
 	if !r.asText() && slices.ContainsFunc(r.servers, func(c *probe.Capabilities) bool { return c.CachedTokens }) {
 		s.prefixes = prefixesOf(c)
 	}

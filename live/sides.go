@@ -14,8 +14,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
-// Sides are replays of one trace that are to be compared. All their servers get the same level of
-// forcing, the same limits and the same work for their front ends.
+// Sides are replays of one trace that are to be compared; a single replay is one side. For a fair comparison, every
+// server must do the same work. So all get the same level of forcing, the same limits and the same work for their API
+// front ends, and a feature that one server lacks is dropped for all.
 type Sides []*Replay
 
 // PrepareSides is [Prepare] for several systems, with settings and options for each. The settings may
@@ -72,6 +73,7 @@ func (sides Sides) prepare(ctx context.Context) (failed int, err error) {
 // agree chooses the modes of all servers, and the cache salt.
 func (sides Sides) agree(ctx context.Context, all []*probe.Capabilities) error {
 	first := sides[0]
+	// The mode Text is probed only on demand. If it is requested, or one server has needed it, probe it on all.
 	text, _ := force.Find(force.Text)
 	if first.settings.Force == force.Text || slices.ContainsFunc(all, func(c *probe.Capabilities) bool { return c.Way(text) != nil }) {
 		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
@@ -108,7 +110,7 @@ func (sides Sides) modes(yield func(*probe.Capabilities, *force.Mode) bool) {
 	}
 }
 
-// alignPrompts gives all servers the same text if one needs text, so that all tokenize.
+// alignPrompts sends all servers the same text if one takes no token ids, so that all have to tokenize.
 func (sides Sides) alignPrompts(text force.Mode) error {
 	var spelling *force.Spelling
 	for _, m := range sides.modes {
@@ -139,13 +141,13 @@ func (sides Sides) alignPrompts(text force.Mode) error {
 }
 
 // alignOutputs gives all servers the same work on their outputs. If one must detokenize, all do. Where the tokens are
-// not forced, no server is asked for their ids if a compared one cannot return them, or if that field might change a
-// gateway's routing.
+// not forced, no server is asked for their ids if a compared server cannot return them, or if that request field might
+// change a gateway's routing.
 func (sides Sides) alignOutputs() {
 	detokenize, omitIDs := false, false
 	for c, m := range sides.modes {
 		if (*m).Level() >= force.Tokens {
-			detokenize = detokenize || force.StyleOf(*m).Endpoint.Detokenize == ""
+			detokenize = detokenize || force.StyleOf(*m).Endpoint.Detokenize == "" // this endpoint cannot turn it off
 		} else {
 			comparedWithoutIDs := len(sides) > 1 && !c.Way(*m).IDs
 			omitIDs = omitIDs || comparedWithoutIDs || c.Workers > 1
@@ -163,8 +165,8 @@ func (sides Sides) alignOutputs() {
 
 const saltUnsupported = "salt_unsupported"
 
-// alignSalts sends no salt to any server if one refuses or ignores it. That one would otherwise find
-// cached prefixes that the others cannot.
+// alignSalts sends no salt to any server if one refuses or ignores it. That server would otherwise hit cached prefixes
+// that the salts hide from the others.
 func (sides Sides) alignSalts() {
 	for c, m := range sides.modes {
 		if c.TakesSalt(*m) {
@@ -180,7 +182,7 @@ func (sides Sides) alignSalts() {
 	}
 }
 
-// dropRefusedSampling sends no server the recorded parameters that one refuses.
+// dropRefusedSampling drops a recorded sampling parameter for all servers if any of them refuses it.
 func (sides Sides) dropRefusedSampling(ctx context.Context) {
 	sampling := &sides[0].found.sampling
 	if sampling.Empty() {
@@ -188,7 +190,7 @@ func (sides Sides) dropRefusedSampling(ctx context.Context) {
 	}
 	var refused, urls []string
 	for c, m := range sides.modes {
-		if c.Dialect == dialect.VLLM { // the parameters have its names
+		if c.Dialect == dialect.VLLM { // the known parameters are vLLM's own
 			continue
 		}
 		before := force.StyleOf(*m).Omitted()

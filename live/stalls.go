@@ -51,8 +51,8 @@ func (w *stallWatch) beat(nowMs float64) {
 	w.dueMs = nowMs + beatMs
 }
 
-// longest returns the longest part of a stall within the time of a call that has just ended. The beat that
-// ends the stall may still be due.
+// longest returns the longest part of a stall within the time of a call that has just ended. The heartbeat may not have
+// noticed the latest stall yet, so the time since an overdue beat counts too.
 func (w *stallWatch) longest(fromMs, toMs float64) (ms float64) {
 	if !(fromMs <= toMs) { // it was never sent
 		return 0

@@ -21,7 +21,7 @@ import (
 type target struct {
 	url        string
 	running    int // open calls
-	unanswered int // those without a first token
+	unanswered int // open calls that have no first token yet
 	prefill    int // prompt tokens of calls without a first token
 }
 
@@ -30,10 +30,10 @@ type target struct {
 type targets struct {
 	list      []*target
 	placement routing.Placement
-	scheduler routing.Scheduler // the placement, if it is one
+	scheduler routing.Scheduler // the placement, if it can hold calls and release them later; otherwise nil
 	prompt    *token.Seq        // prompt of the call being routed
 	keys      []token.Key
-	misread   error // the router has read what it did not declare
+	misread   error // set if the router has read an input that it did not declare, see [targets.Overlap]
 
 	mode      string // router mode
 	loadAlpha float64
@@ -110,7 +110,7 @@ func (t *targets) record(r *routing.Request, id string, nowMs float64) *routing.
 	d.Buckets = append(d.Buckets, in)
 	d.ChooseBucket(routing.BucketChoice{}, -1)
 	d.SeeInstances(t, t.loadAlpha)
-	for i := range d.Instances { // the log has no queues of real servers
+	for i := range d.Instances { // a client cannot see queues, so the log shows all open calls as running
 		d.Instances[i].Running = int32(t.list[i].running)
 	}
 	return d
@@ -135,7 +135,7 @@ func (t *targets) firstToken(f *activeCall, nowMs float64) {
 func (t *targets) end(f *activeCall, a *wire.Answer) {
 	switch {
 	case f.begun:
-	case a.Tokens() == 0 && t.mode == routing.Program: // a program is told only of tokens that came
+	case a.Tokens() == 0 && t.mode == routing.Program: // a policy program hears of a first token only if one came
 		t.answer(f)
 	default:
 		t.firstToken(f, a.LastByteMs)
@@ -163,7 +163,7 @@ func (t *targets) Draining(int) bool { return false }
 
 func (t *targets) Load(i int) engine.Load {
 	l := engine.Load{Running: t.list[i].running, PrefillTokens: t.list[i].prefill}
-	if t.mode == routing.Program { // the nearest that a client knows to a server's queue
+	if t.mode == routing.Program { // calls without a first token are a client's best guess of the queue
 		l.Waiting = t.list[i].unanswered
 		l.Running -= l.Waiting
 	}
@@ -180,7 +180,9 @@ func (t *targets) Keys(most int) []token.Key {
 	return t.keys[:min(most, len(t.keys))]
 }
 
-// Overlap implements [routing.Overlapping]. A router that declares this need is refused before the replay.
+// Overlap implements [routing.Overlapping]. A client cannot see the servers' caches, and a router that declares this
+// need is refused before the replay. So a call here is an undeclared read, which fails the run, unless the router is a
+// [routing.Subscriber].
 func (t *targets) Overlap() []int32 {
 	if _, subscribes := t.placement.(routing.Subscriber); subscribes {
 		return nil

@@ -16,6 +16,9 @@ import (
 	"github.com/reprise-sim/reprise/trace"
 )
 
+// Recorded token ids mean something else to a server with another tokenizer, and the server would not object. So a few
+// prompts are decoded by the server before the replay, and compared with their recorded text.
+
 // promptSample is a call whose prompt can reveal a tokenizer mismatch.
 type promptSample struct {
 	n     *trace.Node
@@ -25,7 +28,8 @@ type promptSample struct {
 // maxSamples is the number of prompts to check.
 const maxSamples = 3
 
-// promptSampleOf returns nil if the prompt has no ids, extends another, or was not made from text.
+// promptSampleOf returns a call as a sample, or nil if its prompt has no ids, extends another prompt, or was not made
+// from text.
 func promptSampleOf(n *trace.Node) *promptSample {
 	d := n.Details
 	if d == nil || n.Extends >= 0 || !force.Known(n.Input) {
@@ -63,9 +67,9 @@ func textsOf(talk gjson.Result) (texts []string) {
 	return texts
 }
 
-// checkTokenizer checks some recorded prompts against each server's tokenizer. A mismatch is an
-// error with tokens: exact, and otherwise a note and a [Replay.TokenizerMismatch]. If the model
-// name differs and no check is possible, the results carry a finding.
+// checkTokenizer checks some recorded prompts against each server's tokenizer. A mismatch is an error with tokens:
+// exact, and otherwise gives a note and is reported by [Replay.TokenizerMismatch]. If the model name differs and no
+// check is possible, the results carry a finding.
 func (r *Replay) checkTokenizer(ctx context.Context) error {
 	if r.asText() {
 		return nil
@@ -93,9 +97,10 @@ func (r *Replay) checkTokenizer(ctx context.Context) error {
 	return nil
 }
 
-// fits reports whether the server's tokenizer could have produced the prompt. The decoded ids must
-// contain one of the texts. If the model name differs, re-encoding must also give nearly the same
-// ids; that test needs no text, so it works for redacted recordings. checked is false if no test was possible.
+// fits reports whether the server's tokenizer could have produced the prompt's ids. The ids, as the server decodes
+// them, must contain one of the recorded lines. If the server's model has another name than the recorded one (renamed),
+// encoding the decoded text again must also give nearly the same ids. That second test needs no recorded text, so it
+// works for redacted recordings. checked is false if no test was possible.
 func (w *promptSample) fits(ctx context.Context, p *probe.Prober, c *probe.Capabilities, renamed bool) (fits, checked bool) {
 	if len(w.texts) == 0 && !renamed {
 		return true, false
@@ -104,7 +109,7 @@ func (w *promptSample) fits(ctx context.Context, p *probe.Prober, c *probe.Capab
 	switch text, decoded := p.Text(ctx, c, ids); {
 	case !decoded && len(w.texts) == 0:
 		return true, false
-	case !decoded:
+	case !decoded: // encode the recorded lines instead; at least half of their ids must be in the prompt
 		again := p.IDs(ctx, c, strings.Join(w.texts, "\n"))
 		return mostlyIn(again, ids, 0.5), len(again) > 0
 	case len(w.texts) > 0 && !slices.ContainsFunc(w.texts, func(part string) bool { return strings.Contains(text, part) }):

@@ -90,7 +90,7 @@ func (r *ToolRuns) add(line *toolLine, stopped bool) {
 	}
 	r.Failed++
 	how := fmt.Sprintf("%s: %s", line.Node, cmp.Or(line.Error, fmt.Sprint("exit ", line.Exit)))
-	if r.Such == "" || how < r.Such { // independent of completion order
+	if r.Such == "" || how < r.Such { // keep the smallest, so that the example does not depend on timing
 		r.Such = how
 	}
 }

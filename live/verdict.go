@@ -40,7 +40,7 @@ type Fidelity struct {
 // TextPrompts sums the prompt lengths of the completed calls that were sent as text.
 type TextPrompts struct {
 	Calls int `json:"calls"`
-	// The rest covers the calls whose prompt the server counted.
+	// The other fields cover only the calls for which the server reported a prompt length.
 	Planned int64 `json:"tokens_planned"`
 	Counted int64 `json:"tokens_counted"`
 	Largest int32 `json:"largest_difference"`

@@ -7,6 +7,10 @@ import (
 	"github.com/reprise-sim/reprise/token"
 )
 
+// Prefixes that an earlier run has left in a server's cache make a replay look faster than it is. To detect them, the
+// client remembers hashes of the prefixes that it sends. If a server reports more cached tokens for a call than any
+// other call of this repetition shares with it, the cache was warm.
+
 // WarmCache counts cache hits that no call of a repetition explains: an earlier run or another
 // client left those tokens on the server.
 type WarmCache struct {
@@ -20,11 +24,11 @@ type prefix struct {
 	hash   uint64
 }
 
-// prefixStep is the least number of tokens between hashes, after the first so many.
+// prefixStep is the length up to which every prefix is hashed, and the smallest distance between later hashes.
 const prefixStep = 8
 
-// prefixesOf hashes the prompt and the recorded output at each of the first lengths, and then at lengths that
-// grow by a quarter, so that a call costs some dozen entries however long it is.
+// prefixesOf hashes prefixes of the prompt followed by the recorded output. Beyond the first few, their lengths grow by
+// about a quarter each, so that even a long call costs only some dozen entries.
 func prefixesOf(c *force.Call) (all []prefix) {
 	hash := token.Identity(c.Salt)
 	n := int32(0)
@@ -62,8 +66,8 @@ func (s *sentPrefixes) add(prefixes []prefix) {
 	}
 }
 
-// unexplained returns a lower bound on a call's cached tokens that no other call has sent. Unrelated
-// prompts may begin alike, so a few tokens count only if they are most of the prompt.
+// unexplained returns a lower bound on a call's cached tokens that no other call has sent. Unrelated prompts may begin
+// alike, so a prefix shorter than prefixStep counts only if it is over half of the prompt.
 func (s *sentPrefixes) unexplained(prefixes []prefix, promptTokens int, cached int32) int32 {
 	least := int32(min(prefixStep, promptTokens/2+1))
 	s.mu.Lock()

@@ -30,10 +30,10 @@ func (m mode) Differences(c *Call, a *wire.Answer) (d []Difference) {
 	if m.level >= Tokens {
 		d = m.compareTokens(c, a)
 	}
-	if m.Text == nil { // a text has as many tokens as the server makes of it
+	if m.Text == nil { // a prompt that is sent as text may be tokenized to another length
 		d = append(d, comparePrompt(c, a)...)
 	}
-	if m.level == Floating {
+	if m.level == Floating { // nothing of the output was forced
 		return d
 	}
 	d = append(d, m.compareEnd(c, a)...)
@@ -82,7 +82,7 @@ func (m mode) compareEnd(c *Call, a *wire.Answer) (d []Difference) {
 	if a.Usage != nil && int(a.Usage.CompletionTokens) != c.N {
 		d = append(d, differs("usage.completion_tokens", -1, c.N, a.Usage.CompletionTokens))
 	}
-	atEndToken := m.Forcer != nil && a.Finish == "stop"
+	atEndToken := m.Forcer != nil && a.Finish == "stop" // on llama.cpp (Forcer), a forced output may end with its end token
 	if a.Finish != "length" && !atEndToken {
 		d = append(d, differs("finish_reason", -1, "length", a.Finish))
 	}

@@ -26,8 +26,8 @@ func IDs(s *token.Seq) []uint32 {
 	return ids
 }
 
-// Largest returns the largest explicit id in a node's output and in the part of its prompt that it
-// does not inherit, or −1. Calling it on every node covers all tokens of a task.
+// Largest returns the largest explicit id in a node's output and in the new part of its prompt, or −1. The first Keep
+// tokens of the prompt come from an earlier call, and are skipped. The nodes together cover all tokens of a task.
 func Largest(n *trace.Node) int64 {
 	largest := int64(-1)
 	look := func(ids []uint32) {

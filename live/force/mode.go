@@ -50,8 +50,8 @@ type Call struct {
 	Priority int32
 	Routes   string // name of a table of experts to force; "" for none
 	Stream   bool
-	// MadeUp is set if the prompt's ids are not recorded ones, and Experts asks for the experts used
-	// even without Routes.
+	// MadeUp is set if the prompt's ids are not recorded ones, and Experts asks the server to return the experts that
+	// it used, even if Routes forces none.
 	MadeUp, Experts bool
 }
 
@@ -80,7 +80,7 @@ const (
 	None = "none"
 )
 
-// modes is sorted strongest first, and written for vLLM.
+// modes lists the modes, strongest first, in the style of vLLM. A probe adapts them to other servers.
 var modes = []Mode{
 	mode{Native, Tokens, Style{Endpoint: dialect.VLLM.Native[0]}},
 	mode{Plugin, Tokens, Style{Endpoint: dialect.Completions}},

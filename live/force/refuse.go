@@ -10,11 +10,11 @@ import (
 // Limits holds a server's limits and the deviations that the user accepts.
 type Limits struct {
 	MaxModelLen int // prompt plus output tokens; 0 if unknown
-	MaxPrompt   int // 0 unless MaxModelLen does not imply it
+	MaxPrompt   int // a separate limit on the prompt; 0 if there is only MaxModelLen
 	Vocabulary  int // vocabulary size; 0 if unknown
 	// IgnoreGrammar drops output constraints, so their cost is not measured.
 	IgnoreGrammar bool
-	// FoldIDs accepts ids outside the vocabulary, for runs that need only lengths; see [Filler.Fold].
+	// FoldIDs accepts ids outside the vocabulary, for runs that need only lengths. [Filler.Fold] replaces such ids.
 	FoldIDs bool
 }
 
@@ -67,7 +67,7 @@ func Refuse(m Mode, n *trace.Node, l Limits) error {
 }
 
 // lengthAdvice names the flags that force only the length of calls without ids, and keep m for the others. On llama.cpp
-// that takes --force native, because a grammar is only sent on demand.
+// (a mode with a Forcer) --force native is needed too, because --tokens auto alone never sends a grammar.
 func lengthAdvice(m Mode) string {
 	if StyleOf(m).Forcer != nil {
 		return "llama.cpp returns none, and hides stop words; --tokens auto --force native forces the length of such calls"

@@ -94,8 +94,8 @@ func (s *Sampling) each(uses use, visit func(name, value string)) {
 	}
 }
 
-// Merge adds the parameters of other that shape the distribution, and the seed, unless s has them.
-// The result is one set with which to ask a server about all of a trace's parameters.
+// Merge adds to s the seed and the distribution parameters of other that s does not have yet. Merging all calls gives
+// one set of parameters, with which a single probe can ask a server about the whole trace.
 func (s *Sampling) Merge(other *Sampling) {
 	other.each(shape|seed, func(name, value string) {
 		if s.values[name] == nil {
@@ -134,7 +134,7 @@ func (s *Sampling) maxTokens(n int) int {
 	return n
 }
 
-// refuseForced refuses parameters that conflict with a forced output.
+// refuseForced describes the first parameter that conflicts with forcing the tokens or the length, or returns "".
 func (s *Sampling) refuseForced() string {
 	for _, name := range s.names {
 		value := s.values[name]
@@ -150,7 +150,8 @@ func (s *Sampling) refuseForced() string {
 	return ""
 }
 
-// refuseFree refuses parameters that a completion request cannot express.
+// refuseFree is for the mode that forces nothing. It describes the first parameter that a completion request cannot
+// express, or that was redacted in the recording, or returns "".
 func (s *Sampling) refuseFree() string {
 	for _, name := range s.names {
 		notInCompletions := name == "tool_choice" || name == "text"

@@ -16,8 +16,8 @@ type Style struct {
 	Text     *Spelling // nil: the prompt is sent as ids
 	// Detokenize keeps the server's detokenizer on where the mode would turn it off.
 	Detokenize bool
-	Forcer     *llamacpp.Forcer // nil unless a grammar forces the output
-	omit       string           // optional fields that are not sent, sorted, with a space between them
+	Forcer     *llamacpp.Forcer // only for llama.cpp, where a grammar of token ids forces the output
+	omit       string           // optional fields that are not sent, sorted; a string, to keep Style comparable
 }
 
 // mode is a forcing method in one server's style.
@@ -48,7 +48,7 @@ func In(m Mode, s Style) Mode { return mode{m.Name(), m.Level(), s} }
 // Omitted lists the optional fields that s leaves out.
 func (s Style) Omitted() []string { return strings.Fields(s.omit) }
 
-// Without returns m without some more of its [Optional] fields.
+// Without returns a mode like m that also omits the given [Optional] fields.
 func Without(m Mode, fields ...string) Mode {
 	s := StyleOf(m)
 	all := append(s.Omitted(), fields...)
@@ -71,9 +71,11 @@ func Optional(m Mode, c *Call) []string {
 }
 
 // TellsLength reports whether the max_tokens of a request gives away its output length, which the recorded request
-// could not know. A scheduler that reserves memory by max_tokens then behaves differently. limited says whether a limit
-// was recorded.
+// could not know. A scheduler that reserves memory by max_tokens then behaves differently. limited says whether the
+// recorded requests had a max_tokens.
 func TellsLength(m Mode, limited bool) bool {
+	// With OpenLimit, the plug-in ends the request itself, so max_tokens can be the recorded limit or the rest of the
+	// context. Any other mode that forces the output sets max_tokens to the output length.
 	if style := StyleOf(m); m.Name() == Plugin && style.Endpoint.OpenLimit {
 		return !limited && style.Context == 0
 	}
@@ -119,7 +121,7 @@ func (w *writer) write(dst []byte) []byte {
 	if c.Priority != 0 {
 		o.int("priority", int(c.Priority))
 	}
-	if e.Params == "" {
+	if e.Params == "" { // this endpoint has no nested object for the sampling parameters
 		w.parameters(&o)
 		return o.end()
 	}
@@ -189,8 +191,9 @@ func (w *writer) parameters(o *object) {
 	}
 }
 
-// pluginLimit returns the recorded limit if the plug-in ends the request itself. A call without one
-// may fill the context, and no limit may exceed it.
+// pluginLimit returns the max_tokens of a request to the plug-in. That is the output length, unless the plug-in ends
+// the request itself (OpenLimit). Then it is the recorded limit, or without one the room left in the context. The limit
+// is cut to that room, but is never below the output length.
 func (w *writer) pluginLimit() int {
 	c := w.call
 	switch room := w.Context - len(c.Prompt); {

@@ -57,7 +57,7 @@ type job struct {
 	usage     bool
 	ids       bool // return token ids
 	salt      string
-	routes    *table // nil: native
+	routes    *table // the experts to force; nil lets the model choose
 	faults    Faults
 	cached    int
 	finished  string

@@ -9,7 +9,7 @@ import (
 	"github.com/reprise-sim/reprise/live/force"
 )
 
-// patterned returns a prompt of n ids.
+// patterned returns a fixed prompt of n ids, made from those of trialPrompt.
 func patterned(n int) (prompt []uint32) {
 	for i := range n {
 		prompt = append(prompt, trialPrompt[(i+i/7)%len(trialPrompt)])
@@ -21,7 +21,7 @@ func patterned(n int) (prompt []uint32) {
 // context allows, because only full blocks are cached.
 func (c *Capabilities) cacheTrial() int {
 	longer := 300
-	if c.Dialect == dialect.LlamaCpp { // it has no blocks, and often runs on a CPU
+	if c.Dialect == dialect.LlamaCpp { // llama.cpp has no KV blocks, and often runs on a CPU
 		longer = 16
 	}
 	if c.MaxModelLen == 0 {

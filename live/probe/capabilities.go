@@ -27,13 +27,13 @@ type Capabilities struct {
 	Package                   *Package // nil without a plug-in from integrations
 
 	Dialect   *dialect.Dialect
-	MaxPrompt int // 0 unless MaxModelLen does not imply it
-	// Workers counts the servers behind a gateway; 0 if it is none or does not tell.
+	MaxPrompt int // a separate limit on the prompt; 0 if there is only MaxModelLen
+	// Workers counts the servers behind a gateway; 0 if the server is not a gateway, or does not list its workers.
 	Workers int
 	// IgnoresSalt is set if a prompt hit the cache under another salt.
 	IgnoresSalt bool
 
-	spellsBytes bool // see [dialect.About]
+	spellsBytes bool // the vocabulary has tokens for single bytes, which forcing by grammar needs
 }
 
 // Smaller returns the smaller of two limits, where 0 means unknown.
@@ -51,7 +51,7 @@ func (c *Capabilities) countWorkers(page gjson.Result) { c.Workers = len(page.Ge
 func (c *Capabilities) inherit(workers []*Capabilities) {
 	c.Workers = max(c.Workers, len(workers))
 	for _, w := range workers {
-		if c.Dialect == dialect.OpenAI {
+		if c.Dialect == dialect.OpenAI { // OpenAI stands for a server that is not identified yet
 			c.Dialect = w.Dialect
 		}
 		c.Server = cmp.Or(c.Server, w.Server)
@@ -77,7 +77,7 @@ type Way struct {
 	Experts bool // responses include routed experts
 	Repeats bool // every chunk repeats the output so far
 
-	untried bool // the user has not asked for it; a replay that could use it gives the advice
+	untried bool // the mode is only probed on request; its advice is shown only if a replay could use it
 }
 
 // Way returns the probe's result for a mode, or nil if it was not tried.

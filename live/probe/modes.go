@@ -14,6 +14,10 @@ import (
 	"github.com/reprise-sim/reprise/live/wire"
 )
 
+// A server's features cannot be told from its version, and a gateway hides even the kind of server. So each forcing
+// mode is tried with a short call (a trial), on each endpoint that the server may have. dialect.OpenAI stands for a
+// server that is not identified yet, and a trial that reveals the server replaces it.
+
 // Probe calls use low ids (single bytes), which every model has.
 var (
 	trialPrompt = []uint32{11, 12, 13, 14, 15, 16, 17, 18}
@@ -29,15 +33,15 @@ func mode(name string) force.Mode {
 	return m
 }
 
-// tryModes fills in c.Ways. Lengths come first, since that trial shows which endpoint takes ids and
-// which fields it refuses.
+// tryModes fills in c.Ways. The mode Length is tried first, since that trial shows which endpoint takes token ids, and
+// which optional fields the endpoint refuses.
 func (p *Prober) tryModes(ctx context.Context, c *Capabilities) {
 	length := p.tryEach(ctx, c, force.Length, func(d *dialect.Dialect) []*dialect.Endpoint { return d.Plain })
 	c.Ways = []Way{length}
 	p.describeLoaded(ctx, c)
 	native := p.tryNative(ctx, c)
 	plugin := p.tryEach(ctx, c, force.Plugin, func(d *dialect.Dialect) []*dialect.Endpoint { return d.Plugin })
-	if c.Dialect.ByGrammar != nil {
+	if c.Dialect.ByGrammar != nil { // llama.cpp
 		plugin.Why = c.Dialect.Name + " needs none"
 	}
 	none := length // a server that takes a forced length also takes a free one
@@ -58,8 +62,8 @@ func (p *Prober) tryModes(ctx context.Context, c *Capabilities) {
 	}
 }
 
-// tryEach tries a mode on the endpoints that the server may have, until one works. That reveals the
-// server behind a gateway. Of several failures it returns the one that got furthest.
+// tryEach tries a mode on the endpoints that the server may have, until one works. An endpoint that forces tokens
+// reveals the kind of server behind a gateway. If all fail, the result is the failure that got furthest (see progress).
 func (p *Prober) tryEach(ctx context.Context, c *Capabilities, name string, endpoints func(*dialect.Dialect) []*dialect.Endpoint) Way {
 	best := Way{Mode: mode(name), Why: c.Dialect.Name + " has no way to force tokens"}
 	var (
@@ -90,8 +94,8 @@ func (p *Prober) tryEach(ctx context.Context, c *Capabilities, name string, endp
 	return best
 }
 
-// rulesOut reports whether earlier trials show that an endpoint need not be tried: lengths have
-// worked on another one, or this mode has had an answer with the wrong length.
+// rulesOut reports whether earlier trials make an endpoint pointless. For Length, another endpoint has answered with
+// the wrong length already. For Plugin, Length (c.Ways[0]) has worked on another path, so only that path is tried.
 func (c *Capabilities) rulesOut(name string, e *dialect.Endpoint, furthest *wire.Answer) bool {
 	if name == force.Length {
 		return furthest != nil && furthest.Failure == nil
@@ -110,7 +114,7 @@ func (c *Capabilities) styled(name string, e *dialect.Endpoint) force.Mode {
 	return m
 }
 
-// progress ranks failed trials: a missing route, a refusal, a wrong answer.
+// progress ranks failed trials by how far they got: a missing route is lowest, then a refusal, then a wrong answer.
 func progress(a *wire.Answer) int {
 	switch {
 	case a.Failure == nil:
@@ -159,7 +163,7 @@ func (p *Prober) TryText(ctx context.Context, c *Capabilities) *Way {
 			least = off
 			style = force.StyleOf(w.Mode)
 		}
-		if !w.Works || off < 0.1 {
+		if !w.Works || off < 0.1 { // within about 10 % is close enough
 			break
 		}
 	}
@@ -170,7 +174,8 @@ func (p *Prober) TryText(ctx context.Context, c *Capabilities) *Way {
 // textTrial is the length of a trial's prompt as text: enough to tell how it is tokenized.
 const textTrial = 64
 
-// try sends a short call in mode m. A response in a server's own words reveals that server.
+// try sends a short call in mode m. If the response has fields that only one kind of server sends, that identifies the
+// server.
 func (p *Prober) try(ctx context.Context, c *Capabilities, m force.Mode) (Way, *wire.Answer) {
 	call := p.call(c.Model, trialPrompt, trialOutput)
 	if force.StyleOf(m).Text != nil {
@@ -178,7 +183,7 @@ func (p *Prober) try(ctx context.Context, c *Capabilities, m force.Mode) (Way, *
 	}
 	call.Experts = true
 	var a *wire.Answer
-	if m.Level() >= force.Tokens { // the trial of lengths has found the refused fields
+	if m.Level() >= force.Tokens { // the trial of Length has already found the refused fields
 		a = p.send(ctx, m, call)
 	} else {
 		m, a = p.negotiate(ctx, m, call)
@@ -216,9 +221,9 @@ func brief(message string) string {
 	return message
 }
 
-// negotiate sends a call, and leaves out the optional fields that the server refuses. Servers word
-// their refusals differently, so it drops all such fields and restores them one by one. If that does
-// not help, it returns m and the reason that remains.
+// negotiate sends a call, and leaves out the optional fields that the server refuses. Servers word their refusals
+// differently, so it drops all such fields and restores them one by one. If the call fails even without them, it
+// returns m unchanged, with that failure.
 func (p *Prober) negotiate(ctx context.Context, m force.Mode, call *force.Call) (force.Mode, *wire.Answer) {
 	a := p.send(ctx, m, call)
 	if f := a.Failure; f == nil || f.Status != http.StatusBadRequest && f.Status != http.StatusUnprocessableEntity {
@@ -249,7 +254,8 @@ func (p *Prober) Accepting(ctx context.Context, c *Capabilities, m force.Mode, s
 	return m
 }
 
-// call builds a probe call. Its limit shows whether a plug-in ends the request, and reserves little.
+// call builds a probe call. Its max_tokens is one above the output length: enough to show whether a plug-in ends the
+// request itself, and so little that the server reserves almost no memory.
 func (p *Prober) call(model string, prompt, output []uint32) *force.Call {
 	s, err := force.ParseSampling(fmt.Appendf(nil, `{"max_tokens":%d}`, len(output)+1))
 	if err != nil {
@@ -260,6 +266,7 @@ func (p *Prober) call(model string, prompt, output []uint32) *force.Call {
 
 func (p *Prober) request(m force.Mode, c *force.Call) *wire.Request {
 	body := m.Append(nil, c)
+	// On llama.cpp, a field that bypasses the cache stands in for a new salt, as it does in a replay.
 	if cold := force.StyleOf(m).Endpoint.Cold; cold != nil && c.Salt != "" && c.Salt != p.Salt {
 		body = cold.AddTo(body)
 	}

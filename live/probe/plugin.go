@@ -4,9 +4,9 @@ import "fmt"
 
 // Package is the status of Reprise's plug-in inside a server.
 type Package struct {
-	Version string `json:"version"`
-	Runner  string `json:"runner"`
-	Armed   struct {
+	Version string   `json:"version"`
+	Runner  string   `json:"runner"`
+	Armed   struct { // what the plug-in is set up to force
 		Tokens  bool `json:"tokens"`
 		Experts bool `json:"experts"`
 	} `json:"armed"`

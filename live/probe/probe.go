@@ -76,7 +76,7 @@ func (p *Prober) describeLoaded(ctx context.Context, c *Capabilities) {
 	}
 }
 
-// identify reads the first page that describes the server. It reveals a server that /v1/models did not.
+// identify reads the first page that describes the server, which may reveal a server that /v1/models did not.
 func (p *Prober) identify(ctx context.Context, c *Capabilities, about *dialect.About) {
 	for _, d := range c.Dialect.Candidates() {
 		for _, path := range d.Pages {
@@ -131,8 +131,9 @@ func (p *Prober) model(ctx context.Context, c *Capabilities) (about dialect.Abou
 	for _, m := range list.Data {
 		served = append(served, m.ID)
 	}
+	// Some gateways list only a placeholder instead of their workers' model.
 	if slices.Equal(served, []string{dialect.UnknownModel}) {
-		c.Dialect, c.Model = dialect.OpenAI, p.Model // "" is a worker's only model
+		c.Dialect, c.Model = dialect.OpenAI, p.Model // a worker takes "" for its only model
 		if len(p.Workers) > 0 {
 			c.Model = cmp.Or(p.Model, p.Workers[0].Model)
 		}

@@ -11,8 +11,12 @@ import (
 	"github.com/reprise-sim/reprise/live/force"
 )
 
-// RoutingTrials is the number of prompts that a trial of routing repeats. A random router over two
-// workers finds them all once in 256 times.
+// A cache-aware gateway may stop routing by prefix when a request has a cache salt or a field that it does not know. A
+// replay adds both, and would then measure fewer cache hits than production has. The trials in this file send prompts
+// twice, with and without those additions, and count the repeats that miss their cached prefix.
+
+// RoutingTrials is the number of prompts that a trial of routing repeats. A random router over two workers hits the
+// cache with all of them only once in 256 trials.
 const RoutingTrials = 8
 
 // Routing counts the repeated prompts that a gateway sent away from their cached prefix because of
@@ -22,9 +26,9 @@ type Routing struct {
 	ByFields int // those of the forcing mode
 }
 
-// Routing tests whether a gateway routes calls in mode m, with a salt if salted, as it routes plain
-// ones. vllm-router 0.1.17 ignores caches for a salt, and for any field of a completion that it does not
-// know. Nothing is asked of what appears to be a single server.
+// Routing tests whether a gateway routes calls in mode m, with a salt if salted, as it routes plain ones. vllm-router
+// 0.1.17 ignores caches for a salt, and for any field of a completion that it does not know. The test is skipped for
+// what appears to be a single server.
 func (p *Prober) Routing(ctx context.Context, c *Capabilities, m force.Mode, salted bool) (r Routing) {
 	looksLikeEngine := c.Workers == 0 && c.PrefixCache && c.Dialect != dialect.OpenAI
 	if c.Workers == 1 || looksLikeEngine || !c.CachedTokens {
@@ -40,7 +44,7 @@ func (p *Prober) Routing(ctx context.Context, c *Capabilities, m force.Mode, sal
 	n := p.misses(ctx, c, m, salt)
 	switch {
 	case n < 2 || p.misses(ctx, c, plain, "") > 0: // too few to tell, or plain requests miss too
-	case salted: // try the salt and the fields apart
+	case salted: // test the salt and the fields separately
 		r.BySalt, r.ByFields = p.misses(ctx, c, plain, salt), p.misses(ctx, c, m, "")
 	default:
 		r.ByFields = n
@@ -57,11 +61,12 @@ func (p *Prober) hits(ctx context.Context, c *Capabilities, m force.Mode) bool {
 	return cached > 0
 }
 
-// misses sends new prompts while a long call occupies one worker, and repeats them once that call
-// has ended. An idle router would send everything to the same worker, whether or not it looks at caches.
+// misses sends new prompts while a long call occupies one worker, and repeats them once that call has ended. It counts
+// the repeats that find less than a quarter of their prompt cached. An idle router would send everything to the same
+// worker, whether or not it looks at caches.
 func (p *Prober) misses(ctx context.Context, c *Capabilities, m force.Mode, salt string) (n int) {
 	prompts := make([][]uint32, RoutingTrials)
-	pause(ctx, betweenTrials) // or the last call may still count, and keep the long one from the preferred worker
+	pause(ctx, betweenTrials) // the previous call might still count as load, and divert the long call
 	release := p.occupy(ctx, c)
 	for i := range prompts {
 		prompts[i] = c.fresh()
@@ -70,7 +75,7 @@ func (p *Prober) misses(ctx context.Context, c *Capabilities, m force.Mode, salt
 	}
 	release()
 	pause(ctx, beforeRepeats)
-	for _, prompt := range slices.Backward(prompts) { // a round robin would repeat its choices in the same order
+	for _, prompt := range slices.Backward(prompts) { // in the same order, even round robin could hit every prefix
 		pause(ctx, betweenTrials)
 		if cached, reported := p.cached(ctx, c, m, prompt, salt); reported && cached < len(prompt)/4 {
 			n++

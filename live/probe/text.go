@@ -10,8 +10,8 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// Gateways often forward only /v1, so Text and IDs fall back to a one-token completion. Its prompt
-// gets an extra first token, so that it cannot warm a cache that ignores salts.
+// Gateways often forward only /v1, so Text and IDs fall back to a one-token completion. The completion's prompt gets an
+// extra first token, so that it leaves no prefix of the trace in a cache that ignores salts.
 
 // Text decodes token ids with the server's tokenizer; ok is false if the server cannot. The text
 // may have one extra token at each end.

@@ -33,13 +33,13 @@ type Answer struct {
 	ExpertChunks []experts.Chunk
 	// FlatExperts holds the expert ids of a server that sends them without a shape; see [experts.DecodeFlat].
 	FlatExperts string
-	// From is the server whose own members the response has, or nil. Repeats is set if its chunks
-	// repeated the earlier output.
+	// From is the kind of server that the response reveals by fields outside OpenAI's API, or nil. Repeats is set if
+	// the chunks repeated the earlier output.
 	From    *dialect.Dialect
 	Repeats bool
 
-	report       usage.Report
-	own          *usage.Tokens // counts outside usage; nil if there are none
+	report       usage.Report  // the usage objects received so far
+	own          *usage.Tokens // counts from server-specific fields outside usage; nil if there are none
 	promptTokens int           // from the request
 }
 
@@ -86,7 +86,9 @@ func (a *Answer) take(m *message, atMs float64) *Failure {
 	if m.Usage != nil {
 		a.report.Add(m.Reported)
 		a.Usage = usageOf(a.report.Tokens())
-		if m.Usage.PromptTokens > 0 && int(a.Usage.PromptTokens) != a.promptTokens { // normalizing did not yield the known prompt length
+		// Servers differ in whether prompt_tokens includes the cached tokens, and report.Tokens corrects for that. If
+		// the corrected count is not the known length of the prompt, keep the server's own count.
+		if m.Usage.PromptTokens > 0 && int(a.Usage.PromptTokens) != a.promptTokens {
 			a.Usage.PromptTokens = m.Usage.PromptTokens
 		}
 	}

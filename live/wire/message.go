@@ -24,7 +24,7 @@ type message struct {
 	Code     flexibleCode
 	Type     string
 	Detail   errorFallback // error text of some gateways
-	Own      dialect.Reply // what a server says in members of its own
+	Own      dialect.Reply // server-specific fields outside OpenAI's API (own.go)
 
 	completion completion
 }
@@ -47,8 +47,8 @@ func (m *message) read(text []byte) error {
 	return nil
 }
 
-// walk resets m and reads the members of one JSON object. gjson only says whether a text is valid, so encoding/json
-// words the error.
+// walk resets m and reads the members of one JSON object. gjson only says whether a text is valid, so the error message
+// for invalid JSON comes from encoding/json.
 func (m *message) walk(text []byte) (err error) {
 	*m = message{Choices: m.Choices[:0]}
 	if !jsondepth.OK(text) {

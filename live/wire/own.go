@@ -12,7 +12,7 @@ import (
 )
 
 // takeOwn adds what a message says in a server's own members: JSON fields that OpenAI's API does not have. bare is set
-// if it has no choices, so that those members hold its tokens.
+// if the message has no choices, and then those members hold its tokens.
 func (a *Answer) takeOwn(r *dialect.Reply, bare bool, atMs float64) *Failure {
 	a.From = r.From
 	if r.Failure != "" {
@@ -24,7 +24,7 @@ func (a *Answer) takeOwn(r *dialect.Reply, bare bool, atMs float64) *Failure {
 		}
 		before := a.own.Output
 		*a.own = usage.Tokens{Prompt: r.Prompt, Output: r.Output, Cached: r.Cached}
-		if fresh := r.Output - max(0, before); bare && fresh > 0 {
+		if fresh := r.Output - max(0, before); bare && fresh > 0 { // the count is cumulative
 			if err := a.takeLast(r.OutputIDs.Raw, int(fresh), atMs); err != nil {
 				return &Failure{Kind: metrics.BrokenStream, Status: a.Status, Detail: err.Error()}
 			}
@@ -52,7 +52,7 @@ func (a *Answer) takeLast(list string, n int, atMs float64) error {
 	for ; found < n && from > 0; found++ {
 		from = strings.LastIndexByte(list[:from], ',')
 	}
-	a.Repeats = a.Repeats || from > 0
+	a.Repeats = a.Repeats || from > 0 // the list has older ids before the new ones
 	a.Chunks = append(a.Chunks, Chunk{atMs, int32(found)})
 	if found == 0 {
 		return nil

@@ -80,7 +80,7 @@ func (r *receiver) message(text []byte) error {
 	if len(r.answer.Chunks) == before {
 		return nil
 	}
-	n := max(int32(len(r.answer.IDs)), int32(len(r.answer.Chunks)))
+	n := max(int32(len(r.answer.IDs)), int32(len(r.answer.Chunks))) // without ids, a chunk counts as one token
 	if asked := r.request.Most; asked > 0 && int(n) > 2*asked+runawaySlack {
 		return &Failure{Kind: metrics.BrokenStream, Status: r.answer.Status, Detail: fmt.Sprintf("the output goes on after %d tokens, %d were asked for", n, asked)}
 	}

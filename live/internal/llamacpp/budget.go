@@ -8,6 +8,10 @@ import (
 	"strings"
 )
 
+// A grammar is slow if it has to check the whole vocabulary at every step. A reasoning budget avoids that: once the
+// model has generated the budget's start tag and the budget is used up, the server dictates the tokens of the end tag.
+// So with a budget of 0, an output can be split into a short start tag and an end tag that holds all the rest.
+
 // maxStartTag limits the search for a start tag, in tokens.
 const maxStartTag = 8
 
@@ -18,14 +22,16 @@ func budgetOf(startTag, endTag string) map[string]any {
 		"reasoning_budget_start_tag": startTag, "reasoning_budget_end_tag": endTag}
 }
 
-// budget returns the request members that make the server dictate most of an output, or nil. The output's first tokens,
-// sampled in number, become the start tag of a reasoning budget of 0, and the rest its end tag. The grammar then checks
-// one token at each step, and not the whole vocabulary.
+// budget returns the request members that make the server dictate most of an output, or nil. sampled is the number of
+// first tokens that are still sampled under the grammar, and that form the start tag. For each later token, the grammar
+// checks only the dictated one. Tags are text, so budget looks for the shortest start tag at which the server tokenizes
+// both parts into the recorded tokens.
 func (f *Forcer) budget(ctx context.Context, tokens []token) (members map[string]any, sampled int, err error) {
 	text := textOf(tokens)
 	for n := 1; f.hasBudget && n < len(tokens) && n <= maxStartTag; n++ {
 		head := tokens[:n]
-		// If the model split a character of the tag in another way, the tag's next occurrence would start the dictation.
+		// The model may spell a character of the start tag with other tokens, and the server then misses the tag. If
+		// the tag's text occurs again in the output, the dictation would start there, in the wrong place.
 		mayStartLate := splitRuns(head) != nil && strings.LastIndex(text, textOf(head)) > 0
 		if mayStartLate {
 			continue
@@ -44,9 +50,10 @@ func (f *Forcer) budget(ctx context.Context, tokens []token) (members map[string
 	return nil, len(tokens), nil
 }
 
-// tryBudget learns the end tokens, which ignore_eos lists among the biases, and whether a reasoning
-// budget dictates tokens. A server must also disregard a start tag in the prompt, or it would
-// dictate tokens where the grammar forbids them.
+// tryBudget learns two things from one request: whether a reasoning budget dictates tokens, and which tokens end a
+// generation, because with ignore_eos the server lists those among its logit biases. The prompt ends with the start
+// tag, to test that the server disregards it there. A server that did not would dictate tokens where the grammar
+// forbids them.
 func (f *Forcer) tryBudget(ctx context.Context) error {
 	const startTag, endTag = "a", "b c"
 	start, err := f.vocabulary.tokenize(ctx, startTag)

@@ -1,9 +1,9 @@
 // Package llamacpp makes a stock llama-server repeat a list of token ids.
 //
-// A [Forcer] turns an output into members of a /completion request: a grammar that names the ids, a
-// logit bias, and a reasoning budget that spares the grammar most of its work. The server aborts
-// if a grammar allows no token (llama_grammar_accept_token in src/llama-grammar.cpp, b9222), so
-// an output that might lead there gets a [Refusal] and no members.
+// A [Forcer] turns an output into members (JSON fields) of a /completion request: a grammar that names the ids, a logit
+// bias, and a reasoning budget that spares the grammar most of its work. The server aborts if a grammar allows no token
+// (llama_grammar_accept_token in src/llama-grammar.cpp, b9222), so an output that might lead there gets a [Refusal] and
+// no members.
 package llamacpp
 
 import (
@@ -26,7 +26,7 @@ type Forcer struct {
 
 	mu         sync.Mutex
 	vocabulary *vocabulary
-	hasBudget  bool                // see [Forcer.tryBudget]
+	hasBudget  bool                // the server dictates tokens under a reasoning budget, see [Forcer.budget]
 	prepared   map[string]prepared // by the printed ids
 }
 
@@ -81,7 +81,8 @@ func (f *Forcer) members(ctx context.Context, output []uint32) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A server's --ignore-eos would forbid the only tokens that a finished grammar allows.
+	// A finished grammar allows only end tokens. A server that was started with --ignore-eos would forbid those, so the
+	// request turns that off.
 	request := map[string]any{"grammar": grammar(named, runs), "logit_bias": bias, "ignore_eos": false}
 	maps.Copy(request, budget)
 	object, _ := json.Marshal(request) // strings and numbers cannot fail

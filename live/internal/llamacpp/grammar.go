@@ -6,8 +6,12 @@ import (
 	"unicode/utf8"
 )
 
-// nameable returns the tokens that the grammar names: all but a final end token, which is the only kind
-// that can follow a finished grammar. It refuses what llama_grammar_apply_impl never allows.
+// The grammar of an output lists its token ids in order, so that only one token is allowed at each step. The hard case
+// is a character whose bytes are spread over several tokens, because llama.cpp's grammar works on whole characters.
+// Such tokens form a run. There the grammar allows any tokens with the right bytes, and logit biases choose among them.
+
+// nameable returns the tokens that the grammar lists by id. A final end token is left out, because a finished grammar
+// allows only end tokens anyway. Outputs that llama_grammar_apply_impl would never allow are refused.
 func nameable(tokens []token) ([]token, error) {
 	if n := len(tokens); n > 0 && tokens[n-1].isEnd {
 		tokens = tokens[:n-1]
@@ -26,14 +30,15 @@ func nameable(tokens []token) ([]token, error) {
 	return tokens, nil
 }
 
-// run is the tokens [from, to), of which the first completes no character. A grammar rejects such
-// a token even if it names it, so it also gets the characters that the run completes.
+// run is the tokens [from, to), of which the first completes no character. llama.cpp rejects such a token even if the
+// grammar lists its id. So the grammar also offers text, the characters of the run, as an alternative.
 type run struct {
 	from, to int
 	text     string
 }
 
-// splitRuns finds the runs of an output. Each ends between two characters, and before a token that is safe to name.
+// splitRuns finds the runs of an output. A run ends at a character boundary, and only before a token that is safe to
+// list by id: one that completes a character and does not overlap the run's text.
 func splitRuns(tokens []token) (runs []run) {
 	pending := ""   // the first bytes of a character
 	isOpen := false // the last run may take more tokens
@@ -64,8 +69,8 @@ func cutCharacters(bytes string) (whole, rest string) {
 	return bytes[:n], bytes[n:]
 }
 
-// overlaps reports whether piece starts with an end of text. If the grammar named that token after the
-// text, the server could sample it too early, and would then abort as it cannot accept it.
+// overlaps reports whether piece starts with a suffix of text. The server could then sample that piece's token too
+// early, while it is still inside the text, and would abort because the grammar cannot accept the token there.
 func overlaps(text, piece string) bool {
 	for n := 1; n <= len(piece); n++ {
 		if strings.HasSuffix(text, piece[:n]) {
@@ -96,12 +101,13 @@ func grammar(tokens []token, runs []run) string {
 	return b.String()
 }
 
-// baseBias exceeds the differences between a model's logits.
+// baseBias is larger than any difference between a model's logits, so a token with this bias beats all without it.
 const baseBias = 100
 
-// biases returns the logit biases that choose where the grammar does not: among end tokens, and in runs. Of the
-// output's tokens that fit a place in a run, the longest wins. If that is wrong among the first sampled
-// tokens, the output is refused.
+// biases returns the logit biases that decide where the grammar allows several tokens: among the end tokens, and in
+// runs. Every token of the output gets a bias. If several of them fit one place in a run, the longest wins, because its
+// bias grows with its length. An output is refused if the recorded token would not win. Only the tokens before the
+// index sampled matter, since the server dictates the others.
 func biases(tokens []token, runs []run, sampled int) (map[uint32]int, error) {
 	bias := map[uint32]int{}
 	var distinct []token

@@ -42,7 +42,8 @@ func (v *vocabulary) tokens(ctx context.Context, ids []uint32) (tokens []token, 
 			return nil, Refusal(fmt.Sprintf("with the id %d, which is outside the vocabulary", id))
 		}
 	}
-	// A round trip through the text teaches most pieces at once. The loop below asks singly for the others.
+	// Detokenizing all ids and tokenizing that text reveals most pieces in two requests. The loop below asks for each
+	// remaining piece on its own.
 	if slices.ContainsFunc(ids, v.lacks) {
 		text, err := v.detokenize(ctx, ids...)
 		if err != nil {
@@ -100,8 +101,8 @@ func (v *vocabulary) tokenize(ctx context.Context, text string) (ids []uint32, e
 	return ids, err
 }
 
-// spell returns a text of which the server makes exactly these tokens, or "". A SentencePiece
-// vocabulary adds the first space itself.
+// spell returns a text that the server tokenizes into exactly these tokens, or "". It also tries the text without its
+// leading space, because a SentencePiece vocabulary adds that space itself.
 func (v *vocabulary) spell(ctx context.Context, tokens []token) (string, error) {
 	whole := textOf(tokens)
 	for _, text := range slices.Compact([]string{whole, strings.TrimPrefix(whole, " ")}) {
